@@ -637,3 +637,19 @@ func TestRedisFolders(t *testing.T) {
 		t.Errorf("root killed %s", name)
 	}
 }
+
+// TestRedisValuesStayText: a client that may only SET writes commands into the keys of the program.
+func TestRedisValuesStayText(t *testing.T) {
+	t.Parallel()
+	r := newRedis(t, 1)[0]
+	r.choose()
+	r.want("OK", "SET", "padding", strings.Repeat("x", 300)) // the program reads the time only after 200 bytes
+	marker := filepath.Join(r.dir, "marker")
+	for _, key := range []string{"murakumo:place", "murakumo:time"} {
+		r.want("OK", "MSET", "murakumo:place", "0", key, "replicas[$(touch "+marker+")0]")
+		r.look()
+		if os.Remove(marker) == nil {
+			t.Errorf("the value of %s ran as a command", key)
+		}
+	}
+}
