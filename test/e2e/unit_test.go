@@ -71,6 +71,17 @@ func TestUnit(t *testing.T) {
 		}
 		s.run(t, "rm", drop+"old.conf")
 	})
+	t.Run("a hook mounts for the host", func(t *testing.T) {
+		s.run(t, "mkdir", "/srv/volume")
+		write(t, s.Path("/srv/attach"), "#!/bin/sh\nmount -t tmpfs volume /srv/volume\n", 0o755)
+		write(t, s.Path("/srv/detach"), "#!/bin/sh\n! mountpoint -q /srv/volume || umount /srv/volume\n", 0o755)
+		s.run(t, "systemctl", "stop", "murakumo")
+		s.run(t, "sh", "-ec", "cp /srv/m.yml /srv/plain.yml; echo '  - {name: volume, on-activate: /srv/attach, on-inactivate: /srv/detach}' >>/srv/m.yml")
+		s.run(t, "systemctl", "start", "murakumo")
+		s.wait(t, "the host has the volume", func() string { return contains(s.run(t, "cat", "/proc/1/mounts"), " /srv/volume ") })
+		s.run(t, "systemctl", "stop", "murakumo")
+		s.run(t, "sh", "-ec", "mv /srv/plain.yml /srv/m.yml; ! mountpoint /srv/volume")
+	})
 	t.Run("virtual IP without root", func(t *testing.T) {
 		s.run(t, "systemctl", "stop", "murakumo")
 		s.run(t, "sh", "-ec", "! ip -brief address | grep 10.0.0.100/; useradd --system --no-create-home --shell /usr/sbin/nologin murakumo")
