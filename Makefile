@@ -34,7 +34,9 @@ LINKS = murakumo-show-ip-address murakumo-show-ec2-tags murakumo-show-ec2-instan
 	murakumo-attach-ec2-attach-interface
 
 # Programs of others that the packages and the tests need.
-TOOLS ?= bin/tools
+# They are in the cache, like all that the tests download. make clean-cache removes it.
+CACHE ?= $(if $(filter 0,$(shell id -u)),/var/cache,$(or $(XDG_CACHE_HOME),$(HOME)/.cache))/murakumo-e2e
+TOOLS ?= $(CACHE)/tools
 MOCK  = $(TOOLS)/ec2-metadata-mock-v1.13.0
 NFPM  = $(TOOLS)/nfpm-v2.45.2
 STATICCHECK = $(TOOLS)/staticcheck-v0.8.2
@@ -116,26 +118,22 @@ run: GOBUILD += -v # the first build takes minutes: show what it compiles
 run: build
 	@$(BIN)/murakumo dev
 
-# What the end-to-end tests need besides Go: installed when root, named otherwise.
-.PHONY: deps
-deps:
-	@test/e2e/deps
-
 # They are Go modules at one version each, built once, outside of our own module.
 .PHONY: tools
-tools: $(MOCK)
+tools: $(MOCK) $(NFPM) $(STATICCHECK)
+	$(GO) mod download
 $(MOCK):
 	@mkdir -p $(TOOLS)
 	tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && \
-	  GOBIN=$$tmp $(GO) install github.com/aws/amazon-ec2-metadata-mock/cmd/ec2-metadata-mock@v1.13.0 && mv $$tmp/ec2-metadata-mock $@
+	  GOBIN=$$tmp CGO_ENABLED=0 $(GO) install -trimpath github.com/aws/amazon-ec2-metadata-mock/cmd/ec2-metadata-mock@v1.13.0 && mv $$tmp/ec2-metadata-mock $@
 $(NFPM):
 	@mkdir -p $(TOOLS)
 	tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && \
-	  GOBIN=$$tmp $(GO) install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2 && mv $$tmp/nfpm $@
+	  GOBIN=$$tmp CGO_ENABLED=0 $(GO) install -trimpath github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2 && mv $$tmp/nfpm $@
 $(STATICCHECK):
 	@mkdir -p $(TOOLS)
 	tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && \
-	  GOBIN=$$tmp $(GO) install honnef.co/go/tools/cmd/staticcheck@v0.8.2 && mv $$tmp/staticcheck $@
+	  GOBIN=$$tmp CGO_ENABLED=0 $(GO) install -trimpath honnef.co/go/tools/cmd/staticcheck@v0.8.2 && mv $$tmp/staticcheck $@
 
 # The inner loop: format, vet and unit tests, with nothing to install. With GOGC, the tests
 # use more memory and a sixth less CPU time.
@@ -152,7 +150,7 @@ quick: format
 test: export FAILED_TESTS = $(abspath $(BIN))/failed-tests
 test:
 	@mkdir -p $(BIN) && rm -f $(FAILED_TESTS)
-	@{ $(MAKE) -j2 deps check && $(MAKE) unit && $(MAKE) -j2 e2e mutants; } || \
+	@{ $(MAKE) check && test/sandbox/run make unit e2e; } || \
 	  { status=$$?; echo; cat $(FAILED_TESTS); exit $$status; } 2>/dev/null
 
 # What takes long: every mutant, the failover scenario with the intervals of a real
@@ -167,7 +165,6 @@ RUNS      ?= 1000000
 HISTORIES ?= 250000
 .PHONY: soak
 soak:
-	test/e2e/deps soak
 	$(GO) test -count=1 -v -timeout 3h ./test/mutants -run TestMutants -all
 	$(GO) test -race -count=1 -v -timeout 40m -run 'TestFailover|TestNight' ./test/e2e -full
 	$(GO) test -count=1 -v -timeout 3h -run TestNoFalseFailover ./test/e2e -calm $(CALM)
@@ -203,9 +200,10 @@ check: format $(STATICCHECK)
 # The longest one, sim, begins first.
 #
 # The tests of package mysql use MariaDB. The one that all servers have to pass uses MySQL, too, which Debian lacks.
-MYSQL ?= /var/cache/murakumo-e2e/mysql-8.4/bin/mysqld
+MYSQL ?= /var/cache/murakumo-e2e/mysql-server-8.4/bin/mysqld
 .PHONY: unit
-unit: tools
+unit: export CGO_ENABLED = 1
+unit:
 	@set -e; \
 	all=$$($(GO) list ./... | grep -v /test/e2e); \
 	bubbles=$$($(GO) list -f '{{$$p := .ImportPath}}{{range .TestImports}}{{if eq . "testing/synctest"}}{{$$p}} {{end}}{{end}}{{range .XTestImports}}{{if eq . "testing/synctest"}}{{$$p}} {{end}}{{end}}' ./... | tr -s ' ' '\n' | sort -u); \

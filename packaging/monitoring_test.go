@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -16,7 +15,7 @@ import (
 // promtool runs Prometheus' own checks.
 func promtool(t *testing.T, args ...string) {
 	t.Helper()
-	if out, err := exec.Command(needs.Program(t, "promtool", "prometheus"), args...).CombinedOutput(); err != nil {
+	if out, err := needs.Command(needs.Program(t, "promtool", "prometheus"), args...).CombinedOutput(); err != nil {
 		t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
 }

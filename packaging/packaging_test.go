@@ -3,7 +3,6 @@ package packaging
 import (
 	"bytes"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,7 +18,7 @@ func analyze(t *testing.T, args ...string) string {
 	t.Helper()
 	needs.Program(t, "systemd-analyze", "systemd")
 	var output bytes.Buffer
-	cmd := exec.Command("systemd-analyze", args...)
+	cmd := needs.Command("systemd-analyze", args...)
 	cmd.Stdout, cmd.Stderr = &output, &output
 	if err := cmd.Run(); err != nil {
 		t.Errorf("%s: %v\n%s", cmd, err, &output)
@@ -108,7 +107,7 @@ func TestSource(t *testing.T) {
 	dir := t.TempDir()
 	sh := func(script string) string {
 		t.Helper()
-		cmd := exec.Command("sh", "-c", script)
+		cmd := needs.Command("sh", "-c", script)
 		cmd.Dir = dir
 		cmd.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_SYSTEM=/dev/null", "GIT_COMMITTER_DATE=1700000000 +0000",
 			"GIT_AUTHOR_NAME=a", "GIT_AUTHOR_EMAIL=a", "GIT_COMMITTER_NAME=a", "GIT_COMMITTER_EMAIL=a")

@@ -1,16 +1,17 @@
 package main
 
 import (
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
+
+	"murakumo/internal/needs"
 )
 
 // mrkmctl also runs on machines without the daemon. It stays small, so it must not link
 // the libraries of the daemon.
 func TestDependencies(t *testing.T) {
-	out, err := exec.Command("go", "list", "-deps", ".").Output()
+	out, err := needs.Command("go", "list", "-deps", ".").Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}

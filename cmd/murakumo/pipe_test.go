@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"syscall"
@@ -37,7 +36,7 @@ func TestLogReaderEnds(t *testing.T) {
 		}
 		return n
 	}
-	inherited, err := exec.Command("grep", "SigIgn", "/proc/self/status").Output()
+	inherited, err := needs.Command("grep", "SigIgn", "/proc/self/status").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +55,7 @@ func TestLogReaderEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Close()
-	cmd := exec.Command("murakumo", "-c", path)
+	cmd := needs.Server("murakumo", "-c", path)
 	cmd.Stderr = w
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -103,7 +102,7 @@ func TestSupervised(t *testing.T) {
 	manager := supervise(t)
 	t.Setenv("WATCHDOG_USEC", "400000")
 	t.Setenv("GORACE", "atexit_sleep_ms=0 "+os.Getenv("GORACE"))
-	cmd := exec.Command("murakumo", "-c", testConfig(t))
+	cmd := needs.Server("murakumo", "-c", testConfig(t))
 	var log bytes.Buffer
 	cmd.Stderr = &log
 	if err := cmd.Start(); err != nil {
@@ -172,7 +171,7 @@ func TestRestartWithMistake(t *testing.T) {
 	}
 	for i, step := range steps {
 		step.spoil()
-		cmd := exec.Command("murakumo", "-c", path)
+		cmd := needs.Server("murakumo", "-c", path)
 		if kept != nil {
 			cmd.Env, cmd.ExtraFiles = append(os.Environ(), "MURAKUMO_HANDOVER=3"), []*os.File{kept}
 		}
@@ -227,7 +226,7 @@ func TestSupervisedOrNot(t *testing.T) {
 	t.Setenv("GORACE", "atexit_sleep_ms=0 "+os.Getenv("GORACE"))
 	defer endDaemons(filepath.Dir(path))
 	for _, command := range []string{"start", "stop"} {
-		if out, err := exec.Command("murakumo", "-c", path, "-d", command).CombinedOutput(); err != nil {
+		if out, err := needs.Command("murakumo", "-c", path, "-d", command).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", command, err, out)
 		}
 	}
@@ -244,7 +243,7 @@ func TestSupervisedOrNot(t *testing.T) {
 	if _, err := f.WriteString("daemon: start\n"); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("murakumo", "-c", path)
+	cmd := needs.Server("murakumo", "-c", path)
 	var out strings.Builder
 	cmd.Stdout = &out
 	if err := cmd.Start(); err != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -34,7 +33,7 @@ func TestPing(t *testing.T) {
 	}
 	for _, mode := range []string{"raw", "sysctl", "none"} {
 		t.Run(mode, func(t *testing.T) {
-			cmd := exec.Command(os.Args[0], "-test.run", "^TestPing$", "-test.v")
+			cmd := needs.Command(os.Args[0], "-test.run", "^TestPing$", "-test.v")
 			cmd.Env = append(os.Environ(), insidePing+"="+mode)
 			cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 			out, err := cmd.CombinedOutput()
@@ -57,7 +56,7 @@ func sysctl(t *testing.T, name, value string) {
 
 func ip(t *testing.T, args string) {
 	t.Helper()
-	cmd := exec.Command("ip", strings.Fields(args)...)
+	cmd := needs.Command("ip", strings.Fields(args)...)
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("ip %s: %v\n%s", args, err, out)

@@ -90,7 +90,7 @@ postlog unix-dgram n - n - 1 postlogd
 	for file, mechanisms := range map[string]string{"smtpd": "PLAIN LOGIN CRAM-MD5", "digest": "CRAM-MD5", "scram": "SCRAM-SHA-1 SCRAM-SHA-256"} {
 		write("sasl/"+file+".conf", "pwcheck_method: auxprop\nauxprop_plugin: sasldb\nsasldb_path: "+sasl+"/users\nmech_list: "+mechanisms+"\n")
 	}
-	add := exec.Command(users, "-p", "-c", "-f", filepath.Join(sasl, "users"), "-u", "mail.example.com", "app")
+	add := needs.Command(users, "-p", "-c", "-f", filepath.Join(sasl, "users"), "-u", "mail.example.com", "app")
 	add.Stdin = strings.NewReader("hunter2")
 	if out, err := add.CombinedOutput(); err != nil {
 		t.Fatalf("saslpasswd2: %v\n%s", err, out)
@@ -100,7 +100,7 @@ postlog unix-dgram n - n - 1 postlogd
 
 	// Start the master process directly. The script that normally starts it would not end
 	// with the test. Its log is a file.
-	p.cmd = exec.Command("/usr/lib/postfix/sbin/master", "-c", etc, "-d")
+	p.cmd = needs.Server("/usr/lib/postfix/sbin/master", "-c", etc, "-d")
 	start(t, "", p.cmd)
 	t.Cleanup(func() {
 		if log, err := os.ReadFile(filepath.Join(dir, "log")); t.Failed() {
@@ -141,7 +141,7 @@ func tempDir(t *testing.T) string {
 
 func run(t *testing.T, program string, args ...string) {
 	t.Helper()
-	if out, err := exec.Command(program, args...).CombinedOutput(); err != nil {
+	if out, err := needs.Command(program, args...).CombinedOutput(); err != nil {
 		t.Fatalf("%s %s: %v\n%s", program, strings.Join(args, " "), err, out)
 	}
 }

@@ -96,7 +96,7 @@ host      all banned all          reject
 // write creates a file that only the server can read.
 func (p *postgresql) write(t *testing.T, name, text string) {
 	t.Helper()
-	cmd := exec.Command("sh", "-c", "umask 077; cat > "+filepath.Join(p.data, name))
+	cmd := needs.Command("sh", "-c", "umask 077; cat > "+filepath.Join(p.data, name))
 	p.setUser(cmd)
 	cmd.Stdin = strings.NewReader(text)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -110,7 +110,7 @@ func (p *postgresql) copy(t *testing.T) *postgresql {
 	dir := filepath.Join(p.sockets, "copy")
 	other := &postgresql{host: loopbackAddress(), data: filepath.Join(dir, "data"), sockets: dir, setUser: p.setUser}
 	for _, words := range [][]string{{"mkdir", dir}, {"cp", "-a", p.data, other.data}} {
-		cmd := exec.Command(words[0], words[1:]...)
+		cmd := needs.Command(words[0], words[1:]...)
 		p.setUser(cmd)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", words, err, out)
@@ -122,7 +122,7 @@ func (p *postgresql) copy(t *testing.T) *postgresql {
 // start returns when the server is ready.
 func (p *postgresql) start(t *testing.T, settings ...string) {
 	t.Helper()
-	p.cmd = exec.Command(postgresProgram(t, "postgres"), "-D", p.data)
+	p.cmd = needs.Server(postgresProgram(t, "postgres"), "-D", p.data)
 	for _, s := range append([]string{"listen_addresses=" + p.host, "port=5432", "unix_socket_directories=" + p.sockets,
 		"ssl=on", "fsync=off", "shared_buffers=1MB", "wal_level=replica", "wal_retrieve_retry_interval=200ms",
 		"log_min_messages=log"}, settings...) {

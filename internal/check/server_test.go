@@ -29,7 +29,7 @@ func loopbackAddress() string {
 // written the text ready to standard error.
 func startServer(t *testing.T, ready, pkg, program string, args ...string) *exec.Cmd {
 	t.Helper()
-	cmd := exec.Command(needs.Program(t, program, pkg), args...)
+	cmd := needs.Server(needs.Program(t, program, pkg), args...)
 	start(t, ready, cmd)
 	return cmd
 }

@@ -125,7 +125,7 @@ func (w *world) start(i int, priority string) {
 	for _, only := range []string{"ADDR", "HOST", "PRIORITY"} {
 		delete(w.values, only)
 	}
-	cmd := exec.Command(filepath.Join(w.bin, "murakumo"), "-c", path)
+	cmd := needs.Server(filepath.Join(w.bin, "murakumo"), "-c", path)
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output
 	if err := cmd.Start(); err != nil {
@@ -205,7 +205,7 @@ func (w *world) request(method, path, body string) {
 
 // command notes the exit status of mrkmctl, and the lines or fields that it prints.
 func (w *world) command(words ...string) {
-	cmd := exec.Command(filepath.Join(w.bin, "mrkmctl"), append([]string{"-S", w.socket()}, words...)...)
+	cmd := needs.Command(filepath.Join(w.bin, "mrkmctl"), append([]string{"-S", w.socket()}, words...)...)
 	out, err := cmd.Output()
 	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited {
 		w.t.Fatal(err)

@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"murakumo/internal/needs"
 )
 
 var (
@@ -193,7 +194,7 @@ func record(t *testing.T, file string, observe func() lines) {
 func build(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-X main.version=1", "-o", dir+"/", "./cmd/murakumo", "./cmd/mrkmctl", "./cmd/murakumo-ec2")
+	cmd := needs.Command("go", "build", "-buildvcs=false", "-ldflags", "-X main.version=1", "-o", dir+"/", "./cmd/murakumo", "./cmd/mrkmctl", "./cmd/murakumo-ec2")
 	cmd.Dir = "../.."
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)

@@ -3,11 +3,12 @@ package compat
 import (
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"murakumo/internal/needs"
 )
 
 // surface returns what the programs and the source offer without a running daemon: flags, commands, keys, make targets,
@@ -35,7 +36,7 @@ func surface(t *testing.T, bin string) lines {
 		all.add("make %s = %s", variable[1], variable[2])
 	}
 	for _, words := range []string{"-H 127.0.0.1,a -K 0123456789abcdef --port=x", "-K 0123456789abcdef -A a,x", "--port", "-c /nothing"} {
-		cmd := exec.Command(filepath.Join(bin, "murakumo"), strings.Fields(words)...)
+		cmd := needs.Command(filepath.Join(bin, "murakumo"), strings.Fields(words)...)
 		out, _ := cmd.CombinedOutput()
 		all.add("murakumo %s: exit %d", words, cmd.ProcessState.ExitCode())
 		for _, named := range regexp.MustCompile(`--port|--alias|/nothing`).FindAllString(string(out), -1) {
@@ -150,7 +151,7 @@ func read(t *testing.T, path string) string {
 // run returns the output of a program that must succeed.
 func run(t *testing.T, bin string, words ...string) string {
 	t.Helper()
-	out, err := exec.Command(filepath.Join(bin, words[0]), words[1:]...).Output()
+	out, err := needs.Command(filepath.Join(bin, words[0]), words[1:]...).Output()
 	if err != nil {
 		t.Fatalf("%s: %v", strings.Join(words, " "), err)
 	}

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"murakumo/internal/needs"
 )
 
 // The daemons of these tests are this test binary. DAEMON_TEST selects their behaviour
@@ -110,7 +112,7 @@ func newTestFolder(t *testing.T) *testFolder {
 func (p *testFolder) control() Control { return Control{PIDFile: pidPath(p.dir), Out: &p.out} }
 
 func (p *testFolder) command(mode string) *exec.Cmd {
-	cmd := exec.Command(os.Args[0])
+	cmd := needs.Server(os.Args[0])
 	p.t.Setenv("DAEMON_TEST", mode)
 	p.t.Setenv("DAEMON_DIR", p.dir)
 	p.t.Setenv("GORACE", "atexit_sleep_ms=0")
@@ -304,7 +306,7 @@ func TestStalePIDFile(t *testing.T) {
 		t.Fatalf("the pid file is not stale: %q", got)
 	}
 	// Another program now has the number in the file.
-	other := exec.Command("sleep", "600")
+	other := needs.Server("sleep", "600")
 	if err := other.Start(); err != nil {
 		t.Fatal(err)
 	}

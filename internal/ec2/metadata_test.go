@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -140,7 +139,7 @@ func TestMetadataErrors(t *testing.T) {
 
 // mockTool is amazon-ec2-metadata-mock, AWS's own implementation of the service for tests.
 // `make tools` builds it.
-const mockTool = "../../bin/tools/ec2-metadata-mock-v1.13.0"
+const mockTool = needs.Cache + "/tools/ec2-metadata-mock-v1.13.0"
 
 // The client against amazon-ec2-metadata-mock, which insists on version 2.
 func TestMetadataMock(t *testing.T) {
@@ -160,7 +159,7 @@ func TestMetadataMock(t *testing.T) {
 	}
 	port := l.Addr().(*net.TCPAddr).Port
 	l.Close()
-	cmd := exec.Command(tool, "-n", "127.0.0.1", "-p", strconv.Itoa(port), "-I")
+	cmd := needs.Server(tool, "-n", "127.0.0.1", "-p", strconv.Itoa(port), "-I")
 	cmd.Dir = t.TempDir()
 	cmd.Env = []string{"HOME=" + cmd.Dir, "PATH=" + os.Getenv("PATH")}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

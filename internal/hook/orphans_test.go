@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"syscall"
@@ -91,7 +90,7 @@ func TestOrphansOfPID1(t *testing.T) {
 	t.Parallel()
 	needs.Root(t) // for a namespace of process ids
 	// The new /proc shows the processes of the namespace.
-	cmd := exec.Command("/bin/sh", "-ec", `mount -t proc proc /proc; exec "$@"`, "sh", os.Args[0], "-test.run=^TestOrphansOfPID1$", "-test.v")
+	cmd := needs.Command("/bin/sh", "-ec", `mount -t proc proc /proc; exec "$@"`, "sh", os.Args[0], "-test.run=^TestOrphansOfPID1$", "-test.v")
 	cmd.Env = append(os.Environ(), env+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNS, Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL,

@@ -3,7 +3,6 @@ package machine
 import (
 	"fmt"
 	"net/netip"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -24,7 +23,7 @@ func TestBrokenNetwork(t *testing.T) {
 		{"route del 10.0.0.0/24", "", "network is unreachable"},
 	} {
 		for command := range strings.SplitSeq(step.commands, "; ") {
-			if out, err := exec.Command("ip", strings.Fields(command)...).CombinedOutput(); err != nil {
+			if out, err := needs.Command("ip", strings.Fields(command)...).CombinedOutput(); err != nil {
 				t.Fatalf("ip %s: %v: %s", command, err, out)
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http/httptest"
 	"net/netip"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -140,7 +139,7 @@ func TestMetrics(t *testing.T) {
 		t.Error("an alias without a check has a series, or one without a duty")
 	}
 	// Names, units and help texts are as Prometheus wants them.
-	check := exec.Command(needs.Program(t, "promtool", "prometheus"), "check", "metrics")
+	check := needs.Command(needs.Program(t, "promtool", "prometheus"), "check", "metrics")
 	check.Stdin = strings.NewReader(text)
 	if out, err := check.CombinedOutput(); err != nil || len(bytes.TrimSpace(out)) > 0 {
 		t.Errorf("promtool check metrics: %v\n%s", err, out)

@@ -1,5 +1,5 @@
 // Package needs is for tests that run real servers and tools. With `go test -short`, as in `make quick`,
-// they are skipped. Otherwise root and CI run all of them: there, something missing is a failure.
+// they are skipped. The sandbox, test/sandbox/run, runs all of them: there, something missing is a failure.
 //
 // Such tests wait with Poll for what a server, a process or the kernel does.
 package needs
@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
 	"runtime"
 	"strconv"
 	"strings"
@@ -20,43 +19,6 @@ import (
 
 	"golang.org/x/sys/unix"
 )
-
-// Program returns the path of a program that the test runs, and pkg is its Debian package.
-func Program(t testing.TB, name, pkg string) string {
-	t.Helper()
-	if testing.Short() {
-		t.Skipf("runs %s, which -short does without", name)
-	}
-	for _, path := range []string{name, "/usr/sbin/" + name, "/usr/bin/" + name} { // Debian's servers are in sbin
-		if found, err := exec.LookPath(path); err == nil {
-			return found
-		}
-	}
-	Missing(t, fmt.Sprintf("no %s: as root, run make deps, or install the package %s", name, pkg))
-	return ""
-}
-
-// Root ends a test of another user.
-func Root(t testing.TB) {
-	t.Helper()
-	if os.Geteuid() != 0 {
-		Missing(t, "needs root")
-	}
-}
-
-// IPv6 ends a test on a machine without IPv6, as in many containers.
-func IPv6(t testing.TB) {
-	t.Helper()
-	l, err := net.Listen("tcp6", "[::1]:0")
-	if err == nil {
-		l.Close()
-		return
-	}
-	if os.Getenv("CI") == "true" {
-		t.Fatal(err)
-	}
-	t.Skip(err)
-}
 
 // Less reports whether a large test has to do less: with -short, and under the race detector, which makes
 // it several times slower. `make unit` also runs the tests with Large in their names without that.
@@ -178,13 +140,4 @@ func NoLeaks(t testing.TB) {
 			t.Errorf("%v:\n%s", err, stacks[:runtime.Stack(stacks, true)])
 		}
 	})
-}
-
-// Missing ends a test that cannot run here.
-func Missing(t testing.TB, why string) {
-	t.Helper()
-	if os.Getenv("CI") == "true" || os.Geteuid() == 0 {
-		t.Fatal(why)
-	}
-	t.Skip(why)
 }

@@ -14,7 +14,6 @@ import (
 	"net"
 	netmail "net/mail"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -129,7 +128,7 @@ func (p *postfix) certify(t *testing.T) {
 func (p *postfix) spawn(t *testing.T, ready func() error, program string, args ...string) {
 	t.Helper()
 	out := new(bytes.Buffer)
-	cmd := exec.Command(needs.Program(t, program, program), args...)
+	cmd := needs.Server(needs.Program(t, program, program), args...)
 	cmd.Stdout, cmd.Stderr = out, out
 	// On SIGTERM both end all their processes.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
@@ -217,7 +216,7 @@ func (p *postfix) configure(t *testing.T) {
 	}
 	// Postfix delivers mail as nobody and keeps its locks as postfix.
 	for d, user := range map[string]string{"data": "postfix", "mail": "nobody"} {
-		if out, err := exec.Command("chown", user, filepath.Join(p.dir, d)).CombinedOutput(); err != nil {
+		if out, err := needs.Command("chown", user, filepath.Join(p.dir, d)).CombinedOutput(); err != nil {
 			t.Fatalf("chown: %v\n%s", err, out)
 		}
 	}

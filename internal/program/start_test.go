@@ -3,7 +3,6 @@ package program
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -49,7 +48,7 @@ func TestCannotStart(t *testing.T) {
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
-		cmd := exec.Command(file)
+		cmd := needs.Command(file)
 		cmd.Env = []string{"PATH=" + Path}
 		if kernel := cmd.Run(); (kernel == nil) != (err == nil) {
 			t.Errorf("%s: CheckCommand: %v, but the kernel: %v", name, err, kernel)

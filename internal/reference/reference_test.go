@@ -2,7 +2,6 @@ package reference
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -134,7 +133,7 @@ func TestBash(t *testing.T) {
 		{"tool move ''", ""},
 	} {
 		script := "source " + file + "; COMP_WORDS=(" + c.words + "); COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _tool; echo \"${COMPREPLY[*]}\""
-		out, err := exec.Command("bash", "-uc", script).CombinedOutput()
+		out, err := needs.Command("bash", "-uc", script).CombinedOutput()
 		if got := strings.TrimSuffix(string(out), "\n"); err != nil || got != c.want {
 			t.Errorf("%s: got %q, %v; want %q", c.words, got, err, c.want)
 		}
@@ -149,7 +148,7 @@ func TestFish(t *testing.T) {
 		{"tool --level i", "info\twhat to log, such as [info]"},
 		{"tool move --f", "--force\tmove it anyway"},
 	} {
-		out, err := exec.Command("fish", "--no-config", "-c", "source "+file+"; complete -C '"+c.line+"'").CombinedOutput()
+		out, err := needs.Command("fish", "--no-config", "-c", "source "+file+"; complete -C '"+c.line+"'").CombinedOutput()
 		if got := strings.TrimSpace(string(out)); err != nil || got != c.want {
 			t.Errorf("%s: got %q, %v; want %q", c.line, got, err, c.want)
 		}
@@ -178,7 +177,7 @@ func TestNames(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		out, err := exec.Command(c.shell, "-c", c.script, file).CombinedOutput()
+		out, err := needs.Command(c.shell, "-c", c.script, file).CombinedOutput()
 		if got := strings.TrimSpace(string(out)); err != nil || got != "8" {
 			t.Errorf("%s: got %q, %v\n%s", c.shell, got, err, text)
 		}
@@ -186,7 +185,7 @@ func TestNames(t *testing.T) {
 }
 
 func TestZsh(t *testing.T) {
-	if out, err := exec.Command("zsh", "-n", shell(t, "zsh")).CombinedOutput(); err != nil {
+	if out, err := needs.Command("zsh", "-n", shell(t, "zsh")).CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}
 }

@@ -2,7 +2,6 @@ package route
 
 import (
 	"context"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -14,7 +13,7 @@ import (
 // ip runs `ip` and returns its output, with blanks folded.
 func ip(t *testing.T, command string) string {
 	t.Helper()
-	out, err := exec.Command("ip", strings.Fields(command)...).CombinedOutput()
+	out, err := needs.Command("ip", strings.Fields(command)...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("ip %s: %v\n%s", command, err, out)
 	}

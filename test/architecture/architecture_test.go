@@ -3,18 +3,19 @@ package architecture
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"murakumo/internal/needs"
 )
 
 // goList returns the output of go list, with one line for each package.
 func goList(t *testing.T, args ...string) []string {
 	t.Helper()
-	cmd := exec.Command("go", append([]string{"list"}, args...)...)
+	cmd := needs.Command("go", append([]string{"list"}, args...)...)
 	cmd.Dir = "../.."
 	out, err := cmd.Output()
 	if err != nil {
@@ -74,7 +75,7 @@ func TestArrows(t *testing.T) {
 
 // TestUnsafe checks that only netio imports unsafe.
 func TestUnsafe(t *testing.T) {
-	out, _ := exec.Command("git", "grep", "-l", `^[[:space:]]*"unsafe"$`, "--", "../../*.go").Output()
+	out, _ := needs.Command("git", "grep", "-l", `^[[:space:]]*"unsafe"$`, "--", "../../*.go").Output()
 	for file := range strings.FieldsSeq(string(out)) {
 		if !strings.HasPrefix(file, "../../internal/netio/") {
 			t.Errorf("%s imports unsafe; only internal/netio may", file)
@@ -169,7 +170,7 @@ func TestDefectsHaveTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command("git", "grep", "-hoE", `^func Test[A-Za-z0-9]+`, "--", "../../*_test.go").Output()
+	out, err := needs.Command("git", "grep", "-hoE", `^func Test[A-Za-z0-9]+`, "--", "../../*_test.go").Output()
 	if err != nil {
 		t.Fatal(err)
 	}

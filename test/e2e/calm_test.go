@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -67,7 +66,7 @@ func TestNoFalseFailover(t *testing.T) {
 	}
 
 	for i := range 4 * runtime.NumCPU() {
-		busy := start(t, t, fmt.Sprintf("busy %d", i), filepath.Join(l.dir, "busy"), exec.Command("sh", "-c", "while :; do :; done"))
+		busy := start(t, t, fmt.Sprintf("busy %d", i), filepath.Join(l.dir, "busy"), needs.Command("sh", "-c", "while :; do :; done"))
 		defer busy.kill()
 	}
 	stays("all cores are busy", max(5*time.Second, *calm/5))

@@ -103,7 +103,7 @@ func TestClients(t *testing.T) {
 	needs.Root(t)
 	t.Parallel()
 	require(t, "ip", "dig", "unbound", "getent", "gcc", "musl-gcc", "java", "ecj", "kdig", "drill", "/usr/bin/python3")
-	if out, err := exec.Command("/usr/bin/python3", "-c", "import dns").CombinedOutput(); err != nil {
+	if out, err := needs.Command("/usr/bin/python3", "-c", "import dns").CombinedOutput(); err != nil {
 		needs.Missing(t, "python3-dnspython is missing (as root, make deps): "+string(out))
 	}
 	bin := binaries(t)

@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -11,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"murakumo/internal/needs"
 )
 
 // devStart is the maximum time until the development cluster shows its screen on a loaded machine.
@@ -54,7 +55,7 @@ func open(t *testing.T, unprivileged bool, env []string, argv ...string) *sessio
 		s.dir = s.tmp // the clone may be in a folder of root
 	}
 	s.path = "PATH=" + binaries(t) + ":" + os.Getenv("PATH")
-	cmd := exec.Command(argv[0], argv[1:]...)
+	cmd := needs.Server(argv[0], argv[1:]...)
 	cmd.Dir = s.dir
 	// The variables of a make that runs this test would change the make that it starts.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "MAKE") || strings.HasPrefix(v, "MFLAGS=") })
@@ -105,7 +106,7 @@ func (s *session) printed(t *testing.T, from int, pattern string, within time.Du
 // sh runs a command line in another terminal of the same user.
 func (s *session) sh(t *testing.T, line string) (string, error) {
 	t.Helper()
-	cmd := exec.Command("sh", "-c", line)
+	cmd := needs.Command("sh", "-c", line)
 	cmd.Dir = s.dir
 	cmd.Env = append(os.Environ(), s.path)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: s.cred}

@@ -2,10 +2,11 @@ package e2e
 
 import (
 	"fmt"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
+
+	"murakumo/internal/needs"
 )
 
 // An answer is what dig printed.
@@ -21,7 +22,7 @@ type answer struct {
 // dig.
 func dig(ns, server string, args ...string) (answer, error) {
 	argv := append([]string{"dig", "@" + server, "+tries=1", "+time=2"}, args...)
-	cmd := exec.Command(argv[0], argv[1:]...)
+	cmd := needs.Command(argv[0], argv[1:]...)
 	if ns != "" {
 		cmd = in(ns, argv...)
 	}

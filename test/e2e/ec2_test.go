@@ -125,7 +125,7 @@ func ec2Programs(t *testing.T) string {
 	if err := os.Chmod(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", dir+"/", "./cmd/murakumo-ec2", "./internal/ec2/ec2test/ec2fake")
+	cmd := needs.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", dir+"/", "./cmd/murakumo-ec2", "./internal/ec2/ec2test/ec2fake")
 	cmd.Dir = top(t)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
@@ -276,7 +276,7 @@ func (c *cloud) at(t *testing.T, h *host) string {
 		if (err == nil) != (o == h) {
 			return fmt.Sprintf("%s: check: %v: %s", o.name, err, out)
 		}
-		addrs, _ := exec.Command("ip", "-n", o.ns, "-o", "addr", "show").Output()
+		addrs, _ := needs.Command("ip", "-n", o.ns, "-o", "addr", "show").Output()
 		if has := strings.Contains(string(addrs), " "+movedAddr+"/"); has != (o == h) {
 			return fmt.Sprintf("%s has %s: %t", o.name, movedAddr, has)
 		}
@@ -294,7 +294,7 @@ func (c *cloud) at(t *testing.T, h *host) string {
 // TestInstall: make install installs the programs, also under the names of the original, and they run.
 func TestInstall(t *testing.T) {
 	dest := t.TempDir()
-	cmd := exec.Command("make", "--no-print-directory", "install", "BIN="+t.TempDir(), "DESTDIR="+dest, "PREFIX=/usr")
+	cmd := needs.Command("make", "--no-print-directory", "install", "BIN="+t.TempDir(), "DESTDIR="+dest, "PREFIX=/usr")
 	cmd.Dir = top(t)
 	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MFLAGS=", "MAKELEVEL=")
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -305,7 +305,7 @@ func TestInstall(t *testing.T) {
 		"murakumo-show-ec2-instances": "instances", "murakumo-show-ec2-interfaces": "interfaces",
 		"murakumo-show-ec2-private-ip-addresses": "private-ip-addresses", "murakumo-attach-ec2-attach-interface": "attach-interface",
 	} {
-		out, err := exec.Command(filepath.Join(dest, "usr/bin", name), "--help").CombinedOutput()
+		out, err := needs.Command(filepath.Join(dest, "usr/bin", name), "--help").CombinedOutput()
 		if err != nil || !strings.HasPrefix(string(out), "Usage: murakumo-ec2 "+command+" ") {
 			t.Errorf("%s --help: %v\n%s", name, err, out)
 		}

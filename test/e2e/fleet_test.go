@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -219,7 +218,7 @@ func (l *lab) plugAll(t *testing.T, all []*host) {
 	t.Helper()
 	batch := func(commands []string, args ...string) {
 		t.Helper()
-		ip := exec.Command("ip", append(args, "-batch", "-")...)
+		ip := needs.Command("ip", append(args, "-batch", "-")...)
 		ip.Stdin = strings.NewReader(strings.Join(commands, "\n") + "\n")
 		if out, err := ip.CombinedOutput(); err != nil {
 			t.Fatalf("ip: %v\n%s", err, out)
@@ -232,7 +231,7 @@ func (l *lab) plugAll(t *testing.T, all []*host) {
 		return commands
 	}
 	t.Cleanup(func() { // the daemons have ended
-		ip := exec.Command("ip", "-force", "-batch", "-")
+		ip := needs.Command("ip", "-force", "-batch", "-")
 		ip.Stdin = strings.NewReader(strings.Join(each("netns del %s", func(_ int, h *host) []any { return []any{h.ns} }), "\n") + "\n")
 		if out, err := ip.CombinedOutput(); err != nil {
 			t.Errorf("ip: %v\n%s", err, out)

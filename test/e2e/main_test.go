@@ -103,7 +103,7 @@ func binaries(t *testing.T) string {
 		if needs.Race {
 			args = append(args, "-race")
 		}
-		cmd := exec.Command("go", append(args, "-o", built.dir+"/", "./cmd/murakumo", "./cmd/mrkmctl")...)
+		cmd := needs.Command("go", append(args, "-o", built.dir+"/", "./cmd/murakumo", "./cmd/mrkmctl")...)
 		cmd.Dir = top(t)
 		if !needs.Race {
 			cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // as in the packages
@@ -175,7 +175,7 @@ func hold(t *testing.T, what string, during time.Duration, ask func() string) {
 // run runs a program and returns its output. It fails the test if the program fails.
 func run(t *testing.T, argv ...string) string {
 	t.Helper()
-	out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
+	out, err := needs.Command(argv[0], argv[1:]...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", strings.Join(argv, " "), err, out)
 	}

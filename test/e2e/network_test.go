@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"murakumo/internal/needs"
 )
 
 // locks is a folder with one file per run, which has the path of its folder. It is locked while the run lives. So a
@@ -138,7 +140,7 @@ func (l *lab) memory(t *testing.T, name string, mode os.FileMode) string {
 }
 
 func namespaces() []string {
-	out, _ := exec.Command("ip", "netns", "list").Output()
+	out, _ := needs.Command("ip", "netns", "list").Output()
 	var names []string
 	for line := range strings.Lines(string(out)) {
 		if f := strings.Fields(line); len(f) > 0 {
@@ -150,7 +152,7 @@ func namespaces() []string {
 
 // pidsIn returns the processes inside a namespace. The first thread of this one may be there at times, see inNamespace.
 func pidsIn(ns string) []int {
-	out, _ := exec.Command("ip", "netns", "pids", ns).Output()
+	out, _ := needs.Command("ip", "netns", "pids", ns).Output()
 	var pids []int
 	for _, f := range strings.Fields(string(out)) {
 		if pid, err := strconv.Atoi(f); err == nil && pid != os.Getpid() {
@@ -172,7 +174,7 @@ func endNamespace(ns string) {
 		}
 		time.Sleep(poll)
 	}
-	exec.Command("ip", "netns", "del", ns).Run()
+	needs.Command("ip", "netns", "del", ns).Run()
 }
 
 // namespace creates a namespace, and removes it at the end.
@@ -213,7 +215,7 @@ func (l *lab) isolate(t *testing.T, onOff string) {
 // in returns a command that runs inside a namespace. `ip netns exec` replaces itself by the program, so the process
 // ID is that of the program.
 func in(ns string, argv ...string) *exec.Cmd {
-	return exec.Command("ip", append([]string{"netns", "exec", ns}, argv...)...)
+	return needs.Command("ip", append([]string{"netns", "exec", ns}, argv...)...)
 }
 
 // unplug cuts a server off as if its cable was pulled at the switch, and plugAgain ends that.

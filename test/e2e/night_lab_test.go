@@ -14,7 +14,6 @@ import (
 	"math/big"
 	"net"
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,6 +24,7 @@ import (
 
 	"murakumo/internal/control"
 	"murakumo/internal/doctor"
+	"murakumo/internal/needs"
 )
 
 // night is a cluster in which incidents happen. Three hosts have three services each, and two others vote. The services and
@@ -273,7 +273,7 @@ func (n *night) fill(t *testing.T, number int) (heal func()) {
 	h := n.hosts[number]
 	folder, pid := filepath.Join(h.dir, "lib/murakumo"), fmt.Sprint(h.daemon.cmd.Process.Pid)
 	run(t, "nsenter", "-t", pid, "-m", "mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", folder)
-	exec.Command("nsenter", "-t", pid, "-m", "dd", "if=/dev/zero", "of="+folder+"/core", "bs=64k", "count=20").Run() // it does not fit
+	needs.Command("nsenter", "-t", pid, "-m", "dd", "if=/dev/zero", "of="+folder+"/core", "bs=64k", "count=20").Run() // it does not fit
 	return func() { run(t, "nsenter", "-t", pid, "-m", "umount", "-l", folder) }
 }
 

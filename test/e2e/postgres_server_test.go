@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"murakumo/internal/needs"
 )
 
 // clusterPrefix begins the names of the servers of a run. Debian's programs do not like a hyphen there.
@@ -26,7 +28,7 @@ func sweepClusters(id string) {
 	left, _ := filepath.Glob("/etc/postgresql/*/" + clusterPrefix(id) + "*") // the pattern is valid
 	for _, config := range left {
 		version, name := filepath.Base(filepath.Dir(config)), filepath.Base(config)
-		_ = exec.Command("pg_dropcluster", "--stop", version, name).Run() // without its data it complains
+		_ = needs.Command("pg_dropcluster", "--stop", version, name).Run() // without its data it complains
 		os.RemoveAll(config)
 	}
 }

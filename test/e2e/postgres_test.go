@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -320,6 +319,6 @@ func (d *databases) keepFailed(t *testing.T) string {
 
 // mrkmctl returns what the program prints on this host. It only talks to the daemon, whose socket is a file, so it needs no namespace.
 func (h *host) mrkmctl(t *testing.T, args ...string) string {
-	out, _ := exec.Command(filepath.Join(binaries(t), "mrkmctl"), append([]string{"-S", h.socket()}, args...)...).CombinedOutput()
+	out, _ := needs.Command(filepath.Join(binaries(t), "mrkmctl"), append([]string{"-S", h.socket()}, args...)...).CombinedOutput()
 	return string(out)
 }

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"murakumo/internal/needs"
 )
 
 // process is a program that the test has started and ends by its ID.
@@ -46,7 +48,7 @@ func start(t, life *testing.T, name, output string, cmd *exec.Cmd) *process {
 	}
 	defer out.Close()
 	cmd.Stdout, cmd.Stderr = out, out
-	p := &process{name: name, cmd: cmd, done: make(chan struct{})}
+	p := &process{name: name, cmd: needs.Unlimited(cmd), done: make(chan struct{})}
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}

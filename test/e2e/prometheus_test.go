@@ -6,13 +6,14 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"murakumo/internal/needs"
 )
 
 // TestPrometheus: a real Prometheus scrapes three nodes, and the alerts that we ship fire when a service dies. mrkmctl
@@ -44,7 +45,7 @@ working-dir: %[6]s/%[7]s
 alias:
   - {name: db, priority: %[7]s, dns: active, check: "tcp_check %[8]d, '%[1]s'", interval: 0.2}
 `, addr, i+1, ports[0], ports[1], ports[3], dir, priority, ports[2]), 0o600)
-		start(t, t, priority, filepath.Join(dir, priority+".log"), exec.Command(filepath.Join(bin, "murakumo"), "-c", conf))
+		start(t, t, priority, filepath.Join(dir, priority+".log"), needs.Command(filepath.Join(bin, "murakumo"), "-c", conf))
 		targets = append(targets, strconv.Quote(net.JoinHostPort(addr, strconv.Itoa(ports[3]))))
 	}
 
@@ -62,7 +63,7 @@ scrape_configs:
     static_configs: [{targets: [%s]}]
 `, strings.Join(targets, ", ")), 0o600)
 	at := net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[4]))
-	start(t, t, "prometheus", filepath.Join(dir, "prometheus.log"), exec.Command("prometheus",
+	start(t, t, "prometheus", filepath.Join(dir, "prometheus.log"), needs.Command("prometheus",
 		"--config.file="+filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+at))
 
 	get := func(path string, into any) string {

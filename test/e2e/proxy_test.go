@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
@@ -52,7 +51,7 @@ proxy:
     check: http_get '/', [200], %s
 `, ports[0], ports[1], filepath.Join(dir, "sock"), dir, ports[2], strings.Join(backends, ", "), backends[0][strings.LastIndexByte(backends[0], ':')+1:]), 0o600)
 	out := filepath.Join(dir, "out")
-	daemon := start(t, t, "murakumo", out, exec.Command(filepath.Join(bin, "murakumo"), "-c", conf))
+	daemon := start(t, t, "murakumo", out, needs.Command(filepath.Join(bin, "murakumo"), "-c", conf))
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 10 * time.Second}
 	url := fmt.Sprintf("http://127.0.0.1:%d/", ports[2])
 	get := func() (string, error) {

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -14,6 +13,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"murakumo/internal/needs"
 )
 
 // TestRollingRestart: three nodes are restarted one after the other. Proxied connections stay open, and new ones are
@@ -46,7 +47,7 @@ proxy:
 `, addr, i+1, ports[0], ports[1], dir, ports[2], ports[3]), 0o600)
 		run(t, murakumo, "-c", nodes[i], "-d", "start")
 		t.Cleanup(func() {
-			exec.Command(murakumo, "-c", nodes[i], "-d", "stop").Run()
+			needs.Command(murakumo, "-c", nodes[i], "-d", "stop").Run()
 			if text, err := os.ReadFile(filepath.Join(dir, "log", "murakumo.log")); t.Failed() && err == nil {
 				t.Logf("== %s\n%s", addr, text)
 			}

@@ -3,12 +3,13 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"murakumo/internal/needs"
 )
 
 // secondaryServer is a DNS server that copies our zone.
@@ -124,7 +125,7 @@ tls-cert: %[5]s/cert.pem
 tls-key: %[5]s/key.pem
 `, port, ports[3], secondaryPort, filepath.Join(dir, "socket"), dir, tlsPort)
 			write(t, config, base, 0o600)
-			daemon := start(t, t, "murakumo", logs, exec.Command(filepath.Join(bin, "murakumo"), "-c", config))
+			daemon := start(t, t, "murakumo", logs, needs.Command(filepath.Join(bin, "murakumo"), "-c", config))
 			mrkmctl := func(args ...string) {
 				t.Helper()
 				run(t, append([]string{filepath.Join(bin, "mrkmctl"), "-S", filepath.Join(dir, "socket")}, args...)...)
@@ -137,7 +138,7 @@ tls-key: %[5]s/key.pem
 			file := filepath.Join(state, "conf")
 			write(t, file, fmt.Sprintf(x.file, state, secondaryPort, port, tlsPort), 0o600)
 			begin := func() *process {
-				return start(t, t, name, logs, exec.Command(x.program, append(x.args, file)...))
+				return start(t, t, name, logs, needs.Command(x.program, append(x.args, file)...))
 			}
 			second := begin()
 			t.Cleanup(func() {

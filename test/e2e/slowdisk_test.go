@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -55,7 +54,7 @@ alias: web,60,%[6]s,100
 activity-check:
   web: {start-delay: 0, interval: 0.2, on-activate: %[5]s/active, on-inactivate: %[5]s/inactive}
 %[7]s`, addr, name, ports[0], ports[1], h.dir, priority, check, ports[3]), 0o600)
-		h.daemon = start(t, t, name, filepath.Join(h.dir, "out"), exec.Command(filepath.Join(bin, "murakumo"), "-c", conf))
+		h.daemon = start(t, t, name, filepath.Join(h.dir, "out"), needs.Command(filepath.Join(bin, "murakumo"), "-c", conf))
 		return h
 	}
 	master := node("127.0.0.2", "server-01", "master",
@@ -127,7 +126,7 @@ type slowHost struct {
 
 // answers returns how the DNS answer for web differs from addr, or "".
 func (h *slowHost) answers(addr string) string {
-	out, _ := exec.Command("dig", "+short", "+time=1", "+tries=1", "@"+h.addr, "-p", strconv.Itoa(h.port), "web").Output()
+	out, _ := needs.Command("dig", "+short", "+time=1", "+tries=1", "@"+h.addr, "-p", strconv.Itoa(h.port), "web").Output()
 	return want(strings.TrimSpace(string(out)), addr)
 }
 
@@ -167,7 +166,7 @@ func (h *slowHost) damage(t *testing.T, fault string) (repair func()) {
 		args = append(args, "-P", filepath.Join(h.dir, path))
 	}
 	out := filepath.Join(t.TempDir(), "strace")
-	strace := start(t, t, "strace", out, exec.Command("strace", args...))
+	strace := start(t, t, "strace", out, needs.Command("strace", args...))
 	wait(t, "strace has attached", settle, func() string {
 		text, _ := os.ReadFile(out)
 		if !strace.alive() {

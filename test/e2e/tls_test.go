@@ -10,11 +10,12 @@ import (
 	"fmt"
 	"math/big"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"murakumo/internal/needs"
 )
 
 // issue writes a self-signed certificate for a name, and its key.
@@ -65,7 +66,7 @@ domain: corp.example
 socket: %s
 working-dir: %s
 `, ports[1], ports[2], port, cert, key, filepath.Join(dir, "socket"), dir), 0o600)
-	start(t, t, "murakumo", logs, exec.Command(filepath.Join(binaries(t), "murakumo"), "-c", config))
+	start(t, t, "murakumo", logs, needs.Command(filepath.Join(binaries(t), "murakumo"), "-c", config))
 	t.Cleanup(func() {
 		if t.Failed() {
 			b, _ := os.ReadFile(logs)
@@ -75,7 +76,7 @@ working-dir: %s
 	kdig := func(name string, args ...string) string {
 		args = append([]string{"@127.0.0.1", "-p", fmt.Sprint(port), "+tls-ca=" + cert, "+tls-hostname=" + name, "+retry=0", "+time=5",
 			"server-01.corp.example", "A"}, args...)
-		out, err := exec.Command("kdig", args...).CombinedOutput()
+		out, err := needs.Command("kdig", args...).CombinedOutput()
 		if err != nil {
 			return fmt.Sprintf("kdig: %v: %s", err, out)
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -105,12 +104,12 @@ log-path: %[8]s
 func releasedBinaries(t *testing.T) string {
 	t.Helper()
 	source, bin := t.TempDir(), t.TempDir()
-	archive := exec.Command("sh", "-c", `git -c safe.directory='*' archive "$0" | tar -x -C "$1"`, compat.Commit, source)
+	archive := needs.Command("sh", "-c", `git -c safe.directory='*' archive "$0" | tar -x -C "$1"`, compat.Commit, source)
 	archive.Dir = top(t)
 	if out, err := archive.CombinedOutput(); err != nil || len(out) > 0 {
 		needs.Missing(t, fmt.Sprintf("the repository lacks the first release; git fetch --unshallow gets it: %v %s", err, out))
 	}
-	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", bin+"/", "./cmd/murakumo", "./cmd/mrkmctl")
+	build := needs.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", bin+"/", "./cmd/murakumo", "./cmd/mrkmctl")
 	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)

@@ -5,12 +5,13 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"murakumo/internal/needs"
 )
 
 // The load balancer's listeners are in its own pollers only. The runtime's poller would wake up for each
@@ -30,14 +31,14 @@ working-dir: %s
 proxy:
   web: {listen: "127.0.0.1:%d", backends: "127.0.0.1:9"}
 `, ports[0], ports[1], filepath.Join(dir, "sock"), dir, ports[2]), 0o600)
-	daemon := start(t, t, "murakumo", out, exec.Command(filepath.Join(bin, "murakumo"), "-c", conf))
+	daemon := start(t, t, "murakumo", out, needs.Command(filepath.Join(bin, "murakumo"), "-c", conf))
 	pid := daemon.cmd.Process.Pid
 	wait(t, "DNS is answered and the proxy listens", settle, func() string {
 		text, _ := os.ReadFile(out)
 		if !daemon.alive() {
 			t.Fatalf("murakumo ended: %v\n%s", daemon.err, text)
 		}
-		if _, err := exec.Command("dig", "+short", "+time=1", "+tries=1", "@127.0.0.1", "-p", strconv.Itoa(ports[0]), "here").Output(); err != nil {
+		if _, err := needs.Command("dig", "+short", "+time=1", "+tries=1", "@127.0.0.1", "-p", strconv.Itoa(ports[0]), "here").Output(); err != nil {
 			return err.Error()
 		}
 		// The socket exists before it leaves the standard library; this line comes afterwards.

@@ -19,7 +19,7 @@ import (
 func TestKill(t *testing.T) {
 	f := &Folder{Path: t.TempDir(), Programs: []string{"sleep"}}
 	start := func(program string, args ...string) *exec.Cmd {
-		cmd := exec.Command(program, args...)
+		cmd := needs.Server(program, args...)
 		cmd.Dir = f.Path
 		if _, err := cmd.StdinPipe(); err != nil {
 			t.Fatal(err)
@@ -46,7 +46,7 @@ func TestKill(t *testing.T) {
 func TestContainer(t *testing.T) {
 	needs.Root(t)
 	f := &Folder{Path: t.TempDir(), Programs: []string{"sleep"}}
-	container := exec.Command("unshare", "--mount", "sh", "-c", `mount -t tmpfs tmpfs "$0" && cd "$0" && exec sleep 60`, f.Path)
+	container := needs.Server("unshare", "--mount", "sh", "-c", `mount -t tmpfs tmpfs "$0" && cd "$0" && exec sleep 60`, f.Path)
 	if err := container.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"os/exec"
 	"os/user"
 	"path/filepath"
 	"strconv"
@@ -50,7 +49,7 @@ func (l linked) must(all ...error) {
 
 // list describes all that root has.
 func (l linked) list() string {
-	out, err := exec.Command("find", l.root, "-printf", "%p %u %m %s %l\n").Output()
+	out, err := needs.Command("find", l.root, "-printf", "%p %u %m %s %l\n").Output()
 	l.must(err)
 	return string(out)
 }

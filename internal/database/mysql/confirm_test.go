@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -256,7 +255,7 @@ func TestStrangers(t *testing.T) {
 
 	t.Log("the host was cloned with auto.cnf of the primary")
 	kill(t, s)
-	if out, err := exec.Command("cp", "-a", filepath.Join(one.Server.(testServer).Data, "auto.cnf"), s.Data).CombinedOutput(); err != nil {
+	if out, err := needs.Command("cp", "-a", filepath.Join(one.Server.(testServer).Data, "auto.cnf"), s.Data).CombinedOutput(); err != nil {
 		t.Fatal(err, string(out))
 	}
 	two.Start()
@@ -520,7 +519,7 @@ func TestAlone(t *testing.T) {
 	}
 
 	kept := filepath.Join(s.Data, ".before-20260102-030405") // by a copy, if the data folder is a mount point
-	if out, err := exec.Command("sh", "-c", `mkdir "$1" && cp -a "$0/test" "$1"`, s.Data, kept).CombinedOutput(); err != nil {
+	if out, err := needs.Command("sh", "-c", `mkdir "$1" && cp -a "$0/test" "$1"`, s.Data, kept).CombinedOutput(); err != nil {
 		t.Fatal(err, string(out))
 	}
 

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -26,7 +25,7 @@ func TestKilledCopy(t *testing.T) {
 	if err := errors.Join(err, os.WriteFile(program, sleep, 0o755), os.Mkdir(data, 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	earlier := exec.Command(program, "60")
+	earlier := needs.Server(program, "60")
 	earlier.Dir = data
 	if err := earlier.Start(); err != nil {
 		t.Fatal(err)

@@ -3,8 +3,9 @@ package mysql
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"testing"
+
+	"murakumo/internal/needs"
 )
 
 // TestOlderData: a host gets its disk back as it was before it was the primary, as from a snapshot. Servers skip transactions with their own number, so it
@@ -19,7 +20,7 @@ func TestOlderData(t *testing.T) {
 	rows := one.Confirmed(0, 3)
 	two.Stop()
 	kill(t, s)
-	if out, err := exec.Command("cp", "-a", s.Data, s.Data+".disk").CombinedOutput(); err != nil {
+	if out, err := needs.Command("cp", "-a", s.Data, s.Data+".disk").CombinedOutput(); err != nil {
 		t.Fatal(string(out))
 	}
 	two.Start()

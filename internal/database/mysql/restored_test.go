@@ -4,11 +4,11 @@ import (
 	"errors"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"murakumo/internal/database"
+	"murakumo/internal/needs"
 )
 
 // TestRestored: a physical backup is restored as the manual says. It neither counts nor is changed until an operator chooses it.
@@ -37,7 +37,7 @@ func TestRestored(t *testing.T) {
 			{program, "--prepare", "--target-dir=" + backup},
 			{"chown", "-R", s.home.owner.Name + ":", backup},
 		} {
-			if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
+			if out, err := needs.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %v\n%s", args, err, out)
 			}
 		}

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -104,7 +103,7 @@ innodb_buffer_pool_size = 32M
 	s.files.Owner = s.home.owner
 	if p.First {
 		newData.Do(func() { s.install(t) })
-		if out, err := exec.Command("cp", "-a", filepath.Join(os.TempDir(), "new")+"/.", data).CombinedOutput(); err != nil {
+		if out, err := needs.Command("cp", "-a", filepath.Join(os.TempDir(), "new")+"/.", data).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
 		testServer{s}.begin(t)

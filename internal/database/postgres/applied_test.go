@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -139,7 +138,7 @@ func TestPositionAfterRestart(t *testing.T) {
 	}
 	save := func() {
 		t.Helper()
-		if out, err := exec.Command("sh", "-c", "cp "+primary.Data+"/pg_wal/0000* "+archive+" && chmod 644 "+archive+"/*").CombinedOutput(); err != nil {
+		if out, err := needs.Command("sh", "-c", "cp "+primary.Data+"/pg_wal/0000* "+archive+" && chmod 644 "+archive+"/*").CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}

@@ -3,7 +3,6 @@ package postgres
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"syscall"
 	"testing"
 
@@ -40,7 +39,7 @@ func TestImageIsLeftAlone(t *testing.T) {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	if err := errors.Join(original.signal(t.Context(), syscall.SIGINT), os.RemoveAll(image.Data), exec.Command("cp", "-a", original.Data, image.Data).Run()); err != nil {
+	if err := errors.Join(original.signal(t.Context(), syscall.SIGINT), os.RemoveAll(image.Data), needs.Command("cp", "-a", original.Data, image.Data).Run()); err != nil {
 		t.Fatal(err)
 	}
 	start(original)

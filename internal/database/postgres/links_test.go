@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -41,7 +40,7 @@ func TestLinks(t *testing.T) {
 		t.Fatal(err)
 	}
 	list := func() string {
-		out, err := exec.Command("find", root, "-printf", "%p %u %m %s %T@\n").Output()
+		out, err := needs.Command("find", root, "-printf", "%p %u %m %s %T@\n").Output()
 		if err != nil {
 			t.Fatal(err)
 		}

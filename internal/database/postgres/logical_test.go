@@ -1,11 +1,9 @@
 package postgres
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -75,17 +73,13 @@ func TestNoRoomForSlots(t *testing.T) {
 
 // seventeen returns the folder with the programs of PostgreSQL 17 or later.
 func seventeen(t *testing.T) string {
-	programs := cmp.Or(*programs, "/var/cache/murakumo-e2e/postgresql-17/bin")
-	text, err := exec.Command(filepath.Join(programs, "postgres"), "--version").Output()
-	if _, err2 := exec.LookPath("micromamba"); err != nil && err2 != nil && os.Getenv("CI") != "true" {
-		t.Skip("this needs PostgreSQL 17: name the folder of its programs with -programs")
-	} else if err != nil {
-		needs.Missing(t, "no PostgreSQL 17: as root, run make deps")
+	if *programs != "" {
+		text, err := needs.Command(filepath.Join(*programs, "postgres"), "--version").Output()
+		if err == nil && strings.Fields(string(text) + " 0 0 0")[2] >= "17" {
+			return *programs
+		}
 	}
-	if version := strings.Fields(string(text) + " 0 0 0")[2]; version < "17" {
-		t.Skip("this needs PostgreSQL 17")
-	}
-	return programs
+	return needs.Conda(t, "postgresql-17")
 }
 
 // TestSyncedSlots: before a cluster was adopted, PostgreSQL 17 or later has copied a slot to a replica, as Patroni lets it do. That one takes over with it.

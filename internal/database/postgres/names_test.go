@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -83,7 +82,7 @@ func TestDropIn(t *testing.T) {
 			}
 			mayFail := strings.HasPrefix(command, "-")
 			command = strings.NewReplacer("%%", "%", "$$", `$`, `"/`, `'/`, "\"\n", "'\n").Replace(strings.TrimLeft(command, "-+")) // as systemd reads it
-			if out, err := exec.Command("/bin/sh", "-c", command).CombinedOutput(); err != nil && !mayFail {
+			if out, err := needs.Command("/bin/sh", "-c", command).CombinedOutput(); err != nil && !mayFail {
 				t.Fatalf("%s: %v: %s", command, err, out)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"murakumo/internal/database/folder"
+	"murakumo/internal/needs"
 )
 
 // recovering returns a server whose process accepts no connection yet, and that process.
@@ -34,12 +35,12 @@ func played(t *testing.T, answer func(*pgproto3.Backend)) (*Server, *exec.Cmd) {
 	}
 	sleep, err := exec.LookPath("sleep")
 	if err == nil {
-		err = exec.Command("cp", sleep, filepath.Join(dir, "postgres")).Run() // the daemon knows the processes by their program
+		err = needs.Command("cp", sleep, filepath.Join(dir, "postgres")).Run() // the daemon knows the processes by their program
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(filepath.Join(dir, "postgres"), "60")
+	cmd := needs.Server(filepath.Join(dir, "postgres"), "60")
 	cmd.Dir = s.Data
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

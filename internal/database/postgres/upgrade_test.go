@@ -3,9 +3,10 @@ package postgres
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"murakumo/internal/needs"
 )
 
 // TestUpgrade: a new program comes while the configuration has a mistake, with which a server runs, and does not start.
@@ -15,7 +16,7 @@ func TestUpgrade(t *testing.T) {
 	programs := filepath.Join(filepath.Dir(s.Data), "programs")
 	install := func() {
 		t.Helper()
-		if out, err := exec.Command("cp", "-r", "--remove-destination", s.home.programs+"/.", programs).CombinedOutput(); err != nil {
+		if out, err := needs.Command("cp", "-r", "--remove-destination", s.home.programs+"/.", programs).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}

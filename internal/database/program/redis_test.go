@@ -64,7 +64,7 @@ func newRedis(t *testing.T, n int, settings ...string) (all []*redis) {
 
 func (r *redis) start() {
 	r.t.Helper()
-	r.process = exec.Command(needs.Program(r.t, *server, "redis-server"), r.config)
+	r.process = needs.Server(needs.Program(r.t, *server, "redis-server"), r.config)
 	r.process.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	ok(r.t, r.process.Start())
 	ok(r.t, needs.Poll(func() error {
@@ -91,7 +91,7 @@ func (r *redis) kill() {
 // do sends a command as a client does, and returns the answer.
 func (r *redis) do(command ...string) string {
 	r.t.Helper()
-	out, _ := exec.Command(needs.Program(r.t, "redis-cli", "redis-tools"), append([]string{"-h", r.host, "-p", r.port, "-a", r.password, "--no-auth-warning"}, command...)...).CombinedOutput()
+	out, _ := needs.Command(needs.Program(r.t, "redis-cli", "redis-tools"), append([]string{"-h", r.host, "-p", r.port, "-a", r.password, "--no-auth-warning"}, command...)...).CombinedOutput()
 	return strings.TrimSpace(string(out))
 }
 
@@ -230,7 +230,7 @@ func TestRedisServers(t *testing.T) {
 
 func signal(t *testing.T, r *redis, name string) {
 	t.Helper()
-	ok(t, exec.Command("kill", "-"+name, fmt.Sprint(r.process.Process.Pid)).Run())
+	ok(t, needs.Command("kill", "-"+name, fmt.Sprint(r.process.Process.Pid)).Run())
 }
 
 // A server that has started again, with its last backup, is not the one that was halted. People read how old its data are.
@@ -589,9 +589,9 @@ func TestRedisReadOnlyConfiguration(t *testing.T) {
 	needs.Root(t)
 	r := newRedis(t, 1)[0]
 	for _, options := range []string{"bind", "remount,bind,ro"} {
-		ok(t, exec.Command("mount", "-o", options, r.config, r.config).Run())
+		ok(t, needs.Command("mount", "-o", options, r.config, r.config).Run())
 	}
-	defer func() { ok(t, exec.Command("umount", r.config).Run()) }()
+	defer func() { ok(t, needs.Command("umount", r.config).Run()) }()
 	_, err := r.call(context.Background(), "promote", "1:data:")
 	fails(t, err, "cannot write "+r.config)
 }
@@ -618,7 +618,7 @@ func TestRedisFolders(t *testing.T) {
 
 	program := filepath.Join(r.dir, "redis-backup")
 	ok(t, os.Symlink(needs.Program(t, "sleep", "coreutils"), program))
-	backup := exec.Command(program, "60")
+	backup := needs.Server(program, "60")
 	ok(t, backup.Start())
 	defer func() { _ = backup.Process.Kill() }()
 	pidfile := filepath.Join(r.dir, "pid")

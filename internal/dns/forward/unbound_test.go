@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -60,7 +59,7 @@ func unbound(t *testing.T) (plain, secure netip.AddrPort, roots *x509.CertPool) 
   control-enable: no
 `, plain.Addr(), plain.Port(), secure.Port(), key, cert, dir, many.String()), 0o600))
 	var output bytes.Buffer
-	cmd := exec.Command(program, "-d", "-c", file)
+	cmd := needs.Server(program, "-d", "-c", file)
 	cmd.Stdout, cmd.Stderr = &output, &output
 	dnstest.Fatal(t, cmd.Start())
 	t.Cleanup(func() {

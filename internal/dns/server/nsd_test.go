@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -56,7 +55,7 @@ zone:
   request-xfr: %[5]s@%[6]d NOKEY
 `, k.addr.Addr(), k.addr.Port(), dir, zone, primary.Addr(), primary.Port()), 0o600))
 	var out bytes.Buffer
-	cmd := exec.Command(program, "-d", "-c", file)
+	cmd := needs.Server(program, "-d", "-c", file)
 	cmd.Stdout, cmd.Stderr = &out, &out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // ends with the test
 	dnstest.Fatal(t, cmd.Start())

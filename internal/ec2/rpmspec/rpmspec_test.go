@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -312,7 +311,7 @@ func TestBuild(t *testing.T) {
 	if want := filepath.Join(dir, "ec2-api-tools-1.5.2.4-1.noarch.rpm"); rpm != want {
 		t.Errorf("%s, want %s", rpm, want)
 	}
-	out, err := exec.Command("rpm", "-qp", "--qf", "%{NAME} %{VERSION} %{RELEASE} %{ARCH} %{LICENSE}\n[%{FILEMODES:perms} %{FILEUSERNAME} %{FILENAMES}\n]", rpm).CombinedOutput()
+	out, err := needs.Command("rpm", "-qp", "--qf", "%{NAME} %{VERSION} %{RELEASE} %{ARCH} %{LICENSE}\n[%{FILEMODES:perms} %{FILEUSERNAME} %{FILENAMES}\n]", rpm).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

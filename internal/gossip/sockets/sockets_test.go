@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -205,7 +204,7 @@ func TestDeadNeighbours(t *testing.T) {
 		return
 	}
 	for _, command := range []string{"link add eth0 type veth peer name cable", "link set cable up", "link set eth0 up", "addr add 10.0.0.1/24 dev eth0"} {
-		if out, err := exec.Command("ip", strings.Fields(command)...).CombinedOutput(); err != nil {
+		if out, err := needs.Command("ip", strings.Fields(command)...).CombinedOutput(); err != nil {
 			t.Fatalf("ip %s: %v: %s", command, err, out)
 		}
 	}

@@ -83,7 +83,7 @@ func Start(t *testing.T, name string) *Host {
 		needs.Missing(t, "no Debian for tests (as root, make deps): "+err.Error())
 	}
 	h := &Host{Name: name}
-	cmd := exec.Command("unshare", "--mount", "/bin/sh", "-ec", disk)
+	cmd := needs.Server("unshare", "--mount", "/bin/sh", "-ec", disk)
 	var output bytes.Buffer
 	cmd.Stderr = &output
 	in, err := cmd.StdinPipe()
@@ -120,7 +120,7 @@ func (h *Host) boot(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ready.Close() })
-	cmd := exec.Command("nsenter", "--mount=/proc/"+h.disk+"/ns/mnt", "unshare", "--mount", "/bin/sh", "-c", boot, "boot", dir, h.Name)
+	cmd := needs.Server("nsenter", "--mount=/proc/"+h.disk+"/ns/mnt", "unshare", "--mount", "/bin/sh", "-c", boot, "boot", dir, h.Name)
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:  unix.CLONE_NEWPID | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC | unix.CLONE_NEWNET | unix.CLONE_NEWCGROUP,
 		UseCgroupFD: true, CgroupFD: group,
@@ -182,7 +182,7 @@ func unpermitted(t *testing.T, reason string) {
 // Copy copies a program or another file, such as one to the Path of a host.
 func Copy(t *testing.T, from, to string) {
 	t.Helper()
-	if out, err := exec.Command("cp", from, to).CombinedOutput(); err != nil {
+	if out, err := needs.Command("cp", from, to).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 }
@@ -197,14 +197,14 @@ func (h *Host) PID() string { return strconv.Itoa(h.init.Process.Pid) }
 
 // Command returns a command that runs on the host.
 func (h *Host) Command(argv ...string) *exec.Cmd {
-	cmd := exec.Command("nsenter", append([]string{"-t", h.PID(), "-m", "-p", "-n", "-u", "-i", "-C", "--"}, argv...)...)
+	cmd := needs.Command("nsenter", append([]string{"-t", h.PID(), "-m", "-p", "-n", "-u", "-i", "-C", "--"}, argv...)...)
 	cmd.Env = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8", "HOME=/root", "DEBIAN_FRONTEND=noninteractive"}
 	return cmd
 }
 
 // InNetwork returns a command of this machine that runs in the network of the host.
 func (h *Host) InNetwork(argv ...string) *exec.Cmd {
-	return exec.Command("nsenter", append([]string{"-t", h.PID(), "-n"}, argv...)...)
+	return needs.Command("nsenter", append([]string{"-t", h.PID(), "-n"}, argv...)...)
 }
 
 // Connect puts a cable between two hosts, each with eth0 and an address such as 10.0.0.1/24.

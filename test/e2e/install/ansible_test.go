@@ -2,12 +2,12 @@ package install
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"murakumo/internal/needs"
 	"murakumo/test/e2e/container"
 )
 
@@ -45,7 +45,7 @@ func TestAnsible(t *testing.T) {
 		}
 	}
 	run := func(args ...string) (string, error) {
-		cmd := exec.Command("ansible-playbook", append([]string{"-i", filepath.Join(dir, "inventory.yml"), filepath.Join(top(t), "packaging/ansible/site.yml"), "-e", "@" + filepath.Join(dir, "secrets.yml")}, args...)...)
+		cmd := needs.Command("ansible-playbook", append([]string{"-i", filepath.Join(dir, "inventory.yml"), filepath.Join(top(t), "packaging/ansible/site.yml"), "-e", "@" + filepath.Join(dir, "secrets.yml")}, args...)...)
 		cmd.Env = append(os.Environ(), "HOME="+dir, "LC_ALL=C.UTF-8", "ANSIBLE_NOCOLOR=1", "ANSIBLE_PIPELINING=1", "ANSIBLE_SSH_EXECUTABLE="+filepath.Join(dir, "login"),
 			"ANSIBLE_SSH_TRANSFER_METHOD=piped", "ANSIBLE_PYTHON_INTERPRETER=/usr/bin/python3")
 		out, err := cmd.CombinedOutput()

@@ -3,11 +3,12 @@ package install
 import (
 	"debug/elf"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
+
+	"murakumo/internal/needs"
 )
 
 // contents are the files that all packages have.
@@ -55,7 +56,7 @@ func TestContents(t *testing.T) {
 			path := pack(t, "v1.1.0", c.format, c.arch)
 			sh := func(script string) string {
 				t.Helper()
-				out, err := exec.Command("sh", "-ec", script, "sh", path, dir).Output()
+				out, err := needs.Command("sh", "-ec", script, "sh", path, dir).Output()
 				if err != nil {
 					t.Fatalf("%s: %v", script, err)
 				}
@@ -104,7 +105,7 @@ func TestOtherArchitecture(t *testing.T) {
 		arch, machine = "amd64", elf.EM_X86_64
 	}
 	dest := t.TempDir()
-	cmd := exec.Command("make", "-C", top(t), "--no-print-directory", "install", "PREFIX=/usr", "DESTDIR="+dest, "BIN="+filepath.Join(t.TempDir(), "bin"))
+	cmd := needs.Command("make", "-C", top(t), "--no-print-directory", "install", "PREFIX=/usr", "DESTDIR="+dest, "BIN="+filepath.Join(t.TempDir(), "bin"))
 	cmd.Env = append(os.Environ(), "GOARCH="+arch, "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

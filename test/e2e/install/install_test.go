@@ -3,13 +3,13 @@ package install
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"murakumo/internal/needs"
 	"murakumo/test/e2e/container"
 )
 
@@ -47,7 +47,7 @@ func build(t *testing.T, source, version, format, arch, to string) {
 // run runs make, with little compression.
 func run(t *testing.T, source string, args ...string) {
 	t.Helper()
-	cmd := exec.Command("make", append([]string{"-C", source, "--no-print-directory", "XZ=xz -0", "ZSTD=zstd -1", "TOOLS=" + filepath.Join(top(t), "bin/tools")}, args...)...)
+	cmd := needs.Command("make", append([]string{"-C", source, "--no-print-directory", "XZ=xz -0", "ZSTD=zstd -1"}, args...)...)
 	cmd.Env = append(os.Environ(), "SOURCE_DATE_EPOCH=1700000000")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -214,7 +214,7 @@ const files = "find /etc /var/lib /var/log /usr /lib -xdev ! -path '/var/lib/dpk
 // TestPackages: what happens to a host in the life of its package.
 func TestPackages(t *testing.T) {
 	older, newer := pack(t, "v1.0.0", "deb", "amd64"), pack(t, "v1.1.0", "deb", "amd64")
-	lintian := exec.Command("lintian", "--allow-root", "--fail-on", "error", newer)
+	lintian := needs.Command("lintian", "--allow-root", "--fail-on", "error", newer)
 	lintian.Env = append(os.Environ(), "TMPDIR="+t.TempDir()) // it leaves files behind
 	if out, err := lintian.CombinedOutput(); err != nil {
 		t.Errorf("lintian: %v\n%s", err, out)
@@ -315,7 +315,7 @@ func TestRPM(t *testing.T) {
 func TestReproducible(t *testing.T) {
 	copied := filepath.Join(t.TempDir(), "elsewhere")
 	archive := fmt.Sprintf("mkdir %[1]s && git -C %[2]s ls-files -z | tar -C %[2]s --null -T - -c | tar -C %[1]s -x", copied, top(t))
-	if out, err := exec.Command("sh", "-c", archive).CombinedOutput(); err != nil {
+	if out, err := needs.Command("sh", "-c", archive).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	var sums [2]string

@@ -32,7 +32,7 @@ func TestInstallFromKeepalived(t *testing.T) {
 	for _, h := range []*container.Host{s.a, s.b} {
 		container.Copy(t, deb, h.Path("/root/murakumo.deb"))
 		for _, folder := range []string{"all", h.Name} {
-			if out, err := exec.Command("cp", "-r", filepath.Join(example, folder, "keepalived"), h.Path("/etc")).CombinedOutput(); err != nil {
+			if out, err := needs.Command("cp", "-r", filepath.Join(example, folder, "keepalived"), h.Path("/etc")).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
 		}
@@ -108,12 +108,12 @@ func connectLAN(t *testing.T, a *container.Host, addrA string, b *container.Host
 	name = fmt.Sprintf("murakumo-lan-%d", os.Getpid())
 	ip := func(args ...string) {
 		t.Helper()
-		if out, err := exec.Command("ip", args...).CombinedOutput(); err != nil {
+		if out, err := needs.Command("ip", args...).CombinedOutput(); err != nil {
 			t.Fatalf("ip %v: %v\n%s", args, err, out)
 		}
 	}
 	ip("netns", "add", name)
-	t.Cleanup(func() { exec.Command("ip", "netns", "del", name).Run() })
+	t.Cleanup(func() { needs.Command("ip", "netns", "del", name).Run() })
 	ip("-n", name, "link", "add", "br0", "type", "bridge")
 	ip("-n", name, "address", "add", "10.0.0.9/24", "dev", "br0")
 	ip("-n", name, "link", "set", "br0", "up")

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -34,7 +33,7 @@ func release(t *testing.T, source, formats, to string) {
 func emptyRoots(t *testing.T, dir string) {
 	sh := func(script string, args ...string) {
 		t.Helper()
-		if out, err := exec.Command("sh", append([]string{"-ec", script, "sh"}, args...)...).CombinedOutput(); err != nil {
+		if out, err := needs.Command("sh", append([]string{"-ec", script, "sh"}, args...)...).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", script, err, out)
 		}
 	}
@@ -78,14 +77,14 @@ func starts(t *testing.T, root, programs, user string, env ...string) {
 	const daemon = `ip link set lo up && exec /usr/bin/env -i "$@"`
 	in := append(append([]string{}, env...), "/usr/sbin/chroot", "--userspec="+user, root)
 	args := append([]string{"--net", "sh", "-c", daemon, "sh"}, in...)
-	cmd := exec.Command("unshare", append(args, programs+"murakumo", "--auth-key", "0123456789abcdef", "--host", "127.0.0.1,server-01", "--alias", "web", "--port", "0")...)
+	cmd := needs.Command("unshare", append(args, programs+"murakumo", "--auth-key", "0123456789abcdef", "--host", "127.0.0.1,server-01", "--alias", "web", "--port", "0")...)
 	var log strings.Builder
 	cmd.Stderr = &log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	err := needs.Poll(func() error {
-		table, err := exec.Command("/usr/bin/env", append(append([]string{"-i"}, in...), programs+"mrkmctl", "-L", "web")...).CombinedOutput()
+		table, err := needs.Command("/usr/bin/env", append(append([]string{"-i"}, in...), programs+"mrkmctl", "-L", "web")...).CombinedOutput()
 		if err != nil || !strings.Contains(string(table), "Active") {
 			return fmt.Errorf("%w\n%s", err, table)
 		}
@@ -102,10 +101,10 @@ func (s *site) repository(h *container.Host, dir string) {
 	s.t.Helper()
 	needs.Program(s.t, "gpg", "gnupg")
 	s.t.Setenv("GNUPGHOME", s.t.TempDir())
-	if out, err := exec.Command("gpg", "--batch", "--passphrase", "", "--quick-generate-key", "packages@murakumo.example").CombinedOutput(); err != nil {
+	if out, err := needs.Command("gpg", "--batch", "--passphrase", "", "--quick-generate-key", "packages@murakumo.example").CombinedOutput(); err != nil {
 		s.t.Fatalf("%v\n%s", err, out)
 	}
-	defer exec.Command("gpgconf", "--kill", "gpg-agent").Run()
+	defer needs.Command("gpgconf", "--kill", "gpg-agent").Run()
 	apt := s.t.TempDir()
 	run(s.t, top(s.t), "apt", "KEY=packages@murakumo.example", "RELEASE="+dir, "APT="+apt)
 	s.sh(h, "mkdir -p /srv/apt /etc/apt/keyrings")

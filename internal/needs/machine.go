@@ -1,0 +1,73 @@
+package needs
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// Cache is where the sandbox has what test/sandbox/fill has downloaded.
+const Cache = "/var/cache/murakumo-e2e"
+
+// InSandbox reports whether the test runs under test/sandbox/run.
+func InSandbox() bool { return os.Getenv("MURAKUMO_SANDBOX") == "true" }
+
+// Missing ends a test that cannot run here. The sandbox has all that tests need, so there the test fails.
+func Missing(t testing.TB, why string) {
+	t.Helper()
+	if InSandbox() {
+		t.Fatal(why)
+	}
+	t.Skip(why + "; as root, test/sandbox/run go test … runs this test")
+}
+
+// Root ends a test that needs root, unless it runs in the sandbox. So no test changes the machine itself.
+func Root(t testing.TB) {
+	t.Helper()
+	if !InSandbox() || os.Geteuid() != 0 {
+		Missing(t, "needs root in the sandbox")
+	}
+}
+
+// Program returns the path of a program that the test runs, and pkg is its Debian package.
+func Program(t testing.TB, name, pkg string) string {
+	t.Helper()
+	if testing.Short() {
+		t.Skipf("runs %s, which -short does without", name)
+	}
+	for _, path := range []string{name, "/usr/sbin/" + name, "/usr/bin/" + name} { // Debian's servers are in sbin
+		if found, err := exec.LookPath(path); err == nil {
+			return found
+		}
+	}
+	Missing(t, fmt.Sprintf("no %s, of the package %s", name, pkg))
+	return ""
+}
+
+// LeftOut begins the reason of a test that the sandbox cannot run on each machine. The last line of make test
+// names what follows it.
+const LeftOut = "left out: "
+
+// Conda returns the folder with the programs of a server that Debian lacks, such as mysql-server-8.4. If
+// test/sandbox/fill could not fetch it, the test is left out.
+func Conda(t testing.TB, server string) string {
+	t.Helper()
+	folder := filepath.Join(Cache, server)
+	if _, err := os.Stat(folder + ".complete"); err != nil || testing.Short() {
+		t.Skipf("%s%s (needs micromamba)", LeftOut, server)
+	}
+	return filepath.Join(folder, "bin")
+}
+
+// IPv6 leaves a test out on a kernel without IPv6.
+func IPv6(t testing.TB) {
+	t.Helper()
+	l, err := net.Listen("tcp6", "[::1]:0")
+	if err != nil {
+		t.Skip(LeftOut + "IPv6 (the kernel has none)")
+	}
+	l.Close()
+}
