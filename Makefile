@@ -3,9 +3,13 @@
 # make test   everything that CI runs
 # make package  deb and rpm packages
 # make release  everything that people download: packages, archives, container images
-# make quick  format, vet and unit tests, within a minute after the first build
+# make quick  format, vet and the short tests, within a minute after a change
 #
-# make and make run need Go, git, make and gcc. make test needs more (see deps).
+# All need Linux, Go, git, make and gcc. CONTRIBUTING.md has the other targets.
+
+ifneq ($(shell uname -s),Linux)
+$(error Murakumo builds and runs only on Linux, so use a virtual machine or a container)
+endif
 
 GO      ?= go
 BIN     ?= bin
@@ -14,13 +18,6 @@ VERSION ?= $(shell packaging/source version)
 # -buildvcs=false: the version comes from here, and the go command would refuse
 # to build a clone that belongs to another user.
 GOBUILD = $(GO) build -trimpath -buildvcs=false -ldflags '-X main.version=$(VERSION)'
-
-# For the race detector: test/race.txt has the races that are not ours, and without
-# the other setting each process sleeps for a second before it exits.
-export GORACE = atexit_sleep_ms=0 suppressions=$(CURDIR)/test/race.txt
-
-# How long each fuzz target runs under make fuzz.
-FUZZTIME ?= 10s
 
 .PHONY: build toolchain
 build: toolchain
@@ -34,15 +31,12 @@ LINKS = murakumo-show-ip-address murakumo-show-ec2-tags murakumo-show-ec2-instan
 	murakumo-attach-ec2-attach-interface
 
 # Programs of others that the packages and the tests need.
-# They are in the cache, like all that the tests download. make clean-cache removes it.
+# They are in the cache, like all that the tests download.
 CACHE ?= $(if $(filter 0,$(shell id -u)),/var/cache,$(or $(XDG_CACHE_HOME),$(HOME)/.cache))/murakumo-e2e
 TOOLS ?= $(CACHE)/tools
 MOCK  = $(TOOLS)/ec2-metadata-mock-v1.13.0
 NFPM  = $(TOOLS)/nfpm-v2.45.2
 STATICCHECK = $(TOOLS)/staticcheck-v0.8.2
-
-# go test, with a line for each package and, at the end, the command that runs each failed test alone.
-GOTEST = $(GO) run ./test/gotest
 
 # make install DESTDIR=/tmp/package PREFIX=/usr
 # Programs for another architecture (GOARCH) cannot run here: those of this machine write the reference.
@@ -118,127 +112,17 @@ run: GOBUILD += -v # the first build takes minutes: show what it compiles
 run: build
 	@$(BIN)/murakumo dev
 
-# They are Go modules at one version each, built once, outside of our own module.
+# The tools are Go modules at one version each, built once, outside of our own module.
 .PHONY: tools
 tools: $(MOCK) $(NFPM) $(STATICCHECK)
-	$(GO) mod download
-$(MOCK):
-	@mkdir -p $(TOOLS)
-	tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && \
-	  GOBIN=$$tmp CGO_ENABLED=0 $(GO) install -trimpath github.com/aws/amazon-ec2-metadata-mock/cmd/ec2-metadata-mock@v1.13.0 && mv $$tmp/ec2-metadata-mock $@
-$(NFPM):
-	@mkdir -p $(TOOLS)
-	tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && \
-	  GOBIN=$$tmp CGO_ENABLED=0 $(GO) install -trimpath github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2 && mv $$tmp/nfpm $@
-$(STATICCHECK):
-	@mkdir -p $(TOOLS)
-	tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && \
-	  GOBIN=$$tmp CGO_ENABLED=0 $(GO) install -trimpath honnef.co/go/tools/cmd/staticcheck@v0.8.2 && mv $$tmp/staticcheck $@
+$(MOCK):        MODULE = github.com/aws/amazon-ec2-metadata-mock/cmd/ec2-metadata-mock@v1.13.0
+$(NFPM):        MODULE = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2
+$(STATICCHECK): MODULE = honnef.co/go/tools/cmd/staticcheck@v0.8.2
+$(MOCK) $(NFPM) $(STATICCHECK):
+	@echo "building $(MODULE)"; rm -rf $@.new; \
+	  GOBIN=$(abspath $@).new CGO_ENABLED=0 $(GO) install -trimpath $(MODULE) && mv $@.new/* $@ && rmdir $@.new
 
-# The inner loop: format, vet and unit tests, with nothing to install. With GOGC, the tests
-# use more memory and a sixth less CPU time.
-.PHONY: quick
-quick: export GOGC = 400
-quick: format
-	$(GO) vet ./...
-	$(GOTEST) -short -p 6 -timeout 5m $$($(GO) list ./... | grep -v -e /test/e2e -e /test/mutants)
-
-# Everything that CI runs. The end-to-end tests measure real time, so only the mutants run
-# beside them, with the CPU time that they leave. -count=1 because they depend on the
-# machine, which the test cache does not know. The last lines are the failed tests.
-.PHONY: test
-test: export FAILED_TESTS = $(abspath $(BIN))/failed-tests
-test:
-	@mkdir -p $(BIN) && rm -f $(FAILED_TESTS)
-	@{ $(MAKE) check && test/sandbox/run make unit e2e; } || \
-	  { status=$$?; echo; cat $(FAILED_TESTS); exit $$status; } 2>/dev/null
-
-# What takes long: every mutant, the failover scenario with the intervals of a real
-# file, all incidents of a night on call, a virtual IP that has to stay on a bad network and busy hosts, exclusive
-# aliases in many partitions, databases under many faults, all versions of PostgreSQL,
-# the rules of leases and the arbiter under random faults, and fuzzing.
-CALM      ?= 5m
-CUTS      ?= 200
-FAULTS    ?= 200
-CLUSTERS  ?= 4
-RUNS      ?= 1000000
-HISTORIES ?= 250000
-.PHONY: soak
-soak:
-	$(GO) test -count=1 -v -timeout 3h ./test/mutants -run TestMutants -all
-	$(GO) test -race -count=1 -v -timeout 40m -run 'TestFailover|TestNight' ./test/e2e -full
-	$(GO) test -count=1 -v -timeout 3h -run TestNoFalseFailover ./test/e2e -calm $(CALM)
-	$(GO) test -count=1 -v -timeout 3h -run TestExclusive ./test/e2e -cuts $(CUTS)
-	$(GO) test -count=1 -v -timeout 3h -run TestPostgres ./test/e2e -faults $(FAULTS) -clusters $(CLUSTERS)
-	$(GO) test -count=1 -v -timeout 3h -run TestMariaDB ./test/e2e -faults $$(($(FAULTS) / 2)) -clusters $(CLUSTERS)
-	GO=$(GO) test/e2e/postgres-versions
-	GO=$(GO) test/e2e/mysql-versions
-	$(GO) test -count=1 -v -timeout 3h -run TestModel ./internal/database -histories $(HISTORIES)
-	$(GO) test -count=1 -v -timeout 3h -run TestModel ./internal/lease -runs $(RUNS)
-	$(GO) test -count=1 -v -timeout 3h -run TestHistories ./internal/arbiter -histories $(HISTORIES)
-	$(GO) test -count=1 -v -timeout 20m ./test/e2e/install
-	$(MAKE) fuzz
-
-.PHONY: format
-format: toolchain
-	@unformatted=$$(gofmt -l .); test -z "$$unformatted" || { echo "run gofmt -w on:"; echo "$$unformatted"; exit 1; } >&2
-
-.PHONY: check
-check: format $(STATICCHECK)
-	$(GO) vet ./...
-	$(STATICCHECK) ./...
-	GOARCH=arm64 CGO_ENABLED=0 $(GO) build ./...
-
-# Large tests do less under the race detector (needs.Less), so they run once more without it.
-#
-# Packages that use testing/synctest run on one CPU under the race detector, which
-# otherwise crashes now and then (SIGSEGV or "CHECK failed" in ThreadSanitizer):
-# timers that fire on two threads at once share one race context in a bubble,
-# https://go.dev/issue/78156. One CPU finds the same races.
-#
-# Many tests wait, so there are more packages at a time (-p) than CPUs, and both kinds of packages run side by side.
-# The longest one, sim, begins first.
-#
-# The tests of package mysql use MariaDB. The one that all servers have to pass uses MySQL, too, which Debian lacks.
-MYSQL ?= /var/cache/murakumo-e2e/mysql-server-8.4/bin/mysqld
-.PHONY: unit
-unit: export CGO_ENABLED = 1
-unit:
-	@set -e; \
-	all=$$($(GO) list ./... | grep -v /test/e2e); \
-	bubbles=$$($(GO) list -f '{{$$p := .ImportPath}}{{range .TestImports}}{{if eq . "testing/synctest"}}{{$$p}} {{end}}{{end}}{{range .XTestImports}}{{if eq . "testing/synctest"}}{{$$p}} {{end}}{{end}}' ./... | tr -s ' ' '\n' | sort -u); \
-	rest=$$(echo "$$all" | grep -vxF "$$bubbles"); \
-	echo "$(GO) test -race: real time, and virtual time (-cpu 1)"; \
-	failed=; \
-	$(GOTEST) -race -p 3 -timeout 20m $$rest & real=$$!; \
-	$(GOTEST) -timeout 20m -run 'TestServers$$' ./internal/database/mysql -server $(MYSQL) & mysql=$$!; \
-	$(GOTEST) -race -cpu 1 -p 3 -timeout 20m ./internal/sim $$bubbles || failed=1; \
-	wait $$real || failed=1; \
-	wait $$mysql || failed=1; \
-	$(GOTEST) -timeout 20m -run Large ./internal/gossip ./internal/sim ./internal/proxy || failed=1; \
-	test -z "$$failed"
-
-# Without the race detector, which the same daemons have in the unit tests and in make soak.
-.PHONY: e2e
-e2e:
-	$(GOTEST) -count=1 -timeout 20m -parallel 6 ./test/e2e
-	$(GOTEST) -count=1 -timeout 20m ./test/e2e/install -run 'TestInstall|TestAnsible'
-
-# The code broken on purpose, where it changed lately; make soak runs all of it. After this
-# time no further mutant begins.
-MUTANTS_TIME ?= 1m
-.PHONY: mutants
-mutants:
-	chrt --idle 0 $(GOTEST) -count=1 -timeout 1h ./test/mutants -run TestMutants -changed -budget $(MUTANTS_TIME)
-
-.PHONY: fuzz
-fuzz:
-	@set -e; for pkg in $$($(GO) list ./...); do \
-	  for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
-	    echo "$$pkg $$target"; \
-	    $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) $$pkg; \
-	  done; \
-	done
+include test/targets.mk
 
 .PHONY: bench
 bench:
@@ -260,3 +144,7 @@ bench-failover: build
 .PHONY: clean
 clean:
 	rm -rf $(BIN)
+
+.PHONY: clean-cache
+clean-cache:
+	rm -rf --one-file-system $(CACHE)

@@ -1,7 +1,6 @@
 package needs
 
 import (
-	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -32,19 +31,21 @@ func Root(t testing.TB) {
 	}
 }
 
-// Program returns the path of a program that the test runs, and pkg is its Debian package.
+// Program returns the path of a program that the test runs, and pkg is its Debian package. Such tests run only in the
+// sandbox: it has the same versions on each machine, and ends what a test leaves.
 func Program(t testing.TB, name, pkg string) string {
 	t.Helper()
 	if testing.Short() {
 		t.Skipf("runs %s, which -short does without", name)
 	}
-	for _, path := range []string{name, "/usr/sbin/" + name, "/usr/bin/" + name} { // Debian's servers are in sbin
-		if found, err := exec.LookPath(path); err == nil {
-			return found
-		}
+	if !InSandbox() {
+		Missing(t, "runs "+name)
 	}
-	Missing(t, fmt.Sprintf("no %s, of the package %s", name, pkg))
-	return ""
+	found, err := exec.LookPath(name)
+	if err != nil {
+		t.Fatalf("%v: does test/sandbox/packages have %s?", err, pkg)
+	}
+	return found
 }
 
 // LeftOut begins the reason of a test that the sandbox cannot run on each machine. The last line of make test
@@ -56,7 +57,7 @@ const LeftOut = "left out: "
 func Conda(t testing.TB, server string) string {
 	t.Helper()
 	folder := filepath.Join(Cache, server)
-	if _, err := os.Stat(folder + ".complete"); err != nil || testing.Short() {
+	if _, err := os.Stat(folder + ".complete"); err != nil || testing.Short() || !InSandbox() {
 		t.Skipf("%s%s (needs micromamba)", LeftOut, server)
 	}
 	return filepath.Join(folder, "bin")

@@ -1,8 +1,12 @@
 package main
 
 import (
+	"io"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"murakumo/internal/needs"
 )
 
 // stream is what go test -json prints for a package that passes, one with a failed subtest, one whose test hangs, and one
@@ -11,10 +15,10 @@ const stream = `{"Action":"run","Package":"murakumo/internal/a","Test":"TestQuic
 {"Action":"output","Package":"murakumo/internal/a","Test":"TestQuick","Output":"=== RUN   TestQuick\n"}
 {"Action":"pass","Package":"murakumo/internal/a","Test":"TestQuick","Elapsed":0.1}
 {"Action":"run","Package":"murakumo/internal/a","Test":"TestSlow"}
-{"Action":"pass","Package":"murakumo/internal/a","Test":"TestSlow","Elapsed":7.04}
+{"Action":"pass","Package":"murakumo/internal/a","Test":"TestSlow","Elapsed":17.04}
 {"Action":"run","Package":"murakumo/internal/a","Test":"TestRoot"}
 {"Action":"skip","Package":"murakumo/internal/a","Test":"TestRoot","Elapsed":0}
-{"Action":"pass","Package":"murakumo/internal/a","Elapsed":7.2}
+{"Action":"pass","Package":"murakumo/internal/a","Elapsed":17.2}
 {"Action":"run","Package":"murakumo/internal/b","Test":"TestStories"}
 {"Action":"run","Package":"murakumo/internal/b","Test":"TestStories/one"}
 {"Action":"output","Package":"murakumo/internal/b","Test":"TestStories/one","Output":"    b_test.go:7: got 1, want 2\n"}
@@ -33,10 +37,10 @@ const stream = `{"Action":"run","Package":"murakumo/internal/a","Test":"TestQuic
 
 func TestReport(t *testing.T) {
 	var out strings.Builder
-	r := newReport(&out, []string{"-race", "-cpu", "1", "-p", "4", "-timeout=20m", "./...", "-count=1", "-full"})
+	r := newReport(&out, []string{"-race", "-cpu", "1", "-p", "4", "-timeout=20m", "./...", "-count=1", "-full"}, false)
 	r.read(strings.NewReader(stream))
-	want := `      internal/a TestSlow  7s
-ok    internal/a  7.2s, 1 skipped
+	want := `      internal/a TestSlow  17s
+ok    internal/a  17.2s
 FAIL  internal/b TestStories  200ms
     b_test.go:7: got 1, want 2
 FAIL  internal/b  300ms
@@ -51,11 +55,45 @@ FAIL	murakumo/internal/d [build failed]
 	if out.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
 	}
-	want = `failed: go test -count=1 -v -race -cpu 1 -full ./internal/b -run '^TestStories$/^one$'
-failed: go test -count=1 -v -race -cpu 1 -full ./internal/c -run '^TestHangs$'
-failed: go test -count=1 -v -race -cpu 1 -full ./internal/d
+	want = `failed: env CGO_ENABLED=1 go test -count=1 -v ./internal/b -race -cpu 1 -full -run '^TestStories$/^one$'
+failed: env CGO_ENABLED=1 go test -count=1 -v ./internal/c -race -cpu 1 -full -run '^TestHangs$'
+failed: env CGO_ENABLED=1 go test -count=1 -v ./internal/d -race -cpu 1 -full
+2 passed, 3 failed
 `
-	if got := r.end(); got != want {
+	if got := r.end().String(); got != want {
 		t.Errorf("at the end, got\n%s\nwant\n%s", got, want)
+	}
+}
+
+// TestNothingIsSilent: what go test lets pass is a failure, or stands in the last line.
+func TestNothingIsSilent(t *testing.T) {
+	const failed = "failed: test/sandbox/run go test -count=1 -v ./a -run '^TestA$'\n"
+	for _, c := range []struct {
+		printed, action string
+		sandbox         bool
+		want            string
+	}{
+		{"all is well", "pass", true, "2 passed, 0 failed\nNothing was left out.\n"},
+		{needs.LimitReached + "sleep", "pass", true, failed + failed + "2 passed, 2 failed\nNothing was left out.\n"},
+		{"a_test.go:1: not today", "skip", true, failed + failed + "0 passed, 2 failed\nNothing was left out.\n"},
+		{"a_test.go:1: " + needs.LeftOut + "MySQL", "skip", true, "0 passed, 0 failed\nLeft out: MySQL.\n"},
+		{"a_test.go:1: " + needs.ForSoak, "skip", true, "0 passed, 0 failed\nLeft out: 2 long tests and mutants (make soak).\n"},
+		{"a_test.go:1: needs root", "skip", false, "0 passed, 0 failed\nLeft out: the end-to-end tests, and 2 tests with real servers or root (run make test as root on Debian).\n"},
+	} {
+		file := filepath.Join(t.TempDir(), "results")
+		for range 2 {
+			r := newReport(io.Discard, nil, c.sandbox)
+			for _, e := range []event{{Action: "run"}, {Action: "output", Output: c.printed + "\n"}, {Action: "output", Output: "--- END\n"}, {Action: c.action}} {
+				e.Package, e.Test = "murakumo/a", "TestA"
+				r.handle(e)
+			}
+			if err := r.end().appendTo(file); err != nil {
+				t.Fatal(err)
+			}
+		}
+		sum, err := readResults(file)
+		if got := sum.String() + sum.lastLine(c.sandbox); err != nil || got != c.want {
+			t.Errorf("%s: %v, got\n%s\nwant\n%s", c.printed, err, got, c.want)
+		}
 	}
 }

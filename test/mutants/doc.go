@@ -26,10 +26,10 @@
 // A normal change touches no entry. If a function has another name or the words are no
 // longer unique, `go test ./test/mutants` says what there is to choose from.
 //
-// `make mutants`, a part of `make test`, runs the mutants of packages that changed
-// lately, until its time is over; `make soak` runs all. To try one of yours:
+// `make test` runs the mutants of the deciding rules and counts the others as left out. `make mutants` and
+// `make soak` run all. To try one of yours:
 //
-//	go test -v ./test/mutants -run TestMutants -only "holder of the lease"
+//	test/sandbox/run go test -v ./test/mutants -run TestMutants -only "holder of the lease"
 //
 // All mutants are compiled into the code together, and the environment variable
 // MURAKUMO_MUTANT selects one. So the tests of a package are built only once.

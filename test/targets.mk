@@ -1,0 +1,116 @@
+# The targets that test. CONTRIBUTING.md describes them.
+
+# As root, a target runs in the sandbox, which ends when this make does, even after kill -9. Other users run what needs
+# no sandbox.
+ifeq ($(shell id -u)$(MURAKUMO_SANDBOX),0)
+SANDBOX = exec setpriv --pdeathsig TERM env GO='$(GO)' MURAKUMO_TEST_CACHE='$(CACHE)' test/sandbox/run
+endif
+INSIDE = $(SANDBOX) make --no-print-directory
+
+# All tests are built like the packages, so each library is compiled twice: with and without the race detector.
+# test/race.txt has the races that are not ours, and without atexit_sleep_ms each process sleeps for a second.
+# Tests start "go" themselves, so PATH begins with this one.
+TESTENV = env PATH="$$($(GO) env GOROOT)/bin:$$PATH" CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false' \
+	GORACE="atexit_sleep_ms=0 suppressions='$(CURDIR)/test/race.txt'" RAPID_SEED=$(RAPID_SEED) RAPID_NOFAILFILE=true
+RAPID_SEED = $(if $(MURAKUMO_SOAK),0,1)
+
+# go test with a short report. -count=1, because the cache of results does not know the machine.
+GOTEST   = $(TESTENV) go run ./test/gotest -vet=off -count=1 -timeout $(if $(MURAKUMO_SOAK),3h,15m)
+RACETEST = $(TESTENV) CGO_ENABLED=1 go run -race ./test/gotest -vet=off -count=1 -timeout $(if $(MURAKUMO_SOAK),3h,15m) -race
+UNITS    = $$($(GO) list ./... | grep -v -e /test/e2e -e /test/mutants)
+
+.PHONY: format
+format: toolchain
+	@unformatted=$$("$$($(GO) env GOROOT)/bin/gofmt" -l cmd internal packaging test) && test -z "$$unformatted" || \
+	  { echo "run gofmt -w on: $$unformatted" >&2; exit 1; }
+
+.PHONY: check
+check: format $(STATICCHECK)
+	@echo 'go vet and staticcheck'
+	@$(TESTENV) go vet ./...
+	@$(TESTENV) STATICCHECK_CACHE="$$($(GO) env GOCACHE)/staticcheck" $(STATICCHECK) ./...
+
+# Only the packages that a change concerns run again.
+.PHONY: quick
+quick: format
+	@$(TESTENV) go vet ./...
+	@$(TESTENV) go run ./test/gotest -vet=off -short -p 6 -timeout 5m $(UNITS)
+
+.PHONY: deps
+deps: toolchain
+	@$(if $(SANDBOX),$(SANDBOX) true,$(MAKE) --no-print-directory tools)
+
+.PHONY: test unit e2e
+test unit e2e: toolchain
+	@$(INSIDE) results PARTS=$@-parts
+
+# Runs all PARTS, also after a failure. The last lines name the failed tests, and what was left out.
+.PHONY: results
+results:
+	@export TEST_RESULTS=$$(mktemp); trap 'rm -f $$TEST_RESULTS' EXIT; \
+	  $(MAKE) -k -j3 $(PARTS); status=$$?; echo; $(TESTENV) go run ./test/gotest summary && exit $$status
+
+# Three parts run side by side. The end-to-end tests wait most of the time, and measure it. So they come first, and the
+# others get the CPU time that they leave.
+.PHONY: test-parts unit-parts e2e-parts plain-tests race-tests
+test-parts: $(if $(MURAKUMO_SANDBOX),e2e-parts) unit-parts
+unit-parts: plain-tests race-tests
+e2e-parts:
+	@test -n '$(MURAKUMO_SANDBOX)' || { echo 'The end-to-end tests need root.' >&2; exit 1; }
+	@$(GOTEST) -parallel 10 -p 1 ./test/e2e/...
+plain-tests:
+	@nice -n 10 $(GOTEST) -p 3 -parallel 4 $(UNITS) ./test/mutants
+# On one CPU: otherwise the race detector crashes now and then in a bubble of testing/synctest,
+# https://go.dev/issue/78156. One CPU finds the same races.
+race-tests:
+	@nice -n 15 $(MAKE) check
+	@nice -n 15 $(RACETEST) -short -cpu 1 -p 2 $(UNITS)
+
+.PHONY: mutants
+mutants: toolchain
+	@$(SANDBOX) env MURAKUMO_SOAK=true make --no-print-directory results PARTS=all-mutants
+.PHONY: all-mutants
+all-mutants:
+	@$(GOTEST) ./test/mutants
+
+# Everything, with random seeds, under the race detector, and in sizes that take hours.
+CALM      ?= 5m
+CUTS      ?= 200
+FAULTS    ?= 200
+CLUSTERS  ?= 4
+RUNS      ?= 1000000
+HISTORIES ?= 250000
+FUZZTIME  ?= 10s
+POSTGRES  ?= 13 14 15 16 17 18
+MYSQL     ?= 8.0 8.4 9
+.PHONY: soak soak-parts
+soak: toolchain
+	@test -n "$(SANDBOX)" || { echo 'make soak needs root.' >&2; exit 1; }
+	@MURAKUMO_TEST_CACHE='$(CACHE)' test/sandbox/conda $(POSTGRES:%=postgresql=%) $(MYSQL:%=mysql-server=%)
+	@$(SANDBOX) env MURAKUMO_SOAK=true make --no-print-directory results PARTS=soak-parts \
+	  $(foreach name,CALM CUTS FAULTS CLUSTERS RUNS HISTORIES FUZZTIME POSTGRES MYSQL,$(name)='$($(name))')
+soak-parts:
+	@status=0; try() { "$$@" || status=1; }; \
+	try $(TESTENV) GOARCH=arm64 go build ./...; \
+	try $(RACETEST) -cpu 1 -p 2 $(UNITS); \
+	try $(GOTEST) ./test/mutants; \
+	try $(GOTEST) -parallel 4 -p 1 ./test/e2e/...; \
+	try $(RACETEST) ./test/e2e -run 'TestFailover|TestNight'; \
+	try $(GOTEST) ./test/e2e -run TestNoFalseFailover -calm $(CALM); \
+	try $(GOTEST) ./test/e2e -run TestExclusive -cuts $(CUTS); \
+	try $(GOTEST) ./test/e2e -run 'TestPostgres$$' -faults $(FAULTS) -clusters $(CLUSTERS); \
+	try $(GOTEST) ./test/e2e -run TestMariaDB -faults $$(($(FAULTS) / 2)) -clusters $(CLUSTERS); \
+	try $(GOTEST) ./internal/database -run TestModel -histories $(HISTORIES); \
+	try $(GOTEST) ./internal/lease -run TestModel -runs $(RUNS); \
+	try $(GOTEST) ./internal/arbiter -run TestHistories -histories $(HISTORIES); \
+	try $(MAKE) fuzz; \
+	exit $$status
+
+.PHONY: fuzz
+fuzz:
+	@set -e; for pkg in $$($(GO) list ./...); do \
+	  for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
+	    echo "$$pkg $$target"; \
+	    $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) $$pkg; \
+	  done; \
+	done
