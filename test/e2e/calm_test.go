@@ -25,8 +25,7 @@ var calm = flag.Duration("calm", 5*time.Second, "for how long TestNoFalseFailove
 // TestNoFalseFailover: with default times, the virtual IP stays where it is while a tenth of all packets between the hosts
 // gets lost, while the daemon of the active host is stopped for two seconds, and while each core has four busy processes.
 func TestNoFalseFailover(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip", "bridge")
+	needs.Root(t) // not beside other tests: it keeps all cores busy
 	l, all := webLab(t, "")
 	for _, h := range all {
 		h.startDaemon(t)
@@ -77,25 +76,25 @@ func TestNoFalseFailover(t *testing.T) {
 func (l *lab) lose(t *testing.T, share float64) (heal func()) {
 	t.Helper()
 	sockets := make([]int, len(l.ports))
-	inNamespace("/run/netns/"+l.bridge, func() {
+	must(t, inNetwork(l.bridge, func() error {
 		for i, port := range l.ports {
 			link, err := net.InterfaceByName(port)
 			if err == nil {
 				sockets[i], err = packetSocket(link.Index)
 			}
 			if err != nil {
-				t.Errorf("%s: %v", port, err)
+				return fmt.Errorf("%s: %w", port, err)
 			}
 		}
-	})
-	if t.Failed() {
-		t.FailNow()
-	}
+		return nil
+	}))
 	l.cut(t)
 	ended := make(chan struct{})
 	var forwarding sync.WaitGroup
 	var lost, all atomic.Int64
-	for _, from := range sockets {
+	seed := needs.Seed(t)
+	for i, from := range sockets {
+		random := rand.New(rand.NewPCG(seed, uint64(i)))
 		forwarding.Go(func() {
 			frame := make([]byte, 1<<17)
 			for {
@@ -108,7 +107,7 @@ func (l *lab) lose(t *testing.T, share float64) (heal func()) {
 				if err != nil {
 					continue
 				}
-				if all.Add(1); rand.Float64() < share {
+				if all.Add(1); random.Float64() < share {
 					lost.Add(1)
 					continue
 				}
@@ -155,9 +154,7 @@ func packetSocket(link int) (int, error) {
 // TestOutsiders: one host has a copy of another host's file, one has another auth-key, and one has an address that is not on
 // its machine. None of them takes the virtual IP, and each log says what is wrong.
 func TestOutsiders(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	_, all := vipLab(t, 4, "web", "check: tcp_check "+vipPort, "")
 	original, copied, stranger, foreign := all[0], all[1], all[2], all[3]
 	foreign.edit(t, "host: "+foreign.addr, "host: 10.0.0.99")
@@ -205,9 +202,7 @@ func TestOutsiders(t *testing.T) {
 // TestClones: two machines have the same address, and no third host knows either. Both are active while their links are
 // separate. Then the one that started later releases the virtual IP, and does not get it back by a restart.
 func TestClones(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	l, all := vipLab(t, 2, "web", "dns: active", "")
 	first, later := all[0], all[1]
 	run(t, "ip", "-n", later.ns, "addr", "del", later.addr+"/24", "dev", "eth0")

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"murakumo/internal/needs"
 )
 
 // resolverVariable makes the test binary look up the names in its value with Go's own resolver.
@@ -100,12 +98,7 @@ type clients struct {
 
 // TestClients: common resolvers and DNS clients resolve names through the daemon, on port 53 of another host.
 func TestClients(t *testing.T) {
-	needs.Root(t)
-	t.Parallel()
-	require(t, "ip", "dig", "unbound", "getent", "gcc", "musl-gcc", "java", "ecj", "kdig", "drill", "/usr/bin/python3")
-	if out, err := needs.Command("/usr/bin/python3", "-c", "import dns").CombinedOutput(); err != nil {
-		needs.Missing(t, "python3-dnspython is missing (as root, make deps): "+string(out))
-	}
+	parallel(t)
 	bin := binaries(t)
 	l := newLab(t)
 	l.startResolver(t, oddZone(t, l.dir))

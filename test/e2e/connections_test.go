@@ -4,23 +4,19 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
-
-	"murakumo/internal/needs"
 )
 
 // TestConnectionsFollowVIP: a client of the load balancer has an open connection to a virtual IP, on which nothing is sent.
 // When the address moves to another host, the client learns of it at once, although the service before still runs. The routes
 // of the alias move with the address. The check is a program, as in many files of keepalived.
 func TestConnectionsFollowVIP(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip")
+	parallel(t)
 	const proxy = "127.0.0.1:8081"
 	_, all := vipLab(t, 3, "web", "check: /usr/bin/test -e HEALTHY\n    routes: default via 10.0.0.254 src "+vip, `proxy: {web: {listen: "`+proxy+`", to: "web:`+vipPort+`", on-inactive: cut}}`)
 	one, two, three := all[0], all[1], all[2]
@@ -38,9 +34,7 @@ func TestConnectionsFollowVIP(t *testing.T) {
 		t.Helper()
 		at := make(chan time.Time, 1)
 		wait(t, "the load balancer of "+from.name+" works", settle, func() string {
-			var conn net.Conn
-			var err error
-			inNamespace("/run/netns/"+from.ns, func() { conn, err = net.Dial("tcp", proxy) })
+			conn, err := dialIn(from.ns)(t.Context(), "tcp", proxy)
 			if err != nil {
 				return err.Error()
 			}

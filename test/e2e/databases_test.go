@@ -9,13 +9,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"murakumo/internal/needs"
 )
 
 var (
 	faults   = flag.Int("faults", 0, "how many faults TestPostgres and TestMariaDB cause in all; 0: ten and three")
 	clusters = flag.Int("clusters", 1, "how many clusters have these faults, side by side")
 	only     = flag.String("only", "", "part of the names of the faults that they have")
-	seed     = flag.Uint64("seed", 0, "of the first cluster, and the others have the next numbers; 0: others each time")
 )
 
 // series is a number of faults for several clusters side by side. Each has its own network, folders and seed.
@@ -47,8 +48,7 @@ func (s *series) play(t *testing.T) {
 	if len(s.kinds) == 0 {
 		t.Fatalf("no fault has %q in its name", *only)
 	}
-	first := cmp.Or(*seed, uint64(time.Now().UnixNano()%1e6))
-	t.Logf("go test ./test/e2e -count=1 -v -run %s$ -faults %d -clusters %d -seed %d repeats these faults", t.Name(), s.left, *clusters, first)
+	first := needs.Seed(t) // the other clusters have the next numbers
 	var running sync.WaitGroup
 	for i := range *clusters {
 		running.Go(func() {

@@ -220,7 +220,7 @@ func (s *session) answers(t *testing.T, g guide, addr string, nodes ...string) f
 
 // TestDev follows the steps of docs/try.md, without privileges.
 func TestDev(t *testing.T) {
-	require(t, "dig")
+	parallel(t)
 	s := open(t, true, nil, filepath.Join(binaries(t), "murakumo"), "dev")
 	g := s.read(t)
 	for _, text := range []string{`^\* 127\.0\.0\.1 .* Active +web$`, "press Enter", "Ctrl-C"} {
@@ -276,7 +276,7 @@ func makeRun(t *testing.T) *session {
 
 // TestMakeRun starts the cluster with make.
 func TestMakeRun(t *testing.T) {
-	require(t, "dig")
+	needs.Root(t) // not beside other tests: its cluster has the addresses of TestDev
 	s := makeRun(t)
 	// The build may have to compile everything.
 	s.printed(t, 0, `dig @127`, 5*time.Minute)

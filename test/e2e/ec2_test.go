@@ -28,9 +28,7 @@ const moving = 10 * time.Second
 // the other host, and it moves back when MariaDB returns. EC2 is the fake of internal/ec2/ec2test on 10.0.0.2, with
 // TLS and with a metadata service at its usual address. The hosts are configured with the ID of the interface only.
 func TestFailoverEC2(t *testing.T) {
-	t.Parallel() // mostly it waits
-	needs.Root(t)
-	require(t, "ip", "bridge", "dig", "mariadbd", "mariadb-install-db")
+	parallel(t)
 	x := shortened
 	bin, tools := binaries(t), ec2Programs(t)
 
@@ -293,6 +291,7 @@ func (c *cloud) at(t *testing.T, h *host) string {
 
 // TestInstall: make install installs the programs, also under the names of the original, and they run.
 func TestInstall(t *testing.T) {
+	parallel(t)
 	dest := t.TempDir()
 	cmd := needs.Command("make", "--no-print-directory", "install", "BIN="+t.TempDir(), "DESTDIR="+dest, "PREFIX=/usr")
 	cmd.Dir = top(t)

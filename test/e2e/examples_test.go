@@ -15,7 +15,6 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/miekg/dns"
 
-	"murakumo/internal/needs"
 	"murakumo/test/e2e/container"
 )
 
@@ -25,9 +24,7 @@ import (
 // In a README, "server-01# mrkmctl -L web" is a command for that host, and "client$" is another machine in the same network. The lines
 // below a command are its output: the test repeats the command until it prints them.
 func TestExamples(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip", "nsenter", "systemctl", "curl", "dig")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	var running sync.WaitGroup
 	for name, prepare := range map[string]func(*example, *testing.T){
 		"containers": (*example).engine,
@@ -203,21 +200,13 @@ esac
 // router starts the DNS server of the router, which knows one address for all names.
 func (x *example) router(t *testing.T) {
 	run(t, "ip", "-n", x.lab.bridge, "addr", "add", "10.0.0.254/24", "dev", "br0")
-	inNamespace("/run/netns/"+x.lab.bridge, func() {
-		conn, err := net.ListenPacket("udp", "10.0.0.254:53")
-		if err != nil {
-			t.Error(err)
-			return
+	go dns.ActivateAndServe(nil, listenUDPIn(t, x.lab.bridge, "10.0.0.254:53"), dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
+		response := new(dns.Msg).SetReply(query)
+		if record, err := dns.NewRR(query.Question[0].Name + " A 192.0.2.80"); err == nil && query.Question[0].Qtype == dns.TypeA {
+			response.Answer = append(response.Answer, record)
 		}
-		go dns.ActivateAndServe(nil, conn, dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
-			response := new(dns.Msg).SetReply(query)
-			if record, err := dns.NewRR(query.Question[0].Name + " A 192.0.2.80"); err == nil && query.Question[0].Qtype == dns.TypeA {
-				response.Answer = append(response.Answer, record)
-			}
-			_ = w.WriteMsg(response)
-		}))
-		t.Cleanup(func() { conn.Close() })
-	})
+		_ = w.WriteMsg(response)
+	}))
 }
 
 // internet connects eth1 of the hosts with the router of a provider. Behind it is a web server that answers with the address of its client.
@@ -234,19 +223,10 @@ func (x *example) internet(t *testing.T) {
 		h.run(t, "ip", "link", "set", "eth1", "up")
 	}
 	run(t, "ip", "-n", x.lab.bridge, "route", "add", "default", "via", vip)
-	inNamespace("/run/netns/"+outside, func() {
-		listener, err := net.Listen("tcp", "198.51.100.1:80")
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			host, _, _ := net.SplitHostPort(r.RemoteAddr)
-			fmt.Fprintln(w, host)
-		})}
-		go server.Serve(listener)
-		t.Cleanup(func() { server.Close() })
-	})
+	go http.Serve(listenIn(t, outside, "198.51.100.1:80"), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		host, _, _ := net.SplitHostPort(r.RemoteAddr)
+		fmt.Fprintln(w, host)
+	}))
 }
 
 // cloud starts the fake EC2 of the project and lets murakumo-ec2 use it. It has two instances with the addresses of the hosts.

@@ -7,16 +7,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"murakumo/internal/needs"
 )
 
 // TestExclusiveArbiter: neither the death of the arbiter's leader nor the loss of its majority moves the duty, as long as
 // the candidates hear each other. When the active host dies, the next one takes over within 2.4 s. Two hosts have the
 // alias. The first one and two others are the voters.
 func TestExclusiveArbiter(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip")
+	parallel(t)
 	l := newLab(t)
 	all := l.exclusiveHosts(t, []int{1, 3, 4}, exclusiveWeb, exclusiveWeb, "", "")
 	o := observe(t, all)

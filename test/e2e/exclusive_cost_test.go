@@ -7,15 +7,12 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"murakumo/internal/needs"
 )
 
 // TestExclusiveCost measures what exclusive aliases cost while nothing happens: no voter writes to its database. Two hosts
 // have the alias, three others are the voters, and the last one is neither.
 func TestExclusiveCost(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip")
+	parallel(t)
 	l := newLab(t)
 	all := l.exclusiveHosts(t, []int{3, 4, 5}, exclusiveWeb, exclusiveWeb, "", "", "", "")
 	o := observe(t, all)

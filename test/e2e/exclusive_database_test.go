@@ -10,16 +10,12 @@ import (
 	"time"
 
 	"github.com/go-sql-driver/mysql"
-
-	"murakumo/internal/needs"
 )
 
 // TestExclusiveDatabase: the host of an exclusive alias with a database is cut off, while clients on both sides write as
 // fast as they can, through the virtual IP and through the load balancer. No two databases accept rows at the same time.
 func TestExclusiveDatabase(t *testing.T) {
-	t.Parallel() // mostly it waits
-	needs.Root(t)
-	require(t, "ip", "mariadbd", "mariadb-install-db")
+	parallel(t)
 	l := newLab(t)
 	const file = `alias: {name: mysql, vip: ` + vip + `/24, check: "mysql_check 'root'", exclusive: true}
 proxy:
@@ -33,7 +29,7 @@ proxy:
 	for _, h := range all {
 		starting.Go(func() {
 			h.startDatabase(t)
-			db := h.database("unix", filepath.Join(h.dir, "mysqld.sock"), "root", 0, nil)
+			db := h.database(t, "unix", filepath.Join(h.dir, "mysqld.sock"), "root", 0, nil)
 			defer db.Close()
 			for _, statement := range []string{"SET GLOBAL innodb_flush_log_at_trx_commit = 0", "CREATE DATABASE test",
 				"CREATE TABLE test.accepted (at BIGINT)", "CREATE USER client", "GRANT ALL ON test.* TO client"} {
@@ -55,7 +51,7 @@ proxy:
 	var writing sync.WaitGroup
 	for _, h := range []*host{one, other} {
 		for _, addr := range []string{vip + ":3306", "127.0.0.1:3307"} {
-			writing.Go(func() { h.insert(ctx, addr) })
+			writing.Go(func() { h.insert(ctx, t, addr) })
 		}
 	}
 	time.Sleep(500 * time.Millisecond)
@@ -72,7 +68,7 @@ proxy:
 	l.plugAgain(t, one)
 	healed := time.Now()
 	wait(t, two.name+" accepts rows after the partition", settle, func() string {
-		db := two.database("unix", filepath.Join(two.dir, "mysqld.sock"), "root", 0, nil)
+		db := two.database(t, "unix", filepath.Join(two.dir, "mysqld.sock"), "root", 0, nil)
 		defer db.Close()
 		var last int64
 		if err := db.QueryRowContext(t.Context(), "SELECT COALESCE(MAX(at), 0) FROM test.accepted").Scan(&last); err != nil {
@@ -89,7 +85,7 @@ proxy:
 
 	var before, after int64 // the last row of one, the first one of two
 	for _, h := range all {
-		db := h.database("unix", filepath.Join(h.dir, "mysqld.sock"), "root", 0, nil)
+		db := h.database(t, "unix", filepath.Join(h.dir, "mysqld.sock"), "root", 0, nil)
 		defer db.Close()
 		var rows, first, last int64
 		if err := db.QueryRowContext(t.Context(), "SELECT COUNT(*), COALESCE(MIN(at), 0), COALESCE(MAX(at), 0) FROM test.accepted").Scan(&rows, &first, &last); err != nil {
@@ -116,23 +112,18 @@ proxy:
 }
 
 // database connects to a database. With a timeout of 0, statements take as long as they need. A nil dial function is the usual one.
-func (h *host) database(network, addr, user string, timeout time.Duration, dial func(ctx context.Context, network, addr string) (net.Conn, error)) *sql.DB {
+func (h *host) database(t *testing.T, network, addr, user string, timeout time.Duration, dial func(ctx context.Context, network, addr string) (net.Conn, error)) *sql.DB {
 	cfg := mysql.NewConfig()
 	cfg.User, cfg.Net, cfg.Addr, cfg.DialFunc = user, network, addr, dial
 	cfg.Timeout, cfg.ReadTimeout, cfg.Logger = timeout, timeout, &mysql.NopLogger{}
 	connector, err := mysql.NewConnector(cfg)
-	if err != nil {
-		panic(err) // it is always the same configuration
-	}
+	must(t, err)
 	return sql.OpenDB(connector)
 }
 
 // insert adds rows with the time of the database until ctx is done, from this host to an address as it sees it.
-func (h *host) insert(ctx context.Context, addr string) {
-	db := h.database("tcp", addr, "client", 200*time.Millisecond, func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
-		inNamespace("/run/netns/"+h.ns, func() { conn, err = new(net.Dialer).DialContext(ctx, network, addr) })
-		return conn, err
-	})
+func (h *host) insert(ctx context.Context, t *testing.T, addr string) {
+	db := h.database(t, "tcp", addr, "client", 200*time.Millisecond, dialIn(h.ns))
 	defer db.Close()
 	for ctx.Err() == nil {
 		// It fails while no host is active.

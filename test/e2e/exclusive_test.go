@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -23,8 +22,7 @@ var cuts = flag.Int("cuts", 5, "how many partitions TestExclusive makes; TestExc
 // TestExclusive: whatever the network and the daemons do, two hosts never have the virtual IP of an exclusive alias
 // at once. An observer reads the addresses of all hosts.
 func TestExclusive(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip")
+	parallel(t)
 	l := newLab(t)
 	all := l.exclusiveHosts(t, []int{1, 2, 3}, exclusiveWeb, exclusiveWeb, exclusiveWeb)
 	o := observe(t, all)
@@ -38,7 +36,7 @@ func TestExclusive(t *testing.T) {
 	o.report(t, "a planned stop")
 	active.startDaemon(t)
 
-	random := rand.New(rand.NewPCG(1, uint64(*cuts)))
+	random := rand.New(rand.NewPCG(needs.Seed(t), uint64(*cuts)))
 	for i := range *cuts {
 		time.Sleep(time.Second) // the last one is over
 		active := served("before the next trouble", 15*time.Second)
@@ -67,7 +65,6 @@ func (l *lab) exclusiveHosts(t *testing.T, voters []int, files ...string) (all [
 	}
 	for i, text := range files {
 		h := l.addHost(t, fmt.Sprintf("server-%02d", i+1), addr(i+1), "master", binaries(t))
-		h.ownDisk(t)
 		write(t, filepath.Join(h.dir, "murakumo.yml"), fmt.Sprintf(`auth-key: a key for this test
 host: %s, %s
 initial-nodes: 10.0.0.11, 10.0.0.12
@@ -92,15 +89,6 @@ log-path: %s
 		h.startDaemon(t)
 	}
 	return all
-}
-
-// ownDisk keeps the state of a host in memory. Otherwise all voters share the disk of this machine, and while it is busy,
-// for example with a build, no host can take a lease.
-func (h *host) ownDisk(t *testing.T) {
-	t.Helper()
-	if err := os.Symlink(h.lab.memory(t, h.name, 0o700), filepath.Join(h.dir, "lib")); err != nil {
-		t.Fatal(err)
-	}
 }
 
 // trouble causes one kind of fault. heal ends it.

@@ -14,11 +14,9 @@ import (
 
 // TestFailover: two hosts run MariaDB, and the duty moves when it dies on the active one. See the package comment.
 func TestFailover(t *testing.T) {
-	t.Parallel() // mostly it waits
-	needs.Root(t)
-	require(t, "ip", "bridge", "ss", "flock", "dig", "unbound", "mariadbd", "mariadb-install-db", "postfix")
+	parallel(t)
 	x := shortened
-	if *full {
+	if needs.Soak() {
 		x = asInSample
 	}
 	bin := binaries(t)

@@ -23,8 +23,7 @@ const fleetServices = 10
 // alone, each service starts on one host only, and no log has a line that is not true. Then the failover takes as long as
 // among three hosts.
 func TestPowerReturns(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip")
+	needs.Root(t) // not beside other tests: it needs all cores for a moment
 	binaries(t)
 	began := time.Now()
 	l, all := fleet(t, *fleetSize, fleetServices)
@@ -243,14 +242,12 @@ func (l *lab) plugAll(t *testing.T, all []*host) {
 	batch(each("link set to-%s master br0 up", func(_ int, h *host) []any { return []any{h.name} }), "-n", l.bridge)
 	neighbours := each("neigh add %s lladdr %s dev eth0 nud permanent", func(i int, h *host) []any { return []any{h.addr, mac(i)} })
 	for i, h := range all {
-		inNamespace("/run/netns/"+h.ns, func() {
-			if err := os.WriteFile("/proc/sys/net/ipv6/conf/default/disable_ipv6", []byte("1"), 0); err == nil {
-				err = os.WriteFile("/proc/sys/net/ipv6/conf/eth0/disable_ipv6", []byte("1"), 0)
-				if err != nil {
-					t.Error(err)
-				}
+		must(t, inNetwork(h.ns, func() error {
+			if os.WriteFile("/proc/sys/net/ipv6/conf/default/disable_ipv6", []byte("1"), 0) != nil {
+				return nil // the kernel has no IPv6
 			}
-		})
+			return os.WriteFile("/proc/sys/net/ipv6/conf/eth0/disable_ipv6", []byte("1"), 0)
+		}))
 		batch(append([]string{"link set lo up", "addr add " + h.addr + "/24 dev eth0", "link set eth0 up"}, slices.Delete(slices.Clone(neighbours), i, i+1)...), "-n", h.ns)
 	}
 }

@@ -3,12 +3,9 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"murakumo/internal/needs"
 )
 
 // throughFront queries a resolver on the client host that forwards to the daemon.
@@ -86,39 +83,12 @@ remote-control:
 	c.throughFront(t, front, "127.0.0.1")
 }
 
-const (
-	// resolvedStub is the address at which systemd-resolved serves its own host.
-	resolvedStub = "127.0.0.53"
-	// resolvedFolder is where test/e2e/deps unpacks systemd-resolved.
-	resolvedFolder = "/var/cache/murakumo-e2e/systemd-resolved"
-)
-
-// resolvedProgram returns the command line of systemd-resolved: that of this machine, or the one that test/e2e/deps
-// has unpacked, with its library.
-func resolvedProgram(t *testing.T) []string {
-	t.Helper()
-	for _, dir := range []string{"/usr/lib", "/lib"} {
-		if own := dir + "/systemd/systemd-resolved"; executable(own) {
-			return []string{own}
-		}
-		if unpacked := resolvedFolder + dir + "/systemd/systemd-resolved"; executable(unpacked) {
-			libraries, _ := filepath.Glob(resolvedFolder + "/usr/lib/*/systemd")
-			return []string{"env", "LD_LIBRARY_PATH=" + strings.Join(libraries, ":"), unpacked}
-		}
-	}
-	needs.Missing(t, "systemd-resolved is missing (as root, make deps)")
-	return nil
-}
-
-func executable(path string) bool {
-	_, err := exec.LookPath(path)
-	return err == nil
-}
+// resolvedStub is the address at which systemd-resolved serves its own host.
+const resolvedStub = "127.0.0.53"
 
 // behindResolved tests systemd-resolved, without D-Bus. It has its own /run, settings and account, so this machine
 // does not notice it.
 func (c *clients) behindResolved(t *testing.T) {
-	program := resolvedProgram(t)
 	for _, tt := range []struct{ name, server, settings, unsigned string }{
 		{"DNSSEC=no", clientsServer, "DNSSEC=no", ""},
 		{"DNSSEC=allow-downgrade", clientsServer6, "DNSSEC=allow-downgrade", ""},
@@ -153,7 +123,7 @@ func (c *clients) behindResolved(t *testing.T) {
 mount --bind "$1/systemd" /etc/systemd && mount --bind "$1/passwd" /etc/passwd && mount --bind "$1/group" /etc/group &&
 export SSL_CERT_FILE="$2" && shift 2 && exec "$@"`
 			log := filepath.Join(dir, "log")
-			front := start(t, t, "systemd-resolved", log, in(c.ns, append([]string{"sh", "-c", script, "sh", dir, c.cert}, program...)...))
+			front := start(t, t, "systemd-resolved", log, in(c.ns, "sh", "-c", script, "sh", dir, c.cert, "/lib/systemd/systemd-resolved"))
 			t.Cleanup(func() {
 				if t.Failed() {
 					b, _ := os.ReadFile(log)

@@ -5,16 +5,12 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"murakumo/internal/needs"
 )
 
 // TestLinkDown: the switch turns off the port of the active host. What an operator reads on that host names the link, and nothing
 // else. Later, the port is on again.
 func TestLinkDown(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	l, all := webLab(t, "")
 	one, two := all[0], all[1]
 	for _, h := range all {

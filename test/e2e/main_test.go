@@ -4,10 +4,10 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -15,40 +15,10 @@ import (
 )
 
 var (
-	full     = flag.Bool("full", false, "keep the intervals of the sample file as they stand (takes about thirteen minutes)")
 	dump     = flag.Bool("dump", false, "log the state of all hosts even if nothing failed")
 	pictures = flag.String("pictures", "", "folder for screenshots of the page")
 	cycles   = flag.Int("cycles", 1, "how often MariaDB dies and comes back (steps 2 and 3)")
 )
-
-// packages maps a program that a test runs to the Debian package that has it.
-var packages = map[string]string{
-	"ip":                 "iproute2",
-	"bridge":             "iproute2",
-	"ss":                 "iproute2",
-	"flock":              "util-linux",
-	"dig":                "bind9-dnsutils",
-	"unbound":            "unbound",
-	"keepalived":         "keepalived",
-	"nsd":                "nsd",
-	"knotd":              "knot",
-	"getent":             "libc-bin",
-	"gcc":                "gcc libc6-dev",
-	"musl-gcc":           "musl-tools",
-	"java":               "default-jre-headless",
-	"ecj":                "ecj",
-	"kdig":               "knot-dnsutils",
-	"drill":              "ldnsutils",
-	"/usr/bin/python3":   "python3-dnspython",
-	"chromium":           "chromium",
-	"mariadbd":           "mariadb-server",
-	"mariadb-install-db": "mariadb-server",
-	"postfix":            "postfix",
-	"nsenter":            "util-linux",
-	"curl":               "curl",
-	"strace":             "strace",
-	"systemctl":          "systemd",
-}
 
 func TestMain(m *testing.M) {
 	if path := os.Getenv(appVariable); path != "" {
@@ -60,8 +30,6 @@ func TestMain(m *testing.M) {
 		return
 	}
 	flag.Parse()
-	// Many of the programs are in sbin, which is not in every PATH.
-	os.Setenv("PATH", os.Getenv("PATH")+":/usr/local/sbin:/usr/sbin:/sbin")
 	code := m.Run()
 	if built.dir != "" {
 		os.RemoveAll(built.dir)
@@ -69,17 +37,18 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// require skips or fails the test if a program is missing; see needs.Missing.
+// parallel begins a test that mostly waits, and runs beside others in the sandbox.
+func parallel(t *testing.T) {
+	t.Helper()
+	needs.Root(t)
+	t.Parallel()
+}
+
+// require fails the test if a program is missing.
 func require(t *testing.T, programs ...string) {
 	t.Helper()
-	var missing []string
 	for _, p := range programs {
-		if _, err := exec.LookPath(p); err != nil {
-			missing = append(missing, packages[p])
-		}
-	}
-	if missing != nil {
-		needs.Missing(t, "missing programs: as root, make deps, or: apt-get install --no-install-recommends "+strings.Join(missing, " "))
+		needs.Program(t, p, "it")
 	}
 }
 
@@ -185,6 +154,9 @@ func run(t *testing.T, argv ...string) string {
 // write writes a file with exactly this mode, whatever the umask.
 func write(t *testing.T, path, content string, mode os.FileMode) {
 	t.Helper()
+	// A child of another test must not inherit the open file: nobody could run it then, "text file busy".
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	if err := os.WriteFile(path, []byte(content), mode); err != nil {
 		t.Fatal(err)
 	}

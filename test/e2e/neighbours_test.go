@@ -11,8 +11,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"murakumo/internal/needs"
 )
 
 const secondVIP = "10.1.0.100"
@@ -62,8 +60,7 @@ func wantAddresses(t *testing.T, event string, on *host, all []*host, addrs ...s
 // other. Another host gets all addresses, clients in the other network learn of that at once, and the duty does not move back.
 // If the first network fails for all hosts, the second one is served on.
 func TestTwoNetworks(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip")
+	parallel(t)
 	l, all := vipLab(t, 2, "web", "check: tcp_check "+vipPort, "")
 	one, two := all[0], all[1]
 	run(t, "ip", "-n", l.bridge, "link", "add", "br1", "type", "bridge")
@@ -77,13 +74,8 @@ func TestTwoNetworks(t *testing.T) {
 	}
 	wantAddresses(t, "the first host has both addresses", one, all, vip, secondVIP)
 
-	var client net.Conn
-	inNamespace("/run/netns/"+l.bridge, func() {
-		var err error
-		if client, err = net.Dial("tcp", net.JoinHostPort(secondVIP, vipPort)); err != nil {
-			t.Fatal(err)
-		}
-	})
+	client, err := dialIn(l.bridge)(t.Context(), "tcp", net.JoinHostPort(secondVIP, vipPort))
+	must(t, err)
 	defer client.Close()
 	l.cable(t, "down", one)
 	took := wantAddresses(t, "the second host has both addresses", two, all, vip, secondVIP)
@@ -109,9 +101,7 @@ func TestTwoNetworks(t *testing.T) {
 // TestTwoCardsInOneNetwork: the cable of the card with the virtual IP is pulled. The host must not answer for the address
 // by its other card.
 func TestTwoCardsInOneNetwork(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	l, all := vipLab(t, 2, "web", "check: tcp_check "+vipPort, "")
 	one, two := all[0], all[1]
 	for i, h := range all {
@@ -128,9 +118,7 @@ func TestTwoCardsInOneNetwork(t *testing.T) {
 
 // TestOtherMachine: keepalived still has the virtual IPs on a machine without Murakumo. No host adds them before they are free.
 func TestOtherMachine(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	l, all := vipLab(t, 2, "web", "check: tcp_check "+vipPort, "")
 	other := l.addHost(t, "keepalived", "10.0.0.30", "backup", "")
 	held := map[string]string{vip: "32", vip6: "128"}
@@ -194,9 +182,7 @@ vrrp_instance web {
 // TestOtherMachineLater: keepalived starts on a machine without Murakumo, and takes the virtual IPs that a host holds. That host
 // warns, keeps them and announces them again, so clients return to it. When keepalived stops, the host reports that.
 func TestOtherMachineLater(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip", "keepalived")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	l, all := vipLab(t, 2, "web", "check: tcp_check "+vipPort, "")
 	l.intruder = true
 	one := all[0]
@@ -243,9 +229,7 @@ func TestOtherMachineLater(t *testing.T) {
 // TestOtherMachineWithHostAddress: a machine without Murakumo takes the address of a host, and announces it all the time. That host and the
 // others name it.
 func TestOtherMachineWithHostAddress(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	l, all := vipLab(t, 3, "web", "check: tcp_check "+vipPort, "")
 	one := all[0]
 	other := l.addHost(t, "other", "10.0.0.30", "backup", "")
@@ -259,13 +243,7 @@ func TestOtherMachineWithHostAddress(t *testing.T) {
 	for _, h := range []*host{one, all[1], all[2]} {
 		wait(t, h.name+" names the other machine", time.Minute, func() string {
 			run(t, "ip", "-n", other.ns, "neigh", "flush", "dev", "eth0")
-			inNamespace("/run/netns/"+other.ns, func() { // the question for the receiver's link address is an announcement, too
-				c, err := net.DialUDP("udp", &net.UDPAddr{IP: net.ParseIP(one.addr)}, &net.UDPAddr{IP: net.ParseIP("10.0.0.99"), Port: 9})
-				if err == nil {
-					_, _ = c.Write([]byte{0})
-					c.Close()
-				}
-			})
+			announce(t, other.ns, one.addr)
 			out, _ := in(h.ns, filepath.Join(h.bin, "mrkmctl"), "-S", h.socket(), "-L").CombinedOutput()
 			if !strings.Contains(string(out), "problem: "+want) {
 				return string(out)

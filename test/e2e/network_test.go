@@ -1,23 +1,18 @@
 package e2e
 
 import (
-	"crypto/rand"
-	"encoding/hex"
+	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"murakumo/internal/needs"
 )
-
-// locks is a folder with one file per run, which has the path of its folder. It is locked while the run lives. So a
-// run can remove what crashed runs left, and nothing else.
-const locks = "/run/murakumo-e2e"
 
 const (
 	resolverAddr = "10.0.0.2"
@@ -37,13 +32,12 @@ type lab struct {
 	intruder bool
 }
 
+var labs atomic.Int64 // how many this process has made
+
 // newLab builds the network, and removes it when the test ends.
 func newLab(t *testing.T) *lab {
 	t.Helper()
-	sweep(t)
-	b := make([]byte, 3)
-	rand.Read(b)
-	l := &lab{life: t, id: "mrk-" + hex.EncodeToString(b)}
+	l := &lab{life: t, id: fmt.Sprintf("mrk-%d-%d", os.Getpid(), labs.Add(1))}
 
 	var err error
 	// Not t.TempDir: postfix's daemons and the hooks of other users must be
@@ -55,7 +49,6 @@ func newLab(t *testing.T) *lab {
 	if err := os.Chmod(l.dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	l.lock(t)
 
 	l.bridge = l.namespace(t, "lan")
 	run(t, "ip", "-n", l.bridge, "link", "add", "br0", "type", "bridge")
@@ -64,71 +57,10 @@ func newLab(t *testing.T) *lab {
 	return l
 }
 
-// lock marks the run as alive. The file has its name only once it is locked, so that no other run sweeps it away.
-func (l *lab) lock(t *testing.T) {
-	t.Helper()
-	if err := os.MkdirAll(locks, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(locks, l.id)
-	f, err := os.CreateTemp(locks, "new-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.Remove(path); f.Close() })
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err != nil {
-		t.Fatalf("lock %s: %v", f.Name(), err)
-	}
-	if _, err := f.WriteString(l.dir); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// sweep removes what crashed runs have left.
-func sweep(t *testing.T) {
-	t.Helper()
-	files, _ := filepath.Glob(filepath.Join(locks, "mrk-*"))
-	for _, path := range files {
-		f, err := os.Open(path)
-		if err != nil {
-			continue
-		}
-		if syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil {
-			id := filepath.Base(path)
-			t.Logf("an earlier run did not clean up: removing %s", id)
-			for _, ns := range namespaces() {
-				if strings.HasPrefix(ns, id+"-") {
-					endNamespace(ns)
-				}
-			}
-			sweepClusters(id)
-			for _, pattern := range []string{memory + id + "-*", "/etc/netns/" + id + "-*"} {
-				left, _ := filepath.Glob(pattern) // it is valid
-				for _, folder := range left {
-					_ = syscall.Unmount(folder, syscall.MNT_DETACH) // most are no disks
-					os.RemoveAll(folder)
-				}
-			}
-			dir, _ := os.ReadFile(path)
-			if strings.HasPrefix(string(dir), filepath.Join(os.TempDir(), "mrk-e2e-")) {
-				os.RemoveAll(string(dir))
-			}
-			os.Remove(path)
-		}
-		f.Close()
-	}
-}
-
-// memory begins the paths of folders that need no disk.
-const memory = "/dev/shm/"
-
 // memory creates a folder that needs no disk, and removes it at the end.
 func (l *lab) memory(t *testing.T, name string, mode os.FileMode) string {
 	t.Helper()
-	dir := memory + l.id + "-" + name
+	dir := "/dev/shm/" + l.id + "-" + name
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -139,18 +71,7 @@ func (l *lab) memory(t *testing.T, name string, mode os.FileMode) string {
 	return dir
 }
 
-func namespaces() []string {
-	out, _ := needs.Command("ip", "netns", "list").Output()
-	var names []string
-	for line := range strings.Lines(string(out)) {
-		if f := strings.Fields(line); len(f) > 0 {
-			names = append(names, f[0])
-		}
-	}
-	return names
-}
-
-// pidsIn returns the processes inside a namespace. The first thread of this one may be there at times, see inNamespace.
+// pidsIn returns the processes inside a namespace. The first thread of this one may be there at times, see inNetwork.
 func pidsIn(ns string) []int {
 	out, _ := needs.Command("ip", "netns", "pids", ns).Output()
 	var pids []int

@@ -9,8 +9,7 @@ import (
 
 // TestNetworkd: the virtual IP is there after a restart of systemd-networkd, which configures the interface again.
 func TestNetworkd(t *testing.T) {
-	require(t, "nsenter", "systemctl")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	s := &systemd{container.Start(t, "server-01")}
 	for _, program := range []string{"murakumo", "mrkmctl"} {
 		container.Copy(t, filepath.Join(binaries(t), program), s.Path("/usr/bin/"+program))

@@ -65,11 +65,6 @@ func newNight(t *testing.T) *night {
 			n.serve(i, alias, n.usual(alias))
 		}
 	}
-	t.Cleanup(func() {
-		for _, l := range n.services {
-			l.Close()
-		}
-	})
 	n.healthy(t)
 	return n
 }
@@ -89,22 +84,17 @@ func (n *night) serve(number int, alias string, answer func(net.Conn)) (heal fun
 		l.Close()
 	}
 	if answer != nil {
-		inNamespace("/run/netns/"+h.ns, func() {
-			l, err := net.Listen("tcp", ":"+nightPorts[alias])
-			if err != nil {
-				panic(err)
-			}
-			n.services[h.name+alias] = l
-			go func() {
-				for {
-					conn, err := l.Accept()
-					if err != nil {
-						return
-					}
-					go answer(conn)
+		l := listenIn(n.life, h.ns, ":"+nightPorts[alias])
+		n.services[h.name+alias] = l
+		go func() {
+			for {
+				conn, err := l.Accept()
+				if err != nil {
+					return
 				}
-			}()
-		})
+				go answer(conn)
+			}
+		}()
 	}
 	return func() { n.serve(number, alias, n.usual(alias)) }
 }
@@ -148,14 +138,7 @@ func secured(t *testing.T, until time.Time) func(net.Conn) {
 
 // startUpstream starts the DNS server for other names.
 func (n *night) startUpstream(t *testing.T) {
-	var server net.PacketConn
-	inNamespace("/run/netns/"+n.bridge, func() {
-		var err error
-		if server, err = net.ListenPacket("udp", resolverAddr+":53"); err != nil {
-			t.Fatal(err)
-		}
-	})
-	t.Cleanup(func() { server.Close() })
+	server := listenUDPIn(t, n.bridge, resolverAddr+":53")
 	go func() {
 		for {
 			packet := make([]byte, 1500)
@@ -256,15 +239,7 @@ func (n *night) firewall(t *testing.T, h *host) (heal func()) {
 // intrude gives the virtual IP of web to another machine, which begins to use it.
 func (n *night) intrude(t *testing.T) (heal func()) {
 	run(t, "ip", "-n", n.bridge, "addr", "add", vip+"/32", "dev", "br0")
-	inNamespace("/run/netns/"+n.bridge, func() {
-		c, err := net.DialUDP("udp", &net.UDPAddr{IP: net.ParseIP(vip)}, &net.UDPAddr{IP: net.IPv4(10, 0, 0, 250), Port: 9})
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		defer c.Close()
-		c.Write([]byte("x")) // first the kernel asks all neighbours for that machine
-	})
+	announce(t, n.bridge, vip)
 	return func() { run(t, "ip", "-n", n.bridge, "addr", "del", vip+"/32", "dev", "br0") }
 }
 

@@ -23,7 +23,7 @@ type incident struct {
 	never string
 	// silent are the hosts that do not respond, and down the services that nobody serves. Of others, none may say so.
 	silent, down string
-	// soak reports that it takes long, and only happens with -full.
+	// soak reports that it takes long, and only happens in make soak.
 	soak bool
 }
 
@@ -248,15 +248,13 @@ func (in *incident) lies(text string) (lies string) {
 // TestNight: somebody is on call for a cluster in which one thing after the other breaks. The page, mrkmctl --why and mrkmctl --doctor
 // name the cause and the next step, and accuse nothing that works. Each fault is healed, and then nobody has to do anything.
 func TestNight(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip", "nsenter")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	n := newNight(t)
 	for _, in := range incidents {
-		if in.soak && !*full {
-			continue
-		}
 		t.Run(strings.ReplaceAll(in.name, " ", "-"), func(t *testing.T) {
+			if in.soak {
+				needs.OnlySoak(t)
+			}
 			heal := in.cause(t, n)
 			defer func() { heal(); n.healthy(t) }()
 			in.isFound(t, n.hosts[2])

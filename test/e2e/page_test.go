@@ -8,8 +8,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"murakumo/internal/needs"
 )
 
 // page returns the address of the host's page.
@@ -18,8 +16,7 @@ func (h *host) page() string { return h.addr + ":9153" }
 // TestPage: a browser shows the page of a host while a service fails, while the network is cut, with 1,000 records,
 // and when the daemon stops.
 func TestPage(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip", "bridge", "chromium")
+	parallel(t)
 	l, all := webLab(t, "gossip-node-lifetime: 3")
 	one, three := all[0], all[2]
 	for _, h := range all {

@@ -5,17 +5,13 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"murakumo/internal/needs"
 )
 
 // TestPostgresRecoveredArbiter: a host was left alone and confirmed rows. Then all hosts lose their power, and most voters their disks.
 // The other data host starts first, and an operator recovers the arbiter on it. That arbiter knows nothing of the rows, so this host must
 // not become the primary before the one with the rows is back.
 func TestPostgresRecoveredArbiter(t *testing.T) {
-	t.Parallel() // mostly it waits
-	needs.Root(t)
-	require(t, "ip", "pg_createcluster")
+	parallel(t)
 	var disk *smallDisk
 	d := newDatabases(t, 1, 2, []int{2, 3, 4}, func(t *testing.T, l *lab, number int) dataServer {
 		c := newCluster(t, l, number)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,22 +15,10 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
-
-	"murakumo/internal/needs"
 )
 
 // clusterPrefix begins the names of the servers of a run. Debian's programs do not like a hyphen there.
-func clusterPrefix(id string) string { return strings.ReplaceAll(id, "-", "") }
-
-// sweepClusters removes the configuration of the servers that a run has left, and their logs.
-func sweepClusters(id string) {
-	left, _ := filepath.Glob("/etc/postgresql/*/" + clusterPrefix(id) + "*") // the pattern is valid
-	for _, config := range left {
-		version, name := filepath.Base(filepath.Dir(config)), filepath.Base(config)
-		_ = needs.Command("pg_dropcluster", "--stop", version, name).Run() // without its data it complains
-		os.RemoveAll(config)
-	}
-}
+func clusterPrefix(id string) string { return strings.ReplaceAll(id, "-", "x") + "x" }
 
 // cluster is a PostgreSQL server as Debian makes it.
 type cluster struct {
@@ -111,14 +98,6 @@ func (c *cluster) end() {
 		time.Sleep(10 * time.Millisecond)
 	}
 	kill(c.processes(), syscall.SIGKILL)
-}
-
-// dialIn returns a function that connects from a namespace.
-func dialIn(ns string) pgconn.DialFunc {
-	return func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
-		inNamespace("/run/netns/"+ns, func() { conn, err = new(net.Dialer).DialContext(ctx, network, addr) })
-		return conn, err
-	}
 }
 
 // postgresClient is a client's connection.

@@ -18,9 +18,7 @@ import (
 // TestPostgres: three hosts with PostgreSQL, and clients that write all the time. Whatever happens, no row is missing whose
 // commit was confirmed, and all hosts are healthy again without a person.
 func TestPostgres(t *testing.T) {
-	t.Parallel() // mostly it waits
-	needs.Root(t)
-	require(t, "ip", "pg_createcluster")
+	parallel(t)
 	s := &series{left: cmp.Or(*faults, 10), pairs: true, server: postgresServer, kinds: slices.Concat(databaseFaults, diskFaults, processFaults)}
 	s.play(t)
 }
@@ -293,7 +291,8 @@ func (d *databases) keepFailed(t *testing.T) string {
 	if !t.Failed() {
 		return ""
 	}
-	dir, err := os.MkdirTemp("", "murakumo-failed-")
+	must(t, os.MkdirAll(filepath.Join(top(t), "bin"), 0o755)) // other folders end with the sandbox
+	dir, err := os.MkdirTemp(filepath.Join(top(t), "bin"), "failed-")
 	if err != nil {
 		t.Error(err)
 		return ""

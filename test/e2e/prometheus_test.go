@@ -19,7 +19,7 @@ import (
 // TestPrometheus: a real Prometheus scrapes three nodes, and the alerts that we ship fire when a service dies. mrkmctl
 // explains what happened.
 func TestPrometheus(t *testing.T) {
-	require(t, "prometheus")
+	parallel(t)
 	bin, ports, dir := binaries(t), freePorts(t, 5), t.TempDir()
 	var targets []string
 	services := map[string]net.Listener{}

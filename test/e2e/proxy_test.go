@@ -26,6 +26,7 @@ import (
 
 // TestProxyAlternates: five requests go to two HTTP backends in turn.
 func TestProxyAlternates(t *testing.T) {
+	parallel(t)
 	bin := binaries(t)
 	dir := t.TempDir()
 	var backends []string
@@ -107,8 +108,7 @@ func freePorts(t *testing.T, n int) (ports []int) {
 // cut, and the next one goes to the backup. When the master is healthy again, connections go there. Each acknowledged
 // row must be in the database that acknowledged it.
 func TestProxyFollowsDuty(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip", "bridge", "ss", "flock", "dig", "mariadbd", "mariadb-install-db")
+	parallel(t)
 	x := shortened
 	l := newLab(t)
 	bin := binaries(t)

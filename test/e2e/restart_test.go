@@ -20,6 +20,7 @@ import (
 // TestRollingRestart: three nodes are restarted one after the other. Proxied connections stay open, and new ones are
 // always accepted. At most one of 10,000 DNS queries gets no response, and each response has all addresses.
 func TestRollingRestart(t *testing.T) {
+	needs.Root(t) // not beside other tests: its clients need a core
 	murakumo, ports := filepath.Join(binaries(t), "murakumo"), freePorts(t, 4)
 	echo, err := net.Listen("tcp4", fmt.Sprintf("0.0.0.0:%d", ports[3]))
 	if err != nil {

@@ -92,8 +92,7 @@ zone:
 // TestSecondary: a real secondary server transfers the zone and serves it. NOTIFY informs it of changes by mrkmctl
 // and by a reload. After a restart it gets what changed meanwhile.
 func TestSecondary(t *testing.T) {
-	t.Parallel() // mostly it waits
-	require(t, "dig", "nsd", "knotd")
+	parallel(t)
 	bin := binaries(t)
 	for name, x := range secondaries {
 		t.Run(name, func(t *testing.T) {

@@ -24,15 +24,10 @@ const (
 // while the disk is full, on the host whose service fails or on the one that takes over. Meanwhile browsers keep the page of
 // both hosts open and read nothing.
 func TestBadDisk(t *testing.T) {
-	require(t, "dig", "strace")
-	needs.Root(t)
+	parallel(t)
 	bin, ports := binaries(t), freePorts(t, 4)
 	service := net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[2]))
-	listener, err := net.Listen("tcp", service)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
+	listener := listenIn(t, ownNetwork, service)
 	node := func(addr, name, priority, check string) *slowHost {
 		h := &slowHost{addr: addr, port: ports[0], dir: t.TempDir()}
 		for _, event := range []string{"active", "inactive"} {
@@ -79,9 +74,7 @@ activity-check:
 		took := wait(t, what+": the backup takes over", tookMost, func() string {
 			return backup.answers(backup.addr) + backup.ran("active")
 		})
-		if listener, err = net.Listen("tcp", service); err != nil {
-			t.Fatal(err)
-		}
+		listener = listenIn(t, ownNetwork, service)
 		wait(t, what+": the master returns", tookMost, func() string {
 			return backup.answers(master.addr) + backup.ran("inactive")
 		})

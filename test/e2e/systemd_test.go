@@ -14,8 +14,7 @@ import (
 
 // TestSystemd: the unit that murakumo-install-init-script installs runs under a real systemd, on a host of its own.
 func TestSystemd(t *testing.T) {
-	require(t, "nsenter", "systemctl", "dig")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	s := &systemd{container.Start(t, "server-01")}
 	for _, program := range []string{"murakumo", "mrkmctl"} {
 		container.Copy(t, filepath.Join(binaries(t), program), s.Path("/usr/bin/"+program))
@@ -307,24 +306,14 @@ func (s *systemd) ask(t *testing.T, name string) string {
 }
 
 // connect connects to an echo server on this host, by way of the load balancer.
-func (s *systemd) connect(t *testing.T) (client net.Conn) {
+func (s *systemd) connect(t *testing.T) net.Conn {
 	t.Helper()
-	var err error
-	inNamespace("/proc/"+s.PID()+"/ns/net", func() {
-		var backend net.Listener
-		if backend, err = net.Listen("tcp4", "127.0.0.1:7001"); err == nil {
-			t.Cleanup(func() { backend.Close() })
-			go serveEcho(backend)
-			client, err = net.Dial("tcp4", "127.0.0.1:7000")
-		}
-	})
-	if err == nil {
-		t.Cleanup(func() { client.Close() })
-		err = exchange(client)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	ns := "/proc/" + s.PID() + "/ns/net"
+	go serveEcho(listenIn(t, ns, "127.0.0.1:7001"))
+	client, err := dialIn(ns)(t.Context(), "tcp4", "127.0.0.1:7000")
+	must(t, err)
+	t.Cleanup(func() { client.Close() })
+	must(t, exchange(client))
 	return client
 }
 

@@ -43,7 +43,7 @@ func issue(t *testing.T, cert, key, name string) {
 
 // TestTLS: kdig verifies the certificate and gets answers over TLS, also after the certificate was replaced.
 func TestTLS(t *testing.T) {
-	require(t, "kdig")
+	parallel(t)
 	dir, err := os.MkdirTemp("", "mrk-e2e-")
 	if err != nil {
 		t.Fatal(err)

@@ -11,8 +11,7 @@ import (
 
 // TestUnit: the unit as hosts change it, under a real systemd.
 func TestUnit(t *testing.T) {
-	require(t, "nsenter", "systemctl", "ip")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	s := &systemd{container.Start(t, "server-01")}
 	for _, program := range []string{"murakumo", "mrkmctl"} {
 		container.Copy(t, filepath.Join(binaries(t), program), s.Path("/usr/bin/"+program))

@@ -35,7 +35,6 @@ func TestUpgrade(t *testing.T) {
 	var all []*host
 	for i, priority := range []string{"master", "secondary", "backup"} {
 		h := l.addHost(t, fmt.Sprintf("server-%02d", i+1), fmt.Sprintf("10.0.0.1%d", i+1), priority, released)
-		h.ownDisk(t)
 		write(t, filepath.Join(h.dir, "murakumo.yml"), fmt.Sprintf(`auth-key: a key for this test
 host: %s, %s
 initial-nodes: 10.0.0.11, 10.0.0.12, 10.0.0.13
@@ -157,7 +156,7 @@ func queryAll(t *testing.T, hosts []*host) *queries {
 	}
 	for _, h := range hosts {
 		var conn net.Conn
-		inNamespace("/run/netns/"+h.ns, func() { conn, err = net.Dial("udp", h.addr+":53") })
+		conn, err = dialIn(h.ns)(t.Context(), "udp", h.addr+":53")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,17 +9,11 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
-
-	"murakumo/internal/needs"
 )
 
 const (
@@ -31,8 +25,7 @@ const (
 // TestVIP: three hosts have one alias with two virtual IPs, and default times. A client connects to the IPv4 address all the
 // time, and records which host answers and for how long none does. Clients on the third host use DNS and the load balancer.
 func TestVIP(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip", "dig")
+	parallel(t)
 	const proxy = "127.0.0.1:8081"
 	l, all := webLab(t, `proxy: {web: {listen: "`+proxy+`", to: "web:`+vipPort+`"}}`)
 	one, two, three := all[0], all[1], all[2]
@@ -53,9 +46,7 @@ func TestVIP(t *testing.T) {
 			if wrong := a.want("NOERROR", "web. A "+vip); wrong != "" {
 				return wrong
 			}
-			var got string
-			inNamespace("/run/netns/"+three.ns, func() { got = ask(t.Context(), proxy) })
-			if got != active.name {
+			if got := ask(t.Context(), three.ns, proxy); got != active.name {
 				return fmt.Sprintf("%q answers", got)
 			}
 			return ""
@@ -118,9 +109,7 @@ func TestVIP(t *testing.T) {
 // TestPreempt: a master that returns gets the duty back after it was healthy for the time of preempt. A third host is a
 // master as well, but has the name of another one, so it never gets the duty.
 func TestPreempt(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	_, all := vipLab(t, 3, "web", "check: tcp_check "+vipPort+"\n    preempt: 1", "")
 	one, two, namesake := all[0], all[1], all[2]
 	namesake.edit(t, "host: "+namesake.addr+", "+namesake.name, "host: "+namesake.addr+", "+two.name)
@@ -150,9 +139,7 @@ func TestPreempt(t *testing.T) {
 // TestHookFails: on-activate fails on the master. It is tried again, a notice reports that once, and then another host takes
 // over. An operator repairs the hook and runs it. Later, all hosts lose power.
 func TestHookFails(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	l, all := vipLab(t, 2, "web", "on-activate: HOOK", "notification: {webhook: 'http://"+resolverAddr+":8000/'}")
 	one, two := all[0], all[1]
 	one.edit(t, "HOOK", "[/bin/sh, -c, 'test -e "+one.dir+"/repaired']")
@@ -160,22 +147,13 @@ func TestHookFails(t *testing.T) {
 
 	type notice struct{ Host, Kind, Name, Status string }
 	notices := make(chan notice, 100)
-	inNamespace("/run/netns/"+l.bridge, func() {
-		listener, err := net.Listen("tcp", resolverAddr+":8000")
-		if err != nil {
+	go http.Serve(listenIn(t, l.bridge, resolverAddr+":8000"), http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var n notice
+		if err := json.NewDecoder(r.Body).Decode(&n); err != nil {
 			t.Error(err)
-			return
 		}
-		server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			var n notice
-			if err := json.NewDecoder(r.Body).Decode(&n); err != nil {
-				t.Error(err)
-			}
-			notices <- n
-		})}
-		go server.Serve(listener)
-		t.Cleanup(func() { server.Close() })
-	})
+		notices <- n
+	}))
 
 	one.startDaemon(t)
 	one.waitLog(t, mark{}, `"gossip started"`, settle)
@@ -185,6 +163,7 @@ func TestHookFails(t *testing.T) {
 	if text := strings.Join(one.lines(0), ""); !strings.Contains(text, `why="attempt 2"`) {
 		t.Errorf("the hook was not tried again:\n%s", text)
 	}
+	wait(t, "two notices", settle, func() string { return want(fmt.Sprint(len(notices) >= 2), "true") })
 	got, want := []notice{<-notices, <-notices}, []notice{{one.name, "hook", "web", "failed"}, {two.name, "activity", "web", "active"}}
 	if !slices.Contains(got, want[0]) || !slices.Contains(got, want[1]) { // from two hosts, in any order
 		t.Errorf("notices %v, want %v", got, want)
@@ -310,56 +289,19 @@ func newClient(t *testing.T, ns string) *client {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		inNamespace("/run/netns/"+ns, func() {
-			for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
-				c.note(ask(ctx, net.JoinHostPort(vip, vipPort)))
-			}
-		})
+		for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+			c.note(ask(ctx, ns, net.JoinHostPort(vip, vipPort)))
+		}
 	}()
 	t.Cleanup(func() { stop(); <-done })
 	return c
 }
 
-// inNamespace runs f on a thread inside the namespace of a file, and returns when f has returned. The thread returns to its
-// own namespace: it can be the main thread, and endNamespace kills each process whose main thread is inside.
-func inNamespace(file string, f func()) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		runtime.LockOSThread()
-		own := enter("/proc/thread-self/ns/net", file)
-		f()
-		if err := unix.Setns(int(own.Fd()), syscall.CLONE_NEWNET); err != nil {
-			panic(err)
-		}
-		own.Close()
-		runtime.UnlockOSThread()
-	}()
-	<-done
-}
-
-// enter moves this thread into a namespace, and returns its present one.
-func enter(present, next string) *os.File {
-	own, err := os.Open(present)
-	if err != nil {
-		panic(err)
-	}
-	file, err := os.Open(next)
-	if err == nil {
-		err = unix.Setns(int(file.Fd()), syscall.CLONE_NEWNET)
-		file.Close()
-	}
-	if err != nil {
-		panic(err) // the test has created the namespace
-	}
-	return own
-}
-
 // ask returns the name of the host that answers at an address, "" for none.
-func ask(ctx context.Context, addr string) string {
+func ask(ctx context.Context, ns, addr string) string {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Millisecond)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	conn, err := dialIn(ns)(ctx, "tcp", addr)
 	if err != nil {
 		return ""
 	}

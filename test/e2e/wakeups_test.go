@@ -17,7 +17,7 @@ import (
 // The load balancer's listeners are in its own pollers only. The runtime's poller would wake up for each
 // connection, which costs a third of a short connection, although no goroutine waits there.
 func TestListenersWakeOneLoop(t *testing.T) {
-	require(t, "dig")
+	parallel(t)
 	bin, dir, ports := binaries(t), t.TempDir(), freePorts(t, 3)
 	conf, out := filepath.Join(dir, "murakumo.yml"), filepath.Join(dir, "out")
 	write(t, conf, fmt.Sprintf(`

@@ -1,5 +1,5 @@
 // Package container starts Debian hosts with a real systemd for tests. Each has its own processes,
-// network and files: a layer over a folder that make deps fills once, so that a host starts within
+// network and files: a layer over a folder of the cache, so that a host starts within
 // seconds and leaves nothing behind.
 package container
 
@@ -26,8 +26,8 @@ import (
 	"murakumo/internal/needs"
 )
 
-// Root is the folder with the files that all hosts begin with. test/e2e/deps fills it.
-const Root = "/var/cache/murakumo-e2e/debian"
+// Root is the folder with the files that all hosts begin with. The sandbox has the same ones.
+const Root = needs.Cache + "/debian"
 
 // Host is a running host.
 type Host struct {
@@ -79,9 +79,7 @@ exec env -i container=test PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bi
 // Start boots a host. It ends with the test.
 func Start(t *testing.T, name string) *Host {
 	t.Helper()
-	if _, err := os.Stat(Root); err != nil {
-		needs.Missing(t, "no Debian for tests (as root, make deps): "+err.Error())
-	}
+	needs.Root(t)
 	h := &Host{Name: name}
 	cmd := needs.Server("unshare", "--mount", "/bin/sh", "-ec", disk)
 	var output bytes.Buffer
@@ -93,7 +91,7 @@ func Start(t *testing.T, name string) *Host {
 	}
 	t.Cleanup(func() { in.Close(); cmd.Wait() })
 	if _, err := out.Read(make([]byte, 1)); err != nil {
-		unpermitted(t, "no files of its own for a host: "+output.String())
+		t.Fatal("no files of its own for a host: " + output.String())
 	}
 	h.disk = strconv.Itoa(cmd.Process.Pid)
 	h.boot(t)
@@ -112,7 +110,7 @@ func (h *Host) boot(t *testing.T) {
 	t.Helper()
 	group, err := newGroup(t)
 	if err != nil {
-		unpermitted(t, "no control group: "+err.Error())
+		t.Fatal("no control group: " + err.Error())
 	}
 	dir := t.TempDir()
 	ready, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Net: "unixgram", Name: filepath.Join(dir, "socket")})
@@ -141,7 +139,7 @@ func (h *Host) boot(t *testing.T) {
 		}
 	}()
 	if err := <-started; err != nil {
-		unpermitted(t, "no namespaces: "+err.Error())
+		t.Fatal("no namespaces: " + err.Error())
 	}
 	h.init = cmd
 	h.end = func() {
@@ -155,7 +153,7 @@ func (h *Host) boot(t *testing.T) {
 		if err != nil {
 			h.end()
 			if errors.Is(err, net.ErrClosed) { // the script failed
-				unpermitted(t, "no host of its own for a systemd: "+output.String())
+				t.Fatal("no host of its own for a systemd: " + output.String())
 			}
 			t.Fatalf("%s: systemd does not start: %v: %s", h.Name, err, output.String())
 		}
@@ -165,18 +163,6 @@ func (h *Host) boot(t *testing.T) {
 			return
 		}
 	}
-}
-
-// unpermitted ends a test like needs.Missing. Outside of CI it also skips the test of root, if the machine does not
-// permit it, like an unprivileged container.
-func unpermitted(t *testing.T, reason string) {
-	t.Helper()
-	for _, no := range []error{unix.EPERM, unix.EACCES, unix.ENOSYS, unix.ENODEV, unix.EROFS} {
-		if os.Getenv("CI") != "true" && strings.Contains(strings.ToLower(reason), no.Error()) {
-			t.Skip("not permitted here: " + reason)
-		}
-	}
-	needs.Missing(t, reason)
 }
 
 // Copy copies a program or another file, such as one to the Path of a host.
