@@ -1,8 +1,8 @@
 # The targets that test. CONTRIBUTING.md describes them.
 
-# As root, a target runs in the sandbox, which ends when this make does, even after kill -9. Other users run what needs
-# no sandbox.
-ifeq ($(shell id -u)$(MURAKUMO_SANDBOX),0)
+# A target runs in the sandbox, which ends when this make does, even after kill -9. That needs root, apt and the right to
+# make namespaces, which most containers lack. Otherwise it runs what needs no sandbox.
+ifeq ($(shell test $$(id -u)$(MURAKUMO_SANDBOX) = 0 && command -v apt-get >/dev/null && unshare -mn true 2>/dev/null && echo yes),yes)
 SANDBOX = exec setpriv --pdeathsig TERM env GO='$(GO)' MURAKUMO_TEST_CACHE='$(CACHE)' test/sandbox/run
 endif
 INSIDE = $(SANDBOX) make --no-print-directory
@@ -56,8 +56,8 @@ results:
 test-parts: $(if $(MURAKUMO_SANDBOX),e2e-parts) unit-parts
 unit-parts: plain-tests race-tests
 e2e-parts:
-	@test -n '$(MURAKUMO_SANDBOX)' || { echo 'The end-to-end tests need root.' >&2; exit 1; }
-	@$(GOTEST) -parallel 10 -p 1 ./test/e2e/...
+	@test -n '$(MURAKUMO_SANDBOX)' || { echo 'The end-to-end tests need root on Debian.' >&2; exit 1; }
+	@$(GOTEST) -parallel 10 -p 2 ./test/e2e/...
 plain-tests:
 	@nice -n 10 $(GOTEST) -p 3 -parallel 4 $(UNITS) ./test/mutants
 # On one CPU: otherwise the race detector crashes now and then in a bubble of testing/synctest,
@@ -85,7 +85,7 @@ POSTGRES  ?= 13 14 15 16 17 18
 MYSQL     ?= 8.0 8.4 9
 .PHONY: soak soak-parts
 soak: toolchain
-	@test -n "$(SANDBOX)" || { echo 'make soak needs root.' >&2; exit 1; }
+	@test -n "$(SANDBOX)" || { echo 'make soak needs root on Debian.' >&2; exit 1; }
 	@MURAKUMO_TEST_CACHE='$(CACHE)' test/sandbox/conda $(POSTGRES:%=postgresql=%) $(MYSQL:%=mysql-server=%)
 	@$(SANDBOX) env MURAKUMO_SOAK=true make --no-print-directory results PARTS=soak-parts \
 	  $(foreach name,CALM CUTS FAULTS CLUSTERS RUNS HISTORIES FUZZTIME POSTGRES MYSQL,$(name)='$($(name))')

@@ -17,15 +17,15 @@ const LimitReached = "time limit reached: "
 
 // Command is exec.Command for a program that ends by itself. It is killed at a time limit.
 func Command(name string, args ...string) *exec.Cmd {
-	return commandWithin(commandLimit, name, args...)
+	ctx, cancel := context.WithCancel(context.Background())
+	time.AfterFunc(commandLimit, cancel)
+	return commandUntil(ctx, name, args...)
 }
 
-func commandWithin(limit time.Duration, name string, args ...string) *exec.Cmd {
-	ctx, cancel := context.WithCancel(context.Background())
-	time.AfterFunc(limit, cancel)
+func commandUntil(ctx context.Context, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Cancel = func() error {
-		fmt.Fprintf(os.Stderr, "%s%s still ran after %v\n", LimitReached, cmd, limit)
+		fmt.Fprintf(os.Stderr, "%s%s still ran after %v\n", LimitReached, cmd, commandLimit)
 		return cmd.Process.Kill()
 	}
 	cmd.WaitDelay = time.Minute // its children may keep the output open

@@ -1,12 +1,11 @@
 // Package e2e has the end-to-end tests. They run the real binaries with real databases, mail servers and resolvers,
-// and check what an operator can see.
+// and check what an operator can see. They run only in the sandbox: put test/sandbox/run before each command here.
 //
 // TestFailover has two hosts, server-01 and server-02, which are network namespaces on one bridge. Each runs MariaDB,
 // postfix and the daemon. A third host, 10.0.0.2, runs unbound. The test kills MariaDB, kills a daemon and cuts the
 // bridge. It checks logs, tables, mails, DNS answers and the calls of hooks.
 //
-//	go test -v ./test/e2e -run TestFailover          # short intervals: two and a half minutes
-//	go test -v ./test/e2e -run TestFailover -full    # the intervals of the sample file: about thirteen minutes
+//	go test -v ./test/e2e -run 'TestFailover$'       # a minute and a half; in make soak, with the sample's intervals, thirteen
 //
 // TestFailoverEC2 is a shorter failover with murakumo-ec2 as hook and init-script. A fake EC2 moves a real network
 // interface between the hosts.
@@ -24,8 +23,8 @@
 //	go test -v ./test/e2e -run TestPowerReturns      # half a minute
 //
 // TestPostgres and TestMariaDB have three hosts with a replicated database, and clients that write all the time. They cause
-// random faults, and count the confirmed rows. They print the command that repeats the same faults. Several clusters can have
-// their faults side by side. One that fails leaves its logs and data in a folder.
+// random faults, and count the confirmed rows. They print the seed that repeats the same faults. Several clusters can have
+// their faults side by side. One that fails leaves its logs and data in bin.
 //
 //	go test -v ./test/e2e -run 'TestPostgres$'       # ten faults: one and a half minutes
 //	go test -v ./test/e2e -run 'TestPostgres$' -faults 1000 -clusters 6 -timeout 3h
@@ -39,7 +38,6 @@
 // --doctor has to find the cause and the next step, and nothing false. The morning after, all hosts know the whole night.
 //
 //	go test -v ./test/e2e -run TestNight             # a minute and a half
-//	go test -v ./test/e2e -run TestNight -full       # with the incidents that take longer
 //	go test -v ./test/e2e -run TestNight/hook
 //
 // TestClients resolves names through the daemon with common clients: the C libraries of GNU and musl, Go, Java, Python,
@@ -58,12 +56,6 @@
 //
 // Package install has the tests of packages, murakumo init and the Ansible role. Package container starts the hosts for
 // them: a Debian with a real systemd, in namespaces.
-//
-// Network namespaces need root. Without root, these tests are skipped; with CI=true they fail.
-//
-// The tests do not touch the network, the services or the configuration of the machine. Each run has its own
-// directories and namespaces, and ends its processes by their IDs. A run that is killed leaves namespaces behind, which
-// the next run removes.
 //
 // Tests do not sleep and hope: they repeat a check until a limit (see wait). The limits follow from the intervals in
 // the configuration of the daemons (see timing).

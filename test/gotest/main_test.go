@@ -78,7 +78,7 @@ func TestNothingIsSilent(t *testing.T) {
 		{"a_test.go:1: not today", "skip", true, failed + failed + "0 passed, 2 failed\nNothing was left out.\n"},
 		{"a_test.go:1: " + needs.LeftOut + "MySQL", "skip", true, "0 passed, 0 failed\nLeft out: MySQL.\n"},
 		{"a_test.go:1: " + needs.ForSoak, "skip", true, "0 passed, 0 failed\nLeft out: 2 long tests and mutants (make soak).\n"},
-		{"a_test.go:1: needs root", "skip", false, "0 passed, 0 failed\nLeft out: the end-to-end tests, and 2 tests with real servers or root (run make test as root on Debian).\n"},
+		{"a_test.go:1: needs root", "skip", false, "0 passed, 0 failed\nLeft out: the end-to-end tests, and 2 tests with real servers or root (run make test as root on Debian, not in an unprivileged container).\n"},
 	} {
 		file := filepath.Join(t.TempDir(), "results")
 		for range 2 {

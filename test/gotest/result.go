@@ -33,7 +33,7 @@ func (r result) String() string {
 func (r result) lastLine(sandbox bool) string {
 	var parts []string
 	if !sandbox {
-		parts = append(parts, fmt.Sprintf("the end-to-end tests, and %d tests with real servers or root (run make test as root on Debian)", r.ForSandbox))
+		parts = append(parts, fmt.Sprintf("the end-to-end tests, and %d tests with real servers or root (run make test as root on Debian, not in an unprivileged container)", r.ForSandbox))
 	}
 	parts = append(parts, slices.Compact(slices.Sorted(slices.Values(r.LeftOut)))...)
 	if r.ForSoak > 0 {
