@@ -10,6 +10,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"murakumo/internal/ec2"
+	"murakumo/internal/textfile"
 )
 
 type initScript struct {
@@ -91,7 +92,7 @@ func readDomain(ctx context.Context, in io.Reader) (string, error) {
 	read := make(chan result, 1)
 	// A read from a pipe that stays open cannot be interrupted. It ends with the process.
 	go func() {
-		text, err := io.ReadAll(io.LimitReader(in, maxFile))
+		text, err := textfile.ReadAll(in, maxFile)
 		read <- result{text, err}
 	}()
 	const hint = "(--domain names the domain; with </dev/null there is none)"

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -19,6 +20,7 @@ import (
 	"murakumo/internal/gossip"
 	"murakumo/internal/setup"
 	"murakumo/internal/setup/keepalived"
+	"murakumo/internal/textfile"
 )
 
 // initFrom configures this host as its keepalived.conf does. It never stops keepalived, and starts no daemon beside it: two
@@ -160,23 +162,39 @@ func (c *commandLine) tell(tr keepalived.Translation, h setup.Host, std stdio) {
 	}
 }
 
+// maxKeepalived is the limit in bytes of a keepalived.conf together with the files that it includes.
+const maxKeepalived = 4 << 20
+
 // readKeepalived translates a file with those that it includes.
 func readKeepalived(path string) (tr keepalived.Translation, err error) {
-	text, err := os.ReadFile(path)
+	f, err := os.Open(path) // it may be a pipe
 	if err != nil {
 		return tr, err
 	}
+	defer f.Close()
+	text, err := textfile.ReadAll(f, maxKeepalived)
+	if err != nil {
+		return tr, fmt.Errorf("read %s: %w", path, err)
+	}
+	room, excess := maxKeepalived-len(text), ""
 	name, _ := os.Hostname()
 	name, _, _ = strings.Cut(name, ".")
 	statements, remarks := keepalived.Read(keepalived.File{Path: path, Text: text}, name, func(pattern string) (all []keepalived.File) {
 		found, _ := filepath.Glob(pattern)
 		for _, name := range found {
-			if text, err := os.ReadFile(name); err == nil {
+			switch text, _, err := textfile.Read(name, room); {
+			case errors.Is(err, textfile.ErrTooLarge):
+				excess = cmp.Or(excess, name)
+			case err == nil:
+				room -= len(text)
 				all = append(all, keepalived.File{Path: name, Text: text})
 			}
 		}
 		return all
 	})
+	if excess != "" {
+		return tr, fmt.Errorf("%s and the files that it includes are larger than %d MiB: is it right to include %s?", path, maxKeepalived>>20, excess)
+	}
 	tr = keepalived.Translate(statements, keepalived.Host{
 		Find: func(program string) string {
 			found, _ := exec.LookPath(program)

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"errors"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -41,5 +43,33 @@ func TestReadKeepalived(t *testing.T) {
 	}
 	if _, err := readKeepalived(filepath.Join(dir, "template.conf")); err == nil || !strings.Contains(err.Error(), "template.conf:2: VIP/24: is no address") {
 		t.Errorf("a template: got %v", err)
+	}
+}
+
+// A file that is too large is refused before it is read, and a long definition is not copied for each of its lines.
+func TestKeepalivedLimits(t *testing.T) {
+	dir := t.TempDir()
+	file, large := filepath.Join(dir, "keepalived.conf"), filepath.Join(dir, "large")
+	if err := errors.Join(os.WriteFile(large, nil, 0o600), os.Truncate(large, 2<<30)); err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]string{
+		"include large\n": "are larger than 4 MiB: is it right to include " + large,
+		"#" + strings.Repeat("x", 1<<20) + "\ninclude keepalived.conf\n": "are larger than 4 MiB",
+		"$a=x \\\n" + strings.Repeat("y \\\n", 30_000) + "z\n":           "has no vrrp_instance",
+	} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := readKeepalived(file)
+		runtime.ReadMemStats(&after)
+		if used := after.TotalAlloc - before.TotalAlloc; err == nil || !strings.Contains(err.Error(), want) || used > 200<<20 {
+			t.Errorf("%.20q: %.200v, with %d MiB; want %s", text, err, used>>20, want)
+		}
+	}
+	if _, err := readKeepalived(large); err == nil || !strings.Contains(err.Error(), "larger than 4 MiB") {
+		t.Errorf("the file itself: %v", err)
 	}
 }

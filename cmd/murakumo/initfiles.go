@@ -16,6 +16,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/setup"
 	"murakumo/internal/terminal"
+	"murakumo/internal/textfile"
 )
 
 // This file writes what init has decided, after it was checked.
@@ -31,7 +32,7 @@ func clusterKey(h setup.Host, std stdio) (key setup.File, source string, err err
 			key.Path = f.Text
 		}
 	}
-	if text, err := os.ReadFile(key.Path); !errors.Is(err, fs.ErrNotExist) {
+	if text, _, err := textfile.Read(key.Path, config.MaxSize); !errors.Is(err, fs.ErrNotExist) {
 		key.Text = string(text)
 		return key, keyExists, err
 	}
@@ -174,14 +175,10 @@ func save(path string, key setup.File, source string, files []setup.File, next *
 
 // keep copies the file that f replaces, and returns the path of the copy; "" if nothing would be lost. It replaces no earlier copy.
 func keep(f setup.File) (string, error) {
-	text, err := os.ReadFile(f.Path)
+	text, info, err := textfile.Read(f.Path, textfile.MaxSize)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && string(text) == f.Text {
 		return "", nil
 	}
-	if err != nil {
-		return "", err
-	}
-	info, err := os.Stat(f.Path)
 	if err != nil {
 		return "", err
 	}
@@ -190,7 +187,7 @@ func keep(f setup.File) (string, error) {
 		if i > 1 {
 			old += strconv.Itoa(i)
 		}
-		switch there, err := os.ReadFile(old); {
+		switch there, _, err := textfile.Read(old, textfile.MaxSize); {
 		case errors.Is(err, fs.ErrNotExist):
 			return old, write(setup.File{Path: old, Text: string(text), Mode: info.Mode().Perm()})
 		case err != nil:

@@ -17,6 +17,7 @@ import (
 	"murakumo/internal/control"
 	"murakumo/internal/setup"
 	"murakumo/internal/terminal"
+	"murakumo/internal/textfile"
 )
 
 // This file finds out what decides about the configuration of this host.
@@ -61,7 +62,7 @@ func readParts(path string) (all []setup.File, err error) {
 		return nil, err
 	}
 	for _, part := range parts {
-		text, err := os.ReadFile(part)
+		text, _, err := textfile.Read(part, config.MaxSize)
 		if err != nil {
 			return nil, err
 		}

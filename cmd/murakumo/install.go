@@ -11,6 +11,7 @@ import (
 
 	"murakumo/internal/program"
 	"murakumo/internal/setup"
+	"murakumo/internal/textfile"
 	"murakumo/packaging"
 )
 
@@ -61,7 +62,7 @@ func (i install) run(std stdio) error {
 		return fmt.Errorf("%s: %w", i.Root, err)
 	}
 	path := filepath.Join(root, "etc/systemd/system/murakumo.service")
-	existing, err := os.ReadFile(path)
+	existing, _, err := textfile.Read(path, textfile.MaxSize)
 	switch {
 	case err == nil && string(existing) == unit:
 		fmt.Fprintf(std.out, "%s is already installed\n", path)

@@ -68,7 +68,7 @@ var keyPath = regexp.MustCompile(`^(file:|~/|\.{1,2}/)|^[\w./-]*\.(key|txt|pem|s
 // unlikelySecret warns of a text that is probably not what its author takes for the secret.
 func (l *loader) unlikelySecret(v tree.Value, text string) {
 	path := "/" + strings.TrimLeft(strings.TrimPrefix(text, "file:"), "/.~")
-	_, _, err := l.readFile(path)
+	_, _, err := l.readFile(path, maxSecret)
 	switch {
 	case keyPath.MatchString(text) || strings.Contains(text, "/") && err == nil:
 		l.Warning(v.Place, v.Key, "the secret is this text itself, which looks like the path of a file: a path begins with /; %s", rotation)

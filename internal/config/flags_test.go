@@ -108,7 +108,7 @@ func TestLocate(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			opts := testOptions()
 			opts.Flags = c.flags
-			opts.readFile = func(string) ([]byte, fs.FileInfo, error) {
+			opts.readFile = func(string, int) ([]byte, fs.FileInfo, error) {
 				info, _ := programs.Stat("etc/murakumo.key")
 				return []byte(c.file), info, nil
 			}

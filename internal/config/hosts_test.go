@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"murakumo/internal/config/hosts"
+	"murakumo/internal/textfile"
 )
 
 // A hosts file that another user can change is refused, because the whole cluster uses its names.
@@ -66,7 +67,7 @@ func TestHostsSize(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		_, _, _, err = ReadHosts(path, &Config{})
 		runtime.ReadMemStats(&after)
-		if !errors.Is(err, errTooLarge) || !strings.Contains(err.Error(), path) {
+		if !errors.Is(err, textfile.ErrTooLarge) || !strings.Contains(err.Error(), path) {
 			t.Errorf("%d bytes: %v", size, err)
 		}
 		if n := after.TotalAlloc - before.TotalAlloc; n > 1<<20 {

@@ -132,7 +132,7 @@ func (l *loader) interpreter(script tree.Value) (Command, error) {
 // rubyFile looks for Ruby code in a file. It ignores errors, because the caller checks whether the
 // file can be run.
 func (l *loader) rubyFile(name string) (text string, row int, line string) {
-	data, _, err := l.readFile(name)
+	data, _, err := l.readFile(name, MaxSize)
 	if err != nil || bytes.IndexByte(data, 0) >= 0 {
 		return "", 0, ""
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"murakumo/internal/program"
+	"murakumo/internal/textfile"
 )
 
 // runOptions returns options that run init-scripts. Other programs are found as in testOptions.
@@ -26,7 +27,7 @@ func runOptions() Options {
 		}
 		return os.Lstat(name)
 	}
-	opts.readFile = readFile
+	opts.readFile = textfile.Read
 	return opts
 }
 

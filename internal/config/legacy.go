@@ -66,7 +66,7 @@ func (l *loader) sharedHook(given map[string]tree.Value, on, off Command, status
 	if isShell(file) && len(on) > 1 {
 		file = on[1]
 	}
-	data, _, err := l.readFile(file)
+	data, _, err := l.readFile(file, MaxSize)
 	if err != nil || !bytes.HasPrefix(data, []byte("#!")) {
 		return
 	}

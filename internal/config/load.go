@@ -1,11 +1,9 @@
 package config
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/netip"
 	"os"
@@ -13,6 +11,7 @@ import (
 
 	"murakumo/internal/config/address"
 	"murakumo/internal/config/tree"
+	"murakumo/internal/textfile"
 )
 
 // MaxSize is the maximum size of a configuration file and of the output of an init-script, in bytes.
@@ -76,7 +75,7 @@ type Options struct {
 
 	readlink    func(name string) (string, error) // nil for os.Readlink
 	readHead    func(name string) ([]byte, error) // nil for the first bytes of the real file
-	readFile    func(name string) ([]byte, fs.FileInfo, error)
+	readFile    func(name string, limit int) ([]byte, fs.FileInfo, error)
 	initTimeout time.Duration
 }
 
@@ -109,7 +108,7 @@ func Parse(name string, data []byte, opts Options) (*Config, error) {
 
 // open reads the file.
 func (l *loader) open(path string) (*tree.Source, fs.FileMode, error) {
-	data, info, err := l.readFile(path)
+	data, info, err := l.readFile(path, MaxSize)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && l.Optional:
 		return tree.NewUnlined(path+" (no such file)", orderFile), 0, nil
@@ -157,7 +156,7 @@ func newLoader(opts Options) *loader {
 		l.Networks = address.Networks
 	}
 	if l.readFile == nil {
-		l.readFile = readFile
+		l.readFile = textfile.Read
 	}
 	if l.initTimeout == 0 {
 		l.initTimeout = initTimeout
@@ -228,34 +227,4 @@ func (l *loader) noteSecret(src *tree.Source) {
 		}
 		l.secrets[src] = true
 	}
-}
-
-// readFile reads a regular file. If it has more than MaxHosts bytes, readFile returns an error, or
-// MaxHosts+1 bytes if the file grew meanwhile.
-func readFile(name string) ([]byte, fs.FileInfo, error) {
-	// Opening a FIFO would wait for its writer, perhaps for ever.
-	info, err := os.Stat(name)
-	if err != nil {
-		return nil, nil, err
-	}
-	if !info.Mode().IsRegular() {
-		return nil, nil, &fs.PathError{Op: "read", Path: name, Err: errors.New("not a regular file")}
-	}
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer f.Close()
-	// From before reading, so that a later change is noticed.
-	if info, err = f.Stat(); err != nil {
-		return nil, nil, err
-	}
-	if info.Size() > MaxHosts { // a node tries hosts files every second, so this must be cheap
-		return nil, nil, &fs.PathError{Op: "read", Path: name, Err: errTooLarge}
-	}
-	data := bytes.NewBuffer(make([]byte, 0, min(info.Size(), MaxHosts)+bytes.MinRead))
-	if _, err := data.ReadFrom(io.LimitReader(f, MaxHosts+1)); err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", name, err)
-	}
-	return data.Bytes(), info, nil
 }

@@ -159,7 +159,7 @@ func TestLoadWhatCannotBeRead(t *testing.T) {
 	if err := os.WriteFile(big, []byte(strings.Repeat("#", 3*MaxSize)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Load(big, Options{}); err == nil || err.Error() != big+":1:1: larger than 1048576 bytes" {
+	if _, err := Load(big, Options{}); err == nil || !strings.HasSuffix(err.Error(), big+": larger than 1 MiB") {
 		t.Errorf("large: %v", err)
 	}
 }

@@ -54,7 +54,7 @@ func (l *loader) openParts(path string) error {
 	}
 	l.ignoredParts(path)
 	for _, path := range paths {
-		data, info, err := l.readFile(path)
+		data, info, err := l.readFile(path, MaxSize)
 		if err != nil {
 			return fmt.Errorf("read a part of the configuration: %w", err)
 		}
@@ -71,11 +71,6 @@ func (l *loader) openParts(path string) error {
 func (l *loader) addParts(root *tree.Node, incomplete *string) *tree.Node {
 	files := []*tree.Node{root}
 	for _, p := range l.parts {
-		if p.src.Len() > MaxSize {
-			l.Problem(p.src.Start(), "", "larger than %d bytes", MaxSize)
-			files = append(files, nil)
-			continue
-		}
 		if why := p.src.Truncated(); why != "" && *incomplete == "" {
 			*incomplete = "is complete, but " + p.src.Name + " " + why
 		}

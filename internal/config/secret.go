@@ -129,7 +129,7 @@ func (l *loader) keyFile(v tree.Value, path string) (string, bool) {
 
 // file reads a file that a value names. It reports an error at the value.
 func (l *loader) file(v tree.Value, path string) ([]byte, fs.FileInfo, bool) {
-	data, info, err := l.readFile(path)
+	data, info, err := l.readFile(path, textfile.MaxSize)
 	if p, ok := errors.AsType[*fs.PathError](err); ok {
 		err = p.Err // without the path
 	}

@@ -13,6 +13,7 @@ import (
 	"murakumo/internal/config/schema"
 	"murakumo/internal/config/tree"
 	"murakumo/internal/program"
+	"murakumo/internal/textfile"
 )
 
 // Static has the names of machines that run no daemon.
@@ -208,28 +209,23 @@ func (c *Config) hasName(name string) bool {
 }
 
 // MaxHosts is the maximum size of a hosts file in bytes. It has room for about 400,000 lines.
-const MaxHosts = 16 << 20
-
-var errTooLarge = errors.New("larger than 16 MiB")
+const MaxHosts = textfile.MaxSize
 
 // ReadHosts reads a hosts(5) file of at most MaxHosts bytes for the node of c; see [hosts.Parse]. It
 // refuses a file that another user could change, because the whole cluster uses its names. It also
 // refuses what is not a regular file, so it never waits for the writer of a FIFO.
 func ReadHosts(path string, c *Config) (file *hosts.File, bad []Problem, more int, err error) {
-	return readHosts(program.Rules{}, readFile, path, c)
+	return readHosts(program.Rules{}, textfile.Read, path, c)
 }
 
-func readHosts(rules program.Rules, read func(string) ([]byte, fs.FileInfo, error), path string, c *Config) (*hosts.File, []Problem, int, error) {
+func readHosts(rules program.Rules, read func(string, int) ([]byte, fs.FileInfo, error), path string, c *Config) (*hosts.File, []Problem, int, error) {
 	// Reading the file finds other problems with the path.
 	if unsafe, ok := errors.AsType[*program.UnsafeError](rules.CheckFile(path)); ok {
 		return nil, nil, 0, unsafe
 	}
-	data, info, err := read(path)
-	switch {
-	case err != nil:
+	data, info, err := read(path, MaxHosts)
+	if err != nil {
 		return nil, nil, 0, err
-	case len(data) > MaxHosts:
-		return nil, nil, 0, errTooLarge
 	}
 	names, bad, more := hosts.Parse(path, data, hosts.Rules{Domain: c.Domain, Check: c.elsewhere})
 	return &hosts.File{Info: info, Names: names}, bad, more, nil

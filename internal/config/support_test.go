@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"cmp"
 	"flag"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 	"syscall"
 
 	"testing/fstest"
+
+	"murakumo/internal/textfile"
 )
 
 var update = flag.Bool("update", false, "write the present results to testdata; commit only changes that you understand")
@@ -150,8 +153,11 @@ func testOptions() Options {
 			}
 			return data, err
 		},
-		readFile: func(name string) ([]byte, fs.FileInfo, error) {
+		readFile: func(name string, limit int) ([]byte, fs.FileInfo, error) {
 			data, err := programs.ReadFile(strings.TrimPrefix(name, "/"))
+			if err == nil {
+				data, err = textfile.ReadAll(bytes.NewReader(data), limit)
+			}
 			if err != nil {
 				return nil, nil, err
 			}

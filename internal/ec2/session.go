@@ -1,6 +1,7 @@
 package ec2
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -15,6 +16,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
 	"github.com/aws/smithy-go/logging"
+
+	"murakumo/internal/textfile"
 )
 
 // Settings are the operator's choices of endpoint and credentials. For those that are empty the
@@ -69,12 +72,11 @@ func Open(ctx context.Context, s Settings) (*Session, error) {
 		options = append(options, config.WithCredentialsProvider(static))
 	}
 	if s.CABundle != "" {
-		f, err := os.Open(s.CABundle)
+		text, _, err := textfile.Read(s.CABundle, textfile.MaxSize)
 		if err != nil {
 			return nil, fmt.Errorf("--ca-bundle: %w", err)
 		}
-		defer f.Close()
-		options = append(options, config.WithCustomCABundle(f))
+		options = append(options, config.WithCustomCABundle(bytes.NewReader(text)))
 	}
 	cfg, err := config.LoadDefaultConfig(ctx, options...)
 	if err != nil {

@@ -18,7 +18,7 @@ func misreadFile() string {
 		cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), config.DefaultSharedCredentialsFilename()),
 		cmp.Or(os.Getenv("AWS_CONFIG_FILE"), config.DefaultSharedConfigFilename()),
 	} {
-		text, _ := os.ReadFile(file) // it is optional
+		text, _, _ := textfile.Read(file, textfile.MaxSize) // it is optional
 		if bytes.ContainsRune(text, '\r') && !bytes.ContainsRune(text, '\n') {
 			return fmt.Sprintf("%s has the line ends of old Macs, so all of it is one line: save it with those of Unix; ", file)
 		}

@@ -3,7 +3,8 @@ package notify
 import (
 	"crypto/x509"
 	"fmt"
-	"os"
+
+	"murakumo/internal/textfile"
 )
 
 // certPool reads the certificates of a ca-file. It returns nil, which means those of
@@ -12,7 +13,7 @@ func certPool(path string) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
 	}
-	text, err := os.ReadFile(path)
+	text, _, err := textfile.Read(path, textfile.MaxSize)
 	if err != nil {
 		return nil, fmt.Errorf("read ca-file: %w", err)
 	}

@@ -4,6 +4,7 @@ package web
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -41,7 +42,7 @@ func (s *Server) Run(ctx context.Context) error {
 	for {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", s.Address.String())
 		if err == nil {
-			return s.serve(ctx, netutil.LimitListener(l, maxConns))
+			return s.serve(ctx, netutil.LimitListener(gate{l, s}, maxConns))
 		}
 		if !logged && ctx.Err() == nil {
 			s.Log.Error("cannot serve metrics and the page; retrying", "address", s.Address, "error", err, "hint", "another program may have this port: choose another http-address")
@@ -53,6 +54,33 @@ func (s *Server) Run(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// gate is a listener that returns only the connections of allowed clients, so that others do not count for maxConns.
+type gate struct {
+	net.Listener
+	server *Server
+}
+
+func (g gate) Accept() (net.Conn, error) {
+	for {
+		c, err := g.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		from := c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
+		if g.server.allows(from) {
+			return c, nil
+		}
+		// The buffer of a new connection has room for this, so it never waits for the client.
+		text := refusal(from) + "\n"
+		fmt.Fprintf(c, "HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n%s", len(text), text)
+		c.Close()
+	}
+}
+
+func refusal(client netip.Addr) string {
+	return "allow-http on this host does not have your address, " + client.String()
 }
 
 func (s *Server) serve(ctx context.Context, l net.Listener) error {
@@ -81,8 +109,9 @@ func (s *Server) Handler() http.Handler {
 // that page (DNS rebinding).
 func (s *Server) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// A reload may have changed allow-http since the gate accepted the connection.
 		if from, err := netip.ParseAddrPort(r.RemoteAddr); err == nil && !s.allows(from.Addr().Unmap()) {
-			http.Error(w, "allow-http on this host does not have your address, "+from.Addr().String(), http.StatusForbidden)
+			http.Error(w, refusal(from.Addr()), http.StatusForbidden)
 			return
 		}
 		if !s.isOwnName(r.Host) {

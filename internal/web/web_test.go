@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -166,5 +167,43 @@ func TestAllow(t *testing.T) {
 		if w.Code != want {
 			t.Errorf("%s: %d, want %d", from, w.Code, want)
 		}
+	}
+}
+
+// Clients that allow-http refuses learn why, and take no connection from an allowed client.
+func TestRefusedClientsTakeNoConnection(t *testing.T) {
+	s := newServer()
+	s.Allow = func() []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")} }
+	s.Address = netip.MustParseAddrPort("127.0.0.1:" + needs.FreePort("127.0.0.1"))
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- s.Run(ctx) }()
+	defer func() { cancel(); <-ended }()
+	client := http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	scrape := func() error {
+		resp, err := client.Get("http://" + s.Address.String() + "/metrics")
+		if err == nil {
+			resp.Body.Close()
+		}
+		return err
+	}
+	if err := needs.Poll(scrape); err != nil {
+		t.Fatal(err)
+	}
+	refused := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
+	for range maxConns + 1 {
+		c, err := refused.Dial("tcp", s.Address.String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		c.SetDeadline(time.Now().Add(30 * time.Second))
+		text, err := io.ReadAll(c) // until the server closes the connection
+		if err != nil || !strings.HasPrefix(string(text), "HTTP/1.1 403 ") || !strings.HasSuffix(string(text), "your address, 127.0.0.2\n") {
+			t.Fatalf("a refused client got %q, %v", text, err)
+		}
+	}
+	if err := scrape(); err != nil {
+		t.Error(err)
 	}
 }

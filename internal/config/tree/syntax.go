@@ -16,17 +16,6 @@ import (
 	"murakumo/internal/textfile"
 )
 
-// The parser is recursive and stores the path of every value. For a file of brackets, its time grows with the
-// square of the length, and it needs the whole stack. So these limits are checked before it starts. A valid file
-// has at most 4 levels.
-const (
-	maxDepth  = 32
-	maxIndent = 256 // characters before the first token of a line
-	// maxKeys is the limit for one mapping. The time of the parser grows with its square, and is 0.2 s for
-	// this number.
-	maxKeys = 5000
-)
-
 // Parse parses a source into a tree. If the text is not one YAML document with a mapping, it reports a problem and
 // returns nil. An empty text is an empty mapping.
 func (r *Report) Parse(src *Source) *Node {
@@ -38,7 +27,7 @@ func (r *Report) Parse(src *Source) *Node {
 		return nil
 	}
 	tokens := lexer.Tokenize(src.text)
-	if !r.checkTokens(src, tokens) {
+	if !r.checkTokens(src, tokens) || !r.checkCost(src, tokens) {
 		return nil
 	}
 	file, err := parseTokens(tokens)
@@ -88,68 +77,6 @@ func (r *Report) checkText(src *Source) bool {
 		}
 		col++
 		i += size
-	}
-	return true
-}
-
-// checkTokens checks the limits, and refuses a second document.
-func (r *Report) checkTokens(src *Source, tokens token.Tokens) bool {
-	depth, line, entries, seen := 0, 0, 0, false
-	directive := 0              // the line of %YAML
-	column := 0                 // of the first token in the line, 0 after its colon
-	var keys [maxIndent + 1]int // by column, since the last line that is less indented
-	deepest := 0                // the last column in keys that is not 0
-	for _, t := range tokens {
-		if t.Position == nil {
-			continue
-		}
-		at := Place{src, t.Position.Line, t.Position.Column}
-		if t.Position.Line != line {
-			line, entries, column = t.Position.Line, 0, 0
-			if depth == 0 {
-				if t.Position.Column > maxIndent {
-					r.Problem(at, "", "indented by more than %d characters", maxIndent)
-					return false
-				}
-				for ; deepest > t.Position.Column; deepest-- {
-					keys[deepest] = 0
-				}
-				if t.Type != token.SequenceEntryType {
-					column = t.Position.Column
-				}
-			}
-		}
-		switch t.Type {
-		case token.DocumentHeaderType:
-			if seen {
-				r.Problem(at, "", "a second document begins here: expected only one")
-				return false
-			}
-		case token.SequenceStartType, token.MappingStartType:
-			depth++
-		case token.SequenceEndType, token.MappingEndType:
-			depth = max(0, depth-1)
-		case token.MappingValueType:
-			if depth == 0 && column > 0 {
-				keys[column]++
-				deepest = max(deepest, column)
-				if keys[column] > maxKeys {
-					r.Problem(at, "", "more than %d keys in one mapping", maxKeys)
-					return false
-				}
-				column = 0
-			}
-		case token.SequenceEntryType, token.MappingKeyType, token.AnchorType, token.TagType:
-			entries++
-		}
-		if depth > maxDepth || entries > maxDepth && depth == 0 {
-			r.Problem(at, "", "nested more than %d levels deep", maxDepth)
-			return false
-		}
-		if t.Type == token.DirectiveType {
-			directive = t.Position.Line
-		}
-		seen = seen || t.Type != token.CommentType && t.Position.Line != directive
 	}
 	return true
 }

@@ -25,7 +25,8 @@ type connections struct {
 // connection is one of them.
 type connection struct {
 	io.Closer
-	host netip.Prefix
+	table *connections // where it counts
+	host  netip.Prefix
 	// The fields below are guarded by connections.mu.
 	place   *list.Element // in idle; nil: not idle
 	waiting int           // queries without a response
@@ -50,7 +51,7 @@ func clientPrefix(a netip.Addr) netip.Prefix {
 // add adds a connection. It returns nil if there is no room and no idle connection to close. full reports whether the
 // limit was reached.
 func (t *connections) add(conn io.Closer, from netip.Addr) (c *connection, full bool) {
-	c = &connection{Closer: conn, host: clientPrefix(from)}
+	c = &connection{Closer: conn, table: t, host: clientPrefix(from)}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	own := t.hosts[c.host] >= t.share

@@ -61,7 +61,7 @@ type Server struct {
 	forwarder         *forward.Forwarder
 	upstreamQueries   sync.Pool    // of *upstreamQuery
 	early             atomic.Int64 // queries that wait for the table
-	conns             *connections
+	conns, refused    *connections // of clients that may query, and of others
 	transfers         *transfer.Server
 	secret            [32]byte // of the cookies
 	lastGood          local.LastGood
@@ -92,7 +92,8 @@ type policy struct {
 func New(cfg Config, view func() *catalog.View) *Server {
 	s := &Server{
 		cfg: cfg, view: view, log: cfg.Log, rng: globalRand{}, answers: answerCache{seed: maphash.MakeSeed()},
-		conns: newConnections(maxConns, maxConnsOfHost), idle: tcpIdle, slow: tcpWrite, drain: drainTimeout, transfers: transfer.NewServer(cfg.Log),
+		conns: newConnections(maxConns, maxConnsOfHost), refused: newConnections(maxRefused, maxRefusedOfHost),
+		idle: tcpIdle, slow: tcpWrite, drain: drainTimeout, transfers: transfer.NewServer(cfg.Log),
 	}
 	if s.cfg.Complete == nil {
 		complete := make(chan struct{})

@@ -128,7 +128,7 @@ func (s *Server) Stats() Stats {
 	s.countersMu.Lock()
 	all := s.counters
 	s.countersMu.Unlock()
-	stats := Stats{Connections: s.conns.count(), Forwarder: s.forwarder.Stats(s.policy.Load().routes)}
+	stats := Stats{Connections: s.conns.count() + s.refused.count(), Forwarder: s.forwarder.Stats(s.policy.Load().routes)}
 	durations := make([]*histogram.Histogram, len(all))
 	for i, c := range all {
 		durations[i] = &c.durations

@@ -21,6 +21,10 @@ const (
 	maxConns       = 1000
 	maxConnsOfHost = 100
 
+	// Clients that allow-query refuses have limits of their own, so that they replace no connection of an allowed client.
+	maxRefused       = 100
+	maxRefusedOfHost = 10
+
 	// maxPipelined is how many queries of one connection may wait for upstreams. The next one is read when one of them
 	// has its response.
 	maxPipelined = 64
@@ -54,8 +58,12 @@ func (s *Server) serveTCP(ctx context.Context, l *net.TCPListener, secure bool) 
 		}
 		from := conn.RemoteAddr().(*net.TCPAddr).AddrPort()
 		from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
-		c, full := s.conns.add(conn, from.Addr())
-		if full && s.overfull.Allow() {
+		conns := s.conns
+		if !s.policy.Load().rules.MayQuery(from.Addr()) {
+			conns = s.refused
+		}
+		c, full := conns.add(conn, from.Addr())
+		if full && conns == s.conns && s.overfull.Allow() {
 			s.log.Warn("too many TCP connections; closing those that have been idle for longest",
 				"max", s.conns.most, "max_per_client", s.conns.share, "client", from.Addr(), "accepted", c != nil)
 		}
@@ -64,7 +72,7 @@ func (s *Server) serveTCP(ctx context.Context, l *net.TCPListener, secure bool) 
 			continue
 		}
 		s.wg.Go(func() {
-			defer s.conns.remove(c)
+			defer conns.remove(c)
 			if !secure {
 				s.serveConn(ctx, c, conn, from, nil)
 			} else if t, err := s.secure(ctx, conn); err == nil {
@@ -126,14 +134,14 @@ func (s *Server) serveConn(ctx context.Context, c *connection, conn net.Conn, fr
 		if pad != nil && wantsPadding(raw) {
 			finish = pad
 		}
-		s.conns.queried(c)
+		c.table.queried(c)
 		begin := time.Now()
 		r := s.handle(raw, nil, from, true)
 		if r.table && s.awaitTable() {
 			r = s.handle(raw, nil, from, true)
 		}
 		if r.forward == nil {
-			defer s.conns.answered(c)
+			defer c.table.answered(c)
 			switch {
 			case r.transfer != nil:
 				return s.transfers.Send(r.transfer, func(message []byte) bool { return write(finish(message)) })
@@ -160,7 +168,7 @@ func (s *Server) serveConn(ctx context.Context, c *connection, conn net.Conn, fr
 				for response := late.next(); response != nil; response = late.next() {
 					write(response)
 					<-places
-					s.conns.answered(c)
+					c.table.answered(c)
 					pending.Done()
 				}
 			})

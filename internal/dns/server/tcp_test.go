@@ -526,3 +526,28 @@ func TestUnreadResponse(t *testing.T) {
 		t.Errorf("it had to wait for connection %d to the upstream", n)
 	}
 }
+
+// Clients that allow-query refuses learn that, and take no connection from an allowed client.
+func TestRefusedClientsKeepNobodyOut(t *testing.T) {
+	addr := serve(t, Config{DNS: config.DNS{AllowQuery: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}}},
+		func(s *Server) { s.conns = newConnections(2, 2) })
+	ask := func(c *dns.Conn, want int) {
+		t.Helper()
+		dnstest.Send(t, c, dnstest.Question("db.", dns.TypeA))
+		if r := dnstest.Receive(t, c); r.Rcode != want {
+			t.Fatalf("got %v", r)
+		}
+	}
+	allowed := dnstest.Dial(t, "tcp", addr)
+	ask(allowed, dns.RcodeSuccess)
+	for i := range byte(4) {
+		from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2+i)}}
+		c, err := from.Dial("tcp", addr.String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		ask(&dns.Conn{Conn: c}, dns.RcodeRefused)
+	}
+	ask(allowed, dns.RcodeSuccess)
+}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -16,6 +17,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/dns/wire"
+	"murakumo/internal/textfile"
 )
 
 const (
@@ -127,7 +129,7 @@ func (c *certificate) read() error {
 	if err != nil {
 		return err
 	}
-	pair, err := tls.LoadX509KeyPair(c.Cert, c.Key)
+	pair, err := readKeyPair(c.Cert, c.Key)
 	if err != nil {
 		return fmt.Errorf("%s and %s: %w", c.Cert, c.Key, err)
 	}
@@ -170,4 +172,13 @@ func pad(response []byte) []byte {
 	length := response[at+wire.OPTSize-2:]
 	binary.BigEndian.PutUint16(length, binary.BigEndian.Uint16(length)+4+uint16(n))
 	return appendOption(response, dns.EDNS0PADDING, make([]byte, n))
+}
+
+func readKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, _, certErr := textfile.Read(certFile, textfile.MaxSize)
+	key, _, keyErr := textfile.Read(keyFile, textfile.MaxSize)
+	if err := cmp.Or(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }

@@ -131,10 +131,13 @@ func (r *reader) file(f File, depth int) {
 		}
 		// A definition continues while its lines end with a backslash.
 		if continued(line) && strings.Contains(line, "$") {
+			var whole strings.Builder
 			for i+1 < len(lines) && continued(line) {
 				i++
-				line = strings.TrimSuffix(line, `\`) + "\n" + decomment(lines[i])
+				whole.WriteString(strings.TrimSuffix(line, `\`) + "\n")
+				line = decomment(lines[i])
 			}
+			line = whole.String() + line
 		}
 		r.line(line, at, 0)
 	}

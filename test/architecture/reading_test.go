@@ -1,0 +1,33 @@
+package architecture
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"murakumo/internal/needs"
+)
+
+// unbounded matches the lines that may read a whole file without a limit.
+var unbounded = regexp.MustCompile(strings.Join([]string{
+	`ReadFile\((fmt\.Sprintf\()?"/(proc|etc|run)/`,                            // files of the system
+	`^(cmd/murakumo/from|internal/hook/orphans|internal/ports/ports)\.go:`,    // they search /proc
+	`^(cmd/murakumo/dev|internal/journal/journal|internal/state/state)\.go:`,  // what the daemon itself wrote
+	`^internal/(compat|golden|needs|sim|dns/dnstest|ec2/ec2test|scripttest)/`, // for tests
+	`^internal/database/`, // files of servers have rules of their own
+}, "|"))
+
+// TestFilesAreBounded: the programs read files of users through textfile.Read, which has a limit.
+func TestFilesAreBounded(t *testing.T) {
+	grep := needs.Command("grep", "-rE", "--include=*.go", "--exclude=*_test.go", `os\.ReadFile\(|LoadX509KeyPair\(`, "cmd", "internal")
+	grep.Dir = "../.."
+	out, err := grep.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(out)) {
+		if !unbounded.MatchString(line) {
+			t.Errorf("use textfile.Read: %s", line)
+		}
+	}
+}
