@@ -47,7 +47,7 @@ func TestScripts(t *testing.T) {
 		WorkdirRoot:         t.TempDir(),
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
-			n := newFakeNode()
+			n := newFakeNode(t)
 			// The folders of scripts are too long for the path of a socket.
 			path, stop, err := serve(n)
 			if err != nil {
@@ -158,14 +158,14 @@ func (n *fakeNode) noted() []string {
 }
 
 // newFakeNode returns a node with the table of the manual.
-func newFakeNode() *fakeNode {
+func newFakeNode(t testing.TB) *fakeNode {
 	n := &fakeNode{Catalog: catalog.New(catalog.Options{Self: self}), peers: map[catalog.Owner]*catalog.Catalog{}}
 	for _, r := range []string{
 		"10.0.0.133 mysql-server 60 master 100 active", "10.0.0.133 server-01 60 origin 0 active",
 		"10.0.0.55 mysql-server 60 backup 100 active", "10.0.0.55 server-02 60 origin 0 active",
 	} {
 		if err := n.record(strings.Fields(r)); err != nil {
-			panic(err)
+			t.Error(err)
 		}
 	}
 	return n
@@ -322,7 +322,7 @@ func TestDefaults(t *testing.T) {
 	if defaultConfig != "/etc/murakumo.yml" {
 		t.Errorf("configuration: %s", defaultConfig)
 	}
-	path, stop, err := serve(newFakeNode())
+	path, stop, err := serve(newFakeNode(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -364,7 +364,7 @@ func TestDefaults(t *testing.T) {
 // --watch prints each change on its own line until it is interrupted. That is a
 // success.
 func TestWatch(t *testing.T) {
-	n := newFakeNode()
+	n := newFakeNode(t)
 	path, stop, err := serve(n)
 	if err != nil {
 		t.Fatal(err)
@@ -403,7 +403,7 @@ func TestWatch(t *testing.T) {
 
 // --watch fails when the daemon stops.
 func TestWatchFailsWhenDaemonStops(t *testing.T) {
-	path, stop, err := serve(newFakeNode())
+	path, stop, err := serve(newFakeNode(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -425,7 +425,7 @@ func TestWatchFailsWhenDaemonStops(t *testing.T) {
 func TestInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	path, stop, err := serve(newFakeNode())
+	path, stop, err := serve(newFakeNode(t))
 	if err != nil {
 		t.Fatal(err)
 	}

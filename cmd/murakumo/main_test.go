@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -53,7 +52,7 @@ func TestScripts(t *testing.T) {
 				endDaemons(env.WorkDir)
 				os.RemoveAll(socks)
 			})
-			ip := loopback()
+			ip := needs.Loopback()
 			env.Setenv("IP", ip)
 			for _, name := range []string{"DNS", "GOSSIP", "PORT2", "PORT3", "PORT4"} {
 				env.Setenv(name, needs.FreePort(ip))
@@ -110,11 +109,6 @@ func daemonOf(ts *testscript.TestScript, dir string) int {
 		ts.Fatalf("no daemon in %s", dir)
 	}
 	return pid
-}
-
-// loopback returns a random address, so that concurrent tests hardly share one.
-func loopback() string {
-	return fmt.Sprintf("127.%d.%d.%d", 64+rand.IntN(64), rand.IntN(256), 1+rand.IntN(254))
 }
 
 // endDaemons kills the daemons of a script that failed.

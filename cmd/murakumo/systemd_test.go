@@ -81,7 +81,7 @@ func (s *supervisor) stored() *os.File {
 // testConfig writes a configuration for a node on loopback and returns its path.
 func testConfig(t *testing.T) (path string) {
 	t.Helper()
-	ip, dir := loopback(), t.TempDir()
+	ip, dir := needs.Loopback(), t.TempDir()
 	socks, err := os.MkdirTemp("", "mrk")
 	if err != nil {
 		t.Fatal(err)

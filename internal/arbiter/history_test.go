@@ -2,6 +2,7 @@ package arbiter
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -21,10 +22,7 @@ import (
 	"murakumo/internal/needs"
 )
 
-var (
-	histories = flag.Int("histories", 60, "random histories of the arbiter")
-	seed      = flag.Uint64("seed", 1, "the first history")
-)
+var histories = flag.Int("histories", 0, "how many histories TestHistories plays, if not as usual")
 
 // memory is a disk that can crash. What save did not finish is lost, as with a power cut.
 type memory struct {
@@ -268,15 +266,12 @@ var model = func() porcupine.Model {
 
 // TestHistories plays random faults and checks that Swap is atomic, as if there was one register.
 func TestHistories(t *testing.T) {
-	swapped, n := 0, *histories
-	if needs.Race { // which makes it several times slower
-		n = (n + 1) / 2
-	}
+	swapped, first, n := 0, needs.Seed(t), cmp.Or(*histories, needs.Size(10, 60, 1000))
 	for i := range n {
-		seed := *seed + uint64(i)
+		seed := first + uint64(i)
 		swapped += history(t, seed)
 		if t.Failed() {
-			t.Fatalf("repeat with -histories 1 -seed %d", seed)
+			t.Fatalf("repeat with MURAKUMO_SEED=%d and -histories 1", seed)
 		}
 	}
 	t.Logf("%d successful swaps in %d histories", swapped, n)

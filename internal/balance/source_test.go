@@ -92,10 +92,11 @@ func TestFixBySourceLaws(t *testing.T) {
 		sorted := anyTier(t)
 		places := rapid.IntRange(1, 200).Draw(t, "sources")
 		starts := make([]int, len(sorted)) // by server
+		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		before := 0
 		for i := range places {
 			got := slices.Clone(sorted)
-			rand.Shuffle(len(got), func(a, b int) { got[a], got[b] = got[b], got[a] })
+			rng.Shuffle(len(got), func(a, b int) { got[a], got[b] = got[b], got[a] })
 			order(FixBySource, got, len(got), Place{i, places}, nil)
 			first := slices.Index(sorted, got[0])
 			if want := append(slices.Clone(sorted[first:]), sorted[:first]...); !slices.Equal(got, want) {

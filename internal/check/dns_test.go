@@ -24,7 +24,7 @@ func unbound(t *testing.T) (host string, cmd *exec.Cmd) {
 	broken, _ := udpServer(t, func(query []byte) [][]byte {
 		return [][]byte{reply(t, query, func(m *dnsmessage.Message) { m.Additionals, m.RCode = nil, dnsmessage.RCodeServerFailure })}
 	})
-	host, dir := loopbackAddress(), t.TempDir()
+	host, dir := needs.Loopback(), t.TempDir()
 	var many strings.Builder
 	for i := range 200 {
 		fmt.Fprintf(&many, "\tlocal-data: \"many.test. A 10.0.1.%d\"\n", i)
@@ -103,7 +103,7 @@ func TestDNSAgainstUnbound(t *testing.T) {
 // dnsServer responds to each query, over UDP and TCP, with the result of f.
 func dnsServer(t testing.TB, f func(network string, query []byte) []byte) (host string) {
 	t.Helper()
-	host = loopbackAddress()
+	host = needs.Loopback()
 	conn, err := net.ListenPacket("udp", host+":5353")
 	if err != nil {
 		t.Fatal(err)

@@ -146,7 +146,7 @@ func TestHTTPSTimeout(t *testing.T) {
 
 // TestNameOfASharedAddress: the name in the certificate leads to a virtual IP, which another host has. The check tests the service here.
 func TestNameOfASharedAddress(t *testing.T) {
-	here, err := net.Listen("tcp", net.JoinHostPort(loopbackAddress(), "0"))
+	here, err := net.Listen("tcp", net.JoinHostPort(needs.Loopback(), "0"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"math/big"
 	"net"
@@ -22,6 +23,10 @@ import (
 // certificates as in production, with the system's file of authorities.
 func TestMain(m *testing.M) {
 	os.Exit(func() int {
+		if err := errors.Join(trustedCA.create("an authority"), unknownCA.create("another authority")); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
 		dir, err := os.MkdirTemp("", "check")
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -45,18 +50,14 @@ type authority struct {
 	key  crypto.Signer
 }
 
-var trustedCA, unknownCA = newAuthority("an authority"), newAuthority("another authority")
+var trustedCA, unknownCA = new(authority), new(authority)
 
-func newKey() crypto.Signer {
+// create makes the key and the certificate of the authority.
+func (a *authority) create(name string) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		panic(err)
+		return err
 	}
-	return key
-}
-
-func newAuthority(name string) *authority {
-	key := newKey()
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name},
 		NotBefore: time.Now().Add(-240 * time.Hour), NotAfter: time.Now().Add(24000 * time.Hour),
@@ -64,13 +65,11 @@ func newAuthority(name string) *authority {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		panic(err)
+		return err
 	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		panic(err)
-	}
-	return &authority{cert, key}
+	a.key = key
+	a.cert, err = x509.ParseCertificate(der)
+	return err
 }
 
 func (a *authority) pem() []byte {
@@ -97,7 +96,10 @@ func (a *authority) signFrom(t testing.TB, from, until time.Time, names ...strin
 			template.DNSNames = append(template.DNSNames, name)
 		}
 	}
-	key := newKey()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key)
 	if err != nil {
 		t.Fatal(err)

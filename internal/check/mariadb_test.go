@@ -1,7 +1,6 @@
 package check
 
 import (
-	"context"
 	"database/sql"
 	"os"
 	"os/exec"
@@ -9,7 +8,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/go-sql-driver/mysql"
 
@@ -28,11 +26,9 @@ type mariadb struct {
 func newMariaDB(t *testing.T) *mariadb {
 	t.Helper()
 	needs.Program(t, "mariadbd", "mariadb-server")
-	m := &mariadb{host: loopbackAddress(), dir: tempDir(t)}
+	m := &mariadb{host: needs.Loopback(), dir: tempDir(t)}
 	m.socket = filepath.Join(m.dir, "s")
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, needs.Program(t, "mariadb-install-db", "mariadb-server"),
+	cmd := needs.Command(needs.Program(t, "mariadb-install-db", "mariadb-server"),
 		m.options("--auth-root-authentication-method=normal", "--skip-test-db", "--skip-name-resolve")...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -44,7 +40,7 @@ func newMariaDB(t *testing.T) *mariadb {
 // copy returns a server with the same data on another address.
 func (m *mariadb) copy(t *testing.T) *mariadb {
 	t.Helper()
-	other := &mariadb{host: loopbackAddress(), dir: tempDir(t)}
+	other := &mariadb{host: needs.Loopback(), dir: tempDir(t)}
 	other.socket = filepath.Join(other.dir, "s")
 	run(t, "cp", "-a", filepath.Join(m.dir, "data"), filepath.Join(other.dir, "data"))
 	return other

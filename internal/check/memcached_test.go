@@ -13,7 +13,7 @@ import (
 )
 
 func TestMemcached(t *testing.T) {
-	host := loopbackAddress()
+	host := needs.Loopback()
 	memcached := func(args ...string) []string {
 		return append([]string{"-l", host, "-U", "0", "-m", "8", "-t", "1", "-u", "root", "-vv"}, args...)
 	}

@@ -22,7 +22,7 @@ type nginx struct {
 func newNginx(t *testing.T) *nginx {
 	t.Helper()
 	silent, _ := stallingServer(t, "")
-	n, dir := &nginx{host: loopbackAddress()}, t.TempDir()
+	n, dir := &nginx{host: needs.Loopback()}, t.TempDir()
 	cert, key := writeCertificate(t, trustedCA.sign(t, time.Now().Add(20*24*time.Hour+12*time.Hour), n.host, "www.example.com"))
 	conf := strings.NewReplacer("DIR", dir, "HOST", n.host, "SILENT", itoa(silent), "CERT", cert, "KEY", key).Replace(`
 daemon off;

@@ -34,7 +34,7 @@ func newPostfix(t *testing.T) *postfix {
 	needs.Program(t, "postfix", "postfix")
 	users := needs.Program(t, "saslpasswd2", "sasl2-bin")
 	needs.Root(t)
-	p := &postfix{host: loopbackAddress()}
+	p := &postfix{host: needs.Loopback()}
 	dir := tempDir(t)
 	etc, queue, data := filepath.Join(dir, "etc"), filepath.Join(dir, "queue"), filepath.Join(dir, "data")
 	sasl := filepath.Join(etc, "sasl") // Debian's postfix searches here

@@ -46,7 +46,7 @@ func newPostgreSQL(t *testing.T) *postgresql {
 	t.Helper()
 	program := postgresProgram(t, "initdb")
 	dir := tempDir(t)
-	p := &postgresql{host: loopbackAddress(), data: filepath.Join(dir, "data"), sockets: dir, setUser: func(*exec.Cmd) {}}
+	p := &postgresql{host: needs.Loopback(), data: filepath.Join(dir, "data"), sockets: dir, setUser: func(*exec.Cmd) {}}
 	if os.Geteuid() == 0 {
 		u, err := user.Lookup("postgres")
 		if err != nil {
@@ -65,9 +65,7 @@ func newPostgreSQL(t *testing.T) *postgresql {
 			cmd.Dir = dir
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, program, "-D", p.data, "-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale=C", "-N")
+	cmd := needs.Command(program, "-D", p.data, "-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale=C", "-N")
 	p.setUser(cmd)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("initdb: %v\n%s", err, out)
@@ -108,7 +106,7 @@ func (p *postgresql) write(t *testing.T, name, text string) {
 func (p *postgresql) copy(t *testing.T) *postgresql {
 	t.Helper()
 	dir := filepath.Join(p.sockets, "copy")
-	other := &postgresql{host: loopbackAddress(), data: filepath.Join(dir, "data"), sockets: dir, setUser: p.setUser}
+	other := &postgresql{host: needs.Loopback(), data: filepath.Join(dir, "data"), sockets: dir, setUser: p.setUser}
 	for _, words := range [][]string{{"mkdir", dir}, {"cp", "-a", p.data, other.data}} {
 		cmd := needs.Command(words[0], words[1:]...)
 		p.setUser(cmd)

@@ -16,7 +16,7 @@ import (
 // startRedis runs a real server on port 6379 of a new loopback address.
 func startRedis(t *testing.T, options ...string) (host string, cmd *exec.Cmd) {
 	t.Helper()
-	host = loopbackAddress()
+	host = needs.Loopback()
 	args := append([]string{"--bind", host, "--port", "6379", "--dir", t.TempDir(), "--save", "", "--appendonly", "no",
 		"--logfile", "/dev/stderr", "--daemonize", "no"}, options...)
 	return host, startServer(t, "Ready to accept connections", "redis-server", "redis-server", args...)
@@ -92,7 +92,7 @@ func TestRedis(t *testing.T) {
 // A replica that never reached its master has no data and replies nil to every GET.
 // With data from its disk it can serve clients.
 func TestRedisReplicaWithoutData(t *testing.T) {
-	noMaster := []string{"--replicaof", loopbackAddress(), "6379"}
+	noMaster := []string{"--replicaof", needs.Loopback(), "6379"}
 	empty, _ := startRedis(t, noMaster...)
 	fails(t, compile(t, "redis_check 6379, '"+empty+"', nil, 'replica'"),
 		"but replication has stopped: it has no data, and its master is unreachable")

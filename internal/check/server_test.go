@@ -3,9 +3,7 @@ package check
 import (
 	"bufio"
 	"bytes"
-	"fmt"
 	"io"
-	"math/rand/v2"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -18,12 +16,6 @@ import (
 
 	"murakumo/internal/needs"
 )
-
-// loopbackAddress returns a random address of the loopback network, for servers that
-// cannot listen on port 0. There all ports are free that the kernel does not assign itself.
-func loopbackAddress() string {
-	return fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(255), 1+rand.IntN(254))
-}
 
 // startServer runs a real server until the end of the test. It returns when the server has
 // written the text ready to standard error.

@@ -14,7 +14,7 @@ import (
 
 // other returns values that differ from v in one field or entry each. It marks the fields of structs that
 // it changed in tried.
-func other(v reflect.Value, tried map[string]bool) []reflect.Value {
+func other(t *testing.T, v reflect.Value, tried map[string]bool) []reflect.Value {
 	set := func(x any) reflect.Value { return reflect.ValueOf(x).Convert(v.Type()) }
 	switch x := v.Interface().(type) {
 	case netip.Addr:
@@ -31,7 +31,7 @@ func other(v reflect.Value, tried map[string]bool) []reflect.Value {
 		}
 		script, err := expr.Parse("tcp_check 7777")
 		if err != nil {
-			panic(err)
+			t.Fatal(err)
 		}
 		return []reflect.Value{set(script)}
 	case time.Duration:
@@ -55,7 +55,7 @@ func other(v reflect.Value, tried map[string]bool) []reflect.Value {
 		if v.IsNil() {
 			return nil
 		}
-		for _, o := range other(v.Elem(), tried) {
+		for _, o := range other(t, v.Elem(), tried) {
 			p := reflect.New(v.Type().Elem())
 			p.Elem().Set(o)
 			all = append(all, p)
@@ -63,7 +63,7 @@ func other(v reflect.Value, tried map[string]bool) []reflect.Value {
 		all = append(all, reflect.Zero(v.Type()))
 	case reflect.Slice:
 		for i := range v.Len() {
-			for _, o := range other(v.Index(i), tried) {
+			for _, o := range other(t, v.Index(i), tried) {
 				s := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 				reflect.Copy(s, v)
 				s.Index(i).Set(o)
@@ -78,7 +78,7 @@ func other(v reflect.Value, tried map[string]bool) []reflect.Value {
 			if !v.Type().Field(i).IsExported() {
 				continue
 			}
-			variants := other(v.Field(i), tried)
+			variants := other(t, v.Field(i), tried)
 			name := v.Type().Name() + "." + v.Type().Field(i).Name
 			if name == "HealthRule.Confirm" {
 				continue // it depends on the section of the check
@@ -92,7 +92,7 @@ func other(v reflect.Value, tried map[string]bool) []reflect.Value {
 			}
 		}
 	default:
-		panic("no other value of " + v.Type().String() + ": add one here")
+		t.Fatalf("no other value of %v: add one here", v.Type())
 	}
 	return all
 }
@@ -122,7 +122,7 @@ func TestEveryDifference(t *testing.T) {
 	now.HealthChecks = append(now.HealthChecks, by)
 	now.Aliases = append(now.Aliases, Alias{Name: by.Name, TTL: 60, Priority: now.Aliases[0].Priority, Weight: 1})
 	tried := map[string]bool{}
-	for _, o := range other(reflect.ValueOf(*now), tried) {
+	for _, o := range other(t, reflect.ValueOf(*now), tried) {
 		next := o.Interface().(Config)
 		if next.Path != now.Path || next.Incomplete != now.Incomplete || next.Daemon != now.Daemon || !slices.Equal(next.Warnings, now.Warnings) || len(next.KeyFiles) != len(next.AuthKeys) {
 			continue

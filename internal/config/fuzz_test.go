@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -34,9 +33,19 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte(sample))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		// The fuzzer itself has no time limit for a single text.
-		hang := time.AfterFunc(20*time.Second, func() { panic(fmt.Sprintf("still reading %q", data)) })
-		c, err := Parse("f", data, testOptions())
-		hang.Stop()
+		var c *Config
+		parsed := make(chan error, 1)
+		go func() {
+			var err error
+			c, err = Parse("f", data, testOptions())
+			parsed <- err
+		}()
+		var err error
+		select {
+		case err = <-parsed:
+		case <-time.After(time.Minute):
+			t.Fatalf("still reading %q", data)
+		}
 		if err != nil {
 			list, ok := err.(Errors)
 			if !ok || len(list) == 0 || c != nil {

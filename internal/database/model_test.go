@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -294,7 +295,7 @@ func (m *model) settled() bool {
 }
 
 var (
-	histories = flag.Int("histories", 20_000, "how many histories TestModel plays")
+	histories = flag.Int("histories", 0, "how many histories TestModel plays, if not as usual")
 	seed      = flag.Uint64("seed", 0, "of TestSeed")
 )
 
@@ -345,10 +346,7 @@ func play(t *testing.T, from, n uint64, f flaw) (first uint64, failure string) {
 var chosen = []uint64{54565}
 
 func TestModel(t *testing.T) {
-	n := *histories
-	if needs.Race { // which makes it several times slower
-		n /= 10
-	}
+	n, skipped := cmp.Or(*histories, needs.Size(400, 20_000, 40_000)), needs.Seed(t)-1
 	for _, seed := range chosen {
 		size := sizes[seed%uint64(len(sizes))]
 		if what := newModel().run(seed, size[0], size[1]); what != "" {
@@ -356,7 +354,7 @@ func TestModel(t *testing.T) {
 		}
 	}
 	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withDisks, n / 4}, {withImages, n / 4}} {
-		if seed, what := play(t, uint64(kind.from), uint64(kind.n), ""); what != "" {
+		if seed, what := play(t, uint64(kind.from)+skipped, uint64(kind.n), ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database -run TestSeed -v -seed %d", what, seed)
 		}
 	}

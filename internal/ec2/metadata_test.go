@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -153,13 +152,8 @@ func TestMetadataMock(t *testing.T) {
 	if _, err := os.Stat(tool); err != nil {
 		needs.Missing(t, fmt.Sprintf("make tools builds it: %v", err))
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	l.Close()
-	cmd := needs.Server(tool, "-n", "127.0.0.1", "-p", strconv.Itoa(port), "-I")
+	port := needs.FreePort("127.0.0.1")
+	cmd := needs.Server(tool, "-n", "127.0.0.1", "-p", port, "-I")
 	cmd.Dir = t.TempDir()
 	cmd.Env = []string{"HOME=" + cmd.Dir, "PATH=" + os.Getenv("PATH")}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -174,7 +168,7 @@ func TestMetadataMock(t *testing.T) {
 		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		<-ended
 	})
-	endpoint := "http://127.0.0.1:" + strconv.Itoa(port)
+	endpoint := "http://127.0.0.1:" + port
 	if err := needs.Poll(func() error {
 		select {
 		case <-ended:

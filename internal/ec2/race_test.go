@@ -14,11 +14,12 @@ import (
 
 	"murakumo/internal/ec2"
 	"murakumo/internal/ec2/ec2test"
+	"murakumo/internal/needs"
 )
 
 // rounds is the number of races for the interface. Other resources share its decisions and get a
 // quarter of that.
-const rounds = 200
+func rounds() int { return needs.Size(20, 200, 1000) }
 
 // A barrier holds n hosts after their first reading, so that all of them have read the same holding
 // before one of them ends it.
@@ -185,11 +186,12 @@ func destination(t *testing.T, f *ec2test.Fake, iface string) *ec2.Destination {
 func TestRace(t *testing.T) {
 	for _, c := range raceCases {
 		t.Run(c.name, func(t *testing.T) {
-			forced, lost, rounds := 0, 0, rounds
+			forced, lost, rounds := 0, 0, rounds()
 			if c.name != "interface" {
 				rounds /= 4
 			}
-			for seed := range uint64(rounds) {
+			first := needs.Seed(t)
+			for seed := first; seed < first+uint64(rounds); seed++ {
 				synctest.Test(t, func(t *testing.T) {
 					f, l := race(t, c, seed)
 					forced, lost = forced+f, lost+l
@@ -272,8 +274,8 @@ func race(t *testing.T, c raceCase, seed uint64) (forced, lost int) {
 // A route has no lock. Two hosts replace it at the same time, and the last one keeps it. The other one
 // notices, unless requests are delayed.
 func TestRouteRace(t *testing.T) {
-	lost := 0
-	for seed := range uint64(rounds) {
+	lost, first, rounds := 0, needs.Seed(t), rounds()
+	for seed := first; seed < first+uint64(rounds); seed++ {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
 			o := ec2test.Options{Lag: time.Duration(r.IntN(500)+1) * time.Millisecond}

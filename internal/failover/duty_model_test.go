@@ -17,6 +17,7 @@ import (
 // fleet is a few nodes with one alias in virtual time. Every heartbeat has the whole
 // record of its sender, and each change is sent at once. Messages are late and get lost.
 type fleet struct {
+	t     rapid.TB
 	rand  *rand.Rand
 	rule  DutyRule
 	now   time.Time
@@ -65,8 +66,8 @@ type modelNode struct {
 
 const tick = 10 * time.Millisecond
 
-func newFleet(seed uint64, size int, rule DutyRule) *fleet {
-	f := &fleet{rand: rand.New(rand.NewPCG(seed, 1)), rule: rule, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), cut: map[[2]int]bool{}}
+func newFleet(t rapid.TB, seed uint64, size int, rule DutyRule) *fleet {
+	f := &fleet{t: t, rand: rand.New(rand.NewPCG(seed, 1)), rule: rule, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), cut: map[[2]int]bool{}}
 	for i := range size {
 		n := &modelNode{id: i}
 		n.Owner = netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)})
@@ -101,11 +102,11 @@ func (f *fleet) send(n *modelNode) {
 	}
 }
 
-// checkedStep is StepDuty for tests. It panics if the state contradicts itself.
-func checkedStep(rule DutyRule, s DutyState, now time.Time, at Situation, ev DutyEvent) (DutyState, []DutyEffect) {
+// checkedStep is StepDuty for tests. The test fails if the state contradicts itself.
+func checkedStep(t rapid.TB, rule DutyRule, s DutyState, now time.Time, at Situation, ev DutyEvent) (DutyState, []DutyEffect) {
 	next, effects := StepDuty(rule, s, now, at, ev)
 	if err := next.check(); err != nil {
-		panic(fmt.Sprintf("%v after %T: %+v", err, ev, next))
+		t.Fatalf("%v after %T: %+v", err, ev, next)
 	}
 	return next, effects
 }
@@ -117,7 +118,7 @@ func (n *modelNode) step(f *fleet, ev DutyEvent) {
 	}
 	held := false
 	var effects []DutyEffect
-	n.state, effects = checkedStep(f.rule, n.state, f.now, at, ev)
+	n.state, effects = checkedStep(f.t, f.rule, n.state, f.now, at, ev)
 	for _, e := range effects {
 		switch e.Do {
 		case Publish:
@@ -289,7 +290,7 @@ func (f *fleet) settled() string {
 // healthy node is active, and it stays so. If on-activate fails everywhere, nodes take turns.
 func TestDutyLaws(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f := newFleet(rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 4).Draw(t, "nodes"), DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second})
+		f := newFleet(t, rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 4).Draw(t, "nodes"), DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second})
 		node := rapid.IntRange(0, len(f.nodes)-1)
 		for range rapid.IntRange(1, 12).Draw(t, "faults") {
 			f.run(time.Duration(rapid.IntRange(0, 600).Draw(t, "pause")) * tick)
@@ -357,7 +358,7 @@ func TestDutyLaws(t *testing.T) {
 // It releases the duty when it hears the other one, which gets the network interface back.
 func TestDutyUnhealthyRival(t *testing.T) {
 	for seed := range uint64(20) { // of two hosts, either one can hear the other one first
-		f := newFleet(seed, 2, DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second})
+		f := newFleet(t, seed, 2, DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second})
 		f.run(10 * time.Second)
 		f.cut[[2]int{0, 1}], f.cut[[2]int{1, 0}] = true, true
 		f.run(10 * time.Second)
@@ -377,7 +378,7 @@ func TestDutyUnhealthyRival(t *testing.T) {
 // removed before the next node adds it.
 func TestDutyHandsOverInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f := newFleet(rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 4).Draw(t, "nodes"), DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, Preempt: 2 * time.Second})
+		f := newFleet(t, rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 4).Draw(t, "nodes"), DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, Preempt: 2 * time.Second})
 		f.run(10 * time.Second)
 		for range rapid.IntRange(1, 12).Draw(t, "changes") {
 			n := f.nodes[rapid.IntRange(0, len(f.nodes)-1).Draw(t, "node")]
@@ -401,7 +402,7 @@ func TestDutyHandsOverInOrder(t *testing.T) {
 // them have the VIP.
 func TestDutyNeverTwice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f := newFleet(rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 4).Draw(t, "nodes"), DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second})
+		f := newFleet(t, rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 4).Draw(t, "nodes"), DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second})
 		f.firewall = true
 		node := rapid.IntRange(0, len(f.nodes)-1)
 		for range rapid.IntRange(1, 12).Draw(t, "faults") {
@@ -481,7 +482,7 @@ func TestDutySettlesAtOnce(t *testing.T) {
 		for range 30 {
 			var effects []DutyEffect
 			var next DutyEvent
-			s, effects = checkedStep(rule, s, start, at, nil)
+			s, effects = checkedStep(t, rule, s, start, at, nil)
 			for len(effects) > 0 {
 				next = nil
 				for _, e := range effects {
@@ -499,7 +500,7 @@ func TestDutySettlesAtOnce(t *testing.T) {
 				if next == nil {
 					break
 				}
-				s, effects = checkedStep(rule, s, start, at, next)
+				s, effects = checkedStep(t, rule, s, start, at, next)
 			}
 			if !s.Wake.After(start) {
 				t.Fatalf("the next step is due %v before this one", start.Sub(s.Wake))

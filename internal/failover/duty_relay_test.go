@@ -15,6 +15,7 @@ import (
 
 // relayed is two nodes after a partition, without a link between them. Other nodes pass on what they publish.
 type relayed struct {
+	t     *rapid.T
 	rule  DutyRule
 	now   time.Time
 	nodes [2]*relayedNode
@@ -35,7 +36,7 @@ type relayedNode struct {
 func (r *relayed) step(n *relayedNode, ev DutyEvent) {
 	held := false
 	var effects []DutyEffect
-	n.state, effects = checkedStep(r.rule, n.state, r.now, n.at, ev)
+	n.state, effects = checkedStep(r.t, r.rule, n.state, r.now, n.at, ev)
 	for _, e := range effects {
 		switch e.Do {
 		case Publish:
@@ -108,7 +109,7 @@ func TestDutyRelayed(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	rapid.Check(t, func(t *rapid.T) {
 		flip := func(name string) bool { return rapid.Bool().Draw(t, name) }
-		r := &relayed{rule: DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second}, now: start}
+		r := &relayed{t: t, rule: DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second}, now: start}
 		crowded := flip("crowded")
 		for i := range r.nodes {
 			n := &relayedNode{id: i, delay: time.Duration(rapid.IntRange(1, 50).Draw(t, "delay")) * tick}

@@ -291,7 +291,7 @@ func (p *dutyPlayer) step(ev DutyEvent) {
 	var effects []DutyEffect
 	wanted, released := p.state.Lease()
 	probing := p.state.Probing
-	p.state, effects = checkedStep(p.rule, p.state, p.now, p.at, ev)
+	p.state, effects = checkedStep(p.t, p.rule, p.state, p.now, p.at, ev)
 	note := func(text string) {
 		if p.rule.Exclusive {
 			p.out = append(p.out, fmt.Sprintf("%-7s%s", p.now.Sub(p.start).Round(time.Millisecond), text))

@@ -20,6 +20,7 @@ import (
 // dutyShell is a node of one alias, web, in a catalog. It records the effects.
 // Hooks succeed after a second.
 type dutyShell struct {
+	t       *testing.T
 	cat     *catalog.Catalog
 	driver  *DutyDriver
 	endHook func(DutyEffect) // not nil: ends a hook instead
@@ -49,7 +50,7 @@ func (s *dutyShell) Publish(st Standing) {
 		r, _ := own.Get(catalog.Key{Name: "web", Addr: s.driver.Addr})
 		r.Duty, r.Transition, r.Activated, r.Acted = st.Duty, st.Number, st.Activated, st.Acted
 		if err := own.Put(r); err != nil {
-			panic(err)
+			s.t.Error(err)
 		}
 	})
 }
@@ -90,7 +91,7 @@ func (s *dutyShell) since() string {
 
 // runDuty runs a driver for web, whose record is that of a master.
 func runDuty(t *testing.T, edit func(*DutyOptions)) (s *dutyShell, stop func()) {
-	s = &dutyShell{cat: catalog.New(catalog.Options{Self: self})}
+	s = &dutyShell{t: t, cat: catalog.New(catalog.Options{Self: self})}
 	s.cat.Update(func(own *catalog.Edit) {
 		_ = own.Put(catalog.Record{Name: "web", Addr: self, TTL: 60, Priority: catalog.Master, Weight: 100, Active: true})
 	})

@@ -20,6 +20,7 @@ import (
 // host is one node of a cluster. After a restart it has only the version that
 // the test passes on, as a state file would.
 type host struct {
+	t    *testing.T // from its start on
 	addr netip.Addr
 	at   netip.Addr // its real address, if addr is that of another host
 	cat  *catalog.Catalog
@@ -59,6 +60,7 @@ func newCluster(t *testing.T, n int, edit func(*gossip.Config)) *cluster {
 // of its state file.
 func (c *cluster) start(i int, version uint64) {
 	h := c.all[i]
+	h.t = c.t
 	h.cat = catalog.New(catalog.Options{Self: h.addr, Version: version})
 	h.put(record(fmt.Sprintf("host-%d", i+1), h.addr, 60))
 	h.log = new(logtest.Log)
@@ -129,7 +131,7 @@ func (h *host) put(records ...catalog.Record) {
 	h.cat.Update(func(own *catalog.Edit) {
 		for _, r := range records {
 			if err := own.Put(r); err != nil {
-				panic(err)
+				h.t.Error(err)
 			}
 		}
 	})

@@ -73,13 +73,13 @@ func FuzzReceive(f *testing.F) {
 	for _, m := range samples() {
 		f.Add(m.encode())
 	}
-	seed := newBench()
+	seed := newBench(f)
 	s1 := seed.put("a", 1)
 	s2 := seed.put("b", 1)
 	d, _ := s2.Delta(s1.Version())
 	f.Add(message{via: third, kind: kindContent, sets: [][]byte{s1.Encode()}, deltas: [][]byte{d.Encode()}}.encode())
 	f.Fuzz(func(t *testing.T, msg []byte) {
-		b := newBench()
+		b := newBench(t)
 		own := b.cat.Update(func(own *catalog.Edit) { _ = own.Put(rec("mine", here, 1)) }).Own()
 		for range 2 {
 			b.receive(msg, b.now)

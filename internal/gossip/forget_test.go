@@ -155,7 +155,7 @@ func TestForgetsMergeLaws(t *testing.T) {
 // A replica drops the records of a dead node, forwards the command once, and
 // accepts no copy of the records afterwards.
 func TestReplicaForgets(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	set := b.put("www", 1)
 	b.hear(message{via: there, kind: kindContent, sets: [][]byte{set.Encode()}})
 	command := message{via: third, kind: kindForget, forgets: []command{{target: there, number: set.Version(), by: third}}}
@@ -212,7 +212,7 @@ func TestReplicaForgetsRemoved(t *testing.T) {
 		{"it has returned after the removal, and died", 48 * time.Hour, 20 * time.Hour, catalog.Dead, false, true},
 		{"it was allowed again, and died", 26 * time.Hour, 2 * time.Hour, catalog.Dead, true, true},
 	} {
-		b := newBench()
+		b := newBench(t)
 		b.removals.restore(map[catalog.Owner]uint64{gone: 1}, b.now) // of an earlier run
 		held := infoOf(set)
 		held.status, held.age = c.status, c.age
@@ -230,7 +230,7 @@ func TestReplicaForgetsRemoved(t *testing.T) {
 
 // A node that starts a day after its removal does not clear itself on peers that still have it as dead.
 func TestReplicaReturnsAfterRemoval(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	b.expect(t, "the state of a peer", b.hear(message{
 		via: third, kind: kindState, removals: []command{{target: here, number: 1, removed: true, age: 26 * time.Hour, by: third}},
 		held: []setInfo{{owner: here, status: catalog.Dead, age: 2 * time.Hour}},

@@ -14,7 +14,7 @@ import (
 // A node refutes a forged goodbye in its name, and its peers show
 // its records again.
 func TestForgedGoodbye(t *testing.T) {
-	victim, peer := newBench(), newBench()
+	victim, peer := newBench(t), newBench(t)
 	own := victim.cat.Update(func(e *catalog.Edit) { _ = e.Put(rec("db", here, 1)) }).Own()
 	victim.own(victim.now)
 	// The peer of the bench is the node "here" as well, so the set travels as that of "there".
@@ -51,7 +51,7 @@ func TestForgedVersion(t *testing.T) {
 		c := catalog.New(catalog.Options{Self: o, Version: version - 1})
 		return c.Update(func(e *catalog.Edit) { _ = e.Put(rec("forged", o, 1)) }).Own().Encode()
 	}
-	b := newBench()
+	b := newBench(t)
 	b.cat.Merge(b.put("a", 1))
 	for _, version := range []uint64{math.MaxInt64, catalog.MaxVersionAt(b.now.Add(time.Hour))} {
 		b.expect(t, "a set", b.hear(message{via: third, kind: kindContent, sets: [][]byte{forged(there, version)}}))
@@ -83,7 +83,7 @@ func TestForgedVersion(t *testing.T) {
 
 // A malformed entry of an exchange is skipped, and the rest counts.
 func TestBadEntryIsSkipped(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	m := message{via: third, kind: kindState,
 		held:     []setInfo{{owner: there, version: 1 << 63}, {owner: there, version: 7}},
 		removals: []command{{target: addr("10.0.0.8"), number: 1 << 63}, {target: addr("10.0.0.9"), number: 1, removed: true}},
@@ -99,7 +99,7 @@ func TestBadEntryIsSkipped(t *testing.T) {
 // Nodes that were never alive take a bounded part of the memory, and
 // keep no member out.
 func TestStrangersAreBounded(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	stranger := func(i int) catalog.Owner { return netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}) }
 	set := func(o catalog.Owner, records int) []byte {
 		return catalog.New(catalog.Options{Self: o}).Update(func(e *catalog.Edit) {
@@ -198,7 +198,7 @@ func TestRemovedStrangersAreBounded(t *testing.T) {
 // A set that was refused because its owner had never been alive is requested
 // when the owner is alive.
 func TestStrangerComesAlive(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	stranger := addr("10.0.0.7")
 	other := catalog.New(catalog.Options{Self: stranger})
 	put := func(from, to int) *catalog.Set {

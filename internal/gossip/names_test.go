@@ -19,7 +19,7 @@ func TestBadNames(t *testing.T) {
 			continue // no valid name has that length; catalog's tests cover these
 		}
 		tried++
-		b := newBench()
+		b := newBench(t)
 		// This program cannot create an invalid name, so replace a valid one in the encoded set.
 		stand := strings.Repeat("q", len(name))
 		b.put(stand, 7)

@@ -2,7 +2,7 @@ package gossip
 
 import (
 	"context"
-	"net"
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -10,6 +10,7 @@ import (
 
 	"murakumo/internal/catalog"
 	"murakumo/internal/config"
+	"murakumo/internal/needs"
 )
 
 // TestProbe: a new host learns why it could not join, from a real node.
@@ -24,16 +25,12 @@ func TestProbe(t *testing.T) {
 	go func() { ended <- g.Run(ctx) }()
 	defer func() { cancel(); <-ended }()
 	<-g.Ready()
-	closed, err := net.Listen("tcp", "127.0.0.3:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closed.Close()
+	closed := fmt.Sprint("127.0.0.1:", needs.ClosedPort(t, "tcp"))
 	for _, c := range []struct{ nodes, key, problem string }{
 		{"127.0.0.3", "right", ""},
 		{"127.0.0.3", "wrong", "has another auth-key"},
-		{closed.Addr().String(), "right", "does not respond: start murakumo there"},
-		{closed.Addr().String() + " 127.0.0.3", "right", ""},
+		{closed, "right", "does not respond: start murakumo there"},
+		{closed + " 127.0.0.3", "right", ""},
 		{"127.0.0.4", "right", "127.0.0.4 is this host: name another one"},
 		{"127.0.0.4 127.0.0.3", "right", ""},
 		{"nowhere.invalid", "right", "this host finds no address of nowhere.invalid"},

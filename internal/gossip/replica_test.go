@@ -19,6 +19,7 @@ import (
 // sets.
 type bench struct {
 	*replica
+	t     testing.TB
 	out   bytes.Buffer
 	other *catalog.Catalog
 	now   time.Time
@@ -30,8 +31,8 @@ var (
 	third = addr("10.0.0.3")
 )
 
-func newBench() *bench {
-	b := &bench{other: catalog.New(catalog.Options{Self: there}), now: time.Now()}
+func newBench(t testing.TB) *bench {
+	b := &bench{t: t, other: catalog.New(catalog.Options{Self: there}), now: time.Now()}
 	log := loglimit.New(slog.New(slog.NewTextHandler(&b.out, nil)), time.Second)
 	p := new(peers)
 	for _, a := range []netip.Addr{there, third} {
@@ -49,7 +50,7 @@ func rec(name string, a netip.Addr, ttl uint32) catalog.Record {
 func (b *bench) put(name string, ttl uint32) *catalog.Set {
 	return b.other.Update(func(own *catalog.Edit) {
 		if err := own.Put(rec(name, there, ttl)); err != nil {
-			panic(err)
+			b.t.Error(err)
 		}
 	}).Own()
 }
@@ -93,7 +94,7 @@ func delta(t *testing.T, s *catalog.Set, from uint64) []byte {
 // A new set or delta is forwarded once, with this node as sender. Known ones
 // are not.
 func TestReplicaPassesNewsOn(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	s1 := b.put("a", 1)
 	m := message{via: third, kind: kindContent, sets: [][]byte{s1.Encode()}}
 	b.expect(t, "a new set", b.hear(m), "set 10.0.0.2: content")
@@ -116,7 +117,7 @@ func TestReplicaPassesNewsOn(t *testing.T) {
 
 // A set that does not fit a packet is announced.
 func TestReplicaAnnouncesWhatIsLarge(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	for i := range 60 {
 		b.put(fmt.Sprintf("a-long-name-for-a-service-%d", i), 1)
 	}
@@ -126,7 +127,7 @@ func TestReplicaAnnouncesWhatIsLarge(t *testing.T) {
 
 // When a cluster starts, each node gets many copies of each set. It does not decode those that it knows.
 func TestReplicaKnowsCopies(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	for i := range 50 {
 		b.put(fmt.Sprint("name", i), 60)
 	}
@@ -143,7 +144,7 @@ func TestReplicaKnowsCopies(t *testing.T) {
 // A delta without its base and the announcement of a newer version cause one
 // request.
 func TestReplicaAsks(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	s1 := b.put("a", 1)
 	s2 := b.put("b", 1)
 	lost := message{via: third, kind: kindContent, deltas: [][]byte{delta(t, s2, s1.Version())}}
@@ -164,7 +165,7 @@ func TestReplicaAsks(t *testing.T) {
 // If we hold the version with other content, from an earlier run of its owner,
 // we request the whole set.
 func TestReplicaOtherContent(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	earlier := catalog.New(catalog.Options{Self: there})
 	earlier.Update(func(own *catalog.Edit) { _ = own.Put(rec("earlier", there, 1)) })
 	b.cat.Merge(earlier.View().Own())
@@ -180,7 +181,7 @@ func TestReplicaOtherContent(t *testing.T) {
 // The response to a request has the changes if they are known, otherwise the
 // whole set. It is empty if the peer is up to date.
 func TestReplicaAnswers(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	put := func(name string) *catalog.Set {
 		return b.cat.Update(func(own *catalog.Edit) { _ = own.Put(rec(name, here, 1)) }).Own()
 	}
@@ -215,7 +216,7 @@ func TestReplicaAnswers(t *testing.T) {
 // After an exchange each side requests what it lacks, also sets of dead nodes,
 // but not those that are almost forgotten or were removed.
 func TestReplicaExchange(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	dead, old, removed, own := addr("10.0.0.8"), addr("10.0.0.9"), addr("10.0.0.10"), b.cat.View().Own()
 	b.hear(message{via: third, kind: kindState, held: []setInfo{
 		{owner: there, version: 3, status: catalog.Alive},
@@ -244,7 +245,7 @@ func TestReplicaExchange(t *testing.T) {
 // In an exchange, the first set of a third node is no news for the others: each gets it when it meets that node. A change is. It can
 // be from the other side of a partition.
 func TestReplicaPassesOnChangesOfAnExchange(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	first := message{via: third, kind: kindState, sets: [][]byte{b.put("a", 1).Encode()}}
 	b.expect(t, "the first set", b.hear(first))
 	change := message{via: third, kind: kindState, sets: [][]byte{b.put("b", 1).Encode()}}
@@ -254,7 +255,7 @@ func TestReplicaPassesOnChangesOfAnExchange(t *testing.T) {
 
 // Malformed messages change nothing and are logged at most once per second.
 func TestReplicaIgnores(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	good := b.put("a", 1).Encode()
 	before := b.cat.View().Serial()
 	for range 100 {
@@ -281,7 +282,7 @@ func TestReplicaIgnores(t *testing.T) {
 // If two daemons use one address, our set exceeds the other's at most once per
 // second. From the third time on, a line reports the cause.
 func TestReplicaSteps(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	for i := range 50 {
 		double := catalog.New(catalog.Options{Self: here, Version: b.cat.View().Own().Version() + 1})
 		double.Update(func(own *catalog.Edit) { _ = own.Put(rec("double", here, uint32(i))) })
@@ -298,7 +299,7 @@ func TestReplicaSteps(t *testing.T) {
 
 // A goodbye counts once, and not if the node has published since.
 func TestReplicaGoodbye(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	s := b.put("a", 1)
 	b.cat.Merge(s)
 	bye := message{via: third, kind: kindGoodbye, held: []setInfo{{owner: there, version: s.Version()}}}
@@ -317,7 +318,7 @@ func TestReplicaGoodbye(t *testing.T) {
 
 // The set of a live node is requested if gossip does not deliver it.
 func TestReplicaMeets(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	b.met(there, b.now)
 	b.expect(t, "at once", b.dueRequests(b.now.Add(meetMin-1)))
 	b.expect(t, "after a while", b.dueRequests(b.now.Add(meetMax)), "request to 10.0.0.2")
@@ -328,7 +329,7 @@ func TestReplicaMeets(t *testing.T) {
 
 // After a partition, a node that memberlist still believes dead is asked as soon as its heartbeats arrive.
 func TestReplicaAsksWhatItHears(t *testing.T) {
-	b, dead := newBench(), addr("10.0.0.4")
+	b, dead := newBench(t), addr("10.0.0.4")
 	b.requestIfNewer(setInfo{owner: dead, version: 1}, dead, b.now)
 	b.expect(t, "a request to a silent node", b.dueRequests(b.now))
 	b.heard = func(o catalog.Owner) bool { return o == dead }
@@ -339,7 +340,7 @@ func TestReplicaAsksWhatItHears(t *testing.T) {
 // An operator's removal is forwarded once, by whatever message it arrives. All
 // other content from a removed node is ignored.
 func TestReplicaRemoval(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	out := command{target: there, number: 1, removed: true, by: third}
 	removal := message{via: third, kind: kindRemoval, removals: []command{out}}
 	b.expect(t, "a removal", b.hear(removal), "removal 10.0.0.2: removal")
@@ -366,7 +367,7 @@ func TestReplicaRemoval(t *testing.T) {
 
 // A change of our own set is broadcast at once, and once.
 func TestReplicaOwn(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	b.cat.Update(func(own *catalog.Edit) {
 		if err := own.Put(rec("web", here, 1)); err != nil {
 			t.Fatal(err)

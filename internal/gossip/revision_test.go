@@ -10,7 +10,7 @@ import (
 // A forged set with the 64-bit hash of the real one is noticed.
 // Until the owner replaces both, the digest decides which one stays.
 func TestReplicaNoticesForgedSet(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	s := b.put("a", 1)
 	b.hear(message{via: there, kind: kindContent, sets: [][]byte{s.Encode()}})
 	forged := infoOf(s)
@@ -33,7 +33,7 @@ func TestReplicaNoticesForgedSet(t *testing.T) {
 // An earlier release describes sets without a digest. These are the
 // bytes that it sends and expects.
 func TestWireOfEarlierRelease(t *testing.T) {
-	b := newBench()
+	b := newBench(t)
 	s := b.put("a", 1)
 	b.hear(message{via: there, kind: kindContent, sets: [][]byte{s.Encode()}})
 	h := infoOf(s)

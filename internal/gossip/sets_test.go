@@ -90,10 +90,8 @@ func TestLateCopyOfDeadNode(t *testing.T) {
 
 // After a day, all nodes still know of a dead one, also a node that joins later. They forget it after an operator has removed it. They also
 // forget a node that left, unless one of its aliases has fewer than two others.
-func TestLargeAbsence(t *testing.T) {
-	if needs.Less(t) {
-		t.Skip("a simulated day takes seconds")
-	}
+func TestLongAbsence(t *testing.T) {
+	needs.Long(t)
 	storyWith(t, 5, func(cfg *gossip.Config) { // slow, because the test simulates days
 		cfg.NodeLifetime, cfg.SendInterval = 300*time.Second, 10*time.Second
 	}, func(t *testing.T, c *cluster) {

@@ -24,9 +24,7 @@ func TestDeathIsKnownInTime(t *testing.T) {
 }
 
 func TestDeathIsKnownInLargeCluster(t *testing.T) {
-	if needs.Less(t) {
-		t.Skip("takes seconds, and smaller clusters show races, too")
-	}
+	needs.OnlySoak(t)
 	deathIsKnown(t, []deaths{{60, 10 * time.Second, 3}})
 }
 

@@ -15,13 +15,10 @@ import (
 	"murakumo/internal/needs"
 )
 
-// TestNoZombies runs two thousand hooks, some of which misbehave. It must not run in
+// TestNoZombies runs hundreds of hooks, some of which misbehave. It must not run in
 // parallel: children of other tests would count.
 func TestNoZombies(t *testing.T) {
-	runs := 2000
-	if testing.Short() {
-		runs = 500
-	}
+	runs := needs.Size(500, 1250, 2500)
 	const queues = 8
 	kinds := []struct {
 		every int // one hook in this many

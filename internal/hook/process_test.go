@@ -60,15 +60,14 @@ func run(t *testing.T, log *logtest.Log, h Hook) Result {
 }
 
 // receive returns the next value, or fails the test after two minutes. Only a failure takes that long.
-func receive[T any](t *testing.T, from <-chan T, what string) T {
+func receive[T any](t *testing.T, from <-chan T, what string) (v T) {
 	t.Helper()
 	select {
-	case v := <-from:
-		return v
+	case v = <-from:
 	case <-time.After(2 * time.Minute):
 		t.Fatalf("no %s within two minutes", what)
-		panic("unreachable")
 	}
+	return v
 }
 
 func readFile(t *testing.T, path string) string {

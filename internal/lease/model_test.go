@@ -2,6 +2,7 @@ package lease
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -11,12 +12,11 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"murakumo/internal/needs"
 )
 
-var (
-	modelRuns = flag.Int("runs", 500, "how many random runs TestModel makes; make soak makes a million")
-	modelSeed = flag.Uint64("seed", 0, "the first seed; with -runs 1 -v each event is printed")
-)
+var modelRuns = flag.Int("runs", 0, "how many random runs TestModel makes, if not as usual; with -runs 1 -v each event is printed")
 
 // The model: hosts share one arbiter, whose value changes only by compare-and-swap. Messages are lost, late,
 // repeated and reordered. Links are cut in one direction. Reads are old. Processes are paused, crash,
@@ -36,7 +36,8 @@ const (
 // TestModel plays random runs of the rules. Equal seeds give equal runs.
 func TestModel(t *testing.T) {
 	var next sync.Mutex
-	seed, end := *modelSeed, *modelSeed+uint64(*modelRuns)
+	seed, runs := needs.Seed(t), cmp.Or(*modelRuns, needs.Size(100, 500, 10_000))
+	end := seed + uint64(runs)
 	var total runResult
 	var all sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
@@ -50,12 +51,12 @@ func TestModel(t *testing.T) {
 					return
 				}
 				var logLine func(string, ...any)
-				if *modelRuns == 1 {
+				if runs == 1 {
 					logLine = t.Logf
 				}
 				r := playRun(n, logLine)
 				if r.violation != "" {
-					t.Errorf("seed %d: %s (go test ./internal/lease -run TestModel -v -runs 1 -seed %d)", n, r.violation, n)
+					t.Errorf("seed %d: %s (MURAKUMO_SEED=%d go test ./internal/lease -run TestModel -v -runs 1)", n, r.violation, n)
 				}
 				next.Lock()
 				total.takes += r.takes
@@ -68,7 +69,7 @@ func TestModel(t *testing.T) {
 	}
 	all.Wait()
 	t.Logf("%d runs, %d takeovers; longest time without an active host after trouble %v, after its death %v, after an operator's order %v",
-		*modelRuns, total.takes, total.gaps[0], total.gaps[1], total.gaps[2])
+		runs, total.takes, total.gaps[0], total.gaps[1], total.gaps[2])
 	// One length for the old lease by a clock that is 8 % slow, and a few exchanges with the arbiter.
 	for _, gap := range total.gaps {
 		if limit := patience(modelLength)*100/92 + 4*Interval; gap > limit {

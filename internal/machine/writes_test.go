@@ -2,10 +2,13 @@ package machine
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"murakumo/internal/needs"
 )
 
 // TestSlowWrites: one slow write is no problem, and several are until the disk has been well for a while.
@@ -51,7 +54,7 @@ func TestSlowWrites(t *testing.T) {
 func TestWriteDurably(t *testing.T) {
 	folder := t.TempDir()
 	if err := writeDurably(folder); err != nil {
-		t.Skip("this file system has no files without a name:", err)
+		needs.Missing(t, fmt.Sprint("this file system has no files without a name: ", err))
 	}
 	if left, _ := os.ReadDir(folder); len(left) > 0 {
 		t.Errorf("left: %v", left)

@@ -2,7 +2,6 @@ package needs
 
 import (
 	"os"
-	"os/exec"
 	"syscall"
 	"testing"
 )
@@ -15,8 +14,7 @@ func OwnNetwork(t testing.TB) (inside bool) {
 		return true
 	}
 	Root(t)
-	Program(t, "ip", "iproute2")
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=20s")
+	cmd := Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=4m") // below the limit of Command: it shows where a test hangs
 	cmd.Env = append(os.Environ(), marker+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 	if out, err := cmd.CombinedOutput(); err != nil {

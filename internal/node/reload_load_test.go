@@ -105,9 +105,7 @@ func (g configs) file(i int) string {
 // TestManyReloads: clients send queries while the configuration changes 60 times. No response is lost, and each
 // follows the file before or after the present reload. At the end, no goroutine or descriptor is left.
 func TestManyReloads(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	needs.Long(t)
 	const reloads = 60 // each combination of values once
 	service, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -14,17 +14,14 @@ import (
 	"murakumo/internal/needs"
 )
 
-// TestNothingIsLeftOfLargeLoad: after many idle and short connections, goroutines, descriptors and memory are as
+// TestNothingIsLeftOfLoad: after many idle and short connections, goroutines, descriptors and memory are as
 // before.
-func TestNothingIsLeftOfLargeLoad(t *testing.T) {
+func TestNothingIsLeftOfLoad(t *testing.T) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
 	}
-	idle, many := 5000, 50_000
-	if needs.Less(t) {
-		idle, many = 500, 5000
-	}
+	idle, many := needs.Size(100, 500, 5000), needs.Size(500, 5000, 50_000)
 	if most := (int(limit.Cur) - 500) / 4; idle > most {
 		// Client, proxy (two) and backend are in this process.
 		t.Logf("only %d descriptors are allowed here: %d idle connections", limit.Cur, most)

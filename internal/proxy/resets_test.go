@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"murakumo/internal/needs"
 )
 
 // TestStreamsThatBreak: when one side resets the connection in the middle of its stream, the other
@@ -16,8 +18,7 @@ import (
 func TestStreamsThatBreak(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, native)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := needs.Seed(t)
 	_, data := sendStream([]byte("breaks"), "whole")
 	for len(data) < 2_000_000 {
 		data = append(data, data...)

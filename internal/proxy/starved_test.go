@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"regexp"
 	"strconv"
 	"sync"
@@ -19,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"murakumo/internal/config"
+	"murakumo/internal/needs"
 )
 
 // TestStarved: without free file descriptors, open connections continue, and the proxy tries to accept
@@ -77,9 +77,7 @@ func testStarved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, end := context.WithTimeout(t.Context(), 2*patience)
-	defer end()
-	cmd := exec.CommandContext(ctx, self, "-test.run=^TestStarved$", "-test.count=1", "-test.timeout=5m")
+	cmd := needs.Command(self, "-test.run=^TestStarved$", "-test.count=1", "-test.timeout=4m")
 	cmd.Stderr = os.Stderr
 	cmd.Env = append(os.Environ(), "MURAKUMO_TEST_STARVED="+echoes(t).String())
 	stdin, err := cmd.StdinPipe()
@@ -118,7 +116,7 @@ func testStarved(t *testing.T) {
 	ping(t, good)
 	begin := time.Now().Truncate(time.Millisecond) // as in the log
 	// Each client reconnects when it is reset.
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(t.Context())
 	var crowd sync.WaitGroup
 	for range 40 {
 		crowd.Go(func() {

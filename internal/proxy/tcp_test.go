@@ -17,6 +17,7 @@ import (
 
 	"murakumo/internal/catalog"
 	"murakumo/internal/config"
+	"murakumo/internal/needs"
 )
 
 var errReset = syscall.ECONNRESET
@@ -39,8 +40,7 @@ func TestAlternates(t *testing.T) {
 func TestStreams(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, native)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := needs.Seed(t)
 	// The backend also sends a stream. The first eight bytes are the seed of both.
 	ln := listen(t)
 	serve(t, ln, func(c *net.TCPConn) {

@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -18,25 +19,16 @@ import (
 	"murakumo/internal/sim"
 )
 
-var (
-	runs = flag.Int("runs", 5, "how many clusters TestDutyChaos runs through random faults")
-	seed = flag.Uint64("seed", 0, "the faults of the first cluster, from the name of a test that failed; 0: random")
-)
+var runs = flag.Int("runs", 0, "how many clusters TestDutyChaos and TestOutages run through random faults, if not as usual")
 
 // TestDutyChaos runs clusters through random faults. Afterwards exactly one node is active, and it stays so as long as
 // nothing happens to it. An exclusive alias never has two. `go test -run TestDutyChaos -runs 1000` runs more clusters.
 func TestDutyChaos(t *testing.T) {
-	n := *runs
-	if needs.Race { // which makes it several times slower
-		n = max(1, n/2)
-	}
-	for range n {
-		if *seed == 0 {
-			*seed = rand.Uint64()
-		}
-		c := chaos{random: rand.New(rand.NewPCG(*seed, 0)), removed: map[*sim.Host]bool{}}
-		t.Run(fmt.Sprint(*seed), func(t *testing.T) { synctest.Test(t, c.run) })
-		*seed = 0
+	first := needs.Seed(t)
+	for i := range cmp.Or(*runs, needs.Size(1, 5, 50)) {
+		seed := first + uint64(i)
+		c := chaos{random: rand.New(rand.NewPCG(seed, 0)), removed: map[*sim.Host]bool{}}
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { synctest.Test(t, c.run) })
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/needs"
 	"murakumo/internal/sim"
 )
 
@@ -85,6 +86,7 @@ func TestDutyDiesBesideWrongKey(t *testing.T) {
 // TestDutyPartitionAndWrongKey: each side of a partition has an active node, and a host with another auth-key refuses one
 // of them. When the network returns, the better one stays active, and only the other one releases the duty.
 func TestDutyPartitionAndWrongKey(t *testing.T) {
+	needs.Long(t)
 	for offset := range 10 { // from a heartbeat
 		oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 			stranger := c.Hosts[2]

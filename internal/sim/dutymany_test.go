@@ -17,16 +17,14 @@ import (
 
 // In these tests an alias has so many candidates that only the nearest eight exchange heartbeats.
 
-// many runs f on 14 candidates, and again if each third one, like the first release, exchanges heartbeats with all. The first
+// many runs f on a dozen candidates or more, and again if each third one, like the first release, exchanges heartbeats with all. The first
 // host is active. f returns the host that is active in the end.
 func many(t *testing.T, f func(t *testing.T, c *sim.Cluster) (end *sim.Host)) {
 	t.Helper()
-	if needs.Less(t) {
-		t.Skip("takes ten seconds, and smaller clusters show races, too")
-	}
+	needs.Long(t)
 	for _, earlier := range []bool{false, true} {
 		t.Run(fmt.Sprintf("beside the first release %v", earlier), func(t *testing.T) {
-			oneActiveOf(t, 14, func(c *sim.Cluster) {
+			oneActiveOf(t, needs.Size(12, 12, 14), func(c *sim.Cluster) {
 				for i, h := range c.Hosts {
 					if earlier && i%3 == 1 {
 						h.Nearest = len(c.Hosts)
@@ -37,9 +35,9 @@ func many(t *testing.T, f func(t *testing.T, c *sim.Cluster) (end *sim.Host)) {
 	}
 }
 
-// TestLargeHostsDie: the active host dies, alone or together with the next ones. A near candidate takes over after takeover-after.
+// TestManyHostsDie: the active host dies, alone or together with the next ones. A near candidate takes over after takeover-after.
 // When they have returned, nothing moves.
-func TestLargeHostsDie(t *testing.T) {
+func TestManyHostsDie(t *testing.T) {
 	many(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		start := time.Now()
 		c.Hosts[0].Kill()
@@ -61,8 +59,8 @@ func TestLargeHostsDie(t *testing.T) {
 	})
 }
 
-// TestLargeNearHostsDie: all hosts die that exchange heartbeats. Another one takes over when the table shows that they are dead.
-func TestLargeNearHostsDie(t *testing.T) {
+// TestManyNearHostsDie: all hosts die that exchange heartbeats. Another one takes over when the table shows that they are dead.
+func TestManyNearHostsDie(t *testing.T) {
 	many(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		start := time.Now()
 		for _, h := range c.Hosts[:8] {
@@ -74,8 +72,8 @@ func TestLargeNearHostsDie(t *testing.T) {
 	})
 }
 
-// TestLargePartition: both sides have an active node. When they hear each other, one of them releases the duty at once.
-func TestLargePartition(t *testing.T) {
+// TestManyPartition: both sides have an active node. When they hear each other, one of them releases the duty at once.
+func TestManyPartition(t *testing.T) {
 	many(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		heal := split(t, c)
 		time.Sleep(time.Minute)
@@ -87,9 +85,9 @@ func TestLargePartition(t *testing.T) {
 	})
 }
 
-// TestLargePartitionLeavesOneLink: after a partition, the two active hosts still do not reach each other. Others pass on what they
+// TestManyPartitionLeavesOneLink: after a partition, the two active hosts still do not reach each other. Others pass on what they
 // publish, so one of them releases the duty.
-func TestLargePartitionLeavesOneLink(t *testing.T) {
+func TestManyPartitionLeavesOneLink(t *testing.T) {
 	many(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		heal := split(t, c)
 		time.Sleep(time.Minute)
@@ -106,9 +104,9 @@ func TestLargePartitionLeavesOneLink(t *testing.T) {
 	})
 }
 
-// TestLargeWithoutOneLink: the active host and the next one do not reach each other. As in a small cluster, the next one takes over,
+// TestManyWithoutOneLink: the active host and the next one do not reach each other. As in a small cluster, the next one takes over,
 // others pass that on, and the first one releases the duty.
-func TestLargeWithoutOneLink(t *testing.T) {
+func TestManyWithoutOneLink(t *testing.T) {
 	many(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		start := time.Now()
 		heal := c.Net.Cut(sim.Partition([]netip.Addr{c.Hosts[0].Addr}, []netip.Addr{c.Hosts[1].Addr}))
@@ -141,16 +139,15 @@ func split(t *testing.T, c *sim.Cluster) (heal func()) {
 	return heal
 }
 
-// TestLargeOrderChanges: services fail and recover, priorities change, packets get lost, and hosts do not reach each other for a
+// TestManyOrderChanges: services fail and recover, priorities change, packets get lost, and hosts do not reach each other for a
 // moment. So the tables differ about who is near. Nothing happens to the active host, and it stays active.
-func TestLargeOrderChanges(t *testing.T) {
-	seed := rand.Uint64()
+func TestManyOrderChanges(t *testing.T) {
+	seed := needs.Seed(t)
 	many(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		t.Log("seed", seed)
 		random := rand.New(rand.NewPCG(seed, 0))
 		start := time.Now()
 		c.Net.SetLoss(0.1)
-		for range 100 {
+		for range needs.Size(40, 40, 100) {
 			h := c.Hosts[1+random.IntN(len(c.Hosts)-1)]
 			switch random.IntN(4) {
 			case 0:
@@ -181,13 +178,12 @@ func TestLargeOrderChanges(t *testing.T) {
 	})
 }
 
-// TestLargePackets: what a candidate sends does not grow with their number.
-func TestLargePackets(t *testing.T) {
-	if needs.Less(t) {
-		t.Skip("takes ten seconds, and smaller clusters show races, too")
-	}
+// TestManyPackets: what a candidate sends does not grow with their number.
+func TestManyPackets(t *testing.T) {
+	needs.Long(t)
 	rate := map[int]float64{}
-	for _, n := range []int{8, 30} {
+	more := needs.Size(16, 16, 30)
+	for _, n := range []int{8, more} {
 		synctest.Test(t, func(t *testing.T) {
 			c := sim.NewCluster(t, n)
 			c.ManyCandidates()
@@ -213,7 +209,7 @@ func TestLargePackets(t *testing.T) {
 			t.Logf("%d candidates: at most %.1f packets per second, the last one %.1f", n, rate[n], float64(after[n-1])/10)
 		})
 	}
-	if rate[30] > rate[8]+5 {
+	if rate[more] > rate[8]+5 {
 		t.Error(fmt.Sprint("the rate grows with the number of candidates: ", rate))
 	}
 }

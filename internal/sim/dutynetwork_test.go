@@ -10,6 +10,7 @@ import (
 
 	"murakumo/internal/catalog"
 	"murakumo/internal/config"
+	"murakumo/internal/needs"
 	"murakumo/internal/sim"
 )
 
@@ -179,7 +180,7 @@ func TestDutyPacketLoss(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		start := time.Now()
 		c.Net.SetLoss(0.1)
-		time.Sleep(30 * time.Minute)
+		time.Sleep(needs.Size(time.Minute, 10*time.Minute, 30*time.Minute))
 		c.Net.SetLoss(0)
 		for range 20 {
 			time.Sleep(4430 * time.Millisecond) // not a multiple of the time between heartbeats
@@ -195,6 +196,7 @@ func TestDutyPacketLoss(t *testing.T) {
 // TestDutyOneWay: one node cannot hear another one, or hears nobody, or is heard by nobody. One node has the VIP then, and
 // it keeps it when all hear each other again.
 func TestDutyOneWay(t *testing.T) {
+	needs.Long(t)
 	active, standby := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 	link := func(a, b netip.Addr) sim.Rule { return func(from, to netip.Addr) bool { return from == a && to == b } }
 	for _, x := range []struct {

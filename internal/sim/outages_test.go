@@ -1,8 +1,8 @@
 package sim_test
 
 import (
+	"cmp"
 	"context"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -19,21 +19,14 @@ import (
 	"murakumo/internal/sim"
 )
 
-var (
-	histories   = flag.Int("histories", 3, "how many clusters TestOutages runs through random faults")
-	historySeed = flag.Uint64("history", 1, "the faults of the first cluster, from the name of a test that failed")
-)
-
 // TestOutages runs clusters through random faults, one after the other. Afterwards the outages that mrkmctl --why --since shows on each
-// host are as long as the service was out in fact. `go test -run TestOutages -histories 1000` runs more clusters.
+// host are as long as the service was out in fact. `go test -run TestOutages -runs 1000` runs more clusters.
 func TestOutages(t *testing.T) {
-	n := *histories
-	if needs.Race { // which makes it several times slower
-		n = max(1, n/3)
-	}
-	for i := range n {
-		s := *historySeed + uint64(i)
-		t.Run(fmt.Sprint(s), func(t *testing.T) {
+	needs.Long(t)
+	first := needs.Seed(t)
+	for i := range cmp.Or(*runs, needs.Size(3, 3, 30)) {
+		s := first + uint64(i)
+		t.Run(fmt.Sprint("seed ", s), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				(&outages{t: t, alone: map[*sim.Host]time.Duration{}, random: rand.New(rand.NewPCG(s, 0))}).run()
 			})

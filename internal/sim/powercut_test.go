@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -18,7 +19,7 @@ import (
 	"murakumo/internal/sim"
 )
 
-var fleetSize = flag.Int("nodes", 36, "how many hosts TestLargePowerReturns starts at once")
+var fleetSize = flag.Int("nodes", 0, "how many hosts TestPowerReturns starts at once, if not as usual")
 
 // sharedService is an alias with three candidates. The first one is its master.
 type sharedService struct {
@@ -64,14 +65,12 @@ func (s sharedService) isActiveOnce(c *sim.Cluster) string {
 	return ""
 }
 
-// TestLargePowerReturns: a data centre gets its power back, and all hosts start together. Their CPUs are full: packets are
+// TestPowerReturns: a data centre gets its power back, and all hosts start together. Their CPUs are full: packets are
 // late or get lost, and daemons stand still. Nobody acts alone, each service starts on one host only, and no log has a line
 // that is not true.
-func TestLargePowerReturns(t *testing.T) {
-	size, services := *fleetSize, 6
-	if needs.Less(t) {
-		size, services = 20, 3
-	}
+func TestPowerReturns(t *testing.T) {
+	needs.Long(t)
+	size, services := cmp.Or(*fleetSize, needs.Size(20, 20, 36)), needs.Size(3, 3, 6)
 	synctest.Test(t, func(t *testing.T) {
 		c, all := fleet(t, size, services)
 		defer c.Stop()
@@ -110,7 +109,7 @@ func TestLargePowerReturns(t *testing.T) {
 		for _, h := range c.Hosts {
 			h.Start()
 		}
-		rng := rand.New(rand.NewPCG(1, 1))
+		rng := rand.New(rand.NewPCG(needs.Seed(t), 1))
 		free := map[*sim.Host]time.Time{} // no host is silent for as long as takeover-after
 		for range 3 * len(c.Hosts) {
 			if h := c.Hosts[rng.IntN(len(c.Hosts))]; time.Now().After(free[h]) {

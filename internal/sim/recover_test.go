@@ -10,6 +10,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/control"
+	"murakumo/internal/needs"
 	"murakumo/internal/sim"
 )
 
@@ -62,6 +63,7 @@ func TestRecoverArbiterWhileActive(t *testing.T) {
 // TestRecoverWithOtherVoters: two of three voters are cut off, and work. Where they are missing, an operator writes two other hosts into
 // the files, and recovers the arbiter with them. That needs a word about the two that nobody hears.
 func TestRecoverWithOtherVoters(t *testing.T) {
+	needs.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 5)
 		c.OneActive()

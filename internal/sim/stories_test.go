@@ -23,11 +23,7 @@ const settling = 30 * time.Second
 // DNS points.
 func story(t *testing.T, f func(c *sim.Cluster) (end *sim.Host)) {
 	t.Helper()
-	size := 12
-	if testing.Short() {
-		size = 6
-	}
-	storyOf(t, size, f)
+	storyOf(t, needs.Size(6, 6, 12), f)
 }
 
 func storyOf(t *testing.T, size int, f func(c *sim.Cluster) (end *sim.Host)) {
@@ -178,6 +174,7 @@ func TestRestartWithLostState(t *testing.T) {
 // TestPartition: the master is on one side of a partition, the other candidates are on the other side. Then the
 // partition heals.
 func TestPartition(t *testing.T) {
+	needs.Long(t)
 	for _, d := range []time.Duration{15 * time.Second, 5 * time.Minute} {
 		t.Run(d.String(), func(t *testing.T) {
 			story(t, func(c *sim.Cluster) *sim.Host {
@@ -203,9 +200,7 @@ func TestPartition(t *testing.T) {
 
 // TestLargeCluster: among fifty hosts, the master's host crashes and returns. Then it is cut off from half of the others.
 func TestLargeCluster(t *testing.T) {
-	if needs.Less(t) {
-		t.Skip("takes ten seconds, and smaller clusters show races, too")
-	}
+	needs.OnlySoak(t)
 	storyOf(t, 50, func(c *sim.Cluster) *sim.Host {
 		master, secondary := c.Hosts[0], c.Hosts[1]
 		master.Kill()

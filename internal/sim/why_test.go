@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/doctor"
 	"murakumo/internal/journal"
+	"murakumo/internal/needs"
 	"murakumo/internal/sim"
 )
 
@@ -194,6 +195,7 @@ func TestDoctorOfServices(t *testing.T) {
 // TestFirewallBeforeActiveHost: nothing arrives at the active host any more. It does not know, and no other one takes over, because they hear it.
 // Later all hosts say who could not reach it.
 func TestFirewallBeforeActiveHost(t *testing.T) {
+	needs.Long(t)
 	for _, exclusive := range []bool{false, true} {
 		t.Run(fmt.Sprint("exclusive=", exclusive), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

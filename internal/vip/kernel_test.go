@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"runtime"
 	"slices"
 	"syscall"
@@ -31,22 +30,13 @@ import (
 // fd00::1/64, and a neighbour, which is the other end of its cable in the same namespace.
 func inNamespace(t *testing.T, test func(t *testing.T, eth0, neighbour netlink.Link)) {
 	t.Helper()
-	const inside = "MURAKUMO_TEST_NAMESPACE"
-	switch {
-	case os.Getenv(inside) != "":
-		eth0, neighbour := plug(t, "eth0", "neighbour")
-		add(t, eth0, "10.0.0.1/24", 0)
-		add(t, eth0, "fd00::1/64", unix.IFA_F_NODAD)
-		test(t, eth0, neighbour)
-	default:
-		needs.Root(t)
-		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=20s")
-		cmd.Env = append(os.Environ(), inside+"=1")
-		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("%v\n%s", err, out)
-		}
+	if !needs.OwnNetwork(t) {
+		return
 	}
+	eth0, neighbour := plug(t, "eth0", "neighbour")
+	add(t, eth0, "10.0.0.1/24", 0)
+	add(t, eth0, "fd00::1/64", unix.IFA_F_NODAD)
+	test(t, eth0, neighbour)
 }
 
 // plug adds two interfaces that are connected by a cable.
@@ -200,7 +190,9 @@ func otherHost(t *testing.T, link netlink.Link, prefixes ...string) (enter func(
 	go func() {
 		runtime.LockOSThread() // it ends with this goroutine
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-			panic(err)
+			t.Error(err)
+			close(thread)
+			return
 		}
 		thread <- unix.Gettid()
 		<-moved
@@ -215,7 +207,10 @@ func otherHost(t *testing.T, link netlink.Link, prefixes ...string) (enter func(
 		}
 		moved <- err
 	}()
-	tid := <-thread
+	tid, ok := <-thread
+	if !ok {
+		t.FailNow()
+	}
 	namespace, err := os.Open(fmt.Sprintf("/proc/self/task/%d/ns/net", tid))
 	if err != nil {
 		t.Fatal(err)
@@ -231,7 +226,7 @@ func otherHost(t *testing.T, link netlink.Link, prefixes ...string) (enter func(
 	return func() {
 		runtime.LockOSThread()
 		if err := unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err != nil {
-			panic(err)
+			t.Error(err)
 		}
 	}
 }

@@ -10,13 +10,12 @@ import (
 	"time"
 
 	"murakumo/internal/control"
+	"murakumo/internal/needs"
 )
 
 // TestSocketFolder: the daemon can create its control socket in the image as root, which virtual IPs need, and as another user.
 func TestSocketFolder(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can unpack the owners of files")
-	}
+	needs.Root(t) // to unpack the owners of files
 	programs, dir := t.TempDir(), filepath.Join(t.TempDir(), "murakumo")
 	for _, name := range []string{"murakumo", "mrkmctl"} {
 		if err := os.WriteFile(filepath.Join(programs, name), nil, 0o755); err != nil {

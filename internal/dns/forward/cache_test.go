@@ -52,17 +52,18 @@ func keyOf(q *dns.Msg) *queryKey {
 }
 
 // parsed returns a message as the forwarder parses the response to a query.
-func parsed(q, m *dns.Msg) *response {
+func parsed(t testing.TB, q, m *dns.Msg) *response {
+	t.Helper()
 	m = m.Copy()
 	m.Response, m.Compress = true, true
 	m.Question = []dns.Question{{Name: strings.ToLower(q.Question[0].Name), Qtype: q.Question[0].Qtype, Qclass: dns.ClassINET}}
 	raw, err := m.Pack()
 	if err != nil {
-		panic(err)
+		t.Error(err)
 	}
 	r := new(response)
 	if !r.parse(raw, keyOf(q)) {
-		panic("cannot be parsed: " + m.String())
+		t.Errorf("cannot be parsed: %v", m)
 	}
 	return r
 }
@@ -72,11 +73,12 @@ type cacheOf struct {
 	*cache
 	f *Forwarder
 	g *group
+	t testing.TB
 }
 
 func (c *cacheOf) put(q, m *dns.Msg) {
 	key := keyOf(q).forCache()
-	c.cache.put(&key, c.g, parsed(q, m), c.f.now())
+	c.cache.put(&key, c.g, parsed(c.t, q, m), c.f.now())
 }
 
 // has reports whether the cache has a response that has not expired.
@@ -87,10 +89,10 @@ func (c *cacheOf) has(q *dns.Msg) bool {
 }
 
 // newCachingServer returns a server whose upstream is silent, and its cache.
-func newCachingServer() (*server, *cacheOf) {
+func newCachingServer(t testing.TB) (*server, *cacheOf) {
 	s := newServer(true, discard, dnstest.Resolvers(netip.MustParseAddrPort("192.0.2.53:53"))...)
 	s.sendHook = func(*outgoing) error { return nil }
-	return s, &cacheOf{s.routes.cache, s.Forwarder, s.routes.fallback}
+	return s, &cacheOf{s.routes.cache, s.Forwarder, s.routes.fallback, t}
 }
 
 func question(name string) *dns.Msg { return dnstest.Question(name, dns.TypeA) }
@@ -137,7 +139,7 @@ func TestCacheLifetime(t *testing.T) {
 	} {
 		t.Run(tt.what, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, c := newCachingServer()
+				s, c := newCachingServer(t)
 				q := dnstest.Question("example.org.", tt.qtype)
 				c.put(q, tt.msg)
 				if tt.lifetime == 0 {
@@ -183,7 +185,7 @@ func TestCacheLifetime(t *testing.T) {
 
 // TestCacheKeys: a response is only served for the same query.
 func TestCacheKeys(t *testing.T) {
-	s, c := newCachingServer()
+	s, c := newCachingServer(t)
 	m := message(t, 0, "example.org. 60 IN A 192.0.2.1", "", "")
 	c.put(question("example.org."), m)
 	with := func(f func(*dns.Msg)) *dns.Msg {
@@ -250,7 +252,7 @@ func TestCacheSize(t *testing.T) {
 		runtime.ReadMemStats(&s)
 		return int64(s.HeapAlloc)
 	}
-	c := &cacheOf{newCache(size), New(discard, nil), nil}
+	c := &cacheOf{newCache(size), New(discard, nil), nil, t}
 	for i := range 20_000 {
 		c.put(query(i), m)
 		c.put(query(i), m) // replaces itself
@@ -270,7 +272,7 @@ func TestCacheSize(t *testing.T) {
 	}
 	// A response larger than a shard would remove all others for nothing.
 	big := message(t, 0, strings.Repeat(`example.org. 60 IN TXT "`+strings.Repeat("x", 250)+"\"\n", 240), "", "")
-	small := &cacheOf{newCache(cacheShards * 30_000), c.f, nil}
+	small := &cacheOf{newCache(cacheShards * 30_000), c.f, nil, t}
 	small.put(query(1), m)
 	small.put(query(2), big)
 	if small.has(query(2)) {
@@ -287,7 +289,7 @@ func TestCacheSize(t *testing.T) {
 
 // TestCacheConcurrently: many clients and many responses, with few names.
 func TestCacheConcurrently(t *testing.T) {
-	s, c := newCachingServer()
+	s, c := newCachingServer(t)
 	const names = 40
 	var wg sync.WaitGroup
 	var hits atomic.Int64
@@ -378,11 +380,11 @@ func TestReload(t *testing.T) {
 	groupOf := func(routes *Routes, name string) *group { return routes.groupOf(packName(name)) }
 	before := f.Route(list(b), true, nil)
 	put := func(routes *Routes, name string) {
-		c := &cacheOf{routes.cache, f, groupOf(routes, name)}
+		c := &cacheOf{routes.cache, f, groupOf(routes, name), t}
 		c.put(question(name), message(t, 0, name+" 60 IN A 192.0.2.1", "", ""))
 	}
 	has := func(routes *Routes, name string) bool {
-		c := &cacheOf{routes.cache, f, groupOf(routes, name)}
+		c := &cacheOf{routes.cache, f, groupOf(routes, name), t}
 		return routes.cache != nil && c.has(question(name))
 	}
 	put(before, "www.example.org.")
@@ -413,7 +415,7 @@ func TestReload(t *testing.T) {
 
 // TestCachedAsForwarded: the response from the cache is the same as the upstream's, in all sections.
 func TestCachedAsForwarded(t *testing.T) {
-	s, c := newCachingServer()
+	s, c := newCachingServer(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		name := rapid.SampledFrom([]string{"example.org.", "a.example.org.", `w\.w.example.org.`, ".", "org."}).Draw(rt, "name")
 		spelled := func(n string) string {
@@ -456,11 +458,11 @@ func TestCachedAsForwarded(t *testing.T) {
 			c.shards[i].lru.Purge()
 		}
 		q := s.query(msg, tcp)
-		want := q.compose(nil, parsed(msg, m), 0, false, nil)
+		want := q.compose(nil, parsed(t, msg, m), 0, false, nil)
 		c.put(msg, m)
 		got := s.Cached(q, make([]byte, dns.MaxMsgSize))
 		if got == nil {
-			if parsed(msg, m).lifetime() > 0 {
+			if parsed(t, msg, m).lifetime() > 0 {
 				rt.Fatal("not cached")
 			}
 			return

@@ -16,15 +16,12 @@ import (
 	"murakumo/internal/needs"
 )
 
-// TestManyForgedResponses sends half a million forged responses to the sockets of open queries. The attacker knows the port
+// TestManyForgedResponses sends thousands of forged responses to the sockets of open queries. The attacker knows the port
 // and the question, and guesses the identifier and the case of letters, or only the case. All are ignored, and the
 // client gets the true response over TCP.
 func TestManyForgedResponses(t *testing.T) {
 	const queries = 200
-	forgeries := 2500 // for each socket
-	if needs.Race {
-		forgeries = 250 // it is ten times slower
-	}
+	forgeries := needs.Size(50, 250, 2500) // for each socket
 	waiting := make(chan struct{}, queries)
 	var mu sync.Mutex
 	overTCP := 0

@@ -76,6 +76,7 @@ func after(d time.Duration, b behavior) behavior {
 // harness is a forwarder whose upstreams are 10.0.0.1, 10.0.0.2 and so on.
 type harness struct {
 	*Forwarder
+	t         *testing.T
 	routes    *Routes
 	logged    logtest.Log
 	wg        sync.WaitGroup
@@ -86,7 +87,7 @@ type harness struct {
 
 // newHarness starts a forwarder. The caller is in a synctest bubble.
 func newHarness(t *testing.T, cached bool, behaviors ...behavior) *harness {
-	h := &harness{behaviors: map[string]behavior{}}
+	h := &harness{t: t, behaviors: map[string]behavior{}}
 	var addrs []netip.AddrPort
 	for i, b := range behaviors {
 		a := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), 53)
@@ -114,7 +115,8 @@ func newHarness(t *testing.T, cached bool, behaviors ...behavior) *harness {
 func (h *harness) sent(p *outgoing) error {
 	var m dns.Msg
 	if err := m.Unpack(p.packet[:p.size]); err != nil {
-		panic(err)
+		h.t.Error(err)
+		return err
 	}
 	h.mu.Lock()
 	h.seen = append(h.seen, strings.TrimSuffix(p.to.String(), ":53")[len("10.0.0."):])
@@ -124,7 +126,7 @@ func (h *harness) sent(p *outgoing) error {
 	return b(&m, func(r *dns.Msg) {
 		raw, err := r.Pack()
 		if err != nil {
-			panic(err)
+			h.t.Error(err)
 		}
 		h.wg.Go(func() {
 			o := h.outboxes.Get().(*outbox)
@@ -159,11 +161,12 @@ func newQuery(name string, dnssec bool, routes *Routes) *Query {
 	return q
 }
 
+// packName returns a name in wire format. It is empty for an invalid name, so that the query fails.
 func packName(name string) []byte {
 	var packed [wire.MaxName + 1]byte
 	n, err := dns.PackDomainName(name, packed[:], 0, nil, false)
 	if err != nil {
-		panic(err)
+		return nil
 	}
 	return packed[:n]
 }
@@ -178,10 +181,10 @@ func (h *harness) forward(q *Query) <-chan *dns.Msg {
 	respond := func(raw []byte) {
 		r := new(dns.Msg)
 		if err := r.Unpack(bytes.Clone(raw)); err != nil {
-			panic(err)
+			h.t.Error(err)
 		}
 		if binary.BigEndian.Uint16(raw) != q.ID {
-			panic("the response belongs to another client")
+			h.t.Error("the response belongs to another client")
 		}
 		done <- r
 	}

@@ -67,10 +67,7 @@ func TestPool(t *testing.T) {
 	}
 	mu.Unlock()
 	p := routes.fallback.upstreams[0].udp
-	more := 60_000
-	if testing.Short() {
-		more = 20_000
-	}
+	more := needs.Size(20_000, 20_000, 60_000)
 	for range more {
 		ask()
 	}

@@ -140,8 +140,8 @@ func conformanceUpstream(w dns.ResponseWriter, r *dns.Msg) {
 	m.AuthenticatedData = do || r.AuthenticatedData
 	add := func(format string, args ...any) {
 		rr, err := dns.NewRR(fmt.Sprintf(format, args...))
-		if err != nil {
-			panic(err)
+		if err != nil { // the mistake shows in the response
+			rr = &dns.TXT{Hdr: dns.RR_Header{Name: q.Name, Rrtype: dns.TypeTXT, Class: dns.ClassINET}, Txt: []string{err.Error()}}
 		}
 		m.Answer = append(m.Answer, rr)
 	}

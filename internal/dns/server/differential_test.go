@@ -2,7 +2,6 @@ package server
 
 import (
 	"encoding/binary"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -22,8 +21,6 @@ import (
 )
 
 // differentialSeed repeats a run of TestDifferential.
-var differentialSeed = flag.Uint64("seed", 0, "the seed of TestDifferential; 0: another one each time")
-
 // randomQuery is a query of TestDifferential: its meaning, for messages and for differences, and the packet.
 type randomQuery struct {
 	kind  string
@@ -179,6 +176,7 @@ var outside = []string{"example.org.", ".", "example.", "xcorp.example.", "corp.
 
 // generator returns random queries.
 type generator struct {
+	t     *testing.T
 	rng   *rand.Rand
 	names map[string][]string
 	zone  map[string]bool   // names that exist in the zone, in lower case
@@ -295,7 +293,7 @@ func (x *generator) query(kind string, qtype uint16) *randomQuery {
 	}
 	raw, err := m.Pack()
 	if err != nil {
-		panic(fmt.Sprintf("%v: %v", m, err))
+		x.t.Fatalf("%v: %v", m, err)
 	}
 	count := func(i int, by int) {
 		binary.BigEndian.PutUint16(raw[4+2*i:], uint16(int(binary.BigEndian.Uint16(raw[4+2*i:]))+by))
@@ -345,12 +343,7 @@ func (a *randomQuery) exchange(at netip.AddrPort) (response []byte, err error) {
 // flags and sections are the same, except for the differences in the list.
 func TestDifferential(t *testing.T) {
 	const all, least = 16000, 20
-	seed := *differentialSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("go test -run TestDifferential ./internal/dns/server -seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(needs.Seed(t), 0))
 	text, names := differentialTable(rng)
 	view := dnstest.Table(t, text)
 	s := newServer(t, Config{Host: "server-01", DNS: config.DNS{Bind: []netip.Addr{dnstest.Loopback}, Domain: dnstest.Domain, MaxIPNum: 100, AllowTransfer: everyClient}})
@@ -359,7 +352,7 @@ func TestDifferential(t *testing.T) {
 	us := s.Addrs()[0]
 	them := nsd(t, us, dnstest.Domain)
 
-	x := &generator{rng: rng, names: names}
+	x := &generator{t: t, rng: rng, names: names}
 	x.learn(t, us)
 	type combination struct {
 		qtype uint16

@@ -360,7 +360,7 @@ func TestTCPFlood(t *testing.T) {
 	if flood < 3*maxConns {
 		t.Fatalf("a limit of %d open files is too low for a flood: raise it (ulimit -n)", limit.Cur)
 	}
-	if testing.Short() {
+	if !needs.Soak() {
 		flood = 3 * maxConns
 	}
 	s := newServer(t, Config{DNS: config.DNS{Bind: []netip.Addr{netip.IPv4Unspecified()}}})

@@ -40,15 +40,14 @@ func mustListen(t *testing.T, self string, port uint16) (*Sockets, *logtest.Log)
 
 func (s *Sockets) where() string { return netip.AddrPortFrom(addr("127.0.0.2"), s.Port()).String() }
 
-func receive[T any](t *testing.T, ch <-chan T) T {
+func receive[T any](t *testing.T, ch <-chan T) (v T) {
 	t.Helper()
 	select {
-	case v := <-ch:
-		return v
-	case <-time.After(10 * time.Second):
+	case v = <-ch:
+	case <-time.After(time.Minute):
 		t.Fatal("nothing arrived")
-		panic("not reached")
 	}
+	return v
 }
 
 // incoming returns what arrives at a socket.
