@@ -86,8 +86,7 @@ arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13], lease: 2}
 	}
 
 	_, replica := primary()
-	// The daemon starts the server again at once, which replaces the job of this command. Once, it waited for that job for ever.
-	replica.run(t, "sh", "-c", "timeout 20 systemctl stop postgresql || test $? = 124")
+	replica.run(t, "systemctl", "stop", "postgresql") // the daemon starts the server again at once
 	replica.wait(t, "settings can be reloaded after the server was stopped", func() string {
 		out, _ := replica.Command("systemctl", "reload", "postgresql").CombinedOutput()
 		return string(out)

@@ -15,11 +15,12 @@ import (
 const killTime = 5 * time.Second
 
 // Owns reports whether a process belongs to the server: each one works in the data folder. So may the shell of a person.
-func (f *Folder) Owns(pid int) bool {
+func (f *Folder) Owns(pid int) bool { return f.owns(f.target(), pid) }
+
+func (f *Folder) owns(data string, pid int) bool {
 	works := fmt.Sprintf("/proc/%d/cwd", pid)
 	folder, err := os.Readlink(works)
-	data, err2 := filepath.EvalSymlinks(f.Path)
-	if err != nil || err2 != nil || folder != data {
+	if err != nil || folder != data {
 		return false
 	}
 	// In a container, another folder can have the same path. Others are not looked at: their disk may hang.
@@ -39,9 +40,10 @@ func (f *Folder) Owns(pid int) bool {
 
 // Processes returns all processes of the server. Without the first one, its children may still write.
 func (f *Folder) Processes() (pids []int) {
+	data := f.target()
 	folders, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
 	for _, x := range folders {
-		if pid, err := strconv.Atoi(filepath.Base(x)); err == nil && f.Owns(pid) {
+		if pid, err := strconv.Atoi(filepath.Base(x)); err == nil && f.owns(data, pid) {
 			pids = append(pids, pid)
 		}
 	}

@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"context"
 	"errors"
 	"net/netip"
 	"os"
@@ -18,27 +17,9 @@ import (
 // the first ones can go on before the others are back, and one of these may have to fetch what only this one has.
 func TestNewHost(t *testing.T) {
 	t.Parallel()
-	needs.Root(t)
-	if *programs == "" {
-		needs.Program(t, "pg_lsclusters", "postgresql")
-	}
-	dir, err := os.MkdirTemp("/dev/shm", "mrk-pg-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	if err := os.Chmod(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
 	var hosts []netip.Addr
-	s := newServer(t, dir, netip.MustParseAddr("127.0.0.1"), true, needs.FreePort("127.0.0.1"))
+	s := newSingle(t)
 	s.Hosts = func() []netip.Addr { return hosts }
-	t.Cleanup(func() {
-		s.Close()
-		if err := s.signal(context.Background(), syscall.SIGQUIT); err != nil {
-			t.Log(err)
-		}
-	})
 	admits := func(h netip.Addr) bool {
 		text, err := os.ReadFile(filepath.Join(s.home.config, "pg_hba.conf"))
 		if err != nil {

@@ -86,7 +86,7 @@ func TestPositionAfterRestart(t *testing.T) {
 	c.Take(0)
 	c.Settled(0)
 	second.Stop()
-	first.Must("CREATE SCHEMA test", "SELECT pg_logical_emit_message(true, 'test', repeat('x', 20000000))::text") // more than one file of the log
+	first.Must("CREATE SCHEMA test", "SELECT pg_logical_emit_message(true, 'test', repeat('x', 5000000))::text") // more than one file of the log
 	own, err := s.Halt(t.Context())
 	if err != nil {
 		t.Fatal(err)

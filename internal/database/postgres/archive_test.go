@@ -46,7 +46,7 @@ func TestArchive(t *testing.T) {
 	}
 
 	sql("ALTER SYSTEM SET archive_mode = on")
-	sql("ALTER SYSTEM SET archive_command = 'test ! -f " + archive + "/%f && cp %p " + archive + "/part && mv " + archive + "/part " + archive + "/%f'")
+	sql("ALTER SYSTEM SET archive_command = 'cp %p " + archive + "/part && mv " + archive + "/part " + archive + "/%f'") // after a kill, the server archives a file again
 	if _, err := s.Halt(t.Context()); err != nil { // it was writable, so this starts it again
 		t.Fatal(err)
 	}

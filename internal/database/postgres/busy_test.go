@@ -49,7 +49,7 @@ func TestBusyServers(t *testing.T) {
 	first.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	rows := first.Insert(0, 3)
 
-	t.Log("the primary dies while it writes a record of 300 MB, and its log ends with a whole file")
+	t.Log("the primary dies while it writes a record of 60 MB, and its log ends with a whole file")
 	first.Stop() // it would start the server again at once
 	first.Must("CHECKPOINT")
 	server(first).signalAll(t, "checkpointer", syscall.SIGSTOP) // another checkpoint would need the files that are removed below
@@ -61,11 +61,10 @@ func TestBusyServers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const segment = 16 << 20
 	log := wal{filepath.Join(server(first).Data, "pg_wal"), 1, segment, 8192}
 	writing, stop := context.WithCancel(t.Context())
 	go func() {
-		_, _ = first.Server.SQL(writing, "SELECT pg_logical_emit_message(false, 'x', repeat('x', 300000000))::text")
+		_, _ = first.Server.SQL(writing, "SELECT pg_logical_emit_message(false, 'x', repeat('x', 60000000))::text")
 	}()
 	for !log.hasPage((begins/segment + 2) * segment) { // without a pause: the rest must not follow
 	}

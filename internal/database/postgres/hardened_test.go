@@ -107,6 +107,7 @@ func TestHardened(t *testing.T) {
 
 // TestProof: a replica knows what a takeover would run into.
 func TestProof(t *testing.T) {
+	t.Parallel()
 	s := newSingle(t)
 	_, _ = s.Look(t.Context())
 	if err := s.Confirm(t.Context(), 1, database.Group{}); err != nil {

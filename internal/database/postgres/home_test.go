@@ -52,6 +52,7 @@ func TestLocate(t *testing.T) {
 		{"Red Hat, with another folder", redhat, "/srv/pg17", "", "/usr/pgsql-17/bin /srv/pg17 postgresql-17 "},
 		{"Fedora", fedora, "/var/lib/pgsql/data", "", "/usr/bin /var/lib/pgsql/data postgresql "},
 		{"a unit of the administrator", redhat + "/srv/own/PG_VERSION: 16", "/srv/own", "pg", "/usr/pgsql-16/bin /srv/own pg "},
+		{"Fedora, with a second server", fedora, "/srv/second", "postgresql@second", "/usr/bin /srv/second postgresql@second "},
 		{"a folder that no unit has", redhat, "/var/lib/pgsql/data", "", "/usr/pgsql-17/bin /var/lib/pgsql/data  "},
 		{"another version", debian + "/srv/old/PG_VERSION: 13", "/srv/old", "", "the data in /srv/old are those of PostgreSQL 13, which is not installed on this host: install the server package of that version"},
 		{"nothing is installed", "", "/var/lib/pgsql/data", "", "PostgreSQL is not installed on this host: install its server package, with the version of the primary"},
@@ -60,6 +61,9 @@ func TestLocate(t *testing.T) {
 		got := fmt.Sprintf("%s %s %s %s", h.programs, h.config, h.unit, h.cluster)
 		if err != nil {
 			got = err.Error()
+		}
+		if h.hasUmbrella() != strings.HasPrefix(c.name, "Debian") {
+			t.Errorf("%s: the daemon starts postgresql.service, too: %t", c.name, h.hasUmbrella())
 		}
 		if got != c.want {
 			t.Errorf("%s:\n%s, want\n%s", c.name, got, c.want)

@@ -11,7 +11,6 @@ import (
 	"murakumo/internal/database"
 	"murakumo/internal/database/folder"
 	"murakumo/internal/database/service"
-	"murakumo/internal/needs"
 )
 
 func TestLastFatal(t *testing.T) {
@@ -72,21 +71,8 @@ func TestLoggingCollector(t *testing.T) {
 
 // TestDoesNotStart: the error of a server that does not start is the one in its log, and comes at once.
 func TestDoesNotStart(t *testing.T) {
-	needs.Root(t)
-	needs.Program(t, "pg_lsclusters", "postgresql")
-	dir := t.TempDir()
-	for _, d := range []string{filepath.Dir(dir), dir} { // the server runs as another user
-		if err := os.Chmod(d, 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
-	s := newServer(t, dir, netip.MustParseAddr("127.0.9.1"), true, needs.FreePort("127.0.0.1"))
-	t.Cleanup(func() {
-		if err := s.Kill(); err != nil {
-			t.Error(err)
-		}
-	})
-	s.Hosts = func() []netip.Addr { return nil }
+	t.Parallel()
+	s := newSingle(t)
 	if _, err := s.Halt(t.Context()); err != nil {
 		t.Fatal(err)
 	}

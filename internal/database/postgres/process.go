@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -22,9 +23,25 @@ type postmaster struct {
 
 // postmaster returns the server that runs with the data folder. The file of a crashed one can name another process.
 func (s *Server) postmaster() (postmaster, bool) {
-	text, _ := os.ReadFile(filepath.Join(s.Data, "postmaster.pid")) // without a server, there is none
+	text, _ := os.ReadFile(s.pidFile()) // without a server, there is none
 	p, ok := parsePostmaster(string(text))
 	return p, ok && s.files.Owns(p.pid)
+}
+
+func (s *Server) pidFile() string { return filepath.Join(s.Data, "postmaster.pid") }
+
+// stopPatience is how long a replica may take to shut down while the daemon needs it. A kill loses nothing: the next start applies more of the log.
+const stopPatience = 10 * time.Second
+
+var errStuck = errors.New("PostgreSQL does not finish its shutdown")
+
+// isStuck reports whether the server has been shutting down for too long. It has written its state into postmaster.pid when that began.
+func (s *Server) isStuck() bool {
+	const state = 7
+	text, _ := os.ReadFile(s.pidFile()) // it may have ended
+	lines := strings.Split(string(text), "\n")
+	info, err := os.Lstat(s.pidFile())
+	return err == nil && len(lines) > state && strings.TrimSpace(lines[state]) == "stopping" && time.Since(info.ModTime()).Abs() > stopPatience
 }
 
 func (s *Server) process() (pid int, running bool) {

@@ -12,6 +12,7 @@ import (
 // A server that refuses the daemon works for clients, so it is not reported as one that is down: another host would take over at
 // once.
 func TestRefusedDaemon(t *testing.T) {
+	t.Parallel()
 	s := newSingle(t)
 	if st, err := s.Look(t.Context()); err != nil || !st.Up {
 		t.Fatalf("%+v, %v", st, err)

@@ -305,7 +305,11 @@ func (s *Server) standby(ctx context.Context) (*session, error) {
 	c, err := s.connect(ctx)
 	// Without a socket, an administrator has restarted it a moment ago.
 	if err != nil && (ctx.Err() != nil || (p.sockets == "" || isRecovering(err)) && folder.Exists(s.standbySignal())) {
-		return s.accepted(ctx) // after a crash this can take long, and another start would begin again
+		c, err := s.accepted(ctx) // after a crash this can take long, and another start would begin again
+		if !errors.Is(err, errStuck) {
+			return c, err
+		}
+		s.Log.Warn("database: the replica does not finish its shutdown; killing it and starting it again", "alias", s.Alias)
 	}
 	if err == nil {
 		row, err := c.row(ctx, "SELECT pg_is_in_recovery()::text, current_setting('synchronous_standby_names')")
@@ -340,9 +344,21 @@ func (s *Server) startedStandby(ctx context.Context, primary string) (*session, 
 	return s.accepted(ctx)
 }
 
-// accepted returns a connection to a server that has been started.
+// accepted returns a connection to a server that has been started, or errStuck.
 func (s *Server) accepted(ctx context.Context) (*session, error) {
-	return service.Connect(ctx, s.service(), s.connect)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	c, err := service.Connect(ctx, s.service(), func(ctx context.Context) (*session, error) {
+		c, err := s.connect(ctx)
+		if err != nil && s.isStuck() {
+			cancel(errStuck)
+		}
+		return c, err
+	})
+	if errors.Is(context.Cause(ctx), errStuck) {
+		err = errStuck
+	}
+	return c, err
 }
 
 // halt ends the receiver of a replica, and waits until it has applied everything.

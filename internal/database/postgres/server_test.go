@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -15,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/folder"
@@ -35,6 +38,24 @@ func (s testServer) SQL(ctx context.Context, statement string) ([]string, error)
 	}
 	defer c.close()
 	return c.row(ctx, statement)
+}
+
+// client returns a connection as applications have them, which ends with the test.
+func (s testServer) client(t *testing.T, user, database string) *session {
+	t.Helper()
+	p, _ := s.postmaster()
+	cfg, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%s", p.sockets, p.port))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.User, cfg.Database = user, database
+	cfg.DialFunc = func(ctx context.Context, _, path string) (net.Conn, error) { return s.files.Owner.Dial(ctx, path) }
+	c := &session{}
+	if c.conn, err = pgconn.ConnectConfig(t.Context(), cfg); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.close)
+	return c
 }
 
 func newCluster(t *testing.T, n, synchronous int) *servertest.Cluster {
@@ -124,10 +145,11 @@ func newServerOf(t *testing.T, programs, dir string, self netip.Addr, hasData bo
 		own(filepath.Join(config, name))
 	}
 	if hasData {
-		for _, args := range [][]string{{"initdb", "-D", data, "-A", "peer", "--no-sync"}, {"pg_ctl", "start", "-w", "-D", config, "-l", "/dev/null"}} {
-			if out, err := s.command(t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil {
-				t.Fatalf("%v: %v\n%s", args, err, out)
-			}
+		if out, err := needs.Command("cp", "-a", s.template(t)+"/.", data).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		if _, err := s.run(t.Context(), "pg_ctl", "start", "-w", "-D", config, "-l", "/dev/null"); err != nil {
+			t.Fatal(err)
 		}
 	}
 	if err := os.Mkdir(filepath.Join(data, folder.LostAndFound), 0o700); err != nil && folder.Exists(data) { // only root can read that of a new disk
@@ -292,7 +314,7 @@ func TestServers(t *testing.T) {
 	for _, i := range []int{0, 2} { // the servers hear each other on this machine
 		c.Hosts[i].Must("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()::text")
 	}
-	time.Sleep(500 * time.Millisecond)
+	await(t, c.Hosts[1], "SELECT (NOT EXISTS (SELECT FROM pg_stat_replication WHERE application_name LIKE '%/%'))::text")
 	if extra := c.Hosts[1].Insert(300, 1); len(extra) > 0 { // it is in the log of this server, and no replica has it
 		t.Errorf("a host that is cut off has confirmed %v", extra)
 	}

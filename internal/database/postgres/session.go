@@ -90,7 +90,7 @@ func (s *Server) login(ctx context.Context, p postmaster, name, database string,
 	return c, nil
 }
 
-// isRecovering reports whether a server refused a connection because it still reads its log.
+// isRecovering reports whether a server refused a connection because it still reads its log, or shuts down.
 func isRecovering(err error) bool {
 	refused, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && refused.Code == "57P03" // cannot_connect_now

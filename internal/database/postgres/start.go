@@ -41,7 +41,7 @@ func (s *Server) start(ctx context.Context, primary string) error {
 		s.Log.Warn("database: subscribers may stop after a takeover by this host", "alias", s.Alias, "error", err)
 	}
 	err := s.service().Start(ctx, &s.background)
-	if service.HasSystemd() && strings.HasPrefix(s.home.unit, "postgresql@") {
+	if service.HasSystemd() && s.home.hasUmbrella() {
 		s.background.Go(startUmbrella)
 	}
 	return err
@@ -119,7 +119,7 @@ func raised(log []byte) (lines []string) {
 // unlock removes the files of the last server. Another one does not start if a process has its number, and be it a dead one
 // that nobody has waited for.
 func (s *Server) unlock() error {
-	file := filepath.Join(s.Data, "postmaster.pid")
+	file := s.pidFile()
 	text, err := s.files.Owner.Read(file)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil

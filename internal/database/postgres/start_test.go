@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"murakumo/internal/database/folder"
+	"murakumo/internal/logtest"
 	"murakumo/internal/needs"
 )
 
@@ -155,4 +157,55 @@ func TestLocks(t *testing.T) {
 	if err := s.unlock(); err != nil {
 		t.Errorf("without a last server: %v", err)
 	}
+}
+
+// TestStuckShutdown: SIGTERM for its first process and then for its startup process, while a client is connected, leaves a replica shutting down for ever.
+func TestStuckShutdown(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	if _, err := s.Halt(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	p, _ := s.postmaster()
+	client := s.client(t, s.files.Owner.Name, "postgres")
+	if err := syscall.Kill(p.pid, syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	if err := needs.Poll(func() error {
+		if _, err := s.SQL(t.Context(), "SELECT"); !isRecovering(err) {
+			return fmt.Errorf("it does not shut down: %v", err)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	startup, err := client.row(t.Context(), "SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.signalAll(t, "startup", syscall.SIGTERM)
+	if err := needs.Poll(func() error {
+		if folder.Exists("/proc/" + startup[0]) {
+			return errors.New("the startup process still runs")
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	client.close()
+	if s.isStuck() {
+		t.Error("a shutdown gets no time")
+	}
+	began := time.Now().Add(time.Second - stopPatience)
+	if err := os.Chtimes(s.pidFile(), began, began); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var log logtest.Log
+	s.Log = log.Logger()
+	if _, err := s.Halt(ctx); err != nil {
+		t.Errorf("the replica does not come back: %v", err)
+	}
+	log.Want(t, 1, "does not finish its shutdown")
 }

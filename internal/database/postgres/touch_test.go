@@ -13,10 +13,11 @@ import (
 
 // TestTouch: the log of a server has space of its own, so commits alone do not notice a full disk.
 func TestTouch(t *testing.T) {
+	t.Parallel()
 	needs.Root(t)
 	needs.Program(t, "pg_lsclusters", "postgresql")
 	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=200m,mode=755"); err != nil {
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=40m,mode=755"); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -37,7 +38,7 @@ func TestTouch(t *testing.T) {
 		t.Errorf("a disk with space: %v", err)
 	}
 	large := filepath.Join(dir, "large")
-	if err := os.WriteFile(large, make([]byte, 200<<20), 0o600); err == nil {
+	if err := os.WriteFile(large, make([]byte, 40<<20), 0o600); err == nil {
 		t.Fatal("the disk is not full")
 	}
 	if err := s.Touch(t.Context()); err == nil || !strings.Contains(err.Error(), "No space left") {

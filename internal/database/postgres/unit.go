@@ -17,11 +17,16 @@ const unitFolder = "/etc/systemd/system"
 
 // dropIn makes every start of the server one as a replica: at boot, after a crash and by hand. Without the last line, the daemon would have to
 // start it once more, see standby. Its commands run as the owner of the data: see folder.Owner.
+//
+// Only the first process gets the signal to stop. If a unit is stopped while it starts, systemd skips ExecStop, and by default sends SIGTERM to all
+// processes. A replica then loses its startup process while it waits for a client, and never tells its other processes to end.
 func (s *Server) dropIn() string {
 	quote := func(path string) string { return `"` + strings.NewReplacer("%", "%%", "$", "$$").Replace(path) + `"` }
 	as := fmt.Sprintf("+/usr/bin/setpriv --reuid=%d --regid=%d --init-groups /bin/sh -c", s.files.Owner.UID, s.files.Owner.GID)
 	return fmt.Sprintf(`# Murakumo decides which host has the primary. Delete this file when the alias no longer has this database.
 [Service]
+KillMode=mixed
+KillSignal=SIGINT
 ExecStartPre=%[1]s 'rm -f "$$0" && touch "$$0"' %[2]s
 ExecStartPre=-%[1]s 'echo synchronous_standby_names = %[3]s >>"$$0"' %[4]s
 `, as, quote(s.standbySignal()), noStandby(), quote(s.autoConf()))
@@ -68,6 +73,9 @@ func (s *Server) awaitUnit(ctx context.Context) {
 		return running || !strings.HasSuffix(strings.TrimSpace(string(state)), "activating"), nil // or deactivating
 	})
 }
+
+// hasUmbrella reports whether the unit is one of Debian. Red Hat has units with such names, too, and there postgresql.service is another server.
+func (h home) hasUmbrella() bool { return h.cluster != "" && strings.HasPrefix(h.unit, "postgresql@") }
 
 // startUmbrella starts Debian's postgresql.service, which runs no server and passes orders on to all. Somebody who stops the server with it stops
 // it, too, and systemctl reload postgresql would fail from then on. Its requirements are the other servers of the host: they stay as they are.

@@ -16,7 +16,7 @@ func TestUpgrade(t *testing.T) {
 	programs := filepath.Join(filepath.Dir(s.Data), "programs")
 	install := func() {
 		t.Helper()
-		if out, err := needs.Command("cp", "-r", "--remove-destination", s.home.programs+"/.", programs).CombinedOutput(); err != nil {
+		if out, err := needs.Command("install", "-D", "-t", programs, s.home.programs+"/postgres", s.home.programs+"/pg_ctl", s.home.programs+"/pg_controldata").CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
