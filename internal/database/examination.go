@@ -15,6 +15,8 @@ type Examination struct {
 	Durable bool
 	// Unsafe are settings because of which confirmed transactions can be missing after a takeover.
 	Unsafe []Setting
+	// Overridden are settings of the operator, with their files, that have no effect because the daemon sets other values.
+	Overridden []string
 	// Mistake is what is wrong with a server that runs, mostly with its configuration; "": nothing.
 	Mistake string
 	// Crowded is why new clients are refused, with the numbers; "": they are not.

@@ -63,9 +63,8 @@ type ServerOptions struct {
 	Synchronous int
 	// Unit is the systemd unit of the server; "": the one that the distribution has for the data folder.
 	Unit string
-	// Key is the secret of the cluster. Secret returns others that follow from it.
-	Key []byte
 	// Keys returns the present secrets of the cluster. While the first one is replaced, hosts can have them in another order.
+	// A reload changes them, so call it for each use.
 	Keys func() []string
 	// VIPs returns the virtual IPs, where clients connect to the primary; nil: there are none.
 	VIPs func() []netip.Addr
@@ -83,9 +82,9 @@ func (o ServerOptions) Rebuild() string {
 	return fmt.Sprintf("run on %v: mrkmctl --rebuild %s", o.Self, o.Alias)
 }
 
-// Secret returns a secret that all hosts of the cluster have for a purpose. Releases keep the purposes, or their servers refuse each other.
-func (o ServerOptions) Secret(purpose string) []byte {
-	h := hmac.New(sha256.New, o.Key)
+// Secret returns a secret for a purpose that follows from a key of the cluster. Releases keep the purposes, or their servers refuse each other.
+func Secret(key, purpose string) []byte {
+	h := hmac.New(sha256.New, []byte(key))
 	h.Write([]byte(purpose))
 	return h.Sum(nil)
 }

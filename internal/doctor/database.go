@@ -21,6 +21,8 @@ type Database struct {
 	Durable    bool `json:"durable"`
 	// Unsafe are settings because of which confirmed transactions can be missing after a takeover.
 	Unsafe []Setting `json:"unsafe,omitempty"`
+	// Overridden are settings of the operator, with their files, that have no effect because the daemon sets other values.
+	Overridden []string `json:"overridden,omitempty"`
 	// Mistake is what is wrong with a server that runs, mostly with its configuration.
 	Mistake string `json:"mistake,omitempty"`
 	// Crowded is why new clients are refused.
@@ -126,6 +128,14 @@ func (s Setting) remedy(alias string) string {
 	return "Take it out of the configuration there, restart the server, and copy the data again with mrkmctl --rebuild " + alias + "."
 }
 
+// overriddenRemedy returns what to do about a setting that has no effect.
+func overriddenRemedy(setting string) string {
+	if strings.HasPrefix(setting, "event_scheduler") {
+		return "If events should run, run there: SET GLOBAL event_scheduler = ON. The next primary keeps that. Otherwise take the setting out of that file."
+	}
+	return "Take it out of that file. docs/mysql.md has the reason, under \"Settings that matter\"."
+}
+
 // A disk with less free space than this is reported before the database stops: less than a tenth, and less than these bytes.
 const littleSpace = 20 << 30
 
@@ -175,6 +185,9 @@ func examined(nodes []Node, on func(host, alias string) report) {
 			}
 			for _, x := range db.Unsafe {
 				add(true, x.remedy(db.Alias), "the database of %s has %s, so confirmed transactions can be missing after a takeover", at, x.Text)
+			}
+			for _, x := range db.Overridden {
+				add(false, overriddenRemedy(x), "the database of %s ignores %s, because zz-murakumo.cnf overrides it", at, x)
 			}
 			if db.Delay > 0 && db.Unready == "" {
 				add(true, "Set it to 0 there and reload the server: a takeover by this host has to wait for that long.", "the database of %s has recovery_min_apply_delay = %v", at, db.Delay)

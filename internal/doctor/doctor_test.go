@@ -44,6 +44,7 @@ func TestDatabases(t *testing.T) {
 	primary.Archive, primary.Free = "000000010000000000000007", 2<<30
 	primary.Access, primary.Waits = []string{"host all app 10.0.0.0 255.255.255.0 scram-sha-256"}, "commits wait: 1 of 2 necessary replicas follow"
 	primary.Mistake = "line 1 of my.conf is wrong (statment_timeout: unrecognized configuration parameter)"
+	primary.Overridden = []string{"event_scheduler = ON (/etc/my.cnf)", "init_file = /etc/init.sql (/etc/my.cnf)"}
 	primary.Locked = &Lock{Connection: "812", User: "backup", Client: "10.0.0.9", Seconds: 62}
 	primary.Crowded = "97 of 100 connections are in use, 95 of them from 10.0.0.9"
 	primary.Slots = []Slot{{Name: "debezium", Logical: true, Kept: 1 << 20}, {Name: "backup", Idle: true, Kept: 1 << 20}, {Name: "old", Idle: true, Kept: 2 << 30}}

@@ -435,7 +435,7 @@ func (d *Duties) Database(alias string) *Database {
 func (x *Duty) newServer(cfg *config.Database) product.Server {
 	return product.Of(cfg.Kind).New(database.ServerOptions{
 		Alias: x.name, Data: cfg.Data, Self: x.Self, Unit: cfg.Unit, Command: cfg.Program, Synchronous: cfg.Synchronous,
-		Key: []byte(x.Config().AuthKeys[0]), Keys: func() []string { return x.Config().AuthKeys }, Hosts: func() []netip.Addr { return exclusive.Others(x.Catalog.View(), x.name) },
+		Keys: func() []string { return x.Config().AuthKeys }, Hosts: func() []netip.Addr { return exclusive.Others(x.Catalog.View(), x.name) },
 		VIPs: func() (all []netip.Addr) {
 			for _, v := range x.cfg.Load().VIPs {
 				all = append(all, v.Prefix.Addr())

@@ -78,7 +78,7 @@ func (r *Database) examine(ctx context.Context) error {
 	}
 	found := doctor.Database{
 		Alias: r.name, Version: x.Version, Primary: !x.Replica, Repairable: x.Repairable, Durable: x.Durable, Limits: x.Limits,
-		Delay: x.Delay, Archive: x.Archive, Free: x.Free, Size: x.Size, Access: x.Access, Mistake: x.Mistake, Crowded: x.Crowded, Earlier: x.Earlier, Closed: closed,
+		Delay: x.Delay, Archive: x.Archive, Free: x.Free, Size: x.Size, Access: x.Access, Mistake: x.Mistake, Overridden: x.Overridden, Crowded: x.Crowded, Earlier: x.Earlier, Closed: closed,
 	}
 	if x.Locked != nil {
 		found.Locked = new(doctor.Lock(*x.Locked))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -69,7 +68,7 @@ func (s *Server) awaitDonor(ctx context.Context, from database.Source) (err erro
 	return err
 }
 
-// canReceive returns why the primary cannot send its data, nil if its port is open.
+// canReceive returns why the primary cannot send its data, nil if it lets this host in.
 func (s *Server) canReceive(ctx context.Context, from database.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, serverTime)
 	defer cancel()
@@ -84,15 +83,11 @@ func (s *Server) canReceive(ctx context.Context, from database.Source) error {
 		}
 		return err
 	}
-	port := parseConnect(from.Connect).copy
-	if port == "" {
-		return errors.New("it does not send copies yet")
+	conn, err := s.dialDonor(ctx, from, probe)
+	if err == nil {
+		_ = conn.Close() // the donor may have closed it first
 	}
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(from.Host.String(), port))
-	if err != nil {
-		return err
-	}
-	return conn.Close()
+	return err
 }
 
 var series = regexp.MustCompile(`\d+\.\d+`)

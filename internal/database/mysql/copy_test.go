@@ -1,15 +1,17 @@
 package mysql
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/folder"
@@ -41,32 +43,72 @@ func TestKilledCopy(t *testing.T) {
 	}
 }
 
+// newDonor returns a daemon of MariaDB without a server, which has the keys that the test stores.
+func newDonor(t *testing.T, self string, keys *atomic.Value) *Server {
+	s := New(Options{Data: t.TempDir(), Self: netip.MustParseAddr(self), Keys: func() []string { return keys.Load().([]string) }, Log: slog.New(slog.DiscardHandler)})
+	s.home = home{maria: true}
+	t.Cleanup(s.Close)
+	return s
+}
+
+func sourceAt(s *Server, port uint16) database.Source {
+	return database.Source{Host: s.Self, Report: database.Report{Connect: fmt.Sprintf("copy=%d", port)}}
+}
+
 // TestDonorRestarts: after three failures of a repair, a host is out for minutes. The daemon of the primary may just be upgraded.
 func TestDonorRestarts(t *testing.T) {
-	s := New(Options{})
-	s.home = home{maria: true}
-	l, err := net.Listen("tcp", "127.0.9.9:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().(*net.TCPAddr).AddrPort()
-	l.Close()
-	from := database.Source{Host: addr.Addr(), Report: database.Report{Connect: fmt.Sprintf("copy=%d", addr.Port())}}
-	if err := s.canReceive(t.Context(), from); err == nil {
-		t.Fatal("the port is open")
-	}
-	again := make(chan net.Listener, 1)
-	time.AfterFunc(20*time.Millisecond, func() {
-		l, err := net.Listen("tcp", addr.String())
-		if err != nil {
-			t.Error(err)
+	var keys atomic.Value
+	keys.Store([]string{"secret"})
+	donor, s := newDonor(t, "127.0.9.9", &keys), newDonor(t, "127.0.9.8", &keys)
+	attempts := 0
+	s.Keys = func() []string { // it is called for each attempt
+		if attempts++; attempts == 3 {
+			donor.serveCopies()
 		}
-		again <- l
-	})
-	if err := s.awaitDonor(t.Context(), from); err != nil {
-		t.Error(err)
+		return []string{"secret"}
 	}
-	if l := <-again; l != nil {
-		l.Close()
+	if err := s.awaitDonor(t.Context(), sourceAt(donor, copyPort)); err != nil || attempts != 3 {
+		t.Errorf("after %d attempts: %v", attempts, err)
+	}
+}
+
+// TestKeysOfCopies: reloads change the keys of both hosts, in the steps of the manual. The check before a copy notices a key that does not fit.
+func TestKeysOfCopies(t *testing.T) {
+	var there, here atomic.Value
+	there.Store([]string{"old"})
+	donor, s := newDonor(t, "127.0.9.7", &there), newDonor(t, "127.0.9.8", &here)
+	donor.serveCopies()
+	from := sourceAt(donor, donor.donor.port())
+	for _, c := range []struct {
+		there, here string
+		fits        bool
+	}{
+		{"old", "old new", true},
+		{"old new", "new old", true},
+		{"new old", "old new", true},
+		{"new old", "new", true},
+		{"new", "new old", true},
+		{"new", "old", false},
+	} {
+		there.Store(strings.Fields(c.there))
+		here.Store(strings.Fields(c.here))
+		if err := s.canReceive(t.Context(), from); (err == nil) != c.fits {
+			t.Errorf("the donor has %q, this host %q: %v", c.there, c.here, err)
+		}
+	}
+
+	t.Log("a host shows a key, whatever the donor has shown")
+	for key, accepted := range map[string]bool{"new": true, "old": false} {
+		cfg := s.handshake(probe)
+		cfg.VerifyConnection = nil
+		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certificateOf(key) }
+		conn, err := tls.Dial("tcp", netip.AddrPortFrom(donor.Self, donor.donor.port()).String(), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.ReadAll(conn); (err == nil) != accepted {
+			t.Errorf("with the key %q, the connection ends with %v", key, err)
+		}
+		conn.Close()
 	}
 }

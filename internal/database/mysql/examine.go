@@ -88,7 +88,7 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		return x, err
 	}
 	defer c.close()
-	row, err := c.row(ctx, "SELECT version(), @@global.max_allowed_packet, @@global.log_bin_basename")
+	row, err := c.row(ctx, "SELECT version(), @@global.max_allowed_packet, @@global.log_bin_basename, @@global.event_scheduler")
 	if err != nil {
 		return x, err
 	}
@@ -105,6 +105,7 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		return x, err
 	}
 	x.Mistake = cmp.Or(x.Mistake, s.home.closed())
+	x.Overridden = s.overridden(!writable || row[3] == "ON")
 	if x.Crowded, err = s.crowding(ctx, c); err != nil {
 		return x, err
 	}

@@ -27,6 +27,7 @@ type home struct {
 	errors   string   // the file with its log in the configuration; "": none, or unknown
 	files    []string // its option files, without those that they include
 	options  string   // our option file
+	includer string   // the option file that names the folder of ours
 	owner    folder.Owner
 }
 
@@ -35,6 +36,8 @@ func (h home) brand() string { return choose(h.maria, "MariaDB", "MySQL") }
 
 // Where distributions have the program of the server. Debian has mysqld for MariaDB, too, so mariadbd comes first.
 var programs = []string{"/usr/sbin/mariadbd", "/usr/libexec/mariadbd", "/usr/bin/mariadbd", "/usr/sbin/mysqld", "/usr/libexec/mysqld", "/usr/bin/mysqld", "/usr/local/mysql/bin/mysqld"}
+
+func isMariaDB(program string) bool { return strings.HasPrefix(filepath.Base(program), "mariadb") }
 
 // findHome finds what belongs to a data folder.
 func findHome(ctx context.Context, data string) (home, error) {
@@ -48,7 +51,7 @@ func findHome(ctx context.Context, data string) (home, error) {
 
 // examineHome asks the program for its configuration.
 func examineHome(ctx context.Context, data, program, defaults string) (home, error) {
-	h := home{program: program, maria: strings.HasPrefix(filepath.Base(program), "mariadb"), defaults: defaults}
+	h := home{program: program, maria: isMariaDB(program), defaults: defaults}
 	var err error
 	if h.owner, err = folder.OwnerOf(data, "mysql"); err != nil {
 		return h, err
@@ -68,15 +71,17 @@ func examineHome(ctx context.Context, data, program, defaults string) (home, err
 	if defaults != "" {
 		files = []string{defaults} // MySQL names the others, too
 	}
+	h.files = slices.DeleteFunc(files, func(f string) bool { return !filepath.IsAbs(f) }) // ~/.my.cnf: its programs have no HOME
 	include := ""
-	for _, f := range files {
-		for _, dir := range includedBy(f) {
-			include = dir
+	for _, f := range h.files {
+		for line := range strings.Lines(h.readOptionFile(f)) {
+			if dir, ok := strings.CutPrefix(strings.TrimSpace(line), "!includedir"); ok {
+				include, h.includer = strings.TrimSpace(dir), f
+			}
 		}
 	}
-	h.files = files
 	if include == "" {
-		return h, fmt.Errorf("%s reads no folder with option files: add the line \"!includedir /etc/my.cnf.d\" to one of %s", h.brand(), strings.Join(files, ", "))
+		return h, fmt.Errorf("%s reads no folder with option files: add the line \"!includedir /etc/my.cnf.d\" to one of %s", h.brand(), strings.Join(h.files, ", "))
 	}
 	h.options = filepath.Join(include, "zz-murakumo.cnf") // files are read in the order of their names, and the last one counts
 	return h, nil
@@ -119,42 +124,16 @@ func parseHelp(text string) (settings map[string]string, files []string) {
 	return settings, files
 }
 
-// includedBy returns the folders with option files that a file includes.
-func includedBy(file string) (dirs []string) {
-	text, _ := os.ReadFile(file) // ~/.my.cnf may not exist
-	for line := range strings.Lines(string(text)) {
-		if dir, ok := strings.CutPrefix(strings.TrimSpace(line), "!includedir"); ok {
-			dirs = append(dirs, strings.TrimSpace(dir))
-		}
-	}
-	return dirs
-}
-
-// all returns all option files, and the folders that have some of them.
-func (h home) all() (files, folders []string) {
-	files = slices.Clone(h.files)
-	for _, f := range h.files {
-		for _, dir := range includedBy(f) {
-			included, _ := filepath.Glob(filepath.Join(dir, "*.cnf")) // the pattern is valid
-			files, folders = append(files, included...), append(folders, dir)
-		}
-	}
-	return files, folders
-}
-
 // forServers finds what concerns a server in an option file. Others may have passwords of clients, and be closed.
 var forServers = regexp.MustCompile(`(?m)^\s*(\[(mysqld|mariadbd?|server)(-\d[\d.]*)?\]|!include)`)
 
 // closed returns what a running server may no longer read of its configuration, and what to do, "" if it may read everything. It would not start again, or do so
 // with other settings.
 func (h home) closed() string {
-	files, folders := h.all()
-	files = slices.DeleteFunc(files, func(f string) bool {
-		text, _ := os.ReadFile(f) // ~/.my.cnf may not exist
-		return !forServers.Match(text)
-	})
+	o := h.readOptions()
+	files := slices.DeleteFunc(o.files, func(f string) bool { return !forServers.MatchString(h.readOptionFile(f)) })
 	var found []string
-	for _, f := range append(folders, files...) {
+	for _, f := range append(o.folders, files...) {
 		if _, err := h.owner.Read(f); !errors.Is(err, fs.ErrPermission) { // it also opens folders
 			continue
 		}
@@ -191,11 +170,16 @@ func (h home) beside(name string) string {
 	return filepath.Join("/usr/bin", name)
 }
 
+// atOptions uses our option file. Root does it only if no other user can change its folder, or the file that names this folder.
+func (h home) atOptions(do func() error) error {
+	return h.owner.In(h.includer, func() error { return h.owner.In(filepath.Dir(h.options), do) })
+}
+
 // claim writes the option file, so that each start of the server is one as a replica that follows nobody.
 func (s *Server) claim() error {
 	text := s.optionFile()
-	if err := s.home.owner.In(filepath.Dir(s.home.options), func() error {
-		if old, err := os.ReadFile(s.home.options); err == nil && string(old) == text {
+	if err := s.home.atOptions(func() error {
+		if old, err := (folder.Owner{}).Read(s.home.options); err == nil && string(old) == text {
 			return nil
 		}
 		next := s.home.options + ".murakumo" // the present one can belong to root in a folder of the owner, who may only replace it

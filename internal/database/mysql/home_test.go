@@ -36,7 +36,7 @@ func TestClosedOptions(t *testing.T) {
 			t.Errorf("%s: a replica says %q, and a primary %q: %v", what, flaw, x.Mistake, err)
 		}
 	}
-	files := errors.Join(os.WriteFile(filepath.Join(dir, "client.cnf"), []byte("[client]\npassword = secret\n[mysqldump]\n[mariadb-backup]\n"), 0o600), os.WriteFile(filepath.Join(dir, "size.cnf"), []byte("[mysqld]\nmax_connections = 50\n"), 0o644))
+	files := errors.Join(os.Chown(s.Folder, 0, 0), os.Chmod(s.Folder, os.ModeSticky|0o777), os.Chown(dir, 0, 0), os.WriteFile(filepath.Join(dir, "client.cnf"), []byte("[client]\npassword = secret\n[mysqldump]\n[mariadb-backup]\n"), 0o600), os.WriteFile(filepath.Join(dir, "size.cnf"), []byte("[mysqld]\nmax_connections = 50\n"), 0o644))
 	if files != nil {
 		t.Fatal(files)
 	}

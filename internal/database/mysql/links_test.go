@@ -18,7 +18,7 @@ func TestLinks(t *testing.T) {
 	dir := t.TempDir()
 	s := New(Options{Data: filepath.Join(dir, "data")})
 	nobody, err := folder.OwnerOf("/nowhere", "nobody")
-	s.home, s.files.Owner = home{maria: true, owner: nobody, options: filepath.Join(dir, "zz.cnf")}, nobody
+	s.home, s.files.Owner = home{maria: true, owner: nobody, options: filepath.Join(dir, "zz.cnf"), includer: dir}, nobody
 	root := filepath.Join(dir, "root")
 	if err := errors.Join(err, os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(s.Data, 0o700), nobody.Own(s.Data), os.WriteFile(root, []byte("secret"), 0o600),
 		os.Symlink(root, s.Data+"/murakumo.touch"), os.Symlink(root, s.systemFile()), os.Mkdir(s.Data+"/.before-\nuser = root", 0o700),

@@ -32,7 +32,7 @@ func (s *Server) CanCopy() error {
 // canBegin returns why a copy would fail, nil if nothing speaks against it.
 func (s *Server) canBegin(ctx context.Context, from database.Source) error {
 	obstacles := s.obstacles(ctx)
-	if err := s.canReceive(ctx, from); err != nil { // a firewall must not cost the present data
+	if err := s.canReceive(ctx, from); err != nil { // a firewall or another key must not cost the present data
 		obstacles = append(obstacles, err.Error())
 	}
 	return service.ErrorOf(obstacles)
@@ -45,7 +45,7 @@ func (s *Server) obstacles(ctx context.Context) (all []string) {
 	} else if _, err := examineHome(ctx, s.Data, s.home.program, s.home.defaults); err != nil {
 		all = append(all, err.Error())
 	}
-	if err := s.files.CanWrite(s.home.options); err != nil {
+	if err := s.home.owner.In(s.home.includer, func() error { return s.files.CanWrite(s.home.options) }); err != nil {
 		all = append(all, fmt.Sprintf("make %s start as a replica: %v", s.home.brand(), err))
 	}
 	if log := s.logElsewhere(); log != "" {

@@ -40,7 +40,7 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group)
 	if err := c.exec(ctx, fmt.Sprintf("INSERT INTO murakumo.promotion (timeline, place, host) VALUES (%d, %d, '%v')", timeline, h.Place, s.Self)); err != nil {
 		return err
 	}
-	events, err := c.enableEvents(ctx)
+	events, err := s.enableEvents(ctx, c)
 	if err := s.admit(ctx, c, timeline, g.Hosts); err != nil {
 		return err
 	}

@@ -21,13 +21,14 @@ func (c *session) events(ctx context.Context, query string) (all []event, err er
 	return all, err
 }
 
-// noted returns the events that ran on the last primary.
-func (c *session) noted(ctx context.Context) ([]event, error) {
-	all, err := c.events(ctx, "SELECT db, name FROM murakumo.event")
-	if isError(err, noTable, noDatabase) { // there were none
-		err = nil
+// noted returns the events that ran on the last primary. found is false if no primary has written that down: its scheduler never ran, or
+// it had an earlier release.
+func (c *session) noted(ctx context.Context) (all []event, found bool, err error) {
+	all, err = c.events(ctx, "SELECT db, name FROM murakumo.event")
+	if isError(err, noTable, noDatabase) {
+		return nil, false, nil
 	}
-	return all, err
+	return all, err == nil, err
 }
 
 // note returns the statements that write down which events run, none if nothing has changed.
@@ -42,7 +43,7 @@ func (c *session) note(ctx context.Context) ([]string, error) {
 			return nil, err
 		}
 	}
-	noted, err := c.noted(ctx)
+	noted, _, err := c.noted(ctx)
 	if err != nil || slices.Equal(run, noted) {
 		return nil, err
 	}
@@ -78,9 +79,13 @@ func (s *Server) write(statements []string) {
 	})
 }
 
-// enableEvents enables the events that ran on the last primary, and reports whether the scheduler ran.
-func (c *session) enableEvents(ctx context.Context) (run bool, err error) {
-	noted, err := c.noted(ctx)
+// enableEvents enables the events that ran on the last primary, and reports whether the scheduler ran. Without a note, the option
+// files of the operator decide.
+func (s *Server) enableEvents(ctx context.Context, c *session) (run bool, err error) {
+	noted, found, err := c.noted(ctx)
+	if err == nil && !found {
+		return s.home.wantsScheduler(), nil
+	}
 	if err != nil || len(noted) == 0 {
 		return false, err
 	}

@@ -106,7 +106,7 @@ func localPassword(key string) string { return passwordOf(key, "mysql login") }
 
 // passwordOf returns a password that follows from a key of the cluster. Rules for passwords ask for letters of each kind.
 func passwordOf(key, purpose string) string {
-	return "Mk-" + hex.EncodeToString(database.ServerOptions{Key: []byte(key)}.Secret(purpose)[:12])
+	return "Mk-" + hex.EncodeToString(database.Secret(key, purpose)[:12])
 }
 
 // Look returns how the server looks.

@@ -23,16 +23,21 @@ import (
 	"murakumo/internal/needs"
 )
 
-var program = flag.String("server", "/usr/sbin/mariadbd", "the server for TestServers, mariadbd or mysqld")
+var program = flag.String("server", "/usr/sbin/mariadbd", "the server of all tests, mariadbd or mysqld")
 
-// TestMain keeps the data of all tests in memory: their servers write each commit to the disk.
+// TestMain keeps the data of all tests in memory: their servers write each commit to the disk. The tests mostly wait for their servers, so
+// more of them run at a time than there are CPUs.
 func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("/dev/shm", "mrk-my-")
 	if err == nil {
-		err = errors.Join(os.Chmod(dir, 0o755), os.Setenv("TMPDIR", dir)) // the servers run as another user
+		err = errors.Join(os.Chmod(dir, 0o755), os.Setenv("TMPDIR", dir), flag.Set("test.parallel", "16")) // the servers run as another user
+	}
+	if flag.Parse(); err == nil && !isMariaDB(*program) {
+		err = flag.Set("test.parallel", "2") // MySQL needs much more memory and CPU
 	}
 	if err != nil {
-		panic(err)
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
 	}
 	code := m.Run()
 	os.RemoveAll(dir)
@@ -56,10 +61,20 @@ func (s testServer) SQL(ctx context.Context, statement string) ([]string, error)
 	return rows[0], err
 }
 
+// must runs a statement that has to succeed, and returns the first row.
+func (s testServer) must(t *testing.T, statement string) string {
+	t.Helper()
+	row, err := s.SQL(t.Context(), statement)
+	if err != nil {
+		t.Fatalf("%s: %v", statement, err)
+	}
+	return strings.Join(row, "|")
+}
+
 // newServer returns a server with a configuration of its own.
-func newServer(t *testing.T, p servertest.Place) testServer {
+func newServer(t *testing.T, program string, p servertest.Place) testServer {
 	data, options := filepath.Join(p.Folder, "data"), filepath.Join(p.Folder, "my.cnf")
-	s := New(Options{Alias: "db", Data: data, Self: p.Self, Key: []byte("secret"), Keys: func() []string { return []string{"secret"} }, Folder: p.Folder, Hosts: p.Hosts, Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("host", p.Self)})
+	s := New(Options{Alias: "db", Data: data, Self: p.Self, Keys: func() []string { return []string{"secret"} }, Folder: p.Folder, Hosts: p.Hosts, Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("host", p.Self)})
 	// A server that starts deletes the temporary tables of others in the same tmpdir.
 	text := fmt.Sprintf(`[mysqld]
 datadir = %[1]s/data
@@ -75,10 +90,10 @@ server_id = 1
 innodb_buffer_pool_size = 32M
 !includedir %[1]s/conf.d
 `, p.Folder, p.Port)
-	if strings.HasPrefix(filepath.Base(*program), "mariadb") {
+	if isMariaDB(program) {
 		text = strings.Replace(text, "server_id", "innodb_log_file_size = 16M\nlog_slave_updates = 1\nserver_id", 1)
 	} else {
-		text = strings.Replace(text, "server_id", "basedir = "+filepath.Dir(filepath.Dir(*program))+"\nmysqlx = 0\nplugin_load_add = connection_control.so\nconnection_control_failed_connections_threshold = 0\ngtid_mode = ON\nenforce_gtid_consistency = ON\nserver_id", 1)
+		text = strings.Replace(text, "server_id", "basedir = "+filepath.Dir(filepath.Dir(program))+"\nmysqlx = 0\ninnodb_redo_log_capacity = 8M\ninnodb_log_writer_threads = 0\nplugin_load_add = connection_control.so\nconnection_control_failed_connections_threshold = 0\ngtid_mode = ON\nenforce_gtid_consistency = ON\nserver_id", 1)
 	}
 	if p.First { // the others have no certificate, or do not need it
 		text = strings.Replace(text, "server_id", "require_secure_transport = ON\nssl_cert = "+s.pem(t, p.Folder)+"\nssl_key = "+s.pem(t, p.Folder)+"\nserver_id", 1)
@@ -97,13 +112,17 @@ innodb_buffer_pool_size = 32M
 			t.Fatal(err)
 		}
 	}
-	if s.home, err = examineHome(t.Context(), data, *program, options); err != nil {
+	if s.home, err = examineHome(t.Context(), data, program, options); err != nil {
 		t.Fatal(err)
 	}
 	s.files.Owner = s.home.owner
 	if p.First {
-		newData.Do(func() { s.install(t) })
-		if out, err := needs.Command("cp", "-a", filepath.Join(os.TempDir(), "new")+"/.", data).CombinedOutput(); err != nil {
+		install, _ := newData.LoadOrStore(program, sync.OnceValues(s.install))
+		installed, err := install.(func() (string, error))()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if out, err := needs.Command("cp", "-a", installed+"/.", data).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
 		testServer{s}.begin(t)
@@ -111,10 +130,11 @@ innodb_buffer_pool_size = 32M
 	return testServer{s}
 }
 
-var newData sync.Once
+// newData has the first call of install for each program.
+var newData sync.Map
 
-// install makes the data of a new server. All tests begin with a copy.
-func (s *Server) install(t *testing.T) {
+// install makes the data of a new server, and returns their folder. All tests begin with a copy.
+func (s *Server) install() (string, error) {
 	install := s.initialize
 	if s.home.maria {
 		install = func(ctx context.Context) error {
@@ -122,23 +142,21 @@ func (s *Server) install(t *testing.T) {
 			return err
 		}
 	}
-	if err := install(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(os.Rename(s.Data, filepath.Join(os.TempDir(), "new")), os.Mkdir(s.Data, 0o700), s.files.Owner.Own(s.Data)); err != nil {
-		t.Fatal(err)
-	}
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	defer cancel()
+	installed := filepath.Join(os.TempDir(), "new-"+s.home.brand())
+	return installed, errors.Join(install(ctx), os.Rename(s.Data, installed), os.Mkdir(s.Data, 0o700), s.files.Owner.Own(s.Data))
 }
 
 // pem returns a file with a certificate and its key.
 func (s *Server) pem(t *testing.T, dir string) string {
 	t.Helper()
-	cfg, err := s.certificate()
+	cert, err := certificateOf("server")
 	if err != nil {
 		t.Fatal(err)
 	}
-	key, err := x509.MarshalPKCS8PrivateKey(cfg.Certificates[0].PrivateKey)
-	text := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cfg.Certificates[0].Certificate[0]}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
+	text := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
 	file := filepath.Join(dir, "server.pem")
 	if err := errors.Join(err, os.WriteFile(file, text, 0o644)); err != nil {
 		t.Fatal(err)
@@ -149,7 +167,7 @@ func (s *Server) pem(t *testing.T, dir string) string {
 // begin starts the server as systemd does, without the daemon.
 func (s testServer) begin(t *testing.T) {
 	t.Helper()
-	server := s.home.command(context.Background(), *program)
+	server := s.home.command(context.Background(), s.home.program)
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -196,7 +214,7 @@ func newAlone(t *testing.T, hosts func() []netip.Addr) (s testServer, options st
 	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755)); err != nil { // the server runs as another user
 		t.Fatal(err)
 	}
-	s = newServer(t, servertest.Place{Folder: dir, Self: netip.MustParseAddr("127.0.9.1"), First: true, Port: needs.FreePort("127.0.0.1"), Hosts: hosts})
+	s = newServer(t, *program, servertest.Place{Folder: dir, Self: netip.MustParseAddr("127.0.9.1"), First: true, Port: needs.FreePort("127.0.0.1"), Hosts: hosts})
 	t.Cleanup(func() {
 		s.Close()
 		if err := s.Kill(); err != nil {
@@ -207,10 +225,14 @@ func newAlone(t *testing.T, hosts func() []netip.Addr) (s testServer, options st
 }
 
 func newCluster(t *testing.T, n, synchronous int) *servertest.Cluster {
+	return newClusterOf(t, *program, n, synchronous)
+}
+
+func newClusterOf(t *testing.T, program string, n, synchronous int) *servertest.Cluster {
 	t.Parallel()
 	needs.Root(t)
-	needs.Program(t, *program, "mariadb-server")
-	return servertest.New(t, n, synchronous, func(p servertest.Place) servertest.Server { return newServer(t, p) })
+	needs.Program(t, program, "mariadb-server")
+	return servertest.New(t, n, synchronous, func(p servertest.Place) servertest.Server { return newServer(t, program, p) })
 }
 
 // all returns all numbers of a host.
@@ -236,9 +258,18 @@ func ticks(t *testing.T, h *servertest.Host) {
 	}
 }
 
-// TestServers plays the life of a database with three real servers.
-func TestServers(t *testing.T) {
-	c := newCluster(t, 3, 1)
+func TestServers(t *testing.T) { playLife(t, newCluster(t, 3, 1)) }
+
+// TestServersOfMySQL is TestServers for MySQL, which Debian lacks.
+func TestServersOfMySQL(t *testing.T) {
+	if !isMariaDB(*program) {
+		t.Skip("-server has chosen a MySQL for TestServers")
+	}
+	playLife(t, newClusterOf(t, filepath.Join(needs.Conda(t, "mysql-server-8.4"), "mysqld"), 3, 1))
+}
+
+// playLife plays the life of a database with three real servers.
+func playLife(t *testing.T, c *servertest.Cluster) {
 	if c.Hosts[0].Server.(testServer).home.maria { // it refuses a password that an account has had already
 		c.Hosts[0].Must("INSTALL SONAME 'password_reuse_check'")
 	}
@@ -271,7 +302,6 @@ func TestServers(t *testing.T) {
 	for _, i := range []int{0, 2} { // the servers hear each other on this machine
 		c.Hosts[i].Must("STOP REPLICA IO_THREAD")
 	}
-	time.Sleep(500 * time.Millisecond)
 	if extra := c.Hosts[1].Insert(300, 1); len(extra) > 0 { // it is in the log of this server, and no replica has it
 		t.Errorf("a host that is cut off has confirmed %v", extra)
 	}

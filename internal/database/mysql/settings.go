@@ -3,7 +3,6 @@ package mysql
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -117,20 +116,4 @@ func (s *Server) strangers(ctx context.Context, c *session) (all []database.Sett
 		all = append(all, database.Setting{Name: "rpl_semi_sync_" + choose(c.maria, "slave", "replica") + "_enabled", Value: "1", File: "on " + host})
 	}
 	return all, err
-}
-
-// setting returns a setting of a running server with the option file that has it.
-func (h home) setting(name, value string) database.Setting {
-	normal := strings.NewReplacer("-", "_", "slave", "replica").Replace
-	x := database.Setting{Name: name, Value: value}
-	files, _ := h.all()
-	for _, f := range files {
-		text, _ := os.ReadFile(f)
-		for line := range strings.Lines(string(text)) {
-			if key, _, _ := strings.Cut(line, "="); normal(strings.TrimSpace(key)) == normal(name) {
-				x.File = f
-			}
-		}
-	}
-	return x
 }

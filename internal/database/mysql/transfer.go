@@ -1,7 +1,6 @@
 package mysql
 
 import (
-	"bytes"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -41,27 +40,55 @@ func (d *donor) port() uint16 {
 	return d.listener.Addr().(*net.TCPAddr).AddrPort().Port()
 }
 
-// certificate returns a certificate that only hosts with the key of the cluster have, and a function that knows it.
-func (s *Server) certificate() (*tls.Config, error) {
-	key := ed25519.NewKeyFromSeed(s.Secret("mysql copy"))
+// certificateOf returns a certificate that only hosts with this key of the cluster have.
+func certificateOf(key string) (*tls.Certificate, error) {
+	private := privateKeyOf(key)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)}
-	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		return nil, err
-	}
+	cert, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
+	return &tls.Certificate{Certificate: [][]byte{cert}, PrivateKey: private}, err
+}
+
+func privateKeyOf(key string) ed25519.PrivateKey {
+	return ed25519.NewKeyFromSeed(database.Secret(key, "mysql copy"))
+}
+
+// probe is the protocol of a connection that only tries the handshake. An earlier release does not know it, and begins a copy that nobody reads.
+const probe = "murakumo-probe"
+
+// handshake returns the settings for one connection, from the present keys. The donor shows its first key, and the other host answers with
+// the same one. So a host that has completed its handshake knows that the donor accepts it, although TLS 1.3 would report a refusal later.
+func (s *Server) handshake(protocols ...string) *tls.Config {
+	keys := s.Keys()
+	var shown string // by the other host
 	return &tls.Config{
-		MinVersion:         tls.VersionTLS13,
-		Certificates:       []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}},
-		ClientAuth:         tls.RequireAnyClientCert,
-		InsecureSkipVerify: true, // the key is compared instead of names and times
+		MinVersion:             tls.VersionTLS13,
+		NextProtos:             protocols,
+		SessionTicketsDisabled: true,
+		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return certificateOf(keys[0]) },
+		GetClientCertificate:   func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certificateOf(shown) },
+		ClientAuth:             tls.RequireAnyClientCert,
+		InsecureSkipVerify:     true, // the key is compared instead of names and times
 		VerifyConnection: func(state tls.ConnectionState) error {
-			other, ok := state.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
-			if !ok || !bytes.Equal(other, key.Public().(ed25519.PublicKey)) {
-				return errors.New("the other host has another auth-key")
+			for _, key := range keys {
+				if privateKeyOf(key).Public().(ed25519.PublicKey).Equal(state.PeerCertificates[0].PublicKey) {
+					shown = key
+					return nil
+				}
 			}
-			return nil
+			return errors.New("the other host has another auth-key")
 		},
-	}, nil
+	}
+}
+
+// dialDonor connects to the daemon of a primary, and completes the handshake.
+func (s *Server) dialDonor(ctx context.Context, from database.Source, protocols ...string) (net.Conn, error) {
+	port := parseConnect(from.Connect).copy
+	if port == "" {
+		return nil, errors.New("it does not send copies yet")
+	}
+	ctx, cancel := context.WithTimeout(ctx, serverTime)
+	defer cancel()
+	return (&tls.Dialer{Config: s.handshake(protocols...)}).DialContext(ctx, "tcp", net.JoinHostPort(from.Host.String(), port))
 }
 
 // serveCopies lets other hosts copy the data of this primary, until Close.
@@ -69,12 +96,9 @@ func (s *Server) serveCopies() {
 	if !s.home.maria || s.donor.port() != 0 {
 		return
 	}
-	cfg, err := s.certificate()
-	var l net.Listener
-	if err == nil {
-		if l, err = tls.Listen("tcp", netip.AddrPortFrom(s.Self, copyPort).String(), cfg); err != nil {
-			l, err = tls.Listen("tcp", netip.AddrPortFrom(s.Self, 0).String(), cfg)
-		}
+	l, err := net.Listen("tcp", netip.AddrPortFrom(s.Self, copyPort).String())
+	if err != nil {
+		l, err = net.Listen("tcp", netip.AddrPortFrom(s.Self, 0).String())
 	}
 	if err != nil {
 		s.Log.Warn("database: other hosts cannot copy the data of this one", "error", err)
@@ -94,8 +118,9 @@ func (s *Server) serveCopies() {
 				return
 			}
 			s.background.Go(func() {
+				conn := tls.Server(conn, s.handshake(probe))
 				defer conn.Close()
-				if err := s.send(s.ctx, conn.(*tls.Conn)); err != nil {
+				if err := s.send(s.ctx, conn); err != nil {
 					s.Log.Warn("database: a copy for another host has failed", "host", conn.RemoteAddr(), "error", err)
 				}
 			})
@@ -110,9 +135,9 @@ func (s *Server) send(ctx context.Context, conn *tls.Conn) error {
 	defer context.AfterFunc(ctx, func() { conn.NetConn().Close() })()
 	shaking, cancelShaking := context.WithTimeout(ctx, serverTime)
 	defer cancelShaking()
-	if err := conn.HandshakeContext(shaking); errors.Is(err, io.EOF) { // see canReceive
+	if err := conn.HandshakeContext(shaking); errors.Is(err, io.EOF) { // an earlier release only tries the port
 		return nil
-	} else if err != nil {
+	} else if err != nil || conn.ConnectionState().NegotiatedProtocol == probe {
 		return err
 	}
 	c, err := s.connect(ctx)
@@ -163,13 +188,7 @@ func (t *tail) Write(b []byte) (int, error) {
 
 // receive gets the data of a primary.
 func (s *Server) receive(ctx context.Context, from database.Source) error {
-	cfg, err := s.certificate()
-	if err != nil {
-		return err
-	}
-	dialing, cancel := context.WithTimeout(ctx, serverTime)
-	defer cancel()
-	conn, err := (&tls.Dialer{Config: cfg}).DialContext(dialing, "tcp", net.JoinHostPort(from.Host.String(), parseConnect(from.Connect).copy))
+	conn, err := s.dialDonor(ctx, from)
 	if err != nil {
 		return err
 	}

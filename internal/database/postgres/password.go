@@ -23,7 +23,7 @@ import (
 
 // passwordOf returns the password of the role for replication that follows from a key of the cluster.
 func passwordOf(key string) string {
-	return hex.EncodeToString(database.ServerOptions{Key: []byte(key)}.Secret("postgres replication")[:16])
+	return hex.EncodeToString(database.Secret(key, "postgres replication")[:16])
 }
 
 // passwordFile has the password for other servers. A setting would show it in the log of this one.
