@@ -124,6 +124,7 @@ func check(t *testing.T, b *builder, m Mutant, id int) {
 			if out, err := b.once(fmt.Sprint(m.Test, m.Run, short), func() (string, error) { return b.run(binary, m, 0, short) }); err != nil {
 				t.Fatalf("%s %s also fails without the mutant:\n%s", m.Test, m.Run, out)
 			}
+			t.Logf("caught:\n%s", out)
 			return
 		}
 		if strings.Contains(out, "no tests to run") {
