@@ -17,13 +17,9 @@ type Shell struct {
 	Log *slog.Logger
 }
 
-// Unknown is the result of a check that could not tell whether the service works: its server is full, for example. It changes nothing for
-// unknownFor.
+// Unknown is the result of a check that could not tell whether the service works: its server is full, for example. It changes
+// nothing. The check itself limits how long it has this result.
 type Unknown struct{ Err error }
-
-// unknownFor is how long a check may not tell whether the service works. After that, it counts as failed: a server whose disk hangs is soon
-// full, too.
-const unknownFor = time.Minute
 
 func (u Unknown) Error() string { return u.Err.Error() }
 
@@ -124,15 +120,13 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 	due := time.Now() // when the next check starts
 	next := time.NewTimer(0)
 	defer next.Stop()
-	var unknownSince time.Time
+	wasUnknown := false
 	use := func(result error) {
-		if _, unknown := errors.AsType[Unknown](result); !unknown {
-			unknownSince = time.Time{}
-		} else if unknownSince.IsZero() {
-			unknownSince = time.Now()
+		_, unknown := errors.AsType[Unknown](result)
+		if unknown && !wasUnknown {
 			d.Log.Warn("a health check cannot tell whether the service works; after a minute, that counts as a failure", "alias", d.Name, "health", state.Health, "error", result)
 		}
-		if !unknownSince.IsZero() && time.Since(unknownSince) < unknownFor {
+		if wasUnknown = unknown; unknown {
 			return
 		}
 		if result != nil {

@@ -345,7 +345,7 @@ func TestHealthResumes(t *testing.T) {
 	})
 }
 
-// TestCheckThatCannotTell: a server that accepts no further connection lives. But its clients do not wait for ever.
+// TestCheckThatCannotTell: a server that accepts no further connection lives.
 func TestCheckThatCannotTell(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r recorder
@@ -366,10 +366,6 @@ func TestCheckThatCannotTell(t *testing.T) {
 		}
 		if warned := r.log.Lines("cannot tell"); len(warned) != 1 || !strings.Contains(warned[0], "too many clients") {
 			t.Errorf("warnings: %q", warned)
-		}
-		time.Sleep(2 * time.Second)
-		if got := r.acts(); len(got) != 1 || got[0].Status != "unhealthy" {
-			t.Errorf("after a minute: %+v", got)
 		}
 	})
 }

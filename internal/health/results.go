@@ -20,7 +20,7 @@ func (c *Checks) probe(h *healthCheck, cfg config.HealthCheck) check.Probe {
 		push = check.NewPush(cfg.TTL)
 		probe = push.Probe
 	} else {
-		probe = c.Probe(cfg)
+		probe = check.Repeated(c.Probe(cfg))
 	}
 	h.takeReports(push)
 	return func(ctx context.Context) error {

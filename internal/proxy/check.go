@@ -31,6 +31,7 @@ func (s *service) checkBackends(ctx context.Context, cfg *config.Proxy) {
 			delete(s.checking, b)
 			if cfg.Check == nil {
 				s.pool.SetHealth(b, nil)
+				s.pool.SetFull(b, nil)
 			}
 		}
 	}
@@ -57,7 +58,7 @@ type checker struct {
 
 // check checks one backend until ctx is done.
 func (s *service) check(ctx context.Context, b *Backend, cfg *config.Proxy) {
-	probe := s.opts.Probe(cfg.Check, b.Addr)
+	probe := check.Repeated(s.opts.Probe(cfg.Check, b.Addr))
 	tick := time.NewTicker(cfg.CheckInterval)
 	defer tick.Stop()
 	// The name in a certificate leads to this listener. Through it, a check would test other backends, or find none.
@@ -79,7 +80,10 @@ func (s *service) check(ctx context.Context, b *Backend, cfg *config.Proxy) {
 		switch {
 		case ctx.Err() != nil:
 			return
-		case errors.Is(err, check.ErrUnknown): // nothing changes
+		case errors.Is(err, check.ErrUnknown):
+			if s.pool.SetFull(b, err) {
+				s.log.Warn("the check of a proxy backend cannot tell whether it works; other backends go first, and after a minute that counts as a failure", s.backendAttr(b), "error", err)
+			}
 		case (err == nil) == healthy:
 			known, against = true, 0
 		default:
@@ -87,6 +91,9 @@ func (s *service) check(ctx context.Context, b *Backend, cfg *config.Proxy) {
 				healthy, against = err == nil, 0
 			}
 			known = true
+		}
+		if err == nil {
+			s.pool.SetFull(b, nil)
 		}
 		switch {
 		case !known:

@@ -43,6 +43,7 @@ type Backend struct {
 	gone      bool   // no longer in the pool
 	self      bool   // it is the listener itself
 	unhealthy bool   // its check fails
+	full      error  // why its check cannot tell whether it works, as of a server without room
 	ejected   bool   // connections to it failed
 	tries     int    // failures since the last success
 	retry     time.Time
@@ -114,28 +115,27 @@ func (p *Pool) Update(endpoints []Endpoint) (left []*Backend) {
 
 // Pick returns the next backend for a client that has tried some already, or nil
 // when none is left. It counts the connection as Active; the caller decrements that
-// when the connection ends. Backends that failed recently are tried when no other is
+// when the connection ends. Backends of a later rank are tried when no other is
 // left; one whose check fails is never tried.
 func (p *Pool) Pick(client netip.Addr, tried []*Backend) *Backend {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	b := p.pick(client, tried, false)
-	if b == nil {
-		b = p.pick(client, tried, true)
+	for r := range ranks {
+		if b := p.pick(client, tried, r); b != nil {
+			p.picks++
+			b.picked = p.picks
+			b.Active.Add(1)
+			return b
+		}
 	}
-	if b != nil {
-		p.picks++
-		b.picked = p.picks
-		b.Active.Add(1)
-	}
-	return b
+	return nil
 }
 
 // Reachable reports whether a backend is left to which connections did not fail.
 func (p *Pool) Reachable() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.ContainsFunc(p.backends, func(b *Backend) bool { return b.usable(nil, false) })
+	return p.has(hasRoom) || p.has(isFull)
 }
 
 // Adopt returns the backend with an address for a connection that is open already, and counts it as
@@ -151,8 +151,33 @@ func (p *Pool) Adopt(addr netip.AddrPort) *Backend {
 	return b
 }
 
-func (b *Backend) usable(tried []*Backend, ejected bool) bool {
-	return !b.self && !b.unhealthy && b.ejected == ejected && (len(tried) == 0 || !slices.Contains(tried, b))
+// A rank orders the backends that may get a connection.
+type rank int
+
+const (
+	hasRoom rank = iota
+	isFull
+	isEjected
+	ranks // their number
+)
+
+func (b *Backend) rank() rank {
+	switch {
+	case b.ejected:
+		return isEjected
+	case b.full != nil:
+		return isFull
+	}
+	return hasRoom
+}
+
+func (b *Backend) usable(tried []*Backend, r rank) bool {
+	return !b.self && !b.unhealthy && b.rank() == r && (len(tried) == 0 || !slices.Contains(tried, b))
+}
+
+// has reports whether a backend of this rank is usable. Callers hold mu.
+func (p *Pool) has(r rank) bool {
+	return slices.ContainsFunc(p.backends, func(b *Backend) bool { return b.usable(nil, r) })
 }
 
 // Failed records that a connection to b could not be opened. It reports whether b
@@ -222,6 +247,16 @@ func (p *Pool) SetHealth(b *Backend, why error) (changed bool) {
 	return changed
 }
 
+// SetFull records why b's check cannot tell whether it works, or nil if it can. It reports whether b
+// was in use and is full now.
+func (p *Pool) SetFull(b *Backend, why error) (began bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	began = why != nil && b.full == nil && !b.unhealthy
+	b.full = why
+	return began
+}
+
 // SetSelf records whether b is the listener itself; then it gets no connections. It
 // reports whether that changed.
 func (p *Pool) SetSelf(b *Backend, self bool) (changed bool) {
@@ -261,8 +296,8 @@ type State struct {
 	Name   string
 	Weight int
 	// Status is up, failing (connections to it failed; unused until Retry),
-	// unhealthy (its check fails), skipped (it is the listener itself) or gone (removed, but
-	// it still has connections).
+	// unhealthy (its check fails, or it is full and another one has room), skipped
+	// (it is the listener itself) or gone (removed, but it still has connections).
 	Status string
 	Retry  time.Time
 	Why    string
@@ -283,6 +318,11 @@ func (p *Pool) State(b *Backend) State {
 		s.Status = "unhealthy"
 	case b.ejected:
 		s.Status, s.Retry = "failing", b.retry
+	case b.full != nil:
+		if s.Why = b.full.Error(); p.has(hasRoom) {
+			s.Status = "unhealthy"
+		}
+		return s
 	}
 	if b.why != nil {
 		s.Why = b.why.Error()

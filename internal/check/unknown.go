@@ -1,0 +1,28 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// unknownFor is how long a probe may not tell whether the service works. A server whose disk hangs is soon full, too.
+const unknownFor = time.Minute
+
+// Repeated returns the probe for a check that runs again and again, one run at a time. When it has had
+// [ErrUnknown] for a minute, that result becomes a failure.
+func Repeated(probe Probe) Probe {
+	var since time.Time
+	return func(ctx context.Context) error {
+		err := probe(ctx)
+		switch {
+		case !errors.Is(err, ErrUnknown):
+			since = time.Time{}
+		case since.IsZero():
+			since = time.Now()
+		case time.Since(since) >= unknownFor:
+			return errors.New(err.Error())
+		}
+		return err
+	}
+}
