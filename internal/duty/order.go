@@ -36,7 +36,7 @@ func (r *Database) Order(ctx context.Context, order control.DatabaseOrder) (befo
 				return before, newest, control.Errorf(control.Conflict, "nothing was changed: %w", err)
 			}
 		}
-		r.Journal.Add(control.Commanded(ctx, r.name, "replaced the data of this host by a copy"))
+		r.Journal.Add(control.Commanded(ctx, r.name, "ordered a copy that replaces the data of this host"))
 		r.driver.Rebuild()
 		return before, newest, nil
 	case control.Adopt:

@@ -77,7 +77,7 @@ func (r *Database) CanPromote(ctx context.Context) (before database.State, newes
 
 // Promote lets this host take over once, also if it never does so by itself. The data of the hosts that are lost are given up.
 func (r *Database) Promote(ctx context.Context, lost []netip.Addr) {
-	r.Journal.Add(control.Commanded(ctx, r.name, "promoted this host"))
+	r.Journal.Add(control.Commanded(ctx, r.name, "ordered the promotion of this host"))
 	r.promote(promotion{time.Now().Add(promotionTime), lost})
 	r.duty.driver.Wake()
 }

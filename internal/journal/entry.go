@@ -18,7 +18,7 @@ const (
 	Stopped   Event = "stopped"   // it ended cleanly; Why has what became of its duties
 	Alive     Event = "alive"     // the last sign of life of a daemon that did not end cleanly
 	Reloaded  Event = "reloaded"  // it read its configuration again; Why has the changes, or Error the reason why there are none
-	Commanded Event = "commanded" // User gave a command; Why has what it changed
+	Commanded Event = "commanded" // User gave a command; Why has what it changed, or what it tried and Error why that failed
 
 	Joined  Event = "joined"  // Peer is alive
 	Lost    Event = "lost"    // Peer no longer responds

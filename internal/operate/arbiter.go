@@ -158,10 +158,10 @@ func (c *Commands) ReplaceVoter(ctx context.Context, old, next netip.Addr) error
 	if c.Leases.Arbiter == nil {
 		return errNoArbiter
 	}
-	c.commanded(ctx, "", "replaced the voter %s by %s", old, next)
 	if err := c.Leases.Arbiter.Replace(ctx, old, next); err != nil {
-		return control.Errorf(control.Conflict, "%w", err)
+		return c.failed(ctx, "", fmt.Sprintf("replace the voter %s by %s", old, next), control.Errorf(control.Conflict, "%w", err))
 	}
+	c.commanded(ctx, "", "replaced the voter %s by %s", old, next)
 	return nil
 }
 
@@ -205,10 +205,10 @@ func (c *Commands) RecoverArbiter(ctx context.Context, lost []netip.Addr) error 
 			return control.Errorf(control.Conflict, "%v does not answer: start its daemon, or name it if it is lost for good", at)
 		}
 	}
-	c.commanded(ctx, "", "recovered the arbiter without %v", lost)
 	if err := c.Leases.Arbiter.Recover(ctx); err != nil {
-		return control.Errorf(control.Conflict, "%w", err)
+		return c.failed(ctx, "", fmt.Sprintf("recover the arbiter without %v", lost), control.Errorf(control.Conflict, "%w", err))
 	}
+	c.commanded(ctx, "", "recovered the arbiter without %v", lost)
 	return nil
 }
 
@@ -267,11 +267,11 @@ func (c *Commands) freeLostLease(ctx context.Context, alias string, lost []netip
 }
 
 func (c *Commands) freeLease(ctx context.Context, alias string, v lease.Value, version lease.Version) error {
-	c.commanded(ctx, alias, "released the lease")
 	v = v.Free()
 	v.Nonce = rand.Uint64()
 	if _, err := c.Leases.Arbiter.Swap(ctx, alias, version, v); err != nil {
-		return control.Errorf(control.Unavailable, "%w", err)
+		return c.failed(ctx, alias, "release the lease", control.Errorf(control.Unavailable, "%w", err))
 	}
+	c.commanded(ctx, alias, "released the lease")
 	return nil
 }

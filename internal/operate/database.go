@@ -101,7 +101,8 @@ func (c *Commands) Promote(ctx context.Context, alias string, lost []netip.Addr)
 	if gone.primary {
 		db.Promote(ctx, nil)
 		defer db.EndPromotion()
-		return c.moveHere(ctx, alias)
+		steps, err := c.moveHere(ctx, alias)
+		return steps, c.failed(ctx, alias, "move the primary to this host", err)
 	}
 	if needed := gone.needed(); slices.ContainsFunc(needed, func(h netip.Addr) bool { return !slices.Contains(lost, h) }) {
 		return nil, control.Errorf(control.Conflict, "%s", c.lossText(alias, needed, len(gone.data) > 0, newest))

@@ -49,10 +49,10 @@ func (c *Commands) DeleteRecords(ctx context.Context, names []string) error {
 		}
 	}
 	for _, name := range names {
-		c.commanded(ctx, name, "deleted this alias")
+		c.commanded(ctx, name, "deleted this alias") // first, because it is the reason of what follows
 		c.Records.Withdraw(name)
 		if err := c.Duties.Leave(ctx, name); err != nil {
-			return err
+			return c.failed(ctx, name, "finish the deletion", err)
 		}
 		if c.Records.Remove(name) {
 			c.Log.Info("alias deleted by an operator", "alias", name)

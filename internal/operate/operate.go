@@ -84,9 +84,20 @@ func (c *Commands) Answers() map[string]call.Answer {
 	}
 }
 
-// commanded records a command for an alias or for the node.
+// commanded records a command for an alias or for the node. Call it when the command can no longer be refused.
 func (c *Commands) commanded(ctx context.Context, alias, format string, args ...any) {
 	c.Journal.Add(control.Commanded(ctx, alias, format, args...))
+}
+
+// failed records a command that ended with an error, and returns that error. what is a verb and its object.
+// The command may have had a part of its effect, so it belongs to the story.
+func (c *Commands) failed(ctx context.Context, alias, what string, err error) error {
+	if err != nil {
+		e := control.Commanded(ctx, alias, "tried to %s", what)
+		e.Error = err.Error()
+		c.Journal.Add(e)
+	}
+	return err
 }
 
 // bare returns a name without the domain, as in the table.

@@ -453,7 +453,7 @@ func (x *explainer) sentence(e journal.Entry) string {
 		if user == "" {
 			user = "an operator"
 		}
-		return user + " " + x.named(e.Why)
+		return with(user+" "+x.named(e.Why), e.Error)
 	case journal.Joined:
 		return peer.Label() + " responds"
 	case journal.Lost:
