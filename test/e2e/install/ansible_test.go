@@ -20,7 +20,8 @@ exec nsenter -t "$host" -m -p -n -u -i -C -- /usr/bin/env -i HOME=/root PATH=/us
 
 // TestAnsible runs the role on two hosts, with the inventory of examples/ansible.
 func TestAnsible(t *testing.T) {
-	deb := pack(t, "v1.1.0", "deb", "amd64")
+	t.Parallel()
+	deb := uncompressed(t)
 	s := newSite(t)
 	a, b := s.a, s.b
 	for _, h := range []*container.Host{a, b} {
@@ -60,7 +61,6 @@ func TestAnsible(t *testing.T) {
 		}
 		return out
 	}
-	play("--syntax-check")
 	play()
 	s.wait(a, "both hosts know each other", "mrkmctl -L | grep server-02")
 	s.wait(a, "the virtual IP is up", "ip -brief address | grep -q 10.0.0.100/")

@@ -39,6 +39,7 @@ const contents = `
 
 // TestContents: the packages of both architectures are complete.
 func TestContents(t *testing.T) {
+	needs.OnlySoak(t)
 	for _, c := range []struct {
 		format, arch, named string // named is the architecture as the package has it
 		machine             elf.Machine
@@ -100,6 +101,7 @@ const (
 
 // TestOtherArchitecture: make install for a machine whose programs do not run here.
 func TestOtherArchitecture(t *testing.T) {
+	needs.OnlySoak(t)
 	arch, machine := "arm64", elf.EM_AARCH64
 	if runtime.GOARCH == arch {
 		arch, machine = "amd64", elf.EM_X86_64

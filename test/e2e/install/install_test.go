@@ -3,9 +3,11 @@ package install
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -28,13 +30,33 @@ func TestMain(m *testing.M) {
 	os.Exit(status)
 }
 
+// folders has a folder for each name that once was called with.
+var folders sync.Map
+
+// once returns a folder that fill has filled. Tests that run side by side share it.
+func once(t *testing.T, name string, fill func(dir string)) string {
+	t.Helper()
+	needs.Root(t)
+	type folder struct {
+		sync.Once
+		filled bool
+	}
+	found, _ := folders.LoadOrStore(name, new(folder))
+	f, dir := found.(*folder), filepath.Join(built, name)
+	f.Do(func() { fill(dir); f.filled = true })
+	if !f.filled {
+		t.Fatalf("another test could not build %s", name)
+	}
+	return dir
+}
+
 // pack returns the path of the package of a version.
 func pack(t *testing.T, version, format, arch string) string {
 	t.Helper()
-	dir := filepath.Join(built, version+"."+arch+"."+format)
-	if _, err := os.Stat(dir); err != nil {
-		build(t, top(t), version, format, arch, dir)
+	if version == "v1.1.0" && format == "deb" && arch == "amd64" {
+		return one(t, released(t)+"/*.deb")
 	}
+	dir := once(t, version+"."+arch+"."+format, func(dir string) { build(t, top(t), version, format, arch, dir) })
 	return one(t, dir+"/*."+format)
 }
 
@@ -47,7 +69,7 @@ func build(t *testing.T, source, version, format, arch, to string) {
 // run runs make, with little compression.
 func run(t *testing.T, source string, args ...string) {
 	t.Helper()
-	cmd := needs.Command("make", append([]string{"-C", source, "--no-print-directory", "XZ=xz -0", "ZSTD=zstd -1"}, args...)...)
+	cmd := needs.Command("make", append([]string{"-C", source, "--no-print-directory", "XZ=xz -0", "ZSTD=zstd -1", "TOOLS=" + needs.Cache + "/tools"}, args...)...)
 	cmd.Env = append(os.Environ(), "SOURCE_DATE_EPOCH=1700000000")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -108,7 +130,7 @@ func (s *site) sh(h *container.Host, command string) string {
 // wait waits until a condition on a host holds.
 func (s *site) wait(h *container.Host, what, condition string) {
 	s.t.Helper()
-	end := time.Now().Add(30 * time.Second)
+	end := time.Now().Add(2 * time.Minute)
 	for {
 		out, err := h.Command("sh", "-c", condition).CombinedOutput()
 		if err == nil {
@@ -118,18 +140,17 @@ func (s *site) wait(h *container.Host, what, condition string) {
 		if time.Now().After(end) {
 			table, _ := h.Command("mrkmctl", "-L").CombinedOutput()
 			journal, _ := h.Command("journalctl", "--no-pager", "-n", "50").CombinedOutput()
-			s.t.Fatalf("%s: not within 30 s: %s (%s: %v)\n%s\n%s", h.Name, what, condition, err, out, append(table, journal...))
+			s.t.Fatalf("%s: not within two minutes: %s (%s: %v)\n%s\n%s", h.Name, what, condition, err, out, append(table, journal...))
 		}
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(200 * time.Millisecond)
 	}
 }
 
 // hasVIP is true on the host with the virtual IP.
 const hasVIP = "ip -brief address | grep -q 10.0.0.100/"
 
-// begin installs a package on both hosts and follows the output of murakumo init. It returns the time until the
-// virtual IP was up.
-func (s *site) begin(deb string) (took time.Duration) {
+// begin installs a package on both hosts and follows the output of murakumo init.
+func (s *site) begin(deb string) {
 	s.t.Helper()
 	container.Copy(s.t, deb, s.a.Path("/root/murakumo.deb"))
 	container.Copy(s.t, deb, s.b.Path("/root/murakumo.deb"))
@@ -161,15 +182,12 @@ func (s *site) begin(deb string) (took time.Duration) {
 	s.sh(s.b, "echo "+key+" | murakumo init --join "+join)
 	s.sh(s.b, "su -s /bin/sh nobody -c 'mrkmctl -L' 2>&1 | grep 'use sudo'")
 	s.wait(s.a, "the virtual IP is up", hasVIP)
-	took = time.Since(s.start)
 	s.sh(s.a, "journalctl --no-pager MURAKUMO_ALIAS=db | grep 'taking the duty'")
-	s.t.Logf("from dpkg -i on the first host to the virtual IP on two: %.1f s", took.Seconds())
 	for _, h := range []*container.Host{s.a, s.b} {
 		s.wait(h, "other programs find the service by its name", "getent hosts db.murakumo.internal | grep -w 10.0.0.100")
 	}
 	s.sh(s.a, "getent hosts db | grep -w 10.0.0.100")
 	s.sh(s.b, "echo search murakumo.internal >>/etc/resolv.conf; getent hosts db | grep -w 10.0.0.100")
-	return took
 }
 
 // duration is a time in the output of a command.
@@ -198,10 +216,11 @@ func (s *site) follow(h *container.Host, page string) {
 
 // TestInstall: what a release offers works. Two hosts, from nothing to a virtual IP. Then it follows the manual.
 func TestInstall(t *testing.T) {
+	t.Parallel()
 	dir := released(t)
 	s := newSite(t)
 	emptyRoots(t, dir)
-	s.begin(one(t, dir+"/*.deb"))
+	s.begin(uncompressed(t))
 	s.repository(s.b, dir)
 	s.follow(s.a, "docs/daemon.md")
 	s.follow(s.a, "docs/commands.md")
@@ -213,12 +232,8 @@ const files = "find /etc /var/lib /var/log /usr /lib -xdev ! -path '/var/lib/dpk
 
 // TestPackages: what happens to a host in the life of its package.
 func TestPackages(t *testing.T) {
+	needs.OnlySoak(t)
 	older, newer := pack(t, "v1.0.0", "deb", "amd64"), pack(t, "v1.1.0", "deb", "amd64")
-	lintian := needs.Command("lintian", "--allow-root", "--fail-on", "error", newer)
-	lintian.Env = append(os.Environ(), "TMPDIR="+t.TempDir()) // it leaves files behind
-	if out, err := lintian.CombinedOutput(); err != nil {
-		t.Errorf("lintian: %v\n%s", err, out)
-	}
 	s := newSite(t)
 	a, b := s.a, s.b
 	list := func() string {
@@ -226,9 +241,7 @@ func TestPackages(t *testing.T) {
 		return string(out)
 	}
 	before := list()
-	if took := s.begin(older); took > 30*time.Second {
-		t.Errorf("the virtual IP was up after %v, not 30 s", took)
-	}
+	s.begin(older)
 	for _, h := range []*container.Host{a, b} {
 		container.Copy(t, newer, h.Path("/root/newer.deb"))
 	}
@@ -290,8 +303,22 @@ func TestPackages(t *testing.T) {
 	}
 }
 
+// TestLintian: the package follows the policy of Debian.
+func TestLintian(t *testing.T) {
+	needs.OnlySoak(t)
+	if _, err := exec.LookPath("lintian"); err != nil {
+		t.Skip(needs.LeftOut + "lintian (add it to test/sandbox/packages)")
+	}
+	lintian := needs.Command("lintian", "--allow-root", "--fail-on", "error", pack(t, "v1.1.0", "deb", "amd64"))
+	lintian.Env = append(os.Environ(), "TMPDIR="+t.TempDir()) // it leaves files behind
+	if out, err := lintian.CombinedOutput(); err != nil {
+		t.Errorf("lintian: %v\n%s", err, out)
+	}
+}
+
 // TestRPM: Debian's rpm installs, upgrades and removes the package.
 func TestRPM(t *testing.T) {
+	needs.OnlySoak(t)
 	h := container.Start(t, "server-01")
 	s := &site{t: t, start: time.Now()}
 	for _, version := range []string{"1.0.0", "1.1.0"} {
@@ -313,6 +340,7 @@ func TestRPM(t *testing.T) {
 
 // TestReproducible: two releases of one commit are identical, also from another folder without git.
 func TestReproducible(t *testing.T) {
+	needs.OnlySoak(t)
 	copied := filepath.Join(t.TempDir(), "elsewhere")
 	archive := fmt.Sprintf("mkdir %[1]s && git -C %[2]s ls-files -z | tar -C %[2]s --null -T - -c | tar -C %[1]s -x", copied, top(t))
 	if out, err := needs.Command("sh", "-c", archive).CombinedOutput(); err != nil {

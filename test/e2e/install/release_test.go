@@ -16,11 +16,18 @@ import (
 // pack returns, too.
 func released(t *testing.T) string {
 	t.Helper()
-	dir := filepath.Join(built, "v1.1.0.amd64.deb")
-	if _, err := os.Stat(dir + "/SHA256SUMS"); err != nil {
-		release(t, top(t), "deb", dir)
-	}
-	return dir
+	return once(t, "release", func(dir string) { release(t, top(t), "deb", dir) })
+}
+
+// uncompressed returns the package of the release without its compression, which costs each dpkg -i seconds.
+func uncompressed(t *testing.T) string {
+	t.Helper()
+	return once(t, "uncompressed", func(dir string) {
+		const script = `mkdir "$1"; cd "$1"; ar x "$0"; xz -d data.tar.xz; ar rc murakumo.deb debian-binary control.tar.gz data.tar; rm data.tar`
+		if out, err := needs.Command("sh", "-ec", script, one(t, released(t)+"/*.deb"), dir).CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	}) + "/murakumo.deb"
 }
 
 // release builds a release from a folder.
@@ -100,13 +107,13 @@ func starts(t *testing.T, root, programs, user string, env ...string) {
 func (s *site) repository(h *container.Host, dir string) {
 	s.t.Helper()
 	needs.Program(s.t, "gpg", "gnupg")
-	s.t.Setenv("GNUPGHOME", s.t.TempDir())
-	if out, err := needs.Command("gpg", "--batch", "--passphrase", "", "--quick-generate-key", "packages@murakumo.example").CombinedOutput(); err != nil {
+	home := s.t.TempDir()
+	if out, err := needs.Command("gpg", "--homedir", home, "--batch", "--passphrase", "", "--quick-generate-key", "packages@murakumo.example", "ed25519").CombinedOutput(); err != nil {
 		s.t.Fatalf("%v\n%s", err, out)
 	}
-	defer needs.Command("gpgconf", "--kill", "gpg-agent").Run()
+	defer needs.Command("gpgconf", "--homedir", home, "--kill", "gpg-agent").Run()
 	apt := s.t.TempDir()
-	run(s.t, top(s.t), "apt", "KEY=packages@murakumo.example", "RELEASE="+dir, "APT="+apt)
+	run(s.t, top(s.t), "apt", "KEY=packages@murakumo.example", "RELEASE="+dir, "APT="+apt, "GNUPGHOME="+home)
 	s.sh(h, "mkdir -p /srv/apt /etc/apt/keyrings")
 	files, err := filepath.Glob(apt + "/*")
 	if err != nil {
