@@ -20,17 +20,18 @@ import (
 const withNote = `{"client":5,"number":9,"swap":{"name":"ledger","old":1885301575254039,"value":{"Holder":11717522938553300511,"Token":6,` +
 	`"Length":3000000000,"Candidates":[3131589481235126875,11717522938553300511],"Nonce":77,"Released":false,"Data":"eyJzeXN0ZW0iOiI3NyIsInRva2VuIjo2fQ=="}}}`
 
-// A voter continues with the database of the first release, which had no format, and a recovery with all that it has.
-func TestReleasedDatabase(t *testing.T) {
+// releasedVoter returns a voter with the database of a release, and with more entries.
+func releasedVoter(t *testing.T, r compat.Release, more ...*pb.Entry) *voter {
+	t.Helper()
 	path := filepath.Join(t.TempDir(), "arbiter.db")
-	if err := os.WriteFile(path, compat.File(t, "arbiter.db"), 0o600); err != nil {
+	if err := os.WriteFile(path, r.File(t, "arbiter.db"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	d, err := openDatabase(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.close()
+	t.Cleanup(func() { d.close() })
 	var recorded identity
 	if err := d.db.View(func(tx *bolt.Tx) error {
 		return json.Unmarshal(tx.Bucket(stateBucket).Get([]byte("identity")), &recorded)
@@ -38,7 +39,7 @@ func TestReleasedDatabase(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.place = recorded.Place // otherwise it counts as a copy
-	if err := d.save(saved{entries: []*pb.Entry{{Index: new(uint64(37)), Term: new(uint64(3)), Data: []byte(withNote)}}}); err != nil {
+	if err := d.save(saved{entries: more}); err != nil {
 		t.Fatal(err)
 	}
 	voters := []netip.Addr{netip.MustParseAddr("127.0.9.1"), netip.MustParseAddr("127.0.9.2"), netip.MustParseAddr("127.0.9.3")}
@@ -49,9 +50,23 @@ func TestReleasedDatabase(t *testing.T) {
 	if err := v.tick(); err != nil {
 		t.Fatal(err)
 	}
-	last, err := v.storage.LastIndex()
-	if l := v.table.Leases["ledger"]; l.Value.Token == 0 || len(v.table.Members) != 3 || last != 37 || err != nil {
-		t.Errorf("the voter knows %d entries (%v) and %+v", last, err, v.table)
+	return v
+}
+
+// A voter continues with the database of each release. The first one had no format.
+func TestReleasedDatabase(t *testing.T) {
+	compat.Each(t, func(t *testing.T, r compat.Release) {
+		if v := releasedVoter(t, r); v.table.Leases["ledger"].Value.Token == 0 || len(v.table.Members) != 3 {
+			t.Errorf("the voter knows %+v", v.table)
+		}
+	})
+}
+
+// A recovery continues with all that the database of a release has.
+func TestRecoverReleasedDatabase(t *testing.T) {
+	v := releasedVoter(t, compat.Releases[0], &pb.Entry{Index: new(uint64(37)), Term: new(uint64(3)), Data: []byte(withNote)})
+	if last, err := v.storage.LastIndex(); last != 37 || err != nil {
+		t.Errorf("the voter knows %d entries (%v)", last, err)
 	}
 	if err := v.recover(); err != nil {
 		t.Fatal(err)

@@ -45,8 +45,8 @@ type world struct {
 	kinds []string
 }
 
-// cluster starts three hosts, does what operators do, and returns what API, commands, hooks, webhooks, DNS and metrics showed.
-func cluster(t *testing.T, bin string) lines {
+// cluster starts three hosts, does what operators do, and notes what API, commands, hooks, webhooks, DNS and metrics showed.
+func cluster(t *testing.T, bin string) *world {
 	dir, err := os.MkdirTemp("", "compat") // t.TempDir is too long for the path of a socket
 	if err != nil {
 		t.Fatal(err)
@@ -60,9 +60,9 @@ func cluster(t *testing.T, bin string) lines {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer service.Close()
+	t.Cleanup(func() { service.Close() })
 	receiver := httptest.NewServer(http.HandlerFunc(w.receive))
-	defer receiver.Close()
+	t.Cleanup(receiver.Close)
 	_, w.values["SERVICE"], _ = net.SplitHostPort(service.Addr().String())
 	_, w.values["WEBHOOK"], _ = net.SplitHostPort(receiver.Listener.Addr().String())
 	w.write("hook", "#!/bin/sh\nexec >>$DIR/hooks\necho \"args $*\"\nenv\n", 0o755)
@@ -79,7 +79,7 @@ func cluster(t *testing.T, bin string) lines {
 	w.until("GET", "/v1/proxies", "", `"error":`)
 	w.until("GET", "/v1/nodes", "", `(alive.*){3}`)
 	w.look()
-	return w.seen
+	return w
 }
 
 func (w *world) expand(text string) string {

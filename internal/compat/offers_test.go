@@ -5,61 +5,63 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"murakumo/internal/needs"
 )
 
-var (
-	programs = flag.String("programs", "", "record a release: the folder of its programs")
-	source   = flag.String("source", "../..", "the source of these programs")
-)
-
-// latest is the folder of the latest release.
-const latest = "testdata/1"
+var recording = flag.String("record", "", "the name of a release to record")
 
 // runs is how often a recording observes the cluster. Only what is the same each time is a promise.
-const runs = 3
+const runs = 6
 
-// TestOffers compares what the present programs offer with what the latest release offered.
+// programs are those of a release.
+var programs = []string{"murakumo", "mrkmctl", "murakumo-ec2"}
+
+// TestOffers compares what the present programs offer with what each release offered.
 func TestOffers(t *testing.T) {
-	for name, observe := range map[string]func(t *testing.T, bin string) lines{
-		"surface": surface,
-		"cluster": cluster,
-	} {
-		t.Run(name, func(t *testing.T) {
-			file := filepath.Join(latest, name+".txt")
-			if *programs != "" {
-				record(t, file, func() lines { return observe(t, *programs) })
-				return
-			}
-			if testing.Short() {
-				t.Skip("builds and runs the programs")
-			}
-			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			now := observe(t, build(t))
-			for line := range strings.Lines(string(text)) {
-				if line = strings.TrimSuffix(line, "\n"); !now[line] && !corrected[line] {
-					t.Errorf("the release had this, and the present code does not: %s%s", line, now.near(line))
-				}
-			}
-		})
+	if testing.Short() {
+		t.Skip("builds and runs the programs")
 	}
+	if *recording != "" {
+		record(t, *recording)
+		return
+	}
+	const source = "../.."
+	var promised []string
+	for _, r := range Releases {
+		for line := range strings.Lines(string(r.File(t, "surface.txt"))) {
+			if message, found := strings.CutPrefix(strings.TrimSpace(line), "message "); found {
+				promised = append(promised, message) // the manual may drop one, the daemon may not
+			}
+		}
+	}
+	bin := Build(t, source, programs...)
+	now := surface(t, source, bin, promised)
+	maps.Copy(now, cluster(t, bin).seen)
+	Each(t, func(t *testing.T, r Release) {
+		for line := range strings.Lines(string(r.File(t, "surface.txt")) + string(r.File(t, "cluster.txt"))) {
+			if line = strings.TrimSuffix(line, "\n"); !now[line] && !corrected[line] {
+				t.Errorf("the release had this, and the present code does not: %s%s", line, now.near(line))
+			}
+		}
+	})
 }
 
-// corrected are lines of the release that were mistakes. Each needs a line in CHANGELOG.md, and a reason why nobody relies on it.
+// corrected are lines of a release that were mistakes. Each needs a line in CHANGELOG.md, and a reason.
 var corrected = map[string]bool{
 	// Debian 13 warned about the folder. /lib is a link to /usr/lib, so the file has both names.
 	"file /lib/systemd/system/murakumo.service": true,
+
+	// e652b9af had these by mistake. The releases before and after it agree, and only one value can be right.
+	"api GET /v1/proxies.proxies[q].backends[127.0.0.1:$SERVICE].status = sick":                                          true,
+	"api GET /v1/why/db.problems = <nil>":                                                                                true,
+	"hooks of a standby after its restart = args demote 127.0.9.3 ledger inactive, args promote 127.0.9.3 ledger active": true,
+	"make ARCHES = $(shell $(GO) env GOHOSTARCH)":                                                                        true,
+	"murakumo -H 127.0.0.1,a -K 0123456789abcdef --port=x: exit 6":                                                       true,
+	"murakumo -K 0123456789abcdef -A a,x: exit 6":                                                                        true,
 }
 
 // lines are what somebody may rely on. A fact is `path = value`, or `path (type)` if the value differs each time. The length of a
@@ -165,39 +167,4 @@ func (l lines) near(line string) string {
 	}
 	slices.Sort(similar)
 	return "\n\tnow: " + strings.Join(similar, "\n\tnow: ")
-}
-
-// record writes the lines that are the same in all runs.
-func record(t *testing.T, file string, observe func() lines) {
-	all := observe()
-	for range runs - 1 {
-		again := observe()
-		maps.DeleteFunc(all, func(line string, _ bool) bool { return !again[line] })
-	}
-	valued := map[string]bool{}
-	for line := range all {
-		if path, _, found := strings.Cut(line, " = "); found {
-			valued[path] = true
-		}
-	}
-	maps.DeleteFunc(all, func(line string, _ bool) bool {
-		at := strings.LastIndex(line, " (")
-		return at > 0 && valued[line[:at]]
-	})
-	text := strings.Join(slices.Sorted(maps.Keys(all)), "\n") + "\n"
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// build builds the present programs.
-func build(t *testing.T) string {
-	t.Helper()
-	dir := t.TempDir()
-	cmd := needs.Command("go", "build", "-buildvcs=false", "-ldflags", "-X main.version=1", "-o", dir+"/", "./cmd/murakumo", "./cmd/mrkmctl", "./cmd/murakumo-ec2")
-	cmd.Dir = "../.."
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	return dir
 }

@@ -12,19 +12,16 @@ import (
 	"murakumo/internal/gossip/seal"
 )
 
-// Commit is the first release, for tests that run its programs.
-const Commit = "eae21e58fe9e1c93aa7d9d135b488011e3087827"
-
-//go:embed testdata/1
+//go:embed testdata
 var recorded embed.FS
 
-// File returns what the first release wrote to state.json, journal.jsonl or arbiter.db.
-func File(t testing.TB, name string) []byte {
+// File returns a recording of the release, such as what it wrote to state.json, journal.jsonl or arbiter.db.
+func (r Release) File(t testing.TB, name string) []byte {
 	t.Helper()
-	if b, err := recorded.ReadFile("testdata/1/" + name); err == nil {
+	if b, err := recorded.ReadFile("testdata/" + r.Name + "/" + name); err == nil {
 		return b
 	}
-	f, err := recorded.Open("testdata/1/" + name + ".gz")
+	f, err := recorded.Open("testdata/" + r.Name + "/" + name + ".gz")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +46,7 @@ func Messages(t testing.TB, prefix string) map[string][]byte {
 		t.Fatal(err)
 	}
 	all := map[string][]byte{}
-	for line := range strings.Lines(string(File(t, "gossip.txt"))) {
+	for line := range strings.Lines(string(Releases[0].File(t, "gossip.txt"))) {
 		words := strings.Fields(line)
 		if words[0] == "#" || !strings.HasPrefix(words[0], prefix) {
 			continue

@@ -12,10 +12,10 @@ import (
 )
 
 // surface returns what the programs and the source offer without a running daemon: flags, commands, keys, make targets,
-// the files of packages, what a mistake in a flag leads to, and the log messages that the manual names.
-func surface(t *testing.T, bin string) lines {
+// the files of packages, what a mistake in a flag leads to, and which of some log messages the code has.
+func surface(t *testing.T, source, bin string, named []string) lines {
 	all := lines{}
-	for _, program := range []string{"murakumo", "mrkmctl", "murakumo-ec2"} {
+	for _, program := range programs {
 		help(t, all, bin, program)
 	}
 	for _, command := range regexp.MustCompile(`(?m)^ {2,4}([a-z][a-z0-9-]+) {2,}`).FindAllStringSubmatch(run(t, bin, "murakumo-ec2", "--help"), -1) {
@@ -27,12 +27,16 @@ func surface(t *testing.T, bin string) lines {
 	}
 	keys(all, "key", schema)
 
-	for _, target := range regexp.MustCompile(`(?m)^\.PHONY: (.*)$`).FindAllStringSubmatch(read(t, "Makefile"), -1) {
+	makefile := read(t, source, "Makefile")
+	for _, included := range regexp.MustCompile(`(?m)^include (.*)$`).FindAllStringSubmatch(makefile, -1) {
+		makefile += read(t, source, included[1])
+	}
+	for _, target := range regexp.MustCompile(`(?m)^\.PHONY: (.*)$`).FindAllStringSubmatch(makefile, -1) {
 		for _, name := range strings.Fields(target[1]) {
 			all.add("make %s", name)
 		}
 	}
-	for _, variable := range regexp.MustCompile(`(?m)^(ARCHES|FORMATS|PREFIX) *\?= *(.*)$`).FindAllStringSubmatch(read(t, "Makefile"), -1) {
+	for _, variable := range regexp.MustCompile(`(?m)^(ARCHES|FORMATS|PREFIX) *\?= *(.*)$`).FindAllStringSubmatch(makefile, -1) {
 		all.add("make %s = %s", variable[1], variable[2])
 	}
 	for _, words := range []string{"-H 127.0.0.1,a -K 0123456789abcdef --port=x", "-K 0123456789abcdef -A a,x", "--port", "-c /nothing"} {
@@ -43,10 +47,10 @@ func surface(t *testing.T, bin string) lines {
 			all.add("murakumo %s: names %s", words, named)
 		}
 	}
-	for _, file := range regexp.MustCompile(`dst: ([^,}\s]+)`).FindAllStringSubmatch(read(t, "packaging/nfpm.yaml"), -1) {
+	for _, file := range regexp.MustCompile(`dst: ([^,}\s]+)`).FindAllStringSubmatch(read(t, source, "packaging/nfpm.yaml"), -1) {
 		all.add("file %s", file[1])
 	}
-	messages(t, all)
+	messages(t, all, source, named)
 	return all
 }
 
@@ -96,37 +100,32 @@ func keys(all lines, path string, schema any) {
 	}
 }
 
-// messages adds the log messages that the manual of the release names. They follow from the source when a release is
-// recorded, and from the recording afterwards: the manual may drop one, the daemon may not.
-func messages(t *testing.T, all lines) {
-	var code strings.Builder
-	for _, pattern := range []string{"internal/*/*.go", "internal/*/*/*.go", "cmd/*/*.go"} {
-		files, _ := filepath.Glob(filepath.Join(*source, pattern))
-		for _, file := range files {
-			if !strings.HasSuffix(file, "_test.go") {
-				code.WriteString(read(t, strings.TrimPrefix(file, *source+"/")))
+// documented returns what may be log messages in the manual of a source.
+func documented(t *testing.T, source string) (named []string) {
+	files, _ := filepath.Glob(filepath.Join(source, "docs/*.md"))
+	for _, file := range files {
+		for _, span := range regexp.MustCompile("`([^`\n]+)`").FindAllStringSubmatch(read(t, file), -1) {
+			// What follows a colon or an ellipsis may differ: `sent notice: STATUS`, `cannot open the log file; …`.
+			whole, _, _ := strings.Cut(span[1], " …")
+			start, _, _ := strings.Cut(whole, ": ")
+			for _, message := range []string{whole, start} {
+				if len(strings.Fields(message)) > 1 {
+					named = append(named, message)
+				}
 			}
 		}
 	}
-	var named []string
-	if *programs == "" {
-		for line := range strings.Lines(read(t, "internal/compat/"+latest+"/surface.txt")) {
-			if message, found := strings.CutPrefix(strings.TrimSpace(line), "message "); found {
-				named = append(named, message)
-			}
-		}
-	} else {
-		files, _ := filepath.Glob(filepath.Join(*source, "docs/*.md"))
+	return named
+}
+
+// messages adds each of the named log messages that the source has.
+func messages(t *testing.T, all lines, source string, named []string) {
+	var code strings.Builder
+	for _, pattern := range []string{"internal/*/*.go", "internal/*/*/*.go", "cmd/*/*.go"} {
+		files, _ := filepath.Glob(filepath.Join(source, pattern))
 		for _, file := range files {
-			for _, span := range regexp.MustCompile("`([^`\n]+)`").FindAllStringSubmatch(read(t, strings.TrimPrefix(file, *source+"/")), -1) {
-				// What follows a colon or an ellipsis may differ: `sent notice: STATUS`, `cannot open the log file; …`.
-				whole, _, _ := strings.Cut(span[1], " …")
-				start, _, _ := strings.Cut(whole, ": ")
-				for _, message := range []string{whole, start} {
-					if len(strings.Fields(message)) > 1 {
-						named = append(named, message)
-					}
-				}
+			if !strings.HasSuffix(file, "_test.go") {
+				code.WriteString(read(t, file))
 			}
 		}
 	}
@@ -139,9 +138,9 @@ func messages(t *testing.T, all lines) {
 	}
 }
 
-func read(t *testing.T, path string) string {
+func read(t *testing.T, path ...string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(*source, path))
+	text, err := os.ReadFile(filepath.Join(path...))
 	if err != nil {
 		t.Fatal(err)
 	}

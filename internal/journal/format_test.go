@@ -3,6 +3,7 @@ package journal
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -13,10 +14,12 @@ import (
 	"murakumo/internal/logtest"
 )
 
-// The journal of the first release, which had no format, is read whole.
-func TestReleasedJournal(t *testing.T) {
+// The journal of each release is read whole. The first one had no format.
+func TestReleasedJournal(t *testing.T) { compat.Each(t, testReleasedJournal) }
+
+func testReleasedJournal(t *testing.T, r compat.Release) {
 	path := filepath.Join(t.TempDir(), "journal.jsonl")
-	released := compat.File(t, "journal.jsonl")
+	released := r.File(t, "journal.jsonl")
 	if err := os.WriteFile(path, released, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +33,8 @@ func TestReleasedJournal(t *testing.T) {
 			t.Fatalf("missing: %s", line)
 		}
 		now, _ := json.Marshal(entries[0])
-		if json.Unmarshal(line, &want) != nil || json.Unmarshal(now, &got) != nil || !reflect.DeepEqual(got, want) {
+		err := errors.Join(json.Unmarshal(line, &want), json.Unmarshal(now, &got))
+		if delete(want, "format"); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %s, want %s", now, line)
 		}
 		entries = entries[1:]

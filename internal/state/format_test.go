@@ -36,9 +36,11 @@ func rewritten(t *testing.T, content string) (now map[string]any, log string, di
 	return now, lines.String(), dir
 }
 
-// The state of the first release, which had no format, is read whole.
-func TestReleasedState(t *testing.T) {
-	released := string(compat.File(t, "state.json"))
+// The state of each release is read whole. The first one had no format.
+func TestReleasedState(t *testing.T) { compat.Each(t, testReleasedState) }
+
+func testReleasedState(t *testing.T, r compat.Release) {
+	released := string(r.File(t, "state.json"))
 	var want map[string]any
 	if err := json.Unmarshal([]byte(released), &want); err != nil {
 		t.Fatal(err)

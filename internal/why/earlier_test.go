@@ -34,7 +34,7 @@ func TestEarlierSentences(t *testing.T) {
 			t.Errorf("%q: %+v, hold %q, want %+v", sentence, n.Journal[0].Cause, n.Hold, want)
 		}
 	}
-	entries, err := journal.Read("../compat/testdata/1/journal.jsonl")
+	entries, err := journal.Read("../compat/testdata/eae21e5/journal.jsonl")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,13 +24,20 @@ const ledgerVIP = "10.0.0.101"
 // takeover is more than takeover-after and the lease of the hosts.
 const takeover = 4 * time.Second
 
-// TestUpgrade: three hosts are upgraded from the first release to the present programs, one after the other, and back. Both
+// TestUpgrade: three hosts are upgraded from a release to the present programs, one after the other, and back. Both
 // virtual IPs stay where they are, and never are on two hosts. Each host answers DNS all the time.
 func TestUpgrade(t *testing.T) {
 	t.Parallel() // mostly it waits
+	compat.Each(t, testUpgrade)
+}
+
+func testUpgrade(t *testing.T, r compat.Release) {
+	if r != compat.Last() {
+		needs.OnlySoak(t)
+	}
 	needs.Root(t)
 	require(t, "ip")
-	released, present := releasedBinaries(t), binaries(t)
+	released, present := compat.Build(t, r.Source(t), "murakumo", "mrkmctl"), binaries(t)
 	l := newLab(t)
 	var all []*host
 	for i, priority := range []string{"master", "secondary", "backup"} {
@@ -97,23 +104,6 @@ log-path: %[8]s
 		}
 	}
 	clients.end(t)
-}
-
-// releasedBinaries builds the programs of the first release from the repository, and returns their folder.
-func releasedBinaries(t *testing.T) string {
-	t.Helper()
-	source, bin := t.TempDir(), t.TempDir()
-	archive := needs.Command("sh", "-c", `git -c safe.directory='*' archive "$0" | tar -x -C "$1"`, compat.Commit, source)
-	archive.Dir = top(t)
-	if out, err := archive.CombinedOutput(); err != nil || len(out) > 0 {
-		needs.Missing(t, fmt.Sprintf("the repository lacks the first release; git fetch --unshallow gets it: %v %s", err, out))
-	}
-	build := needs.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", bin+"/", "./cmd/murakumo", "./cmd/mrkmctl")
-	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	return bin
 }
 
 // runs returns the program of the host's daemon.
