@@ -56,8 +56,13 @@ func releasedVoter(t *testing.T, r compat.Release, more ...*pb.Entry) *voter {
 // A voter continues with the database of each release. The first one had no format.
 func TestReleasedDatabase(t *testing.T) {
 	compat.Each(t, func(t *testing.T, r compat.Release) {
-		if v := releasedVoter(t, r); v.table.Leases["ledger"].Value.Token == 0 || len(v.table.Members) != 3 {
+		v := releasedVoter(t, r)
+		if len(v.table.Members) != 3 {
 			t.Errorf("the voter knows %+v", v.table)
+		}
+		// Without a leader, only a recovery applies the last entries.
+		if err := v.recover(); err != nil || v.table.Leases["ledger"].Value.Token <= 1<<20 {
+			t.Errorf("recovered %+v (%v)", v.table, err)
 		}
 	})
 }
@@ -65,8 +70,8 @@ func TestReleasedDatabase(t *testing.T) {
 // A recovery continues with all that the database of a release has.
 func TestRecoverReleasedDatabase(t *testing.T) {
 	v := releasedVoter(t, compat.Releases[0], &pb.Entry{Index: new(uint64(37)), Term: new(uint64(3)), Data: []byte(withNote)})
-	if last, err := v.storage.LastIndex(); last != 37 || err != nil {
-		t.Errorf("the voter knows %d entries (%v)", last, err)
+	if last, err := v.storage.LastIndex(); last != 37 || err != nil || v.table.Leases["ledger"].Value.Token == 0 {
+		t.Errorf("the voter knows %d entries (%v) and %+v", last, err, v.table)
 	}
 	if err := v.recover(); err != nil {
 		t.Fatal(err)
