@@ -40,6 +40,31 @@ func TestForceKeepsFiles(t *testing.T) {
 	}
 }
 
+// Only root can read the files in which init writes a secret.
+func TestInitKeepsSecretsPrivate(t *testing.T) {
+	for text, want := range map[string]os.FileMode{"mysql_check 'monitor', 'password'": 0o600, "mysql_check 'monitor'": 0o644} {
+		path := filepath.Join(t.TempDir(), "m.yml")
+		h := setup.Host{Config: path, Address: netip.MustParseAddr("127.0.0.1"), Service: setup.Service{Name: "db", Check: text}}
+		key, source, err := clusterKey(h, stdio{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		plan := setup.Decide(h)
+		cfg, err := check(h, plan, key, config.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := save(path, key, source, plan.Files, cfg, stdio{out: new(bytes.Buffer)}); err != nil {
+			t.Fatal(err)
+		}
+		for file, want := range map[string]os.FileMode{key.Path: 0o600, path: 0o644, setup.ServiceFile(path, "db"): want} {
+			if info, err := os.Stat(file); err != nil || info.Mode() != want {
+				t.Errorf("%s: %s: %v, %v, want mode %v", text, file, info, err, want)
+			}
+		}
+	}
+}
+
 func TestSameName(t *testing.T) {
 	table := func(peer, priority string) []control.Record {
 		return []control.Record{

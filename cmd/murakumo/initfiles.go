@@ -77,7 +77,7 @@ func check(h setup.Host, plan setup.Plan, key setup.File, opts config.Options) (
 		if f.Path != path && filepath.Dir(f.Path) != config.Folder(path) {
 			continue
 		}
-		f.Path = dir + f.Path
+		f.Path, f.Mode = dir+f.Path, 0o600
 		if err := write(f); err != nil {
 			return nil, err
 		}
@@ -100,6 +100,9 @@ func check(h setup.Host, plan setup.Plan, key setup.File, opts config.Options) (
 	}
 	if err != nil {
 		return nil, err
+	}
+	for i, file := range cfg.SecretFiles {
+		cfg.SecretFiles[i] = strings.TrimPrefix(file, dir)
 	}
 	for i, w := range cfg.Warnings {
 		w = strings.ReplaceAll(w, dir, "")
@@ -153,6 +156,9 @@ func save(path string, key setup.File, source string, files []setup.File, next *
 				kept = append(kept, old)
 			}
 		}
+		if slices.Contains(next.SecretFiles, f.Path) {
+			f.Mode = 0o600
+		}
 		if err := write(f); err != nil {
 			return err
 		}
@@ -175,7 +181,7 @@ func save(path string, key setup.File, source string, files []setup.File, next *
 
 // keep copies the file that f replaces, and returns the path of the copy; "" if nothing would be lost. It replaces no earlier copy.
 func keep(f setup.File) (string, error) {
-	text, info, err := textfile.Read(f.Path, textfile.MaxSize)
+	text, _, err := textfile.Read(f.Path, textfile.MaxSize)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && string(text) == f.Text {
 		return "", nil
 	}
@@ -189,7 +195,7 @@ func keep(f setup.File) (string, error) {
 		}
 		switch there, _, err := textfile.Read(old, textfile.MaxSize); {
 		case errors.Is(err, fs.ErrNotExist):
-			return old, write(setup.File{Path: old, Text: string(text), Mode: info.Mode().Perm()})
+			return old, write(setup.File{Path: old, Text: string(text), Mode: 0o600}) // it may have secrets
 		case err != nil:
 			return "", err
 		case bytes.Equal(there, text):

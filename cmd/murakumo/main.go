@@ -130,7 +130,7 @@ func startOrControl(ctx context.Context, c *commandLine, std stdio) (status int,
 			systemd.Ready(err.Error())
 			return statusNotConfigured, err
 		}
-		systemd.Failed(err)
+		systemd.Failed(config.Public(err))
 	}
 	return status, err
 }

@@ -166,7 +166,7 @@ func TestRestartWithMistake(t *testing.T) {
 	}{
 		{func() {}, ""},
 		{func() { write(path, good+"prot: 53\n") }, `prot: unknown key, did you mean "port"?`},
-		{func() { write(path, good); os.Remove(key); os.Remove(hook) }, key + ": no such file or directory"},
+		{func() { write(path, good); os.Remove(key); os.Remove(hook) }, "auth-key: a mistake, which the log"},
 		{func() { repair(); write(path, taken) }, "over UDP: address already in use: murakumo.test (pid "},
 	}
 	for i, step := range steps {

@@ -7,10 +7,10 @@ import (
 	"unicode"
 )
 
-// printable replaces control characters and line breaks by blanks.
+// printable replaces control characters, line breaks and marks that turn a text around by blanks.
 func printable(text string) string {
 	return strings.TrimSpace(strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
+		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
 			return ' '
 		}
 		return r

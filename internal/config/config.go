@@ -53,6 +53,8 @@ type Config struct {
 	HookEnvironment []string
 	Log             Log
 
+	// SecretFiles are the files that contain a secret: key files, the configuration and its parts.
+	SecretFiles []string
 	// Warnings are mistakes with which the daemon can work, such as a weak secret or a file that
 	// others can read. Each begins with its place.
 	Warnings []string

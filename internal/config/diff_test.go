@@ -124,7 +124,7 @@ func TestEveryDifference(t *testing.T) {
 	tried := map[string]bool{}
 	for _, o := range other(t, reflect.ValueOf(*now), tried) {
 		next := o.Interface().(Config)
-		if next.Path != now.Path || next.Incomplete != now.Incomplete || next.Daemon != now.Daemon || !slices.Equal(next.Warnings, now.Warnings) || len(next.KeyFiles) != len(next.AuthKeys) {
+		if next.Path != now.Path || next.Incomplete != now.Incomplete || next.Daemon != now.Daemon || !slices.Equal(next.Warnings, now.Warnings) || !slices.Equal(next.SecretFiles, now.SecretFiles) || len(next.KeyFiles) != len(next.AuthKeys) {
 			continue
 		}
 		if slices.ContainsFunc(next.HealthChecks, func(h HealthCheck) bool {
@@ -156,7 +156,7 @@ func TestEveryDifference(t *testing.T) {
 		}
 	}
 	for field, ok := range tried {
-		if !ok && field != "Config.Warnings" {
+		if !ok && field != "Config.Warnings" && field != "Config.SecretFiles" {
 			t.Errorf("%s is not set in packaging/murakumo.yml, so no change was tested", field)
 		}
 	}

@@ -148,7 +148,7 @@ func readKeys[T any](l *loader, v tree.Value, keys []key[T], into *T) map[string
 		i := slices.IndexFunc(keys, func(k key[T]) bool { return k.name == name.Text })
 		switch {
 		case i < 0:
-			l.Problem(name.Node.Place, v.Key, "unknown key%s", meant(name.Text, v.Key, names(keys)))
+			l.Problem(name.Node.Place, v.Key, "unknown key%s", tree.Own(meant(name.Text, v.Key, names(keys))))
 		case v.Kind != tree.Null:
 			given[name.Text] = v
 			if v.Kind != tree.Broken {

@@ -145,7 +145,7 @@ type loader struct {
 }
 
 func newLoader(opts Options) *loader {
-	l := &loader{Options: opts}
+	l := &loader{Options: opts, secrets: map[*tree.Source]bool{}}
 	if l.Context == nil {
 		l.Context = context.Background()
 	}
@@ -202,11 +202,7 @@ func (l *loader) load(src *tree.Source, mode fs.FileMode) (*Config, error) {
 	l.given = readKeys(l, tree.Value{Node: root}, topKeys, l.cfg)
 	l.finish(file)
 	l.quotes(root, "")
-	for _, f := range append([]part{{src, mode}}, l.parts...) {
-		if l.secrets[f.src] && f.mode&0o004 != 0 {
-			l.Warning(f.src.Start(), "", "contains a secret and is readable by others (mode %04o): chmod o-r %s", f.mode, f.src.Name)
-		}
-	}
+	l.listSecrets(append([]part{{src, mode}}, l.parts...))
 	if err := l.Errors(); err != nil {
 		if l.Warn != nil {
 			for _, w := range l.Warnings() {
@@ -217,14 +213,4 @@ func (l *loader) load(src *tree.Source, mode fs.FileMode) (*Config, error) {
 	}
 	l.cfg.Warnings = l.Warnings()
 	return l.cfg, nil
-}
-
-// noteSecret remembers that a file contains a secret.
-func (l *loader) noteSecret(src *tree.Source) {
-	if src.Order == orderFile {
-		if l.secrets == nil {
-			l.secrets = map[*tree.Source]bool{}
-		}
-		l.secrets[src] = true
-	}
 }

@@ -46,6 +46,9 @@ func (l *loader) script(v tree.Value, into **expr.Script) {
 		l.Problem(v.PlaceOf(offsetOf(v.Text, p.Line, p.Column)), v.Key, "%s", p.Msg)
 	}
 	if script != nil {
+		if script.HasSecrets() {
+			l.noteSecret(v.Source)
+		}
 		for _, p := range script.Programs() {
 			l.findProgram(v, v.PlaceOf(offsetOf(v.Text, p.Line, p.Column)), p.Argv)
 		}

@@ -93,6 +93,31 @@ func (l *loader) warnWeak(secret string, at tree.Place, key string) {
 	}
 }
 
+// Public returns an error as others than root may see it: in the journal, on the page, on other hosts and in the status of
+// the unit. It is one line, and has no values of the configuration.
+func Public(err error) string {
+	if mistakes, ok := errors.AsType[Errors](err); ok {
+		return mistakes.Public()
+	}
+	return strings.ReplaceAll(err.Error(), "\n", "; ")
+}
+
+// noteSecret remembers that a source contains a secret.
+func (l *loader) noteSecret(src *tree.Source) { l.secrets[src] = true }
+
+// listSecrets adds the files that contain a secret to SecretFiles, and warns of those that others can read.
+func (l *loader) listSecrets(files []part) {
+	for _, f := range files {
+		if !l.secrets[f.src] || f.mode == 0 { // 0: a text without a file
+			continue
+		}
+		l.cfg.SecretFiles = append(l.cfg.SecretFiles, f.src.Name)
+		if f.mode&0o004 != 0 {
+			l.Warning(f.src.Start(), "", "contains a secret and is readable by others (mode %04o): chmod o-r %s", f.mode, f.src.Name)
+		}
+	}
+}
+
 // FileSecrets returns the secrets that come from files, by path.
 func (c *Config) FileSecrets() map[string]string {
 	all := map[string]string{}
@@ -151,8 +176,9 @@ func (l *loader) unusable(v tree.Value, format string, args ...any) {
 	}
 }
 
-// warnAccess warns of a file with a secret that other users can read or replace.
+// warnAccess adds a key file to SecretFiles, and warns if other users can read or replace it.
 func (l *loader) warnAccess(v tree.Value, path string, info fs.FileInfo) {
+	l.cfg.SecretFiles = append(l.cfg.SecretFiles, path)
 	switch perm := info.Mode().Perm(); {
 	case perm&0o006 == 0o004:
 		l.Warning(v.Place, v.Key, "%s is readable by others (mode %04o): chmod o-r %s", path, perm, path)

@@ -175,6 +175,7 @@ func dump(c *Config) string {
 	base := defaults(c.Path)
 	base.Socket = "" // depends on the user that runs the test
 	d := *c
+	d.SecretFiles = nil // see TestSecretFiles
 	if d.Socket == DefaultSocket() {
 		d.Socket = ""
 	}

@@ -24,7 +24,7 @@ type tb interface {
 // content returns a configuration as text, without fields that belong to its file.
 func content(c *Config) string {
 	d := *c
-	d.Path, d.Incomplete, d.Warnings = "", "", nil
+	d.Path, d.Incomplete, d.Warnings, d.SecretFiles = "", "", nil, nil
 	var w strings.Builder
 	dumpDiff(&w, "", reflect.ValueOf(Config{}), reflect.ValueOf(d))
 	return w.String()
@@ -93,7 +93,7 @@ func TestYAMLRoundTrip(t *testing.T) {
 		try(c)
 	}
 	for _, path := range allFields(reflect.TypeFor[Config](), "Config") {
-		if !seen[path] && path != "Config.Path" && path != "Config.Incomplete" && path != "Config.Daemon" && path != "Config.Warnings" {
+		if !seen[path] && path != "Config.Path" && path != "Config.Incomplete" && path != "Config.Daemon" && path != "Config.Warnings" && path != "Config.SecretFiles" {
 			t.Errorf("%s has its default in all of these configurations: set it in keyCases or in packaging/murakumo.yml", path)
 		}
 	}

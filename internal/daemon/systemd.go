@@ -58,8 +58,8 @@ func (s *Systemd) Ready(problem string) {
 }
 
 // Failed makes systemctl status show why the service does not start.
-func (s *Systemd) Failed(err error) {
-	s.send(fmt.Sprintf("STATUS=%.500s", strings.ReplaceAll(err.Error(), "\n", "; ")))
+func (s *Systemd) Failed(why string) {
+	s.send(fmt.Sprintf("STATUS=%.500s", why))
 }
 
 // Reloading reports that a reload has begun. Ready ends it.

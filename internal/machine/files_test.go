@@ -15,7 +15,7 @@ import (
 func TestFileProblems(t *testing.T) {
 	dir := t.TempDir()
 	file, key := filepath.Join(dir, "murakumo.yml"), filepath.Join(dir, "murakumo.key")
-	cfg := &config.Config{Path: file, KeyFiles: []string{key}}
+	cfg := &config.Config{Path: file, SecretFiles: []string{key}}
 	for _, c := range []struct {
 		file, key os.FileMode
 		want      []string
@@ -35,6 +35,21 @@ func TestFileProblems(t *testing.T) {
 		if got := FileProblems(cfg); !slices.EqualFunc(got, c.want, strings.HasSuffix) {
 			t.Errorf("%o and %o: %q, want the ends %q", c.file, c.key, got, c.want)
 		}
+	}
+}
+
+// Another user could put a link where the daemon writes its log or its state.
+func TestPlacesOfOthers(t *testing.T) {
+	dir := t.TempDir()
+	cfg := &config.Config{WorkingDir: dir, Log: config.Log{Path: dir + "/log"}}
+	if got := FileProblems(cfg); got != nil {
+		t.Errorf("a private folder: %q", got)
+	}
+	if err := os.Chmod(dir, 0o777); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := FileProblems(cfg), "chmod o-w "+dir; !slices.EqualFunc(got, []string{want, want}, strings.HasSuffix) {
+		t.Errorf("a folder of everybody: %q", got)
 	}
 }
 

@@ -63,8 +63,9 @@ func (c *Core) Reload(load func() (*config.Config, error)) error {
 // Refuse reports why the configuration file cannot be used. The node keeps the configuration that it has. The
 // message for the log says what that means.
 func (c *Core) Refuse(err error, message string) {
-	c.refused.Store(strings.ReplaceAll(err.Error(), "\n", "; "))
-	c.journal.Add(journal.Entry{Event: journal.Reloaded, Error: err.Error()})
+	why := config.Public(err)
+	c.refused.Store(why)
+	c.journal.Add(journal.Entry{Event: journal.Reloaded, Error: why})
 	mistakes, ok := errors.AsType[config.Errors](err)
 	if !ok {
 		c.log.Error(message, "error", err)
@@ -86,7 +87,7 @@ func (c *Core) Refused() string {
 func (c *Core) Doubt(err error) {
 	why := ""
 	if err != nil {
-		why = strings.ReplaceAll(err.Error(), "\n", "; ")
+		why = config.Public(err)
 	}
 	if was, _ := c.doubted.Swap(why).(string); why != "" && why != was {
 		c.log.Error("the configuration file has a mistake, so the daemon would not start again; correct it", "error", err)

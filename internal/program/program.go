@@ -154,6 +154,15 @@ func (r Rules) CheckFile(file string) error {
 	return nil
 }
 
+// CheckPlace returns an error if another user can replace a file that the daemon writes, through a folder or link on its
+// path. The file need not exist.
+func CheckPlace(file string) error {
+	if _, err := (Rules{}).withDefaults().stat(file); errors.As(err, new(*UnsafeError)) {
+		return err
+	}
+	return nil
+}
+
 func (r Rules) withDefaults() Rules {
 	if r.Lstat == nil {
 		r.Lstat = os.Lstat

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // Call is a call of a check, or a program. A check has an argument for each parameter of its
@@ -57,16 +58,40 @@ func (c Call) Regexp(param string) *regexp.Regexp {
 	return regexp.MustCompile(c.Value(param).(string))
 }
 
-// Secrets returns the arguments that must not be logged. It leaves out those shorter than
+// secret returns the part of an argument that must not be logged, "" for none: all of a secret parameter, and the
+// query of a path. It is the end of the argument.
+func (c Call) secret(i int) string {
+	text, _ := c.args[i].(string)
+	switch p := c.sig.Params[i]; {
+	case p.Secret:
+		return text
+	case p.Type == Path:
+		_, query, _ := strings.Cut(text, "?")
+		return query
+	}
+	return ""
+}
+
+// Secrets returns what must not be logged. It leaves out texts shorter than
 // four bytes: replacing them in a log would make it unreadable.
 func (c Call) Secrets() []string {
 	var secrets []string
-	for i, p := range c.sig.Params {
-		if s, _ := c.args[i].(string); p.Secret && len(s) >= 4 {
+	for i := range c.sig.Params {
+		if s := c.secret(i); len(s) >= 4 {
 			secrets = append(secrets, s)
 		}
 	}
 	return secrets
+}
+
+// HasSecrets reports whether a check of the script has an argument that others must not read.
+func (s *Script) HasSecrets() (found bool) {
+	s.each(func(c Call) {
+		for i := range c.sig.Params {
+			found = found || c.secret(i) != ""
+		}
+	})
+	return found
 }
 
 // At returns the call for a service at another address. It replaces 127.0.0.1, which is also the

@@ -95,8 +95,8 @@ func (c Call) write(w *writer) {
 			w.WriteByte(',')
 		}
 		w.WriteByte(' ')
-		if w.hideSecrets && c.sig.Params[i].Secret && v != nil {
-			v = "***"
+		if secret := c.secret(i); w.hideSecrets && secret != "" {
+			v = strings.TrimSuffix(v.(string), secret) + "***"
 		}
 		writeValue(&w.Builder, v)
 	}

@@ -3,6 +3,7 @@ package tree
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -26,7 +27,12 @@ type Problem struct {
 	Key string
 	// Message describes the mistake and what was expected.
 	Message string
+
+	own bool // Message contains no value of the source
 }
+
+// Own marks an argument of a message that contains no value of the source. See [Errors.Public].
+type Own string
 
 // String returns file:line:column: key: message, or --flag: message.
 func (p Problem) String() string {
@@ -50,6 +56,23 @@ func (e Errors) Error() string {
 		lines[i] = p.String()
 	}
 	return strings.Join(lines, "\n")
+}
+
+// Public returns the first mistakes on one line, for readers that may not read the file. Any value may be a secret
+// under the wrong key, so it keeps only the messages that are known to contain none.
+func (e Errors) Public() string {
+	const most = 3
+	var all []string
+	for _, p := range e[:min(most, len(e))] {
+		if !p.own {
+			p.Message = "a mistake, which the log and mrkmctl -t on that host describe"
+		}
+		all = append(all, p.String())
+	}
+	if len(e) > most {
+		all = append(all, fmt.Sprintf("and %d more", len(e)-most))
+	}
+	return strings.Join(all, "; ")
 }
 
 // maxProblems is the maximum number of mistakes that are shown for one file.
@@ -136,12 +159,12 @@ type found struct {
 
 // Problem adds a mistake.
 func (r *Report) Problem(at Place, key, format string, args ...any) {
-	r.note(&r.problems, at, key, fmt.Sprintf(format, args...))
+	r.note(&r.problems, at, key, format, args)
 }
 
 // Warning adds a mistake with which the daemon can work.
 func (r *Report) Warning(at Place, key, format string, args ...any) {
-	r.note(&r.warnings, at, key, fmt.Sprintf(format, args...))
+	r.note(&r.warnings, at, key, format, args)
 }
 
 // Full reports whether further problems would not be shown, so that callers can stop.
@@ -157,7 +180,7 @@ func (r *Report) HasProblem(at Place) bool {
 // Count returns the number of problems so far.
 func (r *Report) Count() int { return len(r.problems) }
 
-func (r *Report) note(list *[]found, at Place, key, message string) {
+func (r *Report) note(list *[]found, at Place, key, format string, args []any) {
 	if len(*list) >= maxProblems {
 		return
 	}
@@ -167,7 +190,7 @@ func (r *Report) note(list *[]found, at Place, key, message string) {
 	if at.Source.Unlined {
 		at.line, at.column = 0, 0
 	}
-	p := Problem{File: at.Source.Name, Line: at.line, Column: at.column, Key: printableKey(key), Message: Printable(textfile.Explain(message))}
+	p := Problem{File: at.Source.Name, Line: at.line, Column: at.column, Key: printableKey(key), Message: Printable(textfile.Explain(fmt.Sprintf(format, args...)))}
 	// A value with an anchor is read again for each alias.
 	if r.seen[p] {
 		return
@@ -176,6 +199,10 @@ func (r *Report) note(list *[]found, at Place, key, message string) {
 		r.seen = map[Problem]bool{}
 	}
 	r.seen[p] = true
+	p.own = !slices.ContainsFunc(args, func(arg any) bool {
+		_, own := arg.(Own)
+		return !own
+	})
 	*list = append(*list, found{p, at.Source.Order})
 }
 
@@ -247,9 +274,22 @@ func printableKey(key string) string {
 	return Quote(key)
 }
 
-// Quote returns a value for a message: in quotes, printable and not too long.
+// webAddress matches a URL. Its user, path and query may be passwords.
+var webAddress = regexp.MustCompile(`https?://\S+`)
+
+// Quote returns a value for a message: in quotes, printable and not too long. Of a URL it keeps the host.
 func Quote(s string) string {
 	const most = 60
+	s = webAddress.ReplaceAllStringFunc(s, func(text string) string {
+		u, err := url.Parse(text)
+		if err != nil {
+			return text[:strings.Index(text, "//")] + "//…"
+		}
+		if host := u.Scheme + "://" + u.Host; host != strings.TrimSuffix(text, "/") {
+			return host + "/…"
+		}
+		return text
+	})
 	if r := []rune(s); len(r) > most {
 		return strconv.Quote(string(r[:most])) + "…"
 	}

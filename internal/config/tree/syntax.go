@@ -33,7 +33,7 @@ func (r *Report) Parse(src *Source) *Node {
 	file, err := parseTokens(tokens)
 	if err != nil {
 		at, message := syntaxError(src, err)
-		r.Problem(at, "", "%s", message)
+		r.Problem(at, "", "%s", Own(message))
 		return nil
 	}
 	top := &Node{Place: Place{src, 1, 1}, Kind: Mapping}

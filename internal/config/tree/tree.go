@@ -191,7 +191,7 @@ func (b *builder) build(n ast.Node, path string) *Node {
 		return b.alias(n, out, path)
 	case *ast.TagNode:
 		out.Kind = Broken
-		b.Problem(out.Place, path, "tag %s is not supported: write the value without it", Quote(n.Start.Value))
+		b.Problem(out.Place, path, "a tag (!) is not supported: write the value without it, or put a text that begins with ! in quotes")
 	default:
 		out.Kind = Broken
 		b.Problem(out.Place, path, "a %s is not expected here", strings.ToLower(n.Type().String()))

@@ -27,8 +27,9 @@
   ansible.builtin.copy:
     content: "{{ murakumo_config | to_nice_yaml(sort_keys=false) }}"
     dest: /etc/murakumo.d/cluster.yml
-    mode: "0644"
+    mode: "0600" # it may have passwords
     backup: true
+  diff: false
   register: murakumo_settings
   notify: Reload Murakumo
 
