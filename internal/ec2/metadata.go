@@ -1,7 +1,6 @@
 package ec2
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +20,9 @@ import (
 
 // MetadataAddress is the link-local address of the metadata service.
 const MetadataAddress = "169.254.169.254"
+
+// metadataIPv6 is its address for instances that have it switched on.
+const metadataIPv6 = "fd00:ec2::254"
 
 const (
 	metadataTimeout  = time.Second // of each attempt
@@ -48,15 +50,15 @@ type Metadata struct {
 	trace     func(string)
 }
 
-// NewMetadata returns a client. It reads the environment variables
-// AWS_EC2_METADATA_SERVICE_ENDPOINT and AWS_EC2_METADATA_DISABLED. A request has three attempts of
+// NewMetadata returns a client. It reads the SDK's settings for the endpoint,
+// and AWS_EC2_METADATA_DISABLED. A request has three attempts of
 // one second. Trace may be nil.
 func NewMetadata(trace func(string)) *Metadata {
 	if trace == nil {
 		trace = func(string) {}
 	}
 	m := &Metadata{
-		endpoint: strings.TrimSuffix(cmp.Or(os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), "http://"+MetadataAddress), "/"),
+		endpoint: metadataEndpoint(),
 		disabled: strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true"),
 		trace:    trace,
 		// No proxy or redirect can reach a link-local address.
@@ -142,7 +144,11 @@ func (m *Metadata) explain(ctx context.Context, err error) error {
 	if m.respondsWithoutToken(ctx) {
 		return fmt.Errorf("%w at %s: it responds, but its token does not arrive. The hop limit is 1, and this is a container: aws ec2 modify-instance-metadata-options --http-put-response-hop-limit 2", ErrNoMetadata, m.endpoint)
 	}
-	return fmt.Errorf("%w at %s: no response. Is this an EC2 instance, and does it have a route (ip route get %s)? Outside of EC2 use flags such as -i and -r", ErrNoMetadata, m.endpoint, MetadataAddress)
+	address := MetadataAddress
+	if strings.Contains(m.endpoint, metadataIPv6) {
+		address = metadataIPv6
+	}
+	return fmt.Errorf("%w at %s: no response. Is this an EC2 instance, and does it have a route (ip route get %s)? Outside of EC2 use flags such as -i and -r", ErrNoMetadata, m.endpoint, address)
 }
 
 // respondsWithoutToken reports whether the service responds to a request without a token. A refusal

@@ -218,3 +218,29 @@ func TestMetadataMock(t *testing.T) {
 		t.Errorf("%v: region %s, credentials %s", err, s.EC2.Region, describeCredentials(k))
 	}
 }
+
+// The address of the service follows the SDK's settings. This sends no request.
+func TestMetadataEndpoint(t *testing.T) {
+	const ipv4, ipv6 = "http://169.254.169.254", "http://[fd00:ec2::254]"
+	for _, c := range []struct{ endpoint, mode, profile, file, want string }{
+		{want: ipv4},
+		{mode: "IPv6", want: ipv6},
+		{file: "[default]\nec2_metadata_service_endpoint_mode = IPv6\n", want: ipv6},
+		{mode: "IPv4", file: "[default]\nec2_metadata_service_endpoint_mode = IPv6\n", want: ipv4},
+		{mode: "IPv6", profile: "a", file: "[profile a]\nec2_metadata_service_endpoint = http://127.0.0.1:1/\n", want: "http://127.0.0.1:1"},
+		{endpoint: "http://127.0.0.1:2", file: "[default]\nec2_metadata_service_endpoint = http://127.0.0.1:1\n", want: "http://127.0.0.1:2"},
+	} {
+		file := filepath.Join(t.TempDir(), "config")
+		if err := os.WriteFile(file, []byte(c.file), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv("AWS_CONFIG_FILE", file)
+		t.Setenv("AWS_SHARED_CREDENTIALS_FILE", file+".none")
+		t.Setenv("AWS_PROFILE", c.profile)
+		t.Setenv("AWS_EC2_METADATA_SERVICE_ENDPOINT", c.endpoint)
+		t.Setenv("AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE", c.mode)
+		if got := NewMetadata(nil).endpoint; got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}

@@ -150,7 +150,11 @@ func (c collector) collectProxies(s sender) {
 		s.gauge(listenerOpen, float64(p.Open), p.Name)
 		s.count(listenerTotal, uint64(p.Total), p.Name)
 		s.count(listenerRefused, uint64(p.Rejected), p.Name)
+		usable := 0
 		for _, b := range p.Backends {
+			if b.Status == "up" {
+				usable++
+			}
 			labels := []string{p.Name, b.Address.String()}
 			s.flag(backendUp, b.Status == "up", labels...)
 			s.gauge(backendOpen, float64(b.Open), labels...)
@@ -159,5 +163,6 @@ func (c collector) collectProxies(s sender) {
 			s.count(backendSent, uint64(b.Sent), labels...)
 			s.count(backendReceived, uint64(b.Received), labels...)
 		}
+		s.gauge(listenerUsable, float64(usable), p.Name)
 	}
 }

@@ -199,6 +199,7 @@ var (
 	listenerOpen    = metric("proxy_connections", "Open connections of a listener.", "listener")
 	listenerTotal   = metric("proxy_connections_total", "Connections that a listener accepted.", "listener")
 	listenerRefused = metric("proxy_rejected_connections_total", "Connections that no backend took.", "listener")
+	listenerUsable  = metric("proxy_usable_backends", "Backends of a listener that get connections.", "listener")
 	backendUp       = metric("proxy_backend_up", "Whether a backend gets connections.", "listener", "backend")
 	backendOpen     = metric("proxy_backend_connections", "Open connections to a backend.", "listener", "backend")
 	backendTotal    = metric("proxy_backend_connections_total", "Connections opened to a backend.", "listener", "backend")

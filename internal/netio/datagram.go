@@ -58,12 +58,16 @@ func SetBuffers(conn *net.UDPConn, bytes int) {
 		return
 	}
 	raw.Control(func(fd uintptr) { // the socket works with smaller ones
-		for _, o := range [][2]int{{unix.SO_RCVBUFFORCE, unix.SO_RCVBUF}, {unix.SO_SNDBUFFORCE, unix.SO_SNDBUF}} {
-			if unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, o[0], bytes) != nil {
-				unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, o[1], bytes)
-			}
-		}
+		setBuffer(int(fd), unix.SO_RCVBUFFORCE, unix.SO_RCVBUF, bytes)
+		setBuffer(int(fd), unix.SO_SNDBUFFORCE, unix.SO_SNDBUF, bytes)
 	})
+}
+
+// setBuffer sets the size of a buffer with the option that only the real root may use, or else with the limited one.
+func setBuffer(fd, forced, limited, bytes int) {
+	if unix.SetsockoptInt(fd, unix.SOL_SOCKET, forced, bytes) != nil {
+		unix.SetsockoptInt(fd, unix.SOL_SOCKET, limited, bytes)
+	}
 }
 
 // MaxFiles returns how many files this process may have open.

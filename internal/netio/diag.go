@@ -35,17 +35,20 @@ func EndConnections(local []netip.Addr, deadline time.Time) (ended int, err erro
 		return 0, os.NewSyscallError("socket", err)
 	}
 	defer unix.Close(fd)
-	// Room for the responses to a whole batch: the kernel drops what does not fit.
-	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 4<<20); err != nil {
-		return 0, os.NewSyscallError("setsockopt", err)
+	// The kernel drops responses that do not fit. In a user namespace, it limits the buffer to net.core.rmem_max.
+	setBuffer(fd, unix.SO_RCVBUFFORCE, unix.SO_RCVBUF, 2<<20)
+	room, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF)
+	if err != nil {
+		return 0, os.NewSyscallError("getsockopt", err)
 	}
+	// Few calls: on a busy machine, the daemon may wait for the CPU after each. A response takes less than 4 KiB.
+	batch := max(1, room/4096)
 	filter := localFilter(local)
 	for begin := true; begin || time.Now().Before(deadline); {
 		found, err := listConnections(fd, filter)
 		if len(found) == 0 || err != nil {
 			return ended, err
 		}
-		const batch = 1000                                             // few calls: on a busy machine, the daemon may wait for the CPU after each
 		for len(found) > 0 && (begin || time.Now().Before(deadline)) { // a busy machine ends some, too
 			begin = false
 			n := min(batch, len(found))

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"os"
 	"syscall"
 	"testing"
 	"time"
@@ -95,5 +96,45 @@ func BenchmarkEndConnections(b *testing.B) {
 		if _, err := EndConnections([]netip.Addr{netip.MustParseAddr("127.0.77.1")}, time.Now().Add(time.Minute)); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+// In a user namespace, as in an unprivileged container, the socket has a small buffer. More connections end than it has
+// room for responses.
+func TestEndConnectionsInUserNamespace(t *testing.T) {
+	if os.Getenv("MURAKUMO_TEST_NAMESPACE") == "" {
+		needs.Root(t)
+		root := []syscall.SysProcIDMap{{Size: 1}}
+		cmd := needs.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+		cmd.Env = append(os.Environ(), "MURAKUMO_TEST_NAMESPACE=1")
+		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET, UidMappings: root, GidMappings: root}
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
+		}
+		return
+	}
+	if out, err := needs.Command(needs.Program(t, "ip", "iproute2"), "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	server, err := net.Listen("tcp", "127.0.77.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	const clients = 1000
+	for range clients {
+		c, err := net.Dial("tcp", server.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		accepted, err := server.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer accepted.Close()
+	}
+	if n, err := EndConnections([]netip.Addr{netip.MustParseAddr("127.0.77.1")}, time.Now().Add(time.Minute)); n != clients || err != nil {
+		t.Errorf("ended %d connections, %v", n, err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"debug/buildinfo"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -27,20 +28,15 @@ func module(kind, path, version string) component {
 	return component{kind, purl, path, version, purl}
 }
 
-func main() {
-	if len(os.Args) < 3 {
-		fmt.Fprintln(os.Stderr, "usage: sbom VERSION PROGRAM...")
-		os.Exit(2)
-	}
-	version, programs := os.Args[1], os.Args[2:]
+// components returns the modules in programs.
+func components(programs []string) ([]component, error) {
 	all := map[string]component{}
 	for _, path := range programs {
 		info, err := buildinfo.ReadFile(path)
 		if err != nil {
-			fmt.Fprintln(os.Stderr, "sbom:", err)
-			os.Exit(1)
+			return nil, err
 		}
-		std := module("library", "std", strings.TrimPrefix(info.GoVersion, "go"))
+		std := module("library", "stdlib", strings.TrimPrefix(info.GoVersion, "go")) // the name that OSV and Trivy match
 		all[std.Ref] = std
 		for _, m := range info.Deps {
 			if m.Replace != nil {
@@ -50,11 +46,20 @@ func main() {
 			all[c.Ref] = c
 		}
 	}
-	var list []component
-	for _, c := range all {
-		list = append(list, c)
+	return slices.SortedFunc(maps.Values(all), func(a, b component) int { return cmp.Compare(a.Ref, b.Ref) }), nil
+}
+
+func main() {
+	if len(os.Args) < 3 {
+		fmt.Fprintln(os.Stderr, "usage: sbom VERSION PROGRAM...")
+		os.Exit(2)
 	}
-	slices.SortFunc(list, func(a, b component) int { return cmp.Compare(a.Ref, b.Ref) })
+	version := os.Args[1]
+	list, err := components(os.Args[2:])
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "sbom:", err)
+		os.Exit(1)
+	}
 	out := json.NewEncoder(os.Stdout)
 	out.SetIndent("", "  ")
 	out.SetEscapeHTML(false)
