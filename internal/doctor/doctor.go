@@ -156,7 +156,7 @@ func Diagnose(nodes []Node, services []Service, port uint16) Diagnosis {
 			add(true, "Repair it: the duty cannot move to this host.", "%s: %s", a.Name, h)
 		}
 		for _, f := range a.Files {
-			add(true, "Correct it: the secret of the cluster and what the daemon runs depend on this file.", "%s: %s", a.Name, f)
+			add(true, "Correct it: secrets, and what the daemon runs or writes, depend on this file.", "%s: %s", a.Name, f)
 		}
 	}
 	examined(d.Nodes, func(string, string) report {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"murakumo/internal/check"
@@ -30,12 +31,26 @@ func FileProblems(cfg *config.Config) (problems []string) {
 			problems = append(problems, fmt.Sprintf("%s has a secret and is readable by others (mode %04o): chmod o-r %[1]s", path, info.Mode().Perm()))
 		}
 	}
-	for _, path := range []string{cfg.Log.Path, filepath.Join(cfg.WorkingDir, "lib", "murakumo")} {
-		if err := program.CheckPlace(path); err != nil && filepath.IsAbs(path) {
-			problems = append(problems, err.Error())
+	return append(problems, placeProblems(program.CheckPlace, cfg.Log.Path, filepath.Join(cfg.WorkingDir, "lib", "murakumo"))...)
+}
+
+// placeProblems returns what check finds about the paths that the daemon writes, or nothing if their disk hangs.
+func placeProblems(check func(string) error, paths ...string) []string {
+	found := asking.DoChan("places\n"+strings.Join(paths, "\n"), func() (any, error) {
+		var problems []string
+		for _, path := range paths {
+			if err := check(path); err != nil && filepath.IsAbs(path) {
+				problems = append(problems, err.Error())
+			}
 		}
+		return problems, nil
+	})
+	select {
+	case problems := <-found:
+		return problems.Val.([]string)
+	case <-time.After(writePatience):
+		return nil // mrkmctl --doctor reports a slow disk
 	}
-	return problems
 }
 
 // cloudPatience is how long a few requests to EC2 may take.

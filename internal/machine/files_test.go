@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"murakumo/internal/config"
 	"murakumo/internal/program"
@@ -51,6 +52,17 @@ func TestPlacesOfOthers(t *testing.T) {
 	if got, want := FileProblems(cfg), "chmod o-w "+dir; !slices.EqualFunc(got, []string{want, want}, strings.HasSuffix) {
 		t.Errorf("a folder of everybody: %q", got)
 	}
+}
+
+// The doctor has to report a disk that hangs, so it does not wait for one.
+func TestPlaceOnHangingDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		back := make(chan struct{})
+		defer close(back)
+		if got := placeProblems(func(string) error { <-back; return os.ErrPermission }, "/hangs"); got != nil {
+			t.Errorf("got %q", got)
+		}
+	})
 }
 
 // TestCloudProblems: the hook itself tests what it may do. This one has the answers of a role without a permission.

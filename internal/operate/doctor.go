@@ -109,7 +109,7 @@ func (c *Commands) measure(ctx context.Context) doctor.Report {
 	r.Settings = settings(cfg)
 	var measuring sync.WaitGroup
 	if !c.Simulated {
-		r.Files = machine.FileProblems(cfg)
+		measuring.Go(func() { r.Files = machine.FileProblems(cfg) })
 		measuring.Go(func() { r.Hooks = machine.HookProblems(ctx, cfg) })
 	}
 	measuring.Go(func() {

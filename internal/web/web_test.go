@@ -207,3 +207,21 @@ func TestRefusedClientsTakeNoConnection(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Everybody may read without a login, and no request can change anything.
+func TestOnlyReading(t *testing.T) {
+	s := newServer()
+	s.Node, s.Allow = nodeWith(t, self), func() []netip.Prefix { return nil }
+	h := s.Handler()
+	for _, path := range []string{"/", "/metrics", "/table", "/doctor", "/timeline"} {
+		for method, want := range map[string]int{"GET": 200, "POST": 405, "PUT": 405, "PATCH": 405, "DELETE": 405} {
+			r := httptest.NewRequest(method, path, nil)
+			r.Host = "server-01"
+			w := httptest.NewRecorder()
+			h.ServeHTTP(w, r)
+			if w.Code != want {
+				t.Errorf("%s %s: %d, want %d", method, path, w.Code, want)
+			}
+		}
+	}
+}

@@ -185,3 +185,26 @@ func TestDefectsHaveTests(t *testing.T) {
 		}
 	}
 }
+
+// TestPromisesHaveTests: each sentence in the list of SECURITY.md has a row in docs/contributing/defects.md, and each row a sentence.
+func TestPromisesHaveTests(t *testing.T) {
+	security, err := os.ReadFile("../../SECURITY.md")
+	page, err2 := os.ReadFile("../../docs/contributing/defects.md")
+	if err != nil || err2 != nil {
+		t.Fatal(err, err2)
+	}
+	_, list, _ := strings.Cut(string(security), "\n- ")
+	list = link.ReplaceAllStringFunc(list, func(l string) string { return l[1:strings.Index(l, "]")] })
+	sentences := strings.Split(strings.Join(strings.Fields(strings.ReplaceAll(list, "\n- ", " ")), " "), ". ")
+	for _, row := range regexp.MustCompile("(?m)^\\| (.+) … \\| `Test").FindAllStringSubmatch(string(page), -1) {
+		i := slices.IndexFunc(sentences, func(s string) bool { return strings.HasPrefix(s, row[1]) })
+		if i < 0 {
+			t.Errorf("no sentence of SECURITY.md begins with %q", row[1])
+			continue
+		}
+		sentences = slices.Delete(sentences, i, i+1)
+	}
+	for _, s := range sentences {
+		t.Errorf("docs/contributing/defects.md has no test for %q", s)
+	}
+}
