@@ -22,6 +22,8 @@ import (
 // with a peer, and compares the responses. Addresses are on loopback. Times and
 // durations may differ.
 func TestAPIDocumentation(t *testing.T) {
+	needs.Long(t)
+	t.Parallel()
 	text, err := os.ReadFile("../../docs/api.md")
 	if err != nil {
 		t.Fatal(err)

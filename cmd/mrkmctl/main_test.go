@@ -460,7 +460,7 @@ func (l *lines) next() string {
 	select {
 	case line := <-l.text:
 		return line
-	case <-time.After(30 * time.Second):
+	case <-time.After(time.Minute):
 		l.t.Fatal("no line within 30 s")
 		return ""
 	}

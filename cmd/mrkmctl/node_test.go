@@ -33,6 +33,7 @@ import (
 //	expand FILE                 replaces $VARIABLES in a file
 //	connect ADDRESS             opens a connection and closes it
 func TestNode(t *testing.T) {
+	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/node",
 		WorkdirRoot:         t.TempDir(),
@@ -124,12 +125,15 @@ type service struct {
 	l  net.Listener
 }
 
+// up may have to wait for its port: a program that another script starts has a copy of the old listener until its exec.
 func (s *service) up() error {
-	l, err := net.Listen("tcp", s.at)
-	if err == nil {
-		s.l, s.at = l, l.Addr().String()
-	}
-	return err
+	return needs.Poll(func() error {
+		l, err := net.Listen("tcp", s.at)
+		if err == nil {
+			s.l = l
+		}
+		return err
+	})
 }
 
 func (s *service) down() { s.l.Close() }

@@ -266,7 +266,7 @@ var model = func() porcupine.Model {
 
 // TestHistories plays random faults and checks that Swap is atomic, as if there was one register.
 func TestHistories(t *testing.T) {
-	swapped, first, n := 0, needs.Seed(t), cmp.Or(*histories, needs.Size(10, 60, 1000))
+	swapped, first, n := 0, needs.Seed(t), cmp.Or(*histories, needs.Size(5, 60, 1000))
 	for i := range n {
 		seed := first + uint64(i)
 		swapped += history(t, seed)

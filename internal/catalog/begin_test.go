@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+
+	"murakumo/internal/needs"
 )
 
 // ofMany returns a set of n random records: names with and without dots, names with several
@@ -46,7 +48,7 @@ func TestBegin(t *testing.T) {
 	}
 	for what, hash := range map[string]func(string) uint64{"maphash": nil, "few": name(60), "short": name(52)} {
 		t.Run(what, func(t *testing.T) {
-			rng := rand.New(rand.NewPCG(1, 2))
+			rng := rand.New(rand.NewPCG(needs.Seed(t), 2))
 			s := overWire(t, ofMany(rng, addr2, 1000))
 			first := func() *Catalog {
 				c := New(Options{Self: addr1})

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"runtime"
 	"testing"
+
+	"murakumo/internal/needs"
 )
 
 // filled returns a catalog with n records of this node and m records of a peer.
@@ -68,6 +70,7 @@ func allocated(n int, fn func()) uint64 {
 // TestOneChangeCostsWhatItTouches changes one of 100,000 records of one address. That copies a few
 // nodes of each index. A copy proportional to the table would take megabytes.
 func TestOneChangeCostsWhatItTouches(t *testing.T) {
+	needs.Long(t)
 	const budget = 16 << 10 // about three times the real cost
 	costs := func(n int) map[string]uint64 {
 		c := filled(t, n/2, n/2)
@@ -119,6 +122,7 @@ func TestOneChangeCostsWhatItTouches(t *testing.T) {
 
 // TestRecordsAreSmall limits the memory of a record with its address, in all indexes.
 func TestRecordsAreSmall(t *testing.T) {
+	needs.Long(t)
 	const n, budget = 50_000, 600 // bytes; the real size is about 480
 	c := New(Options{Self: addr1})
 	used := func() uint64 {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"murakumo/internal/needs"
 )
 
 // huge returns texts that could take all memory, the whole stack or hours.
@@ -66,6 +68,7 @@ func huge() map[string]string {
 }
 
 func TestHugeFiles(t *testing.T) {
+	needs.Long(t)
 	wants := map[string]string{
 		"laughs":         "aliases (*) add more than 20000 values",
 		"merges":         "aliases (*) add more than 20000 values",

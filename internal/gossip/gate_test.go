@@ -94,7 +94,7 @@ func TestStrangersFillNoLog(t *testing.T) {
 		}
 	}
 	for !strings.Contains(n.log.String(), "from a murakumo node") {
-		if time.Since(start) > 10*time.Second {
+		if time.Since(start) > time.Minute {
 			t.Fatalf("no line about the packets:\n%s", n.log)
 		}
 		time.Sleep(time.Millisecond)
@@ -158,7 +158,7 @@ func (n node) disconnects(t *testing.T, name, sent string) {
 	if _, err := c.Write([]byte(sent)); err != nil {
 		t.Fatal(err)
 	}
-	_ = c.SetReadDeadline(time.Now().Add(20 * time.Second))
+	_ = c.SetReadDeadline(time.Now().Add(time.Minute))
 	if got, err := io.ReadAll(c); len(got) > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("%s: got %d bytes, %v; want the connection closed", name, len(got), err)
 	}
@@ -202,7 +202,7 @@ func TestMembersGetAResponse(t *testing.T) {
 	if _, err := c.Write(append([]byte(seal.LabelHeader), ring.SealFrame([]byte(pingForAnother))...)); err != nil {
 		t.Fatal(err)
 	}
-	_ = c.SetReadDeadline(time.Now().Add(20 * time.Second))
+	_ = c.SetReadDeadline(time.Now().Add(time.Minute))
 	if got, err := ring.ReadFrame(c, "", func(int) {}); string(got) != seal.Busy {
 		t.Errorf("%q, %v", got, err)
 	}

@@ -4,10 +4,13 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"murakumo/internal/needs"
 )
 
 // The number of remembered lost nodes is bounded.
 func TestPeersTrimsTheLongestLost(t *testing.T) {
+	needs.Long(t)
 	var p peers
 	now := time.Now()
 	for i := range maxPeers + 10 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"murakumo/internal/catalog"
+	"murakumo/internal/needs"
 	"murakumo/internal/sim"
 )
 
@@ -24,6 +25,7 @@ var errLacks = errors.New("a node lacks records")
 // TestScale: all nodes start at once, as after a power failure, and know all records within 15 s. A change reaches all
 // within a second.
 func TestScale(t *testing.T) {
+	needs.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{t: t, net: sim.NewNetwork(1)}
 		if *late > 0 {

@@ -161,6 +161,7 @@ func TestChangeSpreads(t *testing.T) {
 // A set that does not fit a packet arrives on all nodes. Changing one record
 // sends that record, not the set.
 func TestLargeSet(t *testing.T) {
+	needs.Long(t)
 	service := func(i int) string { return fmt.Sprintf("service-%04d.%s", i, strings.Repeat("x", 60)) }
 	story(t, 10, func(t *testing.T, c *cluster) {
 		owner := c.all[0]
@@ -281,6 +282,7 @@ func TestTooManyRecords(t *testing.T) {
 // A small set comes with each exchange. One node refuses it because of its own limit, so its table always differs. It logs that
 // once, not with each exchange.
 func TestOtherLimitIsLoggedOnce(t *testing.T) {
+	needs.Long(t)
 	storyWith(t, 5, func(cfg *gossip.Config) {
 		if cfg.Self == address(1) {
 			cfg.MaxRecords = 5
@@ -299,6 +301,7 @@ func TestOtherLimitIsLoggedOnce(t *testing.T) {
 // With 20 % packet loss no node is lost. Changes still spread; the exchange
 // delivers the few that gossip loses.
 func TestLossyNetwork(t *testing.T) {
+	needs.Long(t)
 	story(t, 5, func(t *testing.T, c *cluster) {
 		c.net.SetLoss(0.2)
 		slow := 0

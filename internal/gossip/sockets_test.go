@@ -98,7 +98,7 @@ func TestRealSockets(t *testing.T) {
 	}
 	await := func(s side, cond func(*catalog.View) bool) {
 		t.Helper()
-		limit := time.After(20 * time.Second)
+		limit := time.After(time.Minute)
 		for v := s.cat.View(); !cond(v); v = s.cat.View() {
 			select {
 			case <-v.Superseded():

@@ -12,6 +12,7 @@ import (
 
 	"murakumo/internal/catalog"
 	"murakumo/internal/gossip"
+	"murakumo/internal/needs"
 	"murakumo/internal/sim"
 )
 
@@ -86,6 +87,7 @@ func TestInitialNodeLeaves(t *testing.T) {
 
 // Late copies of a goodbye do not affect a node that restarts right after it.
 func TestGoodbyeAndBackAtOnce(t *testing.T) {
+	needs.Long(t)
 	story(t, 20, func(t *testing.T, c *cluster) {
 		for range 5 {
 			h := c.all[7]

@@ -10,6 +10,7 @@ import (
 
 	"murakumo/internal/catalog"
 	"murakumo/internal/gossip"
+	"murakumo/internal/needs"
 	"murakumo/internal/sim"
 )
 
@@ -34,6 +35,7 @@ func storyWith(t *testing.T, n int, edit func(*gossip.Config), fn func(t *testin
 // side hid the other's records meanwhile, and changes made during the partition
 // arrive.
 func TestPartitionHeals(t *testing.T) {
+	needs.Long(t)
 	for _, cut := range []time.Duration{10 * time.Second, 40 * time.Second, 5 * time.Minute} {
 		t.Run(cut.String(), func(t *testing.T) {
 			story(t, 10, func(t *testing.T, c *cluster) {

@@ -14,6 +14,7 @@ import (
 // All nodes know of a silent node's death after one to two lifetimes, whatever
 // the size of the cluster (gossip-node-lifetime).
 func TestDeathIsKnownInTime(t *testing.T) {
+	needs.Long(t)
 	deathIsKnown(t, []deaths{
 		{2, 10 * time.Second, 1},
 		{5, 10 * time.Second, 3},

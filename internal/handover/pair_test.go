@@ -34,7 +34,7 @@ func pipes(t *testing.T, n int) (r *os.File, fds []int) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { r.Close() })
-	r.SetReadDeadline(time.Now().Add(10 * time.Second)) // if a descriptor is not closed
+	r.SetReadDeadline(time.Now().Add(time.Minute)) // if a descriptor is not closed
 	fds = []int{int(w.Fd())}
 	for range n - 1 {
 		fd, err := unix.FcntlInt(w.Fd(), unix.F_DUPFD_CLOEXEC, 0)

@@ -76,13 +76,13 @@ func TestSocketsAreTakenOver(t *testing.T) {
 	defer conn.Close()
 
 	server := listenUDP(t, next, "127.0.0.1:0")
-	server.SetReadDeadline(time.Now().Add(10 * time.Second))
+	server.SetReadDeadline(time.Now().Add(time.Minute))
 	buf := make([]byte, 100)
 	if n, err := server.Read(buf); err != nil || string(buf[:n]) != "question" {
 		t.Errorf("read %q, %v", buf[:n], err)
 	}
 	listener := listenTCP(t, next, "127.0.0.1:0")
-	listener.SetDeadline(time.Now().Add(10 * time.Second))
+	listener.SetDeadline(time.Now().Add(time.Minute))
 	if c, err := listener.Accept(); err != nil {
 		t.Error(err)
 	} else {

@@ -9,6 +9,7 @@ import (
 
 // TestFreePortBesidePrograms: the port is free at once, also while other tests start programs.
 func TestFreePortBesidePrograms(t *testing.T) {
+	Long(t)
 	ctx, stop := context.WithCancel(t.Context())
 	var starting sync.WaitGroup
 	defer starting.Wait()

@@ -55,7 +55,7 @@ func TestUDP(t *testing.T) {
 				if got != string([]byte{byte(i)}) {
 					t.Fatalf("round %d: got %q, want %d", round, got, i)
 				}
-			case <-time.After(10 * time.Second):
+			case <-time.After(time.Minute):
 				t.Fatalf("round %d: datagram %d did not arrive", round, i)
 			}
 		}

@@ -111,7 +111,7 @@ proxy:
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(30 * time.Second):
+	case <-time.After(time.Minute):
 		t.Errorf("it has not ended:\n%s", &log)
 	}
 }

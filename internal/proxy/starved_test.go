@@ -29,7 +29,7 @@ func TestStarved(t *testing.T) {
 		starved(t, netip.MustParseAddrPort(backend))
 		return
 	}
-	t.Parallel()
+	// Not in parallel: until its exec, the new process has the listeners that other tests close and open again.
 	testStarved(t)
 }
 

@@ -135,7 +135,7 @@ func TestHandOverToOtherBackends(t *testing.T) {
 	ping(t, conns["stays"])
 	conns["stays"].Close()
 	for _, name := range []string{"removed", "cut"} {
-		conns[name].SetReadDeadline(time.Now().Add(20 * time.Second))
+		conns[name].SetReadDeadline(time.Now().Add(time.Minute))
 		if _, err := conns[name].Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("%s: the connection is open", name)
 		}

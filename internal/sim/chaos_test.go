@@ -24,8 +24,9 @@ var runs = flag.Int("runs", 0, "how many clusters TestDutyChaos and TestOutages 
 // TestDutyChaos runs clusters through random faults. Afterwards exactly one node is active, and it stays so as long as
 // nothing happens to it. An exclusive alias never has two. `go test -run TestDutyChaos -runs 1000` runs more clusters.
 func TestDutyChaos(t *testing.T) {
+	needs.Long(t)
 	first := needs.Seed(t)
-	for i := range cmp.Or(*runs, needs.Size(1, 5, 50)) {
+	for i := range cmp.Or(*runs, needs.Size(5, 5, 50)) {
 		seed := first + uint64(i)
 		c := chaos{random: rand.New(rand.NewPCG(seed, 0)), removed: map[*sim.Host]bool{}}
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { synctest.Test(t, c.run) })

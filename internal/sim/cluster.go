@@ -22,6 +22,7 @@ import (
 	"murakumo/internal/hook"
 	"murakumo/internal/journal"
 	"murakumo/internal/lease"
+	"murakumo/internal/needs"
 	"murakumo/internal/node"
 	"murakumo/internal/vip"
 )
@@ -155,7 +156,7 @@ const hookTakes = 700 * time.Millisecond
 
 // NewCluster returns a cluster of n hosts, from 10.0.0.1. None of them is running yet.
 func NewCluster(t *testing.T, n int) *Cluster {
-	c := &Cluster{Net: NewNetwork(uint64(n)), t: t, started: time.Now()}
+	c := &Cluster{Net: NewNetwork(needs.Seed(t)), t: t, started: time.Now()}
 	for i := range n {
 		addr := netip.AddrFrom4([4]byte{10, 0, byte((i + 1) >> 8), byte(i + 1)})
 		if i < 3 {

@@ -19,6 +19,6 @@
 //     lost SYN. An open connection stalls and continues after the cut, if its deadlines allow that.
 //   - A crash is a host without power: dials hang, connections stall. A shutdown is a process that ended on a
 //     running host: dials are refused, connections end.
-//   - Runs are not deterministic, because memberlist chooses peers at random. Tests check limits and outcomes, not
-//     traces.
+//   - A Cluster draws its delays and losses from needs.Seed. Runs still differ: memberlist chooses peers at random,
+//     and goroutines that wake at the same instant run in any order. Tests check limits and outcomes, not traces.
 package sim

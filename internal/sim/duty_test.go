@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/control"
 	"murakumo/internal/doctor"
+	"murakumo/internal/needs"
 	"murakumo/internal/sim"
 )
 
@@ -57,7 +58,7 @@ func oneActiveOf(t *testing.T, hosts int, change func(*sim.Cluster), f func(t *t
 		time.Sleep(5 * time.Second)
 		end := f(t, c)
 		c.Within(10*time.Second, "one host is active", func() string { return c.Acts(end) })
-		c.Holds(20*time.Second, "and stays so", func() string { return c.Acts(end) })
+		c.Holds(needs.Size[time.Duration](4, 20, 20)*time.Second, "and stays so", func() string { return c.Acts(end) })
 		synctest.Wait()
 	})
 }
@@ -111,6 +112,7 @@ func TestDutyServiceDies(t *testing.T) {
 // TestDutyServiceFlaps: a service that is up for 3 s and down for 3 s moves the VIP once. With preempt, the master gets the
 // duty back after it has been healthy for that time.
 func TestDutyServiceFlaps(t *testing.T) {
+	needs.Long(t)
 	for _, preempt := range []time.Duration{0, 10 * time.Second} {
 		oneActiveWith(t, func(c *sim.Cluster) {
 			for _, h := range c.Hosts {

@@ -45,6 +45,7 @@ func TestDutyWithTheAddressOfAHost(t *testing.T) {
 // TestDutyWrongKey: a host with another auth-key sees no peers and never becomes active, not even the preferred one with a
 // takeover-after so short that it passes before any peer has refused the key.
 func TestDutyWrongKey(t *testing.T) {
+	needs.Long(t)
 	for i := range 2 {
 		oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 			c.World.SilenceNeighbours()

@@ -42,6 +42,7 @@ func TestDutyPartition(t *testing.T) {
 // TestDutyPartitionLeavesOneLink: after a partition, however long, the two active hosts still do not reach each other. The third one
 // passes on what they publish, so one of them releases the duty. The other one keeps it.
 func TestDutyPartitionLeavesOneLink(t *testing.T) {
+	needs.Long(t)
 	for _, lasts := range []time.Duration{4 * time.Second, 12 * time.Second, time.Minute} {
 		t.Run(lasts.String(), func(t *testing.T) {
 			oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
@@ -67,6 +68,7 @@ func TestDutyPartitionLeavesOneLink(t *testing.T) {
 // TestDutyLinkDown: a host whose link was down does not take the duty, or take it back, when the link returns, although it
 // has the best priority. If all links were down, as when the switch restarts, nothing moves.
 func TestDutyLinkDown(t *testing.T) {
+	needs.Long(t)
 	for name, tt := range map[string]struct {
 		active int   // the host that is active before
 		down   []int // the hosts whose link goes down
@@ -177,10 +179,11 @@ func TestDutyMastersMeetLate(t *testing.T) {
 // TestDutyPacketLoss: every tenth packet is lost, or the active node is silent for 2.5 s, as when its daemon is stopped. The
 // VIP does not move.
 func TestDutyPacketLoss(t *testing.T) {
+	needs.Long(t)
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		start := time.Now()
 		c.Net.SetLoss(0.1)
-		time.Sleep(needs.Size(time.Minute, 10*time.Minute, 30*time.Minute))
+		time.Sleep(needs.Size[time.Duration](10, 10, 30) * time.Minute)
 		c.Net.SetLoss(0)
 		for range 20 {
 			time.Sleep(4430 * time.Millisecond) // not a multiple of the time between heartbeats
@@ -231,6 +234,7 @@ func TestDutyOneWay(t *testing.T) {
 // TestDutyBlockedPort: the port of a switch passes nothing for a while after a host has started (spanning tree). The host with the best
 // priority does not take the duty from the one that serves. Even if it takes so long that the host acts alone, the other one stays.
 func TestDutyBlockedPort(t *testing.T) {
+	needs.Long(t)
 	for _, blocked := range []time.Duration{30 * time.Second, 3 * time.Minute} {
 		t.Run(blocked.String(), func(t *testing.T) {
 			oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {

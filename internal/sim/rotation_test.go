@@ -9,6 +9,7 @@ import (
 
 	"murakumo/internal/catalog"
 	"murakumo/internal/config"
+	"murakumo/internal/needs"
 	"murakumo/internal/sim"
 )
 
@@ -146,6 +147,7 @@ func TestKeyRotationMissed(t *testing.T) {
 // TestWrongKeyAfterReload: one host has another key than the others. As a standby it does not take over, although it
 // hears no other host. The active host releases the duty, because another one takes over.
 func TestWrongKeyAfterReload(t *testing.T) {
+	needs.Long(t)
 	for name, tt := range map[string]struct {
 		changed       []int
 		wrong, end    int

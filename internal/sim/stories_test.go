@@ -36,7 +36,7 @@ func storyOf(t *testing.T, size int, f func(c *sim.Cluster) (end *sim.Host)) {
 		c.World.ForgetMoves()
 		end := f(c)
 		c.Within(settling, "the cluster becomes stable", func() string { return c.Settled(end) })
-		c.Holds(15*time.Second, "and stays stable", func() string { return c.Settled(end) })
+		c.Holds(needs.Size[time.Duration](4, 15, 15)*time.Second, "and stays stable", func() string { return c.Settled(end) })
 		synctest.Wait()
 	})
 }
@@ -65,6 +65,7 @@ func TestServiceFails(t *testing.T) {
 // TestSlowDisk: a failing disk is a common reason why a service fails. Even if each write takes 40 s on
 // every host, the duty moves as fast as with good disks.
 func TestSlowDisk(t *testing.T) {
+	needs.Long(t)
 	story(t, func(c *sim.Cluster) *sim.Host {
 		master, secondary := c.Hosts[0], c.Hosts[1]
 		for _, h := range c.Hosts {

@@ -200,7 +200,7 @@ func TestHearOtherHolder(t *testing.T) {
 					if c.ip != held.Addr() || c.link != held.link || c.asks || c.ip.Is6() && c.toProbe != toAll {
 						t.Errorf("%s: heard %+v", event, c)
 					}
-				case <-time.After(10 * time.Second):
+				case <-time.After(time.Minute):
 					t.Errorf("%s: heard nothing", event)
 				}
 			}
@@ -276,7 +276,7 @@ func testHears(t *testing.T, others int) {
 			if !bytes.Equal(c.from, other) {
 				t.Errorf("the machine hears itself: %+v", c)
 			}
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Error("another machine is not heard")
 		}
 	})

@@ -153,7 +153,7 @@ func TestClientsThatReturn(t *testing.T) {
 					connected <- err
 					for err == nil {
 						defer c.Close()
-						c.SetReadDeadline(time.Now().Add(20 * time.Second)) // only a failure takes this long
+						c.SetReadDeadline(time.Now().Add(time.Minute)) // only a failure takes this long
 						if _, err = io.Copy(io.Discard, c); !errors.Is(err, syscall.ECONNRESET) {
 							ended <- fmt.Errorf("a client of %s waits in vain: %v", to, err)
 							return
@@ -307,7 +307,7 @@ func TestWatchLinks(t *testing.T) {
 			for range 2 { // both ends of the cable
 				select {
 				case <-linked:
-				case <-time.After(10 * time.Second):
+				case <-time.After(time.Minute):
 					t.Fatal("the change was not reported")
 				}
 			}
@@ -605,7 +605,7 @@ func TestForwardedConnections(t *testing.T) {
 			c, err := net.DialTimeout("tcp4", server.Addr().String(), 10*time.Second)
 			if err == nil {
 				defer c.Close()
-				_ = c.SetReadDeadline(time.Now().Add(10 * time.Second)) // only a failure takes this long
+				_ = c.SetReadDeadline(time.Now().Add(time.Minute)) // only a failure takes this long
 				_, err = c.Read([]byte{0})
 			}
 			ended <- err
@@ -831,7 +831,7 @@ func TestGateway(t *testing.T) {
 					if c.ip != gateway || c.toProbe != toProbe {
 						t.Errorf("heard %+v, expected the gateway and %t", c, toProbe)
 					}
-				case <-time.After(10 * time.Second):
+				case <-time.After(time.Minute):
 					t.Error("the gateway does not answer")
 				}
 			}

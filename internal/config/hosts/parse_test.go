@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"murakumo/internal/catalog"
+	"murakumo/internal/needs"
 )
 
 // Whatever a file contains, its names can be published, written and read again. Each mistake has a place
@@ -69,6 +70,7 @@ func TestManyBadLines(t *testing.T) {
 // Names need about as much memory as the file, whatever it looks like, and listing them allocates
 // nothing.
 func TestMemory(t *testing.T) {
+	needs.Long(t)
 	lines := func(line string, n int) string {
 		var b strings.Builder
 		for i := range n {

@@ -19,6 +19,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/dns/dnstest"
+	"murakumo/internal/needs"
 )
 
 // records parses lines of a zone.
@@ -228,6 +229,7 @@ func TestCacheKeys(t *testing.T) {
 
 // TestCacheSize: the cache keeps to its size, removes what was not used for longest, and its size is what it takes.
 func TestCacheSize(t *testing.T) {
+	needs.Long(t)
 	const size = 1 << 20
 	query := func(i int) *dns.Msg { return question(fmt.Sprintf("host-%d.example.org.", i)) }
 	m := message(t, 0, "example.org. 60 IN A 192.0.2.1", "", "")

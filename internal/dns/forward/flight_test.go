@@ -14,6 +14,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/dns/dnstest"
+	"murakumo/internal/needs"
 )
 
 func TestOrder(t *testing.T) {
@@ -404,6 +405,7 @@ func TestKnownQueriesAreLimited(t *testing.T) {
 // TestDeadQueriesLeaveRoom: while clients, or many forged addresses, send 7,000 queries a second that no
 // upstream answers, other queries are still answered.
 func TestDeadQueriesLeaveRoom(t *testing.T) {
+	needs.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		answers := after(100*time.Millisecond, responds(dns.RcodeSuccess))
 		recursive := func(q *dns.Msg, respond func(*dns.Msg)) error {

@@ -36,7 +36,7 @@ func TestManyForgedResponses(t *testing.T) {
 		dnstest.AnswerA(w, r, "192.0.2.1")
 	}))...)
 	addr := s.start(t)
-	rng := rand.New(rand.NewPCG(1, 2))
+	rng := rand.New(rand.NewPCG(needs.Seed(t), 2))
 	pool := s.routes.fallback.upstreams[0].udp
 	for i := range queries {
 		c := dnstest.Dial(t, "udp", addr)
@@ -85,7 +85,7 @@ func (p *pool) openIDs() map[*socket]uint16 {
 // TestForgedCase: an attacker who knows everything but the case of letters has to guess that.
 func TestForgedCase(t *testing.T) {
 	key := keyOf(question("a-name-with-more-letters-than-anybody-guesses.example.org."))
-	rng := rand.New(rand.NewPCG(3, 4))
+	rng := rand.New(rand.NewPCG(needs.Seed(t), 4))
 	spelled := randomSpelling(key.name(), rng.Uint64())
 	sent := appendQuery(nil, key, spelled, false)
 	open := newPending(attemptRef{}, sent, 0)
@@ -94,7 +94,7 @@ func TestForgedCase(t *testing.T) {
 	if open.compare(raw) != matching {
 		t.Fatal("the true response is ignored")
 	}
-	for range 1_000_000 {
+	for range needs.Size(10_000, 100_000, 1_000_000) {
 		guess := randomSpelling(key.name(), rng.Uint64())
 		if guess == spelled {
 			continue

@@ -13,6 +13,7 @@ import (
 	"murakumo/internal/catalog"
 	"murakumo/internal/config"
 	"murakumo/internal/dns/dnstest"
+	"murakumo/internal/needs"
 )
 
 // TestForwardBySuffix: a query goes to the upstreams of the longest suffix that matches its name, and to no others.
@@ -120,7 +121,7 @@ func TestCacheNeedsRecursion(t *testing.T) {
 	}
 }
 
-// TestLocalDuringFlood: 20,000 queries go to silent upstreams. Each query for a name in the table is answered
+// TestLocalDuringFlood: thousands of queries go to silent upstreams. Each query for a name in the table is answered
 // meanwhile.
 func TestLocalDuringFlood(t *testing.T) {
 	silent := func() netip.AddrPort {
@@ -140,7 +141,7 @@ func TestLocalDuringFlood(t *testing.T) {
 		}
 	}()
 	defer flood.SetReadDeadline(time.Unix(1, 0))
-	for i := range 20_000 {
+	for i := range needs.Size(5000, 20_000, 20_000) {
 		dnstest.Send(t, flood, dnstest.Question(fmt.Sprintf("host-%d.example.", i), dns.TypeA))
 		if i%20 != 0 {
 			continue

@@ -11,6 +11,7 @@ import (
 	"murakumo/internal/catalog"
 	"murakumo/internal/config"
 	"murakumo/internal/dns/dnstest"
+	"murakumo/internal/needs"
 )
 
 // TestSimpleForward: for a query that must be forwarded, simpleResponder prepares the same as handle. It forwards no query
@@ -25,7 +26,7 @@ func TestSimpleForward(t *testing.T) {
 		s.view = func() *catalog.View { return view }
 		w := newSimple(s)
 		buf := make([]byte, readSize)
-		rng := rand.New(rand.NewPCG(5, 6))
+		rng := rand.New(rand.NewPCG(needs.Seed(t), 6))
 		names := []string{
 			"example.org.", "WWW.Example.org.", "ext.", "ext.corp.example.", "db.", "web.corp.example.", "none.corp.example.", "corp.example.", "a.", "_sip._tcp.example.org.",
 			"_web._tcp.corp.example.", "1.0.0.10.in-addr.arpa.", "9.9.9.9.in-addr.arpa.", "9.9.9.in-addr.arpa.", "x.arpa.", "dead.corp.example.", "in-addr.arpa.",

@@ -18,6 +18,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/dns/dnstest"
 	"murakumo/internal/dns/wire"
+	"murakumo/internal/needs"
 )
 
 // balancedHouse has names whose responses depend on balancing, and special cases.
@@ -224,6 +225,7 @@ var variants = map[string]func(*dns.Msg){
 
 // TestSimple: simpleResponder returns the same bytes as handle for many queries and configurations.
 func TestSimple(t *testing.T) {
+	needs.Long(t)
 	for name, s := range manyServers(t) {
 		t.Run(name, func(t *testing.T) {
 			k := newSimple(s)

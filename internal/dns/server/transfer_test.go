@@ -15,6 +15,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/dns/dnstest"
 	"murakumo/internal/logtest"
+	"murakumo/internal/needs"
 )
 
 // everyClient is every client.
@@ -317,6 +318,7 @@ func TestTransferChanges(t *testing.T) {
 
 // TestNotify: secondary servers get a NOTIFY after a change of the table or of the configuration, over real sockets.
 func TestNotify(t *testing.T) {
+	needs.Long(t)
 	notes := make(chan *dns.Msg, 100)
 	second := func(host string, spoil func(m, r *dns.Msg) *dns.Msg) netip.AddrPort {
 		return dnstest.Serve(t, netip.MustParseAddr(host), dns.HandlerFunc(func(w dns.ResponseWriter, m *dns.Msg) {

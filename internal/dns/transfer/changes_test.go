@@ -16,6 +16,7 @@ import (
 	"murakumo/internal/config"
 	local "murakumo/internal/dns"
 	"murakumo/internal/dns/dnstest"
+	"murakumo/internal/needs"
 )
 
 // zoneText returns the records of a zone without its SOA, sorted.
@@ -57,6 +58,7 @@ func apply(t *testing.T, zone []string, changes []dns.RR, from, to uint32) []str
 
 // TestChanges changes a table at random. The changes that are sent must lead from the old zone to the new one.
 func TestChanges(t *testing.T) {
+	needs.Long(t)
 	for _, tt := range []struct {
 		name  string
 		rules local.Rules
@@ -67,7 +69,7 @@ func TestChanges(t *testing.T) {
 		{"fail open", local.Rules{DNS: config.DNS{Domain: dnstest.Domain, WhenEmpty: []config.WhenEmpty{{Destination: regexp.MustCompile(""), Answer: config.FailOpen}}}}, 100},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			rng := rand.New(rand.NewPCG(7, 7))
+			rng := rand.New(rand.NewPCG(needs.Seed(t), 7))
 			rules := &tt.rules
 			nodes := make([]*catalog.Catalog, 4)
 			for i := range nodes {
