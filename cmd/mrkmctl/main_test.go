@@ -461,7 +461,7 @@ func (l *lines) next() string {
 	case line := <-l.text:
 		return line
 	case <-time.After(time.Minute):
-		l.t.Fatal("no line within 30 s")
+		l.t.Fatal("no line within a minute")
 		return ""
 	}
 }

@@ -1,46 +1,29 @@
 package server
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/miekg/dns"
-	"golang.org/x/sys/unix"
 
 	"murakumo/internal/config"
 	"murakumo/internal/dns/dnstest"
 	"murakumo/internal/needs"
 )
 
-// insideNetwork is set in a process that has a network of its own.
-const insideNetwork = "MURAKUMO_TEST_NETWORK"
-
 // inNetwork runs the rest of a test in a process with a network namespace of its own, where the loopback interface is
 // up. It reports whether this is that process.
 func inNetwork(t *testing.T) bool {
 	t.Helper()
-	if os.Getenv(insideNetwork) != "" {
-		ip(t, "link set lo up")
-		return true
+	if !needs.OwnNetwork(t) {
+		return false
 	}
-	cmd := needs.Command(os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v")
-	cmd.Env = append(os.Environ(), insideNetwork+"=1")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	out, err := cmd.CombinedOutput()
-	if errors.Is(err, unix.EPERM) {
-		needs.Missing(t, "cannot create a network namespace; the test needs root")
-	}
-	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
-		t.Errorf("%v\n%s", err, out)
-	}
-	return false
+	ip(t, "link set lo up")
+	return true
 }
 
 func ip(t *testing.T, args string) string {
