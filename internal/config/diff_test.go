@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"murakumo/internal/check/expr"
+	"murakumo/internal/needs"
 )
 
 // other returns values that differ from v in one field or entry each. It marks the fields of structs that
@@ -115,6 +116,7 @@ func keyOf(field string, now, next *Config) string {
 // Diff finds a change of any field. A running daemon applies it or keeps its value, as the row of the key
 // requires.
 func TestEveryDifference(t *testing.T) {
+	needs.Long(t)
 	now := inForce(t)
 	// A check has a script or a command, and those of the sample have a script.
 	by := now.HealthChecks[slices.IndexFunc(now.HealthChecks, func(h HealthCheck) bool { return !h.inAlias })]

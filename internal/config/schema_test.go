@@ -11,6 +11,8 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/rogpeppe/go-internal/txtar"
 	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"murakumo/internal/needs"
 )
 
 // asJSON converts a value to the types that JSON has.
@@ -114,6 +116,7 @@ func files(t *testing.T) map[string]string {
 
 // An editor never marks a file that the daemon accepts.
 func TestSchemaAcceptsWhatLoads(t *testing.T) {
+	needs.Long(t)
 	s := compiled(t, asJSON(t, json.RawMessage(Schema())))
 	loaded := 0
 	for name, file := range files(t) {

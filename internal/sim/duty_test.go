@@ -202,6 +202,7 @@ func TestDutyShorterTakeover(t *testing.T) {
 // TestDutyMasters: all hosts have the same file, so each is a master. The one with the lowest address is active, also after
 // a partition in which others were.
 func TestDutyMasters(t *testing.T) {
+	needs.Long(t)
 	oneActiveWith(t, func(c *sim.Cluster) {
 		c.Hosts[0].Slow(time.Second) // its first check still runs when those of the others have ended
 		for _, h := range c.Hosts {
@@ -254,6 +255,7 @@ func TestDutyDaemonIsGone(t *testing.T) {
 // TestDutyRenamed: an alias gets another name on one host after the other. The virtual IP is never on two hosts, although
 // both names have an active node.
 func TestDutyRenamed(t *testing.T) {
+	needs.Long(t)
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		rename := func(h *sim.Host, name string) {
 			h.Edit(func(cfg *config.Config) {
@@ -489,6 +491,7 @@ func TestDutyBesideOlderForm(t *testing.T) {
 // TestDutyFromOlderForm: the files change from activity-check to the alias, one host after the other. The active
 // node keeps the duty, and no hook runs.
 func TestDutyFromOlderForm(t *testing.T) {
+	needs.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		c.Start()

@@ -17,6 +17,7 @@ import (
 // TestDutyWithTheAddressOfAHost: after a reload, the virtual IP in all files is the address of another host. That host keeps it,
 // and the active node keeps the virtual IP of before.
 func TestDutyWithTheAddressOfAHost(t *testing.T) {
+	needs.Long(t)
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		start := time.Now()
 		set := func(vip netip.Prefix) {
@@ -69,6 +70,7 @@ func TestDutyWrongKey(t *testing.T) {
 // TestDutyDiesBesideWrongKey: one of three hosts has another auth-key. When the active host dies, the remaining one takes
 // over, although the only host that responds refuses its key.
 func TestDutyDiesBesideWrongKey(t *testing.T) {
+	needs.Long(t)
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		stranger := c.Hosts[2]
 		stranger.Shutdown()
@@ -113,6 +115,7 @@ func TestDutyPartitionAndWrongKey(t *testing.T) {
 // TestDutyWrongKeyAfterRestart: the active host gets another auth-key and is restarted. It kept its duty, and releases it
 // before another host takes over.
 func TestDutyWrongKeyAfterRestart(t *testing.T) {
+	needs.Long(t)
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		stranger, start := c.Hosts[0], time.Now()
 		stranger.Edit(useAnotherKey)
@@ -131,6 +134,7 @@ func TestDutyWrongKeyAfterRestart(t *testing.T) {
 // TestWrongKeyInTheOlderForm: with activity-check, too, a host with another auth-key never acts. If it was active, it
 // runs on-inactivate.
 func TestWrongKeyInTheOlderForm(t *testing.T) {
+	needs.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		for _, h := range c.Hosts {
@@ -181,6 +185,7 @@ func TestDutyForeignAddress(t *testing.T) {
 // TestDutyLosesAddress: the address of the active host is taken from its machine, which stays on the same network. Another
 // host takes over, and only that one has the VIP, also when the address is back.
 func TestDutyLosesAddress(t *testing.T) {
+	needs.Long(t)
 	for _, outage := range []time.Duration{time.Second, time.Minute} {
 		t.Run(outage.String(), func(t *testing.T) {
 			oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
@@ -202,6 +207,7 @@ func TestDutyLosesAddress(t *testing.T) {
 // TestTwoHostsWithOneName: the master has the name of another host, which started first. It never acts, in either form
 // of the file, and the next host does.
 func TestTwoHostsWithOneName(t *testing.T) {
+	needs.Long(t)
 	for _, older := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := sim.NewCluster(t, 3)

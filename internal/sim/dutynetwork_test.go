@@ -111,6 +111,7 @@ func TestDutyLinkDown(t *testing.T) {
 // TestDutyVIPLinkDown: the hosts hear each other, but the link of the VIP is down on the active one. Another host takes over
 // and stays active. If a switch restarts, nothing moves.
 func TestDutyVIPLinkDown(t *testing.T) {
+	needs.Long(t)
 	for name, hosts := range map[string]int{"active": 1, "switch": 3} {
 		t.Run(name, func(t *testing.T) {
 			oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
@@ -138,6 +139,7 @@ func TestDutyVIPLinkDown(t *testing.T) {
 // TestDutyLateNetwork: the network of a host works some time after its daemon has started, because DHCP or a switch port is
 // slow. The active node stays active, although that host has a better priority.
 func TestDutyLateNetwork(t *testing.T) {
+	needs.Long(t)
 	for _, late := range []time.Duration{2 * time.Second, 4 * time.Second, 9 * time.Second} {
 		t.Run(late.String(), func(t *testing.T) {
 			oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {

@@ -11,6 +11,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/control"
+	"murakumo/internal/needs"
 	"murakumo/internal/sim"
 )
 
@@ -32,6 +33,7 @@ func order(t *testing.T, h *sim.Host, o control.Order) string {
 
 // TestDrain: a host gives up its duty without an outage and takes none, also after a restart, until the time is over.
 func TestDrain(t *testing.T) {
+	needs.Long(t)
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		h, start := c.Hosts[0], time.Now()
 		o := control.Order{Action: "drain", Seconds: 600, Reason: "kernel update", DryRun: true}

@@ -107,6 +107,7 @@ func TestKeyRotation(t *testing.T) {
 // TestKeyRotationMissed: a host without the new key is alone, and its log says why. It returns as soon as it has the
 // key.
 func TestKeyRotationMissed(t *testing.T) {
+	needs.Long(t)
 	three(t, func(t *testing.T, c *sim.Cluster) {
 		missed := c.Hosts[2]
 		for _, keys := range [][]string{{oldKey, newKey}, {newKey, oldKey}, {newKey}} {

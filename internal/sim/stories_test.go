@@ -104,6 +104,7 @@ func TestCrash(t *testing.T) {
 // TestBothDown: the master crashes, then the secondary that took over. When both return, the master runs its hook
 // first.
 func TestBothDown(t *testing.T) {
+	needs.Long(t)
 	story(t, func(c *sim.Cluster) *sim.Host {
 		master, secondary := c.Hosts[0], c.Hosts[1]
 		master.Kill()
@@ -218,6 +219,7 @@ func TestLargeCluster(t *testing.T) {
 
 // TestDeaf: the master receives nothing for a while. Its own packets arrive.
 func TestDeaf(t *testing.T) {
+	needs.Long(t)
 	story(t, func(c *sim.Cluster) *sim.Host {
 		heal := c.Net.Cut(sim.Deaf(c.Hosts[0].Addr))
 		time.Sleep(40 * time.Second)
@@ -229,6 +231,7 @@ func TestDeaf(t *testing.T) {
 
 // TestDeletedDuringPartition: records that were deleted during a partition do not come back from the other side.
 func TestDeletedDuringPartition(t *testing.T) {
+	needs.Long(t)
 	story(t, func(c *sim.Cluster) *sim.Host {
 		near := c.Hosts[0]
 		add(t, near, "kept")

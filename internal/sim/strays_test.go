@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/catalog"
 	"murakumo/internal/config"
 	"murakumo/internal/control"
+	"murakumo/internal/needs"
 	"murakumo/internal/sim"
 )
 
@@ -37,6 +38,7 @@ func leadsTo(c *sim.Cluster, name string, want netip.Addr) string {
 // TestOrdinaryNameBesideVIP: one line in the file of another host, a better master without any hook, names the alias of
 // the virtual IP. Clients get to the VIP all the same, also after the active host has died, and the duty can be moved.
 func TestOrdinaryNameBesideVIP(t *testing.T) {
+	needs.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 4)
 		c.OneActive()
@@ -82,6 +84,7 @@ func TestOrdinaryNameBesideVIP(t *testing.T) {
 // TestReplacedHostReturns: a machine was replaced by one with the same name. When the old one returns, clients of the name
 // still get only to the new one.
 func TestReplacedHostReturns(t *testing.T) {
+	needs.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 4)
 		c.OneActive()
@@ -106,6 +109,7 @@ func TestReplacedHostReturns(t *testing.T) {
 
 // TestOrdinaryNameBesideActivityCheck: the same with the older form, in which a better priority without a hook is allowed.
 func TestOrdinaryNameBesideActivityCheck(t *testing.T) {
+	needs.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 4)
 		stray := c.Hosts[3]

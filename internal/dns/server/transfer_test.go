@@ -160,6 +160,7 @@ func TestTransferKinds(t *testing.T) {
 // TestTransferLarge: a zone of many messages, and a name with many addresses, are complete. A name that is too long
 // with the domain is left out.
 func TestTransferLarge(t *testing.T) {
+	needs.Long(t)
 	var b strings.Builder
 	for i := range 1200 {
 		a := fmt.Sprintf("10.1.%d.%d", i/250, i%250)

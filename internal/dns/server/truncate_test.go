@@ -10,11 +10,13 @@ import (
 	"murakumo/internal/catalog"
 	"murakumo/internal/config"
 	"murakumo/internal/dns/dnstest"
+	"murakumo/internal/needs"
 )
 
 // TestTruncatedIsFair: clients that use truncated responses, and do not retry over TCP, still get all addresses equally
 // often.
 func TestTruncatedIsFair(t *testing.T) {
+	needs.Long(t)
 	const all, rounds = 100, 4000
 	var b strings.Builder
 	for i := range all {
