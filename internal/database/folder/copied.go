@@ -30,7 +30,15 @@ func (f *Folder) NoteCopy(text string) error {
 		return errors.Join(err, syncNames(filepath.Dir(file)))
 	}
 	next := file + ".next"
-	if err := errors.Join(os.WriteFile(next, []byte(text+"\n"), 0o600), toDisk(next, fsync), os.Rename(next, file)); err != nil {
+	w, err := os.OpenFile(next, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = w.WriteString(text + "\n")
+	if err := errors.Join(err, fsync(w), w.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(next, file); err != nil {
 		return err
 	}
 	return syncNames(filepath.Dir(file))

@@ -56,17 +56,3 @@ func (o Owner) open(folder, above *os.File) error {
 	}
 	return fmt.Errorf("%s cannot enter %s, which belongs to others", o.Name, folder.Name())
 }
-
-// Adopt changes the owner of a regular file from root to o. It leaves symbolic links and files with several names alone: they can belong to another folder.
-func (o Owner) Adopt(file string) error {
-	f, err := os.OpenFile(file, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	var is unix.Stat_t
-	if err := unix.Fstat(int(f.Fd()), &is); err != nil || is.Uid != 0 || is.Nlink != 1 || is.Mode&unix.S_IFMT != unix.S_IFREG {
-		return err
-	}
-	return f.Chown(o.UID, o.GID)
-}

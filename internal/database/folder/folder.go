@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -15,6 +16,8 @@ import (
 type Folder struct {
 	Path  string
 	Owner Owner
+	// Supplied reports that a link or a server has named Path, and not the configuration. Root gives no such folder to the owner.
+	Supplied bool
 	// Programs are the names of the server's programs.
 	Programs []string
 	// HidesFolders reports that the server ignores a folder in its data folder whose name begins with a dot.
@@ -26,6 +29,14 @@ type Folder struct {
 	// Kept is called when MakeRoom has put earlier data aside. It may be nil.
 	Kept func(folder string)
 	Log  *slog.Logger
+
+	uid atomic.Uint32 // of the owner, for Owns, which runs beside SetOwner; 0: not known yet
+}
+
+// SetOwner sets Owner when it has been found.
+func (f *Folder) SetOwner(o Owner) {
+	f.Owner = o
+	f.uid.Store(uint32(o.UID))
 }
 
 // Exists reports whether there is a file.

@@ -69,7 +69,7 @@ func TestLinksOfOwner(t *testing.T) {
 		"earlier data":       {data, func(l linked) error { return l.f.MakeRoom() }, false},
 		"half a copy":        {data, func(l linked) error { return errors.Join(l.f.note(Copying, begun), l.f.MakeRoom()) }, false},
 		"a marker":           {data, func(l linked) error { return l.f.mark("repairing") }, true},
-		"an empty folder that root may not give away": {func(l linked) error { return os.Symlink(l.root+"/empty", l.home+"/disk") }, func(l linked) error { return l.f.create(l.home + "/disk") }, false},
+		"an empty folder that root may not give away": {func(l linked) error { return errors.Join(os.Remove(l.f.Path), os.Symlink(l.root+"/empty", l.f.Path)) }, func(l linked) error { return l.f.MakeRoom() }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLinked(t)
@@ -86,10 +86,45 @@ func TestLinksOfOwner(t *testing.T) {
 			}
 		})
 	}
-	for path, want := range map[string]bool{"/etc/cron.d": true, "/usr/local/sbin": true, "/lib64/x": true, "/var/lib/postgresql/17/main": false, "/srv/usr": false, "/library/data": true, "/mnt/fast": false} {
-		if isSystem(path) != want {
-			t.Errorf("%s is a folder of the system: %t", path, !want)
+}
+
+// TestOwnerOf: no user chooses as which other user the daemon acts.
+func TestOwnerOf(t *testing.T) {
+	l := newLinked(t)
+	other := l.root + "/empty"
+	link := func(target, name string, uid int) error {
+		return errors.Join(os.Symlink(target, name), os.Lchown(name, uid, 0))
+	}
+	l.must(os.Chown(other, 1, 1), link(other, l.home+"/to-other", l.f.Owner.UID), link("data", l.home+"/to-own", l.f.Owner.UID), link(l.root, l.home+"/above", l.f.Owner.UID),
+		link(other, l.root+"/to-other", 0), link(l.home+"/to-other", l.root+"/through", 0), link("loop", l.root+"/loop", 0))
+	for path, want := range map[string]string{
+		l.f.Path: "nobody", l.home + "/to-own": "nobody", l.home + "/missing": "nobody", l.root + "/missing/data": "nobody", l.root + "/loop": "nobody",
+		other: "daemon", l.root + "/to-other": "daemon",
+		l.home + "/to-other": "chown -h root " + l.home + "/to-other", l.root + "/through": "chown -h root " + l.home + "/to-other",
+		l.home + "/above/empty": "chown -h root " + l.home + "/above",
+		other + "/missing":      "create it, and chown it to the user of the server",
+	} {
+		o, err := OwnerOf(path, "nobody")
+		if got := o.Name; err != nil && !strings.HasSuffix(err.Error(), " "+want) || err == nil && got != want {
+			t.Errorf("%s: %q, %v, want %s", path, got, err, want)
 		}
+	}
+}
+
+// TestServerOfAnotherUser: a link in place of the data folder lets root kill no server of another user.
+func TestServerOfAnotherUser(t *testing.T) {
+	l := newLinked(t)
+	l.f.Programs = []string{"sleep"}
+	l.f.SetOwner(l.f.Owner)
+	server := needs.Server("sleep", "600")
+	server.Dir = l.root
+	l.must(os.Remove(l.f.Path), os.Symlink(l.root, l.f.Path), server.Start())
+	t.Cleanup(func() { _ = server.Process.Kill(); _ = server.Wait() })
+	if l.f.Owns(server.Process.Pid) {
+		t.Error("root would kill it")
+	}
+	if l.must(l.f.Owner.Own(l.root)); !l.f.Owns(server.Process.Pid) {
+		t.Error("a server that uses the data of the owner is not found")
 	}
 }
 
@@ -105,7 +140,7 @@ func TestLinksOfPeople(t *testing.T) {
 	if info, err := os.Stat(disk); err != nil || info.Mode().Perm() != 0o750 || !l.f.isOwn(disk) {
 		t.Errorf("the new folder: %v, %v", info, err)
 	}
-	l.must(l.f.create(l.root + "/empty")) // a new disk belongs to root
+	l.must((&Folder{Path: l.root + "/empty", Owner: l.f.Owner}).create()) // a new disk belongs to root
 	if !l.f.isOwn(l.root + "/empty") {
 		t.Error("the server cannot use a new disk")
 	}

@@ -114,7 +114,7 @@ func syncNames(folder string) error {
 }
 
 func toDisk(path string, sync func(*os.File) error) error {
-	f, err := os.Open(path)
+	f, err := os.OpenFile(path, unix.O_DIRECTORY, 0) // the owner can put a pipe in its place
 	if err != nil {
 		return err
 	}

@@ -9,10 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"os/user"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"murakumo/internal/netio"
 	"murakumo/internal/program"
@@ -28,11 +31,13 @@ type Owner struct {
 	groups   []int // when the daemon began to look after the server
 }
 
-// OwnerOf returns the user that a data folder belongs to, or the one with this name if there is no folder.
+// OwnerOf returns the user that a data folder belongs to, or the one with this name if there is no folder. It refuses a path with which another user has
+// chosen the result: by a link, or by removing the folder.
 func OwnerOf(path, otherwise string) (Owner, error) {
 	u, err := user.Lookup(otherwise)
-	if info, e := os.Stat(path); e == nil {
-		u, err = user.LookupId(strconv.Itoa(int(info.Sys().(*syscall.Stat_t).Uid)))
+	last, exists, links := follow(path)
+	if exists {
+		u, err = user.LookupId(strconv.Itoa(last.uid))
 	}
 	if err != nil {
 		return Owner{}, fmt.Errorf("the owner of %s: %w", path, err)
@@ -42,9 +47,65 @@ func OwnerOf(path, otherwise string) (Owner, error) {
 	if o.UID == 0 {
 		return o, fmt.Errorf("%s belongs to root, and database servers do not run as root: chown it to %s", path, otherwise)
 	}
+	for _, link := range links {
+		if link.uid != 0 && link.uid != o.UID {
+			return Owner{}, fmt.Errorf("%s leads to data of %s by a link of user %d: if that is right, run chown -h root %s", path, o.Name, link.uid, link.path)
+		}
+	}
+	if last.uid != 0 && last.uid != o.UID {
+		return Owner{}, fmt.Errorf("%s is missing in a folder of user %d: create it, and chown it to the user of the server", path, last.uid)
+	}
 	gid, err2 := strconv.Atoi(u.Gid)
 	o.GID, o.groups = gid, o.findGroups()
 	return o, errors.Join(err, err2)
+}
+
+// owned is a file with its owner.
+type owned struct {
+	path string
+	uid  int
+}
+
+// follow returns the last file on a path that exists, whether that is the end of the path, and the links on the way. It holds each file open while it
+// looks at it, so a link cannot hide behind a file that takes its place for a moment.
+func follow(path string) (last owned, exists bool, links []owned) {
+	const maxLinks = 40 // as in the kernel
+	at := unix.AT_FDCWD
+	defer func() { unix.Close(at) }()
+	split := func(path string) []string {
+		names := strings.FieldsFunc(path, func(c rune) bool { return c == '/' })
+		if filepath.IsAbs(path) {
+			return append([]string{"/"}, names...)
+		}
+		return names
+	}
+	for rest := split(path); len(rest) > 0; {
+		name := rest[0]
+		rest = rest[1:]
+		fd, err := unix.Openat(at, name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+		if err != nil {
+			return last, false, links
+		}
+		var is unix.Stat_t
+		err = unix.Fstat(fd, &is)
+		next := owned{filepath.Join(last.path, name), int(is.Uid)}
+		if name == "/" {
+			next.path = name
+		}
+		if err == nil && is.Mode&unix.S_IFMT != unix.S_IFLNK {
+			unix.Close(at)
+			at, last = fd, next
+			continue
+		}
+		target := make([]byte, unix.PathMax)
+		n, err := unix.Readlinkat(fd, "", target)
+		unix.Close(fd)
+		if links = append(links, next); err != nil || len(links) > maxLinks {
+			return last, false, links
+		}
+		rest = append(split(string(target[:n])), rest...)
+	}
+	return last, true, links
 }
 
 // Own gives a file to the owner.
@@ -56,12 +117,6 @@ func (o Owner) Do(do func() error) error {
 		return do()
 	}
 	return netio.As(o.UID, o.GID, o.groups, do)
-}
-
-// Read reads a file as the owner.
-func (o Owner) Read(file string) (text []byte, err error) {
-	err = o.Do(func() (err error) { text, err = os.ReadFile(file); return err })
-	return text, err
 }
 
 // expectOnlyRoot returns an error with all that has to be changed until nobody but root can change or replace a folder.

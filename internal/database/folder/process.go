@@ -1,7 +1,9 @@
 package folder
 
 import (
+	"bytes"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -29,13 +31,22 @@ func (f *Folder) owns(data string, pid int) bool {
 	if err != nil || err2 != nil || !os.SameFile(there, here) {
 		return false
 	}
+	if process, err := os.Stat(filepath.Dir(works)); err != nil || f.isStranger(process) && f.isStranger(here) { // a link leads to the server of another user
+		return false
+	}
 	program, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
 	if !slices.Contains(f.Programs, filepath.Base(strings.TrimSuffix(program, " (deleted)"))) { // by an upgrade
 		return false
 	}
 	state, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	_, after, _ := strings.Cut(string(state), ") ")
-	return !strings.HasPrefix(after, "Z")
+	after := state[bytes.LastIndexByte(state, ')')+1:] // the process chooses its name, which comes before
+	return !bytes.HasPrefix(after, []byte(" Z"))
+}
+
+// isStranger reports whether a file or a process belongs to another user than the owner, if that is known.
+func (f *Folder) isStranger(info fs.FileInfo) bool {
+	uid := f.uid.Load()
+	return uid != 0 && info.Sys().(*syscall.Stat_t).Uid != uid
 }
 
 // Processes returns all processes of the server. Without the first one, its children may still write.

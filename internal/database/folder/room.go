@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -109,7 +108,7 @@ func (f *Folder) MakeRoom() error {
 		}
 	} else if err := f.CheckDisk(); err != nil {
 		return err
-	} else if err := f.create(path); err != nil {
+	} else if err := f.create(); err != nil {
 		return err
 	}
 	if err := toDisk(path, syncfs); err != nil { // otherwise the earlier data can be back in their place, and would be deleted
@@ -118,20 +117,31 @@ func (f *Folder) MakeRoom() error {
 	return f.mark(Copying)
 }
 
-// isSystem finds folders in which root looks for programs and configuration. A link could lead there.
-var isSystem = regexp.MustCompile(`^/(bin|boot|dev|etc|lib\w*|proc|root|run|sbin|sys|usr|var/spool)(/|$)`).MatchString
-
-// create makes a folder for data, or gives an empty one to the owner of the server.
-func (f *Folder) create(path string) error {
-	if f.isOwn(path) {
+// create makes a folder for data, or gives an empty one to the owner of the server. Root does that only if root alone has chosen the place.
+func (f *Folder) create() error {
+	if f.isOwn(f.Path) {
 		return nil
 	}
-	return f.Owner.In(filepath.Dir(path), func() error {
-		if parent, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil && isSystem(filepath.Join(parent, filepath.Base(path))) {
-			return fmt.Errorf("%s is among the folders of the system: if the data belong there, create it, and chown it to %s", path, f.Owner.Name)
+	create := func() error {
+		if err := os.MkdirAll(f.Path, 0o700); err != nil {
+			return err
 		}
-		return errors.Join(os.MkdirAll(path, 0o700), f.Owner.Own(path))
-	})
+		return f.Owner.Own(f.Path)
+	}
+	way := f.Path
+	if !Exists(way) {
+		way = filepath.Dir(way)
+	}
+	var err error
+	if !f.Supplied && expectOnlyRoot(way) == nil {
+		err = create()
+	} else {
+		err = f.Owner.Do(create)
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%w: if the data belong there, run install -d -m 700 -o %s %s", err, f.Owner.Name, f.target())
+	}
+	return err
 }
 
 // isOwn reports whether a folder belongs to the owner of the server.
@@ -277,10 +287,16 @@ func (f *Folder) makeIn(above *os.Root, name string, mode fs.FileMode, label []b
 	if err := above.Mkdir(name, 0o700); err != nil {
 		return err
 	}
-	folder, err := above.OpenFile(name, unix.O_DIRECTORY, 0)
+	parent, err := above.Open(".")
 	if err != nil {
 		return err
 	}
+	defer parent.Close()
+	fd, err := unix.Openat(int(parent.Fd()), name, unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0) // above would follow a link
+	if err != nil {
+		return err
+	}
+	folder := os.NewFile(uintptr(fd), filepath.Join(above.Name(), name))
 	defer folder.Close()
 	if files, err := folder.Readdirnames(1); len(files) > 0 || !errors.Is(err, io.EOF) {
 		return fmt.Errorf("somebody else changes %s: %w", folder.Name(), err)

@@ -124,7 +124,8 @@ func (s *Server) Look(ctx context.Context) (database.Status, error) {
 		if err != nil {
 			return database.Status{}, err
 		}
-		s.home, s.files.Owner = h, h.owner
+		s.home = h
+		s.files.SetOwner(h.owner)
 	}
 	if empty || s.files.Is(folder.Copying) {
 		return database.Status{Empty: true}, nil

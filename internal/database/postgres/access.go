@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -79,11 +80,11 @@ func (s *Server) putFirst(name, begins, lines string, write func(file, text stri
 	file := filepath.Join(s.home.config, name)
 	mode := os.FileMode(0o600)
 	var old []byte
-	if err := s.files.Owner.In(s.home.config, func() (err error) {
+	if err := s.files.Owner.In(wayTo(file), func() (err error) {
 		if info, err := os.Stat(file); err == nil {
 			mode = info.Mode().Perm()
 		}
-		old, err = os.ReadFile(file)
+		old, err = folder.Read(file)
 		return err
 	}); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return false, err
@@ -179,13 +180,13 @@ func (s *Server) admit(ctx context.Context, c *session) error {
 		return err
 	}
 	const forever = " CONNECTION LIMIT -1 VALID UNTIL 'infinity'"
-	_, err := c.row(ctx, `SET synchronous_commit = local; SET password_encryption = 'scram-sha-256';
+	_, err := c.row(ctx, `SET synchronous_commit = local;
 		DO $$ BEGIN
 			IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '`+role+`') THEN CREATE ROLE `+role+`; END IF;
 			IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '`+localRole+`') THEN CREATE ROLE `+localRole+`; END IF;
 		END $$;
 		ALTER ROLE `+localRole+` SUPERUSER LOGIN PASSWORD NULL`+forever+`;
-		ALTER ROLE `+role+` LOGIN REPLICATION PASSWORD `+quote(passwordOf(s.Keys()[0]))+forever+`;
+		ALTER ROLE `+role+` LOGIN REPLICATION PASSWORD `+quote(verifier(passwordOf(s.Keys()[0]), []byte(rand.Text())))+forever+`;
 		GRANT CONNECT ON DATABASE postgres TO `+role+`;
 		GRANT EXECUTE ON FUNCTION pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
 			pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) TO `+role+`;

@@ -2,9 +2,9 @@ package postgres
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -37,10 +37,7 @@ func (c *session) applied(ctx context.Context, unread bool) (uint64, error) {
 			}
 			slept = n - first
 		}
-		row, err := c.row(ctx, applyQuery)
-		if err == nil && len(row) == 0 {
-			err = errors.New("the server replays nothing")
-		}
+		row, err := c.values(ctx, 5, applyQuery)
 		if err != nil {
 			return 0, fmt.Errorf("wait until everything is applied: %w", err)
 		}
@@ -79,7 +76,7 @@ const fetchPatience = 5 * time.Second
 func (c *session) arrive(ctx context.Context, place uint64) error {
 	last, since := "", time.Now()
 	for {
-		row, err := c.row(ctx, fmt.Sprintf("SELECT concat(pg_last_wal_replay_lsn(), ' ', pg_last_wal_receive_lsn()), (pg_last_wal_replay_lsn() >= '%s')::text", lsn(place)))
+		row, err := c.values(ctx, 2, fmt.Sprintf("SELECT concat(pg_last_wal_replay_lsn(), ' ', pg_last_wal_receive_lsn()), (pg_last_wal_replay_lsn() >= '%s')::text", lsn(place)))
 		switch {
 		case err != nil:
 			return err
@@ -100,7 +97,11 @@ func (c *session) arrive(ctx context.Context, place uint64) error {
 
 // sleeps returns how often a process has gone to sleep.
 func sleeps(pid string) (n int, err error) {
-	text, err := os.ReadFile("/proc/" + pid + "/status")
+	number, err := strconv.ParseUint(pid, 10, 32)
+	if err != nil {
+		return 0, err
+	}
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", number))
 	if err != nil {
 		return 0, err
 	}

@@ -132,7 +132,7 @@ func (c *session) awaitCommits(ctx context.Context, wait bool) error {
 		case err != nil:
 			limit = min(2*limit, 1000) // the disk may be slow
 		case c.warned == wait:
-			_, err = c.row(ctx, "RESET ALL")
+			_, err = c.row(ctx, "RESET client_min_messages; RESET log_min_messages; RESET statement_timeout")
 			return err
 		}
 		select {

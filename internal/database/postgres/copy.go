@@ -64,7 +64,7 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Rep
 		return r, fmt.Errorf("copy the data of %v: %w", from.Host, err)
 	}
 	s.forgetPlan()
-	s.joined.Store(nil)
+	s.forgetSource()
 	s.awaitAll(ctx, from)
 	if err := s.noteArchived(ctx, from); err != nil {
 		s.Log.Warn("database: if this host becomes the primary, it archives a file again that the archive may refuse", "alias", s.Alias, "error", err)
@@ -81,9 +81,12 @@ func (s *Server) receive(ctx context.Context, from database.Source) error {
 	if err != nil {
 		return err
 	}
-	cmd := s.command(ctx, "pg_basebackup", append(disks, "-D", s.Data, "-X", "stream", "-c", "fast", "-d", s.conninfo(from, "copy"))...)
+	cmd, err := s.client(ctx, from, "pg_basebackup", append(disks, "-D", s.Data, "-X", "stream", "-c", "fast", "-d", s.conninfo(from, "copy"))...)
+	if err != nil {
+		return err
+	}
 	cmd.Dir = s.Data // one of its two processes goes on when the daemon is killed: there, Kill finds it before the next copy
-	if _, err := s.output(cmd); err != nil {
+	if _, err := service.Output(cmd); err != nil {
 		return err
 	}
 	return errors.Join(s.closeFolder(), s.files.End(repairing), s.files.End(rewinding), s.noteCopy(ctx), s.prepare(""))
@@ -105,7 +108,7 @@ func (s *Server) noteArchived(ctx context.Context, from database.Source) error {
 		if err != nil {
 			return err
 		}
-		row, err := p.row(ctx, "SELECT ("+quote(name)+` COLLATE "C" >= pg_walfile_name(pg_current_wal_insert_lsn()))::text`)
+		row, err := p.values(ctx, 1, "SELECT ("+quote(name)+` COLLATE "C" >= pg_walfile_name(pg_current_wal_insert_lsn()))::text`)
 		if err != nil || row[0] == "true" { // the replica will stream it from its beginning
 			p.close()
 			return err

@@ -142,7 +142,7 @@ func (s *Server) makeRoomAt(link, path string, again bool) error {
 
 // disk returns a folder outside of the data folder.
 func (s *Server) disk(path string) *folder.Folder {
-	return &folder.Folder{Path: path, Owner: s.files.Owner, Notes: s.Folder, Log: s.Log}
+	return &folder.Folder{Path: path, Supplied: true, Owner: s.files.Owner, Notes: s.Folder, Log: s.Log}
 }
 
 // isFree returns why a folder cannot become a tablespace, nil if it can. Another server of this host may use it.
@@ -166,7 +166,7 @@ func (s *Server) tablespaces(ctx context.Context, from database.Source) (disks, 
 		return nil, err
 	}
 	defer c.close()
-	row, err := c.row(ctx, `SELECT coalesce(json_object_agg('pg_tblspc/' || oid, pg_tablespace_location(oid)), '{}')::text
+	row, err := c.values(ctx, 1, `SELECT coalesce(json_object_agg('pg_tblspc/' || oid, pg_tablespace_location(oid)), '{}')::text
 		FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%'`)
 	if err != nil {
 		return nil, fmt.Errorf("read the tablespaces: %w", err)
@@ -196,7 +196,7 @@ func (s *Server) writePlan(d disks) error {
 }
 
 func (s *Server) readPlan() (d disks, err error) {
-	text, err := os.ReadFile(s.planFile())
+	text, err := folder.Read(s.planFile())
 	if errors.Is(err, fs.ErrNotExist) { // of an earlier release
 		return disks{}, nil
 	}

@@ -44,7 +44,7 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		return x, err
 	}
 	defer c.close()
-	row, err := c.row(ctx, examineQuery)
+	row, err := c.values(ctx, 8+len(limits), examineQuery)
 	if err != nil {
 		return x, err
 	}
@@ -67,13 +67,13 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		x.Slots, err = s.slots(ctx, c)
 	}
 	if err == nil {
-		row, err = c.row(ctx, crowdedQuery)
+		row, err = c.values(ctx, 1, crowdedQuery)
 		if err == nil {
 			x.Crowded = row[0]
 		}
 	}
 	if err == nil {
-		row, err = c.row(ctx, accessQuery)
+		row, err = c.values(ctx, 1, accessQuery)
 		if err == nil && row[0] != "" {
 			x.Access = strings.Split(row[0], "\n")
 		}

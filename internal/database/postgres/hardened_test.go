@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -71,27 +72,34 @@ func TestHardened(t *testing.T) {
 		t.Errorf("a repair cannot log in: %v", err)
 	}
 
-	t.Log("the cluster gets another key")
-	keys := []string{"next", "secret"}
-	s.Keys = func() []string { return keys }
-	if err := needs.Poll(func() error {
-		if _, err := s.Look(t.Context()); err != nil {
-			return err
-		}
-		c, err := s.dialAs(t.Context(), source, passwordOf("next"), nil)
+	t.Log("the cluster gets other keys")
+	var keys atomic.Pointer[[]string]
+	s.background.Wait()
+	s.Keys = func() []string { return *keys.Load() }
+	logIn := func(key string) error {
+		c, err := s.dialAs(t.Context(), source, passwordOf(key), forSQL)
 		if err == nil {
 			c.close()
 		}
 		return err
-	}); err != nil {
-		t.Errorf("the password does not follow: %v", err)
 	}
-	for _, keys = range [][]string{{"secret", "next"}, {"newer"}} { // a replica is late, or the primary
-		if err := s.Reach(t.Context(), source); err != nil {
-			t.Errorf("with the keys %v, a replica could not follow: %v", keys, err)
+	for _, change := range [][]string{{"between", "secret"}, {"next", "between"}} {
+		keys.Store(&[]string{change[0]})
+		if _, err := s.Look(t.Context()); err != nil {
+			t.Fatal(err)
 		}
-		if err := s.agree(t.Context(), source); err != nil || s.expected() != passwordOf("next") {
-			t.Errorf("with the keys %v, a replica uses another password than its primary: %v", keys, err)
+		s.background.Wait()
+		if next, withdrawn := logIn(change[0]), logIn(change[1]); next != nil || !isRefused(withdrawn) {
+			t.Errorf("the key %s: %v; the withdrawn one: %v", change[0], next, withdrawn)
+		}
+	}
+	for _, here := range [][]string{{"secret", "next"}, {"newer"}} { // a replica is late, or the primary
+		keys.Store(&here)
+		if err := s.Reach(t.Context(), source); err != nil {
+			t.Errorf("with the keys %v, a replica could not follow: %v", here, err)
+		}
+		if password, err := s.agree(t.Context(), source); err != nil || password != passwordOf("next") {
+			t.Errorf("with the keys %v, a replica uses another password than its primary: %v", here, err)
 		}
 	}
 	closed := source
@@ -99,7 +107,9 @@ func TestHardened(t *testing.T) {
 	if err := s.Reach(t.Context(), closed); err == nil || !strings.HasPrefix(err.Error(), "dial tcp 127.0.0.1:") {
 		t.Errorf("the port of a server is closed, and got %v", err)
 	}
-	s.agreed.Store(nil)
+	if err := s.files.Remove(s.passwordFile()); err != nil {
+		t.Fatal(err)
+	}
 	if err := s.Reach(t.Context(), source); err == nil || err.Error() != `password authentication failed for user "murakumo"` {
 		t.Errorf("a server refuses its replicas, and got %v", err)
 	}
@@ -185,22 +195,4 @@ func TestProof(t *testing.T) {
 		t.Errorf("the daemon does not find back: %+v, %v", st, err)
 	}
 	expect("recovery_min_apply_delay")
-}
-
-// TestRaised: the log of a replica names the limits that it needs.
-func TestRaised(t *testing.T) {
-	const fourteen = `WARNING:  hot standby is not possible because of insufficient parameter settings
-DETAIL:  max_connections = 100 is a lower setting than on the primary server, where its value was 200.
-FATAL:  recovery aborted because of insufficient parameter settings
-`
-	const thirteen = "FATAL:  hot standby is not possible because max_wal_senders = 5 is a lower setting than on the master server (its value was 10)\n"
-	for log, want := range map[string]string{
-		fourteen: "max_connections = 200",
-		thirteen: "max_wal_senders = 10",
-		fourteen + "FATAL:  could not write lock file\n": "",
-	} {
-		if got := strings.Join(raised([]byte(log)), "; "); got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/folder"
 )
 
 // lsn returns a place in the form of PostgreSQL.
@@ -109,4 +110,34 @@ func (s *Server) deleteEmptyHistories() error {
 		}
 	}
 	return nil
+}
+
+// expectOneHistory returns [database.ErrMixed] if a halted server has ended since it was told to follow, and would do so each time. That happens after
+// a crash while it received the file again in which a timeline began: it prefers that file, whose log ends before the timeline begins.
+func (s *Server) expectOneHistory(own database.Report, from database.Source) error {
+	s.mixed.Store(false)
+	if run := s.followed.Load(); run == nil || *run == own.Run {
+		return nil
+	}
+	files, _ := filepath.Glob(filepath.Join(s.Data, "pg_wal", strings.Repeat("[0-9A-F]", 24))) // the pattern is valid
+	for _, file := range files {
+		info, err := os.Stat(file)
+		timeline, _ := strconv.ParseUint(filepath.Base(file)[:8], 16, 32)
+		if err != nil || info.Size() == 0 || info.Size() > 1<<30 || !folder.Exists(s.historyFile(timeline)) {
+			continue
+		}
+		w := wal{folder: filepath.Dir(file), timeline: timeline, segment: uint64(info.Size())}
+		if w.file(own.Place) == file && timeline > timelineAt(from.History, own.Place) && timeline <= from.Timeline {
+			s.mixed.Store(true)
+			return fmt.Errorf("%w: %s ends at %s, before its timeline begins", database.ErrMixed, file, lsn(own.Place))
+		}
+	}
+	return nil
+}
+
+// forgetSource forgets that the server has followed another one.
+func (s *Server) forgetSource() {
+	s.joined.Store(nil)
+	s.followed.Store(nil)
+	s.mixed.Store(false)
 }

@@ -30,9 +30,21 @@ type home struct {
 	owner    folder.Owner
 }
 
+// thisHost has the files of this host. The owner of the data can replace some that locate reads.
+var thisHost = bounded{os.DirFS("/").(listedFS)}
+
+type listedFS interface {
+	fs.StatFS
+	fs.ReadDirFS
+}
+
+type bounded struct{ listedFS }
+
+func (bounded) ReadFile(name string) ([]byte, error) { return folder.Read("/" + name) }
+
 // findHome finds what belongs to a data folder. unit is the systemd unit that the configuration names, "" if it names none.
 func findHome(data, unit string) (home, error) {
-	h, err := locate(os.DirFS("/"), data, unit)
+	h, err := locate(thisHost, data, unit)
 	if err == nil && h.unit == "" && service.HasSystemd() {
 		err = fmt.Errorf("no systemd unit starts a PostgreSQL server with the data folder %s: correct `data`, or name the unit with `unit`", data)
 		if others := Folders(); len(others) > 0 {
@@ -48,13 +60,13 @@ func findHome(data, unit string) (home, error) {
 
 // Folders returns the data folders of the servers that packages have set up on this host.
 func Folders() (all []string) {
-	for _, h := range installed(os.DirFS("/")) {
+	for _, h := range installed(thisHost) {
 		all = append(all, h.data)
 	}
 	return all
 }
 
-var versionNumber = regexp.MustCompile(`^[0-9.]+`)
+var versionNumber = regexp.MustCompile(`^[0-9.]{1,5}`)
 
 // locate does what findHome does, with the files of a host, and without the owner.
 func locate(host fs.FS, data, unit string) (home, error) {
@@ -91,12 +103,18 @@ func inside(file string) string { return strings.TrimPrefix(path.Clean(file), "/
 // installed returns the servers that packages have set up on a host.
 func installed(host fs.FS) []home { return append(clusters(host), services(host)...) }
 
+// isCluster reports whether Debian's programs allow this version and name. The user postgres can make such folders, and root names a unit after them.
+var isCluster = regexp.MustCompile(`^[0-9][0-9.]*/[-.\w]+$`).MatchString
+
 // clusters returns the servers of Debian. The configuration is in /etc/postgresql/VERSION/NAME.
 func clusters(host fs.FS) (all []home) {
 	files, _ := fs.Glob(host, "etc/postgresql/*/*/postgresql.conf") // the pattern is valid
 	for _, f := range files {
 		dir := path.Dir(f)
 		version, name := path.Base(path.Dir(dir)), path.Base(dir)
+		if !isCluster(version + "/" + name) {
+			continue
+		}
 		for line := range linesOf(host, f) {
 			key, value, _ := strings.Cut(line, "=")
 			if strings.TrimSpace(key) != "data_directory" {

@@ -17,7 +17,7 @@ func (s *Server) forReplicas(ctx context.Context, c *session) ([]string, error) 
 	if err != nil {
 		return nil, err
 	}
-	row, err := c.row(ctx, "SELECT count(*)::text FROM pg_settings WHERE name = 'synchronized_standby_slots' AND setting <> ''")
+	row, err := c.values(ctx, 1, "SELECT count(*)::text FROM pg_settings WHERE name = 'synchronized_standby_slots' AND setting <> ''")
 	if err == nil && row[0] != "0" {
 		settings = append(settings, "synchronized_standby_slots", "")
 	}
@@ -27,7 +27,7 @@ func (s *Server) forReplicas(ctx context.Context, c *session) ([]string, error) 
 // keptLog returns the setting with which the server keeps enough of its log for replicas that were away, none if an administrator has chosen
 // how much. There are no replication slots, because a forgotten one fills the disk.
 func (s *Server) keptLog(ctx context.Context, c *session) (setting []string, err error) {
-	row, err := c.row(ctx, "SELECT setting, (sourcefile LIKE '%/"+autoConf+"')::text FROM pg_settings WHERE name = 'wal_keep_size'")
+	row, err := c.values(ctx, 2, "SELECT setting, (sourcefile LIKE '%/"+autoConf+"')::text FROM pg_settings WHERE name = 'wal_keep_size'")
 	if err != nil || row[0] != "0" && row[1] != "true" {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (s *Server) keptLog(ctx context.Context, c *session) (setting []string, err
 
 // smallDisk returns what is wrong if the log can become larger than its disk, "" if it cannot. Often somebody has moved it there.
 func (s *Server) smallDisk(ctx context.Context, c *session) string {
-	row, err := c.row(ctx, "SELECT sum(setting::bigint)::text FROM pg_settings WHERE name IN ('max_wal_size', 'wal_keep_size')") // MB
+	row, err := c.values(ctx, 1, "SELECT sum(setting::bigint)::text FROM pg_settings WHERE name IN ('max_wal_size', 'wal_keep_size')") // MB
 	if err != nil {
 		return ""
 	}

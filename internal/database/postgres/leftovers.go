@@ -16,7 +16,7 @@ var isLeftover = regexp.MustCompile(leftovers).MatchString
 
 // forgetRestore removes them from a running server.
 func (s *Server) forgetRestore(ctx context.Context, c *session) error {
-	row, err := c.row(ctx, `SELECT coalesce(string_agg(DISTINCT name, ' '), '') FROM pg_file_settings WHERE name ~ '`+leftovers+`' AND sourcefile LIKE '%/postgresql.auto.conf'`)
+	row, err := c.values(ctx, 1, `SELECT coalesce(string_agg(DISTINCT name, ' '), '') FROM pg_file_settings WHERE name ~ '`+leftovers+`' AND sourcefile LIKE '%/postgresql.auto.conf'`)
 	if err != nil {
 		return fmt.Errorf("read what a restored backup has left: %w", err)
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 
 	"murakumo/internal/database/folder"
@@ -62,5 +64,25 @@ func TestLinks(t *testing.T) {
 		if after := list(); after != before {
 			t.Fatalf("%s: root has\n%snot\n%s", name, after, before)
 		}
+	}
+}
+
+// TestLinkedDisk: the owner of the data links pg_wal to an empty folder of root. A copy does not give that folder away.
+func TestLinkedDisk(t *testing.T) {
+	needs.Root(t)
+	dir := t.TempDir()
+	s := New(Options{Data: filepath.Join(dir, "data"), Folder: dir})
+	s.files.Owner = nobody(t)
+	empty, missing := filepath.Join(dir, "empty"), filepath.Join(dir, "missing")
+	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(empty, 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{empty, missing} {
+		if err := s.makeRoomAt("pg_wal", path, false); err == nil || !strings.HasSuffix(err.Error(), "run install -d -m 700 -o nobody "+path) {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+	if info, err := os.Stat(empty); err != nil || info.Sys().(*syscall.Stat_t).Uid != 0 || folder.Exists(missing) {
+		t.Errorf("root has given a folder away: %v", err)
 	}
 }

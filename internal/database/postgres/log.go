@@ -1,15 +1,16 @@
 package postgres
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
+	"iter"
 	"path/filepath"
 	"regexp"
 	"strings"
-
-	"murakumo/internal/database"
 )
+
+// This file explains failures with the log of the server. Clients can write any text there, also whole lines. So nothing is decided by it, and only
+// messages that are known to have no statement and no value leave this file.
 
 // log returns the files with the log of the server: the one that it begins with, and that of its logging collector, if it has one.
 func (h home) log() []string {
@@ -28,58 +29,105 @@ func (h home) log() []string {
 	return files
 }
 
-// errorCode comes before an error in a verbose log.
-var errorCode = regexp.MustCompile(`^[0-9A-Z]{5}: `)
+// entry finds the severity and the message in a line. The other lines of a statement begin with a tab. A verbose log has an error code.
+var entry = regexp.MustCompile(`^(?:[^\t].*?)??\b([A-Z]{3,9}):  (?:[0-9A-Z]{5}: )?(.*)`)
 
-// lostLog is in the error of a server whose log is gone, for example with a disk of its own.
-var lostLog = regexp.MustCompile(`^required WAL directory|^could not locate (a valid|required) checkpoint record`)
-
-// refusal is in the journal if Debian's program starts no server, for example because it cannot read a line of the configuration.
-var refusal = regexp.MustCompile(`(?m)^Error: (.+)$`)
-
-// lastError is lastFatal with what to do, or why there is no server that could write a log.
-func (s *Server) lastError(log []byte) (found string, ended bool) {
-	found, ended = lastFatal(log)
-	if refused := refusal.FindSubmatch(log); found == "" && refused != nil {
-		return string(refused[1]), true
-	}
-	if lostLog.MatchString(found) {
-		found += ": if pg_wal is lost, " + s.Rebuild()
-	}
-	return found, ended
-}
-
-// mixedLog is in the log of a server that has ended because its own log has a part of a newer timeline too early. PostgreSQL leaves that if it crashes while it
-// receives the file again in which a timeline began.
-var mixedLog = regexp.MustCompile(`FATAL:  (?:XX000: )?according to history file, WAL location \S+ belongs to timeline \d+, but previous recovered WAL file came from timeline \d+`)
-
-// expectOneHistory returns an error if the server has ended for that reason since it followed last. It would do so each time.
-func (s *Server) expectOneHistory() error {
-	if joined := s.joined.Load(); joined != nil {
-		if found := mixedLog.Find(joined.Read()); found != nil {
-			return fmt.Errorf("%w: %s", database.ErrMixed, bytes.TrimPrefix(found, []byte("FATAL:  ")))
-		}
-	}
-	return nil
-}
-
-// lastFatal returns the last fatal error in a log. Those of clients, which are refused or lose their connection, do not count.
-// A server has ended after it.
-func lastFatal(log []byte) (found string, ended bool) {
-	logged := ""
-	for line := range bytes.Lines(log) {
-		if _, text, ok := strings.Cut(string(line), "LOG:"); ok {
-			logged = strings.TrimSpace(text)
-		}
-		_, fatal, _ := strings.Cut(string(line), "FATAL:")
-		_, panics, _ := strings.Cut(string(line), "PANIC:")
-		text := errorCode.ReplaceAllString(strings.TrimSpace(cmp.Or(fatal, panics)), "")
-		if text != "" && !strings.HasPrefix(text, "the database system is") && !strings.HasPrefix(text, "terminating ") {
-			found = text
-			if strings.HasPrefix(text, "configuration file ") && logged != "" { // the line before has the reason
-				found = logged + ": " + text
+// messages returns the severity and the text of each entry of a log.
+func messages(log []byte) iter.Seq2[string, string] {
+	return func(yield func(severity, text string) bool) {
+		for line := range strings.Lines(string(log)) {
+			if found := entry.FindStringSubmatch(line); found != nil && !yield(found[1], found[2]) {
+				return
 			}
 		}
 	}
-	return found, found != ""
+}
+
+// known returns a function that returns the beginning of a text which matches one of the patterns, "" if none does. In a pattern, FILE stands for a
+// path in quotes, and REASON for an optional error of the system.
+func known(patterns ...string) func(text string) string {
+	return regexp.MustCompile(strings.NewReplacer(
+		"FILE", `"[\w./@+-]{1,200}"`,
+		"REASON", `(: (No such file or directory|Permission denied|No space left on device|Read-only file system|Input/output error|Cannot allocate memory|Too many open files))?`,
+	).Replace(`^(` + strings.Join(patterns, "|") + `)`)).FindString
+}
+
+var (
+	// lostLog finds the error of a server whose log is gone, for example with a disk of its own.
+	lostLog = known(`required WAL directory FILE does not exist`, `could not locate (a valid|required) checkpoint record`)
+	// startError finds other reasons why a server ends.
+	startError = known(
+		`could not (access|create|fsync|load|open|read|remove old|stat|write|write to) ((configuration|lock|log|private key|root certificate|server certificate) )?(file|directory|library) FILEREASON`,
+		`could not (create any (TCP/IP|Unix-domain) sockets|create (shared memory segment|semaphores)|map anonymous shared memory)REASON`,
+		`could not load [\w./-]*pg_hba\.conf`,
+		`(data directory|private key file|lock file) FILE (does not exist|has invalid permissions|has wrong ownership|has group or world access|already exists|is empty)`,
+		`configuration file FILE contains errors`,
+		`database files are incompatible with server`,
+		`recovery aborted because of insufficient parameter settings`,
+		`hot standby is not possible`,
+		`recovery (target timeline \d+ does not exist|ended before configured recovery target was reached)`,
+		`requested timeline \d+ (is not a child of this server's history|does not contain minimum recovery point)`,
+		`according to history file, WAL location [0-9A-F/]+ belongs to timeline \d+`,
+		`WAL (contains references to invalid pages|ends before (end of online backup|consistent recovery point))`,
+		`logical replication slot FILE exists, but "?wal_level"? < "?logical"?`,
+		`too many replication slots active before shutdown`)
+	// wrongLine finds what comes before the error about a file of the configuration.
+	wrongLine = known(`(unrecognized configuration parameter FILE|syntax error) in file FILE line \d+`, `invalid value for parameter FILE`,
+		`could not open configuration (file|directory) FILEREASON`)
+	// refusal finds in the journal why Debian's program starts no server.
+	refusal = known(`Error: (invalid line \d+ in [\w./@+-]+|[\w./@+-]+ is not accessible or does not exist|Port conflict|Config owner \S+ and data owner \S+ do not match)`)
+	// streamError finds why the receiver of a replica has ended, and streamReason what the system or the primary has said about that.
+	streamError = known(`could not (connect to the primary server|(receive data from|send data to) WAL stream|start WAL streaming)`,
+		`database system identifier differs between the primary and standby`, `highest timeline \d+ of the primary is behind recovery timeline \d+`)
+	streamReason = regexp.MustCompile(`requested WAL segment [0-9A-F]{24} ` + deleted + `|Connection (refused|timed out)|timeout expired|No route to host|Network is unreachable|` +
+		`server closed the connection unexpectedly|password authentication failed|no pg_hba\.conf entry|pg_hba\.conf rejects|exceeds "?max_wal_senders"?|too many clients|` +
+		`the database system is (starting up|shutting down)`).FindString
+)
+
+// deleted is what a primary answers that no longer has a part of its log.
+const deleted = "has already been removed"
+
+// lastError returns the last known reason in a log why the server has ended or was not started, and what to do; "" if there is none.
+func (s *Server) lastError(log []byte) (found string) {
+	before := ""
+	for severity, text := range messages(log) {
+		switch {
+		case severity == "LOG":
+			before = cmp.Or(wrongLine(text), before)
+		case severity != "FATAL" && severity != "PANIC":
+		case lostLog(text) != "":
+			found = lostLog(text) + ": if pg_wal is lost, " + s.Rebuild()
+		case strings.HasPrefix(startError(text), "configuration file ") && before != "":
+			found = before + ": " + startError(text)
+		default:
+			found = cmp.Or(startError(text), found)
+		}
+	}
+	for line := range strings.Lines(string(log)) {
+		found = cmp.Or(found, strings.TrimPrefix(refusal(line), "Error: "))
+	}
+	return found
+}
+
+// silence returns why a replica receives nothing from its primary, and what to do; "" if its log has no known reason.
+func (s *Server) silence() (why string) {
+	joined := s.joined.Load()
+	if joined == nil {
+		return ""
+	}
+	for severity, text := range messages(joined.Read()) {
+		if what := streamError(text); severity == "FATAL" && what != "" {
+			why = strings.TrimSuffix(what+": "+streamReason(text), ": ")
+		}
+	}
+	switch result := s.missing.result.Load(); {
+	case !strings.HasSuffix(why, deleted):
+		return why
+	case result == nil:
+		return why + ": to copy the data again, " + s.Rebuild()
+	case *result == "":
+		return why + ": restore_command gets it from the archive"
+	default:
+		return why + ": " + *result + ": if the archive lacks it, " + s.Rebuild()
+	}
 }

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -11,45 +12,32 @@ import (
 	"murakumo/internal/database"
 	"murakumo/internal/database/folder"
 	"murakumo/internal/database/service"
+	"murakumo/internal/needs"
 )
 
-func TestLastFatal(t *testing.T) {
-	const log = `2026-01-02 03:04:05.006 CET [7] LOG:  could not bind IPv4 address "0.0.0.0": Address already in use
-2026-01-02 03:04:05.006 CET [7] FATAL:  could not create any TCP/IP sockets
-2026-01-02 03:04:05.007 CET [7] LOG:  database system is shut down
-2026-01-02 03:04:06.000 CET [8] app@app FATAL:  the database system is starting up
-2026-01-02 03:04:06.000 CET [9] app@app FATAL:  terminating connection due to administrator command
-`
-	if got, _ := lastFatal([]byte(log)); got != "could not create any TCP/IP sockets" {
-		t.Errorf("got %q", got)
-	}
-	if got, _ := lastFatal([]byte("FATAL:  XX000: required WAL directory \"pg_wal\" does not exist\nFATAL:  57P03: the database system is in recovery mode\n")); got != `required WAL directory "pg_wal" does not exist` {
-		t.Errorf("a verbose log: %q", got)
-	}
-	const mistake = "LOG:  unrecognized configuration parameter \"statment_timeout\" in file \"a.conf\" line 7\nFATAL:  configuration file \"a.conf\" contains errors\n"
-	if got, _ := lastFatal([]byte(mistake)); !strings.HasPrefix(got, `unrecognized configuration parameter "statment_timeout" in file "a.conf" line 7: `) {
-		t.Errorf("got %q", got)
-	}
-	if got, _ := lastFatal([]byte("PANIC:  could not locate a valid checkpoint record\n")); got != "could not locate a valid checkpoint record" {
-		t.Errorf("got %q", got)
-	}
-}
-
-// TestLostLog: a server without its log never starts again, so the error has the way out.
-func TestLostLog(t *testing.T) {
+// TestLastError: only what is known to have no statement and no value is quoted from a log.
+func TestLastError(t *testing.T) {
 	s := New(Options{Alias: "db", Self: netip.MustParseAddr("10.0.0.3")})
-	for text, want := range map[string]bool{`required WAL directory "pg_wal" does not exist`: true, "could not locate a valid checkpoint record": true, "could not create any TCP/IP sockets": false} {
-		if got, ended := s.lastError([]byte("FATAL:  " + text + "\n")); !ended || strings.HasSuffix(got, ": if pg_wal is lost, run on 10.0.0.3: mrkmctl --rebuild db") != want {
-			t.Errorf("got %q", got)
-		}
-	}
-}
+	const rebuild = ": if pg_wal is lost, run on 10.0.0.3: mrkmctl --rebuild db"
+	for log, want := range map[string]string{
+		`2026-01-02 03:04:05.006 CET [7] LOG:  could not bind IPv4 address "0.0.0.0": Address already in use
+2026-01-02 03:04:05.006 CET [7] FATAL:  could not create any TCP/IP sockets
+2026-01-02 03:04:06.000 CET [8] app@app FATAL:  the database system is starting up`: "could not create any TCP/IP sockets",
+		`FATAL:  XX000: required WAL directory "pg_wal" does not exist`: `required WAL directory "pg_wal" does not exist` + rebuild,
+		`PANIC:  could not locate a valid checkpoint record`:            "could not locate a valid checkpoint record" + rebuild,
+		`LOG:  invalid value for parameter "work_mem": "secret"
+FATAL:  configuration file "a.conf" contains errors`: `invalid value for parameter "work_mem": configuration file "a.conf" contains errors`,
+		`Starting postgresql@17-main.service - PostgreSQL Cluster 17-main...
+Error: invalid line 2 in /etc/postgresql/17/main/conf.d/a.conf: archive_command secret`: "invalid line 2 in /etc/postgresql/17/main/conf.d/a.conf",
 
-// TestRefusedStart: Debian's program does not start a server, and only the journal of the unit has the reason.
-func TestRefusedStart(t *testing.T) {
-	const journal = "Starting postgresql@17-main.service - PostgreSQL Cluster 17-main...\nError: invalid line 2 in /etc/postgresql/17/main/conf.d/a.conf\npostgresql@17-main.service: Can't open PID file\n"
-	if got, _ := New(Options{}).lastError([]byte(journal)); got != "invalid line 2 in /etc/postgresql/17/main/conf.d/a.conf" {
-		t.Errorf("got %q", got)
+		`FATAL:  password authentication failed for user "secret"`:                          "",
+		`FATAL:  could not access file "$libdir/plugins/secret": No such file or directory`: "",
+		`[9] STATEMENT:  SELECT 'FATAL:  could not open file "secret"'`:                     "",
+		"STATEMENT:  SELECT '\n\tFATAL:  could not open file \"secret\"'":                   "",
+	} {
+		if got := s.lastError([]byte(log + "\n")); got != want {
+			t.Errorf("%s\ngot %q, want %q", log, got, want)
+		}
 	}
 }
 
@@ -113,7 +101,7 @@ func TestSilence(t *testing.T) {
 	s := New(Options{Alias: "db"})
 	file := filepath.Join(t.TempDir(), "log")
 	s.joined.Store(service.Now(folder.Owner{}, func() []string { return []string{file} }))
-	if err := os.WriteFile(file, []byte("FATAL:  requested WAL segment 1 has already been removed\nLOG:  waiting\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("FATAL:  could not receive data from WAL stream: ERROR:  requested WAL segment 000000010000000000000005 has already been removed\nLOG:  waiting\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	failure := "get 1 with restore_command: exit status 1"
@@ -125,21 +113,50 @@ func TestSilence(t *testing.T) {
 	}
 }
 
-// TestMixedLog: a server that ended because of its own log does not follow again and again.
+// TestMixedLog: a replica crashed while it received the file again in which a timeline began. It ends each time that it is told to follow, so its data are replaced.
 func TestMixedLog(t *testing.T) {
-	s := New(Options{Alias: "db", Self: netip.MustParseAddr("10.0.0.3"), Data: t.TempDir()})
-	s.write(t, "log", "")
-	file := filepath.Join(s.Data, "log")
-	s.joined.Store(service.Now(folder.Owner{}, func() []string { return []string{file} }))
-	if err := s.expectOneHistory(); err != nil {
-		t.Error(err)
+	t.Parallel()
+	s := newSingle(t)
+	const message = "SELECT pg_logical_emit_message(true, 'test', ''); "
+	var places [2]uint64 // where the new file ends, and where its timeline begins
+	for i := range places {
+		_, err := s.SQL(t.Context(), message)
+		row, err2 := s.SQL(t.Context(), "SELECT pg_current_wal_insert_lsn()")
+		if err = errors.Join(err, err2); err == nil {
+			places[i], err = parseLSN(row[0])
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
-	s.write(t, "log", "STATEMENT:  SELECT 'according to history file, WAL location 0/507FFE0 belongs to timeline 4, but previous recovered WAL file came from timeline 5'\n")
-	if err := s.expectOneHistory(); err != nil {
-		t.Errorf("a client has written that: %v", err)
+	old, next := wal{filepath.Join(s.Data, "pg_wal"), 1, segment, 8192}, wal{filepath.Join(s.Data, "pg_wal"), 2, segment, 8192}
+	if err := errors.Join(s.Kill(), needs.Command("cp", "-a", old.file(places[0]), next.file(places[0])).Run(), next.cut(places[0]),
+		s.files.Write(s.historyFile(2), "1\t"+lsn(places[1])+"\tno recovery target specified\n")); err != nil {
+		t.Fatal(err)
 	}
-	s.write(t, "log", "FATAL:  according to history file, WAL location 0/507FFE0 belongs to timeline 4, but previous recovered WAL file came from timeline 5\n")
-	if err := s.Follow(t.Context(), database.Report{}, database.Source{}); !errors.Is(err, database.ErrMixed) {
-		t.Error(err)
+	from := database.Source{Host: s.Self}
+	from.Connect = fmt.Sprint("port=", needs.ClosedPort(t, "tcp"))
+	from.History = database.History{Position: database.Position{Timeline: 2, Place: places[1]}, Forks: []database.Position{{Timeline: 1, Place: places[1]}}}
+	follow := func() error {
+		t.Helper()
+		own, err := s.Halt(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s.Follow(t.Context(), own, from)
+	}
+	if err := follow(); errors.Is(err, database.ErrMixed) {
+		t.Fatalf("the server has not even tried: %v", err)
+	}
+	if err := needs.Poll(func() error {
+		if _, running := s.postmaster(); running {
+			return errors.New("PostgreSQL bears such a log")
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if err := follow(); !errors.Is(err, database.ErrMixed) {
+		t.Errorf("it is told to follow again: %v", err)
 	}
 }

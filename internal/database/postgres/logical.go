@@ -12,6 +12,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,18 +39,23 @@ type logicalSlot struct {
 }
 
 func (c *session) logicalSlots(ctx context.Context) (all map[string]logicalSlot, err error) {
-	row, err := c.row(ctx, `SELECT coalesce(json_object_agg(slot_name, json_build_object('name', slot_name, 'database', database,
+	row, err := c.values(ctx, 1, `SELECT coalesce(json_object_agg(slot_name, json_build_object('name', slot_name, 'database', database,
 		'confirmed', (confirmed_flush_lsn - '0/0')::bigint, 'lost', wal_status IS NOT DISTINCT FROM 'lost', 'synced', coalesce(to_jsonb(s) ->> 'synced' = 'true', false))), '{}')::text
 		FROM pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary AND confirmed_flush_lsn IS NOT NULL`)
 	if err != nil {
 		return nil, fmt.Errorf("read the logical replication slots: %w", err)
 	}
-	return all, json.Unmarshal([]byte(row[0]), &all)
+	err = json.Unmarshal([]byte(row[0]), &all)
+	maps.DeleteFunc(all, func(name string, _ logicalSlot) bool { return !isSlotName(name) })
+	return all, err
 }
+
+// isSlotName reports whether PostgreSQL allows a name. It becomes a part of a path here.
+var isSlotName = regexp.MustCompile(`^[a-z0-9_]{1,63}$`).MatchString
 
 // readableSlots returns the logical slots of a primary whose subscribers can go on, and its timeline. It fails on a replica, which can lack some.
 func (c *session) readableSlots(ctx context.Context) (all map[string]logicalSlot, timeline uint64, err error) {
-	row, err := c.row(ctx, "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)") // an error during recovery
+	row, err := c.values(ctx, 1, "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)") // an error during recovery
 	if err != nil {
 		return nil, 0, fmt.Errorf("read the timeline of the primary: %w", err)
 	}
@@ -134,7 +140,7 @@ func (s *Server) followSlots(ctx context.Context) error {
 		return err
 	}
 	defer c.close()
-	row, err := c.row(ctx, "SELECT current_setting('wal_level'), current_setting('primary_conninfo'), current_setting('hot_standby_feedback')")
+	row, err := c.values(ctx, 3, "SELECT current_setting('wal_level'), current_setting('primary_conninfo'), current_setting('hot_standby_feedback')")
 	if err != nil {
 		return err
 	}
@@ -202,13 +208,13 @@ func (s *Server) followSlots(ctx context.Context) error {
 
 // advance lets a copy follow its subscriber, as far as this replica has the log.
 func (s *Server) advance(ctx context.Context, slot logicalSlot, to uint64) error {
-	c, err := s.connectTo(ctx, slot.Database, needed)
-	if err != nil {
-		return err
+	c, err := s.connectTo(ctx, slot.Database, forControl)
+	if err != nil { // that error can have the name of the database
+		return fmt.Errorf("connect to the database of the replication slot %s: the log of the server has the reason", slot.Name)
 	}
 	defer c.close()
-	_, err = c.row(ctx, fmt.Sprintf(`SET log_min_messages = fatal; SELECT pg_replication_slot_advance(slot_name, least('%s', pg_last_wal_replay_lsn())) FROM pg_replication_slots
-		WHERE slot_name = %s AND confirmed_flush_lsn < pg_last_wal_replay_lsn()`, lsn(to), quote(slot.Name)))
+	_, err = c.row(ctx, fmt.Sprintf(`SET log_min_messages = fatal; SELECT pg_replication_slot_advance(slot_name, least(%s, pg_last_wal_replay_lsn())) FROM pg_replication_slots
+		WHERE slot_name = %s AND confirmed_flush_lsn < pg_last_wal_replay_lsn()`, quote(lsn(to)), quote(slot.Name)))
 	return err
 }
 
@@ -231,7 +237,7 @@ func slotFile(name string) string { return "pg_replslot/" + name }
 // readSlot reads the files of a slot of the primary.
 func (c *session) readSlot(ctx context.Context, name string, synced bool) (f slotFiles, err error) {
 	read := "encode(pg_read_binary_file(" + quote(slotFile(name)+"/state") + "), 'hex')"
-	first, err := c.row(ctx, "SELECT "+read)
+	first, err := c.values(ctx, 1, "SELECT "+read)
 	if err != nil {
 		return f, err
 	}
@@ -246,7 +252,7 @@ func (c *session) readSlot(ctx context.Context, name string, synced bool) (f slo
 		}
 	}
 	f.state, f.restart = string(state), binary.NativeEndian.Uint64(state[restart:])
-	row, err := c.row(ctx, "SELECT coalesce(encode(pg_read_binary_file("+quote(snapshotFile(f.restart))+", 0, 1 << 29, true), 'hex'), ''), "+read+
+	row, err := c.values(ctx, 3, "SELECT coalesce(encode(pg_read_binary_file("+quote(snapshotFile(f.restart))+", 0, 1 << 29, true), 'hex'), ''), "+read+
 		", (SELECT setting FROM pg_settings WHERE name = 'wal_segment_size')")
 	if err != nil {
 		return f, err
@@ -257,7 +263,7 @@ func (c *session) readSlot(ctx context.Context, name string, synced bool) (f slo
 	snapshot, err := hex.DecodeString(row[0])
 	f.snapshot = string(snapshot)
 	var err2 error
-	f.segment, err2 = strconv.ParseUint(row[2], 10, 32)
+	f.segment, err2 = parseSize(row[2])
 	return f, errors.Join(err, err2)
 }
 
@@ -395,7 +401,7 @@ func (s *Server) stopFor(ctx context.Context, c, p *session) error {
 	}
 	const streams = "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
 	const unused = "SELECT (" + streams + " AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name <> 'murakumo'))::text"
-	if row, err := c.row(ctx, unused); err != nil || row[0] != "true" {
+	if row, err := c.values(ctx, 1, unused); err != nil || row[0] != "true" {
 		return err
 	}
 	fit, err := s.fitting(ctx, due)
@@ -411,7 +417,7 @@ func (s *Server) stopFor(ctx context.Context, c, p *session) error {
 	if _, err := p.row(ctx, "SELECT pg_advisory_lock(hashtext('murakumo restarts a replica'))"); err != nil {
 		return err
 	}
-	if row, err := c.row(ctx, "CHECKPOINT; "+unused); err != nil || row[0] != "true" { // the stop takes less time after a checkpoint
+	if row, err := c.values(ctx, 1, "CHECKPOINT; "+unused); err != nil || row[0] != "true" { // the stop takes less time after a checkpoint
 		return err
 	}
 	for name := range due {
@@ -427,7 +433,7 @@ func (s *Server) stopFor(ctx context.Context, c, p *session) error {
 			return false, nil // it starts
 		}
 		defer c.close()
-		row, err := c.row(ctx, "SELECT "+streams+"::text")
+		row, err := c.values(ctx, 1, "SELECT "+streams+"::text")
 		return err == nil && row[0] == "true", nil
 	})
 }

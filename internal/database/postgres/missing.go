@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/folder"
+	"murakumo/internal/database/service"
 )
 
 // This file gets log that the primary has deleted from the archive of the operator, for a replica that was away. The server must not do that itself:
@@ -25,13 +27,11 @@ const (
 	// archiveTime is how long a replica gets files before it applies them, and archiveFiles how many at most.
 	archiveTime  = 10 * time.Second
 	archiveFiles = 64
-	// deleted is what a primary answers that no longer has a part of its log.
-	deleted = "has already been removed"
 )
 
 // restoreCommand returns the command of the operator, "" if there is none.
 func (c *session) restoreCommand(ctx context.Context) (string, error) {
-	row, err := c.row(ctx, `SELECT coalesce((SELECT setting FROM pg_file_settings WHERE name = 'restore_command' AND sourcefile NOT LIKE '%/postgresql.auto.conf' ORDER BY seqno DESC LIMIT 1), '')`)
+	row, err := c.values(ctx, 1, `SELECT coalesce((SELECT setting FROM pg_file_settings WHERE name = 'restore_command' AND sourcefile NOT LIKE '%/postgresql.auto.conf' ORDER BY seqno DESC LIMIT 1), '')`)
 	if err != nil {
 		return "", fmt.Errorf("read restore_command: %w", err)
 	}
@@ -40,22 +40,19 @@ func (c *session) restoreCommand(ctx context.Context) (string, error) {
 
 // missingLog is what the driver's calls know about log that the primary has deleted.
 type missingLog struct {
-	lacks  bool                   // there is more to get
 	unread bool                   // the server may not have seen the newest file yet
 	result atomic.Pointer[string] // why the last attempt failed, "" if it has not; nil: there is no restore_command
 }
 
 // getDeleted gets the log from the archive that a halted server needs next, if the primary has deleted it. It can follow without.
 func (s *Server) getDeleted(ctx context.Context, c *session, own database.Report, from database.Source) {
-	isMissing := s.missing.lacks || strings.Contains(s.silence(), deleted)
-	s.missing.lacks = false
 	command, err := c.restoreCommand(ctx)
 	if err == nil && command == "" {
 		s.missing.result.Store(nil)
 		return
 	}
 	s.missing.result.Store(new(string))
-	if err == nil && isMissing {
+	if err == nil {
 		err = s.getFiles(ctx, c, command, own, from)
 	}
 	if err != nil {
@@ -69,22 +66,26 @@ func (s *Server) getFiles(ctx context.Context, c *session, command string, own d
 	if err != nil {
 		return err
 	}
+	first := own.Place / w.segment * w.segment
+	end := min(first+archiveFiles*w.segment, from.Place/w.segment*w.segment) // the primary has the file that it writes
+	if first >= end {
+		return nil
+	}
 	p, err := s.dial(ctx, from)
 	if err != nil {
 		return err
 	}
 	defer p.close()
 	began := time.Now()
-	for next := own.Place / w.segment * w.segment; next < own.Place+archiveFiles*w.segment && time.Since(began) < archiveTime; next += w.segment {
+	for next := first; next < end && time.Since(began) < archiveTime; next += w.segment {
 		w.timeline = timelineAt(from.History, next+w.segment-1)
-		row, err := p.row(ctx, "SELECT (pg_stat_file("+quote("pg_wal/"+filepath.Base(w.file(next)))+", true)).size::text")
+		row, err := p.values(ctx, 1, "SELECT (pg_stat_file("+quote("pg_wal/"+filepath.Base(w.file(next)))+", true)).size::text")
 		if err != nil || row[0] != "" {
 			return err // the primary has the rest
 		}
 		if err := s.getFile(ctx, command, w, next, own.System); err != nil {
 			return err
 		}
-		s.missing.lacks = true
 	}
 	return nil
 }
@@ -113,8 +114,10 @@ func (s *Server) getFile(ctx context.Context, command string, w wal, begin uint6
 	if u, err := user.LookupId(strconv.Itoa(s.files.Owner.UID)); err == nil {
 		cmd.Env = append(cmd.Env, "HOME="+u.HomeDir)
 	}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("get %s with restore_command: %w: %s", name, err, shorten(string(out)))
+	var out service.Printed
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("get %s with restore_command: %w: %s", name, err, shorten(out.String()))
 	}
 	if err := s.files.Owner.Do(func() error { return check(path, begin, w.segment, system) }); err != nil {
 		return fmt.Errorf("restore_command has returned %w", err)
@@ -136,7 +139,7 @@ func shorten(out string) string {
 
 // check returns an error if a file is not the part of the log of a database that begins at a place.
 func check(path string, begin, size uint64, system string) error {
-	f, err := os.Open(path)
+	f, err := folder.Open(path)
 	if err != nil {
 		return fmt.Errorf("no file: %w", err)
 	}

@@ -26,11 +26,12 @@ const fileSettings = `SELECT sourcefile, sourceline, seqno, name, setting,
   CASE WHEN error = 'setting could not be applied' AND lower(name) IN ('default_text_search_config', 'default_table_access_method', 'default_tablespace', 'temp_tablespaces') THEN NULL ELSE error END AS error FROM pg_file_settings`
 
 // mistakeQuery returns the first wrong line of the configuration and of pg_hba.conf. What waits for a restart is not wrong, nor is a line that
-// matches nothing, such as hostssl without TLS. PostgreSQL translates neither text. It looks for the libraries that it preloads only when it starts.
+// matches nothing, such as hostssl without TLS. After a colon, an error of pg_hba.conf can have a password of that line.
+// PostgreSQL translates neither text. It looks for the libraries that it preloads only when it starts.
 const mistakeQuery = `WITH files AS MATERIALIZED (` + fileSettings + `), wrong AS (
   SELECT sourceline AS line, sourcefile AS file, concat(name || ': ', error) AS why FROM files
   WHERE error <> '' AND error NOT LIKE '% without restarting the server' AND NOT coalesce((SELECT pending_restart FROM pg_settings AS s WHERE lower(s.name) = lower(files.name)), false)
-  UNION ALL SELECT line_number, coalesce(to_jsonb(r) ->> 'file_name', current_setting('hba_file')), error FROM pg_hba_file_rules AS r
+  UNION ALL SELECT line_number, coalesce(to_jsonb(r) ->> 'file_name', current_setting('hba_file')), split_part(error, ': ', 1) FROM pg_hba_file_rules AS r
   WHERE error <> '' AND error NOT LIKE '% record cannot match %'
   UNION ALL SELECT sourceline, sourcefile, 'there is no library ' || library
   FROM (SELECT * FROM files WHERE lower(name) = 'shared_preload_libraries' ORDER BY seqno DESC LIMIT 1) AS f, regexp_split_to_table(setting, '[[:space:]",]+') AS library,
@@ -46,7 +47,7 @@ const readQuery = `SET log_min_messages = panic; SET log_min_error_statement = p
 
 // mistake returns what is wrong with the configuration, "" if nothing is.
 func (s *Server) mistake(ctx context.Context, c *session) (string, error) {
-	row, err := c.row(ctx, mistakeQuery)
+	row, err := c.values(ctx, 3, mistakeQuery)
 	if err != nil && strings.Contains(err.Error(), "pg_hba") { // PostgreSQL may not read it
 		return fmt.Sprintf("PostgreSQL does not start again: %v: correct that and reload PostgreSQL", err), nil
 	} else if err != nil {
@@ -108,6 +109,20 @@ func with(lines, settings []fileSetting) []fileSetting {
 	})...)
 }
 
+// withHidden adds the settings of the files that those of the session hide. As in refusedQuery, only one that no file has any more keeps its line.
+func withHidden(settings, ofFiles, lines []fileSetting) []fileSetting {
+	for _, x := range ofFiles {
+		isSame := func(other fileSetting) bool { return strings.EqualFold(other.Name, x.Name) }
+		if slices.ContainsFunc(lines, isSame) {
+			x.Line = 0
+		}
+		if !slices.ContainsFunc(settings, isSame) {
+			settings = append(settings, x)
+		}
+	}
+	return settings
+}
+
 // isReadable reports whether PostgreSQL can read a line: it has a setting with a value, a comment, or nothing.
 var isReadable = regexp.MustCompile(`^\s*([\w.$[:^ascii:]]+(\s*=?\s*'([^'\\]|\\.|'')*'|(\s*=\s*|\s+)([-+]?(\d+|0x[[:xdigit:]]+)[a-zA-Z]*|[-+]?\d*\.\d*([eE][-+]?\d+)?|[a-zA-Z_[:^ascii:]][\w$:/.[:^ascii:]-]*)))?\s*(#.*)?$`).MatchString
 
@@ -156,14 +171,12 @@ func (f refusedFile) withComments(settings []fileSetting) (string, bool) {
 // and a single such replica would keep all others from taking over. It changes nothing if it is not certain of one of them. An included file that it
 // cannot correct is included no more.
 func (s *Server) setAside(ctx context.Context, c *session) (changed bool, err error) {
-	if plain, err := s.connectTo(ctx, "postgres", map[string]string{"replication": "database"}); err == nil { // one that shows the timeouts of the files, and not its own
-		defer plain.close()
-		if _, err := plain.row(ctx, "SET default_transaction_isolation = 'read committed'"); err == nil {
-			c = plain
-		}
+	if own, err := s.connectTo(ctx, "postgres", forFiles); err == nil {
+		defer own.close()
+		c = own
 	}
 	for range 8 { // files that cannot be opened, then wrong lines, then the last one if it has no end, then unknown settings, then wrong values
-		row, err := c.row(ctx, refusedQuery)
+		row, err := c.values(ctx, 5, refusedQuery)
 		if err != nil {
 			return changed, fmt.Errorf("look for the lines that PostgreSQL refuses: %w", err)
 		}
@@ -172,6 +185,7 @@ func (s *Server) setAside(ctx context.Context, c *session) (changed bool, err er
 		if err := errors.Join(json.Unmarshal([]byte(row[0]), &files), json.Unmarshal([]byte(row[1]), &settings), json.Unmarshal([]byte(row[4]), &lines)); err != nil {
 			return changed, err
 		}
+		settings = withHidden(settings, c.ofFiles, lines)
 		settings = slices.DeleteFunc(settings, func(x fileSetting) bool { // a copy of the data in another folder must not use these ones
 			return s.home.config == s.Data && x.File == "" && (x.Value == s.Data || filepath.Dir(x.Value) == s.Data)
 		})
@@ -241,6 +255,9 @@ func (s *Server) replaceClosed(file string, settings []fileSetting) (bool, error
 		return false, nil
 	}
 	kept := file + time.Now().Format(".unreadable-20060102-150405")
+	if strings.HasPrefix(kept, s.Data+"/") { // pg_basebackup and pg_rewind skip such a name. Otherwise they would fail at a file that they cannot read
+		kept = filepath.Join(filepath.Dir(kept), "pgsql_tmp."+filepath.Base(kept))
+	}
 	text := "# PostgreSQL may not read the file that was here. These are the settings that it had from there. The file is " + filepath.Base(kept) + " now.\n"
 	for _, x := range settings {
 		text += x.text() + "\n"
@@ -255,11 +272,6 @@ func (s *Server) replaceClosed(file string, settings []fileSetting) (bool, error
 		return nil
 	}); err != nil {
 		return false, fmt.Errorf("replace %s, which PostgreSQL may not read: %w", file, err)
-	}
-	if strings.HasPrefix(kept, s.Data+"/") { // otherwise no host could copy or repair its data with this one
-		if err := s.files.Owner.Adopt(kept); err != nil {
-			return true, err
-		}
 	}
 	s.Log.Warn("database: PostgreSQL used no new settings, because it may not read a file; one with the present settings replaces it: let PostgreSQL read the kept file, and move it back",
 		"alias", s.Alias, "file", file, "kept", kept)
@@ -296,11 +308,15 @@ func (s *Server) change(file string, do func() error) error {
 	if file != filepath.Join(s.home.config, "postgresql.conf") {
 		return s.files.Owner.Do(do)
 	}
-	way := file
+	return s.files.Owner.In(wayTo(file), do)
+}
+
+// wayTo returns what only root may control before root uses a file: its folder, or all that a link leads through.
+func wayTo(file string) string {
 	if info, err := os.Lstat(file); err == nil && info.Mode().IsRegular() {
-		way = s.home.config
+		return filepath.Dir(file)
 	}
-	return s.files.Owner.In(way, do)
+	return file
 }
 
 // ExpectStart returns why the server would not start again if it was stopped now, nil if it would, or if it does not answer. What can be corrected, it corrects.

@@ -322,3 +322,24 @@ func TestProtectedConfiguration(t *testing.T) {
 		}
 	}
 }
+
+// TestClosedFileAmongData: root does not give a closed file to the owner of the data, and other hosts can copy the data all the same.
+func TestClosedFileAmongData(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	s.write(t, "site.conf", "")
+	if done, err := s.replaceClosed(filepath.Join(s.Data, "site.conf"), nil); !done || errors.Join(err, s.openDisks()) != nil {
+		t.Fatal(done, err)
+	}
+	kept, _ := filepath.Glob(s.Data + "/*site.conf.unreadable-*")
+	if len(kept) != 1 {
+		t.Fatalf("kept: %v", kept)
+	}
+	if _, err := s.files.Owner.Read(kept[0]); !errors.Is(err, os.ErrPermission) {
+		t.Errorf("the owner can read the file of root: %v", err)
+	}
+	p, _ := s.postmaster()
+	if _, err := s.run(t.Context(), "pg_basebackup", "-D", filepath.Join(s.home.config, "copy"), "-c", "fast", "-X", "none", "-h", p.sockets, "-p", p.port); err != nil {
+		t.Error(err)
+	}
+}

@@ -7,8 +7,8 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
-	"errors"
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,37 +29,34 @@ func passwordOf(key string) string {
 // passwordFile has the password for other servers. A setting would show it in the log of this one.
 func (s *Server) passwordFile() string { return filepath.Join(s.Data, "murakumo.pgpass") }
 
-// expected returns the password that the server expects which agree has asked last.
-func (s *Server) expected() string {
-	if p := s.agreed.Load(); p != nil {
-		return *p
+// passwords returns those that another server can expect. Its daemon may not know a new key yet. And only a primary can change the password, so
+// without one the last password stays: the file has that.
+func (s *Server) passwords() (all []string) {
+	for _, key := range s.Keys() {
+		all = append(all, passwordOf(key))
 	}
-	return passwordOf(s.Keys()[0])
+	text, _ := s.files.Owner.Read(s.passwordFile()) // a new host has none
+	if last, ok := strings.CutPrefix(strings.TrimSpace(string(text)), passwordLine); ok && !slices.Contains(all, last) {
+		all = append(all, last)
+	}
+	return all
 }
+
+// passwordLine comes before the password in its file.
+const passwordLine = "*:*:*:" + role + ":"
 
 // agreeTime is how long another server may take to accept or refuse a password.
 const agreeTime = time.Second
 
-// agree writes the password that another server expects. That can be one of an earlier key: its daemon may not know the new one yet.
-func (s *Server) agree(ctx context.Context, from database.Source) error {
-	var known []string
-	for _, key := range s.Keys() {
-		known = append(known, passwordOf(key))
-	}
-	text, _ := s.files.Owner.Read(s.passwordFile()) // a new host has none
-	const prefix = "*:*:*:" + role + ":"
-	if last, ok := strings.CutPrefix(strings.TrimSpace(string(text)), prefix); ok && !slices.Contains(known, last) {
-		known = append(known, last)
-	}
-	if last := s.agreed.Load(); last != nil && !slices.Contains(known, *last) { // a copy has no file yet
-		known = append(known, *last)
-	}
-	password := known[0]
+// agree returns the password that another server expects, and writes it into the file.
+func (s *Server) agree(ctx context.Context, from database.Source) (password string, err error) {
+	known := s.passwords()
+	password = known[0]
 	if len(known) > 1 {
 		ctx, cancel := context.WithTimeout(ctx, agreeTime)
 		defer cancel()
 		for _, p := range known {
-			c, err := s.dialAs(ctx, from, p, nil)
+			c, err := s.dialAs(ctx, from, p, forSQL)
 			if err == nil {
 				c.close()
 				password = p
@@ -67,33 +64,37 @@ func (s *Server) agree(ctx context.Context, from database.Source) error {
 			}
 		}
 	}
-	s.agreed.Store(&password)
-	if line := prefix + password + "\n"; line != string(text) && folder.Exists(filepath.Join(s.Data, "PG_VERSION")) { // a copy needs an empty folder, or none
-		return s.files.Write(s.passwordFile(), line)
+	text, _ := s.files.Owner.Read(s.passwordFile())
+	if line := passwordLine + password + "\n"; line != string(text) && folder.Exists(filepath.Join(s.Data, "PG_VERSION")) { // a copy needs an empty folder, or none
+		err = s.files.Write(s.passwordFile(), line)
 	}
-	return nil
+	return password, err
 }
 
 // dial connects to the server of another host as the role for replication.
 func (s *Server) dial(ctx context.Context, to database.Source) (*session, error) {
-	if err := s.agree(ctx, to); err != nil {
+	password, err := s.agree(ctx, to)
+	if err != nil {
 		return nil, err
 	}
-	return s.dialAs(ctx, to, s.expected(), nil)
+	return s.dialAs(ctx, to, password, forSQL)
 }
 
-func (s *Server) dialAs(ctx context.Context, to database.Source, password string, settings map[string]string) (*session, error) {
+func (s *Server) dialAs(ctx context.Context, to database.Source, password string, use purpose) (*session, error) {
 	cfg, err := pgconn.ParseConfig(s.conninfo(to, "repair") + " dbname=postgres sslmode=prefer")
 	if err != nil {
 		return nil, err
 	}
 	cfg.Password = password
-	cfg.RuntimeParams = settings // what libpq knows about keepalives would be a setting of the server here
-	conn, err := pgconn.ConnectConfig(ctx, cfg)
-	if err != nil {
-		return nil, err
-	}
-	return &session{conn: conn}, nil
+	return open(ctx, cfg, use)
+}
+
+// client returns a program of PostgreSQL that logs in on another server as the role for replication. It sets its search_path itself.
+func (s *Server) client(ctx context.Context, to database.Source, name string, args ...string) (*exec.Cmd, error) {
+	password, err := s.agree(ctx, to)
+	cmd := s.command(ctx, name, args...)
+	cmd.Env = append(cmd.Env, "PGPASSWORD="+password, "PGOPTIONS=-c role=none -c local_preload_libraries=") // other users can read arguments
+	return cmd, err
 }
 
 // rolesQuery returns whether the roles of the daemons are as admit has made them, and the stored form of the password.
@@ -101,7 +102,7 @@ const rolesQuery = `SELECT (r.rolcanlogin AND r.rolreplication AND r.rolconnlimi
   AND has_database_privilege(r.oid, 'postgres', 'CONNECT') AND l.rolcanlogin AND l.rolsuper)::text, coalesce(r.rolpassword, '')
  FROM pg_authid r, pg_authid l WHERE r.rolname = '` + role + `' AND l.rolname = '` + localRole + `'`
 
-// remakeEvery is the time between two attempts to make the roles again. Something can forbid it, such as rules for passwords.
+// remakeEvery is the time between two attempts to make the roles again with one key. Something can forbid it, such as rules for passwords.
 const remakeEvery = time.Minute
 
 // keepRoles makes the roles of a primary again if somebody has changed them, or if the cluster has another key. Otherwise a replica that
@@ -120,10 +121,10 @@ func (s *Server) keepRoles(ctx context.Context, c *session) {
 			s.kept = stored
 			return
 		}
-		if time.Since(s.remadeAt) < remakeEvery {
+		if password == s.remadeFor && time.Since(s.remadeAt) < remakeEvery {
 			return
 		}
-		s.remadeAt = time.Now()
+		s.remadeAt, s.remadeFor = time.Now(), password
 		s.Log.Info("database: making the roles of the daemons again", "alias", s.Alias)
 		s.admitted.Store(false)
 		s.background.Go(func() { // it writes to the disk
@@ -142,21 +143,23 @@ func (s *Server) keepRoles(ctx context.Context, c *session) {
 	}
 }
 
-// isStoredAs reports whether PostgreSQL has stored a password in this form: SCRAM-SHA-256$ITERATIONS:SALT$KEY:KEY (RFC 5803).
+// verifier returns the form in which PostgreSQL stores a password (RFC 5803). Nobody can log in with it.
+func verifier(password string, salt []byte) string {
+	const iterations = 4096                                                      // PostgreSQL's default
+	salted, _ := pbkdf2.Key(sha256.New, password, salt, iterations, sha256.Size) // it refuses only other sizes
+	key := func(name string) []byte {
+		h := hmac.New(sha256.New, salted)
+		h.Write([]byte(name))
+		return h.Sum(nil)
+	}
+	stored, encode := sha256.Sum256(key("Client Key")), base64.StdEncoding.EncodeToString
+	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", iterations, encode(salt), encode(stored[:]), encode(key("Server Key")))
+}
+
+// isStoredAs reports whether PostgreSQL has stored a password in this form.
 func isStoredAs(password, stored string) bool {
-	var iterations int
-	var rest string
-	if _, err := fmt.Sscanf(stored, "SCRAM-SHA-256$%d:%s", &iterations, &rest); err != nil {
-		return false
-	}
-	salt, keys, _ := strings.Cut(rest, "$")
-	_, serverKey, _ := strings.Cut(keys, ":")
-	raw, err := base64.StdEncoding.DecodeString(salt)
-	salted, err2 := pbkdf2.Key(sha256.New, password, raw, iterations, sha256.Size)
-	if errors.Join(err, err2) != nil {
-		return false
-	}
-	h := hmac.New(sha256.New, salted)
-	h.Write([]byte("Server Key"))
-	return base64.StdEncoding.EncodeToString(h.Sum(nil)) == serverKey
+	_, rest, _ := strings.Cut(stored, ":")
+	text, _, _ := strings.Cut(rest, "$")
+	salt, err := base64.StdEncoding.DecodeString(text)
+	return err == nil && stored == verifier(password, salt)
 }

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	"murakumo/internal/database/folder"
 	"murakumo/internal/database/service"
 )
 
@@ -23,7 +23,7 @@ type postmaster struct {
 
 // postmaster returns the server that runs with the data folder. The file of a crashed one can name another process.
 func (s *Server) postmaster() (postmaster, bool) {
-	text, _ := os.ReadFile(s.pidFile()) // without a server, there is none
+	text, _ := folder.ReadPID(s.pidFile()) // without a server, there is none
 	p, ok := parsePostmaster(string(text))
 	return p, ok && s.files.Owns(p.pid)
 }
@@ -38,7 +38,7 @@ var errStuck = errors.New("PostgreSQL does not finish its shutdown")
 // isStuck reports whether the server has been shutting down for too long. It has written its state into postmaster.pid when that began.
 func (s *Server) isStuck() bool {
 	const state = 7
-	text, _ := os.ReadFile(s.pidFile()) // it may have ended
+	text, _ := folder.ReadPID(s.pidFile()) // it may have ended
 	lines := strings.Split(string(text), "\n")
 	info, err := os.Lstat(s.pidFile())
 	return err == nil && len(lines) > state && strings.TrimSpace(lines[state]) == "stopping" && time.Since(info.ModTime()).Abs() > stopPatience
@@ -104,11 +104,5 @@ func (s *Server) Wait(ctx context.Context) { service.Wait(ctx, s.process) }
 
 // run runs a program of PostgreSQL and returns what it prints. An error has its last line.
 func (s *Server) run(ctx context.Context, name string, args ...string) (string, error) {
-	return s.output(s.command(ctx, name, args...))
-}
-
-// output does what run does, with a command.
-func (s *Server) output(cmd *exec.Cmd) (string, error) {
-	cmd.Env = append(cmd.Env, "PGPASSWORD="+s.expected()) // other users can read arguments
-	return service.Output(cmd)
+	return service.Output(s.command(ctx, name, args...))
 }

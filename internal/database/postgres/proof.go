@@ -59,7 +59,7 @@ func (s *Server) lower(ctx context.Context, c *session) (all []string, err error
 	if err != nil {
 		return nil, err
 	}
-	row, err := c.row(ctx, "SELECT current_setting('"+strings.Join(limits, "'), current_setting('")+"')")
+	row, err := c.values(ctx, len(limits), "SELECT current_setting('"+strings.Join(limits, "'), current_setting('")+"')")
 	if err != nil {
 		return nil, err
 	}
@@ -74,31 +74,5 @@ func (s *Server) lower(ctx context.Context, c *session) (all []string, err error
 // isRefused reports whether a server works, but not for this role or this database.
 func isRefused(err error) bool {
 	refused, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && slices.Contains([]string{"28", "3D", "42"}, refused.Code[:2]) // login, database, rights
-}
-
-// silence returns why a replica receives nothing from its primary, as its own log says it, and what to do; "" if that is not there.
-func (s *Server) silence() string {
-	joined := s.joined.Load()
-	if joined == nil {
-		return ""
-	}
-	for _, line := range slices.Backward(strings.Split(string(joined.Read()), "\n")) {
-		_, text, _ := strings.Cut(line, "FATAL:")
-		text = strings.TrimSpace(text)
-		switch {
-		case strings.Contains(text, deleted):
-			switch result := s.missing.result.Load(); {
-			case result == nil:
-				return text + ": to copy the data again, " + s.Rebuild()
-			case *result == "":
-				return text + ": restore_command gets it from the archive"
-			default:
-				return text + ": " + *result + ": if the archive lacks it, " + s.Rebuild()
-			}
-		case strings.Contains(text, "WAL stream"), strings.Contains(text, "the primary"):
-			return text
-		}
-	}
-	return ""
+	return ok && len(refused.Code) == 5 && slices.Contains([]string{"28", "3D", "42"}, refused.Code[:2]) // login, database, rights
 }

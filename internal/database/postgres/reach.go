@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"slices"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -14,14 +13,8 @@ import (
 // Reach returns why this host could not follow another server if that became the primary, nil if it could. It logs in as a replica does, and
 // asks for nothing.
 func (s *Server) Reach(ctx context.Context, there database.Source) (err error) {
-	passwords := []string{s.expected()}
-	for _, key := range s.Keys() { // while the key is replaced, the other server can have another one
-		if p := passwordOf(key); !slices.Contains(passwords, p) {
-			passwords = append(passwords, p)
-		}
-	}
-	for _, p := range passwords {
-		c, err2 := s.dialAs(ctx, there, p, map[string]string{"replication": "true"})
+	for _, p := range s.passwords() {
+		c, err2 := s.dialAs(ctx, there, p, forFollowing)
 		if err2 == nil {
 			c.close()
 			return nil

@@ -21,7 +21,7 @@ func (s *Server) Ready(ctx context.Context) error {
 		return err
 	}
 	defer c.close()
-	row, err := c.row(ctx, `SELECT current_setting('listen_addresses'), current_setting('wal_level'), current_setting('max_wal_senders'), current_setting('hot_standby'),
+	row, err := c.values(ctx, 6, `SELECT current_setting('listen_addresses'), current_setting('wal_level'), current_setting('max_wal_senders'), current_setting('hot_standby'),
 		(current_setting('data_checksums') = 'on' OR current_setting('wal_log_hints') = 'on')::text,
 		(SELECT coalesce(sourcefile, '') FROM pg_settings WHERE name = 'listen_addresses')`)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/folder"
 )
 
 // wal is the log of a server as files.
@@ -19,6 +20,15 @@ type wal struct {
 	folder        string
 	timeline      uint64
 	segment, page uint64 // sizes
+}
+
+// parseSize reads the size of a file or a page of the log.
+func parseSize(text string) (uint64, error) {
+	size, err := strconv.ParseUint(text, 10, 31)
+	if err != nil || size == 0 {
+		return 0, fmt.Errorf("%q is no size of a part of the log", text)
+	}
+	return size, nil
 }
 
 // file returns the file with a place.
@@ -29,7 +39,7 @@ func (w wal) file(place uint64) string {
 
 // hasPage reports whether the log has the page that begins at a place. Files are used again, so an older page can be there.
 func (w wal) hasPage(begin uint64) bool {
-	f, err := os.Open(w.file(begin))
+	f, err := folder.Open(w.file(begin))
 	if err != nil {
 		return false
 	}
@@ -47,7 +57,7 @@ func (w wal) continues(end uint64) bool {
 
 // cut removes what comes after the end.
 func (w wal) cut(end uint64) error {
-	f, err := os.OpenFile(w.file(end), os.O_WRONLY, 0)
+	f, err := os.OpenFile(w.file(end), os.O_WRONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return err
 	}
@@ -87,8 +97,9 @@ func (s *Server) cutRemainder(ctx context.Context, own database.Report) error {
 	if now.Run != own.Run || now.Position != own.Position {
 		return errChanged
 	}
-	if !w.continues(own.Place) {
-		return nil
+	continues := false
+	if err := s.files.Owner.Do(func() error { continues = w.continues(own.Place); return nil }); err != nil || !continues {
+		return err
 	}
 	if err := s.expectStart(ctx, c); err != nil {
 		return err
@@ -112,12 +123,12 @@ func (s *Server) logOf(ctx context.Context, c *session) (now database.Status, w 
 	if err := s.look(ctx, c, &now); err != nil {
 		return now, w, err
 	}
-	row, err := c.row(ctx, `SELECT pg_last_wal_replay_lsn()::text, (SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'), current_setting('wal_block_size')`)
+	row, err := c.values(ctx, 3, `SELECT pg_last_wal_replay_lsn()::text, (SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'), current_setting('wal_block_size')`)
 	if err != nil {
 		return now, w, err
 	}
 	now.Place, err = parseLSN(row[0])
-	segment, err2 := strconv.ParseUint(row[1], 10, 32)
-	page, err3 := strconv.ParseUint(row[2], 10, 32)
+	segment, err2 := parseSize(row[1])
+	page, err3 := parseSize(row[2])
 	return now, wal{filepath.Join(s.Data, "pg_wal"), now.Timeline, segment, page}, errors.Join(err, err2, err3)
 }

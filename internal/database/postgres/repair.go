@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/service"
 )
 
 // repairPatience is how long a repair waits for this server to stop, and for a checkpoint of the primary. Then it begins again.
@@ -29,16 +30,19 @@ var errMixed = errors.New("a repair was interrupted")
 // logPatience is how long a repair waits for the log of the primary. The primary may have deleted it already.
 const logPatience = time.Minute
 
-// beyondRepair finds the errors of pg_rewind after which each other attempt would fail, too: it lacks the log since the last checkpoint before the primary
-// was promoted, because the last copy is newer or PostgreSQL has deleted it, or it cannot know all changed pages.
-var beyondRepair = regexp.MustCompile("could not find previous WAL record|could not find common ancestor|wal_log_hints")
+// beyondRepair finds the last lines of pg_rewind after which each other attempt would fail, too: it lacks the log since the last checkpoint before the primary
+// was promoted, because the last copy is newer or PostgreSQL has deleted it, or it cannot know all changed pages. It has one exit status for all errors.
+// What it passes on from a server comes after other words.
+var beyondRepair = regexp.MustCompile(`^pg_rewind: exit status 1: pg_rewind: (error|fatal): (could not find (previous WAL record|common ancestor)|target server needs to use either data checksums)`)
+
+var errBeyondRepair = errors.New("pg_rewind cannot repair these data")
 
 // Repair removes the transactions that a primary lacks. Until they can be removed, the data stay as they are. If that is impossible, or was interrupted, a copy
 // replaces them.
 func (s *Server) Repair(ctx context.Context, from database.Source) (r database.Report, discarded string, err error) {
 	var own database.History
 	count := 0
-	if err = s.expectOneHistory(); err == nil {
+	if err = database.ErrMixed; !s.mixed.Load() {
 		own, err = s.stopped(ctx, from)
 	}
 	if err == nil {
@@ -56,7 +60,7 @@ func (s *Server) Repair(ctx context.Context, from database.Source) (r database.R
 			return err
 		})
 	}
-	if err != nil && (errors.Is(err, errMixed) || errors.Is(err, database.ErrMixed) || beyondRepair.MatchString(err.Error())) {
+	if err != nil && (errors.Is(err, errMixed) || errors.Is(err, database.ErrMixed) || errors.Is(err, errBeyondRepair)) {
 		if obstacle := s.CanCopy(); obstacle != nil {
 			return r, "", fmt.Errorf("the data have to be copied, because they cannot be repaired: %w; %w", err, obstacle)
 		}
@@ -160,8 +164,15 @@ func (s *Server) writeTimeline(ctx context.Context, timeline uint64) error {
 // rewind makes the data of the stopped server those of a primary, and halts it.
 func (s *Server) rewind(ctx context.Context, from database.Source) (database.Report, error) {
 	began := time.Now()
+	cmd, err := s.client(ctx, from, "pg_rewind", "-D", s.Data, "--source-server="+s.conninfo(from, "repair")+" dbname=postgres")
+	if err != nil {
+		return database.Report{}, err
+	}
 	if err := s.files.During(rewinding, func() error {
-		_, err := s.run(ctx, "pg_rewind", "-D", s.Data, "--source-server="+s.conninfo(from, "repair")+" dbname=postgres")
+		_, err := service.Output(cmd)
+		if err != nil && beyondRepair.MatchString(err.Error()) {
+			err = fmt.Errorf("%w: %w", errBeyondRepair, err)
+		}
 		return err
 	}); err != nil {
 		return database.Report{}, err
@@ -185,7 +196,7 @@ func (s *Server) rewind(ctx context.Context, from database.Source) (database.Rep
 // went on, and the data are consistent only together with that part of its log. So the server follows the primary, under a
 // name that confirms no commits.
 func (s *Server) followLog(ctx context.Context, from database.Source) (*session, error) {
-	if err := s.agree(ctx, from); err != nil { // the primary may not have the file
+	if _, err := s.agree(ctx, from); err != nil { // the primary may not have the file
 		return nil, err
 	}
 	return s.startedStandby(ctx, s.conninfo(from, "repair")+" passfile="+s.passwordFile())

@@ -52,14 +52,18 @@ type Server struct {
 	opened    sync.Once   // its disks, see openDisks
 
 	started service.Start // last
+	failed  atomic.Bool   // the server has accepted no connection since then
 
 	proof  service.Proof                 // of a replica
 	joined atomic.Pointer[service.Start] // how long its log was when it began to follow
+	// followed is the run of the server that was told to follow last. mixed reports that it cannot follow, see expectOneHistory.
+	followed atomic.Pointer[string]
+	mixed    atomic.Bool
 
-	agreed atomic.Pointer[string] // see expected
-	kept   string                 // the roles when keepRoles found nothing to do
-
-	remadeAt time.Time // when keepRoles made them last
+	kept string // the roles when keepRoles found nothing to do
+	// remadeAt is when keepRoles made them last, and remadeFor with which password. It is only compared with the present one.
+	remadeAt  time.Time
+	remadeFor string
 
 	copied atomic.Pointer[string] // see writeCopied
 	// restoring is the process of the server that was seen while it restored a backup.
@@ -97,7 +101,7 @@ func (s *Server) Look(ctx context.Context) (database.Status, error) {
 			s.home = home{}
 			return database.Status{}, err
 		}
-		s.files.Owner = s.home.owner
+		s.files.SetOwner(s.home.owner)
 	}
 	if s.files.Is(folder.Copying) {
 		return database.Status{Empty: true}, nil
@@ -221,7 +225,7 @@ const lookQuery = `SELECT pg_is_in_recovery()::text, (SELECT system_identifier::
  current_setting('synchronous_standby_names')`
 
 func (s *Server) look(ctx context.Context, c *session, st *database.Status) error {
-	row, err := c.row(ctx, lookQuery)
+	row, err := c.values(ctx, 11, lookQuery)
 	if err != nil {
 		return err
 	}
@@ -312,7 +316,7 @@ func (s *Server) standby(ctx context.Context) (*session, error) {
 		s.Log.Warn("database: the replica does not finish its shutdown; killing it and starting it again", "alias", s.Alias)
 	}
 	if err == nil {
-		row, err := c.row(ctx, "SELECT pg_is_in_recovery()::text, current_setting('synchronous_standby_names')")
+		row, err := c.values(ctx, 2, "SELECT pg_is_in_recovery()::text, current_setting('synchronous_standby_names')")
 		isReplica := err == nil && row[0] == "true"
 		if isReplica && row[1] != "" && !s.isOutdated(ctx, c, p) { // without a name since its start, commits might not wait at once: see noStandby
 			return c, nil
@@ -358,6 +362,7 @@ func (s *Server) accepted(ctx context.Context) (*session, error) {
 	if errors.Is(context.Cause(ctx), errStuck) {
 		err = errStuck
 	}
+	s.failed.Store(err != nil)
 	return c, err
 }
 
@@ -397,7 +402,7 @@ const retryEvery = "500ms"
 
 // Follow makes a halted server follow a primary.
 func (s *Server) Follow(ctx context.Context, own database.Report, from database.Source) error {
-	if err := s.expectOneHistory(); err != nil {
+	if err := s.expectOneHistory(own, from); err != nil {
 		return err
 	}
 	if err := s.cutRemainder(ctx, own); err != nil {
@@ -408,7 +413,7 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 		return err
 	}
 	defer c.close()
-	if err := s.agree(ctx, from); err != nil {
+	if _, err := s.agree(ctx, from); err != nil {
 		return err
 	}
 	s.getDeleted(ctx, c, own, from)
@@ -416,6 +421,7 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 		return err
 	}
 	s.joined.Store(service.Now(s.home.owner, s.home.log))
+	s.followed.Store(&own.Run)
 	s.copies.due.Store(true)
 	return s.set(ctx, c, "max_standby_streaming_delay", "30s", "wal_retrieve_retry_interval", retryEvery,
 		"primary_conninfo", s.conninfo(from, nameOf(s.Self, from.Timeline))+" passfile="+s.passwordFile())
@@ -431,7 +437,7 @@ func (s *Server) Fetch(ctx context.Context, own database.Report, from database.S
 		return database.Report{}, err
 	}
 	defer c.close()
-	if err := s.agree(ctx, from); err != nil {
+	if _, err := s.agree(ctx, from); err != nil {
 		return database.Report{}, err
 	}
 	if err := s.set(ctx, c, "wal_retrieve_retry_interval", retryEvery, "primary_conninfo", s.conninfo(from, "fetch")+" passfile="+s.passwordFile()); err != nil {
@@ -476,7 +482,7 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group)
 		return err
 	}
 	s.promoted.Store(true)
-	s.joined.Store(nil)
+	s.forgetSource()
 	// A subscriber can have read more from the last primary than this server has. It would leave out what is at the same places now.
 	if _, err := c.row(ctx, "SELECT pg_switch_wal() WHERE EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')"); err != nil {
 		return err

@@ -30,32 +30,41 @@ var programs = flag.String("programs", "", "the `folder` with the programs of Po
 // testServer is a server of a cluster on this machine.
 type testServer struct{ *Server }
 
-// SQL runs statements as a client does.
+// SQL runs statements as a client does that is a superuser.
 func (s testServer) SQL(ctx context.Context, statement string) ([]string, error) {
 	c, err := s.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer c.close()
+	if _, err := c.row(ctx, "SET search_path = public"); err != nil {
+		return nil, err
+	}
 	return c.row(ctx, statement)
 }
 
-// client returns a connection as applications have them, which ends with the test.
-func (s testServer) client(t *testing.T, user, database string) *session {
+// application returns a connection as applications have them, which ends with the test.
+func (s testServer) application(t *testing.T, user, database string) *session {
 	t.Helper()
-	p, _ := s.postmaster()
-	cfg, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%s", p.sockets, p.port))
+	c, err := s.tryLogin(t.Context(), user, database, "")
 	if err != nil {
-		t.Fatal(err)
-	}
-	cfg.User, cfg.Database = user, database
-	cfg.DialFunc = func(ctx context.Context, _, path string) (net.Conn, error) { return s.files.Owner.Dial(ctx, path) }
-	c := &session{}
-	if c.conn, err = pgconn.ConnectConfig(t.Context(), cfg); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.close)
 	return c
+}
+
+func (s testServer) tryLogin(ctx context.Context, user, database, application string) (*session, error) {
+	p, _ := s.postmaster()
+	cfg, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%s", p.sockets, p.port))
+	if err != nil {
+		return nil, err
+	}
+	cfg.User, cfg.Database, cfg.RuntimeParams["application_name"] = user, database, application
+	cfg.DialFunc = func(ctx context.Context, _, path string) (net.Conn, error) { return s.files.Owner.Dial(ctx, path) }
+	c := &session{}
+	c.conn, err = pgconn.ConnectConfig(ctx, cfg)
+	return c, err
 }
 
 func newCluster(t *testing.T, n, synchronous int) *servertest.Cluster {
@@ -118,7 +127,7 @@ func newServerOf(t *testing.T, programs, dir string, self netip.Addr, hasData bo
 	if s.home, err = findHome(data, ""); err != nil && programs == "" {
 		t.Fatal(err)
 	}
-	s.files.Owner = s.home.owner
+	s.files.SetOwner(s.home.owner)
 	s.home.config, s.home.programs = config, cmp.Or(programs, s.home.programs)
 	own := func(path string) {
 		if err := s.files.Owner.Own(path); err != nil {
@@ -210,7 +219,7 @@ func expectCrowded(t *testing.T, h *servertest.Host) {
 	t.Helper()
 	s, at := h.Server.(testServer), h.Driver.State().Server
 	for clients := 0; ; clients++ {
-		c, err := s.dialAs(t.Context(), database.Source{Host: s.Self, Report: at.Report()}, s.expected(), nil)
+		c, err := s.dialAs(t.Context(), database.Source{Host: s.Self, Report: at.Report()}, passwordOf("secret"), forSQL)
 		if err != nil {
 			x, err2 := s.Examine(t.Context())
 			if !regexp.MustCompile(`^\d+ of 100 connections are in use, \d+ of them from 127\.0\.`).MatchString(x.Crowded) {

@@ -1,7 +1,9 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,29 +17,114 @@ import (
 	"murakumo/internal/database/service"
 )
 
-// session is a connection to the server of this host, as its superuser. It knows SQL and the commands of replication.
+// session is a connection to a server. Only open makes one.
 type session struct {
 	conn   *pgconn.PgConn
-	server int // its process
+	server int // its process, if it runs on this host
 	// warned reports that the server has sent a warning. It does so only if client_min_messages is changed.
 	warned bool
+	// ofFiles has the settings that the files of the configuration gave to the session, before it set its own. Only forFiles has them.
+	ofFiles []fileSetting
 }
 
-// needed are the settings that the daemon needs for its own statements. An administrator can have chosen others for all sessions.
+// purpose is what a session is for.
+type purpose int
+
+const (
+	forSQL       purpose = iota
+	forControl           // SQL and the commands of replication
+	forFiles             // the same, see session.ofFiles
+	forFollowing         // the login of a replica, which runs no SQL
+)
+
+// needed are the settings that the first statement of a session depends on. Those of the login win over those of a database or a role.
 var needed = map[string]string{
-	"application_name": "murakumo", "replication": "database", "client_min_messages": "error",
+	"role": "none", "search_path": "", "local_preload_libraries": "", "client_encoding": "SQL_ASCII", "standard_conforming_strings": "on",
 	"default_transaction_read_only": "off", "default_transaction_isolation": "read committed", // a replica refuses serializable
-	"statement_timeout": "0", "lock_timeout": "0",
+	"application_name": "murakumo", "client_min_messages": "error", "statement_timeout": "0", "lock_timeout": "0",
 }
+
+// unplantQuery gives its default to each other setting that the owner of a database or a role has chosen.
+const unplantQuery = `SELECT count(set_config(name, boot_val, false)) FROM pg_settings
+ WHERE EXISTS (SELECT FROM pg_db_role_setting) AND context = 'user' AND source IN ('database', 'user', 'database user')`
+
+// unlogged keeps the statements of a session out of the log of the server. Only a superuser may set that.
+const unlogged = `SET log_statement = none; SET log_min_error_statement = panic; SET log_min_duration_statement = -1;
+ SET log_min_duration_sample = -1; SET log_transaction_sample_rate = 0; `
+
+// ofFilesQuery runs with any search_path, so each name has its schema.
+const ofFilesQuery = `SELECT pg_catalog.json_agg(s) FROM (SELECT name, setting AS value, sourcefile AS file, sourceline AS line FROM pg_catalog.pg_settings
+ WHERE source OPERATOR(pg_catalog.=) 'configuration file') AS s`
+
+// maxRow is the size in bytes of the largest row that the daemon accepts. The largest ones have the files of a replication slot.
+const maxRow = 128 << 20
+
+// open connects to a server. The session has nothing that the owner of a database or a role has set.
+func open(ctx context.Context, cfg *pgconn.Config, use purpose) (c *session, err error) {
+	c = &session{}
+	cfg.RuntimeParams = maps.Clone(needed) // also drops what libpq knows about keepalives, which would be settings of the server here
+	switch use {
+	case forFiles: // the login would hide the values of the files
+		cfg.RuntimeParams = map[string]string{"role": "none", "replication": "database"}
+	case forControl:
+		cfg.RuntimeParams["replication"] = "database"
+	case forFollowing:
+		cfg.RuntimeParams["replication"] = "true"
+	}
+	cfg.OnNotice = func(*pgconn.PgConn, *pgconn.Notice) { c.warned = true }
+	if c.conn, err = pgconn.ConnectConfig(ctx, cfg); err != nil {
+		return nil, err
+	}
+	c.conn.Frontend().SetMaxBodyLen(maxRow)
+	if use == forFiles {
+		err = c.noteFiles(ctx)
+	}
+	if err == nil && use != forFollowing {
+		err = c.unplant(ctx)
+	}
+	if err != nil {
+		c.close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// noteFiles fills ofFiles, and then sets what the login has left out.
+func (c *session) noteFiles(ctx context.Context) error {
+	if _, err := c.row(ctx, "SET default_transaction_isolation = 'read committed'"); err != nil {
+		return err
+	}
+	row, err := c.values(ctx, 1, ofFilesQuery)
+	if err != nil {
+		return err
+	}
+	statements := ""
+	for name, value := range needed {
+		statements += "SET " + name + " = " + quote(value) + "; "
+	}
+	_, err = c.row(ctx, statements)
+	return errors.Join(err, json.Unmarshal([]byte(cmp.Or(row[0], "[]")), &c.ofFiles))
+}
+
+func (c *session) unplant(ctx context.Context) error {
+	statements := unplantQuery
+	if c.isSuperuser() {
+		statements = unlogged + statements
+	}
+	_, err := c.row(ctx, statements)
+	return err
+}
+
+func (c *session) isSuperuser() bool { return c.conn.ParameterStatus("is_superuser") == "on" }
 
 // connect connects through the Unix socket, where the server knows the owner of the data folder (peer): as the superuser with the same name,
 // which each server has at first, or as the daemon's own one.
 func (s *Server) connect(ctx context.Context) (*session, error) {
-	return s.connectTo(ctx, "postgres", needed)
+	return s.connectTo(ctx, "postgres", forControl)
 }
 
-// connectTo connects to one of the databases of the server, with these settings.
-func (s *Server) connectTo(ctx context.Context, database string, settings map[string]string) (*session, error) {
+// connectTo connects to one of the databases of the server.
+func (s *Server) connectTo(ctx context.Context, database string, use purpose) (*session, error) {
 	p, running := s.postmaster()
 	if !running {
 		return nil, errStopped
@@ -49,11 +136,11 @@ func (s *Server) connectTo(ctx context.Context, database string, settings map[st
 	if own {
 		slices.Reverse(names)
 	}
-	c, err := s.login(ctx, p, names[0], database, settings)
+	c, err := s.login(ctx, p, names[0], database, use)
 	if err == nil || isRecovering(err) || ctx.Err() != nil {
 		return c, err
 	}
-	c, err2 := s.login(ctx, p, names[1], database, settings)
+	c, err2 := s.login(ctx, p, names[1], database, use)
 	if err2 == nil {
 		s.byOwnRole.Store(!own) // the server logs each attempt that it refuses
 		return c, nil
@@ -64,29 +151,28 @@ func (s *Server) connectTo(ctx context.Context, database string, settings map[st
 	return nil, err
 }
 
-func (s *Server) login(ctx context.Context, p postmaster, name, database string, settings map[string]string) (*session, error) {
+func (s *Server) login(ctx context.Context, p postmaster, name, database string, use purpose) (*session, error) {
 	// ParseConfig also reads the environment and files of the user, so everything is set here.
 	cfg, err := pgconn.ParseConfig("host=/nowhere port=5432 user=nobody sslmode=disable passfile=/dev/null connect_timeout=0 target_session_attrs=any")
 	if err != nil {
 		return nil, err
 	}
-	cfg.User, cfg.Password, cfg.Database, cfg.RuntimeParams = name, "", database, maps.Clone(settings)
+	cfg.User, cfg.Password, cfg.Database = name, "", database
 	cfg.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return s.files.Owner.Dial(ctx, p.socket())
 	}
-	c := &session{server: p.pid}
-	cfg.OnNotice = func(*pgconn.PgConn, *pgconn.Notice) { c.warned = true }
-	c.conn, err = pgconn.ConnectConfig(ctx, cfg)
+	c, err := open(ctx, cfg, use)
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 		err = refused // the rest names the socket above
 	}
-	if err == nil && c.conn.ParameterStatus("is_superuser") != "on" {
+	if err == nil && !c.isSuperuser() {
 		c.close()
 		err = errors.New("this role is no superuser")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("connect to PostgreSQL at %s as %s: %w", p.socket(), name, err)
 	}
+	c.server = p.pid
 	return c, nil
 }
 
@@ -102,23 +188,37 @@ func (c *session) close() {
 	_ = c.conn.Close(ctx)
 }
 
-// row runs one or more statements and returns the row of the last one, nil if it has none.
-func (c *session) row(ctx context.Context, sql string) ([]string, error) {
-	results, err := c.conn.Exec(ctx, sql).ReadAll()
-	if err != nil {
+// row runs one or more statements and returns the first row of the last one, nil if it has none.
+func (c *session) row(ctx context.Context, sql string) (row []string, err error) {
+	results := c.conn.Exec(ctx, sql)
+	for results.NextResult() {
+		rows := results.ResultReader()
+		if row = nil; rows.NextRow() {
+			for _, v := range rows.Values() {
+				row = append(row, string(v))
+			}
+		}
+		_, _ = rows.Close() // results has the error, too
+	}
+	if err := results.Close(); err != nil {
 		if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
 			return nil, errors.New(pg.Message)
 		}
 		return nil, err
 	}
-	if len(results) == 0 || len(results[len(results)-1].Rows) == 0 {
-		return nil, nil
-	}
-	var row []string
-	for _, v := range results[len(results)-1].Rows[0] {
-		row = append(row, string(v))
-	}
 	return row, nil
+}
+
+// values returns the first n values of that row, or an error.
+func (c *session) values(ctx context.Context, n int, sql string) ([]string, error) {
+	row, err := c.row(ctx, sql)
+	if err == nil && len(row) < n {
+		err = fmt.Errorf("PostgreSQL has returned %d of %d values", len(row), n)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return row[:n], nil
 }
 
 // until repeats a query until it returns true.
@@ -129,5 +229,8 @@ func (c *session) until(ctx context.Context, what, sql string) error {
 	})
 }
 
-// quote returns a text as a literal of SQL, and of the configuration file.
+// quote returns a text as a literal of SQL. The commands of replication rule out parameters.
 func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
+
+// quoteName returns a text as an identifier of SQL.
+func quoteName(text string) string { return `"` + strings.ReplaceAll(text, `"`, `""`) + `"` }

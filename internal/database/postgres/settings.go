@@ -33,7 +33,7 @@ func (s *Server) set(ctx context.Context, c *session, settings ...string) error 
 	if err := c.lockSettings(ctx); err != nil {
 		return err
 	}
-	row, err := c.row(ctx, "WITH files AS MATERIALIZED (SELECT * FROM pg_file_settings) SELECT "+strings.Join(written, ", "))
+	row, err := c.values(ctx, len(written), "WITH files AS MATERIALIZED (SELECT * FROM pg_file_settings) SELECT "+strings.Join(written, ", "))
 	if err != nil {
 		return fmt.Errorf("read settings: %w", err)
 	}
@@ -52,7 +52,7 @@ func (s *Server) set(ctx context.Context, c *session, settings ...string) error 
 		if err := s.awaitReload(ctx); err != nil {
 			return fmt.Errorf("wait until PostgreSQL reads its settings: %w", err)
 		}
-		row, err := c.row(ctx, "SELECT ("+strings.Join(used, " AND ")+")::text")
+		row, err := c.values(ctx, 1, "SELECT ("+strings.Join(used, " AND ")+")::text")
 		if err != nil || row[0] == "true" {
 			return err
 		}
@@ -66,15 +66,15 @@ func (s *Server) set(ctx context.Context, c *session, settings ...string) error 
 // alter writes a setting into the file of ALTER SYSTEM, or removes it if there is no value. allow_alter_system = off is for servers whose settings are those of
 // a program. This is one, so it writes the file itself then.
 func (s *Server) alter(ctx context.Context, c *session, name string, value ...string) error {
-	statement, lines := "ALTER SYSTEM RESET "+name, []string(nil)
+	statement, lines := "ALTER SYSTEM RESET "+quoteName(name), []string(nil)
 	for _, v := range value {
-		statement, lines = "ALTER SYSTEM SET "+name+" = "+quote(v), []string{fileSetting{Name: name, Value: v}.text()}
+		statement, lines = "ALTER SYSTEM SET "+quoteName(name)+" = "+quote(v), []string{fileSetting{Name: name, Value: v}.text()}
 	}
 	_, refused := c.row(ctx, statement)
 	if refused == nil {
 		return nil
 	}
-	row, err := c.row(ctx, "SELECT current_setting('allow_alter_system', true)")
+	row, err := c.values(ctx, 1, "SELECT current_setting('allow_alter_system', true)")
 	if err != nil || row[0] != "off" {
 		if changed, _ := s.setAside(ctx, c); changed { // somebody has damaged that file
 			_, refused = c.row(ctx, statement)

@@ -7,8 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"murakumo/internal/database/folder"
@@ -37,6 +37,11 @@ func (s *Server) start(ctx context.Context, primary string) error {
 	if err := s.prepare(primary); err != nil {
 		return err
 	}
+	if s.failed.Swap(true) { // otherwise each start would wait for six programs
+		if err := s.raiseLimits(ctx); err != nil {
+			return err
+		}
+	}
 	if err := s.takeSlots(ctx); err != nil { // the data are more important
 		s.Log.Warn("database: subscribers may stop after a takeover by this host", "alias", s.Alias, "error", err)
 	}
@@ -49,7 +54,7 @@ func (s *Server) start(ctx context.Context, primary string) error {
 
 // service describes the server as this host runs it.
 func (s *Server) service() service.Service {
-	return service.Service{Name: "PostgreSQL", Unit: s.home.unit, Command: s.starter, Process: s.process, Log: s.home.log, LastError: s.lastError, Owner: s.home.owner, Last: &s.started}
+	return service.Service{Name: "PostgreSQL", Unit: s.home.unit, Command: s.starter, Process: s.process, Log: s.home.log, Explain: s.lastError, Owner: s.home.owner, Last: &s.started}
 }
 
 // starter returns the command that starts the server without systemd.
@@ -57,7 +62,7 @@ func (s *Server) starter(ctx context.Context) *exec.Cmd {
 	if s.home.cluster != "" { // Debian's program does the same
 		return exec.CommandContext(ctx, "pg_ctlcluster", "--skip-systemctl-redirect", s.home.version, s.home.cluster, "start", "--", "--no-wait")
 	}
-	return s.command(ctx, "pg_ctl", "start", "--no-wait", "-D", s.home.config, "-l", filepath.Join(s.Data, startupLog))
+	return s.command(ctx, "pg_ctl", "start", "--wait", "--silent", "-D", s.home.config, "-l", filepath.Join(s.Data, startupLog))
 }
 
 // standbySignal is the file with which PostgreSQL starts as a replica.
@@ -78,7 +83,7 @@ func (s *Server) prepare(primary string) error {
 	}
 	copied := s.files.Is(folder.Copying) || s.files.Is(repairing) // with the file, and the other host can have a larger disk
 	// Clients use the virtual IP, which comes and goes.
-	lines := append(raised(s.started.Read()), "primary_conninfo = "+quote(primary), "primary_slot_name = ''", "restore_command = ''", "wal_retrieve_retry_interval = '"+retryEvery+"'", "synchronous_standby_names = "+quote(noStandby()), "listen_addresses = '*'")
+	lines := []string{"primary_conninfo = " + quote(primary), "primary_slot_name = ''", "restore_command = ''", "wal_retrieve_retry_interval = '" + retryEvery + "'", "synchronous_standby_names = " + quote(noStandby()), "listen_addresses = '*'"}
 	if err := s.writeAutoConf(func(name string) bool {
 		return slices.Contains(ownSettings, name) || isLeftover(name) || name == "listen_addresses" || name == "wal_keep_size" && copied
 	}, lines); err != nil {
@@ -101,19 +106,27 @@ func (s *Server) writeAutoConf(isOld func(name string) bool, next []string) erro
 	return s.files.Write(file, strings.Join(append(lines, next...), "\n")+"\n")
 }
 
-// lowerSetting is in the log of a replica that ends because its primary has a higher limit.
-var lowerSetting = regexp.MustCompile(`(\w+) = \d+ is a lower setting than on the \w+ server\D+(\d+)`)
-
-// raised returns the limits with which a replica can start again, if the last one has ended because of them.
-func raised(log []byte) (lines []string) {
-	why, _ := lastFatal(log)
-	if !strings.Contains(why, "insufficient parameter settings") && !lowerSetting.MatchString(why) { // the latter before PostgreSQL 14
+// raiseLimits gives a stopped server the limits of its primary where its own are lower: it does not start as a replica with those. The control file has them.
+func (s *Server) raiseLimits(ctx context.Context) error {
+	control, err := s.stoppedControl(ctx)
+	if err != nil {
+		return nil // the start has a better error
+	}
+	var names, lines []string
+	for _, name := range limits {
+		text, err := s.run(ctx, "postgres", "-C", name, "-D", s.home.config)
+		own, err2 := strconv.Atoi(strings.TrimSpace(text))
+		if err != nil || err2 != nil {
+			return nil
+		}
+		if own < control.limits[name] {
+			names, lines = append(names, name), append(lines, fmt.Sprintf("%s = %d", name, control.limits[name]))
+		}
+	}
+	if len(lines) == 0 {
 		return nil
 	}
-	for _, found := range lowerSetting.FindAllSubmatch(log, -1) {
-		lines = append(lines, fmt.Sprintf("%s = %s", found[1], found[2]))
-	}
-	return lines
+	return s.writeAutoConf(func(name string) bool { return slices.Contains(names, name) }, lines)
 }
 
 // unlock removes the files of the last server. Another one does not start if a process has its number, and be it a dead one

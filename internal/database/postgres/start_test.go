@@ -120,6 +120,9 @@ func TestInterruptedHalt(t *testing.T) {
 		server.Send(&pgproto3.ParameterStatus{Name: "is_superuser", Value: "on"})
 		server.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 		_ = server.Flush()
+		_, _ = server.Receive() // the settings of the session
+		server.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
+		_ = server.Flush()
 		_, _ = server.Receive()
 		cancel()
 	})
@@ -167,7 +170,7 @@ func TestStuckShutdown(t *testing.T) {
 		t.Fatal(err)
 	}
 	p, _ := s.postmaster()
-	client := s.client(t, s.files.Owner.Name, "postgres")
+	client := s.application(t, s.files.Owner.Name, "postgres")
 	if err := syscall.Kill(p.pid, syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}

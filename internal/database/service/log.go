@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"strings"
 	"time"
+
+	"murakumo/internal/database/folder"
 )
 
 // This file finds out why a server does not start. systemctl only says where to look.
@@ -18,7 +20,7 @@ const maxLogRead = 64 << 10
 
 // Failure returns why the server does not start: the last error in its log, or what is known without that.
 func (s Service) Failure(what string) error {
-	why := s.Last.Find(s.Unit, func(log []byte) string { text, _ := s.LastError(log); return text })
+	why := s.Last.Find(s.Unit, s.Explain)
 	return fmt.Errorf("%s does not start: %s: see %s", s.Name, cmp.Or(why, what), s.logs())
 }
 
@@ -69,15 +71,15 @@ func (s *Start) Read() (text []byte) {
 }
 
 func readFrom(file string, begin int64) []byte {
-	info, err := os.Stat(file)
-	if err != nil || !info.Mode().IsRegular() {
-		return nil
-	}
-	f, err := os.Open(file)
+	f, err := folder.Open(file)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil
+	}
 	if info.Size() < begin { // it was rotated
 		begin = 0
 	}

@@ -2,6 +2,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,8 +28,8 @@ type Service struct {
 	Process func() (pid int, running bool)
 	// Log returns the files to which the server writes its errors now. They need not exist.
 	Log func() []string
-	// LastError returns the last error in a log that explains why the server does not start, and whether the server has given up.
-	LastError func(log []byte) (text string, ended bool)
+	// Explain returns what a log says about why the server does not start; "": nothing. Clients can write into the log, so it decides nothing.
+	Explain func(log []byte) string
 	// Owner reads the log.
 	Owner folder.Owner
 	// Last is the last start.
@@ -55,6 +56,8 @@ func Now(owner folder.Owner, log func() []string) *Start {
 const (
 	// startTime is how long a server may take until it has a process. It may recover for longer after that.
 	startTime = 15 * time.Second
+	// appearTime is how long it may take after the command that starts it has succeeded.
+	appearTime = 3 * time.Second
 	// ConnectTime is how long a server that is not overloaded needs at most to accept a connection.
 	ConnectTime = 2 * time.Second
 )
@@ -74,18 +77,23 @@ func (s Service) Start(ctx context.Context, background *sync.WaitGroup) error {
 	// It can wait until the server accepts connections, and nobody has to wait for that here.
 	ended := make(chan error, 1)
 	background.Go(func() {
-		out, err := cmd.CombinedOutput()
+		var out Printed
+		cmd.Stdout, cmd.Stderr = &out, &out
+		err := cmd.Run()
 		if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-			said, _, _ := strings.Cut(strings.TrimSpace(string(out)), "\n") // what follows is advice
-			ended <- fmt.Errorf("%s: %w: %s", strings.Join(cmd.Args, " "), err, said)
+			said, _, _ := strings.Cut(strings.TrimSpace(out.String()), "\n") // what follows is advice, or a part of the log
+			ended <- fmt.Errorf("%s: %w: %s", strings.Join(cmd.Args, " "), err, cmp.Or(s.Explain([]byte(said)), said))
+			return
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(appearTime):
+			ended <- errors.New("it has ended again")
 		}
 	})
 	for {
 		if _, running := s.Process(); running {
 			return nil // also if something else has started it, and the command has failed because of that
-		}
-		if _, gaveUp := s.LastError(s.Last.Read()); gaveUp {
-			return s.Failure("it has ended again")
 		}
 		select {
 		case err := <-ended:
@@ -173,6 +181,19 @@ func Until(ctx context.Context, what string, is func() (bool, error)) error {
 		}
 	}
 }
+
+// maxPrinted is how many bytes of the output of a program are kept.
+const maxPrinted = 1 << 20
+
+// Printed keeps the beginning of what a program prints.
+type Printed struct{ text []byte }
+
+func (p *Printed) Write(text []byte) (int, error) {
+	p.text = append(p.text, text[:min(len(text), maxPrinted-len(p.text))]...)
+	return len(text), nil
+}
+
+func (p *Printed) String() string { return string(p.text) }
 
 // Output runs a program and returns what it prints. An error has the last line of that.
 func Output(cmd *exec.Cmd) (string, error) {

@@ -1,0 +1,71 @@
+package folder
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"murakumo/internal/textfile"
+)
+
+// This file reads files that another user can replace by a pipe, a device, a link or a huge file.
+
+var errIrregular = errors.New("not a regular file")
+
+// Open opens a regular file for reading. It never opens anything else: a pipe blocks, and a device can act when it is opened.
+func Open(file string) (*os.File, error) {
+	return openIf(file, 0, func(*unix.Stat_t) bool { return true })
+}
+
+// openIf looks at a file before it opens that very file.
+func openIf(file string, flags int, accept func(*unix.Stat_t) bool) (*os.File, error) {
+	fail := func(err error) (*os.File, error) { return nil, &fs.PathError{Op: "open", Path: file, Err: err} }
+	place, err := unix.Open(file, flags|unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return fail(err)
+	}
+	defer unix.Close(place)
+	var is unix.Stat_t
+	switch err := unix.Fstat(place, &is); {
+	case err != nil:
+		return fail(err)
+	case is.Mode&unix.S_IFMT != unix.S_IFREG && is.Mode&unix.S_IFMT != unix.S_IFDIR: // reading a folder fails by itself, with a better error
+		return fail(errIrregular)
+	case !accept(&is):
+		return fail(fs.ErrPermission)
+	}
+	fd, err := unix.Open(fmt.Sprintf("/proc/self/fd/%d", place), unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return fail(err)
+	}
+	return os.NewFile(uintptr(fd), file), nil
+}
+
+// Read returns the text of a regular file that has at most [textfile.MaxSize] bytes.
+func Read(file string) ([]byte, error) { return readAll(Open(file)) }
+
+func readAll(f *os.File, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	text, err := textfile.ReadAll(f, textfile.MaxSize)
+	if errors.Is(err, textfile.ErrTooLarge) {
+		err = &fs.PathError{Op: "read", Path: f.Name(), Err: err}
+	}
+	return text, err
+}
+
+// Read reads a file as the owner.
+func (o Owner) Read(file string) (text []byte, err error) {
+	err = o.Do(func() (err error) { text, err = Read(file); return err })
+	return text, err
+}
+
+// ReadPID reads the pid file of a server as root: a running server does not notice if somebody closes a folder above it. It refuses links of both kinds.
+func ReadPID(file string) ([]byte, error) {
+	return readAll(openIf(file, unix.O_NOFOLLOW, func(is *unix.Stat_t) bool { return is.Nlink == 1 }))
+}
