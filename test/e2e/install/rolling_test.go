@@ -114,7 +114,7 @@ func (s *site) cluster(p product, debs map[string]string) *lan {
 	s.wait(first, "the table is there", p.create)
 	s.wait(first, "its data are chosen", "mrkmctl --adopt db | grep 'is the primary'")
 	for _, h := range l.hosts[1:] {
-		s.wait(h, "it copies the data", "mrkmctl -L db | grep '"+h.Name+".*(replica' || mrkmctl --rebuild db | grep 'copies the data'")
+		s.wait(h, "it copies the data", "mrkmctl -L db | grep '^\\*.*(replica' || mrkmctl --rebuild db | grep 'copies the data'")
 	}
 	return l
 }
@@ -122,8 +122,9 @@ func (s *site) cluster(p product, debs map[string]string) *lan {
 // complete waits until the first host has the primary, the others follow, and clients write. The primary has each confirmed row.
 func (s *site) complete(p product, hosts []*container.Host, w *writer) {
 	s.t.Helper()
+	s.wait(hosts[0], "it has the primary", `mrkmctl -L db | grep '^\*.*(primary'`) // the star marks its own records
 	for _, h := range hosts {
-		s.wait(h, "it knows the primary and two replicas", "mrkmctl -L db >/root/table && grep '"+hosts[0].Name+".*(primary' /root/table && test $(grep -c '(replica' /root/table) = 2")
+		s.wait(h, "it knows two replicas", "test $(mrkmctl -L db | grep -c '(replica') = 2")
 	}
 	more(s.t, &w.count, "confirmed rows")
 	confirmed := w.confirmed()
