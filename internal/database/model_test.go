@@ -341,12 +341,12 @@ func play(t *testing.T, from, n uint64, f flaw) (first uint64, failure string) {
 	return first, failure
 }
 
-// chosen are histories beyond the first ones. Each shows if a rule is broken that seldom matters: its mutant in test/mutants/database.txt
-// survives otherwise. After a change of the model, break the rule and search with -histories 600000.
-var chosen = []uint64{54565}
+// chosen are histories beyond those of -short. Each shows if a rule is broken that seldom matters: its mutant in test/mutants/database.txt
+// survives otherwise, or takes long. After a change of the model, break the rule and search with -histories 600000.
+var chosen = []uint64{1908, 2200, 54565}
 
 func TestModel(t *testing.T) {
-	n, skipped := cmp.Or(*histories, needs.Size(400, 20_000, 40_000)), needs.Seed(t)-1
+	n, skipped := cmp.Or(*histories, needs.Size(400, 5000, 40_000)), needs.Seed(t)-1
 	for _, seed := range chosen {
 		size := sizes[seed%uint64(len(sizes))]
 		if what := newModel().run(seed, size[0], size[1]); what != "" {
