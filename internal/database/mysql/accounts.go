@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -24,9 +23,12 @@ const local = "murakumo_local"
 const privileges = "FROM information_schema.user_privileges WHERE "
 
 // administers finds two privileges of the daemon's own account that a takeover needs. In MySQL, others have replaced SUPER.
-func (c *session) administers() string {
-	return "grantee = " + quote("'"+local+"'@'localhost'") + " AND is_grantable = 'YES' AND privilege_type IN ('CREATE USER', '" + choose(c.maria, "SUPER", "SYSTEM_VARIABLES_ADMIN") + "')"
+func (c *session) administers() template {
+	return "grantee = '''" + local + "''@''localhost''' AND is_grantable = 'YES' AND privilege_type IN ('CREATE USER', '" + c.either("SUPER", "SYSTEM_VARIABLES_ADMIN") + "')"
 }
+
+// anywhere is an account that can log in from each host.
+const anywhere template = "?@'%'"
 
 // forever keeps default_password_lifetime from ending replication some months after the last takeover.
 const forever = " PASSWORD EXPIRE NEVER"
@@ -59,7 +61,7 @@ func parseAccount(name string) (host uint32, timeline uint64, confirms bool) {
 
 // accounts returns the accounts that follow promotions. One without its privilege was made by a call that did not end.
 func (s *Server) accounts(ctx context.Context, c *session) (names []string, err error) {
-	_, rows, err := c.query(ctx, "SELECT grantee "+privileges+"privilege_type = 'REPLICATION SLAVE' AND grantee LIKE "+quote("'"+general+"-%"))
+	_, rows, err := c.query(ctx, "SELECT grantee "+privileges+"privilege_type = 'REPLICATION SLAVE' AND grantee LIKE ?", "'"+general+"-%")
 	for _, row := range rows {
 		name, _, _ := strings.Cut(row[0], "@")
 		names = append(names, strings.Trim(name, "'"))
@@ -111,7 +113,7 @@ func (s *Server) admit(ctx context.Context, c *session, timeline uint64, group [
 	if err != nil {
 		return err
 	}
-	var create, drop, rename []string
+	var create, drop, rename []any
 	for _, name := range want {
 		if slices.Contains(have, name) {
 			continue
@@ -119,24 +121,24 @@ func (s *Server) admit(ctx context.Context, c *session, timeline uint64, group [
 		host, _, _ := parseAccount(name)
 		if i := slices.IndexFunc(have, func(old string) bool { h, _, _ := parseAccount(old); return h == host && !slices.Contains(want, old) }); i >= 0 {
 			// The server may refuse to create it with a password that it has had already. One that exists was made by a call that did not end.
-			drop, rename = append(drop, quote(name)+"@'%'"), append(rename, quote(have[i])+"@'%' TO "+quote(name)+"@'%'")
+			drop, rename = append(drop, name), append(rename, have[i], name)
 			have = slices.Delete(have, i, i+1)
 		} else {
-			create = append(create, quote(name)+"@'%'")
+			create = append(create, name)
 		}
 	}
 	for _, name := range have {
 		if !slices.Contains(want, name) {
-			drop = append(drop, quote(name)+"@'%'")
+			drop = append(drop, name)
 		}
 	}
 	if len(drop) > 0 {
-		if err := c.locally(ctx, "DROP USER IF EXISTS "+strings.Join(drop, ", ")); err != nil {
+		if err := c.locally(ctx, ("DROP USER IF EXISTS " + anywhere.times(len(drop))).with(drop...)); err != nil {
 			return err
 		}
 	}
 	if len(rename) > 0 {
-		if err := c.locally(ctx, "RENAME USER "+strings.Join(rename, ", ")); err != nil {
+		if err := c.locally(ctx, ("RENAME USER " + (anywhere + " TO " + anywhere).times(len(rename)/2)).with(rename...)); err != nil {
 			return err
 		}
 	}
@@ -146,20 +148,23 @@ func (s *Server) admit(ctx context.Context, c *session, timeline uint64, group [
 	followers, err := s.followers(ctx, c) // who is connected stays so without the account
 	for _, f := range followers {
 		if !slices.Contains(want, f.account) {
-			_ = c.exec(ctx, "KILL "+f.connection) // it may have ended
+			c.kill(ctx, f.connection)
 		}
 	}
 	return err
 }
 
 // create makes accounts for replication.
-func (s *Server) create(ctx context.Context, c *session, names []string) error {
+func (s *Server) create(ctx context.Context, c *session, names []any) error {
 	if len(names) == 0 {
 		return nil
 	}
-	password := " IDENTIFIED BY " + quote(s.password())
-	if err := c.locally(ctx, "CREATE USER IF NOT EXISTS "+strings.Join(names, password+", ")+password+forever,
-		"GRANT REPLICATION SLAVE ON *.* TO "+strings.Join(names, ", ")); err != nil {
+	var values []any
+	for _, name := range names {
+		values = append(values, name, s.password())
+	}
+	if err := c.locally(ctx, ("CREATE USER IF NOT EXISTS " + (anywhere + " IDENTIFIED BY ?").times(len(names)) + forever).with(values...),
+		("GRANT REPLICATION SLAVE ON *.* TO " + anywhere.times(len(names))).with(names...)); err != nil {
 		return fmt.Errorf("admit the other data hosts: %w", err)
 	}
 	return nil
@@ -174,24 +179,24 @@ func (s *Server) admitNew(ctx context.Context, c *session, timeline uint64) erro
 	if err != nil {
 		return err
 	}
-	var create []string
+	var create []any
 	for _, h := range s.Hosts() {
 		if !slices.Contains(have, accountOf(h, timeline, false)) && !slices.Contains(have, accountOf(h, timeline, true)) {
-			create = append(create, quote(accountOf(h, timeline, false))+"@'%'")
+			create = append(create, accountOf(h, timeline, false))
 		}
 	}
 	return s.create(ctx, c, create)
 }
 
 // locally runs statements that are not replicated: they get no place in the history, and wait for no other host.
-func (c *session) locally(ctx context.Context, statements ...string) error {
+func (c *session) locally(ctx context.Context, statements ...statement) error {
 	if len(statements) == 0 {
 		return nil
 	}
 	if err := c.exec(ctx, "SET SESSION sql_log_bin = 0"); err != nil {
 		return err
 	}
-	if err := c.exec(ctx, statements...); err != nil {
+	if err := c.run(ctx, statements...); err != nil {
 		return err // the connection is not used again
 	}
 	return c.exec(ctx, "SET SESSION sql_log_bin = 1")
@@ -202,17 +207,17 @@ func (c *session) locally(ctx context.Context, statements ...string) error {
 func (s *Server) settle(ctx context.Context, c *session) error {
 	key := s.Keys()[0]
 	if k := s.settled.Load(); k != nil && *k == key {
-		if row, err := c.row(ctx, "SELECT count(*) "+privileges+"grantee = "+quote("'"+general+"'@'%'")+" AND privilege_type = 'REPLICATION SLAVE' OR "+c.administers()); err != nil || row[0] == "3" {
+		if row, err := c.row(ctx, "SELECT count(*) "+privileges+"grantee = ? AND privilege_type = 'REPLICATION SLAVE' OR "+c.administers(), "'"+general+"'@'%'"); err != nil || row[0] == "3" {
 			return err
 		}
 	}
 	if err := c.locally(ctx,
-		"CREATE DATABASE IF NOT EXISTS murakumo",
-		createPromotions,
-		"CREATE USER IF NOT EXISTS "+general+"@'%' IDENTIFIED BY "+quote(s.password())+forever,
-		"GRANT REPLICATION SLAVE"+choose(c.maria, "", ", BACKUP_ADMIN")+" ON *.* TO "+general+"@'%'",
-		"CREATE USER IF NOT EXISTS "+local+"@localhost IDENTIFIED BY "+quote(localPassword(key))+forever,
-		"GRANT ALL PRIVILEGES ON *.* TO "+local+"@localhost WITH GRANT OPTION",
+		template("CREATE DATABASE IF NOT EXISTS murakumo").with(),
+		createPromotions.with(),
+		("CREATE USER IF NOT EXISTS "+anywhere+" IDENTIFIED BY ?"+forever).with(general, replicationPassword(key)),
+		("GRANT REPLICATION SLAVE" + c.either("", ", BACKUP_ADMIN") + " ON *.* TO " + anywhere).with(general),
+		template("CREATE USER IF NOT EXISTS ?@localhost IDENTIFIED BY ?"+forever).with(local, localPassword(key)),
+		template("GRANT ALL PRIVILEGES ON *.* TO ?@localhost WITH GRANT OPTION").with(local),
 	); err != nil {
 		return fmt.Errorf("prepare %s for other hosts: %w", s.home.brand(), err)
 	}
@@ -220,17 +225,17 @@ func (s *Server) settle(ctx context.Context, c *session) error {
 	if err != nil {
 		return err
 	}
-	var alter []string
+	var alter []statement
 	for _, name := range append(followers, general, local) {
-		host, password := "'%'", s.password()
+		host, password := "%", replicationPassword(key)
 		if name == local {
 			host, password = "localhost", localPassword(key)
 		}
 		// It may belong to an earlier key. The server may refuse a password that the account has already.
-		if now, err := s.dial(ctx, "unix", s.home.socket, name, password, (&net.Dialer{}).DialContext); err == nil {
+		if now, err := s.dialHere(ctx, door{name, password, s.home.owner}); err == nil {
 			now.close()
 		} else {
-			alter = append(alter, "ALTER USER "+quote(name)+"@"+host+" IDENTIFIED BY "+quote(password)+forever)
+			alter = append(alter, template("ALTER USER ?@? IDENTIFIED BY ?"+forever).with(name, host, password))
 		}
 	}
 	if err := c.locally(ctx, alter...); err != nil {
@@ -246,7 +251,7 @@ func (s *Server) isLockedOut(ctx context.Context) bool {
 		return false
 	}
 	s.loggedIn = time.Now()
-	c, err := s.dial(ctx, "unix", s.home.socket, general, s.password(), (&net.Dialer{}).DialContext)
+	c, err := s.dialHere(ctx, door{general, s.password(), s.home.owner})
 	if err == nil {
 		c.close()
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"murakumo/internal/database/folder"
+	"murakumo/internal/textfile"
 )
 
 // This file keeps the names of the server's logs. With another binary log, a server does not know any more how far its data go. With
@@ -26,7 +27,7 @@ var logSetting = regexp.MustCompile(`(?m)^(log_bin|relay_log) = .*\n`)
 
 // logLines returns what the option file says about the logs.
 func (s *Server) logLines() string {
-	if noted, err := s.files.Owner.Read(s.logNote()); err == nil {
+	if noted, err := s.readNote(s.logNote()); err == nil {
 		return strings.Join(logSetting.FindAllString(string(noted), -1), "")
 	}
 	folders := []string{s.Data}
@@ -53,7 +54,7 @@ func (s *Server) noteLogs(ctx context.Context, c *session) error {
 	if relay := cmp.Or(row[1], strings.TrimSuffix(file, filepath.Ext(file))); relay != "" {
 		lines += "relay_log = " + s.inData(relay) + "\n"
 	}
-	if old, err := s.files.Owner.Read(s.logNote()); err != nil || !strings.HasPrefix(string(old), lines) { // without a source, nobody needs a relay log
+	if old, err := s.readNote(s.logNote()); err != nil || !strings.HasPrefix(string(old), lines) { // without a source, nobody needs a relay log
 		if err := s.files.Write(s.logNote(), lines); err != nil {
 			return err
 		}
@@ -84,7 +85,7 @@ func (s *Server) checkLog(ctx context.Context, c *session) error {
 	if !folder.Exists(s.systemFile()) {
 		return nil
 	}
-	query := "SELECT @@global.log_bin_basename, 'its transactions are in a table'"
+	var query template = "SELECT @@global.log_bin_basename, 'its transactions are in a table'"
 	if c.maria { // it goes on without its log if it cannot write the next file
 		query = "SELECT @@global.log_bin_basename, concat(@@global.gtid_binlog_state, coalesce(binlog_gtid_pos('', 4), ''))"
 	}
@@ -95,7 +96,7 @@ func (s *Server) checkLog(ctx context.Context, c *session) error {
 		return err
 	}
 	name := s.inData(row[0])
-	noted, err := s.files.Owner.Read(s.logNote())
+	noted, err := s.readNote(s.logNote())
 	if err == nil && !strings.HasPrefix(string(noted), "log_bin = "+name+"\n") {
 		return wrongLog(fmt.Sprintf("%s runs with the binary log %s, and %s names that of its data: take log_bin out of the command line of the server", s.home.brand(), name, s.logNote()))
 	} else if row[1] != "" {
@@ -128,14 +129,14 @@ func (c *session) hasLogged(ctx context.Context) error {
 }
 
 // newestLog returns the binary log in some folders that was written last, "" if there is none. Earlier releases noted no name, and
-// could start the server with a new log or with none.
+// could start the server with a new log or with none. Call it as the owner.
 func newestLog(folders ...string) (name string) {
 	var newest time.Time
 	used := false
 	for _, dir := range folders {
 		indexes, _ := filepath.Glob(filepath.Join(dir, "*.index")) // the pattern is valid
 		for _, index := range indexes {
-			files, _ := os.ReadFile(index)
+			files, _, _ := textfile.Read(index, textfile.MaxSize)
 			for file := range strings.Lines(string(files)) {
 				if file = strings.TrimSpace(file); !filepath.IsAbs(file) {
 					file = filepath.Join(dir, file)

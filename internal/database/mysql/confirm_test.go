@@ -221,8 +221,8 @@ func TestStrangers(t *testing.T) {
 	}
 	two.Must("SET GLOBAL init_connect = ''")
 	one.Must("SET GLOBAL init_connect = 'INSERT INTO audit.logins VALUES (1)'") // replicas go on until they connect again
-	if x, err := one.Server.(testServer).Examine(t.Context()); err != nil || !strings.Contains(x.Mistake, "INSERT command denied to user 'murakumo'") {
-		t.Errorf("the primary refuses replicas and most clients, and does not say why: %q, %v", x.Mistake, err)
+	if x, err := one.Server.(testServer).Examine(t.Context()); err != nil || !strings.Contains(x.Mistake, "init_connect fails") {
+		t.Errorf("the primary refuses replicas and most clients, and does not say so: %q, %v", x.Mistake, err)
 	}
 	one.Must("SET GLOBAL init_connect = ''")
 	admin, err := s.connect(t.Context())
@@ -233,7 +233,7 @@ func TestStrangers(t *testing.T) {
 	if !s.home.maria {
 		two.Must("SET GLOBAL super_read_only = 0")
 	}
-	if err := admin.locally(t.Context(), "DROP USER murakumo"); err != nil {
+	if err := admin.locally(t.Context(), statement{template: "DROP USER murakumo"}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.flaw(t.Context()); err != nil {
@@ -335,7 +335,7 @@ func TestAlone(t *testing.T) {
 		}
 	}
 	sql("CREATE DATABASE murakumo") // the data were those of a replica in another cluster
-	sql(createPromotions)
+	sql(string(createPromotions))
 	sql("INSERT INTO murakumo.promotion (timeline, place, host) VALUES (1, 0, '127.0.9.9')")
 	sql("SET GLOBAL autocommit = 0")
 	sql("SET GLOBAL TRANSACTION READ ONLY")
@@ -580,7 +580,7 @@ func TestAlone(t *testing.T) {
 
 	t.Log("somebody has taken the privileges of the daemon on a replica")
 	root := administrator()
-	for _, rest := range []string{"RELOAD", "SELECT, RELOAD, PROCESS, REPLICATION SLAVE"} {
+	for _, rest := range []template{"RELOAD", "SELECT, RELOAD, PROCESS, REPLICATION SLAVE"} {
 		if !s.home.maria {
 			sql("SET GLOBAL super_read_only = 0")
 		}
@@ -670,7 +670,7 @@ func (s testServer) crowd(t *testing.T, release func() error) {
 				return
 			}
 			defer app.close()
-			if err := app.exec(t.Context(), fmt.Sprintf("INSERT INTO test.numbers VALUES (%d)", 100+i)); err != nil {
+			if err := app.run(t.Context(), template("INSERT INTO test.numbers VALUES (?)").with(100+i)); err != nil {
 				t.Error(err)
 			}
 		})

@@ -105,7 +105,7 @@ func (s *Server) copyMariaDB(ctx context.Context, from database.Source) error {
 	if err := s.receive(ctx, from); err != nil {
 		return err
 	}
-	if out, err := s.home.command(ctx, s.home.beside("mariadb-backup"), "--prepare", "--target-dir="+s.Data).CombinedOutput(); err != nil {
+	if out, err := combined(s.home.command(ctx, s.home.beside("mariadb-backup"), "--prepare", "--target-dir="+s.Data)); err != nil {
 		return fmt.Errorf("prepare the copy with mariadb-backup: %w: %s", err, toolError(string(out)))
 	}
 	position, err := s.positionOfCopy()
@@ -124,13 +124,13 @@ func (s *Server) copyMariaDB(ctx context.Context, from database.Source) error {
 	if err := s.beginCopy(ctx, c); err != nil {
 		return err
 	}
-	return c.exec(ctx, "RESET MASTER", "SET GLOBAL gtid_binlog_state = "+quote(state), "SET GLOBAL gtid_slave_pos = "+quote(position))
+	return c.run(ctx, statement{template: "RESET MASTER"}, template("SET GLOBAL gtid_binlog_state = ?").with(state), template("SET GLOBAL gtid_slave_pos = ?").with(position))
 }
 
 // positionOfCopy returns up to which transactions a copy goes, from what mariadb-backup has noted.
 func (s *Server) positionOfCopy() (string, error) {
 	for _, name := range []string{"mariadb_backup_binlog_info", "xtrabackup_binlog_info"} { // since MariaDB 11, and before
-		text, err := s.files.Owner.Read(filepath.Join(s.Data, name))
+		text, err := s.readNote(filepath.Join(s.Data, name))
 		if err != nil {
 			continue
 		}
@@ -159,12 +159,12 @@ func (s *Server) copyMySQL(ctx context.Context, from database.Source) error {
 		return err
 	}
 	port := parseConnect(from.Connect).port
-	if err := c.exec(ctx, "SET GLOBAL super_read_only = 0", fmt.Sprintf("SET GLOBAL clone_valid_donor_list = '%v:%s'", from.Host, port)); err != nil {
+	if err := c.run(ctx, statement{template: "SET GLOBAL super_read_only = 0"}, template("SET GLOBAL clone_valid_donor_list = ?").with(from.Host.String()+":"+port)); err != nil {
 		return err
 	}
 	pid, _ := s.process()
 	err = service.Until(ctx, "the primary has sent its data to another host", func() (bool, error) {
-		err := c.exec(ctx, fmt.Sprintf("CLONE INSTANCE FROM %s@'%v':%s IDENTIFIED BY %s", quote(general), from.Host, port, quote(s.password())))
+		err := c.run(ctx, template("CLONE INSTANCE FROM ?@?:? IDENTIFIED BY ?").with(general, from.Host.String(), number(port), s.password()))
 		if isError(err, donorError) && strings.Contains(err.Error(), "Too many concurrent clone operations") {
 			return false, nil
 		}
@@ -185,7 +185,8 @@ func (s *Server) initialize(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	out, err := s.home.owner.Command(ctx, s.home.program, append(args, "--initialize-insecure")...).CombinedOutput()
+	defer s.files.Remove(s.tolerantFile())
+	out, err := combined(s.home.owner.Command(ctx, s.home.program, append(args, "--initialize-insecure")...))
 	if err != nil {
 		why, _ := lastError(out)
 		return fmt.Errorf("%s: %w: %s", filepath.Base(s.home.program), err, cmp.Or(why, service.LastLine(string(out))))
@@ -193,21 +194,28 @@ func (s *Server) initialize(ctx context.Context) error {
 	return nil
 }
 
-// tolerant returns the configuration of MySQL as arguments that may be unknown. Otherwise a server ends because of settings of plugins and
-// components that it has not loaded. Its errors go to the standard error.
+// tolerantFile is the option file that tolerant writes. A folder counts as empty for MySQL if all names begin with a dot.
+func (s *Server) tolerantFile() string { return filepath.Join(s.Data, ".murakumo.cnf") }
+
+// tolerant returns arguments with which MySQL gets its configuration as settings that may be unknown. Otherwise a server ends because of settings of
+// plugins and components that it has not loaded. They are in a file, because some are passwords. Its errors go to the standard error.
 func (s *Server) tolerant(ctx context.Context) ([]string, error) {
 	configured, err := service.Output(s.home.command(ctx, s.home.program, "--print-defaults"))
 	if err != nil {
 		return nil, err
 	}
 	_, configured, _ = strings.Cut(strings.TrimSpace(configured), "\n")
-	args := []string{"--no-defaults"}
+	text := "[mysqld]\n"
 	for _, setting := range strings.Split(" "+configured, " --")[1:] {
-		if !strings.HasPrefix(strings.ReplaceAll(setting, "-", "_"), "log_error") {
-			args = append(args, "--loose-"+setting)
+		name, value, has := strings.Cut(setting, "=")
+		if has {
+			value = `="` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(value) + `"`
+		}
+		if !strings.HasPrefix(strings.ReplaceAll(name, "-", "_"), "log_error") {
+			text += "loose-" + name + value + "\n"
 		}
 	}
-	return args, nil
+	return []string{"--defaults-file=" + s.tolerantFile()}, s.files.Write(s.tolerantFile(), text)
 }
 
 // startTolerant starts an empty server of MySQL like that, without systemd. It gets the components that INSTALL has added with the copy.
@@ -221,6 +229,7 @@ func (s *Server) startTolerant(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer s.files.Remove(s.tolerantFile())
 	if err := errors.Join(s.Kill(), s.inBackground(ctx, append([]string{s.home.program}, args...)).Run()); err != nil {
 		return nil, err
 	}

@@ -9,6 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
+
+	"murakumo/internal/database/folder"
 )
 
 // This file reads the logs of MariaDB, to find out which transactions they have.
@@ -29,9 +32,9 @@ const (
 )
 
 // readEvents calls do with the beginning of each event in a log of MariaDB, until it returns false. cut reports that the end of the file is
-// missing.
+// missing. Call it as the owner.
 func readEvents(file string, do func(kind byte, event []byte) bool) (cut bool, err error) {
-	f, err := os.Open(file)
+	f, err := os.OpenFile(file, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would wait here. Its size is 0
 	if err != nil {
 		return false, err
 	}
@@ -68,32 +71,58 @@ func (c *session) checkReceived(ctx context.Context, r replication) error {
 		return err
 	}
 	current := r["Relay_Log_File"]
-	files, err := filepath.Glob(filepath.Join(filepath.Dir(row[0]), strings.TrimSuffix(current, filepath.Ext(current))+".[0-9]*"))
-	if err != nil {
-		return err
-	}
-	for _, f := range files {
+	for _, f := range numbered(c.owner, filepath.Join(filepath.Dir(row[0]), strings.TrimSuffix(current, filepath.Ext(current)))) {
 		if parsePlace(filepath.Base(f)).compare(parsePlace(current)) < 0 {
 			continue
 		}
-		var received []gtid
-		cut, err := readEvents(f, func(kind byte, event []byte) bool {
-			if kind == transaction {
-				received = append(received, gtid{uint64(binary.LittleEndian.Uint32(event[27:])), uint64(binary.LittleEndian.Uint32(event[5:])), binary.LittleEndian.Uint64(event[19:])})
-			}
-			return true
-		})
-		if err != nil {
+		var missing *gtid // the first one that was not applied
+		var cut, more bool
+		if err := c.owner.Do(func() (err error) {
+			cut, err = readEvents(f, func(kind byte, event []byte) bool {
+				if kind != transaction {
+					return true
+				}
+				g := gtid{uint64(binary.LittleEndian.Uint32(event[27:])), uint64(binary.LittleEndian.Uint32(event[5:])), binary.LittleEndian.Uint64(event[19:])}
+				if more = missing != nil; !more && !covers(state, g) {
+					missing = &g
+				}
+				return !more
+			})
+			return err
+		}); err != nil {
 			return err
 		}
-		if cut && len(received) > 0 {
-			received = received[:len(received)-1]
-		}
-		for _, g := range received {
-			if !covers(state, g) {
-				return fmt.Errorf("the disk has damaged %s, so %v cannot be applied, which this host may have confirmed: to copy the data again, %s", f, g, c.rebuild)
-			}
+		if missing != nil && (more || !cut) {
+			return fmt.Errorf("the disk has damaged %s, so %v cannot be applied, which this host may have confirmed: to copy the data again, %s", f, *missing, c.rebuild)
 		}
 	}
 	return nil
+}
+
+// numbered returns the files of a log, as far as its owner can see them.
+func numbered(owner folder.Owner, log string) (files []string) {
+	_ = owner.Do(func() (err error) { files, err = filepath.Glob(log + ".[0-9]*"); return err }) // a strange name has none
+	return files
+}
+
+// nextTransaction returns the transaction with which a replica of MariaDB goes on. The server reads its relay log for that, because it can be
+// encrypted. Each query returns one event, so the statements of the transaction are not read.
+func (c *session) nextTransaction(ctx context.Context, r replication) (gtid, error) {
+	file, at, skip := r["Relay_Log_File"], number(r["Relay_Log_Pos"]), 0
+	for range 100 { // only the events that begin and end files come before it
+		_, rows, err := c.query(ctx, "SHOW RELAYLOG EVENTS IN ? FROM ? LIMIT ?, 1", file, at, skip)
+		if err != nil {
+			return gtid{}, withoutMessage(err)
+		}
+		if skip++; len(rows) == 0 {
+			ending := filepath.Ext(file)
+			file, at, skip = fmt.Sprintf("%s.%06d", strings.TrimSuffix(file, ending), number(strings.TrimPrefix(ending, "."))+1), 4, 0
+		} else if kind, info := rows[0][2], rows[0][5]; kind == "Gtid" { // such as "BEGIN GTID 0-1-5 cid=7"
+			var g gtid
+			_, info, _ = strings.Cut(info, "GTID ")
+			_, err := fmt.Sscanf(info, "%d-%d-%d", &g.domain, &g.server, &g.number)
+			return g, err
+		}
+	}
+	return gtid{}, errors.New("the relay log has no further transaction")
 }

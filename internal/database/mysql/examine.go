@@ -26,13 +26,17 @@ func (s *Server) Ready(ctx context.Context) error {
 		return err
 	}
 	defer c.close()
-	want := []struct{ name, value, ok string }{
+	type needed struct {
+		name      template
+		value, ok string
+	}
+	want := []needed{
 		{"log_bin", "log", "1"},
-		{choose(c.maria, "log_slave_updates", "log_replica_updates"), "1", "1"},
+		{c.either("log_slave_updates", "log_replica_updates"), "1", "1"},
 		{"skip_networking", "0", "0"},
 	}
 	if !c.maria {
-		want = append(want, struct{ name, value, ok string }{"gtid_mode", "ON", "ON"}, struct{ name, value, ok string }{"enforce_gtid_consistency", "ON", "ON"})
+		want = append(want, needed{"gtid_mode", "ON", "ON"}, needed{"enforce_gtid_consistency", "ON", "ON"})
 	}
 	var change []string
 	for _, x := range want {
@@ -41,7 +45,7 @@ func (s *Server) Ready(ctx context.Context) error {
 			return err
 		}
 		if row[0] != x.ok {
-			change = append(change, x.name+" = "+x.value)
+			change = append(change, string(x.name)+" = "+x.value)
 		}
 	}
 	address, err := c.row(ctx, "SELECT @@global.bind_address")
@@ -113,7 +117,11 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		x.Locked, _ = c.locked(ctx, lockedFor)
 	}
 	x.Free, x.Size = folder.Space(s.Data, filepath.Dir(row[2]))
-	x.Earlier = append(s.files.Earlier(), (&folder.Folder{Path: row[2]}).Earlier()...)
+	x.Earlier = s.files.Earlier()
+	_ = s.home.owner.Do(func() error { // the server has named this path
+		x.Earlier = append(x.Earlier, (&folder.Folder{Path: row[2]}).Earlier()...)
+		return nil
+	})
 	short, cancel := context.WithTimeout(ctx, time.Second) // MariaDB does not answer while commits wait, which is reported anyway
 	defer cancel()
 	if x.Unsafe, err = s.unsafe(short, c, writable); short.Err() != nil {

@@ -12,9 +12,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 
 	"murakumo/internal/database/folder"
 	"murakumo/internal/database/service"
+	"murakumo/internal/textfile"
 )
 
 // home is where a server has its program and its configuration.
@@ -91,9 +93,9 @@ func examineHome(ctx context.Context, data, program, defaults string) (home, err
 // plugin, which only the running server has.
 func (h home) help(ctx context.Context) (settings map[string]string, files []string, err error) {
 	cmd := h.command(ctx, h.program, "--verbose", "--help")
-	var errs tail
-	cmd.Stderr = &errs
-	out, err := cmd.Output()
+	var out, errs tail
+	cmd.Stdout, cmd.Stderr = &out, &errs
+	err = cmd.Run()
 	settings, files = parseHelp(string(out))
 	if len(settings) == 0 {
 		return nil, nil, fmt.Errorf("read the configuration of %s: %w: %s", h.brand(), cmp.Or(err, errors.New("it prints no settings")), refusedOptions(string(errs)))
@@ -134,7 +136,7 @@ func (h home) closed() string {
 	files := slices.DeleteFunc(o.files, func(f string) bool { return !forServers.MatchString(h.readOptionFile(f)) })
 	var found []string
 	for _, f := range append(o.folders, files...) {
-		if _, err := h.owner.Read(f); !errors.Is(err, fs.ErrPermission) { // it also opens folders
+		if err := h.owner.Do(func() error { return canOpen(f) }); !errors.Is(err, fs.ErrPermission) {
 			continue
 		}
 		if real, err := filepath.EvalSymlinks(f); err == nil {
@@ -152,6 +154,15 @@ func (h home) closed() string {
 	}
 	what := strings.Join(found, " ")
 	return fmt.Sprintf("%s may not read %s any more, so %s would not start again with its configuration, and no other host can copy the data: run chmod o+rX %[2]s", h.owner.Name, what, h.brand())
+}
+
+// canOpen returns why a file or a folder cannot be read, nil if it can.
+func canOpen(path string) error {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would wait here
+	if err != nil {
+		return err
+	}
+	return f.Close()
 }
 
 // command returns a program of the server, which runs as the owner of the data folder with the server's configuration.
@@ -179,7 +190,7 @@ func (h home) atOptions(do func() error) error {
 func (s *Server) claim() error {
 	text := s.optionFile()
 	if err := s.home.atOptions(func() error {
-		if old, err := (folder.Owner{}).Read(s.home.options); err == nil && string(old) == text {
+		if old, _, err := textfile.Read(s.home.options, maxOptionSize); err == nil && string(old) == text {
 			return nil
 		}
 		next := s.home.options + ".murakumo" // the present one can belong to root in a folder of the owner, who may only replace it

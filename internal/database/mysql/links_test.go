@@ -2,9 +2,12 @@ package mysql
 
 import (
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"murakumo/internal/database/folder"
@@ -44,5 +47,71 @@ func TestLinks(t *testing.T) {
 
 	if err := errors.Join(nobody.Own(dir), os.WriteFile(s.logNote(), []byte("log_bin = other\n"), 0o644), s.claim()); err != nil {
 		t.Errorf("somebody has given the folder of the configuration to the server, and its option file stays as it was: %v", err)
+	}
+}
+
+// TestPathsOfOwner: the owner of the data names a folder of root, in an option file and as the place of the binary log. Root creates nothing there.
+func TestPathsOfOwner(t *testing.T) {
+	needs.Root(t)
+	dir := t.TempDir()
+	s := New(Options{Data: filepath.Join(dir, "data")})
+	nobody, err := folder.OwnerOf("/nowhere", "nobody")
+	includer, closed := filepath.Join(s.Data, "my.cnf"), filepath.Join(dir, "closed.cnf")
+	s.home, s.files.Owner = home{maria: true, owner: nobody, files: []string{includer}, includer: includer, options: filepath.Join(dir, "zz.cnf")}, nobody
+	if err := errors.Join(err, os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(s.Data, 0o700), os.Chown(s.Data, nobody.UID, nobody.GID), os.WriteFile(closed, []byte("[mysqld]\ninit_file = secret\n"), 0o600),
+		os.Symlink(closed, s.Data+"/link.cnf"), os.WriteFile(includer, []byte("!include "+closed+"\n!includedir "+s.Data+"\n"), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.claim(); err == nil || folder.Exists(s.home.options) {
+		t.Errorf("root has written the option file: %v", err)
+	}
+	if err := s.canWriteLog(filepath.Join(dir, "bin")); err == nil {
+		t.Error("root has written beside the binary log")
+	}
+	if o := s.home.readOptions(); len(o.settings) > 0 || !slices.Contains(o.files, closed) {
+		t.Errorf("the file of root was read, or was not found: %+v", o)
+	}
+}
+
+// TestPipes: the owner of the data puts pipes and a huge file where the daemon reads. No reader waits, or returns the file.
+func TestPipes(t *testing.T) {
+	dir := t.TempDir()
+	s := New(Options{Data: dir})
+	s.home = home{maria: true, files: []string{dir + "/my.cnf"}, options: dir + "/zz.cnf", includer: dir}
+	for _, pipe := range []string{s.logNote(), s.copyNote(), s.lacksFile(), s.home.files[0], s.home.options, dir + "/pipe.index", dir + "/log.000001"} {
+		if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(os.WriteFile(dir+"/log.index", []byte("log.000001\n"), 0o600), os.WriteFile(s.systemFile(), make([]byte, maxNote+1), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.system() + s.lacks() + s.home.closed(); got != "" {
+		t.Errorf("got %d bytes", len(got))
+	}
+	if s.checkCopy() == nil {
+		t.Error("the data count without the note of their copy")
+	}
+	if err := s.claim(); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestForeignSocket: another user listens where the server should, and gets no login.
+func TestForeignSocket(t *testing.T) {
+	s := New(Options{})
+	s.home = home{socket: filepath.Join(t.TempDir(), "socket"), owner: folder.Owner{Name: "mysql", UID: os.Geteuid() + 1}}
+	l, err := net.Listen("unix", s.home.socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	go func() {
+		if conn, err := l.Accept(); err == nil {
+			conn.Close()
+		}
+	}()
+	if _, err := s.dialHere(t.Context(), door{name: "root"}); err == nil || !strings.Contains(err.Error(), "listens there, not of mysql") {
+		t.Errorf("got %v", err)
 	}
 }

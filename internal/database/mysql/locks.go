@@ -52,7 +52,7 @@ func (s *Server) unlock(ctx context.Context) {
 		return
 	}
 	defer c.close()
-	_, rows, err := c.query(ctx, "SELECT DISTINCT w.id, w.user, h.id, h.user, h.host, h.info FROM ("+choose(c.maria, locksOfMariaDB, locksOfMySQL)+`) l
+	_, rows, err := c.query(ctx, "SELECT DISTINCT w.id, w.user, h.id, h.user, h.host FROM ("+c.either(locksOfMariaDB, locksOfMySQL)+`) l
  JOIN information_schema.processlist w ON w.id = l.waits JOIN information_schema.processlist h ON h.id = l.has AND h.user <> 'system user'`)
 	if err != nil {
 		s.Log.Debug("database: cannot see who has locked the server", "error", err)
@@ -62,8 +62,8 @@ func (s *Server) unlock(ctx context.Context) {
 		_, waits := s.sessions.Load(row[0])
 		if _, ours := s.sessions.Load(row[2]); !ours && !ended[row[2]] && (waits || row[1] == "system user") {
 			ended[row[2]] = true
-			s.Log.Warn("database: a client was disconnected, because a takeover waits for its lock", "user", row[3], "client", row[4], "statement", row[5])
-			_ = c.exec(ctx, "KILL "+row[2]) // it may have ended
+			s.Log.Warn("database: a client was disconnected, because a takeover waits for its lock", "user", row[3], "client", row[4])
+			c.kill(ctx, row[2])
 		}
 	}
 }
@@ -74,12 +74,12 @@ const lockedFor = 10
 // locked returns the client that has locked all tables, if writes of other clients have waited for so many seconds. No takeover
 // follows from that: the client can be a backup that still runs.
 func (c *session) locked(ctx context.Context, seconds int) (*database.Lock, error) {
-	locks := choose(c.maria, `SELECT thread_id AS id FROM information_schema.metadata_lock_info WHERE lock_mode IN ('MDL_BACKUP_FTWRL1', 'MDL_BACKUP_FTWRL2', 'MDL_BACKUP_WAIT_COMMIT')`,
+	locks := c.either(`SELECT thread_id AS id FROM information_schema.metadata_lock_info WHERE lock_mode IN ('MDL_BACKUP_FTWRL1', 'MDL_BACKUP_FTWRL2', 'MDL_BACKUP_WAIT_COMMIT')`,
 		`SELECT t.processlist_id AS id FROM performance_schema.metadata_locks l JOIN performance_schema.threads t ON t.thread_id = l.owner_thread_id
  WHERE l.object_type IN ('GLOBAL', 'COMMIT') AND l.lock_type = 'SHARED' AND l.lock_status = 'GRANTED'`)
 	_, rows, err := c.query(ctx, `SELECT h.id, h.user, h.host, max(w.time) FROM (`+locks+`) l JOIN information_schema.processlist h ON h.id = l.id
  JOIN information_schema.processlist w ON w.state IN ('Waiting for backup lock', 'Waiting for global read lock', 'Waiting for commit lock') AND w.id <> h.id
- GROUP BY h.id, h.user, h.host HAVING max(w.time) >= `+strconv.Itoa(seconds))
+ GROUP BY h.id, h.user, h.host HAVING max(w.time) >= ?`, seconds)
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}

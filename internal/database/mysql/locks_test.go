@@ -40,9 +40,7 @@ func TestLocked(t *testing.T) {
 	if lock.User != "root" || lock.Client != "localhost" {
 		t.Errorf("%+v", lock)
 	}
-	if err := c.exec(t.Context(), "KILL "+lock.Connection); err != nil {
-		t.Error(err)
-	}
+	c.kill(t.Context(), lock.Connection)
 	if err := <-writing; err != nil {
 		t.Error(err)
 	}

@@ -34,12 +34,23 @@ func errorLog(data, setting string) string {
 // lastWord is the last error of a server that gives up.
 const lastWord = "Aborting"
 
-// lastError returns the last error in a log that says something, and whether the server has given up.
+// beforeClients returns the beginning of a log, until the server accepts connections. After that, the log has what clients write: names of
+// refused logins and failed statements, also with line ends.
+func beforeClients(log []byte) []byte {
+	log, _, _ = bytes.Cut(log, []byte("ready for connections"))
+	return log
+}
+
+// startError finds an error of the threads that start a server, after its time, or after the name of the program. MySQL has a number and a subsystem
+// before the text.
+var startError = regexp.MustCompile(`^(?:[\d:.TZ+ -]+ [01]|\S+:) \[ERROR\] (?:\[\S+\] )*(.*)`)
+
+// lastError returns the last error of a start that says something, and whether the server has given up.
 func lastError(log []byte) (found string, ended bool) {
-	for line := range bytes.Lines(log) {
-		_, text, _ := strings.Cut(string(line), "[ERROR] ")
-		for strings.HasPrefix(text, "[") { // MySQL has a number and a subsystem there
-			_, text, _ = strings.Cut(text, "] ")
+	for line := range bytes.Lines(beforeClients(log)) {
+		var text string
+		if match := startError.FindSubmatch(line); match != nil {
+			text = string(match[1])
 		}
 		if text = strings.TrimSpace(text); text == lastWord {
 			ended = true
@@ -61,6 +72,7 @@ var (
 // lastError returns the same for people: why InnoDB does not start, and what to do if files are lost. If the data came back without their binary log,
 // MariaDB advises to decide by a switch what was committed. Another host knows it.
 func (s *Server) lastError(log []byte) (found string, ended bool) {
+	log = beforeClients(log)
 	found, ended = lastError(log)
 	if bytes.Contains(log, []byte("--tc-heuristic-recover")) {
 		found = "its data need the binary log that they had before: bring that back, or replace the data by those of another host: " + s.Rebuild()
@@ -83,17 +95,4 @@ func toolError(output string) string {
 		}
 	}
 	return refusedOptions(output)
-}
-
-// statementError finds why a statement of init_connect has failed. MariaDB has it on the next line.
-var statementError = regexp.MustCompile(`init_connect command failed(?:; diagnostics area: \S+ - (.+)\)|\)\n.*\[Warning\] (.+))`)
-
-// lastStatementError returns the last one in a log. Clients only hear that there is one.
-func lastStatementError(log []byte) string {
-	all := statementError.FindAllSubmatch(log, -1)
-	if len(all) == 0 {
-		return ""
-	}
-	last := all[len(all)-1]
-	return string(last[1]) + string(last[2])
 }

@@ -19,6 +19,21 @@ func TestLastError(t *testing.T) {
 	}
 }
 
+// TestLogOfClients: what clients bring into the log neither explains a start nor ends it.
+func TestLogOfClients(t *testing.T) {
+	const at = "2026-01-02  3:04:05 "
+	s := New(Options{})
+	for _, log := range []string{
+		at + "9 [Warning] Access denied for user ' 0 [ERROR] Aborting\n",
+		at + "6 [ERROR] Slave SQL: Error 'Operation failed' on query. Query: 'CREATE USER report IDENTIFIED BY 'secret''\n",
+		at + "0 [Note] mariadbd: ready for connections.\n" + at + "9 [Warning] Access denied for user '\n" + at + "0 [ERROR] Aborting\n--tc-heuristic-recover'\n",
+	} {
+		if got, ended := s.lastError([]byte(log)); got != "" || ended {
+			t.Errorf("got %q, ended: %t, from %s", got, ended, log)
+		}
+	}
+}
+
 // TestPrepared: the advice of MariaDB would make the data of hosts differ.
 func TestPrepared(t *testing.T) {
 	s := New(Options{Alias: "db", Self: netip.MustParseAddr("10.0.0.1")})

@@ -20,7 +20,7 @@ func (s *Server) CanCopy() error {
 	var others []string
 	rest := ""
 	if log := s.logElsewhere(); log != "" { // it is kept, too
-		others, _ = filepath.Glob(log + ".[0-9]*") // not what else is there; the pattern is valid
+		others = numbered(s.home.owner, log) // not what else is there
 		rest = fmt.Sprintf(", delete %s.*", log)
 	}
 	if err := s.files.CanKeep(others...); err != nil {
@@ -49,7 +49,7 @@ func (s *Server) obstacles(ctx context.Context) (all []string) {
 		all = append(all, fmt.Sprintf("make %s start as a replica: %v", s.home.brand(), err))
 	}
 	if log := s.logElsewhere(); log != "" {
-		if err := s.files.CanWrite(log); err != nil {
+		if err := s.canWriteLog(log); err != nil {
 			all = append(all, fmt.Sprintf("%s cannot write its binary log in %s: mount its disk, or run chown %s there: %v", s.home.brand(), filepath.Dir(log), s.home.owner.Name, err))
 		}
 	}
@@ -57,4 +57,9 @@ func (s *Server) obstacles(ctx context.Context) (all []string) {
 		all = append(all, "mariadb-backup is missing: install its package")
 	}
 	return all
+}
+
+// canWriteLog returns why the server cannot write a binary log. Root does not try it: the owner of the data chooses the path.
+func (s *Server) canWriteLog(log string) error {
+	return s.home.owner.Do(func() error { return s.files.CanWrite(log) })
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/textfile"
 )
 
 // This file reads the option files of a server. The program of the server prints its settings, but not which file has them.
@@ -20,8 +20,12 @@ type options struct {
 	settings       []database.Setting
 }
 
-// maxOptionFiles limits the files that are read. They can include each other.
-const maxOptionFiles = 256
+// Limits of what is read. Files can include each other.
+const (
+	maxOptionFiles = 256
+	maxOptionSize  = 1 << 20 // bytes of one file
+	maxSettings    = 10_000
+)
 
 // forServer finds the groups of an option file that the server reads.
 var forServer = regexp.MustCompile(`(?i)^\[\s*(mysqld|mariadbd?|server)(-\d[\d.]*)?\s*\]`)
@@ -32,7 +36,7 @@ var synonyms = strings.NewReplacer("slave", "replica", "master", "source")
 // readOptionFile returns an option file, "" if it cannot be read. Root reads it only if no other user can change it.
 func (h home) readOptionFile(file string) string {
 	var text []byte
-	_ = h.owner.In(file, func() (err error) { text, err = folder.Owner{}.Read(file); return err }) // /etc/my.cnf need not exist
+	_ = h.owner.In(file, func() (err error) { text, _, err = textfile.Read(file, maxOptionSize); return err }) // /etc/my.cnf need not exist
 	return string(text)
 }
 
@@ -44,11 +48,15 @@ func (h home) readOptions() (o options) {
 	return o
 }
 
+// read reads a file, and those that it includes. If another user can change it, all of them are read as the owner of the data.
 func (o *options) read(h home, file string) {
-	if len(o.files) >= maxOptionFiles {
-		return
+	if len(o.files) < maxOptionFiles {
+		o.files = append(o.files, file)
+		_ = h.owner.In(file, func() error { o.parse(h, file); return nil })
 	}
-	o.files = append(o.files, file)
+}
+
+func (o *options) parse(h home, file string) {
 	counts := false
 	for line := range strings.Lines(h.readOptionFile(file)) {
 		line = strings.TrimSpace(line)
@@ -58,7 +66,7 @@ func (o *options) read(h home, file string) {
 			o.read(h, strings.TrimSpace(other))
 		} else if strings.HasPrefix(line, "[") {
 			counts = forServer.MatchString(line)
-		} else if line, _, _ = strings.Cut(line, "#"); counts && line != "" && line[0] != ';' {
+		} else if line, _, _ = strings.Cut(line, "#"); counts && line != "" && line[0] != ';' && len(o.settings) < maxSettings {
 			name, value, has := strings.Cut(line, "=")
 			value = choose(has, strings.Trim(strings.TrimSpace(value), `"'`), "ON")
 			o.settings = append(o.settings, database.Setting{Name: strings.TrimPrefix(strings.ToLower(strings.ReplaceAll(strings.TrimSpace(name), "-", "_")), "loose_"), Value: value, File: file})
@@ -105,10 +113,10 @@ func (h home) wantsScheduler() bool {
 func (s *Server) overridden(scheduled bool) (all []string) {
 	o := s.home.readOptions()
 	for _, ours := range o.settings {
-		theirs := o.last(ours.Name, s.home.options)
-		if ours != o.last(ours.Name, "") || ours.File != s.home.options || theirs.File == "" {
+		if ours.File != s.home.options || ours != o.last(ours.Name, "") {
 			continue
 		}
+		theirs := o.last(ours.Name, s.home.options)
 		same := meaning(ours.Name, theirs.Value) == meaning(ours.Name, ours.Value)
 		switch ours.Name {
 		case "plugin_load_add", "ignore_db_dirs": // each line adds to a list
@@ -121,7 +129,7 @@ func (s *Server) overridden(scheduled bool) (all []string) {
 			name := s.inData(strings.TrimSuffix(theirs.Value, filepath.Ext(theirs.Value))) // the server removes the ending
 			same = theirs.Value == "ON" || theirs.Value == "" || filepath.Clean(name) == filepath.Clean(ours.Value)
 		}
-		if !same {
+		if !same && theirs.File != "" {
 			all = append(all, theirs.String())
 		}
 	}

@@ -72,7 +72,7 @@ func TestSchedulerAfterUpgrade(t *testing.T) {
 	for _, state := range []string{"ON", "OFF"} {
 		s.must(t, "SET GLOBAL event_scheduler = "+state)
 		statements, err := c.note(t.Context())
-		if err := errors.Join(err, c.exec(t.Context(), statements...)); err != nil {
+		if err := errors.Join(err, c.run(t.Context(), statements...)); err != nil {
 			t.Fatal(err)
 		}
 	}

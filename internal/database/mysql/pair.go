@@ -55,7 +55,7 @@ func (s *Server) logToKeep() string {
 
 // readCopy returns the identifier in a note, or "": earlier releases did not write it.
 func (s *Server) readCopy(note string) (string, error) {
-	text, err := s.files.Owner.Read(note)
+	text, err := s.readNote(note)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}

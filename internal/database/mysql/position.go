@@ -15,7 +15,7 @@ import (
 
 // history returns how far the data of a running server go, and the way there.
 func (s *Server) history(ctx context.Context, c *session, writable bool) (h database.History, err error) {
-	query := choose(c.maria, "SELECT @@gtid_binlog_pos, @@gtid_binlog_state", "SELECT @@global.gtid_executed, ''")
+	query := c.either("SELECT @@gtid_binlog_pos, @@gtid_binlog_state", "SELECT @@global.gtid_executed, ''")
 	if !c.maria && writable { // also what still waits to be confirmed, because replicas have it
 		query = "SELECT @@global.gtid_executed, @@global.gtid_owned"
 	}
@@ -45,7 +45,7 @@ func (s *Server) history(ctx context.Context, c *session, writable bool) (h data
 		timeline, err := strconv.ParseUint(row[0], 10, 64)
 		place, err2 := strconv.ParseUint(row[1], 10, 64)
 		if err != nil || err2 != nil {
-			return h, fmt.Errorf("the table murakumo.promotion has the row %v", row)
+			return h, errors.New("the table murakumo.promotion has a row without numbers")
 		}
 		if timeline > h.Timeline {
 			h.Forks = append(h.Forks, database.Position{Timeline: h.Timeline, Place: place})
@@ -223,7 +223,7 @@ func (c *session) logStatus(ctx context.Context) (names, row []string, err error
 // lacking returns the transactions of this host that a primary lacks, "" if there are none. MariaDB names the last one.
 func (s *Server) lacking(ctx context.Context, c *session, primary database.History) (string, error) {
 	if !c.maria {
-		row, err := c.row(ctx, "SELECT gtid_subtract(@@global.gtid_executed, "+quote(primary.Set)+")")
+		row, err := c.row(ctx, "SELECT gtid_subtract(@@global.gtid_executed, ?)", primary.Set)
 		if err != nil {
 			return "", err
 		}

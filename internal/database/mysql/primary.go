@@ -37,7 +37,7 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group)
 		return err
 	}
 	// It waits for no replica yet, because none may follow before the promotion is complete.
-	if err := c.exec(ctx, fmt.Sprintf("INSERT INTO murakumo.promotion (timeline, place, host) VALUES (%d, %d, '%v')", timeline, h.Place, s.Self)); err != nil {
+	if err := c.run(ctx, template("INSERT INTO murakumo.promotion (timeline, place, host) VALUES (?, ?, ?)").with(timeline, h.Place, s.Self.String())); err != nil {
 		return err
 	}
 	events, err := s.enableEvents(ctx, c)
@@ -48,8 +48,8 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group)
 		return err
 	}
 	s.serveCopies()
-	if events && err == nil {
-		err = c.exec(ctx, "SET GLOBAL event_scheduler = ON")
+	if events {
+		err = errors.Join(err, c.exec(ctx, "SET GLOBAL event_scheduler = ON"))
 	}
 	if err != nil {
 		s.Log.Warn("database: scheduled events do not run: enable them, and the event_scheduler", "alias", s.Alias, "error", err)
@@ -79,10 +79,12 @@ func (c *session) waitFor(ctx context.Context, need int) error {
 	if need <= 0 {
 		return c.exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled = 0")
 	}
-	statements := []string{"SET GLOBAL rpl_semi_sync_source_timeout = " + endless,
+	statements := []template{"SET GLOBAL rpl_semi_sync_source_timeout = " + endless,
 		"SET GLOBAL rpl_semi_sync_source_wait_no_replica = 1", "SET GLOBAL rpl_semi_sync_source_wait_point = AFTER_SYNC"}
 	if !c.maria {
-		statements = append(statements, "SET GLOBAL rpl_semi_sync_source_wait_for_replica_count = "+strconv.Itoa(need))
+		if err := c.run(ctx, template("SET GLOBAL rpl_semi_sync_source_wait_for_replica_count = ?").with(need)); err != nil {
+			return err
+		}
 	}
 	_, status, err := c.query(ctx, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_status'")
 	if err != nil {
@@ -109,7 +111,7 @@ func (s *Server) waits(ctx context.Context, c *session, confirming []uint32) (g 
 		has[strings.ToLower(row[0])] = row[1]
 	}
 	// With another setting, or after a time-out, the server can confirm a commit that no replica has.
-	for name, value := range map[string]string{"enabled": "ON", "status": "ON", "timeout": endless, "wait_no_replica": "ON", "wait_point": "AFTER_SYNC"} {
+	for name, value := range map[template]string{"enabled": "ON", "status": "ON", "timeout": endless, "wait_no_replica": "ON", "wait_point": "AFTER_SYNC"} {
 		if has[c.translate("rpl_semi_sync_source_"+name)] != value {
 			return g, nil
 		}
@@ -172,7 +174,7 @@ func (s *Server) Confirm(ctx context.Context, timeline uint64, g database.Group)
 	if _, rows, err := c.query(ctx, "SELECT host FROM murakumo.promotion ORDER BY timeline DESC LIMIT 1"); err != nil {
 		return err
 	} else if len(rows) == 0 || rows[0][0] != s.Self.String() { // the data can be those of another cluster, from a backup
-		if err := c.exec(ctx, fmt.Sprintf("INSERT INTO murakumo.promotion (timeline, place, host) VALUES (%d, 0, '%v') ON DUPLICATE KEY UPDATE host = '%[2]v'", timeline, s.Self)); err != nil {
+		if err := c.run(ctx, template("INSERT INTO murakumo.promotion (timeline, place, host) VALUES (?, 0, ?) ON DUPLICATE KEY UPDATE host = ?").with(timeline, s.Self.String(), s.Self.String())); err != nil {
 			return err
 		}
 	}
@@ -235,7 +237,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	defer stop()
 	events, err := c.note(ctx)
 	if err == nil {
-		err = c.exec(ctx, append(events, "SET GLOBAL read_only = 1")...) // it waits for transactions
+		err = c.run(ctx, append(events, statement{template: "SET GLOBAL read_only = 1"})...) // it waits for transactions
 	}
 	if err == nil {
 		err = c.endEvents(ctx)
@@ -254,7 +256,7 @@ func (s *Server) Stop(ctx context.Context) error {
 }
 
 // endClients ends the connections of clients, but not of replicas. which is a further condition.
-func (s *Server) endClients(ctx context.Context, which string) {
+func (s *Server) endClients(ctx context.Context, which template) {
 	c, err := s.connect(ctx)
 	if err != nil {
 		return
@@ -263,7 +265,7 @@ func (s *Server) endClients(ctx context.Context, which string) {
 	_, rows, _ := c.query(ctx, "SELECT id FROM information_schema.processlist WHERE command NOT LIKE 'Binlog Dump%' AND user NOT IN ('system user', 'event_scheduler') "+which)
 	for _, row := range rows {
 		if _, ours := s.sessions.Load(row[0]); !ours {
-			_ = c.exec(ctx, "KILL "+row[0]) // it may have ended
+			c.kill(ctx, row[0])
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -12,6 +13,7 @@ import (
 
 	"murakumo/internal/database/folder"
 	"murakumo/internal/database/service"
+	"murakumo/internal/textfile"
 )
 
 // process returns the process of the server.
@@ -31,7 +33,7 @@ func (s *Server) process() (pid int, running bool) {
 func (s *Server) run() string {
 	pid, running := s.process()
 	state, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	_, after, _ := strings.Cut(string(state), ") ") // the name of the program comes before
+	after := string(state[bytes.LastIndexByte(state, ')')+1:]) // the name of the program comes before
 	if words := strings.Fields(after); running && err == nil && len(words) > 19 {
 		return fmt.Sprintf("%d-%s", pid, words[19])
 	}
@@ -96,12 +98,21 @@ func (s *Server) unit() string {
 	return "mysql"
 }
 
+// maxNote limits the small files that the daemon and mariadb-backup keep with the data.
+const maxNote = 64 << 10
+
+// readNote reads such a file as the owner of the data.
+func (s *Server) readNote(file string) (text []byte, err error) {
+	err = s.files.Owner.Do(func() (err error) { text, _, err = textfile.Read(file, maxNote); return err })
+	return text, err
+}
+
 // systemFile has the identity of the data. Copies get the same one.
 func (s *Server) systemFile() string { return filepath.Join(s.Data, "murakumo.system") }
 
 // system returns the identity of the data. Before anybody has chosen them, it is made of when and where they were created.
 func (s *Server) system() string {
-	if b, err := s.files.Owner.Read(s.systemFile()); err == nil {
+	if b, err := s.readNote(s.systemFile()); err == nil {
 		return strings.TrimSpace(string(b))
 	}
 	var x unix.Statx_t

@@ -1,12 +1,11 @@
 package mysql
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -70,36 +69,39 @@ func (s *Server) refusal(ctx context.Context, c *session) (string, error) {
 	return "it has no certificate, and with require_secure_transport = ON no client gets in: set ssl_cert and ssl_key, or take the setting out of the configuration, and restart " + s.home.brand(), nil
 }
 
-// greeting returns why accounts without SUPER, such as those of replicas, cannot log in because of init_connect, "" if they can.
+// greeting returns why accounts without SUPER, such as those of replicas, cannot log in because of init_connect, "" if they can. The server tells
+// a client no reason, and on a replica the reason can be that it is read-only: an audit of logins works on a primary. So a replica is
+// judged only if nothing there can write.
 func (s *Server) greeting(ctx context.Context, c *session) (string, error) {
 	row, err := c.row(ctx, "SELECT @@global.init_connect")
 	if err != nil || row[0] == "" {
 		return "", err
 	}
-	log := s.findLog(ctx, c)
-	before := service.Now(s.home.owner, func() []string { return []string{log} })
+	if writable, err := c.writable(ctx); err != nil || !writable && !onlySets.MatchString(row[0]) {
+		return "", err
+	}
 	short, cancel := context.WithTimeout(ctx, time.Second) // a statement that writes can wait for a replica
 	defer cancel()
-	if guest, err := s.dial(short, "unix", s.home.socket, general, s.password(), (&net.Dialer{}).DialContext); err == nil {
+	guest, err := s.dialHere(short, door{general, s.password(), s.home.owner})
+	if err == nil {
 		guest.close()
-		return "", nil
-	} else if !isError(err, loginAborted) { // what else is wrong shows in another place
+	}
+	if !isError(err, loginAborted) { // what else is wrong shows in another place
 		return "", nil
 	}
-	why := before.Find(s.unit(), lastStatementError)
-	if strings.Contains(why, "read-only option") { // of a replica. Such an audit of logins works on a primary
-		return "", nil
-	}
-	return fmt.Sprintf("only accounts with SUPER can log in, and no replica, because init_connect = %s fails: %s. Run SET GLOBAL init_connect = '' there, and correct it in the configuration",
-		row[0], cmp.Or(why, "the log of "+s.home.brand()+" has the reason")), nil
+	return "only accounts with SUPER can log in, and no replica, because init_connect fails: the log of " + s.home.brand() +
+		" has the reason. Run SET GLOBAL init_connect = '' there, and correct it in the configuration", nil
 }
+
+// onlySets matches statements that all begin with SET.
+var onlySets = regexp.MustCompile(`(?i)^(\s*SET\s[^;]*;?)+\s*$`)
 
 // problem returns why a replica does not go on, and what to do, nil if nothing is wrong.
 func (s *Server) problem(r replication) error {
-	if text := r["Last_SQL_Error"]; text != "" {
-		return cannotApply(text, s.Rebuild())
+	if r["Last_SQL_Error"] != "" {
+		return cannotApply(r, s.Rebuild())
 	}
-	text := strings.TrimSuffix(r["Last_IO_Error"], ".")
+	text := strings.TrimSuffix(r["Last_IO_Error"], ".") // about the connection and the files of the log: it has no statements
 	switch {
 	case text == "":
 		return nil

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -180,9 +179,9 @@ func (c *session) resign(ctx context.Context) error { return c.waitFor(ctx, 0) }
 // prepare makes the settings that the option file has, for a server that was started before it was written.
 func (s *Server) prepare(ctx context.Context, c *session) error {
 	s.errors = cmp.Or(s.findLog(ctx, c), s.errors)
-	plugins := [][2]string{{"rpl_semi_sync_source", "semisync_source.so"}, {"rpl_semi_sync_replica", "semisync_replica.so"}, {"clone", "mysql_clone.so"}}
+	plugins := [][2]template{{"rpl_semi_sync_source", "semisync_source.so"}, {"rpl_semi_sync_replica", "semisync_replica.so"}, {"clone", "mysql_clone.so"}}
 	if c.maria {
-		plugins = [][2]string{{"metadata_lock_info", "metadata_lock_info.so"}}
+		plugins = [][2]template{{"metadata_lock_info", "metadata_lock_info.so"}}
 	}
 	for _, plugin := range plugins {
 		row, err := c.row(ctx, "SELECT count(*) FROM information_schema.plugins WHERE plugin_name = '"+plugin[0]+"'")
@@ -193,7 +192,7 @@ func (s *Server) prepare(ctx context.Context, c *session) error {
 			return err
 		}
 	}
-	settings := []string{"SET GLOBAL sync_binlog = 1", "SET GLOBAL rpl_semi_sync_replica_enabled = 0", "SET GLOBAL replica_net_timeout = 4"}
+	settings := []template{"SET GLOBAL sync_binlog = 1", "SET GLOBAL rpl_semi_sync_replica_enabled = 0", "SET GLOBAL replica_net_timeout = 4"}
 	if c.maria {
 		settings = append(settings, "SET GLOBAL gtid_strict_mode = 1")
 	}
@@ -217,8 +216,8 @@ func (s *Server) endDelay(ctx context.Context, c *session, r replication) error 
 	if err != nil {
 		return err
 	}
-	received := fmt.Sprintf(", RELAY_LOG_FILE = %s, RELAY_LOG_POS = %s", quote(r["Relay_Log_File"]), r["Relay_Log_Pos"])
-	return c.exec(ctx, "CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0, SOURCE_AUTO_POSITION = 0"+received)
+	change := template("CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0, SOURCE_AUTO_POSITION = 0, RELAY_LOG_FILE = ?, RELAY_LOG_POS = ?").with(r["Relay_Log_File"], number(r["Relay_Log_Pos"]))
+	return c.run(ctx, change)
 }
 
 // applyAll waits until a replica that receives nothing more has applied everything.
@@ -234,7 +233,7 @@ func (c *session) applyAll(ctx context.Context) error {
 		switch r["Last_SQL_Errno"] {
 		case "", "0":
 		case fmt.Sprint(outOfOrder): // after a crash, it begins with what it has applied last
-			if err := c.hasApplied(ctx, r["Last_SQL_Error"]); err != nil {
+			if err := c.hasApplied(ctx, r); err != nil {
 				return false, err
 			}
 			return false, c.exec(ctx, "SET GLOBAL sql_slave_skip_counter = 1", "START REPLICA SQL_THREAD")
@@ -245,11 +244,11 @@ func (c *session) applyAll(ctx context.Context) error {
 			}
 			all, err := c.hasRetrieved(ctx, r)
 			if err == nil && !all {
-				err = cannotApply(r["Last_SQL_Error"], c.rebuild)
+				err = cannotApply(r, c.rebuild)
 			}
 			return all, err
 		default:
-			return false, cannotApply(r["Last_SQL_Error"], c.rebuild)
+			return false, cannotApply(r, c.rebuild)
 		}
 		if !c.maria {
 			return c.hasRetrieved(ctx, r)
@@ -264,41 +263,42 @@ func (c *session) applyAll(ctx context.Context) error {
 
 // hasRetrieved reports whether MySQL has applied everything that it has received.
 func (c *session) hasRetrieved(ctx context.Context, r replication) (bool, error) {
-	row, err := c.row(ctx, "SELECT gtid_subset("+quote(r["Retrieved_Gtid_Set"])+", @@global.gtid_executed)")
+	row, err := c.row(ctx, "SELECT gtid_subset(?, @@global.gtid_executed)", r["Retrieved_Gtid_Set"])
 	return err == nil && row[0] == "1", err
 }
 
-// refusedGTID is in the error of MariaDB about a transaction that would be out of order.
-var refusedGTID = regexp.MustCompile(`\d+-\d+-\d+`)
-
-// hasApplied returns an error if the transaction that an error names first was never applied here. Then somebody has written on this
-// replica. It may have confirmed that transaction, so it must not go on without it.
-func (c *session) hasApplied(ctx context.Context, text string) error {
-	refused, err := parseGTIDs(refusedGTID.FindString(text))
+// hasApplied returns an error unless the transaction at which a replica of MariaDB has stopped was applied here before. Otherwise somebody has
+// written on this replica. It may have confirmed that transaction, so it must not go on without it. The error of the replica names the
+// transaction, too, but a trigger can choose its number and its text.
+func (c *session) hasApplied(ctx context.Context, r replication) error {
+	next, err := c.nextTransaction(ctx, r)
 	if err != nil {
-		return err
+		return errors.Join(cannotApply(r, c.rebuild), err)
 	}
 	row, err := c.row(ctx, "SELECT @@gtid_binlog_state")
 	if err != nil {
 		return err
 	}
 	state, err := parseGTIDs(row[0])
-	if err == nil && (len(refused) == 0 || !covers(state, refused[0])) {
-		err = cannotApply(text, c.rebuild)
+	if err == nil && !covers(state, next) {
+		err = cannotApply(r, c.rebuild)
 	}
 	return err
 }
 
-// cannotApply is the error of a replica that has received a transaction and cannot apply it.
-func cannotApply(text, rebuild string) error {
-	return fmt.Errorf("it cannot apply what it has received, perhaps because somebody has written on this host (%s): to copy the data again, %s", text, rebuild)
+// cannotApply is the error of a replica that has received a transaction and cannot apply it. The message of the server stays there: it has the
+// statement or the row, and other hosts and the page show this error.
+func cannotApply(r replication, rebuild string) error {
+	return fmt.Errorf("it cannot apply what it has received, perhaps because somebody has written on this host (error %d after %s:%d, SHOW REPLICA STATUS there has more): to copy the data again, %s",
+		number(r["Last_SQL_Errno"]), r["Relay_Source_Log_File"], number(r["Exec_Source_Log_Pos"]), rebuild)
 }
 
 // source returns the statement that chooses a source. Its certificate is not verified, because nobody has to make one for each host.
-func (s *Server) source(from database.Source, account string) string {
+func (s *Server) source(from database.Source, account string) statement {
+	const change template = "CHANGE REPLICATION SOURCE TO SOURCE_HOST = ?, SOURCE_PORT = ?, SOURCE_USER = ?, SOURCE_PASSWORD = ?, SOURCE_CONNECT_RETRY = 1, " +
+		"SOURCE_HEARTBEAT_PERIOD = 1, SOURCE_AUTO_POSITION = 1, GET_SOURCE_PUBLIC_KEY = 1, SOURCE_SSL = ?, SOURCE_SSL_VERIFY_SERVER_CERT = 0"
 	there := parseConnect(from.Connect)
-	return fmt.Sprintf("CHANGE REPLICATION SOURCE TO SOURCE_HOST = '%v', SOURCE_PORT = %s, SOURCE_USER = %s, SOURCE_PASSWORD = %s, SOURCE_CONNECT_RETRY = 1, SOURCE_HEARTBEAT_PERIOD = 1, SOURCE_AUTO_POSITION = 1, GET_SOURCE_PUBLIC_KEY = 1, SOURCE_SSL = %s, SOURCE_SSL_VERIFY_SERVER_CERT = 0",
-		from.Host, there.port, quote(account), quote(s.password()), choose(there.tls, "1", "0"))
+	return change.with(from.Host.String(), number(there.port), account, s.password(), there.tls)
 }
 
 // isStill returns an error if a server is not as it was halted.
@@ -321,11 +321,14 @@ func (s *Server) begin(ctx context.Context, c *session, from database.Source, ac
 	} else if older {
 		return errors.Join(s.files.NoteCopy(s.newCopy()), s.checkCopy()) // they no longer count
 	}
-	statements := []string{"STOP REPLICA", "SET GLOBAL rpl_semi_sync_replica_enabled = 0"}
+	statements := []template{"STOP REPLICA", "SET GLOBAL rpl_semi_sync_replica_enabled = 0"}
 	if c.maria {
 		statements = append(statements, "SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos")
 	}
-	return c.exec(ctx, append(statements, s.source(from, account), "START REPLICA")...)
+	if err := c.exec(ctx, statements...); err != nil {
+		return err
+	}
+	return c.run(ctx, s.source(from, account), statement{template: "START REPLICA"})
 }
 
 // reach waits until the server has everything that its source had at a place in the log. Before that, what it reports as its own

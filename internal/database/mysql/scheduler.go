@@ -1,7 +1,10 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -12,7 +15,7 @@ import (
 // event is one by its schema and its name. The scheduler itself has none.
 type event struct{ schema, name string }
 
-func (c *session) events(ctx context.Context, query string) (all []event, err error) {
+func (c *session) events(ctx context.Context, query template) (all []event, err error) {
 	_, rows, err := c.query(ctx, query)
 	for _, row := range rows {
 		all = append(all, event{row[0], row[1]})
@@ -32,14 +35,14 @@ func (c *session) noted(ctx context.Context) (all []event, found bool, err error
 }
 
 // note returns the statements that write down which events run, none if nothing has changed.
-func (c *session) note(ctx context.Context) ([]string, error) {
+func (c *session) note(ctx context.Context) ([]statement, error) {
 	row, err := c.row(ctx, "SELECT @@global.event_scheduler, @@global.read_only")
 	if err != nil || row[1] != "0" && row[1] != "OFF" { // Stop ends the scheduler when the server is read-only
 		return nil, err
 	}
 	var run []event
 	if row[0] == "ON" {
-		if run, err = c.events(ctx, "SELECT event_schema, event_name FROM information_schema.events WHERE status = 'ENABLED' UNION SELECT '', ''"); err != nil {
+		if run, err = c.events(ctx, "SELECT event_schema, event_name FROM information_schema.events WHERE status = 'ENABLED' UNION ALL SELECT '', ''"); err != nil {
 			return nil, err
 		}
 	}
@@ -47,14 +50,14 @@ func (c *session) note(ctx context.Context) ([]string, error) {
 	if err != nil || slices.Equal(run, noted) {
 		return nil, err
 	}
-	statements := []string{
-		"CREATE TABLE IF NOT EXISTS murakumo.event (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, PRIMARY KEY (db, name)) ENGINE = InnoDB CHARACTER SET utf8mb4 COLLATE utf8mb4_bin",
-		"BEGIN", "DELETE FROM murakumo.event",
+	statements := []statement{
+		{template: "CREATE TABLE IF NOT EXISTS murakumo.event (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, PRIMARY KEY (db, name)) ENGINE = InnoDB CHARACTER SET utf8mb4 COLLATE utf8mb4_bin"},
+		{template: "BEGIN"}, {template: "DELETE FROM murakumo.event"},
 	}
 	for _, e := range run {
-		statements = append(statements, "INSERT INTO murakumo.event VALUES ("+quote(e.schema)+", "+quote(e.name)+")")
+		statements = append(statements, template("INSERT INTO murakumo.event VALUES (?, ?)").with(e.schema, e.name))
 	}
-	return append(statements, "COMMIT"), nil
+	return append(statements, statement{template: "COMMIT"}), nil
 }
 
 // noteEvents writes down which events run on this primary.
@@ -67,7 +70,7 @@ func (s *Server) noteEvents(ctx context.Context, c *session) error {
 }
 
 // write runs statements on a primary and releases noting. It does not wait for the replicas that have to confirm them.
-func (s *Server) write(statements []string) {
+func (s *Server) write(statements []statement) {
 	s.background.Go(func() {
 		defer s.noting.Unlock()
 		c, err := s.connect(s.ctx)
@@ -75,7 +78,7 @@ func (s *Server) write(statements []string) {
 			return // the next look repeats it
 		}
 		defer c.close()
-		_ = c.exec(s.ctx, statements...)
+		_ = c.run(s.ctx, statements...)
 	})
 }
 
@@ -93,16 +96,25 @@ func (s *Server) enableEvents(ctx context.Context, c *session) (run bool, err er
 	if err != nil {
 		return false, err
 	}
-	name := func(text string) string { return "`" + strings.ReplaceAll(text, "`", "``") + "`" }
 	for _, row := range rows {
-		if at := strings.LastIndexByte(row[2], '@'); at >= 0 && slices.Contains(noted, event{row[0], row[1]}) {
-			// Without its definer, an event would get the account of this daemon.
-			if err := c.exec(ctx, "ALTER DEFINER = "+quote(row[2][:at])+"@"+quote(row[2][at+1:])+" EVENT "+name(row[0])+"."+name(row[1])+" ENABLE"); err != nil {
-				return false, err
-			}
+		if e := (event{row[0], row[1]}); slices.Contains(noted, e) {
+			err = cmp.Or(err, c.enable(ctx, e, row[2])) // the event of one user does not stop those of others
 		}
 	}
-	return true, nil
+	return true, err
+}
+
+// enable enables an event. Without its definer, it would get the account of this daemon. Names cannot be values of a template, so they are quoted here.
+func (c *session) enable(ctx context.Context, e event, definer string) error {
+	at := strings.LastIndexByte(definer, '@')
+	if at < 0 {
+		return errors.New("an event has no definer")
+	}
+	name := func(text string) string { return "`" + strings.ReplaceAll(text, "`", "``") + "`" }
+	if _, err := c.conn.ExecContext(ctx, "ALTER DEFINER = "+name(definer[:at])+"@"+name(definer[at+1:])+" EVENT "+name(e.schema)+"."+name(e.name)+" ENABLE"); err != nil {
+		return fmt.Errorf("enable an event of the table murakumo.event: %w", withoutMessage(err))
+	}
+	return nil
 }
 
 // endEvents ends the scheduler.

@@ -98,15 +98,15 @@ func (s *Server) Close() {
 
 // password returns the password of the accounts for replication. Replicas keep it where others can read it, so localPassword, that of the
 // daemon's own account, is another one.
-func (s *Server) password() string { return replicationPassword(s.Keys()[0]) }
+func (s *Server) password() secret { return replicationPassword(s.Keys()[0]) }
 
-func replicationPassword(key string) string { return passwordOf(key, "mysql replication") }
+func replicationPassword(key string) secret { return passwordOf(key, "mysql replication") }
 
-func localPassword(key string) string { return passwordOf(key, "mysql login") }
+func localPassword(key string) secret { return passwordOf(key, "mysql login") }
 
 // passwordOf returns a password that follows from a key of the cluster. Rules for passwords ask for letters of each kind.
-func passwordOf(key, purpose string) string {
-	return "Mk-" + hex.EncodeToString(database.Secret(key, purpose)[:12])
+func passwordOf(key, purpose string) secret {
+	return secret("Mk-" + hex.EncodeToString(database.Secret(key, purpose)[:12]))
 }
 
 // Look returns how the server looks.
@@ -241,8 +241,8 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) erro
 }
 
 // encrypts is YES in SQL if the server has a certificate.
-func (c *session) encrypts() string {
-	return choose(c.maria, "@@have_ssl", "(SELECT value FROM performance_schema.tls_channel_status WHERE channel = 'mysql_main' AND property = 'Enabled')")
+func (c *session) encrypts() template {
+	return c.either("@@have_ssl", "(SELECT value FROM performance_schema.tls_channel_status WHERE channel = 'mysql_main' AND property = 'Enabled')")
 }
 
 // lookAtFollowers finds who follows this promotion, and who may confirm its commits.
@@ -293,7 +293,7 @@ func (s *Server) lookAtFollowers(ctx context.Context, c *session, st *database.S
 	}
 	if at.compare(s.end) < 0 { // somebody has deleted the log. Replicas wait at a place that it lacks, and would confirm nothing
 		for _, f := range followers {
-			_ = c.exec(ctx, "KILL "+f.connection) // it may have ended
+			c.kill(ctx, f.connection)
 		}
 	}
 	s.end = at
@@ -346,7 +346,7 @@ func (s *Server) Prove(ctx context.Context) error {
 	if err := c.exec(ctx, "SET SESSION innodb_lock_wait_timeout = 3"); err != nil { // an earlier one can still wait
 		return err
 	}
-	result, err := c.conn.ExecContext(ctx, "UPDATE murakumo.promotion SET proofs = proofs + 1 WHERE timeline = "+row[0])
+	result, err := c.conn.ExecContext(ctx, "UPDATE murakumo.promotion SET proofs = proofs + 1 WHERE timeline = ?", number(row[0]))
 	if err != nil {
 		return err
 	}

@@ -54,11 +54,16 @@ func (s testServer) SQL(ctx context.Context, statement string) ([]string, error)
 		return nil, err
 	}
 	defer c.close()
-	_, rows, err := c.query(ctx, statement)
+	_, rows, err := c.query(ctx, template(statement))
 	if len(rows) == 0 {
 		return nil, err
 	}
 	return rows[0], err
+}
+
+// quote returns a text as a literal of SQL.
+func quote(text string) string {
+	return "'" + strings.NewReplacer(`\`, `\\`, "'", "''").Replace(text) + "'"
 }
 
 // must runs a statement that has to succeed, and returns the first row.
@@ -72,7 +77,7 @@ func (s testServer) must(t *testing.T, statement string) string {
 }
 
 // newServer returns a server with a configuration of its own.
-func newServer(t *testing.T, program string, p servertest.Place) testServer {
+func newServer(t *testing.T, program string, p servertest.Place, more ...string) testServer {
 	data, options := filepath.Join(p.Folder, "data"), filepath.Join(p.Folder, "my.cnf")
 	s := New(Options{Alias: "db", Data: data, Self: p.Self, Keys: func() []string { return []string{"secret"} }, Folder: p.Folder, Hosts: p.Hosts, Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("host", p.Self)})
 	// A server that starts deletes the temporary tables of others in the same tmpdir.
@@ -93,8 +98,9 @@ innodb_buffer_pool_size = 32M
 	if isMariaDB(program) {
 		text = strings.Replace(text, "server_id", "innodb_log_file_size = 16M\nlog_slave_updates = 1\nserver_id", 1)
 	} else {
-		text = strings.Replace(text, "server_id", "basedir = "+filepath.Dir(filepath.Dir(program))+"\nmysqlx = 0\ninnodb_redo_log_capacity = 8M\ninnodb_log_writer_threads = 0\nplugin_load_add = connection_control.so\nconnection_control_failed_connections_threshold = 0\ngtid_mode = ON\nenforce_gtid_consistency = ON\nserver_id", 1)
+		text = strings.Replace(text, "server_id", "basedir = "+filepath.Dir(filepath.Dir(program))+"\nmysqlx = 0\nloose_innodb_redo_log_capacity = 8M\ninnodb_log_writer_threads = 0\nplugin_load_add = connection_control.so\nconnection_control_failed_connections_threshold = 0\ngtid_mode = ON\nenforce_gtid_consistency = ON\nserver_id", 1)
 	}
+	text = strings.Replace(text, "!includedir", strings.Join(append(more, "!includedir"), "\n"), 1)
 	if p.First { // the others have no certificate, or do not need it
 		text = strings.Replace(text, "server_id", "require_secure_transport = ON\nssl_cert = "+s.pem(t, p.Folder)+"\nssl_key = "+s.pem(t, p.Folder)+"\nserver_id", 1)
 	}

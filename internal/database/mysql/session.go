@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
+	"syscall"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
@@ -18,13 +18,14 @@ import (
 	"murakumo/internal/database/service"
 )
 
-// session is a connection to the server of this host, as one of its administrators. Statements are in the words of MySQL 8.
+// session is a connection to the server of this host, as one of its administrators.
 type session struct {
 	id    string // of the connection
 	door  door
 	db    *sql.DB
 	conn  *sql.Conn // a pool would lose the settings of the session
 	maria bool
+	owner folder.Owner // reads the files that the server names
 	// rebuild is what to do to copy the data again.
 	rebuild string
 	// closed is called at the end.
@@ -35,8 +36,9 @@ var errStopped = errors.New("the server does not run")
 
 // door is an account with which the daemon can log in.
 type door struct {
-	name, password string
-	as             folder.Owner // whose process connects
+	name     string
+	password secret
+	as       folder.Owner // whose process connects
 }
 
 // connect connects through the Unix socket, with the daemon's own account, as root, or as the user that the server runs as. When clients have all connections,
@@ -73,7 +75,7 @@ func (s *Server) control(ctx context.Context) (*session, error) {
 		if err != nil || row[0] == "1" {
 			return err == nil, err
 		}
-		_ = c.exec(ctx, "KILL "+row[1]) // it may have ended
+		c.kill(ctx, row[1])
 		return false, nil
 	}); err != nil {
 		c.close()
@@ -112,16 +114,14 @@ func (s *Server) login(ctx context.Context) (*session, error) {
 	}
 	if folder.Exists(s.systemFile()) || s.isRestored() { // see settle
 		for i, key := range s.Keys() { // while the key is replaced, the account can have the password of an earlier one
-			doors = slices.Insert(doors, i, door{name: local, password: localPassword(key), as: s.home.owner})
+			doors = slices.Insert(doors, i, s.localDoor(key))
 		}
 	}
 	var refused error // that of the best account
 	for _, d := range doors {
-		c, err := s.dial(ctx, "unix", s.home.socket, d.name, d.password, func(ctx context.Context, _, addr string) (net.Conn, error) {
-			return d.as.Dial(ctx, addr)
-		})
+		c, err := s.dialHere(ctx, d)
 		if err == nil {
-			if row, err := c.row(ctx, "SELECT connection_id()"); err == nil && c.exec(ctx, "SET SESSION TRANSACTION READ WRITE") == nil {
+			if row, err := c.row(ctx, "SELECT connection_id()"); err == nil && c.exec(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ WRITE") == nil {
 				c.id, c.door = row[0], d
 				s.sessions.Store(c.id, true)
 				c.closed = func() { s.sessions.Delete(c.id) }
@@ -159,16 +159,58 @@ func advice(maria bool, statements string) string {
 	return "(as an administrator, run there: SET SESSION sql_log_bin = 0; " + statements + ")"
 }
 
-func (s *Server) dial(ctx context.Context, network, addr, user, password string, dial func(ctx context.Context, network, addr string) (net.Conn, error)) (*session, error) {
+// localDoor returns the daemon's own account.
+func (s *Server) localDoor(key string) door { return door{local, localPassword(key), s.home.owner} }
+
+// dialHere logs in through the Unix socket.
+func (s *Server) dialHere(ctx context.Context, d door) (*session, error) {
+	return s.dial(ctx, "unix", s.home.socket, d.name, d.password, func(ctx context.Context, _, path string) (net.Conn, error) {
+		conn, err := d.as.Dial(ctx, path)
+		if err != nil {
+			return nil, err
+		}
+		if err := s.expectServer(conn.(*net.UnixConn)); err != nil {
+			conn.Close()
+			return nil, err
+		}
+		return conn, nil
+	})
+}
+
+// expectServer returns an error unless the owner of the data listens at a socket, or systemd for the server. The socket can be in /tmp, or be a link:
+// no other program gets a password, or a connection of root.
+func (s *Server) expectServer(conn *net.UnixConn) error {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var peer *syscall.Ucred
+	if failed := raw.Control(func(fd uintptr) {
+		peer, err = syscall.GetsockoptUcred(int(fd), syscall.SOL_SOCKET, syscall.SO_PEERCRED)
+	}); failed != nil || err != nil {
+		return errors.Join(failed, err)
+	}
+	if isSystemd := peer.Pid == 1 && peer.Uid == 0; int(peer.Uid) != s.home.owner.UID && !isSystemd {
+		return fmt.Errorf("a program of the user %d listens there, not of %s: delete the socket, and restart %s", peer.Uid, s.home.owner.Name, s.home.brand())
+	}
+	return nil
+}
+
+func (s *Server) dial(ctx context.Context, network, addr, user string, password secret, dial func(ctx context.Context, network, addr string) (net.Conn, error)) (*session, error) {
 	cfg := mysql.NewConfig()
-	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd, cfg.DialFunc, cfg.Logger = network, addr, user, password, dial, &mysql.NopLogger{}
+	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd, cfg.DialFunc, cfg.Logger = network, addr, user, string(password), dial, &mysql.NopLogger{}
 	if network == "tcp" {
 		cfg.TLSConfig = "preferred"
 	}
-	// What the configuration sets for clients must not keep the daemon from committing.
-	cfg.Params = map[string]string{"autocommit": "1", "completion_type": "0", "sql_safe_updates": "0", "sql_big_selects": "1", "sql_select_limit": "DEFAULT"}
-	if s.home.maria {
-		cfg.Params["max_statement_time"] = "0"
+	// What the configuration sets for clients must neither keep the daemon from committing, nor change what its statements mean. Roles only add
+	// privileges in these servers, and each statement names its schema.
+	cfg.Params = map[string]string{
+		"autocommit": "1", "completion_type": "0", "sql_safe_updates": "0", "sql_big_selects": "1", "sql_select_limit": "DEFAULT",
+		"sql_mode": "'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION'", "lc_messages": "'en_US'", choose(s.home.maria, "max_statement_time", "max_execution_time"): "0",
+	}
+	cfg.InterpolateParams = true // statements about accounts and replication cannot be prepared with parameters
+	if err := cfg.Apply(mysql.Charset("utf8mb4", "utf8mb4_general_ci")); err != nil {
+		return nil, err
 	}
 	connector, err := mysql.NewConnector(cfg)
 	if err != nil {
@@ -180,7 +222,7 @@ func (s *Server) dial(ctx context.Context, network, addr, user, password string,
 		db.Close()
 		return nil, err
 	}
-	return &session{db: db, conn: conn, maria: s.home.maria, rebuild: s.Rebuild()}, nil
+	return &session{db: db, conn: conn, maria: s.home.maria, owner: s.home.owner, rebuild: s.Rebuild()}, nil
 }
 
 // Reach returns why this host could not follow another one if that became the primary, nil if it could.
@@ -197,7 +239,7 @@ func (s *Server) Reach(ctx context.Context, there database.Source) (err error) {
 }
 
 // logInThere logs in on another host with the account that all others have there, and returns the version of that server.
-func (s *Server) logInThere(ctx context.Context, there database.Source, password string) (version string, err error) {
+func (s *Server) logInThere(ctx context.Context, there database.Source, password secret) (version string, err error) {
 	c, err := s.dial(ctx, "tcp", net.JoinHostPort(there.Host.String(), parseConnect(there.Connect).port), general, password, (&net.Dialer{}).DialContext)
 	if err != nil {
 		return "", err
@@ -262,65 +304,6 @@ func (c *session) close() {
 	_ = c.db.Close()
 }
 
-// inMariaDB has the words of MariaDB for those of MySQL 8.
-var inMariaDB = strings.NewReplacer(
-	"rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave",
-	"rpl_semi_sync_source_", "rpl_semi_sync_master_", "rpl_semi_sync_replica_", "rpl_semi_sync_slave_", "Rpl_semi_sync_source_", "Rpl_semi_sync_master_",
-	"replica_net_timeout", "slave_net_timeout", "CHANGE REPLICATION SOURCE TO", "CHANGE MASTER TO",
-	"SOURCE_AUTO_POSITION = 1", "MASTER_USE_GTID = slave_pos", "SOURCE_AUTO_POSITION = 0", "MASTER_USE_GTID = no",
-	", GET_SOURCE_PUBLIC_KEY = 1", "", "SOURCE_", "MASTER_")
-
-func (c *session) translate(statement string) string {
-	if c.maria {
-		return inMariaDB.Replace(statement)
-	}
-	return statement
-}
-
-// exec runs statements one after the other.
-func (c *session) exec(ctx context.Context, statements ...string) error {
-	for _, x := range statements {
-		if _, err := c.conn.ExecContext(ctx, c.translate(x)); err != nil {
-			what, _, _ := strings.Cut(x, " IDENTIFIED ") // no password in a log
-			what, _, _ = strings.Cut(what, " SOURCE_PASSWORD")
-			if isError(err, accountFailed) { // the reason is a warning, such as that of a rule for passwords
-				if _, all, _ := c.query(ctx, "SHOW WARNINGS"); len(all) > 1 {
-					err = fmt.Errorf("%w: %s", err, all[0][2])
-				}
-			}
-			return fmt.Errorf("%s: %w", what, c.explain(err))
-		}
-	}
-	return nil
-}
-
-// query returns the names of the columns, and the rows.
-func (c *session) query(ctx context.Context, query string) (names []string, all [][]string, err error) {
-	rows, err := c.conn.QueryContext(ctx, c.translate(query))
-	if err != nil {
-		return nil, nil, c.explain(err)
-	}
-	defer rows.Close()
-	if names, err = rows.Columns(); err != nil {
-		return nil, nil, err
-	}
-	values, to := make([]sql.NullString, len(names)), make([]any, len(names))
-	for i := range values {
-		to[i] = &values[i]
-	}
-	for rows.Next() {
-		if err := rows.Scan(to...); err != nil {
-			return nil, nil, err
-		}
-		var row []string
-		for _, v := range values {
-			row = append(row, v.String)
-		}
-		all = append(all, row)
-	}
-	return names, all, rows.Err()
-}
-
 // explain adds what to do to an error of the daemon's account, if somebody has taken privileges from it.
 func (c *session) explain(err error) error {
 	if c.door.name == local && isError(err, databaseDenied, tableDenied, statementDenied) {
@@ -332,21 +315,4 @@ func (c *session) explain(err error) error {
 // restore returns what gives the daemon's account its privileges again.
 func (c *session) restore() string {
 	return advice(c.maria, "GRANT ALL ON *.* TO "+local+"@localhost WITH GRANT OPTION")
-}
-
-// row returns the first row of a query.
-func (c *session) row(ctx context.Context, query string) ([]string, error) {
-	_, all, err := c.query(ctx, query)
-	if err == nil && len(all) == 0 {
-		err = fmt.Errorf("no answer to %s", query)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return all[0], nil
-}
-
-// quote returns a text as a literal of SQL.
-func quote(text string) string {
-	return "'" + strings.NewReplacer(`\`, `\\`, "'", "''").Replace(text) + "'"
 }

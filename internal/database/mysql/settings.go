@@ -15,8 +15,8 @@ import (
 
 // filters returns the settings that keep transactions from replicas. Nobody waits for these, so they are confirmed at once.
 func (s *Server) filters(ctx context.Context, c *session) (all []database.Setting, err error) {
-	replica := choose(c.maria, "slave", "replica")
-	statements := []string{"SHOW GLOBAL VARIABLES WHERE variable_name LIKE 'replicate%' OR variable_name IN ('" + replica + "_skip_errors', '" + replica + "_exec_mode')"}
+	replica := c.either("slave", "replica")
+	statements := []template{"SHOW GLOBAL VARIABLES WHERE variable_name LIKE 'replicate%' OR variable_name IN ('" + replica + "_skip_errors', '" + replica + "_exec_mode')"}
 	if !c.maria {
 		statements = append(statements, "SELECT lower(filter_name), filter_rule FROM performance_schema.replication_applier_global_filters",
 			"SELECT lower(filter_name), filter_rule FROM performance_schema.replication_applier_filters")
@@ -72,7 +72,7 @@ func (s *Server) checkRows(ctx context.Context, c *session) (flaw string, err er
 
 // lacks returns which rows a replica lacks, and what to do, "" if it has all.
 func (s *Server) lacks() string {
-	settings, err := s.files.Owner.Read(s.lacksFile())
+	settings, err := s.readNote(s.lacksFile())
 	if err != nil {
 		return ""
 	}

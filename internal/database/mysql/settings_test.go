@@ -124,8 +124,10 @@ func (c *session) follow(t *testing.T, advice string) {
 	if err != nil || !found {
 		t.Fatal(advice, err)
 	}
-	if err := c.exec(t.Context(), strings.Split(strings.TrimSuffix(statements, ")"), "; ")...); err != nil {
-		t.Fatal(err)
+	for x := range strings.SplitSeq(strings.TrimSuffix(statements, ")"), "; ") {
+		if err := c.exec(t.Context(), template(x)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if after, err := c.endOfLog(t.Context()); err != nil || after != before {
 		t.Errorf("the binary log has them, and went from %v to %v: %v", before, after, err)

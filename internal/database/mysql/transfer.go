@@ -12,6 +12,7 @@ import (
 	"math/big"
 	"net"
 	"net/netip"
+	"os/exec"
 	"sync"
 	"time"
 
@@ -147,14 +148,17 @@ func (s *Server) send(ctx context.Context, conn *tls.Conn) error {
 	if c.hasLogged(ctx) != nil { // after RESET MASTER, the copy would have transactions that the log of this host lacks, and could not follow
 		err = c.exec(ctx, "SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos")
 	}
+	account := s.localDoor(s.Keys()[0]) // mariadb-backup does not run as root: it loads the plugins that the server names
+	if err == nil && c.door.password != account.password {
+		s.settled.Store(new(string)) // so that settle makes all passwords again
+		err = s.settle(ctx, c)
+	}
 	c.close()
 	if err != nil {
 		return err
 	}
-	as := s.home
-	as.owner = c.door.as
-	cmd := as.command(ctx, s.home.beside("mariadb-backup"), "--backup", "--stream=mbstream", "--datadir="+s.Data, "--socket="+s.home.socket, "--user="+c.door.name)
-	cmd.Env = append(cmd.Env, "MYSQL_PWD="+c.door.password) // others can read its arguments
+	cmd := s.home.command(ctx, s.home.beside("mariadb-backup"), "--backup", "--stream=mbstream", "--datadir="+s.Data, "--socket="+s.home.socket, "--user="+account.name)
+	cmd.Env = append(cmd.Env, "MYSQL_PWD="+string(account.password)) // others can read its arguments
 	var log tail
 	cmd.Stdout, cmd.Stderr = impatient{conn}, &log
 	if err := cmd.Run(); err != nil {
@@ -177,13 +181,24 @@ func (c impatient) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// tail keeps the end of what is written.
+// tail keeps the end of what a program prints.
 type tail []byte
+
+// maxOutput is several times what a server prints with --help.
+const maxOutput = 1 << 20
 
 func (t *tail) Write(b []byte) (int, error) {
 	*t = append(*t, b...)
-	*t = (*t)[max(0, len(*t)-4096):]
+	*t = (*t)[max(0, len(*t)-maxOutput):]
 	return len(b), nil
+}
+
+// combined runs a program, and returns the end of all that it prints.
+func combined(cmd *exec.Cmd) ([]byte, error) {
+	var out tail
+	cmd.Stdout, cmd.Stderr = &out, &out
+	err := cmd.Run()
+	return out, err
 }
 
 // receive gets the data of a primary.

@@ -1,0 +1,155 @@
+package mysql
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-sql-driver/mysql"
+)
+
+// This file sends SQL. Only templates are translated for MariaDB, and only templates appear in errors. The values go in last.
+
+// template is SQL in the words of MySQL 8, with ? for each value. It is made of constants: the compiler refuses a string variable in its place.
+type template string
+
+// statement is a template with its values.
+type statement struct {
+	template
+	values []any
+}
+
+func (t template) with(values ...any) statement { return statement{t, values} }
+
+// times returns a list that has a template n times.
+func (t template) times(n int) template {
+	return template(strings.Join(slices.Repeat([]string{string(t)}, n), ", "))
+}
+
+// secret is a value that the server must not write into its logs.
+type secret string
+
+// number returns a number that the server has sent as text, 0 if it is none.
+func number(text string) uint64 {
+	n, _ := strconv.ParseUint(text, 10, 64)
+	return n
+}
+
+// either returns the template for this server.
+func (c *session) either(mariaDB, mySQL template) template { return choose(c.maria, mariaDB, mySQL) }
+
+// inMariaDB has the words of MariaDB for those of MySQL 8.
+var inMariaDB = strings.NewReplacer(
+	"rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave",
+	"rpl_semi_sync_source_", "rpl_semi_sync_master_", "rpl_semi_sync_replica_", "rpl_semi_sync_slave_", "Rpl_semi_sync_source_", "Rpl_semi_sync_master_",
+	"replica_net_timeout", "slave_net_timeout", "CHANGE REPLICATION SOURCE TO", "CHANGE MASTER TO",
+	"SOURCE_AUTO_POSITION = 1", "MASTER_USE_GTID = slave_pos", "SOURCE_AUTO_POSITION = 0", "MASTER_USE_GTID = no",
+	", GET_SOURCE_PUBLIC_KEY = 1", "", "SOURCE_", "MASTER_")
+
+func (c *session) translate(t template) string {
+	if c.maria {
+		return inMariaDB.Replace(string(t))
+	}
+	return string(t)
+}
+
+// exec runs statements without values, one after the other.
+func (c *session) exec(ctx context.Context, templates ...template) error {
+	for _, t := range templates {
+		if err := c.run(ctx, t.with()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// run runs statements one after the other.
+func (c *session) run(ctx context.Context, statements ...statement) error {
+	for _, x := range statements {
+		if slices.ContainsFunc(x.values, func(v any) bool { _, is := v.(secret); return is }) {
+			if err := c.stopLogs(ctx); err != nil {
+				return err
+			}
+		}
+		_, err := c.conn.ExecContext(ctx, c.translate(x.template), x.values...)
+		if isError(err, syntaxError) { // its message repeats the statement, with the values
+			err = withoutMessage(err)
+		} else if isError(err, accountFailed) { // the reason is a warning, such as that of a rule for passwords
+			if _, all, _ := c.query(ctx, "SHOW WARNINGS"); len(all) > 1 {
+				err = fmt.Errorf("%w: %s", err, all[0][2])
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", x.template, c.explain(err))
+		}
+	}
+	return nil
+}
+
+// stopLogs keeps the next statements of this connection out of the general log and the slow log. A hash instead of the password would not do:
+// servers with rules for passwords refuse it, and a replica needs the password itself.
+func (c *session) stopLogs(ctx context.Context) error {
+	return c.exec(ctx, "SET SESSION sql_log_off = 1, "+c.either("slow_query_log = 0", "long_query_time = 31536000"))
+}
+
+// withoutMessage returns an error of the server with its number only. The message can repeat what a client has written.
+func withoutMessage(err error) error {
+	if my, ok := errors.AsType[*mysql.MySQLError](err); ok {
+		return &mysql.MySQLError{Number: my.Number, SQLState: my.SQLState, Message: "the server refuses it"}
+	}
+	return err
+}
+
+// kill ends a connection, if it has not ended yet.
+func (c *session) kill(ctx context.Context, id string) {
+	_ = c.run(ctx, template("KILL ?").with(number(id)))
+}
+
+// maxResult limits the bytes of a result. Clients decide how many events and connections there are.
+const maxResult = 16 << 20
+
+// query returns the names of the columns, and the rows.
+func (c *session) query(ctx context.Context, query template, values ...any) (names []string, all [][]string, err error) {
+	rows, err := c.conn.QueryContext(ctx, c.translate(query), values...)
+	if err != nil {
+		return nil, nil, c.explain(err)
+	}
+	defer rows.Close()
+	if names, err = rows.Columns(); err != nil {
+		return nil, nil, err
+	}
+	fields, to := make([]sql.NullString, len(names)), make([]any, len(names))
+	for i := range fields {
+		to[i] = &fields[i]
+	}
+	for size := 0; rows.Next(); {
+		if err := rows.Scan(to...); err != nil {
+			return nil, nil, err
+		}
+		var row []string
+		for _, v := range fields {
+			row, size = append(row, v.String), size+len(v.String)+16 // an empty one needs memory, too
+		}
+		if size > maxResult {
+			return nil, nil, fmt.Errorf("the answer to %s has more than %d MB", query, maxResult>>20)
+		}
+		all = append(all, row)
+	}
+	return names, all, rows.Err()
+}
+
+// row returns the first row of a query.
+func (c *session) row(ctx context.Context, query template, values ...any) ([]string, error) {
+	_, all, err := c.query(ctx, query, values...)
+	if err == nil && len(all) == 0 {
+		err = fmt.Errorf("no answer to %s", query)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return all[0], nil
+}
