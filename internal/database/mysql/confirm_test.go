@@ -260,7 +260,7 @@ func TestStrangers(t *testing.T) {
 	}
 	two.Start()
 	if err := needs.Poll(func() error {
-		if why := two.Driver.State().Why; !strings.Contains(why, "delete "+filepath.Join(s.Data, "auto.cnf")) {
+		if why := two.Driver.State().Unready(two.Driver.Rule); !strings.Contains(why, "delete "+filepath.Join(s.Data, "auto.cnf")) {
 			return errors.New(why)
 		}
 		return nil

@@ -77,7 +77,7 @@ func (s *Server) canReceive(ctx context.Context, from database.Source) error {
 		if err != nil {
 			return err
 		}
-		here, err := service.Output(s.home.command(ctx, s.home.program, "--version"))
+		here, err := s.home.ask(ctx, "--version")
 		if err == nil {
 			err = canClone(here, there)
 		}
@@ -200,7 +200,7 @@ func (s *Server) tolerantFile() string { return filepath.Join(s.Data, ".murakumo
 // tolerant returns arguments with which MySQL gets its configuration as settings that may be unknown. Otherwise a server ends because of settings of
 // plugins and components that it has not loaded. They are in a file, because some are passwords. Its errors go to the standard error.
 func (s *Server) tolerant(ctx context.Context) ([]string, error) {
-	configured, err := service.Output(s.home.command(ctx, s.home.program, "--print-defaults"))
+	configured, err := s.home.ask(ctx, "--print-defaults")
 	if err != nil {
 		return nil, err
 	}

@@ -92,15 +92,23 @@ func examineHome(ctx context.Context, data, program, defaults string) (home, err
 // help asks the program for its settings and option files. MariaDB prints them, and then fails, if it does not know a setting. It may be that of a
 // plugin, which only the running server has.
 func (h home) help(ctx context.Context) (settings map[string]string, files []string, err error) {
-	cmd := h.command(ctx, h.program, "--verbose", "--help")
-	var out, errs tail
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	err = cmd.Run()
-	settings, files = parseHelp(string(out))
+	out, err := h.ask(ctx, "--verbose", "--help")
+	settings, files = parseHelp(out)
 	if len(settings) == 0 {
-		return nil, nil, fmt.Errorf("read the configuration of %s: %w: %s", h.brand(), cmp.Or(err, errors.New("it prints no settings")), refusedOptions(string(errs)))
+		return nil, nil, fmt.Errorf("read the configuration of %s: %w", h.brand(), cmp.Or(err, errors.New("it prints no settings")))
 	}
 	return settings, files, nil
+}
+
+// ask returns what the program of the server prints with some arguments, also if it fails.
+func (h home) ask(ctx context.Context, args ...string) (string, error) {
+	cmd := h.command(ctx, h.program, args...)
+	var out, errs tail
+	cmd.Stdout, cmd.Stderr = &out, &errs
+	if err := cmd.Run(); err != nil {
+		return string(out), fmt.Errorf("%w: %s", err, refusedOptions(string(errs)))
+	}
+	return string(out), nil
 }
 
 // refusedOptions returns why a server cannot read its option files. Its last line only says that it gives up.

@@ -37,7 +37,7 @@ func (s *Server) flaw(ctx context.Context) (string, error) {
 	if closed := s.home.closed(); closed != "" {
 		flaws = append(flaws, closed)
 	}
-	for _, find := range []func(context.Context, *session) (string, error){s.refusal, s.checkRows} {
+	for _, find := range []func(context.Context, *session) (string, error){s.refusal, s.checkRows, s.twin} {
 		if found, err := find(ctx, c); err != nil {
 			return "", err
 		} else if found != "" {
@@ -96,6 +96,23 @@ func (s *Server) greeting(ctx context.Context, c *session) (string, error) {
 // onlySets matches statements that all begin with SET.
 var onlySets = regexp.MustCompile(`(?i)^(\s*SET\s[^;]*;?)+\s*$`)
 
+// twin returns what to do if a replica of MySQL has the server_uuid of its source, "" otherwise. The transactions of both could not be told apart.
+// MySQL accepts such a source because of replicate_same_server_id, see optionFile.
+func (s *Server) twin(ctx context.Context, c *session) (string, error) {
+	r, err := c.replication(ctx)
+	if err != nil || r["Source_UUID"] == "" {
+		return "", err
+	}
+	if own, err := c.row(ctx, "SELECT @@global.server_uuid"); err != nil || own[0] != r["Source_UUID"] {
+		return "", err
+	}
+	return s.sameUUID(), nil
+}
+
+func (s *Server) sameUUID() string {
+	return fmt.Sprintf("two hosts have the same auto.cnf. Stop MySQL here, delete %s, and start it", filepath.Join(s.Data, "auto.cnf"))
+}
+
 // problem returns why a replica does not go on, and what to do, nil if nothing is wrong.
 func (s *Server) problem(r replication) error {
 	if r["Last_SQL_Error"] != "" {
@@ -106,7 +123,7 @@ func (s *Server) problem(r replication) error {
 	case text == "":
 		return nil
 	case strings.Contains(text, "server_uuid"), strings.Contains(text, "server UUID"): // of another replica, or of the source
-		text += fmt.Sprintf(": two hosts have the same auto.cnf. Stop MySQL here, delete %s, and start it", filepath.Join(s.Data, "auto.cnf"))
+		text += ": " + s.sameUUID()
 	case strings.Contains(text, "purged"), strings.Contains(text, "Could not find first log"):
 		text += ": to copy the data again, " + s.Rebuild()
 	}
