@@ -88,14 +88,18 @@ alias:
       # systemd unit, if it is not the one of the distribution
 #      unit: postgresql@17-main
 
-  # The same for MariaDB and MySQL, and for any server that a program controls, such as Redis.
+  # The same for MariaDB and MySQL, for Redis and Valkey, and for any server that a program controls.
 #  - name: shop
 #    vip: 10.0.0.102/24
 #    mysql:
 #      data: /var/lib/mysql
 #  - name: cache
 #    vip: 10.0.0.103/24
-#    program: /usr/share/murakumo/murakumo-redis
+#    redis:
+#      config: /etc/redis/redis.conf
+#  - name: queue
+#    vip: 10.0.0.104/24
+#    program: /usr/local/sbin/mydb
 
   # A name that stands for another one.
   - name: warehouse

@@ -34,9 +34,9 @@ func (d *dataFolder) Decode(ctx *kong.DecodeContext) error {
 	return nil
 }
 
-// database returns the key of the database that the flags name, "" for none, and its data folder or program.
+// database returns the key of the database that the flags name, "" for none, and its data folder, configuration file or program.
 func (c *initCommand) database() (key, data string) {
-	flags := map[string]dataFolder{"postgres": c.Postgres, "mysql": c.MySQL, "program": {c.Program != "", c.Program}}
+	flags := map[string]dataFolder{"postgres": c.Postgres, "mysql": c.MySQL, "redis": c.Redis, "program": {c.Program != "", c.Program}}
 	for _, p := range product.All {
 		if flags[p.Key].given {
 			return p.Key, flags[p.Key].path
@@ -50,7 +50,7 @@ func (c *commandLine) inspectDatabase(h *setup.Host, old *config.Config, std std
 	h.Service.Database, h.Service.Data = c.Init.database()
 	if h.Service.Chosen = h.Service.Data != ""; h.Service.Database != "" && !h.Service.Chosen {
 		p := product.Of(h.Service.Database)
-		if h.Service.Data, err = onlyFolder(p, p.Folders()); err != nil {
+		if h.Service.Data, err = onlyFolder(p, p.Find()); err != nil {
 			return err
 		}
 	}
@@ -77,11 +77,11 @@ func (c *commandLine) inspectDatabase(h *setup.Host, old *config.Config, std std
 
 var hasArbiter = regexp.MustCompile(`(?m)^arbiter:`)
 
-// onlyFolder returns the data folder of the server on this host.
+// onlyFolder returns the data folder, or the configuration file, of the server on this host.
 func onlyFolder(p product.Product, found []string) (string, error) {
 	switch len(found) {
 	case 0:
-		return "", fmt.Errorf("no server of %s was found on this host: install its package, or name the data folder with --%s=PATH", p.Name, p.Key)
+		return "", fmt.Errorf("no server of %s was found on this host: install its package, or name the %s with --%s=PATH", p.Name, p.Path, p.Key)
 	case 1:
 		return found[0], nil
 	}

@@ -23,7 +23,8 @@ type initCommand struct {
 	Check    string     `placeholder:"CHECK" help:"how to find out whether the service works, such as 'tcp_check 5432'"`
 	Postgres dataFolder `help:"the service is the PostgreSQL server of this host, and its data are replicated; --postgres=PATH names the data folder if there are several"`
 	MySQL    dataFolder `name:"mysql" help:"the same for MariaDB and MySQL"`
-	Program  string     `placeholder:"COMMAND" help:"the same for Redis and others, with the program that controls the server, such as /usr/share/murakumo/murakumo-redis"`
+	Redis    dataFolder `help:"the same for Redis and Valkey; --redis=PATH names the configuration file of the server"`
+	Program  string     `placeholder:"COMMAND" help:"the same for other servers, with the program that controls the server"`
 	Voters   string     `placeholder:"HOSTS" help:"addresses of three or five hosts that decide together which one may write to a database"`
 	From     string     `placeholder:"PATH" help:"a keepalived.conf to translate; keepalived itself is not changed"`
 	Peers    string     `placeholder:"HOSTS" help:"with --from, the other hosts, if the file does not name them"`

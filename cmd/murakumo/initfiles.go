@@ -128,6 +128,8 @@ func flagOf(key string) string {
 		return "--postgres"
 	case "alias.mysql.data":
 		return "--mysql"
+	case "alias.redis.config":
+		return "--redis"
 	case "alias.program":
 		return "--program"
 	}

@@ -23,6 +23,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/daemon"
+	"murakumo/internal/database/redis"
 	"murakumo/internal/node"
 	"murakumo/internal/reference"
 )
@@ -48,8 +49,17 @@ type stdio struct {
 func main() {
 	version = reference.Version(version)
 	args := os.Args[1:]
-	if filepath.Base(os.Args[0]) == installName {
+	switch filepath.Base(os.Args[0]) {
+	case installName:
 		args = append([]string{installCommand}, args...)
+	case redis.Command:
+		out, err := redis.Serve(context.Background(), args) // the daemon that calls has the time limits
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		fmt.Print(out)
+		return
 	}
 	// If the reader of our output ends, a node loses its log but keeps running, and `init | head` still starts the service. Do not use
 	// signal.Ignore: hooks would inherit that.

@@ -12,10 +12,12 @@ import (
 
 // Database describes the server of an alias whose data are replicated: the active node is the primary.
 type Database struct {
-	// Kind is the key under which the server is described: postgres, mysql or program.
+	// Kind is the key under which the server is described: postgres, mysql, redis or program.
 	Kind string
 	Data string // the data folder
 	Unit string // of systemd; "": found by the data folder
+	// Config is the configuration file of the server, if Kind is redis.
+	Config string
 	// Program controls the server, if Kind is program.
 	Program Command
 	// Synchronous is how many replicas have a transaction before its commit is confirmed. With Strict, commits wait if
@@ -29,8 +31,17 @@ type Database struct {
 	TakesOver, Confirms bool
 }
 
+// Family returns the kind as other hosts get it. Redis counts as a program: from that, each release knows that a copy deletes the
+// earlier data.
+func (d *Database) Family() string {
+	if d.Kind == "redis" {
+		return "program"
+	}
+	return d.Kind
+}
+
 // DatabaseKinds are the keys that make an alias a database. It has at most one of them. Package database/product has what is behind them.
-var DatabaseKinds = []string{"postgres", "mysql", "program"}
+var DatabaseKinds = []string{"postgres", "mysql", "redis", "program"}
 
 // serverKeys are the keys of a server that Murakumo knows.
 var serverKeys = slices.Concat([]key[Database]{
@@ -40,6 +51,12 @@ var serverKeys = slices.Concat([]key[Database]{
 	{"unit", of(func(d *Database) *string { return &d.Unit }, oneWord("the name of a systemd unit")), "", AtStart,
 		"systemd unit of the server, if it is not the one that the distribution has for the data folder."},
 })
+
+// redisKeys are the keys of a Redis or Valkey server.
+var redisKeys = slices.Concat([]key[Database]{
+	{"config", of(func(d *Database) *string { return &d.Config }, absolutePath), required, AtStart,
+		"Configuration file of the server on this host, such as `/etc/redis/redis.conf`."},
+}, replicaKeys("1"))
 
 // programKeys are the keys of a server that a program controls.
 var programKeys = slices.Concat([]key[Database]{

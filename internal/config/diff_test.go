@@ -135,9 +135,10 @@ func TestEveryDifference(t *testing.T) {
 			continue // an alias has no such keys
 		}
 		if slices.ContainsFunc(next.Duties, func(d Duty) bool {
-			return d.Database != nil && d.Database.Kind == "program" && (d.Database.Data != "" || d.Database.Unit != "")
+			db := d.Database
+			return db != nil && (db.Family() == "program" && db.Data+db.Unit != "" || db.Kind != "redis" && db.Config != "")
 		}) {
-			continue // nor has a program
+			continue // nor has a database those of another kind
 		}
 		changes := Diff(now, &next)
 		if len(changes) == 0 {

@@ -97,8 +97,10 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 		"The service is a PostgreSQL server, and its data is replicated: the active node is the primary (see [PostgreSQL](postgresql.md))."},
 	{"mysql", databaseBlock("mysql", serverKeys), "", AtReload,
 		"The same for [MariaDB and MySQL](mysql.md)."},
+	{"redis", databaseBlock("redis", redisKeys), "", AtReload,
+		"The same for [Redis and Valkey](redis.md), with `config`, the configuration file of the server, in place of `data` and `unit`."},
 	{"program", programBlock(), "", AtReload,
-		"The same for Redis and [other servers](databases.md) that a program can make a primary or a replica."},
+		"The same for [other servers](databases.md) that a program can make a primary or a replica."},
 	{"check", of(func(a *aliasEntry) **expr.Script { return &a.check.Script }, scriptText), "", AtReload,
 		"How to find out whether the service works, such as `tcp_check 3306` or `/usr/bin/killall -0 haproxy` (see Checks). After a first failure, the next check follows after 0.2 s. Without this key, the service counts as healthy while the daemon runs. Use `health-check` for applications that report their health."},
 }, ruleKeys(func(a *aliasEntry) *failover.HealthRule { return &a.check.Rule }, "1", "2", func(*aliasEntry) bool { return false }, aCheck), []key[aliasEntry]{

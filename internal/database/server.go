@@ -54,9 +54,10 @@ var ErrMixed = errors.New("a crash has damaged the log of this host")
 
 // ServerOptions are what a Server needs.
 type ServerOptions struct {
-	Alias string
-	Data  string // the data folder
-	Self  netip.Addr
+	Alias  string
+	Data   string // the data folder
+	Config string // the configuration file, of a product that needs no data folder
+	Self   netip.Addr
 	// Command is the program that controls the server, with its first arguments; nil: the product needs none. Synchronous is how many
 	// replicas confirm; 0: the program need not be able to wait for them.
 	Command     []string

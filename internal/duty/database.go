@@ -434,7 +434,7 @@ func (d *Duties) Database(alias string) *Database {
 // newServer returns the server of the product that the configuration names.
 func (x *Duty) newServer(cfg *config.Database) product.Server {
 	return product.Of(cfg.Kind).New(database.ServerOptions{
-		Alias: x.name, Data: cfg.Data, Self: x.Self, Unit: cfg.Unit, Command: cfg.Program, Synchronous: cfg.Synchronous,
+		Alias: x.name, Data: cfg.Data, Config: cfg.Config, Self: x.Self, Unit: cfg.Unit, Command: cfg.Program, Synchronous: cfg.Synchronous,
 		Keys: func() []string { return x.Config().AuthKeys }, Hosts: func() []netip.Addr { return exclusive.Others(x.Catalog.View(), x.name) },
 		VIPs: func() (all []netip.Addr) {
 			for _, v := range x.cfg.Load().VIPs {

@@ -101,7 +101,7 @@ func describeDatabase(s database.State, rule database.Rule, lag time.Duration) *
 // describe returns what operators see of this database.
 func (r *Database) describe() *why.Database {
 	d := describeDatabase(r.driver.State(), r.driver.Rule, r.lag())
-	d.Kind, d.Unready = r.cfg.Kind, r.unready()
+	d.Kind, d.Unready = r.cfg.Family(), r.unready()
 	d.Discarded = r.server.Discarded()
 	if len(d.Missing) > 0 {
 		d.Newest = r.newest()

@@ -16,6 +16,7 @@ const (
 	tcpDiagGetSock = 18 // of all families, with one walk through the kernel's table
 	sockDestroy    = 21
 	sizeofDiagID   = 48 // ports, addresses, interface and cookie of a socket
+	diagUID        = 64 // where a response has the user of a socket
 	diagBytecode   = 1  // attribute: a filter that the kernel runs
 	diagJump       = 1
 	diagLocalAddr  = 7
@@ -30,6 +31,20 @@ var ErrNoDestroy = errors.New("this kernel cannot end connections (it lacks CONF
 // repeats this until there are none, because clients connect again at once, and returns their number. It stops soon after the
 // deadline. It needs CAP_NET_ADMIN.
 func EndConnections(local []netip.Addr, deadline time.Time) (ended int, err error) {
+	return endConnections(localFilter(local), anyUser, deadline)
+}
+
+// EndConnectionsOf is like [EndConnections] for the connections that a user has accepted at a port.
+func EndConnectionsOf(uid int, port uint16, deadline time.Time) (ended int, err error) {
+	const size = 4 + 8
+	filter := binary.NativeEndian.AppendUint16([]byte{diagLocalAddr, size}, size+4)
+	filter = binary.NativeEndian.AppendUint32(append(filter, unix.AF_UNSPEC, 0, 0, 0), uint32(port)) // any address
+	return endConnections(filter, uid, deadline)
+}
+
+const anyUser = -1
+
+func endConnections(filter []byte, uid int, deadline time.Time) (ended int, err error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
 		return 0, os.NewSyscallError("socket", err)
@@ -43,9 +58,8 @@ func EndConnections(local []netip.Addr, deadline time.Time) (ended int, err erro
 	}
 	// Few calls: on a busy machine, the daemon may wait for the CPU after each. A response takes less than 4 KiB.
 	batch := max(1, room/4096)
-	filter := localFilter(local)
 	for begin := true; begin || time.Now().Before(deadline); {
-		found, err := listConnections(fd, filter)
+		found, err := listConnections(fd, filter, uid)
 		if len(found) == 0 || err != nil {
 			return ended, err
 		}
@@ -84,8 +98,8 @@ func localFilter(local []netip.Addr) (program []byte) {
 	return program
 }
 
-// listConnections returns a request for each connection that the filter accepts. With sockDestroy as its type, it ends it.
-func listConnections(fd int, filter []byte) (found [][]byte, err error) {
+// listConnections returns a request for each connection of a user that the filter accepts. With sockDestroy as its type, it ends it.
+func listConnections(fd int, filter []byte, uid int) (found [][]byte, err error) {
 	request := make([]byte, 4+sizeofDiagID, 1<<10) // any family, ports and addresses
 	request = binary.NativeEndian.AppendUint32(request, diagStates)
 	request = binary.NativeEndian.AppendUint32(request, 0)
@@ -105,7 +119,7 @@ func listConnections(fd int, filter []byte) (found [][]byte, err error) {
 				return found, nil
 			case kind == unix.NLMSG_ERROR:
 				return nil, fmt.Errorf("list connections: %w", errorOf(body))
-			case kind == tcpDiagGetSock && len(body) >= 4+sizeofDiagID:
+			case kind == tcpDiagGetSock && len(body) >= diagUID+4 && (uid == anyUser || int(binary.NativeEndian.Uint32(body[diagUID:])) == uid):
 				r := binary.NativeEndian.AppendUint32([]byte{body[0], unix.IPPROTO_TCP, 0, 0}, diagStates)
 				found = append(found, append(r, body[4:4+sizeofDiagID]...))
 			}

@@ -47,7 +47,7 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 	case err != nil:
 		return nil, err
 	case order == control.Rebuild:
-		return []control.Step{{Alias: alias, Text: copyText(self, c.primaryLabel(alias, "the next primary"), alias, c.Config().Duty(alias).Database.Kind, before.Server.Empty)}}, nil
+		return []control.Step{{Alias: alias, Text: copyText(self, c.primaryLabel(alias, "the next primary"), alias, c.Config().Duty(alias).Database.Family(), before.Server.Empty)}}, nil
 	case before.Phase == database.Primary:
 		return []control.Step{{Alias: alias, Text: self + " is the primary already"}}, nil
 	}

@@ -48,8 +48,8 @@ type Host struct {
 // Service is a service with one active host, or the zero value.
 type Service struct {
 	Name, VIP, Check string
-	// Database is the key of a replicated database in the file, such as postgres; "": none. Data is the data folder, or the
-	// program that controls the server. Chosen reports that an operator named it: the next host finds its own one otherwise.
+	// Database is the key of a replicated database in the file, such as postgres; "": none. Data is the data folder, the configuration
+	// file of Redis, or the program that controls the server. Chosen reports that an operator named it: the next host finds its own one otherwise.
 	Database, Data string
 	Chosen         bool
 }
@@ -65,6 +65,8 @@ func (s Service) Text() string {
 	}
 	switch s.Database {
 	case "":
+	case "redis":
+		text += "    redis:\n      " + line("config", s.Data)
 	case "program":
 		text += "    " + line("program", s.Data)
 	default:

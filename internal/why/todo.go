@@ -12,7 +12,7 @@ import (
 )
 
 // checkKeys are the settings of an alias on which the result of its health check depends.
-var checkKeys = []string{"check", "script", "command", "ttl", "interval", "timeout", "healthy", "unhealthy", "postgres", "mysql", "program"}
+var checkKeys = []string{"check", "script", "command", "ttl", "interval", "timeout", "healthy", "unhealthy", "postgres", "mysql", "redis", "program"}
 
 // changedCheck returns the reload that changed the health check of the alias before its service became unhealthy, and what it changed. The check
 // has never succeeded with these settings. nil: there was none.

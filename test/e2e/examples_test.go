@@ -110,8 +110,7 @@ func (x *example) boot(t *testing.T, folder, name, addr string) *dataHost {
 	for _, program := range []string{"murakumo", "mrkmctl"} {
 		container.Copy(t, filepath.Join(binaries(t), program), h.Path("/usr/bin/"+program))
 	}
-	h.run(t, "sh", "-ec", "mkdir /usr/share/murakumo; ln -s murakumo /usr/bin/murakumo-install-init-script; murakumo-install-init-script")
-	container.Copy(t, "../../packaging/murakumo-redis", h.Path("/usr/share/murakumo/"))
+	h.run(t, "sh", "-ec", "ln -s murakumo /usr/bin/murakumo-install-init-script; murakumo-install-init-script")
 	write(t, h.Path("/etc/murakumo.key"), "a secret of this test\n", 0o600)
 	run(t, "sh", "-ec", `for folder in "$0/all" "$0/$1"; do test ! -d "$folder" || cp -r "$folder"/* "$2"; done`, folder, name, h.Path("/etc"))
 	return h

@@ -19,23 +19,29 @@ import (
 	"murakumo/internal/needs"
 )
 
-// TestRedis: three hosts with Redis, which the program of the manual controls, and clients that write all the time, also at the
-// own address of each host. Whatever happens, nothing is missing that a replica has confirmed to the client.
+// TestRedis: three hosts with Redis, and clients that write all the time, also at the own address of each host. Whatever happens, nothing
+// is missing that a replica has confirmed to the client. Each host controls its server in another way.
 func TestRedis(t *testing.T) {
 	t.Parallel() // mostly it waits
 	needs.Root(t)
 	require(t, "ip", "redis-server", "redis-cli")
 	l := newLab(t)
-	script, err := filepath.Abs("../../packaging/murakumo-redis")
-	if err != nil {
-		t.Fatal(err)
+	installed, elsewhere := filepath.Join(t.TempDir(), "share/murakumo/murakumo-redis"), filepath.Join(t.TempDir(), "murakumo-redis")
+	for _, link := range []string{installed, elsewhere} {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(link), 0o755), os.Symlink(filepath.Join(binaries(t), "murakumo"), link)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	var files []string
 	var servers []*redisServer
-	for i := range 3 {
+	for i, block := range []string{
+		"redis: {config: %s}",
+		"program: {command: " + elsewhere + " %s, synchronous: 1}", // the daemon starts this one, as earlier releases do
+		"program: {command: " + installed + " %s, synchronous: 1}",
+	} {
 		r := newRedis(t, i+1)
 		servers = append(servers, r)
-		files = append(files, fmt.Sprintf("alias: {name: cache, vip: %s/24, program: {command: %s %s, synchronous: 1}}", vip, script, r.config))
+		files = append(files, fmt.Sprintf("alias: {name: cache, vip: %s/24, "+block+"}", vip, r.config))
 	}
 	all := l.exclusiveHosts(t, []int{1, 2, 3}, files...)
 	for i, r := range servers {
@@ -85,7 +91,6 @@ func TestRedis(t *testing.T) {
 			}
 			return ""
 		})
-		time.Sleep(6 * time.Second) // until then, a takeover also needs the group from before
 	}
 	replicas()
 
@@ -113,9 +118,10 @@ func TestRedis(t *testing.T) {
 			return func() {}
 		}},
 	} {
-		if i == 3 && *faults <= 10 {
-			break // it takes 20 s to be sure of that; make soak does it
+		if i > 0 && !needs.Soak() {
+			break // the tests of the driver have what the server does then
 		}
+		time.Sleep(6 * time.Second) // until then, a takeover also needs the group from before
 		before, from := o.wait(t, fault.name, 20*time.Second), time.Now()
 		heal := fault.do(servers[slices.Index(all, before)])
 		wait(t, "another host accepts writes", 30*time.Second, func() string {
@@ -134,15 +140,17 @@ func TestRedis(t *testing.T) {
 	}
 	w.stop()
 	h := o.wait(t, "the end", 10*time.Second)
-	// The primary is lost with another host, and an operator promotes the last one.
-	lost := []*host{h, all[(slices.Index(all, h)+1)%3]}
-	h = all[(slices.Index(all, h)+2)%3]
-	for _, other := range lost {
-		l.unplug(t, other)
-	}
-	h.promoteAlone(t, "cache", lost)
-	if got := redisCLI(t, h, "SET", "promoted", "1"); got != "OK" {
-		t.Error(got)
+	if needs.Soak() { // the primary is lost with another host, and an operator promotes the last one
+		time.Sleep(6 * time.Second) // as before a fault
+		lost := []*host{h, all[(slices.Index(all, h)+1)%3]}
+		h = all[(slices.Index(all, h)+2)%3]
+		for _, other := range lost {
+			l.unplug(t, other)
+		}
+		h.promoteAlone(t, "cache", lost)
+		if got := redisCLI(t, h, "SET", "promoted", "1"); got != "OK" {
+			t.Error(got)
+		}
 	}
 	there := map[string]bool{}
 	for n := range strings.FieldsSeq(redisCLI(t, h, "SMEMBERS", "rows")) {

@@ -5,8 +5,7 @@ port: 0                         # no DNS
 alias:
   - name: cache
     vip: 10.0.0.100/24
-    program:
-      command: /usr/share/murakumo/murakumo-redis
-      synchronous: 1
+    redis:
+      config: /etc/redis/redis.conf
 arbiter:
   voters: [10.0.0.1, 10.0.0.2, 10.0.0.3]

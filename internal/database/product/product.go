@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/database/mysql"
 	"murakumo/internal/database/postgres"
 	"murakumo/internal/database/program"
+	"murakumo/internal/database/redis"
 )
 
 // Server is a server of any product. Its driver needs less of it than operators do.
@@ -31,16 +32,27 @@ type Product struct {
 	Name string // for people
 	// Create is how to make data where there are none; "": a server begins without.
 	Create string
-	// Folders returns the data folders of the servers that packages have set up on this host.
-	Folders func() []string
-	New     func(database.ServerOptions) Server
+	// Find returns the paths of the servers that packages have set up on this host. Path is what they are, for people.
+	Find func() []string
+	Path string
+	New  func(database.ServerOptions) Server
 }
 
 // All are the products.
 var All = []Product{
-	{"postgres", "PostgreSQL", "create them with initdb", postgres.Folders, func(o database.ServerOptions) Server { return postgres.New(o) }},
-	{"mysql", "MariaDB or MySQL", "create them as for a new server", mysqlFolders, func(o database.ServerOptions) Server { return mysql.New(o) }},
-	{"program", "", "", func() []string { return nil }, func(o database.ServerOptions) Server { return program.New(o) }},
+	{"postgres", "PostgreSQL", "create them with initdb", postgres.Folders, "data folder", func(o database.ServerOptions) Server { return postgres.New(o) }},
+	{"mysql", "MariaDB or MySQL", "create them as for a new server", mysqlFolders, "data folder", func(o database.ServerOptions) Server { return mysql.New(o) }},
+	{"redis", "Redis or Valkey", "", redis.Configs, "configuration file", func(o database.ServerOptions) Server { return redis.New(o) }},
+	{"program", "", "", func() []string { return nil }, "", newProgram},
+}
+
+// newProgram returns the server that a program controls. It does not start the program for Redis, whose code the daemon has itself.
+func newProgram(o database.ServerOptions) Server {
+	if config, ok := redis.ConfigOf(o.Command); ok {
+		o.Config = config
+		return redis.New(o)
+	}
+	return program.New(o)
 }
 
 // Of returns the product with this key. The configuration has no others.

@@ -1,11 +1,30 @@
 package product
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"murakumo/internal/config"
+	"murakumo/internal/database"
 )
+
+// TestProgramForRedis: the daemon does not start the installed program for Redis. It starts each other one.
+func TestProgramForRedis(t *testing.T) {
+	folder := t.TempDir()
+	config := filepath.Join(folder, "redis.conf")
+	for command, want := range map[string]string{
+		"/usr/share/murakumo/murakumo-redis " + config:             "cannot read " + config,
+		"/usr/local/share/murakumo/murakumo-redis " + config:       "cannot read " + config,
+		folder + "/murakumo-redis " + config:                       "refuse to run",
+		folder + "/share/murakumo/murakumo-redis " + config + " x": "refuse to run",
+	} {
+		_, err := Of("program").New(database.ServerOptions{Command: strings.Fields(command)}).Look(t.Context())
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", command, err, want)
+		}
+	}
+}
 
 // TestKeys: an alias can have each product, and no other one.
 func TestKeys(t *testing.T) {

@@ -19,21 +19,21 @@ func (s *Server) recallFile() string {
 }
 
 // recall keeps the timeline of an answer, or finds that of data that lack it. The caller holds mu.
-func (s *Server) recall(a *answer) {
-	if a.data == "" {
+func (s *Server) recall(a *Answer) {
+	if a.Data == "" {
 		return
 	}
 	if s.recalled == nil {
 		text, _ := os.ReadFile(s.recallFile()) // without it, an operator decides
 		s.recalled = strings.Split(strings.TrimSpace(string(text)), "\n")
 	}
-	i := slices.IndexFunc(s.recalled, func(line string) bool { return strings.HasPrefix(line, a.data+" ") })
-	switch line := a.data + " " + a.timeline.String(); {
-	case a.bare == noTimeline && i >= 0 && !a.primary: // a primary has to store it again
-		if t, err := parseTimeline(strings.TrimPrefix(s.recalled[i], a.data+" ")); err == nil {
-			a.timeline, a.bare = t, ""
+	i := slices.IndexFunc(s.recalled, func(line string) bool { return strings.HasPrefix(line, a.Data+" ") })
+	switch line := a.Data + " " + a.Timeline.String(); {
+	case a.Bare == NoTimeline && i >= 0 && !a.Primary:
+		if t, err := ParseTimeline(strings.TrimPrefix(s.recalled[i], a.Data+" ")); err == nil {
+			a.Timeline, a.Bare = t, ""
 		}
-	case a.bare == "" && (i < 0 || s.recalled[i] != line):
+	case a.Bare == "" && (i < 0 || s.recalled[i] != line):
 		if i >= 0 {
 			s.recalled = slices.Delete(s.recalled, i, i+1)
 		}

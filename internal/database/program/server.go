@@ -1,6 +1,7 @@
-// Package program lets package database use a server through a program that controls it. It decides nothing.
+// Package program lets package database use a server through six simple calls, those of a [Controller]. It decides nothing.
 //
-// docs/databases.md has what the program is called with, and what it answers.
+// [New] sends the calls to a program: docs/databases.md has its arguments, and what it answers. [Over] sends them to Go code, and
+// [Serve] makes a program of such code.
 package program
 
 import (
@@ -9,30 +10,27 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os/exec"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"murakumo/internal/database"
-	"murakumo/internal/hook"
 )
 
 // Options are what a Server needs.
 type Options = database.ServerOptions
 
-// Server is a server on this host that a program controls.
+// Server is a server on this host that a [Controller] controls.
 type Server struct {
 	Options
-	looks     atomic.Uint64 // that have begun
-	discarded atomic.Uint64
-	turns     *turns // of status
+	controller Controller
+	looks      atomic.Uint64 // that have begun
+	discarded  atomic.Uint64
+	turns      *turns // of status
 
 	mu     sync.Mutex      // guards what follows
-	last   answer          // the last good one with a timeline
+	last   Answer          // the last good one with a timeline
 	told   database.Source // whom the server follows
 	halted database.Report // what Halt returned last
 	group  database.Group  // whom writes wait for; without hosts: unknown
@@ -55,89 +53,64 @@ const (
 // errRestarted is that of a primary that has started again, and whose clients were faster than the program.
 var errRestarted = errors.New("the server has started again since it was the primary, and accepts no further connection")
 
-// New returns the server that a program controls.
-func New(o Options) *Server { return &Server{Options: o, turns: newTurns()} }
+// New returns the server that the program in the options controls.
+func New(o Options) *Server { return Over(o, command{o}) }
 
-// call runs the program.
-func (s *Server) call(ctx context.Context, args ...string) (string, error) {
-	var vips []string
-	if s.VIPs != nil {
-		for _, a := range s.VIPs() {
-			vips = append(vips, a.String())
-		}
-	}
-	env := []string{"MURAKUMO_NAME=" + s.Alias, "MURAKUMO_ADDRESS=" + s.Self.String(), "MURAKUMO_VIP=" + strings.Join(vips, " ")}
-	out, err := hook.Output(ctx, env, s.Command, args...)
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", args[0], err)
-	}
-	return out, nil
+// Over returns the server that a controller controls.
+func Over(o Options, c Controller) *Server {
+	return &Server{Options: o, controller: c, turns: newTurns()}
 }
 
-// wrong returns the error for an answer that means nothing.
-func (s *Server) wrong(call, out string, err error) error {
-	out = strings.Join(strings.Fields(out), " ")
-	return fmt.Errorf("%s %s printed %q: %w", s.Command[0], call, out[:min(len(out), 100)], err)
-}
+// status asks how the server looks.
+func (s *Server) status(ctx context.Context) (Answer, error) { return s.turns.ask(ctx, s.askStatus) }
 
-// status asks the program how the server looks.
-func (s *Server) status(ctx context.Context) (answer, error) { return s.turns.ask(ctx, s.askStatus) }
-
-func (s *Server) askStatus(ctx context.Context) (answer, error) {
-	out, err := s.call(ctx, "status")
+func (s *Server) askStatus(ctx context.Context) (Answer, error) {
+	a, err := s.controller.Status(ctx)
 	if err != nil {
-		return answer{}, err
-	}
-	a, err := parseStatus(out)
-	switch {
-	case err != nil && a.unready+a.busy != "":
-		return a, errors.New(cmp.Or(a.unready, a.busy))
-	case err != nil:
-		return a, s.wrong("status", out, err)
+		return a, err
 	}
 	return a, s.remember(ctx, &a)
 }
 
 // remember notes an answer. If somebody has deleted all data of a running server, their timeline is gone, too, and still holds. A
 // primary gets it again.
-func (s *Server) remember(ctx context.Context, a *answer) error {
+func (s *Server) remember(ctx context.Context, a *Answer) error {
 	s.mu.Lock()
 	last, group := s.last, s.group
-	a.run = cmp.Or(a.run, last.run) // the program may tell it with status only
+	a.Run = cmp.Or(a.Run, last.Run) // the program may tell it with status only
 	s.recall(a)
-	if a.bare == "" && !s.hasRestarted(a) {
+	if a.Bare == "" && !s.hasRestarted(a) {
 		s.last = *a
 	}
 	s.mu.Unlock()
-	if a.bare == "" || !a.continues(last) {
+	if a.Bare == "" || !a.continues(last) {
 		return nil
 	}
-	a.timeline, a.bare = last.timeline, ""
-	if !a.primary {
+	a.Timeline, a.Bare = last.Timeline, ""
+	if !a.Primary {
 		return nil
 	}
 	s.Log.Warn("database: the data have lost their timeline, perhaps because somebody deleted all of them; it is stored again", "alias", s.Alias)
-	args := []string{"promote", a.timeline.String()}
+	var w *Waits
 	if len(group.Hosts) > 0 {
-		args = append(args, s.confirming(group)...)
+		w = s.confirming(group)
 	}
-	_, err := s.call(ctx, args...)
-	return err
+	return s.controller.Promote(ctx, a.Timeline, w)
 }
 
 // continues reports whether data without a timeline are those of the last answer, after somebody has deleted them. That is a write,
 // which also replicas get. Data that are missing after a start, or after a copy that failed, are lost here.
-func (a *answer) continues(last answer) bool {
-	return last.number != 0 && isSameRun(a.run, last.run) && (a.place > last.place || a.place == last.place && a.primary && last.primary)
+func (a *Answer) continues(last Answer) bool {
+	return last.number != 0 && isSameRun(a.Run, last.Run) && (a.Place > last.Place || a.Place == last.Place && a.Primary && last.Primary)
 }
 
 // hasRestarted reports whether a primary has started again by itself and accepts writes. Its replicas can have more. The caller
 // holds mu.
-func (s *Server) hasRestarted(a *answer) bool {
-	return a.primary && s.last.primary && a.number == s.last.number && (a.place < s.last.place || !isSameRun(a.run, s.last.run))
+func (s *Server) hasRestarted(a *Answer) bool {
+	return a.Primary && s.last.Primary && a.number == s.last.number && (a.Place < s.last.Place || !isSameRun(a.Run, s.last.Run))
 }
 
-// Look returns how the server looks. Exit status 0 is an answer, and any other one means that the server cannot be used.
+// Look returns how the server looks. That it is down is an answer, too.
 func (s *Server) Look(ctx context.Context) (database.Status, error) {
 	s.looks.Add(1)
 	a, err := s.see(ctx)
@@ -146,15 +119,15 @@ func (s *Server) Look(ctx context.Context) (database.Status, error) {
 	if err == nil {
 		return s.describe(a), nil
 	}
-	if _, ended := errors.AsType[*exec.ExitError](err); ended && ctx.Err() == nil || err == errRestarted {
+	if _, down := errors.AsType[Down](err); down && ctx.Err() == nil || err == errRestarted {
 		err = nil
 	}
-	return database.Status{System: s.last.system, History: s.last.history(), Unready: a.unready}, err
+	return database.Status{System: s.last.system, History: s.last.history(), Unready: a.Unready}, err
 }
 
 // see asks for the status. A primary that accepts no further connection goes on for a while: its clients can work. A replica can have started
 // again with older data, so it has to be seen.
-func (s *Server) see(ctx context.Context) (answer, error) {
+func (s *Server) see(ctx context.Context) (Answer, error) {
 	asked := time.Now()
 	a, err := s.status(ctx)
 	s.mu.Lock()
@@ -164,13 +137,13 @@ func (s *Server) see(ctx context.Context) (answer, error) {
 		s.wrote = time.Now()
 	case err == nil:
 		s.wrote = time.Time{}
-	case a.busy == "" || since >= crowded: // it is down, or nobody knows
-	case a.uptime != 0 && a.uptime < since:
+	case a.Busy == "" || since >= crowded: // it is down, or nobody knows
+	case a.Uptime != 0 && a.Uptime < since:
 		err = errRestarted
 	default:
-		busy := a.busy
+		busy := a.Busy
 		a, err = s.last, nil
-		a.unready = busy
+		a.Unready = busy
 	}
 	return a, err
 }
@@ -179,43 +152,43 @@ func (s *Server) see(ctx context.Context) (answer, error) {
 func (s *Server) Touch(context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.last.fault != "" {
-		return errors.New(s.last.fault)
+	if s.last.Fault != "" {
+		return errors.New(s.last.Fault)
 	}
 	return nil
 }
 
-func (a answer) history() database.History {
-	return database.History{Position: database.Position{Timeline: a.number, Place: a.place}, Forks: a.forks}
+func (a Answer) history() database.History {
+	return database.History{Position: database.Position{Timeline: a.number, Place: a.Place}, Forks: a.forks}
 }
 
 // describe returns an answer as package database knows it. The caller holds mu.
-func (s *Server) describe(a answer) database.Status {
+func (s *Server) describe(a Answer) database.Status {
 	st := database.Status{
-		History: a.history(), System: cmp.Or(a.system, a.bare), Up: true, Writable: a.primary && a.bare != noData && !s.hasRestarted(&a), Empty: a.bare == noData,
-		Source: a.source, Promotion: a.number, Streams: a.source.IsValid(), Run: a.run, Waits: s.waitsOf(a), Newest: a.newest,
-		Unready: a.unready,
+		History: a.history(), System: cmp.Or(a.system, a.Bare), Up: true, Writable: a.Primary && a.Bare != NoData && !s.hasRestarted(&a), Empty: a.Bare == NoData,
+		Source: a.Source, Promotion: a.number, Streams: a.Source.IsValid(), Run: a.Run, Waits: s.waitsOf(a), Newest: a.Newest,
+		Unready: a.Unready,
 	}
-	if a.source == s.told.Host { // its data may not have the new timeline yet
+	if a.Source == s.told.Host { // its data may not have the new timeline yet
 		st.Promotion = s.told.Timeline
 	}
 	hosts := s.Hosts()
-	for _, r := range a.replicas {
-		if slices.Contains(hosts, r.host) {
-			st.Replicas = append(st.Replicas, r.host)
+	for _, r := range a.Replicas {
+		if slices.Contains(hosts, r.Host) {
+			st.Replicas = append(st.Replicas, r.Host)
 		}
 	}
 	return st
 }
 
 // waitsOf returns whom the writes of a primary wait for. The caller holds mu.
-func (s *Server) waitsOf(a answer) database.Group {
-	if !a.primary || a.waits == nil || s.Synchronous == 0 {
+func (s *Server) waitsOf(a Answer) database.Group {
+	if !a.Primary || a.Waits == nil || s.Synchronous == 0 {
 		return database.Group{Need: -1}
 	}
-	g := database.Group{Hosts: s.group.Hosts, Need: a.waits.need} // a server that waits for any replica does what it was told
-	if len(a.waits.hosts) > 0 {
-		g.Hosts = append(slices.Clone(a.waits.hosts), s.Self)
+	g := database.Group{Hosts: s.group.Hosts, Need: a.Waits.Need} // a server that waits for any replica does what it was told
+	if len(a.Waits.Hosts) > 0 {
+		g.Hosts = append(slices.Clone(a.Waits.Hosts), s.Self)
 		slices.SortFunc(g.Hosts, netip.Addr.Compare)
 	}
 	return g
@@ -223,18 +196,14 @@ func (s *Server) waitsOf(a answer) database.Group {
 
 // Halt makes the server a replica that follows nobody.
 func (s *Server) Halt(ctx context.Context) (r database.Report, err error) {
-	out, err := s.call(ctx, "halt")
+	a, err := s.controller.Halt(ctx)
 	if err != nil {
 		return r, err
-	}
-	a, err := parseHalt(out)
-	if err != nil {
-		return r, s.wrong("halt", out, err)
 	}
 	if err := s.remember(ctx, &a); err != nil {
 		return r, err
 	}
-	if a.bare == noData { // it has started without them; the next look shows that, and a copy begins
+	if a.Bare == NoData { // it has started without them; the next look shows that, and a copy begins
 		return r, errors.New("the server has no data")
 	}
 	s.mu.Lock()
@@ -245,7 +214,7 @@ func (s *Server) Halt(ctx context.Context) (r database.Report, err error) {
 
 // stillHalted returns how a halted server looks, and an error if that is not what Halt returned. It can have started again since then,
 // with older data.
-func (s *Server) stillHalted(ctx context.Context, own database.Report) (answer, error) {
+func (s *Server) stillHalted(ctx context.Context, own database.Report) (Answer, error) {
 	a, err := s.status(ctx)
 	if err != nil {
 		return a, err
@@ -253,7 +222,7 @@ func (s *Server) stillHalted(ctx context.Context, own database.Report) (answer, 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch now := s.describe(a).Report(); {
-	case a.primary, !isSameRun(now.Run, own.Run):
+	case a.Primary, !isSameRun(now.Run, own.Run):
 		return a, errors.New("the server has started again since it was halted")
 	case now.System != own.System, now.Position != own.Position:
 		return a, fmt.Errorf("the server has other data than when it was halted: place %d of timeline %d, not %d of %d", now.Place, now.Timeline, own.Place, own.Timeline)
@@ -266,12 +235,12 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 	if _, err := s.stillHalted(ctx, own); err != nil {
 		return err
 	}
-	return s.follow(ctx, from, func(answer) bool { return true })
+	return s.follow(ctx, from, func(Answer) bool { return true })
 }
 
 // follow makes the server follow a primary, and returns when it receives data from there and is as far as reached asks for.
-func (s *Server) follow(ctx context.Context, from database.Source, reached func(answer) bool) error {
-	if _, err := s.call(ctx, "follow", from.Host.String()); err != nil {
+func (s *Server) follow(ctx context.Context, from database.Source, reached func(Answer) bool) error {
+	if err := s.controller.Follow(ctx, from.Host); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -280,9 +249,9 @@ func (s *Server) follow(ctx context.Context, from database.Source, reached func(
 	for received := time.Now(); ; {
 		a, err := s.status(ctx)
 		switch {
-		case err == nil && a.source == from.Host && reached(a):
+		case err == nil && a.Source == from.Host && reached(a):
 			return nil
-		case err == nil && a.source == from.Host:
+		case err == nil && a.Source == from.Host:
 			received = time.Now()
 		case ctx.Err() != nil, time.Since(received) > silence:
 			return cmp.Or(err, fmt.Errorf("the server was told to follow %v, and receives nothing from there: its log has the reason", from.Host))
@@ -316,41 +285,35 @@ func (s *Server) Promote(ctx context.Context, number uint64, g database.Group) e
 	if err != nil {
 		return err
 	}
-	if before.bare != "" {
+	if before.Bare != "" {
 		return errors.New("nobody has chosen the data of this server")
 	}
-	t := before.next(number, before.place)
-	if _, err := s.call(ctx, append([]string{"promote", t.String()}, s.confirming(g)...)...); err != nil {
+	t := before.next(number, before.Place)
+	if err := s.controller.Promote(ctx, t, s.confirming(g)); err != nil {
 		return err
 	}
 	s.mu.Lock()
-	s.last, s.group = answer{timeline: t, place: before.place, facts: facts{run: before.run}}, g
+	s.last, s.group = Answer{Timeline: t, Place: before.Place, Facts: Facts{Run: before.Run}}, g
 	s.mu.Unlock()
 	a, err := s.status(ctx)
-	if err == nil && (!a.primary || a.number != number || !isSameRun(a.run, before.run)) {
-		err = fmt.Errorf("%s was called with promote %v, and status does not show that", s.Command[0], t)
+	if err == nil && (!a.Primary || a.number != number || !isSameRun(a.Run, before.Run)) {
+		err = fmt.Errorf("the server was promoted to %v, and its status does not show that", t)
 	}
 	return err
 }
 
-// confirming returns the arguments NEED REPLICA…, none if writes wait for no replica.
-func (s *Server) confirming(g database.Group) (args []string) {
+// confirming returns whom writes have to wait for, nil if they wait for no replica.
+func (s *Server) confirming(g database.Group) *Waits {
 	if s.Synchronous == 0 {
 		return nil
 	}
-	args = []string{strconv.Itoa(max(0, g.Need))}
-	for _, h := range g.Hosts {
-		if h != s.Self {
-			args = append(args, h.String())
-		}
-	}
-	return args
+	return &Waits{max(0, g.Need), slices.DeleteFunc(slices.Clone(g.Hosts), func(h netip.Addr) bool { return h == s.Self })}
 }
 
 // Confirm changes whom writes wait for.
 func (s *Server) Confirm(ctx context.Context, _ uint64, g database.Group) error {
 	if s.Synchronous > 0 {
-		if _, err := s.call(ctx, append([]string{"confirm"}, s.confirming(g)...)...); err != nil {
+		if err := s.controller.Confirm(ctx, *s.confirming(g)); err != nil {
 			return err
 		}
 	}
@@ -365,20 +328,20 @@ func (s *Server) Prove(ctx context.Context) error {
 	s.mu.Lock()
 	g := s.group
 	s.mu.Unlock()
-	for first := (answer{}); ; {
+	for first := (Answer{}); ; {
 		a, err := s.status(ctx)
 		if err != nil {
 			return err
 		}
-		if !a.primary {
+		if !a.Primary {
 			return errors.New("the server does not accept writes")
 		}
 		if first.number == 0 {
 			first = a
 		}
 		count := 0
-		for _, r := range a.replicas {
-			if r.host != s.Self && slices.Contains(g.Hosts, r.host) && r.place >= first.place {
+		for _, r := range a.Replicas {
+			if r.Host != s.Self && slices.Contains(g.Hosts, r.Host) && r.Place >= first.Place {
 				count++
 			}
 		}
@@ -394,8 +357,7 @@ func (s *Server) Prove(ctx context.Context) error {
 // Stop ends the primary in the planned way.
 func (s *Server) Stop(ctx context.Context) error {
 	defer s.ends()
-	_, err := s.call(ctx, "demote", "planned")
-	return err
+	return s.controller.Demote(ctx, true)
 }
 
 // Kill ends the primary at once.
@@ -403,8 +365,7 @@ func (s *Server) Kill() error {
 	defer s.ends()
 	ctx, cancel := context.WithTimeout(context.Background(), killLimit)
 	defer cancel()
-	_, err := s.call(ctx, "demote", "now")
-	return err
+	return s.controller.Demote(ctx, false)
 }
 
 // ends notes that the server is no primary any more.
@@ -426,7 +387,7 @@ func (s *Server) Repair(ctx context.Context, from database.Source) (r database.R
 	s.discarded.Add(1)
 	for _, f := range from.Forks {
 		if f.Timeline == own.number {
-			return r, fmt.Sprintf("changes from place %d to %d of timeline %d", f.Place, own.place, f.Timeline), nil
+			return r, fmt.Sprintf("changes from place %d to %d of timeline %d", f.Place, own.Place, f.Timeline), nil
 		}
 	}
 	return r, fmt.Sprintf("changes of timeline %d", own.number), nil
@@ -435,10 +396,10 @@ func (s *Server) Repair(ctx context.Context, from database.Source) (r database.R
 // Copy replaces the data by those of a primary.
 func (s *Server) Copy(ctx context.Context, from database.Source) (database.Report, error) {
 	s.mu.Lock()
-	s.last = answer{} // what this host had no longer counts
+	s.last = Answer{} // what this host had no longer counts
 	s.mu.Unlock()
-	err := s.follow(ctx, from, func(a answer) bool {
-		return a.system == from.System && a.number == from.Timeline && a.place >= from.Place
+	err := s.follow(ctx, from, func(a Answer) bool {
+		return a.system == from.System && a.number == from.Timeline && a.Place >= from.Place
 	})
 	if err != nil {
 		return database.Report{}, fmt.Errorf("copy the data of %v: %w", from.Host, err)
@@ -456,20 +417,20 @@ func (s *Server) Ready(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case !a.primary:
+	case !a.Primary:
 		return errors.New("the server of this host accepts no writes: run this on the host whose server does")
-	case a.unready != "":
-		return errors.New(a.unready)
+	case a.Unready != "":
+		return errors.New(a.Unready)
 	}
 	if s.Synchronous > 0 {
-		if _, err := s.call(ctx, "confirm", "0"); err != nil {
-			return fmt.Errorf("the program does not make writes wait for replicas, which synchronous: %d needs: %w", s.Synchronous, err)
+		if err := s.controller.Confirm(ctx, Waits{}); err != nil {
+			return fmt.Errorf("the server does not make writes wait for replicas, which synchronous: %d needs: %w", s.Synchronous, err)
 		}
 	}
-	if a.bare == "" {
+	if a.Bare == "" {
 		return nil
 	}
-	if _, err := s.call(ctx, "promote", newTimeline().String()); err != nil {
+	if err := s.controller.Promote(ctx, newTimeline(), nil); err != nil {
 		return err
 	}
 	for seen := s.looks.Load() + 3; s.looks.Load() < seen; { // one may be under way, one sees it, and the third begins after that counts
@@ -483,9 +444,9 @@ func (s *Server) Ready(ctx context.Context) error {
 // Examine looks at a running server. Nothing else shows what is wrong with a primary.
 func (s *Server) Examine(ctx context.Context) (database.Examination, error) {
 	a, err := s.see(ctx)
-	x := database.Examination{Replica: !a.primary, Repairable: true, Durable: true}
-	if a.primary {
-		x.Mistake = a.unready
+	x := database.Examination{Replica: !a.Primary, Repairable: true, Durable: true}
+	if a.Primary {
+		x.Mistake = a.Unready
 	}
 	return x, err
 }

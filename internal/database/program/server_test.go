@@ -221,7 +221,7 @@ func TestReady(t *testing.T) {
 	f.on("promote", `echo "echo primary $2 3" >status`)
 	ok(t, f.Ready(t.Context()))
 	first := f.look()
-	if first.Timeline != 1 || first.System == "" || first.System == noTimeline {
+	if first.Timeline != 1 || first.System == "" || first.System == NoTimeline {
 		t.Errorf("%+v", first)
 	}
 	f.calls()
@@ -233,7 +233,7 @@ func TestReady(t *testing.T) {
 func TestForeignData(t *testing.T) {
 	f := newFake(t, 0)
 	f.prints("status", "primary none 3")
-	if s := f.look(); s.System != noTimeline || s.Empty {
+	if s := f.look(); s.System != NoTimeline || s.Empty {
 		t.Errorf("%+v", s)
 	}
 	f.halt("none 3")
@@ -300,6 +300,7 @@ func TestWrongAnswers(t *testing.T) {
 		"primary":                        "TIMELINE and PLACE are missing",
 		"primary 7 30":                   `"7" is not a TIMELINE that promote was called with`,
 		"primary 0:data: 30":             "is not a TIMELINE",
+		"primary 7:$(id): 30":            "is not a TIMELINE",
 		"primary 7:data:6 30":            "is not a TIMELINE",
 		"primary 7:data: -1":             `PLACE is "-1", not a whole number`,
 		"replica 7:data: 30 server-02":   `SOURCE is "server-02", not an address`,
@@ -332,13 +333,25 @@ func TestWrongAnswers(t *testing.T) {
 	fails(t, err, "no such file or directory")
 }
 
+// During an upgrade, a program can be newer than the daemon.
+func TestUnknownLines(t *testing.T) {
+	f := newFake(t, 0)
+	f.prints("status", "colour blue\nprimary 7:data: 30\nfree-memory 5 GB\n10.0.0.2 30\nrun a\nwell")
+	if s := f.look(); !s.Writable || s.Place != 30 || len(s.Replicas) != 1 || s.Run != "a" {
+		t.Errorf("%+v", s)
+	}
+	if r := f.halt("7:data: 30\ncolour blue"); r.Place != 30 {
+		t.Errorf("%+v", r)
+	}
+}
+
 func TestTimeline(t *testing.T) {
 	first := newTimeline()
 	at := first
 	for n := range uint64(30) {
 		at = at.next(n+2, n*10)
 	}
-	got, err := parseTimeline(at.String())
+	got, err := ParseTimeline(at.String())
 	if err != nil || !reflect.DeepEqual(got, at) || got.system != first.system || len(got.forks) != maxForks {
 		t.Errorf("%v: %+v, %v", at, got, err)
 	}

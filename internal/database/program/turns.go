@@ -12,14 +12,14 @@ type turns struct {
 
 	mu     sync.Mutex // guards what follows
 	begun  uint64     // calls so far
-	newest answer     // the last good one, with the number of its call
+	newest Answer     // the last good one, with the number of its call
 	number uint64
 }
 
 func newTurns() *turns { return &turns{running: make(chan struct{}, 1)} }
 
 // ask returns an answer to a call that began after this one.
-func (x *turns) ask(ctx context.Context, status func(context.Context) (answer, error)) (answer, error) {
+func (x *turns) ask(ctx context.Context, status func(context.Context) (Answer, error)) (Answer, error) {
 	x.mu.Lock()
 	before := x.begun
 	x.mu.Unlock()
@@ -27,7 +27,7 @@ func (x *turns) ask(ctx context.Context, status func(context.Context) (answer, e
 	case x.running <- struct{}{}:
 		defer func() { <-x.running }()
 	case <-ctx.Done():
-		return answer{}, ctx.Err()
+		return Answer{}, ctx.Err()
 	}
 	x.mu.Lock()
 	if x.number > before {

@@ -12,9 +12,9 @@ import (
 func TestTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, calls := newTurns(), uint64(0)
-		status := func(context.Context) (answer, error) {
+		status := func(context.Context) (Answer, error) {
 			calls++
-			a := answer{place: calls}
+			a := Answer{Place: calls}
 			time.Sleep(900 * time.Millisecond)
 			return a, nil
 		}
@@ -23,8 +23,8 @@ func TestTurns(t *testing.T) {
 			all.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 				defer cancel()
-				if a, err := x.ask(ctx, status); err != nil || a.place != want {
-					t.Errorf("the answer to call %d, %v, want that to call %d", a.place, err, want)
+				if a, err := x.ask(ctx, status); err != nil || a.Place != want {
+					t.Errorf("the answer to call %d, %v, want that to call %d", a.Place, err, want)
 				}
 			})
 		}

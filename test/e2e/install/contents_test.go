@@ -29,6 +29,7 @@ const contents = `
 /usr/share/man/man5/murakumo.yml.5.gz
 /usr/share/man/man8/mrkmctl.8.gz
 /usr/share/man/man8/murakumo.8.gz
+/usr/share/murakumo/murakumo-redis
 /usr/share/murakumo/murakumo.json
 /usr/share/murakumo/murakumo.rules.yml
 /usr/share/murakumo/murakumo.schema.json

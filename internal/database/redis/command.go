@@ -1,0 +1,52 @@
+package redis
+
+import (
+	"context"
+	"os"
+	"path"
+	"strings"
+
+	"murakumo/internal/database"
+	"murakumo/internal/database/program"
+)
+
+// Command is the name of the program with which earlier releases controlled Redis. Configurations still name it, and their daemons
+// call it until they restart. It is a link to the program murakumo.
+const Command = "murakumo-redis"
+
+// defaultConfig is the configuration of a command that names none.
+const defaultConfig = "/etc/redis/redis.conf"
+
+// cutConfig separates the path of the configuration from the arguments after it.
+func cutConfig(args []string) (config string, rest []string) {
+	if len(args) > 0 && path.IsAbs(args[0]) {
+		return args[0], args[1:]
+	}
+	return defaultConfig, args
+}
+
+// ConfigOf returns the configuration that a command names, if its program is the installed [Command]. A copy of the earlier script in
+// another folder is a program of its owner.
+func ConfigOf(command []string) (config string, ok bool) {
+	config, rest := cutConfig(command[1:])
+	return config, strings.HasSuffix(command[0], "/share/murakumo/"+Command) && len(rest) == 0
+}
+
+// Serve answers a call of [Command], and returns what to print.
+func Serve(ctx context.Context, args []string) (string, error) {
+	config, call := cutConfig(args)
+	return program.Serve(ctx, func(o database.ServerOptions) program.Controller {
+		o.Config = config
+		return newController(o)
+	}, os.LookupEnv, call)
+}
+
+// Configs returns the configurations of the servers that packages have set up on this host.
+func Configs() (found []string) {
+	for _, file := range []string{defaultConfig, "/etc/redis.conf", "/etc/valkey/valkey.conf"} {
+		if info, err := os.Lstat(file); err == nil && (info.Mode().IsRegular() || len(found) == 0) { // a link can be another name of the same file
+			found = append(found, file)
+		}
+	}
+	return found
+}

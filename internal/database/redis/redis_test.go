@@ -1,0 +1,578 @@
+package redis
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"murakumo/internal/database"
+	"murakumo/internal/needs"
+)
+
+// Applications often use another database than the first one. Their data are data, which a copy would delete.
+func TestSecondDatabase(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1)[0]
+		if s := r.look(); !s.Empty {
+			t.Errorf("%+v", s)
+		}
+		r.want("OK", "-n", "1", "SET", "important", "1")
+		if s := r.look(); s.Empty {
+			t.Error("a server with data counts as one without")
+		}
+	})
+}
+
+// Guides to safe servers switch the default user off. The driver then logs in as the user of the replicas. The servers have not started again since the
+// files, which the configuration includes with a pattern, name that one.
+func TestUser(t *testing.T) {
+	both(t, func(t *testing.T) {
+		folder := filepath.Join(t.TempDir(), "more settings")
+		ok(t, os.Mkdir(folder, 0o700))
+		write := func(name, text string) { ok(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600)) }
+		write("1.conf", "user admin on >other ~* &* +@all\n")
+		all := newRedis(t, 2, `include "`+folder+`/*.conf"`)
+		write("1.conf", "masteruser admin\nmasterauth old")
+		write("2.conf", "masterauth other\n")
+		for _, r := range all {
+			r.want("OK", "ACL", "SETUSER", "default", "off")
+		}
+		all[0].choose()
+		all[1].follow(all[0])
+	})
+}
+
+// The life of two servers. With their setting, a replica that follows nobody refuses reads.
+func TestServers(t *testing.T) {
+	both(t, func(t *testing.T) {
+		all := newRedis(t, 2, "replica-serve-stale-data no")
+		first, second := all[0], all[1]
+		first.choose()
+		second.follow(first)
+		first.want("OK", "SET", "a", "1")
+		first.want("1", "WAIT", "1", "5000")
+		if s := first.look(); s.Waits.Need != 1 || len(s.Waits.Hosts) != 2 || s.Run == "" {
+			t.Errorf("%+v", s)
+		}
+
+		t.Log("somebody deletes everything, and writes still need a replica")
+		first.want("OK", "FLUSHALL")
+		ok(t, needs.Poll(func() error {
+			if s := first.look(); s.Empty || s.Timeline != 1 {
+				return fmt.Errorf("%+v", s)
+			}
+			if got := first.do("GET", "murakumo:timeline"); got != "1:data:" {
+				return errors.New(got)
+			}
+			return nil
+		}))
+		first.want("min-replicas-to-write\n1", "CONFIG", "GET", "min-replicas-to-write")
+
+		t.Log("the primary is stopped, and the other one takes over")
+		first.want("OK", "SET", "b", "1")
+		ok(t, first.Stop(t.Context()))
+		old, err := first.Halt(t.Context())
+		ok(t, err)
+		new, err := second.Halt(t.Context())
+		ok(t, err)
+		if old.Position != new.Position {
+			t.Errorf("after a planned stop, the replica is at %v, and the primary was at %v", new.Position, old.Position)
+		}
+		ok(t, second.Promote(t.Context(), 2, database.Group{Hosts: []netip.Addr{first.Self, second.Self}, Need: 1}))
+		from := database.Source{Host: second.Self, Report: second.look().Report(), Writable: true}
+		ok(t, first.Follow(t.Context(), old, from))
+		ok(t, second.Prove(t.Context()))
+		second.want("OK", "SET", "c", "1")
+		second.want("1", "WAIT", "1", "5000")
+		first.want("1", "GET", "b")
+		first.want("1", "GET", "c")
+
+		t.Log("the replica hangs: after a moment it no longer counts as one, so that writes need not wait for it")
+		first.signal(syscall.SIGSTOP)
+		ok(t, needs.Poll(func() error {
+			if s := second.look(); len(s.Replicas) > 0 {
+				return errors.New("it still counts")
+			}
+			return nil
+		}))
+		if held := second.do("INFO", "replication"); !strings.Contains(held, "state=online") {
+			t.Fatalf("Redis has given it up first:\n%s", held)
+		}
+		t.Log("what hangs is killed, and starts again as a replica of nobody")
+		ok(t, first.calls().Demote(t.Context(), false))
+		first.wantKilled()
+		first.start()
+		if s := first.look(); s.Writable || s.Source.IsValid() {
+			t.Errorf("%+v", s)
+		}
+	})
+}
+
+// A server that has started again, with its last backup, is not the one that was halted. People read how old its data are.
+func TestRestarts(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1, "save")[0]
+		r.choose()
+		old := time.Now().Add(-time.Hour).Unix()
+		r.want("OK", "SET", "murakumo:time", fmt.Sprint(old))
+		r.want("OK", "SAVE")
+		r.want("OK", "SET", "confirmed", "1")
+		_, err := r.Halt(t.Context())
+		ok(t, err)
+		r.kill()
+		r.start()
+		r.want("", "GET", "confirmed")
+		fails(t, r.Promote(t.Context(), 2, database.Group{}), "it was halted")
+		if s := r.look(); s.Writable || !s.Newest.Equal(time.Unix(old, 0)) {
+			t.Errorf("%+v", s)
+		}
+	})
+}
+
+// With maxmemory, Redis can evict the timeline. It is stored again, but a save of that second lacks it, also that of a replica. After a power failure, the
+// daemon does not know these data any more, and they are those of the database all the same.
+func TestEvictsTheTimeline(t *testing.T) {
+	both(t, func(t *testing.T) {
+		all := newRedis(t, 2)
+		first, second := all[0], all[1]
+		first.choose()
+		second.follow(first)
+		first.want("OK", "SET", "a", "1")
+		first.do("DEL", "murakumo:timeline", "murakumo:place", "murakumo:time")
+		first.want("1", "WAIT", "1", "5000")
+		for _, r := range all {
+			r.want("OK", "SAVE")
+			r.kill()
+			r.start()
+			r.Server = New(r.Options) // another daemon
+			if s := r.look(); s.System != "data" || s.Timeline != 1 || s.Place == 0 {
+				t.Errorf("%s: %+v", r.host, s)
+			}
+		}
+		_, err := second.Halt(t.Context())
+		ok(t, err)
+		ok(t, second.Promote(t.Context(), 2, database.Group{}))
+		second.want("1", "GET", "a")
+	})
+}
+
+// A server with an append-only file does not know its place after a start. The data have it.
+func TestAppendOnly(t *testing.T) {
+	both(t, func(t *testing.T) {
+		all := newRedis(t, 2, "appendonly yes")
+		first, second := all[0], all[1]
+		first.choose()
+		second.follow(first)
+		first.want("OK", "SET", "a", strings.Repeat("x", 1000))
+		place := first.look().Place // the next look stores it
+		ok(t, needs.Poll(func() error {
+			first.look()
+			if got := first.do("GET", "murakumo:place"); !isAtLeast(got, place) {
+				return errors.New(got)
+			}
+			return nil
+		}))
+		first.kill()
+		first.start()
+		if s := first.look(); s.Place < place || s.Timeline != 1 {
+			t.Errorf("it was at %d, and is at %+v", place, s)
+		}
+	})
+}
+
+// Somebody has written appendonly only into the file. After a power failure, Redis starts without its data, which are still in its last
+// save. docs/redis.md has these steps.
+func TestForgetsItsData(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1, "save 3600 1")[0]
+		r.choose()
+		r.want("OK", "SET", "a", "1")
+		r.want("OK", "SAVE")
+		restart := func(appendOnly string) {
+			t.Helper()
+			_ = r.process.Wait()
+			text, err := os.ReadFile(r.config)
+			ok(t, err)
+			before, _, _ := strings.Cut(string(text), "appendonly")
+			ok(t, os.WriteFile(r.config, []byte(strings.TrimSpace(before)+"\nappendonly "+appendOnly+"\n"), 0o600))
+			r.start()
+		}
+		r.signal(syscall.SIGKILL)
+		restart("yes")
+		if s := r.look(); !s.Empty {
+			t.Fatalf("%+v", s)
+		}
+		r.want("OK", "CONFIG", "SET", "save", "") // otherwise it saves that it has nothing
+		r.signal(syscall.SIGTERM)
+		restart("no")
+		r.want("1", "GET", "a")
+		if s := r.look(); s.Empty || s.Timeline != 1 {
+			t.Errorf("%+v", s)
+		}
+		r.want("OK", "CONFIG", "SET", "appendonly", "yes")
+		ok(t, needs.Poll(func() error { // another process writes the file, and would outlive the server
+			if state := r.do("INFO", "persistence"); !strings.Contains(state, "aof_rewrite_in_progress:0") || !strings.Contains(state, "aof_rewrite_scheduled:0") {
+				return errors.New(state)
+			}
+			return nil
+		}))
+	})
+}
+
+// A primary whose memory is full refuses writes. Its replica has the same data, and has to take over all the same.
+func TestFullMemory(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1)[0]
+		r.choose()
+		_, err := r.Halt(t.Context())
+		ok(t, err)
+		r.want("OK", "CONFIG", "SET", "maxmemory", "1000")
+		ok(t, r.Promote(t.Context(), 2, database.Group{}))
+		if got := r.do("SET", "a", "1"); !strings.HasPrefix(got, "OOM") {
+			t.Errorf("the memory is not full: %s", got)
+		}
+		if x, err := r.Examine(t.Context()); err != nil || !strings.Contains(x.Mistake, "memory is full") {
+			t.Errorf("nobody hears why clients cannot write: %+v, %v", x, err)
+		}
+	})
+}
+
+// Many guides bind Redis to the address of its host. Then clients do not get in at the virtual IP.
+func TestVirtualIP(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1)[0]
+		vips := []netip.Addr{netip.MustParseAddr("10.0.0.100")}
+		r.VIPs = func() []netip.Addr { return vips }
+		r.Server = New(r.Options)
+		fails(t, r.Ready(t.Context()), `Redis does not listen at 10.0.0.100, where clients connect: write "bind 0.0.0.0" into `+r.config)
+		vips = nil // clients connect to the address of the host, which DNS or the load balancer has
+		r.choose()
+		for _, x := range []struct{ bind, vips, closed string }{
+			{"* -::*", "10.0.0.100 fd00::100", ""},
+			{"0.0.0.0", "10.0.0.100 fd00::100", "fd00::100"},
+			{r.host + " -10.0.0.100", "10.0.0.100", "10.0.0.100"},
+		} {
+			r.want("OK", "CONFIG", "SET", "bind", x.bind)
+			vips = nil
+			for a := range strings.FieldsSeq(x.vips) {
+				vips = append(vips, netip.MustParseAddr(a))
+			}
+			if got, err := r.Examine(t.Context()); err != nil || (x.closed == "") != (got.Mistake == "") || !strings.Contains(got.Mistake, x.closed) {
+				t.Errorf("bind %s: the primary says %q, %v", x.bind, got.Mistake, err)
+			}
+		}
+		_, err := r.Halt(t.Context())
+		ok(t, err)
+		if s := r.look(); !strings.Contains(s.Unready, "10.0.0.100") {
+			t.Errorf("the replica would take over: %+v", s)
+		}
+	})
+}
+
+// Clients that leave their connections open keep the driver out. The others can go on, and on the next host it would be the same.
+func TestFullOfClients(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1, "maxclients 5")[0]
+		r.choose()
+		r.fill()
+		for range 10 { // the answer does not always arrive
+			if s := r.look(); !s.Writable || s.Timeline != 1 {
+				t.Fatalf("%+v", s)
+			}
+		}
+		if x, err := r.Examine(t.Context()); err != nil || !strings.Contains(x.Mistake, "maxclients") {
+			t.Errorf("nobody hears of it: %+v, %v", x, err)
+		}
+		run := r.look().Run
+		_, err := r.Halt(t.Context()) // its memory may have the newest data, so the connections end, and not the server
+		ok(t, err)
+		if s := r.look(); s.Writable || s.Run != run {
+			t.Errorf("it was halted in run %s: %+v", run, s)
+		}
+		r.fill()
+		ok(t, r.Kill())
+		r.wantKilled()
+		if s := r.look(); s.Up {
+			t.Errorf("it was killed: %+v", s)
+		}
+	})
+}
+
+// After a crash, the server starts again as a replica, and the clients are back before the driver is. It is no primary any more.
+func TestCrashesFullOfClients(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1, "maxclients 5")[0]
+		r.choose()
+		r.fill()
+		for range 5 {
+			if s := r.look(); !s.Writable {
+				t.Fatalf("%+v", s)
+			}
+		}
+		r.kill()
+		for next := sinceBoot() + 2*tick; sinceBoot() < next; { // the kernel rounds the time of a start down
+			runtime.Gosched()
+		}
+		r.start()
+		r.fill()
+		up := true
+		for range 3 { // a look that is delayed makes the server seem older
+			up = up && r.look().Up
+		}
+		if up {
+			t.Error("it still counts as the primary")
+		}
+	})
+}
+
+// With a full disk, Redis refuses all writes. Another host can have room.
+func TestFullDisk(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1, "save 3600 1")[0]
+		r.choose()
+		ok(t, r.Touch(t.Context()))
+		ok(t, os.Mkdir(filepath.Join(r.dir, "dump.rdb"), 0o700))
+		r.do("BGSAVE")
+		ok(t, needs.Poll(func() error {
+			r.look()
+			if err := r.Touch(t.Context()); err == nil {
+				return errors.New("nobody notices that the primary cannot write")
+			}
+			return nil
+		}))
+		fails(t, r.Touch(t.Context()), "MISCONF")
+	})
+}
+
+// The order of the manual changes the password without a moment in which the server cannot be used.
+func TestNewPassword(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1)[0]
+		r.choose()
+		for _, step := range []func(){
+			func() { r.want("OK", "ACL", "SETUSER", "default", ">new password") },
+			func() {
+				text, err := os.ReadFile(r.config)
+				ok(t, err)
+				ok(t, os.WriteFile(r.config, []byte(strings.ReplaceAll(string(text), "requirepass secret", `requirepass "new password"`)), 0o600))
+			},
+			func() { r.want("OK", "CONFIG", "SET", "requirepass", "new password") },
+		} {
+			step()
+			if s := r.look(); !s.Writable {
+				t.Errorf("%+v", s)
+			}
+		}
+		if answer := r.do("PING"); !strings.Contains(answer, "NOAUTH") {
+			t.Errorf("the old password still works: %s", answer)
+		}
+	})
+}
+
+// Redis understands escapes in quotes, and CONFIG REWRITE writes them. The driver sends what Redis has read.
+func TestQuotedPassword(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1)[0]
+		for quoted, password := range map[string]string{
+			`"a\"b\\c\x41\tx\q 'd'"`: "a\"b\\cA\txq 'd'",
+			`"\xc3\xbc\x\x4"`:        "üxx4",
+			`'a\'b\\\'c\x41\n "d"'`:  `a'b\\'c\x41\n "d"`,
+			`a\b`:                    `a\b`,
+		} {
+			r.append("requirepass " + quoted) // the last one counts
+			r.kill()
+			r.password = password
+			r.start()
+			r.look()
+			ok(t, r.calls().Follow(t.Context(), r.Self))
+			r.want("masterauth\n"+password, "CONFIG", "GET", "masterauth")
+		}
+	})
+}
+
+// Somebody changes the password of the running server, and not that in its configuration.
+func TestPassword(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1)[0]
+		r.choose()
+		r.want("OK", "CONFIG", "SET", "requirepass", "changed")
+		r.password = "changed"
+		s, err := r.Look(t.Context()) // with an error it counts as dead only after some time
+		fails(t, err, "WRONGPASS")
+		if s.Unready == "" {
+			t.Error("nobody hears of it before a takeover")
+		}
+		_, err = r.Halt(t.Context())
+		fails(t, err, "WRONGPASS")
+		r.want("OK", "SET", "a", "1")
+
+		t.Log("when the lease has ended, it accepts no writes in any case")
+		ok(t, r.Kill())
+		if r.do("SET", "a", "2") == "OK" {
+			t.Fatal("it goes on")
+		}
+		r.wantKilled()
+	})
+}
+
+// Some people forbid commands that a takeover needs. They read it while another host is the primary.
+func TestForbiddenCommands(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1)[0]
+		r.choose()
+		_, err := r.Halt(t.Context())
+		ok(t, err)
+		for _, command := range []string{"config", "replicaof", "wait"} {
+			r.want("OK", "ACL", "SETUSER", "default", "-"+command)
+			if s := r.look(); !strings.Contains(s.Unready, "refuses "+strings.ToUpper(command)) {
+				t.Errorf("without %s: %q", command, s.Unready)
+			}
+			r.want("OK", "ACL", "SETUSER", "default", "+"+command)
+		}
+		if s := r.look(); s.Unready != "" || s.Writable {
+			t.Errorf("%+v", s)
+		}
+	})
+}
+
+// Some people forbid CONFIG. The server cannot be used then, and they read why.
+func TestWithoutConfig(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1, `rename-command CONFIG ""`)[0]
+		fails(t, r.Ready(t.Context()), "ERR unknown command")
+		err := r.calls().Follow(t.Context(), r.Self)
+		fails(t, err, "ERR unknown command")
+		if strings.Contains(err.Error(), r.password) {
+			t.Errorf("the password is shown: %v", err)
+		}
+	})
+}
+
+// Large data take long to load. The host has no complete copy until then, and its copy has not failed.
+func TestLargeData(t *testing.T) {
+	both(t, func(t *testing.T) {
+		all := newRedis(t, 2, "loading-process-events-interval-bytes 1024")
+		first, second := all[0], all[1]
+		first.choose()
+		data := []string{"MSET"}
+		for n := range 500 {
+			data = append(data, fmt.Sprint(n), strings.Repeat("x", 100))
+		}
+		first.want("OK", data...)
+		second.want("OK", "CONFIG", "SET", "key-load-delay", "4000") // microseconds
+		copied, report := make(chan error, 1), first.look().Report()
+		go func() {
+			_, err := second.Copy(t.Context(), database.Source{Host: first.Self, Report: report})
+			copied <- err
+		}()
+		ok(t, needs.Poll(func() error {
+			if s, err := second.Look(t.Context()); err != nil || !s.Up || s.Source != first.Self || !strings.Contains(second.do("INFO", "persistence"), "loading:1") {
+				return fmt.Errorf("it does not load the data: %+v, %w", s, err)
+			}
+			return nil
+		}))
+		if s := second.look(); !s.Empty && s.Timeline != 1 {
+			t.Errorf("half a copy counts: %+v", s)
+		}
+		ok(t, <-copied)
+	})
+}
+
+// A container can have a configuration that nobody can write. Without the line of the driver, a server would start as a primary with old
+// data, and all replicas would copy them.
+func TestReadOnlyConfiguration(t *testing.T) {
+	both(t, func(t *testing.T) {
+		needs.Root(t)
+		r := newRedis(t, 1)[0]
+		for _, options := range []string{"bind", "remount,bind,ro"} {
+			ok(t, needs.Command("mount", "-o", options, r.config, r.config).Run())
+		}
+		defer func() { ok(t, needs.Command("umount", r.config).Run()) }()
+		fails(t, r.promote(), "cannot write "+r.config)
+
+		t.Log("writing ends all the same")
+		fails(t, r.Kill(), "cannot write "+r.config)
+		if s := r.look(); !strings.HasPrefix(r.do("SET", "a", "1"), "READONLY") {
+			t.Errorf("%+v", s)
+		}
+	})
+}
+
+// Guides to safe servers switch the default user off, and tools save settings with CONFIG REWRITE. Valkey then writes its own names.
+func TestRewrite(t *testing.T) {
+	both(t, func(t *testing.T) {
+		all := newRedis(t, 2, "user admin on >other ~* &* +@all", "masteruser admin", "masterauth other")
+		first, second := all[0], all[1]
+		first.choose()
+		second.follow(first)
+		for _, r := range all {
+			r.want("OK", "ACL", "SETUSER", "default", "off")
+			r.user, r.password = "admin", "other"
+			r.want("OK", "CONFIG", "REWRITE")
+			if r.isValkey() && !strings.Contains(r.configText(), "primaryauth") {
+				t.Errorf("this Valkey writes the old names:\n%s", r.configText())
+			}
+			if s := r.look(); !s.Up || s.Timeline != 1 || s.Unready != "" {
+				t.Errorf("%+v", s)
+			}
+		}
+		for _, r := range all { // the rewrite has removed the line for that
+			r.kill()
+			r.start()
+			r.want("replicaof\n127.0.0.1 0", "CONFIG", "GET", "replicaof")
+		}
+	})
+}
+
+// A script that does not end keeps everybody out. That is no wrong password.
+func TestLongScript(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1, "lua-time-limit 1")[0]
+		r.choose()
+		c, err := net.Dial("tcp", net.JoinHostPort(r.host, r.port))
+		ok(t, err)
+		defer c.Close()
+		_, err = fmt.Fprint(c, "AUTH secret\r\nEVAL \"while true do end\" 0\r\n")
+		ok(t, err)
+		ok(t, needs.Poll(func() error {
+			if _, err := r.Look(t.Context()); err == nil {
+				return errors.New("the script has not begun")
+			}
+			return nil
+		}))
+		if s, _ := r.Look(t.Context()); !strings.Contains(s.Unready, "SCRIPT KILL") || strings.Contains(s.Unready, "password") {
+			t.Errorf("%+v", s)
+		}
+		ok(t, r.Kill())
+		r.wantKilled()
+	})
+}
+
+// A server without a password, and one whose file has a password that it has not read yet.
+func TestWithoutPassword(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1)[0]
+		r.want("OK", "CONFIG", "SET", "requirepass", "")
+		r.choose()
+		r.append(`requirepass ""`)
+		if s := r.look(); !s.Writable {
+			t.Errorf("%+v", s)
+		}
+		r.want("OK", "CONFIG", "SET", "requirepass", "secret")
+		_, err := r.Look(t.Context())
+		fails(t, err, "refuses the password in "+r.config)
+	})
+}
+
+func isAtLeast(text string, place uint64) bool {
+	n, _ := number(text)
+	return n >= place
+}
