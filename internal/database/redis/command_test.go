@@ -27,6 +27,14 @@ var earlierReleases = []struct {
 	{"99d0c34f", map[string]string{"MURAKUMO_VIP": ""}, roleLines + `?(` + factLine + `)+`, position + `\n(` + factLine + `)+`},
 }
 
+// murakumo init finds the server that the package of Debian has set up.
+func TestConfigs(t *testing.T) {
+	needs.Root(t)
+	if found := Configs(); len(found) != 1 || found[0] != "/etc/redis/redis.conf" {
+		t.Errorf("%q", found)
+	}
+}
+
 // While a package is unpacked, the daemon of the release before calls the new program. It sets a cluster up, and moves the primary.
 func TestEarlierDaemons(t *testing.T) {
 	t.Parallel()
