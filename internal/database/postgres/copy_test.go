@@ -80,6 +80,9 @@ func TestArchivedCopy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// A new primary begins another file of its log. During the copy, pg_basebackup itself would note the one before as archived.
+	c.Hosts[0].Stop()
+	first.background.Wait()
 	if _, err := s.Copy(t.Context(), from); err != nil {
 		t.Fatal(err)
 	}
