@@ -188,7 +188,7 @@ func (s *Server) initialize(ctx context.Context) error {
 	defer s.files.Remove(s.tolerantFile())
 	out, err := combined(s.home.owner.Command(ctx, s.home.program, append(args, "--initialize-insecure")...))
 	if err != nil {
-		why, _ := lastError(out)
+		why := lastError(out)
 		return fmt.Errorf("%s: %w: %s", filepath.Base(s.home.program), err, cmp.Or(why, service.LastLine(string(out))))
 	}
 	return nil

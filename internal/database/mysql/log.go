@@ -45,20 +45,18 @@ func beforeClients(log []byte) []byte {
 // before the text.
 var startError = regexp.MustCompile(`^(?:[\d:.TZ+ -]+ [01]|\S+:) \[ERROR\] (?:\[\S+\] )*(.*)`)
 
-// lastError returns the last error of a start that says something, and whether the server has given up.
-func lastError(log []byte) (found string, ended bool) {
+// lastError returns the last error of a start that says something.
+func lastError(log []byte) (found string) {
 	for line := range bytes.Lines(beforeClients(log)) {
 		var text string
 		if match := startError.FindSubmatch(line); match != nil {
 			text = string(match[1])
 		}
-		if text = strings.TrimSpace(text); text == lastWord {
-			ended = true
-		} else if text != "" {
+		if text = strings.TrimSpace(text); text != lastWord && text != "" {
 			found = text
 		}
 	}
-	return found, ended
+	return found
 }
 
 // withoutInnoDB is the last error of a server whose InnoDB does not start, firstOfInnoDB the first one of InnoDB, which has the reason, without advice
@@ -71,9 +69,9 @@ var (
 
 // lastError returns the same for people: why InnoDB does not start, and what to do if files are lost. If the data came back without their binary log,
 // MariaDB advises to decide by a switch what was committed. Another host knows it.
-func (s *Server) lastError(log []byte) (found string, ended bool) {
+func (s *Server) lastError(log []byte) (found string) {
 	log = beforeClients(log)
-	found, ended = lastError(log)
+	found = lastError(log)
 	if bytes.Contains(log, []byte("--tc-heuristic-recover")) {
 		found = "its data need the binary log that they had before: bring that back, or replace the data by those of another host: " + s.Rebuild()
 	} else if first := firstOfInnoDB.FindSubmatch(log); first != nil && withoutInnoDB.MatchString(found) {
@@ -81,7 +79,7 @@ func (s *Server) lastError(log []byte) (found string, ended bool) {
 			found += ": if files in " + s.Data + " are lost or damaged, " + s.Rebuild()
 		}
 	}
-	return found, ended
+	return found
 }
 
 // toolError returns why mariadb-backup has failed, for people. Its first error has the reason, such as a file that is missing, and the last line is about its threads.

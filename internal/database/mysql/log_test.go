@@ -13,8 +13,8 @@ func TestLastError(t *testing.T) {
 		"2026-01-02  3:04:05 0 [Note] Starting\n2026-01-02  3:04:05 0 [ERROR] unknown variable 'x=1'\n2026-01-02  3:04:05 0 [ERROR] Aborting\n",
 		"2026-01-02T03:04:05.6Z 0 [ERROR] [MY-000067] [Server] unknown variable 'x=1'\n2026-01-02T03:04:05.6Z 0 [ERROR] [MY-010119] [Server] Aborting\n",
 	} {
-		if got, ended := lastError([]byte(log)); got != "unknown variable 'x=1'" || !ended {
-			t.Errorf("got %q, ended: %t", got, ended)
+		if got := lastError([]byte(log)); got != "unknown variable 'x=1'" {
+			t.Errorf("got %q", got)
 		}
 	}
 }
@@ -28,8 +28,8 @@ func TestLogOfClients(t *testing.T) {
 		at + "6 [ERROR] Slave SQL: Error 'Operation failed' on query. Query: 'CREATE USER report IDENTIFIED BY 'secret''\n",
 		at + "0 [Note] mariadbd: ready for connections.\n" + at + "9 [Warning] Access denied for user '\n" + at + "0 [ERROR] Aborting\n--tc-heuristic-recover'\n",
 	} {
-		if got, ended := s.lastError([]byte(log)); got != "" || ended {
-			t.Errorf("got %q, ended: %t, from %s", got, ended, log)
+		if got := s.lastError([]byte(log)); got != "" {
+			t.Errorf("got %q, from %s", got, log)
 		}
 	}
 }
@@ -37,7 +37,7 @@ func TestLogOfClients(t *testing.T) {
 // TestPrepared: the advice of MariaDB would make the data of hosts differ.
 func TestPrepared(t *testing.T) {
 	s := New(Options{Alias: "db", Self: netip.MustParseAddr("10.0.0.1")})
-	found, _ := s.lastError([]byte(`2026-01-02  3:04:05 0 [ERROR] Found 1 prepared transactions! It means that server was not shut down properly last time and critical recovery information (last binlog or tc.log file) was manually deleted after a crash. You have to start server with --tc-heuristic-recover switch to commit or rollback pending transactions.
+	found := s.lastError([]byte(`2026-01-02  3:04:05 0 [ERROR] Found 1 prepared transactions! It means that server was not shut down properly last time and critical recovery information (last binlog or tc.log file) was manually deleted after a crash. You have to start server with --tc-heuristic-recover switch to commit or rollback pending transactions.
 2026-01-02  3:04:05 0 [ERROR] Can't init tc log
 2026-01-02  3:04:05 0 [ERROR] Aborting
 `))
@@ -62,8 +62,8 @@ func TestLostFiles(t *testing.T) {
 		begin + "InnoDB: Cannot allocate memory for the buffer pool" + end:                     "Cannot allocate memory for the buffer pool",
 		begin + "[MY-012224] [InnoDB] The data file './ibdata1' has the wrong space ID." + end: "The data file './ibdata1' has the wrong space ID" + rebuild,
 	} {
-		if got, ended := s.lastError([]byte(log)); got != "InnoDB: "+want || !ended {
-			t.Errorf("got %q, ended: %t", got, ended)
+		if got := s.lastError([]byte(log)); got != "InnoDB: "+want {
+			t.Errorf("got %q", got)
 		}
 	}
 }

@@ -66,7 +66,7 @@ func (s *Server) service() service.Service {
 			log = append(log, s.home.errors)
 		}
 	}
-	return service.Service{Name: s.home.brand(), Unit: s.unit(), Command: s.starter, Process: s.process, Log: func() []string { return log }, Explain: func(log []byte) string { text, _ := s.lastError(log); return text }, Owner: s.home.owner, Last: &s.started}
+	return service.Service{Name: s.home.brand(), Unit: s.unit(), Command: s.starter, Process: s.process, Log: func() []string { return log }, Explain: s.lastError, Owner: s.home.owner, Last: &s.started}
 }
 
 // starter returns the command that starts the server without systemd.
