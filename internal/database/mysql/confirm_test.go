@@ -290,7 +290,7 @@ func TestWrittenReplica(t *testing.T) {
 		two.Must("SET GLOBAL super_read_only = 0")
 	}
 	two.Must("INSERT INTO test.numbers VALUES (10)")
-	one.Confirmed(10, 1)
+	one.Confirmed(10, 2) // after the second one, its log would show no gap
 	remedy := fmt.Sprintf("to copy the data again, run on %v: mrkmctl --rebuild db", two.Addr)
 	if err := needs.Poll(func() error {
 		if why := two.Driver.State().Unready(two.Driver.Rule); !strings.Contains(why, remedy) {

@@ -216,6 +216,7 @@ func TestOutOfOrder(t *testing.T) {
 	if err := one.Server.(testServer).client(t, door{name: "root"})("SET SESSION binlog_format = STATEMENT", "INSERT INTO test.numbers VALUES (10)"); err != nil {
 		t.Fatal(err)
 	}
+	one.Must("CREATE DATABASE later") // after it, the log of the replica would show no gap
 	if _, err := s.Halt(t.Context()); err == nil || !strings.Contains(err.Error(), "error 1950") {
 		t.Errorf("the replica lacks a confirmed row, and reports %v", err)
 	}
