@@ -86,11 +86,13 @@ MYSQL     ?= 8.0 8.4 9
 .PHONY: soak soak-parts
 soak: toolchain
 	@test -n "$(SANDBOX)" || { echo 'make soak needs root on Debian.' >&2; exit 1; }
+	@GO='$(GO)' internal/compat/download
 	@MURAKUMO_TEST_CACHE='$(CACHE)' test/sandbox/conda $(POSTGRES:%=postgresql=%) $(MYSQL:%=mysql-server=%)
-	@$(SANDBOX) env MURAKUMO_SOAK=true make --no-print-directory results PARTS=soak-parts \
+	@export MORE_PACKAGES=lintian; $(SANDBOX) env MURAKUMO_SOAK=true make --no-print-directory results PARTS=soak-parts \
 	  $(foreach name,CALM CUTS FAULTS CLUSTERS RUNS HISTORIES FUZZTIME POSTGRES MYSQL,$(name)='$($(name))')
 soak-parts:
 	@status=0; try() { "$$@" || status=1; }; \
+	has() { test -e $(CACHE)/$$1.complete || ! echo "{\"LeftOut\": [\"$$1 (needs micromamba)\"]}" >>$$TEST_RESULTS; }; \
 	try $(TESTENV) GOARCH=arm64 go build ./...; \
 	try $(RACETEST) -cpu 1 -p 2 $(UNITS); \
 	try $(GOTEST) ./test/mutants; \
@@ -103,6 +105,10 @@ soak-parts:
 	try $(GOTEST) ./internal/database -run TestModel -histories $(HISTORIES); \
 	try $(GOTEST) ./internal/lease -run TestModel -runs $(RUNS); \
 	try $(GOTEST) ./internal/arbiter -run TestHistories -histories $(HISTORIES); \
+	for v in $(POSTGRES); do \
+	  has postgresql-$$v && try $(GOTEST) ./internal/database/postgres -run 'TestServers|TestConfirm|TestCrash|TestSyncedSlots|TestStrangers|TestStuck' -programs $(CACHE)/postgresql-$$v/bin; \
+	done; \
+	for v in $(MYSQL); do has mysql-server-$$v && try $(GOTEST) ./internal/database/mysql -server $(CACHE)/mysql-server-$$v/bin/mysqld; done; \
 	try $(MAKE) fuzz; \
 	exit $$status
 

@@ -44,14 +44,6 @@ func parallel(t *testing.T) {
 	t.Parallel()
 }
 
-// require fails the test if a program is missing.
-func require(t *testing.T, programs ...string) {
-	t.Helper()
-	for _, p := range programs {
-		needs.Program(t, p, "it")
-	}
-}
-
 var built struct {
 	once sync.Once
 	dir  string

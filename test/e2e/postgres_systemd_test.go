@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"murakumo/internal/needs"
 	"murakumo/test/e2e/container"
 )
 
@@ -21,9 +20,7 @@ type dataHost struct {
 // TestPostgresSystemd: two hosts with the packages of the distribution, and a witness. Whatever administrators do with the
 // server, each start is one as a replica, and no confirmed row is missing.
 func TestPostgresSystemd(t *testing.T) {
-	needs.Root(t)
-	require(t, "ip", "nsenter", "systemctl")
-	t.Parallel() // mostly it waits
+	parallel(t)
 	l := newLab(t)
 	const file = `auth-key: a key for this test
 host: %s, %s

@@ -22,9 +22,7 @@ import (
 // TestRedis: three hosts with Redis, and clients that write all the time, also at the own address of each host. Whatever happens, nothing
 // is missing that a replica has confirmed to the client. Each host controls its server in another way.
 func TestRedis(t *testing.T) {
-	t.Parallel() // mostly it waits
-	needs.Root(t)
-	require(t, "ip", "redis-server", "redis-cli")
+	parallel(t)
 	l := newLab(t)
 	installed, elsewhere := filepath.Join(t.TempDir(), "share/murakumo/murakumo-redis"), filepath.Join(t.TempDir(), "murakumo-redis")
 	for _, link := range []string{installed, elsewhere} {

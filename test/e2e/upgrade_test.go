@@ -27,7 +27,7 @@ const takeover = 4 * time.Second
 // TestUpgrade: three hosts are upgraded from a release to the present programs, one after the other, and back. Both
 // virtual IPs stay where they are, and never are on two hosts. Each host answers DNS all the time.
 func TestUpgrade(t *testing.T) {
-	t.Parallel() // mostly it waits
+	parallel(t)
 	compat.Each(t, testUpgrade)
 }
 
@@ -36,7 +36,6 @@ func testUpgrade(t *testing.T, r compat.Release) {
 		needs.OnlySoak(t)
 	}
 	needs.Root(t)
-	require(t, "ip")
 	released, present := compat.Build(t, r.Source(t), "murakumo", "mrkmctl"), binaries(t)
 	l := newLab(t)
 	var all []*host

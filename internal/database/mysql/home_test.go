@@ -7,13 +7,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"murakumo/internal/needs"
 )
 
 // TestPluginSettings: MariaDB has a plugin, such as that for audits, and an option file has its settings. The program alone does not know them.
 func TestPluginSettings(t *testing.T) {
 	s, options := newAlone(t, func() []netip.Addr { return nil })
 	if !s.home.maria {
-		t.Skip("MySQL ignores them")
+		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does") // MySQL ignores them
 	}
 	_, err := s.SQL(t.Context(), "INSTALL SONAME 'server_audit'")
 	if err := errors.Join(err, os.WriteFile(filepath.Join(filepath.Dir(options), "conf.d", "audit.cnf"), []byte("[mysqld]\nserver_audit_logging = OFF\n"), 0o644)); err != nil {

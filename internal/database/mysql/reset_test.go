@@ -1,6 +1,10 @@
 package mysql
 
-import "testing"
+import (
+	"testing"
+
+	"murakumo/internal/needs"
+)
 
 // TestResetLog: RESET MASTER on a primary deletes its log, and it no longer has the transactions of earlier primaries there. One copy is enough for a replica
 // to follow again.
@@ -8,7 +12,7 @@ func TestResetLog(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	one, two := c.Hosts[0], c.Hosts[1]
 	if !one.Server.(testServer).home.maria {
-		t.Skip("RESET MASTER has other effects in MySQL")
+		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does") // RESET MASTER has other effects in MySQL
 	}
 	c.Take(0)
 	c.Settled(0)

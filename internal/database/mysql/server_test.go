@@ -269,7 +269,7 @@ func TestServers(t *testing.T) { playLife(t, newCluster(t, 3, 1)) }
 // TestServersOfMySQL is TestServers for MySQL, which Debian lacks.
 func TestServersOfMySQL(t *testing.T) {
 	if !isMariaDB(*program) {
-		t.Skip("-server has chosen a MySQL for TestServers")
+		t.Skip(needs.LeftOut + "MySQL 8.4 beside the one that -server names")
 	}
 	playLife(t, newClusterOf(t, filepath.Join(needs.Conda(t, "mysql-server-8.4"), "mysqld"), 3, 1))
 }

@@ -172,7 +172,7 @@ func TestOutOfOrder(t *testing.T) {
 	one, two := c.Hosts[0], c.Hosts[1]
 	s := two.Server.(testServer)
 	if !s.home.maria {
-		t.Skip("MySQL skips such transactions itself")
+		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does") // MySQL skips such transactions itself
 	}
 	c.Take(0)
 	c.Settled(0)

@@ -307,7 +307,7 @@ func TestPackages(t *testing.T) {
 func TestLintian(t *testing.T) {
 	needs.OnlySoak(t)
 	if _, err := exec.LookPath("lintian"); err != nil {
-		t.Skip(needs.LeftOut + "lintian (add it to test/sandbox/packages)")
+		t.Skip(needs.LeftOut + "lintian (make soak fetches it)")
 	}
 	lintian := needs.Command("lintian", "--allow-root", "--fail-on", "error", pack(t, "v1.1.0", "deb", "amd64"))
 	lintian.Env = append(os.Environ(), "TMPDIR="+t.TempDir()) // it leaves files behind
