@@ -15,6 +15,7 @@ import (
 // view is what one look shows.
 type view struct {
 	program.Answer
+	pid        int      // as the server names it
 	saved      uint64   // the place in the data
 	bind       []string // as the running server has it
 	appendOnly bool
@@ -89,6 +90,7 @@ func parseLook(replies []reply) (v view, err error) {
 			return view{}, errors.New("the Redis server follows a host by its name, and Murakumo has not told it to: remove replicaof from its configuration, and restart it")
 		}
 	}
+	v.pid, _ = strconv.Atoi(first(server, "process_id"))
 	v.bind = strings.Fields(bind.text)
 	v.appendOnly = first(persistence, "aof_enabled") == "1"
 	v.saveFailed = first(persistence, "rdb_last_bgsave_status") == "err" || first(persistence, "aof_last_write_status") == "err"

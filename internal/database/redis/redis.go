@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"time"
 
@@ -43,7 +44,7 @@ func newController(o database.ServerOptions) *controller {
 
 // with connects to the server of this host for the time of a function.
 func (c *controller) with(ctx context.Context, s settings, do func(*session) error) error {
-	x, err := connect(ctx, s, c.here()...)
+	x, err := connect(ctx, s, c.here(s)...)
 	if err != nil {
 		return err
 	}
@@ -51,11 +52,15 @@ func (c *controller) with(ctx context.Context, s settings, do func(*session) err
 	return do(x)
 }
 
-// here returns the addresses at which the server of this host can listen.
-func (c *controller) here() []netip.Addr {
+// here returns the addresses at which the server of this host can listen. 127.0.0.1 goes first, because it works without a network.
+// If the server leaves it free, each local user can listen there, and it goes last.
+func (c *controller) here(s settings) []netip.Addr {
 	all := []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}
 	if c.self.IsValid() {
 		all = append(all, c.self)
+	}
+	if s.leavesLoopback {
+		slices.Reverse(all)
 	}
 	return all
 }

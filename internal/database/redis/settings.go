@@ -25,6 +25,7 @@ var nobody = []string{"127.0.0.1", "0"}
 // settings are what the configuration of the server says. They live for one call.
 type settings struct {
 	port               uint16
+	leavesLoopback     bool   // the server does not listen at 127.0.0.1
 	password           string // of the default user
 	user, userPassword string // of the replicas
 	startsAsReplica    bool   // of nobody
@@ -141,6 +142,10 @@ func (r *reader) apply(words []string, writers []user) {
 		if port, err := strconv.ParseUint(value, 10, 16); err == nil {
 			r.port = uint16(port)
 		}
+	case "bind":
+		r.leavesLoopback = !slices.ContainsFunc(words[1:], func(word string) bool {
+			return slices.Contains([]string{"*", "0.0.0.0", "127.0.0.1"}, strings.TrimPrefix(word, "-"))
+		})
 	case "requirepass":
 		r.password = value
 	case "masteruser", "primaryuser":
@@ -169,8 +174,8 @@ func withoutPath(err error) error {
 	return err
 }
 
-// maxWords is one more than the longest line that matters has.
-const maxWords = 4
+// maxWords is the length of the longest line that matters: bind has up to 16 addresses.
+const maxWords = 17
 
 // split returns the first words of a line, as Redis reads quotes and escapes. It returns nil if a quote does not end.
 func split(line string) (words []string) {

@@ -32,7 +32,7 @@ func (c *controller) Status(ctx context.Context) (program.Answer, error) {
 	if err != nil {
 		return c.explain(ctx, s, begin, err)
 	}
-	v.Unready = c.unready(v)
+	v.Unready = c.unready(s, v)
 	if v.Bare == "" && !s.startsAsReplica { // somebody has written another configuration, perhaps with CONFIG REWRITE
 		if _, err := c.startAsReplica(ctx); err != nil {
 			v.Unready = err.Error()
@@ -100,7 +100,7 @@ func (x *session) keep(v view, now time.Time) (fault string, err error) {
 }
 
 // unready returns why a takeover by this host would fail, "" if nothing speaks against it.
-func (c *controller) unready(v view) string {
+func (c *controller) unready(s settings, v view) string {
 	if v.refused != nil {
 		return fmt.Sprintf("%v. A takeover needs that command: allow it in %s, and restart Redis", v.refused, c.config)
 	}
@@ -117,6 +117,9 @@ func (c *controller) unready(v view) string {
 	}
 	if v.full {
 		return "Redis refuses writes, because its memory is full: raise maxmemory, or delete keys"
+	}
+	if err := c.checkKill(s, v.pid); err != nil {
+		return fmt.Sprintf("Murakumo would not kill a Redis server that hangs: %v", err)
 	}
 	return ""
 }

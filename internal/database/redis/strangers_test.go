@@ -283,6 +283,38 @@ func TestProcessOfOthers(t *testing.T) {
 	fails(t, err, "maxclients")
 }
 
+// If a third user can change the configuration, root would not kill the server. The operator reads that while all works.
+func TestThirdUser(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := prepare(t, 1)[0].asStranger()
+		r.start()
+		r.choose()
+		ok(t, r.Ready(t.Context()))
+		ok(t, errors.Join(os.Chmod(r.config, 0o644), os.Chown(r.config, 4242, 0)))
+		if s := r.look(); !s.Writable {
+			t.Errorf("%+v", s)
+		}
+		fails(t, r.Ready(t.Context()), "user 4242 can change "+r.config)
+	})
+}
+
+// The server listens only at the address of its host, so each local user can have its port at 127.0.0.1. That user gets no password,
+// and cannot answer for the server.
+func TestLoopbackOfOthers(t *testing.T) {
+	t.Parallel()
+	r := newRedis(t, 1)[0]
+	l, err := net.Listen("tcp", "127.0.0.1:"+r.port)
+	ok(t, err)
+	defer l.Close()
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			_, _ = io.WriteString(c, "-ERR another program\r\n") // the driver may have gone
+			c.Close()
+		}
+	}()
+	r.choose()
+}
+
 // A server with too many clients loses them at a halt. Another user's service at the same port of another address does not.
 func TestConnectionsOfOthers(t *testing.T) {
 	t.Parallel()
