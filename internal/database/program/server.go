@@ -28,6 +28,7 @@ type Server struct {
 	looks      atomic.Uint64 // that have begun
 	discarded  atomic.Uint64
 	turns      *turns // of status
+	demotions  demotions
 
 	mu     sync.Mutex      // guards what follows
 	last   Answer          // the last good one with a timeline
@@ -65,18 +66,41 @@ func Over(o Options, c Controller) *Server {
 func (s *Server) status(ctx context.Context) (Answer, error) { return s.turns.ask(ctx, s.askStatus) }
 
 func (s *Server) askStatus(ctx context.Context) (Answer, error) {
+	demoted := s.demotions.watch()
 	a, err := s.controller.Status(ctx)
 	if err != nil {
 		return a, err
 	}
-	return a, s.remember(ctx, &a)
+	if !s.remember(&a) || demoted() {
+		return a, nil
+	}
+	err = s.storeTimeline(ctx, a.Timeline)
+	if demoted() { // perhaps before the call that stores, which has made the server a primary again
+		err = errors.Join(err, s.Kill())
+	}
+	return a, err
 }
 
-// remember notes an answer. If somebody has deleted all data of a running server, their timeline is gone, too, and still holds. A
-// primary gets it again.
-func (s *Server) remember(ctx context.Context, a *Answer) error {
+// demotions counts the calls that end a primary. They run beside a look, and never wait for it.
+type demotions struct{ begun, ended atomic.Uint64 }
+
+// begin counts a call, which lasts until end is called.
+func (d *demotions) begin() (end func()) {
+	d.begun.Add(1)
+	return func() { d.ended.Add(1) }
+}
+
+// watch returns a function that reports whether a call has run at any time since now.
+func (d *demotions) watch() func() bool {
+	ended := d.ended.Load()
+	return func() bool { return d.begun.Load() != ended }
+}
+
+// remember notes an answer. If somebody has deleted all data of a running server, their timeline is gone, too, and still holds. It
+// reports whether a primary has to get it again.
+func (s *Server) remember(a *Answer) bool {
 	s.mu.Lock()
-	last, group := s.last, s.group
+	last := s.last
 	a.Run = cmp.Or(a.Run, last.Run) // the program may tell it with status only
 	s.recall(a)
 	if a.Bare == "" && !s.hasRestarted(a) {
@@ -84,18 +108,23 @@ func (s *Server) remember(ctx context.Context, a *Answer) error {
 	}
 	s.mu.Unlock()
 	if a.Bare == "" || !a.continues(last) {
-		return nil
+		return false
 	}
 	a.Timeline, a.Bare = last.Timeline, ""
-	if !a.Primary {
-		return nil
-	}
+	return a.Primary
+}
+
+// storeTimeline stores the timeline of a primary again.
+func (s *Server) storeTimeline(ctx context.Context, t Timeline) error {
+	s.mu.Lock()
+	group := s.group
+	s.mu.Unlock()
 	s.Log.Warn("database: the data have lost their timeline, perhaps because somebody deleted all of them; it is stored again", "alias", s.Alias)
 	var w *Waits
 	if len(group.Hosts) > 0 {
 		w = s.confirming(group)
 	}
-	return s.controller.Promote(ctx, a.Timeline, w)
+	return s.controller.Promote(ctx, t, w)
 }
 
 // continues reports whether data without a timeline are those of the last answer, after somebody has deleted them. That is a write,
@@ -196,13 +225,12 @@ func (s *Server) waitsOf(a Answer) database.Group {
 
 // Halt makes the server a replica that follows nobody.
 func (s *Server) Halt(ctx context.Context) (r database.Report, err error) {
+	defer s.demotions.begin()()
 	a, err := s.controller.Halt(ctx)
 	if err != nil {
 		return r, err
 	}
-	if err := s.remember(ctx, &a); err != nil {
-		return r, err
-	}
+	s.remember(&a)
 	if a.Bare == NoData { // it has started without them; the next look shows that, and a copy begins
 		return r, errors.New("the server has no data")
 	}
@@ -356,12 +384,14 @@ func (s *Server) Prove(ctx context.Context) error {
 
 // Stop ends the primary in the planned way.
 func (s *Server) Stop(ctx context.Context) error {
+	defer s.demotions.begin()()
 	defer s.ends()
 	return s.controller.Demote(ctx, true)
 }
 
 // Kill ends the primary at once.
 func (s *Server) Kill() error {
+	defer s.demotions.begin()()
 	defer s.ends()
 	ctx, cancel := context.WithTimeout(context.Background(), killLimit)
 	defer cancel()

@@ -359,3 +359,49 @@ func TestTimeline(t *testing.T) {
 		t.Error(last)
 	}
 }
+
+// interrupted is a controller whose primary is ended in the middle of a call.
+type interrupted struct {
+	Controller
+	during string
+	end    func()
+}
+
+func (c *interrupted) interrupt(call string) {
+	if c.during == call {
+		c.during = ""
+		c.end()
+	}
+}
+
+func (c *interrupted) Status(ctx context.Context) (Answer, error) {
+	defer c.interrupt("status")
+	return c.Controller.Status(ctx)
+}
+
+func (c *interrupted) Promote(ctx context.Context, t Timeline, w *Waits) error {
+	c.interrupt("promote")
+	return c.Controller.Promote(ctx, t, w)
+}
+
+// A client has deleted the timeline, and the primary is ended while a look stores it again. The server does not stay a primary.
+func TestDeletedDataDuringDemotion(t *testing.T) {
+	for during, then := range map[string]string{"status": "", "promote": "\npromote 1:data:\ndemote now"} {
+		for _, call := range []string{"demote now", "demote planned", "halt"} {
+			f := newFake(t, 0)
+			c := &interrupted{Controller: f.controller, end: map[string]func(){
+				"demote now":     func() { ok(t, f.Kill()) },
+				"demote planned": func() { ok(t, f.Stop(t.Context())) },
+				"halt":           func() { _, err := f.Halt(t.Context()); ok(t, err) },
+			}[call]}
+			f.controller = c
+			f.prints("halt", "1:data: 20")
+			f.prints("status", "primary 1:data: 10")
+			f.look()
+			f.prints("status", "primary none 20")
+			c.during = during
+			f.look()
+			f.wantCalls(call + then)
+		}
+	}
+}
