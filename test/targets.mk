@@ -63,7 +63,7 @@ plain-tests:
 # On one CPU: otherwise the race detector crashes now and then in a bubble of testing/synctest,
 # https://go.dev/issue/78156. One CPU finds the same races.
 race-tests:
-	@nice -n 15 $(MAKE) check
+	@nice -n 15 $(MAKE) check || echo '{"Failed": ["make check"]}' >>$$TEST_RESULTS
 	@nice -n 15 $(RACETEST) -short -cpu 1 -p 2 $(UNITS)
 
 .PHONY: mutants

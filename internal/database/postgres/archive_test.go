@@ -47,7 +47,7 @@ func TestArchive(t *testing.T) {
 
 	sql("ALTER SYSTEM SET archive_mode = on")
 	sql("ALTER SYSTEM SET archive_command = 'cp %p " + archive + "/part && mv " + archive + "/part " + archive + "/%f'") // after a kill, the server archives a file again
-	if _, err := s.Halt(t.Context()); err != nil { // it was writable, so this starts it again
+	if _, err := s.Halt(t.Context()); err != nil {                                                                       // it was writable, so this starts it again
 		t.Fatal(err)
 	}
 	p, _ := s.postmaster()
