@@ -11,8 +11,8 @@ import (
 )
 
 // Enter lets the owner of a server enter a folder that the server needs, if a mode, or root, has closed it or one above it. It reports whether it changed one.
-// It follows no link: the owner could lead root to any folder. One in a folder of the owner becomes the owner's, who could replace it anyway. Of
-// others, the owner's group may enter those of root's group, but see no names.
+// It follows no link: the owner could lead root to any folder. The owner's group may enter a folder of root's group, but see no names, and only if no
+// other user can change the way there: that user could give the name to any closed folder beside it.
 func (o Owner) Enter(path string) (changed bool, err error) {
 	if o.Do(func() error { _, err := os.Stat(path + "/."); return err }) == nil {
 		return false, nil
@@ -29,7 +29,7 @@ func (o Owner) Enter(path string) (changed bool, err error) {
 		}
 		folder := os.NewFile(uintptr(fd), filepath.Join(above.Name(), name))
 		if o.Do(func() error { return unix.Fstatat(fd, ".", &unix.Stat_t{}, 0) }) != nil {
-			err = o.open(folder, above)
+			err = o.open(folder)
 			changed = changed || err == nil
 		}
 		above.Close()
@@ -40,15 +40,17 @@ func (o Owner) Enter(path string) (changed bool, err error) {
 	return changed, nil
 }
 
-func (o Owner) open(folder, above *os.File) error {
-	var outer, inner unix.Stat_t
-	if err := errors.Join(unix.Fstat(int(above.Fd()), &outer), unix.Fstat(int(folder.Fd()), &inner)); err != nil {
+func (o Owner) open(folder *os.File) error {
+	var inner unix.Stat_t
+	if err := unix.Fstat(int(folder.Fd()), &inner); err != nil {
 		return err
 	}
 	mode := os.FileMode(inner.Mode).Perm()
 	switch {
-	case int(inner.Uid) == o.UID, inner.Uid == 0 && int(outer.Uid) == o.UID:
-		return errors.Join(folder.Chown(o.UID, -1), folder.Chmod(mode|0o700))
+	case int(inner.Uid) == o.UID:
+		return o.Do(func() error { return folder.Chmod(mode | 0o700) })
+	case expectOnlyRoot(filepath.Dir(folder.Name())) != nil:
+		return fmt.Errorf("%s cannot enter %s, and another user than root can replace that folder: if it is the right one, run chown %[1]s %[2]s", o.Name, folder.Name())
 	case inner.Uid == 0 && inner.Gid == 0: // what root's group may do is not for the server
 		return errors.Join(folder.Chmod(mode&^0o070|0o010), folder.Chown(-1, o.GID))
 	case inner.Uid == 0 && int(inner.Gid) == o.GID:

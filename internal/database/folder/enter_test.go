@@ -17,13 +17,16 @@ func TestEnter(t *testing.T) {
 	}{
 		"an open folder":              {func(l linked) error { return nil }, "home/data", false, 0o755, true},
 		"the owner's":                 {func(l linked) error { return os.Chmod(l.f.Path, 0o600) }, "home/data", true, 0o700, true},
-		"root's, in one of the owner": {func(l linked) error { return errors.Join(os.Chown(l.f.Path, 0, 0), os.Chmod(l.f.Path, 0o700)) }, "home/data", true, 0o700, true},
-		"root's":                      {func(l linked) error { return os.Chmod(l.root, 0o700) }, "root", true, 0o710, false},
-		"root's, for its group":       {func(l linked) error { return os.Chmod(l.root, 0o770) }, "root", true, 0o710, false},
-		"root's above it":             {func(l linked) error { return os.Chmod(l.root, 0o700) }, "root/empty", true, 0o755, false},
-		"one of another group":        {func(l linked) error { return errors.Join(os.Chown(l.root, 0, 1), os.Chmod(l.root, 0o750)) }, "root", false, 0o750, false},
-		"one of another user":         {func(l linked) error { return errors.Join(os.Chown(l.root, 1, 0), os.Chmod(l.root, 0o700)) }, "root", false, 0o700, false},
-		"a link of the owner to one":  {func(l linked) error { return errors.Join(os.Chmod(l.root, 0o700), os.Symlink(l.root, l.home+"/link")) }, "home/link", false, 0o700, false},
+		"root's, in one of the owner": {func(l linked) error { return errors.Join(os.Chown(l.f.Path, 0, 0), os.Chmod(l.f.Path, 0o700)) }, "home/data", false, 0o700, false},
+		"root's, further below one of the owner": {func(l linked) error {
+			return errors.Join(os.Chown(l.f.Path, 0, 0), os.Mkdir(l.f.Path+"/closed", 0o700))
+		}, "home/data/closed", false, 0o700, false},
+		"root's":                     {func(l linked) error { return os.Chmod(l.root, 0o700) }, "root", true, 0o710, false},
+		"root's, for its group":      {func(l linked) error { return os.Chmod(l.root, 0o770) }, "root", true, 0o710, false},
+		"root's above it":            {func(l linked) error { return os.Chmod(l.root, 0o700) }, "root/empty", true, 0o755, false},
+		"one of another group":       {func(l linked) error { return errors.Join(os.Chown(l.root, 0, 1), os.Chmod(l.root, 0o750)) }, "root", false, 0o750, false},
+		"one of another user":        {func(l linked) error { return errors.Join(os.Chown(l.root, 1, 0), os.Chmod(l.root, 0o700)) }, "root", false, 0o700, false},
+		"a link of the owner to one": {func(l linked) error { return errors.Join(os.Chmod(l.root, 0o700), os.Symlink(l.root, l.home+"/link")) }, "home/link", false, 0o700, false},
 		"below a link of the owner to root": {func(l linked) error {
 			return errors.Join(os.Chmod(l.root+"/empty", 0o700), os.Symlink(l.root, l.home+"/link"))
 		}, "home/link/empty", false, 0o700, false},

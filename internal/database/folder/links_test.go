@@ -203,8 +203,32 @@ func TestLostAndFound(t *testing.T) {
 	if err := l.f.Owner.OpenLostAndFound(l.f.Path); err == nil || !strings.HasSuffix(err.Error(), "chown -R nobody "+found) || l.f.isOwn(found) {
 		t.Errorf("it has files: %v", err)
 	}
+	ofRoot, err := os.Open(found)
+	l.must(err)
+	defer ofRoot.Close()
 	l.must(os.Remove(found+"/#12"), l.f.Owner.OpenLostAndFound(l.f.Path))
 	if !l.f.isOwn(found) {
 		t.Error("the server cannot read it")
+	}
+	var is unix.Stat_t
+	if l.must(unix.Fstat(int(ofRoot.Fd()), &is)); is.Uid != 0 {
+		t.Error("root has given its folder away")
+	}
+}
+
+// TestPIDWithTwoNames: a backup with hard links does not hide a running server. A hard link to a file of root is not read.
+func TestPIDWithTwoNames(t *testing.T) {
+	l := newLinked(t)
+	own, other := l.f.Path+"/own.pid", l.f.Path+"/other.pid"
+	l.must(l.f.Write(own, "7"), os.Link(own, l.root+"/backup"), os.Link(l.root+"/file", other))
+	if text, err := l.f.ReadPID(other); err == nil {
+		t.Errorf("before the owner is known, root reads %q", text)
+	}
+	l.f.SetOwner(l.f.Owner)
+	if text, err := l.f.ReadPID(other); err == nil {
+		t.Errorf("root reads %q", text)
+	}
+	if _, err := l.f.ReadPID(own); err != nil {
+		t.Error(err)
 	}
 }

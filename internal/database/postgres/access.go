@@ -179,14 +179,23 @@ func (s *Server) admit(ctx context.Context, c *session) error {
 	if err := c.lockSettings(ctx); err != nil {
 		return err
 	}
+	// Rules for passwords can refuse a verifier, or a password that the role has had. So one that is right is not set again.
+	stored, err := c.row(ctx, rolesQuery)
+	if err != nil {
+		return fmt.Errorf("read the role %s: %w", role, err)
+	}
+	setPassword := ""
+	if password := passwordOf(s.Keys()[0]); len(stored) < 2 || !isStoredAs(password, stored[1]) {
+		setPassword = " PASSWORD " + quote(verifier(password, []byte(rand.Text())))
+	}
 	const forever = " CONNECTION LIMIT -1 VALID UNTIL 'infinity'"
-	_, err := c.row(ctx, `SET synchronous_commit = local;
+	_, err = c.row(ctx, `SET synchronous_commit = local;
 		DO $$ BEGIN
 			IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '`+role+`') THEN CREATE ROLE `+role+`; END IF;
 			IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '`+localRole+`') THEN CREATE ROLE `+localRole+`; END IF;
 		END $$;
 		ALTER ROLE `+localRole+` SUPERUSER LOGIN PASSWORD NULL`+forever+`;
-		ALTER ROLE `+role+` LOGIN REPLICATION PASSWORD `+quote(verifier(passwordOf(s.Keys()[0]), []byte(rand.Text())))+forever+`;
+		ALTER ROLE `+role+` LOGIN REPLICATION`+setPassword+forever+`;
 		GRANT CONNECT ON DATABASE postgres TO `+role+`;
 		GRANT EXECUTE ON FUNCTION pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
 			pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) TO `+role+`;

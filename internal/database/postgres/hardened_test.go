@@ -26,8 +26,18 @@ func TestHardened(t *testing.T) {
 	if _, err := s.Look(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Confirm(t.Context(), 1, database.Group{}); err != nil {
-		t.Fatal(err)
+	var stored [2]string
+	for i := range stored {
+		s.admitted.Store(false) // as after a start of the daemon
+		err := s.Confirm(t.Context(), 1, database.Group{})
+		row, err2 := s.SQL(t.Context(), rolesQuery)
+		if err != nil || err2 != nil {
+			t.Fatal(err, err2)
+		}
+		stored[i] = row[1]
+	}
+	if stored[0] != stored[1] {
+		t.Error("the same password is set again. If rules for passwords refuse that, the group can no longer change")
 	}
 	s.byOwnRole.Store(true) // nobody can rename the role of the present session
 	for _, statement := range []string{

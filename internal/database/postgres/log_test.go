@@ -30,6 +30,9 @@ FATAL:  configuration file "a.conf" contains errors`: `invalid value for paramet
 		`Starting postgresql@17-main.service - PostgreSQL Cluster 17-main...
 Error: invalid line 2 in /etc/postgresql/17/main/conf.d/a.conf: archive_command secret`: "invalid line 2 in /etc/postgresql/17/main/conf.d/a.conf",
 
+		// A prefix with the name of the user lets a client forge a line.
+		"[9] x\nFATAL:  could not open file \"chosen\" secret@app FATAL:  no pg_hba.conf entry": `could not open file "chosen"`,
+
 		`FATAL:  password authentication failed for user "secret"`:                          "",
 		`FATAL:  could not access file "$libdir/plugins/secret": No such file or directory`: "",
 		`[9] STATEMENT:  SELECT 'FATAL:  could not open file "secret"'`:                     "",

@@ -117,7 +117,12 @@ func (s *Server) getFile(ctx context.Context, command string, w wal, begin uint6
 	var out service.Printed
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("get %s with restore_command: %w: %s", name, err, shorten(out.String()))
+		// Other hosts and the page get the error, and the output can have a password of the archive.
+		file := strings.TrimSuffix(s.planFile(), ".disks") + ".restore_command"
+		if failed := os.WriteFile(file, []byte(out.String()), 0o600); failed != nil {
+			return fmt.Errorf("get %s with restore_command: %w; its output is lost: %w", name, err, failed)
+		}
+		return fmt.Errorf("get %s with restore_command: %w: see %s", name, err, file)
 	}
 	if err := s.files.Owner.Do(func() error { return check(path, begin, w.segment, system) }); err != nil {
 		return fmt.Errorf("restore_command has returned %w", err)
@@ -125,16 +130,6 @@ func (s *Server) getFile(ctx context.Context, command string, w wal, begin uint6
 	s.missing.unread = true
 	done := filepath.Join(s.Data, "pg_wal/archive_status", name+".done") // so that it is not archived again after a promotion
 	return errors.Join(s.files.Write(done, ""), s.files.Owner.Do(func() error { return os.Rename(path, w.file(begin)) }))
-}
-
-// shorten returns what a command has printed, for a message. Some begin with the reason of a failure and others end with it, so the middle is left out.
-func shorten(out string) string {
-	const most = 200
-	text := strings.ReplaceAll(strings.TrimSpace(out), "\n", "; ")
-	if len(text) > 2*most {
-		text = strings.ToValidUTF8(text[:most], "") + " ... " + strings.ToValidUTF8(text[len(text)-most:], "")
-	}
-	return text
 }
 
 // check returns an error if a file is not the part of the log of a database that begins at a place.

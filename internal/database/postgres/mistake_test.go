@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"murakumo/internal/database"
+	"murakumo/internal/logtest"
 )
 
 // TestRefusedLines: only a line that is certainly wrong becomes a comment.
@@ -275,13 +276,7 @@ func TestProtectedConfiguration(t *testing.T) {
 		{"a closed file", "", false, true, false},
 		{"a closed folder of root", "", true, false, true},
 		{"a closed folder of root with a closed file", "", true, true, true},
-		{"the same in a folder of the owner, as on Debian", "", true, true, true},
 	} {
-		if strings.Contains(c.name, "Debian") {
-			if err := s.files.Owner.Own(filepath.Dir(folder)); err != nil {
-				t.Fatal(err)
-			}
-		}
 		for _, statement := range []string{"ALTER SYSTEM SET wal_retrieve_retry_interval = '2s'", "SELECT pg_reload_conf()::text"} {
 			if _, err := s.SQL(t.Context(), statement); err != nil {
 				t.Fatal(err)
@@ -321,6 +316,20 @@ func TestProtectedConfiguration(t *testing.T) {
 			}
 		}
 	}
+
+	t.Log("the folder above belongs to the owner, as on Debian, who can rename any folder of root there")
+	var log logtest.Log
+	s.Log = log.Logger()
+	if err := errors.Join(s.files.Owner.Own(filepath.Dir(folder)), os.Chown(folder, 0, 0), os.Chmod(folder, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if flaw, err := s.flaw(t.Context()); !strings.Contains(flaw, folder) {
+		t.Errorf("nobody learns of it before a takeover: %q, %v", flaw, err)
+	}
+	if err := s.ExpectStart(t.Context()); err == nil {
+		t.Error("root has opened the folder")
+	}
+	log.Want(t, 1, "run chown "+s.files.Owner.Name+" "+folder)
 }
 
 // TestClosedFileAmongData: root does not give a closed file to the owner of the data, and other hosts can copy the data all the same.

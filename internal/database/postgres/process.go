@@ -11,7 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"murakumo/internal/database/folder"
 	"murakumo/internal/database/service"
 )
 
@@ -23,7 +22,7 @@ type postmaster struct {
 
 // postmaster returns the server that runs with the data folder. The file of a crashed one can name another process.
 func (s *Server) postmaster() (postmaster, bool) {
-	text, _ := folder.ReadPID(s.pidFile()) // without a server, there is none
+	text, _ := s.files.ReadPID(s.pidFile()) // without a server, there is none
 	p, ok := parsePostmaster(string(text))
 	return p, ok && s.files.Owns(p.pid)
 }
@@ -38,7 +37,7 @@ var errStuck = errors.New("PostgreSQL does not finish its shutdown")
 // isStuck reports whether the server has been shutting down for too long. It has written its state into postmaster.pid when that began.
 func (s *Server) isStuck() bool {
 	const state = 7
-	text, _ := folder.ReadPID(s.pidFile()) // it may have ended
+	text, _ := s.files.ReadPID(s.pidFile()) // it may have ended
 	lines := strings.Split(string(text), "\n")
 	info, err := os.Lstat(s.pidFile())
 	return err == nil && len(lines) > state && strings.TrimSpace(lines[state]) == "stopping" && time.Since(info.ModTime()).Abs() > stopPatience

@@ -174,7 +174,7 @@ func TestOddFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, asOwner := owner.Read(file)
-		_, asRoot := folder.ReadPID(file)
+		_, asRoot := new(folder.Folder).ReadPID(file)
 		_, found := fs.ReadFile(thisHost, inside(file))
 		if asOwner == nil || asRoot == nil || found == nil && kind != "root's file" { // locate takes only a version and a path from a file
 			t.Errorf("%s is read: %v, %v, %v", kind, asOwner, asRoot, found)
