@@ -9,8 +9,8 @@ INSIDE = $(SANDBOX) make --no-print-directory
 
 # All tests are built like the packages, so each library is compiled twice: with and without the race detector.
 # test/race.txt has the races that are not ours, and without atexit_sleep_ms each process sleeps for a second.
-# Tests start "go" themselves, so PATH begins with this one.
-TESTENV = env PATH="$$($(GO) env GOROOT)/bin:$$PATH" CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false' \
+# Tests start "go" themselves, so PATH begins with this one. With GOGC, they use more memory and a sixth less CPU time.
+TESTENV = env PATH="$$($(GO) env GOROOT)/bin:$$PATH" CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false' GOGC=400 \
 	GORACE="atexit_sleep_ms=0 suppressions='$(CURDIR)/test/race.txt'" RAPID_SEED=$(RAPID_SEED) RAPID_NOFAILFILE=true
 RAPID_SEED = $(if $(MURAKUMO_SOAK),0,1)
 

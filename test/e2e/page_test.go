@@ -55,7 +55,7 @@ func TestPage(t *testing.T) {
 	for _, h := range all {
 		wait(t, h.name+" knows what happened", settle, func() string { // two hosts are active until they have heard each other
 			past := h.mrkmctl(t, "--why", "web", "--since", "1h")
-			if wrong := lacks(past, " were both active for web,  … Can it happen again? Yes, until you know why server-0"); wrong != "" {
+			if wrong := lacks(past, " did not hear each other: both were active for  … Can it happen again? Yes, until you know why server-0"); wrong != "" {
 				return wrong + "\n" + past
 			}
 			return ""
