@@ -2,9 +2,11 @@
 package web
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -14,11 +16,16 @@ import (
 	"time"
 
 	"golang.org/x/net/netutil"
+	"golang.org/x/sync/errgroup"
 )
 
 const (
 	// maxConns protects the descriptors that DNS and hooks need.
 	maxConns = 64
+	// maxRefused is how many refused clients may take refusedPatience to send their request. Further ones get the response at once.
+	maxRefused      = 8
+	refusedPatience = time.Minute
+	maxHeader       = 16 << 10 // bytes
 	// retryAfter is the time between two attempts to open the port.
 	retryAfter = time.Second
 )
@@ -42,7 +49,10 @@ func (s *Server) Run(ctx context.Context) error {
 	for {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", s.Address.String())
 		if err == nil {
-			return s.serve(ctx, netutil.LimitListener(gate{l, s}, maxConns))
+			g := &gate{Listener: l, server: s, ctx: ctx}
+			g.refused.SetLimit(maxRefused)
+			defer g.refused.Wait()
+			return s.serve(ctx, netutil.LimitListener(g, maxConns))
 		}
 		if !logged && ctx.Err() == nil {
 			s.Log.Error("cannot serve metrics and the page; retrying", "address", s.Address, "error", err, "hint", "another program may have this port: choose another http-address")
@@ -59,10 +69,12 @@ func (s *Server) Run(ctx context.Context) error {
 // gate is a listener that returns only the connections of allowed clients, so that others do not count for maxConns.
 type gate struct {
 	net.Listener
-	server *Server
+	server  *Server
+	ctx     context.Context // ends the waiting for refused clients
+	refused errgroup.Group
 }
 
-func (g gate) Accept() (net.Conn, error) {
+func (g *gate) Accept() (net.Conn, error) {
 	for {
 		c, err := g.Listener.Accept()
 		if err != nil {
@@ -72,11 +84,24 @@ func (g gate) Accept() (net.Conn, error) {
 		if g.server.allows(from) {
 			return c, nil
 		}
-		// The buffer of a new connection has room for this, so it never waits for the client.
-		text := refusal(from) + "\n"
-		fmt.Fprintf(c, "HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n%s", len(text), text)
-		c.Close()
+		if !g.refused.TryGo(func() error { g.awaitRequest(c); refuse(c, from); return nil }) {
+			refuse(c, from)
+		}
 	}
+}
+
+// awaitRequest reads the head of a request. A client that gets the response earlier may report a broken connection instead.
+func (g *gate) awaitRequest(c net.Conn) {
+	c.SetReadDeadline(time.Now().Add(refusedPatience))
+	defer context.AfterFunc(g.ctx, func() { c.Close() })()
+	http.ReadRequest(bufio.NewReader(io.LimitReader(c, maxHeader))) // each request has the same response
+}
+
+// refuse responds and closes the connection. It never waits: the buffer of a new connection has room for the response.
+func refuse(c net.Conn, client netip.Addr) {
+	text := refusal(client) + "\n"
+	fmt.Fprintf(c, "HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n%s", len(text), text)
+	c.Close()
 }
 
 func refusal(client netip.Addr) string {
@@ -87,7 +112,7 @@ func (s *Server) serve(ctx context.Context, l net.Listener) error {
 	srv := &http.Server{
 		Handler: s.Handler(), ErrorLog: slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: time.Minute,
-		MaxHeaderBytes: 16 << 10,
+		MaxHeaderBytes: maxHeader,
 	}
 	stop := context.AfterFunc(ctx, func() { srv.Close() })
 	defer stop()

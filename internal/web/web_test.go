@@ -191,17 +191,35 @@ func TestRefusedClientsTakeNoConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
-	for range maxConns + 1 {
+	dial := func() net.Conn {
 		c, err := refused.Dial("tcp", s.Address.String())
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer c.Close()
+		t.Cleanup(func() { c.Close() })
 		c.SetDeadline(time.Now().Add(30 * time.Second))
-		text, err := io.ReadAll(c) // until the server closes the connection
-		if err != nil || !strings.HasPrefix(string(text), "HTTP/1.1 403 ") || !strings.HasSuffix(string(text), "your address, 127.0.0.2\n") {
-			t.Fatalf("a refused client got %q, %v", text, err)
+		return c
+	}
+
+	// The response follows the request: otherwise Prometheus and browsers report a broken connection.
+	c := dial()
+	if err := scrape(); err != nil { // the server has accepted c before this connection
+		t.Fatal(err)
+	}
+	for _, part := range []string{"GET /metrics HTTP/1.1\r\n", "Host: server-01\r\n\r\n"} {
+		if _, err := io.WriteString(c, part); err != nil {
+			t.Fatalf("a refused client cannot send its request: %v", err)
 		}
+	}
+	if text, err := io.ReadAll(c); err != nil || !strings.HasPrefix(string(text), "HTTP/1.1 403 ") || !strings.HasSuffix(string(text), "your address, 127.0.0.2\n") {
+		t.Fatalf("a refused client got %q, %v", text, err)
+	}
+
+	for range maxConns + maxRefused {
+		c = dial()
+	}
+	if text, err := io.ReadAll(c); err != nil || !strings.HasPrefix(string(text), "HTTP/1.1 403 ") {
+		t.Fatalf("the last of many silent clients got %q, %v", text, err)
 	}
 	if err := scrape(); err != nil {
 		t.Error(err)
