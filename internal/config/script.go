@@ -46,7 +46,7 @@ func (l *loader) script(v tree.Value, into **expr.Script) {
 		l.Problem(v.PlaceOf(offsetOf(v.Text, p.Line, p.Column)), v.Key, "%s", p.Msg)
 	}
 	if script != nil {
-		if script.HasSecrets() {
+		if script.HasPassword() {
 			l.noteSecret(v.Source)
 		}
 		for _, p := range script.Programs() {

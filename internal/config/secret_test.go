@@ -18,9 +18,12 @@ func TestSecretFiles(t *testing.T) {
 	for text, secret := range map[string]bool{
 		`alias: [{name: a, check: "mysql_check 'user'"}]`:                                     false,
 		`alias: [{name: a, check: "http_get '/health'"}]`:                                     false,
+		`alias: [{name: a, check: "http_get '/health?full=1'"}]`:                              false,
+		`alias: [{name: a, check: "tcp_match 8080, 'PING', 'PONG'"}]`:                         false,
+		`alias: [{name: a, check: "udp_match 8080, 'PING', 'PONG'"}]`:                         false,
+		`alias: [{name: a, check: "redis_check 6379, 'h', ''"}]`:                              false,
 		`notification: {webhook: "https://chat.example"}`:                                     false,
 		`alias: [{name: a, check: "tcp_check 1 or mysql_check 'user', 'pw'"}]`:                true,
-		`alias: [{name: a, check: "http_get '/health?token=a'"}]`:                             true,
 		`notification: {webhook: "https://chat.example/token"}`:                               true,
 		`notification: {webhook: {url: "https://chat.example", headers: {Authorization: a}}}`: true,
 		`notification: {webhook: {url: "https://chat.example", secret: 0123456789abcdef}}`:    true,

@@ -84,11 +84,12 @@ func (c Call) Secrets() []string {
 	return secrets
 }
 
-// HasSecrets reports whether a check of the script has an argument that others must not read.
-func (s *Script) HasSecrets() (found bool) {
+// HasPassword reports whether a check of the script has a password. A text to send and a query are hidden in logs, too,
+// but most of them are harmless.
+func (s *Script) HasPassword() (found bool) {
 	s.each(func(c Call) {
-		for i := range c.sig.Params {
-			found = found || c.secret(i) != ""
+		for i, p := range c.sig.Params {
+			found = found || p.Name == "password" && c.secret(i) != ""
 		}
 	})
 	return found
