@@ -32,8 +32,8 @@ func TestAlertsOfScrapes(t *testing.T) {
 		if host.noBackend {
 			n.proxies[0].Backends = nil // as with to: and no active record
 		}
-		// Many sites give each host labels of its own, such as its zone.
-		target := fmt.Sprintf(`job="murakumo",cluster=%q,instance="host-%d",zone="zone-%[2]d"`, host.cluster, i)
+		// Many sites give each host labels of its own, such as its zone, or scrape the hosts of one cluster with several jobs.
+		target := fmt.Sprintf(`cluster=%q,job="job-%d",instance="host-%[2]d",zone="zone-%[2]d"`, host.cluster, i)
 		for line := range strings.Lines(scrape(t, New(n, journal.New(journal.Options{})))) {
 			if !strings.HasPrefix(line, "murakumo_") {
 				continue

@@ -12,7 +12,7 @@ groups:
   - name: murakumo
     rules:
       - alert: MurakumoNoActiveNode
-        expr: max by (job, cluster, alias) (murakumo_alias_active_nodes) == 0
+        expr: max by (cluster, alias) (murakumo_alias_active_nodes) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -20,7 +20,7 @@ groups:
           description: "Run on any node: mrkmctl --why {{ $labels.alias }}"
       # The last node stays active when its service fails, so this does not follow from the alert above.
       - alert: MurakumoNoHealthyNode
-        expr: max by (job, cluster, alias) (murakumo_alias_healthy) == 0
+        expr: max by (cluster, alias) (murakumo_alias_healthy) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -28,14 +28,14 @@ groups:
           description: "Run on any node: mrkmctl --why {{ $labels.alias }}"
       # Remove aliases from it that have several masters on purpose (activity-check).
       - alert: MurakumoSeveralActiveNodes
-        expr: sum by (job, cluster, alias) (murakumo_alias_active) > 1
+        expr: sum by (cluster, alias) (murakumo_alias_active) > 1
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.alias }} is active on {{ $value }} nodes at once"
           description: "They probably cannot reach each other. Run on any node: mrkmctl --why {{ $labels.alias }}"
       - alert: MurakumoNoStandby
-        expr: max by (job, cluster, alias) (murakumo_alias_standby_nodes) == 0
+        expr: max by (cluster, alias) (murakumo_alias_standby_nodes) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -77,7 +77,7 @@ groups:
           description: "With synchronous: 0, clients can miss them. Run on any node: mrkmctl --why {{ $labels.alias }}"
       # Planned moves do not count, nor a power cut of all hosts.
       - alert: MurakumoFlapping
-        expr: max by (job, cluster, alias) (sum by (job, cluster, alias, fault) (increase(murakumo_duty_losses_total[15m]))) >= 3
+        expr: max by (cluster, alias) (sum by (cluster, alias, fault) (increase(murakumo_duty_losses_total[15m]))) >= 3
         labels: {severity: warning}
         annotations:
           summary: "the duty of {{ $labels.alias }} moves again and again"
@@ -90,7 +90,7 @@ groups:
           summary: "murakumo on {{ $labels.instance }} does not respond"
           description: "The host, its daemon or the network is down."
       - alert: MurakumoNodeLost
-        expr: max by (job, cluster, status) (murakumo_members{status="dead"}) > 0
+        expr: max by (cluster, status) (murakumo_members{status="dead"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -105,7 +105,7 @@ groups:
           summary: "{{ $labels.instance }} does not get all records of other nodes"
           description: "The network between them loses data. Run there: mrkmctl --doctor"
       - alert: MurakumoNameOfOthers
-        expr: max by (job, cluster) (murakumo_ignored_names) > 0
+        expr: max by (cluster) (murakumo_ignored_names) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -113,14 +113,14 @@ groups:
           description: "Its records are ignored. Run on any node: mrkmctl --doctor"
       # What mrkmctl -L and the page show, besides what has an alert of its own.
       - alert: MurakumoProblem
-        expr: max by (job, cluster, problem, host, alias) (murakumo_problem{severity!="info",problem=~"outside|unreachable|database|arbiter|disk-full|disk-slow|contested|no-dns"}) > 0
+        expr: max by (cluster, problem, host, alias) (murakumo_problem{severity!="info",problem=~"outside|unreachable|database|arbiter|disk-full|disk-slow|contested|no-dns"}) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.problem }}{{ with $labels.host }} on {{ . }}{{ end }}{{ with $labels.alias }}, {{ . }}{{ end }}"
           description: "To see what is wrong, and what to do, run on any node: mrkmctl --doctor"
       - alert: MurakumoForgotten
-        expr: max by (job, cluster, host, alias) (murakumo_problem{problem="held"}) > 0
+        expr: max by (cluster, host, alias) (murakumo_problem{problem="held"}) > 0
         for: 12h
         labels: {severity: warning}
         annotations:
@@ -141,7 +141,7 @@ groups:
           summary: "the DNS server {{ $labels.upstream }} does not answer {{ $labels.instance }}"
       # Earlier releases have only the second metric.
       - alert: MurakumoNoBackend
-        expr: max by (job, cluster, instance, listener) (murakumo_proxy_usable_backends or murakumo_proxy_backend_up) == 0
+        expr: max by (cluster, instance, listener) (murakumo_proxy_usable_backends or murakumo_proxy_backend_up) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
