@@ -167,14 +167,9 @@ const maxKeepalived = 4 << 20
 
 // readKeepalived translates a file with those that it includes.
 func readKeepalived(path string) (tr keepalived.Translation, err error) {
-	f, err := os.Open(path) // it may be a pipe
+	text, err := textfile.ReadStream(path, maxKeepalived)
 	if err != nil {
 		return tr, err
-	}
-	defer f.Close()
-	text, err := textfile.ReadAll(f, maxKeepalived)
-	if err != nil {
-		return tr, fmt.Errorf("read %s: %w", path, err)
 	}
 	room, excess := maxKeepalived-len(text), ""
 	name, _ := os.Hostname()

@@ -63,6 +63,9 @@ func (i install) run(std stdio) error {
 	}
 	path := filepath.Join(root, "etc/systemd/system/murakumo.service")
 	existing, _, err := textfile.Read(path, textfile.MaxSize)
+	if errors.Is(err, textfile.ErrNotRegular) { // a masked unit is a link to /dev/null
+		err = nil
+	}
 	switch {
 	case err == nil && string(existing) == unit:
 		fmt.Fprintf(std.out, "%s is already installed\n", path)

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -275,7 +276,16 @@ func TestTransport(t *testing.T) {
 	open := func(endpoint, bundle string) (*ec2.Session, error) {
 		return ec2.Open(t.Context(), ec2.Settings{AccessKey: "AKIANEW", SecretKey: "new secret", Region: "ap-northeast-1", Endpoint: endpoint, CABundle: bundle})
 	}
-	s, err := open(api.URL, bundle(t, api))
+	// A pipe, as from --ca-bundle <(…).
+	text, err := os.ReadFile(bundle(t, api))
+	r, w, pipeErr := os.Pipe()
+	if err := errors.Join(err, pipeErr); err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	w.Write(text)
+	w.Close()
+	s, err := open(api.URL, fmt.Sprintf("/dev/fd/%d", r.Fd()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -72,7 +72,7 @@ func Open(ctx context.Context, s Settings) (*Session, error) {
 		options = append(options, config.WithCredentialsProvider(static))
 	}
 	if s.CABundle != "" {
-		text, _, err := textfile.Read(s.CABundle, textfile.MaxSize)
+		text, err := textfile.ReadStream(s.CABundle, textfile.MaxSize)
 		if err != nil {
 			return nil, fmt.Errorf("--ca-bundle: %w", err)
 		}

@@ -138,7 +138,7 @@ func TestOpenErrors(t *testing.T) {
 		{"no URL", ec2.Settings{AccessKey: "K", SecretKey: "S", Region: "us-east-1", Endpoint: "ec2.internal"}, nil, "expected a URL"},
 		{"another scheme", ec2.Settings{AccessKey: "K", SecretKey: "S", Region: "us-east-1", Endpoint: "ftp://ec2.internal"}, nil, "expected https://"},
 		{"two endpoints", ec2.Settings{AccessKey: "K", SecretKey: "S", Region: "ec2.us-east-1.amazonaws.com", Endpoint: "https://e"}, nil, "use one of them"},
-		{"no bundle", ec2.Settings{AccessKey: "K", SecretKey: "S", Region: "us-east-1", CABundle: "/nowhere"}, nil, "--ca-bundle: stat /nowhere"},
+		{"no bundle", ec2.Settings{AccessKey: "K", SecretKey: "S", Region: "us-east-1", CABundle: "/nowhere"}, nil, "--ca-bundle: open /nowhere"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			clearEnvironment(t)

@@ -16,6 +16,9 @@ const MaxSize = 16 << 20
 // ErrTooLarge is in the error about a file that exceeds its limit.
 var ErrTooLarge = errors.New("larger than")
 
+// ErrNotRegular is in the error about a folder, a device or a pipe.
+var ErrNotRegular = errors.New("not a regular file")
+
 // Read returns the bytes of a regular file that has at most limit bytes. It refuses a larger file before it reads, and
 // never waits for the writer of a FIFO. info is from before the reading, so that the caller notices a later change.
 func Read(path string, limit int) (data []byte, info fs.FileInfo, err error) {
@@ -26,7 +29,7 @@ func Read(path string, limit int) (data []byte, info fs.FileInfo, err error) {
 	case err != nil:
 		return nil, nil, err
 	case !info.Mode().IsRegular():
-		return fail(errors.New("not a regular file"))
+		return fail(ErrNotRegular)
 	case info.Size() > int64(limit):
 		return fail(tooLarge(limit))
 	}
@@ -41,7 +44,21 @@ func Read(path string, limit int) (data []byte, info fs.FileInfo, err error) {
 	return data, info, nil
 }
 
-// ReadAll is [Read] for what may be a pipe.
+// ReadStream is [Read] for a path on a command line, which may be a pipe. It waits for the writer.
+func ReadStream(path string, limit int) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := ReadAll(f, limit)
+	if errors.Is(err, ErrTooLarge) {
+		return nil, &fs.PathError{Op: "read", Path: path, Err: err}
+	}
+	return data, err
+}
+
+// ReadAll is [Read] for an open file or pipe.
 func ReadAll(r io.Reader, limit int) ([]byte, error) { return readAll(r, 0, limit) }
 
 func readAll(r io.Reader, expected, limit int) ([]byte, error) {
