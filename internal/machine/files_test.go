@@ -46,6 +46,12 @@ func TestPlacesOfOthers(t *testing.T) {
 	if got := FileProblems(cfg); got != nil {
 		t.Errorf("a private folder: %q", got)
 	}
+	if err := os.Chmod(dir, 0o775); err != nil { // like /var/log of Ubuntu
+		t.Fatal(err)
+	}
+	if got := FileProblems(cfg); got != nil {
+		t.Errorf("a folder of a group: %q", got)
+	}
 	if err := os.Chmod(dir, 0o777); err != nil {
 		t.Fatal(err)
 	}
