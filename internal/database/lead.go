@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"errors"
 	"net/netip"
 	"slices"
@@ -66,8 +67,8 @@ func (t *step) lead() {
 	newest := t.Note.newest()
 	want, settled := t.wanted(), t.now.Sub(t.GroupSince) >= settleTime
 	switch {
-	case !t.Server.Up:
-		t.end(errors.New("the server has ended"), false, true)
+	case !t.Server.Up: // with a reason, it may run, and refuse the daemon
+		t.end(errors.New(cmp.Or(t.Server.Unready, "the server has ended")), false, true)
 	case !t.Server.Writable: // it has crashed, and was started as a replica, or somebody has made it read-only
 		t.end(errors.New("the server no longer accepts writes"), false, true)
 	case t.rule.Synchronous == 0 && len(t.Note.Groups) > 0:

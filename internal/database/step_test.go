@@ -393,6 +393,24 @@ func TestUnready(t *testing.T) {
 	}
 }
 
+// A server that refuses the daemon has not ended. Its reason is the cause of the takeover.
+func TestCauseOfTheEnd(t *testing.T) {
+	for unready, want := range map[string]string{"": "the server has ended", "too many clients": "too many clients"} {
+		primary := State{System: "s", Known: true, Phase: Primary, Token: 7, Note: noteOf(0, 3, 7), Unseen: maxUnseen - 1}
+		missed := Unseen{Status: Status{System: "s", Unready: unready}, Err: errors.New("no look")}
+		_, effects := Step(Rule{Self: addrOf(0)}, primary, time.Unix(1e9, 0), Situation{}, missed)
+		got := ""
+		for _, e := range effects {
+			if ended, ok := e.(Ended); ok {
+				got = ended.Err.Error()
+			}
+		}
+		if got != want {
+			t.Errorf("the primary has ended with %q, want %q", got, want)
+		}
+	}
+}
+
 func TestOlderTokensAreRefused(t *testing.T) {
 	n := newNode(t)
 	n.step(Asked{1, 7, "s"})

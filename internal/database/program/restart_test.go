@@ -130,3 +130,15 @@ func TestFacts(t *testing.T) {
 		fails(t, err, want)
 	}
 }
+
+// A primary that stays full ends. The reason has to be in the status: the takeover ends the clients, and then nothing shows it.
+func TestFullForLong(t *testing.T) {
+	f := newFake(t, 0)
+	f.prints("status", "primary 5:data: 90")
+	f.look()
+	f.prints("status", "busy too many clients")
+	f.wrote = f.wrote.Add(-crowded)
+	if s, err := f.Look(t.Context()); err == nil || s.Up || s.Unready != "too many clients" {
+		t.Errorf("got %+v, %v", s, err)
+	}
+}

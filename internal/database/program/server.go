@@ -167,6 +167,7 @@ func (s *Server) see(ctx context.Context) (Answer, error) {
 	case err == nil:
 		s.wrote = time.Time{}
 	case a.Busy == "" || since >= crowded: // it is down, or nobody knows
+		a.Unready = cmp.Or(a.Unready, a.Busy)
 	case a.Uptime != 0 && a.Uptime < since:
 		err = errRestarted
 	default:
