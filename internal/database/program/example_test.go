@@ -17,7 +17,8 @@ import (
 // mydbctl is the client of the made-up server in the manual. The server is the files beside it.
 const mydbctl = `#!/bin/sh -eu
 cd "${0%/*}"
-test "$(id -u)" != 0 && test ! -e down
+test "$(id -u)" != 0 && test ! -e down || exit 1
+test ! -e hangs || exit 124 # as timeout does
 case $1 in
 get) cat "$2" ;;
 set) printf %s "$3" >"$2" ;;
@@ -46,7 +47,7 @@ func TestExampleOfTheManual(t *testing.T) {
 	}
 	store := func(name, value string) { t.Helper(); write(filepath.Join(data, name), value, 0o666) }
 	write(data+"/mydbctl", mydbctl, 0o755)
-	write(own+"/mydb", strings.NewReplacer("/usr/bin/mydbctl", data+"/mydbctl", "=mydb", "=daemon", "systemctl", "echo >"+own+"/systemctl", "timeout 1.5", "timeout 60").Replace(script), 0o755)
+	write(own+"/mydb", strings.NewReplacer("/usr/bin/mydbctl", data+"/mydbctl", "=mydb", "=daemon", "systemctl", "echo >"+own+"/systemctl", "--foreground 3", "--foreground 60").Replace(script), 0o755)
 	for name, value := range map[string]string{"murakumo-timeline": "", "log-position": "0", "count-keys": "0", "role": "replica", "source": "", "replicas": ""} {
 		store(name, value)
 	}
@@ -80,9 +81,22 @@ func TestExampleOfTheManual(t *testing.T) {
 	if s := f.look(); s.Writable || s.Timeline != 2 {
 		t.Errorf("after demote: %+v", s)
 	}
+
+	wasKilled := func() bool {
+		args, _ := os.ReadFile(own + "/systemctl")
+		os.Remove(own + "/systemctl")
+		return strings.Contains(string(args), "KILL")
+	}
+	store("hangs", "") // a server that counts as down gets no demote, only halt
+	if _, err := f.Halt(t.Context()); err == nil || !wasKilled() {
+		t.Errorf("halt has to kill a server that hangs, and fail: %v", err)
+	}
 	store("down", "")
+	if _, err := f.Halt(t.Context()); err == nil || wasKilled() {
+		t.Errorf("halt has to leave a server alone that may be starting, and fail: %v", err)
+	}
 	ok(t, f.Kill())
-	if killed, _ := os.ReadFile(own + "/systemctl"); !strings.Contains(string(killed), "KILL") || f.look().Up {
-		t.Errorf("a server that does not respond: systemctl %s", killed)
+	if !wasKilled() || f.look().Up {
+		t.Error("demote now has not killed a server that does not respond")
 	}
 }
