@@ -31,6 +31,9 @@ func TestLinks(t *testing.T) {
 	const root = "../.."
 	documents := map[string]string{}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && path == filepath.Join(root, "bin") { // make package copies a part of the manual there
+			return fs.SkipDir
+		}
 		if err != nil || !strings.HasSuffix(path, ".md") {
 			return err
 		}
