@@ -83,22 +83,6 @@ func TestDoesNotStart(t *testing.T) {
 	}
 }
 
-// TestRestoreCommandFails: the reason is shown, wherever the command prints it.
-func TestRestoreCommandFails(t *testing.T) {
-	s := New(Options{Data: t.TempDir()})
-	s.files.Owner = folder.Owner{Name: "me", UID: os.Getuid(), GID: os.Getgid()}
-	for command, want := range map[string]string{
-		"echo ssh: no host backup >&2; echo rsync error; exit 12": "exit status 12: ssh: no host backup; rsync error",
-		"echo first; seq 1000; echo last; exit 1":                 "exit status 1: first; 1; 2; ",
-		"echo Traceback; seq 1000; echo no backup; exit 1":        "; 999; 1000; no backup",
-	} {
-		err := s.getFile(t.Context(), command, wal{segment: 16 << 20, timeline: 1}, 0, "")
-		if err == nil || !strings.Contains(err.Error(), want) || len(err.Error()) > 500 {
-			t.Errorf("%s: %v", command, err)
-		}
-	}
-}
-
 // TestSilence: nobody copies data again that the archive has.
 func TestSilence(t *testing.T) {
 	s := New(Options{Alias: "db"})

@@ -17,13 +17,13 @@ func TestOutputOfRestoreCommand(t *testing.T) {
 	if err := os.Chmod(filepath.Dir(s.Data), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	err := s.getFile(t.Context(), "echo cannot reach s3://user:secret@archive >&2; exit 3", wal{timeline: 1, segment: segment}, 0, "")
+	err := s.getFile(t.Context(), "echo cannot reach s3://user:secret@archive >&2; echo no backup; exit 3", wal{timeline: 1, segment: segment}, 0, "")
 	if err == nil || strings.Contains(err.Error(), "secret") || !strings.Contains(err.Error(), "exit status 3") {
 		t.Fatalf("the error is %v", err)
 	}
 	_, file, _ := strings.Cut(err.Error(), ": see ")
 	text, err := os.ReadFile(file)
-	if err != nil || !strings.Contains(string(text), "cannot reach") {
+	if err != nil || string(text) != "cannot reach s3://user:secret@archive\nno backup\n" {
 		t.Fatalf("the reason is lost: %q, %v", text, err)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
