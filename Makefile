@@ -50,7 +50,7 @@ install: build
 	ln -sf murakumo $(DESTDIR)$(PREFIX)/bin/murakumo-install-init-script
 	install -d $(DESTDIR)$(PREFIX)/share/murakumo
 	install -m 644 packaging/murakumo.yml packaging/hardened.conf packaging/vip.conf packaging/resolved.conf packaging/prometheus/murakumo.rules.yml packaging/grafana/murakumo.json $(DESTDIR)$(PREFIX)/share/murakumo/
-	ln -sf ../../bin/murakumo $(DESTDIR)$(PREFIX)/share/murakumo/murakumo-redis
+	install -m 755 packaging/murakumo-redis $(DESTDIR)$(PREFIX)/share/murakumo/
 	GOOS= GOARCH= $(GOBUILD) -o $(NATIVE)/ ./cmd/murakumo ./cmd/mrkmctl ./cmd/murakumo-ec2
 	GO=$(GO) packaging/reference $(NATIVE) $(BIN)/reference
 	install -m 644 $(BIN)/reference/murakumo.schema.json $(DESTDIR)$(PREFIX)/share/murakumo/

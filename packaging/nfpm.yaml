@@ -38,8 +38,7 @@ contents:
   - {src: packaging/prometheus/murakumo.rules.yml, dst: /usr/share/murakumo/murakumo.rules.yml}
   - {src: packaging/grafana/murakumo.json, dst: /usr/share/murakumo/murakumo.json}
   - {src: packaging/resolved.conf, dst: /usr/share/murakumo/resolved.conf}
-  # Configurations name it, and the daemon of an earlier release calls it until it restarts. Relative, for the archives.
-  - {type: symlink, src: ../../bin/murakumo, dst: /usr/share/murakumo/murakumo-redis}
+  - {src: packaging/murakumo-redis, dst: /usr/share/murakumo/murakumo-redis}
 
   # What the programs write about themselves.
   - {src: "${REFERENCE}/murakumo.schema.json", dst: /usr/share/murakumo/murakumo.schema.json, expand: true}

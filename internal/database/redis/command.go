@@ -11,7 +11,7 @@ import (
 )
 
 // Command is the name of the program with which earlier releases controlled Redis. Configurations still name it, and their daemons
-// call it until they restart. It is a link to the program murakumo.
+// call it until they restart. It starts the program murakumo under this name.
 const Command = "murakumo-redis"
 
 // defaultConfig is the configuration of a command that names none.

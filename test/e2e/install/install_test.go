@@ -222,6 +222,8 @@ func TestInstall(t *testing.T) {
 	emptyRoots(t, dir)
 	s.begin(uncompressed(t))
 	s.repository(s.b, dir)
+	// The daemon of an earlier release has just started its script when the upgrade replaces the file, so bash reads this one.
+	s.sh(s.b, "bash /usr/share/murakumo/murakumo-redis hello 2>&1 | grep 'unknown call \"hello\"'")
 	s.follow(s.a, "docs/daemon.md")
 	s.follow(s.a, "docs/commands.md")
 }
