@@ -55,16 +55,23 @@ results:
 .PHONY: test-parts unit-parts e2e-parts plain-tests race-tests
 test-parts: $(if $(MURAKUMO_SANDBOX),e2e-parts) unit-parts
 unit-parts: plain-tests race-tests
-e2e-parts:
+e2e-parts: compile last-release
 	@test -n '$(MURAKUMO_SANDBOX)' || { echo 'The end-to-end tests need root on Debian.' >&2; exit 1; }
 	@$(GOTEST) -parallel 10 -p 2 ./test/e2e/...
-plain-tests:
+plain-tests: compile
 	@nice -n 10 $(GOTEST) -p 3 -parallel 4 $(UNITS) ./test/mutants
 # On one CPU: otherwise the race detector crashes now and then in a bubble of testing/synctest,
 # https://go.dev/issue/78156. One CPU finds the same races.
-race-tests:
+race-tests: compile
 	@nice -n 15 $(MAKE) check || echo '{"Failed": ["make check"]}' >>$$TEST_RESULTS
 	@nice -n 15 $(RACETEST) -short -cpu 1 -p 2 $(UNITS)
+
+# First and once. With an empty cache, each test that builds a program would compile the same at the same time.
+.PHONY: compile last-release
+compile:
+	@$(TESTENV) go build ./...
+last-release: compile
+	@$(TESTENV) internal/compat/download compile
 
 .PHONY: mutants
 mutants: toolchain
