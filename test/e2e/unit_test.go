@@ -94,6 +94,7 @@ func TestUnit(t *testing.T) {
 		if status := s.run(t, "cat", "/proc/"+s.pid(t)+"/status"); !strings.Contains(status, "CapEff:\t0000000000003400\n") || !strings.Contains(status, "CapBnd:\t0000000000003400\n") {
 			t.Errorf("other capabilities:\n%s", status)
 		}
+		s.run(t, "cat", "/proc/"+s.pid(t)+"/root/proc/sys/kernel/random/boot_id") // the daemon needs /proc/sys
 		s.wait(t, "the virtual IP is up", func() string { return contains(s.run(t, "ip", "-brief", "address"), " 10.0.0.100/") })
 		s.run(t, "systemctl", "restart", "murakumo")
 		s.wait(t, "active", func() string { return want(s.duty(t), "active") })

@@ -67,6 +67,9 @@ func TestAnsible(t *testing.T) {
 	for _, h := range []*container.Host{a, b} {
 		s.wait(h, "other programs find the service by its name", "getent hosts db.corp.example | grep -w 10.0.0.100")
 	}
+	if out := s.sh(a, "stat -c %a /etc/murakumo.d/cluster.yml"); strings.TrimSpace(out) != "600" {
+		t.Errorf("the settings may have passwords, and have the mode %s", out)
+	}
 	if out := play(); strings.Count(out, "changed=0 ") != 2 {
 		t.Error("the second run changed something")
 	}
