@@ -32,7 +32,7 @@ LINKS = murakumo-show-ip-address murakumo-show-ec2-tags murakumo-show-ec2-instan
 
 # Programs of others that the packages and the tests need.
 # They are in the cache, like all that the tests download.
-CACHE ?= $(if $(filter 0,$(shell id -u)),/var/cache,$(or $(XDG_CACHE_HOME),$(HOME)/.cache))/murakumo-e2e
+override CACHE := $(if $(filter 0,$(shell id -u)),/var/cache,$(or $(XDG_CACHE_HOME),$(HOME)/.cache))/murakumo-e2e
 TOOLS ?= $(CACHE)/tools
 MOCK  = $(TOOLS)/ec2-metadata-mock-v1.13.0
 NFPM  = $(TOOLS)/nfpm-v2.45.2
@@ -147,4 +147,4 @@ clean:
 
 .PHONY: clean-cache
 clean-cache:
-	rm -rf --one-file-system $(CACHE)
+	rm -rf --one-file-system '$(CACHE)'

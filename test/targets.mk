@@ -3,7 +3,7 @@
 # A target runs in the sandbox, which ends when this make does, even after kill -9. That needs root, apt and the right to
 # make namespaces, which most containers lack. Otherwise it runs what needs no sandbox.
 ifeq ($(shell test $$(id -u)$(MURAKUMO_SANDBOX) = 0 && command -v apt-get >/dev/null && unshare -mn true 2>/dev/null && echo yes),yes)
-SANDBOX = exec setpriv --pdeathsig TERM env GO='$(GO)' MURAKUMO_TEST_CACHE='$(CACHE)' test/sandbox/run
+SANDBOX = exec setpriv --pdeathsig TERM env GO='$(GO)' test/sandbox/run
 endif
 INSIDE = $(SANDBOX) make --no-print-directory
 
@@ -94,7 +94,7 @@ MYSQL     ?= 8.0 8.4 9
 soak: toolchain
 	@test -n "$(SANDBOX)" || { echo 'make soak needs root on Debian.' >&2; exit 1; }
 	@GO='$(GO)' internal/compat/download
-	@MURAKUMO_TEST_CACHE='$(CACHE)' test/sandbox/conda $(POSTGRES:%=postgresql=%) $(MYSQL:%=mysql-server=%)
+	@test/sandbox/conda $(POSTGRES:%=postgresql=%) $(MYSQL:%=mysql-server=%)
 	@export MORE_PACKAGES=lintian; $(SANDBOX) env MURAKUMO_SOAK=true make --no-print-directory results PARTS=soak-parts \
 	  $(foreach name,CALM CUTS FAULTS CLUSTERS RUNS HISTORIES FUZZTIME POSTGRES MYSQL,$(name)='$($(name))')
 soak-parts:

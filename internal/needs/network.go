@@ -2,6 +2,7 @@ package needs
 
 import (
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 )
@@ -14,11 +15,15 @@ func OwnNetwork(t testing.TB) (inside bool) {
 		return true
 	}
 	Root(t)
-	cmd := Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=4m") // below the limit of Command: it shows where a test hangs
+	cmd := Command(os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$", "-test.timeout=4m") // below the limit of Command: it shows where a test hangs
 	cmd.Env = append(os.Environ(), marker+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+	out, err := cmd.CombinedOutput()
+	if err != nil || strings.Contains(string(out), LimitReached) {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	if before, _, skipped := strings.Cut(string(out), "--- SKIP"); skipped {
+		t.Skip(strings.TrimSpace(before)) // its last line is the reason
 	}
 	return false
 }

@@ -48,6 +48,9 @@ func runTests(results string) (result, error) {
 	if len(end.Failed) == 0 && err != nil {
 		end.Failed = []string{fmt.Sprintf("%s: %v", cmd, err)} // its reason is above
 	}
+	if len(end.Failed)+end.Passed+len(end.LeftOut)+end.ForSoak+end.ForSandbox == 0 {
+		end.Failed = []string{fmt.Sprintf("%s: no test has run", cmd)}
+	}
 	if results != "" {
 		return end, end.appendTo(results)
 	}

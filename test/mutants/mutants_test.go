@@ -80,8 +80,36 @@ func breakAll(t *testing.T, mutants map[string]Mutant) (broken map[string]string
 	return broken, ids
 }
 
-// TestStale finds mutants whose place is no longer in the code.
-func TestStale(t *testing.T) { breakAll(t, load(t)) }
+// TestStale finds mutants whose place is no longer in the code, or whose test is gone.
+func TestStale(t *testing.T) {
+	mutants := load(t)
+	breakAll(t, mutants)
+	tests := map[string][]string{}
+	for name, m := range mutants {
+		if tests[m.Test] == nil {
+			tests[m.Test] = testsIn(t, m.Test)
+		}
+		top, _, _ := strings.Cut(m.Run, "/")
+		if pattern, err := regexp.Compile(top); err != nil || !slices.ContainsFunc(tests[m.Test], pattern.MatchString) {
+			t.Errorf("stale: %s: %s has no test %s", name, m.Test, m.Run)
+		}
+	}
+}
+
+// testsIn returns the names of the tests in a folder.
+func testsIn(t *testing.T, dir string) (names []string) {
+	files, _ := filepath.Glob(filepath.Join(root, dir, "*_test.go")) // the pattern is valid
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, found := range regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)`).FindAllSubmatch(text, -1) {
+			names = append(names, string(found[1]))
+		}
+	}
+	return names
+}
 
 func TestMutants(t *testing.T) {
 	if testing.Short() {

@@ -49,6 +49,8 @@ mount --make-rprivate /
 mount -t overlay overlay -o redirect_dir=on,lowerdir=` + Root + `,upperdir=/mnt/upper,workdir=/mnt/work /mnt/root
 cd /mnt/root
 mount -t proc proc proc
+for folder in proc/sys/net proc/sys; do mount --rbind $folder $folder; done
+mount -o remount,bind,ro proc/sys # all but the network's settings are those of the machine
 mount -t sysfs -o ro sysfs sys
 mount -t cgroup2 cgroup2 sys/fs/cgroup
 mount -t tmpfs -o mode=755 tmpfs dev
