@@ -58,13 +58,14 @@ unit-parts: plain-tests race-tests
 e2e-parts: compile last-release
 	@test -n '$(MURAKUMO_SANDBOX)' || { echo 'The end-to-end tests need root on Debian.' >&2; exit 1; }
 	@$(GOTEST) -parallel 10 -p 2 ./test/e2e/...
+# The databases take longest, so they begin first.
 plain-tests: compile
-	@nice -n 10 $(GOTEST) -p 3 -parallel 4 $(UNITS) ./test/mutants
+	@nice -n 10 $(GOTEST) -p 4 -parallel 4 ./internal/database/... $(UNITS) ./test/mutants
 # On one CPU: otherwise the race detector crashes now and then in a bubble of testing/synctest,
 # https://go.dev/issue/78156. One CPU finds the same races.
 race-tests: compile
 	@nice -n 15 $(MAKE) check || echo '{"Failed": ["make check"]}' >>$$TEST_RESULTS
-	@nice -n 15 $(RACETEST) -short -cpu 1 -p 2 $(UNITS)
+	@nice -n 15 $(RACETEST) -short -cpu 1 -p 4 $(UNITS)
 
 # First and once. With an empty cache, each test that builds a program would compile the same at the same time.
 .PHONY: compile last-release

@@ -352,6 +352,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	}
 
 	t.Log("a replica leaves out rows: it confirms nothing, also when the setting is gone, until its data are copied again")
+	c.Hosts[0].Must("DROP EVENT test.tick") // a replica whose last transaction was left out would not follow after its restart
 	last := c.Hosts[2].Server.(testServer)
 	filter := filepath.Join(last.Folder, "conf.d", "filter.cnf")
 	if err := os.WriteFile(filter, []byte("[mysqld]\nreplicate_ignore_table = test.ticks\n"), 0o644); err != nil {

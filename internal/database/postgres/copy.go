@@ -92,33 +92,33 @@ func (s *Server) receive(ctx context.Context, from database.Source) error {
 	return errors.Join(s.closeFolder(), s.files.End(repairing), s.files.End(rewinding), s.noteCopy(ctx), s.prepare(""))
 }
 
-// noteArchived notes which files of the log in a new copy the primary has archived. pg_basebackup does not note the last one, and the replica only does so if
-// it streams that file, too. It waits for the archive, or that could lack a file when the primary dies.
+// noteArchived waits until the primary has archived the WAL files of a new copy, and notes that. Otherwise the archive could lack a file when the
+// primary dies. pg_basebackup notes each file that it has received to its end, without waiting, and may leave out the last one.
 func (s *Server) noteArchived(ctx context.Context, from database.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, repairPatience)
 	defer cancel()
 	files, _ := filepath.Glob(filepath.Join(s.Data, "pg_wal", strings.Repeat("[0-9A-F]", 24))) // the pattern is valid
+	p, err := s.dial(ctx, from)
+	if err != nil {
+		return err
+	}
+	defer p.close()
+	exists := func(file string) string { return "(pg_stat_file(" + quote(file) + ", true)).size IS NOT NULL" }
 	for _, file := range files {
 		name := filepath.Base(file)
-		done := "pg_wal/archive_status/" + name + ".done"
-		if folder.Exists(filepath.Join(s.Data, done)) {
-			continue
-		}
-		p, err := s.dial(ctx, from)
-		if err != nil {
-			return err
-		}
 		row, err := p.values(ctx, 1, "SELECT ("+quote(name)+` COLLATE "C" >= pg_walfile_name(pg_current_wal_insert_lsn()))::text`)
 		if err != nil || row[0] == "true" { // the replica will stream it from its beginning
-			p.close()
 			return err
 		}
-		err = p.until(ctx, "the primary has archived "+name, "SELECT (current_setting('archive_mode') = 'off' OR (pg_stat_file("+quote(done)+", true)).size IS NOT NULL)::text")
-		p.close()
-		if err == nil {
-			err = s.files.Write(filepath.Join(s.Data, done), "")
+		status := "pg_wal/archive_status/" + name
+		archived := exists(status + ".done")
+		if folder.Exists(filepath.Join(s.Data, status+".done")) { // the primary may have removed such an older file, with its note
+			archived = "NOT " + exists(status+".ready")
 		}
-		if err != nil {
+		if err := p.until(ctx, "the primary has archived "+name, "SELECT (current_setting('archive_mode') = 'off' OR "+archived+")::text"); err != nil {
+			return err
+		}
+		if err := s.files.Write(filepath.Join(s.Data, status+".done"), ""); err != nil {
 			return err
 		}
 	}

@@ -80,7 +80,7 @@ func TestArchivedCopy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A new primary begins another file of its log. During the copy, pg_basebackup itself would note the one before as archived.
+	// A new primary begins another file of its log. That must be over before this test asks for the present one.
 	c.Hosts[0].Stop()
 	first.background.Wait()
 	if _, err := s.Copy(t.Context(), from); err != nil {
