@@ -79,7 +79,7 @@ mutants: toolchain
 	@$(SANDBOX) env MURAKUMO_SOAK=true make --no-print-directory results PARTS=all-mutants
 .PHONY: all-mutants
 all-mutants:
-	@$(GOTEST) ./test/mutants
+	@$(GOTEST) -parallel 12 ./test/mutants
 
 # Everything, with random seeds, under the race detector, and in sizes that take hours.
 CALM      ?= 5m
@@ -103,7 +103,7 @@ soak-parts:
 	has() { test -e $(CACHE)/$$1.complete || ! echo "{\"LeftOut\": [\"$$1 (needs micromamba)\"]}" >>$$TEST_RESULTS; }; \
 	try $(TESTENV) GOARCH=arm64 go build ./...; \
 	try $(RACETEST) -cpu 1 -p 2 $(UNITS); \
-	try $(GOTEST) ./test/mutants; \
+	try $(GOTEST) -parallel 12 ./test/mutants; \
 	try $(GOTEST) -parallel 4 -p 1 ./test/e2e/...; \
 	try $(RACETEST) ./test/e2e -run 'TestFailover|TestNight'; \
 	try $(GOTEST) ./test/e2e -run TestNoFalseFailover -calm $(CALM); \
