@@ -92,6 +92,9 @@ func TestInterruptedRepair(t *testing.T) {
 		t.Fatalf("a repair ends with: %v", err)
 	}
 	server.home.programs = programs
+	if _, err := server.stopped(t.Context(), from); err != errMixed {
+		t.Fatalf("the next attempt starts the server with what pg_rewind has left: %v", err)
+	}
 	c.Mend()
 	first.Start()
 	c.Settled(1)
@@ -106,11 +109,11 @@ func TestInterruptedRepair(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = server.files.During(repairing, func() error { return errors.New("it has failed") })
-	files, _ := filepath.Glob(server.Data + "/pg_wal/0000*[0-9A-F]") // the pattern is valid
-	for _, f := range files {
-		if err := os.Remove(f); err != nil {
-			t.Fatal(err)
-		}
+	if err := server.files.Write(server.Data+"/backup_label", "START WAL LOCA"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := server.stopped(t.Context(), from); !errors.Is(err, errMixed) {
+		t.Fatalf("the repair would be repeated for ever: %v", err)
 	}
 	first.Start()
 	c.Settled(1)
@@ -183,5 +186,8 @@ func TestShortPromotion(t *testing.T) {
 	c.Expect(1, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
 	if what := <-c.Discarded; what[:2] != "1 " {
 		t.Errorf("discarded: %s", what)
+	}
+	if aside, _ := filepath.Glob(server.Data + ".before-*"); len(aside) > 0 { // the pattern is valid
+		t.Errorf("the host was not repaired, but got a copy: %v", aside)
 	}
 }
