@@ -30,11 +30,13 @@ check: format $(STATICCHECK)
 	@$(TESTENV) go vet ./...
 	@$(TESTENV) STATICCHECK_CACHE="$$($(GO) env GOCACHE)/staticcheck" $(STATICCHECK) ./...
 
-# Only the packages that a change concerns run again.
+# Go runs only those tests again that a change concerns. vet sees the folders with changes since the last commit: for
+# all that import them, it would add a third to the time.
+CHANGED = $(wildcard $(sort $(dir $(shell git ls-files --modified --others --exclude-standard '*.go'; git diff --cached --name-only '*.go'))))
 .PHONY: quick
 quick: format
-	@$(TESTENV) go vet ./...
-	@$(TESTENV) go run ./test/gotest -vet=off -short -p 6 -timeout 5m $(UNITS)
+	@$(if $(CHANGED),$(TESTENV) go vet $(CHANGED:%=./%))
+	@$(TESTENV) go run ./test/gotest -vet=off -short -p 8 -timeout 5m $(UNITS)
 
 .PHONY: deps
 deps: toolchain
