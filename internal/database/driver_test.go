@@ -71,13 +71,13 @@ func (s *stubborn) Fetch(ctx context.Context, _ Report, from Source) (Report, er
 	return s.call(ctx, "Fetch", func(st *Status) { st.History = from.History })
 }
 
-func (s *stubborn) Promote(ctx context.Context, timeline uint64, _ Group) error {
-	_, err := s.call(ctx, "Promote", func(st *Status) { st.Writable, st.Timeline = true, timeline })
+func (s *stubborn) Promote(ctx context.Context, timeline uint64, g Group) error {
+	_, err := s.call(ctx, "Promote", func(st *Status) { st.Writable, st.Timeline, st.Waits = true, timeline, g })
 	return err
 }
 
-func (s *stubborn) Confirm(ctx context.Context, _ uint64, _ Group) error {
-	_, err := s.call(ctx, "Confirm", func(*Status) {})
+func (s *stubborn) Confirm(ctx context.Context, _ uint64, g Group) error {
+	_, err := s.call(ctx, "Confirm", func(st *Status) { st.Waits = g })
 	return err
 }
 
