@@ -102,7 +102,7 @@ func (t *step) read(ev Done) {
 	case !t.Halted && (t.isComplete() || t.Rebuild && !s.Empty && !s.Broken && !s.Restored && t.isOurs() && n.counts(t.rule.Self) && !t.rule.Strict):
 		if s.Up && s.Source == n.Host && s.Promotion == n.Timeline {
 			unknown := "the log of the server has the reason. If the primary has deleted its own log, " + t.rebuild()
-			t.wait(fmt.Sprintf("receives nothing from %s: %s", n.Host, cmp.Or(s.Silence, unknown)))
+			t.wait(fmt.Sprintf("receives nothing from %s: %s", n.Host, cmp.Or(s.Silence, s.Unready, unknown)))
 		}
 		t.halt() // its position must not change while it is compared
 	default:

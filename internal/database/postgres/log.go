@@ -78,7 +78,8 @@ var (
 	refusal = known(`Error: (invalid line \d+ in [\w./@+-]+|[\w./@+-]+ is not accessible or does not exist|Port conflict|Config owner \S+ and data owner \S+ do not match)`)
 	// streamError finds why the receiver of a replica has ended, and streamReason what the system or the primary has said about that.
 	streamError = known(`could not (connect to the primary server|(receive data from|send data to) WAL stream|start WAL streaming)`,
-		`database system identifier differs between the primary and standby`, `highest timeline \d+ of the primary is behind recovery timeline \d+`)
+		`database system identifier differs between the primary and standby`, `highest timeline \d+ of the primary is behind recovery timeline \d+`,
+		`could not (create|fsync|open|write to) file FILEREASON`)
 	streamReason = regexp.MustCompile(`requested WAL segment [0-9A-F]{24} ` + deleted + `|Connection (refused|timed out)|timeout expired|No route to host|Network is unreachable|` +
 		`server closed the connection unexpectedly|password authentication failed|no pg_hba\.conf entry|pg_hba\.conf rejects|exceeds "?max_wal_senders"?|too many clients|` +
 		`the database system is (starting up|shutting down)`).FindString
