@@ -18,12 +18,11 @@ func (s *Server) Touch(ctx context.Context) error {
 	}
 	ended := make(chan error, 1)
 	go func() { // ends when the disk answers
-		defer s.touching.Unlock()
 		files := []string{filepath.Join(s.Data, "murakumo.touch")}
 		if log := s.logElsewhere(); log != "" {
 			files = append(files, log+".touch")
 		}
-		ended <- s.home.owner.Do(func() error {
+		err := s.home.owner.Do(func() error {
 			for _, f := range files {
 				if err := touch(f); err != nil {
 					return err
@@ -31,6 +30,8 @@ func (s *Server) Touch(ctx context.Context) error {
 			}
 			return nil
 		})
+		s.touching.Unlock() // before the caller has the result, and can call again
+		ended <- err
 	}()
 	select {
 	case err := <-ended:
