@@ -32,27 +32,30 @@ func TestConfirmations(t *testing.T) {
 	t.Log("a replica has received transactions, and the primary did not hear of it")
 	two.Must("STOP REPLICA IO_THREAD", "SET GLOBAL rpl_semi_sync_replica_enabled = 0", "START REPLICA IO_THREAD")
 	var clients sync.WaitGroup
+	patient, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
 	for i := range 4 {
 		clients.Go(func() {
-			if confirmed := one.Insert(i, 1); len(confirmed) > 0 {
-				t.Errorf("%v was confirmed by nobody", confirmed)
+			if _, err := one.Server.SQL(patient, fmt.Sprintf("INSERT INTO test.numbers VALUES (%d)", i)); err == nil {
+				t.Errorf("%d was confirmed by nobody", i)
 			}
 		})
 	}
-	if err := needs.Poll(func() error { // a server that does not describe itself counts as dead
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
+	if err := needs.Poll(func() error {
 		waiting, err := one.SQL("SELECT count(*) FROM information_schema.processlist WHERE info LIKE 'INSERT%'")
 		if err != nil || waiting != "4" {
 			return fmt.Errorf("%s clients wait: %v", waiting, err)
 		}
-		if s, err := one.Server.Look(ctx); err != nil || !s.Up {
-			t.Errorf("while commits wait, the server looks like %+v, %v", s, err)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if s, err := one.Server.Look(ctx); err != nil || !s.Up { // a server that does not describe itself counts as dead
+			return fmt.Errorf("while commits wait, the server looks like %+v, %v", s, err)
 		}
 		return nil
 	}); err != nil {
 		t.Error(err)
 	}
+	giveUp()
 	clients.Wait()
 	two.Must("STOP REPLICA IO_THREAD", "SET GLOBAL rpl_semi_sync_replica_enabled = 1", "START REPLICA IO_THREAD")
 	n := 100
@@ -576,7 +579,9 @@ func TestAlone(t *testing.T) {
 	}); err != nil {
 		t.Fatalf("its daemon cannot log in when the earlier key is gone: %v", err)
 	}
+	s.noting.Lock() // the renewal has ended, and cannot give back what is revoked next
 	s.Keys = func() []string { return []string{"last"} }
+	s.noting.Unlock()
 
 	t.Log("somebody has taken the privileges of the daemon on a replica")
 	root := administrator()
@@ -592,12 +597,7 @@ func TestAlone(t *testing.T) {
 		if err != nil || !strings.Contains(flaw, "murakumo_local lacks privileges") {
 			t.Errorf("with %s, the host counts as ready: %q, %v", rest, flaw, err)
 		}
-		if _, err := s.Halt(t.Context()); err == nil { // the daemon was still changing the account for the other key, and gave it all privileges
-			if flaw, err := s.flaw(t.Context()); err != nil || flaw != "" {
-				t.Errorf("a host that takes over is not ready: %s, %v", flaw, err)
-			}
-			continue
-		} else if !strings.Contains(err.Error(), "run there: SET") {
+		if _, err := s.Halt(t.Context()); err == nil || !strings.Contains(err.Error(), "run there: SET") {
 			t.Errorf("a takeover fails, and nobody knows what to do: %v", err)
 		}
 		root.follow(t, flaw)
