@@ -52,22 +52,25 @@ results:
 	@export TEST_RESULTS=$$(mktemp); trap 'rm -f $$TEST_RESULTS' EXIT; \
 	  $(MAKE) -k -j3 $(PARTS); status=$$?; echo; $(TESTENV) go run ./test/gotest summary && exit $$status
 
-# Three parts run side by side. The end-to-end tests wait most of the time, and measure it. So they come first, and the
-# others get the CPU time that they leave.
-.PHONY: test-parts unit-parts e2e-parts plain-tests race-tests
-test-parts: $(if $(MURAKUMO_SANDBOX),e2e-parts) unit-parts
-unit-parts: plain-tests race-tests
+# Two lanes. Servers and daemons have time limits, so they are never at a disadvantage: first those of the end-to-end
+# tests, then the others. What only computes gets the CPU time that they leave.
+.PHONY: test-parts unit-parts e2e-parts servers plain-tests computing
+COMPUTING = $(addprefix ./internal/,database sim arbiter) ./test/architecture ./test/mutants
+test-parts: servers computing
+servers: compile
+	@$(MAKE) -k -j1 $(if $(MURAKUMO_SANDBOX),e2e-parts) plain-tests
+unit-parts: plain-tests computing
 e2e-parts: compile last-release
 	@test -n '$(MURAKUMO_SANDBOX)' || { echo 'The end-to-end tests need root on Debian.' >&2; exit 1; }
 	@$(GOTEST) -parallel 10 -p 2 ./test/e2e/...
 # The databases take longest, so they begin first.
 plain-tests: compile
-	@nice -n 10 $(GOTEST) -p 4 -parallel 4 ./internal/database/... $(UNITS) ./test/mutants
-# On one CPU: otherwise the race detector crashes now and then in a bubble of testing/synctest,
+	@$(GOTEST) -p 5 -parallel 4 $(filter-out $(COMPUTING:./%=murakumo/%),$(shell $(GO) list ./internal/database/... ./... | grep -v /test/e2e))
+# The race detector runs on one CPU: otherwise it crashes now and then in a bubble of testing/synctest,
 # https://go.dev/issue/78156. One CPU finds the same races.
-race-tests: compile
-	@nice -n 15 $(MAKE) check || echo '{"Failed": ["make check"]}' >>$$TEST_RESULTS
-	@nice -n 15 $(RACETEST) -short -cpu 1 -p 4 $(UNITS)
+computing: compile
+	@nice -n 5 $(MAKE) check || echo '{"Failed": ["make check"]}' >>$$TEST_RESULTS
+	@status=0; nice -n 5 $(GOTEST) -p 2 $(COMPUTING) || status=1; nice -n 5 $(RACETEST) -short -cpu 1 -p 4 $(UNITS) && exit $$status
 
 # First and once. With an empty cache, each test that builds a program would compile the same at the same time.
 .PHONY: compile last-release
