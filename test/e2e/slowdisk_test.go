@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -167,8 +166,5 @@ func (h *slowHost) damage(t *testing.T, fault string) (repair func()) {
 		}
 		return contains(string(text), "attached")
 	})
-	return func() {
-		strace.cmd.Process.Signal(syscall.SIGINT) // it detaches
-		<-strace.done
-	}
+	return strace.kill // the kernel detaches it. After another signal, strace can wait for ever for a thread that it delays
 }
