@@ -131,7 +131,9 @@ func (r *report) handle(e event) {
 		} else if elapsed >= slow {
 			fmt.Fprintf(r.out, "      %s %s  %v\n", name, e.Test, elapsed)
 		}
-		delete(r.output, key)
+		if _, stacks, found := strings.Cut("\n"+r.text(key), "\npanic: "); found { // go test gives those of a timeout to the test that passed last
+			fmt.Fprint(r.out, "panic: ", stacks)
+		}
 	}
 }
 
