@@ -205,6 +205,7 @@ func TestClones(t *testing.T) {
 	parallel(t)
 	l, all := vipLab(t, 2, "web", "dns: active", "")
 	first, later := all[0], all[1]
+	l.intruder = true // both have the virtual IP for a moment, and the first one can notice that
 	run(t, "ip", "-n", later.ns, "addr", "del", later.addr+"/24", "dev", "eth0")
 	run(t, "ip", "-n", later.ns, "addr", "add", first.addr+"/24", "dev", "eth0")
 	later.edit(t, "host: "+later.addr, "host: "+first.addr)

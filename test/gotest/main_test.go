@@ -97,3 +97,15 @@ func TestNothingIsSilent(t *testing.T) {
 		}
 	}
 }
+
+func TestStacksOfTimeout(t *testing.T) {
+	var out strings.Builder
+	newReport(&out, nil, false).read(strings.NewReader(`{"Action":"output","Package":"p","Test":"TestLast","Output":"--- PASS: TestLast\n"}
+{"Action":"output","Package":"p","Test":"TestLast","Output":"panic: test timed out\n"}
+{"Action":"output","Package":"p","Test":"TestLast","Output":"goroutine 7\n"}
+{"Action":"pass","Package":"p","Test":"TestLast"}
+`))
+	if got, want := out.String(), "panic: test timed out\ngoroutine 7\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
