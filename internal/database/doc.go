@@ -25,7 +25,7 @@
 //  2. It does not start to receive again by itself, also after a restart.
 //  3. A takeover needs reports from so many hosts of each group that at least one of them has every confirmed transaction.
 //     The last primary has them all, if its daemon has run since then: it has seen that nothing of its log was lost.
-//  4. What the new primary lacks, it fetches from the host with the highest position.
+//  4. The new primary contains every transaction of the last one that a report has. It fetches what it lacks.
 //  5. No timeline number is used twice.
 //  6. The new holder of the lease owns the note before it asks for reports.
 //  7. A new group is in the note before a commit waits for it.
@@ -33,22 +33,23 @@
 //  9. Replicas follow only the primary of the note.
 //  10. A host never obeys a token that is lower than an earlier one.
 //  11. Each server starts as a replica.
-//  12. A host without a complete copy reports nothing. Data that are older than its last copy are not one.
+//  12. Data count only with proof, also on the own host: they are from a known promotion, and have not gone back. See [Judge].
 //  13. The timeline counts before the place in it.
 //  14. Before a host follows, it reads the newest note, not an older one.
 //  15. Histories are compared before a server connects: it would confirm commits that it does not have.
 //  16. Only replicas that were told to follow this promotion confirm commits.
 //  17. A host is repaired, or its data are replaced, only when no group counts on it, or when commits wait for that (strict).
 //  18. A host that reports its position ends a takeover of its own.
-//  19. If the note may be older than the last one, a takeover needs all data hosts. The note names them.
+//  19. If the note may be older than the last one, a takeover needs all data hosts. The note and the marks name them.
 //  20. No server starts again as a primary by itself: clients would see what no replica has.
 //  21. No log is deleted unless it ends where this host reported.
 //  22. A restored backup neither counts nor is changed until an operator has chosen or replaced it.
+//  23. No repair removes what its host knows to be confirmed, unless that was given up. This holds also if another rule fails. See [Mark].
 //
 // Nothing is remembered that can be asked: a look returns what the server does, and an error means that the order may have been
 // carried out, or will be. So only a server that has confirmed a group counts as one that waits for it, until a look shows something else.
 //
-// A replica that would fail to take over says so while all works, see [Status.Unready]. Others go first, but it is never refused the last chance.
+// A replica that would fail to take over says so while all works, see [Status.Unready]. Others go first, but if its data count, it is never refused the last chance.
 //
 // A replica whose settings leave out rows confirms nothing until it has another copy, see [Status.Partial].
 //

@@ -22,10 +22,12 @@ type Notes interface {
 
 // Peers are the daemons of the other data hosts.
 type Peers interface {
-	Halt(ctx context.Context, h netip.Addr, token uint64, system string) (Report, error)
+	Halt(ctx context.Context, a Ask) (Report, error)
 	Find(ctx context.Context, h netip.Addr) (Source, error)
 	// Summon tells one of them that there is a new primary.
 	Summon(ctx context.Context, h netip.Addr)
+	// Tell tells the primary how far this replica is, and returns what is confirmed.
+	Tell(ctx context.Context, h netip.Addr, own History) (confirmed History, err error)
 }
 
 // Options are what a Driver needs.
@@ -43,8 +45,11 @@ type Options struct {
 	Changed func(State)
 	// Discarded reports that transactions were removed from this host, because the primary lacks them.
 	Discarded func(what string)
-	// System is that of the database when this host saw its note last.
+	// Warned reports that confirmed transactions may have been lost. It may be nil and must not block.
+	Warned func(why string)
+	// System is that of the database when this host saw its note last, and Mark what it has stored.
 	System string
+	Mark   Mark
 	Log    *slog.Logger
 }
 
@@ -78,7 +83,7 @@ type Driver struct {
 // NewDriver returns a driver; Run starts it.
 func NewDriver(o Options) *Driver {
 	o.Rule.Alias = o.Name
-	return &Driver{Options: o, wakeUp: wake.New(), done: make(chan struct{}), judged: make(chan struct{}), requests: map[uint64]chan Report{}, state: State{System: o.System}}
+	return &Driver{Options: o, wakeUp: wake.New(), done: make(chan struct{}), judged: make(chan struct{}), requests: map[uint64]chan Report{}, state: State{System: o.System, Mark: o.Mark}}
 }
 
 func (d *Driver) post(ev Event) {
@@ -103,6 +108,15 @@ func (d *Driver) Summon() { d.post(Summoned{}) }
 // Rebuild makes this host copy the data of the primary.
 func (d *Driver) Rebuild() { d.post(Rebuild{}) }
 
+// Choose makes the restored data of this host those of the database.
+func (d *Driver) Choose() { d.post(Chosen{}) }
+
+// Told notes how far a replica is, and returns what this host knows to be confirmed.
+func (d *Driver) Told(ev Told) History {
+	d.post(ev)
+	return d.State().Mark.Confirmed
+}
+
 // State returns the present state.
 func (d *Driver) State() State {
 	d.mu.Lock()
@@ -114,7 +128,7 @@ func (d *Driver) State() State {
 func (d *Driver) Judged() <-chan struct{} { return d.judged }
 
 // Halt answers the daemon that holds the lease: this host stops receiving and reports its position.
-func (d *Driver) Halt(ctx context.Context, token uint64, system string) (Report, error) {
+func (d *Driver) Halt(ctx context.Context, a Ask) (Report, error) {
 	answer := make(chan Report, 1)
 	d.mu.Lock()
 	d.last++
@@ -126,7 +140,7 @@ func (d *Driver) Halt(ctx context.Context, token uint64, system string) (Report,
 		defer d.mu.Unlock()
 		delete(d.requests, request)
 	}()
-	d.post(Asked{request, token, system})
+	d.post(Asked{request, a.Token, a.System, a.Lineage})
 	select {
 	case r := <-answer:
 		return r, nil
@@ -139,9 +153,12 @@ func (d *Driver) Halt(ctx context.Context, token uint64, system string) (Report,
 
 // Source returns the server of this host as another one would follow it.
 func (d *Driver) Source(ctx context.Context) (Source, error) {
+	state := d.State()
 	s, err := d.Server.Look(ctx)
 	from := Source{Host: d.Rule.Self, Report: s.Report(), Writable: s.Up && s.Writable}
 	from.Empty = from.Empty || s.Stranger // other hosts have no account there
+	from.Loss = state.Mark.Lineage.Loss
+	from.Writable = from.Writable && state.Token != 0 && s.Contains(state.Mark.Confirmed) // otherwise the next look explains it
 	return from, err
 }
 
@@ -149,7 +166,7 @@ func (d *Driver) Source(ctx context.Context) (Source, error) {
 func (d *Driver) Run(ctx context.Context) error {
 	defer close(d.done)
 	ctx, cancel := context.WithCancel(ctx)
-	e := &executor{Driver: d, ctx: ctx, asking: map[Ask]bool{}}
+	e := &executor{Driver: d, ctx: ctx, asking: map[asking]bool{}}
 	defer e.running.Wait()
 	defer cancel()
 	e.running.Go(func() { d.watch(ctx) })

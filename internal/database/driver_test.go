@@ -139,7 +139,7 @@ func (w *world) lend() Take {
 	return Take{Token: w.token, Note: w.note}
 }
 
-func (w *world) Halt(context.Context, netip.Addr, uint64, string) (Report, error) {
+func (w *world) Halt(context.Context, Ask) (Report, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return Report{History: w.other, System: "s"}, nil
@@ -168,6 +168,10 @@ func (w *world) newest() uint64 {
 }
 
 func (w *world) Summon(context.Context, netip.Addr) {}
+
+func (w *world) Tell(_ context.Context, _ netip.Addr, own History) (History, error) {
+	return History{}, nil
+}
 
 // TestCallsThatHang: whatever call of the server hangs once, the driver gets on. A copy may take as long as it wants, until there
 // is another primary.
@@ -199,7 +203,7 @@ func TestCallsThatHang(t *testing.T) {
 				server := &stubborn{t: t, hangs: c.hangs, status: c.own}
 				ended := make(chan error, 100)
 				d := NewDriver(Options{
-					Name: "db", Rule: Rule{Self: addrOf(0), Synchronous: 1}, Server: server, Notes: w, Peers: w, System: "s", Log: slog.New(slog.DiscardHandler),
+					Name: "db", Rule: Rule{Self: addrOf(0), Synchronous: 1}, Server: server, Notes: w, Peers: w, System: "s", Mark: Mark{System: "s"}, Log: slog.New(slog.DiscardHandler),
 					Situation: func() Situation { return Situation{Hosts: []Peer{{addrOf(1), true}}, Newest: w.newest()} },
 					Ended:     func(err error, _ bool) { ended <- err },
 				})
@@ -258,7 +262,7 @@ func newPrimary(t *testing.T, server func(s *stubborn) Server) (*Driver, <-chan 
 	ended := make(chan error, 9)
 	d := NewDriver(Options{
 		Name: "db", Rule: Rule{Self: addrOf(0), Synchronous: 1}, Server: server(&stubborn{t: t, status: Status{History: w.other, System: "s", Up: true}}),
-		Notes: w, Peers: w, System: "s", Log: slog.New(slog.DiscardHandler),
+		Notes: w, Peers: w, System: "s", Mark: Mark{System: "s"}, Log: slog.New(slog.DiscardHandler),
 		Situation: func() Situation { return Situation{Hosts: []Peer{{addrOf(1), true}}} }, Ended: func(err error, _ bool) { ended <- err },
 	})
 	ctx, stop := context.WithCancel(t.Context())

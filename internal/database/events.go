@@ -31,6 +31,8 @@ type (
 	Asked struct {
 		Request, Token uint64
 		System         string // of the database that the asking host has
+		// Lineage is that of the asking host. A server can have received a promotion that its daemon has not heard of, and that the arbiter has lost.
+		Lineage Lineage
 	}
 	// Reported is the answer of another host to Ask.
 	Reported struct {
@@ -50,6 +52,14 @@ type (
 		Version uint64
 		Source  Source // of Find
 	}
+	// Told reports how far a replica is, and Heard what its primary knows to be confirmed.
+	Told struct {
+		Host netip.Addr
+		History
+	}
+	Heard struct{ History }
+	// Chosen reports that an operator has made the restored data of this host those of the database.
+	Chosen struct{}
 	// Rebuild tells this host to copy the data of the primary, for an operator. The old ones are kept aside.
 	Rebuild struct{}
 )
@@ -61,15 +71,23 @@ type Effect any
 type (
 	// Ask asks another host to halt, and to report its position.
 	Ask struct {
-		Host   netip.Addr
-		Token  uint64
-		System string
+		Host    netip.Addr
+		Token   uint64
+		System  string
+		Lineage Lineage
 	}
 	// Reply answers a request of another host.
 	Reply struct {
 		Request uint64
 		Report
 	}
+	// Tell tells the primary how far this replica is. It can end with Heard.
+	Tell struct {
+		Host netip.Addr
+		History
+	}
+	// Warn reports that confirmed transactions may have been lost, as the server is known to do.
+	Warn struct{ Why string }
 	// Summon tells the other hosts that there is a new primary.
 	Summon struct{}
 	// Kill ends the server at once.

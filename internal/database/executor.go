@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"net/netip"
 	"sync"
 	"time"
 )
@@ -20,7 +21,13 @@ type executor struct {
 
 	looking bool
 	looked  time.Time // when the last look began
-	asking  map[Ask]bool
+	asking  map[asking]bool
+}
+
+// asking is a request for a position that is under way.
+type asking struct {
+	host  netip.Addr
+	token uint64
 }
 
 // calls are those of one kind.
@@ -54,7 +61,6 @@ type (
 		err                error
 	}
 	askEnded struct {
-		ask Ask
 		Reported
 		err error
 	}
@@ -80,7 +86,7 @@ func (e *executor) receive(ev Event) (Event, bool) {
 	case Done:
 		e.look() // the server may have ended, or receive data
 	case askEnded:
-		delete(e.asking, ev.ask)
+		delete(e.asking, asking{ev.Host, ev.Token})
 		return ev.Reported, ev.err == nil
 	}
 	return ev, true
@@ -193,6 +199,18 @@ func (e *executor) carryOut(effects []Effect) {
 					e.Peers.Summon(ctx, h.Host)
 				})
 			}
+		case Tell:
+			e.running.Go(func() {
+				ctx, cancel := context.WithTimeout(e.ctx, askTimeout)
+				defer cancel()
+				if confirmed, err := e.Peers.Tell(ctx, x.Host, x.History); err == nil { // the next look repeats it
+					e.post(Heard{confirmed})
+				}
+			})
+		case Warn:
+			if e.Warned != nil {
+				e.Warned(x.Why)
+			}
 		case Kill:
 			e.kill()
 		case Touch:
@@ -242,14 +260,15 @@ func (e *executor) carryOut(effects []Effect) {
 
 // askPosition asks another host to halt, unless an earlier request is still under way.
 func (e *executor) askPosition(a Ask) {
-	if e.asking[a] {
+	key := asking{a.Host, a.Token}
+	if e.asking[key] {
 		return
 	}
-	e.asking[a] = true
+	e.asking[key] = true
 	e.running.Go(func() {
 		ctx, cancel := context.WithTimeout(e.ctx, askTimeout)
 		defer cancel()
-		r, err := e.Peers.Halt(ctx, a.Host, a.Token, a.System)
-		e.post(askEnded{a, Reported{Host: a.Host, Token: a.Token, Report: r}, err})
+		r, err := e.Peers.Halt(ctx, a)
+		e.post(askEnded{Reported{Host: a.Host, Token: a.Token, Report: r}, err})
 	})
 }

@@ -25,7 +25,7 @@ func (t *step) follow() {
 	t.Retry = t.now.Add(lookEvery)
 	s := &t.Server
 	switch {
-	case !t.isComplete(), t.System == "", s.System != t.System, t.isStranger():
+	case !t.hasData(), t.System == "", s.System != t.System, t.isStranger():
 		t.do(Read{t.await(Reading)})
 	case s.Writable && t.now.Sub(t.Started) < graceTime: // it may get the lease again
 	case s.Writable:
@@ -33,7 +33,7 @@ func (t *step) follow() {
 		t.halt()
 	case !s.Up:
 		t.halt()
-	case s.Streams && s.Source == t.Seen.Host && s.Promotion == t.Seen.Timeline && t.at.Newest <= t.SeenAt:
+	case s.Streams && s.Source == t.Seen.Host && s.Promotion == t.Seen.Timeline && t.at.Newest <= t.SeenAt && !t.wantsGoal():
 		t.Why = ""
 	default:
 		t.do(Read{t.await(Reading)})
@@ -85,21 +85,24 @@ func (t *step) read(ev Done) {
 		return
 	}
 	t.System = n.System
-	s := t.Server
+	t.learn(n)
+	s, j := t.Server, t.judge()
 	switch {
-	case t.isComplete() && s.System != "" && s.System != n.System:
-		t.Phase, t.Why = Out, "it has the data of another database"
-	case s.Restored && !t.Rebuild && !t.isOnDuty(n): // rule 22
-		t.Phase, t.Why = Out, "its data are a restored backup, and mrkmctl --adopt "+t.rule.Alias+" would make them those of all hosts"
+	case j.Backup && !t.isOnDuty(n): // rule 22
+		t.Phase, t.Why = Out, j.Why+", and mrkmctl --adopt "+t.rule.Alias+" would make them those of all hosts"
+	case j.Verdict == Foreign && s.System != "" && s.System != n.System:
+		t.Phase, t.Why = Out, j.Why
 	case t.isStrangerTo(n) && s.Streams: // it followed before an operator chose the data, and hears of that in a moment
 	case t.isStrangerTo(n):
-		t.Phase, t.Why = Out, "its data were not copied from this database. They have the same identifier, as those of hosts made from one image"
+		t.Phase, t.Why = Out, j.Why
 	case s.Writable && !t.Rebuild: // the next look ends it, unless this host gets the lease again
 	case n.Token != ev.Token || n.Host == t.rule.Self: // rule 9; or a host is still taking over
 		t.wait("waits for a primary")
 	case s.Streams && s.Source == n.Host && s.Promotion == n.Timeline && !t.Rebuild:
-		t.Seen, t.SeenAt, t.Why = n, ev.Version, ""
-	case !t.Halted && (t.isComplete() || t.Rebuild && !s.Empty && !s.Broken && !s.Restored && t.isOurs() && n.counts(t.rule.Self) && !t.rule.Strict):
+		if t.Seen, t.SeenAt, t.Why = n, ev.Version, ""; t.wantsGoal() {
+			t.find(Measuring)
+		}
+	case !t.Halted && (t.hasData() || t.Rebuild && !s.Empty && !s.Broken && !s.Restored && t.isOurs() && n.counts(t.rule.Self) && !t.rule.Strict):
 		if s.Up && s.Source == n.Host && s.Promotion == n.Timeline {
 			unknown := "the log of the server has the reason. If the primary has deleted its own log, " + t.rebuild()
 			t.wait(fmt.Sprintf("receives nothing from %s: %s", n.Host, cmp.Or(s.Silence, s.Unready, unknown)))
@@ -107,8 +110,25 @@ func (t *step) read(ev Done) {
 		t.halt() // its position must not change while it is compared
 	default:
 		t.Seen, t.SeenAt = n, ev.Version
-		t.do(Find{t.await(Finding), n.Host})
+		t.find(Finding)
 	}
+}
+
+// find asks the primary how far it is. That is at least as far as this host was before its server started.
+func (t *step) find(task Task) {
+	t.Goal, t.GoalRun = History{}, t.Server.Run
+	t.do(Find{t.await(task), t.Seen.Host})
+}
+
+// measured notes what the primary has, and reports whether the source is that primary. A restored backup can have its timeline, too.
+func (t *step) measured(ev Done) bool {
+	from := ev.Source
+	if ev.Err != nil || !from.Writable || from.Empty || from.Timeline != t.Seen.Timeline || from.System != t.System {
+		return false
+	}
+	t.accept(from.History)
+	t.Goal, t.Mark.Lineage.Loss = from.History, max(t.Mark.Lineage.Loss, from.Loss)
+	return true
 }
 
 // found compares the histories (rule 15) and follows.
@@ -117,16 +137,18 @@ func (t *step) found(ev Done) {
 	switch {
 	case ev.Err != nil:
 		t.Why = fmt.Sprintf("%s does not answer: %v", t.Seen.Host, ev.Err)
-	case !from.Writable || from.Empty || from.Timeline != t.Seen.Timeline || from.System != t.System: // a restored backup can have that timeline, too
+	case !t.measured(ev):
 		t.Why = fmt.Sprintf("waits until %s accepts writes", t.Seen.Host)
 	case (t.Rebuild && t.Halted || t.Server.Empty && t.isOurs()) && t.Seen.counts(t.rule.Self) && !t.rule.Strict: // rule 17
 		t.Why = "waits with the copy until no group counts on the present data"
 	case t.Rebuild || t.Server.Empty:
 		t.Server.Empty, t.Halted, t.Why, t.Began = true, false, t.CopyError, t.now
 		t.do(Copy{t.await(Copying), from})
-	case !t.Server.Broken && !t.Mixed && t.Data.ContinuedBy(from.History):
+	case !t.Server.Broken && !t.Mixed && t.Data.ContinuedBy(from.History) && t.Data.isKin(from.History):
 		t.Fence, t.Halted = max(t.Fence, t.Seen.Token), false
 		t.do(Follow{t.await(Joining), t.Data, from})
+	case !t.Server.Broken && t.protects(from.History): // rule 23
+		t.keep(t.Seen.Host)
 	case !t.Server.Broken && t.Seen.counts(t.rule.Self) && !t.rule.Strict: // rule 17
 		t.Why = fmt.Sprintf("has transactions that %s lacks, and waits until no group counts on it", t.Seen.Host)
 	default:
@@ -178,10 +200,17 @@ func (t *step) reconsider() {
 	switch {
 	case t.Task != None:
 	case t.Server.Empty:
-		t.Phase, t.Why, t.Repairs = Replica, "", 0
+		t.Phase, t.Why, t.Keeps, t.Repairs = Replica, "", false, 0
+	case t.Keeps:
+		if t.at.Newest > t.SeenAt { // the primary can be another one
+			t.Phase, t.Keeps = Replica, false
+		}
 	case t.Repairs > 0 && !t.now.Before(t.Retry):
 		t.Phase, t.Repairs = Replica, maxRepairs-1
-	case t.Repairs == 0 && t.isOurs() && !t.Server.Stranger && !t.Server.Restored:
+	case t.Repairs == 0 && t.judge().Verdict != Foreign:
 		t.Phase, t.Why = Replica, ""
+	case t.Repairs == 0 && t.judge().Backup && !t.Server.Restored && !t.now.Before(t.Retry): // a newer note may know the promotion
+		t.Retry = t.now.Add(lookEvery)
+		t.do(Read{t.await(Learning)})
 	}
 }

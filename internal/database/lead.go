@@ -12,7 +12,7 @@ import (
 
 // becomePrimary begins the time as primary. The commits of its server wait for a group.
 func (t *step) becomePrimary(g Group) {
-	t.Phase, t.Why, t.Halted, t.Mixed, t.Proven, t.Silent = Primary, "", false, false, false, nil
+	t.Phase, t.Why, t.Halted, t.Mixed, t.Proven, t.Silent, t.Followers = Primary, "", false, false, false, nil, nil
 	t.Group, t.GroupSince, t.Retry = g, t.now, t.now
 	t.Seen, t.Leaves, t.Led = Note{}, time.Time{}, t.Server.Position // Seen is about an earlier primary
 	t.disk = disk{Touching: t.Touching, TouchedAt: t.now}
@@ -83,7 +83,7 @@ func (t *step) lead() {
 		t.do(Prove{t.await(Proving)})
 	case len(t.Note.Groups) > 1 && settled:
 		t.do(Prove{t.await(Settling)})
-	case !slices.Equal(t.dataHosts(), t.Note.Data):
+	case !slices.Equal(t.dataHosts(), t.Note.Data), t.Mark.Lineage.Loss > t.Note.lineage().Loss, t.Shown.Timeline == t.Note.Timeline && !t.Note.Lineage.has(t.Shown):
 		t.write(t.Note)
 	}
 }

@@ -13,14 +13,14 @@ func TestMissing(t *testing.T) {
 	rule := Rule{Self: self, Synchronous: 1}
 	now := time.Unix(1e9, 0)
 	at := Situation{Hosts: []Peer{{Host: alone}, {Host: other}}}
-	var s State
+	s, data := State{Mark: Mark{System: "7"}}, Report{History: History{Position: Position{3, 10}}, System: "7"}
 	step := func(ev Event) {
 		t.Helper()
 		var effects []Effect
 		s, effects = Step(rule, s, now, at, ev)
 		for _, e := range effects {
 			if h, ok := e.(Halt); ok {
-				s, _ = Step(rule, s, now, at, Done{Number: h.Number, Report: Report{System: "7"}})
+				s, _ = Step(rule, s, now, at, Done{Number: h.Number, Report: data})
 			}
 		}
 	}
@@ -38,7 +38,7 @@ func TestMissing(t *testing.T) {
 		t.Errorf("after the attempt: phase %v, missing %v", s.Phase, s.Missing)
 	}
 	step(Take{Token: 6, Note: Note{System: "7", Host: alone, Timeline: 3, Token: 4, Groups: []Group{{Hosts: []netip.Addr{alone}}}}})
-	step(Reported{Host: alone, Token: 6, Report: Report{System: "7"}})
+	step(Reported{Host: alone, Token: 6, Report: data})
 	now = now.Add(courtesy)
 	step(nil)
 	if s.Missing != nil {

@@ -68,6 +68,8 @@ type model struct {
 	roles
 	disks   bool // some are missing for a while
 	images  bool // new hosts have the data of an image
+	hides   bool // servers do not recognise a restored backup
+	made    []Promotion
 	failure string
 	log     func(string, ...any)
 	ids     uint16
@@ -128,7 +130,8 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 		}
 		h.member, h.up, h.source, h.named, h.replayed = true, true, 0, 1, 1
 		h.wal.add(1, 0)
-		h.step.System = "s"
+		h.mark = Mark{System: "s"}
+		h.step.System, h.step.Mark = "s", h.mark
 		for j := range first {
 			h.met[j] = true
 		}
@@ -142,7 +145,15 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 	if first > synchronous+1 && synchronous > 0 && m.chance(4) {
 		m.leaveBehind(first - 1)
 	}
-	if seed >= withImages {
+	if m.hides = seed >= withMarks; m.hides { // otherwise an earlier release has written the note
+		m.made = []Promotion{{Timeline: 1}, a.wal.history(a.wal.n).promotion()}
+		m.note.Lineage = Lineage{}.with(m.made[0]).with(m.made[1])
+	}
+	if m.hides {
+		if m.chance(3) {
+			m.castRoles()
+		}
+	} else if seed >= withImages {
 		m.images = true
 	} else if seed >= withDisks {
 		m.disks = true
@@ -212,6 +223,8 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 		switch i, what := m.r.IntN(n), m.r.IntN(12); {
 		case m.cast && m.chance(150):
 			m.leaveOut(i)
+		case m.hides && m.chance(40):
+			m.setBack(i)
 		case m.disks && m.chance(60):
 			m.moveDisk(i)
 		case m.chance(often) && len(m.kinds) > 0:
@@ -281,7 +294,7 @@ func (m *model) settled() bool {
 		if i == m.holder || !h.member {
 			continue
 		}
-		if !h.up || h.primary || h.empty || h.broken || int(h.source) != m.holder || h.named != p.wal.timeline() || h.wal.n != p.wal.n {
+		if !h.up || h.primary || h.empty || h.broken || h.lacks || int(h.source) != m.holder || h.named != p.wal.timeline() || h.wal.n != p.wal.n {
 			return false
 		}
 		if !slices.Equal(h.wal.e[:p.wal.n], p.wal.e[:p.wal.n]) {
@@ -353,7 +366,7 @@ func TestModel(t *testing.T) {
 			t.Fatalf("%s; to see it: go test ./internal/database -run TestSeed -v -seed %d", what, seed)
 		}
 	}
-	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withDisks, n / 4}, {withImages, n / 4}} {
+	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withDisks, n / 4}, {withImages, n / 4}, {withMarks, n / 2}} {
 		if seed, what := play(t, uint64(kind.from)+skipped, uint64(kind.n), ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database -run TestSeed -v -seed %d", what, seed)
 		}
@@ -380,8 +393,8 @@ type flaw string
 // that kind in Step, too.
 // The number is that of the history.
 var flaws = map[flaw]uint64{
-	followsAgain: 21306, oldHolderWrites: 1415, startsAsPrimary: 189, readsOldNote: 12881,
-	countsEarlier: 8590003292, unnamedConfirm: 4647, restartsInPlace: 326, cutsLog: 948, losesMarker: 56797, countsRestored: 9626,
+	followsAgain: 21306, oldHolderWrites: 1415, startsAsPrimary: 189, readsOldNote: 29489,
+	countsEarlier: 8590003292, unnamedConfirm: 4647, restartsInPlace: 326, cutsLog: 948, losesMarker: 56797,
 }
 
 const (
@@ -392,7 +405,6 @@ const (
 	unnamedConfirm  flaw = "rule 16: replicas that follow another promotion confirm commits"
 	restartsInPlace flaw = "rule 20: a primary starts again in place, and clients see what no replica has"
 	cutsLog         flaw = "rule 21: a server that was restarted deletes what it has not applied yet"
-	countsRestored  flaw = "rule 22: data that a server has received from a restored one count"
 	losesMarker     flaw = "rule 12: a host forgets that its copy or repair was not completed"
 	countsEarlier   flaw = "rule 12: earlier data count again when their disk is back"
 )

@@ -30,7 +30,12 @@ func (m *model) advance(i int, ev Event) {
 	if err := next.check(); err != nil {
 		m.fail("host %d after %T: %v", i, ev, err)
 	}
-	h.step = next
+	if h.step = next; !m.hides {
+		h.mark = next.Mark
+	}
+	if next.Keeps {
+		m.fail("host %d has confirmed transactions that the primary lacks", i)
+	}
 	if m.log != nil && (before != next.Phase || len(effects) > 0) {
 		m.logf("%d: %T%+v: phase %d, why %q, effects %T%+v", i, ev, ev, next.Phase, next.Why, effects, effects)
 	}
@@ -52,6 +57,11 @@ func (m *model) advance(i int, ev Event) {
 				}
 			}
 			h.takes, h.gives = false, false
+		case Warn:
+		case Tell:
+			if m.hides {
+				h.errands = append(h.errands, e)
+			}
 		case Ask, Reply, Summon, Read, Write, Find, Touch:
 			h.errands = append(h.errands, e)
 		default:
@@ -72,14 +82,20 @@ func (m *model) acceptLoss(at *Situation, missing []netip.Addr) {
 			at.Lost = append(at.Lost, addrOf(j))
 		}
 	}
-	if m.rule.Strict || m.ids%2 == 0 { // with Lost, commits wait for none although the rule is strict
-		at.AcceptLoss = !slices.ContainsFunc(missing, func(h netip.Addr) bool { return !slices.Contains(at.Lost, h) })
+	isUnproved := func(h netip.Addr) bool { // its daemon was killed before it had stored its mark
+		j := m.hosts[hostOf(h)].step.Judgement
+		return j.Verdict == Incomplete && j.Usable && m.hosts[hostOf(h)].step.Halted
+	}
+	if m.rule.Strict || m.ids%2 == 0 || slices.ContainsFunc(missing, isUnproved) { // with Lost, commits wait for none although the rule is strict
+		at.AcceptLoss = !slices.ContainsFunc(missing, func(h netip.Addr) bool { return !slices.Contains(at.Lost, h) && !isUnproved(h) })
 		at.Lost = nil
 	}
 }
 
 // isGone reports whether a host no longer has the data that it had.
-func (h simHost) isGone() bool { return !h.member || h.empty || h.restored || h.stranger }
+func (h simHost) isGone() bool {
+	return !h.member || h.empty || h.restored || h.stranger || h.lacks || h.wal.n < h.had
+}
 
 // interrupt ends the call of a server, which may have been carried out or not.
 func (m *model) interrupt(i int) {
@@ -122,9 +138,14 @@ func (m *model) errand(i int) {
 	}
 	switch e := e.(type) {
 	case Ask:
-		tell(hostOf(e.Host), Asked{Request: e.Token<<8 | uint64(i), Token: e.Token, System: e.System})
+		tell(hostOf(e.Host), Asked{Request: e.Token<<8 | uint64(i), Token: e.Token, System: e.System, Lineage: e.Lineage})
 	case Reply:
 		tell(int(e.Request&0xff), Reported{Host: addrOf(i), Token: e.Request >> 8, Report: e.Report})
+	case Tell:
+		if p := &m.hosts[hostOf(e.Host)]; m.linked(i, hostOf(e.Host)) && p.state == running {
+			tell(hostOf(e.Host), Told{addrOf(i), e.History})
+			tell(i, Heard{p.step.Mark.Confirmed})
+		}
 	case Summon:
 		for j := range m.n {
 			tell(j, Summoned{})
@@ -167,8 +188,8 @@ func (m *model) errand(i int) {
 			return
 		}
 		there := m.report(j)
-		there.Empty = p.empty || p.broken || p.restored
-		h.inbox = append(h.inbox, Done{Number: e.Number, Source: Source{Host: e.Host, Report: there, Writable: p.up && p.primary}})
+		there.Empty = p.empty || p.broken || p.restored && !m.hides
+		h.inbox = append(h.inbox, Done{Number: e.Number, Source: Source{Host: e.Host, Report: there, Writable: p.up && p.primary && p.step.Token != 0}})
 	}
 }
 
@@ -179,6 +200,9 @@ func (m *model) daemon(i int) {
 		return
 	}
 	m.gossip(i, m.r.IntN(m.n))
+	if m.hides && m.chance(4) {
+		h.mark = h.step.Mark
+	}
 	if h.lease != 0 && h.lease != m.lease && (m.calm || m.chance(3)) {
 		h.lease, h.takes, h.gives = 0, false, false
 		h.inbox = slices.DeleteFunc(h.inbox, func(e Event) bool { _, take := e.(Take); return take })
@@ -198,7 +222,7 @@ func (m *model) daemon(i int) {
 		m.advance(i, Looked{m.status(i)})
 	case what == 5:
 		m.advance(i, nil)
-		if m.calm && h.step.Phase == Out && m.holder != nobody && m.hosts[m.holder].step.Proven && m.hosts[m.holder].step.Phase == Primary {
+		if m.calm && (h.step.Phase == Out || h.lacks && !h.step.Rebuild) && m.holder != nobody && m.hosts[m.holder].step.Proven && m.hosts[m.holder].step.Phase == Primary {
 			m.advance(i, Rebuild{})
 		}
 	}

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"reflect"
 	"slices"
 	"time"
 )
@@ -113,7 +114,7 @@ func (m *model) crash(i int) {
 	if h.call != nil && m.chance(2) {
 		m.carryOut(i)
 	}
-	h.state, h.step, h.call, h.errands, h.inbox, h.met = dead, State{System: "s"}, nil, nil, nil, [maxHosts]bool{}
+	h.state, h.step, h.call, h.errands, h.inbox, h.met = dead, State{System: "s", Mark: h.mark}, nil, nil, nil, [maxHosts]bool{}
 	h.lease, h.takes, h.gives = 0, false, false
 	m.logf("%d: the daemon crashes, the server runs: %v", i, h.up)
 }
@@ -130,7 +131,7 @@ func (m *model) losePower(i int) {
 // isNeeded reports whether a host may have the last copy of confirmed transactions. The groups are made for the loss of no more
 // than Need hosts.
 func (m *model) isNeeded(i int) bool {
-	if m.doubt || m.unable != nobody || m.rule.Synchronous == 0 {
+	if m.doubt || m.note.System == "" || m.unable != nobody || m.rule.Synchronous == 0 {
 		return true
 	}
 	for j := range m.n {
@@ -141,7 +142,7 @@ func (m *model) isNeeded(i int) bool {
 	for _, g := range m.note.Groups {
 		lost := 0
 		for j := range m.n {
-			if h := &m.hosts[j]; g.has(addrOf(j)) && (j == i || !h.member || h.empty || h.earlier || h.restored || h.stranger || m.rule.Strict && !h.isComplete()) { // see rule 17
+			if h := &m.hosts[j]; g.has(addrOf(j)) && (j == i || !h.member || h.empty || h.earlier || h.restored || h.stranger || h.lacks || h.wal.n < h.had || m.rule.Strict && !h.isComplete()) { // see rule 17
 				lost++
 			}
 		}
@@ -155,7 +156,7 @@ func (m *model) isNeeded(i int) bool {
 // isComplete reports whether a host has usable data, and nothing is about to replace them.
 func (h *simHost) isComplete() bool {
 	_, repair := h.call.(Repair)
-	return h.member && !h.empty && !h.restored && !h.stranger && !h.broken && !repair
+	return h.member && !h.empty && !h.restored && !h.stranger && !h.lacks && h.wal.n >= h.had && !h.broken && !repair
 }
 
 func (m *model) loseDisk(i int) {
@@ -173,7 +174,24 @@ func (m *model) loseDisk(i int) {
 	h.empty, h.restored, h.wal = false, true, m.truth
 	h.wal.n = min(1+int(m.ids)%7, m.truth.n)
 	h.wal.add(h.wal.timeline()+1+m.ids%2, 5000+m.ids)
+	if m.hides && (h.wal.n > m.truth.n || slices.Contains(m.made, h.wal.history(h.wal.n).promotion())) { // no position tells it from a real promotion
+		h.empty, h.restored, h.wal = true, false, wal{}
+	}
 	m.logf("%d has a restored backup", i)
+}
+
+// withMarks is added to the seeds of histories in which no server recognises bad data. Marks are stored late, and have what is confirmed.
+const withMarks = 4 << 32
+
+// setBack starts a host with a snapshot of its data. No server can tell that. The mark is up to date: a few seconds more are a limit of the promise.
+func (m *model) setBack(i int) {
+	h := &m.hosts[i]
+	if !h.isComplete() || h.earlier || h.wal.n < 2 || h.mark.Confirmed.Position != h.wal.history(h.wal.n).Position || h.call != nil || m.isNeeded(i) {
+		return
+	}
+	m.losePower(i)
+	h.had, h.wal.n = h.wal.n, 1+m.r.IntN(h.wal.n-1)
+	m.logf("%d is set back to %d", i, h.wal.n)
 }
 
 // withDisks is added to the seeds of histories in which disks are missing for a while.
@@ -239,16 +257,34 @@ func (m *model) forget(i int) {
 	}
 }
 
+// missesHosts reports whether a data host has not stored the present data hosts yet.
+func (m *model) missesHosts(h simHost) bool {
+	for j, o := range m.hosts[:m.n] {
+		if h.member && o.member && !(slices.Contains(h.mark.Hosts, addrOf(j)) && slices.Contains(h.step.Mark.Hosts, addrOf(j))) {
+			return true
+		}
+	}
+	return false
+}
+
 // recoverArbiter is what an operator does when most voters have lost their disks: the newest notes are gone. A host without
 // complete data could not report then, for ever.
 func (m *model) recoverArbiter(int) {
 	if slices.ContainsFunc(m.hosts[:m.n], func(h simHost) bool { return h.member && (!h.isComplete() || h.step.Task == Finding) }) {
 		return // a repair may begin at once with what was found
 	}
+	for _, h := range m.hosts[:m.n] {
+		if own := h.wal.history(h.wal.n); m.hides && (h.member && !h.mark.Lineage.has(own) || !reflect.DeepEqual(h.mark.Lineage, h.step.Mark.Lineage)) {
+			return // if nobody has stored a promotion, an operator has to choose its data
+		}
+	}
 	if m.rule.Synchronous == 0 && m.lease >= 1<<8 {
 		return // a takeover needs no report then, and cannot know the timelines of the last recovery
 	}
 	m.note, m.doubt, m.holder = m.earlier, true, nobody
+	if m.hides && m.rule.Synchronous > 0 && m.ids%2 == 0 && !slices.ContainsFunc(m.hosts[:m.n], m.missesHosts) { // or all voters have lost their state, and nobody notices
+		m.note, m.doubt = Note{}, false
+	}
 	m.lease += 1 << 8
 	m.version += 1 << 8
 	m.logf("the arbiter is recovered with the note %+v", m.note)

@@ -31,14 +31,18 @@ func (m *model) castRoles() {
 
 // leaveOut lets the server of a host begin to leave out rows, so that it may not confirm, or no longer.
 func (m *model) leaveOut(i int) {
-	m.partial[i] = !m.partial[i]
+	h := &m.hosts[i]
+	if m.partial[i] = !m.partial[i]; m.partial[i] && m.hides && h.isComplete() && h.source != nobody && !h.step.Halted && h.lease == 0 && !m.isNeeded(i) {
+		h.lacks = true
+		m.advance(i, Looked{m.status(i)})
+	}
 	m.always = min(m.always, m.confirmers(nobody)-1)
 }
 
 // asynchronousHosts returns for which hosts the files say that commits never wait. Those that another host does not know yet are missing.
 func (m *model) asynchronousHosts(seenBy int) (hosts []int) {
 	for i := range m.n {
-		if (m.async[i] || m.partial[i]) && i != seenBy && m.hosts[seenBy].met[i] {
+		if (m.async[i] || m.partial[i] || m.hosts[i].lacks) && i != seenBy && m.hosts[seenBy].met[i] {
 			hosts = append(hosts, i)
 		}
 	}

@@ -71,6 +71,9 @@ type simHost struct {
 	earlier       bool     // its data are older than its last copy, which went to another disk
 	other         *wal     // on the other disk that its data folder is on at times
 	copied        Position // how far its last copy went
+	mark          Mark     // what its daemon has stored
+	had           int      // before it was set back
+	lacks         bool     // its settings have left out rows
 	source        int8     // whom the server streams from
 	named         uint16   // the promotion that it was told to follow
 	was           int8     // the source before it was halted, for a flaw
@@ -200,9 +203,11 @@ func (m *model) stream(i int) {
 			if m.isNeeded(i) {
 				break
 			}
-			h.restored = m.flaw != countsRestored && h.named != p.wal.timeline() // its history tells that
+			h.restored = h.named != p.wal.timeline() // its history tells that
 		}
-		h.wal.e[h.wal.n] = p.wal.e[h.wal.n]
+		if h.wal.e[h.wal.n] = p.wal.e[h.wal.n]; h.lacks {
+			h.wal.e[h.wal.n].id = 0
+		}
 		h.wal.n++
 	}
 	if h.named == p.wal.timeline() || m.flaw == unnamedConfirm { // measured: a replica with another history confirms what it does not have
@@ -273,12 +278,12 @@ func (m *model) status(i int) Status {
 	if h.up && !h.primary {
 		place = h.replayed
 	}
-	s := Status{System: "s", Up: h.up, Writable: h.up && h.primary, Waits: Group{Need: -1}, Empty: h.empty, Broken: h.broken, Restored: h.restored, Stranger: h.up && h.stranger}
+	s := Status{System: "s", Up: h.up, Writable: h.up && h.primary, Waits: Group{Need: -1}, Empty: h.empty, Broken: h.broken, Restored: h.restored && !m.hides, Stranger: h.up && h.stranger, Partial: h.lacks}
 	if h.empty && !h.earlier {
 		s.System = ""
 	}
 	if place > 0 {
-		s.Position = Position{uint64(h.wal.e[place-1].timeline), uint64(place)}
+		s.History = h.wal.history(place)
 	}
 	if h.up {
 		s.Run = strconv.Itoa(h.run)
@@ -371,6 +376,7 @@ func (m *model) carryOut(i int) {
 		h.ack, h.sent, h.confirmed, h.replayed = [maxHosts]int{}, [maxHosts]int{}, h.wal.n, h.wal.n // no client waits for what is older
 		m.ids++
 		h.wal.add(uint16(e.Timeline), m.ids)
+		m.made = append(m.made, h.wal.history(h.wal.n).promotion())
 		m.promotions++
 		m.logf("%d is promoted, timeline %d, position %d", i, e.Timeline, h.wal.n)
 		done(e.Number, nil)
@@ -469,7 +475,7 @@ func (m *model) replace(i int, number uint64, from Source, fails bool, done func
 		return
 	}
 	h.wal, h.broken, h.empty, h.restored, h.earlier, h.stranger, h.source = p.wal, false, false, false, false, false, nobody
-	h.copied = h.wal.history(h.wal.n).Position
+	h.lacks, h.had, h.copied = false, 0, h.wal.history(h.wal.n).Position
 	m.start(i)
 	h.replayed = h.wal.n
 	done(number, nil)

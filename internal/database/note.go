@@ -20,6 +20,8 @@ type Note struct {
 	Data []netip.Addr `json:"data,omitempty"`
 	// Groups has the newest one last. There is one, unless it is being changed. With none, commits wait for no replica.
 	Groups []Group `json:"groups,omitempty"`
+	// Lineage has the latest promotions. Notes of earlier releases have none.
+	Lineage Lineage `json:"lineage,omitzero"`
 }
 
 // Group is a set of hosts of which one is the primary. Need is how many of the others confirm each commit.

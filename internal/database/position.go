@@ -21,8 +21,30 @@ type History struct {
 	Position
 	// Forks has the earlier timelines, each with the place at which the next one began.
 	Forks []Position
-	// Set has the transactions, for servers that name each one.
+	// Set has the transactions, for servers that name each one. Own is the name of this server in it, if it is a replica:
+	// what somebody has written there is no transaction of the database.
 	Set string
+	Own string `json:",omitempty"`
+}
+
+// Contains reports whether these data have every transaction of a primary that others have.
+func (h History) Contains(o History) bool {
+	if o.Timeline == 0 {
+		return true
+	}
+	if !o.isKin(h) {
+		return false
+	}
+	if h.Set == "" || o.Set == "" {
+		return o.ContinuedBy(h)
+	}
+	return Position{Timeline: o.Timeline}.ContinuedBy(h) && setContains(h.Set, o.Set, o.Own)
+}
+
+// isKin reports whether the timeline of these data began where it did for others, as far as these remember.
+func (h History) isKin(o History) bool {
+	from := h.promotion().From
+	return len(o.Forks) == 0 || from.Timeline < o.Forks[0].Timeline || slices.Contains(o.Forks, from)
 }
 
 // ContinuedBy reports whether a server with these data can follow one with the history h without losing anything.

@@ -49,7 +49,7 @@ func TestReadBack(t *testing.T) {
 // A server that starts again while it is halted answers before it has applied all that it has confirmed.
 func TestRestartEndsHalted(t *testing.T) {
 	n := newNode(t)
-	n.step(Asked{1, 7, "s"})
+	n.step(Asked{Request: 1, Token: 7, System: "s"})
 	report := reportOf(3, 100)
 	report.Run = "1"
 	n.step(n.done(Done{Report: report}))
@@ -61,7 +61,7 @@ func TestRestartEndsHalted(t *testing.T) {
 	if n.step(Looked{s}); n.Halted {
 		t.Error("it has started again")
 	}
-	n.expect("Halt", Asked{2, 8, "s"})
+	n.expect("Halt", Asked{Request: 2, Token: 8, System: "s"})
 }
 
 // The note names all data hosts, also those that this daemon has never heard of.
@@ -110,10 +110,10 @@ func TestDataHostsAreWrittenAgain(t *testing.T) {
 // A host that has reported its position does not follow the primary that it had just found.
 func TestReportVoidsWhatWasRead(t *testing.T) {
 	n := newNode(t)
-	n.step(Asked{1, 7, "s"})
+	n.step(Asked{Request: 1, Token: 7, System: "s"})
 	n.expect("Reply Read", n.done(Done{Report: reportOf(3, 100)}))
 	n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
 	found := n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(3, 100), Writable: true}})
-	n.expect("Reply", Asked{2, 8, "s"})
+	n.expect("Reply", Asked{Request: 2, Token: 8, System: "s"})
 	n.expect("", found)
 }

@@ -78,6 +78,9 @@ func TestNoteHasRoom(t *testing.T) {
 		long[i] = netip.MustParseAddr(fmt.Sprintf("fd00:1111:2222:3333:4444:5555:6666:%d", 7770+i))
 	}
 	n = Note{System: "7550000000000000000", Host: long[0], Timeline: 1 << 32, Token: 1 << 62, Data: long}
+	for timeline := range uint64(2 * maxPromotions) {
+		n.Lineage = n.Lineage.and(Lineage{[]Promotion{{1<<32 + timeline, Position{1 << 32, 1 << 63}}}, 1 << 32, 1 << 32, 1 << 32}).trimmed(History{})
+	}
 	for i := range long {
 		n = n.with(Group{Hosts: slices.Delete(slices.Clone(long), i, i+1), Need: 4})
 		if b, err := json.Marshal(n); err != nil || len(b) > lease.MaxData {

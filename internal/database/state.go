@@ -56,7 +56,11 @@ const (
 // Status is what a server on this host looks like.
 type Status struct {
 	History
-	System string // identifies the data
+	// Torn is how much of the end of the log may not be there after a crash, because it is a part of a record.
+	Torn uint64
+	// Volatile reports that the server can have older data after each start.
+	Volatile bool
+	System   string // identifies the data
 	// Connect is what other servers need to reach this one, such as port and password. Only a Server reads it.
 	Connect string
 	Up      bool
@@ -96,6 +100,12 @@ type Status struct {
 	Newest time.Time
 	// Replicas are the hosts that follow this server's promotion.
 	Replicas []netip.Addr
+}
+
+// whole returns how far the data will go after any crash.
+func (s Status) whole() History {
+	s.Place -= min(s.Torn, s.Place)
+	return s.History
 }
 
 // NoCopy returns that a host with this server has no complete copy of the data, and why, if the server knows that.
@@ -159,6 +169,8 @@ const (
 	None       Task = iota
 	Reading         // the newest note
 	Finding         // the server of the primary
+	Learning        // the promotions of the newest note
+	Measuring       // how far the primary is
 	Writing         // a note
 	Halting         // the server receives nothing more, and applies the rest
 	Fetching        // what another host has and this one lacks
@@ -204,6 +216,14 @@ type State struct {
 	Rebuild bool
 	Mixed   bool // see ErrMixed
 	Repairs int  // that failed in a row
+	// Judgement is that on its data, and Shown their history when the server ran last. Keeps reports that it is out by rule 23.
+	Judgement Judgement
+	Shown     History
+	Keeps     bool
+	// Mark is stored by the caller. Incomplete data count again when they contain Goal, if the server still has the run GoalRun.
+	Mark    Mark
+	Goal    History
+	GoalRun string
 	// CopyError is why the last copy failed: people read it while another one runs.
 	CopyError string
 
@@ -226,6 +246,7 @@ type State struct {
 	GroupSince time.Time
 	Silent     []silence
 	Proven     bool
+	Followers  []Told
 	// Leaves is since when it is to stop, but waits until the newest group has everything, see isNeeded. Zero: it need not stop.
 	Leaves time.Time
 	disk
@@ -253,8 +274,12 @@ type Report struct {
 	Connect string
 	// Stranger is that of the Status. A host only reports that it is Empty then.
 	Stranger bool `json:"-"`
-	// Empty reports that the host has no complete copy of these data, Outdated that it has obeyed a newer token.
+	// Empty reports that its data do not count, Outdated that it has obeyed a newer token. Data that do not count have a
+	// history only if they are usable.
 	Empty, Outdated bool
+	// Judged reports that the host knows the promotion of its data. Hosts are the data hosts that it knows. Earlier releases report neither.
+	Judged bool         `json:",omitempty"`
+	Hosts  []netip.Addr `json:",omitempty"`
 }
 
 // Source is a server that others can follow.
@@ -262,6 +287,8 @@ type Source struct {
 	Host netip.Addr
 	Report
 	Writable bool
+	// Loss is that of its [Lineage], which its note may not have yet.
+	Loss uint64 `json:",omitempty"`
 }
 
 // isJudged reports whether it is known whether the server can be used.
@@ -284,9 +311,14 @@ func (s State) Unready(rule Rule) string {
 		return s.Server.Unready
 	case len(n.Groups) > 0 && !n.counts(rule.Self) && !rule.Asynchronous:
 		return "it lacks transactions of the primary"
+	case s.Judgement.Verdict == Incomplete && s.Server.Up:
+		return s.Judgement.Why
 	}
 	return ""
 }
+
+// AwaitsChoice reports whether the data are left alone, and an operator can make them those of all hosts.
+func (s State) AwaitsChoice() bool { return s.Server.Restored || s.Judgement.Backup || s.Keeps }
 
 // isOurs reports whether the server has the data of the database. Another one is left alone.
 func (s State) isOurs() bool { return s.System != "" && s.Server.System == s.System }

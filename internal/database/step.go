@@ -31,6 +31,7 @@ func Step(rule Rule, s State, now time.Time, at Situation, ev Event) (State, []E
 	case Out:
 		t.reconsider()
 	}
+	t.Judgement = t.judge()
 	return t.State, t.effects
 }
 
@@ -79,6 +80,7 @@ func (t *step) event(ev Event) {
 	case Looked:
 		t.see(ev.Status)
 		t.Unseen = 0
+		t.advance()
 		return
 	case Unseen:
 		t.miss(ev)
@@ -104,11 +106,20 @@ func (t *step) event(ev Event) {
 		if t.Phase == Taking && ev.Token == t.Token {
 			t.report(ev)
 		}
+	case Told:
+		t.told(ev)
+	case Heard:
+		if t.Phase == Replica && t.judge().Verdict == Complete {
+			t.confirm(ev.History)
+		}
+	case Chosen:
+		t.approve()
+		t.Keeps = false
 	case Summoned:
 		t.Retry = t.now
 	case Rebuild:
 		if t.Phase == Replica || t.Phase == Out {
-			t.Phase, t.Rebuild, t.Halted, t.Repairs = Replica, true, false, 0
+			t.Phase, t.Rebuild, t.Halted, t.Keeps, t.Repairs = Replica, true, false, false, 0
 			t.Retry, t.Task, t.Number = t.now, None, 0
 		}
 	case Done:
@@ -135,6 +146,12 @@ func (t *step) see(s Status) {
 	}
 	if !s.Up && s.System == t.Server.System { // only a server that runs can tell whose data it has
 		s.Stranger = t.Server.Stranger
+	}
+	if s.Empty || s.System != t.Server.System {
+		t.Shown = History{}
+	}
+	if s.Up {
+		t.Shown = s.History
 	}
 	if t.Server.Empty && !s.Empty && t.Task == None { // such as when its disk is back: no copy is needed any more
 		t.Retry, t.CopyError = t.now, ""
@@ -178,6 +195,12 @@ func (t *step) done(task Task, ev Done) {
 		t.read(ev)
 	case Finding:
 		t.found(ev)
+	case Learning:
+		if ev.Err == nil {
+			t.learn(ev.Note)
+		}
+	case Measuring:
+		t.measured(ev)
 	case Writing:
 		t.written(ev)
 	case Halting:
@@ -224,11 +247,6 @@ func (t *step) giveUp(err error, yield bool) {
 		t.do(Kill{})
 	}
 	t.end(err, yield, kill)
-}
-
-// isComplete reports whether this host has a complete copy of the data.
-func (t *step) isComplete() bool {
-	return !t.Server.Empty && !t.Server.Broken && !t.Server.Restored && !t.Rebuild
 }
 
 // isStranger reports whether the data of this host are not those of the database, although they have its identifier. PostgreSQL
@@ -279,11 +297,14 @@ func (t *step) stop() {
 
 // obey answers the host with the lease.
 func (t *step) obey(ev Asked) {
+	if ev.System == t.System {
+		t.Mark.Lineage = t.Mark.Lineage.and(ev.Lineage).trimmed(t.Shown)
+	}
 	switch {
 	case ev.Token < t.Fence: // rule 10
 		t.do(Reply{ev.Request, Report{Outdated: true}})
 		return
-	case !t.isComplete() || t.Server.System != ev.System || t.Token == 0 && t.isStranger() && !t.Server.Streams: // rule 12
+	case !t.hasData() || t.Server.System != ev.System || t.Token == 0 && t.isStranger() && !t.Server.Streams: // rule 12
 		t.do(Reply{ev.Request, Report{Empty: true}})
 		return
 	case t.Token != 0 && t.Token < ev.Token: // rule 18
@@ -292,7 +313,7 @@ func (t *step) obey(ev Asked) {
 	t.Fence, t.System = ev.Token, ev.System
 	if t.Halted {
 		t.Task, t.Number = None, 0 // what it is about to read or to find may be older
-		t.do(Reply{ev.Request, t.Data})
+		t.do(Reply{ev.Request, t.own()})
 		return
 	}
 	t.Requests = append(slices.Clone(t.Requests), ev.Request)
@@ -317,16 +338,23 @@ func (t *step) halted(ev Done) {
 	t.Halted, t.Data, t.Refuses, t.Retry = true, ev.Report, false, t.now
 	t.Server.History, t.Server.System, t.Server.Run = ev.Report.History, ev.Report.System, ev.Report.Run
 	t.Server.Up, t.Server.Writable, t.Server.Streams, t.Server.Stranger = true, false, false, ev.Report.Stranger
-	own := t.Data
-	switch {
-	case !t.isStrangerTo(t.Note):
-	case t.Phase == Taking:
+	t.Shown, t.Server.Torn = ev.Report.History, 0
+	t.arrive()
+	if t.Phase == Taking && t.isStrangerTo(t.Note) {
 		t.giveUp(errStranger, true)
-	default:
-		own = Report{Empty: true}
 	}
 	for _, r := range t.Requests {
-		t.do(Reply{r, own})
+		t.do(Reply{r, t.own()})
 	}
 	t.Requests = nil
+}
+
+// own returns the report of this halted host.
+func (t *step) own() Report {
+	j, r := t.judge(), t.Data
+	if !j.Usable {
+		r = Report{}
+	}
+	r.Empty, r.Judged, r.Hosts = j.Verdict != Complete, !t.Mark.Lineage.isZero(), t.Mark.Hosts
+	return r
 }

@@ -20,7 +20,7 @@ type node struct {
 }
 
 func newNode(t *testing.T) *node {
-	n := &node{T: t, State: State{System: "s"}, now: time.Unix(1e9, 0)}
+	n := &node{T: t, State: State{System: "s", Mark: Mark{System: "s"}}, now: time.Unix(1e9, 0)}
 	for i := 1; i < 3; i++ {
 		n.at.Hosts = append(n.at.Hosts, Peer{addrOf(i), true})
 	}
@@ -52,7 +52,9 @@ func (n *node) step(ev Event) string {
 	n.State = next
 	var words []string
 	for _, e := range effects {
-		words = append(words, reflect.TypeOf(e).Name())
+		if _, ok := e.(Tell); !ok { // each look can have one
+			words = append(words, reflect.TypeOf(e).Name())
+		}
 	}
 	return strings.Join(words, " ")
 }
@@ -83,7 +85,7 @@ func taking(t *testing.T, groups ...Group) *node {
 
 func TestReportComesAfterTheReceiverHasStopped(t *testing.T) {
 	n := newNode(t)
-	n.expect("Halt", Asked{1, 7, "s"})
+	n.expect("Halt", Asked{Request: 1, Token: 7, System: "s"})
 	n.expect("Reply Read", n.done(Done{Report: reportOf(3, 101)}))
 	if n.Data.Place != 101 {
 		t.Errorf("reported %+v", n.Data)
@@ -207,7 +209,7 @@ func TestWhomAReplicaFollows(t *testing.T) {
 func TestErrorStays(t *testing.T) {
 	n := newNode(t)
 	refuses := errors.New("the disk is read-only")
-	n.expect("Halt", Asked{1, 7, "s"})
+	n.expect("Halt", Asked{Request: 1, Token: 7, System: "s"})
 	for range 3 {
 		n.step(n.done(Done{Err: refuses}))
 		n.now = n.now.Add(lookEvery)
@@ -413,9 +415,9 @@ func TestCauseOfTheEnd(t *testing.T) {
 
 func TestOlderTokensAreRefused(t *testing.T) {
 	n := newNode(t)
-	n.step(Asked{1, 7, "s"})
+	n.step(Asked{Request: 1, Token: 7, System: "s"})
 	n.step(n.done(Done{Report: reportOf(3, 100)}))
-	next, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, Asked{2, 6, "s"})
+	next, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, Asked{Request: 2, Token: 6, System: "s"})
 	if r, ok := effects[0].(Reply); !ok || !r.Outdated || next.Fence != 7 {
 		t.Errorf("effects %+v, fence %d", effects, next.Fence)
 	}
@@ -425,7 +427,7 @@ func TestIncompleteDataAreNotReported(t *testing.T) {
 	for _, s := range []Status{{System: "s", Empty: true}, {System: "s", Up: true, Broken: true}, {System: "another", Up: true, Writable: true}} {
 		n := newNode(t)
 		n.step(Looked{s})
-		_, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, Asked{1, 7, "s"})
+		_, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, Asked{Request: 1, Token: 7, System: "s"})
 		if r, ok := effects[0].(Reply); !ok || !r.Empty {
 			t.Errorf("%+v: %+v", s, effects)
 		}
@@ -436,7 +438,7 @@ func TestReportEndsTheOwnTakeover(t *testing.T) {
 	n := taking(t, three)
 	n.step(Reported{addrOf(1), 7, reportOf(3, 90)})
 	n.expect("Write", Reported{addrOf(2), 7, reportOf(3, 90)})
-	n.expect("Ended Reply Read", Asked{1, 8, "s"})
+	n.expect("Ended Reply Read", Asked{Request: 1, Token: 8, System: "s"})
 	if n.step(Done{Number: 3}); n.Phase != Replica || n.Token != 0 {
 		t.Errorf("it goes on: %v, token %d", n.Phase, n.Token)
 	}

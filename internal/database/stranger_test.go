@@ -21,7 +21,7 @@ func TestStranger(t *testing.T) {
 	if n.Phase != Out || !strings.Contains(n.Why, "same identifier") {
 		t.Errorf("%v: %s", n.Phase, n.Why)
 	}
-	_, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, Asked{1, 8, "s"})
+	_, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, Asked{Request: 1, Token: 8, System: "s"})
 	if r, ok := effects[0].(Reply); !ok || !r.Empty {
 		t.Errorf("it reports data: %+v", effects)
 	}
@@ -63,7 +63,7 @@ func TestStoppedStranger(t *testing.T) {
 	n = newNode(t)
 	n.State = State{System: "s"}
 	n.expect("Halt", Looked{Status{History: data, System: "s"}})
-	n.expect("", Asked{1, 8, "s"})
+	n.expect("", Asked{Request: 1, Token: 8, System: "s"})
 	_, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, n.done(Done{Report: Report{History: data, System: "s", Stranger: true}}))
 	if r, ok := effects[0].(Reply); !ok || !r.Empty {
 		t.Errorf("it reports data: %+v", effects)

@@ -24,8 +24,9 @@ func (t *step) take(ev Take) {
 		t.Server.Up, t.Server.Writable = false, false
 	}
 	t.Token, t.Fence, t.Note = ev.Token, ev.Token, ev.Note
-	if ev.Doubtful || ev.Note.System == "" && t.System != "" { // rule 19
-		t.doubt()
+	known := t.Mark.Hosts
+	if t.learn(ev.Note); ev.Doubtful || ev.Note.System == "" && t.System != "" { // rule 19
+		t.doubt(known)
 	}
 	if ev.Note.System != "" {
 		t.System = ev.Note.System
@@ -35,12 +36,20 @@ func (t *step) take(ev Take) {
 
 // doubt makes the takeover need all data hosts: each of them may have been the primary since the note was written, or alone.
 // Their number of promotions is unknown, too, and no timeline may be used twice (rule 5).
-func (t *step) doubt() {
+func (t *step) doubt(known []netip.Addr) {
 	t.Note.Host, t.Note.Timeline = netip.Addr{}, max(t.Note.Timeline, t.Server.Timeline)+maxForgotten
 	if t.rule.Synchronous > 0 {
 		all := t.groupOf(t.hosts())
 		all.Need = 0
 		t.Note = t.Note.with(all)
+	}
+	t.expect(known)
+}
+
+// expect adds the data hosts that a host has stored to those that a doubtful takeover needs.
+func (t *step) expect(hosts []netip.Addr) {
+	if last := len(t.Note.Groups) - 1; !t.Note.Host.IsValid() && t.rule.Synchronous > 0 && last >= 0 {
+		t.Note.Groups = append(slices.Clone(t.Note.Groups[:last]), t.Note.newest().and(Group{Hosts: hosts}))
 	}
 }
 
@@ -50,16 +59,17 @@ func (t *step) begin() {
 	switch {
 	case t.System != "" && !t.isOurs():
 		t.end(errors.New("this host has the data of another database"), true, false)
-	case t.isOnDuty(t.Note), t.System == "" && t.at.Adopted && t.Server.Writable:
+	case t.isOnDuty(t.Note) && (t.Server.Restored || t.judge().Verdict == Complete), t.System == "" && t.at.Adopted && t.Server.Writable:
 		n := t.Note
 		n.System, n.Host, n.Timeline, n.Token = t.Server.System, t.rule.Self, t.Server.Timeline, t.Token
 		if len(n.Groups) == 0 && t.rule.Synchronous > 0 {
 			n = n.with(t.groupOf(nil))
 		}
+		t.accept(t.Shown)
 		t.write(n)
 	case t.isStrangerTo(t.Note):
 		t.end(errStranger, true, false)
-	case !t.isComplete():
+	case !t.hasData():
 		t.end(t.Server.NoCopy(), true, false)
 	case t.System == "" && !t.at.Adopted:
 		t.end(errors.New("nobody has chosen the data of this database yet"), true, false)
@@ -74,7 +84,7 @@ func (t *step) isPrimaryOf(n Note) bool {
 // isOnDuty reports whether it does so with the data of the database. Releases whose notes name no data hosts did not mark the restored backups that
 // an operator had chosen.
 func (t *step) isOnDuty(n Note) bool {
-	return t.isPrimaryOf(n) && (!t.Server.Restored || len(n.Data) == 0)
+	return t.isPrimaryOf(n) && (!t.judge().Backup || t.Server.Restored && len(n.Data) == 0)
 }
 
 // report notes the position of another host.
@@ -84,15 +94,22 @@ func (t *step) report(ev Reported) {
 		return
 	}
 	t.Reports = append(slices.DeleteFunc(slices.Clone(t.Reports), func(r Reported) bool { return r.Host == ev.Host }), ev)
+	t.expect(ev.Hosts)
+}
+
+// usable returns the report of another host, if its data are a state of the database. A host with an earlier release does not check their promotion.
+func (t *step) usable(h netip.Addr) (Reported, bool) {
+	i := slices.IndexFunc(t.Reports, func(r Reported) bool { return r.Host == h })
+	if i < 0 || t.Reports[i].System != t.System || !t.Reports[i].Judged && t.Mark.Lineage.excludes(t.Reports[i].History) {
+		return Reported{}, false
+	}
+	return t.Reports[i], true
 }
 
 // has returns the report of another host, if its data count.
 func (t *step) has(h Peer) (Reported, bool) {
-	i := slices.IndexFunc(t.Reports, func(r Reported) bool { return r.Host == h.Host })
-	if i < 0 || t.Reports[i].Empty || t.Reports[i].System != t.System {
-		return Reported{}, false
-	}
-	return t.Reports[i], true
+	r, ok := t.usable(h.Host)
+	return r, ok && !r.Empty
 }
 
 // takeOver does the next step of a takeover.
@@ -101,18 +118,20 @@ func (t *step) takeOver() {
 		t.AskedAt = t.now
 		for _, h := range t.hosts() {
 			if _, ok := t.has(h); !ok {
-				t.do(Ask{h.Host, t.Token, t.System})
+				t.do(Ask{h.Host, t.Token, t.System, t.Mark.Lineage})
 			}
 		}
 	}
-	switch waited := t.now.Sub(t.Began); {
+	switch waited, own := t.now.Sub(t.Began), t.judge(); {
 	case t.Task != None:
 	case !t.Halted:
 		t.halt()
-	case len(t.missing()) > 0 && !t.at.AcceptLoss:
+	case t.isOutdone(own):
+		t.giveUp(fmt.Errorf("another host has to take over, because %s", own.Why), true)
+	case len(t.missing()) > 0 && !t.at.AcceptLoss && !t.isLastResort():
 		if waited >= courtesy {
 			t.Missing = t.missing()
-			t.Why = "waits for " + anyOf(t.Missing) + ", which may have transactions that no other host has"
+			t.Why = t.waitsFor(own)
 		}
 		if waited >= maxAsking {
 			t.giveUp(errors.New(t.Why), true) // another host may reach it
@@ -121,6 +140,36 @@ func (t *step) takeOver() {
 	default:
 		t.choose()
 	}
+}
+
+// isOutdone reports whether the data of this host do not count, and those of others serve better. Only an operator promotes such data.
+func (t *step) isOutdone(own Judgement) bool {
+	switch {
+	case own.Verdict != Incomplete:
+		return own.Verdict == Foreign
+	case t.at.Lost == nil && !t.at.AcceptLoss:
+		return len(t.missing()) == 0
+	}
+	return !own.Usable && slices.ContainsFunc(t.hosts(), func(h Peer) bool { _, ok := t.usable(h.Host); return ok })
+}
+
+// waitsFor explains a takeover that lacks reports.
+func (t *step) waitsFor(own Judgement) string {
+	why := "no other host has to have all transactions: mrkmctl --accept-loss " + t.rule.Alias + " goes on with what is there"
+	if others := (Group{Hosts: t.Missing}).others(t.rule.Self); len(others) > 0 {
+		why, t.Missing = "waits for "+anyOf(others)+", which may have transactions that no other host has", others
+	}
+	if own.Verdict != Complete {
+		why = own.Why + "; " + why
+	}
+	return why
+}
+
+// isLastResort reports whether all data hosts have answered, and their servers are known to go back. Nobody will ever have more than the newest of them.
+func (t *step) isLastResort() bool {
+	return t.Server.Volatile && t.judge().Usable && !slices.ContainsFunc(t.hosts(), func(h Peer) bool {
+		return !slices.ContainsFunc(t.Reports, func(r Reported) bool { return r.Host == h.Host })
+	})
 }
 
 // patience returns how long a takeover that may go on waits for living hosts.
@@ -142,7 +191,9 @@ func (t *step) missing() []netip.Addr {
 	}
 	for i, g := range t.Note.Groups {
 		doubtful := t.at.Lost != nil && !t.Note.Host.IsValid() && i == len(t.Note.Groups)-1 // see doubt
-		if left := slices.DeleteFunc(g.missing(t.reported), func(h netip.Addr) bool { return slices.Contains(t.at.Lost, h) || doubtful && t.hasNothing(h) }); len(left) > 0 {
+		if left := slices.DeleteFunc(g.missing(t.reported), func(h netip.Addr) bool {
+			return slices.Contains(t.at.Lost, h) || doubtful && t.hasNothing(h) || t.at.Lost != nil && h == t.rule.Self
+		}); len(left) > 0 {
 			return left
 		}
 	}
@@ -152,15 +203,18 @@ func (t *step) missing() []netip.Addr {
 // hasAll reports whether this host was the last primary, and its data go as far as they did then. It may only have lost the lease, because too few
 // voters worked.
 func (t *step) hasAll() bool {
-	if t.Led == (Position{}) || t.Data.Timeline != t.Led.Timeline || t.Data.Place < t.Led.Place { // a part of them may be gone
+	if t.Led == (Position{}) || t.Data.Timeline != t.Led.Timeline || t.Data.Place < t.Led.Place || t.judge().Verdict != Complete { // a part of them may be gone
 		return false
 	}
 	return t.Note.Host == t.rule.Self && t.Note.Timeline == t.Led.Timeline
 }
 
 func (t *step) reported(h netip.Addr) bool {
+	if h == t.rule.Self {
+		return t.judge().Verdict == Complete
+	}
 	_, reported := t.has(Peer{Host: h})
-	return reported || h == t.rule.Self
+	return reported
 }
 
 // anyOf returns hosts in words.
@@ -182,22 +236,23 @@ func (t *step) awaitsLiving() bool {
 // choose fetches what this host lacks (rule 4), and then writes the promotion into the note.
 func (t *step) choose() {
 	t.Missing = nil
-	best := Source{Host: t.rule.Self, Report: t.Data}
+	loses := !t.hasAll() && len(t.Note.missing(t.reported)) > 0
+	best := Source{Host: t.rule.Self}
 	timeline := max(t.Note.Timeline, t.Data.Timeline)
 	var hosts []Peer
 	for _, h := range t.hosts() {
-		r, ok := t.has(h)
-		if !ok {
+		r, ok := t.usable(h.Host)
+		if !ok || r.Empty && !loses {
 			continue
 		}
 		hosts, timeline = append(hosts, h), max(timeline, r.Timeline)
-		if r.Position.Compare(best.Position) > 0 {
+		if r.Timeline >= t.Data.Timeline && !t.Data.Contains(r.History) && r.Position.Compare(best.Position) > 0 { // rule 13
 			best = Source{Host: h.Host, Report: r.Report}
 		}
 	}
 	switch {
 	case best.Host == t.rule.Self:
-	case !t.Data.ContinuedBy(best.History):
+	case best.Timeline > t.Data.Timeline && !t.Data.ContinuedBy(best.History):
 		t.giveUp(fmt.Errorf("%s has newer data, and this host has transactions that were given up", best.Host), true)
 		return
 	default:
@@ -208,6 +263,14 @@ func (t *step) choose() {
 	n := t.Note
 	n.System, n.Host, n.Token = t.Data.System, t.rule.Self, t.Token
 	n.Timeline = timeline + 1 // rule 5
+	t.accept(t.Data.History)
+	n.Lineage = Lineage{Promotions: []Promotion{{n.Timeline, t.Data.Position}}}
+	if loses || len(t.Note.Groups) == 0 || t.at.AcceptLoss {
+		n.Lineage.Loss = n.Timeline
+	}
+	if loses && !t.at.AcceptLoss && t.at.Lost == nil {
+		t.do(Warn{"the servers that had all confirmed writes have started again. This host has the newest of their saves, and later writes may be lost"})
+	}
 	if t.rule.Synchronous > 0 {
 		if hosts = t.confirming(hosts); t.rule.Strict && len(hosts) < t.rule.Synchronous && len(t.at.Lost) == 0 {
 			hosts = t.confirming(t.hosts()) // commits wait for them
@@ -234,19 +297,22 @@ func (t *step) groupOf(others []Peer) Group {
 }
 
 func (t *step) write(n Note) {
-	n.Data = t.dataHosts()
+	n.Data, n.Lineage = t.dataHosts(), t.Mark.Lineage.and(n.Lineage).trimmed(t.Shown)
 	t.Pending = n
 	t.do(Write{t.await(Writing), n})
 }
 
 // written continues after the note was stored.
 func (t *step) written(ev Done) {
+	if ev.Err == nil {
+		t.learn(t.Pending)
+	}
 	switch {
 	case ev.Err != nil && t.Phase == Taking:
 		t.giveUp(fmt.Errorf("the arbiter does not store the promotion: %w", ev.Err), true)
 	case ev.Err != nil: // perhaps it was stored
 		n := t.Pending
-		n.Data = t.Note.Data // so that others are written again
+		n.Data, n.Lineage = t.Note.Data, t.Note.Lineage // so that others are written again
 		for _, g := range t.Note.Groups {
 			n = n.with(g)
 		}
@@ -256,8 +322,10 @@ func (t *step) written(ev Done) {
 	case t.isPrimaryOf(t.Pending):
 		t.Note, t.System = t.Pending, t.Pending.System
 		t.becomePrimary(unknown)
+		t.advance()
 	default:
 		t.Note, t.System = t.Pending, t.Pending.System
+		t.approve()
 		t.Halted = false
 		t.do(Promote{t.await(Promoting), t.Note.Timeline, t.Note.newest()})
 	}
@@ -269,7 +337,8 @@ func (t *step) promoted(ev Done) {
 		t.end(fmt.Errorf("the server was not promoted: %w", ev.Err), true, true)
 		return
 	}
-	t.Server.Up, t.Server.Writable, t.Server.Position, t.Server.Replicas = true, true, Position{t.Note.Timeline, t.Data.Place}, nil
+	t.Shown = History{Position: Position{t.Note.Timeline, t.Data.Place}, Forks: append(slices.Clip(t.Data.Forks), t.Data.Position), Set: t.Data.Set}
+	t.Server.Up, t.Server.Writable, t.Server.History, t.Server.Replicas = true, true, t.Shown, nil
 	t.becomePrimary(t.Note.newest())
 }
 

@@ -15,6 +15,8 @@ type Database struct {
 	Error string `json:"error,omitempty"`
 	// Unready is why a takeover by this host would probably fail.
 	Unready string `json:"unready,omitempty"`
+	// Keeps says that this host has confirmed transactions which the primary lacks, and what to do.
+	Keeps   string `json:"keeps,omitempty"`
 	Primary bool   `json:"primary"`
 	// Repairable reports that transactions can be removed that a new primary lacks, Durable that the disk has what was confirmed.
 	Repairable bool `json:"repairable"`

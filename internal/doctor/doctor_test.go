@@ -80,6 +80,11 @@ func TestDatabases(t *testing.T) {
 	if found := Diagnose([]Node{node("server-01", program)}, nil, 1).Findings; len(found) != 1 || !strings.Contains(found[0].Text, program.Mistake) {
 		t.Errorf("the server has no version, and %+v was found", found)
 	}
+	if found := Diagnose([]Node{node("server-01", active), node("server-02", Database{Alias: "db", Keeps: "it keeps them"})}, nil, 1).Findings; !slices.ContainsFunc(found, func(f Finding) bool {
+		return f.Severe && strings.Contains(f.Title, "CONFIRMED")
+	}) {
+		t.Errorf("the primary lacks confirmed transactions, and %+v was found", found)
+	}
 	got := Diagnose([]Node{node("server-01", primary), node("server-02", late), node("server-03", old), node("server-04", Database{Alias: "db", Error: "PostgreSQL does not run"}), node("server-05", unready), node("server-06", Database{Alias: "db"})}, nil, 1).Text()
 	_, got, _ = strings.Cut(got, "\n\n")
 	golden.Files(t, "testdata/databases.txt", func(*testing.T, string) string { return got })

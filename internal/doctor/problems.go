@@ -226,6 +226,11 @@ func (x *search) databases() {
 				continue // it lacks transactions
 			}
 			f := Finding{Severe: true, Kind: Replica, Host: n.Name, Alias: db.Alias, Remedy: "To see more: mrkmctl --why " + db.Alias}
+			if db.Keeps != "" {
+				f := f
+				f.Title = fmt.Sprintf("CONFIRMED transactions of %s are only on %s, and not on the primary", db.Alias, n.Name)
+				x.add(f, db.Keeps, at)
+			}
 			if db.Unready != "" {
 				f := f
 				f.Title = fmt.Sprintf("the database of %s on %s could probably not take over", db.Alias, n.Name)

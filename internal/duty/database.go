@@ -45,6 +45,10 @@ type Database struct {
 	published, primary bool
 	partial            bool // others know that the data lack rows
 	retaken            uint64
+	kept               uint64 // the timeline of the primary that people were told lacks transactions of this host
+	system             string // and marked: what the state file has, since markedAt
+	marked             database.Mark
+	markedAt           time.Time
 
 	mu   sync.Mutex           // guards what follows
 	hook *failover.DutyEffect // the hook that the driver is in place of, nil if none runs
@@ -71,10 +75,11 @@ const databaseTimeout = 3 * time.Second
 func (x *Duty) newDatabase(cfg *config.Database) *Database {
 	r := &Database{shared: x.shared, name: x.name, duty: x, cfg: cfg}
 	r.server = x.newServer(cfg)
+	system, mark := r.storedMark()
 	r.driver = database.NewDriver(database.Options{
 		Name: x.name, Rule: database.Rule{Self: x.Self, Synchronous: cfg.Synchronous, Asynchronous: !cfg.Confirms, Strict: cfg.Strict},
 		Server: r.server, Notes: r, Peers: r, Situation: r.situation, Ended: r.ended, Changed: r.changed, Discarded: r.discarded,
-		System: x.State.Database(x.name), Log: x.Log,
+		Warned: r.warn, System: system, Mark: mark, Log: x.Log,
 	})
 	return r
 }
@@ -319,7 +324,12 @@ func (r *Database) changed(s database.State) {
 		r.retaken = k.Grant().Token
 		r.take()
 	}
-	r.State.NoteDatabase(r.name, s.System)
+	r.storeMark(s)
+	if s.Keeps && s.Seen.Timeline != r.kept {
+		r.kept = s.Seen.Timeline
+		r.Log.Error("database: the primary lacks confirmed transactions of this host", "alias", r.name, "why", s.Why)
+		r.alarm(s.Why)
+	}
 	if primary := s.Phase == database.Primary; r.cfg.Read != "" && (!r.published || primary != r.primary) {
 		r.published, r.primary = true, primary
 		r.Records.SetReads(r.cfg.Read, primary)
@@ -335,8 +345,18 @@ func (r *Database) changed(s database.State) {
 
 // discarded reports that confirmed or unconfirmed transactions of this host are gone.
 func (r *Database) discarded(what string) {
-	why := what + " were discarded, because the primary lacks them"
 	r.Log.Warn("database: transactions were discarded", "alias", r.name, "what", what)
+	r.alarm(what + " were discarded, because the primary lacks them")
+}
+
+// warn reports that confirmed transactions may be gone.
+func (r *Database) warn(why string) {
+	r.Log.Warn("database: confirmed writes may be lost", "alias", r.name, "why", why)
+	r.alarm(why)
+}
+
+// alarm tells people about data.
+func (r *Database) alarm(why string) {
 	r.Journal.Add(journal.Entry{Event: journal.Attention, Alias: r.name, Why: why})
 	r.Notices.NotifyFailure(failover.Transition{Name: r.name, Addr: r.Self, Kind: failover.KindActivity, Status: "inactive"}, why)
 }

@@ -207,6 +207,8 @@ func (r *Database) known() doctor.Database {
 	}
 	if !s.Known {
 		found.Error = s.Why
+	} else if s.Keeps {
+		found.Keeps = s.Why
 	} else if !s.Server.Empty { // --why explains that
 		if s.Server.Up { // otherwise, the check of the alias has the reason
 			found.Unready = s.Unready(r.driver.Rule)
@@ -236,7 +238,7 @@ func (d *Duties) Examine(ctx context.Context, to *doctor.Report) {
 			if err != nil {
 				found.Error = err.Error()
 			}
-			if found.Version+found.Error+found.Unready+found.Waits == "" && !found.Durable && len(found.Closed) == 0 {
+			if found.Version+found.Keeps+found.Error+found.Unready+found.Waits == "" && !found.Durable && len(found.Closed) == 0 {
 				return // it was not examined, and hosts with an earlier release would say that it runs with fsync = off
 			}
 			mu.Lock()

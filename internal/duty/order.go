@@ -56,8 +56,9 @@ func (r *Database) Order(ctx context.Context, order control.DatabaseOrder) (befo
 			}
 		}
 		r.Journal.Add(control.Commanded(ctx, r.name, "chose the data of this host"))
+		r.driver.Choose()
 		r.adopted.Store(true)
-		r.acceptLoss.Store(before.Server.Restored)
+		r.acceptLoss.Store(before.AwaitsChoice())
 	case control.AcceptLoss:
 		r.Journal.Add(control.Commanded(ctx, r.name, "accepted that transactions are lost"))
 		r.acceptLoss.Store(true)
@@ -68,13 +69,13 @@ func (r *Database) Order(ctx context.Context, order control.DatabaseOrder) (befo
 
 // isAdopted reports whether an earlier order chose the data of this host: it is the primary, or becomes that now.
 func isAdopted(s database.State) bool {
-	return s.Phase == database.Primary || s.Token != 0 && !s.Server.Restored
+	return s.Phase == database.Primary || s.Token != 0 && !s.AwaitsChoice()
 }
 
 // IsRestored reports whether this host has a restored backup, although an operator has chosen the data of the database before.
 func (r *Database) IsRestored() bool {
 	s := r.driver.State()
-	return s.System != "" && s.Server.Restored
+	return s.System != "" && s.AwaitsChoice()
 }
 
 // isStopped reports whether the server has data that nobody has chosen, and does not run.
@@ -86,7 +87,7 @@ func refuseOrder(alias string, order control.DatabaseOrder, s database.State, cf
 	switch {
 	case !s.Known:
 		return control.Errorf(control.Conflict, "the database of %s cannot be used: %s", alias, cmp.Or(s.Why, "it does not respond"))
-	case order == control.Adopt && s.System != "" && !s.Server.Restored:
+	case order == control.Adopt && s.System != "" && !s.AwaitsChoice():
 		return control.Errorf(control.Conflict, "the data of %s were chosen already; mrkmctl --why %s shows where they are", alias, alias)
 	case order == control.Adopt && s.Server.Empty && server.Create != "":
 		return control.Errorf(control.Conflict, "%s has no data of %s: run this on the host that has them, or %s", cfg.Data, server.Name, server.Create)
@@ -101,7 +102,7 @@ func refuseOrder(alias string, order control.DatabaseOrder, s database.State, cf
 	case order != control.Adopt && order != control.AcceptLoss && s.System == "":
 		return control.Errorf(control.Conflict, "nobody has chosen the data of %s yet: run mrkmctl --adopt %s on the host that has them", alias, alias)
 	case order != control.Adopt && order != control.Rebuild && (s.Server.Empty || s.Server.Broken || s.Server.Stranger || s.Rebuild),
-		order == control.Promote && (s.Server.Restored || s.Server.System != s.System): // it would recover the arbiter first
+		order == control.Promote && (s.AwaitsChoice() || s.Server.System != s.System): // it would recover the arbiter first
 		return control.Errorf(control.Conflict, "this host has no complete copy of the data of %s: mrkmctl --why %s shows which host has one", alias, alias)
 	case order == control.AcceptLoss && len(s.Missing) == 0: // otherwise it would hold for a later takeover
 		return control.Errorf(control.Conflict, "this host does not wait for data of %s that only others have: mrkmctl --why %s shows which host does", alias, alias)

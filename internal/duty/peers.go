@@ -11,18 +11,25 @@ import (
 
 // haltRequest asks a host to stop receiving and to report its position.
 type haltRequest struct {
-	Alias  string `json:"alias"`
-	Token  uint64 `json:"token"`
-	System string `json:"system"`
+	Alias   string           `json:"alias"`
+	Token   uint64           `json:"token"`
+	System  string           `json:"system"`
+	Lineage database.Lineage `json:"lineage,omitzero"`
 }
 
-// Halt is part of [database.Peers], as are Find and Summon. They are never relayed.
-func (r *Database) Halt(ctx context.Context, h netip.Addr, token uint64, system string) (report database.Report, err error) {
+// tellRequest tells the primary how far a replica is.
+type tellRequest struct {
+	Alias string        `json:"alias"`
+	Told  database.Told `json:"told"`
+}
+
+// Halt is part of [database.Peers], as are Find, Summon and Tell. They are never relayed.
+func (r *Database) Halt(ctx context.Context, a database.Ask) (report database.Report, err error) {
 	answer := struct {
 		Report *database.Report `json:"report"`
 	}{}
-	if err = r.Peers.Ask(ctx, h, call.Question{"halt": haltRequest{r.name, token, system}}, &answer); err == nil && answer.Report == nil {
-		err = fmt.Errorf("%v does not report its position", h)
+	if err = r.Peers.Ask(ctx, a.Host, call.Question{"halt": haltRequest{r.name, a.Token, a.System, a.Lineage}}, &answer); err == nil && answer.Report == nil {
+		err = fmt.Errorf("%v does not report its position", a.Host)
 	}
 	if err != nil {
 		return report, err
@@ -46,6 +53,11 @@ func (r *Database) Summon(ctx context.Context, h netip.Addr) {
 	_ = r.Peers.Ask(ctx, h, call.Question{"summon": r.name}, &answer) // hosts look each second anyway
 }
 
+func (r *Database) Tell(ctx context.Context, h netip.Addr, own database.History) (confirmed database.History, err error) {
+	err = r.Peers.Ask(ctx, h, call.Question{"tell": tellRequest{r.name, database.Told{Host: r.Self, History: own}}}, &confirmed)
+	return confirmed, err
+}
+
 // Answers returns how this node answers what other data hosts ask.
 func (d *Duties) Answers() map[string]call.Answer {
 	return map[string]call.Answer{
@@ -55,7 +67,7 @@ func (d *Duties) Answers() map[string]call.Answer {
 			defer cancel()
 			answer := map[string]*database.Report{} // empty if this host has nothing to report
 			if r := d.Database(h.Alias); r != nil {
-				if report, err := r.driver.Halt(ctx, h.Token, h.System); err == nil {
+				if report, err := r.driver.Halt(ctx, database.Ask{Token: h.Token, System: h.System, Lineage: h.Lineage}); err == nil {
 					answer["report"] = &report
 				}
 			}
@@ -68,6 +80,12 @@ func (d *Duties) Answers() map[string]call.Answer {
 				if s, err := r.driver.Source(ctx); err == nil {
 					return s
 				}
+			}
+			return nil
+		}),
+		"tell": call.Direct(func(_ context.Context, t tellRequest) any {
+			if r := d.Database(t.Alias); r != nil {
+				return r.driver.Told(t.Told)
 			}
 			return nil
 		}),

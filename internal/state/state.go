@@ -89,6 +89,8 @@ type stateData struct {
 	Holds map[string]Hold `json:"holds,omitempty"`
 	// Databases has the system identifiers of the databases that were seen last, by alias.
 	Databases map[string]string `json:"databases,omitempty"`
+	// Marks has what this host knows about the data of each of them. Earlier releases wrote none.
+	Marks map[string]json.RawMessage `json:"marks,omitempty"`
 	// Kept is what the run that wrote the file kept for the next one.
 	Kept *Kept `json:"kept,omitempty"`
 	// Peers are the members last seen, to be tried at the next start.
@@ -228,24 +230,24 @@ func (s *File) NoteDuty(name string, m failover.Memory) {
 	s.save()
 }
 
-// Database returns the system identifier of an alias's database, "" if none was seen.
-func (s *File) Database(name string) string {
+// Database returns the system identifier of an alias's database, "" if none was seen, and its mark, nil if there is none.
+func (s *File) Database(name string) (system string, mark json.RawMessage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.data.Databases[name]
+	return s.data.Databases[name], s.data.Marks[name]
 }
 
 // NoteDatabase saves that.
-func (s *File) NoteDatabase(name, system string) {
+func (s *File) NoteDatabase(name, system string, mark json.RawMessage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.data.Databases[name] == system {
-		return
+	if s.data.Marks == nil {
+		s.data.Marks = map[string]json.RawMessage{}
 	}
 	if s.data.Databases == nil {
 		s.data.Databases = map[string]string{}
 	}
-	s.data.Databases[name] = system
+	s.data.Databases[name], s.data.Marks[name] = system, mark
 	s.save()
 }
 

@@ -52,16 +52,16 @@ func (s *Server) history(ctx context.Context, c *session, writable bool) (h data
 			h.Timeline = timeline
 		}
 	}
-	if !c.maria {
-		return h, nil
-	}
 	own := "" // the number of this server, if another one is the primary
 	if len(rows) > 0 && rows[len(rows)-1][2] != s.Self.String() {
-		server, err := c.row(ctx, "SELECT if(@@global.gtid_domain_id = 0, @@global.server_id, '')")
+		server, err := c.row(ctx, c.either("SELECT @@global.server_id, if(@@global.gtid_domain_id = 0, @@global.server_id, '')", "SELECT @@global.server_uuid, ''"))
 		if err != nil {
 			return h, err
 		}
-		own = server[0]
+		h.Own, own = server[0], server[1]
+	}
+	if !c.maria {
+		return h, nil
 	}
 	h.Place, err = placeOfMariaDB(row[0], row[1], own)
 	return h, err

@@ -419,12 +419,13 @@ func (s *Server) Fetch(ctx context.Context, own database.Report, from database.S
 	if err := s.isStill(ctx, c, own); err != nil {
 		return database.Report{}, err
 	}
+	defer repeat(ctx, s.unlock)()
 	if err := s.begin(ctx, c, from, general); err != nil {
 		return database.Report{}, err
 	}
 	if err := service.Until(ctx, fmt.Sprintf("the transactions of %v arrive", from.Host), func() (bool, error) {
 		h, err := s.history(ctx, c, false)
-		if err != nil || h.Place >= from.Place {
+		if err != nil || h.Contains(from.History) {
 			return err == nil, err
 		}
 		r, err := c.replication(ctx)

@@ -293,10 +293,21 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 		"CREATE EVENT test.pause ON SCHEDULE EVERY 1 SECOND DISABLE DO DELETE FROM test.numbers")
 	ticks(t, c.Hosts[0])
 
-	t.Log("the server is killed, and another host takes over, although a backup has locked it")
+	t.Log("the server is killed, and another host takes over, although a backup has locked it. That lacks rows, and has more transactions of its own")
+	c.Hosts[1].Stop()
+	c.Hosts[1].Must("STOP REPLICA IO_THREAD")
+	own := "SET STATEMENT gtid_domain_id = 7 FOR "
+	if !c.Hosts[1].Server.(testServer).home.maria {
+		own = ""
+		c.Hosts[1].Must("SET GLOBAL super_read_only = 0")
+	}
+	for range 30 {
+		c.Hosts[1].Must(own + "CREATE DATABASE IF NOT EXISTS own")
+	}
 	c.Hosts[1].Server.(testServer).backup(t)
-	rows = append(rows, c.Hosts[0].Insert(20, 5)...)
+	rows = append(rows, c.Hosts[0].Confirmed(20, 5)...)
 	kill(t, c.Hosts[0].Server.(testServer))
+	c.Hosts[1].Start()
 	c.Take(1)
 	ticks(t, c.Hosts[1])
 	rows = append(rows, c.Hosts[1].Insert(100, 20)...)

@@ -222,10 +222,10 @@ const lookQuery = `SELECT pg_is_in_recovery()::text, (SELECT system_identifier::
  EXISTS (SELECT FROM pg_roles WHERE rolname = '` + role + `')::text,
  CASE WHEN pg_is_in_recovery() THEN extract(epoch FROM greatest(pg_last_xact_replay_timestamp(), (SELECT checkpoint_time FROM pg_control_checkpoint()))) ELSE 0 END::text,
  (SELECT concat(pid, ' ', extract(epoch FROM backend_start)) FROM pg_stat_activity WHERE backend_type = 'checkpointer'),
- current_setting('synchronous_standby_names')`
+ current_setting('synchronous_standby_names'), CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text`
 
 func (s *Server) look(ctx context.Context, c *session, st *database.Status) error {
-	row, err := c.values(ctx, 11, lookQuery)
+	row, err := c.values(ctx, 12, lookQuery)
 	if err != nil {
 		return err
 	}
@@ -244,6 +244,8 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) erro
 	if st.History, err = s.history(ctx, c); err != nil {
 		return err
 	}
+	end, _ := parseLSN(row[11])
+	st.Torn = st.Place - c.whole(end, st.Place)
 	for _, name := range strings.Fields(row[4]) {
 		if h, timeline, ok := parseName(name); ok && timeline == st.Timeline {
 			st.Replicas = append(st.Replicas, h)

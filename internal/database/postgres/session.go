@@ -20,7 +20,8 @@ import (
 // session is a connection to a server. Only open makes one.
 type session struct {
 	conn   *pgconn.PgConn
-	server int // its process, if it runs on this host
+	server int    // its process, if it runs on this host
+	end    uint64 // see whole
 	// warned reports that the server has sent a warning. It does so only if client_min_messages is changed.
 	warned bool
 	// ofFiles has the settings that the files of the configuration gave to the session, before it set its own. Only forFiles has them.

@@ -151,7 +151,7 @@ func (s *Server) Look(ctx context.Context) (database.Status, error) {
 	if _, down := errors.AsType[Down](err); down && ctx.Err() == nil || err == errRestarted {
 		err = nil
 	}
-	return database.Status{System: s.last.system, History: s.last.history(), Unready: a.Unready}, err
+	return database.Status{System: s.last.system, History: s.last.history(), Volatile: true, Unready: a.Unready}, err
 }
 
 // see asks for the status. A primary that accepts no further connection goes on for a while: its clients can work. A replica can have started
@@ -195,7 +195,7 @@ func (a Answer) history() database.History {
 // describe returns an answer as package database knows it. The caller holds mu.
 func (s *Server) describe(a Answer) database.Status {
 	st := database.Status{
-		History: a.history(), System: cmp.Or(a.system, a.Bare), Up: true, Writable: a.Primary && a.Bare != NoData && !s.hasRestarted(&a), Empty: a.Bare == NoData,
+		History: a.history(), System: cmp.Or(a.system, a.Bare), Up: true, Volatile: true, Writable: a.Primary && a.Bare != NoData && !s.hasRestarted(&a), Empty: a.Bare == NoData,
 		Source: a.Source, Promotion: a.number, Streams: a.Source.IsValid(), Run: a.Run, Waits: s.waitsOf(a), Newest: a.Newest,
 		Unready: a.Unready,
 	}

@@ -108,8 +108,12 @@ func (c *Cluster) SetStrict() { c.rule.Strict = true }
 func (h *Host) Start() {
 	rule := h.rule
 	rule.Self = h.Addr
+	var mark database.Mark
+	if h.Driver != nil {
+		mark = h.Driver.State().Mark
+	}
 	driver := database.NewDriver(database.Options{
-		Name: "db", Rule: rule, Server: h.Server, Notes: h, Peers: h, Situation: h.situation, System: h.note.System,
+		Name: "db", Rule: rule, Server: h.Server, Notes: h, Peers: h, Situation: h.situation, System: h.note.System, Mark: mark,
 		Ended:     func(err error, _ bool) { h.Ended <- err },
 		Discarded: func(what string) { h.Discarded <- what },
 		Log:       slog.New(slog.NewTextHandler(h.t.Output(), nil)).With("host", h.Addr),
@@ -162,13 +166,13 @@ func (h *Host) other(a netip.Addr) (*Host, error) {
 	return nil, errCut
 }
 
-// Halt is part of [database.Peers], as are Find and Summon.
-func (h *Host) Halt(ctx context.Context, a netip.Addr, token uint64, system string) (database.Report, error) {
-	o, err := h.other(a)
+// Halt is part of [database.Peers], as are Find, Summon and Tell.
+func (h *Host) Halt(ctx context.Context, a database.Ask) (database.Report, error) {
+	o, err := h.other(a.Host)
 	if err != nil {
 		return database.Report{}, err
 	}
-	return o.Driver.Halt(ctx, token, system)
+	return o.Driver.Halt(ctx, a)
 }
 
 func (h *Host) Find(ctx context.Context, a netip.Addr) (database.Source, error) {
@@ -183,6 +187,20 @@ func (h *Host) Summon(_ context.Context, a netip.Addr) {
 	if o, err := h.other(a); err == nil {
 		o.Driver.Summon()
 	}
+}
+
+func (h *Host) Tell(_ context.Context, a netip.Addr, own database.History) (database.History, error) {
+	o, err := h.other(a)
+	if err != nil {
+		return database.History{}, err
+	}
+	return o.driver().Told(database.Told{Host: h.Addr, History: own}), nil
+}
+
+func (h *Host) driver() *database.Driver {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.Driver
 }
 
 func (h *Host) situation() database.Situation {
@@ -208,6 +226,13 @@ func (c *Cluster) Cut(i int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.cut[c.Hosts[i].Addr] = true
+}
+
+// Forge changes the note, as a fault of the rules would.
+func (c *Cluster) Forge(change func(*database.Note)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change(&c.note)
 }
 
 // Mend ends what Cut began.
@@ -267,7 +292,7 @@ func (c *Cluster) Settled(primary int) {
 	begin := time.Now()
 	if err := needs.Poll(func() error {
 		for i, h := range c.Hosts { // one that is about to connect again would undo what a test does to it
-			if s := h.Driver.State(); i != primary && (!s.Server.Streams || s.Task != database.None) {
+			if s := h.Driver.State(); i != primary && (!s.Server.Streams || s.Task != database.None || s.Judgement.Usable && s.Judgement.Verdict != database.Complete) {
 				return fmt.Errorf("host %d does not follow yet: %v: %s", i, s, s.Why)
 			}
 		}

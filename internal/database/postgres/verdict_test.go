@@ -1,0 +1,69 @@
+package postgres
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+
+	"murakumo/internal/database"
+	"murakumo/internal/database/servertest"
+	"murakumo/internal/needs"
+)
+
+// TestOnlyProofCounts: data on a higher timeline that no daemon has made do not win. And if a rule fails, confirmed rows stay where they are.
+func TestOnlyProofCounts(t *testing.T) {
+	t.Parallel()
+	const all = "SELECT string_agg(n::text, ',' ORDER BY n) FROM test.numbers"
+	c := newCluster(t, 3, 1)
+	one, two, three := c.Hosts[0], c.Hosts[1], c.Hosts[2]
+	becomes := func(h *servertest.Host, what string, is func(database.State) bool) {
+		t.Helper()
+		if err := needs.Poll(func() error {
+			if s := h.Driver.State(); !is(s) {
+				return fmt.Errorf("%v: not %s: %v, %q, %+v, %+v", h.Addr, what, s, s.Why, s.Judgement, s.Mark)
+			}
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	end := func(h *servertest.Host) {
+		h.Stop()
+		if err := h.Server.Kill(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.Take(0)
+	c.Settled(0)
+	one.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
+
+	t.Log("old data get a timeline of their own, as a backup that is restored to its end")
+	three.Stop()
+	three.Must("SELECT pg_promote()::text")
+	rows := one.Confirmed(0, 3)
+	becomes(one, "without the third host", func(s database.State) bool { return len(s.Note.Groups) == 1 && len(s.Note.Groups[0].Hosts) == 2 })
+	end(one)
+	c.Cut(0)
+	three.Start()
+	c.Take(1)
+	c.Expect(1, rows, all)
+	becomes(three, "out", func(s database.State) bool { return s.Phase == database.Out && s.AwaitsChoice() })
+
+	t.Log("a wrong note lets a host take over that lacks confirmed rows")
+	rows = append(rows, two.Confirmed(10, 3)...)
+	st, err := two.Server.Look(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	becomes(two, "marked", func(s database.State) bool { return s.Mark.Confirmed.Compare(st.Position) >= 0 })
+	end(two)
+	c.Mend()
+	c.Cut(1)
+	c.Forge(func(n *database.Note) { n.Groups = []database.Group{{Hosts: []netip.Addr{one.Addr}}} })
+	one.Start()
+	c.Take(0)
+	c.Mend()
+	two.Start()
+	becomes(two, "keeping its data", func(s database.State) bool { return s.Keeps })
+	c.Expect(1, rows, all)
+}

@@ -1,0 +1,153 @@
+package database
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+)
+
+func historyOf(timeline, place uint64, forks ...Position) History {
+	return reportOf(timeline, place, forks...).History
+}
+
+func TestJudge(t *testing.T) {
+	first := Position{2, 40}
+	mark := Mark{System: "s", Run: "1", Confirmed: historyOf(3, 90, first), Lineage: Lineage{}.with(Promotion{3, first})}
+	for _, c := range []struct {
+		name   string
+		change func(*Status, *Mark)
+		want   Verdict
+	}{
+		{"a replica", func(*Status, *Mark) {}, Complete},
+		{"after a restart", func(s *Status, _ *Mark) { s.Run = "2" }, Complete},
+		{"Redis", func(s *Status, _ *Mark) { s.Volatile = true }, Complete},
+		{"Redis after a restart", func(s *Status, _ *Mark) { s.Volatile, s.Run = true, "2" }, Incomplete},
+		{"a snapshot", func(s *Status, _ *Mark) { s.Place = 89 }, Incomplete},
+		{"a new host", func(_ *Status, m *Mark) { *m = Mark{Lineage: m.Lineage} }, Incomplete},
+		{"rows are left out", func(s *Status, _ *Mark) { s.Partial = true }, Incomplete},
+		{"very old data", func(s *Status, m *Mark) { s.History, m.Confirmed = historyOf(2, 30), History{} }, Incomplete},
+		{"a backup with the next number", func(s *Status, _ *Mark) { s.History = historyOf(4, 200, first, Position{3, 95}) }, Foreign},
+		{"a backup with the same number", func(s *Status, _ *Mark) { s.History = historyOf(3, 200, Position{2, 30}) }, Foreign},
+		{"another database", func(s *Status, _ *Mark) { s.System = "t" }, Foreign},
+		{"a cluster of an earlier release", func(_ *Status, m *Mark) { *m = Mark{System: "s", Lineage: noteOf(1, 5, 6).lineage()} }, Complete},
+	} {
+		s, m := Status{History: historyOf(3, 100, first), System: "s", Up: true, Run: "1"}, mark
+		c.change(&s, &m)
+		if j := Judge(s, "s", m, true); j.Verdict != c.want || (j.Why == "") != (c.want == Complete) {
+			t.Errorf("%s: %+v, want %s", c.name, j, c.want)
+		}
+	}
+}
+
+func TestSets(t *testing.T) {
+	for _, c := range []struct {
+		set, other, own string
+		want            bool
+	}{
+		{"a-a:1-10", "a-a:1-10", "", true},
+		{"a-a:1-10,b-b:1-5", "a-a:1-13", "", false},
+		{"a-a:1-13", "a-a:1-10,b-b:1-5", "b-b", true},
+		{"a-a:1-13", "a-a:1-10,b-b:1-5", "", false},
+		{"a-a:1-7:9-13", "a-a:1-10", "", false},
+		{"a-a:1-7,a-a:8", "a-a:1-8", "", true},
+		{"a-a:1-7:tag:1-2", "a-a:1-3:tag:1-3", "", false},
+		{"0-1-13", "0-1-10,7-2-5", "2", true},
+		{"0-1-10,7-2-5", "0-1-13", "3", false},
+		{"0-1-10,0-2-20", "0-1-11", "", false},
+		{"0-2-20", "0-1-10,0-2-20", "", true},
+	} {
+		if got := setContains(c.set, c.other, c.own); got != c.want {
+			t.Errorf("%q contains %q apart from %q: %v", c.set, c.other, c.own, got)
+		}
+	}
+}
+
+// What somebody has written on a replica makes its data more, and not newer.
+func TestOwnTransactionsOrderNothing(t *testing.T) {
+	with := func(place uint64, set, own string) Report {
+		return Report{History: History{Position: Position{3, place}, Set: set, Own: own}, System: "s"}
+	}
+	for _, c := range []struct {
+		own, other Report
+		want       string
+	}{
+		{with(15, "a:1-10,b:1-5", "b"), with(13, "a:1-13", "c"), "Fetch"},
+		{with(13, "a:1-13", "c"), with(15, "a:1-10,b:1-5", "b"), "Write"},
+	} {
+		n := newNode(t)
+		n.step(Take{Token: 7, Note: noteOf(1, 3, 6, three)})
+		n.step(n.done(Done{Report: c.own}))
+		n.step(Reported{addrOf(1), 7, Report{Empty: true}})
+		n.expect(c.want, Reported{addrOf(2), 7, c.other})
+	}
+}
+
+// A host with an earlier release reports a restored backup as complete.
+func TestBackupOfEarlierRelease(t *testing.T) {
+	n, note := newNode(t), noteOf(1, 3, 6, three)
+	note.Lineage = Lineage{}.with(Promotion{Timeline: 3})
+	n.step(Take{Token: 7, Note: note})
+	n.step(n.done(Done{Report: reportOf(3, 100)}))
+	n.step(Reported{addrOf(1), 7, reportOf(4, 20, Position{3, 10})})
+	n.expect("Write", Reported{addrOf(2), 7, reportOf(3, 100)})
+	if n.Pending.Lineage.Loss != 0 {
+		t.Errorf("confirmed transactions are no longer protected: %+v", n.Pending)
+	}
+}
+
+// Redis has started again with its last save. Its host was the primary, and alone.
+func TestVolatileServer(t *testing.T) {
+	for newer, want := range map[uint64]string{90: "Warn Write", 200: "Fetch"} {
+		n := newNode(t)
+		n.Mark.Run, n.at.Hosts = "1", n.at.Hosts[:1]
+		n.step(Looked{Status{History: historyOf(3, 100), System: "s", Up: true, Volatile: true, Run: "2"}})
+		n.step(Take{Token: 7, Note: noteOf(0, 3, 6, Group{Hosts: []netip.Addr{addrOf(0)}})})
+		own := reportOf(3, 100)
+		own.Run = "2"
+		n.step(n.done(Done{Report: own}))
+		n.now = n.now.Add(courtesy)
+		n.expect("Ask", nil)
+		if !strings.Contains(n.Why, "started again") || !strings.Contains(n.Why, "mrkmctl --accept-loss db") {
+			t.Errorf("the reason is %q", n.Why)
+		}
+		n.expect(want, Reported{addrOf(1), 7, reportOf(3, newer)})
+	}
+}
+
+// The primary lacks transactions that this host knows to be confirmed: some rule has failed, unless they were given up.
+func TestConfirmedDataAreKept(t *testing.T) {
+	for _, c := range []struct {
+		confirmed, loss uint64
+		want            string
+	}{{60, 0, ""}, {50, 0, "Repair"}, {60, 4, "Repair"}, {60, 3, ""}} {
+		n, note := newNode(t), noteOf(1, 4, 7, Group{Hosts: []netip.Addr{addrOf(1)}})
+		note.Lineage = Lineage{Promotions: []Promotion{{Timeline: 3}, {4, Position{3, 50}}}, Loss: c.loss}
+		n.step(Heard{historyOf(3, c.confirmed)})
+		n.expect("Halt", n.done(Done{Token: 7, Note: note}))
+		n.expect("Read", n.done(Done{Report: reportOf(3, 100)}))
+		n.expect("Find", n.done(Done{Token: 7, Note: note}))
+		n.expect(c.want, n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(4, 200, Position{3, 50}), Writable: true}}))
+		if c.want != "" {
+			continue
+		}
+		n.now = n.now.Add(repairAgain)
+		if n.expect("", nil); n.Phase != Out || !strings.Contains(n.Why, "mrkmctl --rebuild db") {
+			t.Errorf("it is %v: %s", n.State, n.Why)
+		}
+		n.expect("Read", Rebuild{})
+		n.expect("Find", n.done(Done{Token: 7, Note: note}))
+		n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(4, 200, Position{3, 50}), Writable: true}}))
+	}
+}
+
+// Promotions fail again and again, and that of the data is not forgotten.
+func TestLineageHasRoom(t *testing.T) {
+	data := historyOf(3, 100, Position{2, 40})
+	l := Lineage{}.with(data.promotion())
+	for timeline := range uint64(100) {
+		l = l.with(Promotion{1e6 + timeline, Position{1e6, 1 << 50}}).trimmed(data)
+	}
+	if !l.has(data) || len(l.Promotions) != maxPromotions {
+		t.Errorf("%+v", l)
+	}
+}
