@@ -210,7 +210,7 @@ func examined(nodes []Node, on func(host, alias string) report) {
 			}
 			if primary, ok := primaries[db.Alias]; ok && !db.Primary {
 				for _, line := range primary.Access {
-					if !slices.Contains(db.Access, line) {
+					if !slices.Contains(db.Access, line) && (db.Mistake == "" || len(db.Access) > 0) { // the server may be unable to read its file
 						add(true, "Use the same pg_hba.conf on all hosts, and reload the server. After a takeover, these clients are refused otherwise.",
 							"pg_hba.conf of %s lacks a line that the primary has: %s", at, line)
 						break

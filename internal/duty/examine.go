@@ -35,7 +35,7 @@ type reacher interface {
 
 // stopper is a server that ends with a planned move, and starts again as a replica.
 type stopper interface {
-	// ExpectStart returns why it would not start again, nil if it would. What can be corrected, it corrects.
+	// ExpectStart returns why it would not start again, nil if it would.
 	ExpectStart(ctx context.Context) error
 }
 

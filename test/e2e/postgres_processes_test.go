@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -32,30 +33,41 @@ var processFaults = []fault{
 			return contains(d.data[active].mrkmctl(t, "--why", "db"), " can be lost.")
 		})
 		var heal []func()
-		for _, s := range d.servers {
+		line := 0 // the same on all hosts. A report can still be about the last mistake, in the line before
+		for i, s := range d.servers {
 			c := s.(*cluster)
 			file := filepath.Join("/etc/postgresql", c.version, c.name, "conf.d/test.conf")
 			text, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
 			}
-			write(t, file, string(text)+"statment_timeout = 60s\n", 0o644)
-			heal = append(heal, func() { write(t, file, string(text), 0o644) })
+			spoiled, command := string(text)+"statment_timeout = 60s\n", ""
+			write(t, file, spoiled, 0o644)
+			line = strings.Count(spoiled, "\n")
+			until(t, "--doctor has the command for "+d.data[i].name, time.Minute, func() string {
+				out := d.data[active].mrkmctl(t, "--doctor")
+				if command = regexp.MustCompile(fmt.Sprintf(`sed -i \S+ '%ds\S+ %s`, line, regexp.QuoteMeta(file))).FindString(out); command == "" {
+					return out
+				}
+				return ""
+			})
+			heal = append(heal, func() {
+				if now, err := os.ReadFile(file); err != nil || string(now) != spoiled {
+					t.Errorf("the daemon has changed %s: %v\n%s", file, err, now)
+				}
+				run(t, "sh", "-ec", command)
+			})
 		}
 		if pid := d.servers[active].postmaster(); pid != 0 {
 			_ = syscall.Kill(pid, syscall.SIGKILL)
 		}
-		until(t, "another host has taken over", time.Minute, func() string {
-			if h := d.observer.holder(); h == nil || h == d.data[active] {
-				return d.data[active].mrkmctl(t, "--why", "db")
-			}
-			return ""
+		until(t, "the takeover fails, and --why names the line", time.Minute, func() string {
+			return contains(d.data[active].mrkmctl(t, "--why", "db"), fmt.Sprintf("cannot take over: line %d of ", line))
 		})
-		return func() {
-			for _, f := range heal { // the server of the last primary does not start before that
-				f()
-			}
+		for _, f := range heal { // no reload is needed
+			f()
 		}
+		return func() {}
 	}, false},
 }
 

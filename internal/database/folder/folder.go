@@ -54,7 +54,7 @@ func (f *Folder) Write(file, text string) error {
 func (f *Folder) WriteMode(file, text string, mode os.FileMode) error {
 	return f.replaceFile(file, text, mode, func() (uid, gid int) {
 		info, err := os.Lstat(file)
-		if _, closed := f.Owner.Read(file); err != nil || closed != nil || !info.Mode().IsRegular() || os.Geteuid() != 0 {
+		if err != nil || !info.Mode().IsRegular() || os.Geteuid() != 0 {
 			return f.Owner.UID, f.Owner.GID
 		}
 		owner := info.Sys().(*syscall.Stat_t)

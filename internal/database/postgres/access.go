@@ -67,6 +67,11 @@ func (s *Server) admitOthers(write func(file, text string, mode os.FileMode) err
 
 // closed returns that the owner of the data cannot change the files in a folder, and all that is to do.
 func (s *Server) closed(path string) error {
+	for _, file := range []string{"pg_hba.conf", "pg_ident.conf"} {
+		if closed := s.closedFile(filepath.Join(path, file)); closed != "" { // also by a folder above
+			return errors.New(closed)
+		}
+	}
 	remedy := fmt.Sprintf("chown -R %s %s", s.files.Owner.Name, path)
 	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o700 != 0o700 {
 		remedy += " && chmod -R u+rwX " + path
@@ -99,6 +104,14 @@ func (s *Server) putFirst(name, begins, lines string, write func(file, text stri
 		return false, nil
 	}
 	return true, write(s.managed(file), next, mode)
+}
+
+// wayTo returns what only root may control before root uses a file: its folder, or all that a link leads through.
+func wayTo(file string) string {
+	if info, err := os.Lstat(file); err == nil && info.Mode().IsRegular() {
+		return filepath.Dir(file)
+	}
+	return file
 }
 
 // withoutBlock returns a text without the lines that begin with this one and end with doorEnds.

@@ -84,6 +84,7 @@ func TestManagedFiles(t *testing.T) {
 	s.files.Owner = nobody(t)
 	for name, c := range map[string]struct{ config, managed, changed string }{ // changed is the file that has the lines afterwards
 		"a file of root":                      {"root", "", "root/pg_hba.conf"},
+		"a closed file of root":               {"root", "", "root/pg_hba.conf"},
 		"a link of root":                      {"root", "root/managed", "root/managed"},
 		"a link of the owner":                 {"own", "own/managed", "own/managed"},
 		"a link of the owner to root's files": {"own", "root/managed", "own/pg_hba.conf"},
@@ -96,7 +97,11 @@ func TestManagedFiles(t *testing.T) {
 		if c.managed != "" {
 			err = errors.Join(err, os.Symlink(at(c.managed), file))
 		}
-		if err = errors.Join(err, os.WriteFile(file, []byte("local all all peer\n"), 0o644)); err != nil {
+		mode := os.FileMode(0o644)
+		if strings.Contains(name, "closed") {
+			mode = 0o600
+		}
+		if err = errors.Join(err, os.WriteFile(file, []byte("local all all peer\n"), mode)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := s.putFirst("pg_hba.conf", doorBegins, "", s.files.WriteMode); err != nil {
@@ -114,16 +119,6 @@ func TestManagedFiles(t *testing.T) {
 		if link, _ := os.Readlink(file); (link != "") != (c.managed != "" && file != at(c.changed)) {
 			t.Errorf("%s: it leads to %q", name, link)
 		}
-	}
-
-	t.Log("the owner of the data can include any file in the configuration")
-	s.home.config = t.TempDir()
-	included := filepath.Join(s.home.config, "start.conf")
-	if err := errors.Join(os.Chmod(filepath.Dir(s.home.config), 0o755), os.Chmod(s.home.config, 0o755), os.WriteFile(included, nil, 0o644)); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.rewrite(included, "a = 1\n"); !errors.Is(err, os.ErrPermission) {
-		t.Errorf("root changes that one: %v", err)
 	}
 }
 

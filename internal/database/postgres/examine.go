@@ -61,7 +61,7 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 	}
 	if err == nil {
 		x.Mistake, err = s.mistake(ctx, c)
-		x.Mistake = cmp.Or(x.Mistake, s.leftOut(), s.smallDisk(ctx, c))
+		x.Mistake = cmp.Or(x.Mistake, s.smallDisk(ctx, c))
 	}
 	if err == nil {
 		x.Slots, err = s.slots(ctx, c)
@@ -76,6 +76,8 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		row, err = c.values(ctx, 1, accessQuery)
 		if err == nil && row[0] != "" {
 			x.Access = strings.Split(row[0], "\n")
+		} else if x.Mistake != "" { // such as a pg_hba.conf that the server may not read
+			err = c.lost(err)
 		}
 	}
 	x.Free, x.Size = folder.Space(s.Data, filepath.Join(s.Data, "pg_wal")) // the log can be on another disk

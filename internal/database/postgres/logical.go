@@ -414,6 +414,9 @@ func (s *Server) stopFor(ctx context.Context, c, p *session) error {
 		s.Log.Warn("database: this replica cannot have copies of logical replication slots: set wal_level = logical, raise max_replication_slots, and restart PostgreSQL", "alias", s.Alias)
 		return nil
 	}
+	if err := s.expectStart(ctx, c); err != nil {
+		return err
+	}
 	if _, err := p.row(ctx, "SELECT pg_advisory_lock(hashtext('murakumo restarts a replica'))"); err != nil {
 		return err
 	}

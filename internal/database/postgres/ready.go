@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -15,6 +16,9 @@ func (s *Server) Ready(ctx context.Context) error {
 	}
 	if err := s.openDisks(); err != nil {
 		return err
+	}
+	if closed := s.files.Owner.Closed(s.autoConf()); closed != "" {
+		return errors.New(closed)
 	}
 	c, err := s.connect(ctx)
 	if err != nil {

@@ -25,11 +25,11 @@ func TestExpectStart(t *testing.T) {
 		mode       os.FileMode
 		want       string
 	}{
-		{conf, "work_mem = 5XB\n", 0o600, ""}, // that becomes a comment
+		{conf, "work_mem = 5XB\n", 0o600, " of " + conf + " is wrong (work_mem"},
 		{conf, "shared_preload_libraries = 'plpgsql, pg_missing'\n", 0o600, "there is no library pg_missing)"},
 		{conf, "shared_preload_libraries = 'plpgsql,\tplpgsql'\n", 0o600, ""},
 		{access, "local all all scram-sha256\n", 0o600, " of " + access + " is wrong"},
-		{access, "", 0o000, "does not start again: could not open "},
+		{access, "", 0o000, "may not read " + access},
 		{conf, "ssl = on\nssl_cert_file = key\nssl_key_file = key\n", 0o600, "chmod 600 " + key},
 	} {
 		text, err := os.ReadFile(c.file)

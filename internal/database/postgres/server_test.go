@@ -353,25 +353,12 @@ func TestServers(t *testing.T) {
 		t.Error("nobody was told that a transaction was discarded")
 	}
 
-	t.Log("a planned switchover, after a tool has put the same mistakes into the configuration of all hosts")
-	for _, h := range c.Hosts {
-		conf := filepath.Join(h.Server.(testServer).home.config, "postgresql.conf")
-		text, err := os.ReadFile(conf)
-		if err == nil {
-			err = os.WriteFile(conf, []byte(strings.Replace(string(text), "min_wal_size = 32MB", "min_wal_size = 32 MB/s", 1)+"statment_timeout = 60s\n"), 0o600)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+	t.Log("a planned switchover")
 	c.Hosts[2].Driver.Leave(true, false)
 	if err := <-c.Hosts[2].Ended; err != nil {
 		t.Error(err)
 	}
 	c.Take(0)
-	if kept, err := c.Hosts[0].SQL("SHOW min_wal_size"); err != nil || kept != "32MB" {
-		t.Errorf("a setting with a wrong line was 32MB, and is %s: %v", kept, err)
-	}
 	c.Hosts[0].Must("SELECT pg_create_logical_replication_slot('late', 'pgoutput')")
 	expectSlot(t, c, "late") // replicas restart for that
 	c.Settled(0)

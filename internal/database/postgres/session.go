@@ -1,9 +1,7 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -24,8 +22,6 @@ type session struct {
 	end    uint64 // see whole
 	// warned reports that the server has sent a warning. It does so only if client_min_messages is changed.
 	warned bool
-	// ofFiles has the settings that the files of the configuration gave to the session, before it set its own. Only forFiles has them.
-	ofFiles []fileSetting
 }
 
 // purpose is what a session is for.
@@ -34,7 +30,6 @@ type purpose int
 const (
 	forSQL       purpose = iota
 	forControl           // SQL and the commands of replication
-	forFiles             // the same, see session.ofFiles
 	forFollowing         // the login of a replica, which runs no SQL
 )
 
@@ -53,10 +48,6 @@ const unplantQuery = `SELECT count(set_config(name, boot_val, false)) FROM pg_se
 const unlogged = `SET log_statement = none; SET log_min_error_statement = panic; SET log_min_duration_statement = -1;
  SET log_min_duration_sample = -1; SET log_transaction_sample_rate = 0; `
 
-// ofFilesQuery runs with any search_path, so each name has its schema.
-const ofFilesQuery = `SELECT pg_catalog.json_agg(s) FROM (SELECT name, setting AS value, sourcefile AS file, sourceline AS line FROM pg_catalog.pg_settings
- WHERE source OPERATOR(pg_catalog.=) 'configuration file') AS s`
-
 // maxRow is the size in bytes of the largest row that the daemon accepts. The largest ones have the files of a replication slot.
 const maxRow = 128 << 20
 
@@ -65,8 +56,6 @@ func open(ctx context.Context, cfg *pgconn.Config, use purpose) (c *session, err
 	c = &session{}
 	cfg.RuntimeParams = maps.Clone(needed) // also drops what libpq knows about keepalives, which would be settings of the server here
 	switch use {
-	case forFiles: // the login would hide the values of the files
-		cfg.RuntimeParams = map[string]string{"role": "none", "replication": "database"}
 	case forControl:
 		cfg.RuntimeParams["replication"] = "database"
 	case forFollowing:
@@ -77,10 +66,7 @@ func open(ctx context.Context, cfg *pgconn.Config, use purpose) (c *session, err
 		return nil, err
 	}
 	c.conn.Frontend().SetMaxBodyLen(maxRow)
-	if use == forFiles {
-		err = c.noteFiles(ctx)
-	}
-	if err == nil && use != forFollowing {
+	if use != forFollowing {
 		err = c.unplant(ctx)
 	}
 	if err != nil {
@@ -88,23 +74,6 @@ func open(ctx context.Context, cfg *pgconn.Config, use purpose) (c *session, err
 		return nil, err
 	}
 	return c, nil
-}
-
-// noteFiles fills ofFiles, and then sets what the login has left out.
-func (c *session) noteFiles(ctx context.Context) error {
-	if _, err := c.row(ctx, "SET default_transaction_isolation = 'read committed'"); err != nil {
-		return err
-	}
-	row, err := c.values(ctx, 1, ofFilesQuery)
-	if err != nil {
-		return err
-	}
-	statements := ""
-	for name, value := range needed {
-		statements += "SET " + name + " = " + quote(value) + "; "
-	}
-	_, err = c.row(ctx, statements)
-	return errors.Join(err, json.Unmarshal([]byte(cmp.Or(row[0], "[]")), &c.ofFiles))
 }
 
 func (c *session) unplant(ctx context.Context) error {

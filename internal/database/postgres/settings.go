@@ -45,22 +45,24 @@ func (s *Server) set(ctx context.Context, c *session, settings ...string) error 
 			return fmt.Errorf("set %s: %w", settings[2*i], err)
 		}
 	}
-	for {
-		if _, err := c.row(ctx, "SELECT pg_reload_conf()"); err != nil {
-			return err
-		}
-		if err := s.awaitReload(ctx); err != nil {
-			return fmt.Errorf("wait until PostgreSQL reads its settings: %w", err)
-		}
-		row, err := c.values(ctx, 1, "SELECT ("+strings.Join(used, " AND ")+")::text")
-		if err != nil || row[0] == "true" {
-			return err
-		}
-		mistake, _ := s.mistake(ctx, c)
-		if changed, err := s.setAside(ctx, c); !changed || err != nil {
-			return errors.Join(errors.New(cmp.Or(mistake, "PostgreSQL does not use its new settings: look for an error in postgresql.conf")), err)
-		}
+	if _, err := c.row(ctx, "SELECT pg_reload_conf()"); err != nil {
+		return err
 	}
+	if err := s.awaitReload(ctx); err != nil {
+		return fmt.Errorf("wait until PostgreSQL reads its settings: %w", err)
+	}
+	if row, err = c.values(ctx, 1, "SELECT ("+strings.Join(used, " AND ")+")::text"); err != nil || row[0] == "true" {
+		return err
+	}
+	return s.explain(ctx, c, errors.New("PostgreSQL does not use its new settings: look for an error in postgresql.conf"))
+}
+
+// explain returns the mistake in the configuration because of which a change has failed, or the error of that change if there is none.
+func (s *Server) explain(ctx context.Context, c *session, err error) error {
+	if mistake, _ := s.wrongSetting(ctx, c); mistake != "" {
+		return errors.New(mistake)
+	}
+	return err
 }
 
 // alter writes a setting into the file of ALTER SYSTEM, or removes it if there is no value. allow_alter_system = off is for servers whose settings are those of
@@ -68,7 +70,7 @@ func (s *Server) set(ctx context.Context, c *session, settings ...string) error 
 func (s *Server) alter(ctx context.Context, c *session, name string, value ...string) error {
 	statement, lines := "ALTER SYSTEM RESET "+quoteName(name), []string(nil)
 	for _, v := range value {
-		statement, lines = "ALTER SYSTEM SET "+quoteName(name)+" = "+quote(v), []string{fileSetting{Name: name, Value: v}.text()}
+		statement, lines = "ALTER SYSTEM SET "+quoteName(name)+" = "+quote(v), []string{name + " = " + quote(strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(v))}
 	}
 	_, refused := c.row(ctx, statement)
 	if refused == nil {
@@ -76,10 +78,7 @@ func (s *Server) alter(ctx context.Context, c *session, name string, value ...st
 	}
 	row, err := c.values(ctx, 1, "SELECT current_setting('allow_alter_system', true)")
 	if err != nil || row[0] != "off" {
-		if changed, _ := s.setAside(ctx, c); changed { // somebody has damaged that file
-			_, refused = c.row(ctx, statement)
-		}
-		return refused
+		return s.explain(ctx, c, refused)
 	}
 	if err := c.lockSettings(ctx); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +31,6 @@ func (s *Server) start(ctx context.Context, primary string) error {
 		}
 		return errors.New("start PostgreSQL as a replica: it has just been started in another way")
 	}
-	s.enterConfig()
 	if err := s.expectDisks(); err != nil {
 		return err
 	}
@@ -54,7 +54,12 @@ func (s *Server) start(ctx context.Context, primary string) error {
 
 // service describes the server as this host runs it.
 func (s *Server) service() service.Service {
-	return service.Service{Name: "PostgreSQL", Unit: s.home.unit, Command: s.starter, Process: s.process, Log: s.home.log, Explain: s.lastError, Owner: s.home.owner, Last: &s.started}
+	return service.Service{Name: "PostgreSQL", Unit: s.home.unit, Command: s.starter, Process: s.process, Log: s.home.log, Explain: s.whyStopped, Owner: s.home.owner, Last: &s.started}
+}
+
+// whyStopped returns why the server does not start, "" if neither its files nor its log have a known reason.
+func (s *Server) whyStopped(log []byte) string {
+	return cmp.Or(s.files.Owner.Closed(filepath.Join(s.home.config, "postgresql.conf")), s.lastError(log))
 }
 
 // starter returns the command that starts the server without systemd.
@@ -95,6 +100,9 @@ func (s *Server) prepare(primary string) error {
 // writeAutoConf replaces settings in the file of ALTER SYSTEM by others.
 func (s *Server) writeAutoConf(isOld func(name string) bool, next []string) error {
 	file := s.autoConf()
+	if closed := s.files.Owner.Closed(file); closed != "" {
+		return errors.New(closed)
+	}
 	text, err := s.files.Owner.Read(file)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

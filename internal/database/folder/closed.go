@@ -1,0 +1,67 @@
+package folder
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// Closed returns what keeps the owner from reading a file or a folder, with the command that repairs it; "" if no permission is missing.
+// That can be a folder above it. The command opens nothing to other users, and gives the owner only what the owner could replace anyway.
+func (o Owner) Closed(path string) string {
+	if !o.isDenied(path, os.O_RDONLY|syscall.O_NONBLOCK) { // a pipe would wait
+		return ""
+	}
+	isHidden := func() bool { return o.isDenied(path, unix.O_PATH|unix.O_NOFOLLOW) }
+	if target, err := filepath.EvalSymlinks(path); err == nil && !isHidden() {
+		path = target
+	}
+	for path != filepath.Dir(path) && isHidden() {
+		path = filepath.Dir(path)
+	}
+	group := strconv.Itoa(o.GID)
+	if g, err := user.LookupGroupId(group); err == nil {
+		group = g.Name
+	}
+	command := fmt.Sprintf("chgrp %s %s && chmod g=rX %[2]s", group, ShellWord(path))
+	if o.has(path) || o.has(filepath.Dir(path)) {
+		command = fmt.Sprintf("chown %s %s && chmod u+rwX %[2]s", o.Name, ShellWord(path))
+	}
+	return fmt.Sprintf("%s may not read %s: run %s", o.Name, path, command)
+}
+
+// isDenied reports whether the owner lacks the permission to open a file with these flags.
+func (o Owner) isDenied(path string, flags int) bool {
+	return errors.Is(o.Do(func() error {
+		f, err := os.OpenFile(path, flags, 0)
+		if err != nil {
+			return err
+		}
+		return f.Close()
+	}), fs.ErrPermission)
+}
+
+// has reports whether a file belongs to the owner.
+func (o Owner) has(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && int(info.Sys().(*syscall.Stat_t).Uid) == o.UID
+}
+
+var isPlainWord = regexp.MustCompile(`^[\w./@+-]+$`).MatchString
+
+// ShellWord returns a text as one word of a command. Root runs the commands that the daemon prints, and the owner can choose names of files.
+func ShellWord(text string) string {
+	if isPlainWord(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
