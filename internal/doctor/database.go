@@ -90,7 +90,7 @@ func (db Database) slots(host string, primary Database, add report) {
 			add(true, fmt.Sprintf("If it has a subscriber, that has stopped, and goes on after mrkmctl --move %s %s. If nobody needs it, run there: %s", db.Alias, host, drop),
 				"the primary of %s lacks the replication slot %s, which %s has", db.Alias, s.Name, host)
 		default:
-			add(true, "If nobody needs it, run there: "+drop+". Slots stay on a host that is no longer the primary, and fill its disk.",
+			add(true, "If nobody needs it, run there: "+drop+". Slots stay on a host that is no longer the primary, and fill its disk. max_slot_wal_keep_size limits that.",
 				"nobody reads the replication slot %s of %s, which keeps %d MB of WAL", s.Name, at, s.Kept>>20)
 		}
 	}

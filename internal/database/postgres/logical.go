@@ -74,8 +74,6 @@ type slotCopies struct {
 	running atomic.Bool
 	due     atomic.Bool          // there is another primary
 	tried   map[string]time.Time // when the server was stopped for a slot
-	// relieved is when a slot was deleted because the disk was almost full.
-	relieved time.Time
 
 	mu       sync.Mutex             // guards what follows
 	seen     map[string]logicalSlot // of the primary, lately
@@ -145,7 +143,7 @@ func (s *Server) followSlots(ctx context.Context) error {
 		return err
 	}
 	if row[0] != "logical" { // it would not start with a logical slot
-		return s.relieveDisk(ctx, c)
+		return nil
 	}
 	_, port, _ := strings.Cut(row[1], " port=")
 	port, _, _ = strings.Cut(port, " ")
@@ -203,7 +201,7 @@ func (s *Server) followSlots(ctx context.Context) error {
 		}
 	}
 	err = s.await(ctx, p, timeline, theirs, ours)
-	return errors.Join(append(errs, err, s.relieveDisk(ctx, c), s.stopFor(ctx, c, p))...)
+	return errors.Join(append(errs, err, s.stopFor(ctx, c, p))...)
 }
 
 // advance lets a copy follow its subscriber, as far as this replica has the log.

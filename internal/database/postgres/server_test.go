@@ -195,18 +195,9 @@ func examine(t *testing.T, c *servertest.Cluster) {
 		}); err != nil {
 			t.Error(err)
 		}
-		session, err := server.connect(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		err = server.dropIdle(t.Context(), session, 0) // as on a full disk
-		left, err2 := server.slots(t.Context(), session)
-		session.close()
-		if err != nil || err2 != nil || len(left) != 2-i || left[1-i].Name != "read" { // only a replica deletes one
-			t.Errorf("host %d keeps the slots %+v: %v, %v", i, left, err, err2)
-		}
-		if i == 0 {
-			h.Must("SELECT pg_drop_replication_slot('left')::text")
+		h.Must("SELECT pg_drop_replication_slot('left')::text") // the command of --doctor
+		if x, err := server.Examine(t.Context()); err != nil || len(x.Slots) != 1 {
+			t.Errorf("host %d keeps the slots %+v: %v", i, x.Slots, err)
 		}
 		if kept, err := h.SQL("SHOW wal_keep_size"); err != nil || kept == "0" {
 			t.Errorf("host %d keeps nothing of its log for replicas that are away: %v", i, err)
