@@ -189,31 +189,11 @@ func TestKeepWhereRootHelps(t *testing.T) {
 	}
 }
 
-// TestLostAndFound: the server can read that of its own disk, and gets nothing else from root.
+// TestLostAndFound: no command asks for a folder of root to which the owner has made a link.
 func TestLostAndFound(t *testing.T) {
 	l := newLinked(t)
-	found := filepath.Join(l.f.Path, LostAndFound)
-	l.must(os.Mkdir(filepath.Join(l.root, LostAndFound), 0o700), os.Symlink(l.root+"/empty", found), os.Symlink(l.root, l.f.Path+"/pg_wal"))
-	before := l.list()
-	l.must(l.f.Owner.OpenLostAndFound(l.f.Path), l.f.Owner.OpenLostAndFound(l.f.Path+"/pg_wal"), l.f.Owner.OpenLostAndFound(l.home+"/missing"))
-	if after := l.list(); after != before {
-		t.Errorf("root has\n%snot\n%s", after, before)
-	}
-	l.must(os.Remove(found), os.Mkdir(found, 0o700), os.WriteFile(found+"/#12", nil, 0o600))
-	if err := l.f.Owner.OpenLostAndFound(l.f.Path); err == nil || !strings.HasSuffix(err.Error(), "chown -R nobody "+found) || l.f.isOwn(found) {
-		t.Errorf("it has files: %v", err)
-	}
-	ofRoot, err := os.Open(found)
-	l.must(err)
-	defer ofRoot.Close()
-	l.must(os.Remove(found+"/#12"), l.f.Owner.OpenLostAndFound(l.f.Path))
-	if !l.f.isOwn(found) {
-		t.Error("the server cannot read it")
-	}
-	var is unix.Stat_t
-	if l.must(unix.Fstat(int(ofRoot.Fd()), &is)); is.Uid != 0 {
-		t.Error("root has given its folder away")
-	}
+	l.must(os.Mkdir(filepath.Join(l.root, LostAndFound), 0o700), os.Symlink(filepath.Join(l.root, LostAndFound), filepath.Join(l.f.Path, LostAndFound)), os.Symlink(l.root, l.f.Path+"/pg_wal"))
+	l.must(l.f.Owner.ExpectLostAndFound(l.f.Path), l.f.Owner.ExpectLostAndFound(l.f.Path+"/pg_wal"), l.f.Owner.ExpectLostAndFound(l.home+"/missing"))
 }
 
 // TestPIDWithTwoNames: a backup with hard links does not hide a running server. A hard link to a file of root is not read.

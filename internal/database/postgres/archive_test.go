@@ -17,7 +17,7 @@ import (
 func TestArchive(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	if _, err := s.Look(t.Context()); err != nil { // lets pg_basebackup read lost+found
+	if _, err := s.Look(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	dir := s.Folder

@@ -48,13 +48,15 @@ func (s *Server) expectDisks() error {
 	return nil
 }
 
-// openDisks lets PostgreSQL read lost+found on the disks of the data: pg_basebackup and pg_rewind read all folders there, also for other hosts.
-func (s *Server) openDisks() (err error) {
+// expectReadable returns an error if PostgreSQL cannot read lost+found on a disk of the data: pg_basebackup and pg_rewind read all folders there, also for other hosts.
+func (s *Server) expectReadable() error {
 	links, _ := filepath.Glob(filepath.Join(s.Data, "pg_tblspc", "*")) // the pattern is valid
 	for _, path := range append(links, s.Data, filepath.Join(s.Data, "pg_wal")) {
-		err = errors.Join(err, s.files.Owner.OpenLostAndFound(path))
+		if err := s.files.Owner.ExpectLostAndFound(path); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // makeRoom ends the server and makes room for a copy on all of its disks. It returns the options with which pg_basebackup uses them.

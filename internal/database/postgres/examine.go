@@ -62,6 +62,9 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 	if err == nil {
 		x.Mistake, err = s.mistake(ctx, c)
 		x.Mistake = cmp.Or(x.Mistake, s.smallDisk(ctx, c))
+		if closed := s.expectReadable(); closed != nil {
+			x.Mistake = cmp.Or(x.Mistake, closed.Error())
+		}
 	}
 	if err == nil {
 		x.Slots, err = s.slots(ctx, c)

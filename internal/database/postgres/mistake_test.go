@@ -191,3 +191,25 @@ func TestPendingSettings(t *testing.T) {
 		t.Errorf("its settings are %q: %v", row, err)
 	}
 }
+
+// TestNewDisk: the data folder is a mount point, and only root can read its lost+found. The daemon leaves it so, and its command lets other hosts copy the data.
+func TestNewDisk(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	s.shell(t, "mkdir -m 700 ../data/lost+found")
+	refused := s.Ready(t.Context())
+	x, err := s.Examine(t.Context())
+	flaw, err2 := s.flaw(t.Context())
+	if err := errors.Join(err, err2); err != nil || refused == nil || x.Mistake != refused.Error() || flaw != x.Mistake {
+		t.Fatalf("--adopt says %v, --doctor %q, and a replica %q: %v", refused, x.Mistake, flaw, err)
+	}
+	if owner := s.shell(t, "stat -c %U ../data/lost+found"); owner != "root\n" {
+		t.Errorf("it belongs to %s", owner)
+	}
+	s.repair(t, x.Mistake)
+	p, _ := s.postmaster()
+	_, err = s.run(t.Context(), "pg_basebackup", "-D", filepath.Join(s.home.config, "copy"), "-c", "fast", "-X", "none", "-N", "-h", p.sockets, "-p", p.port)
+	if err := errors.Join(err, s.Ready(t.Context())); err != nil {
+		t.Error(err)
+	}
+}

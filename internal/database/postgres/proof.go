@@ -43,7 +43,7 @@ func (s *Server) flaw(ctx context.Context) (string, error) {
 		flaws = append(flaws, full)
 		defer func() { _, _ = c.row(ctx, "CHECKPOINT") }() // which deletes log that is no longer needed. By itself, the server may do that too late
 	}
-	if err := s.openDisks(); err != nil {
+	if err := s.expectReadable(); err != nil {
 		flaws = append(flaws, err.Error())
 	}
 	lower, err := s.lower(ctx, c)

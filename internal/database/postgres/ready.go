@@ -14,7 +14,7 @@ func (s *Server) Ready(ctx context.Context) error {
 	if _, running := s.postmaster(); !running {
 		return nil // it starts with the settings that it needs
 	}
-	if err := s.openDisks(); err != nil {
+	if err := s.expectReadable(); err != nil {
 		return err
 	}
 	if closed := s.files.Owner.Closed(s.autoConf()); closed != "" {

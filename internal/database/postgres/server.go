@@ -49,7 +49,6 @@ type Server struct {
 	byOwnRole atomic.Bool
 	claiming  sync.Mutex  // held by claim
 	claimed   atomic.Bool // this daemon has begun to look after the server
-	opened    sync.Once   // its disks, see openDisks
 
 	started service.Start // last
 	failed  atomic.Bool   // the server has accepted no connection since then
@@ -130,7 +129,6 @@ func (s *Server) Look(ctx context.Context) (database.Status, error) {
 		st.Unready += "Repair a host with newer data. If there is none, delete " + s.files.CopyFile()
 		return st, nil
 	}
-	s.opened.Do(func() { s.background.Go(func() { _ = s.openDisks() }) }) // a replica repeats it, see flaw
 	st := database.Status{Broken: s.files.Is(repairing), Waits: database.Group{Need: -1}}
 	p, running := s.postmaster()
 	if !running {

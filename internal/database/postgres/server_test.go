@@ -161,8 +161,10 @@ func newServerOf(t *testing.T, programs, dir string, self netip.Addr, hasData bo
 			t.Fatal(err)
 		}
 	}
-	if err := os.Mkdir(filepath.Join(data, folder.LostAndFound), 0o700); err != nil && folder.Exists(data) { // only root can read that of a new disk
-		t.Fatal(err)
+	if !hasData && folder.Exists(data) {
+		if err := os.Mkdir(filepath.Join(data, folder.LostAndFound), 0o700); err != nil { // only root can read that of a new disk
+			t.Fatal(err)
+		}
 	}
 	return s
 }
