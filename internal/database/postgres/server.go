@@ -420,10 +420,16 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	if err := c.lockSettings(ctx); err != nil {
+		return err
+	}
+	if err := s.alter(ctx, c, "max_standby_streaming_delay"); err != nil { // halt has set it. The value of the operator counts again
+		return fmt.Errorf("reset max_standby_streaming_delay: %w", err)
+	}
 	s.joined.Store(service.Now(s.home.owner, s.home.log))
 	s.followed.Store(&own.Run)
 	s.copies.due.Store(true)
-	return s.set(ctx, c, "max_standby_streaming_delay", "30s", "wal_retrieve_retry_interval", retryEvery,
+	return s.set(ctx, c, "wal_retrieve_retry_interval", retryEvery,
 		"primary_conninfo", s.conninfo(from, nameOf(s.Self, from.Timeline))+" passfile="+s.passwordFile())
 }
 

@@ -144,7 +144,7 @@ func newServerOf(t *testing.T, programs, dir string, self netip.Addr, hasData bo
 		own(d)
 	}
 	files := map[string]string{
-		"postgresql.conf": fmt.Sprintf("data_directory = '%s'\nhba_file = '%s/pg_hba.conf'\nlisten_addresses = '*'\nport = %s\nunix_socket_directories = '%s'\nshared_buffers = 16MB\nwal_log_hints = on\nmax_wal_size = 64MB\nmin_wal_size = 32MB\nfsync = off\nautovacuum = off\nwal_level = logical\nprimary_slot_name = 'of_patroni'\n", data, config, port, sockets),
+		"postgresql.conf": fmt.Sprintf("data_directory = '%s'\nhba_file = '%s/pg_hba.conf'\nlisten_addresses = '*'\nport = %s\nunix_socket_directories = '%s'\nshared_buffers = 16MB\nwal_log_hints = on\nmax_wal_size = 64MB\nmin_wal_size = 32MB\nfsync = off\nautovacuum = off\nmax_standby_streaming_delay = 31s\nwal_level = logical\nprimary_slot_name = 'of_patroni'\n", data, config, port, sockets),
 		"pg_hba.conf":     "local all,replication all peer\n",
 	}
 	for name, text := range files {
@@ -200,6 +200,9 @@ func examine(t *testing.T, c *servertest.Cluster) {
 		h.Must("SELECT pg_drop_replication_slot('left')::text") // the command of --doctor
 		if x, err := server.Examine(t.Context()); err != nil || len(x.Slots) != 1 {
 			t.Errorf("host %d keeps the slots %+v: %v", i, x.Slots, err)
+		}
+		if delay, err := h.SQL("SHOW max_standby_streaming_delay"); err != nil || delay != "31s" {
+			t.Errorf("host %d overrides max_standby_streaming_delay of its operator with %s: %v", i, delay, err)
 		}
 		if kept, err := h.SQL("SHOW wal_keep_size"); err != nil || kept == "0" {
 			t.Errorf("host %d keeps nothing of its log for replicas that are away: %v", i, err)
