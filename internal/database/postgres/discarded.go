@@ -5,12 +5,16 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"murakumo/internal/database"
 )
+
+// This file describes and keeps the transactions that a repair removes.
 
 // messagesTime is how much longer pg_waldump may take for messages than for transactions. It prints their text, too: a minute for one of
 // 300 MB.
@@ -54,6 +58,59 @@ func detour(own, primary database.History) (begins []database.Position) {
 		}
 	}
 	return begins
+}
+
+// keepDetour keeps the WAL of the stopped server from where it left the way of a primary, and the history files. It returns the command that reads
+// it, "" if there is none. pg_rewind fails in that case, and if a part is missing: then a copy keeps all data.
+func (s *Server) keepDetour(own, primary database.History) (read string, err error) {
+	begins := detour(own, primary)
+	if len(begins) == 0 {
+		return "", nil
+	}
+	fork := begins[0]
+	var files []string
+	var kept string
+	err = s.files.Owner.Do(func() (err error) { files, err = logSince(filepath.Join(s.Data, "pg_wal"), fork.Place); return err })
+	if err == nil {
+		kept, err = s.files.KeepFiles(fmt.Sprintf("%d-%X-%X", own.Timeline, fork.Place, own.Place), files)
+	}
+	if err != nil {
+		return "", fmt.Errorf("nothing was removed, because their WAL cannot be kept: %w", err)
+	}
+	read = fmt.Sprintf("pg_waldump -p %s -t %d -s %s", kept, fork.Timeline, lsn(fork.Place))
+	s.Log.Info("database: the WAL that a repair removes was kept", "alias", s.Alias, "command", read)
+	return read, nil
+}
+
+// logSince returns the history files in a folder, and the WAL files of all timelines that end after a place.
+func logSince(dir string, place uint64) (files []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, x := range entries {
+		file := filepath.Join(dir, x.Name())
+		info, err := os.Stat(file)
+		if err != nil {
+			return nil, err
+		}
+		size := uint64(info.Size())
+		var timeline, high, low uint64
+		if n, _ := fmt.Sscanf(x.Name(), "%8X%8X%8X", &timeline, &high, &low); n == 3 { // also with .partial
+			if begin := high<<32 + low*size; begin+size > place && !isRecycled(file, begin) {
+				files = append(files, file)
+			}
+		} else if strings.HasSuffix(file, ".history") && size > 0 {
+			files = append(files, file)
+		}
+	}
+	return files, nil
+}
+
+// isRecycled reports whether a WAL file only waits to be used: its first page is not the one that its name says.
+func isRecycled(file string, begin uint64) bool {
+	place, err := pageAt(file, 0)
+	return err == nil && place != begin
 }
 
 // dumpLog returns what pg_waldump prints about one kind of records, without the ends of long lines.

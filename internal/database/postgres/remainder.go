@@ -39,14 +39,20 @@ func (w wal) file(place uint64) string {
 
 // hasPage reports whether the log has the page that begins at a place. Files are used again, so an older page can be there.
 func (w wal) hasPage(begin uint64) bool {
-	f, err := folder.Open(w.file(begin))
+	place, err := pageAt(w.file(begin), begin%w.segment)
+	return err == nil && place == begin
+}
+
+// pageAt returns the place in the log of the page at an offset of a file.
+func pageAt(file string, offset uint64) (uint64, error) {
+	f, err := folder.Open(file)
 	if err != nil {
-		return false
+		return 0, err
 	}
 	defer f.Close()
 	header := make([]byte, 16) // magic number and flags, timeline, place
-	_, err = f.ReadAt(header, int64(begin%w.segment))
-	return err == nil && binary.NativeEndian.Uint64(header[8:]) == begin
+	_, err = f.ReadAt(header, int64(offset))
+	return binary.NativeEndian.Uint64(header[8:]), err
 }
 
 // continues reports whether the log has more than its end in the next file: a record that is not complete.

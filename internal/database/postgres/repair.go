@@ -37,8 +37,8 @@ var beyondRepair = regexp.MustCompile(`^pg_rewind: exit status 1: pg_rewind: (er
 
 var errBeyondRepair = errors.New("pg_rewind cannot repair these data")
 
-// Repair removes the transactions that a primary lacks. Until they can be removed, the data stay as they are. If that is impossible, or was interrupted, a copy
-// replaces them.
+// Repair removes the transactions that a primary lacks, and keeps their WAL. Until it can do both, the data stay as they are. If pg_rewind cannot work, or was
+// interrupted, a copy replaces them.
 func (s *Server) Repair(ctx context.Context, from database.Source) (r database.Report, discarded string, err error) {
 	var own database.History
 	count := 0
@@ -49,9 +49,16 @@ func (s *Server) Repair(ctx context.Context, from database.Source) (r database.R
 		count, discarded = s.lacking(ctx, own, from.History)
 		err = s.awaitCheckpoint(ctx, from)
 	}
+	diverged := !isOnWay(own.Position, from.History) // otherwise an earlier attempt has removed them
+	if err == nil && diverged {
+		var read string
+		if read, err = s.keepDetour(own, from.History); discarded != "" && read != "" {
+			discarded += " (their WAL is kept: " + read + ")"
+		}
+	}
 	if err == nil {
 		err = s.files.During(repairing, func() (err error) {
-			if !isOnWay(own.Position, from.History) { // otherwise an earlier attempt has removed them
+			if diverged {
 				if err := s.writeTimeline(ctx, own.Timeline); err != nil {
 					return err
 				}

@@ -66,7 +66,20 @@ func TestRepeatedRepair(t *testing.T) {
 	c, from, rows := newRepair(t)
 	first := c.Hosts[0]
 	server := first.Server.(testServer)
-	programs := server.home.programs
+	programs, all := server.home.programs, server.Data+".rewound"
+
+	t.Log("the WAL cannot be kept")
+	if err := os.Mkdir(all, 0o700); err != nil { // of root
+		t.Fatal(err)
+	}
+	if _, _, err := server.Repair(t.Context(), from); err == nil || !strings.HasSuffix(err.Error(), "run install -d -m 700 -o postgres "+all) || server.files.Is(repairing) {
+		t.Fatalf("a repair ends with: %v", err)
+	}
+	if err := server.files.Owner.Own(all); err != nil {
+		t.Fatal(err)
+	}
+
+	t.Log("pg_rewind fails")
 	for _, script := range []string{"exit 1", "exit 1", `REAL/pg_rewind "$@"; exit 1`} { // the last one has done its work
 		server.replace(t, "pg_rewind", script)
 		if _, _, err := server.Repair(t.Context(), from); err == nil || !strings.Contains(err.Error(), "pg_rewind: exit status 1") {
@@ -78,6 +91,24 @@ func TestRepeatedRepair(t *testing.T) {
 	first.Start()
 	c.Settled(1)
 	c.Expect(0, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
+	if kept, _ := filepath.Glob(all + "/*"); len(kept) != 1 { // the pattern is valid
+		t.Errorf("the attempts have kept %v", kept)
+	}
+}
+
+// expectKept runs the command in the message about discarded transactions. It has to show the INSERT and its commit.
+func expectKept(t *testing.T, s testServer, discarded string) (dir string) {
+	t.Helper()
+	_, command, _ := strings.Cut(strings.TrimSuffix(discarded, ")"), "their WAL is kept: ")
+	words := strings.Fields(command)
+	if len(words) < 3 {
+		t.Fatalf("discarded: %s", discarded)
+	}
+	out, _ := s.command(t.Context(), words[0], words[1:]...).CombinedOutput() // it ends with an error at the end of the log
+	if _, after, _ := strings.Cut(string(out), "desc: INSERT"); !strings.Contains(after, "desc: COMMIT") {
+		t.Errorf("%s:\n%s", command, out)
+	}
+	return words[2]
 }
 
 // TestInterruptedRepair: pg_rewind replaces the log of this host, too. If it is interrupted, another attempt would not know what to copy.
@@ -184,8 +215,12 @@ func TestShortPromotion(t *testing.T) {
 	c.Mend()
 	c.Settled(0)
 	c.Expect(1, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
-	if what := <-c.Discarded; what[:2] != "1 " {
+	what := <-c.Discarded
+	if what[:2] != "1 " {
 		t.Errorf("discarded: %s", what)
+	}
+	if _, err := os.Stat(filepath.Join(expectKept(t, server, what), filepath.Base(server.historyFile(r.Timeline+5)))); err != nil {
+		t.Error(err)
 	}
 	if aside, _ := filepath.Glob(server.Data + ".before-*"); len(aside) > 0 { // the pattern is valid
 		t.Errorf("the host was not repaired, but got a copy: %v", aside)

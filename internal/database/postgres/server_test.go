@@ -345,6 +345,7 @@ func TestServers(t *testing.T) {
 		if !strings.HasPrefix(what, "1 transaction, of ") {
 			t.Errorf("discarded: %s", what)
 		}
+		expectKept(t, c.Hosts[1].Server.(testServer), what)
 	default:
 		t.Error("nobody was told that a transaction was discarded")
 	}
