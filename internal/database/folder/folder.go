@@ -82,6 +82,23 @@ func (f *Folder) replaceFile(file, text string, mode os.FileMode, owner func() (
 	})
 }
 
+// Rename gives another name in its folder to a file that a program has written. A power failure leaves no half file with that name.
+func (f *Folder) Rename(file, name string) error {
+	return f.Owner.Do(func() error {
+		r, err := Open(file)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(fsync(r), r.Close()); err != nil {
+			return err
+		}
+		if err := os.Rename(file, name); err != nil {
+			return err
+		}
+		return syncNames(filepath.Dir(name))
+	})
+}
+
 // CanWrite returns why Write would fail for a file, nil if it would not.
 func (f *Folder) CanWrite(file string) error {
 	return f.Owner.In(filepath.Dir(file), func() error {

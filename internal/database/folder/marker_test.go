@@ -88,6 +88,11 @@ func TestPowerFailure(t *testing.T) {
 		t.Error(err)
 	}
 	want("a file of the server", "disk has settings.murakumo", "disk has data")
+
+	if err := f.Rename(filepath.Join(f.Path, "settings"), filepath.Join(f.Path, "old")); err != nil {
+		t.Error(err)
+	}
+	want("a file of a program", "disk has settings", "disk has data, old data")
 }
 
 // TestLostMarker: the disk with the data outlives that of the daemon, or the other way round.

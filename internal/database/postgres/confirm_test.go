@@ -74,6 +74,23 @@ func TestConfirm(t *testing.T) {
 	}
 	s.signalAll(t, "checkpointer", syscall.SIGCONT)
 	confirm(groupWith(second))
+
+	t.Log("a script against slow queries cancels the commit of the daemon")
+	proved := make(chan error, 1)
+	go func() { proved <- s.Prove(t.Context()) }()
+	if err := needs.Poll(func() error {
+		row, err := s.SQL(t.Context(), "SELECT count(pg_cancel_backend(pid))::text FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query LIKE 'SET synchronous_commit%'")
+		if err == nil && row[0] == "0" {
+			err = errors.New("the commit does not wait yet")
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-proved; err == nil {
+		t.Error("there is no replica, and a commit counts as confirmed")
+	}
+	s.background.Wait()
 	wait()
 
 	t.Log("a call is given up before the server reads its settings")

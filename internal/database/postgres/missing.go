@@ -129,7 +129,7 @@ func (s *Server) getFile(ctx context.Context, command string, w wal, begin uint6
 	}
 	s.missing.unread = true
 	done := filepath.Join(s.Data, "pg_wal/archive_status", name+".done") // so that it is not archived again after a promotion
-	return errors.Join(s.files.Write(done, ""), s.files.Owner.Do(func() error { return os.Rename(path, w.file(begin)) }))
+	return errors.Join(s.files.Write(done, ""), s.files.Rename(path, w.file(begin)))
 }
 
 // check returns an error if a file is not the part of the log of a database that begins at a place.

@@ -37,9 +37,15 @@ func (s testServer) replace(t *testing.T, program, script string) {
 // Then it carries out the statements. rows are those that were confirmed.
 func newRepair(t *testing.T, statements ...string) (c *servertest.Cluster, from database.Source, rows []string) {
 	c = newCluster(t, 2, 1)
-	first, second := c.Hosts[0], c.Hosts[1]
 	c.Take(0)
 	c.Settled(0)
+	from, rows = diverge(t, c, statements...)
+	return c, from, rows
+}
+
+// diverge does that to a cluster whose second host follows the first one.
+func diverge(t *testing.T, c *servertest.Cluster, statements ...string) (from database.Source, rows []string) {
+	first, second := c.Hosts[0], c.Hosts[1]
 	first.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	rows = first.Confirmed(0, 1)
 	first.Stop()
@@ -57,14 +63,20 @@ func newRepair(t *testing.T, statements ...string) (c *servertest.Cluster, from 
 	if err != nil {
 		t.Fatal(err)
 	}
-	return c, from, rows
+	return from, rows
 }
 
-// TestRepeatedRepair: a repair can succeed after others have failed, for example because the network did.
+// TestRepeatedRepair: a repair can succeed after others have failed, for example because the network did. With strict, no commit is confirmed
+// until then, so the repair must not depend on one.
 func TestRepeatedRepair(t *testing.T) {
 	t.Parallel()
-	c, from, rows := newRepair(t)
+	c := newCluster(t, 2, 1)
 	first := c.Hosts[0]
+	c.Take(0)
+	c.Settled(0)
+	c.SetStrict()
+	first.Must("CREATE TABLE pages WITH (fillfactor = 10) AS SELECT repeat('x', 500) FROM generate_series(1, 1000)") // PostgreSQL's own checkpoint takes 100 ms for each
+	from, rows := diverge(t, c)
 	server := first.Server.(testServer)
 	programs, all := server.home.programs, server.Data+".rewound"
 

@@ -71,7 +71,8 @@ type Server struct {
 	copies  slotCopies
 	missing missingLog
 
-	promoted atomic.Bool // its timeline began in the present file of the log
+	promoted  atomic.Bool // its timeline began in the present file of the log
+	announced atomic.Bool // a checkpoint was asked for since the promotion, see announce
 
 	discarded atomic.Uint64 // transactions that repairs have removed
 }
@@ -488,6 +489,7 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group)
 		return err
 	}
 	s.promoted.Store(true)
+	s.announced.Store(false)
 	s.forgetSource()
 	// A subscriber can have read more from the last primary than this server has. It would leave out what is at the same places now.
 	if _, err := c.row(ctx, "SELECT pg_switch_wal() WHERE EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')"); err != nil {
@@ -501,27 +503,45 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group)
 	return nil
 }
 
-// Prove commits a message and returns when that is confirmed. After the first one, a checkpoint tells pg_rewind on other
-// hosts of the promotion. And if files of the log are archived, a new one begins: PostgreSQL renames the last one at the next promotion, and
-// a replica that was away since before this one would ask for it in vain.
+// Prove commits a message and returns when that is confirmed.
 func (s *Server) Prove(ctx context.Context) error {
+	err := s.commitMessage(ctx)
+	// With strict, the only replica that can confirm it may need the checkpoint for its repair. The commit goes first, because clients wait for it.
+	if first := !s.announced.Swap(true); first || err == nil {
+		s.background.Go(s.announce)
+	}
+	return err
+}
+
+func (s *Server) commitMessage(ctx context.Context) error {
 	c, err := s.connect(ctx)
 	if err != nil {
 		return err
 	}
-	_, err = c.row(ctx, "SET synchronous_commit = on; SELECT pg_logical_emit_message(true, 'murakumo', '')::text")
-	if err != nil {
-		c.close()
-		return err
+	defer c.close()
+	c.warned = false
+	_, err = c.row(ctx, "SET synchronous_commit = on; SET client_min_messages = warning; SELECT pg_logical_emit_message(true, 'murakumo', '')::text")
+	if err == nil && c.warned { // PostgreSQL reports success then
+		return errors.New("somebody has cancelled the wait of a commit for its replicas")
 	}
-	s.background.Go(func() {
+	return err
+}
+
+// announce writes a checkpoint, which tells pg_rewind on other hosts of the promotion. And if files of the log are archived, a new one begins:
+// PostgreSQL renames the last one at the next promotion, and a replica that was away since before this one would ask for it in vain.
+func (s *Server) announce() {
+	ctx := context.Background()
+	c, err := s.connect(ctx)
+	if err == nil {
 		defer c.close()
 		if s.promoted.Swap(false) {
-			_, _ = c.row(context.Background(), "SELECT pg_switch_wal() WHERE current_setting('archive_mode') <> 'off'")
+			_, _ = c.row(ctx, "SELECT pg_switch_wal() WHERE current_setting('archive_mode') <> 'off'")
 		}
-		_, _ = c.row(context.Background(), "CHECKPOINT") // pg_rewind asks for one if this fails
-	})
-	return nil
+		_, err = c.row(ctx, "CHECKPOINT")
+	}
+	if err != nil { // PostgreSQL writes one by itself, within minutes
+		s.announced.Store(false)
+	}
 }
 
 // Stop ends the primary in the planned way.
