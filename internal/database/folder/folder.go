@@ -24,13 +24,14 @@ type Folder struct {
 	HidesFolders bool
 	// Aside is where MakeRoom has put the earlier data; "": it has found none.
 	Aside string
-	// Notes is where the daemon keeps its state. A file there says that a copy or a repair is not complete.
+	// Notes is where the daemon keeps its state. A file there says that a repair is not complete.
 	Notes string
 	// Kept is called when MakeRoom has put earlier data aside. It may be nil.
 	Kept func(folder string)
 	Log  *slog.Logger
 
-	uid atomic.Uint32 // of the owner, for Owns, which runs beside SetOwner; 0: not known yet
+	placed bool          // the content is a copy of this daemon, see Place
+	uid    atomic.Uint32 // of the owner, for Owns, which runs beside SetOwner; 0: not known yet
 }
 
 // SetOwner sets Owner when it has been found.

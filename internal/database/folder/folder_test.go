@@ -79,7 +79,7 @@ func TestCopy(t *testing.T) {
 			if err := f.MakeRoom(); err != nil {
 				t.Fatal(err)
 			}
-			return errors.Join(os.WriteFile(filepath.Join(f.Path, "new"), nil, 0o600), result)
+			return errors.Join(os.WriteFile(filepath.Join(f.Unfinished(), "new"), nil, 0o600), f.Place(), result)
 		})
 		if !errors.Is(err, result) || f.Is(Copying) != (result != nil) {
 			t.Errorf("a copy that ends with %v: %v, under way: %t", result, err, f.Is(Copying))
@@ -122,7 +122,7 @@ func TestMountPoint(t *testing.T) {
 		t.Error("a mount point was renamed")
 	}
 	f.HidesFolders = true
-	if err := errors.Join(f.CanKeep(), f.MakeRoom(), f.MakeRoom()); err != nil {
+	if err := errors.Join(f.CanKeep(), f.MakeRoom(), f.MakeRoom(), f.End(Copying)); err != nil {
 		t.Error(err)
 	}
 	kept := f.Earlier()

@@ -67,8 +67,10 @@ func TestLinksOfOwner(t *testing.T) {
 		"a file to delete":   {data, func(l linked) error { return l.f.Remove(l.f.Path + "/file") }, false},
 		"a file to read":     {func(l linked) error { return os.Symlink(l.root+"/file", l.f.Path+"/x") }, func(l linked) error { _, err := l.f.Owner.Read(l.f.Path + "/x"); return err }, false},
 		"earlier data":       {data, func(l linked) error { return l.f.MakeRoom() }, false},
-		"half a copy":        {data, func(l linked) error { return errors.Join(l.f.note(Copying, begun), l.f.MakeRoom()) }, false},
-		"a marker":           {data, func(l linked) error { return l.f.mark("repairing") }, true},
+		"half a copy": {data, func(l linked) error {
+			return errors.Join(os.WriteFile(l.f.marker(Copying), []byte(begun), 0o600), l.f.MakeRoom())
+		}, false},
+		"a marker": {data, func(l linked) error { return l.f.mark("repairing") }, true},
 		"an empty folder that root may not give away": {func(l linked) error { return errors.Join(os.Remove(l.f.Path), os.Symlink(l.root+"/empty", l.f.Path)) }, func(l linked) error { return l.f.MakeRoom() }, false},
 	} {
 		t.Run(name, func(t *testing.T) {

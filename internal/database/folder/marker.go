@@ -14,9 +14,12 @@ import (
 // This file keeps the markers of what is not complete. A power failure may neither lose one before the data are complete, nor bring
 // it back later: by then, the data can have confirmed transactions that no other host has.
 //
-// A marker is an attribute of the data folder, and a file in the folder of the daemon. The attribute stays if the daemon's folder is
-// lost, as with a container that has no volume for it, and the file if somebody copies the data to another disk. A copy that is not
-// complete has the attribute only: an operator can put the earlier data back into their place, and then they count.
+// The marker of a repair is an attribute of the data folder, and a file in the folder of the daemon. The attribute stays if the daemon's folder is
+// lost, as with a container that has no volume for it, and the file if somebody copies the data to another disk. The marker of a copy is among the
+// data: see unfinished.go. Earlier releases used the attribute or the file for it. With those, the data do not count either, but they are not deleted.
+
+// begun is in the file of an earlier release whose copy has written to the data folder. The file was empty before that.
+const begun = "begun"
 
 // attribute begins the names of the attributes.
 const attribute = "user.murakumo."
@@ -33,6 +36,9 @@ func (f *Folder) marker(what string) string {
 
 // Is reports whether what During began was not completed.
 func (f *Folder) Is(what string) bool {
+	if what == Copying && Exists(f.copyMarker()) {
+		return true
+	}
 	text, err := os.ReadFile(f.marker(what))
 	return f.isMarked(what) || err == nil && (what != Copying || string(text) == begun)
 }
@@ -46,7 +52,7 @@ func (f *Folder) isMarked(what string) bool {
 // During keeps a marker until do has succeeded and the disk has the data. MakeRoom sets that of a copy: the present data are complete.
 func (f *Folder) During(what string, do func() error) error {
 	if what != Copying {
-		if err := errors.Join(f.note(what, ""), f.mark(what)); err != nil {
+		if err := errors.Join(f.note(what), f.mark(what)); err != nil {
 			return fmt.Errorf("note that the data are incomplete: %w", err)
 		}
 	}
@@ -55,6 +61,9 @@ func (f *Folder) During(what string, do func() error) error {
 		err = toDisk(f.Path, syncfs) // mbstream does not wait for it. PostgreSQL's programs do, also for their other disks
 	}
 	if err != nil {
+		if failed := f.Withdraw(); failed != nil {
+			f.Log.Warn("database: the next copy keeps a part of this one aside", "folder", f.Path, "error", failed)
+		}
 		return err
 	}
 	return f.End(what)
@@ -70,26 +79,33 @@ func (f *Folder) Began(what string) (time.Time, error) {
 }
 
 // note writes the file of a marker.
-func (f *Folder) note(what, text string) error {
+func (f *Folder) note(what string) error {
 	file := f.marker(what)
 	w, err := os.OpenFile(file, os.O_CREATE|os.O_WRONLY, 0o600) // it may be there already
 	if err != nil {
 		return err
 	}
-	_, err = w.WriteString(text)
-	return errors.Join(err, fsync(w), w.Close(), syncNames(filepath.Dir(file)))
+	return errors.Join(fsync(w), w.Close(), syncNames(filepath.Dir(file)))
 }
 
 // mark sets the attribute of the data folder. Not every file system has attributes: then the file has to do.
 func (f *Folder) mark(what string) error {
 	if f.Owner.Do(func() error { return unix.Setxattr(f.Path, attribute+what, nil, 0) }) != nil {
-		return f.note(what, begun)
+		return nil
 	}
 	return syncNames(f.Path)
 }
 
 // End removes the marker: this was completed, or the data that it is about were replaced.
 func (f *Folder) End(what string) error {
+	if what == Copying {
+		return f.endCopy()
+	}
+	return f.unmark(what)
+}
+
+// unmark removes the attribute and the file.
+func (f *Folder) unmark(what string) error {
 	if f.isMarked(what) {
 		if err := errors.Join(f.Owner.Do(func() error { return unix.Removexattr(f.Path, attribute+what) }), syncNames(f.Path)); err != nil {
 			return err

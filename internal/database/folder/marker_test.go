@@ -42,6 +42,9 @@ func TestPowerFailure(t *testing.T) {
 				what += ", attribute"
 			}
 		}
+		if Exists(f.copyMarker()) {
+			what += ", marker"
+		}
 		if Exists(filepath.Join(f.Path, "old")) {
 			what += ", old data"
 		}
@@ -79,9 +82,9 @@ func TestPowerFailure(t *testing.T) {
 	}
 	want(Copying,
 		"disk has everything", // the old data are in another place
-		"disk has data, attribute",
-		"CHANGE, attribute",
-		"disk has everything, attribute",
+		"disk has data, marker",
+		"CHANGE, marker",
+		"disk has everything, marker",
 		"disk has data")
 
 	if err := f.Write(filepath.Join(f.Path, "settings"), ""); err != nil {
@@ -146,19 +149,83 @@ func TestEarlierDataAreBack(t *testing.T) {
 	}
 }
 
-// TestEarlierRelease: it wrote files only.
+// TestRestoreAfterCopy: a copy does not end, and an operator restores a backup. No copy deletes that, and it counts unless it is mixed with the copy.
+func TestRestoreAfterCopy(t *testing.T) {
+	const aside, over = "mkdir .before-1; mv * .before-1; touch restored", "touch restored"
+	for name, c := range map[string]struct {
+		placed, killed, meanwhile bool
+		restore                   string
+		counts                    bool
+	}{
+		"as in the manual":                   {restore: aside, counts: true},
+		"after a copy that failed late":      {placed: true, restore: aside, counts: true},
+		"after a power failure":              {placed: true, killed: true, restore: "rm -r *; touch restored", counts: true},
+		"while the copy hangs":               {placed: true, meanwhile: true, restore: aside, counts: true},
+		"over the copy":                      {placed: true, restore: over},
+		"over the copy while that hangs":     {meanwhile: true, restore: over},
+		"over the copy, with power failures": {placed: true, killed: true, restore: over},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFolder(t)
+			must := func(all ...error) {
+				t.Helper()
+				if err := errors.Join(all...); err != nil {
+					t.Fatal(err)
+				}
+			}
+			restore := func() { must(needs.Command("sh", "-ec", `cd "$0"; `+c.restore, f.Path).Run()) }
+			attempt := func() error {
+				must(f.MakeRoom(), os.WriteFile(f.Unfinished()+"/half", nil, 0o600))
+				if c.placed {
+					must(f.Place())
+				}
+				if c.meanwhile {
+					restore()
+				}
+				return errors.New("the primary is lost")
+			}
+			must(os.Remove(f.Path + "/old"))
+			if c.killed {
+				_ = attempt()
+				f = &Folder{Path: f.Path, Notes: f.Notes, Owner: f.Owner, Log: f.Log}
+			} else {
+				_ = f.During(Copying, attempt)
+			}
+			if !c.meanwhile {
+				restore()
+			}
+			if f.Is(Copying) == c.counts {
+				t.Errorf("the data count: %t", !c.counts)
+			}
+			must(f.During(Copying, f.MakeRoom))
+			if !Exists(f.Aside + "/restored") {
+				t.Error("a copy has deleted the restored data")
+			}
+			if kept := (&Folder{Path: f.Aside}); Exists(f.Aside+"/half") != (c.killed && !c.counts) || kept.Is(Copying) == c.counts {
+				t.Errorf("half a copy is kept: %t, with a marker: %t", Exists(f.Aside+"/half"), kept.Is(Copying))
+			}
+		})
+	}
+}
+
+// TestEarlierRelease: its markers say that the data are not complete, but not whose they are.
 func TestEarlierRelease(t *testing.T) {
-	f := newFolder(t)
-	if err := os.WriteFile(f.marker(Copying), []byte(begun), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if !f.Is(Copying) {
-		t.Error("a half copy counts as complete")
-	}
-	if err := f.During(Copying, f.MakeRoom); err != nil || f.Is(Copying) {
-		t.Error(err)
-	}
-	if kept, _ := filepath.Glob(f.Path + before + "*"); len(kept) != 0 {
-		t.Errorf("a half copy was kept: %v", kept)
+	for _, mark := range []func(f *Folder) error{
+		func(f *Folder) error { return os.WriteFile(f.marker(Copying), []byte(begun), 0o600) },
+		func(f *Folder) error { return unix.Setxattr(f.Path, attribute+Copying, nil, 0) },
+	} {
+		f := newFolder(t)
+		if err := mark(f); err != nil {
+			t.Fatal(err)
+		}
+		if !f.Is(Copying) {
+			t.Error("a half copy counts as complete")
+		}
+		if err := f.During(Copying, f.MakeRoom); err != nil || f.Is(Copying) {
+			t.Errorf("the marker stays: %v", err)
+		}
+		if !Exists(f.Aside + "/old") {
+			t.Error("the data were deleted, and could be a restored backup")
+		}
 	}
 }

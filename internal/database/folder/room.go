@@ -18,13 +18,6 @@ import (
 
 // This file makes room for a copy of the data, and keeps the present ones aside.
 
-// Copying is what During is told for a copy, which uses MakeRoom.
-const Copying = "copying"
-
-// begun is in the file of a copy that has written to the data folder, if the folder itself cannot have the marker. Earlier releases wrote
-// an empty one before that.
-const begun = "begun"
-
 // before is in the names of folders with earlier data.
 const before = ".before-"
 
@@ -50,7 +43,7 @@ func (f *Folder) CanKeep(others ...string) error {
 			if err != nil {
 				return nil
 			}
-			if strings.HasPrefix(x.Name(), before) {
+			if strings.HasPrefix(x.Name(), before) || x.Name() == unfinished {
 				return fs.SkipDir
 			}
 			if info, err := x.Info(); err == nil {
@@ -81,28 +74,17 @@ func IsMountPoint(path string) bool {
 	return unix.Stat(path, &here) == nil && unix.Stat(filepath.Dir(path), &above) == nil && here.Dev != above.Dev
 }
 
-// MakeRoom empties the data folder for a copy. Earlier data are kept aside, and what an earlier copy left is deleted.
+// MakeRoom empties the data folder for a copy. It deletes the folder of an earlier copy, and keeps all else aside.
 func (f *Folder) MakeRoom() error {
 	path := f.target()
-	files, err := os.ReadDir(path)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
+	files, err := f.content()
+	if err := errors.Join(err, f.deleteUnfinished()); err != nil {
 		return err
 	}
-	files = slices.DeleteFunc(files, func(x fs.DirEntry) bool { // a new disk has lost+found
-		return x.Name() == LostAndFound || strings.HasPrefix(x.Name(), before)
-	})
-	if f.Is(Copying) {
-		if err := f.Owner.Do(func() error {
-			for _, x := range files {
-				if err := os.RemoveAll(filepath.Join(path, x.Name())); err != nil {
-					return err
-				}
-			}
-			return nil
-		}); err != nil {
-			return err
+	if len(files) > 0 {
+		if Exists(f.copyMarker()) { // it stays with them, and goes last
+			files = append(files, copyMarker)
 		}
-	} else if len(files) > 0 {
 		if err := f.keep(path, files); err != nil {
 			return fmt.Errorf("keep the present data aside: %w: move the content of the folder to another place", err)
 		}
@@ -111,10 +93,10 @@ func (f *Folder) MakeRoom() error {
 	} else if err := f.create(); err != nil {
 		return err
 	}
-	if err := toDisk(path, syncfs); err != nil { // otherwise the earlier data can be back in their place, and would be deleted
+	if err := toDisk(path, syncfs); err != nil { // otherwise the earlier data can be back in their place, beside the marker
 		return err
 	}
-	return f.mark(Copying)
+	return f.beginCopy()
 }
 
 // create makes a folder for data, or gives an empty one to the owner of the server. Root does that only if root alone has chosen the place.
@@ -160,7 +142,7 @@ func (f *Folder) Earlier() []string {
 
 // keep moves the data beside their folder, or into a hidden one if it is a mount point. Where the owner may not do it, root does: other users can control
 // the folder above, and root can have folders among the data.
-func (f *Folder) keep(path string, files []fs.DirEntry) error {
+func (f *Folder) keep(path string, files []string) error {
 	name := before + time.Now().Format("20060102-150405")
 	aside, move := path+name, func() error { return f.replace(path, filepath.Base(path)+name) }
 	if IsMountPoint(path) && f.HidesFolders {
@@ -247,7 +229,7 @@ func (f *Folder) replace(path, aside string) error {
 }
 
 // hide moves files into a new folder beside them, all or none.
-func (f *Folder) hide(path, aside string, files []fs.DirEntry) error {
+func (f *Folder) hide(path, aside string, files []string) error {
 	data, err := os.OpenRoot(path)
 	if err != nil {
 		return err
@@ -263,10 +245,10 @@ func (f *Folder) hide(path, aside string, files []fs.DirEntry) error {
 	if err != nil {
 		return err
 	}
-	for i, x := range files {
-		if err := data.Rename(x.Name(), filepath.Join(aside, x.Name())); err != nil {
-			for _, x := range files[:i] {
-				err = errors.Join(err, data.Rename(filepath.Join(aside, x.Name()), x.Name()))
+	for i, name := range files {
+		if err := data.Rename(name, filepath.Join(aside, name)); err != nil {
+			for _, name := range files[:i] {
+				err = errors.Join(err, data.Rename(filepath.Join(aside, name), name))
 			}
 			return errors.Join(err, data.Remove(aside))
 		}

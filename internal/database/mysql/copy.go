@@ -19,11 +19,13 @@ import (
 
 // Copy replaces the data by those of a primary. Earlier data are kept aside.
 func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Report, err error) {
-	err = s.files.During(folder.Copying, func() error {
+	err = s.files.During(folder.Copying, func() (err error) {
 		// The programs of an earlier copy go on when a daemon is killed, and would replace files of this one.
-		earlier := &folder.Folder{Path: s.Data, Programs: []string{"mbstream", "mariadb-backup"}}
-		if err := earlier.Kill(0); err != nil {
-			return err
+		for _, path := range []string{s.files.Unfinished(), s.Data} { // the latter for an earlier release
+			earlier := &folder.Folder{Path: path, Programs: []string{"mbstream", "mariadb-backup"}}
+			if err := earlier.Kill(0); err != nil {
+				return err
+			}
 		}
 		if err := s.canBegin(ctx, from); err != nil {
 			return err
@@ -35,6 +37,13 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Rep
 		if err := errors.Join(s.files.MakeRoom(), s.claim()); err != nil {
 			return err
 		}
+		defer func() {
+			if err != nil && folder.Exists(filepath.Join(s.Data, "mysql")) && s.files.Is(folder.Copying) {
+				ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), serverTime)
+				defer cancel()
+				_ = errors.Join(s.Kill(), s.stopUnit(ctx)) // otherwise the next copy keeps the files of another start aside
+			}
+		}()
 		if log != "" {
 			if err := s.files.KeepLog(log); err != nil {
 				return fmt.Errorf("keep the binary log aside: %w", err)
@@ -105,8 +114,11 @@ func (s *Server) copyMariaDB(ctx context.Context, from database.Source) error {
 	if err := s.receive(ctx, from); err != nil {
 		return err
 	}
-	if out, err := combined(s.home.command(ctx, s.home.beside("mariadb-backup"), "--prepare", "--target-dir="+s.Data)); err != nil {
+	if out, err := combined(s.home.command(ctx, s.home.beside("mariadb-backup"), "--prepare", "--target-dir="+s.files.Unfinished())); err != nil {
 		return fmt.Errorf("prepare the copy with mariadb-backup: %w: %s", err, toolError(string(out)))
+	}
+	if err := s.files.Place(); err != nil {
+		return err
 	}
 	position, err := s.positionOfCopy()
 	if err != nil {
@@ -186,15 +198,15 @@ func (s *Server) initialize(ctx context.Context) error {
 		return err
 	}
 	defer s.files.Remove(s.tolerantFile())
-	out, err := combined(s.home.owner.Command(ctx, s.home.program, append(args, "--initialize-insecure")...))
+	out, err := combined(s.home.owner.Command(ctx, s.home.program, append(args, "--initialize-insecure", "--datadir="+s.files.Unfinished())...))
 	if err != nil {
 		why := lastError(out)
-		return fmt.Errorf("%s: %w: %s", filepath.Base(s.home.program), err, cmp.Or(why, service.LastLine(string(out))))
+		err = fmt.Errorf("%s: %w: %s", filepath.Base(s.home.program), err, cmp.Or(why, service.LastLine(string(out))))
 	}
-	return nil
+	return errors.Join(err, s.files.Place()) // also after an error: settings can name files in the data folder itself
 }
 
-// tolerantFile is the option file that tolerant writes. A folder counts as empty for MySQL if all names begin with a dot.
+// tolerantFile is the option file that tolerant writes.
 func (s *Server) tolerantFile() string { return filepath.Join(s.Data, ".murakumo.cnf") }
 
 // tolerant returns arguments with which MySQL gets its configuration as settings that may be unknown. Otherwise a server ends because of settings of
@@ -220,10 +232,8 @@ func (s *Server) tolerant(ctx context.Context) ([]string, error) {
 
 // startTolerant starts an empty server of MySQL like that, without systemd. It gets the components that INSTALL has added with the copy.
 func (s *Server) startTolerant(ctx context.Context) (*session, error) {
-	if service.HasSystemd() { // it would go on with its own attempts
-		if _, err := service.Output(exec.CommandContext(ctx, "systemctl", "stop", s.unit())); err != nil {
-			return nil, err
-		}
+	if err := s.stopUnit(ctx); err != nil {
+		return nil, err
 	}
 	args, err := s.tolerant(ctx)
 	if err != nil {
@@ -242,6 +252,15 @@ func (s *Server) startTolerant(ctx context.Context) (*session, error) {
 		return nil, err
 	}
 	return service.Connect(ctx, s.service(), s.control)
+}
+
+// stopUnit ends the attempts of systemd to start the server.
+func (s *Server) stopUnit(ctx context.Context) error {
+	if !service.HasSystemd() {
+		return nil
+	}
+	_, err := service.Output(exec.CommandContext(ctx, "systemctl", "stop", s.unit()))
+	return err
 }
 
 // serverTime is how long the other side of a copy may take for a step that is no work.

@@ -23,12 +23,13 @@ func TestKilledCopy(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
 	data, program := filepath.Join(dir, "data"), filepath.Join(dir, "mariadb-backup")
+	unfinished := (&folder.Folder{Path: data}).Unfinished()
 	sleep, err := os.ReadFile("/bin/sleep")
-	if err := errors.Join(err, os.WriteFile(program, sleep, 0o755), os.Mkdir(data, 0o755)); err != nil {
+	if err := errors.Join(err, os.WriteFile(program, sleep, 0o755), os.MkdirAll(unfinished, 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	earlier := needs.Server(program, "60")
-	earlier.Dir = data
+	earlier.Dir = unfinished
 	if err := earlier.Start(); err != nil {
 		t.Fatal(err)
 	}

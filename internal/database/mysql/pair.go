@@ -45,7 +45,7 @@ func (s *Server) copyNoteOfLog() string {
 // logToKeep returns the binary log outside of the data folder that a copy would delete; "" for the log of a failed copy, or one in the data folder.
 func (s *Server) logToKeep() string {
 	if s.files.Is(folder.Copying) {
-		data, _ := s.readCopy(s.copyNote())
+		data, _ := s.readCopy(filepath.Join(s.files.Unfinished(), filepath.Base(s.copyNote())))
 		if log, _ := s.readCopy(s.copyNoteOfLog()); log == "" || log == data {
 			return ""
 		}

@@ -1,7 +1,6 @@
 package mysql
 
 import (
-	"errors"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -53,7 +52,14 @@ func TestRestored(t *testing.T) {
 
 	kill(t, s)
 	relay := filepath.Join(s.Folder, "conf.d", "zzz.cnf") // a clone has the name of the last relay log of a replica, and not that log
-	if err := errors.Join(os.Rename(s.Data, s.Data+".old"), os.Rename(backup, s.Data), os.WriteFile(relay, []byte("[mysqld]\nrelay_log = other\n"), 0o644)); err != nil {
+	// A copy has begun, and its primary is lost.
+	if err := s.files.MakeRoom(); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := needs.Command("sh", "-ec", `cd "$0"; mkdir .before-1; mv * .before-1; mv "$1"/* .`, s.Data, backup).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if err := os.WriteFile(relay, []byte("[mysqld]\nrelay_log = other\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if st, err := s.Look(t.Context()); err != nil || !st.Restored {

@@ -210,7 +210,7 @@ func (s *Server) receive(ctx context.Context, from database.Source) error {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	s.Log.Info("database: the data are copied", "from", from.Host)
-	unpack := s.home.owner.Command(ctx, s.home.beside("mbstream"), "-x", "-C", s.Data)
+	unpack := s.home.owner.Command(ctx, s.home.beside("mbstream"), "-x", "-C", s.files.Unfinished())
 	var log tail
 	unpack.Stderr = &log
 	in, err := unpack.StdinPipe()

@@ -63,7 +63,7 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Rep
 	if err != nil {
 		return r, fmt.Errorf("copy the data of %v: %w", from.Host, err)
 	}
-	s.forgetPlan()
+	_ = s.writePlan(nil) // the data have their links now
 	s.forgetSource()
 	s.awaitAll(ctx, from)
 	if err := s.noteArchived(ctx, from); err != nil {
@@ -77,11 +77,11 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Rep
 
 // receive makes room for the data of a primary, and writes them there, ready for a start as a replica.
 func (s *Server) receive(ctx context.Context, from database.Source) error {
-	disks, err := s.makeRoom(ctx, from)
+	outside, options, err := s.makeRoom(ctx, from)
 	if err != nil {
 		return err
 	}
-	cmd, err := s.client(ctx, from, "pg_basebackup", append(disks, "-D", s.Data, "-X", "stream", "-c", "fast", "-d", s.conninfo(from, "copy"))...)
+	cmd, err := s.client(ctx, from, "pg_basebackup", append(options, "-D", s.files.Unfinished(), "-X", "stream", "-c", "fast", "-d", s.conninfo(from, "copy"))...)
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,17 @@ func (s *Server) receive(ctx context.Context, from database.Source) error {
 	if _, err := service.Output(cmd); err != nil {
 		return err
 	}
-	return errors.Join(s.closeFolder(), s.files.End(repairing), s.files.End(rewinding), s.noteCopy(ctx), s.prepare(""))
+	if err = s.place(outside); err == nil {
+		err = errors.Join(s.closeFolder(), s.files.End(repairing), s.files.End(rewinding), s.noteCopy(ctx), s.prepare(""))
+	}
+	for _, f := range outside {
+		if err == nil {
+			err = f.End(folder.Copying)
+		} else {
+			err = errors.Join(err, f.Withdraw())
+		}
+	}
+	return err
 }
 
 // noteArchived waits until the primary has archived the WAL files of a new copy, and notes that. Otherwise the archive could lack a file when the

@@ -59,20 +59,21 @@ func (s *Server) expectReadable() error {
 	return nil
 }
 
-// makeRoom ends the server and makes room for a copy on all of its disks. It returns the options with which pg_basebackup uses them.
-func (s *Server) makeRoom(ctx context.Context, from database.Source) (options []string, err error) {
-	again := s.files.Is(folder.Copying)
-	if err := s.files.CanMove(); err != nil && !again && folder.Exists(filepath.Join(s.Data, "PG_VERSION")) {
-		return nil, errors.Join(fmt.Errorf("%w. %s", err, s.emptyFirst()), s.writePlan(s.disks()))
+// makeRoom ends the server and makes room for a copy on all of its disks. It returns those outside of the data folder by their links, and the options
+// with which pg_basebackup uses them.
+func (s *Server) makeRoom(ctx context.Context, from database.Source) (outside map[string]*folder.Folder, options []string, err error) {
+	again, hasData := s.files.Is(folder.Copying), folder.Exists(filepath.Join(s.Data, "PG_VERSION"))
+	if err := s.files.CanMove(); err != nil && hasData {
+		return nil, nil, errors.Join(fmt.Errorf("%w. %s", err, s.emptyFirst()), s.writePlan(s.disks()))
 	}
 	theirs, err := s.tablespaces(ctx, from)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	own, use := s.disks(), disks{}
-	if again || len(own) == 0 && !folder.Exists(filepath.Join(s.Data, "PG_VERSION")) { // the data folder has no links now, also if an operator has emptied it
+	if again || len(own) == 0 && !hasData { // the data folder has no links now, also if an operator has emptied it
 		if own, err = s.readPlan(); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	if log := own["pg_wal"]; log != "" {
@@ -81,7 +82,7 @@ func (s *Server) makeRoom(ctx context.Context, from database.Source) (options []
 	for link, path := range theirs {
 		if use[link] = cmp.Or(own[link], path); own[link] == "" {
 			if err := isFree(path); err != nil {
-				return nil, fmt.Errorf("the primary has a tablespace in %s: %w", path, err)
+				return nil, nil, fmt.Errorf("the primary has a tablespace in %s: %w", path, err)
 			}
 		}
 	}
@@ -92,36 +93,37 @@ func (s *Server) makeRoom(ctx context.Context, from database.Source) (options []
 		}
 	}
 	if err := errors.Join(s.writePlan(use), s.Kill()); err != nil {
-		return nil, err
+		return nil, nil, err
+	}
+	if !hasData { // the drop-in of the unit writes them before each start
+		if err := errors.Join(s.files.Remove(s.autoConf()), s.files.Remove(s.standbySignal())); err != nil {
+			return nil, nil, err
+		}
 	}
 	if err := errors.Join(s.files.MakeRoom(), s.writePlan(use)); err != nil { // a look in between has noted the present disks
-		return nil, err
+		return nil, nil, err
 	}
-	if err := s.files.Remove(filepath.Join(s.Data, folder.LostAndFound)); err != nil { // pg_basebackup needs an empty folder
-		return nil, err
+	if err := s.files.Remove(filepath.Join(s.Data, folder.LostAndFound)); err != nil { // the copy can have that of the primary
+		return nil, nil, err
 	}
+	outside = map[string]*folder.Folder{}
 	for link, path := range use {
-		if err := s.makeRoomAt(link, path, again); err != nil {
-			return nil, err
+		f := s.disk(path)
+		if err := s.makeRoomAt(link, f); err != nil {
+			return nil, nil, err
 		}
-		if link == "pg_wal" {
-			options = append(options, "--waldir="+path)
-		} else if path != theirs[link] {
+		if outside[link] = f; link == "pg_wal" {
+			options = append(options, "--waldir="+f.Unfinished())
+		} else {
 			escape := strings.NewReplacer("=", `\=`).Replace
-			options = append(options, "--tablespace-mapping="+escape(theirs[link])+"="+escape(path))
+			options = append(options, "--tablespace-mapping="+escape(theirs[link])+"="+escape(f.Unfinished()))
 		}
 	}
-	return options, nil
+	return outside, options, nil
 }
 
 // makeRoomAt empties a folder outside of the data folder. Its content is kept beside it, and the earlier data have a link to that.
-func (s *Server) makeRoomAt(link, path string, again bool) error {
-	f := s.disk(path)
-	if !again { // the last copy is complete
-		if err := f.End(folder.Copying); err != nil {
-			return err
-		}
-	}
+func (s *Server) makeRoomAt(link string, f *folder.Folder) error {
 	if err := f.MakeRoom(); err != nil || f.Aside == "" {
 		return err
 	}
@@ -131,15 +133,29 @@ func (s *Server) makeRoomAt(link, path string, again bool) error {
 	}
 	earlier, _ := filepath.Glob(filepath.Join(filepath.Dir(data), "*", link)) // an operator can have given them any name; the pattern is valid
 	for _, link := range earlier {
-		if leads, err := os.Readlink(link); err != nil || filepath.Clean(leads) != path {
-			continue
-		}
-		next := link + ".murakumo"
-		if err := s.files.Owner.Do(func() error { return errors.Join(os.Symlink(f.Aside, next), os.Rename(next, link)) }); err != nil {
+		if err := s.relink(link, f.Path, f.Aside); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// relink lets a link follow a folder whose content has moved. A link to another place stays.
+func (s *Server) relink(link, from, to string) error {
+	if leads, err := os.Readlink(link); err != nil || filepath.Clean(leads) != from {
+		return nil
+	}
+	next := link + ".murakumo"
+	return s.files.Owner.Do(func() error { return errors.Join(os.Symlink(to, next), os.Rename(next, link)) })
+}
+
+// place moves what pg_basebackup has written into the data folder and those outside of it.
+func (s *Server) place(outside map[string]*folder.Folder) error {
+	err := s.files.Place()
+	for link, f := range outside {
+		err = errors.Join(err, f.Place(), s.relink(filepath.Join(s.Data, link), f.Unfinished(), f.Path))
+	}
+	return err
 }
 
 // disk returns a folder outside of the data folder.
@@ -206,13 +222,4 @@ func (s *Server) readPlan() (d disks, err error) {
 		err = json.Unmarshal(text, &d)
 	}
 	return d, err
-}
-
-// forgetPlan ends a copy that is complete.
-func (s *Server) forgetPlan() {
-	d, _ := s.readPlan()
-	for _, path := range d {
-		_ = s.disk(path).End(folder.Copying) // otherwise the next copy does it
-	}
-	_ = os.Remove(s.planFile())
 }

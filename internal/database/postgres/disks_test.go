@@ -64,11 +64,16 @@ func TestDisks(t *testing.T) {
 	from := database.Source{Host: loopback, Report: status.Report()}
 
 	programs := second.home.programs
-	second.replace(t, "pg_basebackup", `REAL/pg_basebackup "$@"; exit 1`)
-	if _, err := second.Copy(t.Context(), from); err == nil || !strings.Contains(err.Error(), "exit status 1") {
-		t.Fatalf("a copy that fails: %v", err)
+	for _, program := range []string{"pg_basebackup", "pg_controldata"} { // before and after the files are in their places
+		second.replace(t, program, "REAL/"+program+` "$@"; exit 1`)
+		if _, err := second.Copy(t.Context(), from); err == nil || !strings.Contains(err.Error(), program+": exit status 1") {
+			t.Fatalf("a copy that fails: %v", err)
+		}
+		second.home.programs = programs
+		if err := second.files.Write(second.standbySignal(), ""); err != nil { // as when systemd tries to start the server
+			t.Fatal(err)
+		}
 	}
-	second.home.programs = programs
 	if _, err := second.Copy(t.Context(), from); err != nil {
 		t.Fatal(err)
 	}
@@ -185,7 +190,7 @@ func TestEarlierMountPoint(t *testing.T) {
 	if err := errors.Join(os.WriteFile(filepath.Join(s.Data, "PG_VERSION"), nil, 0o600), os.Symlink("/wal/15", filepath.Join(s.Data, "pg_wal"))); err != nil {
 		t.Fatal(err)
 	}
-	_, err := s.makeRoom(t.Context(), database.Source{})
+	_, _, err := s.makeRoom(t.Context(), database.Source{})
 	if want := "run systemctl stop murakumo postgresql@15-main, empty " + s.Data + ", /wal/15, and run systemctl start murakumo"; err == nil || !strings.HasSuffix(err.Error(), want) {
 		t.Errorf("got %v", err)
 	}

@@ -78,7 +78,7 @@ func TestLinkedDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, path := range []string{empty, missing} {
-		if err := s.makeRoomAt("pg_wal", path, false); err == nil || !strings.HasSuffix(err.Error(), "run install -d -m 700 -o nobody "+path) {
+		if err := s.makeRoomAt("pg_wal", s.disk(path)); err == nil || !strings.HasSuffix(err.Error(), "run install -d -m 700 -o nobody "+path) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}

@@ -1,0 +1,117 @@
+package folder
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// This file keeps a copy that is not complete apart from all other data. Two entries of the data folder do that. Neither is hidden, so both
+// leave with the content when an operator moves or deletes it:
+//
+//   - The marker is a file. While it is there, the data do not count.
+//   - The copy writes to a folder of its own, and a copy that fails goes back there. Nothing else is ever deleted.
+
+// Copying is what During is told for a copy, which uses MakeRoom and Place.
+const Copying = "copying"
+
+const (
+	copyMarker = "murakumo.copying"
+	unfinished = "murakumo.unfinished"
+)
+
+// Unfinished returns the folder to which a copy writes. It is empty after MakeRoom.
+func (f *Folder) Unfinished() string { return filepath.Join(f.Path, unfinished) }
+
+func (f *Folder) copyMarker() string { return filepath.Join(f.Path, copyMarker) }
+
+// content returns the entries of the data folder that belong to the present data. A new disk has lost+found.
+func (f *Folder) content() ([]string, error) {
+	entries, err := os.ReadDir(f.Path)
+	var names []string
+	for _, x := range entries {
+		if name := x.Name(); !slices.Contains([]string{LostAndFound, copyMarker, unfinished}, name) && !strings.HasPrefix(name, before) {
+			names = append(names, name)
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return names, err
+}
+
+// beginCopy prepares an empty data folder.
+func (f *Folder) beginCopy() error {
+	if err := f.Owner.Do(func() error {
+		w, err := os.OpenFile(f.copyMarker(), os.O_CREATE|os.O_RDWR, 0o600) // it may be there already
+		if err != nil {
+			return err
+		}
+		return errors.Join(w.Close(), os.Mkdir(f.Unfinished(), 0o700), syncNames(f.Path))
+	}); err != nil {
+		return err
+	}
+	return f.unmark(Copying) // of an earlier release
+}
+
+// deleteUnfinished deletes the folder of a copy.
+func (f *Folder) deleteUnfinished() error {
+	if !Exists(f.Unfinished()) {
+		return nil
+	}
+	return f.Owner.Do(func() error { return os.RemoveAll(f.Unfinished()) })
+}
+
+// Place moves what a copy has written into the data folder, where a server can start with it. It does not count yet.
+func (f *Folder) Place() error {
+	f.placed = true
+	return f.Owner.Do(func() error {
+		entries, err := os.ReadDir(f.Unfinished())
+		for _, x := range entries {
+			if err == nil && x.Name() != unfinished { // a backup program can bring any folder of the primary
+				err = os.Rename(filepath.Join(f.Unfinished(), x.Name()), filepath.Join(f.Path, x.Name()))
+			}
+		}
+		if err != nil {
+			return err
+		}
+		return os.RemoveAll(f.Unfinished()) // MariaDB would take it for a database
+	})
+}
+
+// Withdraw ends the server and takes Place back, because the copy has failed. Only the daemon that has called Place knows whose the content is.
+func (f *Folder) Withdraw() error {
+	placed := f.placed
+	if f.placed = false; !placed || !Exists(f.copyMarker()) {
+		return nil
+	}
+	if err := f.Kill(0); err != nil {
+		return err
+	}
+	return f.Owner.Do(func() error {
+		names, err := f.content()
+		err = errors.Join(err, os.MkdirAll(f.Unfinished(), 0o700))
+		for _, name := range names {
+			if err == nil {
+				err = os.Rename(filepath.Join(f.Path, name), filepath.Join(f.Unfinished(), name))
+			}
+		}
+		return err
+	})
+}
+
+// endCopy lets a copy count.
+func (f *Folder) endCopy() error {
+	if !Exists(f.copyMarker()) {
+		return fmt.Errorf("somebody has replaced the content of %s meanwhile", f.Path)
+	}
+	f.placed = false
+	if err := errors.Join(f.deleteUnfinished(), f.Remove(f.copyMarker())); err != nil {
+		return err
+	}
+	return syncNames(f.Path)
+}
