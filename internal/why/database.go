@@ -288,7 +288,7 @@ func (x *explainer) dataProblems() (all []string) {
 	switch {
 	case x.hasLostData():
 		text := "No host that responds has the data of %s any more. Restore them on one host."
-		if x.Nodes[0].Database.Kind == "program" {
+		if slices.ContainsFunc(x.Nodes, func(n Node) bool { return n.Database != nil && n.Database.Kind == "program" }) {
 			text += " The last save of Redis may have them: to keep it, run on each host redis-cli CONFIG SET save \"\" before anything restarts the server. docs/redis.md has the next steps."
 		}
 		add(text, x.Alias)
