@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/folder"
@@ -110,6 +111,69 @@ func (s *Server) deleteEmptyHistories() error {
 		}
 	}
 	return nil
+}
+
+// historiesAbove returns the history files of later timelines, the newest first, and whether one of them is not on a way.
+func (s *Server) historiesAbove(timeline uint64, way database.History) (files []string, abandoned bool) {
+	all, _ := filepath.Glob(filepath.Join(s.Data, "pg_wal", "????????.history")) // the pattern is valid
+	for _, file := range slices.Backward(all) {
+		n, _ := strconv.ParseUint(filepath.Base(file)[:8], 16, 32)
+		if info, err := os.Stat(file); err == nil && n > timeline {
+			files = append(files, file)
+			isOnWay := n == way.Timeline || slices.ContainsFunc(way.Forks, func(p database.Position) bool { return p.Timeline == n })
+			abandoned = abandoned || info.Size() > 0 && !isOnWay
+		}
+	}
+	return files, abandoned
+}
+
+// connectFor connects to a halted server that is about to go a way: that of another server, or none before a promotion.
+//
+// A replica gets the history file of its primary's timeline at once, long before it has the log up to there. If that primary is lost, the replica
+// goes on asking for its timeline, and names it in its own history. Only a start without the file ends that.
+func (s *Server) connectFor(ctx context.Context, way database.History) (*session, error) {
+	c, err := s.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	h, err := s.history(ctx, c)
+	if _, abandoned := s.historiesAbove(h.Timeline, way); err == nil && !abandoned {
+		return c, nil
+	}
+	defer c.close()
+	if err == nil {
+		err = s.forgetTimelines(ctx, c)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.connect(ctx)
+}
+
+// forgetTimelines starts a halted server again without the history files of timelines that its log does not reach.
+func (s *Server) forgetTimelines(ctx context.Context, c *session) error {
+	before, err := s.halt(ctx, c) // after a start, it may not have applied everything yet
+	if err == nil {
+		err = s.expectStart(ctx, c)
+	}
+	if err == nil {
+		err = s.signal(ctx, syscall.SIGINT)
+	}
+	if err != nil {
+		return err
+	}
+	files, _ := s.historiesAbove(before.Timeline, database.History{})
+	s.Log.Info("database: removing the history of timelines that this host has not reached", "alias", s.Alias, "files", files)
+	for _, file := range files {
+		if err := s.files.Remove(file); err != nil {
+			return err
+		}
+	}
+	after, err := s.Halt(ctx)
+	if err == nil && after.Position != before.Position {
+		err = errChanged
+	}
+	return err
 }
 
 // expectOneHistory returns [database.ErrMixed] if a halted server has ended since it was told to follow, and would do so each time. That happens after

@@ -409,7 +409,7 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 	if err := s.cutRemainder(ctx, own); err != nil {
 		return err
 	}
-	c, err := s.connect(ctx)
+	c, err := s.connectFor(ctx, from.History)
 	if err != nil {
 		return err
 	}
@@ -439,7 +439,7 @@ func (s *Server) Fetch(ctx context.Context, own database.Report, from database.S
 	if err := s.cutRemainder(ctx, own); err != nil {
 		return database.Report{}, err
 	}
-	c, err := s.connect(ctx)
+	c, err := s.connectFor(ctx, from.History)
 	if err != nil {
 		return database.Report{}, err
 	}
@@ -458,7 +458,7 @@ func (s *Server) Fetch(ctx context.Context, own database.Report, from database.S
 
 // Promote makes a halted server accept writes on a timeline.
 func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group) error {
-	c, err := s.connect(ctx)
+	c, err := s.connectFor(ctx, database.History{})
 	if err != nil {
 		return err
 	}
