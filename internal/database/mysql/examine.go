@@ -15,7 +15,7 @@ import (
 	"murakumo/internal/database/folder"
 )
 
-// Ready returns why other hosts could not follow this server as it runs now, nil if they can. Nothing is changed, because a
+// Ready returns why this server cannot replicate safely as it runs now, nil if it can. Nothing is changed, because a
 // restart is for the operator to choose.
 func (s *Server) Ready(ctx context.Context) error {
 	if _, running := s.process(); !running {
@@ -26,33 +26,25 @@ func (s *Server) Ready(ctx context.Context) error {
 		return err
 	}
 	defer c.close()
-	type needed struct {
-		name      template
-		value, ok string
-	}
-	want := []needed{
-		{"log_bin", "log", "1"},
-		{c.either("log_slave_updates", "log_replica_updates"), "1", "1"},
-		{"skip_networking", "0", "0"},
-	}
-	if !c.maria {
-		want = append(want, needed{"gtid_mode", "ON", "ON"}, needed{"enforce_gtid_consistency", "ON", "ON"})
-	}
-	var change []string
-	for _, x := range want {
-		row, err := c.row(ctx, "SELECT @@global."+x.name)
-		if err != nil {
-			return err
-		}
-		if row[0] != x.ok {
-			change = append(change, string(x.name)+" = "+x.value)
-		}
-	}
-	address, err := c.row(ctx, "SELECT @@global.bind_address")
+	row, err := c.row(ctx, "SELECT @@global.log_bin, @@global.skip_networking, @@global.bind_address")
 	if err != nil {
 		return err
 	}
-	if !isOpen(address[0]) {
+	has, err := c.readBack(ctx)
+	if err != nil {
+		return err
+	}
+	var change []string
+	if row[0] != "1" {
+		change = append(change, "log_bin = log")
+	}
+	for _, r := range has.wrong(byRestart) {
+		change = append(change, r.String())
+	}
+	if row[1] != "0" {
+		change = append(change, "skip_networking = 0")
+	}
+	if !isOpen(row[2]) {
 		change = append(change, "bind_address = *")
 	}
 	if c.maria {
@@ -67,7 +59,7 @@ func (s *Server) Ready(ctx context.Context) error {
 				without += fmt.Sprintf("take %s out of %s, ", name, x.File)
 			}
 		}
-		return fmt.Errorf("other hosts cannot follow this server as it runs: %swrite %s under [mysqld] into a file in %s, restart %s, and run this command again",
+		return fmt.Errorf("this server cannot replicate safely as it runs: %swrite %s under [mysqld] into a file in %s, restart %s, and run this command again",
 			without, strings.Join(change, ", "), filepath.Dir(s.home.options), s.home.brand())
 	}
 	filters, err := s.filters(ctx, c)
@@ -108,7 +100,11 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 	if x.Mistake, err = s.refusal(ctx, c); err != nil {
 		return x, err
 	}
-	x.Mistake = cmp.Or(x.Mistake, s.home.closed())
+	has, err := c.readBack(ctx)
+	if err != nil {
+		return x, err
+	}
+	x.Mistake = cmp.Or(x.Mistake, s.home.closed(), s.unkept(has))
 	x.Overridden = s.overridden(!writable || row[3] == "ON")
 	if x.Crowded, err = s.crowding(ctx, c); err != nil {
 		return x, err
@@ -124,7 +120,7 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 	})
 	short, cancel := context.WithTimeout(ctx, time.Second) // MariaDB does not answer while commits wait, which is reported anyway
 	defer cancel()
-	if x.Unsafe, err = s.unsafe(short, c, writable); short.Err() != nil {
+	if x.Unsafe, err = s.unsafe(short, c, has, writable); short.Err() != nil {
 		return x, nil
 	}
 	return x, err

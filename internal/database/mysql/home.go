@@ -213,30 +213,26 @@ func (s *Server) claim() error {
 	return nil
 }
 
-// optionFile returns what each start of the server needs. MariaDB must not discard what was not confirmed when it starts, which
-// it does with init_rpl_role = SLAVE: that may have been confirmed a moment before the crash.
+// isClaimed reports whether the option file is as this release writes it.
+func (s *Server) isClaimed() bool { return s.home.readOptionFile(s.home.options) == s.optionFile() }
+
+// optionFile returns what each start of the server needs.
 func (s *Server) optionFile() string {
 	lines := []string{
 		"# Murakumo decides which host has the primary. Delete this file when the alias no longer has this database.",
 		"[mysqld]",
-		"read_only = 1",
 		fmt.Sprintf("server_id = %d", numberOf(s.Self)),
 		"bind_address = *",
-		"sync_binlog = 1",
-		"event_scheduler = OFF", // see enableEvents
 	}
 	if s.home.maria {
-		lines = append(lines, "init_file =", // its statements would be transactions that no other host has
-			"skip_slave_start = 1", "log_slave_updates = 1", "gtid_strict_mode = 1",
-			"rpl_semi_sync_master_enabled = 0", "rpl_semi_sync_slave_enabled = 0", "loose_init_rpl_role = MASTER")
 		for _, name := range s.files.Hidden() { // it would count as a database, which programs such as mariadb-dump cannot use
 			lines = append(lines, "ignore_db_dirs = "+name)
 		}
 	} else {
-		lines = append(lines, "super_read_only = 1", "skip_replica_start = 1", "log_replica_updates = 1", "gtid_mode = ON", "enforce_gtid_consistency = ON", "relay_log_recovery = 0",
-			"replicate_same_server_id = 1", // a host whose disk was set back gets what it wrote itself since then
-			"plugin_load_add = semisync_source.so", "plugin_load_add = semisync_replica.so", "plugin_load_add = mysql_clone.so",
-			"loose_rpl_semi_sync_source_enabled = 0", "loose_rpl_semi_sync_replica_enabled = 0")
+		lines = append(lines, "plugin_load_add = semisync_source.so", "plugin_load_add = semisync_replica.so", "plugin_load_add = mysql_clone.so")
+	}
+	for _, r := range requiredOf(s.home.maria, atStart, byRestart, atOnce) {
+		lines = append(lines, r.String())
 	}
 	return strings.Join(lines, "\n") + "\n" + s.logLines()
 }

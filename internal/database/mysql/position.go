@@ -251,7 +251,7 @@ func (s *Server) lacking(ctx context.Context, c *session, primary database.Histo
 }
 
 // isOlder reports whether a source has transactions that this server of MariaDB has written, and no longer has: its data or its log were set back. It would
-// skip them, because they have its own number, and look as if it had everything. MySQL gets them, see optionFile.
+// skip them, because they have its own number, and look as if it had everything. MySQL gets them, see requirements.
 func (c *session) isOlder(ctx context.Context, source database.Source) (bool, error) {
 	if !c.maria {
 		return false, nil

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"murakumo/internal/database"
@@ -71,16 +70,14 @@ func (s *Server) canConfirm(g database.Group) error {
 	return nil
 }
 
-// endless is how long commits wait, in milliseconds: 49 days. Servers accept no more.
-const endless = "4294967295"
-
 // waitFor makes commits wait for so many replicas, without a limit of time.
 func (c *session) waitFor(ctx context.Context, need int) error {
 	if need <= 0 {
 		return c.exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled = 0")
 	}
-	statements := []template{"SET GLOBAL rpl_semi_sync_source_timeout = " + endless,
-		"SET GLOBAL rpl_semi_sync_source_wait_no_replica = 1", "SET GLOBAL rpl_semi_sync_source_wait_point = AFTER_SYNC"}
+	if err := c.set(ctx, onPrimary); err != nil {
+		return err
+	}
 	if !c.maria {
 		if err := c.run(ctx, template("SET GLOBAL rpl_semi_sync_source_wait_for_replica_count = ?").with(need)); err != nil {
 			return err
@@ -91,32 +88,27 @@ func (c *session) waitFor(ctx context.Context, need int) error {
 		return err
 	}
 	if len(status) > 0 && status[0][1] == "OFF" { // it may have given up after a time-out, and does not wait again without this
-		statements = append(statements, "SET GLOBAL rpl_semi_sync_source_enabled = 0")
+		return c.exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled = 0", "SET GLOBAL rpl_semi_sync_source_enabled = 1")
 	}
-	return c.exec(ctx, append(statements, "SET GLOBAL rpl_semi_sync_source_enabled = 1")...)
+	return c.exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled = 1")
+}
+
+// need returns for how many replicas commits wait. With another setting, or after a time-out, the server can confirm a commit that no replica has.
+func (c *session) need(ctx context.Context, has readings) (int, error) {
+	_, status, err := c.query(ctx, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_status'")
+	enabled := has.values[c.either("rpl_semi_sync_master_enabled", "rpl_semi_sync_source_enabled")] == "ON"
+	if err != nil || !enabled || len(status) == 0 || status[0][1] != "ON" || len(has.wrong(onPrimary)) > 0 {
+		return 0, err
+	}
+	if c.maria { // it cannot wait for more
+		return 1, nil
+	}
+	return strconv.Atoi(has.values["rpl_semi_sync_source_wait_for_replica_count"])
 }
 
 // waits returns whom commits wait for. confirming are the numbers of the hosts that may confirm them.
-func (s *Server) waits(ctx context.Context, c *session, confirming []uint32) (g database.Group, err error) {
-	_, rows, err := c.query(ctx, "SHOW GLOBAL VARIABLES LIKE 'rpl_semi_sync_source_%'")
-	if err != nil {
-		return g, err
-	}
-	_, status, err := c.query(ctx, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_status'")
-	if err != nil {
-		return g, err
-	}
-	has := map[string]string{c.translate("rpl_semi_sync_source_wait_for_replica_count"): "1"} // MariaDB cannot wait for more
-	for _, row := range append(rows, status...) {
-		has[strings.ToLower(row[0])] = row[1]
-	}
-	// With another setting, or after a time-out, the server can confirm a commit that no replica has.
-	for name, value := range map[template]string{"enabled": "ON", "status": "ON", "timeout": endless, "wait_no_replica": "ON", "wait_point": "AFTER_SYNC"} {
-		if has[c.translate("rpl_semi_sync_source_"+name)] != value {
-			return g, nil
-		}
-	}
-	if g.Need, err = strconv.Atoi(has[c.translate("rpl_semi_sync_source_wait_for_replica_count")]); err != nil {
+func (s *Server) waits(ctx context.Context, c *session, has readings, confirming []uint32) (g database.Group, err error) {
+	if g.Need, err = c.need(ctx, has); err != nil || g.Need == 0 {
 		return g, err
 	}
 	g.Hosts = []netip.Addr{s.Self}
@@ -195,8 +187,12 @@ func (s *Server) Confirm(ctx context.Context, timeline uint64, g database.Group)
 	if err := c.waitFor(ctx, g.Need); err != nil {
 		return err
 	}
-	if now, err := s.waits(ctx, c, nil); err != nil || now.Need != g.Need {
-		return errors.Join(fmt.Errorf("the number of replicas for which %s waits is %d, and should be %d", s.home.brand(), now.Need, g.Need), err)
+	has, err := c.readBack(ctx)
+	if err != nil {
+		return err
+	}
+	if need, err := c.need(ctx, has); err != nil || need != g.Need {
+		return errors.Join(fmt.Errorf("the number of replicas for which %s waits is %d, and should be %d", s.home.brand(), need, g.Need), err)
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func (s *Server) greeting(ctx context.Context, c *session) (string, error) {
 var onlySets = regexp.MustCompile(`(?i)^(\s*SET\s[^;]*;?)+\s*$`)
 
 // twin returns what to do if a replica of MySQL has the server_uuid of its source, "" otherwise. The transactions of both could not be told apart.
-// MySQL accepts such a source because of replicate_same_server_id, see optionFile.
+// MySQL accepts such a source because of replicate_same_server_id, see requirements.
 func (s *Server) twin(ctx context.Context, c *session) (string, error) {
 	r, err := c.replication(ctx)
 	if err != nil || r["Source_UUID"] == "" {

@@ -192,11 +192,10 @@ func (s *Server) prepare(ctx context.Context, c *session) error {
 			return err
 		}
 	}
-	settings := []template{"SET GLOBAL sync_binlog = 1", "SET GLOBAL rpl_semi_sync_replica_enabled = 0", "SET GLOBAL replica_net_timeout = 4"}
-	if c.maria {
-		settings = append(settings, "SET GLOBAL gtid_strict_mode = 1")
+	if err := c.set(ctx, atOnce); err != nil {
+		return err
 	}
-	return c.exec(ctx, settings...)
+	return c.exec(ctx, "SET GLOBAL rpl_semi_sync_replica_enabled = 0", "SET GLOBAL replica_net_timeout = 4")
 }
 
 // delays reports whether somebody makes it apply transactions later.

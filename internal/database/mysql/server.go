@@ -19,6 +19,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -212,9 +213,15 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) erro
 	if st.History, err = s.history(ctx, c, st.Writable); err != nil {
 		return err
 	}
-	if st.Writable {
-		return s.lookAtFollowers(ctx, c, st)
+	has, err := c.readBack(ctx)
+	if err != nil {
+		return err
 	}
+	if st.Writable {
+		return s.lookAtFollowers(ctx, c, has, st)
+	}
+	unkept := s.unkept(has)
+	st.Unready = cmp.Or(st.Unready, unkept)
 	r, err := c.replication(ctx)
 	if err != nil || r == nil {
 		return err
@@ -225,6 +232,9 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) erro
 	st.Promotion = promotion
 	// One that should confirm commits and does not yet has to be told again. So has one with a delay, which ends with that: see endDelay.
 	st.Streams = promotion != 0 && r.receives() && r["Replica_SQL_Running"] == "Yes" && confirms != r.byGTID() && !(confirms && r.delays())
+	if unkept != "" && !s.isClaimed() { // an earlier release has written the option file. Halt writes it again, so that the next start is right
+		st.Streams = false
+	}
 	if why := s.problem(r); why != nil && r["Replica_SQL_Running"] == "No" && r["Last_SQL_Error"] != "" {
 		st.Unready = why.Error()
 	} else if why != nil && !r.receives() {
@@ -246,7 +256,7 @@ func (c *session) encrypts() template {
 }
 
 // lookAtFollowers finds who follows this promotion, and who may confirm its commits.
-func (s *Server) lookAtFollowers(ctx context.Context, c *session, st *database.Status) error {
+func (s *Server) lookAtFollowers(ctx context.Context, c *session, has readings, st *database.Status) error {
 	followers, err := s.followers(ctx, c)
 	if err != nil {
 		return err
@@ -284,7 +294,7 @@ func (s *Server) lookAtFollowers(ctx context.Context, c *session, st *database.S
 			confirming, names = append(confirming, h), append(names, strconv.FormatUint(uint64(h), 10))
 		}
 	}
-	if st.Waits, err = s.waits(ctx, c, confirming); err != nil {
+	if st.Waits, err = s.waits(ctx, c, has, confirming); err != nil {
 		return err
 	}
 	at, err := c.endOfLog(ctx)

@@ -79,17 +79,10 @@ func (s *Server) lacks() string {
 	return fmt.Sprintf("it lacks rows because of %s: take that out of its configuration, restart %s, and run mrkmctl --rebuild %s there", settings, s.home.brand(), s.Alias)
 }
 
-// unsafe returns all such settings. A replica reports filters itself, see checkRows.
-func (s *Server) unsafe(ctx context.Context, c *session, writable bool) (all []database.Setting, err error) {
-	row, err := c.row(ctx, "SELECT @@global.binlog_format, @@global.innodb_flush_log_at_trx_commit")
-	if err != nil {
-		return nil, err
-	}
-	if row[0] == "STATEMENT" { // some statements have another result on a replica
-		all = append(all, s.home.setting("binlog_format", row[0]))
-	}
-	if row[1] == "0" || row[1] == "2" { // after a power failure, the binary log has transactions that the data lack
-		all = append(all, s.home.setting("innodb_flush_log_at_trx_commit", row[1]))
+// unsafe returns those that only the operator can change. A replica reports filters itself, see checkRows.
+func (s *Server) unsafe(ctx context.Context, c *session, has readings, writable bool) (all []database.Setting, err error) {
+	for _, r := range has.wrong(byOperator) {
+		all = append(all, s.home.setting(string(r.name), has.values[r.name]))
 	}
 	strangers, err := s.strangers(ctx, c)
 	if err != nil || !writable {

@@ -1,0 +1,89 @@
+package mysql
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"murakumo/internal/needs"
+)
+
+// TestRequirementsInManual: the manual has the table of the code.
+func TestRequirementsInManual(t *testing.T) {
+	ways := map[keeping]string{atStart: "start", byRestart: "restart", atOnce: "daemon", onPrimary: "primary", byOperator: "you"}
+	code := func(text template) string {
+		return choose(text == "", "", "`"+strings.TrimPrefix(string(text), "loose_")+"`")
+	}
+	table := "| MariaDB | MySQL | value | set by | otherwise |\n| --- | --- | --- | --- | --- |\n"
+	for _, r := range requirements {
+		value := cmp.Or(code(r.value), "empty") + choose(r.or == "", "", " or "+code(template(r.or)))
+		table += fmt.Sprintf("| %s | %s | %s | %s | %s |\n", code(r.mariaDB), choose(r.mySQL == r.mariaDB, "the same", code(r.mySQL)), value, ways[r.kept], r.reason)
+	}
+	if manual, err := os.ReadFile("../../../docs/mysql.md"); err != nil || !strings.Contains(string(manual), table+"\n") {
+		t.Errorf("docs/mysql.md lacks this table: %v\n%s", err, table)
+	}
+}
+
+// TestRequirements: the operator's configuration has relay_log_recovery = 1, as guides advise it.
+func TestRequirements(t *testing.T) {
+	c := newCluster(t, 2, 1)
+	c.Take(0)
+	c.Settled(0)
+	one, two := c.Hosts[0], c.Hosts[1]
+	primary, replica := one.Server.(testServer), two.Server.(testServer)
+	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
+
+	t.Log("somebody changes a setting of the running servers")
+	one.Must("SET GLOBAL sync_binlog = 0")
+	two.Must("SET GLOBAL sync_binlog = 0")
+	x, err := primary.Examine(t.Context())
+	st, err2 := replica.Look(t.Context())
+	if remedy := "run SET GLOBAL sync_binlog = 1"; errors.Join(err, err2) != nil || !strings.HasSuffix(x.Mistake, remedy) || !strings.HasSuffix(st.Unready, remedy) {
+		t.Errorf("the primary says %q, and the replica %q: %v", x.Mistake, st.Unready, errors.Join(err, err2))
+	}
+
+	t.Log("the replica runs with the option file of an earlier release")
+	two.Stop()
+	kill(t, replica)
+	own := filepath.Join(replica.Folder, "conf.d", "own.cnf")
+	earlier := strings.Replace(replica.optionFile(), "relay_log_recovery = 0\n", "", 1)
+	if err := errors.Join(os.WriteFile(own, []byte("[mysqld]\nrelay_log_recovery = 1\n"), 0o644), os.WriteFile(replica.home.options, []byte(earlier), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	replica.begin(t)
+	two.Must("SET GLOBAL rpl_semi_sync_replica_enabled = 1", "START REPLICA")
+	rows := one.Confirmed(0, 1)
+	if err := replica.Ready(t.Context()); !strings.Contains(fmt.Sprint(err), "write relay_log_recovery = 0") {
+		t.Errorf("--adopt says %v", err)
+	}
+	if st, err := replica.Look(t.Context()); err != nil || st.Streams || !strings.Contains(st.Unready, "relay_log_recovery = ON ("+own+")") {
+		t.Errorf("the next start would discard confirmed rows, and the replica says %q, and that it follows: %v, %v", st.Unready, st.Streams, err)
+	}
+	two.Start()
+	if err := needs.Poll(func() error {
+		if s := two.Driver.State(); !s.Server.Streams {
+			return fmt.Errorf("%v: %s", s, s.Why)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	c.Settled(0)
+
+	t.Log("it has confirmed rows and not applied them, and both hosts lose their power")
+	two.Stop()
+	two.Must("STOP REPLICA SQL_THREAD")
+	rows = append(rows, one.Confirmed(1, 20)...)
+	one.Stop()
+	kill(t, primary)
+	kill(t, replica)
+	c.Cut(0)
+	replica.begin(t)
+	two.Start()
+	c.Take(1)
+	c.Expect(1, rows, all)
+}
