@@ -193,6 +193,7 @@ func (c *session) locally(ctx context.Context, statements ...statement) error {
 	if len(statements) == 0 {
 		return nil
 	}
+	c.hold.end()
 	if err := c.exec(ctx, "SET SESSION sql_log_bin = 0"); err != nil {
 		return err
 	}

@@ -109,7 +109,7 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 	if x.Crowded, err = s.crowding(ctx, c); err != nil {
 		return x, err
 	}
-	if writable { // what reads the table of locks may be missing: see prepare
+	if writable && !s.hold.held.Load() { // what reads the table of locks may be missing: see prepare
 		x.Locked, _ = c.locked(ctx, lockedFor)
 	}
 	x.Free, x.Size = folder.Space(s.Data, filepath.Dir(row[2]))

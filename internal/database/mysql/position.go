@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,20 +16,13 @@ import (
 
 // history returns how far the data of a running server go, and the way there.
 func (s *Server) history(ctx context.Context, c *session, writable bool) (h database.History, err error) {
-	query := c.either("SELECT @@gtid_binlog_pos, @@gtid_binlog_state", "SELECT @@global.gtid_executed, ''")
-	if !c.maria && writable { // also what still waits to be confirmed, because replicas have it
-		query = "SELECT @@global.gtid_executed, @@global.gtid_owned"
-	}
-	row, err := c.row(ctx, query)
-	if err != nil {
-		return h, err
-	}
+	var row []string
 	if c.maria {
-		h.Set = row[1]
-	} else {
-		h.Set = strings.Join(strings.Fields(row[0]), "")
+		if row, err = c.row(ctx, "SELECT @@gtid_binlog_pos, @@gtid_binlog_state"); err == nil {
+			h.Set = row[1]
+		}
+	} else if h.Set, err = c.setOfMySQL(ctx, writable); err == nil {
 		h.Place, err = placeOfMySQL(h.Set)
-		h.Place += uint64(strings.Count(row[1], "#"))
 	}
 	if err != nil {
 		return h, err
@@ -65,6 +59,26 @@ func (s *Server) history(ctx context.Context, c *session, writable bool) (h data
 	}
 	h.Place, err = placeOfMariaDB(row[0], row[1], own)
 	return h, err
+}
+
+// owners finds the threads in gtid_owned, which has the form "uuid:7#12:8#13".
+var owners = regexp.MustCompile(`#\d+`)
+
+// setOfMySQL returns the transactions of a server. A primary also has those that wait to be confirmed: replicas can have them already.
+func (c *session) setOfMySQL(ctx context.Context, writable bool) (string, error) {
+	waiting := ""
+	if writable { // first, because each one moves from here to gtid_executed
+		row, err := c.row(ctx, "SELECT @@global.gtid_owned")
+		if err != nil {
+			return "", err
+		}
+		waiting = owners.ReplaceAllString(row[0], "")
+	}
+	row, err := c.row(ctx, "SELECT gtid_subtract(concat(@@global.gtid_executed, ',', ?), '')", waiting) // the server joins the ranges
+	if err != nil {
+		return "", err
+	}
+	return strings.Join(strings.Fields(row[0]), ""), nil
 }
 
 // gtid is a transaction of MariaDB. All servers count the transactions of a domain together.

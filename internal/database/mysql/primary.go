@@ -46,6 +46,9 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group)
 	if err := c.waitFor(ctx, g.Need); err != nil {
 		return err
 	}
+	if err := s.holdWrites(ctx); err != nil {
+		return err
+	}
 	s.serveCopies()
 	if events {
 		err = errors.Join(err, c.exec(ctx, "SET GLOBAL event_scheduler = ON"))

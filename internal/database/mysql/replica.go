@@ -115,6 +115,7 @@ func (c *session) writable(ctx context.Context) (bool, error) {
 // halt ends what a read-only server receives, and waits until it has applied everything.
 func (s *Server) halt(ctx context.Context, c *session) (database.Report, error) {
 	defer repeat(ctx, s.unlock)()
+	s.hold.end()
 	s.timeline.Store(0) // what it receives from now on has other promotions
 	if err := s.checkCopy(); err != nil {
 		return database.Report{}, err

@@ -77,6 +77,7 @@ type Server struct {
 	onDisk    string                 // the run whose disk was there
 	hopeless  string                 // the run that has a wrong binary log, although the option file names the right one
 	donor     donor
+	hold      hold
 	proof     service.Proof
 	received  received
 }
@@ -178,6 +179,9 @@ func (s *Server) Look(ctx context.Context) (database.Status, error) {
 			return answer, nil
 		} else if _, ok := errors.AsType[wrongLog](err); ok {
 			return st, nil // it counts as down, until Halt has started it again or returns the reason
+		} else if errors.Is(err, errStuck) { // the same
+			st.Unready = err.Error()
+			return st, nil
 		}
 		s.closeView()
 		if ctx.Err() != nil {
@@ -295,6 +299,9 @@ func (s *Server) lookAtFollowers(ctx context.Context, c *session, has readings, 
 		}
 	}
 	if st.Waits, err = s.waits(ctx, c, has, confirming); err != nil {
+		return err
+	}
+	if err := s.checkCopies(ctx, c, st.Waits.Need); err != nil {
 		return err
 	}
 	at, err := c.endOfLog(ctx)

@@ -322,6 +322,17 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	if extra := c.Hosts[1].Insert(300, 1); len(extra) > 0 { // it is in the log of this server, and no replica has it
 		t.Errorf("a host that is cut off has confirmed %v", extra)
 	}
+	if s := c.Hosts[1].Server.(testServer); !s.home.maria { // a replica can have it, whose acknowledgement was lost
+		if err := needs.Poll(func() error {
+			st, err := s.Look(t.Context())
+			if err == nil && s.must(t, "SELECT gtid_subset("+quote(st.Set)+", @@global.gtid_executed)") == "1" {
+				err = fmt.Errorf("the set %s lacks the commit that waits", st.Set)
+			}
+			return err
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
 	c.Take(2)
 	rows = append(rows, c.Hosts[2].Insert(200, 5)...)
 	c.Mend()

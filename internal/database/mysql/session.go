@@ -30,6 +30,8 @@ type session struct {
 	rebuild string
 	// closed is called at the end.
 	closed func()
+	// hold has to end before this session changes something for its own host.
+	hold *hold
 }
 
 var errStopped = errors.New("the server does not run")
@@ -222,7 +224,7 @@ func (s *Server) dial(ctx context.Context, network, addr, user string, password 
 		db.Close()
 		return nil, err
 	}
-	return &session{db: db, conn: conn, maria: s.home.maria, owner: s.home.owner, rebuild: s.Rebuild()}, nil
+	return &session{db: db, conn: conn, maria: s.home.maria, owner: s.home.owner, rebuild: s.Rebuild(), hold: &s.hold}, nil
 }
 
 // Reach returns why this host could not follow another one if that became the primary, nil if it could.

@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"os/exec"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"murakumo/internal/database"
@@ -27,7 +28,8 @@ const copyPort = 4444
 
 // donor is where other hosts get a copy. It is open after this host has become a primary.
 type donor struct {
-	mu       sync.Mutex // guards listener
+	sending  atomic.Int32 // copies
+	mu       sync.Mutex   // guards listener
 	listener net.Listener
 }
 
@@ -141,11 +143,14 @@ func (s *Server) send(ctx context.Context, conn *tls.Conn) error {
 	} else if err != nil || conn.ConnectionState().NegotiatedProtocol == probe {
 		return err
 	}
+	s.donor.sending.Add(1)
+	defer s.donor.sending.Add(-1)
 	c, err := s.connect(ctx)
 	if err != nil {
 		return err
 	}
 	if c.hasLogged(ctx) != nil { // after RESET MASTER, the copy would have transactions that the log of this host lacks, and could not follow
+		s.hold.end()
 		err = c.exec(ctx, "SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos")
 	}
 	account := s.localDoor(s.Keys()[0]) // mariadb-backup does not run as root: it loads the plugins that the server names
