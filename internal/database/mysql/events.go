@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -62,19 +63,19 @@ func readEvents(file string, do func(kind byte, event []byte) bool) (cut bool, e
 // checkReceived returns an error if a replica of MariaDB, which cannot read on in what it has received, has not applied whole transactions
 // there: the disk has damaged them. After a power failure, only the end is missing.
 func (c *session) checkReceived(ctx context.Context, r replication) error {
-	row, err := c.row(ctx, "SELECT coalesce(@@global.relay_log_basename, @@global.datadir), @@global.gtid_binlog_state")
+	row, err := c.row(ctx, "SELECT @@global.gtid_binlog_state")
 	if err != nil {
 		return err
 	}
-	state, err := parseGTIDs(row[1])
+	state, err := parseGTIDs(row[0])
 	if err != nil {
 		return err
 	}
-	current := r["Relay_Log_File"]
-	for _, f := range numbered(c.owner, filepath.Join(filepath.Dir(row[0]), strings.TrimSuffix(current, filepath.Ext(current)))) {
-		if parsePlace(filepath.Base(f)).compare(parsePlace(current)) < 0 {
-			continue
-		}
+	files, err := c.relayLogs(ctx, r)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
 		var missing *gtid // the first one that was not applied
 		var cut, more bool
 		if err := c.owner.Do(func() (err error) {
@@ -99,9 +100,62 @@ func (c *session) checkReceived(ctx context.Context, r replication) error {
 	return nil
 }
 
+// relayLogs returns the file of the relay log in which a replica of MariaDB is, and the later ones.
+func (c *session) relayLogs(ctx context.Context, r replication) ([]string, error) {
+	row, err := c.row(ctx, "SELECT coalesce(@@global.relay_log_basename, @@global.datadir)")
+	if err != nil {
+		return nil, err
+	}
+	current := r["Relay_Log_File"]
+	files := numbered(c.owner, filepath.Join(filepath.Dir(row[0]), strings.TrimSuffix(current, filepath.Ext(current))))
+	return slices.DeleteFunc(files, func(f string) bool { return parsePlace(filepath.Base(f)).compare(parsePlace(current)) < 0 }), nil
+}
+
+// isAtEnd reports whether the relay log of MariaDB has no whole transaction after the position up to which the replica has committed. The beginning
+// of one can be there, which nobody has confirmed. What cannot be read proves nothing: the replica has just deleted that file, or stops with an error.
+func (c *session) isAtEnd(ctx context.Context, r replication) bool {
+	files, err := c.relayLogs(ctx, r)
+	if err != nil {
+		return false
+	}
+	at, seen, begun := number(r["Relay_Log_Pos"]), false, false
+	for _, f := range files {
+		name := filepath.Base(f)
+		from := choose(name == r["Relay_Log_File"], at, 4)
+		seen = seen || name == r["Relay_Log_File"]
+		for skip, limit := 0, 256; ; {
+			_, rows, err := c.query(ctx, "SHOW RELAYLOG EVENTS IN ? FROM ? LIMIT ?, ?", name, from, skip, limit) // the server reads it, because it can be encrypted
+			if err != nil && limit > 1 {                                                                         // the statements can be too long together
+				limit = 1
+				continue
+			} else if err != nil {
+				return false
+			}
+			for _, row := range rows {
+				if kind, info := row[2], row[5]; kind == "Gtid" {
+					begun = !strings.HasPrefix(info, "GTID") // BEGIN, or XA START
+				} else if endsTransaction(kind, info, begun) {
+					return false
+				}
+			}
+			if len(rows) < limit {
+				break
+			}
+			from, skip = number(rows[len(rows)-1][1]), 1
+		}
+	}
+	return seen
+}
+
+// endsTransaction reports whether an event is the last one of a transaction. Without a beginning, a statement is a transaction of its own.
+func endsTransaction(kind, info string, begun bool) bool {
+	return kind == "Xid" || kind == "XA_prepare" || strings.HasPrefix(kind, "Query") && (!begun || info == "COMMIT" || info == "ROLLBACK")
+}
+
 // numbered returns the files of a log, as far as its owner can see them.
 func numbered(owner folder.Owner, log string) (files []string) {
-	_ = owner.Do(func() (err error) { files, err = filepath.Glob(log + ".[0-9]*"); return err }) // a strange name has none
+	log = strings.NewReplacer(`\`, `\\`, "[", `\[`, "*", `\*`, "?", `\?`).Replace(log)
+	_ = owner.Do(func() (err error) { files, err = filepath.Glob(log + ".[0-9]*"); return err }) // the pattern is valid
 	return files
 }
 

@@ -253,11 +253,8 @@ func (c *session) applyAll(ctx context.Context) error {
 		if !c.maria {
 			return c.hasRetrieved(ctx, r)
 		}
-		if !strings.Contains(r["Replica_SQL_Running_State"], "has read all relay log") {
-			return false, nil
-		}
-		row, err := c.row(ctx, "SELECT count(*) FROM information_schema.processlist WHERE command = 'Slave_worker' AND state <> 'Waiting for work from SQL thread'")
-		return err == nil && row[0] == "0", err
+		// The state only says when it is worth reading the relay log.
+		return strings.Contains(r["Replica_SQL_Running_State"], "has read all relay log") && c.isAtEnd(ctx, r), nil
 	})
 }
 
