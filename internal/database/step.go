@@ -304,6 +304,8 @@ func (t *step) obey(ev Asked) {
 	case ev.Token < t.Fence: // rule 10
 		t.do(Reply{ev.Request, Report{Outdated: true}})
 		return
+	case t.Server.Volatile && !t.Server.Up && t.Server.System == "": // it may still load the newest save, so "nothing" would be no answer. The request is repeated
+		return
 	case !t.hasData() || t.Server.System != ev.System || t.Token == 0 && t.isStranger() && !t.Server.Streams: // rule 12
 		t.do(Reply{ev.Request, Report{Empty: true}})
 		return

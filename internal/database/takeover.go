@@ -59,7 +59,7 @@ func (t *step) begin() {
 	switch {
 	case t.System != "" && !t.isOurs():
 		t.end(errors.New("this host has the data of another database"), true, false)
-	case t.isOnDuty(t.Note) && (t.Server.Restored || t.judge().Verdict == Complete), t.System == "" && t.at.Adopted && t.Server.Writable:
+	case t.isOnDuty(t.Note) && !t.at.AcceptLoss && (t.Server.Restored || t.judge().Verdict == Complete), t.System == "" && t.at.Adopted && t.Server.Writable:
 		n := t.Note
 		n.System, n.Host, n.Timeline, n.Token = t.Server.System, t.rule.Self, t.Server.Timeline, t.Token
 		if len(n.Groups) == 0 && t.rule.Synchronous > 0 {
@@ -127,7 +127,7 @@ func (t *step) takeOver() {
 	case !t.Halted:
 		t.halt()
 	case t.isOutdone(own):
-		t.giveUp(fmt.Errorf("another host has to take over, because %s", own.Why), true)
+		t.giveUp(fmt.Errorf("another host has to take over, by itself or with mrkmctl --promote %s there, because %s", t.rule.Alias, own.Why), true)
 	case len(t.missing()) > 0 && !t.at.AcceptLoss && !t.isLastResort():
 		if waited >= courtesy {
 			t.Missing = t.missing()
@@ -197,6 +197,9 @@ func (t *step) missing() []netip.Addr {
 			return left
 		}
 	}
+	if t.at.Lost == nil && !t.reported(t.rule.Self) && !slices.ContainsFunc(t.hosts(), func(h Peer) bool { return t.reported(h.Host) }) {
+		return []netip.Addr{t.rule.Self} // no group asks for it, but some data have to count
+	}
 	return nil
 }
 
@@ -246,6 +249,9 @@ func (t *step) choose() {
 			continue
 		}
 		hosts, timeline = append(hosts, h), max(timeline, r.Timeline)
+		if !r.Judged && r.Position.Compare(t.Data.Position) <= 0 { // an earlier release does not say which transactions are its own
+			continue
+		}
 		if r.Timeline >= t.Data.Timeline && !t.Data.Contains(r.History) && r.Position.Compare(best.Position) > 0 { // rule 13
 			best = Source{Host: h.Host, Report: r.Report}
 		}

@@ -65,7 +65,7 @@ func TestSets(t *testing.T) {
 // What somebody has written on a replica makes its data more, and not newer.
 func TestOwnTransactionsOrderNothing(t *testing.T) {
 	with := func(place uint64, set, own string) Report {
-		return Report{History: History{Position: Position{3, place}, Set: set, Own: own}, System: "s"}
+		return Report{History: History{Position: Position{3, place}, Set: set, Own: own}, System: "s", Judged: true}
 	}
 	for _, c := range []struct {
 		own, other Report
@@ -73,6 +73,7 @@ func TestOwnTransactionsOrderNothing(t *testing.T) {
 	}{
 		{with(15, "a:1-10,b:1-5", "b"), with(13, "a:1-13", "c"), "Fetch"},
 		{with(13, "a:1-13", "c"), with(15, "a:1-10,b:1-5", "b"), "Write"},
+		{with(13, "a:1-13", "c"), Report{History: with(11, "a:1-10,b:1", "").History, System: "s"}, "Write"}, // of an earlier release
 	} {
 		n := newNode(t)
 		n.step(Take{Token: 7, Note: noteOf(1, 3, 6, three)})
@@ -112,6 +113,36 @@ func TestVolatileServer(t *testing.T) {
 		}
 		n.expect(want, Reported{addrOf(1), 7, reportOf(3, newer)})
 	}
+}
+
+// A server that still loads its save does not answer that it has nothing: an older save would win.
+func TestLoadingServer(t *testing.T) {
+	n := newNode(t)
+	n.step(Looked{Status{Volatile: true}})
+	n.expect("", Asked{Request: 1, Token: 7, System: "s"})
+}
+
+// Without a promise, no group makes a takeover wait. Data that do not count still need an operator, who hears of that.
+func TestOnlyIncompleteDataAreLeft(t *testing.T) {
+	n := newNode(t)
+	n.step(Looked{Status{History: historyOf(3, 100), System: "s", Up: true, Partial: true}})
+	n.step(Take{Token: 7, Note: noteOf(1, 3, 6)})
+	n.expect("", n.done(Done{Report: reportOf(3, 100)}))
+	n.now = n.now.Add(courtesy)
+	if n.step(nil); len(n.Missing) == 0 || !strings.Contains(n.Why, "mrkmctl --accept-loss db") {
+		t.Errorf("%v is missing: %s", n.Missing, n.Why)
+	}
+	n.at.AcceptLoss, n.at.Hosts = true, nil
+	n.expect("Write", nil)
+}
+
+// A chosen backup has the host and the timeline of the note by chance. It is promoted all the same, so that the others give their data up.
+func TestChosenBackupIsPromoted(t *testing.T) {
+	n := newNode(t)
+	n.look()
+	n.step(Chosen{})
+	n.at.AcceptLoss = true
+	n.expect("Ask Ask Halt", Take{Token: 7, Note: noteOf(0, 3, 6, three)})
 }
 
 // The primary lacks transactions that this host knows to be confirmed: some rule has failed, unless they were given up.
