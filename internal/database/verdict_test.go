@@ -171,6 +171,18 @@ func TestConfirmedDataAreKept(t *testing.T) {
 	}
 }
 
+// All voters have lost their state, and the table has only who is back. The data hosts know each other all the same.
+func TestNoteIsLost(t *testing.T) {
+	n := newNode(t)
+	n.Mark.Hosts, n.at.Hosts = three.Hosts[:2], nil
+	n.expect("Ask Halt", Take{Token: 7})
+	n.expect("", n.done(Done{Report: reportOf(3, 100)}))
+	other := reportOf(3, 100)
+	other.Hosts = three.Hosts // the third one has joined while this one was away
+	n.expect("", Reported{addrOf(1), 7, other})
+	n.expect("Write", Reported{addrOf(2), 7, reportOf(3, 100)})
+}
+
 // Promotions fail again and again, and that of the data is not forgotten.
 func TestLineageHasRoom(t *testing.T) {
 	data := historyOf(3, 100, Position{2, 40})

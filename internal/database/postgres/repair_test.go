@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -209,6 +210,10 @@ func TestShortPromotion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	c.Forge(func(n *database.Note) { // as its daemon would
+		n.Timeline = r.Timeline + 5
+		n.Lineage.Promotions = append(slices.Clip(n.Lineage.Promotions), database.Promotion{Timeline: n.Timeline, From: r.Position})
+	})
 	server.signalAll(t, "checkpointer", syscall.SIGSTOP)
 	if err := server.Promote(t.Context(), r.Timeline+5, both); err != nil {
 		t.Fatal(err)

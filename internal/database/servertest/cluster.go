@@ -228,7 +228,7 @@ func (c *Cluster) Cut(i int) {
 	c.cut[c.Hosts[i].Addr] = true
 }
 
-// Forge changes the note, as a fault of the rules would.
+// Forge changes the note, as a daemon that the test stands in for would, or a fault of the rules.
 func (c *Cluster) Forge(change func(*database.Note)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
