@@ -23,7 +23,7 @@ import (
 
 // File is what has to outlive the process: one small JSON file. Callers change it in memory and never
 // wait for the disk; one goroutine writes the newest state. So after a crash the file can be a little old,
-// and nothing depends on it: the next run skips transition numbers, the zone's serial is the time, and
+// and only the marks of databases depend on it: the next run skips transition numbers, the zone's serial is the time, and
 // peers, which hold our record set, correct its version. A full or read-only disk is logged once and stops nothing.
 type File struct {
 	Path string
