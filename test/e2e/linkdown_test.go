@@ -18,6 +18,13 @@ func TestLinkDown(t *testing.T) {
 	}
 	one.tableShows(t, "Active")
 	two.tableShows(t, "Standby")
+	all[2].tableShows(t, "Standby")
+	hold(t, "heartbeats begin", 2*time.Second, func() string { // a host that has never sent one counts as alive, and would get the duty
+		if !one.has(t, vip) {
+			return one.name + " lacks the virtual IP"
+		}
+		return ""
+	})
 
 	before := one.mark()
 	run(t, "ip", "-n", l.bridge, "link", "set", "to-"+one.name, "down")
