@@ -58,7 +58,7 @@ results:
 COMPUTING = $(addprefix ./internal/,database sim arbiter) ./test/architecture ./test/mutants
 test-parts: servers computing
 servers: compile
-	@$(MAKE) -k -j1 $(if $(MURAKUMO_SANDBOX),e2e-parts) plain-tests
+	@status=0; $(if $(MURAKUMO_SANDBOX),$(MAKE) e2e-parts || status=1;) $(MAKE) plain-tests && exit $$status
 unit-parts: plain-tests computing
 e2e-parts: compile last-release
 	@test -n '$(MURAKUMO_SANDBOX)' || { echo 'The end-to-end tests need root on Debian.' >&2; exit 1; }
@@ -67,10 +67,13 @@ e2e-parts: compile last-release
 plain-tests: compile
 	@$(GOTEST) -p 5 -parallel 4 $(filter-out $(COMPUTING:./%=murakumo/%),$(shell $(GO) list ./internal/database/... ./... | grep -v /test/e2e))
 # The race detector runs on one CPU: otherwise it crashes now and then in a bubble of testing/synctest,
-# https://go.dev/issue/78156. One CPU finds the same races.
+# https://go.dev/issue/78156. One CPU finds the same races. It sees the packages of the daemon that have goroutines or
+# locks, and make soak sees all.
+CONCURRENT = $(addprefix ./,$(sort cmd/mrkmctl/ $(dir $(shell grep -rlE '^\s*go |\.Go\b|"sync' cmd internal \
+	--include='*.go' --exclude='*_test.go' --exclude-dir='*ec2'))))
 computing: compile
 	@nice -n 5 $(MAKE) check || echo '{"Failed": ["make check"]}' >>$$TEST_RESULTS
-	@status=0; nice -n 5 $(GOTEST) -p 2 $(COMPUTING) || status=1; nice -n 5 $(RACETEST) -short -cpu 1 -p 4 $(UNITS) && exit $$status
+	@status=0; nice -n 5 $(GOTEST) -p 2 $(COMPUTING) || status=1; nice -n 5 $(RACETEST) -short -cpu 1 -p 4 $(CONCURRENT) && exit $$status
 
 # First and once. With an empty cache, each test that builds a program would compile the same at the same time.
 .PHONY: compile last-release
