@@ -45,6 +45,7 @@
 //  21. No log is deleted unless it ends where this host reported.
 //  22. A restored backup neither counts nor is changed until an operator has chosen or replaced it.
 //  23. No repair removes what its host knows to be confirmed, unless that was given up. This holds also if another rule fails. See [Mark].
+//  24. During a pause, no effect starts, stops or changes a server. Only one that is still the primary of the note gets the lease.
 //
 // Nothing is remembered that can be asked: a look returns what the server does, and an error means that the order may have been
 // carried out, or will be. So only a server that has confirmed a group counts as one that waits for it, until a look shows something else.

@@ -207,7 +207,8 @@ func (d *Driver) take(known bool) (events []Event) {
 		return events
 	}
 	for i, ev := range d.posted {
-		if _, ok := ev.(lookEnded); ok {
+		switch ev.(type) {
+		case lookEnded, tendEnded:
 			d.posted = slices.Delete(d.posted, i, i+1)
 			return []Event{ev}
 		}

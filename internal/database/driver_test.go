@@ -56,6 +56,8 @@ func (s *stubborn) Look(ctx context.Context) (Status, error) {
 	return s.status, nil
 }
 
+func (s *stubborn) Tend(context.Context) {}
+
 func (s *stubborn) Touch(context.Context) error { return nil }
 
 func (s *stubborn) Halt(ctx context.Context) (Report, error) {

@@ -92,6 +92,8 @@ type (
 	Summon struct{}
 	// Kill ends the server at once.
 	Kill struct{}
+	// Tend lets the server keep up what is the daemon's own.
+	Tend struct{}
 	// Touch writes something small to the disks of the primary. It ends with Touched.
 	Touch struct{}
 	// Ended ends what Take or Leave began. With an error it can also come later: this host is no longer the primary, and

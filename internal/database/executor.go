@@ -19,7 +19,8 @@ type executor struct {
 	// A look counts only if no call changed the server meanwhile. Confirm changes only whom commits wait for, and can take long.
 	changed, confirmed calls
 
-	looking bool
+	looking bool      // or tending: both use the same connection
+	again   bool      // another look was asked for meanwhile
 	looked  time.Time // when the last look began
 	asking  map[asking]bool
 }
@@ -54,6 +55,7 @@ func (c *calls) past() int {
 // Events that concern the executor only, or have to pass it.
 type (
 	serverEnded struct{}
+	tendEnded   struct{}
 	// lookEnded is the result of a look that began after so many calls.
 	lookEnded struct {
 		changed, confirmed int
@@ -71,6 +73,11 @@ func (e *executor) receive(ev Event) (Event, bool) {
 	switch ev := ev.(type) {
 	case serverEnded:
 		e.look()
+		return nil, false
+	case tendEnded:
+		if e.looking = false; e.again {
+			e.look()
+		}
 		return nil, false
 	case lookEnded:
 		e.looking = false
@@ -94,7 +101,7 @@ func (e *executor) receive(ev Event) (Event, bool) {
 
 // look looks at the server, unless that is under way.
 func (e *executor) look() {
-	if e.looking {
+	if e.again = e.looking; e.looking {
 		return
 	}
 	e.looking, e.looked = true, time.Now()
@@ -104,6 +111,17 @@ func (e *executor) look() {
 		defer cancel()
 		s, err := e.Server.Look(ctx)
 		e.post(lookEnded{changed, confirmed, s, err})
+	})
+}
+
+// tend lets the server keep up what is the daemon's own. The next look waits for that.
+func (e *executor) tend() {
+	e.looking = true
+	e.running.Go(func() {
+		ctx, cancel := context.WithTimeout(e.ctx, lookTimeout)
+		defer cancel()
+		e.Server.Tend(ctx)
+		e.post(tendEnded{})
 	})
 }
 
@@ -213,6 +231,8 @@ func (e *executor) carryOut(effects []Effect) {
 			}
 		case Kill:
 			e.kill()
+		case Tend:
+			e.tend()
 		case Touch:
 			e.running.Go(func() { e.post(Touched{s.Touch(e.ctx)}) })
 		case Ended:

@@ -11,7 +11,7 @@ import (
 
 // follow does the next step of a host without the lease.
 func (t *step) follow() {
-	if t.now.Before(t.Retry) {
+	if t.now.Before(t.Retry) || t.at.Paused {
 		return
 	}
 	switch t.Task {
@@ -29,9 +29,9 @@ func (t *step) follow() {
 		t.do(Read{t.await(Reading)})
 	case s.Writable && t.now.Sub(t.Started) < graceTime: // it may get the lease again
 	case s.Writable:
-		t.do(Kill{})
+		t.kill()
 		t.halt()
-	case !s.Up:
+	case !s.Up, s.Restart != "" && s.Streams:
 		t.halt()
 	case s.Streams && s.Source == t.Seen.Host && s.Promotion == t.Seen.Timeline && t.at.Newest <= t.SeenAt && !t.wantsGoal():
 		t.Why = ""
@@ -142,24 +142,30 @@ func (t *step) found(ev Done) {
 	case (t.Rebuild && t.Halted || t.Server.Empty && t.isOurs()) && t.Seen.counts(t.rule.Self) && !t.rule.Strict: // rule 17
 		t.Why = "waits with the copy until no group counts on the present data"
 	case t.Rebuild || t.Server.Empty:
-		t.Server.Empty, t.Halted, t.Why, t.Began = true, false, t.CopyError, t.now
-		t.do(Copy{t.await(Copying), from})
-	case !t.Server.Broken && !t.Mixed && t.Data.ContinuedBy(from.History) && t.Data.isKin(from.History):
+		t.copy(from)
+	case !t.Server.Broken && !t.Hopeless && t.Data.ContinuedBy(from.History) && t.Data.isKin(from.History):
 		t.Fence, t.Halted = max(t.Fence, t.Seen.Token), false
 		t.do(Follow{t.await(Joining), t.Data, from})
 	case !t.Server.Broken && t.protects(from.History): // rule 23
 		t.keep(t.Seen.Host)
 	case !t.Server.Broken && t.Seen.counts(t.rule.Self) && !t.rule.Strict: // rule 17
 		t.Why = fmt.Sprintf("has transactions that %s lacks, and waits until no group counts on it", t.Seen.Host)
+	case t.Hopeless:
+		t.copy(from)
 	default:
 		t.Server.Broken, t.Halted, t.Why, t.Began = true, false, "", t.now
 		t.do(Repair{t.await(Repairing), from})
 	}
 }
 
+func (t *step) copy(from Source) {
+	t.Server.Empty, t.Halted, t.Why, t.Began = true, false, t.CopyError, t.now
+	t.do(Copy{t.await(Copying), from})
+}
+
 func (t *step) joined(ev Done) {
 	if ev.Err != nil {
-		t.Why, t.Refuses, t.Mixed = ev.Err.Error(), true, errors.Is(ev.Err, ErrMixed)
+		t.Why, t.Refuses, t.Hopeless = ev.Err.Error(), true, errors.Is(ev.Err, ErrHopeless)
 		return
 	}
 	t.Server.Source, t.Server.Promotion, t.Server.Streams = t.Seen.Host, t.Seen.Timeline, false
@@ -169,14 +175,18 @@ func (t *step) joined(ev Done) {
 // repaired continues after a repair or a copy.
 func (t *step) repaired(ev Done) {
 	if ev.Err == nil {
-		t.Server.Empty, t.Server.Broken, t.Rebuild, t.Mixed, t.Repairs, t.CopyError = false, false, false, false, 0, ""
+		t.Server.Empty, t.Server.Broken, t.Rebuild, t.Hopeless, t.Repairs, t.CopyError = false, false, false, false, 0, ""
 		t.halted(ev)
 		return
 	}
 	t.Why = ev.Err.Error()
 	if errors.Is(ev.Err, ErrCopied) { // the server is started again until it halts
 		t.Server = Status{System: t.System}
-		t.Rebuild, t.Refuses, t.Repairs, t.CopyError = false, true, 0, ""
+		t.Rebuild, t.Hopeless, t.Refuses, t.Repairs, t.CopyError = false, false, true, 0, ""
+		return
+	}
+	if errors.Is(ev.Err, ErrHopeless) {
+		t.Hopeless, t.Retry = true, t.now
 		return
 	}
 	if t.Server.Empty { // another copy begins, at once after the first failure. The primary must not be busy all the time with copies that fail at their end

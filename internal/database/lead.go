@@ -12,8 +12,8 @@ import (
 
 // becomePrimary begins the time as primary. The commits of its server wait for a group.
 func (t *step) becomePrimary(g Group) {
-	t.Phase, t.Why, t.Halted, t.Mixed, t.Proven, t.Silent, t.Followers = Primary, "", false, false, false, nil, nil
-	t.Group, t.GroupSince, t.Retry = g, t.now, t.now
+	t.Phase, t.Why, t.Halted, t.Hopeless, t.Proven, t.Silent, t.Followers = Primary, "", false, false, false, nil, nil
+	t.Group, t.GroupSince, t.Retry, t.Unguarded, t.Server.Deadlock = g, t.now, t.now, 0, false
 	t.Seen, t.Leaves, t.Led = Note{}, time.Time{}, t.Server.Position // Seen is about an earlier primary
 	t.disk = disk{Touching: t.Touching, TouchedAt: t.now}
 	t.do(Summon{})
@@ -57,6 +57,14 @@ func (t *step) listen() {
 
 // lead keeps the group up to date.
 func (t *step) lead() {
+	if t.at.Paused {
+		t.watch()
+		return
+	}
+	if t.touch(); t.Server.Deadlock && t.now.Sub(t.Deadlocked) >= deadlockFor { // only the end of the server ends their wait without confirming them
+		t.giveUp(errors.New("commits wait for a host that copies the data, and the copy waits for them: the server is started again"), false)
+		return
+	}
 	if !t.Leaves.IsZero() && (!t.isNeeded() || t.now.Sub(t.Leaves) >= leavingFor) {
 		t.stop()
 		return
@@ -67,10 +75,8 @@ func (t *step) lead() {
 	newest := t.Note.newest()
 	want, settled := t.wanted(), t.now.Sub(t.GroupSince) >= settleTime
 	switch {
-	case !t.Server.Up: // with a reason, it may run, and refuse the daemon
-		t.end(errors.New(cmp.Or(t.Server.Unready, "the server has ended")), false, true)
-	case !t.Server.Writable: // it has crashed, and was started as a replica, or somebody has made it read-only
-		t.end(errors.New("the server no longer accepts writes"), false, true)
+	case t.Server.fault() != nil:
+		t.end(t.Server.fault(), false, true)
 	case t.rule.Synchronous == 0 && len(t.Note.Groups) > 0:
 		n := t.Note
 		n.Groups = nil
@@ -85,6 +91,49 @@ func (t *step) lead() {
 		t.do(Prove{t.await(Settling)})
 	case !slices.Equal(t.dataHosts(), t.Note.Data), t.Mark.Lineage.Loss > t.Note.lineage().Loss, t.Shown.Timeline == t.Note.Timeline && !t.Note.Lineage.has(t.Shown):
 		t.write(t.Note)
+	}
+}
+
+// fault returns why a server is no primary, nil if it is one.
+func (s Status) fault() error {
+	switch {
+	case !s.Up: // with a reason, it may run, and refuse the daemon
+		return errors.New(cmp.Or(s.Unready, "the server has ended"))
+	case !s.Writable: // it has crashed, and was started as a replica, or somebody has made it read-only
+		return errors.New("the server no longer accepts writes")
+	}
+	return nil
+}
+
+// watch is lead during a pause: clients come to this host for as long as its server is the primary.
+func (t *step) watch() {
+	t.Unfit, t.Why = false, ""
+	switch err := t.Server.fault(); {
+	case !t.Leaves.IsZero():
+		t.giveUp(nil, false)
+	case err != nil:
+		t.end(err, false, true)
+	case t.Owed:
+		t.Owed = false
+		t.do(Ended{})
+	}
+}
+
+// confirmed handles the result of Confirm. If the server goes on confirming commits alone, the note has to say so, or that has to end.
+func (t *step) confirmed(ev Done) {
+	if ev.Err == nil {
+		t.Group, t.GroupSince, t.Unguarded = t.Note.newest(), t.now, 0
+		return
+	}
+	t.Group, t.Retry = unknown, t.now.Add(askEvery) // the server may have done it, or may still do so
+	if t.at.Paused || t.Server.Waits.Need != 0 || len(t.Note.Groups) == 0 || slices.ContainsFunc(t.Note.Groups, func(g Group) bool { return g.Need == 0 }) {
+		return
+	}
+	if !t.rule.Strict {
+		t.write(t.Note.with(t.groupOf(nil)).with(t.Note.newest()))
+	} else if t.Unguarded++; t.Unguarded >= maxUnguarded {
+		t.Why = "its commits no longer wait for replicas: " + ev.Err.Error()
+		t.stop()
 	}
 }
 

@@ -18,7 +18,7 @@ func TestMixed(t *testing.T) {
 	}
 	n.expect("Read", n.done(Done{Report: reportOf(3, 100)}))
 	follow("Follow", three)
-	n.step(n.done(Done{Err: fmt.Errorf("%w: …", ErrMixed)}))
+	n.step(n.done(Done{Err: fmt.Errorf("%w: …", ErrHopeless)}))
 	again := func() {
 		n.now = n.now.Add(lookEvery)
 		n.step(nil)
@@ -31,8 +31,8 @@ func TestMixed(t *testing.T) {
 	n.step(n.done(Done{Report: reportOf(3, 100)}))
 	follow("", three)
 	again()
-	follow("Repair")
-	if n.expect("Read", n.done(Done{Report: reportOf(4, 300)})); n.Mixed {
+	follow("Copy")
+	if n.expect("Read", n.done(Done{Report: reportOf(4, 300)})); n.Hopeless {
 		t.Error("its new data count as damaged")
 	}
 }
@@ -43,12 +43,12 @@ func TestMixedPrimary(t *testing.T) {
 	note := n.Note
 	n.expect("Kill Ended Halt", Lost{})
 	n.step(n.done(Done{Report: reportOf(3, 100)}))
-	n.Mixed = true
+	n.Hopeless = true
 	n.expect("Ask Ask", Take{Token: 9, Note: note})
 	n.now = n.now.Add(askEvery)
 	n.expect("Ask Ask Write", nil)
 	n.step(n.done(Done{}))
-	if n.step(n.done(Done{})); n.Phase != Primary || n.Mixed {
-		t.Errorf("%v, %t", n.Phase, n.Mixed)
+	if n.step(n.done(Done{})); n.Phase != Primary || n.Hopeless {
+		t.Errorf("%v, %t", n.Phase, n.Hopeless)
 	}
 }

@@ -57,7 +57,7 @@ func (m *model) advance(i int, ev Event) {
 				}
 			}
 			h.takes, h.gives = false, false
-		case Warn:
+		case Warn, Tend:
 		case Tell:
 			if m.hides {
 				h.errands = append(h.errands, e)

@@ -10,12 +10,15 @@ import (
 	"net/netip"
 )
 
-// Server is a database server on this host. The driver makes one call at a time, except Look, Touch and Kill. When the context
+// Server is a database server on this host. The driver makes one call at a time, except Look, Tend, Touch and Kill. When the context
 // of a call ends, the call returns soon, and the next one finds the server as it is.
 type Server interface {
-	// Look describes the server. An error means that it runs and does not answer, or that it cannot be used at all. Then the
+	// Look describes the server, and changes neither that nor a file. An error means that it runs and does not answer, or that it cannot be used at all. Then the
 	// status has what is known without it.
 	Look(ctx context.Context) (Status, error)
+	// Tend keeps up what is the daemon's own, as the last look found it: its accounts, its marked lines, its copies of slots. It never
+	// starts or stops the server, see [Status.Restart]. What fails is tried again after the next look.
+	Tend(ctx context.Context)
 	// Touch writes something small to the disks of the primary, and waits for no replica. It takes as long as the disks do.
 	Touch(ctx context.Context) error
 	// Halt makes it a replica that follows nobody, also after a restart, and starts it if necessary. It returns when
@@ -49,8 +52,8 @@ type Server interface {
 // ErrCopied is an error after a copy that is complete. Another one would end in the same way.
 var ErrCopied = errors.New("the data were copied")
 
-// ErrMixed is an error of Follow after which the server can never follow with these data, although they lack nothing but what the primary has. Repair replaces them.
-var ErrMixed = errors.New("a crash has damaged the log of this host")
+// ErrHopeless is an error of Follow or Repair after which each other attempt would fail, too. Only a copy helps.
+var ErrHopeless = errors.New("the data have to be copied")
 
 // ServerOptions are what a Server needs.
 type ServerOptions struct {

@@ -49,6 +49,10 @@ const (
 	// again all the same.
 	maxRepairs  = 3
 	repairAgain = 5 * time.Minute
+	// deadlockFor is how long a copy and commits wait for each other before the primary is ended. Without strict, commits go on after 8 s.
+	deadlockFor = 15 * time.Second
+	// maxUnguarded is how often in a row a strict primary may refuse to wait for its group, while its commits wait for nobody.
+	maxUnguarded = 3
 	// maxForgotten is how many promotions a recovered arbiter may have forgotten.
 	maxForgotten = 256
 )
@@ -94,6 +98,10 @@ type Status struct {
 	// Unready is why the server would probably not become a primary, and what to do; "": nothing speaks against it. The server finds that out
 	// while it is a replica, so that people hear of it before a takeover.
 	Unready string
+	// Restart is why a replica has to start again, which the next Halt does; "": it need not.
+	Restart string
+	// Deadlock reports that the commits of a primary wait for a host that copies its data, and the copy for them.
+	Deadlock bool
 	// Lag is how old the newest transaction is that a replica has applied, if it has received newer ones.
 	Lag time.Duration
 	// Newest is when the newest transaction of a replica was committed; zero: the server does not know that.
@@ -135,6 +143,8 @@ type Situation struct {
 	Newest uint64
 	// Stuck reports that no other host could get the lease now, because the arbiter does not work.
 	Stuck bool
+	// Paused reports that an operator works on the servers: no effect starts, stops or changes one (rule 24).
+	Paused bool
 	// Adopted reports that an operator has chosen the data of this host.
 	Adopted bool
 	// AcceptLoss reports that an operator accepts the loss of transactions that only hosts have which do not report.
@@ -207,15 +217,15 @@ type State struct {
 	// What this host has. Server is how the server looked last. Halted reports that it follows nobody since Data were
 	// measured, so that these cannot change. System is that of the database, as the newest note had it; "": no operator has chosen the
 	// data, so the server is left alone. Rebuild reports that an operator gave up the data of this host.
-	Known   bool // the server was looked at
-	Unseen  int  // looks in a row that it did not answer
-	Server  Status
-	Halted  bool
-	Data    Report
-	System  string
-	Rebuild bool
-	Mixed   bool // see ErrMixed
-	Repairs int  // that failed in a row
+	Known    bool // the server was looked at
+	Unseen   int  // looks in a row that it did not answer
+	Server   Status
+	Halted   bool
+	Data     Report
+	System   string
+	Rebuild  bool
+	Hopeless bool // see ErrHopeless
+	Repairs  int  // that failed in a row
 	// Judgement is that on its data, and Shown their history when the server ran last. Keeps reports that it is out by rule 23.
 	Judgement Judgement
 	Shown     History
@@ -247,6 +257,9 @@ type State struct {
 	Silent     []silence
 	Proven     bool
 	Followers  []Told
+	// Unguarded counts the calls of Confirm that have failed while commits waited for nobody. Deadlocked is since when the server reports that.
+	Unguarded  int
+	Deadlocked time.Time
 	// Leaves is since when it is to stop, but waits until the newest group has everything, see isNeeded. Zero: it need not stop.
 	Leaves time.Time
 	disk
@@ -319,6 +332,11 @@ func (s State) Unready(rule Rule) string {
 
 // AwaitsChoice reports whether the data are left alone, and an operator can make them those of all hosts.
 func (s State) AwaitsChoice() bool { return s.Server.Restored || s.Judgement.Backup || s.Keeps }
+
+// IsPrimaryOf reports whether the server of a host accepts writes under the promotion of a note.
+func (s State) IsPrimaryOf(n Note, self netip.Addr) bool {
+	return s.Server.Writable && n.Host == self && n.Timeline == s.Server.Timeline
+}
 
 // isOurs reports whether the server has the data of the database. Another one is left alone.
 func (s State) isOurs() bool { return s.System != "" && s.Server.System == s.System }

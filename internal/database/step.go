@@ -18,13 +18,12 @@ func Step(rule Rule, s State, now time.Time, at Situation, ev Event) (State, []E
 		t.Started = now
 	}
 	if t.event(ev); !t.Known {
-		return t.State, nil // what others want is repeated
+		return t.State, t.effects // what others want is repeated
 	}
 	switch t.Phase {
 	case Taking:
 		t.takeOver()
 	case Primary:
-		t.touch()
 		t.lead()
 	case Replica:
 		t.follow()
@@ -45,6 +44,20 @@ type step struct {
 }
 
 func (t *step) do(e Effect) { t.effects = append(t.effects, e) }
+
+// kill ends the server, unless an operator works on it. No promise rests on that.
+func (t *step) kill() {
+	if !t.at.Paused {
+		t.do(Kill{})
+	}
+}
+
+// tend follows each look.
+func (t *step) tend() {
+	if !t.at.Paused {
+		t.do(Tend{})
+	}
+}
 
 // await begins a task and returns the number for its effect. The result of an earlier task no longer counts.
 func (t *step) await(task Task) uint64 {
@@ -81,9 +94,11 @@ func (t *step) event(ev Event) {
 		t.see(ev.Status)
 		t.Unseen = 0
 		t.advance()
+		t.tend()
 		return
 	case Unseen:
 		t.miss(ev)
+		t.tend()
 		return
 	}
 	if !t.Known {
@@ -162,6 +177,9 @@ func (t *step) see(s Status) {
 	if t.Phase == Primary && (s.Run != t.Server.Run || s.Waits.Need >= 0 && !s.Waits.confirmsAs(t.Group)) {
 		t.Group = unknown
 	}
+	if !s.Deadlock || !t.Server.Deadlock {
+		t.Deadlocked = t.now
+	}
 	t.Server, t.Known = s, true
 	if t.Phase == Primary && s.Writable {
 		t.Led = s.Position
@@ -190,6 +208,9 @@ func (t *step) miss(ev Unseen) {
 
 // done handles the result of a task.
 func (t *step) done(task Task, ev Done) {
+	if t.at.Paused && (task == Reading || task == Finding) { // they lead to changes, and are repeated after the pause
+		return
+	}
 	switch task {
 	case Reading:
 		t.read(ev)
@@ -218,31 +239,31 @@ func (t *step) done(task Task, ev Done) {
 	case Promoting:
 		t.promoted(ev)
 	case Confirming:
-		if ev.Err != nil { // the server may have done it, or may still do so
-			t.Group, t.Retry = unknown, t.now.Add(askEvery)
-			return
-		}
-		t.Group, t.GroupSince = t.Note.newest(), t.now
+		t.confirmed(ev)
 	case Proving, Settling:
 		t.proved(task, ev)
 	case Stopping:
-		t.end(nil, false, true)
-		if ev.Err != nil {
-			t.do(Kill{})
+		var why error
+		if t.Unguarded >= maxUnguarded {
+			why = errors.New(t.Why)
+		}
+		if t.end(why, false, true); ev.Err != nil {
+			t.kill()
 		}
 	}
 }
 
 var (
-	errLost  = errors.New("the lease has ended")
-	errNewer = errors.New("another host has the lease")
+	errLost   = errors.New("the lease has ended")
+	errNewer  = errors.New("another host has the lease")
+	errPaused = errors.New("the database is paused")
 	// errStranger is about the database that each host of an image has.
 	errStranger = errors.New("the data of this host were not copied from this database")
 )
 
 // giveUp ends a takeover, or the time as primary. With yield, another host should go first.
 func (t *step) giveUp(err error, yield bool) {
-	kill := t.isOurs() && (t.Server.Writable || t.Phase == Primary || t.Phase == Leaving || t.Task == Promoting)
+	kill := !t.at.Paused && t.isOurs() && (t.Server.Writable || t.Phase == Primary || t.Phase == Leaving || t.Task == Promoting)
 	if kill {
 		t.do(Kill{})
 	}
@@ -277,6 +298,8 @@ func (t *step) end(err error, yield, stopped bool) {
 func (t *step) leave(ev Leave) {
 	t.Owed = true
 	switch {
+	case t.at.Paused:
+		t.giveUp(nil, false)
 	case t.Phase == Primary && ev.Planned && ev.Final && t.isNeeded():
 		if t.Leaves.IsZero() {
 			t.Leaves = t.now
@@ -303,6 +326,8 @@ func (t *step) obey(ev Asked) {
 	switch {
 	case ev.Token < t.Fence: // rule 10
 		t.do(Reply{ev.Request, Report{Outdated: true}})
+		return
+	case t.at.Paused: // rule 24
 		return
 	case t.Server.Volatile && !t.Server.Up && t.Server.System == "": // it may still load the newest save, so "nothing" would be no answer. The request is repeated
 		return

@@ -52,7 +52,9 @@ func (n *node) step(ev Event) string {
 	n.State = next
 	var words []string
 	for _, e := range effects {
-		if _, ok := e.(Tell); !ok { // each look can have one
+		switch e.(type) {
+		case Tell, Tend: // each look can have them
+		default:
 			words = append(words, reflect.TypeOf(e).Name())
 		}
 	}

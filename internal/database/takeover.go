@@ -20,7 +20,7 @@ func (t *step) take(ev Take) {
 	case t.Phase == Taking && ev.Token == t.Token:
 		return // it goes on
 	case t.Task == Promoting: // the server may accept writes later than the next Halt sees
-		t.do(Kill{})
+		t.kill()
 		t.Server.Up, t.Server.Writable = false, false
 	}
 	t.Token, t.Fence, t.Note = ev.Token, ev.Token, ev.Note
@@ -77,9 +77,7 @@ func (t *step) begin() {
 }
 
 // isPrimaryOf reports whether the server accepts writes under the promotion of a note.
-func (t *step) isPrimaryOf(n Note) bool {
-	return t.Server.Writable && n.Host == t.rule.Self && n.Timeline == t.Server.Timeline
-}
+func (t *step) isPrimaryOf(n Note) bool { return t.IsPrimaryOf(n, t.rule.Self) }
 
 // isOnDuty reports whether it does so with the data of the database. Releases whose notes name no data hosts did not mark the restored backups that
 // an operator had chosen.
@@ -114,6 +112,12 @@ func (t *step) has(h Peer) (Reported, bool) {
 
 // takeOver does the next step of a takeover.
 func (t *step) takeOver() {
+	if t.at.Paused {
+		if t.Task == None {
+			t.giveUp(errPaused, true)
+		}
+		return
+	}
 	if t.System != "" && t.Task != Writing && t.Task != Promoting && t.now.Sub(t.AskedAt) >= askEvery {
 		t.AskedAt = t.now
 		for _, h := range t.hosts() {
@@ -329,6 +333,7 @@ func (t *step) written(ev Done) {
 		t.Note, t.System = t.Pending, t.Pending.System
 		t.becomePrimary(unknown)
 		t.advance()
+	case t.at.Paused: // the takeover ends
 	default:
 		t.Note, t.System = t.Pending, t.Pending.System
 		t.approve()
@@ -339,7 +344,7 @@ func (t *step) written(ev Done) {
 
 func (t *step) promoted(ev Done) {
 	if ev.Err != nil {
-		t.do(Kill{})
+		t.kill()
 		t.end(fmt.Errorf("the server was not promoted: %w", ev.Err), true, true)
 		return
 	}

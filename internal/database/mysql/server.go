@@ -378,3 +378,6 @@ func (s *Server) Wait(ctx context.Context) { service.Wait(ctx, s.process) }
 
 // Discarded returns how many transactions repairs have removed since the daemon started.
 func (s *Server) Discarded() uint64 { return s.discarded.Load() }
+
+// Tend is part of [database.Server].
+func (s *Server) Tend(context.Context) {}

@@ -132,7 +132,7 @@ func TestMixedLog(t *testing.T) {
 		}
 		return s.Follow(t.Context(), own, from)
 	}
-	if err := follow(); errors.Is(err, database.ErrMixed) {
+	if err := follow(); errors.Is(err, database.ErrHopeless) {
 		t.Fatalf("the server has not even tried: %v", err)
 	}
 	if err := needs.Poll(func() error {
@@ -143,7 +143,7 @@ func TestMixedLog(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if err := follow(); !errors.Is(err, database.ErrMixed) {
+	if err := follow(); !errors.Is(err, database.ErrHopeless) {
 		t.Errorf("it is told to follow again: %v", err)
 	}
 }

@@ -42,7 +42,7 @@ var errBeyondRepair = errors.New("pg_rewind cannot repair these data")
 func (s *Server) Repair(ctx context.Context, from database.Source) (r database.Report, discarded string, err error) {
 	var own database.History
 	count := 0
-	if err = database.ErrMixed; !s.mixed.Load() {
+	if err = database.ErrHopeless; !s.mixed.Load() {
 		own, err = s.stopped(ctx, from)
 	}
 	if err == nil {
@@ -67,7 +67,7 @@ func (s *Server) Repair(ctx context.Context, from database.Source) (r database.R
 			return err
 		})
 	}
-	if err != nil && (errors.Is(err, errMixed) || errors.Is(err, database.ErrMixed) || errors.Is(err, errBeyondRepair)) {
+	if err != nil && (errors.Is(err, errMixed) || errors.Is(err, database.ErrHopeless) || errors.Is(err, errBeyondRepair)) {
 		if obstacle := s.CanCopy(); obstacle != nil {
 			return r, "", fmt.Errorf("the data have to be copied, because they cannot be repaired: %w; %w", err, obstacle)
 		}

@@ -568,3 +568,6 @@ func (s *Server) Close() {
 }
 
 var errStopped = errors.New("PostgreSQL does not run")
+
+// Tend is part of [database.Server].
+func (s *Server) Tend(context.Context) {}

@@ -487,3 +487,6 @@ func (s *Server) Wait(ctx context.Context) { <-ctx.Done() }
 
 // Close has nothing to end.
 func (s *Server) Close() {}
+
+// Tend is part of [database.Server].
+func (s *Server) Tend(context.Context) {}
