@@ -143,7 +143,7 @@ func (t *step) found(ev Done) {
 		t.Why = "waits with the copy until no group counts on the present data"
 	case t.Rebuild || t.Server.Empty:
 		t.copy(from)
-	case !t.Server.Broken && !t.Hopeless && t.Data.ContinuedBy(from.History) && t.Data.isKin(from.History):
+	case !t.Server.Broken && !t.Hopeless && t.Data.ContinuedBy(from.History) && from.Contains(t.Data.History):
 		t.Fence, t.Halted = max(t.Fence, t.Seen.Token), false
 		t.do(Follow{t.await(Joining), t.Data, from})
 	case !t.Server.Broken && t.protects(from.History): // rule 23

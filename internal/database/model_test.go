@@ -24,6 +24,9 @@ import (
 //
 // A host that has lost its lease notices that at any later time. So the promise does not depend on clocks.
 //
+// From withMarks on, servers report only what a driver sees: nobody tells the rules of a backup or of a disk that was set back.
+// modelkinds_test.go has the positions of each product.
+//
 // The servers keep the rules that are not those of Step, unless a flaw is chosen: TestModelFindsFlaws.
 //
 //	go test ./internal/database -run TestModel$ -histories 1000000
@@ -66,7 +69,8 @@ type model struct {
 	slowUntil time.Time
 
 	roles
-	disks   bool // some are missing for a while
+	products
+	paused  bool
 	images  bool // new hosts have the data of an image
 	hides   bool // servers do not recognise a restored backup
 	made    []Promotion
@@ -104,9 +108,10 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 	pcg, r, log, flaw := m.pcg, m.r, m.log, m.flaw
 	*m = model{pcg: pcg, r: r, log: log, flaw: flaw, n: n, rule: Rule{Synchronous: synchronous}, now: time.Unix(1e9, 0)}
 	m.pcg.Seed(seed, 1)
+	m.products = productsOf(seed)
 	m.fault = []int{3, 8, 30}[m.r.IntN(3)]
 	m.rule.Strict, m.unable = m.chance(2), nobody
-	if n > 2 && m.chance(4) {
+	if n > 2 && m.chance(4) && !m.sets { // a deadlock needs another promotion of the primary
 		m.unable = m.r.IntN(n)
 	}
 	for kind := range faults { // so that some happen often together
@@ -130,7 +135,9 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 		}
 		h.member, h.up, h.source, h.named, h.replayed = true, true, 0, 1, 1
 		h.wal.add(1, 0)
-		h.mark = Mark{System: "s"}
+		if h.mark = (Mark{System: "s"}); m.volatile {
+			h.mark.Run = "0"
+		}
 		h.step.System, h.step.Mark = "s", h.mark
 		for j := range first {
 			h.met[j] = true
@@ -155,8 +162,6 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 		}
 	} else if seed >= withImages {
 		m.images = true
-	} else if seed >= withDisks {
-		m.disks = true
 	} else if seed >= withRoles {
 		m.castRoles()
 	}
@@ -223,9 +228,13 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 		switch i, what := m.r.IntN(n), m.r.IntN(12); {
 		case m.cast && m.chance(150):
 			m.leaveOut(i)
+		case m.pauses && m.chance(300):
+			m.pause()
+		case m.sets && m.chance(100):
+			m.writeOnReplica(i)
 		case m.hides && m.chance(40):
 			m.setBack(i)
-		case m.disks && m.chance(60):
+		case m.pauses && m.chance(40):
 			m.moveDisk(i)
 		case m.chance(often) && len(m.kinds) > 0:
 			faults[m.kinds[m.r.IntN(len(m.kinds))]](m, i)
@@ -240,7 +249,7 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 		}
 	}
 	// The faults stop. A primary has to confirm a new transaction, and all hosts have to follow it.
-	m.calm, m.partial = true, [maxHosts]bool{}
+	m.calm, m.paused, m.partial = true, false, [maxHosts]bool{}
 	m.slow = int(m.ids) % n
 	if n > 2 && !m.hosts[m.slow].isGone() && slices.ContainsFunc(m.hosts[:n], simHost.isGone) { // otherwise nobody is given up
 		m.slowUntil = m.now.Add(maxAsking + time.Second)
@@ -356,7 +365,7 @@ func play(t *testing.T, from, n uint64, f flaw) (first uint64, failure string) {
 
 // chosen are histories beyond those of -short. Each shows if a rule is broken that seldom matters: its mutant in test/mutants/database.txt
 // survives otherwise, or takes long. After a change of the model, break the rule and search with -histories 600000.
-var chosen = []uint64{1908, 2200, 54565}
+var chosen = []uint64{1908, 2200, 54565, withMarks + 2828, withMarks + 3812, withSets + 2, withSets + 9, withVolatile + 20, withVolatile + 1352}
 
 func TestModel(t *testing.T) {
 	n, skipped := cmp.Or(*histories, needs.Size(400, 5000, 40_000)), needs.Seed(t)-1
@@ -366,7 +375,7 @@ func TestModel(t *testing.T) {
 			t.Fatalf("%s; to see it: go test ./internal/database -run TestSeed -v -seed %d", what, seed)
 		}
 	}
-	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withDisks, n / 4}, {withImages, n / 4}, {withMarks, n / 2}} {
+	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withImages, n / 4}, {withMarks, n / 4}, {withPauses, n / 4}, {withSets, n / 8}, {withVolatile, n / 8}} {
 		if seed, what := play(t, uint64(kind.from)+skipped, uint64(kind.n), ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database -run TestSeed -v -seed %d", what, seed)
 		}
@@ -394,7 +403,7 @@ type flaw string
 // The number is that of the history.
 var flaws = map[flaw]uint64{
 	followsAgain: 21306, oldHolderWrites: 1415, startsAsPrimary: 189, readsOldNote: 29489,
-	countsEarlier: 8590003292, unnamedConfirm: 4647, restartsInPlace: 326, cutsLog: 948, losesMarker: 56797,
+	unnamedConfirm: 4647, restartsInPlace: 326, cutsLog: 948, losesMarker: 56797,
 }
 
 const (
@@ -406,7 +415,6 @@ const (
 	restartsInPlace flaw = "rule 20: a primary starts again in place, and clients see what no replica has"
 	cutsLog         flaw = "rule 21: a server that was restarted deletes what it has not applied yet"
 	losesMarker     flaw = "rule 12: a host forgets that its copy or repair was not completed"
-	countsEarlier   flaw = "rule 12: earlier data count again when their disk is back"
 )
 
 func TestModelFindsFlaws(t *testing.T) {

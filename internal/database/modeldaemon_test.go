@@ -10,7 +10,7 @@ import (
 // advance lets a daemon take one event, or notice the time.
 func (m *model) advance(i int, ev Event) {
 	h := &m.hosts[i]
-	at := Situation{}
+	at := Situation{Paused: h.paused}
 	for j := range m.n {
 		if j != i && h.met[j] {
 			at.Hosts = append(at.Hosts, Peer{addrOf(j), m.linked(i, j) && m.hosts[j].state == running})
@@ -32,6 +32,12 @@ func (m *model) advance(i int, ev Event) {
 	}
 	if h.step = next; !m.hides {
 		h.mark = next.Mark
+	}
+	if at.Paused {
+		m.expectHandsOff(i, effects)
+	}
+	if m.volatile && next.Task == Writing && next.Phase == Taking && next.Halted && (at.AcceptLoss || at.Lost != nil) {
+		m.lose(i, true)
 	}
 	if next.Keeps {
 		m.fail("host %d has confirmed transactions that the primary lacks", i)
@@ -57,7 +63,9 @@ func (m *model) advance(i int, ev Event) {
 				}
 			}
 			h.takes, h.gives = false, false
-		case Warn, Tend:
+		case Warn:
+			m.lose(i, false)
+		case Tend:
 		case Tell:
 			if m.hides {
 				h.errands = append(h.errands, e)
@@ -94,7 +102,7 @@ func (m *model) acceptLoss(at *Situation, missing []netip.Addr) {
 
 // isGone reports whether a host no longer has the data that it had.
 func (h simHost) isGone() bool {
-	return !h.member || h.empty || h.restored || h.stranger || h.lacks || h.wal.n < h.had
+	return !h.member || h.empty || h.restored || h.stranger || h.lacks || h.errant > 0 && h.step.Rebuild || h.wal.n < h.had
 }
 
 // interrupt ends the call of a server, which may have been carried out or not.
@@ -201,7 +209,7 @@ func (m *model) daemon(i int) {
 	}
 	m.gossip(i, m.r.IntN(m.n))
 	if m.hides && m.chance(4) {
-		h.mark = h.step.Mark
+		h.mark, h.paused = h.step.Mark, m.paused
 	}
 	if h.lease != 0 && h.lease != m.lease && (m.calm || m.chance(3)) {
 		h.lease, h.takes, h.gives = 0, false, false
@@ -222,12 +230,12 @@ func (m *model) daemon(i int) {
 		m.advance(i, Looked{m.status(i)})
 	case what == 5:
 		m.advance(i, nil)
-		if m.calm && (h.step.Phase == Out || h.lacks && !h.step.Rebuild) && m.holder != nobody && m.hosts[m.holder].step.Proven && m.hosts[m.holder].step.Phase == Primary {
+		if m.calm && (h.step.Phase == Out || (h.lacks || h.errant > 0 && h.step.Refuses) && !h.step.Rebuild) && m.holder != nobody && m.hosts[m.holder].step.Proven && m.hosts[m.holder].step.Phase == Primary {
 			m.advance(i, Rebuild{})
 		}
 	}
 	h = &m.hosts[i]
-	if h.lease == 0 && m.arbiter(i) && !h.empty && !h.broken && h.step.Phase == Replica && m.chance(8) &&
+	if h.lease == 0 && m.arbiter(i) && !h.empty && !h.broken && h.step.Phase == Replica && m.chance(8) && (!h.paused || h.primary) && !(m.sets && h.step.Rebuild) &&
 		(m.holder == nobody || !m.arbiter(m.holder) || m.hosts[m.holder].state != running || m.hosts[m.holder].lease != m.lease) && m.mayTake(i) { // it is released or has ended
 		m.lease++
 		m.version++

@@ -142,7 +142,7 @@ func (m *model) isNeeded(i int) bool {
 	for _, g := range m.note.Groups {
 		lost := 0
 		for j := range m.n {
-			if h := &m.hosts[j]; g.has(addrOf(j)) && (j == i || !h.member || h.empty || h.earlier || h.restored || h.stranger || h.lacks || h.wal.n < h.had || m.rule.Strict && !h.isComplete()) { // see rule 17
+			if h := &m.hosts[j]; g.has(addrOf(j)) && (j == i || !h.member || h.empty || h.restored || h.stranger || h.lacks || h.wal.n < h.had || m.rule.Strict && !h.isComplete()) { // see rule 17
 				lost++
 			}
 		}
@@ -165,7 +165,7 @@ func (m *model) loseDisk(i int) {
 	}
 	m.hosts[i] = simHost{member: true, empty: true, source: nobody, state: dead, run: m.hosts[i].run + 1}
 	m.hosts[i].step.System = "s"
-	if m.ids%3 > 0 {
+	if m.ids%3 > 0 || m.volatile { // a save has no timeline of its own: see setBack
 		m.logf("%d has lost its disk", i)
 		return
 	}
@@ -186,7 +186,7 @@ const withMarks = 4 << 32
 // setBack starts a host with a snapshot of its data. No server can tell that. The mark is up to date: a few seconds more are a limit of the promise.
 func (m *model) setBack(i int) {
 	h := &m.hosts[i]
-	if !h.isComplete() || h.earlier || h.wal.n < 2 || h.mark.Confirmed.Position != h.wal.history(h.wal.n).Position || h.call != nil || m.isNeeded(i) {
+	if !h.isComplete() || h.wal.n < 2 || !m.isMarked(i) || h.call != nil || m.isNeeded(i) {
 		return
 	}
 	m.losePower(i)
@@ -194,24 +194,26 @@ func (m *model) setBack(i int) {
 	m.logf("%d is set back to %d", i, h.wal.n)
 }
 
-// withDisks is added to the seeds of histories in which disks are missing for a while.
-const withDisks = 2 << 32
+// isMarked reports whether the stored mark of a host has all of its transactions.
+func (m *model) isMarked(i int) bool {
+	h := &m.hosts[i]
+	own := m.history(i, h.wal.n)
+	return h.mark.Confirmed.Position == own.Position && h.mark.Confirmed.Contains(own)
+}
 
-// moveDisk lets a host start with its data folder on another disk: the right one is not mounted, or is there again.
+// moveDisk lets a host start with its data folder on another disk: the right one is not mounted, or is there again. No server can tell that.
 func (m *model) moveDisk(i int) {
 	h := &m.hosts[i]
-	if !h.member || h.restored || m.isNeeded(i) {
-		return
-	}
-	if m.losePower(i); h.empty && h.wal.n > 0 || h.broken { // its marker would have to be on that disk, too
-		return
+	if !h.isComplete() || h.errant > 0 || !m.isMarked(i) || h.call != nil || m.isNeeded(i) {
+		return // see setBack
 	}
 	here := h.wal
-	if h.wal = (wal{}); h.other != nil {
-		h.wal = *h.other
+	switch m.losePower(i); {
+	case h.other == nil:
+		h.other, h.wal, h.empty = &here, wal{}, true
+	case h.other.n < here.n && slices.Equal(h.other.e[:h.other.n], here.e[:h.other.n]):
+		h.other, h.wal, h.had = nil, *h.other, here.n
 	}
-	h.other, h.empty = &here, h.wal.n == 0
-	h.earlier = !h.empty && h.wal.history(h.wal.n).Compare(h.copied) < 0 && m.flaw != countsEarlier
 	m.logf("%d has its data on another disk, up to %d", i, h.wal.n)
 }
 

@@ -64,7 +64,7 @@ func (m *model) needsOperator() bool {
 		}
 	}
 	for i, h := range m.hosts[:m.n] {
-		if !m.reserved[i] && i != m.unable && h.isComplete() && h.wal.history(h.wal.n).ContinuedBy(newest) {
+		if !m.reserved[i] && i != m.unable && h.isComplete() && h.wal.history(h.wal.n).ContinuedBy(newest) && (!m.pauses || h.step.Judgement.Verdict == Complete) {
 			return false
 		}
 	}

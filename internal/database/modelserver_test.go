@@ -13,6 +13,7 @@ import (
 type entry struct {
 	timeline uint16
 	id       uint16
+	by       uint8 // the host that has written it, from 1 on
 }
 
 type wal struct {
@@ -28,7 +29,7 @@ func (w *wal) timeline() uint16 {
 }
 
 func (w *wal) add(timeline uint16, id uint16) {
-	w.e[w.n] = entry{timeline, id}
+	w.e[w.n] = entry{timeline: timeline, id: id}
 	w.n++
 }
 
@@ -65,18 +66,17 @@ type simHost struct {
 	// on the disk
 	wal           wal
 	empty, broken bool
-	restored      bool     // from a backup, and nobody has chosen them
-	stranger      bool     // those of an image, with the identifier of the database. Only a server that runs can tell that
-	ruined        bool     // for a flaw: the server does not start with these data
-	earlier       bool     // its data are older than its last copy, which went to another disk
-	other         *wal     // on the other disk that its data folder is on at times
-	copied        Position // how far its last copy went
-	mark          Mark     // what its daemon has stored
-	had           int      // before it was set back
-	lacks         bool     // its settings have left out rows
-	source        int8     // whom the server streams from
-	named         uint16   // the promotion that it was told to follow
-	was           int8     // the source before it was halted, for a flaw
+	restored      bool   // from a backup, and nobody has chosen them
+	stranger      bool   // those of an image, with the identifier of the database. Only a server that runs can tell that
+	ruined        bool   // for a flaw: the server does not start with these data
+	other         *wal   // on the other disk that its data folder is on at times
+	mark          Mark   // what its daemon has stored
+	had           int    // before it was set back
+	lacks         bool   // its settings have left out rows
+	errant        int    // transactions that somebody has written on this replica
+	source        int8   // whom the server streams from
+	named         uint16 // the promotion that it was told to follow
+	was           int8   // the source before it was halted, for a flaw
 
 	// the server
 	up, primary bool
@@ -88,9 +88,13 @@ type simHost struct {
 	later       []Group // what an earlier Confirm makes of it, although it has failed
 	ack, sent   [maxHosts]int
 	confirmed   int
+	haltedRun   int  // at the last Halt
+	wasStuck    bool // a copy and commits have waited for each other
+	holds       bool // so writes wait before they begin
 
 	// the daemon
 	state        daemonState
+	paused       bool
 	met          [maxHosts]bool // the hosts that its table has
 	step         State
 	call         Effect // of the server: one at a time
@@ -174,8 +178,7 @@ func (m *model) write(i int) {
 	h := &m.hosts[i]
 	for range 1 + m.r.IntN(8)/7*9 { // sometimes a large transaction
 		if h.up && h.primary && (h.wal.n < maxLog-40 || m.calm && h.wal.n < maxLog-2) {
-			m.ids++
-			h.wal.add(h.wal.timeline(), m.ids)
+			m.add(i, h.wal.timeline())
 		}
 	}
 	m.confirm(i)
@@ -234,6 +237,7 @@ func (m *model) start(i int) {
 	if m.flaw == followsAgain && h.source == nobody {
 		h.source = h.was
 	}
+	m.load(i)
 	m.replay(i)
 }
 
@@ -270,21 +274,18 @@ func (m *model) crashServer(i int) {
 
 func (m *model) status(i int) Status {
 	h := &m.hosts[i]
-	if h.earlier && !h.empty { // the server may have run since the start of the host
-		m.stop(i)
-		h.empty = true
-	}
 	place := h.wal.n
 	if h.up && !h.primary {
 		place = h.replayed
 	}
 	s := Status{System: "s", Up: h.up, Writable: h.up && h.primary, Waits: Group{Need: -1}, Empty: h.empty, Broken: h.broken, Restored: h.restored && !m.hides, Stranger: h.up && h.stranger, Partial: h.lacks}
-	if h.empty && !h.earlier {
+	if h.empty {
 		s.System = ""
 	}
 	if place > 0 {
-		s.History = h.wal.history(place)
+		s.History = m.history(i, place)
 	}
+	s.Volatile = m.volatile
 	if h.up {
 		s.Run = strconv.Itoa(h.run)
 	}
@@ -301,12 +302,14 @@ func (m *model) status(i int) Status {
 			s.Replicas = append(s.Replicas, addrOf(j))
 		}
 	}
+	s.Deadlock = m.sets && m.isDeadlocked(i, s.Replicas)
+	h.wasStuck = h.wasStuck || s.Deadlock
 	return s
 }
 
 func (m *model) report(i int) Report {
 	h := &m.hosts[i]
-	return Report{History: h.wal.history(h.wal.n), System: "s", Run: strconv.Itoa(h.run), Stranger: h.stranger}
+	return Report{History: m.history(i, h.wal.n), System: "s", Run: strconv.Itoa(h.run), Stranger: h.stranger}
 }
 
 var errModel = errors.New("a fault of the model")
@@ -349,6 +352,7 @@ func (m *model) carryOut(i int) {
 		}
 		h.was, h.source = h.source, nobody // rule 2: it is written to the disk
 		if h.replayed += m.r.IntN(h.wal.n - h.replayed + 1); h.replayed == h.wal.n {
+			h.haltedRun = h.run
 			done(e.Number, nil)
 		}
 	case Fetch:
@@ -357,25 +361,34 @@ func (m *model) carryOut(i int) {
 			done(e.Number, errModel)
 			return
 		}
-		for b.up && !b.empty && !b.broken && h.up && m.linked(i, hostOf(e.From.Host)) && h.wal.n < int(e.From.Place) && h.wal.n < b.wal.n && h.wal.follows(&b.wal) {
+		lacks := func() bool { // all that its driver can know
+			if m.sets {
+				return !m.history(i, h.wal.n).Contains(e.From.History)
+			}
+			return h.wal.n < int(e.From.Place)
+		}
+		for b.up && !b.empty && !b.broken && h.up && m.linked(i, hostOf(e.From.Host)) && lacks() && h.wal.n < b.wal.n && h.wal.follows(&b.wal) {
 			h.wal.e[h.wal.n] = b.wal.e[h.wal.n]
 			h.wal.n++
 		}
-		if h.wal.n < int(e.From.Place) {
+		if lacks() {
 			done(e.Number, errModel)
 			return
 		}
 		h.replayed = h.wal.n
 		done(e.Number, nil)
 	case Promote:
-		if fails || i == m.unable || !h.up || h.wal.n >= maxLog-2 {
+		if fails || i == m.unable || !h.up || h.wal.n+h.errant >= maxLog-2 || m.volatile && h.run != h.haltedRun {
 			done(e.Number, errModel)
 			return
 		}
+		for ; h.errant > 0; h.errant-- { // they are a part of the database now
+			m.add(i, h.wal.timeline())
+		}
+		h.holds, h.wasStuck = h.wasStuck, false
 		h.primary, h.source, h.group, h.next, h.later = true, nobody, e.Group, e.Group, nil
 		h.ack, h.sent, h.confirmed, h.replayed = [maxHosts]int{}, [maxHosts]int{}, h.wal.n, h.wal.n // no client waits for what is older
-		m.ids++
-		h.wal.add(uint16(e.Timeline), m.ids)
+		m.add(i, uint16(e.Timeline))
 		m.made = append(m.made, h.wal.history(h.wal.n).promotion())
 		m.promotions++
 		m.logf("%d is promoted, timeline %d, position %d", i, e.Timeline, h.wal.n)
@@ -403,11 +416,11 @@ func (m *model) carryOut(i int) {
 			done(e.Number, nil)
 		}
 	case Follow:
-		if !h.up || !m.isUnchanged(i, e.Own) {
+		p := &m.hosts[hostOf(e.Source.Host)]
+		if !h.up || !m.isUnchanged(i, e.Own) || m.lacksOwn(i, p) {
 			done(e.Number, errModel)
 			return
 		}
-		p := &m.hosts[hostOf(e.Source.Host)]
 		if int(h.source) != hostOf(e.Source.Host) || uint64(h.named) != e.Source.Timeline {
 			p.ack[i], p.sent[i] = 0, 0
 		}
@@ -442,7 +455,7 @@ func (m *model) isUnchanged(i int, own Report) bool {
 		}
 		return true
 	}
-	return own.Run == strconv.Itoa(h.run) && int(own.Place) == h.wal.n && h.replayed == h.wal.n
+	return own.Run == strconv.Itoa(h.run) && int(own.Place) == h.wal.n+h.errant && h.replayed == h.wal.n
 }
 
 // expectGivenUp fails if the data of another database are about to be lost, and no operator has given them up.
@@ -460,6 +473,9 @@ func (m *model) replace(i int, number uint64, from Source, fails bool, done func
 		done(number, errModel) // a repair has changed nothing yet
 		return
 	}
+	if m.blocksCopies(hostOf(from.Host)) {
+		return
+	}
 	if h.marker == 0 { // it takes a while
 		h.marker, h.broken = 1, !h.empty
 		part := m.r.IntN(p.wal.n)
@@ -474,9 +490,9 @@ func (m *model) replace(i int, number uint64, from Source, fails bool, done func
 		done(number, errModel)
 		return
 	}
-	h.wal, h.broken, h.empty, h.restored, h.earlier, h.stranger, h.source = p.wal, false, false, false, false, false, nobody
-	h.lacks, h.had, h.copied = false, 0, h.wal.history(h.wal.n).Position
+	h.wal, h.broken, h.empty, h.restored, h.stranger, h.source = p.wal, false, false, false, false, nobody
+	h.lacks, h.errant, h.had = false, 0, 0
 	m.start(i)
-	h.replayed = h.wal.n
+	h.wal, h.replayed, h.haltedRun = p.wal, p.wal.n, h.run
 	done(number, nil)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -116,4 +117,41 @@ func TestReportVoidsWhatWasRead(t *testing.T) {
 	found := n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(3, 100), Writable: true}})
 	n.expect("Reply", Asked{Request: 2, Token: 8, System: "s"})
 	n.expect("", found)
+}
+
+// The commits of the primary wait for nobody any more, and its server refuses to change that.
+func TestUnguardedPrimary(t *testing.T) {
+	for _, strict := range []bool{false, true} {
+		n := primaryOf(t)
+		n.strict = strict
+		s, refusal := n.Server, errors.New("permission denied")
+		s.Waits = Group{Hosts: []netip.Addr{addrOf(0)}}
+		n.expect("Confirm", Looked{s})
+		if !strict {
+			n.expect("Write", n.done(Done{Err: refusal}))
+			if missing := n.Pending.missing(func(h netip.Addr) bool { return h != addrOf(0) }); len(missing) == 0 || !n.Pending.newest().equal(three) {
+				t.Errorf("a takeover would go on without this host, or replicas never count again: %v", n.Pending.Groups)
+			}
+			continue
+		}
+		for range maxUnguarded - 1 {
+			n.expect("", n.done(Done{Err: refusal}))
+			n.now = n.now.Add(askEvery)
+			n.expect("Confirm", nil)
+		}
+		n.expect("Stop", n.done(Done{Err: refusal})) // so that replicas get what it has confirmed alone
+		_, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, n.done(Done{}))
+		if ended := effects[0].(Ended); ended.Err == nil || !strings.Contains(ended.Err.Error(), refusal.Error()) {
+			t.Errorf("it ends with %v", ended.Err)
+		}
+	}
+}
+
+// A replica that streams asks for a restart.
+func TestRestartOfReplica(t *testing.T) {
+	n := newNode(t)
+	n.step(n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
+	s := n.Server
+	s.Restart, n.now = "it has new slots", n.now.Add(lookEvery)
+	n.expect("Halt", Looked{s})
 }

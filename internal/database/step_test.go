@@ -15,8 +15,9 @@ import (
 type node struct {
 	*testing.T
 	State
-	now time.Time
-	at  Situation
+	now    time.Time
+	at     Situation
+	strict bool
 }
 
 func newNode(t *testing.T) *node {
@@ -45,7 +46,7 @@ func (n *node) step(ev Event) string {
 		l.Waits = n.Group
 		ev = l
 	}
-	next, effects := Step(Rule{Alias: "db", Self: addrOf(0), Synchronous: 1}, n.State, n.now, n.at, ev)
+	next, effects := Step(Rule{Alias: "db", Self: addrOf(0), Synchronous: 1, Strict: n.strict}, n.State, n.now, n.at, ev)
 	if err := next.check(); err != nil {
 		n.Errorf("after %T%+v: %v", ev, ev, err)
 	}

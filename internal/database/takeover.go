@@ -262,7 +262,7 @@ func (t *step) choose() {
 	}
 	switch {
 	case best.Host == t.rule.Self:
-	case best.Timeline > t.Data.Timeline && !t.Data.ContinuedBy(best.History):
+	case best.Timeline > t.Data.Timeline && !best.Contains(t.Data.History):
 		t.giveUp(fmt.Errorf("%s has newer data, and this host has transactions that were given up", best.Host), true)
 		return
 	default:
@@ -334,6 +334,8 @@ func (t *step) written(ev Done) {
 		t.becomePrimary(unknown)
 		t.advance()
 	case t.at.Paused: // the takeover ends
+	case !t.Halted && t.System != "": // the server has started again meanwhile, so this host takes over anew (rule 5)
+		t.Note = t.Pending
 	default:
 		t.Note, t.System = t.Pending, t.Pending.System
 		t.approve()

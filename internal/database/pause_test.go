@@ -1,0 +1,41 @@
+package database
+
+import (
+	"testing"
+	"time"
+)
+
+// An operator stops a replica, and another host still tries to take over.
+func TestPausedReplica(t *testing.T) {
+	n := newNode(t)
+	n.at.Paused = true
+	n.expect("", n.done(Done{Token: 7, Note: noteOf(1, 4, 7)}))
+	n.now = n.now.Add(time.Minute)
+	if _, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, Looked{Status{System: "s"}}); effects != nil {
+		t.Errorf("a look leads to %T", effects[0])
+	}
+	n.expect("", Looked{Status{System: "s"}})
+	n.expect("", Asked{Request: 1, Token: 8, System: "s"})
+	n.expect("Ended", Take{Token: 9, Note: noteOf(1, 4, 7)})
+	n.at.Paused = false
+	n.expect("Halt", nil)
+}
+
+// The primary loses its lease, gets it again, and its daemon stops. Its server notices nothing of that.
+func TestPausedPrimary(t *testing.T) {
+	n := primaryOf(t)
+	n.at.Paused = true
+	n.expect("Ended", Lost{})
+	n.now = n.now.Add(time.Minute)
+	n.expect("", nil)
+	n.expect("Write", Take{Token: 9, Note: n.Note})
+	n.expect("Summon Ended", n.done(Done{}))
+	n.expect("Ended", Leave{Planned: true, Final: true})
+}
+
+// Clients must not come to a server that has ended.
+func TestPausedPrimaryEnds(t *testing.T) {
+	n := primaryOf(t)
+	n.at.Paused = true
+	n.expect("Ended", Looked{Status{System: "s"}})
+}
