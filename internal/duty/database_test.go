@@ -94,6 +94,8 @@ func (slowServer) Look(ctx context.Context) (database.Status, error) {
 
 func (slowServer) Wait(ctx context.Context) { <-ctx.Done() }
 
+func (slowServer) Tend(context.Context) {}
+
 // unusableServer has no programs.
 type unusableServer struct{ slowServer }
 

@@ -30,6 +30,8 @@ func (*unreadyServer) Look(context.Context) (database.Status, error) {
 
 func (*unreadyServer) Wait(ctx context.Context) { <-ctx.Done() }
 
+func (*unreadyServer) Tend(context.Context) {}
+
 func (*unreadyServer) Ready(context.Context) error { return errors.New("set wal_level") }
 
 func (s *unreadyServer) Choose(context.Context, string) error {
