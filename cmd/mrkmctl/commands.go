@@ -117,7 +117,7 @@ func execute(ctx context.Context, c *control.Client, do string, f *flags, out ou
 			return err
 		}
 		return printSteps(steps, f, out)
-	case "drain", "undrain", "freeze", "unfreeze", "move":
+	case "drain", "undrain", "freeze", "unfreeze", "move", "pause", "resume":
 		return giveOrder(ctx, c, do, f, out)
 	case "doctor":
 		return examineCluster(ctx, c, f, out)

@@ -24,6 +24,8 @@ type flags struct {
 	Move           move        `group:"commands, one at a time" takes:"json dry-run" placeholder:"NAME [HOST]" help:"move a duty to another host; refused if that host cannot take over"`
 	Freeze         single      `group:"commands, one at a time" takes:"json for dry-run" placeholder:"NAME" help:"keep a duty where it is, whatever happens; all means every duty"`
 	Unfreeze       single      `group:"commands, one at a time" takes:"json dry-run" placeholder:"NAME" help:"end --freeze"`
+	Pause          single      `group:"commands, one at a time" takes:"json for dry-run" placeholder:"NAME" help:"make all daemons leave the servers of a database alone, so that you can work on them; no host takes over"`
+	Resume         single      `group:"commands, one at a time" takes:"json dry-run" placeholder:"NAME" help:"end --pause"`
 	Why            single      `group:"commands, one at a time" takes:"json since" placeholder:"NAME" help:"explain in sentences which host is active for an alias, what happened, and what would happen next"`
 	List           optional    `short:"L" group:"commands, one at a time" takes:"json" placeholder:"[PHRASE]" help:"list records; PHRASE is a regular expression that matches the start of an address, name, priority or activity, such as standby"`
 	Add            values      `short:"A" group:"commands, one at a time" placeholder:"RECORD" help:"add or update an alias of this node: name[,ttl[,priority[,weight]]]; may be repeated, then all succeed or none"`
@@ -54,9 +56,9 @@ type flags struct {
 	Socket text `short:"S" group:"options" placeholder:"PATH" help:"the control socket of the daemon"`
 	JSON   bool `name:"json" group:"options" help:"print JSON, with commands that print data"`
 	For    text `group:"options" placeholder:"TIME" help:"end --drain or --freeze after a time such as 30m or 2h"`
-	Reason text `group:"options" placeholder:"TEXT" help:"the reason, for other people on call (with --drain and --freeze)"`
+	Reason text `group:"options" placeholder:"TEXT" help:"the reason, for other people on call (with --drain, --freeze and --pause)"`
 	Since  text `group:"options" placeholder:"TIME" help:"the outages since a time such as 03:00, 2h, yesterday or \"2026-03-01 03:00\" (with --why; the NAME all is for all aliases)"`
-	DryRun bool `group:"options" help:"show what --drain, --move or --freeze would do"`
+	DryRun bool `group:"options" help:"show what --drain, --move, --freeze or --pause would do"`
 	Init   bool `group:"options" help:"also run the init-script (with -t)"`
 
 	// Packages are built with it, and shells get the names of aliases from it.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -22,10 +23,12 @@ func giveOrder(ctx context.Context, c *control.Client, do string, f *flags, out 
 		o.Alias = string(f.Freeze)
 	case "unfreeze":
 		o.Alias = string(f.Unfreeze)
+	case "pause", "resume":
+		o.Alias = string(cmp.Or(f.Pause, f.Resume))
 	default:
 		o.Alias, o.To = f.Move.alias, f.Move.host
 	}
-	if o.Alias == "all" && do != "move" {
+	if o.Alias == "all" && !slices.Contains([]string{"move", "pause", "resume"}, do) {
 		o.Alias = ""
 	}
 	if f.For != "" {

@@ -60,6 +60,7 @@ import (
 //	  bool   undecided  = 22;        // see Candidate.Undecided
 //	  bool   unready    = 23;        // see Candidate.Unready
 //	  uint32 role       = 24;        // bits of Candidate: 1 reserved, 2 asynchronous
+//	  bool   paused     = 25;        // see Candidate.Paused
 //	}
 //
 //	message Key {
@@ -150,6 +151,7 @@ func appendRecord(b []byte, r *Record) []byte {
 	b = wire.AppendUint(b, 22, protowire.EncodeBool(s.candidate.Undecided))
 	b = wire.AppendUint(b, 23, protowire.EncodeBool(s.candidate.Unready))
 	b = wire.AppendUint(b, 24, protowire.EncodeBool(s.candidate.Reserved)|protowire.EncodeBool(s.candidate.Asynchronous)<<1)
+	b = wire.AppendUint(b, 25, protowire.EncodeBool(s.candidate.Paused))
 	return append(b, s.unknown...)
 }
 
@@ -287,6 +289,9 @@ func decodeRecord(b []byte) (Record, error) {
 		case 24:
 			v, err = f.Uint(3)
 			extras.candidate.Reserved, extras.candidate.Asynchronous = v&1 != 0, v&2 != 0
+		case 25:
+			_, err = f.Uint(1)
+			extras.candidate.Paused = true
 		default:
 			unknown = append(unknown, f.Raw...)
 		}

@@ -161,6 +161,8 @@ type Candidate struct {
 	Lease uint64
 	// Frozen reports that an operator wants the duty to stay where it is.
 	Frozen bool
+	// Paused reports that the node leaves the server of its database alone, because an operator wants that.
+	Paused bool
 	// Refused reports that Failed is not about a hook: the node did not get the lease.
 	Refused bool
 	// Unready reports that Failed is not about a hook: nobody has tried, but an attempt would probably fail.

@@ -133,6 +133,8 @@ type Record struct {
 	Drained bool `json:"drained,omitempty"`
 	// Frozen reports that an operator wants the duty to stay where it is.
 	Frozen bool `json:"frozen,omitempty"`
+	// Paused reports that the owner leaves the server of its database alone, because an operator wants that.
+	Paused bool `json:"paused,omitempty"`
 	// Database is what the owner has of a replicated database. Only the table has it, and only if the owner answers.
 	Database *why.Database `json:"database,omitempty"`
 	// Static marks the name of a machine that runs no daemon.

@@ -46,7 +46,7 @@ func recordChanges(self catalog.Owner, c catalog.Change, at time.Time) []Event {
 		events = append(events, Event{Kind: k, Time: at, Record: &r, Previous: &old})
 	}
 	if old.TTL != r.TTL || old.Priority != r.Priority || old.Weight != r.Weight ||
-		old.Port != r.Port || old.Drained != r.Drained || old.Frozen != r.Frozen || old.CNAME != r.CNAME || !slices.Equal(old.Text, r.Text) {
+		old.Port != r.Port || old.Drained != r.Drained || old.Frozen != r.Frozen || old.Paused != r.Paused || old.CNAME != r.CNAME || !slices.Equal(old.Text, r.Text) {
 		add(EventChanged)
 	}
 	if old.Activity != r.Activity {

@@ -66,6 +66,9 @@ func TestChanges(t *testing.T) {
 			"10.0.0.133 dc: added: ttl 5, backup, weight 7, cname db, inactive\n"},
 		{"drained", func(n *fakeNode) { n.put(t, with(func(r *catalog.Record) { r.Drained = true })) },
 			"10.0.0.133 web: drained\n"},
+		{"paused", func(n *fakeNode) {
+			n.put(t, with(func(r *catalog.Record) { *r = r.WithCandidate(catalog.Candidate{Single: true, Paused: true}) }))
+		}, "10.0.0.133 web: paused\n10.0.0.133 web: duty undefined -> inactive (transition 0)\n"},
 		{"frozen", func(n *fakeNode) {
 			n.put(t, with(func(r *catalog.Record) { *r = r.WithCandidate(catalog.Candidate{Single: true, Frozen: true}) }))
 		}, "10.0.0.133 web: frozen\n10.0.0.133 web: duty undefined -> inactive (transition 0)\n"},

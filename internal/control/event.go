@@ -150,6 +150,9 @@ func (e Event) String() string {
 	if old.Frozen != current.Frozen {
 		add("%s", map[bool]string{true: "frozen", false: "no longer frozen"}[current.Frozen])
 	}
+	if old.Paused != current.Paused {
+		add("%s", map[bool]string{true: "paused", false: "no longer paused"}[current.Paused])
+	}
 	if !slices.Equal(old.Text, current.Text) {
 		add("txt %q -> %q", old.Text, current.Text)
 	}

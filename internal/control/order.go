@@ -10,7 +10,7 @@ import (
 
 // Order is a command about which nodes may be active.
 type Order struct {
-	// Action is drain, undrain, freeze, unfreeze or move.
+	// Action is drain, undrain, freeze, unfreeze, move, pause or resume.
 	Action string `json:"action"`
 	Alias  string `json:"alias,omitempty"` // "": all
 	To     string `json:"to,omitempty"`    // the node that a move leads to; "": the next one
@@ -66,12 +66,15 @@ func (o *Order) check() error {
 	}
 	switch o.Action {
 	case "drain", "undrain", "freeze", "unfreeze":
-	case "move":
+	case "move", "pause", "resume":
 		if o.Alias == "" {
 			return Errorf(Invalid, "alias: missing")
 		}
+		if o.Action == "pause" && o.Seconds != 0 {
+			return Errorf(Invalid, "a pause does not end by itself, because somebody may still work on a server: give no time, and end it with mrkmctl --resume %s", o.Alias)
+		}
 	default:
-		return Errorf(Invalid, "action: expected drain, undrain, freeze, unfreeze or move, found %q", o.Action)
+		return Errorf(Invalid, "action: expected drain, undrain, freeze, unfreeze, move, pause or resume, found %q", o.Action)
 	}
 	if o.Seconds < 0 || o.Seconds > (30*24*time.Hour).Seconds() || math.IsNaN(o.Seconds) {
 		return Errorf(Invalid, "seconds: %v is not in 0 … 30 days", o.Seconds)

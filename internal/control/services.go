@@ -89,6 +89,8 @@ func serviceOf(v *catalog.View, name *catalog.Name, members map[catalog.Owner]Me
 			state = "stopped"
 		case m.Status != "alive" && !m.Own:
 			state = m.Status
+		case r.Paused && (state == "inactive" || state == "standby"):
+			state = "paused"
 		case r.Drained && (state == "inactive" || state == "standby"):
 			state, absent = "drained", append(absent, label+" is drained")
 		case r.NeverTakesOver && state == "inactive":
@@ -121,6 +123,8 @@ func serviceOf(v *catalog.View, name *catalog.Name, members map[catalog.Owner]Me
 		s.Problem = "unhealthy on " + broken + ", and no other host can take over"
 	case broken != "" && count["active"] == 1:
 		s.Problem = "unhealthy on " + broken
+	case count["paused"] > 0 && count["standby"] == 0:
+		s.Problem = "paused: no other host takes over"
 	case count["frozen"] > 0:
 		s.Problem = "frozen: no other host takes over"
 	case s.Single && len(s.Nodes)-count["never takes over"] > 1 && count["standby"]+count["stopping"]+count["starting"] == 0:

@@ -129,7 +129,7 @@ func recordOf(self, owner catalog.Owner, r catalog.Record) Record {
 	}
 	if c := r.Candidate(); c.Single {
 		out.State, out.Health, out.HookFailed = stateOf(r), "unhealthy", c.HookFailed()
-		out.Frozen, out.Refused, out.Unready, out.NeverTakesOver = c.Frozen, c.Refused, c.Unready, c.Reserved
+		out.Frozen, out.Paused, out.Refused, out.Unready, out.NeverTakesOver = c.Frozen, c.Paused, c.Refused, c.Unready, c.Reserved
 		if c.Healthy {
 			out.Health = "healthy"
 		}

@@ -73,6 +73,9 @@ func TableText(records []Record) string {
 		if r.Frozen {
 			name += " (frozen)"
 		}
+		if r.Paused {
+			name += " (paused)"
+		}
 		if r.Ignored {
 			name, activity = name+" (ignored)", "inactive"
 		}

@@ -144,6 +144,17 @@ const littleSpace = 20 << 30
 // report takes a problem: whether it is severe, what to do about it, and its text.
 type report func(severe bool, remedy, format string, args ...any)
 
+// paused adds to each remedy that it cannot count on the daemon.
+func (add report) paused(alias string) report {
+	return func(severe bool, remedy, format string, args ...any) {
+		add(severe, strings.TrimSuffix(remedy, ".")+". The daemon does nothing to the server before mrkmctl --resume "+alias, format, args...)
+	}
+}
+
+func (n Node) isPaused(alias string) bool {
+	return slices.ContainsFunc(n.Holds, func(h Hold) bool { return h.Kind == "pause" && h.Alias == alias })
+}
+
 // examined finds what examinations of replicated databases show. on returns what takes the problems of an alias on a host, or on several.
 func examined(nodes []Node, on func(host, alias string) report) {
 	versions := map[string]map[string][]string{}
@@ -160,6 +171,9 @@ func examined(nodes []Node, on func(host, alias string) report) {
 			at, add := db.Alias+" on "+n.Name, on(n.Name, db.Alias)
 			if db.Error != "" || n.Silent {
 				continue
+			}
+			if n.isPaused(db.Alias) {
+				add = add.paused(db.Alias)
 			}
 			if l := db.Locked; l != nil {
 				add(true, fmt.Sprintf("It may be a backup that still runs. If it was forgotten, run there as an administrator: KILL %s", l.Connection),

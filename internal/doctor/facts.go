@@ -73,7 +73,7 @@ type SlowDisk struct {
 
 // Hold is an order of an operator that is still in force on a node.
 type Hold struct {
-	Kind  string    `json:"kind"`            // drain or freeze
+	Kind  string    `json:"kind"`            // drain, freeze or pause
 	Alias string    `json:"alias,omitempty"` // "" for all
 	Since time.Time `json:"since,omitzero"`
 	Until time.Time `json:"until,omitzero"` // zero: it ends when an operator ends it

@@ -43,7 +43,7 @@ const (
 	NoService   Kind = "service"       // a service is down, has no standby, or does not work on one host
 	Flapping    Kind = "flapping"      // a duty moves again and again
 	Ignored     Kind = "name-ignored"  // a host publishes a name of others
-	Held        Kind = "held"          // an operator has drained or frozen it, without an end, or deleted it
+	Held        Kind = "held"          // an operator has drained, frozen or paused it, without an end, or deleted it
 	Replica     Kind = "database"      // a database server could not take over
 	NoMajority  Kind = "arbiter"       // most voters do not respond
 	DiskFull    Kind = "disk-full"     //

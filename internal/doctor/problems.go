@@ -184,12 +184,16 @@ func (x *search) holds() {
 				end += " " + h.Alias
 			}
 			text := subject + " is " + h.Why
+			title := text
+			if h.Kind == "pause" { // it applies to all hosts, unless one was away at its end
+				text, end = h.Alias+" is "+h.Why, "When the work on the servers is done, run on "+n.Name+": mrkmctl --resume "+h.Alias
+			}
 			if p := known[text]; p != nil {
 				p.explains = append(p.explains, place{n.Address, h.Alias})
-				p.Host = ""
+				p.Host, p.Title = "", text
 				continue
 			}
-			known[text] = x.add(Finding{Kind: Held, Host: n.Name, Alias: h.Alias, Since: h.Since, Title: text, Remedy: end}, "", place{n.Address, h.Alias})
+			known[text] = x.add(Finding{Kind: Held, Host: n.Name, Alias: h.Alias, Since: h.Since, Title: title, Remedy: end}, "", place{n.Address, h.Alias})
 			known[text].temporary = !h.Until.IsZero()
 		}
 	}
@@ -338,7 +342,7 @@ func (x *search) services(all []Service) {
 				continue
 			}
 			cause, failure := x.cause(n.Address, s.Name), x.failure(n.Address, s.Name)
-			first, known, frozen = cmp.Or(first, cause), known && cause != nil, frozen || n.State == "frozen"
+			first, known, frozen = cmp.Or(first, cause), known && cause != nil, frozen || n.State == "frozen" || n.State == "paused"
 			if failure.Since.After(f.Since) {
 				f.Since = failure.Since
 			}

@@ -132,6 +132,7 @@ func (r *Database) situation() database.Situation {
 		at.Stuck = k.Grant().Token != 0 && !r.Leases.Arbiter.Works()
 	}
 	at.Lost = r.promotion().lost
+	_, at.Paused = r.State.Pause(r.name)
 	for _, o := range exclusive.Others(view, r.name) {
 		m, _ := view.Member(o)
 		at.Hosts = append(at.Hosts, database.Peer{Host: o, Alive: m.Status == catalog.Alive})
@@ -258,6 +259,18 @@ func (r *Database) obstacle() string {
 		return "other hosts have newer data and go first"
 	}
 	return ""
+}
+
+// whilePaused returns why a host may not take the duty during a pause, and why it has to release it at once; "": it may, or need not.
+// Only a server that is still the primary gets clients. No other one becomes that, so an active host does not wait for a successor.
+func whilePaused(s database.State, n database.Note, self netip.Addr, why string) (obstacle, excluded string) {
+	switch {
+	case s.Phase == database.Primary, s.IsPrimaryOf(n, self):
+		return "", ""
+	case !s.Known: // a daemon that restarts keeps the address until its first look
+		return why, ""
+	}
+	return why, "its server is no primary, and the database is " + why
 }
 
 // rivals returns the other hosts that take over a database by themselves.

@@ -103,6 +103,9 @@ func (r *Database) describe() *why.Database {
 	d := describeDatabase(r.driver.State(), r.driver.Rule, r.lag())
 	d.Kind, d.Unready = r.cfg.Family(), r.unready()
 	d.Discarded = r.server.Discarded()
+	if h, paused := r.State.Pause(r.name); paused {
+		d.Paused, d.PausedSince = h.Why, h.Since
+	}
 	if len(d.Missing) > 0 {
 		d.Newest = r.newest()
 	}

@@ -67,6 +67,9 @@ func (r *Database) Order(ctx context.Context, order control.DatabaseOrder) (befo
 	return before, newest, nil
 }
 
+// Present returns the state of the database on this host.
+func (r *Database) Present() database.State { return r.driver.State() }
+
 // isAdopted reports whether an earlier order chose the data of this host: it is the primary, or becomes that now.
 func isAdopted(s database.State) bool {
 	return s.Phase == database.Primary || s.Token != 0 && !s.AwaitsChoice()

@@ -49,7 +49,7 @@ type ability struct {
 	Unreachable      string
 	UnreachableSince time.Time
 	// Excluded is why this node takes no part in the cluster, "" if it does: another host was first to use its
-	// address or name, or its auth-key is refused. Without an Obstacle, gossip has logged that.
+	// address or name, or its auth-key is refused. Without an Obstacle, gossip has logged that. It is also why a paused database cannot be served here.
 	Excluded string
 }
 

@@ -52,7 +52,7 @@ type Entry struct {
 	Alias string     `json:"alias,omitempty"`
 	Peer  netip.Addr `json:"peer,omitzero"`
 	// Why is the reason in words, Cause for programs. Reason is the word that hooks get as MURAKUMO_REASON, and
-	// Transition the number that they get as MURAKUMO_TRANSITION. Of a command, Reason is drain, move or freeze, or end-drain and so on, and
+	// Transition the number that they get as MURAKUMO_TRANSITION. Of a command, Reason is drain, move, freeze or pause, or end-drain and so on, and
 	// Seconds how long that lasts; 0: until an operator ends it.
 	Why        string      `json:"why,omitempty"`
 	Cause      cause.Cause `json:"cause,omitzero"`

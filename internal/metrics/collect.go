@@ -97,6 +97,7 @@ func nodesOf(v *catalog.View, name string) (active, standby int) {
 func (c collector) collectDatabases(s sender) {
 	for alias, d := range c.OwnDatabases() { // a host has few
 		s.flag(primary, d.Role == "primary", alias)
+		s.flag(paused, d.Paused != "", alias)
 		s.count(discarded, d.Discarded, alias)
 		switch d.Role {
 		case "primary":

@@ -54,7 +54,7 @@ func (n *fakeNode) Version() string          { return "1.2.3" }
 func (n *fakeNode) OwnDatabases() map[string]*why.Database {
 	return map[string]*why.Database{
 		"orders": {Role: "primary", Synchronous: 1, Confirming: []netip.Addr{peer}, Discarded: 3},
-		"bills":  {Role: "replica", Synchronous: 1, Lag: 0.2},
+		"bills":  {Paused: "paused by root", Role: "replica", Synchronous: 1, Lag: 0.2},
 		"cache":  {Role: "primary"},
 	}
 }
@@ -124,6 +124,7 @@ func TestMetrics(t *testing.T) {
 		`murakumo_dns_responses_total{protocol="udp",result="answer",type="A"} 5`, `murakumo_dns_response_duration_seconds_bucket{source="local",le="0.001"} 5`,
 		`murakumo_dns_upstream_failures_total{upstream="10.0.0.2"} 1`, `murakumo_dns_cache_lookups_total{result="hit"} 4`,
 		`murakumo_proxy_backend_up{backend="10.0.0.55:3306",listener="db"} 1`,
+		`murakumo_database_paused{alias="bills"} 1`, `murakumo_database_paused{alias="orders"} 0`,
 		`murakumo_database_primary{alias="orders"} 1`, `murakumo_database_primary{alias="bills"} 0`, `murakumo_database_lag_seconds{alias="bills"} 0.2`,
 		`murakumo_database_confirming_replicas{alias="orders"} 1`, `murakumo_database_discarded_transactions_total{alias="orders"} 3`,
 		"process_resident_memory_bytes", "go_goroutines",

@@ -33,6 +33,9 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 	if db == nil {
 		return nil, control.Errorf(control.NotFound, "no alias %s with a database on this node", alias)
 	}
+	if err := c.refusePaused(alias); err != nil {
+		return nil, err
+	}
 	if order == control.Adopt && db.IsRestored() {
 		if err := c.refuseRestored(ctx, alias); err != nil {
 			return nil, err
@@ -80,6 +83,9 @@ func (c *Commands) Promote(ctx context.Context, alias string, lost []netip.Addr)
 	db := c.Duties.Database(alias)
 	if db == nil {
 		return nil, control.Errorf(control.NotFound, "no alias %s with a database on this node", alias)
+	}
+	if err := c.refusePaused(alias); err != nil {
+		return nil, err
 	}
 	before, newest, err := db.CanPromote(ctx)
 	self := c.View().Self()
@@ -283,7 +289,7 @@ func (c *Commands) awaitPrimary(ctx context.Context, alias string) control.Step 
 // heldText says which order of an operator keeps this host from taking over an alias, and how to end it; "" if there is none.
 func heldText(s *state.File, alias string) string {
 	for of, h := range s.Holds() {
-		if of == "" || of == alias {
+		if (of == "" || of == alias) && h.Kind != "pause" { // see refusePaused
 			return fmt.Sprintf("NO PRIMARY yet: %s is %s. To let this host take over: %s", alias, h.Why, strings.TrimSpace("mrkmctl --un"+h.Kind+" "+of))
 		}
 	}

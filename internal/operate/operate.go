@@ -79,6 +79,7 @@ func (c *Commands) Answers() map[string]call.Answer {
 		"measure": call.Relayed(func(ctx context.Context, _ bool) any { return c.measure(ctx) }),
 		"nonce":   call.Direct(func(context.Context, bool) any { return c.nonces.issue() }),
 		"hold":    call.Direct(c.obey),
+		"pause":   call.Direct(func(_ context.Context, alias string) any { return c.ownWork(alias) }),
 		"taken":   call.Direct(c.receiveDuplicate),
 		"stop":    call.Direct(func(ctx context.Context, alias string) any { return c.ownLoss(ctx, alias) }),
 	}

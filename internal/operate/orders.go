@@ -77,6 +77,9 @@ func (c *Commands) obey(_ context.Context, r remoteHold) any {
 		c.State.SetHold(r.Alias, r.Hold)
 	}
 	c.holdsChanged()
+	if r.Hold.Kind == "pause" && !c.State.Flush() {
+		return "a restart of its daemon would undo the command, because it cannot write " + c.State.Path + " now"
+	}
 	return ""
 }
 
@@ -123,7 +126,7 @@ func (c *Commands) sendAll(ctx context.Context, nodes []why.Node, r remoteHold) 
 	return errors.Join(errs...)
 }
 
-// Order is `mrkmctl --drain`, `--freeze`, `--move` and their ends.
+// Order is `mrkmctl --drain`, `--freeze`, `--pause`, `--move` and their ends.
 func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, error) {
 	o.Alias = c.bare(o.Alias)
 	user := control.User(ctx)
@@ -149,6 +152,10 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 		return []control.Step{{Alias: o.Alias, Text: "this node may become active again; the duties stay where they are"}}, nil
 	case "move":
 		return c.move(ctx, o, user)
+	case "pause":
+		return c.pause(ctx, o, user, details)
+	case "resume":
+		return c.resume(ctx, o, user)
 	}
 	return c.freeze(ctx, o, user, details)
 }
@@ -170,6 +177,9 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 	var steps []control.Step
 	moving := map[int]string{} // the steps that have to be confirmed
 	for _, name := range names {
+		if err := c.refusePaused(name); err != nil {
+			return nil, err
+		}
 		say := func(format string, args ...any) {
 			steps = append(steps, control.Step{Alias: name, Text: fmt.Sprintf(format, args...)})
 		}
@@ -276,6 +286,9 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string) ([]co
 	if len(nodes) == 0 {
 		return nil, c.unknownAlias(o.Alias)
 	}
+	if err := c.refusePaused(o.Alias); err != nil {
+		return nil, err
+	}
 	if !nodes[0].Single() {
 		return nil, control.Errorf(control.Conflict, "%s has no duty that can be moved: its files describe no single active node (vip, on-activate or dns: active)", o.Alias)
 	}
@@ -380,6 +393,9 @@ func (c *Commands) freeze(ctx context.Context, o control.Order, user, details st
 		text += "; without effect on " + strings.Join(earlier, ", ") + ", because of an earlier release"
 	}
 	step := []control.Step{{Alias: o.Alias, Text: text}}
+	if !r.End {
+		step = append(step, c.stillTended(ctx, o.Alias)...)
+	}
 	if o.DryRun {
 		return step, nil
 	}

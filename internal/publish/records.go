@@ -103,7 +103,7 @@ func (r *Records) withState(rec catalog.Record, c nameState) catalog.Record {
 		candidate := catalog.Candidate{
 			Single: true, Healthy: rec.Active && !c.standing.Barred, Failed: c.standing.Failed || c.standing.Unready, Refused: c.standing.Failed && c.standing.Refused,
 			Unready: c.standing.Unready && !c.standing.Failed,
-			Frozen:  r.orders.Frozen.Has(rec.Name),
+			Frozen:  r.orders.Frozen.Has(rec.Name), Paused: r.orders.Paused[rec.Name],
 		}
 		if d.Exclusive {
 			candidate.Lease = r.leaseID
@@ -271,7 +271,7 @@ func (r *Records) DeactivateAll() {
 func (r *Records) SetOrders(o state.Orders) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if maps.Equal(o.Drained, r.orders.Drained) && maps.Equal(o.Frozen, r.orders.Frozen) && maps.Equal(o.Withdrawn, r.orders.Withdrawn) {
+	if maps.Equal(o.Drained, r.orders.Drained) && maps.Equal(o.Frozen, r.orders.Frozen) && maps.Equal(o.Paused, r.orders.Paused) && maps.Equal(o.Withdrawn, r.orders.Withdrawn) {
 		return
 	}
 	r.orders = o

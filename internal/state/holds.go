@@ -10,7 +10,7 @@ import (
 
 // Hold is an operator's order that this node does not become active.
 type Hold struct {
-	Kind string `json:"kind"` // drain, move or freeze
+	Kind string `json:"kind"` // drain, move, freeze or pause
 	// Since is when it began; zero from an earlier release.
 	Since time.Time `json:"since,omitzero"`
 	// Until is when it ends; zero: when the operator ends it.
@@ -28,7 +28,15 @@ func (h Hold) Drains() bool { return h.Kind != "freeze" }
 // holdKey returns where the state has a hold. There is one of each kind for an alias, and one for all ("").
 func holdKey(kind, alias string) string { return kind + " " + alias }
 
-// Hold returns the hold that applies to an alias. One that drains comes first.
+// Pause returns the hold because of which this node leaves the database server of an alias alone.
+func (s *File) Pause(alias string) (h Hold, paused bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	h, paused = s.data.Holds[holdKey("pause", alias)]
+	return h, paused
+}
+
+// Hold returns the hold that applies to an alias, apart from a pause. One that drains comes first.
 func (s *File) Hold(alias string) (h Hold, held bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -42,7 +50,7 @@ func (s *File) Hold(alias string) (h Hold, held bool) {
 	return Hold{}, false
 }
 
-// Holds returns the drains and freezes of now, each with its alias, "" for all.
+// Holds returns the drains, freezes and pauses of now, each with its alias, "" for all.
 func (s *File) Holds() iter.Seq2[string, Hold] {
 	s.mu.Lock()
 	all := s.data.Holds // never changed, only replaced
@@ -91,15 +99,15 @@ func (n Names) Has(alias string) bool { return n[""] || n[alias] }
 
 // Orders are what this node publishes of its holds.
 type Orders struct {
-	Drained, Frozen Names
-	Withdrawn       Names // see Hold.Withdrawn
+	Drained, Frozen, Paused Names
+	Withdrawn               Names // see Hold.Withdrawn
 }
 
 // Orders returns the orders of now, and when the next one ends; zero: none does by itself.
 func (s *File) Orders() (o Orders, until time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	o = Orders{Names{}, Names{}, Names{}}
+	o = Orders{Names{}, Names{}, Names{}, Names{}}
 	for k, h := range s.data.Holds {
 		if h.isOver(time.Now()) {
 			continue
@@ -110,6 +118,8 @@ func (s *File) Orders() (o Orders, until time.Time) {
 			o.Drained[name] = true
 		case "freeze":
 			o.Frozen[name] = true
+		case "pause":
+			o.Paused[name] = true
 		}
 		for _, w := range h.Withdrawn {
 			o.Withdrawn[w] = true

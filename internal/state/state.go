@@ -268,6 +268,15 @@ func (s *File) IsWritten() bool {
 	return s.begun && s.written == nil && !s.changed && !s.failing
 }
 
+// Flush waits a moment for that.
+func (s *File) Flush() (written bool) { return s.wait(beginPatience) && !s.isFailing() }
+
+func (s *File) isFailing() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failing
+}
+
 // TakeKept returns what the last run left to continue with. It is removed from the file,
 // because it is for one run only.
 func (s *File) TakeKept(lifetime time.Duration) Kept {

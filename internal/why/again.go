@@ -99,7 +99,7 @@ func (x *explainer) again(events []Event, outages []outage, root string) (all []
 // yet after its host had.
 func (x *explainer) isExpected(unhealthy *Event) bool {
 	last := x.before(unhealthy, func(e *Event) bool {
-		ordered := e.Entry.Event == journal.Commanded && e.Entry.Reason != "freeze" && e.Entry.Error == "" || e.Entry.Event == journal.Inactive && !e.Entry.Cause.Is(cause.Unhealthy)
+		ordered := e.Entry.Event == journal.Commanded && e.Entry.Reason != "freeze" && e.Entry.Reason != "pause" && e.Entry.Error == "" || e.Entry.Event == journal.Inactive && !e.Entry.Cause.Is(cause.Unhealthy)
 		return e.Node == unhealthy.Node && (e.afterCrash || e.Entry.Alias == x.Alias && (ordered || e.Entry.Event == journal.Healthy))
 	})
 	return last != nil && last.Entry.Event != journal.Healthy

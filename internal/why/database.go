@@ -42,6 +42,9 @@ type Database struct {
 	Missing []netip.Addr `json:"missing,omitempty"`
 	// Newest is when the newest transaction of a host with Missing was committed; zero: nobody knows.
 	Newest time.Time `json:"newest,omitzero"`
+	// Paused is why the host leaves its server alone, such as "paused by alice: new disks", since PausedSince; "": it does not.
+	Paused      string    `json:"paused,omitempty"`
+	PausedSince time.Time `json:"paused_since,omitzero"`
 	// Discarded is how many transactions were removed from this host since its daemon started, because the primary lacked them.
 	Discarded uint64 `json:"discarded"`
 }
@@ -77,6 +80,26 @@ func (x *explainer) primary() *Node {
 		}
 	}
 	return nil
+}
+
+func (n *Node) isPaused() bool { return n.isAlive() && n.Database != nil && n.Database.Paused != "" }
+
+// pause explains that hosts leave their servers alone, and how to end that; nil: none does.
+func (x *explainer) pause() []string {
+	var hosts []*Node
+	for i := range x.Nodes {
+		if n := &x.Nodes[i]; n.isPaused() {
+			hosts = append(hosts, n)
+		}
+	}
+	if hosts == nil {
+		return nil
+	}
+	d := hosts[0].Database
+	return []string{
+		fmt.Sprintf("%s has been PAUSED on %s since %s (%s).", x.Alias, list(hosts), x.sinceText(d.PausedSince), d.Paused),
+		"No server there is started, stopped, repaired or promoted until you run: mrkmctl --resume " + x.Alias,
+	}
 }
 
 // hasFollower reports whether a host has data of the primary, or gets them.
@@ -183,14 +206,14 @@ func (x *explainer) database() (all []string) {
 			follow = fmt.Sprintf("only %d of them follow", n)
 		}
 		say("COMMITS WAIT for %d of %s: %s now.", d.Need, x.labels(d.Group, ", "), follow)
-	case d.Needed:
+	case d.Needed && !n.isPaused():
 		say("A commit waits for %d of %s. They do not have everything yet, so %s is needed for a moment.", d.Need, x.labels(d.Group, ", "), n.Label())
-	case x.vital() != nil:
+	case x.vital() != nil, n.isPaused():
 		say("A commit waits for %d of %s.", d.Need, x.labels(d.Group, ", "))
 	case d.Need < len(numbers):
 		say("A commit waits for %d of %s. %s can be lost.", d.Need, x.labels(d.Group, ", "), numbers[d.Need])
 	}
-	if d.Strict && d.Need < d.Synchronous {
+	if d.Strict && d.Need < d.Synchronous && !n.isPaused() {
 		say("strict: true does not count yet: it does as soon as %s.", follow(d.Synchronous))
 	}
 	return all

@@ -327,7 +327,7 @@ func (x *explainer) hold(out outage, hosts []Node) *Event {
 		switch kind, ends := strings.CutPrefix(e.Entry.Reason, "end-"); {
 		case ends:
 			holds = slices.DeleteFunc(holds, func(o *Event) bool { return o.endedBy(e, kind) })
-		case kind != "drain" && kind != "freeze":
+		case kind != "drain" && kind != "freeze" && kind != "pause":
 		case len(hosts) > 0 && !slices.ContainsFunc(hosts, func(n Node) bool { return n.Address == e.Node }):
 		case kind == "drain" && (e.Node == out.last || next.IsValid() && next != e.Node):
 		case e.Entry.Seconds == 0 || e.Time.Add(time.Duration(e.Entry.Seconds*float64(time.Second))).After(at):

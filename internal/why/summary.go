@@ -63,7 +63,7 @@ func (x *explainer) duty(active []*Node, next *Node) []string {
 		})
 		for i := range x.Nodes {
 			switch n := &x.Nodes[i]; {
-			case !n.isAlive() || !n.Healthy:
+			case !n.isAlive() || !n.Healthy, n.isPaused() && n.Obstacle != "":
 			case n.Refused:
 				say("%s is to take over, but %s.", n.Label(), x.refused(n))
 			case n.State == "failed" && x.attempt(n) != "":
@@ -225,7 +225,7 @@ func (x *explainer) future(n, next *Node, say func(string, ...any)) {
 			better = b
 		}
 	}
-	if better != nil {
+	if better != nil && !better.isPaused() {
 		switch {
 		case n.Older:
 			say("%s has a better priority: it takes over again as soon as it is healthy.", better.Label())

@@ -208,7 +208,7 @@ func (x *explainer) problems(active []*Node) []string {
 			add("Repair %s, or the network to it. If only the network is down, %[1]s may be active, too.", n.Label())
 		case silent:
 			add("Repair %s, or the network to it.", n.Label())
-		case !n.isAlive(), n.Database.isIncomplete():
+		case !n.isAlive(), n.Database.isIncomplete(), n.isPaused():
 		case !n.Healthy:
 			settings := ""
 			if reload, keys := x.changedCheck(x.failedSince(n)); reload != nil {

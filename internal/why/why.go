@@ -96,7 +96,7 @@ func Explain(f Facts) Answer {
 	if len(f.Nodes) > 0 && f.Nodes[0].Each {
 		a.Summary = x.served(active)
 	} else {
-		a.Summary = slices.Concat(x.duty(active, x.last[a.Next]), x.database(), x.lastOutage())
+		a.Summary = slices.Concat(x.pause(), x.duty(active, x.last[a.Next]), x.database(), x.lastOutage())
 	}
 	if f.Excluded != "" {
 		a.Summary = append([]string{"THIS HOST IS NOT IN THE CLUSTER: " + f.Excluded + ".", "So what follows may be wrong: ask another host, too."}, a.Summary...)

@@ -124,7 +124,7 @@ groups:
         for: 12h
         labels: {severity: warning}
         annotations:
-          summary: "{{ or $labels.alias $labels.host }} has been drained or frozen for 12 hours"
+          summary: "{{ or $labels.alias $labels.host }} has been drained, frozen or paused for 12 hours"
           description: "To see by whom, and how to end it, run on any node: mrkmctl --doctor"
       - alert: MurakumoReloadFailed
         expr: murakumo_config_last_reload_successful == 0

@@ -25,6 +25,7 @@ func TestPostgresRecoveredArbiter(t *testing.T) {
 	d.firstStart(t)
 	d.writeRows(t)
 	d.healthy(t)
+	d.pause(t)
 	d.night(t, two, disk)
 
 	d.powerOff(t, two)

@@ -12,7 +12,7 @@ function line(...parts) {
   return li;
 }
 
-const good = ['active', 'alive', 'up'], neutral = ['standby', 'starting', 'stopping', 'stopped', 'drained', 'frozen', 'skipped', 'never takes over'];
+const good = ['active', 'alive', 'up'], neutral = ['standby', 'starting', 'stopping', 'stopped', 'drained', 'frozen', 'paused', 'skipped', 'never takes over'];
 const colour = state => good.includes(state) ? 'good' : neutral.includes(state) ? 'neutral' : 'bad';
 
 // clock returns a time as the clock of the host shows it, with the date if that is not today. What mrkmctl prints has the same clock.
@@ -64,7 +64,7 @@ function history(service) {
 const since = problem => problem && problem.since ? ' since ' + clock(new Date(problem.since)) : '';
 
 // held returns the order of an operator because of which a host does not take over a service.
-const held = (service, node) => ['drained', 'frozen'].includes(node.state) &&
+const held = (service, node) => ['drained', 'frozen', 'paused'].includes(node.state) &&
   problems.find(p => p.problem === 'held' && (p.alias === service.name || p.host === node.name && !p.alias));
 
 function card(service) {
