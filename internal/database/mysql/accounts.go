@@ -145,9 +145,14 @@ func (s *Server) admit(ctx context.Context, c *session, timeline uint64, group [
 	if err := s.create(ctx, c, create); err != nil {
 		return err
 	}
-	followers, err := s.followers(ctx, c) // who is connected stays so without the account
+	return s.disconnect(ctx, c, want) // a replica stays connected without its account
+}
+
+// disconnect ends the connections of all followers, except those with some accounts.
+func (s *Server) disconnect(ctx context.Context, c *session, except []string) error {
+	followers, err := s.followers(ctx, c)
 	for _, f := range followers {
-		if !slices.Contains(want, f.account) {
+		if !slices.Contains(except, f.account) {
 			c.kill(ctx, f.connection)
 		}
 	}

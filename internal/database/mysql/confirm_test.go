@@ -239,9 +239,7 @@ func TestStrangers(t *testing.T) {
 	if err := admin.locally(t.Context(), statement{template: "DROP USER murakumo"}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.flaw(t.Context()); err != nil {
-		t.Error(err)
-	}
+	s.tendAfterPause(t)
 	if err := needs.Poll(reach); err != nil {
 		t.Errorf("the account of the other hosts is deleted, and stays so on a replica: %v", err)
 	}
@@ -355,6 +353,7 @@ func TestAlone(t *testing.T) {
 	}
 	sql("DELETE FROM murakumo.promotion") // as if somebody had restored a dump of all databases
 	sql("INSERT INTO murakumo.promotion (timeline, place, host) VALUES (9, 1, '127.0.9.9')")
+	s.tendAfterPause(t)
 	if err := needs.Poll(func() error {
 		if st, err := s.Look(t.Context()); err != nil || st.Timeline != before.Timeline {
 			t.Fatalf("its timeline was %d, and is %d: %v", before.Timeline, st.Timeline, err)
@@ -368,18 +367,14 @@ func TestAlone(t *testing.T) {
 	}
 	sql("CREATE USER murakumo@localhost") // such as that of a check
 	sql("DROP USER murakumo@'%'")
-	if _, err := s.Look(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	s.tendAfterPause(t)
 	if got := sql("SELECT count(*) FROM mysql.user WHERE user = 'murakumo'"); got != "2" {
 		t.Error("other hosts cannot copy the data, because an account with the same name counts as theirs")
 	}
 	sql("DROP USER murakumo@localhost")
 	sql("ALTER USER murakumo@'%' IDENTIFIED BY 'Somebody-5-else'")
 	s.loggedIn = time.Time{} // a minute later
-	if _, err := s.Look(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	s.tendAfterPause(t)
 	if s.loggedIn = (time.Time{}); s.isLockedOut(t.Context()) {
 		t.Error("other hosts cannot copy the data, because somebody has changed the password")
 	}
@@ -389,9 +384,7 @@ func TestAlone(t *testing.T) {
 	}
 	sql("DROP USER ''@localhost")
 	sql("REVOKE ALL PRIVILEGES, GRANT OPTION FROM murakumo_local@localhost")
-	if _, err := s.Look(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	s.tend(t)
 	if got := sql("SELECT grant_priv FROM mysql.user WHERE user = 'murakumo_local'"); got != "Y" {
 		t.Error("the daemon of a primary has lost its privileges")
 	}
@@ -407,14 +400,10 @@ func TestAlone(t *testing.T) {
 	confirm(2, self)
 	accounts(accountOf(other, 2, false)) // who was told of an earlier promotion cannot follow
 	hosts = append(hosts, third)
-	if _, err := s.Look(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	s.tendAfterPause(t)
 	accounts(accountOf(other, 1, false), accountOf(third, 1, false), accountOf(other, 2, false))
 	s.Keys = func() []string { return []string{"next", "secret"} } // the cluster gets another key
-	if _, err := s.Look(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	s.tendAfterPause(t)
 	for _, name := range []string{accountOf(other, 1, false), general} {
 		replica, err := s.dial(t.Context(), "unix", s.home.socket, name, passwordOf("next", "mysql replication"), (&net.Dialer{}).DialContext)
 		if err != nil {
@@ -569,8 +558,10 @@ func TestAlone(t *testing.T) {
 
 	t.Log("the cluster gets another key while this host is a replica")
 	s.Keys = func() []string { return []string{"last", "next"} }
+	s.tendAfterPause(t)
 	if err := needs.Poll(func() error {
-		_, _ = s.Look(t.Context())
+		_, _ = s.Look(t.Context()) // it fails if the password changes between its attempts with both keys
+		s.Tend(t.Context())
 		again, err := s.dial(t.Context(), "unix", s.home.socket, local, localPassword("last"), (&net.Dialer{}).DialContext)
 		if err == nil {
 			again.close()

@@ -66,12 +66,8 @@ func (s *Server) Ready(ctx context.Context) error {
 	if err != nil || len(filters) == 0 {
 		return err
 	}
-	var remove []string
-	for _, x := range filters {
-		remove = append(remove, x.String())
-	}
 	return fmt.Errorf("replicas would lack rows that were confirmed: take %s out of the configuration, restart %s, and run this command again",
-		strings.Join(remove, ", "), s.home.brand())
+		listOf(filters), s.home.brand())
 }
 
 // isOpen reports whether a server with this bind_address listens at all addresses. Clients use the virtual IP, which comes and goes.

@@ -12,50 +12,20 @@ import (
 // This file lets a host copy the data of a primary whose commits wait for that host.
 //
 // A copy of either server waits for all commits that have begun, of the daemon and of clients. With strict, these wait for the host that copies.
-// Only the end of the server ends their wait without confirming them. So such a primary counts as down, and after its next promotion,
-// writes wait at a lock before they begin. A copy does not wait for those.
+// Only the end of the server ends their wait without confirming them. So the rules end such a primary (Status.Deadlock). After its next
+// promotion, writes wait at a lock before they begin. A copy does not wait for those.
 
-// hold is that lock, and what leads to it.
+// hold is that lock.
 type hold struct {
+	// wanted reports that the last look at this primary found a deadlock. Other promotions need no lock, which in MySQL waits for long queries.
+	wanted  atomic.Bool
 	held    atomic.Bool
-	mu      sync.Mutex // guards what follows
-	since   time.Time  // a copy and commits wait for each other; zero: they do not
-	until   time.Time  // a promotion before this time takes the lock
+	mu      sync.Mutex // guards release
 	release func()     // ends the lock; nil: nobody has taken it
 }
 
-const (
-	// stuckFor is how long they wait for each other before the server counts as down. Without strict, commits go on after 8 s.
-	stuckFor = 15 * time.Second
-	// holdWithin is how long the next promotion of this host may take. Other promotions need no lock, which in MySQL waits for long queries.
-	holdWithin = 10 * time.Minute
-)
-
-var errStuck = errors.New("commits wait for a host that copies the data, and the copy waits for them: the server is started again")
-
-// checkCopies returns errStuck if a copy of this primary cannot end. Its commits wait for need replicas.
-func (s *Server) checkCopies(ctx context.Context, c *session, need int) error {
-	stuck, err := s.isStuck(ctx, c, need)
-	if err != nil {
-		return err
-	}
-	h := &s.hold
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	switch {
-	case !stuck:
-		h.since = time.Time{}
-	case h.since.IsZero():
-		h.since = time.Now()
-	case time.Since(h.since) >= stuckFor:
-		h.until = time.Now().Add(holdWithin)
-		return errStuck
-	}
-	return nil
-}
-
-// isStuck reports whether a host copies the data while commits wait for replicas that are not there.
-func (s *Server) isStuck(ctx context.Context, c *session, need int) (bool, error) {
+// isDeadlocked reports whether a host copies the data while commits wait for replicas that are not there. They wait for need replicas.
+func (s *Server) isDeadlocked(ctx context.Context, c *session, need int) (bool, error) {
 	if c.maria && s.donor.sending.Load() == 0 {
 		return false, nil
 	}
@@ -74,7 +44,7 @@ func (s *Server) holdWrites(ctx context.Context) error {
 	h := &s.hold
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.since = (time.Time{}); time.Now().After(h.until) {
+	if !h.wanted.Load() {
 		return nil
 	}
 	c, err := s.connect(ctx)

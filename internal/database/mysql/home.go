@@ -196,6 +196,8 @@ func (h home) atOptions(do func() error) error {
 
 // claim writes the option file, so that each start of the server is one as a replica that follows nobody.
 func (s *Server) claim() error {
+	s.claiming.Lock()
+	defer s.claiming.Unlock()
 	text := s.optionFile()
 	if err := s.home.atOptions(func() error {
 		if old, _, err := textfile.Read(s.home.options, maxOptionSize); err == nil && string(old) == text {
@@ -212,9 +214,6 @@ func (s *Server) claim() error {
 	}
 	return nil
 }
-
-// isClaimed reports whether the option file is as this release writes it.
-func (s *Server) isClaimed() bool { return s.home.readOptionFile(s.home.options) == s.optionFile() }
 
 // optionFile returns what each start of the server needs.
 func (s *Server) optionFile() string {

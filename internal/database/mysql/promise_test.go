@@ -60,9 +60,10 @@ func TestRequirements(t *testing.T) {
 	if err := replica.Ready(t.Context()); !strings.Contains(fmt.Sprint(err), "write relay_log_recovery = 0") {
 		t.Errorf("--adopt says %v", err)
 	}
-	if st, err := replica.Look(t.Context()); err != nil || st.Streams || !strings.Contains(st.Unready, "relay_log_recovery = ON ("+own+")") {
-		t.Errorf("the next start would discard confirmed rows, and the replica says %q, and that it follows: %v, %v", st.Unready, st.Streams, err)
+	if st, err := replica.Look(t.Context()); err != nil || !strings.Contains(st.Unready, "relay_log_recovery = ON ("+own+")") {
+		t.Errorf("the next start would discard confirmed rows, and the replica says %q: %v", st.Unready, err)
 	}
+	replica.tendAfterPause(t)
 	two.Start()
 	if err := needs.Poll(func() error {
 		if s := two.Driver.State(); !s.Server.Streams {

@@ -25,9 +25,6 @@ func (s *Server) flaw(ctx context.Context) (string, error) {
 		if full, err := c.row(ctx, "SELECT count(*) "+privileges+c.administers()); err == nil && full[0] != "2" {
 			return "its account " + local + " lacks privileges " + c.restore(), nil
 		}
-		if found, err := c.row(ctx, "SELECT count(*) FROM mysql.user WHERE user = '"+general+"' AND host = '%'"); err == nil && found[0] == "0" {
-			s.renew() // somebody has deleted it on the primary, which makes it again for itself
-		}
 	}
 	row, err := c.row(ctx, "SELECT @@global.log_bin_basename, @@global.innodb_force_recovery, @@global.innodb_read_only")
 	if err != nil {
@@ -37,7 +34,7 @@ func (s *Server) flaw(ctx context.Context) (string, error) {
 	if closed := s.home.closed(); closed != "" {
 		flaws = append(flaws, closed)
 	}
-	for _, find := range []func(context.Context, *session) (string, error){s.refusal, s.checkRows, s.twin} {
+	for _, find := range []func(context.Context, *session) (string, error){s.refusal, s.withheld, s.twin} {
 		if found, err := find(ctx, c); err != nil {
 			return "", err
 		} else if found != "" {

@@ -313,6 +313,7 @@ func (s *Server) isStill(ctx context.Context, c *session, own database.Report) e
 // begin connects a halted server to a source, by GTID and without confirming anything.
 func (s *Server) begin(ctx context.Context, c *session, from database.Source, account string) error {
 	s.received.forget()
+	s.hold.wanted.Store(false)
 	if older, err := c.isOlder(ctx, from); err != nil {
 		return err
 	} else if older {
@@ -353,7 +354,7 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 	if extra, err := s.lacking(ctx, c, from.History); err != nil || extra != "" {
 		return errors.Join(err, lacks(from, extra))
 	}
-	if _, err := s.checkRows(ctx, c); err != nil {
+	if err := s.noteLacks(ctx, c); err != nil {
 		return err
 	}
 	confirms := slices.Contains(parseConnect(from.Connect).confirming, fmt.Sprint(numberOf(s.Self)))

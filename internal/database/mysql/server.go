@@ -24,7 +24,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/netip"
 	"path/filepath"
 	"strconv"
@@ -51,14 +50,17 @@ type Server struct {
 	ctx        context.Context
 	stop       context.CancelFunc
 
-	looking sync.Mutex // held by Look, which has a connection of its own
+	looking sync.Mutex // held by Look and Tend, which have a connection of their own
 	view    *session
+	seen    database.Status // by the last look
 	current map[string]bool // the followers that had everything once
 	end     place           // of the log, when this was a primary
+	claimed string          // the run during which Tend has written the option file
 	// complaint is the last warning about accounts.
 	complaint string
-	// promotions are those that lead to timeline, see keepPromotions.
+	// promotions are those that lead to timeline, and replaced reports that the table has others. See keepPromotions.
 	promotions [][]string
+	replaced   bool
 	timeline   atomic.Uint64 // of this primary, as Promote and Confirm were told
 
 	pid       atomic.Int64           // of the server, when it was found last
@@ -71,7 +73,8 @@ type Server struct {
 	loggedIn  time.Time              // last, with the general account
 	admitting sync.Mutex             // held while accounts are compared and made
 	touching  sync.Mutex             // held while Touch writes
-	noting    sync.Mutex             // held while Look writes to the schema murakumo
+	noting    sync.Mutex             // held while something that Tend has begun writes in the background
+	claiming  sync.Mutex             // held while the option file is written
 	errors    string                 // the file with its log, as it said when it ran; "": none, or unknown
 	started   service.Start          // last
 	onDisk    string                 // the run whose disk was there
@@ -111,10 +114,11 @@ func passwordOf(key, purpose string) secret {
 	return secret("Mk-" + hex.EncodeToString(database.Secret(key, purpose)[:12]))
 }
 
-// Look returns how the server looks.
-func (s *Server) Look(ctx context.Context) (database.Status, error) {
+// Look returns how the server looks, and changes nothing.
+func (s *Server) Look(ctx context.Context) (found database.Status, _ error) {
 	s.looking.Lock()
 	defer s.looking.Unlock()
+	defer func() { s.seen = found }()
 	empty := !folder.Exists(filepath.Join(s.Data, "mysql"))
 	if empty {
 		if err := s.files.CheckDisk(); err != nil {
@@ -132,11 +136,10 @@ func (s *Server) Look(ctx context.Context) (database.Status, error) {
 	if empty || s.files.Is(folder.Copying) {
 		return database.Status{Empty: true}, nil
 	}
-	if run := s.run(); run == "" || run != s.onDisk { // only a start can bring other data
-		if err := s.files.ExpectDisk(); err != nil {
+	if run := s.run(); (run == "" || run != s.onDisk) && s.files.CheckDisk() != nil { // only a start can bring other data
+		if err := s.files.ExpectDisk(); err != nil { // it writes nothing while a disk is missing
 			return database.Status{}, err
 		}
-		s.onDisk = run
 	}
 	st := database.Status{System: s.system(), Restored: s.isRestored(), Waits: database.Group{Need: -1}, Partial: folder.Exists(s.lacksFile())}
 	if why, wrong := errors.AsType[wrongCopy](s.checkCopy()); wrong { // Halt returns other errors
@@ -171,16 +174,10 @@ func (s *Server) Look(ctx context.Context) (database.Status, error) {
 				if answer.Partial {
 					answer.Unready = s.lacks()
 				}
-				if folder.Exists(s.systemFile()) && s.view.door.password != localPassword(s.Keys()[0]) {
-					s.closeView()
-					s.renew()
-				}
 			}
 			return answer, nil
 		} else if _, ok := errors.AsType[wrongLog](err); ok {
-			return st, nil // it counts as down, until Halt has started it again or returns the reason
-		} else if errors.Is(err, errStuck) { // the same
-			st.Unready = err.Error()
+			st.Unready = cmp.Or(st.Unready, err.Error()) // it has no position, until Halt has started it again
 			return st, nil
 		}
 		s.closeView()
@@ -224,8 +221,7 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) erro
 	if st.Writable {
 		return s.lookAtFollowers(ctx, c, has, st)
 	}
-	unkept := s.unkept(has)
-	st.Unready = cmp.Or(st.Unready, unkept)
+	st.Unready = cmp.Or(st.Unready, s.unkept(has))
 	r, err := c.replication(ctx)
 	if err != nil || r == nil {
 		return err
@@ -234,17 +230,15 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) erro
 	_, promotion, confirms := parseAccount(r["Source_User"])
 	st.Source, _ = netip.ParseAddr(r["Source_Host"])
 	st.Promotion = promotion
-	// One that should confirm commits and does not yet has to be told again. So has one with a delay, which ends with that: see endDelay.
-	st.Streams = promotion != 0 && r.receives() && r["Replica_SQL_Running"] == "Yes" && confirms != r.byGTID() && !(confirms && r.delays())
-	if unkept != "" && !s.isClaimed() { // an earlier release has written the option file. Halt writes it again, so that the next start is right
-		st.Streams = false
+	// One that should confirm commits and does not yet has to be told again.
+	st.Streams = promotion != 0 && r.receives() && r["Replica_SQL_Running"] == "Yes" && confirms != r.byGTID()
+	if confirms && r.delays() {
+		st.Restart = "its replication has a delay, for which a takeover would wait" // see endDelay
 	}
 	if why := s.problem(r); why != nil && r["Replica_SQL_Running"] == "No" && r["Last_SQL_Error"] != "" {
 		st.Unready = why.Error()
 	} else if why != nil && !r.receives() {
 		st.Silence = why.Error()
-	} else if confirms && r.delays() {
-		st.Silence = "its delay ends in a moment"
 	} else if !r.receives() { // after each takeover, a replica gets another account
 		st.Silence = "it connects again in a moment"
 	}
@@ -275,18 +269,6 @@ func (s *Server) lookAtFollowers(ctx context.Context, c *session, has readings, 
 		}
 	}
 	s.current = current
-	if s.settled.Load() != nil { // it is ours
-		if s.isLockedOut(ctx) {
-			s.settled.Store(new(string)) // so that settle makes all passwords again
-		}
-		if err := errors.Join(s.settle(ctx, c), s.admitNew(ctx, c, st.Timeline), s.noteEvents(ctx, c)); err != nil { // the next look repeats it
-			level := slog.LevelDebug
-			if isError(err, accountFailed) && err.Error() != s.complaint { // it does not end by itself
-				level, s.complaint = slog.LevelWarn, err.Error()
-			}
-			s.Log.Log(ctx, level, "database: cannot look after accounts and events", "alias", s.Alias, "error", err)
-		}
-	}
 	accounts, err := s.accounts(ctx, c)
 	if err != nil {
 		return err
@@ -301,19 +283,14 @@ func (s *Server) lookAtFollowers(ctx context.Context, c *session, has readings, 
 	if st.Waits, err = s.waits(ctx, c, has, confirming); err != nil {
 		return err
 	}
-	if err := s.checkCopies(ctx, c, st.Waits.Need); err != nil {
+	if st.Deadlock, err = s.isDeadlocked(ctx, c, st.Waits.Need); err != nil {
 		return err
 	}
+	s.hold.wanted.Store(st.Deadlock)
 	at, err := c.endOfLog(ctx)
 	if err != nil && !errors.Is(err, errNoLog) { // see Ready: nobody has chosen these data
 		return err
 	}
-	if at.compare(s.end) < 0 { // somebody has deleted the log. Replicas wait at a place that it lacks, and would confirm nothing
-		for _, f := range followers {
-			c.kill(ctx, f.connection)
-		}
-	}
-	s.end = at
 	st.Connect += " log=" + at.String() + " confirm=" + strings.Join(names, ",")
 	if port := s.donor.port(); port != 0 {
 		st.Connect += fmt.Sprintf(" copy=%d", port)
@@ -378,6 +355,3 @@ func (s *Server) Wait(ctx context.Context) { service.Wait(ctx, s.process) }
 
 // Discarded returns how many transactions repairs have removed since the daemon started.
 func (s *Server) Discarded() uint64 { return s.discarded.Load() }
-
-// Tend is part of [database.Server].
-func (s *Server) Tend(context.Context) {}

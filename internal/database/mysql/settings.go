@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -14,7 +15,14 @@ import (
 // This file finds settings because of which a confirmed transaction can be missing after a takeover.
 
 // filters returns the settings that keep transactions from replicas. Nobody waits for these, so they are confirmed at once.
-func (s *Server) filters(ctx context.Context, c *session) (all []database.Setting, err error) {
+func (s *Server) filters(ctx context.Context, c *session) ([]database.Setting, error) {
+	here, err := s.replicaFilters(ctx, c)
+	there, err2 := s.logFilters(ctx, c)
+	return append(here, there...), errors.Join(err, err2)
+}
+
+// replicaFilters returns those because of which this server leaves out rows when it is a replica.
+func (s *Server) replicaFilters(ctx context.Context, c *session) (all []database.Setting, err error) {
 	replica := c.either("slave", "replica")
 	statements := []template{"SHOW GLOBAL VARIABLES WHERE variable_name LIKE 'replicate%' OR variable_name IN ('" + replica + "_skip_errors', '" + replica + "_exec_mode')"}
 	if !c.maria {
@@ -38,6 +46,11 @@ func (s *Server) filters(ctx context.Context, c *session) (all []database.Settin
 			seen[row[0]] = true
 		}
 	}
+	return all, nil
+}
+
+// logFilters returns those that keep rows out of its binary log.
+func (s *Server) logFilters(ctx context.Context, c *session) (all []database.Setting, err error) {
 	columns, row, err := c.logStatus(ctx)
 	for i, name := range columns {
 		if name = strings.ToLower(name); strings.HasPrefix(name, "binlog_") && len(row) > i && row[i] != "" {
@@ -50,24 +63,31 @@ func (s *Server) filters(ctx context.Context, c *session) (all []database.Settin
 // lacksFile has the settings that have kept rows from a replica. It belongs to the data: they lack these rows, too, when the settings are gone.
 func (s *Server) lacksFile() string { return filepath.Join(s.Data, "murakumo.lacks") }
 
-// checkRows notes which settings keep rows from a replica, and returns those that would keep some from others if it were the primary.
-func (s *Server) checkRows(ctx context.Context, c *session) (flaw string, err error) {
-	filters, err := s.filters(ctx, c)
-	var here, there []string
-	for _, x := range filters {
-		if strings.HasPrefix(x.Name, "binlog_") {
-			there = append(there, x.String())
-		} else {
-			here = append(here, x.String())
-		}
+// noteLacks writes down which settings keep rows from a replica.
+func (s *Server) noteLacks(ctx context.Context, c *session) error {
+	filters, err := s.replicaFilters(ctx, c)
+	if len(filters) == 0 || folder.Exists(s.lacksFile()) {
+		return err
 	}
-	if err == nil && len(here) > 0 && !folder.Exists(s.lacksFile()) {
-		err = s.files.Write(s.lacksFile(), strings.Join(here, ", "))
+	return s.files.Write(s.lacksFile(), listOf(filters))
+}
+
+// withheld returns what to do if a replica would keep rows from others as the primary, "" if it would not.
+func (s *Server) withheld(ctx context.Context, c *session) (string, error) {
+	filters, err := s.logFilters(ctx, c)
+	if len(filters) == 0 {
+		return "", err
 	}
-	if err == nil && len(there) > 0 {
-		flaw = fmt.Sprintf("other hosts would not get all rows from it: take %s out of its configuration, and restart %s", strings.Join(there, ", "), s.home.brand())
+	return fmt.Sprintf("other hosts would not get all rows from it: take %s out of its configuration, and restart %s", listOf(filters), s.home.brand()), nil
+}
+
+// listOf returns things for people, with commas between them.
+func listOf[T fmt.Stringer](all []T) string {
+	var words []string
+	for _, x := range all {
+		words = append(words, x.String())
 	}
-	return flaw, err
+	return strings.Join(words, ", ")
 }
 
 // lacks returns which rows a replica lacks, and what to do, "" if it has all.
@@ -79,7 +99,7 @@ func (s *Server) lacks() string {
 	return fmt.Sprintf("it lacks rows because of %s: take that out of its configuration, restart %s, and run mrkmctl --rebuild %s there", settings, s.home.brand(), s.Alias)
 }
 
-// unsafe returns those that only the operator can change. A replica reports filters itself, see checkRows.
+// unsafe returns those that only the operator can change. A replica reports filters itself, see noteLacks and withheld.
 func (s *Server) unsafe(ctx context.Context, c *session, has readings, writable bool) (all []database.Setting, err error) {
 	for _, r := range has.wrong(byOperator) {
 		all = append(all, s.home.setting(string(r.name), has.values[r.name]))

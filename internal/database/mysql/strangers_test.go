@@ -123,8 +123,7 @@ func TestHostileText(t *testing.T) {
 	c.Hosts[1].Stop()
 	two.Close()
 	two.Keys = func() []string { return []string{"next", "secret"} }
-	_, err = two.Look(t.Context())
-	ok(err)
+	two.tend(t)
 	if _, err := two.dialHere(t.Context(), door{name: general, password: replicationPassword("secret")}); !isRefused(err) {
 		t.Errorf("the earlier key still logs in: %v", err)
 	}
