@@ -88,6 +88,8 @@ type Status struct {
 	// Partial reports that a replica lacks rows of transactions that it has received, because of its settings. Its host has to ask for a group
 	// without it, see Situation.Asynchronous.
 	Partial bool
+	// Dropped reports that a replica has deleted transactions that it had received and not applied. The mark knows only applied ones.
+	Dropped bool
 	// Source is the host that the server is told to follow, Promotion the timeline that it was told with it, and Streams
 	// reports that it receives data from there.
 	Source    netip.Addr
@@ -127,7 +129,7 @@ func (s Status) NoCopy() error {
 
 // Report returns what a host with this server has. Only that of a halted one stays true.
 func (s Status) Report() Report {
-	return Report{History: s.History, System: s.System, Run: s.Run, Connect: s.Connect, Stranger: s.Stranger, Empty: s.Empty || s.Broken || s.Restored}
+	return Report{History: s.History, System: s.System, Run: s.Run, Connect: s.Connect, Stranger: s.Stranger, Dropped: s.Dropped, Empty: s.Empty || s.Broken || s.Restored}
 }
 
 // Situation is what a host knows besides its own database.
@@ -285,8 +287,8 @@ type Report struct {
 	System  string
 	Run     string `json:"-"` // see Status, as is Connect. No other host needs it
 	Connect string
-	// Stranger is that of the Status. A host only reports that it is Empty then.
-	Stranger bool `json:"-"`
+	// Stranger and Dropped are those of the Status. A host only reports that it is Empty then.
+	Stranger, Dropped bool `json:"-"`
 	// Empty reports that its data do not count, Outdated that it has obeyed a newer token. Data that do not count have a
 	// history only if they are usable.
 	Empty, Outdated bool

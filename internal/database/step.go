@@ -365,7 +365,7 @@ func (t *step) halted(ev Done) {
 	t.Halted, t.Data, t.Refuses, t.Retry = true, ev.Report, false, t.now
 	t.Server.History, t.Server.System, t.Server.Run = ev.Report.History, ev.Report.System, ev.Report.Run
 	t.Server.Up, t.Server.Writable, t.Server.Streams, t.Server.Stranger = true, false, false, ev.Report.Stranger
-	t.Shown, t.Server.Torn = ev.Report.History, 0
+	t.Shown, t.Server.Torn, t.Server.Dropped = ev.Report.History, 0, ev.Report.Dropped
 	t.arrive()
 	if t.Phase == Taking && t.isStrangerTo(t.Note) {
 		t.giveUp(errStranger, true)

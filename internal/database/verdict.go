@@ -62,6 +62,8 @@ func Judge(s Status, system string, m Mark, promise bool) Judgement {
 	case !m.Lineage.isZero() && !m.Lineage.has(s.History):
 		return Judgement{Verdict: Incomplete, Why: "its data are older than all promotions that the arbiter remembers"}
 	case !promise:
+	case s.Dropped:
+		return Judgement{Verdict: Incomplete, Why: "somebody has changed its replication, which deleted transactions that it had received and not applied", Usable: true}
 	case m.System != system:
 		return Judgement{Verdict: Incomplete, Why: "this daemon has never seen its data as new as those of a primary", Usable: true}
 	case s.Writable && s.Run != "" && s.Run == m.Run: // it has been the primary all the time

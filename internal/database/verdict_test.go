@@ -23,6 +23,7 @@ func TestJudge(t *testing.T) {
 		{"Redis", func(s *Status, _ *Mark) { s.Volatile = true }, Complete},
 		{"Redis after a restart", func(s *Status, _ *Mark) { s.Volatile, s.Run = true, "2" }, Incomplete},
 		{"a snapshot", func(s *Status, _ *Mark) { s.Place = 89 }, Incomplete},
+		{"its relay log was deleted", func(s *Status, _ *Mark) { s.Dropped = true }, Incomplete},
 		{"a new host", func(_ *Status, m *Mark) { *m = Mark{Lineage: m.Lineage} }, Incomplete},
 		{"rows are left out", func(s *Status, _ *Mark) { s.Partial = true }, Incomplete},
 		{"very old data", func(s *Status, m *Mark) { s.History, m.Confirmed = historyOf(2, 30), History{} }, Incomplete},
