@@ -2,9 +2,9 @@ package mysql
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
+	"murakumo/internal/database"
 	"murakumo/internal/needs"
 )
 
@@ -62,8 +62,9 @@ func TestDelay(t *testing.T) {
 	kill(t, c.Hosts[1].Server.(testServer))
 	replica.Must("STOP REPLICA", "CHANGE REPLICATION SOURCE TO SOURCE_CONNECT_RETRY = 2")
 	replica.Start()
-	if err := c.Try(0); err == nil || !strings.Contains(err.Error(), "had received and not applied") {
-		t.Errorf("it takes over without confirmed rows: %v", err)
+	note := c.Hosts[1].Driver.State().Note
+	if r, err := replica.Driver.Halt(t.Context(), database.Ask{Token: note.Token, System: note.System}); err != nil || !r.Empty {
+		t.Errorf("it lacks confirmed rows, and its report counts in a takeover: %v", err)
 	}
 	c.Hosts[1].Start()
 	c.Take(1)

@@ -23,9 +23,10 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group)
 	defer c.close()
 	defer repeat(ctx, s.unlock)()
 	s.timeline.Store(timeline)
-	if err := errors.Join(s.canConfirm(g), s.checkLog(ctx, c), s.received.missing()); err != nil {
+	if err := errors.Join(s.canConfirm(g), s.checkLog(ctx, c)); err != nil {
 		return err
 	}
+	s.received.forget()
 	if !c.maria {
 		if err := c.exec(ctx, "SET GLOBAL super_read_only = 0"); err != nil {
 			return err

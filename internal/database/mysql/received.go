@@ -1,9 +1,6 @@
 package mysql
 
-import (
-	"errors"
-	"sync"
-)
+import "sync"
 
 // received is up to where a replica had received the log of its source. CHANGE MASTER and RESET SLAVE delete what was not applied, and a replica has
 // perhaps confirmed it.
@@ -15,36 +12,26 @@ type received struct {
 	lost        bool
 }
 
-// compare notes how far a replica is, and whether that is less than before. While it follows by GTID, it has confirmed nothing.
-func (x *received) compare(run string, r replication) {
-	if r.byGTID() {
-		return
-	}
+// compare notes how far a replica is, and reports whether it has lost something. While it follows by GTID, it has confirmed nothing.
+func (x *received) compare(run string, r replication) (lost bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	if r == nil || r.byGTID() {
+		return x.lost
+	}
 	at := parsePlace(r["Source_Log_File"] + ":" + r["Read_Source_Log_Pos"])
-	if x.run != run || x.source != r["Source_User"] { // after a crash, it receives some of it again
+	if !x.lost && (x.run != run || x.source != r["Source_User"]) { // after a crash, it receives some of it again
 		x.run, x.source, x.at = run, r["Source_User"], at
 	}
 	if x.lost = at.compare(x.at) < 0 && !x.applied; !x.lost {
-		x.at, x.applied = at, parsePlace(r["Relay_Source_Log_File"]+":"+r["Exec_Source_Log_Pos"]) == at
+		x.at, x.applied = at, r.applied() == at
 	}
+	return x.lost
 }
 
-// forget deletes what was noted. A new source sends everything that is missing.
+// forget deletes what was noted, when the server has everything that a primary had, or becomes one.
 func (x *received) forget() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.run, x.lost = "", false
-}
-
-// missing returns an error if transactions were deleted that nobody has sent again.
-func (x *received) missing() error {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if !x.lost {
-		return nil
-	}
-	return errors.New("somebody has changed the replication of this host, which deleted transactions that it had received and not applied. " +
-		"Start the last primary again, which has them. If that is lost, restart murakumo here: this host then takes over without them")
 }

@@ -38,6 +38,11 @@ func (r replication) byGTID() bool {
 	return r["Auto_Position"] == "1" || r["Using_Gtid"] != "" && r["Using_Gtid"] != "No"
 }
 
+// applied returns up to where it has applied the log of its source.
+func (r replication) applied() place {
+	return place{r["Relay_Source_Log_File"], number(r["Exec_Source_Log_Pos"])}
+}
+
 // Halt makes the server a replica that follows nobody.
 func (s *Server) Halt(ctx context.Context) (database.Report, error) {
 	c, err := s.standby(ctx)
@@ -286,8 +291,8 @@ func (c *session) hasApplied(ctx context.Context, r replication) error {
 // cannotApply is the error of a replica that has received a transaction and cannot apply it. The message of the server stays there: it has the
 // statement or the row, and other hosts and the page show this error.
 func cannotApply(r replication, rebuild string) error {
-	return fmt.Errorf("it cannot apply what it has received, perhaps because somebody has written on this host (error %d after %s:%d, SHOW REPLICA STATUS there has more): to copy the data again, %s",
-		number(r["Last_SQL_Errno"]), r["Relay_Source_Log_File"], number(r["Exec_Source_Log_Pos"]), rebuild)
+	return fmt.Errorf("it cannot apply what it has received, perhaps because somebody has written on this host (error %d after %v, SHOW REPLICA STATUS there has more): to copy the data again, %s",
+		number(r["Last_SQL_Errno"]), r.applied(), rebuild)
 }
 
 // source returns the statement that chooses a source. Its certificate is not verified, because nobody has to make one for each host.
@@ -312,7 +317,6 @@ func (s *Server) isStill(ctx context.Context, c *session, own database.Report) e
 
 // begin connects a halted server to a source, by GTID and without confirming anything.
 func (s *Server) begin(ctx context.Context, c *session, from database.Source, account string) error {
-	s.received.forget()
 	s.hold.wanted.Store(false)
 	if older, err := c.isOlder(ctx, from); err != nil {
 		return err
@@ -337,7 +341,7 @@ func (s *Server) reach(ctx context.Context, c *session, from database.Source) er
 		if err == nil {
 			err = s.problem(r)
 		}
-		return err == nil && parsePlace(r["Relay_Source_Log_File"]+":"+r["Exec_Source_Log_Pos"]).compare(parseConnect(from.Connect).log) >= 0, err
+		return err == nil && r.applied().compare(parseConnect(from.Connect).log) >= 0, err
 	})
 }
 
@@ -370,6 +374,7 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 	if err := s.reach(ctx, c, from); err != nil {
 		return err
 	}
+	s.received.forget()
 	if err := c.exec(ctx, "STOP REPLICA"); err != nil {
 		return err
 	}

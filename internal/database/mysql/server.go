@@ -223,10 +223,9 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) erro
 	}
 	st.Unready = cmp.Or(st.Unready, s.unkept(has))
 	r, err := c.replication(ctx)
-	if err != nil || r == nil {
+	if st.Dropped = s.received.compare(st.Run, r); err != nil || r == nil {
 		return err
 	}
-	s.received.compare(st.Run, r)
 	_, promotion, confirms := parseAccount(r["Source_User"])
 	st.Source, _ = netip.ParseAddr(r["Source_Host"])
 	st.Promotion = promotion
