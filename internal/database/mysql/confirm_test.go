@@ -556,6 +556,8 @@ func TestAlone(t *testing.T) {
 		t.Error("if somebody makes this replica writable, it replaces the promotions of its primary")
 	}
 
+	s.leftover(t)
+
 	t.Log("the cluster gets another key while this host is a replica")
 	s.Keys = func() []string { return []string{"last", "next"} }
 	s.tendAfterPause(t)

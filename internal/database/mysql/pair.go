@@ -3,22 +3,21 @@ package mysql
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
-	"time"
 
 	"murakumo/internal/database/folder"
 )
 
 // This file recognises data whose binary log belongs to another copy. Both can have a disk of their own. If that of the data is missing when the host
 // starts, the empty mount point gets a copy, and the log is replaced. When the earlier data are back, the server would take them for as new as that log,
-// and never ask for what they lack. So the data and a log outside of their folder have the identifier of their copy. The folder of the daemon has it, too:
-// with the copy, this host has confirmed commits that the earlier data lack.
+// and never ask for what they lack. So the data and a log outside of their folder have the identifier of their copy. The mark cannot
+// show this, because the position comes from the log.
 
 // copyNote has the identifier of the copy that the data are.
 func (s *Server) copyNote() string { return filepath.Join(s.Data, "murakumo.copy") }
@@ -72,14 +71,15 @@ type wrongCopy string
 
 func (w wrongCopy) Error() string { return string(w) }
 
-// checkCopy returns a wrongCopy if the data are not the last copy on this host, or if their binary log belongs to another one.
+// checkCopy returns a wrongCopy if the binary log of the data belongs to another copy. Earlier releases used the time as the identifier, and
+// noted that of the last copy in the folder of the daemon: older data do not count.
 func (s *Server) checkCopy() error {
 	if !folder.Exists(s.systemFile()) { // an operator chooses restored data, with any log
 		return nil
 	}
 	data, err := s.readCopy(s.copyNote())
 	var others []string // notes of other copies
-	if data != "" && numberOfCopy(data) < numberOfCopy(s.files.Copied()) {
+	if made := number(data); made != 0 && made < number(s.files.Copied()) {
 		others = append(others, s.files.CopyFile())
 	}
 	if note := s.copyNoteOfLog(); note != "" {
@@ -112,52 +112,31 @@ func (s *Server) missingLog() string {
 		log, mount, s.Rebuild(), s.copyNote())
 }
 
-// newCopy returns the identifier of another copy: when it was made, so that it is higher than that of each earlier one.
-func (s *Server) newCopy() string {
-	return fmt.Sprint(max(uint64(time.Now().UnixNano()), numberOfCopy(s.files.Copied())+1))
-}
-
-func numberOfCopy(id string) uint64 {
-	n, _ := strconv.ParseUint(id, 10, 64) // 0 without an identifier
-	return n
-}
-
 // beginCopy notes that a running server has a new copy, before its binary log is replaced. Earlier data no longer fit then, also if the host loses its power now.
 func (s *Server) beginCopy(ctx context.Context, c *session) error {
-	if err := s.noteLogs(ctx, c); err != nil {
+	if err := s.noteLogs(ctx, c); err != nil || s.copyNoteOfLog() == "" {
 		return err
 	}
-	id := s.newCopy()
-	if note := s.copyNoteOfLog(); note != "" {
-		if err := s.writeCopy(note, id); err != nil {
-			return err
-		}
+	if err := s.writeCopy(s.copyNoteOfLog(), rand.Text()); err != nil {
+		return err
 	}
-	return s.writeCopy(s.copyNote(), id)
+	return s.pair()
 }
 
-// endCopy notes that a complete copy was the last one on this host.
-func (s *Server) endCopy() error {
-	id, err := s.readCopy(s.copyNote())
-	return errors.Join(err, s.files.NoteCopy(id))
-}
-
-// pair notes that the data and their binary log belong together.
+// pair notes that the data and a binary log outside of their folder belong together.
 func (s *Server) pair() error {
-	data, err := s.readCopy(s.copyNote())
-	note, log := s.copyNoteOfLog(), ""
-	if err == nil && note != "" {
-		log, err = s.readCopy(note)
+	note := s.copyNoteOfLog()
+	if note == "" {
+		return nil
 	}
-	id := cmp.Or(log, data, s.files.Copied(), s.newCopy())
-	if err == nil && data != id { // first: a log without a note fits all data
+	data, err := s.readCopy(s.copyNote())
+	log, err2 := s.readCopy(note)
+	id := cmp.Or(log, data, rand.Text())
+	if err = errors.Join(err, err2); err == nil && data != id { // first: a log without a note fits all data
 		err = s.writeCopy(s.copyNote(), id)
 	}
-	if err == nil && note != "" && log != id {
+	if err == nil && log != id {
 		err = s.writeCopy(note, id)
-	}
-	if err == nil && numberOfCopy(id) > numberOfCopy(s.files.Copied()) { // the next copy gets a higher one then, whatever the clock says
-		_ = s.files.NoteCopy(id) // a full disk of the daemon must not stop a takeover. The next call repeats it
 	}
 	return err
 }

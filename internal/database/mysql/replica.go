@@ -315,13 +315,15 @@ func (s *Server) isStill(ctx context.Context, c *session, own database.Report) e
 	return nil
 }
 
+var errOlder = errors.New("it lacks transactions that it has written itself, and would skip them: its disk was probably set back")
+
 // begin connects a halted server to a source, by GTID and without confirming anything.
 func (s *Server) begin(ctx context.Context, c *session, from database.Source, account string) error {
 	s.hold.wanted.Store(false)
 	if older, err := c.isOlder(ctx, from); err != nil {
 		return err
 	} else if older {
-		return errors.Join(s.files.NoteCopy(s.newCopy()), s.checkCopy()) // they no longer count
+		return errOlder
 	}
 	statements := []template{"STOP REPLICA", "SET GLOBAL rpl_semi_sync_replica_enabled = 0"}
 	if c.maria {
@@ -365,7 +367,9 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 	if lacks := s.lacks(); confirms && lacks != "" { // the primary hears of it in a moment, and makes it an account that does not confirm
 		return errors.New(lacks)
 	}
-	if err := s.begin(ctx, c, from, accountOf(s.Self, from.Timeline, confirms)); err != nil {
+	if err := s.begin(ctx, c, from, accountOf(s.Self, from.Timeline, confirms)); errors.Is(err, errOlder) {
+		return s.needsCopy(ctx, from, err)
+	} else if err != nil {
 		return err
 	}
 	if !confirms { // it gets another account in a moment, see admit: the driver has to see that it has been connected
@@ -442,22 +446,26 @@ func (s *Server) Fetch(ctx context.Context, own database.Report, from database.S
 	return s.halt(ctx, c)
 }
 
-// Repair replaces the data by a copy if the primary lacks some of their transactions: these servers cannot remove any. It does the same if
-// nobody knows which transactions they have. The present data are kept aside.
+// Repair halts the server, and asks for a copy if the primary lacks some of its transactions: these servers cannot remove any. It also
+// asks for a copy if nobody knows which transactions the data have.
 func (s *Server) Repair(ctx context.Context, from database.Source) (r database.Report, discarded string, err error) {
 	if why, wrong := errors.AsType[wrongCopy](s.checkCopy()); wrong && s.system() == from.System {
-		if err := s.canReplace(ctx, from, why); err != nil {
-			return r, "", err
-		}
-		s.Log.Warn("database: the data are copied again", "alias", s.Alias, "reason", why)
-		r, err = s.Copy(ctx, from)
+		return r, "", s.needsCopy(ctx, from, why)
+	}
+	c, err := s.standby(ctx)
+	if err != nil {
 		return r, "", err
 	}
-	r, extra, err := s.compare(ctx, from)
-	if err != nil || extra == "" {
+	defer c.close()
+	if r, err = s.halt(ctx, c); err != nil {
 		return r, "", err
 	}
-	if err := s.canReplace(ctx, from, lacks(from, extra)); err != nil { // nothing is discarded
+	extra, err := s.lacking(ctx, c, from.History)
+	if err != nil || extra == "" && r.ContinuedBy(from.History) {
+		return r, "", err
+	}
+	extra = cmp.Or(extra, fmt.Sprintf("%d of timeline %d", r.Place, r.Timeline))
+	if err = s.needsCopy(ctx, from, lacks(from, extra)); !errors.Is(err, database.ErrHopeless) { // nothing is discarded
 		return r, "", err
 	}
 	count := uint64(1)
@@ -467,12 +475,11 @@ func (s *Server) Repair(ctx context.Context, from database.Source) (r database.R
 		}
 	}
 	s.discarded.Add(count)
-	r, err = s.Copy(ctx, from)
 	return r, fmt.Sprintf("transactions of this host (%s; kept aside with the earlier data of %s)", extra, s.Data), err
 }
 
-// canReplace returns an error if the present data have to stay, although something is wrong with them.
-func (s *Server) canReplace(ctx context.Context, from database.Source, wrong error) error {
+// needsCopy returns what is wrong with the data as a [database.ErrHopeless], or as a plain error if no copy can replace them now.
+func (s *Server) needsCopy(ctx context.Context, from database.Source, wrong error) error {
 	err := s.CanCopy()
 	if err == nil {
 		err = s.awaitDonor(ctx, from)
@@ -480,22 +487,5 @@ func (s *Server) canReplace(ctx context.Context, from database.Source, wrong err
 	if err != nil {
 		return fmt.Errorf("%w; copy the data of %v: %w", wrong, from.Host, err)
 	}
-	return nil
-}
-
-// compare halts the server and returns the transactions that a primary lacks, "" if there are none.
-func (s *Server) compare(ctx context.Context, from database.Source) (r database.Report, extra string, err error) {
-	if r, err = s.Halt(ctx); err != nil {
-		return r, "", err
-	}
-	c, err := s.connect(ctx)
-	if err != nil {
-		return r, "", err
-	}
-	defer c.close()
-	extra, err = s.lacking(ctx, c, from.History)
-	if err == nil && extra == "" && !r.ContinuedBy(from.History) {
-		extra = fmt.Sprintf("%d of timeline %d", r.Place, r.Timeline)
-	}
-	return r, extra, err
+	return fmt.Errorf("%w: %w", database.ErrHopeless, wrong)
 }

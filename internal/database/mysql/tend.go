@@ -19,6 +19,9 @@ func (s *Server) Tend(ctx context.Context) {
 	if s.view == nil || !s.seen.Up || !folder.Exists(s.systemFile()) { // without that file, nobody has chosen the data
 		return
 	}
+	if s.files.Copied() != "" && s.checkCopy() == nil { // the mark takes over from the note of an earlier release
+		_ = s.files.NoteCopy("")
+	}
 	if err := choose(s.seen.Writable, s.tendPrimary, s.tendReplica)(ctx, s.view, s.seen); err != nil {
 		level := slog.LevelDebug
 		if isError(err, accountFailed) && err.Error() != s.complaint { // it does not end by itself
