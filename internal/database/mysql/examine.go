@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -100,7 +101,7 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 	if err != nil {
 		return x, err
 	}
-	x.Mistake = cmp.Or(x.Mistake, s.home.closed(), s.unkept(has))
+	x.Mistake = cmp.Or(x.Mistake, s.home.closed(), s.unkept(has), s.ownWrites(ctx, c))
 	x.Overridden = s.overridden(!writable || row[3] == "ON")
 	if x.Crowded, err = s.crowding(ctx, c); err != nil {
 		return x, err
@@ -120,6 +121,33 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		return x, nil
 	}
 	return x, err
+}
+
+// ownWrites returns the transactions of a replica that its primary lacks, and what to do. It returns "" if there are none, or if the
+// primary does not answer: Reach reports that.
+func (s *Server) ownWrites(ctx context.Context, c *session) string {
+	r, err := c.replication(ctx)
+	primary, err2 := netip.ParseAddr(r["Source_Host"])
+	if _, promotion, _ := parseAccount(r["Source_User"]); err != nil || err2 != nil || promotion == 0 {
+		return ""
+	}
+	extra, err := c.lacking(ctx, func() (string, error) {
+		short, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		there, err := s.dialThere(short, primary, r["Source_Port"], s.password())
+		if err != nil {
+			return "", err
+		}
+		defer there.close()
+		if !c.maria {
+			return there.setOfMySQL(short, true)
+		}
+		return there.value(short, "SELECT @@global.gtid_binlog_state")
+	})
+	if err != nil || extra == "" {
+		return ""
+	}
+	return s.errant(primary, extra).Error()
 }
 
 // crowding returns how many connections are in use, and by whom most of them, if new clients are refused. This connection is the one that is left for

@@ -234,34 +234,26 @@ func (c *session) logStatus(ctx context.Context) (names, row []string, err error
 	return names, rows[0], nil
 }
 
-// lacking returns the transactions of this host that a primary lacks, "" if there are none. MariaDB names the last one.
-func (s *Server) lacking(ctx context.Context, c *session, primary database.History) (string, error) {
+// lacking returns the transactions of this host that a primary lacks, "" if there are none. MariaDB names the last one of each domain.
+// primary returns the set of the primary. It is asked last, because a replica can receive more meanwhile.
+func (c *session) lacking(ctx context.Context, primary func() (string, error)) (string, error) {
+	row, err := c.row(ctx, c.either("SELECT @@global.gtid_binlog_pos", "SELECT @@global.gtid_executed"))
+	if err != nil {
+		return "", err
+	}
+	set, err := primary()
+	if err != nil {
+		return "", err
+	}
 	if !c.maria {
-		row, err := c.row(ctx, "SELECT gtid_subtract(@@global.gtid_executed, ?)", primary.Set)
-		if err != nil {
+		if row, err = c.row(ctx, "SELECT gtid_subtract(?, ?)", row[0], set); err != nil {
 			return "", err
 		}
 		return strings.Join(strings.Fields(row[0]), ""), nil
 	}
-	row, err := c.row(ctx, "SELECT @@gtid_binlog_pos")
-	if err != nil {
-		return "", err
-	}
 	own, err := parseGTIDs(row[0])
-	if err != nil {
-		return "", err
-	}
-	there, err := parseGTIDs(primary.Set)
-	if err != nil {
-		return "", err
-	}
-	var extra []string
-	for _, g := range own {
-		if !covers(there, g) {
-			extra = append(extra, g.String())
-		}
-	}
-	return strings.Join(extra, ","), nil
+	there, err2 := parseGTIDs(set)
+	return listOf(slices.DeleteFunc(own, func(g gtid) bool { return covers(there, g) })), errors.Join(err, err2)
 }
 
 // isOlder reports whether a source has transactions that this server of MariaDB has written, and no longer has: its data or its log were set back. It would

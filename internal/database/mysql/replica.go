@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -357,8 +358,10 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 	if err := s.isStill(ctx, c, own); err != nil {
 		return err
 	}
-	if extra, err := s.lacking(ctx, c, from.History); err != nil || extra != "" {
-		return errors.Join(err, lacks(from, extra))
+	if extra, err := c.lacking(ctx, setOf(from)); err != nil {
+		return err
+	} else if extra != "" {
+		return s.errant(from.Host, extra)
 	}
 	if err := s.noteLacks(ctx, c); err != nil {
 		return err
@@ -409,11 +412,18 @@ func (c *session) followByPlace(ctx context.Context) error {
 }
 
 // lacks is the error of a host that has more than a primary.
-func lacks(from database.Source, extra string) error {
-	if extra == "" {
-		return nil
-	}
-	return fmt.Errorf("it has transactions that %v lacks: %s", from.Host, extra)
+func lacks(primary netip.Addr, extra string) error {
+	return fmt.Errorf("it has transactions that %v lacks: %s", primary, extra)
+}
+
+// errant is that error with its remedy, for a replica on which somebody has written.
+func (s *Server) errant(primary netip.Addr, extra string) error {
+	return fmt.Errorf("%w. Somebody has written on this replica, so it cannot begin to follow any more. Save what you need, and %s", lacks(primary, extra), s.Rebuild())
+}
+
+// setOf returns the argument of lacking for a source that has described itself.
+func setOf(from database.Source) func() (string, error) {
+	return func() (string, error) { return from.Set, nil }
 }
 
 // Fetch makes a halted server follow another replica until it has what that one had.
@@ -460,12 +470,12 @@ func (s *Server) Repair(ctx context.Context, from database.Source) (r database.R
 	if r, err = s.halt(ctx, c); err != nil {
 		return r, "", err
 	}
-	extra, err := s.lacking(ctx, c, from.History)
+	extra, err := c.lacking(ctx, setOf(from))
 	if err != nil || extra == "" && r.ContinuedBy(from.History) {
 		return r, "", err
 	}
 	extra = cmp.Or(extra, fmt.Sprintf("%d of timeline %d", r.Place, r.Timeline))
-	if err = s.needsCopy(ctx, from, lacks(from, extra)); !errors.Is(err, database.ErrHopeless) { // nothing is discarded
+	if err = s.needsCopy(ctx, from, lacks(from.Host, extra)); !errors.Is(err, database.ErrHopeless) { // nothing is discarded
 		return r, "", err
 	}
 	count := uint64(1)

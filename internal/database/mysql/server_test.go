@@ -304,6 +304,11 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	for range 30 {
 		c.Hosts[1].Must(own + "CREATE DATABASE IF NOT EXISTS own")
 	}
+	for i, h := range c.Hosts {
+		if x, err := h.Server.(testServer).Examine(t.Context()); err != nil || strings.Contains(x.Mistake, "it has transactions that "+c.Hosts[0].Addr.String()+" lacks") != (i == 1) {
+			t.Errorf("only host 1 has transactions of its own, and host %d says %q: %v", i, x.Mistake, err)
+		}
+	}
 	c.Hosts[1].Server.(testServer).backup(t)
 	rows = append(rows, c.Hosts[0].Confirmed(20, 5)...)
 	kill(t, c.Hosts[0].Server.(testServer))

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"syscall"
 	"time"
@@ -240,18 +241,19 @@ func (s *Server) Reach(ctx context.Context, there database.Source) (err error) {
 	return err
 }
 
-// logInThere logs in on another host with the account that all others have there, and returns the version of that server.
+// dialThere logs in on another host with the account that all others have there.
+func (s *Server) dialThere(ctx context.Context, host netip.Addr, port string, password secret) (*session, error) {
+	return s.dial(ctx, "tcp", net.JoinHostPort(host.String(), port), general, password, (&net.Dialer{}).DialContext)
+}
+
+// logInThere tries that, and returns the version of the server.
 func (s *Server) logInThere(ctx context.Context, there database.Source, password secret) (version string, err error) {
-	c, err := s.dial(ctx, "tcp", net.JoinHostPort(there.Host.String(), parseConnect(there.Connect).port), general, password, (&net.Dialer{}).DialContext)
+	c, err := s.dialThere(ctx, there.Host, parseConnect(there.Connect).port, password)
 	if err != nil {
 		return "", err
 	}
 	defer c.close()
-	row, err := c.row(ctx, "SELECT version()")
-	if err != nil {
-		return "", err
-	}
-	return row[0], nil
+	return c.value(ctx, "SELECT version()")
 }
 
 // Numbers of errors.

@@ -153,3 +153,12 @@ func (c *session) row(ctx context.Context, query template, values ...any) ([]str
 	}
 	return all[0], nil
 }
+
+// value returns the last column of that row: the only one, or the value that SHOW STATUS has after the name.
+func (c *session) value(ctx context.Context, query template, values ...any) (string, error) {
+	row, err := c.row(ctx, query, values...)
+	if err != nil {
+		return "", err
+	}
+	return row[len(row)-1], nil
+}
