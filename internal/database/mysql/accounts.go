@@ -289,11 +289,8 @@ func (s *Server) renew() {
 		if row, err := c.row(ctx, "SELECT get_lock('murakumo', 0), @@global.read_only"); err != nil || row[0] != "1" || row[1] == "0" || row[1] == "OFF" {
 			return // another call goes first, see control
 		}
-		if !c.maria {
-			defer c.exec(s.ctx, "SET GLOBAL super_read_only = 1")
-			err = c.exec(ctx, "SET GLOBAL super_read_only = 0")
-		}
-		if err == nil {
+		defer c.superReadOnly(s.ctx, true)
+		if err = c.superReadOnly(ctx, false); err == nil {
 			err = s.settle(ctx, c)
 		}
 		if err != nil {

@@ -111,15 +111,9 @@ func (s *Server) checkLog(ctx context.Context, c *session) error {
 
 // hasLogged returns an error if a replica of MariaDB has applied transactions that are not in its binary log: it was closed then.
 func (c *session) hasLogged(ctx context.Context) error {
-	row, err := c.row(ctx, "SELECT @@global.gtid_slave_pos, @@global.gtid_binlog_state")
-	if err != nil {
-		return err
-	}
-	applied, err := parseGTIDs(row[0])
-	if err != nil {
-		return err
-	}
-	logged, err := parseGTIDs(row[1])
+	applied, err := c.gtids(ctx, "SELECT @@global.gtid_slave_pos")
+	logged, err2 := c.logged(ctx)
+	err = errors.Join(err, err2)
 	for _, g := range applied {
 		if err == nil && !covers(logged, g) {
 			err = fmt.Errorf("it has applied %v, which its binary log lacks: to copy the data again, %s", g, c.rebuild)

@@ -63,11 +63,7 @@ func readEvents(file string, do func(kind byte, event []byte) bool) (cut bool, e
 // checkReceived returns an error if a replica of MariaDB, which cannot read on in what it has received, has not applied whole transactions
 // there: the disk has damaged them. After a power failure, only the end is missing.
 func (c *session) checkReceived(ctx context.Context, r replication) error {
-	row, err := c.row(ctx, "SELECT @@global.gtid_binlog_state")
-	if err != nil {
-		return err
-	}
-	state, err := parseGTIDs(row[0])
+	state, err := c.logged(ctx)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -90,10 +89,7 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		return x, err
 	}
 	version, _, _ := strings.Cut(row[0], "-")
-	x = database.Examination{Version: version, Replica: !writable, Repairable: true, Durable: true, Limits: map[string]int{}}
-	if x.Limits["max_allowed_packet"], err = strconv.Atoi(row[1]); err != nil {
-		return x, err
-	}
+	x = database.Examination{Version: version, Replica: !writable, Repairable: true, Durable: true, Limits: map[string]int{"max_allowed_packet": int(number(row[1]))}}
 	if x.Mistake, err = s.refusal(ctx, c); err != nil {
 		return x, err
 	}
@@ -153,16 +149,9 @@ func (s *Server) ownWrites(ctx context.Context, c *session) string {
 // crowding returns how many connections are in use, and by whom most of them, if new clients are refused. This connection is the one that is left for
 // administrators then.
 func (s *Server) crowding(ctx context.Context, c *session) (string, error) {
-	used, err := c.row(ctx, "SHOW GLOBAL STATUS LIKE 'Threads_connected'")
-	if err != nil {
-		return "", err
-	}
-	limit, err := c.row(ctx, "SELECT @@global.max_connections")
-	if err != nil {
-		return "", err
-	}
-	n, err := strconv.Atoi(used[1])
-	most, err2 := strconv.Atoi(limit[0])
+	used, err := c.value(ctx, "SHOW GLOBAL STATUS LIKE 'Threads_connected'")
+	limit, err2 := c.value(ctx, "SELECT @@global.max_connections")
+	n, most := number(used), number(limit)
 	if err := errors.Join(err, err2); err != nil || n <= most {
 		return "", err
 	}

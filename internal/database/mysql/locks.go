@@ -3,7 +3,6 @@ package mysql
 import (
 	"context"
 	"net"
-	"strconv"
 	"sync"
 	"time"
 
@@ -83,10 +82,9 @@ func (c *session) locked(ctx context.Context, seconds int) (*database.Lock, erro
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
-	lock := &database.Lock{Connection: rows[0][0], User: rows[0][1], Client: rows[0][2]}
+	lock := &database.Lock{Connection: rows[0][0], User: rows[0][1], Client: rows[0][2], Seconds: int(number(rows[0][3]))}
 	if host, _, err := net.SplitHostPort(lock.Client); err == nil {
 		lock.Client = host
 	}
-	lock.Seconds, err = strconv.Atoi(rows[0][3])
-	return lock, err
+	return lock, nil
 }

@@ -100,6 +100,17 @@ func parseGTIDs(text string) (all []gtid, err error) {
 	return all, nil
 }
 
+// logged returns the last transaction of each server and domain in the binary log of MariaDB.
+func (c *session) logged(ctx context.Context) ([]gtid, error) {
+	return c.gtids(ctx, "SELECT @@global.gtid_binlog_state")
+}
+
+func (c *session) gtids(ctx context.Context, query template) ([]gtid, error) {
+	text, err := c.value(ctx, query)
+	all, err2 := parseGTIDs(text)
+	return all, errors.Join(err, err2)
+}
+
 // covers reports whether a state, which has the last transaction of each server, contains one.
 func covers(state []gtid, g gtid) bool {
 	return slices.ContainsFunc(state, func(p gtid) bool { return p.domain == g.domain && p.server == g.server && p.number >= g.number })
@@ -111,13 +122,7 @@ func covers(state []gtid, g gtid) bool {
 // transaction there is that of a primary. In others, it can be of any time.
 func placeOfMariaDB(position, state, own string) (n uint64, err error) {
 	last, err := parseGTIDs(position)
-	if err != nil {
-		return 0, err
-	}
-	all, err := parseGTIDs(state)
-	if err != nil {
-		return 0, err
-	}
+	all, err2 := parseGTIDs(state)
 	for _, g := range last {
 		if g.domain == 0 && strconv.FormatUint(g.server, 10) == own {
 			g.number = 0
@@ -129,7 +134,7 @@ func placeOfMariaDB(position, state, own string) (n uint64, err error) {
 		}
 		n += g.number
 	}
-	return n, nil
+	return n, errors.Join(err, err2)
 }
 
 // placeOfMySQL counts the transactions of a set such as "uuid:1-7:9,uuid:1-3", also with tags between the numbers.
@@ -158,13 +163,7 @@ func placeOfMySQL(set string) (n uint64, err error) {
 // transaction of each domain comes last.
 func stateAfterCopy(primary, position string) (string, error) {
 	state, err := parseGTIDs(primary)
-	if err != nil {
-		return "", err
-	}
-	last, err := parseGTIDs(position)
-	if err != nil {
-		return "", err
-	}
+	last, err2 := parseGTIDs(position)
 	type origin struct{ domain, server uint64 }
 	newest := map[origin]gtid{}
 	for _, g := range slices.Concat(state, last) {
@@ -177,7 +176,7 @@ func stateAfterCopy(primary, position string) (string, error) {
 	for _, g := range append(slices.SortedFunc(maps.Values(newest), func(a, b gtid) int { return strings.Compare(a.String(), b.String()) }), last...) {
 		words = append(words, g.String())
 	}
-	return strings.Join(words, ","), nil
+	return strings.Join(words, ","), errors.Join(err, err2)
 }
 
 // place is one in the log of a server.
@@ -190,8 +189,7 @@ func (p place) String() string { return fmt.Sprintf("%s:%d", p.file, p.at) }
 
 func parsePlace(text string) place {
 	file, at, _ := strings.Cut(text, ":")
-	n, _ := strconv.ParseUint(at, 10, 64)
-	return place{file, n}
+	return place{file, number(at)}
 }
 
 // compare orders places. The number in the name of a file can get one more digit.
@@ -262,14 +260,8 @@ func (c *session) isOlder(ctx context.Context, source database.Source) (bool, er
 	if !c.maria {
 		return false, nil
 	}
-	row, err := c.row(ctx, "SELECT @@global.server_id, @@global.gtid_binlog_state")
-	if err != nil {
-		return false, err
-	}
-	state, err := parseGTIDs(row[1])
-	if err != nil {
-		return false, err
-	}
-	there, err := parseGTIDs(source.Set)
-	return slices.ContainsFunc(there, func(g gtid) bool { return strconv.FormatUint(g.server, 10) == row[0] && !covers(state, g) }), err
+	self, err := c.value(ctx, "SELECT @@global.server_id")
+	state, err2 := c.logged(ctx)
+	there, err3 := parseGTIDs(source.Set)
+	return slices.ContainsFunc(there, func(g gtid) bool { return g.server == number(self) && !covers(state, g) }), errors.Join(err, err2, err3)
 }

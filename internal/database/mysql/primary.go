@@ -27,10 +27,8 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group)
 		return err
 	}
 	s.received.forget()
-	if !c.maria {
-		if err := c.exec(ctx, "SET GLOBAL super_read_only = 0"); err != nil {
-			return err
-		}
+	if err := c.superReadOnly(ctx, false); err != nil {
+		return err
 	}
 	h, err := s.history(ctx, c, false)
 	if err != nil {
@@ -87,21 +85,28 @@ func (c *session) waitFor(ctx context.Context, need int) error {
 			return err
 		}
 	}
-	_, status, err := c.query(ctx, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_status'")
-	if err != nil {
+	if status, err := c.semiSync(ctx, "status"); err != nil {
 		return err
-	}
-	if len(status) > 0 && status[0][1] == "OFF" { // it may have given up after a time-out, and does not wait again without this
+	} else if status == "OFF" { // it may have given up after a time-out, and does not wait again without this
 		return c.exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled = 0", "SET GLOBAL rpl_semi_sync_source_enabled = 1")
 	}
 	return c.exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled = 1")
 }
 
+// semiSync returns a status of the side of the primary, "" without the plugin.
+func (c *session) semiSync(ctx context.Context, name template) (string, error) {
+	_, rows, err := c.query(ctx, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_"+name+"'")
+	if len(rows) == 0 {
+		return "", err
+	}
+	return rows[0][1], err
+}
+
 // need returns for how many replicas commits wait. With another setting, or after a time-out, the server can confirm a commit that no replica has.
 func (c *session) need(ctx context.Context, has readings) (int, error) {
-	_, status, err := c.query(ctx, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_status'")
+	status, err := c.semiSync(ctx, "status")
 	enabled := has.values[c.either("rpl_semi_sync_master_enabled", "rpl_semi_sync_source_enabled")] == "ON"
-	if err != nil || !enabled || len(status) == 0 || status[0][1] != "ON" || len(has.wrong(onPrimary)) > 0 {
+	if err != nil || !enabled || status != "ON" || len(has.wrong(onPrimary)) > 0 {
 		return 0, err
 	}
 	if c.maria { // it cannot wait for more
@@ -134,8 +139,8 @@ func (s *Server) waits(ctx context.Context, c *session, has readings, confirming
 
 // waiting reports whether commits wait for a replica.
 func (c *session) waiting(ctx context.Context) (bool, error) {
-	_, rows, err := c.query(ctx, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_wait_sessions'")
-	return len(rows) > 0 && rows[0][1] != "0", err // without the plugin, nothing waits
+	n, err := c.semiSync(ctx, "wait_sessions")
+	return number(n) > 0, err
 }
 
 // confirmTime is how long a new group may take to connect, before commits wait for it.
@@ -213,11 +218,8 @@ func (s *Server) awaitGroup(ctx context.Context, c *session, g database.Group) e
 
 // confirming returns how many replicas confirm commits.
 func (c *session) confirming(ctx context.Context) (int, error) {
-	_, rows, err := c.query(ctx, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_clients'")
-	if err != nil || len(rows) == 0 { // without the plugin, there are none
-		return 0, err
-	}
-	return strconv.Atoi(rows[0][1])
+	n, err := c.semiSync(ctx, "clients")
+	return int(number(n)), err
 }
 
 // Stop ends the primary in the planned way. The server goes on, and is read-only: so it can follow the next primary at once. If no
@@ -245,8 +247,8 @@ func (s *Server) Stop(ctx context.Context) error {
 	if err == nil {
 		err = s.Prove(ctx) // what was committed before is confirmed, too
 	}
-	if err == nil && !c.maria {
-		err = c.exec(ctx, "SET GLOBAL super_read_only = 1")
+	if err == nil {
+		err = c.superReadOnly(ctx, true)
 	}
 	stop()
 	if err == nil {

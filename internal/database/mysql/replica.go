@@ -59,17 +59,17 @@ func (s *Server) Halt(ctx context.Context) (database.Report, error) {
 func (s *Server) standby(ctx context.Context) (*session, error) {
 	if run := s.run(); run != "" {
 		if c, err := s.control(ctx); err == nil {
-			if writable, err := c.writable(ctx); err == nil && !writable {
-				if waiting, err := c.waiting(ctx); err == nil && !waiting {
-					if err = s.checkLog(ctx, c); err == nil && run != s.hopeless {
-						return c, nil
-					} else if err == nil {
-						err = errors.New("the disk of the log is back")
-					} else if run == s.hopeless { // another start would not help
-						c.close()
-						return nil, err
-					}
-					s.Log.Warn("database: the server is started again, with the binary log of its data", "error", err)
+			writable, err := c.writable(ctx)
+			waiting, err2 := c.waiting(ctx)
+			if errors.Join(err, err2) == nil && !writable && !waiting {
+				switch err := s.checkLog(ctx, c); {
+				case err == nil && run != s.logless:
+					return c, nil
+				case err != nil && run == s.logless: // another start would not help
+					c.close()
+					return nil, err
+				default:
+					s.Log.Warn("database: the server is started again, with the binary log of its data", "error", cmp.Or(err, errors.New("the disk of the log is back")))
 				}
 			}
 			c.close()
@@ -106,7 +106,7 @@ func (s *Server) standby(ctx context.Context) (*session, error) {
 	}
 	if err := s.checkLog(ctx, c); err != nil {
 		c.close()
-		s.hopeless = s.run()
+		s.logless = s.run()
 		return nil, err
 	}
 	return c, nil
@@ -116,6 +116,14 @@ func (s *Server) standby(ctx context.Context) (*session, error) {
 func (c *session) writable(ctx context.Context) (bool, error) {
 	row, err := c.row(ctx, "SELECT @@global.read_only")
 	return err == nil && (row[0] == "0" || row[0] == "OFF"), err
+}
+
+// superReadOnly chooses whether read_only also applies to administrators, such as this daemon. In MariaDB, it never does.
+func (c *session) superReadOnly(ctx context.Context, on bool) error {
+	if c.maria {
+		return nil
+	}
+	return c.run(ctx, template("SET GLOBAL super_read_only = ?").with(on))
 }
 
 // halt ends what a read-only server receives, and waits until it has applied everything.
@@ -129,15 +137,13 @@ func (s *Server) halt(ctx context.Context, c *session) (database.Report, error) 
 	if err := errors.Join(s.noteLogs(ctx, c), s.keepSystem(s.system())); err != nil {
 		return database.Report{}, err
 	}
-	if !c.maria {
-		if err := c.exec(ctx, "SET GLOBAL super_read_only = 0"); err != nil { // accounts are made here
-			return database.Report{}, err
-		}
+	if err := c.superReadOnly(ctx, false); err != nil { // accounts are made here
+		return database.Report{}, err
 	}
 	if err := s.prepare(ctx, c); err != nil {
 		return database.Report{}, err
 	}
-	if err := errors.Join(c.endEvents(ctx), c.resign(ctx)); err != nil {
+	if err := errors.Join(c.endEvents(ctx), c.waitFor(ctx, 0)); err != nil { // an earlier primary applies transactions without waiting for replicas
 		return database.Report{}, err
 	}
 	r, err := c.replication(ctx)
@@ -167,10 +173,8 @@ func (s *Server) halt(ctx context.Context, c *session) (database.Report, error) 
 	if err := s.settle(ctx, c); err != nil {
 		return database.Report{}, err
 	}
-	if !c.maria {
-		if err := c.exec(ctx, "SET GLOBAL super_read_only = 1"); err != nil {
-			return database.Report{}, err
-		}
+	if err := c.superReadOnly(ctx, true); err != nil {
+		return database.Report{}, err
 	}
 	var st database.Status
 	if err := s.look(ctx, c, &st); err != nil {
@@ -179,9 +183,6 @@ func (s *Server) halt(ctx context.Context, c *session) (database.Report, error) 
 	st.System = s.system()
 	return st.Report(), nil
 }
-
-// resign makes an earlier primary apply transactions without waiting for replicas of its own.
-func (c *session) resign(ctx context.Context) error { return c.waitFor(ctx, 0) }
 
 // prepare makes the settings that the option file has, for a server that was started before it was written.
 func (s *Server) prepare(ctx context.Context, c *session) error {
@@ -278,11 +279,7 @@ func (c *session) hasApplied(ctx context.Context, r replication) error {
 	if err != nil {
 		return errors.Join(cannotApply(r, c.rebuild), err)
 	}
-	row, err := c.row(ctx, "SELECT @@gtid_binlog_state")
-	if err != nil {
-		return err
-	}
-	state, err := parseGTIDs(row[0])
+	state, err := c.logged(ctx)
 	if err == nil && !covers(state, next) {
 		err = cannotApply(r, c.rebuild)
 	}

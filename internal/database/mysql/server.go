@@ -78,7 +78,7 @@ type Server struct {
 	errors    string                 // the file with its log, as it said when it ran; "": none, or unknown
 	started   service.Start          // last
 	onDisk    string                 // the run whose disk was there
-	hopeless  string                 // the run that has a wrong binary log, although the option file names the right one
+	logless   string                 // the run that has a wrong binary log, although the option file names the right one
 	donor     donor
 	hold      hold
 	proof     service.Proof

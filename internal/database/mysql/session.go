@@ -279,12 +279,7 @@ const (
 
 func isError(err error, numbers ...uint16) bool {
 	my, ok := errors.AsType[*mysql.MySQLError](err)
-	for _, n := range numbers {
-		if ok && my.Number == n {
-			return true
-		}
-	}
-	return false
+	return ok && slices.Contains(numbers, my.Number)
 }
 
 // isRefused reports whether a server works, but does not let an account log in. The numbers are those of a missing plugin, an expired
