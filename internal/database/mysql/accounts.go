@@ -145,9 +145,14 @@ func (s *Server) admit(ctx context.Context, c *session, timeline uint64, group [
 	if err := s.create(ctx, c, create); err != nil {
 		return err
 	}
-	followers, err := s.followers(ctx, c) // who is connected stays so without the account
+	return s.disconnect(ctx, c, want) // a replica stays connected without its account
+}
+
+// disconnect ends the connections of all followers, except those with some accounts.
+func (s *Server) disconnect(ctx context.Context, c *session, except []string) error {
+	followers, err := s.followers(ctx, c)
 	for _, f := range followers {
-		if !slices.Contains(want, f.account) {
+		if !slices.Contains(except, f.account) {
 			c.kill(ctx, f.connection)
 		}
 	}
@@ -284,11 +289,8 @@ func (s *Server) renew() {
 		if row, err := c.row(ctx, "SELECT get_lock('murakumo', 0), @@global.read_only"); err != nil || row[0] != "1" || row[1] == "0" || row[1] == "OFF" {
 			return // another call goes first, see control
 		}
-		if !c.maria {
-			defer c.exec(s.ctx, "SET GLOBAL super_read_only = 1")
-			err = c.exec(ctx, "SET GLOBAL super_read_only = 0")
-		}
-		if err == nil {
+		defer c.superReadOnly(s.ctx, true)
+		if err = c.superReadOnly(ctx, false); err == nil {
 			err = s.settle(ctx, c)
 		}
 		if err != nil {

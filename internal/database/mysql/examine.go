@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -66,12 +66,8 @@ func (s *Server) Ready(ctx context.Context) error {
 	if err != nil || len(filters) == 0 {
 		return err
 	}
-	var remove []string
-	for _, x := range filters {
-		remove = append(remove, x.String())
-	}
 	return fmt.Errorf("replicas would lack rows that were confirmed: take %s out of the configuration, restart %s, and run this command again",
-		strings.Join(remove, ", "), s.home.brand())
+		listOf(filters), s.home.brand())
 }
 
 // isOpen reports whether a server with this bind_address listens at all addresses. Clients use the virtual IP, which comes and goes.
@@ -93,10 +89,7 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		return x, err
 	}
 	version, _, _ := strings.Cut(row[0], "-")
-	x = database.Examination{Version: version, Replica: !writable, Repairable: true, Durable: true, Limits: map[string]int{}}
-	if x.Limits["max_allowed_packet"], err = strconv.Atoi(row[1]); err != nil {
-		return x, err
-	}
+	x = database.Examination{Version: version, Replica: !writable, Repairable: true, Durable: true, Limits: map[string]int{"max_allowed_packet": int(number(row[1]))}}
 	if x.Mistake, err = s.refusal(ctx, c); err != nil {
 		return x, err
 	}
@@ -104,7 +97,7 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 	if err != nil {
 		return x, err
 	}
-	x.Mistake = cmp.Or(x.Mistake, s.home.closed(), s.unkept(has))
+	x.Mistake = cmp.Or(x.Mistake, s.home.closed(), s.unkept(has), s.ownWrites(ctx, c))
 	x.Overridden = s.overridden(!writable || row[3] == "ON")
 	if x.Crowded, err = s.crowding(ctx, c); err != nil {
 		return x, err
@@ -126,19 +119,39 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 	return x, err
 }
 
+// ownWrites returns the transactions of a replica that its primary lacks, and what to do. It returns "" if there are none, or if the
+// primary does not answer: Reach reports that.
+func (s *Server) ownWrites(ctx context.Context, c *session) string {
+	r, err := c.replication(ctx)
+	primary, err2 := netip.ParseAddr(r["Source_Host"])
+	if _, promotion, _ := parseAccount(r["Source_User"]); err != nil || err2 != nil || promotion == 0 {
+		return ""
+	}
+	extra, err := c.lacking(ctx, func() (string, error) {
+		short, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		there, err := s.dialThere(short, primary, r["Source_Port"], s.password())
+		if err != nil {
+			return "", err
+		}
+		defer there.close()
+		if !c.maria {
+			return there.setOfMySQL(short, true)
+		}
+		return there.value(short, "SELECT @@global.gtid_binlog_state")
+	})
+	if err != nil || extra == "" {
+		return ""
+	}
+	return s.errant(primary, extra).Error()
+}
+
 // crowding returns how many connections are in use, and by whom most of them, if new clients are refused. This connection is the one that is left for
 // administrators then.
 func (s *Server) crowding(ctx context.Context, c *session) (string, error) {
-	used, err := c.row(ctx, "SHOW GLOBAL STATUS LIKE 'Threads_connected'")
-	if err != nil {
-		return "", err
-	}
-	limit, err := c.row(ctx, "SELECT @@global.max_connections")
-	if err != nil {
-		return "", err
-	}
-	n, err := strconv.Atoi(used[1])
-	most, err2 := strconv.Atoi(limit[0])
+	used, err := c.value(ctx, "SHOW GLOBAL STATUS LIKE 'Threads_connected'")
+	limit, err2 := c.value(ctx, "SELECT @@global.max_connections")
+	n, most := number(used), number(limit)
 	if err := errors.Join(err, err2); err != nil || n <= most {
 		return "", err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -38,6 +39,11 @@ func (r replication) byGTID() bool {
 	return r["Auto_Position"] == "1" || r["Using_Gtid"] != "" && r["Using_Gtid"] != "No"
 }
 
+// applied returns up to where it has applied the log of its source.
+func (r replication) applied() place {
+	return place{r["Relay_Source_Log_File"], number(r["Exec_Source_Log_Pos"])}
+}
+
 // Halt makes the server a replica that follows nobody.
 func (s *Server) Halt(ctx context.Context) (database.Report, error) {
 	c, err := s.standby(ctx)
@@ -53,17 +59,17 @@ func (s *Server) Halt(ctx context.Context) (database.Report, error) {
 func (s *Server) standby(ctx context.Context) (*session, error) {
 	if run := s.run(); run != "" {
 		if c, err := s.control(ctx); err == nil {
-			if writable, err := c.writable(ctx); err == nil && !writable {
-				if waiting, err := c.waiting(ctx); err == nil && !waiting {
-					if err = s.checkLog(ctx, c); err == nil && run != s.hopeless {
-						return c, nil
-					} else if err == nil {
-						err = errors.New("the disk of the log is back")
-					} else if run == s.hopeless { // another start would not help
-						c.close()
-						return nil, err
-					}
-					s.Log.Warn("database: the server is started again, with the binary log of its data", "error", err)
+			writable, err := c.writable(ctx)
+			waiting, err2 := c.waiting(ctx)
+			if errors.Join(err, err2) == nil && !writable && !waiting {
+				switch err := s.checkLog(ctx, c); {
+				case err == nil && run != s.logless:
+					return c, nil
+				case err != nil && run == s.logless: // another start would not help
+					c.close()
+					return nil, err
+				default:
+					s.Log.Warn("database: the server is started again, with the binary log of its data", "error", cmp.Or(err, errors.New("the disk of the log is back")))
 				}
 			}
 			c.close()
@@ -100,7 +106,7 @@ func (s *Server) standby(ctx context.Context) (*session, error) {
 	}
 	if err := s.checkLog(ctx, c); err != nil {
 		c.close()
-		s.hopeless = s.run()
+		s.logless = s.run()
 		return nil, err
 	}
 	return c, nil
@@ -110,6 +116,14 @@ func (s *Server) standby(ctx context.Context) (*session, error) {
 func (c *session) writable(ctx context.Context) (bool, error) {
 	row, err := c.row(ctx, "SELECT @@global.read_only")
 	return err == nil && (row[0] == "0" || row[0] == "OFF"), err
+}
+
+// superReadOnly chooses whether read_only also applies to administrators, such as this daemon. In MariaDB, it never does.
+func (c *session) superReadOnly(ctx context.Context, on bool) error {
+	if c.maria {
+		return nil
+	}
+	return c.run(ctx, template("SET GLOBAL super_read_only = ?").with(on))
 }
 
 // halt ends what a read-only server receives, and waits until it has applied everything.
@@ -123,15 +137,13 @@ func (s *Server) halt(ctx context.Context, c *session) (database.Report, error) 
 	if err := errors.Join(s.noteLogs(ctx, c), s.keepSystem(s.system())); err != nil {
 		return database.Report{}, err
 	}
-	if !c.maria {
-		if err := c.exec(ctx, "SET GLOBAL super_read_only = 0"); err != nil { // accounts are made here
-			return database.Report{}, err
-		}
+	if err := c.superReadOnly(ctx, false); err != nil { // accounts are made here
+		return database.Report{}, err
 	}
 	if err := s.prepare(ctx, c); err != nil {
 		return database.Report{}, err
 	}
-	if err := errors.Join(c.endEvents(ctx), c.resign(ctx)); err != nil {
+	if err := errors.Join(c.endEvents(ctx), c.waitFor(ctx, 0)); err != nil { // an earlier primary applies transactions without waiting for replicas
 		return database.Report{}, err
 	}
 	r, err := c.replication(ctx)
@@ -161,10 +173,8 @@ func (s *Server) halt(ctx context.Context, c *session) (database.Report, error) 
 	if err := s.settle(ctx, c); err != nil {
 		return database.Report{}, err
 	}
-	if !c.maria {
-		if err := c.exec(ctx, "SET GLOBAL super_read_only = 1"); err != nil {
-			return database.Report{}, err
-		}
+	if err := c.superReadOnly(ctx, true); err != nil {
+		return database.Report{}, err
 	}
 	var st database.Status
 	if err := s.look(ctx, c, &st); err != nil {
@@ -173,9 +183,6 @@ func (s *Server) halt(ctx context.Context, c *session) (database.Report, error) 
 	st.System = s.system()
 	return st.Report(), nil
 }
-
-// resign makes an earlier primary apply transactions without waiting for replicas of its own.
-func (c *session) resign(ctx context.Context) error { return c.waitFor(ctx, 0) }
 
 // prepare makes the settings that the option file has, for a server that was started before it was written.
 func (s *Server) prepare(ctx context.Context, c *session) error {
@@ -272,11 +279,7 @@ func (c *session) hasApplied(ctx context.Context, r replication) error {
 	if err != nil {
 		return errors.Join(cannotApply(r, c.rebuild), err)
 	}
-	row, err := c.row(ctx, "SELECT @@gtid_binlog_state")
-	if err != nil {
-		return err
-	}
-	state, err := parseGTIDs(row[0])
+	state, err := c.logged(ctx)
 	if err == nil && !covers(state, next) {
 		err = cannotApply(r, c.rebuild)
 	}
@@ -286,8 +289,8 @@ func (c *session) hasApplied(ctx context.Context, r replication) error {
 // cannotApply is the error of a replica that has received a transaction and cannot apply it. The message of the server stays there: it has the
 // statement or the row, and other hosts and the page show this error.
 func cannotApply(r replication, rebuild string) error {
-	return fmt.Errorf("it cannot apply what it has received, perhaps because somebody has written on this host (error %d after %s:%d, SHOW REPLICA STATUS there has more): to copy the data again, %s",
-		number(r["Last_SQL_Errno"]), r["Relay_Source_Log_File"], number(r["Exec_Source_Log_Pos"]), rebuild)
+	return fmt.Errorf("it cannot apply what it has received, perhaps because somebody has written on this host (error %d after %v, SHOW REPLICA STATUS there has more): to copy the data again, %s",
+		number(r["Last_SQL_Errno"]), r.applied(), rebuild)
 }
 
 // source returns the statement that chooses a source. Its certificate is not verified, because nobody has to make one for each host.
@@ -310,13 +313,15 @@ func (s *Server) isStill(ctx context.Context, c *session, own database.Report) e
 	return nil
 }
 
+var errOlder = errors.New("it lacks transactions that it has written itself, and would skip them: its disk was probably set back")
+
 // begin connects a halted server to a source, by GTID and without confirming anything.
 func (s *Server) begin(ctx context.Context, c *session, from database.Source, account string) error {
-	s.received.forget()
+	s.hold.wanted.Store(false)
 	if older, err := c.isOlder(ctx, from); err != nil {
 		return err
 	} else if older {
-		return errors.Join(s.files.NoteCopy(s.newCopy()), s.checkCopy()) // they no longer count
+		return errOlder
 	}
 	statements := []template{"STOP REPLICA", "SET GLOBAL rpl_semi_sync_replica_enabled = 0"}
 	if c.maria {
@@ -336,7 +341,7 @@ func (s *Server) reach(ctx context.Context, c *session, from database.Source) er
 		if err == nil {
 			err = s.problem(r)
 		}
-		return err == nil && parsePlace(r["Relay_Source_Log_File"]+":"+r["Exec_Source_Log_Pos"]).compare(parseConnect(from.Connect).log) >= 0, err
+		return err == nil && r.applied().compare(parseConnect(from.Connect).log) >= 0, err
 	})
 }
 
@@ -350,17 +355,21 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 	if err := s.isStill(ctx, c, own); err != nil {
 		return err
 	}
-	if extra, err := s.lacking(ctx, c, from.History); err != nil || extra != "" {
-		return errors.Join(err, lacks(from, extra))
+	if extra, err := c.lacking(ctx, setOf(from)); err != nil {
+		return err
+	} else if extra != "" {
+		return s.errant(from.Host, extra)
 	}
-	if _, err := s.checkRows(ctx, c); err != nil {
+	if err := s.noteLacks(ctx, c); err != nil {
 		return err
 	}
 	confirms := slices.Contains(parseConnect(from.Connect).confirming, fmt.Sprint(numberOf(s.Self)))
 	if lacks := s.lacks(); confirms && lacks != "" { // the primary hears of it in a moment, and makes it an account that does not confirm
 		return errors.New(lacks)
 	}
-	if err := s.begin(ctx, c, from, accountOf(s.Self, from.Timeline, confirms)); err != nil {
+	if err := s.begin(ctx, c, from, accountOf(s.Self, from.Timeline, confirms)); errors.Is(err, errOlder) {
+		return s.needsCopy(ctx, from, err)
+	} else if err != nil {
 		return err
 	}
 	if !confirms { // it gets another account in a moment, see admit: the driver has to see that it has been connected
@@ -369,6 +378,7 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 	if err := s.reach(ctx, c, from); err != nil {
 		return err
 	}
+	s.received.forget()
 	if err := c.exec(ctx, "STOP REPLICA"); err != nil {
 		return err
 	}
@@ -399,11 +409,18 @@ func (c *session) followByPlace(ctx context.Context) error {
 }
 
 // lacks is the error of a host that has more than a primary.
-func lacks(from database.Source, extra string) error {
-	if extra == "" {
-		return nil
-	}
-	return fmt.Errorf("it has transactions that %v lacks: %s", from.Host, extra)
+func lacks(primary netip.Addr, extra string) error {
+	return fmt.Errorf("it has transactions that %v lacks: %s", primary, extra)
+}
+
+// errant is that error with its remedy, for a replica on which somebody has written.
+func (s *Server) errant(primary netip.Addr, extra string) error {
+	return fmt.Errorf("%w. Somebody has written on this replica, so it cannot begin to follow any more. Save what you need, and %s", lacks(primary, extra), s.Rebuild())
+}
+
+// setOf returns the argument of lacking for a source that has described itself.
+func setOf(from database.Source) func() (string, error) {
+	return func() (string, error) { return from.Set, nil }
 }
 
 // Fetch makes a halted server follow another replica until it has what that one had.
@@ -436,22 +453,26 @@ func (s *Server) Fetch(ctx context.Context, own database.Report, from database.S
 	return s.halt(ctx, c)
 }
 
-// Repair replaces the data by a copy if the primary lacks some of their transactions: these servers cannot remove any. It does the same if
-// nobody knows which transactions they have. The present data are kept aside.
+// Repair halts the server, and asks for a copy if the primary lacks some of its transactions: these servers cannot remove any. It also
+// asks for a copy if nobody knows which transactions the data have.
 func (s *Server) Repair(ctx context.Context, from database.Source) (r database.Report, discarded string, err error) {
 	if why, wrong := errors.AsType[wrongCopy](s.checkCopy()); wrong && s.system() == from.System {
-		if err := s.canReplace(ctx, from, why); err != nil {
-			return r, "", err
-		}
-		s.Log.Warn("database: the data are copied again", "alias", s.Alias, "reason", why)
-		r, err = s.Copy(ctx, from)
+		return r, "", s.needsCopy(ctx, from, why)
+	}
+	c, err := s.standby(ctx)
+	if err != nil {
 		return r, "", err
 	}
-	r, extra, err := s.compare(ctx, from)
-	if err != nil || extra == "" {
+	defer c.close()
+	if r, err = s.halt(ctx, c); err != nil {
 		return r, "", err
 	}
-	if err := s.canReplace(ctx, from, lacks(from, extra)); err != nil { // nothing is discarded
+	extra, err := c.lacking(ctx, setOf(from))
+	if err != nil || extra == "" && r.ContinuedBy(from.History) {
+		return r, "", err
+	}
+	extra = cmp.Or(extra, fmt.Sprintf("%d of timeline %d", r.Place, r.Timeline))
+	if err = s.needsCopy(ctx, from, lacks(from.Host, extra)); !errors.Is(err, database.ErrHopeless) { // nothing is discarded
 		return r, "", err
 	}
 	count := uint64(1)
@@ -461,12 +482,11 @@ func (s *Server) Repair(ctx context.Context, from database.Source) (r database.R
 		}
 	}
 	s.discarded.Add(count)
-	r, err = s.Copy(ctx, from)
 	return r, fmt.Sprintf("transactions of this host (%s; kept aside with the earlier data of %s)", extra, s.Data), err
 }
 
-// canReplace returns an error if the present data have to stay, although something is wrong with them.
-func (s *Server) canReplace(ctx context.Context, from database.Source, wrong error) error {
+// needsCopy returns what is wrong with the data as a [database.ErrHopeless], or as a plain error if no copy can replace them now.
+func (s *Server) needsCopy(ctx context.Context, from database.Source, wrong error) error {
 	err := s.CanCopy()
 	if err == nil {
 		err = s.awaitDonor(ctx, from)
@@ -474,22 +494,5 @@ func (s *Server) canReplace(ctx context.Context, from database.Source, wrong err
 	if err != nil {
 		return fmt.Errorf("%w; copy the data of %v: %w", wrong, from.Host, err)
 	}
-	return nil
-}
-
-// compare halts the server and returns the transactions that a primary lacks, "" if there are none.
-func (s *Server) compare(ctx context.Context, from database.Source) (r database.Report, extra string, err error) {
-	if r, err = s.Halt(ctx); err != nil {
-		return r, "", err
-	}
-	c, err := s.connect(ctx)
-	if err != nil {
-		return r, "", err
-	}
-	defer c.close()
-	extra, err = s.lacking(ctx, c, from.History)
-	if err == nil && extra == "" && !r.ContinuedBy(from.History) {
-		extra = fmt.Sprintf("%d of timeline %d", r.Place, r.Timeline)
-	}
-	return r, extra, err
+	return fmt.Errorf("%w: %w", database.ErrHopeless, wrong)
 }
