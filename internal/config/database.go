@@ -77,7 +77,7 @@ func replicaKeys(synchronous string) []key[Database] {
 		{"max-lag", of(func(d *Database) *time.Duration { return &d.MaxLag }, duration(100*time.Millisecond, 24*time.Hour)), "10", AtStart,
 			"`read` leads to no replica that is behind by more than this."},
 		{"takes-over", of(func(d *Database) *bool { return &d.TakesOver }, boolean), "true", AtStart,
-			"With `false`, this host never becomes the primary by itself, only with `mrkmctl --promote`. Hosts can differ."},
+			"With `false`, this host never becomes the primary by itself, only with `mrkmctl --promote`. Hosts can differ. Not for Redis or a program."},
 		{"confirms", of(func(d *Database) *bool { return &d.Confirms }, boolean), "true", AtStart,
 			"With `false`, no commit waits for this host, for example because it is far away. Hosts can differ."},
 	}
@@ -91,6 +91,7 @@ func databaseBlock(kind string, keys []key[Database]) form[aliasEntry] {
 			d.Kind = kind
 			if there := readKeys(l, v, keys, &d); there != nil {
 				a.duty.Database = &d
+				l.checkTakesOver(there["takes-over"], &d)
 			}
 		},
 		print: func(a *aliasEntry) *tree.Node {
@@ -101,6 +102,21 @@ func databaseBlock(kind string, keys []key[Database]) form[aliasEntry] {
 		},
 		schema: func() schema.Schema { return object(keys) }, values: "a mapping",
 		keep: func(to, from *aliasEntry) { to.duty.Database = from.duty.Database },
+	}
+}
+
+// checkTakesOver finds a host whose data no other host could fetch: these servers copy only from a primary. For a program it is
+// only a warning, because earlier releases accepted the key.
+func (l *loader) checkTakesOver(v tree.Value, d *Database) {
+	if d.TakesOver || d.Family() != "program" {
+		return
+	}
+	const why = "no other host can fetch the writes that only this host has, so nobody would take over when it has the newest data. " +
+		"Remove the key, and give the alias `priority: backup` on this host"
+	if d.Kind == "program" {
+		l.Warning(v.KeyAt, v.Key, why)
+	} else {
+		l.Problem(v.KeyAt, v.Key, why)
 	}
 }
 

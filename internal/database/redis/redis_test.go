@@ -86,6 +86,9 @@ func TestServers(t *testing.T) {
 		if old.Position != new.Position {
 			t.Errorf("after a planned stop, the replica is at %v, and the primary was at %v", new.Position, old.Position)
 		}
+		if got := first.send(command{"PSYNC", "?", "-1"})[0]; got.err == nil {
+			t.Errorf("a halted server passes its data on, so takes-over: false need not be refused: %+v", got)
+		}
 		ok(t, second.Promote(t.Context(), 2, database.Group{Hosts: []netip.Addr{first.Self, second.Self}, Need: 1}))
 		from := database.Source{Host: second.Self, Report: second.look().Report(), Writable: true}
 		ok(t, first.Follow(t.Context(), old, from))

@@ -175,6 +175,17 @@ func (r *redis) do(command ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
+// send sends commands on one connection.
+func (r *redis) send(commands ...command) []reply {
+	r.t.Helper()
+	x, err := connect(r.t.Context(), settings{port: r.portNumber(), password: r.password}, r.Self)
+	ok(r.t, err)
+	defer x.close()
+	replies, err := x.ask(commands...)
+	ok(r.t, err)
+	return replies
+}
+
 func (r *redis) want(answer string, command ...string) {
 	r.t.Helper()
 	if got := r.do(command...); got != answer {
