@@ -50,8 +50,8 @@ type Cluster struct {
 	cut            map[netip.Addr]bool // from all others, and from the arbiter
 
 	Hosts []*Host
-	// Discarded has what servers have removed.
-	Discarded chan string
+	// Discarded has what servers have removed, and Warned why confirmed transactions may be lost.
+	Discarded, Warned chan string
 }
 
 // Host is a host with one of the servers.
@@ -68,7 +68,7 @@ var errCut = errors.New("cut off")
 
 // New returns a cluster with n hosts. Only the first one has data. Commits wait for so many replicas.
 func New(t *testing.T, n, synchronous int, server func(Place) Server) *Cluster {
-	c := &Cluster{t: t, rule: database.Rule{Synchronous: synchronous}, cut: map[netip.Addr]bool{}, Discarded: make(chan string, 8)}
+	c := &Cluster{t: t, rule: database.Rule{Synchronous: synchronous}, cut: map[netip.Addr]bool{}, Discarded: make(chan string, 8), Warned: make(chan string, 8)}
 	for i := range n {
 		c.Hosts = append(c.Hosts, &Host{Cluster: c, Addr: netip.AddrFrom4([4]byte{127, 0, 9, byte(i + 1)}), Ended: make(chan error, 8)})
 	}
@@ -116,6 +116,7 @@ func (h *Host) Start() {
 		Name: "db", Rule: rule, Server: h.Server, Notes: h, Peers: h, Situation: h.situation, System: h.note.System, Mark: mark,
 		Ended:     func(err error, _ bool) { h.Ended <- err },
 		Discarded: func(what string) { h.Discarded <- what },
+		Warned:    func(why string) { h.Warned <- why },
 		Log:       slog.New(slog.NewTextHandler(h.t.Output(), nil)).With("host", h.Addr),
 	})
 	h.mu.Lock()
