@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"strings"
 
+	"murakumo/internal/database"
 	"murakumo/internal/hook"
 )
 
@@ -28,6 +29,12 @@ type Controller interface {
 	Confirm(ctx context.Context, w Waits) error
 	// Demote ends writing. If that is planned, the replicas get everything first.
 	Demote(ctx context.Context, planned bool) error
+}
+
+// Builtin is a controller in Go. It does what programs have no call for.
+type Builtin interface {
+	// Keep keeps the data of a halted server before a repair overwrites them, and returns where people find them.
+	Keep(ctx context.Context, at database.Position) (file string, err error)
 }
 
 // Down is an error that proves that the server does not serve clients. After other errors of Status, nobody knows.

@@ -406,22 +406,32 @@ func (s *Server) ends() {
 	s.wrote = time.Time{}
 }
 
-// Repair replaces data that a primary lacks. The server does that when it follows.
+// Repair replaces data that a primary lacks. The server does that when it follows. It goes on if they cannot be kept: no host knows
+// them to be confirmed, and writes may wait for this replica.
 func (s *Server) Repair(ctx context.Context, from database.Source) (r database.Report, discarded string, err error) {
 	own, err := s.status(ctx)
 	if err != nil {
+		return r, "", err
+	}
+	discarded = fmt.Sprintf("changes of timeline %d", own.number)
+	if i := slices.IndexFunc(from.Forks, func(f database.Position) bool { return f.Timeline == own.number }); i >= 0 {
+		discarded = fmt.Sprintf("changes from place %d to %d of timeline %d", from.Forks[i].Place, own.Place, own.number)
+	}
+	if b, ok := s.controller.(Builtin); ok {
+		if file, err := b.Keep(ctx, own.history().Position); err != nil {
+			discarded += fmt.Sprintf(" (not kept: %v)", err)
+		} else {
+			discarded += " (kept in " + file + ")"
+		}
+	}
+	if err := ctx.Err(); err != nil { // a takeover has interrupted Keep
 		return r, "", err
 	}
 	if r, err = s.Copy(ctx, from); err != nil {
 		return r, "", err
 	}
 	s.discarded.Add(1)
-	for _, f := range from.Forks {
-		if f.Timeline == own.number {
-			return r, fmt.Sprintf("changes from place %d to %d of timeline %d", f.Place, own.Place, f.Timeline), nil
-		}
-	}
-	return r, fmt.Sprintf("changes of timeline %d", own.number), nil
+	return r, discarded, nil
 }
 
 // Copy replaces the data by those of a primary.

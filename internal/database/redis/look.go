@@ -19,6 +19,7 @@ type view struct {
 	saved      uint64   // the place in the data
 	bind       []string // as the running server has it
 	appendOnly bool
+	saving     bool // in the background, also its append-only file
 	saveFailed bool
 	full       bool  // its memory
 	refused    error // a command that a takeover needs
@@ -93,6 +94,7 @@ func parseLook(replies []reply) (v view, err error) {
 	v.pid, _ = strconv.Atoi(first(server, "process_id"))
 	v.bind = strings.Fields(bind.text)
 	v.appendOnly = first(persistence, "aof_enabled") == "1"
+	v.saving = first(persistence, "rdb_bgsave_in_progress") == "1" || first(persistence, "aof_rewrite_in_progress") == "1"
 	v.saveFailed = first(persistence, "rdb_last_bgsave_status") == "err" || first(persistence, "aof_last_write_status") == "err"
 
 	if first(persistence, "loading") == "1" || is(timeline.err, loading) {

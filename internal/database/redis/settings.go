@@ -66,25 +66,37 @@ func (c *controller) startAsReplica(ctx context.Context) (settings, error) {
 }
 
 // onDisk returns when ctx is done, also if the disk hangs. Only one thread waits for it then.
-func (c *controller) onDisk(ctx context.Context, do func() (settings, error)) (settings, error) {
+func (c *controller) onDisk(ctx context.Context, do func() (settings, error)) (s settings, err error) {
 	select {
 	case c.disk <- struct{}{}:
-		var s settings
-		done := make(chan error, 1)
-		go func() {
+		s, err = abandonable(ctx, func() (settings, error) {
 			defer func() { <-c.disk }()
-			var err error
-			s, err = do()
-			done <- err
-		}()
-		select {
-		case err := <-done:
-			return s, err
-		case <-ctx.Done():
-		}
+			return do()
+		})
 	case <-ctx.Done():
+		err = context.Cause(ctx)
 	}
-	return settings{}, fmt.Errorf("use %s: %w", c.config, context.Cause(ctx))
+	if err != nil && err == context.Cause(ctx) {
+		err = fmt.Errorf("use %s: %w", c.config, err)
+	}
+	return s, err
+}
+
+// abandonable returns the result of a function that can hang, or the cause of the end of ctx.
+func abandonable[T any](ctx context.Context, do func() (T, error)) (none T, _ error) {
+	var result T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		result, err = do()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return result, err
+	case <-ctx.Done():
+		return none, context.Cause(ctx)
+	}
 }
 
 // reader reads a configuration as Redis does: the last line with a setting counts.
@@ -170,6 +182,9 @@ func (r *reader) apply(words []string, writers []user) {
 func withoutPath(err error) error {
 	if p, ok := errors.AsType[*os.PathError](err); ok {
 		return p.Err
+	}
+	if l, ok := errors.AsType[*os.LinkError](err); ok {
+		return l.Err
 	}
 	return err
 }
