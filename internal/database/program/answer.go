@@ -19,6 +19,8 @@ type Answer struct {
 	Source   netip.Addr // that a replica receives from; invalid: nobody
 	Replicas []Replica  // that receive from a primary
 	Facts
+
+	lacksTimeline bool // somebody has deleted it from the data of a primary, and it still holds
 }
 
 // Facts are optional. A program prints each on a line of its own that begins with the name.

@@ -33,6 +33,8 @@ type Controller interface {
 
 // Builtin is a controller in Go. It does what programs have no call for.
 type Builtin interface {
+	// Tend keeps up what is the daemon's own, as the last Status found it, and reports whether anything was due.
+	Tend(ctx context.Context) bool
 	// Keep keeps the data of a halted server before a repair overwrites them, and returns where people find them.
 	Keep(ctx context.Context, at database.Position) (file string, err error)
 }

@@ -37,9 +37,20 @@ func (s *Server) recall(a *Answer) {
 		if i >= 0 {
 			s.recalled = slices.Delete(s.recalled, i, i+1)
 		}
-		s.recalled = append([]string{line}, s.recalled[:min(len(s.recalled), maxRecalled-1)]...)
-		if err := os.WriteFile(s.recallFile(), []byte(strings.Join(s.recalled, "\n")+"\n"), 0o600); err != nil {
-			s.Log.Warn("database: cannot keep the timeline of the data", "alias", s.Alias, "error", err)
-		}
+		s.recalled, s.unstored = append([]string{line}, s.recalled[:min(len(s.recalled), maxRecalled-1)]...), true
+	}
+}
+
+// storeRecalled writes the file, if there is a new timeline.
+func (s *Server) storeRecalled() {
+	s.mu.Lock()
+	recalled, unstored := slices.Clone(s.recalled), s.unstored
+	s.unstored = false
+	s.mu.Unlock()
+	if !unstored {
+		return
+	}
+	if err := os.WriteFile(s.recallFile(), []byte(strings.Join(recalled, "\n")+"\n"), 0o600); err != nil {
+		s.Log.Warn("database: cannot keep the timeline of the data", "alias", s.Alias, "error", err)
 	}
 }

@@ -35,6 +35,9 @@ func Serve(ctx context.Context, controller func(Options) Controller, env func(st
 	switch call := strings.Join(args, " "); {
 	case call == "status":
 		a, err := c.Status(ctx)
+		if b, ok := c.(Builtin); ok && b.Tend(ctx) { // a program has no call for that
+			a, err = c.Status(ctx)
+		}
 		if err == nil {
 			return a.statusLines() + facts(a), nil
 		}

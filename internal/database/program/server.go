@@ -29,6 +29,7 @@ type Server struct {
 	discarded  atomic.Uint64
 	turns      *turns // of status
 	demotions  demotions
+	deleted    atomic.Bool // the last answer lacks its timeline
 
 	mu     sync.Mutex      // guards what follows
 	last   Answer          // the last good one with a timeline
@@ -38,6 +39,7 @@ type Server struct {
 	wrote  time.Time       // when the server was last seen as a primary; zero if it no longer is one
 	// recalled are the latest timelines, each after what identifies the history of its data; nil: not read yet.
 	recalled []string
+	unstored bool // their file is older
 }
 
 const (
@@ -66,22 +68,27 @@ func Over(o Options, c Controller) *Server {
 func (s *Server) status(ctx context.Context) (Answer, error) { return s.turns.ask(ctx, s.askStatus) }
 
 func (s *Server) askStatus(ctx context.Context) (Answer, error) {
-	demoted := s.demotions.watch()
 	a, err := s.controller.Status(ctx)
-	if err != nil {
-		return a, err
-	}
-	if !s.remember(&a) || demoted() {
-		return a, nil
-	}
-	err = s.storeTimeline(ctx, a.Timeline)
-	if demoted() { // perhaps before the call that stores, which has made the server a primary again
-		err = errors.Join(err, s.Kill())
+	if err == nil {
+		s.remember(&a)
 	}
 	return a, err
 }
 
-// demotions counts the calls that end a primary. They run beside a look, and never wait for it.
+// Tend is part of [database.Server].
+func (s *Server) Tend(ctx context.Context) {
+	if b, ok := s.controller.(Builtin); ok {
+		b.Tend(ctx)
+	}
+	s.storeRecalled()
+	if s.deleted.Swap(false) {
+		if err := s.storeTimeline(ctx); err != nil {
+			s.Log.Warn("database: cannot keep the timeline of the data", "alias", s.Alias, "error", err)
+		}
+	}
+}
+
+// demotions counts the calls that end a primary. They run beside Tend, and never wait for it.
 type demotions struct{ begun, ended atomic.Uint64 }
 
 // begin counts a call, which lasts until end is called.
@@ -96,26 +103,28 @@ func (d *demotions) watch() func() bool {
 	return func() bool { return d.begun.Load() != ended }
 }
 
-// remember notes an answer. If somebody has deleted all data of a running server, their timeline is gone, too, and still holds. It
-// reports whether a primary has to get it again.
-func (s *Server) remember(a *Answer) bool {
+// remember notes an answer. If somebody has deleted all data of a running server, their timeline is gone, too, and still holds.
+func (s *Server) remember(a *Answer) {
 	s.mu.Lock()
-	last := s.last
-	a.Run = cmp.Or(a.Run, last.Run) // the program may tell it with status only
+	defer s.mu.Unlock()
+	a.Run = cmp.Or(a.Run, s.last.Run) // the program may tell it with status only
 	s.recall(a)
 	if a.Bare == "" && !s.hasRestarted(a) {
 		s.last = *a
 	}
-	s.mu.Unlock()
-	if a.Bare == "" || !a.continues(last) {
-		return false
+	if a.Bare != "" && a.continues(s.last) {
+		a.Timeline, a.Bare, a.lacksTimeline = s.last.Timeline, "", a.Primary
 	}
-	a.Timeline, a.Bare = last.Timeline, ""
-	return a.Primary
+	s.deleted.Store(a.lacksTimeline)
 }
 
-// storeTimeline stores the timeline of a primary again.
-func (s *Server) storeTimeline(ctx context.Context, t Timeline) error {
+// storeTimeline stores the timeline of a primary again. That call makes any server a primary, so it looks once more.
+func (s *Server) storeTimeline(ctx context.Context) error {
+	demoted := s.demotions.watch()
+	a, err := s.status(ctx)
+	if err != nil || !a.lacksTimeline || demoted() {
+		return err
+	}
 	s.mu.Lock()
 	group := s.group
 	s.mu.Unlock()
@@ -124,7 +133,10 @@ func (s *Server) storeTimeline(ctx context.Context, t Timeline) error {
 	if len(group.Hosts) > 0 {
 		w = s.confirming(group)
 	}
-	return s.controller.Promote(ctx, t, w)
+	if err = s.controller.Promote(ctx, a.Timeline, w); demoted() { // perhaps before that call
+		err = errors.Join(err, s.Kill())
+	}
+	return err
 }
 
 // continues reports whether data without a timeline are those of the last answer, after somebody has deleted them. That is a write,
@@ -497,6 +509,3 @@ func (s *Server) Wait(ctx context.Context) { <-ctx.Done() }
 
 // Close has nothing to end.
 func (s *Server) Close() {}
-
-// Tend is part of [database.Server].
-func (s *Server) Tend(context.Context) {}

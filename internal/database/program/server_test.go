@@ -97,6 +97,7 @@ func (f *fake) look() database.Status {
 	if err != nil {
 		f.t.Fatal(err)
 	}
+	f.Tend(f.t.Context()) // as the daemon does
 	return s
 }
 
@@ -384,7 +385,7 @@ func (c *interrupted) Promote(ctx context.Context, t Timeline, w *Waits) error {
 	return c.Controller.Promote(ctx, t, w)
 }
 
-// A client has deleted the timeline, and the primary is ended while a look stores it again. The server does not stay a primary.
+// A client has deleted the timeline, and the primary is ended while the daemon stores it again. The server does not stay a primary.
 func TestDeletedDataDuringDemotion(t *testing.T) {
 	for during, then := range map[string]string{"status": "", "promote": "\npromote 1:data:\ndemote now"} {
 		for _, call := range []string{"demote now", "demote planned", "halt"} {
@@ -399,8 +400,10 @@ func TestDeletedDataDuringDemotion(t *testing.T) {
 			f.prints("status", "primary 1:data: 10")
 			f.look()
 			f.prints("status", "primary none 20")
+			_, err := f.Look(t.Context())
+			ok(t, err)
 			c.during = during
-			f.look()
+			f.Tend(t.Context())
 			f.wantCalls(call + then)
 		}
 	}

@@ -23,29 +23,25 @@ type view struct {
 	saveFailed bool
 	full       bool  // its memory
 	refused    error // a command that a takeover needs
+	unmet      []requirement
 }
 
 // get reads the beginning of a key, which is enough for the longest timeline. A client can have stored 512 MB there.
 func get(key string) command { return command{"GETRANGE", key, "0", "1023"} }
 
 // lookCommands change nothing. Between MULTI and DISCARD, the server only checks whether it would carry a command out.
-var lookCommands = []command{
+var lookCommands = append([]command{
 	get(timelineKey), get(placeKey), get(timeKey),
 	{"INFO", "server"}, {"INFO", "persistence"}, {"INFO", "replication"}, {"INFO", "keyspace"},
 	{"CONFIG", "GET", "min-replicas-to-write"}, {"CONFIG", "GET", "bind"},
 	{"MULTI"}, {"REPLICAOF", "127.0.0.1", "none"}, {"WAIT", "0", "0"}, {"DISCARD"},
-}
+}, readBack()...)
 
 var errLoading = errors.New("the Redis server has started, and reads its data (LOADING)")
 
 // look asks the server what it does, and what it has.
 func (x *session) look() (view, error) {
 	replies, err := x.ask(lookCommands...)
-	if err == nil && is(replies[0].err, noPrimary) {
-		if err = x.all(set("replica-serve-stale-data", "yes")); err == nil {
-			replies, err = x.ask(lookCommands...)
-		}
-	}
 	if err != nil {
 		return view{}, err
 	}
@@ -91,6 +87,7 @@ func parseLook(replies []reply) (v view, err error) {
 			return view{}, errors.New("the Redis server follows a host by its name, and Murakumo has not told it to: remove replicaof from its configuration, and restart it")
 		}
 	}
+	v.unmet = unmet(replies[len(replies)-len(requirements):])
 	v.pid, _ = strconv.Atoi(first(server, "process_id"))
 	v.bind = strings.Fields(bind.text)
 	v.appendOnly = first(persistence, "aof_enabled") == "1"

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"murakumo/internal/database"
@@ -33,6 +34,9 @@ type controller struct {
 	self   netip.Addr
 	vips   func() []netip.Addr // nil: there are none
 	disk   chan struct{}       // has an element while the configuration is read or written
+
+	due       atomic.Pointer[chores] // by the last look; nil: nothing
+	unwritten atomic.Pointer[error]  // of the last attempt of Tend to write the configuration
 }
 
 // New returns the server with the configuration that the options name.
@@ -81,7 +85,11 @@ func (c *controller) Halt(ctx context.Context) (a program.Answer, err error) {
 		return a, err
 	}
 	var v view
-	err = c.with(ctx, s, func(x *session) (err error) { v, err = x.look(); return err })
+	err = c.with(ctx, s, func(x *session) (err error) {
+		_ = x.all(ownSettings(requirements)...) // the look fails if it needs them
+		v, err = x.look()
+		return err
+	})
 	return program.Answer{Timeline: v.Timeline, Bare: v.Bare, Place: v.Place, Facts: program.Facts{Run: v.Run, Data: v.Data}}, err
 }
 
@@ -111,7 +119,7 @@ func (c *controller) Follow(ctx context.Context, primary netip.Addr) error {
 	}
 	return c.with(ctx, s, func(x *session) error {
 		// Valkey knows these names, too.
-		prepare := []command{set("masterauth", s.replicaPassword()), set("replica-announce-ip", c.self.String()), keepBacklog}
+		prepare := append(ownSettings(requirements), set("masterauth", s.replicaPassword()), set("replica-announce-ip", c.self.String()))
 		if s.user != "" {
 			prepare = append(prepare, set("masteruser", s.user))
 		}
@@ -141,15 +149,9 @@ func ping(ctx context.Context, s settings, host netip.Addr) error {
 
 func set(name, value string) command { return command{"CONFIG", "SET", name, value} }
 
-// keepBacklog lets a primary without replicas go on counting its place.
-var keepBacklog = set("repl-backlog-ttl", "0")
-
-// maxLag is the time in seconds after which a silent replica no longer counts. Redis lists it for a minute.
-const maxLag = 3
-
 // waitFor returns the commands that make a primary refuse writes while it has fewer replicas.
 func waitFor(replicas int) []command {
-	return []command{set("min-replicas-max-lag", strconv.Itoa(maxLag)), keepBacklog, set("min-replicas-to-write", strconv.Itoa(replicas))}
+	return append(ownSettings(requirements), set("min-replicas-to-write", strconv.Itoa(replicas)))
 }
 
 // storeWhenFull stores a timeline although the memory is full: a script that has written something may go on.

@@ -113,6 +113,9 @@ func TestServers(t *testing.T) {
 		ok(t, first.calls().Demote(t.Context(), false))
 		first.wantKilled()
 		first.start()
+		_, err = first.Look(t.Context()) // its setting is that of the file again
+		fails(t, err, "MASTERDOWN")
+		first.Tend(t.Context())
 		if s := first.look(); s.Writable || s.Source.IsValid() {
 			t.Errorf("%+v", s)
 		}
@@ -500,6 +503,12 @@ func TestReadOnlyConfiguration(t *testing.T) {
 		}
 		defer func() { ok(t, needs.Command("umount", r.config).Run()) }()
 		fails(t, r.promote(), "cannot write "+r.config)
+
+		r.want("OK", "SET", timelineKey, "1:data:")
+		r.look()
+		if s := r.look(); !strings.Contains(s.Unready, "cannot write "+r.config) {
+			t.Errorf("nobody hears of it: %+v", s)
+		}
 
 		t.Log("writing ends all the same")
 		fails(t, r.Kill(), "cannot write "+r.config)

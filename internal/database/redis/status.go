@@ -13,32 +13,30 @@ import (
 	"murakumo/internal/database/program"
 )
 
+// Status changes nothing. It notes what Tend has to do.
 func (c *controller) Status(ctx context.Context) (program.Answer, error) {
 	begin := sinceBoot()
-	s, err := c.settings(ctx)
-	if err != nil {
-		return c.explain(ctx, s, begin, err)
-	}
 	var v view
-	err = c.with(ctx, s, func(x *session) (err error) {
-		if v, err = x.look(); err != nil || !v.Primary {
+	s, err := c.settings(ctx)
+	if err == nil {
+		err = c.with(ctx, s, func(x *session) (err error) {
+			if v, err = x.look(); err == nil && v.Primary {
+				err = x.tryWrite(&v)
+			}
 			return err
-		}
-		if v.full, err = x.isFull(); err == nil && v.Bare == "" {
-			v.Fault, err = x.keep(v, time.Now())
-		}
-		return err
-	})
-	if err != nil {
-		return c.explain(ctx, s, begin, err)
+		})
 	}
-	v.Unready = c.unready(s, v)
-	if v.Bare == "" && !s.startsAsReplica { // somebody has written another configuration, perhaps with CONFIG REWRITE
-		if _, err := c.startAsReplica(ctx); err != nil {
-			v.Unready = err.Error()
-		}
+	switch {
+	case err == nil:
+		c.due.Store(choresOf(s, v, time.Now()))
+		v.Unready = c.unready(s, v)
+		return v.Answer, nil
+	case is(err, noPrimary): // it has started with a setting that keeps the look out
+		c.due.Store(&chores{commands: ownSettings(requirements)})
+	default:
+		c.due.Store(nil)
 	}
-	return v.Answer, nil
+	return c.explain(ctx, s, begin, err)
 }
 
 // explain returns what is known about a server that a look did not show. The look began at this time since the boot.
@@ -69,40 +67,28 @@ func (c *controller) explain(ctx context.Context, s settings, begin time.Duratio
 	return a, errors.New(a.Unready)
 }
 
-// isFull reports whether a primary refuses writes for lack of memory. The write is never carried out, and its offset is wrong anyway.
-func (x *session) isFull() (bool, error) {
+// tryWrite notes whether a primary refuses writes for lack of memory, or because it cannot save. The write is never carried out, and its
+// offset is wrong anyway.
+func (x *session) tryWrite(v *view) error {
 	replies, err := x.ask(command{"MULTI"}, command{"SETRANGE", placeKey, "-1", ""}, command{"DISCARD"})
-	return slices.ContainsFunc(replies, func(r reply) bool { return is(r.err, outOfMemory) }), err
-}
-
-// keepAfter is how many bytes clients write before the place is stored again. Storing it takes fewer, so an idle server stays idle.
-const keepAfter = 200
-
-// keep writes the place and the time into the data from time to time. A server finds them there after a start. It returns why the
-// server cannot write.
-func (x *session) keep(v view, now time.Time) (fault string, err error) {
-	pause := 10 * time.Second
-	if v.appendOnly {
-		pause = time.Second
+	for _, r := range replies {
+		if v.full = v.full || is(r.err, outOfMemory); is(r.err, cannotSave) {
+			v.Fault = "Redis cannot save its data, and refuses writes (MISCONF): its log has the reason"
+		}
 	}
-	due := v.Place >= v.saved+keepAfter && now.Sub(v.Newest).Abs() >= pause
-	if !due && v.saved <= v.Place && !v.saveFailed { // a higher place is a client's
-		return "", nil
-	}
-	err = x.all(command{"MSET", placeKey, fmt.Sprint(v.Place), timeKey, fmt.Sprint(now.Unix())})
-	if is(err, cannotSave) {
-		return "Redis cannot save its data, and refuses writes (MISCONF): its log has the reason", nil
-	}
-	if _, refused := errors.AsType[refusal](err); refused { // it lacks replicas or memory, which the look shows
-		return "", nil
-	}
-	return "", err
+	return err
 }
 
 // unready returns why a takeover by this host would fail, "" if nothing speaks against it.
 func (c *controller) unready(s settings, v view) string {
+	if err := c.unwritten.Load(); err != nil && *err != nil && !s.startsAsReplica {
+		return (*err).Error()
+	}
 	if v.refused != nil {
 		return fmt.Sprintf("%v. A takeover needs that command: allow it in %s, and restart Redis", v.refused, c.config)
+	}
+	if mistake := c.mistake(v.unmet); mistake != "" {
+		return mistake
 	}
 	var vips []netip.Addr
 	if c.vips != nil {

@@ -28,6 +28,7 @@ func (r *redis) outputs() string {
 	var out strings.Builder
 	note := func(all ...any) { fmt.Fprintf(&out, "%+v\n", all) }
 	note(r.Look(ctx))
+	r.Tend(ctx)
 	note(r.Examine(ctx))
 	note(r.Touch(ctx))
 	note(r.Confirm(ctx, 1, database.Group{}))
@@ -344,7 +345,7 @@ func FuzzLook(f *testing.F) {
 	id := strings.Repeat("0", 40)
 	bulk := func(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text) }
 	f.Add(bulk("1:data:") + bulk("5") + bulk("6") + bulk("\nrun_id:"+id) + "+\r\n" +
-		bulk("\nrole:master\r\nslave0:ip=::1,port=1,state=online,offset=5,lag=0\r\nmaster_replid:"+id+"\r\nmaster_repl_offset:7") + strings.Repeat("*1\r\n:1\r\n", 7))
+		bulk("\nrole:master\r\nslave0:ip=::1,port=1,state=online,offset=5,lag=0\r\nmaster_replid:"+id+"\r\nmaster_repl_offset:7") + strings.Repeat("*1\r\n:1\r\n", len(lookCommands)-6))
 	f.Fuzz(func(t *testing.T, response string) {
 		x := &session{in: bufio.NewReader(strings.NewReader(response))}
 		replies := make([]reply, len(lookCommands))

@@ -212,10 +212,12 @@ func (r *redis) fill() {
 	}
 }
 
+// look looks and tends, as the daemon does each second.
 func (r *redis) look() database.Status {
 	r.t.Helper()
 	s, err := r.Look(r.t.Context())
 	ok(r.t, err)
+	r.Tend(r.t.Context())
 	return s
 }
 
@@ -245,6 +247,7 @@ func (r *redis) follow(p *redis) {
 	own, err := r.Copy(r.t.Context(), from)
 	ok(r.t, err)
 	ok(r.t, r.Follow(r.t.Context(), own, from))
+	r.look()
 	ok(r.t, needs.Poll(func() error {
 		if s := p.look(); len(s.Replicas) == 0 {
 			return fmt.Errorf("%+v", s)

@@ -1,0 +1,86 @@
+package redis
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestManualHasTheRequirements(t *testing.T) {
+	table := "| setting | value | who sets it | otherwise |\n| --- | --- | --- | --- |\n"
+	for _, r := range requirements {
+		table += fmt.Sprintf("| `%s` | `%s` | %s | %s |\n", r.name, r.value, map[bool]string{true: "the daemon", false: "it is the default"}[r.byDaemon], r.reason)
+	}
+	if manual, err := os.ReadFile("../../../docs/redis.md"); err != nil || !strings.Contains(string(manual), table+"\n") {
+		t.Errorf("docs/redis.md lacks this table: %v\n%s", err, table)
+	}
+}
+
+// Somebody changes each setting of a running server.
+func TestRequirements(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1)[0]
+		r.choose()
+		for _, x := range requirements {
+			other := "7"
+			if x.value == "yes" {
+				other = "no"
+			}
+			r.want("OK", "CONFIG", "SET", x.name, other)
+			s := r.look()
+			if x.byDaemon {
+				r.want(x.name+"\n"+x.value, "CONFIG", "GET", x.name)
+				continue
+			}
+			remedy := "CONFIG SET " + x.name + " " + x.value
+			if found, err := r.Examine(t.Context()); err != nil || !strings.HasSuffix(found.Mistake, remedy) || s.Unready != found.Mistake {
+				t.Errorf("%s: %q, %+v, %v", x.name, s.Unready, found, err)
+			}
+			fails(t, r.Ready(t.Context()), remedy)
+			r.want("OK", strings.Fields(remedy)...)
+		}
+		if s := r.look(); s.Unready != "" {
+			t.Error(s.Unready)
+		}
+	})
+}
+
+// During a pause, the daemon only looks and examines. Everything that it keeps up is due here.
+func TestLookChangesNothing(t *testing.T) {
+	t.Parallel()
+	r := newRedis(t, 1)[0]
+	original := r.configText()
+	r.send(command{"PSYNC", "?", "-1"}) // it counts its place only when it has had a replica
+	state := func() string {
+		files, err := os.ReadDir(r.Folder)
+		ok(t, err)
+		return fmt.Sprint(r.configText(), files, r.send(append(readBack(), get(timelineKey), get(placeKey))...))
+	}
+	onlyTendChanges := func(what string) {
+		t.Helper()
+		before := state()
+		for range 2 {
+			_, _ = r.Look(t.Context()) // it may fail
+			_, _ = r.Examine(t.Context())
+		}
+		if after := state(); after != before {
+			t.Errorf("%s: a look has made\n%s\ninto\n%s", what, before, after)
+		}
+		if r.Tend(t.Context()); state() == before {
+			t.Errorf("%s: nothing was kept up", what)
+		}
+	}
+	ok(t, r.promote())
+	onlyTendChanges("the file of the timelines")
+	ok(t, os.WriteFile(r.config, []byte(original), 0o600))
+	onlyTendChanges("the line in the configuration")
+	r.want("OK", "SET", placeKey, "99999")
+	onlyTendChanges("the place")
+	r.want("1", "DEL", timelineKey)
+	onlyTendChanges("the timeline")
+	_, err := r.Halt(t.Context())
+	ok(t, err)
+	r.want("OK", "CONFIG", "SET", "replica-serve-stale-data", "no")
+	onlyTendChanges("a setting")
+}
