@@ -20,7 +20,9 @@ type Answer struct {
 	Replicas []Replica  // that receive from a primary
 	Facts
 
-	lacksTimeline bool // somebody has deleted it from the data of a primary, and it still holds
+	asked         time.Time // when its call began
+	restarted     bool      // see hasRestarted
+	lacksTimeline bool      // somebody has deleted it from the data of a primary, and it still holds
 }
 
 // Facts are optional. A program prints each on a line of its own that begins with the name.
@@ -55,7 +57,7 @@ type Replica struct {
 var factName = regexp.MustCompile(`^[a-z][a-z-]*$`)
 
 // parseFacts takes the lines with facts out of an answer. It skips those that it does not know: during an upgrade, the program is newer than the daemon.
-func parseFacts(text string) (f Facts, rest string, err error) {
+func (f *Facts) parseFacts(text string) (rest string, err error) {
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 		wrong := error(nil)
@@ -85,10 +87,10 @@ func parseFacts(text string) (f Facts, rest string, err error) {
 			}
 		}
 		if wrong != nil {
-			return f, "", fmt.Errorf("%q is wrong: %w", strings.TrimSpace(line), wrong)
+			return "", fmt.Errorf("%q is wrong: %w", strings.TrimSpace(line), wrong)
 		}
 	}
-	return f, rest, nil
+	return rest, nil
 }
 
 // words returns NEED REPLICA…, and nothing for nil.
@@ -132,35 +134,29 @@ func (a *Answer) parsePosition(words []string) (err error) {
 	return nil
 }
 
-// parseHalt reads the answer to halt.
-func parseHalt(text string) (a Answer, err error) {
-	if a.Facts, text, err = parseFacts(text); err != nil {
-		return a, err
-	}
+// parseHalt reads the answer to halt without its facts.
+func (a *Answer) parseHalt(text string) (err error) {
 	words := strings.Fields(text)
 	if err = a.parsePosition(words); err == nil && len(words) > 2 {
 		err = fmt.Errorf("there are more words than TIMELINE and PLACE")
 	}
-	return a, err
+	return err
 }
 
-// parseStatus reads the answer to status.
-func parseStatus(text string) (a Answer, err error) {
-	if a.Facts, text, err = parseFacts(text); err != nil {
-		return a, err
-	}
+// parseStatus reads the answer to status without its facts.
+func (a *Answer) parseStatus(text string) (err error) {
 	first, rest, _ := strings.Cut(strings.TrimSpace(text), "\n")
 	words := strings.Fields(first)
 	if len(words) == 0 || words[0] != "primary" && words[0] != "replica" {
-		return a, fmt.Errorf("the first word is neither primary nor replica")
+		return fmt.Errorf("the first word is neither primary nor replica")
 	}
 	a.Primary = words[0] == "primary"
 	if err = a.parsePosition(words[1:]); err != nil {
-		return a, err
+		return err
 	}
 	if !a.Primary && len(words) > 3 {
 		if a.Source, err = netip.ParseAddr(words[3]); err != nil {
-			return a, fmt.Errorf("SOURCE is %q, not an address", words[3])
+			return fmt.Errorf("SOURCE is %q, not an address", words[3])
 		}
 	}
 	for line := range strings.Lines(rest) {
@@ -170,9 +166,9 @@ func parseStatus(text string) (a Answer, err error) {
 			r.Place, err = strconv.ParseUint(strings.TrimSpace(place), 10, 64)
 		}
 		if err != nil {
-			return a, fmt.Errorf("%q is not the ADDRESS and the PLACE of a replica", strings.TrimSpace(line))
+			return fmt.Errorf("%q is not the ADDRESS and the PLACE of a replica", strings.TrimSpace(line))
 		}
 		a.Replicas = append(a.Replicas, r)
 	}
-	return a, nil
+	return nil
 }

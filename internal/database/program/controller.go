@@ -80,37 +80,30 @@ func (c command) order(ctx context.Context, args ...string) error {
 	return err
 }
 
-// wrong returns the error for an answer that means nothing.
-func (c command) wrong(call, out string, err error) error {
-	out = strings.Join(strings.Fields(out), " ")
-	return fmt.Errorf("%s %s printed %q: %w", c.Command[0], call, out[:min(len(out), 100)], err)
+// answer runs the program for a call with an answer.
+func (c command) answer(ctx context.Context, call string, parse func(*Answer, string) error) (a Answer, err error) {
+	out, err := c.call(ctx, call)
+	if err != nil {
+		return a, err
+	}
+	rest, err := a.parseFacts(out)
+	if err == nil {
+		err = parse(&a, rest)
+	}
+	if why := cmp.Or(a.Unready, a.Busy); err != nil && why != "" { // such a line can stand alone
+		return a, errors.New(why)
+	} else if err != nil {
+		return a, fmt.Errorf("%s %s printed %.100q: %w", c.Command[0], call, strings.Join(strings.Fields(out), " "), err)
+	}
+	return a, nil
 }
 
 func (c command) Status(ctx context.Context) (Answer, error) {
-	out, err := c.call(ctx, "status")
-	if err != nil {
-		return Answer{}, err
-	}
-	a, err := parseStatus(out)
-	switch {
-	case err != nil && a.Unready+a.Busy != "":
-		return a, errors.New(cmp.Or(a.Unready, a.Busy))
-	case err != nil:
-		return a, c.wrong("status", out, err)
-	}
-	return a, nil
+	return c.answer(ctx, "status", (*Answer).parseStatus)
 }
 
 func (c command) Halt(ctx context.Context) (Answer, error) {
-	out, err := c.call(ctx, "halt")
-	if err != nil {
-		return Answer{}, err
-	}
-	a, err := parseHalt(out)
-	if err != nil {
-		return a, c.wrong("halt", out, err)
-	}
-	return a, nil
+	return c.answer(ctx, "halt", (*Answer).parseHalt)
 }
 
 func (c command) Follow(ctx context.Context, primary netip.Addr) error {

@@ -76,8 +76,8 @@ func TestRestartedPrimary(t *testing.T) {
 // The daemon and other hosts look at the same time. The answer that comes last can be the older one, and is no reason for a failover.
 func TestLateAnswer(t *testing.T) {
 	f := newFake(t, 0)
-	f.on("status", `mkdir first 2>/dev/null || { echo primary 7:data: 50; touch second; exit; }
-for i in 1 2 3 4 5 6 7 8; do test -e second && break; sleep 0.05; done
+	f.on("status", `mkdir first 2>/dev/null || { echo primary 7:data: 50; exit; }
+until test -e second; do sleep 0.01; done
 echo primary 7:data: 40`)
 	answers := make(chan database.Status, 2)
 	for range 2 {
@@ -90,6 +90,7 @@ echo primary 7:data: 40`)
 		if s := <-answers; !s.Writable {
 			t.Errorf("%+v", s)
 		}
+		f.on("second", "")
 	}
 }
 

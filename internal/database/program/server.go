@@ -27,7 +27,6 @@ type Server struct {
 	controller Controller
 	looks      atomic.Uint64 // that have begun
 	discarded  atomic.Uint64
-	turns      *turns // of status
 	demotions  demotions
 	deleted    atomic.Bool // the last answer lacks its timeline
 
@@ -60,19 +59,34 @@ var errRestarted = errors.New("the server has started again since it was the pri
 func New(o Options) *Server { return Over(o, command{o}) }
 
 // Over returns the server that a controller controls.
-func Over(o Options, c Controller) *Server {
-	return &Server{Options: o, controller: c, turns: newTurns()}
-}
+func Over(o Options, c Controller) *Server { return &Server{Options: o, controller: c} }
 
 // status asks how the server looks.
-func (s *Server) status(ctx context.Context) (Answer, error) { return s.turns.ask(ctx, s.askStatus) }
+func (s *Server) status(ctx context.Context) (Answer, error) { return s.ask(ctx, s.controller.Status) }
 
-func (s *Server) askStatus(ctx context.Context) (Answer, error) {
-	a, err := s.controller.Status(ctx)
-	if err == nil {
-		s.remember(&a)
+// ask makes a call, and notes its answer. Calls overlap, and a late answer would look like older data. So each one is compared with
+// what was known when its call began.
+func (s *Server) ask(ctx context.Context, call func(context.Context) (Answer, error)) (Answer, error) {
+	s.mu.Lock()
+	before, asked := s.last, time.Now()
+	s.mu.Unlock()
+	a, err := call(ctx)
+	if err != nil {
+		return a, err
 	}
-	return a, err
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a.Run = cmp.Or(a.Run, before.Run) // the program may tell it with status only
+	a.asked = asked
+	s.recall(&a)
+	switch a.restarted = a.hasRestarted(before); {
+	case a.Bare != "" && a.continues(before): // their timeline is gone, too, and still holds
+		a.Timeline, a.Bare, a.lacksTimeline = before.Timeline, "", a.Primary
+	case a.Bare == "" && !a.restarted && !asked.Before(s.last.asked):
+		s.last = a
+	}
+	s.deleted.Store(a.lacksTimeline)
+	return a, nil
 }
 
 // Tend is part of [database.Server].
@@ -103,21 +117,6 @@ func (d *demotions) watch() func() bool {
 	return func() bool { return d.begun.Load() != ended }
 }
 
-// remember notes an answer. If somebody has deleted all data of a running server, their timeline is gone, too, and still holds.
-func (s *Server) remember(a *Answer) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	a.Run = cmp.Or(a.Run, s.last.Run) // the program may tell it with status only
-	s.recall(a)
-	if a.Bare == "" && !s.hasRestarted(a) {
-		s.last = *a
-	}
-	if a.Bare != "" && a.continues(s.last) {
-		a.Timeline, a.Bare, a.lacksTimeline = s.last.Timeline, "", a.Primary
-	}
-	s.deleted.Store(a.lacksTimeline)
-}
-
 // storeTimeline stores the timeline of a primary again. That call makes any server a primary, so it looks once more.
 func (s *Server) storeTimeline(ctx context.Context) error {
 	demoted := s.demotions.watch()
@@ -145,10 +144,9 @@ func (a *Answer) continues(last Answer) bool {
 	return last.number != 0 && isSameRun(a.Run, last.Run) && (a.Place > last.Place || a.Place == last.Place && a.Primary && last.Primary)
 }
 
-// hasRestarted reports whether a primary has started again by itself and accepts writes. Its replicas can have more. The caller
-// holds mu.
-func (s *Server) hasRestarted(a *Answer) bool {
-	return a.Primary && s.last.Primary && a.number == s.last.number && (a.Place < s.last.Place || !isSameRun(a.Run, s.last.Run))
+// hasRestarted reports whether a primary has started again by itself since the last answer, and accepts writes. Its replicas can have more.
+func (a *Answer) hasRestarted(last Answer) bool {
+	return a.Primary && last.Primary && a.number == last.number && (a.Place < last.Place || !isSameRun(a.Run, last.Run))
 }
 
 // Look returns how the server looks. That it is down is an answer, too.
@@ -207,7 +205,7 @@ func (a Answer) history() database.History {
 // describe returns an answer as package database knows it. The caller holds mu.
 func (s *Server) describe(a Answer) database.Status {
 	st := database.Status{
-		History: a.history(), System: cmp.Or(a.system, a.Bare), Up: true, Volatile: true, Writable: a.Primary && a.Bare != NoData && !s.hasRestarted(&a), Empty: a.Bare == NoData,
+		History: a.history(), System: cmp.Or(a.system, a.Bare), Up: true, Volatile: true, Writable: a.Primary && a.Bare != NoData && !a.restarted, Empty: a.Bare == NoData,
 		Source: a.Source, Promotion: a.number, Streams: a.Source.IsValid(), Run: a.Run, Waits: s.waitsOf(a), Newest: a.Newest,
 		Unready: a.Unready,
 	}
@@ -239,11 +237,10 @@ func (s *Server) waitsOf(a Answer) database.Group {
 // Halt makes the server a replica that follows nobody.
 func (s *Server) Halt(ctx context.Context) (r database.Report, err error) {
 	defer s.demotions.begin()()
-	a, err := s.controller.Halt(ctx)
+	a, err := s.ask(ctx, s.controller.Halt)
 	if err != nil {
 		return r, err
 	}
-	s.remember(&a)
 	if a.Bare == NoData { // it has started without them; the next look shows that, and a copy begins
 		return r, errors.New("the server has no data")
 	}
@@ -334,7 +331,7 @@ func (s *Server) Promote(ctx context.Context, number uint64, g database.Group) e
 		return err
 	}
 	s.mu.Lock()
-	s.last, s.group = Answer{Timeline: t, Place: before.Place, Facts: Facts{Run: before.Run}}, g
+	s.last, s.group = Answer{Timeline: t, Place: before.Place, Facts: Facts{Run: before.Run}, asked: time.Now()}, g
 	s.mu.Unlock()
 	a, err := s.status(ctx)
 	if err == nil && (!a.Primary || a.number != number || !isSameRun(a.Run, before.Run)) {
@@ -396,26 +393,22 @@ func (s *Server) Prove(ctx context.Context) error {
 }
 
 // Stop ends the primary in the planned way.
-func (s *Server) Stop(ctx context.Context) error {
-	defer s.demotions.begin()()
-	defer s.ends()
-	return s.controller.Demote(ctx, true)
-}
+func (s *Server) Stop(ctx context.Context) error { return s.demote(ctx, true) }
 
 // Kill ends the primary at once.
 func (s *Server) Kill() error {
-	defer s.demotions.begin()()
-	defer s.ends()
 	ctx, cancel := context.WithTimeout(context.Background(), killLimit)
 	defer cancel()
-	return s.controller.Demote(ctx, false)
+	return s.demote(ctx, false)
 }
 
-// ends notes that the server is no primary any more.
-func (s *Server) ends() {
+func (s *Server) demote(ctx context.Context, planned bool) error {
+	defer s.demotions.begin()()
+	err := s.controller.Demote(ctx, planned)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wrote = time.Time{}
+	return err
 }
 
 // Repair replaces data that a primary lacks. The server does that when it follows. It goes on if they cannot be kept: no host knows
@@ -449,7 +442,7 @@ func (s *Server) Repair(ctx context.Context, from database.Source) (r database.R
 // Copy replaces the data by those of a primary.
 func (s *Server) Copy(ctx context.Context, from database.Source) (database.Report, error) {
 	s.mu.Lock()
-	s.last = Answer{} // what this host had no longer counts
+	s.last = Answer{asked: time.Now()} // what this host had no longer counts
 	s.mu.Unlock()
 	err := s.follow(ctx, from, func(a Answer) bool {
 		return a.system == from.System && a.number == from.Timeline && a.Place >= from.Place
