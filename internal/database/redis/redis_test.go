@@ -86,6 +86,9 @@ func TestServers(t *testing.T) {
 		if old.Position != new.Position {
 			t.Errorf("after a planned stop, the replica is at %v, and the primary was at %v", new.Position, old.Position)
 		}
+		if got := first.send(command{"PSYNC", "?", "-1"})[0]; got.err == nil {
+			t.Errorf("a halted server passes its data on, so takes-over: false need not be refused: %+v", got)
+		}
 		ok(t, second.Promote(t.Context(), 2, database.Group{Hosts: []netip.Addr{first.Self, second.Self}, Need: 1}))
 		from := database.Source{Host: second.Self, Report: second.look().Report(), Writable: true}
 		ok(t, first.Follow(t.Context(), old, from))
@@ -110,6 +113,9 @@ func TestServers(t *testing.T) {
 		ok(t, first.calls().Demote(t.Context(), false))
 		first.wantKilled()
 		first.start()
+		_, err = first.Look(t.Context()) // its setting is that of the file again
+		fails(t, err, "MASTERDOWN")
+		first.Tend(t.Context())
 		if s := first.look(); s.Writable || s.Source.IsValid() {
 			t.Errorf("%+v", s)
 		}
@@ -497,6 +503,12 @@ func TestReadOnlyConfiguration(t *testing.T) {
 		}
 		defer func() { ok(t, needs.Command("umount", r.config).Run()) }()
 		fails(t, r.promote(), "cannot write "+r.config)
+
+		r.want("OK", "SET", timelineKey, "1:data:")
+		r.look()
+		if s := r.look(); !strings.Contains(s.Unready, "cannot write "+r.config) {
+			t.Errorf("nobody hears of it: %+v", s)
+		}
 
 		t.Log("writing ends all the same")
 		fails(t, r.Kill(), "cannot write "+r.config)

@@ -175,6 +175,17 @@ func (r *redis) do(command ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
+// send sends commands on one connection.
+func (r *redis) send(commands ...command) []reply {
+	r.t.Helper()
+	x, err := connect(r.t.Context(), settings{port: r.portNumber(), password: r.password}, r.Self)
+	ok(r.t, err)
+	defer x.close()
+	replies, err := x.ask(commands...)
+	ok(r.t, err)
+	return replies
+}
+
 func (r *redis) want(answer string, command ...string) {
 	r.t.Helper()
 	if got := r.do(command...); got != answer {
@@ -201,10 +212,12 @@ func (r *redis) fill() {
 	}
 }
 
+// look looks and tends, as the daemon does each second.
 func (r *redis) look() database.Status {
 	r.t.Helper()
 	s, err := r.Look(r.t.Context())
 	ok(r.t, err)
+	r.Tend(r.t.Context())
 	return s
 }
 
@@ -234,6 +247,7 @@ func (r *redis) follow(p *redis) {
 	own, err := r.Copy(r.t.Context(), from)
 	ok(r.t, err)
 	ok(r.t, r.Follow(r.t.Context(), own, from))
+	r.look()
 	ok(r.t, needs.Poll(func() error {
 		if s := p.look(); len(s.Replicas) == 0 {
 			return fmt.Errorf("%+v", s)
