@@ -78,8 +78,6 @@ type Status struct {
 	// Empty reports that there is no complete copy of the data, Broken that a repair of them was not completed. If the data are earlier ones, Empty comes with
 	// their System.
 	Empty, Broken bool
-	// Immovable reports that the present data do not count, and cannot be put aside, so that no copy replaces them before a person has acted.
-	Immovable bool
 	// Stranger reports that the data were never a part of a database that Murakumo looks after. They can have its identifier
 	// all the same: hosts made from one image have the same empty database.
 	Stranger bool

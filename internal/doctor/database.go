@@ -120,6 +120,10 @@ func (s Setting) remedy(alias string) string {
 		return "Set it to ROW there, also in the configuration. With STATEMENT, some statements have another result on a replica."
 	case s.Name == "synchronous_commit":
 		return "Set it to on there and reload the server. A commit waits for no replica otherwise."
+	case s.Name == "full_page_writes":
+		return "Set it to on there and reload the server. Otherwise a power failure can damage the data, and pg_rewind refuses to work."
+	case s.Name == "data_sync_retry":
+		return "Set it to off there and restart the server. Otherwise it goes on after the disk has lost a write."
 	case strings.HasPrefix(s.Name, "innodb"):
 		return "Set it to 1 there, also in the configuration. Otherwise a host that has lost its power lacks transactions and does not notice it."
 	case strings.HasPrefix(s.Name, "rpl_semi_sync"):
@@ -203,7 +207,7 @@ func examined(nodes []Node, on func(host, alias string) report) {
 			}
 			little := db.Free < db.Size/10 && db.Free < littleSpace
 			if little && len(db.Earlier) > 0 {
-				add(false, "Delete them if nobody needs them. That frees space.", "%s still keeps data from before a copy: %s", at, strings.Join(db.Earlier, ", "))
+				add(false, "Delete them if nobody needs them. That frees space.", "%s still keeps data from before a copy or a repair: %s", at, strings.Join(db.Earlier, ", "))
 			}
 			if little && len(n.Full) == 0 {
 				add(db.Free < db.Size/100, "Free some space there. The server stops when the disk is full.", "the database of %s has %.1f GB of disk space left", at, float64(db.Free)/(1<<30))

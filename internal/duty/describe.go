@@ -93,7 +93,7 @@ func describeDatabase(s database.State, rule database.Rule, lag time.Duration) *
 	case d.Role == "replica":
 		d.Lag = lag.Seconds()
 	}
-	d.Unready, d.Chosen, d.Immovable = s.Unready(rule), s.System != "", s.Server.Immovable
+	d.Unready, d.Chosen = s.Unready(rule), s.System != ""
 	d.Foreign = s.Phase == database.Out && (s.Server.System != s.System || s.Server.Stranger)
 	return d
 }

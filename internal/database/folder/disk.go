@@ -42,18 +42,24 @@ func (f *Folder) missingDisk() (dir string, err error) {
 	return "", nil
 }
 
-// ExpectDisk returns an error if the data were on a disk when they were last looked at, and that is not mounted now: earlier files can be below its mount point.
-func (f *Folder) ExpectDisk() error {
-	note := f.marker("disk")
-	noted, _ := os.ReadFile(note) // it need not exist
-	if dir, err := f.missingDisk(); err != nil {
-		if dir, _ = filepath.EvalSymlinks(dir); dir == string(noted) {
-			return err
-		}
+// ExpectNotedDisk returns an error if the data were on a disk when ExpectDisk saw them last, and that is not mounted now: earlier files can be below
+// its mount point.
+func (f *Folder) ExpectNotedDisk() error {
+	noted, _ := os.ReadFile(f.marker("disk")) // it need not exist
+	dir, err := f.missingDisk()
+	if dir, _ = filepath.EvalSymlinks(dir); dir != string(noted) {
 		return nil // another disk has taken its place, or it is a new one
 	}
-	if disk := f.disk(); disk != string(noted) {
-		_ = os.WriteFile(note, []byte(disk), 0o600) // a full disk of the daemon must not stop the server. The next start repeats it
+	return err
+}
+
+// ExpectDisk is ExpectNotedDisk, and notes the disk of the data if it is mounted.
+func (f *Folder) ExpectDisk() error {
+	if f.CheckDisk() != nil {
+		return f.ExpectNotedDisk()
+	}
+	if noted, _ := os.ReadFile(f.marker("disk")); f.disk() != string(noted) {
+		_ = os.WriteFile(f.marker("disk"), []byte(f.disk()), 0o600) // a full disk of the daemon must not stop the server. The next start repeats it
 	}
 	return nil
 }

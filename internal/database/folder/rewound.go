@@ -17,6 +17,8 @@ import (
 const (
 	// maxRepairs is how many repairs have their files kept.
 	maxRepairs = 5
+	// rewound ends the name of the folder with all of them.
+	rewound = ".rewound"
 	// ofRepair begins the name of the folder of each repair. The daemon deletes nothing with another name.
 	ofRepair = "repair-"
 )
@@ -24,7 +26,7 @@ const (
 // KeepFiles copies files of the server into a folder that only its owner can read, and returns that folder when the disk has it. The name
 // identifies their content, so a repair that is repeated keeps them once. They take at most half of the free space.
 func (f *Folder) KeepFiles(name string, files []string) (string, error) {
-	all := f.target() + ".rewound"
+	all := f.target() + rewound
 	if err := f.createBeside(all); err != nil {
 		return "", fmt.Errorf("%w: run install -d -m 700 -o %s %s", err, f.Owner.Name, all)
 	}
@@ -44,6 +46,12 @@ func (f *Folder) KeepFiles(name string, files []string) (string, error) {
 		return "", fmt.Errorf("%w: free some space there, or make %s a link to a folder of %s on another disk", err, all, f.Owner.Name)
 	}
 	return kept, nil
+}
+
+// Rewound returns the folders of KeepFiles.
+func (f *Folder) Rewound() []string {
+	all, _ := filepath.Glob(filepath.Join(f.target()+rewound, ofRepair+"*")) // the pattern is valid unless the folder has a strange name
+	return all
 }
 
 // createBeside makes sure that the owner has a folder beside the data folder. Where the owner may not create it, root does, as in keep.

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 
-	"murakumo/internal/database"
 	"murakumo/internal/database/folder"
 	"murakumo/internal/database/service"
 )
@@ -153,42 +152,37 @@ func (s *Server) managed(file string) string {
 	return target
 }
 
-// reopen puts the lines of the daemon back into the files of a server that refuses it, and reports whether it did. An earlier run of this
-// daemon has looked after that server: nobody else may be able to log in.
-func (s *Server) reopen(ctx context.Context, p postmaster) bool {
-	if !s.claimed.Load() && !folder.Exists(s.passwordFile()) && !folder.Exists(s.dropInFile(unitFolder)) {
-		return false
-	}
-	changed, err := s.claim(ctx)
-	if !changed || err != nil || syscall.Kill(p.pid, syscall.SIGHUP) != nil {
-		return false
-	}
-	return s.awaitReload(ctx) == nil
-}
-
-// admitNew lets data hosts connect to a server that did not know them when it was promoted or halted. They may have lost their power
-// together with it, or be new. The next primary may have to fetch from a halted one. A replica that streams was looked after by an earlier run of the
-// daemon: what cannot be written is found now, and not in a takeover.
-func (s *Server) admitNew(ctx context.Context, c *session, st database.Status) error {
-	if !s.claimed.Load() && (!st.Streams || st.Promotion == 0) {
+// admitNew puts the lines of the daemon back, and lets data hosts connect that the server did not know when it was promoted or halted. They may have
+// lost their power together with it, or be new. The next primary may have to fetch from a halted server. What cannot be written is found now, and not in
+// a takeover.
+func (s *Server) admitNew(ctx context.Context, seen sight) error {
+	// An earlier run of the daemon has looked after a replica that follows a promotion, and after a server with its files.
+	wasClaimed := seen.Streams && seen.Promotion != 0 || seen.refused && (folder.Exists(s.passwordFile()) || folder.Exists(s.dropInFile(unitFolder)))
+	if !s.claimed.Load() && !wasClaimed {
 		return nil
 	}
 	changed, err := s.claim(ctx)
-	if changed && err == nil {
-		_, err = c.row(ctx, "SELECT pg_reload_conf()::text")
-	}
-	return err
-}
-
-// admit makes the roles of the daemons on a primary. The password may belong to an earlier key. The message tells a later repair that no
-// client committed this.
-func (s *Server) admit(ctx context.Context, c *session) error {
-	if _, err := s.claim(ctx); err != nil {
+	p, running := s.postmaster()
+	if !changed || !running {
 		return err
 	}
-	if s.admitted.Load() {
-		return nil
+	if err := syscall.Kill(p.pid, syscall.SIGHUP); err != nil { // nobody may be able to log in
+		return err
 	}
+	return s.awaitReload(ctx)
+}
+
+// admit lets the daemons use a primary.
+func (s *Server) admit(ctx context.Context, c *session) error {
+	if _, err := s.claim(ctx); err != nil || s.admitted.Load() {
+		return err
+	}
+	return s.makeRoles(ctx, c)
+}
+
+// makeRoles makes the roles of the daemons. The password may belong to an earlier key. The message tells a later repair that no client
+// committed this.
+func (s *Server) makeRoles(ctx context.Context, c *session) error {
 	if err := c.lockSettings(ctx); err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func TestNewHost(t *testing.T) {
 	}
 	look := func(writable bool) {
 		t.Helper()
-		if st, err := s.Look(t.Context()); err != nil || st.Writable != writable {
+		if st, err := s.tended(t); err != nil || st.Writable != writable {
 			t.Fatal(st, err)
 		}
 	}
@@ -71,6 +71,7 @@ func TestNewHost(t *testing.T) {
 	if _, err := s.Halt(t.Context()); err != nil {
 		t.Errorf("a takeover by another host waits for the position of this one: %v", err)
 	}
+	look(false)
 	if st, err := s.Look(t.Context()); err != nil || !strings.Contains(st.Unready, "admit the daemon and the other data hosts: ") {
 		t.Errorf("a takeover would fail, and nobody hears of it: %+v, %v", st, err)
 	}

@@ -3,7 +3,6 @@ package postgres
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -72,7 +71,7 @@ func (s *Server) Confirm(ctx context.Context, timeline uint64, g database.Group)
 	names := s.names(timeline, g)
 	if names != "" {
 		if err := s.beginToWait(ctx, c); err != nil {
-			return errors.Join(err, s.killIfUnguarded(ctx, c))
+			return err
 		}
 	}
 	if err := s.forgetRestore(ctx, c); err != nil { // an adopted server was never halted
@@ -88,21 +87,6 @@ func (s *Server) Confirm(ctx context.Context, timeline uint64, g database.Group)
 	// Replicas have to answer once more: what they have confirmed already does not end a wait that began before.
 	_, err = c.row(ctx, "SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'murakumo', '')")
 	return err
-}
-
-// killIfUnguarded ends a primary that has lost the settings of the daemon and cannot get them back. At a reload, PostgreSQL drops all settings from
-// a file of ALTER SYSTEM that it may not read. It would then confirm transactions that a takeover loses.
-func (s *Server) killIfUnguarded(ctx context.Context, c *session) error {
-	closed := s.files.Owner.Closed(s.autoConf())
-	if closed == "" {
-		return nil
-	}
-	row, err := c.values(ctx, 1, "SELECT source FROM pg_settings WHERE name = 'synchronous_standby_names'")
-	if err != nil || row[0] != "default" {
-		return err
-	}
-	s.Log.Error("database: killing the primary, because its commits no longer wait for replicas", "alias", s.Alias, "reason", closed)
-	return s.Kill()
 }
 
 // beginToWait makes commits wait, unless they do. One process tells all others whether they have to wait at all, and it can be busy with the

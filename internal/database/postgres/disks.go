@@ -100,7 +100,7 @@ func (s *Server) makeRoom(ctx context.Context, from database.Source) (outside ma
 			return nil, nil, err
 		}
 	}
-	if err := errors.Join(s.files.MakeRoom(), s.writePlan(use)); err != nil { // a look in between has noted the present disks
+	if err := errors.Join(s.files.MakeRoom(), s.writePlan(use)); err != nil { // Tend can have noted the present disks
 		return nil, nil, err
 	}
 	if err := s.files.Remove(filepath.Join(s.Data, folder.LostAndFound)); err != nil { // the copy can have that of the primary

@@ -64,9 +64,11 @@ func TestDisks(t *testing.T) {
 	from := database.Source{Host: loopback, Report: status.Report()}
 
 	programs := second.home.programs
-	for _, program := range []string{"pg_basebackup", "pg_controldata"} { // before and after the files are in their places
-		second.replace(t, program, "REAL/"+program+` "$@"; exit 1`)
-		if _, err := second.Copy(t.Context(), from); err == nil || !strings.Contains(err.Error(), program+": exit status 1") {
+	for end, want := range map[string]string{ // before and after the files are in their places
+		"exit 1": "pg_basebackup: exit status 1", "mkdir murakumo.unfinished/standby.signal": "standby.signal",
+	} {
+		second.replace(t, "pg_basebackup", `REAL/pg_basebackup "$@"; `+end)
+		if _, err := second.Copy(t.Context(), from); err == nil || !strings.Contains(err.Error(), want) {
 			t.Fatalf("a copy that fails: %v", err)
 		}
 		second.home.programs = programs

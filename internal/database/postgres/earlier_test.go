@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,11 +17,15 @@ func TestEarlierDisk(t *testing.T) {
 	const all = "SELECT string_agg(n::text, ',' ORDER BY n) FROM test.numbers"
 	c := newCluster(t, 2, 1)
 	one, two := c.Hosts[0], c.Hosts[1]
+	s := two.Server.(testServer)
+	two.Stop()
+	s.Folder = filepath.Join(s.Folder, "missing") // the daemon cannot write into its folder, which costs no copy
+	s.files.Notes = s.Folder
+	two.Start()
 	c.Take(0)
 	c.Settled(0)
 	one.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	rows := one.Confirmed(0, 3)
-	s := two.Server.(testServer)
 	disk, other := s.Data+".disk", s.Data+".other"
 	two.Stop()
 	if err := errors.Join(s.Kill(), os.Rename(s.Data, disk), os.Mkdir(s.Data, 0o755)); err != nil {
@@ -29,6 +34,15 @@ func TestEarlierDisk(t *testing.T) {
 	two.Start()
 	c.Settled(0)
 	rows = append(rows, one.Confirmed(10, 3)...)
+	newer, err := one.Server.Look(t.Context())
+	if err := errors.Join(err, needs.Poll(func() error {
+		if mark := two.Driver.State().Mark; mark.Confirmed.Compare(newer.Position) < 0 {
+			return fmt.Errorf("it has stored %+v", mark)
+		}
+		return nil
+	})); err != nil {
+		t.Fatal(err)
+	}
 
 	t.Log("both hosts lose power. One comes back, with its own disk")
 	c.Cut(0)
@@ -41,8 +55,16 @@ func TestEarlierDisk(t *testing.T) {
 	if err := c.Try(1); err == nil {
 		t.Error("it takes over with data that lack confirmed rows")
 	}
-	if why := two.Driver.State().Server.Unready; !strings.Contains(why, s.files.CopyFile()) {
-		t.Errorf("it says %q", why)
+	if j := two.Driver.State().Judgement; !strings.Contains(j.Why, "its data have gone back") {
+		t.Errorf("it says %+v", j)
+	}
+
+	t.Log("an earlier release has stored no position, but noted its copy")
+	if err := errors.Join(os.Mkdir(s.Folder, 0o755), os.WriteFile(s.files.CopyFile(), fmt.Appendln(nil, newer.System, newer.Timeline, lsn(newer.Place)), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if st, err := s.tended(t); err != nil || !st.Empty || !strings.Contains(st.Unready, s.files.CopyFile()) || s.files.Copied() == "" {
+		t.Errorf("the earlier data count, or will: %+v, %v", st, err)
 	}
 
 	t.Log("the other host is back")
@@ -53,29 +75,7 @@ func TestEarlierDisk(t *testing.T) {
 	rows = append(rows, one.Confirmed(20, 3)...)
 	c.Take(1)
 	c.Expect(1, rows, all)
-}
-
-// TestFullRoot: the daemon cannot write into its folder. That costs no copy, and it notes the copy as soon as it can.
-func TestFullRoot(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 2, 1)
-	two := c.Hosts[1]
-	s := two.Server.(testServer)
-	two.Stop()
-	s.Folder = filepath.Join(s.Folder, "missing")
-	s.files.Notes = s.Folder
-	two.Start()
-	c.Take(0)
-	c.Settled(0)
-	if err := os.Mkdir(s.Folder, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := needs.Poll(func() error {
-		if s.files.Copied() == "" {
-			return errors.New("the copy is not noted")
-		}
-		return nil
-	}); err != nil {
-		t.Error(err)
+	if note := s.files.Copied(); note != "" {
+		t.Errorf("the note stays: %s", note)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,13 +14,11 @@ import (
 )
 
 const examineQuery = `SELECT split_part(current_setting('server_version'), ' ', 1), pg_is_in_recovery()::text,
- (current_setting('data_checksums') = 'on' OR current_setting('wal_log_hints') = 'on')::text,
- (current_setting('fsync') = 'on')::text,
+ (` + rewindable + `)::text,
  (SELECT setting FROM pg_settings WHERE name = 'recovery_min_apply_delay'),
  coalesce((SELECT last_failed_wal FROM pg_stat_archiver WHERE last_failed_time > coalesce(last_archived_time, '-infinity')), ''),
  current_setting('max_connections'), current_setting('max_worker_processes'), current_setting('max_wal_senders'),
- current_setting('max_prepared_transactions'), current_setting('max_locks_per_transaction'),
- current_setting('synchronous_commit'), (SELECT coalesce(sourcefile, '') FROM pg_settings WHERE name = 'synchronous_commit')`
+ current_setting('max_prepared_transactions'), current_setting('max_locks_per_transaction')`
 
 // accessQuery has at most as many lines as a message between hosts can have.
 const accessQuery = `SELECT coalesce(string_agg(line, E'\n'), '') FROM (SELECT DISTINCT concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), address, netmask, auth_method) AS line
@@ -44,20 +43,23 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		return x, err
 	}
 	defer c.close()
-	row, err := c.values(ctx, 8+len(limits), examineQuery)
+	row, err := c.values(ctx, 5+len(limits), examineQuery)
 	if err != nil {
 		return x, err
 	}
-	x = database.Examination{Version: row[0], Replica: row[1] == "true", Repairable: row[2] == "true", Durable: row[3] == "true", Archive: row[5], Limits: map[string]int{}}
-	delay, err := strconv.Atoi(row[4]) // milliseconds
+	x = database.Examination{Version: row[0], Replica: row[1] == "true", Repairable: row[2] == "true", Durable: true, Archive: row[4], Limits: map[string]int{}}
+	delay, err := strconv.Atoi(row[3]) // milliseconds
 	x.Delay = time.Duration(delay) * time.Millisecond
 	for i, name := range limits {
 		if err == nil {
-			x.Limits[name], err = strconv.Atoi(row[6+i])
+			x.Limits[name], err = strconv.Atoi(row[5+i])
 		}
 	}
-	if value := row[6+len(limits)]; value != "on" && value != "remote_apply" {
-		x.Unsafe = append(x.Unsafe, database.Setting{Name: "synchronous_commit", Value: value, File: row[7+len(limits)]})
+	if err == nil {
+		_, x.Unsafe, err = c.wrongSettings(ctx, byOperator)
+		if i := slices.IndexFunc(x.Unsafe, func(u database.Setting) bool { return u.Name == "fsync" }); i >= 0 { // it has a field of its own
+			x.Durable, x.Unsafe = false, slices.Delete(x.Unsafe, i, i+1)
+		}
 	}
 	if err == nil {
 		x.Mistake, err = s.mistake(ctx, c)
@@ -84,6 +86,6 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		}
 	}
 	x.Free, x.Size = folder.Space(s.Data, filepath.Join(s.Data, "pg_wal")) // the log can be on another disk
-	x.Earlier = s.files.Earlier()
+	x.Earlier = append(s.files.Earlier(), s.files.Rewound()...)
 	return x, err
 }

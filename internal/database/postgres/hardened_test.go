@@ -56,7 +56,7 @@ func TestHardened(t *testing.T) {
 	if err := os.WriteFile(file, []byte("local all all scram-sha-256\n"), 0o644); err != nil { // as a tool for the configuration of hosts does
 		t.Fatal(err)
 	}
-	if _, err := s.Look(t.Context()); err != nil { // puts the lines of the daemon back
+	if _, err := s.tended(t); err != nil { // puts the lines of the daemon back
 		t.Fatal(err)
 	}
 
@@ -95,10 +95,9 @@ func TestHardened(t *testing.T) {
 	}
 	for _, change := range [][]string{{"between", "secret"}, {"next", "between"}} {
 		keys.Store(&[]string{change[0]})
-		if _, err := s.Look(t.Context()); err != nil {
+		if _, err := s.tended(t); err != nil {
 			t.Fatal(err)
 		}
-		s.background.Wait()
 		if next, withdrawn := logIn(change[0]), logIn(change[1]); next != nil || !isRefused(withdrawn) {
 			t.Errorf("the key %s: %v; the withdrawn one: %v", change[0], next, withdrawn)
 		}
@@ -186,13 +185,6 @@ func TestProof(t *testing.T) {
 		}
 	}
 	expect("")
-	for _, statement := range []string{"ALTER SYSTEM SET recovery_min_apply_delay = '1h'", "SELECT pg_reload_conf()::text"} {
-		if _, err := s.SQL(t.Context(), statement); err != nil {
-			t.Fatal(err)
-		}
-	}
-	expect("recovery_min_apply_delay = 1h delays it")
-
 	if err := os.WriteFile(access, []byte("local all all reject\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -201,8 +193,11 @@ func TestProof(t *testing.T) {
 	}
 	expect("the daemon cannot log in")
 	s.closeView() // as if the daemon had started again
+	if _, err := s.tended(t); !isRefused(err) {
+		t.Errorf("a look has changed pg_hba.conf: %v", err)
+	}
 	if st, err := s.Look(t.Context()); err != nil || !st.Up {
 		t.Errorf("the daemon does not find back: %+v, %v", st, err)
 	}
-	expect("recovery_min_apply_delay")
+	expect("")
 }

@@ -179,7 +179,6 @@ func (s *Server) forgetTimelines(ctx context.Context, c *session) error {
 // expectOneHistory returns [database.ErrHopeless] if a halted server has ended since it was told to follow, and would do so each time. That happens after
 // a crash while it received the file again in which a timeline began: it prefers that file, whose log ends before the timeline begins.
 func (s *Server) expectOneHistory(own database.Report, from database.Source) error {
-	s.mixed.Store(false)
 	if run := s.followed.Load(); run == nil || *run == own.Run {
 		return nil
 	}
@@ -192,8 +191,7 @@ func (s *Server) expectOneHistory(own database.Report, from database.Source) err
 		}
 		w := wal{folder: filepath.Dir(file), timeline: timeline, segment: uint64(info.Size())}
 		if w.file(own.Place) == file && timeline > timelineAt(from.History, own.Place) && timeline <= from.Timeline {
-			s.mixed.Store(true)
-			return fmt.Errorf("%w, because a crash has damaged their log: %s ends at %s, before its timeline begins", database.ErrHopeless, file, lsn(own.Place))
+			return s.hopeless(fmt.Errorf("a crash has damaged their log: %s ends at %s, before its timeline begins", file, lsn(own.Place)))
 		}
 	}
 	return nil
@@ -203,5 +201,4 @@ func (s *Server) expectOneHistory(own database.Report, from database.Source) err
 func (s *Server) forgetSource() {
 	s.joined.Store(nil)
 	s.followed.Store(nil)
-	s.mixed.Store(false)
 }

@@ -18,7 +18,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"murakumo/internal/database"
@@ -73,7 +72,8 @@ type slotCopies struct {
 	cancel  context.CancelFunc
 	running atomic.Bool
 	due     atomic.Bool          // there is another primary
-	tried   map[string]time.Time // when the server was stopped for a slot
+	restart atomic.Bool          // the server should start again, see askRestart
+	tried   map[string]time.Time // when the server was restarted for a slot
 
 	mu       sync.Mutex             // guards what follows
 	seen     map[string]logicalSlot // of the primary, lately
@@ -87,7 +87,7 @@ const (
 	copyTime  = time.Minute
 	// maxBehind is how many bytes of the log a copy may keep that does not follow any more.
 	maxBehind = 1 << 30
-	// stopAgain is the time after which a server may be stopped again for the same slot.
+	// stopAgain is the time after which a server may restart again for the same slot.
 	stopAgain = 10 * time.Minute
 )
 
@@ -125,11 +125,16 @@ func (s *Server) copySlots() {
 	s.background.Go(func() {
 		defer s.copies.running.Store(false)
 		defer cancel()
-		if err := s.followSlots(ctx); err != nil {
+		if err := s.followSlots(ctx); errors.Is(err, errUntended) {
+			s.copies.due.Store(true)
+		} else if err != nil {
 			s.Log.Debug("database: the copies of logical replication slots do not follow", "alias", s.Alias, "error", err)
 		}
 	})
 }
+
+// errUntended ends work in the background that Tend has begun.
+var errUntended = errors.New("the database may be paused")
 
 // followSlots lets the copies follow the slots of the primary.
 func (s *Server) followSlots(ctx context.Context) error {
@@ -161,14 +166,12 @@ func (s *Server) followSlots(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if !s.tending.Load() {
+		return errUntended
+	}
 	if len(theirs) > 0 && row[2] != "on" { // so that the primary keeps the rows of its catalog that the copies need
-		setter, err := s.connect(ctx) // it locks the settings until it ends, and a takeover changes some
-		if err != nil {
-			return err
-		}
-		err = s.set(ctx, setter, "hot_standby_feedback", "on")
-		setter.close()
-		if err != nil {
+		// The settings are locked until the connection ends, and a takeover changes some.
+		if err := s.with(ctx, func(c *session) error { return s.set(ctx, c, "hot_standby_feedback", "on") }); err != nil {
 			return err
 		}
 	}
@@ -179,6 +182,8 @@ func (s *Server) followSlots(ctx context.Context) error {
 			delete(s.copies.tried, name) // PostgreSQL 16 and later give a copy up that was away from the primary, and it can be made again
 		}
 		switch {
+		case !s.tending.Load():
+			return errUntended
 		case own.Synced: // await replaces it
 		case !ok && !s.copies.hadOn(timeline, name): // somebody uses it here, or the primary has no copy of it
 		case !ok, own.Lost:
@@ -187,11 +192,14 @@ func (s *Server) followSlots(ctx context.Context) error {
 			delete(ours, name)
 		case own.Confirmed < their.Confirmed:
 			err = s.advance(ctx, own, their.Confirmed)
-			if err != nil && their.Confirmed-own.Confirmed > maxBehind {
+			if err != nil && their.Confirmed-own.Confirmed > maxBehind && s.tending.Load() {
 				_, err = c.row(ctx, "SELECT pg_drop_replication_slot("+quote(name)+")") // another copy begins where the subscriber is now
 			}
 			errs = append(errs, err)
 		}
+	}
+	if !s.tending.Load() {
+		return errUntended
 	}
 	if len(theirs) == 0 && len(ours) == 0 && s.copies.has("") {
 		err = s.alter(ctx, c, "hot_standby_feedback")
@@ -201,7 +209,7 @@ func (s *Server) followSlots(ctx context.Context) error {
 		}
 	}
 	err = s.await(ctx, p, timeline, theirs, ours)
-	return errors.Join(append(errs, err, s.stopFor(ctx, c, p))...)
+	return errors.Join(append(errs, err, s.askRestart(ctx, c, p))...)
 }
 
 // advance lets a copy follow its subscriber, as far as this replica has the log.
@@ -385,30 +393,23 @@ func (s *Server) takeSlots(ctx context.Context) error {
 	return nil
 }
 
-// stopFor stops a replica that no client uses, so that it takes the copies that wait. The driver starts it again. The primary has a lock for that:
-// commits may wait for replicas, so one of them restarts at a time.
-func (s *Server) stopFor(ctx context.Context, c, p *session) error {
+// askRestart lets looks ask for the restart of a replica that no client uses, so that it takes the copies that wait. It holds a lock on the primary until the
+// replica follows again: commits may wait for replicas, so one of them restarts at a time.
+func (s *Server) askRestart(ctx context.Context, c, p *session) error {
 	s.copies.mu.Lock()
 	due := maps.Clone(s.copies.waiting)
 	s.copies.mu.Unlock()
 	maps.DeleteFunc(due, func(name string, f slotFiles) bool {
 		return time.Since(s.copies.tried[name]) < stopAgain || !s.hasLog(f)
 	})
-	if len(due) == 0 {
+	if len(due) == 0 || !c.is(ctx, replays+" AND "+unused) {
 		return nil
-	}
-	const streams = "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
-	const unused = "SELECT (" + streams + " AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name <> 'murakumo'))::text"
-	if row, err := c.values(ctx, 1, unused); err != nil || row[0] != "true" {
-		return err
 	}
 	fit, err := s.fitting(ctx, due)
 	if err != nil {
 		return err
 	} else if len(fit) == 0 {
-		for name := range due {
-			s.copies.tried[name] = time.Now()
-		}
+		s.copies.try(due)
 		s.Log.Warn("database: this replica cannot have copies of logical replication slots: set wal_level = logical, raise max_replication_slots, and restart PostgreSQL", "alias", s.Alias)
 		return nil
 	}
@@ -418,23 +419,30 @@ func (s *Server) stopFor(ctx context.Context, c, p *session) error {
 	if _, err := p.row(ctx, "SELECT pg_advisory_lock(hashtext('murakumo restarts a replica'))"); err != nil {
 		return err
 	}
-	if row, err := c.values(ctx, 1, "CHECKPOINT; "+unused); err != nil || row[0] != "true" { // the stop takes less time after a checkpoint
+	if !s.tending.Load() {
+		return errUntended
+	}
+	if _, err := c.row(ctx, "CHECKPOINT"); err != nil || !c.is(ctx, replays+" AND "+unused) { // the stop takes less time after a checkpoint
 		return err
 	}
-	for name := range due {
-		s.copies.tried[name] = time.Now()
-	}
-	s.Log.Info("database: restarting the replica, so that it takes copies of logical replication slots", "alias", s.Alias, "slots", slices.Sorted(maps.Keys(fit)))
-	if err := s.signal(ctx, syscall.SIGINT); err != nil {
-		return err
-	}
-	return service.Until(ctx, "the replica follows again", func() (bool, error) {
-		c, err := s.connect(ctx)
-		if err != nil {
-			return false, nil // it starts
+	s.copies.restart.Store(true)
+	defer s.copies.restart.Store(false)
+	err = service.Until(ctx, "the replica follows again", func() (done bool, _ error) {
+		if s.copies.restart.Load() { // until Halt has returned
+			return c.is(ctx, "NOT "+unused), nil
 		}
-		defer c.close()
-		row, err := c.values(ctx, 1, "SELECT "+streams+"::text")
-		return err == nil && row[0] == "true", nil
+		_ = s.with(ctx, func(c *session) error { done = c.is(ctx, streams); return nil }) // it may not run
+		return done, nil
 	})
+	if pid, _ := s.process(); pid != c.server {
+		s.copies.try(due)
+	}
+	return err
+}
+
+// try notes that some slots are no reason for a restart for a while.
+func (c *slotCopies) try(slots map[string]slotFiles) {
+	for name := range slots {
+		c.tried[name] = time.Now()
+	}
 }

@@ -123,7 +123,8 @@ func (s testServer) expectNoStart(t *testing.T, reason, files string) {
 	}
 }
 
-// TestClosedAutoConf: root has replaced the file of ALTER SYSTEM of a primary. That goes on until a reload, after which its commits would wait for nobody.
+// TestClosedAutoConf: root has replaced the file of ALTER SYSTEM of a primary. That goes on until a reload, after which its commits wait for nobody.
+// The rules need both facts: a look shows it, and Confirm fails.
 func TestClosedAutoConf(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
@@ -143,8 +144,8 @@ func TestClosedAutoConf(t *testing.T) {
 			}
 		}
 		err := s.Confirm(t.Context(), 1, g)
-		if _, running := s.postmaster(); running == reloaded || err == nil || !strings.Contains(err.Error(), "run chown postgres "+s.autoConf()) {
-			t.Errorf("reloaded: %t, it runs: %t: %v", reloaded, running, err)
+		if st, _ := s.Look(t.Context()); !st.Writable || (st.Waits.Need == 0) != reloaded || err == nil || !strings.Contains(err.Error(), "run chown postgres "+s.autoConf()) {
+			t.Errorf("reloaded: %t, commits wait for %v: %v", reloaded, st.Waits, err)
 		}
 	}
 }

@@ -18,7 +18,6 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/folder"
-	"murakumo/internal/database/service"
 )
 
 // passwordOf returns the password of the role for replication that follows from a key of the cluster.
@@ -97,7 +96,7 @@ func (s *Server) client(ctx context.Context, to database.Source, name string, ar
 	return cmd, err
 }
 
-// rolesQuery returns whether the roles of the daemons are as admit has made them, and the stored form of the password.
+// rolesQuery returns whether the roles of the daemons are as makeRoles has made them, and the stored form of the password.
 const rolesQuery = `SELECT (r.rolcanlogin AND r.rolreplication AND r.rolconnlimit = -1 AND coalesce(r.rolvaliduntil, 'infinity') = 'infinity'
   AND has_database_privilege(r.oid, 'postgres', 'CONNECT') AND l.rolcanlogin AND l.rolsuper)::text, coalesce(r.rolpassword, '')
  FROM pg_authid r, pg_authid l WHERE r.rolname = '` + role + `' AND l.rolname = '` + localRole + `'`
@@ -107,40 +106,26 @@ const remakeEvery = time.Minute
 
 // keepRoles makes the roles of a primary again if somebody has changed them, or if the cluster has another key. Otherwise a replica that
 // connects again would be refused.
-func (s *Server) keepRoles(ctx context.Context, c *session) {
-	if !s.admitted.Load() {
-		return // Confirm is about to make them
-	}
-	row, err := c.row(ctx, rolesQuery)
-	if err != nil {
-		return // the next look repeats it
-	}
+func (s *Server) keepRoles(ctx context.Context, view *session) error {
+	row, err := view.row(ctx, rolesQuery)
 	password := passwordOf(s.Keys()[0])
-	if stored := strings.Join(row, " ") + " " + password; stored != s.kept {
-		if len(row) == 2 && row[0] == "true" && isStoredAs(password, row[1]) {
-			s.kept = stored
-			return
-		}
-		if password == s.remadeFor && time.Since(s.remadeAt) < remakeEvery {
-			return
-		}
-		s.remadeAt, s.remadeFor = time.Now(), password
-		s.Log.Info("database: making the roles of the daemons again", "alias", s.Alias)
-		s.admitted.Store(false)
-		s.background.Go(func() { // it writes to the disk
-			ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTime)
-			defer cancel()
-			c, err := s.connect(ctx)
-			if err == nil {
-				err = s.admit(ctx, c)
-				c.close()
-			}
-			if err != nil {
-				s.admitted.Store(true) // so that a later look tries again
-				s.Log.Warn("database: could not make the roles of the daemons", "alias", s.Alias, "error", err)
-			}
-		})
+	stored := strings.Join(row, " ") + " " + password
+	switch {
+	case err != nil, stored == s.kept:
+		return err
+	case len(row) == 2 && row[0] == "true" && isStoredAs(password, row[1]):
+		s.kept = stored
+		return nil
 	}
+	if password == s.remadeFor && time.Since(s.remadeAt) < remakeEvery {
+		return nil
+	}
+	s.remadeAt, s.remadeFor = time.Now(), password
+	s.Log.Info("database: making the roles of the daemons again", "alias", s.Alias)
+	if err = s.with(ctx, func(c *session) error { return s.makeRoles(ctx, c) }); err != nil {
+		s.Log.Warn("database: could not make the roles of the daemons", "alias", s.Alias, "error", err)
+	}
+	return err
 }
 
 // verifier returns the form in which PostgreSQL stores a password (RFC 5803). Nobody can log in with it.

@@ -4,25 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
-
-	"murakumo/internal/database/service"
 )
 
 // This file finds out what a takeover by this replica would run into.
 
-// delayQuery returns a setting that stands in the way of a takeover.
-const delayQuery = `SELECT CASE current_setting('recovery_min_apply_delay') WHEN '0' THEN ''
- ELSE concat('recovery_min_apply_delay = ', current_setting('recovery_min_apply_delay'), ' delays it, and a takeover by another host, too, unless this one has confirms: false. Set it to 0 and reload PostgreSQL') END`
-
 // flaw returns why a takeover by this replica would fail, "" if nothing speaks against it.
 func (s *Server) flaw(ctx context.Context) (string, error) {
-	s.writeCopied()
 	c, err := s.connect(ctx)
 	if isRefused(err) {
 		return fmt.Sprintf("the daemon cannot log in (%v): admit that role in pg_hba.conf with the method peer, and reload PostgreSQL", err), nil
@@ -30,19 +22,11 @@ func (s *Server) flaw(ctx context.Context) (string, error) {
 		return "", err
 	}
 	defer c.close()
-	row, err := c.row(ctx, delayQuery)
-	if err != nil {
-		return "", err
-	}
 	mistake, err := s.mistake(ctx, c)
 	if err != nil {
 		return "", err
 	}
-	flaws := slices.DeleteFunc(append(row, mistake), func(f string) bool { return f == "" })
-	if full := service.FullDisk(s.Data, filepath.Join(s.Data, "pg_wal")); full != "" {
-		flaws = append(flaws, full)
-		defer func() { _, _ = c.row(ctx, "CHECKPOINT") }() // which deletes log that is no longer needed. By itself, the server may do that too late
-	}
+	flaws := []string{mistake, s.fullDisk()}
 	if err := s.expectReadable(); err != nil {
 		flaws = append(flaws, err.Error())
 	}
@@ -50,7 +34,12 @@ func (s *Server) flaw(ctx context.Context) (string, error) {
 	if len(lower) > 0 {
 		flaws = append(flaws, strings.Join(lower, ", ")+": set at least that in postgresql.conf, and restart PostgreSQL")
 	}
-	return strings.Join(flaws, "; "), err
+	return joined(flaws...), err
+}
+
+// joined returns one text with all reasons that are not empty.
+func joined(reasons ...string) string {
+	return strings.Join(slices.DeleteFunc(reasons, func(r string) bool { return r == "" }), "; ")
 }
 
 // lower returns the limits of a replica that are lower than those of its primary. It pauses its replay then.

@@ -126,7 +126,7 @@ func (s *Server) cutRemainder(ctx context.Context, own database.Report) error {
 
 // logOf returns how a halted server looks, with the end of what it has applied, and its log.
 func (s *Server) logOf(ctx context.Context, c *session) (now database.Status, w wal, err error) {
-	if err := s.look(ctx, c, &now); err != nil {
+	if _, err := s.look(ctx, c, &now); err != nil {
 		return now, w, err
 	}
 	row, err := c.values(ctx, 3, `SELECT pg_last_wal_replay_lsn()::text, (SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'), current_setting('wal_block_size')`)

@@ -23,9 +23,13 @@ const (
 	rewinding = "rewinding"
 )
 
-// errMixed is returned if pg_rewind was interrupted while it copied from a primary. Another attempt would not see what it has to copy: that
-// is in the log of this host, which pg_rewind replaces, too. It is also returned if the server does not start with what a repair has left.
-var errMixed = errors.New("a repair was interrupted")
+// hopeless returns [database.ErrHopeless] with a reason. If a copy would fail, or fill the disk, it returns what a person has to do first instead.
+func (s *Server) hopeless(reason error) error {
+	if obstacle := s.CanCopy(); obstacle != nil {
+		return fmt.Errorf("%v, because %w; %w", database.ErrHopeless, reason, obstacle)
+	}
+	return fmt.Errorf("%w, because %w", database.ErrHopeless, reason)
+}
 
 // logPatience is how long a repair waits for the log of the primary. The primary may have deleted it already.
 const logPatience = time.Minute
@@ -35,16 +39,11 @@ const logPatience = time.Minute
 // What it passes on from a server comes after other words.
 var beyondRepair = regexp.MustCompile(`^pg_rewind: exit status 1: pg_rewind: (error|fatal): (could not find (previous WAL record|common ancestor)|target server needs to use either data checksums)`)
 
-var errBeyondRepair = errors.New("pg_rewind cannot repair these data")
-
 // Repair removes the transactions that a primary lacks, and keeps their WAL. Until it can do both, the data stay as they are. If pg_rewind cannot work, or was
-// interrupted, a copy replaces them.
+// interrupted, it returns [database.ErrHopeless].
 func (s *Server) Repair(ctx context.Context, from database.Source) (r database.Report, discarded string, err error) {
-	var own database.History
 	count := 0
-	if err = database.ErrHopeless; !s.mixed.Load() {
-		own, err = s.stopped(ctx, from)
-	}
+	own, err := s.stopped(ctx, from)
 	if err == nil {
 		count, discarded = s.lacking(ctx, own, from.History)
 		err = s.awaitCheckpoint(ctx, from)
@@ -67,19 +66,11 @@ func (s *Server) Repair(ctx context.Context, from database.Source) (r database.R
 			return err
 		})
 	}
-	if err != nil && (errors.Is(err, errMixed) || errors.Is(err, database.ErrHopeless) || errors.Is(err, errBeyondRepair)) {
-		if obstacle := s.CanCopy(); obstacle != nil {
-			return r, "", fmt.Errorf("the data have to be copied, because they cannot be repaired: %w; %w", err, obstacle)
-		}
-		r, err = s.Copy(ctx, from)
-	} else if err != nil {
-		err = fmt.Errorf("remove the transactions that %v lacks: %w", from.Host, err)
-	}
-	if err != nil {
-		return r, "", err
+	if err != nil && !errors.Is(err, database.ErrHopeless) {
+		return r, "", fmt.Errorf("remove the transactions that %v lacks: %w", from.Host, err)
 	}
 	s.discarded.Add(uint64(count))
-	return r, discarded, nil
+	return r, discarded, err
 }
 
 // stopped stops the server so that pg_rewind can use its data, and returns how far these go.
@@ -99,8 +90,8 @@ func (s *Server) stopped(ctx context.Context, from database.Source) (own databas
 		case hasEnded && (!s.files.Is(rewinding) || control.needed.Timeline == from.Timeline):
 			begin = func(ctx context.Context) (*session, error) { return s.followLog(ctx, from) }
 		case !s.files.Is(rewinding):
-		case s.hasRewound():
-			return own, errMixed
+		case s.hasRewound(): // another attempt would not see what it has to copy: that is in the log of this host, which pg_rewind replaces, too
+			return own, s.hopeless(errors.New("pg_rewind was interrupted"))
 		default: // it has failed before it wrote anything
 			if err := s.files.End(rewinding); err != nil {
 				return own, err
@@ -110,7 +101,7 @@ func (s *Server) stopped(ctx context.Context, from database.Source) (own databas
 	c, err := begin(starting)
 	if err != nil {
 		if s.files.Is(repairing) && ctx.Err() == nil { // nothing else can make these data consistent
-			err = fmt.Errorf("%w: %w", errMixed, err)
+			err = s.hopeless(fmt.Errorf("the server does not start after a repair: %w", err))
 		}
 		return own, err
 	}
@@ -137,7 +128,7 @@ func (s *Server) hasRewound() bool {
 				return err
 			}
 			if info, err := x.Info(); err != nil || !info.ModTime().Before(began) {
-				return errMixed
+				return fs.ErrExist
 			}
 			return nil
 		}); err != nil {
@@ -178,7 +169,7 @@ func (s *Server) rewind(ctx context.Context, from database.Source) (database.Rep
 	if err := s.files.During(rewinding, func() error {
 		_, err := service.Output(cmd)
 		if err != nil && beyondRepair.MatchString(err.Error()) {
-			err = fmt.Errorf("%w: %w", errBeyondRepair, err)
+			err = s.hopeless(fmt.Errorf("pg_rewind cannot repair them: %w", err))
 		}
 		return err
 	}); err != nil {

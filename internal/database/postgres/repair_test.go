@@ -93,7 +93,12 @@ func TestRepeatedRepair(t *testing.T) {
 	}
 
 	t.Log("pg_rewind fails")
-	for _, script := range []string{"exit 1", "exit 1", `REAL/pg_rewind "$@"; exit 1`} { // the last one has done its work
+	server.replace(t, "pg_rewind", "echo 'pg_rewind: error: could not find common ancestor' >&2; exit 1")
+	if _, discarded, err := server.Repair(t.Context(), from); !errors.Is(err, database.ErrHopeless) || !strings.HasPrefix(discarded, "1 transaction") || len(server.files.Earlier()) > 0 {
+		t.Fatalf("a repair that only a copy can replace discards %q: %v", discarded, err)
+	}
+	server.home.programs = programs
+	for _, script := range []string{"exit 1", `REAL/pg_rewind "$@"; exit 1`} { // the last one has done its work
 		server.replace(t, "pg_rewind", script)
 		if _, _, err := server.Repair(t.Context(), from); err == nil || !strings.Contains(err.Error(), "pg_rewind: exit status 1") {
 			t.Fatalf("a repair ends with: %v", err)
@@ -106,6 +111,8 @@ func TestRepeatedRepair(t *testing.T) {
 	c.Expect(0, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
 	if kept, _ := filepath.Glob(all + "/*"); len(kept) != 1 { // the pattern is valid
 		t.Errorf("the attempts have kept %v", kept)
+	} else if x, err := server.Examine(t.Context()); err != nil || !slices.Equal(x.Earlier, kept) {
+		t.Errorf("--doctor names %v: %v", x.Earlier, err)
 	}
 }
 
@@ -136,7 +143,7 @@ func TestInterruptedRepair(t *testing.T) {
 		t.Fatalf("a repair ends with: %v", err)
 	}
 	server.home.programs = programs
-	if _, err := server.stopped(t.Context(), from); err != errMixed {
+	if _, _, err := server.Repair(t.Context(), from); !errors.Is(err, database.ErrHopeless) || !strings.HasSuffix(err.Error(), "was interrupted") {
 		t.Fatalf("the next attempt starts the server with what pg_rewind has left: %v", err)
 	}
 	c.Mend()
@@ -156,7 +163,7 @@ func TestInterruptedRepair(t *testing.T) {
 	if err := server.files.Write(server.Data+"/backup_label", "START WAL LOCA"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := server.stopped(t.Context(), from); !errors.Is(err, errMixed) {
+	if _, err := server.stopped(t.Context(), from); !errors.Is(err, database.ErrHopeless) {
 		t.Fatalf("the repair would be repeated for ever: %v", err)
 	}
 	first.Start()

@@ -55,7 +55,6 @@ func (s *Server) followsChosen(st database.Status) bool {
 }
 
 func (s *Server) choose(timeline uint64) error {
-	s.copied.Store(nil)
 	s.restoring.Store(0)
 	if err := errors.Join(s.files.Remove(s.recoverySignal()), s.files.NoteCopy("")); err != nil { // the backup may be older than an earlier copy
 		return err

@@ -37,12 +37,18 @@ type Server struct {
 	// background has what goes on after a call has returned.
 	background sync.WaitGroup
 
-	looking sync.Mutex // held by Look, which has a connection of its own
+	looking sync.Mutex // held by Look, which has a connection of its own, and by Tend
 	view    *session
 	control controlData
-	judged  postmaster // that isEarlier has looked at, and what it found
-	earlier bool
-	onDisk  postmaster // whose disk was there
+	last    sight
+	onDisk  postmaster // whose disks were noted
+	// unadmitted is why Tend could not admit the other data hosts; "": it could.
+	unadmitted string
+	freedAt    time.Time // see freeLog
+	// tending reports that Tend has followed the last look. Otherwise the database may be paused, and work in the background begins no change.
+	tending atomic.Bool
+	// restarts reports that the last look has asked for a restart.
+	restarts atomic.Bool
 
 	admitted atomic.Bool // the roles exist on this primary
 	// byOwnRole reports that the daemon logs in as localRole, because the server refused the owner of the data folder.
@@ -55,16 +61,14 @@ type Server struct {
 
 	proof  service.Proof                 // of a replica
 	joined atomic.Pointer[service.Start] // how long its log was when it began to follow
-	// followed is the run of the server that was told to follow last. mixed reports that it cannot follow, see expectOneHistory.
+	// followed is the run of the server that was told to follow last, see expectOneHistory.
 	followed atomic.Pointer[string]
-	mixed    atomic.Bool
 
 	kept string // the roles when keepRoles found nothing to do
 	// remadeAt is when keepRoles made them last, and remadeFor with which password. It is only compared with the present one.
 	remadeAt  time.Time
 	remadeFor string
 
-	copied atomic.Pointer[string] // see writeCopied
 	// restoring is the process of the server that was seen while it restored a backup.
 	restoring atomic.Int64
 
@@ -85,113 +89,106 @@ func New(o Options) *Server {
 	return &Server{Options: o, files: &folder.Folder{Path: o.Data, Programs: []string{"postgres", "pg_basebackup"}, Notes: o.Folder, Kept: o.Kept, Log: o.Log}, copies: slotCopies{tried: map[string]time.Time{}}}
 }
 
+// sight is what a look has found, for Tend.
+type sight struct {
+	database.Status
+	settings readings
+	refused  bool // the server does not let the daemon log in
+	// chosen reports that a replica has got a restored timeline from its primary, and its data do not say so yet.
+	chosen bool
+}
+
 // Look returns how the server looks.
 func (s *Server) Look(ctx context.Context) (database.Status, error) {
 	s.looking.Lock()
 	defer s.looking.Unlock()
-	hasData := folder.Exists(filepath.Join(s.Data, "global/pg_control")) // base backups send that file last
+	seen, err := s.see(ctx)
+	if s.predatesCopy(seen.Status) {
+		seen = sight{Status: database.Status{System: seen.System, Empty: true,
+			Unready: "its data are older than its last copy, which went to another disk. Repair a host with newer data. If there is none, delete " + s.files.CopyFile()}}
+	}
+	s.last = seen
+	s.tending.Store(false)
+	s.restarts.Store(seen.Restart != "")
+	return seen.Status, err
+}
+
+// hasData reports whether the data folder has a database. Base backups send this file last.
+func (s *Server) hasData() bool { return folder.Exists(filepath.Join(s.Data, "global/pg_control")) }
+
+// see looks at the folder, and at the server if one runs.
+func (s *Server) see(ctx context.Context) (seen sight, err error) {
+	hasData := s.hasData()
 	if !hasData {
 		if err := s.files.CheckDisk(); err != nil {
-			return database.Status{}, err
+			return seen, err
 		}
 	}
 	if s.home.programs == "" { // all other calls come after a successful look
-		var err error
 		if s.home, err = findHome(s.Data, s.Unit); err != nil {
 			s.home = home{}
-			return database.Status{}, err
+			return seen, err
 		}
 		s.files.SetOwner(s.home.owner)
 	}
-	if s.files.Is(folder.Copying) {
-		return database.Status{Empty: true}, nil
+	if seen.Empty = s.files.Is(folder.Copying); seen.Empty {
+		return seen, nil
 	}
-	if !hasData {
-		return database.Status{Empty: true}, s.expectNoFiles()
+	if seen.Empty = !hasData; seen.Empty {
+		return seen, s.expectNoFiles()
 	}
-	if p, running := s.postmaster(); !running || p != s.onDisk { // only a start can bring other data
-		if err := s.files.ExpectDisk(); err != nil {
-			return database.Status{}, err
-		}
-		_ = s.writePlan(s.disks()) // somebody can put the data aside, with their links. A full disk of the daemon must not stop the server
-		s.onDisk = p
-	}
-	if s.isEarlier(ctx) {
-		if _, running := s.postmaster(); running { // systemd starts it, and it follows. So the primary may count on data that are about to be replaced
-			if err := errors.Join(s.Kill(), s.prepare("")); err != nil {
-				return database.Status{}, err
-			}
-		}
-		st := database.Status{System: s.control.system, Empty: true, Unready: "its data are older than its last copy, which went to another disk. "}
-		if err := s.files.CanMove(); err != nil { // otherwise a copy replaces them as soon as there is a primary
-			st.Immovable = true
-			st.Unready += fmt.Sprintf("%v. %s. If there is no primary: ", err, s.emptyFirst())
-		}
-		st.Unready += "Repair a host with newer data. If there is none, delete " + s.files.CopyFile()
-		return st, nil
-	}
-	st := database.Status{Broken: s.files.Is(repairing), Waits: database.Group{Need: -1}}
 	p, running := s.postmaster()
-	if !running {
-		s.closeView()
-		c, err := s.readControl(ctx)
-		st.System, st.Position, st.Restored = c.system, c.position, s.isRestored(c.position.Timeline)
-		return st, err
-	}
-	if s.view != nil && s.view.server != p.pid { // it has started again
-		s.closeView()
-	}
-	if s.view == nil {
-		v, err := s.connect(ctx)
-		if isRefused(err) && s.reopen(ctx, p) {
-			v, err = s.connect(ctx)
+	if !running || p != s.onDisk { // only a start can bring other data
+		if err := s.files.ExpectNotedDisk(); err != nil {
+			return seen, err
 		}
-		if err != nil {
-			c, err2 := s.readControl(ctx)
-			st.System, st.Position, st.Restored = c.system, c.position, s.isRestored(c.position.Timeline)
-			if err2 == nil && !isRecovering(err) {
-				return st, err // it may work for clients: pg_hba.conf can refuse this daemon, or all connections are in use
-			}
-			return st, err2
-		}
-		s.view = v
 	}
-	if err := s.look(ctx, s.view, &st); err != nil {
+	seen.Broken, seen.Waits.Need = s.files.Is(repairing), -1
+	if s.view != nil && (!running || s.view.server != p.pid) {
 		s.closeView()
-		c, _ := s.readControl(ctx)
-		return database.Status{System: c.system, History: database.History{Position: c.position}}, err
+	}
+	if running && s.view == nil {
+		s.view, err = s.connect(ctx)
+	}
+	if s.view != nil {
+		answered := seen
+		if err = s.seeRunning(ctx, s.view, &answered); err == nil {
+			return answered, nil
+		}
+		s.closeView()
+	}
+	c, unread := s.readControl(ctx)
+	seen.System, seen.Position, seen.Restored, seen.refused = c.system, c.position, s.isRestored(c.position.Timeline), isRefused(err)
+	if isRecovering(err) { // with another error, it may work for clients: pg_hba.conf can refuse this daemon, or all connections are in use
+		err = nil
+	}
+	return seen, cmp.Or(unread, err)
+}
+
+// seeRunning adds what a server answers.
+func (s *Server) seeRunning(ctx context.Context, c *session, seen *sight) (err error) {
+	if seen.settings, err = s.look(ctx, c, &seen.Status); err != nil {
+		return err
 	}
 	if s.isRestoring() {
-		s.restoring.Store(int64(p.pid))
+		s.restoring.Store(int64(c.server))
 	}
 	// PostgreSQL deletes the file that tells it a moment before the server has its new timeline.
-	if st.Restored = s.isRestored(st.Timeline) || !st.Writable && s.restoring.Load() == int64(p.pid); st.Restored && !s.isRestoring() && s.followsChosen(st) {
-		st.Restored = s.choose(st.Timeline) != nil
-	}
-	refused := s.admitNew(ctx, s.view, st) // the next look repeats it
-	if refused != nil {
-		s.Log.Debug("database: cannot admit the other data hosts", "error", refused)
-	}
-	if st.Writable {
+	restored := s.isRestored(seen.Timeline) || !seen.Writable && s.restoring.Load() == int64(c.server)
+	seen.chosen = restored && !s.isRestoring() && s.followsChosen(seen.Status)
+	seen.Restored = restored && !seen.chosen
+	if seen.Writable {
 		s.copies.forget()
 		s.proof.Forget()
-		s.keepRoles(ctx, s.view)
-	} else {
-		st.Unready = s.proof.Flaw(&s.background, s.flaw)
-		if refused != nil && ctx.Err() == nil {
-			st.Unready = refused.Error()
-		}
-		if st.Source.IsValid() && !st.Streams {
-			st.Silence = s.silence()
-		}
-		if st.Streams {
-			s.copySlots()
-		}
+		return nil
 	}
-	if !st.Writable && s.isOutdated(ctx, s.view, p) {
-		st.Streams = false // so that it is halted, which starts its new program
+	seen.Unready = cmp.Or(s.unadmitted, joined(seen.settings.unready(), s.proof.Flaw(&s.background, s.flaw)))
+	if seen.Streams {
+		seen.Restart = s.whyRestart(ctx, c)
+	} else if seen.Source.IsValid() {
+		seen.Silence = s.silence()
 	}
-	return st, nil
+	return nil
 }
 
 // expectNoFiles returns an error if the folder has files of something else. A copy would move them away.
@@ -213,21 +210,23 @@ func (s *Server) closeView() {
 }
 
 // lookQuery identifies the run of the server by its checkpointer. That goes on during a promotion, and has another start after each crash.
-const lookQuery = `SELECT pg_is_in_recovery()::text, (SELECT system_identifier::text FROM pg_control_system()),
- current_setting('primary_conninfo'), EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')::text,
+var lookQuery = `SELECT pg_is_in_recovery()::text, (SELECT system_identifier::text FROM pg_control_system()),
+ current_setting('primary_conninfo'), ` + streams + `::text,
  coalesce((SELECT string_agg(application_name, ' ') FROM pg_stat_replication WHERE state = 'streaming'), ''), current_setting('port'),
  CASE WHEN pg_is_in_recovery() AND pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()
   THEN greatest(0, extract(epoch FROM now() - pg_last_xact_replay_timestamp())) ELSE 0 END::text,
  EXISTS (SELECT FROM pg_roles WHERE rolname = '` + role + `')::text,
  CASE WHEN pg_is_in_recovery() THEN extract(epoch FROM greatest(pg_last_xact_replay_timestamp(), (SELECT checkpoint_time FROM pg_control_checkpoint()))) ELSE 0 END::text,
  (SELECT concat(pid, ' ', extract(epoch FROM backend_start)) FROM pg_stat_activity WHERE backend_type = 'checkpointer'),
- current_setting('synchronous_standby_names'), CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text`
+ CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text, ` + requiredColumns()
 
-func (s *Server) look(ctx context.Context, c *session, st *database.Status) error {
-	row, err := c.values(ctx, 12, lookQuery)
+// look fills in the status of a running server, and returns the settings on which the promise rests.
+func (s *Server) look(ctx context.Context, c *session, st *database.Status) (readings, error) {
+	row, err := c.values(ctx, 11+len(requirements), lookQuery)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	has := readingsOf(row[11:])
 	st.Up, st.Writable, st.System = true, row[0] == "false", row[1]
 	st.Connect = "port=" + row[5]
 	st.Source, st.Promotion = sourceOf(row[2])
@@ -241,9 +240,9 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) erro
 	}
 	st.Run = row[9]
 	if st.History, err = s.history(ctx, c); err != nil {
-		return err
+		return nil, err
 	}
-	end, _ := parseLSN(row[11])
+	end, _ := parseLSN(row[10])
 	st.Torn = st.Place - c.whole(end, st.Place)
 	for _, name := range strings.Fields(row[4]) {
 		if h, timeline, ok := parseName(name); ok && timeline == st.Timeline {
@@ -251,9 +250,9 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) erro
 		}
 	}
 	if st.Writable {
-		st.Waits = s.parseNames(st.Timeline, row[10])
+		st.Waits = s.parseNames(st.Timeline, has["synchronous_standby_names"])
 	}
-	return nil
+	return has, nil
 }
 
 // nameOf returns the name under which a host follows a promotion. Only such replicas confirm commits.
@@ -293,6 +292,7 @@ func (s *Server) conninfo(from database.Source, name string) string {
 
 // Halt makes the server a replica that follows nobody.
 func (s *Server) Halt(ctx context.Context) (database.Report, error) {
+	defer s.copies.restart.Store(false)
 	c, err := s.standby(ctx)
 	if err != nil {
 		return database.Report{}, err
@@ -319,7 +319,11 @@ func (s *Server) standby(ctx context.Context) (*session, error) {
 	if err == nil {
 		row, err := c.values(ctx, 2, "SELECT pg_is_in_recovery()::text, current_setting('synchronous_standby_names')")
 		isReplica := err == nil && row[0] == "true"
-		if isReplica && row[1] != "" && !s.isOutdated(ctx, c, p) { // without a name since its start, commits might not wait at once: see noStandby
+		why := ""
+		if s.restarts.Swap(false) && isReplica {
+			why = s.whyRestart(ctx, c)
+		}
+		if isReplica && row[1] != "" && why == "" { // without a name since its start, commits might not wait at once: see noStandby
 			return c, nil
 		}
 		defer c.close()
@@ -330,7 +334,8 @@ func (s *Server) standby(ctx context.Context) (*session, error) {
 			if err := s.expectStart(ctx, c); err != nil {
 				return nil, err
 			}
-			stopping, cancel := context.WithTimeout(ctx, upgradeTime)
+			s.Log.Info("database: restarting the replica", "alias", s.Alias, "reason", cmp.Or(why, "something else has started it"))
+			stopping, cancel := context.WithTimeout(ctx, restartTime)
 			defer cancel()
 			_ = s.signal(stopping, syscall.SIGINT) // otherwise it is killed, and recovers for longer
 		}
@@ -338,8 +343,27 @@ func (s *Server) standby(ctx context.Context) (*session, error) {
 	return s.startedStandby(ctx, "") // that kills the present server
 }
 
-// upgradeTime is how long a replica may take to stop, before it starts with its new program.
-const upgradeTime = 5 * time.Second
+// restartTime is how long a replica may take to stop for a restart.
+const restartTime = 5 * time.Second
+
+// whyRestart returns why a replica should start again now, "" if it should not. One that receives nothing may be needed for a takeover, and a
+// restart would end an operator's pause of the replay.
+func (s *Server) whyRestart(ctx context.Context, c *session) string {
+	switch {
+	case s.copies.restart.Load() && c.is(ctx, replays+" AND "+unused):
+		return "it takes copies of logical replication slots"
+	case isReplaced(c.server) && c.is(ctx, replays) && s.startsAgain(ctx, c):
+		return "an upgrade has replaced its program"
+	}
+	return ""
+}
+
+// Conditions of SQL about a replica.
+const (
+	streams = "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
+	replays = streams + " AND NOT pg_is_wal_replay_paused()"
+	unused  = "NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name <> 'murakumo')"
+)
 
 // startedStandby starts the server as a replica of a primary, or of nobody, and returns a connection to it.
 func (s *Server) startedStandby(ctx context.Context, primary string) (*session, error) {
@@ -369,7 +393,7 @@ func (s *Server) accepted(ctx context.Context) (*session, error) {
 
 // halt ends the receiver of a replica, and waits until it has applied everything.
 func (s *Server) halt(ctx context.Context, c *session) (database.Report, error) {
-	if _, err := s.claim(ctx); err != nil && !errors.Is(err, errAdmit) { // Look reports that. A takeover by another host needs the position all the same
+	if _, err := s.claim(ctx); err != nil && !errors.Is(err, errAdmit) { // Tend finds that, too. A takeover by another host needs the position all the same
 		return database.Report{}, err
 	}
 	if err := s.forgetRestore(ctx, c); err != nil {
@@ -393,7 +417,7 @@ func (s *Server) halt(ctx context.Context, c *session) (database.Report, error) 
 	}
 	s.missing.unread = false
 	var st database.Status
-	err = s.look(ctx, c, &st)
+	_, err = s.look(ctx, c, &st)
 	st.Place = place // without the part of a record at the end of the log, which no other host can fetch
 	return st.Report(), err
 }
@@ -563,11 +587,9 @@ func (s *Server) Close() {
 		s.copies.cancel()
 	}
 	s.closeView()
+	s.last = sight{}
 	s.looking.Unlock()
 	s.background.Wait()
 }
 
 var errStopped = errors.New("PostgreSQL does not run")
-
-// Tend is part of [database.Server].
-func (s *Server) Tend(context.Context) {}

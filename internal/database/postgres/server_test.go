@@ -43,6 +43,12 @@ func (s testServer) SQL(ctx context.Context, statement string) ([]string, error)
 	return c.row(ctx, statement)
 }
 
+// tended looks at the server and tends it, as the driver does.
+func (s testServer) tended(t *testing.T) (database.Status, error) {
+	defer s.Tend(t.Context())
+	return s.Look(t.Context())
+}
+
 // application returns a connection as applications have them, which ends with the test.
 func (s testServer) application(t *testing.T, user, database string) *session {
 	t.Helper()

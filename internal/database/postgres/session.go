@@ -93,6 +93,16 @@ func (s *Server) connect(ctx context.Context) (*session, error) {
 	return s.connectTo(ctx, "postgres", forControl)
 }
 
+// with calls a function with a connection of its own. The lock of the settings ends with that.
+func (s *Server) with(ctx context.Context, do func(*session) error) error {
+	c, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	return do(c)
+}
+
 // connectTo connects to one of the databases of the server.
 func (s *Server) connectTo(ctx context.Context, database string, use purpose) (*session, error) {
 	p, running := s.postmaster()
@@ -189,6 +199,12 @@ func (c *session) values(ctx context.Context, n int, sql string) ([]string, erro
 		return nil, err
 	}
 	return row[:n], nil
+}
+
+// is reports whether a condition is known to be true.
+func (c *session) is(ctx context.Context, condition string) bool {
+	row, err := c.values(ctx, 1, "SELECT ("+condition+")::text")
+	return err == nil && row[0] == "true"
 }
 
 // until repeats a query until it returns true.

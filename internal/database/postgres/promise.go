@@ -1,0 +1,149 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"murakumo/internal/database"
+)
+
+// This file has the settings on which the promise about data rests. --adopt, each look, the examination and the table in docs/postgresql.md
+// follow from them.
+
+// requirement is a setting with the value that the promise needs.
+type requirement struct {
+	name, value string
+	accepts     func(value string) bool // other good values; nil: there are none
+	guard       guard
+	reason      string // what happens with another value
+}
+
+// guard is what the daemon does about a wrong value.
+type guard int
+
+const (
+	byRestart  guard = iota // --adopt refuses it, and a replica is not ready. The server needs a restart
+	byReload                // a replica is not ready
+	byOperator              // the examination names it
+	byTend                  // Tend sets it again on a primary
+	byConfirm               // the rules compare it with their group, see [database.Status.Waits]
+)
+
+var requirements = []requirement{
+	{"listen_addresses", "'*'", func(v string) bool { return strings.Contains(v, "0.0.0.0") }, byRestart, "other hosts and clients of the virtual IP cannot connect"},
+	{"wal_level", "replica", func(v string) bool { return v == "logical" }, byRestart, "no replica can follow"},
+	{"max_wal_senders", "10", func(v string) bool { return v != "0" }, byRestart, "no replica can connect"},
+	{"hot_standby", "on", nil, byRestart, "a replica cannot report its position"},
+	{"recovery_min_apply_delay", "0", nil, byReload, "its takeover waits, and that of another host, too, unless this one has confirms: false"},
+	{"fsync", "on", nil, byOperator, "a power failure takes confirmed transactions, or damages the data"},
+	{"full_page_writes", "on", nil, byOperator, "a power failure can damage the data, and pg_rewind refuses to work"},
+	{"data_sync_retry", "off", nil, byOperator, "the server goes on after the disk has lost a write"},
+	{"synchronous_commit", "on", func(v string) bool { return v == "remote_apply" }, byOperator, "a commit is confirmed before the disk of a replica has it"},
+	{"restart_after_crash", "off", nil, byTend, "after a crash, clients see transactions that no replica has"},
+	{"synchronous_standby_names", "ANY …", nil, byConfirm, "commits wait for other replicas than a takeover asks"},
+}
+
+// requiredColumns returns the columns of a query for the values of the requirements.
+func requiredColumns() string {
+	var columns []string
+	for _, r := range requirements {
+		columns = append(columns, "current_setting("+quote(r.name)+")")
+	}
+	return strings.Join(columns, ", ")
+}
+
+// readings are the values of a running server, by name.
+type readings map[string]string
+
+func readingsOf(columns []string) readings {
+	has := readings{}
+	for i, r := range requirements {
+		has[r.name] = columns[i]
+	}
+	return has
+}
+
+// wrong returns the requirements with a guard that the server does not meet.
+func (has readings) wrong(g guard) []requirement {
+	return slices.DeleteFunc(slices.Clone(requirements), func(r requirement) bool {
+		value := has[r.name]
+		return r.guard != g || value == strings.Trim(r.value, "'") || r.accepts != nil && r.accepts(value)
+	})
+}
+
+// unready returns the settings of a replica that stand in the way of a takeover, and what to do; "" if none does.
+func (has readings) unready() string {
+	var all []string
+	for g, action := range []string{byRestart: "restart", byReload: "reload"} {
+		for _, r := range has.wrong(guard(g)) {
+			all = append(all, fmt.Sprintf("%s = %s, so %s: set it to %s and %s PostgreSQL", r.name, has[r.name], r.reason, r.value, action))
+		}
+	}
+	return joined(all...)
+}
+
+// wrongSettings asks a server for the requirements with a guard that it does not meet. Each comes with its value there and its file.
+func (c *session) wrongSettings(ctx context.Context, g guard) (wrong []requirement, found []database.Setting, err error) {
+	row, err := c.values(ctx, len(requirements), "SELECT "+requiredColumns())
+	if err != nil {
+		return nil, nil, err
+	}
+	has := readingsOf(row)
+	wrong = has.wrong(g)
+	for _, r := range wrong {
+		file, err := c.values(ctx, 1, "SELECT sourcefile FROM pg_settings WHERE name = "+quote(r.name))
+		if err != nil {
+			return nil, nil, err
+		}
+		found = append(found, database.Setting{Name: r.name, Value: has[r.name], File: file[0]})
+	}
+	return wrong, found, nil
+}
+
+// keepSettings gives a primary the values back that somebody has changed.
+func (s *Server) keepSettings(ctx context.Context, has readings) (err error) {
+	for _, r := range has.wrong(byTend) {
+		err = errors.Join(err, s.with(ctx, func(c *session) error { return s.set(ctx, c, r.name, r.value) }))
+	}
+	return err
+}
+
+// rewindable is the condition of SQL that pg_rewind can know all changed pages.
+const rewindable = "current_setting('data_checksums') = 'on' OR current_setting('wal_log_hints') = 'on'"
+
+// Ready returns why other hosts could not follow this server as it runs now, nil if they can. Nothing is changed, because a
+// restart is for the operator to choose.
+func (s *Server) Ready(ctx context.Context) error {
+	if _, running := s.postmaster(); !running {
+		return nil // it starts with the settings that it needs
+	}
+	if err := s.expectReadable(); err != nil {
+		return err
+	}
+	if closed := s.files.Owner.Closed(s.autoConf()); closed != "" {
+		return errors.New(closed)
+	}
+	return s.with(ctx, func(c *session) error {
+		wrong, found, err := c.wrongSettings(ctx, byRestart)
+		if len(wrong) == 0 {
+			return err
+		}
+		conf := filepath.Join(s.home.config, "postgresql.conf")
+		var change []string
+		for i, r := range wrong {
+			line := r.name + " = " + r.value
+			if file := found[i].File; file != "" && file != conf { // an included file wins over the line that everybody edits
+				line += " (in " + file + ", which has it now)"
+			}
+			change = append(change, line)
+		}
+		if !c.is(ctx, rewindable) { // it takes another restart later
+			change = append(change, "wal_log_hints = on")
+		}
+		return fmt.Errorf("other hosts cannot follow this server as it runs: set %s in %s, restart PostgreSQL, and run this command again", strings.Join(change, ", "), conf)
+	})
+}

@@ -1,0 +1,56 @@
+package postgres
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestRequirementsInManual: the manual has the table of the code.
+func TestRequirementsInManual(t *testing.T) {
+	guards := map[guard]string{byRestart: "`--adopt` refuses; not ready", byReload: "not ready", byOperator: "`--doctor`", byTend: "set again", byConfirm: "set again"}
+	table := "| setting | value | otherwise | the daemon |\n| --- | --- | --- | --- |\n"
+	for _, r := range requirements {
+		table += fmt.Sprintf("| `%s` | `%s` | %s | %s |\n", r.name, r.value, r.reason, guards[r.guard])
+	}
+	if manual, err := os.ReadFile("../../../docs/postgresql.md"); err != nil || !strings.Contains(string(manual), table+"\n") {
+		t.Errorf("docs/postgresql.md lacks this table: %v\n%s", err, table)
+	}
+}
+
+// TestReady: an included file has the address, and wins over the line that everybody edits. --adopt names that file.
+func TestReady(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	conf, site := filepath.Join(s.home.config, "postgresql.conf"), filepath.Join(s.home.config, "site.conf")
+	text, err := os.ReadFile(conf)
+	if err = errors.Join(err, os.WriteFile(conf, append(text, "include 'site.conf'\n"...), 0o600), os.WriteFile(site, []byte("listen_addresses = 'localhost'\n"), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.run(t.Context(), "pg_ctl", "restart", "-w", "-D", s.home.config, "-l", "/dev/null"); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "set listen_addresses = '*' (in "+site+", which has it now) in ") {
+		t.Errorf("got %v", err)
+	}
+
+	t.Log("somebody changes settings of a replica")
+	if _, err := s.Halt(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.with(t.Context(), func(c *session) error {
+		return s.set(t.Context(), c, "recovery_min_apply_delay", "1h", "full_page_writes", "off", "synchronous_commit", "remote_write")
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if st, err := s.Look(t.Context()); err != nil || !strings.HasPrefix(st.Unready, "recovery_min_apply_delay = 1h, so ") {
+		t.Errorf("it is ready: %+v, %v", st, err)
+	}
+	want := fmt.Sprintf("[full_page_writes = off (%s) synchronous_commit = remote_write (%[1]s)]", s.autoConf())
+	if x, err := s.Examine(t.Context()); err != nil || x.Durable || fmt.Sprint(x.Unsafe) != want {
+		t.Errorf("--doctor says %+v, %v", x, err)
+	}
+}
