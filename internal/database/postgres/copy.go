@@ -27,12 +27,8 @@ func (s *Server) CanCopy() error {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTime)
 		defer cancel()
-		if c, err := s.connect(ctx); err == nil { // otherwise no good replica is lost
-			mistake, _ := s.mistake(ctx, c)
-			c.close()
-			if mistake != "" {
-				all = append(all, mistake)
-			}
+		if err := s.ExpectStart(ctx); err != nil { // if it does not answer, no good replica is lost
+			all = append(all, err.Error())
 		}
 	}
 	if err := s.files.CanKeep(slices.Sorted(maps.Values(s.disks()))...); err != nil {

@@ -48,15 +48,15 @@ func (s *Server) expectDisks() error {
 	return nil
 }
 
-// expectReadable returns an error if PostgreSQL cannot read lost+found on a disk of the data: pg_basebackup and pg_rewind read all folders there, also for other hosts.
-func (s *Server) expectReadable() error {
+// unreadable returns that PostgreSQL cannot read lost+found on a disk of the data, "" if it can: pg_basebackup and pg_rewind read all folders there, also for other hosts.
+func (s *Server) unreadable() string {
 	links, _ := filepath.Glob(filepath.Join(s.Data, "pg_tblspc", "*")) // the pattern is valid
 	for _, path := range append(links, s.Data, filepath.Join(s.Data, "pg_wal")) {
 		if err := s.files.Owner.ExpectLostAndFound(path); err != nil {
-			return err
+			return err.Error()
 		}
 	}
-	return nil
+	return ""
 }
 
 // makeRoom ends the server and makes room for a copy on all of its disks. It returns those outside of the data folder by their links, and the options

@@ -3,9 +3,9 @@ package postgres
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -13,12 +13,9 @@ import (
 	"murakumo/internal/database/folder"
 )
 
-const examineQuery = `SELECT split_part(current_setting('server_version'), ' ', 1), pg_is_in_recovery()::text,
- (` + rewindable + `)::text,
+const examineQuery = `SELECT split_part(current_setting('server_version'), ' ', 1), pg_is_in_recovery()::text, (` + rewindable + `)::text,
  (SELECT setting FROM pg_settings WHERE name = 'recovery_min_apply_delay'),
- coalesce((SELECT last_failed_wal FROM pg_stat_archiver WHERE last_failed_time > coalesce(last_archived_time, '-infinity')), ''),
- current_setting('max_connections'), current_setting('max_worker_processes'), current_setting('max_wal_senders'),
- current_setting('max_prepared_transactions'), current_setting('max_locks_per_transaction')`
+ coalesce((SELECT last_failed_wal FROM pg_stat_archiver WHERE last_failed_time > coalesce(last_archived_time, '-infinity')), ''), (` + crowdedQuery + `)`
 
 // accessQuery has at most as many lines as a message between hosts can have.
 const accessQuery = `SELECT coalesce(string_agg(line, E'\n'), '') FROM (SELECT DISTINCT concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), address, netmask, auth_method) AS line
@@ -30,7 +27,7 @@ const crowdedQuery = `WITH clients AS MATERIALIZED (SELECT coalesce(host(client_
  SELECT CASE WHEN (SELECT count(*) FROM clients) >= current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int - coalesce(current_setting('reserved_connections', true), '0')::int
  THEN concat((SELECT count(*) FROM clients), ' of ', current_setting('max_connections'), ' connections are in use, ', (SELECT text FROM most)) ELSE '' END`
 
-// limits are columns of examineQuery. With less than its primary, a replica pauses its replay or does not start.
+// limits are settings. With less than its primary, a replica pauses its replay or does not start.
 var limits = []string{"max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction"}
 
 // limitsThere are their names in the control file.
@@ -43,49 +40,46 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		return x, err
 	}
 	defer c.close()
-	row, err := c.values(ctx, 5+len(limits), examineQuery)
+	row, err := c.values(ctx, 6, examineQuery)
 	if err != nil {
 		return x, err
 	}
-	x = database.Examination{Version: row[0], Replica: row[1] == "true", Repairable: row[2] == "true", Durable: true, Archive: row[4], Limits: map[string]int{}}
-	delay, err := strconv.Atoi(row[3]) // milliseconds
-	x.Delay = time.Duration(delay) * time.Millisecond
-	for i, name := range limits {
-		if err == nil {
-			x.Limits[name], err = strconv.Atoi(row[5+i])
-		}
-	}
-	if err == nil {
-		_, x.Unsafe, err = c.wrongSettings(ctx, byOperator)
-		if i := slices.IndexFunc(x.Unsafe, func(u database.Setting) bool { return u.Name == "fsync" }); i >= 0 { // it has a field of its own
-			x.Durable, x.Unsafe = false, slices.Delete(x.Unsafe, i, i+1)
-		}
-	}
-	if err == nil {
-		x.Mistake, err = s.mistake(ctx, c)
-		x.Mistake = cmp.Or(x.Mistake, s.smallDisk(ctx, c))
-		if closed := s.expectReadable(); closed != nil {
-			x.Mistake = cmp.Or(x.Mistake, closed.Error())
-		}
-	}
-	if err == nil {
-		x.Slots, err = s.slots(ctx, c)
-	}
-	if err == nil {
-		row, err = c.values(ctx, 1, crowdedQuery)
-		if err == nil {
-			x.Crowded = row[0]
-		}
-	}
-	if err == nil {
-		row, err = c.values(ctx, 1, accessQuery)
-		if err == nil && row[0] != "" {
-			x.Access = strings.Split(row[0], "\n")
-		} else if x.Mistake != "" { // such as a pg_hba.conf that the server may not read
-			err = c.lost(err)
-		}
-	}
+	x = database.Examination{Version: row[0], Replica: row[1] == "true", Repairable: row[2] == "true", Durable: true, Archive: row[4], Crowded: row[5]}
 	x.Free, x.Size = folder.Space(s.Data, filepath.Join(s.Data, "pg_wal")) // the log can be on another disk
 	x.Earlier = append(s.files.Earlier(), s.files.Rewound()...)
+	if x.Delay, err = time.ParseDuration(row[3] + "ms"); err != nil {
+		return x, err
+	}
+	if x.Limits, err = c.limits(ctx); err != nil {
+		return x, err
+	}
+	if _, x.Unsafe, err = c.wrongSettings(ctx, byOperator); err != nil {
+		return x, err
+	}
+	if i := slices.IndexFunc(x.Unsafe, func(u database.Setting) bool { return u.Name == "fsync" }); i >= 0 { // it has a field of its own
+		x.Durable, x.Unsafe = false, slices.Delete(x.Unsafe, i, i+1)
+	}
+	if x.Slots, err = s.slots(ctx, c); err != nil {
+		return x, err
+	}
+	if x.Mistake, err = s.mistake(ctx, c); err != nil {
+		return x, err
+	}
+	x.Mistake = cmp.Or(x.Mistake, s.smallDisk(ctx, c), s.unreadable())
+	if row, err = c.values(ctx, 1, accessQuery); err == nil && row[0] != "" {
+		x.Access = strings.Split(row[0], "\n")
+	} else if x.Mistake != "" { // such as a pg_hba.conf that the server may not read
+		err = c.lost(err)
+	}
 	return x, err
+}
+
+// limits returns those of a running server.
+func (c *session) limits(ctx context.Context) (has map[string]int, err error) {
+	row, err := c.values(ctx, 1, "SELECT json_object_agg(name, current_setting(name)::int)::text FROM unnest('{"+strings.Join(limits, ",")+"}'::text[]) AS name")
+	if err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal([]byte(row[0]), &has)
+	return has, err
 }

@@ -96,12 +96,8 @@ func (s *Server) createHistory(timeline uint64) error {
 
 // deleteEmptyHistories removes the files of createHistory above the newest real one. A replica does not start with them.
 func (s *Server) deleteEmptyHistories() error {
-	files, err := filepath.Glob(filepath.Join(s.Data, "pg_wal", "????????.history"))
-	if err != nil {
-		return err
-	}
-	slices.Sort(files)
-	for _, f := range slices.Backward(files) {
+	files, _ := s.historiesAbove(0, database.History{})
+	for _, f := range files {
 		info, err := os.Stat(f)
 		if err != nil || info.Size() > 0 {
 			return err

@@ -14,11 +14,7 @@ import (
 // so they would wait for ever.
 func (s *Server) forReplicas(ctx context.Context, c *session) ([]string, error) {
 	settings, err := s.keptLog(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	row, err := c.values(ctx, 1, "SELECT count(*)::text FROM pg_settings WHERE name = 'synchronized_standby_slots' AND setting <> ''")
-	if err == nil && row[0] != "0" {
+	if c.is(ctx, "current_setting('synchronized_standby_slots', true) <> ''") {
 		settings = append(settings, "synchronized_standby_slots", "")
 	}
 	return settings, err

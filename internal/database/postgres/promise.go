@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -121,10 +122,7 @@ func (s *Server) Ready(ctx context.Context) error {
 	if _, running := s.postmaster(); !running {
 		return nil // it starts with the settings that it needs
 	}
-	if err := s.expectReadable(); err != nil {
-		return err
-	}
-	if closed := s.files.Owner.Closed(s.autoConf()); closed != "" {
+	if closed := cmp.Or(s.unreadable(), s.files.Owner.Closed(s.autoConf())); closed != "" {
 		return errors.New(closed)
 	}
 	return s.with(ctx, func(c *session) error {

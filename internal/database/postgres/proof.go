@@ -1,11 +1,11 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -26,15 +26,8 @@ func (s *Server) flaw(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	flaws := []string{mistake, s.fullDisk()}
-	if err := s.expectReadable(); err != nil {
-		flaws = append(flaws, err.Error())
-	}
 	lower, err := s.lower(ctx, c)
-	if len(lower) > 0 {
-		flaws = append(flaws, strings.Join(lower, ", ")+": set at least that in postgresql.conf, and restart PostgreSQL")
-	}
-	return joined(flaws...), err
+	return joined(mistake, s.fullDisk(), s.unreadable(), lower), err
 }
 
 // joined returns one text with all reasons that are not empty.
@@ -42,22 +35,20 @@ func joined(reasons ...string) string {
 	return strings.Join(slices.DeleteFunc(reasons, func(r string) bool { return r == "" }), "; ")
 }
 
-// lower returns the limits of a replica that are lower than those of its primary. It pauses its replay then.
-func (s *Server) lower(ctx context.Context, c *session) (all []string, err error) {
+// lower returns the limits of a replica that are lower than those of its primary, and what to do; "" if none is. It pauses its replay then.
+func (s *Server) lower(ctx context.Context, c *session) (string, error) {
 	control, err := s.stoppedControl(ctx)
-	if err != nil {
-		return nil, err
-	}
-	row, err := c.values(ctx, len(limits), "SELECT current_setting('"+strings.Join(limits, "'), current_setting('")+"')")
-	if err != nil {
-		return nil, err
-	}
-	for i, name := range limits {
-		if n, err := strconv.Atoi(row[i]); err != nil || n < control.limits[name] {
-			all = append(all, fmt.Sprintf("%s = %s, but the primary has %d", name, row[i], control.limits[name]))
+	has, err2 := c.limits(ctx)
+	var all []string
+	for _, name := range limits {
+		if has[name] < control.limits[name] {
+			all = append(all, fmt.Sprintf("%s = %d, but the primary has %d", name, has[name], control.limits[name]))
 		}
 	}
-	return all, nil
+	if err := cmp.Or(err, err2); err != nil || len(all) == 0 {
+		return "", err
+	}
+	return strings.Join(all, ", ") + ": set at least that in postgresql.conf, and restart PostgreSQL", nil
 }
 
 // isRefused reports whether a server works, but not for this role or this database.

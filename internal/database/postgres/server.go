@@ -425,26 +425,28 @@ func (s *Server) halt(ctx context.Context, c *session) (database.Report, error) 
 // retryEvery is how often a replica tries to connect to its primary.
 const retryEvery = "500ms"
 
+// approach gives a halted server a log, a history and a password with which it can follow another one, and connects to it.
+func (s *Server) approach(ctx context.Context, own database.Report, from database.Source) (*session, error) {
+	if err := s.cutRemainder(ctx, own); err != nil {
+		return nil, err
+	}
+	if _, err := s.agree(ctx, from); err != nil {
+		return nil, err
+	}
+	return s.connectFor(ctx, from.History)
+}
+
 // Follow makes a halted server follow a primary.
 func (s *Server) Follow(ctx context.Context, own database.Report, from database.Source) error {
 	if err := s.expectOneHistory(own, from); err != nil {
 		return err
 	}
-	if err := s.cutRemainder(ctx, own); err != nil {
-		return err
-	}
-	c, err := s.connectFor(ctx, from.History)
+	c, err := s.approach(ctx, own, from)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	if _, err := s.agree(ctx, from); err != nil {
-		return err
-	}
 	s.getDeleted(ctx, c, own, from)
-	if err := ctx.Err(); err != nil {
-		return err
-	}
 	if err := c.lockSettings(ctx); err != nil {
 		return err
 	}
@@ -460,17 +462,11 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 
 // Fetch makes a halted server follow another replica until it has what that one had.
 func (s *Server) Fetch(ctx context.Context, own database.Report, from database.Source) (database.Report, error) {
-	if err := s.cutRemainder(ctx, own); err != nil {
-		return database.Report{}, err
-	}
-	c, err := s.connectFor(ctx, from.History)
+	c, err := s.approach(ctx, own, from)
 	if err != nil {
 		return database.Report{}, err
 	}
 	defer c.close()
-	if _, err := s.agree(ctx, from); err != nil {
-		return database.Report{}, err
-	}
 	if err := s.set(ctx, c, "wal_retrieve_retry_interval", retryEvery, "primary_conninfo", s.conninfo(from, "fetch")+" passfile="+s.passwordFile()); err != nil {
 		return database.Report{}, err
 	}

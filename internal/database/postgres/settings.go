@@ -76,8 +76,7 @@ func (s *Server) alter(ctx context.Context, c *session, name string, value ...st
 	if refused == nil {
 		return nil
 	}
-	row, err := c.values(ctx, 1, "SELECT current_setting('allow_alter_system', true)")
-	if err != nil || row[0] != "off" {
+	if !c.is(ctx, "current_setting('allow_alter_system', true) = 'off'") {
 		return s.explain(ctx, c, refused)
 	}
 	if err := c.lockSettings(ctx); err != nil {
