@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -60,8 +61,10 @@ func TestLookChangesNothing(t *testing.T) {
 		if is := state(s); is != was || pid() != before {
 			t.Errorf("%v was\n%s\nand is\n%s", s.Self, was, is)
 		}
-		if err := s.followSlots(t.Context()); !st.Writable && !errors.Is(err, errUntended) {
-			t.Errorf("work in the background goes on without Tend: %v", err)
+		ctx, cancel := context.WithTimeout(t.Context(), copyTime/2) // otherwise it waits for the restart
+		defer cancel()
+		if st.Streams && !errors.Is(s.followSlots(ctx), errUntended) {
+			t.Fatal("work in the background goes on without Tend")
 		}
 		s.Tend(t.Context())
 		s.shell(t, "grep -q murakumo pg_hba.conf; ls ../*.disk; test ! -e "+s.files.CopyFile())
