@@ -27,12 +27,8 @@ func (s *Server) CanCopy() error {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTime)
 		defer cancel()
-		if c, err := s.connect(ctx); err == nil { // otherwise no good replica is lost
-			mistake, _ := s.mistake(ctx, c)
-			c.close()
-			if mistake != "" {
-				all = append(all, mistake)
-			}
+		if err := s.ExpectStart(ctx); err != nil { // if it does not answer, no good replica is lost
+			all = append(all, err.Error())
 		}
 	}
 	if err := s.files.CanKeep(slices.Sorted(maps.Values(s.disks()))...); err != nil {
@@ -90,7 +86,7 @@ func (s *Server) receive(ctx context.Context, from database.Source) error {
 		return err
 	}
 	if err = s.place(outside); err == nil {
-		err = errors.Join(s.closeFolder(), s.files.End(repairing), s.files.End(rewinding), s.noteCopy(ctx), s.prepare(""))
+		err = errors.Join(s.closeFolder(), s.files.End(repairing), s.files.End(rewinding), s.files.NoteCopy(""), s.prepare(""))
 	}
 	for _, f := range outside {
 		if err == nil {

@@ -96,12 +96,8 @@ func (s *Server) createHistory(timeline uint64) error {
 
 // deleteEmptyHistories removes the files of createHistory above the newest real one. A replica does not start with them.
 func (s *Server) deleteEmptyHistories() error {
-	files, err := filepath.Glob(filepath.Join(s.Data, "pg_wal", "????????.history"))
-	if err != nil {
-		return err
-	}
-	slices.Sort(files)
-	for _, f := range slices.Backward(files) {
+	files, _ := s.historiesAbove(0, database.History{})
+	for _, f := range files {
 		info, err := os.Stat(f)
 		if err != nil || info.Size() > 0 {
 			return err
@@ -179,7 +175,6 @@ func (s *Server) forgetTimelines(ctx context.Context, c *session) error {
 // expectOneHistory returns [database.ErrHopeless] if a halted server has ended since it was told to follow, and would do so each time. That happens after
 // a crash while it received the file again in which a timeline began: it prefers that file, whose log ends before the timeline begins.
 func (s *Server) expectOneHistory(own database.Report, from database.Source) error {
-	s.mixed.Store(false)
 	if run := s.followed.Load(); run == nil || *run == own.Run {
 		return nil
 	}
@@ -192,8 +187,7 @@ func (s *Server) expectOneHistory(own database.Report, from database.Source) err
 		}
 		w := wal{folder: filepath.Dir(file), timeline: timeline, segment: uint64(info.Size())}
 		if w.file(own.Place) == file && timeline > timelineAt(from.History, own.Place) && timeline <= from.Timeline {
-			s.mixed.Store(true)
-			return fmt.Errorf("%w, because a crash has damaged their log: %s ends at %s, before its timeline begins", database.ErrHopeless, file, lsn(own.Place))
+			return s.hopeless(fmt.Errorf("a crash has damaged their log: %s ends at %s, before its timeline begins", file, lsn(own.Place)))
 		}
 	}
 	return nil
@@ -203,5 +197,4 @@ func (s *Server) expectOneHistory(own database.Report, from database.Source) err
 func (s *Server) forgetSource() {
 	s.joined.Store(nil)
 	s.followed.Store(nil)
-	s.mixed.Store(false)
 }
