@@ -18,8 +18,8 @@ func (f *Folder) Copied() string {
 	return strings.TrimSpace(string(text))
 }
 
-// NoteCopy removes the note.
-func (f *Folder) NoteCopy(string) error {
+// ForgetCopy removes the note.
+func (f *Folder) ForgetCopy() error {
 	err := os.Remove(f.CopyFile())
 	if errors.Is(err, os.ErrNotExist) {
 		return nil

@@ -42,9 +42,9 @@ func (f *Folder) missingDisk() (dir string, err error) {
 	return "", nil
 }
 
-// ExpectNotedDisk returns an error if the data were on a disk when ExpectDisk saw them last, and that is not mounted now: earlier files can be below
+// ExpectDisk returns an error if the data were on a disk when NoteDisk saw them last, and that is not mounted now: earlier files can be below
 // its mount point.
-func (f *Folder) ExpectNotedDisk() error {
+func (f *Folder) ExpectDisk() error {
 	noted, _ := os.ReadFile(f.marker("disk")) // it need not exist
 	dir, err := f.missingDisk()
 	if dir, _ = filepath.EvalSymlinks(dir); dir != string(noted) {
@@ -53,10 +53,10 @@ func (f *Folder) ExpectNotedDisk() error {
 	return err
 }
 
-// ExpectDisk is ExpectNotedDisk, and notes the disk of the data if it is mounted.
-func (f *Folder) ExpectDisk() error {
+// NoteDisk notes the disk of the data if it is mounted. Otherwise it is ExpectDisk.
+func (f *Folder) NoteDisk() error {
 	if f.CheckDisk() != nil {
-		return f.ExpectNotedDisk()
+		return f.ExpectDisk()
 	}
 	if noted, _ := os.ReadFile(f.marker("disk")); f.disk() != string(noted) {
 		_ = os.WriteFile(f.marker("disk"), []byte(f.disk()), 0o600) // a full disk of the daemon must not stop the server. The next start repeats it

@@ -55,7 +55,7 @@ func TestEarlierFiles(t *testing.T) {
 	if err := unix.Mount("tmpfs", f.Path, "tmpfs", 0, ""); err != nil {
 		t.Fatal(err)
 	}
-	there := f.ExpectDisk()
+	there := f.NoteDisk()
 	if err := errors.Join(there, unix.Unmount(f.Path, unix.MNT_DETACH)); err != nil {
 		t.Fatal(err)
 	}

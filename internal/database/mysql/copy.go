@@ -54,7 +54,7 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Rep
 		if err := receive(ctx, from); err != nil {
 			return err
 		}
-		if err := errors.Join(s.pair(), s.files.NoteCopy(""), s.keepSystem(from.System)); err != nil {
+		if err := errors.Join(s.pair(), s.files.ForgetCopy(), s.keepSystem(from.System)); err != nil {
 			return err
 		}
 		r, err = s.Halt(ctx)

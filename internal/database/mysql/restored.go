@@ -46,7 +46,7 @@ func (s *Server) Choose(ctx context.Context, system string) error {
 	if system == "" {
 		system = s.system()
 	}
-	if err := errors.Join(s.beginCopy(ctx, c), s.files.NoteCopy("")); err != nil { // a server with an identity needs the log of its data
+	if err := errors.Join(s.beginCopy(ctx, c), s.files.ForgetCopy()); err != nil { // a server with an identity needs the log of its data
 		return err
 	}
 	return s.keepSystem(system)

@@ -136,8 +136,8 @@ func (s *Server) Look(ctx context.Context) (found database.Status, _ error) {
 	if empty || s.files.Is(folder.Copying) {
 		return database.Status{Empty: true}, nil
 	}
-	if run := s.run(); (run == "" || run != s.onDisk) && s.files.CheckDisk() != nil { // only a start can bring other data
-		if err := s.files.ExpectDisk(); err != nil { // it writes nothing while a disk is missing
+	if run := s.run(); run == "" || run != s.onDisk { // only a start can bring other data
+		if err := s.files.ExpectDisk(); err != nil {
 			return database.Status{}, err
 		}
 	}

@@ -13,14 +13,14 @@ import (
 func (s *Server) Tend(ctx context.Context) {
 	s.looking.Lock()
 	defer s.looking.Unlock()
-	if s.seen.System != "" && (s.seen.Run == "" || s.seen.Run != s.onDisk) && s.files.ExpectDisk() == nil { // it notes the disk of the data
+	if s.seen.System != "" && (s.seen.Run == "" || s.seen.Run != s.onDisk) && s.files.NoteDisk() == nil {
 		s.onDisk = s.seen.Run
 	}
 	if s.view == nil || !s.seen.Up || !folder.Exists(s.systemFile()) { // without that file, nobody has chosen the data
 		return
 	}
 	if s.files.Copied() != "" && s.checkCopy() == nil { // the mark takes over from the note of an earlier release
-		_ = s.files.NoteCopy("")
+		_ = s.files.ForgetCopy()
 	}
 	if err := choose(s.seen.Writable, s.tendPrimary, s.tendReplica)(ctx, s.view, s.seen); err != nil {
 		level := slog.LevelDebug

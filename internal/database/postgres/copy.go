@@ -86,7 +86,7 @@ func (s *Server) receive(ctx context.Context, from database.Source) error {
 		return err
 	}
 	if err = s.place(outside); err == nil {
-		err = errors.Join(s.closeFolder(), s.files.End(repairing), s.files.End(rewinding), s.files.NoteCopy(""), s.prepare(""))
+		err = errors.Join(s.closeFolder(), s.files.End(repairing), s.files.End(rewinding), s.files.ForgetCopy(), s.prepare(""))
 	}
 	for _, f := range outside {
 		if err == nil {

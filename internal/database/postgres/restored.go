@@ -56,7 +56,7 @@ func (s *Server) followsChosen(st database.Status) bool {
 
 func (s *Server) choose(timeline uint64) error {
 	s.restoring.Store(0)
-	if err := errors.Join(s.files.Remove(s.recoverySignal()), s.files.NoteCopy("")); err != nil { // the backup may be older than an earlier copy
+	if err := errors.Join(s.files.Remove(s.recoverySignal()), s.files.ForgetCopy()); err != nil { // the backup may be older than an earlier copy
 		return err
 	}
 	return s.files.Write(s.chosenFile(), fmt.Sprint(timeline))

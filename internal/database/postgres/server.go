@@ -139,7 +139,7 @@ func (s *Server) see(ctx context.Context) (seen sight, err error) {
 	}
 	p, running := s.postmaster()
 	if !running || p != s.onDisk { // only a start can bring other data
-		if err := s.files.ExpectNotedDisk(); err != nil {
+		if err := s.files.ExpectDisk(); err != nil {
 			return seen, err
 		}
 	}

@@ -21,13 +21,13 @@ func (s *Server) Tend(ctx context.Context) {
 	}
 	var errs []error
 	if p, running := s.postmaster(); !running || p != s.onDisk {
-		if s.files.ExpectDisk() != nil {
+		if s.files.NoteDisk() != nil {
 			return // the next look reports it
 		}
 		errs, s.onDisk = append(errs, s.writePlan(s.disks())), p // somebody can put the data aside, with their links
 	}
 	if seen.Up && !seen.Restored && !seen.Stranger {
-		errs = append(errs, s.files.NoteCopy("")) // they have passed it, see predatesCopy
+		errs = append(errs, s.files.ForgetCopy()) // they have passed it, see predatesCopy
 	}
 	if seen.chosen {
 		errs = append(errs, s.choose(seen.Timeline))
