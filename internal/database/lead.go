@@ -14,6 +14,7 @@ import (
 func (t *step) becomePrimary(g Group) {
 	t.Phase, t.Why, t.Halted, t.Hopeless, t.Proven, t.Silent, t.Followers = Primary, "", false, false, false, nil, nil
 	t.Group, t.GroupSince, t.Retry, t.Unguarded, t.Server.Deadlock = g, t.now, t.now, 0, false
+	t.Alone = t.Alone && g.Need < 0
 	t.Seen, t.Leaves, t.Led = Note{}, time.Time{}, t.Server.Position // Seen is about an earlier primary
 	t.disk = disk{Touching: t.Touching, TouchedAt: t.now}
 	t.do(Summon{})
@@ -116,21 +117,29 @@ func (t *step) watch() {
 	case t.Owed:
 		t.Owed = false
 		t.do(Ended{})
+	case t.Task == None && t.isUnguarded():
+		t.noteAlone()
 	}
 }
+
+// isUnguarded reports whether commits wait for nobody, although a takeover would count on replicas.
+func (t *step) isUnguarded() bool { return t.Alone && !t.Covered && t.Note.newest().Need > 0 }
+
+// noteAlone makes a takeover need this host, until the newest group has everything again.
+func (t *step) noteAlone() { t.write(t.Note.with(t.groupOf(nil)).with(t.Note.newest())) }
 
 // confirmed handles the result of Confirm. If the server goes on confirming commits alone, the note has to say so, or that has to end.
 func (t *step) confirmed(ev Done) {
 	if ev.Err == nil {
-		t.Group, t.GroupSince, t.Unguarded = t.Note.newest(), t.now, 0
+		t.Group, t.GroupSince, t.Alone, t.Unguarded = t.Note.newest(), t.now, false, 0
 		return
 	}
 	t.Group, t.Retry = unknown, t.now.Add(askEvery) // the server may have done it, or may still do so
-	if t.at.Paused || t.Server.Waits.Need != 0 || len(t.Note.Groups) == 0 || slices.ContainsFunc(t.Note.Groups, func(g Group) bool { return g.Need == 0 }) {
+	if t.at.Paused || !t.isUnguarded() {
 		return
 	}
 	if !t.rule.Strict {
-		t.write(t.Note.with(t.groupOf(nil)).with(t.Note.newest()))
+		t.noteAlone()
 	} else if t.Unguarded++; t.Unguarded >= maxUnguarded {
 		t.Why = "its commits no longer wait for replicas: " + ev.Err.Error()
 		t.stop()

@@ -1,6 +1,8 @@
 package database
 
 import (
+	"errors"
+	"net/netip"
 	"testing"
 	"time"
 )
@@ -38,4 +40,41 @@ func TestPausedPrimaryEnds(t *testing.T) {
 	n := primaryOf(t)
 	n.at.Paused = true
 	n.expect("Ended", Looked{Status{System: "s"}})
+}
+
+// The pause ends before the lease is back.
+func TestResumedPrimary(t *testing.T) {
+	n := primaryOf(t)
+	n.at.Paused = true
+	n.expect("Ended", Lost{})
+	n.now = n.now.Add(time.Hour)
+	n.expect("", nil)
+	n.at.Paused = false
+	n.expect("", nil)
+	n.now = n.now.Add(graceTime)
+	n.expect("Kill Halt", nil)
+}
+
+// The operator lets the primary confirm commits alone. From then on, a takeover needs this host.
+func TestPausedPrimaryAlone(t *testing.T) {
+	n := primaryOf(t)
+	n.at.Paused = true
+	s := n.Server
+	s.Waits = Group{Hosts: []netip.Addr{addrOf(0)}}
+	n.expect("Write", Looked{s})
+	n.expect("Write", n.done(Done{Err: errors.New("no answer")}))
+	if n.expect("", n.done(Done{})); n.Note.missing(func(h netip.Addr) bool { return h != addrOf(0) }) == nil {
+		t.Errorf("the groups are %v", n.Note.Groups)
+	}
+}
+
+// The operator lets a halted replica follow again. What it reported before is old.
+func TestPauseEndsHalted(t *testing.T) {
+	n := newNode(t)
+	n.step(Asked{Request: 1, Token: 7, System: "s"})
+	n.step(n.done(Done{Report: reportOf(3, 100)}))
+	n.at.Paused = true
+	n.step(nil)
+	n.at.Paused = false
+	n.expect("Halt", Asked{Request: 2, Token: 8, System: "s"})
 }

@@ -127,6 +127,8 @@ func TestUnguardedPrimary(t *testing.T) {
 		s, refusal := n.Server, errors.New("permission denied")
 		s.Waits = Group{Hosts: []netip.Addr{addrOf(0)}}
 		n.expect("Confirm", Looked{s})
+		s.Waits.Need = -1 // a look during Confirm does not tell it
+		n.expect("", Looked{s})
 		if !strict {
 			n.expect("Write", n.done(Done{Err: refusal}))
 			if missing := n.Pending.missing(func(h netip.Addr) bool { return h != addrOf(0) }); len(missing) == 0 || !n.Pending.newest().equal(three) {

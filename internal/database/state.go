@@ -230,6 +230,8 @@ type State struct {
 	Judgement Judgement
 	Shown     History
 	Keeps     bool
+	// Rests reports that a look has ended during this pause, so that Tend does nothing any more.
+	Rests bool
 	// Mark is stored by the caller. Incomplete data count again when they contain Goal, if the server still has the run GoalRun.
 	Mark    Mark
 	Goal    History
@@ -257,7 +259,9 @@ type State struct {
 	Silent     []silence
 	Proven     bool
 	Followers  []Told
-	// Unguarded counts the calls of Confirm that have failed while commits waited for nobody. Deadlocked is since when the server reports that.
+	// Alone reports that commits waited for nobody when the server told that last, and Covered that the stored note has such a group.
+	Alone, Covered bool
+	// Unguarded counts the calls of Confirm that have failed meanwhile. Deadlocked is since when the server reports a deadlock.
 	Unguarded  int
 	Deadlocked time.Time
 	// Leaves is since when it is to stop, but waits until the newest group has everything, see isNeeded. Zero: it need not stop.
@@ -271,7 +275,7 @@ type State struct {
 	SeenAt  uint64
 	Glance  uint64 // the number of a Read beside a copy or a repair; 0: none
 	Retry   time.Time
-	Started time.Time // of this daemon
+	Started time.Time // of this daemon, or the end of a pause
 }
 
 type silence struct {

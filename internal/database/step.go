@@ -17,6 +17,9 @@ func Step(rule Rule, s State, now time.Time, at Situation, ev Event) (State, []E
 	if t.Started.IsZero() {
 		t.Started = now
 	}
+	if t.Rests = t.Rests && at.Paused; at.Paused { // an operator can do anything to the server, and the grace begins afterwards
+		t.Started, t.Halted, t.Hopeless = now, false, false
+	}
 	if t.event(ev); !t.Known {
 		return t.State, t.effects // what others want is repeated
 	}
@@ -54,7 +57,7 @@ func (t *step) kill() {
 
 // tend follows each look.
 func (t *step) tend() {
-	if !t.at.Paused {
+	if t.Rests = t.at.Paused; !t.Rests {
 		t.do(Tend{})
 	}
 }
@@ -168,7 +171,7 @@ func (t *step) see(s Status) {
 	if s.Up {
 		t.Shown = s.History
 	}
-	if t.Server.Empty && !s.Empty && t.Task == None { // such as when its disk is back: no copy is needed any more
+	if t.Server.Empty && !s.Empty && t.Task == None && !t.Hopeless && !t.Rebuild { // such as when its disk is back: no copy is needed any more
 		t.Retry, t.CopyError = t.now, ""
 	}
 	if t.Halted && s.Run != t.Data.Run { // it has started again, and may not have applied everything yet
@@ -176,6 +179,9 @@ func (t *step) see(s Status) {
 	}
 	if t.Phase == Primary && (s.Run != t.Server.Run || s.Waits.Need >= 0 && !s.Waits.confirmsAs(t.Group)) {
 		t.Group = unknown
+	}
+	if s.Waits.Need >= 0 {
+		t.Alone = s.Waits.Need == 0
 	}
 	if !s.Deadlock || !t.Server.Deadlock {
 		t.Deadlocked = t.now

@@ -317,6 +317,7 @@ func (t *step) written(ev Done) {
 	if ev.Err == nil {
 		t.learn(t.Pending)
 	}
+	t.Covered = ev.Err == nil && slices.ContainsFunc(t.Pending.Groups, func(g Group) bool { return g.Need == 0 })
 	switch {
 	case ev.Err != nil && t.Phase == Taking:
 		t.giveUp(fmt.Errorf("the arbiter does not store the promotion: %w", ev.Err), true)

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,7 @@ const calmPatience = 35 * time.Second
 // work is what a host does to the server of a database.
 type work struct {
 	Database bool `json:"database"` // it has one
-	// Long is what a pause must not cut in two, such as "a copy". Busy reports that any call runs.
+	// Long is what a pause must not cut in two, such as "a copy". Busy reports that any call may run.
 	Long string `json:"long,omitempty"`
 	Busy bool   `json:"busy,omitempty"`
 	// Hosts are the data hosts that the arbiter knows.
@@ -47,7 +48,7 @@ func (c *Commands) ownWork(alias string) work {
 }
 
 func workOf(s database.State) work {
-	w := work{Database: true, Busy: s.Task != database.None}
+	w := work{Database: true, Busy: s.Task != database.None || !s.Rests}
 	switch {
 	case s.Phase == database.Taking, s.Phase == database.Leaving:
 		w.Long = "a takeover"
@@ -155,6 +156,13 @@ func (c *Commands) resume(ctx context.Context, o control.Order, user string) ([]
 	}
 	if len(nodes) == 0 {
 		return nil, c.unknownAlias(o.Alias)
+	}
+	for _, w := range c.works(ctx, o.Alias, nodes) {
+		for _, h := range cmp.Or(w, &work{}).Hosts { // see refusePause
+			if !c.isRemoved(h) && !slices.ContainsFunc(nodes, func(n why.Node) bool { return n.Address == h }) {
+				nodes = append(nodes, why.Node{Address: h, Name: h.String()})
+			}
+		}
 	}
 	done, err := c.sendEach(ctx, nodes, remoteHold{Alias: o.Alias, User: user, End: true, Note: "ended the pause of the database", Hold: state.Hold{Kind: "pause"}}, o.DryRun)
 	steps := []control.Step{{Alias: o.Alias, Text: "the daemons look after the servers again on " + done}}
