@@ -23,9 +23,10 @@ import (
 var calm = flag.Duration("calm", 5*time.Second, "for how long TestNoFalseFailover loses packets")
 
 // TestNoFalseFailover: with default times, the virtual IP stays where it is while a tenth of all packets between the hosts
-// gets lost, while the daemon of the active host is stopped for two seconds, and while each core has four busy processes.
+// gets lost, while the daemon of the active host is stopped for two seconds, and, in make soak, while each core has
+// four busy processes.
 func TestNoFalseFailover(t *testing.T) {
-	needs.Root(t) // not beside other tests: it keeps all cores busy
+	needs.Root(t) // not beside other tests: the stopped daemon has only a second to spare
 	l, all := webLab(t, "")
 	for _, h := range all {
 		h.startDaemon(t)
@@ -64,6 +65,9 @@ func TestNoFalseFailover(t *testing.T) {
 		stays("the daemon was stopped for two seconds", 2*time.Second)
 	}
 
+	if !needs.Soak() {
+		return // make test keeps all cores busy anyway
+	}
 	for i := range 4 * runtime.NumCPU() {
 		busy := start(t, t, fmt.Sprintf("busy %d", i), filepath.Join(l.dir, "busy"), needs.Command("sh", "-c", "while :; do :; done"))
 		defer busy.kill()
@@ -185,17 +189,13 @@ func TestOutsiders(t *testing.T) {
 		"this host is NOT in the cluster: its auth-key differs from that of its peer": stranger,
 		"this host takes over no alias: its address is not on this machine":           foreign,
 	} {
-		if log, err := os.ReadFile(h.logPath()); err != nil || !strings.Contains(string(log), want) {
-			t.Errorf("%s does not log %q: %v", h.name, want, err)
-		}
+		wait(t, h.name+" logs what is wrong", slack, func() string { return contains(strings.Join(h.lines(0), ""), want) })
 	}
 	for h, want := range map[*host]string{
 		original: copied.name + " uses the address of " + original.name + " … Set host there to " + copied.addr + ", then run there: systemctl restart murakumo",
 		copied:   "this host is not in the cluster: another host has its address … set host to an address of this machine",
 	} {
-		if found := h.mrkmctl(t, "--doctor"); lacks(found, want) != "" {
-			t.Errorf("%s finds: %s\n%s", h.name, lacks(found, want), found)
-		}
+		h.says(t, want, "--doctor")
 	}
 }
 

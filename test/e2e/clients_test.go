@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"murakumo/internal/needs"
 )
 
 // resolverVariable makes the test binary look up the names in its value with Go's own resolver.
@@ -228,7 +230,8 @@ func names() []string {
 
 func (c *clients) getent(t *testing.T) {
 	// All options of resolv.conf(5) that change the queries.
-	for _, options := range []string{"", "edns0", "use-vc", "single-request", "single-request-reopen", "edns0 trust-ad", "no-tld-query ndots:3", "rotate", "no-aaaa"} {
+	all := []string{"", "use-vc", "edns0 trust-ad", "edns0", "single-request", "single-request-reopen", "no-tld-query ndots:3", "rotate", "no-aaaa"}
+	for _, options := range all[:needs.Size(3, 3, len(all))] {
 		got := c.getentAt(t, clientsServer, options)
 		if options == "no-aaaa" && got["web"] == clientsServer {
 			continue // a glibc that knows it (2.36) has no IPv6 address; the others have all
@@ -355,6 +358,7 @@ func (c *clients) golang(t *testing.T) {
 }
 
 func (c *clients) java(t *testing.T) {
+	needs.OnlySoak(t)
 	run(t, "ecj", "-proc:none", "--release", "11", "-d", c.dir, "testdata/clients/Resolve.java")
 	argv := append([]string{"java", "-Xint", "-cp", c.dir, "Resolve", clientsServer,
 		"A:www.corp.example", "AAAA:app.corp.example", "CNAME:www.corp.example", "SRV:_web._tcp.corp.example",

@@ -27,7 +27,7 @@ func TestConnectionsFollowVIP(t *testing.T) {
 		h.startWeb(t)
 		h.startDaemon(t)
 	}
-	one.tableShows(t, "Active")
+	three.says(t, "web has been active on server-01 … server-02 would take over", "--why", "web")
 
 	// ended returns when a new connection of this host has ended.
 	ended := func(from *host) <-chan time.Time {

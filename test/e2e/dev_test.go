@@ -60,7 +60,7 @@ func open(t *testing.T, unprivileged bool, env []string, argv ...string) *sessio
 	// The variables of a make that runs this test would change the make that it starts.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "MAKE") || strings.HasPrefix(v, "MFLAGS=") })
 	cmd.Env = append(cmd.Env, append(env, "TMPDIR="+s.tmp, s.mark, s.path)...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: s.cred}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: s.cred}
 	in, stdin, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -123,8 +123,8 @@ func (s *session) ctrlC(t *testing.T) error {
 	syscall.Kill(-s.cmd.Process.Pid, syscall.SIGINT)
 	select {
 	case <-s.done:
-	case <-time.After(20 * time.Second):
-		t.Fatalf("%s still runs 20 s after Ctrl-C: %s", s.name, describe(marked(s.mark)))
+	case <-time.After(limit(20 * time.Second)):
+		t.Fatalf("%s still runs after Ctrl-C: %s", s.name, describe(marked(s.mark)))
 	}
 	if pids := marked(s.mark); pids != nil {
 		t.Errorf("Ctrl-C left processes behind: %s", describe(pids))
@@ -267,17 +267,10 @@ func (s *session) enter(t *testing.T) {
 	}
 }
 
-// makeRun runs `make run` with its own folder for the binaries, so that those of the working tree stay.
-func makeRun(t *testing.T) *session {
-	t.Helper()
-	bin := t.TempDir()
-	return open(t, false, []string{"GOTELEMETRY=off"}, "make", "--no-print-directory", "run", "BIN="+bin)
-}
-
 // TestMakeRun starts the cluster with make.
 func TestMakeRun(t *testing.T) {
 	needs.Root(t) // not beside other tests: its cluster has the addresses of TestDev
-	s := makeRun(t)
+	s := open(t, false, []string{"GOTELEMETRY=off"}, "make", "--no-print-directory", "run", "BIN="+binOfMake(t))
 	// The build may have to compile everything.
 	s.printed(t, 0, `dig @127`, 5*time.Minute)
 	g := s.read(t)

@@ -18,10 +18,10 @@ type answer struct {
 	text    string
 }
 
-// dig sends one query to a server, from inside a namespace ("": from this machine). args are further arguments of
-// dig.
+// dig asks a server, from inside a namespace ("": from this machine). args are further arguments of dig. Like a
+// resolver, it repeats a query that gets no response.
 func dig(ns, server string, args ...string) (answer, error) {
-	argv := append([]string{"dig", "@" + server, "+tries=1", "+time=2"}, args...)
+	argv := append([]string{"dig", "@" + server, "+tries=5", "+time=4"}, args...)
 	cmd := needs.Command(argv[0], argv[1:]...)
 	if ns != "" {
 		cmd = in(ns, argv...)

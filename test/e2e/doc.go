@@ -40,7 +40,7 @@
 //	go test -v ./test/e2e -run TestNight             # a minute and a half
 //	go test -v ./test/e2e -run TestNight/hook
 //
-// TestClients resolves names through the daemon with common clients: the C libraries of GNU and musl, Go, Java, Python,
+// TestClients resolves names through the daemon with common clients: the C libraries of GNU and musl, Go, Python, in make soak Java,
 // unbound and systemd-resolved as forwarders, dig, drill, and kdig with each of its options.
 //
 //	go test -v ./test/e2e -run TestClients           # a minute
@@ -58,5 +58,5 @@
 // them: a Debian with a real systemd, in namespaces.
 //
 // Tests do not sleep and hope: they repeat a check until a limit (see wait). The limits follow from the intervals in
-// the configuration of the daemons (see timing).
+// the configuration of the daemons (see timing). Except in make soak, a minute is added for a busy machine (see limit).
 package e2e

@@ -30,13 +30,13 @@ const moving = 10 * time.Second
 func TestFailoverEC2(t *testing.T) {
 	parallel(t)
 	x := shortened
-	bin, tools := binaries(t), ec2Programs(t)
+	bin := binaries(t)
 
 	l := newLab(t)
 	one := l.addHost(t, "server-01", "10.0.0.133", "master", bin)
 	two := l.addHost(t, "server-02", "10.0.0.55", "backup", bin)
 	one.peer, two.peer = two, one
-	c := &cloud{lab: l, one: one, two: two, tools: tools, ca: filepath.Join(l.dir, "ca.pem")}
+	c := &cloud{lab: l, one: one, two: two, tools: bin, ca: filepath.Join(l.dir, "ca.pem")}
 	t.Cleanup(func() {
 		if t.Failed() || *dump {
 			one.dump(t)
@@ -113,22 +113,6 @@ func TestFailoverEC2(t *testing.T) {
 	for _, h := range both {
 		h.stopDaemon(t, 10*time.Second)
 	}
-}
-
-// ec2Programs builds murakumo-ec2 and the fake, and returns their folder.
-func ec2Programs(t *testing.T) string {
-	t.Helper()
-	dir := t.TempDir()
-	// The daemon runs murakumo-ec2 as a hook and checks the permissions of its folder.
-	if err := os.Chmod(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	cmd := needs.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", dir+"/", "./cmd/murakumo-ec2", "./internal/ec2/ec2test/ec2fake")
-	cmd.Dir = top(t)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	return dir
 }
 
 // cloud is the fake EC2 and its effect on the network.
@@ -293,7 +277,7 @@ func (c *cloud) at(t *testing.T, h *host) string {
 func TestInstall(t *testing.T) {
 	parallel(t)
 	dest := t.TempDir()
-	cmd := needs.Command("make", "--no-print-directory", "install", "BIN="+t.TempDir(), "DESTDIR="+dest, "PREFIX=/usr")
+	cmd := needs.Command("make", "--no-print-directory", "install", "BIN="+binOfMake(t), "DESTDIR="+dest, "PREFIX=/usr")
 	cmd.Dir = top(t)
 	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MFLAGS=", "MAKELEVEL=")
 	if out, err := cmd.CombinedOutput(); err != nil {

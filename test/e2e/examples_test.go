@@ -15,6 +15,7 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/miekg/dns"
 
+	"murakumo/internal/needs"
 	"murakumo/test/e2e/container"
 )
 
@@ -38,6 +39,9 @@ func TestExamples(t *testing.T) {
 	} {
 		running.Go(func() {
 			t.Run(name, func(t *testing.T) {
+				if name == "dns" || name == "ec2" || name == "postgresql" {
+					needs.OnlySoak(t) // TestClients, TestFailoverEC2 and TestPostgresSystemd do much the same
+				}
 				x := newExample(t, "../../examples/"+name)
 				if prepare != nil {
 					prepare(x, t)
@@ -131,7 +135,7 @@ func (x *example) follow(t *testing.T) {
 				t.Fatalf("%s: %s: %v\n%s", c.host, c.line, err, out)
 			}
 			if got := seconds.ReplaceAllString(string(out), "0.0 s"); c.output != "" && strings.TrimSpace(got) != strings.TrimSpace(c.output) {
-				time.Sleep(poll) // all examples run at the same time
+				time.Sleep(3 * poll) // all examples run at the same time
 				return fmt.Sprintf("%v\n%s\nThe README shows:\n%s", err, got, c.output)
 			}
 			return ""
@@ -230,7 +234,7 @@ func (x *example) internet(t *testing.T) {
 
 // cloud starts the fake EC2 of the project and lets murakumo-ec2 use it. It has two instances with the addresses of the hosts.
 func (x *example) cloud(t *testing.T) {
-	tools, ca, log := ec2Programs(t), filepath.Join(x.lab.dir, "ca.pem"), filepath.Join(x.lab.dir, "ec2fake.log")
+	tools, ca, log := binaries(t), filepath.Join(x.lab.dir, "ca.pem"), filepath.Join(x.lab.dir, "ec2fake.log")
 	start(t, x.lab.life, "ec2fake", log, in(x.lab.bridge, tools+"/ec2fake", "-api", "10.0.0.50:443", "-metadata", "10.0.0.50:80", "-ca", ca))
 	until(t, "the fake EC2 listens", settle, func() string {
 		text, _ := os.ReadFile(log)

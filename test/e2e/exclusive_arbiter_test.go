@@ -11,16 +11,17 @@ import (
 
 // TestExclusiveArbiter: neither the death of the arbiter's leader nor the loss of its majority moves the duty, as long as
 // the candidates hear each other. When the active host dies, the next one takes over within 2.4 s. Two hosts have the
-// alias. The first one and two others are the voters.
+// alias, and three others are the voters.
 func TestExclusiveArbiter(t *testing.T) {
 	parallel(t)
 	l := newLab(t)
-	all := l.exclusiveHosts(t, []int{1, 3, 4}, exclusiveWeb, exclusiveWeb, "", "")
-	o := observe(t, all)
-	one, two, voters := all[0], all[1], all[2:]
-	if h := o.wait(t, "the first start", 15*time.Second); h != one {
-		t.Fatalf("%s is active", h.name)
+	all := l.exclusiveHosts(t, []int{3, 4, 5}, exclusiveWeb, exclusiveWeb, "", "", "")
+	o := observe(t, all[:2])
+	one, two, majority := all[0], all[1], all[3:]
+	if o.wait(t, "the first start", 15*time.Second) == two {
+		one, two = two, one
 	}
+	two.says(t, two.addr+" can take over.", "--arbiter")
 	o.report(t, "the first start")
 	still := func(what string) {
 		t.Helper()
@@ -29,49 +30,35 @@ func TestExclusiveArbiter(t *testing.T) {
 		}
 	}
 
-	for killed := 0; killed < max(2, *cuts/2); {
+	for range max(2, *cuts/2) {
 		leader := leaderOf(t, one, all)
-		if leader == one { // it cannot die alone, so its daemon is restarted
-			m := one.mark()
-			one.restartDaemon(t)
-			one.waitLog(t, m, `"gossip started"`, 5*time.Second)       // until then, the address can be the one of the earlier daemon
-			o.wait(t, "a restart of the active daemon", 5*time.Second) // on a busy machine it can outlast the address
-			o.report(t, "a restart of the active daemon")
-			continue
-		}
 		leader.killDaemon(t)
 		if next := leaderOf(t, one, all); next == leader {
 			t.Fatalf("%s leads although it is dead", leader.name)
 		}
 		leader.startDaemon(t)
-		killed++
 		still("the death of the leader")
 	}
 
-	for _, h := range voters {
+	for _, h := range majority {
 		h.killDaemon(t)
 	}
 	time.Sleep(min(time.Minute, time.Duration(*cuts)*600*time.Millisecond))
 	still("an arbiter without a majority")
-	for _, h := range voters {
+	for _, h := range majority {
 		h.startDaemon(t)
 	}
 
 	for range 1 + *cuts/20 {
-		wait(t, two.name+" can take over", 15*time.Second, func() string {
-			if text := two.arbiter(); !strings.Contains(text, two.addr+" can take over.") {
-				return text
-			}
-			return ""
-		})
+		two.says(t, two.addr+" can take over.", "--arbiter")
 		l.unplug(t, one)
 		start := time.Now()
 		one.killDaemon(t)
 		for i := slices.Index(all, two); !o.hasAddress(i); {
-			if time.Since(start) > 15*time.Second {
+			if time.Since(start) > limit(15*time.Second) {
 				t.Fatalf("%s does not take over", two.name)
 			}
-			time.Sleep(time.Millisecond)
+			time.Sleep(10 * time.Millisecond)
 		}
 		took := time.Since(start)
 		t.Logf("the active host dies: the next one has the address after %v, expected 2.4 s at most", took)

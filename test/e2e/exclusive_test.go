@@ -223,15 +223,15 @@ func (o *observer) holder() *host {
 }
 
 // wait returns the host that has the address, when there is one.
-func (o *observer) wait(t *testing.T, what string, within time.Duration) *host {
+func (o *observer) wait(t *testing.T, what string, within time.Duration) (holder *host) {
 	t.Helper()
 	wait(t, what+": one host has the address", within, func() string {
-		if o.holder() == nil {
+		if holder = o.holder(); holder == nil {
 			return "no host has it"
 		}
 		return ""
 	})
-	return o.holder()
+	return holder
 }
 
 // report logs what was seen since the last report, and returns the longest time without a holder. Two holders are an

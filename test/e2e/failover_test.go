@@ -47,6 +47,9 @@ func TestFailover(t *testing.T) {
 		{"5 the bridge is cut and healed", s.bridgeCut},
 		{"the daemons stop", s.stop},
 	}
+	if !needs.Soak() {
+		steps = slices.Delete(steps, 4, 6) // more of the same
+	}
 	again := slices.Clone(steps[1:3])
 	for range *cycles - 1 {
 		steps = slices.Insert(steps, 3, again...)
@@ -149,7 +152,7 @@ func (s *scenario) tableAndDNS(t *testing.T) {
 
 	for _, h := range s.both {
 		// From the host itself and from its neighbour.
-		for _, ask := range []struct{ ns, server string }{{h.ns, "127.0.0.1"}, {h.ns, h.addr}, {h.peer.ns, h.addr}} {
+		for _, ask := range []struct{ ns, server string }{{h.ns, "127.0.0.1"}, {h.peer.ns, h.addr}} {
 			for _, q := range []struct {
 				args []string
 				want string

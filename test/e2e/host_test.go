@@ -11,6 +11,8 @@ import (
 	"testing"
 	"text/template"
 	"time"
+
+	"murakumo/internal/needs"
 )
 
 // A host is one server of the scenario.
@@ -146,9 +148,25 @@ func (h *host) waitLog(t *testing.T, m mark, message string, within time.Duratio
 	})
 }
 
-// at returns the time of the first line since the mark with this message.
+// says waits until mrkmctl on the host prints the parts of a pattern, which " … " separates.
+func (h *host) says(t *testing.T, pattern string, args ...string) (text string) {
+	t.Helper()
+	wait(t, h.name+": mrkmctl "+strings.Join(args, " "), settle, func() string {
+		text = h.mrkmctl(t, args...)
+		if wrong := lacks(text, pattern); wrong != "" {
+			return wrong + "\n" + text
+		}
+		return ""
+	})
+	return text
+}
+
+// at waits for the first line since the mark with this message, and returns its time.
 func (h *host) at(t *testing.T, m mark, message string) time.Time {
 	t.Helper()
+	if h.logged(m, message) < 0 {
+		h.waitLog(t, m, message, slack)
+	}
 	for _, line := range h.lines(m.log) {
 		if hasMessage(line, message) {
 			stamp, _, _ := strings.Cut(strings.TrimPrefix(line, "time="), " ")
@@ -234,7 +252,7 @@ func (h *host) hooksSince(m mark, reasons ...string) string {
 // table compares the output of mrkmctl -L with the records of these hosts, and returns the difference, or "". The
 // aliases of the hosts in down must be inactive.
 func (h *host) table(present []*host, down ...*host) string {
-	out, err := in(h.ns, filepath.Join(h.bin, "mrkmctl"), "-S", h.socket(), "-L").Output()
+	out, err := needs.Command(filepath.Join(h.bin, "mrkmctl"), "-S", h.socket(), "-L").Output()
 	if err != nil {
 		return fmt.Sprintf("mrkmctl -L on %s: %v: %s", h.name, err, out)
 	}

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -34,9 +33,8 @@ func TestLinkDown(t *testing.T) {
 		"--doctor":  "\nSevere:\n  server-01: the network link of eth0 is down, and no other host responds\n",
 		"--why=web": "\nNO CLIENT REACHES IT THERE: the network link of eth0 is down.\n",
 	} {
-		answer := run(t, "ip", "netns", "exec", one.ns, filepath.Join(one.bin, "mrkmctl"), "-S", one.socket(), question)
-		if !strings.Contains(answer, want) || strings.Contains(answer, "firewall") {
-			t.Errorf("mrkmctl %s, want %q:\n%s", question, want, answer)
+		if answer := one.says(t, want, question); strings.Contains(answer, "firewall") {
+			t.Errorf("mrkmctl %s suspects a firewall:\n%s", question, answer)
 		}
 	}
 

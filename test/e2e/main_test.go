@@ -50,7 +50,7 @@ var built struct {
 	err  error
 }
 
-// binaries builds murakumo and mrkmctl once per run and returns their folder, which every user may read.
+// binaries builds the programs and the fake EC2 once per run and returns their folder, which every user may read.
 func binaries(t *testing.T) string {
 	t.Helper()
 	built.once.Do(func() {
@@ -60,11 +60,11 @@ func binaries(t *testing.T) string {
 		if built.err = os.Chmod(built.dir, 0o755); built.err != nil {
 			return
 		}
-		args := []string{"build", "-trimpath", "-buildvcs=false"}
+		args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w"}
 		if needs.Race {
 			args = append(args, "-race")
 		}
-		cmd := needs.Command("go", append(args, "-o", built.dir+"/", "./cmd/murakumo", "./cmd/mrkmctl")...)
+		cmd := needs.Command("go", append(args, "-o", built.dir+"/", "./cmd/...", "./internal/ec2/ec2test/ec2fake")...)
 		cmd.Dir = top(t)
 		if !needs.Race {
 			cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // as in the packages
@@ -77,6 +77,12 @@ func binaries(t *testing.T) string {
 		t.Fatal(built.err)
 	}
 	return built.dir
+}
+
+// binOfMake is BIN for the tests that run make. So the programs of the working tree stay, and only the first test links them.
+func binOfMake(t *testing.T) string {
+	t.Helper()
+	return filepath.Join(binaries(t), "make")
 }
 
 // top returns the folder of the module.
@@ -93,8 +99,17 @@ func top(t *testing.T) string {
 // start of dig or mrkmctl.
 const poll = 100 * time.Millisecond
 
-// wait calls ask until it returns "", and logs and returns how long that took. After the time within, it fails the test with
-// the last result of ask.
+// limit returns how long a test waits for what should happen within a time. make test keeps all cores busy, which delays
+// everything, so only make soak insists on that time.
+func limit(within time.Duration) time.Duration {
+	if needs.Soak() {
+		return within
+	}
+	return within + time.Minute
+}
+
+// wait calls ask until it returns "", and logs and returns how long that took. At the limit, it fails the test with the last
+// result of ask.
 func wait(t *testing.T, what string, within time.Duration, ask func() string) time.Duration {
 	t.Helper()
 	took := until(t, what, within, ask)
@@ -112,17 +127,17 @@ func until(t *testing.T, what string, within time.Duration, ask func() string) t
 		if missing == "" {
 			return took
 		}
-		if took > within {
-			t.Fatalf("%s: not within %s: %s", what, within, missing)
+		if took > limit(within) {
+			t.Fatalf("%s: not within %s: %s", what, limit(within), missing)
 		}
 		time.Sleep(poll)
 	}
 }
 
-// hold calls ask for the whole time, and fails the test if it returns anything but "".
+// hold calls ask again and again for the whole time, and fails the test if it returns anything but "".
 func hold(t *testing.T, what string, during time.Duration, ask func() string) {
 	t.Helper()
-	for start := time.Now(); ; time.Sleep(poll) {
+	for start := time.Now(); ; time.Sleep(min(max(poll, during/5), time.Second)) {
 		if wrong := ask(); wrong != "" {
 			t.Fatalf("%s: broken after %s of %s: %s", what, time.Since(start).Round(10*time.Millisecond), during, wrong)
 		}

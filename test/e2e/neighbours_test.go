@@ -7,7 +7,6 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -33,12 +32,6 @@ func (l *lab) cable(t *testing.T, state string, hosts ...*host) {
 	}
 }
 
-// hasAny reports whether a host has an address on any interface.
-func (h *host) hasAny(t *testing.T, addr string) bool {
-	t.Helper()
-	return strings.Contains(run(t, "ip", "-n", h.ns, "-o", "addr", "show"), " "+addr+"/")
-}
-
 // wantAddresses waits until only one host has the addresses, and returns how long that took.
 func wantAddresses(t *testing.T, event string, on *host, all []*host, addrs ...string) time.Duration {
 	t.Helper()
@@ -46,7 +39,7 @@ func wantAddresses(t *testing.T, event string, on *host, all []*host, addrs ...s
 	wait(t, event, settle, func() string {
 		for _, h := range all {
 			for _, a := range addrs {
-				if has := h.hasAny(t, a); has != (h == on) {
+				if has := h.cardWith(t, a) != ""; has != (h == on) {
 					return fmt.Sprintf("%s has %s: %t", h.name, a, has)
 				}
 			}
@@ -77,10 +70,11 @@ func TestTwoNetworks(t *testing.T) {
 	client, err := dialIn(l.bridge)(t.Context(), "tcp", net.JoinHostPort(secondVIP, vipPort))
 	must(t, err)
 	defer client.Close()
+	must(t, client.(*net.TCPConn).SetKeepAlive(false)) // by that, it would find out itself
 	l.cable(t, "down", one)
 	took := wantAddresses(t, "the second host has both addresses", two, all, vip, secondVIP)
 	t.Logf("one of two networks is cut: the other host has all addresses after %s", took.Round(10*time.Millisecond))
-	client.SetReadDeadline(time.Now().Add(time.Second))
+	client.SetReadDeadline(time.Now().Add(limit(time.Second)))
 	if _, err := client.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, io.EOF) {
 		t.Errorf("an open connection does not learn of the move: %v", err)
 	}
@@ -207,12 +201,8 @@ func TestOtherMachineLater(t *testing.T) {
 		return ""
 	})
 	wantAddresses(t, "the first host keeps the addresses", one, all, vip, vip6)
-	if out, _ := in(all[1].ns, filepath.Join(all[1].bin, "mrkmctl"), "-S", all[1].socket(), "-L").CombinedOutput(); !strings.Contains(string(out), "problem: clients of "+one.name+" may reach another machine") {
-		t.Errorf("mrkmctl -L on another host names no other machine:\n%s", out)
-	}
-	if out, _ := in(all[1].ns, filepath.Join(all[1].bin, "mrkmctl"), "-S", all[1].socket(), "--why", "web").CombinedOutput(); !strings.Contains(string(out), "CLIENTS MAY REACH ANOTHER MACHINE") {
-		t.Errorf("mrkmctl --why names no other machine:\n%s", out)
-	}
+	all[1].says(t, "problem: clients of "+one.name+" may reach another machine", "-L")
+	all[1].says(t, "CLIENTS MAY REACH ANOTHER MACHINE", "--why", "web")
 
 	if err := keepalived.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Error(err)
@@ -221,9 +211,7 @@ func TestOtherMachineLater(t *testing.T) {
 	if all[1].logged(mark{}, contested) >= 0 {
 		t.Error("the standby warns, too")
 	}
-	if out, _ := in(all[1].ns, filepath.Join(all[1].bin, "mrkmctl"), "-S", all[1].socket(), "--why", "web", "--since", "1h").CombinedOutput(); !strings.Contains(string(out), one.name+": another machine has "+vip+", too, at the link address ") {
-		t.Errorf("the other machine is not in the story of the alias:\n%s", out)
-	}
+	all[1].says(t, one.name+": another machine has "+vip+", too, at the link address ", "--why", "web", "--since", "1h")
 }
 
 // TestOtherMachineWithHostAddress: a machine without Murakumo takes the address of a host, and announces it all the time. That host and the
@@ -240,22 +228,13 @@ func TestOtherMachineWithHostAddress(t *testing.T) {
 	wantAddresses(t, "the first host has the virtual IP", one, all, vip)
 	run(t, "ip", "-n", other.ns, "addr", "add", one.addr+"/32", "dev", "eth0")
 	want := "two machines have " + one.addr + ", the address of " + one.name
-	for _, h := range []*host{one, all[1], all[2]} {
-		wait(t, h.name+" names the other machine", time.Minute, func() string {
-			run(t, "ip", "-n", other.ns, "neigh", "flush", "dev", "eth0")
-			announce(t, other.ns, one.addr)
-			out, _ := in(h.ns, filepath.Join(h.bin, "mrkmctl"), "-S", h.socket(), "-L").CombinedOutput()
-			if !strings.Contains(string(out), "problem: "+want) {
-				return string(out)
-			}
-			return ""
-		})
-	}
 	for _, h := range all {
-		for _, command := range [][]string{{"--doctor"}, {"--why", "web"}} {
-			if out, _ := in(h.ns, append([]string{filepath.Join(h.bin, "mrkmctl"), "-S", h.socket()}, command...)...).CombinedOutput(); !strings.Contains(string(out), want) {
-				t.Errorf("%s: mrkmctl %s names no other machine:\n%s", h.name, command, out)
-			}
+		for command, want := range map[string]string{"-L": "problem: " + want, "--doctor": want, "--why=web": want} {
+			wait(t, h.name+": mrkmctl "+command+" names the other machine", time.Minute, func() string {
+				run(t, "ip", "-n", other.ns, "neigh", "flush", "dev", "eth0")
+				announce(t, other.ns, one.addr)
+				return contains(h.mrkmctl(t, command), want)
+			})
 		}
 	}
 }

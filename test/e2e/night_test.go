@@ -262,10 +262,7 @@ func TestNight(t *testing.T) {
 	}
 	t.Run("the-morning-after", func(t *testing.T) {
 		for _, h := range n.hosts[:3] {
-			past := h.mrkmctl(t, "--why", "web", "--since", "1h")
-			if wrong := lacks(past, morning); wrong != "" {
-				t.Errorf("%s: %s\n%s", h.name, wrong, past)
-			}
+			h.says(t, morning, "--why", "web", "--since", "1h")
 		}
 	})
 }

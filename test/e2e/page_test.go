@@ -53,13 +53,7 @@ func TestPage(t *testing.T) {
 	b.shows(t, "the network is back", "server-01 alive 10.0.0.11 server-02 alive 10.0.0.12 server-03 alive 10.0.0.13")
 
 	for _, h := range all {
-		wait(t, h.name+" knows what happened", settle, func() string { // two hosts are active until they have heard each other
-			past := h.mrkmctl(t, "--why", "web", "--since", "1h")
-			if wrong := lacks(past, " did not hear each other: both were active for  … Can it happen again? Yes, until you know why server-0"); wrong != "" {
-				return wrong + "\n" + past
-			}
-			return ""
-		})
+		h.says(t, " did not hear each other: both were active for  … Can it happen again? Yes, until you know why server-0", "--why", "web", "--since", "1h")
 	}
 
 	conf := filepath.Join(three.dir, "murakumo.yml")

@@ -40,6 +40,9 @@ var starter = func() chan<- func() {
 
 // start starts a program that writes its output to a file. The program ends with the test life, which may be a parent
 // of t, or with the test binary.
+//
+// It has a session of its own, as under systemd. Linux divides the CPUs among sessions first (autogroup in sched(7)). In the
+// session of the tests, all daemons together would get as much as one service of one host with systemd, and miss their times.
 func start(t, life *testing.T, name, output string, cmd *exec.Cmd) *process {
 	t.Helper()
 	out, err := os.OpenFile(output, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
@@ -52,7 +55,7 @@ func start(t, life *testing.T, name, output string, cmd *exec.Cmd) *process {
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}
-	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
+	cmd.SysProcAttr.Pdeathsig, cmd.SysProcAttr.Setsid = syscall.SIGKILL, true
 	started := make(chan error)
 	starter <- func() { started <- cmd.Start() }
 	if err := <-started; err != nil {
@@ -98,8 +101,8 @@ func (p *process) stop(sig os.Signal, within time.Duration) error {
 			return fmt.Errorf("%s after %s: %w", p.name, sig, p.err)
 		}
 		return nil
-	case <-time.After(within):
-		return fmt.Errorf("%s still runs %s after %s", p.name, within, sig)
+	case <-time.After(limit(within)):
+		return fmt.Errorf("%s still runs %s after %s", p.name, limit(within), sig)
 	}
 }
 

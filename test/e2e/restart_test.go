@@ -184,7 +184,7 @@ func serveEcho(l net.Listener) {
 
 // exchange sends a word to an echo server and reads it.
 func exchange(c net.Conn) error {
-	c.SetDeadline(time.Now().Add(10 * time.Second))
+	c.SetDeadline(time.Now().Add(limit(10 * time.Second)))
 	if _, err := io.WriteString(c, "ping"); err != nil {
 		return err
 	}

@@ -13,13 +13,13 @@ import (
 	"murakumo/internal/needs"
 )
 
-// diskDelay is what each access to a slow disk takes. A failover that waits for one takes longer than tookMost.
+// diskDelay is what each access to a slow disk takes. A failover that waits for one takes longer than the limit of tookMost.
 const (
-	diskDelay = 40 * time.Second
+	diskDelay = 10 * time.Minute
 	tookMost  = 20 * time.Second
 )
 
-// TestBadDisk: a failover takes as long as usual while each access to the state file, the journal or the log takes 40 s, or
+// TestBadDisk: a failover takes as long as usual while each access to the state file, the journal or the log takes minutes, or
 // while the disk is full, on the host whose service fails or on the one that takes over. Meanwhile browsers keep the page of
 // both hosts open and read nothing.
 func TestBadDisk(t *testing.T) {

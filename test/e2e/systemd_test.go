@@ -68,9 +68,7 @@ func TestSystemd(t *testing.T) {
 			t.Error("the daemon was not replaced")
 		}
 		for _, line := range []string{"stopping: keeping the duties of this node", "took over from the previous daemon"} {
-			if log := s.log(); !strings.Contains(log, line) {
-				t.Errorf("the log has no %q:\n%s", line, log)
-			}
+			s.wait(t, "the log has the restart", func() string { return contains(s.log(), line) })
 		}
 		if hooks, err := os.ReadFile(s.Path("/var/lib/murakumo/hooks")); err == nil {
 			t.Errorf("hooks ran: %s", hooks)
@@ -85,16 +83,12 @@ func TestSystemd(t *testing.T) {
 		write(t, conf, string(good)+"prot: 53\n", 0o600)
 		out, err := s.Command("systemctl", "reload", "murakumo").CombinedOutput()
 		const place = `/etc/murakumo.yml:8:1: prot: unknown key, did you mean "port"?`
-		status := s.run(t, "systemctl", "status", "murakumo")
-		t.Logf("%s%s", out, status)
-		if err == nil || !strings.Contains(status, place) {
-			t.Errorf("systemctl reload: %v", err)
+		if err == nil {
+			t.Errorf("systemctl reload succeeded: %s", out)
 		}
+		s.wait(t, "the status has the mistake", func() string { return contains(s.run(t, "systemctl", "status", "murakumo"), place) })
 		s.run(t, "systemctl", "restart", "murakumo")
-		status = s.run(t, "systemctl", "status", "murakumo")
-		if !strings.Contains(status, "Status: \""+place) {
-			t.Errorf("after a restart:\n%s", status)
-		}
+		s.wait(t, "also after a restart", func() string { return contains(s.run(t, "systemctl", "status", "murakumo"), "Status: \""+place) })
 		if got := s.duty(t); got != "active" {
 			t.Errorf("after a restart: %s", got)
 		}

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// slack is added to every limit, for starting dig or mrkmctl, for mail through postfix, and for a loaded machine. In
-// the full run it is less than a forgotten or doubled interval would add.
+// slack is added to every limit, for starting dig or mrkmctl, and for mail through postfix. In make soak
+// it is less than a forgotten or doubled interval would add.
 const slack = 5 * time.Second
 
 // timing is the configuration of the daemons, and the limits that follow from it.

@@ -74,7 +74,7 @@ working-dir: %s
 		}
 	})
 	kdig := func(name string, args ...string) string {
-		args = append([]string{"@127.0.0.1", "-p", fmt.Sprint(port), "+tls-ca=" + cert, "+tls-hostname=" + name, "+retry=0", "+time=5",
+		args = append([]string{"@127.0.0.1", "-p", fmt.Sprint(port), "+tls-ca=" + cert, "+tls-hostname=" + name, "+retry=0", "+time=20",
 			"server-01.corp.example", "A"}, args...)
 		out, err := needs.Command("kdig", args...).CombinedOutput()
 		if err != nil {

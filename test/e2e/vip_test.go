@@ -53,6 +53,7 @@ func TestVIP(t *testing.T) {
 		})
 	}
 	lead(one)
+	two.tableShows(t, "Standby") // else the third host could be the only one that is ready
 
 	one.db.kill()
 	c.wantAnswer(t, "the service dies", two, 1300*time.Millisecond)
@@ -160,9 +161,7 @@ func TestHookFails(t *testing.T) {
 	two.startDaemon(t)
 	two.tableShows(t, "Active")
 	one.tableShows(t, "Failed")
-	if text := strings.Join(one.lines(0), ""); !strings.Contains(text, `why="attempt 2"`) {
-		t.Errorf("the hook was not tried again:\n%s", text)
-	}
+	wait(t, "the hook was tried again", slack, func() string { return contains(strings.Join(one.lines(0), ""), `why="attempt 2"`) })
 	wait(t, "two notices", settle, func() string { return want(fmt.Sprint(len(notices) >= 2), "true") })
 	got, want := []notice{<-notices, <-notices}, []notice{{one.name, "hook", "web", "failed"}, {two.name, "activity", "web", "active"}}
 	if !slices.Contains(got, want[0]) || !slices.Contains(got, want[1]) { // from two hosts, in any order
@@ -249,21 +248,49 @@ func (h *host) edit(t *testing.T, old, text string) {
 // has reports whether eth0 of the host has an address.
 func (h *host) has(t *testing.T, addr string) bool {
 	t.Helper()
-	return strings.Contains(run(t, "ip", "-n", h.ns, "-o", "addr", "show", "dev", "eth0"), " "+addr+"/")
+	return h.cardWith(t, addr) == "eth0"
 }
 
-// startWeb starts a service that returns the name of its host.
+// cardWith returns the first interface of the host that has an address, or "". Tests ask often, so it starts no program.
+func (h *host) cardWith(t *testing.T, addr string) (name string) {
+	t.Helper()
+	must(t, inNetwork(h.ns, func() error {
+		cards, err := net.Interfaces()
+		for _, card := range cards {
+			addrs, err := card.Addrs()
+			if err != nil {
+				return err
+			}
+			if slices.ContainsFunc(addrs, func(a net.Addr) bool { return strings.HasPrefix(a.String(), addr+"/") }) {
+				name = card.Name
+				break
+			}
+		}
+		return err
+	}))
+	return name
+}
+
+// startWeb starts a service that returns the name of its host. It returns when the service listens, so that the first check succeeds.
 func (h *host) startWeb(t *testing.T) {
 	t.Helper()
 	h.db = start(t, h.lab.life, h.name+": web", filepath.Join(h.dir, "web.out"), in(h.ns, filepath.Join(h.bin, "murakumo"), "dev-service", ":"+vipPort, h.name))
+	until(t, h.name+": web listens", settle, func() string {
+		conn, err := dialIn(h.ns)(t.Context(), "tcp", "127.0.0.1:"+vipPort)
+		if err != nil {
+			return err.Error()
+		}
+		conn.Close()
+		return ""
+	})
 }
 
 // tableShows waits until the host shows this state for its own alias.
 func (h *host) tableShows(t *testing.T, state string) {
 	t.Helper()
 	wait(t, h.name+" is "+state, settle, func() string {
-		out, err := in(h.ns, filepath.Join(h.bin, "mrkmctl"), "-S", h.socket(), "-L").CombinedOutput()
-		for line := range strings.Lines(string(out)) {
+		out := h.mrkmctl(t, "-L")
+		for line := range strings.Lines(out) {
 			if strings.HasPrefix(line, "* "+h.addr) && strings.Contains(line, state+"  ") && strings.Contains(line, " web ") {
 				if *dump {
 					t.Logf("mrkmctl -L on %s:\n%s", h.name, out)
@@ -271,7 +298,7 @@ func (h *host) tableShows(t *testing.T, state string) {
 				return ""
 			}
 		}
-		return fmt.Sprintf("%v\n%s", err, out)
+		return "the table is:\n" + out
 	})
 }
 

@@ -18,7 +18,7 @@ for last; do host=$previous previous=$last; done
 exec nsenter -t "$host" -m -p -n -u -i -C -- /usr/bin/env -i HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8 /bin/sh -c "$last"
 `
 
-// TestAnsible runs the role on two hosts, with the inventory of examples/ansible.
+// TestAnsible runs the role on two hosts, with the inventory of examples/ansible. make soak runs it again, and with a mistake.
 func TestAnsible(t *testing.T) {
 	t.Parallel()
 	deb := uncompressed(t)
@@ -69,6 +69,9 @@ func TestAnsible(t *testing.T) {
 	}
 	if out := s.sh(a, "stat -c %a /etc/murakumo.d/cluster.yml"); strings.TrimSpace(out) != "600" {
 		t.Errorf("the settings may have passwords, and have the mode %s", out)
+	}
+	if !needs.Soak() {
+		return // each run of Ansible costs much CPU time
 	}
 	if out := play(); strings.Count(out, "changed=0 ") != 2 {
 		t.Error("the second run changed something")
