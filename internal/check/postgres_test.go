@@ -238,8 +238,10 @@ func postgresRoles(t *testing.T, master, replica *postgresql) {
 
 	// A lag: the standby applies changes after an hour.
 	replica.exec(t, "ALTER SYSTEM SET recovery_min_apply_delay = '1h'", "SELECT pg_reload_conf()")
-	master.exec(t, "CREATE TABLE late (n int)")
-	waitFor(t, late, " s, expected at most 0 s")
+	waitFor(t, func(ctx context.Context) error {
+		master.exec(t, "COMMENT ON DATABASE shop IS 'late'") // it still applies what comes before it has read the setting
+		return late(ctx)
+	}, " s, expected at most 0 s")
 	succeeds(t, replica.check(t, fresh))
 	succeeds(t, replica.check(t, asReplica))
 	replica.exec(t, "ALTER SYSTEM RESET recovery_min_apply_delay", "SELECT pg_reload_conf()")
