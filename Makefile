@@ -112,9 +112,9 @@ run: GOBUILD += -v # the first build takes minutes: show what it compiles
 run: build
 	@$(BIN)/murakumo dev
 
-# The tools are Go modules at one version each, built once, outside of our own module.
+# The tools are Go modules at one version each, built once, outside of our own module. Only make soak needs the mock.
 .PHONY: tools
-tools: $(MOCK) $(NFPM) $(STATICCHECK)
+tools: $(NFPM) $(STATICCHECK)
 $(MOCK):        MODULE = github.com/aws/amazon-ec2-metadata-mock/cmd/ec2-metadata-mock@v1.13.0
 $(NFPM):        MODULE = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2
 $(STATICCHECK): MODULE = honnef.co/go/tools/cmd/staticcheck@v0.8.2

@@ -67,9 +67,9 @@ e2e-parts: compile last-release
 plain-tests: compile
 	@$(GOTEST) -p 5 -parallel 4 $(filter-out $(COMPUTING:./%=murakumo/%),$(shell $(GO) list ./internal/database/... ./... | grep -v /test/e2e))
 # The race detector runs on one CPU: otherwise it crashes now and then in a bubble of testing/synctest,
-# https://go.dev/issue/78156. One CPU finds the same races. It sees the packages of the daemon that have goroutines or
-# locks, and make soak sees all.
-CONCURRENT = $(addprefix ./,$(sort cmd/mrkmctl/ $(dir $(shell grep -rlE '^\s*go |\.Go\b|"sync' cmd internal \
+# https://go.dev/issue/78156. One CPU finds the same races. It sees the packages of the daemon that start goroutines,
+# and make soak sees all.
+CONCURRENT = $(addprefix ./,$(sort $(dir $(shell grep -rlE '^\s*go |\.Go\b' cmd internal \
 	--include='*.go' --exclude='*_test.go' --exclude-dir='*ec2'))))
 computing: compile
 	@nice -n 5 $(MAKE) check || echo '{"Failed": ["make check"]}' >>$$TEST_RESULTS
@@ -100,7 +100,7 @@ FUZZTIME  ?= 10s
 POSTGRES  ?= 13 14 15 16 17 18
 MYSQL     ?= 8.0 8.4 9
 .PHONY: soak soak-parts
-soak: toolchain
+soak: toolchain $(MOCK)
 	@test -n "$(SANDBOX)" || { echo 'make soak needs root on Debian.' >&2; exit 1; }
 	@GO='$(GO)' internal/compat/download
 	@test/sandbox/conda $(POSTGRES:%=postgresql=%) $(MYSQL:%=mysql-server=%)

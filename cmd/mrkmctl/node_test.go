@@ -33,6 +33,7 @@ import (
 //	expand FILE                 replaces $VARIABLES in a file
 //	connect ADDRESS             opens a connection and closes it
 func TestNode(t *testing.T) {
+	needs.Long(t)
 	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/node",

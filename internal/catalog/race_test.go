@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"murakumo/internal/needs"
 )
 
 // TestWritersAndReaders runs writers and readers at the same time. Two records are always written
@@ -118,6 +120,7 @@ func TestWritersAndReaders(t *testing.T) {
 
 // TestManyRecords takes 10,000 records of one owner through merge, delta, death and expiry.
 func TestManyRecords(t *testing.T) {
+	needs.Long(t)
 	const n = 10_000
 	a, b := New(Options{Self: addr1}), New(Options{Self: addr2})
 	a.Update(func(e *Edit) {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"murakumo/internal/needs"
 )
 
 // same is what merging must preserve of a set.
@@ -232,6 +234,7 @@ func TestApplyRefuses(t *testing.T) {
 
 // TestHistoryIsBounded checks the size of the history and that it has no gaps.
 func TestHistoryIsBounded(t *testing.T) {
+	needs.Long(t)
 	kept := func(h history) (keys, steps int) {
 		for _, s := range []*step{h.recent, h.older} {
 			for ; s != nil; s = s.previous {

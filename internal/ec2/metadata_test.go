@@ -137,20 +137,18 @@ func TestMetadataErrors(t *testing.T) {
 }
 
 // mockTool is amazon-ec2-metadata-mock, AWS's own implementation of the service for tests.
-// `make tools` builds it.
+// `make soak` builds it.
 const mockTool = needs.Cache + "/tools/ec2-metadata-mock-v1.13.0"
 
 // The client against amazon-ec2-metadata-mock, which insists on version 2.
 func TestMetadataMock(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs a tool that has to be built")
-	}
+	needs.OnlySoak(t)
 	tool, err := filepath.Abs(mockTool)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(tool); err != nil {
-		needs.Missing(t, fmt.Sprintf("make tools builds it: %v", err))
+		needs.Missing(t, fmt.Sprintf("make soak builds it: %v", err))
 	}
 	port := needs.FreePort("127.0.0.1")
 	cmd := needs.Server(tool, "-n", "127.0.0.1", "-p", port, "-I")

@@ -88,6 +88,7 @@ func deathIsKnown(t *testing.T, clusters []deaths) {
 // A node that has nothing to report sends one probe and one response a second. Each packet wakes up a
 // process, which costs more than the packet.
 func TestIdleTraffic(t *testing.T) {
+	needs.Long(t)
 	story(t, 40, func(t *testing.T, c *cluster) {
 		time.Sleep(10 * time.Second)
 		before := c.net.Sent(c.all[5].addr)

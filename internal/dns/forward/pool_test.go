@@ -17,6 +17,7 @@ import (
 // TestPool: each query has its own socket, and so its own port, until there are poolSize. No socket is used more than
 // maxSocketUses times or longer than maxSocketAge, and none stays open.
 func TestPool(t *testing.T) {
+	needs.Long(t)
 	var mu sync.Mutex // guards what follows
 	uses := map[string]int{}
 	ids := map[uint16]bool{}

@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/catalog"
 	"murakumo/internal/config"
 	"murakumo/internal/dns/dnstest"
+	"murakumo/internal/needs"
 )
 
 // eightMasters returns a table with a name that has one address, and names with eight: of different weights, of equal
@@ -185,6 +186,7 @@ func BenchmarkCompose(b *testing.B) {
 
 // TestAnswerCache: any number of answers takes no more than the limit, and 100,000 common ones fit.
 func TestAnswerCache(t *testing.T) {
+	needs.Long(t)
 	c := answerCache{seed: maphash.MakeSeed()}
 	answer := make(packedAnswer, 100)
 	key := func(i int) []byte { return fmt.Appendf(nil, "\x0bhost-%06d\x04corp\x07example\x00\x00\x01\x00", i) }

@@ -354,6 +354,7 @@ func (c closer) Close() error { c.fn(); return nil }
 // TestTCPFlood: thousands of connections that send nothing, or one byte at a time, take little memory and no more than
 // the limits. Queries over UDP and over a new TCP connection are still answered.
 func TestTCPFlood(t *testing.T) {
+	needs.Long(t)
 	var limit syscall.Rlimit
 	dnstest.Fatal(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
 	flood := int(min(10000, limit.Cur-maxConns-500))
@@ -436,6 +437,7 @@ func TestTCPFlood(t *testing.T) {
 // TestTCPDoesNotRead: a client that does not read its responses does not delay others. It is disconnected when too much
 // waits for it.
 func TestTCPDoesNotRead(t *testing.T) {
+	needs.Long(t)
 	text := strings.Repeat("x", 200)
 	addr := serve(t, Config{DNS: config.DNS{Resolvers: dnstest.Resolvers(
 		dnstest.Upstream(t, func(w dns.ResponseWriter, r *dns.Msg) {
