@@ -31,12 +31,14 @@ check: format $(STATICCHECK)
 	@$(TESTENV) STATICCHECK_CACHE="$$($(GO) env GOCACHE)/staticcheck" $(STATICCHECK) ./...
 
 # Go runs only those tests again that a change concerns. vet sees the folders with changes since the last commit: for
-# all that import them, it would add a third to the time.
+# all that import them, it would add a third to the time. Most of it is the compiler's, which needs less than half without
+# inlining and without data for debuggers.
+HASTY   = -gcflags='murakumo/...=-l -dwarf=false'
 CHANGED = $(wildcard $(sort $(dir $(shell git ls-files --modified --others --exclude-standard '*.go'; git diff --cached --name-only '*.go'))))
 .PHONY: quick
 quick: format
-	@$(if $(CHANGED),$(TESTENV) go vet $(CHANGED:%=./%))
-	@$(TESTENV) go run ./test/gotest -vet=off -short -p 8 -timeout 5m $(UNITS)
+	@$(if $(CHANGED),$(TESTENV) go vet $(HASTY) $(CHANGED:%=./%))
+	@$(TESTENV) go run ./test/gotest $(HASTY) -vet=off -short -p 8 -timeout 5m $(UNITS)
 
 .PHONY: deps
 deps: toolchain

@@ -203,7 +203,13 @@ func (r *report) end() result {
 		if slices.Contains(r.flags, "-race") {
 			args = append(args, "env", "CGO_ENABLED=1")
 		}
-		args = slices.Concat(args, []string{"go", "test", "-count=1", "-v", "./" + short(f.pkg)}, r.flags)
+		args = slices.Concat(args, []string{"go", "test", "-count=1", "-v", "./" + short(f.pkg)})
+		for _, flag := range r.flags {
+			if strings.Contains(flag, " ") {
+				flag = "'" + flag + "'"
+			}
+			args = append(args, flag)
+		}
 		if f.name != "" {
 			args = append(args, "-run", "'^"+strings.ReplaceAll(f.name, "/", "$/^")+"$'")
 		}

@@ -13,6 +13,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/dns/dnstest"
 	"murakumo/internal/logtest"
+	"murakumo/internal/needs"
 )
 
 // responseTo returns the response to a query over UDP before the rate limit.
@@ -95,6 +96,7 @@ func TestLimiter(t *testing.T) {
 // TestLimiterRemembers: a network above the limit stays limited, however many others there are. None of them takes more
 // memory.
 func TestLimiterRemembers(t *testing.T) {
+	needs.Long(t) // and it counts allocations, which the lack of inlining in make quick adds to
 	s := newServer(t, Config{})
 	web := responseTo(t, s, "web.", dns.TypeA)
 	now := time.Unix(1_000_000, 0)
