@@ -189,6 +189,9 @@ func (t *step) repaired(ev Done) {
 		t.Hopeless, t.Retry = true, t.now
 		return
 	}
+	if t.Hopeless { // its copy has failed, perhaps before it began. That counts as a repair
+		t.Hopeless, t.Server.Empty, t.Server.Broken = false, false, true
+	}
 	if t.Server.Empty { // another copy begins, at once after the first failure. The primary must not be busy all the time with copies that fail at their end
 		if t.CopyError != "" {
 			pause := 4 * t.now.Sub(t.Began)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 )
 
 // A crash has damaged the log of a replica. It has nothing that the primary lacks, and would end each time that it follows. So its data are replaced, as soon
@@ -34,19 +33,9 @@ func TestMixed(t *testing.T) {
 	follow("", three)
 	again()
 	follow("Copy")
-	for _, want := range []string{"Read", ""} { // a copy that fails before it begins is repeated once, and then after a while
-		n.now = n.now.Add(time.Minute)
-		n.expect(want, n.done(Done{Err: errors.New("no room")}))
-		n.expect("", Looked{Status{History: historyOf(3, 100), System: "s"}})
-		if want == "" {
-			n.now = n.now.Add(time.Hour)
-			n.step(nil)
-		}
-		if n.Task == Reading {
-			n.step(n.done(Done{Token: 7, Note: noteOf(1, 4, 7)}))
-		}
-		n.expect("Read", n.done(Done{Report: reportOf(3, 100)}))
-		follow("Copy")
+	failed := *n
+	if failed.step(failed.done(Done{Err: errors.New("no room")})); failed.Hopeless || failed.Repairs != 1 {
+		t.Errorf("a copy that fails is repeated without end: %d repairs", failed.Repairs)
 	}
 	if n.expect("Read", n.done(Done{Report: reportOf(4, 300)})); n.Hopeless {
 		t.Error("its new data count as damaged")

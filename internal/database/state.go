@@ -86,7 +86,7 @@ type Status struct {
 	// Partial reports that a replica lacks rows of transactions that it has received, because of its settings. Its host has to ask for a group
 	// without it, see Situation.Asynchronous.
 	Partial bool
-	// Dropped reports that a replica has deleted transactions that it had received and not applied. The mark knows only applied ones.
+	// Dropped reports that a replica has lost transactions of which the mark may not know, such as those that it had not applied yet.
 	Dropped bool
 	// Source is the host that the server is told to follow, Promotion the timeline that it was told with it, and Streams
 	// reports that it receives data from there.

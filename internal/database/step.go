@@ -171,7 +171,7 @@ func (t *step) see(s Status) {
 	if s.Up {
 		t.Shown = s.History
 	}
-	if t.Server.Empty && !s.Empty && t.Task == None && !t.Hopeless && !t.Rebuild { // such as when its disk is back: no copy is needed any more
+	if t.Server.Empty && !s.Empty && t.Task == None && !t.Rebuild { // such as when its disk is back: no copy is needed any more
 		t.Retry, t.CopyError = t.now, ""
 	}
 	if t.Halted && s.Run != t.Data.Run { // it has started again, and may not have applied everything yet

@@ -63,7 +63,7 @@ func Judge(s Status, system string, m Mark, promise bool) Judgement {
 		return Judgement{Verdict: Incomplete, Why: "its data are older than all promotions that the arbiter remembers"}
 	case !promise:
 	case s.Dropped:
-		return Judgement{Verdict: Incomplete, Why: "somebody has changed its replication, which deleted transactions that it had received and not applied", Usable: true}
+		return Judgement{Verdict: Incomplete, Why: "it has lost transactions that it had: somebody has changed its replication, or has set its disk back", Usable: true}
 	case m.System != system:
 		return Judgement{Verdict: Incomplete, Why: "this daemon has never seen its data as new as those of a primary", Usable: true}
 	case s.Writable && s.Run != "" && s.Run == m.Run: // it has been the primary all the time

@@ -54,6 +54,8 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Rep
 		if err := receive(ctx, from); err != nil {
 			return err
 		}
+		s.received.forget()
+		s.unnoted.Store(nil)
 		if err := errors.Join(s.pair(), s.files.ForgetCopy(), s.keepSystem(from.System)); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ type received struct {
 	at          place
 	applied     bool // all of it
 	lost        bool
+	older       bool // see errOlder
 }
 
 // compare notes how far a replica is, and reports whether it has lost something. While it follows by GTID, it has confirmed nothing.
@@ -17,7 +18,7 @@ func (x *received) compare(run string, r replication) (lost bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if r == nil || r.byGTID() {
-		return x.lost
+		return x.lost || x.older
 	}
 	at := parsePlace(r["Source_Log_File"] + ":" + r["Read_Source_Log_Pos"])
 	if !x.lost && (x.run != run || x.source != r["Source_User"]) { // after a crash, it receives some of it again
@@ -26,12 +27,19 @@ func (x *received) compare(run string, r replication) (lost bool) {
 	if x.lost = at.compare(x.at) < 0 && !x.applied; !x.lost {
 		x.at, x.applied = at, r.applied() == at
 	}
-	return x.lost
+	return x.lost || x.older
+}
+
+// noteOlder notes that the data have gone back, perhaps together with the mark.
+func (x *received) noteOlder() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.older = true
 }
 
 // forget deletes what was noted, when the server has everything that a primary had, or becomes one.
 func (x *received) forget() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.run, x.lost = "", false
+	x.run, x.lost, x.older = "", false, false
 }

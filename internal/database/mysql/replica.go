@@ -321,6 +321,7 @@ func (s *Server) begin(ctx context.Context, c *session, from database.Source, ac
 	if older, err := c.isOlder(ctx, from); err != nil {
 		return err
 	} else if older {
+		s.received.noteOlder()
 		return errOlder
 	}
 	statements := []template{"STOP REPLICA", "SET GLOBAL rpl_semi_sync_replica_enabled = 0"}
@@ -360,7 +361,7 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 	} else if extra != "" {
 		return s.errant(from.Host, extra)
 	}
-	if err := s.noteLacks(ctx, c); err != nil {
+	if err := errors.Join(s.findLacks(ctx, c), s.noteLacks()); err != nil {
 		return err
 	}
 	confirms := slices.Contains(parseConnect(from.Connect).confirming, fmt.Sprint(numberOf(s.Self)))

@@ -70,6 +70,7 @@ type Server struct {
 	logsIn    atomic.Bool            // see LogInAgain
 	discarded atomic.Uint64          // transactions that repairs have removed
 	settled   atomic.Pointer[string] // the key with which the accounts were made; nil: they may not exist, nor the table
+	unnoted   atomic.Pointer[string] // filters that keep rows from this replica, until noteLacks has written them down
 	loggedIn  time.Time              // last, with the general account
 	admitting sync.Mutex             // held while accounts are compared and made
 	touching  sync.Mutex             // held while Touch writes
@@ -141,7 +142,7 @@ func (s *Server) Look(ctx context.Context) (found database.Status, _ error) {
 			return database.Status{}, err
 		}
 	}
-	st := database.Status{System: s.system(), Restored: s.isRestored(), Waits: database.Group{Need: -1}, Partial: folder.Exists(s.lacksFile())}
+	st := database.Status{System: s.system(), Restored: s.isRestored(), Waits: database.Group{Need: -1}, Partial: s.lacks() != ""}
 	if why, wrong := errors.AsType[wrongCopy](s.checkCopy()); wrong { // Halt returns other errors
 		st.Broken, st.Unready = true, why.Error()
 	}
@@ -222,6 +223,12 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) erro
 		return s.lookAtFollowers(ctx, c, has, st)
 	}
 	st.Unready = cmp.Or(st.Unready, s.unkept(has))
+	if folder.Exists(s.systemFile()) { // otherwise nobody has chosen the data
+		if err := s.findLacks(ctx, c); err != nil {
+			return err
+		}
+		st.Partial = s.lacks() != ""
+	}
 	r, err := c.replication(ctx)
 	if st.Dropped = s.received.compare(st.Run, r); err != nil || r == nil {
 		return err

@@ -63,13 +63,26 @@ func (s *Server) logFilters(ctx context.Context, c *session) (all []database.Set
 // lacksFile has the settings that have kept rows from a replica. It belongs to the data: they lack these rows, too, when the settings are gone.
 func (s *Server) lacksFile() string { return filepath.Join(s.Data, "murakumo.lacks") }
 
-// noteLacks writes down which settings keep rows from a replica.
-func (s *Server) noteLacks(ctx context.Context, c *session) error {
+// findLacks remembers which settings keep rows from a replica.
+func (s *Server) findLacks(ctx context.Context, c *session) error {
 	filters, err := s.replicaFilters(ctx, c)
-	if len(filters) == 0 || folder.Exists(s.lacksFile()) {
+	if len(filters) > 0 && !folder.Exists(s.lacksFile()) {
+		s.unnoted.Store(new(listOf(filters)))
+	}
+	return err
+}
+
+// noteLacks writes them down.
+func (s *Server) noteLacks() error {
+	filters := s.unnoted.Load()
+	if filters == nil {
+		return nil
+	}
+	if err := s.files.Write(s.lacksFile(), *filters); err != nil {
 		return err
 	}
-	return s.files.Write(s.lacksFile(), listOf(filters))
+	s.unnoted.CompareAndSwap(filters, nil)
+	return nil
 }
 
 // withheld returns what to do if a replica would keep rows from others as the primary, "" if it would not.
@@ -93,13 +106,15 @@ func listOf[T fmt.Stringer](all []T) string {
 // lacks returns which rows a replica lacks, and what to do, "" if it has all.
 func (s *Server) lacks() string {
 	settings, err := s.readNote(s.lacksFile())
-	if err != nil {
+	if filters := s.unnoted.Load(); filters != nil {
+		settings = []byte(*filters)
+	} else if err != nil {
 		return ""
 	}
 	return fmt.Sprintf("it lacks rows because of %s: take that out of its configuration, restart %s, and run mrkmctl --rebuild %s there", settings, s.home.brand(), s.Alias)
 }
 
-// unsafe returns those that only the operator can change. A replica reports filters itself, see noteLacks and withheld.
+// unsafe returns those that only the operator can change. A replica reports filters itself, see findLacks and withheld.
 func (s *Server) unsafe(ctx context.Context, c *session, has readings, writable bool) (all []database.Setting, err error) {
 	for _, r := range has.wrong(byOperator) {
 		all = append(all, s.home.setting(string(r.name), has.values[r.name]))

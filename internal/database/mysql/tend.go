@@ -51,7 +51,7 @@ func (s *Server) tendPrimary(ctx context.Context, c *session, st database.Status
 }
 
 func (s *Server) tendReplica(ctx context.Context, c *session, st database.Status) error {
-	err := s.noteLacks(ctx, c)
+	err := s.noteLacks()
 	if st.Promotion != 0 && s.claimed != st.Run { // an earlier release may have written the option file, and the next start has to be right
 		if s.claim() == nil {
 			s.claimed = st.Run

@@ -237,7 +237,7 @@ func (s *Server) waitsOf(a Answer) database.Group {
 // Halt makes the server a replica that follows nobody.
 func (s *Server) Halt(ctx context.Context) (r database.Report, err error) {
 	defer s.demotions.begin()()
-	a, err := s.ask(ctx, s.controller.Halt)
+	a, err := s.ask(ctx, s.halt)
 	if err != nil {
 		return r, err
 	}
@@ -248,6 +248,20 @@ func (s *Server) Halt(ctx context.Context) (r database.Report, err error) {
 	defer s.mu.Unlock()
 	s.told, s.halted = database.Source{}, s.describe(a).Report()
 	return s.halted, nil
+}
+
+// halt makes that call. If the program tells the run with status only, it asks for that, too: the call may have started the server.
+func (s *Server) halt(ctx context.Context) (Answer, error) {
+	a, err := s.controller.Halt(ctx)
+	s.mu.Lock()
+	hasRuns := s.last.Run != ""
+	s.mu.Unlock()
+	if err != nil || a.Run != "" || !hasRuns {
+		return a, err
+	}
+	now, err := s.controller.Status(ctx)
+	a.Run = now.Run
+	return a, err
 }
 
 // stillHalted returns how a halted server looks, and an error if that is not what Halt returned. It can have started again since then,
