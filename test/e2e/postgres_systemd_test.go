@@ -103,7 +103,7 @@ arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13], lease: 2}
 	t.Logf("the server of the primary was upgraded: no write was confirmed for %v", pause)
 
 	begin = time.Now()
-	after.run(t, "pkill", "-KILL", "-f", "postgres: .*background writer")
+	after.run(t, "su", "postgres", "-c", `cd / && kill -KILL "$(psql -Atc "SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'")"`)
 	other.wait(t, "the other host takes over", func() string { return other.is("primary") })
 	after, _ = primary()
 	pause, _ = w.pause(begin)
