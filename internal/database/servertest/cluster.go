@@ -48,6 +48,7 @@ type Cluster struct {
 	token, version uint64
 	holder         netip.Addr
 	cut            map[netip.Addr]bool // from all others, and from the arbiter
+	unknown        netip.Addr          // is in no table
 
 	Hosts []*Host
 	// Discarded has what servers have removed.
@@ -211,7 +212,7 @@ func (h *Host) situation() database.Situation {
 		at.Newest = h.version
 	}
 	for _, o := range h.Hosts {
-		if o != h {
+		if o != h && o.Addr != h.unknown {
 			at.Hosts = append(at.Hosts, database.Peer{Host: o.Addr, Alive: !h.cut[h.Addr] && !h.cut[o.Addr]})
 			if o.Driver != nil && o.Driver.State().Server.Partial {
 				at.Asynchronous = append(at.Asynchronous, o.Addr)
@@ -228,6 +229,13 @@ func (c *Cluster) Cut(i int) {
 	c.cut[c.Hosts[i].Addr] = true
 }
 
+// Forget cuts a host off and takes it out of all tables, as if the others had started while it was off.
+func (c *Cluster) Forget(i int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.unknown, c.cut[c.Hosts[i].Addr] = c.Hosts[i].Addr, true
+}
+
 // Forge changes the note, as a daemon that the test stands in for would, or a fault of the rules.
 func (c *Cluster) Forge(change func(*database.Note)) {
 	c.mu.Lock()
@@ -235,11 +243,12 @@ func (c *Cluster) Forge(change func(*database.Note)) {
 	change(&c.note)
 }
 
-// Mend ends what Cut began.
+// Mend ends what Cut or Forget began.
 func (c *Cluster) Mend() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clear(c.cut)
+	c.unknown = netip.Addr{}
 }
 
 // Take lets a host take over. It tries again, as the duty does.
