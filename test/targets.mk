@@ -92,7 +92,7 @@ all-mutants:
 # Everything, with random seeds, under the race detector, and in sizes that take hours.
 CALM      ?= 5m
 CUTS      ?= 200
-FAULTS    ?= 200
+FAULTS    ?= 300
 CLUSTERS  ?= 4
 RUNS      ?= 1000000
 HISTORIES ?= 250000
@@ -116,8 +116,7 @@ soak-parts:
 	try $(RACETEST) ./test/e2e -run 'TestFailover|TestNight'; \
 	try $(GOTEST) ./test/e2e -run TestNoFalseFailover -calm $(CALM); \
 	try $(GOTEST) ./test/e2e -run TestExclusive -cuts $(CUTS); \
-	try $(GOTEST) ./test/e2e -run 'TestPostgres$$' -faults $(FAULTS) -clusters $(CLUSTERS); \
-	try $(GOTEST) ./test/e2e -run TestMariaDB -faults $$(($(FAULTS) / 2)) -clusters $(CLUSTERS); \
+	try $(GOTEST) ./test/e2e -run TestCombinations -faults $(FAULTS) -clusters $(CLUSTERS); \
 	try $(GOTEST) ./internal/database -run TestModel -histories $(HISTORIES); \
 	try $(GOTEST) ./internal/lease -run TestModel -runs $(RUNS); \
 	try $(GOTEST) ./internal/arbiter -run TestHistories -histories $(HISTORIES); \

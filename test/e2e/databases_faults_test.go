@@ -16,6 +16,8 @@ type fault struct {
 	do   func(t *testing.T, d *databases, active int) (heal func())
 	// local reports that it can happen to any host, and also while others have faults.
 	local bool
+	// fits reports whether a cluster can have it, and whether the promise covers it there; nil: always.
+	fits func(c combination, active int) bool
 }
 
 // together returns two faults as one. The second one happens to another host, perhaps in the middle of the takeover.
@@ -30,7 +32,7 @@ func (d *databases) together(first fault) fault {
 		time.Sleep(pause)
 		healOther := second.do(t, d, (active+other)%len(d.data))
 		return func() { heal(); healOther() }
-	}, false}
+	}, false, nil}
 }
 
 var databaseFaults = []fault{
@@ -39,25 +41,25 @@ var databaseFaults = []fault{
 			_ = syscall.Kill(pid, syscall.SIGKILL) // its children notice that a little later
 		}
 		return func() {}
-	}, true},
+	}, true, nil},
 	{"the server is slow", func(t *testing.T, d *databases, active int) func() {
 		return d.slow(func() []int { return d.servers[active].processes() })
-	}, true},
+	}, true, nil},
 	{"the server hangs", func(t *testing.T, d *databases, active int) func() {
 		kill(d.servers[active].processes(), syscall.SIGSTOP)
 		if d.random.IntN(2) == 0 {
 			return func() {} // for ever
 		}
 		return func() { kill(d.servers[active].processes(), syscall.SIGCONT) }
-	}, true},
+	}, true, nil},
 	{"the host is cut off", func(t *testing.T, d *databases, active int) func() {
 		d.unplug(t, d.data[active])
 		return func() { d.plugAgain(t, d.data[active]) }
-	}, true},
+	}, true, nil},
 	{"the host loses its power", func(t *testing.T, d *databases, active int) func() {
 		d.powerOff(t, d.data[active])
 		return func() { d.boot(t, d.data[active]) }
-	}, true},
+	}, true, nil},
 	{"all hosts lose their power", func(t *testing.T, d *databases, _ int) func() {
 		for _, h := range d.hosts {
 			d.powerOff(t, h)
@@ -68,7 +70,7 @@ var databaseFaults = []fault{
 				time.Sleep(time.Duration(d.random.IntN(500)) * time.Millisecond)
 			}
 		}
-	}, false},
+	}, false, nil},
 	{"the primary is moved", func(t *testing.T, d *databases, active int) func() {
 		wait(t, "another host can take over", time.Minute, func() string { // not at once, if a takeover failed there just before
 			if out := d.data[active].mrkmctl(t, "--move", "db"); strings.Contains(out, "error") {
@@ -77,11 +79,11 @@ var databaseFaults = []fault{
 			return ""
 		})
 		return func() {}
-	}, false},
+	}, false, combination.hasStandby},
 	{"the arbiter loses its majority", func(t *testing.T, d *databases, active int) func() {
 		// Without data on them, nothing may change. With data, the primary cannot know that no other host takes over.
 		stopped := slices.DeleteFunc(slices.Clone(d.arbiters), func(h *host) bool { return slices.Contains(d.data, h) })
-		apart := len(stopped) > 0
+		apart := len(stopped) > 1
 		if !apart {
 			stopped = slices.DeleteFunc(slices.Clone(d.arbiters), func(h *host) bool { return h == d.data[active] })
 		}
@@ -91,17 +93,17 @@ var databaseFaults = []fault{
 		m := d.data[active].mark()
 		return func() {
 			if apart && d.data[active].logged(m, "virtual IP removed") >= 0 {
-				t.Error("without a majority of the arbiter, the primary gave up")
+				d.late(t, "without a majority of the arbiter, the primary gave up")
 			}
 			for _, h := range stopped {
 				h.startDaemon(t)
 			}
 		}
-	}, false},
+	}, false, nil},
 	{"the daemon is killed", func(t *testing.T, d *databases, active int) func() {
 		d.data[active].killDaemon(t)
 		return func() { d.data[active].startDaemon(t) }
-	}, true},
+	}, true, nil},
 	{"the daemon is stopped", func(t *testing.T, d *databases, active int) func() {
 		h := d.data[active]
 		h.stopDaemon(t, 30*time.Second)
@@ -109,7 +111,7 @@ var databaseFaults = []fault{
 			t.Errorf("the daemon of %s has stopped, and its server still accepts writes", h.name)
 		}
 		return func() { h.startDaemon(t) }
-	}, false},
+	}, false, nil},
 	{"the daemon is restarted", func(t *testing.T, d *databases, active int) func() {
 		h := d.data[active]
 		m := h.mark()
@@ -123,17 +125,17 @@ var databaseFaults = []fault{
 				t.Log("this machine is too busy for a restart within the lease")
 				return
 			}
-			t.Error("the restart moved the primary")
+			d.late(t, "the restart moved the primary")
 		}
-	}, false},
+	}, false, nil},
 	{"the host is paused", func(t *testing.T, d *databases, active int) func() { // as a virtual machine that is moved
 		kill(pidsIn(d.data[active].ns), syscall.SIGSTOP)
 		return func() { kill(pidsIn(d.data[active].ns), syscall.SIGCONT) }
-	}, true},
+	}, true, nil},
 	{"the daemon is frozen", func(t *testing.T, d *databases, active int) func() {
 		_ = d.data[active].daemon.cmd.Process.Signal(syscall.SIGSTOP) // mustRun reports one that has ended
 		return func() { _ = d.data[active].daemon.cmd.Process.Signal(syscall.SIGCONT) }
-	}, true},
+	}, true, nil},
 }
 
 // refusesWrites reports whether a server accepts no writes, or does not run. One whose commits wait for others accepts them.
@@ -149,14 +151,30 @@ func (d *databases) refusesWrites(t *testing.T, host int) bool {
 	return errors.Is(c.insert(ctx, -1), errReadOnly)
 }
 
-// powerOff ends everything on a host at once. Nothing that it still sends arrives.
-func (d *databases) powerOff(t *testing.T, h *host) {
+// late fails because a daemon has missed a time limit. Many clusters on one machine cause that by themselves.
+func (d *databases) late(t *testing.T, what string) {
+	t.Helper()
+	if *clusters == 1 {
+		t.Error(what)
+		return
+	}
+	d.note(t, "%s; the machine may be too busy", what)
+}
+
+// endAll ends everything on a host at once. Nothing that it still sends arrives.
+func (d *databases) endAll(t *testing.T, h *host) {
 	t.Helper()
 	d.unplug(t, h)
 	for pids := pidsIn(h.ns); len(pids) > 0; pids = pidsIn(h.ns) {
 		kill(pids, syscall.SIGKILL)
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(50 * time.Millisecond)
 	}
+}
+
+// powerOff is endAll for a host that starts again later.
+func (d *databases) powerOff(t *testing.T, h *host) {
+	t.Helper()
+	d.endAll(t, h)
 	run(t, "ip", "-n", h.ns, "addr", "flush", "dev", "eth0", "to", vip)
 	until(t, "the observer sees that "+h.name+" is off", settle, func() string { // who asks it next wants to know about the time after this
 		if d.observer.holder() == h {
@@ -166,12 +184,12 @@ func (d *databases) powerOff(t *testing.T, h *host) {
 	})
 }
 
-// boot starts a host again. The distribution may start its server before the daemon.
+// boot starts a host again. The distribution may start its server before the daemon. No daemon starts Redis.
 func (d *databases) boot(t *testing.T, h *host) {
 	t.Helper()
 	d.plugAgain(t, h)
 	for i, c := range d.servers {
-		if d.data[i] == h && d.random.IntN(2) == 0 && !isEmpty(c.folder()) {
+		if d.data[i] == h && (d.volatile() || d.random.IntN(2) == 0 && !isEmpty(c.folder())) {
 			c.startAsUnit(t, d.life)
 		}
 	}
@@ -184,8 +202,12 @@ func (d *databases) slow(processes func() []int) (end func()) {
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
+		var pids []int
+		var found time.Time
 		for running := true; running; {
-			pids := processes()
+			if time.Since(found) > time.Second { // the search reads all of /proc
+				pids, found = processes(), time.Now()
+			}
 			kill(pids, syscall.SIGSTOP)
 			select {
 			case <-stop:

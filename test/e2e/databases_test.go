@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -14,8 +16,9 @@ import (
 )
 
 var (
-	faults   = flag.Int("faults", 0, "how many faults TestPostgres and TestMariaDB cause in all; 0: ten and three")
+	faults   = flag.Int("faults", 0, "how many faults TestPostgres and TestMariaDB cause, and TestCombinations for each product")
 	clusters = flag.Int("clusters", 1, "how many clusters have these faults, side by side")
+	each     = flag.Int("each", 20, "after how many faults TestCombinations replaces a cluster by one with another combination")
 	only     = flag.String("only", "", "part of the names of the faults that they have")
 )
 
@@ -27,13 +30,35 @@ type series struct {
 	// promote: in the end, an operator promotes the last host. TestPostgresRecoveredArbiter does that with PostgreSQL.
 	promote bool
 
+	// combined: each cluster has a random combination, and an operator.
+	combined bool
+
+	founding chan struct{} // has the clusters that start. That takes more CPU time than anything later
+
 	mu     sync.Mutex // guards what follows
 	left   int        // faults that no cluster has begun
+	seed   uint64     // of the next cluster
 	played []played
-	ends   []string // of clusters
-	rows   int
-	lost   int
-	copies int
+	ends   []string        // of clusters
+	seen   map[string]bool // combinations
+	sum    tally
+}
+
+// tally is what has happened to clusters.
+type tally struct {
+	rows, lost int
+	excused    int            // rows that were lost within the limits of Redis
+	copies     int            // how often a host kept its old data aside and copied others
+	commands   map[string]int // waits that a person has ended
+	story      []string       // of one cluster
+}
+
+// note logs something, and keeps it for the files of a cluster that fails.
+func (c *tally) note(t *testing.T, format string, args ...any) {
+	t.Helper()
+	line := time.Now().UTC().Format("15:04:05.000 ") + fmt.Sprintf(format, args...)
+	c.story = append(c.story, line)
+	t.Log(line)
 }
 
 // played is a fault that is over.
@@ -48,23 +73,131 @@ func (s *series) play(t *testing.T) {
 	if len(s.kinds) == 0 {
 		t.Fatalf("no fault has %q in its name", *only)
 	}
-	first := needs.Seed(t) // the other clusters have the next numbers
+	s.seed, s.seen, s.sum.commands = needs.Seed(t), map[string]bool{}, map[string]int{}
+	s.founding = make(chan struct{}, 2)
 	var running sync.WaitGroup
-	for i := range *clusters {
+	for range *clusters {
 		running.Go(func() {
-			t.Run(fmt.Sprintf("seed=%d", first+uint64(i)), func(t *testing.T) { s.playCluster(t, first+uint64(i)) })
+			for s.next() {
+				s.mu.Lock()
+				seed := s.seed
+				s.seed++
+				s.mu.Unlock()
+				started := false
+				t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { s.playCluster(t, seed, &started) })
+				if !started || !s.combined {
+					return
+				}
+			}
 		})
 	}
 	running.Wait()
 	t.Log(s.report())
 }
 
-// next reports whether there is another fault to play.
+// next takes one of the faults that are left, and reports whether there was one.
 func (s *series) next() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.left--
 	return s.left >= 0
+}
+
+// playCluster causes faults for one cluster until it has had its share, or until one does damage.
+func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
+	// The hosts with data vote, or one of them and two others. Then the primary goes on without a majority.
+	with := combination{roles: make([]role, 3), voters: [][]int{{1, 2, 3}, {1, 4, 5}}[seed%2]}
+	with.lostVoters = seed%2 == 1 // if data hosts lose their marks with the arbiter, an operator has to accept a loss
+	if s.combined {
+		with = combine(seed)
+	}
+	s.founding <- struct{}{}
+	founded := sync.OnceFunc(func() { <-s.founding })
+	defer founded()
+	d := newDatabases(t, seed, with, s.server, "")
+	d.kinds = s.kinds
+	d.note(t, "%v", with)
+	count, now := 0, "the first start"
+	defer func() { // not in Cleanup, which ends the daemons first
+		how := fmt.Sprintf("seed %d: %v: %d faults", seed, with, count)
+		if kept := d.keepFailed(t); kept != "" {
+			how += fmt.Sprintf(", and then it FAILED: %s; see %s", now, kept)
+		}
+		if d.writers != nil {
+			d.rows = len(d.writers.rows()) + d.excused
+		}
+		s.end(how, with, d.tally)
+	}()
+	if s.combined && len(d.servers) > 2 {
+		clearFolder(t, d.servers[2].folder())
+	}
+	d.firstStart(t)
+	founded()
+	d.writeRows(t)
+	d.healthy(t)
+	d.copies, *started = 0, true
+	if s.combined {
+		d.operator = &operator{}
+		d.checkDoctor(t)
+	}
+
+	var healthy time.Time // when all hosts had everything for the last time
+	order := rand.New(rand.NewPCG(seed, 0))
+	var kinds []int
+	for count == 0 || (!s.combined || count < *each) && s.next() { // play has taken the first one
+		d.random = rand.New(rand.NewPCG(seed, uint64(count)+1)) // how many numbers a fault draws depends on timing
+		before := d.primary(t)
+		at := slices.Index(d.data, before)
+		fits := func(f fault) bool { return f.fits == nil || f.fits(with, at) }
+		if !slices.ContainsFunc(d.kinds, fits) {
+			break
+		}
+		var f fault
+		for f.do == nil || !fits(f) {
+			if len(kinds) == 0 { // each kind once, in another order each time
+				kinds = order.Perm(len(d.kinds))
+			}
+			f, kinds = d.kinds[kinds[0]], kinds[1:]
+		}
+		if s.combined && f.local && d.random.IntN(3) == 0 {
+			at, f.name = (at+1+d.random.IntN(len(d.data)-1))%len(d.data), "replica: "+f.name
+		}
+		if s.pairs && f.local && d.random.IntN(3) == 0 {
+			f = d.together(f)
+		}
+		lasts := time.Duration(500+d.random.IntN(4000)) * time.Millisecond
+		now = fmt.Sprintf("%s, for %v", f.name, lasts)
+		d.operator.remember(d)
+		d.writers.calm.Store(false)
+		time.Sleep(calmPause + time.Duration(d.random.IntN(200))*time.Millisecond)
+		d.note(t, "%s: %s", d.data[at].name, now)
+		from := time.Now()
+		time.AfterFunc(300*time.Millisecond, func() { d.writers.calm.Store(true) })
+		heal := f.do(t, d, at)
+		time.Sleep(lasts)
+		heal()
+		took := d.healthy(t)
+		d.writers.shun.Store("")
+		pause, _ := d.writers.pause(from)
+		after := d.primary(t)
+		d.note(t, "no commit for %.2f s, healthy after %.1f s, %s -> %s", pause.Seconds(), took.Seconds(), before.name, after.name)
+		if d.lost += d.missing(t, after, healthy); t.Failed() {
+			return
+		}
+		if !d.volatile() { // Redis can go back to a save of any age
+			healthy = from.Add(-time.Second)
+		}
+		s.over(f.name, pause)
+		count++
+	}
+	d.writers.stop()
+	now = "the end"
+	d.operator.remember(d)
+	d.lost += d.complete(t)
+	if s.promote {
+		now = "all hosts but one are lost, and an operator promotes that one"
+		d.lost += d.promoteLast(t)
+	}
 }
 
 // over notes a fault that is over.
@@ -75,11 +208,14 @@ func (s *series) over(name string, pause time.Duration) {
 }
 
 // end notes the end of a cluster.
-func (s *series) end(how string, rows, lost, copies int) {
+func (s *series) end(how string, with combination, c tally) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ends = append(s.ends, how)
-	s.rows, s.lost, s.copies = s.rows+rows, s.lost+lost, s.copies+copies
+	s.ends, s.seen[with.String()] = append(s.ends, how), true
+	s.sum.rows, s.sum.lost, s.sum.excused, s.sum.copies = s.sum.rows+c.rows, s.sum.lost+c.lost, s.sum.excused+c.excused, s.sum.copies+c.copies
+	for command, n := range c.commands {
+		s.sum.commands[command] += n
+	}
 }
 
 // report returns how long the clients waited, and what became of the clusters.
@@ -93,6 +229,8 @@ func (s *series) report() string {
 		name := p.name
 		if strings.Contains(name, " + ") {
 			name = "two at the same time"
+		} else if strings.HasPrefix(name, "replica: ") {
+			name = "a fault of a replica"
 		}
 		pauses[name] = append(pauses[name], p.pause)
 	}
@@ -105,15 +243,21 @@ func (s *series) report() string {
 	line := func(name string, pauses []time.Duration) {
 		slices.Sort(pauses)
 		if n := len(pauses); n > 0 {
-			fmt.Fprintf(&out, "%-50s %5d %7.1f s %7.1f s\n", name, n, pauses[n/2].Seconds(), pauses[n-1].Seconds())
+			fmt.Fprintf(&out, "%-72s %5d %7.1f s %7.1f s\n", name, n, pauses[n/2].Seconds(), pauses[n-1].Seconds())
 		}
 	}
-	fmt.Fprintf(&out, "%-50s %5s %9s %9s\n", "\nno commit was confirmed for", "times", "median", "longest")
+	fmt.Fprintf(&out, "\n%-72s %5s %9s %9s\n", "no commit was confirmed for", "times", "median", "longest")
 	for _, name := range names {
 		line(name, pauses[name])
 	}
 	line("all faults", all)
 	slices.Sort(s.ends)
-	fmt.Fprintf(&out, "%s\n%d faults, %d confirmed rows, %d of them lost, %d times the data of a host were replaced", strings.Join(s.ends, "\n"), len(all), s.rows, s.lost, s.copies)
+	fmt.Fprintf(&out, "%s\n%d faults in %d combinations, %d confirmed rows, %d of them lost, %d more within documented limits and reported, %d times the data of a host were replaced\n",
+		strings.Join(s.ends, "\n"), len(all), len(s.seen), s.sum.rows, s.sum.lost, s.sum.excused, s.sum.copies)
+	var commands []string
+	for _, command := range slices.Sorted(maps.Keys(s.sum.commands)) {
+		commands = append(commands, fmt.Sprintf("%d %s", s.sum.commands[command], command))
+	}
+	fmt.Fprintf(&out, "waits that needed a command: %s", cmp.Or(strings.Join(commands, ", "), "none"))
 	return out.String()
 }

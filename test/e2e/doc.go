@@ -30,6 +30,12 @@
 //	go test -v ./test/e2e -run 'TestPostgres$' -faults 1000 -clusters 6 -timeout 3h
 //	go test -v ./test/e2e -run 'TestPostgres$' -faults 20 -only 'loses its disk'
 //
+// TestCombinations does that in make soak for all four products. Each cluster has other settings, and an operator who runs the
+// commands that mrkmctl --why names. The second line repeats the cluster with one seed.
+//
+//	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestCombinations -faults 300 -clusters 4 -timeout 3h
+//	env MURAKUMO_SOAK=true MURAKUMO_SEED=34 go test -v ./test/e2e -run TestCombinations/Redis -faults 20
+//
 // TestPage looks at the page of a host with Chromium.
 //
 //	go test -v ./test/e2e -run TestPage -pictures /tmp

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -64,7 +65,7 @@ func (l *lab) exclusiveHosts(t *testing.T, voters []int, files ...string) (all [
 		list = append(list, addr(i))
 	}
 	for i, text := range files {
-		h := l.addHost(t, fmt.Sprintf("server-%02d", i+1), addr(i+1), "master", binaries(t))
+		h := l.addHost(t, fmt.Sprintf("server-%02d", i+1), addr(i+1), "master", cmp.Or(l.bin, binaries(t)))
 		write(t, filepath.Join(h.dir, "murakumo.yml"), fmt.Sprintf(`auth-key: a key for this test
 host: %s, %s
 initial-nodes: 10.0.0.11, 10.0.0.12

@@ -7,33 +7,92 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
+
+	"murakumo/internal/needs"
 )
 
-// mariadb is a server of MariaDB with a configuration as Debian has it: in /etc/mysql of its host.
-type mariadb struct {
-	data, options string
+// mysqlServer is a server of MariaDB or MySQL with a configuration as Debian has it: in /etc/mysql of its host.
+type mysqlServer struct {
+	program, data string
 	host          *host
 }
 
-func newMariaDB(t *testing.T, l *lab, number int) *mariadb {
+func newMariaDB(t *testing.T, l *lab, number int) dataServer {
 	t.Helper()
-	dir := l.memory(t, fmt.Sprintf("mariadb%d", number), 0o755)
+	m := newMySQLServer(t, l, number, "/usr/sbin/mariadbd", `log_slave_updates = 1
+innodb_log_file_size = 4M
+innodb_log_buffer_size = 2M
+aria_pagecache_buffer_size = 1M
+key_buffer_size = 64K`)
+	from := prepared(t, "mariadb", func(dir string) {
+		run(t, "env", "TMPDIR="+dir, "mariadb-install-db", "--no-defaults", "--datadir="+dir+"/data", "--user=mysql", "--auth-root-authentication-method=socket",
+			"--skip-test-db", "--innodb-log-file-size=4M", "--innodb-log-buffer-size=2M")
+		run(t, "rm", "-r", dir+"/data/sys") // a hundred views, which each copy would have to carry
+	})
+	run(t, "cp", "-a", from+"/data/.", m.data)
+	return m
+}
+
+func newMySQL(t *testing.T, l *lab, number int) dataServer {
+	t.Helper()
+	program := filepath.Join(needs.Conda(t, "mysql-server-8.4"), "mysqld")
+	base := filepath.Dir(filepath.Dir(program))
+	from := prepared(t, "mysql", func(dir string) {
+		run(t, program, "--no-defaults", "--initialize-insecure", "--user=mysql", "--basedir="+base, "--datadir="+dir+"/data", "--tmpdir="+dir, "--innodb-redo-log-capacity=8M", "--innodb-doublewrite=0")
+		// The daemon prefers MariaDB, so it gets a /usr/sbin without that. `ip netns exec` has given it mounts of its own.
+		run(t, "sh", "-ec", `cd "$0"; mv data/*.pem .; rm data/auto.cnf; mkdir sbin; ln -s "$1" sbin/; ln -s "$2/mrkmctl" .`, dir, program, binaries(t))
+		write(t, dir+"/murakumo", fmt.Sprintf("#!/bin/sh -e\nmount --bind %s/sbin /usr/sbin\nexec %s/murakumo \"$@\"\n", dir, binaries(t)), 0o755)
+	})
+	l.bin = from
+	// Without keys, each new server would make some. The driver needs performance_schema, but none of its statistics.
+	m := newMySQLServer(t, l, number, program, fmt.Sprintf(`basedir = %[1]s
+gtid_mode = ON
+enforce_gtid_consistency = ON
+mysqlx = 0
+ssl_cert = %[2]s/server-cert.pem
+ssl_key = %[2]s/server-key.pem
+caching_sha2_password_private_key_path = %[2]s/private_key.pem
+caching_sha2_password_public_key_path = %[2]s/public_key.pem
+sha256_password_auto_generate_rsa_keys = 0
+innodb_redo_log_capacity = 8M
+innodb_log_buffer_size = 1M
+innodb_log_writer_threads = 0
+innodb_sync_spin_loops = 0
+innodb_read_io_threads = 1
+innodb_write_io_threads = 1
+temptable_max_ram = 16M
+performance_schema_digests_size = 0
+performance_schema_error_size = 0
+performance_schema_accounts_size = 0
+performance_schema_hosts_size = 0
+performance_schema_users_size = 0
+performance_schema_events_statements_history_size = 0
+performance_schema_events_statements_history_long_size = 0
+performance_schema_events_stages_history_long_size = 0
+performance_schema_events_transactions_history_long_size = 0
+performance_schema_events_waits_history_long_size = 0
+performance_schema_instrument = 'memory/%%=OFF'`, base, from))
+	if number == 1 { // 100 MB
+		run(t, "cp", "-a", from+"/data/.", m.data)
+	}
+	return m
+}
+
+// newMySQLServer returns a small server with an empty data folder.
+func newMySQLServer(t *testing.T, l *lab, number int, program, settings string) *mysqlServer {
+	t.Helper()
+	dir := l.memory(t, fmt.Sprintf("mysql%d", number), 0o755)
 	// `ip netns exec` puts what is in this folder over /etc.
 	etc := fmt.Sprintf("/etc/netns/%s-server-%02d", l.id, number)
 	t.Cleanup(func() { os.RemoveAll(etc) })
-	m := &mariadb{data: dir + "/data", options: etc + "/mysql/conf.d"}
-	for _, d := range []string{m.data, m.options} {
-		if err := os.MkdirAll(d, 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
-	// A server that starts deletes the temporary tables of others in the same tmpdir.
+	m := &mysqlServer{program: program, data: dir + "/data"}
+	must(t, errors.Join(os.Mkdir(m.data, 0o755), os.MkdirAll(etc+"/mysql/conf.d", 0o755)))
+	// A server that starts deletes the temporary tables of others in the same tmpdir. With sync_relay_log, the promise covers two faults at a time.
 	write(t, etc+"/mysql/my.cnf", fmt.Sprintf(`[mysqld]
 datadir = %[1]s/data
 socket = %[1]s/socket
@@ -41,47 +100,68 @@ pid_file = %[1]s/pid
 tmpdir = %[1]s
 log_error = %[1]s/error.log
 log_bin = log
-log_slave_updates = 1
+sync_relay_log = 1
 skip_name_resolve = 1
 bind_address = *
-innodb_buffer_pool_size = 32M
-innodb_log_file_size = 16M
+innodb_buffer_pool_size = 16M
+innodb_buffer_pool_load_at_startup = 0
+innodb_doublewrite = 0
+innodb_use_native_aio = 0
+%[2]s
 !includedir /etc/mysql/conf.d/
-`, dir), 0o644)
+`, dir, settings), 0o644)
 	run(t, "chown", "-R", "mysql:mysql", dir)
-	run(t, "env", "TMPDIR="+dir, "mariadb-install-db", "--no-defaults", "--datadir="+m.data, "--user=mysql", "--auth-root-authentication-method=socket", "--skip-test-db")
 	t.Cleanup(func() { kill(m.processes(), syscall.SIGKILL) })
 	return m
 }
 
-func (m *mariadb) block() string { return fmt.Sprintf("mysql: {data: %s, read: db-read}", m.data) }
+func (m *mysqlServer) block() string { return fmt.Sprintf("mysql: {data: %s, read: db-read}", m.data) }
 
-func (m *mariadb) on(h *host) { m.host = h }
+func (m *mysqlServer) on(h *host) { m.host = h }
 
-func (m *mariadb) folder() string { return m.data }
+func (m *mysqlServer) folder() string { return m.data }
 
-func (m *mariadb) logPath() string { return filepath.Join(filepath.Dir(m.data), "error.log") }
+func (m *mysqlServer) logPath() string { return filepath.Join(filepath.Dir(m.data), "error.log") }
 
-// begin is part of [dataServer].
-func (m *mariadb) begin(t *testing.T) {
+// begin starts the server, and waits for it.
+func (m *mysqlServer) begin(t *testing.T) {
 	t.Helper()
-	m.startAsUnit(t, t)
-	wait(t, "MariaDB starts", settle, func() string {
-		return strings.TrimPrefix(m.query(t, "SELECT ''"), "")
-	})
-	for _, s := range []string{"CREATE DATABASE test", "CREATE USER client IDENTIFIED BY ''", "GRANT ALL ON test.* TO client"} {
+	m.startAsUnit(t, m.host.lab.life)
+	until(t, "the server starts", settle, func() string { return m.query(t, "SELECT ''") })
+}
+
+func (m *mysqlServer) backUp(t *testing.T, to string) error {
+	if filepath.Base(m.program) == "mysqld" {
+		if problem := m.queryWithin(t, settle, "CLONE LOCAL DATA DIRECTORY = '"+to+"'"); problem != "" {
+			return errors.New(problem)
+		}
+		return nil
+	}
+	return succeeds(in(m.host.ns, "sh", "-ec", `mariadb-backup --backup --socket="$1/socket" --target-dir="$0"; mariadb-backup --prepare --use-memory=16M --target-dir="$0"`, to, filepath.Dir(m.data)))
+}
+
+func (m *mysqlServer) restore(t *testing.T, from string) {
+	t.Helper()
+	run(t, "sh", "-ec", `cp -a "$0/." "$1"; chown -R mysql: "$1"`, from, m.data)
+	m.begin(t)
+}
+
+func (m *mysqlServer) create(t *testing.T) {
+	t.Helper()
+	m.begin(t)
+	for _, s := range []string{"CREATE DATABASE test", "CREATE USER client IDENTIFIED BY ''", "GRANT ALL ON test.* TO client", "CREATE TABLE numbers (n int PRIMARY KEY)"} {
 		if problem := m.query(t, s); problem != "" {
 			t.Fatalf("%s: %s", s, problem)
 		}
 	}
 }
 
-func (m *mariadb) startAsUnit(t *testing.T, life *testing.T) {
+func (m *mysqlServer) startAsUnit(t *testing.T, life *testing.T) {
 	t.Helper()
-	start(t, life, "mariadbd", os.DevNull, in(m.host.ns, "mariadbd", "--user=mysql"))
+	start(t, life, m.program, os.DevNull, in(m.host.ns, m.program, "--user=mysql"))
 }
 
-func (m *mariadb) postmaster() int {
+func (m *mysqlServer) postmaster() int {
 	if pids := m.processes(); len(pids) > 0 {
 		return pids[0]
 	}
@@ -89,19 +169,7 @@ func (m *mariadb) postmaster() int {
 }
 
 // processes returns the process of the server, if it runs.
-func (m *mariadb) processes() (pids []int) {
-	folders, _ := filepath.Glob("/proc/[0-9]*")
-	for _, f := range folders {
-		program, _ := os.Readlink(f + "/exe")
-		if cwd, _ := os.Readlink(f + "/cwd"); cwd == m.data && strings.HasPrefix(filepath.Base(program), "mariadbd") {
-			var pid int
-			if _, err := fmt.Sscan(filepath.Base(f), &pid); err == nil {
-				pids = append(pids, pid)
-			}
-		}
-	}
-	return pids
-}
+func (m *mysqlServer) processes() []int { return workingIn(m.data, filepath.Base(m.program)) }
 
 // mysqlClient is a client's connection.
 type mysqlClient struct {
@@ -122,7 +190,7 @@ func (c mysqlClient) close() {
 	c.db.Close()
 }
 
-func (m *mariadb) connect(ctx context.Context, ns, addr string) (dataClient, error) {
+func (m *mysqlServer) connect(ctx context.Context, ns, addr string) (dataClient, error) {
 	cfg := mysql.NewConfig()
 	cfg.Net, cfg.Addr, cfg.User, cfg.DBName, cfg.Logger = "tcp", addr+":3306", "client", "test", &mysql.NopLogger{}
 	cfg.DialFunc = dialIn(ns)
@@ -140,22 +208,28 @@ func (m *mariadb) connect(ctx context.Context, ns, addr string) (dataClient, err
 }
 
 // confirming is part of [dataServer], as are missing and sum.
-func (m *mariadb) confirming() string {
+func (m *mysqlServer) confirming() string {
+	if filepath.Base(m.program) == "mysqld" {
+		return "SELECT variable_value FROM performance_schema.global_status WHERE variable_name = 'Rpl_semi_sync_source_clients'"
+	}
 	return "SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'Rpl_semi_sync_master_clients'"
 }
 
-func (m *mariadb) missing(numbers string) string {
-	return "SELECT coalesce(group_concat(n), '') FROM (SELECT 0 AS n WHERE false UNION VALUES (" + strings.ReplaceAll(numbers, ",", "), (") + ")) AS c WHERE n NOT IN (SELECT n FROM numbers)"
+func (m *mysqlServer) missing(numbers string) string {
+	return "SELECT coalesce(group_concat(c.n), '') FROM json_table('[" + numbers + "]', '$[*]' COLUMNS (n int PATH '$')) AS c LEFT JOIN numbers ON numbers.n = c.n WHERE numbers.n IS NULL"
 }
 
-func (m *mariadb) sum() string {
+func (m *mysqlServer) sum() string {
 	return "SELECT concat(count(*), ' rows, ', coalesce(sum(n), 0)) FROM numbers"
 }
 
 // query asks the server through its socket, as root.
-func (m *mariadb) query(t *testing.T, statement string) string {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+func (m *mysqlServer) query(t *testing.T, statement string) string {
+	return m.queryWithin(t, 5*time.Second, statement)
+}
+
+func (m *mysqlServer) queryWithin(t *testing.T, limit time.Duration, statement string) string {
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	cfg := mysql.NewConfig()
 	cfg.Net, cfg.Addr, cfg.User, cfg.Logger = "unix", filepath.Join(filepath.Dir(m.data), "socket"), "root", &mysql.NopLogger{}
@@ -180,7 +254,7 @@ func (m *mariadb) query(t *testing.T, statement string) string {
 	if rows.Next() {
 		err = rows.Scan(&value)
 	}
-	if err != nil {
+	if err = errors.Join(err, rows.Err()); err != nil {
 		return err.Error()
 	}
 	return value.String

@@ -26,6 +26,7 @@ type lab struct {
 	id     string     // of this run; all names begin with it
 	dir    string     // everything on disk
 	bridge string     // namespace of the bridge
+	bin    string     // folder of the programs of exclusiveHosts; "": that of binaries
 	ports  []string
 	hosts  []*host
 	// intruder reports that a machine without Murakumo takes the virtual IP.

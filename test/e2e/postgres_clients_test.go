@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -14,11 +15,16 @@ import (
 // writers are clients that write numbers all the time. No number is used twice.
 type writers struct {
 	stop func()
+	shun atomic.Value // an address to which they do not write
+	calm atomic.Bool  // they write only a few rows in a second
 
 	mu        sync.Mutex // guards what follows
 	last      int        // number
 	confirmed []row
 }
+
+// calmPause is the time between two rows of a calm writer. Only rows near a fault are in danger, and others cost CPU time.
+const calmPause = 200 * time.Millisecond
 
 // row is a number whose commit was confirmed.
 type row struct {
@@ -55,7 +61,12 @@ func (l *lab) writeRows(t *testing.T, server dataServer, hosts []*host) *writers
 func (w *writers) write(ctx context.Context, server dataServer, ns, addr string, pause time.Duration) {
 	var c dataClient
 	for ctx.Err() == nil {
-		time.Sleep(pause)
+		if w.calm.Load() {
+			time.Sleep(calmPause - pause)
+		}
+		if time.Sleep(pause); w.shun.Load() == addr {
+			continue
+		}
 		w.mu.Lock()
 		w.last++
 		n := w.last
@@ -117,9 +128,12 @@ func (w *writers) pause(from time.Time) (longest time.Duration, lasts bool) {
 }
 
 // missing returns the rows that were confirmed after a time, and that a server lacks.
-func (w *writers) missing(t *testing.T, s dataServer, from time.Time) (missing []row) {
+func (w *writers) missing(t *testing.T, s dataServer, from time.Time) []row {
 	t.Helper()
 	all := w.since(from)
+	if len(all) == 0 {
+		return nil
+	}
 	var numbers []string
 	for _, r := range all {
 		numbers = append(numbers, fmt.Sprint(r.n))
@@ -132,11 +146,20 @@ func (w *writers) missing(t *testing.T, s dataServer, from time.Time) (missing [
 	if text == "" {
 		return nil
 	}
-	lost := strings.Split(text, ",")
-	for _, r := range all {
-		if slices.Contains(lost, fmt.Sprint(r.n)) {
-			missing = append(missing, r)
-		}
+	lost := map[string]bool{}
+	for n := range strings.SplitSeq(text, ",") {
+		lost[n] = true
 	}
-	return missing
+	return slices.DeleteFunc(all, func(r row) bool { return !lost[fmt.Sprint(r.n)] })
+}
+
+// forget takes rows out of those that were confirmed.
+func (w *writers) forget(rows []row) {
+	gone := map[int]bool{}
+	for _, r := range rows {
+		gone[r.n] = true
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.confirmed = slices.DeleteFunc(w.confirmed, func(r row) bool { return gone[r.n] })
 }

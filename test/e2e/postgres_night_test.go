@@ -108,7 +108,7 @@ func (d *databases) night(t *testing.T, h *host, disk *smallDisk) {
 	write(t, access, string(rules), 0o640)
 
 	t.Log("the disk of a replica is full")
-	disk.resize(t, 256<<10)
+	disk.resize(t, 64<<10)
 	d.servers[0].query(t, "SELECT pg_logical_emit_message(false, 'test', n::text)::text, pg_switch_wal() FROM generate_series(1, 4) AS n") // new files of the log
 	full := incident{
 		alias: "db", page: "a disk of server-02 is full",

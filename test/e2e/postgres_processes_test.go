@@ -18,16 +18,16 @@ var processFaults = []fault{
 		_, pids := d.process(t, active)
 		kill(pids, syscall.SIGKILL)
 		return func() {}
-	}, true},
+	}, true, nil},
 	{"a process of the server hangs", func(t *testing.T, d *databases, active int) func() {
 		_, pids := d.process(t, active)
 		kill(pids, syscall.SIGSTOP)
 		return func() { kill(pids, syscall.SIGCONT) }
-	}, true},
+	}, true, nil},
 	{"a process of the server is slow", func(t *testing.T, d *databases, active int) func() {
 		name, _ := d.process(t, active)
 		return d.slow(func() []int { return d.servers[active].(*cluster).named(name) })
-	}, true},
+	}, true, nil},
 	{"a tool spoils the configuration of all hosts, and the server is killed", func(t *testing.T, d *databases, active int) func() {
 		until(t, "the replicas have everything", time.Minute, func() string { // the server that is killed does not start again
 			return contains(d.data[active].mrkmctl(t, "--why", "db"), " can be lost.")
@@ -68,7 +68,7 @@ var processFaults = []fault{
 			f()
 		}
 		return func() {}
-	}, false},
+	}, false, combination.hasStandby},
 }
 
 // process returns one of the processes that matter, by its name.

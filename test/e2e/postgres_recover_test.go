@@ -13,7 +13,7 @@ import (
 func TestPostgresRecoveredArbiter(t *testing.T) {
 	parallel(t)
 	var disk *smallDisk
-	d := newDatabases(t, 1, 2, []int{2, 3, 4}, func(t *testing.T, l *lab, number int) dataServer {
+	d := newDatabases(t, 1, combination{roles: make([]role, 2), voters: []int{2, 3, 4}}, func(t *testing.T, l *lab, number int) dataServer {
 		c := newCluster(t, l, number)
 		if number == 2 {
 			disk = newSmallDisk(t, c)

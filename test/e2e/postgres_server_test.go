@@ -41,16 +41,28 @@ func newCluster(t *testing.T, l *lab, number int) *cluster {
 	}
 	dir := l.memory(t, fmt.Sprintf("postgres%d", number), 0o777)
 	c := &cluster{version: filepath.Base(versions[len(versions)-1]), name: fmt.Sprintf("%s%d", clusterPrefix(l.id), number), data: dir + "/data", sockets: dir}
-	run(t, "pg_createcluster", "-d", c.data, "-s", c.sockets, "-p", "5432", c.version, c.name, "--", "--no-sync", "-k")
 	config := filepath.Join("/etc/postgresql", c.version, c.name)
+	// The third host has another database than the first one.
+	from := prepared(t, fmt.Sprint("postgres", number/3), func(dir string) {
+		// Small files of WAL and no template0 make each copy cheap.
+		run(t, "pg_createcluster", "-d", c.data, "-s", c.sockets, "-p", "5432", "-o", "ssl=off", c.version, c.name, "--", "--no-sync", "-k", "--wal-segsize=1")
+		run(t, "sh", "-ec", `printf 'ALTER DATABASE template0 IS_TEMPLATE false\nDROP DATABASE template0\n' |
+			runuser -u postgres -- "$0/bin/postgres" --single -F -D "$1" -c exit_on_error=on postgres`, versions[len(versions)-1], config)
+		run(t, "sed", "-i", "s|"+c.sockets+"|@folder@|; s|"+c.name+"|@name@|", config+"/postgresql.conf")
+		run(t, "mv", c.data, dir+"/data")
+		run(t, "mv", config, dir+"/config")
+	})
 	t.Cleanup(func() {
 		c.end()
-		run(t, "pg_dropcluster", c.version, c.name)
-		os.RemoveAll(config) // it keeps files that it did not write
+		os.RemoveAll(config)
+		os.Remove(c.logPath())
 	})
+	run(t, "cp", "-a", from+"/data", c.data)
+	run(t, "cp", "-a", from+"/config", config)
+	run(t, "sed", "-i", "s|@folder@|"+c.sockets+"|; s|@name@|"+c.name+"|", config+"/postgresql.conf")
 	write(t, config+"/conf.d/test.conf", "listen_addresses = '*'\nshared_buffers = 16MB\nfsync = off\nmax_wal_size = 64MB\nwal_keep_size = 64MB\n"+
 		"dynamic_shared_memory_type = mmap\n", 0o644)
-	write(t, config+"/pg_hba.conf", "local all all trust\nhost all all 10.0.0.0/24 trust\n", 0o644)
+	write(t, config+"/pg_hba.conf", "local all all trust\nlocal replication all trust\nhost all all 10.0.0.0/24 trust\n", 0o644)
 	return c
 }
 
@@ -59,18 +71,7 @@ func (c *cluster) logPath() string {
 }
 
 // processes returns the processes of the server.
-func (c *cluster) processes() (pids []int) {
-	folders, _ := filepath.Glob("/proc/[0-9]*")
-	for _, f := range folders {
-		if cwd, _ := os.Readlink(f + "/cwd"); cwd == c.data {
-			var pid int
-			if _, err := fmt.Sscan(filepath.Base(f), &pid); err == nil {
-				pids = append(pids, pid)
-			}
-		}
-	}
-	return pids
-}
+func (c *cluster) processes() []int { return workingIn(c.data, "") }
 
 // postmaster returns the first process of the server, 0 if it does not run.
 func (c *cluster) postmaster() int {
@@ -165,11 +166,32 @@ func (c *cluster) query(t *testing.T, sql string) string {
 	return string(results[0].Rows[0][0])
 }
 
+// begin starts the server as it is.
 func (c *cluster) begin(t *testing.T) {
 	t.Helper()
 	if out, err := c.control("start").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+}
+
+func (c *cluster) create(t *testing.T) {
+	t.Helper()
+	c.begin(t)
+	c.query(t, "CREATE TABLE numbers (n int PRIMARY KEY)")
+}
+
+func (c *cluster) backUp(t *testing.T, to string) error {
+	return succeeds(in(c.host.ns, "runuser", "-u", "postgres", "--", "pg_basebackup", "-h", c.sockets, "-c", "fast", "--no-sync", "-D", to))
+}
+
+// restore recovers to the end of the backup. Without a target, the data look like those of any promotion.
+func (c *cluster) restore(t *testing.T, from string) {
+	t.Helper()
+	run(t, "sh", "-ec", `cp -a "$0/." "$1"; cd "$1"; touch recovery.signal; echo "restore_command = 'false'" >>postgresql.auto.conf; chown -R postgres: .`, from, c.data)
+	c.begin(t)
+	until(t, "the restore ends", settle, func() string {
+		return contains(c.query(t, "SELECT 'recovers: ' || pg_is_in_recovery()"), "recovers: false")
+	})
 }
 
 // startAsUnit starts the server as its systemd unit does with the daemon's drop-in. That takes seconds, and the daemon

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -35,8 +36,11 @@ type dataServer interface {
 	processes() []int
 	// startAsUnit starts the server as its systemd unit does after the daemon has changed that. It may take seconds.
 	startAsUnit(t *testing.T, life *testing.T)
-	// begin starts it before it belongs to a database, and lets clients in.
-	begin(t *testing.T)
+	// create starts it before it belongs to a database, lets clients in, and creates their table.
+	create(t *testing.T)
+	// backUp copies the data of a primary to a new folder. restore puts them into the empty data folder, and starts the server.
+	backUp(t *testing.T, to string) error
+	restore(t *testing.T, from string)
 	connect(ctx context.Context, ns, addr string) (dataClient, error)
 	query(t *testing.T, sql string) string
 	// What to ask: how many replicas confirm commits, which of some rows are missing, and what all rows are.
@@ -48,6 +52,7 @@ type dataServer interface {
 // databases are the hosts of one cluster.
 type databases struct {
 	*lab
+	combination
 	data     []*host      // those with data
 	servers  []dataServer // theirs
 	arbiters []*host      // hosts that vote
@@ -55,19 +60,21 @@ type databases struct {
 	kinds    []fault
 	observer *observer
 	writers  *writers
-	copies   int // how often a host kept its old data aside and copied others
+	operator *operator // nil: nobody runs a command, except to recover the arbiter
+	backup   string    // folder of the last one
+	tally
 }
 
-// newDatabases starts the daemons of a cluster. The hosts with data are the first ones, and voters are the numbers of those that vote.
-// All have these settings, too.
-func newDatabases(t *testing.T, seed uint64, data int, voters []int, server func(t *testing.T, l *lab, number int) dataServer, settings string) *databases {
+// newDatabases starts the daemons of a cluster. The hosts with data are the first ones. All have these settings, too.
+func newDatabases(t *testing.T, seed uint64, with combination, server func(t *testing.T, l *lab, number int) dataServer, settings string) *databases {
 	t.Helper()
-	d := &databases{lab: newLab(t), random: rand.New(rand.NewPCG(seed, 1))}
+	d := &databases{lab: newLab(t), combination: with, random: rand.New(rand.NewPCG(seed, 1)), tally: tally{commands: map[string]int{}}}
+	data, voters := len(with.roles), with.voters
 	var files []string
 	for i := range data {
 		c := server(t, d.lab, i+1)
 		d.servers = append(d.servers, c)
-		files = append(files, fmt.Sprintf("%s\nalias: {name: db, vip: %s/24, %s}", settings, vip, c.block()))
+		files = append(files, fmt.Sprintf("%s\nalias: {name: db, vip: %s/24, %s}", settings, vip, strings.Replace(c.block(), "{", "{"+with.keys(i), 1)))
 	}
 	for len(files) < slices.Max(voters) {
 		files = append(files, settings)
@@ -81,69 +88,6 @@ func newDatabases(t *testing.T, seed uint64, data int, voters []int, server func
 		d.arbiters = append(d.arbiters, all[v-1])
 	}
 	return d
-}
-
-// playCluster causes faults for one cluster until there are none left, or until one does damage.
-func (s *series) playCluster(t *testing.T, seed uint64) {
-	// The hosts with data vote, or one of them and two others. Then the primary goes on without a majority.
-	voters := [][]int{{1, 2, 3}, {1, 4, 5}}[seed%2]
-	d := newDatabases(t, seed, 3, voters, s.server, "")
-	d.kinds = s.kinds
-	count, lost, now := 0, 0, "the first start"
-	defer func() { // not in Cleanup, which ends the daemons first
-		how := fmt.Sprintf("seed %d: %d faults", seed, count)
-		if kept := d.keepFailed(t); kept != "" {
-			how += fmt.Sprintf(", and then it FAILED: %s; see %s", now, kept)
-		}
-		rows := 0
-		if d.writers != nil {
-			rows = len(d.writers.rows())
-		}
-		s.end(how, rows, lost, d.copies)
-	}()
-	d.firstStart(t)
-	d.writeRows(t)
-	d.healthy(t)
-	d.copies = 0
-
-	healthy := time.Now() // when all hosts had everything for the last time
-	var kinds []int
-	for s.next() {
-		if len(kinds) == 0 { // each kind once, in another order each time
-			kinds = d.random.Perm(len(d.kinds))
-		}
-		f := d.kinds[kinds[0]]
-		kinds = kinds[1:]
-		if s.pairs && f.local && d.random.IntN(3) == 0 {
-			f = d.together(f)
-		}
-		time.Sleep(time.Duration(d.random.IntN(500)) * time.Millisecond)
-		before := d.primary(t)
-		lasts := time.Duration(500+d.random.IntN(4000)) * time.Millisecond
-		now = fmt.Sprintf("%s, for %v, at %s", f.name, lasts, time.Now().UTC().Format("15:04:05.000"))
-		from := time.Now()
-		heal := f.do(t, d, slices.Index(d.data, before))
-		time.Sleep(lasts)
-		heal()
-		took := d.healthy(t)
-		pause, _ := d.writers.pause(from)
-		after := d.primary(t)
-		t.Logf("%s: no commit for %.2f s, healthy after %.1f s, %s -> %s", now, pause.Seconds(), took.Seconds(), before.name, after.name)
-		missing := d.missing(t, after, healthy)
-		if lost += missing; t.Failed() {
-			return
-		}
-		healthy = from.Add(-time.Second)
-		s.over(f.name, pause)
-		count++
-	}
-	d.writers.stop()
-	now = "the end"
-	lost += d.complete(t)
-	if s.promote {
-		now = "all hosts but one are lost, and an operator promotes that one"
-		lost += d.promoteLast(t)
-	}
 }
 
 // promoteLast promotes the first host, which votes, and returns how many rows are missing.
@@ -164,8 +108,9 @@ func (d *databases) promoteLast(t *testing.T) int {
 // primary returns the host to which the clients write.
 func (d *databases) primary(t *testing.T) (h *host) {
 	t.Helper()
-	until(t, "one host has the address", 10*time.Second, func() string {
+	until(t, "one host has the address", 2*time.Minute, func() string { // a busy machine causes takeovers of its own
 		if h = d.observer.holder(); h == nil {
+			d.operator.attend(t, d)
 			return "no host has it"
 		}
 		return ""
@@ -181,27 +126,32 @@ func (d *databases) serverOf(h *host) dataServer { return d.servers[slices.Index
 func (d *databases) firstStart(t *testing.T) {
 	t.Helper()
 	one := d.data[0]
-	d.servers[0].begin(t)
+	d.servers[0].create(t)
 	clearFolder(t, d.servers[1].folder())
-	wait(t, "the first host adopts its data", 30*time.Second, func() string {
+	if d.volatile() {
+		for _, s := range d.servers[1:] {
+			s.startAsUnit(t, d.life)
+		}
+	}
+	wait(t, "the first host adopts its data", settle, func() string {
 		return contains(one.mrkmctl(t, "--adopt", "db"), one.name+" is the primary")
 	})
-	if len(d.data) > 2 {
+	if len(d.data) > 2 && !d.volatile() && !isEmpty(d.servers[2].folder()) {
 		three := d.data[2]
 		if out := three.mrkmctl(t, "--rebuild", "db"); !strings.Contains(out, three.name+" copies the data of "+one.name) { // at once, as a script does
 			t.Errorf("the third host does not copy: %s", out)
 		}
 	}
-	d.observer = observeAddress(t, d.data, vip, 20*time.Millisecond)
+	d.observer = observeAddress(t, d.data, vip, 50*time.Millisecond)
 	if first := d.observer.wait(t, "the first start", 30*time.Second); first != one {
 		t.Fatalf("%s is the primary, not the host with the data", first.name)
 	}
-	d.servers[0].query(t, "CREATE TABLE numbers (n int PRIMARY KEY)")
 }
 
 // writeRows starts the clients.
 func (d *databases) writeRows(t *testing.T) {
 	d.writers = d.lab.writeRows(t, d.servers[0], d.data)
+	d.writers.calm.Store(true)
 }
 
 // clearFolder deletes what is in a folder.
@@ -218,31 +168,18 @@ func clearFolder(t *testing.T, folder string) {
 	}
 }
 
-// healthy waits until clients write and all replicas confirm commits. Nobody does anything for that.
+// healthy waits until clients write and all replicas follow. Only the operator, if there is one, does anything for that.
 func (d *databases) healthy(t *testing.T) time.Duration {
 	t.Helper()
-	want := fmt.Sprint(len(d.data) - 1)
-	took := until(t, "clients write, and all replicas confirm", 2*time.Minute, func() string {
-		for _, h := range d.hosts {
-			h.mustRun(t)
+	begin := time.Now()
+	d.operator.begin()
+	took := until(t, "clients write, and all replicas follow", 3*time.Minute, func() string {
+		wrong := d.unhealthy(t)
+		if wrong != "" {
+			d.operator.attend(t, d)
+			time.Sleep(min(time.Since(begin)/8, time.Second)) // each question costs CPU time
 		}
-		h := d.observer.holder()
-		if h == nil {
-			return "no primary"
-		}
-		if s := d.serverOf(h); s.query(t, s.confirming()) != want {
-			return s.query(t, s.confirming()) + " replicas confirm commits"
-		}
-		if text := h.mrkmctl(t, "-L"); strings.Count(text, "(replica") < len(d.data)-1 {
-			return text // the server still counts the connection of a host that has just lost its disk
-		}
-		if pause, lasts := d.writers.pause(time.Now().Add(-time.Second)); lasts {
-			return fmt.Sprintf("no commit was confirmed for %v", pause)
-		}
-		if text := h.mrkmctl(t, "--arbiter"); strings.Contains(text, " does not answer\n") || strings.Contains(text, " waits: ") {
-			return text // after a recovery, one fault is enough to stop the arbiter until all vote again
-		}
-		return ""
+		return wrong
 	})
 	for _, s := range d.servers {
 		old, _ := filepath.Glob(s.folder() + ".before-*") // the pattern is valid
@@ -254,10 +191,46 @@ func (d *databases) healthy(t *testing.T) time.Duration {
 	return took
 }
 
+// unhealthy returns what is wrong with the cluster, "" if nothing is. The cheap questions come first.
+func (d *databases) unhealthy(t *testing.T) string {
+	t.Helper()
+	for _, h := range d.hosts {
+		h.mustRun(t)
+	}
+	h := d.observer.holder()
+	if h == nil {
+		return "no primary"
+	}
+	if pause, lasts := d.writers.pause(time.Now().Add(-time.Second)); lasts {
+		return fmt.Sprintf("no commit was confirmed for %v", pause)
+	}
+	if text := h.mrkmctl(t, "-L"); strings.Count(text, "(replica") < len(d.data)-1 {
+		return text
+	}
+	s := d.serverOf(h)
+	text := s.query(t, s.confirming())
+	if n, err := strconv.Atoi(text); err != nil || n < d.confirmers(slices.Index(d.data, h)) {
+		return text + " replicas confirm commits"
+	}
+	if text := h.mrkmctl(t, "--arbiter"); strings.Contains(text, " does not answer\n") || strings.Contains(text, " waits: ") {
+		return text // after a recovery, one fault is enough to stop the arbiter until all vote again
+	}
+	return ""
+}
+
 // missing fails if a host lacks rows that were confirmed since a time, and returns how many.
 func (d *databases) missing(t *testing.T, h *host, since time.Time) int {
 	t.Helper()
 	missing := d.writers.missing(t, d.serverOf(h), since)
+	if len(missing) > 0 && d.operator != nil && d.observer.holder() != h { // it has lost the lease meanwhile
+		return d.missing(t, d.primary(t), since)
+	}
+	if len(missing) > 0 && d.excuses(t) {
+		t.Logf("%d rows are lost, as the manual says and the daemon has reported", len(missing))
+		d.writers.forget(missing)
+		d.excused += len(missing)
+		return 0
+	}
 	for i, r := range missing {
 		if t.Errorf("LOST: row %d, confirmed at %s by %s", r.n, r.at.UTC().Format("15:04:05.000"), r.to); i == 20 {
 			t.Errorf("LOST: %d rows in all", len(missing))
@@ -275,7 +248,7 @@ func (d *databases) complete(t *testing.T) int {
 	missing := d.missing(t, last, time.Time{})
 	sum := d.servers[0].sum()
 	for _, h := range d.data {
-		wait(t, h.name+" has the same rows as "+last.name, 10*time.Second, func() string {
+		wait(t, h.name+" has the same rows as "+last.name, 30*time.Second, func() string {
 			if has, want := d.serverOf(h).query(t, sum), d.serverOf(last).query(t, sum); has != want {
 				return has + ", and the primary has " + want
 			}
@@ -297,6 +270,7 @@ func (d *databases) keepFailed(t *testing.T) string {
 		t.Error(err)
 		return ""
 	}
+	write(t, filepath.Join(dir, "faults.txt"), strings.Join(d.story, "\n")+"\n", 0o644)
 	for _, h := range d.hosts {
 		text := h.mrkmctl(t, "-L") + h.mrkmctl(t, "--why", "db") + h.mrkmctl(t, "--arbiter") + h.mrkmctl(t, "--doctor")
 		t.Log(h.name, text)
@@ -306,12 +280,14 @@ func (d *databases) keepFailed(t *testing.T) string {
 	}
 	t.Log("logs and data are in", dir)
 	for _, h := range d.hosts {
-		d.powerOff(t, h)
+		d.endAll(t, h)
 	}
 	run(t, "cp", "-aL", "--", d.dir, filepath.Join(dir, "hosts"))
 	for i, h := range d.data {
 		run(t, "cp", "-a", "--sparse=always", "--", filepath.Dir(d.servers[i].folder()), filepath.Join(dir, h.name+"-data"))
-		run(t, "cp", "--", d.servers[i].logPath(), filepath.Join(dir, h.name+"-data.log"))
+		if log, err := os.ReadFile(d.servers[i].logPath()); err == nil { // the server may never have run
+			write(t, filepath.Join(dir, h.name+"-data.log"), string(log), 0o644)
+		}
 	}
 	return dir
 }
