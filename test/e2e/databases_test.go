@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -114,6 +116,7 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 	s.founding <- struct{}{}
 	founded := sync.OnceFunc(func() { <-s.founding })
 	defer founded()
+	awaitCPU()
 	d := newDatabases(t, seed, with, s.server, "")
 	d.kinds = s.kinds
 	d.note(t, "%v", with)
@@ -146,6 +149,7 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 	var kinds []int
 	for count == 0 || (!s.combined || count < *each) && s.next() { // play has taken the first one
 		d.random = rand.New(rand.NewPCG(seed, uint64(count)+1)) // how many numbers a fault draws depends on timing
+		awaitCPU()
 		before := d.primary(t)
 		at := slices.Index(d.data, before)
 		fits := func(f fault) bool { return f.fits == nil || f.fits(with, at) }
@@ -197,6 +201,26 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 	if s.promote {
 		now = "all hosts but one are lost, and an operator promotes that one"
 		d.lost += d.promoteLast(t)
+	}
+}
+
+// admitting lets one cluster after the other look for free CPU time.
+var admitting sync.Mutex
+
+// awaitCPU holds one of several clusters back while the machine is overloaded, for 20 s at most. Otherwise leases end everywhere, and
+// the servers that start and copy because of that keep it overloaded.
+func awaitCPU() {
+	end := time.Now().Add(20 * time.Second)
+	admitting.Lock()
+	defer admitting.Unlock()
+	for calm := 0; *clusters > 1 && calm < 3 && time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		var load float64
+		var runnable int
+		text, _ := os.ReadFile("/proc/loadavg") // without it, nothing is held back
+		_, _ = fmt.Sscanf(string(text), "%f %f %f %d/", &load, &load, &load, &runnable)
+		if calm++; runnable > 3*runtime.NumCPU() {
+			calm = 0
+		}
 	}
 }
 
