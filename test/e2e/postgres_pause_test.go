@@ -58,7 +58,7 @@ func (d *databases) pause(t *testing.T) {
 	}
 
 	t.Log("the operator starts the replica, and the primary dies")
-	replica.begin(t)
+	replica.startAsUnit(t, t)
 	d.healthy(t)
 	says(one, "--doctor", "db is paused by root: disks, so no other host takes over")
 	kill([]int{pid}, syscall.SIGQUIT)
