@@ -143,6 +143,8 @@ func describeLease(v *catalog.View, voters []control.Voter, name string, l lease
 	_, working := exclusive.Listed(v, name, l, nil)
 	switch {
 	case len(next) > 0:
+	case unlisted && len(working) > 0 && l.Holder == 0: // nobody has taken it since a recovery
+		out.Obstacle = "the arbiter knows only hosts that do not take over. Repair one of them, or stop their daemons: then mrkmctl --doctor has what to do"
 	case unlisted && len(working) > 0:
 		out.Obstacle = "the holder has not met the other candidates yet"
 	case unlisted:

@@ -158,7 +158,9 @@ func (m *mysqlServer) create(t *testing.T) {
 
 func (m *mysqlServer) startAsUnit(t *testing.T, life *testing.T) {
 	t.Helper()
-	start(t, life, m.program, os.DevNull, in(m.host.ns, m.program, "--user=mysql"))
+	cmd := in(m.host.ns, m.program, "--user=mysql")
+	cmd.Dir = m.data // so that the daemon finds it at once. A unit never runs twice, and two servers would destroy the data
+	start(t, life, m.program, os.DevNull, cmd)
 }
 
 func (m *mysqlServer) postmaster() int {
