@@ -11,7 +11,11 @@ import (
 
 // follow does the next step of a host without the lease.
 func (t *step) follow() {
-	if t.now.Before(t.Retry) || t.at.Paused {
+	if t.at.Paused {
+		t.Why, t.Refuses = t.Server.resting(), false
+		return
+	}
+	if t.now.Before(t.Retry) {
 		return
 	}
 	switch t.Task {
@@ -38,6 +42,17 @@ func (t *step) follow() {
 	default:
 		t.do(Read{t.await(Reading)})
 	}
+}
+
+// resting returns what a server without the lease does during a pause, "" if nothing has to be said.
+func (s Status) resting() string {
+	switch {
+	case s.Writable:
+		return "its server still accepts writes, and this host has no lease"
+	case s.Up && !s.Streams:
+		return "its server follows nobody before the pause ends"
+	}
+	return ""
 }
 
 // glance looks at a new note while data are copied. That takes hours, and the primary can hang meanwhile without closing the

@@ -35,11 +35,11 @@ type Database struct {
 	driver *database.Driver
 	server product.Server
 
-	adopted, acceptLoss atomic.Bool                     // orders of an operator
-	over                atomic.Bool                     // the driver has ended
-	examined            atomic.Pointer[doctor.Database] // what the last examination has found
-	refusal             atomic.Value                    // a string: see refused
-	severed             atomic.Pointer[doctor.Closed]   // the primary, if this replica cannot connect to it
+	adopted, acceptLoss atomic.Bool                   // orders of an operator
+	over                atomic.Bool                   // the driver has ended
+	examined            atomic.Pointer[examination]   // the last one
+	refusal             atomic.Value                  // a string: see refused
+	severed             atomic.Pointer[doctor.Closed] // the primary, if this replica cannot connect to it
 
 	// Only the driver uses these: what this host has published, and the token of the lease with which this host took over again.
 	published, primary bool

@@ -27,6 +27,12 @@ const (
 	severedAfter = 5 * time.Second
 )
 
+// examination is what was found in one run of the server. After a copy or a restart, it says nothing.
+type examination struct {
+	doctor.Database
+	run string
+}
+
 // reacher is a server that other hosts follow over the network.
 type reacher interface {
 	// Reach returns why this host could not follow another server if that became the primary, nil if it could.
@@ -68,6 +74,7 @@ func (r *Database) examineOften(ctx context.Context) {
 func (r *Database) examine(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 	defer cancel()
+	run := r.driver.State().Server.Run
 	var closed []doctor.Closed
 	var reaching sync.WaitGroup
 	reaching.Go(func() { closed = r.closed(ctx) })
@@ -89,7 +96,7 @@ func (r *Database) examine(ctx context.Context) error {
 	for _, u := range x.Unsafe {
 		found.Unsafe = append(found.Unsafe, doctor.Setting{Name: u.Name, Text: u.String()})
 	}
-	r.examined.Store(&found)
+	r.examined.Store(&examination{found, run})
 	r.refusal.Store(r.refused(ctx))
 	return nil
 }
@@ -202,8 +209,8 @@ func isExamined(s database.State) bool {
 // known returns what this host knows of its database without asking the server.
 func (r *Database) known() doctor.Database {
 	s, found := r.driver.State(), doctor.Database{Alias: r.name}
-	if x := r.examined.Load(); x != nil && isExamined(s) && x.Primary == s.Server.Writable {
-		found = *x
+	if x := r.examined.Load(); x != nil && isExamined(s) && x.Primary == s.Server.Writable && x.run == s.Server.Run {
+		found = x.Database
 	}
 	if !s.Known {
 		found.Error = s.Why

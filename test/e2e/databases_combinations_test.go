@@ -29,7 +29,7 @@ func TestCombinations(t *testing.T) {
 	} {
 		t.Run(product.name, func(t *testing.T) {
 			t.Parallel()
-			s := &series{left: cmp.Or(*faults, 10), combined: true, pairs: product.pairs, server: product.server, kinds: slices.Concat(databaseFaults, diskFaults, product.faults)}
+			s := &series{left: cmp.Or(*faults, 10), combined: true, allTakeOver: product.name == "Redis", pairs: product.pairs, server: product.server, kinds: slices.Concat(databaseFaults, diskFaults, product.faults)}
 			s.play(t)
 		})
 	}

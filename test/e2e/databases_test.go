@@ -34,6 +34,8 @@ type series struct {
 
 	// combined: each cluster has a random combination, and an operator.
 	combined bool
+	// allTakeOver: murakumo -t refuses takes-over: false for this product.
+	allTakeOver bool
 
 	founding chan struct{} // has the clusters that start. That takes more CPU time than anything later
 
@@ -112,6 +114,9 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 	with.lostVoters = seed%2 == 1 // if data hosts lose their marks with the arbiter, an operator has to accept a loss
 	if s.combined {
 		with = combine(seed)
+	}
+	for i := range with.roles {
+		with.roles[i].reserved = with.roles[i].reserved && !s.allTakeOver
 	}
 	s.founding <- struct{}{}
 	founded := sync.OnceFunc(func() { <-s.founding })

@@ -48,7 +48,7 @@ func TestConfirmations(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if s, err := one.Server.Look(ctx); err != nil || !s.Up { // a server that does not describe itself counts as dead
+		if s, err := one.Server.Look(ctx); err != nil || !s.Up || len(s.Replicas) > 0 { // it has to answer, and to show that nobody confirms
 			return fmt.Errorf("while commits wait, the server looks like %+v, %v", s, err)
 		}
 		return nil

@@ -26,6 +26,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -289,6 +290,11 @@ func (s *Server) lookAtFollowers(ctx context.Context, c *session, has readings, 
 	if st.Waits, err = s.waits(ctx, c, has, confirming); err != nil {
 		return err
 	}
+	if mute, err := c.isUnheard(ctx, st.Waits.Need); err != nil {
+		return err
+	} else if mute { // connected is not enough: somebody can have started their replication by hand
+		st.Replicas = slices.DeleteFunc(st.Replicas, func(h netip.Addr) bool { return slices.Contains(confirming, numberOf(h)) })
+	}
 	if st.Deadlock, err = s.isDeadlocked(ctx, c, st.Waits.Need); err != nil {
 		return err
 	}
@@ -302,6 +308,17 @@ func (s *Server) lookAtFollowers(ctx context.Context, c *session, has readings, 
 		st.Connect += fmt.Sprintf(" copy=%d", port)
 	}
 	return nil
+}
+
+// isUnheard reports whether commits wait for need replicas, and none confirms any.
+func (c *session) isUnheard(ctx context.Context, need int) (bool, error) {
+	if need <= 0 {
+		return false, nil
+	}
+	if n, err := c.confirming(ctx); err != nil || n > 0 {
+		return false, err
+	}
+	return c.waiting(ctx)
 }
 
 // entrance is what a server tells others about itself in Status.Connect.
