@@ -107,7 +107,7 @@ soak: toolchain $(MOCK)
 	@GO='$(GO)' internal/testkit/compat/download
 	@$(GO) mod download -C test/sdk
 	@test/sandbox/conda $(POSTGRES:%=postgresql=%) $(MYSQL:%=mysql-server=%)
-	@export MORE_PACKAGES=lintian; $(SANDBOX) env MURAKUMO_SOAK=true make --no-print-directory results PARTS=soak-parts \
+	@export MORE_PACKAGES="patroni etcd-server vip-manager lintian"; $(SANDBOX) env MURAKUMO_SOAK=true make --no-print-directory results PARTS=soak-parts \
 	  $(foreach name,CALM CUTS FAULTS CLUSTERS RUNS HISTORIES FUZZTIME POSTGRES MYSQL,$(name)='$($(name))')
 soak-parts:
 	@status=0; try() { "$$@" || status=1; }; \
