@@ -218,17 +218,9 @@ func Summary(all []Finding) string {
 	if len(all) == 0 {
 		return ""
 	}
-	worst, more := all[0], ""
-	label := "problem: "
+	worst, label := all[0], "problem: "
 	if worst.Unknown {
 		label = "not known: "
 	}
-	switch others := slices.DeleteFunc(slices.Clone(all[1:]), func(f Finding) bool { return f.Unknown }); len(others) {
-	case 0:
-	case 1:
-		more = "; and 1 more problem"
-	default:
-		more = fmt.Sprintf("; and %d more problems", len(others))
-	}
-	return label + worst.with(worst.Title) + more + "; mrkmctl --doctor has what to do"
+	return label + worst.with(worst.Title) + others(all) + "; mrkmctl --doctor has what to do"
 }

@@ -1,0 +1,26 @@
+package doctor
+
+import (
+	"testing"
+
+	"murakumo/internal/core/roster"
+)
+
+func TestVerdict(t *testing.T) {
+	web, db := Service{Service: roster.Service{Name: "web"}}, Service{Service: roster.Service{Name: "db"}}
+	down, gone := Finding{Title: "no host serves web", Alias: "web", Down: true}, Finding{Title: "old was deleted", Alias: "old"}
+	unknown := Finding{Title: "h3 was not asked", Unknown: true}
+	for want, a := range map[Verdict]Assessment{
+		{LevelOK, "No services yet", ""}:     {},
+		{LevelOK, "web works", ""}:           {Services: []Service{web}},
+		{LevelOK, "All 2 services work", ""}: {Services: []Service{db, web}},
+
+		{LevelUnknown, "h3 was not asked", "mrkmctl why"}:                            {Services: []Service{web}, findings: []Finding{unknown}},
+		{LevelInfo, "old was deleted", "mrkmctl why"}:                                {findings: []Finding{gone}},
+		{LevelCritical, "no host serves web; and 1 more problem", "mrkmctl why web"}: {Services: []Service{web}, findings: []Finding{down, gone, unknown}},
+	} {
+		if got := a.Verdict(); got != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}
