@@ -142,6 +142,11 @@ bench-dns:
 bench-failover: build
 	$(GO) run ./test/failover
 
+# What up to 1,000 aliases cost and how fast they move, compared with keepalived (root). About 12 minutes.
+.PHONY: bench-many
+bench-many: build
+	$(GO) run ./test/many
+
 .PHONY: clean
 clean:
 	rm -rf $(BIN)

@@ -3,9 +3,10 @@ package main
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
+
+	"murakumo/test/lab"
 )
 
 // contender writes the configuration of a host and returns the command to run.
@@ -24,45 +25,30 @@ var contenders = map[string]contender{
 var murakumo string // the program
 
 func (h *host) murakumo(keys string) []string {
-	if h.lab.hangs && h == h.lab.hosts[1] {
-		hook := h.write("hook", "#!/bin/sh\nexec sleep 60\n")
-		must(os.Chmod(hook, 0o700))
+	if h.site.hangs && h == h.site.hosts[1] {
+		hook := h.Write("hook", "#!/bin/sh\nexec sleep 60\n")
+		lab.Must(os.Chmod(hook, 0o700))
 		keys += "\n    on-activate: " + hook
 	}
 	vips, check := []string{vip + "/24"}, "tcp_check 8080"
-	if h.lab.networks {
+	if h.site.networks {
 		vips = append(vips, secondVIP+"/24")
 	}
-	if h.lab.program {
+	if h.site.program {
 		check = self() + " check"
 	}
-	path := h.write("murakumo.yml", fmt.Sprintf(`auth-key: any long text, the same on both hosts
-host: %s, %s
-initial-nodes: 10.77.0.1, 10.77.0.2
-socket: %s/control.sock
-working-dir: %[3]s
-alias:
+	return h.Murakumo(murakumo, fmt.Sprintf(`alias:
   - name: db
-    vip: [%[4]s]
-    check: %[5]s%[6]s
-`, h.addr, h.name, filepath.Join(h.lab.dir, h.name), strings.Join(vips, ", "), check, keys))
-	return []string{murakumo, "-c", path}
+    vip: [%s]
+    check: %s%s`, strings.Join(vips, ", "), check, keys))
 }
 
 // exclusive has the arbiter on both hosts and on the client's.
 func (h *host) exclusive() []string {
 	const arbiter = "\narbiter:\n  voters: [10.77.0.1, 10.77.0.2, 10.77.0.9]"
-	if l := h.lab; l.voter == nil {
-		l.voter = &host{lab: l, name: "client", addr: "10.77.0.9", ns: l.ns("client")}
-		path := l.voter.write("murakumo.yml", fmt.Sprintf(`auth-key: any long text, the same on both hosts
-host: %s, %s
-initial-nodes: 10.77.0.1, 10.77.0.2
-socket: %s/control.sock
-working-dir: %[3]s%[4]s
-`, l.voter.addr, l.voter.name, filepath.Join(l.dir, l.voter.name), arbiter))
-		l.voter.agent = l.command(l.voter.ns, murakumo, "-c", path)
-		must(l.voter.agent.Start())
-		go l.voter.agent.Wait()
+	if l := h.site; !l.votes {
+		l.votes = true
+		l.client.Start(l.client.Murakumo(murakumo, arbiter)...)
 	}
 	return h.murakumo("\n    exclusive: true" + arbiter)
 }
@@ -70,11 +56,11 @@ working-dir: %[3]s%[4]s
 // keepalived has the defaults of its manual: advertisements and checks every second.
 func (h *host) keepalived() []string {
 	state, priority := "MASTER", 150
-	if h == h.lab.hosts[1] {
+	if h == h.site.hosts[1] {
 		state, priority = "BACKUP", 100
 	}
 	second := ""
-	if h.lab.networks {
+	if h.site.networks {
 		second = fmt.Sprintf(`vrrp_sync_group both {
   group { db second }
 }
@@ -89,7 +75,7 @@ vrrp_instance second {
 }
 `, state, priority, secondVIP)
 	}
-	path := h.write("keepalived.conf", fmt.Sprintf(`global_defs {
+	return h.Keepalived(fmt.Sprintf(`global_defs {
   router_id %s
   script_user root
   max_auto_priority
@@ -110,17 +96,5 @@ vrrp_instance db {
   virtual_ipaddress { %s/24 dev eth0 }
   track_script { service }
 }
-%s`, h.name, self(), state, strconv.Itoa(priority), vip, second))
-	pid := filepath.Join(filepath.Dir(path), "pid")
-	os.Remove(pid) // as after a boot: keepalived refuses to start when it finds one
-	os.Remove(pid + "-vrrp")
-	return []string{"keepalived", "--dont-fork", "--log-console", "--vrrp", "--use-file", path, "--pid", pid, "--vrrp_pid", pid + "-vrrp"}
-}
-
-// write writes a file to the folder of the host.
-func (h *host) write(name, text string) string {
-	path := filepath.Join(h.lab.dir, h.name, name)
-	must(os.MkdirAll(filepath.Dir(path), 0o700))
-	must(os.WriteFile(path, []byte(text), 0o600))
-	return path
+%s`, h.Name, self(), state, strconv.Itoa(priority), vip, second))
 }

@@ -10,12 +10,13 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/signal"
 	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"murakumo/test/lab"
 )
 
 func main() {
@@ -86,32 +87,19 @@ func (f fault) repeat(contender string, trials int, logs bool) string {
 
 // trial causes the fault in a new lab.
 func (f fault) trial(c contender) (without time.Duration, moves int, log string) {
-	l := newLab(c)
-	l.hangs, l.networks, l.program = f.hangs, f.networks, f.program
-	defer l.remove()
-	interrupted := make(chan os.Signal, 1)
-	signal.Notify(interrupted, syscall.SIGINT, syscall.SIGTERM)
-	defer signal.Stop(interrupted)
-	done := make(chan struct{})
-	defer close(done)
-	go func() {
-		select {
-		case <-interrupted:
-			l.remove()
-			os.Exit(1)
-		case <-done:
-		}
-	}()
-	l.build()
-	without, moves = l.trial(f)
-	return without, moves, l.log()
+	log = lab.Use(func(l *lab.Lab) {
+		s := &site{Lab: l, fault: f, contender: c}
+		s.build()
+		without, moves = s.trial()
+	})
+	return without, moves, log
 }
 
 // fault is something that happens to the active host.
 type fault struct {
 	title string
 	// run causes it and returns the time from which to measure.
-	run   func(l *lab, active *host) time.Time
+	run   func(l *site, active *host) time.Time
 	watch time.Duration // how long to measure
 	both  bool          // measure how long both hosts hold the address
 	moves bool          // show how often it moved
@@ -134,64 +122,64 @@ const (
 )
 
 var faults = []fault{
-	{title: "the host dies", watch: 6 * time.Second, run: func(l *lab, active *host) time.Time {
+	{title: "the host dies", watch: 6 * time.Second, run: func(l *site, active *host) time.Time {
 		start := time.Now()
-		l.ip("-n", l.ns("switch"), "link", "set", active.name, "down")
-		active.kill()
+		active.Unplug()
+		active.Kill()
 		return start
 	}},
-	{title: "the service dies", watch: 5 * time.Second, run: func(_ *lab, active *host) time.Time {
-		active.service.Process.Kill()
+	{title: "the service dies", watch: 5 * time.Second, run: func(_ *site, active *host) time.Time {
+		active.service.Kill()
 		return time.Now()
 	}},
-	{title: "the service dies, a program checks it", watch: 5 * time.Second, program: true, run: func(_ *lab, active *host) time.Time {
-		active.service.Process.Kill()
+	{title: "the service dies, a program checks it", watch: 5 * time.Second, program: true, run: func(_ *site, active *host) time.Time {
+		active.service.Kill()
 		return time.Now()
 	}},
 	{title: "planned stop", watch: 3 * time.Second, run: stop},
 	{title: "planned stop: an open connection ends", watch: 3 * time.Second, open: sinceFault, run: stop},
-	{title: "the service hangs: an open connection ends after the address has moved", watch: 5 * time.Second, program: true, open: sinceMove, run: func(_ *lab, active *host) time.Time {
-		active.service.Process.Signal(syscall.SIGSTOP)
+	{title: "the service hangs: an open connection ends after the address has moved", watch: 5 * time.Second, program: true, open: sinceMove, run: func(_ *site, active *host) time.Time {
+		active.service.Signal(syscall.SIGSTOP)
 		return time.Now()
 	}},
-	{title: "the first of two networks is cut", watch: 7 * time.Second, networks: true, run: func(l *lab, active *host) time.Time {
+	{title: "the first of two networks is cut", watch: 7 * time.Second, networks: true, run: func(l *site, active *host) time.Time {
 		start := time.Now()
-		l.ip("-n", l.ns("switch"), "link", "set", active.name, "down")
+		active.Unplug()
 		return start
 	}},
-	{title: "the second of two networks is cut", watch: 7 * time.Second, networks: true, polls: secondVIP, run: func(l *lab, active *host) time.Time {
+	{title: "the second of two networks is cut", watch: 7 * time.Second, networks: true, polls: secondVIP, run: func(l *site, active *host) time.Time {
 		start := time.Now()
-		l.ip("-n", l.ns("switch"), "link", "set", active.name+"-2", "down")
+		l.Switch.IP("link", "set", active.Name+"-2", "down")
 		return start
 	}},
 	{title: "a partition ends: no answer", watch: 10 * time.Second, run: partition},
 	{title: "a partition ends: both hosts hold the address", watch: 4 * time.Second, both: true, run: partition},
-	{title: "the service fails and recovers every 3 s, for 60 s", watch: 5 * time.Second, moves: true, run: func(_ *lab, active *host) time.Time {
+	{title: "the service fails and recovers every 3 s, for 60 s", watch: 5 * time.Second, moves: true, run: func(_ *site, active *host) time.Time {
 		start := time.Now()
 		for range 10 {
-			active.service.Process.Kill()
+			active.service.Kill()
 			time.Sleep(3 * time.Second)
 			active.serve()
 			time.Sleep(3 * time.Second)
 		}
 		return start
 	}},
-	{title: "the service fails for 2 s, and the hook of the other host hangs", watch: 12 * time.Second, hangs: true, run: func(_ *lab, active *host) time.Time {
+	{title: "the service fails for 2 s, and the hook of the other host hangs", watch: 12 * time.Second, hangs: true, run: func(_ *site, active *host) time.Time {
 		start := time.Now()
-		active.service.Process.Kill()
+		active.service.Kill()
 		time.Sleep(2 * time.Second)
 		active.serve()
 		return start
 	}},
-	{title: "the address is deleted by hand", watch: 3 * time.Second, run: func(l *lab, active *host) time.Time {
+	{title: "the address is deleted by hand", watch: 3 * time.Second, run: func(l *site, active *host) time.Time {
 		start := time.Now()
-		l.ip("-n", active.ns, "address", "del", active.prefix(), "dev", "eth0") // flush would remove it twice
+		active.IP("address", "del", active.prefix(), "dev", "eth0") // flush would remove it twice
 		return start
 	}},
-	{title: "all hosts lose power and start again", watch: 8 * time.Second, run: func(l *lab, _ *host) time.Time {
+	{title: "all hosts lose power and start again", watch: 8 * time.Second, run: func(l *site, _ *host) time.Time {
 		for _, h := range l.hosts {
-			h.kill()
-			l.ip("-n", h.ns, "address", "flush", "dev", "eth0", "to", vip)
+			h.Kill()
+			h.IP("address", "flush", "dev", "eth0", "to", vip)
 		}
 		start := time.Now()
 		for _, h := range l.hosts {
@@ -202,13 +190,13 @@ var faults = []fault{
 	}},
 }
 
-func stop(_ *lab, active *host) time.Time {
-	active.agent.Process.Signal(syscall.SIGTERM)
+func stop(_ *site, active *host) time.Time {
+	active.agent.Signal(syscall.SIGTERM)
 	return time.Now()
 }
 
 // partition separates the hosts for 6 s. The client reaches both.
-func partition(l *lab, _ *host) time.Time {
+func partition(l *site, _ *host) time.Time {
 	l.isolate("on")
 	time.Sleep(6 * time.Second)
 	start := time.Now()
