@@ -32,8 +32,11 @@ type Sockets struct {
 
 type openSocket struct {
 	network, address string
-	conn             syscall.Conn
+	conn             any // a syscall.Conn or a Descriptor
 }
+
+// Descriptor calls a function with the descriptor of a socket, or returns an error if the socket is closed.
+type Descriptor interface{ Control(func(fd uintptr)) error }
 
 // NewSockets returns the sockets of the previous daemon; there may be none.
 func NewSockets(inherited []Socket, files Files) *Sockets {
@@ -57,6 +60,13 @@ func (s *Sockets) ListenPacket(ctx context.Context, lc net.ListenConfig, network
 		return nil, err
 	}
 	return c.(*net.UDPConn), nil
+}
+
+// Replace notes a copy of a socket that ListenPacket returned and that is closed now. The copy is handed over.
+func (s *Sockets) Replace(network, address string, copied Descriptor) {
+	if s != nil {
+		s.track(network, address, copied)
+	}
 }
 
 // Listen returns a socket for connections. The control function of lc only applies to a
@@ -141,7 +151,7 @@ func (s *Sockets) track(network, address string, c any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open = slices.DeleteFunc(s.open, func(o openSocket) bool { return control(o.conn, func(int) {}) != nil })
-	s.open = append(s.open, openSocket{network, address, c.(syscall.Conn)})
+	s.open = append(s.open, openSocket{network, address, c})
 }
 
 // Copies returns copies of the open sockets, for [Sender.Send].
@@ -161,10 +171,11 @@ func (s *Sockets) Copies() (all []Socket) {
 }
 
 // control calls fn with the descriptor. It returns an error if the socket is closed.
-func control(c syscall.Conn, fn func(fd int)) error {
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return err
+func control(socket any, fn func(fd int)) (err error) {
+	if c, ok := socket.(syscall.Conn); ok {
+		if socket, err = c.SyscallConn(); err != nil {
+			return err
+		}
 	}
-	return raw.Control(func(fd uintptr) { fn(int(fd)) })
+	return socket.(Descriptor).Control(func(fd uintptr) { fn(int(fd)) })
 }

@@ -1,7 +1,6 @@
 package netio
 
 import (
-	"net"
 	"net/netip"
 	"os"
 	"syscall"
@@ -21,12 +20,12 @@ const (
 
 // Batch reads datagrams of a UDP socket and sends replies to them, several with each
 // system call. It belongs to one goroutine; several goroutines may have batches of
-// one socket. It waits like other sockets of the standard library, so the scheduler
-// knows of it, and Close of the socket ends a Read.
+// one socket. It waits in the runtime's poller, so the scheduler knows of it, and
+// Close of the socket ends a Read.
 type Batch struct {
-	raw  syscall.RawConn
-	read func(fd uintptr) bool // for raw.Read; made once, so that it is not allocated
-	send func(fd uintptr)      // for raw.Control
+	udp  *UDP
+	read func(uintptr) bool // for raw.Read; made once, so that it is not allocated
+	send func(uintptr)      // for Control
 
 	datagrams [BatchSize]datagram
 	in, out   [BatchSize]messageHeader
@@ -51,12 +50,8 @@ type datagram struct {
 
 // NewBatch returns a batch for a socket. With reportsDestination, which needs a socket
 // of [ReportDestination], a reply leaves from the address that its datagram was sent to.
-func NewBatch(conn *net.UDPConn, reportsDestination bool) (*Batch, error) {
-	raw, err := conn.SyscallConn()
-	if err != nil {
-		return nil, err
-	}
-	b := &Batch{raw: raw, received: BatchSize}
+func NewBatch(udp *UDP, reportsDestination bool) *Batch {
+	b := &Batch{udp: udp, received: BatchSize}
 	for i := range b.datagrams {
 		d := &b.datagrams[i]
 		d.inIOV.Base = &d.in[0]
@@ -69,7 +64,7 @@ func NewBatch(conn *net.UDPConn, reportsDestination bool) (*Batch, error) {
 		b.out[i].SetIovlen(1)
 	}
 	b.read, b.send = b.receive, b.flush
-	return b, nil
+	return b
 }
 
 // Read waits for datagrams and returns how many there are.
@@ -81,7 +76,7 @@ func (b *Batch) Read() (int, error) {
 		}
 	}
 	b.received = 0
-	if err := b.raw.Read(b.read); err != nil {
+	if err := b.udp.raw.Read(b.read); err != nil {
 		return 0, err
 	}
 	if b.errno != 0 {
@@ -91,9 +86,9 @@ func (b *Batch) Read() (int, error) {
 }
 
 // receive reports whether Read is done: there were datagrams or an error.
-func (b *Batch) receive(fd uintptr) bool {
+func (b *Batch) receive(uintptr) bool {
 	for {
-		n, _, e := syscall.RawSyscall6(unix.SYS_RECVMMSG, fd, uintptr(unsafe.Pointer(&b.in)), BatchSize, unix.MSG_DONTWAIT, 0, 0)
+		n, _, e := syscall.RawSyscall6(unix.SYS_RECVMMSG, uintptr(b.udp.socket), uintptr(unsafe.Pointer(&b.in)), BatchSize, unix.MSG_DONTWAIT, 0, 0)
 		switch e {
 		case unix.EINTR:
 			continue
@@ -134,14 +129,14 @@ func (b *Batch) Reply(i int, reply, source []byte) {
 // the way, and the client retries.
 func (b *Batch) Send() {
 	if b.replies > 0 {
-		b.raw.Control(b.send) // the socket is closed
+		b.udp.Control(b.send) // fails if the socket is closed
 		b.replies = 0
 	}
 }
 
-func (b *Batch) flush(fd uintptr) {
+func (b *Batch) flush(uintptr) {
 	for sent := 0; sent < b.replies; {
-		n, _, e := syscall.RawSyscall6(unix.SYS_SENDMMSG, fd, uintptr(unsafe.Pointer(&b.out[sent])), uintptr(b.replies-sent), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, 0, 0)
+		n, _, e := syscall.RawSyscall6(unix.SYS_SENDMMSG, uintptr(b.udp.socket), uintptr(unsafe.Pointer(&b.out[sent])), uintptr(b.replies-sent), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, 0, 0)
 		if e != 0 {
 			n = 1
 		}

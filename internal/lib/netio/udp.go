@@ -5,7 +5,9 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"sync"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -18,6 +20,9 @@ type UDP struct {
 	socket  Socket
 	arrival *os.File // that poller
 	raw     syscall.RawConn
+
+	mu     sync.RWMutex // keeps the socket open for those that send; raw would allocate for each datagram
+	closed bool
 
 	link *PacketSocket // nil before JoinLink
 	addr netip.Addr
@@ -89,29 +94,58 @@ func (s Socket) recvFrom(p []byte, from *unix.RawSockaddrAny) (int, syscall.Errn
 }
 
 // WriteTo sends a datagram. It never waits: without room, it returns an error.
-func (u *UDP) WriteTo(p []byte, to netip.AddrPort) error {
+func (u *UDP) WriteTo(p []byte, to netip.AddrPort) error { return u.Reply(p, nil, to) }
+
+// Reply is WriteTo with the control message of [ReplySource], or nil.
+func (u *UDP) Reply(p, source []byte, to netip.AddrPort) error {
 	var sa unix.RawSockaddrAny
-	size := putAddr(&sa, to)
-	var e syscall.Errno
-	var failed error
-	if err := u.raw.Control(func(uintptr) { // Close waits for it
-		if to == OnLink {
-			failed = u.broadcast(p)
-			return
-		}
-		_, _, e = syscall.RawSyscall6(unix.SYS_SENDTO, uintptr(u.socket), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)),
-			unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, uintptr(unsafe.Pointer(&sa)), uintptr(size))
-	}); err != nil {
-		return err
+	iov := unix.Iovec{Base: unsafe.SliceData(p)}
+	iov.SetLen(len(p))
+	m := unix.Msghdr{Name: (*byte)(unsafe.Pointer(&sa)), Namelen: putAddr(&sa, to), Iov: &iov, Iovlen: 1, Control: unsafe.SliceData(source)}
+	m.SetControllen(len(source))
+	if !u.use() {
+		return net.ErrClosed
 	}
-	if e != 0 {
-		return os.NewSyscallError("sendto", e)
+	defer u.mu.RUnlock()
+	if to == OnLink {
+		return u.broadcast(p)
 	}
-	return failed
+	if _, _, e := syscall.RawSyscall(unix.SYS_SENDMSG, uintptr(u.socket), uintptr(unsafe.Pointer(&m)), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL); e != 0 {
+		return os.NewSyscallError("sendmsg", e)
+	}
+	return nil
 }
 
-// Close closes the socket and ends a Read.
+// Control calls fn with the descriptor of the socket. It returns an error if the socket is closed.
+func (u *UDP) Control(fn func(fd uintptr)) error {
+	if !u.use() {
+		return net.ErrClosed
+	}
+	defer u.mu.RUnlock()
+	fn(uintptr(u.socket))
+	return nil
+}
+
+// use reports whether the socket is open. If so, the caller has to release u.mu.
+func (u *UDP) use() bool {
+	if u.mu.RLock(); u.closed {
+		u.mu.RUnlock()
+		return false
+	}
+	return true
+}
+
+// StopReading ends each Read, also later ones. Datagrams can still be sent.
+func (u *UDP) StopReading() { u.arrival.SetReadDeadline(time.Unix(1, 0)) }
+
+// Close closes the socket and ends a Read. Calling it again does nothing.
 func (u *UDP) Close() error {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.closed {
+		return nil
+	}
+	u.closed = true
 	err := u.arrival.Close() // it returns when nothing uses the socket any more
 	u.socket.Close()
 	if u.link != nil {

@@ -30,30 +30,53 @@ type answerCache struct {
 	shards [answerShards]answerShard
 }
 
+// answerShard is a hash table with linear probing. Between two queries the kernel has pushed it out of the CPU's cache,
+// so each pointer costs: with a map, the lookup was half of a query's time outside the kernel.
 type answerShard struct {
 	mu      sync.Mutex // guards the fields below
 	version uint64     // of the table, see Server.version
-	offsets map[uint64]uint32
-	data    []byte // entries: length of the key, length of the answer in two bytes, key, answer
+	entries int
+	slots   []uint32 // 0, or 1 + the offset of an entry; at most half of them are used
+	data    []byte   // entries: length of the key, length of the answer in two bytes, key, answer
 }
 
 const entryHead = 3
 
+// entry returns the entry of a used slot.
+func (s *answerShard) entry(slot uint32) (key []byte, answer packedAnswer) {
+	e := s.data[slot-1:]
+	end := entryHead + int(e[0])
+	return e[entryHead:end], e[end:][:binary.LittleEndian.Uint16(e[1:])]
+}
+
+// find returns the slot of a key, or the free slot where it belongs.
+func (s *answerShard) find(hash uint64, key []byte) *uint32 {
+	for i := hash / answerShards; ; i++ {
+		slot := &s.slots[i&uint64(len(s.slots)-1)]
+		if *slot == 0 {
+			return slot
+		}
+		if k, _ := s.entry(*slot); bytes.Equal(k, key) {
+			return slot
+		}
+	}
+}
+
 // get returns the answer to a question, and whether there is one. The answer must not be changed.
-func (c *answerCache) get(version uint64, key []byte) (packedAnswer, bool) {
+func (c *answerCache) get(version uint64, key []byte) (answer packedAnswer, ok bool) {
 	hash := maphash.Bytes(c.seed, key)
 	s := &c.shards[hash%answerShards]
 	s.mu.Lock()
-	offset, ok := s.offsets[hash]
-	ok = ok && s.version == version
-	data := s.data // bytes that were written never change
-	s.mu.Unlock()
-	if !ok {
+	defer s.mu.Unlock()
+	if s.version != version || s.entries == 0 {
 		return nil, false
 	}
-	e := data[offset:]
-	answer := e[entryHead+int(e[0]):][:binary.LittleEndian.Uint16(e[1:])]
-	return answer, bytes.Equal(e[entryHead:entryHead+int(e[0])], key) // another key may have the same hash
+	slot := *s.find(hash, key)
+	if slot == 0 {
+		return nil, false
+	}
+	_, answer = s.entry(slot) // bytes that were written never change
+	return answer, true
 }
 
 // put keeps an answer. A shard that is full or has answers of an older version starts from the beginning.
@@ -69,15 +92,27 @@ func (c *answerCache) put(version uint64, key []byte, answer packedAnswer) {
 	case version < s.version:
 		return
 	case version > s.version || len(s.data)+entryHead+len(key)+len(answer) > maxShard:
-		s.version, s.data = version, nil // a reader may still use the old bytes
-		clear(s.offsets)
+		s.version, s.entries, s.data = version, 0, nil // a reader may still use the old bytes
+		clear(s.slots)
 	}
-	if s.offsets == nil {
-		s.offsets = map[uint64]uint32{}
+	if s.entries++; 2*s.entries > len(s.slots) {
+		c.grow(s)
 	}
-	s.offsets[hash] = uint32(len(s.data))
+	*s.find(hash, key) = 1 + uint32(len(s.data))
 	s.data = binary.LittleEndian.AppendUint16(append(s.data, byte(len(key))), uint16(len(answer)))
 	s.data = append(append(s.data, key...), answer...)
+}
+
+// grow doubles the slots of a shard.
+func (c *answerCache) grow(s *answerShard) {
+	old := s.slots
+	s.slots = make([]uint32, max(16, 2*len(old)))
+	for _, slot := range old {
+		if slot != 0 {
+			key, _ := s.entry(slot)
+			*s.find(maphash.Bytes(c.seed, key), key) = slot
+		}
+	}
 }
 
 // packedAnswer is a response in wire form, without what differs between clients:

@@ -47,7 +47,7 @@ func (w *worker) respondEarly(raw []byte, from netip.AddrPort, source []byte) []
 	raw, source = bytes.Clone(raw), bytes.Clone(source)
 	send := func(response []byte) {
 		if response != nil {
-			k.udp.WriteMsgUDPAddrPort(response, source, from) // if it fails, the client asks again
+			k.udp.Reply(response, source, from) // if it fails, the client asks again
 		}
 	}
 	later := func() {

@@ -20,7 +20,7 @@ import (
 // socket is one bind address: UDP and TCP at the same port.
 type socket struct {
 	addr     netip.AddrPort
-	udp      *net.UDPConn
+	udp      *netio.UDP
 	tcp      *net.TCPListener
 	wildcard bool // responses must leave from the address that was queried
 	// forwarded counts the upstreams' responses.
@@ -111,11 +111,16 @@ func listenPair(sockets *handover.Sockets, a netip.Addr, port uint16) (socket, e
 	if k.wildcard {
 		lc.Control = netio.ReportDestination
 	}
-	var err error
-	if k.udp, err = sockets.ListenPacket(context.Background(), lc, "udp"+family, k.addr.String()); err != nil {
+	conn, err := sockets.ListenPacket(context.Background(), lc, "udp"+family, k.addr.String())
+	if err != nil {
 		return socket{}, listenError("UDP", k.addr, err)
 	}
-	k.addr = netip.AddrPortFrom(a, uint16(k.udp.LocalAddr().(*net.UDPAddr).Port))
+	netio.SetBuffers(conn, waitingBytes)
+	if k.udp, err = netio.DetachUDP(conn); err != nil {
+		return socket{}, listenError("UDP", k.addr, err)
+	}
+	sockets.Replace("udp"+family, k.addr.String(), k.udp)
+	k.addr = netip.AddrPortFrom(a, uint16(conn.LocalAddr().(*net.UDPAddr).Port))
 	if k.tcp, err = sockets.Listen(context.Background(), net.ListenConfig{}, "tcp"+family, k.addr.String()); err != nil {
 		return socket{}, errors.Join(listenError("TCP", k.addr, err), k.udp.Close())
 	}

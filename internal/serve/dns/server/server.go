@@ -24,7 +24,6 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/handover"
 	"murakumo/internal/lib/loglimit"
-	"murakumo/internal/lib/netio"
 	local "murakumo/internal/serve/dns"
 	"murakumo/internal/serve/dns/forward"
 	"murakumo/internal/serve/dns/transfer"
@@ -146,7 +145,6 @@ func (s *Server) Run(ctx context.Context) error {
 	workers := runtime.GOMAXPROCS(0)
 	for i := range s.sockets {
 		k := &s.sockets[i]
-		netio.SetBuffers(k.udp, waitingBytes)
 		// The workers of a socket read in turn and respond in parallel.
 		for range workers {
 			s.wg.Go(func() { s.serveUDP(ctx, k) })
@@ -171,7 +169,7 @@ func (s *Server) Run(ctx context.Context) error {
 	<-ctx.Done()
 	past := time.Unix(1, 0)
 	for _, k := range s.sockets {
-		k.udp.SetReadDeadline(past)
+		k.udp.StopReading()
 		k.tcp.SetDeadline(past)
 	}
 	for _, l := range s.tlsListeners {

@@ -188,14 +188,17 @@ func BenchmarkCompose(b *testing.B) {
 func TestAnswerCache(t *testing.T) {
 	needs.Long(t)
 	c := answerCache{seed: maphash.MakeSeed()}
-	answer := make(packedAnswer, 100)
+	answer := func(i int) packedAnswer { return fmt.Appendf(nil, "%100d", i) }
 	key := func(i int) []byte { return fmt.Appendf(nil, "\x0bhost-%06d\x04corp\x07example\x00\x00\x01\x00", i) }
 	for i := range 100_000 {
-		c.put(1, key(i), answer)
+		c.put(1, key(i), answer(i))
 	}
 	for i := range 100_000 {
-		if _, ok := c.get(1, key(i)); !ok {
-			t.Fatalf("%d is missing", i)
+		if got, _ := c.get(1, key(i)); string(got) != string(answer(i)) {
+			t.Fatalf("%d has the answer %q", i, got)
+		}
+		if got, ok := c.get(1, key(100_000+i)); ok {
+			t.Fatalf("%d was never stored, and has the answer %q", 100_000+i, got)
 		}
 	}
 	for i := range 100_000 {

@@ -75,10 +75,7 @@ func (w *worker) respond(raw []byte, from netip.AddrPort, source []byte) []byte 
 // serveUDP responds to the packets of one socket until it is closed.
 func (s *Server) serveUDP(ctx context.Context, k *socket) {
 	w := s.newWorker(k)
-	batch, err := netio.NewBatch(k.udp, k.wildcard)
-	if err != nil {
-		return // the socket is closed
-	}
+	batch := netio.NewBatch(k.udp, k.wildcard)
 	// Queries that are still in the buffer at the end stay there: a flood must not delay the end.
 	for ctx.Err() == nil {
 		n, err := batch.Read()
@@ -121,7 +118,7 @@ func (t *limited) Respond(c *forward.Client, response []byte) {
 // client asks again.
 func (k *socket) Respond(c *forward.Client, response []byte) {
 	k.forwarded.count(overUDP, response)
-	k.udp.WriteMsgUDPAddrPort(response, c.Source(), c.From)
+	k.udp.Reply(response, c.Source(), c.From)
 }
 
 // readFailed logs the error of a socket and waits a little. It reports whether the reader must end.
