@@ -61,7 +61,7 @@ var redisKeys = slices.Concat([]key[Database]{
 // programKeys are the keys of a server that a program controls.
 var programKeys = slices.Concat([]key[Database]{
 	{"command", of(func(d *Database) *Command { return &d.Program }, commandLine), required, AtStart,
-		"The [program that controls the server](databases.md#your-own-program)."},
+		"The [program that controls the server](program.md)."},
 }, replicaKeys("0"))
 
 // replicaKeys are the keys that all databases have.

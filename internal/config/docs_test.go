@@ -60,11 +60,11 @@ func TestDocumentedChecks(t *testing.T) {
 	checks := map[string]bool{}
 	for _, s := range expr.Signatures() {
 		checks[s.Name] = true
-		if line := "- `" + s.String() + "`\n"; !strings.Contains(docs(t, "docs/configuration.md"), line) {
-			t.Errorf("docs/configuration.md has no line %s\tadd it below Checks, with a sentence", line)
+		if line := "- `" + s.String() + "`\n"; !strings.Contains(docs(t, "docs/checks.md"), line) {
+			t.Errorf("docs/checks.md has no line %s\tadd it to the list, with a sentence", line)
 		}
 	}
-	for _, path := range []string{"docs/configuration.md", "packaging/murakumo.yml"} {
+	for _, path := range []string{"docs/checks.md", "docs/configuration.md", "packaging/murakumo.yml"} {
 		for _, name := range regexp.MustCompile(`\b[a-z]+_(check|get|match)\b`).FindAllString(docs(t, path), -1) {
 			if !checks[name] {
 				t.Errorf("%s names %s, which does not exist", path, name)

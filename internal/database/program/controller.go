@@ -13,7 +13,7 @@ import (
 	"murakumo/internal/host/hook"
 )
 
-// Controller carries out the calls that docs/databases.md describes under "Your own program". It need not remember anything.
+// Controller carries out the calls that docs/program.md describes. It need not remember anything.
 // Status and Demote also run beside other calls.
 type Controller interface {
 	// Status looks at the server. With an error, only the facts Unready, Busy and Uptime count.

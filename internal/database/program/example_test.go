@@ -30,10 +30,10 @@ drain) ;;
 esac
 `
 
-// TestExampleOfTheManual runs the program in docs/databases.md.
+// TestExampleOfTheManual runs the program in docs/program.md.
 func TestExampleOfTheManual(t *testing.T) {
 	needs.Root(t)
-	manual, err := os.ReadFile("../../../docs/databases.md")
+	manual, err := os.ReadFile("../../../docs/program.md")
 	ok(t, err)
 	_, script, _ := strings.Cut(string(manual), "```sh\n")
 	script, _, _ = strings.Cut(script, "```")

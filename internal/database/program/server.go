@@ -1,6 +1,6 @@
 // Package program lets package database use a server through six simple calls, those of a [Controller]. It decides nothing.
 //
-// [New] sends the calls to a program: docs/databases.md has its arguments, and what it answers. [Over] sends them to Go code, and
+// [New] sends the calls to a program: docs/program.md has its arguments, and what it answers. [Over] sends them to Go code, and
 // [Serve] makes a program of such code.
 package program
 
