@@ -60,16 +60,6 @@ var (
 		Title: "the servers of {alias} have different versions", Reason: "{detail}",
 		Remedy: "Upgrade the replicas first. Then run mrkmctl --move {alias}, and upgrade the last host.",
 	})
-	limitLow = Define[problem.AliasDetail](problem.Row{
-		Code: "limit-low", Severity: problem.Warning,
-		Title: "the replica of {alias} on {host} has lower limits than the primary", Reason: "{detail}",
-		Remedy: "Use at least the values of the primary, and restart this server. Otherwise it can stop applying transactions.",
-	})
-	limitHigh = Define[problem.AliasDetail](problem.Row{
-		Code: "limit-high", Severity: problem.Info,
-		Title: "the replica of {alias} on {host} has higher limits than all other hosts", Reason: "{detail}",
-		Remedy: "Use these values on all hosts. After a takeover by {host}, the other servers need them to follow.",
-	})
 )
 
 // The arguments of these rows.
@@ -160,7 +150,7 @@ func Compare(alias string, hosts Hosts) []problem.Problem {
 			all.Add(h.Standing.Foreign, otherData.With(rivalry{alias, primaries[0].Name, h.fate()}).At(h.Address))
 		}
 	}
-	return slices.Concat(all, hosts.closed(alias), hosts.versions(alias), hosts.limits(alias))
+	return slices.Concat(all, hosts.closed(alias), hosts.versions(alias), hosts.unlike(alias))
 }
 
 // waiting returns that a takeover waits for the data of other hosts. The remedy names the waiting
@@ -225,26 +215,5 @@ func (hosts Hosts) versions(alias string) (all List) {
 		each = append(each, version+" on "+byVersion[version].names(", "))
 	}
 	all.Add(len(each) > 1, versionsDiffer.With(problem.AliasDetail{Alias: alias, Detail: strings.Join(each, "; ")}))
-	return all
-}
-
-func (hosts Hosts) limits(alias string) (all List) {
-	primary, replicas := hosts.Examined()
-	if primary.Version == "" {
-		return nil
-	}
-	for _, h := range replicas {
-		var lower, higher []string
-		for _, name := range slices.Sorted(maps.Keys(h.Examined.Limits)) {
-			value := h.Examined.Limits[name]
-			if value < primary.Limits[name] {
-				lower = append(lower, fmt.Sprintf("%s = %d, the primary %d", name, value, primary.Limits[name]))
-			} else if len(hosts.that(func(o Host) bool { return o.Examined.Limits[name] >= value })) == 1 {
-				higher = append(higher, fmt.Sprintf("%s = %d", name, value))
-			}
-		}
-		all.Add(lower != nil && !h.Standing.IsUnready(), limitLow.With(problem.AliasDetail{Alias: alias, Detail: strings.Join(lower, "; ")}).At(h.Address))
-		all.Add(higher != nil, limitHigh.With(problem.AliasDetail{Alias: alias, Detail: strings.Join(higher, "; ")}).At(h.Address))
-	}
 	return all
 }

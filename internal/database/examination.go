@@ -28,8 +28,18 @@ type Examination struct {
 	Crowded string `json:"crowded,omitempty"`
 	// Locked is the client that has locked all tables for long, so that other clients cannot write.
 	Locked *Lock `json:"locked,omitempty"`
-	// Limits are settings that a replica needs at least as high as its primary.
+	// Overrides are lines in a file of the daemon that hide a setting of the operator.
+	Overrides []Override `json:"overrides,omitempty"`
+	// Settings should be the same on all hosts.
+	Settings Settings `json:"settings,omitzero"`
+	// Has reports for each thing that the data need, such as "the locale de_DE.UTF-8", whether the host has it.
+	Has map[string]bool `json:"has,omitempty"`
+	// Collations are the versions of the rules by which the host sorts the text of the data.
+	Collations map[string]string `json:"collations,omitempty"`
+	// Limits are settings that a replica needs at least as high as its primary. Earlier releases compare them.
 	Limits map[string]int `json:"limits,omitempty"`
+	// Lowered are the limits of a primary that its files set lower. No move brings them into effect.
+	Lowered []string `json:"lowered,omitempty"`
 	// Delay is how late a replica applies transactions on purpose, if a takeover has to wait for that.
 	Delay time.Duration `json:"delay,omitempty"`
 	// Archive is the file that could not be archived.
@@ -117,6 +127,14 @@ func (s Setting) String() string {
 		return fmt.Sprintf("%s = %s", s.Name, s.Value)
 	}
 	return fmt.Sprintf("%s = %s (%s)", s.Name, s.Value, s.File)
+}
+
+// Override is a value that hides a setting of the operator.
+type Override struct {
+	Name  string `json:"name"`
+	Value string `json:"value"`
+	Hides string `json:"hides"`         // with its value and its place
+	Own   bool   `json:"own,omitempty"` // the daemon is known to have written it, and takes it back
 }
 
 // Unsafe is a [Setting] as hosts send it.

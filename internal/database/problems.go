@@ -147,6 +147,8 @@ type Host struct {
 	Died         time.Time
 	// Overwrites reports that a copy deletes the present data.
 	Overwrites bool
+	// Reserved reports that the host never takes over by itself.
+	Reserved bool
 
 	Standing Standing
 	Examined Examination

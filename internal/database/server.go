@@ -74,6 +74,8 @@ type ServerOptions struct {
 	VIPs func() []netip.Addr
 	// Hosts returns the other data hosts. They may connect.
 	Hosts func() []netip.Addr
+	// Stays reports whether an operator keeps all other hosts from taking over; nil: nobody knows.
+	Stays func() bool
 	// Folder is where the daemon keeps its state. A file there says that a copy or a repair is not complete.
 	Folder string
 	// Kept reports that a copy begins, and in which folder it keeps the earlier data; nil: nobody wants to know.

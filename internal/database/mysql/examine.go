@@ -99,6 +99,9 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 	}
 	x.Mistake = cmp.Or(x.Mistake, s.home.closed(), s.unkept(has, byRestart, atOnce), s.ownWrites(ctx, c))
 	x.Overridden = s.overridden(!writable || row[3] == "ON")
+	if x.Settings, err = s.compared(ctx, c); err != nil {
+		return x, err
+	}
 	if x.Crowded, err = s.crowding(ctx, c); err != nil {
 		return x, err
 	}

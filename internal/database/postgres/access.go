@@ -38,25 +38,75 @@ func (s *Server) claim(ctx context.Context) (changed bool, err error) {
 			return false, fmt.Errorf("make PostgreSQL start as a replica: %w", err)
 		}
 	}
-	return s.admitOthers(s.files.WriteMode)
+	return s.admitOthers(ctx, func(file, text string, mode os.FileMode) error {
+		err := s.files.WriteMode(file, text, mode)
+		if err == nil {
+			s.Log.Info("database: wrote the lines of the daemon into a file; a tool that manages it should keep them", "alias", s.Alias, "file", file)
+		}
+		return err
+	})
+}
+
+// accessFiles are the paths of pg_hba.conf and pg_ident.conf in one run of the server.
+type accessFiles struct {
+	server     int
+	hba, ident string
+}
+
+// noteAccess asks a running server for them, once.
+func (s *Server) noteAccess(ctx context.Context, c *session) error {
+	if known := s.access.Load(); known != nil && known.server == c.server {
+		return nil
+	}
+	row, err := c.values(ctx, 2, "SELECT current_setting('hba_file'), current_setting('ident_file')")
+	if err == nil {
+		s.access.Store(&accessFiles{c.server, row[0], row[1]})
+	}
+	return err
+}
+
+// accessFiles returns the files that the server reads, or would read. If it cannot tell, they are the usual ones.
+func (s *Server) accessFiles(ctx context.Context) accessFiles {
+	p, running := s.postmaster()
+	if known := s.access.Load(); known != nil && running && known.server == p.pid {
+		return *known
+	}
+	hba, err := s.ask(ctx, "hba_file")
+	ident, err2 := s.ask(ctx, "ident_file")
+	if err != nil || err2 != nil {
+		return accessFiles{0, filepath.Join(s.home.config, "pg_hba.conf"), filepath.Join(s.home.config, "pg_ident.conf")}
+	}
+	return accessFiles{0, hba, ident}
 }
 
 var errAdmit = errors.New("admit the daemon and the other data hosts")
 
 // admitOthers writes the lines for the daemon and the other data hosts, if they are not there yet.
-func (s *Server) admitOthers(write func(file, text string, mode os.FileMode) error) (changed bool, err error) {
+func (s *Server) admitOthers(ctx context.Context, write func(file, text string, mode os.FileMode) error) (changed bool, err error) {
 	door := fmt.Sprintf("local all %s peer map=%s\n", localRole, role)
 	for _, h := range s.Hosts() {
 		for _, database := range []string{"replication", "postgres"} { // pg_rewind needs the second one
 			door += fmt.Sprintf("host %s %s %v/%d scram-sha-256\n", database, role, h, h.BitLen())
 		}
 	}
-	mapped, err := s.putFirst("pg_ident.conf", keyBegins, fmt.Sprintf("%s %s %s\n", role, s.files.Owner.Name, localRole), write)
-	if err == nil {
-		changed, err = s.putFirst("pg_hba.conf", doorBegins, door, write)
+	put := func(file, usual, begins, lines string) (changed bool, err error) {
+		if file == filepath.Join(s.home.config, usual) {
+			if changed, err = s.putFirst(file, begins, lines, write); errors.Is(err, os.ErrPermission) {
+				err = s.closed(s.home.config)
+			}
+			return changed, err
+		}
+		// The owner of the data can name any file, so root does not change this one.
+		err = s.files.Owner.Do(func() (err error) { changed, err = s.putFirst(file, begins, lines, write); return err })
+		if errors.Is(err, os.ErrPermission) {
+			err = fmt.Errorf("%s cannot replace %s: allow that, or keep %s in %s", s.files.Owner.Name, file, usual, s.home.config)
+		}
+		return changed, err
 	}
-	if errors.Is(err, os.ErrPermission) {
-		err = s.closed(s.home.config)
+	at := s.accessFiles(ctx)
+	mapped, err := put(at.ident, "pg_ident.conf", keyBegins, fmt.Sprintf("%s %s %s\n", role, s.files.Owner.Name, localRole))
+	if err == nil {
+		changed, err = put(at.hba, "pg_hba.conf", doorBegins, door)
 	}
 	if err != nil {
 		return false, fmt.Errorf("%w: %w", errAdmit, err)
@@ -80,8 +130,7 @@ func (s *Server) closed(path string) error {
 
 // putFirst puts lines at the beginning of a file of the configuration, in place of those that an earlier call has put there. Only those of other aliases may
 // stand before them.
-func (s *Server) putFirst(name, begins, lines string, write func(file, text string, mode os.FileMode) error) (changed bool, err error) {
-	file := filepath.Join(s.home.config, name)
+func (s *Server) putFirst(file, begins, lines string, write func(file, text string, mode os.FileMode) error) (changed bool, err error) {
 	mode := os.FileMode(0o600)
 	var old []byte
 	if err := s.files.Owner.In(wayTo(file), func() (err error) {

@@ -105,7 +105,7 @@ func TestManagedFiles(t *testing.T) {
 		if err = errors.Join(err, os.WriteFile(file, []byte("local all all peer\n"), mode)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.putFirst("pg_hba.conf", doorBegins, "", s.files.WriteMode); err != nil {
+		if _, err := s.putFirst(file, doorBegins, "", s.files.WriteMode); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 		for _, path := range []string{file, at(c.managed)} {
@@ -136,11 +136,11 @@ func TestSharedAccess(t *testing.T) {
 	if err := errors.Join(os.WriteFile(file, []byte(earlier), 0o600), s.Confirm(t.Context(), 1, database.Group{})); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := other.admitOthers(other.files.WriteMode); err != nil {
+	if _, err := other.admitOthers(t.Context(), other.files.WriteMode); err != nil {
 		t.Fatal(err)
 	}
 	for _, server := range []*Server{s.Server, other} {
-		if changed, err := server.admitOthers(server.files.WriteMode); changed || err != nil {
+		if changed, err := server.admitOthers(t.Context(), server.files.WriteMode); changed || err != nil {
 			t.Errorf("%s changes the file at each look: %v", server.Alias, err)
 		}
 	}

@@ -22,11 +22,11 @@ import (
 func (s *Server) CanCopy() error {
 	var all []string
 	if !s.copiesConfig() {
-		if _, err := s.admitOthers(func(file, _ string, _ os.FileMode) error { return s.files.CanWrite(file) }); err != nil {
-			all = append(all, err.Error())
-		}
 		ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTime)
 		defer cancel()
+		if _, err := s.admitOthers(ctx, func(file, _ string, _ os.FileMode) error { return s.files.CanWrite(file) }); err != nil {
+			all = append(all, err.Error())
+		}
 		if err := s.ExpectStart(ctx); err != nil { // if it does not answer, no good replica is lost
 			all = append(all, err.Error())
 		}

@@ -3,7 +3,6 @@ package postgres
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"path/filepath"
 	"strings"
 	"time"
@@ -25,12 +24,6 @@ const crowdedQuery = `WITH clients AS MATERIALIZED (SELECT coalesce(host(client_
  most AS (SELECT concat(count(*), ' of them from ', client) AS text FROM clients GROUP BY client ORDER BY count(*) DESC LIMIT 1)
  SELECT CASE WHEN (SELECT count(*) FROM clients) >= current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int - coalesce(current_setting('reserved_connections', true), '0')::int
  THEN concat((SELECT count(*) FROM clients), ' of ', current_setting('max_connections'), ' connections are in use, ', (SELECT text FROM most)) ELSE '' END`
-
-// limits are settings. With less than its primary, a replica pauses its replay or does not start.
-var limits = []string{"max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction"}
-
-// limitsThere are their names in the control file.
-var limitsThere = []string{"max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_xacts", "max_locks_per_xact"}
 
 // Examine looks at the settings and the disks of a running server.
 func (s *Server) Examine(ctx context.Context) (x database.Examination, err error) {
@@ -63,6 +56,15 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 			x.AddUnsafe(u)
 		}
 	}
+	if files, err := s.readFiles(ctx, c); err == nil { // otherwise there is a mistake
+		x.Settings, x.Overrides = files.compared(s.Keys()[0]), files.overrides()
+		if x.Primary {
+			x.Lowered = files.lowered(x.Limits)
+		}
+	}
+	if err := s.addNeeds(ctx, c, &x); err != nil {
+		return x, err
+	}
 	if x.Slots, err = s.slots(ctx, c); err != nil {
 		return x, err
 	}
@@ -76,14 +78,4 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		err = c.lost(err)
 	}
 	return x, err
-}
-
-// limits returns those of a running server.
-func (c *session) limits(ctx context.Context) (has map[string]int, err error) {
-	row, err := c.values(ctx, 1, "SELECT json_object_agg(name, current_setting(name)::int)::text FROM unnest('{"+strings.Join(limits, ",")+"}'::text[]) AS name")
-	if err != nil {
-		return nil, err
-	}
-	err = json.Unmarshal([]byte(row[0]), &has)
-	return has, err
 }

@@ -44,7 +44,7 @@ func (bounded) ReadFile(name string) ([]byte, error) { return folder.Read("/" + 
 
 // findHome finds what belongs to a data folder. unit is the systemd unit that the configuration names, "" if it names none.
 func findHome(data, unit string) (home, error) {
-	h, err := locate(thisHost, data, unit)
+	h, err := locate(thisHost, askData, data, unit)
 	if err == nil && h.unit == "" && service.HasSystemd() {
 		err = fmt.Errorf("no systemd unit starts a PostgreSQL server with the data folder %s: correct `data`, or name the unit with `unit`", data)
 		if others := Folders(); len(others) > 0 {
@@ -61,19 +61,49 @@ func findHome(data, unit string) (home, error) {
 // Folders returns the data folders of the servers that packages have set up on this host.
 func Folders() (all []string) {
 	for _, h := range installed(thisHost) {
-		all = append(all, h.data)
+		if data := askData(h); data != "" {
+			all = append(all, data)
+		}
 	}
 	return all
+}
+
+// ask returns the value of a setting with which the server would start. The server need not run.
+func (h home) ask(ctx context.Context, name string) (string, error) {
+	text, err := service.Output(h.owner.Command(ctx, filepath.Join(h.programs, "postgres"), "-C", name, "-D", h.config))
+	return strings.TrimSpace(text), err
+}
+
+// askData returns the data folder of an installed server. The setting can be in any included file,
+// as under Patroni. If PostgreSQL refuses its configuration, the folder that the package wrote counts.
+func askData(h home) (data string) {
+	ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTime)
+	defer cancel()
+	var err error
+	if h.owner, err = folder.OwnerOf(h.config, "postgres"); err != nil { // the configuration can belong to root
+		h.owner, err = folder.OwnerOf("/nonexistent", "postgres")
+	}
+	if err == nil {
+		data, err = h.ask(ctx, "data_directory")
+	}
+	if err != nil || !path.IsAbs(data) {
+		return h.data
+	}
+	return path.Clean(data)
 }
 
 var versionNumber = regexp.MustCompile(`^[0-9.]{1,5}`)
 
 // locate does what findHome does, with the files of a host, and without the owner.
-func locate(host fs.FS, data, unit string) (home, error) {
+func locate(host fs.FS, dataOf func(home) string, data, unit string) (home, error) {
 	h, all := home{config: data}, installed(host)
 	unit = strings.TrimSuffix(unit, ".service")
-	if i := slices.IndexFunc(all, func(h home) bool { return h.data == data || unit != "" && h.unit == unit }); i >= 0 {
-		h = all[i]
+	likely := slices.DeleteFunc(slices.Clone(all), func(h home) bool { return h.data != data })
+	for _, other := range append(likely, all...) { // each question starts a program
+		if unit != "" && other.unit == unit || dataOf(other) == data {
+			h = other
+			break
+		}
 	}
 	h.data, h.unit = data, cmp.Or(unit, h.unit)
 	if version, err := fs.ReadFile(host, inside(data)+"/PG_VERSION"); err == nil {
@@ -115,17 +145,14 @@ func clusters(host fs.FS) (all []home) {
 		if !isCluster(version + "/" + name) {
 			continue
 		}
+		h := home{config: "/" + dir, version: version, cluster: name, programs: "/usr/lib/postgresql/" + version + "/bin", unit: "postgresql@" + version + "-" + name}
 		for line := range linesOf(host, f) {
-			key, value, _ := strings.Cut(line, "=")
-			if strings.TrimSpace(key) != "data_directory" {
-				continue
+			if key, value, _ := strings.Cut(line, "="); strings.TrimSpace(key) == "data_directory" {
+				value, _, _ = strings.Cut(value, "#")
+				h.data = path.Clean(strings.Trim(strings.TrimSpace(value), "'"))
 			}
-			value, _, _ = strings.Cut(value, "#")
-			all = append(all, home{
-				data: path.Clean(strings.Trim(strings.TrimSpace(value), "'")), config: "/" + dir, version: version, cluster: name,
-				programs: "/usr/lib/postgresql/" + version + "/bin", unit: "postgresql@" + version + "-" + name,
-			})
 		}
+		all = append(all, h)
 	}
 	return all
 }

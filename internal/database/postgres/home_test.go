@@ -57,7 +57,7 @@ func TestLocate(t *testing.T) {
 		{"another version", debian + "/srv/old/PG_VERSION: 13", "/srv/old", "", "the data in /srv/old are those of PostgreSQL 13, which is not installed on this host: install the server package of that version"},
 		{"nothing is installed", "", "/var/lib/pgsql/data", "", "PostgreSQL is not installed on this host: install its server package, with the version of the primary"},
 	} {
-		h, err := locate(hostOf(c.files), c.data, c.unit)
+		h, err := locate(hostOf(c.files), func(h home) string { return h.data }, c.data, c.unit)
 		got := fmt.Sprintf("%s %s %s %s", h.programs, h.config, h.unit, h.cluster)
 		if err != nil {
 			got = err.Error()

@@ -23,8 +23,9 @@ func (s *Server) forReplicas(ctx context.Context, c *session) ([]string, error) 
 // keptLog returns the setting with which the server keeps enough of its log for replicas that were away, none if an administrator has chosen
 // how much. There are no replication slots, because a forgotten one fills the disk.
 func (s *Server) keptLog(ctx context.Context, c *session) (setting []string, err error) {
-	row, err := c.values(ctx, 2, "SELECT setting, (sourcefile LIKE '%/"+autoConf+"')::text FROM pg_settings WHERE name = 'wal_keep_size'")
-	if err != nil || row[0] != "0" && row[1] != "true" {
+	auto := s.autoSettings()
+	row, err := c.values(ctx, 1, "SELECT setting FROM pg_settings WHERE name = '"+keptSize+"'")
+	if _, isOwn := auto.own(keptSize); err != nil || row[0] != "0" && !isOwn {
 		return nil, err
 	}
 	present, err := strconv.ParseUint(row[0], 10, 40) // MB
@@ -40,7 +41,10 @@ func (s *Server) keptLog(ctx context.Context, c *session) (setting []string, err
 	if present > 0 && present<<20 < disk.Blocks*block { // otherwise the log has moved to a smaller disk since then
 		return nil, nil
 	}
-	return keep(logSize(disk.Blocks*block, disk.Bavail*block)), nil
+	if setting = keep(logSize(disk.Blocks*block, disk.Bavail*block)); setting != nil {
+		setting = auto.override(setting[0], setting[1])
+	}
+	return setting, nil
 }
 
 // smallDisk returns what is wrong if the log can become larger than its disk, "" if it cannot. Often somebody has moved it there.

@@ -56,7 +56,10 @@ func TestLinks(t *testing.T) {
 		"empty histories":             s.deleteEmptyHistories,
 		"a chosen backup":             func() error { return s.choose(2) },
 		"the settings for a start":    func() error { return s.prepare("") },
-		"pg_hba.conf":                 func() error { _, err := s.putFirst("pg_hba.conf", doorBegins, "", s.files.WriteMode); return err },
+		"pg_hba.conf": func() error {
+			_, err := s.putFirst(s.Data+"/pg_hba.conf", doorBegins, "", s.files.WriteMode)
+			return err
+		},
 	} {
 		if err := do(); !errors.Is(err, os.ErrPermission) {
 			t.Errorf("%s: %v", name, err)

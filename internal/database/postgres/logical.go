@@ -171,7 +171,7 @@ func (s *Server) followSlots(ctx context.Context) error {
 	}
 	if len(theirs) > 0 && row[2] != "on" { // so that the primary keeps the rows of its catalog that the copies need
 		// The settings are locked until the connection ends, and a takeover changes some.
-		if err := s.with(ctx, func(c *session) error { return s.set(ctx, c, "hot_standby_feedback", "on") }); err != nil {
+		if err := s.with(ctx, func(c *session) error { return s.set(ctx, c, s.autoSettings().override(feedback, "on")...) }); err != nil {
 			return err
 		}
 	}
@@ -200,13 +200,6 @@ func (s *Server) followSlots(ctx context.Context) error {
 	}
 	if !s.tending.Load() {
 		return errUntended
-	}
-	if len(theirs) == 0 && len(ours) == 0 && s.copies.has("") {
-		err = s.alter(ctx, c, "hot_standby_feedback")
-		_, err2 := c.row(ctx, "SELECT pg_reload_conf()")
-		if err = errors.Join(err, err2); err != nil {
-			return err
-		}
 	}
 	err = s.await(ctx, p, timeline, theirs, ours)
 	return errors.Join(append(errs, err, s.askRestart(ctx, c, p))...)
@@ -342,11 +335,11 @@ func (s *Server) hasLog(f slotFiles) bool {
 
 // fitting returns those of some copies with which the server can start.
 func (s *Server) fitting(ctx context.Context, waiting map[string]slotFiles) (fit map[string]slotFiles, err error) {
-	level, err := s.run(ctx, "postgres", "-C", "wal_level", "-D", s.home.config)
-	limit, err2 := s.run(ctx, "postgres", "-C", "max_replication_slots", "-D", s.home.config)
+	level, err := s.ask(ctx, "wal_level")
+	limit, err2 := s.ask(ctx, "max_replication_slots")
 	present, err3 := os.ReadDir(filepath.Join(s.Data, slotFile("")))
-	free, err4 := strconv.Atoi(strings.TrimSpace(limit))
-	if err := errors.Join(err, err2, err3, err4); err != nil || strings.TrimSpace(level) != "logical" {
+	free, err4 := strconv.Atoi(limit)
+	if err := errors.Join(err, err2, err3, err4); err != nil || level != "logical" {
 		return nil, err
 	}
 	fit, free = map[string]slotFiles{}, free-len(present)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -124,14 +125,33 @@ func (s *Server) wrongAccess(ctx context.Context, c *session) (string, error) {
 
 // wrongTLS returns why the server could not use the files of TLS again.
 func (s *Server) wrongTLS(ctx context.Context, c *session) (string, error) {
-	row, err := c.values(ctx, 2, "SELECT current_setting('ssl'), current_setting('ssl_key_file')")
+	row, err := c.values(ctx, 3, "SELECT current_setting('ssl'), current_setting('ssl_key_file'), current_setting('ssl_cert_file')")
 	if err != nil || row[0] != "on" {
 		return "", err
 	}
 	if _, err := c.row(ctx, tlsQuery); err != nil {
 		return fmt.Sprintf("PostgreSQL does not start again, because TLS needs a file: %v", err), c.lost(err)
 	}
-	return s.openKey(row[1]), nil
+	key, certificate := s.inData(row[1]), s.inData(row[2])
+	return cmp.Or(s.openKey(key), s.otherKey(certificate, key)), nil
+}
+
+// inData returns the path of a file that a setting names.
+func (s *Server) inData(file string) string {
+	if filepath.IsAbs(file) {
+		return file
+	}
+	return filepath.Join(s.Data, file)
+}
+
+// otherKey returns that a certificate belongs to another key. PostgreSQL knows more kinds of keys than Go, so no other error counts.
+func (s *Server) otherKey(certificate, key string) string {
+	public, _ := s.files.Owner.Read(certificate)
+	private, _ := s.files.Owner.Read(key)
+	if _, err := tls.X509KeyPair(public, private); err == nil || !strings.Contains(err.Error(), "does not match") {
+		return ""
+	}
+	return fmt.Sprintf("PostgreSQL does not start again, because the certificate %s does not match the key %s: install both of one pair, and reload PostgreSQL", certificate, key)
 }
 
 // lost returns the error of a statement if the server stops or does not respond, and nil if it has refused the statement.
@@ -144,9 +164,6 @@ func (c *session) lost(err error) error {
 
 // openKey returns why PostgreSQL refuses a key for TLS, although it can read it: so can others. root may share it with a group.
 func (s *Server) openKey(file string) string {
-	if !filepath.IsAbs(file) {
-		file = filepath.Join(s.Data, file)
-	}
 	info, err := os.Stat(file)
 	if err != nil {
 		return "" // the server can read it

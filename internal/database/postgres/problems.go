@@ -3,6 +3,7 @@ package postgres
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
@@ -14,6 +15,22 @@ var (
 		Code: "postgres-unsafe", Severity: problem.Warning, Spread: problem.Shared,
 		Title: "the database of {alias} on {host} has {setting}", Reason: "{reason}",
 		Remedy: "Set it to {value} there, and {action} PostgreSQL.",
+	})
+	lowering = database.Define[problem.AliasDetail](problem.Row{
+		Code: "postgres-lowering", Severity: problem.Info,
+		Title: "the primary of {alias} on {host} has higher limits than its files", Reason: "they have {detail}, which a move does not bring into effect",
+		Remedy: "Run mrkmctl drain {alias} on each replica, and systemctl stop postgresql on {host}: its daemon starts the server with the lower limits. " +
+			"Then run mrkmctl undrain {alias} on the replicas, and restart their servers.",
+	})
+	overridden = database.Define[wrongValue](problem.Row{
+		Code: "postgres-overridden", Severity: problem.Info, Spread: problem.Shared,
+		Title: "the database of {alias} on {host} ignores {setting}", Reason: "the daemon has set {value}, because {reason}",
+		Remedy: "The daemon takes that back when the reason has gone.",
+	})
+	hidden = database.Define[hiddenValue](problem.Row{
+		Code: "postgres-hidden", Severity: problem.Info, Spread: problem.Shared,
+		Title: "the database of {alias} on {host} ignores {setting}", Reason: "postgresql.auto.conf has {value}, from ALTER SYSTEM or from an earlier release of murakumo",
+		Remedy: "Run there: ALTER SYSTEM RESET {name}, and reload PostgreSQL. If {value} is right, remove the ignored line instead.",
 	})
 	noRewind = database.Define[problem.OfAlias](problem.Row{
 		Code: "postgres-no-rewind", Severity: problem.Info, Spread: problem.Shared,
@@ -71,8 +88,9 @@ var (
 
 // The arguments of these rows.
 type (
-	wrongValue struct{ Alias, Setting, Reason, Value, Action string }
-	ofSlot     struct{ Alias, Slot, Kept string }
+	wrongValue  struct{ Alias, Setting, Reason, Value, Action string }
+	hiddenValue struct{ Alias, Setting, Name, Value string }
+	ofSlot      struct{ Alias, Slot, Kept string }
 )
 
 func slotOf(alias string, s database.Slot) ofSlot {
@@ -101,6 +119,12 @@ func Review(alias string, h database.Host) []problem.Problem {
 			all.Add(r.name == u.Name, unsafeSetting.With(wrongValue{alias, u.Text, r.reason, r.value, r.action()}))
 		}
 	}
+	all.Add(x.Lowered != nil, lowering.With(problem.AliasDetail{Alias: alias, Detail: strings.Join(x.Lowered, ", ")}))
+	for _, o := range x.Overrides {
+		isLowered := x.Primary && slices.Contains(limits, o.Name)
+		all.Add(o.Own && !isLowered, overridden.With(wrongValue{Alias: alias, Setting: o.Hides, Value: o.Value, Reason: reasonOf(o.Name)}))
+		all.Add(!o.Own, hidden.With(hiddenValue{alias, o.Hides, o.Name, o.Value}))
+	}
 	all.Add(!x.Repairable, noRewind.With(problem.OfAlias{Alias: alias}))
 	all.Add(x.Archive != "" && x.Primary, archiveFails.With(problem.AliasDetail{Alias: alias, Detail: x.Archive}))
 	all.Add(x.Archive != "" && !x.Primary, archiveGap.With(problem.AliasDetail{Alias: alias, Detail: x.Archive}))
@@ -116,6 +140,19 @@ func Review(alias string, h database.Host) []problem.Problem {
 		}
 	}
 	return all
+}
+
+// reasonOf returns why the daemon overrides a setting.
+func reasonOf(name string) string {
+	switch name {
+	case standbyDelay:
+		return "no query may delay a takeover"
+	case keptSize:
+		return "replicas that were away need the WAL"
+	case feedback:
+		return "the copies of logical replication slots need it"
+	}
+	return "a replica needs at least the limits of its primary"
 }
 
 // Compare returns where the replicas differ from the primary.

@@ -69,7 +69,7 @@ func (s *Server) startsAgain(ctx context.Context, c *session) bool {
 	if mistake, err := s.mistake(ctx, c); err != nil || mistake != "" {
 		return false
 	}
-	_, err := s.run(ctx, "postgres", "-C", "port", "-D", s.home.config)
+	_, err := s.ask(ctx, "port")
 	return err == nil
 }
 

@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,22 +32,6 @@ func (s *Server) flaw(ctx context.Context) (string, error) {
 // joined returns one text with all reasons that are not empty.
 func joined(reasons ...string) string {
 	return strings.Join(slices.DeleteFunc(reasons, func(r string) bool { return r == "" }), "; ")
-}
-
-// lower returns the limits of a replica that are lower than those of its primary, and what to do; "" if none is. It pauses its replay then.
-func (s *Server) lower(ctx context.Context, c *session) (string, error) {
-	control, err := s.stoppedControl(ctx)
-	has, err2 := c.limits(ctx)
-	var all []string
-	for _, name := range limits {
-		if has[name] < control.limits[name] {
-			all = append(all, fmt.Sprintf("%s = %d, but the primary has %d", name, has[name], control.limits[name]))
-		}
-	}
-	if err := cmp.Or(err, err2); err != nil || len(all) == 0 {
-		return "", err
-	}
-	return strings.Join(all, ", ") + ": set at least that in postgresql.conf, and restart PostgreSQL", nil
 }
 
 // isRefused reports whether a server works, but not for this role or this database.

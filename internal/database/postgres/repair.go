@@ -152,11 +152,7 @@ func (s *Server) writeTimeline(ctx context.Context, timeline uint64) error {
 	if err != nil || c.position.Timeline >= timeline {
 		return err
 	}
-	if err := s.files.Remove(s.standbySignal()); err != nil {
-		return err
-	}
-	_, err = s.run(ctx, "postgres", "--single", "-D", s.home.config, "template1")
-	return errors.Join(err, s.files.Write(s.standbySignal(), ""))
+	return s.startAlone(ctx)
 }
 
 // rewind makes the data of the stopped server those of a primary, and halts it.

@@ -47,6 +47,7 @@ type Server struct {
 	// unadmitted is why Tend could not admit the other data hosts; "": it could.
 	unadmitted string
 	freedAt    time.Time // see freeLog
+	reviewedAt time.Time // see endOverrides
 	// tending reports that Tend has followed the last look. Otherwise the database may be paused, and work in the background begins no change.
 	tending atomic.Bool
 	// restarts reports that the last look has asked for a restart.
@@ -60,6 +61,12 @@ type Server struct {
 
 	started service.Start // last
 	failed  atomic.Bool   // the server has accepted no connection since then
+
+	// ledAt is when a look last saw the primary; nil: the server has started or was a replica since.
+	ledAt atomic.Pointer[time.Time]
+
+	access atomic.Pointer[accessFiles] // as last asked
+	survey survey
 
 	proof  service.Proof                 // of a replica
 	joined atomic.Pointer[service.Start] // how long its log was when it began to follow
@@ -170,6 +177,12 @@ func (s *Server) see(ctx context.Context) (seen sight, err error) {
 // seeRunning adds what a server answers.
 func (s *Server) seeRunning(ctx context.Context, c *session, seen *sight) (err error) {
 	if seen.settings, err = s.look(ctx, c, &seen.Status); err != nil {
+		return err
+	}
+	if s.ledAt.Store(nil); seen.Writable && s.admitted.Load() {
+		s.ledAt.Store(new(time.Now()))
+	}
+	if err := s.noteAccess(ctx, c); err != nil {
 		return err
 	}
 	if s.isRestoring() {
@@ -396,19 +409,27 @@ func (s *Server) accepted(ctx context.Context) (*session, error) {
 
 // halt ends the receiver of a replica, and waits until it has applied everything.
 func (s *Server) halt(ctx context.Context, c *session) (database.Report, error) {
+	s.ledAt.Store(nil)
+	if err := s.noteAccess(ctx, c); err != nil { // that is faster than to ask the program
+		return database.Report{}, err
+	}
 	if _, err := s.claim(ctx); err != nil && !errors.Is(err, errAdmit) { // Tend finds that, too. A takeover by another host needs the position all the same
 		return database.Report{}, err
 	}
 	if err := s.forgetRestore(ctx, c); err != nil {
 		return database.Report{}, err
 	}
+	if err := c.lockSettings(ctx); err != nil { // before the overrides are read
+		return database.Report{}, err
+	}
 	settings, err := s.forReplicas(ctx, c)
 	if err != nil {
 		return database.Report{}, err
 	}
+	settings = append(settings, s.autoSettings().override(standbyDelay, "0")...) // no query delays a takeover
 	// While it follows nobody, it would write to its log each time that it looks for more. The slot is one that another program has used.
-	if err := s.set(ctx, c, append(settings, "primary_conninfo", "", "primary_slot_name", "", "restore_command", "", "max_standby_streaming_delay", "0",
-		"synchronous_standby_names", noStandby(), "restart_after_crash", "on", "wal_retrieve_retry_interval", "1h")...); err != nil {
+	if err := s.set(ctx, c, append(settings, "primary_conninfo", "", "primary_slot_name", "", "restore_command", "",
+		"synchronous_standby_names", noStandby(), "restart_after_crash", "on", retryDelay, "1h")...); err != nil {
 		return database.Report{}, err
 	}
 	if _, err := c.row(ctx, "SELECT pg_wal_replay_resume()::text"); err != nil {
@@ -453,13 +474,13 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 	if err := c.lockSettings(ctx); err != nil {
 		return err
 	}
-	if err := s.alter(ctx, c, "max_standby_streaming_delay"); err != nil { // halt has set it. The value of the operator counts again
-		return fmt.Errorf("reset max_standby_streaming_delay: %w", err)
+	if err := s.change(ctx, c, s.autoSettings().takeBack(standbyDelay)); err != nil {
+		return err
 	}
 	s.joined.Store(service.Now(s.home.owner, s.home.log))
 	s.followed.Store(&own.Run)
 	s.copies.due.Store(true)
-	return s.set(ctx, c, "wal_retrieve_retry_interval", retryEvery,
+	return s.set(ctx, c, retryDelay, retryEvery,
 		"primary_conninfo", s.conninfo(from, nameOf(s.Self, from.Timeline))+" passfile="+s.passwordFile())
 }
 
@@ -470,7 +491,7 @@ func (s *Server) Fetch(ctx context.Context, own database.Report, from database.S
 		return database.Report{}, err
 	}
 	defer c.close()
-	if err := s.set(ctx, c, "wal_retrieve_retry_interval", retryEvery, "primary_conninfo", s.conninfo(from, "fetch")+" passfile="+s.passwordFile()); err != nil {
+	if err := s.set(ctx, c, retryDelay, retryEvery, "primary_conninfo", s.conninfo(from, "fetch")+" passfile="+s.passwordFile()); err != nil {
 		return database.Report{}, err
 	}
 	if err := c.arrive(ctx, from.Place); err != nil {

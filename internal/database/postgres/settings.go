@@ -13,10 +13,13 @@ import (
 	"murakumo/internal/database/service"
 )
 
+// settingsLock is the number of an advisory lock: "murakumo".
+const settingsLock = "7887336085149543791"
+
 // lockSettings lets one session at a time change settings, until it ends. When a call has been given up, the server can still carry out its last
-// statement, and would undo what the next call has changed. The number is "murakumo".
+// statement, and would undo what the next call has changed.
 func (c *session) lockSettings(ctx context.Context) error {
-	if _, err := c.row(ctx, "SELECT pg_advisory_lock(7887336085149543791)"); err != nil {
+	if _, err := c.row(ctx, "SELECT pg_advisory_lock("+settingsLock+")"); err != nil {
 		return fmt.Errorf("wait until PostgreSQL has ended an earlier change of its settings: %w", err)
 	}
 	return nil
@@ -71,6 +74,11 @@ func (s *Server) alter(ctx context.Context, c *session, name string, value ...st
 	statement, lines := "ALTER SYSTEM RESET "+quoteName(name), []string(nil)
 	for _, v := range value {
 		statement, lines = "ALTER SYSTEM SET "+quoteName(name)+" = "+quote(v), []string{name + " = " + quote(strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(v))}
+	}
+	if strings.HasPrefix(name, markPrefix) { // ALTER SYSTEM refuses a name that the session does not know
+		if _, err := c.row(ctx, "SELECT set_config("+quote(name)+", "+quote(strings.Join(value, ""))+", false)"); err != nil {
+			return err
+		}
 	}
 	_, refused := c.row(ctx, statement)
 	if refused == nil {

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"murakumo/internal/database/folder"
@@ -17,7 +15,7 @@ import (
 )
 
 // The settings that the driver makes. A copy of another host's data has that host's.
-var ownSettings = []string{"primary_conninfo", "primary_slot_name", "synchronous_standby_names", "restore_command", "max_standby_streaming_delay", "wal_retrieve_retry_interval", "restart_after_crash"}
+var ownSettings = []string{"primary_conninfo", "primary_slot_name", "synchronous_standby_names", "restore_command", retryDelay, "restart_after_crash", "listen_addresses"}
 
 // start starts the server as a replica of a primary, given as a primary_conninfo; "": of nobody.
 func (s *Server) start(ctx context.Context, primary string) error {
@@ -37,8 +35,9 @@ func (s *Server) start(ctx context.Context, primary string) error {
 	if err := s.prepare(primary); err != nil {
 		return err
 	}
-	if s.failed.Swap(true) { // otherwise each start would wait for six programs
-		if err := s.raiseLimits(ctx); err != nil {
+	lower := s.mayLower()
+	if s.failed.Swap(true) || lower || s.autoSettings().hasRaised() { // otherwise each start would wait for six programs
+		if err := s.fitLimits(ctx, lower); err != nil {
 			return err
 		}
 	}
@@ -90,7 +89,7 @@ func (s *Server) prepare(primary string) error {
 	// Clients use the virtual IP, which comes and goes.
 	lines := []string{"primary_conninfo = " + quote(primary), "primary_slot_name = ''", "restore_command = ''", "wal_retrieve_retry_interval = '" + retryEvery + "'", "synchronous_standby_names = " + quote(noStandby()), "listen_addresses = '*'"}
 	if err := s.writeAutoConf(func(name string) bool {
-		return slices.Contains(ownSettings, name) || isLeftover(name) || name == "listen_addresses" || name == "wal_keep_size" && copied
+		return slices.Contains(ownSettings, name) || isLeftover(name) || name == keptSize && copied
 	}, lines); err != nil {
 		return err
 	}
@@ -114,27 +113,13 @@ func (s *Server) writeAutoConf(isOld func(name string) bool, next []string) erro
 	return s.files.Write(file, strings.Join(append(lines, next...), "\n")+"\n")
 }
 
-// raiseLimits gives a stopped server the limits of its primary where its own are lower: it does not start as a replica with those. The control file has them.
-func (s *Server) raiseLimits(ctx context.Context) error {
-	control, err := s.stoppedControl(ctx)
-	if err != nil {
-		return nil // the start has a better error
+// startAlone starts the stopped server as a primary to which no client can connect, and stops it. That adds to its WAL.
+func (s *Server) startAlone(ctx context.Context) error {
+	if err := s.files.Remove(s.standbySignal()); err != nil {
+		return err
 	}
-	var names, lines []string
-	for _, name := range limits {
-		text, err := s.run(ctx, "postgres", "-C", name, "-D", s.home.config)
-		own, err2 := strconv.Atoi(strings.TrimSpace(text))
-		if err != nil || err2 != nil {
-			return nil
-		}
-		if own < control.limits[name] {
-			names, lines = append(names, name), append(lines, fmt.Sprintf("%s = %d", name, control.limits[name]))
-		}
-	}
-	if len(lines) == 0 {
-		return nil
-	}
-	return s.writeAutoConf(func(name string) bool { return slices.Contains(names, name) }, lines)
+	_, err := s.run(ctx, "postgres", "--single", "-D", s.home.config, "template1")
+	return errors.Join(err, s.files.Write(s.standbySignal(), ""))
 }
 
 // unlock removes the files of the last server. Another one does not start if a process has its number, and be it a dead one

@@ -43,6 +43,9 @@ func (s *Server) Tend(ctx context.Context) {
 	case seen.Up && !seen.Writable:
 		errs = append(errs, s.freeLog(ctx))
 	}
+	if s.view != nil && (seen.Writable && s.admitted.Load() || seen.Streams && seen.Promotion != 0) {
+		errs = append(errs, s.endOverrides(ctx, s.view, seen.Writable))
+	}
 	if seen.Streams {
 		s.copySlots()
 	}

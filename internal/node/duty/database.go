@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -479,6 +480,11 @@ func (x *Duty) newServer(cfg *config.Database) product.Server {
 				all = append(all, v.Prefix.Addr())
 			}
 			return all
+		},
+		Stays: func() bool {
+			return !slices.ContainsFunc(exclusive.Candidates(x.Catalog.View(), x.name), func(e catalog.Entry) bool {
+				return e.Owner != x.Self && !e.Drained && !e.Candidate().Reserved
+			})
 		},
 		Folder: filepath.Dir(x.State.Path), Log: x.Log,
 		Kept: func(folder string) {

@@ -90,13 +90,14 @@ func (r *Database) examine(ctx context.Context, tell bool) bool {
 	x.Alias, x.Closed = r.name, closed
 	r.examined.Store(&examination{x, run})
 	r.failed.Store(nil)
-	r.refusal.Store(r.refused(ctx))
+	r.refusal.Store(r.refused(ctx, x))
 	return true
 }
 
-// refused returns why none of the other hosts could follow this one if it became the primary; "": one could, or nobody knows.
-func (r *Database) refused(ctx context.Context) string {
+// refused returns what the examinations of the other hosts show against a takeover by this one; "": nothing, or nobody knows.
+func (r *Database) refused(ctx context.Context, own database.Examination) string {
 	var all []doctor.Facts
+	var others []database.Examination
 	for _, h := range rivals(r.Catalog.View(), r.name) {
 		var facts doctor.Facts
 		if !h.Alive {
@@ -104,7 +105,10 @@ func (r *Database) refused(ctx context.Context) string {
 		} else if err := r.Peers.Ask(ctx, h.Host, call.Question{"facts": true}, &facts); err != nil {
 			return ""
 		}
-		all = append(all, facts)
+		all, others = append(all, facts), append(others, facts.Databases.Of(r.name))
+	}
+	if lacks := own.Lacks(others); lacks != "" {
+		return "it lacks " + lacks
 	}
 	return refusedByAll(r.Self, r.name, all)
 }

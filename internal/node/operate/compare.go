@@ -25,7 +25,7 @@ func compareDatabases(cluster *doctor.Cluster) {
 	for _, s := range cluster.Services {
 		var hosts database.Hosts
 		for _, c := range s.Candidates {
-			h := database.Host{Address: c.Address, Name: c.Label(), Silent: true, Gone: c.Status == catalog.Dead || c.IsGone()}
+			h := database.Host{Address: c.Address, Name: c.Label(), Reserved: c.Reserved, Silent: true, Gone: c.Status == catalog.Dead || c.IsGone()}
 			if c.Status == catalog.Dead {
 				h.Died = c.Since
 			}

@@ -1,0 +1,35 @@
+package mysql
+
+import (
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestComparedSettings: other hosts get the settings of the option files as the server has them, and no value that can be a secret.
+func TestComparedSettings(t *testing.T) {
+	s, _ := newAlone(t, func() []netip.Addr { return nil })
+	text := "[mysqld]\nmax-allowed-packet = 32M\ninit_connect = 'DO 4711'\nloose_SECRET = 1\nsync_binlog = 0\n"
+	if err := os.WriteFile(filepath.Join(s.Folder, "conf.d", "own.cnf"), []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	s.must(t, "SET GLOBAL max_allowed_packet = 33554432, GLOBAL init_connect = 'DO 4711'")
+	x, err := s.Examine(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := x.Settings.Values
+	if got["max_allowed_packet"] != "33554432" || got["skip_name_resolve"] != "ON" || !strings.HasPrefix(got["init_connect"], "hash:") {
+		t.Errorf("settings are missing, or a text leaves the host: %v", got)
+	}
+	for name := range got {
+		for _, own := range []string{"secret", "sync_binlog", "server_id", "datadir", "socket", "read_only", "semi_sync", "log_bin"} {
+			if strings.Contains(name, own) {
+				t.Errorf("%s is compared", name)
+			}
+		}
+	}
+	t.Log(got)
+}

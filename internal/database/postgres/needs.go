@@ -1,0 +1,152 @@
+package postgres
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"sync"
+	"time"
+
+	"murakumo/internal/database"
+)
+
+// This file finds what the databases need of their host: locales, collations and the libraries of
+// extensions. A replica applies the WAL without them, so only clients would notice, after a takeover.
+
+// databasesQuery returns the databases with their locales. Those with the limit -2 are half dropped.
+const databasesQuery = `SELECT coalesce(json_agg(json_build_object('name', datname, 'locales', ARRAY[datcollate::text, datctype::text]) ORDER BY oid), '[]')::text
+ FROM pg_database WHERE datallowconn AND datconnlimit <> -2`
+
+// librariesQuery returns for the library of each function in C whether this host has the file.
+const librariesQuery = `SELECT coalesce(json_object_agg(library, EXISTS (
+  SELECT FROM unnest(string_to_array(current_setting('dynamic_library_path'), ':') || '{$libdir,""}'::text[]) AS folder, unnest('{"",.so}'::text[]) AS ending
+  WHERE (pg_stat_file(concat(replace(folder, '$libdir', installed), '/', library, ending), true)).size IS NOT NULL)), '{}')::text
+ FROM (SELECT DISTINCT replace(probin, '$libdir/', '') AS library FROM pg_proc WHERE probin <> '') AS used,
+  (SELECT setting AS installed FROM pg_config WHERE name = 'PKGLIBDIR') AS config`
+
+// collationsQuery returns the collations in use, with the version that this host has. The columns
+// for the locales of ICU have had three names. Before PostgreSQL 15, a database has no version.
+const collationsQuery = `SELECT coalesce(json_agg(json_build_object('name', name, 'system', system, 'version', version)), '[]')::text FROM (
+ SELECT coalesce(to_jsonb(c) ->> 'colllocale', to_jsonb(c) ->> 'colliculocale', collcollate) AS name, collprovider = 'c' AS system, pg_collation_actual_version(oid) AS version
+ FROM pg_collation AS c WHERE collprovider <> 'd' AND (oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass)
+  OR collprovider = 'c' AND collcollate = (SELECT replace(datcollate, 'UTF-8', 'utf8') FROM pg_database WHERE datname = current_database()))
+ %s) AS used`
+
+const defaultCollation = `UNION ALL SELECT coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale', datcollate), datlocprovider = 'c', pg_database_collation_actual_version(oid)
+ FROM pg_database AS d WHERE datname = current_database()`
+
+// survey has what the last visit of each database has found.
+type survey struct {
+	mu     sync.Mutex // guards visits, and is held while they are made
+	visits map[string]visit
+}
+
+type visit struct {
+	at         time.Time
+	has        map[string]bool
+	collations map[string]string
+}
+
+const (
+	// maxVisits is how many databases one examination logs in to, and visitTime how long that may
+	// take. The next one goes on with the others.
+	maxVisits = 8
+	visitTime = time.Second
+	// maxNeeds bounds the messages between hosts.
+	maxNeeds = 200
+)
+
+// isPlain reports whether a name or a version may leave this host. Owners of databases choose some.
+var isPlain = regexp.MustCompile(`^[\w./@+=-]{1,100}$`).MatchString
+
+// addNeeds adds what the databases need, as far as it is known.
+func (s *Server) addNeeds(ctx context.Context, c *session, x *database.Examination) error {
+	type entry struct {
+		Name    string
+		Locales []string
+	}
+	var databases []entry
+	if err := c.decode(ctx, databasesQuery, &databases); err != nil {
+		return fmt.Errorf("list the databases: %w", err)
+	}
+	s.survey.mu.Lock()
+	defer s.survey.mu.Unlock()
+	last, next := s.survey.visits, map[string]visit{}
+	slices.SortStableFunc(databases, func(a, b entry) int { return last[a.Name].at.Compare(last[b.Name].at) })
+	ctx, cancel := context.WithTimeout(ctx, visitTime)
+	defer cancel()
+	x.Has, x.Collations = map[string]bool{}, map[string]string{}
+	for i, d := range databases {
+		v := last[d.Name]
+		if i < maxVisits && ctx.Err() == nil {
+			v = s.visit(ctx, d.Name, d.Locales, v)
+		}
+		if next[d.Name] = v; len(x.Has)+len(x.Collations) < maxNeeds {
+			maps.Copy(x.Has, v.has)
+			maps.Copy(x.Collations, v.collations)
+		}
+	}
+	s.survey.visits = next
+	return nil
+}
+
+// visit finds what one database needs. If that fails, what the last visit has found stays.
+func (s *Server) visit(ctx context.Context, name string, locales []string, last visit) visit {
+	v := visit{time.Now(), map[string]bool{}, map[string]string{}}
+	last.at = v.at
+	var libraries map[string]bool
+	var collations []struct {
+		Name, Version string
+		System        bool // it is a locale of the C library
+	}
+	c, refused := s.connectTo(ctx, name, forControl)
+	if refused == nil {
+		own := ""
+		if c.is(ctx, "current_setting('server_version_num')::int >= 150000") {
+			own = defaultCollation
+		}
+		if c.decode(ctx, librariesQuery, &libraries) != nil || c.decode(ctx, fmt.Sprintf(collationsQuery, own), &collations) != nil {
+			c.close()
+			return last
+		}
+	} else if c, _ = s.connect(ctx); c == nil { // a missing locale prevents the login
+		return last
+	}
+	defer c.close()
+	for library, has := range libraries {
+		if isPlain(library) && len(v.has) < maxNeeds {
+			v.has["the library "+library] = has
+		}
+	}
+	for _, collation := range collations[:min(len(collations), maxNeeds)] {
+		if collation.System {
+			locales = append(locales, collation.Name)
+		}
+		if isPlain(collation.Name) && isPlain(collation.Version) {
+			v.collations[collation.Name] = collation.Version
+		}
+	}
+	for _, locale := range slices.Compact(locales) {
+		if !isPlain(locale) {
+			continue
+		}
+		_, err := c.row(ctx, silently+"SET lc_time = "+quote(locale)) // the server accepts only a locale that it can load
+		if c.lost(err) != nil || ctx.Err() != nil {
+			return last
+		}
+		v.has["the locale "+locale] = err == nil
+	}
+	return v
+}
+
+// decode reads the one value of a query as JSON.
+func (c *session) decode(ctx context.Context, sql string, to any) error {
+	row, err := c.values(ctx, 1, sql)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal([]byte(row[0]), to)
+}
