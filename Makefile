@@ -113,6 +113,17 @@ run: GOBUILD += -v # the first build takes minutes: show what it compiles
 run: build
 	@$(BIN)/murakumo dev
 
+# The picture of the README: the page of a real cluster in the sandbox, after a failover. bin/pictures has others.
+# The sandbox has no font like those of a desktop, so this fetches Debian's package of one.
+PICTURES = $(abspath $(BIN))/pictures
+.PHONY: picture
+picture: toolchain
+	@test -n "$(SANDBOX)" || { echo 'The picture needs the sandbox: root on Debian.' >&2; exit 1; }
+	@mkdir -p $(PICTURES) && cd $(PICTURES) && { test -d usr || { apt-get -qq download fonts-inter && dpkg -x fonts-inter_*.deb .; }; }
+	@$(SANDBOX) env CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false' XDG_DATA_HOME=$(PICTURES)/usr/share MURAKUMO_SOAK=true \
+	  go test -count=1 ./test/e2e -run '^TestPicture$$' -pictures $(PICTURES)
+	cp $(PICTURES)/failover.png docs/failover.png
+
 # The tools are Go modules at one version each, built once, outside of our own module. Only make soak needs the mock.
 .PHONY: tools
 tools: $(NFPM) $(STATICCHECK)

@@ -76,6 +76,7 @@ func New(cfg *config.Config, env Env, version string) (*Node, error) {
 		Log: env.Log, View: core.View, Probe: n.probeBackend, Complete: n.complete, Sockets: sockets, Connections: open,
 	})
 	n.proxy.Apply(cfg.Proxies)
+	core.Listeners = n.listeners
 	if cfg.HTTP.IsValid() {
 		n.web = &web.Server{
 			Address: cfg.HTTP, Domain: func() string { return n.config().Domain }, Allow: func() []netip.Prefix { return n.config().AllowHTTP }, Log: env.Log, Node: n,

@@ -8,6 +8,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/doctor"
 )
 
 // Proxies is `mrkmctl --proxies`.
@@ -31,6 +32,27 @@ func (n *Node) Proxies() []control.Proxy {
 			})
 		}
 		all = append(all, p)
+	}
+	return all
+}
+
+// maxToldBackends bounds the facts of a host with many backends.
+const maxToldBackends = 256
+
+// listeners returns what this host tells the others of its load balancer. If there are too many
+// backends, each listener keeps its share, and those that fail go first.
+func (n *Node) listeners() (all []doctor.Listener) {
+	proxies := n.Proxies()
+	for _, p := range proxies[:min(len(proxies), maxToldBackends)] {
+		l := doctor.Listener{Name: p.Name, Network: p.Network, Listen: p.Listen, To: p.To, Error: p.Error, Open: p.Open}
+		if l.Omitted = max(0, len(p.Backends)-max(1, maxToldBackends/len(proxies))); l.Omitted > 0 {
+			up := slices.DeleteFunc(slices.Clone(p.Backends), func(b control.ProxyBackend) bool { return !b.IsUp() })
+			p.Backends = append(slices.DeleteFunc(p.Backends, control.ProxyBackend.IsUp), up...)
+		}
+		for _, b := range p.Backends[:len(p.Backends)-l.Omitted] {
+			l.Backends = append(l.Backends, doctor.Backend{Address: b.Address, Name: b.Name, Backup: b.Backup, Status: b.Status, Error: b.Error, Open: b.Open})
+		}
+		all = append(all, l)
 	}
 	return all
 }

@@ -41,9 +41,9 @@
 //	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestCombinations -faults 300 -clusters 4 -timeout 3h
 //	env MURAKUMO_SOAK=true MURAKUMO_SEED=34 go test -v ./test/e2e -run TestCombinations/Redis -faults 20
 //
-// TestPage looks at the page of a host with Chromium.
+// TestPage looks at the page of a host with Chromium. TestPicture has a database and a load balancer there, for make picture.
 //
-//	go test -v ./test/e2e -run TestPage -pictures /tmp
+//	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestPicture -pictures /tmp
 //
 // TestNight has a cluster in which one thing after the other breaks. Somebody who reads only the page, mrkmctl --why or mrkmctl
 // --doctor has to find the cause and the next step, and nothing false. The morning after, all hosts know the whole night.

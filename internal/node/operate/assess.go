@@ -44,7 +44,10 @@ func (c *Commands) cluster(others map[catalog.Owner]answer) doctor.Cluster {
 	cluster.Voting, _ = c.others.voting.Load().([]netip.Addr)
 	for _, member := range roster.Hosts(v, contacts) {
 		h := doctor.Host{Host: member}
-		h.Name = cmp.Or(h.Name, c.State.Name(h.Address))
+		h.Name, h.Heard = cmp.Or(h.Name, c.State.Name(h.Address)), c.Gossip.Life(h.Address).Last
+		if told := others[h.Address].told; told.After(h.Heard) {
+			h.Heard = told
+		}
 		switch a, asked := others[h.Address]; {
 		case h.Status == catalog.Removed:
 			continue
@@ -54,7 +57,7 @@ func (c *Commands) cluster(others map[catalog.Owner]answer) doctor.Cluster {
 			h.Untold = &problem.NoReport
 		case !c.Peers.CanAnswer(h.Address), a.earlier:
 			h.Untold = &problem.EarlierRelease
-		case !asked && len(cluster.Hosts) >= maxAsked:
+		case !asked && len(cluster.Hosts) >= atOnce:
 			h.Untold = &problem.NotAsked
 		case a.told.IsZero() || a.at.Sub(a.told) > factsCount:
 			h.Untold = &problem.NoReport
@@ -92,10 +95,10 @@ func (c *Commands) isDeaf(o catalog.Owner) bool {
 	return o != c.View().Self() && c.Gossip.Hears(o) && !c.Gossip.Life(o).HearsUs && c.Peers.CanAnswer(o)
 }
 
-// present returns the hosts that should respond, as many as this one asks.
+// present returns the hosts that should respond, as many as can measure at once.
 func (c *Commands) present() []roster.Host {
 	all := slices.DeleteFunc(roster.Hosts(c.View(), nil), roster.Host.IsGone)
-	return all[:min(len(all), maxAsked)]
+	return all[:min(len(all), atOnce)]
 }
 
 // answers are the facts of other nodes.
@@ -149,29 +152,38 @@ func (x *answers) get(ctx context.Context, c *Commands) map[catalog.Owner]answer
 	var mu sync.Mutex // guards next
 	var asking sync.WaitGroup
 	asking.Go(func() { x.voting.Store(c.workingVoters(ctx)) })
-	for _, m := range c.present() {
-		if m.Own || !m.IsAlive() || !c.Peers.CanAnswer(m.Address) {
-			continue
+	hosts := slices.DeleteFunc(roster.Hosts(c.View(), nil), func(h roster.Host) bool {
+		return h.Own || !h.IsAlive() || !c.Peers.CanAnswer(h.Address)
+	})
+	// A host whose turn did not come last time goes first.
+	slices.SortStableFunc(hosts, func(a, b roster.Host) int { return x.last[a.Address].at.Compare(x.last[b.Address].at) })
+	unasked := askInTurns(ctx, hosts, func(h roster.Host) {
+		a := c.askFacts(ctx, h.Address, x.last[h.Address])
+		mu.Lock()
+		defer mu.Unlock()
+		next[h.Address] = a
+	})
+	for _, h := range unasked {
+		if before := x.last[h.Address]; time.Since(before.told) < factsCount {
+			next[h.Address] = before
 		}
-		before := x.last[m.Address]
-		asking.Go(func() {
-			a, r := answer{at: time.Now()}, doctor.Report{}
-			if _, err := c.Peers.Reach(ctx, m.Address, call.Question{"facts": true}, &r.Facts); err == nil {
-				a = c.answerOf(ctx, m.Address, &r)
-			} else {
-				a.facts, a.told, a.open, a.count = before.facts, before.told, before.open, before.count+1
-				if a.open.IsZero() || a.at.Sub(before.at) > forgottenAfter {
-					a.open, a.count = a.at, 1
-				}
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			next[m.Address] = a
-		})
 	}
 	asking.Wait()
 	x.at, x.last = time.Now(), next
 	return next
+}
+
+// askFacts returns the answer of a host. If none comes, that has the facts of the one before.
+func (c *Commands) askFacts(ctx context.Context, host catalog.Owner, before answer) answer {
+	a, r := answer{at: time.Now()}, doctor.Report{}
+	if _, err := c.Peers.Reach(ctx, host, call.Question{"facts": true}, &r.Facts); err == nil {
+		return c.answerOf(ctx, host, &r)
+	}
+	a.facts, a.told, a.open, a.count = before.facts, before.told, before.open, before.count+1
+	if a.open.IsZero() || a.at.Sub(before.at) > forgottenAfter {
+		a.open, a.count = a.at, 1
+	}
+	return a
 }
 
 // workingVoters asks the voters. It does not wait for hosts that are known to be dead or stopped.

@@ -307,24 +307,20 @@ func (c *Commands) Databases(ctx context.Context) map[netip.Addr]map[string]*why
 	var hosts []netip.Addr
 	for e := range view.Entries() {
 		m, _ := view.Member(e.Owner)
-		if e.Candidate().Lease != 0 && m.Status == catalog.Alive && e.Owner != view.Self() && len(hosts) < maxAsked && !slices.Contains(hosts, e.Owner) {
+		if e.Candidate().Lease != 0 && m.Status == catalog.Alive && e.Owner != view.Self() && !slices.Contains(hosts, e.Owner) {
 			hosts = append(hosts, e.Owner)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, databasesTimeout)
 	defer cancel()
 	var mu sync.Mutex // guards all
-	var asking sync.WaitGroup
-	for _, h := range hosts {
-		asking.Go(func() {
-			var found map[string]*why.Database
-			if _, err := c.Peers.Reach(ctx, h, call.Question{"databases": true}, &found); err == nil {
-				mu.Lock()
-				all[h] = found
-				mu.Unlock()
-			}
-		})
-	}
-	asking.Wait()
+	askInTurns(ctx, hosts, func(h netip.Addr) {
+		var found map[string]*why.Database
+		if _, err := c.Peers.Reach(ctx, h, call.Question{"databases": true}, &found); err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			all[h] = found
+		}
+	})
 	return all
 }

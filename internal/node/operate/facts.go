@@ -62,6 +62,9 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	r.SetProblems(own)
 	r.Version, r.Settings, r.Foreign, r.Shared = c.Version(), settings(cfg), c.Gossip.Foreign(), c.Gossip.Shared()
 	c.Duties.Know(&r.Facts)
+	if r.Hearing = c.hearing(); c.Listeners != nil {
+		r.Listeners = c.Listeners()
+	}
 	if cfg.Arbiter != nil {
 		r.Voters, r.Votes = cfg.Arbiter.Voters, c.Leases.Arbiter != nil && c.Leases.Arbiter.Votes()
 	}
@@ -73,6 +76,18 @@ func (c *Commands) addFacts(r *doctor.Report) {
 			r.Lost = append(r.Lost, l)
 		}
 	}
+}
+
+// hearing returns [doctor.Facts.Hearing].
+func (c *Commands) hearing() map[netip.Addr]bool {
+	all, v := map[netip.Addr]bool{}, c.View()
+	for m := range v.Members() {
+		life, hears := c.Gossip.Life(m.Owner), c.Gossip.Hears(m.Owner)
+		if m.Owner != v.Self() && (hears || m.Status == catalog.Dead || !life.Far && !life.Last.IsZero()) {
+			all[m.Owner] = hears
+		}
+	}
+	return all
 }
 
 // networkProblems returns what gossip and the heartbeats show.

@@ -23,6 +23,7 @@ import (
 	"murakumo/internal/node/health"
 	"murakumo/internal/node/publish"
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/report/why"
 )
@@ -48,6 +49,8 @@ type Options struct {
 	Version func() string
 	// Parts returns the problems of all parts of this node.
 	Parts func() []problem.Problem
+	// Listeners returns those of the load balancer; nil: there is none.
+	Listeners func() []doctor.Listener
 	// TestDNS finds out whether the DNS servers for other names respond.
 	TestDNS func(context.Context)
 	// Simulated: the network and the programs are not real.
@@ -57,9 +60,10 @@ type Options struct {
 // Commands carries out the commands of operators.
 type Commands struct {
 	Options
-	nonces nonces
-	others answers
-	writes machine.Writes
+	nonces   nonces
+	others   answers
+	journals journals
+	writes   machine.Writes
 	// duplicates has the latest report of each node whose address another machine has, too.
 	duplicates sync.Map
 
@@ -81,6 +85,7 @@ func (c *Commands) Answers() map[string]call.Answer {
 		"past": call.Relayed(func(_ context.Context, alias string) any {
 			return why.Report{Now: time.Now(), Journal: c.Journal.Past(alias, maxPast)}
 		}),
+		"news":    call.Relayed(c.news),
 		"ping":    call.Direct(func(context.Context, string) any { return true }),
 		"clock":   call.Relayed(func(context.Context, bool) any { return time.Now() }),
 		"facts":   call.Relayed(func(context.Context, bool) any { return c.facts() }),

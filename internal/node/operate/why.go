@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"murakumo/internal/cluster/call"
@@ -18,9 +17,7 @@ import (
 )
 
 const (
-	// maxAsked is how many nodes are asked at most.
-	maxAsked = 32
-	// maxRecent is how many entries each node sends for a timeline of all aliases.
+	// maxRecent is how many entries count as recent. The pages of earlier releases ask for them.
 	maxRecent = 50
 	// maxPast is how many it sends about an alias.
 	maxPast = 2000
@@ -80,11 +77,6 @@ func similar(v *catalog.View, name string) string {
 	return suggest.Nearest(name, names)
 }
 
-// Recent returns what happened lately on all nodes.
-func (c *Commands) Recent(ctx context.Context) why.Recent {
-	return why.Tell(c.collect(ctx, roster.Service{}, nil, call.Question{"recent": true}), time.Now())
-}
-
 // History is `mrkmctl --why` with --since. Without a name, it is about all aliases.
 func (c *Commands) History(ctx context.Context, name string, since time.Time) (why.History, error) {
 	name = c.bare(name)
@@ -102,6 +94,17 @@ func (c *Commands) History(ctx context.Context, name string, since time.Time) (w
 // collect returns all members with their reports. The hosts of a service get the first question,
 // and are asked first if there are too many.
 func (c *Commands) collect(ctx context.Context, s roster.Service, ofService, ofOthers call.Question) []why.Node {
+	return c.gather(ctx, s, func(ctx context.Context, n *why.Node) {
+		if _, publishes := s.Candidate(n.Address); publishes {
+			c.ask(ctx, n, ofService)
+		} else {
+			c.ask(ctx, n, ofOthers)
+		}
+	})
+}
+
+// gather returns all members. It calls ask for those that can answer, first for the hosts of a service.
+func (c *Commands) gather(ctx context.Context, s roster.Service, ask func(context.Context, *why.Node)) []why.Node {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	hosts := append(hostsOf(s.Candidates), slices.DeleteFunc(roster.Hosts(c.View(), nil), func(h roster.Host) bool {
@@ -109,12 +112,10 @@ func (c *Commands) collect(ctx context.Context, s roster.Service, ofService, ofO
 		return publishes
 	})...)
 	nodes := make([]why.Node, len(hosts))
-	var asking sync.WaitGroup
+	var wanted []*why.Node
 	for i, h := range hosts {
-		n, q := &nodes[i], ofOthers
-		if n.Address, n.Name = h.Address, cmp.Or(h.Name, c.State.Name(h.Address)); i < len(s.Candidates) {
-			q = ofService
-		}
+		n := &nodes[i]
+		n.Address, n.Name = h.Address, cmp.Or(h.Name, c.State.Name(h.Address))
 		switch {
 		case h.Status == catalog.Left:
 			n.Missing = why.Gone
@@ -122,15 +123,15 @@ func (c *Commands) collect(ctx context.Context, s roster.Service, ofService, ofO
 			n.Missing = why.Removed
 		case !h.IsAlive() && !c.isDeaf(h.Address):
 			n.Missing = why.Silent
-		case i >= maxAsked:
-			n.Missing = why.NotAsked
 		case !c.Peers.CanAnswer(h.Address):
 			n.Missing = why.EarlierRelease
 		default:
-			asking.Go(func() { c.ask(ctx, n, q) })
+			wanted = append(wanted, n)
 		}
 	}
-	asking.Wait()
+	for _, n := range askInTurns(ctx, wanted, func(n *why.Node) { ask(ctx, n) }) {
+		n.Missing = why.NotAsked
+	}
 	return nodes
 }
 

@@ -3,178 +3,267 @@ package web
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/database"
 	"murakumo/internal/report/doctor"
+	"murakumo/internal/report/journal"
+	"murakumo/internal/report/why"
+	"murakumo/internal/testkit/browser"
 	"murakumo/internal/testkit/needs"
 )
 
-// observer sends what a person sees to the test: the colour of the headline, its text and the rest.
-const observer = `<script>setInterval(() => fetch('seen', {method: 'POST', body:
-	getComputedStyle(find('#answer')).color + ' ' + document.body.innerText.replace(/\s+/g, ' ')}), 50)</script>`
+var other, third = netip.MustParseAddr("10.0.0.134"), netip.MustParseAddr("10.0.0.135")
 
-// openPage opens the page of a node in a real browser. shows waits until the headline has a colour and the page all of these texts, and returns the page.
-func openPage(t *testing.T, n Node) (shows func(colour string, texts ...string) string) {
-	t.Helper()
-	browser := needs.Program(t, "chromium", "chromium")
-	var seen atomic.Value
-	mux := http.NewServeMux()
-	newPages(n).handle(mux)
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
-		page, _ := files.ReadFile("page/index.html")
-		w.Write(append(page, observer...))
-	})
-	mux.HandleFunc("POST /seen", func(_ http.ResponseWriter, r *http.Request) {
-		text, _ := io.ReadAll(r.Body)
-		seen.Store(string(text))
-	})
-	server := httptest.NewServer(mux)
-	t.Cleanup(func() { server.CloseClientConnections(); server.Close() })
-	dir, err := os.MkdirTemp("", "browser")
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := needs.Command(browser, "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run",
-		"--disable-background-networking", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--user-data-dir="+dir, server.URL)
-	cmd.Env = append(os.Environ(), "HOME="+dir, "TMPDIR="+dir)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // it has many processes, which write files until their end
-		cmd.Wait()
-		if err := needs.Poll(func() error { return os.RemoveAll(dir) }); err != nil {
-			t.Error(err)
-		}
-	})
-	return func(colour string, texts ...string) (got string) {
-		t.Helper()
-		if err := needs.Poll(func() error {
-			got, _ = seen.Load().(string)
-			for _, want := range texts {
-				if !strings.HasPrefix(got, colour) || !strings.Contains(got, want) {
-					return fmt.Errorf("want %s and %q in:\n%s", colour, want, got)
-				}
-			}
-			return nil
-		}); err != nil {
-			t.Fatal(err)
-		}
-		return got
-	}
-}
+// facts are those of some hosts.
+type facts = map[netip.Addr]doctor.Facts
 
-const black, grey, green, amber = "rgb(0, 0, 0)", "rgb(110, 119, 129)", "rgb(26, 127, 55)", "rgb(154, 103, 0)"
-
-// toldNode is a node that knows nothing until it gets its first problems.
-type toldNode struct {
+// scene is a node that shows what a test wants. It knows nothing until it is told.
+type scene struct {
 	fakeNode
-	known    chan struct{}
-	problems *atomic.Pointer[[]problem.Problem]
+	contacts  roster.Contacts
+	databases map[netip.Addr]map[string]*why.Database
+	journals  []why.Node
+	facts     atomic.Pointer[facts]
+	known     chan struct{}
+	explained atomic.Int32
 }
 
-func (n toldNode) Assess(context.Context) doctor.Assessment {
-	<-n.known
-	return n.assess(doctor.Facts{Problems: *n.problems.Load()}, nil)
+func (s *scene) Assess(context.Context) doctor.Assessment {
+	<-s.known
+	return s.assess(*s.facts.Load(), s.contacts)
 }
 
-// raise replaces the problems, and makes the page follow at once.
-func (n toldNode) raise(all ...problem.Problem) {
-	n.problems.Store(&all)
-	n.Touch()
+func (s *scene) Databases(context.Context) map[netip.Addr]map[string]*why.Database {
+	return s.databases
+}
+
+func (s *scene) Chronicle(context.Context) why.Chronicle {
+	return why.Chart(why.Past{Now: time.Now(), Nodes: s.journals, Services: roster.Services(s.View(), nil)})
+}
+
+func (s *scene) Why(ctx context.Context, alias string) (why.Answer, error) {
+	s.explained.Add(1)
+	return s.fakeNode.Why(ctx, alias)
+}
+
+// tell replaces the facts, and makes the page follow at once.
+func (s *scene) tell(f facts) *scene {
+	if s.facts.Swap(&f) == nil {
+		close(s.known)
+	}
+	s.Touch()
+	return s
+}
+
+func (s *scene) raise(all ...problem.Problem) *scene { return s.tell(facts{self: {Problems: all}}) }
+
+func newScene(t *testing.T, own ...catalog.Record) *scene {
+	return &scene{fakeNode: nodeWith(t, self, own...), known: make(chan struct{})}
+}
+
+func (s *scene) add(t *testing.T, host netip.Addr, status catalog.Status, records ...catalog.Record) *scene {
+	s.Merge(nodeWith(t, host, records...).View().Own())
+	s.SetStatus(host, status, time.Now())
+	return s
+}
+
+func duty(name string, d catalog.Duty, lease uint64) catalog.Record {
+	return catalog.Record{Name: name, Active: true, Duty: d}.WithCandidate(catalog.Candidate{Single: true, Healthy: true, Lease: lease})
+}
+
+// pair returns a scene in which this host is active for www, and the other one is its standby.
+func pair(t *testing.T, lease uint64) *scene {
+	return newScene(t, duty("www", catalog.DutyActive, lease)).add(t, other, catalog.Alive, duty("www", catalog.DutyInactive, lease))
+}
+
+// tab shows scenes, one after the other.
+type tab struct{ *browser.Browser }
+
+// open shows the page of a scene with the headers of a daemon. The page may report no error, and ask no other server.
+func (b tab) open(t *testing.T, s *scene, fragment string) {
+	web := newServer()
+	web.Node, web.Allow = s, func() []netip.Prefix { return nil }
+	server := httptest.NewServer(web.Handler())
+	b.Errors, b.Requests = nil, nil
+	b.Screen(t, browser.Desk)
+	b.Open(t, server.URL+"/"+fragment)
+	t.Cleanup(func() {
+		if foreign := slices.DeleteFunc(b.Requests, func(url string) bool { return strings.HasPrefix(url, server.URL+"/") }); len(foreign)+len(b.Errors) > 0 {
+			t.Errorf("the page has asked for %q, and reports %q", foreign, b.Errors)
+		}
+		b.Open(t, "about:blank")
+		b.Await(t, "location.href", "about:blank")
+		s.raise()
+		server.CloseClientConnections()
+		server.Close()
+	})
+}
+
+// shows waits until the page has a level and these texts, and returns the page.
+func (b tab) shows(t *testing.T, level string, texts ...string) string {
+	t.Helper()
+	return b.Await(t, "`<${document.body.dataset.level}> ${document.body.innerText}`", append(texts, "<"+level+">")...)
+}
+
+func lacks(t *testing.T, page string, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if strings.Contains(page, text) {
+			t.Errorf("%q in:\n%s", text, page)
+		}
+	}
+}
+
+// TestBrowser has all tests in one browser, whose start costs more than they do.
+func TestBrowser(t *testing.T) {
+	needs.Long(t)
+	b := tab{browser.Start(t, needs.Server)}
+	t.Run("green only if known", b.greenOnlyIfKnown)
+	t.Run("no false promise", b.noFalsePromise)
+	t.Run("outage", b.outage)
+	t.Run("database and listeners", b.databaseAndListeners)
+	t.Run("names stay text", b.namesStayText)
+	t.Run("large", b.large)
 }
 
 // Green means that nobody has to do anything. The page is not green before the first answer, nor
 // while something is not known. Each problem has its remedy there, whatever its kind.
-func TestGreenOnlyIfKnown(t *testing.T) {
-	candidate := catalog.Candidate{Single: true, Healthy: true}
-	n := toldNode{nodeWith(t, self, catalog.Record{Name: "www", Active: true, Duty: catalog.DutyActive}.WithCandidate(candidate)), make(chan struct{}), new(atomic.Pointer[[]problem.Problem])}
-	n.Merge(nodeWith(t, other, catalog.Record{Name: "www", Active: true, Duty: catalog.DutyInactive}.WithCandidate(candidate)).View().Own())
-	n.SetStatus(other, catalog.Alive, time.Now())
-	shows := openPage(t, n)
-	shows(black, "Connecting …")
-	n.raise()
-	close(n.known)
-	shows(green, "www active on ", "10.0.0.134 would take over")
-	n.raise(problem.NoReport.With(problem.None{}).At(other))
-	shows(grey, "problems of 10.0.0.134 are not known", problem.NoReport.Remedy)
-	n.raise(problem.UnknownBackends.With(problem.Aim{Listener: "search"}), problem.NoReport.With(problem.None{}).At(other))
-	shows(amber, "the listener search on 10.0.0.133 has no backend Seen from", problem.UnknownBackends.Remedy)
-	n.raise(problem.TakeoverFailed.With(problem.AliasDetail{Alias: "www", Detail: "no license"}).At(other))
-	shows(amber, "no license", "mrkmctl --run-hook www", "10.0.0.134 would try to take over, and probably fail")
+func (b tab) greenOnlyIfKnown(t *testing.T) {
+	s := pair(t, 0)
+	b.open(t, s, "")
+	b.shows(t, "unknown", "Connecting …")
+	s.raise()
+	b.shows(t, "ok", "www works", "10.0.0.133 active 10.0.0.134 next")
+	s.raise(problem.NoReport.With(problem.None{}).At(other))
+	b.shows(t, "unknown", "problems of 10.0.0.134 are not known", problem.NoReport.Remedy)
+	s.raise(problem.UnknownBackends.With(problem.Aim{Listener: "search"}), problem.NoReport.With(problem.None{}).At(other))
+	b.shows(t, "warning", "the listener search on 10.0.0.133 has no backend", problem.UnknownBackends.Remedy, problem.NoReport.Remedy)
+	s.raise(problem.TakeoverFailed.With(problem.AliasDetail{Alias: "www", Detail: "no license"}).At(other))
+	b.shows(t, "warning", "no license", "run-hook www", "mrkmctl why www", "10.0.0.134 would try to take over, and probably fail")
 }
 
-// outsideNode is a node that takes no part in the cluster, and knows no other one.
-type outsideNode struct{ fakeNode }
-
-func (n outsideNode) Assess(context.Context) doctor.Assessment {
-	return n.assess(doctor.Facts{Problems: []problem.Problem{problem.Outside.With(problem.Detail{})}}, nil)
+func (b tab) noFalsePromise(t *testing.T) {
+	t.Run("a host outside of the cluster does not know which services work", func(t *testing.T) {
+		b.open(t, newScene(t, catalog.Record{Name: "www"}).raise(problem.Outside.With(problem.Detail{})), "")
+		lacks(t, b.shows(t, "warning", "Look at the page of another host."), "www")
+	})
+	t.Run("a silent host does not take over", func(t *testing.T) {
+		s := pair(t, 0)
+		s.contacts = roster.Contacts{other: roster.Silent}
+		b.open(t, s.raise(), "")
+		lacks(t, b.shows(t, "warning", "10.0.0.133 active 10.0.0.134 silent"), "10.0.0.134 next", "10.0.0.134 would")
+	})
+	t.Run("the active host responds, and its service does not work", func(t *testing.T) {
+		s := newScene(t, catalog.Record{Name: "www", Duty: catalog.DutyActive}.WithCandidate(catalog.Candidate{Single: true}))
+		b.open(t, s.add(t, other, catalog.Dead, duty("www", catalog.DutyInactive, 0)).raise(), "")
+		b.shows(t, "critical", "10.0.0.133 active, but unhealthy")
+	})
+	t.Run("the arbiter would lose its majority", func(t *testing.T) {
+		b.open(t, pair(t, 7).add(t, third, catalog.Dead).tell(facts{self: {Voters: []netip.Addr{self, other, third}}}), "")
+		lacks(t, b.shows(t, "warning", "if another voter was lost, this would stop everywhere"), "10.0.0.134 next")
+	})
 }
 
-// A host outside of the cluster does not know which services work.
-func TestOutside(t *testing.T) {
-	shows := openPage(t, outsideNode{nodeWith(t, self, catalog.Record{Name: "server-01", Priority: catalog.Origin}, catalog.Record{Name: "www"})})
-	if page := shows(amber, "Look at the page of another host. Seen from server-01"); strings.Contains(page, "www") {
-		t.Errorf("the page knows the state of a service:\n%s", page)
+// lanes is a script that returns the words of each lane of a picture.
+const lanes = `[...document.querySelectorAll('.lanes .track')].map(t => t.previousSibling.textContent + ': ' + [...t.children].map(s => s.textContent).join(', ') + '.').join(' ')`
+
+// The active host has died with its journal, and a third host has sent none. A link of an earlier release leads to the outage.
+func (b tab) outage(t *testing.T) {
+	s, at := pair(t, 0).add(t, third, catalog.Alive, duty("www", catalog.DutyInactive, 0)), time.Now().Add(-time.Minute).Truncate(time.Second)
+	s.SetStatus(other, catalog.Dead, at)
+	s.journals = []why.Node{{Address: other, Missing: why.Silent}, {Address: third, Missing: why.NoResponse}, {Address: self, Report: why.Report{Journal: []journal.Entry{
+		{Time: at.Add(-time.Minute), Event: journal.Started, Records: true},
+		{Time: at.Add(-time.Minute), Event: journal.Seen, Alias: "www", Peer: other, Status: "active", Transition: 1},
+		{Time: at.Add(3 * time.Second), Event: journal.Taking, Alias: "www", Transition: 2, Cause: cause.Silent.By(other).After(1), Unnoticed: 3},
+		{Time: at.Add(4 * time.Second), Event: journal.Active, Alias: "www", Transition: 2},
+		{Time: at.Add(10 * time.Second), Event: journal.Lost, Peer: other, Unnoticed: 10},
+	}}}}
+	b.open(t, s.raise(), "#www%40"+at.UTC().Format(time.RFC3339))
+	b.Shows(t, "www was out for 4.0 s", "10.0.0.134 was silent.", "Without the journals of 10.0.0.134, 10.0.0.135")
+	b.Await(t, lanes, "Clients: 10.0.0.134, out 4.0 s, 10.0.0.133. 10.0.0.133: not active, takes over, active. 10.0.0.134: active, silent. 10.0.0.135: not known.")
+	b.Press(t, "1")
+	b.Await(t, "document.querySelector('.bar .track').ariaLabel + document.querySelector('td.total').innerText", "10.0.0.134, from ", "; out 4.0 s, from ", "4.0 s")
+}
+
+func (b tab) databaseAndListeners(t *testing.T) {
+	s := pair(t, 7).add(t, third, catalog.Alive, duty("www", catalog.DutyInactive, 7))
+	s.databases = map[netip.Addr]map[string]*why.Database{
+		self:  {"www": {Standing: database.Standing{Role: database.RolePrimary, Need: 1, Group: []netip.Addr{other}, Confirming: []netip.Addr{other}}}},
+		other: {"www": {Standing: database.Standing{Role: database.RoleReplica}, Lag: 0.21}},
+		third: {"www": {Standing: database.Standing{Role: database.RoleReplica}, Lag: 12.3}},
+	}
+	front := func(status, why string) []doctor.Listener {
+		return []doctor.Listener{{Name: "front", Network: "tcp", Listen: netip.MustParseAddrPort("0.0.0.0:443"), Open: 2,
+			Backends: []doctor.Backend{{Address: netip.MustParseAddrPort("10.0.1.1:80"), Status: status, Error: why}}}}
+	}
+	b.open(t, s.tell(facts{
+		self:  {Standings: map[string]database.Standing{"www": {Kind: "postgres"}}, Version: "1.2.3", Hearing: map[netip.Addr]bool{other: true}},
+		other: {Listeners: front("up", ""), Version: "1.2.4", Hearing: map[netip.Addr]bool{self: true, third: false}},
+		third: {Listeners: front("failing", "no route to host")},
+	}), "")
+	b.Shows(t, "www postgres a commit waits for 1 replica 10.0.0.133 primary 10.0.0.134 replica, 0.2 s behind takes over next 10.0.0.135 replica, 12.3 s behind confirms no commits",
+		"front listener 0.0.0.0:443 10.0.1.1:80 failing for 10.0.0.135 10.0.1.1:80: no route to host on 2 hosts · 4 connections")
+	b.Press(t, "2")
+	b.Shows(t, "1.2.3 this host", "1.2.4", "10.0.0.133 heard not watched 10.0.0.134 heard silent 10.0.0.135 not known not known")
+}
+
+func (b tab) namesStayText(t *testing.T) {
+	s := pair(t, 0).tell(facts{self: {
+		Problems: []problem.Problem{problem.UnsafeFile.With(problem.Detail{Detail: reason})}, Version: reason,
+		Listeners: []doctor.Listener{{Name: reason, To: reason, Error: reason}},
+	}})
+	s.journals = []why.Node{{Address: self, Name: reason, Report: why.Report{Journal: []journal.Entry{{Time: time.Now(), Event: journal.Attention, Alias: "www", Why: reason}}}}}
+	b.open(t, s, "")
+	for _, fragment := range []string{"/hosts", "/outages", "www", "%", "/constructor", ""} {
+		b.Shows(t, "Live")
+		b.Run(t, fmt.Sprintf("location.hash = %q", fragment))
+		lacks(t, b.Await(t, "document.querySelector('main').innerText", "<script>alert(1)</script>"), "\u202e")
+		b.Await(t, "document.scripts.length", "1")
 	}
 }
 
-// deafNode is a node whose firewall keeps out another one, which its table has as a standby.
-type deafNode struct{ fakeNode }
-
-func (n deafNode) Assess(context.Context) doctor.Assessment {
-	return n.assess(doctor.Facts{}, roster.Contacts{other: roster.Silent})
-}
-
-var other = netip.MustParseAddr("10.0.0.134")
-
-// A host of which nothing is heard is not said to be able to take over.
-func TestSilentStandby(t *testing.T) {
-	candidate := catalog.Candidate{Single: true, Healthy: true}
-	n := nodeWith(t, self, catalog.Record{Name: "www", Active: true, Duty: catalog.DutyActive}.WithCandidate(candidate))
-	n.Merge(nodeWith(t, other, catalog.Record{Name: "www", Active: true, Duty: catalog.DutyInactive}.WithCandidate(candidate)).View().Own())
-	n.SetStatus(other, catalog.Alive, time.Now())
-	if page := openPage(t, deafNode{n})(amber, "10.0.0.133 active 10.0.0.134 silent"); strings.Contains(page, "10.0.0.134 would") {
-		t.Errorf("the page promises a takeover:\n%s", page)
+// With 200 services on 100 hosts, the keyboard finds each service, and no view is wider than a phone.
+// Events that change nothing in a service do not make the hosts explain it again.
+func (b tab) large(t *testing.T) {
+	s := newScene(t)
+	for i := range 100 {
+		var records []catalog.Record
+		for k := range 6 { // two duties, and four standbys
+			state := map[bool]catalog.Duty{true: catalog.DutyActive, false: catalog.DutyInactive}[k < 2]
+			records = append(records, duty(fmt.Sprintf("service-%03d", (2*i+k)%200), state, 0))
+		}
+		records = append(records, catalog.Record{Name: fmt.Sprintf("host-%02d", i), Priority: catalog.Origin}, catalog.Record{Name: "all-hosts", Active: true})
+		s.add(t, netip.AddrFrom4([4]byte{10, 0, 1, byte(i)}), catalog.Alive, records...)
 	}
-}
-
-// The active host responds, and its service does not work. The page does not send people to the dead host.
-func TestActiveWithoutService(t *testing.T) {
-	candidate := catalog.Candidate{Single: true}
-	n := nodeWith(t, self, catalog.Record{Name: "www", Duty: catalog.DutyActive}.WithCandidate(candidate))
-	n.Merge(nodeWith(t, other, catalog.Record{Name: "www", Active: true, Duty: catalog.DutyInactive}.WithCandidate(candidate)).View().Own())
-	n.SetStatus(other, catalog.Dead, time.Now())
-	openPage(t, n)("", "www does not work on 10.0.0.133")
-}
-
-// thinNode is a node whose arbiter cannot lose another voter.
-type thinNode struct{ fakeNode }
-
-func (n thinNode) Assess(context.Context) doctor.Assessment {
-	lost := netip.MustParseAddr("10.0.0.135")
-	n.SetStatus(lost, catalog.Dead, time.Now())
-	return n.assess(doctor.Facts{Voters: []netip.Addr{self, other, lost}}, nil)
-}
-
-// No takeover is promised if the arbiter would lose its majority.
-func TestVitalVoters(t *testing.T) {
-	candidate := catalog.Candidate{Single: true, Lease: 7, Healthy: true}
-	n := nodeWith(t, self, catalog.Record{Name: "www", Active: true, Duty: catalog.DutyActive}.WithCandidate(candidate))
-	n.Merge(nodeWith(t, other, catalog.Record{Name: "www", Active: true, Duty: catalog.DutyInactive}.WithCandidate(candidate)).View().Own())
-	n.SetStatus(other, catalog.Alive, time.Now())
-	openPage(t, thinNode{n})(amber, "if another voter was lost, this would stop everywhere")
+	b.open(t, s.raise(), "")
+	b.shows(t, "ok", "All 201 services work", "service-000", "Show 161 more")
+	t.Log("shown after", b.Run(t, "Math.round(performance.now())"), "ms")
+	b.Press(t, "/", "1", "9", "9", "Enter", "Enter")
+	b.Shows(t, "host-99 active", "mrkmctl why service-199", "alert(1)")
+	b.Await(t, "document.activeElement.tagName", "MAIN")
+	for i := range 3 {
+		s.raise(problem.UnsafeFile.With(problem.Detail{Detail: fmt.Sprint("file ", i)}).At(self))
+		b.Shows(t, fmt.Sprint("file ", i))
+	}
+	if n := s.explained.Load(); n > 2 {
+		t.Errorf("the service was explained %d times", n)
+	}
+	b.Screen(t, browser.Phone)
+	b.Press(t, "Escape")
+	for i, text := range []string{"service-000", "Without 89 hosts", "What happened", "All records"} {
+		b.Press(t, fmt.Sprint(i+1))
+		b.Shows(t, text)
+		b.Await(t, "document.documentElement.scrollWidth <= innerWidth", "true")
+	}
 }

@@ -1,6 +1,8 @@
 package web
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"embed"
 	"encoding/json"
@@ -28,8 +30,7 @@ type Node interface {
 	// Assess returns what is wrong with the cluster. It takes half a second at most.
 	Assess(ctx context.Context) doctor.Assessment
 	Why(ctx context.Context, alias string) (why.Answer, error)
-	Recent(ctx context.Context) why.Recent
-	History(ctx context.Context, alias string, since time.Time) (why.History, error)
+	Chronicle(ctx context.Context) why.Chronicle
 	// Databases takes half a second at most.
 	Databases(ctx context.Context) map[netip.Addr]map[string]*why.Database
 	Doctor(ctx context.Context) (doctor.Diagnosis, error)
@@ -48,10 +49,8 @@ const (
 	readTimeout = 10 * time.Second
 	// diagnosisKept is how long a diagnosis counts, because each one makes all hosts work.
 	diagnosisKept = 30 * time.Second
-	// historyPause is the least time between two questions for whole journals: they take the same way as heartbeats.
-	historyPause = 10 * time.Second
-	// maxIncidents is how many the page has of what happened.
-	maxIncidents = 60
+	// chronicleKept is the least time between two questions for the news of all journals. It is less than settled.
+	chronicleKept = time.Second
 )
 
 // shared keeps a result for all pages, so that many of them cost little more than one.
@@ -82,16 +81,21 @@ type pages struct {
 	node      Node
 	streams   chan struct{} // one token per open page
 	state     shared[[]byte]
-	timeline  shared[timeline]
-	diagnosis shared[string]
+	chronicle shared[document]
+	diagnosis shared[diagnosis]
 }
 
-// timeline is what happened on all hosts.
-type timeline struct {
-	Taken     map[string]why.Taken `json:"taken"`
-	Incidents []why.Incident       `json:"incidents"` // the latest first
-	latest    string               // see why.Recent
-	asked     time.Time            // when the hosts sent whole journals
+// document is a chronicle as JSON.
+type document struct {
+	made time.Time
+	json []byte
+}
+
+// diagnosis is a measurement of all hosts.
+type diagnosis struct {
+	doctor.Diagnosis
+	Measured time.Time
+	Error    string
 }
 
 // events sends the state whenever it changes. A browser that reads slowly delays only itself.
@@ -107,10 +111,7 @@ func (p *pages) events(w http.ResponseWriter, r *http.Request) {
 	out := http.NewResponseController(w)
 	for next := refresh; ; {
 		view := p.node.View()
-		data := p.state.get(0, func() []byte {
-			data, _ := json.Marshal(stateOf(context.WithoutCancel(r.Context()), p.node)) // it can always be encoded
-			return data
-		})
+		data := p.state.get(0, func() []byte { return encode(stateOf(context.WithoutCancel(r.Context()), p.node)) })
 		_ = out.SetWriteDeadline(time.Now().Add(readTimeout))
 		if _, err := fmt.Fprintf(w, "data: %s\n\n", data); err != nil || out.Flush() != nil {
 			return
@@ -126,22 +127,23 @@ func (p *pages) events(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// recent sends what happened on all hosts.
-func (p *pages) recent(w http.ResponseWriter, r *http.Request) {
-	recent := p.timeline.get(0, func() timeline {
-		ctx, last := context.WithoutCancel(r.Context()), p.timeline.result
-		now := p.node.Recent(ctx)
-		if (now.Latest != last.latest || last.Incidents == nil) && time.Since(last.asked) >= historyPause { // whole journals are much more than their ends
-			last.asked = time.Now()
-			past, _ := p.node.History(ctx, "", time.Time{})                                                  // it knows all names
-			last.Incidents, last.latest = append([]why.Incident{}, past.Latest(maxIncidents)...), now.Latest // the page expects a list, also an empty one
+// timeline sends what happened on all hosts, unless the browser has it already.
+func (p *pages) timeline(w http.ResponseWriter, r *http.Request) {
+	d := p.chronicle.get(chronicleKept, func() document {
+		if c := p.node.Chronicle(context.WithoutCancel(r.Context())); c.Made != p.chronicle.result.made {
+			return document{c.Made, encode(c)}
 		}
-		last.Taken = now.Taken
-		return last
+		return p.chronicle.result
 	})
 	w.Header().Set("Content-Type", "application/json")
-	data, _ := json.Marshal(recent) // it can always be encoded
-	fmt.Fprint(w, terminal.Printable(string(data)))
+	w.Header().Set("ETag", fmt.Sprintf(`"%d"`, d.made.UnixNano()))
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(d.json))
+}
+
+// encode returns JSON that a terminal can show, too.
+func encode(v any) []byte {
+	data, _ := json.Marshal(v) // it can always be encoded
+	return []byte(terminal.Printable(string(data)))
 }
 
 // sendText sends a text for people. Reasons and errors in it come from elsewhere, and no browser may take it for anything else.
@@ -167,19 +169,40 @@ func (p *pages) why(w http.ResponseWriter, r *http.Request) {
 	sendText(w, first.Text(time.Now())+rest.Text(time.Now()))
 }
 
-// doctor sends what mrkmctl --doctor prints.
-func (p *pages) doctor(w http.ResponseWriter, r *http.Request) {
-	sendText(w, p.diagnosis.get(diagnosisKept, func() string {
-		found, err := p.node.Doctor(context.WithoutCancel(r.Context()))
+// measure makes all hosts measure, unless they have just done so.
+func (p *pages) measure(ctx context.Context) diagnosis {
+	return p.diagnosis.get(diagnosisKept, func() diagnosis {
+		found, err := p.node.Doctor(context.WithoutCancel(ctx))
 		if err != nil {
-			return err.Error()
+			return diagnosis{Error: err.Error()}
 		}
-		return "Measured at " + time.Now().Format("15:04:05") + ". " + found.Text()
-	}))
+		return diagnosis{Diagnosis: found, Measured: time.Now()}
+	})
+}
+
+// doctor sends what mrkmctl doctor prints.
+func (p *pages) doctor(w http.ResponseWriter, r *http.Request) {
+	d := p.measure(r.Context())
+	sendText(w, cmp.Or(d.Error, "Measured at "+d.Measured.Format("15:04:05")+". "+d.Text()))
+}
+
+// network sends the links that mrkmctl doctor measures, by the host at which they begin.
+func (p *pages) network(w http.ResponseWriter, r *http.Request) {
+	d := p.measure(r.Context())
+	if d.Error != "" {
+		http.Error(w, d.Error, http.StatusInternalServerError)
+		return
+	}
+	links := map[netip.Addr][]doctor.Link{}
+	for _, n := range d.Nodes {
+		links[n.Address] = n.Links
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Write(encode(map[string]any{"measured": d.Measured, "links": links}))
 }
 
 func newPages(n Node) *pages {
-	return &pages{n, make(chan struct{}, maxStreams), newShared[[]byte](), newShared[timeline](), newShared[string]()}
+	return &pages{n, make(chan struct{}, maxStreams), newShared[[]byte](), newShared[document](), newShared[diagnosis]()}
 }
 
 // handle adds the page to a mux.
@@ -187,10 +210,10 @@ func (p *pages) handle(mux *http.ServeMux) {
 	root, _ := fs.Sub(files, "page") // it is there
 	mux.Handle("GET /", http.FileServerFS(root))
 	for path, f := range map[string]http.HandlerFunc{
-		"events": p.events, "timeline": p.recent, "table": p.table, "why": p.why, "doctor": p.doctor,
+		"events": p.events, "timeline": p.timeline, "table": p.table, "why": p.why, "doctor": p.doctor, "network": p.network,
 	} {
 		mux.HandleFunc("GET /"+path, func(w http.ResponseWriter, r *http.Request) {
-			if isForeign(r) && (path == "doctor" || r.Header.Get("Sec-Fetch-Mode") != "navigate") {
+			if isForeign(r) && (path == "doctor" || path == "network" || r.Header.Get("Sec-Fetch-Mode") != "navigate") {
 				http.Error(w, "other web pages may not use this host: open its own page", http.StatusForbidden)
 				return
 			}

@@ -33,16 +33,14 @@ const reason = "<script>alert(1)</script> \x1b[31m\u202eexe"
 func (fakeNode) Proxies() []control.Proxy { return nil }
 func (fakeNode) Version() string          { return "1.2.3" }
 func (n fakeNode) Assess(context.Context) doctor.Assessment {
-	return n.assess(doctor.Facts{Problems: []problem.Problem{problem.UnsafeFile.With(problem.Detail{Detail: reason})}}, nil)
+	return n.assess(map[netip.Addr]doctor.Facts{self: {Problems: []problem.Problem{problem.UnsafeFile.With(problem.Detail{Detail: reason})}}}, nil)
 }
 
-// assess judges the table of the node, which has these facts.
-func (n fakeNode) assess(own doctor.Facts, contacts roster.Contacts) doctor.Assessment {
-	c := doctor.Cluster{Services: roster.Services(n.View(), contacts), Voting: own.Voters}
+// assess judges the table of the node, whose hosts have these facts.
+func (n fakeNode) assess(facts map[netip.Addr]doctor.Facts, contacts roster.Contacts) doctor.Assessment {
+	c := doctor.Cluster{Services: roster.Services(n.View(), contacts), Voting: facts[self].Voters}
 	for _, h := range roster.Hosts(n.View(), contacts) {
-		if c.Hosts = append(c.Hosts, doctor.Host{Host: h}); h.Own {
-			c.Hosts[len(c.Hosts)-1].Facts = own
-		}
+		c.Hosts = append(c.Hosts, doctor.Host{Host: h, Facts: facts[h.Address]})
 	}
 	return doctor.Assess(c)
 }
@@ -52,12 +50,9 @@ func (fakeNode) Databases(context.Context) map[netip.Addr]map[string]*why.Databa
 func (fakeNode) Why(context.Context, string) (why.Answer, error) {
 	return why.Answer{Summary: []string{reason}}, nil
 }
-func (fakeNode) Recent(context.Context) why.Recent {
-	return why.Recent{Latest: "now", Taken: map[string]why.Taken{}}
-}
-func (fakeNode) History(context.Context, string, time.Time) (why.History, error) {
-	entries := []journal.Entry{{Event: journal.Attention, Alias: "db", Why: reason}}
-	return why.Review(why.Past{Now: time.Now(), Nodes: []why.Node{{Address: self, Report: why.Report{Journal: entries}}}}), nil
+func (fakeNode) Chronicle(context.Context) why.Chronicle {
+	entries := []journal.Entry{{Time: time.Now(), Event: journal.Attention, Alias: "db", Why: reason}}
+	return why.Chart(why.Past{Now: time.Now(), Nodes: []why.Node{{Address: self, Report: why.Report{Journal: entries}}}})
 }
 func (fakeNode) Doctor(context.Context) (doctor.Diagnosis, error) {
 	return doctor.Diagnosis{Findings: []doctor.Finding{{Text: reason}}}, nil
@@ -159,31 +154,32 @@ func TestBrowserThatReadsNothing(t *testing.T) {
 	})
 }
 
-// busyNode is a node of a cluster in which something happens all the time.
-type busyNode struct {
+// countingNode counts how often it is asked for the chronicle, which never changes.
+type countingNode struct {
 	fakeNode
-	asked *int // how often for whole journals
+	asked *int
 }
 
-func (busyNode) Recent(context.Context) why.Recent {
-	return why.Recent{Latest: time.Now().String()}
-}
-func (n busyNode) History(context.Context, string, time.Time) (why.History, error) {
+func (n countingNode) Chronicle(context.Context) why.Chronicle {
 	*n.asked++
-	return why.History{}, nil
+	return why.Chronicle{Made: time.Unix(1, 0)}
 }
 
-// An open page makes the hosts send whole journals now and then, and not after each event.
-func TestHistoryPause(t *testing.T) {
+// However many pages ask, the hosts are asked once in a while. A page gets no chronicle that it has.
+func TestChronicleIsShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		asked := 0
-		p := newPages(busyNode{asked: &asked})
-		for range 60 {
-			p.recent(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/timeline", nil))
-			time.Sleep(time.Second)
+		asked, sent, edition := 0, 0, ""
+		p := newPages(countingNode{asked: &asked})
+		for range 600 {
+			w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/timeline", nil)
+			r.Header.Set("If-None-Match", edition)
+			if p.timeline(w, r); w.Code != http.StatusNotModified {
+				sent, edition = sent+1, w.Header().Get("ETag")
+			}
+			time.Sleep(100 * time.Millisecond)
 		}
-		if want := int(time.Minute / historyPause); asked > want || asked < want-1 {
-			t.Errorf("asked %d times in a minute, want %d", asked, want)
+		if want := int(time.Minute / chronicleKept); asked != want || sent != 1 {
+			t.Errorf("asked %d times in a minute, want %d; sent %d times, want 1", asked, want, sent)
 		}
 	})
 }

@@ -24,11 +24,15 @@ type state struct {
 	// Zone is the time zone of this host, Offset its seconds east of UTC: the page shows the same clock as the texts of the host.
 	Zone     string           `json:"zone"`
 	Offset   int              `json:"offset"`
+	Now      time.Time        `json:"now"`
+	Verdict  doctor.Verdict   `json:"verdict"`
 	Problems []doctor.Finding `json:"problems"`
 	Services []service        `json:"services"`
 	Omitted  int              `json:"omitted"`
 	Hosts    []host           `json:"hosts"`
-	Proxies  []control.Proxy  `json:"proxies"`
+	// Listeners are those of all hosts, and Proxies those of this one with all their counters.
+	Listeners []listener      `json:"listeners"`
+	Proxies   []control.Proxy `json:"proxies"`
 }
 
 type host struct {
@@ -36,13 +40,26 @@ type host struct {
 	Own     bool       `json:"own"`
 	Name    string     `json:"name"`
 	Status  string     `json:"status"`
+	// Heard is when this host heard it last, and Since when it got its status.
+	Heard time.Time `json:"heard,omitzero"`
+	Since time.Time `json:"since,omitzero"`
+	// The rest is what the host has told.
+	Version string              `json:"version,omitempty"`
+	Votes   bool                `json:"votes,omitempty"`
+	Hearing map[netip.Addr]bool `json:"hearing,omitzero"`
 }
 
 type service struct {
-	Name    string `json:"name"`
-	Problem string `json:"problem"` // its condition; "": it is fine
-	Down    bool   `json:"down,omitempty"`
-	Nodes   []node `json:"nodes"`
+	Name    string       `json:"name"`
+	Problem string       `json:"problem"` // its condition; "": it is fine
+	Down    bool         `json:"down,omitempty"`
+	Nodes   []node       `json:"nodes"`
+	Level   doctor.Level `json:"level"`
+	// Addresses are those at which clients reach it.
+	Addresses []netip.Addr `json:"addresses"`
+	Exclusive bool         `json:"exclusive,omitempty"`
+	// Database is the key of the configuration that makes it a database, such as postgres.
+	Database string `json:"database,omitempty"`
 	// Ignored are the hosts that publish the name although it belongs to others.
 	Ignored []string `json:"ignored,omitempty"`
 	Single  bool     `json:"single,omitempty"` // it has a duty that moves
@@ -58,8 +75,10 @@ type node struct {
 	Name  string `json:"name"`
 	State string `json:"state"`
 	// Unhealthy reports that the service does not work on an active host.
-	Unhealthy bool   `json:"unhealthy,omitempty"`
-	Database  string `json:"database,omitempty"`
+	Unhealthy bool `json:"unhealthy,omitempty"`
+	// Data is what the host has of a replicated database, and Database the same in a few words.
+	Data     *why.Database `json:"data,omitempty"`
+	Database string        `json:"database,omitempty"`
 }
 
 // stateOf returns what the page shows now.
@@ -70,9 +89,12 @@ func stateOf(ctx context.Context, n Node) state {
 	a := n.Assess(ctx)
 	asking.Wait()
 	s := state{Version: n.Version(), Problems: a.Findings(), Services: []service{}, Proxies: append([]control.Proxy{}, n.Proxies()...)}
-	s.Zone, s.Offset = time.Now().Zone()
+	s.Now, s.Verdict, s.Listeners = time.Now(), a.Verdict(), listenersOf(a)
+	s.Zone, s.Offset = s.Now.Zone()
 	for _, h := range a.Hosts {
-		if s.Hosts = append(s.Hosts, host{h.Address, h.Own, h.Label(), statusOf(h)}); h.Own {
+		m := a.Member(h.Address)
+		s.Hosts = append(s.Hosts, host{h.Address, h.Own, h.Label(), statusOf(h), m.Heard, h.Since, m.Facts.Version, m.Facts.Votes, m.Facts.Hearing})
+		if h.Own {
 			s.Host = h.Label()
 		}
 	}
@@ -83,6 +105,7 @@ func stateOf(ctx context.Context, n Node) state {
 		card := service{
 			Name: of.Name, Problem: [...]string{"", "no standby", "no host serves it"}[of.Condition], Down: of.Condition == doctor.Down,
 			Nodes: []node{}, Single: of.HasDuty(), Vital: a.Vital && of.IsExclusive(),
+			Level: serviceLevel(a, of), Addresses: addressesOf(of.Service), Exclusive: of.IsExclusive(),
 		}
 		if next, found := of.Next(); found && of.HasDuty() {
 			card.Next, card.Doubtful = next.Label(), next.Readiness != roster.Ready
@@ -92,11 +115,49 @@ func stateOf(ctx context.Context, n Node) state {
 		}
 		for _, c := range of.Candidates {
 			unhealthy := c.IsAlive() && c.Role == roster.Active && !c.Healthy
-			card.Nodes = append(card.Nodes, node{c.Label(), roleOf(c), unhealthy, databaseOf(databases[c.Address][of.Name])})
+			card.Database = cmp.Or(card.Database, a.Member(c.Address).Facts.Standings[of.Name].Kind)
+			data := databases[c.Address][of.Name]
+			card.Nodes = append(card.Nodes, node{c.Label(), roleOf(c), unhealthy, data, databaseOf(data)})
 		}
 		s.Services = append(s.Services, card)
 	}
 	return s
+}
+
+// levelOf returns the level of the worst finding that is about something.
+func levelOf(a doctor.Assessment, isAbout func(doctor.Finding) bool) doctor.Level {
+	if i := slices.IndexFunc(a.All(), isAbout); i >= 0 {
+		return doctor.Level(a.All()[i].Severity().String())
+	}
+	return doctor.LevelOK
+}
+
+// serviceLevel returns how a service is doing. It is ok only if all its living hosts have told their problems.
+func serviceLevel(a doctor.Assessment, s doctor.Service) doctor.Level {
+	level := levelOf(a, func(f doctor.Finding) bool { return f.Alias == s.Name })
+	isUntold := func(c roster.Candidate) bool { return c.IsAlive() && a.Member(c.Address).Untold != nil }
+	switch {
+	case s.Condition == doctor.Down || level == doctor.LevelCritical:
+		return doctor.LevelCritical
+	case s.Condition == doctor.Exposed:
+		return doctor.LevelWarning
+	case level == doctor.LevelOK && slices.ContainsFunc(s.Candidates, isUntold):
+		return doctor.LevelUnknown
+	}
+	return level
+}
+
+// addressesOf returns the virtual IPs of a service, and the addresses of the hosts that serve it.
+func addressesOf(s roster.Service) []netip.Addr {
+	all := []netip.Addr{}
+	for _, c := range s.Candidates {
+		for _, a := range c.Addresses {
+			if (c.Serves() || c.Form == roster.Single && a != c.Address) && !slices.Contains(all, a) {
+				all = append(all, a)
+			}
+		}
+	}
+	return all
 }
 
 func statusOf(h roster.Host) string {

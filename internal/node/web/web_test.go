@@ -96,7 +96,7 @@ func TestTextOfOthers(t *testing.T) {
 	for path, kind := range map[string]string{
 		"/": "text/html; charset=utf-8", "/page.js": "text/javascript; charset=utf-8", "/style.css": "text/css; charset=utf-8",
 		"/table": "text/plain; charset=utf-8", "/why?alias=www": "text/plain; charset=utf-8", "/doctor": "text/plain; charset=utf-8",
-		"/timeline": "application/json",
+		"/timeline": "application/json", "/network": "application/json",
 	} {
 		r := httptest.NewRequest("GET", path, nil)
 		r.Host = "server-01"
@@ -122,8 +122,7 @@ func TestTextOfOthers(t *testing.T) {
 			t.Errorf("%s has the reason: %v", path, written)
 		}
 	}
-	past, _ := s.Node.History(t.Context(), "", time.Time{})
-	if text := past.Incidents[0].Title; strings.ContainsAny(text, "\x1b\u202e") {
+	if text := s.Node.Chronicle(t.Context()).Incidents[0].Title; strings.ContainsAny(text, "\x1b\u202e") {
 		t.Errorf("the timeline: %q", text)
 	}
 }
@@ -144,6 +143,7 @@ func TestForeignPages(t *testing.T) {
 		{"/doctor", "cross-site", "navigate", 403},
 		{"/why?alias=www", "cross-site", "no-cors", 403},
 		{"/why?alias=www", "cross-site", "navigate", 200}, // a link in a ticket
+		{"/network", "cross-site", "navigate", 403},
 		{"/timeline", "cross-site", "cors", 403},
 		{"/", "cross-site", "navigate", 200},
 	} {

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"time"
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
@@ -32,6 +33,8 @@ type Host struct {
 	Facts Facts
 	// Untold is why the facts of a living host are missing; nil: they are there.
 	Untold *problem.Typed[problem.None]
+	// Heard is when its last heartbeat or answer came; zero: none came to this daemon.
+	Heard time.Time
 	// Machine is what a test of a silent host's machine found.
 	Machine Machine
 }
@@ -54,14 +57,18 @@ type Assessment struct {
 	// Needed are the voters that work while Vital is set.
 	Needed []netip.Addr
 
+	members  map[netip.Addr]*Host
 	findings []Finding // the worst first
 	quiet    []Finding // see problem.Quiet
 }
 
+// Member returns a host with what it has told. Of an address that is no member, it returns the zero value.
+func (a Assessment) Member(address netip.Addr) Host { return *cmp.Or(a.members[address], &Host{}) }
+
 // Assess returns what is wrong with a cluster.
 func Assess(c Cluster) Assessment {
 	x := search{Cluster: c, hosts: map[netip.Addr]*Host{}}
-	var a Assessment
+	a := Assessment{members: x.hosts}
 	for i := range c.Hosts {
 		h := &c.Hosts[i]
 		if x.hosts[h.Address], a.Hosts = h, append(a.Hosts, h.Host); h.Own {

@@ -39,7 +39,7 @@ func NewDiagnosis(findings []Finding, nodes []Node) Diagnosis {
 	for i := range d.Nodes {
 		n := &d.Nodes[i]
 		n.Links, n.Heard = append([]Link{}, n.Links...), append([]netip.Addr{}, n.Heard...)
-		n.Problems, n.Standings = nil, nil
+		n.Problems, n.Standings, n.Hearing, n.Listeners = nil, nil, nil, nil
 		if n.Settings == nil {
 			n.Settings = map[string]string{}
 		}

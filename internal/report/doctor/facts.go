@@ -36,6 +36,11 @@ type Facts struct {
 	Chosen map[string]bool `json:"chosen,omitempty"`
 	// Settings are those that should be the same on all hosts; see [Setting].
 	Settings map[string]string `json:"settings"`
+	// Hearing reports of other hosts whether their heartbeats arrive. It lacks living hosts from which
+	// this one expects none. It is nil for a host of an earlier release.
+	Hearing map[netip.Addr]bool `json:"hearing,omitzero"`
+	// Listeners are those of the host's load balancer.
+	Listeners []Listener `json:"listeners,omitempty"`
 
 	Former
 }

@@ -20,6 +20,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -64,6 +65,8 @@ type Journal struct {
 	topics map[string][]line
 	bytes  int   // of all lines
 	next   int64 // the number of the next line
+	// edition is that of [Cursor].
+	edition uint64
 	// pending has the lines that are not in the file yet. If stale, the whole file has to be
 	// written.
 	pending []byte
@@ -83,7 +86,7 @@ func New(o Options) *Journal {
 	if o.Append == nil {
 		o.Append = appendFile
 	}
-	return &Journal{opts: o, wake: wake.New(), topics: map[string][]line{}}
+	return &Journal{opts: o, wake: wake.New(), topics: map[string][]line{}, edition: rand.Uint64() | 1}
 }
 
 // Add adds an entry. It gets the present time if it has none. Add never waits.
@@ -171,14 +174,25 @@ func shorten(topics map[string][]line) (count, size int) {
 // Past returns the entries about an alias and about nodes, the oldest first; without an alias, all. There are n at most, and if there
 // are more, the alias with the most entries lacks its older ones.
 func (j *Journal) Past(alias string, n int) []Entry {
-	topics, left := map[string][]line{}, 0
 	j.mu.Lock()
-	for topic, lines := range j.topics {
-		if isAbout(topic, alias) {
-			topics[topic], left = lines, left+len(lines)
-		}
+	topics := j.about(alias)
+	j.mu.Unlock()
+	return latest(topics, n)
+}
+
+// about returns the topics of an alias. Callers hold mu, and may read the result without it: lines are only added.
+func (j *Journal) about(alias string) map[string][]line {
+	topics := maps.Clone(j.topics)
+	maps.DeleteFunc(topics, func(topic string, _ []line) bool { return !isAbout(topic, alias) })
+	return topics
+}
+
+// latest shortens topics until they have n lines at most, and returns their entries.
+func latest(topics map[string][]line, n int) []Entry {
+	left := 0
+	for _, lines := range topics {
+		left += len(lines)
 	}
-	j.mu.Unlock() // lines are only added
 	for left > n {
 		count, _ := shorten(topics)
 		left -= count
@@ -346,6 +360,7 @@ func (j *Journal) load() (size int) {
 			j.pending = append(slices.Clone(text), j.pending...)
 		}
 	}
+	j.edition += 2 // it stays odd, so it is never that of the zero cursor
 	recent := j.topics
 	j.topics, j.bytes = earlier.topics, earlier.bytes
 	for topic, lines := range recent {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"murakumo/internal/core/roster"
-	"murakumo/internal/report/journal"
 )
 
 // History is what happened to an alias, or to all, since a time.
@@ -36,9 +35,13 @@ type Past struct {
 func Review(p Past) History {
 	t := newTimeline(p.Nodes, p.Now)
 	t.zoned = true
+	return t.review(p, t.stories(p))
+}
+
+func (t *timeline) review(p Past, stories []*story) History {
 	h := History{Alias: p.Alias, Since: p.Since, Missing: []string{}, Incidents: []Incident{}}
 	heard := selected(p.Nodes, func(n Node) bool { return n.Missing != Silent && n.Missing != NoResponse })
-	for _, in := range t.incidents(p) {
+	for _, in := range t.incidents(p, stories) {
 		if in.to.Before(p.Since) {
 			continue
 		}
@@ -93,18 +96,24 @@ func (p Past) service(alias string) (s roster.Service, exists bool) {
 	return s, p.Services == nil
 }
 
-// incidents returns those of aliases and hosts, the oldest first.
-func (t *timeline) incidents(p Past) (all []*Incident) {
-	troubles, has := t.troubles(), func(netip.Addr) bool { return true }
+// stories returns the story of the alias, or those of all aliases of which the journals have entries.
+func (t *timeline) stories(p Past) (all []*story) {
 	aliases := t.aliases()
 	if p.Alias != "" {
 		aliases = []string{p.Alias}
 	}
-	var stories []*story
 	for _, alias := range aliases {
-		service, exists := p.service(alias)
-		s := t.story(alias, service)
-		stories = append(stories, s)
+		service, _ := p.service(alias)
+		all = append(all, t.story(alias, service))
+	}
+	return all
+}
+
+// incidents returns those of aliases and hosts, the oldest first.
+func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
+	troubles, has := t.troubles(), func(netip.Addr) bool { return true }
+	for _, s := range stories {
+		_, exists := p.service(s.alias)
 		all = append(all, selected(s.incidents(troubles), func(in *Incident) bool { return exists || !in.lasts() })...)
 		if p.Alias != "" {
 			has = s.involves
@@ -199,19 +208,4 @@ func (i *Incident) Text() string {
 		fmt.Fprintf(&b, "  and %s like these\n", count(more, "more event"))
 	}
 	return b.String()
-}
-
-// Latest returns n incidents, the latest first, with what a page shows of them.
-func (h History) Latest(n int) []Incident {
-	all := slices.Clone(h.Incidents[max(0, len(h.Incidents)-n):])
-	slices.Reverse(all)
-	for i := range all {
-		in := &all[i]
-		more := max(0, len(in.Events)-shownEvents)
-		in.Events, in.Omitted = slices.Clone(in.Events[:len(in.Events)-more]), in.Omitted+more
-		for k := range in.Events {
-			in.Events[k].Entry = journal.Entry{Alias: in.Events[k].Entry.Alias}
-		}
-	}
-	return all
 }

@@ -58,7 +58,7 @@ func TestAnyJournal(t *testing.T) {
 			p.Nodes = append(p.Nodes, n)
 		}
 		h := Review(p)
-		_, _ = h.Text(), Tell(p.Nodes, p.Now)
+		_, _ = h.Text(), Chart(p)
 		_ = Explain(Facts{Alias: "db", Now: p.Now, Nodes: p.Nodes, Assessment: doctor.Assessment{Services: []doctor.Service{{Service: p.Services[0]}}}})
 		for _, i := range h.Incidents {
 			if end := latest(i.End, i.Begin); i.End.IsZero() && i.Out > p.Now.Sub(i.Begin).Seconds()+0.001 || !i.End.IsZero() && i.Out > end.Sub(i.Begin).Seconds()+0.001 {

@@ -47,12 +47,15 @@ type outage struct {
 	unsure  bool     // a host may have served unseen
 }
 
-// isNoticeable reports whether clients notice the outage. A planned move takes less than half a second.
+// noticeable is longer than a planned move takes.
+const noticeable = time.Second / 2
+
+// isNoticeable reports whether clients notice the outage.
 func (o *outage) isNoticeable(now time.Time) bool {
 	if words[o.reasons[0].Code].fault {
 		return o.length(now) >= 50*time.Millisecond
 	}
-	return o.length(now) >= time.Second/2
+	return o.length(now) >= noticeable
 }
 
 // goesOnWith reports whether the next outage can be a part of this one. A planned move is part of none.

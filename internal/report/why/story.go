@@ -29,7 +29,7 @@ func (t *timeline) story(alias string, service roster.Service) *story {
 	s := &story{timeline: t, alias: alias, service: service, events: slices.Concat(t.events[""], t.events[alias])}
 	sortEvents(s.events)
 	s.dutiless = !service.HasDuty() && !slices.ContainsFunc(s.events, (*Event).isTakeover)
-	for _, node := range slices.SortedFunc(maps.Keys(t.runs), netip.Addr.Compare) {
+	for _, node := range s.narrators() {
 		s.replay(node)
 	}
 	s.watchOthers()
@@ -38,6 +38,20 @@ func (t *timeline) story(alias string, service roster.Service) *story {
 		s.addSilence(t)
 	}
 	return s
+}
+
+// narrators returns the hosts whose journals can have a tenure. In a large cluster, they are few.
+func (s *story) narrators() []netip.Addr {
+	hosts := map[netip.Addr]bool{}
+	for _, c := range s.service.Select(func(c roster.Candidate) bool { return s.runs[c.Address] != nil }) {
+		hosts[c.Address] = true
+	}
+	for _, e := range s.events {
+		if e.Entry.Alias != "" || slices.Contains(e.Entry.Resumed, s.alias) {
+			hosts[e.Node] = true
+		}
+	}
+	return slices.SortedFunc(maps.Keys(hosts), netip.Addr.Compare)
 }
 
 // follows returns the tenure to which a takeover refers; nil: no journal has it. A host can raise

@@ -6,6 +6,7 @@
 //	timeline.go                      all entries in one order, with the runs of each daemon
 //	tenure.go, seen.go, story.go     who had the duty when, joined by the references that hosts recorded
 //	outage.go, incident.go, hosts.go incidents, with coded reasons
+//	lanes.go, chronicle.go           the same for the pictures of the page
 //
 // Sentences are made last, in reason.go and words.go. What no host has recorded is "not known".
 package why

@@ -71,7 +71,7 @@ func TestHistory(t *testing.T) {
 		if t.Name() == "TestHistory/hook-failed" {
 			wantInManual(t, "$ mrkmctl --why ledger --since 03:00\n"+got)
 		}
-		taken := Tell(s.Nodes, s.Now).Taken
+		taken := Chart(Past{Nodes: s.Nodes, Now: s.Now}).Taken
 		for _, alias := range slices.Sorted(maps.Keys(taken)) {
 			got += fmt.Sprintf("\n%s: active on %s since %s, because %s\n", alias, taken[alias].Node, taken[alias].Time.Format(time.TimeOnly), taken[alias].Why)
 		}

@@ -1,0 +1,131 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"murakumo/internal/cluster/call"
+	"murakumo/internal/core/roster"
+	"murakumo/internal/report/journal"
+	"murakumo/internal/report/why"
+)
+
+// This file keeps a copy of all journals while a page is open. Hosts send only what is new: their
+// answers take the same way as heartbeats.
+
+const (
+	// maxCopied is how many entries all hosts together send at first.
+	maxCopied = atOnce * maxPast
+	// copiesKept is after how long without a reader the copies are dropped.
+	copiesKept = time.Minute
+	// chronicleKept is how long a chronicle counts if no journal has news. It is also how often an
+	// earlier release sends its journal, which it can only do as a whole.
+	chronicleKept = 20 * time.Second
+)
+
+// newsWanted is the question for the entries after a cursor, and news is the answer.
+type newsWanted struct {
+	After journal.Cursor `json:"after"`
+	Limit int            `json:"limit"`
+}
+
+type news struct {
+	Now     time.Time       `json:"now"`
+	Entries []journal.Entry `json:"entries"`
+	Next    journal.Cursor  `json:"next"`
+	Whole   bool            `json:"whole,omitempty"`
+}
+
+func (c *Commands) news(_ context.Context, q newsWanted) any {
+	n := news{Now: time.Now()}
+	n.Entries, n.Next, n.Whole = c.Journal.After(q.After, min(max(q.Limit, 1), maxPast))
+	return n
+}
+
+// journals are the copies, with the chronicle that was made of them.
+type journals struct {
+	mu        sync.Mutex // held while this node asks
+	copies    map[netip.Addr]*journalCopy
+	chronicle why.Chronicle
+	sources   string // differs if the chronicle would
+	drop      *time.Timer
+}
+
+// journalCopy has the times of its host's clock, or of ours if an earlier release sent it.
+type journalCopy struct {
+	entries []journal.Entry
+	next    journal.Cursor
+	sent    time.Time // by an earlier release
+}
+
+// Chronicle returns what happened on all hosts. The result is shared: do not change it.
+func (c *Commands) Chronicle(ctx context.Context) why.Chronicle {
+	j := &c.journals
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.keep(roster.Hosts(c.View(), nil))
+	nodes := c.gather(ctx, roster.Service{}, func(ctx context.Context, n *why.Node) {
+		held := cmp.Or(j.copies[n.Address], &journalCopy{}) // the node may have joined this moment
+		c.updateCopy(ctx, n, held, min(maxPast, maxCopied/len(j.copies)))
+	})
+	sources := ""
+	for _, n := range nodes {
+		if held := j.copies[n.Address]; held != nil {
+			sources += fmt.Sprintln(n.Address, uint8(n.Missing), held.next, held.sent)
+		}
+	}
+	if sources != j.sources || time.Since(j.chronicle.Made) >= chronicleKept {
+		services := append([]roster.Service{}, roster.Services(c.View(), nil)...)
+		j.sources, j.chronicle = sources, why.Chart(why.Past{Now: time.Now(), Nodes: nodes, Services: services})
+	}
+	return j.chronicle
+}
+
+// keep keeps a copy for each of these hosts, for a while. The caller holds mu.
+func (j *journals) keep(hosts []roster.Host) {
+	before := j.copies
+	j.copies = map[netip.Addr]*journalCopy{}
+	for _, h := range hosts {
+		j.copies[h.Address] = cmp.Or(before[h.Address], &journalCopy{})
+	}
+	if j.drop != nil {
+		j.drop.Stop()
+	}
+	j.drop = time.AfterFunc(copiesKept, func() {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.copies, j.chronicle = nil, why.Chronicle{}
+	})
+}
+
+// updateCopy asks a node for what the copy of its journal lacks, and gives the node that journal.
+func (c *Commands) updateCopy(ctx context.Context, n *why.Node, held *journalCopy, limit int) {
+	if len(held.entries) > 2*limit {
+		held.next = journal.Cursor{}
+	}
+	var got news
+	begin := time.Now()
+	switch _, err := c.Peers.Reach(ctx, n.Address, call.Question{"news": newsWanted{held.next, limit}}, &got); {
+	case err != nil:
+		n.Missing = why.NoResponse
+	case !got.Now.IsZero():
+		if got.Whole {
+			held.entries = nil
+		}
+		offset := ahead(got.Now, begin)
+		held.entries, held.next = append(held.entries, got.Entries...), got.Next
+		n.Journal = slices.Clone(held.entries)
+		n.Correct(offset)
+	case time.Since(held.sent) < chronicleKept:
+		n.Journal = held.entries
+	default:
+		if c.ask(ctx, n, call.Question{"past": ""}); n.Missing == 0 {
+			*held = journalCopy{entries: n.Journal, sent: time.Now()}
+		}
+	}
+}

@@ -1,0 +1,32 @@
+// What the page knows. The views read it, and whatever changes it calls changed.
+
+export const model = {
+  state: null, // the present, from /events
+  past: null, // the chronicle, from /timeline
+  heard: 0, // when the state came, by the clock of the browser
+  lost: false, // the host does not respond
+  texts: new Map(), // plain texts of the host, by their path
+  network: null, // the last measurement: {measured, links}, {error} or {running}
+  search: '',
+  range: 24 * 3600e3, // of the bars, in milliseconds
+  open: new Set(), // the ids of what the reader has opened
+  copied: '', // the text that the reader has just copied
+};
+
+export const changes = new EventTarget();
+export const changed = () => changes.dispatchEvent(new Event('change'));
+
+// matches reports whether one of some names has what the reader searches for.
+export const matches = names => !model.search || names.some(name => name?.toLowerCase().includes(model.search));
+
+// isOutside reports whether the host takes no part in the cluster. Then it does not know which services work.
+export const isOutside = () => model.state.problems.some(p => p.problem === 'outside' && p.host === model.state.host);
+
+// route returns what the address of the page asks for: #/VIEW, #SERVICE, or #SERVICE@TIME for an incident.
+export function route() {
+  let to = location.hash.slice(1);
+  try { to = decodeURIComponent(to); } catch { /* a broken link names no service */ }
+  if (to === '' || to.startsWith('/')) return { view: to.slice(1) || 'services' };
+  const [name, at] = to.split('@');
+  return { view: at ? 'outages' : 'service', name, at };
+}

@@ -1,0 +1,77 @@
+// What happened: outages, takeovers, and the problems of hosts.
+
+import { h } from './dom.js';
+import { model, matches, route } from './model.js';
+import { ago, clock, moment } from './time.js';
+import { card, copy, count, capital, icon } from './parts.js';
+import { picture } from './lanes.js';
+
+// The address of an incident has its subject and when it began. A link in a ticket works on every host.
+const subject = i => i.aliases[0] || 'hosts';
+const address = i => `${subject(i)}@${new Date(i.begin).toISOString().slice(0, 19)}Z`;
+const link = i => '#' + encodeURIComponent(address(i));
+
+// linked returns the incident to which the address of the page leads. The hosts may differ by a moment, and more may belong to it by now.
+function linked() {
+  const { name, at } = route(), time = Date.parse(at), near = 3000;
+  const fitting = model.past.incidents.filter(i => (i.aliases.includes(name) || name === subject(i)) &&
+    Date.parse(i.begin) - near <= time && time <= (i.end ? Date.parse(i.end) : Infinity) + near);
+  return fitting.find(i => address(i) === `${name}@${at}`) || fitting[0];
+}
+
+const who = e => [e.name, e.entry.alias].filter(Boolean).join(', ');
+const what = e => e.text + (e.again ? ` (${e.again + 1} times)` : '');
+const when = i => i.end ? moment(i.begin) : ['since ', moment(i.begin)];
+
+// asText is an incident for a ticket or a chat.
+function asText(i) {
+  return [`${i.title}, ${i.end ? '' : 'since '}${i.begin}`, ...i.causes.map(text => `Cause: ${text}.`), ...i.again.map(text => `Can it happen again? ${text}.`),
+    ...i.events.map(e => `${clock(e.time, true)} ${model.state.zone}  ${who(e)}: ${what(e)}`), new URL(link(i), location).href].join('\n');
+}
+
+const causes = i => i.causes.map((text, k) => h(k ? 'p.quiet' : 'p', (k ? 'Then: ' + text : capital(text)) + '.'));
+
+function story(i) {
+  return h('div.story', causes(i), i.picture && picture(i),
+    h('ol.events', i.events.map(e => h('li', moment(e.time, true), ' ', h('b', who(e)), ' ', h('span', what(e))))),
+    i.omitted && h('p.quiet', `and ${count(i.omitted, 'more event')} like these`),
+    i.again.length > 0 && h('p', h('b', 'Can it happen again? '), i.again.join('. ') + '.'),
+    h('p.actions', copy(asText(i), 'Copy as text'), h('a', { href: link(i) }, 'Link to this'),
+      i.end && i.end !== i.begin && h('span.quiet', 'Until ', moment(i.end))));
+}
+
+const mark = i => i.out > 0 ? icon('failed', 'outage') : i.unsure ? icon('doubtful', 'perhaps an outage') : icon(i.picture ? 'moving' : 'idle', 'no outage');
+
+// list shows incidents as lines that open. That they are over stands before their words.
+export function list(incidents) {
+  return h('ol.incidents', incidents.map(i => {
+    const id = `${address(i)} ${i.reasons[0]?.code || i.title}`, open = model.open.has(id);
+    return h('li', { id }, h('details', { open, 'data-id': id },
+      h('summary', mark(i), h('span.when', when(i)), h(i.end ? 'span.tag' : 'span.tag.lasts', i.end ? 'over' : 'lasts'),
+        h('span.what', h('b', i.title), !open && i.causes.length > 0 && h('span.quiet', ` ${i.causes[0]}`))),
+      open && story(i)));
+  }));
+}
+
+// latest shows the latest outage among some incidents, or else the latest takeover that had a cause.
+export function latest(incidents) {
+  const pictured = incidents.filter(i => i.picture);
+  const i = pictured.find(i => i.out > 0 || i.unsure) || pictured.find(i => i.reasons.length > 0 && i.reasons[0].code !== 'free');
+  return i && card('outage', h('a', { href: link(i) }, i.title), h('span.quiet', when(i), i.end && `, ${ago(i.end)}`), causes(i), picture(i));
+}
+
+function chosen() {
+  const { name, at } = route(), i = linked();
+  if (i) return card('outage', i.title, h('span.quiet', when(i)), story(i));
+  return h('p.card.empty', 'This is not among the latest incidents. On a host: ', h('code', `mrkmctl why ${name === 'hosts' ? 'all' : name} --since ${at}`));
+}
+
+export function outages() {
+  if (!model.past) return h('p.card.empty', 'Asking all hosts …');
+  const { incidents, missing } = model.past, only = model.open.has('only-outages');
+  const found = incidents.filter(i => (!only || i.out > 0 || i.unsure) && matches([...i.aliases, i.title, ...i.causes]));
+  const choice = h('span.switch', ['Everything', 'Outages'].map((name, k) =>
+    h('button', { [k ? 'data-open' : 'data-close']: 'only-outages', 'aria-pressed': String(only === Boolean(k)) }, name)));
+  return [route().at ? chosen() : latest(found), card('list', 'What happened', choice, found.length ? list(found) : h('p.quiet', 'The journals have nothing of this kind.'),
+    missing.length > 0 && h('p.note', `Without the journals of ${missing.length > 6 ? count(missing.length, 'host') : missing.join(', ')}, which did not send them.`))];
+}
