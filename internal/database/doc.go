@@ -52,6 +52,9 @@
 //
 // A replica that would fail to take over says so while all works, see [Status.Unready]. Others go first, but if its data count, it is never refused the last chance.
 //
+// Among the hosts that may take over, a replica that applies its log late goes last, see [State.Late]. A planned move is prepared
+// while the primary still serves, see [Handover].
+//
 // A replica whose settings leave out rows confirms nothing until it has another copy, see [Status.Partial].
 //
 // The model in model_test.go plays random faults against these rules.

@@ -62,9 +62,10 @@ const (
 	// lookTimeout is how long the server may take to describe itself, see maxUnseen.
 	lookTimeout = 2 * time.Second
 	// The limits of the server's calls. None is for copies and repairs, which take as long as they take.
-	callLimit    = 30 * time.Second
-	promoteLimit = 20 * time.Second
-	stopLimit    = 10 * time.Second
+	callLimit     = 30 * time.Second
+	promoteLimit  = 20 * time.Second
+	stopLimit     = 10 * time.Second
+	shutdownLimit = 5 * time.Minute // no client waits for a replica, and a kill loses nothing
 )
 
 // Driver runs Step for the database of one alias.
@@ -109,6 +110,9 @@ func (d *Driver) Summon() { d.post(Summoned{}) }
 
 // Rebuild makes this host copy the data of the primary.
 func (d *Driver) Rebuild() { d.post(Rebuild{}) }
+
+// Restart makes a replica start again if its server has this run. The server has to be [Restartable].
+func (d *Driver) Restart(run string) { d.post(Restart{run}) }
 
 // Choose makes the restored data of this host those of the database.
 func (d *Driver) Choose() { d.post(Chosen{}) }
@@ -160,7 +164,7 @@ func (d *Driver) Halt(ctx context.Context, a Ask) (Report, error) {
 func (d *Driver) Source(ctx context.Context) (Source, error) {
 	state := d.State()
 	s, err := d.Server.Look(ctx)
-	from := Source{Host: d.Rule.Self, Report: s.Report(), Writable: s.Up && s.Writable}
+	from := Source{Host: d.Rule.Self, Report: s.Report(), Writable: s.Up && s.Writable, Unapplied: s.Unapplied, Lag: s.Lag}
 	from.Empty = from.Empty || s.Stranger // other hosts have no account there
 	from.Loss = state.Mark.Lineage.Loss
 	from.Writable = from.Writable && state.Token != 0 && s.Contains(state.Mark.Confirmed) // otherwise the next look explains it

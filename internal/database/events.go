@@ -62,6 +62,8 @@ type (
 	Chosen struct{}
 	// Rebuild tells this host to copy the data of the primary, for an operator. The old ones are kept aside.
 	Rebuild struct{}
+	// Restart tells a replica to start again, for an operator, if its server still has this run.
+	Restart struct{ Run string }
 )
 
 // Effect is something to do. Those with a number end with one Done; a new one replaces the one before, whose result no
@@ -156,4 +158,6 @@ type (
 	}
 	// Stop ends the server in the planned way: replicas have everything then.
 	Stop struct{ Number uint64 }
+	// Shutdown ends a replica in the orderly way. Its server is [Restartable].
+	Shutdown struct{ Number uint64 }
 )

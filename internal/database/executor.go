@@ -266,6 +266,8 @@ func (e *executor) carryOut(effects []Effect) {
 			e.change(x.Number, callLimit, func(ctx context.Context) (Report, error) { return none(s.Follow(ctx, x.Own, x.Source)) })
 		case Stop:
 			e.change(x.Number, stopLimit, func(ctx context.Context) (Report, error) { return none(s.Stop(ctx)) })
+		case Shutdown:
+			e.change(x.Number, shutdownLimit, func(ctx context.Context) (Report, error) { return none(s.(Restartable).Shutdown(ctx)) })
 		case Copy:
 			e.change(x.Number, 0, func(ctx context.Context) (Report, error) { return s.Copy(ctx, x.Source) })
 		case Repair:

@@ -228,6 +228,8 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 		switch i, what := m.r.IntN(n), m.r.IntN(12); {
 		case m.cast && m.chance(150):
 			m.leaveOut(i)
+		case m.restarts && m.hosts[i].state == running && m.chance(30):
+			m.advance(i, Restart{m.hosts[i].step.Server.Run})
 		case m.pauses && m.chance(300):
 			m.pause()
 		case m.sets && m.chance(100):
@@ -375,7 +377,8 @@ func TestModel(t *testing.T) {
 			t.Fatalf("%s; to see it: go test ./internal/database -run TestSeed -v -seed %d", what, seed)
 		}
 	}
-	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withImages, n / 4}, {withMarks, n / 4}, {withPauses, n / 4}, {withSets, n / 8}, {withVolatile, n / 8}} {
+	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withImages, n / 4}, {withMarks, n / 4}, {withPauses, n / 4}, {withSets, n / 8}, {withVolatile, n / 8},
+		{withPauses + withRestarts, n / 8}, {withSets + withRestarts, n / 8}} {
 		if seed, what := play(t, uint64(kind.from)+skipped, uint64(kind.n), ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database -run TestSeed -v -seed %d", what, seed)
 		}

@@ -16,11 +16,14 @@ const (
 	withVolatile = 7 << 32 // Redis: a server starts with its last save
 )
 
+// withRestarts is added to any seed: an operator restarts servers, without a look at what they do.
+const withRestarts = 1 << 31
+
 // products is what the seed has chosen.
-type products struct{ pauses, sets, volatile bool }
+type products struct{ pauses, sets, volatile, restarts bool }
 
 func productsOf(seed uint64) products {
-	return products{seed >= withPauses, seed>>32 == withSets>>32, seed>>32 == withVolatile>>32}
+	return products{seed >= withPauses, seed>>32 == withSets>>32, seed>>32 == withVolatile>>32, seed&withRestarts != 0}
 }
 
 // add writes a transaction on a server. Each server counts its own ones.

@@ -433,6 +433,12 @@ func (m *model) carryOut(i int) {
 		m.expectGivenUp(i)
 		h.empty = true
 		m.replace(i, e.Number, e.Source, fails, done)
+	case Shutdown:
+		if h.up && h.primary && h.lease == m.lease {
+			m.fail("a restart stops the primary on host %d", i)
+		}
+		m.stop(i)
+		done(e.Number, nil)
 	case Stop:
 		for j := range m.n { // the replicas get everything
 			for n := 0; int(m.hosts[j].source) == i && n < maxLog; n++ {

@@ -92,6 +92,11 @@ var (
 
 // A server.
 var (
+	late = Define[delay](problem.Row{
+		Code: "replica-late", Severity: problem.Info,
+		Title: "the replica of {alias} on {host} is late", Reason: "it needs at least {seconds} s to apply what it receives",
+		Remedy: "Look for a slow disk, a long query or a large transaction there. Until it has caught up, other hosts go first, and a takeover can wait for it.",
+	})
 	unexamined = Define[problem.AliasDetail](problem.Row{
 		Code: "unexamined", Severity: problem.Unknown,
 		Title: "the database of {alias} on {host} could not be examined", Reason: "{detail}",
@@ -135,6 +140,10 @@ type (
 		Error       error
 	}
 	exclusion struct{ Alias, Detail, Fate string }
+	delay     struct {
+		Alias   string
+		Seconds float64
+	}
 )
 
 // Host is what one host has told about a database.
@@ -205,6 +214,7 @@ func Problems(alias string, h Host) []problem.Problem {
 	case d.Role.Is(RoleReplica, RoleHalted) && !d.Down: // otherwise the check of the alias has the reason
 		all.Add(d.Role == RoleHalted, problem.Unfollowing.With(problem.Refusal{Alias: alias, Detail: d.Why, Peer: d.Source}))
 		all.Add(d.Unready != "" && d.Behind, problem.Behind.With(detail(d.Unready)))
+		all.Add(d.Late > 0, late.With(delay{alias, d.Late}))
 		all.Add(d.IsUnready(), problem.Unready.With(detail(d.Unready)))
 	}
 	for _, c := range x.Closed {

@@ -74,6 +74,10 @@ type Standing struct {
 	Read string `json:"read,omitempty"`
 	// CopyError is why the last copy failed.
 	CopyError string `json:"copy_error,omitempty"`
+	// Late is [State.Late] in seconds.
+	Late float64 `json:"late,omitempty"`
+	// RestartDue is what waits for a restart of the server, such as a setting or a new program.
+	RestartDue string `json:"restart_due,omitempty"`
 	// Source is the primary that a replica knows, and Others are the other data hosts.
 	Source netip.Addr   `json:"source,omitzero"`
 	Others []netip.Addr `json:"others,omitempty"`
@@ -85,7 +89,7 @@ func (s State) Standing(rule Rule) Standing {
 		Role: s.role(), Chosen: s.System != "", Why: strings.Join(strings.Fields(s.Why), " "), Unready: s.Unready(rule),
 		Foreign: s.Phase == Out && (s.Server.System != s.System || s.Server.Stranger), Missing: s.Missing, Synchronous: rule.Synchronous,
 		Down: !s.Server.Up, Starts: !s.Server.Up && s.Task == Halting && !s.Refuses,
-		Behind: s.Server.Unready == "", CopyError: s.CopyError, Source: s.Seen.Host,
+		Behind: s.Server.Unready == "", CopyError: s.CopyError, Source: s.Seen.Host, Late: s.Late().Round(time.Second).Seconds(),
 	}
 	switch {
 	case !s.Known && s.Why != "":

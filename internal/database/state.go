@@ -107,6 +107,9 @@ type Status struct {
 	Deadlock bool
 	// Lag is how old the newest transaction is that a replica has applied, if it has received newer ones.
 	Lag time.Duration
+	// Unapplied is how much of the end of its History a replica has only received. Most servers count nothing before it is applied.
+	Unapplied uint64
+	Replay    Replay
 	// Newest is when the newest transaction of a replica was committed; zero: the server does not know that.
 	Newest time.Time
 	// Replicas are the hosts that follow this server's promotion.
@@ -279,6 +282,7 @@ type State struct {
 	Glance  uint64 // the number of a Read beside a copy or a repair; 0: none
 	Retry   time.Time
 	Started time.Time // of this daemon, or the end of a pause
+	backlog backlog
 }
 
 type silence struct {
@@ -309,6 +313,9 @@ type Source struct {
 	Writable bool
 	// Loss is that of its [Lineage], which its note may not have yet.
 	Loss uint64 `json:",omitempty"`
+	// Unapplied and Lag are those of the Status. Earlier releases send neither.
+	Unapplied uint64        `json:",omitempty"`
+	Lag       time.Duration `json:",omitempty"`
 }
 
 // isJudged reports whether it is known whether the server can be used.

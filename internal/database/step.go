@@ -135,6 +135,8 @@ func (t *step) event(ev Event) {
 		t.Keeps = false
 	case Summoned:
 		t.Retry = t.now
+	case Restart:
+		t.restart(ev)
 	case Rebuild:
 		if t.Phase == Replica || t.Phase == Out {
 			t.Phase, t.Rebuild, t.Halted, t.Keeps, t.Repairs = Replica, true, false, false, 0
@@ -186,7 +188,7 @@ func (t *step) see(s Status) {
 	if !s.Deadlock || !t.Server.Deadlock {
 		t.Deadlocked = t.now
 	}
-	t.Server, t.Known = s, true
+	t.Server, t.Known, t.backlog = s, true, t.backlog.after(s, t.now)
 	if t.Phase == Primary && s.Writable {
 		t.Led = s.Position
 	}
@@ -371,7 +373,7 @@ func (t *step) halted(ev Done) {
 	t.Halted, t.Data, t.Refuses, t.Retry = true, ev.Report, false, t.now
 	t.Server.History, t.Server.System, t.Server.Run = ev.Report.History, ev.Report.System, ev.Report.Run
 	t.Server.Up, t.Server.Writable, t.Server.Streams, t.Server.Stranger = true, false, false, ev.Report.Stranger
-	t.Shown, t.Server.Torn, t.Server.Dropped = ev.Report.History, 0, ev.Report.Dropped
+	t.Shown, t.Server.Torn, t.Server.Dropped, t.backlog = ev.Report.History, 0, ev.Report.Dropped, backlog{}
 	t.arrive()
 	if t.Phase == Taking && t.isStrangerTo(t.Note) {
 		t.giveUp(errStranger, true)

@@ -113,6 +113,7 @@ func (c *Core) Run(ctx context.Context, serve func(context.Context) error) error
 	default:
 		if joined {
 			c.log.Info("stopping: releasing the duties of this node")
+			c.PrepareStop(c.groups[acts].ctx)
 			c.records.DeactivateAll()
 		}
 		c.duties.ReleaseAll(c.groups[acts].ctx, failover.ReasonShutdown)

@@ -62,6 +62,7 @@ import (
 //	  uint32 role       = 24;        // bits of Candidate: 1 reserved, 2 asynchronous
 //	  bool   paused     = 25;        // see Candidate.Paused
 //	  bool   alone      = 26;        // see Candidate.Alone
+//	  uint32 late       = 27;        // see Candidate.Late; at most 255, and only with failed and unready
 //	}
 //
 //	message Key {
@@ -144,6 +145,9 @@ func appendRecord(b []byte, r *Record) []byte {
 		b = wire.AppendBytes(b, 15, s.target)
 	}
 	b = wire.AppendUint(b, 16, protowire.EncodeBool(r.Released))
+	if s.candidate.Late != 0 { // so earlier releases let others go first, too
+		s.candidate.Failed, s.candidate.Unready = true, true
+	}
 	b = wire.AppendUint(b, 17, s.candidate.bits())
 	b = wire.AppendUint(b, 18, s.candidate.Lease)
 	b = wire.AppendUint(b, 19, protowire.EncodeBool(r.Drained))
@@ -154,6 +158,7 @@ func appendRecord(b []byte, r *Record) []byte {
 	b = wire.AppendUint(b, 24, protowire.EncodeBool(s.candidate.Reserved)|protowire.EncodeBool(s.candidate.Asynchronous)<<1)
 	b = wire.AppendUint(b, 25, protowire.EncodeBool(s.candidate.Paused))
 	b = wire.AppendUint(b, 26, protowire.EncodeBool(s.candidate.Alone))
+	b = wire.AppendUint(b, 27, uint64(s.candidate.Late))
 	return append(b, s.unknown...)
 }
 
@@ -299,6 +304,12 @@ func decodeRecord(b []byte) (Record, error) {
 		case 26:
 			_, err = f.Uint(1)
 			extras.candidate.Alone = true
+		case 27:
+			c := &extras.candidate
+			if v, err = f.Uint(math.MaxUint8); err == nil && (!c.Failed || !c.Unready) {
+				err = errors.New("late: expected failed and unready with it")
+			}
+			c.Late, c.Failed, c.Unready = uint8(v), false, false
 		default:
 			unknown = append(unknown, f.Raw...)
 		}

@@ -107,7 +107,7 @@ var (
 	})
 	genUnknown = rapid.Custom(func(t *rapid.T) string {
 		var b []byte
-		num := protowire.Number(27)
+		num := protowire.Number(28)
 		for range rapid.IntRange(0, 2).Draw(t, "fields") {
 			num += protowire.Number(rapid.IntRange(0, 20).Draw(t, "gap"))
 			if rapid.Bool().Draw(t, "varint") {

@@ -125,7 +125,9 @@ func StepDuty(rule DutyRule, s DutyState, now time.Time, at Situation, ev DutyEv
 	if now.Before(d.unreachableAt()) {
 		d.at.Unreachable = ""
 	}
-	d.Unready = d.at.Unready
+	if d.Unready, d.Late = d.at.Unready, d.at.Late; d.Unready || d.Failed {
+		d.Late = 0
+	}
 	d.listen()
 	if d.Began.IsZero() && (d.Phase == Starting || d.Phase == Releasing) {
 		d.prepare()

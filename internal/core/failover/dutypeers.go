@@ -18,9 +18,10 @@ type Candidate struct {
 	Single bool
 	// Exclusive reports that it needs a lease to be active.
 	Exclusive       bool
-	Healthy, Failed bool // see catalog.Candidate
-	Unready         bool // an attempt would probably fail there, and has not
-	Drained         bool // an operator wants it to give up the duty
+	Healthy, Failed bool  // see catalog.Candidate
+	Unready         bool  // an attempt would probably fail there, and has not
+	Late            uint8 // see Situation
+	Drained         bool  // an operator wants it to give up the duty
 	Duty            catalog.Duty
 	Released        bool
 	// Alone reports that it has the duty, and that no other node had responded when it published that.
@@ -68,7 +69,7 @@ type chance uint8
 
 const (
 	good chance = iota // nothing speaks against it
-	poor               // it would probably fail
+	poor               // it would take long, or probably fail
 	none               // it has failed lately
 )
 
@@ -76,15 +77,19 @@ func (c Candidate) chance() chance {
 	switch {
 	case c.Failed:
 		return none
-	case c.Unready:
+	case c.Unready, c.Late != 0:
 		return poor
 	}
 	return good
 }
 
-// compare orders candidates: healthy and not alone, better chance, not drained, better priority, lower address.
+// compare orders candidates: healthy and not alone, better chance, less late, not drained, better priority, lower address.
+//
+// For earlier releases, a late candidate is just unready, and they are never late themselves. Late ones go before unready ones, so the
+// first of them waits for no such host: at worst, two hosts ask for the lease.
 func (c Candidate) compare(d Candidate) int {
-	return cmp.Or(compareBool(c.Healthy && !c.Alone, d.Healthy && !d.Alone), cmp.Compare(c.chance(), d.chance()), compareBool(d.Drained, c.Drained),
+	return cmp.Or(compareBool(c.Healthy && !c.Alone, d.Healthy && !d.Alone), cmp.Compare(c.chance(), d.chance()),
+		compareBool(c.Late != 0, d.Late != 0), cmp.Compare(c.Late, d.Late), compareBool(d.Drained, c.Drained),
 		cmp.Compare(c.Priority, d.Priority), c.Owner.Compare(d.Owner))
 }
 
@@ -273,7 +278,7 @@ func (d *dutyStep) isGone(c Candidate) bool {
 // self returns this node as the others see it.
 func (d *dutyStep) self() Candidate {
 	healthy := d.at.Healthy && d.at.Unreachable == "" && !(d.hasDuty() && d.Returning)
-	return Candidate{Owner: d.at.Self, Priority: d.at.Priority, Healthy: healthy, Failed: d.Failed, Unready: d.Unready, Drained: d.at.Drained,
+	return Candidate{Owner: d.at.Self, Priority: d.at.Priority, Healthy: healthy, Failed: d.Failed, Unready: d.Unready, Late: d.Late, Drained: d.at.Drained,
 		Alone: d.isAlone()}
 }
 

@@ -197,6 +197,11 @@ func (p place) compare(q place) int {
 	return cmp.Or(cmp.Compare(len(p.file), len(q.file)), cmp.Compare(p.file, q.file), cmp.Compare(p.at, q.at))
 }
 
+// ordinal returns a number that grows with the place. No file of the log reaches a terabyte.
+func (p place) ordinal() uint64 {
+	return number(p.file[strings.LastIndexByte(p.file, '.')+1:])<<40 + p.at
+}
+
 // endOfLog returns where the log had its last committed transaction. In MariaDB, SHOW MASTER STATUS hangs while commits wait for a
 // replica.
 func (c *session) endOfLog(ctx context.Context) (place, error) {

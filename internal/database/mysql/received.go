@@ -20,7 +20,7 @@ func (x *received) compare(run string, r replication) (lost bool) {
 	if r == nil || r.byGTID() {
 		return x.lost || x.older
 	}
-	at := parsePlace(r["Source_Log_File"] + ":" + r["Read_Source_Log_Pos"])
+	at := r.received()
 	if !x.lost && (x.run != run || x.source != r["Source_User"]) { // after a crash, it receives some of it again
 		x.run, x.source, x.at = run, r["Source_User"], at
 	}

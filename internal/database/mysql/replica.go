@@ -39,6 +39,11 @@ func (r replication) byGTID() bool {
 	return r["Auto_Position"] == "1" || r["Using_Gtid"] != "" && r["Using_Gtid"] != "No"
 }
 
+// received returns up to where it has received the log of its source.
+func (r replication) received() place {
+	return place{r["Source_Log_File"], number(r["Read_Source_Log_Pos"])}
+}
+
 // applied returns up to where it has applied the log of its source.
 func (r replication) applied() place {
 	return place{r["Relay_Source_Log_File"], number(r["Exec_Source_Log_Pos"])}

@@ -253,6 +253,7 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) erro
 	} else if !r.receives() { // after each takeover, a replica gets another account
 		st.Silence = "it connects again in a moment"
 	}
+	st.Replay = database.Replay{Received: r.received().ordinal(), Applied: r.applied().ordinal()}
 	if seconds, err := strconv.ParseFloat(r["Seconds_Behind_Source"], 64); err == nil {
 		st.Lag = time.Duration(seconds * float64(time.Second))
 	}

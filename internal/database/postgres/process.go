@@ -58,12 +58,6 @@ func parsePostmaster(text string) (postmaster, bool) {
 	return postmaster{pid, strings.TrimSpace(lines[3]), strings.TrimSpace(lines[4])}, err == nil
 }
 
-// isReplaced reports whether an upgrade has replaced the program of a process since its start.
-func isReplaced(pid int) bool {
-	program, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)) // it may have ended
-	return strings.HasSuffix(program, " (deleted)")
-}
-
 // startsAgain reports whether the installed program is known to accept the configuration of a running server.
 func (s *Server) startsAgain(ctx context.Context, c *session) bool {
 	if mistake, err := s.mistake(ctx, c); err != nil || mistake != "" {

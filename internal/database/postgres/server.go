@@ -87,6 +87,8 @@ type Server struct {
 	promoted  atomic.Bool // its timeline began in the present file of the log
 	announced atomic.Bool // a checkpoint was asked for since the promotion, see announce
 
+	prepared atomic.Pointer[checkpoint] // see Checkpoint
+
 	discarded atomic.Uint64 // transactions that repairs have removed
 }
 
@@ -260,6 +262,9 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) (rea
 	}
 	end, _ := parseLSN(row[10])
 	st.Torn = st.Place - c.whole(end, st.Place)
+	if !st.Writable {
+		st.Replay, st.Unapplied = database.Replay{Received: st.Place, Applied: end}, st.Place-min(end, st.Place)
+	}
 	for _, name := range strings.Fields(row[4]) {
 		if h, timeline, ok := parseName(name); ok && timeline == st.Timeline {
 			st.Replicas = append(st.Replicas, h)
@@ -368,7 +373,7 @@ func (s *Server) whyRestart(ctx context.Context, c *session) string {
 	switch {
 	case s.copies.restart.Load() && c.is(ctx, replays+" AND "+unused):
 		return "it takes copies of logical replication slots"
-	case isReplaced(c.server) && c.is(ctx, replays) && s.startsAgain(ctx, c):
+	case service.IsReplaced(c.server) && c.is(ctx, replays) && s.startsAgain(ctx, c):
 		return "an upgrade has replaced its program"
 	}
 	return ""
@@ -586,18 +591,6 @@ func (s *Server) announce() {
 	if err != nil { // PostgreSQL writes one by itself, within minutes
 		s.announced.Store(false)
 	}
-}
-
-// Stop ends the primary in the planned way.
-func (s *Server) Stop(ctx context.Context) error {
-	if c, err := s.connect(ctx); err == nil {
-		if err := s.expectStart(ctx, c); err != nil { // the daemon ends in any case, and --move and --drain have asked before
-			s.Log.Error("database: the server is stopped and will not start again: correct its configuration", "alias", s.Alias, "error", err, "problem", problem.CheckFails.Code)
-		}
-		_, _ = c.row(ctx, "CHECKPOINT") // otherwise the one at the end takes longer
-		c.close()
-	}
-	return s.signal(ctx, syscall.SIGINT)
 }
 
 // Close waits for what goes on, and closes the connection of Look.

@@ -41,11 +41,13 @@ type Database struct {
 	examined            atomic.Pointer[examination]     // the last one
 	failed              atomic.Pointer[examination]     // the last one if it has failed, otherwise nil
 	refusal             atomic.Value                    // a string: see refused
+	due                 atomic.Pointer[due]             // see findDue
 	severed             atomic.Pointer[database.Closed] // the primary, if this replica cannot connect to it
 
 	// Only the driver uses these: what this host has published, and the token of the lease with which this host took over again.
 	published, primary bool
 	partial            bool // others know that the data lack rows
+	lateness           uint8
 	retaken            uint64
 	kept               uint64 // the timeline of the primary that people were told lacks transactions of this host
 	system             string // and marked: what the state file has, since markedAt
@@ -92,6 +94,7 @@ func (r *Database) run(ctx context.Context) error {
 	var examining sync.WaitGroup
 	defer examining.Wait()
 	examining.Go(func() { r.examineOften(ctx) })
+	examining.Go(func() { r.watchDue(ctx) })
 	defer r.leave(nil)
 	defer r.over.Store(true)
 	if r.duty.driver.Last == catalog.DutyActive { // the server did not notice the restart of the daemon
@@ -352,6 +355,10 @@ func (r *Database) changed(s database.State) {
 			r.published, r.primary = true, primary
 			r.Records.SetReads(r.cfg.Read, primary)
 		}
+	}
+	if s.Lateness() != r.lateness {
+		r.lateness = s.Lateness()
+		r.duty.driver.Wake()
 	}
 	if s.Server.Partial != r.partial {
 		r.partial = s.Server.Partial

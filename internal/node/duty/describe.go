@@ -84,7 +84,7 @@ func (d *Duties) Databases() map[string]*why.Database {
 func (r *Database) standing() database.Standing {
 	d := r.driver.State().Standing(r.driver.Rule)
 	d.Kind, d.Others = product.KeyOf(r.cfg.Kind, r.cfg.Program), exclusive.Others(r.Catalog.View(), r.name)
-	if d.Read = r.cfg.Read; len(d.Missing) > 0 {
+	if d.Read, d.RestartDue = r.cfg.Read, r.restartDue(); len(d.Missing) > 0 {
 		d.Newest = r.newest()
 	}
 	return d

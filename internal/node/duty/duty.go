@@ -276,6 +276,7 @@ func (x *Duty) describe(at *failover.Situation) (hold string) {
 	if x.db != nil {
 		s := x.db.driver.State()
 		data, at.Unready, at.Unfit = x.db.obstacle(), x.db.unready() != "", s.Phase == database.Primary && s.Unfit
+		at.Late = s.Lateness()
 		if h, paused := x.State.Pause(x.name); paused {
 			obstacle, excluded := whilePaused(s, x.db.note(), x.Self, h.Why)
 			data, at.Excluded = cmp.Or(obstacle, data), cmp.Or(at.Excluded, excluded)

@@ -37,9 +37,14 @@ func (r *Database) Halt(ctx context.Context, a database.Ask) (report database.Re
 	return *answer.Report, nil
 }
 
-func (r *Database) Find(ctx context.Context, h netip.Addr) (s database.Source, err error) {
+func (r *Database) Find(ctx context.Context, h netip.Addr) (database.Source, error) {
+	return Find(ctx, r.Peers, h, r.name)
+}
+
+// Find asks a host, perhaps this one, for the server of an alias.
+func Find(ctx context.Context, peers *call.Peers, h netip.Addr, alias string) (s database.Source, err error) {
 	var answer *database.Source
-	if err = r.Peers.Ask(ctx, h, call.Question{"source": r.name}, &answer); err == nil && answer == nil {
+	if err = peers.Ask(ctx, h, call.Question{"source": alias}, &answer); err == nil && answer == nil {
 		err = fmt.Errorf("%v does not describe its server", h)
 	}
 	if err != nil {
@@ -61,8 +66,10 @@ func (r *Database) Tell(ctx context.Context, h netip.Addr, own database.History)
 // Answers returns how this node answers what other data hosts ask.
 func (d *Duties) Answers() map[string]call.Answer {
 	return map[string]call.Answer{
-		"databases": call.Relayed(func(context.Context, bool) any { return d.Databases() }),
-		"cloud":     call.Relayed(d.answerCloud),
+		"databases":  call.Relayed(func(context.Context, bool) any { return d.Databases() }),
+		"cloud":      call.Relayed(d.answerCloud),
+		"checkpoint": call.Direct(d.answerCheckpoint),
+		"restart":    call.Direct(d.answerRestart),
 		"halt": call.Direct(func(ctx context.Context, h haltRequest) any {
 			ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
 			defer cancel()

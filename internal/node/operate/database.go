@@ -218,20 +218,7 @@ func (c *Commands) absent(ctx context.Context, alias string, known []netip.Addr)
 
 // moveHere moves an alias to this host as soon as that may take over.
 func (c *Commands) moveHere(ctx context.Context, alias string) ([]control.Step, error) {
-	ready, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	for {
-		view := c.View()
-		if own, _ := roster.ServiceOf(view, alias, nil).Candidate(view.Self()); own.Readiness == roster.Ready {
-			break
-		}
-		select {
-		case <-view.Superseded():
-			continue
-		case <-ready.Done(): // the next line says why
-		}
-		break
-	}
+	c.awaitReady(ctx, alias, c.View().Self(), callTimeout) // otherwise the move says why
 	return c.Order(ctx, control.Order{Action: "move", Alias: alias, To: c.View().Self().String()})
 }
 

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -24,26 +25,35 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string) ([]co
 	case target == from.Address:
 		return []control.Step{{Alias: o.Alias, Text: "is active on " + from.Label() + " already"}}, nil
 	}
-	if refusal := c.refusal(ctx, s, target); refusal != "" {
-		return nil, control.Errorf(control.Conflict, "no other host could follow %s on %s, so writes would wait: %s. When that is repaired, mrkmctl --doctor tests it at once", o.Alias, c.label(target), refusal)
-	}
-	inCloud := c.Duties.AskCloud(ctx, target, duty.CloudQuestion{Alias: o.Alias, Test: true})
-	if inCloud != nil && inCloud.Doubt != "" {
-		return nil, control.Errorf(control.Conflict, "the cloud may not move the address of %s to %s, so this could cause an outage: %s", o.Alias, c.label(target), inCloud.Doubt)
+	inCloud, err := c.objection(ctx, s, target)
+	if err != nil {
+		return nil, err
 	}
 	if o.DryRun {
-		return []control.Step{{Alias: o.Alias, Text: fmt.Sprintf("moves from %s to %s", from.Label(), c.label(target))}}, nil
+		target, waits := c.preview(ctx, s, from.Address, target, o.To != "")
+		return []control.Step{{Alias: o.Alias, Text: fmt.Sprintf("moves from %s to %s%s", from.Label(), c.label(target), waits)}}, nil
 	}
 	if loss := c.loss(ctx, s, from.Address); loss != "" {
 		return nil, control.Errorf(control.Conflict, "%s would not come back as a replica, so nothing was moved: %s", from.Label(), loss)
 	}
-	active := []roster.Host{from}
-	others := hostsOf(s.Select(func(n roster.Candidate) bool { return n.IsAlive() && n.Address != target && n.Address != from.Address }))
-	r := remoteHold{Alias: o.Alias, Seconds: moveTime.Seconds(), User: user, Hold: state.Hold{Kind: "move", Why: "held back while " + user + " moves it"}}
-	end := remoteHold{Alias: o.Alias, End: true, Hold: state.Hold{Kind: "move"}}
-	// Even after a failure, or when the operator has given up.
-	release := sync.OnceFunc(func() { _ = c.sendAll(context.WithoutCancel(ctx), slices.Concat(others, active), end) })
+	chosen, err := c.prepare(ctx, s, from.Address, target, o.To != "", cmp.Or(time.Duration(o.Seconds*float64(time.Second)), prepareTime))
+	if err == nil && chosen != target {
+		target = chosen
+		inCloud, err = c.objection(ctx, s, target)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s = c.service(o.Alias) // that can have taken minutes
+	if still, _, err := c.moveEnds(ctx, s, target.String()); err != nil {
+		return nil, err
+	} else if still.Address != from.Address {
+		return nil, control.Errorf(control.Conflict, "nothing was moved: %s has taken over %s meanwhile", still.Label(), o.Alias)
+	}
+	others, active := bystanders(s, from.Address, target), []roster.Host{from}
+	release := sync.OnceFunc(func() { c.endMove(ctx, o.Alias, slices.Concat(others, active)) })
 	defer release()
+	r := heldForMove(o.Alias, user)
 	err = c.sendAll(ctx, others, r)
 	if err == nil {
 		r.Note, r.Target = "moved it from this node to "+c.label(target), target
@@ -56,11 +66,38 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string) ([]co
 	ctx, cancel := context.WithTimeout(ctx, moveTime)
 	defer cancel()
 	steps := []control.Step{c.confirm(ctx, o.Alias, target)}
-	if inCloud != nil && !steps[0].Failed {
+	if inCloud && !steps[0].Failed {
 		release() // the new host may fail while the cloud moves
 		steps = append(steps, c.confirmCloud(ctx, o.Alias, target, begin))
 	}
 	return steps, nil
+}
+
+// objection returns why a host that is ready should not get a duty, and whether a cloud moves its address.
+func (c *Commands) objection(ctx context.Context, s roster.Service, target catalog.Owner) (inCloud bool, err error) {
+	if refusal := c.refusal(ctx, s, target); refusal != "" {
+		return false, control.Errorf(control.Conflict, "no other host could follow %s on %s, so writes would wait: %s. When that is repaired, mrkmctl --doctor tests it at once", s.Name, c.label(target), refusal)
+	}
+	cloud := c.Duties.AskCloud(ctx, target, duty.CloudQuestion{Alias: s.Name, Test: true})
+	if cloud != nil && cloud.Doubt != "" {
+		return true, control.Errorf(control.Conflict, "the cloud may not move the address of %s to %s, so this could cause an outage: %s", s.Name, c.label(target), cloud.Doubt)
+	}
+	return cloud != nil, nil
+}
+
+// bystanders returns the living hosts of a service that have no part in a move.
+func bystanders(s roster.Service, from, to catalog.Owner) []roster.Host {
+	return hostsOf(s.Select(func(n roster.Candidate) bool { return n.IsAlive() && n.Address != to && n.Address != from }))
+}
+
+// heldForMove returns the request that keeps a host from having a duty while that moves.
+func heldForMove(alias, user string) remoteHold {
+	return remoteHold{Alias: alias, Seconds: moveTime.Seconds(), User: user, Hold: state.Hold{Kind: "move", Why: "held back while " + user + " moves it"}}
+}
+
+// endMove lets hosts have a duty again, even after a failure, or when the operator has given up.
+func (c *Commands) endMove(ctx context.Context, alias string, hosts []roster.Host) {
+	_ = c.sendAll(context.WithoutCancel(ctx), hosts, remoteHold{Alias: alias, End: true, Hold: state.Hold{Kind: "move"}}) // the holds end by themselves, too
 }
 
 // confirmCloud waits until the cloud delivers the addresses of an alias to its new active host.
@@ -123,6 +160,22 @@ func (c *Commands) moveEnds(ctx context.Context, s roster.Service, to string) (f
 		return refuse("%s cannot take over %s now, so this would cause an outage: %s", next.Label(), s.Name, c.hindrance(ctx, s.Name, next))
 	}
 	return from, target, nil
+}
+
+// awaitReady waits for a while until a host can take over an alias.
+func (c *Commands) awaitReady(ctx context.Context, alias string, host catalog.Owner, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for ctx.Err() == nil {
+		view := c.View()
+		if n, _ := roster.ServiceOf(view, alias, nil).Candidate(host); n.Readiness == roster.Ready {
+			return
+		}
+		select {
+		case <-view.Superseded():
+		case <-ctx.Done():
+		}
+	}
 }
 
 // hindrance returns why a host is not ready to take over an alias.

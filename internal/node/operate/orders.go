@@ -128,7 +128,7 @@ func (c *Commands) sendAll(ctx context.Context, nodes []roster.Host, r remoteHol
 	return errors.Join(errs...)
 }
 
-// Order is `mrkmctl --drain`, `--freeze`, `--pause`, `--move` and their ends.
+// Order is `mrkmctl --drain`, `--freeze`, `--pause`, `--move`, `--restart` and their ends.
 func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, error) {
 	o.Alias = c.bare(o.Alias)
 	user := control.User(ctx)
@@ -154,6 +154,8 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 		return []control.Step{{Alias: o.Alias, Text: "this node may become active again; the duties stay where they are"}}, nil
 	case control.Move:
 		return c.move(ctx, o, user)
+	case control.Restart:
+		return c.restart(ctx, o, user)
 	case control.Pause:
 		return c.pause(ctx, o, user, details)
 	case control.Resume:
@@ -199,6 +201,9 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 			say("this node does not take it over")
 		case !hasNext:
 			steps = append(steps, staysHere(name))
+		case o.DryRun:
+			to, waits := c.preview(ctx, s, me.Address, next.Address, false)
+			say("moves to %s%s", c.label(to), waits)
 		default:
 			moving[len(steps)] = name
 			say("moves to %s", next.Label())
@@ -210,6 +215,19 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 	for _, name := range moving {
 		if loss := c.ownLoss(ctx, name); loss != "" {
 			return nil, control.Errorf(control.Conflict, "%s would not come back as a replica of %s, so nothing was drained: %s. To take it out all the same, run systemctl stop murakumo", c.label(c.View().Self()), name, loss)
+		}
+	}
+	for _, name := range moving {
+		s, self := c.service(name), c.View().Self()
+		next, _ := s.Standby()
+		to, err := c.prepare(ctx, s, self, next.Address, false, prepareTime)
+		if err != nil {
+			return nil, fmt.Errorf("nothing was drained: %w", err)
+		}
+		if to != next.Address { // a later replica would go first
+			others := bystanders(s, self, to)
+			defer c.endMove(ctx, name, others)
+			_ = c.sendAll(ctx, others, heldForMove(name, user)) // one that does not respond takes nothing over
 		}
 	}
 	c.drained(ctx, o, "drain", "drained this node"+details)

@@ -106,6 +106,9 @@ func (r *Records) withState(rec catalog.Record, c nameState) catalog.Record {
 			Unready: c.standing.Unready && !c.standing.Failed,
 			Frozen:  r.orders.Frozen.Has(rec.Name), Paused: r.orders.Paused[rec.Name], Alone: c.standing.Alone,
 		}
+		if !candidate.Failed {
+			candidate.Late = c.standing.Late
+		}
 		if d.Exclusive {
 			candidate.Lease = r.leaseID
 		}

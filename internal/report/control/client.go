@@ -182,7 +182,7 @@ func (c *Client) do(ctx context.Context, method, path string, body any) (*http.R
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	resp, err := c.http.Do(req)
+	resp, err := c.http.Do(askForProgress(req))
 	if err != nil {
 		return nil, c.explain(ctx, err)
 	}

@@ -14,6 +14,7 @@ type Order struct {
 	Alias  string `json:"alias,omitempty"` // "": all
 	To     string `json:"to,omitempty"`    // the node that a move leads to; "": the next one
 	// Seconds is how long a drain or freeze lasts; 0: until an operator ends it.
+	// With a move, it is how long the primary of a database may wait for a replica.
 	Seconds float64 `json:"seconds,omitempty"`
 	Reason  string  `json:"reason,omitempty"`
 	// DryRun only returns what would happen.
@@ -37,6 +38,17 @@ func stepsOf(steps []Step) ordersResponse { return ordersResponse{append([]Step{
 // orderTimeout is how long an order may take: two hooks have to end.
 const orderTimeout = 3 * time.Minute
 
+// timeout returns how long this order may take. Each step of a restart has a limit of its own.
+func (o Order) timeout() time.Duration {
+	switch o.Action {
+	case Move:
+		return orderTimeout + time.Duration(o.Seconds*float64(time.Second))
+	case Restart:
+		return 24 * time.Hour
+	}
+	return orderTimeout
+}
+
 func (h *handler) order(w http.ResponseWriter, r *http.Request) (any, error) {
 	var o Order
 	if err := readJSON(r, &o); err != nil {
@@ -45,10 +57,10 @@ func (h *handler) order(w http.ResponseWriter, r *http.Request) (any, error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(orderTimeout + requestTimeout))
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(o.timeout() + requestTimeout))
 	ctx, cancel := h.untilShutdown(r.Context())
 	defer cancel()
-	ctx, stop := context.WithTimeout(ctx, orderTimeout)
+	ctx, stop := context.WithTimeout(sendProgress(ctx, w, r), o.timeout())
 	defer stop()
 	steps, err := h.node.Order(ctx, o)
 	return stepsOf(steps), err
@@ -65,7 +77,7 @@ func (o *Order) check() error {
 	}
 	switch o.Action {
 	case Drain, Undrain, Freeze, Unfreeze:
-	case Move, Pause, Resume:
+	case Move, Pause, Resume, Restart:
 		if o.Alias == "" {
 			return Errorf(Invalid, "alias: missing")
 		}
@@ -73,7 +85,7 @@ func (o *Order) check() error {
 			return Errorf(Invalid, "a pause does not end by itself, because somebody may still work on a server: give no time, and end it with mrkmctl --resume %s", o.Alias)
 		}
 	default:
-		return Errorf(Invalid, "action: expected drain, undrain, freeze, unfreeze, move, pause or resume, found %q", o.Action)
+		return Errorf(Invalid, "action: expected drain, undrain, freeze, unfreeze, move, pause, resume or restart, found %q", o.Action)
 	}
 	if o.Seconds < 0 || o.Seconds > (30*24*time.Hour).Seconds() || math.IsNaN(o.Seconds) {
 		return Errorf(Invalid, "seconds: %v is not in 0 … 30 days", o.Seconds)
@@ -90,6 +102,6 @@ func (c *Client) Order(ctx context.Context, o Order) ([]Step, error) {
 		return nil, err
 	}
 	var response ordersResponse
-	err := c.call(ctx, orderTimeout+changeTimeout, http.MethodPost, "/v1/orders", o, &response)
+	err := c.call(ctx, o.timeout()+changeTimeout, http.MethodPost, "/v1/orders", o, &response)
 	return response.Steps, err
 }

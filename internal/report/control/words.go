@@ -52,4 +52,5 @@ const (
 	Move     Action = "move"
 	Pause    Action = "pause"
 	Resume   Action = "resume"
+	Restart  Action = "restart"
 )

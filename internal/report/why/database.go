@@ -21,8 +21,15 @@ type Database struct {
 	Discarded uint64 `json:"discarded"`
 }
 
-// String returns the role for people, with the lag of a replica.
+// String returns the role for people, with the lag of a replica, and whether a restart is due.
 func (d *Database) String() string {
+	if d.RestartDue != "" {
+		return d.role() + ", restart due"
+	}
+	return d.role()
+}
+
+func (d *Database) role() string {
 	switch {
 	case d.Role == database.RoleReplica && d.Asynchronous:
 		return fmt.Sprintf("replica, %.1f s, confirms nothing", d.Lag)

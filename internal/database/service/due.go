@@ -1,0 +1,31 @@
+package service
+
+import (
+	"fmt"
+	"os"
+	"strings"
+)
+
+// IsReplaced reports whether an upgrade has replaced the program of a process since its start.
+func IsReplaced(pid int) bool {
+	program, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)) // it may have ended
+	return strings.HasSuffix(program, " (deleted)")
+}
+
+// maxNamed is how many changes Due names. Other hosts get its text.
+const maxNamed = 5
+
+// Due returns what waits for a restart of a server, "" if nothing does. changed are settings or files.
+func Due(pid int, changed []string) string {
+	var all []string
+	if IsReplaced(pid) {
+		all = append(all, "a new program")
+	}
+	if len(changed) > maxNamed {
+		changed = append(changed[:maxNamed:maxNamed], "more")
+	}
+	if len(changed) > 0 {
+		all = append(all, "a change of "+strings.Join(changed, ", "))
+	}
+	return strings.Join(all, " and ")
+}

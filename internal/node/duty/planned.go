@@ -1,0 +1,113 @@
+package duty
+
+import (
+	"context"
+	"time"
+
+	"murakumo/internal/database"
+)
+
+// This file has the part of one host in planned work: the checkpoint before a move, and a restart.
+
+// dueEvery is the time between two looks for what waits for a restart.
+const dueEvery = 5 * time.Second
+
+// due is what waits for the end of one run of the server.
+type due struct{ run, what string }
+
+// CheckpointRequest asks the primary of an alias for a checkpoint. The answer is its duration.
+type CheckpointRequest struct {
+	Alias string        `json:"alias"`
+	Limit time.Duration `json:"limit"`
+}
+
+// RestartRequest asks a host for its [database.Member]. With Run, it also restarts the replica
+// that has this run. So a request that is repeated or recorded has no further effect.
+type RestartRequest struct {
+	Alias string `json:"alias"`
+	Run   string `json:"run,omitempty"`
+	User  string `json:"user,omitempty"`
+}
+
+// answerCheckpoint returns how long a checkpoint took, and 0 if there was none.
+func (d *Duties) answerCheckpoint(ctx context.Context, q CheckpointRequest) any {
+	r := d.Database(q.Alias)
+	if r == nil || r.driver.State().Phase != database.Primary {
+		return 0
+	}
+	server, ok := r.server.(interface{ Checkpoint(context.Context) error })
+	if !ok {
+		return 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, q.Limit+databaseTimeout) // the caller gives up first
+	defer cancel()
+	begin := time.Now()
+	if err := server.Checkpoint(ctx); err != nil {
+		r.Log.Warn("database: no checkpoint before the move", "alias", r.name, "error", err)
+		return 0
+	}
+	return time.Since(begin)
+}
+
+// answerRestart returns the member of this host, nil if its server does not tell what is due.
+func (d *Duties) answerRestart(ctx context.Context, q RestartRequest) any {
+	r := d.Database(q.Alias)
+	if r == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
+	defer cancel()
+	_, restartable := r.server.(database.Restartable)
+	if restartable && q.Run != "" {
+		r.Log.Info("database: restarting the replica", "alias", r.name, "reason", r.restartDue(), "user", q.User)
+		r.driver.Restart(q.Run)
+		return database.Member{}
+	}
+	m := database.Member{Run: r.driver.State().Server.Run, Manual: !restartable}
+	err := r.findDue(ctx)
+	if m.Standing = r.standing(); err != nil && !m.Down || m.Run != r.driver.State().Server.Run {
+		return nil
+	}
+	if server, ok := r.server.(stopper); ok && m.RestartDue != "" {
+		if err := server.ExpectStart(ctx); err != nil {
+			m.Mistake = err.Error()
+		}
+	}
+	return m
+}
+
+// watchDue looks for what waits for a restart, until ctx is done.
+func (r *Database) watchDue(ctx context.Context) {
+	for {
+		select {
+		case <-time.After(dueEvery):
+			_ = r.findDue(ctx) // the last result stays
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// findDue asks a server that belongs to the database what waits for its restart.
+func (r *Database) findDue(ctx context.Context) error {
+	s := r.driver.State()
+	server, ok := r.server.(database.Restartable)
+	if !ok || !s.Server.Streams && s.Phase != database.Primary {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
+	defer cancel()
+	what, err := server.RestartDue(ctx)
+	if err == nil {
+		r.due.Store(&due{s.Server.Run, what})
+	}
+	return err
+}
+
+// restartDue returns what waits for a restart of the server, "" if nothing is known to.
+func (r *Database) restartDue() string {
+	if d, s := r.due.Load(), r.driver.State().Server; d != nil && s.Up && d.run == s.Run {
+		return d.what
+	}
+	return ""
+}

@@ -1,0 +1,114 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"murakumo/internal/cluster/call"
+	"murakumo/internal/core/roster"
+	"murakumo/internal/database"
+	"murakumo/internal/node/duty"
+	"murakumo/internal/report/control"
+)
+
+// This file prepares the planned move of a database, while its primary still serves.
+
+const (
+	// prepareTime is how long a command waits for a checkpoint and a replica, unless it names a time.
+	prepareTime = time.Minute
+	// prepareStopTime is how long a daemon that stops waits for them. It cannot refuse.
+	prepareStopTime = 20 * time.Second
+)
+
+// handover returns the preparation of a move to one host, or without one to any that is ready.
+func (c *Commands) handover(ctx context.Context, alias string, from, to netip.Addr) database.Handover {
+	return database.Handover{
+		Primary: from, Name: c.label,
+		Candidates: func() (hosts []netip.Addr) {
+			ready := c.service(alias).Select(func(n roster.Candidate) bool {
+				return n.Address != from && n.Readiness == roster.Ready && (!to.IsValid() || n.Address == to)
+			})
+			slices.SortFunc(ready, func(a, b roster.Candidate) int { return cmp.Compare(a.Turn, b.Turn) })
+			for _, n := range ready {
+				hosts = append(hosts, n.Address)
+			}
+			return hosts
+		},
+		Find: func(ctx context.Context, host netip.Addr) (database.Source, error) {
+			return duty.Find(ctx, c.Peers, host, alias)
+		},
+		Checkpoint: func(ctx context.Context) (took time.Duration) {
+			end, _ := ctx.Deadline()
+			_ = c.Peers.Ask(ctx, from, call.Question{"checkpoint": duty.CheckpointRequest{Alias: alias, Limit: time.Until(end)}}, &took) // an earlier release makes none
+			return took
+		},
+		Tell: func(waits string) { control.Tell(ctx, control.Step{Alias: alias, Text: "waits for " + waits}) },
+	}
+}
+
+// prepare prepares the move of an alias, and returns the host that is to take over. That is the
+// planned one if the alias has no database. With only, no other host is chosen.
+func (c *Commands) prepare(ctx context.Context, s roster.Service, from, planned netip.Addr, only bool, limit time.Duration) (netip.Addr, error) {
+	if !s.IsExclusive() { // it has no database
+		return planned, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	to, err := c.handover(ctx, s.Name, from, hostIf(only, planned)).Prepare(ctx)
+	switch {
+	case errors.Is(err, database.ErrNoCandidate):
+		return to, control.Errorf(control.Conflict, "%s stays on %s, because %w: mrkmctl why %[1]s", s.Name, c.label(from), err)
+	case err != nil:
+		return to, control.Errorf(control.Conflict, "%s stays on %s, because clients would have to wait for %w. Nothing was changed. "+
+			"Try again later, or wait longer than %v: mrkmctl move %[1]s --for 10m", s.Name, c.label(from), err, limit)
+	}
+	return cmp.Or(to, planned), nil
+}
+
+// preview returns the host that prepare would probably return, and words about its wait.
+func (c *Commands) preview(ctx context.Context, s roster.Service, from, planned netip.Addr, only bool) (netip.Addr, string) {
+	if !s.IsExclusive() {
+		return planned, ""
+	}
+	to, waits := c.handover(ctx, s.Name, from, hostIf(only, planned)).Preview(ctx)
+	if waits != "" {
+		waits = fmt.Sprintf(", but first waits for %s, and refuses if that takes too long", waits)
+	}
+	return cmp.Or(to, planned), waits
+}
+
+func hostIf(wanted bool, host netip.Addr) netip.Addr {
+	if wanted {
+		return host
+	}
+	return netip.Addr{}
+}
+
+// PrepareStop prepares the moves of the databases whose primary is here, because the daemon stops.
+func (c *Commands) PrepareStop(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, prepareStopTime)
+	defer cancel()
+	var preparing sync.WaitGroup
+	for alias, db := range c.Duties.Databases() {
+		next, exists := c.service(alias).Standby()
+		if !exists || db.Role != database.RolePrimary || db.Paused != "" {
+			continue
+		}
+		h := c.handover(ctx, alias, c.View().Self(), next.Address) // nobody holds the others back
+		h.Tell = func(waits string) {
+			c.Log.Info("stopping: the primary serves while it waits", "alias", alias, "for", waits)
+		}
+		preparing.Go(func() {
+			if _, err := h.Prepare(ctx); err != nil {
+				c.Log.Info("stopping: the move of the database is not prepared", "alias", alias, "reason", err)
+			}
+		})
+	}
+	preparing.Wait()
+}

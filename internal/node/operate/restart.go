@@ -1,0 +1,179 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/cluster/call"
+	"murakumo/internal/core/roster"
+	"murakumo/internal/database"
+	"murakumo/internal/node/duty"
+	"murakumo/internal/report/control"
+)
+
+// This file restarts the servers of a database, one after the other. It remembers nothing: a
+// command that was interrupted can be given again.
+
+const (
+	// restartTime is how long one server may take until it follows again, and failingFor how long
+	// its start may fail meanwhile.
+	restartTime, failingFor = 10 * time.Minute, 15 * time.Second
+	// restartPoll is the time between two questions to the hosts, and memberTimeout the limit of one.
+	restartPoll, memberTimeout = 500 * time.Millisecond, 4 * time.Second
+)
+
+// restart restarts the servers that wait for it: the replicas, and the primary after a move.
+func (c *Commands) restart(ctx context.Context, o control.Order, user string) (steps []control.Step, err error) {
+	say := func(format string, args ...any) {
+		steps = append(steps, control.Step{Alias: o.Alias, Text: fmt.Sprintf(format, args...)})
+	}
+	all, err := c.planRestart(ctx, o.Alias)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(all.Due()) == 0:
+		say("no server waits for a restart")
+		return steps, nil
+	case o.DryRun:
+		for _, m := range all.Due() {
+			if m.Role == database.RolePrimary {
+				say("the primary moves from %s to a replica", m.Name)
+			}
+			say("%s restarts for %s", m.Name, m.RestartDue)
+		}
+		return steps, nil
+	}
+	c.commanded(ctx, o.Alias, "ordered a restart of the servers")
+	var restarted []netip.Addr
+	for moved := false; err == nil && len(all.Due()) > 0; {
+		m := all.Due()[0]
+		switch isPrimary := m.Role == database.RolePrimary; {
+		case slices.Contains(restarted, m.Host), isPrimary && moved:
+			err = fmt.Errorf("%s still waits for a restart, for %s", m.Name, m.RestartDue)
+		case isPrimary:
+			control.Tell(ctx, control.Step{Alias: o.Alias, Text: "moves the primary from " + m.Name})
+			var move []control.Step
+			move, err = c.move(ctx, control.Order{Alias: o.Alias}, user)
+			if steps, moved = append(steps, move...), true; slices.ContainsFunc(move, func(s control.Step) bool { return s.Failed }) {
+				return steps, nil
+			}
+		default:
+			control.Tell(ctx, control.Step{Alias: o.Alias, Text: "restarts " + m.Name})
+			restarted = append(restarted, m.Host)
+		}
+		if err == nil {
+			all, err = c.awaitRestart(ctx, o.Alias, m, user)
+		}
+		if err == nil && !hasRun(all, m) { // some servers restart with a move
+			say("%s has restarted for %s", m.Name, m.RestartDue)
+		}
+	}
+	if err != nil {
+		say("STOPPED, and no further server restarts: %v. When that is repaired, run this command again", err)
+		steps[len(steps)-1].Failed = true
+	}
+	return steps, nil
+}
+
+// planRestart returns the members of an alias, or why one of their restarts would do harm.
+func (c *Commands) planRestart(ctx context.Context, alias string) (database.Members, error) {
+	refuse := func(why string) (database.Members, error) {
+		return nil, control.Errorf(control.Conflict, "no server of %s was restarted: %s", alias, why)
+	}
+	s := c.service(alias)
+	if len(s.Candidates) == 0 {
+		return nil, c.unknownAlias(alias)
+	} else if !s.IsExclusive() {
+		return refuse("it has no database")
+	} else if err := c.refusePaused(alias); err != nil {
+		return nil, err
+	}
+	all, why := c.members(ctx, alias)
+	if slices.ContainsFunc(all, func(m database.Member) bool { return m.Manual }) {
+		return refuse("the daemon does not start servers of this kind. Restart the replicas yourself, one at a time. Then run mrkmctl move " + alias + ", and restart the old primary")
+	} else if why != "" {
+		return refuse(why + ". To see what each host does: mrkmctl why " + alias)
+	}
+	for _, m := range all.Due() {
+		if cost := all.Cost(m); cost != "" {
+			return refuse(cost)
+		}
+		// A replica that is not ready can be so because it waits for its restart.
+		if m.Role == database.RolePrimary && len(s.Select(func(n roster.Candidate) bool { return n.Address != m.Host && n.Readiness >= roster.Doubtful })) == 0 {
+			return refuse("no other host can take over from " + m.Name)
+		}
+	}
+	return all, nil
+}
+
+// members asks the living data hosts of an alias. It also returns why no server may stop now.
+func (c *Commands) members(ctx context.Context, alias string) (all database.Members, unsettled string) {
+	for _, n := range c.service(alias).Select(roster.Candidate.IsAlive) {
+		m := c.askRestart(ctx, n.Address, duty.RestartRequest{Alias: alias})
+		if m == nil {
+			return all, n.Label() + " does not describe a database server: it does not respond, has none, or has an earlier release"
+		}
+		m.Host, m.Name = n.Address, n.Label()
+		all = append(all, *m)
+	}
+	return all, all.Unsettled()
+}
+
+func (c *Commands) askRestart(ctx context.Context, host netip.Addr, q duty.RestartRequest) (m *database.Member) {
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+	defer cancel()
+	_ = c.Peers.Ask(ctx, host, call.Question{"restart": q}, &m) // the caller asks again
+	return m
+}
+
+// hasRun reports whether the server of a member has not started again.
+func hasRun(all database.Members, m database.Member) bool {
+	return slices.ContainsFunc(all, func(now database.Member) bool { return now.Host == m.Host && now.Run == m.Run })
+}
+
+// awaitRestart restarts a replica as soon as that costs nothing, or waits for a primary that has
+// moved. It returns the members when all follow again.
+func (c *Commands) awaitRestart(ctx context.Context, alias string, m database.Member, user string) (database.Members, error) {
+	ctx, cancel := context.WithTimeout(ctx, restartTime)
+	defer cancel()
+	told, working := "", time.Now()
+	for {
+		if err := c.refusePaused(alias); err != nil {
+			return nil, err
+		}
+		all, waits := c.members(ctx, alias)
+		i := slices.IndexFunc(all, func(now database.Member) bool { return now.Host == m.Host })
+		switch {
+		case ctx.Err() != nil:
+			return nil, fmt.Errorf("%s has not come back in time: %s", m.Name, told)
+		case waits != "":
+		case i < 0, all[i].Role == database.RolePrimary:
+			return nil, fmt.Errorf("%s has left the cluster, or has become the primary", m.Name)
+		case m.Role == database.RolePrimary, !hasRun(all, m):
+			if n, _ := c.service(alias).Candidate(m.Host); !n.Reserved && !n.Drained { // the move may need it
+				c.awaitReady(ctx, alias, m.Host, failingFor)
+			}
+			return all, nil
+		default:
+			if waits = all.Cost(all[i]); waits == "" {
+				c.askRestart(ctx, m.Host, duty.RestartRequest{Alias: alias, Run: m.Run, User: user})
+			}
+		}
+		if i < 0 || !all[i].Down || all[i].Starts || all[i].Why == "" {
+			working = time.Now()
+		} else if time.Since(working) >= failingFor {
+			return nil, fmt.Errorf("%s does not start: %s", m.Name, all[i].Why)
+		}
+		if waits != "" && waits != told {
+			told = waits
+			control.Tell(ctx, control.Step{Alias: alias, Text: "waits, because " + waits})
+		}
+		select {
+		case <-time.After(restartPoll):
+		case <-ctx.Done():
+		}
+	}
+}
