@@ -127,7 +127,7 @@ func (p *dutyPlayer) command(w []string) {
 		p.at.Unreachable, p.at.Failing = "", has("unhealthy")
 		p.at.Drained, p.at.Frozen, p.at.Stuck = has("drained"), has("frozen"), has("stuck")
 		p.at.Crowded, p.at.Unready, p.at.Unfit = has("crowded"), has("unready"), has("unfit")
-		p.at.Blind = has("blind")
+		p.at.Blind, p.at.Late = has("blind"), lateness(w)
 		if p.at.Present {
 			p.at.Priority = p.priority(w[1])
 		}
@@ -150,7 +150,7 @@ func (p *dutyPlayer) command(w []string) {
 		c := &p.at.Others[i]
 		c.Priority, c.Healthy, c.Failed, c.Released = p.priority(w[2]), w[3] == "healthy", has("failed"), has("released")
 		c.Stale, c.Left, c.Exclusive, c.Drained, c.Unready = has("stale"), false, has("exclusive"), has("drained"), has("unready")
-		c.Alone = has("alone")
+		c.Alone, c.Late = has("alone"), lateness(w)
 		heartbeat := c.Heartbeat
 		c.Single, c.HearsUs, c.Heartbeat = !has("old") && !has("plain"), !has("deaf"), p.now
 		if c.Alive, c.Far = true, has("far"); c.Far {
@@ -403,4 +403,9 @@ func (p *dutyPlayer) priority(s string) catalog.Priority {
 		p.t.Fatal(err)
 	}
 	return pr
+}
+
+// lateness returns the rank that the words of a line have.
+func lateness(words []string) uint8 {
+	return uint8(slices.IndexFunc([]string{"late", "later"}, func(w string) bool { return slices.Contains(words, w) }) + 1)
 }
