@@ -173,7 +173,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 	}
 	leases := exclusive.New(exclusive.Options{
 		Log: c.log, Catalog: c.cat, ID: id, Voters: arbiter.Voters, Length: arbiter.Lease, Folder: filepath.Dir(c.state.Path),
-		Now: env.Now, Kept: kept.Leases, Send: members.Send, Changed: func() { c.duties.WakeAll() }, Complete: members.Complete(), Hosts: members.Hosts,
+		Now: env.Now, Kept: kept.Leases, Send: members.Send, Changed: func(alias string) { c.duties.Wake(alias) }, Complete: members.Complete(), Hosts: members.Hosts,
 	})
 	probes := env.Probe
 	if probes == nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"math/rand/v2"
 	"net/netip"
 	"path/filepath"
@@ -13,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"murakumo/internal/core/lease"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/deflate"
 )
 
 // Options are what an Arbiter needs.
@@ -35,8 +34,9 @@ type Options struct {
 type Arbiter struct {
 	Options
 	client uint64
-	inbox  chan incoming // for the voter
-	raised problem.Set
+	// The voter takes what other voters send before the requests of clients, however many these are.
+	inbox, requests chan incoming
+	raised          problem.Set
 
 	mu     sync.Mutex // guards all below
 	known  Identity
@@ -46,15 +46,12 @@ type Arbiter struct {
 	worked time.Time // when most voters answered last
 	voted  time.Time // when the voter of this host was last found to vote
 	asked  map[netip.Addr]asked
+	// bundles has the daemons that read bundles, as their latest message says.
+	bundles map[netip.Addr]bool
+	read    map[string]remembered
 	// dropping has the voters that do not store data with a lease. wondered is when DropData was called.
 	dropping map[netip.Addr]bool
 	wondered time.Time
-}
-
-// asked is what became of the requests to a voter.
-type asked struct {
-	unanswered  int // since its last message
-	first, last time.Time
 }
 
 type incoming struct {
@@ -62,18 +59,7 @@ type incoming struct {
 	message
 }
 
-// answer is a response with the voter that sent it.
-type answer struct {
-	from netip.Addr
-	response
-}
-
 const (
-	// repeatAfter is how long a client waits before it repeats a request.
-	repeatAfter = 50 * time.Millisecond
-	// silentFor is how long a voter leaves maxUnanswered requests without an answer until it gets one each askSilent only. The kernel
-	// keeps packets to a dead host for seconds.
-	silentFor, maxUnanswered, askSilent = time.Second, 40, 200 * time.Millisecond
 	// reopenAfter is how long a voter waits after it could not use its disk.
 	reopenAfter = 5 * time.Second
 	// worksFor is how long the arbiter counts as working after an answer.
@@ -84,7 +70,11 @@ const (
 func New(o Options) *Arbiter {
 	o.Voters = slices.Clone(o.Voters)
 	slices.SortFunc(o.Voters, netip.Addr.Compare)
-	return &Arbiter{Options: o, client: rand.Uint64(), inbox: make(chan incoming, 256), calls: make(map[uint64]chan<- answer), dropping: make(map[netip.Addr]bool), asked: make(map[netip.Addr]asked)}
+	return &Arbiter{
+		Options: o, client: rand.Uint64(), inbox: make(chan incoming, 256), requests: make(chan incoming, 256),
+		calls: map[uint64]chan<- answer{}, asked: map[netip.Addr]asked{}, bundles: map[netip.Addr]bool{},
+		read: map[string]remembered{}, dropping: map[netip.Addr]bool{},
+	}
 }
 
 // Receive takes a message of another daemon. It does not block.
@@ -99,30 +89,31 @@ func (a *Arbiter) Receive(from netip.Addr, b []byte) {
 
 func (a *Arbiter) deliver(from netip.Addr, m message) {
 	a.mu.Lock()
-	delete(a.asked, from)
-	a.mu.Unlock()
-	if m.Response == nil {
-		select {
-		case a.inbox <- incoming{from, m}:
-		default: // the disk is slow: every message can be lost
-		}
-		return
-	}
-	a.mu.Lock()
 	defer a.mu.Unlock()
-	if m.Arbiter.Epoch < a.known.Epoch {
-		return // it does not know yet that an operator recovered the arbiter
-	}
-	a.known = m.Arbiter
-	if m.Response.Leader.IsValid() {
-		a.leader = m.Response.Leader
-		return
-	}
-	if c := a.calls[m.Response.Number]; c != nil {
-		select {
-		case c <- answer{from, *m.Response}:
-		default:
+	delete(a.asked, from)
+	a.bundles[from] = m.Bundles
+	switch parts := m.parts(); {
+	case parts[0].Request != nil:
+		offer(a.requests, incoming{from, m})
+	case parts[0].Response == nil:
+		offer(a.inbox, incoming{from, m})
+	case m.Arbiter.Epoch >= a.known.Epoch: // otherwise it does not know yet that an operator recovered the arbiter
+		a.known = m.Arbiter
+		for _, p := range parts {
+			if r := p.Response; r != nil && r.Leader.IsValid() {
+				a.leader = r.Leader
+			} else if r != nil {
+				offer(a.calls[r.Number], answer{from, m.Arbiter, *r})
+			}
 		}
+	}
+}
+
+// offer drops what a channel has no room for: every message can be lost.
+func offer[T any](c chan<- T, v T) {
+	select {
+	case c <- v:
+	default:
 	}
 }
 
@@ -146,6 +137,7 @@ func (a *Arbiter) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-a.requests:
 		case m := <-a.inbox:
 			if m.Greeting != nil && !m.Greeting.Answer { // new voters have to know that this host does not vote
 				a.send(m.from, message{Greeting: &greeting{Answer: true}})
@@ -189,15 +181,36 @@ func (a *Arbiter) vote(ctx context.Context) (err error) {
 				a.noteVoting(v.isVoter() && v.fault() == "")
 			}
 		case m := <-a.inbox:
-			err = v.receive(m.from, m.message)
+			err = a.serve(v, m)
+		case m := <-a.requests:
+			err = a.serve(v, m)
 		}
-		for _, p := range v.take() {
-			a.send(p.to, p.message)
-		}
+		a.sendAll(v.take())
 		if err != nil {
 			return err
 		}
 	}
+}
+
+// serve passes a message to the voter, with all that wait of other voters, and a bounded number of requests.
+func (a *Arbiter) serve(v *voter, first incoming) error {
+	all := []incoming{first}
+	for range len(a.inbox) {
+		all = append(all, <-a.inbox)
+	}
+	for n := 0; n < maxOpen && len(a.requests) > 0; {
+		m := <-a.requests
+		all, n = append(all, m), n+max(1, len(m.Bundle))
+	}
+	for _, m := range all {
+		for _, p := range m.parts() {
+			if err := v.handle(m.from, p); err != nil {
+				return err
+			}
+		}
+	}
+	a.sendAll(v.take()) // reads do not wait for the disk
+	return v.work()
 }
 
 func (a *Arbiter) noteVoting(votes bool) {
@@ -238,7 +251,7 @@ func (a *Arbiter) Problems() []problem.Problem { return a.raised.Problems() }
 func newID() uint64 { return uint64(time.Now().Unix())<<32 | uint64(rand.Uint32()) }
 
 func (a *Arbiter) send(to netip.Addr, m message) {
-	switch {
+	switch m.Bundles = true; {
 	case to == a.Self:
 		a.deliver(to, m)
 	case to.IsValid():
@@ -246,195 +259,39 @@ func (a *Arbiter) send(to netip.Addr, m message) {
 	}
 }
 
-// ask sends a request to voters and repeats it until done returns true for an answer.
-func (a *Arbiter) ask(ctx context.Context, r request, to []netip.Addr, done func(answer) bool) error {
-	if len(to) == 0 {
-		return errors.New("no arbiter is configured: set voters in the section arbiter")
+// sendAll sends what is for other voters first. Requests and responses follow in their order, in bundles where they are understood.
+func (a *Arbiter) sendAll(packets []packet) {
+	type route struct {
+		to      netip.Addr
+		arbiter Identity
 	}
-	answers := make(chan answer, 16)
-	a.mu.Lock()
-	a.number++
-	r.Client, r.Number = a.client, a.number
-	a.calls[r.Number] = answers
-	a.mu.Unlock()
-	defer func() {
-		a.mu.Lock()
-		delete(a.calls, r.Number)
-		a.mu.Unlock()
-	}()
-	repeat := time.NewTicker(repeatAfter)
-	defer repeat.Stop()
-	for {
-		a.mu.Lock()
-		known, leader := a.known, a.leader
-		a.mu.Unlock()
-		if (r.Swap != nil || r.Replace != nil) && leader.IsValid() && !slices.Contains(to, leader) {
-			to = append(slices.Clone(to), leader)
+	bundles := map[route][]message{}
+	for _, p := range packets {
+		if r := (route{p.to, p.Arbiter}); (p.Request != nil || p.Response != nil) && a.readsBundles(p.to) {
+			bundles[r] = append(bundles[r], message{Request: p.Request, Response: p.Response})
+		} else {
+			a.send(p.to, p.message)
 		}
-		for _, voter := range to {
-			if a.mayAnswer(voter) {
-				a.send(voter, message{Arbiter: known, Request: &r})
+	}
+	for r, all := range bundles {
+		bundle := func(part []message) message {
+			if len(part) == 1 {
+				return message{Arbiter: r.arbiter, Request: part[0].Request, Response: part[0].Response, Bundles: true}
 			}
+			return message{Arbiter: r.arbiter, Bundle: part, Bundles: true}
 		}
-	wait:
-		for {
-			select {
-			case <-ctx.Done():
-				return fmt.Errorf("no answer from the arbiter: %w", ctx.Err())
-			case <-repeat.C:
-				break wait
-			case got := <-answers:
-				if done(got) {
-					return nil
-				}
-			}
+		if r.to == a.Self {
+			a.deliver(r.to, bundle(all))
+			continue
+		}
+		for _, b := range deflate.Packets(all, func(part []message) []byte { return pack(bundle(part)) }) {
+			a.Send(r.to, b)
 		}
 	}
 }
 
-// mayAnswer notes a request to a voter. It returns false if that is to be left out, because the voter is silent.
-func (a *Arbiter) mayAnswer(voter netip.Addr) bool {
+func (a *Arbiter) readsBundles(host netip.Addr) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	now, q := time.Now(), a.asked[voter]
-	if q.unanswered == 0 {
-		q.first = now
-	}
-	if q.unanswered >= maxUnanswered && now.Sub(q.first) >= silentFor && now.Sub(q.last) < askSilent {
-		return false
-	}
-	a.asked[voter] = asked{q.unanswered + 1, q.first, now}
-	return true
-}
-
-// Works reports whether most voters answered in the last seconds. It asks nothing: the holder of a lease reads it all the time.
-func (a *Arbiter) Works() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return time.Since(a.worked) < worksFor
-}
-
-// noteWorking records that most voters have answered.
-func (a *Arbiter) noteWorking() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.worked = time.Now()
-}
-
-// Read returns the newest value that a majority of the voters knows. It can be old. If fewer
-// answer, it returns the newest of theirs when ctx is done.
-func (a *Arbiter) Read(ctx context.Context, name string) (lease.Value, lease.Version, error) {
-	newest, from := Lease{}, map[netip.Addr]bool{}
-	err := a.ask(ctx, request{Read: name}, a.Voters, func(got answer) bool {
-		from[got.from] = true
-		if got.Lease.Version > newest.Version {
-			newest = got.Lease
-		}
-		return len(from) > len(a.Voters)/2
-	})
-	if err == nil {
-		a.noteWorking()
-	} else if len(from) > 0 {
-		err = nil
-	}
-	return newest.Value, newest.Version, err
-}
-
-// ReadNewest returns the newest value, as no later change can have been stored before the call. It goes through the log: it
-// is a Swap from a version that never exists.
-func (a *Arbiter) ReadNewest(ctx context.Context, name string) (lease.Value, lease.Version, error) {
-	var newest Lease
-	err := a.ask(ctx, request{Swap: &swap{Name: name, Old: math.MaxUint64 - 1}}, a.Voters, func(got answer) bool {
-		newest = got.Lease
-		return true
-	})
-	return newest.Value, newest.Version, err
-}
-
-// Swap stores a value if old is the newest version, and returns the new one. ErrChanged means that
-// it is not; after any other error the value may have been stored, or may still be.
-func (a *Arbiter) Swap(ctx context.Context, name string, old lease.Version, value lease.Value) (lease.Version, error) {
-	swapped := false
-	err := a.ask(ctx, request{Swap: &swap{name, old, value}}, a.Voters, func(got answer) bool {
-		swapped = got.Swapped
-		return true
-	})
-	if err == nil {
-		a.noteWorking()
-		if !swapped {
-			err = lease.ErrChanged
-		}
-	}
-	return old + 1, err
-}
-
-// Status returns what each voter answers before ctx is done.
-func (a *Arbiter) Status(ctx context.Context) map[netip.Addr]VoterState {
-	return a.statusOf(ctx, a.Voters)
-}
-
-// Working returns the voters among these hosts that answer before ctx is done, and vote.
-func (a *Arbiter) Working(ctx context.Context, hosts []netip.Addr) (all []netip.Addr) {
-	asked := slices.DeleteFunc(slices.Clone(a.Voters), func(v netip.Addr) bool { return !slices.Contains(hosts, v) })
-	for voter, s := range a.statusOf(ctx, asked) {
-		if s.Votes() {
-			all = append(all, voter)
-		}
-	}
-	return all
-}
-
-func (a *Arbiter) statusOf(ctx context.Context, voters []netip.Addr) map[netip.Addr]VoterState {
-	all := make(map[netip.Addr]VoterState)
-	_ = a.ask(ctx, request{Status: true}, voters, func(got answer) bool { // silent voters are missing
-		if got.Voter != nil {
-			all[got.from] = *got.Voter
-		}
-		return len(all) == len(voters)
-	})
-	return all
-}
-
-// Resign makes another voter lead, if this one does. Call it before the daemon stops: otherwise the others
-// notice only after a second that there is no leader. It does not block.
-func (a *Arbiter) Resign() { a.send(a.Self, message{Request: &request{Resign: true}}) }
-
-// Replace makes a new host a voter in place of an old one, and returns when that is done.
-func (a *Arbiter) Replace(ctx context.Context, old, next netip.Addr) error {
-	for {
-		refused := errors.New("the arbiter has no leader")
-		err := a.ask(ctx, request{Replace: []netip.Addr{old, next}}, a.Voters, func(got answer) bool {
-			refused = nil
-			if got.Error != "" {
-				refused = errors.New(got.Error)
-			}
-			return true
-		})
-		if err != nil || refused != nil {
-			return errors.Join(err, refused)
-		}
-		asked, cancel := context.WithTimeout(ctx, repeatAfter)
-		states := a.Status(asked)
-		<-asked.Done()
-		cancel()
-		for _, s := range states {
-			has := func(addr netip.Addr) bool {
-				return slices.ContainsFunc(s.Members, func(m Member) bool { return m.Address == addr })
-			}
-			if s.Leader.IsValid() && has(next) && !has(old) {
-				return nil
-			}
-		}
-	}
-}
-
-// Recover starts a new arbiter from what this host's voter knows, and returns when it works. The
-// other voters join it.
-func (a *Arbiter) Recover(ctx context.Context) error {
-	if !slices.Contains(a.Voters, a.Self) {
-		return errors.New("this host is not a voter; run the command on one of them")
-	}
-	return a.ask(ctx, request{Recover: true}, []netip.Addr{a.Self}, func(got answer) bool {
-		return got.Voter != nil && got.Voter.Leader.IsValid()
-	})
+	return a.bundles[host]
 }

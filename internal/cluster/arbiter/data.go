@@ -30,7 +30,7 @@ func (a *Arbiter) examine(ctx context.Context) {
 		a.mu.Unlock()
 		if wanted {
 			asking, cancel := context.WithTimeout(ctx, time.Second)
-			answers := a.Status(asking)
+			answers := a.statusOf(asking, a.Voters, true)
 			cancel()
 			a.noteDropping(answers)
 		}

@@ -6,7 +6,7 @@
 //
 // voter contains the decisions: a message or a tick in, messages out. It writes to its disk
 // before it sends. [Arbiter] owns the goroutine of the voter, and sends the requests of this host
-// to the voters.
+// to the voters. Only one request of each call is ever repeated, however many leases it is about (many.go).
 //
 // Voters find each other:
 //

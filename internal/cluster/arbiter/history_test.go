@@ -168,6 +168,11 @@ func (f *fleet) send(from, to netip.Addr, b []byte) {
 	}
 }
 
+// receive handles a single message.
+func (v *voter) receive(from netip.Addr, m message) error {
+	return errors.Join(v.handle(from, m), v.work())
+}
+
 // step lets 10 ms pass.
 func (f *fleet) step() {
 	f.now++
@@ -191,10 +196,13 @@ func (f *fleet) step() {
 				f.client(m.from, *in.Response)
 			}
 		} else if v := f.up[m.to]; v != nil {
-			f.after(m.to, v, v.receive(m.from, in))
+			f.after(m.to, v, v.handle(m.from, in))
 		}
 	}
 	for i, a := range f.voters {
+		if v := f.up[a]; v != nil { // all messages of this step share a write
+			f.after(a, v, v.work())
+		}
 		if v := f.up[a]; v != nil && (f.now+i)%10 == 0 {
 			f.after(a, v, v.tick())
 		}

@@ -1,15 +1,14 @@
 package arbiter
 
 import (
-	"bytes"
-	"compress/flate"
 	"encoding/json"
-	"io"
 	"net/netip"
 	"slices"
+
+	"murakumo/internal/lib/deflate"
 )
 
-// message is what voters and clients send to each other. One of the pointers is set.
+// message is what voters and clients send to each other. It has one kind of content.
 type message struct {
 	// Arbiter is the one that the sender knows, zero if it knows none.
 	Arbiter  Identity  `json:"arbiter,omitzero"`
@@ -17,6 +16,9 @@ type message struct {
 	Greeting *greeting `json:"greeting,omitempty"`
 	Request  *request  `json:"request,omitempty"`
 	Response *response `json:"response,omitempty"`
+	// Bundle has many requests or responses. A daemon gets one only if its latest message had Bundles.
+	Bundle  []message `json:"bundle,omitempty"`
+	Bundles bool      `json:"bundles,omitempty"`
 }
 
 // greeting introduces a voter.
@@ -40,6 +42,7 @@ type request struct {
 	Read    string       `json:"read,omitempty"`
 	Swap    *swap        `json:"swap,omitempty"`
 	Status  bool         `json:"status,omitempty"`
+	Brief   bool         `json:"brief,omitempty"`   // the status needs no leases
 	Replace []netip.Addr `json:"replace,omitempty"` // old and new voter
 	Recover bool         `json:"recover,omitempty"` // only from the voter's own host
 	Resign  bool         `json:"resign,omitempty"`  // without a response, too
@@ -49,8 +52,10 @@ type request struct {
 type response struct {
 	Number uint64 `json:"number"`
 	// Leader names the voter to ask instead. Then this is not an answer.
-	Leader  netip.Addr  `json:"leader,omitzero"`
-	Lease   Lease       `json:"lease,omitzero"`
+	Leader netip.Addr `json:"leader,omitzero"`
+	Lease  Lease      `json:"lease,omitzero"`
+	// Applied is the entry of the log up to which a Read knows all changes. An earlier release does not tell.
+	Applied uint64      `json:"applied,omitempty"`
 	Swapped bool        `json:"swapped,omitempty"`
 	Voter   *VoterState `json:"voter,omitempty"`
 	Error   string      `json:"error,omitempty"`
@@ -99,35 +104,39 @@ func Voting(answers map[netip.Addr]VoterState) (all []netip.Addr) {
 	return slices.Compact(all)
 }
 
-const (
-	// packAbove is the length of the messages that are compressed. What is sent has to be shorter than
-	// 60,000 bytes, which is enough for a thousand leases.
-	packAbove = 8 << 10
-	maxLength = 8 << 20 // of a message
-	packed    = 'z'     // the first byte of a compressed message
-)
+// packed is the first byte of a compressed message. What is sent has to be shorter than 60,000 bytes, which is enough for a
+// thousand leases.
+const packed = 'z'
 
 // pack encodes a message.
 func pack(m message) []byte {
 	b := encode(m)
-	if len(b) <= packAbove {
+	if len(b) <= deflate.PacketSize {
 		return b
 	}
-	out := bytes.NewBuffer([]byte{packed})
-	w, _ := flate.NewWriter(out, flate.DefaultCompression) // the level is valid, and a buffer takes everything
-	_, _ = w.Write(b)
-	_ = w.Close()
-	return out.Bytes()
+	return deflate.Append([]byte{packed}, b)
 }
 
 // unpack decodes a message.
 func unpack(b []byte) (m message, err error) {
 	if len(b) > 0 && b[0] == packed {
-		if b, err = io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(b[1:])), maxLength)); err != nil {
+		if b, err = deflate.Expand(b[1:]); err != nil {
 			return m, err
 		}
 	}
 	return m, json.Unmarshal(b, &m)
+}
+
+// parts returns the messages in a bundle, or else the message itself.
+func (m message) parts() []message {
+	if len(m.Bundle) == 0 {
+		return []message{m}
+	}
+	all := slices.Clone(m.Bundle)
+	for i := range all {
+		all[i].Arbiter = m.Arbiter
+	}
+	return all
 }
 
 // packet is a message with the address that it goes to.

@@ -27,10 +27,11 @@ const (
 	greetTicks = 5
 	// greetingLife is how long a greeting counts.
 	greetingLife = 30
-	// compactAfter is how many log entries are kept before a snapshot replaces them.
-	compactAfter = 200
+	// compactAfter is how many log entries are kept before a snapshot replaces them, and compactEach how many for each lease,
+	// if that is more: a snapshot has all leases.
+	compactAfter, compactEach = 200, 4
 	// maxWaiting bounds the Swaps that wait for the log.
-	maxWaiting = 1000
+	maxWaiting = 4 * maxOpen
 )
 
 // voter is one of the hosts that store the leases. It is not safe for concurrent use, and blocks
@@ -59,6 +60,7 @@ type voter struct {
 	earlier   map[netip.Addr]bool   // the voters of an earlier list, and whether they still vote
 	searched  int                   // when all hosts were asked for them
 	waiting   map[ticket]netip.Addr // clients of Swaps that are in the log
+	proposals []entry               // for the log, all at once
 	replace   map[netip.Addr]replacement
 	recovery  ticket // the last request to recover
 	problem   string
@@ -243,7 +245,8 @@ func (v *voter) standAgain() {
 	}
 }
 
-func (v *voter) receive(from netip.Addr, m message) error {
+// handle takes a message. Call work after it, or after many: they share one write to the disk.
+func (v *voter) handle(from netip.Addr, m message) error {
 	// A voter of an earlier list is no reason to join its arbiter: see isOnly.
 	if m.Arbiter.Epoch > v.identity.Arbiter.Epoch && (m.Greeting == nil || slices.Contains(v.voters, from)) {
 		if err := v.follow(m.Arbiter); err != nil {
@@ -263,15 +266,11 @@ func (v *voter) receive(from netip.Addr, m message) error {
 		}
 		_ = v.raft.Step(in) // an error means that the message has no use now
 	case m.Greeting != nil:
-		if err := v.meet(from, *m.Greeting, known); err != nil {
-			return err
-		}
+		return v.meet(from, *m.Greeting, known)
 	case m.Request != nil:
-		if err := v.request(from, *m.Request); err != nil {
-			return err
-		}
+		return v.request(from, *m.Request)
 	}
-	return v.work()
+	return nil
 }
 
 func (v *voter) request(from netip.Addr, r request) error {
@@ -290,12 +289,14 @@ func (v *voter) request(from netip.Addr, r request) error {
 		v.resign()
 		return nil
 	case r.Status:
-		answer.Voter = v.state()
+		if answer.Voter = v.state(); r.Brief {
+			answer.Voter.Leases = nil
+		}
 	case r.Read != "" && v.isVoter():
-		answer.Lease = v.table.lease(r.Read)
+		answer.Lease, answer.Applied = v.table.lease(r.Read), v.applied
 	case r.Swap != nil && leads:
-		if _, ok := v.waiting[t]; !ok && len(v.waiting) < maxWaiting && v.raft.Propose(encode(entry{t.client, t.number, *r.Swap})) == nil {
-			v.waiting[t] = from
+		if _, ok := v.waiting[t]; !ok && len(v.waiting) < maxWaiting {
+			v.waiting[t], v.proposals = from, append(v.proposals, entry{t.client, t.number, *r.Swap})
 		}
 		return nil // apply answers
 	case len(r.Replace) == 2 && leads:
@@ -397,8 +398,25 @@ func (v *voter) state() *VoterState {
 	return s
 }
 
+// propose appends the Swaps that have come to the log. Each has its own entry, as all releases read it.
+func (v *voter) propose() {
+	m := &pb.Message{Type: pb.MessageType_MsgProp.Enum(), From: new(v.identity.ID)}
+	for _, e := range v.proposals {
+		m.Entries = append(m.Entries, &pb.Entry{Data: encode(e)})
+	}
+	if v.raft == nil || v.raft.Step(m) != nil {
+		for _, e := range v.proposals {
+			delete(v.waiting, ticket{e.Client, e.Number}) // the client repeats it
+		}
+	}
+	v.proposals = nil
+}
+
 // work carries out what Raft requests: write, then send, then apply.
 func (v *voter) work() error {
+	if len(v.proposals) > 0 {
+		v.propose()
+	}
 	for v.raft != nil && (v.unsaved != nil || v.raft.HasReady()) {
 		if v.unsaved == nil {
 			rd := v.raft.Ready()
@@ -430,7 +448,7 @@ func (v *voter) work() error {
 				v.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFinish)
 			}
 		}
-		if index, _ := v.storage.FirstIndex(); changed || v.applied >= index+compactAfter {
+		if index, _ := v.storage.FirstIndex(); changed || v.applied >= index+uint64(max(compactAfter, compactEach*len(v.table.Leases))) {
 			v.compact()
 		}
 	}

@@ -8,12 +8,10 @@ package call
 
 import (
 	"bytes"
-	"compress/flate"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -21,6 +19,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"murakumo/internal/lib/deflate"
 )
 
 // The first byte of a message.
@@ -30,9 +30,8 @@ const (
 )
 
 const (
-	partSize  = 1100
-	maxParts  = 255
-	maxResult = 8 << 20 // bytes, uncompressed
+	partSize = deflate.PacketSize
+	maxParts = 255
 	// repeatAfter is the time between two sendings of a request.
 	repeatAfter = 250 * time.Millisecond
 	// keptFor is how long a result is kept for its caller.
@@ -102,7 +101,7 @@ func (c *Calls) Do(ctx context.Context, to netip.Addr, body []byte) ([]byte, err
 		c.send(to, append(b, body...))
 		select {
 		case <-w.complete:
-			result, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(bytes.Join(w.parts, nil))), maxResult))
+			result, err := deflate.Expand(bytes.Join(w.parts, nil))
 			if err != nil {
 				return nil, fmt.Errorf("read the result of %v: %w", to, err)
 			}
@@ -203,22 +202,9 @@ func (c *Calls) Run(ctx context.Context) error {
 	}
 }
 
-// writers are kept for later results, because a new one takes a megabyte of memory. With that, mrkmctl --doctor would
-// measure the garbage collector and not the network.
-var writers = sync.Pool{New: func() any {
-	w, _ := flate.NewWriter(nil, flate.DefaultCompression) // the level is valid
-	return w
-}}
-
 // split compresses a result and divides it.
 func split(b []byte) [][]byte {
-	var packed bytes.Buffer
-	w := writers.Get().(*flate.Writer)
-	defer writers.Put(w)
-	w.Reset(&packed)
-	_, _ = w.Write(b) // a buffer takes everything
-	_ = w.Close()
-	parts := slices.Collect(slices.Chunk(packed.Bytes(), partSize))
+	parts := slices.Collect(slices.Chunk(deflate.Append(nil, b), partSize))
 	return parts[:min(len(parts), maxParts)]
 }
 

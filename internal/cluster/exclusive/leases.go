@@ -19,6 +19,7 @@ import (
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/lease"
+	"murakumo/internal/lib/deflate"
 	"murakumo/internal/lib/task"
 	"murakumo/internal/lib/wake"
 )
@@ -37,8 +38,9 @@ type Options struct {
 	Now     func() lease.Instant
 	Kept    map[string]lease.Handover // of the last run
 	// Send sends a message to the leases of another node.
-	Send    func(to catalog.Owner, b []byte)
-	Changed func()
+	Send func(to catalog.Owner, b []byte)
+	// Changed is called when the lease of an alias allows something else.
+	Changed func(alias string)
 	// Complete is closed when the table has what other nodes know.
 	Complete <-chan struct{}
 	// Hosts returns the nodes that are alive, with a zero time, and those that are missed, with the time of their death. After a power cut
@@ -51,35 +53,25 @@ type Leases struct {
 	Options
 	Arbiter *arbiter.Arbiter // nil: there is none
 
-	mu      sync.Mutex                 // guards what follows, and Kept
-	running context.Context            // of the drivers; nil before Begin
-	all     map[string]*Lease          // by alias
-	owners  map[lease.ID]catalog.Owner // the last sender with an ID
+	keeper *lease.Keeper
+	// others has the result of Others for each alias, as of a view. Only the keeper uses them.
+	others map[string][]catalog.Owner
+	view   *catalog.View
+
+	mu      sync.Mutex // guards what follows, and Kept
+	begun   bool
+	running task.Task                // of the keeper
+	all     map[string]*lease.Driver // by alias; nil before Begin
 	// exempt has the aliases that became exclusive while this node was active for them. It stays active without a
 	// lease until it has had one.
 	exempt map[string]bool
-}
-
-// Lease is that of one alias.
-type Lease struct {
-	task.Task
-	*lease.Driver
-}
-
-// promiseMessage asks another candidate for a promise, or answers it.
-type promiseMessage struct {
-	Alias  string   `json:"alias"`
-	From   lease.ID `json:"from"`
-	Number uint64   `json:"number"`
-	// Version is the newest of the lease that the holder knows.
-	Version lease.Version `json:"version,omitempty"`
-	Answer  bool          `json:"answer,omitempty"`
 }
 
 // The first byte of a message between daemons is its destination.
 const (
 	forArbiter = 'a'
 	forLease   = 'l'
+	forLeases  = 'L' // compressed
 )
 
 // ID identifies this node for ever. The machine and the address are part of it, because a disk can be cloned.
@@ -92,7 +84,7 @@ func ID(stored uint64, machine string, self catalog.Owner) lease.ID {
 
 // New returns the leases of a node. Nothing runs before Begin.
 func New(o Options) *Leases {
-	l := &Leases{Options: o, all: map[string]*Lease{}, owners: map[lease.ID]catalog.Owner{}, exempt: map[string]bool{}}
+	l := &Leases{Options: o, all: map[string]*lease.Driver{}, others: map[string][]catalog.Owner{}, exempt: map[string]bool{}}
 	if l.Now == nil {
 		l.Now = lease.Now
 	}
@@ -103,6 +95,10 @@ func New(o Options) *Leases {
 			Hosts: l.reachable,
 		})
 	}
+	l.keeper = lease.NewKeeper(lease.Options{
+		ID: o.ID, Arbiter: l.Arbiter, Now: l.Now, Log: o.Log, Others: l.othersOf, Send: l.sendPromises,
+		Changed: func(name string) { l.leased(name); l.Changed(name) },
+	})
 	return l
 }
 
@@ -124,30 +120,51 @@ func (l *Leases) Receive(from catalog.Owner, b []byte) {
 	switch b[0] {
 	case forArbiter:
 		l.Arbiter.Receive(from, b[1:])
-	case forLease:
-		var m promiseMessage
-		if err := json.Unmarshal(b[1:], &m); err != nil {
+	case forLease, forLeases:
+		m, err := unpack(b)
+		if err != nil {
 			l.Log.Debug("ignored a malformed message about a lease", "peer", from, "error", err)
 			return
 		}
-		l.mu.Lock()
-		k := l.all[m.Alias]
-		l.owners[m.From] = from
-		l.mu.Unlock()
-		switch {
-		case k == nil: // this node is no longer a candidate, and the holder does not know it yet
-		case m.Answer:
-			k.Receive(lease.Promised{From: m.From, Number: m.Number})
-		default:
-			k.Receive(lease.Asked{From: m.From, Number: m.Number, Version: m.Version})
-		}
+		l.keeper.Receive(from, m)
 	}
 }
 
-func (l *Leases) sendPromise(to catalog.Owner, m promiseMessage) {
-	m.From = l.ID
-	b, _ := json.Marshal(m) // it can always be encoded
-	l.Send(to, append([]byte{forLease}, b...))
+func unpack(b []byte) (m lease.Message, err error) {
+	text := b[1:]
+	if b[0] == forLeases {
+		if text, err = deflate.Expand(text); err != nil {
+			return m, err
+		}
+	}
+	return m, json.Unmarshal(text, &m)
+}
+
+// sendPromises sends a message of the keeper, and a long list as several.
+func (l *Leases) sendPromises(to catalog.Owner, m lease.Message) {
+	pack := func(items []lease.Item) []byte {
+		m.Item, m.More = items[0], items[1:]
+		b, _ := json.Marshal(m) // it can always be encoded
+		if len(m.More) > 0 {
+			return deflate.Append([]byte{forLeases}, b)
+		}
+		return append([]byte{forLease}, b...)
+	}
+	for _, b := range deflate.Packets(append(m.More, m.Item), pack) {
+		l.Send(to, b)
+	}
+}
+
+// othersOf is Others for the keeper, which asks for each lease several times a second.
+func (l *Leases) othersOf(name string) []catalog.Owner {
+	if v := l.Catalog.View(); v != l.view {
+		l.view = v
+		clear(l.others)
+	}
+	if _, known := l.others[name]; !known {
+		l.others[name] = Others(l.view, name)
+	}
+	return l.others[name]
 }
 
 // Begin starts the drivers. trusted reports that the disk no longer has what the last run handed over, so
@@ -155,7 +172,7 @@ func (l *Leases) sendPromise(to catalog.Owner, m promiseMessage) {
 func (l *Leases) Begin(ctx context.Context, trusted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.running = ctx
+	l.begun, l.running = true, task.Start(ctx, l.keeper.Run)
 	if !trusted {
 		l.Kept = nil
 	}
@@ -175,7 +192,7 @@ func (l *Leases) Add(name string, active bool) {
 	if active && !l.IsKept(name) {
 		l.exempt[name] = true
 	}
-	if l.running != nil {
+	if l.begun {
 		l.start(name)
 	}
 }
@@ -199,23 +216,7 @@ func (l *Leases) start(name string) {
 		delete(l.Kept, name) // the alias can be removed, and added again when another node has the lease
 		begin = lease.Resume(l.ID, rand.Uint64(), l.Now(), state.BootID(), h)
 	}
-	k := &Lease{Driver: lease.NewDriver(lease.Options{
-		Name: name, State: begin, Arbiter: l.Arbiter, Now: l.Now, Log: l.Log,
-		Changed: func() { l.leased(name); l.Changed() },
-		Ask: func(number uint64, newest lease.Version) {
-			for _, o := range Others(l.Catalog.View(), name) {
-				l.sendPromise(o, promiseMessage{Alias: name, Number: number, Version: newest})
-			}
-		},
-		Promise: func(to lease.ID, number uint64) {
-			l.mu.Lock()
-			o := l.owners[to]
-			l.mu.Unlock()
-			l.sendPromise(o, promiseMessage{Alias: name, Number: number, Answer: true})
-		},
-	})}
-	k.Task = task.Start(l.running, k.Run)
-	l.all[name] = k
+	l.all[name] = l.keeper.Add(name, begin)
 }
 
 // Candidates returns the nodes that may take the lease of an alias, dead ones included: they can take it when they
@@ -242,13 +243,8 @@ func Others(v *catalog.View, name string) (all []catalog.Owner) {
 
 // Want asks for the lease of an alias, or releases it. released reports that nothing runs any more that needs it.
 func (l *Leases) Want(name string, wanted, released bool) {
-	k := l.Get(name)
-	if k == nil {
-		return
-	}
-	k.Want(l.wish(name, wanted))
-	if released {
-		k.Receive(lease.Released{})
+	if k := l.Get(name); k != nil {
+		k.Want(l.wish(name, wanted), released)
 	}
 }
 
@@ -312,7 +308,7 @@ func (l *Leases) Names() []string {
 }
 
 // Get returns the lease of an alias, nil if there is none.
-func (l *Leases) Get(name string) *Lease {
+func (l *Leases) Get(name string) *lease.Driver {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.all[name]
@@ -320,8 +316,10 @@ func (l *Leases) Get(name string) *Lease {
 
 // Token returns the token of the lease that this node holds and need not release, else 0.
 func (l *Leases) Token(name string) uint64 {
-	if k := l.Get(name); k != nil && k.Grant().Allowed() {
-		return k.Grant().Token
+	if k := l.Get(name); k != nil {
+		if g := k.Grant(); g.Allowed() {
+			return g.Token
+		}
 	}
 	return 0
 }
@@ -416,15 +414,9 @@ func (l *Leases) Lifetime(name string) (longest time.Duration, limited bool) {
 // End ends all drivers, and returns the leases that this node still holds, for the next run.
 func (l *Leases) End() map[string]lease.Handover {
 	l.mu.Lock()
-	all := l.all
+	all, running := maps.Clone(l.all), l.running
 	l.mu.Unlock()
-	var ending sync.WaitGroup // without an arbiter, each may take a second
-	for _, k := range all {
-		if k != nil {
-			ending.Go(k.End)
-		}
-	}
-	ending.Wait()
+	running.End()
 	kept := map[string]lease.Handover{}
 	for name, k := range all {
 		if k == nil {

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"murakumo/internal/cluster/arbiter"
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/lease"
@@ -30,9 +29,9 @@ func TestHandoverCountsOnce(t *testing.T) {
 	held := lease.Handover{Boot: state.BootID(), ValidFrom: lease.Now(), Value: lease.Value{Holder: 1, Token: 1, Length: time.Minute, Candidates: []lease.ID{1}}}
 	l := New(Options{
 		ID: 1, Kept: map[string]lease.Handover{"db": held}, Catalog: catalog.New(catalog.Options{Self: netip.MustParseAddr("10.0.0.1")}),
-		Changed: func() {}, Log: slog.New(slog.DiscardHandler),
+		Changed: func(string) {}, Log: slog.New(slog.DiscardHandler),
+		Voters: []netip.Addr{netip.MustParseAddr("10.0.0.2")}, Send: func(catalog.Owner, []byte) {},
 	})
-	l.Arbiter = arbiter.New(arbiter.Options{})
 	l.Begin(t.Context(), true)
 	l.Add("db", true)
 	if l.Token("db") != 1 {
@@ -63,9 +62,7 @@ func TestLifetimeBeforeFirstLease(t *testing.T) {
 	want("web", false)
 	want("new", true)
 	want("db", false)
-	driver := func(s lease.State) *Lease {
-		return &Lease{Driver: lease.NewDriver(lease.Options{State: s, Now: lease.Now})}
-	}
+	driver := func(s lease.State) *lease.Driver { return l.keeper.Add("db", s) }
 	l.all["db"] = driver(lease.New(1, 0))
 	l.leased("db")
 	want("db", false)

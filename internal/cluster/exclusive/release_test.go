@@ -11,8 +11,8 @@ import (
 // During an upgrade, hosts of both releases ask each other for promises.
 func TestReleasedPromises(t *testing.T) {
 	for name, b := range compat.Direct(t, "lease-") {
-		var m promiseMessage
-		if err := json.Unmarshal(b[1:], &m); err != nil || b[0] != forLease {
+		m, err := unpack(b)
+		if err != nil || b[0] != forLease {
 			t.Errorf("%s: %q, %v", name, b, err)
 			continue
 		}

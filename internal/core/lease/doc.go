@@ -5,7 +5,8 @@
 // by its own clocks, so a paused arbiter cannot revoke a lease and a wrong wall clock has no
 // effect.
 //
-// [Step] contains the rules. It is pure: a state and an event in, a state and effects out.
+// [Step] contains the rules. It is pure: a state and an event in, a state and effects out. A [Keeper] runs it for
+// all leases of a node.
 //
 //  1. Taking. A candidate takes the lease by a successful Swap. It sends one if the value is
 //     released or its own. It also sends one if the value lists it as a candidate, or there is

@@ -2,8 +2,9 @@ package lease
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"log/slog"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,34 +14,38 @@ import (
 
 // fakeArbiter is an arbiter in memory, which can fail.
 type fakeArbiter struct {
-	mu      sync.Mutex
-	broken  bool
-	value   Value
-	version Version
-	writes  int
+	mu     sync.Mutex
+	broken bool
+	values map[string]Seen
+	writes int
 }
 
-func (r *fakeArbiter) Read(context.Context, string) (Value, Version, error) {
+func (r *fakeArbiter) ReadAll(_ context.Context, aliases []string) map[string]Seen {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := map[string]Seen{}
+	for _, alias := range aliases {
+		if !r.broken {
+			all[alias] = r.values[alias]
+		}
+	}
+	return all
+}
+
+func (r *fakeArbiter) SwapAll(_ context.Context, swaps map[string]Swap, report func(map[string]bool)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.broken {
-		return Value{}, 0, errors.New("out of order")
+		return
 	}
-	return r.value, r.version, nil
-}
-
-func (r *fakeArbiter) Swap(_ context.Context, _ string, old Version, v Value) (Version, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.broken {
-		return 0, errors.New("out of order")
+	stored := map[string]bool{}
+	for alias, s := range swaps {
+		if stored[alias] = s.Old == r.values[alias].Version; stored[alias] {
+			r.values[alias] = Seen{s.Value, s.Old + 1}
+			r.writes++
+		}
 	}
-	if old != r.version {
-		return 0, ErrChanged
-	}
-	r.value, r.version = v, old+1
-	r.writes++
-	return r.version, nil
+	report(stored)
 }
 
 func (r *fakeArbiter) fail(broken bool) {
@@ -49,29 +54,68 @@ func (r *fakeArbiter) fail(broken bool) {
 	r.broken = broken
 }
 
+func (r *fakeArbiter) value(alias string) Value {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.values[alias].Value
+}
+
+// pair is the keepers of the nodes 1 and 2, in virtual time.
+type pair struct {
+	arbiter fakeArbiter
+	keepers map[ID]*Keeper
+	stop    map[ID]func() // returns when the keeper has ended
+	stood   atomic.Int64  // how far the clocks are ahead of the timers
+	earlier atomic.Bool   // node 2 reads and writes messages as the first release does
+	sent    atomic.Int64
+	changes atomic.Int64
+}
+
+func newPair(t *testing.T) *pair {
+	p, start := &pair{keepers: map[ID]*Keeper{}, stop: map[ID]func(){}}, time.Now()
+	p.arbiter.values = map[string]Seen{}
+	address := func(id ID) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(id)}) }
+	for _, id := range []ID{1, 2} {
+		p.keepers[id] = NewKeeper(Options{
+			ID: id, Arbiter: &p.arbiter, Log: slog.New(slog.DiscardHandler), Changed: func(string) { p.changes.Add(1) },
+			Now:    func() Instant { d := time.Since(start) + time.Duration(p.stood.Load()); return Instant{d, d} },
+			Others: func(string) []netip.Addr { return []netip.Addr{address(3 - id)} },
+			Send: func(_ netip.Addr, m Message) {
+				if p.sent.Add(1); p.earlier.Load() {
+					m = Message{Item: m.Item, From: m.From, Answer: m.Answer}
+				}
+				p.keepers[3-id].Receive(address(id), m)
+			},
+		})
+	}
+	for id, k := range p.keepers {
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { k.Run(ctx) })
+		p.stop[id] = func() { cancel(); running.Wait() }
+		t.Cleanup(p.stop[id])
+	}
+	return p
+}
+
+// resume gives node 1 a lease, as after a restart.
+func (p *pair) resume(alias string) *Driver {
+	value := Value{Holder: 1, Token: 5, Length: MinLength, Candidates: []ID{1, 2}}
+	p.arbiter.mu.Lock()
+	p.arbiter.values[alias] = Seen{value, 7}
+	p.arbiter.mu.Unlock()
+	now := p.keepers[1].Now()
+	return p.keepers[1].Add(alias, Resume(1, 0, now, "boot", Handover{Boot: "boot", ValidFrom: now, Value: value, Version: 7}))
+}
+
 // TestDriver plays the life of a lease with two nodes.
 func TestDriver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		start, arbiter := time.Now(), new(fakeArbiter)
-		now := func() Instant { d := time.Since(start); return Instant{d, d} }
-		nodes := make(map[ID]*Driver)
-		stop := make(map[ID]context.CancelFunc)
-		for _, id := range []ID{1, 2} {
-			other := 3 - id
-			d := NewDriver(Options{
-				Name: "db", State: New(id, 0), Arbiter: arbiter, Now: now, Log: slog.New(slog.DiscardHandler), Changed: func() {},
-				Ask:     func(n uint64, v Version) { nodes[other].Receive(Asked{id, n, v}) },
-				Promise: func(to ID, n uint64) { nodes[to].Receive(Promised{id, n}) },
-			})
-			nodes[id] = d
-		}
-		for id, d := range nodes {
-			ctx, cancel := context.WithCancel(t.Context())
-			stop[id] = cancel
-			go d.Run(ctx)
-		}
+		p := newPair(t)
+		arbiter, stop := &p.arbiter, p.stop
+		nodes := map[ID]*Driver{1: p.keepers[1].Add("db", New(1, 0)), 2: p.keepers[2].Add("db", New(2, 0))}
 		want := func(id ID, active bool) {
-			nodes[id].Want(Wish{Active: active, Candidates: []ID{1, 2}, Length: MinLength})
+			nodes[id].Want(Wish{Active: active, Candidates: []ID{1, 2}, Length: MinLength}, false)
 		}
 		expect := func(what string, wait time.Duration, one, two bool) {
 			t.Helper()
@@ -85,11 +129,11 @@ func TestDriver(t *testing.T) {
 		want(2, false)
 		expect("a lease that never existed is taken after a silence", MinLength, false, false)
 		expect("then", time.Second, true, false)
-		if err := nodes[1].Write(t.Context(), []byte("a note")); err != nil || string(arbiter.value.Data) != "a note" {
-			t.Errorf("the holder stores data: %v, %q", err, arbiter.value.Data)
+		if err := nodes[1].Write(t.Context(), []byte("a note")); err != nil || string(arbiter.value("db").Data) != "a note" {
+			t.Errorf("the holder stores data: %v, %q", err, arbiter.value("db").Data)
 		}
-		if err := nodes[2].Write(t.Context(), []byte("another one")); err == nil || string(arbiter.value.Data) != "a note" {
-			t.Errorf("another node stores data: %v, %q", err, arbiter.value.Data)
+		if err := nodes[2].Write(t.Context(), []byte("another one")); err == nil || string(arbiter.value("db").Data) != "a note" {
+			t.Errorf("another node stores data: %v, %q", err, arbiter.value("db").Data)
 		}
 		want(2, true)
 		writes := arbiter.writes
@@ -104,7 +148,7 @@ func TestDriver(t *testing.T) {
 		if g := nodes[1].Grant(); !g.Ending {
 			t.Errorf("a planned release: %+v", g)
 		}
-		nodes[1].Receive(Released{})
+		nodes[1].Want(Wish{Candidates: []ID{1, 2}, Length: MinLength}, true)
 		expect("released, but nobody can know", time.Minute, false, false)
 		arbiter.fail(false)
 		expect("the arbiter works again", time.Second, false, true)
@@ -112,8 +156,8 @@ func TestDriver(t *testing.T) {
 		stop[2]()
 		expect("the holder has died", MinLength*3/4, false, false)
 		expect("then", time.Second, true, false)
-		if nodes[1].Grant().Token != 3 || string(arbiter.value.Data) != "a note" {
-			t.Errorf("token %d, data %q", nodes[1].Grant().Token, arbiter.value.Data)
+		if nodes[1].Grant().Token != 3 || string(arbiter.value("db").Data) != "a note" {
+			t.Errorf("token %d, data %q", nodes[1].Grant().Token, arbiter.value("db").Data)
 		}
 	})
 }
@@ -123,24 +167,13 @@ func TestDriver(t *testing.T) {
 func TestPlannedStop(t *testing.T) {
 	for range 20 { // the order of what happens at the same time is random
 		synctest.Test(t, func(t *testing.T) {
-			start := time.Now()
-			now := func() Instant { d := time.Since(start); return Instant{d, d} }
-			value := Value{Holder: 1, Token: 5, Length: MinLength, Candidates: []ID{1, 2}}
-			arbiter := &fakeArbiter{value: value, version: 7}
-			d := NewDriver(Options{
-				Name: "db", State: Resume(1, 0, now(), "boot", Handover{Boot: "boot", Value: value, Version: 7}), Arbiter: arbiter, Now: now,
-				Ask: func(uint64, Version) {}, Log: slog.New(slog.DiscardHandler), Changed: func() {},
-			})
-			ctx, stop := context.WithCancel(t.Context())
-			ended := make(chan error)
-			go func() { ended <- d.Run(ctx) }()
+			p := newPair(t)
+			d := p.resume("db")
 			synctest.Wait()
-			arbiter.version++
-			d.Want(Wish{Candidates: []ID{1, 2}, Length: MinLength})
-			d.Receive(Released{})
-			stop()
-			<-ended
-			if !arbiter.value.Released {
+			p.arbiter.values["db"] = Seen{p.arbiter.value("db"), 8}
+			d.Want(Wish{Candidates: []ID{1, 2}, Length: MinLength}, true)
+			p.stop[1]()
+			if !p.arbiter.value("db").Released {
 				t.Error("the arbiter does not know that the lease is free")
 			}
 		})
@@ -150,28 +183,79 @@ func TestPlannedStop(t *testing.T) {
 // TestDriverAfterRestart: the lease continues before the driver knows whether the node wants it.
 func TestDriverAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		start, offset := time.Now(), atomic.Int64{}
-		now := func() Instant { d := time.Since(start) + time.Duration(offset.Load()); return Instant{d, d} }
-		value := Value{Holder: 1, Token: 5, Length: MinLength, Candidates: []ID{1, 2}}
-		d := NewDriver(Options{
-			Name: "db", State: Resume(1, 0, now(), "boot", Handover{Boot: "boot", Value: value, Version: 7}), Arbiter: new(fakeArbiter), Now: now,
-			Ask: func(uint64, Version) {}, Log: slog.New(slog.DiscardHandler), Changed: func() { t.Error("it was released") },
-		})
-		ctx, stop := context.WithCancel(t.Context())
-		ended := make(chan error)
-		go func() { ended <- d.Run(ctx) }()
+		p := newPair(t)
+		p.arbiter.fail(true)
+		d := p.resume("db")
 		time.Sleep(MinLength / 2)
 		synctest.Wait()
-		if g := d.Grant(); !g.Allowed() || g.Token != 5 {
+		if g := d.Grant(); !g.Allowed() || g.Token != 5 || p.changes.Load() > 0 {
 			t.Errorf("the grant is %+v", g)
 		}
-		offset.Store(int64(MinLength)) // the process stood still, and nothing has run since
+		p.stood.Store(int64(MinLength)) // the process stood still, and nothing has run since
 		if g := d.Grant(); g.Allowed() {
 			t.Errorf("the lease has ended, and the grant is %+v", g)
 		}
-		offset.Store(0)
-		stop()
-		<-ended
+	})
+}
+
+// TestManyPromises: without an arbiter, promises keep a hundred leases. They take one message and one answer. A candidate that is replaced
+// by an earlier release, and upgraded again, loses none of them.
+func TestManyPromises(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		for i := range 100 {
+			p.resume(fmt.Sprint(i))
+			p.keepers[2].Add(fmt.Sprint(i), New(2, 0))
+		}
+		time.Sleep(Interval * 5 / 2)
+		p.arbiter.fail(true)
+		for _, each := range []int64{2, 200, 2} {
+			p.earlier.Store(each > 2)
+			p.sent.Store(0)
+			time.Sleep(20 * Interval)
+			if p.changes.Load() > 0 || p.sent.Load() != 20*each {
+				t.Errorf("%d changes and %d messages, want none and %d", p.changes.Load(), p.sent.Load(), 20*each)
+			}
+		}
+	})
+}
+
+// TestDigestOfOtherLeases: a digest stands for the leases that both nodes know, and for no other.
+func TestDigestOfOtherLeases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		held, next := map[string]*Driver{}, map[string]*Driver{}
+		for _, alias := range []string{"a", "b", "c", "unknown", "dropped"} {
+			held[alias], next[alias] = p.resume(alias), p.keepers[2].Add(alias, New(2, 0))
+			next[alias].Want(Wish{Active: true, Candidates: []ID{1, 2}, Length: MinLength}, false)
+		}
+		time.Sleep(time.Second)
+		held["dropped"].End()
+		time.Sleep(2 * MinLength)
+		if !next["dropped"].Grant().Allowed() {
+			t.Error("a lease that its holder does not renew has not expired")
+		}
+		p.arbiter.fail(true)
+		next["unknown"].End()
+		time.Sleep(2 * MinLength)
+		if held["unknown"].Grant().Token != 0 || !held["a"].Grant().Allowed() {
+			t.Errorf("without a promise %+v, with one %+v", held["unknown"].Grant(), held["a"].Grant())
+		}
+	})
+}
+
+// TestDigestIsPromise: a candidate that wants the leases, and confirms their digest, takes none of them.
+func TestDigestIsPromise(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		for i := range 20 {
+			p.resume(fmt.Sprint(i))
+			p.keepers[2].Add(fmt.Sprint(i), New(2, 0)).Want(Wish{Active: true, Candidates: []ID{1, 2}, Length: MinLength}, false)
+		}
+		time.Sleep(3 * MinLength)
+		if n := p.changes.Load(); n > 0 {
+			t.Errorf("%d grants have changed", n)
+		}
 	})
 }
 

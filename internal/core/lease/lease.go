@@ -57,11 +57,13 @@ type Version uint64
 // ErrChanged is the error of a Swap whose old version is not the newest.
 var ErrChanged = errors.New("the value has changed")
 
-// Arbiter keeps small values, each with a version. Swap is atomic. Read may return an old value.
-// Any error except ErrChanged means that the result is unknown.
+// Arbiter keeps small values by alias, each with a version. Both methods return when ctx is done, at the latest.
 type Arbiter interface {
-	Read(ctx context.Context, name string) (Value, Version, error)
-	Swap(ctx context.Context, name string, old Version, v Value) (Version, error)
+	// ReadAll returns the values that it could read. They may be old.
+	ReadAll(ctx context.Context, aliases []string) map[string]Seen
+	// SwapAll carries out each Swap atomically, and reports as soon as it knows which values were stored and which were refused.
+	// A Swap without a result may have been stored, or may still be.
+	SwapAll(ctx context.Context, swaps map[string]Swap, report func(stored map[string]bool))
 }
 
 const (
@@ -189,6 +191,9 @@ func (s *State) Left(now Instant) time.Duration {
 // Valid reports whether this node may act. Check it before each action that two nodes must not
 // take at once.
 func (s *State) Valid(now Instant) bool { return s.Left(now) > 0 }
+
+// owesRelease reports whether the arbiter names this node as the holder, although it holds nothing.
+func (s *State) owesRelease() bool { return !s.Holding && s.Value.Holder == s.ID && !s.Value.Released }
 
 // AddressLifetime returns the lifetime to give to a virtual IP now, in whole seconds, so that the
 // kernel removes it before the lease ends; 0 if it has to be removed.

@@ -101,7 +101,9 @@ func (a *addresses) Run(ctx context.Context) error {
 }
 
 func (a *addresses) Hold(alias string, vips []config.VIP) error {
-	a.set(alias, vipOf(vips))
+	if alias == Service || len(vips) > 0 {
+		a.set(alias, vipOf(vips))
+	}
 	return nil
 }
 func (a *addresses) Release(alias string) error { a.set(alias, netip.Addr{}); return nil }
