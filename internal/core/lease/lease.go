@@ -142,7 +142,7 @@ type State struct {
 	// Releasing reports that the Release effect was returned and Released has not come yet.
 	Releasing bool
 	renewed   Instant // last renewal
-	looked    Instant // last look of the holder at the arbiter
+	looked    Instant // last look at the arbiter
 	tried     Instant // last attempt to take the present version; zero: none
 
 	swaps uint64 // number of the last Swap
@@ -383,6 +383,8 @@ func (t *step) tick() {
 		t.take()
 		if t.wanted() || !t.Known {
 			t.do(Read{})
+		} else if !t.Value.IsFree() && t.now.shortest(t.WaitingSince) >= lookEvery {
+			t.look() // the holder is silent. The wait for its lease begins when its last Swap is seen
 		}
 		return
 	}
@@ -403,6 +405,11 @@ func (t *step) tick() {
 		next.Length != t.Value.Length || !slices.Equal(next.Candidates, t.Value.Candidates) {
 		t.swap(next)
 	}
+	t.look()
+}
+
+// look reads the value, unless it has just done so.
+func (t *step) look() {
 	if t.now.longest(t.looked) >= lookEvery {
 		t.looked = t.now
 		t.do(Read{})
