@@ -80,24 +80,6 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// Each command of the help does something.
-func TestEveryCommandHasACase(t *testing.T) {
-	f, err := parse(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	code, err := os.ReadFile("commands.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, flag := range f.program.Model.Flags {
-		elsewhere := slices.Contains([]string{"configtest", "help", "version"}, flag.Name) // in run, without the daemon
-		if flag.Group != nil && flag.Group.Key != "options" && !elsewhere && !strings.Contains(string(code), `"`+flag.Name+`"`) {
-			t.Errorf("--%s does nothing: add its case to execute", flag.Name)
-		}
-	}
-}
-
 var (
 	self = netip.MustParseAddr("10.0.0.133")
 	peer = netip.MustParseAddr("10.0.0.55")
@@ -445,7 +427,7 @@ func TestInterrupted(t *testing.T) {
 	}
 	defer stop()
 	var out, messages bytes.Buffer
-	if status := run(ctx, []string{"-S", path, "-A", "web"}, &out, &messages); status != 1 || messages.String() != "error: interrupted; the change may have been made or not, check with mrkmctl -L\n" {
+	if status := run(ctx, []string{"-S", path, "-A", "web"}, &out, &messages); status != 1 || messages.String() != "error: interrupted; the change may have been made or not, check with mrkmctl status\n" {
 		t.Errorf("%d %s", status, &messages)
 	}
 }

@@ -33,15 +33,14 @@ const (
 )
 
 func describeCloud(model *kong.Application) *reference.Program {
-	return &reference.Program{
-		Model:   model,
+	return reference.Describe(model, reference.Program{
 		Section: 1,
 		Summary: "make a cloud deliver an address to this machine",
 		Usage:   []string{cloudName + " aws|hetzner where|take|ready ADDRESS [flags]"},
 		Text:    cloudText,
 		Exit:    cloudStatuses,
 		SeeAlso: []string{"murakumo(8)", "murakumo-ec2(1)"},
-	}
+	})
 }
 
 // request is the part of the command line that all clouds have.

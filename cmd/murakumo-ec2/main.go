@@ -100,8 +100,8 @@ func run(ctx context.Context, args []string, e *env) int {
 	if err != nil {
 		return e.failure(err)
 	}
-	if len(words) == 2 && words[0] == "--generate" {
-		text, err := p.describe(parser.Model).Generate(words[1])
+	if len(words) > 1 && words[0] == "--generate" {
+		text, err := p.describe(parser.Model).Generate(words[1:]...)
 		if err != nil {
 			return e.usageError(err)
 		}
@@ -140,15 +140,14 @@ Exit status: ` + statuses + `.`
 // describe returns what the man page contains besides the flags. --generate prints it and the
 // completions of shells, for packages.
 func describe(model *kong.Application) *reference.Program {
-	return &reference.Program{
-		Model:   model,
+	return reference.Describe(model, reference.Program{
 		Section: 1,
 		Summary: "show what there is in EC2, and move a service to this instance",
 		Usage:   []string{"murakumo-ec2 COMMAND [flags]"},
 		Text:    "Each command works as a hook of murakumo(8), from scripts, and by hand. /usr/share/doc/murakumo/ec2.md has the permissions that it needs.",
 		Exit:    statuses,
 		SeeAlso: []string{"murakumo(8)", "murakumo-cloud(1)"},
-	}
+	})
 }
 
 // exit is the exit status of a command that has printed everything.

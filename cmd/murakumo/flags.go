@@ -21,9 +21,6 @@ type flags struct {
 	Version bool `short:"v" help:"print the version"`
 	Schema  bool `help:"print the JSON Schema of the configuration, for editors"`
 
-	// Packages are built with it.
-	Generate string `hidden:""`
-
 	Config pathSetting `short:"c" placeholder:"PATH" help:"the configuration file (/etc/murakumo.yml, if it exists)"`
 
 	AuthKey      setting     `short:"K" placeholder:"SECRET" help:"shared secret of the cluster, or a file that contains it"`
@@ -51,7 +48,7 @@ type flags struct {
 	GossipStartDelay     setting `short:"D" placeholder:"TIME" help:"wait before gossip starts (0)"`
 
 	Run  struct{}    `cmd:"" default:"1" hidden:""`
-	Init initCommand `cmd:"" help:"configure and start this host; with --join, it joins a cluster"`
+	Init initCommand `cmd:"" example:"init --service web --vip 10.0.0.100/24 --check 'tcp_check 80'" help:"configure and start this host; with --join, it joins a cluster"`
 	Dev  struct{}    `cmd:"" help:"run a cluster of three nodes on 127.0.0.x for experiments; it needs neither root nor a configuration"`
 
 	InstallInitScript install `cmd:"" help:"install the systemd unit, as murakumo-install-init-script does"`
@@ -140,12 +137,14 @@ type commandLine struct {
 	program  *reference.Program
 }
 
+// newParser panics if a tag of the flags is wrong, which every test shows.
+func newParser(f *flags) *kong.Kong {
+	return kong.Must(f, kong.Name("murakumo"), kong.NoDefaultHelp(), kong.Exit(func(int) {}))
+}
+
 func parse(args []string) (*commandLine, error) {
 	c := &commandLine{args: args}
-	parser, err := kong.New(&c.flags, kong.Name("murakumo"), kong.NoDefaultHelp(), kong.Exit(func(int) {}))
-	if err != nil {
-		return nil, fmt.Errorf("build the parser: %w", err)
-	}
+	parser := newParser(&c.flags)
 	var names []string
 	for _, f := range parser.Model.Flags {
 		if !f.Hidden {
@@ -157,7 +156,8 @@ func parse(args []string) (*commandLine, error) {
 			names = append(names, f.Name)
 		}
 	}
-	if args, err = optparse.Expand(args, names); err != nil {
+	args, err := optparse.Expand(args, names)
+	if err != nil {
 		return nil, err
 	}
 	ctx, err := parser.Parse(args)

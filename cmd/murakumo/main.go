@@ -1,4 +1,5 @@
-// Command murakumo runs the daemon. `murakumo dev` runs a cluster for experiments.
+// Command murakumo runs the daemon. `murakumo dev` runs a cluster for experiments, and the
+// commands of mrkmctl work, too.
 //
 //	murakumo -c /etc/murakumo.yml
 //	murakumo -K /etc/murakumo.key -H 10.0.0.133 -A web -i 10.0.0.55
@@ -10,6 +11,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +28,7 @@ import (
 	"murakumo/internal/lib/reference"
 	"murakumo/internal/node"
 	"murakumo/internal/node/daemon"
+	"murakumo/internal/report/cli"
 )
 
 // statusRemoved is the exit status of a daemon that an operator removed from the
@@ -61,15 +64,28 @@ func main() {
 		fmt.Print(out)
 		return
 	}
+	std := stdio{os.Stdin, os.Stdout, os.Stderr}
+	if p, own := operator(std); cli.Claims(args, own) {
+		os.Exit(p.Run(untilStopped(), args))
+	}
 	// If the reader of our output ends, a node loses its log but keeps running, and `init | head` still starts the service. Do not use
 	// signal.Ignore: hooks would inherit that.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	os.Exit(run(untilStopped(), args, stdio{os.Stdin, os.Stdout, os.Stderr}))
+	os.Exit(run(untilStopped(), args, std))
 }
 
 // run returns the exit status: 0 for success, 1 for a failure, 2 for a usage error, and
 // those of -d.
 func run(ctx context.Context, args []string, std stdio) int {
+	if len(args) > 1 && args[0] == "--generate" {
+		text, err := generate(ctx, args[1:])
+		if err != nil {
+			fmt.Fprintf(std.err, "murakumo: %v\n", err)
+			return 1
+		}
+		fmt.Fprint(std.out, text)
+		return 0
+	}
 	c, err := parse(args)
 	if err != nil {
 		fmt.Fprintf(std.err, "murakumo: %v (murakumo --help shows the flags)\n", err)
@@ -78,15 +94,12 @@ func run(ctx context.Context, args []string, std stdio) int {
 	status := 0
 	switch {
 	case c.Help:
-		fmt.Fprint(std.out, c.program.CommandHelp(c.command))
+		text, _ := c.program.CommandHelp(c.command)
+		fmt.Fprint(std.out, cmp.Or(text, c.program.Help()))
 	case c.Version:
 		fmt.Fprintln(std.out, "murakumo", version)
 	case c.Schema:
 		fmt.Fprintf(std.out, "%s", config.Schema())
-	case c.Generate != "":
-		var text string
-		text, err = c.generate()
-		fmt.Fprint(std.out, text)
 	case c.command == installCommand:
 		err = c.InstallInitScript.run(std)
 	case c.command == "init":

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
@@ -8,17 +9,17 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/lib/reference"
+	"murakumo/internal/report/cli"
 )
 
 // describe returns what the help and the man page say beyond the flags.
 func describe(model *kong.Application) *reference.Program {
-	return &reference.Program{
-		Model:   model,
+	return reference.Describe(model, reference.Program{
 		Section: 8,
 		Summary: "failover, internal DNS and load balancing by gossip",
 		Usage:   []string{"murakumo [flags]", "murakumo COMMAND"},
-		Text: "Without a command, it runs the daemon in the foreground. A flag overrides the key with the same name in the " +
-			"configuration file.",
+		Text: "The commands of mrkmctl work here, too, such as status, why and move: murakumo help lists them. " +
+			"Without a command, it runs the daemon in the foreground. A flag overrides the key with the same name in the configuration file.",
 		Exit: "0 success, 1 failure, 2 usage error, 5 removed from the cluster with mrkmctl -d, 6 not configured yet; of -d status: 0 running, 3 not running, 4 unknown",
 		Files: []reference.Term{
 			{Name: "/etc/murakumo.yml", Text: "The configuration, see murakumo.yml(5)."},
@@ -27,15 +28,34 @@ func describe(model *kong.Application) *reference.Program {
 			{Name: "/usr/share/doc/murakumo/", Text: "The manual, with what to do when something is wrong."},
 		},
 		SeeAlso: []string{"murakumo.yml(5)", "mrkmctl(8)", "murakumo-ec2(1)"},
-	}
+	})
 }
 
-// generate returns what --generate prints.
-func (c *commandLine) generate() (string, error) {
-	if c.Generate == "man5" {
-		return configPage(), nil
+// operator returns this program as the command line of operators, and the words of its own commands.
+func operator(std stdio) (p *cli.Program, own []string) {
+	model := newParser(new(flags)).Model
+	for _, c := range model.Children {
+		own = append(own, c.Name)
 	}
-	return c.program.Generate(c.Generate)
+	return &cli.Program{
+		Name: "murakumo", Version: version, Config: defaultConfig, Socket: config.DefaultSocket(),
+		Own: describe(model).Commands, Stdout: std.out, Stderr: std.err,
+	}, own
+}
+
+// generate returns what --generate prints, for packages and shells.
+func generate(ctx context.Context, args []string) (string, error) {
+	daemon := describe(newParser(new(flags)).Model)
+	switch args[0] {
+	case "man5":
+		return configPage(), nil
+	case "man": // the other commands are in mrkmctl(8)
+		return daemon.Generate(args...)
+	}
+	p, _ := operator(stdio{})
+	all := p.Reference(ctx)
+	all.Flags = daemon.Flags
+	return all.Generate(args...)
 }
 
 // configPage returns the man page of the configuration file.

@@ -238,3 +238,16 @@ func (s Service) Standby() (Candidate, bool) {
 	}
 	return Candidate{}, false
 }
+
+// Addresses returns the virtual IPs of the service, and the addresses of the hosts that serve it.
+func (s Service) Addresses() []netip.Addr {
+	all := []netip.Addr{}
+	for _, c := range s.Candidates {
+		for _, a := range c.Addresses {
+			if (c.Serves() || c.Form == Single && a != c.Address) && !slices.Contains(all, a) {
+				all = append(all, a)
+			}
+		}
+	}
+	return all
+}

@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -50,13 +49,10 @@ func Expand(args, names []string) ([]string, error) {
 }
 
 // Mistake returns the error of kong in our words: with one suggestion at most, because for an unknown letter kong suggests all
-// others, and with what to type in place of a word that is a command of other programs.
+// others.
 func Mistake(err error, flags []*kong.Flag) error {
 	message, _, several := strings.Cut(err.Error(), ", did you mean one of ")
-	word, unexpected := strings.CutPrefix(message, "unexpected argument ")
-	unknown, isFlag := strings.CutPrefix(message, "unknown flag ")
-	switch {
-	case several && isFlag:
+	if unknown, isFlag := strings.CutPrefix(message, "unknown flag "); several && isFlag {
 		var names []string
 		for _, f := range flags {
 			if !f.Hidden {
@@ -66,13 +62,6 @@ func Mistake(err error, flags []*kong.Flag) error {
 		if similar := suggest.Nearest(unknown, names); similar != "" {
 			message += fmt.Sprintf(", did you mean %q?", similar)
 		}
-	case !unexpected:
-	case slices.ContainsFunc(flags, func(f *kong.Flag) bool { return f.Name == word && !f.Hidden }):
-		message += fmt.Sprintf(", did you mean \"--%s\"?", word)
-	case word == "status":
-		message += ": mrkmctl -L shows the hosts and who is active, systemctl status murakumo the daemon"
-	case slices.Contains([]string{"start", "stop", "restart", "reload"}, word):
-		message += ": use systemctl " + word + " murakumo"
 	}
 	return errors.New(message)
 }
@@ -101,6 +90,9 @@ func complete(short string, names []string) (string, error) {
 }
 
 var number = regexp.MustCompile(`^-\.?[0-9]`)
+
+// IsValue reports whether a word is not a flag.
+func IsValue(word string) bool { return len(word) < 2 || word[0] != '-' || number.MatchString(word) }
 
 // Value returns the value of a flag, which can be the next word. It refuses a word that
 // looks like a flag: OptionParser accepted it, so a forgotten value swallowed the next

@@ -3,9 +3,8 @@ package reference
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
-
-	"github.com/alecthomas/kong"
 )
 
 // Page is a man page.
@@ -96,47 +95,37 @@ func roff(text string) string {
 }
 
 func (p *Program) man() string {
-	page := Page{Name: p.Model.Name, Section: p.Section, Summary: p.Summary}
+	page := Page{Name: p.Name, Section: p.Section, Summary: p.Summary}
 	add := func(s Section) {
-		if s.Text != "" || len(s.Terms) > 0 || s.Title == "COMMANDS" {
+		if s.Text != "" || len(s.Terms) > 0 {
 			page.Sections = append(page.Sections, s)
 		}
 	}
 	add(Section{Title: "SYNOPSIS", Text: "    " + strings.Join(p.Usage, "\n    ")})
 	add(Section{Title: "DESCRIPTION", Text: p.Text})
-	for _, g := range groups(p.Model.Flags) {
-		add(Section{Title: strings.ToUpper(g.title), Terms: terms(g.flags)})
-	}
-	if list := commands(p.Model.Node); len(list) > 0 {
-		add(Section{Title: "COMMANDS"})
-		for _, c := range list {
-			form := c.Name
-			for _, a := range c.Positional {
-				form += " " + strings.ToUpper(a.Name)
+	for _, group := range p.groups() {
+		page.Sections = append(page.Sections, Section{Title: strings.ToUpper(strings.TrimSuffix("commands: "+group[0].Group, ": "))})
+		for _, c := range group {
+			text := sentence(c.Summary) + "\n\n" + c.Detail
+			if c.AsFlag != nil {
+				text += " As a flag: `" + strings.Join(c.AsFlag.names(), "`, `") + "`."
 			}
-			add(Section{Title: form, Sub: true, Text: sentence(c.Help) + "\n\n" + c.Detail, Terms: terms(c.Flags)})
+			add(Section{Title: join(c.Name, c.Arguments), Sub: true, Text: text + "\n\n" + p.examples(&c, "    "), Terms: terms(c.Flags, p.Flags)})
 		}
 	}
+	add(Section{Title: "OPTIONS", Terms: terms(p.Flags, nil)})
 	add(Section{Title: "EXIT STATUS", Text: sentence(p.Exit)})
 	add(Section{Title: "FILES", Terms: p.Files})
 	add(Section{Title: "SEE ALSO", Text: strings.Join(p.SeeAlso, ", ")})
 	return page.String()
 }
 
-func terms(flags []*kong.Flag) []Term {
-	var all []Term
+// terms returns flags as terms, without those that another section has.
+func terms(flags, elsewhere []Flag) (all []Term) {
 	for _, f := range flags {
-		if !f.Hidden && f.Name != "help" {
-			all = append(all, Term{strings.Join(names(f), ", "), value(f), sentence(f.Help)})
+		if f.Name != "help" && !slices.Contains(elsewhere, f) {
+			all = append(all, Term{strings.Join(f.names(), ", "), f.Value, sentence(f.Help)})
 		}
 	}
 	return all
-}
-
-// sentence returns a text with a capital letter and a full stop, as manuals have it.
-func sentence(text string) string {
-	if text == "" {
-		return ""
-	}
-	return strings.ToUpper(text[:1]) + strings.TrimSuffix(text[1:], ".") + "."
 }

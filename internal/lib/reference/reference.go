@@ -1,181 +1,107 @@
-// Package reference writes the help text, the man page and the shell completions of a program, and knows its version.
-// They follow from the tags of its flags and commands, so that each is described once.
-//
-// Beside kong's own tags, a flag may have the tag words, with the values that shells offer.
+// Package reference writes the help texts, the man page and the shell completions of a program, and knows its version.
+// They follow from one description of its commands and flags, a [Program].
 package reference
 
 import (
 	"fmt"
+	"slices"
 	"strings"
-
-	"github.com/alecthomas/kong"
 )
 
-// Program is a program with what the tags of its flags do not say.
+// Program describes a command line.
 type Program struct {
-	Model   *kong.Application
-	Section int      // of the manual
-	Summary string   // half a sentence, for the NAME section
-	Usage   []string // the forms of the command line
-	Text    string   // paragraphs before the options
-	Exit    string   // the exit statuses
-	Files   []Term
-	SeeAlso []string // such as mrkmctl(8)
-	Names   string   // a command that prints the present values of NAME, for shells; "" for none
+	Name     string
+	Section  int      // of the manual
+	Summary  string   // half a sentence, for the NAME section
+	Usage    []string // the forms of the command line
+	Text     string   // paragraphs before the flags
+	Commands []Command
+	Flags    []Flag
+	Exit     string // the exit statuses
+	Files    []Term
+	SeeAlso  []string // such as mrkmctl(8)
+	// Values returns what shells offer for a placeholder such as NAME. flags has the values that
+	// were typed so far, by long name. It may be nil.
+	Values func(command, placeholder string, flags map[string]string) []string
 }
 
-// Formats are the values of --generate.
-const Formats = "man, bash, zsh or fish"
+// Command is a word that says what the program does.
+type Command struct {
+	Name string
+	// Arguments are placeholders, such as "NAME [HOST]", "HOST..." or "NAME good|bad".
+	Arguments string
+	Words     string // what shells offer for the first argument
+	Group     string
+	Common    bool   // the overview has its summary
+	Summary   string // half a sentence
+	Detail    string // sentences that follow it
+	Example   string // command lines, without the name of the program
+	Flags     []Flag
+	// AsFlag is the flag that does the same, nil if there is none.
+	AsFlag *Flag
+}
 
-// Generate returns the man page, or the completions of a shell.
-func (p *Program) Generate(format string) (string, error) {
-	switch format {
-	case "man":
+// Flag is an option of a program or a command.
+type Flag struct {
+	Name   string
+	Letter byte   // 0: none
+	Value  string // its placeholder; "": it takes no value
+	Words  string // what shells offer for the value
+	Help   string
+}
+
+// Generate returns what --generate prints: the man page, the script of a shell, or the completions
+// that such a script asks for. args are the words after --generate.
+func (p *Program) Generate(args ...string) (string, error) {
+	switch format := strings.Join(args, " "); {
+	case format == "man":
 		return p.man(), nil
-	case "bash":
-		return p.bash(), nil
-	case "zsh":
-		return p.zsh(), nil
-	case "fish":
-		return p.fish(), nil
+	case scripts[format] != "":
+		return strings.NewReplacer("PROGRAM", p.Name, "FUNCTION", "_"+strings.ReplaceAll(p.Name, "-", "_")).Replace(scripts[format]), nil
+	case len(args) > 1 && args[0] == "complete":
+		return p.complete(args[1:]), nil
+	default:
+		return "", fmt.Errorf("--generate: expected man, bash, zsh or fish, found %q", format)
 	}
-	return "", fmt.Errorf("--generate: expected %s, found %q", Formats, format)
-}
-
-// group is a list of flags under a title.
-type group struct {
-	title string
-	flags []*kong.Flag
-}
-
-// groups returns the visible flags by their groups, in the order of the program.
-func groups(flags []*kong.Flag) []group {
-	var all []group
-	for _, f := range flags {
-		if f.Hidden {
-			continue
-		}
-		title := "flags"
-		if f.Group != nil {
-			title = f.Group.Key
-		}
-		if len(all) == 0 || all[len(all)-1].title != title {
-			all = append(all, group{title: title})
-		}
-		last := &all[len(all)-1]
-		last.flags = append(last.flags, f)
-	}
-	return all
-}
-
-func commands(n *kong.Node) []*kong.Node {
-	var all []*kong.Node
-	for _, c := range n.Children {
-		if !c.Hidden {
-			all = append(all, c)
-		}
-	}
-	return all
-}
-
-// value returns the placeholder of a flag's value, "" if it has none.
-func value(f *kong.Flag) string {
-	switch {
-	case f.PlaceHolder != "":
-		return f.PlaceHolder
-	case f.IsBool() || f.IsCounter():
-		return ""
-	}
-	return strings.ToUpper(f.Name)
 }
 
 // names returns the forms of a flag: -c, --config.
-func names(f *kong.Flag) []string {
-	if f.Short == 0 {
+func (f *Flag) names() []string {
+	if f.Letter == 0 {
 		return []string{"--" + f.Name}
 	}
-	return []string{"-" + string(f.Short), "--" + f.Name}
+	return []string{"-" + string(f.Letter), "--" + f.Name}
 }
 
-// CommandHelp returns the text of --help for a command, or for the program if the command has no flags.
-func (p *Program) CommandHelp(command string) string {
-	for _, c := range commands(p.Model.Node) {
-		if c.Name == command && len(c.Flags) > 0 {
-			var w strings.Builder
-			fmt.Fprintf(&w, "usage: %s %s [flags]\n\n%s\n", p.Model.Name, command, wrap(sentence(c.Help)+" "+c.Detail, 0))
-			writeFlags(&w, c.Flags)
-			fmt.Fprintf(&w, "\n%s --help shows the other flags.\n", p.Model.Name)
-			return w.String()
+// form returns a flag with its value, indented so that the long names of a list are in line.
+func (f *Flag) form() string {
+	form := join(strings.Join(f.names(), ", "), f.Value)
+	if f.Letter == 0 {
+		return "    " + form
+	}
+	return form
+}
+
+// join returns words with blanks between them.
+func join(words ...string) string {
+	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), " ")
+}
+
+// groups returns the commands by their groups, in the order of the program.
+func (p *Program) groups() (all [][]Command) {
+	for i, c := range p.Commands {
+		if i == 0 || c.Group != p.Commands[i-1].Group {
+			all = append(all, nil)
 		}
+		all[len(all)-1] = append(all[len(all)-1], c)
 	}
-	return p.Help()
+	return all
 }
 
-// Help returns the text of --help.
-func (p *Program) Help() string {
-	var w strings.Builder
-	lead := "usage: "
-	for _, line := range p.Usage {
-		w.WriteString(lead + line + "\n")
-		lead = "       "
+// sentence returns a text with a capital letter and a full stop, as manuals have it.
+func sentence(text string) string {
+	if text == "" {
+		return ""
 	}
-	if list := commands(p.Model.Node); len(list) > 0 {
-		w.WriteString("\ncommands:\n")
-		for _, c := range list {
-			row(&w, c.Name, c.Help)
-		}
-	}
-	if p.Text != "" {
-		w.WriteString("\n" + wrap(p.Text, 0) + "\n")
-	}
-	writeFlags(&w, p.Model.Flags)
-	w.WriteString("\n" + wrap("exit status: "+p.Exit, 0) + "\n")
-	return w.String()
-}
-
-func writeFlags(w *strings.Builder, flags []*kong.Flag) {
-	for _, g := range groups(flags) {
-		w.WriteString("\n" + g.title + ":\n")
-		for _, f := range g.flags {
-			form := strings.TrimSpace(strings.Join(names(f), ", ") + " " + value(f))
-			if f.Short == 0 {
-				form = "    " + form
-			}
-			row(w, form, f.Help)
-		}
-	}
-}
-
-// column is where the explanations begin.
-const column = 32
-
-func row(w *strings.Builder, form, text string) {
-	form = "  " + form
-	if len(form) > column-2 {
-		fmt.Fprintf(w, "%s\n%*s", form, column, "")
-	} else {
-		fmt.Fprintf(w, "%-*s", column, form)
-	}
-	w.WriteString(wrap(text, column) + "\n")
-}
-
-// wrap breaks a text into lines of 80 characters. The first line is already indented.
-func wrap(text string, indent int) string {
-	const width = 80
-	var w strings.Builder
-	at := indent
-	for i, word := range strings.Fields(text) {
-		switch {
-		case i == 0:
-		case at+1+len(word) > width:
-			w.WriteString("\n" + strings.Repeat(" ", indent))
-			at = indent
-		default:
-			w.WriteByte(' ')
-			at++
-		}
-		w.WriteString(word)
-		at += len(word)
-	}
-	return w.String()
+	return strings.ToUpper(text[:1]) + strings.TrimSuffix(text[1:], ".") + "."
 }

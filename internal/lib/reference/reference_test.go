@@ -1,8 +1,11 @@
 package reference
 
 import (
+	"errors"
+	"fmt"
 	"os"
-	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,16 +32,18 @@ type move struct {
 
 func (move) Help() string { return "An example:\n\n    $ tool move --to '.\\x' y" }
 
-func tool(t *testing.T) *Program {
-	t.Helper()
-	parser, err := kong.New(new(flags), kong.Name("tool"), kong.NoDefaultHelp())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &Program{
-		Model: parser.Model, Section: 8, Summary: "does things", Usage: []string{"tool [flags]", "tool COMMAND"},
+func tool() *Program {
+	parser := kong.Must(new(flags), kong.Name("tool"), kong.NoDefaultHelp())
+	p := Describe(parser.Model, Program{
+		Section: 8, Summary: "does things", Usage: []string{"tool [flags]", "tool COMMAND"},
 		Text: "It reads `tool.yml`.", Exit: "0 success", Files: []Term{{Name: "/etc/tool.yml", Text: "The file."}}, SeeAlso: []string{"other(1)"},
-	}
+		Values: func(command, placeholder string, flags map[string]string) []string {
+			return []string{command + "-" + placeholder + flags["level"], "fd00::1"}
+		},
+	})
+	p.Commands[0].AsFlag = &Flag{Name: "copy", Letter: 'C'}
+	p.Commands[0].Arguments, p.Commands[0].Example = "fast|slow THING...", "copy fast x"
+	return p
 }
 
 func TestHelp(t *testing.T) {
@@ -46,37 +51,40 @@ func TestHelp(t *testing.T) {
 		"       tool COMMAND\n" +
 		"\n" +
 		"commands:\n" +
-		"  copy                          copy a thing\n" +
-		"  move                          move a thing\n" +
+		"  -C, --copy fast|slow THING...\n" +
+		"                                copy a thing\n" +
+		"  move THING                    move a thing\n" +
 		"\n" +
 		"It reads `tool.yml`.\n" +
 		"\n" +
-		"flags:\n" +
+		"options:\n" +
 		"  -q, --quiet                   print nothing\n" +
 		"  -l, --level LEVEL             what to log, such as [info]\n" +
 		"  -c, --config PATH             the file's path: it has a name that is long\n" +
 		"                                enough for a second line\n" +
 		"\n" +
 		"exit status: 0 success\n"
-	if got := tool(t).Help(); got != want {
+	if got := tool().Help(); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }
 
 func TestCommandHelp(t *testing.T) {
-	const want = "usage: tool move [flags]\n\nMove a thing. An example: $ tool move --to '.\\x' y\n\nflags:\n" +
-		"      --force                   move it anyway\n" +
-		"      --to PLACE                where to\n\ntool --help shows the other flags.\n"
-	if got := tool(t).CommandHelp("move"); got != want {
-		t.Errorf("got:\n%s\nwant:\n%s", got, want)
-	}
-	if got := tool(t).CommandHelp("copy"); got != tool(t).Help() {
-		t.Errorf("a command without flags: %s", got)
+	for word, want := range map[string]string{
+		"move": "usage: tool move THING [OPTIONS]\n\nMove a thing. An example: $ tool move --to '.\\x' y\n\noptions:\n" +
+			"      --force                   move it anyway\n" +
+			"      --to PLACE                where to\n",
+		"copy": "usage: tool copy fast|slow THING...\n\nCopy a thing.\n\nexample:\n  tool copy fast x\n\nshort form: -C\n",
+		"none": "",
+	} {
+		if got, _ := tool().CommandHelp(word); got != want {
+			t.Errorf("got:\n%s\nwant:\n%s", got, want)
+		}
 	}
 }
 
 func TestMan(t *testing.T) {
-	got, err := tool(t).Generate("man")
+	got, err := tool().Generate("man")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,94 +106,72 @@ func TestMan(t *testing.T) {
 }
 
 func TestFormats(t *testing.T) {
-	if _, err := tool(t).Generate("tcsh"); err == nil || err.Error() != `--generate: expected man, bash, zsh or fish, found "tcsh"` {
+	if _, err := tool().Generate("tcsh"); err == nil || err.Error() != `--generate: expected man, bash, zsh or fish, found "tcsh"` {
 		t.Error(err)
 	}
 }
 
-// shell returns a shell with a file that has its completions of the tool.
-func shell(t *testing.T, name string) (file string) {
-	t.Helper()
-	needs.Program(t, name, name)
-	text, err := tool(t).Generate(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	file = filepath.Join(t.TempDir(), "_tool")
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return file
-}
-
-func TestBash(t *testing.T) {
-	file := shell(t, "bash")
-	for _, c := range []struct{ words, want string }{
-		{"tool ''", "copy move"},
-		{"tool m", "move"},
-		{"tool --l", "--level"},
-		{"tool -l ''", "debug info"},
-		{"tool --level = i", "info"},
-		{"tool --level =", "debug info"},
-		{"tool -c ''", ""}, // files
-		{"tool move --", "--force --to"},
-		{"tool move --to ''", ""},
-		{"tool move ''", ""},
+func TestComplete(t *testing.T) {
+	for line, want := range map[string]string{
+		"":                     "copy move",
+		"m":                    "move",
+		"--co":                 "--config --copy",
+		"-l ":                  "debug info",
+		"--level=i":            "--level=info",
+		"-c ":                  files,
+		"-c move ":             "copy move",
+		"move --":              "--force --to",
+		"move --to m":          "move-PLACE",
+		"-l info move m":       "move-THINGinfo",
+		"move --force x ":      "",
+		"-C ":                  "fast slow",
+		"copy fast a b c copy": "copy-THING",
 	} {
-		script := "source " + file + "; COMP_WORDS=(" + c.words + "); COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _tool; echo \"${COMPREPLY[*]}\""
-		out, err := needs.Command("bash", "-uc", script).CombinedOutput()
-		if got := strings.TrimSuffix(string(out), "\n"); err != nil || got != c.want {
-			t.Errorf("%s: got %q, %v; want %q", c.words, got, err, c.want)
+		text, _ := tool().Generate(append([]string{"complete"}, strings.Split(line, " ")...)...)
+		if got := candidates(text); got != want {
+			t.Errorf("%q: got %q, want %q", line, got, want)
 		}
 	}
 }
 
-func TestFish(t *testing.T) {
-	file := shell(t, "fish")
-	for _, c := range []struct{ line, want string }{
-		{"tool m", "move\tmove a thing"},
-		{"tool --l", "--level\twhat to log, such as [info]"},
-		{"tool --level i", "info\twhat to log, such as [info]"},
-		{"tool move --f", "--force\tmove it anyway"},
+// candidates returns the lines of a text as words, without their descriptions.
+func candidates(text string) string {
+	return strings.Join(strings.Fields(regexp.MustCompile("\t.*").ReplaceAllString(text, "")), " ")
+}
+
+// TestMain makes the test a program that the shells can ask.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == "--generate" {
+		text, _ := tool().Generate(os.Args[2:]...)
+		fmt.Print(text)
+		return
+	}
+	m.Run()
+}
+
+// Each shell passes the words on, and offers what the program prints. The scripts stand in for the
+// Tab key; they get the file of completions and the line.
+func TestShells(t *testing.T) {
+	for shell, args := range map[string][]string{
+		"bash": {"-uc", `source "$0"; COMP_LINE=$1 COMP_POINT=${#1}; _tool tool "${1##*[ =:]}"; for w in "${COMPREPLY[@]}"; do last=${1##* }; echo "${last%"${1##*[ =:]}"}$w"; done`},
+		"fish": {"--no-config", "-c", `source $argv[1]; complete -C $argv[2]`},
+		"zsh":  {"-fc", `words=("${(@s: :)1}"); CURRENT=$#words; _describe() { print -rl -- ${${${${(P)2}//\\:/%}%%:*}//\%/:} }; source "$0"`},
 	} {
-		out, err := needs.Command("fish", "--no-config", "-c", "source "+file+"; complete -C '"+c.line+"'").CombinedOutput()
-		if got := strings.TrimSpace(string(out)); err != nil || got != c.want {
-			t.Errorf("%s: got %q, %v; want %q", c.line, got, err, c.want)
-		}
-	}
-}
-
-// A command prints the present values of NAME.
-func TestNames(t *testing.T) {
-	parser, err := kong.New(&struct {
-		Why string `placeholder:"NAME" help:"explain it"`
-	}{}, kong.Name("ask"), kong.NoDefaultHelp())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct{ shell, script string }{
-		{"bash", `source "$0"; COMP_WORDS=(ask --why 8); COMP_CWORD=2; _ask; echo "${COMPREPLY[*]}"`},
-		{"fish", `source $argv[1]; complete -C "ask --why 8" | string replace -r "\t.*" ""`},
-		{"zsh", `compdef() { }; _arguments() { eval "${${(M)@:#*NAME*}##*NAME:}" }; compadd() { print ${(M)@:#8*} }; source "$0"`},
-	} {
-		needs.Program(t, c.shell, c.shell)
-		text, err := (&Program{Model: parser.Model, Names: "seq 8 10"}).Generate(c.shell)
-		if err != nil {
-			t.Fatal(err)
-		}
-		file := filepath.Join(t.TempDir(), "_ask")
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		out, err := needs.Command(c.shell, "-c", c.script, file).CombinedOutput()
-		if got := strings.TrimSpace(string(out)); err != nil || got != "8" {
-			t.Errorf("%s: got %q, %v\n%s", c.shell, got, err, text)
-		}
-	}
-}
-
-func TestZsh(t *testing.T) {
-	if out, err := needs.Command("zsh", "-n", shell(t, "zsh")).CombinedOutput(); err != nil {
-		t.Errorf("%v: %s", err, out)
+		t.Run(shell, func(t *testing.T) {
+			needs.Program(t, shell, shell)
+			dir := t.TempDir()
+			self, _ := os.Executable()
+			text, _ := tool().Generate(shell)
+			if err := errors.Join(os.Symlink(self, dir+"/tool"), os.WriteFile(dir+"/_tool", []byte(text), 0o600)); err != nil {
+				t.Fatal(err)
+			}
+			for line, want := range map[string]string{"tool ": "copy move", "tool --level=i": "--level=info", "tool move fd00:": "fd00::1", "tool move x ": ""} {
+				cmd := needs.Command(shell, append(slices.Clone(args), dir+"/_tool", line)...)
+				cmd.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
+				if out, err := cmd.CombinedOutput(); err != nil || candidates(string(out)) != want {
+					t.Errorf("%s: got %q, %v; want %q", line, out, err, want)
+				}
+			}
+		})
 	}
 }

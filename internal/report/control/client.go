@@ -99,6 +99,13 @@ func (c *Client) DeleteRecords(ctx context.Context, names ...string) error {
 	return c.call(ctx, changeTimeout, http.MethodDelete, "/v1/records/"+pathList(names), nil, nil)
 }
 
+// Members returns the hosts of the cluster, also those that are down.
+func (c *Client) Members(ctx context.Context) ([]Member, error) {
+	var response nodesResponse
+	err := c.call(ctx, readTimeout, http.MethodGet, "/v1/nodes", nil, &response)
+	return response.Nodes, err
+}
+
 // AddNodes joins hosts to the cluster of the node.
 func (c *Client) AddNodes(ctx context.Context, hosts ...string) error {
 	hosts, err := parseList(hosts, parseHost)

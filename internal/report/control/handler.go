@@ -40,6 +40,7 @@ func newHandler(node Node, log *slog.Logger) *handler {
 		node: node, log: log, mux: http.NewServeMux(),
 		streams: make(chan struct{}, maxStreams), runs: make(chan struct{}, maxRuns), stopping: make(chan struct{}),
 	}
+	h.handle("GET /v1/status", h.status)
 	h.handle("GET /v1/records", h.listRecords, "phrase")
 	h.handle("POST /v1/records", h.addRecords)
 	h.handle("DELETE /v1/records/{names}", h.deleteRecords)

@@ -19,6 +19,8 @@ type Operator interface {
 	// Problems returns what is wrong with the cluster, the worst first, as far as the nodes know it without measuring. It asks them,
 	// for half a second at most.
 	Problems(ctx context.Context) []doctor.Finding
+	// Assess returns the same, with what it means for each service.
+	Assess(ctx context.Context) doctor.Assessment
 	// Doctor makes all nodes measure, for 10 s at most, and returns what is wrong.
 	Doctor(ctx context.Context) (doctor.Diagnosis, error)
 	// Order changes which nodes may be active, and returns when that is done. The error says

@@ -54,6 +54,16 @@ type ProxyBackend struct {
 // IsUp reports whether the backend gets connections.
 func (b ProxyBackend) IsUp() bool { return b.Status == "up" }
 
+// Up returns how many backends get connections.
+func (p Proxy) Up() (n int) {
+	for _, b := range p.Backends {
+		if b.IsUp() {
+			n++
+		}
+	}
+	return n
+}
+
 type proxiesResponse struct {
 	Proxies []Proxy `json:"proxies"`
 }

@@ -2,7 +2,10 @@ package doctor
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
+
+	"murakumo/internal/core/roster"
 )
 
 // Verdict is the state of a cluster in one line. The terminal and the page begin with it.
@@ -59,3 +62,31 @@ func others(all []Finding) string {
 		return fmt.Sprintf("; and %d more problems", n)
 	}
 }
+
+// Compare returns a positive number if a level is worse than another one, and 0 if they are equal.
+func (l Level) Compare(other Level) int {
+	order := []Level{LevelOK, LevelUnknown, LevelInfo, LevelWarning, LevelCritical}
+	return slices.Index(order, l) - slices.Index(order, other)
+}
+
+// Level returns the level of the worst finding that is about something.
+func (a Assessment) Level(isAbout func(Finding) bool) Level {
+	if i := slices.IndexFunc(a.findings, isAbout); i >= 0 {
+		return Level(a.findings[i].Severity().String())
+	}
+	return LevelOK
+}
+
+// ServiceLevel returns how a service is doing. It is ok only if all its living hosts have told their problems.
+func (a Assessment) ServiceLevel(s Service) Level {
+	level := a.Level(func(f Finding) bool {
+		return f.Alias == s.Name || f.Unknown && slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return c.IsAlive() && f.IsOn(c.Address) })
+	})
+	return slices.MaxFunc([]Level{level, [...]Level{LevelOK, LevelWarning, LevelCritical}[s.Condition]}, Level.Compare)
+}
+
+// IsOn reports whether a host has the problem, or is at its other end.
+func (f Finding) IsOn(host netip.Addr) bool { return slices.Contains(f.hosts, host) }
+
+// IsOfListener reports whether the finding is about a listener of the load balancer.
+func (f Finding) IsOfListener(name string) bool { return f.Arguments["listener"] == name }

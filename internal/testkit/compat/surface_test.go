@@ -57,6 +57,9 @@ func surface(t *testing.T, source, bin string, named []string) lines {
 // help adds the flags and commands in a help text.
 func help(t *testing.T, all lines, bin string, words ...string) {
 	text, name := run(t, bin, append(words, "--help")...), strings.Join(words, " ")
+	if strings.Contains(text, name+" help flags") { // the first screen has no flags
+		text = run(t, bin, name, "help", "flags")
+	}
 	for _, f := range regexp.MustCompile(`(?m)^ {2,}(?:(-\w), )?(--[a-z0-9-]+)`).FindAllStringSubmatch(text, -1) {
 		all.add("%s %s", name, f[2])
 		if f[1] != "" {

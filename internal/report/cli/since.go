@@ -1,7 +1,6 @@
-package main
+package cli
 
 import (
-	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -12,30 +11,24 @@ import (
 )
 
 // printHistory prints the outages of an alias since a time.
-func printHistory(ctx context.Context, c *control.Client, f *flags, out output) error {
-	since, err := parseSince(string(f.Since), time.Now())
+func printHistory(c *call) error {
+	since, err := parseSince(c.options["since"], time.Now())
 	if err != nil {
 		return control.Errorf(control.Invalid, "%w", err)
 	}
-	alias := string(f.Why)
+	alias := c.arg(0)
 	if alias == "all" {
 		alias = ""
 	}
-	history, err := c.Incidents(ctx, alias, since)
-	if isDown(ctx, err) { // the journal of this host is better than nothing
+	history, err := c.client.Incidents(c.ctx, alias, since)
+	if c.isDown(err) { // the journal of this host is better than nothing
 		var node why.Node
-		if node, err = nodeFromFile(err); err == nil {
+		if node, err = c.nodeFromFile(err); err == nil {
 			history = why.Review(why.Past{Now: time.Now(), Since: since, Alias: alias, Nodes: []why.Node{node}})
 			history.Missing = []string{"all other hosts"}
 		}
 	}
-	switch {
-	case err != nil:
-		return err
-	case f.JSON:
-		return out.printJSON(history)
-	}
-	return out.print(history.Text())
+	return show(c, history, err, why.History.Text)
 }
 
 // parseSince reads a time in the past: a time of day, how long ago it was, a date, or both. Without a zone, it is in that of now.

@@ -1,19 +1,17 @@
-package main
+package cli
 
 import (
-	"context"
 	"slices"
 	"time"
 
-	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
 )
 
-// removeHosts is mrkmctl -d. It says on standard error which aliases lose their active host.
-func removeHosts(ctx context.Context, c *control.Client, hosts []string, out output) error {
-	ends, err := c.DeleteNodes(ctx, hosts...)
+// removeHosts removes hosts. It says on standard error which aliases lose their active host.
+func removeHosts(c *call) error {
+	ends, err := c.client.DeleteNodes(c.ctx, c.args...)
 	for _, e := range ends {
-		out.note(e.String())
+		c.note(e.String())
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"encoding/json"
@@ -43,12 +43,6 @@ func (o output) printJSON(value any) error {
 func (o output) note(text string) error {
 	_, err := fmt.Fprintln(o.stderr, terminal.Printable(text))
 	return err
-}
-
-// usageError reports a wrong command line and returns the exit status.
-func (o output) usageError(err error) int {
-	o.note("mrkmctl: " + err.Error() + " (mrkmctl -h shows the usage)")
-	return 2
 }
 
 // failure reports a failed command, with a line for each error, and returns the exit

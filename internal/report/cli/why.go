@@ -1,7 +1,6 @@
-package main
+package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,35 +13,31 @@ import (
 	"murakumo/internal/report/why"
 )
 
-// explainAlias prints which node is active for an alias, and why. Without a daemon, it reads the journal of this
-// host.
-func explainAlias(ctx context.Context, c *control.Client, f *flags, out output) error {
-	if f.Since != "" {
-		return printHistory(ctx, c, f, out)
-	}
-	answer, err := c.Why(ctx, string(f.Why))
-	if isDown(ctx, err) {
-		answer, err = explainFromFile(string(f.Why), err)
-	}
+// explain prints what is wrong with something, and why. Without a daemon, it reads the journal of this host.
+func explain(c *call) error {
 	switch {
-	case err != nil:
-		return err
-	case f.JSON:
-		return out.printJSON(answer)
+	case c.has("since"):
+		return printHistory(c)
+	case c.has("short"):
+		return control.Errorf(control.Invalid, "--short: needs --since")
 	}
-	return out.print(answer.Text(time.Now()))
+	answer, err := c.client.Why(c.ctx, c.arg(0))
+	if c.isDown(err) {
+		answer, err = c.explainFromFile(c.arg(0), err)
+	}
+	return show(c, answer, err, func(a why.Answer) string { return a.Text(time.Now()) })
 }
 
 // isDown reports whether err means that the daemon does not respond.
-func isDown(ctx context.Context, err error) bool {
+func (c *call) isDown(err error) bool {
 	_, refused := errors.AsType[*control.Error](err)
-	return err != nil && !refused && ctx.Err() == nil && !errors.Is(err, fs.ErrPermission)
+	return err != nil && !refused && c.ctx.Err() == nil && !errors.Is(err, fs.ErrPermission)
 }
 
 // nodeFromFile returns this host with its journal. down is why the daemon does not respond.
-func nodeFromFile(down error) (why.Node, error) {
+func (c *call) nodeFromFile(down error) (why.Node, error) {
 	dir := "/var" // the default of root's daemon
-	if at, err := config.Locate(defaultConfig, config.Options{}); err == nil {
+	if at, err := config.Locate(c.program.Config, config.Options{}); err == nil {
 		dir = at.WorkingDir
 	}
 	entries, err := journal.Read(journal.PathIn(dir))
@@ -54,8 +49,8 @@ func nodeFromFile(down error) (why.Node, error) {
 }
 
 // explainFromFile explains an alias by the journal alone. down is why the daemon does not respond.
-func explainFromFile(alias string, down error) (why.Answer, error) {
-	node, err := nodeFromFile(down)
+func (c *call) explainFromFile(alias string, down error) (why.Answer, error) {
+	node, err := c.nodeFromFile(down)
 	if err != nil {
 		return why.Answer{}, err
 	}

@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/report/control"
+)
+
+// giveOrder changes which nodes may be active, and prints what was done. The word of the command is the action.
+func giveOrder(c *call) error {
+	o := control.Order{Action: control.Action(c.word), Alias: c.arg(0), To: c.arg(1), Reason: c.options["reason"], DryRun: c.has("dry-run")}
+	if o.Alias == "all" && slices.Contains([]control.Action{control.Drain, control.Undrain, control.Freeze, control.Unfreeze}, o.Action) {
+		o.Alias = ""
+	}
+	if text := c.options["for"]; text != "" {
+		d, err := time.ParseDuration(text)
+		if err != nil || d < time.Second {
+			return control.Errorf(control.Invalid, "--for: expected a time such as 30m or 2h, found %q", text)
+		}
+		o.Seconds = d.Seconds()
+	}
+	return c.printSteps(c.client.Order(c.ctx, o))
+}
+
+// orderDatabase gives an order about the data of this host. The word of the command is the order.
+func orderDatabase(c *call) error {
+	return c.printSteps(c.client.OrderDatabase(c.ctx, c.arg(0), control.DatabaseOrder(c.word)))
+}
+
+func promote(c *call) error { return c.printSteps(c.client.Promote(c.ctx, c.arg(0), c.arg(1))) }
+
+// printSteps prints what an order did. The command fails if a step has.
+func (c *call) printSteps(steps []control.Step, err error) error {
+	err = show(c, steps, err, func(steps []control.Step) string { return stepsText(steps, c.has("dry-run")) })
+	if err == nil && slices.ContainsFunc(steps, func(s control.Step) bool { return s.Failed }) {
+		return errPrinted
+	}
+	return err
+}
+
+func stepsText(steps []control.Step, dryRun bool) string {
+	var text strings.Builder
+	if dryRun {
+		text.WriteString("this would happen; nothing was changed:\n")
+	}
+	for _, s := range steps {
+		if s.Alias != "" {
+			text.WriteString(s.Alias + ": ")
+		}
+		fmt.Fprintln(&text, s.Text)
+	}
+	return text.String()
+}

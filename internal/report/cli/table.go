@@ -1,0 +1,226 @@
+package cli
+
+import (
+	"murakumo/internal/lib/reference"
+	"murakumo/internal/report/control"
+)
+
+// command is a row of the table. Parser, help, man page and completions follow from it.
+type command struct {
+	// word is typed as it is, or as a flag: why or --why. letter is the flag of the original program.
+	word   string
+	letter byte
+	// args are placeholders. [NAME] may be missing, NAME... may be repeated.
+	args  string
+	words string // what shells offer for the first argument, if it is not a name of the cluster
+	takes string // its options, beside --socket
+	// like are the words of other programs for the same thing. They are suggested, never obeyed.
+	like string
+	// common puts the summary on the first screen. local means that it needs no daemon.
+	common, local bool
+
+	summary, detail, example string
+	run                      func(*call) error
+}
+
+// group is a part of the help.
+type group struct {
+	title    string
+	commands []command
+}
+
+var table = []group{
+	{"look", []command{
+		{
+			word: "status", takes: "json watch", like: "members nodes hosts services state info ps top health", common: true, run: showStatus,
+			summary: "show whether all works, and which host is active",
+			detail:  "Services and hosts that need help come first. A terminal shows 40 of each, a pipe gets all.",
+			example: "status\nstatus --watch",
+		}, {
+			word: "why", args: "[NAME]", takes: "json since short", like: "explain describe history log logs outages incidents problems", common: true, run: explain,
+			summary: "explain what is wrong, what to do, and what happened",
+			detail:  "NAME is an alias, a host, an address or a listener. Without it, you get what matters now. With --since, the NAME all has every outage in full.",
+			example: "why web\nwhy 10.0.0.100\nwhy --since yesterday",
+		}, {
+			word: "doctor", takes: "json fail-on", like: "diagnose netcheck ping", common: true, run: examineCluster,
+			summary: "test the network, clocks, disks and settings of all hosts",
+			detail:  "Without a daemon, it looks for what keeps the daemon from starting.",
+			example: "doctor --fail-on warning && reboot",
+		}, {
+			word: "list", letter: 'L', args: "[PHRASE]", takes: "json", like: "ls records table dns", run: listRecords,
+			summary: "list the records that DNS answers from",
+			detail:  "PHRASE is a regular expression that matches the start of an address, name, priority or activity.",
+			example: "list 'web|db'",
+		}, {
+			word: "proxies", takes: "json", like: "listeners backends", run: listProxies,
+			summary: "list the listeners and backends of this host",
+			example: "proxies",
+		}, {
+			word: "arbiter", takes: "json", like: "voters leases quorum", run: showArbiter,
+			summary: "show the voters, and the leases of exclusive aliases",
+			example: "arbiter",
+		}, {
+			word: "watch", takes: "json", like: "events monitor tail", run: watchEvents,
+			summary: "print every change until you press ctrl-c",
+			example: "watch",
+		},
+	}},
+	{"planned work", []command{
+		{
+			word: "move", args: "NAME [HOST]", takes: "json dry-run", like: "failover switchover switch failback takeover", common: true, run: giveOrder,
+			summary: "move a duty to another host",
+			detail:  "Without HOST, the next host takes it. If that host cannot take over, nothing changes.",
+			example: "move web web-2",
+		}, {
+			word: "drain", args: "[NAME]", takes: "json dry-run for reason", like: "cordon maint maintenance disable", common: true, run: giveOrder,
+			summary: "take this host out, for one alias or for all",
+			detail:  "It gives up each duty as soon as another host can take over, and takes none. The exit status is 1 if a duty has to stay.",
+			example: "drain --for 1h --reason 'kernel update' && reboot",
+		}, {
+			word: "undrain", args: "[NAME]", takes: "json dry-run", like: "uncordon enable", run: giveOrder,
+			summary: "end a drain",
+			detail:  "The duties stay where they are.",
+			example: "undrain",
+		}, {
+			word: "freeze", args: "NAME", takes: "json dry-run for reason", like: "pin lock", run: giveOrder,
+			summary: "keep a duty where it is, whatever happens",
+			detail:  "The NAME all means every duty.",
+			example: "freeze web --for 30m",
+		}, {
+			word: "unfreeze", args: "NAME", takes: "json dry-run", like: "thaw unpin unlock", run: giveOrder,
+			summary: "end a freeze",
+			example: "unfreeze web",
+		}, {
+			word: "pause", args: "NAME", takes: "json dry-run reason", run: giveOrder,
+			summary: "leave the servers of a database alone, on all hosts",
+			detail:  "No daemon starts, stops or changes them, and no host takes over. A pause does not end by itself.",
+			example: "pause db --reason 'major upgrade'",
+		}, {
+			word: "resume", args: "NAME", takes: "json dry-run", like: "unpause", run: giveOrder,
+			summary: "end a pause",
+			example: "resume db",
+		},
+	}},
+	{"databases", []command{
+		{
+			word: "adopt", args: "NAME", takes: "json", like: "bootstrap", run: orderDatabase,
+			summary: "make the data of this host those of a database",
+			detail:  "Run it once, before the first takeover. The other hosts copy these data.",
+			example: "adopt db",
+		}, {
+			word: "rebuild", args: "NAME", takes: "json", like: "reinit resync", run: orderDatabase,
+			summary: "replace the data of this host by a copy of the primary",
+			detail:  "The old data are kept aside, except with program:.",
+			example: "rebuild db",
+		}, {
+			word: "accept-loss", args: "NAME", takes: "json", run: orderDatabase,
+			summary: "let this host take over although transactions may be lost",
+			detail:  "Hosts that are gone may have newer transactions.",
+			example: "accept-loss db",
+		}, {
+			word: "promote", args: "NAME [LOST]", takes: "json", run: promote,
+			summary: "make this host the primary, also if it never takes over",
+			detail:  "LOST are the addresses of the hosts that are lost for good, with commas.",
+			example: "promote db 10.0.0.1,10.0.0.2",
+		},
+	}},
+	{"checks and hooks", []command{
+		{
+			word: "check", args: "NAME", takes: "json", run: runCheck,
+			summary: "run a health check of this host now",
+			detail:  "It changes nothing. The exit status is 0 if the service is healthy, else 1.",
+			example: "check web",
+		}, {
+			word: "report", args: "NAME " + control.Good + "|" + control.Bad, run: report,
+			summary: "report the health of a service whose check has a ttl",
+			example: "report worker good",
+		}, {
+			word: "run-hook", args: "NAME", like: "retry", run: func(c *call) error { return c.client.RunHook(c.ctx, c.arg(0)) },
+			summary: "forget that a hook failed, after you repaired it",
+			detail:  "The active host runs on-activate again. Another host runs on-inactivate again, if it failed.",
+			example: "run-hook web",
+		},
+	}},
+	{"names and hosts", []command{
+		{
+			word: "add", letter: 'A', args: "RECORD...", like: "register", run: addRecords,
+			summary: "add or change aliases of this host, until a restart",
+			detail:  "RECORD is name[,ttl[,priority[,weight]]]. All succeed, or none.",
+			example: "add web,30,backup",
+		}, {
+			word: "delete", letter: 'D', args: "NAME...", like: "deregister", run: func(c *call) error { return c.client.DeleteRecords(c.ctx, c.args...) },
+			summary: "delete aliases of this host, until a restart",
+			example: "delete web",
+		}, {
+			word: "add-node", letter: 'a', args: "HOST...", like: "join add-host", run: func(c *call) error { return c.client.AddNodes(c.ctx, c.args...) },
+			summary: "join hosts to the cluster",
+			detail:  "It also ends a removal.",
+			example: "add-node 10.0.0.3",
+		}, {
+			word: "delete-node", letter: 'd', args: "HOST...", like: "leave force-leave remove-node remove-host delete-host", run: removeHosts,
+			summary: "remove hosts from the cluster",
+			detail:  "Their daemons stop, and their duties move. For planned work, use drain.",
+			example: "delete-node web-3",
+		}, {
+			word: "clear-dead-list", letter: 'c', like: "prune forget", run: clearDead,
+			summary: "make all hosts forget the dead ones",
+			example: "clear-dead-list",
+		},
+	}},
+	{"voters", []command{
+		{
+			word: "replace-voter", args: "OLD,NEW", run: replaceVoter,
+			summary: "make host NEW a voter in place of OLD",
+			example: "replace-voter 10.0.0.3,10.0.0.4",
+		}, {
+			word: "recover-arbiter", args: "LOST", run: recoverArbiter,
+			summary: "start a new arbiter when most voters are lost for good",
+			detail:  "LOST are their addresses, with commas.",
+			example: "recover-arbiter 10.0.0.2,10.0.0.3",
+		}, {
+			word: "release-lease", args: "NAME [LOST]", run: func(c *call) error { return c.client.ReleaseLease(c.ctx, c.arg(0), c.arg(1)) },
+			summary: "let other hosts be active when all that could are off",
+			detail:  "NAME is an exclusive alias. LOST are the addresses of those hosts, with commas.",
+			example: "release-lease db 10.0.0.1",
+		},
+	}},
+	{"configuration", []command{
+		{
+			word: "configtest", letter: 't', args: "[PATH]", takes: "init", like: "validate test lint verify", common: true, local: true, run: testConfig,
+			summary: "check the configuration, and show every mistake",
+			detail:  "PATH is /etc/murakumo.yml by default. It needs no daemon.",
+			example: "configtest && systemctl reload murakumo",
+		}, {
+			word: "yaml", letter: 'y', like: "config show-config dump", run: printConfiguration,
+			summary: "print the running configuration, with its secrets",
+			example: "yaml | less",
+		}, {
+			word: "get", letter: 'g', args: "ATTR", words: "node_lifetime send_interval receive_timeout log_level", run: getAttribute,
+			summary: "print a setting",
+			detail:  "ATTR is node_lifetime, send_interval, receive_timeout or log_level.",
+			example: "get log_level",
+		}, {
+			word: "set", letter: 's', args: "log_level=LEVEL", words: "log_level=debug log_level=info log_level=warn log_level=error", run: setAttribute,
+			summary: "change the log level, until a restart",
+			example: "set log_level=debug",
+		},
+	}},
+	{"this program", []command{
+		{word: "help", letter: 'h', args: "[COMMAND]", local: true, run: showHelp, summary: "show the commands, or one of them", example: "help move\nhelp flags"},
+		{word: "version", letter: 'v', local: true, run: showVersion, summary: "print the version", example: "version"},
+	}},
+}
+
+// options modify commands. Each command takes the first one.
+var options = []reference.Flag{
+	{Name: "socket", Letter: 'S', Value: "PATH", Help: "the control socket of the daemon"},
+	{Name: "json", Help: "print JSON"},
+	{Name: "watch", Help: "keep it up to date until you press ctrl-c"},
+	{Name: "since", Value: "TIME", Words: "today yesterday 1h 7d", Help: `the outages since a time such as 03:00, 2h, 3d, yesterday or "2026-03-01 03:00"`},
+	{Name: "short", Help: "with --since, one line for each outage"},
+	{Name: "fail-on", Value: "SEVERITY", Words: "info warning critical", Help: "exit with 3 if a problem is at least info, warning or critical; 4: not known"},
+	{Name: "dry-run", Help: "show what would happen, and change nothing"},
+	{Name: "for", Value: "TIME", Help: "end it after a time such as 30m or 2h"},
+	{Name: "reason", Value: "TEXT", Help: "the reason, for other people on call"},
+	{Name: "init", Help: "also run the init-script"},
+}

@@ -1,0 +1,141 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"murakumo/internal/core/roster"
+	"murakumo/internal/report/doctor"
+	"murakumo/internal/report/why"
+)
+
+// Status is the cluster at a glance. What needs help comes first in each list.
+type Status struct {
+	Verdict  doctor.Verdict  `json:"verdict"`
+	Services []ServiceStatus `json:"services"`
+	// Listeners are those of the host that responds.
+	Listeners []ListenerStatus `json:"listeners"`
+	Hosts     []HostStatus     `json:"hosts"`
+}
+
+// ServiceStatus is an alias with its hosts.
+type ServiceStatus struct {
+	Name  string       `json:"name"`
+	Level doctor.Level `json:"level"`
+	// State is ok, down, "no standby", or problem for any other finding about it.
+	State     string       `json:"state"`
+	Addresses []netip.Addr `json:"addresses"`
+	// Active are the hosts that have it now, and Next is the one that would take over.
+	Active []string `json:"active"`
+	Next   string   `json:"next,omitempty"`
+	Hosts  []Part   `json:"hosts"`
+}
+
+// Part is what a host does for a service.
+type Part struct {
+	Name     string        `json:"name"`
+	State    string        `json:"state"` // see [roster.Candidate.Word]
+	Healthy  bool          `json:"healthy"`
+	Database *why.Database `json:"database,omitempty"`
+}
+
+// ListenerStatus is a listener of the load balancer.
+type ListenerStatus struct {
+	Name   string         `json:"name"`
+	Level  doctor.Level   `json:"level"`
+	State  string         `json:"state"` // ok, down or problem
+	Listen netip.AddrPort `json:"listen"`
+	// Up of its Backends get clients.
+	Backends int `json:"backends"`
+	Up       int `json:"up"`
+}
+
+// HostStatus is a member of the cluster.
+type HostStatus struct {
+	Name    string       `json:"name"`
+	Address netip.Addr   `json:"address"`
+	Own     bool         `json:"own"`
+	Level   doctor.Level `json:"level"`
+	// State is that of [roster.Host.Word], or drained. Since is when a host that is not alive got it.
+	State string    `json:"state"`
+	Since time.Time `json:"since,omitzero"`
+	// Active are the services that it has now.
+	Active []string `json:"active"`
+}
+
+// StatusOf returns the status of a cluster. databases are by host and alias.
+func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Database, proxies []Proxy) Status {
+	s := Status{Verdict: a.Verdict(), Services: []ServiceStatus{}, Listeners: []ListenerStatus{}, Hosts: []HostStatus{}}
+	parts := map[netip.Addr][]roster.Candidate{}
+	active := map[netip.Addr][]string{}
+	for _, of := range a.Services {
+		service := ServiceStatus{Name: of.Name, Level: a.ServiceLevel(of), Addresses: of.Addresses(), Active: []string{}, Hosts: []Part{}}
+		if service.State = stateAt(service.Level); of.Condition != doctor.Fine {
+			service.State = map[doctor.Condition]string{doctor.Exposed: "no standby", doctor.Down: "down"}[of.Condition]
+		}
+		if next, found := of.Standby(); found && of.HasDuty() {
+			service.Next = next.Label()
+		}
+		for _, c := range of.Candidates {
+			service.Hosts = append(service.Hosts, Part{c.Label(), c.Word(), c.IsAlive() && c.Healthy, databases[c.Address][of.Name]})
+			if parts[c.Address] = append(parts[c.Address], c); c.HasDuty() {
+				service.Active, active[c.Address] = append(service.Active, c.Label()), append(active[c.Address], of.Name)
+			}
+		}
+		s.Services = append(s.Services, service)
+	}
+	for _, p := range proxies {
+		l := ListenerStatus{Name: p.Name, Listen: p.Listen, Backends: len(p.Backends), Up: p.Up()}
+		l.Level = a.Level(func(f doctor.Finding) bool { return f.IsOfListener(p.Name) })
+		if l.State = stateAt(l.Level); p.Error != "" || l.Up == 0 {
+			l.Level, l.State = doctor.LevelCritical, "down"
+		}
+		s.Listeners = append(s.Listeners, l)
+	}
+	for _, h := range a.Hosts {
+		host := HostStatus{Name: h.Label(), Address: h.Address, Own: h.Own, State: h.Word(), Active: append([]string{}, active[h.Address]...)}
+		host.Level = a.Level(func(f doctor.Finding) bool { return f.IsOn(h.Address) })
+		switch own := parts[h.Address]; {
+		case !h.IsAlive() && h.Contact == 0:
+			host.Since = h.Since
+		case h.IsAlive() && own != nil && !slices.ContainsFunc(own, func(c roster.Candidate) bool { return !c.Drained }):
+			host.State = "drained"
+		}
+		slices.Sort(host.Active)
+		s.Hosts = append(s.Hosts, host)
+	}
+	slices.SortStableFunc(s.Services, func(a, b ServiceStatus) int { return b.Level.Compare(a.Level) })
+	slices.SortStableFunc(s.Listeners, func(a, b ListenerStatus) int { return b.Level.Compare(a.Level) })
+	slices.SortStableFunc(s.Hosts, func(a, b HostStatus) int { return cmp.Or(b.Level.Compare(a.Level), cmp.Compare(a.Name, b.Name)) })
+	return s
+}
+
+func stateAt(level doctor.Level) string {
+	if level == doctor.LevelOK || level == doctor.LevelUnknown {
+		return string(level)
+	}
+	return "problem"
+}
+
+func (h *handler) status(_ http.ResponseWriter, r *http.Request) (any, error) {
+	var databases map[netip.Addr]map[string]*why.Database
+	var asking sync.WaitGroup
+	asking.Go(func() { databases = h.node.Databases(r.Context()) })
+	a := h.node.Assess(r.Context())
+	asking.Wait()
+	return StatusOf(a, databases, h.node.Proxies()), nil
+}
+
+// Status returns the cluster at a glance.
+func (c *Client) Status(ctx context.Context) (s Status, err error) {
+	err = c.call(ctx, readTimeout, http.MethodGet, "/v1/status", nil, &s)
+	if KindOf(err) == NotFound {
+		err = Errorf(NotFound, "the daemon runs an earlier release, which has no status: use mrkmctl list, or run systemctl restart murakumo")
+	}
+	return s, err
+}
