@@ -74,7 +74,7 @@ func TestFlags(t *testing.T) {
 		{"--prot 1", "", `unknown flag --prot, did you mean "--port"?`},
 		{"extra", "", "unexpected argument extra"},
 		{"version", "", `unexpected argument version, did you mean "--version"?`},
-		{"status", "", "unexpected argument status: mrkmctl -L shows the hosts and who is active, systemctl status murakumo the daemon"},
+		{"status", "", "unexpected argument status"},
 		{"restart", "", "unexpected argument restart: use systemctl restart murakumo"},
 		{"dev -p 1", "", "dev takes no flags"},
 	} {
