@@ -1,4 +1,4 @@
-# /etc/murakumo.yml: one file for each host. `mrkmctl -t` checks it.
+# /etc/murakumo.yml: one file for each host. `mrkmctl configtest` checks it.
 #
 # Lines that begin with "# " are explanations. If a key follows the # at once, the line
 # shows the default, or an example if there is no default. Lists are `a, b, c` or YAML
@@ -221,7 +221,7 @@ addr-includes: ^10\..*
 #    on-activate: /usr/local/sbin/notify
 #    on-inactivate: /usr/local/sbin/notify
     # or a program: command: check_tcp -p 5439; or, if the application reports with
-    # `mrkmctl --report warehouse good`, the silence that counts as a failure: ttl: 30
+    # `mrkmctl report warehouse good`, the silence that counts as a failure: ttl: 30
 #    script: tcp_check 5439, 'abc123.ap-northeast-1.redshift.amazonaws.com'
 
 # Hooks as in files of older releases, where several masters can be active at once. New

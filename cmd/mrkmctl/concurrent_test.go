@@ -60,7 +60,7 @@ working-dir: %s
 }
 
 // A slow check on demand blocks no other command. The service responds to the check
-// only after a hundred mrkmctl -L have finished. The scheduled check keeps its result
+// only after a hundred mrkmctl list have finished. The scheduled check keeps its result
 // and the record does not change, although the check on demand fails.
 func TestListsDuringACheck(t *testing.T) {
 	started, lists := make(chan struct{}), make(chan struct{})

@@ -348,7 +348,7 @@ func TestDefaults(t *testing.T) {
 		t.Errorf("-t of a part: %d %s", status, messages)
 	}
 	needs.Root(t)
-	// Root's daemon refuses this file, so `mrkmctl -t && systemctl restart murakumo` must not restart.
+	// Root's daemon refuses this file, so `mrkmctl configtest && systemctl restart murakumo` must not restart.
 	if err := os.Chown(file, 54321, -1); err != nil {
 		t.Fatal(err)
 	}

@@ -198,7 +198,7 @@ func (m *moveFlags) dryRun(ctx context.Context, e *env, s *ec2.Session, resource
 			to.WriteString(r.Name() + ": " + p.Name + ": " + line + "\n")
 		}
 	}
-	// What is missing comes first: mrkmctl --doctor shows one line.
+	// What is missing comes first: mrkmctl doctor shows one line.
 	if err := e.print(m.common, all, refused.String()+text.String()); err != nil {
 		return err
 	}

@@ -91,7 +91,7 @@ func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) erro
 	join := "run this:\n\n  " + plan.Join + "\n\nIt asks for the key, which is in " + key.Path + " here.\n"
 	next := "\nThen, on the next host, " + join
 	if change() == setup.Switch {
-		test := "mrkmctl -t"
+		test := "mrkmctl configtest"
 		if path != defaultConfig {
 			test += " " + path
 		}
@@ -174,7 +174,7 @@ func blocked(tr keepalived.Translation, from string) error {
 		said(slices.DeleteFunc(slices.Clone(tr.Remarks), func(r keepalived.Remark) bool { return !r.Blocks })), from)
 }
 
-// asRemarks returns what mrkmctl -t would find in the new configuration, such as a missing program.
+// asRemarks returns what mrkmctl configtest would find in the new configuration, such as a missing program.
 func asRemarks(mistakes config.Errors, h setup.Host) (all []keepalived.Remark) {
 	for _, m := range mistakes {
 		at := keepalived.Place{File: m.File, Line: m.Line}

@@ -124,7 +124,7 @@ const databaseSteps = `
 A voter without a database needs neither --service nor --vip nor a flag for its data.
 If no other host has the data yet, choose them when all voters run. On the host that should keep its data, run:
 
-  mrkmctl --adopt %s
+  mrkmctl adopt %s
 `
 
 // checkInit returns an error if init cannot run with these flags, or must not run on this host.

@@ -80,7 +80,7 @@ func (i install) run(std stdio) error {
 	}
 	fmt.Fprintf(std.out, `installed %s
 next:
-  mrkmctl -t
+  mrkmctl configtest
   systemctl daemon-reload
   systemctl enable --now murakumo
 `, path)

@@ -20,7 +20,7 @@ func describe(model *kong.Application) *reference.Program {
 		Usage:   []string{"murakumo [flags]", "murakumo COMMAND"},
 		Text: "The commands of mrkmctl work here, too, such as status, why and move: murakumo help lists them. " +
 			"Without a command, it runs the daemon in the foreground. A flag overrides the key with the same name in the configuration file.",
-		Exit: "0 success, 1 failure, 2 usage error, 5 removed from the cluster with mrkmctl -d, 6 not configured yet; of -d status: 0 running, 3 not running, 4 unknown",
+		Exit: "0 success, 1 failure, 2 usage error, 5 removed from the cluster with mrkmctl delete-node, 6 not configured yet; of -d status: 0 running, 3 not running, 4 unknown",
 		Files: []reference.Term{
 			{Name: "/etc/murakumo.yml", Text: "The configuration, see murakumo.yml(5)."},
 			{Name: "/run/murakumo/murakumo.sock", Text: "The control socket, for mrkmctl(8)."},
@@ -62,7 +62,7 @@ func generate(ctx context.Context, args []string) (string, error) {
 func configPage() string {
 	page := reference.Page{Name: "murakumo.yml", Section: 5, Summary: "configuration of murakumo(8)"}
 	page.Sections = []reference.Section{{Title: "DESCRIPTION", Text: `
-The file is YAML. ` + "`mrkmctl -t`" + ` checks it and shows every mistake with its line. ` + "`systemctl reload murakumo`" + ` applies changes.
+The file is YAML. ` + "`mrkmctl configtest`" + ` checks it and shows every mistake with its line. ` + "`systemctl reload murakumo`" + ` applies changes.
 The least that works:
 
     auth-key: /etc/murakumo.key

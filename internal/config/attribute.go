@@ -9,7 +9,7 @@ import (
 	"murakumo/internal/config/tree"
 )
 
-// attributes are the settings of mrkmctl -g and -s, with their names in Murakumo 0.6.1 and
+// attributes are the settings of mrkmctl get and -s, with their names in Murakumo 0.6.1 and
 // the keys of the file.
 var attributes = []struct{ name, key string }{
 	{"node_lifetime", "gossip-node-lifetime"},

@@ -77,7 +77,7 @@ func replicaKeys(synchronous string) []key[Database] {
 		{"max-lag", of(func(d *Database) *time.Duration { return &d.MaxLag }, duration(100*time.Millisecond, 24*time.Hour)), "10", AtStart,
 			"`read` leads to no replica that is behind by more than this."},
 		{"takes-over", of(func(d *Database) *bool { return &d.TakesOver }, boolean), "true", AtStart,
-			"With `false`, this host never becomes the primary by itself, only with `mrkmctl --promote`. Hosts can differ. Not for Redis or a program."},
+			"With `false`, this host never becomes the primary by itself, only with `mrkmctl promote`. Hosts can differ. Not for Redis or a program."},
 		{"confirms", of(func(d *Database) *bool { return &d.Confirms }, boolean), "true", AtStart,
 			"With `false`, no commit waits for this host, for example because it is far away. Hosts can differ."},
 	}

@@ -144,7 +144,7 @@ func TestEveryDifference(t *testing.T) {
 		if len(changes) == 0 {
 			for f, v := range reflect.ValueOf(next).Fields() {
 				if was := reflect.ValueOf(*now).FieldByIndex(f.Index); !reflect.DeepEqual(was.Interface(), v.Interface()) {
-					t.Errorf("a reload does not notice a change of %s: mrkmctl -y has to print it, see its row", keyOf(f.Name, now, &next))
+					t.Errorf("a reload does not notice a change of %s: mrkmctl yaml has to print it, see its row", keyOf(f.Name, now, &next))
 				}
 			}
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // key is one row of a table of keys. It describes a key of a mapping that is read into a T. The
-// parser, mrkmctl -y, the JSON Schema, the reference in docs/configuration.md and the reload follow
+// parser, mrkmctl yaml, the JSON Schema, the reference in docs/configuration.md and the reload follow
 // from it.
 type key[T any] struct {
 	name  string

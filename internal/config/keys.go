@@ -167,7 +167,7 @@ var healthKeys = slices.Concat(ruleKeys(func(h *HealthCheck) *failover.HealthRul
 	{"command", of(func(h *HealthCheck) *Command { return &h.Command }, commandLine), "", AtReload,
 		"The check as a program: exit status 0 is a success."},
 	{"ttl", of(func(h *HealthCheck) *time.Duration { return &h.TTL }, duration(100*time.Millisecond, 24*time.Hour)), "", AtReload,
-		"The application reports its health itself (`mrkmctl --report`); silence for this long counts as a failure."},
+		"The application reports its health itself (`mrkmctl report`); silence for this long counts as a failure."},
 })
 
 // activityKeys are the keys of one entry of activity-check.

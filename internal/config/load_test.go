@@ -92,7 +92,7 @@ type owned struct {
 func (o owned) Sys() any { return &syscall.Stat_t{Uid: o.uid, Gid: o.gid} }
 
 // The owner and the group of the file and of the folders on the way to it matter, too. Only the
-// daemon refuses another owner, because mrkmctl -t may run as another user than the daemon.
+// daemon refuses another owner, because mrkmctl configtest may run as another user than the daemon.
 func TestLoadWhatAnotherUserOwns(t *testing.T) {
 	dir := t.TempDir()
 	path, ran := filepath.Join(dir, "f.yml"), filepath.Join(dir, "ran")
@@ -105,7 +105,7 @@ func TestLoadWhatAnotherUserOwns(t *testing.T) {
 		foreign   string // belongs to another user or, with group, to another group
 		group     bool
 		want      string // of the daemon; "" if it takes the file
-		isWarning bool   // for mrkmctl -t
+		isWarning bool   // for mrkmctl configtest
 	}{
 		"as installed by packages": {0o640, path, true, "", false},
 		"another group":            {0o660, path, true, "f.yml:1:1: is writable by group 54321 (mode 0660), so another user could change what the daemon does: chmod g-w " + path, false},
@@ -134,7 +134,7 @@ func TestLoadWhatAnotherUserOwns(t *testing.T) {
 			}
 			cfg, err := Load(path, Options{Lstat: lstat})
 			if c.isWarning && (err != nil || !strings.Contains(strings.Join(cfg.Warnings, "\n"), c.want)) || !c.isWarning && (err != nil) != (c.want != "") {
-				t.Errorf("mrkmctl -t: %v", err)
+				t.Errorf("mrkmctl configtest: %v", err)
 			}
 		})
 	}

@@ -69,7 +69,7 @@ func TestBadNames(t *testing.T) {
 			t.Errorf("--host: %q was accepted: %s", name, dump(c))
 		}
 		if a, err := ParseAlias(name); err == nil {
-			t.Errorf("mrkmctl -A: %q was accepted as %+v", name, a)
+			t.Errorf("mrkmctl add: %q was accepted as %+v", name, a)
 		}
 		opts = testOptions()
 		opts.Hostname = func() (string, error) { return name, nil }

@@ -37,7 +37,7 @@ func TestReachesListener(t *testing.T) {
 	}
 }
 
-// `mrkmctl -t` refuses a listener that takes the port of a backend on its host, and warns where only
+// `mrkmctl configtest` refuses a listener that takes the port of a backend on its host, and warns where only
 // the service knows that. A daemon starts all the same.
 func TestPortOfAnOwnBackend(t *testing.T) {
 	const takes, waits = "is on this host, and the listener would take its port", "is on this host and has the listener's port"

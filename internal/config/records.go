@@ -107,7 +107,7 @@ func fields(whole tree.Item) []tree.Item { return whole.Divide(tree.Commas(whole
 // aliasFormat is the form of an alias as a text.
 const aliasFormat = "hostname[, ttl[, priority[, weight]]]"
 
-// ParseAlias parses an alias in the form of the file and of mrkmctl -A:
+// ParseAlias parses an alias in the form of the file and of mrkmctl add:
 // name[,ttl[,priority[,weight]]]. The defaults are 60, master and 100.
 func ParseAlias(text string) (Alias, error) {
 	a := withDefaults(aliasKeys)

@@ -14,7 +14,7 @@ import (
 // with a value, including defaults. It contains secrets, but has the path of those from separate files.
 // It has no checks of aliases that were removed, because it would not load with them.
 func (c *Config) YAML() []byte {
-	const head = "# The configuration of a running murakumo, as mrkmctl -y writes it.\n" +
+	const head = "# The configuration of a running murakumo, as mrkmctl yaml writes it.\n" +
 		"# It may contain secrets: do not let others read it (chmod 600).\n---\n"
 	return []byte(head + tree.Encode(printKeys(topKeys, c), true))
 }

@@ -330,7 +330,7 @@ socket: /run/s
 	if err != nil {
 		t.Fatal(err)
 	}
-	const want = `# The configuration of a running murakumo, as mrkmctl -y writes it.
+	const want = `# The configuration of a running murakumo, as mrkmctl yaml writes it.
 # It may contain secrets: do not let others read it (chmod 600).
 ---
 auth-key: 0123456789abcdef

@@ -20,7 +20,7 @@ var (
 		Code: "unchosen", Severity: problem.Info, Effect: problem.Blocks, Journaled: true,
 		Explains: []problem.Code{notAdopted.Code, empty.Code, problem.CheckFails.Code},
 		Title:    "nobody has chosen the data of {alias} yet",
-		Remedy:   "Run on {where}: mrkmctl --adopt {alias}",
+		Remedy:   "Run on {where}: mrkmctl adopt {alias}",
 	})
 	// DataLost is for a database whose data an operator has chosen once.
 	DataLost = Define[problem.OfAlias](problem.Row{
@@ -32,7 +32,7 @@ var (
 		Code: "awaits-data", Severity: problem.Warning, Effect: problem.Blocks, Journaled: true,
 		Explains: []problem.Code{problem.TakeoverFailed.Code, problem.Unfollowing.Code, problem.Behind.Code},
 		Title:    "the takeover of {alias} waits for {missing}, which may have transactions that no other host has",
-		Remedy:   "If {missing} cannot be repaired, run on {best}: mrkmctl --accept-loss {alias}. {loss}",
+		Remedy:   "If {missing} cannot be repaired, run on {best}: mrkmctl accept-loss {alias}. {loss}",
 	})
 	awaitsCopy = Define[problem.OfReplicas](problem.Row{
 		Code: "awaits-copy", Severity: problem.Info, Effect: problem.Blocks, Journaled: true,
@@ -47,8 +47,8 @@ var (
 	otherData = Define[rivalry](problem.Row{
 		Code: "other-data", Severity: problem.Warning, Effect: problem.Stops, Explains: []problem.Code{out.Code},
 		Title: "{host} has other data of {alias} than the primary {primary}, which no host follows yet",
-		Remedy: "If the data of {primary} are right, run on {host}: mrkmctl --rebuild {alias}. {fate} " +
-			"If the data of {host} are right, give {alias} another name on all hosts, and run mrkmctl --adopt with that name on {host}.",
+		Remedy: "If the data of {primary} are right, run on {host}: mrkmctl rebuild {alias}. {fate} " +
+			"If the data of {host} are right, give {alias} another name on all hosts, and run mrkmctl adopt with that name on {host}.",
 	})
 	closed = Define[closure](problem.Row{
 		Code: "cannot-follow", Severity: problem.Warning,
@@ -58,7 +58,7 @@ var (
 	versionsDiffer = Define[problem.AliasDetail](problem.Row{
 		Code: "versions-differ", Severity: problem.Info,
 		Title: "the servers of {alias} have different versions", Reason: "{detail}",
-		Remedy: "Upgrade the replicas first. Then run mrkmctl --move {alias}, and upgrade the last host.",
+		Remedy: "Upgrade the replicas first. Then run mrkmctl move {alias}, and upgrade the last host.",
 	})
 )
 

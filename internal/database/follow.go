@@ -104,7 +104,7 @@ func (t *step) read(ev Done) {
 	s, j := t.Server, t.judge()
 	switch {
 	case j.Backup && !t.isOnDuty(n): // rule 22
-		t.Phase, t.Why = Out, j.Why+", and mrkmctl --adopt "+t.rule.Alias+" would make them those of all hosts"
+		t.Phase, t.Why = Out, j.Why+", and mrkmctl adopt "+t.rule.Alias+" would make them those of all hosts"
 	case j.Verdict == Foreign && s.System != "" && s.System != n.System:
 		t.Phase, t.Why = Out, j.Why
 	case t.isStrangerTo(n) && s.Streams: // it followed before an operator chose the data, and hears of that in a moment

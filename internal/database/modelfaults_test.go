@@ -89,7 +89,7 @@ var faults = []func(m *model, i int){
 	},
 	(*model).join,
 	(*model).retire,
-	func(m *model, i int) { // an operator lets all hosts forget those that do not run (mrkmctl -c)
+	func(m *model, i int) { // an operator lets all hosts forget those that do not run (mrkmctl clear-dead-list)
 		for j := range m.n {
 			if m.linked(i, j) && m.hosts[j].state == running {
 				m.forget(j)

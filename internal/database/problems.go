@@ -31,7 +31,7 @@ var (
 	notAdopted = Define[problem.OfAlias](problem.Row{
 		Code: "not-adopted", Severity: problem.Info, Effect: problem.Stops, Spread: problem.Shared, Explains: withoutData, Journaled: true,
 		Title:  "the data of {alias} on {host} are not adopted",
-		Remedy: "Start all data hosts and voters. If the database is new, run on the host with the right data: mrkmctl --adopt {alias}",
+		Remedy: "Start all data hosts and voters. If the database is new, run on the host with the right data: mrkmctl adopt {alias}",
 	})
 	empty = Define[problem.AliasDetail](problem.Row{
 		Code: "no-data", Severity: problem.Info, Effect: problem.Stops, Explains: withoutData, Journaled: true,
@@ -41,7 +41,7 @@ var (
 	copying = Define[problem.OfAlias](problem.Row{
 		Code: "copying", Severity: problem.Info, Effect: problem.Stops, Explains: withoutData, Journaled: true,
 		Title:  "{host} gets the data of {alias} from the primary",
-		Remedy: "Wait. mrkmctl -L {alias} shows when it follows.",
+		Remedy: "Wait. mrkmctl list {alias} shows when it follows.",
 	})
 	starting = Define[problem.OfAlias](problem.Row{
 		Code: "replica-starts", Severity: problem.Info, Effect: problem.Stops, Explains: withoutData, Journaled: true,
@@ -56,7 +56,7 @@ var (
 	out = Define[exclusion](problem.Row{
 		Code: "database-out", Severity: problem.Warning, Effect: problem.Stops, Explains: withoutData,
 		Title: "the database of {alias} on {host} is out", Reason: "{detail}",
-		Remedy: "To replace its data by a copy from the primary, run on {host}: mrkmctl --rebuild {alias}. {fate}",
+		Remedy: "To replace its data by a copy from the primary, run on {host}: mrkmctl rebuild {alias}. {fate}",
 	})
 	// Keeps is the problem of a host that is out by rule 23.
 	Keeps = Define[problem.AliasDetail](problem.Row{
@@ -71,7 +71,7 @@ var (
 	blocked = Define[problem.AliasDetail](problem.Row{
 		Code: "blocked", Severity: problem.Critical, After: 2 * time.Second, // replicas take a moment to follow a new primary
 		Title: "clients of {alias} cannot write on {host}", Reason: "{detail}",
-		Remedy: "Start or repair the replicas. To see what each host does: mrkmctl --why {alias}",
+		Remedy: "Start or repair the replicas. To see what each host does: mrkmctl why {alias}",
 	})
 	lax = Define[problem.AliasDetail](problem.Row{
 		Code: "not-strict", Severity: problem.Warning, After: problem.OnlyCopy.After,
@@ -81,7 +81,7 @@ var (
 	noWrites = Define[problem.AliasDetail](problem.Row{
 		Code: "refuses-writes", Severity: problem.Critical,
 		Title: "the primary of {alias} on {host} refuses writes", Reason: "{detail}",
-		Remedy: "Correct that on {host}. If another host is ready to take over, mrkmctl --move {alias} helps, too.",
+		Remedy: "Correct that on {host}. If another host is ready to take over, mrkmctl move {alias} helps, too.",
 	})
 	unwritable = Define[problem.AliasDetail](problem.Row{
 		Code: "unwritable", Severity: problem.Critical,
@@ -100,7 +100,7 @@ var (
 	unexamined = Define[problem.AliasDetail](problem.Row{
 		Code: "unexamined", Severity: problem.Unknown,
 		Title: "the database of {alias} on {host} could not be examined", Reason: "{detail}",
-		Remedy: "Look into the log of the server there. To try again: mrkmctl --doctor",
+		Remedy: "Look into the log of the server there. To try again: mrkmctl doctor",
 	})
 	crowded = Define[problem.AliasDetail](problem.Row{
 		Code: "crowded", Severity: problem.Critical,

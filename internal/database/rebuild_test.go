@@ -180,7 +180,7 @@ func TestCommandWorksAsPrinted(t *testing.T) {
 	n := newNode(t)
 	n.Server.Streams = false
 	n.expect("Halt", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
-	if want := fmt.Sprintf("run on %v: mrkmctl --rebuild db", addrOf(0)); !strings.HasSuffix(n.Why, want) {
+	if want := fmt.Sprintf("run on %v: mrkmctl rebuild db", addrOf(0)); !strings.HasSuffix(n.Why, want) {
 		t.Errorf("got %q, want %q at its end", n.Why, want)
 	}
 }

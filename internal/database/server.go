@@ -85,7 +85,7 @@ type ServerOptions struct {
 
 // Rebuild returns what to do to copy the data of this host again. People also read it on other hosts.
 func (o ServerOptions) Rebuild() string {
-	return fmt.Sprintf("run on %v: mrkmctl --rebuild %s", o.Self, o.Alias)
+	return fmt.Sprintf("run on %v: mrkmctl rebuild %s", o.Self, o.Alias)
 }
 
 // Secret returns a secret for a purpose that follows from a key of the cluster. Releases keep the purposes, or their servers refuse each other.

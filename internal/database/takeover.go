@@ -131,7 +131,7 @@ func (t *step) takeOver() {
 	case !t.Halted:
 		t.halt()
 	case t.isOutdone(own):
-		t.giveUp(fmt.Errorf("another host has to take over, by itself or with mrkmctl --promote %s there, because %s", t.rule.Alias, own.Why), true)
+		t.giveUp(fmt.Errorf("another host has to take over, by itself or with mrkmctl promote %s there, because %s", t.rule.Alias, own.Why), true)
 	case len(t.missing()) > 0 && !t.at.AcceptLoss && !t.isLastResort():
 		if waited >= courtesy {
 			t.Missing = t.missing()
@@ -159,7 +159,7 @@ func (t *step) isOutdone(own Judgement) bool {
 
 // waitsFor explains a takeover that lacks reports.
 func (t *step) waitsFor(own Judgement) string {
-	why := "no other host has to have all transactions: mrkmctl --accept-loss " + t.rule.Alias + " goes on with what is there"
+	why := "no other host has to have all transactions: mrkmctl accept-loss " + t.rule.Alias + " goes on with what is there"
 	if others := (Group{Hosts: t.Missing}).others(t.rule.Self); len(others) > 0 {
 		why, t.Missing = "waits for "+anyOf(others)+", which may have transactions that no other host has", others
 	}

@@ -109,7 +109,7 @@ func TestVolatileServer(t *testing.T) {
 		n.step(n.done(Done{Report: own}))
 		n.now = n.now.Add(courtesy)
 		n.expect("Ask", nil)
-		if !strings.Contains(n.Why, "started again") || !strings.Contains(n.Why, "mrkmctl --accept-loss db") {
+		if !strings.Contains(n.Why, "started again") || !strings.Contains(n.Why, "mrkmctl accept-loss db") {
 			t.Errorf("the reason is %q", n.Why)
 		}
 		n.expect(want, Reported{addrOf(1), 7, reportOf(3, newer)})
@@ -130,7 +130,7 @@ func TestOnlyIncompleteDataAreLeft(t *testing.T) {
 	n.step(Take{Token: 7, Note: noteOf(1, 3, 6)})
 	n.expect("", n.done(Done{Report: reportOf(3, 100)}))
 	n.now = n.now.Add(courtesy)
-	if n.step(nil); len(n.Missing) == 0 || !strings.Contains(n.Why, "mrkmctl --accept-loss db") {
+	if n.step(nil); len(n.Missing) == 0 || !strings.Contains(n.Why, "mrkmctl accept-loss db") {
 		t.Errorf("%v is missing: %s", n.Missing, n.Why)
 	}
 	n.at.AcceptLoss, n.at.Hosts = true, nil
@@ -163,7 +163,7 @@ func TestConfirmedDataAreKept(t *testing.T) {
 			continue
 		}
 		n.now = n.now.Add(repairAgain)
-		if n.expect("", nil); n.Phase != Out || !strings.Contains(n.Why, "mrkmctl --rebuild db") {
+		if n.expect("", nil); n.Phase != Out || !strings.Contains(n.Why, "mrkmctl rebuild db") {
 			t.Errorf("it is %v: %s", n.State, n.Why)
 		}
 		n.expect("Read", Rebuild{})

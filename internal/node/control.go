@@ -11,7 +11,7 @@ import (
 	"murakumo/internal/report/journal"
 )
 
-// Running returns the present configuration: the file with the changes of mrkmctl -s, -A and -D. A
+// Running returns the present configuration: the file with the changes of mrkmctl set, -A and -D. A
 // check of a deleted alias is still in it.
 func (c *Core) Running() *config.Config {
 	cfg := *c.config()
@@ -22,10 +22,10 @@ func (c *Core) Running() *config.Config {
 	return &cfg
 }
 
-// Configuration is `mrkmctl -y`.
+// Configuration is `mrkmctl yaml`.
 func (c *Core) Configuration() []byte { return c.Running().YAML() }
 
-// Attributes is `mrkmctl -g`.
+// Attributes is `mrkmctl get`.
 func (c *Core) Attributes() []control.Attribute {
 	cfg := c.Running()
 	var all []control.Attribute
@@ -36,7 +36,7 @@ func (c *Core) Attributes() []control.Attribute {
 	return all
 }
 
-// SetAttribute is `mrkmctl -s`.
+// SetAttribute is `mrkmctl set`.
 func (c *Core) SetAttribute(ctx context.Context, name, value string) (control.Attribute, error) {
 	c.changing.Lock()
 	defer c.changing.Unlock()

@@ -22,7 +22,7 @@ func attributes(c interface{ Attributes() []control.Attribute }) string {
 	return strings.Join(all, " ")
 }
 
-// TestSetAttribute: mrkmctl -s changes what can change while a node runs. For other settings, the error names the
+// TestSetAttribute: mrkmctl set changes what can change while a node runs. For other settings, the error names the
 // configuration key.
 func TestSetAttribute(t *testing.T) {
 	pair(t, func(t *testing.T, c *sim.Cluster) {
@@ -188,7 +188,7 @@ func TestNodeEvents(t *testing.T) {
 	})
 }
 
-// TestClearDead: mrkmctl -c removes the names of dead nodes from the table.
+// TestClearDead: mrkmctl clear-dead-list removes the names of dead nodes from the table.
 func TestClearDead(t *testing.T) {
 	pair(t, func(t *testing.T, c *sim.Cluster) {
 		core := c.Hosts[0].Core()

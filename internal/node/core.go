@@ -39,7 +39,7 @@ import (
 )
 
 // ErrRemoved ends a node that an operator removed from the cluster.
-var ErrRemoved = errors.New("this node was removed from the cluster (mrkmctl -d); add it again with mrkmctl -a on another node, or wait 24 hours")
+var ErrRemoved = errors.New("this node was removed from the cluster (mrkmctl delete-node); add it again with mrkmctl add-node on another node, or wait 24 hours")
 
 // Env is the environment of a Core. The zero value is the real one; a simulation has its own.
 type Env struct {

@@ -38,7 +38,7 @@ func own(h *sim.Host, name string) []catalog.Record {
 	return recs
 }
 
-// TestAddKeepsHealth: mrkmctl -A does not make a failing service active. A deleted alias that is added
+// TestAddKeepsHealth: mrkmctl add does not make a failing service active. A deleted alias that is added
 // again has the state of its checks.
 func TestAddKeepsHealth(t *testing.T) {
 	pair(t, func(t *testing.T, c *sim.Cluster) {

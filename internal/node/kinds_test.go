@@ -10,7 +10,7 @@ import (
 	"murakumo/internal/testkit/sim"
 )
 
-// TestKinds: port, text and target of an alias are published. They survive mrkmctl -A and -D, are in the output of
+// TestKinds: port, text and target of an alias are published. They survive mrkmctl add and -D, are in the output of
 // -y, and change with the file.
 func TestKinds(t *testing.T) {
 	pair(t, func(t *testing.T, c *sim.Cluster) {

@@ -50,7 +50,7 @@ func (c *Core) followMembers(ctx context.Context) error {
 				if k := (stray{e.Name, e.Owner}); !logged[k] && len(logged) < maxLoggedStrays {
 					logged[k] = true
 					c.log.Warn("a host publishes a name that belongs to other hosts; its records are ignored", "alias", e.Name, "peer", e.Owner, "address", e.Addr,
-						"hint", "remove the name from alias or static in the file of that host; if it was added by mrkmctl -A, run mrkmctl -D there",
+						"hint", "remove the name from alias or static in the file of that host; if it was added by mrkmctl add, run mrkmctl delete there",
 						"problem", problem.NameIgnored.Code)
 				}
 			}

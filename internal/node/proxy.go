@@ -11,7 +11,7 @@ import (
 	"murakumo/internal/report/doctor"
 )
 
-// Proxies is `mrkmctl --proxies`.
+// Proxies is `mrkmctl proxies`.
 func (n *Node) Proxies() []control.Proxy {
 	var all []control.Proxy
 	for _, s := range n.proxy.Stats() {

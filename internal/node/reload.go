@@ -168,7 +168,7 @@ func (c *Core) take(file *config.Config) error {
 	c.waiting.Replace(nil)
 	c.waiting.Report(waiting != nil, problem.RestartDue.With(problem.Keys{Keys: waiting}))
 	for _, deleted := range c.records.Problems() {
-		c.log.Warn("an alias of the file stays deleted, because mrkmctl -D removed it; mrkmctl -A publishes it again", "alias", deleted.Arguments["record"], "problem", deleted.Code)
+		c.log.Warn("an alias of the file stays deleted, because mrkmctl delete removed it; mrkmctl add publishes it again", "alias", deleted.Arguments["record"], "problem", deleted.Code)
 	}
 	c.log.Info("reloaded", "changes", len(changes))
 	return nil
@@ -205,7 +205,7 @@ func (c *Core) acceptReloads(accept bool) {
 	}
 }
 
-// removeLater removes an alias that is no longer in the file, as `mrkmctl -D` does, and then its checks. It
+// removeLater removes an alias that is no longer in the file, as `mrkmctl delete` does, and then its checks. It
 // does not wait for the hook. The caller holds changing.
 func (c *Core) removeLater(name string) {
 	c.start(decides, func(ctx context.Context) error {

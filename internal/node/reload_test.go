@@ -149,8 +149,8 @@ func TestReloadKeepsCommands(t *testing.T) {
 		}
 		reload(t, h, func(cfg *config.Config) { cfg.MaxIPNum = 3 })
 		expect("the file did not change", "file 60 hand 5 deleted none changed 5")
-		if f := h.Core().Problems(t.Context()); len(f) != 1 || !strings.Contains(f[0].Remedy, "mrkmctl -A deleted,60,master,100.") {
-			t.Errorf("nobody learns how to undo mrkmctl -D: %+v", f)
+		if f := h.Core().Problems(t.Context()); len(f) != 1 || !strings.Contains(f[0].Remedy, "mrkmctl add deleted,60,master,100.") {
+			t.Errorf("nobody learns how to undo mrkmctl delete: %+v", f)
 		}
 		reload(t, h, with(alias("file", 60), alias("deleted", 61), alias("changed", 62), alias("hand", 63)))
 		expect("the file changed", "file 60 hand 63 deleted 61 changed 62")
@@ -331,7 +331,7 @@ func TestDoubt(t *testing.T) {
 	})
 }
 
-// TestReloadNeedsRestart: settings that need a restart are logged, and mrkmctl --doctor names them. All others are applied.
+// TestReloadNeedsRestart: settings that need a restart are logged, and mrkmctl doctor names them. All others are applied.
 func TestReloadNeedsRestart(t *testing.T) {
 	pair(t, func(t *testing.T, c *sim.Cluster) {
 		h := c.Hosts[0]

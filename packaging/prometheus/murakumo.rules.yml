@@ -17,7 +17,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.alias }} is active on no node"
-          description: "Run on any node: mrkmctl --why {{ $labels.alias }}"
+          description: "Run on any node: mrkmctl why {{ $labels.alias }}"
       # The last node stays active when its service fails, so this does not follow from the alert above.
       - alert: MurakumoNoHealthyNode
         expr: max by (cluster, alias) (murakumo_alias_healthy) == 0
@@ -25,7 +25,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.alias }} works on no node"
-          description: "Run on any node: mrkmctl --why {{ $labels.alias }}"
+          description: "Run on any node: mrkmctl why {{ $labels.alias }}"
       # Remove aliases from it that have several masters on purpose (activity-check).
       - alert: MurakumoSeveralActiveNodes
         expr: sum by (cluster, alias) (murakumo_alias_active) > 1
@@ -33,35 +33,35 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.alias }} is active on {{ $value }} nodes at once"
-          description: "They probably cannot reach each other. Run on any node: mrkmctl --why {{ $labels.alias }}"
+          description: "They probably cannot reach each other. Run on any node: mrkmctl why {{ $labels.alias }}"
       - alert: MurakumoNoStandby
         expr: max by (cluster, alias) (murakumo_alias_standby_nodes) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "no node could take over {{ $labels.alias }}"
-          description: "If the active node dies now, the service is down. Run on any node: mrkmctl --why {{ $labels.alias }}"
+          description: "If the active node dies now, the service is down. Run on any node: mrkmctl why {{ $labels.alias }}"
       - alert: MurakumoHookFailed
         expr: murakumo_alias_hook_failed == 1
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "on-activate of {{ $labels.alias }} failed on {{ $labels.instance }}"
-          description: "Repair it, then run on that node: mrkmctl --run-hook {{ $labels.alias }}"
+          description: "Repair it, then run on that node: mrkmctl run-hook {{ $labels.alias }}"
       - alert: MurakumoServiceUnhealthy
         expr: murakumo_alias_healthy == 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.alias }} is unhealthy on {{ $labels.instance }}"
-          description: "Run on that node: mrkmctl --check {{ $labels.alias }}"
+          description: "Run on that node: mrkmctl check {{ $labels.alias }}"
       - alert: MurakumoNoReplica
         expr: murakumo_database_confirming_replicas == 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "only {{ $labels.instance }} has the newest transactions of {{ $labels.alias }}"
-          description: "If it dies now, no other host can take over without a loss. Run on any node: mrkmctl --why {{ $labels.alias }}"
+          description: "If it dies now, no other host can take over without a loss. Run on any node: mrkmctl why {{ $labels.alias }}"
       - alert: MurakumoReplicaLate
         expr: murakumo_database_lag_seconds > 60
         for: 5m
@@ -74,14 +74,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "transactions of {{ $labels.alias }} on {{ $labels.instance }} were discarded, because the primary lacked them"
-          description: "With synchronous: 0, clients can miss them. Run on any node: mrkmctl --why {{ $labels.alias }}"
+          description: "With synchronous: 0, clients can miss them. Run on any node: mrkmctl why {{ $labels.alias }}"
       # Planned moves do not count, nor a power cut of all hosts.
       - alert: MurakumoFlapping
         expr: max by (cluster, alias) (sum by (cluster, alias, fault) (increase(murakumo_duty_losses_total[15m]))) >= 3
         labels: {severity: warning}
         annotations:
           summary: "the duty of {{ $labels.alias }} moves again and again"
-          description: "Its service fails on several hosts, or the hosts die. To see each time and its cause, run on any node: mrkmctl --why {{ $labels.alias }} --since 1h"
+          description: "Its service fails on several hosts, or the hosts die. To see each time and its cause, run on any node: mrkmctl why {{ $labels.alias }} --since 1h"
       - alert: MurakumoDown
         expr: up{job="murakumo"} == 0
         for: 1m
@@ -95,7 +95,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} nodes are dead"
-          description: "Repair them, or remove them with mrkmctl -d HOST."
+          description: "Repair them, or remove them with mrkmctl delete-node HOST."
       # A node waits half a minute at most, and then again, so the value falls to 0 in between.
       - alert: MurakumoRecordsLate
         expr: max_over_time(murakumo_records_lag_seconds[5m]) > 10
@@ -103,28 +103,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not get all records of other nodes"
-          description: "The network between them loses data. Run there: mrkmctl --doctor"
+          description: "The network between them loses data. Run there: mrkmctl doctor"
       - alert: MurakumoNameOfOthers
         expr: max by (cluster) (murakumo_ignored_names) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "a host publishes a name that belongs to other hosts"
-          description: "Its records are ignored. Run on any node: mrkmctl --doctor"
+          description: "Its records are ignored. Run on any node: mrkmctl doctor"
       - alert: MurakumoForgotten
         expr: max by (cluster, host, alias) (murakumo_problem{problem="held"}) > 0
         for: 12h
         labels: {severity: warning}
         annotations:
           summary: "{{ or $labels.alias $labels.host }} has been drained, frozen or paused for 12 hours"
-          description: "To see by whom, and how to end it, run on any node: mrkmctl --doctor"
+          description: "To see by whom, and how to end it, run on any node: mrkmctl doctor"
       - alert: MurakumoReloadFailed
         expr: murakumo_config_last_reload_successful == 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refused its new configuration"
-          description: "Run there: mrkmctl -t"
+          description: "Run there: mrkmctl configtest"
       - alert: MurakumoUpstreamDown
         expr: murakumo_dns_upstream_up == 0
         for: 5m
@@ -138,7 +138,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the listener {{ $labels.listener }} on {{ $labels.instance }} has no backend that works"
-          description: "Run there: mrkmctl --proxies"
+          description: "Run there: mrkmctl proxies"
       # Each problem that is a warning or critical, unless the alert in its label "alert" is pending or fires.
       # problems.md in the manual explains the codes. The last part is for hosts of earlier releases, and gets no new kinds.
       - alert: MurakumoProblem
@@ -155,4 +155,4 @@ groups:
         for: 2m
         annotations:
           summary: "{{ or $labels.code $labels.problem }}{{ with $labels.host }} on {{ . }}{{ end }}{{ with $labels.alias }}, {{ . }}{{ end }}"
-          description: "To see what is wrong, and what to do, run on any node: mrkmctl --doctor"
+          description: "To see what is wrong, and what to do, run on any node: mrkmctl doctor"

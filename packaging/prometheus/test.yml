@@ -43,7 +43,7 @@ tests:
           - exp_labels: {problem: disk-full, host: a, severity: warning}
             exp_annotations:
               summary: disk-full on a
-              description: "To see what is wrong, and what to do, run on any node: mrkmctl --doctor"
+              description: "To see what is wrong, and what to do, run on any node: mrkmctl doctor"
       - {eval_time: 2m, alertname: MurakumoNoReplica}
       - eval_time: 7m
         alertname: MurakumoNoReplica
@@ -51,7 +51,7 @@ tests:
           - exp_labels: {alias: db, instance: a, severity: warning}
             exp_annotations:
               summary: only a has the newest transactions of db
-              description: "If it dies now, no other host can take over without a loss. Run on any node: mrkmctl --why db"
+              description: "If it dies now, no other host can take over without a loss. Run on any node: mrkmctl why db"
       - eval_time: 7m
         alertname: MurakumoReplicaLate
         exp_alerts:
@@ -65,7 +65,7 @@ tests:
           - exp_labels: {alias: db, instance: b, severity: warning}
             exp_annotations:
               summary: transactions of db on b were discarded, because the primary lacked them
-              description: "With synchronous: 0, clients can miss them. Run on any node: mrkmctl --why db"
+              description: "With synchronous: 0, clients can miss them. Run on any node: mrkmctl why db"
       - {eval_time: 2m, alertname: MurakumoNoStandby}
       - eval_time: 7m
         alertname: MurakumoNoStandby
@@ -73,7 +73,7 @@ tests:
           - exp_labels: {alias: mysql, severity: warning}
             exp_annotations:
               summary: no node could take over mysql
-              description: "If the active node dies now, the service is down. Run on any node: mrkmctl --why mysql"
+              description: "If the active node dies now, the service is down. Run on any node: mrkmctl why mysql"
       - {eval_time: 7m, alertname: MurakumoNoActiveNode}
       - {eval_time: 5m, alertname: MurakumoNoHealthyNode}
       - eval_time: 6m
@@ -82,21 +82,21 @@ tests:
           - exp_labels: {alias: mysql, severity: critical}
             exp_annotations:
               summary: mysql works on no node
-              description: "Run on any node: mrkmctl --why mysql"
+              description: "Run on any node: mrkmctl why mysql"
       - eval_time: 7m
         alertname: MurakumoNameOfOthers
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: a host publishes a name that belongs to other hosts
-              description: "Its records are ignored. Run on any node: mrkmctl --doctor"
+              description: "Its records are ignored. Run on any node: mrkmctl doctor"
       - eval_time: 12m
         alertname: MurakumoRecordsLate
         exp_alerts:
           - exp_labels: {instance: a, severity: warning}
             exp_annotations:
               summary: a does not get all records of other nodes
-              description: "The network between them loses data. Run there: mrkmctl --doctor"
+              description: "The network between them loses data. Run there: mrkmctl doctor"
       - eval_time: 3m
         alertname: MurakumoDown
         exp_alerts:
@@ -111,18 +111,18 @@ tests:
           - exp_labels: {alias: queue, severity: warning}
             exp_annotations:
               summary: the duty of queue moves again and again
-              description: "Its service fails on several hosts, or the hosts die. To see each time and its cause, run on any node: mrkmctl --why queue --since 1h"
+              description: "Its service fails on several hosts, or the hosts die. To see each time and its cause, run on any node: mrkmctl why queue --since 1h"
           - exp_labels: {alias: db, severity: warning}
             exp_annotations:
               summary: the duty of db moves again and again
-              description: "Its service fails on several hosts, or the hosts die. To see each time and its cause, run on any node: mrkmctl --why db --since 1h"
+              description: "Its service fails on several hosts, or the hosts die. To see each time and its cause, run on any node: mrkmctl why db --since 1h"
       - eval_time: 1m
         alertname: MurakumoSeveralActiveNodes
         exp_alerts:
           - exp_labels: {alias: web, severity: critical}
             exp_annotations:
               summary: web is active on 2 nodes at once
-              description: "They probably cannot reach each other. Run on any node: mrkmctl --why web"
+              description: "They probably cannot reach each other. Run on any node: mrkmctl why web"
   # A problem is left to its own alert only while that alert has noticed it.
   - interval: 15s
     input_series:

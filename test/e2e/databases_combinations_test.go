@@ -110,7 +110,7 @@ func (d *databases) checkDoctor(t *testing.T) {
 	switch one := d.data[0]; {
 	case d.confirmers(0) == 0:
 		until(t, "--doctor names the combination", settle, func() string { return contains(one.mrkmctl(t, "--doctor"), "no replica confirms commits") })
-	case !d.hasStandby(0): // that works, with mrkmctl --promote
+	case !d.hasStandby(0): // that works, with mrkmctl promote
 		until(t, "--why names the combination", settle, func() string { return contains(one.mrkmctl(t, "--why", "db"), "no node could take over") })
 	}
 }

@@ -244,11 +244,11 @@ func (h *host) running(names ...string) (pids []int) {
 	return pids
 }
 
-// recoverArbiter does what an operator does when most voters have lost their disks: he runs the command that mrkmctl --arbiter prints,
+// recoverArbiter does what an operator does when most voters have lost their disks: he runs the command that mrkmctl arbiter prints,
 // as soon as it names these hosts and no others.
 func (d *databases) recoverArbiter(t *testing.T, lost []*host) {
 	t.Helper()
-	until(t, "mrkmctl --arbiter names the lost voters", time.Minute, func() string {
+	until(t, "mrkmctl arbiter names the lost voters", time.Minute, func() string {
 		text := ""
 		for _, h := range d.hosts {
 			text = h.mrkmctl(t, "--arbiter")

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// operator is a person who has ended all faults, reads mrkmctl --why, and runs the commands that it names. A nil one does nothing.
+// operator is a person who has ended all faults, reads mrkmctl why, and runs the commands that it names. A nil one does nothing.
 type operator struct {
 	asked time.Time
 	named map[advice]time.Time // since when --why has named each command without a break
@@ -29,7 +29,7 @@ type advice struct {
 }
 
 // advices finds the host and the command: "run on HOST: mrkmctl …", or "HOST …, run there: mrkmctl …".
-var advices = regexp.MustCompile(`(?m)(?:run on (\S+)|^\W*(server-\d+) .*run there): mrkmctl (--rebuild|--accept-loss|--promote) db`)
+var advices = regexp.MustCompile(`(?m)(?:run on (\S+)|^\W*(server-\d+) .*run there): mrkmctl (rebuild|accept-loss|promote) db`)
 
 // remember notes how things are before a fault.
 func (o *operator) remember(d *databases) {
@@ -72,7 +72,7 @@ func (o *operator) attend(t *testing.T, d *databases) {
 		}
 		a := advice{d.data[i], m[3]}
 		key := a
-		if a.command == "--accept-loss" { // the hosts wait in turns
+		if a.command == "accept-loss" { // the hosts wait in turns
 			key.host = nil
 		}
 		since, known := before[key]
@@ -86,8 +86,8 @@ func (o *operator) attend(t *testing.T, d *databases) {
 		d.note(t, "the operator reads:\n%s\nand runs on %s: mrkmctl %s db: %s", text, a.host.name, a.command, out)
 		if !strings.HasPrefix(out, "error") {
 			d.commands[a.command]++
-			o.gaveUp = o.gaveUp || a.command == "--accept-loss"
-			if a.command == "--rebuild" && a.host == o.restored { // other hosts name the command for a moment longer
+			o.gaveUp = o.gaveUp || a.command == "accept-loss"
+			if a.command == "rebuild" && a.host == o.restored { // other hosts name the command for a moment longer
 				o.restored = nil
 			}
 		}
@@ -99,7 +99,7 @@ func (o *operator) attend(t *testing.T, d *databases) {
 // isDue reports whether the operator has waited long enough with a command.
 func (o *operator) isDue(t *testing.T, d *databases, a advice, waited time.Duration) bool {
 	switch {
-	case a.command == "--rebuild" && a.host == o.restored && d.observer.holder() != nil: // nothing else ends that
+	case a.command == "rebuild" && a.host == o.restored && d.observer.holder() != nil: // nothing else ends that
 		return true
 	case waited < 15*time.Second:
 		return false

@@ -36,7 +36,7 @@
 //	go test -v ./test/e2e -run 'TestPostgres$' -faults 20 -only 'loses its disk'
 //
 // TestCombinations does that in make soak for all four products. Each cluster has other settings, and an operator who runs the
-// commands that mrkmctl --why names. The second line repeats the cluster with one seed.
+// commands that mrkmctl why names. The second line repeats the cluster with one seed.
 //
 //	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestCombinations -faults 300 -clusters 4 -timeout 3h
 //	env MURAKUMO_SOAK=true MURAKUMO_SEED=34 go test -v ./test/e2e -run TestCombinations/Redis -faults 20
@@ -45,7 +45,7 @@
 //
 //	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestPicture -pictures /tmp
 //
-// TestNight has a cluster in which one thing after the other breaks. Somebody who reads only the page, mrkmctl --why or mrkmctl
+// TestNight has a cluster in which one thing after the other breaks. Somebody who reads only the page, mrkmctl why or mrkmctl
 // --doctor has to find the cause and the next step, and nothing false. The morning after, all hosts know the whole night.
 //
 //	go test -v ./test/e2e -run TestNight             # a minute and a half

@@ -69,7 +69,7 @@ func TestExclusiveArbiter(t *testing.T) {
 	}
 }
 
-// arbiter returns what mrkmctl --arbiter prints on this host.
+// arbiter returns what mrkmctl arbiter prints on this host.
 func (h *host) arbiter() string {
 	out, err := in(h.ns, filepath.Join(h.bin, "mrkmctl"), "-S", h.socket(), "--arbiter").CombinedOutput()
 	if err != nil {

@@ -249,12 +249,12 @@ func (h *host) hooksSince(m mark, reasons ...string) string {
 	return ""
 }
 
-// table compares the output of mrkmctl -L with the records of these hosts, and returns the difference, or "". The
+// table compares the output of mrkmctl list with the records of these hosts, and returns the difference, or "". The
 // aliases of the hosts in down must be inactive.
 func (h *host) table(present []*host, down ...*host) string {
 	out, err := needs.Command(filepath.Join(h.bin, "mrkmctl"), "-S", h.socket(), "-L").Output()
 	if err != nil {
-		return fmt.Sprintf("mrkmctl -L on %s: %v: %s", h.name, err, out)
+		return fmt.Sprintf("mrkmctl list on %s: %v: %s", h.name, err, out)
 	}
 	want := []string{
 		"IP address TTL Priority Weight Activity Hostname",
@@ -286,7 +286,7 @@ func (h *host) table(present []*host, down ...*host) string {
 		got = append(got, strings.Join(strings.Fields(line), " "))
 	}
 	if !slices.Equal(got, want) {
-		return fmt.Sprintf("mrkmctl -L on %s:\n%swant (spaces aside):\n%s", h.name, out, strings.Join(want, "\n"))
+		return fmt.Sprintf("mrkmctl list on %s:\n%swant (spaces aside):\n%s", h.name, out, strings.Join(want, "\n"))
 	}
 	return ""
 }

@@ -181,7 +181,7 @@ func (n *night) hooks(t *testing.T, script string) (heal func()) {
 		write(t, n.hookPath(i+1), "#!/bin/sh\n"+script+"\n", 0o755)
 	}
 	return all(n.serve(0, "ledger", nil), func() {
-		for i, h := range n.hosts[1:3] { // as mrkmctl --why advises
+		for i, h := range n.hosts[1:3] { // as mrkmctl why advises
 			write(t, n.hookPath(i+1), "#!/bin/sh\n", 0o755)
 			h.mrkmctl(t, "--run-hook", "ledger")
 		}
@@ -316,7 +316,7 @@ func (n *night) healthy(t *testing.T) {
 				if p.Code == problem.TakeoverFailed.Code { // on a busy machine, a lease can end before its host is active
 					for _, failed := range n.hosts[:3] {
 						if failed.name == p.Host {
-							failed.mrkmctl(t, "--run-hook", p.Alias) // as mrkmctl --why advises
+							failed.mrkmctl(t, "--run-hook", p.Alias) // as mrkmctl why advises
 						}
 					}
 				}

@@ -38,13 +38,13 @@ func TestLostHook(t *testing.T) {
 				return err.Error()
 			}
 			table, metrics := active.mrkmctl(t, "-L"), active.metrics()
-			if strings.Contains(table, "not ready") || strings.Contains(table, "--doctor") || strings.Contains(metrics, "murakumo_finding") {
+			if strings.Contains(table, "not ready") || strings.Contains(table, "mrkmctl doctor") || strings.Contains(metrics, "murakumo_finding") {
 				return table
 			}
 			return page.String() + lacks(metrics, `murakumo_alias_standby_nodes{alias="web"} 1 … murakumo_alias_standby_nodes{alias="mail"} 1`)
 		})
 		if status, text := active.gate(t); status != 0 || !strings.HasPrefix(text, "Nothing is wrong.") {
-			t.Errorf("mrkmctl --doctor ends with %d:\n%s", status, text)
+			t.Errorf("mrkmctl doctor ends with %d:\n%s", status, text)
 		}
 	}
 	const title = "on-activate of web cannot run on server-02"
@@ -52,7 +52,7 @@ func TestLostHook(t *testing.T) {
 		t.Helper()
 		active.says(t, "(not ready) … problem: "+title+", so web has no standby", "-L")
 		if text := active.says(t, title, "--why", "web"); strings.Contains(text, "ready to take over") || strings.Contains(text, "server-02 would take over") {
-			t.Errorf("mrkmctl --why counts on the standby:\n%s", text)
+			t.Errorf("mrkmctl why counts on the standby:\n%s", text)
 		}
 		wait(t, "the page and the metrics name it", settle, func() string {
 			page, err := active.look()
@@ -62,17 +62,17 @@ func TestLostHook(t *testing.T) {
 			return lacks(page.String(), title) + lacks(active.metrics(), `code="no-activate",host="server-02" … murakumo_alias_standby_nodes{alias="web"} 0`)
 		})
 		if status, text := active.gate(t); status != 3 || !strings.Contains(text, title) {
-			t.Errorf("mrkmctl --doctor ends with %d:\n%s", status, text)
+			t.Errorf("mrkmctl doctor ends with %d:\n%s", status, text)
 		}
 		if text := active.mrkmctl(t, "--move", "web", standby.name); !strings.HasPrefix(text, "error: ") || !strings.Contains(text, title) || !active.has(t, vip) {
-			t.Fatalf("mrkmctl --move does not refuse:\n%s", text)
+			t.Fatalf("mrkmctl move does not refuse:\n%s", text)
 		}
 	}
 	green()
 
 	hook := install(standby)
 	must(t, os.Chmod(hook, 0o644))
-	named() // nobody has run mrkmctl --doctor
+	named() // nobody has run mrkmctl doctor
 	install(standby)
 	green()
 
@@ -83,7 +83,7 @@ func TestLostHook(t *testing.T) {
 	green()
 }
 
-// gate returns the exit status and the output of mrkmctl --doctor --fail-on info.
+// gate returns the exit status and the output of mrkmctl doctor --fail-on info.
 func (h *host) gate(t *testing.T) (status int, text string) {
 	cmd := needs.Command(filepath.Join(binaries(t), "mrkmctl"), "-S", h.socket(), "--doctor", "--fail-on", "info")
 	out, _ := cmd.CombinedOutput()

@@ -16,7 +16,7 @@ type incident struct {
 	name  string
 	cause func(t *testing.T, n *night) (heal func())
 	alias string // about which he asks the third host
-	// What the page, mrkmctl --why and mrkmctl --doctor say: parts of them, with " … " in between. Without doctor, it says what the
+	// What the page, mrkmctl why and mrkmctl doctor say: parts of them, with " … " in between. Without doctor, it says what the
 	// page does.
 	page, why, doctor string
 	// never is what none of them may say, not even for a moment.
@@ -32,8 +32,8 @@ const refused = "connection refused"
 var incidents = []incident{
 	{
 		name: "service killed", cause: func(t *testing.T, n *night) func() { return n.serve(0, "web", nil) }, alias: "web",
-		page: "the check of web fails on server-01: … " + refused + " … mrkmctl --check web",
-		why:  "web has been active on server-02 … because the health check on server-01 failed … " + refused + " … Repair the service on server-01, or its check. To test it there: mrkmctl --check web",
+		page: "the check of web fails on server-01: … " + refused + " … mrkmctl check web",
+		why:  "web has been active on server-02 … because the health check on server-01 failed … " + refused + " … Repair the service on server-01, or its check. To test it there: mrkmctl check web",
 	},
 	{
 		name: "service hangs", cause: func(t *testing.T, n *night) func() { return n.serve(0, "web", hangs) }, alias: "web",
@@ -59,7 +59,7 @@ var incidents = []incident{
 		name: "service fails everywhere", cause: func(t *testing.T, n *night) func() {
 			return all(n.serve(0, "web", nil), n.serve(1, "web", nil), n.serve(2, "web", nil))
 		}, alias: "web", down: "web",
-		page: "no host serves web: the check of web fails on server-0 … " + refused + " … mrkmctl --check web", // it is active on server-01, if that finds out last
+		page: "no host serves web: the check of web fails on server-0 … " + refused + " … mrkmctl check web", // it is active on server-01, if that finds out last
 		why:  "Repair the service on server-01 … Repair the service on server-02 … Repair the service on server-03",
 	},
 	{
@@ -67,8 +67,8 @@ var incidents = []incident{
 			n.hosts[1].mrkmctl(t, "--drain", "--reason", "kernel update")
 			return func() { n.hosts[1].mrkmctl(t, "--undrain") }
 		}, alias: "web",
-		page: "server-02 is drained by root: kernel update … run on server-02: mrkmctl --undrain",
-		why:  "web has been active on server-01 … If server-01 died now, server-03 would take over … server-02 is drained by root: kernel update. To end that, run on server-02: mrkmctl --undrain",
+		page: "server-02 is drained by root: kernel update … run on server-02: mrkmctl undrain",
+		why:  "web has been active on server-01 … If server-01 died now, server-03 would take over … server-02 is drained by root: kernel update. To end that, run on server-02: mrkmctl undrain",
 	},
 	{
 		name: "disk full", cause: func(t *testing.T, n *night) func() { return n.fill(t, 0) }, alias: "web",
@@ -105,18 +105,18 @@ var incidents = []incident{
 			heal := n.serve(0, "web", nil)
 			return func() { heal(); n.hosts[1].mrkmctl(t, "--unfreeze", "web") }
 		}, alias: "web", down: "web",
-		page: "no host serves web:  … web is frozen by root … run on any host: mrkmctl --unfreeze web",
-		why:  "web does not work: server-01, which has the duty, is unhealthy … " + refused + " … mrkmctl --unfreeze web",
+		page: "no host serves web:  … web is frozen by root … run on any host: mrkmctl unfreeze web",
+		why:  "web does not work: server-01, which has the duty, is unhealthy … " + refused + " … mrkmctl unfreeze web",
 	},
 	{
 		name: "hook fails", cause: func(t *testing.T, n *night) func() { return n.hooks(t, "echo no license; exit 1") }, alias: "ledger", down: "ledger",
-		page:  "no host serves ledger … failed to take over ledger:  … exit status 1: no license … mrkmctl --run-hook ledger",
-		why:   "on-activate failed there … no license … failed to take over ledger … then run there: mrkmctl --run-hook ledger",
+		page:  "no host serves ledger … failed to take over ledger:  … exit status 1: no license … mrkmctl run-hook ledger",
+		why:   "on-activate failed there … no license … failed to take over ledger … then run there: mrkmctl run-hook ledger",
 		never: "arbiter does not let",
 	},
 	{
 		name: "hook hangs", cause: func(t *testing.T, n *night) func() { return n.hooks(t, "exec sleep 1000") }, alias: "ledger", down: "ledger",
-		page:  "no host serves ledger:  … failed to take over ledger: on-activate … mrkmctl --run-hook ledger",
+		page:  "no host serves ledger:  … failed to take over ledger: on-activate … mrkmctl run-hook ledger",
 		why:   ": its on-activate has been running since … on-activate of ledger still runs on server-0",
 		never: "arbiter does not let",
 	},
@@ -148,8 +148,8 @@ var incidents = []incident{
 			}
 			return all(n.serve(0, "ledger", nil), func() { voters[0].startDaemon(t); voters[1].startDaemon(t) })
 		}, alias: "ledger", silent: "server-04 server-05", down: "ledger",
-		page: "most voters are missing, so no exclusive alias can move: server-04, server-05 … mrkmctl --arbiter",
-		why:  "most voters are missing … server-04, server-05 … mrkmctl --arbiter … Repair the service on server-01",
+		page: "most voters are missing, so no exclusive alias can move: server-04, server-05 … mrkmctl arbiter",
+		why:  "most voters are missing … server-04, server-05 … mrkmctl arbiter … Repair the service on server-01",
 	},
 	{
 		name: "daemons stopped", soak: true, cause: func(t *testing.T, n *night) func() {
@@ -245,7 +245,7 @@ func (in *incident) lies(text string) (lies string) {
 	return lies
 }
 
-// TestNight: somebody is on call for a cluster in which one thing after the other breaks. The page, mrkmctl --why and mrkmctl --doctor
+// TestNight: somebody is on call for a cluster in which one thing after the other breaks. The page, mrkmctl why and mrkmctl doctor
 // name the cause and the next step, and accuse nothing that works. Each fault is healed, and then nobody has to do anything.
 func TestNight(t *testing.T) {
 	parallel(t)
@@ -274,7 +274,7 @@ const morning = "web was out for  …   Cause: the health check on server-01 fai
 // pastEvent matches a line of "What happened", which was true at its time.
 var pastEvent = regexp.MustCompile(`(?m)^  \d\d:\d\d:\d\d\.\d .*$`)
 
-// isFound waits until page, mrkmctl --why and mrkmctl --doctor of a host say what they should.
+// isFound waits until page, mrkmctl why and mrkmctl doctor of a host say what they should.
 func (in *incident) isFound(t *testing.T, asked *host) {
 	t.Helper()
 	if in.doctor == "" {
@@ -291,8 +291,8 @@ func (in *incident) isFound(t *testing.T, asked *host) {
 			}
 			return s.String()
 		}},
-		{"mrkmctl --why", in.why, func() string { return asked.mrkmctl(t, "--why", in.alias) }},
-		{"mrkmctl --doctor", in.doctor, func() string { return asked.mrkmctl(t, "--doctor") }},
+		{"mrkmctl why", in.why, func() string { return asked.mrkmctl(t, "--why", in.alias) }},
+		{"mrkmctl doctor", in.doctor, func() string { return asked.mrkmctl(t, "--doctor") }},
 	} {
 		wait(t, q.name, settle, func() string {
 			text := q.answer()

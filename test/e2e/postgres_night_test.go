@@ -113,7 +113,7 @@ func (d *databases) night(t *testing.T, h *host, disk *smallDisk) {
 	full := incident{
 		alias: "db", page: "the disk of … on server-02 is full",
 		why:   "could take over … is full",
-		never: "--rebuild", // a second copy does not fit
+		never: "mrkmctl rebuild", // a second copy does not fit
 	}
 	full.isFound(t, d.data[0])
 	disk.resize(t, 1<<30)
@@ -122,7 +122,7 @@ func (d *databases) night(t *testing.T, h *host, disk *smallDisk) {
 	if err := os.Remove(filepath.Join(c.data, "global/pg_control")); err != nil {
 		t.Fatal(err)
 	}
-	wait(t, "mrkmctl --why names the folder", 30*time.Second, func() string {
+	wait(t, "mrkmctl why names the folder", 30*time.Second, func() string {
 		kept, _ := filepath.Glob(c.data + ".before-*") // the pattern is valid
 		if len(kept) == 0 {
 			return "there is none"

@@ -49,7 +49,7 @@ arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13], lease: 2}
 	t.Cleanup(func() {
 		if t.Failed() || *dump {
 			for _, h := range all {
-				out, _ := h.Command("sh", "-c", "mrkmctl -L; mrkmctl --why db; systemctl status --no-pager postgresql@15-main; cat /var/log/murakumo.log; tail -n 100 /var/log/postgresql/*").CombinedOutput()
+				out, _ := h.Command("sh", "-c", "mrkmctl list; mrkmctl why db; systemctl status --no-pager postgresql@15-main; cat /var/log/murakumo.log; tail -n 100 /var/log/postgresql/*").CombinedOutput()
 				t.Logf("%s:\n%s", h.Name, out)
 			}
 		}
@@ -176,7 +176,7 @@ func (h *dataHost) mrkmctl(args ...string) func() string {
 	}
 }
 
-// is reports that mrkmctl -L does not show this state for the database of this host.
+// is reports that mrkmctl list does not show this state for the database of this host.
 func (h *dataHost) is(state string) string {
 	out, _ := h.Command("mrkmctl", "-L", "db").CombinedOutput()
 	for line := range strings.Lines(string(out)) {

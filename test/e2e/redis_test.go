@@ -70,7 +70,7 @@ func TestRedis(t *testing.T) {
 	redisCLI(t, all[1], "CONFIG", "SET", "bind", "0.0.0.0")
 	// The third host has data that nobody has chosen, which only an operator replaces.
 	wait(t, "the third host is out", 20*time.Second, func() string {
-		if text := all[0].mrkmctl(t, "--why", "cache"); !strings.Contains(text, "mrkmctl --rebuild cache") {
+		if text := all[0].mrkmctl(t, "--why", "cache"); !strings.Contains(text, "mrkmctl rebuild cache") {
 			return text
 		}
 		return ""

@@ -30,7 +30,7 @@ func TestRouted(t *testing.T) {
 		do, undo func(*dataHost)
 	}{
 		{"the host dies", 3600 * time.Millisecond, func(h *dataHost) { port(h, "nomaster") }, func(h *dataHost) { port(h, "master", rackOf(h)) }},
-		{"a move", 100 * time.Millisecond, command("mrkmctl --move web"), command("true")},
+		{"a move", 100 * time.Millisecond, command("mrkmctl move web"), command("true")},
 		{"BIRD stops", 1300 * time.Millisecond, command("systemctl stop bird"), command("systemctl start bird")},
 	}
 	for range needs.Size(1, 1, 5) {

@@ -166,7 +166,7 @@ func TestSystemd(t *testing.T) {
 		s.is(t, "SubState=failed", "ExecMainStatus=5", "NRestarts=1") // the one of the watchdog
 		out, _ := s.Command("mrkmctl", "-S", "/run/other.sock", "-a", "127.0.0.1").CombinedOutput()
 		if !strings.Contains(string(out), "127.0.0.1 is allowed again, but does not respond yet") {
-			t.Errorf("mrkmctl -a: %s", out)
+			t.Errorf("mrkmctl add-node: %s", out)
 		}
 		s.run(t, "systemctl", "start", "murakumo")
 		s.wait(t, "they know each other again", func() string { return contains(s.run(t, "mrkmctl", "-L"), "server-02") })

@@ -293,7 +293,7 @@ func (h *host) tableShows(t *testing.T, state string) {
 		for line := range strings.Lines(out) {
 			if strings.HasPrefix(line, "* "+h.addr) && strings.Contains(line, state+"  ") && strings.Contains(line, " web ") {
 				if *dump {
-					t.Logf("mrkmctl -L on %s:\n%s", h.name, out)
+					t.Logf("mrkmctl list on %s:\n%s", h.name, out)
 				}
 				return ""
 			}

@@ -1,5 +1,5 @@
 # Translated from /etc/keepalived/keepalived.conf.
-# Written by murakumo init. mrkmctl -t checks this file, systemctl reload murakumo applies changes, and
+# Written by murakumo init. mrkmctl configtest checks this file, systemctl reload murakumo applies changes, and
 # /usr/share/murakumo/murakumo.yml shows every key. Each service can have a file in /etc/murakumo.d.
 auth-key: /etc/murakumo.key
 host: 10.0.0.1

@@ -407,7 +407,7 @@ func history(t *testing.T, n uint64) (swaps int) {
 }
 
 // disasters end a history. All hosts lose their power, and some their disks. An operator recovers the arbiter on the host that
-// mrkmctl --arbiter names. Later that host is gone, too, and so on. recover gets it, and all with a disk.
+// mrkmctl arbiter names. Later that host is gone, too, and so on. recover gets it, and all with a disk.
 func (f *fleet) disasters(recover func(on netip.Addr, left []netip.Addr)) {
 	f.client = func(netip.Addr, response) {}
 	var left []netip.Addr

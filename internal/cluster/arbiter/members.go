@@ -92,7 +92,7 @@ func (v *voter) agree() error {
 		v.identity = id
 	}
 	if identify(v.identity.Agreed) != a {
-		v.problem = "a voter lost its disk while the arbiter started; run mrkmctl --recover-arbiter"
+		v.problem = "a voter lost its disk while the arbiter started; run mrkmctl recover-arbiter"
 		return nil
 	}
 	for _, m := range members {

@@ -378,7 +378,7 @@ func (v *voter) fault() string {
 	case v.raft == nil, v.isVoter():
 		return ""
 	case v.replacesHost():
-		return "it is to become a voter: run mrkmctl --replace-voter OLD," + v.self.String()
+		return "it is to become a voter: run mrkmctl replace-voter OLD," + v.self.String()
 	}
 	return "its database is new, and the leader has to make it a voter"
 }

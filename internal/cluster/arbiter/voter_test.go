@@ -106,7 +106,7 @@ func TestDiskLostWhileStarting(t *testing.T) {
 			t.Errorf("%s started", v.self)
 		}
 	}
-	if s := f.up[first].state(); !strings.Contains(s.Problem, "--recover-arbiter") {
+	if s := f.up[first].state(); !strings.Contains(s.Problem, "mrkmctl recover-arbiter") {
 		t.Errorf("problem: %q", s.Problem)
 	}
 }
@@ -166,7 +166,7 @@ func TestReplaceVoter(t *testing.T) {
 	if f.up[next].isVoter() {
 		t.Error("a host became a voter by itself")
 	}
-	if s := f.up[next].state(); !strings.Contains(s.Problem, "--replace-voter OLD,10.0.0.4") {
+	if s := f.up[next].state(); !strings.Contains(s.Problem, "mrkmctl replace-voter OLD,10.0.0.4") {
 		t.Errorf("problem: %q", s.Problem)
 	}
 	f.ask(request{Replace: []netip.Addr{old, next}})

@@ -133,7 +133,7 @@ func (r *replica) dropForgotten(e *effects, o catalog.Owner) {
 	r.endRefusal(o)
 	r.peers.forget(o)
 	r.cat.Forget(o)
-	r.log.Info("node forgotten", "peer", o.String(), "hint", "it was removed, or the dead were cleared (mrkmctl -d, -c)")
+	r.log.Info("node forgotten", "peer", o.String(), "hint", "it was removed, or the dead were cleared (mrkmctl delete-node, clear-dead-list)")
 	e.touched = append(e.touched, o) // a removed node stays removed
 }
 

@@ -11,7 +11,7 @@ import (
 	"murakumo/internal/testkit/sim"
 )
 
-// mrkmctl -c: all nodes forget the records of dead, left and removed nodes,
+// mrkmctl clear-dead-list: all nodes forget the records of dead, left and removed nodes,
 // also a node that was cut off at that time. Records of live nodes stay, and a
 // node that returns has all of its records.
 func TestForgetDead(t *testing.T) {

@@ -33,7 +33,7 @@ func (w libraryLines) Write(p []byte) (int, error) {
 	case unsent:
 		reason, _, _ = strings.Cut(reason, " from=")
 		w.minute.Limited(slog.LevelWarn, reason, "gossip: packets to other nodes cannot leave this host", "error", reason,
-			"hint", "look at its routes and its firewall; mrkmctl --doctor names the nodes", "problem", problem.Deaf.Code)
+			"hint", "look at its routes and its firewall; mrkmctl doctor names the nodes", "problem", problem.Deaf.Code)
 	case strings.HasPrefix(text, "Suspect "), strings.HasPrefix(text, "Failed fallback TCP ping"): // each second while a node is silent
 		w.minute.Limited(slog.LevelInfo, text, text)
 	default:

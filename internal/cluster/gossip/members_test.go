@@ -66,8 +66,8 @@ func TestKeysChangeWithoutAGap(t *testing.T) {
 	})
 }
 
-// mrkmctl -d removes a living node from the cluster on all nodes and tells it
-// to stop. It stays out until mrkmctl -a.
+// mrkmctl delete-node removes a living node from the cluster on all nodes and tells it
+// to stop. It stays out until mrkmctl add-node.
 func TestRemoveLivingNode(t *testing.T) {
 	var removed chan struct{} // made within the bubble
 	storyWith(t, 8, func(cfg *gossip.Config) {
@@ -132,7 +132,7 @@ func TestRemoveLivingNode(t *testing.T) {
 		if err := agree(others); err != nil {
 			t.Error(err)
 		}
-		// mrkmctl -a allows it again.
+		// mrkmctl add-node allows it again.
 		if err := others[4].g.Join(t.Context(), target.addr.String()); err != nil {
 			t.Fatal(err)
 		}
@@ -140,8 +140,8 @@ func TestRemoveLivingNode(t *testing.T) {
 	})
 }
 
-// mrkmctl -d removes a dead node, also on nodes that were cut off at that time.
-// mrkmctl -a allows it before it runs.
+// mrkmctl delete-node removes a dead node, also on nodes that were cut off at that time.
+// mrkmctl add-node allows it before it runs.
 func TestRemoveDeadNode(t *testing.T) {
 	story(t, 5, func(t *testing.T, c *cluster) {
 		dead, away := c.all[4], c.all[3]

@@ -83,7 +83,7 @@ func (s *session) missHosts(now time.Time) time.Time {
 			since = s.d.compared.begun
 		}
 		s.g.cat.SetStatus(o, catalog.Dead, since)
-		s.g.log.Warn("a node of the last run has not come back yet", "peer", o.String(), "hint", "if it is gone for good, run mrkmctl -d",
+		s.g.log.Warn("a node of the last run has not come back yet", "peer", o.String(), "hint", "if it is gone for good, run mrkmctl delete-node",
 			"problem", problem.Dead.Code)
 	}
 	s.g.compared.Store(true)

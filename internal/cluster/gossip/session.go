@@ -240,7 +240,7 @@ func (s *session) apply(e effects, now time.Time) {
 	if e.removedBy != nil && !s.removedSelf {
 		s.removedSelf = true
 		s.g.log.Warn("this node was removed from the cluster", "by", e.removedBy.by.String(),
-			"age", e.removedBy.age.Round(time.Second).String(), "hint", "to allow it again, run mrkmctl -a on a node of the cluster")
+			"age", e.removedBy.age.Round(time.Second).String(), "hint", "to allow it again, run mrkmctl add-node on a node of the cluster")
 		if s.g.cfg.OnRemoved != nil {
 			s.g.cfg.OnRemoved()
 		}

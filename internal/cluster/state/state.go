@@ -100,7 +100,7 @@ type stateData struct {
 	Hosts map[netip.Addr]time.Time `json:"hosts,omitempty"`
 	// Names are those of these nodes. After a power cut of all hosts, no table has the name of one that is not back.
 	Names map[netip.Addr]string `json:"names,omitempty"`
-	// Removals are the numbers of the last removals (mrkmctl -d), by node.
+	// Removals are the numbers of the last removals (mrkmctl delete-node), by node.
 	Removals map[netip.Addr]uint64 `json:"removals,omitempty"`
 
 	unknown map[string]json.RawMessage // fields of later releases

@@ -137,7 +137,7 @@ func Decide(h Host) Plan {
 	if h.From != "" {
 		w.WriteString("# Translated from " + h.From + ".\n")
 	}
-	w.WriteString(`# Written by murakumo init. mrkmctl -t checks this file, systemctl reload murakumo applies changes, and
+	w.WriteString(`# Written by murakumo init. mrkmctl configtest checks this file, systemctl reload murakumo applies changes, and
 # /usr/share/murakumo/murakumo.yml shows every key. Each service can have a file in ` + config.Folder(h.Config) + `.
 `)
 	set := func(key, text string) {

@@ -65,7 +65,7 @@ func (e Errors) Public() string {
 	var all []string
 	for _, p := range e[:min(most, len(e))] {
 		if !p.own {
-			p.Message = "a mistake, which the log and mrkmctl -t on that host describe"
+			p.Message = "a mistake, which the log and mrkmctl configtest on that host describe"
 		}
 		all = append(all, p.String())
 	}

@@ -90,7 +90,7 @@ var (
 	Last            = define("last", "{detail}, but no other node can take over now: this one stays active")
 	Circling        = define("circling", "the duty moved away from this node and came back soon, so moving it does not help: it stays here for {detail} at least")
 	Half            = define("half", "clients reach this node by one family of addresses only: {detail}")
-	Refused         = define("refused", "the arbiter does not let this node become active, so other nodes go first; mrkmctl --arbiter shows why")
+	Refused         = define("refused", "the arbiter does not let this node become active, so other nodes go first; mrkmctl arbiter shows why")
 	Hindered        = define("hindered", "no node is active, but this one cannot take over: {detail}")
 	OccupiedForLong = define("occupied-for-long", "no node is active, but this one cannot take over: {detail}. If that host runs murakumo, open the port of gossip between the hosts, UDP and TCP. If not, stop what holds the address there, such as keepalived. If no machine has the address, the network answers for every one: write ignore-neighbours: true")
 	Unheard         = define("unheard", "{node} has the virtual IP, but this node does not hear it: if murakumo runs there, open the port of gossip between the two, UDP and TCP")

@@ -7,14 +7,14 @@ import (
 
 // This file has the rows about what follows a duty: an address in a cloud, or what verify looks for.
 
-const takeByHand = "If it is off or serves no clients, run on {host}: mrkmctl --run-hook {alias}"
+const takeByHand = "If it is off or serves no clients, run on {host}: mrkmctl run-hook {alias}"
 
 // What is wrong with a cloud.
 var (
 	CloudUnready = Define[CloudAddress](Row{
 		Code: "cloud-unready", Kind: KindConfiguration, Severity: Warning, Effect: Doubts,
 		Title: "{host} could not take {address} of {alias} in the cloud", Reason: "{detail}",
-		Remedy: "Repair that; mrkmctl --doctor tests it at once. Until then, other hosts go first, and mrkmctl --move refuses this one.",
+		Remedy: "Repair that; mrkmctl doctor tests it at once. Until then, other hosts go first, and mrkmctl move refuses this one.",
 	})
 	CloudSilent = Define[CloudFailure](Row{
 		Code: "cloud-silent", Kind: KindService, Severity: Warning, Spread: Shared,

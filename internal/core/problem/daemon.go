@@ -42,7 +42,7 @@ var (
 	CheckUnsure = Define[AliasDetail](Row{
 		Code: "check-unsure", Kind: KindService, Severity: Unknown, After: 10 * time.Second,
 		Title: "the check of {alias} on {host} cannot tell whether the service works", Reason: "{detail}",
-		Remedy: "After a minute, that counts as a failure. To test it there: mrkmctl --check {alias}",
+		Remedy: "After a minute, that counts as a failure. To test it there: mrkmctl check {alias}",
 	})
 )
 
@@ -51,7 +51,7 @@ var (
 	VIPMissing = Define[AliasDetail](Row{
 		Code: "vip-missing", Kind: KindService, Severity: Critical, After: settling, Explains: []Code{RouteMissing.Code},
 		Title: "a virtual IP of {alias} is missing on {host}", Reason: "{detail}",
-		Remedy: "Look there at the interface: ip addr. The daemon tries again. To let another host serve: mrkmctl --move {alias}",
+		Remedy: "Look there at the interface: ip addr. The daemon tries again. To let another host serve: mrkmctl move {alias}",
 	})
 	VIPStays = Define[Address](Row{
 		Code: "vip-stays", Kind: KindContested, Severity: Warning,
@@ -80,12 +80,12 @@ var (
 	VoterFails = Define[Detail](Row{
 		Code: "voter-fails", Kind: KindArbiter, Severity: Warning, After: 10 * time.Second,
 		Title: "the voter on {host} does not vote", Reason: "{detail}",
-		Remedy: "Repair it before another voter fails. To see all voters: mrkmctl --arbiter",
+		Remedy: "Repair it before another voter fails. To see all voters: mrkmctl arbiter",
 	})
 	VoterDamaged = Define[VoterFile](Row{
 		Code: "voter-damaged", Kind: KindArbiter, Severity: Warning,
 		Title: "the voter on {host} cannot use its file", Reason: "{error}",
-		Remedy: "Delete {file} there, then run: systemctl restart murakumo. If most voters work, it gets their data; otherwise mrkmctl --arbiter has the next step.",
+		Remedy: "Delete {file} there, then run: systemctl restart murakumo. If most voters work, it gets their data; otherwise mrkmctl arbiter has the next step.",
 	})
 	InitialNode = Define[Node](Row{
 		Code: "initial-node", Kind: KindConfiguration, Severity: Info, Spread: Shared, After: time.Minute,
@@ -100,7 +100,7 @@ var (
 	RecordsLate = Define[None](Row{
 		Code: "records-late", Kind: KindUnreachable, Severity: Warning, After: time.Minute, Alert: "MurakumoRecordsLate",
 		Title:  "{host} does not get all records of other hosts",
-		Remedy: "The network between them loses data. Run there: mrkmctl --doctor",
+		Remedy: "The network between them loses data. Run there: mrkmctl doctor",
 	})
 	HostsUnread = Define[File](Row{
 		Code: "hosts-unread", Kind: KindConfiguration, Severity: Info, Spread: Shared, After: 10 * time.Second,
@@ -110,7 +110,7 @@ var (
 	HostsMistakes = Define[Mistakes](Row{
 		Code: "hosts-mistakes", Kind: KindConfiguration, Severity: Warning, Spread: Shared,
 		Title: "the hosts file {path} on {host} has mistakes", Reason: "{count} in all, the first in line {line}",
-		Remedy: "These names do not resolve. Correct the file; the daemon reads it again by itself. To see the mistakes, run there: mrkmctl -t",
+		Remedy: "These names do not resolve. Correct the file; the daemon reads it again by itself. To see the mistakes, run there: mrkmctl configtest",
 	})
 	SettingIgnored = Define[Detail](Row{
 		Code: "setting-ignored", Kind: KindConfiguration, Severity: Info, Spread: Shared,

@@ -49,7 +49,7 @@ var (
 	Unready = Define[AliasDetail](Row{
 		Code: "database-unready", Kind: KindDatabase, Severity: Warning, Effect: Doubts, Explains: []Code{Unfollowing.Code},
 		Title: "the database of {alias} on {host} could probably not take over", Reason: "{detail}",
-		Remedy: "Correct that. Until then, other hosts go first, and mrkmctl --move refuses this one.",
+		Remedy: "Correct that. Until then, other hosts go first, and mrkmctl move refuses this one.",
 	})
 )
 

@@ -9,8 +9,8 @@ import (
 
 const (
 	outsideUntil = " Until then, it is active for no alias."
-	forget       = " If the host is gone for good: mrkmctl -d {host}"
-	lookThere    = "Check that the host and its daemon run: systemctl status murakumo. If they do, run mrkmctl --doctor there. " +
+	forget       = " If the host is gone for good: mrkmctl delete-node {host}"
+	lookThere    = "Check that the host and its daemon run: systemctl status murakumo. If they do, run mrkmctl doctor there. " +
 		"A firewall may block port {port}, UDP or TCP, or the auth-key differs."
 )
 
@@ -98,7 +98,7 @@ var (
 	NoVoters = Define[OfPeers](Row{
 		Code: "no-voters", Kind: KindArbiter, Severity: Warning, Effect: StopsLeases, Spread: Shared,
 		Title: "most voters are missing, so no exclusive alias can move", Reason: "{peers}",
-		Remedy: "Start or repair one of them. If they are gone for good, mrkmctl --arbiter has the next step.",
+		Remedy: "Start or repair one of them. If they are gone for good, mrkmctl arbiter has the next step.",
 	})
 )
 

@@ -1,6 +1,6 @@
 package problem
 
-// This file has what mrkmctl --doctor finds on a host whose daemon does not respond.
+// This file has what mrkmctl doctor finds on a host whose daemon does not respond.
 
 // The rows.
 var (
@@ -13,13 +13,13 @@ var (
 	})
 	HostRemoved = Define[None](Row{
 		Code: "host-removed", Kind: KindStopped, Severity: Warning,
-		Title: "{host} was removed from the cluster with mrkmctl -d", Reason: "its daemon has ended",
-		Remedy: "To add it again, run mrkmctl -a with its address on another host. Then run here: systemctl start murakumo",
+		Title: "{host} was removed from the cluster with mrkmctl delete-node", Reason: "its daemon has ended",
+		Remedy: "To add it again, run mrkmctl add-node with its address on another host. Then run here: systemctl start murakumo",
 	})
 	FileMistakes = Define[Failure](Row{
 		Code: "file-mistakes", Kind: KindConfiguration, Severity: Warning,
 		Title: "the configuration of {host} has mistakes", Reason: "{error}",
-		Remedy: "Correct them. To see all: mrkmctl -t",
+		Remedy: "Correct them. To see all: mrkmctl configtest",
 	})
 	DNSPortInUse = Define[PortUser](Row{
 		Code: "dns-port-in-use", Kind: KindNoDNS, Severity: Warning,

@@ -22,7 +22,7 @@ var (
 	DataDiskSlow = Define[Writes](Row{
 		Code: "slow-data-disk", Kind: KindDiskSlow, Severity: Warning, Explains: []Code{DiskSlow.Code},
 		Title: "a disk of {host} is slow, and {alias} waits for it", Reason: "writes to {directory} take up to {longest}",
-		Remedy: slowRemedy + "If {host} has the primary, another host serves clients faster: mrkmctl --move {alias}",
+		Remedy: slowRemedy + "If {host} has the primary, another host serves clients faster: mrkmctl move {alias}",
 	})
 	DiskHangs = Define[None](Row{
 		Code: "disk-hangs", Kind: KindDiskSlow, Severity: Warning, After: 9 * time.Second,

@@ -9,7 +9,7 @@ import (
 
 const (
 	renew      = "Renew {file}. The daemon reads it again by itself."
-	seeProxies = " To see all backends, run on {host}: mrkmctl --proxies"
+	seeProxies = " To see all backends, run on {host}: mrkmctl proxies"
 	// settling is longer than the gap of a planned move, a restart or a reload.
 	settling = 3 * time.Second
 )

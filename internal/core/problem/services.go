@@ -8,7 +8,7 @@ import (
 // This file has the rows about aliases and their duties.
 
 const (
-	seeWhy          = "To see what each host does: mrkmctl --why {alias}"
+	seeWhy          = "To see what each host does: mrkmctl why {alias}"
 	repairRoundHook = "With activity-check, it is not tried again. Do its work by hand, repair it, then run there: systemctl reload murakumo"
 )
 
@@ -29,17 +29,17 @@ var (
 	Flapping = Define[Moves](Row{
 		Code: "flapping", Kind: KindFlapping, Severity: Warning, Journaled: true, Alert: "MurakumoFlapping",
 		Title: "{alias} moves again and again", Reason: "{fault} on {peers}, {times} times in 15 minutes",
-		Remedy: "Look there for the cause, or at what these hosts share. To see each time: mrkmctl --why {alias} --since 1h",
+		Remedy: "Look there for the cause, or at what these hosts share. To see each time: mrkmctl why {alias} --since 1h",
 	})
 	NameIgnored = Define[OfAlias](Row{
 		Code: "name-ignored", Kind: KindIgnored, Severity: Info, Spread: Shared, Alert: "MurakumoNameOfOthers",
 		Title:  "the name {alias} belongs to other hosts, so its records on {host} are ignored",
-		Remedy: "Remove it from alias or static in the file there. If mrkmctl -A added it, run there: mrkmctl -D {alias}",
+		Remedy: "Remove it from alias or static in the file there. If mrkmctl add added it, run there: mrkmctl delete {alias}",
 	})
 	More = Define[Count](Row{
 		Code: "more", Kind: KindService, Severity: Info,
 		Title:  "{count} more problems are not listed",
-		Remedy: "To see those of one alias: mrkmctl --why NAME",
+		Remedy: "To see those of one alias: mrkmctl why NAME",
 	})
 )
 
@@ -49,7 +49,7 @@ var (
 		Code: "check-fails", Kind: KindService, Severity: Info, Effect: Stops, Journaled: true, Alert: "MurakumoServiceUnhealthy",
 		Explains: []Code{OnlyCopy.Code, Unfollowing.Code},
 		Title:    "the check of {alias} fails on {host}", Reason: "{detail}",
-		Remedy: "Repair the service on {host}, or its check. To test it there: mrkmctl --check {alias}",
+		Remedy: "Repair the service on {host}, or its check. To test it there: mrkmctl check {alias}",
 	})
 	HasPrimary = Define[OfAlias](Row{
 		Code: "has-primary", Kind: KindService, Severity: Quiet, Effect: Stops, Spread: Shared, Journaled: true,
@@ -59,12 +59,12 @@ var (
 	TakeoverFailed = Define[AliasDetail](Row{
 		Code: "takeover-failed", Kind: KindService, Severity: Warning, Effect: Doubts, Journaled: true, Alert: "MurakumoHookFailed",
 		Title: "{host} failed to take over {alias}", Reason: "{detail}",
-		Remedy: "Repair that, then run there: mrkmctl --run-hook {alias}",
+		Remedy: "Repair that, then run there: mrkmctl run-hook {alias}",
 	})
 	InactivateFails = Define[AliasDetail](Row{
 		Code: "inactivate-fails", Kind: KindService, Severity: Warning, Journaled: true,
 		Title: "on-inactivate of {alias} failed on {host}", Reason: "{detail}",
-		Remedy: "The service may still run there. Repair the hook, then run there: mrkmctl --run-hook {alias}",
+		Remedy: "The service may still run there. Repair the hook, then run there: mrkmctl run-hook {alias}",
 	})
 	RoundActivateFailed = Define[AliasDetail](Row{
 		Code: "activate-failed", Kind: KindService, Severity: Critical, Journaled: true,
@@ -82,7 +82,7 @@ var (
 	NoActivate = Define[Hook](Row{
 		Code: "no-activate", Kind: KindConfiguration, Severity: Warning, Effect: Doubts,
 		Title: "on-activate of {alias} cannot run on {host}", Reason: "{detail}",
-		Remedy: "Repair that program. Until then, other hosts go first, and mrkmctl --move refuses this one.",
+		Remedy: "Repair that program. Until then, other hosts go first, and mrkmctl move refuses this one.",
 	})
 	NoProgram = Define[Hook](Row{
 		Code: "no-program", Kind: KindConfiguration, Severity: Warning,
@@ -102,7 +102,7 @@ var (
 	NoLease = Define[OfAlias](Row{
 		Code: "no-lease", Kind: KindArbiter, Severity: Warning, Effect: Doubts, Journaled: true,
 		Title:  "the arbiter does not let {host} become active for {alias}",
-		Remedy: "To see why, run there: mrkmctl --arbiter",
+		Remedy: "To see why, run there: mrkmctl arbiter",
 	})
 	LeaseAwaits = Define[Awaited](Row{
 		Code: "lease-awaits", Kind: KindService, Severity: Warning, Effect: Blocks, Spread: Shared, Explains: []Code{NoLease.Code},
@@ -136,21 +136,21 @@ var (
 var (
 	Drained = Define[Order](Row{
 		Code: "drained", Kind: KindHeld, Severity: Info, Effect: Stops, Journaled: true, Alert: "MurakumoForgotten",
-		Title: "{subject} is {why}", Remedy: "To end that, run on {host}: mrkmctl --undrain{argument}",
+		Title: "{subject} is {why}", Remedy: "To end that, run on {host}: mrkmctl undrain{argument}",
 	})
 	Frozen = Define[Order](Row{
 		Code: "frozen", Kind: KindHeld, Severity: Info, Effect: Stops, Spread: Shared, Journaled: true, Alert: "MurakumoForgotten",
-		Title: "{subject} is {why}", Remedy: "To end that, run on any host: mrkmctl --unfreeze{argument}",
+		Title: "{subject} is {why}", Remedy: "To end that, run on any host: mrkmctl unfreeze{argument}",
 	})
 	Paused = Define[Order](Row{
 		Code: "paused", Kind: KindHeld, Severity: Info, Effect: Stops, Spread: Shared, Journaled: true, Alert: "MurakumoForgotten",
 		Explains: []Code{CheckFails.Code, Unfollowing.Code, Behind.Code, CatchingUp.Code, StaysNeeded.Code},
-		Title:    "{alias} on {host} is {why}", Remedy: "When the work on the servers is done, run there: mrkmctl --resume {alias}",
+		Title:    "{alias} on {host} is {why}", Remedy: "When the work on the servers is done, run there: mrkmctl resume {alias}",
 	})
 	Deleted = Define[Deletion](Row{
 		Code: "deleted", Kind: KindHeld, Severity: Info, Effect: Stops, Journaled: true, Alert: "MurakumoForgotten",
-		Title:  "{alias} is in the configuration of {host}, but mrkmctl -D has removed it there",
-		Remedy: "Run there: mrkmctl -A {record}. If it should stay away, remove it from the file, too.",
+		Title:  "{alias} is in the configuration of {host}, but mrkmctl delete has removed it there",
+		Remedy: "Run there: mrkmctl add {record}. If it should stay away, remove it from the file, too.",
 	})
 )
 
@@ -185,6 +185,6 @@ type (
 		Alias, Subject, Why, Argument string
 		Since                         time.Time
 	}
-	// Deletion is an alias that an operator has deleted, with the argument of mrkmctl -A that adds it.
+	// Deletion is an alias that an operator has deleted, with the argument of mrkmctl add that adds it.
 	Deletion struct{ Alias, Record string }
 )

@@ -292,7 +292,7 @@ func TestWrittenReplica(t *testing.T) {
 	}
 	two.Must("INSERT INTO test.numbers VALUES (10)")
 	one.Confirmed(10, 2) // after the second one, its log would show no gap
-	remedy := fmt.Sprintf("to copy the data again, run on %v: mrkmctl --rebuild db", two.Addr)
+	remedy := fmt.Sprintf("to copy the data again, run on %v: mrkmctl rebuild db", two.Addr)
 	if err := needs.Poll(func() error {
 		if why := two.Driver.State().Unready(two.Driver.Rule); !strings.Contains(why, remedy) {
 			return fmt.Errorf("a host that cannot take over says %q", why)

@@ -22,7 +22,7 @@ var (
 	})
 	replicaFilter = database.Define[wrongValue](problem.Row{
 		Code: "mysql-replica-filter", Severity: problem.Warning, Title: hasSetting, Reason: "as a replica, it would lack confirmed rows",
-		Remedy: "Remove the setting there, and restart the server. If it has been a replica with it, run there: mrkmctl --rebuild {alias}",
+		Remedy: "Remove the setting there, and restart the server. If it has been a replica with it, run there: mrkmctl rebuild {alias}",
 	})
 	foreignReplica = database.Define[wrongValue](problem.Row{
 		Code: "mysql-foreign-replica", Severity: problem.Warning,

@@ -111,7 +111,7 @@ func (s *Server) lacks() string {
 	} else if err != nil {
 		return ""
 	}
-	return fmt.Sprintf("it lacks rows because of %s: take that out of its configuration, restart %s, and run mrkmctl --rebuild %s there", settings, s.home.brand(), s.Alias)
+	return fmt.Sprintf("it lacks rows because of %s: take that out of its configuration, restart %s, and run mrkmctl rebuild %s there", settings, s.home.brand(), s.Alias)
 }
 
 // unsafe returns those that only the operator can change. A replica reports filters itself, see findLacks and withheld.

@@ -18,7 +18,7 @@ import (
 // TestLastError: only what is known to have no statement and no value is quoted from a log.
 func TestLastError(t *testing.T) {
 	s := New(Options{Alias: "db", Self: netip.MustParseAddr("10.0.0.3")})
-	const rebuild = ": if pg_wal is lost, run on 10.0.0.3: mrkmctl --rebuild db"
+	const rebuild = ": if pg_wal is lost, run on 10.0.0.3: mrkmctl rebuild db"
 	for log, want := range map[string]string{
 		`2026-01-02 03:04:05.006 CET [7] LOG:  could not bind IPv4 address "0.0.0.0": Address already in use
 2026-01-02 03:04:05.006 CET [7] FATAL:  could not create any TCP/IP sockets
@@ -92,7 +92,7 @@ func TestSilence(t *testing.T) {
 		t.Fatal(err)
 	}
 	failure := "get 1 with restore_command: exit status 1"
-	for want, result := range map[string]*string{"--rebuild db": nil, "gets it from the archive": new(string), failure: &failure} {
+	for want, result := range map[string]*string{"mrkmctl rebuild db": nil, "gets it from the archive": new(string), failure: &failure} {
 		s.missing.result.Store(result)
 		if got := s.silence(); !strings.Contains(got, want) {
 			t.Errorf("got %q without %q", got, want)

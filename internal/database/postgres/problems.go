@@ -50,7 +50,7 @@ var (
 	archiveGap = database.Define[problem.AliasDetail](problem.Row{
 		Code: "postgres-archive-gap", Severity: problem.Info,
 		Title: "the archive of {alias} may lack a WAL file that {host} has", Reason: "{detail}",
-		Remedy: "Make a new base backup: a restore from an earlier one ends before this file. Or let {host} archive it as the primary: mrkmctl --move {alias} {host}",
+		Remedy: "Make a new base backup: a restore from an earlier one ends before this file. Or let {host} archive it as the primary: mrkmctl move {alias} {host}",
 	})
 )
 
@@ -66,12 +66,12 @@ var (
 	slotSynced = database.Define[ofSlot](problem.Row{
 		Code: "postgres-slot-synced", Severity: problem.Warning,
 		Title: "nobody reads the replication slot {slot} of {alias} on {host}", Reason: "PostgreSQL has copied it from an earlier primary, and it keeps {kept} of WAL",
-		Remedy: "A replica refuses to delete it. Before it fills the disk, run there: mrkmctl --rebuild {alias}",
+		Remedy: "A replica refuses to delete it. Before it fills the disk, run there: mrkmctl rebuild {alias}",
 	})
 	slotMissing = database.Define[ofSlot](problem.Row{
 		Code: "postgres-slot-missing", Severity: problem.Warning,
 		Title:  "the primary of {alias} lacks the replication slot {slot}, which {host} has",
-		Remedy: "Its subscriber has stopped, and goes on after mrkmctl --move {alias} {host}. If nobody needs it, " + dropSlot,
+		Remedy: "Its subscriber has stopped, and goes on after mrkmctl move {alias} {host}. If nobody needs it, " + dropSlot,
 	})
 	slotLost = database.Define[ofSlot](problem.Row{
 		Code: "postgres-slot-lost", Severity: problem.Warning,

@@ -330,7 +330,7 @@ func pause(ctx context.Context) error {
 
 // Fetch fails: such servers copy only from a primary, and a halted Redis refuses replicas. So the host with the newest data takes over.
 func (s *Server) Fetch(_ context.Context, _ database.Report, from database.Source) (database.Report, error) {
-	return database.Report{}, fmt.Errorf("%v has newer data and goes first. If it has takes-over: false, run there: mrkmctl --promote %s", from.Host, s.Alias)
+	return database.Report{}, fmt.Errorf("%v has newer data and goes first. If it has takes-over: false, run there: mrkmctl promote %s", from.Host, s.Alias)
 }
 
 // Promote makes a halted server accept writes on a timeline.

@@ -99,7 +99,7 @@ func WriteTime(folder string, write func(path string, data []byte) error) (secon
 	path := filepath.Join(folder, "doctor")
 	written := asking.DoChan(path, func() (any, error) {
 		begin := time.Now()
-		err := write(path, []byte("mrkmctl --doctor measures how long this takes\n"))
+		err := write(path, []byte("mrkmctl doctor measures how long this takes\n"))
 		_ = os.Remove(path)
 		return time.Since(begin).Seconds(), err
 	})

@@ -74,7 +74,7 @@ func TestHangingDisk(t *testing.T) {
 	})
 }
 
-// Two people run mrkmctl --doctor at once. They do not write one file at the same time, or one of them reads that the disk is broken.
+// Two people run mrkmctl doctor at once. They do not write one file at the same time, or one of them reads that the disk is broken.
 func TestWriteTimeOfTwo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		writing := map[string]bool{}

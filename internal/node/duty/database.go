@@ -253,7 +253,7 @@ func (r *Database) ended(err error, yield bool) {
 // obstacle returns why this host may not take over, "" if it may.
 func (r *Database) obstacle() string {
 	if r.driver.State().System == "" && !r.adopted.Load() {
-		return fmt.Sprintf("nobody has chosen the data of this database yet: run mrkmctl --adopt %s on the host that has them", r.name)
+		return fmt.Sprintf("nobody has chosen the data of this database yet: run mrkmctl adopt %s on the host that has them", r.name)
 	}
 	if old := r.Leases.Arbiter.DropData(); len(old) > 0 {
 		return fmt.Sprintf("the voter %v has an earlier release, which does not store what a database needs: upgrade it", old[0])
@@ -307,7 +307,7 @@ func (r *Database) storable(ctx context.Context) error {
 	for _, v := range r.Leases.Arbiter.Voters {
 		switch s, answered := answers[v]; {
 		case !answered:
-			return control.Errorf(control.Conflict, "the voter %v does not answer, and all have to work when the data are chosen: start its daemon, or replace the voter with mrkmctl --replace-voter", v)
+			return control.Errorf(control.Conflict, "the voter %v does not answer, and all have to work when the data are chosen: start its daemon, or replace the voter with mrkmctl replace-voter", v)
 		case !s.Data:
 			return control.Errorf(control.Conflict, "the voter %v has an earlier release, which does not store what a database needs: upgrade it first", v)
 		}

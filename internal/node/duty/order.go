@@ -91,7 +91,7 @@ func refuseOrder(alias string, order control.DatabaseOrder, s database.State, cf
 	case !s.Known:
 		return control.Errorf(control.Conflict, "the database of %s cannot be used: %s", alias, cmp.Or(s.Why, "it does not respond"))
 	case order == control.Adopt && s.System != "" && !s.AwaitsChoice():
-		return control.Errorf(control.Conflict, "the data of %s were chosen already; mrkmctl --why %s shows where they are", alias, alias)
+		return control.Errorf(control.Conflict, "the data of %s were chosen already; mrkmctl why %s shows where they are", alias, alias)
 	case order == control.Adopt && s.Server.Empty && server.Create != "":
 		return control.Errorf(control.Conflict, "%s has no data of %s: run this on the host that has them, or %s", cfg.Data, server.Name, server.Create)
 	case order == control.Adopt && isStopped(s) && s.Unseen > 0 && !s.Refuses: // Why is older
@@ -101,14 +101,14 @@ func refuseOrder(alias string, order control.DatabaseOrder, s database.State, cf
 	case order == control.Adopt && isStopped(s): // the daemon starts no server whose data nobody has chosen
 		return control.Errorf(control.Conflict, "the server with the data of %s does not run%s: start it, and run this command again", alias, strings.TrimSuffix(" ("+s.Why+")", " ()"))
 	case order == control.Rebuild && s.Token != 0:
-		return control.Errorf(control.Conflict, "this host is the primary of %s: move it first with mrkmctl --move %s", alias, alias)
+		return control.Errorf(control.Conflict, "this host is the primary of %s: move it first with mrkmctl move %s", alias, alias)
 	case order != control.Adopt && order != control.AcceptLoss && s.System == "":
-		return control.Errorf(control.Conflict, "nobody has chosen the data of %s yet: run mrkmctl --adopt %s on the host that has them", alias, alias)
+		return control.Errorf(control.Conflict, "nobody has chosen the data of %s yet: run mrkmctl adopt %s on the host that has them", alias, alias)
 	case order != control.Adopt && order != control.Rebuild && (s.Server.Empty || s.Server.Broken || s.Server.Stranger || s.Rebuild),
 		order == control.Promote && (s.AwaitsChoice() || s.Server.System != s.System): // it would recover the arbiter first
-		return control.Errorf(control.Conflict, "this host has no complete copy of the data of %s: mrkmctl --why %s shows which host has one", alias, alias)
+		return control.Errorf(control.Conflict, "this host has no complete copy of the data of %s: mrkmctl why %s shows which host has one", alias, alias)
 	case order == control.AcceptLoss && len(s.Missing) == 0: // otherwise it would hold for a later takeover
-		return control.Errorf(control.Conflict, "this host does not wait for data of %s that only others have: mrkmctl --why %s shows which host does", alias, alias)
+		return control.Errorf(control.Conflict, "this host does not wait for data of %s that only others have: mrkmctl why %s shows which host does", alias, alias)
 	}
 	return nil
 }

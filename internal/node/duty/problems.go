@@ -105,9 +105,9 @@ func (x *Duty) awaits(hosts []netip.Addr) problem.Problem {
 		names = append(names, cmp.Or(roster.HostOf(x.Catalog.View(), h, nil).Name, x.State.Name(h), h.String()))
 		addresses = append(addresses, h.String())
 	}
-	command := "--release-lease"
+	command := "release-lease"
 	if x.db != nil {
-		command = "--promote"
+		command = "promote"
 	}
 	return problem.LeaseAwaits.With(problem.Awaited{
 		Alias: x.name, Peers: hosts, Awaited: cmp.Or(strings.Join(names, " or "), "a host that nobody knows any more"),

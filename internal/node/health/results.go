@@ -116,7 +116,7 @@ func (c *Checks) Try(ctx context.Context, name string) (control.CheckResult, err
 	}
 	cfg := *h.cfg.Load()
 	if cfg.TTL > 0 {
-		return control.CheckResult{}, control.Errorf(control.Conflict, "the health check of %s has no probe, only reports: mrkmctl -L %[1]s shows the result, mrkmctl --report %[1]s sends a report", name)
+		return control.CheckResult{}, control.Errorf(control.Conflict, "the health check of %s has no probe, only reports: mrkmctl list %[1]s shows the result, mrkmctl report %[1]s sends a report", name)
 	}
 	probe := c.Probe(cfg)
 	begin := time.Now()

@@ -183,7 +183,7 @@ var (
 	standby = metric("alias_standby_nodes", "Nodes that are ready to take over an alias, as far as this node knows.", "alias")
 
 	primary    = metric("database_primary", "Whether this node has the primary of a replicated database.", "alias")
-	paused     = metric("database_paused", "Whether this node leaves the server of a replicated database alone, after mrkmctl --pause.", "alias")
+	paused     = metric("database_paused", "Whether this node leaves the server of a replicated database alone, after mrkmctl pause.", "alias")
 	dataLag    = metric("database_lag_seconds", "How old the data of a replica are.", "alias")
 	confirming = metric("database_confirming_replicas", "Replicas that follow the primary on this node and confirm its commits.", "alias")
 	discarded  = metric("database_discarded_transactions_total", "Transactions that were removed from this node, because the primary lacked them.", "alias")

@@ -54,7 +54,7 @@ func recoveryAdvice(voters []netip.Addr, answers map[netip.Addr]arbiter.VoterSta
 	if !best.IsValid() || len(lost) <= len(voters)/2 {
 		return ""
 	}
-	return fmt.Sprintf("Most voters do not answer or have lost their disks. If they are lost for good, run this on %v: mrkmctl --recover-arbiter %s", best, strings.Join(lost, ","))
+	return fmt.Sprintf("Most voters do not answer or have lost their disks. If they are lost for good, run this on %v: mrkmctl recover-arbiter %s", best, strings.Join(lost, ","))
 }
 
 // describeArbiter combines the answers of the voters with the table.
@@ -144,11 +144,11 @@ func describeLease(v *catalog.View, voters []control.Voter, name string, l lease
 	switch {
 	case len(next) > 0:
 	case unlisted && len(working) > 0 && l.Holder == 0: // nobody has taken it since a recovery
-		out.Obstacle = "the arbiter knows only hosts that do not take over. Repair one of them, or stop their daemons: then mrkmctl --doctor has what to do"
+		out.Obstacle = "the arbiter knows only hosts that do not take over. Repair one of them, or stop their daemons: then mrkmctl doctor has what to do"
 	case unlisted && len(working) > 0:
 		out.Obstacle = "the holder has not met the other candidates yet"
 	case unlisted:
-		out.Obstacle = "all hosts that may are down; mrkmctl --doctor has what to do"
+		out.Obstacle = "all hosts that may are down; mrkmctl doctor has what to do"
 	default:
 		out.Obstacle = "no other candidate is running and healthy"
 	}
@@ -231,9 +231,9 @@ func (c *Commands) ReleaseLease(ctx context.Context, alias string, lost []netip.
 	case v.IsFree():
 		return control.Errorf(control.Conflict, "no host has the lease of %s, so every host can take it", alias)
 	case len(working) > 0:
-		return control.Errorf(control.Conflict, "%s can have the lease of %s, and responds, or did so a moment ago: mrkmctl --why %[2]s", c.labels(working), alias)
+		return control.Errorf(control.Conflict, "%s can have the lease of %s, and responds, or did so a moment ago: mrkmctl why %[2]s", c.labels(working), alias)
 	case len(unnamed) > 0:
-		return control.Errorf(control.Conflict, "%s may still be active for %s. Make sure that it is off, or two hosts are active. Then run: mrkmctl --release-lease %[2]s %[3]s",
+		return control.Errorf(control.Conflict, "%s may still be active for %s. Make sure that it is off, or two hosts are active. Then run: mrkmctl release-lease %[2]s %[3]s",
 			c.labels(unnamed), alias, commas(listed))
 	}
 	return c.freeLease(ctx, alias, v, version)

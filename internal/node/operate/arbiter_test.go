@@ -12,7 +12,7 @@ import (
 	"murakumo/internal/report/control"
 )
 
-// TestDescribeArbiter: the output of mrkmctl --arbiter on 10.0.0.1.
+// TestDescribeArbiter: the output of mrkmctl arbiter on 10.0.0.1.
 func TestDescribeArbiter(t *testing.T) {
 	one, two, three := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.0.0.3")
 	candidate := func(owner netip.Addr, id uint64, healthy bool) catalog.Record {
@@ -88,7 +88,7 @@ db: 10.0.0.1 may act (token 7). If it dies, no host can take over: 1 of 3 voters
 10.0.0.3         does not answer
 db: 10.0.0.1 may act (token 7). If it dies, no host can take over: 1 of 3 voters work, and most of them have to.
 
-Most voters do not answer or have lost their disks. If they are lost for good, run this on 10.0.0.1: mrkmctl --recover-arbiter 10.0.0.2,10.0.0.3
+Most voters do not answer or have lost their disks. If they are lost for good, run this on 10.0.0.1: mrkmctl recover-arbiter 10.0.0.2,10.0.0.3
 `},
 		{"a daemon was stopped, and another voter is dead", outage.View(), map[netip.Addr]arbiter.VoterState{one: left}, `
 10.0.0.1         votes
@@ -97,7 +97,7 @@ Most voters do not answer or have lost their disks. If they are lost for good, r
 db: no host may act. Now no host can take over: 1 of 3 voters work, and most of them have to.
 
 The daemon was stopped on 10.0.0.2. To start it, run there: systemctl start murakumo
-Most voters do not answer or have lost their disks. If they are lost for good, run this on 10.0.0.1: mrkmctl --recover-arbiter 10.0.0.2,10.0.0.3
+Most voters do not answer or have lost their disks. If they are lost for good, run this on 10.0.0.1: mrkmctl recover-arbiter 10.0.0.2,10.0.0.3
 `},
 		{"the standby has just died", view(true), map[netip.Addr]arbiter.VoterState{one: state(5, held), three: state(5, held)}, `
 10.0.0.1         leads
@@ -121,7 +121,7 @@ db: 10.0.0.1 may act (token 7). If it dies, no host can take over: the holder ha
 10.0.0.1         leads
 10.0.0.2         votes
 10.0.0.3         does not answer
-db: no host may act. Now no host can take over: all hosts that may are down; mrkmctl --doctor has what to do.
+db: no host may act. Now no host can take over: all hosts that may are down; mrkmctl doctor has what to do.
 `},
 		{"released", view(true), map[netip.Addr]arbiter.VoterState{one: state(5, released), two: state(5, released)}, `
 10.0.0.1         leads

@@ -106,7 +106,7 @@ type answers struct {
 	mu   sync.Mutex // held while this node asks, so that all who look wait for the same answers
 	at   time.Time
 	last map[catalog.Owner]answer
-	// voting has the addresses of the voters that have proved to work, as for mrkmctl --arbiter.
+	// voting has the addresses of the voters that have proved to work, as for mrkmctl arbiter.
 	voting atomic.Value
 }
 

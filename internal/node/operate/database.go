@@ -46,7 +46,7 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 	self := c.label(c.View().Self())
 	switch {
 	case err != nil && order == control.Adopt && hasOtherData(before):
-		return nil, control.Errorf(control.Conflict, "the data of %[1]s were chosen already: those of %[2]s. To use those of this host in their place, give %[1]s another name on all hosts, and run mrkmctl --adopt with that name",
+		return nil, control.Errorf(control.Conflict, "the data of %[1]s were chosen already: those of %[2]s. To use those of this host in their place, give %[1]s another name on all hosts, and run mrkmctl adopt with that name",
 			alias, c.primaryLabel(alias, "another host"))
 	case err != nil:
 		return nil, err
@@ -128,7 +128,7 @@ func (c *Commands) Promote(ctx context.Context, alias string, lost []netip.Addr)
 	}
 	switch {
 	case step.Failed && len(missing) > 0:
-		step.Text = fmt.Sprintf("NO PRIMARY yet: %s may have transactions that no other host has, and its server does not respond. mrkmctl --why %s has the reason. "+
+		step.Text = fmt.Sprintf("NO PRIMARY yet: %s may have transactions that no other host has, and its server does not respond. mrkmctl why %s has the reason. "+
 			"If it recovers from a crash, run this command again later. To give its data up, stop murakumo and the server there first", c.labels(missing), alias)
 	case !step.Failed && len(gone.data) > 0 && !newest.IsZero():
 		step.Text += hasUntil(newest)
@@ -150,7 +150,7 @@ func (c *Commands) lossText(alias string, without []netip.Addr, data bool, newes
 	case !newest.IsZero():
 		loss = fmt.Sprintf("The newest transaction of this host is from %s, %v ago. Later ones are lost.", newest.Local().Format(time.DateTime), time.Since(newest).Round(time.Second))
 	}
-	return fmt.Sprintf("%s: no answer. %s Make sure that they are off, or two hosts accept writes. Then run: mrkmctl --promote %s %s",
+	return fmt.Sprintf("%s: no answer. %s Make sure that they are off, or two hosts accept writes. Then run: mrkmctl promote %s %s",
 		c.labels(without), loss, alias, commas(without))
 }
 
@@ -230,7 +230,7 @@ func (c *Commands) refuseRestored(ctx context.Context, alias string) error {
 		return nil
 	}
 	return control.Errorf(control.Conflict, "newer data of %[1]s are on %[2]s. To give them up, first stop murakumo and the server on all of these hosts. "+
-		"Then rename the data folder and start murakumo on each, and run this command again. To give up the restored backup, run mrkmctl --rebuild %[1]s", alias, c.labels(hosts))
+		"Then rename the data folder and start murakumo on each, and run this command again. To give up the restored backup, run mrkmctl rebuild %[1]s", alias, c.labels(hosts))
 }
 
 // haveData returns the other hosts with data of an alias that would be given up.
@@ -254,7 +254,7 @@ func copyText(host, primary, alias, kind string, empty bool) string {
 	case kind == "program":
 		fate = " in place of its own"
 	}
-	return fmt.Sprintf("%s copies the data of %s%s; mrkmctl -L %s shows when it follows", host, primary, fate, alias)
+	return fmt.Sprintf("%s copies the data of %s%s; mrkmctl list %s shows when it follows", host, primary, fate, alias)
 }
 
 // awaitPrimary waits until this host is active for an alias: its server accepts writes then, and clients reach it.
@@ -272,7 +272,7 @@ func (c *Commands) awaitPrimary(ctx context.Context, alias string) control.Step 
 		select {
 		case <-view.Superseded():
 		case <-ctx.Done():
-			return control.Step{Alias: alias, Text: "NO PRIMARY yet: mrkmctl --why " + alias, Failed: true}
+			return control.Step{Alias: alias, Text: "NO PRIMARY yet: mrkmctl why " + alias, Failed: true}
 		}
 	}
 }

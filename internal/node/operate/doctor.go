@@ -30,7 +30,7 @@ const (
 	pingsTimeout = 3 * time.Second
 )
 
-// Doctor is `mrkmctl --doctor`: all hosts measure at the same time. What they find is among their
+// Doctor is `mrkmctl doctor`: all hosts measure at the same time. What they find is among their
 // problems from then on, so it is in the other outputs, too.
 func (c *Commands) Doctor(ctx context.Context) (doctor.Diagnosis, error) {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)

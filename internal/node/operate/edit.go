@@ -15,7 +15,7 @@ import (
 	"murakumo/internal/report/why"
 )
 
-// AddRecords is `mrkmctl -A`.
+// AddRecords is `mrkmctl add`.
 func (c *Commands) AddRecords(ctx context.Context, specs []control.RecordSpec) ([]catalog.Record, error) {
 	var aliases []config.Alias
 	for _, s := range specs {
@@ -39,7 +39,7 @@ func (c *Commands) AddRecords(ctx context.Context, specs []control.RecordSpec) (
 	return added, nil
 }
 
-// DeleteRecords is `mrkmctl -D`: it releases the duty of each alias and then removes its records.
+// DeleteRecords is `mrkmctl delete`: it releases the duty of each alias and then removes its records.
 func (c *Commands) DeleteRecords(ctx context.Context, names []string) error {
 	names = slices.Clone(names)
 	for i, name := range names {
@@ -69,17 +69,17 @@ func (c *Commands) DeleteRecords(ctx context.Context, names []string) error {
 // Checks returns the state of this node's health checks.
 func (c *Commands) Checks() []control.Check { return c.Health.All(c.Config()) }
 
-// RunCheck is `mrkmctl --check`.
+// RunCheck is `mrkmctl check`.
 func (c *Commands) RunCheck(ctx context.Context, name string) (control.CheckResult, error) {
 	return c.Health.Try(ctx, c.bare(name))
 }
 
-// Report is `mrkmctl --report`: an application reports the health of an alias.
+// Report is `mrkmctl report`: an application reports the health of an alias.
 func (c *Commands) Report(ctx context.Context, name string, success bool) error {
 	return c.Health.Report(ctx, c.bare(name), success)
 }
 
-// RunHook is `mrkmctl --run-hook`.
+// RunHook is `mrkmctl run-hook`.
 func (c *Commands) RunHook(ctx context.Context, name string) error {
 	return c.Duties.Repeat(ctx, c.bare(name))
 }
@@ -87,7 +87,7 @@ func (c *Commands) RunHook(ctx context.Context, name string) error {
 // OwnDatabases returns what this host has of databases, by alias.
 func (c *Commands) OwnDatabases() map[string]*why.Database { return c.Duties.Databases() }
 
-// AddNodes is `mrkmctl -a`.
+// AddNodes is `mrkmctl add-node`.
 func (c *Commands) AddNodes(ctx context.Context, hosts []string) error {
 	var errs []error
 	for _, h := range hosts {
@@ -104,7 +104,7 @@ func (c *Commands) AddNodes(ctx context.Context, hosts []string) error {
 	return errors.Join(errs...)
 }
 
-// DeleteNodes is `mrkmctl -d`.
+// DeleteNodes is `mrkmctl delete-node`.
 func (c *Commands) DeleteNodes(ctx context.Context, hosts []string) error {
 	owners := make([]netip.Addr, 0, len(hosts))
 	for _, h := range hosts {
@@ -136,7 +136,7 @@ func (c *Commands) member(host string) (netip.Addr, error) {
 		if _, ok := v.Member(a); ok {
 			return a, nil
 		}
-		return a, control.Errorf(control.NotFound, "no node %s is known here; mrkmctl -L shows the addresses", host)
+		return a, control.Errorf(control.NotFound, "no node %s is known here; mrkmctl list shows the addresses", host)
 	}
 	for _, e := range v.Name(host).Answers() {
 		if e.Priority == catalog.Origin && e.Active { // of two hosts with one name, the one that takes part in the cluster
@@ -156,10 +156,10 @@ func (c *Commands) member(host string) (netip.Addr, error) {
 			}
 		}
 	}
-	return netip.Addr{}, control.Errorf(control.NotFound, "no node is named %s; mrkmctl -L shows the names", host)
+	return netip.Addr{}, control.Errorf(control.NotFound, "no node is named %s; mrkmctl list shows the names", host)
 }
 
-// ClearDead is `mrkmctl -c`.
+// ClearDead is `mrkmctl clear-dead-list`.
 func (c *Commands) ClearDead(ctx context.Context) (int, error) {
 	n, err := c.Gossip.ForgetDead(ctx)
 	if err == nil {

@@ -25,7 +25,7 @@ const (
 	unheardAfter = 10 * time.Second
 	// takeoversIn is the time in which takeovers are counted.
 	takeoversIn = 15 * time.Minute
-	// maxProblems and maxSettings bound the facts of a host with many aliases. mrkmctl --doctor compares all settings.
+	// maxProblems and maxSettings bound the facts of a host with many aliases. mrkmctl doctor compares all settings.
 	maxProblems, maxSettings = 100, 400
 )
 

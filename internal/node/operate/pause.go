@@ -84,18 +84,18 @@ func (c *Commands) works(ctx context.Context, alias string, nodes []roster.Candi
 
 // refusePause returns why an alias cannot be paused, nil if it can. nodes publish it, and removed ones are no longer in the cluster.
 func refusePause(alias string, nodes []roster.Candidate, works map[netip.Addr]*work, removed func(netip.Addr) bool) error {
-	const away = "%s does not answer, and would start or change its server when it returns. Start its daemon, or if it is lost for good, remove it: mrkmctl -d %s"
+	const away = "%s does not answer, and would start or change its server when it returns. Start its daemon, or if it is lost for good, remove it: mrkmctl delete-node %s"
 	for _, n := range nodes {
 		w, answered := works[n.Address]
 		switch {
 		case n.Lease == 0, w != nil && !w.Database:
-			return fmt.Errorf("it has no database on %s. To keep a duty where it is: mrkmctl --freeze %s", n.Label(), alias)
+			return fmt.Errorf("it has no database on %s. To keep a duty where it is: mrkmctl freeze %s", n.Label(), alias)
 		case !answered:
 			return fmt.Errorf(away, n.Label(), n.Address)
 		case w == nil:
 			return fmt.Errorf("%s has an earlier release, which would go on changing its server: upgrade it first", n.Label())
 		case w.Long != "":
-			return fmt.Errorf("%s is under way on %s. Try again when that has ended: mrkmctl --why %s", w.Long, n.Label(), alias)
+			return fmt.Errorf("%s is under way on %s. Try again when that has ended: mrkmctl why %s", w.Long, n.Label(), alias)
 		}
 		for _, h := range w.Hosts { // after a power cut of all hosts, no table has one that is not back
 			if _, answered := works[h]; !answered && !removed(h) {
@@ -128,12 +128,12 @@ func (c *Commands) pause(ctx context.Context, o control.Order, user, details str
 	r := remoteHold{Alias: o.Alias, User: user, Note: "paused the database on this node" + details, Hold: state.Hold{Kind: "pause", Why: "paused by " + user + details}}
 	done, err := c.sendEach(ctx, nodes, r, o.DryRun)
 	if err != nil {
-		return nil, control.Errorf(control.Unavailable, "%[1]s is NOT PAUSED on all hosts, only on %[2]s for certain. Touch no server: run this command again, or mrkmctl --resume %[1]s\n%[3]w", o.Alias, done, err)
+		return nil, control.Errorf(control.Unavailable, "%[1]s is NOT PAUSED on all hosts, only on %[2]s for certain. Touch no server: run this command again, or mrkmctl resume %[1]s\n%[3]w", o.Alias, done, err)
 	}
 	steps := []control.Step{
-		{Alias: o.Alias, Text: "paused on " + done + ": no daemon starts, stops or changes a server until mrkmctl --resume " + o.Alias},
+		{Alias: o.Alias, Text: "paused on " + done + ": no daemon starts, stops or changes a server until mrkmctl resume " + o.Alias},
 		{Alias: o.Alias, Text: "commits wait if you stop the replicas that confirm them"},
-		{Alias: o.Alias, Text: "a server that systemd restarts comes up as a replica, also the primary, and may follow nobody before --resume. Nobody is promoted either"},
+		{Alias: o.Alias, Text: "a server that systemd restarts comes up as a replica, also the primary, and may follow nobody before mrkmctl resume. Nobody is promoted either"},
 	}
 	for end := time.Now().Add(calmPatience); !o.DryRun; time.Sleep(100 * time.Millisecond) {
 		works := c.works(ctx, o.Alias, nodes)
@@ -202,7 +202,7 @@ func (c *Commands) refusePaused(alias string) error {
 	if !paused {
 		return nil
 	}
-	return control.Errorf(control.Conflict, "%s is paused, so nothing was changed. mrkmctl --why %[1]s shows who works on its servers. To end the pause: mrkmctl --resume %[1]s", alias)
+	return control.Errorf(control.Conflict, "%s is paused, so nothing was changed. mrkmctl why %[1]s shows who works on its servers. To end the pause: mrkmctl resume %[1]s", alias)
 }
 
 // stillTended says for the databases of an alias, or of all (""), what a freeze does not stop.
@@ -213,7 +213,7 @@ func (c *Commands) stillTended(ctx context.Context, alias string) (steps []contr
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if (alias == "" || alias == name) && all[name] != nil && all[name].Paused == "" {
-			steps = append(steps, control.Step{Alias: name, Text: "that is about the duty only: the daemons still start, stop and repair its servers. To work on these: mrkmctl --pause " + name})
+			steps = append(steps, control.Step{Alias: name, Text: "that is about the duty only: the daemons still start, stop and repair its servers. To work on these: mrkmctl pause " + name})
 		}
 	}
 	return steps

@@ -21,7 +21,7 @@ func TestRefusePause(t *testing.T) {
 		{new(workOf(database.State{Task: database.Halting})), "<nil>"}, // a server that does not start is a reason for a pause
 		{&work{Database: true, Hosts: []netip.Addr{a, away}}, "10.0.0.2 does not answer"},
 		{nil, "a has an earlier release"},
-		{&work{}, "mrkmctl --freeze db"},
+		{&work{}, "mrkmctl freeze db"},
 		{new(workOf(database.State{Phase: database.Taking})), "a takeover is under way on a"},
 		{new(workOf(database.State{Task: database.Copying})), "a copy is under way on a"},
 		{new(workOf(database.State{Task: database.Repairing})), "a repair is under way on a"},

@@ -17,7 +17,7 @@ import (
 type statusQuestion string
 
 const (
-	askActive statusQuestion = "active" // mrkmctl -L shows this host as Active
+	askActive statusQuestion = "active" // mrkmctl list shows this host as Active
 	askServes statusQuestion = "serves" // clients of the name belong here, and the service works
 )
 
@@ -55,7 +55,7 @@ func probeStatus(v *catalog.View, q statusQuestion, name string, failing bool) (
 	case slices.ContainsFunc(service.Ignored, func(h roster.Host) bool { return h.Own }):
 		return http.StatusServiceUnavailable, "ignored: the name belongs to other hosts"
 	case !published:
-		return http.StatusNotFound, "this host has no such alias: mrkmctl -L lists them"
+		return http.StatusNotFound, "this host has no such alias: mrkmctl list lists them"
 	case q == askActive && own.Role == roster.Active:
 		return http.StatusOK, own.Role.String()
 	case q == askActive:

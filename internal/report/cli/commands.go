@@ -99,8 +99,8 @@ func replaceVoter(c *call) error {
 
 // recovered is what follows recover-arbiter.
 const recovered = `A new arbiter works, with what this host knew, and without %s.
-Hosts can take over again. To see which ones may act: mrkmctl --arbiter
-A database waits for all of its hosts once. If some are gone for good, mrkmctl --why NAME has the next command.
+Hosts can take over again. To see which ones may act: mrkmctl arbiter
+A database waits for all of its hosts once. If some are gone for good, mrkmctl why NAME has the next command.
 `
 
 func recoverArbiter(c *call) error {

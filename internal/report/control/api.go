@@ -70,7 +70,7 @@ type Node interface {
 	// OrderDatabase carries out an order about the data of an alias on this host, and returns what follows from it.
 	OrderDatabase(ctx context.Context, alias string, order DatabaseOrder) ([]Step, error)
 
-	// Attributes returns the settings of mrkmctl -g, always in the same order.
+	// Attributes returns the settings of mrkmctl get, always in the same order.
 	Attributes() []Attribute
 	// SetAttribute changes a setting at once and returns it as it is now. An unknown name
 	// is NotFound, a value out of range is Invalid, and a setting that takes effect at
@@ -98,7 +98,7 @@ type Ending struct {
 // String returns the ending for people.
 func (e Ending) String() string {
 	if e.Next == "" {
-		return fmt.Sprintf("%s was active for %s, and no other host can take over: mrkmctl --why %[2]s", e.Host, e.Alias)
+		return fmt.Sprintf("%s was active for %s, and no other host can take over: mrkmctl why %[2]s", e.Host, e.Alias)
 	}
 	return fmt.Sprintf("%s was active for %s; %s is next to take over", e.Host, e.Alias, e.Next)
 }

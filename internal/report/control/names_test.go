@@ -102,7 +102,7 @@ func TestClientRefusesInvalidNames(t *testing.T) {
 	}
 }
 
-// TestPhraseOfWildcard: mrkmctl -L takes the name of a wildcard as -A does.
+// TestPhraseOfWildcard: mrkmctl list takes the name of a wildcard as -A does.
 func TestPhraseOfWildcard(t *testing.T) {
 	p, err := ParsePhrase("*.apps")
 	if err != nil || !p.Match(Record{Name: "*.apps"}) || p.Match(Record{Name: "db.apps"}) {

@@ -82,7 +82,7 @@ func (o *Order) check() error {
 			return Errorf(Invalid, "alias: missing")
 		}
 		if o.Action == Pause && o.Seconds != 0 {
-			return Errorf(Invalid, "a pause does not end by itself, because somebody may still work on a server: give no time, and end it with mrkmctl --resume %s", o.Alias)
+			return Errorf(Invalid, "a pause does not end by itself, because somebody may still work on a server: give no time, and end it with mrkmctl resume %s", o.Alias)
 		}
 	default:
 		return Errorf(Invalid, "action: expected drain, undrain, freeze, unfreeze, move, pause, resume or restart, found %q", o.Action)

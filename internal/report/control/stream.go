@@ -27,7 +27,7 @@ func (h *handler) events(w http.ResponseWriter, r *http.Request) (any, error) {
 	case h.streams <- struct{}{}:
 		defer func() { <-h.streams }()
 	default:
-		return nil, Errorf(Unavailable, "%d event streams are open already; end some of them (mrkmctl --watch)", maxStreams)
+		return nil, Errorf(Unavailable, "%d event streams are open already; end some of them (mrkmctl watch)", maxStreams)
 	}
 	sent := h.node.View()
 	feed := h.node.Feed().Subscribe()

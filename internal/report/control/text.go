@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// TableText formats records as the table of mrkmctl -L and murakumo dev. It keeps the
+// TableText formats records as the table of mrkmctl list and murakumo dev. It keeps the
 // order. Records of this node have a star.
 //
 // Column widths are those of the original program, because scripts cut its output at

@@ -10,7 +10,7 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// Diagnosis is the result of mrkmctl --doctor: what is wrong, the worst first, and what was measured.
+// Diagnosis is the result of mrkmctl doctor: what is wrong, the worst first, and what was measured.
 type Diagnosis struct {
 	Findings []Finding `json:"findings"`
 	Nodes    []Node    `json:"nodes"`

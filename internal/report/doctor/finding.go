@@ -212,7 +212,7 @@ func (f Finding) with(text string) string {
 	return text + " (since " + f.Since.Local().Format(time.DateTime) + ")"
 }
 
-// Summary returns the line of mrkmctl -L: the worst problem and the number of others. Without a
+// Summary returns the line of mrkmctl list: the worst problem and the number of others. Without a
 // problem, it has what is not known. It is "" without findings.
 func Summary(all []Finding) string {
 	if len(all) == 0 {
@@ -222,5 +222,5 @@ func Summary(all []Finding) string {
 	if worst.Unknown {
 		label = "not known: "
 	}
-	return label + worst.with(worst.Title) + others(all) + "; mrkmctl --doctor has what to do"
+	return label + worst.with(worst.Title) + others(all) + "; mrkmctl doctor has what to do"
 }

@@ -165,7 +165,7 @@ func (r *Report) Translate(port uint16) {
 		add(problem.NoUpstream.With(problem.Upstreams{Upstreams: r.Upstreams}))
 	}
 	for _, record := range r.Deleted {
-		alias, _, _ := strings.Cut(record, ",") // as mrkmctl -A takes it
+		alias, _, _ := strings.Cut(record, ",") // as mrkmctl add takes it
 		add(problem.Deleted.With(problem.Deletion{Alias: alias, Record: record}))
 	}
 	for _, l := range r.Aimless {
@@ -180,7 +180,7 @@ func (r *Report) Translate(port uint16) {
 		}
 	}
 	for _, alias := range slices.Sorted(maps.Keys(r.Awaits)) {
-		awaited := "a host that mrkmctl --arbiter names"
-		add(problem.LeaseAwaits.With(problem.Awaited{Alias: alias, Awaited: awaited, Command: "mrkmctl --doctor"}))
+		awaited := "a host that mrkmctl arbiter names"
+		add(problem.LeaseAwaits.With(problem.Awaited{Alias: alias, Awaited: awaited, Command: "mrkmctl doctor"}))
 	}
 }

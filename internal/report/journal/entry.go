@@ -15,7 +15,7 @@ type Event string
 // The events. Those of health, duty and hooks belong to an alias.
 const (
 	Started   Event = "started"   // the daemon started; Why has its version, and Resumed the duties that it continues
-	Stopped   Event = "stopped"   // it ended cleanly; Why has what became of its duties, and Reason is removed after mrkmctl -d
+	Stopped   Event = "stopped"   // it ended cleanly; Why has what became of its duties, and Reason is removed after mrkmctl delete-node
 	Alive     Event = "alive"     // the last sign of life of a daemon that did not end cleanly
 	Reloaded  Event = "reloaded"  // it read its configuration again; Keys has the changes, or Error the reason why there are none
 	Commanded Event = "commanded" // User gave a command; Why has what it changed, or what it tried and Error why that failed
@@ -55,8 +55,8 @@ const (
 
 // The kinds of commands that are no holds, and end a duty.
 const (
-	Delete = "delete" // mrkmctl -D
-	Remove = "remove" // mrkmctl -d, for Target
+	Delete = "delete" // mrkmctl delete
+	Remove = "remove" // mrkmctl delete-node, for Target
 )
 
 // Entry is one event of a node. Fields that do not belong to the event are zero.

@@ -1,4 +1,4 @@
-// Package journal keeps what happened on this node, so that `mrkmctl --why` can explain it
+// Package journal keeps what happened on this node, so that `mrkmctl why` can explain it
 // later: changes of health, duty and membership, hooks, commands of operators, reloads.
 //
 // Adding an entry never waits. The entries are in memory, and one goroutine writes them to a
@@ -304,7 +304,7 @@ func (j *Journal) write(ctx context.Context) {
 		ended := ctx.Err() != nil
 		err := j.flush(&size)
 		if err != nil && !failing {
-			j.opts.Log.Error("cannot write the journal; mrkmctl --why knows the latest events only until the daemon stops", "path", j.opts.Path, "error", err,
+			j.opts.Log.Error("cannot write the journal; mrkmctl why knows the latest events only until the daemon stops", "path", j.opts.Path, "error", err,
 				"problem", problem.WorkingDir.Code)
 		}
 		failing = err != nil

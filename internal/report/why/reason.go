@@ -73,8 +73,8 @@ const (
 	killed     = "was killed, or the host lost power"
 	lookAtEnd  = "Its last messages are there: journalctl -u murakumo, and after a reboot journalctl -b -1 -e"
 	ordered    = "Only if somebody orders it again"
-	testPaths  = "To test the network: mrkmctl --doctor"
-	repairHook = "Yes: taking over has not succeeded on {node} since then. Repair it, then run there: mrkmctl --run-hook {alias}"
+	testPaths  = "To test the network: mrkmctl doctor"
+	repairHook = "Yes: taking over has not succeeded on {node} since then. Repair it, then run there: mrkmctl run-hook {alias}"
 )
 
 // words has the sentence of each code, and whether it can happen again. A fault is not planned.
@@ -84,8 +84,8 @@ var words = map[Code]struct {
 }{
 	Unknown:        {"the cause is not known", "", false},
 	Free:           {"no other node was active", "", false},
-	CheckFailed:    {"the health check on {node} failed", "Yes: the service on {node} still does not work. To test it there: mrkmctl --check {alias}", true},
-	CheckChanged:   {"{keys} was changed on {node}, and then the health check there failed", "Yes: the health check on {node} still fails. Correct {keys} there, or the service. To test it there: mrkmctl --check {alias}", true},
+	CheckFailed:    {"the health check on {node} failed", "Yes: the service on {node} still does not work. To test it there: mrkmctl check {alias}", true},
+	CheckChanged:   {"{keys} was changed on {node}, and then the health check there failed", "Yes: the health check on {node} still fails. Correct {keys} there, or the service. To test it there: mrkmctl check {alias}", true},
 	LinkDown:       {"no client reached {node}", "Yes, until you know why. Look at the interface of {node}, its cable, and its port on the switch", true},
 	Diverted:       {"the cloud no longer delivered the address to {node}", "Yes, until you know who moved it. The audit log of the cloud may say it", true},
 	Silence:        {"{node} was silent", "Not known, because no journal says whether the host, its daemon or its network was down. Ask again when {node} is back", true},
@@ -100,7 +100,7 @@ var words = map[Code]struct {
 	Moved:          {"{user} moved it from {node} to {other}", ordered, false},
 	Preempted:      {"{other} was healthy again, and has a better priority", "", false},
 	Yielded:        {"{node} left the duty to {other}, which had taken it, too", "", false},
-	LeaseLost:      {"{node} could not renew its lease", "Yes, whenever the active host does not reach most voters. To see them: mrkmctl --arbiter", false},
+	LeaseLost:      {"{node} could not renew its lease", "Yes, whenever the active host does not reach most voters. To see them: mrkmctl arbiter", false},
 	Excluded:       {"{node} was not allowed to stay active", "", false},
 	Dying:          {"the service on {node} died again and again", "Yes, until you know why. The log of the service on {node} may say it", true},
 	HookFailed:     {"on-activate failed on {node}", repairHook, true},

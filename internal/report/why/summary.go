@@ -268,7 +268,7 @@ func (p *present) sayReturn(c roster.Candidate) {
 	case n.Preempt > 0:
 		p.say("%s has a better priority: it takes over again after it has been healthy for %s.", better.Label(), spell(seconds(n.Preempt)))
 	case better.Readiness == roster.Ready:
-		p.say("%s has a better priority, but the duty does not return by itself. To move it: mrkmctl --move %s %[1]s", better.Label(), p.Alias)
+		p.say("%s has a better priority, but the duty does not return by itself. To move it: mrkmctl move %s %[1]s", better.Label(), p.Alias)
 	default:
 		p.say("%s has a better priority, but the duty does not return by itself when it can act again.", better.Label())
 	}
@@ -293,5 +293,5 @@ func (p *present) sayLastOutage(outages []*outage, told Reason) {
 	if p.mayBeLonger(o) {
 		text = fmt.Sprintf("%s%s was out for at least %s, around %s", before, p.Alias, exactly(o.length(p.now)), p.clock(o.to))
 	}
-	p.say("%s. All outages: mrkmctl --why %s --since 7d", with(text, strings.Join(reasons, "; ")), p.Alias)
+	p.say("%s. All outages: mrkmctl why %s --since 7d", with(text, strings.Join(reasons, "; ")), p.Alias)
 }

@@ -46,7 +46,7 @@ func TestExplain(t *testing.T) {
 			t.Errorf("programs go through the lists, and null is none: %+v", answer)
 		}
 		if t.Name() == "TestExplain/service-died" {
-			wantInManual(t, "$ mrkmctl --why mysql\n"+answer.Text(facts.Now))
+			wantInManual(t, "$ mrkmctl why mysql\n"+answer.Text(facts.Now))
 		}
 		answer.Problems = nil
 		return story + "\n\n" + answer.Text(facts.Now)
@@ -60,7 +60,7 @@ func wantInManual(t *testing.T, text string) {
 	}
 }
 
-// TestHistory reads what happened on all nodes, in the same form, and shows what mrkmctl --why prints with --since,
+// TestHistory reads what happened on all nodes, in the same form, and shows what mrkmctl why prints with --since,
 // and then the latest takeover of each alias.
 func TestHistory(t *testing.T) {
 	time.Local = time.UTC
@@ -69,7 +69,7 @@ func TestHistory(t *testing.T) {
 		s := parse(t, story)
 		got := Review(s.past()).Text()
 		if t.Name() == "TestHistory/hook-failed" {
-			wantInManual(t, "$ mrkmctl --why ledger --since 03:00\n"+got)
+			wantInManual(t, "$ mrkmctl why ledger --since 03:00\n"+got)
 		}
 		taken := Chart(Past{Nodes: s.Nodes, Now: s.Now}).Taken
 		for _, alias := range slices.Sorted(maps.Keys(taken)) {

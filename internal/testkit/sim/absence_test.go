@@ -39,7 +39,7 @@ func TestStandbyWasAwayForLong(t *testing.T) {
 		_ = witness.Core().AddNodes(t.Context(), []string{two.Addr.String()}) // it does not respond yet
 		two.Start()
 		time.Sleep(5 * time.Second)
-		const remedy = "Start that host. If it is lost, make sure that it is off, or two hosts are active. Then run on server-02: mrkmctl --release-lease mysql-server 10.0.0.1\n"
+		const remedy = "Start that host. If it is lost, make sure that it is off, or two hosts are active. Then run on server-02: mrkmctl release-lease mysql-server 10.0.0.1\n"
 		for range 2 { // before and after the standby gives up
 			for _, h := range []*sim.Host{two, witness} {
 				why, err1 := h.Core().Why(t.Context(), sim.Service)
@@ -53,7 +53,7 @@ func TestStandbyWasAwayForLong(t *testing.T) {
 					{err1, why.Text(time.Now()), remedy},
 					{err2, found.Text(), "mysql-server can only become active on server-01: the other hosts were away for over a day, had been removed, or are new"},
 					{err2, found.Text(), remedy},
-					{err3, control.ArbiterText(arbiter), "all hosts that may are down; mrkmctl --doctor has what to do"},
+					{err3, control.ArbiterText(arbiter), "all hosts that may are down; mrkmctl doctor has what to do"},
 				} {
 					if x.err != nil || !strings.Contains(x.text, x.want) {
 						t.Errorf("%v: %v, want %q in\n%s", h.Addr, x.err, x.want, x.text)
@@ -68,7 +68,7 @@ func TestStandbyWasAwayForLong(t *testing.T) {
 			}
 			return ""
 		}
-		if got := release(); !strings.HasSuffix(got, "Then run: mrkmctl --release-lease mysql-server 10.0.0.1") {
+		if got := release(); !strings.HasSuffix(got, "Then run: mrkmctl release-lease mysql-server 10.0.0.1") {
 			t.Errorf("without a word about the active host: %q", got)
 		}
 		if got := release(one.Addr); got != "" {
@@ -113,7 +113,7 @@ func TestCutOffWithoutRecords(t *testing.T) {
 			}
 		}
 		found, err := witness.Core().Doctor(t.Context())
-		const remedy = "Then run on server-02: mrkmctl --release-lease mysql-server 10.0.0.1\n"
+		const remedy = "Then run on server-02: mrkmctl release-lease mysql-server 10.0.0.1\n"
 		if err != nil || !strings.Contains(found.Text(), remedy) {
 			t.Errorf("%v, want %q in\n%s", err, remedy, found.Text())
 		}

@@ -45,7 +45,7 @@ type chaos struct {
 	takeover                  time.Duration // takeover-after
 
 	heal    []func()           // ends the faults of the network
-	removed map[*sim.Host]bool // by mrkmctl -D
+	removed map[*sim.Host]bool // by mrkmctl delete
 }
 
 func (c *chaos) run(t *testing.T) {
@@ -171,7 +171,7 @@ func (c *chaos) fault(h *sim.Host) {
 		c.did("the service of %s works", h.Addr)
 		h.Mend()
 	case what == 6 && !c.removed[h]:
-		c.did("mrkmctl -D on %s", h.Addr)
+		c.did("mrkmctl delete on %s", h.Addr)
 		if err := h.Core().DeleteRecords(c.t.Context(), []string{sim.Service}); err != nil {
 			c.did("%v", err)
 		} else {

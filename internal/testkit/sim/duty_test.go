@@ -394,7 +394,7 @@ func TestDutyWithoutVIP(t *testing.T) {
 	})
 }
 
-// TestDutyCommands: mrkmctl -D releases the duty, and -A makes the host a candidate again.
+// TestDutyCommands: mrkmctl delete releases the duty, and -A makes the host a candidate again.
 func TestDutyCommands(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		start := time.Now()

@@ -22,7 +22,7 @@ import (
 	"murakumo/internal/testkit/sim"
 )
 
-// TestOutages runs clusters through random faults, one after the other. Afterwards the outages that mrkmctl --why --since shows on each
+// TestOutages runs clusters through random faults, one after the other. Afterwards the outages that mrkmctl why --since shows on each
 // host are as long as the service was out in fact, and each reason is a fault that was injected. `go test -run TestOutages -runs 1000`
 // runs more clusters.
 func TestOutages(t *testing.T) {

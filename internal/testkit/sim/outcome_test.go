@@ -10,7 +10,7 @@ import (
 	"murakumo/internal/testkit/sim"
 )
 
-// TestRefusedCommand: mrkmctl --why tells a command that was refused from one that was carried out.
+// TestRefusedCommand: mrkmctl why tells a command that was refused from one that was carried out.
 func TestRefusedCommand(t *testing.T) {
 	exclusive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		core := c.Hosts[0].Core()

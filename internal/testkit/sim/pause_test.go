@@ -59,7 +59,7 @@ func TestPauseOfDatabase(t *testing.T) {
 			}
 			return text
 		}
-		want(do("freeze"), "no automatic changes on ", "mrkmctl --pause "+sim.Service)
+		want(do("freeze"), "no automatic changes on ", "mrkmctl pause "+sim.Service)
 		do("unfreeze")
 
 		three.Kill()
@@ -78,7 +78,7 @@ func TestPauseOfDatabase(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		paused(3)
 		want(told(), "\nmysql-server has been PAUSED on server-01, server-02 and server-03 since ", "(paused by an operator)", "mysql-server on server-01, server-02, server-03 is paused by an operator")
-		const refused = "To end the pause: mrkmctl --resume " + sim.Service
+		const refused = "To end the pause: mrkmctl resume " + sim.Service
 		want(do("move"), refused)
 		want(order(t, one, control.Order{Action: "drain"}), refused)
 		_, err := one.Core().Promote(t.Context(), sim.Service, nil)
@@ -98,7 +98,7 @@ func TestPauseOfDatabase(t *testing.T) {
 		three.Start()
 		time.Sleep(5 * time.Second)
 		paused(1)
-		want(told(), "PAUSED on server-03 since", "mysql-server on server-03 is paused", "run there: mrkmctl --resume")
+		want(told(), "PAUSED on server-03 since", "mysql-server on server-03 is paused", "run there: mrkmctl resume")
 		do("resume")
 		paused(0)
 	})

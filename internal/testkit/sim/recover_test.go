@@ -86,7 +86,7 @@ func TestRecoverWithOtherVoters(t *testing.T) {
 		}
 		time.Sleep(20 * time.Second)
 		a, err := here[0].Core().Arbiter(t.Context())
-		if want := "run this on 10.0.0.3: mrkmctl --recover-arbiter 10.0.0.1,10.0.0.2"; err != nil || !strings.HasSuffix(a.Advice, want) {
+		if want := "run this on 10.0.0.3: mrkmctl recover-arbiter 10.0.0.1,10.0.0.2"; err != nil || !strings.HasSuffix(a.Advice, want) {
 			t.Errorf("%v, want %q in\n%s", err, want, control.ArbiterText(a))
 		}
 		if err := here[0].Core().RecoverArbiter(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "10.0.0.1 does not answer") {

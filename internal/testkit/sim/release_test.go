@@ -98,7 +98,7 @@ func TestPlannedStopOfTwo(t *testing.T) {
 	})
 }
 
-// TestDeleteOnActiveNode: mrkmctl -D on the active host releases the duty.
+// TestDeleteOnActiveNode: mrkmctl delete on the active host releases the duty.
 func TestDeleteOnActiveNode(t *testing.T) {
 	slowRounds(t, func(t *testing.T, c *sim.Cluster) {
 		master, secondary := c.Hosts[0], c.Hosts[1]

@@ -44,7 +44,7 @@ func TestWhy(t *testing.T) {
 server-02 took over because the health check on server-01 failed: the service does not answer.
 If server-02 died now, server-03 would take over after 3 s.
 server-01 has a better priority, but the duty does not return by itself when it can act again.
-mysql-server was T, until T. All outages: mrkmctl --why mysql-server --since 7d
+mysql-server was T, until T. All outages: mrkmctl why mysql-server --since 7d
 
 What happened:
   T  server-01  unhealthy: the service does not answer
@@ -58,7 +58,7 @@ Nodes:
   server-03  backup     healthy, ready to take over
 
 To do:
-  the check of mysql-server fails on server-01: the service does not answer. Repair the service on server-01, or its check. To test it there: mrkmctl --check mysql-server
+  the check of mysql-server fails on server-01: the service does not answer. Repair the service on server-01, or its check. To test it there: mrkmctl check mysql-server
 `)
 		}
 
@@ -69,8 +69,8 @@ To do:
 		wantWhy(t, c.Hosts[0], `mysql-server has been active on server-03 (10.0.0.3) since T, for 1 minute.
 server-03 took over because the daemon on server-02 was killed, or the host lost power.
 If server-03 died now, server-02 would take over after 3 s.
-server-02 has a better priority, but the duty does not return by itself. To move it: mrkmctl --move mysql-server server-02
-mysql-server was T, until T. All outages: mrkmctl --why mysql-server --since 7d
+server-02 has a better priority, but the duty does not return by itself. To move it: mrkmctl move mysql-server server-02
+mysql-server was T, until T. All outages: mrkmctl why mysql-server --since 7d
 
 What happened:
   T  server-03  takes over: server-02 was active and is silent
@@ -85,7 +85,7 @@ Nodes:
   server-03  backup     active
 
 To do:
-  the check of mysql-server fails on server-01: the service does not answer. Repair the service on server-01, or its check. To test it there: mrkmctl --check mysql-server
+  the check of mysql-server fails on server-01: the service does not answer. Repair the service on server-01, or its check. To test it there: mrkmctl check mysql-server
 `)
 		wantIncidents(t, c, begin)
 		for _, h := range c.Hosts {
@@ -146,7 +146,7 @@ func TestOneDirectionBlocked(t *testing.T) {
 	})
 }
 
-// TestDoctorOfServices: services that do not work, and a daemon that was stopped. The page and mrkmctl -L say the same without measuring.
+// TestDoctorOfServices: services that do not work, and a daemon that was stopped. The page and mrkmctl list say the same without measuring.
 func TestDoctorOfServices(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		want := func(texts ...string) {
@@ -287,7 +287,7 @@ func TestWhyRemoved(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		answer, err := c.Hosts[2].Core().Why(t.Context(), sim.Service)
 		if text := answer.Text(time.Now()); err != nil || !strings.Contains(text, "server-02 took over because an operator removed the alias from server-01.") ||
-			!strings.Contains(text, "but mrkmctl -D has removed it there") {
+			!strings.Contains(text, "but mrkmctl delete has removed it there") {
 			t.Errorf("%v\n%s", err, text)
 		}
 		return c.Hosts[1]

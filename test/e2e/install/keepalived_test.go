@@ -69,17 +69,17 @@ func TestInstallFromKeepalived(t *testing.T) {
 		}
 		return c
 	}
-	s.sh(s.b, next(s.b, "mrkmctl -t"))
+	s.sh(s.b, next(s.b, "mrkmctl configtest"))
 	key := strings.TrimSpace(s.sh(s.b, "cat /etc/murakumo.key"))
 	s.wait(s.b, "its ten seconds are over", "journalctl -u murakumo | grep 'acts alone'")
-	s.wait(s.b, "it could take the address", "mrkmctl --why web | grep 'another machine has 10.0.0.100'")
+	s.wait(s.b, "it could take the address", "mrkmctl why web | grep 'another machine has 10.0.0.100'")
 	// The name of an instance is local: the address decides.
 	s.sh(s.a, "cd /etc/keepalived && sed 's/instance web/instance VI_MASTER/' keepalived.conf >copy && echo "+key+
 		" | murakumo init --join 10.0.0.2 --from copy && grep 'name: web$' /etc/murakumo.yml && rm /etc/murakumo.yml /etc/murakumo.key")
 	out = s.sh(s.a, "echo "+key+" | "+next(s.a, "murakumo init"))
-	s.sh(s.a, next(s.a, "mrkmctl -t"))
+	s.sh(s.a, next(s.a, "mrkmctl configtest"))
 
-	s.wait(s.a, "the better host has the address again", hasVIP+" && mrkmctl -L web | grep Standby")
+	s.wait(s.a, "the better host has the address again", hasVIP+" && mrkmctl list web | grep Standby")
 	s.wait(s.a, "its script knows", "tail -n 1 /var/log/keepalived-states | grep 'INSTANCE web MASTER 150'")
 	s.sh(s.a, "ip address show label eth0:web | grep 10.0.0.100")
 	s.sh(s.b, "tail -n 1 /var/log/keepalived-states | grep 'INSTANCE web BACKUP 100'")
@@ -102,7 +102,7 @@ func TestInstallFromKeepalived(t *testing.T) {
 	}
 
 	s.sh(s.b, "sed -i 's|check: .*|check: /etc/keepalived/check|' /etc/murakumo.yml && systemctl reload murakumo")
-	s.wait(s.a, "the doctor finds the old script", "(mrkmctl --doctor || true) | grep 'stops keepalived'")
+	s.wait(s.a, "the doctor finds the old script", "(mrkmctl doctor || true) | grep 'stops keepalived'")
 }
 
 // command returns the command in the output of murakumo init that begins with these words.

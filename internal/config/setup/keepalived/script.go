@@ -89,7 +89,7 @@ func (t *translator) examine(s *Statement, c command, instead string) {
 	if m, ok := program.First(all, program.Stops); ok {
 		t.block(s, "%s stops keepalived, which moves no address of Murakumo: %s", m.Place(), instead)
 	} else if len(all) > 0 {
-		t.block(s, "%s names keepalived, which no longer runs afterwards: remove that. mrkmctl -L shows which host is active", all[0].Place())
+		t.block(s, "%s names keepalived, which no longer runs afterwards: remove that. mrkmctl list shows which host is active", all[0].Place())
 	}
 }
 

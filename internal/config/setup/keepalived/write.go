@@ -145,7 +145,7 @@ func (t *translator) notification(w *writer, hasAliases bool) {
 	}
 	server, recipients := t.global.find("smtp_server"), t.global.find("notification_email")
 	if server != nil && t.file.find("virtual_server") != nil {
-		t.advise(server, "mails about real servers are not sent: mrkmctl --proxies and the metrics show their health")
+		t.advise(server, "mails about real servers are not sent: mrkmctl proxies and the metrics show their health")
 	}
 	var to []string
 	for _, address := range recipients.list() {

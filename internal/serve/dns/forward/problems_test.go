@@ -41,7 +41,7 @@ func TestRejectsEverything(t *testing.T) {
 
 				h.change(1, responds(rcode))
 				time.Sleep(time.Second)
-				h.Test(t.Context()) // as mrkmctl --doctor does
+				h.Test(t.Context()) // as mrkmctl doctor does
 				problemtest.Want(t, h.Problems, "upstream-rejects")
 			})
 		}
