@@ -73,9 +73,6 @@ func TestFlags(t *testing.T) {
 		{"--alias=", "", "--alias: needs a value"},
 		{"--prot 1", "", `unknown flag --prot, did you mean "--port"?`},
 		{"extra", "", "unexpected argument extra"},
-		{"version", "", `unexpected argument version, did you mean "--version"?`},
-		{"status", "", "unexpected argument status"},
-		{"restart", "", "unexpected argument restart: use systemctl restart murakumo"},
 		{"dev -p 1", "", "dev takes no flags"},
 	} {
 		cl, err := parse(strings.Fields(c.args))

@@ -37,7 +37,7 @@ var (
 	NoticeDropped = Define[Destination](Row{
 		Code: "notice-dropped", Kind: KindDaemon, Severity: Info, Spread: Shared, Lasts: time.Hour,
 		Title: "{host} has dropped a notice to {destination}", Reason: "{error}",
-		Remedy: "Repair that server, or correct notification in the file. The next notice that arrives ends this. To see what happened: mrkmctl --since 2h",
+		Remedy: "Repair that server, or correct notification in the file. The next notice that arrives ends this. To see what happened: mrkmctl why --since 2h",
 	})
 	CheckUnsure = Define[AliasDetail](Row{
 		Code: "check-unsure", Kind: KindService, Severity: Unknown, After: 10 * time.Second,

@@ -281,7 +281,7 @@ func (c *Commands) awaitPrimary(ctx context.Context, alias string) control.Step 
 func heldText(s *state.File, alias string) string {
 	for of, h := range s.Holds() {
 		if (of == "" || of == alias) && h.Kind != "pause" { // see refusePaused
-			return fmt.Sprintf("NO PRIMARY yet: %s is %s. To let this host take over: %s", alias, h.Why, strings.TrimSpace("mrkmctl --un"+h.Kind+" "+of))
+			return fmt.Sprintf("NO PRIMARY yet: %s is %s. To let this host take over: %s", alias, h.Why, strings.TrimSpace("mrkmctl un"+h.Kind+" "+of))
 		}
 	}
 	return ""

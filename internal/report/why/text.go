@@ -9,19 +9,17 @@ import (
 // shownEvents is how many events Text prints.
 const shownEvents = 25
 
-// Text returns the explanation for people. now is the time at which it was made.
+// Text returns the explanation for people: the present, what to do, and then the past. now is the time at which it was made.
 func (a Answer) Text(now time.Time) string {
 	var b strings.Builder
 	for _, s := range a.Summary {
 		b.WriteString(s + "\n")
 	}
-	if len(a.Events) > 0 {
-		b.WriteString("\nWhat happened:\n")
-		events := a.Events[max(0, len(a.Events)-shownEvents):]
-		if left := len(a.Events) - len(events); left > 0 {
-			fmt.Fprintf(&b, "  (%d earlier events: --json shows them)\n", left)
+	if len(a.Problems) > 0 {
+		b.WriteString("\nTo do:\n")
+		for _, p := range a.Problems {
+			b.WriteString("  " + p + "\n")
 		}
-		writeEvents(&b, events, false, func(t time.Time) string { return stamp(now, t, true) })
 	}
 	if len(a.Nodes) > 0 {
 		b.WriteString("\nNodes:\n")
@@ -34,11 +32,13 @@ func (a Answer) Text(now time.Time) string {
 			fmt.Fprintf(&b, "  %-*s  %-*s  %s\n", name, n.label(), role, n.Priority, n.Text)
 		}
 	}
-	if len(a.Problems) > 0 {
-		b.WriteString("\nTo do:\n")
-		for _, p := range a.Problems {
-			b.WriteString("  " + p + "\n")
+	if len(a.Events) > 0 {
+		b.WriteString("\nWhat happened:\n")
+		events := a.Events[max(0, len(a.Events)-shownEvents):]
+		if left := len(a.Events) - len(events); left > 0 {
+			fmt.Fprintf(&b, "  (%d earlier events: --json shows them)\n", left)
 		}
+		writeEvents(&b, events, false, func(t time.Time) string { return stamp(now, t, true) })
 	}
 	return b.String()
 }
