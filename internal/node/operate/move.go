@@ -76,7 +76,7 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string) ([]co
 // objection returns why a host that is ready should not get a duty, and whether a cloud moves its address.
 func (c *Commands) objection(ctx context.Context, s roster.Service, target catalog.Owner) (inCloud bool, err error) {
 	if refusal := c.refusal(ctx, s, target); refusal != "" {
-		return false, control.Errorf(control.Conflict, "no other host could follow %s on %s, so writes would wait: %s. When that is repaired, mrkmctl --doctor tests it at once", s.Name, c.label(target), refusal)
+		return false, control.Errorf(control.Conflict, "no other host could follow %s on %s, so writes would wait: %s. When that is repaired, mrkmctl doctor tests it at once", s.Name, c.label(target), refusal)
 	}
 	cloud := c.Duties.AskCloud(ctx, target, duty.CloudQuestion{Alias: s.Name, Test: true})
 	if cloud != nil && cloud.Doubt != "" {
@@ -112,12 +112,12 @@ func (c *Commands) confirmCloud(ctx context.Context, alias string, host catalog.
 			doubt = " (" + r.Doubt + ")"
 		}
 		if began = began || r != nil && !r.Released; began && r != nil && r.Released {
-			return control.Step{Alias: alias, Text: "NOT MOVED, because the cloud did not move the address" + doubt + ". " + c.label(host) + " has given the duty up: mrkmctl --why " + alias, Failed: true}
+			return control.Step{Alias: alias, Text: "NOT MOVED, because the cloud did not move the address" + doubt + ". " + c.label(host) + " has given the duty up: mrkmctl why " + alias, Failed: true}
 		}
 		select {
 		case <-time.After(cloudPoll):
 		case <-ctx.Done():
-			return control.Step{Alias: alias, Text: "the cloud has NOT MOVED the address yet" + doubt + ": mrkmctl --why " + alias, Failed: true}
+			return control.Step{Alias: alias, Text: "the cloud has NOT MOVED the address yet" + doubt + ": mrkmctl why " + alias, Failed: true}
 		}
 	}
 }
@@ -142,7 +142,7 @@ func (c *Commands) moveEnds(ctx context.Context, s roster.Service, to string) (f
 	}
 	active := s.Select(roster.Candidate.HasDuty)
 	if len(active) != 1 {
-		return refuse("%s is active on %d nodes now; mrkmctl --why %[1]s", s.Name, len(active))
+		return refuse("%s is active on %d nodes now; mrkmctl why %[1]s", s.Name, len(active))
 	}
 	next, _ := s.Standby()
 	if from, target = active[0].Host, next.Address; to != "" {
@@ -153,7 +153,7 @@ func (c *Commands) moveEnds(ctx context.Context, s roster.Service, to string) (f
 	switch next, publishes := s.Candidate(target); {
 	case target == from.Address:
 	case !target.IsValid():
-		return refuse("no other node can take over %s; mrkmctl --why %[1]s says why", s.Name)
+		return refuse("no other node can take over %s; mrkmctl why %[1]s says why", s.Name)
 	case !publishes:
 		return refuse("%s does not have the alias %s", c.label(target), s.Name)
 	case next.Readiness != roster.Ready:
@@ -181,10 +181,10 @@ func (c *Commands) awaitReady(ctx context.Context, alias string, host catalog.Ow
 // hindrance returns why a host is not ready to take over an alias.
 func (c *Commands) hindrance(ctx context.Context, alias string, host roster.Candidate) string {
 	if host.Reserved {
-		return "it never takes over by itself. To make it the primary all the same, run there: mrkmctl --promote " + alias
+		return "it never takes over by itself. To make it the primary all the same, run there: mrkmctl promote " + alias
 	}
 	if f, found := c.Assess(ctx).Hindrance(alias, host.Address); found {
 		return f.Text
 	}
-	return "mrkmctl --why " + alias + " tells the reason"
+	return "mrkmctl why " + alias + " tells the reason"
 }

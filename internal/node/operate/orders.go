@@ -128,7 +128,7 @@ func (c *Commands) sendAll(ctx context.Context, nodes []roster.Host, r remoteHol
 	return errors.Join(errs...)
 }
 
-// Order is `mrkmctl --drain`, `--freeze`, `--pause`, `--move`, `--restart` and their ends.
+// Order is `mrkmctl drain`, `freeze`, `pause`, `move`, `restart` and their ends.
 func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, error) {
 	o.Alias = c.bare(o.Alias)
 	user := control.User(ctx)
@@ -164,7 +164,7 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 	return c.freeze(ctx, o, user, details)
 }
 
-// drained records a drain of this node, or its end, so that mrkmctl --why can tell what it led to.
+// drained records a drain of this node, or its end, so that mrkmctl why can tell what it led to.
 func (c *Commands) drained(ctx context.Context, o control.Order, reason, text string) {
 	e := control.Commanded(ctx, o.Alias, "%s", text)
 	e.Reason, e.Seconds, e.Note = reason, o.Seconds, o.Reason
@@ -268,7 +268,7 @@ func (c *Commands) ownAliases(name string) ([]string, error) {
 func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owner) control.Step {
 	begin := time.Now()
 	changing := begin // when a node was taking over or releasing the duty last
-	notYet := control.Step{Alias: name, Text: "NOT MOVED yet: mrkmctl --why " + name, Failed: true}
+	notYet := control.Step{Alias: name, Text: "NOT MOVED yet: mrkmctl why " + name, Failed: true}
 	for {
 		view := c.View()
 		idle := !wanted.IsValid() && time.Since(changing) >= idleTime // the others may not respond
@@ -278,9 +278,9 @@ func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owne
 			case idle && n.Role == roster.Active && n.Own:
 				return staysHere(name)
 			case n.Refused && n.Address == wanted:
-				return control.Step{Alias: name, Text: "NOT MOVED, because the arbiter does not let " + n.Label() + " become active: mrkmctl --arbiter", Failed: true}
+				return control.Step{Alias: name, Text: "NOT MOVED, because the arbiter does not let " + n.Label() + " become active: mrkmctl arbiter", Failed: true}
 			case n.Role == roster.Failed && n.Address == wanted:
-				return control.Step{Alias: name, Text: "NOT MOVED, because on-activate fails on " + n.Label() + ". Another host takes over again: mrkmctl --why " + name, Failed: true}
+				return control.Step{Alias: name, Text: "NOT MOVED, because on-activate fails on " + n.Label() + ". Another host takes over again: mrkmctl why " + name, Failed: true}
 			case n.Role == roster.Active && (n.Address == wanted || !wanted.IsValid() && !n.Own):
 				return control.Step{Alias: name, Text: fmt.Sprintf("%s is active, %.1f s after the command", n.Label(), time.Since(begin).Seconds())}
 			case n.Role == roster.Starting, n.Role == roster.Stopping:

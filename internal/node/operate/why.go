@@ -35,7 +35,7 @@ func (c *Commands) report(alias string) why.Report {
 	return r
 }
 
-// Why is `mrkmctl --why`.
+// Why is `mrkmctl why`.
 func (c *Commands) Why(ctx context.Context, name string) (why.Answer, error) {
 	name = c.bare(name)
 	s := c.service(name)
@@ -45,7 +45,7 @@ func (c *Commands) Why(ctx context.Context, name string) (why.Answer, error) {
 		for _, h := range s.Ignored {
 			ignored = append(ignored, h.Label())
 		}
-		return why.Answer{}, control.Errorf(control.NotFound, "%s is the name of a host and leads there. %s publishes it, too, and is ignored: remove it from alias or static in the file there, or with mrkmctl -D %[1]s",
+		return why.Answer{}, control.Errorf(control.NotFound, "%s is the name of a host and leads there. %s publishes it, too, and is ignored: remove it from alias or static in the file there, or with mrkmctl delete %[1]s",
 			name, strings.Join(ignored, ", "))
 	case len(s.Candidates) == 0:
 		return why.Answer{}, c.unknownAlias(name)
@@ -65,7 +65,7 @@ func (c *Commands) unknownAlias(name string) error {
 	if similar := similar(c.View(), name); similar != "" {
 		return control.Errorf(control.NotFound, "no node has the alias %s; did you mean %s?", name, similar)
 	}
-	return control.Errorf(control.NotFound, "no node has the alias %s; mrkmctl -L shows all names", name)
+	return control.Errorf(control.NotFound, "no node has the alias %s; mrkmctl list shows all names", name)
 }
 
 // similar returns the alias that somebody probably meant, "" if there is none.
@@ -77,7 +77,7 @@ func similar(v *catalog.View, name string) string {
 	return suggest.Nearest(name, names)
 }
 
-// History is `mrkmctl --why` with --since. Without a name, it is about all aliases.
+// History is `mrkmctl why` with --since. Without a name, it is about all aliases.
 func (c *Commands) History(ctx context.Context, name string, since time.Time) (why.History, error) {
 	name = c.bare(name)
 	s, q := c.service(name), call.Question{"past": name}

@@ -152,12 +152,12 @@ func sendText(w http.ResponseWriter, text string) {
 	fmt.Fprint(w, terminal.Printable(text))
 }
 
-// table sends what mrkmctl -L prints.
+// table sends what mrkmctl list prints.
 func (p *pages) table(w http.ResponseWriter, r *http.Request) {
 	sendText(w, control.TableText(control.WithDatabases(control.Table(p.node.View()), p.node.Databases(r.Context()))))
 }
 
-// why sends what mrkmctl --why prints. What to do comes second here: on a phone, the end is far away.
+// why sends what mrkmctl why prints. What to do comes second here: on a phone, the end is far away.
 func (p *pages) why(w http.ResponseWriter, r *http.Request) {
 	answer, err := p.node.Why(r.Context(), r.FormValue("alias"))
 	if err != nil {

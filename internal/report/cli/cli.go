@@ -106,7 +106,9 @@ func (c *call) usageError(err error) int {
 	if words, ok := errors.AsType[unknownWord](err); ok {
 		err = fmt.Errorf("%w%s", words, c.program.advice(words))
 	} else if c.command != nil && !isAside(c.command) {
-		help += " " + c.word
+		if help += " " + c.word; c.word == "restart" && c.args == nil {
+			err = fmt.Errorf("%w; for the daemon, use systemctl restart murakumo", err)
+		}
 	}
 	c.note(fmt.Sprintf("%s: %v (%[1]s %[3]s shows the usage)", name, err, help))
 	return 2
@@ -122,7 +124,7 @@ func (p *Program) advice(words []string) string {
 		return fmt.Sprintf(", did you mean %q?", strings.Join(append([]string{program, word}, words[1:]...), " "))
 	}
 	switch word := meant(words[0], own); {
-	case slices.Contains([]string{"start", "stop", "restart", "reload"}, words[0]):
+	case slices.Contains([]string{"start", "stop", "reload"}, words[0]):
 		return ": use systemctl " + words[0] + " murakumo"
 	case words[0] == "init", words[0] == "dev":
 		return instead("murakumo", words[0])

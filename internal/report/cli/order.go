@@ -22,7 +22,8 @@ func giveOrder(c *call) error {
 		}
 		o.Seconds = d.Seconds()
 	}
-	return c.printSteps(c.client.Order(c.ctx, o))
+	ctx := control.WithProgress(c.ctx, func(s control.Step) { c.note(s.Alias + ": " + s.Text) })
+	return c.printSteps(c.client.Order(ctx, o))
 }
 
 // orderDatabase gives an order about the data of this host. The word of the command is the order.

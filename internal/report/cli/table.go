@@ -67,10 +67,14 @@ var table = []group{
 	}},
 	{"planned work", []command{
 		{
-			word: "move", args: "NAME [HOST]", takes: "json dry-run", like: "failover switchover switch failback takeover", common: true, run: giveOrder,
+			word: "move", args: "NAME [HOST]", takes: "json dry-run for reason", like: "failover switchover switch failback takeover", common: true, run: giveOrder,
 			summary: "move a duty to another host",
 			detail:  "Without HOST, the next host takes it. If that host cannot take over, nothing changes.",
 			example: "move web web-2",
+		}, {
+			word: "restart", args: "NAME", takes: "json dry-run", run: giveOrder,
+			summary: "restart the servers of a database, one after the other",
+			example: "restart db",
 		}, {
 			word: "drain", args: "[NAME]", takes: "json dry-run for reason", like: "cordon maint maintenance disable", common: true, run: giveOrder,
 			summary: "take this host out, for one alias or for all",
