@@ -228,7 +228,7 @@ func (k *Keeper) log(d *Driver, e Effect) {
 		k.Log.Info("lease: taken", "alias", d.alias, "token", e.Token)
 	case Release:
 		if d.state.Wish.Active {
-			k.Log.Error("lease: it cannot be renewed; releasing the duty before it ends; mrkmctl --arbiter shows which voters are missing", "alias", d.alias, "left", d.state.Left(k.now))
+			k.Log.Error("lease: it cannot be renewed; releasing the duty before it ends; mrkmctl arbiter shows which voters are missing", "alias", d.alias, "left", d.state.Left(k.now))
 		}
 	case Kill:
 		if d.state.Young {
