@@ -214,7 +214,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 // newGossip returns the gossip of the node. peers get the questions of others, leases all other messages.
 func (c *Core) newGossip(cfg *config.Config, env Env, peers *call.Peers) (*gossip.Gossip, error) {
 	self := cfg.Host.Addrs[0]
-	silent, linkUp := vip.AskAgain, func() bool { return self.IsLoopback() || vip.LinkUp(c.config().Duties) }
+	silent, linkUp := vip.AskAgain, func() bool { return self.IsLoopback() || c.vips.LinkUp(c.config().Duties) }
 	booted, open := time.Now().Add(-lease.Now().Boot), func() bool { return vip.GatewayAnswers(self) }
 	if env.Transport != nil {
 		silent, linkUp, booted, open = nil, env.LinkUp, time.Time{}, nil

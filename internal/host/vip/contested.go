@@ -71,7 +71,7 @@ func (m *Manager) isNetwork(h *holding, from net.HardwareAddr) bool {
 	if m.Ignores != nil && h != &m.own && m.Ignores(h.alias) {
 		return true
 	}
-	gateway := m.gateway(h.at)
+	gateway := m.gateway(m.view.within(recently), h.at)
 	return gateway.IsValid() && m.system.IsAt(gateway, from)
 }
 

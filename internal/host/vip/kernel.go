@@ -2,7 +2,6 @@ package vip
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,11 +9,11 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"murakumo/internal/lib/netio"
@@ -23,65 +22,118 @@ import (
 // kernel is the system of the machine that this process runs on.
 type kernel struct {
 	packets *netio.PacketSocket // nil before the first announcement
+	latest  struct {            // the interface of the latest packet
+		device
+		link int
+		at   time.Time
+	}
+
+	mu      sync.Mutex     // guards changes
+	changes *netio.Netlink // nil before the first one
 }
 
 // Addresses returns all addresses of this machine.
-func (*kernel) Addresses() ([]address, error) {
-	var list []netlink.Addr
-	var err error = netlink.ErrDumpInterrupted // addresses changed while they were listed
+func (*kernel) Addresses() (all []address, err error) {
+	err = netlink.ErrDumpInterrupted // addresses changed while they were listed
 	for try := 0; try < 5 && errors.Is(err, netlink.ErrDumpInterrupted); try++ {
-		list, err = netlink.AddrList(nil, netlink.FAMILY_ALL)
+		request := nl.NewNetlinkRequest(unix.RTM_GETADDR, unix.NLM_F_DUMP)
+		request.AddData(nl.NewIfAddrmsg(unix.AF_UNSPEC))
+		all = all[:0]
+		err = request.ExecuteIter(unix.NETLINK_ROUTE, unix.RTM_NEWADDR, func(message []byte) bool {
+			if a := parseAddress(message); a.IsValid() {
+				all = append(all, a)
+			}
+			return true
+		})
 	}
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
 		return nil, fmt.Errorf("list the addresses of this machine: %w", explain(err))
 	}
-	all := make([]address, len(list))
-	for i, a := range list {
-		all[i] = newAddress(*a.IPNet, a.LinkIndex, a.Flags, a.ValidLft)
-		if strings.Contains(a.Label, ":") { // otherwise it is the name of the interface
-			all[i].label = a.Label
-		}
-	}
 	return all, nil
 }
 
-// newAddress translates what the kernel reports.
-func newAddress(n net.IPNet, link, flags, valid int) address {
-	ip, _ := netip.AddrFromSlice(n.IP)
-	bits, _ := n.Mask.Size()
-	return address{
-		Prefix:    netip.PrefixFrom(ip, bits),
-		link:      link,
-		temporary: uint32(valid) <= uint32(restartLifetime/time.Second), // all bits are set for an unlimited one
-		duplicate: flags&unix.IFA_F_DADFAILED != 0,
+// parseAddress translates what the kernel reports. The result is invalid for other families than IPv4 and IPv6.
+func parseAddress(message []byte) address {
+	header := nl.DeserializeIfAddrmsg(message)
+	a := address{link: int(header.Index), duplicate: header.Flags&unix.IFA_F_DADFAILED != 0}
+	var local, peer netip.Addr
+	list, _ := nl.ParseRouteAttr(message[header.Len():])
+	for _, field := range list {
+		switch v := field.Value; field.Attr.Type {
+		case unix.IFA_LOCAL:
+			local, _ = netip.AddrFromSlice(v)
+		case unix.IFA_ADDRESS:
+			peer, _ = netip.AddrFromSlice(v)
+		case unix.IFA_CACHEINFO: // all bits are set for an unlimited lifetime
+			a.temporary = nl.DeserializeIfaCacheInfo(v).Valid <= uint32(restartLifetime/time.Second)
+		case unix.IFA_LABEL:
+			if bytes.ContainsRune(v, ':') { // otherwise it is the name of the interface
+				a.label = unix.ByteSliceToString(v)
+			}
+		}
 	}
+	if a.Prefix = netip.PrefixFrom(peer, int(header.Prefixlen)); local.IsValid() && local != peer {
+		a.Prefix = netip.PrefixFrom(local, local.BitLen()) // the length is that of the other end
+	}
+	return a
 }
 
-func netlinkAddress(a address) *netlink.Addr {
-	return &netlink.Addr{
-		IPNet:     &net.IPNet{IP: a.Addr().AsSlice(), Mask: net.CIDRMask(a.Bits(), a.Addr().BitLen())},
-		LinkIndex: a.link,
-		Broadcast: net.IPv4zero, // none
+// socket returns the socket for changes. The caller holds mu.
+func (k *kernel) socket() (_ *netio.Netlink, err error) {
+	if k.changes == nil {
+		k.changes, err = netio.OpenNetlink()
 	}
+	return k.changes, err
 }
+
+// change adds, replaces or removes an address.
+func (k *kernel) change(kind, flags uint16, a address, header *nl.IfAddrmsg, fields ...*nl.RtAttr) error {
+	if a.Addr().Is4() && a.Bits() < 32 {
+		// The kernel may remove it, too, when it expires. An error is that of the next call as well.
+		_ = keepOthers(a.link)
+	}
+	header.Index, header.Prefixlen = uint32(a.link), uint8(a.Bits())
+	ip := a.Addr().AsSlice()
+	return k.request(kind, flags, header.Serialize(), append(fields, nl.NewRtAttr(unix.IFA_LOCAL, ip), nl.NewRtAttr(unix.IFA_ADDRESS, ip))...)
+}
+
+// request sends a request for a change.
+func (k *kernel) request(kind, flags uint16, header []byte, fields ...*nl.RtAttr) error {
+	body := append(make([]byte, 0, 96), header...)
+	for _, field := range fields {
+		body = append(body, field.Serialize()...)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	s, err := k.socket()
+	if err != nil {
+		return err
+	}
+	return s.Do(kind, flags, body)
+}
+
+func headerOf(a address) *nl.IfAddrmsg { return nl.NewIfAddrmsg(nl.GetIPFamily(a.Addr().AsSlice())) }
 
 // Set adds an address, or extends its lifetime.
 func (k *kernel) Set(a address, lifetime time.Duration) error {
-	n := netlinkAddress(a)
-	n.ValidLft, n.Label = int(lifetime/time.Second), a.label
+	header, times := headerOf(a), nl.IfaCacheInfo{}
+	times.Valid = uint32(lifetime / time.Second)
 	if a.Addr().Is4() {
-		n.PreferedLft = n.ValidLft
-		if a.Bits() < 32 {
-			// The kernel may remove it, too, when it expires. An error is that of the next call as well.
-			_ = keepOthers(a.link)
-		}
+		times.Prefered = times.Valid
 	} else {
 		// Not preferred: otherwise this host could use it as the source of its own
 		// connections. And no detection of duplicates, which takes a second, and in which the
 		// previous node could still answer.
-		n.Flags = unix.IFA_F_NODAD
+		header.Flags = unix.IFA_F_NODAD
 	}
-	if err := netlink.AddrReplace(nil, n); err != nil {
+	var fields []*nl.RtAttr
+	if times.Valid > 0 {
+		fields = append(fields, nl.NewRtAttr(unix.IFA_CACHEINFO, times.Serialize()))
+	}
+	if a.label != "" {
+		fields = append(fields, nl.NewRtAttr(unix.IFA_LABEL, nl.ZeroTerminated(a.label)))
+	}
+	if err := k.change(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, a, header, fields...); err != nil {
 		return fmt.Errorf("add the virtual IP %s to %s: %w", a.Prefix, k.LinkName(a.link), explain(err))
 	}
 	return nil
@@ -89,10 +141,7 @@ func (k *kernel) Set(a address, lifetime time.Duration) error {
 
 // Remove removes an address. It is not an error if it is gone.
 func (k *kernel) Remove(a address) error {
-	if a.Addr().Is4() && a.Bits() < 32 {
-		_ = keepOthers(a.link) // the setting may have been changed since; an error is that of the next call as well
-	}
-	err := netlink.AddrDel(nil, netlinkAddress(a))
+	err := k.change(unix.RTM_DELADDR, 0, a, headerOf(a))
 	if err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) && !errors.Is(err, unix.ENODEV) {
 		return fmt.Errorf("remove the virtual IP %s from %s: %w", a.Prefix, k.LinkName(a.link), explain(err))
 	}
@@ -110,10 +159,22 @@ func explain(err error) error {
 	return err
 }
 
+// device returns an interface. Hundreds of packets are sent at once, and it is looked up once for them.
+func (k *kernel) device(link int) (_ device, err error) {
+	l := &k.latest
+	if l.link != link || time.Since(l.at) >= recently {
+		if l.device, err = findDevice(link); err != nil {
+			link = 0
+		}
+		l.link, l.at = link, time.Now()
+	}
+	return l.device, err
+}
+
 // Announce announces an address to the neighbours. Interfaces without link
 // addresses need none.
 func (k *kernel) Announce(a address) error {
-	d, err := findDevice(a.link)
+	d, err := k.device(a.link)
 	if err != nil || !d.hasNeighbours() {
 		return err
 	}
@@ -143,14 +204,15 @@ const endWithin = 500 * time.Millisecond
 // EndConnections ends the connections to addresses that are about to be removed. Afterwards, clients would wait in vain for
 // an answer, because a reset could not leave this machine. Many clients connect again at once, so the addresses first lose their
 // local routes: then packets for them no longer get in, and resets still get out.
-func (*kernel) EndConnections(leaving []address) (int, error) {
+func (k *kernel) EndConnections(leaving []address) (int, error) {
 	var ips []netip.Addr
 	for _, a := range leaving {
 		ips = append(ips, a.Addr())
-		_ = netlink.RouteDel(&netlink.Route{ // without it, a client that is quick may wait
-			LinkIndex: a.link, Dst: netlinkAddress(address{Prefix: netip.PrefixFrom(a.Addr(), a.Addr().BitLen())}).IPNet,
-			Table: unix.RT_TABLE_LOCAL, Type: unix.RTN_LOCAL, Scope: netlink.SCOPE_HOST,
-		})
+		route := nl.RtMsg{RtMsg: unix.RtMsg{
+			Family: headerOf(a).Family, Dst_len: uint8(a.Addr().BitLen()), Table: unix.RT_TABLE_LOCAL, Type: unix.RTN_LOCAL, Scope: unix.RT_SCOPE_HOST,
+		}}
+		// Without it, a client that is quick may wait.
+		_ = k.request(unix.RTM_DELROUTE, 0, route.Serialize(), nl.NewRtAttr(unix.RTA_DST, a.Addr().AsSlice()), nl.NewRtAttr(unix.RTA_OIF, nl.Uint32Attr(uint32(a.link))))
 	}
 	return netio.EndConnections(ips, time.Now().Add(endWithin))
 }
@@ -217,49 +279,35 @@ func IsAbsent(ip netip.Addr) bool {
 
 // Watch calls changed for each address that appeared, changed or vanished, and linked when an interface got or lost its link,
 // until ctx is done or the kernel dropped reports because there were too many. First it calls missed: only later changes are
-// reported.
-func (*kernel) Watch(ctx context.Context, missed func(), changed func(a address, gone bool), linked func()) error {
-	addresses, links, done := make(chan netlink.AddrUpdate), make(chan netlink.LinkUpdate), make(chan struct{})
-	var failure, lost error
-	err := netlink.AddrSubscribeWithOptions(addresses, done, netlink.AddrSubscribeOptions{
-		ErrorCallback: func(err error) { failure = err },
-		// Each refresh of hundreds of virtual IPs is reported at once. The kernel allows at most net.core.rmem_max.
-		ReceiveBufferSize: 4 << 20,
-	})
+// reported. Changes of IPv4 addresses by k are not.
+func (k *kernel) Watch(ctx context.Context, missed func(), changed func(a address, gone bool), linked func()) error {
+	k.mu.Lock()
+	own, err := k.socket()
+	k.mu.Unlock()
+	var reports netio.Reports
+	if err == nil {
+		reports, err = netio.OpenReports(unix.RTMGRP_LINK|unix.RTMGRP_IPV4_IFADDR|unix.RTMGRP_IPV6_IFADDR, own.Port)
+	}
 	if err != nil {
 		return fmt.Errorf("watch the addresses of this machine: %w", explain(err))
 	}
-	end := sync.OnceFunc(func() { close(done) }) // closes both channels
-	defer context.AfterFunc(ctx, end)()
-	if err := netlink.LinkSubscribeWithOptions(links, done, netlink.LinkSubscribeOptions{ErrorCallback: func(err error) { lost = err }}); err != nil {
-		lost = err
-		close(links) // so the loop ends
-	}
+	defer reports.Close()
+	defer context.AfterFunc(ctx, func() { reports.Close() })()
 	missed()
 	connected := map[int32]bool{}
-	for addresses != nil || links != nil {
-		select {
-		case u, ok := <-addresses:
-			if !ok {
-				addresses = nil
-				end()
-				continue
-			}
-			changed(newAddress(u.LinkAddress, u.LinkIndex, u.Flags, u.ValidLft), !u.NewAddr)
-		case u, ok := <-links:
-			if !ok {
-				links = nil
-				end()
-				continue
-			}
-			up := u.Header.Type == unix.RTM_NEWLINK && u.IfInfomsg.Flags&unix.IFF_RUNNING != 0
-			if before, known := connected[u.Index]; !known || up != before {
-				connected[u.Index] = up
+	return reports.Each(func(kind uint16, body []byte) {
+		switch kind {
+		case unix.RTM_NEWADDR, unix.RTM_DELADDR:
+			changed(parseAddress(body), kind == unix.RTM_DELADDR)
+		case unix.RTM_NEWLINK, unix.RTM_DELLINK:
+			link := nl.DeserializeIfInfomsg(body)
+			up := kind == unix.RTM_NEWLINK && link.Flags&unix.IFF_RUNNING != 0
+			if before, known := connected[link.Index]; !known || up != before {
+				connected[link.Index] = up
 				linked()
 			}
 		}
-	}
-	return cmp.Or(failure, lost)
+	})
 }
 
 // Link returns the index of an interface, also for one of its alternative names.
@@ -285,8 +333,14 @@ func (*kernel) HasLink(index int) bool {
 	return err == nil && link.Attrs().RawFlags&unix.IFF_RUNNING != 0
 }
 
-// Close closes the packet socket.
+// Close closes the sockets. Later calls open them again.
 func (k *kernel) Close() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.changes != nil {
+		k.changes.Close()
+		k.changes = nil
+	}
 	if k.packets != nil {
 		k.packets.Close() // nothing is buffered
 		k.packets = nil

@@ -58,6 +58,10 @@ func plug(t *testing.T, name, other string) (a, b netlink.Link) {
 	return ends[0], ends[1]
 }
 
+func netlinkAddress(a address) *netlink.Addr {
+	return &netlink.Addr{IPNet: &net.IPNet{IP: a.Addr().AsSlice(), Mask: net.CIDRMask(a.Bits(), a.Addr().BitLen())}, LinkIndex: a.link, Broadcast: net.IPv4zero}
+}
+
 // add adds an address as an administrator does.
 func add(t *testing.T, link netlink.Link, prefix string, flags int) {
 	t.Helper()
@@ -802,7 +806,7 @@ func TestLinkUp(t *testing.T) {
 			t.Helper()
 			for name, d := range duties {
 				if err := needs.Poll(func() error { // the kernel reports a lost link a moment later
-					if got := LinkUp(d); got != up {
+					if got := New(Options{}).LinkUp(d); got != up {
 						return fmt.Errorf("%s, virtual IP %s: %v, want %v", when, name, got, up)
 					}
 					return nil

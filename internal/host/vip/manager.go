@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,9 +12,10 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"murakumo/internal/config"
 	"murakumo/internal/core/failover"
-	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/wake"
 )
 
@@ -66,28 +68,34 @@ type Options struct {
 }
 
 // Manager holds the virtual IPs of this node. Its methods may be called from any
-// goroutine. They make a few system calls, which take microseconds, and wait for
+// goroutine. They make a few system calls, together with other callers, and wait for
 // nothing else.
 type Manager struct {
 	Options
-	system system
-	wake   wake.Signal // set when held has changed
+	system  system
+	view    viewer
+	changes changes
+	wake    wake.Signal // set when held has changed
 
 	mu        sync.Mutex
 	held      map[netip.Addr]*holding
-	own       holding       // the address of this host itself, which it only watches
-	lifetime  time.Duration // of the addresses in the kernel
-	refreshed time.Time     // when all lifetimes were extended last
-	resume    time.Time     // when to restore the addresses after a standstill; otherwise zero
-	seen      machineView
-	lost      map[config.VIP]time.Time // since when clients cannot reach it here
-	lasting   bool                     // connections cannot be ended, and the log says so
-	probes    map[string]*probe        // by alias
-	wanted    map[string]time.Time     // when another host asked last for virtual IPs of an alias that this one holds
-	deaf      error                    // why Listen failed; the log has it
-	stay      map[netip.Addr]bool      // released virtual IPs that another program has added
-	gone      map[netip.Addr]time.Time // when this node gave an address away; see refuse.go
+	given     map[string][]config.VIP    // to Hold, by alias; another alias may have taken some since
+	claimed   []netip.Addr               // those of held in order, and Self; nil: not known
+	own       holding                    // the address of this host itself, which it only watches
+	lifetime  time.Duration              // of the addresses in the kernel
+	refreshed time.Time                  // when all lifetimes were extended last
+	resume    time.Time                  // when to restore the addresses after a standstill; otherwise zero
+	lost      map[config.VIP]time.Time   // since when clients cannot reach it here
+	lasting   bool                       // connections cannot be ended, and the log says so
+	probes    map[string]*probe          // by alias
+	questions map[netip.Addr][]*question // of the probes
+	testing   map[*question]bool         // those that may be asking for the gateway
+	wanted    map[string]time.Time       // when another host asked last for virtual IPs of an alias that this one holds
+	deaf      error                      // why Listen failed; the log has it
+	stay      map[netip.Addr]bool        // released virtual IPs that another program has added
+	gone      map[netip.Addr]time.Time   // when this node gave an address away; see refuse.go
 	refusing  bool
+	doubted   bool // the kernel has reported something that may affect the addresses
 }
 
 // holding is one virtual IP that this node has to hold.
@@ -110,7 +118,8 @@ func New(o Options) *Manager { return newManager(o, &kernel{}) }
 
 func newManager(o Options, s system) *Manager {
 	return &Manager{
-		Options: o, system: s, wake: wake.New(), held: map[netip.Addr]*holding{}, lost: map[config.VIP]time.Time{}, lifetime: lifetime,
+		Options: o, system: s, view: viewer{system: s}, wake: wake.New(), held: map[netip.Addr]*holding{}, lost: map[config.VIP]time.Time{}, lifetime: lifetime,
+		given: map[string][]config.VIP{}, questions: map[netip.Addr][]*question{}, testing: map[*question]bool{},
 		probes: map[string]*probe{}, wanted: map[string]time.Time{}, gone: map[netip.Addr]time.Time{}, stay: map[netip.Addr]bool{},
 	}
 }
@@ -120,13 +129,22 @@ func newManager(o Options, s system) *Manager {
 // neighbours may believe that the addresses are still there. What fails is tried again by Run
 // until Release. The error is [failover.HalfHeld] if all addresses of one family are there.
 func (m *Manager) Hold(alias string, vips []config.VIP) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	if len(vips) == 0 {
+		return m.Release(alias)
+	}
+	return m.apply(&change{
+		leaving: func() []netip.Addr { return m.release(alias, vips) },
+		then:    func(view *machineView) error { return m.take(view, alias, vips) },
+	})
+}
+
+// take adds the virtual IPs of an alias.
+func (m *Manager) take(view *machineView, alias string, vips []config.VIP) (err error) {
 	now := time.Now()
 	if len(m.held) == 0 {
 		m.refreshed, m.resume = now, time.Time{}
 	}
-	err := m.release(alias, vips)
+	m.given[alias] = vips
 	held, failed := map[bool]bool{}, map[bool]bool{} // by family
 	for _, v := range vips {
 		ip := v.Prefix.Addr()
@@ -136,14 +154,14 @@ func (m *Manager) Hold(alias string, vips []config.VIP) error {
 		h := m.held[ip]
 		if h == nil || h.vip != v {
 			h = &holding{vip: v}
-			m.held[ip] = h
+			m.held[ip], m.claimed = h, nil
 		}
 		h.alias = alias
 		switch {
 		case h.at.link != 0:
 			h.announce = announcements{}
 		case !m.stoodStill(now):
-			if e := m.add(h, now); e != nil {
+			if e := m.add(view, h, now); e != nil {
 				err, failed[ip.Is4()] = errors.Join(err, e), true
 			}
 		}
@@ -158,22 +176,29 @@ func (m *Manager) Hold(alias string, vips []config.VIP) error {
 
 // Release removes the virtual IPs of an alias.
 func (m *Manager) Release(alias string) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.release(alias, nil)
+	return m.apply(&change{leaving: func() []netip.Addr { return m.release(alias, nil) }})
 }
 
-// release removes the virtual IPs of an alias, except those to keep.
-func (m *Manager) release(alias string, keep []config.VIP) error {
-	var ips []netip.Addr
-	for ip, h := range m.held {
-		kept := slices.ContainsFunc(keep, func(v config.VIP) bool { return v.String() == h.vip.String() })
-		if h.alias == alias && !kept {
-			ips = append(ips, ip)
-			delete(m.held, ip)
+// release ends to hold the virtual IPs of an alias, except those to keep, and returns them.
+func (m *Manager) release(alias string, keep []config.VIP) (ips []netip.Addr) {
+	for _, h := range m.heldBy(alias) {
+		if !slices.ContainsFunc(keep, func(v config.VIP) bool { return v.String() == h.vip.String() }) {
+			ips, m.claimed = append(ips, h.vip.Prefix.Addr()), nil
+			delete(m.held, h.vip.Prefix.Addr())
 		}
 	}
-	return m.remove(ips)
+	delete(m.given, alias)
+	return ips
+}
+
+// heldBy returns what is held for an alias.
+func (m *Manager) heldBy(alias string) (all []*holding) {
+	for _, v := range m.given[alias] {
+		if h := m.held[v.Prefix.Addr()]; h != nil && h.alias == alias {
+			all = append(all, h)
+		}
+	}
+	return all
 }
 
 // Announce repeats the burst of announcements of an alias. Call it when another node has
@@ -181,10 +206,8 @@ func (m *Manager) release(alias string, keep []config.VIP) error {
 func (m *Manager) Announce(alias string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, h := range m.held {
-		if h.alias == alias {
-			h.announce = announcements{}
-		}
+	for _, h := range m.heldBy(alias) {
+		h.announce = announcements{}
 	}
 	m.wake.Set()
 }
@@ -192,15 +215,14 @@ func (m *Manager) Announce(alias string) {
 // Clean removes those of the given virtual IPs that a crashed daemon left. Call it at the
 // start, after Hold for the duties that this node kept during a restart.
 func (m *Manager) Clean(vips []config.VIP) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	var ips []netip.Addr
-	for _, v := range vips {
-		if ip := v.Prefix.Addr(); m.held[ip] == nil {
-			ips = append(ips, ip)
+	return m.apply(&change{leaving: func() (ips []netip.Addr) {
+		for _, v := range vips {
+			if ip := v.Prefix.Addr(); m.held[ip] == nil {
+				ips = append(ips, ip)
+			}
 		}
-	}
-	return m.remove(ips)
+		return ips
+	}})
 }
 
 // BeforeRestart gives the addresses a lifetime that lasts until the next process holds them.
@@ -223,38 +245,16 @@ func (m *Manager) Has(ip netip.Addr) bool {
 	})
 }
 
-// remove removes virtual IPs from all interfaces. What an administrator added stays.
-func (m *Manager) remove(ips []netip.Addr) error {
-	if len(ips) == 0 {
-		return nil
+// remove removes a virtual IP from an interface.
+func (m *Manager) remove(a address, link string) error {
+	if err := m.system.Remove(a); err != nil {
+		return err
 	}
-	all, err := m.system.Addresses()
-	leaving := slices.DeleteFunc(slices.Clone(all), func(a address) bool { return !(a.temporary && slices.Contains(ips, a.Addr())) })
-	if len(leaving) > 0 {
-		m.endConnections(leaving)
+	m.Log.Info("virtual IP removed", "address", a.Addr(), "interface", link)
+	if a.Addr().Is4() {
+		m.gone[a.Addr()] = time.Now()
 	}
-	for _, a := range all {
-		if !slices.Contains(ips, a.Addr()) {
-			continue
-		}
-		where := []any{"address", a.Addr(), "interface", m.system.LinkName(a.link)}
-		if !a.temporary {
-			if m.system.LinkName(a.link) != "lo" { // there it is meant to stay, for direct server return
-				m.stay[a.Addr()] = true
-			}
-			m.Log.Warn("a virtual IP stays on this machine, because another program added it; remove it, or this host may answer in place of the active node",
-				append(where, "problem", problem.VIPStays.Code)...)
-		} else if e := m.system.Remove(a); e != nil {
-			err = errors.Join(err, e)
-		} else {
-			m.Log.Info("virtual IP removed", where...)
-			if a.Addr().Is4() {
-				m.gone[a.Addr()] = time.Now()
-				m.wake.Set()
-			}
-		}
-	}
-	return err
+	return nil
 }
 
 // endConnections ends the connections to virtual IPs that are about to be removed, so that clients connect to the next node
@@ -271,37 +271,33 @@ func (m *Manager) endConnections(leaving []address) {
 }
 
 // add adds an address that is missing and starts its announcements.
-func (m *Manager) add(h *holding, now time.Time) error {
-	if err := m.tryAdd(h); err != nil {
-		h.retry, h.failure = now.Add(m.interval()), err.Error()
+func (m *Manager) add(view *machineView, h *holding, now time.Time) error {
+	if err := m.tryAdd(view, h); err != nil {
+		h.retry, h.failure = now.Add(m.intervalOf(h)), err.Error()
 		return err
 	}
 	h.retry, h.failure, h.announce = now.Add(restoreInterval), "", announcements{}
-	m.Log.Info("virtual IP added", "address", h.at.Addr(), "interface", m.system.LinkName(h.at.link))
+	m.Log.Info("virtual IP added", "address", h.at.Addr(), "interface", view.linkName(h.at.link))
 	return nil
 }
 
 // errLease is returned when there is too little time for a virtual IP of an exclusive alias.
 var errLease = errors.New("the lease of its alias ends within a second")
 
-func (m *Manager) tryAdd(h *holding) error {
-	link := 0
-	if h.vip.Interface != "" {
-		var err error
-		if link, err = m.system.Link(h.vip.Interface); err != nil {
-			return fmt.Errorf("add the virtual IP %s: %w: correct the name in the configuration, or create the interface", h.vip, err)
-		}
+func (m *Manager) tryAdd(view *machineView, h *holding) error {
+	at, link, ok := view.place(h.vip)
+	if h.vip.Interface != "" && link == 0 {
+		_, err := m.system.Link(h.vip.Interface)
+		return fmt.Errorf("add the virtual IP %s: %w: correct the name in the configuration, or create the interface", h.vip, cmp.Or[error](err, unix.ENODEV))
 	}
-	all, err := m.system.Addresses()
-	if err != nil {
-		return fmt.Errorf("add the virtual IP %s: %w", h.vip, err)
+	if view.err != nil {
+		return fmt.Errorf("add the virtual IP %s: %w", h.vip, view.err)
 	}
-	at, ok := place(h.vip, link, all)
 	if !ok {
 		return fmt.Errorf("add the virtual IP %s: no interface of this machine has an address in the same subnet: %s", h.vip, h.vip.PlacementHint())
 	}
-	for _, a := range all {
-		if a.Addr() != at.Addr() || a.link != at.link {
+	for _, a := range view.with(at.Addr()) {
+		if a.link != at.link {
 			continue
 		}
 		if a.duplicate {

@@ -56,7 +56,7 @@ func (k *kernel) AskHolder(a address, of net.HardwareAddr) error {
 }
 
 func (k *kernel) ask(a address, to net.HardwareAddr, from netip.Addr) error {
-	d, err := findDevice(a.link)
+	d, err := k.device(a.link)
 	switch {
 	case err != nil:
 		return err

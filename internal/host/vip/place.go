@@ -1,7 +1,6 @@
 package vip
 
 import (
-	"net"
 	"net/netip"
 	"slices"
 
@@ -14,7 +13,7 @@ import (
 type address struct {
 	netip.Prefix
 	link  int    // the index of its interface
-	label string // such as eth0:1; "": none. The kernel's reports of changes lack it.
+	label string // such as eth0:1; "": none.
 	// temporary reports that it has a lifetime of seconds, as virtual IPs have.
 	temporary bool
 	// duplicate reports that the kernel found another host with it (dadfailed) and does not
@@ -100,40 +99,5 @@ func GatewayAnswers(self netip.Addr) bool {
 	gateway := machine.Gateway(all[i])
 	return gateway.IsValid() && slices.ContainsFunc(neighbours(gateway), func(n netlink.Neigh) bool {
 		return n.LinkIndex == all[i].link && n.State&answered != 0
-	})
-}
-
-// LinkUp reports whether clients may reach this machine: the interface of a virtual IP has a link. Without virtual
-// IPs, any link counts but loopback. The other hosts may be behind another link, such as a cable between two
-// hosts, which is down when one of them has no power.
-func LinkUp(duties []config.Duty) bool {
-	machine := new(kernel)
-	all, err := machine.Addresses()
-	if err != nil {
-		return true // not knowing must not keep a service down
-	}
-	placed := false
-	for _, d := range duties {
-		for _, v := range d.VIPs {
-			link := 0
-			if v.Interface != "" {
-				link, _ = machine.Link(v.Interface) // without it, there is no link
-			} else if at, ok := place(v, 0, all); ok && !(v.InCloud && at.link == loopback) {
-				link = at.link
-			} else {
-				continue
-			}
-			placed = true
-			if machine.HasLink(link) {
-				return true
-			}
-		}
-	}
-	if placed {
-		return false
-	}
-	links, err := net.Interfaces() // slow on a host with hundreds of them
-	return err != nil || slices.ContainsFunc(links, func(i net.Interface) bool {
-		return i.Flags&net.FlagRunning != 0 && i.Flags&net.FlagLoopback == 0
 	})
 }

@@ -159,31 +159,44 @@ func (p *probe) result(now time.Time, linkName func(int) string) failover.Probe 
 func (m *Manager) Ask(alias string, vips []config.VIP) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if len(vips) == 0 {
+		m.endProbe(alias)
+	}
 	if len(vips) == 0 || m.probes[alias] != nil {
-		if len(vips) == 0 {
-			delete(m.probes, alias)
-		}
 		return
 	}
 	p, now := &probe{last: failover.Probe{Pending: true}}, time.Now()
-	all, _ := m.system.Addresses() // without them, an address with an interface is asked for
+	view := m.view.within(recently) // without addresses, a virtual IP with an interface is asked for
 	for _, v := range vips {
-		link := 0
-		if v.Interface != "" {
-			link, _ = m.system.Link(v.Interface)
-		}
-		if at, ok := place(v, link, all); ok && !v.Prefix.Addr().IsLoopback() && (link != 0 || v.Interface == "") {
-			p.questions = append(p.questions, &question{at: at, began: now, gateway: m.gateway(at)})
+		if at, link, ok := view.place(v); ok && !v.Prefix.Addr().IsLoopback() && (link != 0 || v.Interface == "") {
+			q := &question{at: at, began: now, gateway: m.gateway(view, at)}
+			p.questions, m.questions[at.Addr()] = append(p.questions, q), append(m.questions[at.Addr()], q)
 		}
 	}
 	m.probes[alias] = p
 	m.wake.Set()
 }
 
+// endProbe ends the questions of an alias, if there are any.
+func (m *Manager) endProbe(alias string) {
+	p := m.probes[alias]
+	if p == nil {
+		return
+	}
+	for _, q := range p.questions {
+		ip := q.at.Addr()
+		if m.questions[ip] = slices.DeleteFunc(m.questions[ip], func(o *question) bool { return o == q }); len(m.questions[ip]) == 0 {
+			delete(m.questions, ip)
+		}
+		delete(m.testing, q)
+	}
+	delete(m.probes, alias)
+}
+
 // gateway returns the default gateway on the interface of a virtual IP, invalid if there is none that no other host can have.
-func (m *Manager) gateway(of address) netip.Addr {
-	a := m.system.Gateway(of)
-	if m.Virtual != nil && m.Virtual(a) {
+func (m *Manager) gateway(view *machineView, of address) netip.Addr {
+	a := view.gateway(of)
+	if a.IsValid() && m.Virtual != nil && view.virtual.get(a, m.Virtual) {
 		return netip.Addr{}
 	}
 	return a
@@ -220,7 +233,7 @@ func (m *Manager) ask(now time.Time) (next time.Time) {
 				next = q.next
 			}
 		}
-		if r := p.result(now, m.system.LinkName); r != p.last {
+		if r := p.result(now, func(link int) string { return m.view.present().linkName(link) }); r != p.last {
 			p.last = r
 			m.tell(alias)
 		}
@@ -242,24 +255,30 @@ func (m *Manager) heard(c claim) {
 	if !c.asks {
 		delete(m.gone, c.ip)
 	}
-	for _, p := range m.probes {
-		for _, q := range p.questions {
-			switch {
-			case c.toProbe && c.ip == q.gateway && c.link == q.at.link:
+	if c.toProbe && len(m.questions[c.ip]) == 0 { // a gateway is no virtual IP
+		for q := range m.testing {
+			if c.ip == q.gateway && c.link == q.at.link {
 				q.answerForGateway(now)
+				delete(m.testing, q)
 				m.wake.Set()
-			case q.at.Addr() != c.ip || q.at.link != c.link:
-			case !c.asks:
-				q.answer(c.from, now)
-				m.wake.Set()
-			case c.first:
-				if now.Sub(q.heard) < askedWithin {
-					if q.rival = now; q.rivalSince.IsZero() {
-						q.rivalSince = now
-					}
-				}
-				q.heard = now
 			}
+		}
+	}
+	for _, q := range m.questions[c.ip] {
+		switch {
+		case q.at.link != c.link:
+		case !c.asks:
+			if q.answer(c.from, now); q.testing {
+				m.testing[q] = true
+			}
+			m.wake.Set()
+		case c.first:
+			if now.Sub(q.heard) < askedWithin {
+				if q.rival = now; q.rivalSince.IsZero() {
+					q.rivalSince = now
+				}
+			}
+			q.heard = now
 		}
 	}
 	h := m.held[c.ip]
@@ -279,12 +298,7 @@ func (m *Manager) heard(c claim) {
 
 // isBroken reports whether one of the held virtual IPs of an alias has no link.
 func (m *Manager) isBroken(alias string) bool {
-	for v := range m.lost {
-		if h := m.held[v.Prefix.Addr()]; h != nil && h.vip == v && h.alias == alias {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(m.heldBy(alias), func(h *holding) bool { return !m.lost[h.vip].IsZero() })
 }
 
 // listens returns what the manager has to hear from the neighbours: everything if it asks them, refuses clients until another host has an
@@ -301,11 +315,13 @@ func (m *Manager) listens() (wanted bool, only []netip.Addr) {
 	if len(m.probes) > 0 || m.refusing {
 		return true, nil
 	}
-	only = slices.SortedFunc(maps.Keys(m.held), netip.Addr.Compare)
-	if m.Self.IsValid() && !m.Self.IsLoopback() {
-		only = append(only, m.Self)
+	if m.claimed == nil {
+		m.claimed = slices.SortedFunc(maps.Keys(m.held), netip.Addr.Compare)
+		if m.Self.IsValid() && !m.Self.IsLoopback() {
+			m.claimed = append(m.claimed, m.Self)
+		}
 	}
-	return len(only) > 0, only
+	return len(m.claimed) > 0, m.claimed
 }
 
 // listener is how the manager listens to the neighbours.

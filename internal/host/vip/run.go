@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -75,19 +74,31 @@ func (m *Manager) Run(ctx context.Context) error {
 	}()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for {
+	for stepped := (time.Time{}); ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-m.wake:
 		case <-timer.C:
 		}
+		if wait := m.pause() - time.Since(stepped); wait > 0 {
+			time.Sleep(wait)
+		}
 		m.refuse(ctx, watch.Go)
 		listening = m.listen(listening, watch.Go)
 		if next := m.step(time.Now()); !next.IsZero() {
 			timer.Reset(time.Until(next))
 		}
+		stepped = time.Now()
 	}
+}
+
+// pause returns the least time between two steps: a millisecond for each 200 addresses. A step looks at all of
+// them, so there must not be one for each address that moves or answers.
+func (m *Manager) pause() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return time.Duration((len(m.held)+len(m.questions))/200) * time.Millisecond
 }
 
 // step does what is due and returns the time of the next step, zero if there is none.
@@ -116,15 +127,18 @@ func (m *Manager) hold(now time.Time) (next time.Time) {
 		return m.resume
 	case now.Before(m.resume):
 		return m.resume
-	case !m.resume.IsZero() || now.Sub(m.refreshed) >= m.interval():
+	}
+	if m.doubted && m.resume.IsZero() {
+		m.check()
+	}
+	interval := m.interval()
+	if !m.resume.IsZero() || now.Sub(m.refreshed) >= interval {
 		m.refresh(now)
 	}
-	next = m.refreshed.Add(m.interval())
+	next = m.leave(now, m.refreshed.Add(interval))
+	view := sync.OnceValue(func() *machineView { return m.view.within(0) })
 	for _, h := range m.held {
-		if t := m.leave(h, now); !t.IsZero() && t.Before(next) {
-			next = t
-		}
-		if t := m.stepAddress(h, now); t.Before(next) {
+		if t := m.stepAddress(view, h, now); t.Before(next) {
 			next = t
 		}
 	}
@@ -134,9 +148,17 @@ func (m *Manager) hold(now time.Time) (next time.Time) {
 // interval returns the time between two refreshes.
 func (m *Manager) interval() time.Duration {
 	for _, h := range m.held {
-		if _, limited := m.lifetimeOf(h.alias); limited {
+		if m.intervalOf(h) == limitedInterval {
 			return limitedInterval
 		}
+	}
+	return refreshInterval
+}
+
+// intervalOf returns the time between two refreshes that an address needs.
+func (m *Manager) intervalOf(h *holding) time.Duration {
+	if _, limited := m.lifetimeOf(h.alias); limited {
+		return limitedInterval
 	}
 	return refreshInterval
 }
@@ -162,29 +184,34 @@ func (m *Manager) refresh(now time.Time) {
 	}
 }
 
-// leave removes an address just before the kernel does, because its lease ends. It returns when to call it again, zero if the lease goes on.
-func (m *Manager) leave(h *holding, now time.Time) time.Time {
-	if life, _ := m.lifetimeOf(h.alias); h.at.link == 0 || life >= time.Second {
-		return time.Time{}
+// leave removes addresses just before the kernel does, because their leases end. It returns when to call it again, at the latest next.
+func (m *Manager) leave(now, next time.Time) time.Time {
+	var ips []netip.Addr
+	for ip, h := range m.held {
+		if life, _ := m.lifetimeOf(h.alias); h.at.link == 0 || life >= time.Second {
+			continue
+		}
+		if at := h.ends.Add(-leaveEarly); !now.Before(at) {
+			ips, h.at, h.retry = append(ips, ip), address{}, now.Add(restoreInterval)
+		} else if at.Before(next) {
+			next = at
+		}
 	}
-	if at := h.ends.Add(-leaveEarly); now.Before(at) {
-		return at
+	c := &change{leaving: func() []netip.Addr { return ips }}
+	if m.applyAll([]*change{c}); c.err != nil {
+		m.Log.Warn("could not remove a virtual IP whose lease ends; the kernel does so in a moment", "error", c.err)
 	}
-	if err := m.remove([]netip.Addr{h.at.Addr()}); err != nil {
-		m.Log.Warn("could not remove a virtual IP whose lease ends; the kernel does so in a moment", "address", h.at.Addr(), "error", err)
-	}
-	h.at, h.retry = address{}, now.Add(restoreInterval)
-	return time.Time{}
+	return next
 }
 
 // stepAddress restores and announces one address, asks another machine that may have it, and returns when to call it again.
-func (m *Manager) stepAddress(h *holding, now time.Time) time.Time {
+func (m *Manager) stepAddress(view func() *machineView, h *holding, now time.Time) time.Time {
 	if h.at.link == 0 {
 		if now.Before(h.retry) {
 			return h.retry
 		}
 		known := h.failure
-		if err := m.add(h, now); err != nil {
+		if err := m.add(view(), h, now); err != nil {
 			if err.Error() != known && !errors.Is(err, errLease) {
 				m.Log.Error("a virtual IP is missing; trying again", "alias", h.alias, "error", err, "problem", problem.VIPMissing.Code)
 			}
@@ -210,6 +237,7 @@ func (m *Manager) stepAddress(h *holding, now time.Time) time.Time {
 func (m *Manager) watch(ctx context.Context) {
 	for {
 		err := m.system.Watch(ctx, m.missed, m.changed, m.linked)
+		m.view.end(false)
 		if ctx.Err() != nil {
 			return
 		}
@@ -224,7 +252,11 @@ func (m *Manager) watch(ctx context.Context) {
 
 // missed looks for changes before the first report.
 func (m *Manager) missed() {
-	m.check()
+	m.view.end(true)
+	m.mu.Lock()
+	m.doubted = true
+	m.mu.Unlock()
+	m.wake.Set()
 	if m.Changed != nil {
 		m.Changed()
 	}
@@ -232,9 +264,7 @@ func (m *Manager) missed() {
 
 // linked handles the report that an interface got or lost its link.
 func (m *Manager) linked() {
-	m.mu.Lock()
-	m.seen = machineView{}
-	m.mu.Unlock()
+	m.view.end(true)
 	if m.Changed != nil {
 		m.Changed()
 	}
@@ -243,33 +273,33 @@ func (m *Manager) linked() {
 // changed handles one report about an address.
 func (m *Manager) changed(a address, gone bool) {
 	m.mu.Lock()
-	held, beside := m.held[a.Addr()] != nil, false
-	for _, h := range m.held {
-		beside = beside || h.at.link == a.link
+	held := m.held[a.Addr()] != nil
+	if held && (gone || a.duplicate) || !held && !gone && len(m.held) > 0 {
+		m.doubted = true
+		m.wake.Set()
 	}
 	m.mu.Unlock()
+	if !held {
+		m.view.end(true)
+	}
 	if !held && m.Changed != nil {
 		m.Changed()
 	}
-	if held && (gone || a.duplicate) || !held && !gone && beside {
-		m.check()
-	}
 }
 
-// check compares the addresses of this machine with those that it has to hold, and makes
-// Run restore what is missing.
+// check compares the addresses of this machine with those that it has to hold, and notes what is missing.
 func (m *Manager) check() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.stoodStill(time.Now()) {
-		return // they expired; step decides
-	}
+	m.doubted = false
 	all, err := m.system.Addresses()
 	if err != nil {
 		return // the next refresh restores them
 	}
+	present := make(map[address]bool, len(all))
+	for _, a := range all {
+		present[a] = true
+	}
 	for _, h := range m.held {
-		if h.at.link != 0 && !slices.Contains(all, h.at) {
+		if h.at.link != 0 && !present[h.at] {
 			if life, _ := m.lifetimeOf(h.alias); life >= time.Second { // otherwise its lease ends
 				m.Log.Warn("another program removed or changed a virtual IP; adding it again", "alias", h.alias, "address", h.at.Addr())
 			}
@@ -283,9 +313,7 @@ func (m *Manager) check() {
 				m.Log.Warn("could not move a virtual IP behind the host's own address", "address", h.at.Addr(), "error", err)
 				continue
 			}
-			h.at = address{}
-			_ = m.add(h, time.Now()) // Run tries again
+			h.at, h.retry = address{}, time.Time{}
 		}
 	}
-	m.wake.Set()
 }

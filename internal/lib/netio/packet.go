@@ -17,6 +17,10 @@ import (
 // open: the kernel takes milliseconds to close one.
 type PacketSocket struct{ fd int }
 
+// burstBuffer holds several packets or reports for each of a thousand virtual IPs: they come at once. In a user
+// namespace, the kernel allows at most net.core.rmem_max and wmem_max.
+const burstBuffer = 4 << 20
+
 // OpenPacketSocket opens a socket that receives nothing. It needs CAP_NET_RAW.
 func OpenPacketSocket() (*PacketSocket, error) { return openPacketSocket(0) }
 
@@ -26,6 +30,8 @@ func openPacketSocket(etherType uint16) (*PacketSocket, error) {
 	if err != nil {
 		return nil, err
 	}
+	setBuffer(fd, unix.SO_RCVBUFFORCE, unix.SO_RCVBUF, burstBuffer)
+	setBuffer(fd, unix.SO_SNDBUFFORCE, unix.SO_SNDBUF, burstBuffer)
 	return &PacketSocket{fd}, nil
 }
 

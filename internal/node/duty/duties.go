@@ -65,6 +65,7 @@ type VIPs interface {
 	Clean(vips []config.VIP) error
 	BeforeRestart()
 	Has(addr netip.Addr) bool
+	LinkUp(duties []config.Duty) bool
 	Unreachable(vips []config.VIP) (why string, since time.Time)
 	Ask(alias string, vips []config.VIP)
 	Neighbours(alias string, vips []config.VIP) failover.Probe

@@ -109,6 +109,7 @@ func (a *addresses) Hold(alias string, vips []config.VIP) error {
 func (a *addresses) Release(alias string) error { a.set(alias, netip.Addr{}); return nil }
 func (a *addresses) Clean([]config.VIP) error   { a.set("", netip.Addr{}); return nil }
 func (a *addresses) Announce(string)            {}
+func (a *addresses) LinkUp([]config.Duty) bool  { return true } // Env.LinkUp counts
 func (a *addresses) BeforeRestart()             {}
 func (a *addresses) Contested() []vip.Contested { return nil }
 
