@@ -368,6 +368,19 @@ func (h *heartbeats) hearsAny(now time.Time, part time.Duration) bool {
 	return false
 }
 
+// HearsAll reports whether each node that this one asks for heartbeats has sent one within this time.
+func (g *Gossip) HearsAll(within time.Duration) bool {
+	h, now := g.heartbeats, time.Now()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for o := range h.wanted {
+		if p := h.heard[o.Unmap()]; p == nil || now.Sub(p.life.Last) >= within {
+			return false
+		}
+	}
+	return true
+}
+
 // respond makes the next heartbeat to a node due now. It has just been heard again, or its view of this node
 // has changed. So two active nodes know of each other one heartbeat after a partition.
 func (h *heartbeats) respond(o catalog.Owner) {

@@ -124,7 +124,7 @@ func (r *replica) merged(e *effects, outcome catalog.Outcome, o catalog.Owner, n
 		delete(r.requests, o)
 	case catalog.Replaced:
 		s := r.setOf(o)
-		r.requests.received(o, s.Revision())
+		r.requests.advanced(o, s.Revision(), now)
 		r.endRefusal(o)
 		r.peers.published(o, s.Version())
 		e.touched = append(e.touched, o)

@@ -68,9 +68,9 @@ func (p *publisher) next(own *catalog.Set, now time.Time) (message, bool) {
 	if set != nil && len(set) <= smallSet {
 		return m, true
 	}
-	for from := range p.chain {
+	for ; len(p.chain) > 0; p.chain = p.chain[1:] { // what does not fit now never will
 		c := message{via: p.self, kind: kindContent}
-		for _, l := range p.chain[from:] {
+		for _, l := range p.chain {
 			c.deltas = append(c.deltas, l.delta)
 		}
 		if len(c.encode()) <= maxGossip {

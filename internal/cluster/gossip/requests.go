@@ -71,6 +71,15 @@ func (r requests) received(o catalog.Owner, held catalog.Revision) {
 	}
 }
 
+// advanced is received for a set that has just replaced ours. If the owner has changed it again
+// meanwhile, the rest is requested at once: hundreds of aliases may be moving.
+func (r requests) advanced(o catalog.Owner, held catalog.Revision, now time.Time) {
+	r.received(o, held)
+	if x := r[o]; x != nil && x.tries > 0 {
+		x.tries, x.next, x.asked, x.full = 0, now, nil, false
+	}
+}
+
 // due returns the requests to send now, by peer. view shows what we hold, alive
 // reports which peers can be reached.
 func (r requests) due(now time.Time, self catalog.Owner, view *catalog.View, alive func(catalog.Owner) bool) map[catalog.Owner][]setInfo {

@@ -148,7 +148,7 @@ func StepDuty(rule DutyRule, s DutyState, now time.Time, at Situation, ev DutyEv
 		d.publish()
 	}
 	d.describeResource()
-	d.Wake = d.next()
+	d.Wake, d.Rests = d.next()
 	return d.DutyState, d.effects
 }
 

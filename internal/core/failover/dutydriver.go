@@ -52,7 +52,8 @@ type DutyOptions struct {
 	Name    string
 	Addr    netip.Addr // the address for hooks and notices
 	Rule    DutyRule
-	Catalog *catalog.Catalog
+	Catalog *catalog.Catalog // the owner calls Wake when it has changed for the alias
+	Rest    *Rest            // nil: the driver takes each regular step
 	Life    func(catalog.Owner) Life
 	Shell   DutyShell
 	Log     *slog.Logger
@@ -80,6 +81,7 @@ type DutyDriver struct {
 	posted []dutyPost
 	wakeUp wake.Signal
 	done   chan struct{}
+	rest   resting
 }
 
 // dutyPost is an event that waits for the driver.
@@ -101,8 +103,7 @@ func (d *DutyDriver) post(p dutyPost) {
 	d.Wake()
 }
 
-// Wake makes the driver look again, because something changed that is not in the table. It
-// does not block.
+// Wake makes the driver look again, because something has changed. It does not block.
 func (d *DutyDriver) Wake() { d.wakeUp.Set() }
 
 // HookEnded reports the end of a hook; err is nil if it succeeded. It does not block.
@@ -161,40 +162,37 @@ func (d *DutyDriver) Run(ctx context.Context) error {
 	rule, s := d.Rule, d.first()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	view := d.Catalog.View()
-	for look := true; ; {
+	for {
 		ended := ctx.Err() != nil // before the events: the end of the last hook is reported first, and others wait for it
-		if look {
-			view = d.Catalog.View()
-			for _, p := range d.take() {
-				if p.rule != nil {
-					rule = *p.rule
-				}
-				s = d.step(rule, s, p.event)
-				if p.done != nil {
-					close(p.done)
-				}
+		for _, p := range d.take() {
+			if p.rule != nil {
+				rule = *p.rule
 			}
-			s = d.step(rule, s, nil)
-			next := d.Shell.Follow(s.Resource)
-			if next.IsZero() || s.Wake.Before(next) {
-				next = s.Wake
+			s = d.step(rule, s, p.event)
+			if p.done != nil {
+				close(p.done)
 			}
-			timer.Reset(time.Until(next))
 		}
+		s = d.step(rule, s, nil)
+		next, rests := d.Shell.Follow(s.Resource), s.Rests && d.Rest != nil
 		if ended {
 			return nil
 		}
-		look = true
+		if rests {
+			d.Rest.enter(d, rule.TakeoverAfter, s.Wake)
+		} else if next.IsZero() || s.Wake.Before(next) {
+			next = s.Wake
+		}
+		if timer.Stop(); !next.IsZero() {
+			timer.Reset(time.Until(next))
+		}
 		select {
 		case <-ctx.Done():
-		case <-view.Superseded():
-			before := view
-			view = d.Catalog.View()
-			// Most changes are about other names. After a start, the state of all nodes counts.
-			look = view.Name(d.Name) != before.Name(d.Name) || time.Since(s.Listening) < rule.TakeoverAfter
 		case <-d.wakeUp:
 		case <-timer.C:
+		}
+		if rests {
+			s.Wake = d.Rest.leave(d, rule.TakeoverAfter)
 		}
 	}
 }

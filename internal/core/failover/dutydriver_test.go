@@ -180,26 +180,6 @@ func TestDutyDriverResumes(t *testing.T) {
 	})
 }
 
-// TestDutyDriverSleeps: changes of other names, of which there may be many, cost nothing.
-func TestDutyDriverSleeps(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, stop := runDuty(t, func(*DutyOptions) {})
-		time.Sleep(time.Minute)
-		synctest.Wait()
-		before := s.looks
-		for i := range 100 {
-			s.cat.Update(func(own *catalog.Edit) {
-				_ = own.Put(catalog.Record{Name: fmt.Sprintf("other-%d", i), Addr: self, TTL: 60, Priority: catalog.Master, Weight: 100})
-			})
-			synctest.Wait()
-		}
-		if s.looks != before {
-			t.Errorf("the driver looked %d times", s.looks-before)
-		}
-		stop()
-	})
-}
-
 // TestObserve reads from a real table what a step needs.
 func TestObserve(t *testing.T) {
 	cat := dutyCluster()

@@ -74,7 +74,7 @@ func (d *dutyStep) isLate(c Candidate) bool { return !d.beatsWithin(c, 2) }
 
 // lateAt returns when a candidate is late, if its last heartbeat was not the one before.
 func (d *dutyStep) lateAt(c Candidate) time.Time {
-	if c.Heartbeat.IsZero() || d.beatsWithin(c, 7) {
+	if c.Heartbeat.IsZero() || d.beatsWithin(c, punctual) {
 		return time.Time{}
 	}
 	return c.Heartbeat.Add(d.patience(c) / 2)

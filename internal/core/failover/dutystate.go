@@ -145,6 +145,8 @@ type DutyState struct {
 	Warning cause.Cause
 	// Wake is when the next step is due, if nothing happens before.
 	Wake time.Time
+	// Rests reports that time alone changes nothing, as long as the heartbeats are punctual; see [Rest].
+	Rests bool
 }
 
 // tenure is what belongs to the duty. It begins when this node takes it, and ends when it releases it.

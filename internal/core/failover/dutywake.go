@@ -1,17 +1,33 @@
 package failover
 
-import "time"
+import (
+	"time"
 
-// next returns the time of the next step. At least two steps per TakeoverAfter show
-// whether the process stood still.
-func (d *dutyStep) next() time.Time {
-	first := d.now.Add(d.rule.TakeoverAfter / 2)
+	"murakumo/internal/core/cause"
+)
+
+// A heartbeat is punctual up to an age of this part of takeover-after: the next one is not missing yet.
+const punctual = 7
+
+// nextLook returns the time of the next regular step. Two of them per takeover-after show whether
+// the process stood still.
+func nextLook(now time.Time, takeoverAfter time.Duration) time.Time {
+	t := now.Add(takeoverAfter / 2)
 	// Heartbeats are due when the clock shows a multiple of a tenth. So the process wakes up once for both.
-	first = first.Add(-time.Duration(first.UnixNano()) % (d.rule.TakeoverAfter / 10))
-	at := func(t time.Time) {
+	return t.Add(-time.Duration(t.UnixNano()) % (takeoverAfter / 10))
+}
+
+// next returns the time of the next step, and whether the state rests.
+func (d *dutyStep) next() (first time.Time, rests bool) {
+	first, rests = nextLook(d.now, d.rule.TakeoverAfter), d.isSteady()
+	unlessHeard := func(t time.Time) {
 		if t.After(d.now) && t.Before(first) {
 			first = t
 		}
+	}
+	at := func(t time.Time) {
+		unlessHeard(t)
+		rests = rests && !t.After(d.now)
 	}
 	at(d.Listening.Add(d.rule.TakeoverAfter))
 	at(d.Started.Add(d.rule.TakeoverAfter))
@@ -31,9 +47,9 @@ func (d *dutyStep) next() time.Time {
 		at(d.forgivenAt())
 	}
 	for _, c := range d.at.Others {
-		at(d.silentAt(c))
+		unlessHeard(d.silentAt(c))
 		at(d.lateAt(c))
-		at(kernelWaitEnds(c))
+		unlessHeard(kernelWaitEnds(c))
 	}
 	for _, since := range d.Deaf {
 		at(since.Add(d.deafAfter()))
@@ -43,5 +59,21 @@ func (d *dutyStep) next() time.Time {
 		at(n.Since.Add(d.deafAfter()))
 		at(n.Lost.Add(d.deafAfter()))
 	}
-	return first
+	return first, rests
+}
+
+// isSteady reports whether all is well: one node serves the alias, no hook runs, nothing is awaited, and
+// all candidates hear each other.
+func (d *dutyStep) isSteady() bool {
+	able := d.at.Present && d.at.Healthy && d.at.Obstacle == "" && d.at.Excluded == "" && d.at.UnreachableSince.IsZero()
+	informed := !d.at.Offline && !d.at.Missing && !d.at.Stuck && !d.Returning
+	quiet := len(d.effects) == 0 && d.hookWait == hookWait{} && d.waiting == waiting{} && d.Warning == cause.Cause{} &&
+		!d.Probing && !d.Failed && !d.Rival && !d.Resource.Unheard && d.Overtaken.IsZero()
+	_, unsure := d.find(func(c Candidate) bool {
+		heard := c.hasAnswered() && c.HearsUs && d.beatsWithin(c, punctual)
+		return !c.Left && (c.Stale || c.Failed || !heard && !(c.Far && c.Alive))
+	})
+	_, served := d.find(d.serves)
+	_, rival := d.find(func(c Candidate) bool { return !c.Left && c.busy() })
+	return able && informed && quiet && !unsure && (d.Phase == Active && !rival || d.Phase == Standby && served)
 }

@@ -94,14 +94,17 @@ type Duties struct {
 // shared is what all duties have in common.
 type shared struct {
 	Options
-	settled chan struct{}             // closed settleTime after this node was admitted
-	tests   chan struct{}             // has an element for each running test of a cloud
+	settled chan struct{} // closed settleTime after this node was admitted
+	tests   chan struct{} // has an element for each running test of a cloud
+	rest    failover.Rest
 	foreign atomic.Pointer[time.Time] // since when the address of this node is not on this machine; nil: it is
 }
 
 // New returns the duties of a node that has none yet.
 func New(o Options) *Duties {
-	return &Duties{shared: shared{Options: o, settled: make(chan struct{}), tests: make(chan struct{}, maxTests)}}
+	d := &Duties{shared: shared{Options: o, settled: make(chan struct{}), tests: make(chan struct{}, maxTests)}}
+	d.rest.Calm = func(within time.Duration) bool { return d.Gossip.HearsAll(within) && len(d.Gossip.Refusing()) == 0 }
+	return d
 }
 
 // Apply ends, changes and adds duties as another configuration wants.
@@ -236,7 +239,7 @@ func (d *Duties) HookEnded(r hook.Result) {
 }
 
 // Run holds the virtual IPs, sends heartbeats to other candidates, and wakes the drivers when something
-// changes that is not in the table.
+// changes for them.
 func (d *Duties) Run(ctx context.Context) error {
 	var holding sync.WaitGroup
 	defer holding.Wait()
@@ -246,35 +249,20 @@ func (d *Duties) Run(ctx context.Context) error {
 	})
 	admitted, ready := d.Gossip.Admitted(), d.Gossip.Ready()
 	var settled <-chan time.Time
-	seen := map[string]*catalog.Name{}
-	used := map[string]catalog.Owner{} // see vipInUse
-	for {
-		view := d.Catalog.View()
-		all := d.single.List()
-		names := make(map[string]*catalog.Name, len(all))
-		for name := range all {
-			names[name] = view.Name(name)
-			if _, by := all[name].vipInUse(); by != used[name] {
-				used[name] = by
-				all[name].driver.Wake()
-			}
-		}
-		if !maps.Equal(names, seen) {
-			seen = names
-			d.Gossip.Heartbeats(d.receivers(view, all))
-		}
+	for f := d.follow(); ; {
 		var superseded <-chan struct{} // without duties, the table does not matter
-		if len(all) > 0 {
+		if len(f.all) > 0 {
 			hold()
-			superseded = view.Superseded()
+			superseded = f.view.Superseded()
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-superseded:
+			f.update()
 			continue
 		case <-d.Changed:
-			seen = nil // the intervals may be others
+			f = d.follow() // the intervals may be others
 		case <-admitted:
 			admitted, settled = nil, time.After(settleTime)
 		case <-settled:
@@ -285,27 +273,6 @@ func (d *Duties) Run(ctx context.Context) error {
 		d.findAddress()
 		d.WakeAll()
 	}
-}
-
-// receivers returns the nodes with which this one exchanges heartbeats, and how often.
-func (d *Duties) receivers(v *catalog.View, all map[string]*Duty) map[catalog.Owner]time.Duration {
-	to := map[catalog.Owner]time.Duration{}
-	add := func(o catalog.Owner, every time.Duration) {
-		if known, ok := to[o]; !ok || every < known {
-			to[o] = every
-		}
-	}
-	for name, x := range all {
-		every := x.cfg.Load().TakeoverAfter / heartbeatsPerTakeover
-		near, behind := failover.Near(v, name, d.Nearest)
-		for _, o := range near {
-			add(o, every)
-		}
-		if behind.IsValid() {
-			add(behind, max(every, farEvery))
-		}
-	}
-	return to
 }
 
 // findAddress finds out whether the address of this node is on this machine.

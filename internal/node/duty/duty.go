@@ -87,6 +87,8 @@ func (d *Duties) newDuty(cfg config.Duty) *Duty {
 	})
 	if cfg.Database != nil {
 		x.db = x.newDatabase(cfg.Database)
+	} else {
+		x.driver.Rest = &d.rest // a database does not report each change that Describe finds
 	}
 	return x
 }
@@ -302,7 +304,9 @@ func (x *Duty) describe(at *failover.Situation) (hold string) {
 func (x *Duty) Probe(wanted bool) {
 	cfg := x.cfg.Load()
 	vips := cfg.VIPs
-	if why, _ := x.VIPs.Unreachable(vips); !wanted || !asksNeighbours(cfg) || x.foreign.Load() != nil || why != "" || len(x.Gossip.Refusing()) > 0 {
+	if !wanted || !asksNeighbours(cfg) || x.foreign.Load() != nil || len(x.Gossip.Refusing()) > 0 {
+		vips = nil
+	} else if why, _ := x.VIPs.Unreachable(vips); why != "" {
 		vips = nil
 	}
 	x.VIPs.Ask(x.name, vips)
