@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -39,6 +40,25 @@ func (l *loader) name(at tree.Place, key, name string) {
 		l.Warning(at, key, "%s is an address: no client looks for a name like this", name)
 	case catalog.IsLocalhost(name):
 		l.Warning(at, key, "every machine calls itself %s, so DNS does not answer this name from the table: choose another one", name)
+	}
+}
+
+// triedDuties is how many aliases with one active host make bench-many tries. An exclusive one counts twice.
+const triedDuties = 1000
+
+// many warns at the first alias beyond what was tried.
+func (l *loader) many(c *Config) {
+	n := 0
+	for _, d := range c.Duties {
+		if n++; d.Exclusive {
+			n++
+		}
+		if n > triedDuties {
+			at := l.aliasAt[slices.IndexFunc(c.Aliases, func(a Alias) bool { return a.Name == d.Name })]
+			l.Warning(at.Place, "alias", "more aliases with one active host than were tried (%d, or %d exclusive ones): measure a failover before you rely on it, or use fewer aliases with several vip each",
+				triedDuties, triedDuties/2)
+			return
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -28,5 +29,22 @@ func TestStartWithABrokenHook(t *testing.T) {
 	cfg, err := Parse("f", text, opts)
 	if err != nil || len(cfg.Warnings) != 1 || !strings.Contains(cfg.Warnings[0], "line ends of Windows") {
 		t.Errorf("a start: %+v, %v", cfg, err)
+	}
+}
+
+func TestMoreAliasesThanTried(t *testing.T) {
+	text := minimal + "alias:\n"
+	for i := range triedDuties + 2 {
+		text += fmt.Sprintf("  - {name: s%d, vip: 10.9.%d.%d/16 eth0}\n", i, i/250, 1+i%250)
+		if i < triedDuties-1 {
+			continue
+		}
+		cfg, err := Parse("f", []byte(text), testOptions())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := strings.Count(strings.Join(cfg.Warnings, "\n"), "than were tried"), min(1, i+1-triedDuties); got != want {
+			t.Errorf("%d aliases: %d warnings, want %d", i+1, got, want)
+		}
 	}
 }

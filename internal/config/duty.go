@@ -145,8 +145,10 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 
 // Duty returns the duty of an alias, nil if it has none.
 func (c *Config) Duty(name string) *Duty {
-	if i := slices.IndexFunc(c.Duties, func(d Duty) bool { return d.Name == name }); i >= 0 {
-		return &c.Duties[i]
+	for i := range c.Duties { // each check asks, so it copies none
+		if c.Duties[i].Name == name {
+			return &c.Duties[i]
+		}
 	}
 	return nil
 }
@@ -273,6 +275,7 @@ func (v VIP) WithLabel(label string) (VIP, error) {
 
 // checkDuties finds aliases that are described in two places, and VIPs that cannot work.
 func (l *loader) checkDuties(c *Config) {
+	l.many(c)
 	duties, checked := map[string]bool{}, map[string]bool{}
 	for _, d := range c.Duties {
 		duties[d.Name] = true

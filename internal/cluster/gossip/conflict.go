@@ -186,7 +186,7 @@ func (g *Gossip) Excluded() string {
 // that its end is noticed.
 func (g *Gossip) judge(v *catalog.View, now time.Time) {
 	taken := g.claim.isTaken(now)
-	name, same := namesakes(v, g.cfg.Self)
+	name, same := g.namesakes(v, g.cfg.Self)
 	i := slices.IndexFunc(same, func(o catalog.Owner) bool { return g.heartbeats.startedBefore(o, now) })
 	refusing := g.admission.refusing(now)
 	excluded := ""
@@ -226,24 +226,27 @@ func (g *Gossip) judge(v *catalog.View, now time.Time) {
 }
 
 // namesakes returns the host name of a node and the other living nodes that have it.
-func namesakes(v *catalog.View, o catalog.Owner) (name string, others []catalog.Owner) {
-	for _, e := range v.Addr(o) {
-		if e.Owner != o || e.Priority != catalog.Origin {
-			continue
-		}
-		for _, f := range v.Name(e.Name).Entries() {
-			if f.Priority == catalog.Origin && f.Owner != o && !slices.Contains(others, f.Owner) {
-				others = append(others, f.Owner)
-			}
-		}
-		return e.Name, others
+func (g *Gossip) namesakes(v *catalog.View, o catalog.Owner) (name string, others []catalog.Owner) {
+	isName := func(e catalog.Entry) bool { return e.Owner == o && e.Addr == o && e.Priority == catalog.Origin }
+	// An address can have a thousand aliases, which the table sorts after each change. So the last name comes first.
+	if last := g.hostName.Load(); last != nil && slices.ContainsFunc(v.Name(*last).Entries(), isName) {
+		name = *last
+	} else if i := slices.IndexFunc(v.Addr(o), isName); i < 0 {
+		return "", nil
+	} else if name = v.Addr(o)[i].Name; o == g.cfg.Self {
+		g.hostName.Store(new(name))
 	}
-	return "", nil
+	for _, f := range v.Name(name).Entries() {
+		if f.Priority == catalog.Origin && f.Owner != o && !slices.Contains(others, f.Owner) {
+			others = append(others, f.Owner)
+		}
+	}
+	return name, others
 }
 
 // checkName logs that several hosts have the name of this one.
 func (s *session) checkName(o catalog.Owner) {
-	if name, others := namesakes(s.g.cat.View(), o); len(others) > 0 {
+	if name, others := s.g.namesakes(s.g.cat.View(), o); len(others) > 0 {
 		all := append(others, o)
 		slices.SortFunc(all, catalog.Owner.Compare)
 		s.g.minuteLog.Limited(slog.LevelError, "name "+name, "several hosts have the same name", "name", name, "hosts", fmt.Sprint(all),

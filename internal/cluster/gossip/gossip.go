@@ -101,8 +101,9 @@ type Gossip struct {
 	direct     direct
 	admission  *admission
 	claim      claim
-	unplugged  atomic.Bool // CutOff has found that the link is down; see outage.go
-	unsettled  atomic.Bool // this host is cut off, or was so a moment ago
+	hostName   atomic.Pointer[string] // of this node, when namesakes looked last
+	unplugged  atomic.Bool            // CutOff has found that the link is down; see outage.go
+	unsettled  atomic.Bool            // this host is cut off, or was so a moment ago
 
 	bound       *sockets.Sockets // from Listen
 	link        *gate            // set by Run

@@ -59,10 +59,9 @@ func TestRequests(t *testing.T) {
 
 	w.note(setInfo{owner: owner, version: 5}, owner, now)
 	w.note(setInfo{owner: owner, version: 6}, owner, now)
-	w.received(owner, catalog.Revision{Version: 5})
-	if len(w) != 1 {
-		t.Error("version 5 ended the request for version 6")
-	}
+	expect("a new request", now.Add(retryDelay(0)), owner)
+	w.advanced(owner, catalog.Revision{Version: 5}, now)
+	expect("version 5 came, and version 6 is requested at once", now.Add(retryDelay(0)), owner)
 	w.received(owner, catalog.Revision{Version: 6})
 	if len(w) != 0 {
 		t.Error("version 6 did not end its request")

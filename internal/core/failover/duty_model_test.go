@@ -124,7 +124,26 @@ func checkedStep(t rapid.TB, rule DutyRule, s DutyState, now time.Time, at Situa
 	if err := next.check(); err != nil {
 		t.Fatalf("%v after %T: %+v", err, ev, next)
 	}
+	if next.Rests && !s.Rests {
+		checkRest(t, rule, next, now, at)
+	}
 	return next, effects
+}
+
+// checkRest fails the test if a step that a resting driver leaves out would have done something.
+func checkRest(t rapid.TB, rule DutyRule, s DutyState, now time.Time, at Situation) {
+	for _, pause := range []time.Duration{rule.TakeoverAfter / 2, 4 * rule.TakeoverAfter, time.Hour} {
+		later, situation := s, at
+		later.Wake, situation.Others = now.Add(pause), slices.Clone(at.Others)
+		for i, c := range situation.Others {
+			if !c.Left && c.hasAnswered() {
+				situation.Others[i].Heartbeat = later.Wake
+			}
+		}
+		if next, effects := StepDuty(rule, later, later.Wake, situation, nil); len(effects) > 0 || !next.Rests || next.Resource != s.Resource {
+			t.Fatalf("the state rests, but %v later a step leads to %v and %+v; it rests: %v", pause, effects, next.Resource, next.Rests)
+		}
+	}
 }
 
 func (n *modelNode) step(f *fleet, ev DutyEvent) {

@@ -48,7 +48,7 @@ func (d *dutyStep) next() (first time.Time, rests bool) {
 	}
 	for _, c := range d.at.Others {
 		unlessHeard(d.silentAt(c))
-		at(d.lateAt(c))
+		unlessHeard(d.lateAt(c))
 		unlessHeard(kernelWaitEnds(c))
 	}
 	for _, since := range d.Deaf {
@@ -71,7 +71,7 @@ func (d *dutyStep) isSteady() bool {
 		!d.Probing && !d.Failed && !d.Rival && !d.Resource.Unheard && d.Overtaken.IsZero()
 	_, unsure := d.find(func(c Candidate) bool {
 		heard := c.hasAnswered() && c.HearsUs && d.beatsWithin(c, punctual)
-		return !c.Left && (c.Stale || c.Failed || !heard && !(c.Far && c.Alive))
+		return !c.Left && (c.Stale || c.Failed || !heard)
 	})
 	_, served := d.find(d.serves)
 	_, rival := d.find(func(c Candidate) bool { return !c.Left && c.busy() })

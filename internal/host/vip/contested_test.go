@@ -185,7 +185,7 @@ func TestHearOtherHolder(t *testing.T) {
 		for _, ips := range [][2]string{{"10.0.0.77/32", "10.0.0.100/32"}, {"fd00::77/128", "fd00::100/128"}} {
 			held := at(eth0.Attrs().Index, ips[1])
 			k := new(kernel)
-			if err := k.Set(held, time.Minute); err != nil {
+			if err := k.Set(timed{held, time.Minute})[0]; err != nil {
 				t.Fatal(err)
 			}
 			heard := make(chan claim, 100)

@@ -3,6 +3,7 @@ package vip
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -86,62 +87,82 @@ func (k *kernel) socket() (_ *netio.Netlink, err error) {
 	return k.changes, err
 }
 
-// change adds, replaces or removes an address.
-func (k *kernel) change(kind, flags uint16, a address, header *nl.IfAddrmsg, fields ...*nl.RtAttr) error {
-	if a.Addr().Is4() && a.Bits() < 32 {
-		// The kernel may remove it, too, when it expires. An error is that of the next call as well.
-		_ = keepOthers(a.link)
-	}
-	header.Index, header.Prefixlen = uint32(a.link), uint8(a.Bits())
-	ip := a.Addr().AsSlice()
-	return k.request(kind, flags, header.Serialize(), append(fields, nl.NewRtAttr(unix.IFA_LOCAL, ip), nl.NewRtAttr(unix.IFA_ADDRESS, ip))...)
-}
-
-// request sends a request for a change.
-func (k *kernel) request(kind, flags uint16, header []byte, fields ...*nl.RtAttr) error {
-	body := append(make([]byte, 0, 96), header...)
-	for _, field := range fields {
-		body = append(body, field.Serialize()...)
-	}
+// do sends requests for changes, and returns the error of each.
+func (k *kernel) do(requests ...netio.Request) []error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	s, err := k.socket()
 	if err != nil {
-		return err
+		return slices.Repeat([]error{err}, len(requests))
 	}
-	return s.Do(kind, flags, body)
+	return s.Do(requests...)
 }
 
-func headerOf(a address) *nl.IfAddrmsg { return nl.NewIfAddrmsg(nl.GetIPFamily(a.Addr().AsSlice())) }
-
-// Set adds an address, or extends its lifetime.
-func (k *kernel) Set(a address, lifetime time.Duration) error {
-	header, times := headerOf(a), nl.IfaCacheInfo{}
-	times.Valid = uint32(lifetime / time.Second)
+func familyOf(a address) byte {
 	if a.Addr().Is4() {
-		times.Prefered = times.Valid
-	} else {
-		// Not preferred: otherwise this host could use it as the source of its own
-		// connections. And no detection of duplicates, which takes a second, and in which the
-		// previous node could still answer.
-		header.Flags = unix.IFA_F_NODAD
+		return unix.AF_INET
 	}
-	var fields []*nl.RtAttr
-	if times.Valid > 0 {
-		fields = append(fields, nl.NewRtAttr(unix.IFA_CACHEINFO, times.Serialize()))
+	return unix.AF_INET6
+}
+
+// addressBody returns the body of a request about an address: struct ifaddrmsg and its attributes.
+func addressBody(a address, flags byte) []byte {
+	body := append(make([]byte, 0, 64), familyOf(a), byte(a.Bits()), flags, unix.RT_SCOPE_UNIVERSE)
+	body = binary.NativeEndian.AppendUint32(body, uint32(a.link))
+	return appendAttribute(body, unix.IFA_LOCAL, a.Addr().AsSlice())
+}
+
+func appendAttribute(body []byte, kind uint16, value []byte) []byte {
+	body = binary.NativeEndian.AppendUint16(body, uint16(unix.SizeofRtAttr+len(value)))
+	body = append(binary.NativeEndian.AppendUint16(body, kind), value...)
+	return append(body, make([]byte, -len(value)&3)...)
+}
+
+// isSubnet reports whether the kernel may remove other addresses together with this one, see keepOthers.
+func isSubnet(a address) bool { return a.Addr().Is4() && a.Bits() < 32 }
+
+// Set adds addresses, or extends their lifetimes, and returns the error of each. After each call
+// the kernel looks through all addresses, so many of them belong into one call.
+func (k *kernel) Set(all ...timed) []error {
+	requests, kept := make([]netio.Request, len(all)), 0
+	for i, a := range all {
+		if isSubnet(a.address) && a.link != kept {
+			// The kernel may remove it, too, when it expires. An error is that of the next call as well.
+			_, kept = keepOthers(a.link), a.link
+		}
+		valid := uint32(a.life / time.Second)
+		preferred, flags := valid, byte(0)
+		if a.Addr().Is6() {
+			// Not preferred: otherwise this host could use it as the source of its own
+			// connections. And no detection of duplicates, which takes a second, and in which the
+			// previous node could still answer.
+			preferred, flags = 0, unix.IFA_F_NODAD
+		}
+		var times [unix.SizeofIfaCacheinfo]byte
+		binary.NativeEndian.PutUint32(times[0:], preferred)
+		binary.NativeEndian.PutUint32(times[4:], valid)
+		body := appendAttribute(addressBody(a.address, flags), unix.IFA_CACHEINFO, times[:])
+		if a.label != "" {
+			body = appendAttribute(body, unix.IFA_LABEL, nl.ZeroTerminated(a.label))
+		}
+		requests[i] = netio.Request{Kind: unix.RTM_NEWADDR, Flags: unix.NLM_F_CREATE | unix.NLM_F_REPLACE, Body: body}
 	}
-	if a.label != "" {
-		fields = append(fields, nl.NewRtAttr(unix.IFA_LABEL, nl.ZeroTerminated(a.label)))
+	errs := k.do(requests...)
+	for i, err := range errs {
+		if err != nil {
+			errs[i] = fmt.Errorf("add the virtual IP %s to %s: %w", all[i].Prefix, k.LinkName(all[i].link), explain(err))
+		}
 	}
-	if err := k.change(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, a, header, fields...); err != nil {
-		return fmt.Errorf("add the virtual IP %s to %s: %w", a.Prefix, k.LinkName(a.link), explain(err))
-	}
-	return nil
+	return errs
 }
 
 // Remove removes an address. It is not an error if it is gone.
 func (k *kernel) Remove(a address) error {
-	err := k.change(unix.RTM_DELADDR, 0, a, headerOf(a))
+	if isSubnet(a) {
+		_ = keepOthers(a.link) // the setting may have been changed since; an error is that of the next call as well
+	}
+	body := appendAttribute(addressBody(a, 0), unix.IFA_ADDRESS, a.Addr().AsSlice()) // so the length counts, too
+	err := k.do(netio.Request{Kind: unix.RTM_DELADDR, Body: body})[0]
 	if err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) && !errors.Is(err, unix.ENODEV) {
 		return fmt.Errorf("remove the virtual IP %s from %s: %w", a.Prefix, k.LinkName(a.link), explain(err))
 	}
@@ -209,10 +230,10 @@ func (k *kernel) EndConnections(leaving []address) (int, error) {
 	for _, a := range leaving {
 		ips = append(ips, a.Addr())
 		route := nl.RtMsg{RtMsg: unix.RtMsg{
-			Family: headerOf(a).Family, Dst_len: uint8(a.Addr().BitLen()), Table: unix.RT_TABLE_LOCAL, Type: unix.RTN_LOCAL, Scope: unix.RT_SCOPE_HOST,
+			Family: familyOf(a), Dst_len: uint8(a.Addr().BitLen()), Table: unix.RT_TABLE_LOCAL, Type: unix.RTN_LOCAL, Scope: unix.RT_SCOPE_HOST,
 		}}
-		// Without it, a client that is quick may wait.
-		_ = k.request(unix.RTM_DELROUTE, 0, route.Serialize(), nl.NewRtAttr(unix.RTA_DST, a.Addr().AsSlice()), nl.NewRtAttr(unix.RTA_OIF, nl.Uint32Attr(uint32(a.link))))
+		body := appendAttribute(appendAttribute(slices.Clone(route.Serialize()), unix.RTA_DST, a.Addr().AsSlice()), unix.RTA_OIF, nl.Uint32Attr(uint32(a.link)))
+		k.do(netio.Request{Kind: unix.RTM_DELROUTE, Body: body}) // after an error, a client that is quick may wait
 	}
 	return netio.EndConnections(ips, time.Now().Add(endWithin))
 }

@@ -347,7 +347,7 @@ func TestExpiry(t *testing.T) {
 	inNamespace(t, func(t *testing.T, eth0, _ netlink.Link) {
 		changes := updates(t)
 		for _, prefix := range []string{"10.0.0.100/32", "fd00::100/128"} {
-			if err := (&kernel{}).Set(at(eth0.Attrs().Index, prefix), time.Second); err != nil {
+			if err := (&kernel{}).Set(timed{at(eth0.Attrs().Index, prefix), time.Second})[0]; err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -465,7 +465,7 @@ func TestLabel(t *testing.T) {
 		}
 		left := temporary(eth0.Attrs().Index, "10.0.0.100/32")
 		left.label = "eth0:old"
-		if err := (&kernel{}).Set(left, restartLifetime); err != nil {
+		if err := (&kernel{}).Set(timed{left, restartLifetime})[0]; err != nil {
 			t.Fatal(err)
 		}
 		var log logtest.Log
@@ -473,7 +473,7 @@ func TestLabel(t *testing.T) {
 		want("eth0:1", "a restart with another label")
 
 		m.mu.Lock() // so that the manager sees both changes at once
-		err := errors.Join((&kernel{}).Remove(left), (&kernel{}).Set(left, restartLifetime))
+		err := errors.Join((&kernel{}).Remove(left), (&kernel{}).Set(timed{left, restartLifetime})[0])
 		m.mu.Unlock()
 		if err != nil {
 			t.Fatal(err)

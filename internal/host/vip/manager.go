@@ -25,7 +25,7 @@ type system interface {
 	Link(name string) (index int, err error)
 	LinkName(index int) string
 	HasLink(index int) bool
-	Set(a address, lifetime time.Duration) error
+	Set(all ...timed) []error
 	Remove(a address) error
 	// EndConnections resets the TCP connections of addresses that are removed next, and returns their number.
 	EndConnections(leaving []address) (int, error)
@@ -45,6 +45,12 @@ type system interface {
 	Listen(heard func(claim), only []netip.Addr) (stop func(), err error)
 	Watch(ctx context.Context, missed func(), changed func(a address, gone bool), linked func()) error
 	Close()
+}
+
+// timed is an address with a lifetime.
+type timed struct {
+	address
+	life time.Duration
 }
 
 // Options of a manager.
@@ -314,7 +320,7 @@ func (m *Manager) tryAdd(view *machineView, h *holding) error {
 		return fmt.Errorf("add the virtual IP %s: %w", h.vip, errLease)
 	}
 	h.ends = time.Now().Add(life)
-	if err := m.system.Set(at, life); err != nil {
+	if err := m.system.Set(timed{at, life})[0]; err != nil {
 		return err
 	}
 	h.at = at

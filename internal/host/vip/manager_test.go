@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -39,23 +40,24 @@ func temporary(link int, prefix string) address {
 
 // machine is a system in memory: eth0 is interface 2 and has 10.0.0.1/24.
 type machine struct {
-	mu        sync.Mutex
-	addresses []address
-	failure   error // of Set
-	changed   func(a address, gone bool)
-	linked    func()
-	down      bool // eth0 has no link
-	start     time.Time
-	announced []time.Duration // since start
-	lifetimes []time.Duration // of Set
-	ended     []netip.Addr    // whose connections were ended before they were removed
-	lasting   error           // of EndConnections
-	silenced  error           // of Announce
-	forbidden error           // of Ask and Listen
-	asked     int
-	heard     func(claim) // while the manager listens
-	only      []netip.Addr
-	listeners int
+	mu          sync.Mutex
+	addresses   []address
+	failure     error // of Set
+	changed     func(a address, gone bool)
+	linked      func()
+	down        bool // eth0 has no link
+	start       time.Time
+	announced   []time.Duration // since start
+	lifetimes   []time.Duration // of Set
+	ended       []netip.Addr    // whose connections were ended before they were removed
+	lasting     error           // of EndConnections
+	silenced    error           // of Announce
+	forbidden   error           // of Ask and Listen
+	asked       int
+	lists, sets int         // calls of Addresses and Set
+	heard       func(claim) // while the manager listens
+	only        []netip.Addr
+	listeners   int
 	// neighbours answer to questions.
 	neighbours []*neighbour
 	gateway    netip.Addr
@@ -64,6 +66,7 @@ type machine struct {
 func (m *machine) Addresses() ([]address, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.lists++
 	return slices.Clone(m.addresses), nil
 }
 
@@ -82,17 +85,20 @@ func (m *machine) HasLink(int) bool {
 	return !m.down
 }
 
-func (m *machine) Set(a address, lifetime time.Duration) error {
+func (m *machine) Set(all ...timed) []error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.failure != nil {
-		return m.failure
+	m.sets++
+	for _, a := range all {
+		if m.failure != nil {
+			break
+		}
+		m.lifetimes = append(m.lifetimes, a.life)
+		if !slices.Contains(m.addresses, a.address) {
+			m.addresses = append(m.addresses, a.address)
+		}
 	}
-	m.lifetimes = append(m.lifetimes, lifetime)
-	if !slices.Contains(m.addresses, a) {
-		m.addresses = append(m.addresses, a)
-	}
-	return nil
+	return slices.Repeat([]error{m.failure}, len(all))
 }
 
 // lifetimesSet returns the lifetimes that the manager has given to addresses, in order.
@@ -318,7 +324,7 @@ func TestAnnounceInVain(t *testing.T) {
 func TestForeignVirtualIP(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *Manager, system *machine, _ *logtest.Log) {
 		foreign := at(2, "10.0.0.100/32")
-		if err := errors.Join(system.Set(foreign, 0), m.Clean(db)); err != nil {
+		if err := errors.Join(system.Set(timed{foreign, 0})[0], m.Clean(db)); err != nil {
 			t.Fatal(err)
 		}
 		problemtest.Want(t, m.Problems, "vip-stays 10.0.0.100")
@@ -338,7 +344,7 @@ func TestLifetimes(t *testing.T) {
 		time.Sleep(10*time.Second + 1)
 		synctest.Wait()
 		if n := len(system.lifetimes); n != 9 || slices.Max(system.lifetimes) != 5*time.Second {
-			t.Errorf("refreshed with %v within 10 s, want 5 s each 1.25 s", system.lifetimes)
+			t.Errorf("refreshed with %v within 10 s, want 5 s each 1.2 s", system.lifetimes)
 		}
 		m.BeforeRestart()
 		if last := system.lifetimes[len(system.lifetimes)-1]; last != 10*time.Second {
@@ -412,7 +418,7 @@ func TestRestore(t *testing.T) {
 		twice := held // added again by hand, while another host had it
 		twice.duplicate = true
 		system.Remove(held)
-		system.Set(twice, lifetime)
+		system.Set(timed{twice, lifetime})
 		system.changed(twice, false)
 		synctest.Wait()
 		if !system.has(held) || system.has(twice) {
@@ -693,5 +699,54 @@ func TestOneFamily(t *testing.T) {
 		if why, _ := m.Unreachable(both); why == "" {
 			t.Error("the link is down")
 		}
+	})
+}
+
+// TestManyAliases counts system calls: those that list all addresses are made once for many aliases.
+func TestManyAliases(t *testing.T) {
+	const aliases = 500
+	inBubble(t, func(t *testing.T, m *Manager, system *machine, _ *logtest.Log) {
+		run(t, m)
+		// each calls f for all aliases, and lets the changes begin when all of them wait.
+		each := func(f func(alias string, vips []config.VIP) error) {
+			begin := make(chan struct{})
+			var calls sync.WaitGroup
+			calls.Go(func() {
+				_ = m.apply(&change{leaving: func() []netip.Addr { <-begin; return nil }})
+			})
+			synctest.Wait()
+			for i := range aliases {
+				calls.Go(func() {
+					if err := f(fmt.Sprint(i), []config.VIP{virtual(fmt.Sprintf("10.0.%d.%d/32 eth0", 1+i/250, i%250))}); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			synctest.Wait()
+			close(begin)
+			calls.Wait()
+			time.Sleep(time.Second)
+		}
+		costs := func(what string, lists, sets, held int, f func()) {
+			t.Helper()
+			system.mu.Lock()
+			system.lists, system.sets = 0, 0
+			system.mu.Unlock()
+			f()
+			system.mu.Lock()
+			defer system.mu.Unlock()
+			if system.lists > lists || system.sets > sets || len(system.addresses) != 1+held {
+				t.Errorf("%s: %d lists, %d changes, %d virtual IPs; want at most %d and %d, and %d", what, system.lists, system.sets, len(system.addresses)-1, lists, sets, held)
+			}
+		}
+		const batches = aliases/maxBatch + 2 // the last one is not full, and the start looks, too
+		costs("taking", batches, aliases, aliases, func() { each(m.Hold) })
+		costs("ten refreshes", 1, 10*aliases/refreshAtOnce, aliases, func() {
+			for range 10 * aliases {
+				m.Unreachable(db)
+				time.Sleep(refreshInterval / aliases)
+			}
+		})
+		costs("releasing", batches, 0, 0, func() { each(func(alias string, _ []config.VIP) error { return m.Release(alias) }) })
 	})
 }

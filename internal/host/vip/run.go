@@ -19,7 +19,10 @@ const (
 	// restartLifetime bridges a restart of the daemon that keeps the duty.
 	restartLifetime = 10 * time.Second
 	// refreshInterval allows the daemon to stand still for 3 s without consequences.
-	refreshInterval = 1250 * time.Millisecond
+	// It is four heartbeats with the default takeover-after, see nextRefresh.
+	refreshInterval = 1200 * time.Millisecond
+	// refreshAtOnce is how many addresses one system call refreshes. That takes less than a millisecond.
+	refreshAtOnce = 100
 	// limitedInterval is the same for addresses that end with a lease. They may have a
 	// lifetime of a second, and the kernel can remove them a quarter of a second early.
 	limitedInterval = 200 * time.Millisecond
@@ -132,10 +135,10 @@ func (m *Manager) hold(now time.Time) (next time.Time) {
 		m.check()
 	}
 	interval := m.interval()
-	if !m.resume.IsZero() || now.Sub(m.refreshed) >= interval {
+	if !m.resume.IsZero() || !now.Before(m.nextRefresh(interval)) {
 		m.refresh(now)
 	}
-	next = m.leave(now, m.refreshed.Add(interval))
+	next = m.leave(now, m.nextRefresh(interval))
 	view := sync.OnceValue(func() *machineView { return m.view.within(0) })
 	for _, h := range m.held {
 		if t := m.stepAddress(view, h, now); t.Before(next) {
@@ -143,6 +146,12 @@ func (m *Manager) hold(now time.Time) (next time.Time) {
 		}
 	}
 	return next
+}
+
+// nextRefresh returns when the clock next shows a multiple of the interval. Heartbeats are due then, too, so the
+// process wakes up once for both.
+func (m *Manager) nextRefresh(interval time.Duration) time.Time {
+	return m.refreshed.Add(interval - time.Duration(m.refreshed.UnixNano())%interval)
 }
 
 // interval returns the time between two refreshes.
@@ -171,16 +180,28 @@ func (m *Manager) stoodStill(now time.Time) bool {
 // refresh extends the lifetimes of all addresses.
 func (m *Manager) refresh(now time.Time) {
 	m.refreshed, m.resume = now, time.Time{}
+	of, all := make([]*holding, 0, refreshAtOnce), make([]timed, 0, refreshAtOnce)
+	send := func() {
+		for i, err := range m.system.Set(all...) {
+			if err != nil { // its interface may be a new one of the same name
+				m.Log.Warn("refreshing a virtual IP failed; adding it again", "address", of[i].at.Addr(), "error", err)
+				of[i].at = address{}
+			}
+		}
+		of, all = of[:0], all[:0]
+	}
 	for _, h := range m.held {
 		life, _ := m.lifetimeOf(h.alias)
 		if h.at.link == 0 || life < time.Second {
 			continue
 		}
 		h.ends = now.Add(life)
-		if err := m.system.Set(h.at, life); err != nil { // its interface may be a new one of the same name
-			m.Log.Warn("refreshing a virtual IP failed; adding it again", "address", h.at.Addr(), "error", err)
-			h.at = address{}
+		if of, all = append(of, h), append(all, timed{h.at, life}); len(all) == refreshAtOnce {
+			send()
 		}
+	}
+	if len(all) > 0 {
+		send()
 	}
 }
 

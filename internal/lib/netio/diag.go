@@ -105,7 +105,7 @@ func listConnections(fd int, filter []byte, uid int) (found [][]byte, err error)
 	request = binary.NativeEndian.AppendUint32(request, 0)
 	request = binary.NativeEndian.AppendUint16(request, uint16(4+len(filter)))
 	request = append(binary.NativeEndian.AppendUint16(request, diagBytecode), filter...)
-	if err := unix.Sendto(fd, netlinkMessage(tcpDiagGetSock, unix.NLM_F_REQUEST|unix.NLM_F_DUMP, request), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
+	if err := unix.Sendto(fd, appendNetlinkMessage(nil, tcpDiagGetSock, unix.NLM_F_REQUEST|unix.NLM_F_DUMP, request), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return nil, os.NewSyscallError("sendto", err)
 	}
 	for buffer := make([]byte, 1<<16); ; {
@@ -131,7 +131,7 @@ func listConnections(fd int, filter []byte, uid int) (found [][]byte, err error)
 func destroyConnections(fd int, requests [][]byte) error {
 	var packet []byte
 	for _, r := range requests {
-		packet = append(packet, netlinkMessage(sockDestroy, unix.NLM_F_REQUEST|unix.NLM_F_ACK, r)...)
+		packet = appendNetlinkMessage(packet, sockDestroy, unix.NLM_F_REQUEST|unix.NLM_F_ACK, r)
 	}
 	if err := unix.Sendto(fd, packet, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return os.NewSyscallError("sendto", err)
@@ -156,8 +156,8 @@ func destroyConnections(fd int, requests [][]byte) error {
 	return failure
 }
 
-func netlinkMessage(kind, flags uint16, body []byte) []byte {
-	m := binary.NativeEndian.AppendUint32(nil, uint32(unix.SizeofNlMsghdr+len(body)))
+func appendNetlinkMessage(m []byte, kind, flags uint16, body []byte) []byte {
+	m = binary.NativeEndian.AppendUint32(m, uint32(unix.SizeofNlMsghdr+len(body)))
 	m = binary.NativeEndian.AppendUint16(m, kind)
 	m = binary.NativeEndian.AppendUint16(m, flags)
 	return append(append(m, make([]byte, 8)...), body...) // all lengths are multiples of four

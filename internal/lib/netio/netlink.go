@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"cmp"
 	"encoding/binary"
 	"os"
 	"unsafe"
@@ -8,9 +9,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Netlink changes addresses and interfaces, with two system calls for a change. One goroutine at a time may use it.
+// Netlink changes addresses and routes. One goroutine at a time may use it.
 type Netlink struct {
-	fd int
+	fd     int
+	packet []byte
 	// Port is the sender in the kernel's reports of these changes, for IPv4.
 	Port uint32
 }
@@ -26,7 +28,7 @@ func OpenNetlink() (*Netlink, error) {
 		unix.Close(fd)
 		return nil, os.NewSyscallError("getsockname", err)
 	}
-	return &Netlink{fd, name.(*unix.SockaddrNetlink).Pid}, nil
+	return &Netlink{fd: fd, Port: name.(*unix.SockaddrNetlink).Pid}, nil
 }
 
 func routeSocket(flags int, groups uint32) (int, error) {
@@ -41,21 +43,43 @@ func routeSocket(flags int, groups uint32) (int, error) {
 	return fd, nil
 }
 
-// Do sends a request and returns the error of the kernel, which responds within the call that sends.
-func (n *Netlink) Do(kind, flags uint16, body []byte) error {
-	if _, err := unix.Write(n.fd, netlinkMessage(kind, flags|unix.NLM_F_REQUEST|unix.NLM_F_ACK, body)); err != nil {
-		return err
-	}
-	var response [unix.SizeofNlMsghdr + 4]byte // the kernel drops the rest, a copy of the request
-	_, _, e := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(n.fd), uintptr(unsafe.Pointer(&response)), uintptr(len(response)), unix.MSG_DONTWAIT, 0, 0)
-	if e == 0 {
-		e = errorOf(response[unix.SizeofNlMsghdr:])
-	}
-	if e != 0 {
-		return e
-	}
-	return nil
+// Request is a request to the kernel, such as unix.RTM_NEWADDR.
+type Request struct {
+	Kind, Flags uint16
+	Body        []byte
 }
+
+// Do sends up to a hundred requests in one packet, and returns the error of each. The kernel carries
+// them out within the call that sends, and responds to those that fail.
+func (n *Netlink) Do(requests ...Request) []error {
+	n.packet = n.packet[:0]
+	for i, r := range requests {
+		start := len(n.packet)
+		n.packet = appendNetlinkMessage(n.packet, r.Kind, r.Flags|unix.NLM_F_REQUEST, r.Body)
+		binary.NativeEndian.PutUint32(n.packet[start+sequenceAt:], uint32(i))
+	}
+	errs := make([]error, len(requests))
+	_, unknown := unix.Write(n.fd, n.packet)
+	for {
+		var response [unix.SizeofNlMsghdr + 4]byte // the kernel drops the rest, a copy of the request
+		_, _, e := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(n.fd), uintptr(unsafe.Pointer(&response)), uintptr(len(response)), unix.MSG_DONTWAIT, 0, 0)
+		if i := binary.NativeEndian.Uint32(response[sequenceAt:]); e == 0 && i < uint32(len(errs)) {
+			errs[i] = errorOf(response[unix.SizeofNlMsghdr:])
+		} else if e != 0 && e != unix.EAGAIN {
+			unknown = e
+		}
+		if e != 0 && e != unix.ENOBUFS { // responses were dropped, and others still wait
+			break
+		}
+	}
+	for i := range errs {
+		errs[i] = cmp.Or(errs[i], unknown)
+	}
+	return errs
+}
+
+// Where the header of a message has its number and its port.
+const sequenceAt, portAt = 8, 12
 
 // Close closes the socket.
 func (n *Netlink) Close() error { return unix.Close(n.fd) }
@@ -72,7 +96,7 @@ func OpenReports(groups, except uint32) (Reports, error) {
 	}
 	setBuffer(fd, unix.SO_RCVBUFFORCE, unix.SO_RCVBUF, burstBuffer)
 	filter := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 12}, // the port, read in network order
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: portAt}, // read in network order
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: binary.BigEndian.Uint32(binary.NativeEndian.AppendUint32(nil, except)), Jf: 1},
 		{Code: unix.BPF_RET | unix.BPF_K, K: 0},
 		{Code: unix.BPF_RET | unix.BPF_K, K: 1 << 16},

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/cluster/exclusive"
 	"murakumo/internal/cluster/gossip"
@@ -194,17 +196,22 @@ func (d *Duties) Leave(ctx context.Context, name string) error {
 	return nil
 }
 
-// ReleaseAll releases every duty. With hundreds of duties, one after the other would take seconds.
+// releasesAtOnce keeps the time without a host short: the next host takes these addresses while this one still serves the others.
+const releasesAtOnce = 64
+
+// ReleaseAll releases every duty. It waits for no hook.
 func (d *Duties) ReleaseAll(ctx context.Context, reason failover.Reason) {
-	var releasing sync.WaitGroup
+	var releasing errgroup.Group
+	releasing.SetLimit(releasesAtOnce)
 	for _, name := range slices.Concat(slices.Collect(maps.Keys(d.single.List())), slices.Collect(maps.Keys(d.rounds.List()))) {
-		releasing.Go(func() {
+		releasing.Go(func() error {
 			if err := d.Release(ctx, name, reason); err != nil {
 				d.Log.Warn("could not release the duty", "alias", name, "error", err)
 			}
+			return nil
 		})
 	}
-	releasing.Wait()
+	_ = releasing.Wait()
 }
 
 // Repeat forgets earlier failures of an alias with one active node. On an active node, on-activate runs again, and on another one

@@ -141,6 +141,7 @@ type Host struct {
 	// unplugged is since when its network link is down, unreachable that of the VIP only; zero: it is up.
 	unplugged, unreachable time.Time
 	stalled                time.Time // until when its daemon stands still
+	steps                  int       // see Steps
 }
 
 // process is one run of the daemon.

@@ -124,6 +124,7 @@ func (a *addresses) Has(netip.Addr) bool {
 func (a *addresses) Unreachable([]config.VIP) (why string, since time.Time) {
 	a.host.mu.Lock()
 	stalled := a.host.stalled
+	a.host.steps++
 	a.host.mu.Unlock()
 	time.Sleep(time.Until(stalled)) // each step of a duty asks this
 	a.host.mu.Lock()
@@ -134,6 +135,13 @@ func (a *addresses) Unreachable([]config.VIP) (why string, since time.Time) {
 		why = "the network link of eth1 is down"
 	}
 	return why, since
+}
+
+// Steps returns how often the duties of the host have looked at its links. Each step does, and a few of them twice.
+func (h *Host) Steps() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.steps
 }
 
 // set makes the host have a virtual IP, or none if vip is not valid.
