@@ -326,6 +326,7 @@ func Step(s State, now Instant, ev Event) (State, []Effect) {
 		t.see(ev.Swap.Value, ev.Version)
 		if !ev.Swap.Value.Released && ev.Swap.Number > t.void {
 			t.extend(ev.Swap.Sent)
+			t.renewed = t.ValidFrom // after a slow Swap, the next one is due
 		}
 	case Refused:
 		t.do(Read{})

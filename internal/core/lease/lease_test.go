@@ -81,6 +81,33 @@ func TestTokenStays(t *testing.T) {
 	}
 }
 
+// After a Swap that has waited for an election, little of the lease is left.
+func TestRenewalAfterSlowSwap(t *testing.T) {
+	p := newPlayer(t, 0)
+	p.step(Seen{Value{Holder: 2, Token: 4, Length: modelLength, Candidates: []ID{1, 2}, Released: true}, 8})
+	s, _ := effect[Swap](p)
+	p.wait(modelLength / 3)
+	p.step(Swapped{s, 9})
+	p.want(true, 1, 2)
+	if _, renews := effect[Swap](p); !renews {
+		t.Error("the next Tick does not renew the lease")
+	}
+}
+
+// A standby reads the lease of a silent holder before it wants it, and no other.
+func TestStandbyLooks(t *testing.T) {
+	p := newPlayer(t, 0)
+	for _, silent := range []bool{false, true} {
+		if p.wait(lookEvery); !silent {
+			p.step(Asked{From: 2, Number: 1})
+		}
+		p.want(false, 1, 2)
+		if _, reads := effect[Read](p); reads != silent {
+			t.Errorf("the holder is silent: %v, the standby reads: %v", silent, reads)
+		}
+	}
+}
+
 func TestTaking(t *testing.T) {
 	p := newPlayer(t, 0)
 	if p.wait(modelLength); p.takes() {
