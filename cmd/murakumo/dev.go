@@ -12,21 +12,24 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"text/template"
 	"time"
 
+	"murakumo/internal/report/cli"
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/doctor"
 )
 
 // devNodes are the hosts of the development cluster. Each has a loopback address and
-// its own process.
-var devNodes = []struct{ Addr, Name, Priority string }{
-	{"127.0.0.1", "server-1", "master"},
-	{"127.0.0.2", "server-2", "secondary"},
-	{"127.0.0.3", "server-3", "backup"},
+// its own process. Priority is that for the alias web, and Cron that for cron.
+var devNodes = []struct{ Addr, Name, Priority, Cron string }{
+	{"127.0.0.1", "server-1", "master", "backup"},
+	{"127.0.0.2", "server-2", "secondary", "secondary"},
+	{"127.0.0.3", "server-3", "backup", "master"},
 }
 
 // devConfig is the configuration of each node. Nodes know the other addresses only from
@@ -56,6 +59,20 @@ alias:
     on-activate: [/bin/sh, {{.Dir}}/hook.sh]
     on-inactivate: [/bin/sh, {{.Dir}}/hook.sh]
 {{- end}}
+  - name: cron
+    ttl: 5
+    priority: {{.Cron}}
+    preempt: 1
+    dns: active
+  - name: api
+    ttl: 5
+    check: http_get '/', [200], {{.Web}}, '{{.Addr}}'
+    interval: 0.5
+    timeout: 0.5
+proxy:
+  front:
+    listen: {{.Addr}}:{{.Front}}
+    to: api:{{.Web}}
 `))
 
 // devHook only logs. A real hook would move an interface or an address.
@@ -103,14 +120,14 @@ func dev(ctx context.Context, std stdio) error {
 	if err := c.start(exe, ports); err != nil {
 		return err
 	}
-	records, err := c.waitUntilReady(ctx)
+	status, err := c.waitUntilReady(ctx)
 	if err != nil {
 		return err
 	}
 	if ctx.Err() != nil {
 		return nil
 	}
-	c.intro(records, exe, ports)
+	c.intro(status, exe, ports)
 	go c.restartOnEnter(ctx, std.in)
 	c.follow(ctx)
 	c.print("\nstopping all nodes")
@@ -118,18 +135,18 @@ func dev(ctx context.Context, std stdio) error {
 }
 
 // ports are free on all addresses of the cluster.
-type ports struct{ DNS, Gossip, Web, Page int }
+type ports struct{ DNS, Gossip, Web, Front, Page int }
 
 // devPorts returns ports that are free for UDP and TCP on every address. Another program could
 // still take one before the nodes start; then that node reports it.
 func devPorts() (ports, error) {
 	for n := 0; n < 1000; n += 10 {
-		p := ports{DNS: 5300 + n, Gossip: 10870 + n, Web: 8080 + n, Page: 9153 + n}
-		if isFree(p.DNS) && isFree(p.Gossip) && isFree(p.Web) && isFree(p.Page) {
+		p := ports{DNS: 5300 + n, Gossip: 10870 + n, Web: 8080 + n, Front: 8081 + n, Page: 9153 + n}
+		if isFree(p.DNS) && isFree(p.Gossip) && isFree(p.Web) && isFree(p.Front) && isFree(p.Page) {
 			return p, nil
 		}
 	}
-	return ports{}, errors.New("no ports are free on 127.0.0.1 … 127.0.0.3: tried 5300, 10870, 8080 and 9153, then each plus 10, and so on")
+	return ports{}, errors.New("no ports are free on 127.0.0.1 … 127.0.0.3: tried 5300, 10870, 8080, 8081 and 9153, then each plus 10, and so on")
 }
 
 func isFree(port int) bool {
@@ -159,10 +176,10 @@ func (c *devCluster) start(exe string, p ports) error {
 	for _, n := range devNodes {
 		var file strings.Builder
 		err := devConfig.Execute(&file, struct {
-			Addr, Name, Priority, Key, Dir string
-			Shell                          bool
+			Addr, Name, Priority, Cron, Key, Dir string
+			Shell                                bool
 			ports
-		}{n.Addr, n.Name, n.Priority, key, c.dir, shell, p})
+		}{n.Addr, n.Name, n.Priority, n.Cron, key, c.dir, shell, p})
 		if err != nil {
 			return err
 		}
@@ -228,41 +245,40 @@ func (child *devChild) hasEnded() bool {
 	}
 }
 
-// waitUntilReady waits until the first node shows one active node and two standbys, and returns its table. If that
+// waitUntilReady waits until the first node has nothing to report, and returns its status. If that
 // takes too long, the error says what is missing.
-func (c *devCluster) waitUntilReady(ctx context.Context) ([]control.Record, error) {
+func (c *devCluster) waitUntilReady(ctx context.Context) (status control.Status, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
-	var records []control.Record
 	for {
-		latest, err := control.NewClient(c.socket(0)).Records(ctx, "")
+		latest, err := control.NewClient(c.socket(0)).Status(ctx)
 		if err == nil {
-			records = latest
+			status = latest
 		}
-		if isComplete(records) {
-			return records, nil
+		if isComplete(status) {
+			return status, nil
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.Canceled) {
-				return nil, nil
+				return status, nil
 			}
-			return nil, fmt.Errorf("after 30 s the first node shows %d of %d records (%v), and not one active node and the others as standbys:\n%s\nits log:\n%s",
-				len(records), 2*len(devNodes), err, control.TableText(records), c.tail(devNodes[0].Name+".log"))
+			var text strings.Builder
+			_ = cli.WriteStatus(&text, status) // a builder takes everything
+			return status, fmt.Errorf("after 30 s the cluster is not ready (%v). The first node shows:\n%s\nits log:\n%s", err, &text, c.tail(devNodes[0].Name+".log"))
 		}
 	}
 }
 
-// isComplete reports whether a node knows all others, and one of them is active.
-func isComplete(records []control.Record) bool {
-	states := map[control.State]int{}
-	for _, r := range records {
-		states[r.State]++ // that of a host's own name is empty
-	}
-	return states[control.Active] == 1 && states[control.Standby] == len(devNodes)-1 && states[""] == len(devNodes)
+// isComplete reports whether a node knows of no problem, and each service works on all hosts.
+func isComplete(s control.Status) bool {
+	isUnready := func(p control.Part) bool { return p.State != "active" && p.State != "standby" }
+	return s.Verdict.Level == doctor.LevelOK && len(s.Services) > 0 && !slices.ContainsFunc(s.Services, func(of control.ServiceStatus) bool {
+		return len(of.Hosts) < len(devNodes) || slices.ContainsFunc(of.Hosts, isUnready)
+	})
 }
 
 func (c *devCluster) socket(i int) string { return filepath.Join(c.dir, devNodes[i].Name+".sock") }
@@ -274,7 +290,7 @@ func (c *devCluster) tail(name string) string {
 }
 
 // intro prints what a new user can try.
-func (c *devCluster) intro(records []control.Record, exe string, p ports) {
+func (c *devCluster) intro(status control.Status, exe string, p ports) {
 	mrkmctl := filepath.Join(filepath.Dir(exe), "mrkmctl")
 	if wd, err := os.Getwd(); err == nil {
 		if rel, err := filepath.Rel(wd, mrkmctl); err == nil && !strings.HasPrefix(rel, "..") {
@@ -284,8 +300,8 @@ func (c *devCluster) intro(records []control.Record, exe string, p ports) {
 	mrkmctl += " -S " + c.socket(0)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	fmt.Fprintf(c.out, "The table, as %s sees it:\n\n", devNodes[0].Name)
-	fmt.Fprint(c.out, control.TableText(records))
+	fmt.Fprintln(c.out)
+	_ = cli.WriteStatus(c.out, status)
 	var services, nodes strings.Builder
 	for i, n := range devNodes {
 		fmt.Fprintf(&services, "  %s: kill %-8d", n.Name, c.children[2*i].cmd.Process.Pid)
@@ -294,8 +310,9 @@ func (c *devCluster) intro(records []control.Record, exe string, p ports) {
 	fmt.Fprintf(c.out, `
 watch it in a browser http://%s:%d
 query the DNS         dig @127.0.0.1 -p %d web +short
-show the table        %s -L
-see what happened     %s --why web
+use the listener      curl %s:%d
+show the status       %s status
+see what happened     %s why web
 stop a web service  %s
 kill a node         %s
 start it again        press Enter here
@@ -304,7 +321,7 @@ stop everything       Ctrl-C
 You can query any node (127.0.0.1, 127.0.0.2, 127.0.0.3). Files and logs: %s
 All changes from now on, as one of the nodes sees them:
 
-`, devNodes[2].Addr, p.Page, p.DNS, mrkmctl, mrkmctl, strings.TrimRight(services.String(), " "), strings.TrimRight(nodes.String(), " "), c.dir)
+`, devNodes[2].Addr, p.Page, p.DNS, devNodes[0].Addr, p.Front, mrkmctl, mrkmctl, strings.TrimRight(services.String(), " "), strings.TrimRight(nodes.String(), " "), c.dir)
 }
 
 // follow prints every change until ctx ends, as seen by the first node that responds.

@@ -1,30 +1,28 @@
 package main
 
 import (
-	"slices"
+	"strings"
 	"testing"
 
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/doctor"
 )
 
 // TestIsComplete: the development cluster is shown when the nodes know each other, and not before.
 func TestIsComplete(t *testing.T) {
-	active, standby, own := control.Record{State: "active"}, control.Record{State: "standby"}, control.Record{}
-	all := []control.Record{own, own, own, active, standby, standby}
-	if !isComplete(all) {
-		t.Error("one active node, two standbys and three names are complete")
-	}
-	for name, records := range map[string][]control.Record{
-		"alone":               {own, active},
-		"a node is missing":   {own, own, active, standby},
-		"nobody is active":    {own, own, own, standby, standby, standby},
-		"two are active":      {own, own, own, active, active, standby},
-		"a name is missing":   slices.Delete(slices.Clone(all), 0, 1),
-		"nothing is known":    nil,
-		"one is still silent": {own, own, own, active, standby, {State: "starting"}},
+	for text, want := range map[string]bool{
+		"ok active standby standby":      true,
+		"ok":                             false,
+		"ok active standby":              false,
+		"ok active standby starting":     false,
+		"unknown active standby standby": false,
 	} {
-		if isComplete(records) {
-			t.Error(name)
+		words, service := strings.Fields(text), control.ServiceStatus{}
+		for _, state := range words[1:] {
+			service.Hosts = append(service.Hosts, control.Part{State: state})
+		}
+		if isComplete(control.Status{Verdict: doctor.Verdict{Level: doctor.Level(words[0])}, Services: []control.ServiceStatus{service}}) != want {
+			t.Errorf("%s: want %t", text, want)
 		}
 	}
 }

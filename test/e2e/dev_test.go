@@ -155,7 +155,7 @@ func (s *session) read(t *testing.T) guide {
 	d := s.printed(t, 0, `(dig @(127\.\d+\.\d+\.\d+) -p (\d+) web\b.*)$`, devStart)
 	return guide{
 		dig: d[1], addr: d[2], port: d[3],
-		table: s.printed(t, 0, `(\S*mrkmctl -S \S+ -L)`, slack)[1],
+		table: s.printed(t, 0, `(\S*mrkmctl -S \S+ status)`, slack)[1],
 		stop:  s.printed(t, 0, `server-1: (kill \d+)`, slack)[1],
 		kill:  s.printed(t, 0, `server-2: (kill -9 \d+)`, slack)[1],
 	}
@@ -169,8 +169,8 @@ func (s *session) shows(t *testing.T, g guide) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, _ := strings.Cut(string(readme), "```\n  IP address")
-	table, _, ok := strings.Cut("  IP address"+rest, "```")
+	_, rest, _ := strings.Cut(string(readme), "```\nOK:")
+	table, _, ok := strings.Cut("OK:"+rest, "```")
 	if !ok {
 		t.Fatal("docs/try.md has no table")
 	}
@@ -223,12 +223,17 @@ func TestDev(t *testing.T) {
 	parallel(t)
 	s := open(t, true, nil, filepath.Join(binaries(t), "murakumo"), "dev")
 	g := s.read(t)
-	for _, text := range []string{`^\* 127\.0\.0\.1 .* Active +web$`, "press Enter", "Ctrl-C"} {
+	for _, text := range []string{`^web +ok +127\.0\.0\.1 +server-1 `, "press Enter", "Ctrl-C"} {
 		s.printed(t, 0, text, slack)
 	}
 	all := []string{master, secondary, backup}
 	wait(t, "the table shows three nodes", slack, func() string { return s.shows(t, g) })
 	wait(t, "DNS returns the active node", slack, s.answers(t, g, master, all...))
+
+	wait(t, "the listener leads to a web service", slack, func() string {
+		out, err := s.sh(t, s.printed(t, 0, `curl \S+`, slack)[0])
+		return contains(fmt.Sprint(out, err), "web on server-")
+	})
 
 	from := len(s.screen())
 	if _, err := s.sh(t, g.stop); err != nil {

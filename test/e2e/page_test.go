@@ -31,7 +31,7 @@ func TestPage(t *testing.T) {
 
 	one.db.kill()
 	b.Shows(t, "the check of web fails on server-01", "connection refused", "Repair the service on server-01", "mrkmctl why web", "because the health check on server-01 failed",
-		"server-01 inactive server-02 active server-03 next", "web has been active on server-02 (10.0.0.12)", "web was out for ", "The health check on server-01 failed: ")
+		"server-01 inactive server-02 active server-03 next", "web has been active on server-02 (10.0.0.12)", "web was out for ", "Cause: the health check on server-01 failed: ")
 	b.Await(t, lanes, "Clients: server-01", "; out ", "; server-02", "server-01: active", "; check fails", "server-02: not active", "; active")
 	b.Run(t, "document.querySelector('.outage h2 a').click()")
 	b.Shows(t, "server-01, web releases the duty: unhealthy, server-02 can take over", "server-02, web active", "Copy as text")
@@ -109,7 +109,7 @@ alias:
 			b.Picture(t, filepath.Join(*pictures, name+".png"))
 		}
 	}
-	one.mrkmctl(t, "--move", "db", "server-03")
+	one.mrkmctl(t, "move", "db", "server-03")
 	b.Shows(t, "All 4 services work", "moved it from server-01 to server-03")
 	b.Await(t, widest, "true")
 	one.db.kill()

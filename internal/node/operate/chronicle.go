@@ -26,6 +26,8 @@ const (
 	// chronicleKept is how long a chronicle counts if no journal has news. It is also how often an
 	// earlier release sends its journal, which it can only do as a whole.
 	chronicleKept = 20 * time.Second
+	// restFactor × the time that a chronicle took to make passes before the next one: a page must not keep a core busy.
+	restFactor = 10
 )
 
 // newsWanted is the question for the entries after a cursor, and news is the answer.
@@ -52,7 +54,8 @@ type journals struct {
 	mu        sync.Mutex // held while this node asks
 	copies    map[netip.Addr]*journalCopy
 	chronicle why.Chronicle
-	sources   string // differs if the chronicle would
+	sources   string        // differs if the chronicle would
+	took      time.Duration // to make it
 	drop      *time.Timer
 }
 
@@ -68,6 +71,9 @@ func (c *Commands) Chronicle(ctx context.Context) why.Chronicle {
 	j := &c.journals
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	if time.Since(j.chronicle.Made) < min(restFactor*j.took, chronicleKept) {
+		return j.chronicle
+	}
 	j.keep(roster.Hosts(c.View(), nil))
 	nodes := c.gather(ctx, roster.Service{}, func(ctx context.Context, n *why.Node) {
 		held := cmp.Or(j.copies[n.Address], &journalCopy{}) // the node may have joined this moment
@@ -82,6 +88,7 @@ func (c *Commands) Chronicle(ctx context.Context) why.Chronicle {
 	if sources != j.sources || time.Since(j.chronicle.Made) >= chronicleKept {
 		services := append([]roster.Service{}, roster.Services(c.View(), nil)...)
 		j.sources, j.chronicle = sources, why.Chart(why.Past{Now: time.Now(), Nodes: nodes, Services: services})
+		j.took = time.Since(j.chronicle.Made)
 	}
 	return j.chronicle
 }

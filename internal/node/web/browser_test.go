@@ -148,7 +148,10 @@ func (b tab) greenOnlyIfKnown(t *testing.T) {
 	s.raise(problem.NoReport.With(problem.None{}).At(other))
 	b.shows(t, "unknown", "problems of 10.0.0.134 are not known", problem.NoReport.Remedy)
 	s.raise(problem.UnknownBackends.With(problem.Aim{Listener: "search"}), problem.NoReport.With(problem.None{}).At(other))
-	b.shows(t, "warning", "the listener search on 10.0.0.133 has no backend", problem.UnknownBackends.Remedy, problem.NoReport.Remedy)
+	b.shows(t, "warning", "the listener search on 10.0.0.133 has no backend", problem.UnknownBackends.Remedy)
+	b.Run(t, "document.querySelector('.problems summary').focus()")
+	b.Press(t, "Enter")
+	b.Shows(t, problem.NoReport.Remedy)
 	s.raise(problem.TakeoverFailed.With(problem.AliasDetail{Alias: "www", Detail: "no license"}).At(other))
 	b.shows(t, "warning", "no license", "run-hook www", "mrkmctl why www", "10.0.0.134 would try to take over, and probably fail")
 }
@@ -190,7 +193,7 @@ func (b tab) outage(t *testing.T) {
 		{Time: at.Add(10 * time.Second), Event: journal.Lost, Peer: other, Unnoticed: 10},
 	}}}}
 	b.open(t, s.raise(), "#www%40"+at.UTC().Format(time.RFC3339))
-	b.Shows(t, "www was out for 4.0 s", "10.0.0.134 was silent.", "Without the journals of 10.0.0.134, 10.0.0.135")
+	b.Shows(t, "www was out for 4.0 s", "Cause: 10.0.0.134 was silent", "Without the journals of 10.0.0.134, 10.0.0.135")
 	b.Await(t, lanes, "Clients: 10.0.0.134, out 4.0 s, 10.0.0.133. 10.0.0.133: not active, takes over, active. 10.0.0.134: active, silent. 10.0.0.135: not known.")
 	b.Press(t, "1")
 	b.Await(t, "document.querySelector('.bar .track').ariaLabel + document.querySelector('td.total').innerText", "10.0.0.134, from ", "; out 4.0 s, from ", "4.0 s")
@@ -201,7 +204,7 @@ func (b tab) databaseAndListeners(t *testing.T) {
 	s.databases = map[netip.Addr]map[string]*why.Database{
 		self:  {"www": {Standing: database.Standing{Role: database.RolePrimary, Need: 1, Group: []netip.Addr{other}, Confirming: []netip.Addr{other}}}},
 		other: {"www": {Standing: database.Standing{Role: database.RoleReplica}, Lag: 0.21}},
-		third: {"www": {Standing: database.Standing{Role: database.RoleReplica}, Lag: 12.3}},
+		third: {"www": {Standing: database.Standing{Role: database.RoleReplica, RestartDue: "max_connections"}, Lag: 12.3}},
 	}
 	front := func(status, why string) []doctor.Listener {
 		return []doctor.Listener{{Name: "front", Network: "tcp", Listen: netip.MustParseAddrPort("0.0.0.0:443"), Open: 2,
@@ -212,7 +215,7 @@ func (b tab) databaseAndListeners(t *testing.T) {
 		other: {Listeners: front("up", ""), Version: "1.2.4", Hearing: map[netip.Addr]bool{self: true, third: false}},
 		third: {Listeners: front("failing", "no route to host")},
 	}), "")
-	b.Shows(t, "www postgres a commit waits for 1 replica 10.0.0.133 primary 10.0.0.134 replica, 0.2 s behind takes over next 10.0.0.135 replica, 12.3 s behind confirms no commits",
+	b.Shows(t, "www postgres a commit waits for 1 replica 10.0.0.133 primary 10.0.0.134 replica, 0.2 s behind takes over next 10.0.0.135 replica, 12.3 s behind confirms no commits restart due: max_connections",
 		"front listener 0.0.0.0:443 10.0.1.1:80 failing for 10.0.0.135 10.0.1.1:80: no route to host on 2 hosts · 4 connections")
 	b.Press(t, "2")
 	b.Shows(t, "1.2.3 this host", "1.2.4", "10.0.0.133 heard not watched 10.0.0.134 heard silent 10.0.0.135 not known not known")
@@ -261,7 +264,7 @@ func (b tab) large(t *testing.T) {
 	}
 	b.Screen(t, browser.Phone)
 	b.Press(t, "Escape")
-	for i, text := range []string{"service-000", "Without 89 hosts", "What happened", "All records"} {
+	for i, text := range []string{"service-000", "Without 69 hosts", "What happened", "All records"} {
 		b.Press(t, fmt.Sprint(i+1))
 		b.Shows(t, text)
 		b.Await(t, "document.documentElement.scrollWidth <= innerWidth", "true")

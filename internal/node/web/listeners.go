@@ -51,7 +51,7 @@ func listenersOf(a doctor.Assessment) []listener {
 		for _, of := range a.Member(h.Address).Facts.Listeners {
 			i := slices.IndexFunc(all, func(l listener) bool { return l.Name == of.Name })
 			if i < 0 {
-				level := levelOf(a, func(f doctor.Finding) bool { return f.Arguments["listener"] == of.Name })
+				level := a.Level(func(f doctor.Finding) bool { return f.IsOfListener(of.Name) })
 				i, all = len(all), append(all, listener{Name: of.Name, Level: level, Network: of.Network, To: of.To, Backends: []backend{}})
 			}
 			all[i].add(a, h.Label(), of)

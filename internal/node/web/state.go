@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database"
 	"murakumo/internal/report/control"
@@ -43,9 +42,9 @@ type host struct {
 	// Heard is when this host heard it last, and Since when it got its status.
 	Heard time.Time `json:"heard,omitzero"`
 	Since time.Time `json:"since,omitzero"`
+	Voter bool      `json:"voter,omitempty"`
 	// The rest is what the host has told.
 	Version string              `json:"version,omitempty"`
-	Votes   bool                `json:"votes,omitempty"`
 	Hearing map[netip.Addr]bool `json:"hearing,omitzero"`
 }
 
@@ -91,9 +90,10 @@ func stateOf(ctx context.Context, n Node) state {
 	s := state{Version: n.Version(), Problems: a.Findings(), Services: []service{}, Proxies: append([]control.Proxy{}, n.Proxies()...)}
 	s.Now, s.Verdict, s.Listeners = time.Now(), a.Verdict(), listenersOf(a)
 	s.Zone, s.Offset = s.Now.Zone()
+	voters := a.Member(n.View().Self()).Facts.Voters
 	for _, h := range a.Hosts {
 		m := a.Member(h.Address)
-		s.Hosts = append(s.Hosts, host{h.Address, h.Own, h.Label(), statusOf(h), m.Heard, h.Since, m.Facts.Version, m.Facts.Votes, m.Facts.Hearing})
+		s.Hosts = append(s.Hosts, host{h.Address, h.Own, h.Label(), h.Word(), m.Heard, h.Since, slices.Contains(voters, h.Address), m.Facts.Version, m.Facts.Hearing})
 		if h.Own {
 			s.Host = h.Label()
 		}
@@ -105,7 +105,7 @@ func stateOf(ctx context.Context, n Node) state {
 		card := service{
 			Name: of.Name, Problem: [...]string{"", "no standby", "no host serves it"}[of.Condition], Down: of.Condition == doctor.Down,
 			Nodes: []node{}, Single: of.HasDuty(), Vital: a.Vital && of.IsExclusive(),
-			Level: serviceLevel(a, of), Addresses: addressesOf(of.Service), Exclusive: of.IsExclusive(),
+			Level: a.ServiceLevel(of), Addresses: of.Addresses(), Exclusive: of.IsExclusive(),
 		}
 		if next, found := of.Next(); found && of.HasDuty() {
 			card.Next, card.Doubtful = next.Label(), next.Readiness != roster.Ready
@@ -117,80 +117,11 @@ func stateOf(ctx context.Context, n Node) state {
 			unhealthy := c.IsAlive() && c.Role == roster.Active && !c.Healthy
 			card.Database = cmp.Or(card.Database, a.Member(c.Address).Facts.Standings[of.Name].Kind)
 			data := databases[c.Address][of.Name]
-			card.Nodes = append(card.Nodes, node{c.Label(), roleOf(c), unhealthy, data, databaseOf(data)})
+			card.Nodes = append(card.Nodes, node{c.Label(), c.Word(), unhealthy, data, databaseOf(data)})
 		}
 		s.Services = append(s.Services, card)
 	}
 	return s
-}
-
-// levelOf returns the level of the worst finding that is about something.
-func levelOf(a doctor.Assessment, isAbout func(doctor.Finding) bool) doctor.Level {
-	if i := slices.IndexFunc(a.All(), isAbout); i >= 0 {
-		return doctor.Level(a.All()[i].Severity().String())
-	}
-	return doctor.LevelOK
-}
-
-// serviceLevel returns how a service is doing. It is ok only if all its living hosts have told their problems.
-func serviceLevel(a doctor.Assessment, s doctor.Service) doctor.Level {
-	level := levelOf(a, func(f doctor.Finding) bool { return f.Alias == s.Name })
-	isUntold := func(c roster.Candidate) bool { return c.IsAlive() && a.Member(c.Address).Untold != nil }
-	switch {
-	case s.Condition == doctor.Down || level == doctor.LevelCritical:
-		return doctor.LevelCritical
-	case s.Condition == doctor.Exposed:
-		return doctor.LevelWarning
-	case level == doctor.LevelOK && slices.ContainsFunc(s.Candidates, isUntold):
-		return doctor.LevelUnknown
-	}
-	return level
-}
-
-// addressesOf returns the virtual IPs of a service, and the addresses of the hosts that serve it.
-func addressesOf(s roster.Service) []netip.Addr {
-	all := []netip.Addr{}
-	for _, c := range s.Candidates {
-		for _, a := range c.Addresses {
-			if (c.Serves() || c.Form == roster.Single && a != c.Address) && !slices.Contains(all, a) {
-				all = append(all, a)
-			}
-		}
-	}
-	return all
-}
-
-func statusOf(h roster.Host) string {
-	switch {
-	case h.Contact == roster.Deaf:
-		return "heard"
-	case h.Contact == roster.Silent:
-		return "silent"
-	case h.Status == catalog.Left:
-		return "stopped"
-	}
-	return h.Status.String()
-}
-
-// roleOf returns what a host does for a service, or why it does nothing.
-func roleOf(c roster.Candidate) string {
-	switch {
-	case !c.IsAlive():
-		return statusOf(c.Host)
-	case c.Role != roster.Inactive && c.Role != roster.Standby:
-		return c.Role.String()
-	case c.Paused:
-		return "paused"
-	case c.Drained:
-		return "drained"
-	case c.Reserved && c.Role == roster.Inactive:
-		return "never takes over"
-	case c.Frozen:
-		return "frozen"
-	case c.Role == roster.Standby && c.Readiness != roster.Ready:
-		return "not ready"
-	}
-	return c.Role.String()
 }
 
 // databaseOf returns what a host has of a replicated database; "" for nil.

@@ -35,8 +35,12 @@ func showStatus(c *call) error {
 	if err != nil || c.has("json") {
 		return show(c, s, err, nil)
 	}
-	v := view{Screen: terminal.ScreenOf(c.stdout), now: time.Now()}
-	_, err = io.WriteString(c.stdout, v.status(s))
+	return WriteStatus(c.stdout, s)
+}
+
+// WriteStatus writes what mrkmctl status prints.
+func WriteStatus(out io.Writer, s control.Status) error {
+	_, err := io.WriteString(out, view{Screen: terminal.ScreenOf(out), now: time.Now()}.status(s))
 	return err
 }
 

@@ -28,13 +28,18 @@ const (
 	LevelCritical Level = "critical"
 )
 
-// Verdict returns the worst problem, or what is not known. Only without either, it says that the services work.
+// Verdict returns the worst problem, or what is not known. It says that the services work only if
+// all is known, and no problem is urgent.
 func (a Assessment) Verdict() Verdict {
 	if len(a.findings) == 0 {
 		return Verdict{Level: LevelOK, Text: allWork(a.Services)}
 	}
 	worst := a.findings[0]
 	v := Verdict{Level: Level(worst.Severity().String()), Text: worst.Title + others(a.findings), Next: "mrkmctl why"}
+	if v.Level == LevelInfo && len(a.Services) > 0 && !slices.ContainsFunc(a.findings, func(f Finding) bool { return f.Unknown }) &&
+		a.Services[0].Condition != Down {
+		v.Text = allWork(a.Services) + ", but " + v.Text
+	}
 	if _, published := a.Service(worst.Alias); published {
 		v.Next += " " + worst.Alias
 	}

@@ -17,6 +17,8 @@ func TestVerdict(t *testing.T) {
 
 		{LevelUnknown, "h3 was not asked", "mrkmctl why"}:                            {Services: []Service{web}, findings: []Finding{unknown}},
 		{LevelInfo, "old was deleted", "mrkmctl why"}:                                {findings: []Finding{gone}},
+		{LevelInfo, "web works, but old was deleted", "mrkmctl why"}:                 {Services: []Service{web}, findings: []Finding{gone}},
+		{LevelInfo, "old was deleted", "mrkmctl why web"}:                            {Services: []Service{web}, findings: []Finding{{Title: gone.Title, Alias: "web"}, unknown}},
 		{LevelCritical, "no host serves web; and 1 more problem", "mrkmctl why web"}: {Services: []Service{web}, findings: []Finding{down, gone, unknown}},
 	} {
 		if got := a.Verdict(); got != want {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
 )
@@ -214,7 +215,7 @@ func (s *story) paintEvents(l *Lane, node netip.Addr) {
 				sick.to = earliest(sick.to, events[i+k].Time)
 			}
 			l.paint(sick, Stretch{State: Failing, Code: CheckFailed})
-		case e.is(journal.Waited):
+		case e.is(journal.Waited) && !e.Entry.Cause.Is(cause.WaitHealth): // then its check says more
 			l.paint(e.lasted(), Stretch{State: Waiting, Code: s.wait(e, e.lasted()).Code})
 		}
 	}

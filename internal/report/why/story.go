@@ -26,7 +26,8 @@ type story struct {
 }
 
 func (t *timeline) story(alias string, service roster.Service) *story {
-	s := &story{timeline: t, alias: alias, service: service, events: slices.Concat(t.events[""], t.events[alias])}
+	s := &story{timeline: t, alias: alias, service: service}
+	s.events = append(s.hostEvents(), t.events[alias]...)
 	sortEvents(s.events)
 	s.dutiless = !service.HasDuty() && !slices.ContainsFunc(s.events, (*Event).isTakeover)
 	for _, node := range s.narrators() {
@@ -38,6 +39,19 @@ func (t *timeline) story(alias string, service roster.Service) *story {
 		s.addSilence(t)
 	}
 	return s
+}
+
+// hostEvents returns the events of hosts, without what they have noted about hosts that have no part
+// in the story. In a large cluster, those are nearly all.
+func (s *story) hostEvents() []*Event {
+	hasPart := map[netip.Addr]bool{{}: true}
+	for _, c := range s.service.Candidates {
+		hasPart[c.Address] = true
+	}
+	for _, e := range s.timeline.events[s.alias] {
+		hasPart[e.Node], hasPart[e.Entry.Peer], hasPart[e.Entry.Cause.Node] = true, true, true
+	}
+	return selected(s.timeline.events[""], func(e *Event) bool { return hasPart[e.Entry.Peer] || len(s.service.Candidates) == 0 })
 }
 
 // narrators returns the hosts whose journals can have a tenure. In a large cluster, they are few.

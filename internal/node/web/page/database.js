@@ -2,6 +2,7 @@
 
 import { h, svg } from './dom.js';
 import { model } from './model.js';
+import { length } from './time.js';
 import { card, icon, kindOf, count, serviceLink } from './parts.js';
 
 // commits says what a commit waits for.
@@ -19,6 +20,12 @@ function link(node, primary) {
   return confirming.includes(address) ? 'confirms' : group.includes(address) ? 'broken' : 'follows';
 }
 
+// progress shows how far a copy, a rewind or a replica that catches up is.
+function progress({ work, unit, done, total, left }) {
+  const amount = total ? `${Math.floor(100 * done / total)} %` : unit === 'bytes' ? `${Math.round(done / 1e6)} MB` : `${done} ${unit}`;
+  return h('p.note', total > 0 && h('progress', { max: total, value: done }), `${work}: ${amount}`, left && `, ${length(left * 1000)} left`);
+}
+
 function server(service, node, how) {
   const d = node.data, works = d?.role === 'primary' || d?.role === 'replica';
   const role = !d ? (kindOf(node.state) === 'idle' ? 'not known' : node.state) : d.role === 'replica' ? `replica, ${d.lag.toFixed(1)} s behind` : d.role;
@@ -28,7 +35,7 @@ function server(service, node, how) {
   ];
   const warnings = [d?.why, d?.unready && `not ready: ${d.unready}`, d?.paused, d?.restart_due && `restart due: ${d.restart_due}`];
   const kind = works ? (d.role === 'primary' ? 'active' : d.unready ? 'doubtful' : 'idle') : d && !['out', 'unusable'].includes(d.role) ? 'doubtful' : kindOf(node.state);
-  return h(`div.server.${kind}`, h('div.title', icon(kind), h('b', node.name)), h('p', role),
+  return h(`div.server.${kind}`, h('div.title', icon(kind), h('b', node.name)), h('p', role), d?.progress && progress(d.progress),
     notes.filter(Boolean).map(text => h('p.note', text)), warnings.filter(Boolean).map(text => h('p.note.warn', text)));
 }
 

@@ -8,7 +8,9 @@ const silence = 12000, retryAfter = 5000;
 export function connect() {
   const source = new EventSource('events');
   source.onmessage = message => {
-    Object.assign(model, { state: JSON.parse(message.data), heard: Date.now(), lost: false });
+    const state = JSON.parse(message.data);
+    if (model.state && state.version !== model.state.version) return location.reload(); // another release has another page
+    Object.assign(model, { state, heard: Date.now(), lost: false });
     changed();
     loadPast();
     loadText();

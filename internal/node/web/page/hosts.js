@@ -6,7 +6,7 @@ import { ago, clock } from './time.js';
 import { card, chips, icon, kindOf, count, serviceLink, shortened } from './parts.js';
 import { hue } from './lanes.js';
 
-const firstHosts = 100, mostInGrid = 12;
+const firstHosts = 100, mostInGrid = 32, mostWithWords = 8;
 
 function contact(host) {
   if (host.own) return 'this host';
@@ -17,10 +17,10 @@ function contact(host) {
 function row(host, active) {
   const duties = active.get(host.name) || [], found = model.state.problems.filter(p => p.host === host.name);
   return h('tr', { id: 'host-' + host.address },
-    h('th', { scope: 'row' }, h('div.title', h(`i.swatch.${hue(host.name)}`), h('span.name', host.name), host.votes && h('span.tag', 'voter')), h('div.address', host.address)),
+    h('th', { scope: 'row' }, h('div.title', h(`i.swatch.${hue(host.name)}`), h('span.name', host.name), host.voter && h('span.tag', 'voter')), h('div.address', host.address)),
     h('td', chips([{ name: host.status, kind: kindOf(host.status) }], 1), found.slice(0, 2).map(p => h('p.note.warn', p.title))),
     h('td', { 'data-label': 'Active for' }, h('span', duties.slice(0, 3).map((name, i) => [i > 0 && ', ', serviceLink(name)]),
-      duties.length > 3 && ` +${duties.length - 3}`, duties.length === 0 && h('span.quiet', 'nothing'))),
+      duties.length > 3 && ` +${duties.length - 3}`, duties.length === 0 && h('span.quiet', ['alive', 'stopped'].includes(host.status) ? 'nothing' : 'not known'))),
     h('td.quiet', { 'data-label': 'Version' }, host.version || 'not known'),
     h('td.quiet', { 'data-label': 'Last contact' }, contact(host)));
 }
@@ -45,8 +45,8 @@ function measured(link) {
 function cell(from, to) {
   if (from === to) return h('td.self');
   const hears = from.hearing?.[to.address], link = model.network?.links?.[from.address]?.find(l => l.to === to.address);
-  const [kind, word] = !from.hearing ? ['blank', 'not known'] : hears === false ? ['failed', 'silent'] : link ? measured(link) : hears ? ['heard', 'heard'] : ['blank', 'not watched'];
-  return h(`td.${kind}`, { title: `${from.name} about ${to.name}: ${word}` }, kind !== 'blank' && icon(kind), h('span', word));
+  const [kind, word] = !from.hearing ? ['blank', 'not known'] : hears === false ? ['failed', 'silent'] : link ? measured(link) : hears ? ['heard', 'heard'] : ['apart', 'not watched'];
+  return h(`td.${kind}`, { title: `${from.name} about ${to.name}: ${word}` }, !['blank', 'apart'].includes(kind) && icon(kind), h('span', word));
 }
 
 // grid shows which host hears which. Of many hosts, it has those that are missed most, and those that miss them.
@@ -57,12 +57,14 @@ export function grid(hosts) {
   }
   const shown = hosts.toSorted((a, b) => faults.get(b.address) - faults.get(a.address)).slice(0, mostInGrid)
     .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+  const dense = shown.length > mostWithWords;
   const { running, error, measured: at } = model.network || {};
   return card('network', 'Network', h('button.action', { 'data-measure': true, 'aria-busy': String(Boolean(running)) }, running ? 'Measuring …' : 'Measure'),
-    h('div.scroll', { tabindex: 0, role: 'group', 'aria-label': 'Which host hears which' }, h('table.grid',
-      h('thead', h('tr', h('td'), shown.map(to => h('th', { scope: 'col', title: to.name }, to.name)))),
+    h('div.scroll', { tabindex: 0, role: 'group', 'aria-label': 'Which host hears which' }, h(dense ? 'table.grid.dense' : 'table.grid',
+      h('thead', h('tr', h('td'), shown.map(to => h('th', { scope: 'col', title: to.name }, h('span', to.name))))),
       h('tbody', shown.map(from => h('tr', h('th', { scope: 'row' }, from.name), shown.map(to => cell(from, to))))))),
     h('p.note', at ? `Each row has the round trips of its host, measured at ${clock(at)}. ` : 'Each row has the heartbeats that its host receives. ',
+      dense && 'Empty: the two exchange none. Dashed: not known. ',
       hosts.length > shown.length && `Without ${count(hosts.length - shown.length, 'host')}: search to see them. `,
       at && h('a', { href: 'doctor' }, 'All that the test found'), error && `The test failed: ${error}`));
 }
@@ -71,5 +73,5 @@ export function hosts() {
   const found = model.state.hosts.filter(host => matches([host.name, host.address, host.version, host.status]));
   if (found.length === 0) return h('p.card.empty', 'No host has this name, address or version.');
   const parts = [table(found), found.length > 1 && grid(found)];
-  return found.length > mostInGrid ? parts.reverse() : parts; // below a long table, nobody would find the grid
+  return found.length > mostWithWords ? parts.reverse() : parts; // below a long table, nobody would find the grid
 }

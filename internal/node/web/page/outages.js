@@ -3,7 +3,7 @@
 import { h } from './dom.js';
 import { model, matches, route } from './model.js';
 import { ago, clock, moment } from './time.js';
-import { card, copy, count, capital, icon } from './parts.js';
+import { card, copy, count, fold, icon } from './parts.js';
 import { picture } from './lanes.js';
 
 // The address of an incident has its subject and when it began. A link in a ticket works on every host.
@@ -29,7 +29,7 @@ function asText(i) {
     ...i.events.map(e => `${clock(e.time, true)} ${model.state.zone}  ${who(e)}: ${what(e)}`), new URL(link(i), location).href].join('\n');
 }
 
-const causes = i => i.causes.map((text, k) => h(k ? 'p.quiet' : 'p', (k ? 'Then: ' + text : capital(text)) + '.'));
+const causes = i => i.causes.map((text, k) => h('p', h('span.quiet', k ? 'Then: ' : 'Cause: '), text));
 
 function story(i) {
   return h('div.story', causes(i), i.picture && picture(i),
@@ -40,23 +40,30 @@ function story(i) {
       i.end && i.end !== i.begin && h('span.quiet', 'Until ', moment(i.end))));
 }
 
-const mark = i => i.out > 0 ? icon('failed', 'outage') : i.unsure ? icon('doubtful', 'perhaps an outage') : icon(i.picture ? 'moving' : 'idle', 'no outage');
-
-// list shows incidents as lines that open. That they are over stands before their words.
-export function list(incidents) {
-  return h('ol.incidents', incidents.map(i => {
-    const id = `${address(i)} ${i.reasons[0]?.code || i.title}`, open = model.open.has(id);
-    return h('li', { id }, h('details', { open, 'data-id': id },
-      h('summary', mark(i), h('span.when', when(i)), h(i.end ? 'span.tag' : 'span.tag.lasts', i.end ? 'over' : 'lasts'),
-        h('span.what', h('b', i.title), !open && i.causes.length > 0 && h('span.quiet', ` ${i.causes[0]}`))),
-      open && story(i)));
-  }));
+function mark(i) {
+  if (i.out > 0) return icon('failed', 'outage');
+  return i.reasons.length > 0 && i.picture && !i.unsure ? icon('moving', 'takeover') : icon('doubtful', 'problem');
 }
 
-// latest shows the latest outage among some incidents, or else the latest takeover that had a cause.
-export function latest(incidents) {
+// ending tells what is over from what lasts. Of a single event, neither is known.
+const ending = i => i.end ? i.end !== i.begin && h('span.tag', 'over') : h('span.tag.lasts', 'lasts');
+
+// list shows incidents as lines that open. first is open from the start.
+export function list(incidents, first) {
+  return h('ol.incidents', incidents.map(i => fold(`${address(i)} ${i.reasons[0]?.code || i.title}`,
+    [mark(i), h('span.when', moment(i.begin)), h('span.what', h('b', i.title), ' ', ending(i), ' ', h('span.quiet', i.causes[0]))],
+    () => story(i), i === first)));
+}
+
+// worst returns the latest outage, or else the latest takeover that had a cause.
+function worst(incidents) {
   const pictured = incidents.filter(i => i.picture);
-  const i = pictured.find(i => i.out > 0 || i.unsure) || pictured.find(i => i.reasons.length > 0 && i.reasons[0].code !== 'free');
+  return pictured.find(i => i.out > 0 || i.unsure) || pictured.find(i => i.reasons.length > 0 && i.reasons[0].code !== 'free');
+}
+
+// latest shows that incident as a card.
+export function latest(incidents) {
+  const i = worst(incidents);
   return i && card('outage', h('a', { href: link(i) }, i.title), h('span.quiet', when(i), i.end && `, ${ago(i.end)}`), causes(i), picture(i));
 }
 
@@ -72,6 +79,6 @@ export function outages() {
   const found = incidents.filter(i => (!only || i.out > 0 || i.unsure) && matches([...i.aliases, i.title, ...i.causes]));
   const choice = h('span.switch', ['Everything', 'Outages'].map((name, k) =>
     h('button', { [k ? 'data-open' : 'data-close']: 'only-outages', 'aria-pressed': String(only === Boolean(k)) }, name)));
-  return [route().at ? chosen() : latest(found), card('list', 'What happened', choice, found.length ? list(found) : h('p.quiet', 'The journals have nothing of this kind.'),
+  return [route().at && chosen(), card('list', 'What happened', choice, found.length ? list(found, !route().at && worst(found)) : h('p.quiet', 'The journals have nothing of this kind.'),
     missing.length > 0 && h('p.note', `Without the journals of ${missing.length > 6 ? count(missing.length, 'host') : missing.join(', ')}, which did not send them.`))];
 }

@@ -63,6 +63,12 @@ export const card = (kind, title, aside, ...content) => h(`section.card.${kind}`
 export const copy = (text, ...label) => h('button.copy', { 'data-copy': text, title: 'Copy' },
   label, icon(model.copied === text ? 'heard' : 'copy', model.copied === text ? 'copied' : 'copy'));
 
+// fold is a line that opens. The model has whether it is open, so that it stays so.
+export function fold(id, line, content, openAtFirst = false) {
+  const key = (openAtFirst ? 'closed ' : '') + id, open = model.open.has(key) !== openAtFirst;
+  return h('li', { id }, h('details', { open, 'data-id': key }, h('summary', line), open && content()));
+}
+
 // shortened returns the first things of a list, and a button for the rest.
 export function shortened(id, all, most) {
   if (all.length <= most || model.open.has(id)) return [all, null];

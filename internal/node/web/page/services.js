@@ -30,7 +30,7 @@ function chipOf(service, node) {
 // warnings returns what the hosts of a service do not show.
 function warnings(service) {
   const found = model.state.problems.filter(p => p.alias === service.name && p !== model.state.problems[0]).map(p => p.title);
-  const all = [service.problem, ...found, ...(service.ignored || []).map(host => `${host} publishes this name, too, and is ignored`)];
+  const all = [service.problem, ...found.slice(0, 2), ...(service.ignored || []).map(host => `${host} publishes this name, too, and is ignored`)];
   if (service.single && !service.down) {
     all.push(service.doubtful && `${service.next} would try to take over, and probably fail`,
       service.next && service.vital && 'if another voter was lost, this would stop everywhere',

@@ -4,7 +4,7 @@ import { h } from './dom.js';
 import { model, isOutside } from './model.js';
 import { isLost } from './feed.js';
 import { clock, length, now } from './time.js';
-import { icon, levelIcon, levelOf, copy, count, shortened } from './parts.js';
+import { icon, levelIcon, levelOf, copy, count, fold, shortened } from './parts.js';
 
 const since = p => p.since && h('span.since', `since ${clock(p.since)}, for ${length(now() - Date.parse(p.since))}`);
 
@@ -26,7 +26,8 @@ function calm() {
 }
 
 function problem(p) {
-  return h('li', levelIcon(levelOf(p)), h('div', h('p', h('b', p.title), p.reason && `: ${p.reason}`, ' ', since(p)), h('p.quiet', p.remedy)));
+  return fold(`problem ${p.code} ${p.host} ${p.alias} ${p.title}`, [levelIcon(levelOf(p)), h('span', h('b', p.title), ' ', since(p))],
+    () => h('div', p.reason && h('p', p.reason), h('p.quiet', p.remedy)));
 }
 
 function headline(level, text, lines, next) {
@@ -42,7 +43,7 @@ export function verdict(brief) {
   if (!model.state) return ['unknown', headline('unknown', 'Connecting …')];
   const { verdict: { level, text, next }, problems: [worst, ...others] } = model.state;
   if (!worst) return [level, headline(level, text, h('p.quiet', calm()))];
-  const [shown, more] = shortened('problems', others, brief ? 0 : 2);
+  const [shown, more] = shortened('problems', others, brief ? 0 : 4);
   return [level, headline(level, text, [
     (worst.reason || worst.since) && h('p', worst.reason, ' ', since(worst)),
     h('p.quiet', worst.remedy),

@@ -22,7 +22,7 @@ function services() {
   const { services, hosts: all } = model.state;
   const cards = [model.past && latest(model.past.incidents), ...services.filter(s => s.database).slice(0, 3).map(database)].filter(Boolean);
   if (cards.length % 2 === 1 && all.length > 1 && all.length <= 5 || cards.length === 0 && all.length > 1) cards.push(grid(all));
-  return [overview(), h('div.cards', cards)];
+  return h('div.overview', h('div', overview()), h('div.cards', cards));
 }
 
 function service() {
