@@ -25,6 +25,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/database/redis"
+	"murakumo/internal/database/worker"
 	"murakumo/internal/lib/reference"
 	"murakumo/internal/node"
 	"murakumo/internal/node/daemon"
@@ -50,6 +51,7 @@ type stdio struct {
 }
 
 func main() {
+	worker.Main()
 	version = reference.Version(version)
 	args := os.Args[1:]
 	switch filepath.Base(os.Args[0]) {

@@ -156,10 +156,14 @@ func (l *loader) checkDatabase(given map[string]tree.Value) {
 			first = kind
 		}
 	}
-	for _, k := range aliasKeys {
-		if v, ok := given[k.name]; ok && (k.form.needs == aCheck || slices.Contains([]string{"check", "verify", "cname"}, k.name)) {
+	for _, name := range []string{"cname", "verify"} {
+		if v, ok := given[name]; ok {
 			l.Problem(v.KeyAt, v.Key, "cannot be used with a database, which is checked by itself: remove it")
 		}
+	}
+	_, checked := given["check"]
+	if v, ok := given["preempt"]; ok && checked {
+		l.Problem(v.KeyAt, v.Key, "would bring the primary back to a host whose check fails: remove preempt or check")
 	}
 }
 
@@ -175,12 +179,26 @@ func (c *Config) Published() []Alias {
 	return all
 }
 
-// Checked returns all health checks: those of the file, and those of databases, which have no script or program.
+// Beside returns the check of an alias with a database, nil if there is none. It is about another service, such as a pool.
+func (c *Config) Beside(alias string) *HealthCheck {
+	i := slices.IndexFunc(c.HealthChecks, func(h HealthCheck) bool { return h.inAlias && h.Name == alias })
+	if i < 0 {
+		return nil
+	} else if d := c.Duty(alias); d == nil || d.Database == nil {
+		return nil
+	}
+	return &c.HealthChecks[i]
+}
+
+// Checked returns the checks that decide on health: those of the file, and those of databases, which have no script or program.
 func (c *Config) Checked() []HealthCheck {
 	all := slices.Clip(c.HealthChecks)
 	for _, d := range c.Duties {
 		if d.Database == nil {
 			continue
+		}
+		if c.Beside(d.Name) != nil {
+			all = slices.DeleteFunc(slices.Clone(all), func(h HealthCheck) bool { return h.Name == d.Name })
 		}
 		rule := failover.HealthRule{Interval: databaseInterval, Timeout: databaseTimeout, Rise: 1, Fall: 1}
 		all = append(all, HealthCheck{Name: d.Name, Rule: rule})

@@ -119,7 +119,7 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 	{"program", programBlock(), "", AtReload,
 		"The same for a server that [your own program](program.md) controls."},
 	{"check", of(func(a *aliasEntry) **expr.Script { return &a.check.Script }, scriptText), "", AtReload,
-		"A [check](checks.md) of the service, such as `tcp_check 3306`. After a first failure, it is repeated in 0.2 s. Without it, the service counts as healthy."},
+		"A [check](checks.md) of the service, such as `tcp_check 3306`. After a first failure, it is repeated in 0.2 s. Without it, the service counts as healthy. Beside a database, it tests [a pool](database-clients.md#a-pool-on-the-database-hosts)."},
 }, ruleKeys(func(a *aliasEntry) *failover.HealthRule { return &a.check.Rule }, "1", "2", func(*aliasEntry) bool { return false }, aCheck), []key[aliasEntry]{
 	{"on-activate", of(func(a *aliasEntry) *Command { return &a.duty.OnActivate }, commandLine), "", AtReload,
 		"Runs with the arguments `address name active` when this node becomes active, before it gets the VIP."},
@@ -182,7 +182,7 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 		l.checkDatabase(given)
 		e.duty.Exclusive = true
 	}
-	if has("check") && e.duty.Database == nil {
+	if has("check") {
 		e.check.Name, e.check.inAlias = e.Name, true
 		e.check.Rule.Confirm = min(confirmAfter, e.check.Rule.Interval)
 		c.HealthChecks = append(c.HealthChecks, e.check)
@@ -203,7 +203,7 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 	}
 	for _, k := range aliasKeys {
 		n := k.form.needs
-		met := n == need{} || has(n.key) || n == aDuty && hasDuty || n == aCheck && e.duty.Database != nil
+		met := n == need{} || has(n.key) || n == aDuty && hasDuty
 		if v, ok := given[k.name]; ok && !met {
 			l.Problem(v.KeyAt, v.Key, "%s", n.without)
 		}

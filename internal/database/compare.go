@@ -122,7 +122,7 @@ func (hosts Hosts) HaveLostData() bool {
 
 // mayBeChosen reports whether the host knows of a choice of the data, or has not told.
 func (h Host) mayBeChosen() bool {
-	return h.Standing.Chosen || !h.Standing.Role.Is(RoleNotAdopted, RoleEmpty, RoleUnusable, RoleUnknown)
+	return h.Standing.Chosen || h.Standing.Unread || !h.Standing.Role.Is(RoleNotAdopted, RoleEmpty, RoleUnusable, RoleUnknown)
 }
 
 // Compare returns what the hosts of a database show together.

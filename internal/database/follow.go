@@ -91,7 +91,7 @@ func (t *step) rebuild() string {
 // read continues with the newest note (rule 14).
 func (t *step) read(ev Done) {
 	n := ev.Note
-	switch {
+	switch t.Unchosen = ev.Err == nil && n.System == ""; {
 	case ev.Err != nil:
 		t.wait(fmt.Sprintf("cannot read from the arbiter whom to follow: %v", ev.Err))
 		return

@@ -90,6 +90,20 @@ var (
 	})
 )
 
+// The check beside a database.
+var (
+	PrimaryCheck = Define[problem.AliasDetail](problem.Row{
+		Code: "primary-check", Severity: problem.Critical,
+		Title: "the check beside the primary of {alias} fails on {host}", Reason: "{detail}",
+		Remedy: "Repair what it tests on {host}. To try another host: mrkmctl move {alias}",
+	})
+	ReplicaCheck = Define[problem.AliasDetail](problem.Row{
+		Code: "replica-check", Severity: problem.Info,
+		Title: "the check beside the replica of {alias} fails on {host}", Reason: "{detail}",
+		Remedy: "Repair what it tests on {host}. If it can only succeed on the primary, use a check that works on a replica, too.",
+	})
+)
+
 // A server.
 var (
 	late = Define[delay](problem.Row{
@@ -189,6 +203,8 @@ func Problems(alias string, h Host) []problem.Problem {
 	switch {
 	case d.Role == RoleUnusable:
 		all.Add(true, unusable.With(detail(d.Why)))
+	case d.Role == RoleUnknown && d.Unread:
+		all.Add(true, problem.DataUnknown.With(of))
 	case d.Role == RoleNotAdopted:
 		all.Add(true, notAdopted.With(of))
 	case d.Role == RoleOut:

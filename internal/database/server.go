@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 )
 
@@ -80,7 +81,34 @@ type ServerOptions struct {
 	Folder string
 	// Kept reports that a copy begins, and in which folder it keeps the earlier data; nil: nobody wants to know.
 	Kept func(folder string)
-	Log  *slog.Logger
+	// Progress reports how many bytes of a copy or a repair are done, and of how many; nil: nobody wants to know.
+	Progress func(done, total uint64)
+	// Workers let a copy outlive the daemon; nil: it does not. In a worker, Attend returns when a daemon wants the copy, or its end.
+	Workers Workers
+	Attend  func() error
+	Log     *slog.Logger
+}
+
+// Workers run the two ends of a copy in other processes, with the methods Receive and Send of another server. If no process
+// can be started, they call here.
+type Workers interface {
+	Receive(ctx context.Context, from Source, here func(context.Context, Source) error) error
+	Send(ctx context.Context, conn *net.TCPConn, here func(context.Context, net.Conn) error) error
+}
+
+// Detached runs the long part of a copy, in a worker if there are any.
+func (o ServerOptions) Detached(ctx context.Context, from Source, receive func(context.Context, Source) error) error {
+	if o.Workers == nil {
+		return receive(ctx, from)
+	}
+	return o.Workers.Receive(ctx, from, receive)
+}
+
+// Advance calls Progress.
+func (o ServerOptions) Advance(done, total uint64) {
+	if o.Progress != nil {
+		o.Progress(done, total)
+	}
 }
 
 // Rebuild returns what to do to copy the data of this host again. People also read it on other hosts.

@@ -21,14 +21,23 @@ const (
 	RoleTakingOver Role = "taking over"
 	RoleStopping   Role = "stopping"
 	RoleEmpty      Role = "empty"
-	RoleNotAdopted Role = "not adopted" // it has data, and knows of no choice by an operator
+	RoleNotAdopted Role = "not adopted" // it has data, and the arbiter knows of no choice by an operator
 	RoleOut        Role = "out"         // it needs a person
-	RoleUnknown    Role = "unknown"     // the server was not looked at yet
+	RoleUnknown    Role = "unknown"     // the server was not looked at yet, or see Standing.Unread
 	RoleUnusable   Role = "unusable"    // its programs or its directory are missing
 )
 
 // Is reports whether the role is one of these.
 func (r Role) Is(some ...Role) bool { return slices.Contains(some, r) }
+
+// CheckResult is that of the check beside a database.
+type CheckResult string
+
+// The results.
+const (
+	CheckGood CheckResult = "good"
+	CheckBad  CheckResult = "bad"
+)
 
 // Standing is what a host has of a database, without asking its server. Its JSON is that of the
 // question "databases", which earlier releases answer, too.
@@ -72,6 +81,13 @@ type Standing struct {
 	NoWrites string `json:"no_writes,omitempty"`
 	// Read is the alias at which clients read; "": there is none.
 	Read string `json:"read,omitempty"`
+	// Timeline is the number of the promotion that the data are from, and Progress how far long work is.
+	Timeline uint64    `json:"timeline,omitempty"`
+	Progress *Progress `json:"progress,omitempty"`
+	// Check is the result of the check beside the database; "": there is none.
+	Check CheckResult `json:"check,omitempty"`
+	// Unread reports that the host does not know whether an operator has chosen the data: the arbiter has not answered.
+	Unread bool `json:"unread,omitempty"`
 	// CopyError is why the last copy failed.
 	CopyError string `json:"copy_error,omitempty"`
 	// Late is [State.Late] in seconds.
@@ -90,6 +106,7 @@ func (s State) Standing(rule Rule) Standing {
 		Foreign: s.Phase == Out && (s.Server.System != s.System || s.Server.Stranger), Missing: s.Missing, Synchronous: rule.Synchronous,
 		Down: !s.Server.Up, Starts: !s.Server.Up && s.Task == Halting && !s.Refuses,
 		Behind: s.Server.Unready == "", CopyError: s.CopyError, Source: s.Seen.Host, Late: s.Late().Round(time.Second).Seconds(),
+		Timeline: s.Shown.Timeline, Unread: s.Known && s.System == "" && !s.Unchosen,
 	}
 	switch {
 	case !s.Known && s.Why != "":
@@ -98,6 +115,8 @@ func (s State) Standing(rule Rule) Standing {
 		d.Role = RoleUnknown
 	case s.Rebuild && d.Role == RoleHalted: // the copy has not begun
 		d.Role = RoleEmpty
+	case d.Unread && !s.Server.Empty:
+		d.Role = RoleUnknown
 	case s.System == "" && !s.Server.Empty:
 		d.Role = RoleNotAdopted
 	case s.Phase == Primary:

@@ -28,7 +28,8 @@ func TestStandingAndProblems(t *testing.T) {
 	}{
 		{"a daemon that has just started", State{}, RoleUnknown, nil},
 		{"no programs", State{Why: "no programs found"}, RoleUnusable, []problem.Code{unusable.Code}},
-		{"data that nobody has chosen", State{Known: true, Server: Status{Up: true, Writable: true}}, RoleNotAdopted, []problem.Code{notAdopted.Code}},
+		{"data of which the arbiter says nothing", State{Known: true, Server: Status{Up: true}}, RoleUnknown, []problem.Code{problem.DataUnknown.Code}},
+		{"data that nobody has chosen", State{Known: true, Unchosen: true, Server: Status{Up: true, Writable: true}}, RoleNotAdopted, []problem.Code{notAdopted.Code}},
 		{"no data", State{Known: true, Server: Status{Empty: true}}, RoleEmpty, []problem.Code{empty.Code}},
 		{"a copy", with(Status{Empty: true}, func(s *State) { s.Task = Copying }), RoleCopying, []problem.Code{copying.Code}},
 		{"a second copy", with(Status{Empty: true}, func(s *State) { s.Task, s.CopyError = Copying, "no space" }), RoleCopying, []problem.Code{copyFails.Code}},

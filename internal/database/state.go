@@ -229,6 +229,7 @@ type State struct {
 	Halted   bool
 	Data     Report
 	System   string
+	Unchosen bool // the arbiter has said so. Without that, System is only not known
 	Rebuild  bool
 	Hopeless bool // see ErrHopeless
 	Repairs  int  // that failed in a row

@@ -192,10 +192,10 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 	duties := duty.New(duty.Options{
 		Self: self, Log: c.log, Catalog: c.cat, State: c.state, Records: c.records, Gossip: members, Peers: peers,
 		Hooks: hooks, Notices: notices, Journal: c.journal, VIPs: vips, Routes: route.New(c.log), Leases: leases,
-		Config: c.config, Program: env.Program, Nearest: cmp.Or(env.Nearest, failover.Nearest), Changed: addressChanged, Act: c.act,
+		Config: c.config, Program: env.Program, Probe: probes, Nearest: cmp.Or(env.Nearest, failover.Nearest), Changed: addressChanged, Act: c.act,
 	})
 	checks := &health.Checks{Options: health.Options{
-		Log: c.log, Records: c.records, State: c.state, Probe: duties.WithDatabases(probes), Act: c.act,
+		Log: c.log, Records: c.records, State: c.state, Probe: duties.WithDatabases(), Act: c.act,
 	}}
 	checks.Apply(cfg, kept)
 	duties.Apply(cfg)
@@ -250,6 +250,7 @@ func (c *Core) allParts() []part {
 		{in: serves, run: c.journal.Run, problems: c.journal.Problems},
 		{in: serves, run: c.followMembers},
 		{in: serves, run: c.WatchProblems},
+		{in: looks, run: c.FollowChecks},
 		{in: serves, run: c.WatchMachine, reload: always(func(*config.Config) { c.Changed.Set() })},
 		{in: serves, run: hook.ReapOrphans},
 		{in: acts, run: c.hooks.Run},

@@ -99,6 +99,9 @@ func (c *Core) Run(ctx context.Context, serve func(context.Context) error) error
 	}
 	c.acceptReloads(false)
 	c.groups[looks].stop()
+	if keep {
+		c.duties.BeforeRestart()
+	}
 	if c.leases.Arbiter != nil {
 		c.leases.Arbiter.Resign()
 	}

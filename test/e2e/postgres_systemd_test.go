@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/testkit/needs"
 	"murakumo/test/e2e/container"
 )
 
@@ -56,7 +57,12 @@ arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13], lease: 2}
 	})
 	one.wait(t, "the first host adopts its data", one.mrkmctl("--adopt", "db"))
 	one.wait(t, "the first host is the primary", func() string { return one.is("primary") })
+	fast := l.slowDown(t, two.Name, "2mbit")
 	two.wait(t, "the second host copies", two.mrkmctl("--rebuild", "db"))
+	if needs.Soak() {
+		two.restartDuringCopy(t)
+	}
+	fast()
 	two.wait(t, "the second host follows", func() string { return two.is("replica") })
 	one.run(t, "su", "postgres", "-c", "psql -c 'CREATE TABLE numbers (n int)'")
 	w := l.writeRows(t, &cluster{}, nil)

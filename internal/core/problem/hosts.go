@@ -100,7 +100,20 @@ var (
 		Title: "most voters are missing, so no exclusive alias can move", Reason: "{peers}",
 		Remedy: "Start or repair one of them. If they are gone for good, mrkmctl arbiter has the next step.",
 	})
+	DataUnknown = Define[OfAlias](Row{
+		Code: "data-unknown", Kind: KindDatabase, Severity: Info, Effect: Stops, Spread: Shared, Explains: []Code{CheckFails.Code, OnlyCopy.Code}, Journaled: true,
+		Title:  "the arbiter has not told {host} which data of {alias} count",
+		Remedy: "Start all voters. To see what they wait for: mrkmctl arbiter",
+	})
+	FormerVoters = Define[Recovery](Row{
+		Code: "former-voters", Kind: KindArbiter, Severity: Warning, Effect: StopsLeases, Spread: Shared, Explains: []Code{NoVoters.Code, DataUnknown.Code},
+		Title: "the arbiter waits for voters that no file has, so no exclusive alias can move", Reason: "{former}",
+		Remedy: "If these hosts have new addresses, or are gone for good, start all voters of the files, and run on {best}: mrkmctl recover-arbiter {former}",
+	})
 )
+
+// Recovery is the voter that knows most, and the addresses that it has to give up, with commas.
+type Recovery struct{ Best, Former string }
 
 // What nobody could find out.
 var (

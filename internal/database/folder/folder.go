@@ -28,7 +28,9 @@ type Folder struct {
 	Notes string
 	// Kept is called when MakeRoom has put earlier data aside. It may be nil.
 	Kept func(folder string)
-	Log  *slog.Logger
+	// Attend does the work of AwaitDaemon; nil: this process is the daemon.
+	Attend func() error
+	Log    *slog.Logger
 
 	placed bool          // the content is a copy of this daemon, see Place
 	uid    atomic.Uint32 // of the owner, for Owns, which runs beside SetOwner; 0: not known yet

@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -60,7 +61,7 @@ func (f *Folder) During(what string, do func() error) error {
 	if err == nil {
 		err = toDisk(f.Path, syncfs) // mbstream does not wait for it. PostgreSQL's programs do, also for their other disks
 	}
-	if err != nil {
+	if err = cmp.Or(err, f.AwaitDaemon()); err != nil {
 		if failed := f.Withdraw(); failed != nil {
 			f.Log.Warn("database: the next copy keeps a part of this one aside", "folder", f.Path, "error", failed)
 		}
@@ -135,4 +136,23 @@ func toDisk(path string, sync func(*os.File) error) error {
 		return err
 	}
 	return errors.Join(sync(f), f.Close())
+}
+
+// Share notes that this process does something with the data, until release or its end. Several processes can do it at once.
+func (f *Folder) Share(what string) (release func(), err error) {
+	file, err := os.OpenFile(f.marker(what), os.O_CREATE|os.O_RDONLY, 0o600)
+	if err != nil {
+		return func() {}, err
+	}
+	return func() { file.Close() }, unix.Flock(int(file.Fd()), unix.LOCK_SH)
+}
+
+// IsShared reports whether any process does that.
+func (f *Folder) IsShared(what string) bool {
+	file, err := os.Open(f.marker(what))
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	return errors.Is(unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK)
 }

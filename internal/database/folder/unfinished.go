@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // This file keeps a copy that is not complete apart from all other data. Two entries of the data folder do that. Neither is hidden, so both
@@ -68,6 +70,9 @@ func (f *Folder) deleteUnfinished() error {
 
 // Place moves what a copy has written into the data folder, where a server can start with it. It does not count yet.
 func (f *Folder) Place() error {
+	if err := f.AwaitDaemon(); err != nil {
+		return err
+	}
 	f.placed = true
 	return f.Owner.Do(func() error {
 		entries, err := os.ReadDir(f.Unfinished())
@@ -114,4 +119,47 @@ func (f *Folder) endCopy() error {
 		return err
 	}
 	return syncNames(f.Path)
+}
+
+// AwaitDaemon returns when a daemon wants this copy, or an error when one wants its end. Until then, nothing may follow from the end of a transfer.
+func (f *Folder) AwaitDaemon() error {
+	if f.Attend == nil {
+		return nil
+	}
+	return f.Attend()
+}
+
+// Pin has the marker and the folder of a copy open, by their paths. So no other file can get their numbers.
+type Pin map[string]*os.File
+
+// PinCopy returns the pin of the copy that is under way. Without a marker, it does not hold.
+func (f *Folder) PinCopy() Pin {
+	pin := Pin{}
+	for _, path := range []string{f.copyMarker(), f.Unfinished()} {
+		pin[path], _ = os.OpenFile(path, unix.O_PATH|unix.O_NOFOLLOW, 0) // Holds compares that, too
+	}
+	if pin[f.copyMarker()] == nil {
+		pin.Close()
+		return nil
+	}
+	return pin
+}
+
+// Holds reports whether the copy is still the same one. Another copy and an operator replace its folder or its marker.
+func (p Pin) Holds() bool {
+	for path, file := range p {
+		now, missing := os.Lstat(path)
+		before, wasMissing := file.Stat()
+		if (missing == nil || wasMissing == nil) && !os.SameFile(now, before) {
+			return false
+		}
+	}
+	return p != nil
+}
+
+// Close releases the files.
+func (p Pin) Close() {
+	for _, file := range p {
+		file.Close()
+	}
 }

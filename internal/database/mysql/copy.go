@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -19,7 +20,40 @@ import (
 
 // Copy replaces the data by those of a primary. Earlier data are kept aside.
 func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Report, err error) {
-	err = s.files.During(folder.Copying, func() (err error) {
+	if err := s.Detached(ctx, from, s.Receive); err != nil {
+		return r, fmt.Errorf("copy the data of %v: %w", from.Host, err)
+	}
+	s.forgetData() // a worker has its own memory
+	if r, err = s.Halt(ctx); err != nil {
+		return r, fmt.Errorf("%w: %w", database.ErrCopied, err)
+	}
+	return r, nil
+}
+
+// forgetData forgets what was known about data that a copy has replaced.
+func (s *Server) forgetData() {
+	s.settled.Store(nil)
+	s.received.forget()
+	s.unnoted.Store(nil)
+}
+
+// findSelf finds the programs and files of the server. A worker begins with that.
+func (s *Server) findSelf(ctx context.Context) error {
+	if s.home.options != "" {
+		return nil
+	}
+	if _, err := s.Look(ctx); s.home.options == "" {
+		return err
+	}
+	return nil // the present server need not answer
+}
+
+// Receive is the part of a copy that can outlive the daemon. When it returns nil, the data count.
+func (s *Server) Receive(ctx context.Context, from database.Source) error {
+	if err := s.findSelf(ctx); err != nil {
+		return err
+	}
+	return s.files.During(folder.Copying, func() (err error) {
 		// The programs of an earlier copy go on when a daemon is killed, and would replace files of this one.
 		for _, path := range []string{s.files.Unfinished(), s.Data} { // the latter for an earlier release
 			earlier := &folder.Folder{Path: path, Programs: []string{"mbstream", "mariadb-backup"}}
@@ -54,18 +88,13 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Rep
 		if err := receive(ctx, from); err != nil {
 			return err
 		}
-		s.received.forget()
-		s.unnoted.Store(nil)
+		s.forgetData()
 		if err := errors.Join(s.pair(), s.files.ForgetCopy(), s.keepSystem(from.System)); err != nil {
 			return err
 		}
-		r, err = s.Halt(ctx)
+		_, err = s.Halt(ctx)
 		return err
 	})
-	if err != nil {
-		return r, fmt.Errorf("copy the data of %v: %w", from.Host, err)
-	}
-	return r, nil
 }
 
 // awaitDonor waits while the port of a primary is closed, because its daemon may just restart. It returns why the primary cannot send its data.
@@ -177,6 +206,7 @@ func (s *Server) copyMySQL(ctx context.Context, from database.Source) error {
 		return err
 	}
 	pid, _ := s.process()
+	stop := s.measureClone(ctx)
 	err = service.Until(ctx, "the primary has sent its data to another host", func() (bool, error) {
 		err := c.run(ctx, template("CLONE INSTANCE FROM ?@?:? IDENTIFIED BY ?").with(general, from.Host.String(), number(port), s.password()))
 		if isError(err, donorError) && strings.Contains(err.Error(), "Too many concurrent clone operations") {
@@ -184,6 +214,10 @@ func (s *Server) copyMySQL(ctx context.Context, from database.Source) error {
 		}
 		return true, err
 	})
+	stop()
+	if err := s.files.AwaitDaemon(); err != nil {
+		return err
+	}
 	if err != nil && !isError(err, cannotRestart) && s.files.Owns(pid) {
 		return err
 	}
@@ -191,6 +225,30 @@ func (s *Server) copyMySQL(ctx context.Context, from database.Source) error {
 		now, running := s.process()
 		return !running || now != pid, nil
 	})
+}
+
+// measureClone reports the progress of CLONE until stop is called.
+func (s *Server) measureClone(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var measuring sync.WaitGroup
+	measuring.Go(func() {
+		c, err := s.connect(ctx)
+		if err != nil { // the copy works without it
+			return
+		}
+		defer c.close()
+		for {
+			if row, err := c.row(ctx, "SELECT coalesce(sum(data), 0), coalesce(sum(estimate), 0) FROM performance_schema.clone_progress"); err == nil {
+				s.Advance(number(row[0]), number(row[1]))
+			}
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(time.Second):
+			}
+		}
+	})
+	return func() { cancel(); measuring.Wait() }
 }
 
 // initialize creates the data of an empty server of MySQL. It loads no plugins for that.

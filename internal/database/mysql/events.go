@@ -32,7 +32,7 @@ const (
 	earlier     = 163 // begins a file, and names what was before it
 )
 
-// readEvents calls do with the beginning of each event in a log of MariaDB, until it returns false. cut reports that the end of the file is
+// readEvents calls do with the beginning of each event in a log, and what follows it, until it returns false. cut reports that the end of the file is
 // missing. Call it as the owner.
 func readEvents(file string, do func(kind byte, event []byte) bool) (cut bool, err error) {
 	f, err := os.OpenFile(file, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would wait here. Its size is 0
@@ -44,12 +44,13 @@ func readEvents(file string, do func(kind byte, event []byte) bool) (cut bool, e
 	if err != nil {
 		return false, err
 	}
+	event := make([]byte, 512) // enough for the first words of a statement
 	for at, length := int64(4), int64(0); at < info.Size(); at += length {
-		event := make([]byte, 31)
 		n, err := f.ReadAt(event, at)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return false, err
 		}
+		clear(event[n:])
 		if length = int64(binary.LittleEndian.Uint32(event[9:])); n < 19 || length < 19 || at+length > info.Size() {
 			return true, nil
 		}

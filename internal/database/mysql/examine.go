@@ -147,7 +147,7 @@ func (s *Server) ownWrites(ctx context.Context, c *session) string {
 	if err != nil || extra == "" {
 		return ""
 	}
-	return s.errant(primary, extra).Error()
+	return c.errant(ctx, primary, extra).Error()
 }
 
 // crowding returns how many connections are in use, and by whom most of them, if new clients are refused. This connection is the one that is left for

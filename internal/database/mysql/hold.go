@@ -26,7 +26,7 @@ type hold struct {
 
 // isDeadlocked reports whether a host copies the data while commits wait for replicas that are not there. They wait for need replicas.
 func (s *Server) isDeadlocked(ctx context.Context, c *session, need int) (bool, error) {
-	if c.maria && s.donor.sending.Load() == 0 {
+	if c.maria && !s.isSending() {
 		return false, nil
 	}
 	if n, err := c.confirming(ctx); err != nil || n >= need {

@@ -286,7 +286,7 @@ func (c *session) hasApplied(ctx context.Context, r replication) error {
 	}
 	state, err := c.logged(ctx)
 	if err == nil && !covers(state, next) {
-		err = cannotApply(r, c.rebuild)
+		err = fmt.Errorf("%w%s", cannotApply(r, c.rebuild), c.advice(ctx, listOf(state)))
 	}
 	return err
 }
@@ -364,7 +364,7 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 	if extra, err := c.lacking(ctx, setOf(from)); err != nil {
 		return err
 	} else if extra != "" {
-		return s.errant(from.Host, extra)
+		return c.errant(ctx, from.Host, extra)
 	}
 	if err := errors.Join(s.findLacks(ctx, c), s.noteLacks()); err != nil {
 		return err
@@ -420,8 +420,8 @@ func lacks(primary netip.Addr, extra string) error {
 }
 
 // errant is that error with its remedy, for a replica on which somebody has written.
-func (s *Server) errant(primary netip.Addr, extra string) error {
-	return fmt.Errorf("%w. Somebody has written on this replica, so it cannot begin to follow any more. Save what you need, and %s", lacks(primary, extra), s.Rebuild())
+func (c *session) errant(ctx context.Context, primary netip.Addr, extra string) error {
+	return fmt.Errorf("%w. Somebody has written on this replica, so it cannot begin to follow any more. Save what you need, and %s%s", lacks(primary, extra), c.rebuild, c.advice(ctx, extra))
 }
 
 // setOf returns the argument of lacking for a source that has described itself.
@@ -488,7 +488,7 @@ func (s *Server) Repair(ctx context.Context, from database.Source) (r database.R
 		}
 	}
 	s.discarded.Add(count)
-	return r, fmt.Sprintf("transactions of this host (%s; kept aside with the earlier data of %s)", extra, s.Data), err
+	return r, fmt.Sprintf("transactions of this host (%s; kept aside with the earlier data of %s%s)", extra, s.Data, c.advice(ctx, extra)), err
 }
 
 // needsCopy returns what is wrong with the data as a [database.ErrHopeless], or as a plain error if no copy can replace them now.

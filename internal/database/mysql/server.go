@@ -86,13 +86,14 @@ type Server struct {
 	logless   string                 // the run that has a wrong binary log, although the option file names the right one
 	donor     donor
 	hold      hold
+	own       ownStatement
 	proof     service.Proof
 	received  received
 }
 
 // New returns the server with this data folder. It need not run, and the folder may be empty.
 func New(o Options) *Server {
-	s := &Server{Options: o, files: &folder.Folder{Path: o.Data, Programs: []string{"mariadbd", "mysqld"}, HidesFolders: true, Notes: o.Folder, Kept: o.Kept, Log: o.Log}}
+	s := &Server{Options: o, files: &folder.Folder{Path: o.Data, Programs: []string{"mariadbd", "mysqld"}, HidesFolders: true, Notes: o.Folder, Kept: o.Kept, Attend: o.Attend, Log: o.Log}}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -310,7 +311,7 @@ func (s *Server) lookAtFollowers(ctx context.Context, c *session, has readings, 
 	}
 	st.Connect += " log=" + at.String() + " confirm=" + strings.Join(names, ",")
 	if port := s.donor.port(); port != 0 {
-		st.Connect += fmt.Sprintf(" copy=%d", port)
+		st.Connect += fmt.Sprintf(" copy=%d "+detached, port)
 	}
 	return nil
 }
@@ -330,6 +331,7 @@ func (c *session) isUnheard(ctx context.Context, need int) (bool, error) {
 type entrance struct {
 	port, copy string
 	tls        bool     // it has a certificate
+	detached   bool     // its daemon knows that protocol
 	log        place    // the end of the log
 	confirming []string // the numbers of the hosts that confirm commits
 }
@@ -340,6 +342,8 @@ func parseConnect(text string) entrance {
 		key, value, _ := strings.Cut(word, "=")
 		if word == "tls=1" {
 			e.tls = true
+		} else if word == detached {
+			e.detached = true
 		} else if key == "confirm" {
 			e.confirming = strings.Split(value, ",")
 		} else if key == "log" {

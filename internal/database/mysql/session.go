@@ -33,6 +33,7 @@ type session struct {
 	closed func()
 	// hold has to end before this session changes something for its own host.
 	hold *hold
+	own  *ownStatement
 }
 
 var errStopped = errors.New("the server does not run")
@@ -225,7 +226,7 @@ func (s *Server) dial(ctx context.Context, network, addr, user string, password 
 		db.Close()
 		return nil, err
 	}
-	return &session{db: db, conn: conn, maria: s.home.maria, owner: s.home.owner, rebuild: s.Rebuild(), hold: &s.hold}, nil
+	return &session{db: db, conn: conn, maria: s.home.maria, owner: s.home.owner, rebuild: s.Rebuild(), hold: &s.hold, own: &s.own}, nil
 }
 
 // Reach returns why this host could not follow another one if that became the primary, nil if it could.

@@ -6,13 +6,17 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math/big"
 	"net"
 	"net/netip"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,6 +61,16 @@ func privateKeyOf(key string) ed25519.PrivateKey {
 
 // probe is the protocol of a connection that only tries the handshake. An earlier release does not know it, and begins a copy that nobody reads.
 const probe = "murakumo-probe"
+
+// detached is the protocol of a copy that outlives the daemon of the primary. No other process can continue a session of TLS, so a second
+// one begins in the same connection, with the roles swapped. The donor then sends the size of its data, in 8 bytes, and the copy.
+const detached = "murakumo-detached"
+
+// sending is what the processes share that send a copy.
+const sending = "sending"
+
+// isSending reports whether another host gets a copy of this one. An earlier daemon can have begun that.
+func (s *Server) isSending() bool { return s.donor.sending.Load() > 0 || s.files.IsShared(sending) }
 
 // handshake returns the settings for one connection, from the present keys. The donor shows its first key, and the other host answers with
 // the same one. So a host that has completed its handshake knows that the donor accepts it, although TLS 1.3 would report a refusal later.
@@ -122,9 +136,9 @@ func (s *Server) serveCopies() {
 				return
 			}
 			s.background.Go(func() {
-				conn := tls.Server(conn, s.handshake(probe))
-				defer conn.Close()
-				if err := s.send(s.ctx, conn); err != nil {
+				conn := tls.Server(conn, s.handshake(probe, detached))
+				defer conn.NetConn().Close()
+				if err := s.serveCopy(s.ctx, conn); err != nil {
 					s.Log.Warn("database: a copy for another host has failed", "host", conn.RemoteAddr(), "error", err)
 				}
 			})
@@ -132,17 +146,17 @@ func (s *Server) serveCopies() {
 	})
 }
 
-// send sends the data of this host. Only a complete copy ends in the regular way.
-func (s *Server) send(ctx context.Context, conn *tls.Conn) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(ctx, func() { conn.NetConn().Close() })()
+// serveCopy lets another host in, and sends it the data of this one.
+func (s *Server) serveCopy(ctx context.Context, conn *tls.Conn) error {
 	shaking, cancelShaking := context.WithTimeout(ctx, serverTime)
 	defer cancelShaking()
 	if err := conn.HandshakeContext(shaking); errors.Is(err, io.EOF) { // an earlier release only tries the port
 		return nil
-	} else if err != nil || conn.ConnectionState().NegotiatedProtocol == probe {
+	} else if err != nil {
 		return err
+	} else if conn.ConnectionState().NegotiatedProtocol == probe {
+		_ = conn.CloseWrite() // the other host may have closed it first
+		return nil
 	}
 	s.donor.sending.Add(1)
 	defer s.donor.sending.Add(-1)
@@ -154,15 +168,60 @@ func (s *Server) send(ctx context.Context, conn *tls.Conn) error {
 		s.hold.end()
 		err = c.exec(ctx, "SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos")
 	}
-	account := s.localDoor(s.Keys()[0]) // mariadb-backup does not run as root: it loads the plugins that the server names
-	if err == nil && c.door.password != account.password {
+	if err == nil && c.door.password != s.localDoor(s.Keys()[0]).password {
 		s.settled.Store(new(string)) // so that settle makes all passwords again
 		err = s.settle(ctx, c)
 	}
-	c.close()
-	if err != nil {
+	switch c.close(); {
+	case err != nil:
+		return err
+	case conn.ConnectionState().NegotiatedProtocol != detached: // an earlier release
+		return s.backUp(ctx, conn)
+	case s.Workers == nil:
+		return s.Send(ctx, conn.NetConn())
+	}
+	return s.Workers.Send(ctx, conn.NetConn().(*net.TCPConn), s.Send)
+}
+
+// Send is the part of the donor that can outlive the daemon.
+func (s *Server) Send(ctx context.Context, raw net.Conn) error {
+	if err := s.findSelf(ctx); err != nil {
 		return err
 	}
+	release, _ := s.files.Share(sending) // the daemon that has begun this knows of it anyway
+	defer release()
+	conn := tls.Client(raw, s.handshake())
+	shaking, cancel := context.WithTimeout(ctx, serverTime)
+	defer cancel()
+	if err := conn.HandshakeContext(shaking); err != nil {
+		return err
+	}
+	if err := binary.Write(impatient{conn}, binary.BigEndian, s.sizeOfTables()); err != nil {
+		return err
+	}
+	return s.backUp(ctx, conn)
+}
+
+// sizeOfTables returns about how many bytes a copy has: the folders of the databases, and the tablespaces beside them.
+func (s *Server) sizeOfTables() (size uint64) {
+	_ = s.home.owner.Do(func() error { // an estimate may lack files
+		for _, pattern := range []string{"[^.]*/*", "ibdata*", "undo*"} {
+			files, _ := fs.Glob(os.DirFS(s.Data), pattern) // the patterns are valid
+			for _, name := range files {
+				if info, err := os.Stat(filepath.Join(s.Data, name)); err == nil {
+					size += uint64(info.Size())
+				}
+			}
+		}
+		return nil
+	})
+	return size
+}
+
+// backUp sends the data of this host. Only a complete copy ends in the regular way.
+func (s *Server) backUp(ctx context.Context, conn *tls.Conn) error {
+	defer context.AfterFunc(ctx, func() { conn.NetConn().Close() })()
+	account := s.localDoor(s.Keys()[0]) // mariadb-backup does not run as root: it loads the plugins that the server names
 	cmd := s.home.command(ctx, s.home.beside("mariadb-backup"), "--backup", "--stream=mbstream", "--datadir="+s.Data, "--socket="+s.home.socket, "--user="+account.name)
 	cmd.Env = append(cmd.Env, "MYSQL_PWD="+string(account.password)) // others can read its arguments
 	var log tail
@@ -207,14 +266,41 @@ func combined(cmd *exec.Cmd) ([]byte, error) {
 	return out, err
 }
 
+// counter reports how many bytes it has got, once a second.
+type counter struct {
+	advance     func(done, total uint64)
+	done, total uint64
+	reported    time.Time
+}
+
+func (c *counter) Write(b []byte) (int, error) {
+	if c.done += uint64(len(b)); time.Since(c.reported) >= time.Second {
+		c.reported = time.Now()
+		c.advance(c.done, c.total)
+	}
+	return len(b), nil
+}
+
 // receive gets the data of a primary.
 func (s *Server) receive(ctx context.Context, from database.Source) error {
-	conn, err := s.dialDonor(ctx, from)
+	var protocols []string
+	if parseConnect(from.Connect).detached {
+		protocols = []string{detached}
+	}
+	conn, err := s.dialDonor(ctx, from, protocols...)
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	raw := conn.(*tls.Conn).NetConn()
+	defer raw.Close()
+	defer context.AfterFunc(ctx, func() { raw.Close() })()
+	count := &counter{advance: s.Advance}
+	if protocols != nil {
+		conn = tls.Server(raw, s.handshake())
+		if err := binary.Read(conn, binary.BigEndian, &count.total); err != nil {
+			return fmt.Errorf("%w: the log of Murakumo on %v may have the reason", err, from.Host)
+		}
+	}
 	s.Log.Info("database: the data are copied", "from", from.Host)
 	unpack := s.home.owner.Command(ctx, s.home.beside("mbstream"), "-x", "-C", s.files.Unfinished())
 	var log tail
@@ -226,7 +312,7 @@ func (s *Server) receive(ctx context.Context, from database.Source) error {
 	if err := unpack.Start(); err != nil {
 		return err
 	}
-	if _, err = io.Copy(in, conn); err != nil {
+	if _, err = io.Copy(in, io.TeeReader(conn, count)); err != nil {
 		err = fmt.Errorf("%w: the log of Murakumo on %v may have the reason", err, from.Host)
 	}
 	err = errors.Join(err, in.Close())

@@ -54,7 +54,7 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Rep
 		_, err = s.claim(ctx) // while nothing has changed yet
 	}
 	if err == nil {
-		err = s.files.During(folder.Copying, func() error { return s.receive(ctx, from) })
+		err = s.Detached(ctx, from, s.Receive)
 	}
 	if err != nil {
 		return r, fmt.Errorf("copy the data of %v: %w", from.Host, err)
@@ -71,6 +71,16 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Rep
 	return r, nil
 }
 
+// Receive is the part of a copy that can outlive the daemon. When it returns nil, the data count.
+func (s *Server) Receive(ctx context.Context, from database.Source) error {
+	if s.home.programs == "" { // a worker begins here
+		if _, err := s.Look(ctx); s.home.programs == "" {
+			return err
+		}
+	}
+	return s.files.During(folder.Copying, func() error { return s.receive(ctx, from) })
+}
+
 // receive makes room for the data of a primary, and writes them there, ready for a start as a replica.
 func (s *Server) receive(ctx context.Context, from database.Source) error {
 	outside, options, err := s.makeRoom(ctx, from)
@@ -82,7 +92,7 @@ func (s *Server) receive(ctx context.Context, from database.Source) error {
 		return err
 	}
 	cmd.Dir = s.Data // one of its two processes goes on when the daemon is killed: there, Kill finds it before the next copy
-	if _, err := service.Output(cmd); err != nil {
+	if err := s.measured(cmd); err != nil {
 		return err
 	}
 	if err = s.place(outside); err == nil {

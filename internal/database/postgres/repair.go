@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/service"
 )
 
 // repairPatience is how long a repair waits for this server to stop, and for a checkpoint of the primary. Then it begins again.
@@ -163,7 +162,7 @@ func (s *Server) rewind(ctx context.Context, from database.Source) (database.Rep
 		return database.Report{}, err
 	}
 	if err := s.files.During(rewinding, func() error {
-		_, err := service.Output(cmd)
+		err := s.measured(cmd)
 		if err != nil && beyondRepair.MatchString(err.Error()) {
 			err = s.hopeless(fmt.Errorf("pg_rewind cannot repair them: %w", err))
 		}

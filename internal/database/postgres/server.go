@@ -97,7 +97,7 @@ const role = "murakumo"
 
 // New returns the server with this data folder. It need not run, and the folder may be empty.
 func New(o Options) *Server {
-	return &Server{Options: o, files: &folder.Folder{Path: o.Data, Programs: []string{"postgres", "pg_basebackup"}, Notes: o.Folder, Kept: o.Kept, Log: o.Log}, copies: slotCopies{tried: map[string]time.Time{}}}
+	return &Server{Options: o, files: &folder.Folder{Path: o.Data, Programs: []string{"postgres", "pg_basebackup"}, Notes: o.Folder, Kept: o.Kept, Attend: o.Attend, Log: o.Log}, copies: slotCopies{tried: map[string]time.Time{}}}
 }
 
 // sight is what a look has found, for Tend.

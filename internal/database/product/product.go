@@ -41,6 +41,8 @@ type Product struct {
 	New  func(database.ServerOptions) Server
 	// Overwrites reports that a copy deletes the data of a host, and does not keep them aside.
 	Overwrites bool
+	// Places is what the places in its log count; "": nothing that people know.
+	Places database.Unit
 	// Review returns the product's own problems on one host, and Compare those between hosts. Both may be nil.
 	Review  func(alias string, h database.Host) []problem.Problem
 	Compare func(alias string, hosts database.Hosts) []problem.Problem
@@ -49,11 +51,11 @@ type Product struct {
 // All are the products.
 var All = []Product{
 	{
-		Key: "postgres", Name: "PostgreSQL", Create: "create them with initdb", Find: postgres.Folders, Path: "data folder",
+		Key: "postgres", Name: "PostgreSQL", Create: "create them with initdb", Find: postgres.Folders, Path: "data folder", Places: database.Bytes,
 		New: func(o database.ServerOptions) Server { return postgres.New(o) }, Review: postgres.Review, Compare: postgres.Compare,
 	},
 	{
-		Key: "mysql", Name: "MariaDB or MySQL", Create: "create them as for a new server", Find: mysqlFolders, Path: "data folder",
+		Key: "mysql", Name: "MariaDB or MySQL", Create: "create them as for a new server", Find: mysqlFolders, Path: "data folder", Places: database.Transactions,
 		New: func(o database.ServerOptions) Server { return mysql.New(o) }, Review: mysql.Review,
 	},
 	{

@@ -22,6 +22,7 @@ import (
 	"murakumo/internal/core/failover"
 	"murakumo/internal/database"
 	"murakumo/internal/database/product"
+	"murakumo/internal/database/worker"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
 )
@@ -35,6 +36,8 @@ type Database struct {
 	cfg    *config.Database
 	driver *database.Driver
 	server product.Server
+	meter  meter
+	beside beside
 
 	adopted, acceptLoss atomic.Bool                     // orders of an operator
 	over                atomic.Bool                     // the driver has ended
@@ -78,7 +81,7 @@ const databaseTimeout = 3 * time.Second
 // newDatabase returns the database of an alias.
 func (x *Duty) newDatabase(cfg *config.Database) *Database {
 	r := &Database{shared: x.shared, name: x.name, duty: x, cfg: cfg}
-	r.server = x.newServer(cfg)
+	r.server = r.newServer()
 	system, mark := r.storedMark()
 	r.driver = database.NewDriver(database.Options{
 		Name: x.name, Rule: database.Rule{Self: x.Self, Synchronous: cfg.Synchronous, Asynchronous: !cfg.Confirms, Strict: cfg.Strict},
@@ -95,6 +98,8 @@ func (r *Database) run(ctx context.Context) error {
 	defer examining.Wait()
 	examining.Go(func() { r.examineOften(ctx) })
 	examining.Go(func() { r.watchDue(ctx) })
+	examining.Go(func() { r.measureCatchUp(ctx) })
+	examining.Go(func() { r.checkBeside(ctx) })
 	defer r.leave(nil)
 	defer r.over.Store(true)
 	if r.duty.driver.Last == catalog.DutyActive { // the server did not notice the restart of the daemon
@@ -252,8 +257,8 @@ func (r *Database) ended(err error, yield bool) {
 
 // obstacle returns why this host may not take over, "" if it may.
 func (r *Database) obstacle() string {
-	if r.driver.State().System == "" && !r.adopted.Load() {
-		return fmt.Sprintf("nobody has chosen the data of this database yet: run mrkmctl adopt %s on the host that has them", r.name)
+	if s := r.driver.State(); s.System == "" && !r.adopted.Load() {
+		return unchosen(r.name, s)
 	}
 	if old := r.Leases.Arbiter.DropData(); len(old) > 0 {
 		return fmt.Sprintf("the voter %v has an earlier release, which does not store what a database needs: upgrade it", old[0])
@@ -265,6 +270,14 @@ func (r *Database) obstacle() string {
 		return "other hosts have newer data and go first"
 	}
 	return ""
+}
+
+// unchosen returns why a host knows of no data that an operator has chosen, and what to do.
+func unchosen(alias string, s database.State) string {
+	if !s.Unchosen {
+		return fmt.Sprintf("the arbiter has not told this host which data of %s count: mrkmctl arbiter shows what it waits for", alias)
+	}
+	return fmt.Sprintf("nobody has chosen the data of %[1]s yet: run mrkmctl --adopt %[1]s on the host that has them", alias)
 }
 
 // whilePaused returns why a host may not take the duty during a pause, and why it has to release it at once; "": it may, or need not.
@@ -448,10 +461,10 @@ func (r *Database) awaitLook(ctx context.Context) {
 }
 
 // WithDatabases returns probes that also check databases: that of an alias, and whether clients can read there.
-func (d *Duties) WithDatabases(probe func(config.HealthCheck) check.Probe) func(config.HealthCheck) check.Probe {
+func (d *Duties) WithDatabases() func(config.HealthCheck) check.Probe {
 	return func(h config.HealthCheck) check.Probe {
 		if h.Script != nil || len(h.Command) > 0 || h.TTL > 0 {
-			return probe(h)
+			return d.Probe(h)
 		}
 		return func(ctx context.Context) error {
 			if r := d.Database(h.Name); r != nil {
@@ -478,8 +491,9 @@ func (d *Duties) Database(alias string) *Database {
 }
 
 // newServer returns the server of the product that the configuration names.
-func (x *Duty) newServer(cfg *config.Database) product.Server {
-	return product.Of(cfg.Kind).New(database.ServerOptions{
+func (r *Database) newServer() product.Server {
+	x, cfg := r.duty, r.cfg
+	o := database.ServerOptions{
 		Alias: x.name, Data: cfg.Data, Config: cfg.Config, Self: x.Self, Unit: cfg.Unit, Command: cfg.Program, Synchronous: cfg.Synchronous,
 		Keys: func() []string { return x.Config().AuthKeys }, Hosts: func() []netip.Addr { return exclusive.Others(x.Catalog.View(), x.name) },
 		VIPs: func() (all []netip.Addr) {
@@ -497,5 +511,8 @@ func (x *Duty) newServer(cfg *config.Database) product.Server {
 		Kept: func(folder string) {
 			x.Journal.Add(journal.Entry{Event: journal.Copying, Alias: x.name, Why: "copies the data of the primary, and keeps the earlier ones in " + folder})
 		},
-	})
+		Progress: func(done, total uint64) { r.meter.note(r.driver.State(), database.Bytes, done, total) },
+	}
+	o.Workers = worker.Workers{Kind: cfg.Kind, ServerOptions: o, Restarts: x.restarts.Load}
+	return product.Of(cfg.Kind).New(o)
 }

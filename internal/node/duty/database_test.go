@@ -230,7 +230,7 @@ func TestNobodyCouldFollow(t *testing.T) {
 
 // TestAdoptStoppedServer: the daemon does not start a server before somebody has chosen its data, so --adopt would wait for ever.
 func TestAdoptStoppedServer(t *testing.T) {
-	s := database.State{Known: true, Server: database.Status{System: "7"}}
+	s := database.State{Known: true, Unchosen: true, Server: database.Status{System: "7"}}
 	cfg := &config.Database{Kind: "postgres"}
 	if err := refuseOrder("db", control.Adopt, s, cfg); err == nil || err.Error() != "the server with the data of db does not run: start it, and run this command again" {
 		t.Error(err)

@@ -82,7 +82,9 @@ func (d *Duties) Databases() map[string]*why.Database {
 
 // standing returns what this host has of the database.
 func (r *Database) standing() database.Standing {
-	d := r.driver.State().Standing(r.driver.Rule)
+	s := r.driver.State()
+	d := s.Standing(r.driver.Rule)
+	d.Progress, d.Check = r.meter.of(s), r.Beside().result()
 	d.Kind, d.Others = product.KeyOf(r.cfg.Kind, r.cfg.Program), exclusive.Others(r.Catalog.View(), r.name)
 	if d.Read, d.RestartDue = r.cfg.Read, r.restartDue(); len(d.Missing) > 0 {
 		d.Newest = r.newest()
@@ -97,7 +99,7 @@ func (r *Database) problems() []problem.Problem {
 	if old := r.Leases.Arbiter.DropData(); len(old) > 0 {
 		all = append(all, database.OldVoter.With(problem.OfReplicas{Alias: r.name, Peers: old}))
 	}
-	return slices.Concat(all, r.driver.Problems(), r.server.Problems(d.Role == database.RolePrimary))
+	return slices.Concat(all, r.driver.Problems(), r.server.Problems(d.Role == database.RolePrimary), r.Beside().problems(r.name))
 }
 
 // describe returns what operators see of this database.

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"murakumo/internal/check"
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/cluster/exclusive"
 	"murakumo/internal/cluster/gossip"
@@ -51,7 +52,9 @@ type Options struct {
 	Leases  *exclusive.Leases
 	Config  func() *config.Config
 	Program Program // runs verify and the program of a cloud; nil: real processes
-	Nearest int     // see failover.Near
+	// Probe makes the probe of a check with a script or a program.
+	Probe   func(config.HealthCheck) check.Probe
+	Nearest int // see failover.Near
 	// Changed is set when there are other duties, or other addresses or links on this machine.
 	Changed wake.Signal
 	// Act carries out a transition of an alias with an activity check.
@@ -100,7 +103,12 @@ type shared struct {
 	tests   chan struct{} // has an element for each running test of a cloud
 	rest    failover.Rest
 	foreign atomic.Pointer[time.Time] // since when the address of this node is not on this machine; nil: it is
+	// restarts reports that this daemon ends, and leaves its duties to the next one.
+	restarts atomic.Bool
 }
+
+// BeforeRestart lets copies of databases go on when the duties end.
+func (d *Duties) BeforeRestart() { d.restarts.Store(true) }
 
 // New returns the duties of a node that has none yet.
 func New(o Options) *Duties {

@@ -48,6 +48,9 @@ func (r *Database) Order(ctx context.Context, order control.DatabaseOrder) (befo
 		if err := r.server.Ready(ctx); err != nil {
 			return before, newest, control.Errorf(control.Conflict, "%w", err)
 		}
+		if s := r.await(ctx, func(s database.State) bool { return s.System != "" || s.Unchosen }); s.System == "" && !s.Unchosen {
+			return before, newest, control.Errorf(control.Conflict, "%s", unchosen(r.name, s)) // the arbiter may have a choice
+		}
 		if x, ok := r.server.(interface { // last, because what it marks stays when the order is refused
 			Choose(context.Context, string) error
 		}); ok {
@@ -98,12 +101,14 @@ func refuseOrder(alias string, order control.DatabaseOrder, s database.State, cf
 		return control.Errorf(control.Conflict, "the data of %s cannot be chosen yet, because the server has not responded to this daemon: run this command again in a moment", alias)
 	case order == control.Adopt && isStopped(s) && s.Unseen > 0:
 		return control.Errorf(control.Conflict, "the data of %s cannot be chosen yet, because the server runs and this daemon cannot use it: %s", alias, s.Why)
+	case order == control.Adopt && isStopped(s) && !s.Unchosen:
+		return control.Errorf(control.Conflict, "%s", unchosen(alias, s))
 	case order == control.Adopt && isStopped(s): // the daemon starts no server whose data nobody has chosen
 		return control.Errorf(control.Conflict, "the server with the data of %s does not run%s: start it, and run this command again", alias, strings.TrimSuffix(" ("+s.Why+")", " ()"))
 	case order == control.Rebuild && s.Token != 0:
 		return control.Errorf(control.Conflict, "this host is the primary of %s: move it first with mrkmctl move %s", alias, alias)
 	case order != control.Adopt && order != control.AcceptLoss && s.System == "":
-		return control.Errorf(control.Conflict, "nobody has chosen the data of %s yet: run mrkmctl adopt %s on the host that has them", alias, alias)
+		return control.Errorf(control.Conflict, "%s", unchosen(alias, s))
 	case order != control.Adopt && order != control.Rebuild && (s.Server.Empty || s.Server.Broken || s.Server.Stranger || s.Rebuild),
 		order == control.Promote && (s.AwaitsChoice() || s.Server.System != s.System): // it would recover the arbiter first
 		return control.Errorf(control.Conflict, "this host has no complete copy of the data of %s: mrkmctl why %s shows which host has one", alias, alias)

@@ -32,29 +32,50 @@ func (c *Commands) Arbiter(ctx context.Context) (control.Arbiter, error) {
 	return describeArbiter(c.View(), c.Config().Arbiter.Voters, c.Leases.Arbiter.Status(ctx)), nil
 }
 
-// recoveryAdvice returns what to do if most voters are lost for good, "" if they are not.
-func recoveryAdvice(voters []netip.Addr, answers map[netip.Addr]arbiter.VoterState) string {
+// recovery returns the voter that knows most and those that are lost, if most of them are. Otherwise lost is nil.
+func recovery(voters []netip.Addr, answers map[netip.Addr]arbiter.VoterState) (best netip.Addr, lost []netip.Addr) {
 	if voting := arbiter.Voting(answers); len(voting) > 0 {
 		voters = voting
 	}
-	var best netip.Addr // knows most
-	var lost []string
 	for _, at := range voters {
-		s, ok := answers[at]
-		switch {
-		case ok && (s.Leader.IsValid() || s.Arbiter == arbiter.Identity{}):
-			return "" // the arbiter works, or has not started yet
-		case !ok || len(s.Members) == 0:
-			lost = append(lost, at.String())
+		if s, ok := answers[at]; ok && (s.Leader.IsValid() || s.Arbiter == arbiter.Identity{}) {
+			return best, nil // the arbiter works, or has not started yet
+		} else if len(s.Members) == 0 {
+			lost = append(lost, at)
 		}
-		if ok && (!best.IsValid() || s.KnowsMore(answers[best])) {
+	}
+	if best = knowsMost(answers); !best.IsValid() || len(lost) <= len(voters)/2 || answers[best].Leader.IsValid() {
+		return best, nil
+	}
+	return best, lost
+}
+
+// knowsMost returns the voter with which a recovery should begin. It can have another address than the others have stored.
+func knowsMost(answers map[netip.Addr]arbiter.VoterState) (best netip.Addr) {
+	for _, at := range slices.SortedFunc(maps.Keys(answers), netip.Addr.Compare) {
+		if !best.IsValid() || answers[at].KnowsMore(answers[best]) {
 			best = at
 		}
 	}
-	if !best.IsValid() || len(lost) <= len(voters)/2 {
+	return best
+}
+
+// recoveryAdvice returns what to do if most voters are lost for good, "" if they are not.
+func recoveryAdvice(voters []netip.Addr, answers map[netip.Addr]arbiter.VoterState) string {
+	best, lost := recovery(voters, answers)
+	if lost == nil {
 		return ""
 	}
-	return fmt.Sprintf("Most voters do not answer or have lost their disks. If they are lost for good, run this on %v: mrkmctl recover-arbiter %s", best, strings.Join(lost, ","))
+	why := "Most voters do not answer or have lost their disks. If they are lost for good"
+	if areFormer(voters, lost) {
+		why = "The arbiter waits for voters that no file has. If they have new addresses, or are gone for good"
+	}
+	return fmt.Sprintf("%s, run this on %v: mrkmctl --recover-arbiter %s", why, best, commas(lost))
+}
+
+// areFormer reports whether the arbiter has lost only voters that the configuration does not have.
+func areFormer(configured, lost []netip.Addr) bool {
+	return lost != nil && len(except(lost, configured)) == len(lost)
 }
 
 // describeArbiter combines the answers of the voters with the table.
@@ -200,7 +221,7 @@ func (c *Commands) RecoverArbiter(ctx context.Context, lost []netip.Addr) error 
 		case answered && s.Leader.IsValid():
 			return control.Errorf(control.Conflict, "the arbiter works: %v leads it, as %v says", s.Leader, at)
 		case answered && s.KnowsMore(own):
-			return control.Errorf(control.Conflict, "%v has newer data than this host; run the command there", at)
+			return control.Errorf(control.Conflict, "%v has newer data than this host; run the command there", knowsMost(answers))
 		case answered && len(s.Members) > 0 && slices.Contains(lost, at):
 			return control.Errorf(control.Conflict, "%v is not lost, it answers", at)
 		case !answered && !slices.Contains(lost, at):

@@ -237,7 +237,7 @@ func (c *Commands) refuseRestored(ctx context.Context, alias string) error {
 func haveData(all map[netip.Addr]map[string]*why.Database, self netip.Addr, alias string) (hosts []netip.Addr) {
 	for host, databases := range all {
 		db := databases[alias]
-		if host != self && db != nil && !db.Role.Is(database.RoleEmpty, database.RoleOut, database.RoleUnusable, database.RoleUnknown) {
+		if host != self && db != nil && (db.Unread && db.Role == database.RoleUnknown || !db.Role.Is(database.RoleEmpty, database.RoleOut, database.RoleUnusable, database.RoleUnknown)) {
 			hosts = append(hosts, host)
 		}
 	}

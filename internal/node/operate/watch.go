@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"murakumo/internal/cluster/call"
+	"murakumo/internal/cluster/exclusive"
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/host/machine"
-	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
 )
 
@@ -42,8 +42,7 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 			c.writes.Test(slices.Collect(maps.Keys(c.durable())))
 		}
 		c.reportDuplicate(ctx)
-		missing := c.missingVoters(ctx)
-		c.voters.Report(missing != nil, problem.NoVoters.With(problem.OfPeers{Peers: missing}))
+		c.voters.Replace(c.voterProblems(ctx))
 		self := c.View().Self()
 		own := slices.DeleteFunc(c.ownProblems(), func(p problem.Problem) bool {
 			return cmp.Or(p.Host, self) != self || c.isAboutDead(ctx, p)
@@ -144,26 +143,27 @@ func (c *Commands) responds(ctx context.Context, o netip.Addr, within time.Durat
 	return err == nil
 }
 
-// missingVoters returns the voters that do not work if an exclusive alias could not move now, nil if it could. It asks them only if the
-// holder of a lease has noticed something or there is none, and until that is over.
-func (c *Commands) missingVoters(ctx context.Context) (missing []netip.Addr) {
+// voterProblems returns why no exclusive alias could move now. It asks the voters only if the holder of a lease has noticed something or
+// there is none, and until that is over.
+func (c *Commands) voterProblems(ctx context.Context) []problem.Problem {
 	if c.Leases.Arbiter == nil {
 		return nil
 	}
-	needsVoters := func(d config.Duty) bool {
-		return d.Exclusive && (c.Leases.Token(d.Name) != 0 || !slices.ContainsFunc(c.service(d.Name).Candidates, isActive))
+	doubts := func(d config.Duty) bool { // voters without a leader still answer what they have stored
+		return d.Exclusive && (c.Leases.Token(d.Name) != 0 && !c.Leases.Arbiter.Works() || !slices.ContainsFunc(c.service(d.Name).Candidates, isActive))
 	}
-	if len(c.voters.Problems()) == 0 && (c.Leases.Arbiter.Works() || !slices.ContainsFunc(c.Config().Duties, needsVoters)) {
+	if len(c.voters.Problems()) == 0 && !slices.ContainsFunc(c.Config().Duties, doubts) {
 		return nil
 	}
-	a, _ := c.Arbiter(ctx) // with an error, it has no voters
-	for _, v := range a.Voters {
-		if v.Problem != "" || v.State == control.VoterSilent {
-			missing = append(missing, v.Address)
-		}
+	ctx, cancel := context.WithTimeout(ctx, exclusive.Patience)
+	defer cancel()
+	voters, answers := c.Config().Arbiter.Voters, c.Leases.Arbiter.Status(ctx)
+	if best, lost := recovery(voters, answers); areFormer(voters, lost) {
+		return []problem.Problem{problem.FormerVoters.With(problem.Recovery{Best: c.label(best), Former: commas(lost)})}
 	}
-	if 2*len(missing) < len(a.Voters) {
+	missing := slices.DeleteFunc(slices.Clone(voters), func(v netip.Addr) bool { s, answered := answers[v]; return answered && s.Votes() })
+	if 2*len(missing) < len(voters) {
 		return nil
 	}
-	return missing
+	return []problem.Problem{problem.NoVoters.With(problem.OfPeers{Peers: missing})}
 }

@@ -21,12 +21,16 @@ type Database struct {
 	Discarded uint64 `json:"discarded"`
 }
 
-// String returns the role for people, with the lag of a replica, and whether a restart is due.
+// String returns the role for people, with the lag of a replica, the progress of long work, and whether a restart is due.
 func (d *Database) String() string {
-	if d.RestartDue != "" {
-		return d.role() + ", restart due"
+	text := d.role()
+	if d.Progress != nil {
+		text += ", " + d.Progress.String()
 	}
-	return d.role()
+	if d.RestartDue != "" {
+		text += ", restart due"
+	}
+	return text
 }
 
 func (d *Database) role() string {
@@ -43,7 +47,7 @@ func (d *Database) role() string {
 
 // isIncomplete reports whether the host has no data that others could use, which explains what else is wrong with it.
 func (d *Database) isIncomplete() bool {
-	return d != nil && d.Role.Is(database.RoleNotAdopted, database.RoleEmpty, database.RoleCopying, database.RoleRepairing, database.RoleOut, database.RoleUnusable)
+	return d != nil && (d.Unread || d.Role.Is(database.RoleNotAdopted, database.RoleEmpty, database.RoleCopying, database.RoleRepairing, database.RoleOut, database.RoleUnusable))
 }
 
 // isOnlyCopy reports whether a primary has transactions that no other host has, so that none can take over.

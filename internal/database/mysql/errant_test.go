@@ -1,0 +1,42 @@
+package mysql
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"murakumo/internal/testkit/needs"
+)
+
+// TestMaintenanceOnReplica: the form that the problem names costs nothing. After the other form, the problem has the statement.
+func TestMaintenanceOnReplica(t *testing.T) {
+	c := newCluster(t, 3, 1)
+	c.Take(0)
+	c.Settled(0)
+	one, two := c.Hosts[0], c.Hosts[1]
+	s := two.Server.(testServer)
+	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
+	c.Expect(1, one.Confirmed(0, 2), all)
+	two.Must("FLUSH LOCAL STATUS", "ANALYZE LOCAL TABLE test.numbers")
+	if x, err := s.Examine(t.Context()); err != nil || x.Mistake != "" {
+		t.Fatalf("%q, %v", x.Mistake, err)
+	}
+	if !s.home.maria { // MySQL refuses the other form unless somebody does this
+		two.Must("SET GLOBAL super_read_only = 0")
+	}
+	two.Must("FLUSH STATUS")
+	const advice = "on replicas use FLUSH LOCAL STATUS"
+	if x, err := s.Examine(t.Context()); !strings.Contains(x.Mistake, advice) {
+		t.Errorf("%q, %v", x.Mistake, err)
+	}
+	one.Confirmed(2, 2)
+	if err := needs.Poll(func() error {
+		if why := two.Driver.State().Why; s.home.maria && !strings.Contains(why, advice) { // MySQL goes on until it has to follow again
+			return fmt.Errorf("the replica says %q", why)
+		}
+		return nil
+	}); err != nil {
+		t.Error(err)
+	}
+	t.Log(two.Driver.State().Why)
+}

@@ -1,0 +1,123 @@
+package database
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Progress is how far long work is. Only people and their programs read it.
+type Progress struct {
+	Work Work `json:"work"`
+	Unit Unit `json:"unit"`
+	// Total is an estimate, and grows while clients write; 0: nobody knows it.
+	Done  uint64 `json:"done"`
+	Total uint64 `json:"total,omitempty"`
+	// Rate is how much was done in a second lately. Left is in seconds; 0: no end is in sight.
+	Rate float64 `json:"rate"`
+	Left float64 `json:"left,omitempty"`
+}
+
+// Work is what takes long.
+type Work string
+
+// The kinds of work.
+const (
+	WorkCopy    Work = "copy"
+	WorkRewind  Work = "rewind"
+	WorkCatchUp Work = "catch-up"
+)
+
+// Unit is what work is counted in.
+type Unit string
+
+// The units.
+const (
+	Bytes        Unit = "bytes"
+	Transactions Unit = "transactions"
+)
+
+// format returns an amount for people.
+func (u Unit) format(n float64) string {
+	if u != Bytes {
+		return fmt.Sprintf("%.0f %s", n, u)
+	}
+	prefix := "kMGT"
+	for n /= 1000; n >= 1000 && len(prefix) > 1; n /= 1000 {
+		prefix = prefix[1:]
+	}
+	return fmt.Sprintf("%.1f %cB", n, prefix[0])
+}
+
+// String returns the progress for people, such as "275.0 MB of 1.0 GB, 12.5 MB/s, 58s left".
+func (p Progress) String() string {
+	parts := []string{p.Unit.format(float64(p.Done))}
+	switch {
+	case p.Work == WorkCatchUp:
+		parts[0] = p.Unit.format(float64(p.Total-p.Done)) + " behind"
+	case p.Total > 0:
+		parts[0] += " of " + p.Unit.format(float64(p.Total))
+	}
+	if p.Rate > 0 {
+		parts = append(parts, p.Unit.format(p.Rate)+"/s")
+	}
+	if p.Left > 0 {
+		parts = append(parts, max(time.Second, time.Duration(p.Left)*time.Second).String()+" left")
+	}
+	return strings.Join(parts, ", ")
+}
+
+// rateWindow is the time over which a rate is measured.
+const rateWindow = 20 * time.Second
+
+// Meter turns amounts into a [Progress]. The zero value has none.
+type Meter struct {
+	Work    Work
+	Unit    Unit
+	samples []sample // the oldest first
+}
+
+type sample struct {
+	at          time.Time
+	done, total uint64
+}
+
+func (s sample) rest() float64 { return float64(s.total) - float64(s.done) }
+
+// Note adds how much is done, and of how much.
+func (m *Meter) Note(now time.Time, done, total uint64) {
+	if n := len(m.samples); n > 0 && done < m.samples[n-1].done { // the work has begun again
+		m.samples = nil
+	}
+	for len(m.samples) > 1 && now.Sub(m.samples[1].at) >= rateWindow {
+		m.samples = m.samples[1:]
+	}
+	if total > 0 {
+		total = max(total, done)
+	}
+	m.samples = append(m.samples, sample{now, done, total})
+}
+
+// Progress returns the present progress, nil if nothing was noted. Work that reports nothing for a while stands still.
+func (m *Meter) Progress(now time.Time) *Progress {
+	if len(m.samples) == 0 {
+		return nil
+	}
+	first, last := m.samples[0], m.samples[len(m.samples)-1]
+	p := &Progress{Work: m.Work, Unit: m.Unit, Done: last.done, Total: last.total}
+	seconds := last.at.Sub(first.at).Seconds()
+	if seconds < 1 || now.Sub(last.at) >= rateWindow {
+		return p
+	}
+	p.Rate = float64(last.done-first.done) / seconds
+	if gained := first.rest() - last.rest(); gained > 0 && first.total > 0 { // the total can grow faster than the work is done
+		p.Left = last.rest() * seconds / gained
+	}
+	return p
+}
+
+// Reached returns up to which place a replica has applied the log, and whether that is all of what a primary had.
+func (s Status) Reached(primary Position) (place uint64, all bool) {
+	place = s.whole().Place
+	return place, place >= primary.Place || s.Place >= primary.Place && s.Lag == 0
+}

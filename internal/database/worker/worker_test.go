@@ -1,0 +1,157 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync/atomic"
+	"testing"
+
+	"murakumo/internal/database"
+	"murakumo/internal/database/folder"
+	"murakumo/internal/database/service"
+	"murakumo/internal/testkit/needs"
+)
+
+func TestMain(m *testing.M) {
+	newServer = func(_ string, o database.ServerOptions) any { return slowCopy{o} }
+	Main()
+	os.Exit(m.Run())
+}
+
+// slowCopy is a product whose transfer lasts until the test writes a file. Its data are the number of the process that has copied them.
+type slowCopy struct{ database.ServerOptions }
+
+func filesOf(o database.ServerOptions) *folder.Folder {
+	return &folder.Folder{Path: o.Data, Notes: o.Folder, Owner: folder.Owner{UID: os.Getuid(), GID: os.Getgid()}, Attend: o.Attend, Log: o.Log}
+}
+
+func (s slowCopy) Receive(ctx context.Context, _ database.Source) error {
+	attend := s.Attend
+	s.Attend = func() error { return errors.Join(os.WriteFile(s.Folder+"/waits", nil, 0o600), attend()) }
+	f := filesOf(s.ServerOptions)
+	return f.During(folder.Copying, func() error {
+		if err := errors.Join(f.MakeRoom(), os.WriteFile(f.Unfinished()+"/table", []byte(strconv.Itoa(os.Getpid())), 0o600)); err != nil {
+			return err
+		}
+		s.Advance(uint64(os.Getpid()), 0)
+		if err := service.Until(ctx, "the transfer ends", func() (bool, error) { return folder.Exists(s.Folder + "/sent"), nil }); err != nil {
+			return err
+		}
+		return f.Place()
+	})
+}
+
+// host is one whose daemons come and go.
+type host struct {
+	*testing.T
+	database.ServerOptions
+}
+
+func newHost(t *testing.T) host {
+	t.Parallel()
+	return host{t, database.ServerOptions{
+		Alias: "db", Data: filepath.Join(t.TempDir(), "data"), Folder: t.TempDir(), Log: slog.New(slog.DiscardHandler),
+		Keys: func() []string { return nil }, Hosts: func() []netip.Addr { return nil },
+	}}
+}
+
+func promotion(timeline uint64) (from database.Source) {
+	from.Timeline = timeline
+	return from
+}
+
+// copy orders a copy, and returns its result.
+func (h host) copy(ctx context.Context, timeline uint64, restarts bool) error {
+	w := Workers{ServerOptions: h.ServerOptions, Restarts: func() bool { return restarts }}
+	return w.Receive(ctx, promotion(timeline), func(context.Context, database.Source) error { return errors.New("no worker was started") })
+}
+
+// begin lets a daemon begin a copy and end, and returns the process of the worker.
+func (h host) begin(restarts bool) int {
+	h.Helper()
+	ctx, end := context.WithCancel(h.Context())
+	defer end()
+	var pid atomic.Int64
+	h.Progress = func(done, _ uint64) { pid.Store(int64(done)); end() }
+	if err := h.copy(ctx, 1, restarts); !errors.Is(err, context.Canceled) {
+		h.Fatal(err)
+	}
+	if worker, err := os.FindProcess(int(pid.Load())); err == nil {
+		h.Cleanup(func() { _ = worker.Kill() })
+	}
+	return int(pid.Load())
+}
+
+// endTransfer returns when the worker has everything.
+func (h host) endTransfer() {
+	h.Helper()
+	if err := errors.Join(os.WriteFile(h.Folder+"/sent", nil, 0o600), needs.Poll(func() error {
+		_, err := os.Stat(h.Folder + "/waits")
+		return err
+	})); err != nil {
+		h.Fatal(err)
+	}
+}
+
+// copier returns the process whose copy counts, 0 if none does.
+func (h host) copier() int {
+	text, _ := os.ReadFile(h.Data + "/table")
+	pid, _ := strconv.Atoi(string(text))
+	if filesOf(h.ServerOptions).Is(folder.Copying) {
+		return 0
+	}
+	return pid
+}
+
+func hasEnded(pid int) bool {
+	_, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
+	return err != nil
+}
+
+func TestCopyOutlivesRestart(t *testing.T) {
+	h := newHost(t)
+	first := h.begin(true)
+	h.endTransfer()
+	if h.copier() != 0 {
+		t.Error("the copy counts without a daemon")
+	}
+	if err := h.copy(t.Context(), 1, false); err != nil || h.copier() != first {
+		t.Errorf("process %d has begun the copy, and %d has completed it: %v", first, h.copier(), err)
+	}
+}
+
+func TestCopyEndsWithStop(t *testing.T) {
+	h := newHost(t)
+	if first := h.begin(false); !hasEnded(first) || h.copier() != 0 {
+		t.Error("the copy goes on, or counts")
+	}
+}
+
+// TestCopyOfAnotherPrimary: there was a takeover while the daemon was away.
+func TestCopyOfAnotherPrimary(t *testing.T) {
+	h := newHost(t)
+	first := h.begin(true)
+	h.endTransfer()
+	if err := h.copy(t.Context(), 2, false); err != nil || h.copier() == first || h.copier() == 0 {
+		t.Errorf("process %d has copied the earlier primary, and the copy of %d counts: %v", first, h.copier(), err)
+	}
+}
+
+// TestReplacedCopy: the daemon of an earlier release has begun a copy of its own, and was killed.
+func TestReplacedCopy(t *testing.T) {
+	h := newHost(t)
+	first := h.begin(true)
+	h.endTransfer()
+	if err := filesOf(h.ServerOptions).MakeRoom(); err != nil {
+		t.Fatal(err)
+	}
+	if err := h.copy(t.Context(), 1, false); err != nil || h.copier() == first || h.copier() == 0 {
+		t.Errorf("the files of process %d are gone, and the copy of %d counts: %v", first, h.copier(), err)
+	}
+}

@@ -1,0 +1,30 @@
+package duty
+
+import (
+	"testing"
+	"time"
+
+	"murakumo/internal/database"
+)
+
+func TestBesideMoves(t *testing.T) {
+	now := time.Unix(1000, 0)
+	ago := func(seconds time.Duration) time.Time { return now.Add(-seconds * time.Second) }
+	for _, c := range []struct {
+		story         string
+		primary       Beside
+		toGood, toBad bool
+	}{
+		{"the pool works", Beside{Passed: true}, false, false},
+		{"it has just died, or restarts", Beside{Passed: true, Failing: ago(1)}, true, false},
+		{"it stays dead, and may need a primary on the other hosts", Beside{Passed: true, Failing: ago(20)}, true, true},
+		{"it has not reached the new primary yet", Beside{Failing: ago(15)}, false, false},
+		{"it has never worked on this primary", Beside{Failing: ago(900)}, true, false},
+		{"the primary has just come back", Beside{Passed: true, Failing: ago(30), Moved: ago(50)}, false, false},
+	} {
+		good, bad, none := c.primary.Moves(now, database.CheckGood), c.primary.Moves(now, database.CheckBad), c.primary.Moves(now, "")
+		if good != c.toGood || bad != c.toBad || none != c.toBad {
+			t.Errorf("%s: it moves to a host whose check succeeds: %t, fails: %t, has no result: %t", c.story, good, bad, none)
+		}
+	}
+}
