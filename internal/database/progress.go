@@ -118,6 +118,6 @@ func (m *Meter) Progress(now time.Time) *Progress {
 
 // Reached returns up to which place a replica has applied the log, and whether that is all of what a primary had.
 func (s Status) Reached(primary Position) (place uint64, all bool) {
-	place = s.whole().Place
+	place = s.Place - min(s.Unapplied, s.Place)
 	return place, place >= primary.Place || s.Place >= primary.Place && s.Lag == 0
 }

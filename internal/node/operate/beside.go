@@ -15,7 +15,7 @@ import (
 
 // This file moves a primary whose check fails, as an operator would.
 
-// besideEvery is the time between two looks at these checks, and besideAgain that after a move that has not worked.
+// besideEvery is the time between two looks at these checks. A move waits besideAgain for a late replica, and so does the next one.
 const besideEvery, besideAgain = time.Second, 10 * time.Second
 
 // FollowChecks moves each primary of this host away when the check beside it fails, until ctx is done.
@@ -79,7 +79,7 @@ func (c *Commands) moveAway(ctx context.Context, alias, why string, targets []ro
 	for _, to := range targets {
 		c.Log.Warn("database: the check beside the primary fails; moving the primary", "alias", alias, "peer", to.Address, "error", why, "problem", database.PrimaryCheck.Code)
 		var steps []control.Step
-		if steps, err = c.move(ctx, control.Order{Action: control.Move, Alias: alias, To: to.Address.String()}, "the check of "+alias); err != nil {
+		if steps, err = c.move(ctx, control.Order{Action: control.Move, Alias: alias, To: to.Address.String(), Seconds: besideAgain.Seconds()}, "the check of "+alias); err != nil {
 			continue // nothing has happened
 		}
 		if i := slices.IndexFunc(steps, func(s control.Step) bool { return s.Failed }); i >= 0 {
