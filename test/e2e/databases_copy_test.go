@@ -27,9 +27,9 @@ func TestLongCopy(t *testing.T) {
 			d.healthy(t)
 
 			fast, before := d.slowDown(t, two.name, "2mbit"), two.mark()
-			t.Log(two.mrkmctl(t, "--rebuild", "db"))
+			t.Log(two.mrkmctl(t, "rebuild", "db"))
 			done := two.advances(t, database.WorkCopy, 0)
-			for _, command := range []string{"-L", "--why"} {
+			for _, command := range []string{"list", "why"} {
 				wait(t, "mrkmctl "+command+" shows the progress", settle, func() string {
 					out := one.mrkmctl(t, command, "db")
 					if line := copyProgress.FindString(out); line != "" {
@@ -74,7 +74,7 @@ func (d *databases) catchUp(t *testing.T) {
 	fast := d.slowDown(t, d.data[1].name, "4mbit")
 	d.servers[0].query(t, "SELECT length(pg_logical_emit_message(false, 'test', repeat('x', 1000000))::text) FROM generate_series(1, 30)")
 	d.data[1].advances(t, database.WorkCatchUp, 0)
-	t.Log(d.data[0].says(t, "MB behind", "-L", "db"))
+	t.Log(d.data[0].says(t, "MB behind", "list", "db"))
 	fast()
 	d.healthy(t)
 	wait(t, "the replica has caught up", settle, func() string {
@@ -93,7 +93,7 @@ func (h *dataHost) restartDuringCopy(t *testing.T) {
 		return string(out)
 	}
 	copies := func() string {
-		out, _ := h.Command("mrkmctl", "-L", "db").CombinedOutput()
+		out, _ := h.Command("mrkmctl", "list", "db").CombinedOutput()
 		return contains(string(out), "B/s")
 	}
 	h.run(t, "sh", "-ec", `mkdir -p /etc/systemd/system/murakumo.service.d; printf '[Service]\nKillMode=control-group\n' >/etc/systemd/system/murakumo.service.d/test.conf; systemctl daemon-reload`)
@@ -115,7 +115,7 @@ func (l *lab) slowDown(t *testing.T, host, rate string) (fast func()) {
 
 // progress returns what the API says about the long work of a host, nil if there is none.
 func (h *host) progress(t *testing.T) *database.Progress {
-	_, text, _ := strings.Cut(h.mrkmctl(t, "-L", "db", "--json"), `"progress":`)
+	_, text, _ := strings.Cut(h.mrkmctl(t, "list", "db", "--json"), `"progress":`)
 	var p *database.Progress
 	_ = json.NewDecoder(strings.NewReader(text)).Decode(&p) // the daemon may just start
 	return p

@@ -45,38 +45,38 @@ func TestNewAddresses(t *testing.T) {
 		write(t, file, renumber(string(text)), 0o600)
 		h.startDaemon(t)
 	}
-	doctor := last.says(t, "voters that no file has … recover-arbiter 10.0.0.11,10.0.0.12,10.0.0.13", "--doctor")
+	doctor := last.says(t, "voters that no file has … recover-arbiter 10.0.0.11,10.0.0.12,10.0.0.13", "doctor")
 	t.Log(doctor)
-	for _, command := range []string{"--doctor", "--why db", "-L", "--adopt db", "--rebuild db"} {
+	for _, command := range []string{"doctor", "why db", "list", "adopt db", "rebuild db"} {
 		if out := last.mrkmctl(t, strings.Fields(command)...); strings.Contains(out, "adopt") || strings.Contains(out, "nobody has chosen") {
 			t.Errorf("mrkmctl %s:\n%s", command, out)
 		}
 	}
-	t.Log(last.mrkmctl(t, "--replace-voter", "10.0.0.11,10.0.0.21"))
-	if out := last.mrkmctl(t, "--why", "--since", "1h") + last.mrkmctl(t, "--why", "db", "--since", "1h"); strings.Contains(out, "replaced the voter") {
+	t.Log(last.mrkmctl(t, "replace-voter", "10.0.0.11,10.0.0.21"))
+	if out := last.mrkmctl(t, "why", "--since", "1h") + last.mrkmctl(t, "why", "db", "--since", "1h"); strings.Contains(out, "replaced the voter") {
 		t.Errorf("the history has a command that has failed:\n%s", out)
 	}
 
 	t.Log("run the command that mrkmctl doctor prints")
-	advice := regexp.MustCompile(`run on server-0(\d): mrkmctl -*(\S+) (\S+)`).FindStringSubmatch(strings.Join(strings.Fields(doctor), " "))
+	advice := regexp.MustCompile(`run on server-0(\d): mrkmctl (\S+) (\S+)`).FindStringSubmatch(strings.Join(strings.Fields(doctor), " "))
 	if advice == nil {
 		t.Fatal("it names no host")
 	}
-	if out := d.hosts[advice[1][0]-'1'].mrkmctl(t, "--"+advice[2], advice[3]); strings.Contains(out, "error") {
+	if out := d.hosts[advice[1][0]-'1'].mrkmctl(t, advice[2], advice[3]); strings.Contains(out, "error") {
 		t.Fatal(out)
 	}
 
 	t.Log("promote the last primary")
-	last.says(t, "promote db", "--doctor")
-	t.Log(last.says(t, "promote db 10.0.0.11,10.0.0.12,10.0.0.13", "--promote", "db"))
-	t.Log(last.says(t, last.name+" is the primary", "--promote", "db", "10.0.0.11,10.0.0.12,10.0.0.13"))
+	last.says(t, "promote db", "doctor")
+	t.Log(last.says(t, "promote db 10.0.0.11,10.0.0.12,10.0.0.13", "promote", "db"))
+	t.Log(last.says(t, last.name+" is the primary", "promote", "db", "10.0.0.11,10.0.0.12,10.0.0.13"))
 	d.awaitCopies(t, 0)
-	last.says(t, "(replica … (replica", "-L", "db")
+	last.says(t, "(replica … (replica", "list", "db")
 	d.complete(t)
 	if kept, _ := filepath.Glob(filepath.Dir(d.servers[0].folder()) + "/../" + d.id + "*/data.before-*"); len(kept) > 0 {
 		t.Errorf("hosts have copied the data: %v", kept)
 	}
-	t.Log(last.mrkmctl(t, "--doctor"))
+	t.Log(last.mrkmctl(t, "doctor"))
 	d.powerOff(t, last)
 	d.missing(t, d.primary(t), time.Time{})
 }

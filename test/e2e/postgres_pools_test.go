@@ -82,7 +82,7 @@ func TestDatabaseClients(t *testing.T) {
 	}
 	during("its start", time.Minute, func() *host { return one })
 	during("a move", 10*time.Second, func() *host { // less than the default of server_login_retry
-		one.says(t, two.name, "--move", "db", two.name)
+		one.says(t, two.name, "move", "db", two.name)
 		return two
 	})
 	d.healthy(t)
@@ -111,7 +111,7 @@ func TestPoolBesideDatabase(t *testing.T) {
 	isPrimary := func(h *host) func() string {
 		return func() string {
 			if d.observer.holder() != h {
-				return h.mrkmctl(t, "--why", "db")
+				return h.mrkmctl(t, "why", "db")
 			}
 			return ""
 		}
@@ -124,7 +124,7 @@ func TestPoolBesideDatabase(t *testing.T) {
 	}
 	succeeds := func(h *host, hosts int) {
 		wait(t, "the check succeeds", settle, func() string {
-			return want(strconv.Itoa(strings.Count(strings.Join(strings.Fields(h.mrkmctl(t, "-L", "db", "--json")), ""), `"check":"good"`)), strconv.Itoa(hosts))
+			return want(strconv.Itoa(strings.Count(strings.Join(strings.Fields(h.mrkmctl(t, "list", "db", "--json")), ""), `"check":"good"`)), strconv.Itoa(hosts))
 		})
 	}
 	pool := func(h *host) *process { // the servers of this test let nobody in at 127.0.0.1
@@ -137,20 +137,20 @@ func TestPoolBesideDatabase(t *testing.T) {
 	succeeds(one, 2)
 
 	t.Log("the pool of the primary dies during a freeze")
-	one.mrkmctl(t, "--freeze", "db")
+	one.mrkmctl(t, "freeze", "db")
 	first.kill()
-	t.Log(one.says(t, "the check beside the primary of db fails on "+one.name+" … the primary stays: it is frozen", "--doctor"))
-	one.mrkmctl(t, "--unfreeze", "db")
+	t.Log(one.says(t, "the check beside the primary of db fails on "+one.name+" … the primary stays: it is frozen", "doctor"))
+	one.mrkmctl(t, "unfreeze", "db")
 	wait(t, "the primary moves", settle, isPrimary(two))
 	run(t, "ip", "netns", "exec", one.ns, "psql", "-XU", "postgres", "-h", vip, "-p", "6432", "-c", "CREATE TABLE pooled ()")
 	d.healthy(t)
-	t.Log(one.says(t, "the check of db", "--why", "db"))
+	t.Log(one.says(t, "the check of db", "why", "db"))
 
 	t.Log("a check that needs a primary, and then fails on both hosts")
 	script := filepath.Join(d.dir, "needs-primary")
 	write(t, script, "#!/bin/sh\nexec psql -XqU postgres 'host=127.0.0.1 port=6432 target_session_attrs=read-write' -c 'SELECT 1'\n", 0o755)
 	reload(check, "check: "+script)
-	one.says(t, "the check beside the replica of db fails on "+one.name+" … needs-primary", "--doctor")
+	one.says(t, "the check beside the replica of db fails on "+one.name+" … needs-primary", "doctor")
 	hold(t, "the primary stays", 3*time.Second, isPrimary(two))
 	succeeds(two, 1)
 	second.kill()

@@ -277,7 +277,7 @@ func unchosen(alias string, s database.State) string {
 	if !s.Unchosen {
 		return fmt.Sprintf("the arbiter has not told this host which data of %s count: mrkmctl arbiter shows what it waits for", alias)
 	}
-	return fmt.Sprintf("nobody has chosen the data of %[1]s yet: run mrkmctl --adopt %[1]s on the host that has them", alias)
+	return fmt.Sprintf("nobody has chosen the data of %[1]s yet: run mrkmctl adopt %[1]s on the host that has them", alias)
 }
 
 // whilePaused returns why a host may not take the duty during a pause, and why it has to release it at once; "": it may, or need not.

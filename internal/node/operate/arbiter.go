@@ -70,7 +70,7 @@ func recoveryAdvice(voters []netip.Addr, answers map[netip.Addr]arbiter.VoterSta
 	if areFormer(voters, lost) {
 		why = "The arbiter waits for voters that no file has. If they have new addresses, or are gone for good"
 	}
-	return fmt.Sprintf("%s, run this on %v: mrkmctl --recover-arbiter %s", why, best, commas(lost))
+	return fmt.Sprintf("%s, run this on %v: mrkmctl recover-arbiter %s", why, best, commas(lost))
 }
 
 // areFormer reports whether the arbiter has lost only voters that the configuration does not have.
