@@ -19,15 +19,16 @@ import (
 	"murakumo/test/e2e/container"
 )
 
-// TestExamples follows the README of each folder of examples, side by side. Each example has hosts of its own, with a systemd and
+// TestExamples follows the README of each folder of examples and that of the project, side by side. Each example has hosts of its own, with a systemd and
 // the files of the folder in /etc.
 //
 // In a README, "server-01# mrkmctl -L web" is a command for that host, and "client$" is another machine in the same network. The lines
-// below a command are its output: the test repeats the command until it prints them.
+// below a command are its output: the test repeats the command until it prints them. Times may differ, and a last line "…" stands for the rest.
 func TestExamples(t *testing.T) {
 	parallel(t)
 	var running sync.WaitGroup
 	for name, prepare := range map[string]func(*example, *testing.T){
+		"README":     (*example).nginx,
 		"containers": (*example).engine,
 		"dns":        (*example).router,
 		"ec2":        (*example).cloud,
@@ -43,7 +44,11 @@ func TestExamples(t *testing.T) {
 				if name == "dns" || name == "ec2" || name == "postgresql" {
 					needs.OnlySoak(t) // TestClients, TestFailoverEC2 and TestPostgresSystemd do much the same
 				}
-				x := newExample(t, "../../examples/"+name)
+				folder := "../../examples/" + name
+				if name == "README" {
+					folder = "../.."
+				}
+				x := newExample(t, folder)
 				if prepare != nil {
 					prepare(x, t)
 				}
@@ -135,9 +140,9 @@ func (x *example) follow(t *testing.T) {
 			if c.output == "" && err != nil {
 				t.Fatalf("%s: %s: %v\n%s", c.host, c.line, err, out)
 			}
-			if got := seconds.ReplaceAllString(string(out), "0.0 s"); c.output != "" && strings.TrimSpace(got) != strings.TrimSpace(c.output) {
+			if c.output != "" && !c.shows(string(out)) {
 				time.Sleep(3 * poll) // all examples run at the same time
-				return fmt.Sprintf("%v\n%s\nThe README shows:\n%s", err, got, c.output)
+				return fmt.Sprintf("%v\n%s\nThe README shows:\n%s", err, out, c.output)
 			}
 			return ""
 		})
@@ -145,8 +150,22 @@ func (x *example) follow(t *testing.T) {
 	}
 }
 
-// seconds is a time in the output of a command.
-var seconds = regexp.MustCompile(`\d+\.\d s`)
+// times are durations and times of day in the output of a command.
+var times = regexp.MustCompile(`\d+(\.\d)? (s|seconds?)\b|\d\d:\d\d:\d\d`)
+
+// shows reports whether the README has this output for the command.
+func (c command) shows(output string) bool {
+	got := strings.TrimSpace(times.ReplaceAllString(output, "TIME"))
+	want, goesOn := strings.CutSuffix(strings.TrimSpace(times.ReplaceAllString(c.output, "TIME")), "\n…")
+	return got == want || goesOn && strings.HasPrefix(got, want)
+}
+
+// nginx starts the web server, as its package does.
+func (x *example) nginx(t *testing.T) {
+	for _, h := range x.hosts {
+		h.run(t, "systemctl", "start", "nginx")
+	}
+}
 
 // olderPostgres puts the files where the version of the hosts has them.
 func (x *example) olderPostgres(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 // TestRequirementsInManual: the manual has the table of the code.
 func TestRequirementsInManual(t *testing.T) {
-	guards := map[guard]string{byRestart: "`--adopt` refuses; not ready", byReload: "not ready", forWrites: "not ready; critical on a primary", byOperator: "`--doctor`", byTend: "set again", byConfirm: "set again"}
+	guards := map[guard]string{byRestart: "`adopt` refuses; not ready", byReload: "not ready", forWrites: "not ready; critical on a primary", byOperator: "`doctor`", byTend: "set again", byConfirm: "set again"}
 	table := "| setting | value | otherwise | the daemon |\n| --- | --- | --- | --- |\n"
 	for _, r := range requirements {
 		table += fmt.Sprintf("| `%s` | `%s` | %s | %s |\n", r.name, r.value, r.reason, guards[r.guard])
