@@ -102,7 +102,9 @@ alias:
 	}
 	one, b := d.data[0], openPage(t, d.data[2], "")
 	b.Shows(t, "All 4 services work", "a commit waits for 1 replica", "primary", "replica, 0.0 s behind takes over next", "server-01 up server-02 up server-03 up", "on 3 hosts")
-	b.Await(t, "[...document.querySelectorAll('.bar .unknown')].every(s => s.offsetWidth < 40)", "true")
+	b.Shows(t, "served")
+	b.Run(t, "document.querySelector('[data-range]').click()") // the last minute, until it lacks the first start
+	b.Await(t, "document.querySelector('.bar :is(.unknown, .out)') === null", "true")
 	picture := func(name string, s browser.Screen) {
 		if *pictures != "" {
 			b.Screen(t, s)

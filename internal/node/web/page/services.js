@@ -8,7 +8,7 @@ import { stretches, track } from './lanes.js';
 import { listenerRow, listenerNames } from './listeners.js';
 
 const firstRows = 40;
-const ranges = { '1 h': 3600e3, '24 h': 24 * 3600e3, '30 days': 30 * 24 * 3600e3 };
+const ranges = { '1 min': 60e3, '1 h': 3600e3, '24 h': 24 * 3600e3, '30 d': 30 * 24 * 3600e3 };
 
 // period returns the time that the bars show. It begins no earlier than the journals.
 function period() {
