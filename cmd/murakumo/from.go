@@ -82,7 +82,7 @@ func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) erro
 	if change() == setup.Correct {
 		return blocked(tr, from)
 	}
-	if err := save(path, key, source, plan.Files, cfg, std); err != nil {
+	if err := save(path, key, source, plan, cfg, std); err != nil {
 		return err
 	}
 	for _, w := range cfg.Warnings {

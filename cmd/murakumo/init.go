@@ -29,7 +29,7 @@ type initCommand struct {
 	Voters   string     `placeholder:"HOSTS" help:"addresses of three or five hosts that decide together which one may write to a database"`
 	From     string     `placeholder:"PATH" help:"a keepalived.conf to translate; keepalived itself is not changed"`
 	Peers    string     `placeholder:"HOSTS" help:"with --from, the other hosts, if the file does not name them"`
-	Force    bool       `help:"replace an existing configuration, and keep the earlier files with the ending .old"`
+	Force    bool       `help:"replace an existing configuration, with --service also the service of an earlier init, and keep the earlier files with the ending .old"`
 }
 
 // Help is the rest of the help text.
@@ -90,7 +90,7 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	for _, w := range cfg.Warnings {
 		fmt.Fprintf(std.out, "warning        %s\n", w)
 	}
-	if err := save(path, key, source, plan.Files, cfg, std); err != nil {
+	if err := save(path, key, source, plan, cfg, std); err != nil {
 		return err
 	}
 	if plan.Restart != "" && hasSystemd() {

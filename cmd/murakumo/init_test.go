@@ -23,7 +23,7 @@ func TestForceKeepsFiles(t *testing.T) {
 	var out bytes.Buffer
 	for _, text := range texts {
 		out.Reset()
-		if err := save(path, key, "created ", []setup.File{{Path: path, Text: text, Mode: 0o600}, {Path: part, Text: "alias: db\n", Mode: 0o600}}, new(config.Config), stdio{out: &out}); err != nil {
+		if err := save(path, key, "created ", setup.Plan{Files: []setup.File{{Path: path, Text: text, Mode: 0o600}, {Path: part, Text: "alias: db\n", Mode: 0o600}}}, new(config.Config), stdio{out: &out}); err != nil {
 			t.Fatal(err)
 		}
 		if text == texts[1] && !strings.Contains(out.String(), "no longer has web, db: copy what you need from "+path+".old,") {
@@ -37,6 +37,39 @@ func TestForceKeepsFiles(t *testing.T) {
 	}
 	if all, _ := filepath.Glob(filepath.Join(dir, "*", "*.old*")); all != nil || strings.Contains(out.String(), "kept") {
 		t.Errorf("kept files that did not change: %v\n%s", all, out.String())
+	}
+}
+
+// With another service, init --force takes back the service of an earlier init, and no file of the operator.
+func TestForceReplacesService(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "m.yml")
+	run := func(service string) (err error) {
+		h := setup.Host{Config: path, Force: true, Address: netip.MustParseAddr("10.0.0.1")}
+		if service != "" {
+			h.Service = setup.Service{Name: service, VIP: "10.0.0.100/24"}
+		}
+		h.Parts, _ = readParts(path)
+		key, source, _ := clusterKey(h, stdio{})
+		plan := setup.Decide(h)
+		cfg, err := check(h, plan, key, config.Options{Networks: func() (map[string][]netip.Prefix, error) { return nil, nil }})
+		if err != nil {
+			return err
+		}
+		return save(path, key, source, plan, cfg, stdio{out: new(bytes.Buffer)})
+	}
+	for _, step := range []struct{ service, files string }{{"db", "db.yml"}, {"", "db.yml"}, {"web", "db.yml.old web.yml"}} {
+		err := run(step.service)
+		found, _ := filepath.Glob(config.Folder(path) + "/*")
+		if got := strings.ReplaceAll(strings.Join(found, " "), config.Folder(path)+"/", ""); err != nil || got != step.files {
+			t.Fatalf("after --service %q: %v, files %s, want %s", step.service, err, got, step.files)
+		}
+	}
+	own := setup.File{Path: setup.ServiceFile(path, "a"), Text: "alias:\n  - {name: a, vip: 10.0.0.100/24}\n", Mode: 0o600}
+	if err := write(own); err != nil {
+		t.Fatal(err)
+	}
+	if err := run("www"); err == nil || !strings.Contains(err.Error(), "--vip: 10.0.0.100 is also a VIP of a, at "+own.Path+":2") {
+		t.Errorf("a conflict with a file of the operator: %v", err)
 	}
 }
 
@@ -54,7 +87,7 @@ func TestInitKeepsSecretsPrivate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := save(path, key, source, plan.Files, cfg, stdio{out: new(bytes.Buffer)}); err != nil {
+		if err := save(path, key, source, plan, cfg, stdio{out: new(bytes.Buffer)}); err != nil {
 			t.Fatal(err)
 		}
 		for file, want := range map[string]os.FileMode{key.Path: 0o600, path: 0o644, setup.ServiceFile(path, "db"): want} {

@@ -69,7 +69,7 @@ func check(h setup.Host, plan setup.Plan, key setup.File, opts config.Options) (
 	}
 	files := slices.Clone(plan.Files)
 	for _, f := range h.Parts {
-		if !isNew(f.Path) {
+		if !isNew(f.Path) && !slices.Contains(plan.Removed, f.Path) {
 			files = append(files, f)
 		}
 	}
@@ -137,8 +137,8 @@ func flagOf(key string) string {
 }
 
 // save writes the key, unless its file exists, and the files of the configuration at path, which have become next. It keeps those
-// that it replaces.
-func save(path string, key setup.File, source string, files []setup.File, next *config.Config, std stdio) error {
+// that it replaces or removes.
+func save(path string, key setup.File, source string, plan setup.Plan, next *config.Config, std stdio) error {
 	before, _ := config.Load(path, config.Options{})
 	if source != keyExists {
 		if err := write(key); err != nil {
@@ -147,7 +147,18 @@ func save(path string, key setup.File, source string, files []setup.File, next *
 	}
 	fmt.Fprintf(std.out, "key            %s%s\n", source, key.Path)
 	var kept []string
-	for _, f := range files {
+	for _, name := range plan.Removed {
+		old, err := keep(setup.File{Path: name})
+		if err == nil {
+			err = os.Remove(name)
+		}
+		if err != nil {
+			return fmt.Errorf("set the earlier %s aside: %w", name, err)
+		}
+		fmt.Fprintf(std.out, "removed        %s, and kept it as %s\n", name, old)
+		kept = append(kept, old)
+	}
+	for _, f := range plan.Files {
 		if f.Path == path || filepath.Dir(f.Path) == config.Folder(path) { // dnsmasq would read a copy in its folder
 			old, err := keep(f)
 			if err != nil {

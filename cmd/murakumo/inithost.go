@@ -26,7 +26,7 @@ import (
 // there is none.
 func (c *commandLine) inspectHost(path string, old *config.Config, std stdio) (h setup.Host, err error) {
 	h = setup.Host{
-		Config: path, Join: c.Init.Join, Flags: slices.Clone(c.settings),
+		Config: path, Force: c.Init.Force, Join: c.Init.Join, Flags: slices.Clone(c.settings),
 		Service: setup.Service{Name: c.Init.Service, VIP: c.Init.VIP, Cloud: c.Init.Cloud, Check: c.Init.Check},
 	}
 	if h.Address, err = c.ownAddress(h.Join, old, std); err != nil {

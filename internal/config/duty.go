@@ -293,6 +293,7 @@ func (l *loader) checkDuties(c *Config) {
 	}
 
 	holder, holderOfNetwork := map[netip.Addr]string{}, map[netip.Prefix]string{}
+	vipAt := map[string]tree.Place{} // by alias
 	var networks map[string][]netip.Prefix
 	if len(c.Duties) > 0 {
 		networks, _ = l.Networks() // if this fails, there are no warnings
@@ -307,6 +308,7 @@ func (l *loader) checkDuties(c *Config) {
 			continue
 		}
 		const key = "alias.vip"
+		vipAt[a.Name] = v.Place
 		for _, vip := range c.entry(a).duty.VIPs {
 			addr := vip.Prefix.Addr()
 			if err := c.elsewhere(addr); err != nil {
@@ -320,14 +322,14 @@ func (l *loader) checkDuties(c *Config) {
 			case other == a.Name && other != "": // a name with a mistake is empty
 				l.Problem(v.Place, key, "%v is given twice", addr)
 			case other != "":
-				l.Problem(v.Place, key, "%v is a VIP of %s: their active nodes can be different hosts", addr, other)
+				l.Problem(v.Place, key, "%v is also a VIP of %s, at %s, and their active nodes can be different hosts: keep one of them", addr, other, vipAt[other])
 			case networks != nil:
 				l.checkNetwork(v.Place, key, vip, networks)
 			}
 			holder[addr] = a.Name
 			if whole, is := c.entry(a).duty.Cloud.movesWith(addr); is {
 				if other, given := holderOfNetwork[whole]; given && other != a.Name {
-					l.Problem(v.Place, key, "the cloud moves %v as a whole, and %s has an address in it: put them into one alias", whole, other)
+					l.Problem(v.Place, key, "the cloud moves %v as a whole, and %s has an address in it, at %s: put them into one alias", whole, other, vipAt[other])
 				}
 				holderOfNetwork[whole] = a.Name
 			}

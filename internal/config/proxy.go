@@ -185,15 +185,16 @@ var listenerName = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,63}$`)
 
 var proxies = form[Config]{
 	read: func(l *loader, v tree.Value, c *Config) {
+		places := map[string]tree.Place{}
 		l.Each(v, "a mapping from a listener's name to its settings", func(name tree.Item, v tree.Value) {
 			if !listenerName.MatchString(name.Text) {
 				l.Problem(name.Place, v.Key, "expected a name of letters, digits, -, _ and ., at most 63")
 				return
 			}
 			p := withDefaults(proxyKeys)
-			p.Name = name.Text
+			p.Name, places[name.Text] = name.Text, name.Place
 			if given := readKeys(l, v, proxyKeys, &p); given != nil {
-				l.checkProxy(v, given, &p, c.Proxies)
+				l.checkProxy(v, given, &p, c.Proxies, places)
 				c.Proxies = append(c.Proxies, p)
 			}
 		})
@@ -211,7 +212,7 @@ var proxies = form[Config]{
 }
 
 // checkProxy finds keys of a listener that contradict each other or another listener.
-func (l *loader) checkProxy(listener tree.Value, given map[string]tree.Value, p *Proxy, others []Proxy) {
+func (l *loader) checkProxy(listener tree.Value, given map[string]tree.Value, p *Proxy, others []Proxy, places map[string]tree.Place) {
 	l.justOne(listener, given, "to", "backends")
 	_, to := given["to"]
 	if v, ok := given["check"]; ok && to {
@@ -229,7 +230,7 @@ func (l *loader) checkProxy(listener tree.Value, given map[string]tree.Value, p 
 	}
 	for _, o := range others {
 		if v, ok := given["listen"]; ok && p.Listen.IsValid() && o.Listen == p.Listen && o.UDP == p.UDP {
-			l.Problem(v.Place, v.Key, "%v is the address of %s, too", p.Listen, o.Name)
+			l.Problem(v.Place, v.Key, "%v is also the address of %s, at %s: keep one of them", p.Listen, o.Name, places[o.Name])
 		}
 	}
 }

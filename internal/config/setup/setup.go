@@ -26,6 +26,7 @@ const PagePort = "9153"
 
 // Host is what the decisions depend on.
 type Host struct {
+	Force   bool          // an earlier configuration is replaced
 	Config  string        // the path of the configuration
 	Address netip.Addr    // of this host
 	Flags   []config.Flag // settings from the command line
@@ -102,9 +103,10 @@ const (
 // Plan is what to do.
 type Plan struct {
 	Files   []File
-	Restart string // the unit of the resolver, which reads a new file; "" for none
-	Names   string // how names are resolved, for the operator
-	Join    string // the command for the next host
+	Removed []string // files of the configuration that end
+	Restart string   // the unit of the resolver, which reads a new file; "" for none
+	Names   string   // how names are resolved, for the operator
+	Join    string   // the command for the next host
 	// Services are the files of services that were there already. The next host needs them, too.
 	Services []string
 }
@@ -115,13 +117,23 @@ type File struct {
 	Mode       fs.FileMode
 }
 
+// serviceHeading marks the file of a service as one of init. All other files belong to the operator.
+const serviceHeading = "# Written by murakumo init. With --force and another --service, init replaces it.\n"
+
+// replaces reports whether the service of a host takes the place of one that an earlier init wrote.
+func (h *Host) replaces(part File) bool {
+	return h.Force && h.Service.Name != "" && part.Path != ServiceFile(h.Config, h.Service.Name) && strings.HasPrefix(part.Text, serviceHeading)
+}
+
 // Decide returns the plan for a host. The file with the cluster's key is KeyFile.
 func Decide(h Host) Plan {
 	given := map[string]string{}
 	var p Plan
 	own := ServiceFile(h.Config, h.Service.Name)
 	for _, part := range h.Parts {
-		if root := new(tree.Report).Parse(tree.NewSource(part.Path, 0, []byte(part.Text))); root != nil {
+		if h.replaces(part) {
+			p.Removed = append(p.Removed, part.Path)
+		} else if root := new(tree.Report).Parse(tree.NewSource(part.Path, 0, []byte(part.Text))); root != nil {
 			for _, f := range root.Fields {
 				given[f.Key.Text] = f.Value.Text
 				if f.Key.Text == "alias" && part.Path != own {
@@ -181,7 +193,7 @@ func Decide(h Host) Plan {
 		p.Files[0].Mode = 0o600
 	}
 	if h.Service.Name != "" {
-		p.Files = append(p.Files, File{own, h.Service.Text(), 0o644})
+		p.Files = append(p.Files, File{own, serviceHeading + h.Service.Text(), 0o644})
 	}
 	if given["port"] != "0" {
 		p.resolve(h, given)

@@ -257,6 +257,9 @@ func (c *Commands) ownAliases(name string) ([]string, error) {
 		}
 	}
 	if len(names) == 0 && name != "" {
+		if _, isHost := c.host(name, netip.Addr{}); isHost {
+			return nil, control.Errorf(control.NotFound, "%s is a host, not an alias: run this command on %[1]s, without a name", name)
+		}
 		return nil, control.Errorf(control.NotFound, "no alias %s on this node", name)
 	}
 	slices.Sort(names)

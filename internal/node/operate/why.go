@@ -4,15 +4,12 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/host/machine"
-	"murakumo/internal/lib/suggest"
-	"murakumo/internal/report/control"
 	"murakumo/internal/report/why"
 )
 
@@ -35,60 +32,51 @@ func (c *Commands) report(alias string) why.Report {
 	return r
 }
 
-// Why is `mrkmctl why`.
-func (c *Commands) Why(ctx context.Context, name string) (why.Answer, error) {
-	name = c.bare(name)
-	s := c.service(name)
-	switch {
-	case len(s.Candidates) == 0 && s.Ignored != nil:
-		var ignored []string
-		for _, h := range s.Ignored {
-			ignored = append(ignored, h.Label())
-		}
-		return why.Answer{}, control.Errorf(control.NotFound, "%s is the name of a host and leads there. %s publishes it, too, and is ignored: remove it from alias or static in the file there, or with mrkmctl delete %[1]s",
-			name, strings.Join(ignored, ", "))
-	case len(s.Candidates) == 0:
-		return why.Answer{}, c.unknownAlias(name)
+// Why explains whatever [Commands.lookup] finds.
+func (c *Commands) Why(ctx context.Context, text string) (answer why.Answer, err error) {
+	switch subject, found := c.lookup(ctx, text); {
+	case !found:
+		return answer, c.unknown(text)
+	case subject.Kind == why.OfAlias:
+		return c.explain(ctx, subject.Name).WithNote(subject.Note), nil
+	default:
+		h := c.history(ctx, "", time.Now().Add(-why.Lately))
+		return why.Overview(subject, c.Assess(ctx), h, time.Now()).WithNote(subject.Note), nil
 	}
+}
+
+// explain returns which node is active for an alias, and why.
+func (c *Commands) explain(ctx context.Context, name string) why.Answer {
 	facts := why.Facts{Alias: name, Excluded: c.Gossip.Excluded()}
 	if arbiter := c.Config().Arbiter; arbiter != nil {
 		facts.Voters = arbiter.Voters
 	}
 	c.others.forget() // the problems should be as new as the reports
-	facts.Nodes = c.collect(ctx, s, call.Question{"why": name}, call.Question{"past": name})
+	facts.Nodes = c.collect(ctx, c.service(name), call.Question{"why": name}, call.Question{"past": name})
 	facts.Assessment, facts.Now = c.Assess(ctx), time.Now()
-	return why.Explain(facts), nil
+	return why.Explain(facts)
 }
 
-// unknownAlias returns the error for a name that no node publishes as an alias.
-func (c *Commands) unknownAlias(name string) error {
-	if similar := similar(c.View(), name); similar != "" {
-		return control.Errorf(control.NotFound, "no node has the alias %s; did you mean %s?", name, similar)
+// History returns the incidents of whatever [Commands.lookup] finds, or of an alias that is gone.
+func (c *Commands) History(ctx context.Context, text string, since time.Time) (why.History, error) {
+	subject, found := c.lookup(ctx, text)
+	if found && subject.Kind != why.OfAlias {
+		return c.history(ctx, "", since).About(subject), nil
 	}
-	return control.Errorf(control.NotFound, "no node has the alias %s; mrkmctl list shows all names", name)
-}
-
-// similar returns the alias that somebody probably meant, "" if there is none.
-func similar(v *catalog.View, name string) string {
-	var names []string
-	for _, s := range roster.Services(v, nil) {
-		names = append(names, s.Name)
-	}
-	return suggest.Nearest(name, names)
-}
-
-// History is `mrkmctl why` with --since. Without a name, it is about all aliases.
-func (c *Commands) History(ctx context.Context, name string, since time.Time) (why.History, error) {
-	name = c.bare(name)
-	s, q := c.service(name), call.Question{"past": name}
-	p := why.Past{Since: since, Alias: name, Nodes: c.collect(ctx, s, q, q)}
-	p.Now, p.Services = time.Now(), append([]roster.Service{}, roster.Services(c.View(), nil)...)
-	h := why.Review(p)
-	known := slices.ContainsFunc(h.Incidents, func(i why.Incident) bool { return slices.Contains(i.Aliases, name) })
-	if name != "" && len(s.Candidates) == 0 && !known {
-		return h, c.unknownAlias(name)
+	name := cmp.Or(subject.Name, c.bare(catalog.LowerName(text)))
+	h := c.history(ctx, name, since)
+	if !found && !slices.ContainsFunc(h.Incidents, func(i why.Incident) bool { return slices.Contains(i.Aliases, name) }) {
+		return h, c.unknown(text)
 	}
 	return h, nil
+}
+
+// history returns the incidents of an alias, or of all ("").
+func (c *Commands) history(ctx context.Context, name string, since time.Time) why.History {
+	q := call.Question{"past": name}
+	p := why.Past{Since: since, Alias: name, Nodes: c.collect(ctx, c.service(name), q, q)}
+	p.Now, p.Services = time.Now(), append([]roster.Service{}, roster.Services(c.View(), nil)...)
+	return why.Review(p)
 }
 
 // collect returns all members with their reports. The hosts of a service get the first question,

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -10,7 +11,7 @@ import (
 	"murakumo/internal/report/why"
 )
 
-// printHistory prints the outages of an alias since a time.
+// printHistory prints the outages since a time. Without a name, each has one line.
 func printHistory(c *call) error {
 	since, err := parseSince(c.options["since"], time.Now())
 	if err != nil {
@@ -27,6 +28,14 @@ func printHistory(c *call) error {
 			history = why.Review(why.Past{Now: time.Now(), Since: since, Alias: alias, Nodes: []why.Node{node}})
 			history.Missing = []string{"all other hosts"}
 		}
+	}
+	if c.has("short") || c.args == nil {
+		return show(c, history, err, func(h why.History) string {
+			if len(h.Incidents) == 0 {
+				return h.Short()
+			}
+			return fmt.Sprintf("%sIn full: mrkmctl why %s --since %q\n", h.Short(), cmp.Or(c.arg(0), "all"), since.Format("2006-01-02 15:04"))
+		})
 	}
 	return show(c, history, err, why.History.Text)
 }

@@ -115,7 +115,7 @@ func (v view) status(s control.Status) string {
 	sheets := slices.DeleteFunc([]sheet{services(s.Services), listeners(s.Listeners), v.hosts(s.Hosts)}, func(t sheet) bool { return t.rows == nil })
 	limit := shownRows
 	if v.live && v.IsTerminal() {
-		limit = fit(sheets, v.Lines-5-(len(label)+2+len(s.Verdict.Text))/v.Columns) // the verdict, the last line and the cursor
+		limit = fit(sheets, v.Lines-5-(len(label)+2+len(terminal.Printable(s.Verdict.Text)))/v.Columns) // the verdict, the last line and the cursor
 	}
 	for _, t := range sheets {
 		if !v.IsTerminal() {

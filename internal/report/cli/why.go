@@ -9,6 +9,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/report/why"
 )
@@ -48,14 +49,22 @@ func (c *call) nodeFromFile(down error) (why.Node, error) {
 	return why.Node{Name: host, Report: why.Report{Journal: entries}}, nil
 }
 
-// explainFromFile explains an alias by the journal alone. down is why the daemon does not respond.
+// explainFromFile explains an alias or the cluster by the journal alone. down is why the daemon does not respond.
 func (c *call) explainFromFile(alias string, down error) (why.Answer, error) {
 	node, err := c.nodeFromFile(down)
 	if err != nil {
 		return why.Answer{}, err
 	}
-	answer := why.Explain(why.Facts{Alias: alias, Now: time.Now(), Nodes: []why.Node{node}})
-	answer.Summary = []string{fmt.Sprintf("murakumo does not respond on this host: %v.", down), "This is only what its own journal has about " + alias + "; run the command on another host, too."}
+	now := time.Now()
+	answer := why.Explain(why.Facts{Alias: alias, Now: now, Nodes: []why.Node{node}})
+	if alias == "" || alias == "all" {
+		h := why.Review(why.Past{Now: now, Since: now.Add(-why.Lately), Nodes: []why.Node{node}})
+		answer, alias = why.Overview(why.Subject{Kind: why.OfCluster}, doctor.Assessment{}, h, now), "the cluster"
+	}
+	answer.Summary = []string{
+		fmt.Sprintf("murakumo does not respond on this host: %v. mrkmctl doctor looks for the reason.", down),
+		"This is only what its own journal has about " + alias + "; run the command on another host, too.",
+	}
 	answer.Nodes, answer.Problems, answer.Findings = nil, nil, nil
 	return answer, nil
 }

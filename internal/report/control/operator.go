@@ -1,8 +1,10 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"time"
 
@@ -12,9 +14,9 @@ import (
 
 // Operator is the part of a Node that explains and plans.
 type Operator interface {
-	// Why explains which node is active for an alias. It asks the other nodes, for 2 s at most.
+	// Why explains an alias, a host, an address or a listener, or the cluster ("all"). It asks the other nodes, for 2 s at most.
 	Why(ctx context.Context, alias string) (why.Answer, error)
-	// History returns the incidents of an alias since a time, or of all.
+	// History returns the incidents of the same since a time.
 	History(ctx context.Context, alias string, since time.Time) (why.History, error)
 	// Problems returns what is wrong with the cluster, the worst first, as far as the nodes know it without measuring. It asks them,
 	// for half a second at most.
@@ -28,32 +30,43 @@ type Operator interface {
 	Order(ctx context.Context, o Order) ([]Step, error)
 }
 
+// parseSubject accepts a name, an address with or without a port, and "" for the whole cluster.
+func parseSubject(text string) (string, error) {
+	if _, err := netip.ParseAddr(text); err == nil || text == "" {
+		return text, nil
+	}
+	if _, err := netip.ParseAddrPort(text); err == nil {
+		return text, nil
+	}
+	if _, err := parseName(text); err != nil {
+		return "", &Error{Invalid, err}
+	}
+	return text, nil
+}
+
 func (h *handler) why(_ http.ResponseWriter, r *http.Request) (any, error) {
-	name, err := parseName(r.PathValue("name"))
+	name, err := parseSubject(r.PathValue("name"))
 	if err != nil {
-		return nil, &Error{Invalid, err}
+		return nil, err
 	}
 	return h.node.Why(r.Context(), name)
 }
 
-// Why explains which node is active for an alias.
-func (c *Client) Why(ctx context.Context, alias string) (a why.Answer, err error) {
-	alias, err = parseName(alias)
-	if err != nil {
-		return a, &Error{Invalid, err}
+// Why explains an alias, a host, an address or a listener, or the whole cluster ("").
+func (c *Client) Why(ctx context.Context, name string) (a why.Answer, err error) {
+	if name, err = parseSubject(name); err != nil {
+		return a, err
 	}
-	err = c.call(ctx, readTimeout, http.MethodGet, "/v1/why/"+url.PathEscape(alias), nil, &a)
+	err = c.call(ctx, readTimeout, http.MethodGet, "/v1/why/"+url.PathEscape(cmp.Or(name, "all")), nil, &a)
 	return a, err
 }
 
 func (h *handler) incidents(_ http.ResponseWriter, r *http.Request) (any, error) {
-	name, since := r.FormValue("alias"), time.Time{}
-	var err error
-	if name != "" {
-		if name, err = parseName(name); err != nil {
-			return nil, &Error{Invalid, err}
-		}
+	name, err := parseSubject(r.FormValue("alias"))
+	if err != nil {
+		return nil, err
 	}
+	var since time.Time
 	if text := r.FormValue("since"); text != "" {
 		if since, err = time.Parse(time.RFC3339, text); err != nil {
 			return nil, Errorf(Invalid, "since: expected a time such as 2026-03-01T03:00:00Z, found %q", text)
@@ -62,12 +75,10 @@ func (h *handler) incidents(_ http.ResponseWriter, r *http.Request) (any, error)
 	return h.node.History(r.Context(), name, since)
 }
 
-// Incidents returns what happened to an alias since a time, or to all ("").
+// Incidents returns what happened since a time to what [Client.Why] takes.
 func (c *Client) Incidents(ctx context.Context, alias string, since time.Time) (h why.History, err error) {
-	if alias != "" {
-		if alias, err = parseName(alias); err != nil {
-			return h, &Error{Invalid, err}
-		}
+	if alias, err = parseSubject(alias); err != nil {
+		return h, err
 	}
 	query := url.Values{"alias": {alias}, "since": {since.UTC().Format(time.RFC3339)}}
 	err = c.call(ctx, readTimeout, http.MethodGet, "/v1/incidents?"+query.Encode(), nil, &h)

@@ -141,6 +141,11 @@ func (a Assessment) Findings() []Finding { return bounded(a.findings) }
 // All returns the findings without a bound.
 func (a Assessment) All() []Finding { return a.findings }
 
+// Select returns the findings that are about something.
+func (a Assessment) Select(isAbout func(Finding) bool) []Finding {
+	return bounded(slices.DeleteFunc(slices.Clone(a.findings), func(f Finding) bool { return !isAbout(f) }))
+}
+
 // About returns the findings that concern a service: its own, those of its hosts, and those of the
 // whole cluster. For an exclusive alias, voters are among its hosts.
 func (a Assessment) About(s Service, voters []netip.Addr) []Finding {

@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -13,7 +14,9 @@ import (
 
 // History is what happened to an alias, or to all, since a time.
 type History struct {
-	Alias string    `json:"alias,omitempty"`
+	Alias string `json:"alias,omitempty"`
+	// Name is the host or the listener that it is about.
+	Name  string    `json:"name,omitempty"`
 	Since time.Time `json:"since"`
 	// Begins is since when everything is known, if that is later.
 	Begins time.Time `json:"begins,omitzero"`
@@ -134,12 +137,30 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 
 // Text returns the history for people, as a report that others can read, too.
 func (h History) Text() string {
+	text := h.heading()
+	for _, i := range h.Incidents {
+		text += "\n" + i.Text()
+	}
+	return text
+}
+
+// Short returns the history with a line for each outage.
+func (h History) Short() string {
+	var b strings.Builder
+	b.WriteString(h.heading())
+	outages := selected(h.Incidents, func(i Incident) bool { return i.Out > 0 || i.Unsure })
+	writeIncidents(&b, outages, func(t time.Time) string { return t.Local().Format(time.DateTime) })
+	if others := len(h.Incidents) - len(outages); others > 0 {
+		fmt.Fprintf(&b, "  and %s without an outage\n", count(others, "incident"))
+	}
+	return b.String()
+}
+
+// heading returns the sum of the outages, and what is not known.
+func (h History) heading() string {
 	var b strings.Builder
 	date := func(t time.Time) string { return t.Local().Format("2006-01-02 15:04 MST") }
-	about, times, out := h.Alias, 0, time.Duration(0)
-	if about == "" {
-		about = "All services"
-	}
+	about, times, out := cmp.Or(h.Alias, h.Name, "All services"), 0, time.Duration(0)
 	for _, i := range h.Incidents {
 		if i.Out > 0 {
 			times, out = times+i.Times, out+seconds(i.Out)
@@ -163,9 +184,6 @@ func (h History) Text() string {
 	}
 	if len(h.Missing) > 0 {
 		fmt.Fprintf(&b, "Without the journals of %s, which did not send them.\n", strings.Join(h.Missing, ", "))
-	}
-	for _, i := range h.Incidents {
-		b.WriteString("\n" + i.Text())
 	}
 	return b.String()
 }

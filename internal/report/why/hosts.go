@@ -120,7 +120,7 @@ func union(a, b []netip.Addr) []netip.Addr {
 // alias, only its clients know whether they were out.
 func troubleIncident(p *trouble, stories []*story) *Incident {
 	sortEvents(p.events)
-	in := &Incident{Title: p.text, Times: p.times, Events: shown(p.events), span: p.span}
+	in := &Incident{Title: p.text, Times: p.times, Events: shown(p.events), span: p.span, listener: p.Arguments["listener"]}
 	if p.Alias != "" {
 		in.Aliases = []string{p.Alias}
 	}

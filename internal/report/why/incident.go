@@ -40,6 +40,7 @@ type Incident struct {
 	headline string     // without an outage; the aliases follow
 	kind     string     // equal for what happens for one reason
 	node     netip.Addr // where it began
+	listener string     // of a problem of the load balancer
 }
 
 const (

@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -40,7 +41,22 @@ func (a Answer) Text(now time.Time) string {
 		}
 		writeEvents(&b, events, false, func(t time.Time) string { return stamp(now, t, true) })
 	}
+	if len(a.Incidents) > 0 {
+		fmt.Fprintf(&b, "\nLately (mrkmctl why %s --since 1d has more):\n", cmp.Or(a.Name, "all"))
+		writeIncidents(&b, a.Incidents, func(t time.Time) string { return stamp(now, t, false) })
+	}
 	return b.String()
+}
+
+// writeIncidents writes a line for each incident, with its first cause.
+func writeIncidents(b *strings.Builder, all []Incident, clock func(time.Time) string) {
+	for _, in := range all {
+		fmt.Fprintf(b, "  %s  %s", clock(in.Begin), in.Title)
+		if len(in.Causes) > 0 {
+			b.WriteString(": " + in.Causes[0])
+		}
+		b.WriteString("\n")
+	}
 }
 
 // writeEvents writes a line for each event, in columns.

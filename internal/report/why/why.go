@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"murakumo/internal/core/roster"
-	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
 )
@@ -34,8 +33,10 @@ type Facts struct {
 	Excluded string
 }
 
-// Answer explains an alias.
+// Answer explains a [Subject]. Only that about an alias has Alias, Active, Next, Events and Nodes.
 type Answer struct {
+	Kind  Kind   `json:"kind"`
+	Name  string `json:"name,omitempty"`
 	Alias string `json:"alias"`
 	// Active are the nodes that are active, Next the one that would take over from them.
 	Active []netip.Addr `json:"active"`
@@ -47,6 +48,16 @@ type Answer struct {
 	Problems []string         `json:"problems"`
 	Events   []Event          `json:"events"` // the oldest first
 	Nodes    []About          `json:"nodes"`
+	// Incidents are the latest ones of another subject, the oldest first.
+	Incidents []Incident `json:"incidents,omitempty"`
+}
+
+// WithNote returns the answer with a sentence before its summary, unless that is empty.
+func (a Answer) WithNote(note string) Answer {
+	if note != "" {
+		a.Summary = slices.Insert(a.Summary, 0, note)
+	}
+	return a
 }
 
 // present is an alias now, with its story.
@@ -61,7 +72,7 @@ type present struct {
 func Explain(f Facts) Answer {
 	service, _ := f.Assessment.Service(f.Alias)
 	p := &present{story: newTimeline(f.Nodes, f.Now).story(f.Alias, service.Service), Facts: f, findings: f.Assessment.About(service, f.Voters)}
-	a := Answer{Alias: f.Alias, Active: []netip.Addr{}, Findings: p.findings, Problems: []string{}, Events: p.latestEvents(), Nodes: []About{}}
+	a := Answer{Kind: OfAlias, Name: f.Alias, Alias: f.Alias, Active: []netip.Addr{}, Findings: p.findings, Problems: toDo(p.findings), Events: p.latestEvents(), Nodes: []About{}}
 	for _, c := range service.Candidates {
 		if a.Nodes = append(a.Nodes, p.about(c)); c.HasDuty() {
 			a.Active = append(a.Active, c.Address)
@@ -69,9 +80,6 @@ func Explain(f Facts) Answer {
 	}
 	if next, found := p.next(); found && next.Readiness == roster.Ready {
 		a.Next = next.Address
-	}
-	for _, finding := range p.findings {
-		a.Problems = append(a.Problems, terminal.Printable(finding.Text+". "+finding.Remedy))
 	}
 	p.summarize()
 	a.Summary = p.summary

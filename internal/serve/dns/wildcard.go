@@ -41,3 +41,9 @@ func (r *Rules) wildcard(v *catalog.View, bare string, under bool) *catalog.Name
 
 // hasOwnName reports whether a record has a name that a PTR record can point to.
 func hasOwnName(e catalog.Entry) bool { return !catalog.IsWildcard(e.Name) }
+
+// WildcardFor returns the name of the wildcard that answers for a name below the domain, "" if none
+// does. The name has the form of the table.
+func (r *Rules) WildcardFor(v *catalog.View, bare string) string {
+	return r.wildcard(v, bare, r.Domain != "").Name()
+}

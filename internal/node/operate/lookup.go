@@ -1,0 +1,104 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/suggest"
+	"murakumo/internal/report/control"
+	"murakumo/internal/report/why"
+	"murakumo/internal/serve/dns"
+)
+
+// lookup returns what somebody means by a name or an address, and whether the cluster has such a
+// thing. Of things with one name, an alias comes first, then a host, then a listener.
+func (c *Commands) lookup(ctx context.Context, text string) (why.Subject, bool) {
+	name, v := c.bare(catalog.LowerName(text)), c.View()
+	at, err := netip.ParseAddrPort(text)
+	if err != nil {
+		address, _ := netip.ParseAddr(text)
+		at = netip.AddrPortFrom(address, 0)
+	}
+	if len(c.service(name).Candidates) > 0 {
+		return why.Subject{Kind: why.OfAlias, Name: name}, true
+	}
+	if text == "" || text == "all" {
+		return why.Subject{Kind: why.OfCluster}, true
+	}
+	host, isHost := c.host(name, at.Addr())
+	if isHost && at.Port() == 0 {
+		return host, true
+	}
+	if l, found := why.FindListener(c.Assess(ctx), text, at); found && (at.Port() != 0 || len(v.Addr(at.Addr())) == 0) {
+		return l, true
+	}
+	if isHost {
+		return host, true
+	}
+	for _, s := range roster.Services(v, nil) {
+		if slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return slices.Contains(c.Addresses, at.Addr()) }) {
+			return why.Subject{Kind: why.OfAlias, Name: s.Name, Note: fmt.Sprintf("%v is an address of %s.", at.Addr(), s.Name)}, true
+		}
+	}
+	for e := range v.Entries() {
+		if e.Static && (e.Name == name || e.Addr == at.Addr()) {
+			return why.Subject{Kind: why.OfStatic, Name: e.Name, Note: fmt.Sprintf("%s is a static name for %v, in the configuration of %s.", e.Name, e.Addr, c.label(e.Owner))}, true
+		}
+	}
+	rules := dns.Rules{DNS: c.Config().DNS}
+	if wildcard := rules.WildcardFor(v, name); wildcard != "" && !at.IsValid() {
+		s, found := c.lookup(ctx, wildcard)
+		s.Note = strings.TrimSpace(fmt.Sprintf("The wildcard %s answers for %s. %s", wildcard, name, s.Note))
+		return s, found
+	}
+	return why.Subject{}, false
+}
+
+// host returns the member with a name or an address, also one that is down, and whether there is one.
+func (c *Commands) host(name string, address netip.Addr) (why.Subject, bool) {
+	for m := range c.View().Members() {
+		owns := func(e catalog.Entry) bool { return e.Owner == m.Owner && e.Priority == catalog.Origin }
+		if label := c.label(m.Owner); label == name || m.Owner == address || slices.ContainsFunc(c.View().Addr(address), owns) {
+			return why.Subject{Kind: why.OfHost, Name: label, Host: m.Owner}, true
+		}
+	}
+	return why.Subject{}, false
+}
+
+// unknown returns the error for a text that [Commands.lookup] does not know.
+func (c *Commands) unknown(text string) error {
+	var hosts []string
+	for m := range c.View().Members() {
+		hosts = append(hosts, c.label(m.Owner))
+	}
+	return control.Errorf(control.NotFound, "%s is no alias, host, address or listener of this cluster; %s", text, c.advice(text, hosts))
+}
+
+// unknownAlias returns the error for a name that no node publishes as an alias.
+func (c *Commands) unknownAlias(name string) error {
+	if _, isHost := c.host(name, netip.Addr{}); isHost {
+		return control.Errorf(control.NotFound, "%s is a host, not an alias; mrkmctl why %[1]s shows its aliases", name)
+	}
+	return control.Errorf(control.NotFound, "no node has the alias %s; %s", name, c.advice(name, nil))
+}
+
+// advice returns the alias or the other name that somebody probably meant, or how to see all.
+func (c *Commands) advice(name string, others []string) string {
+	if meant := similar(c.View(), c.bare(name), others...); meant != "" {
+		return "did you mean " + meant + "?"
+	}
+	return "mrkmctl status shows all names"
+}
+
+// similar returns the alias or the other name that is nearest to a name, "" if none is near.
+func similar(v *catalog.View, name string, others ...string) string {
+	for _, s := range roster.Services(v, nil) {
+		others = append(others, s.Name)
+	}
+	return suggest.Nearest(name, others)
+}

@@ -1,0 +1,184 @@
+package why
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/terminal"
+	"murakumo/internal/report/doctor"
+)
+
+// This file explains what is not an alias: the whole cluster, a host, a listener, a static name.
+
+// Subject is what somebody asks about.
+type Subject struct {
+	Kind Kind
+	Name string
+	Host netip.Addr // of a host
+	Note string     // a sentence that leads from what was typed to the subject
+}
+
+// Kind is the kind of a subject.
+type Kind string
+
+// The kinds.
+const (
+	OfCluster  Kind = "cluster"
+	OfAlias    Kind = "alias"
+	OfHost     Kind = "host"
+	OfListener Kind = "listener"
+	OfStatic   Kind = "static"
+)
+
+// Lately is how far back an explanation of such a subject looks, and shownIncidents how many incidents it has.
+const Lately, shownIncidents = 24 * time.Hour, 5
+
+// Overview explains a subject that is not an alias. h is the history of all aliases.
+func Overview(s Subject, a doctor.Assessment, h History, now time.Time) Answer {
+	answer := Answer{Kind: s.Kind, Name: s.Name, Active: []netip.Addr{}, Summary: []string{}, Events: []Event{}, Nodes: []About{}}
+	isAbout := func(f doctor.Finding) bool { return f.Alias == s.Name }
+	switch s.Kind {
+	case OfCluster:
+		answer.Summary, isAbout = []string{a.Verdict().Text + "."}, func(doctor.Finding) bool { return true }
+	case OfHost:
+		answer.Summary, isAbout = aboutHost(s, a, now), func(f doctor.Finding) bool { return f.IsOn(s.Host) || f.Alias == s.Name }
+	case OfListener:
+		answer.Summary, isAbout = aboutListener(s.Name, a), func(f doctor.Finding) bool { return f.IsOfListener(s.Name) }
+	}
+	answer.Findings = a.Select(isAbout)
+	answer.Problems = toDo(answer.Findings)
+	incidents := h.About(s).Incidents
+	for _, in := range incidents[max(0, len(incidents)-shownIncidents):] {
+		answer.Incidents = append(answer.Incidents, in.abridged())
+	}
+	return answer
+}
+
+// toDo returns the text and the remedy of each finding.
+func toDo(findings []doctor.Finding) []string {
+	all := []string{}
+	for _, f := range findings {
+		all = append(all, terminal.Printable(f.Text+". "+f.Remedy))
+	}
+	return all
+}
+
+// About returns the part of a history of all aliases that concerns a subject.
+func (h History) About(s Subject) History {
+	if s.Kind == OfCluster {
+		return h
+	}
+	h.Name = s.Name
+	h.Incidents = slices.DeleteFunc(slices.Clone(h.Incidents), func(in Incident) bool {
+		if s.Kind == OfHost {
+			return in.node != s.Host && !slices.ContainsFunc(in.Events, func(e Event) bool { return e.Node == s.Host }) &&
+				!slices.ContainsFunc(in.Reasons, func(r Reason) bool { return r.Node == s.Host || slices.Contains(r.Hosts, s.Host) })
+		}
+		return !slices.Contains(in.Aliases, s.Name) && in.listener != s.Name
+	})
+	return h
+}
+
+// aboutHost returns the state of a host, and what it does for the services.
+func aboutHost(s Subject, a doctor.Assessment, now time.Time) []string {
+	h := a.Member(s.Host)
+	if !h.Address.IsValid() {
+		return []string{fmt.Sprintf("%s (%v) was removed from the cluster.", s.Name, s.Host)}
+	}
+	state := "is " + h.Word()
+	switch {
+	case h.Contact == roster.Deaf:
+		state = "is heard, but packets to it do not arrive"
+	case h.IsAlive() && h.Facts.Version != "":
+		state += ", with version " + h.Facts.Version
+	case !h.IsAlive() && h.Contact == 0 && !h.Since.IsZero():
+		state = fmt.Sprintf("has been %s since %s", h.Word(), stamp(now, h.Since, false))
+	}
+	all := []string{fmt.Sprintf("%s (%v) %s.", s.Name, s.Host, state)}
+	var roles []string
+	services := map[string][]string{}
+	for _, service := range a.Services {
+		if c, publishes := service.Candidate(s.Host); publishes {
+			if services[c.Word()] == nil {
+				roles = append(roles, c.Word())
+			}
+			services[c.Word()] = append(services[c.Word()], service.Name)
+		}
+	}
+	slices.Sort(roles) // active is the first
+	for _, role := range roles {
+		if h.IsAlive() {
+			all = append(all, fmt.Sprintf("%s%s: %s.", strings.ToUpper(role[:1]), role[1:], brief(services[role])))
+		} else {
+			all = append(all, fmt.Sprintf("It is a host of %s.", brief(services[role])))
+		}
+	}
+	return all
+}
+
+// FindListener returns the listener of any host that has a name, or an address, and whether there
+// is one. The address is that at which it listens, or that of a backend, whose port may be 0.
+func FindListener(a doctor.Assessment, name string, at netip.AddrPort) (found Subject, ok bool) {
+	for _, h := range a.Hosts {
+		for _, l := range a.Member(h.Address).Facts.Listeners {
+			s := Subject{Kind: OfListener, Name: l.Name}
+			switch {
+			case l.Name == name:
+				return s, true
+			case l.Listen == at, l.Listen.Addr().IsUnspecified() && at.IsValid() && l.Listen.Port() == at.Port():
+				return s, true
+			case slices.ContainsFunc(l.Backends, func(b doctor.Backend) bool { return b.Address == at || at.Port() == 0 && b.Address.Addr() == at.Addr() }):
+				s.Note = fmt.Sprintf("%s is a backend of the listener %s.", name, l.Name)
+				found, ok = s, true
+			}
+		}
+	}
+	return found, ok
+}
+
+// aboutListener returns a sentence for each state in which hosts have a listener.
+func aboutListener(name string, a doctor.Assessment) (all []string) {
+	var states []string
+	hosts := map[string][]string{}
+	for _, h := range a.Hosts {
+		for _, l := range a.Member(h.Address).Facts.Listeners {
+			if l.Name != name {
+				continue
+			}
+			state := listenerState(l)
+			if hosts[state] == nil {
+				states = append(states, state)
+			}
+			hosts[state] = append(hosts[state], h.Label())
+		}
+	}
+	for _, state := range states {
+		all = append(all, terminal.Printable(fmt.Sprintf("On %s, the listener %s %s.", brief(hosts[state]), name, state)))
+	}
+	return all
+}
+
+func listenerState(l doctor.Listener) string {
+	if l.Error != "" {
+		return "does not listen: " + l.Error
+	}
+	var out []string
+	for _, b := range l.Backends {
+		if b.Status != "up" {
+			out = append(out, fmt.Sprintf("%s is %s", cmp.Or(b.Name, b.Address.String()), b.Status))
+		}
+	}
+	state := fmt.Sprintf("listens at %v", l.Listen)
+	if l.To != "" {
+		state += " for " + l.To
+	}
+	if state += ", with " + count(len(l.Backends)+l.Omitted, "backend"); out != nil {
+		state += ": " + brief(out)
+	}
+	return state
+}
