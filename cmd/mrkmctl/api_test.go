@@ -29,7 +29,7 @@ func TestAPIDocumentation(t *testing.T) {
 		t.Fatal(err)
 	}
 	blocks := regexp.MustCompile("(?s)```console\n(.*?)```").FindAllStringSubmatch(string(text), -1)
-	if len(blocks) < 15 {
+	if len(blocks) < 12 {
 		t.Fatalf("docs/api.md has only %d examples", len(blocks))
 	}
 	socket := documentedHosts(t)

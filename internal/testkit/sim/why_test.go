@@ -46,19 +46,19 @@ If server-02 died now, server-03 would take over after 3 s.
 server-01 has a better priority, but the duty does not return by itself when it can act again.
 mysql-server was T, until T. All outages: mrkmctl why mysql-server --since 7d
 
-What happened:
-  T  server-01  unhealthy: the service does not answer
-  T  server-01  releases the duty: unhealthy, server-02 can take over
-  T  server-02  takes over: server-01 has released the duty
-  T  server-02  active
+To do:
+  the check of mysql-server fails on server-01: the service does not answer. Repair the service on server-01, or its check. To test it there: mrkmctl check mysql-server
 
 Nodes:
   server-01  master     unhealthy since T: the service does not answer
   server-02  secondary  active
   server-03  backup     healthy, ready to take over
 
-To do:
-  the check of mysql-server fails on server-01: the service does not answer. Repair the service on server-01, or its check. To test it there: mrkmctl check mysql-server
+What happened:
+  T  server-01  unhealthy: the service does not answer
+  T  server-01  releases the duty: unhealthy, server-02 can take over
+  T  server-02  takes over: server-01 has released the duty
+  T  server-02  active
 `)
 		}
 
@@ -72,20 +72,20 @@ If server-03 died now, server-02 would take over after 3 s.
 server-02 has a better priority, but the duty does not return by itself. To move it: mrkmctl move mysql-server server-02
 mysql-server was T, until T. All outages: mrkmctl why mysql-server --since 7d
 
-What happened:
-  T  server-03  takes over: server-02 was active and is silent
-  T  server-03  active
-  T  another    server-02 no longer responds
-  T  server-02  the daemon started; the one before was killed, or the host lost power
-  T  another    server-02 responds
+To do:
+  the check of mysql-server fails on server-01: the service does not answer. Repair the service on server-01, or its check. To test it there: mrkmctl check mysql-server
 
 Nodes:
   server-01  master     unhealthy since T: the service does not answer
   server-02  secondary  healthy, ready to take over
   server-03  backup     active
 
-To do:
-  the check of mysql-server fails on server-01: the service does not answer. Repair the service on server-01, or its check. To test it there: mrkmctl check mysql-server
+What happened:
+  T  server-03  takes over: server-02 was active and is silent
+  T  server-03  active
+  T  another    server-02 no longer responds
+  T  server-02  the daemon started; the one before was killed, or the host lost power
+  T  another    server-02 responds
 `)
 		wantIncidents(t, c, begin)
 		for _, h := range c.Hosts {
