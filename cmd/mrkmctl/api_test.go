@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -155,6 +156,14 @@ activity-check:
 	shows(1, "active") // at the first transition
 	start("127.0.0.55", "server-02", "mysql-server,60,backup")
 	shows(2, "inactive")
+	if err := needs.Poll(func() error {
+		if _, out, _ := runHere("-S", socket, "status"); !strings.HasPrefix(out, "OK") {
+			return errors.New(out)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
 	return socket
 }
 

@@ -31,7 +31,8 @@ func startNodeAt(t *testing.T, address, name, gossip, file string) (socket strin
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	socket = filepath.Join(dir, "s")
-	cfg, err := config.Parse("/etc/murakumo.yml", fmt.Appendf(nil, `
+	path := filepath.Join(dir, "murakumo.yml")
+	err = os.WriteFile(path, fmt.Appendf(nil, `
 auth-key: a key for these tests
 host: %s, %s
 address: %s
@@ -39,7 +40,11 @@ port: %s
 gossip-port: %s
 socket: %s
 working-dir: %s
-%s`, address, name, address, needs.FreePort(address), gossip, socket, dir, file), config.Options{})
+%s`, address, name, address, needs.FreePort(address), gossip, socket, dir, file), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := config.Load(path, config.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

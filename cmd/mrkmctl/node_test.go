@@ -86,9 +86,13 @@ func TestNode(t *testing.T) {
 				ts.Check(s.up())
 			},
 			"connect": func(ts *testscript.TestScript, _ bool, args []string) {
-				if c, err := net.Dial("tcp", args[0]); err == nil {
-					c.Close()
-				}
+				ts.Check(needs.Poll(func() error {
+					c, err := net.Dial("tcp", args[0])
+					if err == nil {
+						c.Close()
+					}
+					return err
+				}))
 			},
 			"expand": func(ts *testscript.TestScript, _ bool, args []string) {
 				ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(os.Expand(ts.ReadFile(args[0]), ts.Getenv)), 0o600))

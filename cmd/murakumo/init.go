@@ -39,7 +39,7 @@ func (initCommand) Help() string {
 		"--host or --domain, become settings in that file."
 }
 
-// init configures this host, starts the daemon, and prints the table and the command for the next host.
+// init configures this host, starts the daemon, and prints the status and the command for the next host.
 func (c *commandLine) init(ctx context.Context, std stdio) error {
 	path, _ := c.options()
 	if err := c.checkInit(ctx, path); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/config/setup"
+	"murakumo/internal/report/cli"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 )
@@ -74,7 +75,7 @@ func showPage(cfg *config.Config, std stdio) {
 	}
 }
 
-// showCluster waits for the cluster and the service, and prints the table and what is wrong.
+// showCluster waits for the cluster and the service, and prints the status and what is wrong.
 func (c *commandLine) showCluster(ctx context.Context, cfg *config.Config, h setup.Host, keyFile string, std stdio) error {
 	client := control.NewClient(cfg.Socket)
 	service := h.Service.Name
@@ -87,11 +88,12 @@ func (c *commandLine) showCluster(ctx context.Context, cfg *config.Config, h set
 		_, problem = awaitTable(short, client, c.Init.Join != "", cfg.Duties[0].Name)
 		cancel()
 	}
-	records, err := client.Records(ctx, "")
+	status, err := client.Status(ctx)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(std.out, "\n%s", control.TableText(records))
+	fmt.Fprintln(std.out)
+	_ = cli.WriteStatus(std.out, status) // init goes on if the reader has gone
 	if problem != "" {
 		fmt.Fprintf(std.out, "\n%s\n", problem)
 	}

@@ -111,13 +111,13 @@ var incidents = []incident{
 	{
 		name: "hook fails", cause: func(t *testing.T, n *night) func() { return n.hooks(t, "echo no license; exit 1") }, alias: "ledger", down: "ledger",
 		page:  "no host serves ledger … failed to take over ledger:  … exit status 1: no license … mrkmctl run-hook ledger",
-		why:   "on-activate failed there … no license … failed to take over ledger … then run there: mrkmctl run-hook ledger",
+		why:   "failed to take over ledger … then run there: mrkmctl run-hook ledger … on-activate failed there … no license",
 		never: "arbiter does not let",
 	},
 	{
 		name: "hook hangs", cause: func(t *testing.T, n *night) func() { return n.hooks(t, "exec sleep 1000") }, alias: "ledger", down: "ledger",
 		page:  "no host serves ledger:  … failed to take over ledger: on-activate … mrkmctl run-hook ledger",
-		why:   ": its on-activate has been running since … on-activate of ledger still runs on server-0",
+		why:   "on-activate of ledger still runs on server-0 … : its on-activate has been running since",
 		never: "arbiter does not let",
 	},
 	{
@@ -138,7 +138,7 @@ var incidents = []incident{
 			return func() { restart(copied, own) }
 		}, alias: "web",
 		page: "server-02 uses the address of server-01: its file has host: 10.0.0.11 … Set host there to 10.0.0.12, then run there: systemctl restart murakumo",
-		why:  "server-02  secondary  is not in the cluster: its file has host: 10.0.0.11 … Set host there to 10.0.0.12, then run there: systemctl restart murakumo",
+		why:  "Set host there to 10.0.0.12, then run there: systemctl restart murakumo … server-02  secondary  is not in the cluster: its file has host: 10.0.0.11",
 	},
 	{
 		name: "arbiter without majority", cause: func(t *testing.T, n *night) func() {
@@ -204,7 +204,7 @@ var incidents = []incident{
 		}, alias: "web",
 		page:   "packets from server-01 to server-02, server-03 do not arrive … Allow port 10870, UDP and TCP, in the firewall of server-01",
 		doctor: "server-01 has no route to server-02, server-03 … Look there at the routes: ip route",
-		why:    "this host reaches it only through server-0 … server-01",
+		why:    "this host reaches it only through server-0",
 	},
 	{
 		name: "strange machine takes the virtual IP", soak: true, cause: func(t *testing.T, n *night) func() { return n.intrude(t) }, alias: "web",

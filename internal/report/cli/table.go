@@ -69,11 +69,12 @@ var table = []group{
 		{
 			word: "move", args: "NAME [HOST]", takes: "json dry-run for reason", like: "failover switchover switch failback takeover", common: true, run: giveOrder,
 			summary: "move a duty to another host",
-			detail:  "Without HOST, the next host takes it. If that host cannot take over, nothing changes.",
+			detail:  "Without HOST, the next host takes it. If that host cannot take over, nothing changes. For a database, --for is how long to wait for a replica.",
 			example: "move web web-2",
 		}, {
 			word: "restart", args: "NAME", takes: "json dry-run", run: giveOrder,
 			summary: "restart the servers of a database, one after the other",
+			detail:  "It restarts those with a restart due: first the replicas, then the primary after a move.",
 			example: "restart db",
 		}, {
 			word: "drain", args: "[NAME]", takes: "json dry-run for reason", like: "cordon maint maintenance disable", common: true, run: giveOrder,
@@ -224,7 +225,7 @@ var options = []reference.Flag{
 	{Name: "short", Help: "with --since, one line for each outage"},
 	{Name: "fail-on", Value: "SEVERITY", Words: "info warning critical", Help: "exit with 3 if a problem is at least info, warning or critical; 4: not known"},
 	{Name: "dry-run", Help: "show what would happen, and change nothing"},
-	{Name: "for", Value: "TIME", Help: "end it after a time such as 30m or 2h"},
+	{Name: "for", Value: "TIME", Help: "how long, such as 30m or 2h"},
 	{Name: "reason", Value: "TEXT", Help: "the reason, for other people on call"},
 	{Name: "init", Help: "also run the init-script"},
 }
