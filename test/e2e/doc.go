@@ -63,6 +63,8 @@
 // TestSecondary transfers the zone to NSD, also over TLS, and to Knot. TestDev follows the first steps of docs/try.md with
 // `murakumo dev`, as a user without privileges. TestMakeRun starts the same cluster with make.
 //
+// In make soak, TestPatroni follows docs/patroni.md, and TestPostgresSettings changes settings and limits under a writer.
+//
 // TestExamples follows the README of each folder in examples. TestRouted does so with BIRD, and then measures failovers.
 // TestOutsideLoadBalancer has HAProxy in front of two hosts.
 //
