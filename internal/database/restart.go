@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 )
 
 // This file decides which server restarts next when settings or new programs wait for that.
@@ -34,6 +35,8 @@ type Member struct {
 	Run string `json:"run,omitempty"`
 	// Mistake is why its server would not start again; "": nothing is known against it.
 	Mistake string `json:"mistake,omitempty"`
+	// Lowered is [Examination.Lowered] of a primary.
+	Lowered []string `json:"lowered,omitempty"`
 	// Manual reports that the daemon does not start its server.
 	Manual bool `json:"manual,omitempty"`
 }
@@ -92,6 +95,8 @@ func (all Members) Cost(m Member) string {
 	switch {
 	case m.Mistake != "":
 		return m.Name + " would not come back: " + m.Mistake
+	case p.Lowered != nil:
+		return fmt.Sprintf("%s is lower than on the primary %s, which has to restart first. mrkmctl doctor has the steps", strings.Join(p.Lowered, ", "), p.Name)
 	case slices.Contains(p.Confirming, m.Host) && len(p.Confirming) <= p.Need:
 		return fmt.Sprintf("commits would wait while %s restarts, because no other replica can confirm them", m.Name)
 	}

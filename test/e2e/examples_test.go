@@ -53,6 +53,11 @@ func TestExamples(t *testing.T) {
 					prepare(x, t)
 				}
 				x.follow(t)
+				if name == "mariadb" || name == "postgresql" {
+					if out := x.hosts["server-02"].try("mrkmctl doctor"); regexp.MustCompile("other settings|lacks what|ignores").MatchString(out) || !strings.Contains(out, "server-02") {
+						t.Errorf("the hosts of the example differ:\n%s", out)
+					}
+				}
 			})
 		})
 	}

@@ -28,7 +28,7 @@ func newDataHosts(t *testing.T, l *lab) (all []*dataHost) {
 	t.Cleanup(func() {
 		if t.Failed() || *dump {
 			for _, h := range all {
-				t.Logf("%s:\n%s", h.Name, h.try("mrkmctl --why db; journalctl --no-pager -o cat -n 40 -u murakumo -u patroni -u vip-manager; tail -n 25 /var/log/postgresql/*"))
+				t.Logf("%s:\n%s", h.Name, h.try("mrkmctl why db; journalctl --no-pager -o cat -n 40 -u murakumo -u patroni -u vip-manager; tail -n 25 /var/log/postgresql/*"))
 			}
 		}
 	})
@@ -208,7 +208,7 @@ func TestPatroni(t *testing.T) {
 	next(1, leader)
 
 	begin = time.Now()
-	next(1, leader)
+	next(2, hosts[0])
 	next(1, hosts...)
 	leader.wait(t, "Patroni has the primary as its leader", func() string {
 		return want(leader.try(patronictl+"list | awk '/Leader/ {print $2}'"), hosts[0].Name+"\n")
@@ -244,7 +244,7 @@ func TestPatroni(t *testing.T) {
 func (h *dataHost) awaitDoctor(t *testing.T, things ...string) {
 	t.Helper()
 	h.wait(t, fmt.Sprintf("the doctor names %q", things), func() string {
-		out := strings.Join(strings.Fields(h.try("mrkmctl --doctor")), " ")
+		out := strings.Join(strings.Fields(h.try("mrkmctl doctor")), " ")
 		if slices.ContainsFunc(things, func(x string) bool { return !strings.Contains(out, x) }) || things == nil && regexp.MustCompile(`\bdb\b`).MatchString(out) {
 			return out
 		}

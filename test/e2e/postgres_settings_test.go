@@ -57,9 +57,9 @@ func TestPostgresSettings(t *testing.T) {
 		h.sh(t, "mv "+library+" /root")
 	}
 	first.awaitDoctor(t, "pg-2 lacks what the data of db need: the library pg_trgm, the locale de_DE.UTF-8", "archive_command is not set (primary: set); jit is not set (primary: off)")
-	t.Log(first.try("mrkmctl --doctor"))
+	t.Log(first.try("mrkmctl doctor"))
 	first.wait(t, "a move to a host that cannot serve is refused", func() string {
-		if out := first.try("mrkmctl --move db pg-2 --dry-run"); !strings.Contains(out, "the library pg_trgm") {
+		if out := first.try("mrkmctl move db pg-2 --dry-run"); !strings.Contains(out, "the library pg_trgm") {
 			return out
 		}
 		return ""
@@ -92,33 +92,33 @@ func TestPostgresSettings(t *testing.T) {
 	hosts[1].sh(t, "systemctl restart murakumo")
 	expect("100")
 	first.awaitDoctor(t, "pg-2 ignores max_connections = 60", "has higher limits than its files")
-	t.Log(first.try("mrkmctl --doctor"))
+	t.Log(first.try("mrkmctl doctor"))
+	if out := first.try("mrkmctl restart db"); !strings.Contains(out, "max_connections = 60 is lower than on the primary pg-1") {
+		t.Errorf("restarts that lower nothing: %s", out)
+	}
 
 	t.Log("the steps of the remedy")
 	begin := time.Now()
 	for _, h := range hosts[1:] {
-		h.sh(t, "mrkmctl --drain db")
+		h.sh(t, "mrkmctl drain db")
 	}
 	first.sh(t, "systemctl restart murakumo")
 	settled(t, hosts)
 	restart(first)
 	settled(t, hosts)
 	for _, h := range hosts[1:] {
-		h.sh(t, "mrkmctl --undrain db")
-		restart(h)
-		settled(t, hosts)
+		h.sh(t, "mrkmctl undrain db")
 	}
+	first.wait(t, "the replicas restart", func() string {
+		return contains(first.try("mrkmctl restart db")+hosts[1].psql("SHOW max_connections")+hosts[2].psql("SHOW max_connections"), "6060")
+	})
 	expect("60")
 	w.goOn(t, "a lower limit", begin)
 	first.awaitDoctor(t)
 
 	t.Log("a higher limit")
 	limit("200")
-	for _, h := range hosts[1:] {
-		restart(h)
-		settled(t, hosts)
-	}
-	first.wait(t, "the primary moves", first.mrkmctl("--move", "db"))
+	first.sh(t, "mrkmctl restart db")
 	expect("200")
 	first.awaitDoctor(t)
 	hosts[0].expectRows(t, w)

@@ -51,6 +51,17 @@ func (f files) lowered(has map[string]int) (all []string) {
 	return all
 }
 
+// Lowered returns those of a running server; none if it does not tell.
+func (s *Server) Lowered(ctx context.Context) (all []string) {
+	_ = s.with(ctx, func(c *session) error {
+		files, err := s.readFiles(ctx, c)
+		has, err2 := c.limits(ctx)
+		all = files.lowered(has)
+		return cmp.Or(err, err2)
+	})
+	return all
+}
+
 // fitLimits gives a stopped server limits with which it starts as a replica: its own ones, or those
 // of its last primary where these are higher.
 //

@@ -73,6 +73,11 @@ func (d *Duties) answerRestart(ctx context.Context, q RestartRequest) any {
 			m.Mistake = err.Error()
 		}
 	}
+	if server, ok := r.server.(interface {
+		Lowered(context.Context) []string
+	}); ok && m.Role == database.RolePrimary {
+		m.Lowered = server.Lowered(ctx)
+	}
 	return m
 }
 
