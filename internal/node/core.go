@@ -195,7 +195,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		Config: c.config, Program: env.Program, Probe: probes, Nearest: cmp.Or(env.Nearest, failover.Nearest), Changed: addressChanged, Act: c.act,
 	})
 	checks := &health.Checks{Options: health.Options{
-		Log: c.log, Records: c.records, State: c.state, Probe: duties.WithDatabases(), Act: c.act,
+		Log: c.log, Records: c.records, State: c.state, Probe: duties.WithDatabases(), Act: c.act, Starts: failover.NewStarts(),
 	}}
 	checks.Apply(cfg, kept)
 	duties.Apply(cfg)

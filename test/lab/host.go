@@ -57,7 +57,7 @@ func (h *Host) Write(name, text string) string {
 
 // Murakumo returns the command that runs the daemon with these keys besides those of every host.
 func (h *Host) Murakumo(program, keys string) []string {
-	return []string{program, "-c", h.Write("murakumo.yml", fmt.Sprintf(`auth-key: any long text, the same on all hosts
+	return []string{program, "-c", h.Write("murakumo.yml", fmt.Sprintf(`auth-key: any long text that all hosts share
 host: %s, %s
 initial-nodes: 10.77.0.1, 10.77.0.2
 socket: %s/control.sock

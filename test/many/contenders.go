@@ -22,7 +22,7 @@ func vip(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 77, byte(1 + i/2
 func isVIP(ip netip.Addr) bool { return ip.Is4() && ip.As4()[0] == 10 && ip.As4()[2] > 0 }
 
 // firstPort is the port of the service of the first alias.
-const firstPort = 10000
+const firstPort = 20000
 
 func (l load) murakumo(h *lab.Host, first bool) []string {
 	var text strings.Builder

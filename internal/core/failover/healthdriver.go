@@ -43,6 +43,8 @@ type HealthDriver struct {
 	Resume Health
 	// Publish publishes the health in the alias's records.
 	Publish func(Health)
+	// Starts is shared by the checks of a node; nil: this one starts without a turn.
+	Starts Starts
 	Shell
 
 	changes chan healthChange
@@ -80,6 +82,33 @@ func (d *HealthDriver) Change(rule HealthRule, check func(context.Context) error
 // grace is how much longer than its timeout a check may take, so that it can return what it was
 // doing.
 const grace = 50 * time.Millisecond
+
+// Starts lets only a few checks start at a time. On a machine that lacks CPU time for a thousand of them, they run less
+// often, and neither heartbeats nor the timeouts of other checks wait behind them.
+type Starts chan struct{}
+
+// NewStarts returns the turns for the checks of one node.
+func NewStarts() Starts { return make(Starts, 16) }
+
+// startTakes is how long a check keeps its turn. After that it waits for its service, which must delay no other check.
+const startTakes = 2 * time.Millisecond
+
+// turn waits for a turn and returns a check that gives it back. Other checks give theirs back in any case.
+func (s Starts) turn(check func(context.Context) error) func(context.Context) error {
+	if s == nil {
+		return check
+	}
+	s <- struct{}{}
+	return func(ctx context.Context) error {
+		slow := time.AfterFunc(startTakes, func() { <-s })
+		defer func() {
+			if slow.Stop() {
+				<-s
+			}
+		}()
+		return check(ctx)
+	}
+}
 
 // attempt is one run of the check. The driver enforces the timeout itself, in case the check
 // ignores its context.
@@ -193,7 +222,7 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 				continue
 			}
 			hanging = nil
-			running = begin(ctx, rule.Timeout, check)
+			running = begin(ctx, rule.Timeout, d.Starts.turn(check))
 		case c := <-d.changes:
 			due = due.Add(c.rule.Interval - rule.Interval)
 			rule = c.rule

@@ -369,3 +369,26 @@ func TestCheckThatCannotTell(t *testing.T) {
 		}
 	})
 }
+
+// TestStarts: a thousand checks that hang start within an eighth of a second, a few at a time.
+func TestStarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		starts := NewStarts()
+		var begun atomic.Int32
+		for range 1000 {
+			go func() {
+				_ = starts.turn(func(ctx context.Context) error {
+					begun.Add(1)
+					<-ctx.Done()
+					return nil
+				})(t.Context())
+			}()
+		}
+		if synctest.Wait(); int(begun.Load()) != cap(starts) {
+			t.Errorf("%d checks start at once", begun.Load())
+		}
+		if time.Sleep(time.Second / 8); begun.Load() != 1000 {
+			t.Errorf("only %d checks have started", begun.Load())
+		}
+	})
+}

@@ -29,12 +29,15 @@ func LinkAddresses() (all []string) {
 func LinkProblem(a netip.Addr) string {
 	links, _ := net.Interfaces()
 	for _, link := range links {
+		if link.Flags&net.FlagRunning != 0 {
+			continue // its addresses, which may be a thousand, do not matter
+		}
 		addresses, _ := link.Addrs()
 		has := slices.ContainsFunc(addresses, func(of net.Addr) bool {
 			p, err := netip.ParsePrefix(of.String())
 			return err == nil && p.Addr().Unmap() == a
 		})
-		if has && link.Flags&net.FlagRunning == 0 {
+		if has {
 			return fmt.Sprintf("the network link of %s is down", link.Name)
 		}
 	}

@@ -12,6 +12,8 @@
 // an address that another program removed, and announces each one to its neighbours: in a
 // short burst after a takeover, then regularly.
 //
+// What the kernel can only list as a whole is listed once for all aliases: see view.go and batch.go.
+//
 // The lifetime is also the mark of a virtual IP. Only addresses with one of seconds are
 // removed; an administrator's have none. If an administrator has added a virtual IP to the
 // interface where it belongs, Hold gives it a lifetime, and it moves with the duty from then on.

@@ -245,6 +245,14 @@ func TestHoldInKernel(t *testing.T) {
 			if !has(t, a) {
 				t.Errorf("%v was not added", a)
 			}
+			if err := needs.Poll(func() error { // IPv6 adds the route a moment later
+				if !IsLocal(a.Addr()) || IsLocal(a.Addr().Next()) {
+					return fmt.Errorf("%v is not local, or the next address is", a)
+				}
+				return nil
+			}); err != nil {
+				t.Error(err)
+			}
 			if err := (&kernel{}).Remove(a); err != nil { // as an administrator does, or systemd-networkd
 				t.Error(err)
 			}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"murakumo/internal/config"
 )
@@ -100,4 +101,10 @@ func GatewayAnswers(self netip.Addr) bool {
 	return gateway.IsValid() && slices.ContainsFunc(neighbours(gateway), func(n netlink.Neigh) bool {
 		return n.LinkIndex == all[i].link && n.State&answered != 0
 	})
+}
+
+// IsLocal reports whether this machine has an address. It does not list them: each check of a virtual IP asks.
+func IsLocal(ip netip.Addr) bool {
+	routes, _ := netlink.RouteGet(ip.AsSlice())
+	return len(routes) > 0 && routes[0].Type == unix.RTN_LOCAL
 }

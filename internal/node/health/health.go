@@ -4,7 +4,6 @@ package health
 import (
 	"context"
 	"log/slog"
-	"net"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/failover"
+	"murakumo/internal/host/vip"
 	"murakumo/internal/lib/ports"
 	"murakumo/internal/lib/task"
 	"murakumo/internal/node/publish"
@@ -28,8 +28,9 @@ type Options struct {
 	Records *publish.Records
 	State   *state.File
 	// Probe makes the probe of a check without ttl.
-	Probe func(config.HealthCheck) check.Probe
-	Act   func(t failover.Transition, why string, command config.Command)
+	Probe  func(config.HealthCheck) check.Probe
+	Act    func(t failover.Transition, why string, command config.Command)
+	Starts failover.Starts
 }
 
 // Checks are the health checks of this node.
@@ -72,7 +73,7 @@ func (c *Checks) add(cfg config.HealthCheck, resume failover.Health) {
 	h.HealthDriver = failover.NewHealthDriver(failover.HealthDriver{
 		Name: cfg.Name, Rule: cfg.Rule, Check: c.probe(h, cfg),
 		Addr:   func() netip.Addr { return c.Records.Address(cfg.Name) },
-		Number: c.State.Health(cfg.Name), Resume: resume,
+		Number: c.State.Health(cfg.Name), Resume: resume, Starts: c.Starts,
 		Publish: func(v failover.Health) { c.Records.SetHealth(cfg.Name, v) },
 		Shell: failover.Shell{Log: c.Log, Act: func(t failover.Transition, why string) {
 			command := h.cfg.Load().OnInactivate
@@ -129,7 +130,7 @@ func Probes(view func() *catalog.View, cfg func() *config.Config) func(config.He
 				return check.Compile(h.Script, env...)(ctx)
 			}
 			var last atomic.Pointer[netip.AddrPort]
-			here := onThisHost(d.VIPs, hasAddress, ports.Listens)
+			here := onThisHost(d.VIPs, vip.IsLocal, ports.Listens)
 			err := check.Compile(h.Script, env...)(check.Instead(ctx, func(to netip.AddrPort) netip.AddrPort {
 				to = here(to)
 				last.Store(&to)
@@ -159,15 +160,6 @@ func onThisHost(vips []config.VIP, has func(netip.Addr) bool, listens func(netip
 		}
 		return here
 	}
-}
-
-// hasAddress reports whether an address is on this machine.
-func hasAddress(ip netip.Addr) bool {
-	all, _ := net.InterfaceAddrs()
-	return slices.ContainsFunc(all, func(a net.Addr) bool {
-		p, err := netip.ParsePrefix(a.String())
-		return err == nil && p.Addr() == ip
-	})
 }
 
 // isFirstStart reports whether no node has been active for an alias with one active node. The hook of the first one

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"murakumo/internal/host/vip"
 	"murakumo/internal/lib/ports"
 )
 
@@ -33,7 +34,7 @@ func (c *Checks) Failure(name string) string {
 		return last.Error
 	}
 	at, user := h.at.Load(), h.user.Load()
-	if at == nil || !at.Addr().IsLoopback() && !hasAddress(at.Addr()) {
+	if at == nil || !at.Addr().IsLoopback() && !vip.IsLocal(at.Addr()) {
 		return last.Error
 	}
 	if user == nil || time.Since(user.at) >= userKept {
