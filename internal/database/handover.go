@@ -25,6 +25,8 @@ const (
 // Handover is the preparation of one planned move.
 type Handover struct {
 	Primary netip.Addr
+	// Serves reports whether that host is still active and healthy.
+	Serves func() bool
 	// Candidates returns the hosts that may take over now, in their order.
 	Candidates func() []netip.Addr
 	// Find describes the server of a host.
@@ -44,26 +46,41 @@ var ErrNoCandidate = errors.New("no other host can take over")
 // It returns no host if there is nothing to prepare: a primary that does not work is no reason to
 // refuse a move. When ctx is done, the error is what it has waited for.
 func (h Handover) Prepare(ctx context.Context) (to netip.Addr, err error) {
-	if _, serves := h.goal(ctx); !serves {
+	if !h.Serves() {
+		return to, nil
+	} else if _, responds := h.goal(ctx); !responds && ctx.Err() == nil {
 		return to, nil
 	}
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	watching.Go(func() {
+		defer cancel()
+		for ctx.Err() == nil && h.Serves() {
+			pause(ctx)
+		}
+	})
 	for pass, waited := 0, true; waited && err == nil && pass < maxPasses; pass++ {
 		if err = h.flush(ctx); err == nil {
 			to, waited, err = h.catchUp(ctx)
 		}
+	}
+	if !h.Serves() {
+		return netip.Addr{}, nil
 	}
 	return to, err
 }
 
 // Preview returns the host that Prepare would probably choose, and what it would wait for there.
 func (h Handover) Preview(ctx context.Context) (to netip.Addr, waits string) {
-	if goal, serves := h.goal(ctx); serves {
+	if goal, responds := h.goal(ctx); responds {
 		return h.race(ctx, goal)
 	}
 	return to, ""
 }
 
-// goal returns how far the primary is now, and whether it serves.
+// goal returns how far the primary is now, and whether it responds as one.
 func (h Handover) goal(ctx context.Context) (History, bool) {
 	s, err := h.find(ctx, h.Primary)
 	return s.History, err == nil && s.Writable
@@ -108,7 +125,7 @@ func (h Handover) catchUp(ctx context.Context) (to netip.Addr, waited bool, err 
 	waits, told := silent, time.Time{}
 	for ; len(h.Candidates()) > 0; waited = true {
 		next := silent
-		if goal, serves := h.goal(ctx); !serves {
+		if goal, responds := h.goal(ctx); !responds {
 			pause(ctx)
 		} else if to, next = h.race(ctx, goal); next == "" {
 			return to, waited, nil

@@ -53,6 +53,7 @@ type busyCluster struct {
 	// The replica of a host is so late, until it catches up at a time after the beginning.
 	late, until [3]time.Duration
 	checkpoints []time.Duration // how long the next ones take
+	dies        time.Duration   // the primary; 0: never
 	told        []string
 }
 
@@ -60,6 +61,7 @@ func (c *busyCluster) handover() Handover {
 	c.begin = time.Now().Add(-time.Hour)
 	return Handover{
 		Primary:    addrOf(0),
+		Serves:     func() bool { return c.dies == 0 || time.Since(c.begin) < time.Hour+c.dies },
 		Candidates: func() []netip.Addr { return []netip.Addr{addrOf(1), addrOf(2)} },
 		Find: func(_ context.Context, h netip.Addr) (Source, error) {
 			s := Source{Report: reportOf(1, uint64(time.Since(c.begin).Milliseconds())), Writable: h == addrOf(0)}
@@ -101,7 +103,8 @@ func TestHandover(t *testing.T) {
 			busyCluster{late: [3]time.Duration{0, 3 * s, 9 * s}},
 			"db1 to apply the transactions of the primary (it is 3 s behind) after 1m0s", "db1 to apply the transactions of the primary (it is 3 s behind)",
 		},
-		"the checkpoint hangs": {busyCluster{checkpoints: []time.Duration{time.Hour}}, "the checkpoint on db0 after 1m0s", "the checkpoint on db0"},
+		"nobody waits for a primary that has died": {busyCluster{checkpoints: []time.Duration{time.Hour}, dies: 600 * ms}, "invalid IP after 750ms", ""},
+		"the checkpoint hangs":                     {busyCluster{checkpoints: []time.Duration{time.Hour}}, "the checkpoint on db0 after 1m0s", "the checkpoint on db0"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

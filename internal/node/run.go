@@ -92,7 +92,9 @@ func (c *Core) Run(ctx context.Context, serve func(context.Context) error) error
 	keep := false
 	select {
 	case <-ctx.Done():
-		keep = c.keeps()
+		if keep = c.keeps(); !keep {
+			c.PrepareStop(c.groups[acts].ctx) // while a failure still causes a takeover
+		}
 	case <-c.removed:
 		end = ErrRemoved
 	case <-c.failed: // its group returns the error
@@ -116,7 +118,6 @@ func (c *Core) Run(ctx context.Context, serve func(context.Context) error) error
 	default:
 		if joined {
 			c.log.Info("stopping: releasing the duties of this node")
-			c.PrepareStop(c.groups[acts].ctx)
 			c.records.DeactivateAll()
 		}
 		c.duties.ReleaseAll(c.groups[acts].ctx, failover.ReasonShutdown)

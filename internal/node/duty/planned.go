@@ -43,7 +43,7 @@ func (d *Duties) answerCheckpoint(ctx context.Context, q CheckpointRequest) any 
 	defer cancel()
 	begin := time.Now()
 	if err := server.Checkpoint(ctx); err != nil {
-		r.Log.Warn("database: no checkpoint before the move", "alias", r.name, "error", err)
+		r.Log.Info("database: no checkpoint before the move", "alias", r.name, "error", err)
 		return 0
 	}
 	return time.Since(begin)

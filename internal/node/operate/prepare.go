@@ -30,6 +30,10 @@ const (
 func (c *Commands) handover(ctx context.Context, alias string, from, to netip.Addr) database.Handover {
 	return database.Handover{
 		Primary: from, Name: c.label,
+		Serves: func() bool {
+			n, _ := c.service(alias).Candidate(from)
+			return n.Serves()
+		},
 		Candidates: func() (hosts []netip.Addr) {
 			ready := c.service(alias).Select(func(n roster.Candidate) bool {
 				return n.Address != from && n.Readiness == roster.Ready && (!to.IsValid() || n.Address == to)

@@ -1,7 +1,9 @@
 package operate
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -19,7 +21,7 @@ import (
 
 const (
 	// restartTime is how long one server may take until it follows again, and failingFor how long
-	// its start may fail meanwhile.
+	// a fault may last meanwhile.
 	restartTime, failingFor = 10 * time.Minute, 15 * time.Second
 	// restartPoll is the time between two questions to the hosts, and memberTimeout the limit of one.
 	restartPoll, memberTimeout = 500 * time.Millisecond, 4 * time.Second
@@ -146,9 +148,12 @@ func (c *Commands) awaitRestart(ctx context.Context, alias string, m database.Me
 		}
 		all, waits := c.members(ctx, alias)
 		i := slices.IndexFunc(all, func(now database.Member) bool { return now.Host == m.Host })
+		fault := "" // it does not end by itself, unless it does so in a moment
 		switch {
 		case ctx.Err() != nil:
-			return nil, fmt.Errorf("%s has not come back in time: %s", m.Name, told)
+			return nil, fmt.Errorf("the restart of %s has not ended in time: %s", m.Name, told)
+		case i >= 0 && all[i].Down && !all[i].Starts && all[i].Why != "":
+			fault = m.Name + " does not come back: " + all[i].Why
 		case waits != "":
 		case i < 0, all[i].Role == database.RolePrimary:
 			return nil, fmt.Errorf("%s has left the cluster, or has become the primary", m.Name)
@@ -158,16 +163,16 @@ func (c *Commands) awaitRestart(ctx context.Context, alias string, m database.Me
 			}
 			return all, nil
 		default:
-			if waits = all.Cost(all[i]); waits == "" {
+			if fault = all.Cost(all[i]); fault == "" {
 				c.askRestart(ctx, m.Host, duty.RestartRequest{Alias: alias, Run: m.Run, User: user})
 			}
 		}
-		if i < 0 || !all[i].Down || all[i].Starts || all[i].Why == "" {
+		if fault == "" {
 			working = time.Now()
 		} else if time.Since(working) >= failingFor {
-			return nil, fmt.Errorf("%s does not start: %s", m.Name, all[i].Why)
+			return nil, errors.New(fault)
 		}
-		if waits != "" && waits != told {
+		if waits = cmp.Or(waits, fault); waits != "" && waits != told {
 			told = waits
 			control.Tell(ctx, control.Step{Alias: alias, Text: "waits, because " + waits})
 		}
