@@ -39,7 +39,7 @@ type Options struct {
 	Kept    map[string]lease.Handover // of the last run
 	// Send sends a message to the leases of another node.
 	Send func(to catalog.Owner, b []byte)
-	// Changed is called when the lease of an alias allows something else.
+	// Changed is called when the lease of an alias allows something else, or has another holder.
 	Changed func(alias string)
 	// Complete is closed when the table has what other nodes know.
 	Complete <-chan struct{}

@@ -144,10 +144,7 @@ func (d *Driver) Value() (Value, Version) {
 func (d *Driver) Holder() ID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.state.Value.Released {
-		return 0
-	}
-	return d.state.Value.Holder
+	return d.state.holder()
 }
 
 // AddressLifetime returns the lifetime to give to a virtual IP now, see [State.AddressLifetime].
@@ -178,14 +175,14 @@ func grantOf(s State, now Instant) Grant {
 	return Grant{s.Value.Token, s.Releasing}
 }
 
-// publish sets the state, and reports whether the grant has changed.
+// publish sets the state, and reports whether the grant or the holder has changed.
 func (d *Driver) publish(s State, now Instant) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if s.Version != d.state.Version || !s.Valid(now) {
 		d.wakeWriter()
 	}
-	before := d.grant
+	grant, holder := d.grant, d.state.holder()
 	d.grant, d.state = grantOf(s, now), s
-	return d.grant != before
+	return d.grant != grant || s.holder() != holder
 }

@@ -68,7 +68,7 @@ type pair struct {
 	stood   atomic.Int64  // how far the clocks are ahead of the timers
 	earlier atomic.Bool   // node 2 reads and writes messages as the first release does
 	sent    atomic.Int64
-	changes atomic.Int64
+	changes atomic.Int64 // of the leases of node 1
 }
 
 func newPair(t *testing.T) *pair {
@@ -77,7 +77,12 @@ func newPair(t *testing.T) *pair {
 	address := func(id ID) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(id)}) }
 	for _, id := range []ID{1, 2} {
 		p.keepers[id] = NewKeeper(Options{
-			ID: id, Arbiter: &p.arbiter, Log: slog.New(slog.DiscardHandler), Changed: func(string) { p.changes.Add(1) },
+			ID: id, Arbiter: &p.arbiter, Log: slog.New(slog.DiscardHandler),
+			Changed: func(string) {
+				if id == 1 {
+					p.changes.Add(1)
+				}
+			},
 			Now:    func() Instant { d := time.Since(start) + time.Duration(p.stood.Load()); return Instant{d, d} },
 			Others: func(string) []netip.Addr { return []netip.Addr{address(3 - id)} },
 			Send: func(_ netip.Addr, m Message) {

@@ -33,7 +33,7 @@ type Options struct {
 	Others func(alias string) []netip.Addr
 	// Send sends a message to the Keeper of another node. It may get lost.
 	Send func(to netip.Addr, m Message)
-	// Changed is called when Grant returns something else for an alias.
+	// Changed is called when Grant or Holder returns something else for an alias.
 	Changed func(alias string)
 	Log     *slog.Logger
 }

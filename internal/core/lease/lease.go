@@ -192,8 +192,16 @@ func (s *State) Left(now Instant) time.Duration {
 // take at once.
 func (s *State) Valid(now Instant) bool { return s.Left(now) > 0 }
 
+// holder returns the node that the newest known value names as the holder, 0 for none.
+func (s *State) holder() ID {
+	if s.Value.Released {
+		return 0
+	}
+	return s.Value.Holder
+}
+
 // owesRelease reports whether the arbiter names this node as the holder, although it holds nothing.
-func (s *State) owesRelease() bool { return !s.Holding && s.Value.Holder == s.ID && !s.Value.Released }
+func (s *State) owesRelease() bool { return !s.Holding && s.holder() == s.ID }
 
 // AddressLifetime returns the lifetime to give to a virtual IP now, in whole seconds, so that the
 // kernel removes it before the lease ends; 0 if it has to be removed.

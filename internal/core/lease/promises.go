@@ -130,7 +130,7 @@ func (k *Keeper) promise(holder netip.Addr, m Message) {
 func (k *Keeper) promiseAll(holder ID, digest uint64) bool {
 	var held []*Driver
 	for _, d := range k.drivers {
-		if v := &d.state.Value; v.Holder == holder && !v.Released {
+		if d.state.holder() == holder {
 			held, digest = append(held, d), digest-d.digest(d.state.Version)
 		}
 	}
