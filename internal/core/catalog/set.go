@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"murakumo/internal/core/catalog/hamt"
@@ -44,6 +45,13 @@ type Set struct {
 	content  contentSum
 	digest   Digest // of content and header, set by complete
 	history  history
+	host     *hostName // set by complete
+}
+
+// hostName is found when it is first needed: each candidate of each alias is shown with it.
+type hostName struct {
+	once sync.Once
+	name string
 }
 
 // item is a record in a set. It contains the hash, so that deleting the record needs no
@@ -106,6 +114,18 @@ func (s *Set) Records() iter.Seq[Record] {
 			}
 		}
 	}
+}
+
+// HostName returns the name of the owner, "" if it has none.
+func (s *Set) HostName() string {
+	s.host.once.Do(func() {
+		for it := range s.records.All() {
+			if r := &it.entry[0]; r.Priority == Origin && (s.host.name == "" || compareNames(r.Name, s.host.name) < 0) {
+				s.host.name = r.Name
+			}
+		}
+	})
+	return s.host.name
 }
 
 func (s *Set) sorted() []*item {
@@ -187,7 +207,7 @@ func (s *Set) setHeader(protocol uint32, unknown string) {
 // complete computes the digest. Call it after the last change.
 func (s *Set) complete() {
 	_, rest := cutDigest(s.unknown)
-	s.digest = s.content.digest(s.protocol, rest)
+	s.digest, s.host = s.content.digest(s.protocol, rest), new(hostName)
 }
 
 // completeOwn is complete for the set of this node, whose header contains the digest.

@@ -69,12 +69,7 @@ func HostOf(v *catalog.View, address netip.Addr, contacts Contacts) Host {
 		h.Status = catalog.Alive
 	}
 	if m.Set != nil {
-		for r := range m.Set.Records() {
-			if r.Priority == catalog.Origin {
-				h.Name = r.Name
-				break
-			}
-		}
+		h.Name = m.Set.HostName()
 	}
 	return h
 }
