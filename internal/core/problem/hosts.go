@@ -106,7 +106,7 @@ var (
 		Remedy: "Start all voters. To see what they wait for: mrkmctl arbiter",
 	})
 	FormerVoters = Define[Recovery](Row{
-		Code: "former-voters", Kind: KindArbiter, Severity: Warning, Effect: StopsLeases, Spread: Shared, Explains: []Code{NoVoters.Code, DataUnknown.Code},
+		Code: "former-voters", Kind: KindArbiter, Severity: Warning, Effect: StopsLeases, Spread: Shared, Explains: []Code{NoVoters.Code, DataUnknown.Code, LeaseAwaits.Code, NoLease.Code},
 		Title: "the arbiter waits for voters that no file has, so no exclusive alias can move", Reason: "{former}",
 		Remedy: "If these hosts have new addresses, or are gone for good, start all voters of the files, and run on {best}: mrkmctl recover-arbiter {former}",
 	})

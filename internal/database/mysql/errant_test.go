@@ -10,7 +10,7 @@ import (
 
 // TestMaintenanceOnReplica: the form that the problem names costs nothing. After the other form, the problem has the statement.
 func TestMaintenanceOnReplica(t *testing.T) {
-	c := newCluster(t, 3, 1)
+	c := newCluster(t, 2, 1)
 	c.Take(0)
 	c.Settled(0)
 	one, two := c.Hosts[0], c.Hosts[1]
@@ -29,7 +29,7 @@ func TestMaintenanceOnReplica(t *testing.T) {
 	if x, err := s.Examine(t.Context()); !strings.Contains(x.Mistake, advice) {
 		t.Errorf("%q, %v", x.Mistake, err)
 	}
-	one.Confirmed(2, 2)
+	one.Insert(2, 1)
 	if err := needs.Poll(func() error {
 		if why := two.Driver.State().Why; s.home.maria && !strings.Contains(why, advice) { // MySQL goes on until it has to follow again
 			return fmt.Errorf("the replica says %q", why)

@@ -98,12 +98,17 @@ func TestRepeatedRepair(t *testing.T) {
 		t.Fatalf("a repair that only a copy can replace discards %q: %v", discarded, err)
 	}
 	server.home.programs = programs
+	var rewound, size uint64
+	server.Progress = func(done, total uint64) { rewound, size = done, total }
 	for _, script := range []string{"exit 1", `REAL/pg_rewind "$@"; exit 1`} { // the last one has done its work
 		server.replace(t, "pg_rewind", script)
 		if _, _, err := server.Repair(t.Context(), from); err == nil || !strings.Contains(err.Error(), "pg_rewind: exit status 1") {
 			t.Fatalf("a repair ends with: %v", err)
 		}
 		server.home.programs = programs
+	}
+	if rewound == 0 || rewound != size {
+		t.Errorf("pg_rewind has reported %d of %d bytes", rewound, size)
 	}
 	c.Mend()
 	first.Start()
