@@ -41,6 +41,12 @@
 //	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestCombinations -faults 300 -clusters 4 -timeout 3h
 //	env MURAKUMO_SOAK=true MURAKUMO_SEED=34 go test -v ./test/e2e -run TestCombinations/Redis -faults 20
 //
+// TestPlannedWorkOnPostgres moves the primary beside late replicas and a slow checkpoint, and restarts the servers. In make soak,
+// the other products follow, and TestMoveBesidePatroni measures how long clients wait with each tool.
+//
+//	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestPlanned
+//	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestMoveBesidePatroni
+//
 // TestPage looks at the page of a host with Chromium. TestPicture has a database and a load balancer there, for make picture.
 //
 //	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestPicture -pictures /tmp
