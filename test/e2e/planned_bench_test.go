@@ -119,8 +119,8 @@ func murakumoContender(t *testing.T) (*lab, contender) {
 	return d.lab, c
 }
 
-// patroniFile has Patroni's defaults, apart from synchronous_mode and the settings of the server.
-const patroniFile = `scope: bench
+// patroniBench has Patroni's defaults, apart from synchronous_mode and the settings of the server.
+const patroniBench = `scope: bench
 name: %[1]s
 restapi: {listen: "%[2]s:8008", connect_address: "%[2]s:8008"}
 etcd: {hosts: "10.0.0.11:2379,10.0.0.12:2379,10.0.0.13:2379"}
@@ -153,7 +153,7 @@ func patroniContender(t *testing.T) (*lab, contender) {
 		s := &cluster{data: h.dir + "/data", host: h}
 		t.Cleanup(s.end)
 		c.servers = append(c.servers, s)
-		write(t, h.dir+"/patroni.yml", fmt.Sprintf(patroniFile, h.name, h.addr, h.dir, programs[len(programs)-1]), 0o644)
+		write(t, h.dir+"/patroni.yml", fmt.Sprintf(patroniBench, h.name, h.addr, h.dir, programs[len(programs)-1]), 0o644)
 		write(t, h.dir+"/vip.yml", fmt.Sprintf("{ip: %s, netmask: 24, interface: eth0, trigger-key: /service/bench/leader, trigger-value: %s, dcs-type: etcd, dcs-endpoints: [\"http://%s:2379\"]}", vip, h.name, h.addr), 0o644)
 		peer, client := "http://"+h.addr+":2380", "http://"+h.addr+":2379"
 		for _, argv := range [][]string{
