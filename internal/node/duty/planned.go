@@ -73,12 +73,16 @@ func (d *Duties) answerRestart(ctx context.Context, q RestartRequest) any {
 			m.Mistake = err.Error()
 		}
 	}
-	if server, ok := r.server.(interface {
-		Lowered(context.Context) []string
-	}); ok && m.Role == database.RolePrimary {
+	if server, ok := r.server.(lowerer); ok && m.Role == database.RolePrimary {
 		m.Lowered = server.Lowered(ctx)
 	}
 	return m
+}
+
+// lowerer is a server with limits that only a restart of the primary can lower.
+type lowerer interface {
+	// Lowered returns the limits that its files set lower than it has them.
+	Lowered(ctx context.Context) []string
 }
 
 // watchDue looks for what waits for a restart, until ctx is done.
