@@ -67,7 +67,7 @@ func TestPage(t *testing.T) {
 	b.Press(t, "4")
 	b.Shows(t, "* 10.0.0.13 60 Master 100 Active service-999")
 	b.Press(t, "1")
-	b.Shows(t, "All 1001 services work", "Show 960 more", "1 more have no problem")
+	b.Shows(t, "All 1001 services work", "Show 960 more", "And 1 more, which you find in Records")
 	if b.Errors != nil {
 		t.Errorf("the page reports: %q", b.Errors)
 	}

@@ -195,6 +195,9 @@ func (b tab) outage(t *testing.T) {
 	b.open(t, s.raise(), "#www%40"+at.UTC().Format(time.RFC3339))
 	b.Shows(t, "www was out for 4.0 s", "Cause: 10.0.0.134 was silent", "Without the journals of 10.0.0.134, 10.0.0.135")
 	b.Await(t, lanes, "Clients: 10.0.0.134, out 4.0 s, 10.0.0.133. 10.0.0.133: not active, takes over, active. 10.0.0.134: active, silent. 10.0.0.135: not known.")
+	b.Run(t, "addEventListener('copy', e => setTimeout(() => window.copied = e.defaultPrevented)); document.querySelector('.actions .copy').focus()")
+	b.Press(t, "Enter")
+	b.Await(t, "window.copied + document.activeElement.dataset.copy", "truewww was out for 4.0 s, ", "Cause: 10.0.0.134 was silent.", "/#www%40")
 	b.Press(t, "1")
 	b.Await(t, "document.querySelector('.bar .track').ariaLabel + document.querySelector('td.total').innerText", "10.0.0.134, from ", "; out 4.0 s, from ", "4.0 s")
 }
@@ -204,7 +207,8 @@ func (b tab) databaseAndListeners(t *testing.T) {
 	s.databases = map[netip.Addr]map[string]*why.Database{
 		self:  {"www": {Standing: database.Standing{Role: database.RolePrimary, Need: 1, Group: []netip.Addr{other}, Confirming: []netip.Addr{other}}}},
 		other: {"www": {Standing: database.Standing{Role: database.RoleReplica}, Lag: 0.21}},
-		third: {"www": {Standing: database.Standing{Role: database.RoleReplica, RestartDue: "max_connections"}, Lag: 12.3}},
+		third: {"www": {Standing: database.Standing{Role: database.RoleReplica, RestartDue: "max_connections",
+			Progress: &database.Progress{Work: database.WorkCatchUp, Unit: database.Bytes, Done: 1e6, Total: 4e6, Left: 58}}, Lag: 12.3}},
 	}
 	front := func(status, why string) []doctor.Listener {
 		return []doctor.Listener{{Name: "front", Network: "tcp", Listen: netip.MustParseAddrPort("0.0.0.0:443"), Open: 2,
@@ -215,7 +219,7 @@ func (b tab) databaseAndListeners(t *testing.T) {
 		other: {Listeners: front("up", ""), Version: "1.2.4", Hearing: map[netip.Addr]bool{self: true, third: false}},
 		third: {Listeners: front("failing", "no route to host")},
 	}), "")
-	b.Shows(t, "www postgres a commit waits for 1 replica 10.0.0.133 primary 10.0.0.134 replica, 0.2 s behind takes over next 10.0.0.135 replica, 12.3 s behind confirms no commits restart due: max_connections",
+	b.Shows(t, "www postgres a commit waits for 1 replica 10.0.0.133 primary 10.0.0.134 replica, 0.2 s behind takes over next 10.0.0.135 replica, 12.3 s behind catch-up: 25 %, 58 s left confirms no commits restart due: max_connections",
 		"front listener 0.0.0.0:443 10.0.1.1:80 failing for 10.0.0.135 10.0.1.1:80: no route to host on 2 hosts · 4 connections")
 	b.Press(t, "2")
 	b.Shows(t, "1.2.3 this host", "1.2.4", "10.0.0.133 heard not watched 10.0.0.134 heard silent 10.0.0.135 not known not known")
