@@ -33,7 +33,7 @@ func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) erro
 		return err
 	}
 	old, other := running(ctx, path), findKeepalived()
-	here := thisHost(other != 0, old != nil)
+	here := thisHost(other != 0, old)
 	tr, err := file.translate(here)
 	if err != nil {
 		return err

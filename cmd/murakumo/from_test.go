@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"murakumo/internal/config"
 	"murakumo/internal/config/setup/keepalived"
 	"murakumo/internal/testkit/needs"
 )
@@ -21,7 +22,7 @@ func translated(path string) (keepalived.Translation, error) {
 	if err != nil {
 		return keepalived.Translation{}, err
 	}
-	return file.translate(thisHost(false, false))
+	return file.translate(thisHost(false, nil))
 }
 
 // A program that listens on all addresses has the port of a virtual IP, too.
@@ -39,6 +40,11 @@ func TestIsTaken(t *testing.T) {
 	all, one := netip.MustParseAddrPort("10.0.0.100:80"), netip.MustParseAddrPort("10.0.0.100:81")
 	if got := []bool{isTaken(all, false), isTaken(all, true), isTaken(one, false)}; !slices.Equal(got, []bool{true, false, false}) {
 		t.Errorf("the same port, that of UDP, and one at another address: got %v", got)
+	}
+	// A second init ignores the listeners of the daemon, and still sees the server beside them.
+	taken := thisHost(false, &config.Config{Proxies: []config.Proxy{{Listen: all}, {Listen: one}}}).Taken
+	if server := netip.MustParseAddrPort("127.0.0.1:81"); taken(all, false) || !taken(server, false) {
+		t.Errorf("with a daemon: its listener counts %v, the server %v", taken(all, false), taken(server, false))
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"murakumo/internal/config"
 	"murakumo/internal/config/setup/keepalived"
 	"murakumo/internal/lib/program"
 	"murakumo/internal/lib/textfile"
@@ -71,9 +72,9 @@ func (f keepalivedFile) translate(host keepalived.Host) (keepalived.Translation,
 	return tr, nil
 }
 
-// thisHost returns what a translation has to know about this host. The ports of a daemon that runs
-// here already are not in the way.
-func thisHost(keepalivedRuns, daemonRuns bool) keepalived.Host {
+// thisHost returns what a translation has to know about this host. daemon is the configuration of
+// a daemon that runs here already, or nil. Its ports are not in the way.
+func thisHost(keepalivedRuns bool, daemon *config.Config) keepalived.Host {
 	own := ownAddresses()
 	return keepalived.Host{
 		Find: func(name string) string {
@@ -87,11 +88,20 @@ func thisHost(keepalivedRuns, daemonRuns bool) keepalived.Host {
 			}
 			return u.Gid
 		},
-		Own:     func(a netip.Addr) bool { return slices.Contains(own, a) },
-		Taken:   func(listen netip.AddrPort, udp bool) bool { return !daemonRuns && isTaken(listen, udp) },
+		Own: func(a netip.Addr) bool { return slices.Contains(own, a) },
+		Taken: func(listen netip.AddrPort, udp bool) bool {
+			return !listensAt(daemon, listen, udp) && isTaken(listen, udp)
+		},
 		Scripts: program.Scripts,
 		Running: keepalivedRuns,
 	}
+}
+
+// listensAt reports whether a daemon has a port at an address, for a listener or for DNS.
+func listensAt(daemon *config.Config, at netip.AddrPort, udp bool) bool {
+	return daemon != nil && (daemon.DNS.Port == at.Port() || slices.ContainsFunc(daemon.Proxies, func(p config.Proxy) bool {
+		return p.UDP == udp && config.ReachesListener(at, p.Listen, func(netip.Addr) bool { return true })
+	}))
 }
 
 // isTaken reports whether a program has a port at an address, which need not be on this host now.

@@ -30,7 +30,7 @@ func showStatus(c *call) error {
 	}
 	s, err := c.client.Status(c.ctx)
 	if c.isDown(err) {
-		err = fmt.Errorf("%w\nmrkmctl doctor looks for the reason, and mrkmctl status on another host shows the cluster", err)
+		err = fmt.Errorf("%w. mrkmctl doctor looks for the reason, and mrkmctl status on another host shows the cluster", err)
 	}
 	if err != nil || c.has("json") {
 		return show(c, s, err, nil)
