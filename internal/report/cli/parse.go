@@ -244,13 +244,12 @@ func (c *command) checkArgs(args []string, asFlag bool) error {
 
 // check returns an error unless there is one command, which takes the arguments and the options.
 func (p *parser) check() error {
-	if p.command == nil && p.words != nil {
-		return unknownWord(p.words)
-	}
 	if p.command == nil && p.has("watch") {
 		p.command, p.asFlag = commandOf("watch"), true
 	}
 	switch {
+	case p.command == nil && p.words != nil:
+		return unknownWord(p.words)
 	case p.command == nil:
 		return nil
 	case len(p.more) > 0:

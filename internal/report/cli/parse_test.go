@@ -60,6 +60,7 @@ func TestMistakes(t *testing.T) {
 		"move":                         "move: NAME is missing (mrkmctl help move shows the usage)",
 		"freeze ''":                    "freeze: NAME is missing",
 		"report web":                   "report: good or bad is missing",
+		"--watch now":                  "unexpected argument now",
 		"move web a b":                 "unexpected argument b",
 		"--drain --reason kernel news": "unexpected argument news",
 		"why web -D web":               "only one command at a time is possible, found why and --delete",
