@@ -17,12 +17,12 @@ func TestMaintenanceOnReplica(t *testing.T) {
 	s := two.Server.(testServer)
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	c.Expect(1, one.Confirmed(0, 2), all)
+	if !s.home.maria { // MySQL refuses ANALYZE on a replica unless somebody does this
+		two.Must("SET GLOBAL super_read_only = 0")
+	}
 	two.Must("FLUSH LOCAL STATUS", "ANALYZE LOCAL TABLE test.numbers")
 	if x, err := s.Examine(t.Context()); err != nil || x.Mistake != "" {
 		t.Fatalf("%q, %v", x.Mistake, err)
-	}
-	if !s.home.maria { // MySQL refuses the other form unless somebody does this
-		two.Must("SET GLOBAL super_read_only = 0")
 	}
 	two.Must("FLUSH STATUS")
 	const advice = "on replicas use FLUSH LOCAL STATUS"
