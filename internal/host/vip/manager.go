@@ -264,9 +264,11 @@ func (m *Manager) remove(a address, link string) error {
 }
 
 // endConnections ends the connections to virtual IPs that are about to be removed, so that clients connect to the next node
-// at once.
+// at once. That can take long, so it releases mu meanwhile: other aliases keep their lifetimes, and get ready for the next batch.
 func (m *Manager) endConnections(leaving []address) {
+	m.mu.Unlock()
 	ended, err := m.system.EndConnections(leaving)
+	m.mu.Lock()
 	if ended > 0 {
 		m.Log.Info("connections to virtual IPs ended", "connections", ended)
 	}

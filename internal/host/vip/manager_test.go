@@ -51,6 +51,7 @@ type machine struct {
 	lifetimes   []time.Duration // of Set
 	ended       []netip.Addr    // whose connections were ended before they were removed
 	lasting     error           // of EndConnections
+	ending      func()          // is called by it, if not nil
 	silenced    error           // of Announce
 	forbidden   error           // of Ask and Listen
 	asked       int
@@ -117,6 +118,9 @@ func (m *machine) Remove(a address) error {
 
 // EndConnections notes that the virtual IPs are still there.
 func (m *machine) EndConnections(leaving []address) (int, error) {
+	if m.ending != nil {
+		m.ending()
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, a := range leaving {
@@ -627,6 +631,32 @@ func TestEndConnections(t *testing.T) {
 			t.Errorf("connections ended: %v", system.ended)
 		}
 		log.Want(t, 1, "could not end the connections")
+	})
+}
+
+// TestSlowEndOfConnections: while the connections of one alias are ended, another one keeps its short lifetime.
+func TestSlowEndOfConnections(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *Manager, system *machine, _ *logtest.Log) {
+		m.Limit = func(string) (time.Duration, bool) { return time.Second, true }
+		system.ending = func() {
+			if !m.mu.TryLock() { // virtual time would stand still
+				t.Error("the other aliases have to wait")
+				return
+			}
+			m.mu.Unlock()
+			before := len(system.lifetimesSet())
+			if time.Sleep(endWithin); len(system.lifetimesSet()) == before {
+				t.Error("the other alias was not refreshed")
+			}
+		}
+		run(t, m)
+		if err := errors.Join(m.Hold("db", db), m.Hold("www", []config.VIP{virtual("10.0.0.101/24")})); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if err := m.Release("db"); err != nil || system.has(temporary(2, "10.0.0.100/32")) || !system.has(temporary(2, "10.0.0.101/32")) {
+			t.Errorf("the machine has %v (%v)", system.addresses, err)
+		}
 	})
 }
 
