@@ -77,6 +77,7 @@ func runDaemon(ctx context.Context, c *commandLine, parent *daemon.Parent, std s
 		return err
 	}
 	restoreGC()
+	context.AfterFunc(ctx, func() { relaxGC() })
 	s := service{
 		node: n, log: log, systemd: &daemon.Systemd{Log: log},
 		ready: make(chan struct{}), pidFile: pidFile(cfg.WorkingDir),

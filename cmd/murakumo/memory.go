@@ -9,7 +9,8 @@ import (
 
 const (
 	// startGC applies while the program starts. Nearly everything that it allocates then
-	// stays in use, so frequent collections would only slow the start down.
+	// stays in use, so frequent collections would only slow the start down. It also applies
+	// while the program stops: collections were a seventh of the time to hand 1,000 aliases over.
 	startGC = 400
 	// smallGC applies afterwards, and largeGC if more than largeHeap is in use. The running daemon allocates
 	// little, so more frequent collections cost nearly nothing there: with 100,000 names, they save 30 MiB. With a small heap

@@ -412,8 +412,8 @@ func (s *File) write() {
 			s.log.Error("cannot write the state; versions and transition numbers may repeat after a restart until a peer corrects them", "path", s.Path, "error", err,
 				"problem", problem.WorkingDir.Code)
 		}
-		// While hundreds of aliases move, encoding must not take all the time: 5 ms for each 10 kB.
-		time.Sleep(time.Duration(len(data)/10_000) * 5 * time.Millisecond)
+		// While hundreds of aliases move, encoding must not take all the time: 20 ms for each 10 kB.
+		time.Sleep(time.Duration(len(data)/10_000) * 20 * time.Millisecond)
 		s.mu.Lock()
 		s.failure = err
 	}
