@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"murakumo/internal/database/folder"
 )
 
 // This file has the limits that a replica needs at least as high as its primary. With less, it
@@ -106,9 +109,10 @@ func (s *Server) fitLimits(ctx context.Context, lower bool) error {
 
 // mayLower reports whether the next start may add to the WAL. That needs a server that was the
 // primary a moment ago, so that no host has more of its timeline, and that will be the next one.
+// Data that a copy, a rewind or a restore has brought since then have a label.
 func (s *Server) mayLower() bool {
 	led := s.ledAt.Swap(nil)
-	return led != nil && time.Since(*led) < time.Minute && s.Stays != nil && s.Stays()
+	return led != nil && time.Since(*led) < time.Minute && s.Stays != nil && s.Stays() && !folder.Exists(filepath.Join(s.Data, "backup_label"))
 }
 
 // hasRaised reports whether the daemon overrides a limit.

@@ -117,6 +117,32 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+// TestLimitsOfCopy: the data of the last primary are replaced by a copy before its next start. WAL that it
+// added to them would have the timeline and the places of another host's WAL.
+func TestLimitsOfCopy(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	s.Stays = func() bool { return true }
+	if err := s.Confirm(t.Context(), 1, database.Group{}); err != nil {
+		t.Fatal(err)
+	}
+	s.reviewed(t, "max_connections")
+	p, _ := s.postmaster()
+	s.shell(t, fmt.Sprintf("echo 'max_connections = 60' >>postgresql.conf; install -d -m 700 -o postgres ../copy; runuser -u postgres -- %s/pg_basebackup -h %s -p %s -c fast -N -D ../copy",
+		s.home.programs, p.sockets, p.port))
+	if err := s.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	s.shell(t, "rm -r ../data/*; mv ../copy/* ../data")
+	s.failed.Store(true) // so the first start looks at the limits
+	if _, err := s.Halt(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if has := s.must(t, "SHOW max_connections"); has != "100" {
+		t.Errorf("the copy has started as a primary: max_connections is %s", has)
+	}
+}
+
 // TestOverrides: what the daemon overrides, it gives back, also a value of ALTER SYSTEM.
 func TestOverrides(t *testing.T) {
 	t.Parallel()
