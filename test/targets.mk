@@ -124,7 +124,7 @@ soak-parts:
 	try $(GOTEST) ./internal/core/lease -run TestModel -runs $(RUNS); \
 	try $(GOTEST) ./internal/cluster/arbiter -run TestHistories -histories $(HISTORIES); \
 	for v in $(POSTGRES); do \
-	  has postgresql-$$v && try $(GOTEST) ./internal/database/postgres -run 'TestServers|TestConfirm|TestCrash|TestSyncedSlots|TestStrangers|TestStuck' -programs $(CACHE)/postgresql-$$v/bin; \
+	  has postgresql-$$v && try $(GOTEST) ./internal/database/postgres -run 'TestServers|TestConfirm|TestCrash|TestSyncedSlots|TestStrangers|TestStuck|TestNeeds|TestLimits|TestOverrides' -programs $(CACHE)/postgresql-$$v/bin; \
 	done; \
 	for v in $(MYSQL); do has mysql-server-$$v && try $(GOTEST) ./internal/database/mysql -server $(CACHE)/mysql-server-$$v/bin/mysqld; done; \
 	try $(TESTENV) go test -C test/sdk -count=1 -gcflags='github.com/aws/aws-sdk-go-v2/service/ec2=-N -l' .; \

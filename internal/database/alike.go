@@ -107,11 +107,16 @@ func shown(value string) string {
 }
 
 // Lacks returns what the data need, this host lacks, and another host has; "" if there is nothing.
-// What all hosts lack is mostly a leftover that nobody uses.
+// What all hosts lack is mostly a leftover that nobody uses. What the primary lacks, too, counts
+// only there: it is no reason against a move.
 func (x Examination) Lacks(others []Examination) string {
 	var all []string
 	for _, need := range slices.Sorted(maps.Keys(x.Has)) {
-		if !x.Has[need] && slices.ContainsFunc(others, func(o Examination) bool { return o.Has[need] }) {
+		isNoWorse := !x.Primary && slices.ContainsFunc(others, func(o Examination) bool {
+			has, told := o.Has[need]
+			return o.Primary && told && !has
+		})
+		if !x.Has[need] && !isNoWorse && slices.ContainsFunc(others, func(o Examination) bool { return o.Has[need] }) {
 			all = append(all, need)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"murakumo/internal/database"
 	"murakumo/internal/testkit/logtest"
@@ -41,13 +42,18 @@ func TestNeeds(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
 	s.must(t, "CREATE DATABASE app", "UPDATE pg_database SET encoding = pg_char_to_encoding('UTF8') WHERE datname = 'app'", "CREATE DATABASE abroad", "UPDATE pg_database SET datcollate = 'xx_XX.UTF-8' WHERE datname = 'abroad'")
-	if _, err := s.application(t, s.files.Owner.Name, "app").row(t.Context(), `CREATE COLLATION german (provider = icu, locale = 'de'); CREATE TABLE words (w text COLLATE german);
-		UPDATE pg_proc SET probin = '$libdir/gone' WHERE probin = '$libdir/dict_snowball'`); err != nil {
+	app := s.application(t, s.files.Owner.Name, "app")
+	if _, err := app.row(t.Context(), `UPDATE pg_proc SET probin = '$libdir/gone' WHERE probin = '$libdir/dict_snowball'`); err != nil {
 		t.Fatal(err)
 	}
+	_, err := app.row(t.Context(), `CREATE COLLATION german (provider = icu, locale = 'de'); CREATE TABLE words (w text COLLATE german)`)
+	if err != nil && !strings.Contains(err.Error(), "ICU is not supported") {
+		t.Fatal(err)
+	}
+	sorts := func(x database.Examination) bool { return err != nil || x.Collations["de"] != "" }
 	var x database.Examination
 	for range 20 { // on a busy machine, one examination does not reach all databases
-		if x = s.examined(t); x.Collations["de"] != "" && x.Lacks([]database.Examination{{Has: map[string]bool{"the locale xx_XX.UTF-8": true}}}) != "" {
+		if x = s.examined(t); sorts(x) && x.Lacks([]database.Examination{{Has: map[string]bool{"the locale xx_XX.UTF-8": true}}}) != "" {
 			break
 		}
 	}
@@ -55,8 +61,26 @@ func TestNeeds(t *testing.T) {
 	for need := range x.Has {
 		others.Has[need] = true
 	}
-	if got := x.Lacks([]database.Examination{others}); got != "the library gone, the locale xx_XX.UTF-8" || !x.Has["the library plpgsql"] || !x.Has["the locale C"] || x.Collations["de"] == "" {
+	if got := x.Lacks([]database.Examination{others}); got != "the library gone, the locale xx_XX.UTF-8" || !x.Has["the library plpgsql"] || !x.Has["the locale C"] || !sorts(x) {
 		t.Errorf("it lacks %q of %v, with the collations %v", got, x.Has, x.Collations)
+	}
+}
+
+// TestInstalledNeed: with more databases than one examination visits, the newest visit counts.
+func TestInstalledNeed(t *testing.T) {
+	t.Parallel()
+	const need = "the library plpgsql"
+	s := newSingle(t)
+	s.survey.visits = map[string]visit{}
+	for i := range maxVisits {
+		name := fmt.Sprint("app", i)
+		s.must(t, "CREATE DATABASE "+name)
+		s.survey.visits[name] = visit{at: time.Unix(1, 0), has: map[string]bool{need: false}}
+	}
+	for !s.survey.visits["postgres"].has[need] && !t.Failed() { // on a busy machine, a visit can take too long
+		if x := s.examined(t); s.survey.visits["postgres"].has[need] && !x.Has[need] {
+			t.Errorf("the host lacks what it has just found: %v", x.Has)
+		}
 	}
 }
 

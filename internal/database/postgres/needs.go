@@ -45,7 +45,7 @@ type survey struct {
 }
 
 type visit struct {
-	at         time.Time
+	at, found  time.Time // the last attempt, and the last one that has worked
 	has        map[string]bool
 	collations map[string]string
 }
@@ -78,13 +78,15 @@ func (s *Server) addNeeds(ctx context.Context, c *session, x *database.Examinati
 	slices.SortStableFunc(databases, func(a, b entry) int { return last[a.Name].at.Compare(last[b.Name].at) })
 	ctx, cancel := context.WithTimeout(ctx, visitTime)
 	defer cancel()
-	x.Has, x.Collations = map[string]bool{}, map[string]string{}
 	for i, d := range databases {
-		v := last[d.Name]
-		if i < maxVisits && ctx.Err() == nil {
-			v = s.visit(ctx, d.Name, d.Locales, v)
+		if next[d.Name] = last[d.Name]; i < maxVisits && ctx.Err() == nil {
+			next[d.Name] = s.visit(ctx, d.Name, d.Locales, last[d.Name])
 		}
-		if next[d.Name] = v; len(x.Has)+len(x.Collations) < maxNeeds {
+	}
+	x.Has, x.Collations = map[string]bool{}, map[string]string{}
+	// All visits tell of the same host, so a later one corrects an earlier one.
+	for _, v := range slices.SortedFunc(maps.Values(next), func(a, b visit) int { return a.found.Compare(b.found) }) {
+		if len(x.Has)+len(x.Collations) < maxNeeds {
 			maps.Copy(x.Has, v.has)
 			maps.Copy(x.Collations, v.collations)
 		}
@@ -95,8 +97,9 @@ func (s *Server) addNeeds(ctx context.Context, c *session, x *database.Examinati
 
 // visit finds what one database needs. If that fails, what the last visit has found stays.
 func (s *Server) visit(ctx context.Context, name string, locales []string, last visit) visit {
-	v := visit{time.Now(), map[string]bool{}, map[string]string{}}
-	last.at = v.at
+	now := time.Now()
+	v := visit{now, now, map[string]bool{}, map[string]string{}}
+	last.at = now
 	var libraries map[string]bool
 	var collations []struct {
 		Name, Version string
