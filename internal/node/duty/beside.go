@@ -24,8 +24,9 @@ import (
 const (
 	// besidePatience is how long a pool may need to reach a new primary. PgBouncer tries again after 15 s by default.
 	besidePatience = 20 * time.Second
-	// besidePause is the least time between two moves that one host orders. A check that fails under load would follow the clients.
-	besidePause = time.Minute
+	// besidePause is the least time between two moves that one host orders. A check that fails under load would follow the clients,
+	// so each further move doubles it, up to besideLongest.
+	besidePause, besideLongest = time.Minute, time.Hour
 )
 
 // Beside is what the check has shown since this host has its present role.
@@ -35,8 +36,9 @@ type Beside struct {
 	Passed  bool
 	Failing time.Time
 	Error   string
-	// Moved is when it moved the primary away last, and Stays why the last attempt did not.
+	// Moved is when it moved the primary away last, Pause how long it does not do so again, and Stays why the last attempt did not.
 	Moved time.Time
+	Pause time.Duration
 	Stays string
 }
 
@@ -56,7 +58,7 @@ func (b Beside) result() database.CheckResult {
 // A host whose check succeeds is better. Any other one is only worth a try if the check has worked on this primary, and has then
 // failed for long. So a check that works nowhere moves nothing, and one that breaks everywhere moves the primary once.
 func (b Beside) Moves(now time.Time, to database.CheckResult) bool {
-	if b.Failing.IsZero() || now.Sub(b.Moved) < besidePause {
+	if b.Failing.IsZero() || now.Sub(b.Moved) < b.Pause {
 		return false
 	}
 	lasts := now.Sub(b.Failing) >= besidePatience
@@ -64,6 +66,14 @@ func (b Beside) Moves(now time.Time, to database.CheckResult) bool {
 		return b.Passed || lasts
 	}
 	return b.Passed && lasts
+}
+
+// noteMove notes a move. After a calm time, the pause is short again.
+func (b *Beside) noteMove(now time.Time) {
+	if b.Pause = min(2*b.Pause, besideLongest); now.Sub(b.Moved) >= 2*besideLongest {
+		b.Pause = besidePause
+	}
+	b.Moved = now
 }
 
 // beside is a Beside that the check and its readers share.
@@ -88,7 +98,7 @@ func (r *Database) NoteMove(err error) {
 		if err != nil {
 			b.Stays = err.Error()
 		} else {
-			b.Moved = time.Now()
+			b.noteMove(time.Now())
 		}
 	})
 }
@@ -106,7 +116,7 @@ func (r *Database) checkBeside(ctx context.Context) {
 		}
 		if wanted != running {
 			end()
-			r.beside.change(func(b *Beside) { *b = Beside{Primary: primary, Moved: b.Moved} })
+			r.beside.change(func(b *Beside) { *b = Beside{Primary: primary, Moved: b.Moved, Pause: b.Pause} })
 			if running, end = wanted, func() {}; cfg != nil {
 				checking := task.Start(ctx, r.besideDriver(*cfg).Run)
 				end = func() { checking.End() }

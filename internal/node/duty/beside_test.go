@@ -20,11 +20,29 @@ func TestBesideMoves(t *testing.T) {
 		{"it stays dead, and may need a primary on the other hosts", Beside{Passed: true, Failing: ago(20)}, true, true},
 		{"it has not reached the new primary yet", Beside{Failing: ago(15)}, false, false},
 		{"it has never worked on this primary", Beside{Failing: ago(900)}, true, false},
-		{"the primary has just come back", Beside{Passed: true, Failing: ago(30), Moved: ago(50)}, false, false},
+		{"the primary has just come back", Beside{Passed: true, Failing: ago(30), Moved: ago(50), Pause: besidePause}, false, false},
 	} {
 		good, bad, none := c.primary.Moves(now, database.CheckGood), c.primary.Moves(now, database.CheckBad), c.primary.Moves(now, "")
 		if good != c.toGood || bad != c.toBad || none != c.toBad {
 			t.Errorf("%s: it moves to a host whose check succeeds: %t, fails: %t, has no result: %t", c.story, good, bad, none)
 		}
+	}
+}
+
+// TestBesideCalmsDown: a check succeeds on each replica, and fails on each primary as soon as the clients have come.
+func TestBesideCalmsDown(t *testing.T) {
+	now, moves := time.Unix(1000, 0), 0
+	b := Beside{Passed: true, Failing: now}
+	for end := now.Add(3 * time.Hour); now.Before(end); now = now.Add(time.Second) {
+		if b.Moves(now, database.CheckGood) {
+			b.noteMove(now)
+			moves++
+		}
+	}
+	if moves != 8 {
+		t.Errorf("this host has ordered %d moves in three hours", moves)
+	}
+	if b.noteMove(now.Add(2 * time.Hour)); b.Pause != besidePause {
+		t.Errorf("after a calm time, the pause is %v", b.Pause)
 	}
 }
