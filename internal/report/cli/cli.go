@@ -69,8 +69,9 @@ func (p *Program) Run(ctx context.Context, args []string) int {
 	return c.status(c.run(c))
 }
 
-// Claims reports whether a command line of the daemon's program is one for Run: its first word is
-// not among own, and only options of commands stand before it.
+// Claims reports whether a command line of the daemon's program is one for Run: it begins with a
+// word that is not among own, or with a command after options that this command takes. The daemon
+// reads those in its own way: --init HOST is short for --initial-nodes.
 func Claims(args, own []string) bool {
 	p := &parser{line: line{options: map[string]string{}}, rest: args}
 	for len(p.rest) > 0 && p.command == nil && p.words == nil {
@@ -78,7 +79,10 @@ func Claims(args, own []string) bool {
 			return false
 		}
 	}
-	return p.command != nil || p.words != nil && !slices.Contains(own, p.words[0])
+	if p.command == nil {
+		return p.words != nil && p.words[0] == args[0] && !slices.Contains(own, args[0])
+	}
+	return p.refused() == ""
 }
 
 // status reports the error of a command, and returns the exit status.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"murakumo/internal/lib/optparse"
@@ -156,6 +155,9 @@ func (p *parser) letters(text string) error {
 
 func isAside(c *command) bool { return c.word == "help" || c.word == "version" }
 
+// switches are the values that a flag without one can have after an equals sign.
+var switches = map[string]bool{"true": true, "yes": true, "1": true, "false": false, "no": false, "0": false}
+
 // flag reads a flag by its long name. attached reports that value was a part of the same word.
 func (p *parser) flag(name, value string, attached bool) error {
 	c, o := commandOf(name), optionOf(name)
@@ -173,7 +175,7 @@ func (p *parser) flag(name, value string, attached bool) error {
 		}
 		return fmt.Errorf("unknown flag --%s", name)
 	case o != nil && o.Value == "", o == nil && c.args == "":
-		if on, err := strconv.ParseBool(value); attached && err != nil {
+		if on, known := switches[strings.ToLower(value)]; attached && !known {
 			return fmt.Errorf("--%s: takes no value, found %q", name, value)
 		} else if attached && !on {
 			delete(p.options, name)
@@ -262,12 +264,20 @@ func (p *parser) check() error {
 			return err
 		}
 	}
-	for _, o := range options {
-		if p.has(o.Name) && !p.accepts(o.Name) && o.Name != p.word {
-			return p.refuse(o.Name)
-		}
+	if option := p.refused(); option != "" {
+		return p.refuse(option)
 	}
 	return nil
+}
+
+// refused returns an option of the line that its command does not take, "" if there is none.
+func (l *line) refused() string {
+	for _, o := range options {
+		if l.has(o.Name) && !l.accepts(o.Name) && o.Name != l.word {
+			return o.Name
+		}
+	}
+	return ""
 }
 
 // typed returns a command in the form of this line.

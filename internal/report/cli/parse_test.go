@@ -30,7 +30,7 @@ func TestParse(t *testing.T) {
 	for want, lines := range map[string][]string{
 		"move [web h2] map[dry-run:true]":    {"move web h2 --dry-run", "--dry-run move web h2", "move web --dry-run h2", "--move web h2 --dry-run", "--dry-run --move=web h2"},
 		"list [a] map[socket:s]":             {"list a -S s", "-La -Ss", "--li=a --so s", "-S s -L a"},
-		"yaml [] map[socket:s]":              {"-yS s", "-ySs", "yaml --socket=s", "-y --json=false -S s"},
+		"yaml [] map[socket:s]":              {"-yS s", "-ySs", "yaml --socket=s", "-y --json=false -S s", "-y --json=no -S s"},
 		"delete [a -b] map[]":                {"-D a --delete=-b", "delete a -- -b"},
 		"why [status] map[]":                 {"why status", "--why status"},
 		"drain [] map[reason:status]":        {"--reason status drain", "--drain --reason status"},
@@ -78,7 +78,7 @@ func TestMistakes(t *testing.T) {
 func TestClaims(t *testing.T) {
 	for want, lines := range map[bool][]string{
 		true:  {"status", "-S s why web", "--json status", "members", "help"},
-		false: {"", "-d status", "-S status", "-S s -d restart", "-L debug", "-A check", "-c status", "-w . status", "--help", "-v", "init --check x", "-S s init", "--socket= -p 53"},
+		false: {"", "-d status", "-S status", "-S s -d restart", "-L debug", "-A check", "-c status", "-w . status", "--help", "-v", "init --check x", "-S s init", "--socket= -p 53", "--init 10.0.0.1 -K key", "--init report"},
 	} {
 		for _, line := range lines {
 			if got := Claims(words(line), []string{"init"}); got != want {
