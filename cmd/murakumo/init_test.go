@@ -64,11 +64,13 @@ func TestForceReplacesService(t *testing.T) {
 			t.Fatalf("after --service %q: %v, files %s, want %s", step.service, err, got, step.files)
 		}
 	}
-	own := setup.File{Path: setup.ServiceFile(path, "a"), Text: "alias:\n  - {name: a, vip: 10.0.0.100/24}\n", Mode: 0o600}
+	web, _ := os.ReadFile(setup.ServiceFile(path, "web"))
+	heading, _, _ := strings.Cut(string(web), "\n") // the operator began with a copy
+	own := setup.File{Path: setup.ServiceFile(path, "a"), Text: heading + "\nalias:\n  - {name: a, vip: 10.0.0.100/24}\n", Mode: 0o600}
 	if err := write(own); err != nil {
 		t.Fatal(err)
 	}
-	if err := run("www"); err == nil || !strings.Contains(err.Error(), "--vip: 10.0.0.100 is also a VIP of a, at "+own.Path+":2") {
+	if err := run("www"); err == nil || !strings.Contains(err.Error(), "--vip: 10.0.0.100 is also a VIP of a, at "+own.Path+":3") {
 		t.Errorf("a conflict with a file of the operator: %v", err)
 	}
 }

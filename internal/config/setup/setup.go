@@ -117,12 +117,15 @@ type File struct {
 	Mode       fs.FileMode
 }
 
-// serviceHeading marks the file of a service as one of init. All other files belong to the operator.
-const serviceHeading = "# Written by murakumo init. With --force and another --service, init replaces it.\n"
+// serviceHeading marks the file of a service as one of init. All other files belong to the operator,
+// also a copy under another name, which is how the file of a second service often begins.
+func serviceHeading(path string) string {
+	return "# murakumo init wrote " + filepath.Base(path) + ". With --force and another --service, it replaces the file of that name.\n"
+}
 
 // replaces reports whether the service of a host takes the place of one that an earlier init wrote.
 func (h *Host) replaces(part File) bool {
-	return h.Force && h.Service.Name != "" && part.Path != ServiceFile(h.Config, h.Service.Name) && strings.HasPrefix(part.Text, serviceHeading)
+	return h.Force && h.Service.Name != "" && part.Path != ServiceFile(h.Config, h.Service.Name) && strings.HasPrefix(part.Text, serviceHeading(part.Path))
 }
 
 // Decide returns the plan for a host. The file with the cluster's key is KeyFile.
@@ -193,7 +196,7 @@ func Decide(h Host) Plan {
 		p.Files[0].Mode = 0o600
 	}
 	if h.Service.Name != "" {
-		p.Files = append(p.Files, File{own, serviceHeading + h.Service.Text(), 0o644})
+		p.Files = append(p.Files, File{own, serviceHeading(own) + h.Service.Text(), 0o644})
 	}
 	if given["port"] != "0" {
 		p.resolve(h, given)
