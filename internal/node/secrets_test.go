@@ -146,7 +146,7 @@ func (p *planted) get(path string) (string, error) {
 // shown returns what the page, the metrics and the API have, except the configuration itself.
 func (p *planted) shown() map[string]string {
 	all, ctx := map[string]string{}, p.t.Context()
-	paths := []string{"/metrics", "/table", "/timeline", "/doctor"}
+	paths := []string{"/metrics", "/table", "/timeline", "/doctor", "/network", "/why"}
 	for _, alias := range []string{"get", "match", "tcp", "logins", "program", "hook"} {
 		paths = append(paths, "/why?alias="+alias)
 	}
@@ -168,6 +168,7 @@ func (p *planted) shown() map[string]string {
 	keep(api.Checks(ctx))
 	keep(api.Proxies(ctx))
 	keep(api.Problems(ctx))
+	keep(api.Status(ctx))
 	keep(api.Why(ctx, "hook"))
 	keep(api.Incidents(ctx, "", time.Time{}))
 	all["the status for systemd"] = p.Refused()

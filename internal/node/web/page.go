@@ -55,9 +55,10 @@ const (
 
 // shared keeps a result for all pages, so that many of them cost little more than one.
 type shared[T any] struct {
-	lock   chan struct{} // has room for one: the request that makes the result
-	made   time.Time
-	result T
+	lock    chan struct{} // has room for one: the request that makes the result
+	made    time.Time
+	subject string
+	result  T
 }
 
 func newShared[T any]() shared[T] { return shared[T]{lock: make(chan struct{}, 1)} }
@@ -65,24 +66,42 @@ func newShared[T any]() shared[T] { return shared[T]{lock: make(chan struct{}, 1
 // get returns a result that was at most this old when get was called. It makes a new one if necessary,
 // but not more often than pause.
 func (s *shared[T]) get(age time.Duration, produce func() T) T {
-	oldest := time.Now().Add(-age)
-	s.lock <- struct{}{}
-	defer func() { <-s.lock }()
-	if !s.made.After(oldest) {
-		time.Sleep(pause - time.Since(s.made))
-		s.made = time.Now()
-		s.result = produce()
-	}
-	return s.result
+	result, _ := s.about(context.Background(), "", age, produce)
+	return result
 }
 
-// pages serves the page to all browsers.
+// about is get for results with several subjects, of which only the latest is kept. It stops waiting for its turn when ctx is done.
+func (s *shared[T]) about(ctx context.Context, subject string, age time.Duration, produce func() T) (none T, err error) {
+	oldest := time.Now().Add(-age)
+	select {
+	case s.lock <- struct{}{}:
+		defer func() { <-s.lock }()
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
+	if !s.made.After(oldest) || s.subject != subject {
+		time.Sleep(pause - time.Since(s.made))
+		s.made, s.subject = time.Now(), subject
+		s.result = produce()
+	}
+	return s.result, nil
+}
+
+// pages serves the page to all browsers. All that asks other hosts is shared: these answer only a few
+// questions at a time, among them those of a takeover.
 type pages struct {
-	node      Node
-	streams   chan struct{} // one token per open page
-	state     shared[[]byte]
-	chronicle shared[document]
-	diagnosis shared[diagnosis]
+	node        Node
+	streams     chan struct{} // one token per open page
+	state       shared[[]byte]
+	chronicle   shared[document]
+	diagnosis   shared[diagnosis]
+	records     shared[string]
+	explanation shared[explanation]
+}
+
+type explanation struct {
+	text string
+	err  error
 }
 
 // document is a chronicle as JSON.
@@ -154,19 +173,23 @@ func sendText(w http.ResponseWriter, text string) {
 
 // table sends what mrkmctl list prints.
 func (p *pages) table(w http.ResponseWriter, r *http.Request) {
-	sendText(w, control.TableText(control.WithDatabases(control.Table(p.node.View()), p.node.Databases(r.Context()))))
+	sendText(w, p.records.get(0, func() string {
+		return control.TableText(control.WithDatabases(control.Table(p.node.View()), p.node.Databases(context.WithoutCancel(r.Context()))))
+	}))
 }
 
-// why sends what mrkmctl why prints. What to do comes second here: on a phone, the end is far away.
+// why sends what mrkmctl why prints.
 func (p *pages) why(w http.ResponseWriter, r *http.Request) {
-	answer, err := p.node.Why(r.Context(), r.FormValue("alias"))
-	if err != nil {
+	name := r.FormValue("alias")
+	e, err := p.explanation.about(r.Context(), name, 0, func() explanation {
+		answer, err := p.node.Why(context.WithoutCancel(r.Context()), name)
+		return explanation{answer.Text(time.Now()), err}
+	})
+	if err = cmp.Or(err, e.err); err != nil {
 		http.Error(w, err.Error(), http.StatusNotFound)
 		return
 	}
-	first, rest := why.Answer{Summary: answer.Summary, Problems: answer.Problems}, answer
-	rest.Summary, rest.Problems = nil, nil
-	sendText(w, first.Text(time.Now())+rest.Text(time.Now()))
+	sendText(w, e.text)
 }
 
 // measure makes all hosts measure, unless they have just done so.
@@ -202,7 +225,7 @@ func (p *pages) network(w http.ResponseWriter, r *http.Request) {
 }
 
 func newPages(n Node) *pages {
-	return &pages{n, make(chan struct{}, maxStreams), newShared[[]byte](), newShared[document](), newShared[diagnosis]()}
+	return &pages{n, make(chan struct{}, maxStreams), newShared[[]byte](), newShared[document](), newShared[diagnosis](), newShared[string](), newShared[explanation]()}
 }
 
 // handle adds the page to a mux.

@@ -9,6 +9,8 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -182,4 +184,45 @@ func TestChronicleIsShared(t *testing.T) {
 			t.Errorf("asked %d times in a minute, want %d; sent %d times, want 1", asked, want, sent)
 		}
 	})
+}
+
+// slowNode takes a second for each question to other hosts, and counts them.
+type slowNode struct {
+	fakeNode
+	asked *atomic.Int32
+}
+
+func (n slowNode) Why(_ context.Context, name string) (why.Answer, error) {
+	n.asked.Add(1)
+	time.Sleep(time.Second)
+	return why.Answer{Summary: []string{name}}, nil
+}
+
+func (n slowNode) Databases(ctx context.Context) map[netip.Addr]map[string]*why.Database {
+	n.Why(ctx, "")
+	return nil
+}
+
+// After a failover, all open pages ask at once. The hosts get one question at a time, and each page the answer to its own.
+func TestQuestionsAreShared(t *testing.T) {
+	for path, most := range map[string]int32{"/why?alias=db&%d": 2, "/table?%d": 2, "/why?alias=db%d": maxStreams} {
+		synctest.Test(t, func(t *testing.T) {
+			n, mux := slowNode{nodeWith(t, self), new(atomic.Int32)}, http.NewServeMux()
+			newPages(n).handle(mux)
+			var pages sync.WaitGroup
+			for i := range maxStreams {
+				pages.Go(func() {
+					w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprintf(path, i), nil)
+					if mux.ServeHTTP(w, r); r.FormValue("alias") != "" && w.Body.String() != r.FormValue("alias")+"\n" {
+						t.Errorf("%v: got %q", r.URL, w.Body)
+					}
+				})
+			}
+			synctest.Wait()
+			atOnce := n.asked.Load()
+			if pages.Wait(); atOnce != 1 || n.asked.Load() > most {
+				t.Errorf("%s: asked %d times at once and %d in all, want 1 and at most %d", path, atOnce, n.asked.Load(), most)
+			}
+		})
+	}
 }
