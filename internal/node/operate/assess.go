@@ -42,7 +42,8 @@ func (c *Commands) cluster(others map[catalog.Owner]answer) doctor.Cluster {
 	v, contacts := c.View(), c.contacts(others)
 	cluster := doctor.Cluster{Services: roster.Services(v, contacts), Port: c.Config().Gossip.Port}
 	cluster.Voting, _ = c.others.voting.Load().([]netip.Addr)
-	for _, member := range roster.Hosts(v, contacts) {
+	members := roster.Hosts(v, contacts)
+	for _, member := range members {
 		h := doctor.Host{Host: member}
 		h.Name, h.Heard = cmp.Or(h.Name, c.State.Name(h.Address)), c.Gossip.Life(h.Address).Last
 		if told := others[h.Address].told; told.After(h.Heard) {
@@ -57,7 +58,7 @@ func (c *Commands) cluster(others map[catalog.Owner]answer) doctor.Cluster {
 			h.Untold = &problem.NoReport
 		case !c.Peers.CanAnswer(h.Address), a.earlier:
 			h.Untold = &problem.EarlierRelease
-		case !asked && len(cluster.Hosts) >= atOnce:
+		case !asked && len(members) > atOnce: // they take turns, so it can be any of them
 			h.Untold = &problem.NotAsked
 		case a.told.IsZero() || a.at.Sub(a.told) > factsCount:
 			h.Untold = &problem.NoReport
