@@ -215,9 +215,12 @@ func (j *Journal) Entries(alias string) []Entry {
 // shows since when a host is active, however much happened elsewhere. The entry after that gap is Cut.
 func (j *Journal) Recent(n int) []Entry {
 	j.mu.Lock()
-	all := j.collect(every)
-	var takeovers []line
-	for _, lines := range j.topics {
+	topics := j.about("")
+	j.mu.Unlock() // each scrape of another host leads here, and Add does not wait for the search
+	var all, takeovers []line
+	total := 0
+	for _, lines := range topics {
+		all, total = append(all, lines[max(0, len(lines)-n):]...), total+len(lines)
 		for _, l := range slices.Backward(lines) {
 			if bytes.Contains(l.text, []byte(`"event":"active"`)) && !bytes.Contains(l.text, []byte(`"reason":"reassert"`)) {
 				takeovers = append(takeovers, l)
@@ -225,10 +228,9 @@ func (j *Journal) Recent(n int) []Entry {
 			}
 		}
 	}
-	j.mu.Unlock()
 	recent := inOrder(all)[max(0, len(all)-n):]
 	older := slices.DeleteFunc(takeovers, func(l line) bool { return l.number >= recent[0].number })
-	if len(older)+len(recent) < len(all) {
+	if len(older)+len(recent) < total {
 		recent[0] = recent[0].afterGap()
 	}
 	return decode(append(inOrder(older), recent...))
