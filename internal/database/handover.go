@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 )
@@ -18,6 +19,8 @@ const (
 	quick = 250 * time.Millisecond
 	// maxPasses limits how often a wait for a replica is followed by another checkpoint.
 	maxPasses = 3
+	// regroupFor is how long a replica needs to count as late, and then to leave the group.
+	regroupFor = lateAfter + settleTime + 3*time.Second
 	// tellEvery is the time between two reports of what a move waits for.
 	tellEvery = 2 * time.Second
 )
@@ -61,9 +64,15 @@ func (h Handover) Prepare(ctx context.Context) (to netip.Addr, err error) {
 			pause(ctx)
 		}
 	})
+	regroup := true
 	for pass, waited := 0, true; waited && err == nil && pass < maxPasses; pass++ {
 		if err = h.flush(ctx); err == nil {
 			to, waited, err = h.catchUp(ctx)
+		}
+		if err == nil && regroup {
+			var waitedForGroup bool
+			waitedForGroup, err = h.awaitGroup(ctx, to)
+			waited, regroup = waited || waitedForGroup, !waitedForGroup
 		}
 	}
 	if !h.Serves() {
@@ -141,6 +150,39 @@ func (h Handover) catchUp(ctx context.Context) (to netip.Addr, waited bool, err 
 	return netip.Addr{}, waited, ErrNoCandidate
 }
 
+// awaitGroup waits until the other replicas that the takeover will ask keep up, or have left the group. It reports whether that
+// took a while. After regroupFor the move goes on: the old primary can report in their place, once it runs again.
+func (h Handover) awaitGroup(ctx context.Context, to netip.Addr) (waited bool, err error) {
+	for end := time.Now().Add(regroupFor); time.Now().Before(end); waited = true {
+		primary, err := h.find(ctx, h.Primary)
+		others := slices.DeleteFunc(primary.Counted, func(host netip.Addr) bool { return host == to })
+		if err != nil || len(others) == 0 {
+			break
+		}
+		pause(ctx)
+		i := slices.IndexFunc(others, func(host netip.Addr) bool {
+			s, err := h.find(ctx, host)
+			return err != nil || !s.applied().Contains(primary.History)
+		})
+		if i < 0 {
+			break
+		}
+		waits := h.Name(others[i]) + " to catch up, or until commits no longer count on it"
+		if ctx.Err() != nil {
+			return true, errors.New(waits)
+		} else if !waited {
+			h.Tell(waits)
+		}
+	}
+	return waited, nil
+}
+
+// applied returns how far the server has applied its log.
+func (s Source) applied() History {
+	s.Place -= min(s.Unapplied, s.Place)
+	return s.History
+}
+
 func pause(ctx context.Context) {
 	select {
 	case <-time.After(quick):
@@ -174,7 +216,7 @@ func (h Handover) race(ctx context.Context, goal History) (best netip.Addr, wait
 		if s == nil {
 			continue
 		}
-		if s.Place -= min(s.Unapplied, s.Place); s.Contains(goal) {
+		if s.History = s.applied(); s.Contains(goal) {
 			return host, ""
 		}
 		if !best.IsValid() || s.Compare(most) > 0 {

@@ -170,7 +170,7 @@ func (t *step) wanted() Group {
 			hosts = append(hosts, h)
 		}
 	}
-	want := t.groupOf(t.confirming(hosts))
+	want := t.groupOf(t.withoutLate(t.confirming(hosts)))
 	switch {
 	case !t.rule.Strict || want.Need >= min(newest.Need, t.rule.Synchronous):
 		return want
@@ -178,6 +178,17 @@ func (t *step) wanted() Group {
 		return t.groupOf(t.confirming(t.hosts()))
 	}
 	return newest // commits wait
+}
+
+// withoutLate returns some hosts without the late ones, if enough of the rest follow. A takeover needs the report of a host in the
+// group, and a late host reports only when it has applied everything.
+func (t *step) withoutLate(hosts []Peer) []Peer {
+	prompt := slices.DeleteFunc(slices.Clone(hosts), func(h Peer) bool { return slices.Contains(t.at.Late, h.Host) })
+	following := slices.DeleteFunc(slices.Clone(prompt), func(h Peer) bool { return !t.hears(h.Host) })
+	if len(following) < t.rule.Synchronous {
+		return hosts
+	}
+	return prompt
 }
 
 // isAsynchronous reports whether commits never wait for a host.

@@ -378,7 +378,7 @@ func TestModel(t *testing.T) {
 		}
 	}
 	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withImages, n / 4}, {withMarks, n / 4}, {withPauses, n / 4}, {withSets, n / 8}, {withVolatile, n / 8},
-		{withPauses + withRestarts, n / 8}, {withSets + withRestarts, n / 8}} {
+		{withPauses + withRestarts, n / 8}, {withSets + withRestarts, n / 8}, {withLate, n / 8}, {withSets + withLate, n / 8}} {
 		if seed, what := play(t, uint64(kind.from)+skipped, uint64(kind.n), ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database -run TestSeed -v -seed %d", what, seed)
 		}

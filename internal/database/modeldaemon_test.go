@@ -19,6 +19,11 @@ func (m *model) advance(i int, ev Event) {
 	for _, j := range m.asynchronousHosts(i) {
 		at.Asynchronous = append(at.Asynchronous, addrOf(j))
 	}
+	for j := range m.n { // each host is late for a while, and the hosts disagree about when
+		if m.lagging && !m.calm && (m.now.Unix()+int64(i+5*j))%16 < 6 {
+			at.Late = append(at.Late, addrOf(j))
+		}
+	}
 	if m.arbiter(i) && (m.calm || !m.chance(3)) {
 		at.Newest = m.version
 	}

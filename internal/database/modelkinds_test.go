@@ -19,11 +19,14 @@ const (
 // withRestarts is added to any seed: an operator restarts servers, without a look at what they do.
 const withRestarts = 1 << 31
 
+// withLate is added to any seed: replicas are late now and then, so they leave the group and return.
+const withLate = 1 << 30
+
 // products is what the seed has chosen.
-type products struct{ pauses, sets, volatile, restarts bool }
+type products struct{ pauses, sets, volatile, restarts, lagging bool }
 
 func productsOf(seed uint64) products {
-	return products{seed >= withPauses, seed>>32 == withSets>>32, seed>>32 == withVolatile>>32, seed&withRestarts != 0}
+	return products{seed >= withPauses, seed>>32 == withSets>>32, seed>>32 == withVolatile>>32, seed&withRestarts != 0, seed&withLate != 0}
 }
 
 // add writes a transaction on a server. Each server counts its own ones.

@@ -36,7 +36,13 @@ func (m *model) leaveOut(i int) {
 		h.lacks = true
 		m.advance(i, Looked{m.status(i)})
 	}
-	m.always = min(m.always, m.confirmers(nobody)-1)
+	able := m.confirmers(nobody)
+	for j := range m.n { // until it has another copy, a host that has left out rows confirms nothing either
+		if m.hosts[j].member && m.hosts[j].lacks && !m.async[j] && !m.partial[j] {
+			able--
+		}
+	}
+	m.always = min(m.always, able-1)
 }
 
 // asynchronousHosts returns for which hosts the files say that commits never wait. Those that another host does not know yet are missing.

@@ -47,6 +47,32 @@ func TestLate(t *testing.T) {
 	}
 }
 
+// TestLateLeavesGroup: no takeover has to wait for the report of a late replica, while another one confirms the commits.
+func TestLateLeavesGroup(t *testing.T) {
+	n := newNode(t)
+	n.Phase, n.Note = Primary, noteOf(0, 3, 7, three)
+	for _, c := range []struct {
+		late, following []netip.Addr
+		want            string
+	}{
+		{[]netip.Addr{addrOf(1)}, []netip.Addr{addrOf(1), addrOf(2)}, "1 of 10.0.0.1, 10.0.0.3"},
+		{[]netip.Addr{addrOf(1), addrOf(2)}, []netip.Addr{addrOf(1), addrOf(2)}, three.String()},
+		{[]netip.Addr{addrOf(1)}, []netip.Addr{addrOf(1)}, three.String()}, // only the late one can confirm
+	} {
+		n.at.Late, n.Server.Replicas = c.late, c.following
+		s := step{State: n.State, rule: Rule{Self: addrOf(0), Synchronous: 1}, now: n.now, at: n.at}
+		if got := s.wanted().String(); got != c.want {
+			t.Errorf("%v are late and %v follow: the group is %s, want %s", c.late, c.following, got, c.want)
+		}
+	}
+	// An unready host does not publish that it is late, so it would return to the group.
+	n = newNode(t)
+	n.Seen, n.backlog.delay = noteOf(1, 3, 7, Group{Hosts: []netip.Addr{addrOf(1), addrOf(2)}, Need: 1}), lateAfter
+	if why := n.Unready(Rule{Self: addrOf(0)}); why != "" {
+		t.Errorf("the late host is unready: %s", why)
+	}
+}
+
 // busyCluster is a primary on host 0 that writes one place each millisecond, and two replicas.
 type busyCluster struct {
 	begin time.Time
@@ -54,6 +80,7 @@ type busyCluster struct {
 	late, until [3]time.Duration
 	checkpoints []time.Duration // how long the next ones take
 	dies        time.Duration   // the primary; 0: never
+	counted     time.Duration   // for so long, both replicas are in the group
 	told        []string
 }
 
@@ -67,6 +94,9 @@ func (c *busyCluster) handover() Handover {
 			s := Source{Report: reportOf(1, uint64(time.Since(c.begin).Milliseconds())), Writable: h == addrOf(0)}
 			if i := hostOf(h); c.until[i] == 0 || time.Since(c.begin) < time.Hour+c.until[i] {
 				s.Lag, s.Unapplied = c.late[i], uint64(c.late[i].Milliseconds())
+			}
+			if time.Since(c.begin) < time.Hour+c.counted {
+				s.Counted = []netip.Addr{addrOf(1), addrOf(2)}
 			}
 			return s, nil
 		},
@@ -93,6 +123,12 @@ func TestHandover(t *testing.T) {
 	}{
 		"the order counts among those that keep up": {busyCluster{late: [3]time.Duration{1: 100 * ms}}, "10.0.0.2 after 250ms", ""},
 		"a late replica is passed over":             {busyCluster{late: [3]time.Duration{1: s}}, "10.0.0.3 after 250ms", ""},
+		"once it has left the group": {
+			busyCluster{late: [3]time.Duration{1: s}, counted: 7 * s}, "10.0.0.3 after 7.25s", "db1 to catch up, or until commits no longer count on it",
+		},
+		"or at the latest after ten seconds": {
+			busyCluster{late: [3]time.Duration{1: s}, counted: time.Hour}, "10.0.0.3 after 10.5s", "db1 to catch up, or until commits no longer count on it",
+		},
 		"it waits for a replica, and makes another checkpoint": {
 			busyCluster{late: [3]time.Duration{0, 14 * s, 9 * s}, until: [3]time.Duration{2: 5 * s}, checkpoints: []time.Duration{0, 100 * ms}},
 			"10.0.0.3 after 5.35s", "db2 to apply the transactions of the primary (it is 9 s behind)",

@@ -145,6 +145,8 @@ type Situation struct {
 	// Asynchronous are those for which commits do not wait: their files say so, or they lack rows (see Status.Partial). If this host does not
 	// know that yet, commits only wait for a host too many.
 	Asynchronous []netip.Addr
+	// Late are those that apply their log late, see [State.Late].
+	Late []netip.Addr
 	// Newest is the newest version of the lease that this host has heard of, without asking. Each new note has another one.
 	Newest uint64
 	// Stuck reports that no other host could get the lease now, because the arbiter does not work.
@@ -317,6 +319,8 @@ type Source struct {
 	// Unapplied and Lag are those of the Status. Earlier releases send neither.
 	Unapplied uint64        `json:",omitempty"`
 	Lag       time.Duration `json:",omitempty"`
+	// Counted are the other hosts in the groups of a primary: a takeover waits for their reports.
+	Counted []netip.Addr `json:",omitempty"`
 }
 
 // isJudged reports whether it is known whether the server can be used.
@@ -337,7 +341,7 @@ func (s State) Unready(rule Rule) string {
 		return ""
 	case s.Server.Unready != "":
 		return s.Server.Unready
-	case len(n.Groups) > 0 && !n.counts(rule.Self) && !rule.Asynchronous:
+	case len(n.Groups) > 0 && !n.counts(rule.Self) && !rule.Asynchronous && s.Late() == 0: // a late one is left out on purpose
 		return "it lacks transactions of the primary"
 	case s.Judgement.Verdict == Incomplete && s.Server.Up:
 		return s.Judgement.Why

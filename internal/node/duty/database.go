@@ -154,6 +154,9 @@ func (r *Database) situation() database.Situation {
 		if e.Candidate().Asynchronous {
 			at.Asynchronous = append(at.Asynchronous, e.Owner)
 		}
+		if e.Candidate().Late > 0 {
+			at.Late = append(at.Late, e.Owner)
+		}
 	}
 	return at
 }
