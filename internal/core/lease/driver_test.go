@@ -185,6 +185,22 @@ func TestPlannedStop(t *testing.T) {
 	}
 }
 
+// TestStopDuringElection: a daemon that stops waits for an arbiter that is back in a moment, but not for ever.
+func TestStopDuringElection(t *testing.T) {
+	for outage, released := range map[time.Duration]bool{MinLength: true, time.Minute: false} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t)
+			d := p.resume("db")
+			p.arbiter.fail(true)
+			defer time.AfterFunc(outage, func() { p.arbiter.fail(false) }).Stop()
+			d.Want(Wish{Candidates: []ID{1, 2}, Length: MinLength}, true)
+			if p.stop[1](); p.arbiter.value("db").Released != released {
+				t.Errorf("after an outage of %v, the arbiter has %+v", outage, p.arbiter.value("db"))
+			}
+		})
+	}
+}
+
 // TestDriverAfterRestart: the lease continues before the driver knows whether the node wants it.
 func TestDriverAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -18,8 +18,9 @@ const (
 	hurried = Interval / 6
 	// gatherFor is the least time between two sendings. What many aliases want at about the same time leaves together.
 	gatherFor = 5 * time.Millisecond
-	// giveBackFor is how long a driver that has ended tries to write that its lease is released.
-	giveBackFor = time.Second
+	// giveBackFor is how long a driver that has ended tries to write that its lease is released. That outlasts an election, and a
+	// SwapAll that gets no answer.
+	giveBackFor = MinLength + time.Second
 	// maxMessages bounds the messages of other nodes that wait. An earlier release sends one for each lease.
 	maxMessages = 4096
 )
