@@ -18,6 +18,8 @@ import (
 const (
 	// repeatAfter is how long a client waits before it repeats a request.
 	repeatAfter = 50 * time.Millisecond
+	// repeatLongAfter is the same if the answer has all leases. A slow voter would get slower with each repetition.
+	repeatLongAfter = 300 * time.Millisecond
 	// majorityWithin is how long a read waits for a majority. After a recovery, there may be a single voter.
 	majorityWithin = time.Second
 	// silentFor is how long a voter leaves maxUnanswered requests without an answer until it gets one each askSilent only. The kernel
@@ -76,6 +78,9 @@ func (a *Arbiter) ask(ctx context.Context, r request, to []netip.Addr, done func
 	defer a.expect(answers, &r)()
 	repeat := time.NewTicker(repeatAfter)
 	defer repeat.Stop()
+	if r.Status && !r.Brief {
+		repeat.Reset(repeatLongAfter)
+	}
 	for {
 		a.mu.Lock()
 		known, leader := a.known, a.leader
@@ -195,6 +200,11 @@ func (a *Arbiter) Swap(ctx context.Context, name string, old lease.Version, valu
 // Status returns what each voter answers before ctx is done.
 func (a *Arbiter) Status(ctx context.Context) map[netip.Addr]VoterState {
 	return a.statusOf(ctx, a.Voters, false)
+}
+
+// BriefStatus is Status without the leases, which cost a voter much time if there are hundreds.
+func (a *Arbiter) BriefStatus(ctx context.Context) map[netip.Addr]VoterState {
+	return a.statusOf(ctx, a.Voters, true)
 }
 
 // Working returns the voters among these hosts that answer before ctx is done, and vote.

@@ -125,6 +125,12 @@ func TestManyAtOnce(t *testing.T) {
 		}
 		c.silent.Store(false)
 		c.works("when they are back")
+		c.silent.Store(true)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if n := c.packets(func() { c.Status(ctx) }); n > 12 {
+			t.Errorf("slow voters are asked %d times for all leases", n)
+		}
 	})
 }
 

@@ -288,10 +288,10 @@ func (v *voter) request(from netip.Addr, r request) error {
 	case r.Resign && from == v.self && leads:
 		v.resign()
 		return nil
+	case r.Status && r.Brief:
+		answer.Voter = v.briefState()
 	case r.Status:
-		if answer.Voter = v.state(); r.Brief {
-			answer.Voter.Leases = nil
-		}
+		answer.Voter = v.state()
 	case r.Read != "" && v.isVoter():
 		answer.Lease, answer.Applied = v.table.lease(r.Read), v.applied
 	case r.Swap != nil && leads:
@@ -353,13 +353,10 @@ func (v *voter) newest() (known, error) {
 	if len(k.Members) == 0 {
 		return k, nil
 	}
-	last, _ := v.storage.LastIndex() // a MemoryStorage has one, and its term
-	term, _ := v.storage.Term(last)
-	k.End = LogEnd{v.identity.Arbiter.Epoch, term, last}
-	if last == v.applied {
+	if k.End = v.logEnd(); k.End.Index == v.applied {
 		return k, nil
 	}
-	entries, err := v.storage.Entries(v.applied+1, last+1, math.MaxUint64)
+	entries, err := v.storage.Entries(v.applied+1, k.End.Index+1, math.MaxUint64)
 	for _, e := range entries {
 		c, ok, unreadable := swapIn(e)
 		if ok {
@@ -368,6 +365,19 @@ func (v *voter) newest() (known, error) {
 		err = errors.Join(err, unreadable)
 	}
 	return k, err
+}
+
+// logEnd returns the end of what newest returns.
+func (v *voter) logEnd() LogEnd {
+	switch {
+	case len(v.table.Members) > 0:
+		last, _ := v.storage.LastIndex() // a MemoryStorage has one, and its term
+		term, _ := v.storage.Term(last)
+		return LogEnd{v.identity.Arbiter.Epoch, term, last}
+	case v.identity.Former != nil:
+		return v.identity.Former.End
+	}
+	return LogEnd{}
 }
 
 // fault returns why the voter of an arbiter that has started does not vote, "" if it does.
@@ -385,7 +395,14 @@ func (v *voter) fault() string {
 
 func (v *voter) state() *VoterState {
 	k, _ := v.newest() // what cannot be read is an error when it is applied
-	s := &VoterState{Arbiter: v.identity.Arbiter, ID: v.identity.ID, Members: v.table.members(), Leases: k.Leases, End: k.End, Problem: v.problem, Data: true}
+	s := v.briefState()
+	s.Leases = k.Leases
+	return s
+}
+
+// briefState returns the state without the leases. It costs the same however many there are.
+func (v *voter) briefState() *VoterState {
+	s := &VoterState{Arbiter: v.identity.Arbiter, ID: v.identity.ID, Members: v.table.members(), End: v.logEnd(), Problem: v.problem, Data: true}
 	switch fault := v.fault(); {
 	case fault != "":
 		s.Problem = fault

@@ -319,7 +319,7 @@ func (r *Database) waited() time.Duration {
 func (r *Database) storable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, exclusive.Patience)
 	defer cancel()
-	answers := r.Leases.Arbiter.Status(ctx)
+	answers := r.Leases.Arbiter.BriefStatus(ctx)
 	for _, v := range r.Leases.Arbiter.Voters {
 		switch s, answered := answers[v]; {
 		case !answered:

@@ -212,7 +212,7 @@ func (c *Commands) absent(ctx context.Context, alias string, known []netip.Addr)
 	a.data = append(a.data, known...)
 	asking, cancel := context.WithTimeout(ctx, exclusive.Patience)
 	defer cancel()
-	a.voters, a.works = lostVoters(c.Config().Arbiter.Voters, c.Leases.Arbiter.Status(asking))
+	a.voters, a.works = lostVoters(c.Config().Arbiter.Voters, c.Leases.Arbiter.BriefStatus(asking))
 	return a
 }
 

@@ -157,7 +157,7 @@ func (c *Commands) voterProblems(ctx context.Context) []problem.Problem {
 	}
 	ctx, cancel := context.WithTimeout(ctx, exclusive.Patience)
 	defer cancel()
-	voters, answers := c.Config().Arbiter.Voters, c.Leases.Arbiter.Status(ctx)
+	voters, answers := c.Config().Arbiter.Voters, c.Leases.Arbiter.BriefStatus(ctx)
 	if best, lost := recovery(voters, answers); areFormer(voters, lost) {
 		return []problem.Problem{problem.FormerVoters.With(problem.Recovery{Best: c.label(best), Former: commas(lost)})}
 	}
