@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // Program is a running program.
@@ -34,39 +35,62 @@ var listens = map[string]string{"tcp": "0A", "udp": "07"}
 
 // User returns the program that keeps others from listening at an address over a network, udp or tcp. Only root sees
 // the programs of other users.
-func User(network string, at netip.AddrPort) (p Program, found bool) {
-	for _, inode := range sockets(network, at, overlap) {
-		if p, found = owner("socket:[" + inode + "]"); found {
-			return p, true
+func User(network string, at netip.AddrPort) (p Program, found bool) { return Users(network)(at) }
+
+// Users is [User] for many addresses. It reads the sockets of this machine now, and its open files at most once.
+func Users(network string) func(at netip.AddrPort) (p Program, found bool) {
+	all, processes := sockets(network), sync.OnceValue(owners)
+	return func(at netip.AddrPort) (Program, bool) {
+		for _, inode := range all.at(at, overlap) {
+			if process, found := processes()["socket:["+inode+"]"]; found {
+				name, _ := os.ReadFile(filepath.Join(process, "comm"))
+				return Program{strings.TrimSpace(string(name)), filepath.Base(process)}, true
+			}
 		}
+		return Program{}, false
 	}
-	return Program{}, false
 }
 
 // Listens reports whether a program of this host accepts TCP connections to an address. The address need not be on this machine.
-func Listens(at netip.AddrPort) bool { return len(sockets("tcp", at, overlap)) > 0 }
+func Listens(at netip.AddrPort) bool { return len(sockets("tcp").at(at, overlap)) > 0 }
 
 // IsBound reports whether a program of this host listens at just this address, and not at a wildcard.
 func IsBound(network string, at netip.AddrPort) bool {
-	return len(sockets(network, at, func(a, b netip.Addr) bool { return a == b })) > 0
+	return len(sockets(network).at(at, func(a, b netip.Addr) bool { return a == b })) > 0
 }
 
-// sockets returns the inodes of the listening sockets that have the port of at, and an address that
-// matches. proc_pid_net(5) describes the files.
-func sockets(network string, at netip.AddrPort, match func(a, b netip.Addr) bool) (inodes []string) {
+// listeners are listening sockets.
+type listeners []listener
+
+// listener is a socket with its address as the kernel writes it, such as 0100007F:0035.
+type listener struct{ local, inode string }
+
+// sockets returns the listening sockets. proc_pid_net(5) describes the files.
+func sockets(network string) (all listeners) {
 	for _, family := range []string{"", "6"} {
 		f, err := os.Open("/proc/net/" + network + family)
 		if err != nil {
 			continue
 		}
-		for lines := bufio.NewScanner(f); lines.Scan(); {
+		lines := bufio.NewScanner(f)
+		for lines.Scan(); lines.Scan(); { // the first line has the headings
 			if w := strings.Fields(lines.Text()); len(w) > 9 && w[3] == listens[network] {
-				if a, ok := addressWith(w[1], at.Port()); ok && match(a, at.Addr().Unmap()) {
-					inodes = append(inodes, w[9])
-				}
+				all = append(all, listener{w[1], w[9]})
+			} else if network == "tcp" {
+				break // the connections follow the listeners, and it takes the kernel long to list thousands
 			}
 		}
 		f.Close()
+	}
+	return all
+}
+
+// at returns the inodes of the sockets that have the port of at, and an address that matches.
+func (all listeners) at(at netip.AddrPort, match func(a, b netip.Addr) bool) (inodes []string) {
+	for _, l := range all {
+		if a, ok := addressWith(l.local, at.Port()); ok && match(a, at.Addr().Unmap()) {
+			inodes = append(inodes, l.inode)
+		}
 	}
 	return inodes
 }
@@ -88,16 +112,14 @@ func addressWith(local string, port uint16) (netip.Addr, bool) {
 // overlap reports whether a socket at one address keeps others from listening at the other one.
 func overlap(a, b netip.Addr) bool { return a.IsUnspecified() || b.IsUnspecified() || a == b }
 
-// owner returns the program that has a socket open.
-func owner(socket string) (Program, bool) {
+// owners returns the folder of the first process that has a socket open, by a name such as socket:[7].
+func owners() map[string]string {
+	all := map[string]string{}
 	open, _ := filepath.Glob("/proc/[0-9]*/fd/*") // fails only for a wrong pattern
 	for _, fd := range open {
-		if target, err := os.Readlink(fd); err != nil || target != socket {
-			continue
+		if target, _ := os.Readlink(fd); strings.HasPrefix(target, "socket:") && all[target] == "" {
+			all[target] = filepath.Dir(filepath.Dir(fd))
 		}
-		process := filepath.Dir(filepath.Dir(fd))
-		name, _ := os.ReadFile(filepath.Join(process, "comm"))
-		return Program{strings.TrimSpace(string(name)), filepath.Base(process)}, true
 	}
-	return Program{}, false
+	return all
 }

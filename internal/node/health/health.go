@@ -37,6 +37,7 @@ type Options struct {
 type Checks struct {
 	Options
 	task.Group[*healthCheck]
+	users portUsers
 }
 
 type healthCheck struct {
@@ -46,7 +47,6 @@ type healthCheck struct {
 	last atomic.Pointer[control.CheckResult]
 	good atomic.Pointer[time.Time]      // when the last successful one began
 	at   atomic.Pointer[netip.AddrPort] // where the last one connected that failed there
-	user atomic.Pointer[portUser]       // which program listens there
 }
 
 // Apply ends, changes and adds checks as another configuration wants. At a start, kept is what the last run left.

@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"net/netip"
+	"sync"
 	"time"
 
 	"murakumo/internal/host/vip"
@@ -17,14 +18,27 @@ type failedAt struct {
 
 func (e failedAt) Unwrap() error { return e.error }
 
-// portUser is a text about the program that listened at an address.
-type portUser struct {
-	text string
-	at   time.Time
+// portUsers tells which programs listen. To find them, all sockets and open files of this machine are read. So all checks and all who
+// ask share one result: hundreds of checks can fail at once, and the daemon needs its time for the failovers then.
+type portUsers struct {
+	mu   sync.Mutex
+	read time.Time
+	find func(netip.AddrPort) (ports.Program, bool)
 }
 
-// userKept is how long it counts: to find the program, all open files of this machine are looked at.
-const userKept = 10 * time.Second
+// usersKept is how long a result counts.
+const usersKept = 10 * time.Second
+
+// of returns the program at an address, from a result that is newer than after.
+func (u *portUsers) of(at netip.AddrPort, after time.Time) (ports.Program, bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if time.Since(u.read) >= usersKept || u.read.Before(after) {
+		u.find = ports.Users("tcp")
+		u.read = time.Now()
+	}
+	return u.find(at)
+}
 
 // Failure returns why a service does not work, "" if its check has not failed. It names the program that listens on the port: that may not be
 // the service, but one that was left over.
@@ -33,16 +47,12 @@ func (c *Checks) Failure(name string) string {
 	if h == nil || last.Error == "" {
 		return last.Error
 	}
-	at, user := h.at.Load(), h.user.Load()
+	at := h.at.Load()
 	if at == nil || !at.Addr().IsLoopback() && !vip.IsLocal(at.Addr()) {
 		return last.Error
 	}
-	if user == nil || time.Since(user.at) >= userKept {
-		user = &portUser{at: time.Now()}
-		if p, found := ports.User("tcp", *at); found {
-			user.text = fmt.Sprintf(" (port %d belongs to %s, process %s)", at.Port(), p.Name, p.PID)
-		}
-		h.user.Store(user)
+	if p, found := c.users.of(*at, c.Worked(name)); found {
+		return fmt.Sprintf("%s (port %d belongs to %s, process %s)", last.Error, at.Port(), p.Name, p.PID)
 	}
-	return last.Error + user.text
+	return last.Error
 }
