@@ -113,7 +113,7 @@ func (l *loader) savedSecret(v tree.Value, path, secret string) {
 }
 
 // backup matches files that people and packages leave in a folder on purpose.
-var backup = regexp.MustCompile(`(?i)^\.|~$|^readme|\.(bak|old|orig|save|sav|disabled|off|swp|tmp|md|sample|example|dpkg-.*|ucf-.*|rpm.*|pac.*)$`)
+var backup = regexp.MustCompile(`(?i)^\.|~$|^readme|\.(bak|old[0-9]*|orig|save|sav|disabled|off|swp|tmp|md|sample|example|dpkg-.*|ucf-.*|rpm.*|pac.*)$`)
 
 // ignoredParts warns of files in the folder of the parts that do not belong to the configuration.
 func (l *loader) ignoredParts(path string) {

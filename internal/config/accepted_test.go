@@ -10,7 +10,7 @@ import (
 func TestIgnoredParts(t *testing.T) {
 	cfg, warnings := loadParts(t, map[string]string{
 		"/m.yml": minimal, "used.yml": "port: 5353\n", "web.YML": "port: 1\n", "web.yml.txt": "port: 1\n", "db.conf": "",
-		"web.yml~": "", ".web.yml.swp": "", "web.yml.bak": "", "web.yml.dpkg-dist": "", "web.yml.rpmnew": "", "README": "",
+		"web.yml~": "", ".web.yml.swp": "", "web.yml.bak": "", "web.yml.old2": "", "web.yml.dpkg-dist": "", "web.yml.rpmnew": "", "README": "",
 	})
 	const why = ": is ignored: only files whose names end with .yml or .yaml belong to the configuration"
 	if want := "m.d/db.conf" + why + "\nm.d/web.YML" + why + "\nm.d/web.yml.txt" + why; warnings != want || cfg.Port != 5353 {
