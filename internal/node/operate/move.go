@@ -65,7 +65,7 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string) ([]co
 	begin := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, moveTime)
 	defer cancel()
-	steps := []control.Step{c.confirm(ctx, o.Alias, target)}
+	steps := []control.Step{c.confirm(ctx, o.Alias, target, begin)}
 	if inCloud && !steps[0].Failed {
 		release() // the new host may fail while the cloud moves
 		steps = append(steps, c.confirmCloud(ctx, o.Alias, target, begin))

@@ -230,6 +230,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 			_ = c.sendAll(ctx, others, heldForMove(name, user)) // one that does not respond takes nothing over
 		}
 	}
+	begin := time.Now()
 	c.drained(ctx, o, "drain", "drained this node"+details)
 	c.State.SetHold(o.Alias, h)
 	c.holdsChanged()
@@ -239,7 +240,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 		}
 	}
 	for i, name := range moving {
-		steps[i] = c.confirm(ctx, name, catalog.Owner{})
+		steps[i] = c.confirm(ctx, name, catalog.Owner{}, begin)
 	}
 	return steps, nil
 }
@@ -268,9 +269,8 @@ func (c *Commands) ownAliases(name string) ([]string, error) {
 
 // confirm waits until a wanted node is active for an alias, and returns which one is. Without one, it waits for any other
 // than this. If on-activate fails on the wanted node, it returns at once, so that the others may act again.
-func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owner) control.Step {
-	begin := time.Now()
-	changing := begin // when a node was taking over or releasing the duty last
+func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owner, begin time.Time) control.Step {
+	changing := time.Now() // when a node was taking over or releasing the duty last
 	notYet := control.Step{Alias: name, Text: "NOT MOVED yet: mrkmctl why " + name, Failed: true}
 	for {
 		view := c.View()
