@@ -156,17 +156,30 @@ func (h History) Short() string {
 	return b.String()
 }
 
+// total returns the number of outages, and how long they took. A time in which several single ones lasted counts once.
+func (h History) total() (times int, out time.Duration) {
+	outages := selected(h.Incidents, func(i Incident) bool { return i.Out > 0 })
+	slices.SortFunc(outages, func(a, b Incident) int { return a.Begin.Compare(b.Begin) })
+	var counted time.Time // until when
+	for _, i := range outages {
+		length := seconds(i.Out)
+		if end := i.Begin.Add(length); i.Times == 1 {
+			length = max(0, min(length, end.Sub(counted)))
+			if length > 0 {
+				counted = end
+			}
+		}
+		times, out = times+i.Times, out+length
+	}
+	return times, out
+}
+
 // heading returns the sum of the outages, and what is not known.
 func (h History) heading() string {
 	var b strings.Builder
 	date := func(t time.Time) string { return t.Local().Format("2006-01-02 15:04 MST") }
-	about, times, out := cmp.Or(h.Alias, h.Name, "All services"), 0, time.Duration(0)
-	for _, i := range h.Incidents {
-		if i.Out > 0 {
-			times, out = times+i.Times, out+seconds(i.Out)
-		}
-	}
-	fmt.Fprintf(&b, "%s since %s: ", about, date(h.Since))
+	times, out := h.total()
+	fmt.Fprintf(&b, "%s since %s: ", cmp.Or(h.Alias, h.Name, "All services"), date(h.Since))
 	switch {
 	case len(h.Incidents) == 0:
 		b.WriteString("nothing happened.\n")
