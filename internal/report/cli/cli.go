@@ -110,8 +110,11 @@ func (c *call) usageError(err error) int {
 	if words, ok := errors.AsType[unknownWord](err); ok {
 		err = fmt.Errorf("%w%s", words, c.program.advice(words))
 	} else if c.command != nil && !isAside(c.command) {
-		if help += " " + c.word; c.word == "restart" && c.args == nil {
+		switch help += " " + c.word; { // as people know the words from systemctl
+		case c.word == "restart" && c.args == nil:
 			err = fmt.Errorf("%w; for the daemon, use systemctl restart murakumo", err)
+		case c.word == "status" && len(c.args) == 1:
+			err = fmt.Errorf("%w; for one service or host, use %s why %s", err, name, c.args[0])
 		}
 	}
 	c.note(fmt.Sprintf("%s: %v (%[1]s %[3]s shows the usage)", name, err, help))
