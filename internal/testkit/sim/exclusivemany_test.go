@@ -21,24 +21,28 @@ type phase struct {
 	play     func(c *leased)
 }
 
+// written is perAlias while the voters write each lease every 0.6 s. A write for each lease takes six packets, so ten in a second.
+// Batches take 0.1 to 0.8: how many leases share one depends on the order in which their goroutines run.
+const written = 2.5
+
 var phases = []phase{
 	{"idle", 0.02, func(c *leased) { c.stay(c.Hosts[0], 3*time.Second) }},
-	{"takeover", 0.6, func(c *leased) {
+	{"takeover", written, func(c *leased) {
 		c.Hosts[0].Kill()
 		c.move(c.Hosts[1], 4*time.Second)
 	}},
-	{"renewals by the arbiter", 0.5, func(c *leased) { c.stay(c.Hosts[1], 3*time.Second) }},
-	{"slow voters", 0.6, func(c *leased) {
+	{"renewals by the arbiter", written, func(c *leased) { c.stay(c.Hosts[1], 3*time.Second) }},
+	{"slow voters", written, func(c *leased) {
 		c.Net.SetDelay(60*time.Millisecond, 60*time.Millisecond)
 		c.stay(c.Hosts[1], 3*time.Second)
 		c.Net.SetDelay(200*time.Microsecond, 500*time.Microsecond)
 	}},
-	{"the voters fall silent", 0.5, func(c *leased) {
+	{"the voters fall silent", written, func(c *leased) {
 		c.Hosts[2].Kill()
 		time.Sleep(5 * time.Second)
 	}},
 	{"silent voters", 0.05, func(c *leased) { c.stay(nil, 3*time.Second) }},
-	{"they return", 3, func(c *leased) {
+	{"they return", 2 * written, func(c *leased) {
 		c.Hosts[2].Start()
 		c.Within(10*time.Second, "all aliases are active", func() string {
 			if n := c.active(c.Hosts[1]) + c.active(c.Hosts[2]); n != len(c.names) {
