@@ -39,7 +39,7 @@ var (
 	More = Define[Count](Row{
 		Code: "more", Kind: KindService, Severity: Info,
 		Title:  "{count} more problems are not listed",
-		Remedy: "To see those of one alias: mrkmctl why NAME",
+		Remedy: "Repair those that mrkmctl doctor lists, and the others appear. mrkmctl status has the hosts of every alias",
 	})
 )
 
