@@ -109,7 +109,7 @@ var (
 	late = Define[delay](problem.Row{
 		Code: "replica-late", Severity: problem.Info,
 		Title: "the replica of {alias} on {host} is late", Reason: "it needs at least {seconds} s to apply what it receives",
-		Remedy: "Look for a slow disk, a long query or a large transaction there. Until it has caught up, other hosts go first, and a takeover can wait for it.",
+		Remedy: "Look for a slow disk, a long query, a large transaction or a paused replay there. Until it has caught up, other hosts go first, and a takeover can wait for it.",
 	})
 	unexamined = Define[problem.AliasDetail](problem.Row{
 		Code: "unexamined", Severity: problem.Unknown,

@@ -100,6 +100,11 @@ var (
 		Title: "most voters are missing, so no exclusive alias can move", Reason: "{peers}",
 		Remedy: "Start or repair one of them. If they are gone for good, mrkmctl arbiter has the next step.",
 	})
+	VoterAbsent = Define[OfPeers](Row{
+		Code: "voter-absent", Kind: KindArbiter, Severity: Info,
+		Title: "a voter is no host of the cluster", Reason: "{peers}",
+		Remedy: "If it is new, start its daemon. If it is gone for good, put another host in its place in voters, restart the daemons, and run: mrkmctl replace-voter OLD,NEW",
+	})
 	DataUnknown = Define[OfAlias](Row{
 		Code: "data-unknown", Kind: KindDatabase, Severity: Info, Effect: Stops, Spread: Shared, Explains: []Code{CheckFails.Code, OnlyCopy.Code}, Journaled: true,
 		Title:  "the arbiter has not told {host} which data of {alias} count",

@@ -20,7 +20,7 @@ var (
 		Code: "postgres-lowering", Severity: problem.Info,
 		Title: "the primary of {alias} on {host} has higher limits than its files", Reason: "they have {detail}, which a move does not bring into effect",
 		Remedy: "Run mrkmctl drain {alias} on each replica, and systemctl stop postgresql on {host}: its daemon starts the server with the lower limits. " +
-			"Then run mrkmctl undrain {alias} on the replicas, and mrkmctl restart {alias}.",
+			"When it is the primary again, without a restart due, run mrkmctl undrain {alias} on the replicas, and mrkmctl restart {alias}.",
 	})
 	overridden = database.Define[wrongValue](problem.Row{
 		Code: "postgres-overridden", Severity: problem.Info, Spread: problem.Shared,

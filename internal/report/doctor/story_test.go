@@ -24,7 +24,7 @@ import (
 //
 //	service NAME HOST:STATE …     in place of the usual one; STATE is a role, unhealthy, drained or frozen. Before it, rounds-: activity-check
 //	exclusive NAME …
-//	dead|stopped|silent|deaf HOST …
+//	dead|stopped|removed|silent|deaf HOST …
 //	untold HOST …                 it was not asked
 //	own HOST                      it looks
 //	raise HOST CODE key=value…    a problem; peer is a name
@@ -100,6 +100,8 @@ func (s *story) read(line string) {
 		each(func(h *Host) { h.Status, h.Since = catalog.Dead, began })
 	case "stopped":
 		each(func(h *Host) { h.Status, h.Since = catalog.Left, began })
+	case "removed":
+		each(func(h *Host) { h.Status, h.Since = catalog.Removed, began })
 	case "silent":
 		each(func(h *Host) { h.Contact = roster.Silent })
 	case "deaf":
