@@ -79,7 +79,7 @@ func (c *Commands) moveAway(ctx context.Context, alias, why string, targets []ro
 	for _, to := range targets {
 		c.Log.Warn("database: the check beside the primary fails; moving the primary", "alias", alias, "peer", to.Address, "error", why, "problem", database.PrimaryCheck.Code)
 		var steps []control.Step
-		if steps, err = c.move(ctx, control.Order{Action: control.Move, Alias: alias, To: to.Address.String(), Seconds: besideAgain.Seconds()}, "the check of "+alias); err != nil {
+		if steps, err = c.move(ctx, control.Order{Action: control.Move, Alias: alias, To: to.Address.String(), Seconds: besideAgain.Seconds()}, "the check of "+alias, time.Now()); err != nil {
 			continue // nothing has happened
 		}
 		if i := slices.IndexFunc(steps, func(s control.Step) bool { return s.Failed }); i >= 0 {

@@ -16,7 +16,7 @@ import (
 )
 
 // move moves a duty to another node. All others are held back meanwhile.
-func (c *Commands) move(ctx context.Context, o control.Order, user string) ([]control.Step, error) {
+func (c *Commands) move(ctx context.Context, o control.Order, user string, begin time.Time) ([]control.Step, error) {
 	s := c.service(o.Alias)
 	from, target, err := c.moveEnds(ctx, s, o.To)
 	switch {
@@ -62,7 +62,6 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string) ([]co
 	if err != nil {
 		return nil, fmt.Errorf("nothing was moved: %w", err)
 	}
-	begin := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, moveTime)
 	defer cancel()
 	steps := []control.Step{c.confirm(ctx, o.Alias, target, begin)}

@@ -153,7 +153,7 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 		}
 		return []control.Step{{Alias: o.Alias, Text: "this node may become active again; the duties stay where they are"}}, nil
 	case control.Move:
-		return c.move(ctx, o, user)
+		return c.move(ctx, o, user, time.Now())
 	case control.Restart:
 		return c.restart(ctx, o, user)
 	case control.Pause:
@@ -173,6 +173,7 @@ func (c *Commands) drained(ctx context.Context, o control.Order, reason, text st
 
 // drainNode makes this node give up its duties, and take none.
 func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details string) ([]control.Step, error) {
+	begin := time.Now()
 	names, err := c.ownAliases(o.Alias)
 	if err != nil {
 		return nil, err
@@ -230,7 +231,6 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 			_ = c.sendAll(ctx, others, heldForMove(name, user)) // one that does not respond takes nothing over
 		}
 	}
-	begin := time.Now()
 	c.drained(ctx, o, "drain", "drained this node"+details)
 	c.State.SetHold(o.Alias, h)
 	c.holdsChanged()

@@ -29,6 +29,7 @@ const (
 
 // restart restarts the servers that wait for it: the replicas, and the primary after a move.
 func (c *Commands) restart(ctx context.Context, o control.Order, user string) (steps []control.Step, err error) {
+	begin := time.Now()
 	say := func(format string, args ...any) {
 		steps = append(steps, control.Step{Alias: o.Alias, Text: fmt.Sprintf(format, args...)})
 	}
@@ -58,7 +59,7 @@ func (c *Commands) restart(ctx context.Context, o control.Order, user string) (s
 		case isPrimary:
 			control.Tell(ctx, control.Step{Alias: o.Alias, Text: "moves the primary from " + m.Name})
 			var move []control.Step
-			move, err = c.move(ctx, control.Order{Alias: o.Alias}, user)
+			move, err = c.move(ctx, control.Order{Alias: o.Alias}, user, begin)
 			if steps, moved = append(steps, move...), true; slices.ContainsFunc(move, func(s control.Step) bool { return s.Failed }) {
 				return steps, nil
 			}
@@ -116,7 +117,7 @@ func (c *Commands) members(ctx context.Context, alias string) (all database.Memb
 	for _, n := range c.service(alias).Select(roster.Candidate.IsAlive) {
 		m := c.askRestart(ctx, n.Address, duty.RestartRequest{Alias: alias})
 		if m == nil {
-			return all, n.Label() + " does not describe a database server: it does not respond, has none, or has an earlier release"
+			return all, n.Label() + " does not describe a database server: that one may be restarting, or the host does not respond, has none, or has an earlier release"
 		}
 		m.Host, m.Name = n.Address, n.Label()
 		all = append(all, *m)
