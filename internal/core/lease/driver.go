@@ -30,9 +30,9 @@ type Driver struct {
 	hash   uint64 // of alias
 
 	// Only the goroutine of the keeper uses these.
-	due    time.Time // of the next Tick
-	giveUp time.Time // when a driver that has ended is removed; zero: it has not ended
-	grant  Grant     // as of the last call of Changed
+	due     time.Time // of the next Tick
+	endedAt *Instant  // when it has ended; nil: it has not
+	grant   Grant     // as of the last call of Changed
 
 	mu     sync.Mutex // guards all below
 	wish   Wish
@@ -79,7 +79,7 @@ func (d *Driver) close() {
 	d.wakeWriter()
 }
 
-func (d *Driver) isEnding() bool { return !d.giveUp.IsZero() }
+func (d *Driver) isEnding() bool { return d.endedAt != nil }
 
 // wakeWriter makes Write look again. Callers hold mu.
 func (d *Driver) wakeWriter() {

@@ -211,7 +211,7 @@ func (k *Keeper) step(d *Driver, ev Event) (promised bool) {
 		}
 	}
 	switch {
-	case d.isEnding() && (!s.owesRelease() || !k.clock.Before(d.giveUp)):
+	case d.isEnding() && (!s.owesRelease() || k.now.longest(*d.endedAt) >= giveBackFor):
 		k.remove(d)
 	case s.Holding:
 		k.plan(d, k.clock.Add(s.Left(k.now)))
@@ -247,7 +247,7 @@ func (k *Keeper) end(d *Driver) {
 		return
 	}
 	d.close()
-	if d.giveUp = k.clock.Add(giveBackFor); d.state.owesRelease() {
+	if d.endedAt = new(k.now); d.state.owesRelease() {
 		k.tick(d)
 	} else {
 		k.remove(d)

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -153,6 +154,7 @@ type process struct {
 	done     chan struct{}
 	mu       sync.Mutex // guards dead
 	dead     bool       // killed: its hooks have no effect any more
+	died     atomic.Pointer[time.Time]
 }
 
 const hookTakes = 700 * time.Millisecond
@@ -279,6 +281,9 @@ func (h *Host) boot() *process {
 		Nearest: h.Nearest,
 		Now: func() lease.Instant {
 			up := time.Since(h.c.started)
+			if died := p.died.Load(); died != nil { // a killed daemon must not delay the story while it tries to give its leases back
+				up += 100 * time.Since(*died)
+			}
 			return lease.Instant{Raw: up, Boot: up}
 		},
 		WriteFile: func(path string, data []byte) error {
@@ -378,6 +383,7 @@ func (h *Host) kill(lost func()) {
 	p.mu.Lock()
 	p.dead = true
 	p.mu.Unlock()
+	p.died.Store(new(time.Now()))
 	lost()
 	p.endpoint.Crash()
 	p.stop()
