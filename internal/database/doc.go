@@ -52,7 +52,7 @@
 //
 // A replica that would fail to take over says so while all works, see [Status.Unready]. Others go first, but if its data count, it is never refused the last chance.
 //
-// Among the hosts that may take over, a replica that applies its log late goes last, see [State.Late]. It also leaves the group
+// Among the hosts that may take over, a replica that applies its log late goes last, see [State.Late]. Without sets, it also leaves the group
 // while enough others follow. A planned move is prepared while the primary still serves, see [Handover].
 //
 // A replica whose settings leave out rows confirms nothing until it has another copy, see [Status.Partial].

@@ -167,7 +167,9 @@ func (d *Driver) Source(ctx context.Context) (Source, error) {
 	from := Source{Host: d.Rule.Self, Report: s.Report(), Writable: s.Up && s.Writable, Unapplied: s.Unapplied, Lag: s.Lag}
 	from.Empty = from.Empty || s.Stranger // other hosts have no account there
 	from.Loss = state.Mark.Lineage.Loss
-	from.Counted = slices.DeleteFunc(slices.Clone(state.Note.Data), func(h netip.Addr) bool { return h == d.Rule.Self || !state.Note.counts(h) })
+	if s.Set == "" { // see withoutLate
+		from.Counted = slices.DeleteFunc(slices.Clone(state.Note.Data), func(h netip.Addr) bool { return h == d.Rule.Self || !state.Note.counts(h) })
+	}
 	from.Writable = from.Writable && state.Token != 0 && s.Contains(state.Mark.Confirmed) // otherwise the next look explains it
 	return from, err
 }

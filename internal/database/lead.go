@@ -181,11 +181,12 @@ func (t *step) wanted() Group {
 }
 
 // withoutLate returns some hosts without the late ones, if enough of the rest follow. A takeover needs the report of a host in the
-// group, and a late host reports only when it has applied everything.
+// group, and a late host reports only when it has applied everything. A replica with sets stays: it would be halted to leave
+// the group, and that disconnects a client with a lock, such as a backup.
 func (t *step) withoutLate(hosts []Peer) []Peer {
 	prompt := slices.DeleteFunc(slices.Clone(hosts), func(h Peer) bool { return slices.Contains(t.at.Late, h.Host) })
 	following := slices.DeleteFunc(slices.Clone(prompt), func(h Peer) bool { return !t.hears(h.Host) })
-	if len(following) < t.rule.Synchronous {
+	if len(following) < t.rule.Synchronous || t.Server.Set != "" {
 		return hosts
 	}
 	return prompt

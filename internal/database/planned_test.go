@@ -65,6 +65,10 @@ func TestLateLeavesGroup(t *testing.T) {
 			t.Errorf("%v are late and %v follow: the group is %s, want %s", c.late, c.following, got, c.want)
 		}
 	}
+	n.at.Late, n.Server.Replicas, n.Server.Set = []netip.Addr{addrOf(1)}, []netip.Addr{addrOf(1), addrOf(2)}, "s0:1-9"
+	if s := (step{State: n.State, rule: Rule{Self: addrOf(0), Synchronous: 1}, now: n.now, at: n.at}); !s.wanted().equal(three) {
+		t.Errorf("with sets, the group is %s", s.wanted())
+	}
 	// An unready host does not publish that it is late, so it would return to the group.
 	n = newNode(t)
 	n.Seen, n.backlog.delay = noteOf(1, 3, 7, Group{Hosts: []netip.Addr{addrOf(1), addrOf(2)}, Need: 1}), lateAfter
