@@ -38,7 +38,7 @@ func TestEarlierSentences(t *testing.T) {
 
 // TestEarlierJournals: what each release has written shows its takeovers, and each has a cause.
 func TestEarlierJournals(t *testing.T) {
-	for _, release := range []string{"eae21e5", "e652b9af", "99d0c34f"} {
+	for _, release := range []string{"eae21e5", "e652b9af", "99d0c34f", "e880935e"} {
 		entries, err := journal.Read("../../testkit/compat/testdata/" + release + "/journal.jsonl")
 		if err != nil {
 			t.Fatal(err)

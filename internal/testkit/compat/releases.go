@@ -17,6 +17,7 @@ var Releases = []Release{
 	{"eae21e5", "eae21e58fe9e1c93aa7d9d135b488011e3087827"},
 	{"e652b9af", "e652b9af8b64e12491537ac820bda26d3bc90d45"},
 	{"99d0c34f", "99d0c34fe3db27fdf3acdbeaedac764cc98587eb"},
+	{"e880935e", "e880935e392def1fa3ef9cdbdb44e860f4a23a9f"},
 }
 
 // Last returns the newest release.
