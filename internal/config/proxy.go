@@ -93,7 +93,7 @@ var proxyKeys = []key[Proxy]{
 	{"listen", of(func(p *Proxy) *netip.AddrPort { return &p.Listen }, listenAddress), required, AtReload,
 		"Where clients connect. `0.0.0.0` is every IPv4 address, `[::]` every address of both families."},
 	{"share-port", of(func(p *Proxy) *bool { return &p.SharePort }, boolean), "false", AtReload,
-		"Listen at once, although a backend on this host has the same port. Set it if that service listens only at its own address, or never runs here."},
+		"Never leave the port to a backend on this host. Set it if that service listens only at its own address, or never runs here."},
 	{"to", of(func(p *Proxy) *ProxyAlias { return &p.To }, proxyTarget), "", AtReload,
 		"The backends are the nodes of this alias with the best priority that has a healthy one. Either `to` or `backends` is required."},
 	{"backends", of(func(p *Proxy) *[]ProxyBackend { return &p.Backends }, backendList), "", AtReload,
@@ -256,8 +256,8 @@ func (l *loader) checkListeners(c *Config) {
 	}
 }
 
-// checkOwnBackends finds a listener that has the port of a backend on this host. Where only the
-// service knows whether both fit, that is a warning.
+// checkOwnBackends warns of a listener that has the port of a backend on this host. The file does
+// not show whether that service runs here, or at which addresses it listens.
 func (l *loader) checkOwnBackends(c *Config, p *Proxy) {
 	key, own := "backends", []netip.AddrPort(nil)
 	for _, b := range p.Backends {
@@ -282,16 +282,10 @@ func (l *loader) checkOwnBackends(c *Config, p *Proxy) {
 		return ReachesListener(b, p.Listen, func(netip.Addr) bool { return true })
 	})
 	switch {
-	case self >= 0 && p.SharePort:
-		l.Warning(at, path, "%v is this listener itself and gets no connections from it: %s", own[self], remedy)
 	case self >= 0:
-		report := l.Problem
-		if l.Starting || l.Running {
-			report = l.Warning // the rest of the host has to work
-		}
-		report(at, path, "%v is on this host, and the listener would take its port: %s", own[self], remedy)
+		l.Warning(at, path, "%v is this listener itself and gets no connections from it: %s", own[self], remedy)
 	case !p.SharePort:
-		l.Warning(at, path, "%v is on this host and has the listener's port, so the listener waits until that service listens only at %v: if it always does, set share-port: true; otherwise %s",
+		l.Warning(at, path, "%v is on this host and has the listener's port, so both can listen only if that service listens only at %v: if it always does, set share-port: true; otherwise %s",
 			own[0], own[0].Addr(), remedy)
 	}
 }

@@ -37,27 +37,23 @@ func TestReachesListener(t *testing.T) {
 	}
 }
 
-// `mrkmctl configtest` refuses a listener that takes the port of a backend on its host, and warns where only
-// the service knows that. A daemon starts all the same.
+// `mrkmctl configtest` warns of a listener that has the port of a backend on its host.
 func TestPortOfAnOwnBackend(t *testing.T) {
-	const takes, waits = "is on this host, and the listener would take its port", "is on this host and has the listener's port"
-	for _, c := range []struct{ listener, mistake, warning string }{
-		{"{listen: '0.0.0.0:80', to: 'web:80'}", "proxy.p.to: 10.0.0.1:80 " + takes, ""},
-		{"{listen: '10.0.0.1:80', to: 'web-01:80'}", "proxy.p.to: 10.0.0.1:80 " + takes, ""},
-		{"{listen: '0.0.0.0:80', backends: '10.0.0.2:80, 10.0.0.1:80'}", "proxy.p.backends: 10.0.0.1:80 " + takes, ""},
-		{"{listen: '0.0.0.0:80', backends: '10.0.0.1:80', share-port: true}", "", "10.0.0.1:80 is this listener itself"},
-		{"{listen: '127.0.0.1:80', to: 'web:80'}", "", "proxy.p.to: 10.0.0.1:80 " + waits},
-		{"{listen: '10.0.0.100:80', backends: '10.0.0.2:80, 10.0.0.1:80'}", "", "proxy.p.backends: 10.0.0.1:80 " + waits},
-		{"{listen: '10.0.0.100:80', backends: '10.0.0.1:80', share-port: true}", "", ""},
-		{"{listen: '0.0.0.0:80', to: 'web:8080'}", "", ""},
-		{"{listen: '0.0.0.0:80', to: 'db:80'}", "", ""}, // of other hosts
-		{"{listen: '0.0.0.0:80', backends: '10.0.0.2:80, web:80'}", "", ""},
+	const itself, shares = "is this listener itself", "is on this host and has the listener's port"
+	for _, c := range []struct{ listener, warning string }{
+		{"{listen: '0.0.0.0:80', to: 'web:80'}", "proxy.p.to: 10.0.0.1:80 " + itself},
+		{"{listen: '10.0.0.1:80', to: 'web-01:80'}", "proxy.p.to: 10.0.0.1:80 " + itself},
+		{"{listen: '0.0.0.0:80', backends: '10.0.0.2:80, 10.0.0.1:80'}", "proxy.p.backends: 10.0.0.1:80 " + itself},
+		{"{listen: '0.0.0.0:80', backends: '10.0.0.1:80', share-port: true}", "10.0.0.1:80 " + itself},
+		{"{listen: '127.0.0.1:80', to: 'web:80'}", "proxy.p.to: 10.0.0.1:80 " + shares},
+		{"{listen: '10.0.0.100:80', backends: '10.0.0.2:80, 10.0.0.1:80'}", "proxy.p.backends: 10.0.0.1:80 " + shares},
+		{"{listen: '10.0.0.100:80', backends: '10.0.0.1:80', share-port: true}", ""},
+		{"{listen: '0.0.0.0:80', to: 'web:8080'}", ""},
+		{"{listen: '0.0.0.0:80', to: 'db:80'}", ""}, // of other hosts
+		{"{listen: '0.0.0.0:80', backends: '10.0.0.2:80, web:80'}", ""},
 	} {
 		file := []byte("auth-key: 0123456789abcdef\nhost: 10.0.0.1, web-01\nalias: web\nproxy: {p: " + c.listener + "}\n")
-		if _, err := Parse("f.yml", file, Options{}); (err != nil) != (c.mistake != "") || !strings.Contains(fmt.Sprint(err), c.mistake) {
-			t.Errorf("%s: got %v, want %q", c.listener, err, c.mistake)
-		}
-		wantWarning(t, file, Options{Starting: true}, c.mistake+c.warning)
+		wantWarning(t, file, Options{}, c.warning)
 	}
 }
 

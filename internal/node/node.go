@@ -74,6 +74,7 @@ func New(cfg *config.Config, env Env, version string) (*Node, error) {
 	}})
 	n.proxy = proxy.New(proxy.Options{
 		Log: env.Log, View: core.View, Probe: n.probeBackend, Complete: n.complete, Sockets: sockets, Connections: open,
+		ClaimedPorts: core.state.ClaimedPorts(), SaveClaimedPorts: core.state.SetClaimedPorts,
 	})
 	n.proxy.Apply(cfg.Proxies)
 	core.Listeners = n.listeners

@@ -102,6 +102,9 @@ type stateData struct {
 	Names map[netip.Addr]string `json:"names,omitempty"`
 	// Removals are the numbers of the last removals (mrkmctl delete-node), by node.
 	Removals map[netip.Addr]uint64 `json:"removals,omitempty"`
+	// ClaimedPorts are the listeners, such as 10.0.0.100:80/tcp, whose backend on this host was seen
+	// listening at all addresses.
+	ClaimedPorts []string `json:"claimed_ports,omitempty"`
 
 	unknown map[string]json.RawMessage // fields of later releases
 }
@@ -385,6 +388,21 @@ func (s *File) SetRemovals(all map[netip.Addr]uint64) {
 		s.data.Removals = all
 		s.save()
 	}
+}
+
+// ClaimedPorts returns the listeners that leave their port to a backend on this host.
+func (s *File) ClaimedPorts() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.data.ClaimedPorts
+}
+
+// SetClaimedPorts saves them.
+func (s *File) SetClaimedPorts(all []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.data.ClaimedPorts = all
+	s.save()
 }
 
 // save starts writing the newest state and does not wait for it. Callers hold mu.

@@ -126,7 +126,7 @@ var (
 		Code: "port-of-backend", Kind: KindListener, Severity: Warning, After: settling,
 		Title: "the listener {listener} on {host} leaves its port to a backend", Reason: "{detail}",
 		Remedy: "Clients that come to this host do not reach the listener. Use another port for the service or for the listener. " +
-			"Or let the service listen only at its own address, and set share-port: true.",
+			"Or let the service listen only at its own address. If it no longer runs on this host, set share-port: true.",
 	})
 	ListenerFull = Define[Listener](Row{
 		Code: "listener-full", Kind: KindListener, Severity: Critical, After: settling,

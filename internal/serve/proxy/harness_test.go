@@ -24,11 +24,12 @@ func native() (*loops, error) { return newLoops(runtime.GOMAXPROCS(0)) }
 
 // harness runs a proxy on loopback.
 type harness struct {
-	t     *testing.T
-	check func(backend netip.AddrPort) error // what the check of a backend returns
-	proxy *Proxy
-	log   *logtest.Log
-	stop  func()
+	t           *testing.T
+	check       func(backend netip.AddrPort) error // what the check of a backend returns
+	proxy       *Proxy
+	log         *logtest.Log
+	stop        func()
+	savedClaims []string // guarded by the lock of the claims
 }
 
 // patience bounds what a test waits for; only a failure takes this long,
@@ -41,10 +42,17 @@ func newHarness(t *testing.T, e func() (*loops, error)) *harness {
 
 // newHarnessAfter takes over from another proxy. The configuration is there from the start.
 func newHarnessAfter(t *testing.T, e func() (*loops, error), sockets *handover.Sockets, open []Connection, configs []config.Proxy) *harness {
-	h := &harness{t: t, log: new(logtest.Log)}
-	h.proxy = New(Options{Log: h.log.Logger(), Sockets: sockets, Connections: open, Probe: func(_ *expr.Script, b netip.AddrPort) func(context.Context) error {
+	return startHarness(t, e, Options{Sockets: sockets, Connections: open}, configs)
+}
+
+func startHarness(t *testing.T, e func() (*loops, error), opts Options, configs []config.Proxy) *harness {
+	h := &harness{t: t, log: new(logtest.Log), savedClaims: opts.ClaimedPorts}
+	opts.Log = h.log.Logger()
+	opts.Probe = func(_ *expr.Script, b netip.AddrPort) func(context.Context) error {
 		return func(context.Context) error { return h.check(b) }
-	}})
+	}
+	opts.SaveClaimedPorts = func(all []string) { h.savedClaims = all }
+	h.proxy = New(opts)
 	h.proxy.newLoops = e
 	h.proxy.Apply(configs)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -12,38 +12,64 @@ import (
 	"murakumo/internal/lib/ports"
 )
 
-// A listener leaves its port to a backend on its own host. Most services listen at all addresses.
+// A listener cannot share its port with a backend on its own host that listens at all addresses.
 // While such a service restarts, the listener could take the port, and the service would not start
-// again. So the listener needs a proof that both fit: the service's socket at one address.
+// again. So the listener leaves the port to a backend that it has seen there. Without that proof it
+// listens: a backend that is down must not close the way to the others.
 
 var errOwnBackend = errors.New("is on this host")
 
-// portNeeded returns an error if a backend on this host needs the listener's port, or may need it.
+// portNeeded returns an error if a backend on this host needs the listener's port. It forgets that
+// need when the file or the backend's socket shows that both fit.
 func (s *service) portNeeded() error {
 	cfg := s.cfg.Load()
 	if cfg.SharePort {
+		s.claims.forget(cfg)
+	}
+	if !s.claims.has(cfg) {
 		return nil
 	}
 	own, err := s.ownBackends(cfg)
-	if err != nil {
+	switch {
+	case err != nil:
 		return fmt.Errorf("listing the addresses of this host, to find backends that need the port: %w", err)
-	}
-	for _, b := range own {
-		if config.ReachesListener(b, cfg.Listen, func(netip.Addr) bool { return true }) {
-			return fmt.Errorf("the backend %v %w and needs the port", b, errOwnBackend)
-		}
-	}
-	isBound := func(b netip.AddrPort) bool {
-		network := networkOf(cfg)[:len("tcp")]
-		if own := cfg.Listen.Addr(); b.Addr().Is4() && own.Is6() && !own.IsUnspecified() { // all addresses of IPv4 are none of IPv6
-			return ports.IsBound(network, b) || ports.IsBound(network, netip.AddrPortFrom(netip.IPv4Unspecified(), b.Port()))
-		}
-		return ports.IsBound(network, b)
-	}
-	if s.apart = len(own) > 0 && (s.apart || slices.ContainsFunc(own, isBound)); s.apart || len(own) == 0 {
+	case len(own) == 0: // the claim stays: the backend's name may not be resolved yet
+		return nil
+	case listensApart(cfg, own):
+		s.claims.forget(cfg)
 		return nil
 	}
-	return fmt.Errorf("the backend %v %w and may need the port at all addresses: nothing listens only at %v", own[0], errOwnBackend, own[0].Addr())
+	return fmt.Errorf("the backend %v %w and was seen listening at all addresses", own[0], errOwnBackend)
+}
+
+// findClaim reports whether a backend on this host listens at all addresses, and remembers that.
+// The caller has found the port in use.
+func (s *service) findClaim() bool {
+	cfg := s.cfg.Load()
+	own, _ := s.ownBackends(cfg) // after an error, the next attempt to listen looks again
+	if cfg.SharePort || len(own) == 0 || listensApart(cfg, own) {
+		return false
+	}
+	for _, all := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
+		at := netip.AddrPortFrom(all, cfg.Listen.Port())
+		if !s.claims.isOfOtherListener(s, at) && ports.IsBound(protocolOf(cfg), at) {
+			s.claims.add(cfg)
+			return true
+		}
+	}
+	return false
+}
+
+// listensApart reports whether one of these backends listens only at its own address, or only in
+// the other family of addresses.
+func listensApart(cfg *config.Proxy, own []netip.AddrPort) bool {
+	onlyIPv6 := cfg.Listen.Addr().Is6() && !cfg.Listen.Addr().IsUnspecified()
+	return slices.ContainsFunc(own, func(b netip.AddrPort) bool {
+		if onlyIPv6 && b.Addr().Is4() && ports.IsBound(protocolOf(cfg), netip.AddrPortFrom(netip.IPv4Unspecified(), b.Port())) {
+			return true
+		}
+		return b != cfg.Listen && ports.IsBound(protocolOf(cfg), b)
+	})
 }
 
 // ownBackends returns the backends on this host that have the listener's port. Of an alias, this

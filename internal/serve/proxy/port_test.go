@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,51 +37,133 @@ func (h *harness) leavesPort(listened int) {
 	}
 }
 
-// TestPortOfOwnBackend: while the service of this host is down, the listener leaves it the port.
-// When the service listens at its own address, the listener does, too, and then stays.
-func TestPortOfOwnBackend(t *testing.T) {
-	t.Parallel()
-	h := newHarness(t, native)
-	c := h.listener()
-	port := c.Listen.Port()
-	c.Backends = []config.ProxyBackend{{Host: "127.0.0.2", Port: port, Weight: 1}}
+// ownAndOther returns a listener with two backends. The first one is on this host, has the
+// listener's port, and is down.
+func (h *harness) ownAndOther() config.Proxy {
+	c := h.listener(says(h.t, "other"))
+	c.Backends = slices.Insert(c.Backends, 0, config.ProxyBackend{Host: "127.0.0.2", Port: c.Listen.Port(), Weight: 1})
+	return c
+}
+
+// seesAtAllAddresses lets the listener meet the service of this host at all addresses. Then the
+// service stops.
+func (h *harness) seesAtAllAddresses(c config.Proxy) {
+	h.t.Helper()
+	service := listenAt(h.t, "0.0.0.0", c.Listen.Port(), "")
 	h.proxy.Apply([]config.Proxy{c})
 	h.leavesPort(0)
-	problemtest.Want(t, h.proxy.Problems, "port-of-backend 127.0.0.2")
-	listenAt(t, "0.0.0.0", port, "").Close()
-
-	service := listenAt(t, "127.0.0.2", port, "own")
-	h.listens(c)
-	if got := h.ask(c); got != "own" {
-		t.Errorf("the client got %q", got)
-	}
 	service.Close()
-	c.Backends = append(c.Backends, backend(says(t, "other")))
-	h.apply(c)
+}
+
+// restart returns the next run, which knows what this one has saved.
+func (h *harness) restart(configs ...config.Proxy) *harness {
+	h.stop()
+	h.proxy.claims.mu.Lock()
+	defer h.proxy.claims.mu.Unlock()
+	return startHarness(h.t, native, Options{ClaimedPorts: h.savedClaims}, configs)
+}
+
+func (h *harness) servesOther(c config.Proxy) {
+	h.t.Helper()
+	h.eventually("decided", func() bool {
+		st := h.proxy.Stats()
+		return len(st) == 1 && st[0].Error != "" || len(h.log.Lines("proxy is listening")) > 0
+	})
 	if got := h.ask(c); got != "other" {
-		t.Errorf("while the service is down, the client got %q", got)
+		h.t.Fatalf("the client got %q, and the listener is %+v", got, h.proxy.Stats())
 	}
 }
 
-// TestPortOfOwnAlias: a host that joins the alias gets the port, also as an unhealthy backup.
+// A backend on this host that is down does not close the way to the others.
+func TestOwnBackendIsDown(t *testing.T) {
+	t.Parallel()
+	for _, at := range []string{"127.0.0.1", "0.0.0.0"} {
+		t.Run(at, func(t *testing.T) {
+			t.Parallel()
+			h := newHarness(t, native)
+			c := h.ownAndOther()
+			c.Listen = netip.AddrPortFrom(netip.MustParseAddr(at), c.Listen.Port())
+			h.proxy.Apply([]config.Proxy{c})
+			h.servesOther(c)
+		})
+	}
+}
+
+// A service that was seen at all addresses can start again, also after a restart of the daemon.
+// When it listens at its own address, the listener does, too, and then stays.
+func TestPortOfOwnBackend(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t, native)
+	c := h.ownAndOther()
+	h.seesAtAllAddresses(c)
+	c.Name = "renamed"
+	h = h.restart(c)
+	h.leavesPort(0)
+	problemtest.Want(t, h.proxy.Problems, "port-of-backend 127.0.0.2")
+	listenAt(t, "0.0.0.0", c.Listen.Port(), "").Close()
+
+	service := listenAt(t, "127.0.0.2", c.Listen.Port(), "own")
+	h.listens(c)
+	if got := h.ask(c) + h.ask(c); !strings.Contains(got, "own") {
+		t.Errorf("two clients got %q", got)
+	}
+	service.Close()
+	h.restart(c).servesOther(c)
+}
+
+// The file ends a claim, too.
+func TestClaimEnds(t *testing.T) {
+	t.Parallel()
+	t.Run("share-port", func(t *testing.T) {
+		t.Parallel()
+		h := newHarness(t, native)
+		c := h.ownAndOther()
+		h.seesAtAllAddresses(c)
+		shared := c
+		shared.SharePort = true
+		h = h.restart(shared)
+		h.servesOther(c)
+		h.restart(c).servesOther(c)
+	})
+	t.Run("removed", func(t *testing.T) {
+		t.Parallel()
+		h := newHarness(t, native)
+		c := h.ownAndOther()
+		h.seesAtAllAddresses(c)
+		h.apply(h.listener())
+		h.restart(c).servesOther(c)
+	})
+}
+
+// Another listener at all addresses is no backend: when it is removed, this one gets the port.
+func TestOtherListenerClaimsNothing(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t, native)
+	c := h.ownAndOther()
+	wide := h.listener()
+	wide.Name, wide.Listen = "wide", netip.AddrPortFrom(netip.IPv4Unspecified(), c.Listen.Port())
+	h.apply(wide)
+	h.proxy.Apply([]config.Proxy{c, wide})
+	h.eventually("refused", func() bool { st := h.proxy.Stats(); return len(st) == 2 && st[0].Error != "" })
+	h.restart(c).servesOther(c)
+}
+
+// A host that joins the alias again gets the port back, also as an unhealthy backup.
 func TestPortOfOwnAlias(t *testing.T) {
 	t.Parallel()
 	self := netip.MustParseAddr("127.0.0.1")
 	cat := catalog.New(catalog.Options{Self: self})
-	h := newHarness(t, native)
-	h.proxy.mu.Lock()
-	h.proxy.opts.View = cat.View
-	h.proxy.mu.Unlock()
-	c := h.listener()
+	c := config.Proxy{Name: "web", Listen: freePort(), MaxConns: 1}
 	c.To = config.ProxyAlias{Name: "db", Port: c.Listen.Port()}
-	h.apply(c)
+	h := startHarness(t, native, Options{View: cat.View, ClaimedPorts: []string{c.Listen.String() + "/tcp"}}, []config.Proxy{c})
+	h.listens(c)
 	cat.Update(func(own *catalog.Edit) {
 		if err := own.Put(catalog.Record{Name: "db", Addr: self, TTL: 60, Priority: catalog.Backup, Weight: 100}); err != nil {
 			t.Error(err)
 		}
 	})
 	h.leavesPort(1)
-	listenAt(t, "127.0.0.1", c.Listen.Port(), "")
+	listenAt(t, "0.0.0.0", c.Listen.Port(), "")
 }
 
 // A listener of IPv6 in front of a service at all addresses of IPv4.

@@ -35,6 +35,10 @@ type Options struct {
 	// may be nil.
 	Sockets     *handover.Sockets
 	Connections []Connection
+	// ClaimedPorts are the listeners whose port a backend on this host needs, as SaveClaimedPorts
+	// got them last in the previous run. SaveClaimedPorts must not wait. Both may be nil.
+	ClaimedPorts     []string
+	SaveClaimedPorts func([]string)
 	// resolveInterval is the time between lookups: the system's resolver returns no TTL.
 	resolveInterval time.Duration
 	// hostAddrs returns the addresses of this host; tests replace it.
@@ -46,6 +50,7 @@ type Proxy struct {
 	opts     Options
 	newLoops func() (*loops, error)
 	raised   problem.Set
+	claims   *claims
 
 	mu          sync.Mutex   // guards what follows
 	connections []Connection // from Options, until there are listeners
@@ -67,11 +72,15 @@ func New(opts Options) *Proxy {
 		close(complete)
 		opts.Complete = complete
 	}
+	if opts.SaveClaimedPorts == nil {
+		opts.SaveClaimedPorts = func([]string) {}
+	}
 	opts.resolveInterval, opts.hostAddrs = 10*time.Second, net.InterfaceAddrs
 	connections := opts.Connections
 	opts.Connections = nil
 	return &Proxy{
 		opts: opts, connections: connections, changed: wake.New(), services: map[string]*service{},
+		claims:   &claims{claimed: opts.ClaimedPorts, save: opts.SaveClaimedPorts},
 		newLoops: func() (*loops, error) { return newLoops(runtime.GOMAXPROCS(0)) },
 	}
 }
@@ -129,6 +138,7 @@ func (p *Proxy) arrange(ctx, relaying context.Context, looping, running *sync.Wa
 	p.opts.Sockets.Retain(func(network, address string) bool {
 		return slices.ContainsFunc(p.configs, func(c config.Proxy) bool { return network == networkOf(&c) && address == c.Listen.String() })
 	})
+	p.claims.retain(p.configs)
 	inherited := map[string][]Connection{}
 	for _, c := range p.connections {
 		inherited[c.Listener] = append(inherited[c.Listener], c)
@@ -149,7 +159,8 @@ func (p *Proxy) arrange(ctx, relaying context.Context, looping, running *sync.Wa
 		}
 		sctx, stop := context.WithCancel(ctx)
 		s := newService(c, p.opts, p.loops)
-		s.stop, s.after = stop, ending
+		s.stop, s.after, s.claims = stop, ending, p.claims
+		p.claims.register(s)
 		if !c.UDP {
 			s.inherited = inherited[c.Name]
 			delete(inherited, c.Name)

@@ -21,7 +21,7 @@ func TestNeverForwardsToItself(t *testing.T) {
 			h := newHarness(t, native)
 			c := h.listener()
 			port := c.Listen.Port()
-			c.MaxConns, c.DrainTimeout, c.SharePort = 50, time.Millisecond, true
+			c.MaxConns, c.DrainTimeout = 50, time.Millisecond
 			c.Listen = netip.AddrPortFrom(netip.MustParseAddr(at), port)
 			c.Backends = []config.ProxyBackend{{Host: "127.0.0.1", Port: port, Weight: 1}}
 			h.apply(c)
@@ -63,7 +63,6 @@ func TestSkipsVirtualIP(t *testing.T) {
 	}
 	c := h.listener()
 	c.Listen = netip.AddrPortFrom(netip.IPv4Unspecified(), c.Listen.Port())
-	c.SharePort = true
 	c.Backends = []config.ProxyBackend{{Host: "192.0.2.1", Port: c.Listen.Port(), Weight: 1}}
 	h.apply(c)
 	status := func() string { return h.proxy.Stats()[0].Backends[0].Status }

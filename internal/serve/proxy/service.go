@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"murakumo/internal/config"
@@ -21,9 +23,10 @@ import (
 // date from the table, the resolver, the checks and the probes.
 type service struct {
 	*listener
-	opts  Options
-	loops *loops
-	stop  context.CancelFunc // of run's context
+	opts   Options
+	loops  *loops
+	claims *claims
+	stop   context.CancelFunc // of run's context
 
 	inherited []Connection // of the previous daemon, until it listens
 
@@ -35,9 +38,6 @@ type service struct {
 	changed   wake.Signal           // set when cfg has changed
 	updated   wake.Signal           // set when the backends or the addresses of this host may have changed
 	bindError atomic.Pointer[error] // why it is not listening
-	// apart reports that the backend on this host is known to listen only at its own address. It
-	// belongs to run's goroutine.
-	apart bool
 	// cutter resets connections to backends that match; set once it listens.
 	cutter atomic.Pointer[func(func(*Backend) bool) int]
 	// Both belong to the goroutine that updates the pool: the running checks, and the
@@ -188,13 +188,16 @@ func (s *service) notListening(err error) {
 func (s *service) bind(ctx context.Context, listen func() error) bool {
 	for ctx.Err() == nil {
 		cfg := s.cfg.Load()
-		var err error
-		// Clients are waiting at a socket of the previous daemon, which has decided this already.
-		if s.apart = s.opts.Sockets.Has(networkOf(cfg), cfg.Listen.String()); !s.apart {
-			err = s.portNeeded()
+		// Clients are waiting at a socket of the previous daemon, so no backend has the port.
+		if s.opts.Sockets.Has(networkOf(cfg), cfg.Listen.String()) {
+			s.claims.forget(cfg)
 		}
+		err := s.portNeeded()
 		if err == nil {
 			err = listen()
+		}
+		if errors.Is(err, syscall.EADDRINUSE) && s.findClaim() {
+			err = cmp.Or(s.portNeeded(), err)
 		}
 		if err == nil {
 			s.bindError.Store(nil)
@@ -214,14 +217,17 @@ func (s *service) bind(ctx context.Context, listen func() error) bool {
 // networkOf returns the network of a listener for the net package. Without the 4, 0.0.0.0 would
 // include IPv6. [::] is both families, as for other servers.
 func networkOf(c *config.Proxy) string {
-	network := "tcp"
-	if c.UDP {
-		network = "udp"
-	}
 	if c.Listen.Addr().Is4() {
-		network += "4"
+		return protocolOf(c) + "4"
 	}
-	return network
+	return protocolOf(c)
+}
+
+func protocolOf(c *config.Proxy) string {
+	if c.UDP {
+		return "udp"
+	}
+	return "tcp"
 }
 
 // drain waits until the connections have ended, at most DrainTimeout, and
