@@ -106,20 +106,26 @@ var cloudClient = regexp.MustCompile(`(?m)^([^#\n]*[\s/"'(=;|&` + "`" + `])?` +
 	`(murakumo-(ec2|cloud|attach-ec2-attach-interface)|aws|boto3|az|gcloud|hcloud|doctl|oci|openstack)([\s"'.]|$)|` +
 	`^[^#\n]*//(169\.254\.169\.254|api\.hetzner\.cloud|api\.digitalocean\.com|compute\.googleapis\.com|management\.azure\.com)`)
 
+// verifyLine matches a line that prints a place for the daemon, before any comment.
+var verifyLine = regexp.MustCompile(`(?m)^[^#\n]*` + cloud.VerifyPrefix)
+
 // callsCloud reports whether a command, or a script in it, names the client of a cloud. Nothing else
 // tells a slow move from a hook that hangs.
-func (l *loader) callsCloud(command Command) bool {
+func (l *loader) callsCloud(command Command) bool { return l.mentions(command, cloudClient) }
+
+// mentions reports whether the program of a command, or a script in it, matches a pattern.
+func (l *loader) mentions(command Command, pattern *regexp.Regexp) bool {
 	for i, word := range command {
-		if i == 0 && cloudClient.MatchString(word) {
+		if i == 0 && pattern.MatchString(word) {
 			return true
 		}
 		if !filepath.IsAbs(word) {
-			if strings.Contains(word, " ") && cloudClient.MatchString(word) { // sh -c
+			if strings.Contains(word, " ") && pattern.MatchString(word) { // sh -c
 				return true
 			}
 			continue
 		}
-		if text, _, err := l.readFile(word, maxScript); err == nil && strings.HasPrefix(string(text), "#!") && cloudClient.Match(text) {
+		if text, _, err := l.readFile(word, maxScript); err == nil && strings.HasPrefix(string(text), "#!") && pattern.Match(text) {
 			return true
 		}
 	}
@@ -129,17 +135,22 @@ func (l *loader) callsCloud(command Command) bool {
 // processTools ask about the processes of this host.
 var processTools = []string{"systemctl", "service", "rc-service", "pgrep", "pidof"}
 
+// sightOf returns what verify looks at. Without a sign of a cloud it is this host, so a repair never
+// waits for a silent standby.
 func (l *loader) sightOf(d *Duty) cloud.Sight {
 	switch {
 	case len(d.Verify) == 0:
+		return cloud.SeesAny
 	case slices.Contains(processTools, filepath.Base(d.Verify[0])):
 		return cloud.SeesHost
 	case l.callsCloud(d.Verify):
 		return cloud.SeesCloud
 	case d.HookStyle == StyleService:
 		return cloud.SeesHost
+	case d.Cloud.IsSet(), l.callsCloud(d.OnActivate), l.mentions(d.Verify, verifyLine):
+		return cloud.SeesAny
 	}
-	return cloud.SeesAny
+	return cloud.SeesHost
 }
 
 // fitToCloud sets what follows from a cloud, or from a hook that calls one.

@@ -73,9 +73,9 @@ type Sight uint8
 
 // The sights.
 const (
-	SeesAny   Sight = iota
-	SeesHost        // the processes of this host: it cannot see what another host has done
-	SeesCloud       // a cloud: it can hang while the service works
+	SeesAny   Sight = iota // this host or a cloud: the alias uses one
+	SeesHost               // this host, as far as is known: it cannot see what another host has done
+	SeesCloud              // a cloud: it can hang while the service works
 )
 
 // notRunning is the status of systemctl is-active, and of init scripts, for a service that is dead.

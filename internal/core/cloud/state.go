@@ -45,7 +45,7 @@ const (
 	Elsewhere       // another machine has it
 	Free            // no machine has it, or a stopped one
 	Missing         // verify failed and named no place: a fault of this host, or another host has it
-	Down            // verify failed, and no other host can have caused that
+	Down            // verify failed, and nothing suggests that another host has caused that
 )
 
 // String returns the word that programs print.

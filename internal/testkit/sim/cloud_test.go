@@ -238,6 +238,45 @@ func TestVerifyOfDeadService(t *testing.T) {
 	}
 }
 
+// A standby dies, and soon verify fails. on-activate runs at once, unless the file shows a cloud,
+// in which the standby may have taken the resource.
+func TestVerifyAfterLostStandby(t *testing.T) {
+	for name, story := range map[string]struct {
+		keys    string
+		repairs bool
+	}{
+		"no cloud":    {`on-activate: [/bin/sh, -c, "app start"], verify: [/bin/sh, -c, "app status"]`, true},
+		"on-activate": {`on-activate: [/bin/sh, -c, "hcloud assign"], verify: [/bin/sh, -c, "app status"]`, false},
+		"verify":      {`on-activate: [/bin/sh, -c, "app start"], verify: [/bin/sh, -c, "hcloud describe"]`, false},
+		"line":        {`on-activate: [/bin/sh, -c, "app start"], verify: [/bin/sh, -c, "echo murakumo-verify: free"]`, false},
+		"key":         {`on-activate: [/bin/sh, -c, "app start"], verify: [/bin/sh, -c, "app status"], vip: 10.0.0.9/24, cloud: /bin/true`, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			file, err := config.Parse("f.yml", []byte("auth-key: 0123456789abcdef\nhost: 10.0.0.1, one\nalias: [{name: app, "+story.keys+"}]\n"), config.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			oneActiveWith(t, func(c *sim.Cluster) {
+				byHook("plain")(c)
+				for _, h := range c.Hosts {
+					h.Edit(func(cfg *config.Config) { cfg.Duties[0].VerifySees = file.Duties[0].VerifySees })
+				}
+			}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				time.Sleep(12 * time.Second)
+				c.Hosts[1].Kill()
+				time.Sleep(5 * time.Second)
+				c.Cloud.Give(netip.Addr{})
+				if story.repairs {
+					c.Within(11*time.Second, "the resource is back", moved(c, 0, 0))
+				} else {
+					c.Holds(40*time.Second, "nothing is taken", moved(c, 0))
+				}
+				return c.Hosts[0]
+			})
+		})
+	}
+}
+
 // TestCloudWhy: an outage is over when the cloud has moved.
 func TestCloudWhy(t *testing.T) {
 	oneActiveWith(t, (*sim.Cluster).InCloud, func(t *testing.T, c *sim.Cluster) *sim.Host {
