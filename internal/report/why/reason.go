@@ -133,6 +133,8 @@ func (t *timeline) short(r Reason) string {
 		return t.fill("{node} waited {seconds} for ", r, "") + cmp.Or(what, string(r.Code))
 	case r.Code == Unknown && r.Node.IsValid() && !t.hasJournal(r.Node, t.now):
 		return w.text + " without the journal of " + t.name(r.Node)
+	case r.Code == Moved && !r.Other.IsValid():
+		return t.fill("{user} moved it away from {node}", r, "")
 	}
 	return t.fill(w.text, r, "")
 }

@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -61,6 +62,7 @@ type replay struct {
 	judged     bool              // this run has recorded a change of health
 	changed    time.Time         // when the host started, or may have got the alias
 	orders     map[string]*Event // by kind, of this tenure
+	lastOrder  string            // the kind of the latest one that can end a tenure
 	failure    *Event            // the last one of this tenure
 }
 
@@ -286,7 +288,11 @@ func (r *replay) noteDetail(e *Event) {
 	switch {
 	case r.open == nil:
 	case e.is(journal.Commanded) && e.Entry.Error == "":
-		r.orders[e.Entry.Reason] = e
+		kind := e.Entry.CommandKind()
+		r.orders[kind] = e
+		if kind == "move" || kind == "drain" {
+			r.lastOrder = kind
+		}
 	case e.is(journal.Stalled):
 		r.open.stalls = append(r.open.stalls, e.lasted())
 	case e.isFailure():
@@ -297,11 +303,15 @@ func (r *replay) noteDetail(e *Event) {
 // release returns the reason that a host has recorded with the release of its duty.
 func (r *replay) release(e *Event) Reason {
 	c, why := e.Entry.Cause, Reason{Code: Unknown, Node: r.node}
+	order := e.Entry.Order
+	if order == "" && c.Is(cause.Drained) && r.orders[r.lastOrder] != nil { // releases before e880935e did not record it
+		order = r.lastOrder
+	}
 	switch {
-	case e.Entry.Order == "move":
-		return r.order(Moved, e.Entry.Order)
-	case e.Entry.Order != "" || c.Is(cause.Drained):
-		return r.order(Drained, e.Entry.Order)
+	case order == "move":
+		return r.order(Moved, order)
+	case order != "" || c.Is(cause.Drained):
+		return r.order(Drained, order)
 	case c.Is(cause.Removed):
 		return r.order(AliasRemoved, journal.Delete)
 	case c.Is(cause.Stopping):
@@ -334,10 +344,7 @@ var releases = map[string]Code{
 func (r *replay) order(code Code, kind string) Reason {
 	why := Reason{Code: code, Node: r.node}
 	if e := r.orders[kind]; e != nil && kind != "" {
-		why.User, why.Other, why.Detail = e.Entry.User, e.Entry.Target, e.Entry.Note
-	}
-	if code == Moved && !why.Other.IsValid() { // an earlier release gave the order
-		why.Code = Drained
+		why.User, why.Other, why.Detail = e.Entry.User, cmp.Or(e.Entry.Target, r.addressOf(e.Entry.MovedTo())), e.Entry.Note
 	}
 	return why
 }

@@ -196,6 +196,17 @@ func (t *timeline) name(a netip.Addr) string {
 	return a.String()
 }
 
+// addressOf returns the host with this name or address; zero if there is none.
+func (t *timeline) addressOf(label string) netip.Addr {
+	for a, n := range t.nodes {
+		if n.Label() == label {
+			return a
+		}
+	}
+	a, _ := netip.ParseAddr(label)
+	return a
+}
+
 func (t *timeline) names(hosts []netip.Addr) (names []string) {
 	for _, a := range hosts {
 		names = append(names, t.name(a))

@@ -1,0 +1,33 @@
+package journal
+
+import "strings"
+
+// Releases before e880935e recorded parts of a command only in words. Their sentences cannot change
+// any more, so this file may read them.
+
+const (
+	movedWords   = "moved it from this node to "
+	drainedWords = "drained this node"
+)
+
+// CommandKind returns the kind of a command, such as move or drain.
+func (e *Entry) CommandKind() string {
+	switch {
+	case e.Reason != "":
+		return e.Reason
+	case strings.HasPrefix(e.Why, movedWords):
+		return "move"
+	case strings.HasPrefix(e.Why, drainedWords):
+		return "drain"
+	}
+	return ""
+}
+
+// MovedTo returns the name or address that the words of a move have for its target, "" for other
+// entries. It is for entries without a Target.
+func (e *Entry) MovedTo() string {
+	if label, isMove := strings.CutPrefix(e.Why, movedWords); isMove {
+		return label
+	}
+	return ""
+}
