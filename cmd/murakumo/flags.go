@@ -145,18 +145,7 @@ func newParser(f *flags) *kong.Kong {
 func parse(args []string) (*commandLine, error) {
 	c := &commandLine{args: args}
 	parser := newParser(&c.flags)
-	var names []string
-	for _, f := range parser.Model.Flags {
-		if !f.Hidden {
-			names = append(names, f.Name)
-		}
-	}
-	for _, command := range parser.Model.Children {
-		for _, f := range command.Flags {
-			names = append(names, f.Name)
-		}
-	}
-	args, err := optparse.Expand(args, names)
+	args, err := optparse.Expand(args, abbreviated...)
 	if err != nil {
 		return nil, err
 	}

@@ -65,6 +65,7 @@ func TestFlags(t *testing.T) {
 		{"-eVp53", "port=53 enable-cache=true ping-init-nodes=true", ""},
 		{"--ping=false --resolver=", "resolver= ping-init-nodes=false", ""},
 		{"--gossip-po 1 --al x", "alias=x gossip-port=1", ""},
+		{"--re 10.0.0.2", "resolver=10.0.0.2", ""}, // although init has --redis
 		{"-S m.sock -w . -l logs/m.log", "working-dir=" + wd + " socket=" + filepath.Join(wd, "m.sock") + " log-path=" + filepath.Join(wd, "logs/m.log"), ""},
 		{"-D -1", "gossip-start-delay=-1", ""},
 		{"--gossip 1", "", "--gossip: ambiguous, it can mean --gossip-port or --gossip-node-lifetime or --gossip-send-interval or --gossip-receive-timeout or --gossip-start-delay"},

@@ -22,9 +22,12 @@ import (
 // must be the beginning of exactly one name, or of several names that all begin with
 // the shortest one. So --del is --delete, although there is also --delete-node.
 //
+// Each list has the names that a release added, the oldest first. The first release that
+// can complete a name counts, so a later list makes no abbreviation ambiguous.
+//
 // Unknown names stay as they are, so that the parser can report them. Arguments after
 // -- are not changed. Expand returns a copy.
-func Expand(args, names []string) ([]string, error) {
+func Expand(args []string, releases ...[]string) ([]string, error) {
 	out := make([]string, len(args))
 	copy(out, args)
 	for i, arg := range out {
@@ -36,7 +39,7 @@ func Expand(args, names []string) ([]string, error) {
 			continue
 		}
 		short, rest, hasValue := strings.Cut(short, "=")
-		name, err := complete(short, names)
+		name, err := completeByFirst(short, releases)
 		if err != nil {
 			return nil, err
 		}
@@ -66,7 +69,20 @@ func Mistake(err error, flags []*kong.Flag) error {
 	return errors.New(message)
 }
 
-// complete returns the full name for short, or short itself if there is none.
+// completeByFirst returns the full name for short in the first release that has one, or short
+// itself if none has.
+func completeByFirst(short string, releases [][]string) (name string, err error) {
+	var names []string
+	for _, added := range releases {
+		names = append(names, added...)
+		if name, err = complete(short, names); name != "" {
+			return name, nil
+		}
+	}
+	return short, err
+}
+
+// complete returns the full name for short, or "" if there is none.
 func complete(short string, names []string) (string, error) {
 	var matches []string
 	shortest := ""
@@ -82,9 +98,6 @@ func complete(short string, names []string) (string, error) {
 		if !strings.HasPrefix(name, "--"+shortest) {
 			return "", fmt.Errorf("--%s: ambiguous, it can mean %s", short, strings.Join(matches, " or "))
 		}
-	}
-	if shortest == "" {
-		return short, nil
 	}
 	return shortest, nil
 }
