@@ -91,8 +91,9 @@ func layer(built time.Time, programs, licenses string) ([]byte, error) {
 		a.folder(name, 0o755, 0)
 	}
 	a.folder("tmp", 0o1777, 0)
-	a.folder("run/murakumo", 0o1777, 0) // root refuses a folder of another user for its control socket
-	a.folder("var/lib/murakumo", 0o700, user)
+	// The daemon runs as root or as user, and root distrusts a folder of another user.
+	a.folder("run/murakumo", 0o1777, 0)
+	a.folder("var/lib/murakumo", 0o1777, 0)
 	a.file("etc/ssl/certs/ca-certificates.crt", 0o644, authorities())
 	for _, f := range []struct {
 		from, to string
