@@ -188,7 +188,7 @@ func (c *mixedCluster) wrongNow() string {
 		if len(holders) != 1 {
 			return fmt.Sprintf("%s is on %v", a.name, holders)
 		}
-		active[a.name] = c.hosts[slices.IndexFunc(c.hosts, func(h *mixedHost) bool { return h.name == holders[0] })]
+		active[a.name] = c.hostNamed(holders[0])
 	}
 	for _, p := range c.probes {
 		if wrong := p.wrong(active[p.alias]); wrong != "" {

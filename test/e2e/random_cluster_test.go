@@ -79,6 +79,10 @@ func newMixedCluster(t *testing.T) *mixedCluster {
 	return c
 }
 
+func (c *mixedCluster) hostNamed(name string) *mixedHost {
+	return c.hosts[slices.IndexFunc(c.hosts, func(h *mixedHost) bool { return h.name == name })]
+}
+
 func (h *mixedHost) hookPath() string { return filepath.Join(h.dir, "hook") }
 
 // brokenPath returns the file that makes on-activate fail.

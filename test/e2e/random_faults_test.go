@@ -27,12 +27,17 @@ const (
 
 // mishapKind is a kind of fault of TestRandomFaults.
 type mishapKind struct {
-	name    string
-	cause   func(t *testing.T, c *mixedCluster, m *mishap) // returns when the fault is over
-	reach   mishapReach
-	silent  bool // its host does not vote or promise meanwhile
-	network bool // hosts that run do not hear each other, so both can have a plain address
-	alone   bool // it changes all daemons, so its round has no other fault
+	name        string
+	cause       func(t *testing.T, c *mixedCluster, m *mishap) // returns when the fault is over
+	reach       mishapReach
+	silent      bool // its host does not vote or promise meanwhile
+	network     bool // hosts that run do not hear each other, so both can have a plain address
+	alone       bool // it needs the daemons of other hosts, so its round has no other fault
+	takesClient bool // a round has only one such fault: a second one could bring the host back before its client
+}
+
+func (k mishapKind) clashesWith(m *mishap) bool {
+	return k.alone || m.alone || k.takesClient && m.takesClient
 }
 
 var mishapKinds = []mishapKind{
@@ -44,9 +49,9 @@ var mishapKinds = []mishapKind{
 	{name: "daemon freezes", cause: freezeDaemon, reach: reachesHost, silent: true},
 	{name: "daemon starves", cause: starveDaemon, reach: reachesHost, silent: true},
 	{name: "network cuts a host off", cause: cutHostOff, reach: reachesHost, silent: true, network: true},
-	{name: "network cuts a host off with a client", cause: cutOffWithClient, reach: reachesHost, silent: true, network: true},
-	{name: "network cuts a client off while an alias moves", cause: moveBehindClient, reach: reachesHostAndAlias, silent: true, network: true},
-	{name: "network splits in halves with a client in each", cause: splitInHalves, reach: reachesAllHosts, silent: true, network: true},
+	{name: "network cuts a host off with a client", cause: cutOffWithClient, reach: reachesHost, silent: true, network: true, takesClient: true},
+	{name: "network cuts a client off while an alias moves", cause: moveBehindClient, reach: reachesHostAndAlias, network: true, alone: true},
+	{name: "network splits in halves with a client in each", cause: splitInHalves, reach: reachesAllHosts, silent: true, network: true, takesClient: true},
 	{name: "network loses one direction between two hosts", cause: loseOneDirection, reach: reachesBothHosts, silent: true, network: true},
 	{name: "network drops all packets to a host", cause: dropIncoming, reach: reachesHost, silent: true, network: true},
 	{name: "network drops all packets from a host", cause: dropOutgoing, reach: reachesHost, silent: true, network: true},
@@ -101,7 +106,7 @@ func (d *mishapDealer) deal() (round []*mishap) {
 			r.Shuffle(len(d.deck), func(i, j int) { d.deck[i], d.deck[j] = d.deck[j], d.deck[i] })
 		}
 		kind := d.deck[0]
-		if len(round) > 0 && (kind.alone || round[0].alone) {
+		if slices.ContainsFunc(round, kind.clashesWith) {
 			break
 		}
 		d.deck = d.deck[1:]
@@ -257,9 +262,15 @@ func moveBehindClient(t *testing.T, c *mixedCluster, m *mishap) {
 	m.alias = []string{"x-plain", "x-checked", "x-hooked"}[m.random.IntN(3)]
 	join := c.separate(t, m.host.name, m.client.name)
 	time.Sleep(4 * time.Second) // the other hosts miss this one, and do not choose it
-	m.other.mrkmctl(t, "move", m.alias)
+	holders := c.kernels.holdersOf(m.alias)
+	for _, name := range holders {
+		c.hostNamed(name).mrkmctl(t, "drain", m.alias) // move refuses while a candidate is silent
+	}
 	time.Sleep(5*time.Second + m.lasts/2)
 	join()
+	for _, name := range holders {
+		c.hostNamed(name).mrkmctl(t, "undrain", m.alias)
+	}
 }
 
 func splitInHalves(t *testing.T, c *mixedCluster, m *mishap) {
