@@ -46,13 +46,13 @@ deps: toolchain
 
 .PHONY: test unit e2e
 test unit e2e: toolchain
-	@$(INSIDE) results PARTS=$@-parts
+	@$(INSIDE) results GOALS=$@-parts
 
-# Runs all PARTS, also after a failure. The last lines name the failed tests, and what was left out.
+# Runs all GOALS, also after a failure. The last lines name the failed tests, and what was left out.
 .PHONY: results
 results:
 	@export TEST_RESULTS=$$(mktemp); trap 'rm -f $$TEST_RESULTS' EXIT; \
-	  $(MAKE) -k -j3 $(PARTS); status=$$?; echo; $(TESTENV) go run ./test/gotest summary && exit $$status
+	  $(MAKE) -k -j3 $(GOALS); status=$$?; echo; $(TESTENV) go run ./test/gotest summary && exit $$status
 
 # Two lanes. Servers and daemons have time limits, so they are never at a disadvantage: first those of the end-to-end
 # tests, then the others. What only computes gets the CPU time that they leave.
@@ -86,56 +86,24 @@ last-release: compile
 
 .PHONY: mutants
 mutants: toolchain
-	@$(SANDBOX) env MURAKUMO_SOAK=true make --no-print-directory results PARTS=all-mutants
+	@$(SANDBOX) env MURAKUMO_SOAK=true make --no-print-directory results GOALS=all-mutants
 .PHONY: all-mutants
 all-mutants:
 	@$(GOTEST) -parallel 12 ./test/mutants
 
-# Everything, with random seeds, under the race detector, and in sizes that take hours.
-CALM      ?= 5m
-CUTS      ?= 200
-FAULTS    ?= 300
-CLUSTERS  ?= 4
-RUNS      ?= 1000000
-HISTORIES ?= 250000
-FUZZTIME  ?= 10s
-POSTGRES  ?= 13 14 15 16 17 18
-MYSQL     ?= 8.0 8.4 9
-.PHONY: soak soak-parts
-soak: toolchain $(MOCK)
-	@test -n "$(SANDBOX)" || { echo 'make soak needs root on Debian.' >&2; exit 1; }
-	@GO='$(GO)' internal/testkit/compat/download
-	@$(GO) mod download -C test/sdk
-	@test/sandbox/conda $(POSTGRES:%=postgresql=%) $(MYSQL:%=mysql-server=%)
-	@export MORE_PACKAGES="patroni etcd-server vip-manager lintian"; $(SANDBOX) env MURAKUMO_SOAK=true make --no-print-directory results PARTS=soak-parts \
-	  $(foreach name,CALM CUTS FAULTS CLUSTERS RUNS HISTORIES FUZZTIME POSTGRES MYSQL,$(name)='$($(name))')
-soak-parts:
-	@status=0; try() { "$$@" || status=1; }; \
-	has() { test -e $(CACHE)/$$1.complete || ! echo "{\"LeftOut\": [\"$$1 (needs micromamba)\"]}" >>$$TEST_RESULTS; }; \
-	try $(TESTENV) GOARCH=arm64 go build ./...; \
-	try $(RACETEST) -cpu 1 -p 2 $(UNITS); \
-	try $(GOTEST) -parallel 12 ./test/mutants; \
-	try $(GOTEST) -parallel 4 -p 1 ./test/e2e/...; \
-	try $(RACETEST) ./test/e2e -run 'TestFailover|TestNight'; \
-	try $(GOTEST) ./test/e2e -run TestNoFalseFailover -calm $(CALM); \
-	try $(GOTEST) ./test/e2e -run TestExclusive -cuts $(CUTS); \
-	try $(GOTEST) ./test/e2e -run TestCombinations -faults $(FAULTS) -clusters $(CLUSTERS); \
-	try $(GOTEST) ./internal/database -run TestModel -histories $(HISTORIES); \
-	try $(GOTEST) ./internal/core/lease -run TestModel -runs $(RUNS); \
-	try $(GOTEST) ./internal/cluster/arbiter -run TestHistories -histories $(HISTORIES); \
-	for v in $(POSTGRES); do \
-	  has postgresql-$$v && try $(GOTEST) ./internal/database/postgres -run 'TestServers|TestConfirm|TestCrash|TestSyncedSlots|TestStrangers|TestStuck|TestNeeds|TestLimits|TestOverrides' -programs $(CACHE)/postgresql-$$v/bin; \
-	done; \
-	for v in $(MYSQL); do has mysql-server-$$v && try $(GOTEST) ./internal/database/mysql -server $(CACHE)/mysql-server-$$v/bin/mysqld; done; \
-	try $(TESTENV) go test -C test/sdk -count=1 -gcflags='github.com/aws/aws-sdk-go-v2/service/ec2=-N -l' .; \
-	try $(MAKE) fuzz; \
-	exit $$status
+# The long tests. test/soak has the table of their parts: make soak PARTS='models mutants'
+.PHONY: soak soak-parts mock
+soak: toolchain
+	@test -n "$(SANDBOX)" || { echo 'make soak needs root on Debian, and does not run inside of the sandbox.' >&2; exit 1; }
+	@$(TESTENV) GO='$(GO)' go run ./test/soak $(PARTS)
+soak-parts: toolchain
+	@$(TESTENV) go run ./test/soak -list
+mock: $(MOCK)
 
+FUZZTIME ?= 10s
 .PHONY: fuzz
 fuzz:
-	@set -e; for pkg in $$($(GO) list ./...); do \
-	  for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
-	    echo "$$pkg $$target"; \
-	    $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) $$pkg; \
-	  done; \
+	@grep -rE --include='*_test.go' '^func Fuzz' cmd internal | sed -E 's|/[^/]*:func (\w+).*| \1|' | while read -r folder target; do \
+	  echo "$$folder $$target"; \
+	  $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) ./$$folder </dev/null || exit 1; \
 	done

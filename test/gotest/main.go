@@ -1,5 +1,5 @@
 // Command gotest runs go test with its arguments. It prints a line for each package and for each test that took long, the
-// output of tests that failed, and at the end how to run each of those alone.
+// output of tests that failed, or with -v of all tests, and at the end how to run each of those alone.
 //
 // It is stricter than go test. A test also fails if one of its commands reached its time limit, or if it is skipped in the
 // sandbox for a reason that the last line would not name.

@@ -31,6 +31,7 @@ type report struct {
 	out     io.Writer
 	flags   []string // those of go test that also matter for one test alone
 	sandbox bool
+	verbose bool // -v: the output of tests that pass is printed, too
 	output  map[string]*bytes.Buffer
 	running map[string][]string // the tests of each package that have not ended
 	reasons map[test]string     // the last line of each running test: of one that skips, the reason
@@ -42,7 +43,7 @@ type test struct{ pkg, name string }
 
 func newReport(out io.Writer, args []string, sandbox bool) *report {
 	return &report{
-		out: out, flags: flagsForOne(args), sandbox: sandbox,
+		out: out, flags: flagsForOne(args), sandbox: sandbox, verbose: slices.Contains(args, "-v"),
 		output: map[string]*bytes.Buffer{}, running: map[string][]string{}, reasons: map[test]string{},
 	}
 }
@@ -128,6 +129,8 @@ func (r *report) handle(e event) {
 		}
 		if e.Action == "fail" {
 			fmt.Fprintf(r.out, "FAIL  %s %s  %v\n%s", name, e.Test, elapsed, r.text(key))
+		} else if r.verbose {
+			fmt.Fprint(r.out, r.text(key))
 		} else if elapsed >= slow {
 			fmt.Fprintf(r.out, "      %s %s  %v\n", name, e.Test, elapsed)
 		}

@@ -146,10 +146,10 @@ func check(t *testing.T, b *builder, m Mutant, id int) {
 		t.Fatal(err)
 	}
 	var out string
-	for run := range 4 {
-		short := run == 0
-		if out, err = b.run(binary, m, id, short); err != nil {
-			if out, err := b.once(fmt.Sprint(m.Test, m.Run, short), func() (string, error) { return b.run(binary, m, 0, short) }); err != nil {
+	size := short
+	for range 4 {
+		if out, err = b.run(binary, m, id, size); err != nil {
+			if out, err := b.once(fmt.Sprint(m.Test, m.Run, size), func() (string, error) { return b.run(binary, m, 0, size) }); err != nil {
 				t.Fatalf("%s %s also fails without the mutant:\n%s", m.Test, m.Run, out)
 			}
 			t.Logf("caught:\n%s", out)
@@ -158,21 +158,39 @@ func check(t *testing.T, b *builder, m Mutant, id int) {
 		if strings.Contains(out, "no tests to run") {
 			t.Fatalf("stale: %s has no test %s", m.Test, m.Run)
 		}
+		skipped := strings.Contains(out, "\n--- SKIP")
+		if _, what, leftOut := strings.Cut(out, needs.LeftOut); skipped && leftOut && size != short {
+			what, _, _ = strings.Cut(what, "\n")
+			t.Skip(needs.LeftOut + what)
+		}
+		size = max(size, usual)
+		if skipped && strings.Contains(out, needs.ForSoak) {
+			size = soak
+		}
 	}
 	t.Errorf("survived: %s %s passes or is skipped:\n%s", m.Test, m.Run, out)
 }
 
+// testSize is how much of a test runs. Only a test that make test leaves out has the size soak. So other mutants are
+// caught by what make test runs.
+type testSize int
+
+const (
+	short testSize = iota
+	usual
+	soak
+)
+
 // run runs the test of a mutant while the one with this id is selected. No mutant has 0.
-func (b *builder) run(binary string, m Mutant, id int, short bool) (string, error) {
+func (b *builder) run(binary string, m Mutant, id int, size testSize) (string, error) {
 	args := []string{"-test.v", "-test.failfast", "-test.timeout=3m", "-test.run", m.Run}
-	if short {
+	if size == short {
 		args = append(args, "-test.short", "-test.timeout=1m")
 	}
 	cmd := needs.Command(binary, args...)
 	cmd.Dir = filepath.Join(root, m.Test)
-	// With GOFLAGS, because a test may build programs itself. Without soak, so that a mutant is caught by what make test
-	// runs. Nobody reads the smallest failing case.
-	cmd.Env = append(os.Environ(), fmt.Sprintf("MURAKUMO_MUTANT=%d", id), "GOFLAGS="+b.flags(), "MURAKUMO_SOAK=",
+	// With GOFLAGS, because a test may build programs itself. Nobody reads the smallest failing case.
+	cmd.Env = append(os.Environ(), fmt.Sprintf("MURAKUMO_MUTANT=%d", id), "GOFLAGS="+b.flags(), fmt.Sprintf("MURAKUMO_SOAK=%t", size == soak),
 		"RAPID_SEED=1", "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ns")
 	out, err := cmd.CombinedOutput()
 	return string(out), err

@@ -15,7 +15,6 @@ import (
 func TestStrict(t *testing.T) { playStrict(t, newCluster(t, 2, 1)) }
 
 func TestStrictOfMySQL(t *testing.T) {
-	needs.OnlySoak(t)
 	if !isMariaDB(*program) {
 		t.Skip(needs.LeftOut + "MySQL 8.4 beside the one that -server names")
 	}

@@ -43,7 +43,7 @@ func Program(t testing.TB, name, pkg string) string {
 	}
 	found, err := exec.LookPath(name)
 	if err != nil {
-		t.Fatalf("%v: does test/sandbox/packages have %s?", err, pkg)
+		t.Fatalf("%v: does test/sandbox/packages have %s? For those of more-packages, run the sandbox with MORE_PACKAGES=true", err, pkg)
 	}
 	return found
 }
@@ -52,10 +52,11 @@ func Program(t testing.TB, name, pkg string) string {
 // names what follows it.
 const LeftOut = "left out: "
 
-// Conda returns the folder with the programs of a server that Debian lacks, such as mysql-server-8.4. If
-// test/sandbox/fill could not fetch it, the test is left out.
+// Conda returns the folder with the programs of a server that Debian lacks, such as mysql-server-8.4. Only make soak
+// runs such a test, so make test is the same on each machine. If test/sandbox/conda has not fetched the server, the test is left out.
 func Conda(t testing.TB, server string) string {
 	t.Helper()
+	OnlySoak(t)
 	folder := filepath.Join(Cache, server)
 	if _, err := os.Stat(folder + ".complete"); err != nil || testing.Short() || !InSandbox() {
 		t.Skipf("%s%s (needs micromamba)", LeftOut, server)

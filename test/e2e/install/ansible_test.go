@@ -18,8 +18,10 @@ for last; do host=$previous previous=$last; done
 exec nsenter -t "$host" -m -p -n -u -i -C -- /usr/bin/env -i HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8 /bin/sh -c "$last"
 `
 
-// TestAnsible runs the role on two hosts, with the inventory of examples/ansible. make soak runs it again, and with a mistake.
+// TestAnsible runs the role on two hosts, with the inventory of examples/ansible. Then it runs it again, and with a mistake.
 func TestAnsible(t *testing.T) {
+	needs.OnlySoak(t)
+	needs.Program(t, "ansible-playbook", "ansible-core")
 	t.Parallel()
 	deb := uncompressed(t)
 	s := newSite(t)
@@ -69,9 +71,6 @@ func TestAnsible(t *testing.T) {
 	}
 	if out := s.sh(a, "stat -c %a /etc/murakumo.d/cluster.yml"); strings.TrimSpace(out) != "600" {
 		t.Errorf("the settings may have passwords, and have the mode %s", out)
-	}
-	if !needs.Soak() {
-		return // each run of Ansible costs much CPU time
 	}
 	if out := play(); strings.Count(out, "changed=0 ") != 2 {
 		t.Error("the second run changed something")

@@ -3,7 +3,6 @@ package install
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -308,10 +307,7 @@ func TestPackages(t *testing.T) {
 // TestLintian: the package follows the policy of Debian.
 func TestLintian(t *testing.T) {
 	needs.OnlySoak(t)
-	if _, err := exec.LookPath("lintian"); err != nil {
-		t.Skip(needs.LeftOut + "lintian (make soak fetches it)")
-	}
-	lintian := needs.Command("lintian", "--allow-root", "--fail-on", "error", pack(t, "v1.1.0", "deb", "amd64"))
+	lintian := needs.Command(needs.Program(t, "lintian", "lintian"), "--allow-root", "--fail-on", "error", pack(t, "v1.1.0", "deb", "amd64"))
 	lintian.Env = append(os.Environ(), "TMPDIR="+t.TempDir()) // it leaves files behind
 	if out, err := lintian.CombinedOutput(); err != nil {
 		t.Errorf("lintian: %v\n%s", err, out)

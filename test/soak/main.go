@@ -1,0 +1,139 @@
+// Command soak runs the long tests, in parts that take at most 20 minutes on two cores. parts.go has the table of them.
+//
+//	soak           runs all parts, also after a failure
+//	soak NAME…     runs these parts
+//	soak -list     lists the parts
+//
+// It starts outside of the sandbox, at the top of the source, and downloads what a part needs. Then it starts itself in
+// a new sandbox, where it runs the steps of that part.
+package main
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"murakumo/internal/testkit/needs"
+)
+
+func main() {
+	list := flag.Bool("list", false, "list the parts")
+	flag.Parse()
+	chosen, err := choose(flag.Args())
+	switch {
+	case err != nil:
+	case *list:
+		printParts(os.Stdout, chosen)
+	case needs.InSandbox():
+		err = runSteps(chosen)
+	default:
+		err = runParts(chosen)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "soak:", err)
+		os.Exit(1)
+	}
+}
+
+// choose returns the parts with these names, or all parts if there is no name.
+func choose(names []string) ([]part, error) {
+	if len(names) == 0 {
+		return parts, nil
+	}
+	var chosen []part
+	for _, name := range names {
+		i := slices.IndexFunc(parts, func(p part) bool { return p.name == name })
+		if i < 0 {
+			return nil, fmt.Errorf("there is no part %q: make soak-parts lists them", name)
+		}
+		chosen = append(chosen, parts[i])
+	}
+	return chosen, nil
+}
+
+func printParts(out io.Writer, chosen []part) {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	for _, p := range chosen {
+		fmt.Fprintf(table, "%s\t%s\n", p.name, p.summary)
+	}
+	table.Flush()
+}
+
+// runParts runs each part in a sandbox of its own. At the end it prints their results and times, without the downloads.
+func runParts(chosen []part) error {
+	var failed []string
+	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "\npart\tresult\tminutes")
+	for _, p := range chosen {
+		fmt.Printf("\n== %s: %s\n", p.name, p.summary)
+		err := download(p)
+		start := time.Now()
+		if err == nil {
+			err = execute("test/sandbox/run", "go", "run", "./test/soak", p.name)
+		}
+		result := "passed"
+		if err != nil {
+			result = "FAILED"
+			failed = append(failed, p.name)
+		}
+		fmt.Fprintf(table, "%s\t%s\t%.1f\n", p.name, result, time.Since(start).Minutes())
+	}
+	table.Flush()
+	if len(failed) > 0 {
+		return fmt.Errorf("to repeat what has failed: make soak PARTS='%s'", strings.Join(failed, " "))
+	}
+	return nil
+}
+
+// download fills the caches with what a part needs, because the sandbox reaches no other machine.
+func download(p part) error {
+	for _, command := range append(slices.Clone(p.downloads), []string{"test/sandbox/run", "true"}) {
+		if err := execute(command...); err != nil {
+			fmt.Fprintf(os.Stderr, "soak: could not download what %s needs: %s: %v\n", p.name, strings.Join(command, " "), err)
+			return err
+		}
+	}
+	return nil
+}
+
+// runSteps runs the steps of the parts, also after a failure. The last lines name the failed tests, and what was left out.
+func runSteps(chosen []part) error {
+	results, err := os.OpenFile("/tmp/soak-results", os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o644) // the sandbox has its own /tmp
+	if err != nil {
+		return err
+	}
+	defer results.Close()
+	// RAPID_SEED=0 is a new seed each time. With GOGC, tests use more memory and a sixth less CPU time.
+	env := []string{"env", "MURAKUMO_SOAK=true", "RAPID_SEED=0", "GOGC=400", "TEST_RESULTS=" + results.Name()}
+	failures := 0
+	for _, p := range chosen {
+		for _, s := range p.steps {
+			if missing := s.missingServer(); missing != "" {
+				fmt.Fprintf(results, "{\"LeftOut\": [%q]}\n", missing+" (needs micromamba)")
+				continue
+			}
+			fmt.Println("--", strings.Join(s.command(), " "))
+			if execute(slices.Concat(env, s.command())...) != nil {
+				failures++
+			}
+		}
+	}
+	fmt.Println()
+	if execute(append(env, "go", "run", "./test/gotest", "summary")...) != nil || failures > 0 {
+		return fmt.Errorf("%d steps have failed", failures)
+	}
+	return nil
+}
+
+func execute(command ...string) error {
+	cmd := exec.Command(command[0], command[1:]...)
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
+	return cmd.Run()
+}

@@ -1,0 +1,176 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"murakumo/internal/testkit/needs"
+)
+
+// words makes the table easier to read.
+var words = strings.Fields
+
+// What parts download. The sandbox of make test has none of it.
+var (
+	morePackages = words("env MORE_PACKAGES=true test/sandbox/run true")
+	releases     = words("internal/testkit/compat/download")
+	mysql        = words("test/sandbox/conda mysql-server=8.4")
+	otherServers = words("test/sandbox/conda mysql-server=8.4 postgresql=17 valkey-server=9")
+)
+
+var (
+	e2e     = words("./test/e2e")
+	install = words("./test/e2e/install")
+	mutants = words("./test/mutants")
+)
+
+// The end-to-end tests that the part "hosts" leaves to other parts. It runs all that are not named here.
+var (
+	failoverTests = words("TestFailover TestFailoverEC2 TestEC2Faults TestCloud TestRouted TestNoFalseFailover TestPowerReturns")
+	leaseTests    = words("TestExclusive TestExclusiveArbiter TestExclusiveCost TestExclusiveDatabase")
+	upgradeTests  = words("TestUpgrade TestUpgradeManyLeases")
+	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestPatroni TestMoveBesidePatroni")
+	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestLongCopy TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
+		TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestStatusOfDatabase TestCloudPostgres`)
+	namedTests = slices.Concat(failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations"))
+)
+
+// parts has the parts in the order in which make soak runs them: the short ones first. CONTRIBUTING.md says which of them a change concerns.
+var parts = []part{
+	{
+		name: "servers", summary: "the drivers with servers that Debian lacks: MySQL 8.4, Valkey 9, PostgreSQL 17",
+		downloads: [][]string{otherServers},
+		steps: []step{
+			{packages: words("./internal/database/mysql ./internal/database/postgres"), only: words("TestServersOfMySQL TestSyncedSlots")},
+			{packages: words("./internal/database/redis"), subtests: "^valkey$", server: "valkey-server-9"},
+		},
+	},
+	{
+		name: "models", summary: "the models of databases, leases and the arbiter, with many random histories",
+		steps: []step{
+			{packages: words("./internal/database"), flags: words("-histories 100000")},
+			{packages: words("./internal/core/lease"), flags: words("-runs 100000")},
+			{packages: words("./internal/cluster/arbiter"), only: words("TestHistories"), flags: words("-histories 5000")},
+		},
+	},
+	{
+		name: "simulation", summary: "clusters in virtual time, large and with new seeds",
+		steps: []step{{packages: words("./internal/testkit/sim")}},
+	},
+	{
+		name: "race", summary: "the packages of the daemon and the commands under the race detector",
+		downloads: [][]string{words("make --no-print-directory mock")},
+		steps: []step{
+			{
+				race: true, flags: words("-cpu 1 -p 2"), except: words("TestHistories"),
+				packages: words(`./cmd/... ./internal/check/... ./internal/cluster/... ./internal/config/... ./internal/core/balance ./internal/core/catalog/...
+					./internal/core/cloud ./internal/core/failover ./internal/core/problem ./internal/core/roster ./internal/ec2/... ./internal/host/...
+					./internal/lib/... ./internal/node/... ./internal/report/... ./internal/serve/...`),
+			},
+		},
+	},
+	{
+		name: "race-databases", summary: "the drivers of databases under the race detector, with real servers",
+		downloads: [][]string{otherServers},
+		steps: []step{
+			{race: true, flags: words("-cpu 1 -p 2 -parallel 4"), packages: words(`./internal/database/folder ./internal/database/mysql ./internal/database/postgres
+				./internal/database/product ./internal/database/program ./internal/database/redis ./internal/database/service ./internal/database/worker`)},
+		},
+	},
+	{
+		name: "mutants", summary: "all mutants but those of databases",
+		steps: []step{{packages: mutants, flags: words("-parallel 6 -skip TestMutants/" + databaseMutants)}},
+	},
+	{
+		name: "mutants-databases", summary: "the mutants of the rules and drivers of databases",
+		downloads: [][]string{mysql},
+		steps:     []step{{packages: mutants, only: words("TestMutants"), subtests: databaseMutants, flags: words("-parallel 6")}},
+	},
+	{
+		name: "fuzz", summary: "each fuzz target for 10 s; the fakes of clouds with the vendors' libraries; a build for arm64",
+		downloads: [][]string{words("go mod download -C test/sdk")},
+		steps: []step{
+			{program: words("make --no-print-directory fuzz")},
+			// Without optimizations, the client of EC2 compiles in a fraction of the time and memory.
+			{program: append(words("go test -C test/sdk -count=1"), "-gcflags=github.com/aws/aws-sdk-go-v2/service/ec2=-N -l", ".")},
+			{program: words("env GOARCH=arm64 go build ./...")},
+		},
+	},
+	{
+		name: "failover", summary: "real failovers with strict time limits: the original's sample, clouds, BIRD, lost packets, partitions of leases",
+		steps: []step{{packages: e2e, only: slices.Concat(failoverTests, leaseTests), flags: words("-parallel 4 -calm 1m -cuts 20")}},
+	},
+	{
+		name: "hosts", summary: "all other tests with real hosts and no database, with strict time limits; a night of incidents under the race detector",
+		downloads: [][]string{morePackages},
+		steps: []step{
+			{packages: e2e, except: namedTests, flags: words("-parallel 4")},
+			{packages: e2e, only: words("TestNight"), race: true},
+		},
+	},
+	{
+		name: "packages", summary: "deb and rpm packages on hosts with systemd, Ansible, lintian, reproducible builds",
+		downloads: [][]string{morePackages},
+		steps:     []step{{packages: install, except: words("TestRollingUpgrade"), flags: words("-parallel 2")}},
+	},
+	{
+		name: "upgrades", summary: "each earlier release: its files, its behaviour, and upgrades under clients and writers, there and back",
+		downloads: [][]string{releases},
+		steps: []step{
+			{packages: words("./internal/testkit/compat")},
+			{packages: e2e, only: upgradeTests, flags: words("-parallel 4")},
+			{packages: install, only: words("TestRollingUpgrade")},
+		},
+	},
+	{
+		name: "databases", summary: "databases on real hosts: copies, settings, pools, systemd, a recovered arbiter",
+		downloads: [][]string{morePackages, mysql},
+		steps:     []step{{packages: e2e, only: databaseTests, flags: words("-parallel 4")}},
+	},
+	{
+		name: "planned-work", summary: "moves and restarts of databases under a writer; from Patroni and back, and moves beside it",
+		downloads: [][]string{morePackages, mysql},
+		steps:     []step{{packages: e2e, only: plannedTests, flags: words("-parallel 3")}},
+	},
+	faultsOf("postgresql", "PostgreSQL", "40"),
+	faultsOf("mariadb", "MariaDB", "40"),
+	faultsOf("mysql", "MySQL", "24", mysql),
+	faultsOf("redis", "Redis", "40"),
+	versionsOf("postgresql", words("13 14 15 16 17 18"), func(folder string) step {
+		return step{packages: words("./internal/database/postgres"), only: versionTests, flags: []string{"-programs", folder + "/bin"}}
+	}),
+	versionsOf("mysql-server", words("8.0 9"), func(folder string) step {
+		return step{packages: words("./internal/database/mysql"), flags: []string{"-server", folder + "/bin/mysqld"}}
+	}),
+}
+
+// databaseMutants matches the files in test/mutants that break the rules or drivers of databases.
+const databaseMutants = "^(database|mysql|program|redis)$"
+
+// versionTests are the tests of the driver that depend on the version of PostgreSQL.
+var versionTests = words("TestConfirm TestCrash TestNeeds TestSyncedSlots TestLimits TestLimitsOfCopy TestOverrides TestServers TestStuckShutdown TestStrangers")
+
+// faultsOf returns the part with the random faults of one product. Each run has other seeds, so several runs add up.
+func faultsOf(name, product, faults string, downloads ...[]string) part {
+	return part{
+		name: "faults-" + name, summary: faults + " random faults of " + product + " under writers, in clusters with random settings",
+		downloads: downloads,
+		steps: []step{{
+			packages: e2e, only: words("TestCombinations"), subtests: "^" + product + "$",
+			flags: []string{"-v", "-faults", faults, "-clusters", "4", "-each", "10"},
+		}},
+	}
+}
+
+// versionsOf returns a part that tests a driver with versions of a server from conda-forge.
+func versionsOf(server string, versions []string, test func(folder string) step) part {
+	name := strings.TrimSuffix(server, "-server")
+	p := part{name: "versions-" + name, summary: "the driver with " + name + " " + strings.Join(versions, ", ")}
+	for _, version := range versions {
+		s := test(needs.Cache + "/" + server + "-" + version)
+		s.server = server + "-" + version
+		p.steps = append(p.steps, s)
+		p.downloads = append(p.downloads, []string{"test/sandbox/conda", server + "=" + version})
+	}
+	return p
+}

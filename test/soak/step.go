@@ -1,0 +1,72 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"murakumo/internal/testkit/needs"
+)
+
+// part is a number of long tests that belong together.
+type part struct {
+	name      string
+	summary   string
+	downloads [][]string // commands that run before the sandbox is entered
+	steps     []step
+}
+
+// step is one run of go test, or one other program.
+type step struct {
+	packages []string
+	only     []string // names of tests; without them, all tests run
+	except   []string
+	subtests string // a regular expression for the first level of subtests
+	flags    []string
+	race     bool
+	server   string // a folder in the cache without which the step is left out, such as postgresql-13
+
+	program []string // instead of go test
+}
+
+// command returns the program and the arguments of the step.
+func (s step) command() []string {
+	if s.program != nil {
+		return s.program
+	}
+	// The timeout is for tests that hang. It is far above what a part takes, so that a slow machine passes.
+	command := []string{"go", "run", "./test/gotest", "-vet=off", "-count=1", "-timeout", "1h"}
+	if s.race {
+		command = slices.Concat([]string{"env", "CGO_ENABLED=1"}, command, []string{"-race"})
+	}
+	command = append(command, s.packages...)
+	switch {
+	case s.subtests != "":
+		command = append(command, "-run", anyOf(s.only)+"/"+s.subtests)
+	case s.only != nil:
+		command = append(command, "-run", anyOf(s.only))
+	case s.except != nil:
+		command = append(command, "-skip", anyOf(s.except))
+	}
+	return append(command, s.flags...)
+}
+
+// anyOf returns a pattern for go test that matches exactly these names, or all names if there are none.
+func anyOf(tests []string) string {
+	if tests == nil {
+		return "."
+	}
+	return "^(" + strings.Join(tests, "|") + ")$"
+}
+
+// missingServer returns the server of the step if it could not be downloaded, otherwise "".
+func (s step) missingServer() string {
+	if s.server == "" {
+		return ""
+	}
+	if _, err := os.Stat(filepath.Join(needs.Cache, s.server+".complete")); err == nil {
+		return ""
+	}
+	return s.server
+}
