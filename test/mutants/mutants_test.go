@@ -116,18 +116,21 @@ func TestMutants(t *testing.T) {
 		t.Skip("compiles the broken code")
 	}
 	mutants := load(t)
-	broken, ids := breakAll(t, mutants)
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(mutants)), func(name string) bool { return !strings.Contains(mutants[name].Claim, *only) })
 	if len(names) == 0 {
 		t.Fatalf("no mutant has %q in its claim", *only)
 	}
+	if *only == "" && !needs.Soak() { // a mutant in a library would have all that imports it compiled again
+		maps.DeleteFunc(mutants, func(_ string, m Mutant) bool { return !slices.Contains(rules, m.Test) })
+	}
+	broken, ids := breakAll(t, mutants)
 	b := &builder{dir: t.TempDir()}
 	b.overlay = filepath.Join(b.dir, "overlay.json")
 	writeOverlay(t, b.dir, b.overlay, broken)
 	b.build(t, mutants, ids)
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
-			if *only == "" && !slices.Contains(rules, mutants[name].Test) {
+			if _, compiled := mutants[name]; !compiled {
 				needs.OnlySoak(t)
 			}
 			t.Parallel()

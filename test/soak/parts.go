@@ -32,7 +32,7 @@ var (
 	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestPatroni TestMoveBesidePatroni")
 	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestLongCopy TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
 		TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestStatusOfDatabase TestCloudPostgres`)
-	namedTests = slices.Concat(failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations"))
+	namedTests = slices.Concat(failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults"))
 )
 
 // parts has the parts in the order in which make soak runs them: the short ones first. CONTRIBUTING.md says which of them a change concerns.
@@ -99,6 +99,10 @@ var parts = []part{
 	{
 		name: "failover", summary: "real failovers with strict time limits: the original's sample, clouds, BIRD, lost packets, partitions of leases",
 		steps: []step{{packages: e2e, only: slices.Concat(failoverTests, leaseTests), flags: words("-parallel 4 -calm 1m -cuts 20")}},
+	},
+	{
+		name: "random", summary: "overlapping random faults of four clusters without a database, for 8 minutes, with clients as the judge",
+		steps: []step{{packages: e2e, only: words("TestRandomFaults"), flags: words("-v -clusters 4 -minutes 8")}},
 	},
 	{
 		name: "hosts", summary: "all other tests with real hosts and no database, with strict time limits; a night of incidents under the race detector",
