@@ -23,7 +23,7 @@ func TestUpgradeManyLeases(t *testing.T) {
 func testUpgradeManyLeases(t *testing.T, r compat.Release) {
 	const aliases = 40 // more than a voter of an earlier release gets at once
 	needs.Root(t)
-	released, present := compat.Build(t, r.Source(t), "murakumo", "mrkmctl"), binaries(t)
+	released, present := binariesOf(t, r), binaries(t)
 	l := newLab(t)
 	var all []*host
 	for i, priority := range []string{"master", "secondary", "backup"} {

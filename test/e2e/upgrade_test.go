@@ -36,7 +36,7 @@ func testUpgrade(t *testing.T, r compat.Release) {
 		needs.OnlySoak(t)
 	}
 	needs.Root(t)
-	released, present := compat.Build(t, r.Source(t), "murakumo", "mrkmctl"), binaries(t)
+	released, present := binariesOf(t, r), binaries(t)
 	l := newLab(t)
 	var all []*host
 	for i, priority := range []string{"master", "secondary", "backup"} {
@@ -103,6 +103,22 @@ log-path: %[8]s
 		}
 	}
 	clients.end(t)
+}
+
+// releaseBuilds has a mutex for each release.
+var releaseBuilds sync.Map
+
+// binariesOf builds murakumo and mrkmctl of a release once per run, and returns their folder.
+func binariesOf(t *testing.T, r compat.Release) string {
+	t.Helper()
+	building, _ := releaseBuilds.LoadOrStore(r, new(sync.Mutex))
+	building.(*sync.Mutex).Lock()
+	defer building.(*sync.Mutex).Unlock()
+	dir := filepath.Join(binaries(t), r.Name)
+	if _, err := os.Stat(dir); err != nil {
+		must(t, os.Rename(compat.Build(t, r.Source(t), "murakumo", "mrkmctl"), dir))
+	}
+	return dir
 }
 
 // runs returns the program of the host's daemon.
