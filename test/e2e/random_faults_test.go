@@ -78,6 +78,7 @@ type mishap struct {
 	random       *rand.Rand
 
 	began, ended time.Time
+	besideClient []*mixedHost // the hosts that were cut off together with the client
 }
 
 func (m *mishap) String() string {
@@ -142,17 +143,18 @@ func (c *mixedCluster) setPort(t *testing.T, machine string, words ...string) {
 	run(t, append([]string{"ip", "-n", c.bridge, "link", "set", "to-" + machine}, words...)...)
 }
 
-// separate gives machines a network of their own. They return in the opposite order, so name clients last: nothing can
-// tell the daemons that a client is back.
-func (c *mixedCluster) separate(t *testing.T, machines ...string) (join func()) {
-	for _, name := range machines {
-		c.setPort(t, name, "master", "br1")
-	}
-	return func() {
-		for _, name := range slices.Backward(machines) {
-			c.setPort(t, name, "master", "br0")
+// separate gives hosts and the client of a fault a network of their own. The client returns first, so that it hears what the
+// return of the hosts causes.
+func (c *mixedCluster) separate(t *testing.T, m *mishap, hosts ...*mixedHost) (join func()) {
+	m.besideClient = hosts
+	plugInto := func(bridge string) {
+		c.setPort(t, m.client.name, "master", bridge)
+		for _, h := range hosts {
+			c.setPort(t, h.name, "master", bridge)
 		}
 	}
+	plugInto("br1")
+	return func() { plugInto("br0") }
 }
 
 func (h *mixedHost) signal(t *testing.T, sig syscall.Signal) {
@@ -251,7 +253,7 @@ func cutHostOff(t *testing.T, c *mixedCluster, m *mishap) {
 }
 
 func cutOffWithClient(t *testing.T, c *mixedCluster, m *mishap) {
-	join := c.separate(t, m.host.name, m.client.name)
+	join := c.separate(t, m, m.host)
 	time.Sleep(m.lasts)
 	join()
 }
@@ -260,7 +262,7 @@ func cutOffWithClient(t *testing.T, c *mixedCluster, m *mishap) {
 // does not become a rival.
 func moveBehindClient(t *testing.T, c *mixedCluster, m *mishap) {
 	m.alias = []string{"x-plain", "x-checked", "x-hooked"}[m.random.IntN(3)]
-	join := c.separate(t, m.host.name, m.client.name)
+	join := c.separate(t, m, m.host)
 	time.Sleep(4 * time.Second) // the other hosts miss this one, and do not choose it
 	holders := c.kernels.holdersOf(m.alias)
 	for _, name := range holders {
@@ -274,7 +276,7 @@ func moveBehindClient(t *testing.T, c *mixedCluster, m *mishap) {
 }
 
 func splitInHalves(t *testing.T, c *mixedCluster, m *mishap) {
-	join := c.separate(t, m.host.name, m.other.name, m.client.name)
+	join := c.separate(t, m, m.host, m.other)
 	time.Sleep(m.lasts)
 	join()
 }

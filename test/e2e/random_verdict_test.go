@@ -16,6 +16,8 @@ const (
 	rejoinWithin = 3 * time.Second
 	// yieldTogether is the time within which a host cannot know that its rival has given up, too.
 	yieldTogether = time.Second
+	// announcedEvery is the time between two regular announcements of an address.
+	announcedEvery = 30 * time.Second
 )
 
 // randomRound is what happened in a round of TestRandomFaults.
@@ -53,7 +55,7 @@ func (r *randomRound) brokenPromises() (broken []string) {
 
 // brokenTimes returns the broken rules that hold if the daemons get their CPU time.
 func (r *randomRound) brokenTimes() (broken []string) {
-	if r.unhealed == "" && r.healing() > healWithin {
+	if r.unhealed == "" && r.healing() > r.healLimit() {
 		broken = append(broken, fmt.Sprintf("healed only %.1f s after the last fault", r.healing().Seconds()))
 	}
 	for i, c := range r.changes {
@@ -76,6 +78,22 @@ func (r *randomRound) brokenTimes() (broken []string) {
 		}
 	}
 	return broken
+}
+
+// healLimit returns how long the round may take to heal. The manual states one exception: a client that missed a takeover without a
+// candidate beside it waits for the next regular announcement.
+func (r *randomRound) healLimit() time.Duration {
+	for _, m := range r.mishaps {
+		if len(m.besideClient) > 0 && slices.ContainsFunc(r.changes, m.hidesFromClient) {
+			return healWithin + announcedEvery
+		}
+	}
+	return healWithin
+}
+
+func (m *mishap) hidesFromClient(c addressChange) bool {
+	isCandidate := func(h *mixedHost) bool { return slices.Contains(c.alias.candidates, h.number) }
+	return c.added && c.at.After(m.began) && c.at.Before(m.ended) && !slices.ContainsFunc(m.besideClient, isCandidate)
 }
 
 // isResting reports whether the round had healed at a time.
