@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -28,10 +29,13 @@ func TestExclusive(t *testing.T) {
 	all := l.exclusiveHosts(t, []int{1, 2, 3}, exclusiveWeb, exclusiveWeb, exclusiveWeb)
 	o := observe(t, all)
 	served := func(what string, within time.Duration) *host { t.Helper(); return o.wait(t, what, within) }
-	active := served("the first start", 15*time.Second)
+	served("the first start", 15*time.Second)
 	o.report(t, "the first start")
 
+	moveBehindPartition(t, l, o)
+
 	t.Log("a planned stop")
+	active := served("before a planned stop", 15*time.Second)
 	active.stopDaemon(t, 10*time.Second)
 	served("a planned stop", 5*time.Second).mustRun(t)
 	o.report(t, "a planned stop")
@@ -51,6 +55,36 @@ func TestExclusive(t *testing.T) {
 		served(what, 15*time.Second)
 		o.report(t, fmt.Sprintf("%d: %s", i+1, what))
 	}
+}
+
+// moveBehindPartition cuts a standby off with a client, until the address has moved and all its announcements are sent.
+// The client learns the new MAC address when the network returns, not with the regular announcement 30 s later.
+func moveBehindPartition(t *testing.T, l *lab, o *observer) {
+	const what = "a standby is cut off with a client"
+	active := o.wait(t, what, 15*time.Second)
+	others := slices.DeleteFunc(slices.Clone(o.hosts), func(h *host) bool { return h == active })
+	next, standby := others[0], others[1]
+	client := &host{name: "client", ns: l.plug(t, "client", "10.0.0.50")}
+	macOf := func(h *host) string {
+		return strings.Fields(run(t, "ip", "-n", h.ns, "-br", "link", "show", "eth0"))[2]
+	}
+	l.unplug(t, client)
+	l.unplug(t, standby)
+	run(t, "ip", "-n", client.ns, "neighbour", "replace", vip, "lladdr", macOf(active), "dev", "eth0", "nud", "stale")
+	active.mrkmctl(t, "drain")
+	wait(t, what+": the address moves", 15*time.Second, func() string { return want(fmt.Sprint(o.holder() == next), "true") })
+	time.Sleep(5500 * time.Millisecond)
+	l.plugAgain(t, client)
+	l.plugAgain(t, standby)
+	mac := macOf(next)
+	took := wait(t, what+": the client knows the new host", 5*time.Second, func() string {
+		return contains(run(t, "ip", "-n", client.ns, "neighbour", "show", vip), mac)
+	})
+	if took > 20*time.Second {
+		t.Error("the client had to wait for the regular announcement")
+	}
+	active.mrkmctl(t, "undrain")
+	o.report(t, what)
 }
 
 const exclusiveWeb = "alias: {name: web, vip: " + vip + "/24, exclusive: true}"

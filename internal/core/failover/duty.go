@@ -220,6 +220,7 @@ func (d *dutyStep) keepOrRelease() {
 		d.warn(why)
 		d.retry()
 		if d.Phase == Active {
+			d.announce()
 			d.reassert()
 		}
 	}

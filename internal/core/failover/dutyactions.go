@@ -127,7 +127,7 @@ func (d *dutyStep) reset(to Phase) {
 		d.Duty = catalog.DutyActive
 	}
 	if d.hasDuty() != had {
-		d.tenure, d.waiting = tenure{}, waiting{}
+		d.tenure, d.waiting, d.audience = tenure{}, waiting{}, audience{}
 	}
 }
 
@@ -244,14 +244,9 @@ func (d *dutyStep) hasFailed() bool {
 	return !d.RetryAt.IsZero() && (d.Failures >= maxFailures || !d.Began.IsZero() && d.now.Sub(d.Began) >= d.rule.ActivateTimeout)
 }
 
-// reassert repairs what another active node did, once it has released the duty: neighbours may believe that it
-// has the VIPs, and its on-activate may have moved something.
+// reassert repairs what another active node did, once it has released the duty: its on-activate may
+// have moved something.
 func (d *dutyStep) reassert() {
-	_, rival := d.find(func(c Candidate) bool { return d.hears(c) && c.busy() })
-	if d.Rival && !rival {
-		d.do(Announce, cause.Cause{})
-	}
-	d.Rival = rival
 	if d.isRunning() || !d.RetryAt.IsZero() {
 		return
 	}

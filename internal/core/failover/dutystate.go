@@ -118,6 +118,7 @@ type DutyState struct {
 	waiting
 	hookWait
 	hearing
+	audience
 	circling
 	following
 	Stopped bool   // never take the duty again: the daemon stops
