@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -105,6 +106,45 @@ func TestVIP(t *testing.T) {
 		return ""
 	})
 	c.wantAnswer(t, "the host is back", one, 500*time.Millisecond)
+
+	two.tableShows(t, "Standby")
+	continuesUnaware(t, c, one, two, three)
+}
+
+// continuesUnaware freezes the active daemon until the next host has the address. When it continues, it gets no message for a while,
+// like a daemon that lacks the time to read them. It must not add the address again, and only one host may release the duty.
+func continuesUnaware(t *testing.T, c *client, active, next, third *host) {
+	const what = "a frozen daemon continues"
+	gossip := func(verb string) {
+		for _, h := range []*host{next, third} {
+			run(t, "ip", "-n", h.ns, "route", verb, "blackhole", active.addr+"/32")
+			run(t, "ip", "-n", active.ns, "route", verb, "blackhole", h.addr+"/32")
+		}
+	}
+	o := observeAddress(t, []*host{active, next}, vip, 10*time.Millisecond)
+	must(t, active.daemon.cmd.Process.Signal(syscall.SIGSTOP))
+	gossip("add")
+	c.wantAnswer(t, "the daemon is frozen", next, time.Second)
+	before := map[*host]int{active: len(active.lines(0)), next: len(next.lines(0))}
+	must(t, active.daemon.cmd.Process.Signal(syscall.SIGCONT))
+	time.Sleep(1500 * time.Millisecond)
+	gossip("del")
+	released := func() (hosts []*host) {
+		for h, lines := range before {
+			if strings.Contains(strings.Join(h.lines(0)[lines:], ""), "activity condition changed: web: inactive") {
+				hosts = append(hosts, h)
+			}
+		}
+		return hosts
+	}
+	wait(t, what+": one host releases the duty", settle, func() string { return want(fmt.Sprint(len(released()) > 0), "true") })
+	if released()[0] == next { // on a busy machine it took so long that the priority decides, as after a partition
+		next = active
+	}
+	c.wantAnswer(t, what, next, 500*time.Millisecond)
+	if o.report(t, what); len(released()) > 1 {
+		t.Error("both hosts released the duty")
+	}
 }
 
 // TestPreempt: a master that returns gets the duty back after it was healthy for the time of preempt. A third host is a

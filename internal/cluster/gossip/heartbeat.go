@@ -32,6 +32,11 @@ type Life struct {
 	Far   bool
 	// Accepted is when its kernel last accepted a connection since Last; zero: it did not. See ProbeKernel.
 	Accepted time.Time
+	// Answered reports that the node has answered in the latest handshake, so its heartbeats are not from before a
+	// standstill of this one. Decided reports that this node has ended the handshake, Undecided that the other one has not.
+	Answered, Decided, Undecided bool
+	// Handshake is the version of the node's record set when it answered, or when it decided.
+	Handshake uint64
 }
 
 // silentAfter × the interval of its heartbeats is the silence after which a node is not heard
@@ -55,6 +60,8 @@ type heartbeats struct {
 	process uint64
 	started time.Time
 	wake    wake.Signal // wakes the sender
+	// answered is set when a node has answered in a handshake.
+	answered wake.Signal
 
 	mu     sync.Mutex // guards all below
 	number uint64
@@ -84,7 +91,8 @@ type receiver struct {
 }
 
 // isBack reports whether this process stood still until a moment ago. It can hear the node at once, by packets that
-// the kernel kept, but it does not know yet whether that one has taken over its duties.
+// the kernel kept, but it does not know yet whether that one has taken over its duties. Earlier
+// releases know no handshakes, and wait only for a node that does not seem to hear them.
 func (r *receiver) isBack(now time.Time) bool { return now.Sub(r.back) < r.every }
 
 // heard is a node that sent heartbeats.
@@ -97,8 +105,9 @@ type heard struct {
 	// the address.
 	runs []run
 	// probed is life.Last of the latest silence in which its kernel was probed.
-	probed   time.Time
-	silences silences
+	probed    time.Time
+	silences  silences
+	handshake handshake
 }
 
 // run is a process that sent heartbeats.
@@ -149,7 +158,7 @@ func (p *heard) present(now time.Time, patience time.Duration) []run {
 
 func newHeartbeats(self catalog.Owner, now time.Time) *heartbeats {
 	h := &heartbeats{
-		self: self, process: rand.Uint64(), started: now, wake: wake.New(),
+		self: self, process: rand.Uint64(), started: now, wake: wake.New(), answered: wake.New(),
 		claims: []catalog.Owner{self}, heard: make(map[catalog.Owner]*heard),
 	}
 	h.update(now)
@@ -228,9 +237,11 @@ func (h *heartbeats) receivers(now time.Time) (others, due []catalog.Owner, next
 		}
 		if !now.Before(r.next) {
 			due = append(due, o)
-			// During a suspend only the wall clock advances.
-			if gap := max(now.Sub(r.sent), now.Round(0).Sub(r.sent.Round(0))); !r.sent.IsZero() && gap > silentAfter*r.every/2 {
+			if r.hasGap(now) {
 				r.back = now
+				if p := h.heard[o]; p != nil {
+					p.handshake.begin(h.number)
+				}
 			}
 			r.stalled, r.sent = r.stalledUntil(now), now
 			r.next = now.Add(r.every - time.Duration(now.UnixNano())%r.every)
@@ -251,12 +262,16 @@ func (h *heartbeats) next(to catalog.Owner, own *catalog.Set, now time.Time) hea
 	if r := h.to[to]; r != nil {
 		b.every, b.answer = r.every, r.answer
 		if r.isBack(now) {
-			return b // an active node waits for this one to release the duty, as long as it does not seem to be heard
+			b.undecided = true
+			return b
 		}
+		// After a standstill, the packets of a node that is not heard may still wait to be read.
+		b.undecided = now.Sub(r.back) < h.patience(to)
 	}
 	if p := h.heard[to]; p != nil {
 		for _, r := range p.present(now, h.patience(to)) {
 			b.hears = append(b.hears, process{r.id, now.Sub(r.started)})
+			b.echo, b.undecided = cmp.Or(b.echo, r.number), p.handshake.isUndecided(own)
 		}
 	}
 	return b
@@ -277,8 +292,8 @@ func (h *heartbeats) patience(o catalog.Owner) time.Duration {
 	return time.Second
 }
 
-// receive handles a heartbeat. It reports whether the node is heard again after a silence, or
-// has begun or ceased to hear this one.
+// receive handles a heartbeat. It reports whether the node is heard again after a silence, has
+// begun or ceased to hear this one, or has decided.
 func (h *heartbeats) receive(b heartbeat, now time.Time) (changed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -300,7 +315,8 @@ func (h *heartbeats) receive(b heartbeat, now time.Time) (changed bool) {
 			h.update(now)
 		}
 	}
-	if now.Sub(r.last) >= h.patience(b.from) {
+	returns := now.Sub(r.last) >= h.patience(b.from)
+	if returns {
 		r.version = b.set.revision().Version
 	}
 	r.number, r.last = b.number, now
@@ -311,8 +327,22 @@ func (h *heartbeats) receive(b heartbeat, now time.Time) (changed bool) {
 		return false // another host has this address, and was first
 	}
 	hearsUs := slices.ContainsFunc(b.hears, func(p process) bool { return p.id == h.process })
-	changed = now.Sub(p.life.Last) >= h.patience(b.from) || hearsUs != p.life.HearsUs
-	p.life = Life{Last: now.Add(min(b.pause, restartPause)), HearsUs: hearsUs, Every: b.every, Version: r.version}
+	if returns {
+		p.handshake.begin(h.number)
+	}
+	answers := p.handshake.receive(b, hearsUs)
+	if answers {
+		h.answered.Set()
+	}
+	isOld := b.echo != 0 && !p.handshake.answered // it may be from before the handshake
+	undecided, version := b.undecided || isOld, p.life.Handshake
+	if answers || undecided != p.life.Undecided {
+		version = b.set.revision().Version
+	}
+	changed = now.Sub(p.life.Last) >= h.patience(b.from) || hearsUs != p.life.HearsUs || undecided != p.life.Undecided
+	p.life = Life{
+		Last: now.Add(min(b.pause, restartPause)), HearsUs: hearsUs, Every: b.every, Version: r.version, Undecided: undecided, Handshake: version,
+	}
 	return changed
 }
 
@@ -335,9 +365,11 @@ func (h *heartbeats) life(o catalog.Owner) Life {
 	var l Life
 	if p := h.heard[o]; p != nil {
 		l = p.life
+		l.Answered, l.Decided = p.handshake.answered, p.handshake.decided
 	}
 	if r := h.to[o]; r != nil {
 		l.Asked = r.since
+		l.Answered = l.Answered && !r.hasGap(time.Now()) // the sender has not noticed the standstill yet
 	}
 	l.Far = l.Asked.IsZero()
 	return l

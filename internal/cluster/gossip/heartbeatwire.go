@@ -26,6 +26,8 @@ import (
 //	  uint64  pause = 7;            // milliseconds that the sender may be silent, because it restarts
 //	  uint64  every = 8;            // milliseconds between the sender's heartbeats to the receiver
 //	  bool    answer = 9;           // the sender wants no heartbeats from the receiver
+//	  uint64  echo = 10;            // the number of the latest heartbeat of the first process in hears
+//	  bool    undecided = 11;       // the sender may yet release duties because of the receiver; see handshake.go
 //	}
 //	message Process {
 //	  fixed64 process = 1;
@@ -40,6 +42,9 @@ type heartbeat struct {
 	pause   time.Duration
 	every   time.Duration
 	answer  bool
+
+	echo      uint64
+	undecided bool
 }
 
 // process is one run of a daemon. Its age shows which of two started first, without comparing
@@ -68,6 +73,10 @@ func (h heartbeat) encode() []byte {
 	if h.answer {
 		b = wire.AppendUint(b, 9, 1)
 	}
+	b = wire.AppendUint(b, 10, h.echo)
+	if h.undecided {
+		b = wire.AppendUint(b, 11, 1)
+	}
 	return b
 }
 
@@ -76,7 +85,7 @@ func milliseconds(age time.Duration) uint64 { return uint64(min(age, maxAge).Mil
 // decodeHeartbeat parses what follows the header. Fields of later releases are skipped.
 func decodeHeartbeat(b []byte) (heartbeat, error) {
 	var h heartbeat
-	err := wire.Fields(b, 9, func(n protowire.Number) bool { return n == 6 }, func(f wire.Field) error {
+	err := wire.Fields(b, 11, func(n protowire.Number) bool { return n == 6 }, func(f wire.Field) error {
 		var err error
 		var v []byte
 		switch f.Number {
@@ -106,6 +115,12 @@ func decodeHeartbeat(b []byte) (heartbeat, error) {
 			var v uint64
 			v, err = f.Uint(1)
 			h.answer = v == 1
+		case 10:
+			h.echo, err = f.Uint(math.MaxInt64)
+		case 11:
+			var v uint64
+			v, err = f.Uint(1)
+			h.undecided = v == 1
 		}
 		return err
 	})

@@ -3,6 +3,7 @@ package gossip
 import (
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"murakumo/internal/core/catalog"
@@ -55,6 +56,68 @@ func TestHeartbeatsAfterAStandstill(t *testing.T) {
 			t.Errorf("heartbeat %d, %v after the one before: hears the peer: %v", number, step.after, !step.want)
 		}
 	}
+}
+
+// TestHandshake: a node that stood still stays undecided until it has a new heartbeat of its peer and its duties have decided. The
+// peer believes no heartbeat from before.
+func TestHandshake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const every = 300 * time.Millisecond
+		a := newHeartbeats(netip.MustParseAddr("10.0.0.1"), time.Now())
+		b := newHeartbeats(netip.MustParseAddr("10.0.0.2"), time.Now())
+		a.set(map[catalog.Owner]time.Duration{b.self: every}, time.Now())
+		b.set(map[catalog.Owner]time.Duration{a.self: every}, time.Now())
+		next := func(from, to *heartbeats) heartbeat {
+			from.receivers(time.Now())
+			return from.next(to.self, catalog.New(catalog.Options{Self: from.self}).View().Own(), time.Now())
+		}
+		exchange := func() {
+			for range 3 {
+				b.receive(next(a, b), time.Now())
+				a.receive(next(b, a), time.Now())
+				time.Sleep(every)
+			}
+		}
+		decide := func(handshakes []Handshake) {
+			for _, m := range handshakes {
+				a.decide(m, 0)
+			}
+			exchange()
+		}
+		want := func(when string, answered, undecided bool) {
+			t.Helper()
+			if x, y := a.life(b.self).Answered, b.life(a.self).Undecided; x != answered || y != undecided {
+				t.Fatalf("%s: has an answer: %v, is undecided for its peer: %v", when, x, y)
+			}
+		}
+		exchange()
+		want("after the start", true, true)
+		first := a.handshakes()
+		decide(first)
+		want("after its decision", true, false)
+
+		fromA, fromB := next(a, b), next(b, a)
+		for range 20 { // only a stands still
+			time.Sleep(every)
+			b.receivers(time.Now())
+		}
+		want("before it notices the standstill", false, false)
+		a.receivers(time.Now())
+		a.receive(fromB, time.Now())
+		b.receive(fromA, time.Now())
+		want("with heartbeats from before the standstill", false, true)
+		exchange()
+		decide(first)
+		want("with a decision from before the standstill", true, true)
+		decide(a.handshakes())
+		want("after its next decision", true, false)
+
+		deaf := next(b, a)
+		deaf.hears = nil
+		a.receive(deaf, time.Now())
+		b.receive(next(a, b), time.Now())
+		want("while it is not heard", false, true)
+	})
 }
 
 // TestAsked: a node knows since when it asks another one for heartbeats. Neither another interval nor what that one asks changes

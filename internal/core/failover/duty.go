@@ -70,11 +70,12 @@ const (
 	Notify                      // send a notice about the Transition
 	NotifyFailure               // send a notice that the Transition failed, and Why
 	Warn                        // log Why as a warning
+	RestoreVIPs                 // add the VIPs again that have Expired
 )
 
 // String returns a word for stories and messages.
 func (d Do) String() string {
-	return [...]string{"", "publish", "hold", "drop", "announce", "hook", "stop hook", "notify", "notify failure", "warn"}[d]
+	return [...]string{"", "publish", "hold", "drop", "announce", "hook", "stop hook", "notify", "notify failure", "warn", "restore"}[d]
 }
 
 // DutyEffect is one thing to do, with its reason.
@@ -82,8 +83,9 @@ type DutyEffect struct {
 	Do       Do
 	Standing Standing // of Publish
 	Transition
-	Why   cause.Cause
-	Again bool // of RunHook: this transition had a hook before
+	Why     cause.Cause
+	Again   bool      // of RunHook: this transition had a hook before
+	Expired time.Time // of RestoreVIPs, as in the situation
 }
 
 // DutyEvent is what happened: HookEnded, VIPsHeld, Leave, VerifyFailed, Repeat or
@@ -140,6 +142,7 @@ func StepDuty(rule DutyRule, s DutyState, now time.Time, at Situation, ev DutyEv
 	} else {
 		d.takeOrWait()
 	}
+	d.restore()
 	d.follow()
 	d.probe()
 	d.probeKernel()
@@ -206,6 +209,7 @@ func (d *dutyStep) keepOrRelease() {
 	}
 	d.noteBetter()
 	d.noteRelief()
+	d.noteUndecided()
 	reason, why := d.shouldRelease()
 	late := why.Code == cause.Late.Code
 	if (late || why == cause.LeaseLost) && d.isRunning() && !d.Interrupted {
@@ -283,6 +287,8 @@ func (d *dutyStep) shouldRelease() (reason Reason, why cause.Cause) {
 		return "", cause.Last.With(d.at.Unreachable)
 	case d.isPreempted():
 		return ReasonReturn, cause.Preempted.By(d.Better).With(d.rule.Preempt.String())
+	case d.isDisplaced():
+		return "", cause.Displaced.With(d.at.Probe.Holder)
 	}
 	return "", why
 }
@@ -313,16 +319,36 @@ func (d *dutyStep) yieldsTo(c Candidate) (why cause.Cause, yields bool) {
 		if c.Activated > d.Activated {
 			return cause.Cut.By(c.Owner), true
 		}
-	case d.Since.Before(d.Listening) && d.now.Sub(d.Listening) < d.rule.TakeoverAfter:
+	case d.hasMissed(c):
 		return cause.Stalled.By(c.Owner), true
-	case deaf && d.now.Sub(deafSince) < d.deafAfter(), deaf && !c.Healthy && d.now.Sub(deafSince) < d.rule.TakeoverAfter:
+	case deaf && d.now.Sub(deafSince) < d.deafAfter(), deaf && (!c.Healthy || c.Undecided) && d.now.Sub(deafSince) < d.rule.TakeoverAfter:
 		return why, false // after a partition its first heartbeats say so
 	case deaf:
 		return cause.Deaf.By(c.Owner), true
+	case c.Undecided && d.now.Sub(d.Deferring) < recordsWithin:
+		return why, false // it may yield for one of the reasons above, which this node cannot see
 	case c.before(d.self()):
 		return cause.Second.By(c.Owner), true
 	}
 	return why, false
+}
+
+// hasMissed reports whether a rival took over while this node stood still or had no network. That is never true of
+// both, and no longer when the rival may yield by priority.
+func (d *dutyStep) hasMissed(c Candidate) bool {
+	wasAway := d.Since.Before(d.Listening) && d.now.Sub(d.Listening) < d.rule.TakeoverAfter
+	return wasAway && c.Activated > d.Activated && !c.Told
+}
+
+// noteUndecided notes since when this node waits for the decision of a rival.
+func (d *dutyStep) noteUndecided() {
+	_, waits := d.find(func(c Candidate) bool { return c.Undecided && c.claims() && d.hears(c) })
+	switch {
+	case !waits:
+		d.Deferring = time.Time{}
+	case d.Deferring.IsZero():
+		d.Deferring = d.now
+	}
 }
 
 // noteBetter notes since when a candidate of a better priority could follow.

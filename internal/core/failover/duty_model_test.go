@@ -54,7 +54,7 @@ type modelNode struct {
 	stalled  time.Time // until when the process is stopped
 	vip      bool
 	expiry   time.Time // when the kernel removes the VIP, unless the daemon refreshes it
-	expired  bool
+	expired  time.Time // when the daemon notices that the kernel has removed it; zero: it has not
 	asked    modelProbe
 	beat     time.Time
 	dialled  time.Time // when it last probed a kernel
@@ -89,7 +89,7 @@ func newFleet(t rapid.TB, seed uint64, size int, rule DutyRule) *fleet {
 }
 
 func (n *modelNode) start(*fleet) {
-	n.running, n.vip, n.expired, n.known, n.hookEnd, n.beat = true, false, false, nil, time.Time{}, time.Time{}
+	n.running, n.vip, n.expired, n.known, n.hookEnd, n.beat = true, false, time.Time{}, nil, time.Time{}, time.Time{}
 	n.state = Memory{Number: n.Number + 64, Activated: n.Activated, Owes: n.state.owes()}.Begin(catalog.DutyUndefined)
 	n.Duty, n.Number, n.Acted = n.state.Duty, n.state.Number, n.state.Acted
 }
@@ -148,7 +148,7 @@ func checkRest(t rapid.TB, rule DutyRule, s DutyState, now time.Time, at Situati
 
 func (n *modelNode) step(f *fleet, ev DutyEvent) {
 	at := Situation{
-		Self: n.Owner, ability: ability{Present: true, Healthy: n.Healthy, Priority: n.Priority},
+		Self: n.Owner, ability: ability{Present: true, Healthy: n.Healthy, Priority: n.Priority, Expired: n.expired},
 		company: company{Complete: len(n.known) == len(f.nodes)-1, Others: n.known, Probe: n.asked.Probe},
 	}
 	if len(n.known) == 0 && !n.admitted.IsZero() {
@@ -168,9 +168,9 @@ func (n *modelNode) step(f *fleet, ev DutyEvent) {
 			n.Alone, n.barred = s.Alone, s.Barred && !n.admitted.IsZero()
 			f.send(n)
 		case HoldVIPs:
-			n.vip, held = true, true
-		case DropVIPs:
-			n.vip = false
+			n.vip, held = n.expired.IsZero(), true
+		case DropVIPs, RestoreVIPs:
+			n.vip, n.expired = e.Do == RestoreVIPs, time.Time{}
 		case RunHook:
 			if f.rule.Service && e.Status == "active" && !n.vip {
 				f.t.Fatalf("%d starts its service without the VIP", n.id+1)
@@ -262,11 +262,8 @@ func (f *fleet) run(d time.Duration) {
 		for _, n := range f.nodes {
 			if n.running && !f.now.Before(n.stalled) {
 				n.expiry = f.now.Add(5 * time.Second)
-				if n.expired && f.now.Sub(n.stalled) >= time.Second { // as package vip does
-					n.vip, n.expired = n.vip || n.Duty == catalog.DutyActive, false
-				}
 			} else if n.vip && f.now.After(n.expiry) {
-				n.vip, n.expired = false, true
+				n.vip, n.expired = false, n.stalled
 			}
 			if n.vip {
 				holders++
@@ -488,7 +485,11 @@ func TestDutyNeverTwice(t *testing.T) {
 		for range rapid.IntRange(1, 12).Draw(t, "faults") {
 			f.run(time.Duration(rapid.IntRange(50, 1000).Draw(t, "pause")) * tick)
 			n := f.nodes[node.Draw(t, "node")]
-			switch what := rapid.SampledFrom([]string{"kill", "start", "cut", "heal"}).Draw(t, "what"); what {
+			switch what := rapid.SampledFrom([]string{"kill", "start", "cut", "heal", "stall"}).Draw(t, "what"); what {
+			case "stall":
+				if n.vip {
+					n.stalled = f.now.Add(time.Duration(rapid.IntRange(0, 1000).Draw(t, "stall")) * tick)
+				}
 			case "kill":
 				n.running = false
 			case "start":

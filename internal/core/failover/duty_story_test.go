@@ -24,6 +24,7 @@ import (
 //	                                   this node, 10.0.0.2; crowded: some candidates are far
 //	other ADDR PRIORITY healthy|unhealthy [taking|active|still active|releasing|inactive] [failed] [unready]
 //	                                   [released] [deaf] [old] [plain] [stale] [relayed] [exclusive] [drained] [far] [alone]
+//	                                   [undecided] [told] [current]: see Candidate
 //	                                   another node: what it does, whether its on-activate
 //	                                   failed, whether it does not hear us, and whether its
 //	                                   file has the older form, or no hook for the alias;
@@ -55,6 +56,7 @@ import (
 //	verified, undelivered              the events Verified and Undelivered
 //	wait TIME                          time passes
 //	stall TIME                         the process is stopped for that time
+//	expired                            the kernel has removed the VIPs meanwhile
 func TestDutyStories(t *testing.T) {
 	golden.Files(t, "testdata/duty/*.txt", playDuty)
 }
@@ -151,6 +153,7 @@ func (p *dutyPlayer) command(w []string) {
 		c.Priority, c.Healthy, c.Failed, c.Released = p.priority(w[2]), w[3] == "healthy", has("failed"), has("released")
 		c.Stale, c.Left, c.Exclusive, c.Drained, c.Unready = has("stale"), false, has("exclusive"), has("drained"), has("unready")
 		c.Alone, c.Late = has("alone"), lateness(w)
+		c.Undecided, c.Told, c.Current = has("undecided"), has("told"), has("current")
 		heartbeat := c.Heartbeat
 		c.Single, c.HearsUs, c.Heartbeat = !has("old") && !has("plain"), !has("deaf"), p.now
 		if c.Alive, c.Far = true, has("far"); c.Far {
@@ -248,6 +251,8 @@ func (p *dutyPlayer) command(w []string) {
 		p.step(Reconfigured{})
 	case "wait":
 		p.wait(p.duration(w[1]))
+	case "expired":
+		p.at.Expired = p.now
 	case "stall":
 		p.now = p.now.Add(p.duration(w[1]))
 		p.step(nil)
@@ -346,6 +351,9 @@ func (p *dutyPlayer) step(ev DutyEvent) {
 		}
 		p.out = append(p.out, fmt.Sprintf("%-7s%s", p.now.Sub(p.start).Round(time.Millisecond), text))
 		held = held || e.Do == HoldVIPs
+		if e.Do == RestoreVIPs || e.Do == DropVIPs {
+			p.at.Expired = time.Time{}
+		}
 	}
 	if held {
 		p.step(VIPsHeld{Err: p.vips})

@@ -33,6 +33,7 @@ type DutyShell interface {
 	HoldVIPs() error
 	DropVIPs()
 	AnnounceVIPs()
+	RestoreVIPs(expired time.Time)
 	// RunHook runs the hook of the effect's transition. Its end is reported by DutyDriver.HookEnded,
 	// even if there is no hook. StopHook kills it.
 	RunHook(DutyEffect)
@@ -142,6 +143,9 @@ func (d *DutyDriver) Release(ctx context.Context, reason Reason) error {
 // Repeat runs the hook of the present duty again, and returns once it is queued.
 func (d *DutyDriver) Repeat(ctx context.Context) error { return d.postAndWait(ctx, Repeat{}) }
 
+// Step returns when the driver has looked at the present situation, and has published what follows.
+func (d *DutyDriver) Step(ctx context.Context) error { return d.postAndWait(ctx, nil) }
+
 // postAndWait posts an event and waits until it is handled.
 func (d *DutyDriver) postAndWait(ctx context.Context, ev DutyEvent) error {
 	p := dutyPost{event: ev, done: make(chan struct{})}
@@ -243,6 +247,8 @@ func (d *DutyDriver) step(rule DutyRule, s DutyState, ev DutyEvent) DutyState {
 			d.Shell.DropVIPs()
 		case Announce:
 			d.Shell.AnnounceVIPs()
+		case RestoreVIPs:
+			d.Shell.RestoreVIPs(e.Expired)
 		case RunHook:
 			d.Shell.RunHook(e)
 		case StopHook:

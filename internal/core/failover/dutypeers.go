@@ -49,6 +49,11 @@ type Candidate struct {
 	// Stale reports that it has restarted or was silent, and that its record is still the one
 	// from before. It will be replaced in a moment.
 	Stale bool
+	// Current reports that its record is from after the last standstill of this node.
+	Current bool
+	// Undecided reports that it may yet yield to this node for a reason that only it knows. Told reports
+	// that this node has told it that it has no such reason.
+	Undecided, Told bool
 }
 
 // hasAnswered reports whether a heartbeat has come since this node asks for them.

@@ -48,7 +48,7 @@ func (d *dutyStep) probe() {
 	starting := d.now.Sub(d.Listening) < d.rule.TakeoverAfter
 	if d.hasDuty() {
 		// Another host that does not hear this one hears the question, and waits. With Service, it gets an answer.
-		d.Probing = d.Probing && d.Phase == Taking && !d.rule.Service
+		d.Probing = d.Probing && d.Phase == Taking && !d.rule.Service || d.asksAfterExpiry()
 		return
 	}
 	d.Probing = !d.Stopped && d.at.Present && d.at.Excluded == "" && (starting || d.obstacle() == "" && !d.justConnected()) &&

@@ -55,6 +55,8 @@ type ability struct {
 	// Unreachable is why clients do not reach the virtual IPs on this node, "" if they do.
 	Unreachable      string
 	UnreachableSince time.Time
+	// Expired is when this node noticed that the kernel has removed its VIPs, because the daemon stood still; zero: it has not.
+	Expired time.Time
 	// Excluded is why this node takes no part in the cluster, "" if it does: another host was first to use its
 	// address or name, or its auth-key is refused. Without an Obstacle, gossip has logged that. It is also why a paused database cannot be served here.
 	Excluded string
@@ -163,6 +165,8 @@ type tenure struct {
 	BetterSince time.Time
 	// Overtaken is since when another active node has a higher number, and does not hear of this one; zero: none does.
 	Overtaken time.Time
+	// Deferring is since when another active node is undecided; zero: none is.
+	Deferring time.Time
 	// Offered is since when a standby could relieve this node, and does not; zero: none could.
 	Offered time.Time
 }

@@ -43,6 +43,9 @@ func (d *dutyStep) next() (first time.Time, rests bool) {
 		at(d.BetterSince.Add(d.rule.Preempt))
 	}
 	at(d.Overtaken.Add(d.deafAfter()))
+	if !d.Deferring.IsZero() || d.hasExpired() { // records of other aliases end these waits, too, and wake no driver
+		at(d.now.Add(min(d.rule.TakeoverAfter/10, answersWithin/4)))
+	}
 	if d.Failed {
 		at(d.forgivenAt())
 	}

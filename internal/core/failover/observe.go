@@ -20,6 +20,11 @@ type Life struct {
 	Far   bool
 	// Accepted is when its kernel last accepted a connection in the present silence; zero: it did not.
 	Accepted time.Time
+	// Answered reports that it has answered since this node last stood still or missed it. Decided reports that this node has
+	// looked at its records since, and has told it so. Undecided reports that it has not done the same yet.
+	Answered, Decided, Undecided bool
+	// Handshake is the version of its record set when it answered, or when it decided.
+	Handshake uint64
 }
 
 // Observe reads from a view what StepDuty needs to know of an alias. DutyShell.Describe adds
@@ -46,6 +51,8 @@ func Observe(v *catalog.View, name string, life func(catalog.Owner) Life) Situat
 			m, _ := v.Member(c.Owner)
 			// Heartbeats of this node reach a far one only by chance.
 			c.Heartbeat, c.HearsUs, c.TakeoverAfter, c.Stale = l.Last, l.HearsUs || l.Far, l.TakeoverAfter, m.Set.Version() < l.Version
+			behind := m.Set.Version() < l.Handshake
+			c.Current, c.Undecided, c.Told = l.Answered && !behind, l.Undecided || behind, l.Decided
 		}
 		at.Others = append(at.Others, c)
 	}

@@ -8,9 +8,9 @@
 //	err = addresses.Release("mysql")          // and no longer is
 //
 // Each address has a lifetime of seconds in the kernel, which Run extends. So a daemon that
-// is frozen or killed loses its addresses, while another node takes over. Run also restores
-// an address that another program removed, and announces each one to its neighbours: in a
-// short burst after a takeover, then regularly.
+// is frozen or killed loses its addresses, while another node takes over. Only Restore brings
+// them back then, see expiry.go. Run restores an address that another program removed, and
+// announces each one to its neighbours: in a short burst after a takeover, then regularly.
 //
 // What the kernel can only list as a whole is listed once for all aliases: see view.go and batch.go.
 //

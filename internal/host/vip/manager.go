@@ -63,7 +63,7 @@ type Options struct {
 	// Limit returns the longest lifetime that the virtual IPs of an alias may have now, if there
 	// is a limit: those of an exclusive alias end before its lease. It may be nil.
 	Limit func(alias string) (longest time.Duration, limited bool)
-	// Answered is called when Neighbours returns something new for an alias. It must return at once. It may be nil.
+	// Answered is called when Neighbours or Expired returns something new for an alias. It must return at once. It may be nil.
 	Answered func(alias string)
 	// Virtual reports whether an address is a virtual IP of the cluster, of any alias. It may be nil.
 	Virtual func(netip.Addr) bool
@@ -90,7 +90,7 @@ type Manager struct {
 	own       holding                    // the address of this host itself, which it only watches
 	lifetime  time.Duration              // of the addresses in the kernel
 	refreshed time.Time                  // when all lifetimes were extended last
-	resume    time.Time                  // when to restore the addresses after a standstill; otherwise zero
+	expired   map[string]time.Time       // by alias; see expiry.go
 	lost      map[config.VIP]time.Time   // since when clients cannot reach it here
 	lasting   bool                       // connections cannot be ended, and the log says so
 	probes    map[string]*probe          // by alias
@@ -126,7 +126,8 @@ func newManager(o Options, s system) *Manager {
 	return &Manager{
 		Options: o, system: s, view: viewer{system: s}, wake: wake.New(), held: map[netip.Addr]*holding{}, lost: map[config.VIP]time.Time{}, lifetime: lifetime,
 		given: map[string][]config.VIP{}, questions: map[netip.Addr][]*question{}, testing: map[*question]bool{},
-		probes: map[string]*probe{}, wanted: map[string]time.Time{}, gone: map[netip.Addr]time.Time{}, stay: map[netip.Addr]bool{},
+		probes: map[string]*probe{}, wanted: map[string]time.Time{}, expired: map[string]time.Time{},
+		gone: map[netip.Addr]time.Time{}, stay: map[netip.Addr]bool{},
 	}
 }
 
@@ -148,8 +149,12 @@ func (m *Manager) Hold(alias string, vips []config.VIP) error {
 func (m *Manager) take(view *machineView, alias string, vips []config.VIP) (err error) {
 	now := time.Now()
 	if len(m.held) == 0 {
-		m.refreshed, m.resume = now, time.Time{}
+		m.refreshed = now
 	}
+	if m.noteStandstill(now) { // the caller may have decided before it
+		m.expired[alias] = now
+	}
+	_, expired := m.expired[alias]
 	m.given[alias] = vips
 	held, failed := map[bool]bool{}, map[bool]bool{} // by family
 	for _, v := range vips {
@@ -166,7 +171,7 @@ func (m *Manager) take(view *machineView, alias string, vips []config.VIP) (err 
 		switch {
 		case h.at.link != 0:
 			h.announce = announcements{}
-		case !m.stoodStill(now):
+		case !expired:
 			if e := m.add(view, h, now); e != nil {
 				err, failed[ip.Is4()] = errors.Join(err, e), true
 			}
@@ -194,6 +199,9 @@ func (m *Manager) release(alias string, keep []config.VIP) (ips []netip.Addr) {
 		}
 	}
 	delete(m.given, alias)
+	if keep == nil {
+		delete(m.expired, alias)
+	}
 	return ips
 }
 

@@ -432,37 +432,56 @@ func TestRestore(t *testing.T) {
 	})
 }
 
-// TestStandstill: while the daemon was frozen, its address expired, and another node may
-// have taken over. It hears that before it restores the address.
+// TestStandstill: while the daemon was frozen, its address expired, and another node may have taken
+// over. Neither time nor a decision from before brings the address back.
 func TestStandstill(t *testing.T) {
-	for _, released := range []bool{false, true} {
-		inBubble(t, func(t *testing.T, m *Manager, system *machine, log *logtest.Log) {
+	inBubble(t, func(t *testing.T, m *Manager, system *machine, log *logtest.Log) {
+		held := temporary(2, "10.0.0.100/32")
+		hold := func() {
 			if err := m.Hold("db", db); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(lifetime)
-			held := temporary(2, "10.0.0.100/32")
-			system.Remove(held)
-			run(t, m)
-			system.changed(held, true)
-			time.Sleep(yieldTime - 1)
-			if err := m.Hold("db", db); err != nil { // a decision from before
-				t.Fatal(err)
+		}
+		want := func(there bool, when string) {
+			t.Helper()
+			if synctest.Wait(); system.has(held) != there {
+				t.Fatalf("%s, the virtual IP is there: %v\n%s", when, !there, log)
 			}
-			if synctest.Wait(); system.has(held) {
-				t.Errorf("the virtual IP came back at once after a standstill:\n%s", log)
-			}
-			if released {
-				if err := m.Release("db"); err != nil {
-					t.Fatal(err)
-				}
-			}
-			time.Sleep(time.Nanosecond)
-			if synctest.Wait(); system.has(held) == released {
-				t.Errorf("after a standstill, released=%v: the virtual IP is there: %v", released, system.has(held))
-			}
-		})
-	}
+		}
+		hold()
+		time.Sleep(lifetime)
+		system.Remove(held)
+		hold()
+		want(false, "after a decision from before the standstill")
+		first := m.Expired("db")
+
+		time.Sleep(lifetime)
+		run(t, m)
+		time.Sleep(time.Minute)
+		want(false, "a minute after a standstill")
+		m.Restore("db", first)
+		want(false, "after a decision from before the second standstill")
+		m.Restore("db", m.Expired("db"))
+		want(true, "after Restore")
+	})
+}
+
+// TestStandstillInAStep: a refresh that the standstill has interrupted adds no address. The next takeover does.
+func TestStandstillInAStep(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *Manager, system *machine, _ *logtest.Log) {
+		if err := m.Hold("db", db); err != nil {
+			t.Fatal(err)
+		}
+		held, began := temporary(2, "10.0.0.100/32"), time.Now().Add(refreshInterval)
+		time.Sleep(lifetime)
+		system.Remove(held)
+		if m.step(began); system.has(held) {
+			t.Error("the refresh has added the virtual IP again")
+		}
+		if err := errors.Join(m.Release("db"), m.Hold("db", db)); err != nil || !system.has(held) {
+			t.Errorf("the next takeover adds no virtual IP: %v", err)
+		}
+	})
 }
 
 func TestRelease(t *testing.T) {

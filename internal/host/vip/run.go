@@ -29,9 +29,6 @@ const (
 	// leaveEarly is how long before that this daemon removes such an address itself, if it may not extend it any more. Only while the
 	// address is there, clients get a reset; they would wait for minutes.
 	leaveEarly = 300 * time.Millisecond
-	// yieldTime is how long a daemon that stood still leaves its expired addresses alone.
-	// In this time it hears whether another node took over, and releases them.
-	yieldTime = time.Second
 	// restoreInterval limits a fight with another program that keeps removing an address.
 	restoreInterval = 250 * time.Millisecond
 	// announceInterval repeats announcements for neighbours that missed the first ones.
@@ -118,24 +115,15 @@ func (m *Manager) step(now time.Time) (next time.Time) {
 
 // hold refreshes, restores and announces what is due, and returns when to call it again, zero if nothing is held.
 func (m *Manager) hold(now time.Time) (next time.Time) {
-	switch {
-	case len(m.held) == 0:
+	if len(m.held) == 0 {
 		return time.Time{}
-	case m.resume.IsZero() && m.stoodStill(now):
-		m.Log.Warn("the daemon stood still until its virtual IPs expired; adding them again unless another node has taken over")
-		for _, h := range m.held {
-			h.at = address{}
-		}
-		m.resume = now.Add(yieldTime)
-		return m.resume
-	case now.Before(m.resume):
-		return m.resume
 	}
-	if m.doubted && m.resume.IsZero() {
+	m.noteStandstill(now)
+	if m.doubted {
 		m.check()
 	}
 	interval := m.interval()
-	if !m.resume.IsZero() || !now.Before(m.nextRefresh(interval)) {
+	if !now.Before(m.nextRefresh(interval)) {
 		m.refresh(now)
 	}
 	next = m.leave(now, m.nextRefresh(interval))
@@ -172,16 +160,14 @@ func (m *Manager) intervalOf(h *holding) time.Duration {
 	return refreshInterval
 }
 
-// stoodStill reports whether the addresses have expired and may not be restored yet.
-func (m *Manager) stoodStill(now time.Time) bool {
-	return !m.resume.IsZero() || now.Sub(m.refreshed) >= lifetime
-}
-
 // refresh extends the lifetimes of all addresses.
 func (m *Manager) refresh(now time.Time) {
-	m.refreshed, m.resume = now, time.Time{}
 	of, all := make([]*holding, 0, refreshAtOnce), make([]timed, 0, refreshAtOnce)
 	send := func() {
+		if m.noteStandstill(time.Now()) { // since the step began: Set would add them again
+			of, all = of[:0], all[:0]
+			return
+		}
 		for i, err := range m.system.Set(all...) {
 			if err != nil { // its interface may be a new one of the same name
 				m.Log.Warn("refreshing a virtual IP failed; adding it again", "address", of[i].at.Addr(), "error", err)
@@ -202,6 +188,9 @@ func (m *Manager) refresh(now time.Time) {
 	}
 	if len(all) > 0 {
 		send()
+	}
+	if now.After(m.refreshed) {
+		m.refreshed = now
 	}
 }
 
@@ -228,6 +217,9 @@ func (m *Manager) leave(now, next time.Time) time.Time {
 // stepAddress restores and announces one address, asks another machine that may have it, and returns when to call it again.
 func (m *Manager) stepAddress(view func() *machineView, h *holding, now time.Time) time.Time {
 	if h.at.link == 0 {
+		if _, expired := m.expired[h.alias]; expired {
+			return now.Add(refreshInterval)
+		}
 		if now.Before(h.retry) {
 			return h.retry
 		}

@@ -67,6 +67,8 @@ type VIPs interface {
 	Hold(alias string, vips []config.VIP) error
 	Release(alias string) error
 	Announce(alias string)
+	Expired(alias string) time.Time
+	Restore(alias string, expired time.Time)
 	Clean(vips []config.VIP) error
 	BeforeRestart()
 	Has(addr netip.Addr) bool
@@ -157,6 +159,7 @@ func (d *Duties) Decide(ctx context.Context) error {
 	var deciding sync.WaitGroup
 	deciding.Go(func() { _ = d.rounds.Run(ctx) })
 	deciding.Go(func() { _ = d.single.Run(ctx) })
+	deciding.Go(func() { d.endHandshakes(ctx) })
 	deciding.Wait()
 	return nil
 }

@@ -77,7 +77,7 @@ func (d *Duties) newDuty(cfg config.Duty) *Duty {
 			l := d.Gossip.Life(o)
 			return failover.Life{
 				Last: l.Last, HearsUs: l.HearsUs, Version: l.Version, TakeoverAfter: heartbeatsPerTakeover * l.Every, Asked: l.Asked, Far: l.Far,
-				Accepted: l.Accepted,
+				Accepted: l.Accepted, Answered: l.Answered, Decided: l.Decided, Undecided: l.Undecided, Handshake: l.Handshake,
 			}
 		},
 		ProbeKernel: d.Gossip.ProbeKernel,
@@ -141,6 +141,8 @@ func (x *Duty) DropVIPs() {
 }
 
 func (x *Duty) AnnounceVIPs() { x.VIPs.Announce(x.name) }
+
+func (x *Duty) RestoreVIPs(expired time.Time) { x.VIPs.Restore(x.name, expired) }
 
 func (x *Duty) RunHook(e failover.DutyEffect) {
 	// Notify notes the end of an active one. A start changes nothing, and a hook that follows comes after Notify.
@@ -248,6 +250,7 @@ func (x *Duty) describe(at *failover.Situation) (hold string) {
 	at.Excluded, at.Token = x.Gossip.Excluded(), x.Leases.Token(x.name)
 	at.Holder, at.Stuck = x.Leases.Holder(x.name), at.Token != 0 && !x.Leases.Arbiter.Works()
 	at.Unreachable, at.UnreachableSince = x.VIPs.Unreachable(cfg.VIPs)
+	at.Expired = x.VIPs.Expired(x.name)
 	if asksNeighbours(cfg) {
 		at.Probe = x.VIPs.Neighbours(x.name, cfg.VIPs)
 	}

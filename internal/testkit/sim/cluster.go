@@ -142,6 +142,7 @@ type Host struct {
 	// unplugged is since when its network link is down, unreachable that of the VIP only; zero: it is up.
 	unplugged, unreachable time.Time
 	stalled                time.Time // until when its daemon stands still
+	expired                time.Time // the end of the last standstill in which the kernel removed the VIP
 	steps                  int       // see Steps
 }
 

@@ -291,3 +291,45 @@ func TestDutyBlockedPortOpens(t *testing.T) {
 		})
 	}
 }
+
+// TestDutyStandstill: the daemon of the master stands still until another host has taken over. That one keeps the duty and the VIP,
+// whatever arrives first when the master continues.
+func TestDutyStandstill(t *testing.T) {
+	for i := range time.Duration(needs.Size(2, 4, 30)) {
+		oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+			begin := time.Now()
+			c.Hosts[0].Stall(8*time.Second + i*1370*time.Millisecond)
+			time.Sleep(5 * time.Second)
+			wantTimes(t, c, begin, 500*time.Millisecond, 0, 1)
+			return c.Hosts[1]
+		})
+	}
+}
+
+// TestDutyStandstillWithoutSuccessor: no host can take over while the VIP expires. It returns without a hook or a transition.
+func TestDutyStandstillWithoutSuccessor(t *testing.T) {
+	for name, story := range map[string]struct {
+		hinder func(*sim.Host)
+		within time.Duration
+	}{
+		"the standbys are unhealthy": {(*sim.Host).Break, 500 * time.Millisecond},
+		"the standbys are dead":      {(*sim.Host).Kill, 1500 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			oneActiveWith(t, attaches, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				active := c.Hosts[0]
+				story.hinder(c.Hosts[1])
+				story.hinder(c.Hosts[2])
+				time.Sleep(5 * time.Second)
+				begin := time.Now()
+				active.Stall(8 * time.Second)
+				time.Sleep(5 * time.Second)
+				wantTimes(t, c, begin, 3*time.Second+story.within, 0, 1)
+				if log := active.Log(begin); strings.Contains(log, "the duty") || strings.Contains(log, "activity condition changed") {
+					t.Error("the duty has changed, or a hook ran")
+				}
+				return active
+			})
+		})
+	}
+}

@@ -99,7 +99,9 @@ func (h *Host) setHang(hang bool) {
 // the kernel removes its VIP after 5 s.
 func (h *Host) Stall(d time.Duration) {
 	h.mu.Lock()
-	h.stalled = time.Now().Add(d)
+	if h.stalled = time.Now().Add(d); d >= kernelKeeps {
+		h.expired = h.stalled
+	}
 	h.mu.Unlock()
 	h.c.Net.Pause(h.Addr, d)
 	h.c.World.expireVIP(h.Addr, kernelKeeps)

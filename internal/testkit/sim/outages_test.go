@@ -422,7 +422,7 @@ func (x *trial) daemonStalls() {
 	}
 	x.lasts += missed
 	x.says("the daemon stands still")
-	defer x.inject(x.h, why.Stalled, why.Yielded)() // when it goes on, each host may yield to the other
+	defer x.inject(x.h, why.Stalled)()
 	x.more += kernelKeeps + time.Second
 	x.h.Stall(x.lasts)
 }

@@ -78,6 +78,8 @@ type addresses struct {
 	world *World
 	limit func(alias string) (longest time.Duration, limited bool)
 	alias string // which holds the VIP; "": none
+	vip   netip.Addr
+	added time.Time
 	ended bool
 	neighbours
 }
@@ -101,7 +103,7 @@ func (a *addresses) Run(ctx context.Context) error {
 }
 
 func (a *addresses) Hold(alias string, vips []config.VIP) error {
-	if alias == Service || len(vips) > 0 {
+	if (alias == Service || len(vips) > 0) && a.Expired(alias).IsZero() {
 		a.set(alias, vipOf(vips))
 	}
 	return nil
@@ -137,6 +139,26 @@ func (a *addresses) Unreachable([]config.VIP) (why string, since time.Time) {
 	return why, since
 }
 
+// Expired returns the end of a standstill in which the host has lost its VIP.
+func (a *addresses) Expired(alias string) time.Time {
+	a.host.mu.Lock()
+	expired := a.host.expired
+	a.host.mu.Unlock()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.alias != alias || !a.added.Before(expired) {
+		return time.Time{}
+	}
+	return expired
+}
+
+func (a *addresses) Restore(alias string, _ time.Time) {
+	a.mu.Lock()
+	vip := a.vip
+	a.mu.Unlock()
+	a.set(alias, vip)
+}
+
 // Steps returns how often the duties of the host have looked at its links. Each step does, and a few of them twice.
 func (h *Host) Steps() int {
 	h.mu.Lock()
@@ -155,6 +177,7 @@ func (a *addresses) set(alias string, vip netip.Addr) {
 	if a.alias = alias; !held {
 		a.alias = ""
 	}
+	a.vip, a.added = vip, time.Now()
 	if !a.ended {
 		a.world.keepVIP(a.host.Addr)
 	}
