@@ -27,7 +27,7 @@ var twinAddresses = map[string]string{"a": "10.0.0.11", "b": "10.0.0.12"}
 // twinConfig begins each murakumo.yml. Every release has to accept it.
 const twinConfig = `auth-key: a key for this test
 host: $ADDRESS, $HOST
-initial-nodes: 10.0.0.11, 10.0.0.12
+initial-nodes: 10.0.0.11
 socket: $DIR/murakumo.sock
 working-dir: $DIR
 log-path: $DIR/murakumo.log

@@ -5,8 +5,9 @@
   releases: [eae21e5]
   stories:
     service-dies:
-      "a, b: daemon starts":
+      "a: daemon starts":
         hooks on a: promote 10.0.0.11 web active (start)
+      "b: daemon starts":
         hooks on b: none
 
 - reason: Clients must not stay with a backend that is known to be broken, if the file asks for cut.
