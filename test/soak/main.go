@@ -118,7 +118,7 @@ func runSteps(chosen []part) error {
 				fmt.Fprintf(results, "{\"LeftOut\": [%q]}\n", missing+" (needs micromamba)")
 				continue
 			}
-			fmt.Println("--", strings.Join(s.command(), " "))
+			fmt.Println("test/sandbox/run env MURAKUMO_SOAK=true", forShell(s.command()))
 			if execute(slices.Concat(env, s.command())...) != nil {
 				failures++
 			}
@@ -129,6 +129,17 @@ func runSteps(chosen []part) error {
 		return fmt.Errorf("%d steps have failed", failures)
 	}
 	return nil
+}
+
+// forShell returns a command as people can paste it. No argument of a step has a single quote.
+func forShell(command []string) string {
+	quoted := slices.Clone(command)
+	for i, word := range command {
+		if strings.ContainsAny(word, " ^$|()") {
+			quoted[i] = "'" + word + "'"
+		}
+	}
+	return strings.Join(quoted, " ")
 }
 
 func execute(command ...string) error {
