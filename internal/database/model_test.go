@@ -263,7 +263,9 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 		}
 	}
 	m.logf("the faults stop")
-	for range 6000 {
+	// Chance decides who gets the lease, and it can be the same host again and again. If only one host can take over,
+	// each wrong one costs maxAsking. So the time is enough for about a hundred takeovers.
+	for range 60_000 {
 		pace := 4
 		if m.now.Before(m.slowUntil) { // which saves time
 			pace = 16
