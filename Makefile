@@ -1,6 +1,6 @@
 # make        builds bin/murakumo, bin/mrkmctl, bin/murakumo-ec2 and its link bin/murakumo-cloud
 # make run    a live three-node cluster on 127.0.0.x: no root, no configuration
-# make test   everything that CI runs
+# make test   all tests but the long ones
 # make package  deb and rpm packages
 # make release  everything that people download: packages, archives, container images
 # make quick  format, vet and the short tests, within a minute after a change

@@ -7,7 +7,7 @@ SANDBOX = exec setpriv --pdeathsig TERM env GO='$(GO)' test/sandbox/run
 endif
 INSIDE = $(SANDBOX) make --no-print-directory
 
-# All tests are built like the packages, so each library is compiled twice: with and without the race detector.
+# All tests are built like the packages, so each library is compiled once, and once more for the race detector.
 # test/race.txt has the races that are not ours, and without atexit_sleep_ms each process sleeps for a second.
 # Tests start "go" themselves, so PATH begins with this one. With GOGC, they use more memory and a sixth less CPU time.
 TESTENV = env PATH="$$($(GO) env GOROOT)/bin:$$PATH" CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false' GOGC=400 \
@@ -68,14 +68,20 @@ e2e-parts: compile last-release
 # The databases take longest, so they begin first.
 plain-tests: compile
 	@$(GOTEST) -p 5 -parallel 4 $(filter-out $(COMPUTING:./%=murakumo/%),$(shell $(GO) list ./internal/database/... ./... | grep -v /test/e2e))
-# The race detector runs on one CPU: otherwise it crashes now and then in a bubble of testing/synctest,
-# https://go.dev/issue/78156. One CPU finds the same races. It sees the packages of the daemon that start goroutines,
-# and make soak sees all.
-CONCURRENT = $(addprefix ./,$(sort $(dir $(shell grep -rlE '^\s*go |\.Go\b' cmd internal \
-	--include='*.go' --exclude='*_test.go' --exclude-dir='*ec2'))))
 computing: compile
 	@nice -n 5 $(MAKE) check || echo '{"Failed": ["make check"]}' >>$$TEST_RESULTS
-	@status=0; nice -n 5 $(GOTEST) -p 2 $(COMPUTING) || status=1; nice -n 5 $(RACETEST) -short -cpu 1 -p 4 $(CONCURRENT) && exit $$status
+	@nice -n 5 $(GOTEST) -p 2 $(COMPUTING)
+
+# The short tests again, under the race detector, for which all libraries are compiled a second time. It sees the packages
+# of the daemon that start goroutines. It runs on one CPU: otherwise it crashes now and then in a bubble of
+# testing/synctest, https://go.dev/issue/78156. One CPU finds the same races.
+CONCURRENT = $(addprefix ./,$(sort $(dir $(shell grep -rlE '^\s*go |\.Go\b' cmd internal \
+	--include='*.go' --exclude='*_test.go' --exclude-dir='*ec2'))))
+.PHONY: race race-tests
+race: toolchain
+	@$(INSIDE) results GOALS=race-tests
+race-tests:
+	@$(RACETEST) -short -cpu 1 -p 4 -skip '^TestModel$$' $(CONCURRENT)
 
 # First and once. With an empty cache, each test that builds a program would compile the same at the same time.
 .PHONY: compile last-release

@@ -5,7 +5,7 @@
 // postfix and the daemon. A third host, 10.0.0.2, runs unbound. The test kills MariaDB, kills a daemon and cuts the
 // bridge. It checks logs, tables, mails, DNS answers and the calls of hooks.
 //
-//	go test -v ./test/e2e -run 'TestFailover$'       # a minute and a half; in make soak, with the sample's intervals, thirteen
+//	env MURAKUMO_SOAK=true go test -v ./test/e2e -run 'TestFailover$' -timeout 30m   # with the sample's intervals: thirteen minutes
 //
 // TestFailoverEC2 is a shorter failover with murakumo-ec2 as hook and init-script. A fake EC2 moves a real network
 // interface between the hosts.
@@ -61,6 +61,15 @@
 // unbound and systemd-resolved as forwarders, dig, drill, and kdig with each of its options.
 //
 //	go test -v ./test/e2e -run TestClients           # a minute
+//
+// TestRandomFaults has four hosts without a database, and faults that overlap. Clients, the kernel's addresses and the hooks' own
+// records are the judge. It prints the seed that repeats the same faults.
+//
+//	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestRandomFaults -clusters 4 -minutes 8
+//
+// TestTwin gives the same files and events to an earlier release and to the present programs, and compares what clients get.
+//
+//	go test -v ./test/e2e -run TestTwin
 //
 // TestUpgrade upgrades three hosts from the first release to the present programs, and back, while clients ask.
 //

@@ -14,18 +14,15 @@ import (
 
 // TestFailover: two hosts run MariaDB, and the duty moves when it dies on the active one. See the package comment.
 func TestFailover(t *testing.T) {
+	needs.OnlySoak(t) // make test has TestFailoverEC2
 	parallel(t)
-	x := shortened
-	if needs.Soak() {
-		x = asInSample
-	}
 	bin := binaries(t)
 
 	l := newLab(t)
 	one := l.addHost(t, "server-01", "10.0.0.133", "master", bin)
 	two := l.addHost(t, "server-02", "10.0.0.55", "backup", bin)
 	one.peer, two.peer = two, one
-	s := &scenario{timing: x, lab: l, one: one, two: two, both: []*host{one, two}, mails: map[string]int{}}
+	s := &scenario{timing: asInSample, lab: l, one: one, two: two, both: []*host{one, two}, mails: map[string]int{}}
 	t.Cleanup(func() {
 		if t.Failed() || *dump {
 			one.dump(t)
@@ -46,9 +43,6 @@ func TestFailover(t *testing.T) {
 		{"3 again", s.databaseReturns},
 		{"5 the bridge is cut and healed", s.bridgeCut},
 		{"the daemons stop", s.stop},
-	}
-	if !needs.Soak() {
-		steps = slices.Delete(steps, 4, 6) // more of the same
 	}
 	again := slices.Clone(steps[1:3])
 	for range *cycles - 1 {

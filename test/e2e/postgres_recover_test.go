@@ -5,12 +5,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"murakumo/internal/testkit/needs"
 )
 
 // TestPostgresRecoveredArbiter: a host was left alone and confirmed rows. Then all hosts lose their power, and most voters their disks.
 // The other data host starts first, and an operator recovers the arbiter on it. That arbiter knows nothing of the rows, so this host must
 // not become the primary before the one with the rows is back.
 func TestPostgresRecoveredArbiter(t *testing.T) {
+	needs.OnlySoak(t) // make test has this in the model of databases, and the recovery in the simulation
 	parallel(t)
 	var disk *smallDisk
 	d := newDatabases(t, 1, combination{roles: make([]role, 2), voters: []int{2, 3, 4}}, func(t *testing.T, l *lab, number int) dataServer {

@@ -32,12 +32,12 @@ var asInSample = timing{
 }
 
 // shortened has shorter times with the same relations. The start delay is longer than the rounds in which a backup
-// releases, and the cut is several times as long as the lifetime and the rounds. The half second puts the rounds of a
+// releases. The half second puts the rounds of a
 // host between its checks, so that those of another host can come before or after them.
 var shortened = timing{
 	healthInterval: time.Second, healthTimeout: time.Second, healthy: 2, unhealthy: 2,
 	startDelay: 6500 * time.Millisecond, activityInterval: time.Second, active: 2, inactive: 2,
-	lifetime: 4 * time.Second, cut: 14 * time.Second,
+	lifetime: 4 * time.Second,
 }
 
 // toUnhealthy is the limit for noticing a failure. It may come right after a check. Each failed check takes an

@@ -26,13 +26,14 @@ var (
 
 // The end-to-end tests that the part "hosts" leaves to other parts. It runs all that are not named here.
 var (
-	failoverTests = words("TestFailover TestFailoverEC2 TestEC2Faults TestCloud TestRouted TestNoFalseFailover TestPowerReturns")
+	originalTests = words("TestFailover TestFailoverEC2 TestEC2Faults")
+	failoverTests = words("TestCloud TestRouted TestNoFalseFailover TestPowerReturns")
 	leaseTests    = words("TestExclusive TestExclusiveArbiter TestExclusiveCost TestExclusiveDatabase")
-	upgradeTests  = words("TestUpgrade TestUpgradeManyLeases")
+	upgradeTests  = words("TestTwin TestUpgrade TestUpgradeManyLeases")
 	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestPatroni TestMoveBesidePatroni")
 	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestLongCopy TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
 		TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestStatusOfDatabase TestCloudPostgres`)
-	namedTests = slices.Concat(failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults"))
+	namedTests = slices.Concat(originalTests, failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults"))
 )
 
 // parts has the parts in the order in which make soak runs them: the short ones first. CONTRIBUTING.md says which of them a change concerns.
@@ -97,8 +98,12 @@ var parts = []part{
 		},
 	},
 	{
-		name: "failover", summary: "real failovers with strict time limits: the original's sample, clouds, BIRD, lost packets, partitions of leases",
+		name: "failover", summary: "real failovers with strict time limits: clouds, BIRD, lost packets, partitions of leases",
 		steps: []step{{packages: e2e, only: slices.Concat(failoverTests, leaseTests), flags: words("-parallel 4 -calm 1m -cuts 20")}},
+	},
+	{
+		name: "original", summary: "the examples of the original program with their own intervals: MariaDB, mail, an interface in EC2",
+		steps: []step{{packages: e2e, only: originalTests, flags: words("-parallel 3")}},
 	},
 	{
 		name: "random", summary: "overlapping random faults of four clusters without a database, for 8 minutes, with clients as the judge",
