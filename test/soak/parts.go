@@ -29,7 +29,7 @@ var (
 	originalTests = words("TestFailover TestFailoverEC2 TestEC2Faults")
 	failoverTests = words("TestCloud TestRouted TestNoFalseFailover TestPowerReturns")
 	leaseTests    = words("TestExclusive TestExclusiveArbiter TestExclusiveCost TestExclusiveDatabase")
-	upgradeTests  = words("TestTwin TestUpgrade TestUpgradeManyLeases")
+	upgradeTests  = words("TestTwin TestTwinDifferences TestUpgrade TestUpgradeManyLeases")
 	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestPatroni TestMoveBesidePatroni")
 	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestLongCopy TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
 		TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestStatusOfDatabase TestCloudPostgres`)
