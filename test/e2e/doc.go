@@ -68,10 +68,11 @@
 //	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestRandomFaults -clusters 4 -minutes 8
 //
 // TestTwin gives the same files and events to an earlier release and to the present programs, and compares what clients get.
+// testdata/twin/README.md has the format of its stories.
 //
 //	go test -v ./test/e2e -run TestTwin
 //
-// TestUpgrade upgrades three hosts from the first release to the present programs, and back, while clients ask.
+// TestUpgrade upgrades three hosts from the last release to the present programs, and back, while clients ask.
 //
 //	go test -v ./test/e2e -run TestUpgrade           # half a minute
 //

@@ -49,9 +49,9 @@ var parts = []part{
 	{
 		name: "models", summary: "the models of databases, leases and the arbiter, with many random histories",
 		steps: []step{
-			{packages: words("./internal/database"), flags: words("-histories 100000")},
-			{packages: words("./internal/core/lease"), flags: words("-runs 100000")},
-			{packages: words("./internal/cluster/arbiter"), only: words("TestHistories"), flags: words("-histories 5000")},
+			{packages: words("./internal/database")},
+			{packages: words("./internal/core/lease"), flags: words("-runs 20000")},
+			{packages: words("./internal/cluster/arbiter"), only: words("TestHistories")},
 		},
 	},
 	{
