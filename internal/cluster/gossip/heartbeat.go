@@ -81,6 +81,7 @@ type receiver struct {
 	next   time.Time
 	sent   time.Time // when the latest heartbeat was sent
 	back   time.Time // when the first one after a long gap was sent: this process stood still
+	behind time.Time // back, or when the latest of the late heartbeats was sent that followed it
 	// stalled is stalledUntil(sent). measured is the latest heartbeat of the node; see silence.go.
 	stalled  time.Duration
 	measured struct {
@@ -94,6 +95,15 @@ type receiver struct {
 // the kernel kept, but it does not know yet whether that one has taken over its duties. Earlier
 // releases know no handshakes, and wait only for a node that does not seem to hear them.
 func (r *receiver) isBack(now time.Time) bool { return now.Sub(r.back) < r.every }
+
+// isCatchingUp reports whether this process has not run steadily since a standstill. The packets
+// of a node that it does not hear may then still wait to be read.
+func (r *receiver) isCatchingUp(now time.Time) bool { return now.Sub(r.behind) < silentAfter*r.every }
+
+// isLate reports whether the next heartbeat to the node is much too late.
+func (r *receiver) isLate(now time.Time) bool {
+	return !r.sent.IsZero() && now.Sub(r.sent) > r.every*3/2
+}
 
 // heard is a node that sent heartbeats.
 type heard struct {
@@ -238,10 +248,13 @@ func (h *heartbeats) receivers(now time.Time) (others, due []catalog.Owner, next
 		if !now.Before(r.next) {
 			due = append(due, o)
 			if r.hasGap(now) {
-				r.back = now
+				r.back, r.behind = now, now
 				if p := h.heard[o]; p != nil {
 					p.handshake.begin(h.number)
 				}
+			}
+			if r.isCatchingUp(now) && r.isLate(now) {
+				r.behind = now
 			}
 			r.stalled, r.sent = r.stalledUntil(now), now
 			r.next = now.Add(r.every - time.Duration(now.UnixNano())%r.every)
@@ -265,8 +278,7 @@ func (h *heartbeats) next(to catalog.Owner, own *catalog.Set, now time.Time) hea
 			b.undecided = true
 			return b
 		}
-		// After a standstill, the packets of a node that is not heard may still wait to be read.
-		b.undecided = now.Sub(r.back) < h.patience(to)
+		b.undecided = r.isCatchingUp(now)
 	}
 	if p := h.heard[to]; p != nil {
 		for _, r := range p.present(now, h.patience(to)) {

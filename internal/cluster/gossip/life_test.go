@@ -120,6 +120,35 @@ func TestHandshake(t *testing.T) {
 	})
 }
 
+// TestStarvedIsUndecided: after a standstill, a node that hears nothing does not count as deaf while its own heartbeats are late.
+// It may lack the CPU time to read.
+func TestStarvedIsUndecided(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const every = 300 * time.Millisecond
+		h, peer := newHeartbeats(netip.MustParseAddr("10.0.0.1"), time.Now()), netip.MustParseAddr("10.0.0.2")
+		h.set(map[catalog.Owner]time.Duration{peer: every}, time.Now())
+		for _, step := range []struct {
+			when      string
+			count     int
+			pause     time.Duration
+			undecided bool
+		}{
+			{"late, without a standstill", 10, time.Second, false},
+			{"after a standstill", 1, 7 * time.Second, true},
+			{"still late", 10, time.Second, true},
+			{"punctual again", silentAfter, every, false},
+		} {
+			for range step.count {
+				time.Sleep(step.pause)
+				h.receivers(time.Now())
+			}
+			if b := h.next(peer, catalog.New(catalog.Options{Self: h.self}).View().Own(), time.Now()); b.undecided != step.undecided {
+				t.Errorf("%s: undecided is %v", step.when, b.undecided)
+			}
+		}
+	})
+}
+
 // TestAsked: a node knows since when it asks another one for heartbeats. Neither another interval nor what that one asks changes
 // this.
 func TestAsked(t *testing.T) {

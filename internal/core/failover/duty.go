@@ -321,12 +321,12 @@ func (d *dutyStep) yieldsTo(c Candidate) (why cause.Cause, yields bool) {
 		}
 	case d.hasMissed(c):
 		return cause.Stalled.By(c.Owner), true
-	case deaf && d.now.Sub(deafSince) < d.deafAfter(), deaf && (!c.Healthy || c.Undecided) && d.now.Sub(deafSince) < d.rule.TakeoverAfter:
+	case c.Undecided && d.now.Sub(d.Deferring) < recordsWithin:
+		return why, false // it may yield for a reason that this node cannot see, or not have read our heartbeats yet
+	case deaf && d.now.Sub(deafSince) < d.deafAfter(), deaf && !c.Healthy && d.now.Sub(deafSince) < d.rule.TakeoverAfter:
 		return why, false // after a partition its first heartbeats say so
 	case deaf:
 		return cause.Deaf.By(c.Owner), true
-	case c.Undecided && d.now.Sub(d.Deferring) < recordsWithin:
-		return why, false // it may yield for one of the reasons above, which this node cannot see
 	case c.before(d.self()):
 		return cause.Second.By(c.Owner), true
 	}
