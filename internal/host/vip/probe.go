@@ -136,6 +136,7 @@ func (q *question) asked() address {
 
 // probe has the questions for the virtual IPs of one alias.
 type probe struct {
+	vips      []config.VIP
 	questions []*question
 	last      failover.Probe // as reported
 }
@@ -155,17 +156,17 @@ func (p *probe) result(now time.Time, linkName func(int) string) failover.Probe 
 	return r
 }
 
-// Ask asks the neighbours who has the virtual IPs of an alias, until it is called without any. Neighbours returns the answer.
+// Ask asks the neighbours who has the virtual IPs of an alias, until it is called with others or without any. Neighbours returns the answer.
 func (m *Manager) Ask(alias string, vips []config.VIP) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(vips) == 0 {
+	if p := m.probes[alias]; p != nil && !slices.Equal(p.vips, vips) {
 		m.endProbe(alias)
 	}
 	if len(vips) == 0 || m.probes[alias] != nil {
 		return
 	}
-	p, now := &probe{last: failover.Probe{Pending: true}}, time.Now()
+	p, now := &probe{vips: vips, last: failover.Probe{Pending: true}}, time.Now()
 	view := m.view.within(recently) // without addresses, a virtual IP with an interface is asked for
 	for _, v := range vips {
 		if at, link, ok := view.place(v); ok && !v.Prefix.Addr().IsLoopback() && (link != 0 || v.Interface == "") {

@@ -75,6 +75,21 @@ func TestAsk(t *testing.T) {
 	})
 }
 
+// TestAskAfterReload: an alias gets another address, because a machine has its first one. That machine no longer matters.
+func TestAskAfterReload(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *Manager, system *machine, _ *logtest.Log) {
+		system.neighbours = []*neighbour{{mac: other, on: true}}
+		run(t, m)
+		m.Ask("db", db)
+		wantProbe(t, m, time.Second, failover.Probe{Holder: "10.0.0.100"})
+		m.Ask("db", []config.VIP{{Prefix: netip.MustParsePrefix("10.0.0.101/24")}})
+		time.Sleep(time.Second)
+		if holder := m.Neighbours("db", db).Holder; strings.Contains(holder, "10.0.0.100") {
+			t.Errorf("the alias still waits for its earlier address: %s", holder)
+		}
+	})
+}
+
 // TestAskOnBusyHost: a host that gets no CPU time during its questions has not heard the answers. It asks again, but not for ever.
 func TestAskOnBusyHost(t *testing.T) {
 	for _, tt := range []struct{ late, questions int }{{0, 3}, {1, 6}, {100, 18}} { // the rounds in which it is late
