@@ -93,7 +93,7 @@ var (
 	Refused         = define("refused", "the arbiter does not let this node become active, so other nodes go first; mrkmctl arbiter shows why")
 	Hindered        = define("hindered", "no node is active, but this one cannot take over: {detail}")
 	OccupiedForLong = define("occupied-for-long", "no node is active, but this one cannot take over: {detail}. If that host runs murakumo, open the port of gossip between the hosts, UDP and TCP. If not, stop what holds the address there, such as keepalived. If no machine has the address, the network answers for every one: write ignore-neighbours: true")
-	Displaced       = define("displaced", "the daemon stood still until its virtual IPs expired, and does not add them again: {detail}. If that host runs murakumo, open the port of gossip between the hosts, UDP and TCP. If not, stop what holds the address there")
+	Displaced       = define("displaced", "the daemon stood still until its virtual IPs expired, and does not add them again: {detail}. If that host runs murakumo, open the port of gossip between the hosts, UDP and TCP. If not, stop what holds the address there. If no machine has the address, the network answers for every one: write ignore-neighbours: true")
 	Unheard         = define("unheard", "{node} has the virtual IP, but this node does not hear it: if murakumo runs there, open the port of gossip between the two, UDP and TCP")
 )
 

@@ -7,7 +7,7 @@ import (
 
 // This file restores the VIPs that the kernel removed while the daemon stood still. Another node
 // may have taken over meanwhile, and its messages may still wait to be read. So the VIPs return only
-// with proof: a lease, an answer of each candidate, or the silence of the neighbours. No hook runs.
+// with a lease, an answer of each candidate, or the silence of the neighbours. No hook runs.
 
 // answersWithin is how long this node listens for candidates without a gap, before the neighbours
 // decide. It asks them in the second half.
@@ -16,12 +16,15 @@ const answersWithin = time.Second
 // hasExpired reports whether this node has the duty without its VIPs.
 func (d *dutyStep) hasExpired() bool { return d.hasDuty() && !d.at.Expired.IsZero() }
 
-// sinceExpiry returns for how long this node has listened without a gap since it noticed the expiry.
+// sinceExpiry returns for how long this node has listened without a gap since it noticed the expiry. After
+// recordsWithin, gaps no longer count: a daemon that is always late must not keep the service down.
 func (d *dutyStep) sinceExpiry() time.Duration {
+	passed := d.now.Sub(d.at.Expired)
 	if d.at.Offline { // then Listening is always now
-		return d.now.Sub(d.at.Expired)
+		return passed
 	}
-	return min(d.now.Sub(d.at.Expired), d.now.Sub(d.Listening))
+	listened, overdue := min(passed, d.now.Sub(d.Listening)), passed-recordsWithin
+	return max(listened, overdue)
 }
 
 // knowsAll reports whether all candidates have answered since the standstill.
@@ -43,7 +46,8 @@ func (d *dutyStep) isDisplaced() bool {
 
 // mayRestore reports whether no other node has the expired VIPs.
 func (d *dutyStep) mayRestore() bool {
-	_, rival := d.find(func(c Candidate) bool { return (c.claims() || c.Stale) && d.hears(c) })
+	awaitsRecords := d.sinceExpiry() < recordsWithin
+	_, rival := d.find(func(c Candidate) bool { return (c.claims() || c.Stale && awaitsRecords) && d.hears(c) })
 	switch {
 	case d.Leased:
 		return true
