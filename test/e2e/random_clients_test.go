@@ -15,11 +15,14 @@ import (
 	"github.com/miekg/dns"
 )
 
-// probeTimeout is the patience of a client. A lost SYN is not repeated within it.
+// probeTimeout is the patience of a client on an idle machine. A lost SYN is not repeated within it.
 const probeTimeout = 900 * time.Millisecond
 
 // mixedClient is a machine without a daemon.
-type mixedClient struct{ name, ns string }
+type mixedClient struct {
+	name, ns string
+	patience func() time.Duration
+}
 
 // clientOutage is a time in which a client did not get a service. Its ends are exact to one pause of the probe.
 type clientOutage struct {
@@ -28,6 +31,7 @@ type clientOutage struct {
 	from          time.Time // when the first request began that failed
 	to            time.Time // when the next one succeeded; zero: none has
 	saw           string    // the first error
+	onlyLate      bool      // it is one request that timed out. A client that repeats a lost packet would have been served
 }
 
 // clientProbe is one request that a client repeats all the time.
@@ -44,7 +48,7 @@ type clientProbe struct {
 // startClients starts two clients. Both use all addresses, and each one the names and listeners of two hosts.
 func (c *mixedCluster) startClients(t *testing.T) {
 	for i, name := range []string{"desk", "router"} {
-		c.clients = append(c.clients, &mixedClient{name: name, ns: c.plug(t, name, fmt.Sprintf("10.0.0.5%d", i+1))})
+		c.clients = append(c.clients, &mixedClient{name: name, ns: c.plug(t, name, fmt.Sprintf("10.0.0.5%d", i+1)), patience: c.stalls.patience})
 	}
 	// A router trusts a MAC address for many minutes, so only an announcement corrects it.
 	must(t, inNetwork(c.clients[1].ns, func() error {
@@ -86,14 +90,14 @@ func (c *mixedCluster) startClients(t *testing.T) {
 
 // fetch returns the name of the host whose backend answers at an address.
 func (c *mixedClient) fetch(ctx context.Context, address string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.patience())
 	defer cancel()
 	conn, err := dialIn(c.ns)(ctx, "tcp", address)
 	if err != nil {
 		return "", err
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(probeTimeout))
+	conn.SetDeadline(time.Now().Add(c.patience()))
 	name := make([]byte, len("h1"))
 	if _, err := io.ReadFull(conn, name); err != nil {
 		return "", err
@@ -111,7 +115,7 @@ func (c *mixedClient) resolve(ctx context.Context, h *mixedHost, name string) (s
 	}
 	defer conn.Close()
 	query := new(dns.Msg).SetQuestion(name+".lab.internal.", dns.TypeA)
-	response, _, err := (&dns.Client{Timeout: probeTimeout}).ExchangeWithConn(query, &dns.Conn{Conn: conn})
+	response, _, err := (&dns.Client{Timeout: c.patience()}).ExchangeWithConn(query, &dns.Conn{Conn: conn})
 	if err != nil {
 		return "", err
 	}
@@ -139,8 +143,10 @@ func (p *clientProbe) try(ctx context.Context) {
 	wasOut := last >= 0 && p.outages[last].to.IsZero()
 	switch {
 	case err != nil && !wasOut:
-		p.outages = append(p.outages, clientOutage{client: p.client, alias: p.alias, way: p.way, from: began, saw: err.Error()})
-	case err == nil && wasOut:
+		p.outages = append(p.outages, clientOutage{client: p.client, alias: p.alias, way: p.way, from: began, saw: err.Error(), onlyLate: os.IsTimeout(err)})
+	case err != nil:
+		p.outages[last].onlyLate = false
+	case wasOut:
 		p.outages[last].to = time.Now()
 	}
 }

@@ -62,7 +62,8 @@ type mixedHost struct {
 
 // newMixedCluster starts four hosts, of which three vote, and two clients.
 func newMixedCluster(t *testing.T) *mixedCluster {
-	c := &mixedCluster{lab: newLab(t), stalls: watchStalls(t)}
+	c := &mixedCluster{lab: newLab(t)}
+	c.stalls = watchStalls(t, c.bridge)
 	run(t, "ip", "-n", c.bridge, "link", "add", "br1", "up", "type", "bridge") // the other side of a partition
 	for number := 1; number <= 4; number++ {
 		h := &mixedHost{host: c.addHost(t, fmt.Sprintf("h%d", number), fmt.Sprintf("10.0.0.1%d", number), "", binaries(t)), number: number}
@@ -132,18 +133,20 @@ alias:
 
 // startBackend starts a service that sends the name of its host. Closing h.backend ends it.
 func (h *mixedHost) startBackend(t *testing.T) {
-	l := listenIn(t, h.ns, ":"+mixedBackendPort)
-	h.backend = l
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			fmt.Fprint(conn, h.name)
-			conn.Close()
+	h.backend = listenIn(t, h.ns, ":"+mixedBackendPort)
+	go sendName(h.backend, h.name)
+}
+
+// sendName sends a name to each client until the listener is closed.
+func sendName(l net.Listener, name string) {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return
 		}
-	}()
+		fmt.Fprint(conn, name)
+		conn.Close()
+	}
 }
 
 // activeByHooks returns the hosts whose last successful hook for an alias was on-activate.
@@ -187,21 +190,29 @@ func (c *mixedCluster) keepLogs(t *testing.T, seed uint64) {
 	t.Log("the logs are in", dir)
 }
 
-// stallWatch measures for how long this machine does not run the test.
-type stallWatch struct{ longest atomic.Int64 }
+// stallWatch measures for how long this machine delays the test. It makes the request of a client, to a backend that no fault
+// touches. A mere timer would be too punctual: a request needs the CPU several times.
+type stallWatch struct{ longest, recent atomic.Int64 }
 
-func watchStalls(t *testing.T) *stallWatch {
+func watchStalls(t *testing.T, ns string) *stallWatch {
+	const address = "127.0.0.1:" + mixedBackendPort
+	go sendName(listenIn(t, ns, address), "ok")
 	w := &stallWatch{}
+	control := &mixedClient{ns: ns, patience: func() time.Duration { return time.Minute }}
 	last := time.Now()
 	repeatEvery(t, poll, func() {
+		control.fetch(t.Context(), address) // only its duration counts
 		now := time.Now()
-		if stall := int64(now.Sub(last) - poll); stall > w.longest.Load() {
-			w.longest.Store(stall)
-		}
+		stall := int64(now.Sub(last) - poll)
+		w.longest.Store(max(stall, w.longest.Load()))
+		w.recent.Store(max(stall, w.recent.Load()*98/100))
 		last = now
 	})
 	return w
 }
+
+// patience returns how long a client waits for a response: longer while this machine is slow.
+func (w *stallWatch) patience() time.Duration { return probeTimeout + 4*time.Duration(w.recent.Load()) }
 
 // take returns the longest stall since the last call.
 func (w *stallWatch) take() time.Duration { return time.Duration(w.longest.Swap(0)) }

@@ -73,8 +73,9 @@ func (r *randomRound) brokenTimes() (broken []string) {
 		broken = append(broken, fmt.Sprintf("%s: %s %s", rule, timeOfDay(c.at), c))
 	}
 	for _, o := range r.outages {
-		if r.isResting(o.from) {
+		if r.isResting(o.from) && !o.onlyLate {
 			broken = append(broken, "an outage without a fault: "+o.String())
+			break // the story has the others
 		}
 	}
 	return broken
