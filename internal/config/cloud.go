@@ -132,6 +132,10 @@ func (l *loader) mentions(command Command, pattern *regexp.Regexp) bool {
 	return false
 }
 
+// namesClient reports whether any word of a command is the client of a cloud, as behind sudo or timeout.
+// The word can be a mere argument, so this is enough to protect a resource, but changes no timeout.
+func namesClient(command Command) bool { return slices.ContainsFunc(command, cloudClient.MatchString) }
+
 // processTools ask about the processes of this host.
 var processTools = []string{"systemctl", "service", "rc-service", "pgrep", "pidof"}
 
@@ -148,6 +152,8 @@ func (l *loader) sightOf(d *Duty) cloud.Sight {
 	case d.HookStyle == StyleService:
 		return cloud.SeesHost
 	case d.Cloud.IsSet(), l.callsCloud(d.OnActivate), l.mentions(d.Verify, verifyLine):
+		return cloud.SeesAny
+	case namesClient(d.OnActivate), namesClient(d.Verify):
 		return cloud.SeesAny
 	}
 	return cloud.SeesHost

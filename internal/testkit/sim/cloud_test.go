@@ -3,6 +3,8 @@ package sim_test
 import (
 	"fmt"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -241,12 +243,18 @@ func TestVerifyOfDeadService(t *testing.T) {
 // A standby dies, and soon verify fails. on-activate runs at once, unless the file shows a cloud,
 // in which the standby may have taken the resource.
 func TestVerifyAfterLostStandby(t *testing.T) {
+	script := filepath.Join(t.TempDir(), "assign")
+	if err := os.WriteFile(script, []byte("#!/bin/sh\nhcloud assign\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
 	for name, story := range map[string]struct {
 		keys    string
 		repairs bool
 	}{
 		"no cloud":    {`on-activate: [/bin/sh, -c, "app start"], verify: [/bin/sh, -c, "app status"]`, true},
-		"on-activate": {`on-activate: [/bin/sh, -c, "hcloud assign"], verify: [/bin/sh, -c, "app status"]`, false},
+		"on-activate": {`on-activate: ` + script + `, verify: [/bin/sh, -c, "app status"]`, false},
+		"full path":   {`on-activate: [/bin/sh, -c, "/usr/bin/hcloud assign"], verify: [/bin/sh, -c, "app status"]`, false},
+		"wrapper":     {`on-activate: [/bin/sh, -c, "app start"], verify: /usr/bin/env A=b hcloud describe`, false},
 		"verify":      {`on-activate: [/bin/sh, -c, "app start"], verify: [/bin/sh, -c, "hcloud describe"]`, false},
 		"line":        {`on-activate: [/bin/sh, -c, "app start"], verify: [/bin/sh, -c, "echo murakumo-verify: free"]`, false},
 		"key":         {`on-activate: [/bin/sh, -c, "app start"], verify: [/bin/sh, -c, "app status"], vip: 10.0.0.9/24, cloud: /bin/true`, false},
