@@ -111,6 +111,46 @@ func TestPortOfOwnBackend(t *testing.T) {
 	h.restart(c).servesOther(c)
 }
 
+// The same holds for UDP, and a claim belongs to one protocol.
+func TestPortOfOwnUDPBackend(t *testing.T) {
+	t.Parallel()
+	c := udpConfig(t, udpBackend(t, "other"))
+	c.Backends = slices.Insert(c.Backends, 0, config.ProxyBackend{Host: "127.0.0.2", Port: c.Listen.Port(), Weight: 1})
+	startService := func(address string) *net.UDPConn {
+		t.Helper()
+		conn, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.ParseIP(address), Port: int(c.Listen.Port())})
+		if err != nil {
+			t.Fatalf("the service cannot start: %v", err)
+		}
+		answerAs(t, conn, "own")
+		return conn
+	}
+	servesOther := func(h *harness) {
+		t.Helper()
+		h.listens(c)
+		if got := asker(t, c.Listen)("hello"); got != "other:hello" {
+			t.Fatalf("the client got %q", got)
+		}
+	}
+
+	h := startHarness(t, native, Options{ClaimedPorts: []string{c.Listen.String() + "/tcp"}}, []config.Proxy{c})
+	servesOther(h)
+	h.stop()
+
+	service := startService("0.0.0.0")
+	h = h.restart(c)
+	h.leavesPort(0)
+	service.Close()
+	h = h.restart(c)
+	h.leavesPort(0)
+	startService("0.0.0.0").Close()
+
+	service = startService("127.0.0.2")
+	h.listens(c)
+	service.Close()
+	servesOther(h.restart(c))
+}
+
 // The file ends a claim, too.
 func TestClaimEnds(t *testing.T) {
 	t.Parallel()
