@@ -54,11 +54,11 @@ func (s *service) skipSelf(cfg *config.Proxy) {
 			continue
 		}
 		if !self {
-			s.log.Info("proxy backend is used again: its address is no longer one of this host", "listener", s.name, "backend", b.Addr)
+			s.log.Info("proxy backend is used again: its address is no longer one of this host", "backend", b.Addr)
 			continue
 		}
 		s.log.Warn("proxy backend is skipped: it is the listener itself; use another port for the service or for the listener",
-			"listener", s.name, "backend", b.Addr, "problem", problem.BackendOut.Code)
+			"backend", b.Addr, "problem", problem.BackendOut.Code)
 	}
 }
 
