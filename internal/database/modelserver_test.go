@@ -198,6 +198,9 @@ func (m *model) stream(i int) {
 	if !p.up || p.empty || p.broken || !m.linked(i, int(h.source)) {
 		return
 	}
+	if p.stranger { // replicas cannot log in there: a driver knows the data of an image by the lack of their role
+		return
+	}
 	for range 1 + m.r.IntN(3) {
 		if h.wal.n >= p.wal.n || !h.wal.follows(&p.wal) {
 			break
