@@ -78,9 +78,11 @@ func runParts(chosen []part) error {
 			err = execute("test/sandbox/run", "go", "run", "./test/soak", p.name)
 		}
 		result := "passed"
-		if err != nil {
+		if missing := slices.DeleteFunc(slices.Clone(p.servers), isFetched); err != nil {
 			result = "FAILED"
 			failed = append(failed, p.name)
+		} else if len(missing) > 0 {
+			result = "incomplete, without " + strings.Join(missing, ", ")
 		}
 		fmt.Fprintf(table, "%s\t%s\t%.1f\n", p.name, result, time.Since(start).Minutes())
 	}
@@ -93,7 +95,8 @@ func runParts(chosen []part) error {
 
 // download fills the caches with what a part needs, because the sandbox reaches no other machine.
 func download(p part) error {
-	for _, command := range append(slices.Clone(p.downloads), []string{"test/sandbox/run", "true"}) {
+	servers := append([]string{"test/sandbox/conda"}, p.servers...)
+	for _, command := range append(slices.Clone(p.downloads), servers, []string{"test/sandbox/run", "true"}) {
 		if err := execute(command...); err != nil {
 			fmt.Fprintf(os.Stderr, "soak: could not download what %s needs: %s: %v\n", p.name, strings.Join(command, " "), err)
 			return err
@@ -114,11 +117,11 @@ func runSteps(chosen []part) error {
 	failures := 0
 	for _, p := range chosen {
 		for _, s := range p.steps {
-			if missing := s.missingServer(); missing != "" {
-				fmt.Fprintf(results, "{\"LeftOut\": [%q]}\n", missing+" (needs micromamba)")
+			if s.server != "" && !isFetched(s.server) {
+				fmt.Fprintf(results, "{\"LeftOut\": [%q]}\n", s.server+" (needs micromamba)")
 				continue
 			}
-			fmt.Println("test/sandbox/run env MURAKUMO_SOAK=true", forShell(s.command()))
+			fmt.Println("test/sandbox/run env MURAKUMO_SOAK=true RAPID_SEED=0", forShell(s.command()))
 			if execute(slices.Concat(env, s.command())...) != nil {
 				failures++
 			}

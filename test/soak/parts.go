@@ -3,8 +3,6 @@ package main
 import (
 	"slices"
 	"strings"
-
-	"murakumo/internal/testkit/needs"
 )
 
 // words makes the table easier to read.
@@ -14,8 +12,8 @@ var words = strings.Fields
 var (
 	morePackages = words("env MORE_PACKAGES=true test/sandbox/run true")
 	releases     = words("internal/testkit/compat/download")
-	mysql        = words("test/sandbox/conda mysql-server=8.4")
-	otherServers = words("test/sandbox/conda mysql-server=8.4 postgresql=17 valkey-server=9")
+	mysql        = words("mysql-server=8.4")
+	otherServers = words("mysql-server=8.4 postgresql=17 valkey-server=9")
 )
 
 var (
@@ -36,14 +34,14 @@ var (
 	namedTests = slices.Concat(originalTests, failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults"))
 )
 
-// parts has the parts in the order in which make soak runs them: the short ones first. CONTRIBUTING.md says which of them a change concerns.
+// parts has the parts in the order in which make soak runs them. CONTRIBUTING.md says which of them a change concerns.
 var parts = []part{
 	{
 		name: "servers", summary: "the drivers with servers that Debian lacks: MySQL 8.4, Valkey 9, PostgreSQL 17",
-		downloads: [][]string{otherServers},
+		servers: otherServers,
 		steps: []step{
 			{packages: words("./internal/database/mysql ./internal/database/postgres"), only: words("TestServersOfMySQL TestSyncedSlots")},
-			{packages: words("./internal/database/redis"), subtests: "^valkey$", server: "valkey-server-9"},
+			{packages: words("./internal/database/redis"), subtests: "^valkey$", server: "valkey-server=9"},
 		},
 	},
 	{
@@ -72,7 +70,7 @@ var parts = []part{
 	},
 	{
 		name: "race-databases", summary: "the drivers of databases under the race detector, with real servers",
-		downloads: [][]string{otherServers},
+		servers: otherServers,
 		steps: []step{
 			{race: true, flags: words("-cpu 1 -p 2 -parallel 4"), packages: words(`./internal/database/folder ./internal/database/mysql ./internal/database/postgres
 				./internal/database/product ./internal/database/program ./internal/database/redis ./internal/database/service ./internal/database/worker`)},
@@ -84,8 +82,8 @@ var parts = []part{
 	},
 	{
 		name: "mutants-databases", summary: "the mutants of the rules and drivers of databases",
-		downloads: [][]string{mysql},
-		steps:     []step{{packages: mutants, only: words("TestMutants"), subtests: databaseMutants, flags: words("-parallel 6")}},
+		servers: mysql,
+		steps:   []step{{packages: mutants, only: words("TestMutants"), subtests: databaseMutants, flags: words("-parallel 6")}},
 	},
 	{
 		name: "fuzz", summary: "each fuzz target for 10 s; the fakes of clouds with the vendors' libraries; a build for arm64",
@@ -133,17 +131,17 @@ var parts = []part{
 	},
 	{
 		name: "databases", summary: "databases on real hosts: copies, settings, pools, systemd, a recovered arbiter",
-		downloads: [][]string{morePackages, mysql},
-		steps:     []step{{packages: e2e, only: databaseTests, flags: words("-parallel 4")}},
+		downloads: [][]string{morePackages}, servers: mysql,
+		steps: []step{{packages: e2e, only: databaseTests, flags: words("-parallel 4")}},
 	},
 	{
 		name: "planned-work", summary: "moves and restarts of databases under a writer; from Patroni and back, and moves beside it",
-		downloads: [][]string{morePackages, mysql},
-		steps:     []step{{packages: e2e, only: plannedTests, flags: words("-parallel 3")}},
+		downloads: [][]string{morePackages}, servers: mysql,
+		steps: []step{{packages: e2e, only: plannedTests, flags: words("-parallel 3")}},
 	},
 	faultsOf("postgresql", "PostgreSQL", "40"),
 	faultsOf("mariadb", "MariaDB", "40"),
-	faultsOf("mysql", "MySQL", "24", mysql),
+	faultsOf("mysql", "MySQL", "24", mysql...),
 	faultsOf("redis", "Redis", "40"),
 	versionsOf("postgresql", words("13 14 15 16 17 18"), func(folder string) step {
 		return step{packages: words("./internal/database/postgres"), only: versionTests, flags: []string{"-programs", folder + "/bin"}}
@@ -160,10 +158,10 @@ const databaseMutants = "^(database|mysql|program|redis)$"
 var versionTests = words("TestConfirm TestCrash TestNeeds TestSyncedSlots TestLimits TestLimitsOfCopy TestOverrides TestServers TestStuckShutdown TestStrangers")
 
 // faultsOf returns the part with the random faults of one product. Each run has other seeds, so several runs add up.
-func faultsOf(name, product, faults string, downloads ...[]string) part {
+func faultsOf(name, product, faults string, servers ...string) part {
 	return part{
 		name: "faults-" + name, summary: faults + " random faults of " + product + " under writers, in clusters with random settings",
-		downloads: downloads,
+		servers: servers,
 		steps: []step{{
 			packages: e2e, only: words("TestCombinations"), subtests: "^" + product + "$",
 			flags: []string{"-v", "-faults", faults, "-clusters", "4", "-each", "10"},
@@ -176,10 +174,11 @@ func versionsOf(server string, versions []string, test func(folder string) step)
 	name := strings.TrimSuffix(server, "-server")
 	p := part{name: "versions-" + name, summary: "the driver with " + name + " " + strings.Join(versions, ", ")}
 	for _, version := range versions {
-		s := test(needs.Cache + "/" + server + "-" + version)
-		s.server = server + "-" + version
+		release := server + "=" + version
+		s := test(serverFolder(release))
+		s.server = release
 		p.steps = append(p.steps, s)
-		p.downloads = append(p.downloads, []string{"test/sandbox/conda", server + "=" + version})
+		p.servers = append(p.servers, release)
 	}
 	return p
 }

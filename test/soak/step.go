@@ -14,6 +14,7 @@ type part struct {
 	name      string
 	summary   string
 	downloads [][]string // commands that run before the sandbox is entered
+	servers   []string   // from conda-forge, such as postgresql=13
 	steps     []step
 }
 
@@ -25,7 +26,7 @@ type step struct {
 	subtests string // a regular expression for the first level of subtests
 	flags    []string
 	race     bool
-	server   string // a folder in the cache without which the step is left out, such as postgresql-13
+	server   string // one of the part's servers, without which the step is left out
 
 	program []string // instead of go test
 }
@@ -60,13 +61,12 @@ func anyOf(tests []string) string {
 	return "^(" + strings.Join(tests, "|") + ")$"
 }
 
-// missingServer returns the server of the step if it could not be downloaded, otherwise "".
-func (s step) missingServer() string {
-	if s.server == "" {
-		return ""
-	}
-	if _, err := os.Stat(filepath.Join(needs.Cache, s.server+".complete")); err == nil {
-		return ""
-	}
-	return s.server
+// serverFolder returns where test/sandbox/conda puts a server.
+func serverFolder(server string) string {
+	return filepath.Join(needs.Cache, strings.Replace(server, "=", "-", 1))
+}
+
+func isFetched(server string) bool {
+	_, err := os.Stat(serverFolder(server) + ".complete")
+	return err == nil
 }
