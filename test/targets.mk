@@ -109,7 +109,7 @@ mock: $(MOCK)
 FUZZTIME ?= 10s
 .PHONY: fuzz
 fuzz:
-	@grep -rE --include='*_test.go' '^func Fuzz' cmd internal | sed -E 's|/[^/]*:func (\w+).*| \1|' | while read -r folder target; do \
+	@grep -rE --include='*_test.go' '^func Fuzz' cmd internal | sed -E 's|/[^/]*:func (\w+).*| \1|' | { status=0; while read -r folder target; do \
 	  echo "$$folder $$target"; \
-	  $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) ./$$folder </dev/null || exit 1; \
-	done
+	  $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) ./$$folder </dev/null || status=1; \
+	done; exit $$status; }

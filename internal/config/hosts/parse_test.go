@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/lib/textfile"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -18,9 +19,10 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte("127.0.0.1\tlocalhost\n10.0.9.20 nas NAS.example.com nas-2 # in the cellar\n10.0.9.21\nfe80::1%eth0 zone\n::ffff:10.0.9.23 mapped\n"))
 	f.Add([]byte("10.0.0.1 a\r\n\t10.0.0.2\u00a0b\n#\n10.0.0.1 a#b\n"))
 	f.Add([]byte("10.0.0.1 \xff\x00 ü\n\xc3 10.0.0.1"))
+	f.Add([]byte("\r0")) // a carriage return alone ends a line, too
 	rules := Rules{Domain: "example.com"}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		lines := strings.Split(string(data), "\n")
+		lines := strings.Split(string(textfile.Decode(data)), "\n")
 		hosts, bad, _ := Parse("hosts", data, rules)
 		names := slices.Collect(hosts.All())
 		if len(names) != hosts.Len() {
