@@ -42,6 +42,7 @@ func runTests(results string) (result, error) {
 		return result{}, err
 	}
 	r := newReport(os.Stdout, os.Args[1:], needs.InSandbox())
+	r.soak = needs.Soak()
 	r.read(out)
 	err = cmd.Wait()
 	end := r.end()

@@ -37,7 +37,7 @@ const stream = `{"Action":"run","Package":"murakumo/internal/a","Test":"TestQuic
 
 func TestReport(t *testing.T) {
 	var out strings.Builder
-	r := newReport(&out, []string{"-race", "-cpu", "1", "-p", "4", "-timeout=20m", "./...", "-count=1", "-full"}, false)
+	r := newReport(&out, []string{"-race", "-cpu", "1", "-p", "4", "-timeout=20m", "./...", "-count=1", "-full", "-faults", "3"}, false)
 	r.read(strings.NewReader(stream))
 	want := `      internal/a TestSlow  17s
 ok    internal/a  17.2s
@@ -55,9 +55,9 @@ FAIL	murakumo/internal/d [build failed]
 	if out.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
 	}
-	want = `failed: env CGO_ENABLED=1 go test -count=1 -v ./internal/b -race -cpu 1 -full -run '^TestStories$/^one$'
-failed: env CGO_ENABLED=1 go test -count=1 -v ./internal/c -race -cpu 1 -full -run '^TestHangs$'
-failed: env CGO_ENABLED=1 go test -count=1 -v ./internal/d -race -cpu 1 -full
+	want = `failed: env CGO_ENABLED=1 go test -count=1 -v ./internal/b -race -cpu 1 -full -faults 3 -run '^TestStories$/^one$'
+failed: env CGO_ENABLED=1 go test -count=1 -v ./internal/c -race -cpu 1 -full -faults 3 -run '^TestHangs$'
+failed: env CGO_ENABLED=1 go test -count=1 -v ./internal/d -race -cpu 1 -full -faults 3
 2 passed, 3 failed
 `
 	if got := r.end().String(); got != want {

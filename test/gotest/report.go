@@ -31,6 +31,7 @@ type report struct {
 	out     io.Writer
 	flags   []string // those of go test that also matter for one test alone
 	sandbox bool
+	soak    bool // the tests run under make soak
 	verbose bool // -v: the output of tests that pass is printed, too
 	output  map[string]*bytes.Buffer
 	running map[string][]string // the tests of each package that have not ended
@@ -56,15 +57,20 @@ func flagsForOne(args []string) (flags []string) {
 		}
 		flag := args[i : i+1]
 		name, _, hasValue := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
-		if !hasValue && slices.Contains([]string{"cpu", "p", "parallel", "timeout", "run", "count"}, name) && i+1 < len(args) {
+		if !hasValue && i+1 < len(args) && isValue(args[i+1]) {
 			i++
 			flag = args[i-1 : i+1]
 		}
-		if !slices.Contains([]string{"p", "parallel", "timeout", "run", "count", "v", "vet"}, name) {
+		if !slices.Contains([]string{"p", "parallel", "timeout", "run", "skip", "count", "v", "vet"}, name) {
 			flags = append(flags, flag...)
 		}
 	}
 	return flags
+}
+
+// isValue reports whether an argument belongs to the flag before it: it is no flag, and none of our packages.
+func isValue(arg string) bool {
+	return !strings.HasPrefix(arg, "-") && !strings.HasPrefix(arg, "./") && !strings.HasPrefix(arg, "murakumo/")
 }
 
 func (r *report) read(in io.Reader) {
@@ -202,6 +208,9 @@ func (r *report) end() result {
 		var args []string
 		if r.sandbox {
 			args = append(args, "test/sandbox/run")
+		}
+		if r.soak {
+			args = append(args, "env", "MURAKUMO_SOAK=true")
 		}
 		if slices.Contains(r.flags, "-race") {
 			args = append(args, "env", "CGO_ENABLED=1")
