@@ -46,6 +46,7 @@ func TestPlannedWorkOnMySQL(t *testing.T) {
 			d := plannedCluster(t, server)
 			d.lateReplicas(t)
 			d.restartAll(t, "back_log = 77", "SELECT @@back_log", "77")
+			d.ready(t) // until the last server confirms commits again, another restart is refused
 			d.wrongSetting(t)
 			d.writers.stop()
 			d.complete(t)
