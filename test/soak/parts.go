@@ -86,14 +86,14 @@ var parts = []part{
 		steps:   []step{{packages: mutants, only: words("TestMutants"), subtests: databaseMutants, flags: words("-parallel 6")}},
 	},
 	{
-		name: "fuzz", summary: "each fuzz target for 10 s; the fakes of clouds with the vendors' libraries; a build for arm64",
+		name: "fuzz", summary: "each fuzz target for 10 s",
+		steps: []step{{program: words("make --no-print-directory fuzz")}},
+	},
+	{
+		name: "cloud-fakes", summary: "the fakes of clouds, used by the libraries of the vendors",
 		downloads: [][]string{words("go mod download -C test/sdk")},
-		steps: []step{
-			{program: words("make --no-print-directory fuzz")},
-			// Without optimizations, the client of EC2 compiles in a fraction of the time and memory.
-			{program: append(words("go test -C test/sdk -count=1"), "-gcflags=github.com/aws/aws-sdk-go-v2/service/ec2=-N -l", ".")},
-			{program: words("env GOARCH=arm64 go build ./...")},
-		},
+		// Without optimizations, the client of EC2 compiles in a fraction of the time and memory.
+		steps: []step{{program: append(words("go test -C test/sdk -count=1"), "-gcflags=github.com/aws/aws-sdk-go-v2/service/ec2=-N -l", ".")}},
 	},
 	{
 		name: "failover", summary: "real failovers with strict time limits: clouds, BIRD, lost packets, partitions of leases",
@@ -116,9 +116,12 @@ var parts = []part{
 		},
 	},
 	{
-		name: "packages", summary: "deb and rpm packages on hosts with systemd, Ansible, lintian, reproducible builds",
+		name: "packages", summary: "deb and rpm packages on hosts with systemd, Ansible, lintian, reproducible builds, arm64",
 		downloads: [][]string{morePackages},
-		steps:     []step{{packages: install, except: words("TestRollingUpgrade"), flags: words("-parallel 2")}},
+		steps: []step{
+			{program: words("env GOARCH=arm64 go build ./...")},
+			{packages: install, except: words("TestRollingUpgrade"), flags: words("-parallel 2")},
+		},
 	},
 	{
 		name: "upgrades", summary: "each earlier release: its files, its behaviour, and upgrades under clients and writers, there and back",
