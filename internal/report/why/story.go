@@ -185,7 +185,9 @@ func (s *story) crashTime(node netip.Addr, r *run) time.Time {
 		switch {
 		case e.Node == node:
 		case e.Entry.Cause.Is(cause.Silent) && e.Entry.Cause.Node == node && down.touches(span{e.began(), e.Time}):
-			heard = latest(heard, e.began())
+			if e.run.has(down.from) { // a daemon that started later may never have had a heartbeat
+				heard = latest(heard, e.began())
+			}
 		case e.is(journal.Waited) && e.lasted().touches(down):
 			bound = earliest(bound, e.lasted().from.Add(-unnoticed/2))
 		}
