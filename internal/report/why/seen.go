@@ -14,7 +14,7 @@ import (
 // watch is the latest tenure of one such host.
 type watch struct {
 	*tenure
-	watchers map[netip.Addr]bool // the hosts that see it now
+	watchers map[netip.Addr]*run // the daemons that see it now
 	// until is when a host that no longer does saw it last.
 	until               time.Time
 	released, withdrawn bool
@@ -25,13 +25,16 @@ type watch struct {
 func (s *story) watchOthers() {
 	all := map[netip.Addr]*watch{}
 	for _, e := range s.events {
+		for _, w := range all {
+			w.loseCrashed(e.Time)
+		}
 		peer := e.Entry.Peer
 		switch w := all[peer]; {
 		case e.is(journal.Seen) && e.Entry.Status == string(journal.Active) && !s.hasJournal(peer, e.Time):
 			all[peer] = s.sawActive(w, e)
-		case e.is(journal.Stopped, journal.Started):
+		case e.is(journal.Stopped):
 			for _, w := range all {
-				w.loseWatcher(e)
+				w.lose(e.Node, e.Time, Reason{Code: Unknown, Node: w.node}, true)
 			}
 		case w != nil:
 			s.saw(w, e)
@@ -63,7 +66,7 @@ func (s *story) sawActive(w *watch, e *Event) *watch {
 	same := w != nil && w.number == e.Entry.Transition
 	switch {
 	case same && !w.released:
-		w.to, w.unwatched, w.watchers[e.Node] = forever, false, true
+		w.to, w.unwatched, w.watchers[e.Node] = forever, false, e.run
 		return w
 	case same && e.Time.Sub(w.to) < calm: // late news
 		return w
@@ -75,7 +78,7 @@ func (s *story) sawActive(w *watch, e *Event) *watch {
 		t.active = e
 	}
 	s.tenures = append(s.tenures, t)
-	return &watch{tenure: t, watchers: map[netip.Addr]bool{e.Node: true}}
+	return &watch{tenure: t, watchers: map[netip.Addr]*run{e.Node: e.run}}
 }
 
 // saw takes what else a host has recorded about the watched one.
@@ -119,19 +122,18 @@ func (s *story) seenRelease(e *Event) Reason {
 	}
 }
 
-// loseWatcher takes that a daemon has stopped, or that one had crashed before this one started.
-func (w *watch) loseWatcher(e *Event) {
-	unknown := Reason{Code: Unknown, Node: w.node}
-	if e.is(journal.Stopped) {
-		w.lose(e.Node, e.Time, unknown, true)
-	} else if before := e.run.previous; before != nil {
-		w.lose(e.Node, before.down().from, unknown, false)
+// loseCrashed drops the watchers that had crashed by a time, also those that start again much later.
+func (w *watch) loseCrashed(now time.Time) {
+	for watcher, r := range w.watchers {
+		if down := r.down(); r.crashed && (down.from.Before(now) || down.to.Equal(now)) {
+			w.lose(watcher, down.from, Reason{Code: Unknown, Node: w.node}, false)
+		}
 	}
 }
 
 // lose takes that a host no longer sees the tenure. It ends when the last host has lost it.
 func (w *watch) lose(watcher netip.Addr, at time.Time, why Reason, unwatched bool) {
-	if !w.watchers[watcher] || !w.lasts() {
+	if w.watchers[watcher] == nil || !w.lasts() {
 		return
 	}
 	if delete(w.watchers, watcher); !at.Before(w.until) {
