@@ -21,8 +21,11 @@ func OnlySoak(t testing.TB) {
 	}
 }
 
-// Seed returns the seed for the random numbers of a test: always the same one, and under make soak another one each
-// time. MURAKUMO_SEED repeats a run.
+// soakSeed is drawn once for each process, so that one number repeats a test that calls Seed several times.
+var soakSeed = rand.Uint64N(1e9)
+
+// Seed returns the seed for the random numbers of a test: always the same one, and under make soak another one in each
+// run. MURAKUMO_SEED repeats a run.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	seed := uint64(1)
@@ -32,7 +35,7 @@ func Seed(t testing.TB) uint64 {
 			t.Fatalf("MURAKUMO_SEED: %v", err)
 		}
 	} else if Soak() {
-		seed = rand.Uint64N(1e9)
+		seed = soakSeed
 	}
 	t.Logf("MURAKUMO_SEED=%d repeats these random numbers", seed)
 	return seed

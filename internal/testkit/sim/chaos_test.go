@@ -21,16 +21,31 @@ import (
 
 var runs = flag.Int("runs", 0, "how many clusters TestDutyChaos and TestOutages run through random faults, if not as usual")
 
+// randomStories runs a story with one seed after the other. A story that fails prints the command that runs it alone.
+// That command tries several times, because no seed decides which host wins a race.
+func randomStories(t *testing.T, usual int, story func(t *testing.T, seed uint64)) {
+	first, test := needs.Seed(t), t.Name()
+	for i := range cmp.Or(*runs, usual) {
+		seed := first + uint64(i)
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Cleanup(func() {
+				if t.Failed() {
+					t.Logf("to repeat this story: MURAKUMO_SEED=%d go test ./internal/testkit/sim -run '^%s$' -runs 1 -count 10 -failfast", seed, test)
+				}
+			})
+			synctest.Test(t, func(t *testing.T) { story(t, seed) })
+		})
+	}
+}
+
 // TestDutyChaos runs clusters through random faults. Afterwards exactly one node is active, and it stays so as long as
 // nothing happens to it. An exclusive alias never has two. `go test -run TestDutyChaos -runs 1000` runs more clusters.
 func TestDutyChaos(t *testing.T) {
 	needs.Long(t)
-	first := needs.Seed(t)
-	for i := range cmp.Or(*runs, needs.Size(5, 5, 50)) {
-		seed := first + uint64(i)
+	randomStories(t, needs.Size(5, 5, 50), func(t *testing.T, seed uint64) {
 		c := chaos{random: rand.New(rand.NewPCG(seed, 0)), removed: map[*sim.Host]bool{}}
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { synctest.Test(t, c.run) })
-	}
+		c.run(t, seed)
+	})
 }
 
 // chaos is a cluster with random faults.
@@ -48,9 +63,9 @@ type chaos struct {
 	removed map[*sim.Host]bool // by mrkmctl delete
 }
 
-func (c *chaos) run(t *testing.T) {
+func (c *chaos) run(t *testing.T, seed uint64) {
 	c.t, c.begin = t, time.Now()
-	c.start()
+	c.start(seed)
 	defer c.Stop()
 	defer c.report()
 	for range 3 + c.random.IntN(10) {
@@ -77,8 +92,8 @@ func (c *chaos) run(t *testing.T) {
 }
 
 // start starts three or four hosts with random options.
-func (c *chaos) start() {
-	c.Cluster = sim.NewCluster(c.t, 3+c.random.IntN(2))
+func (c *chaos) start(seed uint64) {
+	c.Cluster = sim.NewSeededCluster(c.t, 3+c.random.IntN(2), seed)
 	c.OneActive()
 	if c.exclusive = c.chance(3); c.exclusive {
 		c.Exclusive()

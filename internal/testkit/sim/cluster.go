@@ -161,8 +161,12 @@ type process struct {
 const hookTakes = 700 * time.Millisecond
 
 // NewCluster returns a cluster of n hosts, from 10.0.0.1. None of them is running yet.
-func NewCluster(t *testing.T, n int) *Cluster {
-	c := &Cluster{Net: NewNetwork(needs.Seed(t)), t: t, started: time.Now()}
+func NewCluster(t *testing.T, n int) *Cluster { return NewSeededCluster(t, n, needs.Seed(t)) }
+
+// NewSeededCluster is NewCluster for a test with many random stories. The network takes the seed of its story, so
+// that the story can run alone.
+func NewSeededCluster(t *testing.T, n int, seed uint64) *Cluster {
+	c := &Cluster{Net: NewNetwork(seed), t: t, started: time.Now()}
 	for i := range n {
 		addr := netip.AddrFrom4([4]byte{10, 0, byte((i + 1) >> 8), byte(i + 1)})
 		if i < 3 {

@@ -20,5 +20,6 @@
 //   - A crash is a host without power: dials hang, connections stall. A shutdown is a process that ended on a
 //     running host: dials are refused, connections end.
 //   - A Cluster draws its delays and losses from needs.Seed. Runs still differ: memberlist chooses peers at random,
-//     and goroutines that wake at the same instant run in any order. Tests check limits and outcomes, not traces.
+//     Raft its election timeouts, and goroutines that wake at the same instant run in any order. Tests check limits
+//     and outcomes, not traces.
 package sim

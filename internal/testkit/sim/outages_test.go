@@ -1,7 +1,6 @@
 package sim_test
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -27,22 +26,16 @@ import (
 // runs more clusters.
 func TestOutages(t *testing.T) {
 	needs.Long(t)
-	first := needs.Seed(t)
-	for i := range cmp.Or(*runs, needs.Size(3, 3, 30)) {
-		s := first + uint64(i)
-		t.Run(fmt.Sprint("seed ", s), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				o := newOutages(t, form(s%3), s)
-				defer o.Stop()
-				for range 3 + o.random.IntN(6) {
-					o.fault(nil)
-					o.settle()
-					time.Sleep(time.Duration(o.random.Int64N(int64(time.Minute))))
-				}
-				o.ask(nil)
-			})
-		})
-	}
+	randomStories(t, needs.Size(3, 3, 30), func(t *testing.T, seed uint64) {
+		o := newOutages(t, form(seed%3), seed)
+		defer o.Stop()
+		for range 3 + o.random.IntN(6) {
+			o.fault(nil)
+			o.settle()
+			time.Sleep(time.Duration(o.random.Int64N(int64(time.Minute))))
+		}
+		o.ask(nil)
+	})
 }
 
 // form is how the files describe the service.
@@ -96,7 +89,7 @@ const (
 
 // newOutages returns a cluster that runs, and is watched.
 func newOutages(t *testing.T, f form, seed uint64) *outages {
-	o := &outages{Cluster: sim.NewCluster(t, 3), t: t, form: f, alone: map[*sim.Host]time.Duration{}, random: rand.New(rand.NewPCG(seed, 0))}
+	o := &outages{Cluster: sim.NewSeededCluster(t, 3, seed), t: t, form: f, alone: map[*sim.Host]time.Duration{}, random: rand.New(rand.NewPCG(seed, 0))}
 	if o.hooks = f == withRounds || seed%2 == 0; f != withRounds {
 		o.OneActive()
 	}
