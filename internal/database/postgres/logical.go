@@ -74,6 +74,7 @@ type slotCopies struct {
 	due     atomic.Bool          // there is another primary
 	restart atomic.Bool          // the server should start again, see askRestart
 	tried   map[string]time.Time // when the server was restarted for a slot
+	triedOn uint64               // the timeline of the primary at those times
 
 	mu       sync.Mutex             // guards what follows
 	seen     map[string]logicalSlot // of the primary, lately
@@ -87,7 +88,7 @@ const (
 	copyTime  = time.Minute
 	// maxBehind is how many bytes of the log a copy may keep that does not follow any more.
 	maxBehind = 1 << 30
-	// stopAgain is the time after which a server may restart again for the same slot.
+	// stopAgain is the time after which a server may restart again for the same slot of the same primary.
 	stopAgain = 10 * time.Minute
 )
 
@@ -162,6 +163,7 @@ func (s *Server) followSlots(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.copies.keepTriesOn(timeline)
 	ours, err := c.logicalSlots(ctx)
 	if err != nil {
 		return err
@@ -437,5 +439,14 @@ func (s *Server) askRestart(ctx context.Context, c, p *session) error {
 func (c *slotCopies) try(slots map[string]slotFiles) {
 	for name := range slots {
 		c.tried[name] = time.Now()
+	}
+}
+
+// keepTriesOn forgets what was tried under another primary than the one on this timeline. A takeover can cost a replica its copy, or come before the
+// restart that it has asked for.
+func (c *slotCopies) keepTriesOn(timeline uint64) {
+	if c.triedOn != timeline {
+		clear(c.tried)
+		c.triedOn = timeline
 	}
 }

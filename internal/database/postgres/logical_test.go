@@ -25,6 +25,19 @@ func TestSlotOfAnotherPrimary(t *testing.T) {
 	}
 }
 
+// A replica restarts seldom for a slot that never gets a copy, but at once under the next primary.
+func TestRestartUnderAnotherPrimary(t *testing.T) {
+	c := &New(Options{}).copies
+	c.keepTriesOn(1)
+	c.try(map[string]slotFiles{"read": {}})
+	if c.keepTriesOn(1); c.tried["read"].IsZero() {
+		t.Error("the replica restarts again and again")
+	}
+	if c.keepTriesOn(2); !c.tried["read"].IsZero() {
+		t.Error("the replica goes without a copy for ten minutes")
+	}
+}
+
 // A replica does not restart for a slot whose name another kind of slot has there.
 func TestSlotThatNeverFollows(t *testing.T) {
 	s := New(Options{Data: t.TempDir()})
@@ -134,17 +147,18 @@ func TestSyncedSlots(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	t.Log("the replica takes over with it")
-	client, err := two.Server.(testServer).connect(t.Context()) // so that it does not restart
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.close()
-	if _, err := client.row(t.Context(), "SET application_name = 'client'"); err != nil {
-		t.Fatal(err)
-	}
+	t.Log("the replica takes over with it, while it is about to restart for a copy that follows")
 	two.Start()
 	rows = append(rows, one.Confirmed(50, 10)...)
+	if err := needs.Poll(func() error {
+		replaced, _ := two.SQL("SELECT slot_name FROM pg_replication_slots WHERE NOT synced") // on a busy machine, the restart can come first
+		if replaced == "" && !two.Server.(testServer).copies.restart.Load() {
+			return errors.New("the replica asks for no restart")
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
 	p, _ := one.Server.(testServer).postmaster()
 	if err := syscall.Kill(p.pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
@@ -160,6 +174,7 @@ func TestSyncedSlots(t *testing.T) {
 	rows = append(rows, two.Confirmed(150, 10)...)
 	one.Must("SELECT pg_drop_replication_slot('read')::text") // so that it needs a copy of the copy
 	slot(one, "NOT synced AND confirmed_flush_lsn > '"+place+"'")
+	c.Settled(1) // otherwise it can miss the end of the log, and a repair would replace the slot of the other host
 
 	t.Log("it becomes a replica again, and the server refuses to delete the slot")
 	two.Driver.Leave(true, false)
