@@ -37,6 +37,7 @@ func (t *timeline) story(alias string, service roster.Service) *story {
 	slices.SortStableFunc(s.tenures, func(a, b *tenure) int { return a.began().Compare(b.began()) })
 	for _, t := range s.tenures {
 		s.addSilence(t)
+		s.addStalls(t)
 	}
 	return s
 }
@@ -165,6 +166,16 @@ func (s *story) addSilence(t *tenure) {
 		l.to = t.to
 	}
 	before.lapses = append(before.lapses, l)
+}
+
+// addStalls notes that a host served nobody while it stood still, if another host was seen to take
+// over meanwhile. It stands in for addSilence, which needs the journal of that other host.
+func (s *story) addStalls(t *tenure) {
+	for _, stall := range t.stalls {
+		if slices.ContainsFunc(s.tenures, func(next *tenure) bool { return next.seen && !next.found && stall.has(next.from) }) {
+			t.lapses = append(t.lapses, &lapse{stall, Reason{Code: Stalled, Node: t.node}})
+		}
+	}
 }
 
 // How long a host can be silent without a record of another one: with heartbeats and the default
