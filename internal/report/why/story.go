@@ -145,7 +145,7 @@ func (s *story) silence(t, before *tenure) Reason {
 }
 
 // addSilence notes that a host which was silent served nobody, from its last heartbeat until it
-// was heard again. If a third host missed the new host and not the silent one, it is the reverse.
+// was heard again. If only the new host lost touch with a third one, it is the reverse.
 func (s *story) addSilence(t *tenure) {
 	before := s.follows(t)
 	if before == nil || !t.followsSilence() {
@@ -154,6 +154,9 @@ func (s *story) addSilence(t *tenure) {
 	at := span{t.took.Time, t.took.Time}
 	byThird := func(m *miss) bool { return m.by != t.node && m.by != before.node && !m.heard }
 	ofNew, ofSilent := selected(s.missesOf(t.node, at), byThird), s.missesOf(before.node, at)
+	if s.onlyNewMissedThird(t, before) {
+		ofNew = append(ofNew, selected(s.missesOf(t.node, at), func(m *miss) bool { return m.by == before.node })...)
+	}
 	if len(ofNew) > 0 && !slices.ContainsFunc(ofSilent, byThird) {
 		t.lapses = append(t.lapses, &lapse{ofNew[0].span, Reason{Code: Silence, Node: t.node}})
 		return
@@ -166,6 +169,20 @@ func (s *story) addSilence(t *tenure) {
 		l.to = t.to
 	}
 	before.lapses = append(before.lapses, l)
+}
+
+// onlyNewMissedThird reports whether the new host missed a third one without a journal, from the
+// beginning of the silence, while the silent host ran on and did not miss it.
+func (s *story) onlyNewMissedThird(t, silent *tenure) bool {
+	return slices.ContainsFunc(s.misses, func(m *miss) bool {
+		ofThird := m.by == t.node && !m.heard && m.node != silent.node && !s.hasJournal(m.node, m.from)
+		if !ofThird || !m.has(t.took.Time) || m.from.Sub(t.took.began()).Abs() > calm {
+			return false
+		}
+		noticing := span{m.from, m.from.Add(calm)}
+		bySilent := func(o *miss) bool { return o.by == silent.node }
+		return s.ran(silent.node, noticing) && !slices.ContainsFunc(s.missesOf(m.node, noticing), bySilent)
+	})
 }
 
 // addStalls notes that a host served nobody while it stood still, if another host was seen to take
