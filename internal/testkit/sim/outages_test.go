@@ -162,12 +162,27 @@ func (o *outages) isTrue(r why.Reason, away *sim.Host) bool {
 		return true // they follow from any fault, and blame none
 	case why.WaitHook:
 		host = r.Other
+	case why.Stopped:
+		if away != nil && away.Addr == r.Node && o.stoppedAfterOrder(away, r.Time) {
+			return true
+		}
 	}
 	return slices.ContainsFunc(o.faults, func(f *injected) bool {
 		either := (r.Code == why.Unheard || r.Code == why.BothActive || r.Code == why.Yielded) && f.host != nil && f.host.Addr == r.Other
 		there := f.host == nil || f.host.Addr == host || either
 		then := r.Time.After(f.from.Add(-journal.AliveEvery-time.Second)) && (f.to.IsZero() || r.Time.Before(f.to.Add(missed)))
 		return there && then && slices.Contains(f.codes, r.Code)
+	})
+}
+
+// stoppedAfterOrder reports whether a move or a drain was in force at a time, and the daemon of a host stopped within
+// a minute. Without its journal, that looks like a stop with a slow hook, as docs/limits.md says.
+func (o *outages) stoppedAfterOrder(h *sim.Host, at time.Time) bool {
+	ordered := slices.ContainsFunc(o.faults, func(f *injected) bool {
+		return slices.Contains(f.codes, why.Drained) && !at.Before(f.from) && (f.to.IsZero() || at.Before(f.to.Add(time.Second)))
+	})
+	return ordered && slices.ContainsFunc(o.faults, func(f *injected) bool {
+		return f.host == h && slices.Contains(f.codes, why.Stopped) && f.from.After(at) && f.from.Sub(at) < time.Minute
 	})
 }
 
