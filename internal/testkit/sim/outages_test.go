@@ -162,6 +162,11 @@ func (o *outages) isTrue(r why.Reason, away *sim.Host) bool {
 		return true // they follow from any fault, and blame none
 	case why.WaitHook:
 		host = r.Other
+	case why.PowerLost: // "or their daemons were killed": true if each of these hosts crashed then
+		ranOn := func(a netip.Addr) bool { return !o.isTrue(why.Reason{Code: why.Crashed, Node: a, Time: r.Time}, away) }
+		if away != nil && len(r.Hosts) > 0 && !slices.ContainsFunc(r.Hosts, ranOn) {
+			return true
+		}
 	case why.Stopped:
 		if away != nil && away.Addr == r.Node && o.stoppedAfterOrder(away, r.Time) {
 			return true
