@@ -323,7 +323,7 @@ func (d *dutyStep) yieldsTo(c Candidate) (why cause.Cause, yields bool) {
 		return cause.Stalled.By(c.Owner), true
 	case c.Undecided && d.now.Sub(d.Deferring) < recordsWithin:
 		return why, false // it may yield for a reason that this node cannot see, or not have read our heartbeats yet
-	case deaf && d.now.Sub(deafSince) < d.deafAfter(), deaf && !c.Healthy && d.now.Sub(deafSince) < d.rule.TakeoverAfter:
+	case deaf && d.now.Sub(deafSince) < d.patienceWithDeaf(c):
 		return why, false // after a partition its first heartbeats say so
 	case deaf:
 		return cause.Deaf.By(c.Owner), true
@@ -331,6 +331,15 @@ func (d *dutyStep) yieldsTo(c Candidate) (why cause.Cause, yields bool) {
 		return cause.Second.By(c.Owner), true
 	}
 	return why, false
+}
+
+// patienceWithDeaf returns how long this node stays active beside a rival that does not hear it. A few lost
+// heartbeats must not hand the duty to a rival that is unhealthy, or that has only acted for lack of company.
+func (d *dutyStep) patienceWithDeaf(c Candidate) time.Duration {
+	if !c.Healthy || c.Alone {
+		return max(d.deafAfter(), d.rule.TakeoverAfter)
+	}
+	return d.deafAfter()
 }
 
 // hasMissed reports whether a rival took over while this node stood still or had no network. That is never true of
