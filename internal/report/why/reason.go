@@ -100,7 +100,7 @@ var words = map[Code]struct {
 	Moved:          {"{user} moved it from {node} to {other}", ordered, false},
 	Preempted:      {"{other} was healthy again, and has a better priority", "", false},
 	Yielded:        {"{node} left the duty to {other}, which had taken it, too", "", false},
-	LeaseLost:      {"{node} could not renew its lease", "Yes, whenever the active host does not reach most voters. To see them: mrkmctl arbiter", false},
+	LeaseLost:      {"{node} could not renew its lease", "Yes, whenever the active host does not reach most voters. To see them: mrkmctl arbiter", true},
 	Excluded:       {"{node} was not allowed to stay active", "", false},
 	Dying:          {"the service on {node} died again and again", "Yes, until you know why. The log of the service on {node} may say it", true},
 	HookFailed:     {"on-activate failed on {node}", repairHook, true},
