@@ -90,8 +90,9 @@ func (m *model) acceptLoss(at *Situation, missing []netip.Addr) {
 	if !m.calm || missing == nil {
 		return
 	}
+	needsAll := m.doubt || m.note.System == "" // also a host that was right to begin its repair (rule 19)
 	for j := range m.n {
-		if o := m.hosts[j]; o.isGone() || o.broken && m.rule.Strict {
+		if o := m.hosts[j]; o.isGone() || o.broken && (m.rule.Strict || needsAll) {
 			at.Lost = append(at.Lost, addrOf(j))
 		}
 	}
