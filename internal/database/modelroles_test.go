@@ -61,7 +61,7 @@ func (m *model) mayTake(i int) bool {
 	return !m.reserved[i] || m.note.Host == addrOf(i) || !m.calm && m.chance(100) || m.calm && m.needsOperator()
 }
 
-// needsOperator reports whether no host can take over by itself: the others have no complete data, or transactions that were given up.
+// needsOperator reports whether no host can take over by itself: the others are out, have no complete data, or transactions that were given up.
 func (m *model) needsOperator() bool {
 	newest := History{}
 	for _, h := range m.hosts[:m.n] {
@@ -70,7 +70,8 @@ func (m *model) needsOperator() bool {
 		}
 	}
 	for i, h := range m.hosts[:m.n] {
-		if !m.reserved[i] && i != m.unable && h.isComplete() && h.wal.history(h.wal.n).ContinuedBy(newest) && (!m.pauses || h.step.Judgement.Verdict == Complete) {
+		mayTake := !m.reserved[i] && i != m.unable && h.step.Phase != Out
+		if mayTake && h.isComplete() && h.wal.history(h.wal.n).ContinuedBy(newest) && (!m.pauses || h.step.Judgement.Verdict == Complete) {
 			return false
 		}
 	}
