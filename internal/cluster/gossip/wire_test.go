@@ -114,6 +114,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			return
 		}
+		m.entryErr = nil // a malformed entry is skipped, so it is not encoded again
 		again, err := decode(m.encode())
 		if err != nil {
 			t.Fatalf("%+v: %v", m, err)
