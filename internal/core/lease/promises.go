@@ -90,13 +90,31 @@ func (k *Keeper) ask() {
 	}
 	clear(k.asks)
 	for peer, r := range rounds {
-		i := rand.IntN(len(r.rest)) // not always the same: a node does not answer for an alias that it has just removed
+		i := k.itemToName(peer, r.rest)
 		m := Message{Item: r.rest[i], From: k.ID}
 		if r.rest = slices.Delete(r.rest, i, i+1); len(r.rest) > 0 {
 			m.All, k.rounds[roundKey{peer, m.Alias, m.Number}] = r.digest, r
 		}
 		k.Send(peer, m)
 	}
+}
+
+// itemToName returns the index of the item that a message names. A node does not answer for an alias that it has just
+// removed, and then all other leases miss their promises, too. So an alias that has lately had no answer comes last.
+func (k *Keeper) itemToName(peer netip.Addr, items []Item) int {
+	unanswered := map[string]bool{}
+	for key := range k.rounds {
+		if key.peer == peer {
+			unanswered[key.alias] = true
+		}
+	}
+	start := rand.IntN(len(items))
+	for offset := range items {
+		if i := (start + offset) % len(items); !unanswered[items[i].Alias] {
+			return i
+		}
+	}
+	return start
 }
 
 func (k *Keeper) handle(from netip.Addr, m Message) {
