@@ -374,8 +374,18 @@ func drainHost(t *testing.T, _ *mixedCluster, m *mishap) {
 
 func moveAlias(t *testing.T, _ *mixedCluster, m *mishap) { m.host.mrkmctl(t, "move", m.alias) }
 
+// freezeAliases repeats unfreeze until it has reached all hosts. One that misses it stays frozen, and takes over nothing in later rounds.
 func freezeAliases(t *testing.T, _ *mixedCluster, m *mishap) {
 	m.host.mrkmctl(t, "freeze", "all")
 	time.Sleep(m.lasts)
-	m.host.mrkmctl(t, "unfreeze", "all")
+	const reachedAll = "automatic changes again on h1, h2, h3, h4\n"
+	for began := time.Now(); ; time.Sleep(time.Second) {
+		said := m.host.mrkmctl(t, "unfreeze", "all")
+		if said == reachedAll {
+			return
+		}
+		if time.Since(began) > giveUpAfter {
+			t.Fatalf("%s: unfreeze does not reach all hosts: %s", m.host.name, said)
+		}
+	}
 }
