@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -453,7 +454,12 @@ func checkRoundTrip(t interface {
 	if err != nil {
 		t.Fatalf("the canonical form %q does not parse: %v", text, err)
 	}
-	if !reflect.DeepEqual(s, again) {
+	isSame := reflect.DeepEqual(s, again)
+	if len(s.Programs()) > 0 { // a program has its place in the text, which the canonical form changes
+		sameArguments := func(a, b PlacedProgram) bool { return slices.Equal(a.Argv, b.Argv) }
+		isSame = again.String() == text && slices.EqualFunc(s.Programs(), again.Programs(), sameArguments)
+	}
+	if !isSame {
 		t.Fatalf("the canonical form %q parses to another script: %q", text, again.String())
 	}
 }
@@ -478,6 +484,7 @@ func FuzzParse(f *testing.F) {
 		"not(tcp_check 80) || (false; x",
 		"if @options[:x] then `ls` end",
 		"tcp_check \\\n 8_0, '::1'",
+		" /bin/true 'a b' and tcp_check 80",
 	} {
 		f.Add(src)
 	}
