@@ -386,7 +386,9 @@ func (d *dutyStep) takeOrWait() {
 	why, should := d.shouldTake()
 	var problem cause.Cause
 	if !should {
-		problem = why
+		problem, d.UnsureSince = why, time.Time{}
+	} else if d.waitsForAnswers() {
+		should = false
 	} else if !why.Is(cause.Relieves) && (d.isOccupied() || d.waitsForKernel()) {
 		problem, should = d.noteHolder(), false
 	}
@@ -446,7 +448,8 @@ func (d *dutyStep) shouldTake() (why cause.Cause, should bool) {
 	if other, mixed := d.otherForm(); mixed {
 		why = cause.Mixed.By(other.Owner)
 	}
-	waits := d.now.Sub(d.Listening) < d.rule.TakeoverAfter && !d.Informed && !d.at.Alone
+	informed := d.Informed || !d.UnsureSince.IsZero() // further standstills do not put off a takeover for ever
+	waits := d.now.Sub(d.Listening) < d.rule.TakeoverAfter && !informed && !d.at.Alone
 	if waits && (!d.at.Complete || d.Returning || d.at.Priority != catalog.Master) || d.at.Missing && d.now.Sub(d.Listening) < recordsWithin {
 		return why, false // a better candidate may be starting, too, or the node without records may be active
 	}

@@ -119,8 +119,11 @@ func lateBy(now, due time.Time) time.Duration {
 
 // listen updates what depends on hearing the others without a gap.
 func (d *dutyStep) listen() {
+	if d.hasStoodStill() {
+		d.Resumed = d.now
+	}
 	// Others send heartbeats to those that publish the alias.
-	if d.Listening.IsZero() || d.at.Offline || !d.at.Present || lateBy(d.now, d.Wake) > d.rule.TakeoverAfter/4 {
+	if d.Listening.IsZero() || d.at.Offline || !d.at.Present || d.hasStoodStill() {
 		d.Listening, d.Informed = d.now, false
 	}
 	if d.Started.IsZero() {

@@ -175,6 +175,7 @@ type tenure struct {
 type waiting struct {
 	WantedSince   time.Time // for a lease
 	OccupiedSince time.Time // for VIPs that a machine has
+	UnsureSince   time.Time // for answers after a standstill, and then for the rest
 	// KernelWait is still set when the wait ends with a takeover, until becomeTaking.
 	KernelWait KernelWait
 	// Foreign reports that this machine was not one of our nodes when it last kept this one from taking the duty. It may be a
@@ -201,6 +202,8 @@ type hearing struct {
 	Listening time.Time
 	// Informed reports that this node has seen an active node since then.
 	Informed bool
+	// Resumed is when its last standstill ended; zero: there was none.
+	Resumed time.Time
 	// Returning reports that it was offline, and had heard others before, or was offline for long after its start. What it
 	// knows of them is old, and one of them may take the duty just now. The same goes for a node that acted alone until it Met others:
 	// they may have been there all the time, behind a port of the switch that passed nothing.
