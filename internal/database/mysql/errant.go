@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"regexp"
 	"slices"
 	"strings"
@@ -81,5 +82,18 @@ func textOf(kind byte, event []byte) string {
 		return ""
 	}
 	at := fixed + int(binary.LittleEndian.Uint16(event[variables:])) + int(event[database]) + 1
+	event = withoutChecksum(event)
 	return string(event[min(at, len(event)):])
+}
+
+// withoutChecksum returns an event up to the end of its statement. What follows can look like more letters of the last word.
+func withoutChecksum(event []byte) []byte {
+	length := int(binary.LittleEndian.Uint32(event[9:]))
+	if length > len(event) { // only its beginning was read
+		return event
+	}
+	if end := length - crc32.Size; end >= 0 && crc32.ChecksumIEEE(event[:end]) == binary.LittleEndian.Uint32(event[end:]) {
+		return event[:end]
+	}
+	return event[:length] // binlog_checksum = NONE
 }

@@ -1,7 +1,9 @@
 package mysql
 
 import (
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"strings"
 	"testing"
 
@@ -25,7 +27,7 @@ func TestMaintenanceOnReplica(t *testing.T) {
 		t.Fatalf("%q, %v", x.Mistake, err)
 	}
 	two.Must("FLUSH STATUS")
-	const advice = "on replicas use FLUSH LOCAL STATUS"
+	const advice = "on replicas use FLUSH LOCAL STATUS,"
 	if x, err := s.Examine(t.Context()); !strings.Contains(x.Mistake, advice) {
 		t.Errorf("%q, %v", x.Mistake, err)
 	}
@@ -39,4 +41,22 @@ func TestMaintenanceOnReplica(t *testing.T) {
 		t.Error(err)
 	}
 	t.Log(two.Driver.State().Why)
+}
+
+// TestStatementEndsBeforeChecksum: whatever bytes follow the statement of an event, they are no part of it.
+func TestStatementEndsBeforeChecksum(t *testing.T) {
+	const statement = "FLUSH STATUS"
+	for timestamp := range uint32(500) { // each has another checksum
+		for _, trailer := range []int{0, crc32.Size} {
+			event := append(make([]byte, 33), statement...)
+			binary.LittleEndian.PutUint32(event, timestamp)
+			binary.LittleEndian.PutUint32(event[9:], uint32(len(event)+trailer))
+			if trailer > 0 {
+				event = binary.LittleEndian.AppendUint32(event, crc32.ChecksumIEEE(event))
+			}
+			if got := textOf(query, append(event, "the next event"...)); got != statement {
+				t.Fatalf("with a checksum of %d bytes: %q", trailer, got)
+			}
+		}
+	}
 }
