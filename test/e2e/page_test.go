@@ -32,7 +32,8 @@ func TestPage(t *testing.T) {
 	one.db.kill()
 	b.Shows(t, "the check of web fails on server-01", "connection refused", "Repair the service on server-01", "mrkmctl why web", "because the health check on server-01 failed",
 		"server-01 inactive server-02 active server-03 next", "web has been active on server-02 (10.0.0.12)", "web was out for ", "Cause: the health check on server-01 failed: ")
-	b.Await(t, lanes, "Clients: server-01", "; out ", "; server-02", "server-01: active", "; check fails", "server-02: not active", "; active")
+	// On a quick machine, the picture begins before the first takeover, so server-01 is not the first in a lane.
+	b.Await(t, lanes, "Clients: ", " server-01, from ", "; out ", "; server-02", "server-01: ", "; check fails", "server-02: not active", "; active")
 	b.Run(t, "document.querySelector('.outage h2 a').click()")
 	b.Shows(t, "server-01, web releases the duty: unhealthy, server-02 can take over", "server-02, web active", "Copy as text")
 
