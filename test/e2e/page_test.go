@@ -29,10 +29,12 @@ func TestPage(t *testing.T) {
 	b := openPage(t, three, "#web")
 	b.Shows(t, "web works", "Live, from server-03", vip, "server-01 active server-02 next server-03 standby", "web has been active on server-01 (10.0.0.11)")
 
+	// An outage counts from the last good check. So server-01 has to pass some, or it has never served.
+	hold(t, "server-01 serves", 3*time.Second, func() string { return contains(one.mrkmctl(t, "status"), "web works") })
 	one.db.kill()
 	b.Shows(t, "the check of web fails on server-01", "connection refused", "Repair the service on server-01", "mrkmctl why web", "because the health check on server-01 failed",
 		"server-01 inactive server-02 active server-03 next", "web has been active on server-02 (10.0.0.12)", "web was out for ", "Cause: the health check on server-01 failed: ")
-	// On a quick machine, the picture begins before the first takeover, so server-01 is not the first in a lane.
+	// The picture can begin before the first takeover, so server-01 need not be the first in a lane.
 	b.Await(t, lanes, "Clients: ", " server-01, from ", "; out ", "; server-02", "server-01: ", "; check fails", "server-02: not active", "; active")
 	b.Run(t, "document.querySelector('.outage h2 a').click()")
 	b.Shows(t, "server-01, web releases the duty: unhealthy, server-02 can take over", "server-02, web active", "Copy as text")
