@@ -94,14 +94,20 @@ type Result struct {
 // [*APIError], a [*SendError], or the reason why there are no credentials.
 func (c *Client) Do(ctx context.Context, call Call) (*Result, error) {
 	began := time.Now()
+	var previous error // of the attempt before
 	for attempt := 0; ; attempt++ {
 		result, err := c.sendWithClock(ctx, call)
 		if err == nil {
 			return result, nil
 		}
+		attempts := fmt.Sprintf("%d attempts in %s", attempt+1, time.Since(began).Round(time.Second/10))
 		if ctx.Err() != nil {
 			if send, ok := errors.AsType[*SendError](err); ok {
 				send.Err = context.Cause(ctx) // the network's error is only a consequence
+			}
+			if previous != nil {
+				// People need the reason of the retries. Callers need the effect of the last attempt.
+				return nil, fmt.Errorf("%v (%s; the last one: %w)", previous, attempts, err)
 			}
 			return nil, err
 		}
@@ -111,8 +117,9 @@ func (c *Client) Do(ctx context.Context, call Call) (*Result, error) {
 		}
 		c.trace("ec2: %s: retry in %s: %v", call.Action, pause.Round(time.Millisecond), err)
 		if end, ok := ctx.Deadline(); ok && time.Until(end) <= pause || sleep(ctx, pause) != nil {
-			return nil, fmt.Errorf("%w (%d attempts in %s)", err, attempt+1, time.Since(began).Round(time.Second/10))
+			return nil, fmt.Errorf("%w (%s)", err, attempts)
 		}
+		previous = err
 	}
 }
 

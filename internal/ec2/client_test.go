@@ -1,7 +1,6 @@
 package ec2_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,12 +11,14 @@ import (
 	"os"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"murakumo/internal/ec2"
 	"murakumo/internal/ec2/ec2test"
+	"murakumo/internal/testkit/needs"
 )
 
 var describe = ec2.Call{Action: "DescribeNetworkInterfaces", Params: ec2.Params{"NetworkInterfaceId.1": "eni-move"}, Retry: ec2.Always}
@@ -176,6 +177,29 @@ func TestRetriesEnd(t *testing.T) {
 	})
 }
 
+// If the time ends during a retry, the error says why the attempt before has failed. EC2 may have
+// carried out the last one, so callers must not see the earlier refusal.
+func TestTimeEndsDuringRetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := ec2test.New(world(), ec2test.Options{Fault: func(r ec2test.Request) ec2test.Fault {
+			if r.N == 0 {
+				return ec2test.Fault{Code: "RequestLimitExceeded"}
+			}
+			return ec2test.Fault{Delay: time.Hour}
+		}})
+		_, err := client(f, "AKIANEW").Do(within(t, 3*time.Second), describe)
+		for _, want := range []string{"RequestLimitExceeded", "2 attempts in 3s", "not finished in time (--timeout)"} {
+			if !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%q is missing in: %v", want, err)
+			}
+		}
+		if send, ok := errors.AsType[*ec2.SendError](err); !ok || send.Effect != ec2.Unsure || errors.As(err, new(*ec2.APIError)) {
+			t.Errorf("the effect is not that of the last attempt: %v", err)
+		}
+		time.Sleep(time.Hour)
+	})
+}
+
 // Throttled requests succeed once EC2's token bucket has filled.
 func TestTokenBucket(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -303,14 +327,13 @@ func TestTransport(t *testing.T) {
 		t.Errorf("an unknown certificate: %v", err)
 	}
 	// A port without a listener is tried again.
-	closed := httptest.NewServer(nil)
-	closed.Close()
-	if s, err = open(closed.URL, ""); err != nil {
+	if s, err = open(fmt.Sprintf("http://127.0.0.1:%d", needs.ClosedPort(t, "tcp")), ""); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-	defer cancel()
-	if _, err := s.EC2.Do(ctx, describe); err == nil || !strings.Contains(err.Error(), "refused") {
-		t.Errorf("no listener: %v", err)
+	var retries int
+	s.EC2.MaxAttempts = 2
+	s.EC2.Trace = func(line string) { retries += strings.Count(line, "retry in") }
+	if _, err := s.EC2.Do(t.Context(), describe); !errors.Is(err, syscall.ECONNREFUSED) || retries != 1 {
+		t.Errorf("no listener: %v, after %d retries", err, retries)
 	}
 }
