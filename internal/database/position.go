@@ -7,8 +7,8 @@ import (
 
 // Position is how far the data of a server go.
 type Position struct {
-	Timeline uint64 // rises with each promotion
-	Place    uint64 // in the log
+	Timeline uint64 `json:"Timeline"` // rises with each promotion
+	Place    uint64 `json:"Place"`    // in the log
 }
 
 // Compare orders positions by their timelines first: a longer log can be one that was given up (rule 13).
@@ -20,11 +20,11 @@ func (p Position) Compare(q Position) int {
 type History struct {
 	Position
 	// Forks has the earlier timelines, each with the place at which the next one began.
-	Forks []Position
+	Forks []Position `json:"Forks"`
 	// Set has the transactions, for servers that name each one. Own is the name of this server in it, if it is a replica:
 	// what somebody has written there is no transaction of the database.
-	Set string
-	Own string `json:",omitempty"`
+	Set string `json:"Set"`
+	Own string `json:"Own,omitempty"`
 }
 
 // Contains reports whether these data have every transaction of a primary that others have.

@@ -296,31 +296,32 @@ type silence struct {
 // Report is what a host has, after it has stopped receiving.
 type Report struct {
 	History
-	System  string
+	System  string `json:"System"`
 	Run     string `json:"-"` // see Status, as is Connect. No other host needs it
-	Connect string
+	Connect string `json:"Connect"`
 	// Stranger and Dropped are those of the Status. A host only reports that it is Empty then.
 	Stranger, Dropped bool `json:"-"`
 	// Empty reports that its data do not count, Outdated that it has obeyed a newer token. Data that do not count have a
 	// history only if they are usable.
-	Empty, Outdated bool
+	Empty    bool `json:"Empty"`
+	Outdated bool `json:"Outdated"`
 	// Judged reports that the host knows the promotion of its data. Hosts are the data hosts that it knows. Earlier releases report neither.
-	Judged bool         `json:",omitempty"`
-	Hosts  []netip.Addr `json:",omitempty"`
+	Judged bool         `json:"Judged,omitempty"`
+	Hosts  []netip.Addr `json:"Hosts,omitempty"`
 }
 
 // Source is a server that others can follow.
 type Source struct {
-	Host netip.Addr
+	Host netip.Addr `json:"Host"`
 	Report
-	Writable bool
+	Writable bool `json:"Writable"`
 	// Loss is that of its [Lineage], which its note may not have yet.
-	Loss uint64 `json:",omitempty"`
+	Loss uint64 `json:"Loss,omitempty"`
 	// Unapplied and Lag are those of the Status. Earlier releases send neither.
-	Unapplied uint64        `json:",omitempty"`
-	Lag       time.Duration `json:",omitempty"`
+	Unapplied uint64        `json:"Unapplied,omitempty"`
+	Lag       time.Duration `json:"Lag,omitempty"`
 	// Counted are the other hosts in the groups of a primary: a takeover waits for their reports.
-	Counted []netip.Addr `json:",omitempty"`
+	Counted []netip.Addr `json:"Counted,omitempty"`
 }
 
 // isJudged reports whether it is known whether the server can be used.
