@@ -81,7 +81,7 @@ func (hosts Hosts) that(is func(Host) bool) Hosts {
 }
 
 func (hosts Hosts) with(roles ...Role) Hosts {
-	return hosts.that(func(h Host) bool { return h.Standing.Role.Is(roles...) })
+	return hosts.that(func(h Host) bool { return h.Summary.Role.Is(roles...) })
 }
 
 func (hosts Hosts) addresses() (all []netip.Addr) {
@@ -116,13 +116,13 @@ func (hosts Hosts) Examined() (primary Examination, replicas Hosts) {
 
 // HaveLostData reports whether no host that runs has data, although an operator has chosen some.
 func (hosts Hosts) HaveLostData() bool {
-	mayHave := func(h Host) bool { return !h.Gone && (h.Standing.Role != RoleEmpty || h.Standing.Unready != "") }
-	return !slices.ContainsFunc(hosts, mayHave) && slices.ContainsFunc(hosts, func(h Host) bool { return h.Standing.Chosen })
+	mayHave := func(h Host) bool { return !h.Gone && (h.Summary.Role != RoleEmpty || h.Summary.Unready != "") }
+	return !slices.ContainsFunc(hosts, mayHave) && slices.ContainsFunc(hosts, func(h Host) bool { return h.Summary.Adopted })
 }
 
 // mayBeChosen reports whether the host knows of a choice of the data, or has not told.
 func (h Host) mayBeChosen() bool {
-	return h.Standing.Chosen || h.Standing.Unread || !h.Standing.Role.Is(RoleNotAdopted, RoleEmpty, RoleUnusable, RoleUnknown)
+	return h.Summary.Adopted || h.Summary.Unread || !h.Summary.Role.Is(RoleNotAdopted, RoleEmpty, RoleUnusable, RoleUnknown)
 }
 
 // Compare returns what the hosts of a database show together.
@@ -143,11 +143,11 @@ func Compare(alias string, hosts Hosts) []problem.Problem {
 	case len(primaries) == 0:
 		all = hosts.waiting(alias)
 	case len(copiers) > 0:
-		copiers = copiers.that(func(h Host) bool { return h.Standing.CopyError == "" })
-		all.Add(len(copiers) > 0 && primaries[0].Standing.isAlone(), awaitsCopy.With(problem.OfReplicas{Alias: alias, Peers: copiers.addresses()}))
+		copiers = copiers.that(func(h Host) bool { return h.Summary.CopyError == "" })
+		all.Add(len(copiers) > 0 && primaries[0].Summary.isAlone(), awaitsCopy.With(problem.OfReplicas{Alias: alias, Peers: copiers.addresses()}))
 	case len(hosts.with(RoleReplica, RoleHalted)) == 0: // perhaps somebody has chosen the wrong data
 		for _, h := range hosts {
-			all.Add(h.Standing.Foreign, otherData.With(rivalry{alias, primaries[0].Name, h.fate()}).At(h.Address))
+			all.Add(h.Summary.Foreign, otherData.With(rivalry{alias, primaries[0].Name, h.fate()}).At(h.Address))
 		}
 	}
 	return slices.Concat(all, hosts.closed(alias), hosts.versions(alias), hosts.unlike(alias))
@@ -156,17 +156,17 @@ func Compare(alias string, hosts Hosts) []problem.Problem {
 // waiting returns that a takeover waits for the data of other hosts. The remedy names the waiting
 // host with the newest data.
 func (hosts Hosts) waiting(alias string) (all List) {
-	waiting := hosts.with(RoleTakingOver, RoleHalted, RoleReplica).that(func(h Host) bool { return len(h.Standing.Missing) > 0 })
+	waiting := hosts.with(RoleTakingOver, RoleHalted, RoleReplica).that(func(h Host) bool { return len(h.Summary.Missing) > 0 })
 	if len(waiting) == 0 {
 		return nil
 	}
-	best := slices.MaxFunc(waiting, func(a, b Host) int { return a.Standing.Newest.Compare(b.Standing.Newest) })
+	best := slices.MaxFunc(waiting, func(a, b Host) int { return a.Summary.Newest.Compare(b.Summary.Newest) })
 	var missing Hosts
-	for _, a := range best.Standing.Missing {
+	for _, a := range best.Summary.Missing {
 		known := hosts.that(func(h Host) bool { return h.Address == a })
 		missing = append(missing, append(known, Host{Name: a.String()})[0]) // it may have been removed
 	}
-	return List{awaitsData.With(wait{alias, missing.names(" or "), best.Name, loss(best.Standing.Newest, missing)})}
+	return List{awaitsData.With(wait{alias, missing.names(" or "), best.Name, loss(best.Summary.Newest, missing)})}
 }
 
 // noticedWithin is how long it can take until a host that is lost counts as dead.

@@ -34,14 +34,14 @@ func TestFullDisk(t *testing.T) {
 	if n.fail(10 * time.Second); n.Unfit || n.Why != "" {
 		t.Errorf("after 10 s: %q", n.Why)
 	}
-	if d := n.Standing(Rule{}); !d.Unwritable || d.Why != "cannot write: no space left" {
+	if d := n.Summary(Config{}); !d.Unwritable || d.Why != "cannot write: no space left" {
 		t.Errorf("people hear nothing before the takeover: %+v", d)
 	}
 	if n.fail(10 * time.Second); !n.Unfit {
 		t.Error("after 20 s, no other host should take over")
 	}
 	n.step(Touched{})
-	if n.step(nil); n.Unfit || n.Why != "" || n.Standing(Rule{}).Unwritable {
+	if n.step(nil); n.Unfit || n.Why != "" || n.Summary(Config{}).Unwritable {
 		t.Errorf("it can write again: %q", n.Why)
 	}
 
@@ -91,7 +91,7 @@ func TestHangingDisk(t *testing.T) {
 func TestServerThatDoesNotAnswer(t *testing.T) {
 	n := primaryOf(t)
 	writable := n.Server
-	unseen := Unseen{Status{System: "s"}, errors.New("timeout")}
+	unseen := Unseen{Status{SystemID: "s"}, errors.New("timeout")}
 	for range maxUnseen - 1 {
 		n.expect("", unseen)
 	}

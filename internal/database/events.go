@@ -19,7 +19,7 @@ type (
 	// newer one, because the arbiter was recovered.
 	Take struct {
 		Token    uint64
-		Note     Note
+		Note     Topology
 		Doubtful bool
 	}
 	// Leave tells this host to give the database up. Planned: replicas get everything first. Final: its daemon will not report a position
@@ -38,7 +38,7 @@ type (
 	Reported struct {
 		Host  netip.Addr
 		Token uint64 // of the request
-		Report
+		PositionReport
 	}
 	// Summoned reports that there is a new primary.
 	Summoned struct{}
@@ -46,14 +46,14 @@ type (
 	Done struct {
 		Number  uint64
 		Err     error
-		Report  Report // of Halt, Fetch
-		Token   uint64 // of Read, that of the lease
-		Note    Note   // of Read, with its version
+		Report  PositionReport // of Halt, Fetch
+		Token   uint64         // of Read, that of the lease
+		Note    Topology       // of Read, with its version
 		Version uint64
 		Source  Source // of Find
 	}
-	// Told reports how far a replica is, and Heard what its primary knows to be confirmed.
-	Told struct {
+	// ProgressReceived reports how far a replica is, and Heard what its primary knows to be confirmed.
+	ProgressReceived struct {
 		Host netip.Addr
 		History
 	}
@@ -71,17 +71,17 @@ type (
 type Effect any
 
 type (
-	// Ask asks another host to halt, and to report its position.
-	Ask struct {
-		Host    netip.Addr
-		Token   uint64
-		System  string
-		Lineage Lineage
+	// RequestPosition asks another host to halt, and to report its position.
+	RequestPosition struct {
+		Host     netip.Addr
+		Token    uint64
+		SystemID string
+		Lineage  Lineage
 	}
 	// Reply answers a request of another host.
 	Reply struct {
 		Request uint64
-		Report
+		PositionReport
 	}
 	// Tell tells the primary how far this replica is. It can end with Heard.
 	Tell struct {
@@ -110,7 +110,7 @@ type (
 	// Write stores a note, if this host still holds the lease.
 	Write struct {
 		Number uint64
-		Note   Note
+		Note   Topology
 	}
 	// Find asks a host for its server, as others would follow it.
 	Find struct {
@@ -123,27 +123,27 @@ type (
 	// Fetch lets the server follow another replica up to a position, and then halts it.
 	Fetch struct {
 		Number uint64
-		Own    Report // of this host, when it was halted
+		Own    PositionReport // of this host, when it was halted
 		From   Source
 	}
 	// Promote makes the server accept writes on a new timeline. Commits wait for the group.
 	Promote struct {
 		Number   uint64
 		Timeline uint64
-		Group    Group
+		Group    SyncGroup
 	}
 	// Confirm changes whom commits wait for.
 	Confirm struct {
 		Number   uint64
 		Timeline uint64
-		Group    Group
+		Group    SyncGroup
 	}
 	// Prove commits a message, and ends when that is confirmed.
 	Prove struct{ Number uint64 }
 	// Follow makes the server follow a primary. Their histories were compared.
 	Follow struct {
 		Number uint64
-		Own    Report // of this host, when it was halted
+		Own    PositionReport // of this host, when it was halted
 		Source Source
 	}
 	// Repair removes what the primary lacks, and halts the server.

@@ -9,7 +9,7 @@ import (
 
 // executor carries out the effects of Step. Only the goroutine of Run uses it.
 type executor struct {
-	*Driver
+	*Runner
 	ctx     context.Context
 	running sync.WaitGroup
 
@@ -87,7 +87,7 @@ func (e *executor) receive(ev Event) (Event, bool) {
 			return Unseen{ev.status, ev.err}, current
 		}
 		if ev.confirmed != e.confirmed.begun {
-			ev.status.Waits = unknown
+			ev.status.SyncGroup = unknown
 		}
 		return Looked{ev.status}, current
 	case Done:
@@ -109,7 +109,7 @@ func (e *executor) look() {
 	e.running.Go(func() {
 		ctx, cancel := context.WithTimeout(e.ctx, lookTimeout)
 		defer cancel()
-		s, err := e.Server.Look(ctx)
+		s, err := e.Server.Poll(ctx)
 		e.post(lookEnded{changed, confirmed, s, err})
 	})
 }
@@ -120,13 +120,13 @@ func (e *executor) tend() {
 	e.running.Go(func() {
 		ctx, cancel := context.WithTimeout(e.ctx, lookTimeout)
 		defer cancel()
-		e.Server.Tend(ctx)
+		e.Server.Reconcile(ctx)
 		e.post(tendEnded{})
 	})
 }
 
 // call lets the server do one thing, after the call before it has ended.
-func (e *executor) call(number uint64, limit time.Duration, f func(ctx context.Context) (Report, error)) {
+func (e *executor) call(number uint64, limit time.Duration, f func(ctx context.Context) (PositionReport, error)) {
 	before := e.interrupt()
 	ctx, cancel := e.limited(limit)
 	ended := make(chan struct{})
@@ -137,7 +137,7 @@ func (e *executor) call(number uint64, limit time.Duration, f func(ctx context.C
 		if before != nil {
 			<-before
 		}
-		r, err := Report{}, ctx.Err()
+		r, err := PositionReport{}, ctx.Err()
 		if err == nil {
 			r, err = f(ctx)
 		}
@@ -154,7 +154,7 @@ func (e *executor) limited(limit time.Duration) (context.Context, context.Cancel
 }
 
 // change is call for what changes how the server looks.
-func (e *executor) change(number uint64, limit time.Duration, f func(ctx context.Context) (Report, error)) {
+func (e *executor) change(number uint64, limit time.Duration, f func(ctx context.Context) (PositionReport, error)) {
 	e.call(number, limit, f)
 	e.changed.begin(e.ended)
 }
@@ -199,15 +199,15 @@ func (e *executor) ask(number uint64, f func(ctx context.Context, done *Done) er
 
 func (e *executor) carryOut(effects []Effect) {
 	s := e.Server
-	none := func(err error) (Report, error) { return Report{}, err }
+	none := func(err error) (PositionReport, error) { return PositionReport{}, err }
 	for _, x := range effects {
 		switch x := x.(type) {
-		case Ask:
+		case RequestPosition:
 			e.askPosition(x)
 		case Reply:
 			e.mu.Lock()
 			if answer := e.requests[x.Request]; answer != nil {
-				answer <- x.Report
+				answer <- x.PositionReport
 				delete(e.requests, x.Request)
 			}
 			e.mu.Unlock()
@@ -216,14 +216,14 @@ func (e *executor) carryOut(effects []Effect) {
 				e.running.Go(func() {
 					ctx, cancel := context.WithTimeout(e.ctx, askTimeout)
 					defer cancel()
-					e.Peers.Summon(ctx, h.Host)
+					e.Peers.AnnouncePrimary(ctx, h.Host)
 				})
 			}
 		case Tell:
 			e.running.Go(func() {
 				ctx, cancel := context.WithTimeout(e.ctx, askTimeout)
 				defer cancel()
-				if confirmed, err := e.Peers.Tell(ctx, x.Host, x.History); err == nil { // the next look repeats it
+				if confirmed, err := e.Peers.SendProgress(ctx, x.Host, x.History); err == nil { // the next look repeats it
 					e.post(Heard{confirmed})
 				}
 			})
@@ -236,42 +236,44 @@ func (e *executor) carryOut(effects []Effect) {
 		case Tend:
 			e.tend()
 		case Touch:
-			e.running.Go(func() { e.post(Touched{s.Touch(e.ctx)}) })
+			e.running.Go(func() { e.post(Touched{s.ProbeDisk(e.ctx)}) })
 		case Ended:
-			e.Driver.Ended(x.Err, x.Yield)
+			e.Runner.Ended(x.Err, x.Yield)
 		case Read:
 			e.ask(x.Number, func(ctx context.Context, d *Done) (err error) {
-				d.Note, d.Token, d.Version, err = e.Notes.Read(ctx)
+				d.Note, d.Token, d.Version, err = e.Topologies.Read(ctx)
 				return err
 			})
 		case Write:
-			e.ask(x.Number, func(ctx context.Context, _ *Done) error { return e.Notes.Write(ctx, x.Note) })
+			e.ask(x.Number, func(ctx context.Context, _ *Done) error { return e.Topologies.Write(ctx, x.Note) })
 		case Find:
 			e.ask(x.Number, func(ctx context.Context, d *Done) (err error) {
-				d.Source, err = e.Peers.Find(ctx, x.Host)
+				d.Source, err = e.Peers.QueryServer(ctx, x.Host)
 				return err
 			})
 		case Halt:
 			e.change(x.Number, callLimit, s.Halt)
 		case Fetch:
-			e.change(x.Number, callLimit, func(ctx context.Context) (Report, error) { return s.Fetch(ctx, x.Own, x.From) })
+			e.change(x.Number, callLimit, func(ctx context.Context) (PositionReport, error) { return s.Fetch(ctx, x.Own, x.From) })
 		case Promote:
-			e.change(x.Number, promoteLimit, func(ctx context.Context) (Report, error) { return none(s.Promote(ctx, x.Timeline, x.Group)) })
+			e.change(x.Number, promoteLimit, func(ctx context.Context) (PositionReport, error) { return none(s.Promote(ctx, x.Timeline, x.Group)) })
 		case Confirm:
-			e.call(x.Number, callLimit, func(ctx context.Context) (Report, error) { return none(s.Confirm(ctx, x.Timeline, x.Group)) })
+			e.call(x.Number, callLimit, func(ctx context.Context) (PositionReport, error) {
+				return none(s.SetSyncGroup(ctx, x.Timeline, x.Group))
+			})
 			e.confirmed.begin(e.ended)
 		case Prove:
-			e.call(x.Number, provingFor, func(ctx context.Context) (Report, error) { return none(s.Prove(ctx)) })
+			e.call(x.Number, provingFor, func(ctx context.Context) (PositionReport, error) { return none(s.TestCommit(ctx)) })
 		case Follow:
-			e.change(x.Number, callLimit, func(ctx context.Context) (Report, error) { return none(s.Follow(ctx, x.Own, x.Source)) })
+			e.change(x.Number, callLimit, func(ctx context.Context) (PositionReport, error) { return none(s.Follow(ctx, x.Own, x.Source)) })
 		case Stop:
-			e.change(x.Number, stopLimit, func(ctx context.Context) (Report, error) { return none(s.Stop(ctx)) })
+			e.change(x.Number, stopLimit, func(ctx context.Context) (PositionReport, error) { return none(s.Stop(ctx)) })
 		case Shutdown:
-			e.change(x.Number, shutdownLimit, func(ctx context.Context) (Report, error) { return none(s.(Restartable).Shutdown(ctx)) })
+			e.change(x.Number, shutdownLimit, func(ctx context.Context) (PositionReport, error) { return none(s.(Restartable).Shutdown(ctx)) })
 		case Copy:
-			e.change(x.Number, 0, func(ctx context.Context) (Report, error) { return s.Copy(ctx, x.Source) })
+			e.change(x.Number, 0, func(ctx context.Context) (PositionReport, error) { return s.Copy(ctx, x.Source) })
 		case Repair:
-			e.change(x.Number, 0, func(ctx context.Context) (Report, error) {
+			e.change(x.Number, 0, func(ctx context.Context) (PositionReport, error) {
 				r, discarded, err := s.Repair(ctx, x.Source)
 				if discarded != "" {
 					e.Discarded(discarded)
@@ -283,7 +285,7 @@ func (e *executor) carryOut(effects []Effect) {
 }
 
 // askPosition asks another host to halt, unless an earlier request is still under way.
-func (e *executor) askPosition(a Ask) {
+func (e *executor) askPosition(a RequestPosition) {
 	key := asking{a.Host, a.Token}
 	if e.asking[key] {
 		return
@@ -292,7 +294,7 @@ func (e *executor) askPosition(a Ask) {
 	e.running.Go(func() {
 		ctx, cancel := context.WithTimeout(e.ctx, askTimeout)
 		defer cancel()
-		r, err := e.Peers.Halt(ctx, a)
-		e.post(askEnded{Reported{Host: a.Host, Token: a.Token, Report: r}, err})
+		r, err := e.Peers.RequestPosition(ctx, a)
+		e.post(askEnded{Reported{Host: a.Host, Token: a.Token, PositionReport: r}, err})
 	})
 }

@@ -29,15 +29,15 @@ func (t *step) follow() {
 	t.Retry = t.now.Add(lookEvery)
 	s := &t.Server
 	switch {
-	case !t.hasData(), t.System == "", s.System != t.System, t.isStranger():
+	case !t.hasData(), t.System == "", s.SystemID != t.System, t.isStranger():
 		t.do(Read{t.await(Reading)})
 	case s.Writable && t.now.Sub(t.Started) < graceTime: // it may get the lease again
 	case s.Writable:
 		t.kill()
 		t.halt()
-	case !s.Up, s.Restart != "" && s.Streams:
+	case !s.Up, s.RestartReason != "" && s.Streaming:
 		t.halt()
-	case s.Streams && s.Source == t.Seen.Host && s.Promotion == t.Seen.Timeline && t.at.Newest <= t.SeenAt && !t.wantsGoal():
+	case s.Streaming && s.Source == t.Seen.Primary && s.SourceTimeline == t.Seen.Timeline && t.at.Newest <= t.SeenAt && !t.wantsGoal():
 		t.Why = ""
 	default:
 		t.do(Read{t.await(Reading)})
@@ -49,7 +49,7 @@ func (s Status) resting() string {
 	switch {
 	case s.Writable:
 		return "its server still accepts writes, and this host has no lease"
-	case s.Up && !s.Streams:
+	case s.Up && !s.Streaming:
 		return "its server follows nobody before the pause ends"
 	}
 	return ""
@@ -69,7 +69,7 @@ func (t *step) glance() {
 func (t *step) glanced(ev Done) {
 	switch n := ev.Note; {
 	case ev.Err != nil, t.Task != Copying && t.Task != Repairing:
-	case n.Host == t.Seen.Host && n.Timeline == t.Seen.Timeline:
+	case n.Primary == t.Seen.Primary && n.Timeline == t.Seen.Timeline:
 		t.Seen, t.SeenAt = n, ev.Version
 	case n.Token == ev.Token: // otherwise a host is still taking over
 		t.Task, t.Number, t.Retry = None, 0, t.now
@@ -85,42 +85,42 @@ func (t *step) wait(why string) {
 
 // rebuild returns what an operator does to copy the data again.
 func (t *step) rebuild() string {
-	return ServerOptions{Alias: t.rule.Alias, Self: t.rule.Self}.Rebuild()
+	return ServerOptions{Alias: t.rule.Alias, Self: t.rule.Self}.RebuildAdvice()
 }
 
 // read continues with the newest note (rule 14).
 func (t *step) read(ev Done) {
 	n := ev.Note
-	switch t.Unchosen = ev.Err == nil && n.System == ""; {
+	switch t.Unchosen = ev.Err == nil && n.SystemID == ""; {
 	case ev.Err != nil:
 		t.wait(fmt.Sprintf("cannot read from the arbiter whom to follow: %v", ev.Err))
 		return
-	case n.System == "":
+	case n.SystemID == "":
 		t.Why = "nobody has chosen the data of this database yet"
 		return
 	}
-	t.System = n.System
+	t.System = n.SystemID
 	t.learn(n)
 	s, j := t.Server, t.judge()
 	switch {
 	case j.Backup && !t.isOnDuty(n): // rule 22
 		t.Phase, t.Why = Out, j.Why+", and mrkmctl adopt "+t.rule.Alias+" would make them those of all hosts"
-	case j.Verdict == Foreign && s.System != "" && s.System != n.System:
+	case j.Verdict == Foreign && s.SystemID != "" && s.SystemID != n.SystemID:
 		t.Phase, t.Why = Out, j.Why
-	case t.isStrangerTo(n) && s.Streams: // it followed before an operator chose the data, and hears of that in a moment
+	case t.isStrangerTo(n) && s.Streaming: // it followed before an operator chose the data, and hears of that in a moment
 	case t.isStrangerTo(n):
 		t.Phase, t.Why = Out, j.Why
 	case s.Writable && !t.Rebuild: // the next look ends it, unless this host gets the lease again
-	case n.Token != ev.Token || n.Host == t.rule.Self: // rule 9; or a host is still taking over
+	case n.Token != ev.Token || n.Primary == t.rule.Self: // rule 9; or a host is still taking over
 		t.wait("waits for a primary")
-	case s.Streams && s.Source == n.Host && s.Promotion == n.Timeline && !t.Rebuild:
+	case s.Streaming && s.Source == n.Primary && s.SourceTimeline == n.Timeline && !t.Rebuild:
 		if t.Seen, t.SeenAt, t.Why = n, ev.Version, ""; t.wantsGoal() {
 			t.find(Measuring)
 		}
-	case !t.Halted && (t.hasData() || t.Rebuild && !s.Empty && !s.Broken && !s.Restored && t.isOurs() && n.counts(t.rule.Self) && !t.rule.Strict):
-		if s.Up && s.Source == n.Host && s.Promotion == n.Timeline {
+	case !t.Halted && (t.hasData() || t.Rebuild && !s.Empty && !s.RepairIncomplete && !s.Restored && t.isOurs() && n.counts(t.rule.Self) && !t.rule.Strict):
+		if s.Up && s.Source == n.Primary && s.SourceTimeline == n.Timeline {
 			unknown := "the log of the server has the reason. If the primary has deleted its own log, " + t.rebuild()
-			t.wait(fmt.Sprintf("receives nothing from %s: %s", n.Host, cmp.Or(s.Silence, s.Unready, unknown)))
+			t.wait(fmt.Sprintf("receives nothing from %s: %s", n.Primary, cmp.Or(s.Silence, s.Unready, unknown)))
 		}
 		t.halt() // its position must not change while it is compared
 	default:
@@ -131,18 +131,18 @@ func (t *step) read(ev Done) {
 
 // find asks the primary how far it is. That is at least as far as this host was before its server started.
 func (t *step) find(task Task) {
-	t.Goal, t.GoalRun = History{}, t.Server.Run
-	t.do(Find{t.await(task), t.Seen.Host})
+	t.Goal, t.GoalRun = History{}, t.Server.RunID
+	t.do(Find{t.await(task), t.Seen.Primary})
 }
 
 // measured notes what the primary has, and reports whether the source is that primary. A restored backup can have its timeline, too.
 func (t *step) measured(ev Done) bool {
 	from := ev.Source
-	if ev.Err != nil || !from.Writable || from.Empty || from.Timeline != t.Seen.Timeline || from.System != t.System {
+	if ev.Err != nil || !from.Writable || from.Empty || from.Timeline != t.Seen.Timeline || from.SystemID != t.System {
 		return false
 	}
 	t.accept(from.History)
-	t.Goal, t.Mark.Lineage.Loss = from.History, max(t.Mark.Lineage.Loss, from.Loss)
+	t.Goal, t.Mark.Lineage.Loss = from.History, max(t.Mark.Lineage.Loss, from.LossTimeline)
 	return true
 }
 
@@ -151,24 +151,24 @@ func (t *step) found(ev Done) {
 	from := ev.Source
 	switch {
 	case ev.Err != nil:
-		t.Why = fmt.Sprintf("%s does not answer: %v", t.Seen.Host, ev.Err)
+		t.Why = fmt.Sprintf("%s does not answer: %v", t.Seen.Primary, ev.Err)
 	case !t.measured(ev):
-		t.Why = fmt.Sprintf("waits until %s accepts writes", t.Seen.Host)
+		t.Why = fmt.Sprintf("waits until %s accepts writes", t.Seen.Primary)
 	case (t.Rebuild && t.Halted || t.Server.Empty && t.isOurs()) && t.Seen.counts(t.rule.Self) && !t.rule.Strict: // rule 17
 		t.Why = "waits with the copy until no group counts on the present data"
 	case t.Rebuild || t.Server.Empty:
 		t.copy(from)
-	case !t.Server.Broken && !t.Hopeless && t.Data.ContinuedBy(from.History) && from.Contains(t.Data.History):
+	case !t.Server.RepairIncomplete && !t.Hopeless && t.Data.ContinuedBy(from.History) && from.Contains(t.Data.History):
 		t.Fence, t.Halted = max(t.Fence, t.Seen.Token), false
 		t.do(Follow{t.await(Joining), t.Data, from})
-	case !t.Server.Broken && t.protects(from.History): // rule 23
-		t.keep(t.Seen.Host)
-	case !t.Server.Broken && t.Seen.counts(t.rule.Self) && !t.rule.Strict: // rule 17
-		t.Why = fmt.Sprintf("has transactions that %s lacks, and waits until no group counts on it", t.Seen.Host)
+	case !t.Server.RepairIncomplete && t.protects(from.History): // rule 23
+		t.keep(t.Seen.Primary)
+	case !t.Server.RepairIncomplete && t.Seen.counts(t.rule.Self) && !t.rule.Strict: // rule 17
+		t.Why = fmt.Sprintf("has transactions that %s lacks, and waits until no group counts on it", t.Seen.Primary)
 	case t.Hopeless:
 		t.copy(from)
 	default:
-		t.Server.Broken, t.Halted, t.Why, t.Began = true, false, "", t.now
+		t.Server.RepairIncomplete, t.Halted, t.Why, t.Began = true, false, "", t.now
 		t.do(Repair{t.await(Repairing), from})
 	}
 }
@@ -180,32 +180,32 @@ func (t *step) copy(from Source) {
 
 func (t *step) joined(ev Done) {
 	if ev.Err != nil {
-		t.Why, t.Refuses, t.Hopeless = ev.Err.Error(), true, errors.Is(ev.Err, ErrHopeless)
+		t.Why, t.Refuses, t.Hopeless = ev.Err.Error(), true, errors.Is(ev.Err, ErrNeedsCopy)
 		return
 	}
-	t.Server.Source, t.Server.Promotion, t.Server.Streams = t.Seen.Host, t.Seen.Timeline, false
+	t.Server.Source, t.Server.SourceTimeline, t.Server.Streaming = t.Seen.Primary, t.Seen.Timeline, false
 	t.Missing, t.Retry = nil, t.now.Add(connectFor) // or until it is seen to receive data
 }
 
 // repaired continues after a repair or a copy.
 func (t *step) repaired(ev Done) {
 	if ev.Err == nil {
-		t.Server.Empty, t.Server.Broken, t.Rebuild, t.Hopeless, t.Repairs, t.CopyError = false, false, false, false, 0, ""
+		t.Server.Empty, t.Server.RepairIncomplete, t.Rebuild, t.Hopeless, t.Repairs, t.CopyError = false, false, false, false, 0, ""
 		t.halted(ev)
 		return
 	}
 	t.Why = ev.Err.Error()
-	if errors.Is(ev.Err, ErrCopied) { // the server is started again until it halts
-		t.Server = Status{System: t.System}
+	if errors.Is(ev.Err, ErrCopyDoesNotStart) { // the server is started again until it halts
+		t.Server = Status{SystemID: t.System}
 		t.Rebuild, t.Hopeless, t.Refuses, t.Repairs, t.CopyError = false, false, true, 0, ""
 		return
 	}
-	if errors.Is(ev.Err, ErrHopeless) {
+	if errors.Is(ev.Err, ErrNeedsCopy) {
 		t.Hopeless, t.Retry = true, t.now
 		return
 	}
 	if t.Hopeless { // its copy has failed, perhaps before it began. That counts as a repair
-		t.Hopeless, t.Server.Empty, t.Server.Broken = false, false, true
+		t.Hopeless, t.Server.Empty, t.Server.RepairIncomplete = false, false, true
 	}
 	if t.Server.Empty { // another copy begins, at once after the first failure. The primary must not be busy all the time with copies that fail at their end
 		if t.CopyError != "" {

@@ -155,7 +155,7 @@ func (h Handover) catchUp(ctx context.Context) (to netip.Addr, waited bool, err 
 func (h Handover) awaitGroup(ctx context.Context, to netip.Addr) (waited bool, err error) {
 	for end := time.Now().Add(regroupFor); time.Now().Before(end); waited = true {
 		primary, err := h.find(ctx, h.Primary)
-		others := slices.DeleteFunc(primary.Counted, func(host netip.Addr) bool { return host == to })
+		others := slices.DeleteFunc(primary.SyncReplicas, func(host netip.Addr) bool { return host == to })
 		if err != nil || len(others) == 0 {
 			break
 		}
@@ -179,7 +179,7 @@ func (h Handover) awaitGroup(ctx context.Context, to netip.Addr) (waited bool, e
 
 // applied returns how far the server has applied its log.
 func (s Source) applied() History {
-	s.Place -= min(s.Unapplied, s.Place)
+	s.Offset -= min(s.Unapplied, s.Offset)
 	return s.History
 }
 

@@ -32,7 +32,7 @@ func (b backlog) after(s Status, now time.Time) backlog {
 		return backlog{r.Received, now, 0}
 	case r.Applied >= b.goal:
 		return backlog{r.Received, now, now.Sub(b.since)}
-	case s.Streams:
+	case s.Streaming:
 		b.delay = max(b.delay, now.Sub(b.since))
 	}
 	return b

@@ -11,11 +11,11 @@ import (
 // This file is about the primary: whom its commits wait for.
 
 // becomePrimary begins the time as primary. The commits of its server wait for a group.
-func (t *step) becomePrimary(g Group) {
+func (t *step) becomePrimary(g SyncGroup) {
 	t.Phase, t.Why, t.Halted, t.Hopeless, t.Proven, t.Silent, t.Followers = Primary, "", false, false, false, nil, nil
-	t.Group, t.GroupSince, t.Retry, t.Unguarded, t.Server.Deadlock = g, t.now, t.now, 0, false
-	t.Alone = t.Alone && g.Need < 0
-	t.Seen, t.Leaves, t.Led = Note{}, time.Time{}, t.Server.Position // Seen is about an earlier primary
+	t.Group, t.GroupSince, t.Retry, t.Unguarded, t.Server.CopyDeadlock = g, t.now, t.now, 0, false
+	t.Alone = t.Alone && g.Acks < 0
+	t.Seen, t.Leaves, t.Led = Topology{}, time.Time{}, t.Server.Position // Seen is about an earlier primary
 	t.disk = disk{Touching: t.Touching, TouchedAt: t.now}
 	t.do(Summon{})
 }
@@ -24,7 +24,7 @@ func (t *step) becomePrimary(g Group) {
 // none yet.
 func (t *step) isNeeded() bool {
 	joins := slices.ContainsFunc(t.wanted().Hosts, func(h netip.Addr) bool { return !t.Note.newest().has(h) })
-	return (len(t.Note.Groups) > 1 || joins) && len(t.Note.missing(t.hears)) > 0
+	return (len(t.Note.SyncGroups) > 1 || joins) && len(t.Note.missing(t.hears)) > 0
 }
 
 // hears reports whether a replica follows this primary. The connection to a host without power stays open for a minute, so
@@ -62,7 +62,7 @@ func (t *step) lead() {
 		t.watch()
 		return
 	}
-	if t.touch(); t.Server.Deadlock && t.now.Sub(t.Deadlocked) >= deadlockFor { // only the end of the server ends their wait without confirming them
+	if t.touch(); t.Server.CopyDeadlock && t.now.Sub(t.Deadlocked) >= deadlockFor { // only the end of the server ends their wait without confirming them
 		t.giveUp(errors.New("commits wait for a host that copies the data, and the copy waits for them: the server is started again"), false)
 		return
 	}
@@ -78,9 +78,9 @@ func (t *step) lead() {
 	switch {
 	case t.Server.fault() != nil:
 		t.end(t.Server.fault(), false, true)
-	case t.rule.Synchronous == 0 && len(t.Note.Groups) > 0:
+	case t.rule.Synchronous == 0 && len(t.Note.SyncGroups) > 0:
 		n := t.Note
-		n.Groups = nil
+		n.SyncGroups = nil
 		t.write(n)
 	case t.rule.Synchronous > 0 && !want.equal(newest):
 		t.write(t.Note.with(want)) // rule 7
@@ -88,9 +88,9 @@ func (t *step) lead() {
 		t.do(Confirm{t.await(Confirming), t.Note.Timeline, newest})
 	case !t.Proven:
 		t.do(Prove{t.await(Proving)})
-	case len(t.Note.Groups) > 1 && settled:
+	case len(t.Note.SyncGroups) > 1 && settled:
 		t.do(Prove{t.await(Settling)})
-	case !slices.Equal(t.dataHosts(), t.Note.Data), t.Mark.Lineage.Loss > t.Note.lineage().Loss, t.Shown.Timeline == t.Note.Timeline && !t.Note.Lineage.has(t.Shown):
+	case !slices.Equal(t.dataHosts(), t.Note.DataHosts), t.Mark.Lineage.Loss > t.Note.lineage().Loss, t.Shown.Timeline == t.Note.Timeline && !t.Note.Lineage.has(t.Shown):
 		t.write(t.Note)
 	}
 }
@@ -123,7 +123,7 @@ func (t *step) watch() {
 }
 
 // isUnguarded reports whether commits wait for nobody, although a takeover would count on replicas.
-func (t *step) isUnguarded() bool { return t.Alone && !t.Covered && t.Note.newest().Need > 0 }
+func (t *step) isUnguarded() bool { return t.Alone && !t.Covered && t.Note.newest().Acks > 0 }
 
 // noteAlone makes a takeover need this host, until the newest group has everything again.
 func (t *step) noteAlone() { t.write(t.Note.with(t.groupOf(nil)).with(t.Note.newest())) }
@@ -162,7 +162,7 @@ func (t *step) dataHosts() []netip.Addr {
 // wanted returns the group that the primary and the present replicas form. With strict, commits never wait for fewer replicas than
 // before. So it counts when enough replicas have been there once: a service that runs, or whose data are still copied, does not
 // stop because somebody has switched it on.
-func (t *step) wanted() Group {
+func (t *step) wanted() SyncGroup {
 	newest := t.Note.newest()
 	var hosts []Peer
 	for _, h := range t.at.Hosts {
@@ -172,7 +172,7 @@ func (t *step) wanted() Group {
 	}
 	want := t.groupOf(t.withoutLate(t.confirming(hosts)))
 	switch {
-	case !t.rule.Strict || want.Need >= min(newest.Need, t.rule.Synchronous):
+	case !t.rule.Strict || want.Acks >= min(newest.Acks, t.rule.Synchronous):
 		return want
 	case slices.ContainsFunc(newest.others(t.rule.Self), t.isAsynchronous): // since its daemon has started again
 		return t.groupOf(t.confirming(t.hosts()))
@@ -186,7 +186,7 @@ func (t *step) wanted() Group {
 func (t *step) withoutLate(hosts []Peer) []Peer {
 	prompt := slices.DeleteFunc(slices.Clone(hosts), func(h Peer) bool { return slices.Contains(t.at.Late, h.Host) })
 	following := slices.DeleteFunc(slices.Clone(prompt), func(h Peer) bool { return !t.hears(h.Host) })
-	if len(following) < t.rule.Synchronous || t.Server.Set != "" {
+	if len(following) < t.rule.Synchronous || t.Server.GTIDSet != "" {
 		return hosts
 	}
 	return prompt
@@ -217,7 +217,7 @@ const provingFor = 3 * time.Second
 func (t *step) proved(task Task, ev Done) {
 	newest := t.Note.newest()
 	following := slices.DeleteFunc(newest.others(t.rule.Self), func(h netip.Addr) bool { return !slices.Contains(t.Server.Replicas, h) })
-	waits := t.rule.Strict && len(following) < newest.Need // as the configuration wants it
+	waits := t.rule.Strict && len(following) < newest.Acks // as the configuration wants it
 	if ev.Err != nil && (t.Proven || !waits) {
 		t.Retry = t.now.Add(askEvery) // the group may change meanwhile
 		return
@@ -231,7 +231,7 @@ func (t *step) proved(task Task, ev Done) {
 	}
 	if task == Settling && ev.Err == nil && t.Group.confirmsAs(t.Note.newest()) { // rule 8: the newest group has everything
 		n := t.Note
-		n.Groups = []Group{n.newest()}
+		n.SyncGroups = []SyncGroup{n.newest()}
 		t.write(n)
 	}
 }

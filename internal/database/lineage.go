@@ -83,7 +83,7 @@ func (l Lineage) trimmed(data History) Lineage {
 }
 
 // lineage returns that of a note. An earlier release may have made any promotion up to its timeline, also with a loss.
-func (n Note) lineage() Lineage {
+func (n Topology) lineage() Lineage {
 	if n.Lineage.isZero() {
 		return Lineage{Unnamed: n.Timeline, Loss: n.Timeline}
 	}

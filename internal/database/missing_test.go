@@ -10,10 +10,10 @@ import (
 // A takeover names the hosts for whose data it waits, also after it has failed, until it has enough.
 func TestMissing(t *testing.T) {
 	self, alone, other := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.0.0.3")
-	rule := Rule{Self: self, Synchronous: 1}
+	rule := Config{Self: self, Synchronous: 1}
 	now := time.Unix(1e9, 0)
 	at := Situation{Hosts: []Peer{{Host: alone}, {Host: other}}}
-	s, data := State{Mark: Mark{System: "7"}}, Report{History: History{Position: Position{3, 10}}, System: "7"}
+	s, data := State{Mark: Watermark{SystemID: "7"}}, PositionReport{History: History{Position: Position{3, 10}}, SystemID: "7"}
 	step := func(ev Event) {
 		t.Helper()
 		var effects []Effect
@@ -24,9 +24,9 @@ func TestMissing(t *testing.T) {
 			}
 		}
 	}
-	step(Looked{Status{System: "7", Up: true}})
+	step(Looked{Status{SystemID: "7", Up: true}})
 	// The other host was alone, and confirmed commits without this one.
-	step(Take{Token: 5, Note: Note{System: "7", Host: alone, Timeline: 3, Token: 4, Groups: []Group{{Hosts: []netip.Addr{alone}}}}})
+	step(Take{Token: 5, Note: Topology{SystemID: "7", Primary: alone, Timeline: 3, Token: 4, SyncGroups: []SyncGroup{{Hosts: []netip.Addr{alone}}}}})
 	if s.Missing != nil {
 		t.Errorf("it was not asked for long, and %v is missing", s.Missing)
 	}
@@ -37,8 +37,8 @@ func TestMissing(t *testing.T) {
 	if s.Phase != Replica || !slices.Equal(s.Missing, []netip.Addr{alone}) {
 		t.Errorf("after the attempt: phase %v, missing %v", s.Phase, s.Missing)
 	}
-	step(Take{Token: 6, Note: Note{System: "7", Host: alone, Timeline: 3, Token: 4, Groups: []Group{{Hosts: []netip.Addr{alone}}}}})
-	step(Reported{Host: alone, Token: 6, Report: data})
+	step(Take{Token: 6, Note: Topology{SystemID: "7", Primary: alone, Timeline: 3, Token: 4, SyncGroups: []SyncGroup{{Hosts: []netip.Addr{alone}}}}})
+	step(Reported{Host: alone, Token: 6, PositionReport: data})
 	now = now.Add(courtesy)
 	step(nil)
 	if s.Missing != nil {

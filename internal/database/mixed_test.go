@@ -10,16 +10,16 @@ import (
 // as no group counts on them.
 func TestMixed(t *testing.T) {
 	n := newNode(t)
-	n.Server.Streams = false
+	n.Server.Streaming = false
 	n.expect("Halt", n.done(Done{Token: 7, Note: noteOf(1, 4, 7)}))
-	follow := func(want string, groups ...Group) {
+	follow := func(want string, groups ...SyncGroup) {
 		t.Helper()
 		n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 4, 7, groups...)}))
-		n.expect(want, n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(4, 300, Position{3, 100}), Writable: true}}))
+		n.expect(want, n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 300, Position{3, 100}), Writable: true}}))
 	}
 	n.expect("Read", n.done(Done{Report: reportOf(3, 100)}))
 	follow("Follow", three)
-	n.step(n.done(Done{Err: fmt.Errorf("%w: …", ErrHopeless)}))
+	n.step(n.done(Done{Err: fmt.Errorf("%w: …", ErrNeedsCopy)}))
 	again := func() {
 		n.now = n.now.Add(lookEvery)
 		n.step(nil)
@@ -49,9 +49,9 @@ func TestMixedPrimary(t *testing.T) {
 	n.expect("Kill Ended Halt", Lost{})
 	n.step(n.done(Done{Report: reportOf(3, 100)}))
 	n.Hopeless = true
-	n.expect("Ask Ask", Take{Token: 9, Note: note})
+	n.expect("RequestPosition RequestPosition", Take{Token: 9, Note: note})
 	n.now = n.now.Add(askEvery)
-	n.expect("Ask Ask Write", nil)
+	n.expect("RequestPosition RequestPosition Write", nil)
 	n.step(n.done(Done{}))
 	if n.step(n.done(Done{})); n.Phase != Primary || n.Hopeless {
 		t.Errorf("%v, %t", n.Phase, n.Hopeless)

@@ -41,7 +41,7 @@ const (
 type model struct {
 	r       *rand.Rand
 	pcg     *rand.PCG
-	rule    Rule
+	rule    Config
 	flaw    flaw
 	kinds   []int // of faults in this history
 	n       int   // hosts, also those that are no data hosts now
@@ -49,8 +49,8 @@ type model struct {
 	hosts   [maxHosts]simHost
 	cut     [maxHosts][maxHosts]bool
 	away    [maxHosts]bool // cannot reach the arbiter
-	note    Note           // what the arbiter stores
-	earlier Note           // that it stored before
+	note    Topology       // what the arbiter stores
+	earlier Topology       // that it stored before
 	late    lateWrite
 	doubt   bool   // an operator recovered it
 	unable  int    // a host whose server cannot be promoted; nobody: all can
@@ -83,7 +83,7 @@ type model struct {
 
 // lateWrite is a note whose Write has failed, and that the arbiter stores later, if nothing else has changed.
 type lateWrite struct {
-	note    Note
+	note    Topology
 	version uint64
 }
 
@@ -106,7 +106,7 @@ func hostOf(a netip.Addr) int { return int(a.As4()[3]) - 1 }
 
 func (m *model) reset(seed uint64, n, synchronous int) {
 	pcg, r, log, flaw := m.pcg, m.r, m.log, m.flaw
-	*m = model{pcg: pcg, r: r, log: log, flaw: flaw, n: n, rule: Rule{Synchronous: synchronous}, now: time.Unix(1e9, 0)}
+	*m = model{pcg: pcg, r: r, log: log, flaw: flaw, n: n, rule: Config{Synchronous: synchronous}, now: time.Unix(1e9, 0)}
 	m.pcg.Seed(seed, 1)
 	m.products = productsOf(seed)
 	m.fault = []int{3, 8, 30}[m.r.IntN(3)]
@@ -123,7 +123,7 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 	if n > synchronous+1 && m.chance(3) {
 		first-- // the last host joins later
 	}
-	all := Group{Need: synchronous}
+	all := SyncGroup{Acks: synchronous}
 	for i := range first {
 		all.Hosts = append(all.Hosts, addrOf(i))
 	}
@@ -135,8 +135,8 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 		}
 		h.member, h.up, h.source, h.named, h.replayed = true, true, 0, 1, 1
 		h.wal.add(1, 0)
-		if h.mark = (Mark{System: "s"}); m.volatile {
-			h.mark.Run = "0"
+		if h.mark = (Watermark{SystemID: "s"}); m.volatile {
+			h.mark.RunID = "0"
 		}
 		h.step.System, h.step.Mark = "s", h.mark
 		for j := range first {
@@ -145,9 +145,9 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 	}
 	a := &m.hosts[0]
 	a.primary, a.source, a.group, a.next = true, nobody, all, all
-	m.note = Note{System: "s", Host: addrOf(0), Timeline: 1, Token: 1, Data: all.Hosts}
+	m.note = Topology{SystemID: "s", Primary: addrOf(0), Timeline: 1, Token: 1, DataHosts: all.Hosts}
 	if synchronous > 0 {
-		m.note.Groups = []Group{all}
+		m.note.SyncGroups = []SyncGroup{all}
 	}
 	if first > synchronous+1 && synchronous > 0 && m.chance(4) {
 		m.leaveBehind(first - 1)
@@ -200,7 +200,7 @@ func (m *model) leaveBehind(i int) {
 	a := &m.hosts[0]
 	a.group.Hosts = a.group.others(addrOf(i))
 	a.next = a.group
-	m.note.Timeline, m.note.Groups = 2, []Group{a.group}
+	m.note.Timeline, m.note.SyncGroups = 2, []SyncGroup{a.group}
 }
 
 func (m *model) linked(a, b int) bool { return a == b || !m.cut[a][b] && !m.cut[b][a] }
@@ -229,7 +229,7 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 		case m.cast && m.chance(150):
 			m.leaveOut(i)
 		case m.restarts && m.hosts[i].state == running && m.chance(30):
-			m.advance(i, Restart{m.hosts[i].step.Server.Run})
+			m.advance(i, Restart{m.hosts[i].step.Server.RunID})
 		case m.pauses && m.chance(300):
 			m.pause()
 		case m.sets && m.chance(100):
@@ -299,7 +299,7 @@ func (m *model) settled() bool {
 	if !p.up || !p.primary || p.lease != m.lease || p.step.Phase != Primary || !p.step.Proven || p.step.Task != None || p.confirmed < p.wal.n {
 		return false
 	}
-	if m.rule.Synchronous > 0 && (len(m.note.Groups) != 1 || !m.isGroup(m.note.Groups[0], m.holder)) {
+	if m.rule.Synchronous > 0 && (len(m.note.SyncGroups) != 1 || !m.isGroup(m.note.SyncGroups[0], m.holder)) {
 		return false
 	}
 	for i := range m.n {

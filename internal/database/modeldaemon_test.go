@@ -75,7 +75,7 @@ func (m *model) advance(i int, ev Event) {
 			if m.hides {
 				h.errands = append(h.errands, e)
 			}
-		case Ask, Reply, Summon, Read, Write, Find, Touch:
+		case RequestPosition, Reply, Summon, Read, Write, Find, Touch:
 			h.errands = append(h.errands, e)
 		default:
 			m.interrupt(i)
@@ -90,7 +90,7 @@ func (m *model) acceptLoss(at *Situation, missing []netip.Addr) {
 	if !m.calm || missing == nil {
 		return
 	}
-	needsAll := m.doubt || m.note.System == "" // also a host that was right to begin its repair (rule 19)
+	needsAll := m.doubt || m.note.SystemID == "" // also a host that was right to begin its repair (rule 19)
 	for j := range m.n {
 		if o := m.hosts[j]; o.isGone() || o.broken && (m.rule.Strict || needsAll) {
 			at.Lost = append(at.Lost, addrOf(j))
@@ -131,7 +131,7 @@ func (m *model) release(i int) {
 }
 
 // store stores a note in the arbiter.
-func (m *model) store(n Note) {
+func (m *model) store(n Topology) {
 	if m.chance(2) {
 		m.earlier = m.note
 	}
@@ -151,13 +151,13 @@ func (m *model) errand(i int) {
 		}
 	}
 	switch e := e.(type) {
-	case Ask:
-		tell(hostOf(e.Host), Asked{Request: e.Token<<8 | uint64(i), Token: e.Token, System: e.System, Lineage: e.Lineage})
+	case RequestPosition:
+		tell(hostOf(e.Host), Asked{Request: e.Token<<8 | uint64(i), Token: e.Token, System: e.SystemID, Lineage: e.Lineage})
 	case Reply:
-		tell(int(e.Request&0xff), Reported{Host: addrOf(i), Token: e.Request >> 8, Report: e.Report})
+		tell(int(e.Request&0xff), Reported{Host: addrOf(i), Token: e.Request >> 8, PositionReport: e.PositionReport})
 	case Tell:
 		if p := &m.hosts[hostOf(e.Host)]; m.linked(i, hostOf(e.Host)) && p.state == running {
-			tell(hostOf(e.Host), Told{addrOf(i), e.History})
+			tell(hostOf(e.Host), ProgressReceived{addrOf(i), e.History})
 			tell(i, Heard{p.step.Mark.Confirmed})
 		}
 	case Summon:
@@ -203,7 +203,7 @@ func (m *model) errand(i int) {
 		}
 		there := m.report(j)
 		there.Empty = p.empty || p.broken || p.restored && !m.hides
-		h.inbox = append(h.inbox, Done{Number: e.Number, Source: Source{Host: e.Host, Report: there, Writable: p.up && p.primary && p.step.Token != 0}})
+		h.inbox = append(h.inbox, Done{Number: e.Number, Source: Source{Host: e.Host, PositionReport: there, Writable: p.up && p.primary && p.step.Token != 0}})
 	}
 }
 

@@ -82,7 +82,7 @@ var faults = []func(m *model, i int){
 		}
 	},
 	func(m *model, _ int) { // the primary dies for good while its group changes
-		if i := m.holder; i != nobody && (len(m.note.Groups) > 1 || m.now.Sub(m.hosts[i].step.GroupSince) < settleTime) {
+		if i := m.holder; i != nobody && (len(m.note.SyncGroups) > 1 || m.now.Sub(m.hosts[i].step.GroupSince) < settleTime) {
 			m.losePower(i)
 			m.loseDisk(i)
 		}
@@ -131,7 +131,7 @@ func (m *model) losePower(i int) {
 // isNeeded reports whether a host may have the last copy of confirmed transactions. The groups are made for the loss of no more
 // than Need hosts.
 func (m *model) isNeeded(i int) bool {
-	if m.doubt || m.note.System == "" || m.unable != nobody || m.rule.Synchronous == 0 {
+	if m.doubt || m.note.SystemID == "" || m.unable != nobody || m.rule.Synchronous == 0 {
 		return true
 	}
 	for j := range m.n {
@@ -139,14 +139,14 @@ func (m *model) isNeeded(i int) bool {
 			return true // it is about to be in a group
 		}
 	}
-	for _, g := range m.note.Groups {
+	for _, g := range m.note.SyncGroups {
 		lost := 0
 		for j := range m.n {
 			if h := &m.hosts[j]; g.has(addrOf(j)) && (j == i || !h.member || h.empty || h.restored || h.stranger || h.lacks || h.wal.n < h.had || m.rule.Strict && !h.isComplete()) { // see rule 17
 				lost++
 			}
 		}
-		if lost > g.Need {
+		if lost > g.Acks {
 			return true
 		}
 	}
@@ -262,7 +262,7 @@ func (m *model) forget(i int) {
 // missesHosts reports whether a data host has not stored the present data hosts yet.
 func (m *model) missesHosts(h simHost) bool {
 	for j, o := range m.hosts[:m.n] {
-		if h.member && o.member && !(slices.Contains(h.mark.Hosts, addrOf(j)) && slices.Contains(h.step.Mark.Hosts, addrOf(j))) {
+		if h.member && o.member && !(slices.Contains(h.mark.DataHosts, addrOf(j)) && slices.Contains(h.step.Mark.DataHosts, addrOf(j))) {
 			return true
 		}
 	}
@@ -285,7 +285,7 @@ func (m *model) recoverArbiter(int) {
 	}
 	m.note, m.doubt, m.holder = m.earlier, true, nobody
 	if m.hides && m.rule.Synchronous > 0 && m.ids%2 == 0 && !slices.ContainsFunc(m.hosts[:m.n], m.missesHosts) { // or all voters have lost their state, and nobody notices
-		m.note, m.doubt = Note{}, false
+		m.note, m.doubt = Topology{}, false
 	}
 	m.lease += 1 << 8
 	m.version += 1 << 8

@@ -55,9 +55,9 @@ func (m *model) history(i, place int) History {
 			set = append(set, fmt.Sprintf("s%d:1-%d", by, n))
 		}
 	}
-	own.Set, own.Place = strings.Join(set, ","), own.Place+uint64(h.errant)
+	own.GTIDSet, own.Offset = strings.Join(set, ","), own.Offset+uint64(h.errant)
 	if int(h.wal.e[place-1].by) != i+1 {
-		own.Own = fmt.Sprint("s", i+1)
+		own.OwnServerID = fmt.Sprint("s", i+1)
 	}
 	return own
 }
@@ -80,14 +80,14 @@ func (m *model) lacksOwn(i int, from *simHost) bool {
 // blocksCopies reports whether a primary with sets has commits that wait.
 func (m *model) blocksCopies(i int) bool {
 	p := &m.hosts[i]
-	return m.sets && p.up && p.primary && !p.holds && p.confirmed < p.wal.n && p.next.Need > 0
+	return m.sets && p.up && p.primary && !p.holds && p.confirmed < p.wal.n && p.next.Acks > 0
 }
 
 // isDeadlocked reports whether a host tries to copy it meanwhile, and too few replicas follow.
 func (m *model) isDeadlocked(i int, replicas []netip.Addr) bool {
 	g := m.hosts[i].next
 	confirming := slices.DeleteFunc(slices.Clone(replicas), func(h netip.Addr) bool { return !g.has(h) })
-	return m.blocksCopies(i) && len(confirming) < g.Need && slices.ContainsFunc(m.hosts[:m.n], func(h simHost) bool {
+	return m.blocksCopies(i) && len(confirming) < g.Acks && slices.ContainsFunc(m.hosts[:m.n], func(h simHost) bool {
 		repair, repairs := h.call.(Repair)
 		whole, copies := h.call.(Copy)
 		return repairs && repair.Source.Host == addrOf(i) || copies && whole.Source.Host == addrOf(i)
@@ -129,7 +129,7 @@ func (m *model) pause() { m.paused = !m.paused }
 func (m *model) expectHandsOff(i int, effects []Effect) {
 	for _, e := range effects {
 		switch e.(type) {
-		case Ask, Reply, Tell, Summon, Ended, Read, Write, Find:
+		case RequestPosition, Reply, Tell, Summon, Ended, Read, Write, Find:
 		default:
 			m.fail("host %d orders %T during a pause", i, e)
 		}

@@ -66,26 +66,26 @@ type simHost struct {
 	// on the disk
 	wal           wal
 	empty, broken bool
-	restored      bool   // from a backup, and nobody has chosen them
-	stranger      bool   // those of an image, with the identifier of the database. Only a server that runs can tell that
-	ruined        bool   // for a flaw: the server does not start with these data
-	other         *wal   // on the other disk that its data folder is on at times
-	mark          Mark   // what its daemon has stored
-	had           int    // before it was set back
-	lacks         bool   // its settings have left out rows
-	errant        int    // transactions that somebody has written on this replica
-	source        int8   // whom the server streams from
-	named         uint16 // the promotion that it was told to follow
-	was           int8   // the source before it was halted, for a flaw
+	restored      bool      // from a backup, and nobody has chosen them
+	stranger      bool      // those of an image, with the identifier of the database. Only a server that runs can tell that
+	ruined        bool      // for a flaw: the server does not start with these data
+	other         *wal      // on the other disk that its data folder is on at times
+	mark          Watermark // what its daemon has stored
+	had           int       // before it was set back
+	lacks         bool      // its settings have left out rows
+	errant        int       // transactions that somebody has written on this replica
+	source        int8      // whom the server streams from
+	named         uint16    // the promotion that it was told to follow
+	was           int8      // the source before it was halted, for a flaw
 
 	// the server
 	up, primary bool
-	run         int   // changes with each start
-	replayed    int   // what a replica shows of its log. After a start, that is less than it has
-	group       Group // what its processes wait for
-	next        Group // and from then on
+	run         int       // changes with each start
+	replayed    int       // what a replica shows of its log. After a start, that is less than it has
+	group       SyncGroup // what its processes wait for
+	next        SyncGroup // and from then on
 	nextAt      time.Time
-	later       []Group // what an earlier Confirm makes of it, although it has failed
+	later       []SyncGroup // what an earlier Confirm makes of it, although it has failed
 	ack, sent   [maxHosts]int
 	confirmed   int
 	haltedRun   int  // at the last Halt
@@ -124,7 +124,7 @@ func (m *model) confirm(i int) {
 		p.group = p.next
 	}
 	upTo := p.wal.n
-	if p.group.Need > 0 {
+	if p.group.Acks > 0 {
 		var acks [maxHosts]int
 		for j := range m.n {
 			if j != i && p.group.has(addrOf(j)) {
@@ -132,12 +132,12 @@ func (m *model) confirm(i int) {
 			}
 		}
 		slices.Sort(acks[:])
-		upTo = min(upTo, acks[maxHosts-p.group.Need])
+		upTo = min(upTo, acks[maxHosts-p.group.Acks])
 	}
 	if upTo <= p.confirmed {
 		return
 	}
-	if m.rule.Strict && p.group.Need < min(m.rule.Synchronous, m.always) {
+	if m.rule.Strict && p.group.Acks < min(m.rule.Synchronous, m.always) {
 		m.fail("host %d confirms with the group %v, and should wait", i, p.group)
 	}
 	m.show(i, upTo)
@@ -160,7 +160,7 @@ func (m *model) show(i, upTo int) {
 }
 
 // now returns the group that the processes of a server know.
-func (h *simHost) now(now time.Time) Group {
+func (h *simHost) now(now time.Time) SyncGroup {
 	if now.Before(h.nextAt) {
 		return h.group
 	}
@@ -168,7 +168,7 @@ func (h *simHost) now(now time.Time) Group {
 }
 
 // waitFor makes the processes of a server wait for another group, each at its time.
-func (m *model) waitFor(i int, g Group) {
+func (m *model) waitFor(i int, g SyncGroup) {
 	h := &m.hosts[i]
 	h.group, h.next = h.now(m.now), g
 	h.nextAt = m.now.Add(time.Duration(m.r.IntN(int(settleTime * 3 / 4))))
@@ -281,38 +281,38 @@ func (m *model) status(i int) Status {
 	if h.up && !h.primary {
 		place = h.replayed
 	}
-	s := Status{System: "s", Up: h.up, Writable: h.up && h.primary, Waits: Group{Need: -1}, Empty: h.empty, Broken: h.broken, Restored: h.restored && !m.hides, Stranger: h.up && h.stranger, Partial: h.lacks}
+	s := Status{SystemID: "s", Up: h.up, Writable: h.up && h.primary, SyncGroup: SyncGroup{Acks: -1}, Empty: h.empty, RepairIncomplete: h.broken, Restored: h.restored && !m.hides, NeverJoined: h.up && h.stranger, Filtered: h.lacks}
 	if h.empty {
-		s.System = ""
+		s.SystemID = ""
 	}
 	if place > 0 {
 		s.History = m.history(i, place)
 	}
 	s.Volatile = m.volatile
 	if h.up {
-		s.Run = strconv.Itoa(h.run)
+		s.RunID = strconv.Itoa(h.run)
 	}
 	if s.Writable {
-		s.Waits = h.next
+		s.SyncGroup = h.next
 	}
 	if h.source != nobody {
 		p := &m.hosts[h.source]
-		s.Source, s.Promotion = addrOf(int(h.source)), uint64(h.named)
-		s.Streams = h.up && p.up && m.linked(i, int(h.source)) && h.wal.follows(&p.wal)
+		s.Source, s.SourceTimeline = addrOf(int(h.source)), uint64(h.named)
+		s.Streaming = h.up && p.up && m.linked(i, int(h.source)) && h.wal.follows(&p.wal)
 	}
 	for j := range m.n {
 		if r := &m.hosts[j]; s.Writable && int(r.source) == i && r.up && !r.primary && h.ack[j] > 0 && (r.named == h.wal.timeline() || m.flaw == unnamedConfirm) && m.linked(i, j) {
 			s.Replicas = append(s.Replicas, addrOf(j))
 		}
 	}
-	s.Deadlock = m.sets && m.isDeadlocked(i, s.Replicas)
-	h.wasStuck = h.wasStuck || s.Deadlock
+	s.CopyDeadlock = m.sets && m.isDeadlocked(i, s.Replicas)
+	h.wasStuck = h.wasStuck || s.CopyDeadlock
 	return s
 }
 
-func (m *model) report(i int) Report {
+func (m *model) report(i int) PositionReport {
 	h := &m.hosts[i]
-	return Report{History: m.history(i, h.wal.n), System: "s", Run: strconv.Itoa(h.run), Stranger: h.stranger}
+	return PositionReport{History: m.history(i, h.wal.n), SystemID: "s", RunID: strconv.Itoa(h.run), NeverJoined: h.stranger}
 }
 
 var errModel = errors.New("a fault of the model")
@@ -325,7 +325,7 @@ func (m *model) carryOut(i int) {
 		if err == nil {
 			err = lost
 			if _, copied := h.call.(Copy); copied && lost != nil {
-				err = ErrCopied
+				err = ErrCopyDoesNotStart
 			}
 		}
 		h.call = nil
@@ -368,7 +368,7 @@ func (m *model) carryOut(i int) {
 			if m.sets {
 				return !m.history(i, h.wal.n).Contains(e.From.History)
 			}
-			return h.wal.n < int(e.From.Place)
+			return h.wal.n < int(e.From.Offset)
 		}
 		for b.up && !b.empty && !b.broken && h.up && m.linked(i, hostOf(e.From.Host)) && lacks() && h.wal.n < b.wal.n && h.wal.follows(&b.wal) {
 			h.wal.e[h.wal.n] = b.wal.e[h.wal.n]
@@ -455,7 +455,7 @@ func (m *model) carryOut(i int) {
 
 // isUnchanged reports whether a server still has what its host reported. Before it follows again, it deletes what comes after the end
 // of its data (rule 21).
-func (m *model) isUnchanged(i int, own Report) bool {
+func (m *model) isUnchanged(i int, own PositionReport) bool {
 	h := &m.hosts[i]
 	if m.flaw == cutsLog {
 		if h.replayed < h.wal.n { // measured: such a server never accepts connections again
@@ -464,7 +464,7 @@ func (m *model) isUnchanged(i int, own Report) bool {
 		}
 		return true
 	}
-	return own.Run == strconv.Itoa(h.run) && int(own.Place) == h.wal.n+h.errant && h.replayed == h.wal.n
+	return own.RunID == strconv.Itoa(h.run) && int(own.Offset) == h.wal.n+h.errant && h.replayed == h.wal.n
 }
 
 // expectGivenUp fails if the data of another database are about to be lost, and no operator has given them up.

@@ -13,10 +13,10 @@ func TestPausedReplica(t *testing.T) {
 	n.at.Paused = true
 	n.expect("", n.done(Done{Token: 7, Note: noteOf(1, 4, 7)}))
 	n.now = n.now.Add(time.Minute)
-	if _, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, Looked{Status{System: "s"}}); effects != nil {
+	if _, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, Looked{Status{SystemID: "s"}}); effects != nil {
 		t.Errorf("a look leads to %T", effects[0])
 	}
-	n.expect("", Looked{Status{System: "s"}})
+	n.expect("", Looked{Status{SystemID: "s"}})
 	n.expect("", Asked{Request: 1, Token: 8, System: "s"})
 	n.expect("Ended", Take{Token: 9, Note: noteOf(1, 4, 7)})
 	n.at.Paused = false
@@ -39,7 +39,7 @@ func TestPausedPrimary(t *testing.T) {
 func TestPausedPrimaryEnds(t *testing.T) {
 	n := primaryOf(t)
 	n.at.Paused = true
-	n.expect("Ended", Looked{Status{System: "s"}})
+	n.expect("Ended", Looked{Status{SystemID: "s"}})
 }
 
 // The pause ends before the lease is back.
@@ -60,11 +60,11 @@ func TestPausedPrimaryAlone(t *testing.T) {
 	n := primaryOf(t)
 	n.at.Paused = true
 	s := n.Server
-	s.Waits = Group{Hosts: []netip.Addr{addrOf(0)}}
+	s.SyncGroup = SyncGroup{Hosts: []netip.Addr{addrOf(0)}}
 	n.expect("Write", Looked{s})
 	n.expect("Write", n.done(Done{Err: errors.New("no answer")}))
 	if n.expect("", n.done(Done{})); n.Note.missing(func(h netip.Addr) bool { return h != addrOf(0) }) == nil {
-		t.Errorf("the groups are %v", n.Note.Groups)
+		t.Errorf("the groups are %v", n.Note.SyncGroups)
 	}
 }
 

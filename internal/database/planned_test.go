@@ -22,7 +22,7 @@ func TestLate(t *testing.T) {
 			}
 			n.now, r.Applied = n.now.Add(time.Second), min(r.Applied+applies, r.Received)
 			s := n.Server
-			s.Replay, s.Streams = r, streams
+			s.Replay, s.Streaming = r, streams
 			n.step(Looked{s})
 			ranks += fmt.Sprint(n.Lateness())
 		}
@@ -60,19 +60,19 @@ func TestLateLeavesGroup(t *testing.T) {
 		{[]netip.Addr{addrOf(1)}, []netip.Addr{addrOf(1)}, three.String()}, // only the late one can confirm
 	} {
 		n.at.Late, n.Server.Replicas = c.late, c.following
-		s := step{State: n.State, rule: Rule{Self: addrOf(0), Synchronous: 1}, now: n.now, at: n.at}
+		s := step{State: n.State, rule: Config{Self: addrOf(0), Synchronous: 1}, now: n.now, at: n.at}
 		if got := s.wanted().String(); got != c.want {
 			t.Errorf("%v are late and %v follow: the group is %s, want %s", c.late, c.following, got, c.want)
 		}
 	}
-	n.at.Late, n.Server.Replicas, n.Server.Set = []netip.Addr{addrOf(1)}, []netip.Addr{addrOf(1), addrOf(2)}, "s0:1-9"
-	if s := (step{State: n.State, rule: Rule{Self: addrOf(0), Synchronous: 1}, now: n.now, at: n.at}); !s.wanted().equal(three) {
+	n.at.Late, n.Server.Replicas, n.Server.GTIDSet = []netip.Addr{addrOf(1)}, []netip.Addr{addrOf(1), addrOf(2)}, "s0:1-9"
+	if s := (step{State: n.State, rule: Config{Self: addrOf(0), Synchronous: 1}, now: n.now, at: n.at}); !s.wanted().equal(three) {
 		t.Errorf("with sets, the group is %s", s.wanted())
 	}
 	// An unready host does not publish that it is late, so it would return to the group.
 	n = newNode(t)
-	n.Seen, n.backlog.delay = noteOf(1, 3, 7, Group{Hosts: []netip.Addr{addrOf(1), addrOf(2)}, Need: 1}), lateAfter
-	if why := n.Unready(Rule{Self: addrOf(0)}); why != "" {
+	n.Seen, n.backlog.delay = noteOf(1, 3, 7, SyncGroup{Hosts: []netip.Addr{addrOf(1), addrOf(2)}, Acks: 1}), lateAfter
+	if why := n.Unready(Config{Self: addrOf(0)}); why != "" {
 		t.Errorf("the late host is unready: %s", why)
 	}
 }
@@ -95,12 +95,12 @@ func (c *busyCluster) handover() Handover {
 		Serves:     func() bool { return c.dies == 0 || time.Since(c.begin) < time.Hour+c.dies },
 		Candidates: func() []netip.Addr { return []netip.Addr{addrOf(1), addrOf(2)} },
 		Find: func(_ context.Context, h netip.Addr) (Source, error) {
-			s := Source{Report: reportOf(1, uint64(time.Since(c.begin).Milliseconds())), Writable: h == addrOf(0)}
+			s := Source{PositionReport: reportOf(1, uint64(time.Since(c.begin).Milliseconds())), Writable: h == addrOf(0)}
 			if i := hostOf(h); c.until[i] == 0 || time.Since(c.begin) < time.Hour+c.until[i] {
 				s.Lag, s.Unapplied = c.late[i], uint64(c.late[i].Milliseconds())
 			}
 			if time.Since(c.begin) < time.Hour+c.counted {
-				s.Counted = []netip.Addr{addrOf(1), addrOf(2)}
+				s.SyncReplicas = []netip.Addr{addrOf(1), addrOf(2)}
 			}
 			return s, nil
 		},
@@ -176,7 +176,7 @@ func TestHandoverWithoutPrimary(t *testing.T) {
 func TestRestartOnlyOnce(t *testing.T) {
 	n := newNode(t)
 	s := n.Server
-	s.Run = "second"
+	s.RunID = "second"
 	n.step(Looked{s})
 	n.step(n.done(Done{Err: errModel}))
 	n.expect("", Restart{"first"})
@@ -190,10 +190,10 @@ func TestRestartOnlyOnce(t *testing.T) {
 
 func TestRestartCostsNothing(t *testing.T) {
 	member := func(i int, role Role) Member {
-		return Member{Host: addrOf(i), Name: fmt.Sprint("db", i), Standing: Standing{Role: role, RestartDue: "a new program"}}
+		return Member{Host: addrOf(i), Name: fmt.Sprint("db", i), Summary: Summary{Role: role, RestartDue: "a new program"}}
 	}
 	all := Members{member(0, RolePrimary), member(1, RoleReplica), member(2, RoleReplica)}
-	all[0].Need, all[0].Synchronous, all[0].Confirming = 1, 1, []netip.Addr{addrOf(1), addrOf(2)}
+	all[0].Acks, all[0].Synchronous, all[0].Confirming = 1, 1, []netip.Addr{addrOf(1), addrOf(2)}
 	if due := all.Due(); due[2].Host != addrOf(0) || all.Unsettled() != "" || all.Cost(due[0]) != "" {
 		t.Errorf("the last one is %s; %q, %q", due[2].Name, all.Unsettled(), all.Cost(due[0]))
 	}

@@ -173,7 +173,7 @@ type Host struct {
 	// Reserved reports that the host never takes over by itself.
 	Reserved bool
 
-	Standing Standing
+	Summary  Summary
 	Examined Examination
 }
 
@@ -198,7 +198,7 @@ func (l *List) Add(there bool, p problem.Problem) {
 // Problems returns what a host sees itself.
 func Problems(alias string, h Host) []problem.Problem {
 	var all List
-	d, x, of := h.Standing, h.Examined, problem.OfAlias{Alias: alias}
+	d, x, of := h.Summary, h.Examined, problem.OfAlias{Alias: alias}
 	detail := func(text string) problem.AliasDetail { return problem.AliasDetail{Alias: alias, Detail: text} }
 	switch {
 	case d.Role == RoleUnusable:
@@ -245,7 +245,7 @@ func Problems(alias string, h Host) []problem.Problem {
 
 // IsUnready reports whether a replica has a fault that keeps it from taking over. Its examination
 // mostly finds the same fault.
-func (d Standing) IsUnready() bool { return d.Unready != "" && !d.Behind }
+func (d Summary) IsUnready() bool { return d.Unready != "" && !d.Behind }
 
 // littleSpace is the most bytes that count as little. On a small disk, it is a tenth.
 const littleSpace = 20 << 30

@@ -84,8 +84,8 @@ type sample struct {
 
 func (s sample) rest() float64 { return float64(s.total) - float64(s.done) }
 
-// Note adds how much is done, and of how much.
-func (m *Meter) Note(now time.Time, done, total uint64) {
+// Record adds how much is done, and of how much.
+func (m *Meter) Record(now time.Time, done, total uint64) {
 	if n := len(m.samples); n > 0 && done < m.samples[n-1].done { // the work has begun again
 		m.samples = nil
 	}
@@ -118,6 +118,6 @@ func (m *Meter) Progress(now time.Time) *Progress {
 
 // Reached returns up to which place a replica has applied the log, and whether that is all of what a primary had.
 func (s Status) Reached(primary Position) (place uint64, all bool) {
-	place = s.Place - min(s.Unapplied, s.Place)
-	return place, place >= primary.Place || s.Place >= primary.Place && s.Lag == 0
+	place = s.Offset - min(s.Unapplied, s.Offset)
+	return place, place >= primary.Offset || s.Offset >= primary.Offset && s.Lag == 0
 }

@@ -25,7 +25,7 @@ func TestProgress(t *testing.T) {
 		{"they write faster", Meter{Work: WorkCatchUp, Unit: Transactions}, []at{{0, 0, 1000}, {10, 300, 1400}}, 10, "1100 transactions behind, 30 transactions/s"},
 	} {
 		for _, s := range c.samples {
-			c.meter.Note(time.Unix(int64(s.second), 0), s.done, s.total)
+			c.meter.Record(time.Unix(int64(s.second), 0), s.done, s.total)
 		}
 		if got := c.meter.Progress(time.Unix(int64(c.now), 0)).String(); got != c.want {
 			t.Errorf("%s: %q, want %q", c.story, got, c.want)

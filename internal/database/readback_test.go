@@ -12,7 +12,7 @@ import (
 // An order whose answer was an error may have been carried out, or will be. So the server is told again before anything follows from it.
 func TestLateConfirm(t *testing.T) {
 	n := primaryOf(t)
-	alone := Group{Hosts: []netip.Addr{addrOf(0)}}
+	alone := SyncGroup{Hosts: []netip.Addr{addrOf(0)}}
 	n.look()
 	n.now = n.now.Add(missingFor)
 	n.look()
@@ -35,13 +35,13 @@ func TestLateConfirm(t *testing.T) {
 // Somebody changes whom commits wait for, or the server has started again.
 func TestReadBack(t *testing.T) {
 	for what, change := range map[string]func(s *Status){
-		"the setting":   func(s *Status) { s.Waits = Group{Hosts: []netip.Addr{addrOf(0)}} },
-		"another start": func(s *Status) { s.Run = "2" },
+		"the setting":   func(s *Status) { s.SyncGroup = SyncGroup{Hosts: []netip.Addr{addrOf(0)}} },
+		"another start": func(s *Status) { s.RunID = "2" },
 	} {
 		n := primaryOf(t)
 		s := n.Server
 		change(&s)
-		if n.expect("Confirm", Looked{s}); n.Group.Need != -1 {
+		if n.expect("Confirm", Looked{s}); n.Group.Acks != -1 {
 			t.Errorf("%s has changed, and commits count on %v", what, n.Group)
 		}
 	}
@@ -52,13 +52,13 @@ func TestRestartEndsHalted(t *testing.T) {
 	n := newNode(t)
 	n.step(Asked{Request: 1, Token: 7, System: "s"})
 	report := reportOf(3, 100)
-	report.Run = "1"
+	report.RunID = "1"
 	n.step(n.done(Done{Report: report}))
-	s := Status{History: History{Position: Position{3, 60}}, System: "s", Up: true, Run: "1"}
+	s := Status{History: History{Position: Position{3, 60}}, SystemID: "s", Up: true, RunID: "1"}
 	if n.step(Looked{s}); !n.Halted {
 		t.Error("a look ends that")
 	}
-	s.Run = "2"
+	s.RunID = "2"
 	if n.step(Looked{s}); n.Halted {
 		t.Error("it has started again")
 	}
@@ -70,7 +70,7 @@ func TestDataHosts(t *testing.T) {
 	strange := addrOf(8)
 	n := newNode(t)
 	note := noteOf(1, 5, 6, three)
-	note.Data = []netip.Addr{addrOf(0), addrOf(1), addrOf(2), strange}
+	note.DataHosts = []netip.Addr{addrOf(0), addrOf(1), addrOf(2), strange}
 	n.step(Take{Token: 7, Note: note, Doubtful: true})
 	n.step(n.done(Done{Report: reportOf(3, 100)}))
 	n.step(Reported{addrOf(1), 7, reportOf(3, 90)})
@@ -80,8 +80,8 @@ func TestDataHosts(t *testing.T) {
 		t.Fatalf("the arbiter may have forgotten a primary, and the takeover waits for %v", n.Missing)
 	}
 	n.step(Reported{strange, 7, reportOf(3, 90)})
-	if !slices.Equal(n.Pending.Data, note.Data) {
-		t.Errorf("the next note has %v", n.Pending.Data)
+	if !slices.Equal(n.Pending.DataHosts, note.DataHosts) {
+		t.Errorf("the next note has %v", n.Pending.DataHosts)
 	}
 
 	t.Log("an operator has removed it")
@@ -91,8 +91,8 @@ func TestDataHosts(t *testing.T) {
 		n.look(addrOf(1), addrOf(2))
 		n.step(n.done(Done{}))
 	}
-	if !slices.Equal(n.Note.Data, three.Hosts) {
-		t.Errorf("the primary has everything, and the note still has %v", n.Note.Data)
+	if !slices.Equal(n.Note.DataHosts, three.Hosts) {
+		t.Errorf("the primary has everything, and the note still has %v", n.Note.DataHosts)
 	}
 }
 
@@ -101,7 +101,7 @@ func TestDataHostsAreWrittenAgain(t *testing.T) {
 	n := primaryOf(t)
 	n.at.Hosts = append(slices.Clone(n.at.Hosts), Peer{Host: addrOf(8)})
 	n.look(addrOf(1), addrOf(2))
-	if n.Task != Writing || !slices.Contains(n.Pending.Data, addrOf(8)) {
+	if n.Task != Writing || !slices.Contains(n.Pending.DataHosts, addrOf(8)) {
 		t.Fatalf("there is another data host, and the note is %+v", n.Pending)
 	}
 	n.expect("Write", n.done(Done{Err: errors.New("no answer")}))
@@ -114,7 +114,7 @@ func TestReportVoidsWhatWasRead(t *testing.T) {
 	n.step(Asked{Request: 1, Token: 7, System: "s"})
 	n.expect("Reply Read", n.done(Done{Report: reportOf(3, 100)}))
 	n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
-	found := n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(3, 100), Writable: true}})
+	found := n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 100), Writable: true}})
 	n.expect("Reply", Asked{Request: 2, Token: 8, System: "s"})
 	n.expect("", found)
 }
@@ -125,14 +125,14 @@ func TestUnguardedPrimary(t *testing.T) {
 		n := primaryOf(t)
 		n.strict = strict
 		s, refusal := n.Server, errors.New("permission denied")
-		s.Waits = Group{Hosts: []netip.Addr{addrOf(0)}}
+		s.SyncGroup = SyncGroup{Hosts: []netip.Addr{addrOf(0)}}
 		n.expect("Confirm", Looked{s})
-		s.Waits.Need = -1 // a look during Confirm does not tell it
+		s.SyncGroup.Acks = -1 // a look during Confirm does not tell it
 		n.expect("", Looked{s})
 		if !strict {
 			n.expect("Write", n.done(Done{Err: refusal}))
 			if missing := n.Pending.missing(func(h netip.Addr) bool { return h != addrOf(0) }); len(missing) == 0 || !n.Pending.newest().equal(three) {
-				t.Errorf("a takeover would go on without this host, or replicas never count again: %v", n.Pending.Groups)
+				t.Errorf("a takeover would go on without this host, or replicas never count again: %v", n.Pending.SyncGroups)
 			}
 			continue
 		}
@@ -142,7 +142,7 @@ func TestUnguardedPrimary(t *testing.T) {
 			n.expect("Confirm", nil)
 		}
 		n.expect("Stop", n.done(Done{Err: refusal})) // so that replicas get what it has confirmed alone
-		_, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, n.done(Done{}))
+		_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, n.done(Done{}))
 		if ended := effects[0].(Ended); ended.Err == nil || !strings.Contains(ended.Err.Error(), refusal.Error()) {
 			t.Errorf("it ends with %v", ended.Err)
 		}
@@ -154,6 +154,6 @@ func TestRestartOfReplica(t *testing.T) {
 	n := newNode(t)
 	n.step(n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
 	s := n.Server
-	s.Restart, n.now = "it has new slots", n.now.Add(lookEvery)
+	s.RestartReason, n.now = "it has new slots", n.now.Add(lookEvery)
 	n.expect("Halt", Looked{s})
 }

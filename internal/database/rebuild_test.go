@@ -12,8 +12,8 @@ import (
 // An operator replaces data while the server runs.
 func TestRebuildOfRunningServer(t *testing.T) {
 	for name, server := range map[string]Status{
-		"the empty database that a distribution created": {System: "8", Up: true, Writable: true},
-		"a replica": {System: "7", Up: true, Streams: true, Source: netip.MustParseAddr("10.0.0.1"), Promotion: 1},
+		"the empty database that a distribution created": {SystemID: "8", Up: true, Writable: true},
+		"a replica": {SystemID: "7", Up: true, Streaming: true, Source: netip.MustParseAddr("10.0.0.1"), SourceTimeline: 1},
 	} {
 		t.Run(name, func(t *testing.T) { rebuild(t, server, false) })
 	}
@@ -22,26 +22,26 @@ func TestRebuildOfRunningServer(t *testing.T) {
 // With strict, the primary counts on a replica whose server does not start until that is back. So a copy cannot wait until it no longer does.
 func TestRebuildStrict(t *testing.T) {
 	self, primary := netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.0.0.1")
-	rebuild(t, Status{System: "7"}, true, Group{Hosts: []netip.Addr{primary, self}, Need: 1})
+	rebuild(t, Status{SystemID: "7"}, true, SyncGroup{Hosts: []netip.Addr{primary, self}, Acks: 1})
 }
 
 // rebuild expects a copy, although the server cannot be halted.
-func rebuild(t *testing.T, server Status, strict bool, groups ...Group) {
+func rebuild(t *testing.T, server Status, strict bool, groups ...SyncGroup) {
 	self, primary := netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.0.0.1")
 	now, s := time.Unix(1e9, 0), State{}
 	at := Situation{Hosts: []Peer{{Host: primary, Alive: true}}}
-	source := Source{Host: primary, Writable: true, Report: Report{System: "7", History: History{Position: Position{Timeline: 1, Place: 9}}}}
+	source := Source{Host: primary, Writable: true, PositionReport: PositionReport{SystemID: "7", History: History{Position: Position{Timeline: 1, Offset: 9}}}}
 	events := []Event{Looked{server}, Rebuild{}}
 	for range 20 {
 		if len(events) == 0 {
 			break
 		}
-		next, effects := Step(Rule{Self: self, Synchronous: 1, Strict: strict}, s, now, at, events[0])
+		next, effects := Step(Config{Self: self, Synchronous: 1, Strict: strict}, s, now, at, events[0])
 		s, events = next, events[1:]
 		for _, e := range effects {
 			switch e := e.(type) {
 			case Read:
-				events = append(events, Done{Number: e.Number, Token: 5, Note: Note{System: "7", Host: primary, Timeline: 1, Token: 5, Groups: groups}})
+				events = append(events, Done{Number: e.Number, Token: 5, Note: Topology{SystemID: "7", Primary: primary, Timeline: 1, Token: 5, SyncGroups: groups}})
 			case Halt:
 				events = append(events, Done{Number: e.Number, Err: errors.New("it does not start")}, nil)
 			case Find:
@@ -61,12 +61,12 @@ func TestRebuildWaits(t *testing.T) {
 	n.expect("Read", Rebuild{})
 	n.expect("Halt", n.done(Done{Token: 7, Note: noteOf(1, 3, 7, three)}))
 	n.expect("Read", n.done(Done{Report: reportOf(3, 100)}))
-	primary := Done{Source: Source{Host: addrOf(1), Report: reportOf(3, 300), Writable: true}}
+	primary := Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}
 	n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7, three)}))
 	n.expect("", n.done(primary))
 	n.now = n.now.Add(lookEvery)
 	n.expect("Read", nil)
-	n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7, Group{Hosts: three.Hosts[1:], Need: 1})}))
+	n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7, SyncGroup{Hosts: three.Hosts[1:], Acks: 1})}))
 	n.expect("Copy", n.done(primary))
 }
 
@@ -79,7 +79,7 @@ func TestFailedCopy(t *testing.T) {
 		t.Helper()
 		n.expect("Read", first)
 		n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
-		n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(3, 300), Writable: true}}))
+		n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
 		if n.State.String() != "copying" || n.Why != want {
 			t.Errorf("%v: %q, want %q", n.State, n.Why, want)
 		}
@@ -111,11 +111,11 @@ func TestCopyThatDoesNotStart(t *testing.T) {
 	n.expect("Halt", n.done(Done{Token: 7, Note: noteOf(1, 3, 7, three)}))
 	n.expect("Read", n.done(Done{Report: reportOf(3, 100)}))
 	n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
-	n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(3, 300), Writable: true}}))
-	n.step(n.done(Done{Err: fmt.Errorf("%w: a file is missing", ErrCopied)}))
+	n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
+	n.step(n.done(Done{Err: fmt.Errorf("%w: a file is missing", ErrCopyDoesNotStart)}))
 	for range 3 {
 		n.now = n.now.Add(lookEvery)
-		n.expect("Halt", Looked{Status{System: n.System, History: reportOf(3, 300).History}})
+		n.expect("Halt", Looked{Status{SystemID: n.System, History: reportOf(3, 300).History}})
 		n.expect("", n.done(Done{Err: errors.New("a file is missing")}))
 	}
 	n.now = n.now.Add(lookEvery)
@@ -127,7 +127,7 @@ func TestCopyThatDoesNotStart(t *testing.T) {
 func TestEmptiedFolder(t *testing.T) {
 	n := newNode(t)
 	n.State = State{}
-	n.step(Looked{Status{System: "other", Stranger: true}})
+	n.step(Looked{Status{SystemID: "other", NeverJoined: true}})
 	n.step(n.done(Done{Token: 7, Note: noteOf(1, 1, 7)}))
 	if n.Phase != Out {
 		t.Fatalf("%v: %s", n.Phase, n.Why)
@@ -137,7 +137,7 @@ func TestEmptiedFolder(t *testing.T) {
 	n.now = n.now.Add(lookEvery)
 	n.expect("Read", nil)
 	n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 1, 7)}))
-	n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(1, 300), Writable: true}}))
+	n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(1, 300), Writable: true}}))
 }
 
 // The disk of the data was missing, and copies to the one below failed. An administrator mounts it again, so the host does not wait for another copy.
@@ -149,36 +149,36 @@ func TestDiskIsBack(t *testing.T) {
 	n.expect("Read", Looked{Status{Empty: true}})
 	for range 2 {
 		n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
-		n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(3, 300), Writable: true}}))
+		n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
 		n.now = n.now.Add(time.Hour)
 		n.step(n.done(Done{Err: errors.New("the disk is full")}))
 	}
-	good.Up, good.Streams = false, false
+	good.Up, good.Streaming = false, false
 	n.expect("Halt", Looked{good})
 }
 
 // Earlier data are back, and their server has confirmed commits before the daemon saw them. They stay until the primary no longer counts on them.
 func TestEarlierDataWait(t *testing.T) {
 	n := newNode(t)
-	find := func(groups ...Group) {
+	find := func(groups ...SyncGroup) {
 		t.Helper()
 		n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7, groups...)}))
 	}
 	n.step(n.done(Done{Token: 7, Note: noteOf(1, 3, 7, three)}))
 	n.now = n.now.Add(lookEvery)
-	n.expect("Read", Looked{Status{System: n.System, Empty: true}})
+	n.expect("Read", Looked{Status{SystemID: n.System, Empty: true}})
 	find(three)
-	n.expect("", n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(3, 300), Writable: true}}))
+	n.expect("", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
 	n.now = n.now.Add(lookEvery)
 	n.expect("Read", nil)
 	find()
-	n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(3, 300), Writable: true}}))
+	n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
 }
 
 // A command that people shall run has the alias, and says where: they read it on any host.
 func TestCommandWorksAsPrinted(t *testing.T) {
 	n := newNode(t)
-	n.Server.Streams = false
+	n.Server.Streaming = false
 	n.expect("Halt", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
 	if want := fmt.Sprintf("run on %v: mrkmctl rebuild db", addrOf(0)); !strings.HasSuffix(n.Why, want) {
 		t.Errorf("got %q, want %q at its end", n.Why, want)

@@ -16,13 +16,13 @@ import (
 func TestOutEnds(t *testing.T) {
 	n := newNode(t)
 	good := n.Server
-	n.step(Looked{Status{System: "8", Up: true}})
+	n.step(Looked{Status{SystemID: "8", Up: true}})
 	n.expect("", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
 	if n.Phase != Out {
 		t.Fatalf("with the data of another database: %v", n.Phase)
 	}
 	n.now = n.now.Add(lookEvery)
-	n.step(Looked{Status{System: "8", Up: true}})
+	n.step(Looked{Status{SystemID: "8", Up: true}})
 	if n.Phase != Out {
 		t.Error("it follows with the data of another database")
 	}
@@ -34,7 +34,7 @@ func TestOutEnds(t *testing.T) {
 // A repair can fail because the primary is too busy, or has just ended.
 func TestRepairIsTriedAgain(t *testing.T) {
 	n := newNode(t)
-	n.Server.Broken, n.Server.Streams = true, false
+	n.Server.RepairIncomplete, n.Server.Streaming = true, false
 	fail := func() {
 		t.Helper()
 		n.now = n.now.Add(lookEvery)
@@ -42,7 +42,7 @@ func TestRepairIsTriedAgain(t *testing.T) {
 			n.expect("Read", nil)
 		}
 		n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
-		n.expect("Repair", n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(3, 300), Writable: true}}))
+		n.expect("Repair", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
 		n.step(n.done(Done{Err: errors.New("no connection")}))
 	}
 	for range maxRepairs {
@@ -64,12 +64,12 @@ func TestRepairIsTriedAgain(t *testing.T) {
 // The note has room for a limited number of hosts. Replicas that come and go must not stop the primary.
 func TestNoteHasRoom(t *testing.T) {
 	all := []netip.Addr{addrOf(0), addrOf(1), addrOf(2), addrOf(3), addrOf(4)}
-	n := Note{}
+	n := Topology{}
 	for need := range 2 {
 		for i := range all {
-			n = n.with(Group{Hosts: append(append([]netip.Addr{}, all[:i]...), all[i+1:]...), Need: 2 - need})
+			n = n.with(SyncGroup{Hosts: append(append([]netip.Addr{}, all[:i]...), all[i+1:]...), Acks: 2 - need})
 			if n.listed() > maxListed {
-				t.Fatalf("%v", n.Groups)
+				t.Fatalf("%v", n.SyncGroups)
 			}
 		}
 	}
@@ -77,18 +77,18 @@ func TestNoteHasRoom(t *testing.T) {
 	for i := range long {
 		long[i] = netip.MustParseAddr(fmt.Sprintf("fd00:1111:2222:3333:4444:5555:6666:%d", 7770+i))
 	}
-	n = Note{System: "7550000000000000000", Host: long[0], Timeline: 1 << 32, Token: 1 << 62, Data: long}
+	n = Topology{SystemID: "7550000000000000000", Primary: long[0], Timeline: 1 << 32, Token: 1 << 62, DataHosts: long}
 	for timeline := range uint64(2 * maxPromotions) {
 		n.Lineage = n.Lineage.and(Lineage{[]Promotion{{1<<32 + timeline, Position{1 << 32, 1 << 63}}}, 1 << 32, 1 << 32, 1 << 32}).trimmed(History{})
 	}
 	for i := range long {
-		n = n.with(Group{Hosts: slices.Delete(slices.Clone(long), i, i+1), Need: 4})
+		n = n.with(SyncGroup{Hosts: slices.Delete(slices.Clone(long), i, i+1), Acks: 4})
 		if b, err := json.Marshal(n); err != nil || len(b) > lease.MaxData {
 			t.Fatalf("%d bytes, and a lease has room for %d: %v", len(b), lease.MaxData, err)
 		}
 	}
-	a, b := Group{Hosts: all[:3], Need: 1}, Group{Hosts: all[2:], Need: 2}
-	if got := a.and(b); !got.equal(Group{Hosts: all, Need: 1}) {
+	a, b := SyncGroup{Hosts: all[:3], Acks: 1}, SyncGroup{Hosts: all[2:], Acks: 2}
+	if got := a.and(b); !got.equal(SyncGroup{Hosts: all, Acks: 1}) {
 		t.Errorf("%v and %v: %v", a, b, got)
 	}
 }
@@ -96,8 +96,8 @@ func TestNoteHasRoom(t *testing.T) {
 // The data of another database are never promoted, also if the duty gives the lease to such a host.
 func TestForeignDataDoNotTakeOver(t *testing.T) {
 	n := newNode(t)
-	n.step(Looked{Status{System: "8", Up: true, Writable: true}})
-	n.expect("Ended Read", Take{Token: 7, Note: noteOf(0, 0, 6, Group{Hosts: []netip.Addr{addrOf(0)}})})
+	n.step(Looked{Status{SystemID: "8", Up: true, Writable: true}})
+	n.expect("Ended Read", Take{Token: 7, Note: noteOf(0, 0, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0)}})})
 }
 
 // A promotion that is under way can end after the next Halt, which would count the server as a replica.
@@ -107,18 +107,18 @@ func TestNewLeaseDuringPromotion(t *testing.T) {
 	n.step(Reported{addrOf(2), 7, reportOf(3, 90)})
 	n.expect("Promote", n.done(Done{}))
 	n.expect("", Take{Token: 7, Note: noteOf(1, 5, 6, three)}) // it goes on
-	n.expect("Kill Ask Ask Halt", Take{Token: 8, Note: n.Note})
+	n.expect("Kill RequestPosition RequestPosition Halt", Take{Token: 8, Note: n.Note})
 }
 
 // An operator has given up the hosts that are missing. If the new primary loses its power a moment later, it must not wait for them again.
 func TestLossIsAcceptedOnce(t *testing.T) {
 	n := taking(t, three)
 	n.now, n.at.AcceptLoss = n.now.Add(courtesy), true
-	n.expect("Ask Ask", nil) // they live, and may only be slow
+	n.expect("RequestPosition RequestPosition", nil) // they live, and may only be slow
 	n.now = n.now.Add(maxAsking - courtesy)
-	n.expect("Ask Ask Write", nil)
+	n.expect("RequestPosition RequestPosition Write", nil)
 	if missing := n.Pending.missing(func(h netip.Addr) bool { return h == addrOf(0) }); missing != nil {
-		t.Errorf("the next takeover waits for %v: %v", missing, n.Pending.Groups)
+		t.Errorf("the next takeover waits for %v: %v", missing, n.Pending.SyncGroups)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestOnlyLostHostsAreGivenUp(t *testing.T) {
 	n := taking(t, three)
 	n.at.Lost = []netip.Addr{addrOf(2)}
 	n.now = n.now.Add(maxAsking - time.Second)
-	if n.expect("Ask Ask", nil); !slices.Equal(n.Missing, []netip.Addr{addrOf(1)}) {
+	if n.expect("RequestPosition RequestPosition", nil); !slices.Equal(n.Missing, []netip.Addr{addrOf(1)}) {
 		t.Errorf("it waits for %v", n.Missing)
 	}
 	n.expect("Fetch", Reported{addrOf(1), 7, reportOf(3, 101)})
@@ -139,7 +139,7 @@ func TestPromotionSkipsHostWithoutData(t *testing.T) {
 	empty.Empty = true
 	n := newNode(t)
 	n.at.Lost = []netip.Addr{addrOf(2)}
-	n.expect("Ask Ask Halt", Take{Token: 7, Note: noteOf(1, 5, 6), Doubtful: true})
+	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Note: noteOf(1, 5, 6), Doubtful: true})
 	n.expect("", n.done(Done{Report: reportOf(3, 100)}))
 	n.expect("Write", Reported{addrOf(1), 7, empty})
 
@@ -150,11 +150,11 @@ func TestPromotionSkipsHostWithoutData(t *testing.T) {
 
 // The group is lost with its site. A living host outside of it can have newer rows than this one, and may only be slow.
 func TestPromotionWaitsForLivingHost(t *testing.T) {
-	n := taking(t, Group{Hosts: three.Hosts[1:], Need: 1})
+	n := taking(t, SyncGroup{Hosts: three.Hosts[1:], Acks: 1})
 	n.at.Hosts = append(n.at.Hosts, Peer{Host: addrOf(3), Alive: true})
 	n.at.Lost = three.Hosts[1:]
 	n.now = n.now.Add(maxAsking - time.Second)
-	n.expect("Ask Ask Ask", nil)
+	n.expect("RequestPosition RequestPosition RequestPosition", nil)
 	n.now = n.now.Add(time.Second)
-	n.expect("Ask Ask Ask Write", nil)
+	n.expect("RequestPosition RequestPosition RequestPosition Write", nil)
 }

@@ -21,8 +21,8 @@ type Restartable interface {
 // restart ends a replica that follows its primary. The next look starts it again. An order for
 // another run is old, or has been carried out.
 func (t *step) restart(ev Restart) {
-	if t.Phase == Replica && t.Task == None && !t.at.Paused && t.Server.Streams && t.Server.Run == ev.Run {
-		t.Server.Up, t.Server.Streams, t.Halted = false, false, false
+	if t.Phase == Replica && t.Task == None && !t.at.Paused && t.Server.Streaming && t.Server.RunID == ev.Run {
+		t.Server.Up, t.Server.Streaming, t.Halted = false, false, false
 		t.do(Shutdown{t.await(Stopping)})
 	}
 }
@@ -31,7 +31,7 @@ func (t *step) restart(ev Restart) {
 type Member struct {
 	Host netip.Addr `json:"-"`
 	Name string     `json:"-"`
-	Standing
+	Summary
 	Run string `json:"run,omitempty"`
 	// Mistake is why its server would not start again; "": nothing is known against it.
 	Mistake string `json:"mistake,omitempty"`
@@ -97,7 +97,7 @@ func (all Members) Cost(m Member) string {
 		return m.Name + " would not come back: " + m.Mistake
 	case p.Lowered != nil:
 		return fmt.Sprintf("%s is lower than on the primary %s, which has to restart first. mrkmctl doctor has the steps", strings.Join(p.Lowered, ", "), p.Name)
-	case slices.Contains(p.Confirming, m.Host) && len(p.Confirming) <= p.Need:
+	case slices.Contains(p.Confirming, m.Host) && len(p.Confirming) <= p.Acks:
 		return fmt.Sprintf("commits would wait while %s restarts, because no other replica can confirm them", m.Name)
 	}
 	return ""

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Rule is what the configuration says about a database.
-type Rule struct {
+// Config is what the configuration says about a database.
+type Config struct {
 	// Alias is that of the database, for commands that people read.
 	Alias string
 	Self  netip.Addr
@@ -60,39 +60,39 @@ const (
 // Status is what a server on this host looks like.
 type Status struct {
 	History
-	// Torn is how much of the end of the log may not be there after a crash, because it is a part of a record.
-	Torn uint64
+	// TornTail is how much of the end of the log may not be there after a crash, because it is a part of a record.
+	TornTail uint64
 	// Volatile reports that the server can have older data after each start.
 	Volatile bool
-	System   string // identifies the data
-	// Connect is what other servers need to reach this one, such as port and password. Only a Server reads it.
-	Connect string
-	Up      bool
-	// Run identifies the present run of its processes: each start has another one, also a start that the server makes by itself after
+	SystemID string // identifies the data
+	// ConnInfo is what other servers need to reach this one, such as port and password. Only a Server reads it.
+	ConnInfo string
+	Up       bool
+	// RunID identifies the present run of its processes: each start has another one, also a start that the server makes by itself after
 	// a crash. "": it does not run, or the server cannot tell that.
-	Run string
-	// Waits is whom the commits of a primary wait for, as the server has it now. Need is below 0 if the server cannot tell that.
-	Waits Group
+	RunID string
+	// SyncGroup is whom the commits of a primary wait for, as the server has it now. Need is below 0 if the server cannot tell that.
+	SyncGroup SyncGroup
 	// Writable reports that it accepts writes.
 	Writable bool
-	// Empty reports that there is no complete copy of the data, Broken that a repair of them was not completed. If the data are earlier ones, Empty comes with
+	// Empty reports that there is no complete copy of the data, RepairIncomplete that a repair of them was not completed. If the data are earlier ones, Empty comes with
 	// their System.
-	Empty, Broken bool
-	// Stranger reports that the data were never a part of a database that Murakumo looks after. They can have its identifier
+	Empty, RepairIncomplete bool
+	// NeverJoined reports that the data were never a part of a database that Murakumo looks after. They can have its identifier
 	// all the same: hosts made from one image have the same empty database.
-	Stranger bool
+	NeverJoined bool
 	// Restored reports that the data are a restored backup that nobody has chosen.
 	Restored bool
-	// Partial reports that a replica lacks rows of transactions that it has received, because of its settings. Its host has to ask for a group
+	// Filtered reports that a replica lacks rows of transactions that it has received, because of its settings. Its host has to ask for a group
 	// without it, see Situation.Asynchronous.
-	Partial bool
-	// Dropped reports that a replica has lost transactions of which the mark may not know, such as those that it had not applied yet.
-	Dropped bool
+	Filtered bool
+	// LostTransactions reports that a replica has lost transactions of which the mark may not know, such as those that it had not applied yet.
+	LostTransactions bool
 	// Source is the host that the server is told to follow, Promotion the timeline that it was told with it, and Streams
 	// reports that it receives data from there.
-	Source    netip.Addr
-	Promotion uint64
-	Streams   bool
+	Source         netip.Addr
+	SourceTimeline uint64
+	Streaming      bool
 	// Silence is why the server receives nothing, and what to do; "": it does, or it does not tell.
 	Silence string
 	// Unready is why the server would probably not become a primary, and what to do; "": nothing speaks against it. The server finds that out
@@ -101,24 +101,24 @@ type Status struct {
 	// NoWrites is why a primary refuses the writes of clients, and what to do; "": it accepts them.
 	// Only people read it. A replica that would refuse them is Unready.
 	NoWrites string
-	// Restart is why a replica has to start again, which the next Halt does; "": it need not.
-	Restart string
-	// Deadlock reports that the commits of a primary wait for a host that copies its data, and the copy for them.
-	Deadlock bool
+	// RestartReason is why a replica has to start again, which the next Halt does; "": it need not.
+	RestartReason string
+	// CopyDeadlock reports that the commits of a primary wait for a host that copies its data, and the copy for them.
+	CopyDeadlock bool
 	// Lag is how old the newest transaction is that a replica has applied, if it has received newer ones.
 	Lag time.Duration
 	// Unapplied is how much of the end of its History a replica has only received. Most servers count nothing before it is applied.
 	Unapplied uint64
 	Replay    Replay
-	// Newest is when the newest transaction of a replica was committed; zero: the server does not know that.
-	Newest time.Time
+	// LastCommitAt is when the newest transaction of a replica was committed; zero: the server does not know that.
+	LastCommitAt time.Time
 	// Replicas are the hosts that follow this server's promotion.
 	Replicas []netip.Addr
 }
 
 // whole returns how far the data will go after any crash.
 func (s Status) whole() History {
-	s.Place -= min(s.Torn, s.Place)
+	s.Offset -= min(s.TornTail, s.Offset)
 	return s.History
 }
 
@@ -131,9 +131,9 @@ func (s Status) NoCopy() error {
 	return errors.New(text)
 }
 
-// Report returns what a host with this server has. Only that of a halted one stays true.
-func (s Status) Report() Report {
-	return Report{History: s.History, System: s.System, Run: s.Run, Connect: s.Connect, Stranger: s.Stranger, Dropped: s.Dropped, Empty: s.Empty || s.Broken || s.Restored}
+// PositionReport returns what a host with this server has. Only that of a halted one stays true.
+func (s Status) PositionReport() PositionReport {
+	return PositionReport{History: s.History, SystemID: s.SystemID, RunID: s.RunID, ConnInfo: s.ConnInfo, NeverJoined: s.NeverJoined, LostTransactions: s.LostTransactions, Empty: s.Empty || s.RepairIncomplete || s.Restored}
 }
 
 // Situation is what a host knows besides its own database.
@@ -220,7 +220,7 @@ type State struct {
 	// What this host may do. Token is that of the lease under which it has or takes the database; 0: none. Fence is the
 	// highest token that it has obeyed. Note belongs to the token.
 	Token, Fence uint64
-	Note         Note
+	Note         Topology
 
 	// What this host has. Server is how the server looked last. Halted reports that it follows nobody since Data were
 	// measured, so that these cannot change. System is that of the database, as the newest note had it; "": no operator has chosen the
@@ -229,7 +229,7 @@ type State struct {
 	Unseen   int  // looks in a row that it did not answer
 	Server   Status
 	Halted   bool
-	Data     Report
+	Data     PositionReport
 	System   string
 	Unchosen bool // the arbiter has said so. Without that, System is only not known
 	Rebuild  bool
@@ -242,7 +242,7 @@ type State struct {
 	// Rests reports that a look has ended during this pause, so that Tend does nothing any more.
 	Rests bool
 	// Mark is stored by the caller. Incomplete data count again when they contain Goal, if the server still has the run GoalRun.
-	Mark    Mark
+	Mark    Watermark
 	Goal    History
 	GoalRun string
 	// CopyError is why the last copy failed: people read it while another one runs.
@@ -252,7 +252,7 @@ type State struct {
 	// Requests are those of other hosts for our position.
 	Task         Task
 	Number, Last uint64
-	Pending      Note
+	Pending      Topology
 	Requests     []uint64
 
 	// During a takeover: since when, when the others were asked last, and what they reported. During a copy: since when.
@@ -263,11 +263,11 @@ type State struct {
 
 	// As the primary: whom commits wait for, and since when. Silent has replicas that do not stream. Proven reports that a
 	// first commit was confirmed since the promotion.
-	Group      Group
+	Group      SyncGroup
 	GroupSince time.Time
 	Silent     []silence
 	Proven     bool
-	Followers  []Told
+	Followers  []ProgressReceived
 	// Alone reports that commits waited for nobody when the server told that last, and Covered that the stored note has such a group.
 	Alone, Covered bool
 	// Unguarded counts the calls of Confirm that have failed meanwhile. Deadlocked is since when the server reports a deadlock.
@@ -280,7 +280,7 @@ type State struct {
 	Led Position
 
 	// As a replica: the note that it acts on, with its version, and when to look again.
-	Seen    Note
+	Seen    Topology
 	SeenAt  uint64
 	Glance  uint64 // the number of a Read beside a copy or a repair; 0: none
 	Retry   time.Time
@@ -293,56 +293,56 @@ type silence struct {
 	since time.Time
 }
 
-// Report is what a host has, after it has stopped receiving.
-type Report struct {
+// PositionReport is what a host has, after it has stopped receiving.
+type PositionReport struct {
 	History
-	System  string `json:"System"`
-	Run     string `json:"-"` // see Status, as is Connect. No other host needs it
-	Connect string `json:"Connect"`
-	// Stranger and Dropped are those of the Status. A host only reports that it is Empty then.
-	Stranger, Dropped bool `json:"-"`
+	SystemID string `json:"System"`
+	RunID    string `json:"-"` // see Status, as is Connect. No other host needs it
+	ConnInfo string `json:"Connect"`
+	// NeverJoined and LostTransactions are those of the Status. A host only reports that it is Empty then.
+	NeverJoined, LostTransactions bool `json:"-"`
 	// Empty reports that its data do not count, Outdated that it has obeyed a newer token. Data that do not count have a
 	// history only if they are usable.
-	Empty    bool `json:"Empty"`
-	Outdated bool `json:"Outdated"`
-	// Judged reports that the host knows the promotion of its data. Hosts are the data hosts that it knows. Earlier releases report neither.
-	Judged bool         `json:"Judged,omitempty"`
-	Hosts  []netip.Addr `json:"Hosts,omitempty"`
+	Empty  bool `json:"Empty"`
+	Fenced bool `json:"Outdated"`
+	// KnowsLineage reports that the host knows the promotion of its data. Hosts are the data hosts that it knows. Earlier releases report neither.
+	KnowsLineage bool         `json:"Judged,omitempty"`
+	DataHosts    []netip.Addr `json:"Hosts,omitempty"`
 }
 
 // Source is a server that others can follow.
 type Source struct {
 	Host netip.Addr `json:"Host"`
-	Report
+	PositionReport
 	Writable bool `json:"Writable"`
-	// Loss is that of its [Lineage], which its note may not have yet.
-	Loss uint64 `json:"Loss,omitempty"`
+	// LossTimeline is that of its [Lineage], which its note may not have yet.
+	LossTimeline uint64 `json:"Loss,omitempty"`
 	// Unapplied and Lag are those of the Status. Earlier releases send neither.
 	Unapplied uint64        `json:"Unapplied,omitempty"`
 	Lag       time.Duration `json:"Lag,omitempty"`
-	// Counted are the other hosts in the groups of a primary: a takeover waits for their reports.
-	Counted []netip.Addr `json:"Counted,omitempty"`
+	// SyncReplicas are the other hosts in the groups of a primary: a takeover waits for their reports.
+	SyncReplicas []netip.Addr `json:"Counted,omitempty"`
 }
 
 // isJudged reports whether it is known whether the server can be used.
 func (s State) isJudged() bool { return s.Known || s.Unseen >= maxUnseen }
 
 // Confirms returns whom the commits of a primary wait for, as its server has it.
-func (s State) Confirms() Group {
-	if s.Phase == Primary && s.Server.Waits.Need < 0 { // it cannot tell, or was not looked at since the promotion
+func (s State) Confirms() SyncGroup {
+	if s.Phase == Primary && s.Server.SyncGroup.Acks < 0 { // it cannot tell, or was not looked at since the promotion
 		return s.Group
 	}
-	return s.Server.Waits
+	return s.Server.SyncGroup
 }
 
 // Unready returns why this host would probably fail to take over, "" if nothing speaks against it. Others go first then.
-func (s State) Unready(rule Rule) string {
+func (s State) Unready(rule Config) string {
 	switch n := s.Seen; {
 	case s.Phase != Replica || !s.isOurs():
 		return ""
 	case s.Server.Unready != "":
 		return s.Server.Unready
-	case len(n.Groups) > 0 && !n.counts(rule.Self) && !rule.Asynchronous && s.Late() == 0: // a late one is left out on purpose
+	case len(n.SyncGroups) > 0 && !n.counts(rule.Self) && !rule.Asynchronous && s.Late() == 0: // a late one is left out on purpose
 		return "it lacks transactions of the primary"
 	case s.Judgement.Verdict == Incomplete && s.Server.Up:
 		return s.Judgement.Why
@@ -354,19 +354,19 @@ func (s State) Unready(rule Rule) string {
 func (s State) AwaitsChoice() bool { return s.Server.Restored || s.Judgement.Backup || s.Keeps }
 
 // IsPrimaryOf reports whether the server of a host accepts writes under the promotion of a note.
-func (s State) IsPrimaryOf(n Note, self netip.Addr) bool {
-	return s.Server.Writable && n.Host == self && n.Timeline == s.Server.Timeline
+func (s State) IsPrimaryOf(n Topology, self netip.Addr) bool {
+	return s.Server.Writable && n.Primary == self && n.Timeline == s.Server.Timeline
 }
 
 // isOurs reports whether the server has the data of the database. Another one is left alone.
-func (s State) isOurs() bool { return s.System != "" && s.Server.System == s.System }
+func (s State) isOurs() bool { return s.System != "" && s.Server.SystemID == s.System }
 
 // IsBehind reports whether a living host should take over before this one: the primary counts on the data of that one, and
 // not on these. If this host took over first, it would have to fetch them.
 func (s State) IsBehind(self netip.Addr, hosts []Peer) bool {
 	n := s.Seen
-	return s.Phase == Replica && len(n.Groups) > 0 && !n.counts(self) && slices.ContainsFunc(hosts, func(h Peer) bool {
-		return h.Alive && h.Host != n.Host && n.counts(h.Host)
+	return s.Phase == Replica && len(n.SyncGroups) > 0 && !n.counts(self) && slices.ContainsFunc(hosts, func(h Peer) bool {
+		return h.Alive && h.Host != n.Primary && n.counts(h.Host)
 	})
 }
 
@@ -389,7 +389,7 @@ func (s State) role() Role {
 		return RoleRepairing
 	case s.Server.Empty:
 		return RoleEmpty
-	case s.Server.Streams:
+	case s.Server.Streaming:
 		return RoleReplica
 	}
 	return RoleHalted

@@ -12,7 +12,7 @@ import (
 // The caller calls it at least once a second, ten times while something happens, and after each event. Before the first Looked,
 // nothing is decided, and no Looked is older than the last change of the server. During Confirm, it does not tell whom commits wait for.
 // Step does not change what the given state refers to.
-func Step(rule Rule, s State, now time.Time, at Situation, ev Event) (State, []Effect) {
+func Step(rule Config, s State, now time.Time, at Situation, ev Event) (State, []Effect) {
 	t := &step{State: s, rule: rule, now: now, at: at}
 	if t.Started.IsZero() {
 		t.Started = now
@@ -40,7 +40,7 @@ func Step(rule Rule, s State, now time.Time, at Situation, ev Event) (State, []E
 // step is one step under way.
 type step struct {
 	State
-	rule    Rule
+	rule    Config
 	now     time.Time
 	at      Situation
 	effects []Effect
@@ -80,8 +80,8 @@ func (t *step) hosts() []Peer {
 			}
 		}
 	}
-	add(t.Note.Data)
-	for _, g := range t.Note.Groups { // a note of an earlier release has nothing else
+	add(t.Note.DataHosts)
+	for _, g := range t.Note.SyncGroups { // a note of an earlier release has nothing else
 		add(g.Hosts)
 	}
 	return all
@@ -124,7 +124,7 @@ func (t *step) event(ev Event) {
 		if t.Phase == Taking && ev.Token == t.Token {
 			t.report(ev)
 		}
-	case Told:
+	case ProgressReceived:
 		t.told(ev)
 	case Heard:
 		if t.Phase == Replica && t.judge().Verdict == Complete {
@@ -161,13 +161,13 @@ func (t *step) see(s Status) {
 	if !t.Known {
 		t.Why = "" // it was unknown why
 	}
-	if s.Streams && !t.Server.Streams && t.Phase == Replica {
+	if s.Streaming && !t.Server.Streaming && t.Phase == Replica {
 		t.Retry = t.now
 	}
-	if !s.Up && s.System == t.Server.System { // only a server that runs can tell whose data it has
-		s.Stranger = t.Server.Stranger
+	if !s.Up && s.SystemID == t.Server.SystemID { // only a server that runs can tell whose data it has
+		s.NeverJoined = t.Server.NeverJoined
 	}
-	if s.Empty || s.System != t.Server.System {
+	if s.Empty || s.SystemID != t.Server.SystemID {
 		t.Shown = History{}
 	}
 	if s.Up {
@@ -176,16 +176,16 @@ func (t *step) see(s Status) {
 	if t.Server.Empty && !s.Empty && t.Task == None && !t.Rebuild { // such as when its disk is back: no copy is needed any more
 		t.Retry, t.CopyError = t.now, ""
 	}
-	if t.Halted && s.Run != t.Data.Run { // it has started again, and may not have applied everything yet
+	if t.Halted && s.RunID != t.Data.RunID { // it has started again, and may not have applied everything yet
 		t.Halted = false
 	}
-	if t.Phase == Primary && (s.Run != t.Server.Run || s.Waits.Need >= 0 && !s.Waits.confirmsAs(t.Group)) {
+	if t.Phase == Primary && (s.RunID != t.Server.RunID || s.SyncGroup.Acks >= 0 && !s.SyncGroup.confirmsAs(t.Group)) {
 		t.Group = unknown
 	}
-	if s.Waits.Need >= 0 {
-		t.Alone = s.Waits.Need == 0
+	if s.SyncGroup.Acks >= 0 {
+		t.Alone = s.SyncGroup.Acks == 0
 	}
-	if !s.Deadlock || !t.Server.Deadlock {
+	if !s.CopyDeadlock || !t.Server.CopyDeadlock {
 		t.Deadlocked = t.now
 	}
 	t.Server, t.Known, t.backlog = s, true, t.backlog.after(s, t.now)
@@ -204,12 +204,12 @@ func (t *step) miss(ev Unseen) {
 		return
 	}
 	switch {
-	case ev.System != "":
+	case ev.SystemID != "":
 		t.see(ev.Status)
 		t.Why, t.Refuses = ev.Err.Error(), true
 	case t.Known:
 		s := t.Server
-		s.Up, s.Writable, s.Streams, s.Replicas = false, false, false, nil
+		s.Up, s.Writable, s.Streaming, s.Replicas = false, false, false, nil
 		t.see(s)
 	}
 }
@@ -280,13 +280,13 @@ func (t *step) giveUp(err error, yield bool) {
 
 // isStranger reports whether the data of this host are not those of the database, although they have its identifier. PostgreSQL
 // would let the server follow, and it would keep other data.
-func (t *step) isStranger() bool { return t.System != "" && t.Server.Stranger && !t.Rebuild }
+func (t *step) isStranger() bool { return t.System != "" && t.Server.NeverJoined && !t.Rebuild }
 
 // isStrangerTo reports the same for a note. The data that an operator has chosen a moment ago look like those of a stranger, too. No other host has them yet, and
 // nobody was promoted since then: otherwise they are those of new hardware, and a replica that no group has may have the real ones.
-func (t *step) isStrangerTo(n Note) bool {
-	isChosen := n.Host == t.rule.Self && (t.at.Adopted || n.Timeline == t.Server.Timeline)
-	return t.isStranger() && (!isChosen || slices.ContainsFunc(n.Groups, func(g Group) bool { return len(g.Hosts) > 1 }))
+func (t *step) isStrangerTo(n Topology) bool {
+	isChosen := n.Primary == t.rule.Self && (t.at.Adopted || n.Timeline == t.Server.Timeline)
+	return t.isStranger() && (!isChosen || slices.ContainsFunc(n.SyncGroups, func(g SyncGroup) bool { return len(g.Hosts) > 1 }))
 }
 
 // end makes this host a replica that follows nobody.
@@ -333,14 +333,14 @@ func (t *step) obey(ev Asked) {
 	}
 	switch {
 	case ev.Token < t.Fence: // rule 10
-		t.do(Reply{ev.Request, Report{Outdated: true}})
+		t.do(Reply{ev.Request, PositionReport{Fenced: true}})
 		return
 	case t.at.Paused: // rule 24
 		return
-	case t.Server.Volatile && !t.Server.Up && t.Server.System == "": // it may still load the newest save, so "nothing" would be no answer. The request is repeated
+	case t.Server.Volatile && !t.Server.Up && t.Server.SystemID == "": // it may still load the newest save, so "nothing" would be no answer. The request is repeated
 		return
-	case !t.hasData() || t.Server.System != ev.System || t.Token == 0 && t.isStranger() && !t.Server.Streams: // rule 12
-		t.do(Reply{ev.Request, Report{Empty: true}})
+	case !t.hasData() || t.Server.SystemID != ev.System || t.Token == 0 && t.isStranger() && !t.Server.Streaming: // rule 12
+		t.do(Reply{ev.Request, PositionReport{Empty: true}})
 		return
 	case t.Token != 0 && t.Token < ev.Token: // rule 18
 		t.giveUp(errNewer, false)
@@ -371,9 +371,9 @@ func (t *step) halted(ev Done) {
 		return
 	}
 	t.Halted, t.Data, t.Refuses, t.Retry = true, ev.Report, false, t.now
-	t.Server.History, t.Server.System, t.Server.Run = ev.Report.History, ev.Report.System, ev.Report.Run
-	t.Server.Up, t.Server.Writable, t.Server.Streams, t.Server.Stranger = true, false, false, ev.Report.Stranger
-	t.Shown, t.Server.Torn, t.Server.Dropped, t.backlog = ev.Report.History, 0, ev.Report.Dropped, backlog{}
+	t.Server.History, t.Server.SystemID, t.Server.RunID = ev.Report.History, ev.Report.SystemID, ev.Report.RunID
+	t.Server.Up, t.Server.Writable, t.Server.Streaming, t.Server.NeverJoined = true, false, false, ev.Report.NeverJoined
+	t.Shown, t.Server.TornTail, t.Server.LostTransactions, t.backlog = ev.Report.History, 0, ev.Report.LostTransactions, backlog{}
 	t.arrive()
 	if t.Phase == Taking && t.isStrangerTo(t.Note) {
 		t.giveUp(errStranger, true)
@@ -385,11 +385,11 @@ func (t *step) halted(ev Done) {
 }
 
 // own returns the report of this halted host.
-func (t *step) own() Report {
+func (t *step) own() PositionReport {
 	j, r := t.judge(), t.Data
 	if !j.Usable {
-		r = Report{}
+		r = PositionReport{}
 	}
-	r.Empty, r.Judged, r.Hosts = j.Verdict != Complete, !t.Mark.Lineage.isZero(), t.Mark.Hosts
+	r.Empty, r.KnowsLineage, r.DataHosts = j.Verdict != Complete, !t.Mark.Lineage.isZero(), t.Mark.DataHosts
 	return r
 }

@@ -21,32 +21,32 @@ type node struct {
 }
 
 func newNode(t *testing.T) *node {
-	n := &node{T: t, State: State{System: "s", Mark: Mark{System: "s"}}, now: time.Unix(1e9, 0)}
+	n := &node{T: t, State: State{System: "s", Mark: Watermark{SystemID: "s"}}, now: time.Unix(1e9, 0)}
 	for i := 1; i < 3; i++ {
 		n.at.Hosts = append(n.at.Hosts, Peer{addrOf(i), true})
 	}
-	n.step(Looked{Status{History: History{Position: Position{3, 100}}, System: "s", Up: true, Source: addrOf(1), Promotion: 3, Streams: true}})
+	n.step(Looked{Status{History: History{Position: Position{3, 100}}, SystemID: "s", Up: true, Source: addrOf(1), SourceTimeline: 3, Streaming: true}})
 	return n
 }
 
-var three = Group{Hosts: []netip.Addr{addrOf(0), addrOf(1), addrOf(2)}, Need: 1}
+var three = SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1), addrOf(2)}, Acks: 1}
 
-func noteOf(host int, timeline, token uint64, groups ...Group) Note {
-	return Note{System: "s", Host: addrOf(host), Timeline: timeline, Token: token, Groups: groups}
+func noteOf(host int, timeline, token uint64, groups ...SyncGroup) Topology {
+	return Topology{SystemID: "s", Primary: addrOf(host), Timeline: timeline, Token: token, SyncGroups: groups}
 }
 
-func reportOf(timeline, place uint64, forks ...Position) Report {
-	return Report{History: History{Position: Position{timeline, place}, Forks: forks}, System: "s"}
+func reportOf(timeline, place uint64, forks ...Position) PositionReport {
+	return PositionReport{History: History{Position: Position{timeline, place}, Forks: forks}, SystemID: "s"}
 }
 
 // step passes an event and returns the effects in words. Unless the event tells otherwise, commits wait for those that the server was told.
 func (n *node) step(ev Event) string {
 	n.Helper()
-	if l, ok := ev.(Looked); ok && l.Waits.Hosts == nil {
-		l.Waits = n.Group
+	if l, ok := ev.(Looked); ok && l.SyncGroup.Hosts == nil {
+		l.SyncGroup = n.Group
 		ev = l
 	}
-	next, effects := Step(Rule{Alias: "db", Self: addrOf(0), Synchronous: 1, Strict: n.strict}, n.State, n.now, n.at, ev)
+	next, effects := Step(Config{Alias: "db", Self: addrOf(0), Synchronous: 1, Strict: n.strict}, n.State, n.now, n.at, ev)
 	if err := next.check(); err != nil {
 		n.Errorf("after %T%+v: %v", ev, ev, err)
 	}
@@ -72,16 +72,16 @@ func (n *node) expect(want string, ev Event) {
 
 // look lets the server look like a primary that these hosts follow.
 func (n *node) look(replicas ...netip.Addr) {
-	n.step(Looked{Status{History: History{Position: Position{3, 100}}, System: "s", Up: true, Writable: true, Replicas: replicas}})
+	n.step(Looked{Status{History: History{Position: Position{3, 100}}, SystemID: "s", Up: true, Writable: true, Replicas: replicas}})
 }
 
 // done ends the task that the host waits for.
 func (n *node) done(d Done) Done { d.Number = n.Number; return d }
 
 // taking returns a host that takes over with the token 7, and has halted.
-func taking(t *testing.T, groups ...Group) *node {
+func taking(t *testing.T, groups ...SyncGroup) *node {
 	n := newNode(t)
-	n.expect("Ask Ask Halt", Take{Token: 7, Note: noteOf(1, 5, 6, groups...)})
+	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Note: noteOf(1, 5, 6, groups...)})
 	n.expect("", n.done(Done{Report: reportOf(3, 100)}))
 	return n
 }
@@ -90,26 +90,26 @@ func TestReportComesAfterTheReceiverHasStopped(t *testing.T) {
 	n := newNode(t)
 	n.expect("Halt", Asked{Request: 1, Token: 7, System: "s"})
 	n.expect("Reply Read", n.done(Done{Report: reportOf(3, 101)}))
-	if n.Data.Place != 101 {
+	if n.Data.Offset != 101 {
 		t.Errorf("reported %+v", n.Data)
 	}
 }
 
 func TestEnoughReports(t *testing.T) {
-	four := Group{Hosts: []netip.Addr{addrOf(0), addrOf(1), addrOf(2), addrOf(3)}, Need: 1}
+	four := SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1), addrOf(2), addrOf(3)}, Acks: 1}
 	n := newNode(t)
-	n.expect("Ask Ask Ask Halt", Take{Token: 7, Note: noteOf(1, 5, 6, four)}) // also one that has been silent since this daemon started
+	n.expect("RequestPosition RequestPosition RequestPosition Halt", Take{Token: 7, Note: noteOf(1, 5, 6, four)}) // also one that has been silent since this daemon started
 	n.expect("", n.done(Done{Report: reportOf(3, 100)}))
 	n.expect("", Reported{addrOf(1), 7, reportOf(3, 90)}) // two of the three that are needed
 	n.now = n.now.Add(2 * time.Second)
-	n.expect("Ask Ask", nil)
+	n.expect("RequestPosition RequestPosition", nil)
 	if !strings.Contains(n.Why, "10.0.0.3 or 10.0.0.4") {
 		t.Errorf("the reason is %q", n.Why)
 	}
 	n.expect("Write", Reported{addrOf(2), 7, reportOf(3, 90)})
 	n = taking(t, three)
 	n.now = n.now.Add(maxAsking)
-	n.expect("Ask Ask Ended", nil)
+	n.expect("RequestPosition RequestPosition Ended", nil)
 }
 
 func TestNewestDataAreFetched(t *testing.T) {
@@ -133,7 +133,7 @@ func TestTimelineIsNew(t *testing.T) {
 	n := taking(t, three) // the note has 5, which no living host knows
 	n.step(Reported{addrOf(1), 7, reportOf(3, 90)})
 	n.expect("Write", Reported{addrOf(2), 7, reportOf(3, 90)})
-	if p := n.Pending; p.Timeline != 6 || p.Token != 7 || p.Host != addrOf(0) || len(p.Groups) != 1 {
+	if p := n.Pending; p.Timeline != 6 || p.Token != 7 || p.Primary != addrOf(0) || len(p.SyncGroups) != 1 {
 		t.Errorf("the note is %+v", p)
 	}
 	n.expect("Promote", n.done(Done{}))
@@ -143,18 +143,18 @@ func TestTimelineIsNew(t *testing.T) {
 
 func TestGroupChanges(t *testing.T) {
 	n := taking(t, three)
-	n.step(Reported{addrOf(1), 7, Report{Empty: true}})
+	n.step(Reported{addrOf(1), 7, PositionReport{Empty: true}})
 	n.step(Reported{addrOf(2), 7, reportOf(3, 90)})
 	n.step(n.done(Done{}))
 	n.step(n.done(Done{}))
 	n.step(n.done(Done{}))
-	if got := fmt.Sprint(n.Note.Groups); got != "[1 of 10.0.0.1, 10.0.0.2, 10.0.0.3 1 of 10.0.0.1, 10.0.0.3]" {
+	if got := fmt.Sprint(n.Note.SyncGroups); got != "[1 of 10.0.0.1, 10.0.0.2, 10.0.0.3 1 of 10.0.0.1, 10.0.0.3]" {
 		t.Fatalf("after the promotion: %s", got)
 	}
 	t.Log("a replica comes: the note has the new group before a commit counts on it")
-	both := Status{History: History{Position: Position{6, 200}}, System: "s", Up: true, Writable: true, Replicas: []netip.Addr{addrOf(1), addrOf(2)}}
+	both := Status{History: History{Position: Position{6, 200}}, SystemID: "s", Up: true, Writable: true, Replicas: []netip.Addr{addrOf(1), addrOf(2)}}
 	n.expect("Write", Looked{both})
-	if len(n.Pending.Groups) != 2 || !n.Pending.newest().equal(three) {
+	if len(n.Pending.SyncGroups) != 2 || !n.Pending.newest().equal(three) {
 		t.Errorf("the note is %+v", n.Pending)
 	}
 	n.expect("Confirm", n.done(Done{}))
@@ -165,7 +165,7 @@ func TestGroupChanges(t *testing.T) {
 	n.now = n.now.Add(1)
 	n.expect("Prove", nil)
 	n.expect("Write", n.done(Done{}))
-	if len(n.Pending.Groups) != 1 || !n.Pending.newest().equal(three) {
+	if len(n.Pending.SyncGroups) != 1 || !n.Pending.newest().equal(three) {
 		t.Errorf("the note is %+v", n.Pending)
 	}
 }
@@ -173,10 +173,10 @@ func TestGroupChanges(t *testing.T) {
 func TestWhomAReplicaFollows(t *testing.T) {
 	lost := func() *node { // a daemon that starts reads the note first
 		n := newNode(t)
-		n.Server.Streams = false
+		n.Server.Streaming = false
 		return n
 	}
-	halted := func(note Note, token uint64) *node {
+	halted := func(note Topology, token uint64) *node {
 		n := lost()
 		n.expect("Halt", n.done(Done{Token: 7, Note: noteOf(1, 4, 7)}))
 		n.expect("Read", n.done(Done{Report: reportOf(3, 100)}))
@@ -184,7 +184,7 @@ func TestWhomAReplicaFollows(t *testing.T) {
 		return n
 	}
 	primary := func(forkedAt uint64) Done {
-		return Done{Source: Source{Host: addrOf(1), Report: reportOf(4, 300, Position{3, forkedAt}), Writable: true}}
+		return Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 300, Position{3, forkedAt}), Writable: true}}
 	}
 	t.Log("another host is taking over")
 	n := lost()
@@ -216,7 +216,7 @@ func TestErrorStays(t *testing.T) {
 	for range 3 {
 		n.step(n.done(Done{Err: refuses}))
 		n.now = n.now.Add(lookEvery)
-		n.step(Looked{Status{History: History{Position: Position{3, 100}}, System: "s", Up: true, Source: addrOf(1), Promotion: 5}})
+		n.step(Looked{Status{History: History{Position: Position{3, 100}}, SystemID: "s", Up: true, Source: addrOf(1), SourceTimeline: 5}})
 		n.expect("", n.done(Done{Token: 8, Note: noteOf(1, 5, 7)})) // a host is taking over
 		if n.Why != refuses.Error() {
 			t.Fatalf("while another host takes over: %s", n.Why)
@@ -237,18 +237,18 @@ func TestErrorStays(t *testing.T) {
 
 // With strict, a host that takes over alone lets commits wait, and clients can read. They do not wait for hosts that an operator knows to be lost.
 func TestStrict(t *testing.T) {
-	two := Group{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Need: 1}
+	two := SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1}
 	testStrict(t, two, Situation{})
-	testStrict(t, Group{Hosts: two.Hosts[:1]}, Situation{Lost: two.Hosts[1:]})
-	testStrict(t, Group{Hosts: two.Hosts[:1]}, Situation{Asynchronous: two.Hosts[1:]})
+	testStrict(t, SyncGroup{Hosts: two.Hosts[:1]}, Situation{Lost: two.Hosts[1:]})
+	testStrict(t, SyncGroup{Hosts: two.Hosts[:1]}, Situation{Asynchronous: two.Hosts[1:]})
 }
 
-func testStrict(t *testing.T, want Group, at Situation) {
+func testStrict(t *testing.T, want SyncGroup, at Situation) {
 	n := newNode(t)
 	at.Hosts = n.at.Hosts[:1]
 	n.at = at
-	rule := Rule{Self: addrOf(0), Synchronous: 1, Strict: true}
-	two := Group{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Need: 1}
+	rule := Config{Self: addrOf(0), Synchronous: 1, Strict: true}
+	two := SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1}
 	events := []Event{Take{Token: 7, Note: noteOf(1, 3, 6, two)}}
 	for len(events) > 0 {
 		var effects []Effect
@@ -268,7 +268,7 @@ func testStrict(t *testing.T, want Group, at Situation) {
 				events = append(events, Done{Number: e.Number})
 			case Prove:
 				done := Done{Number: e.Number}
-				if want.Need > 0 { // no replica follows
+				if want.Acks > 0 { // no replica follows
 					done.Err = context.DeadlineExceeded
 				}
 				events = append(events, done)
@@ -285,17 +285,17 @@ func testStrict(t *testing.T, want Group, at Situation) {
 
 // Strict that is switched on while replicas are missing stops nothing, and each replica that comes counts for good.
 func TestStrictBegins(t *testing.T) {
-	group := func(need int, hosts ...int) Group {
-		g := Group{Need: need}
+	group := func(need int, hosts ...int) SyncGroup {
+		g := SyncGroup{Acks: need}
 		for _, i := range hosts {
 			g.Hosts = append(g.Hosts, addrOf(i))
 		}
 		return g
 	}
 	for _, c := range []struct {
-		before   Group
+		before   SyncGroup
 		replicas []netip.Addr
-		want     Group
+		want     SyncGroup
 	}{
 		{group(0, 0), nil, group(0, 0)},
 		{group(0, 0), []netip.Addr{addrOf(1)}, group(1, 0, 1)},
@@ -305,11 +305,11 @@ func TestStrictBegins(t *testing.T) {
 		{group(2, 0, 1, 2), []netip.Addr{addrOf(1)}, group(2, 0, 1, 2)},
 		{group(3, 0, 1, 2, 3), []netip.Addr{addrOf(1), addrOf(2)}, group(2, 0, 1, 2)}, // synchronous was 3 before
 	} {
-		p := &step{rule: Rule{Self: addrOf(0), Synchronous: 2, Strict: true}, now: time.Unix(1e9, 0)}
+		p := &step{rule: Config{Self: addrOf(0), Synchronous: 2, Strict: true}, now: time.Unix(1e9, 0)}
 		for i := 1; i < 4; i++ {
 			p.at.Hosts = append(p.at.Hosts, Peer{addrOf(i), true})
 		}
-		p.Phase, p.Proven, p.Server.Replicas, p.Note.Groups = Primary, true, c.replicas, []Group{c.before}
+		p.Phase, p.Proven, p.Server.Replicas, p.Note.SyncGroups = Primary, true, c.replicas, []SyncGroup{c.before}
 		p.listen()
 		p.now = p.now.Add(missingFor)
 		if got := p.wanted(); !got.equal(c.want) {
@@ -320,16 +320,16 @@ func TestStrictBegins(t *testing.T) {
 
 // The connection to a host without power stays open for a minute, and the table shows that the host is dead after a quarter of that. Clients wait meanwhile.
 func TestReplicaWithoutPower(t *testing.T) {
-	p := &step{rule: Rule{Self: addrOf(0), Synchronous: 1}, now: time.Unix(1e9, 0)}
-	both := Group{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Need: 1}
+	p := &step{rule: Config{Self: addrOf(0), Synchronous: 1}, now: time.Unix(1e9, 0)}
+	both := SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1}
 	p.at = Situation{Hosts: []Peer{{addrOf(1), true}}, Silent: []netip.Addr{addrOf(1)}}
-	p.Phase, p.Proven, p.Server.Replicas, p.Note.Groups = Primary, true, []netip.Addr{addrOf(1)}, []Group{both}
+	p.Phase, p.Proven, p.Server.Replicas, p.Note.SyncGroups = Primary, true, []netip.Addr{addrOf(1)}, []SyncGroup{both}
 	p.listen()
 	if got := p.wanted(); !got.equal(both) {
 		t.Errorf("at once, commits wait for %v", got)
 	}
 	p.now = p.now.Add(missingFor)
-	if got := p.wanted(); got.Need != 0 {
+	if got := p.wanted(); got.Acks != 0 {
 		t.Errorf("commits still wait for %v", got)
 	}
 }
@@ -342,7 +342,7 @@ func TestDoubtfulNote(t *testing.T) {
 		n := newNode(t)
 		n.look()
 		n.State.Server.Writable = true
-		n.expect("Ask Ask Halt", take) // although it is the primary of that note
+		n.expect("RequestPosition RequestPosition Halt", take) // although it is the primary of that note
 		n.step(n.done(Done{Report: reportOf(3, 100)}))
 		n.step(Reported{addrOf(1), 7, reportOf(3, 90)})
 		n.now = n.now.Add(courtesy)
@@ -355,11 +355,11 @@ func TestDoubtfulNote(t *testing.T) {
 
 // A host on which no group counts lets others take over first.
 func TestBehind(t *testing.T) {
-	two := Group{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Need: 1}
+	two := SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1}
 	alive, dead := []Peer{{addrOf(0), true}, {addrOf(1), true}}, []Peer{{addrOf(0), true}, {addrOf(1), false}}
 	for _, c := range []struct {
 		self  int
-		note  Note
+		note  Topology
 		hosts []Peer
 		want  bool
 	}{
@@ -377,7 +377,7 @@ func TestBehind(t *testing.T) {
 
 // A replica that could not take over is known as one while all works.
 func TestUnready(t *testing.T) {
-	ready := State{System: "7", Server: Status{System: "7"}, Seen: noteOf(0, 3, 6, Group{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Need: 1})}
+	ready := State{System: "7", Server: Status{SystemID: "7"}, Seen: noteOf(0, 3, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1})}
 	flawed, active, foreign := ready, ready, ready
 	flawed.Server.Unready, active.Server.Unready, foreign.Server.Unready = "a flaw", "a flaw", "a flaw"
 	active.Phase, foreign.System = Primary, "8"
@@ -392,7 +392,7 @@ func TestUnready(t *testing.T) {
 		{active, 1, ""},
 		{foreign, 1, ""},
 	} {
-		if got := c.s.Unready(Rule{Self: addrOf(c.self)}); got != c.want {
+		if got := c.s.Unready(Config{Self: addrOf(c.self)}); got != c.want {
 			t.Errorf("%+v: %q, want %q", c.s, got, c.want)
 		}
 	}
@@ -402,8 +402,8 @@ func TestUnready(t *testing.T) {
 func TestCauseOfTheEnd(t *testing.T) {
 	for unready, want := range map[string]string{"": "the server has ended", "too many clients": "too many clients"} {
 		primary := State{System: "s", Known: true, Phase: Primary, Token: 7, Note: noteOf(0, 3, 7), Unseen: maxUnseen - 1}
-		missed := Unseen{Status: Status{System: "s", Unready: unready}, Err: errors.New("no look")}
-		_, effects := Step(Rule{Self: addrOf(0)}, primary, time.Unix(1e9, 0), Situation{}, missed)
+		missed := Unseen{Status: Status{SystemID: "s", Unready: unready}, Err: errors.New("no look")}
+		_, effects := Step(Config{Self: addrOf(0)}, primary, time.Unix(1e9, 0), Situation{}, missed)
 		got := ""
 		for _, e := range effects {
 			if ended, ok := e.(Ended); ok {
@@ -420,17 +420,17 @@ func TestOlderTokensAreRefused(t *testing.T) {
 	n := newNode(t)
 	n.step(Asked{Request: 1, Token: 7, System: "s"})
 	n.step(n.done(Done{Report: reportOf(3, 100)}))
-	next, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, Asked{Request: 2, Token: 6, System: "s"})
-	if r, ok := effects[0].(Reply); !ok || !r.Outdated || next.Fence != 7 {
+	next, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, Asked{Request: 2, Token: 6, System: "s"})
+	if r, ok := effects[0].(Reply); !ok || !r.Fenced || next.Fence != 7 {
 		t.Errorf("effects %+v, fence %d", effects, next.Fence)
 	}
 }
 
 func TestIncompleteDataAreNotReported(t *testing.T) {
-	for _, s := range []Status{{System: "s", Empty: true}, {System: "s", Up: true, Broken: true}, {System: "another", Up: true, Writable: true}} {
+	for _, s := range []Status{{SystemID: "s", Empty: true}, {SystemID: "s", Up: true, RepairIncomplete: true}, {SystemID: "another", Up: true, Writable: true}} {
 		n := newNode(t)
 		n.step(Looked{s})
-		_, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, Asked{Request: 1, Token: 7, System: "s"})
+		_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, Asked{Request: 1, Token: 7, System: "s"})
 		if r, ok := effects[0].(Reply); !ok || !r.Empty {
 			t.Errorf("%+v: %+v", s, effects)
 		}
@@ -449,7 +449,7 @@ func TestReportEndsTheOwnTakeover(t *testing.T) {
 
 func TestPrimaryWithoutLease(t *testing.T) {
 	n := newNode(t)
-	writable := Status{History: History{Position: Position{3, 100}}, System: "s", Up: true, Writable: true}
+	writable := Status{History: History{Position: Position{3, 100}}, SystemID: "s", Up: true, Writable: true}
 	n.expect("", Looked{writable}) // the daemon may have crashed, and gets the lease again
 	n.expect("Write", Take{Token: 7, Note: noteOf(0, 3, 6, three)})
 	n.expect("Summon Confirm", n.done(Done{}))
@@ -477,14 +477,14 @@ func TestFailedPromotion(t *testing.T) {
 // TestPlannedStopAfterAJoin: a replica has just joined, and the group without it still counts. If the primary stopped now, a takeover
 // would wait for its return.
 func TestPlannedStopAfterAJoin(t *testing.T) {
-	alone := Group{Hosts: []netip.Addr{addrOf(0)}}
+	alone := SyncGroup{Hosts: []netip.Addr{addrOf(0)}}
 	for _, settles := range []bool{true, false} {
 		n := taking(t)
 		n.now = n.now.Add(courtesy)
 		n.step(nil)
 		n.step(n.done(Done{}))
 		n.step(n.done(Done{}))
-		n.Note.Groups, n.Group, n.GroupSince, n.Proven, n.Task, n.Number = []Group{alone, three}, three, n.now, true, None, 0
+		n.Note.SyncGroups, n.Group, n.GroupSince, n.Proven, n.Task, n.Number = []SyncGroup{alone, three}, three, n.now, true, None, 0
 		n.look(addrOf(1), addrOf(2))
 		if moved := *n; !strings.Contains(moved.step(Leave{Planned: true}), "Stop") {
 			t.Fatal("clients wait, although its daemon goes on and reports what it has")
@@ -507,7 +507,7 @@ func TestPlannedStopAfterAJoin(t *testing.T) {
 	n.step(nil)
 	n.step(n.done(Done{}))
 	n.step(n.done(Done{}))
-	n.Note.Groups, n.Group, n.Proven, n.Task, n.Number, n.Retry = []Group{alone}, alone, true, None, 0, n.now.Add(time.Second)
+	n.Note.SyncGroups, n.Group, n.Proven, n.Task, n.Number, n.Retry = []SyncGroup{alone}, alone, true, None, 0, n.now.Add(time.Second)
 	n.look(addrOf(1), addrOf(2))
 	if got := n.step(Leave{Planned: true, Final: true}); strings.Contains(got, "Stop") {
 		t.Fatal("it stops before the note has the new group")

@@ -12,7 +12,7 @@ import (
 func TestStranger(t *testing.T) {
 	look := func(n *node, streams bool) {
 		n.now = n.now.Add(lookEvery)
-		n.step(Looked{Status{History: History{Position: Position{1, 50}}, System: "s", Up: true, Writable: !streams, Stranger: true, Streams: streams}})
+		n.step(Looked{Status{History: History{Position: Position{1, 50}}, SystemID: "s", Up: true, Writable: !streams, NeverJoined: true, Streaming: streams}})
 	}
 	n := newNode(t)
 	n.State = State{}
@@ -21,7 +21,7 @@ func TestStranger(t *testing.T) {
 	if n.Phase != Out || !strings.Contains(n.Why, "same identifier") {
 		t.Errorf("%v: %s", n.Phase, n.Why)
 	}
-	_, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, Asked{Request: 1, Token: 8, System: "s"})
+	_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, Asked{Request: 1, Token: 8, System: "s"})
 	if r, ok := effects[0].(Reply); !ok || !r.Empty {
 		t.Errorf("it reports data: %+v", effects)
 	}
@@ -34,7 +34,7 @@ func TestStranger(t *testing.T) {
 	t.Log("an operator gives these data up")
 	n.expect("Read", Rebuild{})
 	n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 1, 7)}))
-	n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(1, 300), Writable: true}}))
+	n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(1, 300), Writable: true}}))
 
 	t.Log("a replica from before the operator's choice becomes a part of the database in a moment")
 	n = newNode(t)
@@ -51,24 +51,24 @@ func TestStoppedStranger(t *testing.T) {
 	data := History{Position: Position{1, 50}}
 	n := newNode(t)
 	n.State = State{}
-	n.step(Looked{Status{History: data, System: "s", Up: true, Stranger: true}})
+	n.step(Looked{Status{History: data, SystemID: "s", Up: true, NeverJoined: true}})
 	n.step(n.done(Done{Token: 7, Note: noteOf(1, 2, 7)}))
 	t.Log("an administrator restarts the server of the image")
 	n.now = n.now.Add(lookEvery)
-	if n.expect("", Looked{Status{History: data, System: "s"}}); n.Phase != Out {
+	if n.expect("", Looked{Status{History: data, SystemID: "s"}}); n.Phase != Out {
 		t.Errorf("%v: %s", n.Phase, n.Why)
 	}
 
 	t.Log("the daemon starts before its server")
 	n = newNode(t)
 	n.State = State{System: "s"}
-	n.expect("Halt", Looked{Status{History: data, System: "s"}})
+	n.expect("Halt", Looked{Status{History: data, SystemID: "s"}})
 	n.expect("", Asked{Request: 1, Token: 8, System: "s"})
-	_, effects := Step(Rule{Self: addrOf(0)}, n.State, n.now, n.at, n.done(Done{Report: Report{History: data, System: "s", Stranger: true}}))
+	_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, n.done(Done{Report: PositionReport{History: data, SystemID: "s", NeverJoined: true}}))
 	if r, ok := effects[0].(Reply); !ok || !r.Empty {
 		t.Errorf("it reports data: %+v", effects)
 	}
-	n.expect("Reply Read", n.done(Done{Report: Report{History: data, System: "s", Stranger: true}}))
+	n.expect("Reply Read", n.done(Done{Report: PositionReport{History: data, SystemID: "s", NeverJoined: true}}))
 	if n.expect("", n.done(Done{Token: 8, Note: noteOf(1, 2, 8)})); n.Phase != Out {
 		t.Errorf("%v: %s", n.Phase, n.Why)
 	}
@@ -76,15 +76,15 @@ func TestStoppedStranger(t *testing.T) {
 	t.Log("the new hardware of the last primary is made from the image, too")
 	n = newNode(t)
 	n.State = State{System: "s"}
-	n.step(Looked{Status{History: data, System: "s"}})
-	n.expect("Ask Ask Halt", Take{Token: 8, Note: noteOf(0, 2, 7, three)})
-	n.expect("Ended Read", n.done(Done{Report: Report{History: data, System: "s", Stranger: true}}))
+	n.step(Looked{Status{History: data, SystemID: "s"}})
+	n.expect("RequestPosition RequestPosition Halt", Take{Token: 8, Note: noteOf(0, 2, 7, three)})
+	n.expect("Ended Read", n.done(Done{Report: PositionReport{History: data, SystemID: "s", NeverJoined: true}}))
 
 	t.Log("the only replica was off before that, so no group has it")
 	n = newNode(t)
 	n.State = State{System: "s"}
-	n.step(Looked{Status{History: data, System: "s", Up: true, Stranger: true}})
-	if n.expect("Ended Read", Take{Token: 8, Note: noteOf(0, data.Timeline+1, 7, Group{Hosts: []netip.Addr{addrOf(0)}})}); n.Phase == Taking {
+	n.step(Looked{Status{History: data, SystemID: "s", Up: true, NeverJoined: true}})
+	if n.expect("Ended Read", Take{Token: 8, Note: noteOf(0, data.Timeline+1, 7, SyncGroup{Hosts: []netip.Addr{addrOf(0)}})}); n.Phase == Taking {
 		t.Error("the data of an image replace those of the replica")
 	}
 }
@@ -92,13 +92,13 @@ func TestStoppedStranger(t *testing.T) {
 // imageServer has the database of an image.
 type imageServer struct{ Server }
 
-func (imageServer) Look(context.Context) (Status, error) {
-	return Status{System: "s", Connect: "port=5432", Up: true, Writable: true, Stranger: true}, nil
+func (imageServer) Poll(context.Context) (Status, error) {
+	return Status{SystemID: "s", ConnInfo: "port=5432", Up: true, Writable: true, NeverJoined: true}, nil
 }
 
 // No host tries to log in on such a server: it has no account for that, and people would look for a firewall.
 func TestNobodyFollowsImage(t *testing.T) {
-	if from, err := NewDriver(Options{Server: imageServer{}}).Source(t.Context()); err != nil || !from.Empty {
+	if from, err := NewRunner(RunnerOptions{Server: imageServer{}}).Source(t.Context()); err != nil || !from.Empty {
 		t.Errorf("%+v, %v", from, err)
 	}
 }
@@ -109,10 +109,10 @@ func TestRestored(t *testing.T) {
 		n := newNode(t)
 		note := noteOf(0, 3, 7)
 		if named {
-			note.Data = []netip.Addr{addrOf(0)}
+			note.DataHosts = []netip.Addr{addrOf(0)}
 		}
 		n.State = State{}
-		n.step(Looked{Status{History: History{Position: Position{3, 50}}, System: "s", Up: true, Writable: true, Restored: true}})
+		n.step(Looked{Status{History: History{Position: Position{3, 50}}, SystemID: "s", Up: true, Writable: true, Restored: true}})
 		n.step(n.done(Done{Token: 7, Note: note}))
 		if (n.Phase == Out) != named {
 			t.Errorf("the note has data hosts: %v: phase %v, %s", named, n.Phase, n.Why)

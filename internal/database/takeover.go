@@ -24,12 +24,12 @@ func (t *step) take(ev Take) {
 		t.Server.Up, t.Server.Writable = false, false
 	}
 	t.Token, t.Fence, t.Note = ev.Token, ev.Token, ev.Note
-	known := t.Mark.Hosts
-	if t.learn(ev.Note); ev.Doubtful || ev.Note.System == "" && t.System != "" { // rule 19
+	known := t.Mark.DataHosts
+	if t.learn(ev.Note); ev.Doubtful || ev.Note.SystemID == "" && t.System != "" { // rule 19
 		t.doubt(known)
 	}
-	if ev.Note.System != "" {
-		t.System = ev.Note.System
+	if ev.Note.SystemID != "" {
+		t.System = ev.Note.SystemID
 	}
 	t.begin()
 }
@@ -37,10 +37,10 @@ func (t *step) take(ev Take) {
 // doubt makes the takeover need all data hosts: each of them may have been the primary since the note was written, or alone.
 // Their number of promotions is unknown, too, and no timeline may be used twice (rule 5).
 func (t *step) doubt(known []netip.Addr) {
-	t.Note.Host, t.Note.Timeline = netip.Addr{}, max(t.Note.Timeline, t.Server.Timeline)+maxForgotten
+	t.Note.Primary, t.Note.Timeline = netip.Addr{}, max(t.Note.Timeline, t.Server.Timeline)+maxForgotten
 	if t.rule.Synchronous > 0 {
 		all := t.groupOf(t.hosts())
-		all.Need = 0
+		all.Acks = 0
 		t.Note = t.Note.with(all)
 	}
 	t.expect(known)
@@ -48,8 +48,8 @@ func (t *step) doubt(known []netip.Addr) {
 
 // expect adds the data hosts that a host has stored to those that a doubtful takeover needs.
 func (t *step) expect(hosts []netip.Addr) {
-	if last := len(t.Note.Groups) - 1; !t.Note.Host.IsValid() && t.rule.Synchronous > 0 && last >= 0 {
-		t.Note.Groups = append(slices.Clone(t.Note.Groups[:last]), t.Note.newest().and(Group{Hosts: hosts}))
+	if last := len(t.Note.SyncGroups) - 1; !t.Note.Primary.IsValid() && t.rule.Synchronous > 0 && last >= 0 {
+		t.Note.SyncGroups = append(slices.Clone(t.Note.SyncGroups[:last]), t.Note.newest().and(SyncGroup{Hosts: hosts}))
 	}
 }
 
@@ -61,8 +61,8 @@ func (t *step) begin() {
 		t.end(errors.New("this host has the data of another database"), true, false)
 	case t.isOnDuty(t.Note) && !t.at.AcceptLoss && (t.Server.Restored || t.judge().Verdict == Complete), t.System == "" && t.at.Adopted && t.Server.Writable:
 		n := t.Note
-		n.System, n.Host, n.Timeline, n.Token = t.Server.System, t.rule.Self, t.Server.Timeline, t.Token
-		if len(n.Groups) == 0 && t.rule.Synchronous > 0 {
+		n.SystemID, n.Primary, n.Timeline, n.Token = t.Server.SystemID, t.rule.Self, t.Server.Timeline, t.Token
+		if len(n.SyncGroups) == 0 && t.rule.Synchronous > 0 {
 			n = n.with(t.groupOf(nil))
 		}
 		t.accept(t.Shown)
@@ -77,28 +77,28 @@ func (t *step) begin() {
 }
 
 // isPrimaryOf reports whether the server accepts writes under the promotion of a note.
-func (t *step) isPrimaryOf(n Note) bool { return t.IsPrimaryOf(n, t.rule.Self) }
+func (t *step) isPrimaryOf(n Topology) bool { return t.IsPrimaryOf(n, t.rule.Self) }
 
 // isOnDuty reports whether it does so with the data of the database. Releases whose notes name no data hosts did not mark the restored backups that
 // an operator had chosen.
-func (t *step) isOnDuty(n Note) bool {
-	return t.isPrimaryOf(n) && (!t.judge().Backup || t.Server.Restored && len(n.Data) == 0)
+func (t *step) isOnDuty(n Topology) bool {
+	return t.isPrimaryOf(n) && (!t.judge().Backup || t.Server.Restored && len(n.DataHosts) == 0)
 }
 
 // report notes the position of another host.
 func (t *step) report(ev Reported) {
-	if ev.Outdated {
+	if ev.Fenced {
 		t.giveUp(errNewer, false)
 		return
 	}
 	t.Reports = append(slices.DeleteFunc(slices.Clone(t.Reports), func(r Reported) bool { return r.Host == ev.Host }), ev)
-	t.expect(ev.Hosts)
+	t.expect(ev.DataHosts)
 }
 
 // usable returns the report of another host, if its data are a state of the database. A host with an earlier release does not check their promotion.
 func (t *step) usable(h netip.Addr) (Reported, bool) {
 	i := slices.IndexFunc(t.Reports, func(r Reported) bool { return r.Host == h })
-	if i < 0 || t.Reports[i].System != t.System || !t.Reports[i].Judged && t.Mark.Lineage.excludes(t.Reports[i].History) {
+	if i < 0 || t.Reports[i].SystemID != t.System || !t.Reports[i].KnowsLineage && t.Mark.Lineage.excludes(t.Reports[i].History) {
 		return Reported{}, false
 	}
 	return t.Reports[i], true
@@ -122,7 +122,7 @@ func (t *step) takeOver() {
 		t.AskedAt = t.now
 		for _, h := range t.hosts() {
 			if _, ok := t.has(h); !ok {
-				t.do(Ask{h.Host, t.Token, t.System, t.Mark.Lineage})
+				t.do(RequestPosition{h.Host, t.Token, t.System, t.Mark.Lineage})
 			}
 		}
 	}
@@ -160,7 +160,7 @@ func (t *step) isOutdone(own Judgement) bool {
 // waitsFor explains a takeover that lacks reports.
 func (t *step) waitsFor(own Judgement) string {
 	why := "no other host has to have all transactions: mrkmctl accept-loss " + t.rule.Alias + " goes on with what is there"
-	if others := (Group{Hosts: t.Missing}).others(t.rule.Self); len(others) > 0 {
+	if others := (SyncGroup{Hosts: t.Missing}).others(t.rule.Self); len(others) > 0 {
 		why, t.Missing = "waits for "+anyOf(others)+", which may have transactions that no other host has", others
 	}
 	if own.Verdict != Complete {
@@ -181,7 +181,7 @@ func (t *step) patience() time.Duration {
 	switch {
 	case t.at.Lost != nil, len(t.missing()) > 0: // an operator gave hosts up, but a server that recovers from a crash is only slow
 		return maxAsking
-	case t.at.AcceptLoss, len(t.Note.Groups) == 0:
+	case t.at.AcceptLoss, len(t.Note.SyncGroups) == 0:
 		return courtesy
 	}
 	return brief
@@ -193,8 +193,8 @@ func (t *step) missing() []netip.Addr {
 	if t.hasAll() {
 		return nil
 	}
-	for i, g := range t.Note.Groups {
-		doubtful := t.at.Lost != nil && !t.Note.Host.IsValid() && i == len(t.Note.Groups)-1 // see doubt
+	for i, g := range t.Note.SyncGroups {
+		doubtful := t.at.Lost != nil && !t.Note.Primary.IsValid() && i == len(t.Note.SyncGroups)-1 // see doubt
 		if left := slices.DeleteFunc(g.missing(t.reported), func(h netip.Addr) bool {
 			return slices.Contains(t.at.Lost, h) || doubtful && t.hasNothing(h) || t.at.Lost != nil && h == t.rule.Self
 		}); len(left) > 0 {
@@ -210,10 +210,10 @@ func (t *step) missing() []netip.Addr {
 // hasAll reports whether this host was the last primary, and its data go as far as they did then. It may only have lost the lease, because too few
 // voters worked.
 func (t *step) hasAll() bool {
-	if t.Led == (Position{}) || t.Data.Timeline != t.Led.Timeline || t.Data.Place < t.Led.Place || t.judge().Verdict != Complete { // a part of them may be gone
+	if t.Led == (Position{}) || t.Data.Timeline != t.Led.Timeline || t.Data.Offset < t.Led.Offset || t.judge().Verdict != Complete { // a part of them may be gone
 		return false
 	}
-	return t.Note.Host == t.rule.Self && t.Note.Timeline == t.Led.Timeline
+	return t.Note.Primary == t.rule.Self && t.Note.Timeline == t.Led.Timeline
 }
 
 func (t *step) reported(h netip.Addr) bool {
@@ -253,11 +253,11 @@ func (t *step) choose() {
 			continue
 		}
 		hosts, timeline = append(hosts, h), max(timeline, r.Timeline)
-		if !r.Judged && r.Position.Compare(t.Data.Position) <= 0 { // an earlier release does not say which transactions are its own
+		if !r.KnowsLineage && r.Position.Compare(t.Data.Position) <= 0 { // an earlier release does not say which transactions are its own
 			continue
 		}
 		if r.Timeline >= t.Data.Timeline && !t.Data.Contains(r.History) && r.Position.Compare(best.Position) > 0 { // rule 13
-			best = Source{Host: h.Host, Report: r.Report}
+			best = Source{Host: h.Host, PositionReport: r.PositionReport}
 		}
 	}
 	switch {
@@ -271,11 +271,11 @@ func (t *step) choose() {
 		return
 	}
 	n := t.Note
-	n.System, n.Host, n.Token = t.Data.System, t.rule.Self, t.Token
+	n.SystemID, n.Primary, n.Token = t.Data.SystemID, t.rule.Self, t.Token
 	n.Timeline = timeline + 1 // rule 5
 	t.accept(t.Data.History)
 	n.Lineage = Lineage{Promotions: []Promotion{{n.Timeline, t.Data.Position}}}
-	if loses || len(t.Note.Groups) == 0 || t.at.AcceptLoss {
+	if loses || len(t.Note.SyncGroups) == 0 || t.at.AcceptLoss {
 		n.Lineage.Loss = n.Timeline
 	}
 	if loses && !t.at.AcceptLoss && t.at.Lost == nil {
@@ -287,18 +287,18 @@ func (t *step) choose() {
 		}
 		g := t.groupOf(hosts)
 		if len(t.Note.missing(t.reported)) > 0 && !(t.hasAll() && g.equal(n.newest())) { // so only this host has everything, or everything that is left
-			n.Groups = []Group{{Hosts: []netip.Addr{t.rule.Self}}}
+			n.SyncGroups = []SyncGroup{{Hosts: []netip.Addr{t.rule.Self}}}
 		}
 		n = n.with(g)
 	} else {
-		n.Groups = nil
+		n.SyncGroups = nil
 	}
 	t.write(n)
 }
 
 // groupOf returns the group of this host and others.
-func (t *step) groupOf(others []Peer) Group {
-	g := Group{Hosts: []netip.Addr{t.rule.Self}, Need: min(t.rule.Synchronous, len(others))}
+func (t *step) groupOf(others []Peer) SyncGroup {
+	g := SyncGroup{Hosts: []netip.Addr{t.rule.Self}, Acks: min(t.rule.Synchronous, len(others))}
 	for _, h := range others {
 		g.Hosts = append(g.Hosts, h.Host)
 	}
@@ -306,8 +306,8 @@ func (t *step) groupOf(others []Peer) Group {
 	return g
 }
 
-func (t *step) write(n Note) {
-	n.Data, n.Lineage = t.dataHosts(), t.Mark.Lineage.and(n.Lineage).trimmed(t.Shown)
+func (t *step) write(n Topology) {
+	n.DataHosts, n.Lineage = t.dataHosts(), t.Mark.Lineage.and(n.Lineage).trimmed(t.Shown)
 	t.Pending = n
 	t.do(Write{t.await(Writing), n})
 }
@@ -317,28 +317,28 @@ func (t *step) written(ev Done) {
 	if ev.Err == nil {
 		t.learn(t.Pending)
 	}
-	t.Covered = ev.Err == nil && slices.ContainsFunc(t.Pending.Groups, func(g Group) bool { return g.Need == 0 })
+	t.Covered = ev.Err == nil && slices.ContainsFunc(t.Pending.SyncGroups, func(g SyncGroup) bool { return g.Acks == 0 })
 	switch {
 	case ev.Err != nil && t.Phase == Taking:
 		t.giveUp(fmt.Errorf("the arbiter does not store the promotion: %w", ev.Err), true)
 	case ev.Err != nil: // perhaps it was stored
 		n := t.Pending
-		n.Data, n.Lineage = t.Note.Data, t.Note.Lineage // so that others are written again
-		for _, g := range t.Note.Groups {
+		n.DataHosts, n.Lineage = t.Note.DataHosts, t.Note.Lineage // so that others are written again
+		for _, g := range t.Note.SyncGroups {
 			n = n.with(g)
 		}
 		t.Note = n
 	case t.Phase == Primary:
 		t.Note = t.Pending
 	case t.isPrimaryOf(t.Pending):
-		t.Note, t.System = t.Pending, t.Pending.System
+		t.Note, t.System = t.Pending, t.Pending.SystemID
 		t.becomePrimary(unknown)
 		t.advance()
 	case t.at.Paused: // the takeover ends
 	case !t.Halted && t.System != "": // the server has started again meanwhile, so this host takes over anew (rule 5)
 		t.Note = t.Pending
 	default:
-		t.Note, t.System = t.Pending, t.Pending.System
+		t.Note, t.System = t.Pending, t.Pending.SystemID
 		t.approve()
 		t.Halted = false
 		t.do(Promote{t.await(Promoting), t.Note.Timeline, t.Note.newest()})
@@ -351,7 +351,7 @@ func (t *step) promoted(ev Done) {
 		t.end(fmt.Errorf("the server was not promoted: %w", ev.Err), true, true)
 		return
 	}
-	t.Shown = History{Position: Position{t.Note.Timeline, t.Data.Place}, Forks: append(slices.Clip(t.Data.Forks), t.Data.Position), Set: t.Data.Set}
+	t.Shown = History{Position: Position{t.Note.Timeline, t.Data.Offset}, Forks: append(slices.Clip(t.Data.Forks), t.Data.Position), GTIDSet: t.Data.GTIDSet}
 	t.Server.Up, t.Server.Writable, t.Server.History, t.Server.Replicas = true, true, t.Shown, nil
 	t.becomePrimary(t.Note.newest())
 }

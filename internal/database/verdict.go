@@ -27,49 +27,49 @@ type Judgement struct {
 	Backup bool
 }
 
-// Mark is what a host stores beside its data, on the disk of the daemon. Nothing waits for that, so it can be a few seconds old.
-type Mark struct {
-	// System is that of the data when they were complete last, and Run that of their server; "": this host never had complete data.
-	System string `json:"system,omitempty"`
-	Run    string `json:"run,omitempty"`
+// Watermark is what a host stores beside its data, on the disk of the daemon. Nothing waits for that, so it can be a few seconds old.
+type Watermark struct {
+	// SystemID is that of the data when they were complete last, and Run that of their server; "": this host never had complete data.
+	SystemID string `json:"system,omitempty"`
+	RunID    string `json:"run,omitempty"`
 	// Confirmed is how far this host has had transactions that it knows to be confirmed.
 	Confirmed History `json:"confirmed,omitzero"`
 	// Lineage and Hosts are those of the notes that this host has seen. The arbiter can lose them.
-	Lineage Lineage      `json:"lineage,omitzero"`
-	Hosts   []netip.Addr `json:"hosts,omitempty"`
+	Lineage   Lineage      `json:"lineage,omitzero"`
+	DataHosts []netip.Addr `json:"hosts,omitempty"`
 }
 
 // Judge returns the verdict on the data of a server. system is that of the database, "" before an operator has chosen any data.
 // Without promise, commits wait for no replica, and old data are as good as any.
-func Judge(s Status, system string, m Mark, promise bool) Judgement {
+func Judge(s Status, system string, m Watermark, promise bool) Judgement {
 	switch {
-	case s.Empty, s.Broken:
+	case s.Empty, s.RepairIncomplete:
 		return Judgement{Verdict: Incomplete, Why: s.NoCopy().Error()}
 	case system == "" && !s.Restored:
 		return Judgement{Verdict: Complete, Usable: true}
 	case s.Restored:
 		return Judgement{Verdict: Foreign, Why: "its data are a restored backup", Backup: true}
-	case s.System != system:
+	case s.SystemID != system:
 		return Judgement{Verdict: Foreign, Why: "it has the data of another database"}
-	case s.Stranger:
+	case s.NeverJoined:
 		return Judgement{Verdict: Foreign, Why: "its data were not copied from this database. They have the same identifier, as those of hosts made from one image"}
 	case s.Timeline == 0: // its server has not run yet
 		return Judgement{Verdict: Incomplete, Why: "its server has not said how far its data go"}
 	case m.Lineage.excludes(s.History):
 		return Judgement{Verdict: Foreign, Why: "its data are from a promotion that no daemon has made, such as that of a restored backup", Backup: true}
-	case s.Partial:
+	case s.Filtered:
 		return Judgement{Verdict: Incomplete, Why: "its settings leave out rows"}
 	case !m.Lineage.isZero() && !m.Lineage.has(s.History):
 		return Judgement{Verdict: Incomplete, Why: "its data are older than all promotions that the arbiter remembers"}
 	case !promise:
-	case s.Dropped:
+	case s.LostTransactions:
 		return Judgement{Verdict: Incomplete, Why: "it has lost transactions that it had: somebody has changed its replication, or has set its disk back", Usable: true}
-	case m.System != system:
+	case m.SystemID != system:
 		return Judgement{Verdict: Incomplete, Why: "this daemon has never seen its data as new as those of a primary", Usable: true}
-	case s.Writable && s.Run != "" && s.Run == m.Run: // it has been the primary all the time
+	case s.Writable && s.RunID != "" && s.RunID == m.RunID: // it has been the primary all the time
 	case !s.Contains(m.Confirmed):
 		return Judgement{Verdict: Incomplete, Why: "its data have gone back: they lack confirmed transactions that this host had", Usable: true}
-	case s.Volatile && m.Run != "" && s.Run != m.Run:
+	case s.Volatile && m.RunID != "" && s.RunID != m.RunID:
 		return Judgement{Verdict: Incomplete, Why: "its server has started again, and has only what it had saved", Usable: true}
 	}
 	return Judgement{Verdict: Complete, Usable: true}
@@ -82,11 +82,11 @@ func (t *step) judge() Judgement {
 	}
 	s := t.Server
 	s.History = t.Shown
-	s.Stranger = t.isStranger() && (t.Token == 0 || t.isStrangerTo(t.Note))
+	s.NeverJoined = t.isStranger() && (t.Token == 0 || t.isStrangerTo(t.Note))
 	return Judge(s, t.System, t.Mark, t.rule.Synchronous > 0)
 }
 
 // hasData reports whether this host has data that it may halt, report and follow with.
 func (t *step) hasData() bool {
-	return !t.Server.Empty && !t.Server.Broken && !t.Rebuild && !t.judge().Backup
+	return !t.Server.Empty && !t.Server.RepairIncomplete && !t.Rebuild && !t.judge().Backup
 }

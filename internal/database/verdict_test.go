@@ -12,27 +12,27 @@ func historyOf(timeline, place uint64, forks ...Position) History {
 
 func TestJudge(t *testing.T) {
 	first := Position{2, 40}
-	mark := Mark{System: "s", Run: "1", Confirmed: historyOf(3, 90, first), Lineage: Lineage{}.with(Promotion{3, first})}
+	mark := Watermark{SystemID: "s", RunID: "1", Confirmed: historyOf(3, 90, first), Lineage: Lineage{}.with(Promotion{3, first})}
 	for _, c := range []struct {
 		name   string
-		change func(*Status, *Mark)
+		change func(*Status, *Watermark)
 		want   Verdict
 	}{
-		{"a replica", func(*Status, *Mark) {}, Complete},
-		{"after a restart", func(s *Status, _ *Mark) { s.Run = "2" }, Complete},
-		{"Redis", func(s *Status, _ *Mark) { s.Volatile = true }, Complete},
-		{"Redis after a restart", func(s *Status, _ *Mark) { s.Volatile, s.Run = true, "2" }, Incomplete},
-		{"a snapshot", func(s *Status, _ *Mark) { s.Place = 89 }, Incomplete},
-		{"its relay log was deleted", func(s *Status, _ *Mark) { s.Dropped = true }, Incomplete},
-		{"a new host", func(_ *Status, m *Mark) { *m = Mark{Lineage: m.Lineage} }, Incomplete},
-		{"rows are left out", func(s *Status, _ *Mark) { s.Partial = true }, Incomplete},
-		{"very old data", func(s *Status, m *Mark) { s.History, m.Confirmed = historyOf(2, 30), History{} }, Incomplete},
-		{"a backup with the next number", func(s *Status, _ *Mark) { s.History = historyOf(4, 200, first, Position{3, 95}) }, Foreign},
-		{"a backup with the same number", func(s *Status, _ *Mark) { s.History = historyOf(3, 200, Position{2, 30}) }, Foreign},
-		{"another database", func(s *Status, _ *Mark) { s.System = "t" }, Foreign},
-		{"a cluster of an earlier release", func(_ *Status, m *Mark) { *m = Mark{System: "s", Lineage: noteOf(1, 5, 6).lineage()} }, Complete},
+		{"a replica", func(*Status, *Watermark) {}, Complete},
+		{"after a restart", func(s *Status, _ *Watermark) { s.RunID = "2" }, Complete},
+		{"Redis", func(s *Status, _ *Watermark) { s.Volatile = true }, Complete},
+		{"Redis after a restart", func(s *Status, _ *Watermark) { s.Volatile, s.RunID = true, "2" }, Incomplete},
+		{"a snapshot", func(s *Status, _ *Watermark) { s.Offset = 89 }, Incomplete},
+		{"its relay log was deleted", func(s *Status, _ *Watermark) { s.LostTransactions = true }, Incomplete},
+		{"a new host", func(_ *Status, m *Watermark) { *m = Watermark{Lineage: m.Lineage} }, Incomplete},
+		{"rows are left out", func(s *Status, _ *Watermark) { s.Filtered = true }, Incomplete},
+		{"very old data", func(s *Status, m *Watermark) { s.History, m.Confirmed = historyOf(2, 30), History{} }, Incomplete},
+		{"a backup with the next number", func(s *Status, _ *Watermark) { s.History = historyOf(4, 200, first, Position{3, 95}) }, Foreign},
+		{"a backup with the same number", func(s *Status, _ *Watermark) { s.History = historyOf(3, 200, Position{2, 30}) }, Foreign},
+		{"another database", func(s *Status, _ *Watermark) { s.SystemID = "t" }, Foreign},
+		{"a cluster of an earlier release", func(_ *Status, m *Watermark) { *m = Watermark{SystemID: "s", Lineage: noteOf(1, 5, 6).lineage()} }, Complete},
 	} {
-		s, m := Status{History: historyOf(3, 100, first), System: "s", Up: true, Run: "1"}, mark
+		s, m := Status{History: historyOf(3, 100, first), SystemID: "s", Up: true, RunID: "1"}, mark
 		c.change(&s, &m)
 		if j := Judge(s, "s", m, true); j.Verdict != c.want || (j.Why == "") != (c.want == Complete) {
 			t.Errorf("%s: %+v, want %s", c.name, j, c.want)
@@ -65,21 +65,21 @@ func TestSets(t *testing.T) {
 
 // What somebody has written on a replica makes its data more, and not newer.
 func TestOwnTransactionsOrderNothing(t *testing.T) {
-	with := func(place uint64, set, own string) Report {
-		return Report{History: History{Position: Position{3, place}, Set: set, Own: own}, System: "s", Judged: true}
+	with := func(place uint64, set, own string) PositionReport {
+		return PositionReport{History: History{Position: Position{3, place}, GTIDSet: set, OwnServerID: own}, SystemID: "s", KnowsLineage: true}
 	}
 	for _, c := range []struct {
-		own, other Report
+		own, other PositionReport
 		want       string
 	}{
 		{with(15, "a:1-10,b:1-5", "b"), with(13, "a:1-13", "c"), "Fetch"},
 		{with(13, "a:1-13", "c"), with(15, "a:1-10,b:1-5", "b"), "Write"},
-		{with(13, "a:1-13", "c"), Report{History: with(11, "a:1-10,b:1", "").History, System: "s"}, "Write"}, // of an earlier release
+		{with(13, "a:1-13", "c"), PositionReport{History: with(11, "a:1-10,b:1", "").History, SystemID: "s"}, "Write"}, // of an earlier release
 	} {
 		n := newNode(t)
 		n.step(Take{Token: 7, Note: noteOf(1, 3, 6, three)})
 		n.step(n.done(Done{Report: c.own}))
-		n.step(Reported{addrOf(1), 7, Report{Empty: true}})
+		n.step(Reported{addrOf(1), 7, PositionReport{Empty: true}})
 		n.expect(c.want, Reported{addrOf(2), 7, c.other})
 	}
 }
@@ -101,14 +101,14 @@ func TestBackupOfEarlierRelease(t *testing.T) {
 func TestVolatileServer(t *testing.T) {
 	for newer, want := range map[uint64]string{90: "Warn Write", 200: "Fetch"} {
 		n := newNode(t)
-		n.Mark.Run, n.at.Hosts = "1", n.at.Hosts[:1]
-		n.step(Looked{Status{History: historyOf(3, 100), System: "s", Up: true, Volatile: true, Run: "2"}})
-		n.step(Take{Token: 7, Note: noteOf(0, 3, 6, Group{Hosts: []netip.Addr{addrOf(0)}})})
+		n.Mark.RunID, n.at.Hosts = "1", n.at.Hosts[:1]
+		n.step(Looked{Status{History: historyOf(3, 100), SystemID: "s", Up: true, Volatile: true, RunID: "2"}})
+		n.step(Take{Token: 7, Note: noteOf(0, 3, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0)}})})
 		own := reportOf(3, 100)
-		own.Run = "2"
+		own.RunID = "2"
 		n.step(n.done(Done{Report: own}))
 		n.now = n.now.Add(courtesy)
-		n.expect("Ask", nil)
+		n.expect("RequestPosition", nil)
 		if !strings.Contains(n.Why, "started again") || !strings.Contains(n.Why, "mrkmctl accept-loss db") {
 			t.Errorf("the reason is %q", n.Why)
 		}
@@ -126,7 +126,7 @@ func TestLoadingServer(t *testing.T) {
 // Without a promise, no group makes a takeover wait. Data that do not count still need an operator, who hears of that.
 func TestOnlyIncompleteDataAreLeft(t *testing.T) {
 	n := newNode(t)
-	n.step(Looked{Status{History: historyOf(3, 100), System: "s", Up: true, Partial: true}})
+	n.step(Looked{Status{History: historyOf(3, 100), SystemID: "s", Up: true, Filtered: true}})
 	n.step(Take{Token: 7, Note: noteOf(1, 3, 6)})
 	n.expect("", n.done(Done{Report: reportOf(3, 100)}))
 	n.now = n.now.Add(courtesy)
@@ -143,7 +143,7 @@ func TestChosenBackupIsPromoted(t *testing.T) {
 	n.look()
 	n.step(Chosen{})
 	n.at.AcceptLoss = true
-	n.expect("Ask Ask Halt", Take{Token: 7, Note: noteOf(0, 3, 6, three)})
+	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Note: noteOf(0, 3, 6, three)})
 }
 
 // The primary lacks transactions that this host knows to be confirmed: some rule has failed, unless they were given up.
@@ -152,13 +152,13 @@ func TestConfirmedDataAreKept(t *testing.T) {
 		confirmed, loss uint64
 		want            string
 	}{{60, 0, ""}, {50, 0, "Repair"}, {60, 4, "Repair"}, {60, 3, ""}} {
-		n, note := newNode(t), noteOf(1, 4, 7, Group{Hosts: []netip.Addr{addrOf(1)}})
+		n, note := newNode(t), noteOf(1, 4, 7, SyncGroup{Hosts: []netip.Addr{addrOf(1)}})
 		note.Lineage = Lineage{Promotions: []Promotion{{Timeline: 3}, {4, Position{3, 50}}}, Loss: c.loss}
 		n.step(Heard{historyOf(3, c.confirmed)})
 		n.expect("Halt", n.done(Done{Token: 7, Note: note}))
 		n.expect("Read", n.done(Done{Report: reportOf(3, 100)}))
 		n.expect("Find", n.done(Done{Token: 7, Note: note}))
-		n.expect(c.want, n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(4, 200, Position{3, 50}), Writable: true}}))
+		n.expect(c.want, n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 200, Position{3, 50}), Writable: true}}))
 		if c.want != "" {
 			continue
 		}
@@ -168,18 +168,18 @@ func TestConfirmedDataAreKept(t *testing.T) {
 		}
 		n.expect("Read", Rebuild{})
 		n.expect("Find", n.done(Done{Token: 7, Note: note}))
-		n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), Report: reportOf(4, 200, Position{3, 50}), Writable: true}}))
+		n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 200, Position{3, 50}), Writable: true}}))
 	}
 }
 
 // All voters have lost their state, and the table has only who is back. The data hosts know each other all the same.
 func TestNoteIsLost(t *testing.T) {
 	n := newNode(t)
-	n.Mark.Hosts, n.at.Hosts = three.Hosts[:2], nil
-	n.expect("Ask Halt", Take{Token: 7})
+	n.Mark.DataHosts, n.at.Hosts = three.Hosts[:2], nil
+	n.expect("RequestPosition Halt", Take{Token: 7})
 	n.expect("", n.done(Done{Report: reportOf(3, 100)}))
 	other := reportOf(3, 100)
-	other.Hosts = three.Hosts // the third one has joined while this one was away
+	other.DataHosts = three.Hosts // the third one has joined while this one was away
 	n.expect("", Reported{addrOf(1), 7, other})
 	n.expect("Write", Reported{addrOf(2), 7, reportOf(3, 100)})
 }

@@ -72,7 +72,7 @@ var parts = []part{
 		name: "race-databases", summary: "the drivers of databases under the race detector, with real servers",
 		servers: otherServers,
 		steps: []step{
-			{race: true, flags: words("-cpu 1 -p 2 -parallel 4"), packages: words(`./internal/database/folder ./internal/database/mysql ./internal/database/postgres
+			{race: true, flags: words("-cpu 1 -p 2 -parallel 4"), packages: words(`./internal/database/datadir ./internal/database/mysql ./internal/database/postgres
 				./internal/database/product ./internal/database/program ./internal/database/redis ./internal/database/service ./internal/database/worker`)},
 		},
 	},

@@ -85,7 +85,7 @@ func (s *Server) followers(ctx context.Context, c *session) (all []follower, err
 		f := follower{connection: row[0], account: row[1], current: strings.Contains(row[2], "has sent all binlog")}
 		number := uint32(0)
 		number, f.timeline, f.confirms = parseAccount(f.account)
-		for _, h := range s.Hosts() {
+		for _, h := range s.OtherHosts() {
 			if numberOf(h) == number {
 				f.host = h
 			}
@@ -101,7 +101,7 @@ func (s *Server) admit(ctx context.Context, c *session, timeline uint64, group [
 	s.admitting.Lock()
 	defer s.admitting.Unlock()
 	var want []string
-	for _, h := range s.Hosts() {
+	for _, h := range s.OtherHosts() {
 		want = append(want, accountOf(h, timeline, false))
 	}
 	for _, h := range group { // also one that was not heard of for a while
@@ -185,7 +185,7 @@ func (s *Server) admitNew(ctx context.Context, c *session, timeline uint64) erro
 		return err
 	}
 	var create []any
-	for _, h := range s.Hosts() {
+	for _, h := range s.OtherHosts() {
 		if !slices.Contains(have, accountOf(h, timeline, false)) && !slices.Contains(have, accountOf(h, timeline, true)) {
 			create = append(create, accountOf(h, timeline, false))
 		}

@@ -12,7 +12,7 @@ import (
 func TestComparedSettings(t *testing.T) {
 	s, _ := newAlone(t, func() []netip.Addr { return nil })
 	text := "[mysqld]\nmax-allowed-packet = 32M\ninit_connect = 'DO 4711'\nloose_SECRET = 1\nsync_binlog = 0\n"
-	if err := os.WriteFile(filepath.Join(s.Folder, "conf.d", "own.cnf"), []byte(text), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(s.StateDir, "conf.d", "own.cnf"), []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	s.must(t, "SET GLOBAL max_allowed_packet = 33554432, GLOBAL init_connect = 'DO 4711'")

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/lib/textfile"
 )
 
@@ -20,7 +20,7 @@ import (
 // configuration, and often on the name of the host.
 
 // logNote has the names, as lines for the option file. It is beside the data, because it belongs to them.
-func (s *Server) logNote() string { return filepath.Join(s.Data, "murakumo.logs") }
+func (s *Server) logNote() string { return filepath.Join(s.DataDir, "murakumo.logs") }
 
 // logSetting finds the lines of logNote that the option file gets. The owner of the data can write others there, and that file is also for programs of root.
 var logSetting = regexp.MustCompile(`(?m)^(log_bin|relay_log) = .*\n`)
@@ -30,7 +30,7 @@ func (s *Server) logLines() string {
 	if noted, err := s.readNote(s.logNote()); err == nil {
 		return strings.Join(logSetting.FindAllString(string(noted), -1), "")
 	}
-	folders := []string{s.Data}
+	folders := []string{s.DataDir}
 	if filepath.IsAbs(s.home.log) {
 		folders = append(folders, filepath.Dir(s.home.log))
 	}
@@ -68,7 +68,7 @@ func (s *Server) inData(path string) string {
 		return path
 	}
 	there, err := os.Stat(filepath.Dir(path))
-	here, err2 := os.Stat(s.Data)
+	here, err2 := os.Stat(s.DataDir)
 	if err == nil && err2 == nil && os.SameFile(there, here) {
 		return filepath.Base(path)
 	}
@@ -82,7 +82,7 @@ func (w wrongLog) Error() string { return string(w) }
 
 // checkLog returns a wrongLog if the data of a server do not count. Before they belong to a database of Murakumo, they need no log.
 func (s *Server) checkLog(ctx context.Context, c *session) error {
-	if !folder.Exists(s.systemFile()) {
+	if !datadir.Exists(s.systemFile()) {
 		return nil
 	}
 	var query template = "SELECT @@global.log_bin_basename, 'its transactions are in a table'"
@@ -102,7 +102,7 @@ func (s *Server) checkLog(ctx context.Context, c *session) error {
 	} else if row[1] != "" {
 		return nil
 	} else if err != nil { // an earlier release has started it with a new one
-		return wrongLog("the binary log " + name + " is empty, so nobody knows how far the data go: to copy them again, " + s.Rebuild())
+		return wrongLog("the binary log " + name + " is empty, so nobody knows how far the data go: to copy them again, " + s.RebuildAdvice())
 	} else if why := s.missingLog(); why != "" {
 		return wrongLog(why)
 	}

@@ -20,11 +20,11 @@ func TestBinaryLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.home.log = "" // the daemon runs already when the operator writes log_bin = log, as --adopt says
-	if err := s.Confirm(t.Context(), 1, database.Group{Hosts: []netip.Addr{s.Self}}); err != nil {
+	if err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{Hosts: []netip.Addr{s.Self}}); err != nil {
 		t.Fatal(err)
 	}
-	want, err := s.Look(t.Context())
-	if err != nil || want.Place == 0 {
+	want, err := s.Poll(t.Context())
+	if err != nil || want.Offset == 0 {
 		t.Fatalf("%+v, %v", want, err)
 	}
 	reboot := func(what string) { // systemd starts the server, and then the daemon
@@ -32,11 +32,11 @@ func TestBinaryLog(t *testing.T) {
 		t.Log(what)
 		kill(t, s)
 		s.begin(t)
-		if s.home, err = examineHome(t.Context(), s.Data, *program, options); err != nil {
+		if s.home, err = examineHome(t.Context(), s.DataDir, *program, options); err != nil {
 			t.Fatal(err)
 		}
 		r, err := s.Halt(t.Context())
-		if name, err2 := s.SQL(t.Context(), "SELECT @@global.log_bin_basename"); err != nil || r.Position != want.Position || err2 != nil || name[0] != filepath.Join(s.Data, "log") {
+		if name, err2 := s.SQL(t.Context(), "SELECT @@global.log_bin_basename"); err != nil || r.Position != want.Position || err2 != nil || name[0] != filepath.Join(s.DataDir, "log") {
 			t.Errorf("it has the log %v and %v instead of %v: %v", name, r.Position, want.Position, errors.Join(err, err2))
 		}
 	}
@@ -78,13 +78,13 @@ func TestBinaryLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	next := fmt.Sprintf("log.%06d", number+1)
-	if err := os.Mkdir(filepath.Join(s.Data, next), 0o700); err != nil {
+	if err := os.Mkdir(filepath.Join(s.DataDir, next), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.SQL(t.Context(), "FLUSH BINARY LOGS"); err == nil {
 		t.Fatal("the log has another file")
 	}
-	if st, err := s.Look(t.Context()); err != nil || st.Up {
+	if st, err := s.Poll(t.Context()); err != nil || st.Up {
 		t.Errorf("a server whose commits are in no log looks like %+v, %v", st, err)
 	}
 	for _, x := range []string{"SET GLOBAL gtid_slave_pos = '0-9-999'", "CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_USER = 'murakumo'"} { // as if it had applied that meanwhile
@@ -92,7 +92,7 @@ func TestBinaryLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := os.Remove(filepath.Join(s.Data, next)); err != nil {
+	if err := os.Remove(filepath.Join(s.DataDir, next)); err != nil {
 		t.Fatal(err)
 	}
 	if r, err := s.Halt(t.Context()); err == nil || !strings.Contains(err.Error(), "0-9-999") {

@@ -48,7 +48,7 @@ func TestConfirmations(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if s, err := one.Server.Look(ctx); err != nil || !s.Up || len(s.Replicas) > 0 { // it has to answer, and to show that nobody confirms
+		if s, err := one.Server.Poll(ctx); err != nil || !s.Up || len(s.Replicas) > 0 { // it has to answer, and to show that nobody confirms
 			return fmt.Errorf("while commits wait, the server looks like %+v, %v", s, err)
 		}
 		return nil
@@ -98,7 +98,7 @@ func TestConfirmations(t *testing.T) {
 	two.Confirmed(35, 3)
 	server := one.Server.(testServer)
 	kill(t, server)
-	logs, err := filepath.Glob(server.Data + "/*relay-bin.0*")
+	logs, err := filepath.Glob(server.DataDir + "/*relay-bin.0*")
 	if err != nil || len(logs) == 0 {
 		t.Fatal(logs, err)
 	}
@@ -183,19 +183,19 @@ func TestStrangers(t *testing.T) {
 	t.Log("a replica receives nothing, and says why")
 	one.Must("DROP USER report")
 	two.Must("STOP REPLICA")
-	if st, err := s.Look(t.Context()); err != nil || st.Silence == "" {
+	if st, err := s.Poll(t.Context()); err != nil || st.Silence == "" {
 		t.Errorf("a replica that is not connected for a moment asks for a new copy: %v", err)
 	}
 	two.Must("START REPLICA")
 	if err := needs.Poll(func() error {
-		if st, err := s.Look(t.Context()); err != nil || !strings.Contains(st.Silence, "'report@") {
+		if st, err := s.Poll(t.Context()); err != nil || !strings.Contains(st.Silence, "'report@") {
 			return fmt.Errorf("got %q, %v", st.Silence, err)
 		}
 		return nil
 	}); err != nil {
 		t.Error(err)
 	}
-	blocked := database.Source{Host: one.Addr, Report: database.Report{Connect: "port=1 copy=1"}}
+	blocked := database.Source{Host: one.Addr, PositionReport: database.PositionReport{ConnInfo: "port=1 copy=1"}}
 	if _, err := s.Copy(t.Context(), blocked); err == nil {
 		t.Error("a firewall blocks the port, and the data were copied")
 	}
@@ -205,11 +205,11 @@ func TestStrangers(t *testing.T) {
 		t.Errorf("a firewall blocks the port, and the host says that it has discarded %q: %v", discarded, err)
 	}
 	reach := func() error {
-		st, err := s.Look(t.Context())
+		st, err := s.Poll(t.Context())
 		if err != nil || !st.Up {
 			t.Fatalf("the host has lost its data: %+v, %v", st, err)
 		}
-		return one.Server.(testServer).Reach(t.Context(), database.Source{Host: two.Addr, Report: st.Report()})
+		return one.Server.(testServer).Reach(t.Context(), database.Source{Host: two.Addr, PositionReport: st.PositionReport()})
 	}
 	if err := reach(); err != nil {
 		t.Error(err)
@@ -256,12 +256,12 @@ func TestStrangers(t *testing.T) {
 
 	t.Log("the host was cloned with auto.cnf of the primary")
 	kill(t, s)
-	if out, err := needs.Command("cp", "-a", filepath.Join(one.Server.(testServer).Data, "auto.cnf"), s.Data).CombinedOutput(); err != nil {
+	if out, err := needs.Command("cp", "-a", filepath.Join(one.Server.(testServer).DataDir, "auto.cnf"), s.DataDir).CombinedOutput(); err != nil {
 		t.Fatal(err, string(out))
 	}
 	two.Start()
 	if err := needs.Poll(func() error {
-		if why := two.Driver.State().Unready(two.Driver.Rule); !strings.Contains(why, "delete "+filepath.Join(s.Data, "auto.cnf")) {
+		if why := two.Driver.State().Unready(two.Driver.Config); !strings.Contains(why, "delete "+filepath.Join(s.DataDir, "auto.cnf")) {
 			return errors.New(why)
 		}
 		return nil
@@ -294,7 +294,7 @@ func TestWrittenReplica(t *testing.T) {
 	one.Confirmed(10, 2) // after the second one, its log would show no gap
 	remedy := fmt.Sprintf("to copy the data again, run on %v: mrkmctl rebuild db", two.Addr)
 	if err := needs.Poll(func() error {
-		if why := two.Driver.State().Unready(two.Driver.Rule); !strings.Contains(why, remedy) {
+		if why := two.Driver.State().Unready(two.Driver.Config); !strings.Contains(why, remedy) {
 			return fmt.Errorf("a host that cannot take over says %q", why)
 		}
 		return nil
@@ -331,7 +331,7 @@ func TestAlone(t *testing.T) {
 	}
 	confirm := func(timeline uint64, group ...netip.Addr) {
 		t.Helper()
-		if err := s.Confirm(t.Context(), timeline, database.Group{Hosts: group}); err != nil {
+		if err := s.SetSyncGroup(t.Context(), timeline, database.SyncGroup{Hosts: group}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -341,13 +341,13 @@ func TestAlone(t *testing.T) {
 	sql("SET GLOBAL autocommit = 0")
 	sql("SET GLOBAL TRANSACTION READ ONLY")
 	confirm(1, self, other)
-	if err := s.Prove(t.Context()); err != nil || sql("SELECT proofs FROM murakumo.promotion") != "1" {
+	if err := s.TestCommit(t.Context()); err != nil || sql("SELECT proofs FROM murakumo.promotion") != "1" {
 		t.Errorf("settings for clients keep the daemon from committing: %v", err)
 	}
 	sql("SET GLOBAL autocommit = 1")
 	sql("SET GLOBAL TRANSACTION READ WRITE")
 	accounts(accountOf(other, 1, true))
-	before, err := s.Look(t.Context())
+	before, err := s.Poll(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -355,7 +355,7 @@ func TestAlone(t *testing.T) {
 	sql("INSERT INTO murakumo.promotion (timeline, place, host) VALUES (9, 1, '127.0.9.9')")
 	s.tendAfterPause(t)
 	if err := needs.Poll(func() error {
-		if st, err := s.Look(t.Context()); err != nil || st.Timeline != before.Timeline {
+		if st, err := s.Poll(t.Context()); err != nil || st.Timeline != before.Timeline {
 			t.Fatalf("its timeline was %d, and is %d: %v", before.Timeline, st.Timeline, err)
 		}
 		if got := sql("SELECT group_concat(timeline, host) FROM murakumo.promotion"); got != "1"+self.String() {
@@ -414,7 +414,7 @@ func TestAlone(t *testing.T) {
 
 	sql("CREATE DATABASE test")
 	sql("CREATE TABLE test.numbers (n int PRIMARY KEY)")
-	s.crowd(t, func() error { return s.Confirm(t.Context(), 2, database.Group{Hosts: []netip.Addr{self}}) })
+	s.crowd(t, func() error { return s.SetSyncGroup(t.Context(), 2, database.SyncGroup{Hosts: []netip.Addr{self}}) })
 
 	t.Log("a look returns whom commits really wait for")
 	c, err := s.connect(t.Context())
@@ -422,18 +422,18 @@ func TestAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.close()
-	group := database.Group{Hosts: []netip.Addr{self, other}, Need: 1}
+	group := database.SyncGroup{Hosts: []netip.Addr{self, other}, Acks: 1}
 	waits := func(need int) {
 		t.Helper()
-		if st, err := s.Look(t.Context()); err != nil || st.Run == "" || st.Waits.Need != need || need > 0 && !slices.Equal(st.Waits.Hosts, group.Hosts) {
-			t.Errorf("commits wait for %v, want %d: %v", st.Waits, need, err)
+		if st, err := s.Poll(t.Context()); err != nil || st.RunID == "" || st.SyncGroup.Acks != need || need > 0 && !slices.Equal(st.SyncGroup.Hosts, group.Hosts) {
+			t.Errorf("commits wait for %v, want %d: %v", st.SyncGroup, need, err)
 		}
 	}
 	waits(0)
 	if err := c.waitFor(t.Context(), 1); err != nil { // Confirm would wait for the replica
 		t.Fatal(err)
 	}
-	if err := s.Confirm(t.Context(), 1, group); err != nil {
+	if err := s.SetSyncGroup(t.Context(), 1, group); err != nil {
 		t.Error(err)
 	}
 	waits(1)
@@ -442,7 +442,7 @@ func TestAlone(t *testing.T) {
 	sql("INSERT INTO test.numbers VALUES (200)")
 	sql(timeout + endless)
 	waits(0) // it has given up
-	if err := s.Confirm(t.Context(), 1, group); err != nil {
+	if err := s.SetSyncGroup(t.Context(), 1, group); err != nil {
 		t.Error(err)
 	}
 	waits(1)
@@ -458,7 +458,7 @@ func TestAlone(t *testing.T) {
 		t.Fatal("the statement has ended")
 	}
 	earlier.close()
-	if err := s.Confirm(t.Context(), 1, group); err != nil {
+	if err := s.SetSyncGroup(t.Context(), 1, group); err != nil {
 		t.Error(err)
 	}
 	if left := sql("SELECT count(*) FROM information_schema.processlist WHERE info LIKE 'SET GLOBAL%sleep%'"); left != "0" {
@@ -503,15 +503,15 @@ func TestAlone(t *testing.T) {
 	if seen := sql("SELECT count(*) FROM test.numbers WHERE n = 300"); seen != "0" {
 		t.Error("other clients see a row that no replica has")
 	}
-	if err := s.Confirm(t.Context(), 1, database.Group{Hosts: []netip.Addr{self}}); err != nil { // the replica is given up
+	if err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{Hosts: []netip.Addr{self}}); err != nil { // the replica is given up
 		t.Fatal(err)
 	}
 	if err := <-answer; err != nil {
 		t.Errorf("the client hears %v", err)
 	}
 
-	kept := filepath.Join(s.Data, ".before-20260102-030405") // by a copy, if the data folder is a mount point
-	if out, err := needs.Command("sh", "-c", `mkdir "$1" && cp -a "$0/test" "$1"`, s.Data, kept).CombinedOutput(); err != nil {
+	kept := filepath.Join(s.DataDir, ".before-20260102-030405") // by a copy, if the data folder is a mount point
+	if out, err := needs.Command("sh", "-c", `mkdir "$1" && cp -a "$0/test" "$1"`, s.DataDir, kept).CombinedOutput(); err != nil {
 		t.Fatal(err, string(out))
 	}
 
@@ -523,10 +523,10 @@ func TestAlone(t *testing.T) {
 		root := administrator()
 		go func() { answer <- root.exec(t.Context(), "CREATE USER waits") }()
 		waiting()
-		if _, err := s.Look(t.Context()); err != nil {
+		if _, err := s.Poll(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if err := s.Confirm(t.Context(), 1, database.Group{Hosts: []netip.Addr{self}}); err != nil { // the replica is given up
+		if err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{Hosts: []netip.Addr{self}}); err != nil { // the replica is given up
 			t.Fatal(err)
 		}
 		if err := <-answer; err != nil {
@@ -562,8 +562,8 @@ func TestAlone(t *testing.T) {
 	s.Keys = func() []string { return []string{"last", "next"} }
 	s.tendAfterPause(t)
 	if err := needs.Poll(func() error {
-		_, _ = s.Look(t.Context()) // it fails if the password changes between its attempts with both keys
-		s.Tend(t.Context())
+		_, _ = s.Poll(t.Context()) // it fails if the password changes between its attempts with both keys
+		s.Reconcile(t.Context())
 		again, err := s.dial(t.Context(), "unix", s.home.socket, local, localPassword("last"), (&net.Dialer{}).DialContext)
 		if err == nil {
 			again.close()
@@ -627,7 +627,7 @@ func TestAlone(t *testing.T) {
 	if got := sql("SHOW DATABASES LIKE '%before%'"); got != "" {
 		t.Errorf("the earlier data count as the database %s, so nobody can dump all databases", got)
 	}
-	from := database.Source{Host: other, Report: halted, Writable: true}
+	from := database.Source{Host: other, PositionReport: halted, Writable: true}
 	_, fetched := s.Fetch(t.Context(), halted, from)
 	if followed := s.Follow(t.Context(), halted, from); followed == nil || fetched == nil {
 		t.Errorf("a server that has started again is not as it was halted, and follows: %v, %v", followed, fetched)
@@ -673,12 +673,12 @@ func (s testServer) crowd(t *testing.T, release func() error) {
 	s.closeView() // as after a look that took too long
 	s.looking.Unlock()
 	released := make(chan error, 1)
-	if _, err := s.Look(t.Context()); err != nil {
+	if _, err := s.Poll(t.Context()); err != nil {
 		t.Error(err)
 	}
 	go func() { released <- release() }()
 	if err := needs.Poll(func() error {
-		if _, err := s.Look(t.Context()); err != nil {
+		if _, err := s.Poll(t.Context()); err != nil {
 			t.Error(err)
 		}
 		select {

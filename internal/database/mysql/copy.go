@@ -14,18 +14,18 @@ import (
 	"time"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
 
 // Copy replaces the data by those of a primary. Earlier data are kept aside.
-func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Report, err error) {
-	if err := s.Detached(ctx, from, s.Receive); err != nil {
+func (s *Server) Copy(ctx context.Context, from database.Source) (r database.PositionReport, err error) {
+	if err := s.ReceiveInWorker(ctx, from, s.Receive); err != nil {
 		return r, fmt.Errorf("copy the data of %v: %w", from.Host, err)
 	}
 	s.forgetData() // a worker has its own memory
 	if r, err = s.Halt(ctx); err != nil {
-		return r, fmt.Errorf("%w: %w", database.ErrCopied, err)
+		return r, fmt.Errorf("%w: %w", database.ErrCopyDoesNotStart, err)
 	}
 	return r, nil
 }
@@ -42,7 +42,7 @@ func (s *Server) findSelf(ctx context.Context) error {
 	if s.home.options != "" {
 		return nil
 	}
-	if _, err := s.Look(ctx); s.home.options == "" {
+	if _, err := s.Poll(ctx); s.home.options == "" {
 		return err
 	}
 	return nil // the present server need not answer
@@ -53,10 +53,10 @@ func (s *Server) Receive(ctx context.Context, from database.Source) error {
 	if err := s.findSelf(ctx); err != nil {
 		return err
 	}
-	return s.files.During(folder.Copying, func() (err error) {
+	return s.files.During(datadir.Copying, func() (err error) {
 		// The programs of an earlier copy go on when a daemon is killed, and would replace files of this one.
-		for _, path := range []string{s.files.Unfinished(), s.Data} { // the latter for an earlier release
-			earlier := &folder.Folder{Path: path, Programs: []string{"mbstream", "mariadb-backup"}}
+		for _, path := range []string{s.files.Unfinished(), s.DataDir} { // the latter for an earlier release
+			earlier := &datadir.Dir{Path: path, Programs: []string{"mbstream", "mariadb-backup"}}
 			if err := earlier.Kill(0); err != nil {
 				return err
 			}
@@ -72,7 +72,7 @@ func (s *Server) Receive(ctx context.Context, from database.Source) error {
 			return err
 		}
 		defer func() {
-			if err != nil && folder.Exists(filepath.Join(s.Data, "mysql")) && s.files.Is(folder.Copying) {
+			if err != nil && datadir.Exists(filepath.Join(s.DataDir, "mysql")) && s.files.Is(datadir.Copying) {
 				ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), serverTime)
 				defer cancel()
 				_ = errors.Join(s.Kill(), s.stopUnit(ctx)) // otherwise the next copy keeps the files of another start aside
@@ -89,7 +89,7 @@ func (s *Server) Receive(ctx context.Context, from database.Source) error {
 			return err
 		}
 		s.forgetData()
-		if err := errors.Join(s.pair(), s.files.ForgetCopy(), s.keepSystem(from.System)); err != nil {
+		if err := errors.Join(s.pair(), s.files.ForgetCopy(), s.keepSystem(from.SystemID)); err != nil {
 			return err
 		}
 		_, err = s.Halt(ctx)
@@ -155,7 +155,7 @@ func (s *Server) copyMariaDB(ctx context.Context, from database.Source) error {
 	if err != nil {
 		return err
 	}
-	state, err := stateAfterCopy(from.Set, position)
+	state, err := stateAfterCopy(from.GTIDSet, position)
 	if err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (s *Server) copyMariaDB(ctx context.Context, from database.Source) error {
 // positionOfCopy returns up to which transactions a copy goes, from what mariadb-backup has noted.
 func (s *Server) positionOfCopy() (string, error) {
 	for _, name := range []string{"mariadb_backup_binlog_info", "xtrabackup_binlog_info"} { // since MariaDB 11, and before
-		text, err := s.readNote(filepath.Join(s.Data, name))
+		text, err := s.readNote(filepath.Join(s.DataDir, name))
 		if err != nil {
 			continue
 		}
@@ -201,7 +201,7 @@ func (s *Server) copyMySQL(ctx context.Context, from database.Source) error {
 	if err := s.beginCopy(ctx, c); err != nil {
 		return err
 	}
-	port := parseConnect(from.Connect).port
+	port := parseConnect(from.ConnInfo).port
 	if err := c.run(ctx, statement{template: "SET GLOBAL super_read_only = 0"}, template("SET GLOBAL clone_valid_donor_list = ?").with(from.Host.String()+":"+port)); err != nil {
 		return err
 	}
@@ -239,7 +239,7 @@ func (s *Server) measureClone(ctx context.Context) (stop func()) {
 		defer c.close()
 		for {
 			if row, err := c.row(ctx, "SELECT coalesce(sum(data), 0), coalesce(sum(estimate), 0) FROM performance_schema.clone_progress"); err == nil {
-				s.Advance(number(row[0]), number(row[1]))
+				s.ReportProgress(number(row[0]), number(row[1]))
 			}
 			select {
 			case <-ctx.Done():
@@ -267,7 +267,7 @@ func (s *Server) initialize(ctx context.Context) error {
 }
 
 // tolerantFile is the option file that tolerant writes.
-func (s *Server) tolerantFile() string { return filepath.Join(s.Data, ".murakumo.cnf") }
+func (s *Server) tolerantFile() string { return filepath.Join(s.DataDir, ".murakumo.cnf") }
 
 // tolerant returns arguments with which MySQL gets its configuration as settings that may be unknown. Otherwise a server ends because of settings of
 // plugins and components that it has not loaded. They are in a file, because some are passwords. Its errors go to the standard error.

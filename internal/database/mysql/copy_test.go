@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -23,7 +23,7 @@ func TestKilledCopy(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
 	data, program := filepath.Join(dir, "data"), filepath.Join(dir, "mariadb-backup")
-	unfinished := (&folder.Folder{Path: data}).Unfinished()
+	unfinished := (&datadir.Dir{Path: data}).Unfinished()
 	sleep, err := os.ReadFile("/bin/sleep")
 	if err := errors.Join(err, os.WriteFile(program, sleep, 0o755), os.MkdirAll(unfinished, 0o755)); err != nil {
 		t.Fatal(err)
@@ -34,8 +34,8 @@ func TestKilledCopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = earlier.Process.Kill() })
-	s := New(Options{Data: data, Self: netip.MustParseAddr("127.0.9.1"), Folder: dir, Log: slog.New(slog.DiscardHandler)})
-	s.home = home{maria: true, options: filepath.Join(dir, "zz.cnf"), owner: folder.Owner{}}
+	s := New(Options{DataDir: data, Self: netip.MustParseAddr("127.0.9.1"), StateDir: dir, Log: slog.New(slog.DiscardHandler)})
+	s.home = home{maria: true, options: filepath.Join(dir, "zz.cnf"), owner: datadir.Owner{}}
 	if _, err := s.Copy(t.Context(), database.Source{}); err == nil {
 		t.Fatal("there is nothing to copy")
 	}
@@ -46,14 +46,14 @@ func TestKilledCopy(t *testing.T) {
 
 // newDonor returns a daemon of MariaDB without a server, which has the keys that the test stores.
 func newDonor(t *testing.T, self string, keys *atomic.Value) *Server {
-	s := New(Options{Data: t.TempDir(), Self: netip.MustParseAddr(self), Keys: func() []string { return keys.Load().([]string) }, Log: slog.New(slog.DiscardHandler)})
+	s := New(Options{DataDir: t.TempDir(), Self: netip.MustParseAddr(self), Keys: func() []string { return keys.Load().([]string) }, Log: slog.New(slog.DiscardHandler)})
 	s.home = home{maria: true}
 	t.Cleanup(s.Close)
 	return s
 }
 
 func sourceAt(s *Server, port uint16) database.Source {
-	return database.Source{Host: s.Self, Report: database.Report{Connect: fmt.Sprintf("copy=%d", port)}}
+	return database.Source{Host: s.Self, PositionReport: database.PositionReport{ConnInfo: fmt.Sprintf("copy=%d", port)}}
 }
 
 // TestDonorRestarts: after three failures of a repair, a host is out for minutes. The daemon of the primary may just be upgraded.

@@ -14,7 +14,7 @@ func TestCrowded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := s.Look(t.Context()); err != nil { // has a connection, too
+	if _, err := s.Poll(t.Context()); err != nil { // has a connection, too
 		t.Fatal(err)
 	}
 	connect := func() error {

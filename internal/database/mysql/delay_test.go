@@ -55,7 +55,7 @@ func TestDelay(t *testing.T) {
 	replica.Stop()
 	replica.Must("STOP REPLICA SQL_THREAD")
 	rows = append(rows, c.Hosts[1].Confirmed(200, 5)...)
-	if _, err := replica.Server.Look(t.Context()); err != nil {
+	if _, err := replica.Server.Poll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	c.Hosts[1].Stop() // it would start the server again, and the replica fetch what it lacks
@@ -63,7 +63,7 @@ func TestDelay(t *testing.T) {
 	replica.Must("STOP REPLICA", "CHANGE REPLICATION SOURCE TO SOURCE_CONNECT_RETRY = 2")
 	replica.Start()
 	note := c.Hosts[1].Driver.State().Note
-	if r, err := replica.Driver.Halt(t.Context(), database.Ask{Token: note.Token, System: note.System}); err != nil || !r.Empty {
+	if r, err := replica.Driver.ReportPosition(t.Context(), database.RequestPosition{Token: note.Token, SystemID: note.SystemID}); err != nil || !r.Empty {
 		t.Errorf("it lacks confirmed rows, and its report counts in a takeover: %v", err)
 	}
 	c.Hosts[1].Start()

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -23,10 +23,10 @@ func TestEarlierDisk(t *testing.T) {
 	two.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	rows := two.Confirmed(0, 3)
 	s := one.Server.(testServer)
-	disk, other := s.Data+".disk", s.Data+".other"
+	disk, other := s.DataDir+".disk", s.DataDir+".other"
 	one.Stop()
 	kill(t, s)
-	if err := errors.Join(os.Rename(s.Data, disk), os.Mkdir(s.Data, 0o700), s.files.Owner.Own(s.Data)); err != nil {
+	if err := errors.Join(os.Rename(s.DataDir, disk), os.Mkdir(s.DataDir, 0o700), s.files.Owner.Own(s.DataDir)); err != nil {
 		t.Fatal(err)
 	}
 	one.Start()
@@ -50,7 +50,7 @@ func TestEarlierDisk(t *testing.T) {
 	one.Stop()
 	two.Stop()
 	kill(t, s)
-	if err := errors.Join(two.Server.Kill(), os.Rename(s.Data, other), os.Rename(disk, s.Data)); err != nil {
+	if err := errors.Join(two.Server.Kill(), os.Rename(s.DataDir, other), os.Rename(disk, s.DataDir)); err != nil {
 		t.Fatal(err)
 	}
 	one.Start()
@@ -76,8 +76,8 @@ func (s testServer) leftover(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.tendAfterPause(t)
-		st, err := s.Look(t.Context())
-		if older := data == "10"; err != nil || st.Broken != older || folder.Exists(s.files.CopyFile()) != older {
+		st, err := s.Poll(t.Context())
+		if older := data == "10"; err != nil || st.RepairIncomplete != older || datadir.Exists(s.files.CopyFile()) != older {
 			t.Errorf("with the data of copy %s, the note is %q, and the server says %q: %v", data, s.files.Copied(), st.Unready, err)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // This file reads the logs of MariaDB, to find out which transactions they have.
@@ -150,7 +150,7 @@ func endsTransaction(kind, info string, begun bool) bool {
 }
 
 // numbered returns the files of a log, as far as its owner can see them.
-func numbered(owner folder.Owner, log string) (files []string) {
+func numbered(owner datadir.Owner, log string) (files []string) {
 	log = strings.NewReplacer(`\`, `\\`, "[", `\[`, "*", `\*`, "?", `\?`).Replace(log)
 	_ = owner.Do(func() (err error) { files, err = filepath.Glob(log + ".[0-9]*"); return err }) // the pattern is valid
 	return files

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // Ready returns why this server cannot replicate safely as it runs now, nil if it can. Nothing is changed, because a
@@ -108,10 +108,10 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 	if writable && !s.hold.held.Load() { // what reads the table of locks may be missing: see prepare
 		x.Locked, _ = c.locked(ctx, lockedFor)
 	}
-	x.Free, x.Size = folder.Space(s.Data, filepath.Dir(row[2]))
+	x.Free, x.Size = datadir.Space(s.DataDir, filepath.Dir(row[2]))
 	x.Earlier = s.files.Earlier()
 	_ = s.home.owner.Do(func() error { // the server has named this path
-		x.Earlier = append(x.Earlier, (&folder.Folder{Path: row[2]}).Earlier()...)
+		x.Earlier = append(x.Earlier, (&datadir.Dir{Path: row[2]}).Earlier()...)
 		return nil
 	})
 	short, cancel := context.WithTimeout(ctx, time.Second) // MariaDB does not answer while commits wait, which is reported anyway

@@ -15,7 +15,7 @@ func TestFilteredReplica(t *testing.T) {
 	c := newCluster(t, 3, 1)
 	one, three := c.Hosts[0], c.Hosts[2]
 	filtered := three.Server.(testServer)
-	if err := os.WriteFile(filepath.Join(filtered.Folder, "conf.d", "filter.cnf"), []byte("[mysqld]\nreplicate_ignore_table = test.numbers\n"), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(filtered.StateDir, "conf.d", "filter.cnf"), []byte("[mysqld]\nreplicate_ignore_table = test.numbers\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	c.Take(0)
@@ -23,11 +23,11 @@ func TestFilteredReplica(t *testing.T) {
 		t.Helper()
 		if err := needs.Poll(func() error {
 			p := c.Hosts[primary].Driver.State()
-			if s := three.Driver.State(); !s.Server.Streams || s.Server.Source != c.Hosts[primary].Addr || !s.Server.Partial {
+			if s := three.Driver.State(); !s.Server.Streaming || s.Server.Source != c.Hosts[primary].Addr || !s.Server.Filtered {
 				return fmt.Errorf("the filtered replica does not follow, or seems to have all rows: %v, %q, %+v", s, s.Why, s.Server)
 			}
-			if primary == 0 && (len(p.Note.Groups) != 1 || len(p.Group.Hosts) != 2 || c.Hosts[1].Driver.State().Mark.System == "") {
-				return fmt.Errorf("commits do not wait for the other replica alone: %v", p.Note.Groups)
+			if primary == 0 && (len(p.Note.SyncGroups) != 1 || len(p.Group.Hosts) != 2 || c.Hosts[1].Driver.State().Mark.SystemID == "") {
+				return fmt.Errorf("commits do not wait for the other replica alone: %v", p.Note.SyncGroups)
 			}
 			return nil
 		}); err != nil {

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"syscall"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 	"murakumo/internal/lib/textfile"
 )
@@ -30,7 +30,7 @@ type home struct {
 	files    []string // its option files, without those that they include
 	options  string   // our option file
 	includer string   // the option file that names the folder of ours
-	owner    folder.Owner
+	owner    datadir.Owner
 }
 
 // brand returns the name of the server for people.
@@ -44,7 +44,7 @@ func isMariaDB(program string) bool { return strings.HasPrefix(filepath.Base(pro
 // findHome finds what belongs to a data folder.
 func findHome(ctx context.Context, data string) (home, error) {
 	for _, p := range programs {
-		if folder.Exists(p) {
+		if datadir.Exists(p) {
 			return examineHome(ctx, data, p, "")
 		}
 	}
@@ -55,7 +55,7 @@ func findHome(ctx context.Context, data string) (home, error) {
 func examineHome(ctx context.Context, data, program, defaults string) (home, error) {
 	h := home{program: program, maria: isMariaDB(program), defaults: defaults}
 	var err error
-	if h.owner, err = folder.OwnerOf(data, "mysql"); err != nil {
+	if h.owner, err = datadir.OwnerOf(data, "mysql"); err != nil {
 		return h, err
 	}
 	settings, files, err := h.help(ctx)
@@ -183,7 +183,7 @@ func (h home) command(ctx context.Context, program string, args ...string) *exec
 
 // beside returns a program that is installed with the server, or at its usual place.
 func (h home) beside(name string) string {
-	if p := filepath.Join(filepath.Dir(h.program), name); folder.Exists(p) {
+	if p := filepath.Join(filepath.Dir(h.program), name); datadir.Exists(p) {
 		return p
 	}
 	return filepath.Join("/usr/bin", name)

@@ -21,7 +21,7 @@ func TestPluginSettings(t *testing.T) {
 	if err := errors.Join(err, os.WriteFile(filepath.Join(filepath.Dir(options), "conf.d", "audit.cnf"), []byte("[mysqld]\nserver_audit_logging = OFF\n"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	if h, err := examineHome(t.Context(), s.Data, *program, options); err != nil || h.socket != s.home.socket || h.options != s.home.options {
+	if h, err := examineHome(t.Context(), s.DataDir, *program, options); err != nil || h.socket != s.home.socket || h.options != s.home.options {
 		t.Errorf("the daemon starts again, and finds %+v, %v", h, err)
 	}
 }
@@ -29,7 +29,7 @@ func TestPluginSettings(t *testing.T) {
 // TestClosedOptions: a tool for the configuration of hosts gives the option files to administrators only. The server runs, and would not start again.
 func TestClosedOptions(t *testing.T) {
 	s, _ := newAlone(t, func() []netip.Addr { return nil })
-	dir := filepath.Join(s.Folder, "conf.d")
+	dir := filepath.Join(s.StateDir, "conf.d")
 	expect := func(what, want string) {
 		t.Helper()
 		flaw, err := s.flaw(t.Context())
@@ -38,7 +38,7 @@ func TestClosedOptions(t *testing.T) {
 			t.Errorf("%s: a replica says %q, and a primary %q: %v", what, flaw, x.Mistake, err)
 		}
 	}
-	files := errors.Join(os.Chown(s.Folder, 0, 0), os.Chmod(s.Folder, os.ModeSticky|0o777), os.Chown(dir, 0, 0), os.WriteFile(filepath.Join(dir, "client.cnf"), []byte("[client]\npassword = secret\n[mysqldump]\n[mariadb-backup]\n"), 0o600), os.WriteFile(filepath.Join(dir, "size.cnf"), []byte("[mysqld]\nmax_connections = 50\n"), 0o644))
+	files := errors.Join(os.Chown(s.StateDir, 0, 0), os.Chmod(s.StateDir, os.ModeSticky|0o777), os.Chown(dir, 0, 0), os.WriteFile(filepath.Join(dir, "client.cnf"), []byte("[client]\npassword = secret\n[mysqldump]\n[mariadb-backup]\n"), 0o600), os.WriteFile(filepath.Join(dir, "size.cnf"), []byte("[mysqld]\nmax_connections = 50\n"), 0o644))
 	if files != nil {
 		t.Fatal(files)
 	}

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -19,16 +19,16 @@ import (
 func TestLinks(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
-	s := New(Options{Data: filepath.Join(dir, "data")})
-	nobody, err := folder.OwnerOf("/nowhere", "nobody")
+	s := New(Options{DataDir: filepath.Join(dir, "data")})
+	nobody, err := datadir.OwnerOf("/nowhere", "nobody")
 	s.home, s.files.Owner = home{maria: true, owner: nobody, options: filepath.Join(dir, "zz.cnf"), includer: dir}, nobody
 	root := filepath.Join(dir, "root")
-	if err := errors.Join(err, os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(s.Data, 0o700), nobody.Own(s.Data), os.WriteFile(root, []byte("secret"), 0o600),
-		os.Symlink(root, s.Data+"/murakumo.touch"), os.Symlink(root, s.systemFile()), os.Mkdir(s.Data+"/.before-\nuser = root", 0o700),
+	if err := errors.Join(err, os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(s.DataDir, 0o700), nobody.Own(s.DataDir), os.WriteFile(root, []byte("secret"), 0o600),
+		os.Symlink(root, s.DataDir+"/murakumo.touch"), os.Symlink(root, s.systemFile()), os.Mkdir(s.DataDir+"/.before-\nuser = root", 0o700),
 		os.WriteFile(s.logNote(), []byte("log_bin = mine\nplugin_dir = /tmp\n[client]\nrelay_log = relay\n"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.Touch(t.Context()), s.claim()); err != nil {
+	if err := errors.Join(s.ProbeDisk(t.Context()), s.claim()); err != nil {
 		t.Error(err)
 	}
 	if text, err := os.ReadFile(root); string(text) != "secret" {
@@ -41,7 +41,7 @@ func TestLinks(t *testing.T) {
 	if err != nil || strings.Contains(string(options), "plugin_dir") || strings.Contains(string(options), "\nuser") || !strings.HasSuffix(string(options), "\nlog_bin = mine\nrelay_log = relay\n") {
 		t.Errorf("%v, the option file is\n%s", err, options)
 	}
-	if info, err := os.Stat(s.home.options); err != nil || folder.Exists(s.home.options+".murakumo") || info.Mode().Perm() != 0o644 {
+	if info, err := os.Stat(s.home.options); err != nil || datadir.Exists(s.home.options+".murakumo") || info.Mode().Perm() != 0o644 {
 		t.Errorf("the server cannot read its option file: %v, %v", info, err)
 	}
 
@@ -54,15 +54,15 @@ func TestLinks(t *testing.T) {
 func TestPathsOfOwner(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
-	s := New(Options{Data: filepath.Join(dir, "data")})
-	nobody, err := folder.OwnerOf("/nowhere", "nobody")
-	includer, closed := filepath.Join(s.Data, "my.cnf"), filepath.Join(dir, "closed.cnf")
+	s := New(Options{DataDir: filepath.Join(dir, "data")})
+	nobody, err := datadir.OwnerOf("/nowhere", "nobody")
+	includer, closed := filepath.Join(s.DataDir, "my.cnf"), filepath.Join(dir, "closed.cnf")
 	s.home, s.files.Owner = home{maria: true, owner: nobody, files: []string{includer}, includer: includer, options: filepath.Join(dir, "zz.cnf")}, nobody
-	if err := errors.Join(err, os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(s.Data, 0o700), os.Chown(s.Data, nobody.UID, nobody.GID), os.WriteFile(closed, []byte("[mysqld]\ninit_file = secret\n"), 0o600),
-		os.Symlink(closed, s.Data+"/link.cnf"), os.WriteFile(includer, []byte("!include "+closed+"\n!includedir "+s.Data+"\n"), 0o644)); err != nil {
+	if err := errors.Join(err, os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(s.DataDir, 0o700), os.Chown(s.DataDir, nobody.UID, nobody.GID), os.WriteFile(closed, []byte("[mysqld]\ninit_file = secret\n"), 0o600),
+		os.Symlink(closed, s.DataDir+"/link.cnf"), os.WriteFile(includer, []byte("!include "+closed+"\n!includedir "+s.DataDir+"\n"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.claim(); err == nil || folder.Exists(s.home.options) {
+	if err := s.claim(); err == nil || datadir.Exists(s.home.options) {
 		t.Errorf("root has written the option file: %v", err)
 	}
 	if err := s.canWriteLog(filepath.Join(dir, "bin")); err == nil {
@@ -76,7 +76,7 @@ func TestPathsOfOwner(t *testing.T) {
 // TestPipes: the owner of the data puts pipes and a huge file where the daemon reads. No reader waits, or returns the file.
 func TestPipes(t *testing.T) {
 	dir := t.TempDir()
-	s := New(Options{Data: dir})
+	s := New(Options{DataDir: dir})
 	s.home = home{maria: true, files: []string{dir + "/my.cnf"}, options: dir + "/zz.cnf", includer: dir}
 	for _, pipe := range []string{s.logNote(), s.copyNote(), s.lacksFile(), s.home.files[0], s.home.options, dir + "/pipe.index", dir + "/log.000001"} {
 		if err := syscall.Mkfifo(pipe, 0o600); err != nil {
@@ -100,7 +100,7 @@ func TestPipes(t *testing.T) {
 // TestForeignSocket: another user listens where the server should, and gets no login.
 func TestForeignSocket(t *testing.T) {
 	s := New(Options{})
-	s.home = home{socket: filepath.Join(t.TempDir(), "socket"), owner: folder.Owner{Name: "mysql", UID: os.Geteuid() + 1}}
+	s.home = home{socket: filepath.Join(t.TempDir(), "socket"), owner: datadir.Owner{Name: "mysql", UID: os.Geteuid() + 1}}
 	l, err := net.Listen("unix", s.home.socket)
 	if err != nil {
 		t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 )
 
 // startupLog has what a server prints that systemd does not start.
-func (s *Server) startupLog() string { return filepath.Join(s.Data, "startup.log") }
+func (s *Server) startupLog() string { return filepath.Join(s.DataDir, "startup.log") }
 
 // findLog asks a running server for the file with its log, "" if it has none. MySQL does not tell that before it runs.
 func (s *Server) findLog(ctx context.Context, c *session) string {
@@ -17,7 +17,7 @@ func (s *Server) findLog(ctx context.Context, c *session) string {
 	if err != nil {
 		return ""
 	}
-	return errorLog(s.Data, row[0])
+	return errorLog(s.DataDir, row[0])
 }
 
 // errorLog returns the file that a setting of log_error means, "" without one.
@@ -73,10 +73,10 @@ func (s *Server) lastError(log []byte) (found string) {
 	log = beforeClients(log)
 	found = lastError(log)
 	if bytes.Contains(log, []byte("--tc-heuristic-recover")) {
-		found = "its data need the binary log that they had before: bring that back, or replace the data by those of another host: " + s.Rebuild()
+		found = "its data need the binary log that they had before: bring that back, or replace the data by those of another host: " + s.RebuildAdvice()
 	} else if first := firstOfInnoDB.FindSubmatch(log); first != nil && withoutInnoDB.MatchString(found) {
 		if found = "InnoDB: " + string(first[1]); lostFiles.MatchString(found) {
-			found += ": if files in " + s.Data + " are lost or damaged, " + s.Rebuild()
+			found += ": if files in " + s.DataDir + " are lost or damaged, " + s.RebuildAdvice()
 		}
 	}
 	return found

@@ -54,7 +54,7 @@ func TestLostFiles(t *testing.T) {
 2026-01-02  3:04:05 0 [ERROR] Unknown/unsupported storage engine: InnoDB
 2026-01-02  3:04:05 0 [ERROR] Aborting
 `
-	s := Server{Options: Options{Alias: "db", Self: netip.MustParseAddr("10.0.0.3"), Data: "/var/lib/mysql"}}
+	s := Server{Options: Options{Alias: "db", Self: netip.MustParseAddr("10.0.0.3"), DataDir: "/var/lib/mysql"}}
 	const rebuild = ": if files in /var/lib/mysql are lost or damaged, run on 10.0.0.3: mrkmctl rebuild db"
 	for log, want := range map[string]string{
 		begin + "InnoDB: redo log file './ib_logfile0' exists. Creating system tablespace with existing redo log file is not recommended. Please delete redo log file before creating new system tablespace." + end: "redo log file './ib_logfile0' exists. Creating system tablespace with existing redo log file is not recommended" + rebuild,

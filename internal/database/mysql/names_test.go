@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // TestAccounts: a replica whose daemon did not hear of a promotion has another account, and so has one that may not confirm.
@@ -107,7 +107,7 @@ socket                            /run/mysqld/mysqld.sock
 func TestOptionFile(t *testing.T) {
 	for _, maria := range []bool{false, true} {
 		s := New(Options{Self: netip.MustParseAddr("10.0.0.1")})
-		s.home = home{maria: maria, owner: folder.Owner{}}
+		s.home = home{maria: maria, owner: datadir.Owner{}}
 		text := s.optionFile()
 		for _, line := range []string{"read_only = 1", "server_id = 167772161", choose(maria, "skip_slave_start = 1", "skip_replica_start = 1"),
 			choose(maria, "loose_init_rpl_role = MASTER", "relay_log_recovery = 0"),

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
 
@@ -24,7 +24,7 @@ func (s *Server) CanCopy() error {
 		rest = fmt.Sprintf(", delete %s.*", log)
 	}
 	if err := s.files.CanKeep(others...); err != nil {
-		obstacles = append(obstacles, fmt.Sprintf("%v. To copy the data without keeping these: run systemctl stop murakumo %s, empty %s%s, and run systemctl start murakumo", err, s.unit(), s.Data, rest))
+		obstacles = append(obstacles, fmt.Sprintf("%v. To copy the data without keeping these: run systemctl stop murakumo %s, empty %s%s, and run systemctl start murakumo", err, s.unit(), s.DataDir, rest))
 	}
 	return service.ErrorOf(obstacles)
 }
@@ -42,7 +42,7 @@ func (s *Server) canBegin(ctx context.Context, from database.Source) error {
 func (s *Server) obstacles(ctx context.Context) (all []string) {
 	if why := s.home.closed(); why != "" {
 		all = append(all, why)
-	} else if _, err := examineHome(ctx, s.Data, s.home.program, s.home.defaults); err != nil {
+	} else if _, err := examineHome(ctx, s.DataDir, s.home.program, s.home.defaults); err != nil {
 		all = append(all, err.Error())
 	}
 	if err := s.home.owner.In(s.home.includer, func() error { return s.files.CanWrite(s.home.options) }); err != nil {
@@ -53,7 +53,7 @@ func (s *Server) obstacles(ctx context.Context) (all []string) {
 			all = append(all, fmt.Sprintf("%s cannot write its binary log in %s: mount its disk, or run chown %s there: %v", s.home.brand(), filepath.Dir(log), s.home.owner.Name, err))
 		}
 	}
-	if s.home.maria && !(folder.Exists(s.home.beside("mariadb-backup")) && folder.Exists(s.home.beside("mbstream"))) {
+	if s.home.maria && !(datadir.Exists(s.home.beside("mariadb-backup")) && datadir.Exists(s.home.beside("mbstream"))) {
 		all = append(all, "mariadb-backup is missing: install its package")
 	}
 	return all

@@ -20,7 +20,7 @@ func TestOlderData(t *testing.T) {
 	rows := one.Confirmed(0, 3)
 	two.Stop()
 	kill(t, s)
-	if out, err := needs.Command("cp", "-a", s.Data, s.Data+".disk").CombinedOutput(); err != nil {
+	if out, err := needs.Command("cp", "-a", s.DataDir, s.DataDir+".disk").CombinedOutput(); err != nil {
 		t.Fatal(string(out))
 	}
 	two.Start()
@@ -33,7 +33,7 @@ func TestOlderData(t *testing.T) {
 	c.Settled(0)
 	two.Stop()
 	kill(t, s)
-	if err := errors.Join(os.Rename(s.Data, s.Data+".other"), os.Rename(s.Data+".disk", s.Data)); err != nil {
+	if err := errors.Join(os.Rename(s.DataDir, s.DataDir+".other"), os.Rename(s.DataDir+".disk", s.DataDir)); err != nil {
 		t.Fatal(err)
 	}
 	two.Start()

@@ -14,7 +14,7 @@ import (
 // TestOverridden: only settings count that the server would use without our file, and that would have another effect.
 func TestOverridden(t *testing.T) {
 	dir := t.TempDir()
-	s := New(Options{Data: dir, Self: netip.MustParseAddr("10.0.0.1")})
+	s := New(Options{DataDir: dir, Self: netip.MustParseAddr("10.0.0.1")})
 	s.home = home{maria: true, log: "bin", files: []string{dir + "/my.ini"}, options: dir + "/zz-murakumo.cnf"}
 	for name, text := range map[string]string{
 		"my.ini":          "[mysqld]\nsync_binlog = 0\nbind-address = 127.0.0.1\n!include " + dir + "/own.ini\n!includedir " + dir + "\n",
@@ -46,14 +46,14 @@ func TestOverridden(t *testing.T) {
 // TestSchedulerAfterUpgrade: a primary of an earlier release has not noted whether its scheduler runs.
 func TestSchedulerAfterUpgrade(t *testing.T) {
 	s, _ := newAlone(t, func() []netip.Addr { return nil })
-	own := filepath.Join(s.Folder, "conf.d", "own.cnf")
+	own := filepath.Join(s.StateDir, "conf.d", "own.cnf")
 	timeline := uint64(1)
 	takeOver := func(option, want string) {
 		t.Helper()
 		timeline++
 		written := os.WriteFile(own, []byte("[mysqld]\nevent_scheduler = "+option+"\n"), 0o644)
 		_, err := s.Halt(t.Context())
-		if err := errors.Join(written, err, s.Promote(t.Context(), timeline, database.Group{Hosts: []netip.Addr{s.Self}})); err != nil {
+		if err := errors.Join(written, err, s.Promote(t.Context(), timeline, database.SyncGroup{Hosts: []netip.Addr{s.Self}})); err != nil {
 			t.Fatal(err)
 		}
 		if got := s.must(t, "SELECT @@event_scheduler"); got != want {

@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"strings"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // This file recognises data whose binary log belongs to another copy. Both can have a disk of their own. If that of the data is missing when the host
@@ -20,7 +20,7 @@ import (
 // show this, because the position comes from the log.
 
 // copyNote has the identifier of the copy that the data are.
-func (s *Server) copyNote() string { return filepath.Join(s.Data, "murakumo.copy") }
+func (s *Server) copyNote() string { return filepath.Join(s.DataDir, "murakumo.copy") }
 
 // logOutside finds a binary log that is not in the data folder.
 var logOutside = regexp.MustCompile(`(?m)^log_bin = (/.*)$`)
@@ -43,7 +43,7 @@ func (s *Server) copyNoteOfLog() string {
 
 // logToKeep returns the binary log outside of the data folder that a copy would delete; "" for the log of a failed copy, or one in the data folder.
 func (s *Server) logToKeep() string {
-	if s.files.Is(folder.Copying) {
+	if s.files.Is(datadir.Copying) {
 		data, _ := s.readCopy(filepath.Join(s.files.Unfinished(), filepath.Base(s.copyNote())))
 		if log, _ := s.readCopy(s.copyNoteOfLog()); log == "" || log == data {
 			return ""
@@ -74,7 +74,7 @@ func (w wrongCopy) Error() string { return string(w) }
 // checkCopy returns a wrongCopy if the binary log of the data belongs to another copy. Earlier releases used the time as the identifier, and
 // noted that of the last copy in the folder of the daemon: older data do not count.
 func (s *Server) checkCopy() error {
-	if !folder.Exists(s.systemFile()) { // an operator chooses restored data, with any log
+	if !datadir.Exists(s.systemFile()) { // an operator chooses restored data, with any log
 		return nil
 	}
 	data, err := s.readCopy(s.copyNote())
@@ -105,11 +105,11 @@ func (s *Server) missingLog() string {
 		return ""
 	}
 	log, mount := s.logElsewhere(), "mount its disk"
-	if err := (&folder.Folder{Path: filepath.Dir(log)}).CheckDisk(); err != nil {
+	if err := (&datadir.Dir{Path: filepath.Dir(log)}).CheckDisk(); err != nil {
 		mount = err.Error()
 	}
 	return fmt.Sprintf("the binary log %s is missing, so nobody knows how far the data go: %s. If it is lost, %s. If no other host has the data, delete %s",
-		log, mount, s.Rebuild(), s.copyNote())
+		log, mount, s.RebuildAdvice(), s.copyNote())
 }
 
 // beginCopy notes that a running server has a new copy, before its binary log is replaced. Earlier data no longer fit then, also if the host loses its power now.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -20,7 +20,7 @@ func TestMissingDisk(t *testing.T) {
 	one, two := c.Hosts[0], c.Hosts[1]
 	two.Stop()
 	s := two.Server.(testServer)
-	logs := filepath.Join(s.Folder, "logs")
+	logs := filepath.Join(s.StateDir, "logs")
 	if err := errors.Join(os.Mkdir(logs, 0o700), s.files.Owner.Own(logs)); err != nil {
 		t.Fatal(err)
 	}
@@ -46,18 +46,18 @@ func TestMissingDisk(t *testing.T) {
 	if kept := s.files.Earlier(); len(kept) > 0 {
 		t.Fatalf("the upgrade has copied the data, and kept %v", kept)
 	}
-	disk, other := s.Data+".disk", s.Data+".other"
+	disk, other := s.DataDir+".disk", s.DataDir+".other"
 	reboot("the disk of the data is missing", func() error {
-		return errors.Join(os.Rename(s.Data, disk), os.Mkdir(s.Data, 0o700), s.files.Owner.Own(s.Data))
+		return errors.Join(os.Rename(s.DataDir, disk), os.Mkdir(s.DataDir, 0o700), s.files.Owner.Own(s.DataDir))
 	})
 	rows = append(rows, one.Confirmed(10, 3)...)
-	reboot("the disk is back", func() error { return errors.Join(os.Rename(s.Data, other), os.Rename(disk, s.Data)) })
+	reboot("the disk is back", func() error { return errors.Join(os.Rename(s.DataDir, other), os.Rename(disk, s.DataDir)) })
 	rows = append(rows, one.Confirmed(20, 3)...)
 	if kept := s.files.Earlier(); len(kept) != 1 {
 		t.Errorf("the data of the disk were not kept: %v", kept)
 	}
 	x, err := s.Examine(t.Context())
-	if err != nil || len(x.Earlier) != 3 || !folder.Exists(filepath.Join(x.Earlier[1], "bin.index")) {
+	if err != nil || len(x.Earlier) != 3 || !datadir.Exists(filepath.Join(x.Earlier[1], "bin.index")) {
 		t.Errorf("two copies have deleted binary logs, and kept %v: %v", x.Earlier, err)
 	}
 	if s.home.maria { // MySQL starts without the setting

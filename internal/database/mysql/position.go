@@ -19,10 +19,10 @@ func (s *Server) history(ctx context.Context, c *session, writable bool) (h data
 	var row []string
 	if c.maria {
 		if row, err = c.row(ctx, "SELECT @@gtid_binlog_pos, @@gtid_binlog_state"); err == nil {
-			h.Set = row[1]
+			h.GTIDSet = row[1]
 		}
-	} else if h.Set, err = c.setOfMySQL(ctx, writable); err == nil {
-		h.Place, err = placeOfMySQL(h.Set)
+	} else if h.GTIDSet, err = c.setOfMySQL(ctx, writable); err == nil {
+		h.Offset, err = placeOfMySQL(h.GTIDSet)
 	}
 	if err != nil {
 		return h, err
@@ -42,7 +42,7 @@ func (s *Server) history(ctx context.Context, c *session, writable bool) (h data
 			return h, errors.New("the table murakumo.promotion has a row without numbers")
 		}
 		if timeline > h.Timeline {
-			h.Forks = append(h.Forks, database.Position{Timeline: h.Timeline, Place: place})
+			h.Forks = append(h.Forks, database.Position{Timeline: h.Timeline, Offset: place})
 			h.Timeline = timeline
 		}
 	}
@@ -52,12 +52,12 @@ func (s *Server) history(ctx context.Context, c *session, writable bool) (h data
 		if err != nil {
 			return h, err
 		}
-		h.Own, own = server[0], server[1]
+		h.OwnServerID, own = server[0], server[1]
 	}
 	if !c.maria {
 		return h, nil
 	}
-	h.Place, err = placeOfMariaDB(row[0], row[1], own)
+	h.Offset, err = placeOfMariaDB(row[0], row[1], own)
 	return h, err
 }
 
@@ -267,6 +267,6 @@ func (c *session) isOlder(ctx context.Context, source database.Source) (bool, er
 	}
 	self, err := c.value(ctx, "SELECT @@global.server_id")
 	state, err2 := c.logged(ctx)
-	there, err3 := parseGTIDs(source.Set)
+	there, err3 := parseGTIDs(source.GTIDSet)
 	return slices.ContainsFunc(there, func(g gtid) bool { return g.server == number(self) && !covers(state, g) }), errors.Join(err, err2, err3)
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // Promote makes a halted server accept writes on a timeline.
-func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group) error {
+func (s *Server) Promote(ctx context.Context, timeline uint64, g database.SyncGroup) error {
 	c, err := s.control(ctx)
 	if err != nil {
 		return err
@@ -35,14 +35,14 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group)
 		return err
 	}
 	// It waits for no replica yet, because none may follow before the promotion is complete.
-	if err := c.run(ctx, template("INSERT INTO murakumo.promotion (timeline, place, host) VALUES (?, ?, ?)").with(timeline, h.Place, s.Self.String())); err != nil {
+	if err := c.run(ctx, template("INSERT INTO murakumo.promotion (timeline, place, host) VALUES (?, ?, ?)").with(timeline, h.Offset, s.Self.String())); err != nil {
 		return err
 	}
 	events, err := s.enableEvents(ctx, c)
 	if err := s.admit(ctx, c, timeline, g.Hosts); err != nil {
 		return err
 	}
-	if err := c.waitFor(ctx, g.Need); err != nil {
+	if err := c.waitFor(ctx, g.Acks); err != nil {
 		return err
 	}
 	if err := s.holdWrites(ctx); err != nil {
@@ -67,8 +67,8 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group)
 }
 
 // canConfirm returns an error if the server cannot wait for a group.
-func (s *Server) canConfirm(g database.Group) error {
-	if s.home.maria && g.Need > 1 {
+func (s *Server) canConfirm(g database.SyncGroup) error {
+	if s.home.maria && g.Acks > 1 {
 		return errors.New("MariaDB can wait for one replica only: set synchronous: 1")
 	}
 	return nil
@@ -118,13 +118,13 @@ func (c *session) need(ctx context.Context, has readings) (int, error) {
 }
 
 // waits returns whom commits wait for. confirming are the numbers of the hosts that may confirm them.
-func (s *Server) waits(ctx context.Context, c *session, has readings, confirming []uint32) (g database.Group, err error) {
-	if g.Need, err = c.need(ctx, has); err != nil || g.Need == 0 {
+func (s *Server) waits(ctx context.Context, c *session, has readings, confirming []uint32) (g database.SyncGroup, err error) {
+	if g.Acks, err = c.need(ctx, has); err != nil || g.Acks == 0 {
 		return g, err
 	}
 	g.Hosts = []netip.Addr{s.Self}
 	for _, number := range confirming {
-		hosts := s.Hosts()
+		hosts := s.OtherHosts()
 		i := slices.IndexFunc(hosts, func(h netip.Addr) bool { return numberOf(h) == number })
 		switch {
 		case i >= 0:
@@ -132,7 +132,7 @@ func (s *Server) waits(ctx context.Context, c *session, has readings, confirming
 		case s.Self.Is4(): // it has left the cluster
 			g.Hosts = append(g.Hosts, netip.AddrFrom4([4]byte(binary.BigEndian.AppendUint32(nil, number))))
 		default:
-			return database.Group{Need: -1}, nil
+			return database.SyncGroup{Acks: -1}, nil
 		}
 	}
 	slices.SortFunc(g.Hosts, netip.Addr.Compare)
@@ -148,8 +148,8 @@ func (c *session) waiting(ctx context.Context) (bool, error) {
 // confirmTime is how long a new group may take to connect, before commits wait for it.
 const confirmTime = 5 * time.Second
 
-// Confirm changes whom commits wait for.
-func (s *Server) Confirm(ctx context.Context, timeline uint64, g database.Group) error {
+// SetSyncGroup changes whom commits wait for.
+func (s *Server) SetSyncGroup(ctx context.Context, timeline uint64, g database.SyncGroup) error {
 	c, err := s.control(ctx)
 	if err != nil {
 		return err
@@ -166,7 +166,7 @@ func (s *Server) Confirm(ctx context.Context, timeline uint64, g database.Group)
 			return err
 		}
 	}
-	if g.Need == 0 { // now, because the change of an account by a client can wait for a replica, and the next ones wait for it
+	if g.Acks == 0 { // now, because the change of an account by a client can wait for a replica, and the next ones wait for it
 		if err := c.waitFor(ctx, 0); err != nil {
 			return err
 		}
@@ -190,31 +190,31 @@ func (s *Server) Confirm(ctx context.Context, timeline uint64, g database.Group)
 	if err != nil {
 		return err
 	}
-	if g.Need > 0 && row[0] == "0" { // nobody waits now, so nobody has to wait until the replicas have connected again
+	if g.Acks > 0 && row[0] == "0" { // nobody waits now, so nobody has to wait until the replicas have connected again
 		if err := s.awaitGroup(ctx, c, g); err != nil {
 			return err
 		}
 	}
-	if err := c.waitFor(ctx, g.Need); err != nil {
+	if err := c.waitFor(ctx, g.Acks); err != nil {
 		return err
 	}
 	has, err := c.readBack(ctx)
 	if err != nil {
 		return err
 	}
-	if need, err := c.need(ctx, has); err != nil || need != g.Need {
-		return errors.Join(fmt.Errorf("the number of replicas for which %s waits is %d, and should be %d", s.home.brand(), need, g.Need), err)
+	if need, err := c.need(ctx, has); err != nil || need != g.Acks {
+		return errors.Join(fmt.Errorf("the number of replicas for which %s waits is %d, and should be %d", s.home.brand(), need, g.Acks), err)
 	}
 	return nil
 }
 
 // awaitGroup waits until enough replicas of a group can confirm commits.
-func (s *Server) awaitGroup(ctx context.Context, c *session, g database.Group) error {
+func (s *Server) awaitGroup(ctx context.Context, c *session, g database.SyncGroup) error {
 	ctx, cancel := context.WithTimeout(ctx, confirmTime)
 	defer cancel()
 	return service.Until(ctx, "the replicas connect again to confirm commits", func() (bool, error) {
 		n, err := c.confirming(ctx)
-		return err == nil && n >= g.Need, err
+		return err == nil && n >= g.Acks, err
 	})
 }
 
@@ -232,7 +232,7 @@ func (s *Server) Stop(ctx context.Context) error {
 		return err
 	}
 	defer c.close()
-	if err := s.Prove(ctx); err != nil {
+	if err := s.TestCommit(ctx); err != nil {
 		return fmt.Errorf("no replica confirms commits: %w", err)
 	}
 	stop := repeat(ctx, func(ctx context.Context) {
@@ -247,7 +247,7 @@ func (s *Server) Stop(ctx context.Context) error {
 		err = c.endEvents(ctx)
 	}
 	if err == nil {
-		err = s.Prove(ctx) // what was committed before is confirmed, too
+		err = s.TestCommit(ctx) // what was committed before is confirmed, too
 	}
 	if err == nil {
 		err = c.superReadOnly(ctx, true)

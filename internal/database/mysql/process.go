@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 	"murakumo/internal/lib/textfile"
 )
@@ -51,7 +51,7 @@ func (s *Server) start(ctx context.Context) error {
 	if err := s.claim(); err != nil {
 		return err
 	}
-	if why := s.missingLog(); why != "" && !folder.Exists(s.logElsewhere()+".index") { // mostly, the server cannot write there
+	if why := s.missingLog(); why != "" && !datadir.Exists(s.logElsewhere()+".index") { // mostly, the server cannot write there
 		return wrongLog(why)
 	}
 	return s.service().Start(ctx, &s.background)
@@ -78,7 +78,7 @@ func (s *Server) starter(ctx context.Context) *exec.Cmd {
 // finds it.
 func (s *Server) inBackground(ctx context.Context, server []string) *exec.Cmd {
 	cmd := s.home.owner.Command(ctx, "/bin/sh", append([]string{"-c", `log=$1; shift; "$@" </dev/null >>"$log" 2>&1 &`, "sh", s.startupLog()}, server...)...)
-	cmd.Dir = s.Data
+	cmd.Dir = s.DataDir
 	return cmd
 }
 
@@ -108,7 +108,7 @@ func (s *Server) readNote(file string) (text []byte, err error) {
 }
 
 // systemFile has the identity of the data. Copies get the same one.
-func (s *Server) systemFile() string { return filepath.Join(s.Data, "murakumo.system") }
+func (s *Server) systemFile() string { return filepath.Join(s.DataDir, "murakumo.system") }
 
 // system returns the identity of the data. Before anybody has chosen them, it is made of when and where they were created.
 func (s *Server) system() string {
@@ -116,7 +116,7 @@ func (s *Server) system() string {
 		return strings.TrimSpace(string(b))
 	}
 	var x unix.Statx_t
-	if err := unix.Statx(unix.AT_FDCWD, filepath.Join(s.Data, "mysql"), 0, unix.STATX_INO|unix.STATX_BTIME, &x); err != nil {
+	if err := unix.Statx(unix.AT_FDCWD, filepath.Join(s.DataDir, "mysql"), 0, unix.STATX_INO|unix.STATX_BTIME, &x); err != nil {
 		return ""
 	}
 	return fmt.Sprintf("%x-%x%08x", x.Ino, x.Btime.Sec, x.Btime.Nsec)
@@ -124,7 +124,7 @@ func (s *Server) system() string {
 
 // keepSystem writes the identity down.
 func (s *Server) keepSystem(system string) error {
-	if folder.Exists(s.systemFile()) {
+	if datadir.Exists(s.systemFile()) {
 		return nil
 	}
 	return s.files.Write(s.systemFile(), system+"\n")

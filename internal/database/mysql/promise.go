@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // This file has the settings on which the promise about data rests. The option file, --adopt, each look, the examination and the table in
@@ -123,7 +123,7 @@ func (has readings) wrong(ways ...keeping) []required {
 
 // unkept returns the wrong settings that get their values in some ways, and what to do, "" if there are none.
 func (s *Server) unkept(has readings, ways ...keeping) string {
-	if !folder.Exists(s.systemFile()) { // nobody has chosen these data, so the daemon has set nothing
+	if !datadir.Exists(s.systemFile()) { // nobody has chosen these data, so the daemon has set nothing
 		return ""
 	}
 	var all []string

@@ -42,8 +42,8 @@ func TestRequirements(t *testing.T) {
 	for _, value := range []string{"ON", "OFF"} {
 		one.Must(readOnly + " = " + value)
 		two.Must(readOnly + " = " + value)
-		first, err := primary.Look(t.Context())
-		second, err2 := replica.Look(t.Context())
+		first, err := primary.Poll(t.Context())
+		second, err2 := replica.Poll(t.Context())
 		for _, why := range []string{first.NoWrites, second.Unready} {
 			if err := errors.Join(err, err2); err != nil || !first.Writable || strings.HasSuffix(why, readOnly+" = OFF") != (value == "ON") {
 				t.Errorf("%s: the primary says %q, and the replica %q: %v", value, first.NoWrites, second.Unready, err)
@@ -55,7 +55,7 @@ func TestRequirements(t *testing.T) {
 	one.Must("SET GLOBAL sync_binlog = 0")
 	two.Must("SET GLOBAL sync_binlog = 0")
 	x, err := primary.Examine(t.Context())
-	st, err2 := replica.Look(t.Context())
+	st, err2 := replica.Poll(t.Context())
 	if remedy := "run SET GLOBAL sync_binlog = 1"; errors.Join(err, err2) != nil || !strings.HasSuffix(x.Mistake, remedy) || !strings.HasSuffix(st.Unready, remedy) {
 		t.Errorf("the primary says %q, and the replica %q: %v", x.Mistake, st.Unready, errors.Join(err, err2))
 	}
@@ -63,7 +63,7 @@ func TestRequirements(t *testing.T) {
 	t.Log("the replica runs with the option file of an earlier release")
 	two.Stop()
 	kill(t, replica)
-	own := filepath.Join(replica.Folder, "conf.d", "own.cnf")
+	own := filepath.Join(replica.StateDir, "conf.d", "own.cnf")
 	earlier := strings.Replace(replica.optionFile(), "relay_log_recovery = 0\n", "", 1)
 	if err := errors.Join(os.WriteFile(own, []byte("[mysqld]\nrelay_log_recovery = 1\n"), 0o644), os.WriteFile(replica.home.options, []byte(earlier), 0o644)); err != nil {
 		t.Fatal(err)
@@ -74,13 +74,13 @@ func TestRequirements(t *testing.T) {
 	if err := replica.Ready(t.Context()); !strings.Contains(fmt.Sprint(err), "write relay_log_recovery = 0") {
 		t.Errorf("--adopt says %v", err)
 	}
-	if st, err := replica.Look(t.Context()); err != nil || !strings.Contains(st.Unready, "relay_log_recovery = ON ("+own+")") {
+	if st, err := replica.Poll(t.Context()); err != nil || !strings.Contains(st.Unready, "relay_log_recovery = ON ("+own+")") {
 		t.Errorf("the next start would discard confirmed rows, and the replica says %q: %v", st.Unready, err)
 	}
 	replica.tendAfterPause(t)
 	two.Start()
 	if err := needs.Poll(func() error {
-		if s := two.Driver.State(); !s.Server.Streams {
+		if s := two.Driver.State(); !s.Server.Streaming {
 			return fmt.Errorf("%v: %s", s, s.Why)
 		}
 		return nil

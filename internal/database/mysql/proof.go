@@ -44,7 +44,7 @@ func (s *Server) flaw(ctx context.Context) (string, error) {
 	if row[1] != "0" || row[2] != "0" && row[2] != "OFF" {
 		flaws = append(flaws, fmt.Sprintf("innodb_force_recovery = %s and innodb_read_only = %s keep it from writing: take them out of the configuration, and restart %s", row[1], row[2], s.home.brand()))
 	}
-	if full := service.FullDisk(s.Data, filepath.Dir(row[0])); full != "" {
+	if full := service.FullDisk(s.DataDir, filepath.Dir(row[0])); full != "" {
 		flaws = append(flaws, full)
 	}
 	return strings.Join(flaws, "; "), nil
@@ -107,13 +107,13 @@ func (s *Server) twin(ctx context.Context, c *session) (string, error) {
 }
 
 func (s *Server) sameUUID() string {
-	return fmt.Sprintf("two hosts have the same auto.cnf. Stop MySQL here, delete %s, and start it", filepath.Join(s.Data, "auto.cnf"))
+	return fmt.Sprintf("two hosts have the same auto.cnf. Stop MySQL here, delete %s, and start it", filepath.Join(s.DataDir, "auto.cnf"))
 }
 
 // problem returns why a replica does not go on, and what to do, nil if nothing is wrong.
 func (s *Server) problem(r replication) error {
 	if r["Last_SQL_Error"] != "" {
-		return cannotApply(r, s.Rebuild())
+		return cannotApply(r, s.RebuildAdvice())
 	}
 	text := strings.TrimSuffix(r["Last_IO_Error"], ".") // about the connection and the files of the log: it has no statements
 	switch {
@@ -122,7 +122,7 @@ func (s *Server) problem(r replication) error {
 	case strings.Contains(text, "server_uuid"), strings.Contains(text, "server UUID"): // of another replica, or of the source
 		text += ": " + s.sameUUID()
 	case strings.Contains(text, "purged"), strings.Contains(text, "Could not find first log"):
-		text += ": to copy the data again, " + s.Rebuild()
+		text += ": to copy the data again, " + s.RebuildAdvice()
 	}
 	return errors.New(text)
 }

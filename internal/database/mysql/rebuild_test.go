@@ -39,7 +39,7 @@ func TestRebuildRefused(t *testing.T) {
 	if _, err := s.Copy(t.Context(), from); err == nil {
 		t.Error("the copy has succeeded")
 	}
-	if _, _, err := s.Repair(t.Context(), database.Source{Host: from.Host, Report: database.Report{System: "other", Connect: from.Connect}}); err == nil {
+	if _, _, err := s.Repair(t.Context(), database.Source{Host: from.Host, PositionReport: database.PositionReport{SystemID: "other", ConnInfo: from.ConnInfo}}); err == nil {
 		t.Error("the repair has succeeded")
 	}
 	if kept := s.files.Earlier(); s.run() != run || len(kept) > 0 {

@@ -50,10 +50,10 @@ func (r replication) applied() place {
 }
 
 // Halt makes the server a replica that follows nobody.
-func (s *Server) Halt(ctx context.Context) (database.Report, error) {
+func (s *Server) Halt(ctx context.Context) (database.PositionReport, error) {
 	c, err := s.standby(ctx)
 	if err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	defer c.close()
 	return s.halt(ctx, c)
@@ -132,61 +132,61 @@ func (c *session) superReadOnly(ctx context.Context, on bool) error {
 }
 
 // halt ends what a read-only server receives, and waits until it has applied everything.
-func (s *Server) halt(ctx context.Context, c *session) (database.Report, error) {
+func (s *Server) halt(ctx context.Context, c *session) (database.PositionReport, error) {
 	defer repeat(ctx, s.unlock)()
 	s.hold.end()
 	s.timeline.Store(0) // what it receives from now on has other promotions
 	if err := s.checkCopy(); err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	if err := errors.Join(s.noteLogs(ctx, c), s.keepSystem(s.system())); err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	if err := c.superReadOnly(ctx, false); err != nil { // accounts are made here
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	if err := s.prepare(ctx, c); err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	if err := errors.Join(c.endEvents(ctx), c.waitFor(ctx, 0)); err != nil { // an earlier primary applies transactions without waiting for replicas
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	r, err := c.replication(ctx)
 	if err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	if r != nil {
 		s.received.compare(s.run(), r)
 		if err := c.exec(ctx, "STOP REPLICA IO_THREAD"); err != nil {
-			return database.Report{}, err
+			return database.PositionReport{}, err
 		}
 		if err := s.endDelay(ctx, c, r); err != nil {
-			return database.Report{}, err
+			return database.PositionReport{}, err
 		}
 		if err := c.applyAll(ctx); err != nil {
-			return database.Report{}, err
+			return database.PositionReport{}, err
 		}
 		if c.maria && strings.HasPrefix(r["Source_User"], general) { // another source may have sent what it did not log
 			if err := c.hasLogged(ctx); err != nil {
-				return database.Report{}, err
+				return database.PositionReport{}, err
 			}
 		}
 		if err := c.exec(ctx, "STOP REPLICA", "RESET REPLICA ALL"); err != nil {
-			return database.Report{}, err
+			return database.PositionReport{}, err
 		}
 	}
 	if err := s.settle(ctx, c); err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	if err := c.superReadOnly(ctx, true); err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	var st database.Status
 	if err := s.look(ctx, c, &st); err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
-	st.System = s.system()
-	return st.Report(), nil
+	st.SystemID = s.system()
+	return st.PositionReport(), nil
 }
 
 // prepare makes the settings that the option file has, for a server that was started before it was written.
@@ -302,17 +302,17 @@ func cannotApply(r replication, rebuild string) error {
 func (s *Server) source(from database.Source, account string) statement {
 	const change template = "CHANGE REPLICATION SOURCE TO SOURCE_HOST = ?, SOURCE_PORT = ?, SOURCE_USER = ?, SOURCE_PASSWORD = ?, SOURCE_CONNECT_RETRY = 1, " +
 		"SOURCE_HEARTBEAT_PERIOD = 1, SOURCE_AUTO_POSITION = 1, GET_SOURCE_PUBLIC_KEY = 1, SOURCE_SSL = ?, SOURCE_SSL_VERIFY_SERVER_CERT = 0"
-	there := parseConnect(from.Connect)
+	there := parseConnect(from.ConnInfo)
 	return change.with(from.Host.String(), number(there.port), account, s.password(), there.tls)
 }
 
 // isStill returns an error if a server is not as it was halted.
-func (s *Server) isStill(ctx context.Context, c *session, own database.Report) error {
+func (s *Server) isStill(ctx context.Context, c *session, own database.PositionReport) error {
 	var now database.Status
 	if err := s.look(ctx, c, &now); err != nil {
 		return err
 	}
-	if now.Writable || now.Source.IsValid() || now.Run != own.Run || s.system() != own.System || now.Position != own.Position {
+	if now.Writable || now.Source.IsValid() || now.RunID != own.RunID || s.system() != own.SystemID || now.Position != own.Position {
 		return errors.New("the server has changed since it was halted")
 	}
 	return nil
@@ -347,12 +347,12 @@ func (s *Server) reach(ctx context.Context, c *session, from database.Source) er
 		if err == nil {
 			err = s.problem(r)
 		}
-		return err == nil && r.applied().compare(parseConnect(from.Connect).log) >= 0, err
+		return err == nil && r.applied().compare(parseConnect(from.ConnInfo).log) >= 0, err
 	})
 }
 
 // Follow makes a halted server follow a primary. It confirms commits if the primary has an account for that.
-func (s *Server) Follow(ctx context.Context, own database.Report, from database.Source) error {
+func (s *Server) Follow(ctx context.Context, own database.PositionReport, from database.Source) error {
 	c, err := s.control(ctx)
 	if err != nil {
 		return err
@@ -369,7 +369,7 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 	if err := errors.Join(s.findLacks(ctx, c), s.noteLacks()); err != nil {
 		return err
 	}
-	confirms := slices.Contains(parseConnect(from.Connect).confirming, fmt.Sprint(numberOf(s.Self)))
+	confirms := slices.Contains(parseConnect(from.ConnInfo).confirming, fmt.Sprint(numberOf(s.Self)))
 	if lacks := s.lacks(); confirms && lacks != "" { // the primary hears of it in a moment, and makes it an account that does not confirm
 		return errors.New(lacks)
 	}
@@ -426,22 +426,22 @@ func (c *session) errant(ctx context.Context, primary netip.Addr, extra string) 
 
 // setOf returns the argument of lacking for a source that has described itself.
 func setOf(from database.Source) func() (string, error) {
-	return func() (string, error) { return from.Set, nil }
+	return func() (string, error) { return from.GTIDSet, nil }
 }
 
 // Fetch makes a halted server follow another replica until it has what that one had.
-func (s *Server) Fetch(ctx context.Context, own database.Report, from database.Source) (database.Report, error) {
+func (s *Server) Fetch(ctx context.Context, own database.PositionReport, from database.Source) (database.PositionReport, error) {
 	c, err := s.control(ctx)
 	if err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	defer c.close()
 	if err := s.isStill(ctx, c, own); err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	defer repeat(ctx, s.unlock)()
 	if err := s.begin(ctx, c, from, general); err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	if err := service.Until(ctx, fmt.Sprintf("the transactions of %v arrive", from.Host), func() (bool, error) {
 		h, err := s.history(ctx, c, false)
@@ -454,15 +454,15 @@ func (s *Server) Fetch(ctx context.Context, own database.Report, from database.S
 		}
 		return false, err
 	}); err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	return s.halt(ctx, c)
 }
 
 // Repair halts the server, and asks for a copy if the primary lacks some of its transactions: these servers cannot remove any. It also
 // asks for a copy if nobody knows which transactions the data have.
-func (s *Server) Repair(ctx context.Context, from database.Source) (r database.Report, discarded string, err error) {
-	if why, wrong := errors.AsType[wrongCopy](s.checkCopy()); wrong && s.system() == from.System {
+func (s *Server) Repair(ctx context.Context, from database.Source) (r database.PositionReport, discarded string, err error) {
+	if why, wrong := errors.AsType[wrongCopy](s.checkCopy()); wrong && s.system() == from.SystemID {
 		return r, "", s.needsCopy(ctx, from, why)
 	}
 	c, err := s.standby(ctx)
@@ -477,18 +477,18 @@ func (s *Server) Repair(ctx context.Context, from database.Source) (r database.R
 	if err != nil || extra == "" && r.ContinuedBy(from.History) {
 		return r, "", err
 	}
-	extra = cmp.Or(extra, fmt.Sprintf("%d of timeline %d", r.Place, r.Timeline))
-	if err = s.needsCopy(ctx, from, lacks(from.Host, extra)); !errors.Is(err, database.ErrHopeless) { // nothing is discarded
+	extra = cmp.Or(extra, fmt.Sprintf("%d of timeline %d", r.Offset, r.Timeline))
+	if err = s.needsCopy(ctx, from, lacks(from.Host, extra)); !errors.Is(err, database.ErrNeedsCopy) { // nothing is discarded
 		return r, "", err
 	}
 	count := uint64(1)
 	for _, f := range from.Forks {
-		if f.Timeline == r.Timeline && f.Place < r.Place {
-			count = r.Place - f.Place
+		if f.Timeline == r.Timeline && f.Offset < r.Offset {
+			count = r.Offset - f.Offset
 		}
 	}
 	s.discarded.Add(count)
-	return r, fmt.Sprintf("transactions of this host (%s; kept aside with the earlier data of %s%s)", extra, s.Data, c.advice(ctx, extra)), err
+	return r, fmt.Sprintf("transactions of this host (%s; kept aside with the earlier data of %s%s)", extra, s.DataDir, c.advice(ctx, extra)), err
 }
 
 // needsCopy returns what is wrong with the data as a [database.ErrHopeless], or as a plain error if no copy can replace them now.
@@ -500,5 +500,5 @@ func (s *Server) needsCopy(ctx context.Context, from database.Source, wrong erro
 	if err != nil {
 		return fmt.Errorf("%w; copy the data of %v: %w", wrong, from.Host, err)
 	}
-	return fmt.Errorf("%w: %w", database.ErrHopeless, wrong)
+	return fmt.Errorf("%w: %w", database.ErrNeedsCopy, wrong)
 }

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // This file recognises a restored backup. The daemon must neither replace it nor follow with it, because an operator has just restored it.
@@ -15,8 +15,8 @@ import (
 // isRestored reports whether the data are a backup that nobody has chosen. All data of a database have its identity in a file, and no
 // backup program copies that. It copies the schema murakumo, or leaves a file or a folder of its own.
 func (s *Server) isRestored() bool {
-	return !folder.Exists(s.systemFile()) && slices.ContainsFunc([]string{"murakumo", "mariadb_backup_info", "xtrabackup_info", "#clone"}, func(name string) bool {
-		return folder.Exists(filepath.Join(s.Data, name))
+	return !datadir.Exists(s.systemFile()) && slices.ContainsFunc([]string{"murakumo", "mariadb_backup_info", "xtrabackup_info", "#clone"}, func(name string) bool {
+		return datadir.Exists(filepath.Join(s.DataDir, name))
 	})
 }
 

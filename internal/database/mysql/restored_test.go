@@ -13,8 +13,8 @@ import (
 // TestRestored: a physical backup is restored as the manual says. It neither counts nor is changed until an operator chooses it.
 func TestRestored(t *testing.T) {
 	s, _ := newAlone(t, func() []netip.Addr { return nil })
-	alone := database.Group{Hosts: []netip.Addr{s.Self}}
-	if err := s.Confirm(t.Context(), 1, alone); err != nil {
+	alone := database.SyncGroup{Hosts: []netip.Addr{s.Self}}
+	if err := s.SetSyncGroup(t.Context(), 1, alone); err != nil {
 		t.Fatal(err)
 	}
 	sql := func(want, statement string) {
@@ -28,7 +28,7 @@ func TestRestored(t *testing.T) {
 	sql("", "INSERT INTO test.numbers VALUES (1), (2)")
 	sql("", "CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = 1, SOURCE_USER = 'murakumo-1'") // backups are made on replicas, too
 	sql("", "START REPLICA")
-	backup := filepath.Join(s.Folder, "backup")
+	backup := filepath.Join(s.StateDir, "backup")
 	if s.home.maria {
 		program := s.home.beside("mariadb-backup")
 		for _, args := range [][]string{
@@ -43,7 +43,7 @@ func TestRestored(t *testing.T) {
 	} else {
 		sql("", "CLONE LOCAL DATA DIRECTORY = "+quote(backup))
 	}
-	before, err := s.Look(t.Context())
+	before, err := s.Poll(t.Context())
 	if err != nil || before.Restored {
 		t.Fatalf("%+v, %v", before, err)
 	}
@@ -51,31 +51,31 @@ func TestRestored(t *testing.T) {
 	sql("", "DROP USER IF EXISTS mysql@localhost")
 
 	kill(t, s)
-	relay := filepath.Join(s.Folder, "conf.d", "zzz.cnf") // a clone has the name of the last relay log of a replica, and not that log
+	relay := filepath.Join(s.StateDir, "conf.d", "zzz.cnf") // a clone has the name of the last relay log of a replica, and not that log
 	// A copy has begun, and its primary is lost.
 	if err := s.files.MakeRoom(); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := needs.Command("sh", "-ec", `cd "$0"; mkdir .before-1; mv * .before-1; mv "$1"/* .`, s.Data, backup).CombinedOutput(); err != nil {
+	if out, err := needs.Command("sh", "-ec", `cd "$0"; mkdir .before-1; mv * .before-1; mv "$1"/* .`, s.DataDir, backup).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	if err := os.WriteFile(relay, []byte("[mysqld]\nrelay_log = other\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if st, err := s.Look(t.Context()); err != nil || !st.Restored {
+	if st, err := s.Poll(t.Context()); err != nil || !st.Restored {
 		t.Errorf("before it runs, the daemon would replace it: %+v, %v", st, err)
 	}
-	if s.Choose(t.Context(), before.System) == nil {
+	if s.Choose(t.Context(), before.SystemID) == nil {
 		t.Error("nobody has looked at the data, and they count")
 	}
 	s.begin(t)
-	if st, err := s.Look(t.Context()); err != nil || !st.Up || !st.Restored || !st.Report().Empty {
+	if st, err := s.Poll(t.Context()); err != nil || !st.Up || !st.Restored || !st.PositionReport().Empty {
 		t.Errorf("the daemon would replace it: %+v, %v", st, err)
 	}
-	if err := s.Choose(t.Context(), before.System); err != nil {
+	if err := s.Choose(t.Context(), before.SystemID); err != nil {
 		t.Fatal(err)
 	}
-	if st, err := s.Look(t.Context()); err != nil || st.Restored || st.System != before.System {
+	if st, err := s.Poll(t.Context()); err != nil || st.Restored || st.SystemID != before.SystemID {
 		t.Errorf("an operator has chosen it, and it does not count: %+v, %v", st, err)
 	}
 	if _, err := s.Halt(t.Context()); err != nil {

@@ -35,7 +35,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
 
@@ -45,7 +45,7 @@ type Options = database.ServerOptions
 // Server is a server of MariaDB or MySQL on this host.
 type Server struct {
 	Options
-	files *folder.Folder
+	files *datadir.Dir
 	home  home
 	// raised has the chores that fail, and ofPrimary those that count while this host is the primary.
 	raised, ofPrimary problem.Set
@@ -93,7 +93,7 @@ type Server struct {
 
 // New returns the server with this data folder. It need not run, and the folder may be empty.
 func New(o Options) *Server {
-	s := &Server{Options: o, files: &folder.Folder{Path: o.Data, Programs: []string{"mariadbd", "mysqld"}, HidesFolders: true, Notes: o.Folder, Kept: o.Kept, Attend: o.Attend, Log: o.Log}}
+	s := &Server{Options: o, files: &datadir.Dir{Path: o.DataDir, Programs: []string{"mariadbd", "mysqld"}, HidesFolders: true, Notes: o.StateDir, Kept: o.OnCopyStart, Attend: o.Attend, Log: o.Log}}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -120,26 +120,26 @@ func passwordOf(key, purpose string) secret {
 	return secret("Mk-" + hex.EncodeToString(database.Secret(key, purpose)[:12]))
 }
 
-// Look returns how the server looks, and changes nothing.
-func (s *Server) Look(ctx context.Context) (found database.Status, _ error) {
+// Poll returns how the server looks, and changes nothing.
+func (s *Server) Poll(ctx context.Context) (found database.Status, _ error) {
 	s.looking.Lock()
 	defer s.looking.Unlock()
 	defer func() { s.seen = found }()
-	empty := !folder.Exists(filepath.Join(s.Data, "mysql"))
+	empty := !datadir.Exists(filepath.Join(s.DataDir, "mysql"))
 	if empty {
 		if err := s.files.CheckDisk(); err != nil {
 			return database.Status{}, err
 		}
 	}
 	if s.home.program == "" { // all other calls come after a successful look
-		h, err := findHome(ctx, s.Data)
+		h, err := findHome(ctx, s.DataDir)
 		if err != nil {
 			return database.Status{}, err
 		}
 		s.home = h
 		s.files.SetOwner(h.owner)
 	}
-	if empty || s.files.Is(folder.Copying) {
+	if empty || s.files.Is(datadir.Copying) {
 		return database.Status{Empty: true}, nil
 	}
 	if run := s.run(); run == "" || run != s.onDisk { // only a start can bring other data
@@ -147,9 +147,9 @@ func (s *Server) Look(ctx context.Context) (found database.Status, _ error) {
 			return database.Status{}, err
 		}
 	}
-	st := database.Status{System: s.system(), Restored: s.isRestored(), Waits: database.Group{Need: -1}, Partial: s.lacks() != ""}
+	st := database.Status{SystemID: s.system(), Restored: s.isRestored(), SyncGroup: database.SyncGroup{Acks: -1}, Filtered: s.lacks() != ""}
 	if why, wrong := errors.AsType[wrongCopy](s.checkCopy()); wrong { // Halt returns other errors
-		st.Broken, st.Unready = true, why.Error()
+		st.RepairIncomplete, st.Unready = true, why.Error()
 	}
 	if _, running := s.process(); !running {
 		s.closeView()
@@ -171,13 +171,13 @@ func (s *Server) Look(ctx context.Context) (found database.Status, _ error) {
 				s.closeView() // it can be the last connection for an administrator, which other calls need
 			}
 			if answer.Writable {
-				answer.Partial, answer.Broken, answer.Unready = false, false, ""
+				answer.Filtered, answer.RepairIncomplete, answer.Unready = false, false, ""
 				s.proof.Forget()
 			} else {
 				if flaw := s.proof.Flaw(&s.background, s.flaw); answer.Unready == "" {
 					answer.Unready = flaw
 				}
-				if answer.Partial {
+				if answer.Filtered {
 					answer.Unready = s.lacks()
 				}
 			}
@@ -213,9 +213,9 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) erro
 	if err != nil {
 		return err
 	}
-	st.Up, st.Writable, st.Connect, st.Run, st.Waits.Need = true, writable, "port="+port[0], s.run(), -1
+	st.Up, st.Writable, st.ConnInfo, st.RunID, st.SyncGroup.Acks = true, writable, "port="+port[0], s.run(), -1
 	if strings.EqualFold(port[1], "yes") {
-		st.Connect += " tls=1"
+		st.ConnInfo += " tls=1"
 	}
 	if st.History, err = s.history(ctx, c, st.Writable); err != nil {
 		return err
@@ -229,23 +229,23 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) erro
 		return s.lookAtFollowers(ctx, c, has, st)
 	}
 	st.Unready = cmp.Or(st.Unready, s.unkept(has, byRestart, atOnce, forWrites))
-	if folder.Exists(s.systemFile()) { // otherwise nobody has chosen the data
+	if datadir.Exists(s.systemFile()) { // otherwise nobody has chosen the data
 		if err := s.findLacks(ctx, c); err != nil {
 			return err
 		}
-		st.Partial = s.lacks() != ""
+		st.Filtered = s.lacks() != ""
 	}
 	r, err := c.replication(ctx)
-	if st.Dropped = s.received.compare(st.Run, r); err != nil || r == nil {
+	if st.LostTransactions = s.received.compare(st.RunID, r); err != nil || r == nil {
 		return err
 	}
 	_, promotion, confirms := parseAccount(r["Source_User"])
 	st.Source, _ = netip.ParseAddr(r["Source_Host"])
-	st.Promotion = promotion
+	st.SourceTimeline = promotion
 	// One that should confirm commits and does not yet has to be told again.
-	st.Streams = promotion != 0 && r.receives() && r["Replica_SQL_Running"] == "Yes" && confirms != r.byGTID()
+	st.Streaming = promotion != 0 && r.receives() && r["Replica_SQL_Running"] == "Yes" && confirms != r.byGTID()
 	if confirms && r.delays() {
-		st.Restart = "its replication has a delay, for which a takeover would wait" // see endDelay
+		st.RestartReason = "its replication has a delay, for which a takeover would wait" // see endDelay
 	}
 	if why := s.problem(r); why != nil && r["Replica_SQL_Running"] == "No" && r["Last_SQL_Error"] != "" {
 		st.Unready = why.Error()
@@ -293,25 +293,25 @@ func (s *Server) lookAtFollowers(ctx context.Context, c *session, has readings, 
 			confirming, names = append(confirming, h), append(names, strconv.FormatUint(uint64(h), 10))
 		}
 	}
-	if st.Waits, err = s.waits(ctx, c, has, confirming); err != nil {
+	if st.SyncGroup, err = s.waits(ctx, c, has, confirming); err != nil {
 		return err
 	}
-	if mute, err := c.isUnheard(ctx, st.Waits.Need); err != nil {
+	if mute, err := c.isUnheard(ctx, st.SyncGroup.Acks); err != nil {
 		return err
 	} else if mute { // connected is not enough: somebody can have started their replication by hand
 		st.Replicas = slices.DeleteFunc(st.Replicas, func(h netip.Addr) bool { return slices.Contains(confirming, numberOf(h)) })
 	}
-	if st.Deadlock, err = s.isDeadlocked(ctx, c, st.Waits.Need); err != nil {
+	if st.CopyDeadlock, err = s.isDeadlocked(ctx, c, st.SyncGroup.Acks); err != nil {
 		return err
 	}
-	s.hold.wanted.Store(st.Deadlock)
+	s.hold.wanted.Store(st.CopyDeadlock)
 	at, err := c.endOfLog(ctx)
 	if err != nil && !errors.Is(err, errNoLog) { // see Ready: nobody has chosen these data
 		return err
 	}
-	st.Connect += " log=" + at.String() + " confirm=" + strings.Join(names, ",")
+	st.ConnInfo += " log=" + at.String() + " confirm=" + strings.Join(names, ",")
 	if port := s.donor.port(); port != 0 {
-		st.Connect += fmt.Sprintf(" copy=%d "+detached, port)
+		st.ConnInfo += fmt.Sprintf(" copy=%d "+detached, port)
 	}
 	return nil
 }
@@ -357,9 +357,9 @@ func parseConnect(text string) entrance {
 	return e
 }
 
-// Prove commits something and returns when that is confirmed. It has a connection without the lock of control: who holds that must not
+// TestCommit commits something and returns when that is confirmed. It has a connection without the lock of control: who holds that must not
 // wait for a replica, because only Confirm can end the wait.
-func (s *Server) Prove(ctx context.Context) error {
+func (s *Server) TestCommit(ctx context.Context) error {
 	c, err := s.connect(ctx)
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/servertest"
 	"murakumo/internal/database/service"
 	"murakumo/internal/testkit/needs"
@@ -79,7 +79,7 @@ func (s testServer) must(t *testing.T, statement string) string {
 // newServer returns a server with a configuration of its own.
 func newServer(t *testing.T, program string, p servertest.Place, more ...string) testServer {
 	data, options := filepath.Join(p.Folder, "data"), filepath.Join(p.Folder, "my.cnf")
-	s := New(Options{Alias: "db", Data: data, Self: p.Self, Keys: func() []string { return []string{"secret"} }, Folder: p.Folder, Hosts: p.Hosts, Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("host", p.Self)})
+	s := New(Options{Alias: "db", DataDir: data, Self: p.Self, Keys: func() []string { return []string{"secret"} }, StateDir: p.Folder, OtherHosts: p.Hosts, Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("host", p.Self)})
 	// A server that starts deletes the temporary tables of others in the same tmpdir.
 	text := fmt.Sprintf(`[mysqld]
 datadir = %[1]s/data
@@ -109,7 +109,7 @@ innodb_buffer_pool_size = 32M
 			t.Fatal(err)
 		}
 	}
-	owner, err := folder.OwnerOf("/nonexistent", "mysql")
+	owner, err := datadir.OwnerOf("/nonexistent", "mysql")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func (s *Server) install() (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	installed := filepath.Join(os.TempDir(), "new-"+s.home.brand())
-	return installed, errors.Join(install(ctx), os.Rename(s.Data, installed), os.Mkdir(s.Data, 0o700), s.files.Owner.Own(s.Data))
+	return installed, errors.Join(install(ctx), os.Rename(s.DataDir, installed), os.Mkdir(s.DataDir, 0o700), s.files.Owner.Own(s.DataDir))
 }
 
 // pem returns a file with a certificate and its key.
@@ -329,9 +329,9 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	}
 	if s := c.Hosts[1].Server.(testServer); !s.home.maria { // a replica can have it, whose acknowledgement was lost
 		if err := needs.Poll(func() error {
-			st, err := s.Look(t.Context())
-			if err == nil && s.must(t, "SELECT gtid_subset("+quote(st.Set)+", @@global.gtid_executed)") == "1" {
-				err = fmt.Errorf("the set %s lacks the commit that waits", st.Set)
+			st, err := s.Poll(t.Context())
+			if err == nil && s.must(t, "SELECT gtid_subset("+quote(st.GTIDSet)+", @@global.gtid_executed)") == "1" {
+				err = fmt.Errorf("the set %s lacks the commit that waits", st.GTIDSet)
 			}
 			return err
 		}); err != nil {
@@ -381,15 +381,15 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	t.Log("a replica leaves out rows: it confirms nothing, also when the setting is gone, until its data are copied again")
 	c.Hosts[0].Must("DROP EVENT test.tick") // a replica whose last transaction was left out would not follow after its restart
 	last := c.Hosts[2].Server.(testServer)
-	filter := filepath.Join(last.Folder, "conf.d", "filter.cnf")
+	filter := filepath.Join(last.StateDir, "conf.d", "filter.cnf")
 	if err := os.WriteFile(filter, []byte("[mysqld]\nreplicate_ignore_table = test.ticks\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	run := last.run()
 	kill(t, last)
 	leftOut := func() error {
-		s, group := c.Hosts[2].Driver.State(), c.Hosts[0].Driver.State().Note.Groups
-		if s.Server.Run == run || !s.Server.Streams || !s.Server.Partial || !strings.Contains(s.Server.Unready, "replicate_ignore_table = test.ticks ("+filter+")") || len(group) != 1 || len(group[0].Hosts) != 2 {
+		s, group := c.Hosts[2].Driver.State(), c.Hosts[0].Driver.State().Note.SyncGroups
+		if s.Server.RunID == run || !s.Server.Streaming || !s.Server.Filtered || !strings.Contains(s.Server.Unready, "replicate_ignore_table = test.ticks ("+filter+")") || len(group) != 1 || len(group[0].Hosts) != 2 {
 			return fmt.Errorf("%v, %q, groups %v", s, s.Server.Unready, group)
 		}
 		return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
 
@@ -26,7 +26,7 @@ type session struct {
 	db    *sql.DB
 	conn  *sql.Conn // a pool would lose the settings of the session
 	maria bool
-	owner folder.Owner // reads the files that the server names
+	owner datadir.Owner // reads the files that the server names
 	// rebuild is what to do to copy the data again.
 	rebuild string
 	// closed is called at the end.
@@ -42,7 +42,7 @@ var errStopped = errors.New("the server does not run")
 type door struct {
 	name     string
 	password secret
-	as       folder.Owner // whose process connects
+	as       datadir.Owner // whose process connects
 }
 
 // connect connects through the Unix socket, with the daemon's own account, as root, or as the user that the server runs as. When clients have all connections,
@@ -105,7 +105,7 @@ func (s *Server) login(ctx context.Context) (*session, error) {
 		return nil, errStopped
 	}
 	doors := []door{{name: "root"}, {name: s.home.owner.Name, as: s.home.owner}}
-	chosen := folder.Exists(s.systemFile()) || s.files.Is(folder.Copying)
+	chosen := datadir.Exists(s.systemFile()) || s.files.Is(datadir.Copying)
 	last, again := s.denied.Load(), s.logsIn.Swap(false)
 	if last != nil && last.run != s.run() {
 		last = nil
@@ -116,7 +116,7 @@ func (s *Server) login(ctx context.Context) (*session, error) {
 		}
 		doors = doors[1:]
 	}
-	if folder.Exists(s.systemFile()) || s.isRestored() { // see settle
+	if datadir.Exists(s.systemFile()) || s.isRestored() { // see settle
 		for i, key := range s.Keys() { // while the key is replaced, the account can have the password of an earlier one
 			doors = slices.Insert(doors, i, s.localDoor(key))
 		}
@@ -226,7 +226,7 @@ func (s *Server) dial(ctx context.Context, network, addr, user string, password 
 		db.Close()
 		return nil, err
 	}
-	return &session{db: db, conn: conn, maria: s.home.maria, owner: s.home.owner, rebuild: s.Rebuild(), hold: &s.hold, own: &s.own}, nil
+	return &session{db: db, conn: conn, maria: s.home.maria, owner: s.home.owner, rebuild: s.RebuildAdvice(), hold: &s.hold, own: &s.own}, nil
 }
 
 // Reach returns why this host could not follow another one if that became the primary, nil if it could.
@@ -249,7 +249,7 @@ func (s *Server) dialThere(ctx context.Context, host netip.Addr, port string, pa
 
 // logInThere tries that, and returns the version of the server.
 func (s *Server) logInThere(ctx context.Context, there database.Source, password secret) (version string, err error) {
-	c, err := s.dialThere(ctx, there.Host, parseConnect(there.Connect).port, password)
+	c, err := s.dialThere(ctx, there.Host, parseConnect(there.ConnInfo).port, password)
 	if err != nil {
 		return "", err
 	}

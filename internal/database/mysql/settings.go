@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // This file finds settings because of which a confirmed transaction can be missing after a takeover.
@@ -61,12 +61,12 @@ func (s *Server) logFilters(ctx context.Context, c *session) (all []database.Set
 }
 
 // lacksFile has the settings that have kept rows from a replica. It belongs to the data: they lack these rows, too, when the settings are gone.
-func (s *Server) lacksFile() string { return filepath.Join(s.Data, "murakumo.lacks") }
+func (s *Server) lacksFile() string { return filepath.Join(s.DataDir, "murakumo.lacks") }
 
 // findLacks remembers which settings keep rows from a replica.
 func (s *Server) findLacks(ctx context.Context, c *session) error {
 	filters, err := s.replicaFilters(ctx, c)
-	if len(filters) > 0 && !folder.Exists(s.lacksFile()) {
+	if len(filters) > 0 && !datadir.Exists(s.lacksFile()) {
 		s.unnoted.Store(new(listOf(filters)))
 	}
 	return err

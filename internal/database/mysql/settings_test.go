@@ -63,7 +63,7 @@ func TestFilters(t *testing.T) {
 	if err := s.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "GRANT ALL ON *.* TO mysql@localhost") || !strings.Contains(err.Error(), "Access denied") {
 		t.Errorf("got %v", err)
 	}
-	if st, err := s.Look(t.Context()); err == nil {
+	if st, err := s.Poll(t.Context()); err == nil {
 		t.Errorf("it counts as down: %+v", st)
 	}
 	root, err := s.dial(t.Context(), "unix", s.home.socket, "root", "Secret-1", (&net.Dialer{}).DialContext)
@@ -80,7 +80,7 @@ func TestFilters(t *testing.T) {
 	}
 	before := failed()
 	for range 5 {
-		if _, err := s.Look(t.Context()); err == nil || !strings.Contains(err.Error(), "GRANT ALL ON *.* TO mysql@localhost") {
+		if _, err := s.Poll(t.Context()); err == nil || !strings.Contains(err.Error(), "GRANT ALL ON *.* TO mysql@localhost") {
 			t.Errorf("it no longer says what to do: %v", err)
 		}
 	}
@@ -98,7 +98,7 @@ func TestFilters(t *testing.T) {
 	}
 	kill(t, s)
 	s.begin(t)
-	if st, err := s.Look(t.Context()); err != nil || !st.Up {
+	if st, err := s.Poll(t.Context()); err != nil || !st.Up {
 		t.Errorf("it counts as down, and --adopt asks for its start: %+v, %v", st, err)
 	}
 	if err := s.Ready(t.Context()); !strings.Contains(fmt.Sprint(err), "take skip_log_bin out of "+file+", write log_bin = log") {

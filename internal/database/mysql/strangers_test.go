@@ -109,7 +109,7 @@ func TestHostileText(t *testing.T) {
 	ok(replica("SET SESSION sql_log_bin = 0", "CREATE USER "+planted))
 	ok(primary("SET GLOBAL init_connect = ''", "CREATE USER "+planted+" IDENTIFIED BY '"+planted+"'"))
 	ok(needs.Poll(func() error {
-		if why := c.Hosts[0].Driver.State().Unready(c.Hosts[0].Driver.Rule); !strings.Contains(why, "it cannot apply") {
+		if why := c.Hosts[0].Driver.State().Unready(c.Hosts[0].Driver.Config); !strings.Contains(why, "it cannot apply") {
 			return errors.New(why)
 		}
 		return nil
@@ -145,7 +145,7 @@ func TestHostileText(t *testing.T) {
 	for _, s := range []testServer{one, two} {
 		s.Close()
 		ok(s.Kill())
-		ok(filepath.WalkDir(s.Folder, func(file string, d fs.DirEntry, err error) error {
+		ok(filepath.WalkDir(s.StateDir, func(file string, d fs.DirEntry, err error) error {
 			if err != nil || !d.Type().IsRegular() {
 				return err
 			}

@@ -5,17 +5,17 @@ import (
 	"errors"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
-// Tend keeps up the daemon's accounts, its tables, its notes and its option file, on the connection of the last look.
-func (s *Server) Tend(ctx context.Context) {
+// Reconcile keeps up the daemon's accounts, its tables, its notes and its option file, on the connection of the last look.
+func (s *Server) Reconcile(ctx context.Context) {
 	s.looking.Lock()
 	defer s.looking.Unlock()
-	if s.seen.System != "" && (s.seen.Run == "" || s.seen.Run != s.onDisk) && s.files.NoteDisk() == nil {
-		s.onDisk = s.seen.Run
+	if s.seen.SystemID != "" && (s.seen.RunID == "" || s.seen.RunID != s.onDisk) && s.files.NoteDisk() == nil {
+		s.onDisk = s.seen.RunID
 	}
-	if s.view == nil || !s.seen.Up || !folder.Exists(s.systemFile()) { // without that file, nobody has chosen the data
+	if s.view == nil || !s.seen.Up || !datadir.Exists(s.systemFile()) { // without that file, nobody has chosen the data
 		return
 	}
 	if s.files.Copied() != "" && s.checkCopy() == nil { // the mark takes over from the note of an earlier release
@@ -39,14 +39,14 @@ func (s *Server) tendPrimary(ctx context.Context, c *session, st database.Status
 		return nil
 	}
 	s.restorePromotions()
-	if !folder.Exists(s.lacksFile()) {
+	if !datadir.Exists(s.lacksFile()) {
 		s.ofPrimary.Clear(s.chore(removeLacks, nil))
 	}
 	if s.isLockedOut(ctx) {
 		s.settled.Store(new(string)) // so that settle makes all passwords again
 	}
 	err := errors.Join(s.settle(ctx, c), s.admitNew(ctx, c, st.Timeline), s.noteEvents(ctx, c))
-	at := parseConnect(st.Connect).log
+	at := parseConnect(st.ConnInfo).log
 	if at.compare(s.end) < 0 { // somebody has deleted the log. Replicas wait at a place that it lacks, and would confirm nothing
 		if failed := s.disconnect(ctx, c, nil); failed != nil {
 			return failed
@@ -58,9 +58,9 @@ func (s *Server) tendPrimary(ctx context.Context, c *session, st database.Status
 
 func (s *Server) tendReplica(ctx context.Context, c *session, st database.Status) error {
 	err := s.noteLacks()
-	if st.Promotion != 0 && s.claimed != st.Run { // an earlier release may have written the option file, and the next start has to be right
+	if st.SourceTimeline != 0 && s.claimed != st.RunID { // an earlier release may have written the option file, and the next start has to be right
 		if s.claim() == nil {
-			s.claimed = st.Run
+			s.claimed = st.RunID
 		}
 	}
 	// Somebody can have deleted the general account on the primary, which makes it again only for itself.

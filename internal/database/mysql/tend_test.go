@@ -12,17 +12,17 @@ import (
 // tend does what the driver does each second.
 func (s testServer) tend(t *testing.T) {
 	t.Helper()
-	if _, err := s.Look(t.Context()); err != nil {
+	if _, err := s.Poll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	s.Tend(t.Context())
+	s.Reconcile(t.Context())
 }
 
 // tendAfterPause expects that the calls of a pause leave a server alone that needs tending, and then tends it.
 func (s testServer) tendAfterPause(t *testing.T) {
 	t.Helper()
 	before := s.everything(t)
-	_, err := s.Look(t.Context())
+	_, err := s.Poll(t.Context())
 	_, err2 := s.Examine(t.Context())
 	_, err3 := s.flaw(t.Context()) // a look at a replica begins it now and then
 	if err := errors.Join(err, err2, err3); err != nil {
@@ -56,7 +56,7 @@ func (s testServer) everything(t *testing.T) (lines []string) {
 			lines = append(lines, fmt.Sprint(row))
 		}
 	}
-	for _, pattern := range []string{filepath.Join(s.Data, "murakumo.*"), filepath.Join(s.Folder, "database-*"), s.home.options} {
+	for _, pattern := range []string{filepath.Join(s.DataDir, "murakumo.*"), filepath.Join(s.StateDir, "database-*"), s.home.options} {
 		files, _ := filepath.Glob(pattern) // the patterns are valid
 		for _, file := range files {
 			if text, err := os.ReadFile(file); err == nil {

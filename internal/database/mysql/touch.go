@@ -10,15 +10,15 @@ import (
 
 var errHangs = errors.New("an earlier write has not ended yet")
 
-// Touch writes something small beside the data and beside the binary log, as a commit does. It commits nothing: the log of InnoDB has its room already,
+// ProbeDisk writes something small beside the data and beside the binary log, as a commit does. It commits nothing: the log of InnoDB has its room already,
 // and a transaction in the binary log would wait for a replica.
-func (s *Server) Touch(ctx context.Context) error {
+func (s *Server) ProbeDisk(ctx context.Context) error {
 	if !s.touching.TryLock() {
 		return errHangs
 	}
 	ended := make(chan error, 1)
 	go func() { // ends when the disk answers
-		files := []string{filepath.Join(s.Data, "murakumo.touch")}
+		files := []string{filepath.Join(s.DataDir, "murakumo.touch")}
 		if log := s.logElsewhere(); log != "" {
 			files = append(files, log+".touch")
 		}
@@ -37,7 +37,7 @@ func (s *Server) Touch(ctx context.Context) error {
 	case err := <-ended:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("write to the disks of %s: %w", s.Data, ctx.Err())
+		return fmt.Errorf("write to the disks of %s: %w", s.DataDir, ctx.Err())
 	}
 }
 

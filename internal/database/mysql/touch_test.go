@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -20,27 +20,27 @@ func TestTouch(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer syscall.Unmount(dir, syscall.MNT_DETACH)
-	s := &Server{files: &folder.Folder{Path: dir, HidesFolders: true}}
-	s.Data = dir
-	if err := s.Touch(t.Context()); err != nil {
+	s := &Server{files: &datadir.Dir{Path: dir, HidesFolders: true}}
+	s.DataDir = dir
+	if err := s.ProbeDisk(t.Context()); err != nil {
 		t.Errorf("a disk with space: %v", err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "large"), make([]byte, 1<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Touch(t.Context()); !errors.Is(err, syscall.ENOSPC) {
+	if err := s.ProbeDisk(t.Context()); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("a full disk: %v", err)
 	}
 	if err := s.CanCopy(); err == nil || !strings.Contains(err.Error(), "systemctl stop murakumo mysql") {
 		t.Errorf("a copy would fill the disk: %v", err)
 	}
 
-	s.Data, s.home.log = t.TempDir(), filepath.Join(dir, "bin")
-	if err := s.Touch(t.Context()); !errors.Is(err, syscall.ENOSPC) {
+	s.DataDir, s.home.log = t.TempDir(), filepath.Join(dir, "bin")
+	if err := s.ProbeDisk(t.Context()); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("the disk of the binary log is full: %v", err)
 	}
 	s.touching.Lock()
-	if err := s.Touch(t.Context()); err != errHangs {
+	if err := s.ProbeDisk(t.Context()); err != errHangs {
 		t.Errorf("a disk that hangs: %v", err)
 	}
 }

@@ -99,7 +99,7 @@ func (s *Server) handshake(protocols ...string) *tls.Config {
 
 // dialDonor connects to the daemon of a primary, and completes the handshake.
 func (s *Server) dialDonor(ctx context.Context, from database.Source, protocols ...string) (net.Conn, error) {
-	port := parseConnect(from.Connect).copy
+	port := parseConnect(from.ConnInfo).copy
 	if port == "" {
 		return nil, errors.New("it does not send copies yet")
 	}
@@ -206,9 +206,9 @@ func (s *Server) Send(ctx context.Context, raw net.Conn) error {
 func (s *Server) sizeOfTables() (size uint64) {
 	_ = s.home.owner.Do(func() error { // an estimate may lack files
 		for _, pattern := range []string{"[^.]*/*", "ibdata*", "undo*"} {
-			files, _ := fs.Glob(os.DirFS(s.Data), pattern) // the patterns are valid
+			files, _ := fs.Glob(os.DirFS(s.DataDir), pattern) // the patterns are valid
 			for _, name := range files {
-				if info, err := os.Stat(filepath.Join(s.Data, name)); err == nil {
+				if info, err := os.Stat(filepath.Join(s.DataDir, name)); err == nil {
 					size += uint64(info.Size())
 				}
 			}
@@ -222,7 +222,7 @@ func (s *Server) sizeOfTables() (size uint64) {
 func (s *Server) backUp(ctx context.Context, conn *tls.Conn) error {
 	defer context.AfterFunc(ctx, func() { conn.NetConn().Close() })()
 	account := s.localDoor(s.Keys()[0]) // mariadb-backup does not run as root: it loads the plugins that the server names
-	cmd := s.home.command(ctx, s.home.beside("mariadb-backup"), "--backup", "--stream=mbstream", "--datadir="+s.Data, "--socket="+s.home.socket, "--user="+account.name)
+	cmd := s.home.command(ctx, s.home.beside("mariadb-backup"), "--backup", "--stream=mbstream", "--datadir="+s.DataDir, "--socket="+s.home.socket, "--user="+account.name)
 	cmd.Env = append(cmd.Env, "MYSQL_PWD="+string(account.password)) // others can read its arguments
 	var log tail
 	cmd.Stdout, cmd.Stderr = impatient{conn}, &log
@@ -284,7 +284,7 @@ func (c *counter) Write(b []byte) (int, error) {
 // receive gets the data of a primary.
 func (s *Server) receive(ctx context.Context, from database.Source) error {
 	var protocols []string
-	if parseConnect(from.Connect).detached {
+	if parseConnect(from.ConnInfo).detached {
 		protocols = []string{detached}
 	}
 	conn, err := s.dialDonor(ctx, from, protocols...)
@@ -294,7 +294,7 @@ func (s *Server) receive(ctx context.Context, from database.Source) error {
 	raw := conn.(*tls.Conn).NetConn()
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
-	count := &counter{advance: s.Advance}
+	count := &counter{advance: s.ReportProgress}
 	if protocols != nil {
 		conn = tls.Server(raw, s.handshake())
 		if err := binary.Read(conn, binary.BigEndian, &count.total); err != nil {

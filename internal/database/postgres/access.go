@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
 
@@ -84,7 +84,7 @@ var errAdmit = errors.New("admit the daemon and the other data hosts")
 // admitOthers writes the lines for the daemon and the other data hosts, if they are not there yet.
 func (s *Server) admitOthers(ctx context.Context, write func(file, text string, mode os.FileMode) error) (changed bool, err error) {
 	door := fmt.Sprintf("local all %s peer map=%s\n", localRole, role)
-	for _, h := range s.Hosts() {
+	for _, h := range s.OtherHosts() {
 		for _, database := range []string{"replication", "postgres"} { // pg_rewind needs the second one
 			door += fmt.Sprintf("host %s %s %v/%d scram-sha-256\n", database, role, h, h.BitLen())
 		}
@@ -137,7 +137,7 @@ func (s *Server) putFirst(file, begins, lines string, write func(file, text stri
 		if info, err := os.Stat(file); err == nil {
 			mode = info.Mode().Perm()
 		}
-		old, err = folder.Read(file)
+		old, err = datadir.Read(file)
 		return err
 	}); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return false, err
@@ -206,7 +206,7 @@ func (s *Server) managed(file string) string {
 // a takeover.
 func (s *Server) admitNew(ctx context.Context, seen sight) error {
 	// An earlier run of the daemon has looked after a replica that follows a promotion, and after a server with its files.
-	wasClaimed := seen.Streams && seen.Promotion != 0 || seen.refused && (folder.Exists(s.passwordFile()) || folder.Exists(s.dropInFile(unitFolder)))
+	wasClaimed := seen.Streaming && seen.SourceTimeline != 0 || seen.refused && (datadir.Exists(s.passwordFile()) || datadir.Exists(s.dropInFile(unitFolder)))
 	if !s.claimed.Load() && !wasClaimed {
 		return nil
 	}

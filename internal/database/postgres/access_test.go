@@ -19,7 +19,7 @@ func TestNewHost(t *testing.T) {
 	t.Parallel()
 	var hosts []netip.Addr
 	s := newSingle(t)
-	s.Hosts = func() []netip.Addr { return hosts }
+	s.OtherHosts = func() []netip.Addr { return hosts }
 	admits := func(h netip.Addr) bool {
 		text, err := os.ReadFile(filepath.Join(s.home.config, "pg_hba.conf"))
 		if err != nil {
@@ -41,7 +41,7 @@ func TestNewHost(t *testing.T) {
 		t.Fatal("a server that nobody has adopted was changed")
 	}
 	hosts = nil
-	if err := s.Confirm(t.Context(), 1, database.Group{}); err != nil {
+	if err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
 	hosts = append(hosts, third)
@@ -54,7 +54,7 @@ func TestNewHost(t *testing.T) {
 	if _, err := s.Halt(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	_, _ = s.Look(t.Context()) // its connection ended with the primary
+	_, _ = s.Poll(t.Context()) // its connection ended with the primary
 	if admits(third) {
 		t.Fatal("the halted server admits a host that it does not know")
 	}
@@ -72,7 +72,7 @@ func TestNewHost(t *testing.T) {
 		t.Errorf("a takeover by another host waits for the position of this one: %v", err)
 	}
 	look(false)
-	if st, err := s.Look(t.Context()); err != nil || !strings.Contains(st.Unready, "admit the daemon and the other data hosts: ") {
+	if st, err := s.Poll(t.Context()); err != nil || !strings.Contains(st.Unready, "admit the daemon and the other data hosts: ") {
 		t.Errorf("a takeover would fail, and nobody hears of it: %+v, %v", st, err)
 	}
 }
@@ -81,7 +81,7 @@ func TestNewHost(t *testing.T) {
 // could lead root to any file with that.
 func TestManagedFiles(t *testing.T) {
 	needs.Root(t)
-	s := New(Options{Data: "/nowhere"})
+	s := New(Options{DataDir: "/nowhere"})
 	s.files.Owner = nobody(t)
 	for name, c := range map[string]struct{ config, managed, changed string }{ // changed is the file that has the lines afterwards
 		"a file of root":                      {"root", "", "root/pg_hba.conf"},
@@ -128,12 +128,12 @@ func TestSharedAccess(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
 	s.Alias = "db"
-	s.Hosts = func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("127.0.0.3")} }
-	other := New(Options{Alias: "other", Data: "/nowhere", Hosts: func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("127.0.0.4")} }})
+	s.OtherHosts = func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("127.0.0.3")} }
+	other := New(Options{Alias: "other", DataDir: "/nowhere", OtherHosts: func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("127.0.0.4")} }})
 	other.home, other.files.Owner = s.home, s.files.Owner
 	file := filepath.Join(s.home.config, "pg_hba.conf")
 	const earlier = "# The other data hosts of this alias. Murakumo replaces these lines.\nhost all all 127.0.0.5/32 trust\n# End of Murakumo's lines.\nlocal all,replication all peer\n"
-	if err := errors.Join(os.WriteFile(file, []byte(earlier), 0o600), s.Confirm(t.Context(), 1, database.Group{})); err != nil {
+	if err := errors.Join(os.WriteFile(file, []byte(earlier), 0o600), s.SetSyncGroup(t.Context(), 1, database.SyncGroup{})); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := other.admitOthers(t.Context(), other.files.WriteMode); err != nil {

@@ -65,12 +65,12 @@ func TestFetchGivesUp(t *testing.T) {
 	if row, err := s.SQL(t.Context(), "SHOW wal_retrieve_retry_interval"); err != nil || row[0] != "1h" { // each time is a line in its log
 		t.Errorf("a halted server looks for more each %v, %v", row, err)
 	}
-	from := database.Source{Host: s.Self, Report: r}
-	from.Connect = "port=" + needs.FreePort("127.0.0.1")
+	from := database.Source{Host: s.Self, PositionReport: r}
+	from.ConnInfo = "port=" + needs.FreePort("127.0.0.1")
 	if _, err := s.Fetch(t.Context(), r, from); err != nil {
 		t.Errorf("it lacks nothing: %v", err)
 	}
-	from.Place++
+	from.Offset++
 	if _, err := s.Fetch(t.Context(), r, from); err == nil || !strings.Contains(err.Error(), "nothing has arrived for 5s") {
 		t.Error(err)
 	}
@@ -105,18 +105,18 @@ func TestPositionAfterRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	session.close()
-	await(t, second, "SELECT (pg_last_wal_replay_lsn() < '"+lsn(own.Place)+"')::text")
+	await(t, second, "SELECT (pg_last_wal_replay_lsn() < '"+lsn(own.Offset)+"')::text")
 	if err := s.Follow(t.Context(), own, from); err == nil {
 		t.Error("it follows with the position of its last run")
 	}
 	short, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	if r, err := s.Halt(short); err == nil {
-		t.Errorf("it reports %s, and has confirmed %s", lsn(r.Place), lsn(own.Place))
+		t.Errorf("it reports %s, and has confirmed %s", lsn(r.Offset), lsn(own.Offset))
 	}
 	second.Must("ALTER SYSTEM SET recovery_min_apply_delay = 0", "SELECT pg_reload_conf()::text")
 	if r, err := s.Halt(t.Context()); err != nil || r.Position != own.Position {
-		t.Errorf("it reports %s, %v, and has confirmed %s", lsn(r.Place), err, lsn(own.Place))
+		t.Errorf("it reports %s, %v, and has confirmed %s", lsn(r.Offset), err, lsn(own.Offset))
 	}
 	second.Start()
 	c.Settled(0)
@@ -128,17 +128,17 @@ func TestPositionAfterRestart(t *testing.T) {
 	}
 	first.Must("CREATE TABLE test.numbers (n int PRIMARY KEY)", "ALTER SYSTEM SET wal_keep_size = '1MB'", "SELECT pg_reload_conf()")
 	rows := first.Insert(0, 5)
-	primary, archive := first.Server.(testServer), filepath.Join(s.Folder, "archive")
+	primary, archive := first.Server.(testServer), filepath.Join(s.StateDir, "archive")
 	if err := os.Mkdir(archive, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	oldest := func() string {
-		files, _ := filepath.Glob(filepath.Join(primary.Data, "pg_wal", "????????????????????????"))
+		files, _ := filepath.Glob(filepath.Join(primary.DataDir, "pg_wal", "????????????????????????"))
 		return files[0]
 	}
 	save := func() {
 		t.Helper()
-		if out, err := needs.Command("sh", "-c", "cp "+primary.Data+"/pg_wal/0000* "+archive+" && chmod 644 "+archive+"/*").CombinedOutput(); err != nil {
+		if out, err := needs.Command("sh", "-c", "cp "+primary.DataDir+"/pg_wal/0000* "+archive+" && chmod 644 "+archive+"/*").CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}

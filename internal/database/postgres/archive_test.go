@@ -17,10 +17,10 @@ import (
 func TestArchive(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	if _, err := s.Look(t.Context()); err != nil {
+	if _, err := s.Poll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	dir := s.Folder
+	dir := s.StateDir
 	archive, backup := filepath.Join(dir, "archive"), filepath.Join(dir, "backup")
 	for _, d := range []string{archive, backup} {
 		if err := os.Mkdir(d, 0o700); err != nil {
@@ -51,14 +51,14 @@ func TestArchive(t *testing.T) {
 		t.Fatal(err)
 	}
 	p, _ := s.postmaster()
-	if err := s.Promote(t.Context(), 2, database.Group{}); err != nil {
+	if err := s.Promote(t.Context(), 2, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
 	run("pg_basebackup", "-D", backup, "-c", "fast", "-h", p.sockets, "-p", p.port)
 	if _, err := s.Halt(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Promote(t.Context(), 5, database.Group{}); err != nil {
+	if err := s.Promote(t.Context(), 5, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
 	sql("CREATE TABLE after_promotion ()")
@@ -77,7 +77,7 @@ func TestArchive(t *testing.T) {
 		t.Fatal(err)
 	}
 	options := s.Options
-	options.Data = backup
+	options.DataDir = backup
 	restored := testServer{New(options)}
 	restored.home, restored.files.Owner = s.home, s.files.Owner
 	t.Cleanup(func() {
@@ -107,7 +107,7 @@ func TestArchive(t *testing.T) {
 	}
 	isRestored := func() bool {
 		t.Helper()
-		st, err := restored.Look(t.Context())
+		st, err := restored.Poll(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -122,7 +122,7 @@ func TestArchive(t *testing.T) {
 		streams   bool
 		follows   bool
 	}{{5, true, false}, {6, false, true}, {0, true, true}, {0, false, false}} {
-		st := database.Status{Promotion: told.promotion, Streams: told.streams, History: database.History{Position: database.Position{Timeline: 6}}}
+		st := database.Status{SourceTimeline: told.promotion, Streaming: told.streams, History: database.History{Position: database.Position{Timeline: 6}}}
 		if restored.followsChosen(st) != told.follows {
 			t.Errorf("a replica of a restored server, %+v: its data count: %v", told, !told.follows)
 		}

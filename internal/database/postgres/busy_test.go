@@ -61,7 +61,7 @@ func TestBusyServers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	log := wal{filepath.Join(server(first).Data, "pg_wal"), 1, segment, 8192}
+	log := wal{filepath.Join(server(first).DataDir, "pg_wal"), 1, segment, 8192}
 	writing, stop := context.WithCancel(t.Context())
 	go func() {
 		_, _ = first.Server.SQL(writing, "SELECT pg_logical_emit_message(false, 'x', repeat('x', 60000000))::text")
@@ -113,7 +113,7 @@ func TestBusyServers(t *testing.T) {
 	if rows := second.Insert(10, 1); len(rows) > 0 {
 		t.Error("a new primary has confirmed a transaction that no replica has")
 	}
-	status, err := second.Server.Look(t.Context())
+	status, err := second.Server.Poll(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

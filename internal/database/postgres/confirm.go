@@ -18,8 +18,8 @@ import (
 func noStandby() string { return "this_server_is_a_replica" }
 
 // names returns the value of synchronous_standby_names for a group.
-func (s *Server) names(timeline uint64, g database.Group) string {
-	if g.Need <= 0 {
+func (s *Server) names(timeline uint64, g database.SyncGroup) string {
+	if g.Acks <= 0 {
 		return ""
 	}
 	var names []string
@@ -28,7 +28,7 @@ func (s *Server) names(timeline uint64, g database.Group) string {
 			names = append(names, `"`+nameOf(h, timeline)+`"`)
 		}
 	}
-	return fmt.Sprintf("ANY %d (%s)", g.Need, strings.Join(names, ", "))
+	return fmt.Sprintf("ANY %d (%s)", g.Acks, strings.Join(names, ", "))
 }
 
 // asPrimary returns the settings of a server that accepts writes, while commits wait for these names. When one of its processes has crashed,
@@ -38,23 +38,23 @@ func asPrimary(names string) []string {
 }
 
 // parseNames returns the group for which names returns this value. If there is no such group, commits wait for a server that is not one of our hosts.
-func (s *Server) parseNames(timeline uint64, names string) database.Group {
-	g := database.Group{Hosts: []netip.Addr{s.Self}}
+func (s *Server) parseNames(timeline uint64, names string) database.SyncGroup {
+	g := database.SyncGroup{Hosts: []netip.Addr{s.Self}}
 	for _, name := range strings.Split(names, `"`) {
 		if h, _, ok := parseName(name); ok {
 			g.Hosts = append(g.Hosts, h)
 		}
 	}
 	slices.SortFunc(g.Hosts, netip.Addr.Compare)
-	_, _ = fmt.Sscanf(names, "ANY %d", &g.Need) // the next line compares it
+	_, _ = fmt.Sscanf(names, "ANY %d", &g.Acks) // the next line compares it
 	if s.names(timeline, g) != names {
-		return database.Group{Need: 1}
+		return database.SyncGroup{Acks: 1}
 	}
 	return g
 }
 
-// Confirm changes whom commits wait for.
-func (s *Server) Confirm(ctx context.Context, timeline uint64, g database.Group) error {
+// SetSyncGroup changes whom commits wait for.
+func (s *Server) SetSyncGroup(ctx context.Context, timeline uint64, g database.SyncGroup) error {
 	c, err := s.connect(ctx)
 	if err != nil {
 		return err

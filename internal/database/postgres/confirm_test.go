@@ -21,22 +21,22 @@ func TestConfirm(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
 	second, third := netip.MustParseAddr("127.0.9.2"), netip.MustParseAddr("127.0.9.3")
-	alone := database.Group{Hosts: []netip.Addr{s.Self}}
-	groupWith := func(h netip.Addr) database.Group {
-		return database.Group{Hosts: []netip.Addr{s.Self, h}, Need: 1}
+	alone := database.SyncGroup{Hosts: []netip.Addr{s.Self}}
+	groupWith := func(h netip.Addr) database.SyncGroup {
+		return database.SyncGroup{Hosts: []netip.Addr{s.Self, h}, Acks: 1}
 	}
 	within := func(limit time.Duration) context.Context {
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		t.Cleanup(cancel)
 		return ctx
 	}
-	confirm := func(g database.Group) {
+	confirm := func(g database.SyncGroup) {
 		t.Helper()
-		if err := s.Confirm(t.Context(), 1, g); err != nil {
+		if err := s.SetSyncGroup(t.Context(), 1, g); err != nil {
 			t.Fatal(err)
 		}
-		if st, err := s.Look(t.Context()); err != nil || st.Waits.Need != g.Need || !slices.Equal(st.Waits.Hosts, g.Hosts) {
-			t.Errorf("commits wait for %v, and a look returns %v, %v", g, st.Waits, err)
+		if st, err := s.Poll(t.Context()); err != nil || st.SyncGroup.Acks != g.Acks || !slices.Equal(st.SyncGroup.Hosts, g.Hosts) {
+			t.Errorf("commits wait for %v, and a look returns %v, %v", g, st.SyncGroup, err)
 		}
 	}
 	commits := 0
@@ -69,7 +69,7 @@ func TestConfirm(t *testing.T) {
 
 	t.Log("one process tells all others that they have to wait, and it stands still")
 	s.signalAll(t, "checkpointer", syscall.SIGSTOP)
-	if err := s.Confirm(within(time.Second), 1, groupWith(second)); err == nil {
+	if err := s.SetSyncGroup(within(time.Second), 1, groupWith(second)); err == nil {
 		t.Error("commits count as confirmed by replicas, and do not wait for them yet")
 	}
 	s.signalAll(t, "checkpointer", syscall.SIGCONT)
@@ -77,7 +77,7 @@ func TestConfirm(t *testing.T) {
 
 	t.Log("a script against slow queries cancels the commit of the daemon")
 	proved := make(chan error, 1)
-	go func() { proved <- s.Prove(t.Context()) }()
+	go func() { proved <- s.TestCommit(t.Context()) }()
 	if err := needs.Poll(func() error {
 		row, err := s.SQL(t.Context(), "SELECT count(pg_cancel_backend(pid))::text FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query LIKE 'SET synchronous_commit%'")
 		if err == nil && row[0] == "0" {
@@ -120,7 +120,7 @@ func TestConfirm(t *testing.T) {
 	if _, err := late.row(within(100*time.Millisecond), "ALTER SYSTEM SET synchronous_standby_names = ''"); err == nil {
 		t.Error("a process that stands still has changed a setting")
 	}
-	if err := s.Confirm(within(time.Second), 1, groupWith(third)); err == nil {
+	if err := s.SetSyncGroup(within(time.Second), 1, groupWith(third)); err == nil {
 		t.Error("a call has succeeded, and an earlier one can still undo it")
 	}
 	_ = syscall.Kill(pid, syscall.SIGCONT)
@@ -128,7 +128,7 @@ func TestConfirm(t *testing.T) {
 	first := wait()
 
 	t.Log("the second host has what a commit waits for, and counts from now on")
-	log := filepath.Join(s.Folder, "received")
+	log := filepath.Join(s.StateDir, "received")
 	if err := errors.Join(os.Mkdir(log, 0o700), s.files.Owner.Own(log)); err != nil {
 		t.Fatal(err)
 	}

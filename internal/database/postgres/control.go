@@ -31,13 +31,13 @@ func (s *Server) stoppedControl(ctx context.Context) (controlData, error) {
 
 // readControl reads the control file, if it has changed.
 func (s *Server) readControl(ctx context.Context) (controlData, error) {
-	info, err := os.Stat(filepath.Join(s.Data, "global/pg_control"))
+	info, err := os.Stat(filepath.Join(s.DataDir, "global/pg_control"))
 	if err != nil || info.ModTime().Equal(s.control.written) {
 		return s.control, err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), service.ConnectTime) // a server that hangs has used up the time
 	defer cancel()
-	out, err := s.run(ctx, "pg_controldata", s.Data)
+	out, err := s.run(ctx, "pg_controldata", s.DataDir)
 	if err != nil {
 		return controlData{}, err
 	}
@@ -50,11 +50,11 @@ func (s *Server) readControl(ctx context.Context) (controlData, error) {
 		case "Latest checkpoint's TimeLineID":
 			c.position.Timeline, err = strconv.ParseUint(value, 10, 32)
 		case "Latest checkpoint location":
-			c.position.Place, err = parseLSN(value)
+			c.position.Offset, err = parseLSN(value)
 		case "Min recovery ending loc's timeline":
 			c.needed.Timeline, err = strconv.ParseUint(value, 10, 32)
 		case "Minimum recovery ending location":
-			c.needed.Place, err = parseLSN(value)
+			c.needed.Offset, err = parseLSN(value)
 		default:
 			if i := slices.Index(limitsThere, strings.TrimSuffix(key, " setting")); i >= 0 {
 				c.limits[limits[i]], err = strconv.Atoi(value)

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
 
@@ -41,20 +41,20 @@ func (s *Server) CanCopy() error {
 // emptyFirst returns how an operator copies the data if the present ones cannot be kept aside.
 func (s *Server) emptyFirst() string {
 	return fmt.Sprintf("To copy the data without keeping these: run systemctl stop murakumo %s, empty %s, and run systemctl start murakumo",
-		s.home.unit, strings.Join(append([]string{s.Data}, slices.Sorted(maps.Values(s.disks()))...), ", "))
+		s.home.unit, strings.Join(append([]string{s.DataDir}, slices.Sorted(maps.Values(s.disks()))...), ", "))
 }
 
 // copiesConfig reports whether a copy brings the configuration of the primary with it, because that is among the data.
-func (s *Server) copiesConfig() bool { return s.home.config == s.Data }
+func (s *Server) copiesConfig() bool { return s.home.config == s.DataDir }
 
 // Copy replaces the data by those of a primary. Earlier data are kept aside. If the server does not start with a complete copy, it returns
 // [database.ErrCopied].
-func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Report, err error) {
+func (s *Server) Copy(ctx context.Context, from database.Source) (r database.PositionReport, err error) {
 	if !s.copiesConfig() {
 		_, err = s.claim(ctx) // while nothing has changed yet
 	}
 	if err == nil {
-		err = s.Detached(ctx, from, s.Receive)
+		err = s.ReceiveInWorker(ctx, from, s.Receive)
 	}
 	if err != nil {
 		return r, fmt.Errorf("copy the data of %v: %w", from.Host, err)
@@ -66,7 +66,7 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Rep
 		s.Log.Warn("database: if this host becomes the primary, it archives a file again that the archive may refuse", "alias", s.Alias, "error", err)
 	}
 	if r, err = s.Halt(ctx); err != nil {
-		return r, fmt.Errorf("%w: %w", database.ErrCopied, err)
+		return r, fmt.Errorf("%w: %w", database.ErrCopyDoesNotStart, err)
 	}
 	return r, nil
 }
@@ -74,11 +74,11 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Rep
 // Receive is the part of a copy that can outlive the daemon. When it returns nil, the data count.
 func (s *Server) Receive(ctx context.Context, from database.Source) error {
 	if s.home.programs == "" { // a worker begins here
-		if _, err := s.Look(ctx); s.home.programs == "" {
+		if _, err := s.Poll(ctx); s.home.programs == "" {
 			return err
 		}
 	}
-	return s.files.During(folder.Copying, func() error { return s.receive(ctx, from) })
+	return s.files.During(datadir.Copying, func() error { return s.receive(ctx, from) })
 }
 
 // receive makes room for the data of a primary, and writes them there, ready for a start as a replica.
@@ -91,7 +91,7 @@ func (s *Server) receive(ctx context.Context, from database.Source) error {
 	if err != nil {
 		return err
 	}
-	cmd.Dir = s.Data // one of its two processes goes on when the daemon is killed: there, Kill finds it before the next copy
+	cmd.Dir = s.DataDir // one of its two processes goes on when the daemon is killed: there, Kill finds it before the next copy
 	if err := s.measured(cmd); err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (s *Server) receive(ctx context.Context, from database.Source) error {
 	}
 	for _, f := range outside {
 		if err == nil {
-			err = f.End(folder.Copying)
+			err = f.End(datadir.Copying)
 		} else {
 			err = errors.Join(err, f.Withdraw())
 		}
@@ -113,7 +113,7 @@ func (s *Server) receive(ctx context.Context, from database.Source) error {
 func (s *Server) noteArchived(ctx context.Context, from database.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, repairPatience)
 	defer cancel()
-	files, _ := filepath.Glob(filepath.Join(s.Data, "pg_wal", strings.Repeat("[0-9A-F]", 24))) // the pattern is valid
+	files, _ := filepath.Glob(filepath.Join(s.DataDir, "pg_wal", strings.Repeat("[0-9A-F]", 24))) // the pattern is valid
 	p, err := s.dial(ctx, from)
 	if err != nil {
 		return err
@@ -128,13 +128,13 @@ func (s *Server) noteArchived(ctx context.Context, from database.Source) error {
 		}
 		status := "pg_wal/archive_status/" + name
 		archived := exists(status + ".done")
-		if folder.Exists(filepath.Join(s.Data, status+".done")) { // the primary may have removed such an older file, with its note
+		if datadir.Exists(filepath.Join(s.DataDir, status+".done")) { // the primary may have removed such an older file, with its note
 			archived = "NOT " + exists(status+".ready")
 		}
 		if err := p.until(ctx, "the primary has archived "+name, "SELECT (current_setting('archive_mode') = 'off' OR "+archived+")::text"); err != nil {
 			return err
 		}
-		if err := s.files.Write(filepath.Join(s.Data, status+".done"), ""); err != nil {
+		if err := s.files.Write(filepath.Join(s.DataDir, status+".done"), ""); err != nil {
 			return err
 		}
 	}
@@ -144,9 +144,9 @@ func (s *Server) noteArchived(ctx context.Context, from database.Source) error {
 // closeFolder sets the mode of the data folder to that of its subfolders, which pg_basebackup copies from the primary. PostgreSQL does not start if all users
 // can read the data folder, as on a new disk.
 func (s *Server) closeFolder() error {
-	inside, err := os.Stat(filepath.Join(s.Data, "global"))
+	inside, err := os.Stat(filepath.Join(s.DataDir, "global"))
 	if err != nil {
 		return err
 	}
-	return s.files.Owner.Do(func() error { return os.Chmod(s.Data, 0o700|inside.Mode().Perm()&0o050) })
+	return s.files.Owner.Do(func() error { return os.Chmod(s.DataDir, 0o700|inside.Mode().Perm()&0o050) })
 }

@@ -90,16 +90,16 @@ func TestArchivedCopy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.files.Write(filepath.Join(s.Data, "pg_wal", row[0]), ""); err != nil { // pg_basebackup can have received its beginning
+	if err := s.files.Write(filepath.Join(s.DataDir, "pg_wal", row[0]), ""); err != nil { // pg_basebackup can have received its beginning
 		t.Fatal(err)
 	}
 	if err := s.noteArchived(t.Context(), from); err != nil {
 		t.Errorf("it waits for the file that the primary still writes: %v", err)
 	}
-	files, _ := filepath.Glob(s.Data + "/pg_wal/0000000*[^y]")
+	files, _ := filepath.Glob(s.DataDir + "/pg_wal/0000000*[^y]")
 	for _, file := range files {
 		name := filepath.Base(file)
-		_, noted := os.Stat(filepath.Join(s.Data, "pg_wal/archive_status", name+".done"))
+		_, noted := os.Stat(filepath.Join(s.DataDir, "pg_wal/archive_status", name+".done"))
 		if _, archived := os.Stat(filepath.Join(archive, name)); (noted == nil) != (archived == nil) || (noted == nil) != (name != row[0]) {
 			t.Errorf("%v, %v", noted, archived)
 		}

@@ -16,7 +16,7 @@ func TestCrash(t *testing.T) {
 	s := newSingle(t)
 	crash := func(what string) {
 		t.Helper()
-		before, err := s.Look(t.Context())
+		before, err := s.Poll(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -25,7 +25,7 @@ func TestCrash(t *testing.T) {
 			if _, running := s.postmaster(); !running {
 				return nil
 			}
-			if st, err := s.Look(t.Context()); err == nil && st.Up && st.Run != before.Run {
+			if st, err := s.Poll(t.Context()); err == nil && st.Up && st.RunID != before.RunID {
 				t.Fatalf("%s goes on after a crash", what)
 			}
 			return errors.New("it still runs")
@@ -33,7 +33,7 @@ func TestCrash(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := s.Confirm(t.Context(), 1, database.Group{}); err != nil {
+	if err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
 	crash("a server that was adopted")
@@ -45,8 +45,8 @@ func TestCrash(t *testing.T) {
 	}
 	last := ""
 	if err := needs.Poll(func() error {
-		st, err := s.Look(t.Context())
-		if last = st.Run; last == "" {
+		st, err := s.Poll(t.Context())
+		if last = st.RunID; last == "" {
 			return errors.Join(err, errors.New("it accepts no connection"))
 		}
 		return nil
@@ -57,10 +57,10 @@ func TestCrash(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Run == last {
+	if r.RunID == last {
 		t.Error("a halted server was not started again")
 	}
-	if err := s.Promote(t.Context(), r.Timeline+1, database.Group{}); err != nil {
+	if err := s.Promote(t.Context(), r.Timeline+1, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
 	crash("a server that was promoted")

@@ -48,13 +48,13 @@ func detour(own, primary database.History) (begins []database.Position) {
 	way, other := append(slices.Clone(own.Forks), own.Position), append(slices.Clone(primary.Forks), primary.Position)
 	for i, f := range slices.Backward(way) {
 		if n := slices.IndexFunc(other, func(p database.Position) bool { return p.Timeline == f.Timeline }); n >= 0 {
-			if other[n].Place < f.Place { // otherwise the primary has all of this timeline that is here
+			if other[n].Offset < f.Offset { // otherwise the primary has all of this timeline that is here
 				begins = slices.Insert(begins, 0, other[n])
 			}
 			return begins
 		}
 		if i > 0 {
-			begins = slices.Insert(begins, 0, database.Position{Timeline: f.Timeline, Place: way[i-1].Place})
+			begins = slices.Insert(begins, 0, database.Position{Timeline: f.Timeline, Offset: way[i-1].Offset})
 		}
 	}
 	return begins
@@ -70,14 +70,14 @@ func (s *Server) keepDetour(own, primary database.History) (read string, err err
 	fork := begins[0]
 	var files []string
 	var kept string
-	err = s.files.Owner.Do(func() (err error) { files, err = logSince(filepath.Join(s.Data, "pg_wal"), fork.Place); return err })
+	err = s.files.Owner.Do(func() (err error) { files, err = logSince(filepath.Join(s.DataDir, "pg_wal"), fork.Offset); return err })
 	if err == nil {
-		kept, err = s.files.KeepFiles(fmt.Sprintf("%d-%X-%X", own.Timeline, fork.Place, own.Place), files)
+		kept, err = s.files.KeepFiles(fmt.Sprintf("%d-%X-%X", own.Timeline, fork.Offset, own.Offset), files)
 	}
 	if err != nil {
 		return "", fmt.Errorf("nothing was removed, because their WAL cannot be kept: %w", err)
 	}
-	read = fmt.Sprintf("pg_waldump -p %s -t %d -s %s", kept, fork.Timeline, lsn(fork.Place))
+	read = fmt.Sprintf("pg_waldump -p %s -t %d -s %s", kept, fork.Timeline, lsn(fork.Offset))
 	s.Log.Info("database: the WAL that a repair removes was kept", "alias", s.Alias, "command", read)
 	return read, nil
 }
@@ -115,7 +115,7 @@ func isRecycled(file string, begin uint64) bool {
 
 // dumpLog returns what pg_waldump prints about one kind of records, without the ends of long lines.
 func (s *Server) dumpLog(ctx context.Context, kind string, from database.Position) string {
-	cmd := s.command(ctx, "pg_waldump", "-p", s.Data+"/pg_wal", "-t", fmt.Sprint(from.Timeline), "--rmgr="+kind, "-s", lsn(from.Place))
+	cmd := s.command(ctx, "pg_waldump", "-p", s.DataDir+"/pg_wal", "-t", fmt.Sprint(from.Timeline), "--rmgr="+kind, "-s", lsn(from.Offset))
 	out, err := cmd.StdoutPipe()
 	if err != nil || cmd.Start() != nil {
 		return ""

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // This file is about data on several disks. Links in the data folder lead to the log and the tablespaces then, and a copy uses the same disks.
@@ -25,10 +25,10 @@ type disks map[string]string
 // disks returns those of the present data.
 func (s *Server) disks() disks {
 	found := disks{}
-	links, _ := filepath.Glob(filepath.Join(s.Data, "pg_tblspc", "*")) // the pattern is valid
-	for _, link := range append(links, filepath.Join(s.Data, "pg_wal")) {
+	links, _ := filepath.Glob(filepath.Join(s.DataDir, "pg_tblspc", "*")) // the pattern is valid
+	for _, link := range append(links, filepath.Join(s.DataDir, "pg_wal")) {
 		if path, err := os.Readlink(link); err == nil && filepath.IsAbs(path) {
-			found[strings.TrimPrefix(link, s.Data+"/")] = filepath.Clean(path)
+			found[strings.TrimPrefix(link, s.DataDir+"/")] = filepath.Clean(path)
 		}
 	}
 	return found
@@ -41,8 +41,8 @@ func (s *Server) expectDisks() error {
 		if files, _ := os.ReadDir(path); name == "pg_wal" && len(files) > 0 {
 			continue
 		}
-		if err := (&folder.Folder{Path: path}).CheckDisk(); err != nil {
-			return fmt.Errorf("%s leads to %s: %w", filepath.Join(s.Data, name), path, err)
+		if err := (&datadir.Dir{Path: path}).CheckDisk(); err != nil {
+			return fmt.Errorf("%s leads to %s: %w", filepath.Join(s.DataDir, name), path, err)
 		}
 	}
 	return nil
@@ -50,8 +50,8 @@ func (s *Server) expectDisks() error {
 
 // unreadable returns that PostgreSQL cannot read lost+found on a disk of the data, "" if it can: pg_basebackup and pg_rewind read all folders there, also for other hosts.
 func (s *Server) unreadable() string {
-	links, _ := filepath.Glob(filepath.Join(s.Data, "pg_tblspc", "*")) // the pattern is valid
-	for _, path := range append(links, s.Data, filepath.Join(s.Data, "pg_wal")) {
+	links, _ := filepath.Glob(filepath.Join(s.DataDir, "pg_tblspc", "*")) // the pattern is valid
+	for _, path := range append(links, s.DataDir, filepath.Join(s.DataDir, "pg_wal")) {
 		if err := s.files.Owner.ExpectLostAndFound(path); err != nil {
 			return err.Error()
 		}
@@ -61,8 +61,8 @@ func (s *Server) unreadable() string {
 
 // makeRoom ends the server and makes room for a copy on all of its disks. It returns those outside of the data folder by their links, and the options
 // with which pg_basebackup uses them.
-func (s *Server) makeRoom(ctx context.Context, from database.Source) (outside map[string]*folder.Folder, options []string, err error) {
-	again, hasData := s.files.Is(folder.Copying), folder.Exists(filepath.Join(s.Data, "PG_VERSION"))
+func (s *Server) makeRoom(ctx context.Context, from database.Source) (outside map[string]*datadir.Dir, options []string, err error) {
+	again, hasData := s.files.Is(datadir.Copying), datadir.Exists(filepath.Join(s.DataDir, "PG_VERSION"))
 	if err := s.files.CanMove(); err != nil && hasData {
 		return nil, nil, errors.Join(fmt.Errorf("%w. %s", err, s.emptyFirst()), s.writePlan(s.disks()))
 	}
@@ -86,9 +86,9 @@ func (s *Server) makeRoom(ctx context.Context, from database.Source) (outside ma
 			}
 		}
 	}
-	maps.DeleteFunc(use, func(_, path string) bool { return strings.HasPrefix(path, s.Data+"/") }) // PostgreSQL warns of that
+	maps.DeleteFunc(use, func(_, path string) bool { return strings.HasPrefix(path, s.DataDir+"/") }) // PostgreSQL warns of that
 	for link, path := range use {
-		if files, _ := os.ReadDir(path); !again && len(files) > 0 && folder.IsMountPoint(path) {
+		if files, _ := os.ReadDir(path); !again && len(files) > 0 && datadir.IsMountPoint(path) {
 			use[link] = filepath.Join(path, filepath.Base(link)) // what is there stays
 		}
 	}
@@ -103,10 +103,10 @@ func (s *Server) makeRoom(ctx context.Context, from database.Source) (outside ma
 	if err := errors.Join(s.files.MakeRoom(), s.writePlan(use)); err != nil { // Tend can have noted the present disks
 		return nil, nil, err
 	}
-	if err := s.files.Remove(filepath.Join(s.Data, folder.LostAndFound)); err != nil { // the copy can have that of the primary
+	if err := s.files.Remove(filepath.Join(s.DataDir, datadir.LostAndFound)); err != nil { // the copy can have that of the primary
 		return nil, nil, err
 	}
-	outside = map[string]*folder.Folder{}
+	outside = map[string]*datadir.Dir{}
 	for link, path := range use {
 		f := s.disk(path)
 		if err := s.makeRoomAt(link, f); err != nil {
@@ -123,11 +123,11 @@ func (s *Server) makeRoom(ctx context.Context, from database.Source) (outside ma
 }
 
 // makeRoomAt empties a folder outside of the data folder. Its content is kept beside it, and the earlier data have a link to that.
-func (s *Server) makeRoomAt(link string, f *folder.Folder) error {
+func (s *Server) makeRoomAt(link string, f *datadir.Dir) error {
 	if err := f.MakeRoom(); err != nil || f.Aside == "" {
 		return err
 	}
-	data, err := filepath.EvalSymlinks(s.Data)
+	data, err := filepath.EvalSymlinks(s.DataDir)
 	if err != nil {
 		return err
 	}
@@ -150,26 +150,26 @@ func (s *Server) relink(link, from, to string) error {
 }
 
 // place moves what pg_basebackup has written into the data folder and those outside of it.
-func (s *Server) place(outside map[string]*folder.Folder) error {
+func (s *Server) place(outside map[string]*datadir.Dir) error {
 	err := s.files.Place()
 	for link, f := range outside {
-		err = errors.Join(err, f.Place(), s.relink(filepath.Join(s.Data, link), f.Unfinished(), f.Path))
+		err = errors.Join(err, f.Place(), s.relink(filepath.Join(s.DataDir, link), f.Unfinished(), f.Path))
 	}
 	return err
 }
 
 // disk returns a folder outside of the data folder.
-func (s *Server) disk(path string) *folder.Folder {
-	return &folder.Folder{Path: path, Supplied: true, Owner: s.files.Owner, Notes: s.Folder, Log: s.Log}
+func (s *Server) disk(path string) *datadir.Dir {
+	return &datadir.Dir{Path: path, Supplied: true, Owner: s.files.Owner, Notes: s.StateDir, Log: s.Log}
 }
 
 // isFree returns why a folder cannot become a tablespace, nil if it can. Another server of this host may use it.
 func isFree(path string) error {
 	files, err := os.ReadDir(path)
 	switch {
-	case len(files) > 0 && !folder.IsMountPoint(path):
+	case len(files) > 0 && !datadir.IsMountPoint(path):
 		return errors.New("this host has other files there: move them away")
-	case errors.Is(err, fs.ErrNotExist) && !folder.Exists(filepath.Dir(path)):
+	case errors.Is(err, fs.ErrNotExist) && !datadir.Exists(filepath.Dir(path)):
 		return fmt.Errorf("this host has no %s: create it, or mount its disk", filepath.Dir(path))
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
@@ -196,7 +196,7 @@ func (s *Server) tablespaces(ctx context.Context, from database.Source) (disks, 
 // planFile has the disks of the present data, or of a copy that is not complete. An operator can empty the data folder. Without the file, the next copy would
 // put everything on the disk of that folder.
 func (s *Server) planFile() string {
-	return filepath.Join(s.Folder, "database-"+strings.ReplaceAll(strings.Trim(s.Data, "/"), "/", "-")+".disks")
+	return filepath.Join(s.StateDir, "database-"+strings.ReplaceAll(strings.Trim(s.DataDir, "/"), "/", "-")+".disks")
 }
 
 func (s *Server) writePlan(d disks) error {
@@ -214,7 +214,7 @@ func (s *Server) writePlan(d disks) error {
 }
 
 func (s *Server) readPlan() (d disks, err error) {
-	text, err := folder.Read(s.planFile())
+	text, err := datadir.Read(s.planFile())
 	if errors.Is(err, fs.ErrNotExist) { // of an earlier release
 		return disks{}, nil
 	}

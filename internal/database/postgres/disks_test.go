@@ -20,8 +20,8 @@ func TestDisks(t *testing.T) {
 	t.Parallel()
 	first := newSingle(t)
 	loopback := netip.MustParseAddr("127.0.0.1")
-	first.Hosts = func() []netip.Addr { return []netip.Addr{loopback} }
-	if err := first.Confirm(t.Context(), 1, database.Group{}); err != nil {
+	first.OtherHosts = func() []netip.Addr { return []netip.Addr{loopback} }
+	if err := first.SetSyncGroup(t.Context(), 1, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
 	sql := func(s testServer, statement string) string {
@@ -32,7 +32,7 @@ func TestDisks(t *testing.T) {
 		}
 		return strings.Join(row, " ")
 	}
-	dir := filepath.Dir(first.Folder) + "/second"
+	dir := filepath.Dir(first.StateDir) + "/second"
 	folder := func(path string) string {
 		t.Helper()
 		if err := errors.Join(os.MkdirAll(path, 0o755), first.files.Owner.Own(path)); err != nil {
@@ -40,7 +40,7 @@ func TestDisks(t *testing.T) {
 		}
 		return path
 	}
-	theirs := folder(filepath.Join(first.Folder, "fast=disk"))
+	theirs := folder(filepath.Join(first.StateDir, "fast=disk"))
 	sql(first, "CREATE TABLESPACE fast LOCATION "+quote(theirs))
 	sql(first, "CREATE TABLE fast TABLESPACE fast AS SELECT 1 AS n")
 
@@ -50,18 +50,18 @@ func TestDisks(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = unix.Unmount(disk, unix.MNT_DETACH) })
 	second := testServer{newServer(t, dir, netip.MustParseAddr("127.0.9.2"), false, needs.FreePort("127.0.0.1"))}
-	second.Hosts = first.Hosts
+	second.OtherHosts = first.OtherHosts
 	t.Cleanup(func() { _ = second.Kill() })
-	log, space := filepath.Join(second.Data, "pg_wal"), filepath.Join(second.Data, "pg_tblspc", sql(first, "SELECT oid::text FROM pg_tablespace WHERE spcname = 'fast'"))
+	log, space := filepath.Join(second.DataDir, "pg_wal"), filepath.Join(second.DataDir, "pg_tblspc", sql(first, "SELECT oid::text FROM pg_tablespace WHERE spcname = 'fast'"))
 	if err := errors.Join(os.Symlink(disk, log), os.Mkdir(filepath.Dir(space), 0o700), second.files.Owner.Own(filepath.Dir(space)), os.Symlink(fast, space),
-		os.WriteFile(disk+"/old", nil, 0o600), os.WriteFile(fast+"/old", nil, 0o600), os.Chmod(second.Data, 0o755)); err != nil { // a new disk has this mode
+		os.WriteFile(disk+"/old", nil, 0o600), os.WriteFile(fast+"/old", nil, 0o600), os.Chmod(second.DataDir, 0o755)); err != nil { // a new disk has this mode
 		t.Fatal(err)
 	}
-	status, err := first.Look(t.Context())
+	status, err := first.Poll(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	from := database.Source{Host: loopback, Report: status.Report()}
+	from := database.Source{Host: loopback, PositionReport: status.PositionReport()}
 
 	programs := second.home.programs
 	for end, want := range map[string]string{ // before and after the files are in their places
@@ -82,7 +82,7 @@ func TestDisks(t *testing.T) {
 	if n := sql(second, "SELECT n::text FROM fast"); n != "1" {
 		t.Errorf("the copy has the row %s", n)
 	}
-	kept, _ := filepath.Glob(second.Data + ".before-*")
+	kept, _ := filepath.Glob(second.DataDir + ".before-*")
 	if len(kept) != 1 {
 		t.Fatalf("kept: %v", kept)
 	}
@@ -111,14 +111,14 @@ func TestDisks(t *testing.T) {
 		t.Fatal(err)
 	}
 	resize((there.Blocks - there.Bfree) * uint64(there.Bsize) * 3 / 2)
-	if err := second.CanCopy(); err == nil || !strings.Contains(err.Error(), fmt.Sprintf(" empty %s, %s/pg_wal, %s, and run ", second.Data, disk, fast)) {
+	if err := second.CanCopy(); err == nil || !strings.Contains(err.Error(), fmt.Sprintf(" empty %s, %s/pg_wal, %s, and run ", second.DataDir, disk, fast)) {
 		t.Errorf("the advice: %v", err)
 	}
 	resize(512 << 20)
 	if err := second.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{second.Data, disk + "/pg_wal", fast} {
+	for _, path := range []string{second.DataDir, disk + "/pg_wal", fast} {
 		files, _ := filepath.Glob(path + "/*")
 		for _, file := range files {
 			if err := os.RemoveAll(file); err != nil {
@@ -154,7 +154,7 @@ func TestPutAside(t *testing.T) {
 	c.Settled(0)
 	two := c.Hosts[1]
 	s := two.Server.(testServer)
-	log, disk, old := filepath.Join(s.Data, "pg_wal"), s.Data+"-log", s.Data+"_old"
+	log, disk, old := filepath.Join(s.DataDir, "pg_wal"), s.DataDir+"-log", s.DataDir+"_old"
 	two.Stop()
 	if err := errors.Join(s.Kill(), os.Rename(log, disk), os.Symlink(disk, log)); err != nil {
 		t.Fatal(err)
@@ -162,7 +162,7 @@ func TestPutAside(t *testing.T) {
 	two.Start()
 	c.Settled(0)
 	two.Stop()
-	if err := errors.Join(s.Kill(), os.Rename(s.Data, old)); err != nil {
+	if err := errors.Join(s.Kill(), os.Rename(s.DataDir, old)); err != nil {
 		t.Fatal(err)
 	}
 	two.Start()
@@ -179,21 +179,21 @@ func TestPutAside(t *testing.T) {
 func TestEarlierMountPoint(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
-	s := New(Options{Data: filepath.Join(dir, "data"), Folder: dir})
+	s := New(Options{DataDir: filepath.Join(dir, "data"), StateDir: dir})
 	s.home.unit = "postgresql@15-main"
-	if err := errors.Join(os.Mkdir(s.Data, 0o755), unix.Mount("tmpfs", s.Data, "tmpfs", 0, "")); err != nil {
+	if err := errors.Join(os.Mkdir(s.DataDir, 0o755), unix.Mount("tmpfs", s.DataDir, "tmpfs", 0, "")); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := unix.Unmount(s.Data, 0); err != nil {
+		if err := unix.Unmount(s.DataDir, 0); err != nil {
 			t.Error(err)
 		}
 	})
-	if err := errors.Join(os.WriteFile(filepath.Join(s.Data, "PG_VERSION"), nil, 0o600), os.Symlink("/wal/15", filepath.Join(s.Data, "pg_wal"))); err != nil {
+	if err := errors.Join(os.WriteFile(filepath.Join(s.DataDir, "PG_VERSION"), nil, 0o600), os.Symlink("/wal/15", filepath.Join(s.DataDir, "pg_wal"))); err != nil {
 		t.Fatal(err)
 	}
 	_, _, err := s.makeRoom(t.Context(), database.Source{})
-	if want := "run systemctl stop murakumo postgresql@15-main, empty " + s.Data + ", /wal/15, and run systemctl start murakumo"; err == nil || !strings.HasSuffix(err.Error(), want) {
+	if want := "run systemctl stop murakumo postgresql@15-main, empty " + s.DataDir + ", /wal/15, and run systemctl start murakumo"; err == nil || !strings.HasSuffix(err.Error(), want) {
 		t.Errorf("got %v", err)
 	}
 	if disks, err := s.readPlan(); err != nil || disks["pg_wal"] != "/wal/15" {

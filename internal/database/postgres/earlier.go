@@ -12,7 +12,7 @@ func (s *Server) predatesCopy(st database.Status) bool {
 	var copied database.Position
 	_, err := fmt.Sscan(s.files.Copied(), &system, &copied.Timeline, &place)
 	if err == nil {
-		copied.Place, err = parseLSN(place)
+		copied.Offset, err = parseLSN(place)
 	}
-	return err == nil && system == st.System && !st.Restored && st.Compare(copied) < 0
+	return err == nil && system == st.SystemID && !st.Restored && st.Compare(copied) < 0
 }

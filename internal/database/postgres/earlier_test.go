@@ -19,22 +19,22 @@ func TestEarlierDisk(t *testing.T) {
 	one, two := c.Hosts[0], c.Hosts[1]
 	s := two.Server.(testServer)
 	two.Stop()
-	s.Folder = filepath.Join(s.Folder, "missing") // the daemon cannot write into its folder, which costs no copy
-	s.files.Notes = s.Folder
+	s.StateDir = filepath.Join(s.StateDir, "missing") // the daemon cannot write into its folder, which costs no copy
+	s.files.Notes = s.StateDir
 	two.Start()
 	c.Take(0)
 	c.Settled(0)
 	one.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	rows := one.Confirmed(0, 3)
-	disk, other := s.Data+".disk", s.Data+".other"
+	disk, other := s.DataDir+".disk", s.DataDir+".other"
 	two.Stop()
-	if err := errors.Join(s.Kill(), os.Rename(s.Data, disk), os.Mkdir(s.Data, 0o755)); err != nil {
+	if err := errors.Join(s.Kill(), os.Rename(s.DataDir, disk), os.Mkdir(s.DataDir, 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	two.Start()
 	c.Settled(0)
 	rows = append(rows, one.Confirmed(10, 3)...)
-	newer, err := one.Server.Look(t.Context())
+	newer, err := one.Server.Poll(t.Context())
 	if err := errors.Join(err, needs.Poll(func() error {
 		if mark := two.Driver.State().Mark; mark.Confirmed.Compare(newer.Position) < 0 {
 			return fmt.Errorf("it has stored %+v", mark)
@@ -48,7 +48,7 @@ func TestEarlierDisk(t *testing.T) {
 	c.Cut(0)
 	one.Stop()
 	two.Stop()
-	if err := errors.Join(one.Server.Kill(), s.Kill(), os.Rename(s.Data, other), os.Rename(disk, s.Data)); err != nil {
+	if err := errors.Join(one.Server.Kill(), s.Kill(), os.Rename(s.DataDir, other), os.Rename(disk, s.DataDir)); err != nil {
 		t.Fatal(err)
 	}
 	two.Start()
@@ -60,7 +60,7 @@ func TestEarlierDisk(t *testing.T) {
 	}
 
 	t.Log("an earlier release has stored no position, but noted its copy")
-	if err := errors.Join(os.Mkdir(s.Folder, 0o755), os.WriteFile(s.files.CopyFile(), fmt.Appendln(nil, newer.System, newer.Timeline, lsn(newer.Place)), 0o600)); err != nil {
+	if err := errors.Join(os.Mkdir(s.StateDir, 0o755), os.WriteFile(s.files.CopyFile(), fmt.Appendln(nil, newer.SystemID, newer.Timeline, lsn(newer.Offset)), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	if st, err := s.tended(t); err != nil || !st.Empty || !strings.Contains(st.Unready, s.files.CopyFile()) || s.files.Copied() == "" {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 const examineQuery = `SELECT split_part(current_setting('server_version'), ' ', 1), pg_is_in_recovery()::text, (` + rewindable + `)::text,
@@ -37,7 +37,7 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		return x, err
 	}
 	x = database.Examination{Version: row[0], Primary: row[1] != "true", Repairable: row[2] == "true", Durable: true, Archive: row[4], Crowded: row[5]}
-	x.Free, x.Size = folder.Space(s.Data, filepath.Join(s.Data, "pg_wal")) // the log can be on another disk
+	x.Free, x.Size = datadir.Space(s.DataDir, filepath.Join(s.DataDir, "pg_wal")) // the log can be on another disk
 	x.Earlier = append(s.files.Earlier(), s.files.Rewound()...)
 	if x.Delay, err = time.ParseDuration(row[3] + "ms"); err != nil {
 		return x, err

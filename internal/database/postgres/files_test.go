@@ -89,10 +89,10 @@ func TestFilesElsewhere(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
 	var log logtest.Log
-	s.Log, s.Hosts = log.Logger(), func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("127.0.0.3")} }
+	s.Log, s.OtherHosts = log.Logger(), func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("127.0.0.3")} }
 	s.shell(t, `mv postgresql.conf base.conf; install -d -o postgres ../access; mv pg_hba.conf ../access/rules
 		printf "include 'base.conf'\nhba_file = '%s/access/rules'\n" "$(dirname "$PWD")" >postgresql.conf`)
-	if data := askData(home{config: s.home.config, programs: s.home.programs}); data != s.Data {
+	if data := askData(home{config: s.home.config, programs: s.home.programs}); data != s.DataDir {
 		t.Errorf("the data are in %q", data)
 	}
 	if _, err := s.Halt(t.Context()); err != nil {

@@ -22,14 +22,14 @@ func TestHardened(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
 	self := netip.MustParseAddr("127.0.0.1")
-	s.Hosts = func() []netip.Addr { return []netip.Addr{self} }
-	if _, err := s.Look(t.Context()); err != nil {
+	s.OtherHosts = func() []netip.Addr { return []netip.Addr{self} }
+	if _, err := s.Poll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	var stored [2]string
 	for i := range stored {
 		s.admitted.Store(false) // as after a start of the daemon
-		err := s.Confirm(t.Context(), 1, database.Group{})
+		err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{})
 		row, err2 := s.SQL(t.Context(), rolesQuery)
 		if err != nil || err2 != nil {
 			t.Fatal(err, err2)
@@ -66,18 +66,18 @@ func TestHardened(t *testing.T) {
 	if _, err := s.Halt(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Promote(t.Context(), 2, database.Group{}); err != nil {
+	if err := s.Promote(t.Context(), 2, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.SQL(t.Context(), "ALTER FUNCTION hidden(text, boolean, boolean) RENAME TO pg_ls_dir"); err != nil {
 		t.Fatal(err)
 	}
-	_, _ = s.Look(t.Context()) // its connection ended with the first server
-	st, err := s.Look(t.Context())
+	_, _ = s.Poll(t.Context()) // its connection ended with the first server
+	st, err := s.Poll(t.Context())
 	if err != nil || !st.Writable {
 		t.Fatalf("%+v, %v", st, err)
 	}
-	source := database.Source{Host: self, Report: st.Report()}
+	source := database.Source{Host: self, PositionReport: st.PositionReport()}
 	if err := s.awaitCheckpoint(t.Context(), source); err != nil {
 		t.Errorf("a repair cannot log in: %v", err)
 	}
@@ -112,7 +112,7 @@ func TestHardened(t *testing.T) {
 		}
 	}
 	closed := source
-	closed.Connect = "port=" + needs.FreePort("127.0.0.1")
+	closed.ConnInfo = "port=" + needs.FreePort("127.0.0.1")
 	if err := s.Reach(t.Context(), closed); err == nil || !strings.HasPrefix(err.Error(), "dial tcp 127.0.0.1:") {
 		t.Errorf("the port of a server is closed, and got %v", err)
 	}
@@ -128,8 +128,8 @@ func TestHardened(t *testing.T) {
 func TestProof(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	_, _ = s.Look(t.Context())
-	if err := s.Confirm(t.Context(), 1, database.Group{}); err != nil {
+	_, _ = s.Poll(t.Context())
+	if err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.signal(t.Context(), syscall.SIGINT); err != nil {
@@ -159,7 +159,7 @@ func TestProof(t *testing.T) {
 	p, _ := s.postmaster()
 	reload := func() error { return errors.Join(syscall.Kill(p.pid, syscall.SIGHUP), s.awaitReload(t.Context())) }
 	access := filepath.Join(s.home.config, "pg_hba.conf")
-	key, missing := filepath.Join(s.Data, "key"), filepath.Join(s.Data, "missing")
+	key, missing := filepath.Join(s.DataDir, "key"), filepath.Join(s.DataDir, "missing")
 	s.write(t, "key", "")
 	if err := errors.Join(s.files.Owner.Own(key), os.Chmod(key, 0o640)); err != nil {
 		t.Fatal(err)
@@ -196,7 +196,7 @@ func TestProof(t *testing.T) {
 	if _, err := s.tended(t); !isRefused(err) {
 		t.Errorf("a look has changed pg_hba.conf: %v", err)
 	}
-	if st, err := s.Look(t.Context()); err != nil || !st.Up {
+	if st, err := s.Poll(t.Context()); err != nil || !st.Up {
 		t.Errorf("the daemon does not find back: %+v, %v", st, err)
 	}
 	expect("")

@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // lsn returns a place in the form of PostgreSQL.
@@ -39,7 +39,7 @@ func (s *Server) history(ctx context.Context, c *session) (database.History, err
 	if h.Timeline, err = strconv.ParseUint(row[1], 10, 32); err != nil {
 		return h, err
 	}
-	if h.Place, err = parseLSN(row[2]); err != nil {
+	if h.Offset, err = parseLSN(row[2]); err != nil {
 		return h, err
 	}
 	h.Forks, err = s.forks(h.Timeline)
@@ -47,7 +47,7 @@ func (s *Server) history(ctx context.Context, c *session) (database.History, err
 }
 
 func (s *Server) historyFile(timeline uint64) string {
-	return filepath.Join(s.Data, "pg_wal", fmt.Sprintf("%08X.history", timeline))
+	return filepath.Join(s.DataDir, "pg_wal", fmt.Sprintf("%08X.history", timeline))
 }
 
 // forks reads where earlier timelines ended.
@@ -73,7 +73,7 @@ func (s *Server) forks(timeline uint64) ([]database.Position, error) {
 		if err != nil {
 			return nil, fmt.Errorf("the history of timeline %d: %w", timeline, err)
 		}
-		forks = append(forks, database.Position{Timeline: number, Place: place})
+		forks = append(forks, database.Position{Timeline: number, Offset: place})
 	}
 	return forks, nil
 }
@@ -111,7 +111,7 @@ func (s *Server) deleteEmptyHistories() error {
 
 // historiesAbove returns the history files of later timelines, the newest first, and whether one of them is not on a way.
 func (s *Server) historiesAbove(timeline uint64, way database.History) (files []string, abandoned bool) {
-	all, _ := filepath.Glob(filepath.Join(s.Data, "pg_wal", "????????.history")) // the pattern is valid
+	all, _ := filepath.Glob(filepath.Join(s.DataDir, "pg_wal", "????????.history")) // the pattern is valid
 	for _, file := range slices.Backward(all) {
 		n, _ := strconv.ParseUint(filepath.Base(file)[:8], 16, 32)
 		if info, err := os.Stat(file); err == nil && n > timeline {
@@ -174,20 +174,20 @@ func (s *Server) forgetTimelines(ctx context.Context, c *session) error {
 
 // expectOneHistory returns [database.ErrHopeless] if a halted server has ended since it was told to follow, and would do so each time. That happens after
 // a crash while it received the file again in which a timeline began: it prefers that file, whose log ends before the timeline begins.
-func (s *Server) expectOneHistory(own database.Report, from database.Source) error {
-	if run := s.followed.Load(); run == nil || *run == own.Run {
+func (s *Server) expectOneHistory(own database.PositionReport, from database.Source) error {
+	if run := s.followed.Load(); run == nil || *run == own.RunID {
 		return nil
 	}
-	files, _ := filepath.Glob(filepath.Join(s.Data, "pg_wal", strings.Repeat("[0-9A-F]", 24))) // the pattern is valid
+	files, _ := filepath.Glob(filepath.Join(s.DataDir, "pg_wal", strings.Repeat("[0-9A-F]", 24))) // the pattern is valid
 	for _, file := range files {
 		info, err := os.Stat(file)
 		timeline, _ := strconv.ParseUint(filepath.Base(file)[:8], 16, 32)
-		if err != nil || info.Size() == 0 || info.Size() > 1<<30 || !folder.Exists(s.historyFile(timeline)) {
+		if err != nil || info.Size() == 0 || info.Size() > 1<<30 || !datadir.Exists(s.historyFile(timeline)) {
 			continue
 		}
 		w := wal{folder: filepath.Dir(file), timeline: timeline, segment: uint64(info.Size())}
-		if w.file(own.Place) == file && timeline > timelineAt(from.History, own.Place) && timeline <= from.Timeline {
-			return s.hopeless(fmt.Errorf("a crash has damaged their log: %s ends at %s, before its timeline begins", file, lsn(own.Place)))
+		if w.file(own.Offset) == file && timeline > timelineAt(from.History, own.Offset) && timeline <= from.Timeline {
+			return s.hopeless(fmt.Errorf("a crash has damaged their log: %s ends at %s, before its timeline begins", file, lsn(own.Offset)))
 		}
 	}
 	return nil

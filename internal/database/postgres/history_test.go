@@ -18,14 +18,14 @@ func TestAbandonedTimeline(t *testing.T) {
 	c.Take(0)
 	c.Settled(0)
 	group := first.Driver.State().Group
-	hear := func() database.Report {
+	hear := func() database.PositionReport {
 		t.Helper()
 		second.Stop()
 		r, err := s.Halt(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		history := fmt.Sprintf("%d\t%s\tno recovery target specified\n", r.Timeline, lsn(r.Place))
+		history := fmt.Sprintf("%d\t%s\tno recovery target specified\n", r.Timeline, lsn(r.Offset))
 		if err := errors.Join(s.Kill(), s.files.Write(s.historyFile(r.Timeline+1), history)); err != nil {
 			t.Fatal(err)
 		}

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
 
@@ -27,7 +27,7 @@ type home struct {
 	config   string // folder with postgresql.conf; it can be the data folder
 	unit     string // of systemd; "": none starts this server
 	cluster  string // the name that Debian's programs use, with the version; "": it has none
-	owner    folder.Owner
+	owner    datadir.Owner
 }
 
 // thisHost has the files of this host. The owner of the data can replace some that locate reads.
@@ -40,7 +40,7 @@ type listedFS interface {
 
 type bounded struct{ listedFS }
 
-func (bounded) ReadFile(name string) ([]byte, error) { return folder.Read("/" + name) }
+func (bounded) ReadFile(name string) ([]byte, error) { return datadir.Read("/" + name) }
 
 // findHome finds what belongs to a data folder. unit is the systemd unit that the configuration names, "" if it names none.
 func findHome(data, unit string) (home, error) {
@@ -54,7 +54,7 @@ func findHome(data, unit string) (home, error) {
 	if err != nil {
 		return h, err
 	}
-	h.owner, err = folder.OwnerOf(data, "postgres")
+	h.owner, err = datadir.OwnerOf(data, "postgres")
 	return h, err
 }
 
@@ -80,8 +80,8 @@ func askData(h home) (data string) {
 	ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTime)
 	defer cancel()
 	var err error
-	if h.owner, err = folder.OwnerOf(h.config, "postgres"); err != nil { // the configuration can belong to root
-		h.owner, err = folder.OwnerOf("/nonexistent", "postgres")
+	if h.owner, err = datadir.OwnerOf(h.config, "postgres"); err != nil { // the configuration can belong to root
+		h.owner, err = datadir.OwnerOf("/nonexistent", "postgres")
 	}
 	if err == nil {
 		data, err = h.ask(ctx, "data_directory")

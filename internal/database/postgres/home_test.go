@@ -88,20 +88,20 @@ func TestInstalled(t *testing.T) {
 
 // TestFolderOfSomethingElse: a copy would move the files of a folder that is named by mistake.
 func TestFolderOfSomethingElse(t *testing.T) {
-	s := New(Options{Data: filepath.Join(t.TempDir(), "data"), Folder: t.TempDir()})
+	s := New(Options{DataDir: filepath.Join(t.TempDir(), "data"), StateDir: t.TempDir()})
 	s.home.programs = "/usr/bin"
 	look := func(wrong bool) {
 		t.Helper()
-		if st, err := s.Look(t.Context()); !st.Empty || (err != nil) != wrong {
+		if st, err := s.Poll(t.Context()); !st.Empty || (err != nil) != wrong {
 			t.Errorf("%+v, %v", st, err)
 		}
 	}
 	look(false)
-	if err := os.Mkdir(s.Data, 0o700); err != nil {
+	if err := os.Mkdir(s.DataDir, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	look(false)
-	if err := os.Mkdir(filepath.Join(s.Data, "lost+found"), 0o700); err != nil { // a new disk
+	if err := os.Mkdir(filepath.Join(s.DataDir, "lost+found"), 0o700); err != nil { // a new disk
 		t.Fatal(err)
 	}
 	look(false)

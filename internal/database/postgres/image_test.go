@@ -15,10 +15,10 @@ func TestImage(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
 	for i, image := range []bool{true, false} {
-		if r, err := s.Halt(t.Context()); err != nil || r.Stranger != image {
+		if r, err := s.Halt(t.Context()); err != nil || r.NeverJoined != image {
 			t.Fatalf("%+v, %v", r, err)
 		}
-		if err := s.Promote(t.Context(), 2+uint64(i), database.Group{}); err != nil {
+		if err := s.Promote(t.Context(), 2+uint64(i), database.SyncGroup{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -39,7 +39,7 @@ func TestImageIsLeftAlone(t *testing.T) {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	if err := errors.Join(original.signal(t.Context(), syscall.SIGINT), os.RemoveAll(image.Data), needs.Command("cp", "-a", original.Data, image.Data).Run()); err != nil {
+	if err := errors.Join(original.signal(t.Context(), syscall.SIGINT), os.RemoveAll(image.DataDir), needs.Command("cp", "-a", original.DataDir, image.DataDir).Run()); err != nil {
 		t.Fatal(err)
 	}
 	start(original)

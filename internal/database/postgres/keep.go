@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // forReplicas returns settings that have to do with replicas. Since PostgreSQL 17, subscribers can wait for physical slots, and replicas use none:
@@ -33,7 +33,7 @@ func (s *Server) keptLog(ctx context.Context, c *session) (setting []string, err
 		return nil, err
 	}
 	var disk syscall.Statfs_t
-	log := filepath.Join(s.Data, "pg_wal")
+	log := filepath.Join(s.DataDir, "pg_wal")
 	if err := syscall.Statfs(log, &disk); err != nil {
 		return nil, fmt.Errorf("read the size of the disk of %s: %w", log, err)
 	}
@@ -54,7 +54,7 @@ func (s *Server) smallDisk(ctx context.Context, c *session) string {
 		return ""
 	}
 	most, _ := strconv.ParseUint(row[0], 10, 40)
-	if _, size := folder.Space(filepath.Join(s.Data, "pg_wal")); size > 0 && size>>20 < most {
+	if _, size := datadir.Space(filepath.Join(s.DataDir, "pg_wal")); size > 0 && size>>20 < most {
 		return fmt.Sprintf("the disk of pg_wal has %d MB, and the log can need %d MB: lower max_wal_size or wal_keep_size, and reload PostgreSQL", size>>20, most)
 	}
 	return ""

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // This file has the limits that a replica needs at least as high as its primary. With less, it
@@ -112,7 +112,7 @@ func (s *Server) fitLimits(ctx context.Context, lower bool) error {
 // Data that a copy, a rewind or a restore has brought since then have a label.
 func (s *Server) mayLower() bool {
 	led := s.ledAt.Swap(nil)
-	return led != nil && time.Since(*led) < time.Minute && s.Stays != nil && s.Stays() && !folder.Exists(filepath.Join(s.Data, "backup_label"))
+	return led != nil && time.Since(*led) < time.Minute && s.IsOnlyCandidate != nil && s.IsOnlyCandidate() && !datadir.Exists(filepath.Join(s.DataDir, "backup_label"))
 }
 
 // hasRaised reports whether the daemon overrides a limit.

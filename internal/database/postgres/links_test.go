@@ -9,14 +9,14 @@ import (
 	"syscall"
 	"testing"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/testkit/needs"
 )
 
 // nobody returns a system user without files.
-func nobody(t *testing.T) folder.Owner {
+func nobody(t *testing.T) datadir.Owner {
 	t.Helper()
-	o, err := folder.OwnerOf("/nowhere", "nobody")
+	o, err := datadir.OwnerOf("/nowhere", "nobody")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,10 +35,10 @@ func TestLinks(t *testing.T) {
 		os.WriteFile(root+"/standby.signal", nil, 0o644), os.WriteFile(root+"/recovery.signal", nil, 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	s := New(Options{Data: filepath.Join(t.TempDir(), "data")})
+	s := New(Options{DataDir: filepath.Join(t.TempDir(), "data")})
 	s.files.Owner = nobody(t)
-	s.home.owner, s.home.config = s.files.Owner, s.Data
-	if err := errors.Join(s.files.Owner.Own(filepath.Dir(s.Data)), os.Symlink(root, s.Data)); err != nil {
+	s.home.owner, s.home.config = s.files.Owner, s.DataDir
+	if err := errors.Join(s.files.Owner.Own(filepath.Dir(s.DataDir)), os.Symlink(root, s.DataDir)); err != nil {
 		t.Fatal(err)
 	}
 	list := func() string {
@@ -57,7 +57,7 @@ func TestLinks(t *testing.T) {
 		"a chosen backup":             func() error { return s.choose(2) },
 		"the settings for a start":    func() error { return s.prepare("") },
 		"pg_hba.conf": func() error {
-			_, err := s.putFirst(s.Data+"/pg_hba.conf", doorBegins, "", s.files.WriteMode)
+			_, err := s.putFirst(s.DataDir+"/pg_hba.conf", doorBegins, "", s.files.WriteMode)
 			return err
 		},
 	} {
@@ -74,7 +74,7 @@ func TestLinks(t *testing.T) {
 func TestLinkedDisk(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
-	s := New(Options{Data: filepath.Join(dir, "data"), Folder: dir})
+	s := New(Options{DataDir: filepath.Join(dir, "data"), StateDir: dir})
 	s.files.Owner = nobody(t)
 	empty, missing := filepath.Join(dir, "empty"), filepath.Join(dir, "missing")
 	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(empty, 0o755)); err != nil {
@@ -85,7 +85,7 @@ func TestLinkedDisk(t *testing.T) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
-	if info, err := os.Stat(empty); err != nil || info.Sys().(*syscall.Stat_t).Uid != 0 || folder.Exists(missing) {
+	if info, err := os.Stat(empty); err != nil || info.Sys().(*syscall.Stat_t).Uid != 0 || datadir.Exists(missing) {
 		t.Errorf("root has given a folder away: %v", err)
 	}
 }

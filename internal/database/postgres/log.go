@@ -97,7 +97,7 @@ func (s *Server) lastError(log []byte) (found string) {
 			before = cmp.Or(wrongLine(text), before)
 		case severity != "FATAL" && severity != "PANIC":
 		case lostLog(text) != "":
-			found = lostLog(text) + ": if pg_wal is lost, " + s.Rebuild()
+			found = lostLog(text) + ": if pg_wal is lost, " + s.RebuildAdvice()
 		case strings.HasPrefix(startError(text), "configuration file ") && before != "":
 			found = before + ": " + startError(text)
 		default:
@@ -125,10 +125,10 @@ func (s *Server) silence() (why string) {
 	case !strings.HasSuffix(why, deleted):
 		return why
 	case result == nil:
-		return why + ": to copy the data again, " + s.Rebuild()
+		return why + ": to copy the data again, " + s.RebuildAdvice()
 	case *result == "":
 		return why + ": restore_command gets it from the archive"
 	default:
-		return why + ": " + *result + ": if the archive lacks it, " + s.Rebuild()
+		return why + ": " + *result + ": if the archive lacks it, " + s.RebuildAdvice()
 	}
 }

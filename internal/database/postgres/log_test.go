@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 	"murakumo/internal/testkit/needs"
 )
@@ -46,15 +46,15 @@ Error: invalid line 2 in /etc/postgresql/17/main/conf.d/a.conf: archive_command 
 
 // TestLoggingCollector: a server that writes its log itself can begin another file with each start.
 func TestLoggingCollector(t *testing.T) {
-	s := New(Options{Data: t.TempDir()})
-	s.home.data = s.Data
+	s := New(Options{DataDir: t.TempDir()})
+	s.home.data = s.DataDir
 	s.write(t, "current_logfiles", "stderr old.log\ncsvlog old.csv\n")
 	s.write(t, "old.log", "FATAL:  last week\n")
 	s.write(t, startupLog, "FATAL:  last week\n")
 	start := service.Now(s.home.owner, s.home.log)
 	s.write(t, startupLog, "FATAL:  last week\nLOG:  redirecting log output to logging collector process\n")
 	s.write(t, "new.log", "FATAL:  could not load pg_hba.conf\n")
-	s.write(t, "current_logfiles", "stderr "+s.Data+"/new.log\n")
+	s.write(t, "current_logfiles", "stderr "+s.DataDir+"/new.log\n")
 	if got := string(start.Read()); got != "LOG:  redirecting log output to logging collector process\nFATAL:  could not load pg_hba.conf\n" {
 		t.Errorf("got %q", got)
 	}
@@ -87,7 +87,7 @@ func TestDoesNotStart(t *testing.T) {
 func TestSilence(t *testing.T) {
 	s := New(Options{Alias: "db"})
 	file := filepath.Join(t.TempDir(), "log")
-	s.joined.Store(service.Now(folder.Owner{}, func() []string { return []string{file} }))
+	s.joined.Store(service.Now(datadir.Owner{}, func() []string { return []string{file} }))
 	if err := os.WriteFile(file, []byte("FATAL:  could not receive data from WAL stream: ERROR:  requested WAL segment 000000010000000000000005 has already been removed\nLOG:  waiting\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -116,14 +116,14 @@ func TestMixedLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	old, next := wal{filepath.Join(s.Data, "pg_wal"), 1, segment, 8192}, wal{filepath.Join(s.Data, "pg_wal"), 2, segment, 8192}
+	old, next := wal{filepath.Join(s.DataDir, "pg_wal"), 1, segment, 8192}, wal{filepath.Join(s.DataDir, "pg_wal"), 2, segment, 8192}
 	if err := errors.Join(s.Kill(), needs.Command("cp", "-a", old.file(places[0]), next.file(places[0])).Run(), next.cut(places[0]),
 		s.files.Write(s.historyFile(2), "1\t"+lsn(places[1])+"\tno recovery target specified\n")); err != nil {
 		t.Fatal(err)
 	}
 	from := database.Source{Host: s.Self}
-	from.Connect = fmt.Sprint("port=", needs.ClosedPort(t, "tcp"))
-	from.History = database.History{Position: database.Position{Timeline: 2, Place: places[1]}, Forks: []database.Position{{Timeline: 1, Place: places[1]}}}
+	from.ConnInfo = fmt.Sprint("port=", needs.ClosedPort(t, "tcp"))
+	from.History = database.History{Position: database.Position{Timeline: 2, Offset: places[1]}, Forks: []database.Position{{Timeline: 1, Offset: places[1]}}}
 	follow := func() error {
 		t.Helper()
 		own, err := s.Halt(t.Context())
@@ -132,7 +132,7 @@ func TestMixedLog(t *testing.T) {
 		}
 		return s.Follow(t.Context(), own, from)
 	}
-	if err := follow(); errors.Is(err, database.ErrHopeless) {
+	if err := follow(); errors.Is(err, database.ErrNeedsCopy) {
 		t.Fatalf("the server has not even tried: %v", err)
 	}
 	if err := needs.Poll(func() error {
@@ -143,7 +143,7 @@ func TestMixedLog(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if err := follow(); !errors.Is(err, database.ErrHopeless) {
+	if err := follow(); !errors.Is(err, database.ErrNeedsCopy) {
 		t.Errorf("it is told to follow again: %v", err)
 	}
 }

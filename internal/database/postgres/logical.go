@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
 
@@ -154,7 +154,7 @@ func (s *Server) followSlots(ctx context.Context) error {
 	_, port, _ := strings.Cut(row[1], " port=")
 	port, _, _ = strings.Cut(port, " ")
 	host, _ := sourceOf(row[1])
-	p, err := s.dial(ctx, database.Source{Host: host, Report: database.Report{Connect: "port=" + port}})
+	p, err := s.dial(ctx, database.Source{Host: host, PositionReport: database.PositionReport{ConnInfo: "port=" + port}})
 	if err != nil {
 		return err
 	}
@@ -291,7 +291,7 @@ func (s *Server) await(ctx context.Context, p *session, timeline uint64, theirs,
 		if ok && !own.Synced {
 			continue
 		}
-		if !ok && folder.Exists(filepath.Join(s.Data, slotFile(name))) { // one of another kind
+		if !ok && datadir.Exists(filepath.Join(s.DataDir, slotFile(name))) { // one of another kind
 			delete(theirs, name)
 			continue
 		}
@@ -331,7 +331,7 @@ func (s *Server) awaitAll(ctx context.Context, from database.Source) {
 // hasLog reports whether this host has what the subscriber would read first, on any timeline.
 func (s *Server) hasLog(f slotFiles) bool {
 	name := filepath.Base(wal{segment: f.segment}.file(f.restart))
-	found, _ := filepath.Glob(filepath.Join(s.Data, "pg_wal", "????????"+name[8:])) // the pattern is valid
+	found, _ := filepath.Glob(filepath.Join(s.DataDir, "pg_wal", "????????"+name[8:])) // the pattern is valid
 	return len(found) > 0
 }
 
@@ -339,7 +339,7 @@ func (s *Server) hasLog(f slotFiles) bool {
 func (s *Server) fitting(ctx context.Context, waiting map[string]slotFiles) (fit map[string]slotFiles, err error) {
 	level, err := s.ask(ctx, "wal_level")
 	limit, err2 := s.ask(ctx, "max_replication_slots")
-	present, err3 := os.ReadDir(filepath.Join(s.Data, slotFile("")))
+	present, err3 := os.ReadDir(filepath.Join(s.DataDir, slotFile("")))
 	free, err4 := strconv.Atoi(limit)
 	if err := errors.Join(err, err2, err3, err4); err != nil || level != "logical" {
 		return nil, err
@@ -347,7 +347,7 @@ func (s *Server) fitting(ctx context.Context, waiting map[string]slotFiles) (fit
 	fit, free = map[string]slotFiles{}, free-len(present)
 	for _, name := range slices.Sorted(maps.Keys(waiting)) {
 		f := waiting[name]
-		if folder.Exists(filepath.Join(s.Data, slotFile(name))) && !f.replaces || !s.hasLog(f) || !f.replaces && free <= 0 {
+		if datadir.Exists(filepath.Join(s.DataDir, slotFile(name))) && !f.replaces || !s.hasLog(f) || !f.replaces && free <= 0 {
 			continue
 		}
 		if !f.replaces {
@@ -372,11 +372,11 @@ func (s *Server) takeSlots(ctx context.Context) error {
 		return fmt.Errorf("copy replication slots: %w", err)
 	}
 	for name, f := range fit {
-		dir := filepath.Join(s.Data, slotFile(name))
+		dir := filepath.Join(s.DataDir, slotFile(name))
 		next := dir + ".tmp" // the server deletes it if this is interrupted
 		err := errors.Join(s.files.Owner.Do(func() error { return errors.Join(os.RemoveAll(next), os.Mkdir(next, 0o700)) }), s.files.Write(next+"/state", f.state))
 		if err == nil && f.snapshot != "" {
-			err = s.files.Write(filepath.Join(s.Data, snapshotFile(f.restart)), f.snapshot)
+			err = s.files.Write(filepath.Join(s.DataDir, snapshotFile(f.restart)), f.snapshot)
 		}
 		if err == nil {
 			err = s.files.Owner.Do(func() error { return errors.Join(os.RemoveAll(dir), os.Rename(next, dir)) })

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/servertest"
 	"murakumo/internal/testkit/needs"
 )
@@ -40,8 +40,8 @@ func TestRestartUnderAnotherPrimary(t *testing.T) {
 
 // A replica does not restart for a slot whose name another kind of slot has there.
 func TestSlotThatNeverFollows(t *testing.T) {
-	s := New(Options{Data: t.TempDir()})
-	if err := os.MkdirAll(filepath.Join(s.Data, slotFile("read")), 0o700); err != nil {
+	s := New(Options{DataDir: t.TempDir()})
+	if err := os.MkdirAll(filepath.Join(s.DataDir, slotFile("read")), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	err := s.await(t.Context(), nil, 1, map[string]logicalSlot{"read": {}}, nil)
@@ -55,12 +55,12 @@ func TestSlotThatNeverFollows(t *testing.T) {
 
 // Copies that PostgreSQL has made can fill all of max_replication_slots. What replaces them needs no room.
 func TestNoRoomForSlots(t *testing.T) {
-	s := New(Options{Data: t.TempDir(), Keys: func() []string { return []string{"secret"} }})
-	s.files.Owner = folder.Owner{UID: os.Getuid(), GID: os.Getgid()}
+	s := New(Options{DataDir: t.TempDir(), Keys: func() []string { return []string{"secret"} }})
+	s.files.Owner = datadir.Owner{UID: os.Getuid(), GID: os.Getgid()}
 	s.home.programs = t.TempDir()
 	const program = "#!/bin/sh\ncase $2 in wal_level) echo logical;; *) echo 1;; esac\n"
 	if err := errors.Join(os.WriteFile(filepath.Join(s.home.programs, "postgres"), []byte(program), 0o755),
-		os.Mkdir(filepath.Join(s.Data, "pg_wal"), 0o700), os.MkdirAll(filepath.Join(s.Data, slotFile("read")), 0o700)); err != nil {
+		os.Mkdir(filepath.Join(s.DataDir, "pg_wal"), 0o700), os.MkdirAll(filepath.Join(s.DataDir, slotFile("read")), 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	s.write(t, "pg_wal/000000010000000000000000", "")
@@ -70,7 +70,7 @@ func TestNoRoomForSlots(t *testing.T) {
 		if err := s.takeSlots(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		state, _ := os.ReadFile(filepath.Join(s.Data, slotFile(name), "state")) // it may not exist
+		state, _ := os.ReadFile(filepath.Join(s.DataDir, slotFile(name), "state")) // it may not exist
 		return string(state)
 	}
 	if got := take("read", true); got != "follows" {

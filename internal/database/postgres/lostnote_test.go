@@ -19,7 +19,7 @@ func TestArbiterBeginsAnew(t *testing.T) {
 	c.Settled(0)
 	one.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	if err := needs.Poll(func() error {
-		if m := two.Driver.State().Mark; len(m.Hosts) != 2 {
+		if m := two.Driver.State().Mark; len(m.DataHosts) != 2 {
 			return fmt.Errorf("the replica has not stored the data hosts: %+v", m)
 		}
 		return nil
@@ -40,7 +40,7 @@ func TestArbiterBeginsAnew(t *testing.T) {
 	c.Forget(0)
 
 	two.Start()
-	c.Forge(func(n *database.Note) { *n = database.Note{} })
+	c.Forge(func(n *database.Topology) { *n = database.Topology{} })
 	if err := c.Try(1); err == nil || !strings.Contains(err.Error(), "waits for "+one.Addr.String()) {
 		t.Fatalf("the takeover does not wait for the host with the rows: %v", err)
 	}

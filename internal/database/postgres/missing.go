@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
 
@@ -45,7 +45,7 @@ type missingLog struct {
 }
 
 // getDeleted gets the log from the archive that a halted server needs next, if the primary has deleted it. It can follow without.
-func (s *Server) getDeleted(ctx context.Context, c *session, own database.Report, from database.Source) {
+func (s *Server) getDeleted(ctx context.Context, c *session, own database.PositionReport, from database.Source) {
 	command, err := c.restoreCommand(ctx)
 	if err == nil && command == "" {
 		s.missing.result.Store(nil)
@@ -61,13 +61,13 @@ func (s *Server) getDeleted(ctx context.Context, c *session, own database.Report
 	}
 }
 
-func (s *Server) getFiles(ctx context.Context, c *session, command string, own database.Report, from database.Source) error {
+func (s *Server) getFiles(ctx context.Context, c *session, command string, own database.PositionReport, from database.Source) error {
 	_, w, err := s.logOf(ctx, c)
 	if err != nil {
 		return err
 	}
-	first := own.Place / w.segment * w.segment
-	end := min(first+archiveFiles*w.segment, from.Place/w.segment*w.segment) // the primary has the file that it writes
+	first := own.Offset / w.segment * w.segment
+	end := min(first+archiveFiles*w.segment, from.Offset/w.segment*w.segment) // the primary has the file that it writes
 	if first >= end {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (s *Server) getFiles(ctx context.Context, c *session, command string, own d
 		if err != nil || row[0] != "" {
 			return err // the primary has the rest
 		}
-		if err := s.getFile(ctx, command, w, next, own.System); err != nil {
+		if err := s.getFile(ctx, command, w, next, own.SystemID); err != nil {
 			return err
 		}
 	}
@@ -94,7 +94,7 @@ func (s *Server) getFiles(ctx context.Context, c *session, command string, own d
 // one has only what the others have.
 func timelineAt(h database.History, last uint64) uint64 {
 	for _, fork := range h.Forks {
-		if fork.Place > last {
+		if fork.Offset > last {
 			return fork.Timeline
 		}
 	}
@@ -104,12 +104,12 @@ func timelineAt(h database.History, last uint64) uint64 {
 // getFile gets one file of the log.
 func (s *Server) getFile(ctx context.Context, command string, w wal, begin uint64, system string) error {
 	const next = "pg_wal/RECOVERYXLOG" // PostgreSQL's own name for it: tools may expect that
-	path, name := filepath.Join(s.Data, next), filepath.Base(w.file(begin))
+	path, name := filepath.Join(s.DataDir, next), filepath.Base(w.file(begin))
 	if err := s.files.Remove(path); err != nil {
 		return err
 	}
 	cmd := s.files.Owner.Command(ctx, "/bin/sh", "-c", strings.NewReplacer("%%", "%", "%f", name, "%p", next, "%r", strings.Repeat("0", 24)).Replace(command))
-	cmd.Dir = s.Data
+	cmd.Dir = s.DataDir
 	cmd.Env = append(cmd.Env, "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
 	if u, err := user.LookupId(strconv.Itoa(s.files.Owner.UID)); err == nil {
 		cmd.Env = append(cmd.Env, "HOME="+u.HomeDir)
@@ -128,13 +128,13 @@ func (s *Server) getFile(ctx context.Context, command string, w wal, begin uint6
 		return fmt.Errorf("restore_command has returned %w", err)
 	}
 	s.missing.unread = true
-	done := filepath.Join(s.Data, "pg_wal/archive_status", name+".done") // so that it is not archived again after a promotion
+	done := filepath.Join(s.DataDir, "pg_wal/archive_status", name+".done") // so that it is not archived again after a promotion
 	return errors.Join(s.files.Write(done, ""), s.files.Rename(path, w.file(begin)))
 }
 
 // check returns an error if a file is not the part of the log of a database that begins at a place.
 func check(path string, begin, size uint64, system string) error {
-	f, err := folder.Open(path)
+	f, err := datadir.Open(path)
 	if err != nil {
 		return fmt.Errorf("no file: %w", err)
 	}

@@ -12,9 +12,9 @@ import (
 // TestOutputOfRestoreCommand: other hosts and the page get the error, and the tool of an archive can print its password.
 func TestOutputOfRestoreCommand(t *testing.T) {
 	needs.Root(t)
-	s := New(Options{Data: t.TempDir(), Folder: t.TempDir()})
+	s := New(Options{DataDir: t.TempDir(), StateDir: t.TempDir()})
 	s.files.Owner = nobody(t)
-	if err := os.Chmod(filepath.Dir(s.Data), 0o755); err != nil {
+	if err := os.Chmod(filepath.Dir(s.DataDir), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	err := s.getFile(t.Context(), "echo cannot reach s3://user:secret@archive >&2; echo no backup; exit 3", wal{timeline: 1, segment: segment}, 0, "")

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // This file finds mistakes that PostgreSQL only writes into its log when it reloads its configuration. It goes on with what it had, and does not start
@@ -78,7 +78,7 @@ func (s *Server) wrongSetting(ctx context.Context, c *session) (string, error) {
 	if text, _ := s.files.Owner.Read(file); why == "syntax error" && !bytes.HasSuffix(text, []byte("\n")) && line == bytes.Count(text, []byte("\n")) {
 		// PostgreSQL has the same number for this line and the next one.
 		return fmt.Sprintf("one of the last two lines of %s is wrong (%s), so %s: correct it and reload PostgreSQL. To learn which one, end the last line: run echo >>%s",
-			file, why, harm, folder.ShellWord(file)), nil
+			file, why, harm, datadir.ShellWord(file)), nil
 	}
 	if name != "" {
 		why = name + ": " + why
@@ -87,8 +87,8 @@ func (s *Server) wrongSetting(ctx context.Context, c *session) (string, error) {
 		return fmt.Sprintf("the configuration is wrong (%s), so %s: correct it and reload PostgreSQL", why, harm), nil
 	}
 	// With the name, the command changes no other setting if the lines have moved since.
-	comment := folder.ShellWord(fmt.Sprintf(`%ds/^\s*%s/#&/`, line, name))
-	return fmt.Sprintf("%s, or make it a comment: run sed -i --follow-symlinks %s %s", wrongAt(file, row[1], why), comment, folder.ShellWord(file)), nil
+	comment := datadir.ShellWord(fmt.Sprintf(`%ds/^\s*%s/#&/`, line, name))
+	return fmt.Sprintf("%s, or make it a comment: run sed -i --follow-symlinks %s %s", wrongAt(file, row[1], why), comment, datadir.ShellWord(file)), nil
 }
 
 func wrongAt(file, line, why string) string {
@@ -141,7 +141,7 @@ func (s *Server) inData(file string) string {
 	if filepath.IsAbs(file) {
 		return file
 	}
-	return filepath.Join(s.Data, file)
+	return filepath.Join(s.DataDir, file)
 }
 
 // otherKey returns that a certificate belongs to another key. PostgreSQL knows more kinds of keys than Go, so no other error counts.

@@ -128,8 +128,8 @@ func (s testServer) expectNoStart(t *testing.T, reason, files string) {
 func TestClosedAutoConf(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	g := database.Group{Hosts: []netip.Addr{s.Self, s.Self.Next()}, Need: 1}
-	if err := s.Confirm(t.Context(), 1, g); err != nil {
+	g := database.SyncGroup{Hosts: []netip.Addr{s.Self, s.Self.Next()}, Acks: 1}
+	if err := s.SetSyncGroup(t.Context(), 1, g); err != nil {
 		t.Fatal(err)
 	}
 	s.shell(t, "chown root: "+s.autoConf())
@@ -143,9 +143,9 @@ func TestClosedAutoConf(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		err := s.Confirm(t.Context(), 1, g)
-		if st, _ := s.Look(t.Context()); !st.Writable || (st.Waits.Need == 0) != reloaded || err == nil || !strings.Contains(err.Error(), "run chown postgres "+s.autoConf()) {
-			t.Errorf("reloaded: %t, commits wait for %v: %v", reloaded, st.Waits, err)
+		err := s.SetSyncGroup(t.Context(), 1, g)
+		if st, _ := s.Poll(t.Context()); !st.Writable || (st.SyncGroup.Acks == 0) != reloaded || err == nil || !strings.Contains(err.Error(), "run chown postgres "+s.autoConf()) {
+			t.Errorf("reloaded: %t, commits wait for %v: %v", reloaded, st.SyncGroup, err)
 		}
 	}
 }

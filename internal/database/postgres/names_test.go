@@ -19,21 +19,21 @@ import (
 func TestNames(t *testing.T) {
 	one, two, three := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("fd00::3")
 	s := New(Options{Self: one})
-	g := database.Group{Hosts: []netip.Addr{one, two, three}, Need: 1}
+	g := database.SyncGroup{Hosts: []netip.Addr{one, two, three}, Acks: 1}
 	if got, want := s.names(18, g), `ANY 1 ("10.0.0.2/18", "fd00::3/18")`; got != want {
 		t.Errorf("commits wait for %s, want %s", got, want)
 	}
-	if got := s.names(18, database.Group{Hosts: []netip.Addr{one}}); got != "" {
+	if got := s.names(18, database.SyncGroup{Hosts: []netip.Addr{one}}); got != "" {
 		t.Errorf("a host that is alone waits for %s", got)
 	}
-	for names, want := range map[string]database.Group{
+	for names, want := range map[string]database.SyncGroup{
 		"":                            {Hosts: []netip.Addr{one}},
 		s.names(18, g):                g,
-		s.names(17, g):                {Need: 1}, // of an earlier promotion
-		noStandby():                   {Need: 1},
-		`ANY 1 ("10.0.0.2/18", else)`: {Need: 1},
+		s.names(17, g):                {Acks: 1}, // of an earlier promotion
+		noStandby():                   {Acks: 1},
+		`ANY 1 ("10.0.0.2/18", else)`: {Acks: 1},
 	} {
-		if got := s.parseNames(18, names); got.Need != want.Need || !slices.Equal(got.Hosts, want.Hosts) {
+		if got := s.parseNames(18, names); got.Acks != want.Acks || !slices.Equal(got.Hosts, want.Hosts) {
 			t.Errorf("with %s, commits wait for %v, want %v", names, got, want)
 		}
 	}
@@ -53,7 +53,7 @@ func TestForks(t *testing.T) {
 	if _, err := parseLSN("16"); err == nil {
 		t.Error("a place without a second part was accepted")
 	}
-	h := database.History{Position: database.Position{Timeline: 7, Place: 900}, Forks: []database.Position{{Timeline: 1, Place: 200}, {Timeline: 4, Place: 250}}}
+	h := database.History{Position: database.Position{Timeline: 7, Offset: 900}, Forks: []database.Position{{Timeline: 1, Offset: 200}, {Timeline: 4, Offset: 250}}}
 	for last, want := range map[uint64]uint64{99: 1, 199: 1, 200: 4, 299: 7} {
 		if got := timelineAt(h, last); got != want {
 			t.Errorf("the file up to %d is one of timeline %d, not %d", last, got, want)
@@ -66,10 +66,10 @@ func TestForks(t *testing.T) {
 func TestDropIn(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
-	s := New(Options{Data: filepath.Join(dir, "my 100% $data")})
+	s := New(Options{DataDir: filepath.Join(dir, "my 100% $data")})
 	victim := filepath.Join(dir, "victim")
 	s.files.Owner = nobody(t)
-	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(s.Data, 0o700), s.files.Owner.Own(s.Data), os.WriteFile(victim, nil, 0o600),
+	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(s.DataDir, 0o700), s.files.Owner.Own(s.DataDir), os.WriteFile(victim, nil, 0o600),
 		os.Symlink(victim, s.standbySignal()), os.Symlink(victim, s.autoConf())); err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func TestDropIn(t *testing.T) {
 func TestDropInIsRead(t *testing.T) {
 	programs, folder := t.TempDir(), t.TempDir()
 	t.Setenv("PATH", programs)
-	s := New(Options{Data: "/srv/data"})
+	s := New(Options{DataDir: "/srv/data"})
 	for _, status := range []int{1, 1, 0} {
 		if err := os.WriteFile(filepath.Join(programs, "systemctl"), fmt.Appendf(nil, "#!/bin/sh\nexit %d\n", status), 0o755); err != nil {
 			t.Fatal(err)
@@ -131,7 +131,7 @@ func TestCommits(t *testing.T) {
 // TestDetour: a host counts what it wrote on all timelines that the primary lacks.
 func TestDetour(t *testing.T) {
 	at := func(timeline, place uint64) database.Position {
-		return database.Position{Timeline: timeline, Place: place}
+		return database.Position{Timeline: timeline, Offset: place}
 	}
 	history := func(way ...database.Position) database.History {
 		return database.History{Position: way[len(way)-1], Forks: way[:len(way)-1]}

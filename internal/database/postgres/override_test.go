@@ -36,7 +36,7 @@ func (s testServer) examined(t *testing.T) database.Examination {
 // reviewed lets the daemon take back what is due, and returns the values of some settings.
 func (s testServer) reviewed(t *testing.T, names ...string) string {
 	t.Helper()
-	_, _ = s.Look(t.Context()) // its connection can have ended with the last server
+	_, _ = s.Poll(t.Context()) // its connection can have ended with the last server
 	s.reviewedAt = time.Time{}
 	_, err := s.tended(t)
 	if err := errors.Join(err, s.awaitReload(t.Context())); err != nil {
@@ -55,7 +55,7 @@ func (s testServer) restart(t *testing.T, timeline uint64) {
 	if err != nil { // only the second start looks at the limits
 		_, err = s.Halt(t.Context())
 	}
-	if err := errors.Join(err, s.Promote(t.Context(), timeline, database.Group{})); err != nil {
+	if err := errors.Join(err, s.Promote(t.Context(), timeline, database.SyncGroup{})); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -64,8 +64,8 @@ func (s testServer) restart(t *testing.T, timeline uint64) {
 func TestLimits(t *testing.T) {
 	t.Parallel()
 	s, stays := newSingle(t), false
-	s.Stays = func() bool { return stays }
-	if err := s.Confirm(t.Context(), 1, database.Group{}); err != nil {
+	s.IsOnlyCandidate = func() bool { return stays }
+	if err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
 	expect := func(value, found string) {
@@ -122,8 +122,8 @@ func TestLimits(t *testing.T) {
 func TestLimitsOfCopy(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	s.Stays = func() bool { return true }
-	if err := s.Confirm(t.Context(), 1, database.Group{}); err != nil {
+	s.IsOnlyCandidate = func() bool { return true }
+	if err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
 	s.reviewed(t, "max_connections")
@@ -155,7 +155,7 @@ func TestOverrides(t *testing.T) {
 	if has := s.reviewed(t, standbyDelay); has != "0" || !slices.ContainsFunc(s.examined(t).Overrides, func(o database.Override) bool { return o.Own && o.Name == standbyDelay }) {
 		t.Errorf("a halted server has the delay %s, and names %v", has, s.examined(t).Overrides)
 	}
-	if err := s.Follow(t.Context(), own, database.Source{Host: s.Self, Report: database.Report{History: own.History, Connect: "port=1"}}); err != nil {
+	if err := s.Follow(t.Context(), own, database.Source{Host: s.Self, PositionReport: database.PositionReport{History: own.History, ConnInfo: "port=1"}}); err != nil {
 		t.Fatal(err)
 	}
 	if has := s.reviewed(t, standbyDelay); has != "1h" {
@@ -164,7 +164,7 @@ func TestOverrides(t *testing.T) {
 
 	_, err = s.Halt(t.Context())
 	err = errors.Join(err, s.with(t.Context(), func(c *session) error { return s.set(t.Context(), c, s.autoSettings().override(feedback, "on")...) }))
-	if err := errors.Join(err, s.Promote(t.Context(), 2, database.Group{})); err != nil {
+	if err := errors.Join(err, s.Promote(t.Context(), 2, database.SyncGroup{})); err != nil {
 		t.Fatal(err)
 	}
 	if has := s.reviewed(t, standbyDelay, retryDelay, feedback); has != "1h|5s|off" || s.reviewed(t, keptSize) == "0" {

@@ -17,7 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // passwordOf returns the password of the role for replication that follows from a key of the cluster.
@@ -26,7 +26,7 @@ func passwordOf(key string) string {
 }
 
 // passwordFile has the password for other servers. A setting would show it in the log of this one.
-func (s *Server) passwordFile() string { return filepath.Join(s.Data, "murakumo.pgpass") }
+func (s *Server) passwordFile() string { return filepath.Join(s.DataDir, "murakumo.pgpass") }
 
 // passwords returns those that another server can expect. Its daemon may not know a new key yet. And only a primary can change the password, so
 // without one the last password stays: the file has that.
@@ -64,7 +64,7 @@ func (s *Server) agree(ctx context.Context, from database.Source) (password stri
 		}
 	}
 	text, _ := s.files.Owner.Read(s.passwordFile())
-	if line := passwordLine + password + "\n"; line != string(text) && folder.Exists(filepath.Join(s.Data, "PG_VERSION")) { // a copy needs an empty folder, or none
+	if line := passwordLine + password + "\n"; line != string(text) && datadir.Exists(filepath.Join(s.DataDir, "PG_VERSION")) { // a copy needs an empty folder, or none
 		err = s.files.Write(s.passwordFile(), line)
 	}
 	return password, err

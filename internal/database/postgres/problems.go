@@ -111,7 +111,7 @@ func Review(alias string, h database.Host) []problem.Problem {
 	if !x.Durable {
 		wrong = append(wrong, database.Unsafe{Name: "fsync", Text: "fsync = off"})
 	}
-	if x.Delay > 0 && !h.Standing.IsUnready() {
+	if x.Delay > 0 && !h.Summary.IsUnready() {
 		wrong = append(wrong, database.Unsafe{Name: "recovery_min_apply_delay", Text: fmt.Sprint("recovery_min_apply_delay = ", x.Delay)})
 	}
 	for _, u := range wrong {

@@ -27,7 +27,7 @@ func (s *Server) postmaster() (postmaster, bool) {
 	return p, ok && s.files.Owns(p.pid)
 }
 
-func (s *Server) pidFile() string { return filepath.Join(s.Data, "postmaster.pid") }
+func (s *Server) pidFile() string { return filepath.Join(s.DataDir, "postmaster.pid") }
 
 // stopPatience is how long a replica may take to shut down while the daemon needs it. A kill loses nothing: the next start applies more of the log.
 const stopPatience = 10 * time.Second

@@ -42,7 +42,7 @@ func TestRebuild(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Copy(t.Context(), from); err == nil || errors.Is(err, database.ErrCopied) {
+	if _, err := s.Copy(t.Context(), from); err == nil || errors.Is(err, database.ErrCopyDoesNotStart) {
 		t.Errorf("a copy begins: %v", err)
 	}
 	if after, running := s.postmaster(); !running || after != before {
@@ -63,11 +63,11 @@ func TestRebuild(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.files.Owner.Do(func() error { return os.WriteFile(filepath.Join(s.Data, "copied"), nil, 0o600) }), os.WriteFile(conf, text, 0o644)); err != nil {
+	if err := errors.Join(s.files.Owner.Do(func() error { return os.WriteFile(filepath.Join(s.DataDir, "copied"), nil, 0o600) }), os.WriteFile(conf, text, 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	c.Settled(0)
-	if _, err := os.Stat(filepath.Join(s.Data, "copied")); err != nil {
+	if _, err := os.Stat(filepath.Join(s.DataDir, "copied")); err != nil {
 		t.Errorf("the data were copied once more: %v", err)
 	}
 }
@@ -88,7 +88,7 @@ func TestRebuildStrict(t *testing.T) {
 	second := c.Hosts[1]
 	s := second.Server.(testServer)
 	second.Stop()
-	if err := errors.Join(s.Kill(), os.Rename(filepath.Join(s.Data, "pg_wal"), filepath.Join(s.Data, "lost"))); err != nil {
+	if err := errors.Join(s.Kill(), os.Rename(filepath.Join(s.DataDir, "pg_wal"), filepath.Join(s.DataDir, "lost"))); err != nil {
 		t.Fatal(err)
 	}
 	second.Start()

@@ -14,7 +14,7 @@ import (
 func TestRefusedDaemon(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	if st, err := s.Look(t.Context()); err != nil || !st.Up {
+	if st, err := s.Poll(t.Context()); err != nil || !st.Up {
 		t.Fatalf("%+v, %v", st, err)
 	}
 	if err := os.WriteFile(filepath.Join(s.home.config, "pg_hba.conf"), []byte("local all all reject\n"), 0o644); err != nil {
@@ -29,7 +29,7 @@ func TestRefusedDaemon(t *testing.T) {
 	}
 	if err := needs.Poll(func() error { // the server reads the file in a moment
 		s.closeView()
-		st, err := s.Look(t.Context())
+		st, err := s.Poll(t.Context())
 		if err == nil && !st.Up {
 			t.Fatalf("it counts as down: %+v", st)
 		}

@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // wal is the log of a server as files.
@@ -45,7 +45,7 @@ func (w wal) hasPage(begin uint64) bool {
 
 // pageAt returns the place in the log of the page at an offset of a file.
 func pageAt(file string, offset uint64) (uint64, error) {
-	f, err := folder.Open(file)
+	f, err := datadir.Open(file)
 	if err != nil {
 		return 0, err
 	}
@@ -90,7 +90,7 @@ var errChanged = errors.New("PostgreSQL has started again, or has other data, si
 
 // cutRemainder removes the beginning of a large record from the log of a halted server, which has reported its position. The primary that
 // wrote it died before the rest arrived. PostgreSQL would ask the next primary for the rest, which that one does not have, for ever.
-func (s *Server) cutRemainder(ctx context.Context, own database.Report) error {
+func (s *Server) cutRemainder(ctx context.Context, own database.PositionReport) error {
 	c, err := s.connect(ctx)
 	if err != nil {
 		return err
@@ -100,21 +100,21 @@ func (s *Server) cutRemainder(ctx context.Context, own database.Report) error {
 	if err != nil {
 		return err
 	}
-	if now.Run != own.Run || now.Position != own.Position {
+	if now.RunID != own.RunID || now.Position != own.Position {
 		return errChanged
 	}
 	continues := false
-	if err := s.files.Owner.Do(func() error { continues = w.continues(own.Place); return nil }); err != nil || !continues {
+	if err := s.files.Owner.Do(func() error { continues = w.continues(own.Offset); return nil }); err != nil || !continues {
 		return err
 	}
 	if err := s.expectStart(ctx, c); err != nil {
 		return err
 	}
-	s.Log.Info("database: removing an incomplete record from the end of the log", "place", lsn(own.Place))
+	s.Log.Info("database: removing an incomplete record from the end of the log", "place", lsn(own.Offset))
 	if err := s.signal(ctx, syscall.SIGINT); err != nil {
 		return err
 	}
-	if err := s.files.Owner.Do(func() error { return w.cut(own.Place) }); err != nil {
+	if err := s.files.Owner.Do(func() error { return w.cut(own.Offset) }); err != nil {
 		return fmt.Errorf("remove an incomplete record from the log: %w", err)
 	}
 	next, err := s.startedStandby(ctx, "")
@@ -133,8 +133,8 @@ func (s *Server) logOf(ctx context.Context, c *session) (now database.Status, w 
 	if err != nil {
 		return now, w, err
 	}
-	now.Place, err = parseLSN(row[0])
+	now.Offset, err = parseLSN(row[0])
 	segment, err2 := parseSize(row[1])
 	page, err3 := parseSize(row[2])
-	return now, wal{filepath.Join(s.Data, "pg_wal"), now.Timeline, segment, page}, errors.Join(err, err2, err3)
+	return now, wal{filepath.Join(s.DataDir, "pg_wal"), now.Timeline, segment, page}, errors.Join(err, err2, err3)
 }

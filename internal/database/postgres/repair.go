@@ -25,9 +25,9 @@ const (
 // hopeless returns [database.ErrHopeless] with a reason. If a copy would fail, or fill the disk, it returns what a person has to do first instead.
 func (s *Server) hopeless(reason error) error {
 	if obstacle := s.CanCopy(); obstacle != nil {
-		return fmt.Errorf("%v, because %w; %w", database.ErrHopeless, reason, obstacle)
+		return fmt.Errorf("%v, because %w; %w", database.ErrNeedsCopy, reason, obstacle)
 	}
-	return fmt.Errorf("%w, because %w", database.ErrHopeless, reason)
+	return fmt.Errorf("%w, because %w", database.ErrNeedsCopy, reason)
 }
 
 // logPatience is how long a repair waits for the log of the primary. The primary may have deleted it already.
@@ -40,7 +40,7 @@ var beyondRepair = regexp.MustCompile(`^pg_rewind: exit status 1: pg_rewind: (er
 
 // Repair removes the transactions that a primary lacks, and keeps their WAL. Until it can do both, the data stay as they are. If pg_rewind cannot work, or was
 // interrupted, it returns [database.ErrHopeless].
-func (s *Server) Repair(ctx context.Context, from database.Source) (r database.Report, discarded string, err error) {
+func (s *Server) Repair(ctx context.Context, from database.Source) (r database.PositionReport, discarded string, err error) {
 	count := 0
 	own, err := s.stopped(ctx, from)
 	if err == nil {
@@ -65,7 +65,7 @@ func (s *Server) Repair(ctx context.Context, from database.Source) (r database.R
 			return err
 		})
 	}
-	if err != nil && !errors.Is(err, database.ErrHopeless) {
+	if err != nil && !errors.Is(err, database.ErrNeedsCopy) {
 		return r, "", fmt.Errorf("remove the transactions that %v lacks: %w", from.Host, err)
 	}
 	s.discarded.Add(uint64(count))
@@ -120,8 +120,8 @@ func (s *Server) hasRewound() bool {
 	if err != nil {
 		return true
 	}
-	disks, _ := filepath.Glob(filepath.Join(s.Data, "pg_tblspc", "*")) // the pattern is valid
-	for _, folder := range append(disks, filepath.Join(s.Data, "pg_wal"), s.Data) {
+	disks, _ := filepath.Glob(filepath.Join(s.DataDir, "pg_tblspc", "*")) // the pattern is valid
+	for _, folder := range append(disks, filepath.Join(s.DataDir, "pg_wal"), s.DataDir) {
 		if err := filepath.WalkDir(folder+"/", func(_ string, x fs.DirEntry, err error) error { // it may be a link
 			if err != nil || x.IsDir() {
 				return err
@@ -155,11 +155,11 @@ func (s *Server) writeTimeline(ctx context.Context, timeline uint64) error {
 }
 
 // rewind makes the data of the stopped server those of a primary, and halts it.
-func (s *Server) rewind(ctx context.Context, from database.Source) (database.Report, error) {
+func (s *Server) rewind(ctx context.Context, from database.Source) (database.PositionReport, error) {
 	began := time.Now()
-	cmd, err := s.client(ctx, from, "pg_rewind", "-D", s.Data, "--source-server="+s.conninfo(from, "repair")+" dbname=postgres")
+	cmd, err := s.client(ctx, from, "pg_rewind", "-D", s.DataDir, "--source-server="+s.conninfo(from, "repair")+" dbname=postgres")
 	if err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	if err := s.files.During(rewinding, func() error {
 		err := s.measured(cmd)
@@ -168,14 +168,14 @@ func (s *Server) rewind(ctx context.Context, from database.Source) (database.Rep
 		}
 		return err
 	}); err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	s.awaitAll(ctx, from)
 	fetching, cancel := context.WithTimeout(ctx, time.Since(began)+logPatience) // it takes less time to apply the log than to write it
 	defer cancel()
 	c, err := s.followLog(fetching, from)
 	if err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	defer c.close()
 	r, err := s.halt(ctx, c)

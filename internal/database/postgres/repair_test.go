@@ -79,7 +79,7 @@ func TestRepeatedRepair(t *testing.T) {
 	first.Must("CREATE TABLE pages WITH (fillfactor = 10) AS SELECT repeat('x', 500) FROM generate_series(1, 1000)") // PostgreSQL's own checkpoint takes 100 ms for each
 	from, rows := diverge(t, c)
 	server := first.Server.(testServer)
-	programs, all := server.home.programs, server.Data+".rewound"
+	programs, all := server.home.programs, server.DataDir+".rewound"
 
 	t.Log("the WAL cannot be kept")
 	if err := os.Mkdir(all, 0o700); err != nil { // of root
@@ -94,12 +94,12 @@ func TestRepeatedRepair(t *testing.T) {
 
 	t.Log("pg_rewind fails")
 	server.replace(t, "pg_rewind", "echo 'pg_rewind: error: could not find common ancestor' >&2; exit 1")
-	if _, discarded, err := server.Repair(t.Context(), from); !errors.Is(err, database.ErrHopeless) || !strings.HasPrefix(discarded, "1 transaction") || len(server.files.Earlier()) > 0 {
+	if _, discarded, err := server.Repair(t.Context(), from); !errors.Is(err, database.ErrNeedsCopy) || !strings.HasPrefix(discarded, "1 transaction") || len(server.files.Earlier()) > 0 {
 		t.Fatalf("a repair that only a copy can replace discards %q: %v", discarded, err)
 	}
 	server.home.programs = programs
 	var rewound, size uint64
-	server.Progress = func(done, total uint64) { rewound, size = done, total }
+	server.OnProgress = func(done, total uint64) { rewound, size = done, total }
 	for _, script := range []string{"exit 1", `REAL/pg_rewind "$@"; exit 1`} { // the last one has done its work
 		server.replace(t, "pg_rewind", script)
 		if _, _, err := server.Repair(t.Context(), from); err == nil || !strings.Contains(err.Error(), "pg_rewind: exit status 1") {
@@ -148,14 +148,14 @@ func TestInterruptedRepair(t *testing.T) {
 		t.Fatalf("a repair ends with: %v", err)
 	}
 	server.home.programs = programs
-	if _, _, err := server.Repair(t.Context(), from); !errors.Is(err, database.ErrHopeless) || !strings.HasSuffix(err.Error(), "was interrupted") {
+	if _, _, err := server.Repair(t.Context(), from); !errors.Is(err, database.ErrNeedsCopy) || !strings.HasSuffix(err.Error(), "was interrupted") {
 		t.Fatalf("the next attempt starts the server with what pg_rewind has left: %v", err)
 	}
 	c.Mend()
 	first.Start()
 	c.Settled(1)
 	c.Expect(0, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
-	if aside, _ := filepath.Glob(server.Data + ".before-*"); len(aside) != 1 { // the pattern is valid
+	if aside, _ := filepath.Glob(server.DataDir + ".before-*"); len(aside) != 1 { // the pattern is valid
 		t.Errorf("the earlier data are in %v", aside)
 	}
 
@@ -165,10 +165,10 @@ func TestInterruptedRepair(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = server.files.During(repairing, func() error { return errors.New("it has failed") })
-	if err := server.files.Write(server.Data+"/backup_label", "START WAL LOCA"); err != nil {
+	if err := server.files.Write(server.DataDir+"/backup_label", "START WAL LOCA"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := server.stopped(t.Context(), from); !errors.Is(err, database.ErrHopeless) {
+	if _, err := server.stopped(t.Context(), from); !errors.Is(err, database.ErrNeedsCopy) {
 		t.Fatalf("the repair would be repeated for ever: %v", err)
 	}
 	first.Start()
@@ -182,10 +182,10 @@ func TestRepairWithoutLog(t *testing.T) {
 	c, _, rows := newRepair(t, "SELECT pg_switch_wal()::text", "CHECKPOINT")
 	first := c.Hosts[0]
 	server := first.Server.(testServer)
-	out, err := server.run(t.Context(), "pg_controldata", server.Data)
+	out, err := server.run(t.Context(), "pg_controldata", server.DataDir)
 	_, needed, _ := strings.Cut(out, "REDO WAL file:")
 	needed, _, _ = strings.Cut(strings.TrimSpace(needed), "\n")
-	files, err2 := filepath.Glob(server.Data + "/pg_wal/0000*[0-9A-F]")
+	files, err2 := filepath.Glob(server.DataDir + "/pg_wal/0000*[0-9A-F]")
 	if err := errors.Join(err, err2); err != nil {
 		t.Fatal(err)
 	}
@@ -200,7 +200,7 @@ func TestRepairWithoutLog(t *testing.T) {
 	first.Start()
 	c.Settled(1)
 	c.Expect(0, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
-	if aside, _ := filepath.Glob(server.Data + ".before-*"); len(aside) != 1 { // the pattern is valid
+	if aside, _ := filepath.Glob(server.DataDir + ".before-*"); len(aside) != 1 { // the pattern is valid
 		t.Errorf("the earlier data are in %v", aside)
 	}
 }
@@ -222,7 +222,7 @@ func TestShortPromotion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Forge(func(n *database.Note) { // as its daemon would
+	c.Forge(func(n *database.Topology) { // as its daemon would
 		n.Timeline = r.Timeline + 5
 		n.Lineage.Promotions = append(slices.Clip(n.Lineage.Promotions), database.Promotion{Timeline: n.Timeline, From: r.Position})
 	})
@@ -235,7 +235,7 @@ func TestShortPromotion(t *testing.T) {
 	first.Server.(testServer).signalAll(t, "", syscall.SIGKILL)
 	// The first attempt is interrupted. Whatever it leaves may not count.
 	server.replace(t, "postgres", fmt.Sprintf(`if test "$1" = --single; then ls %s/*.%s || exit; mkdir %s/interrupted && exit 1; fi; exec REAL/postgres "$@"`,
-		server.Folder, repairing, server.home.config))
+		server.StateDir, repairing, server.home.config))
 	c.Cut(1)
 	first.Start()
 	second.Start()
@@ -251,7 +251,7 @@ func TestShortPromotion(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(expectKept(t, server, what), filepath.Base(server.historyFile(r.Timeline+5)))); err != nil {
 		t.Error(err)
 	}
-	if aside, _ := filepath.Glob(server.Data + ".before-*"); len(aside) > 0 { // the pattern is valid
+	if aside, _ := filepath.Glob(server.DataDir + ".before-*"); len(aside) > 0 { // the pattern is valid
 		t.Errorf("the host was not repaired, but got a copy: %v", aside)
 	}
 }

@@ -15,7 +15,7 @@ import (
 func TestExpectStart(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	conf, access, key := filepath.Join(s.home.config, "postgresql.conf"), filepath.Join(s.home.config, "pg_hba.conf"), filepath.Join(s.Data, "key")
+	conf, access, key := filepath.Join(s.home.config, "postgresql.conf"), filepath.Join(s.home.config, "pg_hba.conf"), filepath.Join(s.DataDir, "key")
 	s.write(t, "key", "")
 	if err := errors.Join(s.files.Owner.Own(key), os.Chmod(key, 0o640)); err != nil {
 		t.Fatal(err)

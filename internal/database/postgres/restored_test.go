@@ -11,7 +11,7 @@ func TestEndOfRestore(t *testing.T) {
 	}
 	expect := func(restored bool) {
 		t.Helper()
-		if st, err := s.Look(t.Context()); err != nil || st.Restored != restored {
+		if st, err := s.Poll(t.Context()); err != nil || st.Restored != restored {
 			t.Errorf("%+v, %v", st, err)
 		}
 	}

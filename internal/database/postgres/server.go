@@ -23,7 +23,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
 
@@ -33,7 +33,7 @@ type Options = database.ServerOptions
 // Server is a PostgreSQL server on this host.
 type Server struct {
 	Options
-	files *folder.Folder
+	files *datadir.Dir
 	home  home
 	// background has what goes on after a call has returned.
 	background sync.WaitGroup
@@ -97,7 +97,7 @@ const role = "murakumo"
 
 // New returns the server with this data folder. It need not run, and the folder may be empty.
 func New(o Options) *Server {
-	return &Server{Options: o, files: &folder.Folder{Path: o.Data, Programs: []string{"postgres", "pg_basebackup"}, Notes: o.Folder, Kept: o.Kept, Attend: o.Attend, Log: o.Log}, copies: slotCopies{tried: map[string]time.Time{}}}
+	return &Server{Options: o, files: &datadir.Dir{Path: o.DataDir, Programs: []string{"postgres", "pg_basebackup"}, Notes: o.StateDir, Kept: o.OnCopyStart, Attend: o.Attend, Log: o.Log}, copies: slotCopies{tried: map[string]time.Time{}}}
 }
 
 // sight is what a look has found, for Tend.
@@ -109,23 +109,23 @@ type sight struct {
 	chosen bool
 }
 
-// Look returns how the server looks.
-func (s *Server) Look(ctx context.Context) (database.Status, error) {
+// Poll returns how the server looks.
+func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 	s.looking.Lock()
 	defer s.looking.Unlock()
 	seen, err := s.see(ctx)
 	if s.predatesCopy(seen.Status) {
-		seen = sight{Status: database.Status{System: seen.System, Empty: true,
+		seen = sight{Status: database.Status{SystemID: seen.SystemID, Empty: true,
 			Unready: "its data are older than its last copy, which went to another disk. Repair a host with newer data. If there is none, delete " + s.files.CopyFile()}}
 	}
 	s.last = seen
 	s.tending.Store(false)
-	s.restarts.Store(seen.Restart != "")
+	s.restarts.Store(seen.RestartReason != "")
 	return seen.Status, err
 }
 
 // hasData reports whether the data folder has a database. Base backups send this file last.
-func (s *Server) hasData() bool { return folder.Exists(filepath.Join(s.Data, "global/pg_control")) }
+func (s *Server) hasData() bool { return datadir.Exists(filepath.Join(s.DataDir, "global/pg_control")) }
 
 // see looks at the folder, and at the server if one runs.
 func (s *Server) see(ctx context.Context) (seen sight, err error) {
@@ -136,13 +136,13 @@ func (s *Server) see(ctx context.Context) (seen sight, err error) {
 		}
 	}
 	if s.home.programs == "" { // all other calls come after a successful look
-		if s.home, err = findHome(s.Data, s.Unit); err != nil {
+		if s.home, err = findHome(s.DataDir, s.Unit); err != nil {
 			s.home = home{}
 			return seen, err
 		}
 		s.files.SetOwner(s.home.owner)
 	}
-	if seen.Empty = s.files.Is(folder.Copying); seen.Empty {
+	if seen.Empty = s.files.Is(datadir.Copying); seen.Empty {
 		return seen, nil
 	}
 	if seen.Empty = !hasData; seen.Empty {
@@ -154,7 +154,7 @@ func (s *Server) see(ctx context.Context) (seen sight, err error) {
 			return seen, err
 		}
 	}
-	seen.Broken, seen.Waits.Need = s.files.Is(repairing), -1
+	seen.RepairIncomplete, seen.SyncGroup.Acks = s.files.Is(repairing), -1
 	if s.view != nil && (!running || s.view.server != p.pid) {
 		s.closeView()
 	}
@@ -169,7 +169,7 @@ func (s *Server) see(ctx context.Context) (seen sight, err error) {
 		s.closeView()
 	}
 	c, unread := s.readControl(ctx)
-	seen.System, seen.Position, seen.Restored, seen.refused = c.system, c.position, s.isRestored(c.position.Timeline), isRefused(err)
+	seen.SystemID, seen.Position, seen.Restored, seen.refused = c.system, c.position, s.isRestored(c.position.Timeline), isRefused(err)
 	if isRecovering(err) { // with another error, it may work for clients: pg_hba.conf can refuse this daemon, or all connections are in use
 		err = nil
 	}
@@ -201,8 +201,8 @@ func (s *Server) seeRunning(ctx context.Context, c *session, seen *sight) (err e
 		return nil
 	}
 	seen.Unready = cmp.Or(s.unadmitted, joined(seen.settings.mistakes(byRestart, byReload, forWrites), s.proof.Flaw(&s.background, s.flaw)))
-	if seen.Streams {
-		seen.Restart = s.whyRestart(ctx, c)
+	if seen.Streaming {
+		seen.RestartReason = s.whyRestart(ctx, c)
 	} else if seen.Source.IsValid() {
 		seen.Silence = s.silence()
 	}
@@ -211,13 +211,13 @@ func (s *Server) seeRunning(ctx context.Context, c *session, seen *sight) (err e
 
 // expectNoFiles returns an error if the folder has files of something else. A copy would move them away.
 func (s *Server) expectNoFiles() error {
-	files, err := os.ReadDir(s.Data)
-	harmless := []string{folder.LostAndFound, autoConf, "standby.signal"} // a new disk has the first one, and the drop-in of the unit writes the others before each start
+	files, err := os.ReadDir(s.DataDir)
+	harmless := []string{datadir.LostAndFound, autoConf, "standby.signal"} // a new disk has the first one, and the drop-in of the unit writes the others before each start
 	files = slices.DeleteFunc(files, func(x os.DirEntry) bool { return slices.Contains(harmless, x.Name()) })
-	if errors.Is(err, os.ErrNotExist) || err == nil && len(files) == 0 || folder.Exists(filepath.Join(s.Data, "PG_VERSION")) {
+	if errors.Is(err, os.ErrNotExist) || err == nil && len(files) == 0 || datadir.Exists(filepath.Join(s.DataDir, "PG_VERSION")) {
 		return nil
 	}
-	return cmp.Or(err, fmt.Errorf("%s has files, but no data of PostgreSQL: mount its disk if that is missing, correct `data` in the configuration, or name an empty folder inside it", s.Data))
+	return cmp.Or(err, fmt.Errorf("%s has files, but no data of PostgreSQL: mount its disk if that is missing, correct `data` in the configuration, or name an empty folder inside it", s.DataDir))
 }
 
 func (s *Server) closeView() {
@@ -245,25 +245,25 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) (rea
 		return nil, err
 	}
 	has := readingsOf(row[11:])
-	st.Up, st.Writable, st.System = true, row[0] == "false", row[1]
-	st.Connect = "port=" + row[5]
-	st.Source, st.Promotion = sourceOf(row[2])
-	st.Streams = row[3] == "true"
-	st.Stranger = row[7] == "false" // each primary makes the role, and its replicas get it with the data
+	st.Up, st.Writable, st.SystemID = true, row[0] == "false", row[1]
+	st.ConnInfo = "port=" + row[5]
+	st.Source, st.SourceTimeline = sourceOf(row[2])
+	st.Streaming = row[3] == "true"
+	st.NeverJoined = row[7] == "false" // each primary makes the role, and its replicas get it with the data
 	if lag, err := strconv.ParseFloat(row[6], 64); err == nil {
 		st.Lag = time.Duration(lag * float64(time.Second))
 	}
 	if newest, err := strconv.ParseFloat(row[8], 64); err == nil && newest > 0 {
-		st.Newest = time.UnixMilli(int64(newest * 1000))
+		st.LastCommitAt = time.UnixMilli(int64(newest * 1000))
 	}
-	st.Run = row[9]
+	st.RunID = row[9]
 	if st.History, err = s.history(ctx, c); err != nil {
 		return nil, err
 	}
 	end, _ := parseLSN(row[10])
-	st.Torn = st.Place - c.whole(end, st.Place)
+	st.TornTail = st.Offset - c.whole(end, st.Offset)
 	if !st.Writable {
-		st.Replay, st.Unapplied = database.Replay{Received: st.Place, Applied: end}, st.Place-min(end, st.Place)
+		st.Replay, st.Unapplied = database.Replay{Received: st.Offset, Applied: end}, st.Offset-min(end, st.Offset)
 	}
 	for _, name := range strings.Fields(row[4]) {
 		if h, timeline, ok := parseName(name); ok && timeline == st.Timeline {
@@ -271,7 +271,7 @@ func (s *Server) look(ctx context.Context, c *session, st *database.Status) (rea
 		}
 	}
 	if st.Writable {
-		st.Waits = s.parseNames(st.Timeline, has["synchronous_standby_names"])
+		st.SyncGroup = s.parseNames(st.Timeline, has["synchronous_standby_names"])
 	}
 	return has, nil
 }
@@ -302,7 +302,7 @@ func sourceOf(conninfo string) (h netip.Addr, timeline uint64) {
 
 // conninfo returns how to reach another server as the role for replication.
 func (s *Server) conninfo(from database.Source, name string) string {
-	port := cmp.Or(strings.TrimPrefix(from.Connect, "port="), "5432")
+	port := cmp.Or(strings.TrimPrefix(from.ConnInfo, "port="), "5432")
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
 		port = "5432"
 	}
@@ -312,11 +312,11 @@ func (s *Server) conninfo(from database.Source, name string) string {
 }
 
 // Halt makes the server a replica that follows nobody.
-func (s *Server) Halt(ctx context.Context) (database.Report, error) {
+func (s *Server) Halt(ctx context.Context) (database.PositionReport, error) {
 	defer s.copies.restart.Store(false)
 	c, err := s.standby(ctx)
 	if err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	defer c.close()
 	return s.halt(ctx, c)
@@ -330,7 +330,7 @@ func (s *Server) standby(ctx context.Context) (*session, error) {
 	}
 	c, err := s.connect(ctx)
 	// Without a socket, an administrator has restarted it a moment ago.
-	if err != nil && (ctx.Err() != nil || (p.sockets == "" || isRecovering(err)) && folder.Exists(s.standbySignal())) {
+	if err != nil && (ctx.Err() != nil || (p.sockets == "" || isRecovering(err)) && datadir.Exists(s.standbySignal())) {
 		c, err := s.accepted(ctx) // after a crash this can take long, and another start would begin again
 		if !errors.Is(err, errStuck) {
 			return c, err
@@ -413,49 +413,49 @@ func (s *Server) accepted(ctx context.Context) (*session, error) {
 }
 
 // halt ends the receiver of a replica, and waits until it has applied everything.
-func (s *Server) halt(ctx context.Context, c *session) (database.Report, error) {
+func (s *Server) halt(ctx context.Context, c *session) (database.PositionReport, error) {
 	s.ledAt.Store(nil)
 	if err := s.noteAccess(ctx, c); err != nil { // that is faster than to ask the program
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	if _, err := s.claim(ctx); err != nil && !errors.Is(err, errAdmit) { // Tend finds that, too. A takeover by another host needs the position all the same
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	if err := s.forgetRestore(ctx, c); err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	if err := c.lockSettings(ctx); err != nil { // before the overrides are read
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	settings, err := s.forReplicas(ctx, c)
 	if err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	settings = append(settings, s.autoSettings().override(standbyDelay, "0")...) // no query delays a takeover
 	// While it follows nobody, it would write to its log each time that it looks for more. The slot is one that another program has used.
 	if err := s.set(ctx, c, append(settings, "primary_conninfo", "", "primary_slot_name", "", "restore_command", "",
 		"synchronous_standby_names", noStandby(), "restart_after_crash", "on", retryDelay, "1h")...); err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	if _, err := c.row(ctx, "SELECT pg_wal_replay_resume()::text"); err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	place, err := c.applied(ctx, s.missing.unread)
 	if err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	s.missing.unread = false
 	var st database.Status
 	_, err = s.look(ctx, c, &st)
-	st.Place = place // without the part of a record at the end of the log, which no other host can fetch
-	return st.Report(), err
+	st.Offset = place // without the part of a record at the end of the log, which no other host can fetch
+	return st.PositionReport(), err
 }
 
 // retryEvery is how often a replica tries to connect to its primary.
 const retryEvery = "500ms"
 
 // approach gives a halted server a log, a history and a password with which it can follow another one, and connects to it.
-func (s *Server) approach(ctx context.Context, own database.Report, from database.Source) (*session, error) {
+func (s *Server) approach(ctx context.Context, own database.PositionReport, from database.Source) (*session, error) {
 	if err := s.cutRemainder(ctx, own); err != nil {
 		return nil, err
 	}
@@ -466,7 +466,7 @@ func (s *Server) approach(ctx context.Context, own database.Report, from databas
 }
 
 // Follow makes a halted server follow a primary.
-func (s *Server) Follow(ctx context.Context, own database.Report, from database.Source) error {
+func (s *Server) Follow(ctx context.Context, own database.PositionReport, from database.Source) error {
 	if err := s.expectOneHistory(own, from); err != nil {
 		return err
 	}
@@ -483,30 +483,30 @@ func (s *Server) Follow(ctx context.Context, own database.Report, from database.
 		return err
 	}
 	s.joined.Store(service.Now(s.home.owner, s.home.log))
-	s.followed.Store(&own.Run)
+	s.followed.Store(&own.RunID)
 	s.copies.due.Store(true)
 	return s.set(ctx, c, retryDelay, retryEvery,
 		"primary_conninfo", s.conninfo(from, nameOf(s.Self, from.Timeline))+" passfile="+s.passwordFile())
 }
 
 // Fetch makes a halted server follow another replica until it has what that one had.
-func (s *Server) Fetch(ctx context.Context, own database.Report, from database.Source) (database.Report, error) {
+func (s *Server) Fetch(ctx context.Context, own database.PositionReport, from database.Source) (database.PositionReport, error) {
 	c, err := s.approach(ctx, own, from)
 	if err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
 	defer c.close()
 	if err := s.set(ctx, c, retryDelay, retryEvery, "primary_conninfo", s.conninfo(from, "fetch")+" passfile="+s.passwordFile()); err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
-	if err := c.arrive(ctx, from.Place); err != nil {
-		return database.Report{}, fmt.Errorf("fetch transactions from %v: %w", from.Host, err)
+	if err := c.arrive(ctx, from.Offset); err != nil {
+		return database.PositionReport{}, fmt.Errorf("fetch transactions from %v: %w", from.Host, err)
 	}
 	return s.halt(ctx, c)
 }
 
 // Promote makes a halted server accept writes on a timeline.
-func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group) error {
+func (s *Server) Promote(ctx context.Context, timeline uint64, g database.SyncGroup) error {
 	c, err := s.connectFor(ctx, database.History{})
 	if err != nil {
 		return err
@@ -552,8 +552,8 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.Group)
 	return nil
 }
 
-// Prove commits a message and returns when that is confirmed.
-func (s *Server) Prove(ctx context.Context) error {
+// TestCommit commits a message and returns when that is confirmed.
+func (s *Server) TestCommit(ctx context.Context) error {
 	err := s.commitMessage(ctx)
 	// With strict, the only replica that can confirm it may need the checkpoint for its repair. The commit goes first, because clients wait for it.
 	if first := !s.announced.Swap(true); first || err == nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/servertest"
 	"murakumo/internal/testkit/needs"
 )
@@ -45,8 +45,8 @@ func (s testServer) SQL(ctx context.Context, statement string) ([]string, error)
 
 // tended looks at the server and tends it, as the driver does.
 func (s testServer) tended(t *testing.T) (database.Status, error) {
-	defer s.Tend(t.Context())
-	return s.Look(t.Context())
+	defer s.Reconcile(t.Context())
+	return s.Poll(t.Context())
 }
 
 // application returns a connection as applications have them, which ends with the test.
@@ -84,9 +84,9 @@ func newClusterOf(t *testing.T, programs string, n, synchronous int) *servertest
 	}
 	return servertest.New(t, n, synchronous, func(p servertest.Place) servertest.Server {
 		s := newServerOf(t, programs, p.Folder, p.Self, p.First, p.Port)
-		s.Hosts = p.Hosts
+		s.OtherHosts = p.Hosts
 		t.Cleanup(func() {
-			if text, err := os.ReadFile(filepath.Join(s.Data, startupLog)); err == nil && t.Failed() {
+			if text, err := os.ReadFile(filepath.Join(s.DataDir, startupLog)); err == nil && t.Failed() {
 				t.Logf("the log of the server of %v:\n%s", p.Self, text)
 			}
 		})
@@ -111,7 +111,7 @@ func newSingleOf(t *testing.T, programs string) testServer {
 		}
 	}
 	s := newServerOf(t, programs, dir, netip.MustParseAddr("127.0.9.1"), true, needs.FreePort("127.0.0.1"))
-	s.Hosts = func() []netip.Addr { return nil }
+	s.OtherHosts = func() []netip.Addr { return nil }
 	t.Cleanup(func() {
 		s.Close()
 		if err := s.Kill(); err != nil {
@@ -128,7 +128,7 @@ func newServer(t *testing.T, dir string, self netip.Addr, hasData bool, port str
 
 func newServerOf(t *testing.T, programs, dir string, self netip.Addr, hasData bool, port string) *Server {
 	data, config, sockets := filepath.Join(dir, "data"), filepath.Join(dir, "config"), filepath.Join(dir, "sockets")
-	s := New(Options{Data: data, Self: self, Keys: func() []string { return []string{"secret"} }, Folder: dir, Log: slog.New(slog.DiscardHandler)})
+	s := New(Options{DataDir: data, Self: self, Keys: func() []string { return []string{"secret"} }, StateDir: dir, Log: slog.New(slog.DiscardHandler)})
 	var err error
 	if s.home, err = findHome(data, ""); err != nil && programs == "" {
 		t.Fatal(err)
@@ -167,8 +167,8 @@ func newServerOf(t *testing.T, programs, dir string, self netip.Addr, hasData bo
 			t.Fatal(err)
 		}
 	}
-	if !hasData && folder.Exists(data) {
-		if err := os.Mkdir(filepath.Join(data, folder.LostAndFound), 0o700); err != nil { // only root can read that of a new disk
+	if !hasData && datadir.Exists(data) {
+		if err := os.Mkdir(filepath.Join(data, datadir.LostAndFound), 0o700); err != nil { // only root can read that of a new disk
 			t.Fatal(err)
 		}
 	}
@@ -190,7 +190,7 @@ func examine(t *testing.T, c *servertest.Cluster) {
 		if len(x.Slots) != 2 || x.Slots[1].Name != "read" || !x.Slots[0].Idle || x.Slots[0].Logical || x.Slots[0].Name != "left" {
 			t.Errorf("host %d: slots %+v", i, x.Slots)
 		}
-		if newest := h.Driver.State().Server.Newest; newest.IsZero() != (i == 0) || i > 0 && time.Since(newest).Abs() > time.Minute {
+		if newest := h.Driver.State().Server.LastCommitAt; newest.IsZero() != (i == 0) || i > 0 && time.Since(newest).Abs() > time.Minute {
 			t.Errorf("host %d: its newest transaction is from %v", i, newest)
 		}
 		server := h.Server.(testServer)
@@ -228,7 +228,7 @@ func expectCrowded(t *testing.T, h *servertest.Host) {
 	}()
 	// A connection of the daemon can have the last slot for a moment, and then that is free again.
 	if err := needs.Poll(func() error {
-		c, refusal := s.dialAs(t.Context(), database.Source{Host: s.Self, Report: at.Report()}, passwordOf("secret"), forSQL)
+		c, refusal := s.dialAs(t.Context(), database.Source{Host: s.Self, PositionReport: at.PositionReport()}, passwordOf("secret"), forSQL)
 		if refusal == nil {
 			clients = append(clients, c)
 			return fmt.Errorf("%d clients are accepted", len(clients))

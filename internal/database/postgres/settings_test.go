@@ -25,7 +25,7 @@ func TestManagedServer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := s.Confirm(t.Context(), 1, database.Group{}); err != nil {
+	if err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
 	expect := func(want ...string) {
@@ -43,7 +43,7 @@ func TestManagedServer(t *testing.T) {
 	if flaw, err := s.flaw(t.Context()); err != nil || flaw != "" {
 		t.Errorf("a takeover would fail: %q, %v", flaw, err)
 	}
-	if err := s.Promote(t.Context(), 2, database.Group{}); err != nil {
+	if err := s.Promote(t.Context(), 2, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
 	expect("1h", "false")

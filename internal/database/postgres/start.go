@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
 
@@ -24,7 +24,7 @@ func (s *Server) start(ctx context.Context, primary string) error {
 	}
 	s.awaitUnit(ctx)
 	if _, running := s.postmaster(); running {
-		if folder.Exists(s.standbySignal()) {
+		if datadir.Exists(s.standbySignal()) {
 			return nil
 		}
 		return errors.New("start PostgreSQL as a replica: it has just been started in another way")
@@ -66,16 +66,16 @@ func (s *Server) starter(ctx context.Context) *exec.Cmd {
 	if s.home.cluster != "" { // Debian's program does the same
 		return exec.CommandContext(ctx, "pg_ctlcluster", "--skip-systemctl-redirect", s.home.version, s.home.cluster, "start", "--", "--no-wait")
 	}
-	return s.command(ctx, "pg_ctl", "start", "--wait", "--silent", "-D", s.home.config, "-l", filepath.Join(s.Data, startupLog))
+	return s.command(ctx, "pg_ctl", "start", "--wait", "--silent", "-D", s.home.config, "-l", filepath.Join(s.DataDir, startupLog))
 }
 
 // standbySignal is the file with which PostgreSQL starts as a replica.
-func (s *Server) standbySignal() string { return filepath.Join(s.Data, "standby.signal") }
+func (s *Server) standbySignal() string { return filepath.Join(s.DataDir, "standby.signal") }
 
 // autoConf is the file of ALTER SYSTEM. Of several lines with one setting, the last one counts.
 const autoConf = "postgresql.auto.conf"
 
-func (s *Server) autoConf() string { return filepath.Join(s.Data, autoConf) }
+func (s *Server) autoConf() string { return filepath.Join(s.DataDir, autoConf) }
 
 // prepare changes a stopped server so that it starts as a replica of a primary, or of nobody.
 func (s *Server) prepare(primary string) error {
@@ -85,7 +85,7 @@ func (s *Server) prepare(primary string) error {
 	if err := s.unlock(); err != nil {
 		return err
 	}
-	copied := s.files.Is(folder.Copying) || s.files.Is(repairing) // with the file, and the other host can have a larger disk
+	copied := s.files.Is(datadir.Copying) || s.files.Is(repairing) // with the file, and the other host can have a larger disk
 	// Clients use the virtual IP, which comes and goes.
 	lines := []string{"primary_conninfo = " + quote(primary), "primary_slot_name = ''", "restore_command = ''", "wal_retrieve_retry_interval = '" + retryEvery + "'", "synchronous_standby_names = " + quote(noStandby()), "listen_addresses = '*'"}
 	if err := s.writeAutoConf(func(name string) bool {

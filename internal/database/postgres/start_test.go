@@ -14,7 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/testkit/logtest"
 	"murakumo/internal/testkit/needs"
 )
@@ -31,8 +31,8 @@ func recovering(t *testing.T) (*Server, *exec.Cmd) {
 func played(t *testing.T, answer func(*pgproto3.Backend)) (*Server, *exec.Cmd) {
 	t.Helper()
 	dir := t.TempDir()
-	s := New(Options{Data: filepath.Join(dir, "data")})
-	if err := os.Mkdir(s.Data, 0o700); err != nil {
+	s := New(Options{DataDir: filepath.Join(dir, "data")})
+	if err := os.Mkdir(s.DataDir, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	sleep, err := exec.LookPath("sleep")
@@ -43,7 +43,7 @@ func played(t *testing.T, answer func(*pgproto3.Backend)) (*Server, *exec.Cmd) {
 		t.Fatal(err)
 	}
 	cmd := needs.Server(filepath.Join(dir, "postgres"), "60")
-	cmd.Dir = s.Data
+	cmd.Dir = s.DataDir
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -65,15 +65,15 @@ func played(t *testing.T, answer func(*pgproto3.Backend)) (*Server, *exec.Cmd) {
 			c.Close()
 		}
 	}()
-	s.home.owner = folder.Owner{Name: "me", UID: os.Getuid(), GID: os.Getgid()}
+	s.home.owner = datadir.Owner{Name: "me", UID: os.Getuid(), GID: os.Getgid()}
 	s.files.Owner = s.home.owner
-	s.write(t, "postmaster.pid", fmt.Sprintf("%d\n%s\n1797974757\n5432\n%s\n*\n", cmd.Process.Pid, s.Data, dir))
+	s.write(t, "postmaster.pid", fmt.Sprintf("%d\n%s\n1797974757\n5432\n%s\n*\n", cmd.Process.Pid, s.DataDir, dir))
 	return s, cmd
 }
 
 func (s *Server) write(t *testing.T, name, text string) {
 	t.Helper()
-	if err := os.WriteFile(filepath.Join(s.Data, name), []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(s.DataDir, name), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -89,7 +89,7 @@ func TestLongRecovery(t *testing.T) {
 func TestRestartByHand(t *testing.T) {
 	s, process := recovering(t)
 	s.write(t, "standby.signal", "")
-	s.write(t, "postmaster.pid", fmt.Sprintf("%d\n%s\n1797974757\n5432\n\n", process.Process.Pid, s.Data))
+	s.write(t, "postmaster.pid", fmt.Sprintf("%d\n%s\n1797974757\n5432\n\n", process.Process.Pid, s.DataDir))
 	expectItRuns(t, s, process)
 }
 
@@ -143,7 +143,7 @@ func TestRecoveringPrimary(t *testing.T) {
 // TestLocks: a server starts although nobody has waited for the process of the last one.
 func TestLocks(t *testing.T) {
 	dir := t.TempDir()
-	s := New(Options{Data: dir})
+	s := New(Options{DataDir: dir})
 	for _, c := range []struct {
 		owner string
 		kept  bool
@@ -153,7 +153,7 @@ func TestLocks(t *testing.T) {
 		if err := s.unlock(); err != nil {
 			t.Error(err)
 		}
-		if folder.Exists(filepath.Join(dir, "postmaster.pid")) || folder.Exists(filepath.Join(dir, ".s.PGSQL.5432.lock")) != c.kept {
+		if datadir.Exists(filepath.Join(dir, "postmaster.pid")) || datadir.Exists(filepath.Join(dir, ".s.PGSQL.5432.lock")) != c.kept {
 			t.Errorf("the lock of %q is kept: %t", c.owner, !c.kept)
 		}
 	}
@@ -188,7 +188,7 @@ func TestStuckShutdown(t *testing.T) {
 	}
 	s.signalAll(t, "startup", syscall.SIGTERM)
 	if err := needs.Poll(func() error {
-		if folder.Exists("/proc/" + startup[0]) {
+		if datadir.Exists("/proc/" + startup[0]) {
 			return errors.New("the startup process still runs")
 		}
 		return nil

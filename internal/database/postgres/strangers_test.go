@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/testkit/logtest"
 	"murakumo/internal/testkit/needs"
 )
@@ -35,7 +35,7 @@ func TestStrangers(t *testing.T) {
 	var log logtest.Log
 	s.Log = log.Logger()
 	self := netip.MustParseAddr("127.0.0.1")
-	s.Hosts = func() []netip.Addr { return []netip.Addr{self} }
+	s.OtherHosts = func() []netip.Addr { return []netip.Addr{self} }
 	var outputs []string
 	say := func(all ...any) { outputs = append(outputs, fmt.Sprintf("%+v", all)) }
 	must := func(all ...error) {
@@ -52,7 +52,7 @@ func TestStrangers(t *testing.T) {
 			}
 		}
 	}
-	halt := func() database.Report {
+	halt := func() database.PositionReport {
 		t.Helper()
 		r, err := s.Halt(t.Context())
 		must(err)
@@ -62,7 +62,7 @@ func TestStrangers(t *testing.T) {
 	text, err := os.ReadFile(conf)
 	must(err, os.WriteFile(conf, append(text, "log_statement = all\nlog_min_duration_statement = 0\nlog_line_prefix = '%m [%p] %q%u@%d %a '\n"...), 0o600))
 	halt()
-	must(s.Promote(t.Context(), 2, database.Group{}))
+	must(s.Promote(t.Context(), 2, database.SyncGroup{}))
 
 	t.Log("the owner of the databases plants functions and settings")
 	admin, quoted := s.application(t, s.files.Owner.Name, "postgres"), quoteName(name)
@@ -82,10 +82,10 @@ func TestStrangers(t *testing.T) {
 			run(owner, "ALTER DATABASE "+quoteName(db)+" SET "+setting+" = "+value, "ALTER ROLE "+quoted+" SET "+setting+" = "+value)
 		}
 	}
-	st, err := s.Look(t.Context())
+	st, err := s.Poll(t.Context())
 	must(err)
 	say(st)
-	itself := database.Source{Host: self, Report: st.Report()}
+	itself := database.Source{Host: self, PositionReport: st.PositionReport()}
 	for how, connect := range map[string]func() (*session, error){
 		"the socket":       func() (*session, error) { return s.connect(t.Context()) },
 		"another database": func() (*session, error) { return s.connectTo(t.Context(), name, forControl) },
@@ -98,14 +98,14 @@ func TestStrangers(t *testing.T) {
 			t.Errorf("%s: the session has its own role, and these settings of the owner: %q, %v", how, row, err)
 		}
 	}
-	must(s.Reach(t.Context(), itself), s.Touch(t.Context()))
+	must(s.Reach(t.Context(), itself), s.ProbeDisk(t.Context()))
 
 	t.Log("the server becomes a replica, and clients write into its log")
 	own := halt()
-	must(s.advance(t.Context(), logicalSlot{Name: "has_already_been_removed", Database: name}, own.Place))
-	say(s.advance(t.Context(), logicalSlot{Name: "gone", Database: name + "gone"}, own.Place))
+	must(s.advance(t.Context(), logicalSlot{Name: "has_already_been_removed", Database: name}, own.Offset))
+	say(s.advance(t.Context(), logicalSlot{Name: "gone", Database: name + "gone"}, own.Offset))
 	closed := itself
-	closed.Connect = fmt.Sprint("port=", needs.ClosedPort(t, "tcp"))
+	closed.ConnInfo = fmt.Sprint("port=", needs.ClosedPort(t, "tcp"))
 	must(s.Follow(t.Context(), own, closed))
 	attack := func() {
 		t.Helper()
@@ -116,8 +116,8 @@ func TestStrangers(t *testing.T) {
 			if refused == nil || failed == nil {
 				t.Fatalf("%q: %v, %v", text, refused, failed)
 			}
-			_, _ = s.Look(t.Context()) // its first connection ended with the primary
-			say(s.Look(t.Context()))
+			_, _ = s.Poll(t.Context()) // its first connection ended with the primary
+			say(s.Poll(t.Context()))
 			say(s.service().Failure("a test"))
 		}
 	}
@@ -137,7 +137,7 @@ func TestStrangers(t *testing.T) {
 		}
 	}
 	for _, pattern := range []string{"*", "config/*", "data/*"} {
-		files, _ := filepath.Glob(filepath.Join(s.Folder, pattern))
+		files, _ := filepath.Glob(filepath.Join(s.StateDir, pattern))
 		for _, file := range files {
 			text, _ := os.ReadFile(file) // some are folders
 			info, err := os.Stat(file)
@@ -174,7 +174,7 @@ func TestOddFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, asOwner := owner.Read(file)
-		_, asRoot := new(folder.Folder).ReadPID(file)
+		_, asRoot := new(datadir.Dir).ReadPID(file)
 		_, found := fs.ReadFile(thisHost, inside(file))
 		if asOwner == nil || asRoot == nil || found == nil && kind != "root's file" { // locate takes only a version and a path from a file
 			t.Errorf("%s is read: %v, %v, %v", kind, asOwner, asRoot, found)

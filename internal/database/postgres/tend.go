@@ -6,17 +6,17 @@ import (
 	"path/filepath"
 	"time"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
 
-// Tend keeps up what is the daemon's own, as the last look has found it.
-func (s *Server) Tend(ctx context.Context) {
+// Reconcile keeps up what is the daemon's own, as the last look has found it.
+func (s *Server) Reconcile(ctx context.Context) {
 	s.looking.Lock()
 	defer s.looking.Unlock()
 	s.tending.Store(true)
 	seen := s.last
-	if seen.System == "" || seen.Empty || !s.hasData() || s.files.Is(folder.Copying) { // a copy can have begun since the look
+	if seen.SystemID == "" || seen.Empty || !s.hasData() || s.files.Is(datadir.Copying) { // a copy can have begun since the look
 		return
 	}
 	var errs []error
@@ -26,7 +26,7 @@ func (s *Server) Tend(ctx context.Context) {
 		}
 		errs, s.onDisk = append(errs, s.writePlan(s.disks())), p // somebody can put the data aside, with their links
 	}
-	if seen.Up && !seen.Restored && !seen.Stranger {
+	if seen.Up && !seen.Restored && !seen.NeverJoined {
 		errs = append(errs, s.files.ForgetCopy()) // they have passed it, see predatesCopy
 	}
 	if seen.chosen {
@@ -43,10 +43,10 @@ func (s *Server) Tend(ctx context.Context) {
 	case seen.Up && !seen.Writable:
 		errs = append(errs, s.freeLog(ctx))
 	}
-	if s.view != nil && (seen.Writable && s.admitted.Load() || seen.Streams && seen.Promotion != 0) {
+	if s.view != nil && (seen.Writable && s.admitted.Load() || seen.Streaming && seen.SourceTimeline != 0) {
 		errs = append(errs, s.endOverrides(ctx, s.view, seen.Writable))
 	}
-	if seen.Streams {
+	if seen.Streaming {
 		s.copySlots()
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -58,7 +58,9 @@ func (s *Server) Tend(ctx context.Context) {
 const freeEvery = 5 * time.Second
 
 // fullDisk returns that a disk of the data has too little space for a primary, "" if each has enough.
-func (s *Server) fullDisk() string { return service.FullDisk(s.Data, filepath.Join(s.Data, "pg_wal")) }
+func (s *Server) fullDisk() string {
+	return service.FullDisk(s.DataDir, filepath.Join(s.DataDir, "pg_wal"))
+}
 
 // freeLog makes a replica with a full disk delete the WAL that it no longer needs. By itself, the server may do that too late.
 func (s *Server) freeLog(ctx context.Context) error {

@@ -19,7 +19,7 @@ func TestLookChangesNothing(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	one, two := c.Hosts[0], c.Hosts[1]
 	primary, replica := one.Server.(testServer), two.Server.(testServer)
-	packaged, programs := replica.home.programs, filepath.Join(replica.Folder, "programs")
+	packaged, programs := replica.home.programs, filepath.Join(replica.StateDir, "programs")
 	install := func() {
 		replica.shell(t, fmt.Sprintf("cd %s; install -D -t %s postgres pg_ctl pg_controldata pg_basebackup", packaged, programs))
 	}
@@ -52,10 +52,10 @@ func TestLookChangesNothing(t *testing.T) {
 		s.copies.due.Store(true)
 		s.shell(t, "echo 'local all,replication all peer' >pg_hba.conf; rm ../*.disk; echo 1 1 0/1 >"+s.files.CopyFile())
 		was := state(s)
-		st, err := s.Look(t.Context())
+		st, err := s.Poll(t.Context())
 		_, err2 := s.Examine(t.Context())
 		s.background.Wait()
-		if err := errors.Join(err, err2); err != nil || (st.Restart != "") == st.Writable {
+		if err := errors.Join(err, err2); err != nil || (st.RestartReason != "") == st.Writable {
 			t.Errorf("%+v, %v", st, err)
 		}
 		if is := state(s); is != was || pid() != before {
@@ -63,10 +63,10 @@ func TestLookChangesNothing(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), copyTime/2) // otherwise it waits for the restart
 		defer cancel()
-		if st.Streams && !errors.Is(s.followSlots(ctx), errUntended) {
+		if st.Streaming && !errors.Is(s.followSlots(ctx), errUntended) {
 			t.Fatal("work in the background goes on without Tend")
 		}
-		s.Tend(t.Context())
+		s.Reconcile(t.Context())
 		s.shell(t, "grep -q murakumo pg_hba.conf; ls ../*.disk; test ! -e "+s.files.CopyFile())
 		s.Close()
 	}
@@ -77,7 +77,7 @@ func TestLookChangesNothing(t *testing.T) {
 	t.Log("no restart ends a pause of the replay, or loses a server that would not start again")
 	asks := func(want bool, when string) {
 		t.Helper()
-		if st, err := replica.Look(t.Context()); err != nil || !st.Streams || (st.Restart != "") != want {
+		if st, err := replica.Poll(t.Context()); err != nil || !st.Streaming || (st.RestartReason != "") != want {
 			t.Errorf("%s: %+v, %v", when, st, err)
 		}
 	}

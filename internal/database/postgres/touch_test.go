@@ -34,20 +34,20 @@ func TestTouch(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if err := s.Touch(t.Context()); err != nil {
+	if err := s.ProbeDisk(t.Context()); err != nil {
 		t.Errorf("a disk with space: %v", err)
 	}
 	large := filepath.Join(dir, "large")
 	if err := os.WriteFile(large, make([]byte, 40<<20), 0o600); err == nil {
 		t.Fatal("the disk is not full")
 	}
-	if err := s.Touch(t.Context()); err == nil || !strings.Contains(err.Error(), "No space left") {
+	if err := s.ProbeDisk(t.Context()); err == nil || !strings.Contains(err.Error(), "No space left") {
 		t.Errorf("a full disk: %v", err)
 	}
 	if err := os.Remove(large); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Touch(t.Context()); err != nil {
+	if err := s.ProbeDisk(t.Context()); err != nil {
 		t.Errorf("a disk with space again: %v", err)
 	}
 }

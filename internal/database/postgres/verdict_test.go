@@ -41,7 +41,9 @@ func TestOnlyProofCounts(t *testing.T) {
 	three.Stop()
 	three.Must("SELECT pg_promote()::text")
 	rows := one.Confirmed(0, 3)
-	becomes(one, "without the third host", func(s database.State) bool { return len(s.Note.Groups) == 1 && len(s.Note.Groups[0].Hosts) == 2 })
+	becomes(one, "without the third host", func(s database.State) bool {
+		return len(s.Note.SyncGroups) == 1 && len(s.Note.SyncGroups[0].Hosts) == 2
+	})
 	end(one)
 	c.Cut(0)
 	three.Start()
@@ -51,7 +53,7 @@ func TestOnlyProofCounts(t *testing.T) {
 
 	t.Log("a wrong note lets a host take over that lacks confirmed rows")
 	rows = append(rows, two.Confirmed(10, 3)...)
-	st, err := two.Server.Look(t.Context())
+	st, err := two.Server.Poll(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +61,7 @@ func TestOnlyProofCounts(t *testing.T) {
 	end(two)
 	c.Mend()
 	c.Cut(1)
-	c.Forge(func(n *database.Note) { n.Groups = []database.Group{{Hosts: []netip.Addr{one.Addr}}} })
+	c.Forge(func(n *database.Topology) { n.SyncGroups = []database.SyncGroup{{Hosts: []netip.Addr{one.Addr}}} })
 	one.Start()
 	c.Take(0)
 	c.Mend()

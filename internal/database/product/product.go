@@ -68,7 +68,7 @@ var All = []Product{
 // newProgram returns the server that a program controls. It does not start the program for Redis, whose code the daemon has itself.
 func newProgram(o database.ServerOptions) Server {
 	if config, ok := redis.ConfigOf(o.Command); ok {
-		o.Config = config
+		o.ConfigFile = config
 		return redis.New(o)
 	}
 	return program.New(o)

@@ -19,7 +19,7 @@ func TestProgramForRedis(t *testing.T) {
 		folder + "/murakumo-redis " + config:                       "refuse to run",
 		folder + "/share/murakumo/murakumo-redis " + config + " x": "refuse to run",
 	} {
-		_, err := Of("program").New(database.ServerOptions{Command: strings.Fields(command)}).Look(t.Context())
+		_, err := Of("program").New(database.ServerOptions{Command: strings.Fields(command)}).Poll(t.Context())
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", command, err, want)
 		}

@@ -51,7 +51,7 @@ func TestExampleOfTheManual(t *testing.T) {
 	for name, value := range map[string]string{"murakumo-timeline": "", "log-position": "0", "count-keys": "0", "role": "replica", "source": "", "replicas": ""} {
 		store(name, value)
 	}
-	f := &fake{t: t, Server: New(Options{Command: []string{own + "/mydb"}, Self: self, Log: new(logtest.Log).Logger(), Hosts: func() []netip.Addr { return []netip.Addr{second} }})}
+	f := &fake{t: t, Server: New(Options{Command: []string{own + "/mydb"}, Self: self, Log: new(logtest.Log).Logger(), OtherHosts: func() []netip.Addr { return []netip.Addr{second} }})}
 	if s := f.look(); !s.Up || !s.Empty {
 		t.Errorf("a new server: %+v", s)
 	}
@@ -64,7 +64,7 @@ func TestExampleOfTheManual(t *testing.T) {
 	ok(t, f.Follow(t.Context(), r, database.Source{Host: second}))
 	_, err = f.Halt(t.Context())
 	ok(t, err)
-	ok(t, f.Promote(t.Context(), 2, database.Group{}))
+	ok(t, f.Promote(t.Context(), 2, database.SyncGroup{}))
 
 	hostile := "a[$(touch " + own + "/marker)]\nfault planted"
 	store("murakumo-timeline", hostile)
@@ -72,7 +72,7 @@ func TestExampleOfTheManual(t *testing.T) {
 	if s := f.look(); !s.Writable || s.Timeline != 2 || len(s.Replicas) != 1 {
 		t.Errorf("a primary with text of a client: %+v", s)
 	}
-	ok(t, f.Touch(t.Context()))
+	ok(t, f.ProbeDisk(t.Context()))
 	if _, err := os.Stat(own + "/marker"); err == nil {
 		t.Error("text of a client has run as a command")
 	}

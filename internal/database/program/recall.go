@@ -18,7 +18,7 @@ import (
 const maxRecalled = 16
 
 func (s *Server) recallFile() string {
-	return filepath.Join(s.Folder, "database-"+s.Alias+".timelines")
+	return filepath.Join(s.StateDir, "database-"+s.Alias+".timelines")
 }
 
 // recall keeps the timeline of an answer, or finds that of data that lack it. The caller holds mu.

@@ -12,17 +12,17 @@ import (
 // A file that cannot be written is a problem until a later attempt works, and one line of the log.
 func TestTimelinesCannotBeWritten(t *testing.T) {
 	var log bytes.Buffer
-	s := Over(Options{Alias: "db", Folder: filepath.Join(t.TempDir(), "missing"), Log: slog.New(slog.NewTextHandler(&log, nil))}, nil)
+	s := Over(Options{Alias: "db", StateDir: filepath.Join(t.TempDir(), "missing"), Log: slog.New(slog.NewTextHandler(&log, nil))}, nil)
 	s.recalled, s.unstored = []string{"data 1"}, true
-	s.Tend(t.Context())
-	s.Tend(t.Context())
+	s.Reconcile(t.Context())
+	s.Reconcile(t.Context())
 	if all := s.Problems(false); len(all) != 1 || strings.Count(log.String(), "problem=database-chore") != 1 {
 		t.Fatalf("problems %v, and the log:\n%s", all, &log)
 	}
-	if err := os.Mkdir(s.Folder, 0o700); err != nil {
+	if err := os.Mkdir(s.StateDir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	s.Tend(t.Context())
+	s.Reconcile(t.Context())
 	if all := s.Problems(false); len(all) > 0 {
 		t.Errorf("after the repair: %v", all)
 	}

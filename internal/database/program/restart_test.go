@@ -12,7 +12,7 @@ import (
 // A server can start again by itself, with the data of its last backup. The data of the halted server are gone then.
 func TestRestartedAfterHalt(t *testing.T) {
 	f := newFake(t, 1)
-	from := database.Source{Host: second, Report: database.Report{System: "data", History: database.History{Position: database.Position{Timeline: 9, Place: 120}}}}
+	from := database.Source{Host: second, PositionReport: database.PositionReport{SystemID: "data", History: database.History{Position: database.Position{Timeline: 9, Offset: 120}}}}
 	for _, now := range []string{
 		"replica 8:data: 90\nrun b", // the same data, but nobody knows what it does
 		"replica 8:data: 40\nrun a",
@@ -24,13 +24,13 @@ func TestRestartedAfterHalt(t *testing.T) {
 		f.calls()
 		f.prints("status", now)
 		fails(t, f.Follow(t.Context(), r, from), "it was halted")
-		fails(t, f.Promote(t.Context(), 9, database.Group{}), "it was halted")
+		fails(t, f.Promote(t.Context(), 9, database.SyncGroup{}), "it was halted")
 		f.wantCalls("")
 	}
 
 	f.halt("8:data: 90\nrun a")
 	f.on("promote", `printf "echo 'primary $2 90\nrun b'" >status`)
-	fails(t, f.Promote(t.Context(), 9, database.Group{}), "status does not show that")
+	fails(t, f.Promote(t.Context(), 9, database.SyncGroup{}), "status does not show that")
 }
 
 // The manual has `run` for status and halt. A program that prints it with status only works as well.
@@ -41,8 +41,8 @@ func TestRunOfStatus(t *testing.T) {
 	f.prints("halt", "8:data: 90")
 	r, err := f.Halt(t.Context())
 	ok(t, err)
-	if s := f.look(); r.Run != s.Run {
-		t.Errorf("halted in run %q, and looked at in run %q", r.Run, s.Run)
+	if s := f.look(); r.RunID != s.RunID {
+		t.Errorf("halted in run %q, and looked at in run %q", r.RunID, s.RunID)
 	}
 }
 
@@ -51,7 +51,7 @@ func TestRestartedWithoutData(t *testing.T) {
 	f := newFake(t, 1)
 	f.halt("8:data: 0\nrun a")
 	f.on("promote", `echo "exit 1" >status`) // it crashes at once
-	if err := f.Promote(t.Context(), 9, database.Group{}); err == nil {
+	if err := f.Promote(t.Context(), 9, database.SyncGroup{}); err == nil {
 		t.Error("the promotion succeeded")
 	}
 	f.prints("status", "replica empty 0\nrun b")
@@ -64,7 +64,7 @@ func TestRestartedWithoutData(t *testing.T) {
 func TestRestartedPrimary(t *testing.T) {
 	f := newFake(t, 0)
 	f.prints("status", "primary 7:data: 40\nrun a")
-	if s := f.look(); !s.Writable || s.Run != "a" {
+	if s := f.look(); !s.Writable || s.RunID != "a" {
 		t.Errorf("%+v", s)
 	}
 	f.prints("status", "primary 7:data: 50\nrun b")
@@ -82,7 +82,7 @@ echo primary 7:data: 40`)
 	answers := make(chan database.Status, 2)
 	for range 2 {
 		go func() {
-			s, _ := f.Look(t.Context())
+			s, _ := f.Poll(t.Context())
 			answers <- s
 		}()
 	}
@@ -98,36 +98,36 @@ echo primary 7:data: 40`)
 func TestFacts(t *testing.T) {
 	f := newFake(t, 1)
 	f.prints("status", "primary 8:data: 50")
-	if s := f.look(); s.Waits.Need != -1 || s.Run != "" || !s.Newest.IsZero() {
+	if s := f.look(); s.SyncGroup.Acks != -1 || s.RunID != "" || !s.LastCommitAt.IsZero() {
 		t.Errorf("nothing was told: %+v", s)
 	}
-	both := database.Group{Hosts: []netip.Addr{self, second}, Need: 1}
-	ok(t, f.Confirm(t.Context(), 8, both))
+	both := database.SyncGroup{Hosts: []netip.Addr{self, second}, Acks: 1}
+	ok(t, f.SetSyncGroup(t.Context(), 8, both))
 	f.prints("status", "run 5\nprimary 8:data: 50\nwaits 1\nnewest 1700000000\nfault the disk is full\n10.0.0.2 50")
-	if s := f.look(); !reflect.DeepEqual(s.Waits, both) || s.Run != "5" || !s.Newest.Equal(time.Unix(1700000000, 0)) || len(s.Replicas) != 1 {
+	if s := f.look(); !reflect.DeepEqual(s.SyncGroup, both) || s.RunID != "5" || !s.LastCommitAt.Equal(time.Unix(1700000000, 0)) || len(s.Replicas) != 1 {
 		t.Errorf("%+v", s)
 	}
-	fails(t, f.Touch(t.Context()), "the disk is full")
+	fails(t, f.ProbeDisk(t.Context()), "the disk is full")
 	f.prints("status", "primary 8:data: 50\nwaits 0")
-	if s := f.look(); s.Waits.Need != 0 {
+	if s := f.look(); s.SyncGroup.Acks != 0 {
 		t.Errorf("a server that waits for no replica: %+v", s)
 	}
 	f.prints("status", "primary 8:data: 50\nwaits 1 10.0.0.3")
-	if s := f.look(); !reflect.DeepEqual(s.Waits, database.Group{Hosts: []netip.Addr{self, third}, Need: 1}) {
+	if s := f.look(); !reflect.DeepEqual(s.SyncGroup, database.SyncGroup{Hosts: []netip.Addr{self, third}, Acks: 1}) {
 		t.Errorf("a server that waits for another replica: %+v", s)
 	}
-	ok(t, f.Touch(t.Context()))
+	ok(t, f.ProbeDisk(t.Context()))
 	f.prints("status", "replica 8:data: 50\nunready promote is forbidden")
 	if s := f.look(); !s.Up || s.Unready != "promote is forbidden" {
 		t.Errorf("a server that could not take over: %+v", s)
 	}
 	f.prints("status", "unready the password is wrong")
-	if s, err := f.Look(t.Context()); s.Unready != "the password is wrong" || s.System != "data" || err == nil || err.Error() != s.Unready {
+	if s, err := f.Poll(t.Context()); s.Unready != "the password is wrong" || s.SystemID != "data" || err == nil || err.Error() != s.Unready {
 		t.Errorf("a server that does not let the program in: %+v, %v", s, err)
 	}
 	for text, want := range map[string]string{"waits": "NEED is missing", "waits for 2": `"waits for 2" is wrong`, "newest today": `"newest today" is wrong`} {
 		f.prints("status", "primary 8:data: 50\n"+text)
-		_, err := f.Look(t.Context())
+		_, err := f.Poll(t.Context())
 		fails(t, err, want)
 	}
 }
@@ -139,7 +139,7 @@ func TestFullForLong(t *testing.T) {
 	f.look()
 	f.prints("status", "busy too many clients")
 	f.wrote = f.wrote.Add(-crowded)
-	if s, err := f.Look(t.Context()); err == nil || s.Up || s.Unready != "too many clients" {
+	if s, err := f.Poll(t.Context()); err == nil || s.Up || s.Unready != "too many clients" {
 		t.Errorf("got %+v, %v", s, err)
 	}
 }

@@ -32,12 +32,12 @@ type Server struct {
 	raised     problem.Set
 	deleted    atomic.Bool // the last answer lacks its timeline
 
-	mu     sync.Mutex      // guards what follows
-	last   Answer          // the last good one with a timeline
-	told   database.Source // whom the server follows
-	halted database.Report // what Halt returned last
-	group  database.Group  // whom writes wait for; without hosts: unknown
-	wrote  time.Time       // when the server was last seen as a primary; zero if it no longer is one
+	mu     sync.Mutex              // guards what follows
+	last   Answer                  // the last good one with a timeline
+	told   database.Source         // whom the server follows
+	halted database.PositionReport // what Halt returned last
+	group  database.SyncGroup      // whom writes wait for; without hosts: unknown
+	wrote  time.Time               // when the server was last seen as a primary; zero if it no longer is one
 	// recalled are the latest timelines, each after what identifies the history of its data; nil: not read yet.
 	recalled []string
 	unstored bool // their file is older
@@ -91,8 +91,8 @@ func (s *Server) ask(ctx context.Context, call func(context.Context) (Answer, er
 	return a, nil
 }
 
-// Tend is part of [database.Server].
-func (s *Server) Tend(ctx context.Context) {
+// Reconcile is part of [database.Server].
+func (s *Server) Reconcile(ctx context.Context) {
 	if b, ok := s.controller.(Builtin); ok {
 		b.Tend(ctx)
 	}
@@ -151,8 +151,8 @@ func (a *Answer) hasRestarted(last Answer) bool {
 	return a.Primary && last.Primary && a.number == last.number && (a.Place < last.Place || !isSameRun(a.Run, last.Run))
 }
 
-// Look returns how the server looks. That it is down is an answer, too.
-func (s *Server) Look(ctx context.Context) (database.Status, error) {
+// Poll returns how the server looks. That it is down is an answer, too.
+func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 	s.looks.Add(1)
 	a, err := s.see(ctx)
 	s.mu.Lock()
@@ -163,7 +163,7 @@ func (s *Server) Look(ctx context.Context) (database.Status, error) {
 	if _, down := errors.AsType[Down](err); down && ctx.Err() == nil || err == errRestarted {
 		err = nil
 	}
-	return database.Status{System: s.last.system, History: s.last.history(), Volatile: true, Unready: a.Unready}, err
+	return database.Status{SystemID: s.last.system, History: s.last.history(), Volatile: true, Unready: a.Unready}, err
 }
 
 // see asks for the status. A primary that accepts no further connection goes on for a while: its clients can work. A replica can have started
@@ -190,8 +190,8 @@ func (s *Server) see(ctx context.Context) (Answer, error) {
 	return a, err
 }
 
-// Touch writes nothing. It returns what the program has seen last.
-func (s *Server) Touch(context.Context) error {
+// ProbeDisk writes nothing. It returns what the program has seen last.
+func (s *Server) ProbeDisk(context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last.Fault != "" {
@@ -201,23 +201,23 @@ func (s *Server) Touch(context.Context) error {
 }
 
 func (a Answer) history() database.History {
-	return database.History{Position: database.Position{Timeline: a.number, Place: a.Place}, Forks: a.forks}
+	return database.History{Position: database.Position{Timeline: a.number, Offset: a.Place}, Forks: a.forks}
 }
 
 // describe returns an answer as package database knows it. The caller holds mu.
 func (s *Server) describe(a Answer) database.Status {
 	st := database.Status{
-		History: a.history(), System: cmp.Or(a.system, a.Bare), Up: true, Volatile: true, Writable: a.Primary && a.Bare != NoData && !a.restarted, Empty: a.Bare == NoData,
-		Source: a.Source, Promotion: a.number, Streams: a.Source.IsValid(), Run: a.Run, Waits: s.waitsOf(a), Newest: a.Newest,
+		History: a.history(), SystemID: cmp.Or(a.system, a.Bare), Up: true, Volatile: true, Writable: a.Primary && a.Bare != NoData && !a.restarted, Empty: a.Bare == NoData,
+		Source: a.Source, SourceTimeline: a.number, Streaming: a.Source.IsValid(), RunID: a.Run, SyncGroup: s.waitsOf(a), LastCommitAt: a.Newest,
 		Unready: a.Unready,
 	}
 	if a.Primary {
 		st.NoWrites = cmp.Or(a.NoWrites, a.Fault)
 	}
 	if a.Source == s.told.Host { // its data may not have the new timeline yet
-		st.Promotion = s.told.Timeline
+		st.SourceTimeline = s.told.Timeline
 	}
-	hosts := s.Hosts()
+	hosts := s.OtherHosts()
 	for _, r := range a.Replicas {
 		if slices.Contains(hosts, r.Host) {
 			st.Replicas = append(st.Replicas, r.Host)
@@ -227,11 +227,11 @@ func (s *Server) describe(a Answer) database.Status {
 }
 
 // waitsOf returns whom the writes of a primary wait for. The caller holds mu.
-func (s *Server) waitsOf(a Answer) database.Group {
+func (s *Server) waitsOf(a Answer) database.SyncGroup {
 	if !a.Primary || a.Waits == nil || s.Synchronous == 0 {
-		return database.Group{Need: -1}
+		return database.SyncGroup{Acks: -1}
 	}
-	g := database.Group{Hosts: s.group.Hosts, Need: a.Waits.Need} // a server that waits for any replica does what it was told
+	g := database.SyncGroup{Hosts: s.group.Hosts, Acks: a.Waits.Need} // a server that waits for any replica does what it was told
 	if len(a.Waits.Hosts) > 0 {
 		g.Hosts = append(slices.Clone(a.Waits.Hosts), s.Self)
 		slices.SortFunc(g.Hosts, netip.Addr.Compare)
@@ -240,7 +240,7 @@ func (s *Server) waitsOf(a Answer) database.Group {
 }
 
 // Halt makes the server a replica that follows nobody.
-func (s *Server) Halt(ctx context.Context) (r database.Report, err error) {
+func (s *Server) Halt(ctx context.Context) (r database.PositionReport, err error) {
 	defer s.demotions.begin()()
 	a, err := s.ask(ctx, s.halt)
 	if err != nil {
@@ -251,7 +251,7 @@ func (s *Server) Halt(ctx context.Context) (r database.Report, err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.told, s.halted = database.Source{}, s.describe(a).Report()
+	s.told, s.halted = database.Source{}, s.describe(a).PositionReport()
 	return s.halted, nil
 }
 
@@ -271,24 +271,24 @@ func (s *Server) halt(ctx context.Context) (Answer, error) {
 
 // stillHalted returns how a halted server looks, and an error if that is not what Halt returned. It can have started again since then,
 // with older data.
-func (s *Server) stillHalted(ctx context.Context, own database.Report) (Answer, error) {
+func (s *Server) stillHalted(ctx context.Context, own database.PositionReport) (Answer, error) {
 	a, err := s.status(ctx)
 	if err != nil {
 		return a, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch now := s.describe(a).Report(); {
-	case a.Primary, !isSameRun(now.Run, own.Run):
+	switch now := s.describe(a).PositionReport(); {
+	case a.Primary, !isSameRun(now.RunID, own.RunID):
 		return a, errors.New("the server has started again since it was halted")
-	case now.System != own.System, now.Position != own.Position:
-		return a, fmt.Errorf("the server has other data than when it was halted: place %d of timeline %d, not %d of %d", now.Place, now.Timeline, own.Place, own.Timeline)
+	case now.SystemID != own.SystemID, now.Position != own.Position:
+		return a, fmt.Errorf("the server has other data than when it was halted: place %d of timeline %d, not %d of %d", now.Offset, now.Timeline, own.Offset, own.Timeline)
 	}
 	return a, nil
 }
 
 // Follow makes a halted server follow a primary.
-func (s *Server) Follow(ctx context.Context, own database.Report, from database.Source) error {
+func (s *Server) Follow(ctx context.Context, own database.PositionReport, from database.Source) error {
 	if _, err := s.stillHalted(ctx, own); err != nil {
 		return err
 	}
@@ -329,12 +329,12 @@ func pause(ctx context.Context) error {
 }
 
 // Fetch fails: such servers copy only from a primary, and a halted Redis refuses replicas. So the host with the newest data takes over.
-func (s *Server) Fetch(_ context.Context, _ database.Report, from database.Source) (database.Report, error) {
-	return database.Report{}, fmt.Errorf("%v has newer data and goes first. If it has takes-over: false, run there: mrkmctl promote %s", from.Host, s.Alias)
+func (s *Server) Fetch(_ context.Context, _ database.PositionReport, from database.Source) (database.PositionReport, error) {
+	return database.PositionReport{}, fmt.Errorf("%v has newer data and goes first. If it has takes-over: false, run there: mrkmctl promote %s", from.Host, s.Alias)
 }
 
 // Promote makes a halted server accept writes on a timeline.
-func (s *Server) Promote(ctx context.Context, number uint64, g database.Group) error {
+func (s *Server) Promote(ctx context.Context, number uint64, g database.SyncGroup) error {
 	s.mu.Lock()
 	own := s.halted
 	s.mu.Unlock()
@@ -360,15 +360,15 @@ func (s *Server) Promote(ctx context.Context, number uint64, g database.Group) e
 }
 
 // confirming returns whom writes have to wait for, nil if they wait for no replica.
-func (s *Server) confirming(g database.Group) *Waits {
+func (s *Server) confirming(g database.SyncGroup) *Waits {
 	if s.Synchronous == 0 {
 		return nil
 	}
-	return &Waits{max(0, g.Need), slices.DeleteFunc(slices.Clone(g.Hosts), func(h netip.Addr) bool { return h == s.Self })}
+	return &Waits{max(0, g.Acks), slices.DeleteFunc(slices.Clone(g.Hosts), func(h netip.Addr) bool { return h == s.Self })}
 }
 
-// Confirm changes whom writes wait for.
-func (s *Server) Confirm(ctx context.Context, _ uint64, g database.Group) error {
+// SetSyncGroup changes whom writes wait for.
+func (s *Server) SetSyncGroup(ctx context.Context, _ uint64, g database.SyncGroup) error {
 	if s.Synchronous > 0 {
 		if err := s.controller.Confirm(ctx, *s.confirming(g)); err != nil {
 			return err
@@ -380,8 +380,8 @@ func (s *Server) Confirm(ctx context.Context, _ uint64, g database.Group) error 
 	return nil
 }
 
-// Prove returns when enough replicas have what the primary has now.
-func (s *Server) Prove(ctx context.Context) error {
+// TestCommit returns when enough replicas have what the primary has now.
+func (s *Server) TestCommit(ctx context.Context) error {
 	s.mu.Lock()
 	g := s.group
 	s.mu.Unlock()
@@ -402,7 +402,7 @@ func (s *Server) Prove(ctx context.Context) error {
 				count++
 			}
 		}
-		if count >= g.Need {
+		if count >= g.Acks {
 			return nil
 		}
 		if err := pause(ctx); err != nil {
@@ -432,14 +432,14 @@ func (s *Server) demote(ctx context.Context, planned bool) error {
 
 // Repair replaces data that a primary lacks. The server does that when it follows. It goes on if they cannot be kept: no host knows
 // them to be confirmed, and writes may wait for this replica.
-func (s *Server) Repair(ctx context.Context, from database.Source) (r database.Report, discarded string, err error) {
+func (s *Server) Repair(ctx context.Context, from database.Source) (r database.PositionReport, discarded string, err error) {
 	own, err := s.status(ctx)
 	if err != nil {
 		return r, "", err
 	}
 	discarded = fmt.Sprintf("changes of timeline %d", own.number)
 	if i := slices.IndexFunc(from.Forks, func(f database.Position) bool { return f.Timeline == own.number }); i >= 0 {
-		discarded = fmt.Sprintf("changes from place %d to %d of timeline %d", from.Forks[i].Place, own.Place, own.number)
+		discarded = fmt.Sprintf("changes from place %d to %d of timeline %d", from.Forks[i].Offset, own.Place, own.number)
 	}
 	if b, ok := s.controller.(Builtin); ok {
 		if file, err := b.Keep(ctx, own.history().Position); err != nil {
@@ -459,15 +459,15 @@ func (s *Server) Repair(ctx context.Context, from database.Source) (r database.R
 }
 
 // Copy replaces the data by those of a primary.
-func (s *Server) Copy(ctx context.Context, from database.Source) (database.Report, error) {
+func (s *Server) Copy(ctx context.Context, from database.Source) (database.PositionReport, error) {
 	s.mu.Lock()
 	s.last = Answer{asked: time.Now()} // what this host had no longer counts
 	s.mu.Unlock()
 	err := s.follow(ctx, from, func(a Answer) bool {
-		return a.system == from.System && a.number == from.Timeline && a.Place >= from.Place
+		return a.system == from.SystemID && a.number == from.Timeline && a.Place >= from.Offset
 	})
 	if err != nil {
-		return database.Report{}, fmt.Errorf("copy the data of %v: %w", from.Host, err)
+		return database.PositionReport{}, fmt.Errorf("copy the data of %v: %w", from.Host, err)
 	}
 	return s.Halt(ctx)
 }

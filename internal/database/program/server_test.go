@@ -49,7 +49,7 @@ echo "$MURAKUMO_NAME $MURAKUMO_ADDRESS" >environment
 		f.on(call, "")
 	}
 	f.Server = New(Options{Command: []string{program, f.dir}, Alias: "cache", Self: self, Synchronous: synchronous, Log: new(logtest.Log).Logger(),
-		Hosts: func() []netip.Addr { return []netip.Addr{second, third} }})
+		OtherHosts: func() []netip.Addr { return []netip.Addr{second, third} }})
 	return f
 }
 
@@ -64,7 +64,7 @@ func (f *fake) on(call, script string) {
 func (f *fake) prints(call, text string) { f.t.Helper(); f.on(call, "echo '"+text+"'") }
 
 // halt halts a server whose data go so far.
-func (f *fake) halt(position string) database.Report {
+func (f *fake) halt(position string) database.PositionReport {
 	f.t.Helper()
 	f.prints("halt", position)
 	f.prints("status", "replica "+position)
@@ -93,11 +93,11 @@ func (f *fake) wantCalls(want string) {
 
 func (f *fake) look() database.Status {
 	f.t.Helper()
-	s, err := f.Look(f.t.Context())
+	s, err := f.Poll(f.t.Context())
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	f.Tend(f.t.Context()) // as the daemon does
+	f.Reconcile(f.t.Context()) // as the daemon does
 	return s
 }
 
@@ -122,7 +122,7 @@ func TestCalls(t *testing.T) {
 	f.prints("halt", "5:data:4@70 90")
 	r, err := f.Halt(ctx)
 	ok(t, err)
-	want := database.Report{System: "data", History: database.History{Position: database.Position{Timeline: 5, Place: 90}, Forks: []database.Position{{Timeline: 4, Place: 70}}}}
+	want := database.PositionReport{SystemID: "data", History: database.History{Position: database.Position{Timeline: 5, Offset: 90}, Forks: []database.Position{{Timeline: 4, Offset: 70}}}}
 	if !reflect.DeepEqual(r, want) {
 		t.Errorf("got %+v, want %+v", r, want)
 	}
@@ -133,24 +133,24 @@ func TestCalls(t *testing.T) {
 
 	f.prints("status", "replica 5:data:4@70 90")
 	f.on("promote", `echo "echo primary $2 90" >status`)
-	ok(t, f.Promote(ctx, 8, database.Group{Hosts: []netip.Addr{self, second, third}, Need: 1}))
+	ok(t, f.Promote(ctx, 8, database.SyncGroup{Hosts: []netip.Addr{self, second, third}, Acks: 1}))
 	f.wantCalls("promote 8:data:4@70,5@90 1 10.0.0.2 10.0.0.3")
-	if s := f.look(); !s.Writable || s.Timeline != 8 || !(database.Position{Timeline: 5, Place: 90}).ContinuedBy(s.History) || (database.Position{Timeline: 5, Place: 91}).ContinuedBy(s.History) {
+	if s := f.look(); !s.Writable || s.Timeline != 8 || !(database.Position{Timeline: 5, Offset: 90}).ContinuedBy(s.History) || (database.Position{Timeline: 5, Offset: 91}).ContinuedBy(s.History) {
 		t.Errorf("%+v", s)
 	}
 
-	ok(t, f.Confirm(ctx, 8, database.Group{Hosts: []netip.Addr{self, third}, Need: 1}))
+	ok(t, f.SetSyncGroup(ctx, 8, database.SyncGroup{Hosts: []netip.Addr{self, third}, Acks: 1}))
 	f.wantCalls("confirm 1 10.0.0.3")
 	ok(t, f.Stop(ctx))
 	ok(t, f.Kill())
 	f.wantCalls("demote planned\ndemote now")
 
-	from := database.Source{Host: second, Report: database.Report{System: "data", History: database.History{Position: database.Position{Timeline: 9, Place: 120}}}}
+	from := database.Source{Host: second, PositionReport: database.PositionReport{SystemID: "data", History: database.History{Position: database.Position{Timeline: 9, Offset: 120}}}}
 	r = f.halt("8:data: 90")
 	f.on("follow", `echo "echo replica 8:data: 90 $2" >status`)
 	ok(t, f.Follow(ctx, r, from))
 	f.wantCalls("halt\nfollow 10.0.0.2")
-	if s := f.look(); s.Writable || !s.Streams || s.Source != second || s.Promotion != 9 || s.Timeline != 8 {
+	if s := f.look(); s.Writable || !s.Streaming || s.Source != second || s.SourceTimeline != 9 || s.Timeline != 8 {
 		t.Errorf("a replica that has not received the timeline yet: %+v", s)
 	}
 }
@@ -160,22 +160,22 @@ func TestAsynchronous(t *testing.T) {
 	f := newFake(t, 0)
 	f.halt("1:data: 3")
 	f.on("promote", `echo "echo primary $2 3" >status`)
-	ok(t, f.Promote(t.Context(), 2, database.Group{}))
-	ok(t, f.Confirm(t.Context(), 2, database.Group{}))
-	ok(t, f.Prove(t.Context()))
+	ok(t, f.Promote(t.Context(), 2, database.SyncGroup{}))
+	ok(t, f.SetSyncGroup(t.Context(), 2, database.SyncGroup{}))
+	ok(t, f.TestCommit(t.Context()))
 	f.wantCalls("halt\npromote 2:data:1@3")
 }
 
 // A copy is complete when the data have the timeline and the place of the primary. Until then the host reports nothing.
 func TestCopy(t *testing.T) {
 	f := newFake(t, 1)
-	from := database.Source{Host: second, Report: database.Report{System: "data", History: database.History{
-		Position: database.Position{Timeline: 9, Place: 120}, Forks: []database.Position{{Timeline: 8, Place: 100}}}}}
+	from := database.Source{Host: second, PositionReport: database.PositionReport{SystemID: "data", History: database.History{
+		Position: database.Position{Timeline: 9, Offset: 120}, Forks: []database.Position{{Timeline: 8, Offset: 100}}}}}
 	f.prints("status", "replica 8:data: 110")
 	f.on("follow", `echo 'echo replica 8:data: 130 10.0.0.2; echo "echo replica 9:data:8@100 119 10.0.0.2; echo \"echo replica 9:data:8@100 120 10.0.0.2\" >status" >status' >status`)
 	f.on("halt", `. ./status >answer; read -r _ timeline place _ <answer; echo $timeline $place`)
 	r, discarded, err := f.Repair(t.Context(), from)
-	if err != nil || r.Timeline != 9 || r.Place != 120 || f.Discarded() != 1 {
+	if err != nil || r.Timeline != 9 || r.Offset != 120 || f.Discarded() != 1 {
 		t.Errorf("%+v, %v", r, err)
 	}
 	if discarded != "changes from place 100 to 110 of timeline 8" {
@@ -191,10 +191,10 @@ func TestProve(t *testing.T) {
 	if s := f.look(); !reflect.DeepEqual(s.Replicas, []netip.Addr{second}) {
 		t.Errorf("a host that is no data host counts: %v", s.Replicas)
 	}
-	ok(t, f.Confirm(t.Context(), 8, database.Group{Hosts: []netip.Addr{self, second, third}, Need: 1}))
-	ok(t, f.Prove(t.Context()))
+	ok(t, f.SetSyncGroup(t.Context(), 8, database.SyncGroup{Hosts: []netip.Addr{self, second, third}, Acks: 1}))
+	ok(t, f.TestCommit(t.Context()))
 	f.on("status", `echo primary 8:data: 60; echo 10.0.0.2 59; echo 10.0.0.9 60; echo 'echo primary 8:data: 70; echo 10.0.0.3 60; touch proved' >status`)
-	ok(t, f.Prove(t.Context()))
+	ok(t, f.TestCommit(t.Context()))
 	if _, err := os.Stat(filepath.Join(f.dir, "proved")); err != nil {
 		t.Error("a replica that lacks something has confirmed")
 	}
@@ -207,7 +207,7 @@ func TestReady(t *testing.T) {
 	var driver sync.WaitGroup
 	driver.Go(func() {
 		for looking.Err() == nil {
-			_, _ = f.Look(looking)
+			_, _ = f.Poll(looking)
 		}
 	})
 	defer driver.Wait()
@@ -222,7 +222,7 @@ func TestReady(t *testing.T) {
 	f.on("promote", `echo "echo primary $2 3" >status`)
 	ok(t, f.Ready(t.Context()))
 	first := f.look()
-	if first.Timeline != 1 || first.System == "" || first.System == NoTimeline {
+	if first.Timeline != 1 || first.SystemID == "" || first.SystemID == NoTimeline {
 		t.Errorf("%+v", first)
 	}
 	f.calls()
@@ -234,11 +234,11 @@ func TestReady(t *testing.T) {
 func TestForeignData(t *testing.T) {
 	f := newFake(t, 0)
 	f.prints("status", "primary none 3")
-	if s := f.look(); s.System != NoTimeline || s.Empty {
+	if s := f.look(); s.SystemID != NoTimeline || s.Empty {
 		t.Errorf("%+v", s)
 	}
 	f.halt("none 3")
-	fails(t, f.Promote(t.Context(), 2, database.Group{}), "nobody has chosen the data")
+	fails(t, f.Promote(t.Context(), 2, database.SyncGroup{}), "nobody has chosen the data")
 	f.wantCalls("halt")
 	f.prints("status", "primary empty 0") // nobody misses what it accepts
 	if s := f.look(); !s.Empty || s.Writable {
@@ -252,7 +252,7 @@ func TestDeletedData(t *testing.T) {
 	f.prints("status", "primary 7:data: 40")
 	f.look()
 	f.prints("status", "primary empty 55")
-	if s := f.look(); s.Empty || s.Timeline != 7 || s.System != "data" {
+	if s := f.look(); s.Empty || s.Timeline != 7 || s.SystemID != "data" {
 		t.Errorf("%+v", s)
 	}
 	f.wantCalls("promote 7:data:")
@@ -272,7 +272,7 @@ func TestDeletedDataStaySynchronous(t *testing.T) {
 	f := newFake(t, 1)
 	f.prints("status", "primary 7:data: 40")
 	f.look()
-	ok(t, f.Confirm(t.Context(), 7, database.Group{Hosts: []netip.Addr{self, second}, Need: 1}))
+	ok(t, f.SetSyncGroup(t.Context(), 7, database.SyncGroup{Hosts: []netip.Addr{self, second}, Acks: 1}))
 	f.calls()
 	f.prints("status", "primary empty 55")
 	f.look()
@@ -308,7 +308,7 @@ func TestWrongAnswers(t *testing.T) {
 		"primary 7:data: 30\nserver-2 9": `"server-2 9" is not the ADDRESS and the PLACE of a replica`,
 	} {
 		f.prints("status", text)
-		_, err := f.Look(t.Context())
+		_, err := f.Poll(t.Context())
 		fails(t, err, want)
 	}
 	f.prints("halt", "replica 7:data: 30")
@@ -319,7 +319,7 @@ func TestWrongAnswers(t *testing.T) {
 	f.prints("status", "primary 7:data: 30")
 	f.look()
 	f.on("status", "echo connection refused >&2; exit 1")
-	if s := f.look(); s.Up || s.Writable || s.System != "data" || s.Place != 30 {
+	if s := f.look(); s.Up || s.Writable || s.SystemID != "data" || s.Offset != 30 {
 		t.Errorf("%+v", s)
 	}
 
@@ -327,10 +327,10 @@ func TestWrongAnswers(t *testing.T) {
 	f.on("status", "exec sleep 60")
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	_, err = f.Look(ctx)
+	_, err = f.Poll(ctx)
 	fails(t, err, "status: context deadline exceeded")
 	ok(t, os.Remove(f.Command[0]))
-	_, err = f.Look(t.Context())
+	_, err = f.Poll(t.Context())
 	fails(t, err, "no such file or directory")
 }
 
@@ -338,10 +338,10 @@ func TestWrongAnswers(t *testing.T) {
 func TestUnknownLines(t *testing.T) {
 	f := newFake(t, 0)
 	f.prints("status", "colour blue\nprimary 7:data: 30\nfree-memory 5 GB\n10.0.0.2 30\nrun a\nwell")
-	if s := f.look(); !s.Writable || s.Place != 30 || len(s.Replicas) != 1 || s.Run != "a" {
+	if s := f.look(); !s.Writable || s.Offset != 30 || len(s.Replicas) != 1 || s.RunID != "a" {
 		t.Errorf("%+v", s)
 	}
-	if r := f.halt("7:data: 30\ncolour blue"); r.Place != 30 {
+	if r := f.halt("7:data: 30\ncolour blue"); r.Offset != 30 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -356,7 +356,7 @@ func TestTimeline(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, at) || got.system != first.system || len(got.forks) != maxForks {
 		t.Errorf("%v: %+v, %v", at, got, err)
 	}
-	if last := got.forks[maxForks-1]; last != (database.Position{Timeline: 30, Place: 290}) {
+	if last := got.forks[maxForks-1]; last != (database.Position{Timeline: 30, Offset: 290}) {
 		t.Error(last)
 	}
 }
@@ -400,10 +400,10 @@ func TestDeletedDataDuringDemotion(t *testing.T) {
 			f.prints("status", "primary 1:data: 10")
 			f.look()
 			f.prints("status", "primary none 20")
-			_, err := f.Look(t.Context())
+			_, err := f.Poll(t.Context())
 			ok(t, err)
 			c.during = during
-			f.Tend(t.Context())
+			f.Reconcile(t.Context())
 			f.wantCalls(call + then)
 		}
 	}

@@ -34,14 +34,14 @@ func newTimeline() Timeline { return Timeline{number: 1, system: strings.ToLower
 
 // next returns the timeline of a promotion at a place of this one.
 func (t Timeline) next(number, place uint64) Timeline {
-	forks := append(slices.Clone(t.forks), database.Position{Timeline: t.number, Place: place})
+	forks := append(slices.Clone(t.forks), database.Position{Timeline: t.number, Offset: place})
 	return Timeline{number, t.system, forks[max(0, len(forks)-maxForks):]}
 }
 
 func (t Timeline) String() string {
 	var forks []string
 	for _, f := range t.forks {
-		forks = append(forks, fmt.Sprintf("%d@%d", f.Timeline, f.Place))
+		forks = append(forks, fmt.Sprintf("%d@%d", f.Timeline, f.Offset))
 	}
 	return fmt.Sprintf("%d:%s:%s", t.number, t.system, strings.Join(forks, ","))
 }
@@ -67,7 +67,7 @@ func ParseTimeline(word string) (t Timeline, err error) {
 		if err != nil || err2 != nil {
 			return t, wrong
 		}
-		t.forks = append(t.forks, database.Position{Timeline: n, Place: p})
+		t.forks = append(t.forks, database.Position{Timeline: n, Offset: p})
 	}
 	return t, nil
 }

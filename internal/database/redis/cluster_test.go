@@ -27,11 +27,11 @@ func TestRestartedPrimary(t *testing.T) {
 	crash := func(i int) {
 		t.Helper()
 		h := c.Hosts[i]
-		run := h.Driver.State().Server.Run
+		run := h.Driver.State().Server.RunID
 		all[i].kill()
 		all[i].start()
 		ok(t, needs.Poll(func() error {
-			if s := h.Driver.State(); !s.Server.Up || s.Server.Run == run || s.Phase != database.Replica {
+			if s := h.Driver.State(); !s.Server.Up || s.Server.RunID == run || s.Phase != database.Replica {
 				return fmt.Errorf("the daemon has not seen the start: %+v", s)
 			}
 			return nil

@@ -36,7 +36,7 @@ func ConfigOf(command []string) (config string, ok bool) {
 func Serve(ctx context.Context, args []string) (string, error) {
 	config, call := cutConfig(args)
 	return program.Serve(ctx, func(o database.ServerOptions) program.Controller {
-		o.Config = config
+		o.ConfigFile = config
 		return newController(o)
 	}, os.LookupEnv, call)
 }

@@ -44,7 +44,7 @@ func TestEarlierDaemons(t *testing.T) {
 			try := func(r *redis, call string) (string, error) {
 				t.Helper()
 				out, err := program.Serve(t.Context(), func(o database.ServerOptions) program.Controller {
-					o.Config = r.config
+					o.ConfigFile = r.config
 					return newController(o)
 				}, func(name string) (string, bool) {
 					if name == "MURAKUMO_ADDRESS" {

@@ -52,7 +52,7 @@ func (c *controller) Keep(ctx context.Context, at database.Position) (file strin
 		if err != nil {
 			return "", err
 		}
-		return keepSave(p, saved, fmt.Sprintf("%s%d-%d.rdb", keptPrefix, at.Timeline, at.Place))
+		return keepSave(p, saved, fmt.Sprintf("%s%d-%d.rdb", keptPrefix, at.Timeline, at.Offset))
 	})
 }
 
@@ -65,7 +65,7 @@ func (c *controller) save(ctx context.Context, s settings, at database.Position)
 			switch {
 			case err != nil, v.saving: // also a save that began earlier, with older data
 				return err
-			case v.Place != at.Place:
+			case v.Place != at.Offset:
 				return errors.New("the Redis server has other data than when it was halted")
 			case !begun:
 				begun = true

@@ -28,8 +28,8 @@ func TestRepairKeeps(t *testing.T) {
 		}
 		_, err := primary.calls().Keep(t.Context(), primary.look().Position)
 		fails(t, err, "runs as root")
-		ok(t, primary.Promote(t.Context(), 2, database.Group{}))
-		from := database.Source{Host: primary.Self, Report: primary.look().Report()}
+		ok(t, primary.Promote(t.Context(), 2, database.SyncGroup{}))
+		from := database.Source{Host: primary.Self, PositionReport: primary.look().PositionReport()}
 		var earlier []string
 		for age := range maxKept {
 			earlier = append(earlier, fmt.Sprintf("%s/%s0-%d.rdb", old.dir, keptPrefix, age))
@@ -37,7 +37,7 @@ func TestRepairKeeps(t *testing.T) {
 			ok(t, errors.Join(os.WriteFile(earlier[age], nil, 0o600), os.Chtimes(earlier[age], when, when)))
 		}
 
-		file := fmt.Sprintf("%s/%s1-%d.rdb", old.dir, keptPrefix, old.look().Place)
+		file := fmt.Sprintf("%s/%s1-%d.rdb", old.dir, keptPrefix, old.look().Offset)
 		_, discarded, err := old.Repair(t.Context(), from)
 		ok(t, err)
 		old.want("", "GET", "only-on-"+old.host)

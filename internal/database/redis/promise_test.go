@@ -53,7 +53,7 @@ func TestLookChangesNothing(t *testing.T) {
 	original := r.configText()
 	r.send(command{"PSYNC", "?", "-1"}) // it counts its place only when it has had a replica
 	state := func() string {
-		files, err := os.ReadDir(r.Folder)
+		files, err := os.ReadDir(r.StateDir)
 		ok(t, err)
 		return fmt.Sprint(r.configText(), files, r.send(append(readBack(), get(timelineKey), get(placeKey))...))
 	}
@@ -61,13 +61,13 @@ func TestLookChangesNothing(t *testing.T) {
 		t.Helper()
 		before := state()
 		for range 2 {
-			_, _ = r.Look(t.Context()) // it may fail
+			_, _ = r.Poll(t.Context()) // it may fail
 			_, _ = r.Examine(t.Context())
 		}
 		if after := state(); after != before {
 			t.Errorf("%s: a look has made\n%s\ninto\n%s", what, before, after)
 		}
-		if r.Tend(t.Context()); state() == before {
+		if r.Reconcile(t.Context()); state() == before {
 			t.Errorf("%s: nothing was kept up", what)
 		}
 	}

@@ -44,7 +44,7 @@ type controller struct {
 func New(o database.ServerOptions) *program.Server { return program.Over(o, newController(o)) }
 
 func newController(o database.ServerOptions) *controller {
-	return &controller{config: o.Config, self: o.Self, vips: o.VIPs, waits: o.Synchronous > 0, disk: make(chan struct{}, 1)}
+	return &controller{config: o.ConfigFile, self: o.Self, vips: o.VIPs, waits: o.Synchronous > 0, disk: make(chan struct{}, 1)}
 }
 
 // with connects to the server of this host for the time of a function.

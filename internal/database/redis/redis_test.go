@@ -59,7 +59,7 @@ func TestServers(t *testing.T) {
 		second.follow(first)
 		first.want("OK", "SET", "a", "1")
 		first.want("1", "WAIT", "1", "5000")
-		if s := first.look(); s.Waits.Need != 1 || len(s.Waits.Hosts) != 2 || s.Run == "" {
+		if s := first.look(); s.SyncGroup.Acks != 1 || len(s.SyncGroup.Hosts) != 2 || s.RunID == "" {
 			t.Errorf("%+v", s)
 		}
 
@@ -89,10 +89,10 @@ func TestServers(t *testing.T) {
 		if got := first.send(command{"PSYNC", "?", "-1"})[0]; got.err == nil {
 			t.Errorf("a halted server passes its data on, so takes-over: false need not be refused: %+v", got)
 		}
-		ok(t, second.Promote(t.Context(), 2, database.Group{Hosts: []netip.Addr{first.Self, second.Self}, Need: 1}))
-		from := database.Source{Host: second.Self, Report: second.look().Report(), Writable: true}
+		ok(t, second.Promote(t.Context(), 2, database.SyncGroup{Hosts: []netip.Addr{first.Self, second.Self}, Acks: 1}))
+		from := database.Source{Host: second.Self, PositionReport: second.look().PositionReport(), Writable: true}
 		ok(t, first.Follow(t.Context(), old, from))
-		ok(t, second.Prove(t.Context()))
+		ok(t, second.TestCommit(t.Context()))
 		second.want("OK", "SET", "c", "1")
 		second.want("1", "WAIT", "1", "5000")
 		first.want("1", "GET", "b")
@@ -113,9 +113,9 @@ func TestServers(t *testing.T) {
 		ok(t, first.calls().Demote(t.Context(), false))
 		first.wantKilled()
 		first.start()
-		_, err = first.Look(t.Context()) // its setting is that of the file again
+		_, err = first.Poll(t.Context()) // its setting is that of the file again
 		fails(t, err, "MASTERDOWN")
-		first.Tend(t.Context())
+		first.Reconcile(t.Context())
 		if s := first.look(); s.Writable || s.Source.IsValid() {
 			t.Errorf("%+v", s)
 		}
@@ -136,8 +136,8 @@ func TestRestarts(t *testing.T) {
 		r.kill()
 		r.start()
 		r.want("", "GET", "confirmed")
-		fails(t, r.Promote(t.Context(), 2, database.Group{}), "it was halted")
-		if s := r.look(); s.Writable || !s.Newest.Equal(time.Unix(old, 0)) {
+		fails(t, r.Promote(t.Context(), 2, database.SyncGroup{}), "it was halted")
+		if s := r.look(); s.Writable || !s.LastCommitAt.Equal(time.Unix(old, 0)) {
 			t.Errorf("%+v", s)
 		}
 	})
@@ -159,13 +159,13 @@ func TestEvictsTheTimeline(t *testing.T) {
 			r.kill()
 			r.start()
 			r.Server = New(r.Options) // another daemon
-			if s := r.look(); s.System != "data" || s.Timeline != 1 || s.Place == 0 {
+			if s := r.look(); s.SystemID != "data" || s.Timeline != 1 || s.Offset == 0 {
 				t.Errorf("%s: %+v", r.host, s)
 			}
 		}
 		_, err := second.Halt(t.Context())
 		ok(t, err)
-		ok(t, second.Promote(t.Context(), 2, database.Group{}))
+		ok(t, second.Promote(t.Context(), 2, database.SyncGroup{}))
 		second.want("1", "GET", "a")
 	})
 }
@@ -178,7 +178,7 @@ func TestAppendOnly(t *testing.T) {
 		first.choose()
 		second.follow(first)
 		first.want("OK", "SET", "a", strings.Repeat("x", 1000))
-		place := first.look().Place // the next look stores it
+		place := first.look().Offset // the next look stores it
 		ok(t, needs.Poll(func() error {
 			first.look()
 			if got := first.do("GET", "murakumo:place"); !isAtLeast(got, place) {
@@ -188,7 +188,7 @@ func TestAppendOnly(t *testing.T) {
 		}))
 		first.kill()
 		first.start()
-		if s := first.look(); s.Place < place || s.Timeline != 1 {
+		if s := first.look(); s.Offset < place || s.Timeline != 1 {
 			t.Errorf("it was at %d, and is at %+v", place, s)
 		}
 	})
@@ -247,7 +247,7 @@ func TestFullMemory(t *testing.T) {
 				t.Errorf("a full replica with %s: %+v", x[0], s)
 			}
 		}
-		ok(t, r.Promote(t.Context(), 2, database.Group{}))
+		ok(t, r.Promote(t.Context(), 2, database.SyncGroup{}))
 		if got := r.do("SET", "a", "1"); !strings.HasPrefix(got, "OOM") {
 			t.Errorf("the memory is not full: %s", got)
 		}
@@ -257,12 +257,12 @@ func TestFullMemory(t *testing.T) {
 		if x, err := r.Examine(t.Context()); err != nil || x.Mistake != "" {
 			t.Errorf("people hear it twice: %+v, %v", x, err)
 		}
-		ok(t, r.Touch(t.Context())) // no other host takes over
+		ok(t, r.ProbeDisk(t.Context())) // no other host takes over
 
 		t.Log("it has memory, and lacks replicas")
 		r.want("OK", "CONFIG", "SET", "maxmemory", "0")
 		r.want("OK", "CONFIG", "SET", "min-replicas-to-write", "1")
-		if s := r.look(); s.NoWrites != "" || s.Waits.Need != 1 {
+		if s := r.look(); s.NoWrites != "" || s.SyncGroup.Acks != 1 {
 			t.Errorf("the group shows that: %+v", s)
 		}
 		r.Synchronous = 0
@@ -319,10 +319,10 @@ func TestFullOfClients(t *testing.T) {
 		if x, err := r.Examine(t.Context()); err != nil || !strings.Contains(x.Mistake, "maxclients") {
 			t.Errorf("nobody hears of it: %+v, %v", x, err)
 		}
-		run := r.look().Run
+		run := r.look().RunID
 		_, err := r.Halt(t.Context()) // its memory may have the newest data, so the connections end, and not the server
 		ok(t, err)
-		if s := r.look(); s.Writable || s.Run != run {
+		if s := r.look(); s.Writable || s.RunID != run {
 			t.Errorf("it was halted in run %s: %+v", run, s)
 		}
 		r.fill()
@@ -366,17 +366,17 @@ func TestFullDisk(t *testing.T) {
 	both(t, func(t *testing.T) {
 		r := newRedis(t, 1, "save 3600 1")[0]
 		r.choose()
-		ok(t, r.Touch(t.Context()))
+		ok(t, r.ProbeDisk(t.Context()))
 		ok(t, os.Mkdir(filepath.Join(r.dir, "dump.rdb"), 0o700))
 		r.do("BGSAVE")
 		ok(t, needs.Poll(func() error {
 			r.look()
-			if err := r.Touch(t.Context()); err == nil {
+			if err := r.ProbeDisk(t.Context()); err == nil {
 				return errors.New("nobody notices that the primary cannot write")
 			}
 			return nil
 		}))
-		fails(t, r.Touch(t.Context()), "MISCONF")
+		fails(t, r.ProbeDisk(t.Context()), "MISCONF")
 		if s := r.look(); s.NoWrites != isUnsaved {
 			t.Errorf("nobody hears why clients cannot write: %+v", s)
 		}
@@ -454,7 +454,7 @@ func TestPassword(t *testing.T) {
 		r.choose()
 		r.want("OK", "CONFIG", "SET", "requirepass", "changed")
 		r.password = "changed"
-		s, err := r.Look(t.Context()) // with an error it counts as dead only after some time
+		s, err := r.Poll(t.Context()) // with an error it counts as dead only after some time
 		fails(t, err, "WRONGPASS")
 		if s.Unready == "" {
 			t.Error("nobody hears of it before a takeover")
@@ -517,13 +517,13 @@ func TestLargeData(t *testing.T) {
 		}
 		first.want("OK", data...)
 		second.want("OK", "CONFIG", "SET", "key-load-delay", "4000") // microseconds
-		copied, report := make(chan error, 1), first.look().Report()
+		copied, report := make(chan error, 1), first.look().PositionReport()
 		go func() {
-			_, err := second.Copy(t.Context(), database.Source{Host: first.Self, Report: report})
+			_, err := second.Copy(t.Context(), database.Source{Host: first.Self, PositionReport: report})
 			copied <- err
 		}()
 		ok(t, needs.Poll(func() error {
-			if s, err := second.Look(t.Context()); err != nil || !s.Up || s.Source != first.Self || !strings.Contains(second.do("INFO", "persistence"), "loading:1") {
+			if s, err := second.Poll(t.Context()); err != nil || !s.Up || s.Source != first.Self || !strings.Contains(second.do("INFO", "persistence"), "loading:1") {
 				return fmt.Errorf("it does not load the data: %+v, %w", s, err)
 			}
 			return nil
@@ -598,12 +598,12 @@ func TestLongScript(t *testing.T) {
 		_, err = fmt.Fprint(c, "AUTH secret\r\nEVAL \"while true do end\" 0\r\n")
 		ok(t, err)
 		ok(t, needs.Poll(func() error {
-			if _, err := r.Look(t.Context()); err == nil {
+			if _, err := r.Poll(t.Context()); err == nil {
 				return errors.New("the script has not begun")
 			}
 			return nil
 		}))
-		if s, _ := r.Look(t.Context()); !strings.Contains(s.Unready, "SCRIPT KILL") || strings.Contains(s.Unready, "password") {
+		if s, _ := r.Poll(t.Context()); !strings.Contains(s.Unready, "SCRIPT KILL") || strings.Contains(s.Unready, "password") {
 			t.Errorf("%+v", s)
 		}
 		ok(t, r.Kill())
@@ -622,7 +622,7 @@ func TestWithoutPassword(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 		r.want("OK", "CONFIG", "SET", "requirepass", "secret")
-		_, err := r.Look(t.Context())
+		_, err := r.Poll(t.Context())
 		fails(t, err, "refuses the password in "+r.config)
 	})
 }

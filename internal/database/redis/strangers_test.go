@@ -27,16 +27,16 @@ func (r *redis) outputs() string {
 	ctx := r.t.Context()
 	var out strings.Builder
 	note := func(all ...any) { fmt.Fprintf(&out, "%+v\n", all) }
-	note(r.Look(ctx))
-	r.Tend(ctx)
+	note(r.Poll(ctx))
+	r.Reconcile(ctx)
 	note(r.Examine(ctx))
-	note(r.Touch(ctx))
-	note(r.Confirm(ctx, 1, database.Group{}))
+	note(r.ProbeDisk(ctx))
+	note(r.SetSyncGroup(ctx, 1, database.SyncGroup{}))
 	for _, call := range []string{"status", "follow " + r.host, "halt", "status", "promote 1:data:"} {
 		note(program.Serve(ctx, func(database.ServerOptions) program.Controller { return r.calls() },
 			func(string) (string, bool) { return "", true }, strings.Fields(call)))
 	}
-	files, err := filepath.Glob(r.Folder + "/*")
+	files, err := filepath.Glob(r.StateDir + "/*")
 	ok(r.t, err)
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -65,7 +65,7 @@ func TestHostileText(t *testing.T) {
 		hostile := "a[$(touch " + marker + ")]`touch " + marker + "` " + secret + "\x1b[2J\r\nfault " + secret + "\r\nrole:slave\r\n"
 		stays := func(where string) {
 			t.Helper()
-			if s := r.look(); !s.Writable || s.System != "data" || s.Timeline != 1 || s.Place > 1<<30 || s.Newest.Year() > 9999 || len(s.Replicas) > 0 {
+			if s := r.look(); !s.Writable || s.SystemID != "data" || s.Timeline != 1 || s.Offset > 1<<30 || s.LastCommitAt.Year() > 9999 || len(s.Replicas) > 0 {
 				t.Errorf("after %s: %+v", where, s)
 			}
 			r.wantSilence(where)
@@ -140,7 +140,7 @@ func TestForeignServer(t *testing.T) {
 				}()
 			}
 		}()
-		if s, _ := r.Look(t.Context()); s.Up {
+		if s, _ := r.Poll(t.Context()); s.Up {
 			t.Errorf("%.30q: %+v", response, s)
 		}
 		r.wantSilence(fmt.Sprintf("the response %.30q", response))
@@ -214,7 +214,7 @@ func TestFilesOfOthers(t *testing.T) {
 		}, false, false},
 		{"a link of the user to a folder of root", func(t *testing.T, r *redis) string {
 			other := file(t, openDir(t), 0o600)
-			r.Config = link(t, stranger, filepath.Dir(other), r.dir+"/folder") + "/other.conf"
+			r.ConfigFile = link(t, stranger, filepath.Dir(other), r.dir+"/folder") + "/other.conf"
 			return other
 		}, false, false},
 		{"a hard link to a file of root", func(t *testing.T, r *redis) string {
@@ -228,8 +228,8 @@ func TestFilesOfOthers(t *testing.T) {
 			return other
 		}, true, true},
 		{"a file of root in the folder of the user", func(t *testing.T, r *redis) string {
-			r.Config = file(t, r.dir, 0o600)
-			return r.Config
+			r.ConfigFile = file(t, r.dir, 0o600)
+			return r.ConfigFile
 		}, true, true},
 	} {
 		t.Run(x.name, func(t *testing.T) {

@@ -69,8 +69,8 @@ func prepare(t *testing.T, n int, settings ...string) (all []*redis) {
 		r.config = filepath.Join(r.dir, "redis.conf")
 		lines := append([]string{"port " + port, "bind " + h, "dir " + r.dir, "logfile " + r.dir + "/log", "requirepass secret", "repl-diskless-sync-delay 0"}, settings...)
 		ok(t, os.WriteFile(r.config, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
-		r.Server = New(database.ServerOptions{Config: r.config, Alias: "cache", Self: addrs[i], Synchronous: 1, Log: r.log.Logger(), Folder: t.TempDir(),
-			Hosts: func() []netip.Addr { return addrs }})
+		r.Server = New(database.ServerOptions{ConfigFile: r.config, Alias: "cache", Self: addrs[i], Synchronous: 1, Log: r.log.Logger(), StateDir: t.TempDir(),
+			OtherHosts: func() []netip.Addr { return addrs }})
 		t.Cleanup(r.kill)
 		all = append(all, r)
 	}
@@ -215,9 +215,9 @@ func (r *redis) fill() {
 // look looks and tends, as the daemon does each second.
 func (r *redis) look() database.Status {
 	r.t.Helper()
-	s, err := r.Look(r.t.Context())
+	s, err := r.Poll(r.t.Context())
 	ok(r.t, err)
-	r.Tend(r.t.Context())
+	r.Reconcile(r.t.Context())
 	return s
 }
 
@@ -243,7 +243,7 @@ func (r *redis) choose() {
 // follow copies the data of a primary, and follows it.
 func (r *redis) follow(p *redis) {
 	r.t.Helper()
-	from := database.Source{Host: p.Self, Report: p.look().Report(), Writable: true}
+	from := database.Source{Host: p.Self, PositionReport: p.look().PositionReport(), Writable: true}
 	own, err := r.Copy(r.t.Context(), from)
 	ok(r.t, err)
 	ok(r.t, r.Follow(r.t.Context(), own, from))
@@ -254,7 +254,7 @@ func (r *redis) follow(p *redis) {
 		}
 		return nil
 	}))
-	ok(r.t, p.Confirm(r.t.Context(), 1, database.Group{Hosts: []netip.Addr{p.Self, r.Self}, Need: 1}))
+	ok(r.t, p.SetSyncGroup(r.t.Context(), 1, database.SyncGroup{Hosts: []netip.Addr{p.Self, r.Self}, Acks: 1}))
 }
 
 func ok(t *testing.T, err error) {

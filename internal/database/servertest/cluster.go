@@ -41,9 +41,9 @@ type Place struct {
 // Cluster has servers that form one database.
 type Cluster struct {
 	t    *testing.T
-	rule database.Rule
+	rule database.Config
 	mu   sync.Mutex // guards what follows
-	note database.Note
+	note database.Topology
 	// token is that of the newest lease, held by holder.
 	token, version uint64
 	holder         netip.Addr
@@ -60,7 +60,7 @@ type Host struct {
 	*Cluster
 	Addr   netip.Addr
 	Server Server
-	Driver *database.Driver
+	Driver *database.Runner
 	Ended  chan error // of Take and Leave
 	Stop   context.CancelFunc
 }
@@ -69,7 +69,7 @@ var errCut = errors.New("cut off")
 
 // New returns a cluster with n hosts. Only the first one has data. Commits wait for so many replicas.
 func New(t *testing.T, n, synchronous int, server func(Place) Server) *Cluster {
-	c := &Cluster{t: t, rule: database.Rule{Synchronous: synchronous}, cut: map[netip.Addr]bool{}, Discarded: make(chan string, 8), Warned: make(chan string, 8)}
+	c := &Cluster{t: t, rule: database.Config{Synchronous: synchronous}, cut: map[netip.Addr]bool{}, Discarded: make(chan string, 8), Warned: make(chan string, 8)}
 	for i := range n {
 		c.Hosts = append(c.Hosts, &Host{Cluster: c, Addr: netip.AddrFrom4([4]byte{127, 0, 9, byte(i + 1)}), Ended: make(chan error, 8)})
 	}
@@ -109,12 +109,12 @@ func (c *Cluster) SetStrict() { c.rule.Strict = true }
 func (h *Host) Start() {
 	rule := h.rule
 	rule.Self = h.Addr
-	var mark database.Mark
+	var mark database.Watermark
 	if h.Driver != nil {
 		mark = h.Driver.State().Mark
 	}
-	driver := database.NewDriver(database.Options{
-		Name: "db", Rule: rule, Server: h.Server, Notes: h, Peers: h, Situation: h.situation, System: h.note.System, Mark: mark,
+	driver := database.NewRunner(database.RunnerOptions{
+		Name: "db", Config: rule, Server: h.Server, Topologies: h, Peers: h, Situation: h.situation, System: h.note.SystemID, Mark: mark,
 		Ended:     func(err error, _ bool) { h.Ended <- err },
 		Discarded: func(what string) { h.Discarded <- what },
 		Warned:    func(why string) { h.Warned <- why },
@@ -139,16 +139,16 @@ func (h *Host) isCut() bool {
 }
 
 // Read is part of [database.Notes], as is Write.
-func (h *Host) Read(context.Context) (database.Note, uint64, uint64, error) {
+func (h *Host) Read(context.Context) (database.Topology, uint64, uint64, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.cut[h.Addr] {
-		return database.Note{}, 0, 0, errCut
+		return database.Topology{}, 0, 0, errCut
 	}
 	return h.note, h.token, h.version, nil
 }
 
-func (h *Host) Write(_ context.Context, n database.Note) error {
+func (h *Host) Write(_ context.Context, n database.Topology) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.cut[h.Addr] || h.holder != h.Addr {
@@ -168,16 +168,16 @@ func (h *Host) other(a netip.Addr) (*Host, error) {
 	return nil, errCut
 }
 
-// Halt is part of [database.Peers], as are Find, Summon and Tell.
-func (h *Host) Halt(ctx context.Context, a database.Ask) (database.Report, error) {
+// RequestPosition is part of [database.Peers], as are the three methods after it.
+func (h *Host) RequestPosition(ctx context.Context, a database.RequestPosition) (database.PositionReport, error) {
 	o, err := h.other(a.Host)
 	if err != nil {
-		return database.Report{}, err
+		return database.PositionReport{}, err
 	}
-	return o.Driver.Halt(ctx, a)
+	return o.Driver.ReportPosition(ctx, a)
 }
 
-func (h *Host) Find(ctx context.Context, a netip.Addr) (database.Source, error) {
+func (h *Host) QueryServer(ctx context.Context, a netip.Addr) (database.Source, error) {
 	o, err := h.other(a)
 	if err != nil {
 		return database.Source{}, err
@@ -185,21 +185,21 @@ func (h *Host) Find(ctx context.Context, a netip.Addr) (database.Source, error) 
 	return o.Driver.Source(ctx)
 }
 
-func (h *Host) Summon(_ context.Context, a netip.Addr) {
+func (h *Host) AnnouncePrimary(_ context.Context, a netip.Addr) {
 	if o, err := h.other(a); err == nil {
-		o.Driver.Summon()
+		o.Driver.PrimaryAnnounced()
 	}
 }
 
-func (h *Host) Tell(_ context.Context, a netip.Addr, own database.History) (database.History, error) {
+func (h *Host) SendProgress(_ context.Context, a netip.Addr, own database.History) (database.History, error) {
 	o, err := h.other(a)
 	if err != nil {
 		return database.History{}, err
 	}
-	return o.driver().Told(database.Told{Host: h.Addr, History: own}), nil
+	return o.driver().ProgressReceived(database.ProgressReceived{Host: h.Addr, History: own}), nil
 }
 
-func (h *Host) driver() *database.Driver {
+func (h *Host) driver() *database.Runner {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.Driver
@@ -215,7 +215,7 @@ func (h *Host) situation() database.Situation {
 	for _, o := range h.Hosts {
 		if o != h && o.Addr != h.unknown {
 			at.Hosts = append(at.Hosts, database.Peer{Host: o.Addr, Alive: !h.cut[h.Addr] && !h.cut[o.Addr]})
-			if o.Driver != nil && o.Driver.State().Server.Partial {
+			if o.Driver != nil && o.Driver.State().Server.Filtered {
 				at.Asynchronous = append(at.Asynchronous, o.Addr)
 			}
 		}
@@ -238,7 +238,7 @@ func (c *Cluster) Forget(i int) {
 }
 
 // Forge changes the note, as a daemon that the test stands in for would, or a fault of the rules.
-func (c *Cluster) Forge(change func(*database.Note)) {
+func (c *Cluster) Forge(change func(*database.Topology)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	change(&c.note)
@@ -302,12 +302,12 @@ func (c *Cluster) Settled(primary int) {
 	begin := time.Now()
 	if err := needs.Poll(func() error {
 		for i, h := range c.Hosts { // one that is about to connect again would undo what a test does to it
-			if s := h.Driver.State(); i != primary && (!s.Server.Streams || s.Task != database.None || s.Judgement.Usable && s.Judgement.Verdict != database.Complete) {
+			if s := h.Driver.State(); i != primary && (!s.Server.Streaming || s.Task != database.None || s.Judgement.Usable && s.Judgement.Verdict != database.Complete) {
 				return fmt.Errorf("host %d does not follow yet: %v: %s", i, s, s.Why)
 			}
 		}
 		s := c.Hosts[primary].Driver.State()
-		if s.Phase == database.Primary && s.Proven && len(s.Server.Replicas) == len(c.Hosts)-1 && len(s.Note.Groups) == 1 && len(s.Group.Hosts) == len(c.Hosts) {
+		if s.Phase == database.Primary && s.Proven && len(s.Server.Replicas) == len(c.Hosts)-1 && len(s.Note.SyncGroups) == 1 && len(s.Group.Hosts) == len(c.Hosts) {
 			return nil
 		}
 		return fmt.Errorf("not all hosts follow %d: %+v", primary, s)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // This file finds out why a server does not start. systemctl only says where to look.
@@ -71,7 +71,7 @@ func (s *Start) Read() (text []byte) {
 }
 
 func readFrom(file string, begin int64) []byte {
-	f, err := folder.Open(file)
+	f, err := datadir.Open(file)
 	if err != nil {
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // Proof is what a replica knows about a takeover before there is one. A takeover itself does not ask: it would be too late.
@@ -49,7 +49,7 @@ func (p *Proof) Forget() { p.flaw.Store(nil) }
 // FullDisk returns that a new primary has too little space in one of these folders, "" if it has enough. They can be on several disks.
 func FullDisk(paths ...string) string {
 	for _, path := range paths {
-		if free, size := folder.Space(path); size > 0 && free < leastSpace {
+		if free, size := datadir.Space(path); size > 0 && free < leastSpace {
 			if target, err := filepath.EvalSymlinks(path); err == nil {
 				path = target
 			}

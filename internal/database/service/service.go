@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // Service is a server as this host runs it.
@@ -31,7 +31,7 @@ type Service struct {
 	// Explain returns what a log says about why the server does not start; "": nothing. Clients can write into the log, so it decides nothing.
 	Explain func(log []byte) string
 	// Owner reads the log.
-	Owner folder.Owner
+	Owner datadir.Owner
 	// Last is the last start.
 	Last *Start
 }
@@ -39,13 +39,13 @@ type Service struct {
 // Start is when a server was started, or was told something, and how long its log was then. What is before that can be errors of last week.
 type Start struct {
 	at      time.Time
-	owner   folder.Owner
+	owner   datadir.Owner
 	log     func() []string
 	lengths map[string]int64
 }
 
 // Now returns a start at this moment.
-func Now(owner folder.Owner, log func() []string) *Start {
+func Now(owner datadir.Owner, log func() []string) *Start {
 	s := &Start{time.Now(), owner, log, map[string]int64{}}
 	for _, file := range log() {
 		s.lengths[file] = length(file)

@@ -33,7 +33,7 @@ type Workers struct {
 }
 
 func (w Workers) order(from database.Source) order {
-	return order{Kind: w.Kind, Alias: w.Alias, Data: w.Data, Unit: w.Unit, Folder: w.Folder, Self: w.Self, Keys: w.Keys(), Hosts: w.Hosts(), From: from}
+	return order{Kind: w.Kind, Alias: w.Alias, Data: w.DataDir, Unit: w.Unit, Folder: w.StateDir, Self: w.Self, Keys: w.Keys(), Hosts: w.OtherHosts(), From: from}
 }
 
 var errNoResult = errors.New("the process that copies has ended without a result")
@@ -43,12 +43,12 @@ func (w Workers) Receive(ctx context.Context, from database.Source, here func(co
 	if !available {
 		return here(ctx, from)
 	}
-	dir, err := os.Open(w.Folder)
+	dir, err := os.Open(w.StateDir)
 	if err != nil {
 		return w.without(ctx, from, here, err)
 	}
 	defer dir.Close()
-	id := sha256.Sum256([]byte(w.Data))
+	id := sha256.Sum256([]byte(w.DataDir))
 	socket := &net.UnixAddr{Net: "unix", Name: fmt.Sprintf("/proc/self/fd/%d/copy-%x.sock", dir.Fd(), id[:8])} // a path has 107 bytes at most
 	defer func() {
 		if !w.Restarts() {
@@ -125,7 +125,7 @@ func (w Workers) follow(ctx context.Context, conn net.Conn, from database.Source
 			}
 			o.Cancel, done = true, nil
 		case <-time.After(orderEvery):
-			o.Keys, o.Hosts = w.Keys(), w.Hosts()
+			o.Keys, o.Hosts = w.Keys(), w.OtherHosts()
 		}
 	}
 }
@@ -140,10 +140,10 @@ func (w Workers) read(conn net.Conn) error {
 			return result
 		case r.Log != nil:
 			w.log(r.Log)
-		case r.Kept != "" && w.Kept != nil:
-			w.Kept(r.Kept)
+		case r.Kept != "" && w.OnCopyStart != nil:
+			w.OnCopyStart(r.Kept)
 		case r.Progress != nil:
-			w.Advance(r.Progress[0], r.Progress[1])
+			w.ReportProgress(r.Progress[0], r.Progress[1])
 		case r.Result != nil && *r.Result == "":
 			result = nil
 		case r.Result != nil:

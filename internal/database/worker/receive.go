@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 )
 
 // This file is the worker that receives a copy.
@@ -102,7 +102,7 @@ func receive(first order, socket *os.File) error {
 	r := &receiver{order: first}
 	r.ordered = sync.NewCond(&r.mu)
 	o := options(r.present, slog.New(slog.NewJSONHandler(r, nil)))
-	o.Kept, o.Progress = func(folder string) { r.tell(report{Kept: folder}) }, r.noteProgress
+	o.OnCopyStart, o.OnProgress = func(folder string) { r.tell(report{Kept: folder}) }, r.noteProgress
 	o.Attend = func() error { r.attend(); return ctx.Err() }
 	server, ok := newServer(first.Kind, o).(interface {
 		Receive(context.Context, database.Source) error
@@ -139,7 +139,7 @@ func (r *receiver) serve(l *net.UnixListener, first order, cancel func()) error 
 		}
 		r.set(nil, last)
 		daemon.Close()
-		pin := (&folder.Folder{Path: first.Data}).PinCopy()
+		pin := (&datadir.Dir{Path: first.Data}).PinCopy()
 		daemon, err = awaitDaemon(l, pin.Holds)
 		pin.Close()
 	}
@@ -148,7 +148,7 @@ func (r *receiver) serve(l *net.UnixListener, first order, cancel func()) error 
 
 // isSame reports whether two sources are the same primary: the same promotion of the same data on the same host.
 func isSame(a, b database.Source) bool {
-	return a.Host == b.Host && a.System == b.System && a.Timeline == b.Timeline
+	return a.Host == b.Host && a.SystemID == b.SystemID && a.Timeline == b.Timeline
 }
 
 // awaitDaemon returns the connection of the next daemon. untouched reports whether the copy is still that of this worker.

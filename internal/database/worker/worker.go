@@ -47,8 +47,8 @@ type order struct {
 func options(present func() order, log *slog.Logger) database.ServerOptions {
 	o := present()
 	return database.ServerOptions{
-		Alias: o.Alias, Data: o.Data, Unit: o.Unit, Folder: o.Folder, Self: o.Self, Log: log,
-		Keys: func() []string { return present().Keys }, Hosts: func() []netip.Addr { return present().Hosts },
+		Alias: o.Alias, DataDir: o.Data, Unit: o.Unit, StateDir: o.Folder, Self: o.Self, Log: log,
+		Keys: func() []string { return present().Keys }, OtherHosts: func() []netip.Addr { return present().Hosts },
 	}
 }
 

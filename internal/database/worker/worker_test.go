@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/folder"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 	"murakumo/internal/testkit/needs"
 )
@@ -27,20 +27,20 @@ func TestMain(m *testing.M) {
 // slowCopy is a product whose transfer lasts until the test writes a file. Its data are the number of the process that has copied them.
 type slowCopy struct{ database.ServerOptions }
 
-func filesOf(o database.ServerOptions) *folder.Folder {
-	return &folder.Folder{Path: o.Data, Notes: o.Folder, Owner: folder.Owner{UID: os.Getuid(), GID: os.Getgid()}, Attend: o.Attend, Log: o.Log}
+func filesOf(o database.ServerOptions) *datadir.Dir {
+	return &datadir.Dir{Path: o.DataDir, Notes: o.StateDir, Owner: datadir.Owner{UID: os.Getuid(), GID: os.Getgid()}, Attend: o.Attend, Log: o.Log}
 }
 
 func (s slowCopy) Receive(ctx context.Context, _ database.Source) error {
 	attend := s.Attend
-	s.Attend = func() error { return errors.Join(os.WriteFile(s.Folder+"/waits", nil, 0o600), attend()) }
+	s.Attend = func() error { return errors.Join(os.WriteFile(s.StateDir+"/waits", nil, 0o600), attend()) }
 	f := filesOf(s.ServerOptions)
-	return f.During(folder.Copying, func() error {
+	return f.During(datadir.Copying, func() error {
 		if err := errors.Join(f.MakeRoom(), os.WriteFile(f.Unfinished()+"/table", []byte(strconv.Itoa(os.Getpid())), 0o600)); err != nil {
 			return err
 		}
-		s.Advance(uint64(os.Getpid()), 0)
-		if err := service.Until(ctx, "the transfer ends", func() (bool, error) { return folder.Exists(s.Folder + "/sent"), nil }); err != nil {
+		s.ReportProgress(uint64(os.Getpid()), 0)
+		if err := service.Until(ctx, "the transfer ends", func() (bool, error) { return datadir.Exists(s.StateDir + "/sent"), nil }); err != nil {
 			return err
 		}
 		return f.Place()
@@ -56,8 +56,8 @@ type host struct {
 func newHost(t *testing.T) host {
 	t.Parallel()
 	return host{t, database.ServerOptions{
-		Alias: "db", Data: filepath.Join(t.TempDir(), "data"), Folder: t.TempDir(), Log: slog.New(slog.DiscardHandler),
-		Keys: func() []string { return nil }, Hosts: func() []netip.Addr { return nil },
+		Alias: "db", DataDir: filepath.Join(t.TempDir(), "data"), StateDir: t.TempDir(), Log: slog.New(slog.DiscardHandler),
+		Keys: func() []string { return nil }, OtherHosts: func() []netip.Addr { return nil },
 	}}
 }
 
@@ -78,7 +78,7 @@ func (h host) begin(restarts bool) int {
 	ctx, end := context.WithCancel(h.Context())
 	defer end()
 	var pid atomic.Int64
-	h.Progress = func(done, _ uint64) { pid.Store(int64(done)); end() }
+	h.OnProgress = func(done, _ uint64) { pid.Store(int64(done)); end() }
 	if err := h.copy(ctx, 1, restarts); !errors.Is(err, context.Canceled) {
 		h.Fatal(err)
 	}
@@ -91,8 +91,8 @@ func (h host) begin(restarts bool) int {
 // endTransfer returns when the worker has everything.
 func (h host) endTransfer() {
 	h.Helper()
-	if err := errors.Join(os.WriteFile(h.Folder+"/sent", nil, 0o600), needs.Poll(func() error {
-		_, err := os.Stat(h.Folder + "/waits")
+	if err := errors.Join(os.WriteFile(h.StateDir+"/sent", nil, 0o600), needs.Poll(func() error {
+		_, err := os.Stat(h.StateDir + "/waits")
 		return err
 	})); err != nil {
 		h.Fatal(err)
@@ -101,9 +101,9 @@ func (h host) endTransfer() {
 
 // copier returns the process whose copy counts, 0 if none does.
 func (h host) copier() int {
-	text, _ := os.ReadFile(h.Data + "/table")
+	text, _ := os.ReadFile(h.DataDir + "/table")
 	pid, _ := strconv.Atoi(string(text))
-	if filesOf(h.ServerOptions).Is(folder.Copying) {
+	if filesOf(h.ServerOptions).Is(datadir.Copying) {
 		return 0
 	}
 	return pid

@@ -109,7 +109,7 @@ func (r *Database) checkBeside(ctx context.Context) {
 	defer func() { end() }()
 	for {
 		cfg, wanted := r.Config().Beside(r.name), ""
-		s := r.driver.State()
+		s := r.runner.State()
 		primary := s.Phase == database.Primary
 		if cfg != nil {
 			wanted = fmt.Sprint(cfg.Script, cfg.Rule, primary, s.Token)

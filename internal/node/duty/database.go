@@ -34,7 +34,7 @@ type Database struct {
 	name   string
 	duty   *Duty
 	cfg    *config.Database
-	driver *database.Driver
+	runner *database.Runner
 	server product.Server
 	meter  meter
 	beside beside
@@ -54,7 +54,7 @@ type Database struct {
 	retaken            uint64
 	kept               uint64 // the timeline of the primary that people were told lacks transactions of this host
 	system             string // and marked: what the state file has, since markedAt
-	marked             database.Mark
+	marked             database.Watermark
 	markedAt           time.Time
 
 	mu   sync.Mutex           // guards what follows
@@ -83,9 +83,9 @@ func (x *Duty) newDatabase(cfg *config.Database) *Database {
 	r := &Database{shared: x.shared, name: x.name, duty: x, cfg: cfg}
 	r.server = r.newServer()
 	system, mark := r.storedMark()
-	r.driver = database.NewDriver(database.Options{
-		Name: x.name, Rule: database.Rule{Self: x.Self, Synchronous: cfg.Synchronous, Asynchronous: !cfg.Confirms, Strict: cfg.Strict},
-		Server: r.server, Notes: r, Peers: r, Situation: r.situation, Ended: r.ended, Changed: r.changed, Discarded: r.discarded,
+	r.runner = database.NewRunner(database.RunnerOptions{
+		Name: x.name, Config: database.Config{Self: x.Self, Synchronous: cfg.Synchronous, Asynchronous: !cfg.Confirms, Strict: cfg.Strict},
+		Server: r.server, Topologies: r, Peers: r, Situation: r.situation, Ended: r.ended, Changed: r.changed, Discarded: r.discarded,
 		Warned: r.warn, System: system, Mark: mark, Log: x.Log,
 	})
 	return r
@@ -105,11 +105,11 @@ func (r *Database) run(ctx context.Context) error {
 	if r.duty.driver.Last == catalog.DutyActive { // the server did not notice the restart of the daemon
 		r.take()
 	}
-	return r.driver.Run(ctx)
+	return r.runner.Run(ctx)
 }
 
 // Read is part of [database.Notes], as is Write.
-func (r *Database) Read(ctx context.Context) (n database.Note, token, version uint64, err error) {
+func (r *Database) Read(ctx context.Context) (n database.Topology, token, version uint64, err error) {
 	v, number, err := r.Leases.Arbiter.ReadNewest(ctx, r.name)
 	if err == nil {
 		n, err = noteOf(v.Data)
@@ -117,7 +117,7 @@ func (r *Database) Read(ctx context.Context) (n database.Note, token, version ui
 	return n, v.Token, uint64(number), err
 }
 
-func (r *Database) Write(ctx context.Context, n database.Note) error {
+func (r *Database) Write(ctx context.Context, n database.Topology) error {
 	k := r.Leases.Get(r.name)
 	if k == nil {
 		return errors.New("this host does not hold the lease")
@@ -171,7 +171,7 @@ func isSilent(l gossip.Life, now time.Time, lifetime time.Duration) bool {
 // runHook does what the database needs before the hook of the duty. It returns false if that is nothing. The hook runs when
 // the server accepts writes, or when it no longer does.
 func (r *Database) runHook(e failover.DutyEffect) bool {
-	if e.Status != "active" && r.driver.State().Token == 0 {
+	if e.Status != "active" && r.runner.State().Token == 0 {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.down = time.Time{}
@@ -186,7 +186,7 @@ func (r *Database) runHook(e failover.DutyEffect) bool {
 		r.leave(r.Hooks.Expect())
 		_, _, removed := r.Records.Service(r.name)
 		planned := e.Reason != failover.ReasonFailover && e.Reason != failover.ReasonConflict || e.Why.Is(cause.Undelivered)
-		r.driver.Leave(planned, removed || e.Reason == failover.ReasonShutdown)
+		r.runner.Leave(planned, removed || e.Reason == failover.ReasonShutdown)
 	}
 	return true
 }
@@ -218,11 +218,11 @@ func (r *Database) take() {
 		r.ended(err, true)
 		return
 	}
-	r.driver.Take(database.Take{Token: k.Grant().Token, Note: note, Doubtful: v.Doubtful})
+	r.runner.Take(database.Take{Token: k.Grant().Token, Note: note, Doubtful: v.Doubtful})
 }
 
 // noteOf returns the note that the arbiter stores with a lease.
-func noteOf(data []byte) (n database.Note, err error) {
+func noteOf(data []byte) (n database.Topology, err error) {
 	if len(data) > 0 {
 		if err = json.Unmarshal(data, &n); err != nil {
 			err = fmt.Errorf("the arbiter has a note that this release cannot read: %w", err)
@@ -260,7 +260,7 @@ func (r *Database) ended(err error, yield bool) {
 
 // obstacle returns why this host may not take over, "" if it may.
 func (r *Database) obstacle() string {
-	if s := r.driver.State(); s.System == "" && !r.adopted.Load() {
+	if s := r.runner.State(); s.System == "" && !r.adopted.Load() {
 		return unchosen(r.name, s)
 	}
 	if old := r.Leases.Arbiter.DropData(); len(old) > 0 {
@@ -269,7 +269,7 @@ func (r *Database) obstacle() string {
 	if r.isReserved() {
 		return neverTakesOver
 	}
-	if w := r.waited(); w > 0 && w < turn && !r.isPromoted() && r.driver.State().IsBehind(r.Self, rivals(r.Catalog.View(), r.name)) {
+	if w := r.waited(); w > 0 && w < turn && !r.isPromoted() && r.runner.State().IsBehind(r.Self, rivals(r.Catalog.View(), r.name)) {
 		return "other hosts have newer data and go first"
 	}
 	return ""
@@ -285,7 +285,7 @@ func unchosen(alias string, s database.State) string {
 
 // whilePaused returns why a host may not take the duty during a pause, and why it has to release it at once; "": it may, or need not.
 // Only a server that is still the primary gets clients. No other one becomes that, so an active host does not wait for a successor.
-func whilePaused(s database.State, n database.Note, self netip.Addr, why string) (obstacle, excluded string) {
+func whilePaused(s database.State, n database.Topology, self netip.Addr, why string) (obstacle, excluded string) {
 	switch {
 	case s.Phase == database.Primary, s.IsPrimaryOf(n, self):
 		return "", ""
@@ -338,17 +338,17 @@ func (r *Database) changed(s database.State) {
 		r.down = time.Time{}
 		r.duty.driver.Reassert()
 	}
-	if r.fail && s.Phase == database.Replica && s.Server.Streams && !r.lost.IsZero() { // it gets what it lacked
+	if r.fail && s.Phase == database.Replica && s.Server.Streaming && !r.lost.IsZero() { // it gets what it lacked
 		r.fail = false
 		r.duty.driver.Forgive()
 	}
-	if s.Server.Streams { // nothing has to be lost any more
+	if s.Server.Streaming { // nothing has to be lost any more
 		r.acceptLoss.Store(false)
 		if len(r.promoted.lost) > 0 && !r.lost.IsZero() { // after a loss of power, the connection to the last primary stays open for a minute
 			r.promoted = promotion{}
 		}
 	}
-	if s.Server.Streams || s.Phase == database.Primary {
+	if s.Server.Streaming || s.Phase == database.Primary {
 		r.lost, r.followed = time.Time{}, true
 	} else if r.lost.IsZero() {
 		r.lost = time.Now()
@@ -376,8 +376,8 @@ func (r *Database) changed(s database.State) {
 		r.lateness = s.Lateness()
 		r.duty.driver.Wake()
 	}
-	if s.Server.Partial != r.partial {
-		r.partial = s.Server.Partial
+	if s.Server.Filtered != r.partial {
+		r.partial = s.Server.Filtered
 		r.Records.SetPartial(r.name, r.partial)
 	}
 	if s.System != "" {
@@ -412,7 +412,7 @@ func (r *Database) healthy() error {
 		down = r.downBy
 	}
 	r.mu.Unlock()
-	return healthOf(r.driver.State(), down)
+	return healthOf(r.runner.State(), down)
 }
 
 // healthOf returns the same for a state. With down, this host was the primary, and could not use its server any more for that reason.
@@ -424,11 +424,11 @@ func healthOf(s database.State, down string) error {
 		return errors.New(cmp.Or(s.Server.Unready, down))
 	case !s.Known:
 		return errors.New(cmp.Or(s.Why, "the database was not looked at yet"))
-	case s.Server.Broken && s.Server.Unready != "":
+	case s.Server.RepairIncomplete && s.Server.Unready != "":
 		return s.Server.NoCopy()
-	case s.Phase == database.Out, s.Server.Broken:
+	case s.Phase == database.Out, s.Server.RepairIncomplete:
 		return errors.New(cmp.Or(s.Why, "a repair of the data was not completed"))
-	case s.Server.Empty, s.Rebuild, s.System != "" && s.Server.System != s.System:
+	case s.Server.Empty, s.Rebuild, s.System != "" && s.Server.SystemID != s.System:
 		return s.Server.NoCopy()
 	case !s.Server.Up && s.Refuses && s.Why != "":
 		return errors.New(s.Why)
@@ -458,7 +458,7 @@ func (r *Database) readable() error {
 // awaitLook waits for the first look at the server. Until then, the health of an earlier run counts.
 func (r *Database) awaitLook(ctx context.Context) {
 	select {
-	case <-r.driver.Judged():
+	case <-r.runner.Judged():
 	case <-ctx.Done():
 	}
 }
@@ -497,24 +497,24 @@ func (d *Duties) Database(alias string) *Database {
 func (r *Database) newServer() product.Server {
 	x, cfg := r.duty, r.cfg
 	o := database.ServerOptions{
-		Alias: x.name, Data: cfg.Data, Config: cfg.Config, Self: x.Self, Unit: cfg.Unit, Command: cfg.Program, Synchronous: cfg.Synchronous,
-		Keys: func() []string { return x.Config().AuthKeys }, Hosts: func() []netip.Addr { return exclusive.Others(x.Catalog.View(), x.name) },
+		Alias: x.name, DataDir: cfg.Data, ConfigFile: cfg.Config, Self: x.Self, Unit: cfg.Unit, Command: cfg.Program, Synchronous: cfg.Synchronous,
+		Keys: func() []string { return x.Config().AuthKeys }, OtherHosts: func() []netip.Addr { return exclusive.Others(x.Catalog.View(), x.name) },
 		VIPs: func() (all []netip.Addr) {
 			for _, v := range x.cfg.Load().VIPs {
 				all = append(all, v.Prefix.Addr())
 			}
 			return all
 		},
-		Stays: func() bool {
+		IsOnlyCandidate: func() bool {
 			return !slices.ContainsFunc(exclusive.Candidates(x.Catalog.View(), x.name), func(e catalog.Entry) bool {
 				return e.Owner != x.Self && !e.Drained && !e.Candidate().Reserved
 			})
 		},
-		Folder: filepath.Dir(x.State.Path), Log: x.Log,
-		Kept: func(folder string) {
+		StateDir: filepath.Dir(x.State.Path), Log: x.Log,
+		OnCopyStart: func(folder string) {
 			x.Journal.Add(journal.Entry{Event: journal.Copying, Alias: x.name, Why: "copies the data of the primary, and keeps the earlier ones in " + folder})
 		},
-		Progress: func(done, total uint64) { r.meter.note(r.driver.State(), database.Bytes, done, total) },
+		OnProgress: func(done, total uint64) { r.meter.note(r.runner.State(), database.Bytes, done, total) },
 	}
 	o.Workers = worker.Workers{Kind: cfg.Kind, ServerOptions: o, Restarts: x.restarts.Load}
 	return product.Of(cfg.Kind).New(o)

@@ -26,9 +26,9 @@ import (
 
 // Only a host with a complete copy of the right data can take over.
 func TestHealthOfDatabase(t *testing.T) {
-	good := database.State{Known: true, System: "7", Server: database.Status{System: "7", Up: true}}
+	good := database.State{Known: true, System: "7", Server: database.Status{SystemID: "7", Up: true}}
 	empty, given, foreign, down := good, good, good, good
-	empty.Server.Empty, given.Rebuild, foreign.Server.System, down.Server.Up = true, true, "8", false
+	empty.Server.Empty, given.Rebuild, foreign.Server.SystemID, down.Server.Up = true, true, "8", false
 	for _, s := range []database.State{{}, empty, given, foreign, down} {
 		if healthOf(s, "") == nil {
 			t.Errorf("healthy: %+v", s)
@@ -81,23 +81,23 @@ func TestSilentHost(t *testing.T) {
 // slowServer needs more than a second for each look.
 type slowServer struct{ database.Server }
 
-func (slowServer) Look(ctx context.Context) (database.Status, error) {
+func (slowServer) Poll(ctx context.Context) (database.Status, error) {
 	select {
 	case <-time.After(1500 * time.Millisecond):
-		return database.Status{System: "7", Up: true, Streams: true}, nil
+		return database.Status{SystemID: "7", Up: true, Streaming: true}, nil
 	case <-ctx.Done():
-		return database.Status{System: "7"}, ctx.Err()
+		return database.Status{SystemID: "7"}, ctx.Err()
 	}
 }
 
 func (slowServer) Wait(ctx context.Context) { <-ctx.Done() }
 
-func (slowServer) Tend(context.Context) {}
+func (slowServer) Reconcile(context.Context) {}
 
 // unusableServer has no programs.
 type unusableServer struct{ slowServer }
 
-func (unusableServer) Look(context.Context) (database.Status, error) {
+func (unusableServer) Poll(context.Context) (database.Status, error) {
 	return database.Status{}, errors.New("PostgreSQL is not installed on this host")
 }
 
@@ -120,10 +120,10 @@ func testFirstLook(t *testing.T, server database.Server, want []failover.Health)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := config.Config{Duties: []config.Duty{{Name: "db", Database: &config.Database{}}}}
 		log := slog.New(slog.DiscardHandler)
-		r := &Database{driver: database.NewDriver(database.Options{Server: server, System: "7", Log: log, Situation: func() database.Situation { return database.Situation{} }})}
+		r := &Database{runner: database.NewRunner(database.RunnerOptions{Server: server, System: "7", Log: log, Situation: func() database.Situation { return database.Situation{} }})}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go func() { _ = r.driver.Run(ctx) }()
+		go func() { _ = r.runner.Run(ctx) }()
 		var published []failover.Health
 		health := failover.NewHealthDriver(failover.HealthDriver{
 			Name: "db", Rule: cfg.Checked()[0].Rule, Resume: failover.Healthy, Addr: func() netip.Addr { return netip.Addr{} },
@@ -145,7 +145,7 @@ func testFirstLook(t *testing.T, server database.Server, want []failover.Health)
 func TestFailedAtOnce(t *testing.T) {
 	r := bareDatabase()
 	r.duty = &Duty{driver: failover.NewDutyDriver(failover.DutyOptions{})}
-	follows, halted := database.State{Server: database.Status{Streams: true}}, database.State{}
+	follows, halted := database.State{Server: database.Status{Streaming: true}}, database.State{}
 	r.changed(follows)
 	r.fail = true
 	r.changed(follows)
@@ -163,7 +163,7 @@ func TestFailedAtOnce(t *testing.T) {
 type closedServer struct{ product.Server }
 
 func (closedServer) Reach(_ context.Context, there database.Source) error {
-	return fmt.Errorf("%s is closed", there.Connect)
+	return fmt.Errorf("%s is closed", there.ConnInfo)
 }
 
 // TestCanFollow: --move and --doctor name a server that runs, and that this host could not follow. One that does not run has another finding. One
@@ -174,18 +174,18 @@ func TestCanFollow(t *testing.T) {
 	view := catalog.New(catalog.Options{Self: netip.MustParseAddr("10.0.0.1")}).View()
 	for _, c := range []struct {
 		chosen string // "": before --adopt
-		there  database.Report
+		there  database.PositionReport
 		want   string
 	}{
-		{"7", database.Report{System: "7", Connect: "port=3306"}, "port=3306 is closed"},
-		{"7", database.Report{System: "7"}, "<nil>"},
-		{"7", database.Report{System: "7", Connect: "port=3306", Empty: true}, "<nil>"},
-		{"7", database.Report{System: "8", Connect: "port=3306"}, "<nil>"},
-		{"", database.Report{System: "8", Connect: "port=3306"}, "<nil>"},
+		{"7", database.PositionReport{SystemID: "7", ConnInfo: "port=3306"}, "port=3306 is closed"},
+		{"7", database.PositionReport{SystemID: "7"}, "<nil>"},
+		{"7", database.PositionReport{SystemID: "7", ConnInfo: "port=3306", Empty: true}, "<nil>"},
+		{"7", database.PositionReport{SystemID: "8", ConnInfo: "port=3306"}, "<nil>"},
+		{"", database.PositionReport{SystemID: "8", ConnInfo: "port=3306"}, "<nil>"},
 	} {
-		r.driver = database.NewDriver(database.Options{System: c.chosen})
+		r.runner = database.NewRunner(database.RunnerOptions{System: c.chosen})
 		r.Peers = call.NewPeers(nil, func() *catalog.View { return view })
-		r.Peers.Handle(map[string]call.Answer{"source": call.Direct(func(context.Context, string) any { return database.Source{Report: c.there} })})
+		r.Peers.Handle(map[string]call.Answer{"source": call.Direct(func(context.Context, string) any { return database.Source{PositionReport: c.there} })})
 		if err := r.CanFollow(t.Context(), view.Self()); fmt.Sprint(err) != c.want { // it answers itself
 			t.Errorf("data %q here, %+v there: %v, want %s", c.chosen, c.there, err, c.want)
 		}
@@ -194,7 +194,7 @@ func TestCanFollow(t *testing.T) {
 
 // TestExaminedServers: a new host has the database that its distribution has created. Nobody compares the replicas with that.
 func TestExaminedServers(t *testing.T) {
-	up := database.Status{System: "7", Up: true, Writable: true}
+	up := database.Status{SystemID: "7", Up: true, Writable: true}
 	for _, c := range []struct {
 		state database.State
 		want  bool
@@ -202,7 +202,7 @@ func TestExaminedServers(t *testing.T) {
 		{database.State{Known: true, Phase: database.Primary, System: "7", Server: up}, true},
 		{database.State{Known: true, Server: up}, true}, // before --adopt
 		{database.State{Known: true, Phase: database.Out, System: "8", Server: up}, false},
-		{database.State{Known: true, System: "7", Server: database.Status{System: "7"}}, false},
+		{database.State{Known: true, System: "7", Server: database.Status{SystemID: "7"}}, false},
 	} {
 		if got := isExamined(c.state); got != c.want {
 			t.Errorf("%+v: %t", c.state, got)
@@ -230,7 +230,7 @@ func TestNobodyCouldFollow(t *testing.T) {
 
 // TestAdoptStoppedServer: the daemon does not start a server before somebody has chosen its data, so --adopt would wait for ever.
 func TestAdoptStoppedServer(t *testing.T) {
-	s := database.State{Known: true, Unchosen: true, Server: database.Status{System: "7"}}
+	s := database.State{Known: true, Unchosen: true, Server: database.Status{SystemID: "7"}}
 	cfg := &config.Database{Kind: "postgres"}
 	if err := refuseOrder("db", control.Adopt, s, cfg); err == nil || err.Error() != "the server with the data of db does not run: start it, and run this command again" {
 		t.Error(err)

@@ -81,9 +81,9 @@ func (d *Duties) Databases() map[string]*why.Database {
 }
 
 // standing returns what this host has of the database.
-func (r *Database) standing() database.Standing {
-	s := r.driver.State()
-	d := s.Standing(r.driver.Rule)
+func (r *Database) standing() database.Summary {
+	s := r.runner.State()
+	d := s.Summary(r.runner.Config)
 	d.Progress, d.Check = r.meter.of(s), r.Beside().result()
 	d.Kind, d.Others = product.KeyOf(r.cfg.Kind, r.cfg.Program), exclusive.Others(r.Catalog.View(), r.name)
 	if d.Read, d.RestartDue = r.cfg.Read, r.restartDue(); len(d.Missing) > 0 {
@@ -95,18 +95,18 @@ func (r *Database) standing() database.Standing {
 // problems returns what this host sees itself.
 func (r *Database) problems() []problem.Problem {
 	d := r.standing()
-	all := product.Problems(r.name, database.Host{Standing: d, Examined: r.known()})
+	all := product.Problems(r.name, database.Host{Summary: d, Examined: r.known()})
 	if old := r.Leases.Arbiter.DropData(); len(old) > 0 {
 		all = append(all, database.OldVoter.With(problem.OfReplicas{Alias: r.name, Peers: old}))
 	}
-	return slices.Concat(all, r.driver.Problems(), r.server.Problems(d.Role == database.RolePrimary), r.Beside().problems(r.name))
+	return slices.Concat(all, r.runner.Problems(), r.server.Problems(d.Role == database.RolePrimary), r.Beside().problems(r.name))
 }
 
 // describe returns what operators see of this database.
 func (r *Database) describe() *why.Database {
 	s := r.standing()
 	s.Kind, s.Behind, s.Unready = r.cfg.Family(), s.Behind && s.Unready != "", r.unready()
-	d := &why.Database{Standing: s, Asynchronous: r.driver.Rule.Asynchronous || r.driver.State().Server.Partial, Discarded: r.server.Discarded()}
+	d := &why.Database{Summary: s, Asynchronous: r.runner.Config.Asynchronous || r.runner.State().Server.Filtered, Discarded: r.server.Discarded()}
 	if s.Role == database.RoleReplica {
 		d.Lag = r.lag().Seconds()
 	}
@@ -121,7 +121,7 @@ func (r *Database) describe() *why.Database {
 func (r *Database) newest() time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if at := r.driver.State().Server.Newest; !at.IsZero() || !r.followed {
+	if at := r.runner.State().Server.LastCommitAt; !at.IsZero() || !r.followed {
 		return at
 	}
 	return r.lost
@@ -131,7 +131,7 @@ func (r *Database) newest() time.Time {
 func (r *Database) lag() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	lag := r.driver.State().Server.Lag
+	lag := r.runner.State().Server.Lag
 	if !r.lost.IsZero() {
 		lag += time.Since(r.lost)
 	}
@@ -140,10 +140,10 @@ func (r *Database) lag() time.Duration {
 
 // Know adds what this host knows of its databases without asking their servers, and whose data an operator has chosen.
 func (d *Duties) Know(to *doctor.Facts) {
-	to.Standings, to.Chosen = map[string]database.Standing{}, map[string]bool{}
+	to.Standings, to.Chosen = map[string]database.Summary{}, map[string]bool{}
 	for name, r := range d.databases() {
 		s := r.standing()
-		to.Standings[name], to.Chosen[name] = s, s.Chosen
+		to.Standings[name], to.Chosen[name] = s, s.Adopted
 		to.Databases = append(to.Databases, r.known())
 	}
 }

@@ -175,7 +175,7 @@ func (x *Duty) enqueue(t failover.Transition) {
 
 func (x *Duty) StopHook() {
 	if x.db != nil {
-		x.db.driver.Lost()
+		x.db.runner.Lost()
 	}
 	x.Hooks.Kill(failover.KindActivity, x.name)
 }
@@ -229,7 +229,7 @@ func (x *Duty) Describe(at *failover.Situation) {
 		return
 	}
 	var awaits cause.Cause
-	if missing := x.db.driver.State().Missing; len(missing) > 0 {
+	if missing := x.db.runner.State().Missing; len(missing) > 0 {
 		awaits = cause.WaitData.By(missing[0])
 	}
 	x.data.Awaits(awaits)
@@ -279,7 +279,7 @@ func (x *Duty) describe(at *failover.Situation) (hold string) {
 		at.Excluded = cmp.Or(at.Excluded, inUse)
 	}
 	if x.db != nil {
-		s := x.db.driver.State()
+		s := x.db.runner.State()
 		data, at.Unready, at.Unfit = x.db.obstacle(), x.db.unready() != "", s.Phase == database.Primary && s.Unfit
 		at.Late = s.Lateness()
 		if h, paused := x.State.Pause(x.name); paused {

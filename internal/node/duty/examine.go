@@ -47,7 +47,7 @@ type stopper interface {
 
 // ExpectStart returns why the server would not start again after a planned move, nil if it would, or if nobody knows.
 func (r *Database) ExpectStart(ctx context.Context) error {
-	if server, ok := r.server.(stopper); ok && r.driver.State().Phase == database.Primary {
+	if server, ok := r.server.(stopper); ok && r.runner.State().Phase == database.Primary {
 		return server.ExpectStart(ctx)
 	}
 	return nil
@@ -60,8 +60,8 @@ func (r *Database) examineOften(ctx context.Context) {
 		case <-time.After(examineEvery):
 			r.severed.Store(r.findSevered(ctx))
 			// While commits wait, MariaDB answers some questions later, and each of them would keep a connection until then.
-			s := r.driver.State()
-			if s.Server.Streams || s.Phase == database.Primary && !s.Standing(r.driver.Rule).Blocked() {
+			s := r.runner.State()
+			if s.Server.Streaming || s.Phase == database.Primary && !s.Summary(r.runner.Config).Blocked() {
 				works = r.examine(ctx, !works) // the server may have been busy once
 			}
 		case <-ctx.Done():
@@ -75,7 +75,7 @@ func (r *Database) examineOften(ctx context.Context) {
 func (r *Database) examine(ctx context.Context, tell bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 	defer cancel()
-	run := r.driver.State().Server.Run
+	run := r.runner.State().Server.RunID
 	var closed []database.Closed
 	var reaching sync.WaitGroup
 	reaching.Go(func() { closed = r.closed(ctx) })
@@ -126,18 +126,18 @@ func refusedByAll(self netip.Addr, alias string, others []doctor.Facts) (reason 
 
 // unready returns why this host would probably fail to take over, "" if nothing speaks against it.
 func (r *Database) unready() string {
-	s := r.driver.State()
+	s := r.runner.State()
 	refusal, _ := r.refusal.Load().(string)
 	if s.Phase != database.Replica {
 		refusal = ""
 	}
-	return cmp.Or(s.Unready(r.driver.Rule), refusal)
+	return cmp.Or(s.Unready(r.runner.Config), refusal)
 }
 
 // closed returns the hosts that could take over, and that this one could not follow then. That it follows the primary, it shows all the time.
 func (r *Database) closed(ctx context.Context) (all []database.Closed) {
-	s := r.driver.State()
-	if s.Phase != database.Primary && !s.Server.Streams {
+	s := r.runner.State()
+	if s.Phase != database.Primary && !s.Server.Streaming {
 		return nil
 	}
 	hosts := slices.DeleteFunc(rivals(r.Catalog.View(), r.name), func(h database.Peer) bool { return !h.Alive || h.Host == s.Server.Source })
@@ -157,9 +157,9 @@ func (r *Database) closed(ctx context.Context) (all []database.Closed) {
 
 // findSevered returns the primary if this replica receives nothing because it cannot connect there, otherwise nil.
 func (r *Database) findSevered(ctx context.Context) *database.Closed {
-	s := r.driver.State()
-	primary := s.Seen.Host
-	if s.Phase != database.Replica || s.Server.Streams || r.waited() < severedAfter || !slices.Contains(rivals(r.Catalog.View(), r.name), database.Peer{Host: primary, Alive: true}) {
+	s := r.runner.State()
+	primary := s.Seen.Primary
+	if s.Phase != database.Replica || s.Server.Streaming || r.waited() < severedAfter || !slices.Contains(rivals(r.Catalog.View(), r.name), database.Peer{Host: primary, Alive: true}) {
 		return nil
 	}
 	if err := r.CanFollow(ctx, primary); err != nil {
@@ -175,10 +175,10 @@ func (r *Database) CanFollow(ctx context.Context, h netip.Addr) (err error) {
 		return nil
 	}
 	for range 2 { // its server may have ended since it was described, or a packet was lost
-		there, unknown := r.Find(ctx, h)
+		there, unknown := r.QueryServer(ctx, h)
 		if unknown != nil { // perhaps its host has just died, or is only slow
 			return nil
-		} else if there.Connect == "" || there.Empty || there.System != r.driver.State().System { // it has no account for other hosts before it gets the data
+		} else if there.ConnInfo == "" || there.Empty || there.SystemID != r.runner.State().System { // it has no account for other hosts before it gets the data
 			return nil
 		}
 		if err = r.reach(ctx, server, there); err == nil {
@@ -205,15 +205,15 @@ func isExamined(s database.State) bool {
 
 // known returns what this host knows of its database without asking the server.
 func (r *Database) known() database.Examination {
-	s, found := r.driver.State(), database.Examination{Alias: r.name}
-	counts := func(x *examination) bool { return x != nil && isExamined(s) && x.run == s.Server.Run }
+	s, found := r.runner.State(), database.Examination{Alias: r.name}
+	counts := func(x *examination) bool { return x != nil && isExamined(s) && x.run == s.Server.RunID }
 	if x := r.examined.Load(); counts(x) && x.Primary == s.Server.Writable {
 		found = x.Examination
 	}
 	if x := r.failed.Load(); counts(x) {
 		found.Error = x.Error
 	}
-	switch d := s.Standing(r.driver.Rule); {
+	switch d := s.Summary(r.runner.Config); {
 	case !s.Known:
 		found.Error = s.Why
 	case s.Keeps:
@@ -221,7 +221,7 @@ func (r *Database) known() database.Examination {
 	case s.Server.Up && !s.Server.Empty: // otherwise, the check of the alias has the reason
 		found.Unready, found.Waits, found.Blocked = d.Unready, d.Waits(), d.Blocked()
 	}
-	if severed := r.severed.Load(); severed != nil && s.Phase == database.Replica && !s.Server.Streams {
+	if severed := r.severed.Load(); severed != nil && s.Phase == database.Replica && !s.Server.Streaming {
 		found.Closed = []database.Closed{*severed}
 	}
 	return found
@@ -232,7 +232,7 @@ func (d *Duties) Examine(ctx context.Context) (all database.Examinations) {
 	var examining sync.WaitGroup
 	for _, r := range d.databases() {
 		examining.Go(func() {
-			if isExamined(r.driver.State()) { // otherwise, the check of the alias has the reason
+			if isExamined(r.runner.State()) { // otherwise, the check of the alias has the reason
 				r.examine(ctx, true)
 			}
 			r.severed.Store(r.findSevered(ctx))

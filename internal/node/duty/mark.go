@@ -15,14 +15,14 @@ import (
 const markEvery = time.Second
 
 // storedMark returns the mark of the last run. An earlier release had none, and counted the data that it found.
-func (r *Database) storedMark() (system string, m database.Mark) {
+func (r *Database) storedMark() (system string, m database.Watermark) {
 	system, stored := r.State.Database(r.name)
 	if stored == nil {
-		return system, database.Mark{System: system}
+		return system, database.Watermark{SystemID: system}
 	}
 	if err := json.Unmarshal(stored, &m); err != nil {
 		r.Log.Warn("database: the state file has a damaged mark, so the data of this host count only when it follows a primary again", "alias", r.name, "error", err, "problem", problem.Behind.Code)
-		return system, database.Mark{}
+		return system, database.Watermark{}
 	}
 	return system, m
 }

@@ -37,7 +37,7 @@ func (r *Database) Order(ctx context.Context, order control.DatabaseOrder) (befo
 			}
 		}
 		r.Journal.Add(control.Commanded(ctx, r.name, "ordered a copy that replaces the data of this host"))
-		r.driver.Rebuild()
+		r.runner.Rebuild()
 		return before, newest, nil
 	case control.Adopt:
 		if before.System == "" { // otherwise the voters store its note already, and one may be lost
@@ -59,7 +59,7 @@ func (r *Database) Order(ctx context.Context, order control.DatabaseOrder) (befo
 			}
 		}
 		r.Journal.Add(control.Commanded(ctx, r.name, "chose the data of this host"))
-		r.driver.Choose()
+		r.runner.Adopt()
 		r.adopted.Store(true)
 		r.acceptLoss.Store(before.AwaitsChoice())
 	case control.AcceptLoss:
@@ -71,7 +71,7 @@ func (r *Database) Order(ctx context.Context, order control.DatabaseOrder) (befo
 }
 
 // Present returns the state of the database on this host.
-func (r *Database) Present() database.State { return r.driver.State() }
+func (r *Database) Present() database.State { return r.runner.State() }
 
 // isAdopted reports whether an earlier order chose the data of this host: it is the primary, or becomes that now.
 func isAdopted(s database.State) bool {
@@ -80,7 +80,7 @@ func isAdopted(s database.State) bool {
 
 // IsRestored reports whether this host has a restored backup, although an operator has chosen the data of the database before.
 func (r *Database) IsRestored() bool {
-	s := r.driver.State()
+	s := r.runner.State()
 	return s.System != "" && s.AwaitsChoice()
 }
 
@@ -109,8 +109,8 @@ func refuseOrder(alias string, order control.DatabaseOrder, s database.State, cf
 		return control.Errorf(control.Conflict, "this host is the primary of %s: move it first with mrkmctl move %s", alias, alias)
 	case order != control.Adopt && order != control.AcceptLoss && s.System == "":
 		return control.Errorf(control.Conflict, "%s", unchosen(alias, s))
-	case order != control.Adopt && order != control.Rebuild && (s.Server.Empty || s.Server.Broken || s.Server.Stranger || s.Rebuild),
-		order == control.Promote && (s.AwaitsChoice() || s.Server.System != s.System): // it would recover the arbiter first
+	case order != control.Adopt && order != control.Rebuild && (s.Server.Empty || s.Server.RepairIncomplete || s.Server.NeverJoined || s.Rebuild),
+		order == control.Promote && (s.AwaitsChoice() || s.Server.SystemID != s.System): // it would recover the arbiter first
 		return control.Errorf(control.Conflict, "this host has no complete copy of the data of %s: mrkmctl why %s shows which host has one", alias, alias)
 	case order == control.AcceptLoss && len(s.Missing) == 0: // otherwise it would hold for a later takeover
 		return control.Errorf(control.Conflict, "this host does not wait for data of %s that only others have: mrkmctl why %s shows which host does", alias, alias)
@@ -123,7 +123,7 @@ func (r *Database) await(ctx context.Context, is func(database.State) bool) data
 	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
 	defer cancel()
 	for {
-		s := r.driver.State()
+		s := r.runner.State()
 		if is(s) {
 			return s
 		}

@@ -24,13 +24,13 @@ type unreadyServer struct {
 	chosen bool
 }
 
-func (*unreadyServer) Look(context.Context) (database.Status, error) {
-	return database.Status{System: "7", Up: true, Writable: true, Restored: true}, nil
+func (*unreadyServer) Poll(context.Context) (database.Status, error) {
+	return database.Status{SystemID: "7", Up: true, Writable: true, Restored: true}, nil
 }
 
 func (*unreadyServer) Wait(ctx context.Context) { <-ctx.Done() }
 
-func (*unreadyServer) Tend(context.Context) {}
+func (*unreadyServer) Reconcile(context.Context) {}
 
 func (*unreadyServer) Ready(context.Context) error { return errors.New("set wal_level") }
 
@@ -51,10 +51,10 @@ func TestRefusedAdopt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, r := &unreadyServer{}, bareDatabase()
 		r.server = server
-		r.driver = database.NewDriver(database.Options{Server: server, Notes: r, Log: slog.New(slog.DiscardHandler), Situation: func() database.Situation { return database.Situation{} }})
+		r.runner = database.NewRunner(database.RunnerOptions{Server: server, Topologies: r, Log: slog.New(slog.DiscardHandler), Situation: func() database.Situation { return database.Situation{} }})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go func() { _ = r.driver.Run(ctx) }()
+		go func() { _ = r.runner.Run(ctx) }()
 		if _, _, err := r.Order(ctx, control.Adopt); err == nil || err.Error() != "set wal_level" || server.chosen {
 			t.Errorf("chosen: %v, error: %v", server.chosen, err)
 		}
@@ -68,10 +68,10 @@ func TestAdoptWithoutVoter(t *testing.T) {
 			server, r := &unreadyServer{}, bareDatabase()
 			r.server = server
 			r.Leases.Arbiter = arbiter.New(arbiter.Options{Voters: []netip.Addr{netip.MustParseAddr("10.0.0.3")}, Send: func(netip.Addr, []byte) {}})
-			r.driver = database.NewDriver(database.Options{Server: server, Notes: r, System: system, Log: slog.New(slog.DiscardHandler), Situation: func() database.Situation { return database.Situation{} }})
+			r.runner = database.NewRunner(database.RunnerOptions{Server: server, Topologies: r, System: system, Log: slog.New(slog.DiscardHandler), Situation: func() database.Situation { return database.Situation{} }})
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			go func() { _ = r.driver.Run(ctx) }()
+			go func() { _ = r.runner.Run(ctx) }()
 			if _, _, err := r.Order(ctx, control.Adopt); err == nil || !strings.HasPrefix(err.Error(), want) {
 				t.Errorf("system %q: %v, want %s", system, err, want)
 			}
@@ -103,9 +103,9 @@ func TestPromoteNeedsData(t *testing.T) {
 		server  database.Status
 		refused bool
 	}{
-		{database.Status{System: "7", Up: true}, false},
-		{database.Status{System: "7", Up: true, Restored: true}, true},
-		{database.Status{System: "8", Up: true}, true},
+		{database.Status{SystemID: "7", Up: true}, false},
+		{database.Status{SystemID: "7", Up: true, Restored: true}, true},
+		{database.Status{SystemID: "8", Up: true}, true},
 	} {
 		s := database.State{Known: true, System: "7", Server: c.server}
 		if err := refuseOrder("db", control.Promote, s, &config.Database{Kind: "postgres"}); (err != nil) != c.refused {

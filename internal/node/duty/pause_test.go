@@ -41,7 +41,7 @@ func TestWhilePaused(t *testing.T) {
 		"a replica, or stopped":   {server(false, 2), false, false},
 		"not looked at yet":       {database.State{}, false, true},
 	} {
-		obstacle, excluded := whilePaused(c.state, database.Note{Host: self, Timeline: 2}, self, "paused")
+		obstacle, excluded := whilePaused(c.state, database.Topology{Primary: self, Timeline: 2}, self, "paused")
 		if (obstacle == "") != c.takes || (excluded == "") != c.keeps {
 			t.Errorf("%s: obstacle %q, excluded %q", name, obstacle, excluded)
 		}

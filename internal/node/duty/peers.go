@@ -19,16 +19,16 @@ type haltRequest struct {
 
 // tellRequest tells the primary how far a replica is.
 type tellRequest struct {
-	Alias string        `json:"alias"`
-	Told  database.Told `json:"told"`
+	Alias string                    `json:"alias"`
+	Told  database.ProgressReceived `json:"told"`
 }
 
-// Halt is part of [database.Peers], as are Find, Summon and Tell. They are never relayed.
-func (r *Database) Halt(ctx context.Context, a database.Ask) (report database.Report, err error) {
+// RequestPosition is part of [database.Peers], as are the next methods. They are never relayed.
+func (r *Database) RequestPosition(ctx context.Context, a database.RequestPosition) (report database.PositionReport, err error) {
 	answer := struct {
-		Report *database.Report `json:"report"`
+		Report *database.PositionReport `json:"report"`
 	}{}
-	if err = r.Peers.Ask(ctx, a.Host, call.Question{"halt": haltRequest{r.name, a.Token, a.System, a.Lineage}}, &answer); err == nil && answer.Report == nil {
+	if err = r.Peers.Ask(ctx, a.Host, call.Question{"halt": haltRequest{r.name, a.Token, a.SystemID, a.Lineage}}, &answer); err == nil && answer.Report == nil {
 		err = fmt.Errorf("%v does not report its position", a.Host)
 	}
 	if err != nil {
@@ -37,7 +37,7 @@ func (r *Database) Halt(ctx context.Context, a database.Ask) (report database.Re
 	return *answer.Report, nil
 }
 
-func (r *Database) Find(ctx context.Context, h netip.Addr) (database.Source, error) {
+func (r *Database) QueryServer(ctx context.Context, h netip.Addr) (database.Source, error) {
 	return Find(ctx, r.Peers, h, r.name)
 }
 
@@ -53,13 +53,13 @@ func Find(ctx context.Context, peers *call.Peers, h netip.Addr, alias string) (s
 	return *answer, nil
 }
 
-func (r *Database) Summon(ctx context.Context, h netip.Addr) {
+func (r *Database) AnnouncePrimary(ctx context.Context, h netip.Addr) {
 	var answer bool
 	_ = r.Peers.Ask(ctx, h, call.Question{"summon": r.name}, &answer) // hosts look each second anyway
 }
 
-func (r *Database) Tell(ctx context.Context, h netip.Addr, own database.History) (confirmed database.History, err error) {
-	err = r.Peers.Ask(ctx, h, call.Question{"tell": tellRequest{r.name, database.Told{Host: r.Self, History: own}}}, &confirmed)
+func (r *Database) SendProgress(ctx context.Context, h netip.Addr, own database.History) (confirmed database.History, err error) {
+	err = r.Peers.Ask(ctx, h, call.Question{"tell": tellRequest{r.name, database.ProgressReceived{Host: r.Self, History: own}}}, &confirmed)
 	return confirmed, err
 }
 
@@ -73,9 +73,9 @@ func (d *Duties) Answers() map[string]call.Answer {
 		"halt": call.Direct(func(ctx context.Context, h haltRequest) any {
 			ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
 			defer cancel()
-			answer := map[string]*database.Report{} // empty if this host has nothing to report
+			answer := map[string]*database.PositionReport{} // empty if this host has nothing to report
 			if r := d.Database(h.Alias); r != nil {
-				if report, err := r.driver.Halt(ctx, database.Ask{Token: h.Token, System: h.System, Lineage: h.Lineage}); err == nil {
+				if report, err := r.runner.ReportPosition(ctx, database.RequestPosition{Token: h.Token, SystemID: h.System, Lineage: h.Lineage}); err == nil {
 					answer["report"] = &report
 				}
 			}
@@ -85,7 +85,7 @@ func (d *Duties) Answers() map[string]call.Answer {
 			ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
 			defer cancel()
 			if r := d.Database(alias); r != nil {
-				if s, err := r.driver.Source(ctx); err == nil {
+				if s, err := r.runner.Source(ctx); err == nil {
 					return s
 				}
 			}
@@ -93,13 +93,13 @@ func (d *Duties) Answers() map[string]call.Answer {
 		}),
 		"tell": call.Direct(func(_ context.Context, t tellRequest) any {
 			if r := d.Database(t.Alias); r != nil {
-				return r.driver.Told(t.Told)
+				return r.runner.ProgressReceived(t.Told)
 			}
 			return nil
 		}),
 		"summon": call.Direct(func(_ context.Context, alias string) any {
 			if r := d.Database(alias); r != nil {
-				r.driver.Summon()
+				r.runner.PrimaryAnnounced()
 			}
 			return true
 		}),

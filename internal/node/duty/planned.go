@@ -32,7 +32,7 @@ type RestartRequest struct {
 // answerCheckpoint returns how long a checkpoint took, and 0 if there was none.
 func (d *Duties) answerCheckpoint(ctx context.Context, q CheckpointRequest) any {
 	r := d.Database(q.Alias)
-	if r == nil || r.driver.State().Phase != database.Primary {
+	if r == nil || r.runner.State().Phase != database.Primary {
 		return 0
 	}
 	server, ok := r.server.(interface{ Checkpoint(context.Context) error })
@@ -60,12 +60,12 @@ func (d *Duties) answerRestart(ctx context.Context, q RestartRequest) any {
 	_, restartable := r.server.(database.Restartable)
 	if restartable && q.Run != "" {
 		r.Log.Info("database: restarting the replica", "alias", r.name, "reason", r.restartDue(), "user", q.User)
-		r.driver.Restart(q.Run)
+		r.runner.Restart(q.Run)
 		return database.Member{}
 	}
-	m := database.Member{Run: r.driver.State().Server.Run, Manual: !restartable}
+	m := database.Member{Run: r.runner.State().Server.RunID, Manual: !restartable}
 	err := r.findDue(ctx)
-	if m.Standing = r.standing(); err != nil && !m.Down || m.Run != r.driver.State().Server.Run {
+	if m.Summary = r.standing(); err != nil && !m.Down || m.Run != r.runner.State().Server.RunID {
 		return nil
 	}
 	if server, ok := r.server.(stopper); ok && m.RestartDue != "" {
@@ -99,23 +99,23 @@ func (r *Database) watchDue(ctx context.Context) {
 
 // findDue asks a server that belongs to the database what waits for its restart.
 func (r *Database) findDue(ctx context.Context) error {
-	s := r.driver.State()
+	s := r.runner.State()
 	server, ok := r.server.(database.Restartable)
-	if !ok || !s.Server.Streams && s.Phase != database.Primary {
+	if !ok || !s.Server.Streaming && s.Phase != database.Primary {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
 	defer cancel()
 	what, err := server.RestartDue(ctx)
 	if err == nil {
-		r.due.Store(&due{s.Server.Run, what})
+		r.due.Store(&due{s.Server.RunID, what})
 	}
 	return err
 }
 
 // restartDue returns what waits for a restart of the server, "" if nothing is known to.
 func (r *Database) restartDue() string {
-	if d, s := r.due.Load(), r.driver.State().Server; d != nil && s.Up && d.run == s.Run {
+	if d, s := r.due.Load(), r.runner.State().Server; d != nil && s.Up && d.run == s.RunID {
 		return d.what
 	}
 	return ""

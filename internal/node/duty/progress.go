@@ -28,7 +28,7 @@ func workOf(s database.State) (database.Work, uint64) {
 		return database.WorkCopy, s.Number
 	case s.Task == database.Repairing:
 		return database.WorkRewind, s.Number
-	case s.Phase == database.Replica && s.Server.Streams:
+	case s.Phase == database.Replica && s.Server.Streaming:
 		return database.WorkCatchUp, 0
 	}
 	return "", 0
@@ -41,7 +41,7 @@ func (m *meter) note(s database.State, unit database.Unit, done, total uint64) {
 	if work, task := workOf(s); work != m.Work || task != m.task {
 		m.task, m.Meter = task, database.Meter{Work: work, Unit: unit}
 	}
-	m.Note(time.Now(), done, total)
+	m.Record(time.Now(), done, total)
 }
 
 func (m *meter) reset() {
@@ -73,7 +73,7 @@ func (r *Database) measureCatchUp(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		s := r.driver.State()
+		s := r.runner.State()
 		if work, _ := workOf(s); work != database.WorkCatchUp {
 			goal, asked, behind = database.Position{}, time.Time{}, false
 			continue
@@ -90,13 +90,13 @@ func (r *Database) measureCatchUp(ctx context.Context) {
 			continue
 		}
 		asking, cancel := context.WithTimeout(ctx, databaseTimeout)
-		primary, err := r.Find(asking, s.Server.Source)
+		primary, err := r.QueryServer(asking, s.Server.Source)
 		cancel()
 		if asked = time.Now(); err != nil || !primary.Writable {
 			continue
 		}
-		if goal = primary.Position; behind && goal.Place > place {
-			r.meter.note(s, unit, place-start, goal.Place-start)
+		if goal = primary.Position; behind && goal.Offset > place {
+			r.meter.note(s, unit, place-start, goal.Offset-start)
 		}
 	}
 }

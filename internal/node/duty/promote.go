@@ -47,11 +47,11 @@ func (r *Database) isReserved() bool {
 	if r.cfg.TakesOver || r.adopted.Load() || r.isPromoted() {
 		return false
 	}
-	return r.note().Host != r.Self
+	return r.note().Primary != r.Self
 }
 
 // note returns the newest note that this host has heard of, without asking.
-func (r *Database) note() (n database.Note) {
+func (r *Database) note() (n database.Topology) {
 	if k := r.Leases.Get(r.name); k != nil {
 		v, _ := k.Value()
 		n, _ = noteOf(v.Data)
@@ -62,8 +62,8 @@ func (r *Database) note() (n database.Note) {
 // DataHosts returns the hosts with this database that the arbiter knows. Those that have been silent since this daemon started are in no table.
 func (r *Database) DataHosts() []netip.Addr {
 	n := r.note()
-	all := slices.Clone(n.Data)
-	for _, g := range n.Groups {
+	all := slices.Clone(n.DataHosts)
+	for _, g := range n.SyncGroups {
 		all = append(all, g.Hosts...)
 	}
 	return all

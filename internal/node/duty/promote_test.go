@@ -13,7 +13,7 @@ import (
 // TestLossIsOver: an operator has given up hosts that do not answer, and this one follows another primary after all. While all hosts work, it follows
 // one until it is promoted.
 func TestLossIsOver(t *testing.T) {
-	follows, halted := database.State{Server: database.Status{Streams: true}}, database.State{}
+	follows, halted := database.State{Server: database.Status{Streaming: true}}, database.State{}
 	for _, lost := range [][]netip.Addr{{netip.MustParseAddr("10.0.0.9")}, nil} {
 		r := bareDatabase()
 		r.changed(follows)

@@ -58,9 +58,9 @@ func (n *fakeNode) Proxies() []control.Proxy { return n.proxies }
 func (n *fakeNode) Version() string          { return "1.2.3" }
 func (n *fakeNode) OwnDatabases() map[string]*why.Database {
 	return map[string]*why.Database{
-		"orders": {Standing: database.Standing{Role: "primary", Synchronous: 1, Confirming: []netip.Addr{peer}}, Discarded: 3},
-		"bills":  {Paused: "paused by root", Standing: database.Standing{Role: "replica", Synchronous: 1}, Lag: 0.2},
-		"cache":  {Standing: database.Standing{Role: "primary"}},
+		"orders": {Summary: database.Summary{Role: "primary", Synchronous: 1, Confirming: []netip.Addr{peer}}, Discarded: 3},
+		"bills":  {Paused: "paused by root", Summary: database.Summary{Role: "replica", Synchronous: 1}, Lag: 0.2},
+		"cache":  {Summary: database.Summary{Role: "primary"}},
 	}
 }
 func (n *fakeNode) Assess(context.Context) doctor.Assessment {

@@ -31,10 +31,10 @@ func compareDatabases(cluster *doctor.Cluster) {
 			}
 			if f := facts[c.Address]; f != nil && c.IsAlive() {
 				standing, told := f.Standings[s.Name]
-				h.Standing, h.Examined, h.Silent = standing, f.Databases.Of(s.Name), !told
+				h.Summary, h.Examined, h.Silent = standing, f.Databases.Of(s.Name), !told
 			}
-			if hosts = append(hosts, h); h.Standing.Read != "" {
-				cluster.Needs[h.Standing.Read] = s.Name
+			if hosts = append(hosts, h); h.Summary.Read != "" {
+				cluster.Needs[h.Summary.Read] = s.Name
 			}
 		}
 		if slices.ContainsFunc(hosts, func(h database.Host) bool { return !h.Silent }) {
@@ -47,7 +47,7 @@ func compareDatabases(cluster *doctor.Cluster) {
 func (c *Commands) askStandings(ctx context.Context, host catalog.Owner, f *doctor.Facts) {
 	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
-	var standings map[string]database.Standing
+	var standings map[string]database.Summary
 	if _, err := c.Peers.Reach(ctx, host, call.Question{"databases": true}, &standings); err != nil {
 		f.Problems = append(f.Problems, problem.NoReport.With(problem.None{}))
 	}
@@ -55,9 +55,9 @@ func (c *Commands) askStandings(ctx context.Context, host catalog.Owner, f *doct
 }
 
 // addStandings raises what such a host would raise with this release.
-func addStandings(f *doctor.Facts, standings map[string]database.Standing) {
+func addStandings(f *doctor.Facts, standings map[string]database.Summary) {
 	f.Standings = standings
 	for _, alias := range slices.Sorted(maps.Keys(standings)) {
-		f.Problems = append(f.Problems, product.Problems(alias, database.Host{Standing: standings[alias], Examined: f.Databases.Of(alias)})...)
+		f.Problems = append(f.Problems, product.Problems(alias, database.Host{Summary: standings[alias], Examined: f.Databases.Of(alias)})...)
 	}
 }

@@ -44,7 +44,7 @@ func storyCluster(t *testing.T, lines []string) doctor.Cluster {
 		Hosts:    []doctor.Host{{Host: roster.Host{Address: address(9), Name: "web-1", Own: true, Status: catalog.Alive}}},
 		Services: []roster.Service{{Name: "db"}}, Port: 10870,
 	}
-	standings := map[string]database.Standing{}
+	standings := map[string]database.Summary{}
 	for _, line := range lines {
 		words := append(strings.SplitN(line, " ", 3), "", "")
 		decode := func(to any) {
@@ -66,7 +66,7 @@ func storyCluster(t *testing.T, lines []string) doctor.Cluster {
 		default:
 			n, state := byte(len(c.Hosts)), words[1]
 			h := doctor.Host{Host: roster.Host{Address: address(n), Name: words[0], Status: catalog.Alive}}
-			d := database.Standing{Kind: "postgres", Chosen: true, Synchronous: 1, Source: address(1), Others: []netip.Addr{address(n%3 + 1), address((n+1)%3 + 1)}}
+			d := database.Summary{Kind: "postgres", Adopted: true, Synchronous: 1, Source: address(1), Others: []netip.Addr{address(n%3 + 1), address((n+1)%3 + 1)}}
 			decode(&d)
 			d.Newest = d.Newest.Add(storyTime.Sub(time.Date(2026, 3, 1, 3, 12, 5, 0, time.UTC))) // the stories have local times
 			if len(d.Missing) == 0 {
@@ -88,7 +88,7 @@ func storyCluster(t *testing.T, lines []string) doctor.Cluster {
 	}
 	for i := range c.Hosts[1:] {
 		h := &c.Hosts[i+1]
-		addStandings(&h.Facts, map[string]database.Standing{"db": standings[h.Name]})
+		addStandings(&h.Facts, map[string]database.Summary{"db": standings[h.Name]})
 		h.Facts.Problems = slices.DeleteFunc(h.Facts.Problems, func(p problem.Problem) bool { return p.After > 0 && slices.Contains(lines, "young") })
 	}
 	compareDatabases(&c)

@@ -33,13 +33,13 @@ func TestNewerData(t *testing.T) {
 	all, host := map[netip.Addr]map[string]*why.Database{}, netip.MustParseAddr("10.0.0.1")
 	self, want := host, []netip.Addr(nil)
 	for _, role := range []string{"out", "replica", "primary", "empty", "halted"} {
-		all[host] = map[string]*why.Database{"db": {Standing: database.Standing{Role: database.Role(role)}}}
+		all[host] = map[string]*why.Database{"db": {Summary: database.Summary{Role: database.Role(role)}}}
 		if role != "out" && role != "empty" {
 			want = append(want, host)
 		}
 		host = host.Next()
 	}
-	all[host] = map[string]*why.Database{"other": {Standing: database.Standing{Role: "primary"}}}
+	all[host] = map[string]*why.Database{"other": {Summary: database.Summary{Role: "primary"}}}
 	if got := haveData(all, self, "db"); !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
@@ -67,7 +67,7 @@ func TestOtherData(t *testing.T) {
 	for _, x := range []struct {
 		server database.Status
 		want   bool
-	}{{database.Status{System: "1"}, false}, {database.Status{System: "2"}, true}, {database.Status{System: "1", Stranger: true}, true}, {database.Status{System: "2", Empty: true}, false}} {
+	}{{database.Status{SystemID: "1"}, false}, {database.Status{SystemID: "2"}, true}, {database.Status{SystemID: "1", NeverJoined: true}, true}, {database.Status{SystemID: "2", Empty: true}, false}} {
 		if got := hasOtherData(database.State{Known: true, System: "1", Server: x.server}); got != x.want {
 			t.Errorf("%+v: %t", x.server, got)
 		}

@@ -205,9 +205,9 @@ func (b tab) outage(t *testing.T) {
 func (b tab) databaseAndListeners(t *testing.T) {
 	s := pair(t, 7).add(t, third, catalog.Alive, duty("www", catalog.DutyInactive, 7))
 	s.databases = map[netip.Addr]map[string]*why.Database{
-		self:  {"www": {Standing: database.Standing{Role: database.RolePrimary, Need: 1, Group: []netip.Addr{other}, Confirming: []netip.Addr{other}}}},
-		other: {"www": {Standing: database.Standing{Role: database.RoleReplica}, Lag: 0.21}},
-		third: {"www": {Standing: database.Standing{Role: database.RoleReplica, RestartDue: "max_connections",
+		self:  {"www": {Summary: database.Summary{Role: database.RolePrimary, Acks: 1, SyncReplicas: []netip.Addr{other}, Confirming: []netip.Addr{other}}}},
+		other: {"www": {Summary: database.Summary{Role: database.RoleReplica}, Lag: 0.21}},
+		third: {"www": {Summary: database.Summary{Role: database.RoleReplica, RestartDue: "max_connections",
 			Progress: &database.Progress{Work: database.WorkCatchUp, Unit: database.Bytes, Done: 1e6, Total: 4e6, Left: 58}}, Lag: 12.3}},
 	}
 	front := func(status, why string) []doctor.Listener {
@@ -215,7 +215,7 @@ func (b tab) databaseAndListeners(t *testing.T) {
 			Backends: []doctor.Backend{{Address: netip.MustParseAddrPort("10.0.1.1:80"), Status: status, Error: why}}}}
 	}
 	b.open(t, s.tell(facts{
-		self:  {Standings: map[string]database.Standing{"www": {Kind: "postgres"}}, Version: "1.2.3", Hearing: map[netip.Addr]bool{other: true}},
+		self:  {Standings: map[string]database.Summary{"www": {Kind: "postgres"}}, Version: "1.2.3", Hearing: map[netip.Addr]bool{other: true}},
 		other: {Listeners: front("up", ""), Version: "1.2.4", Hearing: map[netip.Addr]bool{self: true, third: false}},
 		third: {Listeners: front("failing", "no route to host")},
 	}), "")

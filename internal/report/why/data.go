@@ -72,27 +72,27 @@ var numbers = []string{"No host", "One host", "Two hosts", "Three hosts", "Four 
 
 // sayCommits explains what the commits of the primary wait for.
 func (p *present) sayCommits(n *Node) {
-	d, group, paused := n.Database, strings.Join(p.names(n.Database.Group), ", "), n.Database.Paused != ""
+	d, group, paused := n.Database, strings.Join(p.names(n.Database.SyncReplicas), ", "), n.Database.Paused != ""
 	confirming := len(selected(d.Confirming, func(a netip.Addr) bool { // the primary may not have noticed it yet
 		return p.nodes[a] == nil || !p.nodes[a].Database.isIncomplete()
 	}))
 	switch {
 	case d.Synchronous == 0:
 		p.say("Commits wait for no replica (synchronous: 0): the newest ones are lost if %s is lost.", n.Label())
-	case d.Need == 0:
+	case d.Acks == 0:
 		p.say("No replica confirms commits: only %s is sure to have the newest transactions.", n.Label())
 	case confirming == 0:
-		p.say("COMMITS WAIT for %d of %s: none of them follows now.", d.Need, group)
-	case confirming < d.Need:
-		p.say("COMMITS WAIT for %d of %s: only %d of them follow now.", d.Need, group, confirming)
+		p.say("COMMITS WAIT for %d of %s: none of them follows now.", d.Acks, group)
+	case confirming < d.Acks:
+		p.say("COMMITS WAIT for %d of %s: only %d of them follow now.", d.Acks, group, confirming)
 	case d.Needed && !paused:
-		p.say("A commit waits for %d of %s. They do not have everything yet, so %s is needed for a moment.", d.Need, group, n.Label())
-	case p.Assessment.Vital || paused || d.Need >= len(numbers):
-		p.say("A commit waits for %d of %s.", d.Need, group)
+		p.say("A commit waits for %d of %s. They do not have everything yet, so %s is needed for a moment.", d.Acks, group, n.Label())
+	case p.Assessment.Vital || paused || d.Acks >= len(numbers):
+		p.say("A commit waits for %d of %s.", d.Acks, group)
 	default:
-		p.say("A commit waits for %d of %s. %s can be lost.", d.Need, group, numbers[d.Need])
+		p.say("A commit waits for %d of %s. %s can be lost.", d.Acks, group, numbers[d.Acks])
 	}
-	if d.Strict && d.Need < d.Synchronous && !paused {
+	if d.Strict && d.Acks < d.Synchronous && !paused {
 		follow := fmt.Sprintf("%d replicas follow", d.Synchronous)
 		if d.Synchronous == 1 {
 			follow = "one replica follows"

@@ -9,7 +9,7 @@ import (
 
 // Database is what a host has of a database whose data are replicated.
 type Database struct {
-	database.Standing
+	database.Summary
 	// Lag is by how many seconds a replica is behind.
 	Lag float64 `json:"lag"`
 	// Asynchronous reports that no commit waits for the host.
@@ -52,5 +52,5 @@ func (d *Database) isIncomplete() bool {
 
 // isOnlyCopy reports whether a primary has transactions that no other host has, so that none can take over.
 func (d *Database) isOnlyCopy() bool {
-	return d != nil && d.Role == database.RolePrimary && (d.Synchronous > 0 && d.Need == 0 || d.Needed)
+	return d != nil && d.Role == database.RolePrimary && (d.Synchronous > 0 && d.Acks == 0 || d.Needed)
 }

@@ -248,10 +248,10 @@ func (s *script) report(v values) Report {
 		r.Hook, r.HookSince = "active", s.at(v["activating"])
 	}
 	if v.has("data") {
-		r.Database = &Database{Lag: v.number("lag"), Standing: database.Standing{
-			Newest: s.at(v["newest"]), Role: database.Role(v["data"]), Why: v["waits"], Unready: v["unready"], Need: int(v.number("need")),
+		r.Database = &Database{Lag: v.number("lag"), Summary: database.Summary{
+			Newest: s.at(v["newest"]), Role: database.Role(v["data"]), Why: v["waits"], Unready: v["unready"], Acks: int(v.number("need")),
 			Synchronous: cmp.Or(int(v.number("synchronous")), 1), Strict: v.has("strict"), Needed: v.has("needed"),
-			Group: v.addresses("group"), Confirming: v.addresses("confirming"), Missing: v.addresses("missing"),
+			SyncReplicas: v.addresses("group"), Confirming: v.addresses("confirming"), Missing: v.addresses("missing"),
 		}}
 	}
 	return r

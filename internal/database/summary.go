@@ -39,14 +39,14 @@ const (
 	CheckBad  CheckResult = "bad"
 )
 
-// Standing is what a host has of a database, without asking its server. Its JSON is that of the
+// Summary is what a host has of a database, without asking its server. Its JSON is that of the
 // question "databases", which earlier releases answer, too.
-type Standing struct {
+type Summary struct {
 	Role Role `json:"role"`
 	// Kind is the key of the configuration that describes the server.
 	Kind string `json:"kind,omitempty"`
-	// Chosen reports that an operator has chosen the data, as far as the host knows.
-	Chosen bool `json:"chosen,omitempty"`
+	// Adopted reports that an operator has chosen the data, as far as the host knows.
+	Adopted bool `json:"chosen,omitempty"`
 	// Why is what the host waits for, or what is wrong with its data.
 	Why string `json:"why,omitempty"`
 	// Unready is why a takeover by this host would probably fail.
@@ -58,13 +58,13 @@ type Standing struct {
 	// Newest is when the newest transaction of a host with Missing was committed; zero: nobody knows.
 	Newest time.Time `json:"newest,omitzero"`
 
-	// Of a primary: Need hosts of Group have a transaction before its commit is confirmed, and
+	// Of a primary: Acks hosts of Group have a transaction before its commit is confirmed, and
 	// Confirming are those that follow now. Synchronous and Strict are what the configuration wants.
-	Need        int          `json:"need,omitempty"`
-	Group       []netip.Addr `json:"group,omitempty"`
-	Confirming  []netip.Addr `json:"confirming,omitempty"`
-	Synchronous int          `json:"synchronous"`
-	Strict      bool         `json:"strict,omitempty"`
+	Acks         int          `json:"need,omitempty"`
+	SyncReplicas []netip.Addr `json:"group,omitempty"`
+	Confirming   []netip.Addr `json:"confirming,omitempty"`
+	Synchronous  int          `json:"synchronous"`
+	Strict       bool         `json:"strict,omitempty"`
 	// Needed reports that the primary still has confirmed transactions that no replica is known to have.
 	Needed bool `json:"needed,omitempty"`
 
@@ -99,13 +99,13 @@ type Standing struct {
 	Others []netip.Addr `json:"others,omitempty"`
 }
 
-// Standing returns what follows from the state alone.
-func (s State) Standing(rule Rule) Standing {
-	d := Standing{
-		Role: s.role(), Chosen: s.System != "", Why: strings.Join(strings.Fields(s.Why), " "), Unready: s.Unready(rule),
-		Foreign: s.Phase == Out && (s.Server.System != s.System || s.Server.Stranger), Missing: s.Missing, Synchronous: rule.Synchronous,
+// Summary returns what follows from the state alone.
+func (s State) Summary(rule Config) Summary {
+	d := Summary{
+		Role: s.role(), Adopted: s.System != "", Why: strings.Join(strings.Fields(s.Why), " "), Unready: s.Unready(rule),
+		Foreign: s.Phase == Out && (s.Server.SystemID != s.System || s.Server.NeverJoined), Missing: s.Missing, Synchronous: rule.Synchronous,
 		Down: !s.Server.Up, Starts: !s.Server.Up && s.Task == Halting && !s.Refuses,
-		Behind: s.Server.Unready == "", CopyError: s.CopyError, Source: s.Seen.Host, Late: s.Late().Round(time.Second).Seconds(),
+		Behind: s.Server.Unready == "", CopyError: s.CopyError, Source: s.Seen.Primary, Late: s.Late().Round(time.Second).Seconds(),
 		Timeline: s.Shown.Timeline, Unread: s.Known && s.System == "" && !s.Unchosen,
 	}
 	switch {
@@ -121,13 +121,13 @@ func (s State) Standing(rule Rule) Standing {
 		d.Role = RoleNotAdopted
 	case s.Phase == Primary:
 		group := s.Confirms()
-		d.Need, d.Strict, d.Unwritable = max(0, group.Need), rule.Strict, s.isUnwritable()
+		d.Acks, d.Strict, d.Unwritable = max(0, group.Acks), rule.Strict, s.isUnwritable()
 		if d.NoWrites = s.Server.NoWrites; d.Unwritable && d.Why == "" { // it is too early for a takeover
 			d.Why = "cannot write: " + strings.Join(strings.Fields(s.Fault), " ")
 		}
-		d.Needed = d.Need > 0 && slices.ContainsFunc(s.Note.Groups, func(g Group) bool { return g.Need == 0 })
+		d.Needed = d.Acks > 0 && slices.ContainsFunc(s.Note.SyncGroups, func(g SyncGroup) bool { return g.Acks == 0 })
 		for _, h := range group.others(rule.Self) {
-			if d.Group = append(d.Group, h); slices.Contains(s.Server.Replicas, h) {
+			if d.SyncReplicas = append(d.SyncReplicas, h); slices.Contains(s.Server.Replicas, h) {
 				d.Confirming = append(d.Confirming, h)
 			}
 		}
@@ -136,21 +136,21 @@ func (s State) Standing(rule Rule) Standing {
 }
 
 // Blocked reports whether commits wait now, and with them the clients that write.
-func (d Standing) Blocked() bool { return len(d.Confirming) < d.Need }
+func (d Summary) Blocked() bool { return len(d.Confirming) < d.Acks }
 
 // isAlone reports whether the commits of a primary should wait for replicas, and wait for none.
-func (d Standing) isAlone() bool { return d.Role == RolePrimary && d.Synchronous > 0 && d.Need == 0 }
+func (d Summary) isAlone() bool { return d.Role == RolePrimary && d.Synchronous > 0 && d.Acks == 0 }
 
 // isLax reports whether strict does not count yet, because too few replicas have followed.
-func (d Standing) isLax() bool { return d.Strict && d.Need > 0 && d.Need < d.Synchronous }
+func (d Summary) isLax() bool { return d.Strict && d.Acks > 0 && d.Acks < d.Synchronous }
 
 // Waits returns what is wrong with the replicas of a primary, "" if nothing is.
-func (d Standing) Waits() string {
+func (d Summary) Waits() string {
 	switch {
 	case d.isAlone():
 		return "no replica confirms commits, so no other host takes over by itself"
 	case d.Blocked():
-		return fmt.Sprintf("commits wait: %d of %d necessary replicas follow", len(d.Confirming), d.Need)
+		return fmt.Sprintf("commits wait: %d of %d necessary replicas follow", len(d.Confirming), d.Acks)
 	case d.isLax():
 		return fmt.Sprintf("strict: true does not count before %d replicas follow", d.Synchronous)
 	}

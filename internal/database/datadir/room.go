@@ -1,4 +1,4 @@
-package folder
+package datadir
 
 import (
 	"cmp"
@@ -22,7 +22,7 @@ import (
 const before = ".before-"
 
 // target returns the folder to which the path leads. A copy beside a link could be on another disk.
-func (f *Folder) target() string {
+func (f *Dir) target() string {
 	if path, err := filepath.EvalSymlinks(f.Path); err == nil {
 		return path
 	}
@@ -31,7 +31,7 @@ func (f *Folder) target() string {
 
 // CanKeep returns why a copy cannot keep the present data aside, nil if it can: a tenth of each disk has to stay free. The data can have
 // other folders besides their own.
-func (f *Folder) CanKeep(others ...string) error {
+func (f *Dir) CanKeep(others ...string) error {
 	path := f.target()
 	if err := f.CanMove(); err != nil {
 		return err
@@ -61,7 +61,7 @@ func (f *Folder) CanKeep(others ...string) error {
 }
 
 // CanMove returns an error if the data are in a mount point, which cannot be renamed, and the server permits no folder for them there.
-func (f *Folder) CanMove() error {
+func (f *Dir) CanMove() error {
 	if path := f.target(); IsMountPoint(path) && !f.HidesFolders {
 		return fmt.Errorf("%s is a mount point, so its data cannot be kept aside", path)
 	}
@@ -75,7 +75,7 @@ func IsMountPoint(path string) bool {
 }
 
 // MakeRoom empties the data folder for a copy. It deletes the folder of an earlier copy, and keeps all else aside.
-func (f *Folder) MakeRoom() error {
+func (f *Dir) MakeRoom() error {
 	path := f.target()
 	files, err := f.content()
 	if err := errors.Join(err, f.deleteUnfinished()); err != nil {
@@ -100,7 +100,7 @@ func (f *Folder) MakeRoom() error {
 }
 
 // create makes a folder for data, or gives an empty one to the owner of the server. Root does that only if root alone has chosen the place.
-func (f *Folder) create() error {
+func (f *Dir) create() error {
 	if f.isOwn(f.Path) {
 		return nil
 	}
@@ -127,13 +127,13 @@ func (f *Folder) create() error {
 }
 
 // isOwn reports whether a folder belongs to the owner of the server.
-func (f *Folder) isOwn(path string) bool {
+func (f *Dir) isOwn(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && int(info.Sys().(*syscall.Stat_t).Uid) == f.Owner.UID
 }
 
 // Earlier returns the folders with data that were kept.
-func (f *Folder) Earlier() []string {
+func (f *Dir) Earlier() []string {
 	path := f.target()
 	beside, _ := filepath.Glob(path + before + "*") // the pattern is valid unless the folder has a strange name
 	inside, _ := filepath.Glob(filepath.Join(path, before+"*"))
@@ -142,7 +142,7 @@ func (f *Folder) Earlier() []string {
 
 // keep moves the data beside their folder, or into a hidden one if it is a mount point. Where the owner may not do it, root does: other users can control
 // the folder above, and root can have folders among the data.
-func (f *Folder) keep(path string, files []string) error {
+func (f *Dir) keep(path string, files []string) error {
 	name := before + time.Now().Format("20060102-150405")
 	aside, move := path+name, func() error { return f.replace(path, filepath.Base(path)+name) }
 	if IsMountPoint(path) && f.HidesFolders {
@@ -164,7 +164,7 @@ func (f *Folder) keep(path string, files []string) error {
 }
 
 // KeepLog puts a log outside of the data folder aside, whose files have this path with an ending. The earlier data need it.
-func (f *Folder) KeepLog(path string) error {
+func (f *Dir) KeepLog(path string) error {
 	all, err := os.ReadDir(filepath.Dir(path))
 	name := filepath.Base(path)
 	all = slices.DeleteFunc(all, func(x fs.DirEntry) bool {
@@ -190,7 +190,7 @@ func (f *Folder) KeepLog(path string) error {
 }
 
 // Hidden returns the names of the folders with earlier data in the data folder itself. Each one is a line of a configuration.
-func (f *Folder) Hidden() (names []string) {
+func (f *Dir) Hidden() (names []string) {
 	files, _ := os.ReadDir(f.Path) // it need not exist
 	for _, x := range files {
 		if strings.HasPrefix(x.Name(), before) && !strings.Contains(x.Name(), "\n") {
@@ -201,7 +201,7 @@ func (f *Folder) Hidden() (names []string) {
 }
 
 // replace renames a folder and puts an empty one like it into its place: clients may need the socket in it, and the server its label of SELinux.
-func (f *Folder) replace(path, aside string) error {
+func (f *Dir) replace(path, aside string) error {
 	above, err := os.OpenRoot(filepath.Dir(path))
 	if err != nil {
 		return err
@@ -229,7 +229,7 @@ func (f *Folder) replace(path, aside string) error {
 }
 
 // hide moves files into a new folder beside them, all or none.
-func (f *Folder) hide(path, aside string, files []string) error {
+func (f *Dir) hide(path, aside string, files []string) error {
 	data, err := os.OpenRoot(path)
 	if err != nil {
 		return err
@@ -257,7 +257,7 @@ func (f *Folder) hide(path, aside string, files []string) error {
 }
 
 // expectOwn returns an error unless this is a folder of the owner of the server. Root moves no other one: a link could lead there.
-func (f *Folder) expectOwn(path string, info fs.FileInfo) error {
+func (f *Dir) expectOwn(path string, info fs.FileInfo) error {
 	if !info.IsDir() || int(info.Sys().(*syscall.Stat_t).Uid) != f.Owner.UID {
 		return fmt.Errorf("%s does not belong to %s", path, f.Owner.Name)
 	}
@@ -265,7 +265,7 @@ func (f *Folder) expectOwn(path string, info fs.FileInfo) error {
 }
 
 // makeIn makes a folder for the owner of the server. Another user may put something else into its place at once, so only an empty folder is given away.
-func (f *Folder) makeIn(above *os.Root, name string, mode fs.FileMode, label []byte) error {
+func (f *Dir) makeIn(above *os.Root, name string, mode fs.FileMode, label []byte) error {
 	if err := above.Mkdir(name, 0o700); err != nil {
 		return err
 	}

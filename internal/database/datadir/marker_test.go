@@ -1,4 +1,4 @@
-package folder
+package datadir
 
 import (
 	"errors"
@@ -15,10 +15,10 @@ import (
 )
 
 // newFolder returns a data folder with a file, and the folder of its daemon.
-func newFolder(t *testing.T) *Folder {
+func newFolder(t *testing.T) *Dir {
 	t.Helper()
 	dir := t.TempDir()
-	f := &Folder{Path: filepath.Join(dir, "data"), Notes: filepath.Join(dir, "daemon"), Owner: Owner{UID: os.Getuid(), GID: os.Getgid()}, Log: slog.New(slog.DiscardHandler)}
+	f := &Dir{Path: filepath.Join(dir, "data"), Notes: filepath.Join(dir, "daemon"), Owner: Owner{UID: os.Getuid(), GID: os.Getgid()}, Log: slog.New(slog.DiscardHandler)}
 	if err := errors.Join(os.Mkdir(f.Path, 0o700), os.Mkdir(f.Notes, 0o700), os.WriteFile(filepath.Join(f.Path, "old"), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +187,7 @@ func TestRestoreAfterCopy(t *testing.T) {
 			must(os.Remove(f.Path + "/old"))
 			if c.killed {
 				_ = attempt()
-				f = &Folder{Path: f.Path, Notes: f.Notes, Owner: f.Owner, Log: f.Log}
+				f = &Dir{Path: f.Path, Notes: f.Notes, Owner: f.Owner, Log: f.Log}
 			} else {
 				_ = f.During(Copying, attempt)
 			}
@@ -201,7 +201,7 @@ func TestRestoreAfterCopy(t *testing.T) {
 			if !Exists(f.Aside + "/restored") {
 				t.Error("a copy has deleted the restored data")
 			}
-			if kept := (&Folder{Path: f.Aside}); Exists(f.Aside+"/half") != (c.killed && !c.counts) || kept.Is(Copying) == c.counts {
+			if kept := (&Dir{Path: f.Aside}); Exists(f.Aside+"/half") != (c.killed && !c.counts) || kept.Is(Copying) == c.counts {
 				t.Errorf("half a copy is kept: %t, with a marker: %t", Exists(f.Aside+"/half"), kept.Is(Copying))
 			}
 		})
@@ -210,9 +210,9 @@ func TestRestoreAfterCopy(t *testing.T) {
 
 // TestEarlierRelease: its markers say that the data are not complete, but not whose they are.
 func TestEarlierRelease(t *testing.T) {
-	for _, mark := range []func(f *Folder) error{
-		func(f *Folder) error { return os.WriteFile(f.marker(Copying), []byte(begun), 0o600) },
-		func(f *Folder) error { return unix.Setxattr(f.Path, attribute+Copying, nil, 0) },
+	for _, mark := range []func(f *Dir) error{
+		func(f *Dir) error { return os.WriteFile(f.marker(Copying), []byte(begun), 0o600) },
+		func(f *Dir) error { return unix.Setxattr(f.Path, attribute+Copying, nil, 0) },
 	} {
 		f := newFolder(t)
 		if err := mark(f); err != nil {

@@ -1,4 +1,4 @@
-package folder
+package datadir
 
 import (
 	"errors"
@@ -27,12 +27,12 @@ const (
 )
 
 // Unfinished returns the folder to which a copy writes. It is empty after MakeRoom.
-func (f *Folder) Unfinished() string { return filepath.Join(f.Path, unfinished) }
+func (f *Dir) Unfinished() string { return filepath.Join(f.Path, unfinished) }
 
-func (f *Folder) copyMarker() string { return filepath.Join(f.Path, copyMarker) }
+func (f *Dir) copyMarker() string { return filepath.Join(f.Path, copyMarker) }
 
 // content returns the entries of the data folder that belong to the present data. A new disk has lost+found.
-func (f *Folder) content() ([]string, error) {
+func (f *Dir) content() ([]string, error) {
 	entries, err := os.ReadDir(f.Path)
 	var names []string
 	for _, x := range entries {
@@ -47,7 +47,7 @@ func (f *Folder) content() ([]string, error) {
 }
 
 // beginCopy prepares an empty data folder.
-func (f *Folder) beginCopy() error {
+func (f *Dir) beginCopy() error {
 	if err := f.Owner.Do(func() error {
 		w, err := os.OpenFile(f.copyMarker(), os.O_CREATE|os.O_RDWR, 0o600) // it may be there already
 		if err != nil {
@@ -61,7 +61,7 @@ func (f *Folder) beginCopy() error {
 }
 
 // deleteUnfinished deletes the folder of a copy.
-func (f *Folder) deleteUnfinished() error {
+func (f *Dir) deleteUnfinished() error {
 	if !Exists(f.Unfinished()) {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (f *Folder) deleteUnfinished() error {
 }
 
 // Place moves what a copy has written into the data folder, where a server can start with it. It does not count yet.
-func (f *Folder) Place() error {
+func (f *Dir) Place() error {
 	if err := f.AwaitDaemon(); err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (f *Folder) Place() error {
 }
 
 // Withdraw ends the server and takes Place back, because the copy has failed. Only the daemon that has called Place knows whose the content is.
-func (f *Folder) Withdraw() error {
+func (f *Dir) Withdraw() error {
 	placed := f.placed
 	if f.placed = false; !placed || !Exists(f.copyMarker()) {
 		return nil
@@ -110,7 +110,7 @@ func (f *Folder) Withdraw() error {
 }
 
 // endCopy lets a copy count.
-func (f *Folder) endCopy() error {
+func (f *Dir) endCopy() error {
 	if !Exists(f.copyMarker()) {
 		return fmt.Errorf("somebody has replaced the content of %s meanwhile", f.Path)
 	}
@@ -122,7 +122,7 @@ func (f *Folder) endCopy() error {
 }
 
 // AwaitDaemon returns when a daemon wants this copy, or an error when one wants its end. Until then, nothing may follow from the end of a transfer.
-func (f *Folder) AwaitDaemon() error {
+func (f *Dir) AwaitDaemon() error {
 	if f.Attend == nil {
 		return nil
 	}
@@ -133,7 +133,7 @@ func (f *Folder) AwaitDaemon() error {
 type Pin map[string]*os.File
 
 // PinCopy returns the pin of the copy that is under way. Without a marker, it does not hold.
-func (f *Folder) PinCopy() Pin {
+func (f *Dir) PinCopy() Pin {
 	pin := Pin{}
 	for _, path := range []string{f.copyMarker(), f.Unfinished()} {
 		pin[path], _ = os.OpenFile(path, unix.O_PATH|unix.O_NOFOLLOW, 0) // Holds compares that, too

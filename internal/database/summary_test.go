@@ -11,10 +11,10 @@ import (
 // Each state has a role in the words of operators, and only the problems that are true of it.
 func TestStandingAndProblems(t *testing.T) {
 	self, second, third := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.0.0.3")
-	group, one := Group{Hosts: []netip.Addr{self, second, third}, Need: 1}, []netip.Addr{third}
+	group, one := SyncGroup{Hosts: []netip.Addr{self, second, third}, Acks: 1}, []netip.Addr{third}
 	with := func(s Status, change func(*State)) State {
 		state := State{Known: true, System: "7", Server: s}
-		if state.Server.System, state.Server.Up = "7", true; change != nil {
+		if state.Server.SystemID, state.Server.Up = "7", true; change != nil {
 			change(&state)
 		}
 		return state
@@ -34,27 +34,27 @@ func TestStandingAndProblems(t *testing.T) {
 		{"a copy", with(Status{Empty: true}, func(s *State) { s.Task = Copying }), RoleCopying, []problem.Code{copying.Code}},
 		{"a second copy", with(Status{Empty: true}, func(s *State) { s.Task, s.CopyError = Copying, "no space" }), RoleCopying, []problem.Code{copyFails.Code}},
 		{"other data", with(Status{}, func(s *State) { s.Phase = Out }), RoleOut, []problem.Code{out.Code}},
-		{"a primary that one of two replicas follows", with(Status{Waits: group, Replicas: one}, leads), RolePrimary, nil},
-		{"commits wait", with(Status{Waits: group}, leads), RolePrimary, []problem.Code{blocked.Code}},
+		{"a primary that one of two replicas follows", with(Status{SyncGroup: group, Replicas: one}, leads), RolePrimary, nil},
+		{"commits wait", with(Status{SyncGroup: group}, leads), RolePrimary, []problem.Code{blocked.Code}},
 		{"commits wait for nobody", with(Status{}, leads), RolePrimary, []problem.Code{problem.CatchingUp.Code, problem.OnlyCopy.Code}},
-		{"replicas lack earlier commits", with(Status{Waits: group, Replicas: one}, func(s *State) { s.Phase, s.Note.Groups = Primary, []Group{{}, group} }), RolePrimary, []problem.Code{problem.CatchingUp.Code, problem.StaysNeeded.Code}},
-		{"a disk hangs", with(Status{Waits: group, Replicas: one}, func(s *State) { s.Phase, s.Untouched = Primary, maxUntouched }), RolePrimary, []problem.Code{unwritable.Code}},
-		{"a primary refuses writes", with(Status{Waits: group, Replicas: one, NoWrites: "it is read-only"}, leads), RolePrimary, []problem.Code{noWrites.Code}},
-		{"it cannot save", with(Status{Waits: group, Replicas: one, NoWrites: "MISCONF"}, func(s *State) { s.Phase, s.Untouched = Primary, maxUntouched }), RolePrimary, []problem.Code{noWrites.Code}},
-		{"one write has failed", with(Status{Waits: group, Replicas: one}, func(s *State) { s.Phase, s.Errors = Primary, 1 }), RolePrimary, nil},
-		{"a server that hangs is no full disk", with(Status{Waits: group, Replicas: one}, func(s *State) { s.Phase, s.Errors, s.Unseen = Primary, 2, 1 }), RolePrimary, nil},
-		{"a replica", with(Status{Streams: true}, func(s *State) { s.Why = "it followed a moment ago" }), RoleReplica, nil},
-		{"a replica that no group has", with(Status{Streams: true}, func(s *State) { s.Seen.Groups = []Group{{Hosts: one}} }), RoleReplica, []problem.Code{problem.Behind.Code}},
-		{"a replica with a mistake", with(Status{Streams: true, Unready: "line 2 is wrong"}, nil), RoleReplica, []problem.Code{problem.Unready.Code}},
+		{"replicas lack earlier commits", with(Status{SyncGroup: group, Replicas: one}, func(s *State) { s.Phase, s.Note.SyncGroups = Primary, []SyncGroup{{}, group} }), RolePrimary, []problem.Code{problem.CatchingUp.Code, problem.StaysNeeded.Code}},
+		{"a disk hangs", with(Status{SyncGroup: group, Replicas: one}, func(s *State) { s.Phase, s.Untouched = Primary, maxUntouched }), RolePrimary, []problem.Code{unwritable.Code}},
+		{"a primary refuses writes", with(Status{SyncGroup: group, Replicas: one, NoWrites: "it is read-only"}, leads), RolePrimary, []problem.Code{noWrites.Code}},
+		{"it cannot save", with(Status{SyncGroup: group, Replicas: one, NoWrites: "MISCONF"}, func(s *State) { s.Phase, s.Untouched = Primary, maxUntouched }), RolePrimary, []problem.Code{noWrites.Code}},
+		{"one write has failed", with(Status{SyncGroup: group, Replicas: one}, func(s *State) { s.Phase, s.Errors = Primary, 1 }), RolePrimary, nil},
+		{"a server that hangs is no full disk", with(Status{SyncGroup: group, Replicas: one}, func(s *State) { s.Phase, s.Errors, s.Unseen = Primary, 2, 1 }), RolePrimary, nil},
+		{"a replica", with(Status{Streaming: true}, func(s *State) { s.Why = "it followed a moment ago" }), RoleReplica, nil},
+		{"a replica that no group has", with(Status{Streaming: true}, func(s *State) { s.Seen.SyncGroups = []SyncGroup{{Hosts: one}} }), RoleReplica, []problem.Code{problem.Behind.Code}},
+		{"a replica with a mistake", with(Status{Streaming: true, Unready: "line 2 is wrong"}, nil), RoleReplica, []problem.Code{problem.Unready.Code}},
 		{"a replica that follows nobody", with(Status{}, nil), RoleHalted, []problem.Code{problem.Unfollowing.Code}},
 		{"a replica that does not run has a failing check", with(Status{}, func(s *State) { s.Server.Up = false }), RoleHalted, nil},
 		{"a replica that starts", with(Status{}, func(s *State) { s.Server.Up, s.Task = false, Halting }), RoleHalted, []problem.Code{starting.Code}},
 		{"its last start has failed", with(Status{}, func(s *State) { s.Server.Up, s.Task, s.Refuses = false, Halting, true }), RoleHalted, nil},
 		{"a takeover", with(Status{}, func(s *State) { s.Phase, s.Missing = Taking, one }), RoleTakingOver, nil},
 	} {
-		d := c.state.Standing(Rule{Self: self, Synchronous: 1})
+		d := c.state.Summary(Config{Self: self, Synchronous: 1})
 		var got []problem.Code
-		for _, p := range Problems("db", Host{Standing: d}) {
+		for _, p := range Problems("db", Host{Summary: d}) {
 			got = append(got, p.Code)
 		}
 		if d.Role != c.role || !slices.Equal(got, c.problems) {

@@ -9,16 +9,16 @@ import (
 // This file keeps the mark of this host up to date. Replicas tell the primary how far they are, and it answers what is confirmed.
 
 // learn keeps what a note says about promotions and data hosts.
-func (t *step) learn(n Note) {
-	if n.System == "" {
+func (t *step) learn(n Topology) {
+	if n.SystemID == "" {
 		return
 	}
-	if t.Mark.System != "" && t.Mark.System != n.System {
-		t.Mark = Mark{}
+	if t.Mark.SystemID != "" && t.Mark.SystemID != n.SystemID {
+		t.Mark = Watermark{}
 	}
 	t.Mark.Lineage = t.Mark.Lineage.and(n.lineage()).trimmed(t.Shown)
-	if len(n.Data) > 0 {
-		t.Mark.Hosts = n.Data
+	if len(n.DataHosts) > 0 {
+		t.Mark.DataHosts = n.DataHosts
 	}
 }
 
@@ -32,7 +32,7 @@ func (t *step) accept(h History) {
 // approve notes that the data of this host are complete: they have all that a primary had, or are its own.
 func (t *step) approve() {
 	t.accept(t.Shown)
-	t.Mark.System, t.Mark.Run, t.Goal = t.System, t.Server.Run, History{}
+	t.Mark.SystemID, t.Mark.RunID, t.Goal = t.System, t.Server.RunID, History{}
 	if !t.Shown.Contains(t.Mark.Confirmed) { // the primary lacks it, and nothing of it is left to protect
 		t.Mark.Confirmed = History{}
 	}
@@ -48,32 +48,32 @@ func (t *step) advance() {
 		}
 		t.approve()
 		t.count()
-	case t.Phase != Replica || !s.Streams || !t.isOurs():
+	case t.Phase != Replica || !s.Streaming || !t.isOurs():
 	case t.judge().Verdict != Complete:
 		t.arrive()
-	case s.Volatile && t.Mark.Run != s.Run: // an earlier release had no mark, or nothing is promised
+	case s.Volatile && t.Mark.RunID != s.RunID: // an earlier release had no mark, or nothing is promised
 		t.approve()
-	case t.rule.Synchronous > 0 && s.Source == t.Seen.Host && s.Timeline == t.Seen.Timeline && !t.Mark.Confirmed.Contains(s.whole()):
+	case t.rule.Synchronous > 0 && s.Source == t.Seen.Primary && s.Timeline == t.Seen.Timeline && !t.Mark.Confirmed.Contains(s.whole()):
 		t.do(Tell{s.Source, s.whole()})
 	}
 }
 
 // arrive lets incomplete data count if they have reached their goal.
 func (t *step) arrive() {
-	if t.Goal.Timeline != 0 && t.GoalRun == t.Server.Run && t.judge().Verdict == Incomplete && t.Server.whole().Contains(t.Goal) {
+	if t.Goal.Timeline != 0 && t.GoalRun == t.Server.RunID && t.judge().Verdict == Incomplete && t.Server.whole().Contains(t.Goal) {
 		t.approve()
 	}
 }
 
 // wantsGoal reports whether a replica that follows has to find out how far it must come to count.
 func (t *step) wantsGoal() bool {
-	return t.judge().Verdict == Incomplete && !t.Server.Partial && (t.Goal.Timeline != t.Seen.Timeline || t.GoalRun != t.Server.Run)
+	return t.judge().Verdict == Incomplete && !t.Server.Filtered && (t.Goal.Timeline != t.Seen.Timeline || t.GoalRun != t.Server.RunID)
 }
 
 // told notes how far a replica of this primary is.
-func (t *step) told(ev Told) {
+func (t *step) told(ev ProgressReceived) {
 	if t.Phase == Primary && ev.Timeline == t.Note.Timeline {
-		t.Followers = append(slices.DeleteFunc(slices.Clone(t.Followers), func(f Told) bool { return f.Host == ev.Host }), ev)
+		t.Followers = append(slices.DeleteFunc(slices.Clone(t.Followers), func(f ProgressReceived) bool { return f.Host == ev.Host }), ev)
 		t.count()
 	}
 }
@@ -81,11 +81,11 @@ func (t *step) told(ev Told) {
 // count confirms what the primary and enough replicas of its group have, as a commit does.
 func (t *step) count() {
 	g := t.Note.newest()
-	t.Followers = slices.DeleteFunc(slices.Clone(t.Followers), func(f Told) bool { return !g.has(f.Host) })
-	if len(t.Note.Groups) == 0 || !t.Group.confirmsAs(g) || t.Server.Timeline != t.Note.Timeline {
+	t.Followers = slices.DeleteFunc(slices.Clone(t.Followers), func(f ProgressReceived) bool { return !g.has(f.Host) })
+	if len(t.Note.SyncGroups) == 0 || !t.Group.confirmsAs(g) || t.Server.Timeline != t.Note.Timeline {
 		return
 	}
-	if g.Need == 0 {
+	if g.Acks == 0 {
 		t.confirm(t.Server.whole())
 	}
 	for _, f := range t.Followers {
@@ -95,7 +95,7 @@ func (t *step) count() {
 				have++
 			}
 		}
-		if have >= g.Need {
+		if have >= g.Acks {
 			t.confirm(f.History)
 		}
 	}

@@ -1,4 +1,4 @@
-package folder
+package datadir
 
 import (
 	"errors"
@@ -10,16 +10,16 @@ import (
 // Earlier releases noted in the folder of the daemon how new the last copy of the data was. This file reads and removes such a note.
 
 // CopyFile is where the note is.
-func (f *Folder) CopyFile() string { return f.marker("copied") }
+func (f *Dir) CopyFile() string { return f.marker("copied") }
 
 // Copied returns the note, "" if there is none.
-func (f *Folder) Copied() string {
+func (f *Dir) Copied() string {
 	text, _ := os.ReadFile(f.CopyFile())
 	return strings.TrimSpace(string(text))
 }
 
 // ForgetCopy removes the note.
-func (f *Folder) ForgetCopy() error {
+func (f *Dir) ForgetCopy() error {
 	err := os.Remove(f.CopyFile())
 	if errors.Is(err, os.ErrNotExist) {
 		return nil

@@ -1,4 +1,4 @@
-package folder
+package datadir
 
 import (
 	"fmt"
@@ -15,13 +15,13 @@ import (
 var fstab = "/etc/fstab"
 
 // CheckDisk returns an error if the data folder belongs to a disk that is not mounted.
-func (f *Folder) CheckDisk() error {
+func (f *Dir) CheckDisk() error {
 	_, err := f.missingDisk()
 	return err
 }
 
 // missingDisk returns where the disk of the data folder has to be mounted, and an error, if it is not.
-func (f *Folder) missingDisk() (dir string, err error) {
+func (f *Dir) missingDisk() (dir string, err error) {
 	mounted, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return "", nil // nobody knows
@@ -44,7 +44,7 @@ func (f *Folder) missingDisk() (dir string, err error) {
 
 // ExpectDisk returns an error if the data were on a disk when NoteDisk saw them last, and that is not mounted now: earlier files can be below
 // its mount point.
-func (f *Folder) ExpectDisk() error {
+func (f *Dir) ExpectDisk() error {
 	noted, _ := os.ReadFile(f.marker("disk")) // it need not exist
 	dir, err := f.missingDisk()
 	if dir, _ = filepath.EvalSymlinks(dir); dir != string(noted) {
@@ -54,7 +54,7 @@ func (f *Folder) ExpectDisk() error {
 }
 
 // NoteDisk notes the disk of the data if it is mounted. Otherwise it is ExpectDisk.
-func (f *Folder) NoteDisk() error {
+func (f *Dir) NoteDisk() error {
 	if f.CheckDisk() != nil {
 		return f.ExpectDisk()
 	}
@@ -65,7 +65,7 @@ func (f *Folder) NoteDisk() error {
 }
 
 // disk returns where that of the folder is mounted, "/" for that of the system.
-func (f *Folder) disk() string {
+func (f *Dir) disk() string {
 	path := f.target()
 	for path != "/" && !IsMountPoint(path) {
 		path = filepath.Dir(path)

@@ -1,6 +1,6 @@
-// Package folder looks after the data folder of a database server on this host: its owner, its processes, and whether its
+// Package datadir looks after the data folder of a database server on this host: its owner, its processes, and whether its
 // data are complete. It knows no kind of server.
-package folder
+package datadir
 
 import (
 	"errors"
@@ -12,8 +12,8 @@ import (
 	"syscall"
 )
 
-// Folder is a data folder. It need not exist.
-type Folder struct {
+// Dir is a data folder. It need not exist.
+type Dir struct {
 	Path  string
 	Owner Owner
 	// Supplied reports that a link or a server has named Path, and not the configuration. Root gives no such folder to the owner.
@@ -37,7 +37,7 @@ type Folder struct {
 }
 
 // SetOwner sets Owner when it has been found.
-func (f *Folder) SetOwner(o Owner) {
+func (f *Dir) SetOwner(o Owner) {
 	f.Owner = o
 	f.uid.Store(uint32(o.UID))
 }
@@ -49,12 +49,12 @@ func Exists(path string) bool {
 }
 
 // Write replaces a file of the server.
-func (f *Folder) Write(file, text string) error {
+func (f *Dir) Write(file, text string) error {
 	return f.replaceFile(file, text, 0o600, func() (int, int) { return f.Owner.UID, f.Owner.GID })
 }
 
 // WriteMode is Write for a file that others may use, too. Where root writes it, it keeps its owner.
-func (f *Folder) WriteMode(file, text string, mode os.FileMode) error {
+func (f *Dir) WriteMode(file, text string, mode os.FileMode) error {
 	return f.replaceFile(file, text, mode, func() (uid, gid int) {
 		info, err := os.Lstat(file)
 		if err != nil || !info.Mode().IsRegular() || os.Geteuid() != 0 {
@@ -65,7 +65,7 @@ func (f *Folder) WriteMode(file, text string, mode os.FileMode) error {
 	})
 }
 
-func (f *Folder) replaceFile(file, text string, mode os.FileMode, owner func() (uid, gid int)) error {
+func (f *Dir) replaceFile(file, text string, mode os.FileMode, owner func() (uid, gid int)) error {
 	return f.Owner.In(filepath.Dir(file), func() error {
 		next := file + ".murakumo"
 		_ = os.Remove(next) // a daemon that was killed has left it
@@ -86,7 +86,7 @@ func (f *Folder) replaceFile(file, text string, mode os.FileMode, owner func() (
 }
 
 // Rename gives another name in its folder to a file that a program has written. A power failure leaves no half file with that name.
-func (f *Folder) Rename(file, name string) error {
+func (f *Dir) Rename(file, name string) error {
 	return f.Owner.Do(func() error {
 		r, err := Open(file)
 		if err != nil {
@@ -103,7 +103,7 @@ func (f *Folder) Rename(file, name string) error {
 }
 
 // CanWrite returns why Write would fail for a file, nil if it would not.
-func (f *Folder) CanWrite(file string) error {
+func (f *Dir) CanWrite(file string) error {
 	return f.Owner.In(filepath.Dir(file), func() error {
 		next := file + ".murakumo"
 		_ = os.Remove(next) // a daemon that was killed has left it
@@ -116,7 +116,7 @@ func (f *Folder) CanWrite(file string) error {
 }
 
 // Remove deletes a file of the server, if it is there.
-func (f *Folder) Remove(file string) error {
+func (f *Dir) Remove(file string) error {
 	err := f.Owner.Do(func() error { return os.Remove(file) })
 	if errors.Is(err, os.ErrNotExist) {
 		return nil

@@ -1,4 +1,4 @@
-package folder
+package datadir
 
 import (
 	"bytes"
@@ -17,9 +17,9 @@ import (
 const killTime = 5 * time.Second
 
 // Owns reports whether a process belongs to the server: each one works in the data folder. So may the shell of a person.
-func (f *Folder) Owns(pid int) bool { return f.owns(f.target(), pid) }
+func (f *Dir) Owns(pid int) bool { return f.owns(f.target(), pid) }
 
-func (f *Folder) owns(data string, pid int) bool {
+func (f *Dir) owns(data string, pid int) bool {
 	works := fmt.Sprintf("/proc/%d/cwd", pid)
 	folder, err := os.Readlink(works)
 	if err != nil || folder != data {
@@ -44,13 +44,13 @@ func (f *Folder) owns(data string, pid int) bool {
 }
 
 // isStranger reports whether a file or a process belongs to another user than the owner, if that is known.
-func (f *Folder) isStranger(info fs.FileInfo) bool {
+func (f *Dir) isStranger(info fs.FileInfo) bool {
 	uid := f.uid.Load()
 	return uid != 0 && info.Sys().(*syscall.Stat_t).Uid != uid
 }
 
 // Processes returns all processes of the server. Without the first one, its children may still write.
-func (f *Folder) Processes() (pids []int) {
+func (f *Dir) Processes() (pids []int) {
 	data := f.target()
 	folders, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
 	for _, x := range folders {
@@ -62,7 +62,7 @@ func (f *Folder) Processes() (pids []int) {
 }
 
 // Kill ends all processes of the server. Until the patience is over, they may end by themselves.
-func (f *Folder) Kill(patience time.Duration) error {
+func (f *Dir) Kill(patience time.Duration) error {
 	begin := time.Now()
 	for pids := f.Processes(); len(pids) > 0; pids = f.Processes() {
 		if waited := time.Since(begin); waited > killTime {

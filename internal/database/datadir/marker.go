@@ -1,4 +1,4 @@
-package folder
+package datadir
 
 import (
 	"cmp"
@@ -31,12 +31,12 @@ var (
 	syncfs = func(f *os.File) error { return unix.Syncfs(int(f.Fd())) }
 )
 
-func (f *Folder) marker(what string) string {
+func (f *Dir) marker(what string) string {
 	return filepath.Join(f.Notes, "database-"+strings.ReplaceAll(strings.Trim(f.Path, "/"), "/", "-")+"."+what)
 }
 
 // Is reports whether what During began was not completed.
-func (f *Folder) Is(what string) bool {
+func (f *Dir) Is(what string) bool {
 	if what == Copying && Exists(f.copyMarker()) {
 		return true
 	}
@@ -45,13 +45,13 @@ func (f *Folder) Is(what string) bool {
 }
 
 // isMarked reports whether the data folder itself has the attribute.
-func (f *Folder) isMarked(what string) bool {
+func (f *Dir) isMarked(what string) bool {
 	_, err := unix.Getxattr(f.Path, attribute+what, nil)
 	return err == nil
 }
 
 // During keeps a marker until do has succeeded and the disk has the data. MakeRoom sets that of a copy: the present data are complete.
-func (f *Folder) During(what string, do func() error) error {
+func (f *Dir) During(what string, do func() error) error {
 	if what != Copying {
 		if err := errors.Join(f.note(what), f.mark(what)); err != nil {
 			return fmt.Errorf("note that the data are incomplete: %w", err)
@@ -71,7 +71,7 @@ func (f *Folder) During(what string, do func() error) error {
 }
 
 // Began returns when During began.
-func (f *Folder) Began(what string) (time.Time, error) {
+func (f *Dir) Began(what string) (time.Time, error) {
 	info, err := os.Stat(f.marker(what))
 	if err != nil {
 		return time.Time{}, err
@@ -80,7 +80,7 @@ func (f *Folder) Began(what string) (time.Time, error) {
 }
 
 // note writes the file of a marker.
-func (f *Folder) note(what string) error {
+func (f *Dir) note(what string) error {
 	file := f.marker(what)
 	w, err := os.OpenFile(file, os.O_CREATE|os.O_WRONLY, 0o600) // it may be there already
 	if err != nil {
@@ -90,7 +90,7 @@ func (f *Folder) note(what string) error {
 }
 
 // mark sets the attribute of the data folder. Not every file system has attributes: then the file has to do.
-func (f *Folder) mark(what string) error {
+func (f *Dir) mark(what string) error {
 	if f.Owner.Do(func() error { return unix.Setxattr(f.Path, attribute+what, nil, 0) }) != nil {
 		return nil
 	}
@@ -98,7 +98,7 @@ func (f *Folder) mark(what string) error {
 }
 
 // End removes the marker: this was completed, or the data that it is about were replaced.
-func (f *Folder) End(what string) error {
+func (f *Dir) End(what string) error {
 	if what == Copying {
 		return f.endCopy()
 	}
@@ -106,7 +106,7 @@ func (f *Folder) End(what string) error {
 }
 
 // unmark removes the attribute and the file.
-func (f *Folder) unmark(what string) error {
+func (f *Dir) unmark(what string) error {
 	if f.isMarked(what) {
 		if err := errors.Join(f.Owner.Do(func() error { return unix.Removexattr(f.Path, attribute+what) }), syncNames(f.Path)); err != nil {
 			return err
@@ -139,7 +139,7 @@ func toDisk(path string, sync func(*os.File) error) error {
 }
 
 // Share notes that this process does something with the data, until release or its end. Several processes can do it at once.
-func (f *Folder) Share(what string) (release func(), err error) {
+func (f *Dir) Share(what string) (release func(), err error) {
 	file, err := os.OpenFile(f.marker(what), os.O_CREATE|os.O_RDONLY, 0o600)
 	if err != nil {
 		return func() {}, err
@@ -148,7 +148,7 @@ func (f *Folder) Share(what string) (release func(), err error) {
 }
 
 // IsShared reports whether any process does that.
-func (f *Folder) IsShared(what string) bool {
+func (f *Dir) IsShared(what string) bool {
 	file, err := os.Open(f.marker(what))
 	if err != nil {
 		return false

@@ -13,31 +13,31 @@ import (
 	"murakumo/internal/lib/wake"
 )
 
-// Notes stores the note in the lease of the alias.
-type Notes interface {
+// TopologyStore stores the note in the lease of the alias.
+type TopologyStore interface {
 	// Read returns the newest note with the token and the version of the lease.
-	Read(ctx context.Context) (n Note, token, version uint64, err error)
+	Read(ctx context.Context) (n Topology, token, version uint64, err error)
 	// Write stores a note, if this host still has the lease with its token. An error means that it is unknown whether it was stored, or that the lease is lost.
-	Write(ctx context.Context, n Note) error
+	Write(ctx context.Context, n Topology) error
 }
 
 // Peers are the daemons of the other data hosts.
 type Peers interface {
-	Halt(ctx context.Context, a Ask) (Report, error)
-	Find(ctx context.Context, h netip.Addr) (Source, error)
-	// Summon tells one of them that there is a new primary.
-	Summon(ctx context.Context, h netip.Addr)
-	// Tell tells the primary how far this replica is, and returns what is confirmed.
-	Tell(ctx context.Context, h netip.Addr, own History) (confirmed History, err error)
+	RequestPosition(ctx context.Context, a RequestPosition) (PositionReport, error)
+	QueryServer(ctx context.Context, h netip.Addr) (Source, error)
+	// AnnouncePrimary tells one of them that there is a new primary.
+	AnnouncePrimary(ctx context.Context, h netip.Addr)
+	// SendProgress tells the primary how far this replica is, and returns what is confirmed.
+	SendProgress(ctx context.Context, h netip.Addr, own History) (confirmed History, err error)
 }
 
-// Options are what a Driver needs.
-type Options struct {
-	Name   string
-	Rule   Rule
-	Server Server
-	Notes  Notes
-	Peers  Peers
+// RunnerOptions are what a Driver needs.
+type RunnerOptions struct {
+	Name       string
+	Config     Config
+	Server     Server
+	Topologies TopologyStore
+	Peers      Peers
 	// Situation returns what Step has to know. It must not block.
 	Situation func() Situation
 	// Ended reports the end of Take or Leave, see the effect Ended. It must not block.
@@ -50,7 +50,7 @@ type Options struct {
 	Warned func(why string)
 	// System is that of the database when this host saw its note last, and Mark what it has stored.
 	System string
-	Mark   Mark
+	Mark   Watermark
 	Log    *slog.Logger
 }
 
@@ -68,9 +68,9 @@ const (
 	shutdownLimit = 5 * time.Minute // no client waits for a replica, and a kill loses nothing
 )
 
-// Driver runs Step for the database of one alias.
-type Driver struct {
-	Options
+// Runner runs Step for the database of one alias.
+type Runner struct {
+	RunnerOptions
 	wakeUp wake.Signal
 	done   chan struct{}
 	judged chan struct{} // closed when it is known whether the server can be used
@@ -78,18 +78,18 @@ type Driver struct {
 
 	mu       sync.Mutex // guards what follows
 	posted   []Event
-	requests map[uint64]chan Report
+	requests map[uint64]chan PositionReport
 	last     uint64 // request
 	state    State
 }
 
-// NewDriver returns a driver; Run starts it.
-func NewDriver(o Options) *Driver {
-	o.Rule.Alias = o.Name
-	return &Driver{Options: o, wakeUp: wake.New(), done: make(chan struct{}), judged: make(chan struct{}), requests: map[uint64]chan Report{}, state: State{System: o.System, Mark: o.Mark}}
+// NewRunner returns a driver; Run starts it.
+func NewRunner(o RunnerOptions) *Runner {
+	o.Config.Alias = o.Name
+	return &Runner{RunnerOptions: o, wakeUp: wake.New(), done: make(chan struct{}), judged: make(chan struct{}), requests: map[uint64]chan PositionReport{}, state: State{System: o.System, Mark: o.Mark}}
 }
 
-func (d *Driver) post(ev Event) {
+func (d *Runner) post(ev Event) {
 	d.mu.Lock()
 	d.posted = append(d.posted, ev)
 	d.mu.Unlock()
@@ -97,48 +97,48 @@ func (d *Driver) post(ev Event) {
 }
 
 // Take makes this host the primary. Ended reports the end.
-func (d *Driver) Take(t Take) { d.post(t) }
+func (d *Runner) Take(t Take) { d.post(t) }
 
 // Leave ends that. Ended reports the end.
-func (d *Driver) Leave(planned, final bool) { d.post(Leave{planned, final}) }
+func (d *Runner) Leave(planned, final bool) { d.post(Leave{planned, final}) }
 
 // Lost reports that the lease has ended.
-func (d *Driver) Lost() { d.post(Lost{}) }
+func (d *Runner) Lost() { d.post(Lost{}) }
 
-// Summon makes this host look for a new primary.
-func (d *Driver) Summon() { d.post(Summoned{}) }
+// PrimaryAnnounced makes this host look for a new primary.
+func (d *Runner) PrimaryAnnounced() { d.post(Summoned{}) }
 
 // Rebuild makes this host copy the data of the primary.
-func (d *Driver) Rebuild() { d.post(Rebuild{}) }
+func (d *Runner) Rebuild() { d.post(Rebuild{}) }
 
 // Restart makes a replica start again if its server has this run. The server has to be [Restartable].
-func (d *Driver) Restart(run string) { d.post(Restart{run}) }
+func (d *Runner) Restart(run string) { d.post(Restart{run}) }
 
-// Choose makes the restored data of this host those of the database.
-func (d *Driver) Choose() { d.post(Chosen{}) }
+// Adopt makes the restored data of this host those of the database.
+func (d *Runner) Adopt() { d.post(Chosen{}) }
 
-// Told notes how far a replica is, and returns what this host knows to be confirmed.
-func (d *Driver) Told(ev Told) History {
+// ProgressReceived notes how far a replica is, and returns what this host knows to be confirmed.
+func (d *Runner) ProgressReceived(ev ProgressReceived) History {
 	d.post(ev)
 	return d.State().Mark.Confirmed
 }
 
 // State returns the present state.
-func (d *Driver) State() State {
+func (d *Runner) State() State {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.state
 }
 
 // Problems returns those that the state does not show.
-func (d *Driver) Problems() []problem.Problem { return d.raised.Problems() }
+func (d *Runner) Problems() []problem.Problem { return d.raised.Problems() }
 
 // Judged is closed when the server was looked at, or so many looks have failed that it cannot be used.
-func (d *Driver) Judged() <-chan struct{} { return d.judged }
+func (d *Runner) Judged() <-chan struct{} { return d.judged }
 
-// Halt answers the daemon that holds the lease: this host stops receiving and reports its position.
-func (d *Driver) Halt(ctx context.Context, a Ask) (Report, error) {
-	answer := make(chan Report, 1)
+// ReportPosition answers the daemon that holds the lease: this host stops receiving and reports its position.
+func (d *Runner) ReportPosition(ctx context.Context, a RequestPosition) (PositionReport, error) {
+	answer := make(chan PositionReport, 1)
 	d.mu.Lock()
 	d.last++
 	request := d.last
@@ -149,36 +149,36 @@ func (d *Driver) Halt(ctx context.Context, a Ask) (Report, error) {
 		defer d.mu.Unlock()
 		delete(d.requests, request)
 	}()
-	d.post(Asked{request, a.Token, a.System, a.Lineage})
+	d.post(Asked{request, a.Token, a.SystemID, a.Lineage})
 	select {
 	case r := <-answer:
 		return r, nil
 	case <-d.done:
-		return Report{}, errors.New("the daemon stops")
+		return PositionReport{}, errors.New("the daemon stops")
 	case <-ctx.Done():
-		return Report{}, ctx.Err()
+		return PositionReport{}, ctx.Err()
 	}
 }
 
 // Source returns the server of this host as another one would follow it.
-func (d *Driver) Source(ctx context.Context) (Source, error) {
+func (d *Runner) Source(ctx context.Context) (Source, error) {
 	state := d.State()
-	s, err := d.Server.Look(ctx)
-	from := Source{Host: d.Rule.Self, Report: s.Report(), Writable: s.Up && s.Writable, Unapplied: s.Unapplied, Lag: s.Lag}
-	from.Empty = from.Empty || s.Stranger // other hosts have no account there
-	from.Loss = state.Mark.Lineage.Loss
-	if s.Set == "" { // see withoutLate
-		from.Counted = slices.DeleteFunc(slices.Clone(state.Note.Data), func(h netip.Addr) bool { return h == d.Rule.Self || !state.Note.counts(h) })
+	s, err := d.Server.Poll(ctx)
+	from := Source{Host: d.Config.Self, PositionReport: s.PositionReport(), Writable: s.Up && s.Writable, Unapplied: s.Unapplied, Lag: s.Lag}
+	from.Empty = from.Empty || s.NeverJoined // other hosts have no account there
+	from.LossTimeline = state.Mark.Lineage.Loss
+	if s.GTIDSet == "" { // see withoutLate
+		from.SyncReplicas = slices.DeleteFunc(slices.Clone(state.Note.DataHosts), func(h netip.Addr) bool { return h == d.Config.Self || !state.Note.counts(h) })
 	}
 	from.Writable = from.Writable && state.Token != 0 && s.Contains(state.Mark.Confirmed) // otherwise the next look explains it
 	return from, err
 }
 
 // Run decides until ctx is done, and then returns nil. The server goes on.
-func (d *Driver) Run(ctx context.Context) error {
+func (d *Runner) Run(ctx context.Context) error {
 	defer close(d.done)
 	ctx, cancel := context.WithCancel(ctx)
-	e := &executor{Driver: d, ctx: ctx, asking: map[asking]bool{}}
+	e := &executor{Runner: d, ctx: ctx, asking: map[asking]bool{}}
 	defer e.running.Wait()
 	defer cancel()
 	e.running.Go(func() { d.watch(ctx) })
@@ -193,7 +193,7 @@ func (d *Driver) Run(ctx context.Context) error {
 		}
 		for _, ev := range append(d.take(s.Known), nil) { // nil: time has passed
 			if ev, ok := e.receive(ev); ok {
-				next, effects := Step(d.Rule, s, time.Now(), d.Situation(), ev)
+				next, effects := Step(d.Config, s, time.Now(), d.Situation(), ev)
 				d.publish(next)
 				s = next
 				e.carryOut(effects)
@@ -211,7 +211,7 @@ func (d *Driver) Run(ctx context.Context) error {
 }
 
 // take returns what has happened. Before the first look at the server, only that counts, and the rest waits.
-func (d *Driver) take(known bool) (events []Event) {
+func (d *Runner) take(known bool) (events []Event) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if known {
@@ -229,7 +229,7 @@ func (d *Driver) take(known bool) (events []Event) {
 }
 
 // watch notices the end of the server at once.
-func (d *Driver) watch(ctx context.Context) {
+func (d *Runner) watch(ctx context.Context) {
 	for ctx.Err() == nil {
 		d.Server.Wait(ctx)
 		d.post(serverEnded{})
@@ -240,7 +240,7 @@ func (d *Driver) watch(ctx context.Context) {
 	}
 }
 
-func (d *Driver) publish(s State) {
+func (d *Runner) publish(s State) {
 	d.mu.Lock()
 	before := d.state
 	d.state = s

@@ -1,4 +1,4 @@
-package folder
+package datadir
 
 import (
 	"errors"
@@ -17,7 +17,7 @@ import (
 
 // TestKill: a person may work in the data folder while the server is killed.
 func TestKill(t *testing.T) {
-	f := &Folder{Path: t.TempDir(), Programs: []string{"sleep"}}
+	f := &Dir{Path: t.TempDir(), Programs: []string{"sleep"}}
 	start := func(program string, args ...string) *exec.Cmd {
 		cmd := needs.Server(program, args...)
 		cmd.Dir = f.Path
@@ -45,7 +45,7 @@ func TestKill(t *testing.T) {
 // TestContainer: the server of a container can have a data folder with the same path.
 func TestContainer(t *testing.T) {
 	needs.Root(t)
-	f := &Folder{Path: t.TempDir(), Programs: []string{"sleep"}}
+	f := &Dir{Path: t.TempDir(), Programs: []string{"sleep"}}
 	container := needs.Server("unshare", "--mount", "sh", "-c", `mount -t tmpfs tmpfs "$0" && cd "$0" && exec sleep 60`, f.Path)
 	if err := container.Start(); err != nil {
 		t.Fatal(err)
@@ -67,7 +67,7 @@ func TestContainer(t *testing.T) {
 // TestCopy: what a copy finds is kept aside, and what an unfinished copy left is not.
 func TestCopy(t *testing.T) {
 	dir, disk := t.TempDir(), filepath.Join(t.TempDir(), "disk")
-	f := &Folder{Path: filepath.Join(dir, "data"), Notes: dir, Owner: Owner{UID: os.Getuid(), GID: os.Getgid()}, Log: slog.New(slog.DiscardHandler)}
+	f := &Dir{Path: filepath.Join(dir, "data"), Notes: dir, Owner: Owner{UID: os.Getuid(), GID: os.Getgid()}, Log: slog.New(slog.DiscardHandler)}
 	if err := errors.Join(os.MkdirAll(filepath.Join(disk, "old"), 0o700), os.Chmod(disk, 0o755), os.Symlink(disk, f.Path)); err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func TestCopy(t *testing.T) {
 func TestMountPoint(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
-	f := &Folder{Path: filepath.Join(dir, "disk"), Notes: dir, Owner: Owner{}, Log: slog.New(slog.DiscardHandler)}
+	f := &Dir{Path: filepath.Join(dir, "disk"), Notes: dir, Owner: Owner{}, Log: slog.New(slog.DiscardHandler)}
 	if err := os.Mkdir(f.Path, 0o755); err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package folder
+package datadir
 
 import (
 	"errors"
@@ -20,7 +20,7 @@ import (
 type linked struct {
 	t          *testing.T
 	root, home string // home belongs to the owner
-	f          *Folder
+	f          *Dir
 }
 
 func newLinked(t *testing.T) linked {
@@ -34,7 +34,7 @@ func newLinked(t *testing.T) linked {
 	o.UID, _ = strconv.Atoi(nobody.Uid)
 	o.GID, _ = strconv.Atoi(nobody.Gid)
 	dir := t.TempDir()
-	l := linked{t, filepath.Join(dir, "root"), filepath.Join(dir, "home"), &Folder{Path: filepath.Join(dir, "home/data"), Notes: dir, Owner: o, Log: slog.New(slog.DiscardHandler)}}
+	l := linked{t, filepath.Join(dir, "root"), filepath.Join(dir, "home"), &Dir{Path: filepath.Join(dir, "home/data"), Notes: dir, Owner: o, Log: slog.New(slog.DiscardHandler)}}
 	l.must(os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(l.root, 0o755), os.WriteFile(l.root+"/file", []byte("secret"), 0o600), os.Mkdir(l.root+"/empty", 0o755),
 		os.MkdirAll(l.f.Path, 0o755), o.Own(l.home), o.Own(l.f.Path))
 	return l
@@ -142,7 +142,7 @@ func TestLinksOfPeople(t *testing.T) {
 	if info, err := os.Stat(disk); err != nil || info.Mode().Perm() != 0o750 || !l.f.isOwn(disk) {
 		t.Errorf("the new folder: %v, %v", info, err)
 	}
-	l.must((&Folder{Path: l.root + "/empty", Owner: l.f.Owner}).create()) // a new disk belongs to root
+	l.must((&Dir{Path: l.root + "/empty", Owner: l.f.Owner}).create()) // a new disk belongs to root
 	if !l.f.isOwn(l.root + "/empty") {
 		t.Error("the server cannot use a new disk")
 	}

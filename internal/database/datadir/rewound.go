@@ -1,4 +1,4 @@
-package folder
+package datadir
 
 import (
 	"errors"
@@ -25,7 +25,7 @@ const (
 
 // KeepFiles copies files of the server into a folder that only its owner can read, and returns that folder when the disk has it. The name
 // identifies their content, so a repair that is repeated keeps them once. They take at most half of the free space.
-func (f *Folder) KeepFiles(name string, files []string) (string, error) {
+func (f *Dir) KeepFiles(name string, files []string) (string, error) {
 	all := f.target() + rewound
 	if err := f.createBeside(all); err != nil {
 		return "", fmt.Errorf("%w: run install -d -m 700 -o %s %s", err, f.Owner.Name, all)
@@ -49,13 +49,13 @@ func (f *Folder) KeepFiles(name string, files []string) (string, error) {
 }
 
 // Rewound returns the folders of KeepFiles.
-func (f *Folder) Rewound() []string {
+func (f *Dir) Rewound() []string {
 	all, _ := filepath.Glob(filepath.Join(f.target()+rewound, ofRepair+"*")) // the pattern is valid unless the folder has a strange name
 	return all
 }
 
 // createBeside makes sure that the owner has a folder beside the data folder. Where the owner may not create it, root does, as in keep.
-func (f *Folder) createBeside(path string) error {
+func (f *Dir) createBeside(path string) error {
 	if f.isOwn(path) {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package folder
+package datadir
 
 import (
 	"errors"
@@ -67,7 +67,7 @@ func (o Owner) Read(file string) (text []byte, err error) {
 
 // ReadPID reads the pid file of a server as root: a running server does not notice if somebody closes a folder above it. It refuses symbolic links, and
 // hard links to files of others. The server's own file has a second name after a backup with hard links.
-func (f *Folder) ReadPID(file string) ([]byte, error) {
+func (f *Dir) ReadPID(file string) ([]byte, error) {
 	owner := f.uid.Load()
 	return readAll(openIf(file, unix.O_NOFOLLOW, func(is *unix.Stat_t) bool { return is.Nlink == 1 || owner != 0 && is.Uid == owner }))
 }

@@ -1,4 +1,4 @@
-package folder
+package datadir
 
 import (
 	"errors"
@@ -43,7 +43,7 @@ func TestMissingDisk(t *testing.T) {
 func TestEarlierFiles(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
-	f := &Folder{Path: filepath.Join(dir, "data"), Notes: dir}
+	f := &Dir{Path: filepath.Join(dir, "data"), Notes: dir}
 	defer func(path string) { fstab = path }(fstab)
 	fstab = filepath.Join(dir, "fstab")
 	if err := errors.Join(os.Mkdir(f.Path, 0o755), os.WriteFile(fstab, []byte("UUID=1 "+f.Path+" ext4 nofail 0 2\n"), 0o644)); err != nil {
@@ -67,7 +67,7 @@ func TestEarlierFiles(t *testing.T) {
 // TestLinkToMissingDisk: the data folder is a link to a folder on a disk of its own, and that is missing. A copy would fill the disk of the system.
 func TestLinkToMissingDisk(t *testing.T) {
 	dir := t.TempDir()
-	disk, f := filepath.Join(dir, "disk"), &Folder{Path: filepath.Join(dir, "data"), Notes: dir}
+	disk, f := filepath.Join(dir, "disk"), &Dir{Path: filepath.Join(dir, "data"), Notes: dir}
 	defer func(path string) { fstab = path }(fstab)
 	fstab = filepath.Join(dir, "fstab")
 	if err := errors.Join(os.Mkdir(disk, 0o755), os.Symlink("disk/mysql", f.Path), os.WriteFile(fstab, []byte("UUID=1 "+disk+" ext4 nofail 0 2\n"), 0o644)); err != nil {

@@ -24,7 +24,7 @@ type stubborn struct {
 }
 
 // call is what each call does first.
-func (s *stubborn) call(ctx context.Context, name string, change func(st *Status)) (Report, error) {
+func (s *stubborn) call(ctx context.Context, name string, change func(st *Status)) (PositionReport, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.calls++; s.calls > 1 {
@@ -37,13 +37,13 @@ func (s *stubborn) call(ctx context.Context, name string, change func(st *Status
 		s.mu.Unlock()
 		<-ctx.Done()
 		s.mu.Lock()
-		return Report{}, ctx.Err()
+		return PositionReport{}, ctx.Err()
 	}
 	change(&s.status)
-	return s.status.Report(), nil
+	return s.status.PositionReport(), nil
 }
 
-func (s *stubborn) Look(ctx context.Context) (Status, error) {
+func (s *stubborn) Poll(ctx context.Context) (Status, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.hangs == "Look" || s.still {
@@ -51,39 +51,39 @@ func (s *stubborn) Look(ctx context.Context) (Status, error) {
 		s.mu.Unlock()
 		<-ctx.Done()
 		s.mu.Lock()
-		return Status{System: "s"}, ctx.Err()
+		return Status{SystemID: "s"}, ctx.Err()
 	}
 	return s.status, nil
 }
 
-func (s *stubborn) Tend(context.Context) {}
+func (s *stubborn) Reconcile(context.Context) {}
 
-func (s *stubborn) Touch(context.Context) error { return nil }
+func (s *stubborn) ProbeDisk(context.Context) error { return nil }
 
-func (s *stubborn) Halt(ctx context.Context) (Report, error) {
-	return s.call(ctx, "Halt", func(st *Status) { st.Up, st.Writable, st.Source, st.Streams = true, false, netip.Addr{}, false })
+func (s *stubborn) Halt(ctx context.Context) (PositionReport, error) {
+	return s.call(ctx, "Halt", func(st *Status) { st.Up, st.Writable, st.Source, st.Streaming = true, false, netip.Addr{}, false })
 }
 
-func (s *stubborn) Follow(ctx context.Context, _ Report, from Source) error {
-	_, err := s.call(ctx, "Follow", func(st *Status) { st.Source, st.Promotion, st.Streams = from.Host, from.Timeline, true })
+func (s *stubborn) Follow(ctx context.Context, _ PositionReport, from Source) error {
+	_, err := s.call(ctx, "Follow", func(st *Status) { st.Source, st.SourceTimeline, st.Streaming = from.Host, from.Timeline, true })
 	return err
 }
 
-func (s *stubborn) Fetch(ctx context.Context, _ Report, from Source) (Report, error) {
+func (s *stubborn) Fetch(ctx context.Context, _ PositionReport, from Source) (PositionReport, error) {
 	return s.call(ctx, "Fetch", func(st *Status) { st.History = from.History })
 }
 
-func (s *stubborn) Promote(ctx context.Context, timeline uint64, g Group) error {
-	_, err := s.call(ctx, "Promote", func(st *Status) { st.Writable, st.Timeline, st.Waits = true, timeline, g })
+func (s *stubborn) Promote(ctx context.Context, timeline uint64, g SyncGroup) error {
+	_, err := s.call(ctx, "Promote", func(st *Status) { st.Writable, st.Timeline, st.SyncGroup = true, timeline, g })
 	return err
 }
 
-func (s *stubborn) Confirm(ctx context.Context, _ uint64, g Group) error {
-	_, err := s.call(ctx, "Confirm", func(st *Status) { st.Waits = g })
+func (s *stubborn) SetSyncGroup(ctx context.Context, _ uint64, g SyncGroup) error {
+	_, err := s.call(ctx, "Confirm", func(st *Status) { st.SyncGroup = g })
 	return err
 }
 
-func (s *stubborn) Prove(ctx context.Context) error {
+func (s *stubborn) TestCommit(ctx context.Context) error {
 	_, err := s.call(ctx, "Prove", func(*Status) {})
 	return err
 }
@@ -100,13 +100,13 @@ func (s *stubborn) Kill() error {
 	return nil
 }
 
-func (s *stubborn) Repair(ctx context.Context, from Source) (Report, string, error) {
+func (s *stubborn) Repair(ctx context.Context, from Source) (PositionReport, string, error) {
 	r, err := s.call(ctx, "Repair", func(st *Status) { st.History = from.History })
 	return r, "", err
 }
 
-func (s *stubborn) Copy(ctx context.Context, from Source) (Report, error) {
-	return s.call(ctx, "Copy", func(st *Status) { st.History, st.System, st.Empty, st.Up = from.History, from.System, false, true })
+func (s *stubborn) Copy(ctx context.Context, from Source) (PositionReport, error) {
+	return s.call(ctx, "Copy", func(st *Status) { st.History, st.SystemID, st.Empty, st.Up = from.History, from.SystemID, false, true })
 }
 
 func (s *stubborn) Wait(ctx context.Context) { <-ctx.Done() }
@@ -114,19 +114,19 @@ func (s *stubborn) Wait(ctx context.Context) { <-ctx.Done() }
 // world is the arbiter and the only other host, which is the primary of the note as long as this one is not.
 type world struct {
 	mu      sync.Mutex
-	note    Note
+	note    Topology
 	token   uint64
 	version uint64
 	other   History
 }
 
-func (w *world) Read(context.Context) (Note, uint64, uint64, error) {
+func (w *world) Read(context.Context) (Topology, uint64, uint64, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.note, w.token, w.version, nil
 }
 
-func (w *world) Write(_ context.Context, n Note) error {
+func (w *world) Write(_ context.Context, n Topology) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.note = n
@@ -141,16 +141,16 @@ func (w *world) lend() Take {
 	return Take{Token: w.token, Note: w.note}
 }
 
-func (w *world) Halt(context.Context, Ask) (Report, error) {
+func (w *world) RequestPosition(context.Context, RequestPosition) (PositionReport, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return Report{History: w.other, System: "s"}, nil
+	return PositionReport{History: w.other, SystemID: "s"}, nil
 }
 
-func (w *world) Find(_ context.Context, h netip.Addr) (Source, error) {
+func (w *world) QueryServer(_ context.Context, h netip.Addr) (Source, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return Source{Host: h, Report: Report{History: w.other, System: "s"}, Writable: true}, nil
+	return Source{Host: h, PositionReport: PositionReport{History: w.other, SystemID: "s"}, Writable: true}, nil
 }
 
 // promote makes the other host the primary again, on another timeline.
@@ -159,7 +159,7 @@ func (w *world) promote() {
 	defer w.mu.Unlock()
 	w.token++
 	w.version++
-	w.other = History{Position: Position{w.other.Timeline + 1, w.other.Place + 1}, Forks: append(w.other.Forks, w.other.Position)}
+	w.other = History{Position: Position{w.other.Timeline + 1, w.other.Offset + 1}, Forks: append(w.other.Forks, w.other.Position)}
 	w.note.Timeline, w.note.Token = w.other.Timeline, w.token
 }
 
@@ -169,17 +169,17 @@ func (w *world) newest() uint64 {
 	return w.version
 }
 
-func (w *world) Summon(context.Context, netip.Addr) {}
+func (w *world) AnnouncePrimary(context.Context, netip.Addr) {}
 
-func (w *world) Tell(_ context.Context, _ netip.Addr, own History) (History, error) {
+func (w *world) SendProgress(_ context.Context, _ netip.Addr, own History) (History, error) {
 	return History{}, nil
 }
 
 // TestCallsThatHang: whatever call of the server hangs once, the driver gets on. A copy may take as long as it wants, until there
 // is another primary.
 func TestCallsThatHang(t *testing.T) {
-	follows := func(d *Driver) bool { s := d.State(); return s.Server.Streams && s.Task == None }
-	leads := func(d *Driver) bool { s := d.State(); return s.Phase == Primary && s.Proven && s.Task == None }
+	follows := func(d *Runner) bool { s := d.State(); return s.Server.Streaming && s.Task == None }
+	leads := func(d *Runner) bool { s := d.State(); return s.Phase == Primary && s.Proven && s.Task == None }
 	position := func(timeline, place uint64) History { return History{Position: Position{timeline, place}} }
 	ahead := History{Position: Position{3, 50}, Forks: []Position{{2, 20}}}
 	for _, c := range []struct {
@@ -188,24 +188,24 @@ func TestCallsThatHang(t *testing.T) {
 		other History
 		take  bool
 	}{
-		{"Look", Status{History: position(3, 10), System: "s", Up: true}, position(3, 50), false},
-		{"Halt", Status{History: position(3, 10), System: "s", Up: true}, position(3, 50), false},
-		{"Follow", Status{History: position(3, 10), System: "s", Up: true}, position(3, 50), false},
-		{"Repair", Status{History: position(2, 30), System: "s", Up: true}, ahead, false},
+		{"Look", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 50), false},
+		{"Halt", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 50), false},
+		{"Follow", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 50), false},
+		{"Repair", Status{History: position(2, 30), SystemID: "s", Up: true}, ahead, false},
 		{"Copy", Status{Empty: true}, ahead, false},
-		{"Halt", Status{History: position(3, 10), System: "s", Up: true}, position(3, 10), true},
-		{"Fetch", Status{History: position(3, 10), System: "s", Up: true}, position(3, 50), true},
-		{"Promote", Status{History: position(3, 10), System: "s", Up: true}, position(3, 10), true},
-		{"Prove", Status{History: position(3, 10), System: "s", Up: true}, position(3, 10), true},
-		{"Confirm", Status{History: position(3, 10), System: "s", Up: true}, position(3, 10), true},
+		{"Halt", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 10), true},
+		{"Fetch", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 50), true},
+		{"Promote", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 10), true},
+		{"Prove", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 10), true},
+		{"Confirm", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 10), true},
 	} {
 		t.Run(c.hangs, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := &world{note: Note{System: "s", Host: addrOf(1), Timeline: c.other.Timeline, Token: 5}, token: 5, other: c.other}
+				w := &world{note: Topology{SystemID: "s", Primary: addrOf(1), Timeline: c.other.Timeline, Token: 5}, token: 5, other: c.other}
 				server := &stubborn{t: t, hangs: c.hangs, status: c.own}
 				ended := make(chan error, 100)
-				d := NewDriver(Options{
-					Name: "db", Rule: Rule{Self: addrOf(0), Synchronous: 1}, Server: server, Notes: w, Peers: w, System: "s", Mark: Mark{System: "s"}, Log: slog.New(slog.DiscardHandler),
+				d := NewRunner(RunnerOptions{
+					Name: "db", Config: Config{Self: addrOf(0), Synchronous: 1}, Server: server, Topologies: w, Peers: w, System: "s", Mark: Watermark{SystemID: "s"}, Log: slog.New(slog.DiscardHandler),
 					Situation: func() Situation { return Situation{Hosts: []Peer{{addrOf(1), true}}, Newest: w.newest()} },
 					Ended:     func(err error, _ bool) { ended <- err },
 				})
@@ -259,12 +259,12 @@ func standStill(t *testing.T, call string) {
 }
 
 // newPrimary lets a server become the primary, whose only replica is silent.
-func newPrimary(t *testing.T, server func(s *stubborn) Server) (*Driver, <-chan error) {
-	w := &world{note: Note{System: "s", Host: addrOf(1), Timeline: 3, Token: 5}, token: 6, other: History{Position: Position{3, 10}}}
+func newPrimary(t *testing.T, server func(s *stubborn) Server) (*Runner, <-chan error) {
+	w := &world{note: Topology{SystemID: "s", Primary: addrOf(1), Timeline: 3, Token: 5}, token: 6, other: History{Position: Position{3, 10}}}
 	ended := make(chan error, 9)
-	d := NewDriver(Options{
-		Name: "db", Rule: Rule{Self: addrOf(0), Synchronous: 1}, Server: server(&stubborn{t: t, status: Status{History: w.other, System: "s", Up: true}}),
-		Notes: w, Peers: w, System: "s", Mark: Mark{System: "s"}, Log: slog.New(slog.DiscardHandler),
+	d := NewRunner(RunnerOptions{
+		Name: "db", Config: Config{Self: addrOf(0), Synchronous: 1}, Server: server(&stubborn{t: t, status: Status{History: w.other, SystemID: "s", Up: true}}),
+		Topologies: w, Peers: w, System: "s", Mark: Watermark{SystemID: "s"}, Log: slog.New(slog.DiscardHandler),
 		Situation: func() Situation { return Situation{Hosts: []Peer{{addrOf(1), true}}} }, Ended: func(err error, _ bool) { ended <- err },
 	})
 	ctx, stop := context.WithCancel(t.Context())
@@ -284,19 +284,19 @@ type busy struct {
 	confirming, silent atomic.Bool
 }
 
-func (s *busy) Confirm(ctx context.Context, timeline uint64, g Group) error {
+func (s *busy) SetSyncGroup(ctx context.Context, timeline uint64, g SyncGroup) error {
 	s.confirming.Store(true)
 	defer s.confirming.Store(false)
 	time.Sleep(callLimit - time.Second)
-	return s.stubborn.Confirm(ctx, timeline, g)
+	return s.stubborn.SetSyncGroup(ctx, timeline, g)
 }
 
-func (s *busy) Look(ctx context.Context) (Status, error) {
+func (s *busy) Poll(ctx context.Context) (Status, error) {
 	if s.confirming.Load() && !s.silent.Swap(!s.silent.Load()) {
 		<-ctx.Done()
-		return Status{System: "s"}, ctx.Err()
+		return Status{SystemID: "s"}, ctx.Err()
 	}
-	return s.stubborn.Look(ctx)
+	return s.stubborn.Poll(ctx)
 }
 
 // A server that is only busy while it is told whom to wait for stays the primary.
