@@ -265,6 +265,32 @@ func TestDigestOfOtherLeases(t *testing.T) {
 	})
 }
 
+// TestRemovedAliasCostsNoOtherLease: while the arbiter is away, a candidate removes an alias. The holder keeps its other
+// lease, whichever alias its messages name. That is a random choice, so the story is told many times.
+func TestRemovedAliasCostsNoOtherLease(t *testing.T) {
+	const runs = 200
+	lost := 0
+	for range runs {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t)
+			kept := p.resume("kept")
+			p.keepers[2].Add("kept", New(2, 0)).Want(Wish{Candidates: []ID{1, 2}, Length: MinLength}, false)
+			p.resume("removed")
+			removed := p.keepers[2].Add("removed", New(2, 0))
+			time.Sleep(time.Second)
+			p.arbiter.fail(true)
+			removed.End()
+			time.Sleep(2 * MinLength)
+			if !kept.Grant().Allowed() {
+				lost++
+			}
+		})
+	}
+	if lost > 0 {
+		t.Errorf("the other lease has ended in %d of %d runs", lost, runs)
+	}
+}
+
 // TestDigestIsPromise: a candidate that wants the leases, and confirms their digest, takes none of them.
 func TestDigestIsPromise(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
