@@ -337,7 +337,7 @@ func (d *dutyStep) yieldsTo(c Candidate) (why cause.Cause, yields bool) {
 // heartbeats must not hand the duty to a rival that is unhealthy, or that has only acted for lack of company.
 func (d *dutyStep) patienceWithDeaf(c Candidate) time.Duration {
 	if !c.Healthy || c.Alone {
-		return max(d.deafAfter(), d.rule.TakeoverAfter)
+		return d.rule.TakeoverAfter
 	}
 	return d.deafAfter()
 }

@@ -56,6 +56,7 @@ func (d *dutyStep) next() (first time.Time, rests bool) {
 	}
 	for _, since := range d.Deaf {
 		at(since.Add(d.deafAfter()))
+		at(since.Add(d.rule.TakeoverAfter)) // see patienceWithDeaf
 	}
 	for _, n := range d.News {
 		at(n.Since.Add(d.deafAfter() / 2))
