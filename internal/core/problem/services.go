@@ -116,7 +116,7 @@ var (
 	})
 	VIPOccupied = Define[AliasDetail](Row{
 		Code: "vip-occupied", Kind: KindContested, Severity: Warning, Effect: Stops, After: 5 * time.Second, Journaled: true,
-		Title: "{host} cannot take over {alias}", Reason: "{detail}",
+		Title: "{host} cannot add the virtual IPs of {alias}", Reason: "{detail}",
 		Remedy: "If that machine runs murakumo, open the gossip port between the hosts, UDP and TCP. Otherwise stop what holds the address, " +
 			"such as keepalived. If no machine has it, the network answers for every address: write ignore-neighbours: true",
 	})
