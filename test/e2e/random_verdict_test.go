@@ -205,6 +205,37 @@ func (o clientOutage) String() string {
 
 func timeOfDay(at time.Time) string { return at.Format("15:04:05.000") }
 
+// TestRandomVerdictOfClients: each rule about clients finds its case. The faults end at second 10.
+func TestRandomVerdictOfClients(t *testing.T) {
+	second := func(s int64) time.Time { return time.Unix(s, 0) }
+	for _, test := range []struct {
+		round randomRound
+		want  string
+	}{
+		{randomRound{healed: second(20), outages: []clientOutage{{from: second(5)}}}, ""},
+		{randomRound{healed: second(20), outages: []clientOutage{{from: second(30), onlyLate: true}}}, ""},
+		{randomRound{healed: second(20), outages: []clientOutage{{from: second(30)}}}, "an outage without a fault"},
+		{randomRound{healed: second(26)}, "healed only 16.0 s after the last fault"},
+		{randomRound{unhealed: "desk does not get plain by address"}, "not healed"},
+	} {
+		r := test.round
+		r.faultsEnded = second(10)
+		if got := r.brokenRules(); got != test.want {
+			t.Errorf("%s\ngot %q, want %q", r.story(), got, test.want)
+		}
+	}
+}
+
+// brokenRules returns the names of all rules that a round breaks.
+func (r *randomRound) brokenRules() string {
+	var rules []string
+	for _, text := range append(r.brokenPromises(), r.brokenTimes()...) {
+		rule, _, _ := strings.Cut(text, ":")
+		rules = append(rules, rule)
+	}
+	return strings.Join(rules, "; ")
+}
+
 // TestRandomVerdict: each rule about addresses finds its case, also those that real daemons show too rarely to rely on. The fault
 // is on h1, from second 1 to second 10, and all is well from second 20 on.
 func TestRandomVerdict(t *testing.T) {
@@ -232,12 +263,7 @@ func TestRandomVerdict(t *testing.T) {
 		}
 		fault := &mishap{mishapKind: kind, host: &mixedHost{host: &host{name: "h1"}}, began: second(1), ended: second(10)}
 		r := &randomRound{mishaps: []*mishap{fault}, faultsEnded: fault.ended, healed: second(20), changes: kernels.takeChanges()}
-		var rules []string
-		for _, text := range append(r.brokenPromises(), r.brokenTimes()...) {
-			rule, _, _ := strings.Cut(text, ":")
-			rules = append(rules, rule)
-		}
-		if got := strings.Join(rules, "; "); got != test.want {
+		if got := r.brokenRules(); got != test.want {
 			t.Errorf("%s, %s: %s: got %q, want %q", test.fault, test.alias, test.changes, got, test.want)
 		}
 	}
