@@ -9,6 +9,8 @@
 package main
 
 import (
+	"bytes"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
@@ -74,15 +76,13 @@ func runParts(chosen []part) error {
 		fmt.Printf("\n== %s: %s\n", p.name, p.summary)
 		err := download(p)
 		start := time.Now()
+		var result string
 		if err == nil {
-			err = execute("test/sandbox/run", "go", "run", "./test/soak", p.name)
+			result, err = runInSandbox(p)
 		}
-		result := "passed"
-		if missing := slices.DeleteFunc(slices.Clone(p.servers), isFetched); err != nil {
+		if err != nil {
 			result = "FAILED"
 			failed = append(failed, p.name)
-		} else if len(missing) > 0 {
-			result = "incomplete, without " + strings.Join(missing, ", ")
 		}
 		fmt.Fprintf(table, "%s\t%s\t%.1f\n", p.name, result, time.Since(start).Minutes())
 	}
@@ -91,6 +91,17 @@ func runParts(chosen []part) error {
 		return fmt.Errorf("to repeat what has failed: make soak PARTS='%s'", strings.Join(failed, " "))
 	}
 	return nil
+}
+
+// runInSandbox runs the steps of a part. It returns their last line, which is the result.
+func runInSandbox(p part) (result string, err error) {
+	var output strings.Builder
+	cmd := exec.Command("test/sandbox/run", "go", "run", "./test/soak", p.name)
+	cmd.Stdout = io.MultiWriter(os.Stdout, &output)
+	cmd.Stderr = os.Stderr
+	err = cmd.Run()
+	text := strings.TrimSpace(output.String())
+	return text[strings.LastIndex(text, "\n")+1:], err
 }
 
 // download fills the caches with what a part needs, because the sandbox reaches no other machine.
@@ -105,7 +116,8 @@ func download(p part) error {
 	return nil
 }
 
-// runSteps runs the steps of the parts, also after a failure. The last lines name the failed tests, and what was left out.
+// runSteps runs the steps of the parts, also after a failure. The last lines name the failed tests and what was left out.
+// Without a failure, the very last one is the result.
 func runSteps(chosen []part) error {
 	results, err := os.OpenFile("/tmp/soak-results", os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o644) // the sandbox has its own /tmp
 	if err != nil {
@@ -115,7 +127,9 @@ func runSteps(chosen []part) error {
 	// RAPID_SEED=0 is a new seed each time. With GOGC, tests use more memory and a sixth less CPU time.
 	env := []string{"env", "MURAKUMO_SOAK=true", "RAPID_SEED=0", "GOGC=400", "TEST_RESULTS=" + results.Name()}
 	failures := 0
+	var leavesOut []string
 	for _, p := range chosen {
+		leavesOut = append(leavesOut, p.leavesOut...)
 		for _, s := range p.steps {
 			if s.server != "" && !isFetched(s.server) {
 				fmt.Fprintf(results, "{\"LeftOut\": [%q]}\n", s.server+" (needs micromamba)")
@@ -131,7 +145,32 @@ func runSteps(chosen []part) error {
 	if execute(append(env, "go", "run", "./test/gotest", "summary")...) != nil || failures > 0 {
 		return fmt.Errorf("%d steps have failed", failures)
 	}
-	return nil
+	recorded, err := os.ReadFile(results.Name())
+	if err != nil {
+		return err
+	}
+	result, err := resultOf(recorded, leavesOut)
+	fmt.Println(result)
+	return err
+}
+
+// resultOf returns the result of steps without a failure, from what gotest has recorded of them. They are
+// incomplete if a test was left out for any reason but the expected ones.
+func resultOf(recorded []byte, expected []string) (string, error) {
+	var missing []string
+	for line := range bytes.Lines(recorded) {
+		var run struct{ LeftOut []string }
+		if err := json.Unmarshal(line, &run); err != nil {
+			return "", fmt.Errorf("read the results of the tests: %w", err)
+		}
+		missing = append(missing, run.LeftOut...)
+	}
+	missing = slices.DeleteFunc(missing, func(what string) bool { return slices.Contains(expected, what) })
+	if len(missing) == 0 {
+		return "passed", nil
+	}
+	slices.Sort(missing)
+	return "incomplete, without " + strings.Join(slices.Compact(missing), "; "), nil
 }
 
 // forShell returns a command as people can paste it. No argument of a step has a single quote.

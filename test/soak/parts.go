@@ -151,7 +151,7 @@ var parts = []part{
 	}),
 	versionsOf("mysql-server", words("8.0 9"), func(folder string) step {
 		return step{packages: words("./internal/database/mysql"), flags: []string{"-server", folder + "/bin/mysqld"}}
-	}),
+	}, "with MySQL, what only MariaDB does", "MySQL 8.4 beside the one that -server names"),
 }
 
 // databaseMutants matches the files in test/mutants that break the rules or drivers of databases.
@@ -173,9 +173,9 @@ func faultsOf(name, product, faults string, servers ...string) part {
 }
 
 // versionsOf returns a part that tests a driver with versions of a server from conda-forge.
-func versionsOf(server string, versions []string, test func(folder string) step) part {
+func versionsOf(server string, versions []string, test func(folder string) step, leavesOut ...string) part {
 	name := strings.TrimSuffix(server, "-server")
-	p := part{name: "versions-" + name, summary: "the driver with " + name + " " + strings.Join(versions, ", ")}
+	p := part{name: "versions-" + name, summary: "the driver with " + name + " " + strings.Join(versions, ", "), leavesOut: leavesOut}
 	for _, version := range versions {
 		release := server + "=" + version
 		s := test(serverFolder(release))

@@ -16,6 +16,7 @@ type part struct {
 	downloads [][]string // commands that run before the sandbox is entered
 	servers   []string   // from conda-forge, such as postgresql=13
 	steps     []step
+	leavesOut []string // what its tests leave out on each machine, because other parts have it
 }
 
 // step is one run of go test, or one other program.
