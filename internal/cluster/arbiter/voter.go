@@ -209,7 +209,11 @@ func (v *voter) take() []packet {
 func (v *voter) tick() error {
 	v.now++
 	if v.raft != nil && v.unsaved == nil {
+		wasLeader := v.isLeader()
 		v.raft.Tick()
+		if wasLeader && !v.isLeader() {
+			v.callElection()
+		}
 		v.standAgain()
 	}
 	if !v.isLeader() {
@@ -233,6 +237,25 @@ func (v *voter) tick() error {
 		}
 	}
 	return v.work()
+}
+
+// callElection asks a silent voter to stand for election at once. The leader calls it when it steps
+// down because most voters are silent. Those voters may have received its heartbeats until now. They
+// would wait for another electionTicks, and healthy hosts would lose their leases meanwhile.
+func (v *voter) callElection() {
+	var next uint64 // the silent voter that was heard last
+	for _, id := range v.conf.GetVoters() {
+		isSilent := id != v.identity.ID && v.now-v.contact[id] >= electionTicks
+		if isSilent && (next == 0 || v.contact[id] > v.contact[next]) {
+			next = id
+		}
+	}
+	if next == 0 {
+		return
+	}
+	term := v.raft.BasicStatus().GetTerm()
+	m := &pb.Message{Type: pb.MessageType_MsgTimeoutNow.Enum(), From: new(v.identity.ID), To: new(next), Term: new(term)}
+	v.send(v.where[next], message{Raft: marshal(m)})
 }
 
 // standAgain repeats an election that no voter won, because several stood at the same time. Raft would wait for another

@@ -223,6 +223,30 @@ func TestLeaderDies(t *testing.T) {
 	}
 }
 
+// TestLeaderGoesDeaf: a leader that still sends, but receives nothing, is replaced as soon as a dead one.
+func TestLeaderGoesDeaf(t *testing.T) {
+	for _, voters := range []int{3, 5} {
+		f := calmFleet(t, voters)
+		longest := 0
+		for moment := range 200 {
+			f.works(voters)
+			for range 50 + moment {
+				f.step()
+			}
+			old, start := f.leader(), f.now
+			for _, a := range f.voters {
+				f.cut[[2]netip.Addr{a, old.self}] = true
+			}
+			f.until("another one leads", func() bool { return f.leader() != nil && f.leader() != old })
+			longest = max(longest, f.now-start)
+			clear(f.cut)
+		}
+		if longest > 200 {
+			t.Errorf("%d voters: it took up to %d ms", voters, longest*10)
+		}
+	}
+}
+
 func TestRecover(t *testing.T) {
 	f := calmFleet(t, 3)
 	f.works(3)
