@@ -64,6 +64,9 @@ func TestRandomFaults(t *testing.T) {
 	}
 	running.Wait()
 	t.Log(sum)
+	if needs.Soak() && sum.stalls > len(sum.healing)/2 {
+		t.Error("the machine stood still in most rounds, so the rules about time were not tested: repeat this on a quiet machine")
+	}
 }
 
 // hasMoreRounds reports whether a cluster begins another round.

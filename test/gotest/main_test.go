@@ -98,6 +98,19 @@ func TestNothingIsSilent(t *testing.T) {
 	}
 }
 
+func TestPatternWithoutSubtests(t *testing.T) {
+	for _, ran := range [][]string{{"TestA"}, {"TestA", "TestA/valkey"}} {
+		r := newReport(io.Discard, []string{"./a", "-run", "TestA/^valkey$"}, true)
+		for _, name := range ran {
+			r.handle(event{Action: "run", Package: "murakumo/a", Test: name})
+			r.handle(event{Action: "pass", Package: "murakumo/a", Test: name})
+		}
+		if failed := r.end().Failed; (len(failed) > 0) != (len(ran) == 1) {
+			t.Errorf("after %q, these have failed: %q", ran, failed)
+		}
+	}
+}
+
 func TestStacksOfTimeout(t *testing.T) {
 	var out strings.Builder
 	newReport(&out, nil, false).read(strings.NewReader(`{"Action":"output","Package":"p","Test":"TestLast","Output":"--- PASS: TestLast\n"}

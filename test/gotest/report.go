@@ -37,7 +37,9 @@ type report struct {
 	running map[string][]string // the tests of each package that have not ended
 	reasons map[test]string     // the last line of each running test: of one that skips, the reason
 	failed  []test
-	result  result
+	// choosesSubtests reports that -run has a pattern for subtests. go test passes if it matches none.
+	choosesSubtests, sawSubtest bool
+	result                      result
 }
 
 type test struct{ pkg, name string }
@@ -46,7 +48,13 @@ func newReport(out io.Writer, args []string, sandbox bool) *report {
 	return &report{
 		out: out, flags: flagsForOne(args), sandbox: sandbox, verbose: slices.Contains(args, "-v"),
 		output: map[string]*bytes.Buffer{}, running: map[string][]string{}, reasons: map[test]string{},
+		choosesSubtests: choosesSubtests(args),
 	}
+}
+
+func choosesSubtests(args []string) bool {
+	i := slices.Index(args, "-run")
+	return i >= 0 && i+1 < len(args) && strings.Contains(args[i+1], "/")
 }
 
 // flagsForOne returns the flags without packages, and without those that only matter for many tests.
@@ -114,6 +122,7 @@ func (r *report) handle(e event) {
 			r.fail(e.Package, e.Test)
 		}
 	case "run":
+		r.sawSubtest = r.sawSubtest || isSub
 		r.running[e.Package] = append(r.running[e.Package], e.Test)
 	case "pass", "skip", "fail":
 		if e.Test == "" {
@@ -204,6 +213,9 @@ func (r *report) endPackage(e event, name string, elapsed time.Duration) {
 // end returns the result, with the command that runs each failed test alone.
 func (r *report) end() result {
 	end := r.result
+	if r.choosesSubtests && !r.sawSubtest && end.Passed > 0 {
+		end.Failed = append(end.Failed, "no subtest matches the pattern of -run")
+	}
 	for _, f := range r.failed {
 		var args []string
 		if r.sandbox {
