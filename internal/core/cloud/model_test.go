@@ -21,7 +21,9 @@ type world struct {
 	holder int // nobody: free
 	moves  []int
 	moving *flight // the cloud carries out one move at a time
-	down   bool
+	// flights are all moves that have begun.
+	flights []flight
+	down    bool
 	// flaky is the chance that a call is throttled, and that the answer of a move gets lost.
 	flaky   float64
 	slowest int // seconds
@@ -30,8 +32,8 @@ type world struct {
 const nobody = -1
 
 type flight struct {
-	to int
-	at time.Time
+	to        int
+	began, at time.Time
 }
 
 type host struct {
@@ -40,6 +42,7 @@ type host struct {
 	// The running call ends at ends; a take has written to the cloud if wrote is set.
 	ends, pause time.Time
 	wrote       bool
+	failed      []time.Time // when calls have failed
 	handedOver  bool
 }
 
@@ -47,7 +50,7 @@ func newWorld(t *rapid.T) *world {
 	w := &world{
 		t: t, random: rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)), now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
 		rule: Rule{Takeover: TakeLimit}, holder: nobody,
-		flaky: rapid.SampledFrom([]float64{0, 0.1, 0.3}).Draw(t, "flaky"), slowest: rapid.SampledFrom([]int{1, 8, 60}).Draw(t, "slowest"),
+		flaky: rapid.SampledFrom([]float64{0, 0.1, 0.3}).Draw(t, "flaky"), slowest: rapid.SampledFrom([]int{1, 8, 60, 120}).Draw(t, "slowest"),
 	}
 	for i := range rapid.IntRange(2, 4).Draw(t, "hosts") {
 		w.hosts = append(w.hosts, &host{at: Situation{Successor: true}})
@@ -55,7 +58,7 @@ func newWorld(t *rapid.T) *world {
 	}
 	w.activate(0)
 	w.settle(0)
-	w.moves = nil
+	w.moves, w.flights = nil, nil
 	return w
 }
 
@@ -96,6 +99,9 @@ func (w *world) result(i int) Event {
 		fails, pause = true, time.Duration(w.random.IntN(20))*time.Second
 		h.pause = w.now.Add(pause)
 	}
+	if fails {
+		h.failed = append(h.failed, w.now)
+	}
 	switch h.state.Running {
 	case Where:
 		place := map[int]Place{nobody: Free, i: Here}[w.holder]
@@ -114,7 +120,8 @@ func (w *world) result(i int) Event {
 	if h.wrote || fails || w.holder == i || w.moving != nil {
 		return Taken{Done: !fails && w.holder == i && w.random.Float64() >= w.flaky, Pause: pause}
 	}
-	w.holder, w.moving = nobody, &flight{i, w.now.Add(time.Duration(1+w.random.IntN(w.slowest)) * time.Second)}
+	w.holder, w.moving = nobody, &flight{i, w.now, w.now.Add(time.Duration(1+w.random.IntN(w.slowest)) * time.Second)}
+	w.flights = append(w.flights, *w.moving)
 	if h.wrote, h.ends = true, w.moving.at; w.random.Float64() < w.flaky {
 		h.ends = w.now // the connection breaks, and the move goes on
 	}
@@ -168,16 +175,31 @@ func TestOutageMovesNothing(t *testing.T) {
 	})
 }
 
+// isLateUnnoticed reports whether the first move in a partition ends later than a takeover should, and
+// the old host has seen no error that explains this. For that host, a person has removed the address.
+func (w *world) isLateUnnoticed(old *host, split time.Time) bool {
+	if len(w.flights) == 0 {
+		return false
+	}
+	move := w.flights[0]
+	from, to := move.began.Add(readEvery+time.Second-w.rule.Takeover), move.began // its next reading shows the move
+	noticed := slices.ContainsFunc(old.failed, func(at time.Time) bool { return at.After(from) && !at.After(to) })
+	return !noticed && move.at.Sub(split) >= w.rule.Takeover
+}
+
 // TestPartitionMovesOnce: a partition moves the address at most once, and its end at most once more.
+// The exception is a move that is late for a reason that only its own host sees. In any case, the
+// address ends at the host that stays.
 func TestPartitionMovesOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)
-		old, next := w.hosts[0], w.hosts[1]
+		old, next, split := w.hosts[0], w.hosts[1], w.now
 		old.at.Unheard, old.at.Lost, next.at.Unheard = true, w.now, true
 		w.run(3)
 		w.activate(1)
 		w.weather()
-		if fmt.Sprint(w.moves) != "[]" && fmt.Sprint(w.moves) != "[1]" {
+		promised := !w.isLateUnnoticed(old, split)
+		if promised && fmt.Sprint(w.moves) != "[]" && fmt.Sprint(w.moves) != "[1]" {
 			t.Fatalf("in the partition, the address went to %v", w.moves)
 		}
 
@@ -193,7 +215,7 @@ func TestPartitionMovesOnce(t *testing.T) {
 		w.weather()
 		w.run(w.slowest)
 		w.settle(stays)
-		if !slices.Contains([]string{"[]", "[1]", "[1 0]"}, fmt.Sprint(w.moves)) {
+		if promised && !slices.Contains([]string{"[]", "[1]", "[1 0]"}, fmt.Sprint(w.moves)) {
 			t.Fatalf("the address went to %v, and host %d stays", w.moves, stays)
 		}
 	})

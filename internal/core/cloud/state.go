@@ -119,6 +119,7 @@ type State struct {
 	sole     bool      // as of the last step
 	failures int       // tests in a row that were no success
 	pause    time.Time // the cloud wants no call before this time
+	troubled time.Time // the end of the latest series of readings or takes that failed
 }
 
 // tenure is what belongs to the duty. It begins when this host becomes active.
@@ -136,7 +137,11 @@ type tenure struct {
 	// Failed is the series of takes that failed.
 	Failed Series
 
-	unproven  bool // only one reading says that an owed move has happened, and it can be stale
+	// unproven is the time of the only reading that says that an owed move has happened. It can be stale.
+	unproven time.Time
+	// lateMoveEnds is until when a free address may be in a move that the cloud's errors have delayed.
+	lateMoveEnds time.Time
+
 	freeAgain bool // the last two readings were Free
 	better    bool // a standby was ready before the last take began
 }

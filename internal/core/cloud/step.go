@@ -138,14 +138,24 @@ func (d *step) claim() {
 
 // note keeps the result of a reading.
 func (d *step) note(r Read) {
+	if d.Blind.Count > 0 || d.Failed.Count > 0 {
+		d.troubled = d.now
+	}
 	switch r.Place {
 	case Unknown:
 		d.Blind.add(d.now, r.Detail)
 		d.freeAgain = false
 	case Here:
-		d.tenure, d.Blind = tenure{Active: d.Active, Place: Here, unproven: d.Owed}, Series{}
+		arrived := tenure{Active: d.Active, Place: Here}
+		if d.Owed {
+			arrived.unproven = d.now
+		}
+		d.tenure, d.Blind = arrived, Series{}
 	default:
-		d.Owed, d.unproven = d.Owed || d.unproven && d.isLostLongAgo(), false
+		d.Owed, d.unproven = d.Owed || d.wasStale(), time.Time{}
+		if becameFree := r.Place == Free && d.Place != Free; becameFree && d.isTroubled() {
+			d.lateMoveEnds = d.now.Add(d.rule.Takeover)
+		}
 		d.freeAgain = r.Place == Free && d.Place == Free && d.Blind.Count == 0
 		d.Place, d.Blind = r.Place, Series{}
 		d.Gone.add(d.now, r.Detail)
@@ -189,7 +199,7 @@ func (d *step) mayTake() bool {
 	case d.at.Held:
 		return false
 	case d.Place == Free: // it is free in the middle of another host's move, too
-		return d.freeAgain && d.isLostLongAgo()
+		return d.freeAgain && d.isLostLongAgo() && !d.now.Before(d.lateMoveEnds)
 	case d.Place == Down:
 		return true
 	case d.Place == Missing:
@@ -198,7 +208,16 @@ func (d *step) mayTake() bool {
 	return false
 }
 
-// isLostLongAgo reports whether no silent standby can be moving the resource.
+// wasStale reports whether a resource that is gone again has never arrived: only one reading showed it
+// here, and no silent standby can have taken it since. An outage after that reading does not change this.
+func (d *step) wasStale() bool {
+	return !d.unproven.IsZero() && d.unproven.Sub(d.at.Lost) >= d.rule.Takeover
+}
+
+// isTroubled reports whether the cloud has failed of late. It may have delayed a silent host, too.
+func (d *step) isTroubled() bool { return d.now.Sub(d.troubled) < d.rule.Takeover }
+
+// isLostLongAgo reports whether every silent standby has had the time to move the resource.
 func (d *step) isLostLongAgo() bool { return d.now.Sub(d.at.Lost) >= d.rule.Takeover }
 
 // isTakenOver reports whether verify began to fail just when a silent standby would have taken over.
