@@ -1,80 +1,87 @@
 package database
 
 import (
-	"fmt"
 	"slices"
 	"time"
 )
 
-// This file notices that the disks of the primary are full or hang. Its server can look alive for hours then, while no client
-// can commit.
+// This file detects that a disk of the primary is full or hangs. The server can look alive for
+// hours then, while no client can commit.
 
-// disk is what a primary knows about its disks.
-type disk struct {
-	// Touching reports that a Touch is under way, and TouchedAt when it began or was looked at last.
-	Touching  bool
-	TouchedAt time.Time
-	// Untouched rises while nothing can be written, and Fault is why. Unfit reports that another host should take over for
-	// that reason.
-	Untouched int
-	Fault     string
-	Unfit     bool
-	// Errors counts the calls of Touch that have failed in a row. Only people hear of it.
+// DiskState is what a primary knows about its disks.
+type DiskState struct {
+	// ProbedAt is when the last probe began, or was last found to hang.
+	ProbedAt time.Time
+	// FailureScore rises while probes fail or hang, and Fault is the latest reason.
+	FailureScore int
+	Fault        string
+	// WantsTakeover reports that the score has reached its limit, and another host can take over.
+	WantsTakeover bool
+	// Errors counts the probes in a row that returned an error. It is only for reports.
 	Errors int
 }
 
 const (
-	touchEvery = 5 * time.Second
-	touchAgain = time.Second // after a failure
-	// A disk may hang for half a minute: a checkpoint or a backup takes less. An error is certain, so ten seconds are enough for
-	// somebody to delete a large file. Failures are counted, so that a daemon that stood still does not blame the disk.
-	maxUntouched = 30
-	errorCounts  = 3
+	probeInterval      = 5 * time.Second
+	probeRetryInterval = time.Second // after a failure
+	// A probe that hangs scores 1 each second. So a disk may hang for half a minute: a checkpoint or
+	// a backup takes less. The score counts failures and not time, so that a daemon that was
+	// suspended does not blame the disk.
+	maxFailureScore = 30
+	// An error is certain, and scores more. That leaves ten seconds to delete a large file.
+	errorScore = 3
 )
 
-// touch lets the server write something from time to time, and decides what follows if it cannot.
-func (t *step) touch() {
-	pause := touchEvery
-	if t.Untouched > 0 {
-		pause = touchAgain
+// probeDisk starts a probe when one is due, and decides what follows if probes keep failing.
+func (s *step) probeDisk() {
+	disk := &s.AsPrimary.Disk
+	interval := probeInterval
+	if disk.FailureScore > 0 {
+		interval = probeRetryInterval
 	}
-	if t.now.Sub(t.TouchedAt) >= pause {
-		t.TouchedAt = t.now
-		if t.Touching {
-			t.Untouched, t.Fault = t.Untouched+1, "its disk does not respond"
+	if s.now.Sub(disk.ProbedAt) >= interval {
+		disk.ProbedAt = s.now
+		if s.Process.ProbingDisk {
+			disk.FailureScore++
+			disk.Fault = "its disk does not respond"
 		} else {
-			t.Touching = true
-			t.do(Touch{})
+			s.Process.ProbingDisk = true
+			s.emit(ProbeDisk{})
 		}
 	}
-	t.Unfit = t.Untouched >= maxUntouched && t.isReplaceable()
+	disk.WantsTakeover = disk.FailureScore >= maxFailureScore && s.isReplaceable()
 	switch {
-	case t.Untouched < maxUntouched:
-		t.Why = ""
-	case t.Unfit:
-		t.Why = fmt.Sprintf("cannot write, so another host should take over: %s", t.Fault)
+	case disk.FailureScore < maxFailureScore:
+		s.Wait.Why = ""
+	case disk.WantsTakeover:
+		s.Wait.Why = "cannot write, so another host should take over: " + disk.Fault
 	default:
-		t.Why = fmt.Sprintf("cannot write, and goes on because no other host could take over: %s", t.Fault)
+		s.Wait.Why = "cannot write, and goes on because no other host could take over: " + disk.Fault
 	}
 }
 
-func (t *step) touched(ev Touched) {
-	t.Touching = false
+func (s *step) diskProbed(ev DiskProbed) {
+	s.Process.ProbingDisk = false
+	disk := &s.AsPrimary.Disk
 	if ev.Err == nil {
-		t.Untouched, t.Errors = 0, 0
-	} else if t.Phase == Primary {
-		t.Untouched, t.Fault = t.Untouched+errorCounts, ev.Err.Error()
-		t.Errors++
+		disk.FailureScore = 0
+		disk.Errors = 0
+	} else if s.Phase == Primary {
+		disk.FailureScore += errorScore
+		disk.Fault = ev.Err.Error()
+		disk.Errors++
 	}
 }
 
-// isUnwritable reports whether the disk of a primary takes no writes. One error does not prove
-// that, nor do those of a server that does not answer: the server may just have ended.
+// isUnwritable reports whether the disk of a primary accepts no writes. One error does not prove
+// that, nor do errors while polls fail: the server may just have ended.
 func (s State) isUnwritable() bool {
-	return s.Untouched >= maxUntouched || s.Errors > 1 && s.Unseen == 0
+	disk := s.AsPrimary.Disk
+	return disk.FailureScore >= maxFailureScore || disk.Errors > 1 && s.Polls.Failures == 0
 }
 
-// isReplaceable reports whether another host could take over without a report of this one.
-func (t *step) isReplaceable() bool {
-	return !t.at.Stuck && slices.ContainsFunc(t.Server.Replicas, t.hears) && t.Note.missing(t.hears) == nil
+// isReplaceable reports whether another host could take over without a report from this host.
+func (s *step) isReplaceable() bool {
+	hasReplica := slices.ContainsFunc(s.Server.Replicas, s.isStreaming)
+	return hasReplica && !s.env.ArbiterDown && s.Lease.Topology.missing(s.isStreaming) == nil
 }

@@ -58,8 +58,8 @@ type Examination struct {
 
 	// Closed are the servers of other hosts that this host could not follow.
 	Closed []Closed `json:"closed,omitempty"`
-	// Keeps says that this host has confirmed transactions which the primary lacks, and what to do.
-	Keeps string `json:"keeps,omitempty"`
+	// OrphanedCommits says that this host has confirmed transactions which the primary lacks, and what to do.
+	OrphanedCommits string `json:"keeps,omitempty"`
 	// Unready, Waits and Blocked repeat the [Standing], for the API and for earlier releases.
 	Unready string `json:"unready,omitempty"`
 	Waits   string `json:"waits,omitempty"`

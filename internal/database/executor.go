@@ -63,7 +63,7 @@ type (
 		err                error
 	}
 	askEnded struct {
-		Reported
+		PositionReceived
 		err error
 	}
 )
@@ -84,17 +84,17 @@ func (e *executor) receive(ev Event) (Event, bool) {
 		current := ev.changed == e.changed.begun
 		if ev.err != nil {
 			e.Log.Debug("database: cannot look at the server", "alias", e.Name, "error", ev.err)
-			return Unseen{ev.status, ev.err}, current
+			return PollFailed{ev.status, ev.err}, current
 		}
 		if ev.confirmed != e.confirmed.begun {
-			ev.status.SyncGroup = unknown
+			ev.status.SyncGroup = UnknownSyncGroup
 		}
-		return Looked{ev.status}, current
-	case Done:
+		return Polled{ev.status}, current
+	case TaskDone:
 		e.look() // the server may have ended, or receive data
 	case askEnded:
 		delete(e.asking, asking{ev.Host, ev.Token})
-		return ev.Reported, ev.err == nil
+		return ev.PositionReceived, ev.err == nil
 	}
 	return ev, true
 }
@@ -107,7 +107,7 @@ func (e *executor) look() {
 	e.looking, e.looked = true, time.Now()
 	changed, confirmed := e.changed.past(), e.confirmed.past()
 	e.running.Go(func() {
-		ctx, cancel := context.WithTimeout(e.ctx, lookTimeout)
+		ctx, cancel := context.WithTimeout(e.ctx, pollTimeout)
 		defer cancel()
 		s, err := e.Server.Poll(ctx)
 		e.post(lookEnded{changed, confirmed, s, err})
@@ -118,7 +118,7 @@ func (e *executor) look() {
 func (e *executor) tend() {
 	e.looking = true
 	e.running.Go(func() {
-		ctx, cancel := context.WithTimeout(e.ctx, lookTimeout)
+		ctx, cancel := context.WithTimeout(e.ctx, pollTimeout)
 		defer cancel()
 		e.Server.Reconcile(ctx)
 		e.post(tendEnded{})
@@ -141,7 +141,7 @@ func (e *executor) call(number uint64, limit time.Duration, f func(ctx context.C
 		if err == nil {
 			r, err = f(ctx)
 		}
-		e.post(Done{Number: number, Err: err, Report: r})
+		e.post(TaskDone{TaskID: number, Err: err, Report: r})
 	})
 }
 
@@ -176,9 +176,9 @@ func (e *executor) kill() {
 	e.running.Go(func() {
 		defer close(ended)
 		err := e.Server.Kill()
-		e.raised.Report(err != nil, unkillable.With(Chore{Alias: e.Name, Error: err}))
+		e.raised.Report(err != nil, Unkillable.With(Chore{Alias: e.Name, Error: err}))
 		if err != nil {
-			e.Log.Error("database: the server could not be killed", "alias", e.Name, "error", err, "problem", unkillable.Code)
+			e.Log.Error("database: the server could not be killed", "alias", e.Name, "error", err, "problem", Unkillable.Code)
 		}
 		if before != nil {
 			<-before
@@ -187,11 +187,11 @@ func (e *executor) kill() {
 }
 
 // ask does something that concerns other hosts or the arbiter.
-func (e *executor) ask(number uint64, f func(ctx context.Context, done *Done) error) {
+func (e *executor) ask(number uint64, f func(ctx context.Context, done *TaskDone) error) {
 	e.running.Go(func() {
-		ctx, cancel := context.WithTimeout(e.ctx, askTimeout)
+		ctx, cancel := context.WithTimeout(e.ctx, requestTimeout)
 		defer cancel()
-		done := Done{Number: number}
+		done := TaskDone{TaskID: number}
 		done.Err = f(ctx, &done)
 		e.post(done)
 	})
@@ -204,79 +204,81 @@ func (e *executor) carryOut(effects []Effect) {
 		switch x := x.(type) {
 		case RequestPosition:
 			e.askPosition(x)
-		case Reply:
+		case SendPosition:
 			e.mu.Lock()
 			if answer := e.requests[x.Request]; answer != nil {
 				answer <- x.PositionReport
 				delete(e.requests, x.Request)
 			}
 			e.mu.Unlock()
-		case Summon:
+		case AnnouncePrimary:
 			for _, h := range e.Situation().Hosts {
 				e.running.Go(func() {
-					ctx, cancel := context.WithTimeout(e.ctx, askTimeout)
+					ctx, cancel := context.WithTimeout(e.ctx, requestTimeout)
 					defer cancel()
 					e.Peers.AnnouncePrimary(ctx, h.Host)
 				})
 			}
-		case Tell:
+		case SendProgress:
 			e.running.Go(func() {
-				ctx, cancel := context.WithTimeout(e.ctx, askTimeout)
+				ctx, cancel := context.WithTimeout(e.ctx, requestTimeout)
 				defer cancel()
 				if confirmed, err := e.Peers.SendProgress(ctx, x.Host, x.History); err == nil { // the next look repeats it
-					e.post(Heard{confirmed})
+					e.post(CommitPointReceived{confirmed})
 				}
 			})
 		case Warn:
-			if e.Warned != nil {
-				e.Warned(x.Why)
+			if e.OnWarning != nil {
+				e.OnWarning(x.Why)
 			}
 		case Kill:
 			e.kill()
-		case Tend:
+		case Reconcile:
 			e.tend()
-		case Touch:
-			e.running.Go(func() { e.post(Touched{s.ProbeDisk(e.ctx)}) })
-		case Ended:
-			e.Runner.Ended(x.Err, x.Yield)
-		case Read:
-			e.ask(x.Number, func(ctx context.Context, d *Done) (err error) {
-				d.Note, d.Token, d.Version, err = e.Topologies.Read(ctx)
+		case ProbeDisk:
+			e.running.Go(func() { e.post(DiskProbed{s.ProbeDisk(e.ctx)}) })
+		case Outcome:
+			e.OnOutcome(x)
+		case ReadTopology:
+			e.ask(x.TaskID, func(ctx context.Context, d *TaskDone) (err error) {
+				d.Topology, d.Token, d.Version, err = e.Topologies.Read(ctx)
 				return err
 			})
-		case Write:
-			e.ask(x.Number, func(ctx context.Context, _ *Done) error { return e.Topologies.Write(ctx, x.Note) })
-		case Find:
-			e.ask(x.Number, func(ctx context.Context, d *Done) (err error) {
+		case WriteTopology:
+			e.ask(x.TaskID, func(ctx context.Context, _ *TaskDone) error { return e.Topologies.Write(ctx, x.Topology) })
+		case QueryServer:
+			e.ask(x.TaskID, func(ctx context.Context, d *TaskDone) (err error) {
 				d.Source, err = e.Peers.QueryServer(ctx, x.Host)
 				return err
 			})
 		case Halt:
-			e.change(x.Number, callLimit, s.Halt)
+			e.change(x.TaskID, callLimit, s.Halt)
 		case Fetch:
-			e.change(x.Number, callLimit, func(ctx context.Context) (PositionReport, error) { return s.Fetch(ctx, x.Own, x.From) })
+			e.change(x.TaskID, callLimit, func(ctx context.Context) (PositionReport, error) { return s.Fetch(ctx, x.Own, x.From) })
 		case Promote:
-			e.change(x.Number, promoteLimit, func(ctx context.Context) (PositionReport, error) { return none(s.Promote(ctx, x.Timeline, x.Group)) })
-		case Confirm:
-			e.call(x.Number, callLimit, func(ctx context.Context) (PositionReport, error) {
-				return none(s.SetSyncGroup(ctx, x.Timeline, x.Group))
+			e.change(x.TaskID, promoteLimit, func(ctx context.Context) (PositionReport, error) {
+				return none(s.Promote(ctx, x.Timeline, x.SyncGroup))
+			})
+		case SetSyncGroup:
+			e.call(x.TaskID, callLimit, func(ctx context.Context) (PositionReport, error) {
+				return none(s.SetSyncGroup(ctx, x.Timeline, x.SyncGroup))
 			})
 			e.confirmed.begin(e.ended)
-		case Prove:
-			e.call(x.Number, provingFor, func(ctx context.Context) (PositionReport, error) { return none(s.TestCommit(ctx)) })
+		case TestCommit:
+			e.call(x.TaskID, TestCommitTimeout, func(ctx context.Context) (PositionReport, error) { return none(s.TestCommit(ctx)) })
 		case Follow:
-			e.change(x.Number, callLimit, func(ctx context.Context) (PositionReport, error) { return none(s.Follow(ctx, x.Own, x.Source)) })
+			e.change(x.TaskID, callLimit, func(ctx context.Context) (PositionReport, error) { return none(s.Follow(ctx, x.Own, x.Source)) })
 		case Stop:
-			e.change(x.Number, stopLimit, func(ctx context.Context) (PositionReport, error) { return none(s.Stop(ctx)) })
+			e.change(x.TaskID, stopLimit, func(ctx context.Context) (PositionReport, error) { return none(s.Stop(ctx)) })
 		case Shutdown:
-			e.change(x.Number, shutdownLimit, func(ctx context.Context) (PositionReport, error) { return none(s.(Restartable).Shutdown(ctx)) })
+			e.change(x.TaskID, shutdownLimit, func(ctx context.Context) (PositionReport, error) { return none(s.(Restartable).Shutdown(ctx)) })
 		case Copy:
-			e.change(x.Number, 0, func(ctx context.Context) (PositionReport, error) { return s.Copy(ctx, x.Source) })
+			e.change(x.TaskID, 0, func(ctx context.Context) (PositionReport, error) { return s.Copy(ctx, x.Source) })
 		case Repair:
-			e.change(x.Number, 0, func(ctx context.Context) (PositionReport, error) {
+			e.change(x.TaskID, 0, func(ctx context.Context) (PositionReport, error) {
 				r, discarded, err := s.Repair(ctx, x.Source)
 				if discarded != "" {
-					e.Discarded(discarded)
+					e.OnDiscard(discarded)
 				}
 				return r, err
 			})
@@ -292,9 +294,9 @@ func (e *executor) askPosition(a RequestPosition) {
 	}
 	e.asking[key] = true
 	e.running.Go(func() {
-		ctx, cancel := context.WithTimeout(e.ctx, askTimeout)
+		ctx, cancel := context.WithTimeout(e.ctx, requestTimeout)
 		defer cancel()
 		r, err := e.Peers.RequestPosition(ctx, a)
-		e.post(askEnded{Reported{Host: a.Host, Token: a.Token, PositionReport: r}, err})
+		e.post(askEnded{PositionReceived{Host: a.Host, Token: a.Token, PositionReport: r}, err})
 	})
 }

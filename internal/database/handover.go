@@ -14,15 +14,15 @@ import (
 // move itself follows the same rules as any takeover. So it can end at any moment.
 
 const (
-	// quick is how long clients may wait for each of the two things that are prepared: the last
+	// maxClientWait is how long clients may wait for each of the two things that are prepared: the last
 	// checkpoint of the primary, and the replica that applies the rest.
-	quick = 250 * time.Millisecond
+	maxClientWait = 250 * time.Millisecond
 	// maxPasses limits how often a wait for a replica is followed by another checkpoint.
 	maxPasses = 3
-	// regroupFor is how long a replica needs to count as late, and then to leave the group.
-	regroupFor = lateAfter + settleTime + 3*time.Second
-	// tellEvery is the time between two reports of what a move waits for.
-	tellEvery = 2 * time.Second
+	// regroupTimeout is how long a replica needs to count as late, and then to leave the group.
+	regroupTimeout = LagThreshold + SettleTime + 3*time.Second
+	// reportInterval is the time between two reports of what a move waits for.
+	reportInterval = 2 * time.Second
 )
 
 // Handover is the preparation of one planned move.
@@ -32,14 +32,14 @@ type Handover struct {
 	Serves func() bool
 	// Candidates returns the hosts that may take over now, in their order.
 	Candidates func() []netip.Addr
-	// Find describes the server of a host.
-	Find func(context.Context, netip.Addr) (Source, error)
+	// QueryServer describes the server of a host.
+	QueryServer func(context.Context, netip.Addr) (Source, error)
 	// Checkpoint lets the primary write what it would write when it stops, and returns how long that
 	// took. It returns 0 if there is nothing to write, or if the server refuses.
 	Checkpoint func(context.Context) time.Duration
 	// Name returns the name of a host, and Tell tells people what the move waits for.
-	Name func(netip.Addr) string
-	Tell func(waits string)
+	Name   func(netip.Addr) string
+	OnWait func(waits string)
 }
 
 // ErrNoCandidate ends a preparation when no other host may take over any more.
@@ -96,9 +96,9 @@ func (h Handover) goal(ctx context.Context) (History, bool) {
 }
 
 func (h Handover) find(ctx context.Context, host netip.Addr) (Source, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return h.Find(ctx, host)
+	return h.QueryServer(ctx, host)
 }
 
 // flush repeats checkpoints while they get shorter: each one writes what clients have changed
@@ -112,7 +112,7 @@ func (h Handover) flush(ctx context.Context) error {
 	telling.Go(func() {
 		select {
 		case <-time.After(time.Second):
-			h.Tell(waits)
+			h.OnWait(waits)
 		case <-ended:
 		}
 	})
@@ -121,7 +121,7 @@ func (h Handover) flush(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return errors.New(waits)
-		case took <= quick, before != 0 && took > before*3/4:
+		case took <= maxClientWait, before != 0 && took > before*3/4:
 			return nil
 		}
 		before = took
@@ -142,9 +142,9 @@ func (h Handover) catchUp(ctx context.Context) (to netip.Addr, waited bool, err 
 		if ctx.Err() != nil { // the last answers were cut short
 			return netip.Addr{}, waited, errors.New(waits)
 		}
-		if waits = next; waited && time.Since(told) >= tellEvery {
+		if waits = next; waited && time.Since(told) >= reportInterval {
 			told = time.Now()
-			h.Tell(waits)
+			h.OnWait(waits)
 		}
 	}
 	return netip.Addr{}, waited, ErrNoCandidate
@@ -153,7 +153,7 @@ func (h Handover) catchUp(ctx context.Context) (to netip.Addr, waited bool, err 
 // awaitGroup waits until the other replicas that the takeover will ask keep up, or have left the group. It reports whether that
 // took a while. After regroupFor the move goes on: the old primary can report in their place, once it runs again.
 func (h Handover) awaitGroup(ctx context.Context, to netip.Addr) (waited bool, err error) {
-	for end := time.Now().Add(regroupFor); time.Now().Before(end); waited = true {
+	for end := time.Now().Add(regroupTimeout); time.Now().Before(end); waited = true {
 		primary, err := h.find(ctx, h.Primary)
 		others := slices.DeleteFunc(primary.SyncReplicas, func(host netip.Addr) bool { return host == to })
 		if err != nil || len(others) == 0 {
@@ -162,7 +162,7 @@ func (h Handover) awaitGroup(ctx context.Context, to netip.Addr) (waited bool, e
 		pause(ctx)
 		i := slices.IndexFunc(others, func(host netip.Addr) bool {
 			s, err := h.find(ctx, host)
-			return err != nil || !s.applied().Contains(primary.History)
+			return err != nil || !s.Applied().Contains(primary.History)
 		})
 		if i < 0 {
 			break
@@ -171,21 +171,15 @@ func (h Handover) awaitGroup(ctx context.Context, to netip.Addr) (waited bool, e
 		if ctx.Err() != nil {
 			return true, errors.New(waits)
 		} else if !waited {
-			h.Tell(waits)
+			h.OnWait(waits)
 		}
 	}
 	return waited, nil
 }
 
-// applied returns how far the server has applied its log.
-func (s Source) applied() History {
-	s.Offset -= min(s.Unapplied, s.Offset)
-	return s.History
-}
-
 func pause(ctx context.Context) {
 	select {
-	case <-time.After(quick):
+	case <-time.After(maxClientWait):
 	case <-ctx.Done():
 	}
 }
@@ -216,7 +210,7 @@ func (h Handover) race(ctx context.Context, goal History) (best netip.Addr, wait
 		if s == nil {
 			continue
 		}
-		if s.History = s.applied(); s.Contains(goal) {
+		if s.History = s.Applied(); s.Contains(goal) {
 			return host, ""
 		}
 		if !best.IsValid() || s.Compare(most) > 0 {

@@ -13,35 +13,35 @@ func TestMissing(t *testing.T) {
 	rule := Config{Self: self, Synchronous: 1}
 	now := time.Unix(1e9, 0)
 	at := Situation{Hosts: []Peer{{Host: alone}, {Host: other}}}
-	s, data := State{Mark: Watermark{SystemID: "7"}}, PositionReport{History: History{Position: Position{3, 10}}, SystemID: "7"}
+	s, data := State{Data: DataState{Watermark: Watermark{SystemID: "7"}}}, PositionReport{History: History{Position: Position{3, 10}}, SystemID: "7"}
 	step := func(ev Event) {
 		t.Helper()
 		var effects []Effect
 		s, effects = Step(rule, s, now, at, ev)
 		for _, e := range effects {
 			if h, ok := e.(Halt); ok {
-				s, _ = Step(rule, s, now, at, Done{Number: h.Number, Report: data})
+				s, _ = Step(rule, s, now, at, TaskDone{TaskID: h.TaskID, Report: data})
 			}
 		}
 	}
-	step(Looked{Status{SystemID: "7", Up: true}})
+	step(Polled{Status{SystemID: "7", Up: true}})
 	// The other host was alone, and confirmed commits without this one.
-	step(Take{Token: 5, Note: Topology{SystemID: "7", Primary: alone, Timeline: 3, Token: 4, SyncGroups: []SyncGroup{{Hosts: []netip.Addr{alone}}}}})
-	if s.Missing != nil {
-		t.Errorf("it was not asked for long, and %v is missing", s.Missing)
+	step(Take{Token: 5, Topology: Topology{SystemID: "7", Primary: alone, Timeline: 3, Token: 4, SyncGroups: []SyncGroup{{Hosts: []netip.Addr{alone}}}}})
+	if s.Wait.Missing != nil {
+		t.Errorf("it was not asked for long, and %v is missing", s.Wait.Missing)
 	}
 	for range 2 {
-		now = now.Add(maxAsking / 2)
+		now = now.Add(reportTimeout / 2)
 		step(nil)
 	}
-	if s.Phase != Replica || !slices.Equal(s.Missing, []netip.Addr{alone}) {
-		t.Errorf("after the attempt: phase %v, missing %v", s.Phase, s.Missing)
+	if s.Phase != Replica || !slices.Equal(s.Wait.Missing, []netip.Addr{alone}) {
+		t.Errorf("after the attempt: phase %v, missing %v", s.Phase, s.Wait.Missing)
 	}
-	step(Take{Token: 6, Note: Topology{SystemID: "7", Primary: alone, Timeline: 3, Token: 4, SyncGroups: []SyncGroup{{Hosts: []netip.Addr{alone}}}}})
-	step(Reported{Host: alone, Token: 6, PositionReport: data})
-	now = now.Add(courtesy)
+	step(Take{Token: 6, Topology: Topology{SystemID: "7", Primary: alone, Timeline: 3, Token: 4, SyncGroups: []SyncGroup{{Hosts: []netip.Addr{alone}}}}})
+	step(PositionReceived{Host: alone, Token: 6, PositionReport: data})
+	now = now.Add(asyncReportWait)
 	step(nil)
-	if s.Missing != nil {
-		t.Errorf("it has reported, and %v is missing", s.Missing)
+	if s.Wait.Missing != nil {
+		t.Errorf("it has reported, and %v is missing", s.Wait.Missing)
 	}
 }

@@ -11,33 +11,33 @@ import (
 func TestMixed(t *testing.T) {
 	n := newNode(t)
 	n.Server.Streaming = false
-	n.expect("Halt", n.done(Done{Token: 7, Note: noteOf(1, 4, 7)}))
+	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: noteOf(1, 4, 7)}))
 	follow := func(want string, groups ...SyncGroup) {
 		t.Helper()
-		n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 4, 7, groups...)}))
-		n.expect(want, n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 300, Position{3, 100}), Writable: true}}))
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 4, 7, groups...)}))
+		n.expect(want, n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 300, Position{3, 100}), Writable: true}}))
 	}
-	n.expect("Read", n.done(Done{Report: reportOf(3, 100)}))
+	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
 	follow("Follow", three)
-	n.step(n.done(Done{Err: fmt.Errorf("%w: …", ErrNeedsCopy)}))
+	n.step(n.done(TaskDone{Err: fmt.Errorf("%w: …", ErrNeedsCopy)}))
 	again := func() {
-		n.now = n.now.Add(lookEvery)
+		n.now = n.now.Add(followInterval)
 		n.step(nil)
-		if n.Task == Halting {
-			n.step(n.done(Done{Report: reportOf(3, 100)}))
+		if n.Task.Kind == Halting {
+			n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
 		}
 	}
 	again()
-	n.step(n.done(Done{Token: 7, Note: noteOf(1, 4, 7)}))
-	n.step(n.done(Done{Report: reportOf(3, 100)}))
+	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 4, 7)}))
+	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
 	follow("", three)
 	again()
 	follow("Copy")
 	failed := *n
-	if failed.step(failed.done(Done{Err: errors.New("no room")})); failed.Hopeless || failed.Repairs != 1 {
-		t.Errorf("a copy that fails is repeated without end: %d repairs", failed.Repairs)
+	if failed.step(failed.done(TaskDone{Err: errors.New("no room")})); failed.Recovery.NeedsCopy || failed.Recovery.FailedRepairs != 1 {
+		t.Errorf("a copy that fails is repeated without end: %d repairs", failed.Recovery.FailedRepairs)
 	}
-	if n.expect("Read", n.done(Done{Report: reportOf(4, 300)})); n.Hopeless {
+	if n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(4, 300)})); n.Recovery.NeedsCopy {
 		t.Error("its new data count as damaged")
 	}
 }
@@ -45,15 +45,15 @@ func TestMixed(t *testing.T) {
 // The others die before its data are replaced. It takes over with them, and needs no copy later: it no longer reads the damaged part.
 func TestMixedPrimary(t *testing.T) {
 	n := primaryOf(t)
-	note := n.Note
-	n.expect("Kill Ended Halt", Lost{})
-	n.step(n.done(Done{Report: reportOf(3, 100)}))
-	n.Hopeless = true
-	n.expect("RequestPosition RequestPosition", Take{Token: 9, Note: note})
-	n.now = n.now.Add(askEvery)
-	n.expect("RequestPosition RequestPosition Write", nil)
-	n.step(n.done(Done{}))
-	if n.step(n.done(Done{})); n.Phase != Primary || n.Hopeless {
-		t.Errorf("%v, %t", n.Phase, n.Hopeless)
+	note := n.Lease.Topology
+	n.expect("Kill Outcome Halt", LeaseLost{})
+	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
+	n.Recovery.NeedsCopy = true
+	n.expect("RequestPosition RequestPosition", Take{Token: 9, Topology: note})
+	n.now = n.now.Add(retryInterval)
+	n.expect("RequestPosition RequestPosition WriteTopology", nil)
+	n.step(n.done(TaskDone{}))
+	if n.step(n.done(TaskDone{})); n.Phase != Primary || n.Recovery.NeedsCopy {
+		t.Errorf("%v, %t", n.Phase, n.Recovery.NeedsCopy)
 	}
 }

@@ -138,7 +138,7 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 		if h.mark = (Watermark{SystemID: "s"}); m.volatile {
 			h.mark.RunID = "0"
 		}
-		h.step.System, h.step.Mark = "s", h.mark
+		h.step.Data.SystemID, h.step.Data.Watermark = "s", h.mark
 		for j := range first {
 			h.met[j] = true
 		}
@@ -153,7 +153,7 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 		m.leaveBehind(first - 1)
 	}
 	if m.hides = seed >= withMarks; m.hides { // otherwise an earlier release has written the note
-		m.made = []Promotion{{Timeline: 1}, a.wal.history(a.wal.n).promotion()}
+		m.made = []Promotion{{Timeline: 1}, promotionOf(a.wal.history(a.wal.n))}
 		m.note.Lineage = Lineage{}.with(m.made[0]).with(m.made[1])
 	}
 	if m.hides {
@@ -168,7 +168,7 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 	m.always = m.confirmers(nobody) - 1
 	m.earlier = m.note
 	m.lease, m.holder, a.lease, a.takes = 1, 0, 1, true
-	a.inbox = []Event{Looked{m.status(0)}, Take{Token: 1, Note: m.note}}
+	a.inbox = []Event{Polled{m.status(0)}, Take{Token: 1, Topology: m.note}}
 }
 
 // leaveBehind begins a history after a takeover that one host has missed: its daemon stands still, or cannot reach the arbiter. It has transactions
@@ -198,7 +198,7 @@ func (m *model) leaveBehind(i int) {
 	}
 	m.ids = 2000
 	a := &m.hosts[0]
-	a.group.Hosts = a.group.others(addrOf(i))
+	a.group.Hosts = a.group.Without(addrOf(i))
 	a.next = a.group
 	m.note.Timeline, m.note.SyncGroups = 2, []SyncGroup{a.group}
 }
@@ -220,7 +220,7 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 			m.speak()
 		}
 		if m.chance(60) { // nothing happens for a while, so that somebody loses patience
-			m.now = m.now.Add(time.Duration(m.r.IntN(int(missingFor) >> m.r.IntN(8))))
+			m.now = m.now.Add(time.Duration(m.r.IntN(int(silenceTimeout) >> m.r.IntN(8))))
 			if !m.silentUntil.IsZero() && m.now.After(m.silentUntil) {
 				m.now = m.silentUntil
 			}
@@ -254,7 +254,7 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 	m.calm, m.paused, m.partial = true, false, [maxHosts]bool{}
 	m.slow = int(m.ids) % n
 	if n > 2 && !m.hosts[m.slow].isGone() && slices.ContainsFunc(m.hosts[:n], simHost.isGone) { // otherwise nobody is given up
-		m.slowUntil = m.now.Add(maxAsking + time.Second)
+		m.slowUntil = m.now.Add(reportTimeout + time.Second)
 	}
 	m.cut, m.away = [maxHosts][maxHosts]bool{}, [maxHosts]bool{}
 	for i := range n {
@@ -285,7 +285,7 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 	}
 	for i := range n {
 		h := &m.hosts[i]
-		m.logf("%d: daemon %d lease %d/%d holder %d takes %v call %T%v errands %v inbox %+v phase %d task %d %d why %q halted %v server %+v", i, h.state, h.lease, m.lease, m.holder, h.takes, h.call, h.call, h.errands, h.inbox, h.step.Phase, h.step.Task, h.step.Number, h.step.Why, h.step.Halted, h.step.Server)
+		m.logf("%d: daemon %d lease %d/%d holder %d takes %v call %T%v errands %v inbox %+v phase %d task %d %d why %q halted %v server %+v", i, h.state, h.lease, m.lease, m.holder, h.takes, h.call, h.call, h.errands, h.inbox, h.step.Phase, h.step.Task.Kind, h.step.Task.ID, h.step.Wait.Why, h.step.Data.Halted, h.step.Server)
 	}
 	m.fail("no primary that all hosts follow")
 	return m.failure
@@ -296,7 +296,7 @@ func (m *model) settled() bool {
 		return false
 	}
 	p := &m.hosts[m.holder]
-	if !p.up || !p.primary || p.lease != m.lease || p.step.Phase != Primary || !p.step.Proven || p.step.Task != None || p.confirmed < p.wal.n {
+	if !p.up || !p.primary || p.lease != m.lease || p.step.Phase != Primary || !p.step.AsPrimary.CommitTested || p.step.Task.Kind != NoTask || p.confirmed < p.wal.n {
 		return false
 	}
 	if m.rule.Synchronous > 0 && (len(m.note.SyncGroups) != 1 || !m.isGroup(m.note.SyncGroups[0], m.holder)) {

@@ -21,13 +21,13 @@ func (m *model) advance(i int, ev Event) {
 	}
 	for j := range m.n { // each host is late for a while, and the hosts disagree about when
 		if m.lagging && !m.calm && (m.now.Unix()+int64(i+5*j))%16 < 6 {
-			at.Late = append(at.Late, addrOf(j))
+			at.Lagging = append(at.Lagging, addrOf(j))
 		}
 	}
 	if m.arbiter(i) && (m.calm || !m.chance(3)) {
-		at.Newest = m.version
+		at.LeaseVersion = m.version
 	}
-	m.acceptLoss(&at, h.step.Missing)
+	m.acceptLoss(&at, h.step.Wait.Missing)
 	rule := m.rule
 	rule.Self = addrOf(i)
 	before := h.step.Phase
@@ -35,20 +35,24 @@ func (m *model) advance(i int, ev Event) {
 	if err := next.check(); err != nil {
 		m.fail("host %d after %T: %v", i, ev, err)
 	}
-	if h.step = next; !m.hides {
-		h.mark = next.Mark
+	h.step = next
+	if at := next.AsPrimary.SyncGroupSince; !at.IsZero() {
+		h.groupSetAt = at
+	}
+	if !m.hides {
+		h.mark = next.Data.Watermark
 	}
 	if at.Paused {
 		m.expectHandsOff(i, effects)
 	}
-	if m.volatile && next.Task == Writing && next.Phase == Taking && next.Halted && (at.AcceptLoss || at.Lost != nil) {
+	if m.volatile && next.Task.Kind == WritingTopology && next.Phase == TakingOver && next.Data.Halted && (at.AcceptLoss || at.Lost != nil) {
 		m.lose(i, true)
 	}
-	if next.Keeps {
+	if next.Data.HasOrphanedCommits {
 		m.fail("host %d has confirmed transactions that the primary lacks", i)
 	}
 	if m.log != nil && (before != next.Phase || len(effects) > 0) {
-		m.logf("%d: %T%+v: phase %d, why %q, effects %T%+v", i, ev, ev, next.Phase, next.Why, effects, effects)
+		m.logf("%d: %T%+v: phase %d, why %q, effects %T%+v", i, ev, ev, next.Phase, next.Wait.Why, effects, effects)
 	}
 	for _, e := range effects {
 		switch e := e.(type) {
@@ -57,7 +61,7 @@ func (m *model) advance(i int, ev Event) {
 			if m.calm || !m.chance(8) { // a process can hang, or the order is lost
 				m.stop(i)
 			}
-		case Ended:
+		case Outcome:
 			switch {
 			case h.gives, e.Err != nil && (e.Yield || m.chance(2)):
 				m.release(i)
@@ -70,12 +74,12 @@ func (m *model) advance(i int, ev Event) {
 			h.takes, h.gives = false, false
 		case Warn:
 			m.lose(i, false)
-		case Tend:
-		case Tell:
+		case Reconcile:
+		case SendProgress:
 			if m.hides {
 				h.errands = append(h.errands, e)
 			}
-		case RequestPosition, Reply, Summon, Read, Write, Find, Touch:
+		case RequestPosition, SendPosition, AnnouncePrimary, ReadTopology, WriteTopology, QueryServer, ProbeDisk:
 			h.errands = append(h.errands, e)
 		default:
 			m.interrupt(i)
@@ -97,8 +101,8 @@ func (m *model) acceptLoss(at *Situation, missing []netip.Addr) {
 		}
 	}
 	isUnproved := func(h netip.Addr) bool { // its daemon was killed before it had stored its mark
-		j := m.hosts[hostOf(h)].step.Judgement
-		return j.Verdict == Incomplete && j.Usable && m.hosts[hostOf(h)].step.Halted
+		j := m.hosts[hostOf(h)].step.Data.Assessment
+		return j.Grade == Incomplete && j.Usable && m.hosts[hostOf(h)].step.Data.Halted
 	}
 	if m.rule.Strict || m.ids%2 == 0 || slices.ContainsFunc(missing, isUnproved) { // with Lost, commits wait for none although the rule is strict
 		at.AcceptLoss = !slices.ContainsFunc(missing, func(h netip.Addr) bool { return !slices.Contains(at.Lost, h) && !isUnproved(h) })
@@ -108,7 +112,7 @@ func (m *model) acceptLoss(at *Situation, missing []netip.Addr) {
 
 // isGone reports whether a host no longer has the data that it had.
 func (h simHost) isGone() bool {
-	return !h.member || h.empty || h.restored || h.stranger || h.lacks || h.errant > 0 && h.step.Rebuild || h.wal.n < h.had
+	return !h.member || h.empty || h.restored || h.stranger || h.lacks || h.errant > 0 && h.step.Recovery.RebuildOrdered || h.wal.n < h.had
 }
 
 // interrupt ends the call of a server, which may have been carried out or not.
@@ -152,21 +156,21 @@ func (m *model) errand(i int) {
 	}
 	switch e := e.(type) {
 	case RequestPosition:
-		tell(hostOf(e.Host), Asked{Request: e.Token<<8 | uint64(i), Token: e.Token, System: e.SystemID, Lineage: e.Lineage})
-	case Reply:
-		tell(int(e.Request&0xff), Reported{Host: addrOf(i), Token: e.Request >> 8, PositionReport: e.PositionReport})
-	case Tell:
+		tell(hostOf(e.Host), PositionRequested{Request: e.Token<<8 | uint64(i), Token: e.Token, SystemID: e.SystemID, Lineage: e.Lineage})
+	case SendPosition:
+		tell(int(e.Request&0xff), PositionReceived{Host: addrOf(i), Token: e.Request >> 8, PositionReport: e.PositionReport})
+	case SendProgress:
 		if p := &m.hosts[hostOf(e.Host)]; m.linked(i, hostOf(e.Host)) && p.state == running {
 			tell(hostOf(e.Host), ProgressReceived{addrOf(i), e.History})
-			tell(i, Heard{p.step.Mark.Confirmed})
+			tell(i, CommitPointReceived{p.step.Data.Watermark.Confirmed})
 		}
-	case Summon:
+	case AnnouncePrimary:
 		for j := range m.n {
-			tell(j, Summoned{})
+			tell(j, PrimaryAnnounced{})
 		}
-	case Read:
+	case ReadTopology:
 		if !m.arbiter(i) {
-			h.inbox = append(h.inbox, Done{Number: e.Number, Err: errModel})
+			h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: errModel})
 			return
 		}
 		n := m.note
@@ -174,36 +178,36 @@ func (m *model) errand(i int) {
 			n = m.earlier
 			n.Token = m.lease
 		}
-		h.inbox = append(h.inbox, Done{Number: e.Number, Token: m.lease, Note: n, Version: m.version})
-	case Write:
+		h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Token: m.lease, Topology: n, Version: m.version})
+	case WriteTopology:
 		err := error(nil)
 		switch {
 		case !m.arbiter(i):
 			err = errModel
-		case m.flaw == oldHolderWrites && !m.calm, m.lease == e.Note.Token && m.holder == i:
+		case m.flaw == oldHolderWrites && !m.calm, m.lease == e.Topology.Token && m.holder == i:
 			if !m.calm && m.chance(10) { // it is still under way
-				m.late, err = lateWrite{e.Note, m.version}, errModel
+				m.late, err = lateWrite{e.Topology, m.version}, errModel
 				break
 			}
-			if m.store(e.Note); !m.calm && m.chance(10) {
+			if m.store(e.Topology); !m.calm && m.chance(10) {
 				err = errModel // the answer is lost
 			}
 		default:
 			err = errModel
 		}
-		h.inbox = append(h.inbox, Done{Number: e.Number, Err: err})
-	case Touch:
-		h.inbox = append(h.inbox, Touched{})
-	case Find:
+		h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: err})
+	case ProbeDisk:
+		h.inbox = append(h.inbox, DiskProbed{})
+	case QueryServer:
 		j := hostOf(e.Host)
 		p := &m.hosts[j]
 		if !m.linked(i, j) || p.state != running {
-			h.inbox = append(h.inbox, Done{Number: e.Number, Err: errModel})
+			h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: errModel})
 			return
 		}
 		there := m.report(j)
 		there.Empty = p.empty || p.broken || p.restored && !m.hides
-		h.inbox = append(h.inbox, Done{Number: e.Number, Source: Source{Host: e.Host, PositionReport: there, Writable: p.up && p.primary && p.step.Token != 0}})
+		h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Source: Source{Host: e.Host, PositionReport: there, Writable: p.up && p.primary && p.step.Lease.Token != 0}})
 	}
 }
 
@@ -215,12 +219,12 @@ func (m *model) daemon(i int) {
 	}
 	m.gossip(i, m.r.IntN(m.n))
 	if m.hides && m.chance(4) {
-		h.mark, h.paused = h.step.Mark, m.paused
+		h.mark, h.paused = h.step.Data.Watermark, m.paused
 	}
 	if h.lease != 0 && h.lease != m.lease && (m.calm || m.chance(3)) {
 		h.lease, h.takes, h.gives = 0, false, false
 		h.inbox = slices.DeleteFunc(h.inbox, func(e Event) bool { _, take := e.(Take); return take })
-		m.advance(i, Lost{})
+		m.advance(i, LeaseLost{})
 		return
 	}
 	switch what := m.r.IntN(8); {
@@ -233,22 +237,22 @@ func (m *model) daemon(i int) {
 	case what == 3 && h.call != nil:
 		m.carryOut(i)
 	case what == 4:
-		m.advance(i, Looked{m.status(i)})
+		m.advance(i, Polled{m.status(i)})
 	case what == 5:
 		m.advance(i, nil)
-		if m.calm && (h.step.Phase == Out || (h.lacks || h.errant > 0 && h.step.Refuses) && !h.step.Rebuild) && m.holder != nobody && m.hosts[m.holder].step.Proven && m.hosts[m.holder].step.Phase == Primary {
+		if m.calm && (h.step.Phase == Out || (h.lacks || h.errant > 0 && h.step.Wait.ServerFailed) && !h.step.Recovery.RebuildOrdered) && m.holder != nobody && m.hosts[m.holder].step.AsPrimary.CommitTested && m.hosts[m.holder].step.Phase == Primary {
 			m.advance(i, Rebuild{})
 		}
 	}
 	h = &m.hosts[i]
-	if h.lease == 0 && m.arbiter(i) && !h.empty && !h.broken && h.step.Phase == Replica && m.chance(8) && (!h.paused || h.primary) && !(m.sets && h.step.Rebuild) &&
+	if h.lease == 0 && m.arbiter(i) && !h.empty && !h.broken && h.step.Phase == Replica && m.chance(8) && (!h.paused || h.primary) && !(m.sets && h.step.Recovery.RebuildOrdered) &&
 		(m.holder == nobody || !m.arbiter(m.holder) || m.hosts[m.holder].state != running || m.hosts[m.holder].lease != m.lease) && m.mayTake(i) { // it is released or has ended
 		m.lease++
 		m.version++
 		m.holder = i
 		h.lease, h.takes = m.lease, true
 		m.logf("%d has the lease, token %d", i, h.lease)
-		m.advance(i, Looked{m.status(i)})
+		m.advance(i, Polled{m.status(i)})
 		m.advance(i, Take{h.lease, m.note, m.doubt})
 	}
 }

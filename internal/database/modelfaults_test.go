@@ -13,7 +13,7 @@ func (m *model) silence(i int) {
 	if !m.silentUntil.IsZero() || m.hosts[i].state != running {
 		return
 	}
-	m.silent, m.silentUntil = i, m.now.Add(missingFor+time.Duration(m.r.IntN(1500)-300)*time.Millisecond)
+	m.silent, m.silentUntil = i, m.now.Add(silenceTimeout+time.Duration(m.r.IntN(1500)-300)*time.Millisecond)
 	if m.chance(2) {
 		m.hosts[i].state = frozen
 	} else {
@@ -82,7 +82,7 @@ var faults = []func(m *model, i int){
 		}
 	},
 	func(m *model, _ int) { // the primary dies for good while its group changes
-		if i := m.holder; i != nobody && (len(m.note.SyncGroups) > 1 || m.now.Sub(m.hosts[i].step.GroupSince) < settleTime) {
+		if i := m.holder; i != nobody && (len(m.note.SyncGroups) > 1 || m.now.Sub(m.hosts[i].groupSetAt) < SettleTime) {
 			m.losePower(i)
 			m.loseDisk(i)
 		}
@@ -114,7 +114,13 @@ func (m *model) crash(i int) {
 	if h.call != nil && m.chance(2) {
 		m.carryOut(i)
 	}
-	h.state, h.step, h.call, h.errands, h.inbox, h.met = dead, State{System: "s", Mark: h.mark}, nil, nil, nil, [maxHosts]bool{}
+	h.state = dead
+	h.step = State{Data: DataState{SystemID: "s", Watermark: h.mark}}
+	h.groupSetAt = time.Time{}
+	h.call = nil
+	h.errands = nil
+	h.inbox = nil
+	h.met = [maxHosts]bool{}
 	h.lease, h.takes, h.gives = 0, false, false
 	m.logf("%d: the daemon crashes, the server runs: %v", i, h.up)
 }
@@ -135,14 +141,14 @@ func (m *model) isNeeded(i int) bool {
 		return true
 	}
 	for j := range m.n {
-		if s := m.hosts[j].step; s.Phase == Taking && slices.ContainsFunc(s.Reports, func(r Reported) bool { return r.Host == addrOf(i) }) {
+		if s := m.hosts[j].step; s.Phase == TakingOver && slices.ContainsFunc(s.Takeover.Reports, func(r PositionReceived) bool { return r.Host == addrOf(i) }) {
 			return true // it is about to be in a group
 		}
 	}
 	for _, g := range m.note.SyncGroups {
 		lost := 0
 		for j := range m.n {
-			if h := &m.hosts[j]; g.has(addrOf(j)) && (j == i || !h.member || h.empty || h.restored || h.stranger || h.lacks || h.wal.n < h.had || m.rule.Strict && !h.isComplete()) { // see rule 17
+			if h := &m.hosts[j]; g.Has(addrOf(j)) && (j == i || !h.member || h.empty || h.restored || h.stranger || h.lacks || h.wal.n < h.had || m.rule.Strict && !h.isComplete()) { // see rule 17
 				lost++
 			}
 		}
@@ -164,7 +170,7 @@ func (m *model) loseDisk(i int) {
 		return
 	}
 	m.hosts[i] = simHost{member: true, empty: true, source: nobody, state: dead, run: m.hosts[i].run + 1}
-	m.hosts[i].step.System = "s"
+	m.hosts[i].step.Data.SystemID = "s"
 	if m.ids%3 > 0 || m.volatile { // a save has no timeline of its own: see setBack
 		m.logf("%d has lost its disk", i)
 		return
@@ -174,7 +180,7 @@ func (m *model) loseDisk(i int) {
 	h.empty, h.restored, h.wal = false, true, m.truth
 	h.wal.n = min(1+int(m.ids)%7, m.truth.n)
 	h.wal.add(h.wal.timeline()+1+m.ids%2, 5000+m.ids)
-	if m.hides && (h.wal.n > m.truth.n || slices.Contains(m.made, h.wal.history(h.wal.n).promotion())) { // no position tells it from a real promotion
+	if m.hides && (h.wal.n > m.truth.n || slices.Contains(m.made, promotionOf(h.wal.history(h.wal.n)))) { // no position tells it from a real promotion
 		h.empty, h.restored, h.wal = true, false, wal{}
 	}
 	m.logf("%d has a restored backup", i)
@@ -262,7 +268,7 @@ func (m *model) forget(i int) {
 // missesHosts reports whether a data host has not stored the present data hosts yet.
 func (m *model) missesHosts(h simHost) bool {
 	for j, o := range m.hosts[:m.n] {
-		if h.member && o.member && !(slices.Contains(h.mark.DataHosts, addrOf(j)) && slices.Contains(h.step.Mark.DataHosts, addrOf(j))) {
+		if h.member && o.member && !(slices.Contains(h.mark.DataHosts, addrOf(j)) && slices.Contains(h.step.Data.Watermark.DataHosts, addrOf(j))) {
 			return true
 		}
 	}
@@ -272,11 +278,11 @@ func (m *model) missesHosts(h simHost) bool {
 // recoverArbiter is what an operator does when most voters have lost their disks: the newest notes are gone. A host without
 // complete data could not report then, for ever.
 func (m *model) recoverArbiter(int) {
-	if slices.ContainsFunc(m.hosts[:m.n], func(h simHost) bool { return h.member && (!h.isComplete() || h.step.Task == Finding) }) {
+	if slices.ContainsFunc(m.hosts[:m.n], func(h simHost) bool { return h.member && (!h.isComplete() || h.step.Task.Kind == QueryingPrimary) }) {
 		return // a repair may begin at once with what was found
 	}
 	for _, h := range m.hosts[:m.n] {
-		if own := h.wal.history(h.wal.n); m.hides && (h.member && !h.mark.Lineage.has(own) || !reflect.DeepEqual(h.mark.Lineage, h.step.Mark.Lineage)) {
+		if own := h.wal.history(h.wal.n); m.hides && (h.member && !h.mark.Lineage.has(own) || !reflect.DeepEqual(h.mark.Lineage, h.step.Data.Watermark.Lineage)) {
 			return // if nobody has stored a promotion, an operator has to choose its data
 		}
 	}

@@ -86,7 +86,7 @@ func (m *model) blocksCopies(i int) bool {
 // isDeadlocked reports whether a host tries to copy it meanwhile, and too few replicas follow.
 func (m *model) isDeadlocked(i int, replicas []netip.Addr) bool {
 	g := m.hosts[i].next
-	confirming := slices.DeleteFunc(slices.Clone(replicas), func(h netip.Addr) bool { return !g.has(h) })
+	confirming := slices.DeleteFunc(slices.Clone(replicas), func(h netip.Addr) bool { return !g.Has(h) })
 	return m.blocksCopies(i) && len(confirming) < g.Acks && slices.ContainsFunc(m.hosts[:m.n], func(h simHost) bool {
 		repair, repairs := h.call.(Repair)
 		whole, copies := h.call.(Copy)
@@ -114,7 +114,7 @@ func (m *model) confirmedOn(i int) (n int) {
 func (m *model) lose(i int, asked bool) {
 	have := m.confirmedOn(i)
 	for j, o := range m.hosts[:m.n] {
-		if !asked && o.up && o.step.Judgement.Usable && o.isComplete() && m.confirmedOn(j) > have && m.hosts[i].run == m.hosts[i].haltedRun {
+		if !asked && o.up && o.step.Data.Assessment.Usable && o.isComplete() && m.confirmedOn(j) > have && m.hosts[i].run == m.hosts[i].haltedRun {
 			m.fail("host %d gives up confirmed transactions that host %d has", i, j)
 		}
 	}
@@ -129,7 +129,7 @@ func (m *model) pause() { m.paused = !m.paused }
 func (m *model) expectHandsOff(i int, effects []Effect) {
 	for _, e := range effects {
 		switch e.(type) {
-		case RequestPosition, Reply, Tell, Summon, Ended, Read, Write, Find:
+		case RequestPosition, SendPosition, SendProgress, AnnouncePrimary, Outcome, ReadTopology, WriteTopology, QueryServer:
 		default:
 			m.fail("host %d orders %T during a pause", i, e)
 		}

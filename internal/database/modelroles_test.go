@@ -32,9 +32,9 @@ func (m *model) castRoles() {
 // leaveOut lets the server of a host begin to leave out rows, so that it may not confirm, or no longer.
 func (m *model) leaveOut(i int) {
 	h := &m.hosts[i]
-	if m.partial[i] = !m.partial[i]; m.partial[i] && m.hides && h.isComplete() && h.source != nobody && !h.step.Halted && h.lease == 0 && !m.isNeeded(i) {
+	if m.partial[i] = !m.partial[i]; m.partial[i] && m.hides && h.isComplete() && h.source != nobody && !h.step.Data.Halted && h.lease == 0 && !m.isNeeded(i) {
 		h.lacks = true
-		m.advance(i, Looked{m.status(i)})
+		m.advance(i, Polled{m.status(i)})
 	}
 	able := m.confirmers(nobody)
 	for j := range m.n { // until it has another copy, a host that has left out rows confirms nothing either
@@ -71,7 +71,7 @@ func (m *model) needsOperator() bool {
 	}
 	for i, h := range m.hosts[:m.n] {
 		mayTake := !m.reserved[i] && i != m.unable && h.step.Phase != Out
-		if mayTake && h.isComplete() && h.wal.history(h.wal.n).ContinuedBy(newest) && (!m.pauses || h.step.Judgement.Verdict == Complete) {
+		if mayTake && h.isComplete() && h.wal.history(h.wal.n).ContinuedBy(newest) && (!m.pauses || h.step.Data.Assessment.Grade == Complete) {
 			return false
 		}
 	}

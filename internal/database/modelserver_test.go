@@ -93,10 +93,12 @@ type simHost struct {
 	holds       bool // so writes wait before they begin
 
 	// the daemon
-	state        daemonState
-	paused       bool
-	met          [maxHosts]bool // the hosts that its table has
-	step         State
+	state  daemonState
+	paused bool
+	met    [maxHosts]bool // the hosts that its table has
+	step   State
+	// groupSetAt is when this daemon last set a sync group. Some faults aim at the moments after that.
+	groupSetAt   time.Time
 	call         Effect // of the server: one at a time
 	marker       int    // of Prove: its place. Of Repair and Copy: they have begun
 	proveUntil   time.Time
@@ -120,14 +122,14 @@ func (m *model) confirm(i int) {
 	if !p.up || !p.primary {
 		return
 	}
-	if !p.now(m.now).equal(p.group) {
+	if !p.now(m.now).Equal(p.group) {
 		p.group = p.next
 	}
 	upTo := p.wal.n
 	if p.group.Acks > 0 {
 		var acks [maxHosts]int
 		for j := range m.n {
-			if j != i && p.group.has(addrOf(j)) {
+			if j != i && p.group.Has(addrOf(j)) {
 				acks[j] = p.ack[j]
 			}
 		}
@@ -171,7 +173,7 @@ func (h *simHost) now(now time.Time) SyncGroup {
 func (m *model) waitFor(i int, g SyncGroup) {
 	h := &m.hosts[i]
 	h.group, h.next = h.now(m.now), g
-	h.nextAt = m.now.Add(time.Duration(m.r.IntN(int(settleTime * 3 / 4))))
+	h.nextAt = m.now.Add(time.Duration(m.r.IntN(int(SettleTime * 3 / 4))))
 }
 
 func (m *model) write(i int) {
@@ -329,7 +331,7 @@ func (m *model) carryOut(i int) {
 			}
 		}
 		h.call = nil
-		h.inbox = append(h.inbox, Done{Number: number, Err: err, Report: m.report(i)})
+		h.inbox = append(h.inbox, TaskDone{TaskID: number, Err: err, Report: m.report(i)})
 	}
 	if !m.calm && m.chance(2*m.fault) {
 		m.crashServer(i)
@@ -347,7 +349,7 @@ func (m *model) carryOut(i int) {
 			m.stop(i)
 		}
 		if m.start(i); fails || !h.up {
-			done(e.Number, errModel)
+			done(e.TaskID, errModel)
 			return
 		}
 		if i == m.slow && m.now.Before(m.slowUntil) {
@@ -356,12 +358,12 @@ func (m *model) carryOut(i int) {
 		h.was, h.source = h.source, nobody // rule 2: it is written to the disk
 		if h.replayed += m.r.IntN(h.wal.n - h.replayed + 1); h.replayed == h.wal.n {
 			h.haltedRun = h.run
-			done(e.Number, nil)
+			done(e.TaskID, nil)
 		}
 	case Fetch:
 		b := &m.hosts[hostOf(e.From.Host)]
 		if !m.isUnchanged(i, e.Own) {
-			done(e.Number, errModel)
+			done(e.TaskID, errModel)
 			return
 		}
 		lacks := func() bool { // all that its driver can know
@@ -375,73 +377,73 @@ func (m *model) carryOut(i int) {
 			h.wal.n++
 		}
 		if lacks() {
-			done(e.Number, errModel)
+			done(e.TaskID, errModel)
 			return
 		}
 		h.replayed = h.wal.n
-		done(e.Number, nil)
+		done(e.TaskID, nil)
 	case Promote:
 		if fails || i == m.unable || !h.up || h.wal.n+h.errant >= maxLog-2 || m.volatile && h.run != h.haltedRun {
-			done(e.Number, errModel)
+			done(e.TaskID, errModel)
 			return
 		}
 		for ; h.errant > 0; h.errant-- { // they are a part of the database now
 			m.add(i, h.wal.timeline())
 		}
 		h.holds, h.wasStuck = h.wasStuck, false
-		h.primary, h.source, h.group, h.next, h.later = true, nobody, e.Group, e.Group, nil
+		h.primary, h.source, h.group, h.next, h.later = true, nobody, e.SyncGroup, e.SyncGroup, nil
 		h.ack, h.sent, h.confirmed, h.replayed = [maxHosts]int{}, [maxHosts]int{}, h.wal.n, h.wal.n // no client waits for what is older
 		m.add(i, uint16(e.Timeline))
-		m.made = append(m.made, h.wal.history(h.wal.n).promotion())
+		m.made = append(m.made, promotionOf(h.wal.history(h.wal.n)))
 		m.promotions++
 		m.logf("%d is promoted, timeline %d, position %d", i, e.Timeline, h.wal.n)
-		done(e.Number, nil)
-	case Confirm:
+		done(e.TaskID, nil)
+	case SetSyncGroup:
 		switch {
 		case !h.up || fails && m.chance(2):
-			done(e.Number, errModel)
+			done(e.TaskID, errModel)
 		case fails: // the server stands still, and does it when it goes on
-			h.later = append(h.later, e.Group)
-			done(e.Number, errModel)
+			h.later = append(h.later, e.SyncGroup)
+			done(e.TaskID, errModel)
 		default:
 			h.later = nil
-			m.waitFor(i, e.Group)
-			done(e.Number, nil)
+			m.waitFor(i, e.SyncGroup)
+			done(e.TaskID, nil)
 		}
-	case Prove:
+	case TestCommit:
 		if h.marker == 0 {
 			m.write(i)
 			h.marker, h.proveUntil = h.wal.n, m.now.Add(3*time.Second)
 		}
 		if !h.primary || m.now.After(h.proveUntil) {
-			done(e.Number, errModel)
+			done(e.TaskID, errModel)
 		} else if h.confirmed >= h.marker {
-			done(e.Number, nil)
+			done(e.TaskID, nil)
 		}
 	case Follow:
 		p := &m.hosts[hostOf(e.Source.Host)]
 		if !h.up || !m.isUnchanged(i, e.Own) || m.lacksOwn(i, p) {
-			done(e.Number, errModel)
+			done(e.TaskID, errModel)
 			return
 		}
 		if int(h.source) != hostOf(e.Source.Host) || uint64(h.named) != e.Source.Timeline {
 			p.ack[i], p.sent[i] = 0, 0
 		}
 		h.source, h.named = int8(hostOf(e.Source.Host)), uint16(e.Source.Timeline)
-		done(e.Number, nil)
+		done(e.TaskID, nil)
 	case Repair:
 		m.expectGivenUp(i)
-		m.replace(i, e.Number, e.Source, fails, done)
+		m.replace(i, e.TaskID, e.Source, fails, done)
 	case Copy:
 		m.expectGivenUp(i)
 		h.empty = true
-		m.replace(i, e.Number, e.Source, fails, done)
+		m.replace(i, e.TaskID, e.Source, fails, done)
 	case Shutdown:
 		if h.up && h.primary && h.lease == m.lease {
 			m.fail("a restart stops the primary on host %d", i)
 		}
 		m.stop(i)
-		done(e.Number, nil)
+		done(e.TaskID, nil)
 	case Stop:
 		for j := range m.n { // the replicas get everything
 			for n := 0; int(m.hosts[j].source) == i && n < maxLog; n++ {
@@ -449,7 +451,7 @@ func (m *model) carryOut(i int) {
 			}
 		}
 		m.stop(i)
-		done(e.Number, nil)
+		done(e.TaskID, nil)
 	}
 }
 
@@ -469,7 +471,7 @@ func (m *model) isUnchanged(i int, own PositionReport) bool {
 
 // expectGivenUp fails if the data of another database are about to be lost, and no operator has given them up.
 func (m *model) expectGivenUp(i int) {
-	if h := &m.hosts[i]; h.stranger && !h.step.Rebuild {
+	if h := &m.hosts[i]; h.stranger && !h.step.Recovery.RebuildOrdered {
 		m.fail("host %d replaces the data of another database", i)
 	}
 }

@@ -11,14 +11,14 @@ import (
 func TestPausedReplica(t *testing.T) {
 	n := newNode(t)
 	n.at.Paused = true
-	n.expect("", n.done(Done{Token: 7, Note: noteOf(1, 4, 7)}))
+	n.expect("", n.done(TaskDone{Token: 7, Topology: noteOf(1, 4, 7)}))
 	n.now = n.now.Add(time.Minute)
-	if _, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, Looked{Status{SystemID: "s"}}); effects != nil {
+	if _, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, Polled{Status{SystemID: "s"}}); effects != nil {
 		t.Errorf("a look leads to %T", effects[0])
 	}
-	n.expect("", Looked{Status{SystemID: "s"}})
-	n.expect("", Asked{Request: 1, Token: 8, System: "s"})
-	n.expect("Ended", Take{Token: 9, Note: noteOf(1, 4, 7)})
+	n.expect("", Polled{Status{SystemID: "s"}})
+	n.expect("", PositionRequested{Request: 1, Token: 8, SystemID: "s"})
+	n.expect("Outcome", Take{Token: 9, Topology: noteOf(1, 4, 7)})
 	n.at.Paused = false
 	n.expect("Halt", nil)
 }
@@ -27,26 +27,26 @@ func TestPausedReplica(t *testing.T) {
 func TestPausedPrimary(t *testing.T) {
 	n := primaryOf(t)
 	n.at.Paused = true
-	n.expect("Ended", Lost{})
+	n.expect("Outcome", LeaseLost{})
 	n.now = n.now.Add(time.Minute)
 	n.expect("", nil)
-	n.expect("Write", Take{Token: 9, Note: n.Note})
-	n.expect("Summon Ended", n.done(Done{}))
-	n.expect("Ended", Leave{Planned: true, Final: true})
+	n.expect("WriteTopology", Take{Token: 9, Topology: n.Lease.Topology})
+	n.expect("AnnouncePrimary Outcome", n.done(TaskDone{}))
+	n.expect("Outcome", Leave{Planned: true, Final: true})
 }
 
 // Clients must not come to a server that has ended.
 func TestPausedPrimaryEnds(t *testing.T) {
 	n := primaryOf(t)
 	n.at.Paused = true
-	n.expect("Ended", Looked{Status{SystemID: "s"}})
+	n.expect("Outcome", Polled{Status{SystemID: "s"}})
 }
 
 // The pause ends before the lease is back.
 func TestResumedPrimary(t *testing.T) {
 	n := primaryOf(t)
 	n.at.Paused = true
-	n.expect("Ended", Lost{})
+	n.expect("Outcome", LeaseLost{})
 	n.now = n.now.Add(time.Hour)
 	n.expect("", nil)
 	n.at.Paused = false
@@ -61,20 +61,20 @@ func TestPausedPrimaryAlone(t *testing.T) {
 	n.at.Paused = true
 	s := n.Server
 	s.SyncGroup = SyncGroup{Hosts: []netip.Addr{addrOf(0)}}
-	n.expect("Write", Looked{s})
-	n.expect("Write", n.done(Done{Err: errors.New("no answer")}))
-	if n.expect("", n.done(Done{})); n.Note.missing(func(h netip.Addr) bool { return h != addrOf(0) }) == nil {
-		t.Errorf("the groups are %v", n.Note.SyncGroups)
+	n.expect("WriteTopology", Polled{s})
+	n.expect("WriteTopology", n.done(TaskDone{Err: errors.New("no answer")}))
+	if n.expect("", n.done(TaskDone{})); n.Lease.Topology.missing(func(h netip.Addr) bool { return h != addrOf(0) }) == nil {
+		t.Errorf("the groups are %v", n.Lease.Topology.SyncGroups)
 	}
 }
 
 // The operator lets a halted replica follow again. What it reported before is old.
 func TestPauseEndsHalted(t *testing.T) {
 	n := newNode(t)
-	n.step(Asked{Request: 1, Token: 7, System: "s"})
-	n.step(n.done(Done{Report: reportOf(3, 100)}))
+	n.step(PositionRequested{Request: 1, Token: 7, SystemID: "s"})
+	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.at.Paused = true
 	n.step(nil)
 	n.at.Paused = false
-	n.expect("Halt", Asked{Request: 2, Token: 8, System: "s"})
+	n.expect("Halt", PositionRequested{Request: 2, Token: 8, SystemID: "s"})
 }

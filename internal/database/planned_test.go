@@ -23,8 +23,8 @@ func TestLate(t *testing.T) {
 			n.now, r.Applied = n.now.Add(time.Second), min(r.Applied+applies, r.Received)
 			s := n.Server
 			s.Replay, s.Streaming = r, streams
-			n.step(Looked{s})
-			ranks += fmt.Sprint(n.Lateness())
+			n.step(Polled{s})
+			ranks += fmt.Sprint(n.LagRank())
 		}
 		return ranks
 	}
@@ -50,7 +50,7 @@ func TestLate(t *testing.T) {
 // TestLateLeavesGroup: no takeover has to wait for the report of a late replica, while another one confirms the commits.
 func TestLateLeavesGroup(t *testing.T) {
 	n := newNode(t)
-	n.Phase, n.Note = Primary, noteOf(0, 3, 7, three)
+	n.Phase, n.Lease.Topology = Primary, noteOf(0, 3, 7, three)
 	for _, c := range []struct {
 		late, following []netip.Addr
 		want            string
@@ -59,19 +59,19 @@ func TestLateLeavesGroup(t *testing.T) {
 		{[]netip.Addr{addrOf(1), addrOf(2)}, []netip.Addr{addrOf(1), addrOf(2)}, three.String()},
 		{[]netip.Addr{addrOf(1)}, []netip.Addr{addrOf(1)}, three.String()}, // only the late one can confirm
 	} {
-		n.at.Late, n.Server.Replicas = c.late, c.following
-		s := step{State: n.State, rule: Config{Self: addrOf(0), Synchronous: 1}, now: n.now, at: n.at}
-		if got := s.wanted().String(); got != c.want {
+		n.at.Lagging, n.Server.Replicas = c.late, c.following
+		s := step{State: n.State, cfg: Config{Self: addrOf(0), Synchronous: 1}, now: n.now, env: n.at}
+		if got := s.wantedSyncGroup().String(); got != c.want {
 			t.Errorf("%v are late and %v follow: the group is %s, want %s", c.late, c.following, got, c.want)
 		}
 	}
-	n.at.Late, n.Server.Replicas, n.Server.GTIDSet = []netip.Addr{addrOf(1)}, []netip.Addr{addrOf(1), addrOf(2)}, "s0:1-9"
-	if s := (step{State: n.State, rule: Config{Self: addrOf(0), Synchronous: 1}, now: n.now, at: n.at}); !s.wanted().equal(three) {
-		t.Errorf("with sets, the group is %s", s.wanted())
+	n.at.Lagging, n.Server.Replicas, n.Server.GTIDSet = []netip.Addr{addrOf(1)}, []netip.Addr{addrOf(1), addrOf(2)}, "s0:1-9"
+	if s := (step{State: n.State, cfg: Config{Self: addrOf(0), Synchronous: 1}, now: n.now, env: n.at}); !s.wantedSyncGroup().Equal(three) {
+		t.Errorf("with sets, the group is %s", s.wantedSyncGroup())
 	}
 	// An unready host does not publish that it is late, so it would return to the group.
 	n = newNode(t)
-	n.Seen, n.backlog.delay = noteOf(1, 3, 7, SyncGroup{Hosts: []netip.Addr{addrOf(1), addrOf(2)}, Acks: 1}), lateAfter
+	n.AsReplica.Topology, n.Polls.backlog.delay = noteOf(1, 3, 7, SyncGroup{Hosts: []netip.Addr{addrOf(1), addrOf(2)}, Acks: 1}), LagThreshold
 	if why := n.Unready(Config{Self: addrOf(0)}); why != "" {
 		t.Errorf("the late host is unready: %s", why)
 	}
@@ -94,7 +94,7 @@ func (c *busyCluster) handover() Handover {
 		Primary:    addrOf(0),
 		Serves:     func() bool { return c.dies == 0 || time.Since(c.begin) < time.Hour+c.dies },
 		Candidates: func() []netip.Addr { return []netip.Addr{addrOf(1), addrOf(2)} },
-		Find: func(_ context.Context, h netip.Addr) (Source, error) {
+		QueryServer: func(_ context.Context, h netip.Addr) (Source, error) {
 			s := Source{PositionReport: reportOf(1, uint64(time.Since(c.begin).Milliseconds())), Writable: h == addrOf(0)}
 			if i := hostOf(h); c.until[i] == 0 || time.Since(c.begin) < time.Hour+c.until[i] {
 				s.Lag, s.Unapplied = c.late[i], uint64(c.late[i].Milliseconds())
@@ -114,8 +114,8 @@ func (c *busyCluster) handover() Handover {
 			}
 			return took
 		},
-		Name: func(h netip.Addr) string { return fmt.Sprint("db", hostOf(h)) },
-		Tell: func(waits string) { c.told = append(c.told, waits) },
+		Name:   func(h netip.Addr) string { return fmt.Sprint("db", hostOf(h)) },
+		OnWait: func(waits string) { c.told = append(c.told, waits) },
 	}
 }
 
@@ -166,7 +166,7 @@ func TestHandover(t *testing.T) {
 // TestHandoverWithoutPrimary: a move is the remedy for a primary that does not respond.
 func TestHandoverWithoutPrimary(t *testing.T) {
 	h := new(busyCluster).handover()
-	h.Find = func(context.Context, netip.Addr) (Source, error) { return Source{}, errors.New("no response") }
+	h.QueryServer = func(context.Context, netip.Addr) (Source, error) { return Source{}, errors.New("no response") }
 	if to, err := h.Prepare(t.Context()); to.IsValid() || err != nil {
 		t.Errorf("%v, %v", to, err)
 	}
@@ -177,15 +177,15 @@ func TestRestartOnlyOnce(t *testing.T) {
 	n := newNode(t)
 	s := n.Server
 	s.RunID = "second"
-	n.step(Looked{s})
-	n.step(n.done(Done{Err: errModel}))
+	n.step(Polled{s})
+	n.step(n.done(TaskDone{Err: errModel}))
 	n.expect("", Restart{"first"})
 	n.at.Paused = true
 	n.expect("", Restart{"second"})
 	n.at.Paused = false
 	n.expect("Shutdown", Restart{"second"})
 	n.expect("", Restart{"second"})
-	n.expect("Kill Halt", n.done(Done{Err: context.DeadlineExceeded})) // it does not finish its shutdown
+	n.expect("Kill Halt", n.done(TaskDone{Err: context.DeadlineExceeded})) // it does not finish its shutdown
 }
 
 func TestRestartCostsNothing(t *testing.T) {

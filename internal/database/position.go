@@ -11,46 +11,61 @@ type Position struct {
 	Offset   uint64 `json:"Place"`    // in the log
 }
 
-// Compare orders positions by their timelines first: a longer log can be one that was given up (rule 13).
+// Compare orders positions by timeline first, because a longer log can be an abandoned one
+// (rule 13, timeline before offset).
 func (p Position) Compare(q Position) int {
 	return cmp.Or(cmp.Compare(p.Timeline, q.Timeline), cmp.Compare(p.Offset, q.Offset))
 }
 
-// History is a position and the way that led there.
-type History struct {
-	Position
-	// Forks has the earlier timelines, each with the place at which the next one began.
-	Forks []Position `json:"Forks"`
-	// GTIDSet has the transactions, for servers that name each one. Own is the name of this server in it, if it is a replica:
-	// what somebody has written there is no transaction of the database.
-	GTIDSet     string `json:"Set"`
-	OwnServerID string `json:"Own,omitempty"`
-}
-
-// Contains reports whether these data have every transaction of a primary that others have.
-func (h History) Contains(o History) bool {
-	if o.Timeline == 0 {
-		return true
-	}
-	if !o.isKin(h) {
-		return false
-	}
-	if h.GTIDSet == "" || o.GTIDSet == "" {
-		return o.ContinuedBy(h)
-	}
-	return Position{Timeline: o.Timeline}.ContinuedBy(h) && setContains(h.GTIDSet, o.GTIDSet, o.OwnServerID)
-}
-
-// isKin reports whether the timeline of these data began where it did for others, as far as these remember.
-func (h History) isKin(o History) bool {
-	from := h.promotion().From
-	return len(o.Forks) == 0 || from.Timeline < o.Forks[0].Timeline || slices.Contains(o.Forks, from)
-}
-
-// ContinuedBy reports whether a server with these data can follow one with the history h without losing anything.
+// ContinuedBy reports whether a server at this position can follow a server with the history h
+// without losing anything.
 func (p Position) ContinuedBy(h History) bool {
 	if p.Timeline == h.Timeline {
 		return p.Offset <= h.Offset
 	}
-	return slices.ContainsFunc(h.Forks, func(f Position) bool { return f.Timeline == p.Timeline && p.Offset <= f.Offset })
+	return slices.ContainsFunc(h.Forks, func(fork Position) bool {
+		return fork.Timeline == p.Timeline && p.Offset <= fork.Offset
+	})
+}
+
+// History is a position and the timelines that led to it.
+type History struct {
+	Position
+	// Forks has the earlier timelines, each with the offset at which the next timeline began.
+	Forks []Position `json:"Forks"`
+	// GTIDSet lists the transactions, for products that give each transaction an ID.
+	GTIDSet string `json:"Set"`
+	// OwnServerID is the ID of a replica in GTIDSet. What somebody has written directly on the
+	// replica is no transaction of the database.
+	OwnServerID string `json:"Own,omitempty"`
+}
+
+// LastFork returns the position at which the current timeline began, or zero if that is unknown.
+func (h History) LastFork() Position {
+	if len(h.Forks) == 0 {
+		return Position{}
+	}
+	return h.Forks[len(h.Forks)-1]
+}
+
+// Contains reports whether h has every transaction that other has got from a primary.
+func (h History) Contains(other History) bool {
+	if other.Timeline == 0 {
+		return true
+	}
+	if !other.forkIsIn(h) {
+		return false
+	}
+	if h.GTIDSet == "" || other.GTIDSet == "" {
+		return other.ContinuedBy(h)
+	}
+	hasTimeline := Position{Timeline: other.Timeline}.ContinuedBy(h)
+	return hasTimeline && gtidSetContains(h.GTIDSet, other.GTIDSet, other.OwnServerID)
+}
+
+// forkIsIn reports whether other agrees on where the timeline of h began, or no longer remembers.
+func (h History) forkIsIn(other History) bool {
+	fork := h.LastFork()
+	isForgotten := len(other.Forks) == 0 || fork.Timeline < other.Forks[0].Timeline
+	return isForgotten || slices.Contains(other.Forks, fork)
 }

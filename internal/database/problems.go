@@ -58,8 +58,8 @@ var (
 		Title: "the database of {alias} on {host} is out", Reason: "{detail}",
 		Remedy: "To replace its data by a copy from the primary, run on {host}: mrkmctl rebuild {alias}. {fate}",
 	})
-	// Keeps is the problem of a host that is out by rule 23.
-	Keeps = Define[problem.AliasDetail](problem.Row{
+	// OrphanedCommits is the problem of a host that is out by rule 23.
+	OrphanedCommits = Define[problem.AliasDetail](problem.Row{
 		Code: "keeps-confirmed", Severity: problem.Warning, Effect: problem.Stops, Explains: []problem.Code{out.Code},
 		Title: "CONFIRMED transactions of {alias} are only on {host}, and not on the primary", Reason: "{detail}",
 		Remedy: "Save these transactions before you rebuild {host}.",
@@ -106,7 +106,7 @@ var (
 
 // A server.
 var (
-	late = Define[delay](problem.Row{
+	lagging = Define[delay](problem.Row{
 		Code: "replica-late", Severity: problem.Info,
 		Title: "the replica of {alias} on {host} is late", Reason: "it needs at least {seconds} s to apply what it receives",
 		Remedy: "Look for a slow disk, a long query, a large transaction or a paused replay there. Until it has caught up, other hosts go first, and a takeover can wait for it.",
@@ -133,7 +133,7 @@ var (
 		Title: "{host} cannot {task} of {alias}", Reason: "{error}",
 		Remedy: "Correct that before the next takeover. The log of the database server may say more.",
 	})
-	unkillable = Define[Chore](problem.Row{
+	Unkillable = Define[Chore](problem.Row{
 		Code: "unkillable", Severity: problem.Warning, Lasts: time.Minute,
 		Title: "the database server of {alias} on {host} could not be killed", Reason: "{error}",
 		Remedy: "Kill its processes, or switch that host off: the server may still accept writes.",
@@ -209,7 +209,7 @@ func Problems(alias string, h Host) []problem.Problem {
 		all.Add(true, notAdopted.With(of))
 	case d.Role == RoleOut:
 		all.Add(true, out.With(exclusion{alias, d.Why, h.fate()}))
-		all.Add(x.Keeps != "", Keeps.With(detail(x.Keeps)))
+		all.Add(x.OrphanedCommits != "", OrphanedCommits.With(detail(x.OrphanedCommits)))
 	case d.Role.Is(RoleEmpty, RoleCopying) && d.CopyError != "":
 		all.Add(true, copyFails.With(detail(cmp.Or(d.Why, d.CopyError))))
 	case d.Role == RoleEmpty:
@@ -230,7 +230,7 @@ func Problems(alias string, h Host) []problem.Problem {
 	case d.Role.Is(RoleReplica, RoleHalted) && !d.Down: // otherwise the check of the alias has the reason
 		all.Add(d.Role == RoleHalted, problem.Unfollowing.With(problem.Refusal{Alias: alias, Detail: d.Why, Peer: d.Source}))
 		all.Add(d.Unready != "" && d.Behind, problem.Behind.With(detail(d.Unready)))
-		all.Add(d.Late > 0, late.With(delay{alias, d.Late}))
+		all.Add(d.ApplyDelay > 0, lagging.With(delay{alias, d.ApplyDelay}))
 		all.Add(d.IsUnready(), problem.Unready.With(detail(d.Unready)))
 	}
 	for _, c := range x.Closed {

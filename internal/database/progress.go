@@ -115,9 +115,3 @@ func (m *Meter) Progress(now time.Time) *Progress {
 	}
 	return p
 }
-
-// Reached returns up to which place a replica has applied the log, and whether that is all of what a primary had.
-func (s Status) Reached(primary Position) (place uint64, all bool) {
-	place = s.Offset - min(s.Unapplied, s.Offset)
-	return place, place >= primary.Offset || s.Offset >= primary.Offset && s.Lag == 0
-}

@@ -14,22 +14,22 @@ func TestLateConfirm(t *testing.T) {
 	n := primaryOf(t)
 	alone := SyncGroup{Hosts: []netip.Addr{addrOf(0)}}
 	n.look()
-	n.now = n.now.Add(missingFor)
+	n.now = n.now.Add(silenceTimeout)
 	n.look()
-	if n.Task != Writing || !n.Pending.newest().equal(alone) {
-		t.Fatalf("the replicas are silent, and the note is %+v", n.Pending)
+	if n.Task.Kind != WritingTopology || !n.Task.Topology.newest().Equal(alone) {
+		t.Fatalf("the replicas are silent, and the note is %+v", n.Task.Topology)
 	}
-	n.expect("Confirm", n.done(Done{}))
-	n.expect("", n.done(Done{Err: errors.New("no answer")}))
+	n.expect("SetSyncGroup", n.done(TaskDone{}))
+	n.expect("", n.done(TaskDone{Err: errors.New("no answer")}))
 
 	t.Log("the replicas are back before the second attempt")
 	n.look(addrOf(1), addrOf(2))
-	n.now = n.now.Add(settleTime)
+	n.now = n.now.Add(SettleTime)
 	n.look(addrOf(1), addrOf(2))
-	if n.Task != Writing || !n.Pending.newest().equal(three) {
-		t.Fatalf("the note is %+v", n.Pending)
+	if n.Task.Kind != WritingTopology || !n.Task.Topology.newest().Equal(three) {
+		t.Fatalf("the note is %+v", n.Task.Topology)
 	}
-	n.expect("Confirm", n.done(Done{}))
+	n.expect("SetSyncGroup", n.done(TaskDone{}))
 }
 
 // Somebody changes whom commits wait for, or the server has started again.
@@ -41,8 +41,8 @@ func TestReadBack(t *testing.T) {
 		n := primaryOf(t)
 		s := n.Server
 		change(&s)
-		if n.expect("Confirm", Looked{s}); n.Group.Acks != -1 {
-			t.Errorf("%s has changed, and commits count on %v", what, n.Group)
+		if n.expect("SetSyncGroup", Polled{s}); n.AsPrimary.SyncGroup.Acks != -1 {
+			t.Errorf("%s has changed, and commits count on %v", what, n.AsPrimary.SyncGroup)
 		}
 	}
 }
@@ -50,19 +50,19 @@ func TestReadBack(t *testing.T) {
 // A server that starts again while it is halted answers before it has applied all that it has confirmed.
 func TestRestartEndsHalted(t *testing.T) {
 	n := newNode(t)
-	n.step(Asked{Request: 1, Token: 7, System: "s"})
+	n.step(PositionRequested{Request: 1, Token: 7, SystemID: "s"})
 	report := reportOf(3, 100)
 	report.RunID = "1"
-	n.step(n.done(Done{Report: report}))
+	n.step(n.done(TaskDone{Report: report}))
 	s := Status{History: History{Position: Position{3, 60}}, SystemID: "s", Up: true, RunID: "1"}
-	if n.step(Looked{s}); !n.Halted {
+	if n.step(Polled{s}); !n.Data.Halted {
 		t.Error("a look ends that")
 	}
 	s.RunID = "2"
-	if n.step(Looked{s}); n.Halted {
+	if n.step(Polled{s}); n.Data.Halted {
 		t.Error("it has started again")
 	}
-	n.expect("Halt", Asked{Request: 2, Token: 8, System: "s"})
+	n.expect("Halt", PositionRequested{Request: 2, Token: 8, SystemID: "s"})
 }
 
 // The note names all data hosts, also those that this daemon has never heard of.
@@ -71,17 +71,17 @@ func TestDataHosts(t *testing.T) {
 	n := newNode(t)
 	note := noteOf(1, 5, 6, three)
 	note.DataHosts = []netip.Addr{addrOf(0), addrOf(1), addrOf(2), strange}
-	n.step(Take{Token: 7, Note: note, Doubtful: true})
-	n.step(n.done(Done{Report: reportOf(3, 100)}))
-	n.step(Reported{addrOf(1), 7, reportOf(3, 90)})
-	n.step(Reported{addrOf(2), 7, reportOf(3, 90)})
-	n.now = n.now.Add(courtesy)
-	if n.step(nil); !slices.Equal(n.Missing, []netip.Addr{strange}) {
-		t.Fatalf("the arbiter may have forgotten a primary, and the takeover waits for %v", n.Missing)
+	n.step(Take{Token: 7, Topology: note, Doubtful: true})
+	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
+	n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
+	n.step(PositionReceived{addrOf(2), 7, reportOf(3, 90)})
+	n.now = n.now.Add(asyncReportWait)
+	if n.step(nil); !slices.Equal(n.Wait.Missing, []netip.Addr{strange}) {
+		t.Fatalf("the arbiter may have forgotten a primary, and the takeover waits for %v", n.Wait.Missing)
 	}
-	n.step(Reported{strange, 7, reportOf(3, 90)})
-	if !slices.Equal(n.Pending.DataHosts, note.DataHosts) {
-		t.Errorf("the next note has %v", n.Pending.DataHosts)
+	n.step(PositionReceived{strange, 7, reportOf(3, 90)})
+	if !slices.Equal(n.Task.Topology.DataHosts, note.DataHosts) {
+		t.Errorf("the next note has %v", n.Task.Topology.DataHosts)
 	}
 
 	t.Log("an operator has removed it")
@@ -89,10 +89,10 @@ func TestDataHosts(t *testing.T) {
 	for range 20 {
 		n.now = n.now.Add(time.Second)
 		n.look(addrOf(1), addrOf(2))
-		n.step(n.done(Done{}))
+		n.step(n.done(TaskDone{}))
 	}
-	if !slices.Equal(n.Note.DataHosts, three.Hosts) {
-		t.Errorf("the primary has everything, and the note still has %v", n.Note.DataHosts)
+	if !slices.Equal(n.Lease.Topology.DataHosts, three.Hosts) {
+		t.Errorf("the primary has everything, and the note still has %v", n.Lease.Topology.DataHosts)
 	}
 }
 
@@ -101,21 +101,21 @@ func TestDataHostsAreWrittenAgain(t *testing.T) {
 	n := primaryOf(t)
 	n.at.Hosts = append(slices.Clone(n.at.Hosts), Peer{Host: addrOf(8)})
 	n.look(addrOf(1), addrOf(2))
-	if n.Task != Writing || !slices.Contains(n.Pending.DataHosts, addrOf(8)) {
-		t.Fatalf("there is another data host, and the note is %+v", n.Pending)
+	if n.Task.Kind != WritingTopology || !slices.Contains(n.Task.Topology.DataHosts, addrOf(8)) {
+		t.Fatalf("there is another data host, and the note is %+v", n.Task.Topology)
 	}
-	n.expect("Write", n.done(Done{Err: errors.New("no answer")}))
-	n.expect("", n.done(Done{}))
+	n.expect("WriteTopology", n.done(TaskDone{Err: errors.New("no answer")}))
+	n.expect("", n.done(TaskDone{}))
 }
 
 // A host that has reported its position does not follow the primary that it had just found.
 func TestReportVoidsWhatWasRead(t *testing.T) {
 	n := newNode(t)
-	n.step(Asked{Request: 1, Token: 7, System: "s"})
-	n.expect("Reply Read", n.done(Done{Report: reportOf(3, 100)}))
-	n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
-	found := n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 100), Writable: true}})
-	n.expect("Reply", Asked{Request: 2, Token: 8, System: "s"})
+	n.step(PositionRequested{Request: 1, Token: 7, SystemID: "s"})
+	n.expect("SendPosition ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
+	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+	found := n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 100), Writable: true}})
+	n.expect("SendPosition", PositionRequested{Request: 2, Token: 8, SystemID: "s"})
 	n.expect("", found)
 }
 
@@ -126,24 +126,24 @@ func TestUnguardedPrimary(t *testing.T) {
 		n.strict = strict
 		s, refusal := n.Server, errors.New("permission denied")
 		s.SyncGroup = SyncGroup{Hosts: []netip.Addr{addrOf(0)}}
-		n.expect("Confirm", Looked{s})
+		n.expect("SetSyncGroup", Polled{s})
 		s.SyncGroup.Acks = -1 // a look during Confirm does not tell it
-		n.expect("", Looked{s})
+		n.expect("", Polled{s})
 		if !strict {
-			n.expect("Write", n.done(Done{Err: refusal}))
-			if missing := n.Pending.missing(func(h netip.Addr) bool { return h != addrOf(0) }); len(missing) == 0 || !n.Pending.newest().equal(three) {
-				t.Errorf("a takeover would go on without this host, or replicas never count again: %v", n.Pending.SyncGroups)
+			n.expect("WriteTopology", n.done(TaskDone{Err: refusal}))
+			if missing := n.Task.Topology.missing(func(h netip.Addr) bool { return h != addrOf(0) }); len(missing) == 0 || !n.Task.Topology.newest().Equal(three) {
+				t.Errorf("a takeover would go on without this host, or replicas never count again: %v", n.Task.Topology.SyncGroups)
 			}
 			continue
 		}
-		for range maxUnguarded - 1 {
-			n.expect("", n.done(Done{Err: refusal}))
-			n.now = n.now.Add(askEvery)
-			n.expect("Confirm", nil)
+		for range maxSyncFailures - 1 {
+			n.expect("", n.done(TaskDone{Err: refusal}))
+			n.now = n.now.Add(retryInterval)
+			n.expect("SetSyncGroup", nil)
 		}
-		n.expect("Stop", n.done(Done{Err: refusal})) // so that replicas get what it has confirmed alone
-		_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, n.done(Done{}))
-		if ended := effects[0].(Ended); ended.Err == nil || !strings.Contains(ended.Err.Error(), refusal.Error()) {
+		n.expect("Stop", n.done(TaskDone{Err: refusal})) // so that replicas get what it has confirmed alone
+		_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, n.done(TaskDone{}))
+		if ended := effects[0].(Outcome); ended.Err == nil || !strings.Contains(ended.Err.Error(), refusal.Error()) {
 			t.Errorf("it ends with %v", ended.Err)
 		}
 	}
@@ -152,8 +152,8 @@ func TestUnguardedPrimary(t *testing.T) {
 // A replica that streams asks for a restart.
 func TestRestartOfReplica(t *testing.T) {
 	n := newNode(t)
-	n.step(n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
+	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
 	s := n.Server
-	s.RestartReason, n.now = "it has new slots", n.now.Add(lookEvery)
-	n.expect("Halt", Looked{s})
+	s.RestartReason, n.now = "it has new slots", n.now.Add(followInterval)
+	n.expect("Halt", Polled{s})
 }

@@ -31,7 +31,7 @@ func rebuild(t *testing.T, server Status, strict bool, groups ...SyncGroup) {
 	now, s := time.Unix(1e9, 0), State{}
 	at := Situation{Hosts: []Peer{{Host: primary, Alive: true}}}
 	source := Source{Host: primary, Writable: true, PositionReport: PositionReport{SystemID: "7", History: History{Position: Position{Timeline: 1, Offset: 9}}}}
-	events := []Event{Looked{server}, Rebuild{}}
+	events := []Event{Polled{server}, Rebuild{}}
 	for range 20 {
 		if len(events) == 0 {
 			break
@@ -40,12 +40,12 @@ func rebuild(t *testing.T, server Status, strict bool, groups ...SyncGroup) {
 		s, events = next, events[1:]
 		for _, e := range effects {
 			switch e := e.(type) {
-			case Read:
-				events = append(events, Done{Number: e.Number, Token: 5, Note: Topology{SystemID: "7", Primary: primary, Timeline: 1, Token: 5, SyncGroups: groups}})
+			case ReadTopology:
+				events = append(events, TaskDone{TaskID: e.TaskID, Token: 5, Topology: Topology{SystemID: "7", Primary: primary, Timeline: 1, Token: 5, SyncGroups: groups}})
 			case Halt:
-				events = append(events, Done{Number: e.Number, Err: errors.New("it does not start")}, nil)
-			case Find:
-				events = append(events, Done{Number: e.Number, Source: source})
+				events = append(events, TaskDone{TaskID: e.TaskID, Err: errors.New("it does not start")}, nil)
+			case QueryServer:
+				events = append(events, TaskDone{TaskID: e.TaskID, Source: source})
 			case Copy:
 				return
 			}
@@ -58,15 +58,15 @@ func rebuild(t *testing.T, server Status, strict bool, groups ...SyncGroup) {
 // A host whose data a takeover may need keeps them until the primary no longer counts on them.
 func TestRebuildWaits(t *testing.T) {
 	n := newNode(t)
-	n.expect("Read", Rebuild{})
-	n.expect("Halt", n.done(Done{Token: 7, Note: noteOf(1, 3, 7, three)}))
-	n.expect("Read", n.done(Done{Report: reportOf(3, 100)}))
-	primary := Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}
-	n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7, three)}))
+	n.expect("ReadTopology", Rebuild{})
+	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7, three)}))
+	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
+	primary := TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}
+	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7, three)}))
 	n.expect("", n.done(primary))
-	n.now = n.now.Add(lookEvery)
-	n.expect("Read", nil)
-	n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7, SyncGroup{Hosts: three.Hosts[1:], Acks: 1})}))
+	n.now = n.now.Add(followInterval)
+	n.expect("ReadTopology", nil)
+	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7, SyncGroup{Hosts: three.Hosts[1:], Acks: 1})}))
 	n.expect("Copy", n.done(primary))
 }
 
@@ -74,32 +74,32 @@ func TestRebuildWaits(t *testing.T) {
 // operator who has found the reason need not wait.
 func TestFailedCopy(t *testing.T) {
 	n := newNode(t)
-	n.step(n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
+	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
 	begins := func(first Event, want string) {
 		t.Helper()
-		n.expect("Read", first)
-		n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
-		n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
-		if n.State.String() != "copying" || n.Why != want {
-			t.Errorf("%v: %q, want %q", n.State, n.Why, want)
+		n.expect("ReadTopology", first)
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+		n.expect("Copy", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
+		if n.State.String() != "copying" || n.Wait.Why != want {
+			t.Errorf("%v: %q, want %q", n.State, n.Wait.Why, want)
 		}
 	}
 	const failed = "the last attempt failed: the disk is full"
-	n.now = n.now.Add(lookEvery)
-	begins(Looked{Status{Empty: true}}, "")
+	n.now = n.now.Add(followInterval)
+	begins(Polled{Status{Empty: true}}, "")
 	n.now = n.now.Add(time.Hour)
-	begins(n.done(Done{Err: errors.New("the disk is full")}), failed) // it may be the network for once
+	begins(n.done(TaskDone{Err: errors.New("the disk is full")}), failed) // it may be the network for once
 
 	n.now = n.now.Add(time.Hour)
-	n.step(n.done(Done{Err: errors.New("the disk is full")}))
+	n.step(n.done(TaskDone{Err: errors.New("the disk is full")}))
 	n.now = n.now.Add(3 * time.Hour)
 	n.expect("", nil)
-	if !strings.HasPrefix(n.Why, "the disk is full. The next copy begins at ") {
-		t.Errorf("it waits, and says %q", n.Why)
+	if !strings.HasPrefix(n.Wait.Why, "the disk is full. The next copy begins at ") {
+		t.Errorf("it waits, and says %q", n.Wait.Why)
 	}
 	begins(Rebuild{}, failed)
 	n.now = n.now.Add(time.Hour)
-	n.step(n.done(Done{Err: errors.New("the disk is full")}))
+	n.step(n.done(TaskDone{Err: errors.New("the disk is full")}))
 	n.now = n.now.Add(5 * time.Hour)
 	begins(nil, failed)
 }
@@ -107,54 +107,54 @@ func TestFailedCopy(t *testing.T) {
 // A copy is not repeated because the server does not start with it, for example because of its configuration: that would take hours, and change nothing.
 func TestCopyThatDoesNotStart(t *testing.T) {
 	n := newNode(t)
-	n.expect("Read", Rebuild{})
-	n.expect("Halt", n.done(Done{Token: 7, Note: noteOf(1, 3, 7, three)}))
-	n.expect("Read", n.done(Done{Report: reportOf(3, 100)}))
-	n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
-	n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
-	n.step(n.done(Done{Err: fmt.Errorf("%w: a file is missing", ErrCopyDoesNotStart)}))
+	n.expect("ReadTopology", Rebuild{})
+	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7, three)}))
+	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
+	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+	n.expect("Copy", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
+	n.step(n.done(TaskDone{Err: fmt.Errorf("%w: a file is missing", ErrCopyDoesNotStart)}))
 	for range 3 {
-		n.now = n.now.Add(lookEvery)
-		n.expect("Halt", Looked{Status{SystemID: n.System, History: reportOf(3, 300).History}})
-		n.expect("", n.done(Done{Err: errors.New("a file is missing")}))
+		n.now = n.now.Add(followInterval)
+		n.expect("Halt", Polled{Status{SystemID: n.Data.SystemID, History: reportOf(3, 300).History}})
+		n.expect("", n.done(TaskDone{Err: errors.New("a file is missing")}))
 	}
-	n.now = n.now.Add(lookEvery)
+	n.now = n.now.Add(followInterval)
 	n.expect("Halt", nil)
-	n.expect("Read", n.done(Done{Report: reportOf(3, 300)}))
+	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 300)}))
 }
 
 // A person can also empty the data folder of a host that needs one, while its daemon runs.
 func TestEmptiedFolder(t *testing.T) {
 	n := newNode(t)
 	n.State = State{}
-	n.step(Looked{Status{SystemID: "other", NeverJoined: true}})
-	n.step(n.done(Done{Token: 7, Note: noteOf(1, 1, 7)}))
+	n.step(Polled{Status{SystemID: "other", NeverJoined: true}})
+	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 1, 7)}))
 	if n.Phase != Out {
-		t.Fatalf("%v: %s", n.Phase, n.Why)
+		t.Fatalf("%v: %s", n.Phase, n.Wait.Why)
 	}
-	n.now = n.now.Add(lookEvery)
-	n.step(Looked{Status{Empty: true}})
-	n.now = n.now.Add(lookEvery)
-	n.expect("Read", nil)
-	n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 1, 7)}))
-	n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(1, 300), Writable: true}}))
+	n.now = n.now.Add(followInterval)
+	n.step(Polled{Status{Empty: true}})
+	n.now = n.now.Add(followInterval)
+	n.expect("ReadTopology", nil)
+	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 1, 7)}))
+	n.expect("Copy", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(1, 300), Writable: true}}))
 }
 
 // The disk of the data was missing, and copies to the one below failed. An administrator mounts it again, so the host does not wait for another copy.
 func TestDiskIsBack(t *testing.T) {
 	n := newNode(t)
-	n.step(n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
+	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
 	good := n.Server
-	n.now = n.now.Add(lookEvery)
-	n.expect("Read", Looked{Status{Empty: true}})
+	n.now = n.now.Add(followInterval)
+	n.expect("ReadTopology", Polled{Status{Empty: true}})
 	for range 2 {
-		n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
-		n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+		n.expect("Copy", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
 		n.now = n.now.Add(time.Hour)
-		n.step(n.done(Done{Err: errors.New("the disk is full")}))
+		n.step(n.done(TaskDone{Err: errors.New("the disk is full")}))
 	}
 	good.Up, good.Streaming = false, false
-	n.expect("Halt", Looked{good})
+	n.expect("Halt", Polled{good})
 }
 
 // Earlier data are back, and their server has confirmed commits before the daemon saw them. They stay until the primary no longer counts on them.
@@ -162,25 +162,25 @@ func TestEarlierDataWait(t *testing.T) {
 	n := newNode(t)
 	find := func(groups ...SyncGroup) {
 		t.Helper()
-		n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7, groups...)}))
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7, groups...)}))
 	}
-	n.step(n.done(Done{Token: 7, Note: noteOf(1, 3, 7, three)}))
-	n.now = n.now.Add(lookEvery)
-	n.expect("Read", Looked{Status{SystemID: n.System, Empty: true}})
+	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7, three)}))
+	n.now = n.now.Add(followInterval)
+	n.expect("ReadTopology", Polled{Status{SystemID: n.Data.SystemID, Empty: true}})
 	find(three)
-	n.expect("", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
-	n.now = n.now.Add(lookEvery)
-	n.expect("Read", nil)
+	n.expect("", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
+	n.now = n.now.Add(followInterval)
+	n.expect("ReadTopology", nil)
 	find()
-	n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
+	n.expect("Copy", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
 }
 
 // A command that people shall run has the alias, and says where: they read it on any host.
 func TestCommandWorksAsPrinted(t *testing.T) {
 	n := newNode(t)
 	n.Server.Streaming = false
-	n.expect("Halt", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
-	if want := fmt.Sprintf("run on %v: mrkmctl rebuild db", addrOf(0)); !strings.HasSuffix(n.Why, want) {
-		t.Errorf("got %q, want %q at its end", n.Why, want)
+	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+	if want := fmt.Sprintf("run on %v: mrkmctl rebuild db", addrOf(0)); !strings.HasSuffix(n.Wait.Why, want) {
+		t.Errorf("got %q, want %q at its end", n.Wait.Why, want)
 	}
 }

@@ -16,17 +16,17 @@ import (
 func TestOutEnds(t *testing.T) {
 	n := newNode(t)
 	good := n.Server
-	n.step(Looked{Status{SystemID: "8", Up: true}})
-	n.expect("", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
+	n.step(Polled{Status{SystemID: "8", Up: true}})
+	n.expect("", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
 	if n.Phase != Out {
 		t.Fatalf("with the data of another database: %v", n.Phase)
 	}
-	n.now = n.now.Add(lookEvery)
-	n.step(Looked{Status{SystemID: "8", Up: true}})
+	n.now = n.now.Add(followInterval)
+	n.step(Polled{Status{SystemID: "8", Up: true}})
 	if n.Phase != Out {
 		t.Error("it follows with the data of another database")
 	}
-	if n.step(Looked{good}); n.Phase != Replica {
+	if n.step(Polled{good}); n.Phase != Replica {
 		t.Error("its server has the right data again, and it stays out")
 	}
 }
@@ -37,13 +37,13 @@ func TestRepairIsTriedAgain(t *testing.T) {
 	n.Server.RepairIncomplete, n.Server.Streaming = true, false
 	fail := func() {
 		t.Helper()
-		n.now = n.now.Add(lookEvery)
-		if n.Task != Reading {
-			n.expect("Read", nil)
+		n.now = n.now.Add(followInterval)
+		if n.Task.Kind != ReadingTopology {
+			n.expect("ReadTopology", nil)
 		}
-		n.expect("Find", n.done(Done{Token: 7, Note: noteOf(1, 3, 7)}))
-		n.expect("Repair", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
-		n.step(n.done(Done{Err: errors.New("no connection")}))
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+		n.expect("Repair", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
+		n.step(n.done(TaskDone{Err: errors.New("no connection")}))
 	}
 	for range maxRepairs {
 		fail()
@@ -51,12 +51,12 @@ func TestRepairIsTriedAgain(t *testing.T) {
 	if n.expect("", nil); n.Phase != Out {
 		t.Fatalf("after %d failures: %v", maxRepairs, n.Phase)
 	}
-	n.now = n.now.Add(repairAgain)
+	n.now = n.now.Add(repairRetryDelay)
 	n.step(nil)
 	if fail(); n.Phase != Out {
 		t.Errorf("after another failure: %v", n.Phase)
 	}
-	if n.step(Summoned{}); n.Phase != Replica {
+	if n.step(PrimaryAnnounced{}); n.Phase != Replica {
 		t.Error("there is another primary, and it stays out")
 	}
 }
@@ -79,7 +79,7 @@ func TestNoteHasRoom(t *testing.T) {
 	}
 	n = Topology{SystemID: "7550000000000000000", Primary: long[0], Timeline: 1 << 32, Token: 1 << 62, DataHosts: long}
 	for timeline := range uint64(2 * maxPromotions) {
-		n.Lineage = n.Lineage.and(Lineage{[]Promotion{{1<<32 + timeline, Position{1 << 32, 1 << 63}}}, 1 << 32, 1 << 32, 1 << 32}).trimmed(History{})
+		n.Lineage = n.Lineage.merge(Lineage{[]Promotion{{1<<32 + timeline, Position{1 << 32, 1 << 63}}}, 1 << 32, 1 << 32, 1 << 32}).trimmed(History{})
 	}
 	for i := range long {
 		n = n.with(SyncGroup{Hosts: slices.Delete(slices.Clone(long), i, i+1), Acks: 4})
@@ -88,7 +88,7 @@ func TestNoteHasRoom(t *testing.T) {
 		}
 	}
 	a, b := SyncGroup{Hosts: all[:3], Acks: 1}, SyncGroup{Hosts: all[2:], Acks: 2}
-	if got := a.and(b); !got.equal(SyncGroup{Hosts: all, Acks: 1}) {
+	if got := a.Merge(b); !got.Equal(SyncGroup{Hosts: all, Acks: 1}) {
 		t.Errorf("%v and %v: %v", a, b, got)
 	}
 }
@@ -96,29 +96,29 @@ func TestNoteHasRoom(t *testing.T) {
 // The data of another database are never promoted, also if the duty gives the lease to such a host.
 func TestForeignDataDoNotTakeOver(t *testing.T) {
 	n := newNode(t)
-	n.step(Looked{Status{SystemID: "8", Up: true, Writable: true}})
-	n.expect("Ended Read", Take{Token: 7, Note: noteOf(0, 0, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0)}})})
+	n.step(Polled{Status{SystemID: "8", Up: true, Writable: true}})
+	n.expect("Outcome ReadTopology", Take{Token: 7, Topology: noteOf(0, 0, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0)}})})
 }
 
 // A promotion that is under way can end after the next Halt, which would count the server as a replica.
 func TestNewLeaseDuringPromotion(t *testing.T) {
 	n := taking(t, three)
-	n.step(Reported{addrOf(1), 7, reportOf(3, 90)})
-	n.step(Reported{addrOf(2), 7, reportOf(3, 90)})
-	n.expect("Promote", n.done(Done{}))
-	n.expect("", Take{Token: 7, Note: noteOf(1, 5, 6, three)}) // it goes on
-	n.expect("Kill RequestPosition RequestPosition Halt", Take{Token: 8, Note: n.Note})
+	n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
+	n.step(PositionReceived{addrOf(2), 7, reportOf(3, 90)})
+	n.expect("Promote", n.done(TaskDone{}))
+	n.expect("", Take{Token: 7, Topology: noteOf(1, 5, 6, three)}) // it goes on
+	n.expect("Kill RequestPosition RequestPosition Halt", Take{Token: 8, Topology: n.Lease.Topology})
 }
 
 // An operator has given up the hosts that are missing. If the new primary loses its power a moment later, it must not wait for them again.
 func TestLossIsAcceptedOnce(t *testing.T) {
 	n := taking(t, three)
-	n.now, n.at.AcceptLoss = n.now.Add(courtesy), true
+	n.now, n.at.AcceptLoss = n.now.Add(asyncReportWait), true
 	n.expect("RequestPosition RequestPosition", nil) // they live, and may only be slow
-	n.now = n.now.Add(maxAsking - courtesy)
-	n.expect("RequestPosition RequestPosition Write", nil)
-	if missing := n.Pending.missing(func(h netip.Addr) bool { return h == addrOf(0) }); missing != nil {
-		t.Errorf("the next takeover waits for %v: %v", missing, n.Pending.SyncGroups)
+	n.now = n.now.Add(reportTimeout - asyncReportWait)
+	n.expect("RequestPosition RequestPosition WriteTopology", nil)
+	if missing := n.Task.Topology.missing(func(h netip.Addr) bool { return h == addrOf(0) }); missing != nil {
+		t.Errorf("the next takeover waits for %v: %v", missing, n.Task.Topology.SyncGroups)
 	}
 }
 
@@ -126,11 +126,11 @@ func TestLossIsAcceptedOnce(t *testing.T) {
 func TestOnlyLostHostsAreGivenUp(t *testing.T) {
 	n := taking(t, three)
 	n.at.Lost = []netip.Addr{addrOf(2)}
-	n.now = n.now.Add(maxAsking - time.Second)
-	if n.expect("RequestPosition RequestPosition", nil); !slices.Equal(n.Missing, []netip.Addr{addrOf(1)}) {
-		t.Errorf("it waits for %v", n.Missing)
+	n.now = n.now.Add(reportTimeout - time.Second)
+	if n.expect("RequestPosition RequestPosition", nil); !slices.Equal(n.Wait.Missing, []netip.Addr{addrOf(1)}) {
+		t.Errorf("it waits for %v", n.Wait.Missing)
 	}
-	n.expect("Fetch", Reported{addrOf(1), 7, reportOf(3, 101)})
+	n.expect("Fetch", PositionReceived{addrOf(1), 7, reportOf(3, 101)})
 }
 
 // A host that lives has no complete copy, so an operator who promotes another one gives up nothing there, and cannot name it as lost either.
@@ -139,13 +139,13 @@ func TestPromotionSkipsHostWithoutData(t *testing.T) {
 	empty.Empty = true
 	n := newNode(t)
 	n.at.Lost = []netip.Addr{addrOf(2)}
-	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Note: noteOf(1, 5, 6), Doubtful: true})
-	n.expect("", n.done(Done{Report: reportOf(3, 100)}))
-	n.expect("Write", Reported{addrOf(1), 7, empty})
+	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: noteOf(1, 5, 6), Doubtful: true})
+	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
+	n.expect("WriteTopology", PositionReceived{addrOf(1), 7, empty})
 
 	n = taking(t, three) // whose commits it has confirmed: its disk may not be mounted
 	n.at.Lost = []netip.Addr{addrOf(2)}
-	n.expect("", Reported{addrOf(1), 7, empty})
+	n.expect("", PositionReceived{addrOf(1), 7, empty})
 }
 
 // The group is lost with its site. A living host outside of it can have newer rows than this one, and may only be slow.
@@ -153,8 +153,8 @@ func TestPromotionWaitsForLivingHost(t *testing.T) {
 	n := taking(t, SyncGroup{Hosts: three.Hosts[1:], Acks: 1})
 	n.at.Hosts = append(n.at.Hosts, Peer{Host: addrOf(3), Alive: true})
 	n.at.Lost = three.Hosts[1:]
-	n.now = n.now.Add(maxAsking - time.Second)
+	n.now = n.now.Add(reportTimeout - time.Second)
 	n.expect("RequestPosition RequestPosition RequestPosition", nil)
 	n.now = n.now.Add(time.Second)
-	n.expect("RequestPosition RequestPosition RequestPosition Write", nil)
+	n.expect("RequestPosition RequestPosition RequestPosition WriteTopology", nil)
 }

@@ -18,15 +18,6 @@ type Restartable interface {
 	Shutdown(ctx context.Context) error
 }
 
-// restart ends a replica that follows its primary. The next look starts it again. An order for
-// another run is old, or has been carried out.
-func (t *step) restart(ev Restart) {
-	if t.Phase == Replica && t.Task == None && !t.at.Paused && t.Server.Streaming && t.Server.RunID == ev.Run {
-		t.Server.Up, t.Server.Streaming, t.Halted = false, false, false
-		t.do(Shutdown{t.await(Stopping)})
-	}
-}
-
 // Member is a living data host during a restart of the servers.
 type Member struct {
 	Host netip.Addr `json:"-"`

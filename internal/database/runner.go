@@ -40,27 +40,27 @@ type RunnerOptions struct {
 	Peers      Peers
 	// Situation returns what Step has to know. It must not block.
 	Situation func() Situation
-	// Ended reports the end of Take or Leave, see the effect Ended. It must not block.
-	Ended func(err error, yield bool)
-	// Changed is called after each step that changed something for people. It may be nil and must not block.
-	Changed func(State)
-	// Discarded reports that transactions were removed from this host, because the primary lacks them.
-	Discarded func(what string)
-	// Warned reports that confirmed transactions may have been lost. It may be nil and must not block.
-	Warned func(why string)
-	// System is that of the database when this host saw its note last, and Mark what it has stored.
-	System string
-	Mark   Watermark
-	Log    *slog.Logger
+	// OnOutcome reports the end of Take or Leave, see the effect OnOutcome. It must not block.
+	OnOutcome func(Outcome)
+	// OnStep is called after each step that changed something for people. It may be nil and must not block.
+	OnStep func(State)
+	// OnDiscard reports that transactions were removed from this host, because the primary lacks them.
+	OnDiscard func(what string)
+	// OnWarning reports that confirmed transactions may have been lost. It may be nil and must not block.
+	OnWarning func(why string)
+	// SystemID is that of the database when this host saw its note last, and Mark what it has stored.
+	SystemID  string
+	Watermark Watermark
+	Log       *slog.Logger
 }
 
 // Times of a driver.
 const (
-	busyTick   = 100 * time.Millisecond // between two steps while something happens
-	calmTick   = time.Second
-	askTimeout = 3 * time.Second // of what others are asked
-	// lookTimeout is how long the server may take to describe itself, see maxUnseen.
-	lookTimeout = 2 * time.Second
+	busyTick       = 100 * time.Millisecond // between two steps while something happens
+	idleTick       = time.Second
+	requestTimeout = 3 * time.Second // of what others are asked
+	// pollTimeout is how long the server may take to describe itself, see maxUnseen.
+	pollTimeout = 2 * time.Second
 	// The limits of the server's calls. None is for copies and repairs, which take as long as they take.
 	callLimit     = 30 * time.Second
 	promoteLimit  = 20 * time.Second
@@ -86,7 +86,7 @@ type Runner struct {
 // NewRunner returns a driver; Run starts it.
 func NewRunner(o RunnerOptions) *Runner {
 	o.Config.Alias = o.Name
-	return &Runner{RunnerOptions: o, wakeUp: wake.New(), done: make(chan struct{}), judged: make(chan struct{}), requests: map[uint64]chan PositionReport{}, state: State{System: o.System, Mark: o.Mark}}
+	return &Runner{RunnerOptions: o, wakeUp: wake.New(), done: make(chan struct{}), judged: make(chan struct{}), requests: map[uint64]chan PositionReport{}, state: State{Data: DataState{SystemID: o.SystemID, Watermark: o.Watermark}}}
 }
 
 func (d *Runner) post(ev Event) {
@@ -100,13 +100,13 @@ func (d *Runner) post(ev Event) {
 func (d *Runner) Take(t Take) { d.post(t) }
 
 // Leave ends that. Ended reports the end.
-func (d *Runner) Leave(planned, final bool) { d.post(Leave{planned, final}) }
+func (d *Runner) Leave(order Leave) { d.post(order) }
 
-// Lost reports that the lease has ended.
-func (d *Runner) Lost() { d.post(Lost{}) }
+// LeaseLost reports that the lease has ended.
+func (d *Runner) LeaseLost() { d.post(LeaseLost{}) }
 
 // PrimaryAnnounced makes this host look for a new primary.
-func (d *Runner) PrimaryAnnounced() { d.post(Summoned{}) }
+func (d *Runner) PrimaryAnnounced() { d.post(PrimaryAnnounced{}) }
 
 // Rebuild makes this host copy the data of the primary.
 func (d *Runner) Rebuild() { d.post(Rebuild{}) }
@@ -115,12 +115,12 @@ func (d *Runner) Rebuild() { d.post(Rebuild{}) }
 func (d *Runner) Restart(run string) { d.post(Restart{run}) }
 
 // Adopt makes the restored data of this host those of the database.
-func (d *Runner) Adopt() { d.post(Chosen{}) }
+func (d *Runner) Adopt() { d.post(Adopted{}) }
 
 // ProgressReceived notes how far a replica is, and returns what this host knows to be confirmed.
 func (d *Runner) ProgressReceived(ev ProgressReceived) History {
 	d.post(ev)
-	return d.State().Mark.Confirmed
+	return d.State().Data.Watermark.Confirmed
 }
 
 // State returns the present state.
@@ -133,8 +133,8 @@ func (d *Runner) State() State {
 // Problems returns those that the state does not show.
 func (d *Runner) Problems() []problem.Problem { return d.raised.Problems() }
 
-// Judged is closed when the server was looked at, or so many looks have failed that it cannot be used.
-func (d *Runner) Judged() <-chan struct{} { return d.judged }
+// ServerKnown is closed when the server was looked at, or so many looks have failed that it cannot be used.
+func (d *Runner) ServerKnown() <-chan struct{} { return d.judged }
 
 // ReportPosition answers the daemon that holds the lease: this host stops receiving and reports its position.
 func (d *Runner) ReportPosition(ctx context.Context, a RequestPosition) (PositionReport, error) {
@@ -149,7 +149,7 @@ func (d *Runner) ReportPosition(ctx context.Context, a RequestPosition) (Positio
 		defer d.mu.Unlock()
 		delete(d.requests, request)
 	}()
-	d.post(Asked{request, a.Token, a.SystemID, a.Lineage})
+	d.post(PositionRequested{request, a.Token, a.SystemID, a.Lineage})
 	select {
 	case r := <-answer:
 		return r, nil
@@ -166,11 +166,11 @@ func (d *Runner) Source(ctx context.Context) (Source, error) {
 	s, err := d.Server.Poll(ctx)
 	from := Source{Host: d.Config.Self, PositionReport: s.PositionReport(), Writable: s.Up && s.Writable, Unapplied: s.Unapplied, Lag: s.Lag}
 	from.Empty = from.Empty || s.NeverJoined // other hosts have no account there
-	from.LossTimeline = state.Mark.Lineage.Loss
+	from.LossTimeline = state.Data.Watermark.Lineage.Loss
 	if s.GTIDSet == "" { // see withoutLate
-		from.SyncReplicas = slices.DeleteFunc(slices.Clone(state.Note.DataHosts), func(h netip.Addr) bool { return h == d.Config.Self || !state.Note.counts(h) })
+		from.SyncReplicas = slices.DeleteFunc(slices.Clone(state.Lease.Topology.DataHosts), func(h netip.Addr) bool { return h == d.Config.Self || !state.Lease.Topology.CountsOn(h) })
 	}
-	from.Writable = from.Writable && state.Token != 0 && s.Contains(state.Mark.Confirmed) // otherwise the next look explains it
+	from.Writable = from.Writable && state.Lease.Token != 0 && s.Contains(state.Data.Watermark.Confirmed) // otherwise the next look explains it
 	return from, err
 }
 
@@ -191,7 +191,7 @@ func (d *Runner) Run(ctx context.Context) error {
 		case <-d.wakeUp:
 		case <-timer.C:
 		}
-		for _, ev := range append(d.take(s.Known), nil) { // nil: time has passed
+		for _, ev := range append(d.take(s.Polls.HasStatus), nil) { // nil: time has passed
 			if ev, ok := e.receive(ev); ok {
 				next, effects := Step(d.Config, s, time.Now(), d.Situation(), ev)
 				d.publish(next)
@@ -199,13 +199,13 @@ func (d *Runner) Run(ctx context.Context) error {
 				e.carryOut(effects)
 			}
 		}
-		if time.Since(e.looked) >= calmTick {
+		if time.Since(e.looked) >= idleTick {
 			e.look()
 		}
-		if s.Phase == Taking || s.Task != None {
+		if s.Phase == TakingOver || s.Task.Kind != NoTask {
 			timer.Reset(busyTick)
 		} else {
-			timer.Reset(calmTick)
+			timer.Reset(idleTick)
 		}
 	}
 }
@@ -245,13 +245,13 @@ func (d *Runner) publish(s State) {
 	before := d.state
 	d.state = s
 	d.mu.Unlock()
-	if s.isJudged() && !before.isJudged() {
+	if s.IsServerKnown() && !before.IsServerKnown() {
 		close(d.judged)
 	}
-	if s.Phase != before.Phase || s.Why != before.Why {
-		d.Log.Info("database: "+s.String(), "alias", d.Name, "why", s.Why)
+	if s.Phase != before.Phase || s.Wait.Why != before.Wait.Why {
+		d.Log.Info("database: "+s.String(), "alias", d.Name, "why", s.Wait.Why)
 	}
-	if d.Changed != nil {
-		d.Changed(s)
+	if d.OnStep != nil {
+		d.OnStep(s)
 	}
 }

@@ -79,12 +79,12 @@ func (s *stubborn) Promote(ctx context.Context, timeline uint64, g SyncGroup) er
 }
 
 func (s *stubborn) SetSyncGroup(ctx context.Context, _ uint64, g SyncGroup) error {
-	_, err := s.call(ctx, "Confirm", func(st *Status) { st.SyncGroup = g })
+	_, err := s.call(ctx, "SetSyncGroup", func(st *Status) { st.SyncGroup = g })
 	return err
 }
 
 func (s *stubborn) TestCommit(ctx context.Context) error {
-	_, err := s.call(ctx, "Prove", func(*Status) {})
+	_, err := s.call(ctx, "TestCommit", func(*Status) {})
 	return err
 }
 
@@ -138,7 +138,7 @@ func (w *world) lend() Take {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.token++
-	return Take{Token: w.token, Note: w.note}
+	return Take{Token: w.token, Topology: w.note}
 }
 
 func (w *world) RequestPosition(context.Context, RequestPosition) (PositionReport, error) {
@@ -178,8 +178,11 @@ func (w *world) SendProgress(_ context.Context, _ netip.Addr, own History) (Hist
 // TestCallsThatHang: whatever call of the server hangs once, the driver gets on. A copy may take as long as it wants, until there
 // is another primary.
 func TestCallsThatHang(t *testing.T) {
-	follows := func(d *Runner) bool { s := d.State(); return s.Server.Streaming && s.Task == None }
-	leads := func(d *Runner) bool { s := d.State(); return s.Phase == Primary && s.Proven && s.Task == None }
+	follows := func(d *Runner) bool { s := d.State(); return s.Server.Streaming && s.Task.Kind == NoTask }
+	leads := func(d *Runner) bool {
+		s := d.State()
+		return s.Phase == Primary && s.AsPrimary.CommitTested && s.Task.Kind == NoTask
+	}
 	position := func(timeline, place uint64) History { return History{Position: Position{timeline, place}} }
 	ahead := History{Position: Position{3, 50}, Forks: []Position{{2, 20}}}
 	for _, c := range []struct {
@@ -196,8 +199,8 @@ func TestCallsThatHang(t *testing.T) {
 		{"Halt", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 10), true},
 		{"Fetch", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 50), true},
 		{"Promote", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 10), true},
-		{"Prove", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 10), true},
-		{"Confirm", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 10), true},
+		{"TestCommit", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 10), true},
+		{"SetSyncGroup", Status{History: position(3, 10), SystemID: "s", Up: true}, position(3, 10), true},
 	} {
 		t.Run(c.hangs, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -205,9 +208,9 @@ func TestCallsThatHang(t *testing.T) {
 				server := &stubborn{t: t, hangs: c.hangs, status: c.own}
 				ended := make(chan error, 100)
 				d := NewRunner(RunnerOptions{
-					Name: "db", Config: Config{Self: addrOf(0), Synchronous: 1}, Server: server, Topologies: w, Peers: w, System: "s", Mark: Watermark{SystemID: "s"}, Log: slog.New(slog.DiscardHandler),
-					Situation: func() Situation { return Situation{Hosts: []Peer{{addrOf(1), true}}, Newest: w.newest()} },
-					Ended:     func(err error, _ bool) { ended <- err },
+					Name: "db", Config: Config{Self: addrOf(0), Synchronous: 1}, Server: server, Topologies: w, Peers: w, SystemID: "s", Watermark: Watermark{SystemID: "s"}, Log: slog.New(slog.DiscardHandler),
+					Situation: func() Situation { return Situation{Hosts: []Peer{{addrOf(1), true}}, LeaseVersion: w.newest()} },
+					OnOutcome: func(o Outcome) { ended <- o.Err },
 				})
 				ctx, stop := context.WithCancel(t.Context())
 				done := make(chan error)
@@ -240,7 +243,7 @@ func TestCallsThatHang(t *testing.T) {
 
 // A server that stands still is given up, although a call is always under way, which is repeated again and again.
 func TestServerStandsStill(t *testing.T) {
-	for _, call := range []string{"Prove", "Confirm"} { // commits stop to wait for the silent replica
+	for _, call := range []string{"TestCommit", "SetSyncGroup"} { // commits stop to wait for the silent replica
 		t.Run(call, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { standStill(t, call) }) })
 	}
 }
@@ -264,8 +267,8 @@ func newPrimary(t *testing.T, server func(s *stubborn) Server) (*Runner, <-chan 
 	ended := make(chan error, 9)
 	d := NewRunner(RunnerOptions{
 		Name: "db", Config: Config{Self: addrOf(0), Synchronous: 1}, Server: server(&stubborn{t: t, status: Status{History: w.other, SystemID: "s", Up: true}}),
-		Topologies: w, Peers: w, System: "s", Mark: Watermark{SystemID: "s"}, Log: slog.New(slog.DiscardHandler),
-		Situation: func() Situation { return Situation{Hosts: []Peer{{addrOf(1), true}}} }, Ended: func(err error, _ bool) { ended <- err },
+		Topologies: w, Peers: w, SystemID: "s", Watermark: Watermark{SystemID: "s"}, Log: slog.New(slog.DiscardHandler),
+		Situation: func() Situation { return Situation{Hosts: []Peer{{addrOf(1), true}}} }, OnOutcome: func(o Outcome) { ended <- o.Err },
 	})
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error)
@@ -274,7 +277,7 @@ func newPrimary(t *testing.T, server func(s *stubborn) Server) (*Runner, <-chan 
 		stop()
 		<-done
 	})
-	d.Take(Take{Token: 6, Note: w.note})
+	d.Take(Take{Token: 6, Topology: w.note})
 	return d, ended
 }
 
@@ -311,7 +314,7 @@ func TestBusyServerStays(t *testing.T) {
 				}
 			}
 		}
-		if s := d.State(); s.Phase != Primary || !s.Proven {
+		if s := d.State(); s.Phase != Primary || !s.AsPrimary.CommitTested {
 			t.Errorf("it is %v: %+v", s, s)
 		}
 	})

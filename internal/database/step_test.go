@@ -21,11 +21,11 @@ type node struct {
 }
 
 func newNode(t *testing.T) *node {
-	n := &node{T: t, State: State{System: "s", Mark: Watermark{SystemID: "s"}}, now: time.Unix(1e9, 0)}
+	n := &node{T: t, State: State{Data: DataState{SystemID: "s", Watermark: Watermark{SystemID: "s"}}}, now: time.Unix(1e9, 0)}
 	for i := 1; i < 3; i++ {
 		n.at.Hosts = append(n.at.Hosts, Peer{addrOf(i), true})
 	}
-	n.step(Looked{Status{History: History{Position: Position{3, 100}}, SystemID: "s", Up: true, Source: addrOf(1), SourceTimeline: 3, Streaming: true}})
+	n.step(Polled{Status{History: History{Position: Position{3, 100}}, SystemID: "s", Up: true, Source: addrOf(1), SourceTimeline: 3, Streaming: true}})
 	return n
 }
 
@@ -42,8 +42,8 @@ func reportOf(timeline, place uint64, forks ...Position) PositionReport {
 // step passes an event and returns the effects in words. Unless the event tells otherwise, commits wait for those that the server was told.
 func (n *node) step(ev Event) string {
 	n.Helper()
-	if l, ok := ev.(Looked); ok && l.SyncGroup.Hosts == nil {
-		l.SyncGroup = n.Group
+	if l, ok := ev.(Polled); ok && l.SyncGroup.Hosts == nil {
+		l.SyncGroup = n.AsPrimary.SyncGroup
 		ev = l
 	}
 	next, effects := Step(Config{Alias: "db", Self: addrOf(0), Synchronous: 1, Strict: n.strict}, n.State, n.now, n.at, ev)
@@ -54,7 +54,7 @@ func (n *node) step(ev Event) string {
 	var words []string
 	for _, e := range effects {
 		switch e.(type) {
-		case Tell, Tend: // each look can have them
+		case SendProgress, Reconcile: // each look can have them
 		default:
 			words = append(words, reflect.TypeOf(e).Name())
 		}
@@ -66,107 +66,107 @@ func (n *node) step(ev Event) string {
 func (n *node) expect(want string, ev Event) {
 	n.Helper()
 	if got := n.step(ev); got != want {
-		n.Fatalf("after %T%+v: %q, want %q; %s", ev, ev, got, want, n.Why)
+		n.Fatalf("after %T%+v: %q, want %q; %s", ev, ev, got, want, n.Wait.Why)
 	}
 }
 
 // look lets the server look like a primary that these hosts follow.
 func (n *node) look(replicas ...netip.Addr) {
-	n.step(Looked{Status{History: History{Position: Position{3, 100}}, SystemID: "s", Up: true, Writable: true, Replicas: replicas}})
+	n.step(Polled{Status{History: History{Position: Position{3, 100}}, SystemID: "s", Up: true, Writable: true, Replicas: replicas}})
 }
 
 // done ends the task that the host waits for.
-func (n *node) done(d Done) Done { d.Number = n.Number; return d }
+func (n *node) done(d TaskDone) TaskDone { d.TaskID = n.Task.ID; return d }
 
 // taking returns a host that takes over with the token 7, and has halted.
 func taking(t *testing.T, groups ...SyncGroup) *node {
 	n := newNode(t)
-	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Note: noteOf(1, 5, 6, groups...)})
-	n.expect("", n.done(Done{Report: reportOf(3, 100)}))
+	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: noteOf(1, 5, 6, groups...)})
+	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
 	return n
 }
 
 func TestReportComesAfterTheReceiverHasStopped(t *testing.T) {
 	n := newNode(t)
-	n.expect("Halt", Asked{Request: 1, Token: 7, System: "s"})
-	n.expect("Reply Read", n.done(Done{Report: reportOf(3, 101)}))
-	if n.Data.Offset != 101 {
-		t.Errorf("reported %+v", n.Data)
+	n.expect("Halt", PositionRequested{Request: 1, Token: 7, SystemID: "s"})
+	n.expect("SendPosition ReadTopology", n.done(TaskDone{Report: reportOf(3, 101)}))
+	if n.Data.HaltedAt.Offset != 101 {
+		t.Errorf("reported %+v", n.Data.HaltedAt)
 	}
 }
 
 func TestEnoughReports(t *testing.T) {
 	four := SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1), addrOf(2), addrOf(3)}, Acks: 1}
 	n := newNode(t)
-	n.expect("RequestPosition RequestPosition RequestPosition Halt", Take{Token: 7, Note: noteOf(1, 5, 6, four)}) // also one that has been silent since this daemon started
-	n.expect("", n.done(Done{Report: reportOf(3, 100)}))
-	n.expect("", Reported{addrOf(1), 7, reportOf(3, 90)}) // two of the three that are needed
+	n.expect("RequestPosition RequestPosition RequestPosition Halt", Take{Token: 7, Topology: noteOf(1, 5, 6, four)}) // also one that has been silent since this daemon started
+	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
+	n.expect("", PositionReceived{addrOf(1), 7, reportOf(3, 90)}) // two of the three that are needed
 	n.now = n.now.Add(2 * time.Second)
 	n.expect("RequestPosition RequestPosition", nil)
-	if !strings.Contains(n.Why, "10.0.0.3 or 10.0.0.4") {
-		t.Errorf("the reason is %q", n.Why)
+	if !strings.Contains(n.Wait.Why, "10.0.0.3 or 10.0.0.4") {
+		t.Errorf("the reason is %q", n.Wait.Why)
 	}
-	n.expect("Write", Reported{addrOf(2), 7, reportOf(3, 90)})
+	n.expect("WriteTopology", PositionReceived{addrOf(2), 7, reportOf(3, 90)})
 	n = taking(t, three)
-	n.now = n.now.Add(maxAsking)
-	n.expect("RequestPosition RequestPosition Ended", nil)
+	n.now = n.now.Add(reportTimeout)
+	n.expect("RequestPosition RequestPosition Outcome", nil)
 }
 
 func TestNewestDataAreFetched(t *testing.T) {
 	n := taking(t, three)
-	n.step(Reported{addrOf(1), 7, reportOf(3, 120)})
-	n.expect("Fetch", Reported{addrOf(2), 7, reportOf(3, 90)})
-	n.expect("Write", n.done(Done{Report: reportOf(3, 120)}))
+	n.step(PositionReceived{addrOf(1), 7, reportOf(3, 120)})
+	n.expect("Fetch", PositionReceived{addrOf(2), 7, reportOf(3, 90)})
+	n.expect("WriteTopology", n.done(TaskDone{Report: reportOf(3, 120)}))
 
 	t.Log("a longer log of an older timeline is not newer")
 	n = taking(t, three)
-	n.step(Reported{addrOf(1), 7, reportOf(2, 500)})
-	n.expect("Write", Reported{addrOf(2), 7, reportOf(3, 90)})
+	n.step(PositionReceived{addrOf(1), 7, reportOf(2, 500)})
+	n.expect("WriteTopology", PositionReceived{addrOf(2), 7, reportOf(3, 90)})
 
 	t.Log("a host whose history was given up lets the other one go first")
 	n = taking(t, three)
-	n.step(Reported{addrOf(1), 7, reportOf(4, 120, Position{3, 50})})
-	n.expect("Ended", Reported{addrOf(2), 7, reportOf(3, 90)})
+	n.step(PositionReceived{addrOf(1), 7, reportOf(4, 120, Position{3, 50})})
+	n.expect("Outcome", PositionReceived{addrOf(2), 7, reportOf(3, 90)})
 }
 
 func TestTimelineIsNew(t *testing.T) {
 	n := taking(t, three) // the note has 5, which no living host knows
-	n.step(Reported{addrOf(1), 7, reportOf(3, 90)})
-	n.expect("Write", Reported{addrOf(2), 7, reportOf(3, 90)})
-	if p := n.Pending; p.Timeline != 6 || p.Token != 7 || p.Primary != addrOf(0) || len(p.SyncGroups) != 1 {
+	n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
+	n.expect("WriteTopology", PositionReceived{addrOf(2), 7, reportOf(3, 90)})
+	if p := n.Task.Topology; p.Timeline != 6 || p.Token != 7 || p.Primary != addrOf(0) || len(p.SyncGroups) != 1 {
 		t.Errorf("the note is %+v", p)
 	}
-	n.expect("Promote", n.done(Done{}))
-	n.expect("Summon Prove", n.done(Done{}))
-	n.expect("Ended", n.done(Done{}))
+	n.expect("Promote", n.done(TaskDone{}))
+	n.expect("AnnouncePrimary TestCommit", n.done(TaskDone{}))
+	n.expect("Outcome", n.done(TaskDone{}))
 }
 
 func TestGroupChanges(t *testing.T) {
 	n := taking(t, three)
-	n.step(Reported{addrOf(1), 7, PositionReport{Empty: true}})
-	n.step(Reported{addrOf(2), 7, reportOf(3, 90)})
-	n.step(n.done(Done{}))
-	n.step(n.done(Done{}))
-	n.step(n.done(Done{}))
-	if got := fmt.Sprint(n.Note.SyncGroups); got != "[1 of 10.0.0.1, 10.0.0.2, 10.0.0.3 1 of 10.0.0.1, 10.0.0.3]" {
+	n.step(PositionReceived{addrOf(1), 7, PositionReport{Empty: true}})
+	n.step(PositionReceived{addrOf(2), 7, reportOf(3, 90)})
+	n.step(n.done(TaskDone{}))
+	n.step(n.done(TaskDone{}))
+	n.step(n.done(TaskDone{}))
+	if got := fmt.Sprint(n.Lease.Topology.SyncGroups); got != "[1 of 10.0.0.1, 10.0.0.2, 10.0.0.3 1 of 10.0.0.1, 10.0.0.3]" {
 		t.Fatalf("after the promotion: %s", got)
 	}
 	t.Log("a replica comes: the note has the new group before a commit counts on it")
 	both := Status{History: History{Position: Position{6, 200}}, SystemID: "s", Up: true, Writable: true, Replicas: []netip.Addr{addrOf(1), addrOf(2)}}
-	n.expect("Write", Looked{both})
-	if len(n.Pending.SyncGroups) != 2 || !n.Pending.newest().equal(three) {
-		t.Errorf("the note is %+v", n.Pending)
+	n.expect("WriteTopology", Polled{both})
+	if len(n.Task.Topology.SyncGroups) != 2 || !n.Task.Topology.newest().Equal(three) {
+		t.Errorf("the note is %+v", n.Task.Topology)
 	}
-	n.expect("Confirm", n.done(Done{}))
-	n.expect("", n.done(Done{}))
+	n.expect("SetSyncGroup", n.done(TaskDone{}))
+	n.expect("", n.done(TaskDone{}))
 	t.Log("the old group stays until the new one has everything")
-	n.now = n.now.Add(settleTime - 1)
-	n.expect("", Looked{both})
+	n.now = n.now.Add(SettleTime - 1)
+	n.expect("", Polled{both})
 	n.now = n.now.Add(1)
-	n.expect("Prove", nil)
-	n.expect("Write", n.done(Done{}))
-	if len(n.Pending.SyncGroups) != 1 || !n.Pending.newest().equal(three) {
-		t.Errorf("the note is %+v", n.Pending)
+	n.expect("TestCommit", nil)
+	n.expect("WriteTopology", n.done(TaskDone{}))
+	if len(n.Task.Topology.SyncGroups) != 1 || !n.Task.Topology.newest().Equal(three) {
+		t.Errorf("the note is %+v", n.Task.Topology)
 	}
 }
 
@@ -178,17 +178,17 @@ func TestWhomAReplicaFollows(t *testing.T) {
 	}
 	halted := func(note Topology, token uint64) *node {
 		n := lost()
-		n.expect("Halt", n.done(Done{Token: 7, Note: noteOf(1, 4, 7)}))
-		n.expect("Read", n.done(Done{Report: reportOf(3, 100)}))
-		n.expect("Find", n.done(Done{Token: token, Note: note}))
+		n.expect("Halt", n.done(TaskDone{Token: 7, Topology: noteOf(1, 4, 7)}))
+		n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
+		n.expect("QueryServer", n.done(TaskDone{Token: token, Topology: note}))
 		return n
 	}
-	primary := func(forkedAt uint64) Done {
-		return Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 300, Position{3, forkedAt}), Writable: true}}
+	primary := func(forkedAt uint64) TaskDone {
+		return TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 300, Position{3, forkedAt}), Writable: true}}
 	}
 	t.Log("another host is taking over")
 	n := lost()
-	n.expect("", n.done(Done{Token: 8, Note: noteOf(1, 4, 7)}))
+	n.expect("", n.done(TaskDone{Token: 8, Topology: noteOf(1, 4, 7)}))
 	t.Log("the primary of the note has all of our data")
 	n = halted(noteOf(1, 4, 7), 7)
 	n.expect("Follow", n.done(primary(100)))
@@ -212,26 +212,26 @@ func TestWhomAReplicaFollows(t *testing.T) {
 func TestErrorStays(t *testing.T) {
 	n := newNode(t)
 	refuses := errors.New("the disk is read-only")
-	n.expect("Halt", Asked{Request: 1, Token: 7, System: "s"})
+	n.expect("Halt", PositionRequested{Request: 1, Token: 7, SystemID: "s"})
 	for range 3 {
-		n.step(n.done(Done{Err: refuses}))
-		n.now = n.now.Add(lookEvery)
-		n.step(Looked{Status{History: History{Position: Position{3, 100}}, SystemID: "s", Up: true, Source: addrOf(1), SourceTimeline: 5}})
-		n.expect("", n.done(Done{Token: 8, Note: noteOf(1, 5, 7)})) // a host is taking over
-		if n.Why != refuses.Error() {
-			t.Fatalf("while another host takes over: %s", n.Why)
+		n.step(n.done(TaskDone{Err: refuses}))
+		n.now = n.now.Add(followInterval)
+		n.step(Polled{Status{History: History{Position: Position{3, 100}}, SystemID: "s", Up: true, Source: addrOf(1), SourceTimeline: 5}})
+		n.expect("", n.done(TaskDone{Token: 8, Topology: noteOf(1, 5, 7)})) // a host is taking over
+		if n.Wait.Why != refuses.Error() {
+			t.Fatalf("while another host takes over: %s", n.Wait.Why)
 		}
-		n.now = n.now.Add(lookEvery)
-		n.expect("Read", nil)
-		n.expect("Halt", n.done(Done{Token: 7, Note: noteOf(1, 5, 7)}))
-		if n.Why != refuses.Error() {
-			t.Fatalf("while it is halted again: %s", n.Why)
+		n.now = n.now.Add(followInterval)
+		n.expect("ReadTopology", nil)
+		n.expect("Halt", n.done(TaskDone{Token: 7, Topology: noteOf(1, 5, 7)}))
+		if n.Wait.Why != refuses.Error() {
+			t.Fatalf("while it is halted again: %s", n.Wait.Why)
 		}
 	}
-	n.step(n.done(Done{Report: reportOf(3, 100)}))
-	n.expect("", n.done(Done{Token: 8, Note: noteOf(1, 5, 7)}))
-	if n.Why != "waits for a primary" {
-		t.Errorf("it has halted: %s", n.Why)
+	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
+	n.expect("", n.done(TaskDone{Token: 8, Topology: noteOf(1, 5, 7)}))
+	if n.Wait.Why != "waits for a primary" {
+		t.Errorf("it has halted: %s", n.Wait.Why)
 	}
 }
 
@@ -249,7 +249,7 @@ func testStrict(t *testing.T, want SyncGroup, at Situation) {
 	n.at = at
 	rule := Config{Self: addrOf(0), Synchronous: 1, Strict: true}
 	two := SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1}
-	events := []Event{Take{Token: 7, Note: noteOf(1, 3, 6, two)}}
+	events := []Event{Take{Token: 7, Topology: noteOf(1, 3, 6, two)}}
 	for len(events) > 0 {
 		var effects []Effect
 		n.State, effects = Step(rule, n.State, n.now, n.at, events[0])
@@ -257,22 +257,22 @@ func testStrict(t *testing.T, want SyncGroup, at Situation) {
 		for _, e := range effects {
 			switch e := e.(type) {
 			case Halt:
-				n.now = n.now.Add(courtesy)
-				events = append(events, Done{Number: e.Number, Report: reportOf(3, 100)})
-			case Write:
-				events = append(events, Done{Number: e.Number})
+				n.now = n.now.Add(asyncReportWait)
+				events = append(events, TaskDone{TaskID: e.TaskID, Report: reportOf(3, 100)})
+			case WriteTopology:
+				events = append(events, TaskDone{TaskID: e.TaskID})
 			case Promote:
-				if !e.Group.equal(want) {
-					t.Errorf("commits wait for %v", e.Group)
+				if !e.SyncGroup.Equal(want) {
+					t.Errorf("commits wait for %v", e.SyncGroup)
 				}
-				events = append(events, Done{Number: e.Number})
-			case Prove:
-				done := Done{Number: e.Number}
+				events = append(events, TaskDone{TaskID: e.TaskID})
+			case TestCommit:
+				done := TaskDone{TaskID: e.TaskID}
 				if want.Acks > 0 { // no replica follows
 					done.Err = context.DeadlineExceeded
 				}
 				events = append(events, done)
-			case Ended:
+			case Outcome:
 				if e.Err != nil {
 					t.Errorf("it does not take over: %v", e.Err)
 				}
@@ -305,14 +305,14 @@ func TestStrictBegins(t *testing.T) {
 		{group(2, 0, 1, 2), []netip.Addr{addrOf(1)}, group(2, 0, 1, 2)},
 		{group(3, 0, 1, 2, 3), []netip.Addr{addrOf(1), addrOf(2)}, group(2, 0, 1, 2)}, // synchronous was 3 before
 	} {
-		p := &step{rule: Config{Self: addrOf(0), Synchronous: 2, Strict: true}, now: time.Unix(1e9, 0)}
+		p := &step{cfg: Config{Self: addrOf(0), Synchronous: 2, Strict: true}, now: time.Unix(1e9, 0)}
 		for i := 1; i < 4; i++ {
-			p.at.Hosts = append(p.at.Hosts, Peer{addrOf(i), true})
+			p.env.Hosts = append(p.env.Hosts, Peer{addrOf(i), true})
 		}
-		p.Phase, p.Proven, p.Server.Replicas, p.Note.SyncGroups = Primary, true, c.replicas, []SyncGroup{c.before}
-		p.listen()
-		p.now = p.now.Add(missingFor)
-		if got := p.wanted(); !got.equal(c.want) {
+		p.Phase, p.AsPrimary.CommitTested, p.Server.Replicas, p.Lease.Topology.SyncGroups = Primary, true, c.replicas, []SyncGroup{c.before}
+		p.trackSilentReplicas()
+		p.now = p.now.Add(silenceTimeout)
+		if got := p.wantedSyncGroup(); !got.Equal(c.want) {
 			t.Errorf("%v, and %v follow: got %v, want %v", c.before, c.replicas, got, c.want)
 		}
 	}
@@ -320,36 +320,36 @@ func TestStrictBegins(t *testing.T) {
 
 // The connection to a host without power stays open for a minute, and the table shows that the host is dead after a quarter of that. Clients wait meanwhile.
 func TestReplicaWithoutPower(t *testing.T) {
-	p := &step{rule: Config{Self: addrOf(0), Synchronous: 1}, now: time.Unix(1e9, 0)}
+	p := &step{cfg: Config{Self: addrOf(0), Synchronous: 1}, now: time.Unix(1e9, 0)}
 	both := SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1}
-	p.at = Situation{Hosts: []Peer{{addrOf(1), true}}, Silent: []netip.Addr{addrOf(1)}}
-	p.Phase, p.Proven, p.Server.Replicas, p.Note.SyncGroups = Primary, true, []netip.Addr{addrOf(1)}, []SyncGroup{both}
-	p.listen()
-	if got := p.wanted(); !got.equal(both) {
+	p.env = Situation{Hosts: []Peer{{addrOf(1), true}}, Silent: []netip.Addr{addrOf(1)}}
+	p.Phase, p.AsPrimary.CommitTested, p.Server.Replicas, p.Lease.Topology.SyncGroups = Primary, true, []netip.Addr{addrOf(1)}, []SyncGroup{both}
+	p.trackSilentReplicas()
+	if got := p.wantedSyncGroup(); !got.Equal(both) {
 		t.Errorf("at once, commits wait for %v", got)
 	}
-	p.now = p.now.Add(missingFor)
-	if got := p.wanted(); got.Acks != 0 {
+	p.now = p.now.Add(silenceTimeout)
+	if got := p.wantedSyncGroup(); got.Acks != 0 {
 		t.Errorf("commits still wait for %v", got)
 	}
 }
 
 func TestDoubtfulNote(t *testing.T) {
 	for name, take := range map[string]Take{
-		"an operator recovered the arbiter":   {Token: 7, Note: noteOf(0, 3, 6, three), Doubtful: true},
+		"an operator recovered the arbiter":   {Token: 7, Topology: noteOf(0, 3, 6, three), Doubtful: true},
 		"an earlier release dropped the note": {Token: 7},
 	} {
 		n := newNode(t)
 		n.look()
 		n.State.Server.Writable = true
 		n.expect("RequestPosition RequestPosition Halt", take) // although it is the primary of that note
-		n.step(n.done(Done{Report: reportOf(3, 100)}))
-		n.step(Reported{addrOf(1), 7, reportOf(3, 90)})
-		n.now = n.now.Add(courtesy)
-		if n.step(nil); n.Task != None || len(n.Missing) != 1 {
-			t.Errorf("%s: it does not wait for the last host: %v", name, n.Missing)
+		n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
+		n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
+		n.now = n.now.Add(asyncReportWait)
+		if n.step(nil); n.Task.Kind != NoTask || len(n.Wait.Missing) != 1 {
+			t.Errorf("%s: it does not wait for the last host: %v", name, n.Wait.Missing)
 		}
-		n.expect("Write", Reported{addrOf(2), 7, reportOf(3, 90)})
+		n.expect("WriteTopology", PositionReceived{addrOf(2), 7, reportOf(3, 90)})
 	}
 }
 
@@ -369,7 +369,7 @@ func TestBehind(t *testing.T) {
 		{2, noteOf(0, 3, 6, two, three), alive, false},
 		{2, noteOf(0, 3, 6), alive, false}, // synchronous: 0
 	} {
-		if got := (State{Seen: c.note}).IsBehind(addrOf(c.self), c.hosts); got != c.want {
+		if got := (State{AsReplica: ReplicaState{Topology: c.note}}).IsBehind(addrOf(c.self), c.hosts); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}
@@ -377,10 +377,10 @@ func TestBehind(t *testing.T) {
 
 // A replica that could not take over is known as one while all works.
 func TestUnready(t *testing.T) {
-	ready := State{System: "7", Server: Status{SystemID: "7"}, Seen: noteOf(0, 3, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1})}
+	ready := State{Data: DataState{SystemID: "7"}, Server: Status{SystemID: "7"}, AsReplica: ReplicaState{Topology: noteOf(0, 3, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1})}}
 	flawed, active, foreign := ready, ready, ready
 	flawed.Server.Unready, active.Server.Unready, foreign.Server.Unready = "a flaw", "a flaw", "a flaw"
-	active.Phase, foreign.System = Primary, "8"
+	active.Phase, foreign.Data.SystemID = Primary, "8"
 	for _, c := range []struct {
 		s    State
 		self int
@@ -401,12 +401,12 @@ func TestUnready(t *testing.T) {
 // A server that refuses the daemon has not ended. Its reason is the cause of the takeover.
 func TestCauseOfTheEnd(t *testing.T) {
 	for unready, want := range map[string]string{"": "the server has ended", "too many clients": "too many clients"} {
-		primary := State{System: "s", Known: true, Phase: Primary, Token: 7, Note: noteOf(0, 3, 7), Unseen: maxUnseen - 1}
-		missed := Unseen{Status: Status{SystemID: "s", Unready: unready}, Err: errors.New("no look")}
+		primary := State{Data: DataState{SystemID: "s"}, Polls: PollState{HasStatus: true, Failures: maxFailedPolls - 1}, Phase: Primary, Lease: LeaseState{Token: 7, Topology: noteOf(0, 3, 7)}}
+		missed := PollFailed{Status: Status{SystemID: "s", Unready: unready}, Err: errors.New("no look")}
 		_, effects := Step(Config{Self: addrOf(0)}, primary, time.Unix(1e9, 0), Situation{}, missed)
 		got := ""
 		for _, e := range effects {
-			if ended, ok := e.(Ended); ok {
+			if ended, ok := e.(Outcome); ok {
 				got = ended.Err.Error()
 			}
 		}
@@ -418,20 +418,20 @@ func TestCauseOfTheEnd(t *testing.T) {
 
 func TestOlderTokensAreRefused(t *testing.T) {
 	n := newNode(t)
-	n.step(Asked{Request: 1, Token: 7, System: "s"})
-	n.step(n.done(Done{Report: reportOf(3, 100)}))
-	next, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, Asked{Request: 2, Token: 6, System: "s"})
-	if r, ok := effects[0].(Reply); !ok || !r.Fenced || next.Fence != 7 {
-		t.Errorf("effects %+v, fence %d", effects, next.Fence)
+	n.step(PositionRequested{Request: 1, Token: 7, SystemID: "s"})
+	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
+	next, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, PositionRequested{Request: 2, Token: 6, SystemID: "s"})
+	if r, ok := effects[0].(SendPosition); !ok || !r.Fenced || next.Process.Fence != 7 {
+		t.Errorf("effects %+v, fence %d", effects, next.Process.Fence)
 	}
 }
 
 func TestIncompleteDataAreNotReported(t *testing.T) {
 	for _, s := range []Status{{SystemID: "s", Empty: true}, {SystemID: "s", Up: true, RepairIncomplete: true}, {SystemID: "another", Up: true, Writable: true}} {
 		n := newNode(t)
-		n.step(Looked{s})
-		_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, Asked{Request: 1, Token: 7, System: "s"})
-		if r, ok := effects[0].(Reply); !ok || !r.Empty {
+		n.step(Polled{s})
+		_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, PositionRequested{Request: 1, Token: 7, SystemID: "s"})
+		if r, ok := effects[0].(SendPosition); !ok || !r.Empty {
 			t.Errorf("%+v: %+v", s, effects)
 		}
 	}
@@ -439,28 +439,28 @@ func TestIncompleteDataAreNotReported(t *testing.T) {
 
 func TestReportEndsTheOwnTakeover(t *testing.T) {
 	n := taking(t, three)
-	n.step(Reported{addrOf(1), 7, reportOf(3, 90)})
-	n.expect("Write", Reported{addrOf(2), 7, reportOf(3, 90)})
-	n.expect("Ended Reply Read", Asked{Request: 1, Token: 8, System: "s"})
-	if n.step(Done{Number: 3}); n.Phase != Replica || n.Token != 0 {
-		t.Errorf("it goes on: %v, token %d", n.Phase, n.Token)
+	n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
+	n.expect("WriteTopology", PositionReceived{addrOf(2), 7, reportOf(3, 90)})
+	n.expect("Outcome SendPosition ReadTopology", PositionRequested{Request: 1, Token: 8, SystemID: "s"})
+	if n.step(TaskDone{TaskID: 3}); n.Phase != Replica || n.Lease.Token != 0 {
+		t.Errorf("it goes on: %v, token %d", n.Phase, n.Lease.Token)
 	}
 }
 
 func TestPrimaryWithoutLease(t *testing.T) {
 	n := newNode(t)
 	writable := Status{History: History{Position: Position{3, 100}}, SystemID: "s", Up: true, Writable: true}
-	n.expect("", Looked{writable}) // the daemon may have crashed, and gets the lease again
-	n.expect("Write", Take{Token: 7, Note: noteOf(0, 3, 6, three)})
-	n.expect("Summon Confirm", n.done(Done{}))
-	n.expect("Kill Ended Halt", Lost{})
+	n.expect("", Polled{writable}) // the daemon may have crashed, and gets the lease again
+	n.expect("WriteTopology", Take{Token: 7, Topology: noteOf(0, 3, 6, three)})
+	n.expect("AnnouncePrimary SetSyncGroup", n.done(TaskDone{}))
+	n.expect("Kill Outcome Halt", LeaseLost{})
 
 	t.Log("nobody has chosen the data: the server is left alone")
 	n = newNode(t)
 	n.State = State{}
-	n.expect("Read", Looked{writable})
+	n.expect("ReadTopology", Polled{writable})
 	n.now = n.now.Add(time.Hour)
-	n.step(n.done(Done{}))
+	n.step(n.done(TaskDone{}))
 	if got := n.step(Leave{}); strings.Contains(got, "Kill") {
 		t.Errorf("after Leave: %s", got)
 	}
@@ -468,10 +468,10 @@ func TestPrimaryWithoutLease(t *testing.T) {
 
 func TestFailedPromotion(t *testing.T) {
 	n := taking(t, three)
-	n.step(Reported{addrOf(1), 7, reportOf(3, 90)})
-	n.step(Reported{addrOf(2), 7, reportOf(3, 90)})
-	n.step(n.done(Done{}))
-	n.expect("Kill Ended Halt", n.done(Done{Err: errors.New("no space")}))
+	n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
+	n.step(PositionReceived{addrOf(2), 7, reportOf(3, 90)})
+	n.step(n.done(TaskDone{}))
+	n.expect("Kill Outcome Halt", n.done(TaskDone{Err: errors.New("no space")}))
 }
 
 // TestPlannedStopAfterAJoin: a replica has just joined, and the group without it still counts. If the primary stopped now, a takeover
@@ -480,11 +480,11 @@ func TestPlannedStopAfterAJoin(t *testing.T) {
 	alone := SyncGroup{Hosts: []netip.Addr{addrOf(0)}}
 	for _, settles := range []bool{true, false} {
 		n := taking(t)
-		n.now = n.now.Add(courtesy)
+		n.now = n.now.Add(asyncReportWait)
 		n.step(nil)
-		n.step(n.done(Done{}))
-		n.step(n.done(Done{}))
-		n.Note.SyncGroups, n.Group, n.GroupSince, n.Proven, n.Task, n.Number = []SyncGroup{alone, three}, three, n.now, true, None, 0
+		n.step(n.done(TaskDone{}))
+		n.step(n.done(TaskDone{}))
+		n.Lease.Topology.SyncGroups, n.AsPrimary.SyncGroup, n.AsPrimary.SyncGroupSince, n.AsPrimary.CommitTested, n.Task.Kind, n.Task.ID = []SyncGroup{alone, three}, three, n.now, true, NoTask, 0
 		n.look(addrOf(1), addrOf(2))
 		if moved := *n; !strings.Contains(moved.step(Leave{Planned: true}), "Stop") {
 			t.Fatal("clients wait, although its daemon goes on and reports what it has")
@@ -493,26 +493,26 @@ func TestPlannedStopAfterAJoin(t *testing.T) {
 			t.Fatal("it stops before the new group has everything")
 		}
 		if !settles {
-			n.now = n.now.Add(leavingFor)
+			n.now = n.now.Add(maxStopDelay)
 			n.expect("Stop", nil)
 			continue
 		}
-		n.now = n.now.Add(settleTime)
-		n.expect("Prove", nil)
-		n.expect("Write", n.done(Done{}))
-		n.expect("Stop", n.done(Done{}))
+		n.now = n.now.Add(SettleTime)
+		n.expect("TestCommit", nil)
+		n.expect("WriteTopology", n.done(TaskDone{}))
+		n.expect("Stop", n.done(TaskDone{}))
 	}
 	n := taking(t)
-	n.now = n.now.Add(courtesy)
+	n.now = n.now.Add(asyncReportWait)
 	n.step(nil)
-	n.step(n.done(Done{}))
-	n.step(n.done(Done{}))
-	n.Note.SyncGroups, n.Group, n.Proven, n.Task, n.Number, n.Retry = []SyncGroup{alone}, alone, true, None, 0, n.now.Add(time.Second)
+	n.step(n.done(TaskDone{}))
+	n.step(n.done(TaskDone{}))
+	n.Lease.Topology.SyncGroups, n.AsPrimary.SyncGroup, n.AsPrimary.CommitTested, n.Task.Kind, n.Task.ID, n.Wait.RetryAt = []SyncGroup{alone}, alone, true, NoTask, 0, n.now.Add(time.Second)
 	n.look(addrOf(1), addrOf(2))
 	if got := n.step(Leave{Planned: true, Final: true}); strings.Contains(got, "Stop") {
 		t.Fatal("it stops before the note has the new group")
 	}
 	n.now = n.now.Add(time.Second)
-	n.expect("Write", nil)
-	n.expect("Confirm", n.done(Done{}))
+	n.expect("WriteTopology", nil)
+	n.expect("SetSyncGroup", n.done(TaskDone{}))
 }

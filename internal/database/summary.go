@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -90,49 +89,13 @@ type Summary struct {
 	Unread bool `json:"unread,omitempty"`
 	// CopyError is why the last copy failed.
 	CopyError string `json:"copy_error,omitempty"`
-	// Late is [State.Late] in seconds.
-	Late float64 `json:"late,omitempty"`
+	// ApplyDelay is [State.ApplyDelay] in seconds.
+	ApplyDelay float64 `json:"late,omitempty"`
 	// RestartDue is what waits for a restart of the server, such as a setting or a new program.
 	RestartDue string `json:"restart_due,omitempty"`
 	// Source is the primary that a replica knows, and Others are the other data hosts.
 	Source netip.Addr   `json:"source,omitzero"`
 	Others []netip.Addr `json:"others,omitempty"`
-}
-
-// Summary returns what follows from the state alone.
-func (s State) Summary(rule Config) Summary {
-	d := Summary{
-		Role: s.role(), Adopted: s.System != "", Why: strings.Join(strings.Fields(s.Why), " "), Unready: s.Unready(rule),
-		Foreign: s.Phase == Out && (s.Server.SystemID != s.System || s.Server.NeverJoined), Missing: s.Missing, Synchronous: rule.Synchronous,
-		Down: !s.Server.Up, Starts: !s.Server.Up && s.Task == Halting && !s.Refuses,
-		Behind: s.Server.Unready == "", CopyError: s.CopyError, Source: s.Seen.Primary, Late: s.Late().Round(time.Second).Seconds(),
-		Timeline: s.Shown.Timeline, Unread: s.Known && s.System == "" && !s.Unchosen,
-	}
-	switch {
-	case !s.Known && s.Why != "":
-		d.Role = RoleUnusable
-	case !s.Known:
-		d.Role = RoleUnknown
-	case s.Rebuild && d.Role == RoleHalted: // the copy has not begun
-		d.Role = RoleEmpty
-	case d.Unread && !s.Server.Empty:
-		d.Role = RoleUnknown
-	case s.System == "" && !s.Server.Empty:
-		d.Role = RoleNotAdopted
-	case s.Phase == Primary:
-		group := s.Confirms()
-		d.Acks, d.Strict, d.Unwritable = max(0, group.Acks), rule.Strict, s.isUnwritable()
-		if d.NoWrites = s.Server.NoWrites; d.Unwritable && d.Why == "" { // it is too early for a takeover
-			d.Why = "cannot write: " + strings.Join(strings.Fields(s.Fault), " ")
-		}
-		d.Needed = d.Acks > 0 && slices.ContainsFunc(s.Note.SyncGroups, func(g SyncGroup) bool { return g.Acks == 0 })
-		for _, h := range group.others(rule.Self) {
-			if d.SyncReplicas = append(d.SyncReplicas, h); slices.Contains(s.Server.Replicas, h) {
-				d.Confirming = append(d.Confirming, h)
-			}
-		}
-	}
-	return d
 }
 
 // Blocked reports whether commits wait now, and with them the clients that write.

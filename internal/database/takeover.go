@@ -5,358 +5,316 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
-	"time"
 )
 
-// This file takes the database over.
+// This file takes a database over. The host with the lease
+//
+//  1. halts its server, and requests the positions of the other hosts (takeOver),
+//  2. waits until it has enough reports (reports.go),
+//  3. fetches the transactions that it lacks (fetchOrPromote),
+//  4. stores its promotion in the topology (storePromotion), and
+//  5. promotes its server (topologyWritten, promoted).
+//
+// lead.go continues with the first commit, which ends the takeover for the caller.
 
-func (t *step) take(ev Take) {
-	t.Owed = true
+// take handles the order to take over.
+func (s *step) take(ev Take) {
+	s.Lease.CallerWaits = true
 	switch {
-	case ev.Token < t.Fence: // rule 10
-		t.end(errNewer, false, false)
+	case ev.Token < s.Process.Fence: // rule 10, fencing
+		s.becomeReplica(Outcome{Err: errNewerLease})
 		return
-	case t.Phase == Taking && ev.Token == t.Token:
-		return // it goes on
-	case t.Task == Promoting: // the server may accept writes later than the next Halt sees
-		t.kill()
-		t.Server.Up, t.Server.Writable = false, false
+	case s.Phase == TakingOver && ev.Token == s.Lease.Token:
+		return // this takeover is under way
+	case s.Task.Kind == Promoting: // the promotion could take effect after the next Halt
+		s.kill()
+		s.assumeServerDown()
 	}
-	t.Token, t.Fence, t.Note = ev.Token, ev.Token, ev.Note
-	known := t.Mark.DataHosts
-	if t.learn(ev.Note); ev.Doubtful || ev.Note.SystemID == "" && t.System != "" { // rule 19
-		t.doubt(known)
+	s.Lease = LeaseState{Token: ev.Token, Topology: ev.Topology, CallerWaits: true}
+	s.Process.Fence = ev.Token
+	knownHosts := s.Data.Watermark.DataHosts
+	s.recordTopology(ev.Topology)
+	topologyIsLost := ev.Topology.SystemID == "" && s.Data.SystemID != ""
+	if ev.Doubtful || topologyIsLost {
+		s.requireAllHosts(knownHosts)
 	}
-	if ev.Note.SystemID != "" {
-		t.System = ev.Note.SystemID
+	if ev.Topology.SystemID != "" {
+		s.Data.SystemID = ev.Topology.SystemID
 	}
-	t.begin()
+	s.beginTakeover()
 }
 
-// doubt makes the takeover need all data hosts: each of them may have been the primary since the note was written, or alone.
-// Their number of promotions is unknown, too, and no timeline may be used twice (rule 5).
-func (t *step) doubt(known []netip.Addr) {
-	t.Note.Primary, t.Note.Timeline = netip.Addr{}, max(t.Note.Timeline, t.Server.Timeline)+maxForgotten
-	if t.rule.Synchronous > 0 {
-		all := t.groupOf(t.hosts())
+// requireAllHosts marks the topology as doubtful (rule 19, doubt needs all hosts). Since it was
+// written, each data host may have been the primary, even without replicas. The number of those
+// promotions is unknown too, so the timeline jumps (rule 5, unique timelines).
+func (s *step) requireAllHosts(known []netip.Addr) {
+	t := &s.Lease.Topology
+	t.Primary = netip.Addr{}
+	t.Timeline = max(t.Timeline, s.Server.Timeline) + maxForgotten
+	if s.cfg.Synchronous > 0 {
+		all := s.groupWith(s.otherHosts())
 		all.Acks = 0
-		t.Note = t.Note.with(all)
+		*t = t.with(all)
 	}
-	t.expect(known)
+	s.requireHosts(known)
 }
 
-// expect adds the data hosts that a host has stored to those that a doubtful takeover needs.
-func (t *step) expect(hosts []netip.Addr) {
-	if last := len(t.Note.SyncGroups) - 1; !t.Note.Primary.IsValid() && t.rule.Synchronous > 0 && last >= 0 {
-		t.Note.SyncGroups = append(slices.Clone(t.Note.SyncGroups[:last]), t.Note.newest().and(SyncGroup{Hosts: hosts}))
+// isDoubtful reports whether requireAllHosts has marked the topology.
+func (s *step) isDoubtful() bool { return !s.Lease.Topology.Primary.IsValid() }
+
+// requireHosts makes a doubtful takeover also need the data hosts that some watermark lists.
+func (s *step) requireHosts(hosts []netip.Addr) {
+	t := &s.Lease.Topology
+	if s.isDoubtful() && s.cfg.Synchronous > 0 && len(t.SyncGroups) > 0 {
+		widened := t.newest().Merge(SyncGroup{Hosts: hosts})
+		t.SyncGroups = slices.Clone(t.SyncGroups)
+		t.SyncGroups[len(t.SyncGroups)-1] = widened
 	}
 }
 
-// begin begins a takeover. If the daemon has crashed, the server can still be the primary of the note.
-func (t *step) begin() {
-	t.Phase, t.Why, t.Began, t.AskedAt, t.Reports, t.Task, t.Number = Taking, "", t.now, t.now.Add(-askEvery), nil, None, 0
+// beginTakeover enters the phase TakingOver, unless the local data rule that out.
+func (s *step) beginTakeover() {
+	s.Phase = TakingOver
+	s.Takeover = TakeoverState{StartedAt: s.now, RequestedAt: s.now.Add(-retryInterval)}
+	s.AsPrimary = PrimaryState{}
+	s.Wait.Why = ""
+	s.dropTask()
 	switch {
-	case t.System != "" && !t.isOurs():
-		t.end(errors.New("this host has the data of another database"), true, false)
-	case t.isOnDuty(t.Note) && !t.at.AcceptLoss && (t.Server.Restored || t.judge().Verdict == Complete), t.System == "" && t.at.Adopted && t.Server.Writable:
-		n := t.Note
-		n.SystemID, n.Primary, n.Timeline, n.Token = t.Server.SystemID, t.rule.Self, t.Server.Timeline, t.Token
-		if len(n.SyncGroups) == 0 && t.rule.Synchronous > 0 {
-			n = n.with(t.groupOf(nil))
-		}
-		t.accept(t.Shown)
-		t.write(n)
-	case t.isStrangerTo(t.Note):
-		t.end(errStranger, true, false)
-	case !t.hasData():
-		t.end(t.Server.NoCopy(), true, false)
-	case t.System == "" && !t.at.Adopted:
-		t.end(errors.New("nobody has chosen the data of this database yet"), true, false)
+	case s.Data.SystemID != "" && !s.hasOurData():
+		s.refuseTakeover(errors.New("this host has the data of another database"))
+	case s.canKeepRunningPrimary():
+		s.keepRunningPrimary()
+	case s.neverJoinedFor(s.Lease.Topology):
+		s.refuseTakeover(errNeverJoined)
+	case !s.hasData():
+		s.refuseTakeover(s.Server.NoCopy())
+	case s.Data.SystemID == "" && !s.env.Adopted:
+		s.refuseTakeover(errors.New("nobody has chosen the data of this database yet"))
 	}
 }
 
-// isPrimaryOf reports whether the server accepts writes under the promotion of a note.
-func (t *step) isPrimaryOf(n Topology) bool { return t.IsPrimaryOf(n, t.rule.Self) }
-
-// isOnDuty reports whether it does so with the data of the database. Releases whose notes name no data hosts did not mark the restored backups that
-// an operator had chosen.
-func (t *step) isOnDuty(n Topology) bool {
-	return t.isPrimaryOf(n) && (!t.judge().Backup || t.Server.Restored && len(n.DataHosts) == 0)
-}
-
-// report notes the position of another host.
-func (t *step) report(ev Reported) {
-	if ev.Fenced {
-		t.giveUp(errNewer, false)
-		return
+// canKeepRunningPrimary reports whether the server needs no promotion: an operator has just adopted
+// a writable server, or it is still the primary of the topology, such as after a crash of the daemon.
+func (s *step) canKeepRunningPrimary() bool {
+	if s.Data.SystemID == "" && s.env.Adopted && s.Server.Writable {
+		return true
 	}
-	t.Reports = append(slices.DeleteFunc(slices.Clone(t.Reports), func(r Reported) bool { return r.Host == ev.Host }), ev)
-	t.expect(ev.DataHosts)
+	dataCount := s.Server.Restored || s.assess().Grade == Complete
+	return s.isValidPrimaryOf(s.Lease.Topology) && dataCount && !s.env.AcceptLoss
 }
 
-// usable returns the report of another host, if its data are a state of the database. A host with an earlier release does not check their promotion.
-func (t *step) usable(h netip.Addr) (Reported, bool) {
-	i := slices.IndexFunc(t.Reports, func(r Reported) bool { return r.Host == h })
-	if i < 0 || t.Reports[i].SystemID != t.System || !t.Reports[i].KnowsLineage && t.Mark.Lineage.excludes(t.Reports[i].History) {
-		return Reported{}, false
+// keepRunningPrimary stores the present timeline of the server under the new token.
+func (s *step) keepRunningPrimary() {
+	t := s.Lease.Topology
+	t.SystemID = s.Server.SystemID
+	t.Primary = s.cfg.Self
+	t.Timeline = s.Server.Timeline
+	t.Token = s.Lease.Token
+	if len(t.SyncGroups) == 0 && s.cfg.Synchronous > 0 {
+		t = t.with(s.soloGroup())
 	}
-	return t.Reports[i], true
+	s.recordPromotion(s.Data.History)
+	s.writeTopology(t)
 }
 
-// has returns the report of another host, if its data count.
-func (t *step) has(h Peer) (Reported, bool) {
-	r, ok := t.usable(h.Host)
-	return r, ok && !r.Empty
+// isPrimaryOf reports whether the server accepts writes under the promotion of a topology.
+func (s *step) isPrimaryOf(t Topology) bool { return s.IsPrimaryOf(t, s.cfg.Self) }
+
+// isValidPrimaryOf is like isPrimaryOf, but rejects a restored backup that nobody has adopted.
+func (s *step) isValidPrimaryOf(t Topology) bool {
+	// Releases whose topologies list no data hosts did not mark a backup when it was adopted.
+	adoptedByEarlierRelease := s.Server.Restored && len(t.DataHosts) == 0
+	return s.isPrimaryOf(t) && (!s.assess().Backup || adoptedByEarlierRelease)
 }
 
-// takeOver does the next step of a takeover.
-func (t *step) takeOver() {
-	if t.at.Paused {
-		if t.Task == None {
-			t.giveUp(errPaused, true)
+// takeOver decides the next action in the phase TakingOver.
+func (s *step) takeOver() {
+	if s.env.Paused {
+		if s.isIdle() {
+			s.abortTakeover(errPaused)
 		}
 		return
 	}
-	if t.System != "" && t.Task != Writing && t.Task != Promoting && t.now.Sub(t.AskedAt) >= askEvery {
-		t.AskedAt = t.now
-		for _, h := range t.hosts() {
-			if _, ok := t.has(h); !ok {
-				t.do(RequestPosition{h.Host, t.Token, t.System, t.Mark.Lineage})
-			}
-		}
-	}
-	switch waited, own := t.now.Sub(t.Began), t.judge(); {
-	case t.Task != None:
-	case !t.Halted:
-		t.halt()
-	case t.isOutdone(own):
-		t.giveUp(fmt.Errorf("another host has to take over, by itself or with mrkmctl promote %s there, because %s", t.rule.Alias, own.Why), true)
-	case len(t.missing()) > 0 && !t.at.AcceptLoss && !t.isLastResort():
-		if waited >= courtesy {
-			t.Missing = t.missing()
-			t.Why = t.waitsFor(own)
-		}
-		if waited >= maxAsking {
-			t.giveUp(errors.New(t.Why), true) // another host may reach it
-		}
-	case t.awaitsLiving() && waited < t.patience(): // its data may be the only ones
+	s.requestPositions()
+	own := s.assess()
+	switch {
+	case !s.isIdle():
+	case !s.Data.Halted:
+		s.halt()
+	case s.othersHaveBetterData(own):
+		const advice = "another host has to take over, by itself or with mrkmctl promote %s there, because %s"
+		s.abortTakeover(fmt.Errorf(advice, s.cfg.Alias, own.Why))
+	case len(s.missingReports()) > 0 && !s.env.AcceptLoss && !s.isLastResort():
+		s.awaitMissingReports(own)
+	case s.awaitsLivingHost(): // it may have transactions that no other host has
 	default:
-		t.choose()
+		s.fetchOrPromote()
 	}
 }
 
-// isOutdone reports whether the data of this host do not count, and those of others serve better. Only an operator promotes such data.
-func (t *step) isOutdone(own Judgement) bool {
+// fetchOrPromote fetches what this host lacks (rule 4, fetch first). If it lacks nothing, it stores
+// its promotion in the topology.
+func (s *step) fetchOrPromote() {
+	s.Wait.Missing = nil
+	own := s.Data.HaltedAt
+	reports := s.reportsToUse()
+	best, found := s.bestSource(reports)
 	switch {
-	case own.Verdict != Incomplete:
-		return own.Verdict == Foreign
-	case t.at.Lost == nil && !t.at.AcceptLoss:
-		return len(t.missing()) == 0
+	case !found:
+		if s.mayLoseCommits() && !s.env.AcceptLoss && s.env.Lost == nil { // see isLastResort
+			s.emit(Warn{Why: "the servers that had all confirmed writes have started again. " +
+				"This host has the newest of their saves, and later writes may be lost"})
+		}
+		s.storePromotion(reports)
+	case best.Timeline > own.Timeline && !best.Contains(own.History):
+		const diverged = "%s has newer data, and this host has transactions that were given up"
+		s.abortTakeover(fmt.Errorf(diverged, best.Host))
+	default:
+		s.Data.Halted = false
+		s.emit(Fetch{TaskID: s.startTask(Fetching), Own: own, From: best})
 	}
-	return !own.Usable && slices.ContainsFunc(t.hosts(), func(h Peer) bool { _, ok := t.usable(h.Host); return ok })
 }
 
-// waitsFor explains a takeover that lacks reports.
-func (t *step) waitsFor(own Judgement) string {
-	why := "no other host has to have all transactions: mrkmctl accept-loss " + t.rule.Alias + " goes on with what is there"
-	if others := (SyncGroup{Hosts: t.Missing}).others(t.rule.Self); len(others) > 0 {
-		why, t.Missing = "waits for "+anyOf(others)+", which may have transactions that no other host has", others
+// bestSource returns the most advanced host among those with transactions that this host lacks.
+func (s *step) bestSource(reports []PositionReceived) (best Source, found bool) {
+	own := s.Data.HaltedAt
+	for _, r := range reports {
+		if !r.KnowsLineage && r.Position.Compare(own.Position) <= 0 {
+			continue // an earlier release does not report which transactions were written on the replica
+		}
+		hasMore := r.Timeline >= own.Timeline && !own.Contains(r.History) // rule 13, timeline before offset
+		if hasMore && r.Position.Compare(best.Position) > 0 {
+			best = Source{Host: r.Host, PositionReport: r.PositionReport}
+			found = true
+		}
 	}
-	if own.Verdict != Complete {
-		why = own.Why + "; " + why
-	}
-	return why
+	return best, found
 }
 
-// isLastResort reports whether all data hosts have answered, and their servers are known to go back. Nobody will ever have more than the newest of them.
-func (t *step) isLastResort() bool {
-	return t.Server.Volatile && t.judge().Usable && !slices.ContainsFunc(t.hosts(), func(h Peer) bool {
-		return !slices.ContainsFunc(t.Reports, func(r Reported) bool { return r.Host == h.Host })
-	})
-}
+// storePromotion writes the topology in which this host is the primary of a new timeline.
+func (s *step) storePromotion(reports []PositionReceived) {
+	own := s.Data.HaltedAt
+	mayLoseCommits := s.mayLoseCommits()
+	s.recordPromotion(own.History)
 
-// patience returns how long a takeover that may go on waits for living hosts.
-func (t *step) patience() time.Duration {
-	switch {
-	case t.at.Lost != nil, len(t.missing()) > 0: // an operator gave hosts up, but a server that recovers from a crash is only slow
-		return maxAsking
-	case t.at.AcceptLoss, len(t.Note.SyncGroups) == 0:
-		return courtesy
+	t := s.Lease.Topology
+	t.SystemID = own.SystemID
+	t.Primary = s.cfg.Self
+	t.Token = s.Lease.Token
+	t.Timeline = s.highestTimeline(reports) + 1 // rule 5, unique timelines
+	t.Lineage = Lineage{Promotions: []Promotion{{Timeline: t.Timeline, From: own.Position}}}
+	if mayLoseCommits || len(t.SyncGroups) == 0 || s.env.AcceptLoss {
+		t.Lineage.Loss = t.Timeline
 	}
-	return brief
+	t.SyncGroups = s.groupsAfterPromotion(reports)
+	s.writeTopology(t)
 }
 
-// missing returns the hosts of which a takeover needs another report, none if it has enough (rule 3). If an operator has given hosts up, it needs those
-// of all others. One of a group that says that it has nothing may only lack its disk. In a doubtful note, nobody knows whether it ever had something.
-func (t *step) missing() []netip.Addr {
-	if t.hasAll() {
+// highestTimeline returns the highest timeline in the topology, the local data and the reports.
+func (s *step) highestTimeline(reports []PositionReceived) uint64 {
+	highest := max(s.Lease.Topology.Timeline, s.Data.HaltedAt.Timeline)
+	for _, r := range reports {
+		highest = max(highest, r.Timeline)
+	}
+	return highest
+}
+
+// groupsAfterPromotion returns the sync groups of the new topology. The newest group consists of
+// the hosts that have reported.
+func (s *step) groupsAfterPromotion(reports []PositionReceived) []SyncGroup {
+	if s.cfg.Synchronous == 0 {
 		return nil
 	}
-	for i, g := range t.Note.SyncGroups {
-		doubtful := t.at.Lost != nil && !t.Note.Primary.IsValid() && i == len(t.Note.SyncGroups)-1 // see doubt
-		if left := slices.DeleteFunc(g.missing(t.reported), func(h netip.Addr) bool {
-			return slices.Contains(t.at.Lost, h) || doubtful && t.hasNothing(h) || t.at.Lost != nil && h == t.rule.Self
-		}); len(left) > 0 {
-			return left
-		}
+	var replicas []Peer
+	for _, r := range reports {
+		replicas = append(replicas, Peer{Host: r.Host})
 	}
-	if t.at.Lost == nil && !t.reported(t.rule.Self) && !slices.ContainsFunc(t.hosts(), func(h Peer) bool { return t.reported(h.Host) }) {
-		return []netip.Addr{t.rule.Self} // no group asks for it, but some data have to count
+	replicas = s.withoutAsynchronous(replicas)
+	if s.cfg.Strict && len(replicas) < s.cfg.Synchronous && len(s.env.Lost) == 0 {
+		replicas = s.withoutAsynchronous(s.otherHosts()) // commits wait for them
 	}
-	return nil
+	group := s.groupWith(replicas)
+
+	t := s.Lease.Topology
+	continuesAsBefore := s.hasAllCommits() && group.Equal(t.newest())
+	if len(t.missing(s.hasCompleteReport)) > 0 && !continuesAsBefore {
+		t.SyncGroups = []SyncGroup{s.soloGroup()} // only this host has everything, or all that is left
+	}
+	return t.with(group).SyncGroups
 }
 
-// hasAll reports whether this host was the last primary, and its data go as far as they did then. It may only have lost the lease, because too few
-// voters worked.
-func (t *step) hasAll() bool {
-	if t.Led == (Position{}) || t.Data.Timeline != t.Led.Timeline || t.Data.Offset < t.Led.Offset || t.judge().Verdict != Complete { // a part of them may be gone
-		return false
-	}
-	return t.Note.Primary == t.rule.Self && t.Note.Timeline == t.Led.Timeline
+// writeTopology stores a topology, with the data hosts and the promotions that this host knows.
+func (s *step) writeTopology(t Topology) {
+	t.DataHosts = s.dataHosts()
+	t.Lineage = s.Data.Watermark.Lineage.merge(t.Lineage).trimmed(s.Data.History)
+	s.emit(WriteTopology{TaskID: s.startTask(WritingTopology), Topology: t})
+	s.Task.Topology = t
 }
 
-func (t *step) reported(h netip.Addr) bool {
-	if h == t.rule.Self {
-		return t.judge().Verdict == Complete
+// topologyWritten handles the result of WriteTopology, during a takeover or as the primary.
+func (s *step) topologyWritten(t Topology, err error) {
+	if err != nil {
+		s.writeFailed(t, err)
+		return
 	}
-	_, reported := t.has(Peer{Host: h})
-	return reported
-}
-
-// anyOf returns hosts in words.
-func anyOf(hosts []netip.Addr) string {
-	var names []string
-	for _, h := range hosts {
-		names = append(names, h.String())
-	}
-	return strings.Join(names, " or ")
-}
-
-// awaitsLiving reports whether a living host has not answered yet.
-func (t *step) awaitsLiving() bool {
-	return t.System != "" && slices.ContainsFunc(t.at.Hosts, func(h Peer) bool {
-		return h.Alive && !slices.Contains(t.at.Lost, h.Host) && !slices.ContainsFunc(t.Reports, func(r Reported) bool { return r.Host == h.Host })
-	})
-}
-
-// choose fetches what this host lacks (rule 4), and then writes the promotion into the note.
-func (t *step) choose() {
-	t.Missing = nil
-	loses := !t.hasAll() && len(t.Note.missing(t.reported)) > 0
-	best := Source{Host: t.rule.Self}
-	timeline := max(t.Note.Timeline, t.Data.Timeline)
-	var hosts []Peer
-	for _, h := range t.hosts() {
-		r, ok := t.usable(h.Host)
-		if !ok || r.Empty && !loses {
-			continue
-		}
-		hosts, timeline = append(hosts, h), max(timeline, r.Timeline)
-		if !r.KnowsLineage && r.Position.Compare(t.Data.Position) <= 0 { // an earlier release does not say which transactions are its own
-			continue
-		}
-		if r.Timeline >= t.Data.Timeline && !t.Data.Contains(r.History) && r.Position.Compare(best.Position) > 0 { // rule 13
-			best = Source{Host: h.Host, PositionReport: r.PositionReport}
-		}
-	}
+	s.recordTopology(t)
+	s.Lease.RecordsAlone = t.hasGroupWithoutAcks()
 	switch {
-	case best.Host == t.rule.Self:
-	case best.Timeline > t.Data.Timeline && !best.Contains(t.Data.History):
-		t.giveUp(fmt.Errorf("%s has newer data, and this host has transactions that were given up", best.Host), true)
-		return
+	case s.Phase == Primary:
+		s.Lease.Topology = t
+	case s.isPrimaryOf(t): // see keepRunningPrimary
+		s.Lease.Topology = t
+		s.Data.SystemID = t.SystemID
+		s.becomePrimary(UnknownSyncGroup)
+		s.advanceWatermark()
+	case s.env.Paused: // takeOver aborts
+	case !s.Data.Halted && s.Data.SystemID != "":
+		// The server has restarted meanwhile. The takeover goes on from its halt, and takes the
+		// next timeline (rule 5, unique timelines).
+		s.Lease.Topology = t
 	default:
-		t.Halted = false
-		t.do(Fetch{t.await(Fetching), t.Data, best})
+		s.Lease.Topology = t
+		s.Data.SystemID = t.SystemID
+		s.markComplete()
+		s.Data.Halted = false
+		s.emit(Promote{TaskID: s.startTask(Promoting), Timeline: t.Timeline, SyncGroup: t.newest()})
+	}
+}
+
+// writeFailed handles a topology that the arbiter may or may not have stored. A primary goes on
+// with the sync groups of both versions.
+func (s *step) writeFailed(t Topology, err error) {
+	s.Lease.RecordsAlone = false
+	if s.Phase == TakingOver {
+		s.abortTakeover(fmt.Errorf("the arbiter does not store the promotion: %w", err))
 		return
 	}
-	n := t.Note
-	n.SystemID, n.Primary, n.Token = t.Data.SystemID, t.rule.Self, t.Token
-	n.Timeline = timeline + 1 // rule 5
-	t.accept(t.Data.History)
-	n.Lineage = Lineage{Promotions: []Promotion{{n.Timeline, t.Data.Position}}}
-	if loses || len(t.Note.SyncGroups) == 0 || t.at.AcceptLoss {
-		n.Lineage.Loss = n.Timeline
+	before := s.Lease.Topology
+	t.DataHosts = before.DataHosts // so that lead writes changes of these two fields again
+	t.Lineage = before.Lineage
+	for _, group := range before.SyncGroups {
+		t = t.with(group)
 	}
-	if loses && !t.at.AcceptLoss && t.at.Lost == nil {
-		t.do(Warn{"the servers that had all confirmed writes have started again. This host has the newest of their saves, and later writes may be lost"})
-	}
-	if t.rule.Synchronous > 0 {
-		if hosts = t.confirming(hosts); t.rule.Strict && len(hosts) < t.rule.Synchronous && len(t.at.Lost) == 0 {
-			hosts = t.confirming(t.hosts()) // commits wait for them
-		}
-		g := t.groupOf(hosts)
-		if len(t.Note.missing(t.reported)) > 0 && !(t.hasAll() && g.equal(n.newest())) { // so only this host has everything, or everything that is left
-			n.SyncGroups = []SyncGroup{{Hosts: []netip.Addr{t.rule.Self}}}
-		}
-		n = n.with(g)
-	} else {
-		n.SyncGroups = nil
-	}
-	t.write(n)
+	s.Lease.Topology = t
 }
 
-// groupOf returns the group of this host and others.
-func (t *step) groupOf(others []Peer) SyncGroup {
-	g := SyncGroup{Hosts: []netip.Addr{t.rule.Self}, Acks: min(t.rule.Synchronous, len(others))}
-	for _, h := range others {
-		g.Hosts = append(g.Hosts, h.Host)
-	}
-	slices.SortFunc(g.Hosts, netip.Addr.Compare)
-	return g
-}
-
-func (t *step) write(n Topology) {
-	n.DataHosts, n.Lineage = t.dataHosts(), t.Mark.Lineage.and(n.Lineage).trimmed(t.Shown)
-	t.Pending = n
-	t.do(Write{t.await(Writing), n})
-}
-
-// written continues after the note was stored.
-func (t *step) written(ev Done) {
-	if ev.Err == nil {
-		t.learn(t.Pending)
-	}
-	t.Covered = ev.Err == nil && slices.ContainsFunc(t.Pending.SyncGroups, func(g SyncGroup) bool { return g.Acks == 0 })
-	switch {
-	case ev.Err != nil && t.Phase == Taking:
-		t.giveUp(fmt.Errorf("the arbiter does not store the promotion: %w", ev.Err), true)
-	case ev.Err != nil: // perhaps it was stored
-		n := t.Pending
-		n.DataHosts, n.Lineage = t.Note.DataHosts, t.Note.Lineage // so that others are written again
-		for _, g := range t.Note.SyncGroups {
-			n = n.with(g)
-		}
-		t.Note = n
-	case t.Phase == Primary:
-		t.Note = t.Pending
-	case t.isPrimaryOf(t.Pending):
-		t.Note, t.System = t.Pending, t.Pending.SystemID
-		t.becomePrimary(unknown)
-		t.advance()
-	case t.at.Paused: // the takeover ends
-	case !t.Halted && t.System != "": // the server has started again meanwhile, so this host takes over anew (rule 5)
-		t.Note = t.Pending
-	default:
-		t.Note, t.System = t.Pending, t.Pending.SystemID
-		t.approve()
-		t.Halted = false
-		t.do(Promote{t.await(Promoting), t.Note.Timeline, t.Note.newest()})
-	}
-}
-
-func (t *step) promoted(ev Done) {
-	if ev.Err != nil {
-		t.kill()
-		t.end(fmt.Errorf("the server was not promoted: %w", ev.Err), true, true)
+// promoted handles the result of Promote.
+func (s *step) promoted(err error) {
+	if err != nil {
+		s.kill()
+		s.assumeServerDown()
+		s.becomeReplica(Outcome{Err: fmt.Errorf("the server was not promoted: %w", err), Yield: true})
 		return
 	}
-	t.Shown = History{Position: Position{t.Note.Timeline, t.Data.Offset}, Forks: append(slices.Clip(t.Data.Forks), t.Data.Position), GTIDSet: t.Data.GTIDSet}
-	t.Server.Up, t.Server.Writable, t.Server.History, t.Server.Replicas = true, true, t.Shown, nil
-	t.becomePrimary(t.Note.newest())
-}
-
-// hasNothing reports whether a host has answered that it has no complete copy of the data.
-func (t *step) hasNothing(h netip.Addr) bool {
-	return slices.ContainsFunc(t.Reports, func(r Reported) bool { return r.Host == h && r.Empty })
+	halted := s.Data.HaltedAt
+	s.Data.History = History{
+		Position: Position{Timeline: s.Lease.Topology.Timeline, Offset: halted.Offset},
+		Forks:    append(slices.Clip(halted.Forks), halted.Position),
+		GTIDSet:  halted.GTIDSet,
+	}
+	s.Server.History = s.Data.History
+	s.Server.Up = true
+	s.Server.Writable = true
+	s.Server.Replicas = nil
+	s.becomePrimary(s.Lease.Topology.newest())
 }

@@ -1,118 +1,87 @@
 package database
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 )
 
 // Topology is what the arbiter stores about a database, in the value of its lease.
 type Topology struct {
-	// SystemID identifies the data; "": no operator has chosen them yet.
+	// SystemID identifies the data; "": no operator has adopted any yet.
 	SystemID string `json:"system,omitempty"`
-	// Primary is the primary, Timeline that of its promotion, and Token that of the lease under which it got or kept the
-	// database. A lease with a higher token belongs to a host that is still taking over.
+	// Primary is the host of the primary, and Timeline the number of its promotion.
 	Primary  netip.Addr `json:"host,omitzero"`
 	Timeline uint64     `json:"timeline,omitempty"`
-	Token    uint64     `json:"token,omitempty"`
-	// DataHosts are the hosts with the database, ascending. Notes of earlier releases have none.
+	// Token identifies the lease under which the primary got or kept the database. A lease with a
+	// higher token belongs to a host that is still taking over.
+	Token uint64 `json:"token,omitempty"`
+	// DataHosts are the hosts with the database, ascending. Earlier releases store none.
 	DataHosts []netip.Addr `json:"data,omitempty"`
-	// SyncGroups has the newest one last. There is one, unless it is being changed. With none, commits wait for no replica.
+	// SyncGroups has the newest group last. There is only one, except while it is being changed.
+	// With none, commits wait for no replica.
 	SyncGroups []SyncGroup `json:"groups,omitempty"`
-	// Lineage has the latest promotions. Notes of earlier releases have none.
+	// Lineage has the latest promotions. Earlier releases store none.
 	Lineage Lineage `json:"lineage,omitzero"`
 }
 
-// SyncGroup is a set of hosts of which one is the primary. Need is how many of the others confirm each commit.
-type SyncGroup struct {
-	Hosts []netip.Addr `json:"hosts"` // ascending
-	Acks  int          `json:"need"`
-}
-
-func (g SyncGroup) has(h netip.Addr) bool { return slices.Contains(g.Hosts, h) }
-
-func (g SyncGroup) equal(o SyncGroup) bool { return g.Acks == o.Acks && slices.Equal(g.Hosts, o.Hosts) }
-
-// confirmsAs reports whether commits wait for the same replicas.
-func (g SyncGroup) confirmsAs(o SyncGroup) bool {
-	return g.Acks == o.Acks && (g.Acks <= 0 || slices.Equal(g.Hosts, o.Hosts))
-}
-
-// unknown is the group of a server that may do something else than it was told.
-var unknown = SyncGroup{Acks: -1}
-
-// missing returns the hosts of which a takeover needs at least one more, besides those that it has. With none, one of these
-// must have every transaction that the group has confirmed (rule 3).
-func (g SyncGroup) missing(has func(netip.Addr) bool) []netip.Addr {
-	silent := slices.DeleteFunc(slices.Clone(g.Hosts), has)
-	if len(silent) <= g.Acks {
-		return nil
+// newest returns the sync group that commits should wait for.
+func (t Topology) newest() SyncGroup {
+	if len(t.SyncGroups) == 0 {
+		return SyncGroup{}
 	}
-	return silent
+	return t.SyncGroups[len(t.SyncGroups)-1]
 }
 
-// others returns the hosts without one.
-func (g SyncGroup) others(than netip.Addr) []netip.Addr {
-	return slices.DeleteFunc(slices.Clone(g.Hosts), func(h netip.Addr) bool { return h == than })
+// CountsOn reports whether a host is in a sync group, so that a takeover may need its data.
+func (t Topology) CountsOn(host netip.Addr) bool {
+	return slices.ContainsFunc(t.SyncGroups, func(g SyncGroup) bool { return g.Has(host) })
 }
 
-// String returns the group in words.
-func (g SyncGroup) String() string {
-	var names []string
-	for _, h := range g.Hosts {
-		names = append(names, h.String())
-	}
-	return fmt.Sprintf("%d of %s", g.Acks, strings.Join(names, ", "))
+// leavesOut reports whether there are sync groups, and a host is in none of them.
+func (t Topology) leavesOut(host netip.Addr) bool { return len(t.SyncGroups) > 0 && !t.CountsOn(host) }
+
+// hasGroupWithoutAcks reports whether some confirmed commits may have waited for no replica.
+func (t Topology) hasGroupWithoutAcks() bool {
+	return slices.ContainsFunc(t.SyncGroups, func(g SyncGroup) bool { return g.Acks == 0 })
 }
 
-// counts reports whether a takeover may need the data of a host.
-func (n Topology) counts(h netip.Addr) bool {
-	return slices.ContainsFunc(n.SyncGroups, func(g SyncGroup) bool { return g.has(h) })
-}
-
-// missing returns the hosts that are missing in one of the groups, see [Group.missing].
-func (n Topology) missing(has func(netip.Addr) bool) []netip.Addr {
-	for _, g := range n.SyncGroups {
-		if silent := g.missing(has); silent != nil {
-			return silent
+// missing returns [SyncGroup.Missing] of the first group that has too few hosts available.
+func (t Topology) missing(isAvailable func(netip.Addr) bool) []netip.Addr {
+	for _, g := range t.SyncGroups {
+		if hosts := g.Missing(isAvailable); hosts != nil {
+			return hosts
 		}
 	}
 	return nil
 }
 
-// maxListed is how many hosts all groups of a note may list together: the lease has room for that.
+// maxListed is how many hosts all sync groups may list together. The value of the lease has room
+// for these.
 const maxListed = 18
 
-// with returns the note with one more group. If replicas come and go faster than the groups are settled, the oldest ones become
-// one.
-func (n Topology) with(g SyncGroup) Topology {
-	n.SyncGroups = append(slices.DeleteFunc(slices.Clone(n.SyncGroups), g.equal), g)
-	for len(n.SyncGroups) > 2 && n.listed() > maxListed {
-		n.SyncGroups[1] = n.SyncGroups[0].and(n.SyncGroups[1])
-		n.SyncGroups = n.SyncGroups[1:]
+// with returns the topology with a new newest sync group. If replicas come and go faster than the
+// groups settle, the oldest groups are merged.
+func (t Topology) with(g SyncGroup) Topology {
+	t.SyncGroups = append(without(t.SyncGroups, g.Equal), g)
+	for len(t.SyncGroups) > 2 && t.listed() > maxListed {
+		t.SyncGroups[1] = t.SyncGroups[0].Merge(t.SyncGroups[1])
+		t.SyncGroups = t.SyncGroups[1:]
 	}
-	return n
+	return t
 }
 
-func (n Topology) listed() (hosts int) {
-	for _, g := range n.SyncGroups {
+func (t Topology) listed() (hosts int) {
+	for _, g := range t.SyncGroups {
 		hosts += len(g.Hosts)
 	}
 	return hosts
 }
 
-// and returns a group that stands for two: enough reports of it are enough of both.
-func (g SyncGroup) and(o SyncGroup) SyncGroup {
-	hosts := slices.Concat(g.Hosts, o.Hosts)
-	slices.SortFunc(hosts, netip.Addr.Compare)
-	return SyncGroup{Hosts: slices.Compact(hosts), Acks: min(g.Acks, o.Acks)}
-}
-
-// newest returns the group that commits wait for.
-func (n Topology) newest() SyncGroup {
-	if len(n.SyncGroups) == 0 {
-		return SyncGroup{}
+// lineage returns the promotions of the topology. If an earlier release has stored it, any promotion
+// up to its timeline may have happened, also one that lost transactions.
+func (t Topology) lineage() Lineage {
+	if t.Lineage.isZero() {
+		return Lineage{Unnamed: t.Timeline, Loss: t.Timeline}
 	}
-	return n.SyncGroups[len(n.SyncGroups)-1]
+	return t.Lineage
 }

@@ -1,130 +1,185 @@
 package database
 
-import (
-	"fmt"
-	"net/netip"
-	"slices"
-)
+import "net/netip"
 
-// This file keeps the mark of this host up to date. Replicas tell the primary how far they are, and it answers what is confirmed.
+// This file keeps the watermark of this host up to date. Each replica sends its progress to the
+// primary, which responds with the commit point: how far transactions are confirmed.
 
-// learn keeps what a note says about promotions and data hosts.
-func (t *step) learn(n Topology) {
-	if n.SystemID == "" {
+// Watermark is what a host stores about its data, on the disk of the daemon. It shows whether the
+// data have gone back. Nothing waits for that write, so the stored value can be a few seconds old.
+type Watermark struct {
+	// SystemID identifies the data that were last complete, and RunID the run of their server.
+	// SystemID is "" if this host has never had complete data.
+	SystemID string `json:"system,omitempty"`
+	RunID    string `json:"run,omitempty"`
+	// Confirmed is how far this host has had transactions that it knows to be confirmed.
+	Confirmed History `json:"confirmed,omitzero"`
+	// Lineage and DataHosts come from the topologies that this host has seen. The arbiter can lose
+	// them.
+	Lineage   Lineage      `json:"lineage,omitzero"`
+	DataHosts []netip.Addr `json:"hosts,omitempty"`
+}
+
+// recordTopology copies the promotions and the data hosts of a topology into the watermark.
+func (s *step) recordTopology(t Topology) {
+	if t.SystemID == "" {
 		return
 	}
-	if t.Mark.SystemID != "" && t.Mark.SystemID != n.SystemID {
-		t.Mark = Watermark{}
+	w := &s.Data.Watermark
+	if w.SystemID != "" && w.SystemID != t.SystemID {
+		*w = Watermark{}
 	}
-	t.Mark.Lineage = t.Mark.Lineage.and(n.lineage()).trimmed(t.Shown)
-	if len(n.DataHosts) > 0 {
-		t.Mark.DataHosts = n.DataHosts
-	}
-}
-
-// accept notes that a promotion is one of the database.
-func (t *step) accept(h History) {
-	if h.Timeline != 0 && !t.Mark.Lineage.has(h) {
-		t.Mark.Lineage = t.Mark.Lineage.with(h.promotion()).trimmed(t.Shown)
+	s.recordLineage(t.lineage())
+	if len(t.DataHosts) > 0 {
+		w.DataHosts = t.DataHosts
 	}
 }
 
-// approve notes that the data of this host are complete: they have all that a primary had, or are its own.
-func (t *step) approve() {
-	t.accept(t.Shown)
-	t.Mark.SystemID, t.Mark.RunID, t.Goal = t.System, t.Server.RunID, History{}
-	if !t.Shown.Contains(t.Mark.Confirmed) { // the primary lacks it, and nothing of it is left to protect
-		t.Mark.Confirmed = History{}
+func (s *step) recordLineage(l Lineage) {
+	w := &s.Data.Watermark
+	w.Lineage = w.Lineage.merge(l).trimmed(s.Data.History)
+}
+
+// recordPromotion records that the promotion of a history belongs to the database.
+func (s *step) recordPromotion(h History) {
+	w := &s.Data.Watermark
+	if h.Timeline != 0 && !w.Lineage.has(h) {
+		w.Lineage = w.Lineage.with(promotionOf(h)).trimmed(s.Data.History)
 	}
 }
 
-// advance moves the mark after a look.
-func (t *step) advance() {
-	s := t.Server
+// recordPrimary records the promotion of the primary, and makes its position the catch-up target.
+func (s *step) recordPrimary(from Source) {
+	s.recordPromotion(from.History)
+	s.Data.CatchUp.Target = from.History
+	lineage := &s.Data.Watermark.Lineage
+	lineage.Loss = max(lineage.Loss, from.LossTimeline)
+}
+
+// markComplete records that the local data count: they have caught up with a primary, or they are
+// the data of the primary.
+func (s *step) markComplete() {
+	s.recordPromotion(s.Data.History)
+	s.Data.CatchUp.Target = History{}
+	w := &s.Data.Watermark
+	w.SystemID = s.Data.SystemID
+	w.RunID = s.Server.RunID
+	if !s.Data.History.Contains(w.Confirmed) {
+		w.Confirmed = History{} // the primary lacks these commits, so nothing is left to protect
+	}
+}
+
+// markCompleteIfCaughtUp lets incomplete data count once they have reached their target.
+func (s *step) markCompleteIfCaughtUp() {
+	catchUp := s.Data.CatchUp
+	hasTarget := catchUp.Target.Timeline != 0 && catchUp.RunID == s.Server.RunID
+	if hasTarget && s.assess().Grade == Incomplete && s.Server.CrashSafe().Contains(catchUp.Target) {
+		s.markComplete()
+	}
+}
+
+// needsCatchUpTarget reports whether a streaming replica has yet to learn how far it must get to
+// count.
+func (s *step) needsCatchUpTarget() bool {
+	catchUp := s.Data.CatchUp
+	hasTarget := catchUp.Target.Timeline == s.AsReplica.Topology.Timeline && catchUp.RunID == s.Server.RunID
+	return !hasTarget && s.assess().Grade == Incomplete && !s.Server.Filtered
+}
+
+// advanceWatermark updates the watermark after a poll.
+func (s *step) advanceWatermark() {
+	server, w := s.Server, &s.Data.Watermark
 	switch {
-	case t.Phase == Primary && s.Writable && s.Timeline == t.Note.Timeline:
-		if !s.Contains(t.Mark.Confirmed) { // somebody has reset its log, and it counts anew: no mark can be compared with it
-			t.Mark.Lineage.Loss = s.Timeline + 1
+	case s.Phase == Primary && server.Writable && server.Timeline == s.Lease.Topology.Timeline:
+		if !server.Contains(w.Confirmed) {
+			// Somebody has reset the log, and its offsets start again. No watermark is comparable.
+			w.Lineage.Loss = server.Timeline + 1
 		}
-		t.approve()
-		t.count()
-	case t.Phase != Replica || !s.Streaming || !t.isOurs():
-	case t.judge().Verdict != Complete:
-		t.arrive()
-	case s.Volatile && t.Mark.RunID != s.RunID: // an earlier release had no mark, or nothing is promised
-		t.approve()
-	case t.rule.Synchronous > 0 && s.Source == t.Seen.Primary && s.Timeline == t.Seen.Timeline && !t.Mark.Confirmed.Contains(s.whole()):
-		t.do(Tell{s.Source, s.whole()})
+		s.markComplete()
+		s.advanceCommitPoint()
+	case s.Phase != Replica || !server.Streaming || !s.hasOurData():
+	case s.assess().Grade != Complete:
+		s.markCompleteIfCaughtUp()
+	case server.Volatile && w.RunID != server.RunID:
+		s.markComplete() // an earlier release stored no watermark, or replication is asynchronous
+	case s.cfg.Synchronous > 0 && s.hasProgressToSend():
+		s.emit(SendProgress{Host: server.Source, History: server.CrashSafe()})
 	}
 }
 
-// arrive lets incomplete data count if they have reached their goal.
-func (t *step) arrive() {
-	if t.Goal.Timeline != 0 && t.GoalRun == t.Server.RunID && t.judge().Verdict == Incomplete && t.Server.whole().Contains(t.Goal) {
-		t.approve()
+// hasProgressToSend reports whether this replica has transactions of its primary that it does not
+// know to be confirmed.
+func (s *step) hasProgressToSend() bool {
+	t := s.AsReplica.Topology
+	isOnTimeline := s.Server.Source == t.Primary && s.Server.Timeline == t.Timeline
+	return isOnTimeline && !s.Data.Watermark.Confirmed.Contains(s.Server.CrashSafe())
+}
+
+// progressReceived records how far a replica of this primary is.
+func (s *step) progressReceived(ev ProgressReceived) {
+	if s.Phase == Primary && ev.Timeline == s.Lease.Topology.Timeline {
+		isReplaced := func(p ProgressReceived) bool { return p.Host == ev.Host }
+		s.AsPrimary.Progress = append(without(s.AsPrimary.Progress, isReplaced), ev)
+		s.advanceCommitPoint()
 	}
 }
 
-// wantsGoal reports whether a replica that follows has to find out how far it must come to count.
-func (t *step) wantsGoal() bool {
-	return t.judge().Verdict == Incomplete && !t.Server.Filtered && (t.Goal.Timeline != t.Seen.Timeline || t.GoalRun != t.Server.RunID)
-}
-
-// told notes how far a replica of this primary is.
-func (t *step) told(ev ProgressReceived) {
-	if t.Phase == Primary && ev.Timeline == t.Note.Timeline {
-		t.Followers = append(slices.DeleteFunc(slices.Clone(t.Followers), func(f ProgressReceived) bool { return f.Host == ev.Host }), ev)
-		t.count()
+func (s *step) commitPointReceived(ev CommitPointReceived) {
+	if s.Phase == Replica && s.assess().Grade == Complete {
+		s.raiseConfirmed(ev.History)
 	}
 }
 
-// count confirms what the primary and enough replicas of its group have, as a commit does.
-func (t *step) count() {
-	g := t.Note.newest()
-	t.Followers = slices.DeleteFunc(slices.Clone(t.Followers), func(f ProgressReceived) bool { return !g.has(f.Host) })
-	if len(t.Note.SyncGroups) == 0 || !t.Group.confirmsAs(g) || t.Server.Timeline != t.Note.Timeline {
+// advanceCommitPoint treats as confirmed what the primary and enough replicas of its sync group
+// have. A commit waits for the same condition.
+func (s *step) advanceCommitPoint() {
+	t := s.Lease.Topology
+	group := t.newest()
+	hasLeft := func(p ProgressReceived) bool { return !group.Has(p.Host) }
+	s.AsPrimary.Progress = without(s.AsPrimary.Progress, hasLeft)
+	groupIsInEffect := len(t.SyncGroups) > 0 && s.AsPrimary.SyncGroup.WaitsLike(group)
+	if !groupIsInEffect || s.Server.Timeline != t.Timeline {
 		return
 	}
-	if g.Acks == 0 {
-		t.confirm(t.Server.whole())
+	if group.Acks == 0 {
+		s.raiseConfirmed(s.Server.CrashSafe())
 	}
-	for _, f := range t.Followers {
-		have := 0
-		for _, o := range t.Followers {
-			if o.Contains(f.History) {
-				have++
-			}
-		}
-		if have >= g.Acks {
-			t.confirm(f.History)
+	for _, p := range s.AsPrimary.Progress {
+		if s.AsPrimary.replicasWith(p.History) >= group.Acks {
+			s.raiseConfirmed(p.History)
 		}
 	}
 }
 
-// confirm raises the mark to what is confirmed, as far as this host has that.
-func (t *step) confirm(h History) {
-	if own := t.Server.whole(); !own.Contains(h) {
-		if !h.Contains(own) {
+// replicasWith returns how many replicas have reported all transactions of a history.
+func (p PrimaryState) replicasWith(h History) (count int) {
+	for _, replica := range p.Progress {
+		if replica.Contains(h) {
+			count++
+		}
+	}
+	return count
+}
+
+// raiseConfirmed raises the watermark to a commit point, but not beyond the local data.
+func (s *step) raiseConfirmed(point History) {
+	if own := s.Server.CrashSafe(); !own.Contains(point) {
+		if !point.Contains(own) {
 			return
 		}
-		h = own
+		point = own
 	}
-	if h.Timeline != 0 && h.Contains(t.Mark.Confirmed) {
-		h.Forks = h.Forks[max(0, len(h.Forks)-maxPromotions):]
-		t.Mark.Confirmed = h
+	if point.Timeline != 0 && point.Contains(s.Data.Watermark.Confirmed) {
+		point.Forks = point.Forks[max(0, len(point.Forks)-maxPromotions):]
+		s.Data.Watermark.Confirmed = point
 	}
 }
 
-// protects reports whether a primary lacks confirmed transactions of this host, which nobody has given up. No rule lets that happen,
-// so a rule has failed (rule 23).
-func (t *step) protects(from History) bool {
-	c := t.Mark.Confirmed
-	isForgotten := len(from.Forks) > 0 && c.Timeline < from.Forks[0].Timeline
-	return c.Timeline >= t.Mark.Lineage.Loss && !isForgotten && !from.Contains(c)
-}
-
-// keep leaves the data as they are, because a primary lacks confirmed ones.
-func (t *step) keep(primary netip.Addr) {
-	t.Phase, t.Keeps = Out, true
-	t.Why = fmt.Sprintf("it has CONFIRMED transactions that the primary %s lacks, and keeps them. Save what you need from this host. To give them up, %s", primary, t.rebuild())
+// wouldLoseCommits reports whether a primary lacks confirmed transactions of this host that nobody
+// has given up. That happens only if another rule has failed (rule 23, keep confirmed commits).
+func (s *step) wouldLoseCommits(primary History) bool {
+	confirmed := s.Data.Watermark.Confirmed
+	isGivenUp := confirmed.Timeline < s.Data.Watermark.Lineage.Loss
+	isTooOldToCompare := len(primary.Forks) > 0 && confirmed.Timeline < primary.Forks[0].Timeline
+	return !isGivenUp && !isTooOldToCompare && !primary.Contains(confirmed)
 }

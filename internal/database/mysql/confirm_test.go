@@ -143,8 +143,8 @@ func TestConfirmations(t *testing.T) {
 	one.Start()
 	if err := needs.Poll(func() error { // somebody is told of the extra transaction
 		s := one.Driver.State()
-		if !strings.Contains(s.Why, "it has transactions that "+two.Addr.String()+" lacks") {
-			return fmt.Errorf("%v: %s", s, s.Why)
+		if !strings.Contains(s.Wait.Why, "it has transactions that "+two.Addr.String()+" lacks") {
+			return fmt.Errorf("%v: %s", s, s.Wait.Why)
 		}
 		return nil
 	}); err != nil {

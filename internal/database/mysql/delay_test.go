@@ -62,7 +62,7 @@ func TestDelay(t *testing.T) {
 	kill(t, c.Hosts[1].Server.(testServer))
 	replica.Must("STOP REPLICA", "CHANGE REPLICATION SOURCE TO SOURCE_CONNECT_RETRY = 2")
 	replica.Start()
-	note := c.Hosts[1].Driver.State().Note
+	note := c.Hosts[1].Driver.State().Lease.Topology
 	if r, err := replica.Driver.ReportPosition(t.Context(), database.RequestPosition{Token: note.Token, SystemID: note.SystemID}); err != nil || !r.Empty {
 		t.Errorf("it lacks confirmed rows, and its report counts in a takeover: %v", err)
 	}

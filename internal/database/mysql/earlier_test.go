@@ -35,7 +35,7 @@ func TestEarlierDisk(t *testing.T) {
 	newest, err := two.Driver.Source(t.Context())
 	if err == nil {
 		err = needs.Poll(func() error {
-			if mark := one.Driver.State().Mark.Confirmed; !mark.Contains(newest.History) {
+			if mark := one.Driver.State().Data.Watermark.Confirmed; !mark.Contains(newest.History) {
 				return fmt.Errorf("the mark stays at %v", mark)
 			}
 			return nil

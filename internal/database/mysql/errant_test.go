@@ -33,14 +33,14 @@ func TestMaintenanceOnReplica(t *testing.T) {
 	}
 	one.Insert(2, 1)
 	if err := needs.Poll(func() error {
-		if why := two.Driver.State().Why; s.home.maria && !strings.Contains(why, advice) { // MySQL goes on until it has to follow again
+		if why := two.Driver.State().Wait.Why; s.home.maria && !strings.Contains(why, advice) { // MySQL goes on until it has to follow again
 			return fmt.Errorf("the replica says %q", why)
 		}
 		return nil
 	}); err != nil {
 		t.Error(err)
 	}
-	t.Log(two.Driver.State().Why)
+	t.Log(two.Driver.State().Wait.Why)
 }
 
 // TestStatementEndsBeforeChecksum: whatever bytes follow the statement of an event, they are no part of it.

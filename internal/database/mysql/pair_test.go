@@ -67,11 +67,11 @@ func TestMissingDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 2 {
-			run := two.Driver.State().Last
+			run := two.Driver.State().Process.LastTaskID
 			two.Driver.Rebuild()
 			if err := needs.Poll(func() error {
-				if st := two.Driver.State(); st.Last == run || st.Task != database.None || !strings.Contains(st.CopyError, "mistake") {
-					return fmt.Errorf("%v: %s", st, st.CopyError)
+				if st := two.Driver.State(); st.Process.LastTaskID == run || st.Task.Kind != database.NoTask || !strings.Contains(st.Recovery.CopyError, "mistake") {
+					return fmt.Errorf("%v: %s", st, st.Recovery.CopyError)
 				}
 				return nil
 			}); err != nil {

@@ -81,7 +81,7 @@ func TestRequirements(t *testing.T) {
 	two.Start()
 	if err := needs.Poll(func() error {
 		if s := two.Driver.State(); !s.Server.Streaming {
-			return fmt.Errorf("%v: %s", s, s.Why)
+			return fmt.Errorf("%v: %s", s, s.Wait.Why)
 		}
 		return nil
 	}); err != nil {

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/servertest"
 	"murakumo/internal/database/service"
@@ -348,7 +349,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 			return nil
 		default:
 			s := c.Hosts[1].Driver.State()
-			return fmt.Errorf("nothing was discarded: %v, %s", s, s.Why)
+			return fmt.Errorf("nothing was discarded: %v, %s", s, s.Wait.Why)
 		}
 	}); err != nil {
 		t.Fatal(err)
@@ -363,7 +364,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	t.Log("a planned switchover")
 	earlier := c.Hosts[2].Server.(testServer)
 	before, _ := earlier.process()
-	c.Hosts[2].Driver.Leave(true, false)
+	c.Hosts[2].Driver.Leave(database.Leave{Planned: true})
 	if err := <-c.Hosts[2].Ended; err != nil {
 		t.Error(err)
 	}
@@ -388,7 +389,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	run := last.run()
 	kill(t, last)
 	leftOut := func() error {
-		s, group := c.Hosts[2].Driver.State(), c.Hosts[0].Driver.State().Note.SyncGroups
+		s, group := c.Hosts[2].Driver.State(), c.Hosts[0].Driver.State().Lease.Topology.SyncGroups
 		if s.Server.RunID == run || !s.Server.Streaming || !s.Server.Filtered || !strings.Contains(s.Server.Unready, "replicate_ignore_table = test.ticks ("+filter+")") || len(group) != 1 || len(group[0].Hosts) != 2 {
 			return fmt.Errorf("%v, %q, groups %v", s, s.Server.Unready, group)
 		}

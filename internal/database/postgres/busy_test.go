@@ -106,7 +106,7 @@ func TestBusyServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	server(second).signalAll(t, "checkpointer", syscall.SIGSTOP)
-	both := first.Driver.State().Group
+	both := first.Driver.State().AsPrimary.SyncGroup
 	if err := second.Server.Promote(t.Context(), r.Timeline+1, both); err != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ func TestEarlierDisk(t *testing.T) {
 	rows = append(rows, one.Confirmed(10, 3)...)
 	newer, err := one.Server.Poll(t.Context())
 	if err := errors.Join(err, needs.Poll(func() error {
-		if mark := two.Driver.State().Mark; mark.Confirmed.Compare(newer.Position) < 0 {
+		if mark := two.Driver.State().Data.Watermark; mark.Confirmed.Compare(newer.Position) < 0 {
 			return fmt.Errorf("it has stored %+v", mark)
 		}
 		return nil
@@ -55,7 +55,7 @@ func TestEarlierDisk(t *testing.T) {
 	if err := c.Try(1); err == nil {
 		t.Error("it takes over with data that lack confirmed rows")
 	}
-	if j := two.Driver.State().Judgement; !strings.Contains(j.Why, "its data have gone back") {
+	if j := two.Driver.State().Data.Assessment; !strings.Contains(j.Why, "its data have gone back") {
 		t.Errorf("it says %+v", j)
 	}
 

@@ -17,7 +17,7 @@ func TestAbandonedTimeline(t *testing.T) {
 	s := second.Server.(testServer)
 	c.Take(0)
 	c.Settled(0)
-	group := first.Driver.State().Group
+	group := first.Driver.State().AsPrimary.SyncGroup
 	hear := func() database.PositionReport {
 		t.Helper()
 		second.Stop()

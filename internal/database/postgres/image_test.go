@@ -53,7 +53,7 @@ func TestImageIsLeftAlone(t *testing.T) {
 		t.Helper()
 		if err := needs.Poll(func() error {
 			if s := second.Driver.State(); s.Phase != database.Out || !s.Server.Up {
-				return errors.New(s.String() + ": " + s.Why)
+				return errors.New(s.String() + ": " + s.Wait.Why)
 			}
 			return nil
 		}); err != nil {

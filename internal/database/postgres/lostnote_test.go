@@ -19,7 +19,7 @@ func TestArbiterBeginsAnew(t *testing.T) {
 	c.Settled(0)
 	one.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	if err := needs.Poll(func() error {
-		if m := two.Driver.State().Mark; len(m.DataHosts) != 2 {
+		if m := two.Driver.State().Data.Watermark; len(m.DataHosts) != 2 {
 			return fmt.Errorf("the replica has not stored the data hosts: %+v", m)
 		}
 		return nil

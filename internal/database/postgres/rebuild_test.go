@@ -56,8 +56,8 @@ func TestRebuild(t *testing.T) {
 	second.Start()
 	second.Driver.Rebuild()
 	if err := needs.Poll(func() error {
-		if st := second.Driver.State(); !strings.Contains(st.Why, "missing") || st.Server.Empty || st.Rebuild {
-			return errors.New(st.String() + ": " + st.Why)
+		if st := second.Driver.State(); !strings.Contains(st.Wait.Why, "missing") || st.Server.Empty || st.Recovery.RebuildOrdered {
+			return errors.New(st.String() + ": " + st.Wait.Why)
 		}
 		return nil
 	}); err != nil {
@@ -93,8 +93,8 @@ func TestRebuildStrict(t *testing.T) {
 	}
 	second.Start()
 	if err := needs.Poll(func() error { // until then, the copy begins at once
-		if st := second.Driver.State(); !st.Refuses {
-			return errors.New(st.String() + ": " + st.Why)
+		if st := second.Driver.State(); !st.Wait.ServerFailed {
+			return errors.New(st.String() + ": " + st.Wait.Why)
 		}
 		return nil
 	}); err != nil {

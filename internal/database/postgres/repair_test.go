@@ -215,7 +215,7 @@ func TestShortPromotion(t *testing.T) {
 	c.Take(0)
 	c.Settled(0)
 	first.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
-	both := first.Driver.State().Group
+	both := first.Driver.State().AsPrimary.SyncGroup
 	first.Stop()
 	second.Stop()
 	r, err := server.Halt(t.Context())

@@ -366,7 +366,7 @@ func TestServers(t *testing.T) {
 	}
 
 	t.Log("a planned switchover")
-	c.Hosts[2].Driver.Leave(true, false)
+	c.Hosts[2].Driver.Leave(database.Leave{Planned: true})
 	if err := <-c.Hosts[2].Ended; err != nil {
 		t.Error(err)
 	}

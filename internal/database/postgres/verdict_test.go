@@ -20,7 +20,7 @@ func TestOnlyProofCounts(t *testing.T) {
 		t.Helper()
 		if err := needs.Poll(func() error {
 			if s := h.Driver.State(); !is(s) {
-				return fmt.Errorf("%v: not %s: %v, %q, %+v, %+v", h.Addr, what, s, s.Why, s.Judgement, s.Mark)
+				return fmt.Errorf("%v: not %s: %v, %q, %+v, %+v", h.Addr, what, s, s.Wait.Why, s.Data.Assessment, s.Data.Watermark)
 			}
 			return nil
 		}); err != nil {
@@ -42,14 +42,14 @@ func TestOnlyProofCounts(t *testing.T) {
 	three.Must("SELECT pg_promote()::text")
 	rows := one.Confirmed(0, 3)
 	becomes(one, "without the third host", func(s database.State) bool {
-		return len(s.Note.SyncGroups) == 1 && len(s.Note.SyncGroups[0].Hosts) == 2
+		return len(s.Lease.Topology.SyncGroups) == 1 && len(s.Lease.Topology.SyncGroups[0].Hosts) == 2
 	})
 	end(one)
 	c.Cut(0)
 	three.Start()
 	c.Take(1)
 	c.Expect(1, rows, all)
-	becomes(three, "out", func(s database.State) bool { return s.Phase == database.Out && s.AwaitsChoice() })
+	becomes(three, "out", func(s database.State) bool { return s.Phase == database.Out && s.AwaitsAdoption() })
 
 	t.Log("a wrong note lets a host take over that lacks confirmed rows")
 	rows = append(rows, two.Confirmed(10, 3)...)
@@ -57,7 +57,7 @@ func TestOnlyProofCounts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	becomes(two, "marked", func(s database.State) bool { return s.Mark.Confirmed.Compare(st.Position) >= 0 })
+	becomes(two, "marked", func(s database.State) bool { return s.Data.Watermark.Confirmed.Compare(st.Position) >= 0 })
 	end(two)
 	c.Mend()
 	c.Cut(1)
@@ -66,6 +66,6 @@ func TestOnlyProofCounts(t *testing.T) {
 	c.Take(0)
 	c.Mend()
 	two.Start()
-	becomes(two, "keeping its data", func(s database.State) bool { return s.Keeps })
+	becomes(two, "keeping its data", func(s database.State) bool { return s.Data.HasOrphanedCommits })
 	c.Expect(1, rows, all)
 }

@@ -53,8 +53,8 @@ func TestRestartedPrimary(t *testing.T) {
 		if s.Phase == database.Primary {
 			t.Fatal("the server has taken over with its last save")
 		}
-		if !strings.Contains(s.Why, "waits for "+second.host) {
-			return errors.New(s.Why)
+		if !strings.Contains(s.Wait.Why, "waits for "+second.host) {
+			return errors.New(s.Wait.Why)
 		}
 		return nil
 	}))

@@ -111,13 +111,13 @@ func (h *Host) Start() {
 	rule.Self = h.Addr
 	var mark database.Watermark
 	if h.Driver != nil {
-		mark = h.Driver.State().Mark
+		mark = h.Driver.State().Data.Watermark
 	}
 	driver := database.NewRunner(database.RunnerOptions{
-		Name: "db", Config: rule, Server: h.Server, Topologies: h, Peers: h, Situation: h.situation, System: h.note.SystemID, Mark: mark,
-		Ended:     func(err error, _ bool) { h.Ended <- err },
-		Discarded: func(what string) { h.Discarded <- what },
-		Warned:    func(why string) { h.Warned <- why },
+		Name: "db", Config: rule, Server: h.Server, Topologies: h, Peers: h, Situation: h.situation, SystemID: h.note.SystemID, Watermark: mark,
+		OnOutcome: func(o database.Outcome) { h.Ended <- o.Err },
+		OnDiscard: func(what string) { h.Discarded <- what },
+		OnWarning: func(why string) { h.Warned <- why },
 		Log:       slog.New(slog.NewTextHandler(h.t.Output(), nil)).With("host", h.Addr),
 	})
 	h.mu.Lock()
@@ -210,7 +210,7 @@ func (h *Host) situation() database.Situation {
 	defer h.mu.Unlock()
 	at := database.Situation{Adopted: h.Addr == h.Hosts[0].Addr}
 	if !h.cut[h.Addr] {
-		at.Newest = h.version
+		at.LeaseVersion = h.version
 	}
 	for _, o := range h.Hosts {
 		if o != h && o.Addr != h.unknown {
@@ -281,13 +281,13 @@ func (c *Cluster) Try(i int) error {
 	c.mu.Unlock()
 	for _, o := range c.Hosts {
 		if o.Addr == old && o != h {
-			o.Driver.Lost()
+			o.Driver.LeaseLost()
 		}
 	}
 	for len(h.Ended) > 0 {
 		<-h.Ended // that it lost an earlier lease
 	}
-	h.Driver.Take(database.Take{Token: token, Note: note})
+	h.Driver.Take(database.Take{Token: token, Topology: note})
 	select {
 	case err := <-h.Ended:
 		return err
@@ -302,12 +302,12 @@ func (c *Cluster) Settled(primary int) {
 	begin := time.Now()
 	if err := needs.Poll(func() error {
 		for i, h := range c.Hosts { // one that is about to connect again would undo what a test does to it
-			if s := h.Driver.State(); i != primary && (!s.Server.Streaming || s.Task != database.None || s.Judgement.Usable && s.Judgement.Verdict != database.Complete) {
-				return fmt.Errorf("host %d does not follow yet: %v: %s", i, s, s.Why)
+			if s := h.Driver.State(); i != primary && (!s.Server.Streaming || s.Task.Kind != database.NoTask || s.Data.Assessment.Usable && s.Data.Assessment.Grade != database.Complete) {
+				return fmt.Errorf("host %d does not follow yet: %v: %s", i, s, s.Wait.Why)
 			}
 		}
 		s := c.Hosts[primary].Driver.State()
-		if s.Phase == database.Primary && s.Proven && len(s.Server.Replicas) == len(c.Hosts)-1 && len(s.Note.SyncGroups) == 1 && len(s.Group.Hosts) == len(c.Hosts) {
+		if s.Phase == database.Primary && s.AsPrimary.CommitTested && len(s.Server.Replicas) == len(c.Hosts)-1 && len(s.Lease.Topology.SyncGroups) == 1 && len(s.AsPrimary.SyncGroup.Hosts) == len(c.Hosts) {
 			return nil
 		}
 		return fmt.Errorf("not all hosts follow %d: %+v", primary, s)

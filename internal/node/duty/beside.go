@@ -112,7 +112,7 @@ func (r *Database) checkBeside(ctx context.Context) {
 		s := r.runner.State()
 		primary := s.Phase == database.Primary
 		if cfg != nil {
-			wanted = fmt.Sprint(cfg.Script, cfg.Rule, primary, s.Token)
+			wanted = fmt.Sprint(cfg.Script, cfg.Rule, primary, s.Lease.Token)
 		}
 		if wanted != running {
 			end()

@@ -85,8 +85,8 @@ func (x *Duty) newDatabase(cfg *config.Database) *Database {
 	system, mark := r.storedMark()
 	r.runner = database.NewRunner(database.RunnerOptions{
 		Name: x.name, Config: database.Config{Self: x.Self, Synchronous: cfg.Synchronous, Asynchronous: !cfg.Confirms, Strict: cfg.Strict},
-		Server: r.server, Topologies: r, Peers: r, Situation: r.situation, Ended: r.ended, Changed: r.changed, Discarded: r.discarded,
-		Warned: r.warn, System: system, Mark: mark, Log: x.Log,
+		Server: r.server, Topologies: r, Peers: r, Situation: r.situation, OnOutcome: r.ended, OnStep: r.changed, OnDiscard: r.discarded,
+		OnWarning: r.warn, SystemID: system, Watermark: mark, Log: x.Log,
 	})
 	return r
 }
@@ -138,8 +138,8 @@ func (r *Database) situation() database.Situation {
 	at := database.Situation{Adopted: r.adopted.Load(), AcceptLoss: r.acceptLoss.Load()}
 	if k := r.Leases.Get(r.name); k != nil {
 		_, version := k.Value()
-		at.Newest = uint64(version)
-		at.Stuck = k.Grant().Token != 0 && !r.Leases.Arbiter.Works()
+		at.LeaseVersion = uint64(version)
+		at.ArbiterDown = k.Grant().Token != 0 && !r.Leases.Arbiter.Works()
 	}
 	at.Lost = r.promotion().lost
 	_, at.Paused = r.State.Pause(r.name)
@@ -155,7 +155,7 @@ func (r *Database) situation() database.Situation {
 			at.Asynchronous = append(at.Asynchronous, e.Owner)
 		}
 		if e.Candidate().Late > 0 {
-			at.Late = append(at.Late, e.Owner)
+			at.Lagging = append(at.Lagging, e.Owner)
 		}
 	}
 	return at
@@ -171,7 +171,7 @@ func isSilent(l gossip.Life, now time.Time, lifetime time.Duration) bool {
 // runHook does what the database needs before the hook of the duty. It returns false if that is nothing. The hook runs when
 // the server accepts writes, or when it no longer does.
 func (r *Database) runHook(e failover.DutyEffect) bool {
-	if e.Status != "active" && r.runner.State().Token == 0 {
+	if e.Status != "active" && r.runner.State().Lease.Token == 0 {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.down = time.Time{}
@@ -186,7 +186,7 @@ func (r *Database) runHook(e failover.DutyEffect) bool {
 		r.leave(r.Hooks.Expect())
 		_, _, removed := r.Records.Service(r.name)
 		planned := e.Reason != failover.ReasonFailover && e.Reason != failover.ReasonConflict || e.Why.Is(cause.Undelivered)
-		r.runner.Leave(planned, removed || e.Reason == failover.ReasonShutdown)
+		r.runner.Leave(database.Leave{Planned: planned, Final: removed || e.Reason == failover.ReasonShutdown})
 	}
 	return true
 }
@@ -209,16 +209,16 @@ func (r *Database) leave(over func()) {
 func (r *Database) take() {
 	k := r.Leases.Get(r.name)
 	if k == nil || k.Grant().Token == 0 {
-		r.ended(errors.New("this host does not hold the lease"), false)
+		r.ended(database.Outcome{Err: errors.New("this host does not hold the lease")})
 		return
 	}
 	v, _ := k.Value()
 	note, err := noteOf(v.Data)
 	if err != nil {
-		r.ended(err, true)
+		r.ended(database.Outcome{Err: err, Yield: true})
 		return
 	}
-	r.runner.Take(database.Take{Token: k.Grant().Token, Note: note, Doubtful: v.Doubtful})
+	r.runner.Take(database.Take{Token: k.Grant().Token, Topology: note, Doubtful: v.Doubtful})
 }
 
 // noteOf returns the note that the arbiter stores with a lease.
@@ -232,7 +232,8 @@ func noteOf(data []byte) (n database.Topology, err error) {
 }
 
 // ended reports the end of what runHook began.
-func (r *Database) ended(err error, yield bool) {
+func (r *Database) ended(outcome database.Outcome) {
+	err := outcome.Err
 	defer r.leave(nil) // after the hook that follows
 	r.mu.Lock()
 	e := r.hook
@@ -250,7 +251,7 @@ func (r *Database) ended(err error, yield bool) {
 		r.mu.Lock()
 		r.fail = e.Status == "active"
 		r.mu.Unlock()
-		r.duty.driver.Failed(e.Number, err, yield)
+		r.duty.driver.Failed(e.Number, err, outcome.Yield)
 	default:
 		r.acceptLoss.Store(false)
 		r.promote(promotion{})
@@ -260,7 +261,7 @@ func (r *Database) ended(err error, yield bool) {
 
 // obstacle returns why this host may not take over, "" if it may.
 func (r *Database) obstacle() string {
-	if s := r.runner.State(); s.System == "" && !r.adopted.Load() {
+	if s := r.runner.State(); s.Data.SystemID == "" && !r.adopted.Load() {
 		return unchosen(r.name, s)
 	}
 	if old := r.Leases.Arbiter.DropData(); len(old) > 0 {
@@ -277,7 +278,7 @@ func (r *Database) obstacle() string {
 
 // unchosen returns why a host knows of no data that an operator has chosen, and what to do.
 func unchosen(alias string, s database.State) string {
-	if !s.Unchosen {
+	if !s.Data.NotAdopted {
 		return fmt.Sprintf("the arbiter has not told this host which data of %s count: mrkmctl arbiter shows what it waits for", alias)
 	}
 	return fmt.Sprintf("nobody has chosen the data of %[1]s yet: run mrkmctl adopt %[1]s on the host that has them", alias)
@@ -289,7 +290,7 @@ func whilePaused(s database.State, n database.Topology, self netip.Addr, why str
 	switch {
 	case s.Phase == database.Primary, s.IsPrimaryOf(n, self):
 		return "", ""
-	case !s.Known: // a daemon that restarts keeps the address until its first look
+	case !s.Polls.HasStatus: // a daemon that restarts keeps the address until its first look
 		return why, ""
 	}
 	return why, "its server is no primary, and the database is " + why
@@ -355,15 +356,15 @@ func (r *Database) changed(s database.State) {
 	}
 	r.mu.Unlock()
 	// This process stood still, lost the lease, and got another one before the duty noticed that.
-	if k := r.Leases.Get(r.name); k != nil && s.Token != 0 && k.Grant().Token > max(s.Token, r.retaken) {
+	if k := r.Leases.Get(r.name); k != nil && s.Lease.Token != 0 && k.Grant().Token > max(s.Lease.Token, r.retaken) {
 		r.retaken = k.Grant().Token
 		r.take()
 	}
 	r.storeMark(s)
-	if s.Keeps && s.Seen.Timeline != r.kept {
-		r.kept = s.Seen.Timeline
-		r.Log.Error("database: the primary lacks confirmed transactions of this host", "alias", r.name, "why", s.Why, "problem", database.Keeps.Code)
-		r.alarm(s.Why)
+	if s.Data.HasOrphanedCommits && s.AsReplica.Topology.Timeline != r.kept {
+		r.kept = s.AsReplica.Topology.Timeline
+		r.Log.Error("database: the primary lacks confirmed transactions of this host", "alias", r.name, "why", s.Wait.Why, "problem", database.OrphanedCommits.Code)
+		r.alarm(s.Wait.Why)
 	}
 	if r.cfg.Read != "" {
 		_, duty, _ := r.Records.Service(r.name) // after a restart, the duty is known before the phase
@@ -372,15 +373,15 @@ func (r *Database) changed(s database.State) {
 			r.Records.SetReads(r.cfg.Read, primary)
 		}
 	}
-	if s.Lateness() != r.lateness {
-		r.lateness = s.Lateness()
+	if s.LagRank() != r.lateness {
+		r.lateness = s.LagRank()
 		r.duty.driver.Wake()
 	}
 	if s.Server.Filtered != r.partial {
 		r.partial = s.Server.Filtered
 		r.Records.SetPartial(r.name, r.partial)
 	}
-	if s.System != "" {
+	if s.Data.SystemID != "" {
 		r.adopted.Store(false)
 	}
 }
@@ -418,27 +419,27 @@ func (r *Database) healthy() error {
 // healthOf returns the same for a state. With down, this host was the primary, and could not use its server any more for that reason.
 func healthOf(s database.State, down string) error {
 	switch {
-	case down != "" && s.Unseen > 0 && s.Server.Unready == "": // it hung, and the daemon ended it
+	case down != "" && s.Polls.Failures > 0 && s.Server.Unready == "": // it hung, and the daemon ended it
 		return errors.New("the server did not answer")
 	case down != "": // it may run, and refuse the daemon
 		return errors.New(cmp.Or(s.Server.Unready, down))
-	case !s.Known:
-		return errors.New(cmp.Or(s.Why, "the database was not looked at yet"))
+	case !s.Polls.HasStatus:
+		return errors.New(cmp.Or(s.Wait.Why, "the database was not looked at yet"))
 	case s.Server.RepairIncomplete && s.Server.Unready != "":
 		return s.Server.NoCopy()
 	case s.Phase == database.Out, s.Server.RepairIncomplete:
-		return errors.New(cmp.Or(s.Why, "a repair of the data was not completed"))
-	case s.Server.Empty, s.Rebuild, s.System != "" && s.Server.SystemID != s.System:
+		return errors.New(cmp.Or(s.Wait.Why, "a repair of the data was not completed"))
+	case s.Server.Empty, s.Recovery.RebuildOrdered, s.Data.SystemID != "" && s.Server.SystemID != s.Data.SystemID:
 		return s.Server.NoCopy()
-	case !s.Server.Up && s.Refuses && s.Why != "":
-		return errors.New(s.Why)
-	case !s.Server.Up && s.Unseen > 0:
+	case !s.Server.Up && s.Wait.ServerFailed && s.Wait.Why != "":
+		return errors.New(s.Wait.Why)
+	case !s.Server.Up && s.Polls.Failures > 0:
 		return errors.New("the server did not answer")
 	case !s.Server.Up:
 		return errors.New("the server does not run")
-	case s.Phase == database.Primary && s.Unfit:
-		return errors.New(s.Why)
-	case s.Unseen > 0: // it may only be busy. If it hangs, it has not worked since the last answer
+	case s.Phase == database.Primary && s.AsPrimary.Disk.WantsTakeover:
+		return errors.New(s.Wait.Why)
+	case s.Polls.Failures > 0: // it may only be busy. If it hangs, it has not worked since the last answer
 		return fmt.Errorf("the server does not answer: %w", check.ErrUnknown)
 	}
 	return nil
@@ -458,7 +459,7 @@ func (r *Database) readable() error {
 // awaitLook waits for the first look at the server. Until then, the health of an earlier run counts.
 func (r *Database) awaitLook(ctx context.Context) {
 	select {
-	case <-r.runner.Judged():
+	case <-r.runner.ServerKnown():
 	case <-ctx.Done():
 	}
 }

@@ -26,9 +26,9 @@ import (
 
 // Only a host with a complete copy of the right data can take over.
 func TestHealthOfDatabase(t *testing.T) {
-	good := database.State{Known: true, System: "7", Server: database.Status{SystemID: "7", Up: true}}
+	good := database.State{Polls: database.PollState{HasStatus: true}, Data: database.DataState{SystemID: "7"}, Server: database.Status{SystemID: "7", Up: true}}
 	empty, given, foreign, down := good, good, good, good
-	empty.Server.Empty, given.Rebuild, foreign.Server.SystemID, down.Server.Up = true, true, "8", false
+	empty.Server.Empty, given.Recovery.RebuildOrdered, foreign.Server.SystemID, down.Server.Up = true, true, "8", false
 	for _, s := range []database.State{{}, empty, given, foreign, down} {
 		if healthOf(s, "") == nil {
 			t.Errorf("healthy: %+v", s)
@@ -38,15 +38,15 @@ func TestHealthOfDatabase(t *testing.T) {
 		t.Error(err)
 	}
 	busy := good
-	busy.Unseen = 1
+	busy.Polls.Failures = 1
 	if err := healthOf(busy, ""); !errors.Is(err, check.ErrUnknown) { // otherwise a report of an outage would begin when the daemon gives up
 		t.Errorf("a server that may hang: %v", err)
 	}
-	down.Refuses, down.Why = true, "WRONGPASS" // it may run, and people read what it says
-	if err := healthOf(down, ""); err.Error() != down.Why {
+	down.Wait.ServerFailed, down.Wait.Why = true, "WRONGPASS" // it may run, and people read what it says
+	if err := healthOf(down, ""); err.Error() != down.Wait.Why {
 		t.Error(err)
 	}
-	down.Why, down.Server.Unready = "", "WRONGPASS" // the host looks for the next primary already
+	down.Wait.Why, down.Server.Unready = "", "WRONGPASS" // the host looks for the next primary already
 	if err := healthOf(down, "the server has ended"); err.Error() != "WRONGPASS" {
 		t.Error(err)
 	}
@@ -120,7 +120,7 @@ func testFirstLook(t *testing.T, server database.Server, want []failover.Health)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := config.Config{Duties: []config.Duty{{Name: "db", Database: &config.Database{}}}}
 		log := slog.New(slog.DiscardHandler)
-		r := &Database{runner: database.NewRunner(database.RunnerOptions{Server: server, System: "7", Log: log, Situation: func() database.Situation { return database.Situation{} }})}
+		r := &Database{runner: database.NewRunner(database.RunnerOptions{Server: server, SystemID: "7", Log: log, Situation: func() database.Situation { return database.Situation{} }})}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go func() { _ = r.runner.Run(ctx) }()
@@ -183,7 +183,7 @@ func TestCanFollow(t *testing.T) {
 		{"7", database.PositionReport{SystemID: "8", ConnInfo: "port=3306"}, "<nil>"},
 		{"", database.PositionReport{SystemID: "8", ConnInfo: "port=3306"}, "<nil>"},
 	} {
-		r.runner = database.NewRunner(database.RunnerOptions{System: c.chosen})
+		r.runner = database.NewRunner(database.RunnerOptions{SystemID: c.chosen})
 		r.Peers = call.NewPeers(nil, func() *catalog.View { return view })
 		r.Peers.Handle(map[string]call.Answer{"source": call.Direct(func(context.Context, string) any { return database.Source{PositionReport: c.there} })})
 		if err := r.CanFollow(t.Context(), view.Self()); fmt.Sprint(err) != c.want { // it answers itself
@@ -199,10 +199,10 @@ func TestExaminedServers(t *testing.T) {
 		state database.State
 		want  bool
 	}{
-		{database.State{Known: true, Phase: database.Primary, System: "7", Server: up}, true},
-		{database.State{Known: true, Server: up}, true}, // before --adopt
-		{database.State{Known: true, Phase: database.Out, System: "8", Server: up}, false},
-		{database.State{Known: true, System: "7", Server: database.Status{SystemID: "7"}}, false},
+		{database.State{Polls: database.PollState{HasStatus: true}, Phase: database.Primary, Data: database.DataState{SystemID: "7"}, Server: up}, true},
+		{database.State{Polls: database.PollState{HasStatus: true}, Server: up}, true}, // before --adopt
+		{database.State{Polls: database.PollState{HasStatus: true}, Phase: database.Out, Data: database.DataState{SystemID: "8"}, Server: up}, false},
+		{database.State{Polls: database.PollState{HasStatus: true}, Data: database.DataState{SystemID: "7"}, Server: database.Status{SystemID: "7"}}, false},
 	} {
 		if got := isExamined(c.state); got != c.want {
 			t.Errorf("%+v: %t", c.state, got)
@@ -230,20 +230,20 @@ func TestNobodyCouldFollow(t *testing.T) {
 
 // TestAdoptStoppedServer: the daemon does not start a server before somebody has chosen its data, so --adopt would wait for ever.
 func TestAdoptStoppedServer(t *testing.T) {
-	s := database.State{Known: true, Unchosen: true, Server: database.Status{SystemID: "7"}}
+	s := database.State{Polls: database.PollState{HasStatus: true}, Data: database.DataState{NotAdopted: true}, Server: database.Status{SystemID: "7"}}
 	cfg := &config.Database{Kind: "postgres"}
 	if err := refuseOrder("db", control.Adopt, s, cfg); err == nil || err.Error() != "the server with the data of db does not run: start it, and run this command again" {
 		t.Error(err)
 	}
-	s.Unseen, s.Why = 1, "nobody has chosen the data of this database yet" // the daemon has just started
-	if err := refuseOrder("db", control.Adopt, s, cfg); err == nil || strings.Contains(err.Error(), s.Why) || strings.Contains(err.Error(), "start it") {
+	s.Polls.Failures, s.Wait.Why = 1, "nobody has chosen the data of this database yet" // the daemon has just started
+	if err := refuseOrder("db", control.Adopt, s, cfg); err == nil || strings.Contains(err.Error(), s.Wait.Why) || strings.Contains(err.Error(), "start it") {
 		t.Error(err)
 	}
-	s.Unseen, s.Why, s.Refuses = 5, "MySQL does not let this daemon log in", true // to start it again would change nothing
-	if err := refuseOrder("db", control.Adopt, s, cfg); err == nil || strings.Contains(err.Error(), "start it") || !strings.HasSuffix(err.Error(), s.Why) {
+	s.Polls.Failures, s.Wait.Why, s.Wait.ServerFailed = 5, "MySQL does not let this daemon log in", true // to start it again would change nothing
+	if err := refuseOrder("db", control.Adopt, s, cfg); err == nil || strings.Contains(err.Error(), "start it") || !strings.HasSuffix(err.Error(), s.Wait.Why) {
 		t.Error(err)
 	}
-	s.Unseen, s.Refuses, s.Server.Up = 0, false, true
+	s.Polls.Failures, s.Wait.ServerFailed, s.Server.Up = 0, false, true
 	if err := refuseOrder("db", control.Adopt, s, cfg); err != nil {
 		t.Error(err)
 	}

@@ -175,7 +175,7 @@ func (x *Duty) enqueue(t failover.Transition) {
 
 func (x *Duty) StopHook() {
 	if x.db != nil {
-		x.db.runner.Lost()
+		x.db.runner.LeaseLost()
 	}
 	x.Hooks.Kill(failover.KindActivity, x.name)
 }
@@ -229,7 +229,7 @@ func (x *Duty) Describe(at *failover.Situation) {
 		return
 	}
 	var awaits cause.Cause
-	if missing := x.db.runner.State().Missing; len(missing) > 0 {
+	if missing := x.db.runner.State().Wait.Missing; len(missing) > 0 {
 		awaits = cause.WaitData.By(missing[0])
 	}
 	x.data.Awaits(awaits)
@@ -280,8 +280,8 @@ func (x *Duty) describe(at *failover.Situation) (hold string) {
 	}
 	if x.db != nil {
 		s := x.db.runner.State()
-		data, at.Unready, at.Unfit = x.db.obstacle(), x.db.unready() != "", s.Phase == database.Primary && s.Unfit
-		at.Late = s.Lateness()
+		data, at.Unready, at.Unfit = x.db.obstacle(), x.db.unready() != "", s.Phase == database.Primary && s.AsPrimary.Disk.WantsTakeover
+		at.Late = s.LagRank()
 		if h, paused := x.State.Pause(x.name); paused {
 			obstacle, excluded := whilePaused(s, x.db.note(), x.Self, h.Why)
 			data, at.Excluded = cmp.Or(obstacle, data), cmp.Or(at.Excluded, excluded)

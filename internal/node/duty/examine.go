@@ -158,7 +158,7 @@ func (r *Database) closed(ctx context.Context) (all []database.Closed) {
 // findSevered returns the primary if this replica receives nothing because it cannot connect there, otherwise nil.
 func (r *Database) findSevered(ctx context.Context) *database.Closed {
 	s := r.runner.State()
-	primary := s.Seen.Primary
+	primary := s.AsReplica.Topology.Primary
 	if s.Phase != database.Replica || s.Server.Streaming || r.waited() < severedAfter || !slices.Contains(rivals(r.Catalog.View(), r.name), database.Peer{Host: primary, Alive: true}) {
 		return nil
 	}
@@ -178,7 +178,7 @@ func (r *Database) CanFollow(ctx context.Context, h netip.Addr) (err error) {
 		there, unknown := r.QueryServer(ctx, h)
 		if unknown != nil { // perhaps its host has just died, or is only slow
 			return nil
-		} else if there.ConnInfo == "" || there.Empty || there.SystemID != r.runner.State().System { // it has no account for other hosts before it gets the data
+		} else if there.ConnInfo == "" || there.Empty || there.SystemID != r.runner.State().Data.SystemID { // it has no account for other hosts before it gets the data
 			return nil
 		}
 		if err = r.reach(ctx, server, there); err == nil {
@@ -200,7 +200,7 @@ func (r *Database) reach(ctx context.Context, server reacher, there database.Sou
 
 // isExamined reports whether a server runs and belongs to the database. One with other data accepts writes, too, and would look like the primary.
 func isExamined(s database.State) bool {
-	return s.Known && s.Server.Up && !s.Server.Empty && s.Phase != database.Out
+	return s.Polls.HasStatus && s.Server.Up && !s.Server.Empty && s.Phase != database.Out
 }
 
 // known returns what this host knows of its database without asking the server.
@@ -214,10 +214,10 @@ func (r *Database) known() database.Examination {
 		found.Error = x.Error
 	}
 	switch d := s.Summary(r.runner.Config); {
-	case !s.Known:
-		found.Error = s.Why
-	case s.Keeps:
-		found.Keeps = s.Why
+	case !s.Polls.HasStatus:
+		found.Error = s.Wait.Why
+	case s.Data.HasOrphanedCommits:
+		found.OrphanedCommits = s.Wait.Why
 	case s.Server.Up && !s.Server.Empty: // otherwise, the check of the alias has the reason
 		found.Unready, found.Waits, found.Blocked = d.Unready, d.Waits(), d.Blocked()
 	}

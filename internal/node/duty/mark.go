@@ -31,12 +31,12 @@ func (r *Database) storedMark() (system string, m database.Watermark) {
 func (r *Database) storeMark(s database.State) {
 	before := r.marked
 	if time.Since(r.markedAt) < markEvery {
-		before.Confirmed = s.Mark.Confirmed
+		before.Confirmed = s.Data.Watermark.Confirmed
 	}
-	if s.System == r.system && reflect.DeepEqual(before, s.Mark) {
+	if s.Data.SystemID == r.system && reflect.DeepEqual(before, s.Data.Watermark) {
 		return
 	}
-	r.system, r.marked, r.markedAt = s.System, s.Mark, time.Now()
-	stored, _ := json.Marshal(s.Mark) // it has only strings, numbers and addresses
-	r.State.NoteDatabase(r.name, s.System, stored)
+	r.system, r.marked, r.markedAt = s.Data.SystemID, s.Data.Watermark, time.Now()
+	stored, _ := json.Marshal(s.Data.Watermark) // it has only strings, numbers and addresses
+	r.State.NoteDatabase(r.name, s.Data.SystemID, stored)
 }

@@ -68,7 +68,7 @@ func TestAdoptWithoutVoter(t *testing.T) {
 			server, r := &unreadyServer{}, bareDatabase()
 			r.server = server
 			r.Leases.Arbiter = arbiter.New(arbiter.Options{Voters: []netip.Addr{netip.MustParseAddr("10.0.0.3")}, Send: func(netip.Addr, []byte) {}})
-			r.runner = database.NewRunner(database.RunnerOptions{Server: server, Topologies: r, System: system, Log: slog.New(slog.DiscardHandler), Situation: func() database.Situation { return database.Situation{} }})
+			r.runner = database.NewRunner(database.RunnerOptions{Server: server, Topologies: r, SystemID: system, Log: slog.New(slog.DiscardHandler), Situation: func() database.Situation { return database.Situation{} }})
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			go func() { _ = r.runner.Run(ctx) }()
@@ -86,13 +86,13 @@ func TestAdoptTwice(t *testing.T) {
 		state database.State
 		want  bool
 	}{
-		{database.State{Phase: database.Primary, Token: 7, Server: restored}, true},
-		{database.State{Phase: database.Taking, Token: 7}, true},
-		{database.State{Phase: database.Taking, Token: 7, Server: restored}, false},
+		{database.State{Phase: database.Primary, Lease: database.LeaseState{Token: 7}, Server: restored}, true},
+		{database.State{Phase: database.TakingOver, Lease: database.LeaseState{Token: 7}}, true},
+		{database.State{Phase: database.TakingOver, Lease: database.LeaseState{Token: 7}, Server: restored}, false},
 		{database.State{}, false},
 	} {
 		if got := isAdopted(c.state); got != c.want {
-			t.Errorf("%v with a lease: %v, restored: %v: %v", c.state, c.state.Token != 0, c.state.Server.Restored, got)
+			t.Errorf("%v with a lease: %v, restored: %v: %v", c.state, c.state.Lease.Token != 0, c.state.Server.Restored, got)
 		}
 	}
 }
@@ -107,7 +107,7 @@ func TestPromoteNeedsData(t *testing.T) {
 		{database.Status{SystemID: "7", Up: true, Restored: true}, true},
 		{database.Status{SystemID: "8", Up: true}, true},
 	} {
-		s := database.State{Known: true, System: "7", Server: c.server}
+		s := database.State{Polls: database.PollState{HasStatus: true}, Data: database.DataState{SystemID: "7"}, Server: c.server}
 		if err := refuseOrder("db", control.Promote, s, &config.Database{Kind: "postgres"}); (err != nil) != c.refused {
 			t.Errorf("%+v: %v", c.server, err)
 		}

@@ -29,7 +29,7 @@ func TestPauseFromTheFirstStep(t *testing.T) {
 func TestWhilePaused(t *testing.T) {
 	self := netip.MustParseAddr("10.0.0.1")
 	server := func(writable bool, timeline uint64) (s database.State) {
-		s.Known, s.Server.Writable, s.Server.Timeline = true, writable, timeline
+		s.Polls.HasStatus, s.Server.Writable, s.Server.Timeline = true, writable, timeline
 		return s
 	}
 	for name, c := range map[string]struct {

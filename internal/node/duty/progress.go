@@ -24,10 +24,10 @@ type meter struct {
 // workOf returns the long work that a host may do in a state, "" if there is none, and the number of its task.
 func workOf(s database.State) (database.Work, uint64) {
 	switch {
-	case s.Task == database.Copying:
-		return database.WorkCopy, s.Number
-	case s.Task == database.Repairing:
-		return database.WorkRewind, s.Number
+	case s.Task.Kind == database.Copying:
+		return database.WorkCopy, s.Task.ID
+	case s.Task.Kind == database.Repairing:
+		return database.WorkRewind, s.Task.ID
 	case s.Phase == database.Replica && s.Server.Streaming:
 		return database.WorkCatchUp, 0
 	}

@@ -71,7 +71,7 @@ func (r *Database) DataHosts() []netip.Addr {
 
 // CanPromote returns why this host cannot become the primary, nil if it can, and when its newest transaction was committed; zero: nobody knows.
 func (r *Database) CanPromote(ctx context.Context) (before database.State, newest time.Time, err error) {
-	before = r.await(ctx, func(s database.State) bool { return s.Known && s.System != "" })
+	before = r.await(ctx, func(s database.State) bool { return s.Polls.HasStatus && s.Data.SystemID != "" })
 	return before, r.newest(), refuseOrder(r.name, control.Promote, before, r.cfg)
 }
 

@@ -64,7 +64,7 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 
 // hasOtherData reports whether an operator has chosen the data of another host, and those of this one are no copy of them.
 func hasOtherData(s database.State) bool {
-	return s.Known && s.System != "" && !s.Server.Empty && !s.Server.Restored && (s.Server.SystemID != s.System || s.Server.NeverJoined)
+	return s.Polls.HasStatus && s.Data.SystemID != "" && !s.Server.Empty && !s.Server.Restored && (s.Server.SystemID != s.Data.SystemID || s.Server.NeverJoined)
 }
 
 // primaryLabel returns the name of the host with the primary of an alias. Without a primary, it returns the text in otherwise.

@@ -68,7 +68,7 @@ func TestOtherData(t *testing.T) {
 		server database.Status
 		want   bool
 	}{{database.Status{SystemID: "1"}, false}, {database.Status{SystemID: "2"}, true}, {database.Status{SystemID: "1", NeverJoined: true}, true}, {database.Status{SystemID: "2", Empty: true}, false}} {
-		if got := hasOtherData(database.State{Known: true, System: "1", Server: x.server}); got != x.want {
+		if got := hasOtherData(database.State{Polls: database.PollState{HasStatus: true}, Data: database.DataState{SystemID: "1"}, Server: x.server}); got != x.want {
 			t.Errorf("%+v: %t", x.server, got)
 		}
 	}

@@ -49,13 +49,13 @@ func (c *Commands) ownWork(alias string) work {
 }
 
 func workOf(s database.State) work {
-	w := work{Database: true, Busy: s.Task != database.None || !s.Rests}
+	w := work{Database: true, Busy: s.Task.Kind != database.NoTask || !s.Process.IdleInPause}
 	switch {
-	case s.Phase == database.Taking, s.Phase == database.Leaving:
+	case s.Phase == database.TakingOver, s.Phase == database.Leaving:
 		w.Long = "a takeover"
-	case s.Task == database.Copying:
+	case s.Task.Kind == database.Copying:
 		w.Long = "a copy"
-	case s.Task == database.Repairing:
+	case s.Task.Kind == database.Repairing:
 		w.Long = "a repair"
 	}
 	return w

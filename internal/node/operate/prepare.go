@@ -44,7 +44,7 @@ func (c *Commands) handover(ctx context.Context, alias string, from, to netip.Ad
 			}
 			return hosts
 		},
-		Find: func(ctx context.Context, host netip.Addr) (database.Source, error) {
+		QueryServer: func(ctx context.Context, host netip.Addr) (database.Source, error) {
 			return duty.Find(ctx, c.Peers, host, alias)
 		},
 		Checkpoint: func(ctx context.Context) (took time.Duration) {
@@ -52,7 +52,7 @@ func (c *Commands) handover(ctx context.Context, alias string, from, to netip.Ad
 			_ = c.Peers.Ask(ctx, from, call.Question{"checkpoint": duty.CheckpointRequest{Alias: alias, Limit: time.Until(end)}}, &took) // an earlier release makes none
 			return took
 		},
-		Tell: func(waits string) { control.Tell(ctx, control.Step{Alias: alias, Text: "waits for " + waits}) },
+		OnWait: func(waits string) { control.Tell(ctx, control.Step{Alias: alias, Text: "waits for " + waits}) },
 	}
 }
 
@@ -105,7 +105,7 @@ func (c *Commands) PrepareStop(ctx context.Context) {
 			continue
 		}
 		h := c.handover(ctx, alias, c.View().Self(), next.Address) // nobody holds the others back
-		h.Tell = func(waits string) {
+		h.OnWait = func(waits string) {
 			c.Log.Info("stopping: the primary serves while it waits", "alias", alias, "for", waits)
 		}
 		preparing.Go(func() {

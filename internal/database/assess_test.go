@@ -10,13 +10,13 @@ func historyOf(timeline, place uint64, forks ...Position) History {
 	return reportOf(timeline, place, forks...).History
 }
 
-func TestJudge(t *testing.T) {
+func TestAssess(t *testing.T) {
 	first := Position{2, 40}
 	mark := Watermark{SystemID: "s", RunID: "1", Confirmed: historyOf(3, 90, first), Lineage: Lineage{}.with(Promotion{3, first})}
 	for _, c := range []struct {
 		name   string
 		change func(*Status, *Watermark)
-		want   Verdict
+		want   Grade
 	}{
 		{"a replica", func(*Status, *Watermark) {}, Complete},
 		{"after a restart", func(s *Status, _ *Watermark) { s.RunID = "2" }, Complete},
@@ -34,7 +34,7 @@ func TestJudge(t *testing.T) {
 	} {
 		s, m := Status{History: historyOf(3, 100, first), SystemID: "s", Up: true, RunID: "1"}, mark
 		c.change(&s, &m)
-		if j := Judge(s, "s", m, true); j.Verdict != c.want || (j.Why == "") != (c.want == Complete) {
+		if j := Assess(s, "s", m, 1); j.Grade != c.want || (j.Why == "") != (c.want == Complete) {
 			t.Errorf("%s: %+v, want %s", c.name, j, c.want)
 		}
 	}
@@ -57,7 +57,7 @@ func TestSets(t *testing.T) {
 		{"0-1-10,0-2-20", "0-1-11", "", false},
 		{"0-2-20", "0-1-10,0-2-20", "", true},
 	} {
-		if got := setContains(c.set, c.other, c.own); got != c.want {
+		if got := gtidSetContains(c.set, c.other, c.own); got != c.want {
 			t.Errorf("%q contains %q apart from %q: %v", c.set, c.other, c.own, got)
 		}
 	}
@@ -73,14 +73,14 @@ func TestOwnTransactionsOrderNothing(t *testing.T) {
 		want       string
 	}{
 		{with(15, "a:1-10,b:1-5", "b"), with(13, "a:1-13", "c"), "Fetch"},
-		{with(13, "a:1-13", "c"), with(15, "a:1-10,b:1-5", "b"), "Write"},
-		{with(13, "a:1-13", "c"), PositionReport{History: with(11, "a:1-10,b:1", "").History, SystemID: "s"}, "Write"}, // of an earlier release
+		{with(13, "a:1-13", "c"), with(15, "a:1-10,b:1-5", "b"), "WriteTopology"},
+		{with(13, "a:1-13", "c"), PositionReport{History: with(11, "a:1-10,b:1", "").History, SystemID: "s"}, "WriteTopology"}, // of an earlier release
 	} {
 		n := newNode(t)
-		n.step(Take{Token: 7, Note: noteOf(1, 3, 6, three)})
-		n.step(n.done(Done{Report: c.own}))
-		n.step(Reported{addrOf(1), 7, PositionReport{Empty: true}})
-		n.expect(c.want, Reported{addrOf(2), 7, c.other})
+		n.step(Take{Token: 7, Topology: noteOf(1, 3, 6, three)})
+		n.step(n.done(TaskDone{Report: c.own}))
+		n.step(PositionReceived{addrOf(1), 7, PositionReport{Empty: true}})
+		n.expect(c.want, PositionReceived{addrOf(2), 7, c.other})
 	}
 }
 
@@ -88,62 +88,62 @@ func TestOwnTransactionsOrderNothing(t *testing.T) {
 func TestBackupOfEarlierRelease(t *testing.T) {
 	n, note := newNode(t), noteOf(1, 3, 6, three)
 	note.Lineage = Lineage{}.with(Promotion{Timeline: 3})
-	n.step(Take{Token: 7, Note: note})
-	n.step(n.done(Done{Report: reportOf(3, 100)}))
-	n.step(Reported{addrOf(1), 7, reportOf(4, 20, Position{3, 10})})
-	n.expect("Write", Reported{addrOf(2), 7, reportOf(3, 100)})
-	if n.Pending.Lineage.Loss != 0 {
-		t.Errorf("confirmed transactions are no longer protected: %+v", n.Pending)
+	n.step(Take{Token: 7, Topology: note})
+	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
+	n.step(PositionReceived{addrOf(1), 7, reportOf(4, 20, Position{3, 10})})
+	n.expect("WriteTopology", PositionReceived{addrOf(2), 7, reportOf(3, 100)})
+	if n.Task.Topology.Lineage.Loss != 0 {
+		t.Errorf("confirmed transactions are no longer protected: %+v", n.Task.Topology)
 	}
 }
 
 // Redis has started again with its last save. Its host was the primary, and alone.
 func TestVolatileServer(t *testing.T) {
-	for newer, want := range map[uint64]string{90: "Warn Write", 200: "Fetch"} {
+	for newer, want := range map[uint64]string{90: "Warn WriteTopology", 200: "Fetch"} {
 		n := newNode(t)
-		n.Mark.RunID, n.at.Hosts = "1", n.at.Hosts[:1]
-		n.step(Looked{Status{History: historyOf(3, 100), SystemID: "s", Up: true, Volatile: true, RunID: "2"}})
-		n.step(Take{Token: 7, Note: noteOf(0, 3, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0)}})})
+		n.Data.Watermark.RunID, n.at.Hosts = "1", n.at.Hosts[:1]
+		n.step(Polled{Status{History: historyOf(3, 100), SystemID: "s", Up: true, Volatile: true, RunID: "2"}})
+		n.step(Take{Token: 7, Topology: noteOf(0, 3, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0)}})})
 		own := reportOf(3, 100)
 		own.RunID = "2"
-		n.step(n.done(Done{Report: own}))
-		n.now = n.now.Add(courtesy)
+		n.step(n.done(TaskDone{Report: own}))
+		n.now = n.now.Add(asyncReportWait)
 		n.expect("RequestPosition", nil)
-		if !strings.Contains(n.Why, "started again") || !strings.Contains(n.Why, "mrkmctl accept-loss db") {
-			t.Errorf("the reason is %q", n.Why)
+		if !strings.Contains(n.Wait.Why, "started again") || !strings.Contains(n.Wait.Why, "mrkmctl accept-loss db") {
+			t.Errorf("the reason is %q", n.Wait.Why)
 		}
-		n.expect(want, Reported{addrOf(1), 7, reportOf(3, newer)})
+		n.expect(want, PositionReceived{addrOf(1), 7, reportOf(3, newer)})
 	}
 }
 
 // A server that still loads its save does not answer that it has nothing: an older save would win.
 func TestLoadingServer(t *testing.T) {
 	n := newNode(t)
-	n.step(Looked{Status{Volatile: true}})
-	n.expect("", Asked{Request: 1, Token: 7, System: "s"})
+	n.step(Polled{Status{Volatile: true}})
+	n.expect("", PositionRequested{Request: 1, Token: 7, SystemID: "s"})
 }
 
 // Without a promise, no group makes a takeover wait. Data that do not count still need an operator, who hears of that.
 func TestOnlyIncompleteDataAreLeft(t *testing.T) {
 	n := newNode(t)
-	n.step(Looked{Status{History: historyOf(3, 100), SystemID: "s", Up: true, Filtered: true}})
-	n.step(Take{Token: 7, Note: noteOf(1, 3, 6)})
-	n.expect("", n.done(Done{Report: reportOf(3, 100)}))
-	n.now = n.now.Add(courtesy)
-	if n.step(nil); len(n.Missing) == 0 || !strings.Contains(n.Why, "mrkmctl accept-loss db") {
-		t.Errorf("%v is missing: %s", n.Missing, n.Why)
+	n.step(Polled{Status{History: historyOf(3, 100), SystemID: "s", Up: true, Filtered: true}})
+	n.step(Take{Token: 7, Topology: noteOf(1, 3, 6)})
+	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
+	n.now = n.now.Add(asyncReportWait)
+	if n.step(nil); len(n.Wait.Missing) == 0 || !strings.Contains(n.Wait.Why, "mrkmctl accept-loss db") {
+		t.Errorf("%v is missing: %s", n.Wait.Missing, n.Wait.Why)
 	}
 	n.at.AcceptLoss, n.at.Hosts = true, nil
-	n.expect("Write", nil)
+	n.expect("WriteTopology", nil)
 }
 
 // A chosen backup has the host and the timeline of the note by chance. It is promoted all the same, so that the others give their data up.
 func TestChosenBackupIsPromoted(t *testing.T) {
 	n := newNode(t)
 	n.look()
-	n.step(Chosen{})
+	n.step(Adopted{})
 	n.at.AcceptLoss = true
-	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Note: noteOf(0, 3, 6, three)})
+	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: noteOf(0, 3, 6, three)})
 }
 
 // The primary lacks transactions that this host knows to be confirmed: some rule has failed, unless they were given up.
@@ -154,40 +154,40 @@ func TestConfirmedDataAreKept(t *testing.T) {
 	}{{60, 0, ""}, {50, 0, "Repair"}, {60, 4, "Repair"}, {60, 3, ""}} {
 		n, note := newNode(t), noteOf(1, 4, 7, SyncGroup{Hosts: []netip.Addr{addrOf(1)}})
 		note.Lineage = Lineage{Promotions: []Promotion{{Timeline: 3}, {4, Position{3, 50}}}, Loss: c.loss}
-		n.step(Heard{historyOf(3, c.confirmed)})
-		n.expect("Halt", n.done(Done{Token: 7, Note: note}))
-		n.expect("Read", n.done(Done{Report: reportOf(3, 100)}))
-		n.expect("Find", n.done(Done{Token: 7, Note: note}))
-		n.expect(c.want, n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 200, Position{3, 50}), Writable: true}}))
+		n.step(CommitPointReceived{historyOf(3, c.confirmed)})
+		n.expect("Halt", n.done(TaskDone{Token: 7, Topology: note}))
+		n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: note}))
+		n.expect(c.want, n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 200, Position{3, 50}), Writable: true}}))
 		if c.want != "" {
 			continue
 		}
-		n.now = n.now.Add(repairAgain)
-		if n.expect("", nil); n.Phase != Out || !strings.Contains(n.Why, "mrkmctl rebuild db") {
-			t.Errorf("it is %v: %s", n.State, n.Why)
+		n.now = n.now.Add(repairRetryDelay)
+		if n.expect("", nil); n.Phase != Out || !strings.Contains(n.Wait.Why, "mrkmctl rebuild db") {
+			t.Errorf("it is %v: %s", n.State, n.Wait.Why)
 		}
-		n.expect("Read", Rebuild{})
-		n.expect("Find", n.done(Done{Token: 7, Note: note}))
-		n.expect("Copy", n.done(Done{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 200, Position{3, 50}), Writable: true}}))
+		n.expect("ReadTopology", Rebuild{})
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: note}))
+		n.expect("Copy", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 200, Position{3, 50}), Writable: true}}))
 	}
 }
 
 // All voters have lost their state, and the table has only who is back. The data hosts know each other all the same.
 func TestNoteIsLost(t *testing.T) {
 	n := newNode(t)
-	n.Mark.DataHosts, n.at.Hosts = three.Hosts[:2], nil
+	n.Data.Watermark.DataHosts, n.at.Hosts = three.Hosts[:2], nil
 	n.expect("RequestPosition Halt", Take{Token: 7})
-	n.expect("", n.done(Done{Report: reportOf(3, 100)}))
+	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
 	other := reportOf(3, 100)
 	other.DataHosts = three.Hosts // the third one has joined while this one was away
-	n.expect("", Reported{addrOf(1), 7, other})
-	n.expect("Write", Reported{addrOf(2), 7, reportOf(3, 100)})
+	n.expect("", PositionReceived{addrOf(1), 7, other})
+	n.expect("WriteTopology", PositionReceived{addrOf(2), 7, reportOf(3, 100)})
 }
 
 // Promotions fail again and again, and that of the data is not forgotten.
 func TestLineageHasRoom(t *testing.T) {
 	data := historyOf(3, 100, Position{2, 40})
-	l := Lineage{}.with(data.promotion())
+	l := Lineage{}.with(promotionOf(data))
 	for timeline := range uint64(100) {
 		l = l.with(Promotion{1e6 + timeline, Position{1e6, 1 << 50}}).trimmed(data)
 	}

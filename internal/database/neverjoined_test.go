@@ -1,0 +1,127 @@
+package database
+
+import (
+	"context"
+	"net/netip"
+	"strings"
+	"testing"
+)
+
+// Hosts made from one image have the same empty database, with the identifier of the one that an operator has chosen. It must
+// neither follow nor count, or it would keep other data and confirm commits.
+func TestStranger(t *testing.T) {
+	look := func(n *node, streams bool) {
+		n.now = n.now.Add(followInterval)
+		n.step(Polled{Status{History: History{Position: Position{1, 50}}, SystemID: "s", Up: true, Writable: !streams, NeverJoined: true, Streaming: streams}})
+	}
+	n := newNode(t)
+	n.State = State{}
+	look(n, false)
+	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 1, 7)}))
+	if n.Phase != Out || !strings.Contains(n.Wait.Why, "same identifier") {
+		t.Errorf("%v: %s", n.Phase, n.Wait.Why)
+	}
+	_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, PositionRequested{Request: 1, Token: 8, SystemID: "s"})
+	if r, ok := effects[0].(SendPosition); !ok || !r.Empty {
+		t.Errorf("it reports data: %+v", effects)
+	}
+	t.Log("these data do not take over, also if nobody else can")
+	n.expect("Outcome ReadTopology", Take{Token: 7, Topology: noteOf(1, 1, 6)})
+	n = newNode(t)
+	n.State = State{}
+	look(n, false)
+	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 1, 7)}))
+	t.Log("an operator gives these data up")
+	n.expect("ReadTopology", Rebuild{})
+	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 1, 7)}))
+	n.expect("Copy", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(1, 300), Writable: true}}))
+
+	t.Log("a replica from before the operator's choice becomes a part of the database in a moment")
+	n = newNode(t)
+	n.State = State{}
+	look(n, true)
+	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 1, 7)}))
+	if n.Phase != Replica {
+		t.Errorf("%v: %s", n.Phase, n.Wait.Why)
+	}
+}
+
+// Nobody can ask a server that is stopped whose data it has. What was known stays true, and what was not known is asked before anything is done with the data.
+func TestStoppedStranger(t *testing.T) {
+	data := History{Position: Position{1, 50}}
+	n := newNode(t)
+	n.State = State{}
+	n.step(Polled{Status{History: data, SystemID: "s", Up: true, NeverJoined: true}})
+	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 2, 7)}))
+	t.Log("an administrator restarts the server of the image")
+	n.now = n.now.Add(followInterval)
+	if n.expect("", Polled{Status{History: data, SystemID: "s"}}); n.Phase != Out {
+		t.Errorf("%v: %s", n.Phase, n.Wait.Why)
+	}
+
+	t.Log("the daemon starts before its server")
+	n = newNode(t)
+	n.State = State{Data: DataState{SystemID: "s"}}
+	n.expect("Halt", Polled{Status{History: data, SystemID: "s"}})
+	n.expect("", PositionRequested{Request: 1, Token: 8, SystemID: "s"})
+	_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, n.done(TaskDone{Report: PositionReport{History: data, SystemID: "s", NeverJoined: true}}))
+	if r, ok := effects[0].(SendPosition); !ok || !r.Empty {
+		t.Errorf("it reports data: %+v", effects)
+	}
+	n.expect("SendPosition ReadTopology", n.done(TaskDone{Report: PositionReport{History: data, SystemID: "s", NeverJoined: true}}))
+	if n.expect("", n.done(TaskDone{Token: 8, Topology: noteOf(1, 2, 8)})); n.Phase != Out {
+		t.Errorf("%v: %s", n.Phase, n.Wait.Why)
+	}
+
+	t.Log("the new hardware of the last primary is made from the image, too")
+	n = newNode(t)
+	n.State = State{Data: DataState{SystemID: "s"}}
+	n.step(Polled{Status{History: data, SystemID: "s"}})
+	n.expect("RequestPosition RequestPosition Halt", Take{Token: 8, Topology: noteOf(0, 2, 7, three)})
+	n.expect("Outcome ReadTopology", n.done(TaskDone{Report: PositionReport{History: data, SystemID: "s", NeverJoined: true}}))
+
+	t.Log("the only replica was off before that, so no group has it")
+	n = newNode(t)
+	n.State = State{Data: DataState{SystemID: "s"}}
+	n.step(Polled{Status{History: data, SystemID: "s", Up: true, NeverJoined: true}})
+	if n.expect("Outcome ReadTopology", Take{Token: 8, Topology: noteOf(0, data.Timeline+1, 7, SyncGroup{Hosts: []netip.Addr{addrOf(0)}})}); n.Phase == TakingOver {
+		t.Error("the data of an image replace those of the replica")
+	}
+}
+
+// imageServer has the database of an image.
+type imageServer struct{ Server }
+
+func (imageServer) Poll(context.Context) (Status, error) {
+	return Status{SystemID: "s", ConnInfo: "port=5432", Up: true, Writable: true, NeverJoined: true}, nil
+}
+
+// No host tries to log in on such a server: it has no account for that, and people would look for a firewall.
+func TestNobodyFollowsImage(t *testing.T) {
+	if from, err := NewRunner(RunnerOptions{Server: imageServer{}}).Source(t.Context()); err != nil || !from.Empty {
+		t.Errorf("%+v, %v", from, err)
+	}
+}
+
+// A restored backup that nobody has chosen is no primary, whatever the note says. Earlier releases did not mark the chosen ones.
+func TestRestored(t *testing.T) {
+	for _, named := range []bool{false, true} {
+		n := newNode(t)
+		note := noteOf(0, 3, 7)
+		if named {
+			note.DataHosts = []netip.Addr{addrOf(0)}
+		}
+		n.State = State{}
+		n.step(Polled{Status{History: History{Position: Position{3, 50}}, SystemID: "s", Up: true, Writable: true, Restored: true}})
+		n.step(n.done(TaskDone{Token: 7, Topology: note}))
+		if (n.Phase == Out) != named {
+			t.Errorf("the note has data hosts: %v: phase %v, %s", named, n.Phase, n.Wait.Why)
+		}
+		if n.step(Take{Token: 8, Topology: note}); named {
+			continue
+		}
+		if n.step(n.done(TaskDone{})); n.Phase != Primary {
+			t.Errorf("after an upgrade: phase %v, %s", n.Phase, n.Wait.Why)
+		}
+	}
+}

@@ -1,0 +1,156 @@
+package database
+
+import (
+	"errors"
+	"net/netip"
+	"time"
+)
+
+// Status is the result of a poll of the local server.
+type Status struct {
+	History
+	// TornTail is the length of a partial record at the end of the log. A crash can remove it.
+	TornTail uint64
+	// Volatile reports that the server can have older data after each start.
+	Volatile bool
+	SystemID string // identifies the data
+	// ConnInfo is what other servers need to connect, such as port and password. Only drivers read it.
+	ConnInfo string
+	Up       bool
+	// RunID changes with each start of the server, also when it restarts by itself after a crash.
+	// It is "" if the server is down, or if the product has no such ID.
+	RunID string
+	// SyncGroup is the group that the commits of a primary wait for now. Its Acks are negative if
+	// the server cannot report that.
+	SyncGroup SyncGroup
+	// Writable reports that the server accepts writes.
+	Writable bool
+	// Empty reports that there is no complete copy of the data. If the data from before a copy are
+	// still there, SystemID is set too.
+	Empty bool
+	// RepairIncomplete reports that a repair of the data has begun and not ended.
+	RepairIncomplete bool
+	// NeverJoined reports that the data were never part of a database that Murakumo manages. They
+	// can still have its SystemID: hosts made from one image have the same empty database.
+	NeverJoined bool
+	// Restored reports that the data are a restored backup that nobody has adopted.
+	Restored bool
+	// Filtered reports that a replica's settings have dropped rows of transactions that it received.
+	// Its host has to ask the primary for a sync group without it.
+	Filtered bool
+	// LostTransactions reports that a replica has lost transactions that its watermark may not cover,
+	// such as those that it had not applied yet.
+	LostTransactions bool
+	// Source is the host that the server is set up to follow, and SourceTimeline the timeline that
+	// it was given with that host.
+	Source         netip.Addr
+	SourceTimeline uint64
+	// Streaming reports that the server receives data from Source.
+	Streaming bool
+	// Silence is why the server receives nothing, and what to do. It is "" if the server is
+	// streaming, or reports no reason.
+	Silence string
+	// Unready is why a promotion would probably fail, and what to do, or "". The driver checks this
+	// on a replica, so that operators learn of it before a takeover.
+	Unready string
+	// NoWrites is why a primary refuses the writes of clients, and what to do, or "". It is only for
+	// operators. A replica that would refuse writes is Unready.
+	NoWrites string
+	// RestartReason is why a replica has to restart, or "". The next Halt restarts it.
+	RestartReason string
+	// CopyDeadlock reports that the commits of a primary wait for a host that is copying its data,
+	// while the copy waits for these commits.
+	CopyDeadlock bool
+	// Lag is the age of the newest transaction that a replica has applied, if it has received newer
+	// ones.
+	Lag time.Duration
+	// Unapplied is how much of the end of History a replica has received but not applied. Most
+	// drivers count nothing in History before it is applied.
+	Unapplied uint64
+	Replay    Replay
+	// LastCommitAt is when the newest transaction of a replica was committed; zero: unknown.
+	LastCommitAt time.Time
+	// Replicas are the hosts that follow the promotion of this server.
+	Replicas []netip.Addr
+}
+
+// Replay is how far a replica has received the log of its primary, and how far it has applied it.
+// It is zero if the server does not report that, or applies everything as it arrives.
+type Replay struct{ Received, Applied uint64 }
+
+// CrashSafe returns how far the data will go after any crash.
+func (s Status) CrashSafe() History {
+	s.Offset -= min(s.TornTail, s.Offset)
+	return s.History
+}
+
+// Reached returns the offset up to which a replica has applied the log, and whether it has caught
+// up with a position of the primary.
+func (s Status) Reached(primary Position) (offset uint64, caughtUp bool) {
+	offset = s.Offset - min(s.Unapplied, s.Offset)
+	return offset, offset >= primary.Offset || s.Offset >= primary.Offset && s.Lag == 0
+}
+
+// NoCopy returns the error for a host without a complete copy of the data, with the reason if the
+// driver knows one.
+func (s Status) NoCopy() error {
+	text := "this host has no complete copy of the data"
+	if s.Unready != "" {
+		text += ": " + s.Unready
+	}
+	return errors.New(text)
+}
+
+// PositionReport returns the status as a report. It stays true only while the server is halted.
+func (s Status) PositionReport() PositionReport {
+	return PositionReport{
+		History:          s.History,
+		SystemID:         s.SystemID,
+		RunID:            s.RunID,
+		ConnInfo:         s.ConnInfo,
+		NeverJoined:      s.NeverJoined,
+		LostTransactions: s.LostTransactions,
+		Empty:            s.Empty || s.RepairIncomplete || s.Restored,
+	}
+}
+
+// PositionReport is what a halted server has. Hosts send it to each other during a takeover.
+// Fields without a comment mean the same as in [Status].
+type PositionReport struct {
+	History
+	SystemID string `json:"System"`
+	RunID    string `json:"-"`
+	ConnInfo string `json:"Connect"`
+	// NeverJoined and LostTransactions stay on this host. Other hosts only see Empty.
+	NeverJoined, LostTransactions bool `json:"-"`
+	// Empty reports that the data do not count. They have a History then only if they are usable.
+	Empty bool `json:"Empty"`
+	// Fenced reports that the host has obeyed a newer token, and refuses the request.
+	Fenced bool `json:"Outdated"`
+	// KnowsLineage reports that the host has checked which promotion its data come from, and
+	// DataHosts are the data hosts that it knows. Earlier releases send neither.
+	KnowsLineage bool         `json:"Judged,omitempty"`
+	DataHosts    []netip.Addr `json:"Hosts,omitempty"`
+}
+
+// Source describes a server that another server may follow.
+type Source struct {
+	Host netip.Addr `json:"Host"`
+	PositionReport
+	Writable bool `json:"Writable"`
+	// LossTimeline is the newest timeline that may have begun without some confirmed transactions.
+	// The stored topology may not have it yet.
+	LossTimeline uint64 `json:"Loss,omitempty"`
+	// Unapplied and Lag mean the same as in [Status]. Earlier releases send neither.
+	Unapplied uint64        `json:"Unapplied,omitempty"`
+	Lag       time.Duration `json:"Lag,omitempty"`
+	// SyncReplicas are the replicas in the sync groups of a primary. A takeover waits for their
+	// reports.
+	SyncReplicas []netip.Addr `json:"Counted,omitempty"`
+}
+
+// Applied returns how far the server has applied its log.
+func (s Source) Applied() History {
+	s.Offset -= min(s.Unapplied, s.Offset)
+	return s.History
+}
