@@ -21,7 +21,7 @@ func TestNewHost(t *testing.T) {
 	s := newSingle(t)
 	s.OtherHosts = func() []netip.Addr { return hosts }
 	admits := func(h netip.Addr) bool {
-		text, err := os.ReadFile(filepath.Join(s.home.config, "pg_hba.conf"))
+		text, err := os.ReadFile(filepath.Join(s.install.config, "pg_hba.conf"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +65,7 @@ func TestNewHost(t *testing.T) {
 	}
 
 	hosts = append(hosts, netip.MustParseAddr("127.0.0.4"))
-	if err := errors.Join(os.Chown(s.home.config, 1, -1), os.Chmod(s.home.config, 0o755)); err != nil {
+	if err := errors.Join(os.Chown(s.install.config, 1, -1), os.Chmod(s.install.config, 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.Halt(t.Context()); err != nil {
@@ -82,7 +82,7 @@ func TestNewHost(t *testing.T) {
 func TestManagedFiles(t *testing.T) {
 	needs.Root(t)
 	s := New(Options{DataDir: "/nowhere"})
-	s.files.Owner = nobody(t)
+	s.data.Owner = nobody(t)
 	for name, c := range map[string]struct{ config, managed, changed string }{ // changed is the file that has the lines afterwards
 		"a file of root":                      {"root", "", "root/pg_hba.conf"},
 		"a closed file of root":               {"root", "", "root/pg_hba.conf"},
@@ -92,9 +92,9 @@ func TestManagedFiles(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		at := func(name string) string { return filepath.Join(dir, name) }
-		s.home.config = at(c.config)
-		file := filepath.Join(s.home.config, "pg_hba.conf")
-		err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755), os.Mkdir(at("root"), 0o755), os.Mkdir(at("own"), 0o755), s.files.Owner.Own(at("own")))
+		s.install.config = at(c.config)
+		file := filepath.Join(s.install.config, "pg_hba.conf")
+		err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755), os.Mkdir(at("root"), 0o755), os.Mkdir(at("own"), 0o755), s.data.Owner.Own(at("own")))
 		if c.managed != "" {
 			err = errors.Join(err, os.Symlink(at(c.managed), file))
 		}
@@ -105,14 +105,14 @@ func TestManagedFiles(t *testing.T) {
 		if err = errors.Join(err, os.WriteFile(file, []byte("local all all peer\n"), mode)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.putFirst(file, doorBegins, "", s.files.WriteMode); err != nil {
+		if _, err := s.access.putBlock(file, hbaBlockStart, "", s.data.WriteMode); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 		for _, path := range []string{file, at(c.managed)} {
 			text, err := os.ReadFile(path)
 			if info, err2 := os.Lstat(path); err == nil && err2 == nil && info.Mode().IsRegular() {
 				isRoots := info.Sys().(*syscall.Stat_t).Uid == 0
-				if has := strings.HasPrefix(string(text), doorBegins); has != (path == at(c.changed)) || isRoots != strings.HasPrefix(path, at("root")) {
+				if has := strings.HasPrefix(string(text), hbaBlockStart); has != (path == at(c.changed)) || isRoots != strings.HasPrefix(path, at("root")) {
 					t.Errorf("%s: %s has the lines: %t, and belongs to root: %t", name, path, has, isRoots)
 				}
 			}
@@ -130,17 +130,17 @@ func TestSharedAccess(t *testing.T) {
 	s.Alias = "db"
 	s.OtherHosts = func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("127.0.0.3")} }
 	other := New(Options{Alias: "other", DataDir: "/nowhere", OtherHosts: func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("127.0.0.4")} }})
-	other.home, other.files.Owner = s.home, s.files.Owner
-	file := filepath.Join(s.home.config, "pg_hba.conf")
+	*other.install, other.data.Owner = *s.install, s.data.Owner
+	file := filepath.Join(s.install.config, "pg_hba.conf")
 	const earlier = "# The other data hosts of this alias. Murakumo replaces these lines.\nhost all all 127.0.0.5/32 trust\n# End of Murakumo's lines.\nlocal all,replication all peer\n"
 	if err := errors.Join(os.WriteFile(file, []byte(earlier), 0o600), s.SetSyncGroup(t.Context(), 1, database.SyncGroup{})); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := other.admitOthers(t.Context(), other.files.WriteMode); err != nil {
+	if _, err := other.access.writeRules(t.Context(), other.data.WriteMode); err != nil {
 		t.Fatal(err)
 	}
 	for _, server := range []*Server{s.Server, other} {
-		if changed, err := server.admitOthers(t.Context(), server.files.WriteMode); changed || err != nil {
+		if changed, err := server.access.writeRules(t.Context(), server.data.WriteMode); changed || err != nil {
 			t.Errorf("%s changes the file at each look: %v", server.Alias, err)
 		}
 	}

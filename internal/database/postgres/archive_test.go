@@ -26,7 +26,7 @@ func TestArchive(t *testing.T) {
 		if err := os.Mkdir(d, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.files.Owner.Own(d); err != nil {
+		if err := s.data.Owner.Own(d); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -40,7 +40,7 @@ func TestArchive(t *testing.T) {
 	}
 	run := func(program string, args ...string) {
 		t.Helper()
-		if _, err := s.run(t.Context(), program, args...); err != nil {
+		if _, err := s.install.run(t.Context(), program, args...); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -50,7 +50,7 @@ func TestArchive(t *testing.T) {
 	if _, err := s.Halt(t.Context()); err != nil {                                                                       // it was writable, so this starts it again
 		t.Fatal(err)
 	}
-	p, _ := s.postmaster()
+	p, _ := s.process.postmaster()
 	if err := s.Promote(t.Context(), 2, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func TestArchive(t *testing.T) {
 	options := s.Options
 	options.DataDir = backup
 	restored := testServer{New(options)}
-	restored.home, restored.files.Owner = s.home, s.files.Owner
+	*restored.install, restored.data.Owner = *s.install, s.data.Owner
 	t.Cleanup(func() {
 		restored.Close()
 		if err := restored.Kill(); err != nil {
@@ -90,7 +90,7 @@ func TestArchive(t *testing.T) {
 		}
 	})
 	restored.write(t, "recovery.signal", "")
-	if err := s.files.Owner.Own(filepath.Join(backup, "recovery.signal")); err != nil {
+	if err := s.data.Owner.Own(filepath.Join(backup, "recovery.signal")); err != nil {
 		t.Fatal(err)
 	}
 	// It has its own socket: the killed server can have left the lock of another one.
@@ -123,7 +123,7 @@ func TestArchive(t *testing.T) {
 		follows   bool
 	}{{5, true, false}, {6, false, true}, {0, true, true}, {0, false, false}} {
 		st := database.Status{SourceTimeline: told.promotion, Streaming: told.streams, History: database.History{Position: database.Position{Timeline: 6}}}
-		if restored.followsChosen(st) != told.follows {
+		if restored.backup.followsChosen(st) != told.follows {
 			t.Errorf("a replica of a restored server, %+v: its data count: %v", told, !told.follows)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // signalAll sends a signal to all processes of a server with this word in their titles.
 func (s testServer) signalAll(t *testing.T, title string, sig syscall.Signal) {
 	t.Helper()
-	for _, pid := range s.files.Processes() {
+	for _, pid := range s.data.Processes() {
 		if text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); strings.Contains(string(text), title) {
 			_ = syscall.Kill(pid, sig) // it may have ended
 		}
@@ -83,8 +83,8 @@ func TestBusyServers(t *testing.T) {
 	t.Log("a query on the replica blocks its replay")
 	ended := make(chan string, 1)
 	go func() {
-		p, _ := server(first).postmaster()
-		out, err := server(first).command(t.Context(), "psql", "-h", p.sockets, "-p", p.port, "-d", "postgres", "-c", "SELECT pg_sleep(60) FROM test.numbers").CombinedOutput()
+		p, _ := server(first).process.postmaster()
+		out, err := server(first).install.command(t.Context(), "psql", "-h", p.sockets, "-p", p.port, "-d", "postgres", "-c", "SELECT pg_sleep(60) FROM test.numbers").CombinedOutput()
 		ended <- fmt.Sprintf("%s%v", out, err)
 	}()
 	await(t, first, "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'PgSleep')::text")
@@ -118,7 +118,7 @@ func TestBusyServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	next := database.History{Position: database.Position{Timeline: r.Timeline + 2}, Forks: status.Forks} // as if another host took over now
-	if count, what := server(second).lacking(t.Context(), status.History, next); count != 1 {
+	if count, what := server(second).repairer.describeDiverged(t.Context(), status.History, next); count != 1 {
 		t.Errorf("this transaction of a client would be described as %q", what)
 	}
 	server(second).signalAll(t, "checkpointer", syscall.SIGCONT)

@@ -13,6 +13,15 @@ import (
 	"murakumo/internal/database/service"
 )
 
+// controlFile reads pg_control with pg_controldata.
+type controlFile struct {
+	install *installation
+	data    *dataDir
+	poll    *pollState
+
+	cached controlData // guarded by poll.mu
+}
+
 // controlData is what a stopped server has in its control file.
 type controlData struct {
 	written  time.Time
@@ -22,22 +31,22 @@ type controlData struct {
 	needed   database.Position // without the log up to there, a replica is not consistent; none after a start as something else
 }
 
-// stoppedControl reads the control file of a stopped server while Look may do so.
-func (s *Server) stoppedControl(ctx context.Context) (controlData, error) {
-	s.looking.Lock()
-	defer s.looking.Unlock()
-	return s.readControl(ctx)
+// read reads the control file of a stopped server while Look may do so.
+func (cf *controlFile) read(ctx context.Context) (controlData, error) {
+	cf.poll.mu.Lock()
+	defer cf.poll.mu.Unlock()
+	return cf.readLocked(ctx)
 }
 
-// readControl reads the control file, if it has changed.
-func (s *Server) readControl(ctx context.Context) (controlData, error) {
-	info, err := os.Stat(filepath.Join(s.DataDir, "global/pg_control"))
-	if err != nil || info.ModTime().Equal(s.control.written) {
-		return s.control, err
+// readLocked reads the control file, if it has changed.
+func (cf *controlFile) readLocked(ctx context.Context) (controlData, error) {
+	info, err := os.Stat(filepath.Join(cf.data.Path, "global/pg_control"))
+	if err != nil || info.ModTime().Equal(cf.cached.written) {
+		return cf.cached, err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), service.ConnectTime) // a server that hangs has used up the time
 	defer cancel()
-	out, err := s.run(ctx, "pg_controldata", s.DataDir)
+	out, err := cf.install.run(ctx, "pg_controldata", cf.data.Path)
 	if err != nil {
 		return controlData{}, err
 	}
@@ -56,7 +65,7 @@ func (s *Server) readControl(ctx context.Context) (controlData, error) {
 		case "Minimum recovery ending location":
 			c.needed.Offset, err = parseLSN(value)
 		default:
-			if i := slices.Index(limitsThere, strings.TrimSuffix(key, " setting")); i >= 0 {
+			if i := slices.Index(limitsInControlFile, strings.TrimSuffix(key, " setting")); i >= 0 {
 				c.limits[limits[i]], err = strconv.Atoi(value)
 			}
 		}
@@ -64,6 +73,6 @@ func (s *Server) readControl(ctx context.Context) (controlData, error) {
 			return c, err
 		}
 	}
-	s.control = c
+	cf.cached = c
 	return c, nil
 }

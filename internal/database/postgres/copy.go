@@ -1,102 +1,48 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
-	"murakumo/internal/database/service"
 )
 
-// This file replaces the data by those of a primary.
-
-// CanCopy returns all that stands in the way of a copy, and what to do, nil if nothing does. Afterwards it would be too late: the present data may be
-// those of a good replica.
-func (s *Server) CanCopy() error {
-	var all []string
-	if !s.copiesConfig() {
-		ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTime)
-		defer cancel()
-		if _, err := s.admitOthers(ctx, func(file, _ string, _ os.FileMode) error { return s.files.CanWrite(file) }); err != nil {
-			all = append(all, err.Error())
-		}
-		if err := s.ExpectStart(ctx); err != nil { // if it does not answer, no good replica is lost
-			all = append(all, err.Error())
-		}
-	}
-	if err := s.files.CanKeep(slices.Sorted(maps.Values(s.disks()))...); err != nil {
-		_ = s.writePlan(s.disks()) // an empty folder has no links: see makeRoom. Without the plan, the log is on the disk of the data
-		all = append(all, fmt.Sprintf("%v. %s", err, s.emptyFirst()))
-	}
-	return service.ErrorOf(all)
-}
-
-// emptyFirst returns how an operator copies the data if the present ones cannot be kept aside.
-func (s *Server) emptyFirst() string {
-	return fmt.Sprintf("To copy the data without keeping these: run systemctl stop murakumo %s, empty %s, and run systemctl start murakumo",
-		s.home.unit, strings.Join(append([]string{s.DataDir}, slices.Sorted(maps.Values(s.disks()))...), ", "))
-}
-
-// copiesConfig reports whether a copy brings the configuration of the primary with it, because that is among the data.
-func (s *Server) copiesConfig() bool { return s.home.config == s.DataDir }
-
-// Copy replaces the data by those of a primary. Earlier data are kept aside. If the server does not start with a complete copy, it returns
-// [database.ErrCopied].
-func (s *Server) Copy(ctx context.Context, from database.Source) (r database.PositionReport, err error) {
-	if !s.copiesConfig() {
-		_, err = s.claim(ctx) // while nothing has changed yet
-	}
-	if err == nil {
-		err = s.ReceiveInWorker(ctx, from, s.Receive)
-	}
-	if err != nil {
-		return r, fmt.Errorf("copy the data of %v: %w", from.Host, err)
-	}
-	_ = s.writePlan(nil) // the data have their links now
-	s.forgetSource()
-	s.awaitAll(ctx, from)
-	if err := s.noteArchived(ctx, from); err != nil {
-		s.Log.Warn("database: if this host becomes the primary, it archives a file again that the archive may refuse", "alias", s.Alias, "error", err)
-	}
-	if r, err = s.Halt(ctx); err != nil {
-		return r, fmt.Errorf("%w: %w", database.ErrCopyDoesNotStart, err)
-	}
-	return r, nil
-}
-
-// Receive is the part of a copy that can outlive the daemon. When it returns nil, the data count.
-func (s *Server) Receive(ctx context.Context, from database.Source) error {
-	if s.home.programs == "" { // a worker begins here
-		if _, err := s.Poll(ctx); s.home.programs == "" {
-			return err
-		}
-	}
-	return s.files.During(datadir.Copying, func() error { return s.receive(ctx, from) })
+// copier replaces the data with a base backup of the primary.
+type copier struct {
+	opts      *Options
+	data      *dataDir
+	process   *serverProcess
+	remote    *remoteConnector
+	disks     *diskLayout
+	launcher  *launcher
+	preflight *copyPreflight
 }
 
 // receive makes room for the data of a primary, and writes them there, ready for a start as a replica.
-func (s *Server) receive(ctx context.Context, from database.Source) error {
-	outside, options, err := s.makeRoom(ctx, from)
+func (cp *copier) receive(ctx context.Context, from database.Source) error {
+	outside, options, err := cp.makeRoom(ctx, from)
 	if err != nil {
 		return err
 	}
-	cmd, err := s.client(ctx, from, "pg_basebackup", append(options, "-D", s.files.Unfinished(), "-X", "stream", "-c", "fast", "-d", s.conninfo(from, "copy"))...)
+	cmd, err := cp.remote.clientCommand(ctx, from, "pg_basebackup", append(options, "-D", cp.data.Unfinished(), "-X", "stream", "-c", "fast", "-d", cp.remote.conninfo(from, "copy"))...)
 	if err != nil {
 		return err
 	}
-	cmd.Dir = s.DataDir // one of its two processes goes on when the daemon is killed: there, Kill finds it before the next copy
-	if err := s.measured(cmd); err != nil {
+	cmd.Dir = cp.data.Path // one of its two processes goes on when the daemon is killed: there, Kill finds it before the next copy
+	if err := runWithProgress(cmd, cp.opts.ReportProgress); err != nil {
 		return err
 	}
-	if err = s.place(outside); err == nil {
-		err = errors.Join(s.closeFolder(), s.files.End(repairing), s.files.End(rewinding), s.files.ForgetCopy(), s.prepare(""))
+	if err = cp.disks.moveIntoPlace(outside); err == nil {
+		err = errors.Join(cp.data.restrictMode(), cp.data.End(repairing), cp.data.End(rewinding), cp.data.ForgetCopy(), cp.launcher.configureAsReplica(""))
 	}
 	for _, f := range outside {
 		if err == nil {
@@ -108,13 +54,13 @@ func (s *Server) receive(ctx context.Context, from database.Source) error {
 	return err
 }
 
-// noteArchived waits until the primary has archived the WAL files of a new copy, and notes that. Otherwise the archive could lack a file when the
+// markArchived waits until the primary has archived the WAL files of a new copy, and notes that. Otherwise the archive could lack a file when the
 // primary dies. pg_basebackup notes each file that it has received to its end, without waiting, and may leave out the last one.
-func (s *Server) noteArchived(ctx context.Context, from database.Source) error {
-	ctx, cancel := context.WithTimeout(ctx, repairPatience)
+func (cp *copier) markArchived(ctx context.Context, from database.Source) error {
+	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
-	files, _ := filepath.Glob(filepath.Join(s.DataDir, "pg_wal", strings.Repeat("[0-9A-F]", 24))) // the pattern is valid
-	p, err := s.dial(ctx, from)
+	files, _ := filepath.Glob(filepath.Join(cp.data.Path, "pg_wal", strings.Repeat("[0-9A-F]", 24))) // the pattern is valid
+	p, err := cp.remote.dial(ctx, from)
 	if err != nil {
 		return err
 	}
@@ -128,25 +74,108 @@ func (s *Server) noteArchived(ctx context.Context, from database.Source) error {
 		}
 		status := "pg_wal/archive_status/" + name
 		archived := exists(status + ".done")
-		if datadir.Exists(filepath.Join(s.DataDir, status+".done")) { // the primary may have removed such an older file, with its note
+		if datadir.Exists(filepath.Join(cp.data.Path, status+".done")) { // the primary may have removed such an older file, with its note
 			archived = "NOT " + exists(status+".ready")
 		}
 		if err := p.until(ctx, "the primary has archived "+name, "SELECT (current_setting('archive_mode') = 'off' OR "+archived+")::text"); err != nil {
 			return err
 		}
-		if err := s.files.Write(filepath.Join(s.DataDir, status+".done"), ""); err != nil {
+		if err := cp.data.Write(filepath.Join(cp.data.Path, status+".done"), ""); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// closeFolder sets the mode of the data folder to that of its subfolders, which pg_basebackup copies from the primary. PostgreSQL does not start if all users
-// can read the data folder, as on a new disk.
-func (s *Server) closeFolder() error {
-	inside, err := os.Stat(filepath.Join(s.DataDir, "global"))
-	if err != nil {
-		return err
+// makeRoom ends the server and makes room for a copy on all of its disks. It returns those outside of the data folder by their links, and the options
+// with which pg_basebackup uses them.
+func (cp *copier) makeRoom(ctx context.Context, from database.Source) (outside map[string]*datadir.Dir, options []string, err error) {
+	again, hasData := cp.data.Is(datadir.Copying), datadir.Exists(filepath.Join(cp.data.Path, "PG_VERSION"))
+	if err := cp.data.CanMove(); err != nil && hasData {
+		return nil, nil, errors.Join(fmt.Errorf("%w. %s", err, cp.preflight.manualCopyAdvice()), cp.disks.writePlan(cp.disks.current()))
 	}
-	return s.files.Owner.Do(func() error { return os.Chmod(s.DataDir, 0o700|inside.Mode().Perm()&0o050) })
+	theirs, err := cp.tablespaces(ctx, from)
+	if err != nil {
+		return nil, nil, err
+	}
+	own, use := cp.disks.current(), disks{}
+	if again || len(own) == 0 && !hasData { // the data folder has no links now, also if an operator has emptied it
+		if own, err = cp.disks.readPlan(); err != nil {
+			return nil, nil, err
+		}
+	}
+	if log := own["pg_wal"]; log != "" {
+		use["pg_wal"] = log
+	}
+	for link, path := range theirs {
+		if use[link] = cmp.Or(own[link], path); own[link] == "" {
+			if err := isFree(path); err != nil {
+				return nil, nil, fmt.Errorf("the primary has a tablespace in %s: %w", path, err)
+			}
+		}
+	}
+	maps.DeleteFunc(use, func(_, path string) bool { return strings.HasPrefix(path, cp.data.Path+"/") }) // PostgreSQL warns of that
+	for link, path := range use {
+		if files, _ := os.ReadDir(path); !again && len(files) > 0 && datadir.IsMountPoint(path) {
+			use[link] = filepath.Join(path, filepath.Base(link)) // what is there stays
+		}
+	}
+	if err := errors.Join(cp.disks.writePlan(use), cp.process.kill()); err != nil {
+		return nil, nil, err
+	}
+	if !hasData { // the drop-in of the unit writes them before each start
+		if err := errors.Join(cp.data.Remove(cp.data.autoConf()), cp.data.Remove(cp.data.standbySignal())); err != nil {
+			return nil, nil, err
+		}
+	}
+	if err := errors.Join(cp.data.MakeRoom(), cp.disks.writePlan(use)); err != nil { // Tend can have noted the present disks
+		return nil, nil, err
+	}
+	if err := cp.data.Remove(filepath.Join(cp.data.Path, datadir.LostAndFound)); err != nil { // the copy can have that of the primary
+		return nil, nil, err
+	}
+	outside = map[string]*datadir.Dir{}
+	for link, path := range use {
+		f := cp.disks.externalDir(path)
+		if err := cp.disks.makeRoomAt(link, f); err != nil {
+			return nil, nil, err
+		}
+		if outside[link] = f; link == "pg_wal" {
+			options = append(options, "--waldir="+f.Unfinished())
+		} else {
+			escape := strings.NewReplacer("=", `\=`).Replace
+			options = append(options, "--tablespace-mapping="+escape(theirs[link])+"="+escape(f.Unfinished()))
+		}
+	}
+	return outside, options, nil
+}
+
+// isFree returns why a folder cannot become a tablespace, nil if it can. Another server of this host may use it.
+func isFree(path string) error {
+	files, err := os.ReadDir(path)
+	switch {
+	case len(files) > 0 && !datadir.IsMountPoint(path):
+		return errors.New("this host has other files there: move them away")
+	case errors.Is(err, fs.ErrNotExist) && !datadir.Exists(filepath.Dir(path)):
+		return fmt.Errorf("this host has no %s: create it, or mount its disk", filepath.Dir(path))
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	}
+	return err
+}
+
+// tablespaces returns those of a primary.
+func (cp *copier) tablespaces(ctx context.Context, from database.Source) (disks, error) {
+	c, err := cp.remote.dial(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	defer c.close()
+	row, err := c.values(ctx, 1, `SELECT coalesce(json_object_agg('pg_tblspc/' || oid, pg_tablespace_location(oid)), '{}')::text
+		FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%'`)
+	if err != nil {
+		return nil, fmt.Errorf("read the tablespaces: %w", err)
+	}
+	found := disks{}
+	return found, json.Unmarshal([]byte(row[0]), &found)
 }

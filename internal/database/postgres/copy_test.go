@@ -25,7 +25,7 @@ func TestKilledCopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := c.Hosts[1].Server.(testServer)
-	packaged, pid := s.home.programs, filepath.Join(s.home.config, "pid")
+	packaged, pid := s.install.programs, filepath.Join(s.install.config, "pid")
 	s.replace(t, "pg_basebackup", "echo $$ >"+pid+`; exec REAL/pg_basebackup --max-rate=32 "$@"`)
 	ended := make(chan error, 1)
 	go func() {
@@ -54,7 +54,7 @@ func TestKilledCopy(t *testing.T) {
 	if _, err := os.Readlink("/proc/" + left + "/exe"); err != nil {
 		t.Fatalf("nothing is left of it: %v", err)
 	}
-	s.home.programs = packaged
+	s.install.programs = packaged
 	s.replace(t, "pg_basebackup", "readlink /proc/"+left+"/exe || exit 7; echo it goes on >&2; exit 1")
 	if _, err := s.Copy(t.Context(), from); err == nil || !strings.Contains(err.Error(), "exit status 7") {
 		t.Errorf("the next copy begins: %v", err)
@@ -69,10 +69,10 @@ func TestArchivedCopy(t *testing.T) {
 	archive := t.TempDir()
 	first, s := c.Hosts[0].Server.(testServer), c.Hosts[1].Server.(testServer)
 	c.Hosts[0].Must("ALTER SYSTEM SET archive_mode = on", "ALTER SYSTEM SET archive_command = 'sleep 1 && test ! -f "+archive+"/%f && cp %p "+archive+"/%f'")
-	if err := errors.Join(os.Chmod(filepath.Dir(archive), 0o755), first.files.Owner.Own(archive)); err != nil {
+	if err := errors.Join(os.Chmod(filepath.Dir(archive), 0o755), first.data.Owner.Own(archive)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := first.run(t.Context(), "pg_ctl", "restart", "-w", "-D", first.home.config, "-l", "/dev/null"); err != nil {
+	if _, err := first.install.run(t.Context(), "pg_ctl", "restart", "-w", "-D", first.install.config, "-l", "/dev/null"); err != nil {
 		t.Fatal(err)
 	}
 	c.Take(0)
@@ -90,10 +90,10 @@ func TestArchivedCopy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.files.Write(filepath.Join(s.DataDir, "pg_wal", row[0]), ""); err != nil { // pg_basebackup can have received its beginning
+	if err := s.data.Write(filepath.Join(s.DataDir, "pg_wal", row[0]), ""); err != nil { // pg_basebackup can have received its beginning
 		t.Fatal(err)
 	}
-	if err := s.noteArchived(t.Context(), from); err != nil {
+	if err := s.copier.markArchived(t.Context(), from); err != nil {
 		t.Errorf("it waits for the file that the primary still writes: %v", err)
 	}
 	files, _ := filepath.Glob(s.DataDir + "/pg_wal/0000000*[^y]")

@@ -22,7 +22,7 @@ func TestCrash(t *testing.T) {
 		}
 		s.signalAll(t, "background writer", syscall.SIGKILL)
 		if err := needs.Poll(func() error {
-			if _, running := s.postmaster(); !running {
+			if _, running := s.process.postmaster(); !running {
 				return nil
 			}
 			if st, err := s.Poll(t.Context()); err == nil && st.Up && st.RunID != before.RunID {
@@ -40,7 +40,7 @@ func TestCrash(t *testing.T) {
 
 	t.Log("something else starts it as a replica. After a promotion, its commits might not wait for replicas at once")
 	s.write(t, "standby.signal", "")
-	if err := errors.Join(s.files.Owner.Own(s.standbySignal()), s.starter(t.Context()).Run()); err != nil {
+	if err := errors.Join(s.data.Owner.Own(s.data.standbySignal()), s.halter.launcher.startCommand(t.Context()).Run()); err != nil {
 		t.Fatal(err)
 	}
 	last := ""

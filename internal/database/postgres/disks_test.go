@@ -35,7 +35,7 @@ func TestDisks(t *testing.T) {
 	dir := filepath.Dir(first.StateDir) + "/second"
 	folder := func(path string) string {
 		t.Helper()
-		if err := errors.Join(os.MkdirAll(path, 0o755), first.files.Owner.Own(path)); err != nil {
+		if err := errors.Join(os.MkdirAll(path, 0o755), first.data.Owner.Own(path)); err != nil {
 			t.Fatal(err)
 		}
 		return path
@@ -53,7 +53,7 @@ func TestDisks(t *testing.T) {
 	second.OtherHosts = first.OtherHosts
 	t.Cleanup(func() { _ = second.Kill() })
 	log, space := filepath.Join(second.DataDir, "pg_wal"), filepath.Join(second.DataDir, "pg_tblspc", sql(first, "SELECT oid::text FROM pg_tablespace WHERE spcname = 'fast'"))
-	if err := errors.Join(os.Symlink(disk, log), os.Mkdir(filepath.Dir(space), 0o700), second.files.Owner.Own(filepath.Dir(space)), os.Symlink(fast, space),
+	if err := errors.Join(os.Symlink(disk, log), os.Mkdir(filepath.Dir(space), 0o700), second.data.Owner.Own(filepath.Dir(space)), os.Symlink(fast, space),
 		os.WriteFile(disk+"/old", nil, 0o600), os.WriteFile(fast+"/old", nil, 0o600), os.Chmod(second.DataDir, 0o755)); err != nil { // a new disk has this mode
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestDisks(t *testing.T) {
 	}
 	from := database.Source{Host: loopback, PositionReport: status.PositionReport()}
 
-	programs := second.home.programs
+	programs := second.install.programs
 	for end, want := range map[string]string{ // before and after the files are in their places
 		"exit 1": "pg_basebackup: exit status 1", "mkdir murakumo.unfinished/standby.signal": "standby.signal",
 	} {
@@ -71,8 +71,8 @@ func TestDisks(t *testing.T) {
 		if _, err := second.Copy(t.Context(), from); err == nil || !strings.Contains(err.Error(), want) {
 			t.Fatalf("a copy that fails: %v", err)
 		}
-		second.home.programs = programs
-		if err := second.files.Write(second.standbySignal(), ""); err != nil { // as when systemd tries to start the server
+		second.install.programs = programs
+		if err := second.data.Write(second.data.standbySignal(), ""); err != nil { // as when systemd tries to start the server
 			t.Fatal(err)
 		}
 	}
@@ -140,7 +140,7 @@ func TestDisks(t *testing.T) {
 		t.Fatal(err)
 	}
 	resize((there.Blocks-there.Bfree)*uint64(there.Bsize) + 8<<20)
-	if flaw, err := second.flaw(t.Context()); err != nil || !strings.Contains(flaw, "MB left for "+disk+"/pg_wal: free some space") {
+	if flaw, err := second.readiness.takeoverFlaw(t.Context()); err != nil || !strings.Contains(flaw, "MB left for "+disk+"/pg_wal: free some space") {
 		t.Errorf("found %q, %v", flaw, err)
 	}
 }
@@ -180,7 +180,7 @@ func TestEarlierMountPoint(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
 	s := New(Options{DataDir: filepath.Join(dir, "data"), StateDir: dir})
-	s.home.unit = "postgresql@15-main"
+	s.install.unit = "postgresql@15-main"
 	if err := errors.Join(os.Mkdir(s.DataDir, 0o755), unix.Mount("tmpfs", s.DataDir, "tmpfs", 0, "")); err != nil {
 		t.Fatal(err)
 	}
@@ -192,11 +192,11 @@ func TestEarlierMountPoint(t *testing.T) {
 	if err := errors.Join(os.WriteFile(filepath.Join(s.DataDir, "PG_VERSION"), nil, 0o600), os.Symlink("/wal/15", filepath.Join(s.DataDir, "pg_wal"))); err != nil {
 		t.Fatal(err)
 	}
-	_, _, err := s.makeRoom(t.Context(), database.Source{})
+	_, _, err := s.copier.makeRoom(t.Context(), database.Source{})
 	if want := "run systemctl stop murakumo postgresql@15-main, empty " + s.DataDir + ", /wal/15, and run systemctl start murakumo"; err == nil || !strings.HasSuffix(err.Error(), want) {
 		t.Errorf("got %v", err)
 	}
-	if disks, err := s.readPlan(); err != nil || disks["pg_wal"] != "/wal/15" {
+	if disks, err := s.disks.readPlan(); err != nil || disks["pg_wal"] != "/wal/15" {
 		t.Errorf("the next copy uses %v, %v", disks, err)
 	}
 }

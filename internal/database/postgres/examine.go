@@ -3,13 +3,27 @@ package postgres
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
 )
+
+// examiner collects the examination of a running server.
+type examiner struct {
+	opts      *Options
+	data      *dataDir
+	local     *localConnector
+	validator *configValidator
+	settings  *settingsEditor
+	copies    *slotCopies
+	survey    *needsSurvey
+}
 
 const examineQuery = `SELECT split_part(current_setting('server_version'), ' ', 1), pg_is_in_recovery()::text, (` + rewindable + `)::text,
  (SELECT setting FROM pg_settings WHERE name = 'recovery_min_apply_delay'),
@@ -25,9 +39,9 @@ const crowdedQuery = `WITH clients AS MATERIALIZED (SELECT coalesce(host(client_
  SELECT CASE WHEN (SELECT count(*) FROM clients) >= current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int - coalesce(current_setting('reserved_connections', true), '0')::int
  THEN concat((SELECT count(*) FROM clients), ' of ', current_setting('max_connections'), ' connections are in use, ', (SELECT text FROM most)) ELSE '' END`
 
-// Examine looks at the settings and the disks of a running server.
-func (s *Server) Examine(ctx context.Context) (x database.Examination, err error) {
-	c, err := s.connect(ctx)
+// examine looks at the settings and the disks of a running server.
+func (ex *examiner) examine(ctx context.Context) (x database.Examination, err error) {
+	c, err := ex.local.connect(ctx)
 	if err != nil {
 		return x, err
 	}
@@ -37,8 +51,8 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 		return x, err
 	}
 	x = database.Examination{Version: row[0], Primary: row[1] != "true", Repairable: row[2] == "true", Durable: true, Archive: row[4], Crowded: row[5]}
-	x.Free, x.Size = datadir.Space(s.DataDir, filepath.Join(s.DataDir, "pg_wal")) // the log can be on another disk
-	x.Earlier = append(s.files.Earlier(), s.files.Rewound()...)
+	x.Free, x.Size = datadir.Space(ex.data.Path, filepath.Join(ex.data.Path, "pg_wal")) // the log can be on another disk
+	x.Earlier = append(ex.data.Earlier(), ex.data.Rewound()...)
 	if x.Delay, err = time.ParseDuration(row[3] + "ms"); err != nil {
 		return x, err
 	}
@@ -56,26 +70,55 @@ func (s *Server) Examine(ctx context.Context) (x database.Examination, err error
 			x.AddUnsafe(u)
 		}
 	}
-	if files, err := s.readFiles(ctx, c); err == nil { // otherwise there is a mistake
-		x.Settings, x.Overrides = files.compared(s.Keys()[0]), files.overrides()
+	if files, err := ex.settings.readFiles(ctx, c); err == nil { // otherwise there is a mistake
+		x.Settings, x.Overrides = files.compared(ex.opts.Keys()[0]), files.overrides()
 		if x.Primary {
 			x.Lowered = files.lowered(x.Limits)
 		}
 	}
-	if err := s.addNeeds(ctx, c, &x); err != nil {
+	if err := ex.survey.addTo(ctx, c, &x); err != nil {
 		return x, err
 	}
-	if x.Slots, err = s.slots(ctx, c); err != nil {
+	if x.Slots, err = ex.slots(ctx, c); err != nil {
 		return x, err
 	}
-	if x.Mistake, err = s.mistake(ctx, c); err != nil {
+	if x.Mistake, err = ex.validator.firstMistake(ctx, c); err != nil {
 		return x, err
 	}
-	x.Mistake = cmp.Or(x.Mistake, s.smallDisk(ctx, c), s.unreadable())
+	x.Mistake = cmp.Or(x.Mistake, ex.smallDisk(ctx, c), ex.data.unreadableLostAndFound())
 	if row, err = c.values(ctx, 1, accessQuery); err == nil && row[0] != "" {
 		x.Access = strings.Split(row[0], "\n")
 	} else if x.Mistake != "" { // such as a pg_hba.conf that the server may not read
 		err = c.lost(err)
 	}
 	return x, err
+}
+
+// slots returns the replication slots of a server. Copies are not idle, although nobody reads them.
+func (ex *examiner) slots(ctx context.Context, c *session) (all []database.Slot, err error) {
+	row, err := c.values(ctx, 1, `SELECT coalesce(json_agg(json_build_object('name', slot_name, 'logical', slot_type = 'logical',
+		'idle', NOT active AND (restart_lsn IS NOT NULL OR slot_type = 'logical' AND wal_status = 'lost' AND pg_is_in_recovery()), 'lost', wal_status IS NOT DISTINCT FROM 'lost', 'synced', pg_is_in_recovery() AND coalesce(to_jsonb(s) ->> 'synced' = 'true', false),
+		'kept', greatest(0, coalesce(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn, 0))::bigint) ORDER BY slot_name), '[]')::text
+		FROM (SELECT * FROM pg_replication_slots WHERE NOT temporary ORDER BY slot_name LIMIT 20) AS s`)
+	if err != nil {
+		return nil, fmt.Errorf("read the replication slots: %w", err)
+	}
+	err = json.Unmarshal([]byte(row[0]), &all)
+	for i := range all {
+		all[i].Idle = all[i].Idle && !(all[i].Logical && ex.copies.has(all[i].Name))
+	}
+	return all, err
+}
+
+// smallDisk returns what is wrong if the log can become larger than its disk, "" if it cannot. Often somebody has moved it there.
+func (ex *examiner) smallDisk(ctx context.Context, c *session) string {
+	row, err := c.values(ctx, 1, "SELECT sum(setting::bigint)::text FROM pg_settings WHERE name IN ('max_wal_size', 'wal_keep_size')") // MB
+	if err != nil {
+		return ""
+	}
+	most, _ := strconv.ParseUint(row[0], 10, 40)
+	if _, size := datadir.Space(filepath.Join(ex.data.Path, "pg_wal")); size > 0 && size>>20 < most {
+		return fmt.Sprintf("the disk of pg_wal has %d MB, and the log can need %d MB: lower max_wal_size or wal_keep_size, and reload PostgreSQL", size>>20, most)
+	}
+	return ""
 }

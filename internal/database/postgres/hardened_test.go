@@ -28,7 +28,7 @@ func TestHardened(t *testing.T) {
 	}
 	var stored [2]string
 	for i := range stored {
-		s.admitted.Store(false) // as after a start of the daemon
+		s.roles.created.Store(false) // as after a start of the daemon
 		err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{})
 		row, err2 := s.SQL(t.Context(), rolesQuery)
 		if err != nil || err2 != nil {
@@ -39,20 +39,20 @@ func TestHardened(t *testing.T) {
 	if stored[0] != stored[1] {
 		t.Error("the same password is set again. If rules for passwords refuse that, the group can no longer change")
 	}
-	s.byOwnRole.Store(true) // nobody can rename the role of the present session
+	s.local.prefersLocalRole.Store(true) // nobody can rename the role of the present session
 	for _, statement := range []string{
 		"ALTER SYSTEM SET default_transaction_isolation = serializable",
 		"ALTER SYSTEM SET default_transaction_read_only = on",
 		"REVOKE CONNECT ON DATABASE postgres FROM PUBLIC",
-		"ALTER ROLE " + s.files.Owner.Name + " RENAME TO admin",
+		"ALTER ROLE " + s.data.Owner.Name + " RENAME TO admin",
 		"SELECT pg_reload_conf()::text",
 	} {
 		if _, err := s.SQL(t.Context(), statement); err != nil {
 			t.Fatalf("%s: %v", statement, err)
 		}
 	}
-	s.byOwnRole.Store(false)
-	file := filepath.Join(s.home.config, "pg_hba.conf")
+	s.local.prefersLocalRole.Store(false)
+	file := filepath.Join(s.install.config, "pg_hba.conf")
 	if err := os.WriteFile(file, []byte("local all all scram-sha-256\n"), 0o644); err != nil { // as a tool for the configuration of hosts does
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestHardened(t *testing.T) {
 		t.Fatalf("%+v, %v", st, err)
 	}
 	source := database.Source{Host: self, PositionReport: st.PositionReport()}
-	if err := s.awaitCheckpoint(t.Context(), source); err != nil {
+	if err := s.repairer.awaitCheckpoint(t.Context(), source); err != nil {
 		t.Errorf("a repair cannot log in: %v", err)
 	}
 
@@ -87,7 +87,7 @@ func TestHardened(t *testing.T) {
 	s.background.Wait()
 	s.Keys = func() []string { return *keys.Load() }
 	logIn := func(key string) error {
-		c, err := s.dialAs(t.Context(), source, passwordOf(key), forSQL)
+		c, err := s.remote.dialAs(t.Context(), source, passwordOf(key), forSQL)
 		if err == nil {
 			c.close()
 		}
@@ -107,7 +107,7 @@ func TestHardened(t *testing.T) {
 		if err := s.Reach(t.Context(), source); err != nil {
 			t.Errorf("with the keys %v, a replica could not follow: %v", here, err)
 		}
-		if password, err := s.agree(t.Context(), source); err != nil || password != passwordOf("next") {
+		if password, err := s.remote.negotiatePassword(t.Context(), source); err != nil || password != passwordOf("next") {
 			t.Errorf("with the keys %v, a replica uses another password than its primary: %v", here, err)
 		}
 	}
@@ -116,7 +116,7 @@ func TestHardened(t *testing.T) {
 	if err := s.Reach(t.Context(), closed); err == nil || !strings.HasPrefix(err.Error(), "dial tcp 127.0.0.1:") {
 		t.Errorf("the port of a server is closed, and got %v", err)
 	}
-	if err := s.files.Remove(s.passwordFile()); err != nil {
+	if err := s.data.Remove(s.data.passwordFile()); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Reach(t.Context(), source); err == nil || err.Error() != `password authentication failed for user "murakumo"` {
@@ -132,10 +132,10 @@ func TestProof(t *testing.T) {
 	if err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.signal(t.Context(), syscall.SIGINT); err != nil {
+	if err := s.process.stop(t.Context(), syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
-	conf := filepath.Join(s.home.config, "postgresql.conf")
+	conf := filepath.Join(s.install.config, "postgresql.conf")
 	text, err := os.ReadFile(conf)
 	if err != nil {
 		t.Fatal(err)
@@ -151,17 +151,19 @@ func TestProof(t *testing.T) {
 	}
 	expect := func(want string) {
 		t.Helper()
-		if flaw, err := s.flaw(t.Context()); err != nil || !strings.HasPrefix(flaw, want) || (want == "") != (flaw == "") {
+		if flaw, err := s.readiness.takeoverFlaw(t.Context()); err != nil || !strings.HasPrefix(flaw, want) || (want == "") != (flaw == "") {
 			t.Errorf("found %q, %v, want %q", flaw, err, want)
 		}
 	}
 	expect("")
-	p, _ := s.postmaster()
-	reload := func() error { return errors.Join(syscall.Kill(p.pid, syscall.SIGHUP), s.awaitReload(t.Context())) }
-	access := filepath.Join(s.home.config, "pg_hba.conf")
+	p, _ := s.process.postmaster()
+	reload := func() error {
+		return errors.Join(syscall.Kill(p.pid, syscall.SIGHUP), s.process.awaitReload(t.Context()))
+	}
+	access := filepath.Join(s.install.config, "pg_hba.conf")
 	key, missing := filepath.Join(s.DataDir, "key"), filepath.Join(s.DataDir, "missing")
 	s.write(t, "key", "")
-	if err := errors.Join(s.files.Owner.Own(key), os.Chmod(key, 0o640)); err != nil {
+	if err := errors.Join(s.data.Owner.Own(key), os.Chmod(key, 0o640)); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ file, line, want string }{
@@ -192,7 +194,7 @@ func TestProof(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect("the daemon cannot log in")
-	s.closeView() // as if the daemon had started again
+	s.poll.closeConn() // as if the daemon had started again
 	if _, err := s.tended(t); !isRefused(err) {
 		t.Errorf("a look has changed pg_hba.conf: %v", err)
 	}

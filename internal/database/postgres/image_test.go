@@ -35,11 +35,11 @@ func TestImageIsLeftAlone(t *testing.T) {
 	second.Stop()
 	start := func(s testServer) {
 		t.Helper()
-		if out, err := s.command(t.Context(), "pg_ctl", "start", "-w", "-D", s.home.config, "-l", "/dev/null").CombinedOutput(); err != nil {
+		if out, err := s.install.command(t.Context(), "pg_ctl", "start", "-w", "-D", s.install.config, "-l", "/dev/null").CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	if err := errors.Join(original.signal(t.Context(), syscall.SIGINT), os.RemoveAll(image.DataDir), needs.Command("cp", "-a", original.DataDir, image.DataDir).Run()); err != nil {
+	if err := errors.Join(original.process.stop(t.Context(), syscall.SIGINT), os.RemoveAll(image.DataDir), needs.Command("cp", "-a", original.DataDir, image.DataDir).Run()); err != nil {
 		t.Fatal(err)
 	}
 	start(original)
@@ -64,7 +64,7 @@ func TestImageIsLeftAlone(t *testing.T) {
 	expect()
 
 	t.Log("an administrator restarts its server")
-	if err := image.signal(t.Context(), syscall.SIGINT); err != nil {
+	if err := image.process.stop(t.Context(), syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
 	if err := needs.Poll(func() error {

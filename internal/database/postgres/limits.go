@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"murakumo/internal/database/datadir"
@@ -16,10 +17,25 @@ import (
 // This file has the limits that a replica needs at least as high as its primary. With less, it
 // pauses its replay or does not start. The control file has those of the primary.
 
+// limitManager keeps a replica's limits at least as high as its primary's.
+type limitManager struct {
+	opts     *Options
+	install  *installation
+	data     *dataDir
+	control  *controlFile
+	process  *serverProcess
+	local    *localConnector
+	settings *settingsEditor
+
+	// seenPrimaryAt is when a poll last saw the server as the primary. It is nil if the server has
+	// started or has been a replica since.
+	seenPrimaryAt atomic.Pointer[time.Time]
+}
+
 var (
 	limits = []string{"max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction"}
-	// limitsThere are their names in the control file.
-	limitsThere = []string{"max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_xacts", "max_locks_per_xact"}
+	// limitsInControlFile are their names in the control file.
+	limitsInControlFile = []string{"max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_xacts", "max_locks_per_xact"}
 )
 
 // limits returns those of a running server.
@@ -28,9 +44,9 @@ func (c *session) limits(ctx context.Context) (has map[string]int, err error) {
 	return has, err
 }
 
-// lower returns the limits of a replica that are lower than those of its primary, and what to do; "" if none is.
-func (s *Server) lower(ctx context.Context, c *session) (string, error) {
-	control, err := s.stoppedControl(ctx)
+// tooLow returns the limits of a replica that are lower than those of its primary, and what to do; "" if none is.
+func (lk *limitManager) tooLow(ctx context.Context, c *session) (string, error) {
+	control, err := lk.control.read(ctx)
 	has, err2 := c.limits(ctx)
 	var all []string
 	for _, name := range limits {
@@ -54,10 +70,10 @@ func (f files) lowered(has map[string]int) (all []string) {
 	return all
 }
 
-// Lowered returns those of a running server; none if it does not tell.
-func (s *Server) Lowered(ctx context.Context) (all []string) {
-	_ = s.with(ctx, func(c *session) error {
-		files, err := s.readFiles(ctx, c)
+// loweredInFiles returns those of a running server; none if it does not tell.
+func (lk *limitManager) loweredInFiles(ctx context.Context) (all []string) {
+	_ = lk.local.withSession(ctx, func(c *session) error {
+		files, err := lk.settings.readFiles(ctx, c)
 		has, err2 := c.limits(ctx)
 		all = files.lowered(has)
 		return cmp.Or(err, err2)
@@ -65,54 +81,54 @@ func (s *Server) Lowered(ctx context.Context) (all []string) {
 	return all
 }
 
-// fitLimits gives a stopped server limits with which it starts as a replica: its own ones, or those
+// fit gives a stopped server limits with which it starts as a replica: its own ones, or those
 // of its last primary where these are higher.
 //
 // So no order of restarts and moves lowers a limit. Only a start as a primary writes a lower one
 // into the WAL, and with lower, the server gets such a start, to which no client can connect.
-func (s *Server) fitLimits(ctx context.Context, lower bool) error {
+func (lk *limitManager) fit(ctx context.Context, lower bool) error {
 	var back []string
 	for _, name := range limits {
-		back = append(back, s.autoSettings().takeBack(name)...)
+		back = append(back, lk.settings.readAutoConf().takeBack(name)...)
 	}
-	if err := s.changeStopped(back); err != nil {
+	if err := lk.settings.applyStopped(back); err != nil {
 		return err
 	}
-	control, err := s.stoppedControl(ctx)
+	control, err := lk.control.read(ctx)
 	if err != nil {
 		return nil // the start has a better error
 	}
 	var names, raise []string
 	for _, name := range limits {
-		text, err := s.ask(ctx, name)
+		text, err := lk.install.setting(ctx, name)
 		own, err2 := strconv.Atoi(text)
 		if err != nil || err2 != nil {
 			return nil
 		}
 		if own < control.limits[name] {
-			names, raise = append(names, name), append(raise, s.autoSettings().override(name, strconv.Itoa(control.limits[name]))...)
+			names, raise = append(names, name), append(raise, lk.settings.readAutoConf().override(name, strconv.Itoa(control.limits[name]))...)
 		}
 	}
 	if names == nil {
 		return nil
 	}
 	if lower {
-		if err = s.startAlone(ctx); err == nil {
-			s.Log.Info("database: the last primary starts with lower limits", "alias", s.Alias, "settings", strings.Join(names, " "))
+		if err = lk.process.runSingleUser(ctx); err == nil {
+			lk.opts.Log.Info("database: the last primary starts with lower limits", "alias", lk.opts.Alias, "settings", strings.Join(names, " "))
 			return nil
 		}
-		s.Log.Warn("database: could not lower the limits", "alias", s.Alias, "error", err, "problem", lowering.Code)
+		lk.opts.Log.Warn("database: could not lower the limits", "alias", lk.opts.Alias, "error", err, "problem", lowering.Code)
 	}
-	s.Log.Info("database: the replica starts with the higher limits of its primary", "alias", s.Alias, "settings", strings.Join(names, " "))
-	return s.changeStopped(raise)
+	lk.opts.Log.Info("database: the replica starts with the higher limits of its primary", "alias", lk.opts.Alias, "settings", strings.Join(names, " "))
+	return lk.settings.applyStopped(raise)
 }
 
 // mayLower reports whether the next start may add to the WAL. That needs a server that was the
 // primary a moment ago, so that no host has more of its timeline, and that will be the next one.
 // Data that a copy, a rewind or a restore has brought since then have a label.
-func (s *Server) mayLower() bool {
-	led := s.ledAt.Swap(nil)
-	return led != nil && time.Since(*led) < time.Minute && s.IsOnlyCandidate != nil && s.IsOnlyCandidate() && !datadir.Exists(filepath.Join(s.DataDir, "backup_label"))
+func (lk *limitManager) mayLower() bool {
+	led := lk.seenPrimaryAt.Swap(nil)
+	return led != nil && time.Since(*led) < time.Minute && lk.opts.IsOnlyCandidate != nil && lk.opts.IsOnlyCandidate() && !datadir.Exists(filepath.Join(lk.data.Path, "backup_label"))
 }
 
 // hasRaised reports whether the daemon overrides a limit.

@@ -36,9 +36,9 @@ func TestLinks(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := New(Options{DataDir: filepath.Join(t.TempDir(), "data")})
-	s.files.Owner = nobody(t)
-	s.home.owner, s.home.config = s.files.Owner, s.DataDir
-	if err := errors.Join(s.files.Owner.Own(filepath.Dir(s.DataDir)), os.Symlink(root, s.DataDir)); err != nil {
+	s.data.Owner = nobody(t)
+	s.install.owner, s.install.config = s.data.Owner, s.DataDir
+	if err := errors.Join(s.data.Owner.Own(filepath.Dir(s.DataDir)), os.Symlink(root, s.DataDir)); err != nil {
 		t.Fatal(err)
 	}
 	list := func() string {
@@ -50,14 +50,14 @@ func TestLinks(t *testing.T) {
 	}
 	before := list()
 	for name, do := range map[string]func() error{
-		"the lock of the last server": s.unlock,
-		"the mode of the data folder": s.closeFolder,
-		"a history that is reserved":  func() error { return s.createHistory(7) },
-		"empty histories":             s.deleteEmptyHistories,
-		"a chosen backup":             func() error { return s.choose(2) },
-		"the settings for a start":    func() error { return s.prepare("") },
+		"the lock of the last server": s.process.removeLockFiles,
+		"the mode of the data folder": s.data.restrictMode,
+		"a history that is reserved":  func() error { return s.backup.timelines.reserve(7) },
+		"empty histories":             s.backup.timelines.removeReservations,
+		"a chosen backup":             func() error { return s.backup.choose(2) },
+		"the settings for a start":    func() error { return s.halter.launcher.configureAsReplica("") },
 		"pg_hba.conf": func() error {
-			_, err := s.putFirst(s.DataDir+"/pg_hba.conf", doorBegins, "", s.files.WriteMode)
+			_, err := s.access.putBlock(s.DataDir+"/pg_hba.conf", hbaBlockStart, "", s.data.WriteMode)
 			return err
 		},
 	} {
@@ -75,13 +75,13 @@ func TestLinkedDisk(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
 	s := New(Options{DataDir: filepath.Join(dir, "data"), StateDir: dir})
-	s.files.Owner = nobody(t)
+	s.data.Owner = nobody(t)
 	empty, missing := filepath.Join(dir, "empty"), filepath.Join(dir, "missing")
 	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(empty, 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range []string{empty, missing} {
-		if err := s.makeRoomAt("pg_wal", s.disk(path)); err == nil || !strings.HasSuffix(err.Error(), "run install -d -m 700 -o nobody "+path) {
+		if err := s.disks.makeRoomAt("pg_wal", s.disks.externalDir(path)); err == nil || !strings.HasSuffix(err.Error(), "run install -d -m 700 -o nobody "+path) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}

@@ -2,32 +2,13 @@ package postgres
 
 import (
 	"cmp"
-	"fmt"
 	"iter"
-	"path/filepath"
 	"regexp"
 	"strings"
 )
 
 // This file explains failures with the log of the server. Clients can write any text there, also whole lines. So nothing is decided by it, and only
 // messages that are known to have no statement and no value leave this file.
-
-// log returns the files with the log of the server: the one that it begins with, and that of its logging collector, if it has one.
-func (h home) log() []string {
-	files := []string{filepath.Join(h.data, startupLog)}
-	if h.cluster != "" {
-		files[0] = fmt.Sprintf("/var/log/postgresql/postgresql-%s-%s.log", h.version, h.cluster)
-	}
-	current, _ := h.owner.Read(filepath.Join(h.data, "current_logfiles"))
-	first, _, _ := strings.Cut(string(current), "\n") // others are for programs
-	if _, file, ok := strings.Cut(first, " "); ok {
-		if !filepath.IsAbs(file) {
-			file = filepath.Join(h.data, file)
-		}
-		files = append(files, file)
-	}
-	return files
-}
 
 // entry finds the severity and the message in a line. The other lines of a statement begin with a tab. A verbose log has an error code.
 var entry = regexp.MustCompile(`^(?:[^\t].*?)??\b([A-Z]{3,9}):  (?:[0-9A-Z]{5}: )?(.*)`)
@@ -53,8 +34,8 @@ func known(patterns ...string) func(text string) string {
 }
 
 var (
-	// lostLog finds the error of a server whose log is gone, for example with a disk of its own.
-	lostLog = known(`required WAL directory FILE does not exist`, `could not locate (a valid|required) checkpoint record`)
+	// lostWAL finds the error of a server whose log is gone, for example with a disk of its own.
+	lostWAL = known(`required WAL directory FILE does not exist`, `could not locate (a valid|required) checkpoint record`)
 	// startError finds other reasons why a server ends.
 	startError = known(
 		`could not (access|create|fsync|load|open|read|remove old|stat|write|write to) ((configuration|lock|log|private key|root certificate|server certificate) )?(file|directory|library) FILEREASON`,
@@ -89,15 +70,15 @@ var (
 const deleted = "has already been removed"
 
 // lastError returns the last known reason in a log why the server has ended or was not started, and what to do; "" if there is none.
-func (s *Server) lastError(log []byte) (found string) {
+func (la *launcher) lastError(log []byte) (found string) {
 	before := ""
 	for severity, text := range messages(log) {
 		switch {
 		case severity == "LOG":
 			before = cmp.Or(wrongLine(text), before)
 		case severity != "FATAL" && severity != "PANIC":
-		case lostLog(text) != "":
-			found = lostLog(text) + ": if pg_wal is lost, " + s.RebuildAdvice()
+		case lostWAL(text) != "":
+			found = lostWAL(text) + ": if pg_wal is lost, " + la.opts.RebuildAdvice()
 		case strings.HasPrefix(startError(text), "configuration file ") && before != "":
 			found = before + ": " + startError(text)
 		default:
@@ -111,8 +92,8 @@ func (s *Server) lastError(log []byte) (found string) {
 }
 
 // silence returns why a replica receives nothing from its primary, and what to do; "" if its log has no known reason.
-func (s *Server) silence() (why string) {
-	joined := s.joined.Load()
+func (fo *follower) silence() (why string) {
+	joined := fo.logAtFollow.Load()
 	if joined == nil {
 		return ""
 	}
@@ -121,14 +102,14 @@ func (s *Server) silence() (why string) {
 			why = strings.TrimSuffix(what+": "+streamReason(text), ": ")
 		}
 	}
-	switch result := s.missing.result.Load(); {
+	switch result := fo.archive.lastFailure.Load(); {
 	case !strings.HasSuffix(why, deleted):
 		return why
 	case result == nil:
-		return why + ": to copy the data again, " + s.RebuildAdvice()
+		return why + ": to copy the data again, " + fo.opts.RebuildAdvice()
 	case *result == "":
 		return why + ": restore_command gets it from the archive"
 	default:
-		return why + ": " + *result + ": if the archive lacks it, " + s.RebuildAdvice()
+		return why + ": " + *result + ": if the archive lacks it, " + fo.opts.RebuildAdvice()
 	}
 }

@@ -38,7 +38,7 @@ Error: invalid line 2 in /etc/postgresql/17/main/conf.d/a.conf: archive_command 
 		`[9] STATEMENT:  SELECT 'FATAL:  could not open file "secret"'`:                     "",
 		"STATEMENT:  SELECT '\n\tFATAL:  could not open file \"secret\"'":                   "",
 	} {
-		if got := s.lastError([]byte(log + "\n")); got != want {
+		if got := s.halter.launcher.lastError([]byte(log + "\n")); got != want {
 			t.Errorf("%s\ngot %q, want %q", log, got, want)
 		}
 	}
@@ -47,11 +47,11 @@ Error: invalid line 2 in /etc/postgresql/17/main/conf.d/a.conf: archive_command 
 // TestLoggingCollector: a server that writes its log itself can begin another file with each start.
 func TestLoggingCollector(t *testing.T) {
 	s := New(Options{DataDir: t.TempDir()})
-	s.home.data = s.DataDir
+	s.install.data = s.DataDir
 	s.write(t, "current_logfiles", "stderr old.log\ncsvlog old.csv\n")
 	s.write(t, "old.log", "FATAL:  last week\n")
 	s.write(t, startupLog, "FATAL:  last week\n")
-	start := service.Now(s.home.owner, s.home.log)
+	start := service.Now(s.install.owner, s.install.log)
 	s.write(t, startupLog, "FATAL:  last week\nLOG:  redirecting log output to logging collector process\n")
 	s.write(t, "new.log", "FATAL:  could not load pg_hba.conf\n")
 	s.write(t, "current_logfiles", "stderr "+s.DataDir+"/new.log\n")
@@ -70,7 +70,7 @@ func TestDoesNotStart(t *testing.T) {
 	if err := s.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	file := filepath.Join(s.home.config, "postgresql.conf")
+	file := filepath.Join(s.install.config, "postgresql.conf")
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -87,14 +87,14 @@ func TestDoesNotStart(t *testing.T) {
 func TestSilence(t *testing.T) {
 	s := New(Options{Alias: "db"})
 	file := filepath.Join(t.TempDir(), "log")
-	s.joined.Store(service.Now(datadir.Owner{}, func() []string { return []string{file} }))
+	s.follower.logAtFollow.Store(service.Now(datadir.Owner{}, func() []string { return []string{file} }))
 	if err := os.WriteFile(file, []byte("FATAL:  could not receive data from WAL stream: ERROR:  requested WAL segment 000000010000000000000005 has already been removed\nLOG:  waiting\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	failure := "get 1 with restore_command: exit status 1"
 	for want, result := range map[string]*string{"mrkmctl rebuild db": nil, "gets it from the archive": new(string), failure: &failure} {
-		s.missing.result.Store(result)
-		if got := s.silence(); !strings.Contains(got, want) {
+		s.halter.archive.lastFailure.Store(result)
+		if got := s.follower.silence(); !strings.Contains(got, want) {
 			t.Errorf("got %q without %q", got, want)
 		}
 	}
@@ -118,7 +118,7 @@ func TestMixedLog(t *testing.T) {
 	}
 	old, next := wal{filepath.Join(s.DataDir, "pg_wal"), 1, segment, 8192}, wal{filepath.Join(s.DataDir, "pg_wal"), 2, segment, 8192}
 	if err := errors.Join(s.Kill(), needs.Command("cp", "-a", old.file(places[0]), next.file(places[0])).Run(), next.cut(places[0]),
-		s.files.Write(s.historyFile(2), "1\t"+lsn(places[1])+"\tno recovery target specified\n")); err != nil {
+		s.data.Write(s.backup.timelines.path(2), "1\t"+lsn(places[1])+"\tno recovery target specified\n")); err != nil {
 		t.Fatal(err)
 	}
 	from := database.Source{Host: s.Self}
@@ -136,7 +136,7 @@ func TestMixedLog(t *testing.T) {
 		t.Fatalf("the server has not even tried: %v", err)
 	}
 	if err := needs.Poll(func() error {
-		if _, running := s.postmaster(); running {
+		if _, running := s.process.postmaster(); running {
 			return errors.New("PostgreSQL bears such a log")
 		}
 		return nil

@@ -32,25 +32,25 @@ func (s *Server) template(t *testing.T) string {
 	t.Helper()
 	templates.Lock()
 	defer templates.Unlock()
-	if dir := templates.folders[s.home.programs]; dir != "" {
+	if dir := templates.folders[s.install.programs]; dir != "" {
 		return dir
 	}
 	dir, err := os.MkdirTemp("", "postgres-template-")
 	if err == nil {
-		err = s.files.Owner.Own(dir)
+		err = s.data.Owner.Own(dir)
 	}
 	if err == nil {
-		_, err = s.run(t.Context(), "initdb", "-D", dir, "-A", "peer", "--no-sync", "--wal-segsize="+fmt.Sprint(segment>>20))
+		_, err = s.install.run(t.Context(), "initdb", "-D", dir, "-A", "peer", "--no-sync", "--wal-segsize="+fmt.Sprint(segment>>20))
 	}
 	if err == nil {
-		cmd := s.command(t.Context(), "postgres", "--single", "-F", "-D", dir, "-c", "exit_on_error=on", "postgres")
+		cmd := s.install.command(t.Context(), "postgres", "--single", "-F", "-D", dir, "-c", "exit_on_error=on", "postgres")
 		cmd.Stdin = strings.NewReader("ALTER DATABASE template0 IS_TEMPLATE false\nDROP DATABASE template0\n")
 		_, err = service.Output(cmd)
 	}
 	if err != nil {
 		t.Fatal(errors.Join(err, os.RemoveAll(dir)))
 	}
-	templates.folders[s.home.programs] = dir
+	templates.folders[s.install.programs] = dir
 	return dir
 }
 

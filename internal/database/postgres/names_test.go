@@ -20,24 +20,24 @@ func TestNames(t *testing.T) {
 	one, two, three := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("fd00::3")
 	s := New(Options{Self: one})
 	g := database.SyncGroup{Hosts: []netip.Addr{one, two, three}, Acks: 1}
-	if got, want := s.names(18, g), `ANY 1 ("10.0.0.2/18", "fd00::3/18")`; got != want {
+	if got, want := standbyNames(s.Self, 18, g), `ANY 1 ("10.0.0.2/18", "fd00::3/18")`; got != want {
 		t.Errorf("commits wait for %s, want %s", got, want)
 	}
-	if got := s.names(18, database.SyncGroup{Hosts: []netip.Addr{one}}); got != "" {
+	if got := standbyNames(s.Self, 18, database.SyncGroup{Hosts: []netip.Addr{one}}); got != "" {
 		t.Errorf("a host that is alone waits for %s", got)
 	}
 	for names, want := range map[string]database.SyncGroup{
 		"":                            {Hosts: []netip.Addr{one}},
-		s.names(18, g):                g,
-		s.names(17, g):                {Acks: 1}, // of an earlier promotion
+		standbyNames(s.Self, 18, g):   g,
+		standbyNames(s.Self, 17, g):   {Acks: 1}, // of an earlier promotion
 		noStandby():                   {Acks: 1},
 		`ANY 1 ("10.0.0.2/18", else)`: {Acks: 1},
 	} {
-		if got := s.parseNames(18, names); got.Acks != want.Acks || !slices.Equal(got.Hosts, want.Hosts) {
+		if got := parseStandbyNames(s.Self, 18, names); got.Acks != want.Acks || !slices.Equal(got.Hosts, want.Hosts) {
 			t.Errorf("with %s, commits wait for %v, want %v", names, got, want)
 		}
 	}
-	from, timeline := sourceOf("host=fd00::3 port=5432 user=murakumo application_name=" + nameOf(two, 18))
+	from, timeline := sourceOf("host=fd00::3 port=5432 user=murakumo application_name=" + replicaName(two, 18))
 	if from != three || timeline != 18 {
 		t.Errorf("it follows %v, promotion %d", from, timeline)
 	}
@@ -68,14 +68,14 @@ func TestDropIn(t *testing.T) {
 	dir := t.TempDir()
 	s := New(Options{DataDir: filepath.Join(dir, "my 100% $data")})
 	victim := filepath.Join(dir, "victim")
-	s.files.Owner = nobody(t)
-	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(s.DataDir, 0o700), s.files.Owner.Own(s.DataDir), os.WriteFile(victim, nil, 0o600),
-		os.Symlink(victim, s.standbySignal()), os.Symlink(victim, s.autoConf())); err != nil {
+	s.data.Owner = nobody(t)
+	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(s.DataDir, 0o700), s.data.Owner.Own(s.DataDir), os.WriteFile(victim, nil, 0o600),
+		os.Symlink(victim, s.data.standbySignal()), os.Symlink(victim, s.data.autoConf())); err != nil {
 		t.Fatal(err)
 	}
 	start := func() {
 		t.Helper()
-		for line := range strings.Lines(s.dropIn()) {
+		for line := range strings.Lines(s.access.unit.dropIn()) {
 			command, ok := strings.CutPrefix(line, "ExecStartPre=")
 			if !ok {
 				continue
@@ -88,16 +88,16 @@ func TestDropIn(t *testing.T) {
 		}
 	}
 	start()
-	info, err := os.Lstat(s.standbySignal())
+	info, err := os.Lstat(s.data.standbySignal())
 	root, err2 := os.Stat(victim)
 	if err := errors.Join(err, err2); err != nil || !info.Mode().IsRegular() || root.Size() > 0 || root.Sys().(*syscall.Stat_t).Uid != 0 {
 		t.Errorf("%v, the file of root: %v, %v", info, root, err)
 	}
-	if err := errors.Join(os.Remove(s.autoConf()), os.WriteFile(s.autoConf(), nil, 0o600), s.files.Owner.Own(s.autoConf()), os.Chown(s.standbySignal(), 0, 0)); err != nil { // somebody has made it by hand
+	if err := errors.Join(os.Remove(s.data.autoConf()), os.WriteFile(s.data.autoConf(), nil, 0o600), s.data.Owner.Own(s.data.autoConf()), os.Chown(s.data.standbySignal(), 0, 0)); err != nil { // somebody has made it by hand
 		t.Fatal(err)
 	}
 	start()
-	if text, err := os.ReadFile(s.autoConf()); string(text) != "synchronous_standby_names = "+noStandby()+"\n" {
+	if text, err := os.ReadFile(s.data.autoConf()); string(text) != "synchronous_standby_names = "+noStandby()+"\n" {
 		t.Errorf("the settings are %q, %v", text, err)
 	}
 }
@@ -111,7 +111,7 @@ func TestDropInIsRead(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(programs, "systemctl"), fmt.Appendf(nil, "#!/bin/sh\nexit %d\n", status), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.installDropIn(t.Context(), folder); (err != nil) != (status == 1) {
+		if err := s.access.unit.installDropIn(t.Context(), folder); (err != nil) != (status == 1) {
 			t.Errorf("systemctl ends with status %d, and the drop-in counts as installed: %v", status, err)
 		}
 	}
@@ -146,7 +146,7 @@ func TestDetour(t *testing.T) {
 		{"somebody promoted it while the primary went on", history(at(1, 10), at(2, 30), at(3, 31)), history(at(1, 10), at(2, 90)), []database.Position{at(3, 30)}},
 		{"other data", history(at(1, 10)), history(at(7, 90)), nil},
 	} {
-		if got := detour(c.own, c.primary); !slices.Equal(got, c.want) {
+		if got := divergence(c.own, c.primary); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, got, c.want)
 		}
 	}
@@ -154,7 +154,7 @@ func TestDetour(t *testing.T) {
 
 // TestBeginnings: the text of a large message takes no memory.
 func TestBeginnings(t *testing.T) {
-	got := beginnings(strings.NewReader("one\ntwo" + strings.Repeat(" 41", 100000) + "\nthree\n"))
+	got := truncateLines(strings.NewReader("one\ntwo" + strings.Repeat(" 41", 100000) + "\nthree\n"))
 	if !strings.HasPrefix(got, "one\ntwo 41 ") || !strings.HasSuffix(got, "\nthree\n") || len(got) > 10000 {
 		t.Errorf("%d bytes: %.100q", len(got), got)
 	}

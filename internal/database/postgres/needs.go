@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"regexp"
@@ -15,6 +14,14 @@ import (
 
 // This file finds what the databases need of their host: locales, collations and the libraries of
 // extensions. A replica applies the WAL without them, so only clients would notice, after a takeover.
+
+// needsSurvey finds what the databases need of their host.
+type needsSurvey struct {
+	local *localConnector
+
+	mu     sync.Mutex       // guards visits, and is held while they are made
+	visits map[string]visit // the last visit of each database, by name
+}
 
 // databasesQuery returns the databases with their locales. Those with the limit -2 are half dropped.
 const databasesQuery = `SELECT coalesce(json_agg(json_build_object('name', datname, 'locales', ARRAY[datcollate::text, datctype::text]) ORDER BY oid), '[]')::text
@@ -38,12 +45,6 @@ const collationsQuery = `SELECT coalesce(json_agg(json_build_object('name', name
 const defaultCollation = `UNION ALL SELECT coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale', datcollate), datlocprovider = 'c', pg_database_collation_actual_version(oid)
  FROM pg_database AS d WHERE datname = current_database()`
 
-// survey has what the last visit of each database has found.
-type survey struct {
-	mu     sync.Mutex // guards visits, and is held while they are made
-	visits map[string]visit
-}
-
 type visit struct {
 	at, found  time.Time // the last attempt, and the last one that has worked
 	has        map[string]bool
@@ -51,10 +52,10 @@ type visit struct {
 }
 
 const (
-	// maxVisits is how many databases one examination logs in to, and visitTime how long that may
+	// maxVisits is how many databases one examination logs in to, and visitTimeout how long that may
 	// take. The next one goes on with the others.
-	maxVisits = 8
-	visitTime = time.Second
+	maxVisits    = 8
+	visitTimeout = time.Second
 	// maxNeeds bounds the messages between hosts.
 	maxNeeds = 200
 )
@@ -62,8 +63,8 @@ const (
 // isPlain reports whether a name or a version may leave this host. Owners of databases choose some.
 var isPlain = regexp.MustCompile(`^[\w./@+=-]{1,100}$`).MatchString
 
-// addNeeds adds what the databases need, as far as it is known.
-func (s *Server) addNeeds(ctx context.Context, c *session, x *database.Examination) error {
+// addTo adds what the databases need, as far as it is known.
+func (ns *needsSurvey) addTo(ctx context.Context, c *session, x *database.Examination) error {
 	type entry struct {
 		Name    string
 		Locales []string
@@ -72,15 +73,15 @@ func (s *Server) addNeeds(ctx context.Context, c *session, x *database.Examinati
 	if err := c.decode(ctx, databasesQuery, &databases); err != nil {
 		return fmt.Errorf("list the databases: %w", err)
 	}
-	s.survey.mu.Lock()
-	defer s.survey.mu.Unlock()
-	last, next := s.survey.visits, map[string]visit{}
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	last, next := ns.visits, map[string]visit{}
 	slices.SortStableFunc(databases, func(a, b entry) int { return last[a.Name].at.Compare(last[b.Name].at) })
-	ctx, cancel := context.WithTimeout(ctx, visitTime)
+	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
 	for i, d := range databases {
 		if next[d.Name] = last[d.Name]; i < maxVisits && ctx.Err() == nil {
-			next[d.Name] = s.visit(ctx, d.Name, d.Locales, last[d.Name])
+			next[d.Name] = ns.visit(ctx, d.Name, d.Locales, last[d.Name])
 		}
 	}
 	x.Has, x.Collations = map[string]bool{}, map[string]string{}
@@ -91,12 +92,12 @@ func (s *Server) addNeeds(ctx context.Context, c *session, x *database.Examinati
 			maps.Copy(x.Collations, v.collations)
 		}
 	}
-	s.survey.visits = next
+	ns.visits = next
 	return nil
 }
 
 // visit finds what one database needs. If that fails, what the last visit has found stays.
-func (s *Server) visit(ctx context.Context, name string, locales []string, last visit) visit {
+func (ns *needsSurvey) visit(ctx context.Context, name string, locales []string, last visit) visit {
 	now := time.Now()
 	v := visit{now, now, map[string]bool{}, map[string]string{}}
 	last.at = now
@@ -105,7 +106,7 @@ func (s *Server) visit(ctx context.Context, name string, locales []string, last 
 		Name, Version string
 		System        bool // it is a locale of the C library
 	}
-	c, refused := s.connectTo(ctx, name, forControl)
+	c, refused := ns.local.connectTo(ctx, name, forControl)
 	if refused == nil {
 		own := ""
 		if c.is(ctx, "current_setting('server_version_num')::int >= 150000") {
@@ -115,7 +116,7 @@ func (s *Server) visit(ctx context.Context, name string, locales []string, last 
 			c.close()
 			return last
 		}
-	} else if c, _ = s.connect(ctx); c == nil { // a missing locale prevents the login
+	} else if c, _ = ns.local.connect(ctx); c == nil { // a missing locale prevents the login
 		return last
 	}
 	defer c.close()
@@ -136,20 +137,11 @@ func (s *Server) visit(ctx context.Context, name string, locales []string, last 
 		if !isPlain(locale) {
 			continue
 		}
-		_, err := c.row(ctx, silently+"SET lc_time = "+quote(locale)) // the server accepts only a locale that it can load
+		_, err := c.row(ctx, suppressErrorLog+"SET lc_time = "+quote(locale)) // the server accepts only a locale that it can load
 		if c.lost(err) != nil || ctx.Err() != nil {
 			return last
 		}
 		v.has["the locale "+locale] = err == nil
 	}
 	return v
-}
-
-// decode reads the one value of a query as JSON.
-func (c *session) decode(ctx context.Context, sql string, to any) error {
-	row, err := c.values(ctx, 1, sql)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal([]byte(row[0]), to)
 }

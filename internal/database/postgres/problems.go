@@ -147,7 +147,7 @@ func reasonOf(name string) string {
 	switch name {
 	case standbyDelay:
 		return "no query may delay a takeover"
-	case keptSize:
+	case walKeepSize:
 		return "replicas that were away need the WAL"
 	case feedback:
 		return "the copies of logical replication slots need it"
@@ -184,19 +184,3 @@ func Compare(alias string, hosts database.Hosts) []problem.Problem {
 
 // isCopy reports whether the slot of a replica would serve a subscriber after a takeover.
 func isCopy(s database.Slot) bool { return s.Logical && !s.Synced }
-
-// Problems returns the chores that fail.
-func (s *Server) Problems(primary bool) []problem.Problem {
-	if !primary {
-		return nil
-	}
-	return s.ofPrimary.Problems()
-}
-
-// noteRoles notes whether the primary has the roles with which other daemons log in.
-func (s *Server) noteRoles(err error) {
-	s.ofPrimary.Report(err != nil, database.Undone.With(database.Chore{Alias: s.Alias, Task: "make the roles for the replicas", Error: err}))
-	if err != nil {
-		s.Log.Warn("database: could not make the roles of the daemons", "alias", s.Alias, "error", err, "problem", database.Undone.Code)
-	}
-}

@@ -1,9 +1,11 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -11,8 +13,17 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgproto3"
+
 	"murakumo/internal/database/service"
 )
+
+// serverProcess finds, signals and kills the server's processes. It has no state: postmaster.pid is
+// the only source.
+type serverProcess struct {
+	install *installation
+	data    *dataDir
+}
 
 // postmaster is the first process of a running server.
 type postmaster struct {
@@ -21,30 +32,28 @@ type postmaster struct {
 }
 
 // postmaster returns the server that runs with the data folder. The file of a crashed one can name another process.
-func (s *Server) postmaster() (postmaster, bool) {
-	text, _ := s.files.ReadPID(s.pidFile()) // without a server, there is none
+func (pr *serverProcess) postmaster() (postmaster, bool) {
+	text, _ := pr.data.ReadPID(pr.data.pidFile()) // without a server, there is none
 	p, ok := parsePostmaster(string(text))
-	return p, ok && s.files.Owns(p.pid)
+	return p, ok && pr.data.Owns(p.pid)
 }
 
-func (s *Server) pidFile() string { return filepath.Join(s.DataDir, "postmaster.pid") }
-
-// stopPatience is how long a replica may take to shut down while the daemon needs it. A kill loses nothing: the next start applies more of the log.
-const stopPatience = 10 * time.Second
+// shutdownTimeout is how long a replica may take to shut down while the daemon needs it. A kill loses nothing: the next start applies more of the log.
+const shutdownTimeout = 10 * time.Second
 
 var errStuck = errors.New("PostgreSQL does not finish its shutdown")
 
-// isStuck reports whether the server has been shutting down for too long. It has written its state into postmaster.pid when that began.
-func (s *Server) isStuck() bool {
+// isStuckInShutdown reports whether the server has been shutting down for too long. It has written its state into postmaster.pid when that began.
+func (pr *serverProcess) isStuckInShutdown() bool {
 	const state = 7
-	text, _ := s.files.ReadPID(s.pidFile()) // it may have ended
+	text, _ := pr.data.ReadPID(pr.data.pidFile()) // it may have ended
 	lines := strings.Split(string(text), "\n")
-	info, err := os.Lstat(s.pidFile())
-	return err == nil && len(lines) > state && strings.TrimSpace(lines[state]) == "stopping" && time.Since(info.ModTime()).Abs() > stopPatience
+	info, err := os.Lstat(pr.data.pidFile())
+	return err == nil && len(lines) > state && strings.TrimSpace(lines[state]) == "stopping" && time.Since(info.ModTime()).Abs() > shutdownTimeout
 }
 
-func (s *Server) process() (pid int, running bool) {
-	p, running := s.postmaster()
+func (pr *serverProcess) pid() (pid int, running bool) {
+	p, running := pr.postmaster()
 	return p.pid, running
 }
 
@@ -58,45 +67,86 @@ func parsePostmaster(text string) (postmaster, bool) {
 	return postmaster{pid, strings.TrimSpace(lines[3]), strings.TrimSpace(lines[4])}, err == nil
 }
 
-// startsAgain reports whether the installed program is known to accept the configuration of a running server.
-func (s *Server) startsAgain(ctx context.Context, c *session) bool {
-	if mistake, err := s.mistake(ctx, c); err != nil || mistake != "" {
-		return false
-	}
-	_, err := s.ask(ctx, "port")
-	return err == nil
-}
-
 // socket returns the Unix socket of the server.
 func (p postmaster) socket() string { return filepath.Join(p.sockets, ".s.PGSQL."+p.port) }
 
-// quitTime is how long a server may take to end by itself, so that clients hear of it.
-const quitTime = 300 * time.Millisecond
+// quitTimeout is how long a server may take to end by itself, so that clients hear of it.
+const quitTimeout = 300 * time.Millisecond
 
-// Kill ends the server at once, with all of its processes.
-func (s *Server) Kill() error {
-	if p, ok := s.postmaster(); ok {
+// kill ends the server at once, with all of its processes.
+func (pr *serverProcess) kill() error {
+	if p, ok := pr.postmaster(); ok {
 		_ = syscall.Kill(p.pid, syscall.SIGQUIT) // it may have ended
 	}
-	return s.files.Kill(quitTime)
+	return pr.data.Kill(quitTimeout)
 }
 
-// signal ends the server by a signal, and waits until all processes have ended.
-func (s *Server) signal(ctx context.Context, sig syscall.Signal) error {
-	p, ok := s.postmaster()
+// stop ends the server by a signal, and waits until all processes have ended.
+func (pr *serverProcess) stop(ctx context.Context, sig syscall.Signal) error {
+	p, ok := pr.postmaster()
 	if !ok {
 		return nil
 	}
 	if err := syscall.Kill(p.pid, sig); err != nil {
 		return fmt.Errorf("stop PostgreSQL: %w", err)
 	}
-	return service.Until(ctx, "PostgreSQL stops", func() (bool, error) { return len(s.files.Processes()) == 0, nil })
+	return service.Until(ctx, "PostgreSQL stops", func() (bool, error) { return len(pr.data.Processes()) == 0, nil })
 }
 
-// Wait returns when the server has ended, or ctx is done.
-func (s *Server) Wait(ctx context.Context) { service.Wait(ctx, s.process) }
-
-// run runs a program of PostgreSQL and returns what it prints. An error has its last line.
-func (s *Server) run(ctx context.Context, name string, args ...string) (string, error) {
-	return service.Output(s.command(ctx, name, args...))
+// awaitReload returns when the server has read its settings, if it was told to do so. Its first process reads them and tells all others before it
+// accepts the next connection. So one that only asks for encryption is enough: any response will do.
+func (pr *serverProcess) awaitReload(ctx context.Context) error {
+	p, running := pr.postmaster()
+	if !running {
+		return errStopped
+	}
+	ctx, cancel := context.WithTimeout(ctx, service.ConnectTime)
+	defer cancel()
+	conn, err := pr.data.Owner.Dial(ctx, p.socket())
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	defer conn.Close()
+	request, err := (&pgproto3.SSLRequest{}).Encode(nil)
+	if err == nil {
+		_, err = conn.Write(request)
+	}
+	if err == nil {
+		_, err = io.ReadFull(conn, make([]byte, 1))
+	}
+	return cmp.Or(ctx.Err(), err)
 }
+
+// runSingleUser starts the stopped server as a primary to which no client can connect, and stops it. That adds to its WAL.
+func (pr *serverProcess) runSingleUser(ctx context.Context) error {
+	if err := pr.data.Remove(pr.data.standbySignal()); err != nil {
+		return err
+	}
+	_, err := pr.install.run(ctx, "postgres", "--single", "-D", pr.install.config, "template1")
+	return errors.Join(err, pr.data.Write(pr.data.standbySignal(), ""))
+}
+
+// removeLockFiles removes the files of the last server. Another one does not start if a process has its number, and be it a dead one
+// that nobody has waited for.
+func (pr *serverProcess) removeLockFiles() error {
+	file := pr.data.pidFile()
+	text, err := pr.data.Owner.Read(file)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if last, ok := parsePostmaster(string(text)); ok {
+		socket := last.socket() + ".lock" // the number and the data folder are on its first lines, too
+		lock, _ := pr.data.Owner.Read(socket)
+		if owner := strings.SplitAfterN(string(lock), "\n", 3); len(owner) == 3 && strings.HasPrefix(string(text), owner[0]+owner[1]) {
+			if err := pr.data.Remove(socket); err != nil {
+				return err
+			}
+		}
+	}
+	return pr.data.Remove(file)
+}
+
+var errStopped = errors.New("PostgreSQL does not run")

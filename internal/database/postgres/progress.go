@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 )
 
-// measured runs pg_basebackup or pg_rewind, and reports its progress. An error has its last other line.
-func (s *Server) measured(cmd *exec.Cmd) error {
-	out := &progressLines{advance: s.ReportProgress}
+// runWithProgress runs pg_basebackup or pg_rewind, and reports its progress. An error has its last other line.
+func runWithProgress(cmd *exec.Cmd, report func(done, total uint64)) error {
+	out := &progressLines{advance: report}
 	cmd.Args, cmd.Stdout, cmd.Stderr = append(cmd.Args, "--progress"), out, out
 	if err := cmd.Run(); err != nil {
 		_, _ = out.Write([]byte("\n")) // the last line may have no end

@@ -25,19 +25,19 @@ func TestRebuild(t *testing.T) {
 	second.Stop()
 
 	t.Log("a tool for the configuration of hosts has replaced the files, and closed their folder")
-	conf, access := filepath.Join(s.home.config, "postgresql.conf"), filepath.Join(s.home.config, "pg_hba.conf")
+	conf, access := filepath.Join(s.install.config, "postgresql.conf"), filepath.Join(s.install.config, "pg_hba.conf")
 	text, err := os.ReadFile(conf)
 	if err := errors.Join(err, os.WriteFile(conf, append(text[:len(text):len(text)], "shared_preload_libraries = missing\n"...), 0o644), os.WriteFile(access, []byte("local all all peer\nlocal all x scram-sha256\n"), 0o644),
-		s.files.Owner.Own(filepath.Dir(s.home.config)), os.Chown(s.home.config, 0, 4), os.Chmod(s.home.config, 0o755)); err != nil {
+		s.data.Owner.Own(filepath.Dir(s.install.config)), os.Chown(s.install.config, 0, 4), os.Chmod(s.install.config, 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	err = s.CanCopy()
-	for _, want := range []string{"run chown -R postgres " + s.home.config, " of " + access + " is wrong"} {
+	for _, want := range []string{"run chown -R postgres " + s.install.config, " of " + access + " is wrong"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("it names not all that is to do at once: %v, want %q", err, want)
 		}
 	}
-	before, _ := s.postmaster()
+	before, _ := s.process.postmaster()
 	from, err := c.Hosts[0].Driver.Source(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -45,12 +45,12 @@ func TestRebuild(t *testing.T) {
 	if _, err := s.Copy(t.Context(), from); err == nil || errors.Is(err, database.ErrCopyDoesNotStart) {
 		t.Errorf("a copy begins: %v", err)
 	}
-	if after, running := s.postmaster(); !running || after != before {
+	if after, running := s.process.postmaster(); !running || after != before {
 		t.Error("the replica was stopped")
 	}
 
 	t.Log("the server does not start with the copy")
-	if err := errors.Join(os.Chown(s.home.config, s.files.Owner.UID, 4), os.WriteFile(access, []byte("local all all peer\n"), 0o644)); err != nil {
+	if err := errors.Join(os.Chown(s.install.config, s.data.Owner.UID, 4), os.WriteFile(access, []byte("local all all peer\n"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	second.Start()
@@ -63,7 +63,7 @@ func TestRebuild(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.files.Owner.Do(func() error { return os.WriteFile(filepath.Join(s.DataDir, "copied"), nil, 0o600) }), os.WriteFile(conf, text, 0o644)); err != nil {
+	if err := errors.Join(s.data.Owner.Do(func() error { return os.WriteFile(filepath.Join(s.DataDir, "copied"), nil, 0o600) }), os.WriteFile(conf, text, 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	c.Settled(0)

@@ -17,10 +17,10 @@ func TestRefusedDaemon(t *testing.T) {
 	if st, err := s.Poll(t.Context()); err != nil || !st.Up {
 		t.Fatalf("%+v, %v", st, err)
 	}
-	if err := os.WriteFile(filepath.Join(s.home.config, "pg_hba.conf"), []byte("local all all reject\n"), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(s.install.config, "pg_hba.conf"), []byte("local all all reject\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	p, running := s.postmaster()
+	p, running := s.process.postmaster()
 	if !running {
 		t.Fatal("the server does not run")
 	}
@@ -28,7 +28,7 @@ func TestRefusedDaemon(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := needs.Poll(func() error { // the server reads the file in a moment
-		s.closeView()
+		s.poll.closeConn()
 		st, err := s.Poll(t.Context())
 		if err == nil && !st.Up {
 			t.Fatalf("it counts as down: %+v", st)

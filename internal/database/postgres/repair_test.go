@@ -22,16 +22,16 @@ func (s testServer) replace(t *testing.T, program, script string) {
 		t.Fatal(err)
 	}
 	for _, p := range []string{"pg_basebackup", "pg_controldata", "pg_ctl", "pg_rewind", "pg_waldump", "postgres"} {
-		if err := os.Symlink(filepath.Join(s.home.programs, p), filepath.Join(dir, p)); err != nil {
+		if err := os.Symlink(filepath.Join(s.install.programs, p), filepath.Join(dir, p)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	file := filepath.Join(dir, program)
-	script = "#!/bin/sh\n" + strings.ReplaceAll(script, "REAL", s.home.programs) + "\n"
+	script = "#!/bin/sh\n" + strings.ReplaceAll(script, "REAL", s.install.programs) + "\n"
 	if err := errors.Join(os.Remove(file), os.WriteFile(file, []byte(script), 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	s.home.programs = dir
+	s.install.programs = dir
 }
 
 // newRepair returns a cluster whose second host is the primary. The first one is cut off, does not run, and has a row that the primary lacks.
@@ -79,25 +79,25 @@ func TestRepeatedRepair(t *testing.T) {
 	first.Must("CREATE TABLE pages WITH (fillfactor = 10) AS SELECT repeat('x', 500) FROM generate_series(1, 1000)") // PostgreSQL's own checkpoint takes 100 ms for each
 	from, rows := diverge(t, c)
 	server := first.Server.(testServer)
-	programs, all := server.home.programs, server.DataDir+".rewound"
+	programs, all := server.install.programs, server.DataDir+".rewound"
 
 	t.Log("the WAL cannot be kept")
 	if err := os.Mkdir(all, 0o700); err != nil { // of root
 		t.Fatal(err)
 	}
-	if _, _, err := server.Repair(t.Context(), from); err == nil || !strings.HasSuffix(err.Error(), "run install -d -m 700 -o postgres "+all) || server.files.Is(repairing) {
+	if _, _, err := server.Repair(t.Context(), from); err == nil || !strings.HasSuffix(err.Error(), "run install -d -m 700 -o postgres "+all) || server.data.Is(repairing) {
 		t.Fatalf("a repair ends with: %v", err)
 	}
-	if err := server.files.Owner.Own(all); err != nil {
+	if err := server.data.Owner.Own(all); err != nil {
 		t.Fatal(err)
 	}
 
 	t.Log("pg_rewind fails")
 	server.replace(t, "pg_rewind", "echo 'pg_rewind: error: could not find common ancestor' >&2; exit 1")
-	if _, discarded, err := server.Repair(t.Context(), from); !errors.Is(err, database.ErrNeedsCopy) || !strings.HasPrefix(discarded, "1 transaction") || len(server.files.Earlier()) > 0 {
+	if _, discarded, err := server.Repair(t.Context(), from); !errors.Is(err, database.ErrNeedsCopy) || !strings.HasPrefix(discarded, "1 transaction") || len(server.data.Earlier()) > 0 {
 		t.Fatalf("a repair that only a copy can replace discards %q: %v", discarded, err)
 	}
-	server.home.programs = programs
+	server.install.programs = programs
 	var rewound, size uint64
 	server.OnProgress = func(done, total uint64) { rewound, size = done, total }
 	for _, script := range []string{"exit 1", `REAL/pg_rewind "$@"; exit 1`} { // the last one has done its work
@@ -105,7 +105,7 @@ func TestRepeatedRepair(t *testing.T) {
 		if _, _, err := server.Repair(t.Context(), from); err == nil || !strings.Contains(err.Error(), "pg_rewind: exit status 1") {
 			t.Fatalf("a repair ends with: %v", err)
 		}
-		server.home.programs = programs
+		server.install.programs = programs
 	}
 	if rewound == 0 || rewound != size {
 		t.Errorf("pg_rewind has reported %d of %d bytes", rewound, size)
@@ -129,7 +129,7 @@ func expectKept(t *testing.T, s testServer, discarded string) (dir string) {
 	if len(words) < 3 {
 		t.Fatalf("discarded: %s", discarded)
 	}
-	out, _ := s.command(t.Context(), words[0], words[1:]...).CombinedOutput() // it ends with an error at the end of the log
+	out, _ := s.install.command(t.Context(), words[0], words[1:]...).CombinedOutput() // it ends with an error at the end of the log
 	if _, after, _ := strings.Cut(string(out), "desc: INSERT"); !strings.Contains(after, "desc: COMMIT") {
 		t.Errorf("%s:\n%s", command, out)
 	}
@@ -142,12 +142,12 @@ func TestInterruptedRepair(t *testing.T) {
 	c, from, rows := newRepair(t)
 	first := c.Hosts[0]
 	server := first.Server.(testServer)
-	programs := server.home.programs
+	programs := server.install.programs
 	server.replace(t, "pg_rewind", `ulimit -f 64; REAL/pg_rewind "$@"; exit 1`) // it ends with its first large file
 	if _, _, err := server.Repair(t.Context(), from); err == nil || !strings.Contains(err.Error(), "pg_rewind: exit status 1") {
 		t.Fatalf("a repair ends with: %v", err)
 	}
-	server.home.programs = programs
+	server.install.programs = programs
 	if _, _, err := server.Repair(t.Context(), from); !errors.Is(err, database.ErrNeedsCopy) || !strings.HasSuffix(err.Error(), "was interrupted") {
 		t.Fatalf("the next attempt starts the server with what pg_rewind has left: %v", err)
 	}
@@ -164,11 +164,11 @@ func TestInterruptedRepair(t *testing.T) {
 	if err := server.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	_ = server.files.During(repairing, func() error { return errors.New("it has failed") })
-	if err := server.files.Write(server.DataDir+"/backup_label", "START WAL LOCA"); err != nil {
+	_ = server.data.During(repairing, func() error { return errors.New("it has failed") })
+	if err := server.data.Write(server.DataDir+"/backup_label", "START WAL LOCA"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := server.stopped(t.Context(), from); !errors.Is(err, database.ErrNeedsCopy) {
+	if _, err := server.repairer.stopForRewind(t.Context(), from); !errors.Is(err, database.ErrNeedsCopy) {
 		t.Fatalf("the repair would be repeated for ever: %v", err)
 	}
 	first.Start()
@@ -182,7 +182,7 @@ func TestRepairWithoutLog(t *testing.T) {
 	c, _, rows := newRepair(t, "SELECT pg_switch_wal()::text", "CHECKPOINT")
 	first := c.Hosts[0]
 	server := first.Server.(testServer)
-	out, err := server.run(t.Context(), "pg_controldata", server.DataDir)
+	out, err := server.install.run(t.Context(), "pg_controldata", server.DataDir)
 	_, needed, _ := strings.Cut(out, "REDO WAL file:")
 	needed, _, _ = strings.Cut(strings.TrimSpace(needed), "\n")
 	files, err2 := filepath.Glob(server.DataDir + "/pg_wal/0000*[0-9A-F]")
@@ -235,7 +235,7 @@ func TestShortPromotion(t *testing.T) {
 	first.Server.(testServer).signalAll(t, "", syscall.SIGKILL)
 	// The first attempt is interrupted. Whatever it leaves may not count.
 	server.replace(t, "postgres", fmt.Sprintf(`if test "$1" = --single; then ls %s/*.%s || exit; mkdir %s/interrupted && exit 1; fi; exec REAL/postgres "$@"`,
-		server.StateDir, repairing, server.home.config))
+		server.StateDir, repairing, server.install.config))
 	c.Cut(1)
 	first.Start()
 	second.Start()
@@ -248,7 +248,7 @@ func TestShortPromotion(t *testing.T) {
 	if what[:2] != "1 " {
 		t.Errorf("discarded: %s", what)
 	}
-	if _, err := os.Stat(filepath.Join(expectKept(t, server, what), filepath.Base(server.historyFile(r.Timeline+5)))); err != nil {
+	if _, err := os.Stat(filepath.Join(expectKept(t, server, what), filepath.Base(server.backup.timelines.path(r.Timeline+5)))); err != nil {
 		t.Error(err)
 	}
 	if aside, _ := filepath.Glob(server.DataDir + ".before-*"); len(aside) > 0 { // the pattern is valid

@@ -15,9 +15,9 @@ import (
 func TestExpectStart(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	conf, access, key := filepath.Join(s.home.config, "postgresql.conf"), filepath.Join(s.home.config, "pg_hba.conf"), filepath.Join(s.DataDir, "key")
+	conf, access, key := filepath.Join(s.install.config, "postgresql.conf"), filepath.Join(s.install.config, "pg_hba.conf"), filepath.Join(s.DataDir, "key")
 	s.write(t, "key", "")
-	if err := errors.Join(s.files.Owner.Own(key), os.Chmod(key, 0o640)); err != nil {
+	if err := errors.Join(s.data.Owner.Own(key), os.Chmod(key, 0o640)); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
@@ -39,7 +39,7 @@ func TestExpectStart(t *testing.T) {
 		if _, err := s.SQL(t.Context(), "SELECT pg_reload_conf()::text"); err != nil {
 			t.Fatal(err)
 		}
-		err = errors.Join(s.awaitReload(t.Context()), s.ExpectStart(t.Context()))
+		err = errors.Join(s.process.awaitReload(t.Context()), s.ExpectStart(t.Context()))
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s%s: %v", c.file, c.line, err)
 		}

@@ -18,11 +18,11 @@ func TestEndOfRestore(t *testing.T) {
 	expect(false)
 	s.write(t, "recovery.signal", "")
 	expect(true)
-	if err := s.files.Remove(s.recoverySignal()); err != nil {
+	if err := s.data.Remove(s.backup.recoverySignal()); err != nil {
 		t.Fatal(err)
 	}
 	expect(true)
-	if err := s.choose(1); err != nil {
+	if err := s.backup.choose(1); err != nil {
 		t.Fatal(err)
 	}
 	expect(false)

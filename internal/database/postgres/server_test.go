@@ -32,7 +32,7 @@ type testServer struct{ *Server }
 
 // SQL runs statements as a client does that is a superuser.
 func (s testServer) SQL(ctx context.Context, statement string) ([]string, error) {
-	c, err := s.connect(ctx)
+	c, err := s.local.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -61,13 +61,13 @@ func (s testServer) application(t *testing.T, user, database string) *session {
 }
 
 func (s testServer) tryLogin(ctx context.Context, user, database, application string) (*session, error) {
-	p, _ := s.postmaster()
+	p, _ := s.process.postmaster()
 	cfg, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%s", p.sockets, p.port))
 	if err != nil {
 		return nil, err
 	}
 	cfg.User, cfg.Database, cfg.RuntimeParams["application_name"] = user, database, application
-	cfg.DialFunc = func(ctx context.Context, _, path string) (net.Conn, error) { return s.files.Owner.Dial(ctx, path) }
+	cfg.DialFunc = func(ctx context.Context, _, path string) (net.Conn, error) { return s.data.Owner.Dial(ctx, path) }
 	c := &session{}
 	c.conn, err = pgconn.ConnectConfig(ctx, cfg)
 	return c, err
@@ -130,13 +130,13 @@ func newServerOf(t *testing.T, programs, dir string, self netip.Addr, hasData bo
 	data, config, sockets := filepath.Join(dir, "data"), filepath.Join(dir, "config"), filepath.Join(dir, "sockets")
 	s := New(Options{DataDir: data, Self: self, Keys: func() []string { return []string{"secret"} }, StateDir: dir, Log: slog.New(slog.DiscardHandler)})
 	var err error
-	if s.home, err = findHome(data, ""); err != nil && programs == "" {
+	if *s.install, err = findInstallation(data, ""); err != nil && programs == "" {
 		t.Fatal(err)
 	}
-	s.files.SetOwner(s.home.owner)
-	s.home.config, s.home.programs = config, cmp.Or(programs, s.home.programs)
+	s.data.SetOwner(s.install.owner)
+	s.install.config, s.install.programs = config, cmp.Or(programs, s.install.programs)
 	own := func(path string) {
-		if err := s.files.Owner.Own(path); err != nil {
+		if err := s.data.Owner.Own(path); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -163,7 +163,7 @@ func newServerOf(t *testing.T, programs, dir string, self netip.Addr, hasData bo
 		if out, err := needs.Command("cp", "-a", s.template(t)+"/.", data).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		if _, err := s.run(t.Context(), "pg_ctl", "start", "-w", "-D", config, "-l", "/dev/null"); err != nil {
+		if _, err := s.install.run(t.Context(), "pg_ctl", "start", "-w", "-D", config, "-l", "/dev/null"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -194,9 +194,9 @@ func examine(t *testing.T, c *servertest.Cluster) {
 			t.Errorf("host %d: its newest transaction is from %v", i, newest)
 		}
 		server := h.Server.(testServer)
-		server.claimed.Store(i == 0) // as after a restart of the daemon
+		server.access.claimed.Store(i == 0) // as after a restart of the daemon
 		if err := needs.Poll(func() error {
-			if !server.claimed.Load() {
+			if !server.access.claimed.Load() {
 				return errors.New("a replica finds out only in a takeover whether it can admit the others")
 			}
 			return nil
@@ -228,7 +228,7 @@ func expectCrowded(t *testing.T, h *servertest.Host) {
 	}()
 	// A connection of the daemon can have the last slot for a moment, and then that is free again.
 	if err := needs.Poll(func() error {
-		c, refusal := s.dialAs(t.Context(), database.Source{Host: s.Self, PositionReport: at.PositionReport()}, passwordOf("secret"), forSQL)
+		c, refusal := s.remote.dialAs(t.Context(), database.Source{Host: s.Self, PositionReport: at.PositionReport()}, passwordOf("secret"), forSQL)
 		if refusal == nil {
 			clients = append(clients, c)
 			return fmt.Errorf("%d clients are accepted", len(clients))
@@ -247,7 +247,7 @@ func subscribe(t *testing.T, c *servertest.Cluster, s testServer) {
 	t.Helper()
 	var hosts, ports []string
 	for _, h := range c.Hosts {
-		text, err := os.ReadFile(filepath.Join(h.Server.(testServer).home.config, "postgresql.conf"))
+		text, err := os.ReadFile(filepath.Join(h.Server.(testServer).install.config, "postgresql.conf"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -316,7 +316,7 @@ func TestServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows = append(rows, c.Hosts[0].Insert(50, 20)...)
-	p, _ := c.Hosts[0].Server.(testServer).postmaster()
+	p, _ := c.Hosts[0].Server.(testServer).process.postmaster()
 	if err := syscall.Kill(p.pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}

@@ -2,10 +2,10 @@ package postgres
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -30,7 +30,7 @@ type purpose int
 const (
 	forSQL       purpose = iota
 	forControl           // SQL and the commands of replication
-	forLooking           // like forControl, but it only reads, and has the default_transaction_read_only of clients
+	forPolling           // like forControl, but it only reads, and has the default_transaction_read_only of clients
 	forFollowing         // the login of a replica, which runs no SQL
 )
 
@@ -41,14 +41,14 @@ var needed = map[string]string{
 	"application_name": "murakumo", "client_min_messages": "error", "statement_timeout": "0", "lock_timeout": "0",
 }
 
-// unplantQuery gives its default to each other setting that the owner of a database or a role has chosen.
+// resetSettingsQuery gives its default to each other setting that the owner of a database or a role has chosen.
 // The look reads no value of ALTER ROLE ALL, either: its session would keep that after a RESET.
-const unplantQuery = `SELECT count(set_config(name, boot_val, false)) FROM pg_settings
+const resetSettingsQuery = `SELECT count(set_config(name, boot_val, false)) FROM pg_settings
  WHERE EXISTS (SELECT FROM pg_db_role_setting) AND context = 'user'
  AND (source IN ('database', 'user', 'database user') OR source = 'global' AND name = 'default_transaction_read_only')`
 
-// unlogged keeps the statements of a session out of the log of the server. Only a superuser may set that.
-const unlogged = `SET log_statement = none; SET log_min_error_statement = panic; SET log_min_duration_statement = -1;
+// suppressStatementLog keeps the statements of a session out of the log of the server. Only a superuser may set that.
+const suppressStatementLog = `SET log_statement = none; SET log_min_error_statement = panic; SET log_min_duration_statement = -1;
  SET log_min_duration_sample = -1; SET log_transaction_sample_rate = 0; `
 
 // maxRow is the size in bytes of the largest row that the daemon accepts. The largest ones have the files of a replication slot.
@@ -59,7 +59,7 @@ func open(ctx context.Context, cfg *pgconn.Config, use purpose) (c *session, err
 	c = &session{}
 	cfg.RuntimeParams = maps.Clone(needed) // also drops what libpq knows about keepalives, which would be settings of the server here
 	switch use {
-	case forLooking:
+	case forPolling:
 		delete(cfg.RuntimeParams, "default_transaction_read_only")
 		fallthrough
 	case forControl:
@@ -73,7 +73,7 @@ func open(ctx context.Context, cfg *pgconn.Config, use purpose) (c *session, err
 	}
 	c.conn.Frontend().SetMaxBodyLen(maxRow)
 	if use != forFollowing {
-		err = c.unplant(ctx)
+		err = c.resetForeignSettings(ctx)
 	}
 	if err != nil {
 		c.close()
@@ -82,85 +82,16 @@ func open(ctx context.Context, cfg *pgconn.Config, use purpose) (c *session, err
 	return c, nil
 }
 
-func (c *session) unplant(ctx context.Context) error {
-	statements := unplantQuery
+func (c *session) resetForeignSettings(ctx context.Context) error {
+	statements := resetSettingsQuery
 	if c.isSuperuser() {
-		statements = unlogged + statements
+		statements = suppressStatementLog + statements
 	}
 	_, err := c.row(ctx, statements)
 	return err
 }
 
 func (c *session) isSuperuser() bool { return c.conn.ParameterStatus("is_superuser") == "on" }
-
-// connect connects through the Unix socket, where the server knows the owner of the data folder (peer): as the superuser with the same name,
-// which each server has at first, or as the daemon's own one.
-func (s *Server) connect(ctx context.Context) (*session, error) {
-	return s.connectTo(ctx, "postgres", forControl)
-}
-
-// with calls a function with a connection of its own. The lock of the settings ends with that.
-func (s *Server) with(ctx context.Context, do func(*session) error) error {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.close()
-	return do(c)
-}
-
-// connectTo connects to one of the databases of the server.
-func (s *Server) connectTo(ctx context.Context, database string, use purpose) (*session, error) {
-	p, running := s.postmaster()
-	if !running {
-		return nil, errStopped
-	}
-	ctx, cancel := context.WithTimeout(ctx, service.ConnectTime)
-	defer cancel()
-	names := []string{s.files.Owner.Name, localRole}
-	own := s.byOwnRole.Load()
-	if own {
-		slices.Reverse(names)
-	}
-	c, err := s.login(ctx, p, names[0], database, use)
-	if err == nil || isRecovering(err) || ctx.Err() != nil {
-		return c, err
-	}
-	c, err2 := s.login(ctx, p, names[1], database, use)
-	if err2 == nil {
-		s.byOwnRole.Store(!own) // the server logs each attempt that it refuses
-		return c, nil
-	}
-	if own {
-		err = err2 // about the role that people know
-	}
-	return nil, err
-}
-
-func (s *Server) login(ctx context.Context, p postmaster, name, database string, use purpose) (*session, error) {
-	// ParseConfig also reads the environment and files of the user, so everything is set here.
-	cfg, err := pgconn.ParseConfig("host=/nowhere port=5432 user=nobody sslmode=disable passfile=/dev/null connect_timeout=0 target_session_attrs=any")
-	if err != nil {
-		return nil, err
-	}
-	cfg.User, cfg.Password, cfg.Database = name, "", database
-	cfg.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return s.files.Owner.Dial(ctx, p.socket())
-	}
-	c, err := open(ctx, cfg, use)
-	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
-		err = refused // the rest names the socket above
-	}
-	if err == nil && !c.isSuperuser() {
-		c.close()
-		err = errors.New("this role is no superuser")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("connect to PostgreSQL at %s as %s: %w", p.socket(), name, err)
-	}
-	c.server = p.pid
-	return c, nil
-}
 
 // isRecovering reports whether a server refused a connection because it still reads its log, or shuts down.
 func isRecovering(err error) bool {
@@ -226,3 +157,18 @@ func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", "''"
 
 // quoteName returns a text as an identifier of SQL.
 func quoteName(text string) string { return `"` + strings.ReplaceAll(text, `"`, `""`) + `"` }
+
+// isRefused reports whether a server works, but not for this role or this database.
+func isRefused(err error) bool {
+	refused, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && len(refused.Code) == 5 && slices.Contains([]string{"28", "3D", "42"}, refused.Code[:2]) // login, database, rights
+}
+
+// decode reads the one value of a query as JSON.
+func (c *session) decode(ctx context.Context, sql string, to any) error {
+	row, err := c.values(ctx, 1, sql)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal([]byte(row[0]), to)
+}

@@ -1,17 +1,23 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"os"
+	"regexp"
+	"slices"
 	"strings"
-
-	"github.com/jackc/pgx/v5/pgproto3"
-
-	"murakumo/internal/database/service"
 )
+
+// settingsEditor reads the configuration and changes postgresql.auto.conf. It has no lock of its
+// own: changes to a running server hold an advisory lock in that server, see session.lockSettings.
+type settingsEditor struct {
+	data      *dataDir
+	process   *serverProcess
+	local     *localConnector
+	validator *configValidator
+}
 
 // settingsLock is the number of an advisory lock: "murakumo".
 const settingsLock = "7887336085149543791"
@@ -26,7 +32,7 @@ func (c *session) lockSettings(ctx context.Context) error {
 }
 
 // set changes settings, given as names and values, so that they survive a restart. It returns when all processes of the server have been told.
-func (s *Server) set(ctx context.Context, c *session, settings ...string) error {
+func (se *settingsEditor) set(ctx context.Context, c *session, settings ...string) error {
 	var written, used []string
 	for i := 0; i < len(settings); i += 2 {
 		name, value := quote(settings[i]), quote(settings[i+1])
@@ -44,25 +50,25 @@ func (s *Server) set(ctx context.Context, c *session, settings ...string) error 
 		if isWritten == "true" { // each change waits for the disk several times
 			continue
 		}
-		if err := s.alter(ctx, c, settings[2*i], settings[2*i+1]); err != nil {
+		if err := se.alter(ctx, c, settings[2*i], settings[2*i+1]); err != nil {
 			return fmt.Errorf("set %s: %w", settings[2*i], err)
 		}
 	}
 	if _, err := c.row(ctx, "SELECT pg_reload_conf()"); err != nil {
 		return err
 	}
-	if err := s.awaitReload(ctx); err != nil {
+	if err := se.process.awaitReload(ctx); err != nil {
 		return fmt.Errorf("wait until PostgreSQL reads its settings: %w", err)
 	}
 	if row, err = c.values(ctx, 1, "SELECT ("+strings.Join(used, " AND ")+")::text"); err != nil || row[0] == "true" {
 		return err
 	}
-	return s.explain(ctx, c, errors.New("PostgreSQL does not use its new settings: look for an error in postgresql.conf"))
+	return se.explain(ctx, c, errors.New("PostgreSQL does not use its new settings: look for an error in postgresql.conf"))
 }
 
 // explain returns the mistake in the configuration because of which a change has failed, or the error of that change if there is none.
-func (s *Server) explain(ctx context.Context, c *session, err error) error {
-	if mistake, _ := s.wrongSetting(ctx, c); mistake != "" {
+func (se *settingsEditor) explain(ctx context.Context, c *session, err error) error {
+	if mistake, _ := se.validator.wrongSetting(ctx, c); mistake != "" {
 		return errors.New(mistake)
 	}
 	return err
@@ -70,7 +76,7 @@ func (s *Server) explain(ctx context.Context, c *session, err error) error {
 
 // alter writes a setting into the file of ALTER SYSTEM, or removes it if there is no value. allow_alter_system = off is for servers whose settings are those of
 // a program. This is one, so it writes the file itself then.
-func (s *Server) alter(ctx context.Context, c *session, name string, value ...string) error {
+func (se *settingsEditor) alter(ctx context.Context, c *session, name string, value ...string) error {
 	statement, lines := "ALTER SYSTEM RESET "+quoteName(name), []string(nil)
 	for _, v := range value {
 		statement, lines = "ALTER SYSTEM SET "+quoteName(name)+" = "+quote(v), []string{name + " = " + quote(strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(v))}
@@ -85,35 +91,92 @@ func (s *Server) alter(ctx context.Context, c *session, name string, value ...st
 		return nil
 	}
 	if !c.is(ctx, "current_setting('allow_alter_system', true) = 'off'") {
-		return s.explain(ctx, c, refused)
+		return se.explain(ctx, c, refused)
 	}
 	if err := c.lockSettings(ctx); err != nil {
 		return err
 	}
-	return s.writeAutoConf(func(other string) bool { return other == name }, lines)
+	return se.writeAutoConf(func(other string) bool { return other == name }, lines)
 }
 
-// awaitReload returns when the server has read its settings, if it was told to do so. Its first process reads them and tells all others before it
-// accepts the next connection. So one that only asks for encryption is enough: any response will do.
-func (s *Server) awaitReload(ctx context.Context) error {
-	p, running := s.postmaster()
-	if !running {
-		return errStopped
+// apply writes such names and values into the file of a running server. They count after a reload.
+func (se *settingsEditor) apply(ctx context.Context, c *session, changes []string) error {
+	for pair := range slices.Chunk(changes, 2) {
+		if err := se.alter(ctx, c, pair[0], slices.DeleteFunc(pair[1:], func(v string) bool { return v == "" })...); err != nil {
+			return fmt.Errorf("take back %s: %w", pair[0], err)
+		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, service.ConnectTime)
-	defer cancel()
-	conn, err := s.files.Owner.Dial(ctx, p.socket())
-	if err != nil {
+	return nil
+}
+
+// applyStopped does the same for a stopped server.
+func (se *settingsEditor) applyStopped(changes []string) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	var names, lines []string
+	for pair := range slices.Chunk(changes, 2) {
+		if names = append(names, pair[0]); pair[1] != "" {
+			lines = append(lines, pair[0]+" = "+quote(pair[1]))
+		}
+	}
+	return se.writeAutoConf(func(name string) bool { return slices.Contains(names, name) }, lines)
+}
+
+// readAutoConf returns none if the file is closed: wrongSetting names that.
+func (se *settingsEditor) readAutoConf() autoSettings {
+	text, _ := se.data.Owner.Read(se.data.autoConf())
+	all := autoSettings{}
+	for line := range strings.Lines(string(text)) {
+		if name, value, ok := strings.Cut(line, "="); ok {
+			all[strings.TrimSpace(name)] = strings.Trim(value, " \t\r\n'")
+		}
+	}
+	return all
+}
+
+// writeAutoConf replaces settings in the file of ALTER SYSTEM by others.
+func (se *settingsEditor) writeAutoConf(isOld func(name string) bool, next []string) error {
+	file := se.data.autoConf()
+	if closed := se.data.Owner.Closed(file); closed != "" {
+		return errors.New(closed)
+	}
+	text, err := se.data.Owner.Read(file)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	defer conn.Close()
-	request, err := (&pgproto3.SSLRequest{}).Encode(nil)
-	if err == nil {
-		_, err = conn.Write(request)
+	lines := slices.DeleteFunc(strings.Split(strings.TrimRight(string(text), "\n"), "\n"), func(line string) bool {
+		name, _, _ := strings.Cut(line, "=")
+		return isOld(strings.TrimSpace(name))
+	})
+	return se.data.Write(file, strings.Join(append(lines, next...), "\n")+"\n")
+}
+
+// restoreSettingsPattern are the settings that a restored backup leaves behind. With a target, a replica would stop in the middle of the log, or become a primary by
+// itself, and a command such as that of Barman would run at each takeover. They are removed, not emptied: PostgreSQL refuses an empty target beside that of
+// the next restore.
+const restoreSettingsPattern = "^recovery_(target|end_command)"
+
+var isRestoreSetting = regexp.MustCompile(restoreSettingsPattern).MatchString
+
+// removeRestoreSettings removes them from a running server.
+func (se *settingsEditor) removeRestoreSettings(ctx context.Context, c *session) error {
+	row, err := c.values(ctx, 1, `SELECT coalesce(string_agg(DISTINCT name, ' '), '') FROM pg_file_settings WHERE name ~ '`+restoreSettingsPattern+`' AND sourcefile LIKE '%/postgresql.auto.conf'`)
+	if err != nil {
+		return fmt.Errorf("read what a restored backup has left: %w", err)
 	}
-	if err == nil {
-		_, err = io.ReadFull(conn, make([]byte, 1))
+	for name := range strings.FieldsSeq(row[0]) {
+		if err := se.alter(ctx, c, name); err != nil {
+			return fmt.Errorf("remove %s: %w", name, err)
+		}
 	}
-	return cmp.Or(ctx.Err(), err)
+	return nil
+}
+
+// reconcileRequired gives a primary the values back that somebody has changed.
+func (se *settingsEditor) reconcileRequired(ctx context.Context, has readings) (err error) {
+	for _, r := range has.wrong(byReconcile) {
+		err = errors.Join(err, se.local.withSession(ctx, func(c *session) error { return se.set(ctx, c, r.name, r.value) }))
+	}
+	return err
 }

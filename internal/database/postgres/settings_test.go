@@ -15,7 +15,7 @@ import (
 func TestManagedServer(t *testing.T) {
 	t.Parallel()
 	s := newSingleOf(t, seventeen(t))
-	conf := filepath.Join(s.home.config, "postgresql.conf")
+	conf := filepath.Join(s.install.config, "postgresql.conf")
 	text, err := os.ReadFile(conf)
 	if err = errors.Join(err, os.WriteFile(conf, append(text, "allow_alter_system = off\n"...), 0o600)); err != nil {
 		t.Fatal(err)
@@ -40,7 +40,7 @@ func TestManagedServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect("1h", "true")
-	if flaw, err := s.flaw(t.Context()); err != nil || flaw != "" {
+	if flaw, err := s.readiness.takeoverFlaw(t.Context()); err != nil || flaw != "" {
 		t.Errorf("a takeover would fail: %q, %v", flaw, err)
 	}
 	if err := s.Promote(t.Context(), 2, database.SyncGroup{}); err != nil {

@@ -1,0 +1,93 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"murakumo/internal/database/service"
+)
+
+// localConnector opens superuser sessions on this host's server.
+type localConnector struct {
+	data    *dataDir
+	process *serverProcess
+
+	// prefersLocalRole reports that the daemon logs in as localRole first, because the server has
+	// refused the owner of the data directory.
+	prefersLocalRole atomic.Bool
+}
+
+// connect connects through the Unix socket, where the server knows the owner of the data folder (peer): as the superuser with the same name,
+// which each server has at first, or as the daemon's own one.
+func (lc *localConnector) connect(ctx context.Context) (*session, error) {
+	return lc.connectTo(ctx, "postgres", forControl)
+}
+
+// withSession calls a function with a connection of its own. The lock of the settings ends with that.
+func (lc *localConnector) withSession(ctx context.Context, do func(*session) error) error {
+	c, err := lc.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	return do(c)
+}
+
+// connectTo connects to one of the databases of the server.
+func (lc *localConnector) connectTo(ctx context.Context, database string, use purpose) (*session, error) {
+	p, running := lc.process.postmaster()
+	if !running {
+		return nil, errStopped
+	}
+	ctx, cancel := context.WithTimeout(ctx, service.ConnectTime)
+	defer cancel()
+	names := []string{lc.data.Owner.Name, localRole}
+	own := lc.prefersLocalRole.Load()
+	if own {
+		slices.Reverse(names)
+	}
+	c, err := lc.login(ctx, p, names[0], database, use)
+	if err == nil || isRecovering(err) || ctx.Err() != nil {
+		return c, err
+	}
+	c, err2 := lc.login(ctx, p, names[1], database, use)
+	if err2 == nil {
+		lc.prefersLocalRole.Store(!own) // the server logs each attempt that it refuses
+		return c, nil
+	}
+	if own {
+		err = err2 // about the role that people know
+	}
+	return nil, err
+}
+
+func (lc *localConnector) login(ctx context.Context, p postmaster, name, database string, use purpose) (*session, error) {
+	// ParseConfig also reads the environment and files of the user, so everything is set here.
+	cfg, err := pgconn.ParseConfig("host=/nowhere port=5432 user=nobody sslmode=disable passfile=/dev/null connect_timeout=0 target_session_attrs=any")
+	if err != nil {
+		return nil, err
+	}
+	cfg.User, cfg.Password, cfg.Database = name, "", database
+	cfg.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return lc.data.Owner.Dial(ctx, p.socket())
+	}
+	c, err := open(ctx, cfg, use)
+	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
+		err = refused // the rest names the socket above
+	}
+	if err == nil && !c.isSuperuser() {
+		c.close()
+		err = errors.New("this role is no superuser")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("connect to PostgreSQL at %s as %s: %w", p.socket(), name, err)
+	}
+	c.server = p.pid
+	return c, nil
+}

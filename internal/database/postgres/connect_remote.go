@@ -1,0 +1,131 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"murakumo/internal/database"
+	"murakumo/internal/database/datadir"
+)
+
+// remoteConnector logs in to the servers of other hosts as the replication role.
+type remoteConnector struct {
+	opts    *Options
+	install *installation
+	data    *dataDir
+}
+
+// passwords returns those that another server can expect. Its daemon may not know a new key yet. And only a primary can change the password, so
+// without one the last password stays: the file has that.
+func (rc *remoteConnector) passwords() (all []string) {
+	for _, key := range rc.opts.Keys() {
+		all = append(all, passwordOf(key))
+	}
+	text, _ := rc.data.Owner.Read(rc.data.passwordFile()) // a new host has none
+	if last, ok := strings.CutPrefix(strings.TrimSpace(string(text)), passwordLine); ok && !slices.Contains(all, last) {
+		all = append(all, last)
+	}
+	return all
+}
+
+// passwordLine comes before the password in its file.
+const passwordLine = "*:*:*:" + role + ":"
+
+// passwordTimeout is how long another server may take to accept or refuse a password.
+const passwordTimeout = time.Second
+
+// negotiatePassword returns the password that another server expects, and writes it into the file.
+func (rc *remoteConnector) negotiatePassword(ctx context.Context, from database.Source) (password string, err error) {
+	known := rc.passwords()
+	password = known[0]
+	if len(known) > 1 {
+		ctx, cancel := context.WithTimeout(ctx, passwordTimeout)
+		defer cancel()
+		for _, p := range known {
+			c, err := rc.dialAs(ctx, from, p, forSQL)
+			if err == nil {
+				c.close()
+				password = p
+				break
+			}
+		}
+	}
+	text, _ := rc.data.Owner.Read(rc.data.passwordFile())
+	if line := passwordLine + password + "\n"; line != string(text) && datadir.Exists(filepath.Join(rc.data.Path, "PG_VERSION")) { // a copy needs an empty folder, or none
+		err = rc.data.Write(rc.data.passwordFile(), line)
+	}
+	return password, err
+}
+
+// dial connects to the server of another host as the role for replication.
+func (rc *remoteConnector) dial(ctx context.Context, to database.Source) (*session, error) {
+	password, err := rc.negotiatePassword(ctx, to)
+	if err != nil {
+		return nil, err
+	}
+	return rc.dialAs(ctx, to, password, forSQL)
+}
+
+func (rc *remoteConnector) dialAs(ctx context.Context, to database.Source, password string, use purpose) (*session, error) {
+	cfg, err := pgconn.ParseConfig(rc.conninfo(to, "repair") + " dbname=postgres sslmode=prefer")
+	if err != nil {
+		return nil, err
+	}
+	cfg.Password = password
+	return open(ctx, cfg, use)
+}
+
+// clientCommand returns a program of PostgreSQL that logs in on another server as the role for replication. It sets its search_path itself.
+func (rc *remoteConnector) clientCommand(ctx context.Context, to database.Source, name string, args ...string) (*exec.Cmd, error) {
+	password, err := rc.negotiatePassword(ctx, to)
+	cmd := rc.install.command(ctx, name, args...)
+	cmd.Env = append(cmd.Env, "PGPASSWORD="+password, "PGOPTIONS=-c role=none -c local_preload_libraries=") // other users can read arguments
+	return cmd, err
+}
+
+// conninfo returns how to reach another server as the role for replication.
+func (rc *remoteConnector) conninfo(from database.Source, name string) string {
+	port := cmp.Or(strings.TrimPrefix(from.ConnInfo, "port="), "5432")
+	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
+		port = "5432"
+	}
+	// A dead host is noticed after six seconds at most.
+	return fmt.Sprintf("host=%v port=%s user=%s application_name=%s connect_timeout=3 keepalives_idle=2 keepalives_interval=1 keepalives_count=3 tcp_user_timeout=6000",
+		from.Host, port, role, name)
+}
+
+// reach returns why this host could not follow another server if that became the primary, nil if it could. It logs in as a replica does, and
+// asks for nothing.
+func (rc *remoteConnector) reach(ctx context.Context, there database.Source) (err error) {
+	for _, p := range rc.passwords() {
+		c, err2 := rc.dialAs(ctx, there, p, forFollowing)
+		if err2 == nil {
+			c.close()
+			return nil
+		}
+		if err = err2; !isRefused(err) {
+			break
+		}
+	}
+	if isRecovering(err) {
+		return nil
+	}
+	if refused, ok := errors.AsType[*pgconn.PgError](err); ok { // the rest names the account for people who connect
+		return errors.New(refused.Message)
+	}
+	if broken, ok := errors.AsType[*net.OpError](err); ok {
+		return broken
+	}
+	return err
+}

@@ -1,0 +1,232 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"murakumo/internal/database"
+	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/service"
+)
+
+// halter turns the server into a halted replica: one that receives nothing and has applied all of
+// its WAL.
+type halter struct {
+	opts       *Options
+	data       *dataDir
+	process    *serverProcess
+	local      *localConnector
+	validator  *configValidator
+	settings   *settingsEditor
+	access     *accessRules
+	timelines  *timelineFiles
+	status     *statusReader
+	limits     *limitManager
+	slotCopier *slotCopier
+	launcher   *launcher
+	archive    *archiveFetcher
+
+	// restartRequested reports that the last poll has asked for a restart. The next halt clears it.
+	restartRequested atomic.Bool
+}
+
+// halt makes the server a replica that follows nobody.
+func (ha *halter) halt(ctx context.Context) (database.PositionReport, error) {
+	defer ha.slotCopier.wantsRestart.Store(false)
+	c, err := ha.ensureReplica(ctx)
+	if err != nil {
+		return database.PositionReport{}, err
+	}
+	defer c.close()
+	return ha.stopReceiving(ctx, c)
+}
+
+// ensureReplica returns a connection to the server, which is a replica then. A writable one is killed.
+func (ha *halter) ensureReplica(ctx context.Context) (*session, error) {
+	p, running := ha.process.postmaster()
+	if !running {
+		return ha.launcher.startAndConnect(ctx, "")
+	}
+	c, err := ha.local.connect(ctx)
+	// Without a socket, an administrator has restarted it a moment ago.
+	if err != nil && (ctx.Err() != nil || (p.sockets == "" || isRecovering(err)) && datadir.Exists(ha.data.standbySignal())) {
+		c, err := ha.launcher.awaitConnection(ctx) // after a crash this can take long, and another start would begin again
+		if !errors.Is(err, errStuck) {
+			return c, err
+		}
+		ha.opts.Log.Warn("database: the replica does not finish its shutdown; killing it and starting it again", "alias", ha.opts.Alias)
+	}
+	if err == nil {
+		row, err := c.values(ctx, 2, "SELECT pg_is_in_recovery()::text, current_setting('synchronous_standby_names')")
+		isReplica := err == nil && row[0] == "true"
+		why := ""
+		if ha.restartRequested.Swap(false) && isReplica {
+			why = ha.restartReason(ctx, c)
+		}
+		if isReplica && row[1] != "" && why == "" { // without a name since its start, commits might not wait at once: see noStandby
+			return c, nil
+		}
+		defer c.close()
+		if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+			return nil, err // a newer call has interrupted this one, and the server may be a good replica
+		}
+		if isReplica {
+			if err := ha.validator.expectStart(ctx, c); err != nil {
+				return nil, err
+			}
+			ha.opts.Log.Info("database: restarting the replica", "alias", ha.opts.Alias, "reason", cmp.Or(why, "something else has started it"))
+			stopping, cancel := context.WithTimeout(ctx, restartStopTimeout)
+			defer cancel()
+			_ = ha.process.stop(stopping, syscall.SIGINT) // otherwise it is killed, and recovers for longer
+		}
+	}
+	return ha.launcher.startAndConnect(ctx, "") // that kills the present server
+}
+
+// restartStopTimeout is how long a replica may take to stop for a restart.
+const restartStopTimeout = 5 * time.Second
+
+// restartReason returns why a replica should start again now, "" if it should not. One that receives nothing may be needed for a takeover, and a
+// restart would end an operator's pause of the replay.
+func (ha *halter) restartReason(ctx context.Context, c *session) string {
+	switch {
+	case ha.slotCopier.wantsRestart.Load() && c.is(ctx, replays+" AND "+unused):
+		return "it takes copies of logical replication slots"
+	case service.IsReplaced(c.server) && c.is(ctx, replays) && ha.validator.startsAgain(ctx, c):
+		return "an upgrade has replaced its program"
+	}
+	return ""
+}
+
+// stopReceiving ends the receiver of a replica, and waits until it has applied everything.
+func (ha *halter) stopReceiving(ctx context.Context, c *session) (database.PositionReport, error) {
+	ha.limits.seenPrimaryAt.Store(nil)
+	if err := ha.access.cachePaths(ctx, c); err != nil { // that is faster than to ask the program
+		return database.PositionReport{}, err
+	}
+	if _, err := ha.access.claim(ctx); err != nil && !errors.Is(err, errAccessRules) { // Tend finds that, too. A takeover by another host needs the position all the same
+		return database.PositionReport{}, err
+	}
+	if err := ha.settings.removeRestoreSettings(ctx, c); err != nil {
+		return database.PositionReport{}, err
+	}
+	if err := c.lockSettings(ctx); err != nil { // before the overrides are read
+		return database.PositionReport{}, err
+	}
+	settings, err := ha.settings.forReplicas(ctx, c)
+	if err != nil {
+		return database.PositionReport{}, err
+	}
+	settings = append(settings, ha.settings.readAutoConf().override(standbyDelay, "0")...) // no query delays a takeover
+	// While it follows nobody, it would write to its log each time that it looks for more. The slot is one that another program has used.
+	if err := ha.settings.set(ctx, c, append(settings, "primary_conninfo", "", "primary_slot_name", "", "restore_command", "",
+		"synchronous_standby_names", noStandby(), "restart_after_crash", "on", retryDelay, "1h")...); err != nil {
+		return database.PositionReport{}, err
+	}
+	if _, err := c.row(ctx, "SELECT pg_wal_replay_resume()::text"); err != nil {
+		return database.PositionReport{}, err
+	}
+	place, err := c.applied(ctx, ha.archive.hasUnreadWAL)
+	if err != nil {
+		return database.PositionReport{}, err
+	}
+	ha.archive.hasUnreadWAL = false
+	var st database.Status
+	_, err = ha.status.read(ctx, c, &st)
+	st.Offset = place // without the part of a record at the end of the log, which no other host can fetch
+	return st.PositionReport(), err
+}
+
+// connectFor connects to a halted server that is about to go a way: that of another server, or none before a promotion.
+//
+// A replica gets the history file of its primary's timeline at once, long before it has the log up to there. If that primary is lost, the replica
+// goes on asking for its timeline, and names it in its own history. Only a start without the file ends that.
+func (ha *halter) connectFor(ctx context.Context, way database.History) (*session, error) {
+	c, err := ha.local.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	h, err := ha.timelines.history(ctx, c)
+	if _, abandoned := ha.timelines.filesAbove(h.Timeline, way); err == nil && !abandoned {
+		return c, nil
+	}
+	defer c.close()
+	if err == nil {
+		err = ha.dropUnreachedTimelines(ctx, c)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return ha.local.connect(ctx)
+}
+
+// dropUnreachedTimelines starts a halted server again without the history files of timelines that its log does not reach.
+func (ha *halter) dropUnreachedTimelines(ctx context.Context, c *session) error {
+	before, err := ha.stopReceiving(ctx, c) // after a start, it may not have applied everything yet
+	if err == nil {
+		err = ha.validator.expectStart(ctx, c)
+	}
+	if err == nil {
+		err = ha.process.stop(ctx, syscall.SIGINT)
+	}
+	if err != nil {
+		return err
+	}
+	files, _ := ha.timelines.filesAbove(before.Timeline, database.History{})
+	ha.opts.Log.Info("database: removing the history of timelines that this host has not reached", "alias", ha.opts.Alias, "files", files)
+	for _, file := range files {
+		if err := ha.data.Remove(file); err != nil {
+			return err
+		}
+	}
+	after, err := ha.halt(ctx)
+	if err == nil && after.Position != before.Position {
+		err = errChanged
+	}
+	return err
+}
+
+// errChanged is returned if the server is not as it was when it was halted. After a start, it answers long before it has applied
+// everything, and what follows would be taken for the part of a record.
+var errChanged = errors.New("PostgreSQL has started again, or has other data, since this host reported its position")
+
+// truncateTornTail removes the beginning of a large record from the log of a halted server, which has reported its position. The primary that
+// wrote it died before the rest arrived. PostgreSQL would ask the next primary for the rest, which that one does not have, for ever.
+func (ha *halter) truncateTornTail(ctx context.Context, own database.PositionReport) error {
+	c, err := ha.local.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	now, w, err := ha.status.readHalted(ctx, c)
+	if err != nil {
+		return err
+	}
+	if now.RunID != own.RunID || now.Position != own.Position {
+		return errChanged
+	}
+	continues := false
+	if err := ha.data.Owner.Do(func() error { continues = w.continues(own.Offset); return nil }); err != nil || !continues {
+		return err
+	}
+	if err := ha.validator.expectStart(ctx, c); err != nil {
+		return err
+	}
+	ha.opts.Log.Info("database: removing an incomplete record from the end of the log", "place", lsn(own.Offset))
+	if err := ha.process.stop(ctx, syscall.SIGINT); err != nil {
+		return err
+	}
+	if err := ha.data.Owner.Do(func() error { return w.cut(own.Offset) }); err != nil {
+		return fmt.Errorf("remove an incomplete record from the log: %w", err)
+	}
+	next, err := ha.launcher.startAndConnect(ctx, "")
+	if err == nil {
+		next.close()
+	}
+	return err
+}

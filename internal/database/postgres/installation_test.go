@@ -1,0 +1,112 @@
+package postgres
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+// hostOf returns the files of a host, from lines like "FILE: TEXT". Without a text, it is a program.
+func hostOf(files string) fs.FS {
+	host := fstest.MapFS{}
+	for line := range strings.Lines(files) {
+		name, text, _ := strings.Cut(strings.TrimSpace(line), ": ")
+		host[strings.TrimPrefix(name, "/")] = &fstest.MapFile{Data: []byte(strings.ReplaceAll(text, "; ", "\n"))}
+	}
+	return host
+}
+
+const (
+	debian = `/etc/postgresql/15/main/postgresql.conf: port = 5432; data_directory = '/var/lib/postgresql/15/main'		# use data in another directory
+/etc/postgresql/17/big/postgresql.conf: data_directory='/srv/big/'
+/usr/lib/systemd/system/postgresql.service: [Service]; Type=oneshot; ExecStart=/bin/true
+/usr/lib/systemd/system/postgresql@.service: [Service]; Type=forking; ExecStart=-/usr/bin/pg_ctlcluster --skip-systemctl-redirect %i start
+/usr/lib/postgresql/15/bin/postgres
+/usr/lib/postgresql/17/bin/postgres
+/var/lib/postgresql/15/main/PG_VERSION: 15
+`
+	// The packages of the PostgreSQL project.
+	redhat = `/usr/lib/systemd/system/postgresql-16.service: [Service]; Type=notify; User=postgres; Environment=PGDATA=/var/lib/pgsql/16/data/; ExecStartPre=/usr/pgsql-16/bin/postgresql-16-check-db-dir ${PGDATA}; ExecStart=/usr/pgsql-16/bin/postgres -D ${PGDATA}
+/usr/lib/systemd/system/postgresql-17.service: [Service]; Type=notify; User=postgres; Environment=PGDATA=/var/lib/pgsql/17/data/; ExecStart=/usr/pgsql-17/bin/postgres -D ${PGDATA}
+/etc/systemd/system/postgresql-17.service.d/override.conf: [Service]; Environment="PGDATA=/srv/pg17"
+/usr/pgsql-16/bin/postgres
+/usr/pgsql-17/bin/postgres
+/var/lib/pgsql/16/data/PG_VERSION: 16
+`
+	// The packages of the distribution.
+	fedora = `/usr/lib/systemd/system/postgresql.service: [Service]; Type=notify; Environment=PG_OOM_ADJUST_VALUE=0; Environment=PGDATA=/var/lib/pgsql/data; ExecStart=/usr/bin/postgres -D ${PGDATA}
+/usr/bin/postgres
+`
+)
+
+// TestLocate: the data folder is enough to find programs, configuration and unit.
+func TestLocate(t *testing.T) {
+	for _, c := range []struct{ name, files, data, unit, want string }{
+		{"Debian", debian, "/var/lib/postgresql/15/main", "", "/usr/lib/postgresql/15/bin /etc/postgresql/15/main postgresql@15-main main"},
+		{"Debian, without data", debian, "/srv/big", "", "/usr/lib/postgresql/17/bin /etc/postgresql/17/big postgresql@17-big big"},
+		{"Red Hat", redhat, "/var/lib/pgsql/16/data", "", "/usr/pgsql-16/bin /var/lib/pgsql/16/data postgresql-16 "},
+		{"Red Hat, with another folder", redhat, "/srv/pg17", "", "/usr/pgsql-17/bin /srv/pg17 postgresql-17 "},
+		{"Fedora", fedora, "/var/lib/pgsql/data", "", "/usr/bin /var/lib/pgsql/data postgresql "},
+		{"a unit of the administrator", redhat + "/srv/own/PG_VERSION: 16", "/srv/own", "pg", "/usr/pgsql-16/bin /srv/own pg "},
+		{"Fedora, with a second server", fedora, "/srv/second", "postgresql@second", "/usr/bin /srv/second postgresql@second "},
+		{"a folder that no unit has", redhat, "/var/lib/pgsql/data", "", "/usr/pgsql-17/bin /var/lib/pgsql/data  "},
+		{"another version", debian + "/srv/old/PG_VERSION: 13", "/srv/old", "", "the data in /srv/old are those of PostgreSQL 13, which is not installed on this host: install the server package of that version"},
+		{"nothing is installed", "", "/var/lib/pgsql/data", "", "PostgreSQL is not installed on this host: install its server package, with the version of the primary"},
+	} {
+		h, err := locate(hostOf(c.files), func(h installation) string { return h.data }, c.data, c.unit)
+		got := fmt.Sprintf("%s %s %s %s", h.programs, h.config, h.unit, h.cluster)
+		if err != nil {
+			got = err.Error()
+		}
+		if h.hasUmbrellaUnit() != strings.HasPrefix(c.name, "Debian") {
+			t.Errorf("%s: the daemon starts postgresql.service, too: %t", c.name, h.hasUmbrellaUnit())
+		}
+		if got != c.want {
+			t.Errorf("%s:\n%s, want\n%s", c.name, got, c.want)
+		}
+	}
+}
+
+// TestInstalled: these folders are offered by murakumo init --postgres.
+func TestInstalled(t *testing.T) {
+	for files, want := range map[string]string{
+		debian: "/var/lib/postgresql/15/main /srv/big", redhat: "/var/lib/pgsql/16/data /srv/pg17", fedora: "/var/lib/pgsql/data", "": "",
+	} {
+		var got []string
+		for _, h := range installed(hostOf(files)) {
+			got = append(got, h.data)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%v, want %s", got, want)
+		}
+	}
+}
+
+// TestFolderOfSomethingElse: a copy would move the files of a folder that is named by mistake.
+func TestFolderOfSomethingElse(t *testing.T) {
+	s := New(Options{DataDir: filepath.Join(t.TempDir(), "data"), StateDir: t.TempDir()})
+	s.install.programs = "/usr/bin"
+	look := func(wrong bool) {
+		t.Helper()
+		if st, err := s.Poll(t.Context()); !st.Empty || (err != nil) != wrong {
+			t.Errorf("%+v, %v", st, err)
+		}
+	}
+	look(false)
+	if err := os.Mkdir(s.DataDir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	look(false)
+	if err := os.Mkdir(filepath.Join(s.DataDir, "lost+found"), 0o700); err != nil { // a new disk
+		t.Fatal(err)
+	}
+	look(false)
+	s.write(t, "accounts.xls", "")
+	look(true)
+	s.write(t, "PG_VERSION", "17") // a copy that was made by hand, and is not complete
+	look(false)
+}

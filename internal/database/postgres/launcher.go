@@ -1,0 +1,134 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/service"
+)
+
+// launcher starts the server, always as a replica.
+type launcher struct {
+	opts          *Options
+	background    *sync.WaitGroup
+	install       *installation
+	data          *dataDir
+	process       *serverProcess
+	local         *localConnector
+	settings      *settingsEditor
+	unit          *systemdUnit
+	timelines     *timelineFiles
+	limits        *limitManager
+	slotInstaller *slotInstaller
+	disks         *diskLayout
+
+	lastStart   service.Start
+	startFailed atomic.Bool // the server has accepted no connection since lastStart
+}
+
+// The settings that the driver makes. A copy of another host's data has that host's.
+var ownSettings = []string{"primary_conninfo", "primary_slot_name", "synchronous_standby_names", "restore_command", retryDelay, "restart_after_crash", "listen_addresses"}
+
+// start starts the server as a replica of a primary, given as a primary_conninfo; "": of nobody.
+func (la *launcher) start(ctx context.Context, primary string) error {
+	if err := la.process.kill(); err != nil { // a crashed one can have left processes
+		return err
+	}
+	la.unit.awaitSettled(ctx)
+	if _, running := la.process.postmaster(); running {
+		if datadir.Exists(la.data.standbySignal()) {
+			return nil
+		}
+		return errors.New("start PostgreSQL as a replica: it has just been started in another way")
+	}
+	if err := la.disks.expectMounted(); err != nil {
+		return err
+	}
+	if err := la.configureAsReplica(primary); err != nil {
+		return err
+	}
+	lower := la.limits.mayLower()
+	if la.startFailed.Swap(true) || lower || la.settings.readAutoConf().hasRaised() { // otherwise each start would wait for six programs
+		if err := la.limits.fit(ctx, lower); err != nil {
+			return err
+		}
+	}
+	if err := la.slotInstaller.installPending(ctx); err != nil { // the data are more important
+		la.opts.Log.Warn("database: subscribers may stop after a takeover by this host", "alias", la.opts.Alias, "error", err, "problem", slotUncopied.Code)
+	}
+	err := la.service().Start(ctx, la.background)
+	if service.HasSystemd() && la.install.hasUmbrellaUnit() {
+		la.background.Go(startUmbrellaUnit)
+	}
+	return err
+}
+
+// service describes the server as this host runs it.
+func (la *launcher) service() service.Service {
+	return service.Service{Name: "PostgreSQL", Unit: la.install.unit, Command: la.startCommand, Process: la.process.pid, Log: la.install.log, Explain: la.whyStopped, Owner: la.install.owner, Last: &la.lastStart}
+}
+
+// whyStopped returns why the server does not start, "" if neither its files nor its log have a known reason.
+func (la *launcher) whyStopped(log []byte) string {
+	return cmp.Or(la.data.Owner.Closed(filepath.Join(la.install.config, "postgresql.conf")), la.lastError(log))
+}
+
+// startCommand returns the command that starts the server without systemd.
+func (la *launcher) startCommand(ctx context.Context) *exec.Cmd {
+	if la.install.cluster != "" { // Debian's program does the same
+		return exec.CommandContext(ctx, "pg_ctlcluster", "--skip-systemctl-redirect", la.install.version, la.install.cluster, "start", "--", "--no-wait")
+	}
+	return la.install.command(ctx, "pg_ctl", "start", "--wait", "--silent", "-D", la.install.config, "-l", filepath.Join(la.data.Path, startupLog))
+}
+
+// configureAsReplica changes a stopped server so that it starts as a replica of a primary, or of nobody.
+func (la *launcher) configureAsReplica(primary string) error {
+	if err := la.timelines.removeReservations(); err != nil {
+		return err
+	}
+	if err := la.process.removeLockFiles(); err != nil {
+		return err
+	}
+	copied := la.data.Is(datadir.Copying) || la.data.Is(repairing) // with the file, and the other host can have a larger disk
+	// Clients use the virtual IP, which comes and goes.
+	lines := []string{"primary_conninfo = " + quote(primary), "primary_slot_name = ''", "restore_command = ''", "wal_retrieve_retry_interval = '" + retryEvery + "'", "synchronous_standby_names = " + quote(noStandby()), "listen_addresses = '*'"}
+	if err := la.settings.writeAutoConf(func(name string) bool {
+		return slices.Contains(ownSettings, name) || isRestoreSetting(name) || name == walKeepSize && copied
+	}, lines); err != nil {
+		return err
+	}
+	return la.data.Write(la.data.standbySignal(), "")
+}
+
+// startAndConnect starts the server as a replica of a primary, or of nobody, and returns a connection to it.
+func (la *launcher) startAndConnect(ctx context.Context, primary string) (*session, error) {
+	if err := la.start(ctx, primary); err != nil {
+		return nil, err
+	}
+	return la.awaitConnection(ctx)
+}
+
+// awaitConnection returns a connection to a server that has been started, or errStuck.
+func (la *launcher) awaitConnection(ctx context.Context) (*session, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	c, err := service.Connect(ctx, la.service(), func(ctx context.Context) (*session, error) {
+		c, err := la.local.connect(ctx)
+		if err != nil && la.process.isStuckInShutdown() {
+			cancel(errStuck)
+		}
+		return c, err
+	})
+	if errors.Is(context.Cause(ctx), errStuck) {
+		err = errStuck
+	}
+	la.startFailed.Store(err != nil)
+	return c, err
+}

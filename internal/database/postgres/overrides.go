@@ -1,0 +1,86 @@
+package postgres
+
+import (
+	"slices"
+	"strings"
+
+	"murakumo/internal/database"
+)
+
+// This file has the settings that the daemon overrides for a while, and takes back.
+//
+// An override is a line in the file of ALTER SYSTEM, where the operator has lines, too. PostgreSQL
+// drops comments there, so a setting of our own marks it: murakumo.max_connections = '100|60' means
+// that the daemon has written 100 in place of the operator's 60. Copies of the data carry both lines.
+
+const (
+	markPrefix   = "murakumo."
+	standbyDelay = "max_standby_streaming_delay"
+	retryDelay   = "wal_retrieve_retry_interval"
+	walKeepSize  = "wal_keep_size"
+	feedback     = "hot_standby_feedback"
+)
+
+// overridable are the names of all overrides.
+var overridable = append([]string{standbyDelay, retryDelay, walKeepSize, feedback}, limits...)
+
+// unmarked are values that count as the daemon's without a mark, for which each takeover would wait.
+// Earlier releases wrote 30s.
+var unmarked = map[string][]string{standbyDelay: {"0", "30s"}, retryDelay: {"1h", retryEvery}}
+
+// readAutoConf are the values in the file of ALTER SYSTEM, by name.
+type autoSettings map[string]string
+
+// own reports whether the daemon has written the present line of a setting, and returns the value
+// that this line has replaced; "": none.
+func (a autoSettings) own(name string) (replaced string, isOwn bool) {
+	if written, replaced, _ := strings.Cut(a[markPrefix+name], "|"); written != "" && written == a[name] {
+		return replaced, true
+	}
+	return "", slices.Contains(unmarked[name], a[name])
+}
+
+// override returns the names and values that override a setting. The mark comes first, so that an
+// interruption leaves no line that nobody takes back.
+func (a autoSettings) override(name, value string) []string {
+	replaced, isOwn := a.own(name)
+	if !isOwn {
+		replaced = a[name]
+	}
+	if replaced == "" && a[markPrefix+name] == "" && slices.Contains(unmarked[name], value) {
+		return []string{name, value}
+	}
+	return []string{markPrefix + name, value + "|" + replaced, name, value}
+}
+
+// takeBack returns the names and values that end an override; the value "" removes a line. If the
+// operator has changed the setting since, only the mark goes.
+func (a autoSettings) takeBack(name string) (changes []string) {
+	if replaced, isOwn := a.own(name); isOwn {
+		changes = []string{name, replaced}
+	}
+	if a[markPrefix+name] != "" {
+		changes = append(changes, markPrefix+name, "")
+	}
+	return changes
+}
+
+// overrides returns the values of the operator that do not count because of an override, or of a
+// line that may be the override of an earlier release.
+func (f files) overrides() (all []database.Override) {
+	for _, name := range overridable {
+		_, isOwn := f.auto.own(name)
+		hidden, isSet := f.below[name]
+		if isOwn {
+			hidden, isSet = f.chosen()[name]
+		}
+		if isOwn && !isSet && slices.Contains(limits, name) {
+			hidden, isSet = database.Choice{Setting: database.Setting{Name: name, Value: f.defaults[name]}, Typed: true}, true
+		}
+		used := database.Choice{Setting: database.Setting{Value: f.auto[name]}, Typed: true}
+		if isSet && hidden.IsHarmless() && used.IsHarmless() && hidden.Value != used.Value && name != retryDelay {
+			all = append(all, database.Override{Name: name, Value: used.Value, Hides: hidden.String(), Own: isOwn})
+		}
+	}
+	return all
+}

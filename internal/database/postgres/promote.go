@@ -1,0 +1,115 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"murakumo/internal/database"
+)
+
+// promoter promotes a halted replica, and then tests commits and announces the promotion. Each
+// promotion sets both flags anew.
+type promoter struct {
+	opts       *Options
+	background *sync.WaitGroup
+	local      *localConnector
+	settings   *settingsEditor
+	roles      *roleManager
+	timelines  *timelineFiles
+	halter     *halter
+	follower   *follower
+
+	needsWALSwitch atomic.Bool // the timeline began in the current WAL segment
+	announced      atomic.Bool // a checkpoint was requested since the promotion, see announce
+}
+
+// promote makes a halted server accept writes on a timeline.
+func (pm *promoter) promote(ctx context.Context, timeline uint64, g database.SyncGroup) error {
+	c, err := pm.halter.connectFor(ctx, database.History{})
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	if err := pm.settings.set(ctx, c, primarySettings(standbyNames(pm.opts.Self, timeline, g))...); err != nil {
+		return err
+	}
+	// PostgreSQL takes the next number for which it knows no history. Another host can have used that up.
+	h, err := pm.timelines.history(ctx, c)
+	if err != nil {
+		return err
+	}
+	for used := h.Timeline + 1; used < timeline; used++ {
+		if err := pm.timelines.reserve(used); err != nil {
+			return err
+		}
+	}
+	if _, err := c.row(ctx, "SELECT pg_promote(false)::text"); err != nil {
+		return err
+	}
+	if err := c.until(ctx, "it is promoted", "SELECT (NOT pg_is_in_recovery())::text"); err != nil {
+		return err
+	}
+	if h, err = pm.timelines.history(ctx, c); err == nil && h.Timeline != timeline {
+		err = fmt.Errorf("PostgreSQL has taken timeline %d, not %d", h.Timeline, timeline)
+	}
+	if err != nil {
+		return err
+	}
+	pm.needsWALSwitch.Store(true)
+	pm.announced.Store(false)
+	pm.follower.forgetSource()
+	// A subscriber can have read more from the last primary than this server has. It would leave out what is at the same places now.
+	if _, err := c.row(ctx, "SELECT pg_switch_wal() WHERE EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')"); err != nil {
+		return err
+	}
+	pm.roles.created.Store(false)
+	if err := pm.roles.ensure(ctx, c); err != nil { // such as rules for passwords. The roles are there since an earlier primary
+		pm.roles.created.Store(true) // so that reconcile tries again
+		pm.roles.report(err)
+	}
+	return nil
+}
+
+// testCommit commits a message and returns when that is confirmed.
+func (pm *promoter) testCommit(ctx context.Context) error {
+	err := pm.commitMessage(ctx)
+	// With strict, the only replica that can confirm it may need the checkpoint for its repair. The commit goes first, because clients wait for it.
+	if first := !pm.announced.Swap(true); first || err == nil {
+		pm.background.Go(pm.announce)
+	}
+	return err
+}
+
+func (pm *promoter) commitMessage(ctx context.Context) error {
+	c, err := pm.local.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	c.warned = false
+	_, err = c.row(ctx, "SET synchronous_commit = on; SET client_min_messages = warning; SELECT pg_logical_emit_message(true, 'murakumo', '')::text")
+	if err == nil && c.warned { // PostgreSQL reports success then
+		return errors.New("somebody has cancelled the wait of a commit for its replicas")
+	}
+	return err
+}
+
+// announce writes a checkpoint, which tells pg_rewind on other hosts of the promotion. And if files of the log are archived, a new one begins:
+// PostgreSQL renames the last one at the next promotion, and a replica that was away since before this one would ask for it in vain.
+func (pm *promoter) announce() {
+	ctx := context.Background()
+	c, err := pm.local.connect(ctx)
+	if err == nil {
+		defer c.close()
+		if pm.needsWALSwitch.Swap(false) {
+			_, _ = c.row(ctx, "SELECT pg_switch_wal() WHERE current_setting('archive_mode') <> 'off'")
+		}
+		_, err = c.row(ctx, "CHECKPOINT")
+	}
+	if err != nil { // PostgreSQL writes one by itself, within minutes
+		pm.announced.Store(false)
+	}
+}

@@ -1,0 +1,169 @@
+package postgres
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/database"
+)
+
+// This file describes and keeps the transactions that a repair removes.
+
+// messagesTimeout is how much longer pg_waldump may take for messages than for transactions. It prints their text, too: a minute for one of
+// 300 MB.
+const messagesTimeout = 5 * time.Second
+
+// describeDiverged counts and describes the transactions of this host that a primary lacks.
+func (rp *repairer) describeDiverged(ctx context.Context, own, primary database.History) (count int, what string) {
+	var times []string
+	most := "" // some of the daemon may be among them
+	for _, from := range divergence(own, primary) {
+		began := time.Now()
+		transactions := rp.dumpWAL(ctx, "Transaction", from)
+		limited, cancel := context.WithTimeout(ctx, 2*time.Since(began)+messagesTimeout)
+		times = append(times, commits(transactions, rp.dumpWAL(limited, "LogicalMessage", from))...)
+		if limited.Err() != nil {
+			most = "at most "
+		}
+		cancel()
+	}
+	if len(times) == 0 {
+		return 0, ""
+	}
+	if len(times) == 1 {
+		return 1, fmt.Sprintf("%s1 transaction, of %s", most, times[0])
+	}
+	return len(times), fmt.Sprintf("%s%d transactions since %s", most, len(times), times[0])
+}
+
+// divergence returns where this host left the way of a primary, and where each of its timelines since then began.
+func divergence(own, primary database.History) (begins []database.Position) {
+	way, other := append(slices.Clone(own.Forks), own.Position), append(slices.Clone(primary.Forks), primary.Position)
+	for i, f := range slices.Backward(way) {
+		if n := slices.IndexFunc(other, func(p database.Position) bool { return p.Timeline == f.Timeline }); n >= 0 {
+			if other[n].Offset < f.Offset { // otherwise the primary has all of this timeline that is here
+				begins = slices.Insert(begins, 0, other[n])
+			}
+			return begins
+		}
+		if i > 0 {
+			begins = slices.Insert(begins, 0, database.Position{Timeline: f.Timeline, Offset: way[i-1].Offset})
+		}
+	}
+	return begins
+}
+
+// saveDivergedWAL keeps the WAL of the stopped server from where it left the way of a primary, and the history files. It returns the command that reads
+// it, "" if there is none. pg_rewind fails in that case, and if a part is missing: then a copy keeps all data.
+func (rp *repairer) saveDivergedWAL(own, primary database.History) (read string, err error) {
+	begins := divergence(own, primary)
+	if len(begins) == 0 {
+		return "", nil
+	}
+	fork := begins[0]
+	var files []string
+	var kept string
+	err = rp.data.Owner.Do(func() (err error) {
+		files, err = walFilesSince(filepath.Join(rp.data.Path, "pg_wal"), fork.Offset)
+		return err
+	})
+	if err == nil {
+		kept, err = rp.data.KeepFiles(fmt.Sprintf("%d-%X-%X", own.Timeline, fork.Offset, own.Offset), files)
+	}
+	if err != nil {
+		return "", fmt.Errorf("nothing was removed, because their WAL cannot be kept: %w", err)
+	}
+	read = fmt.Sprintf("pg_waldump -p %s -t %d -s %s", kept, fork.Timeline, lsn(fork.Offset))
+	rp.opts.Log.Info("database: the WAL that a repair removes was kept", "alias", rp.opts.Alias, "command", read)
+	return read, nil
+}
+
+// walFilesSince returns the history files in a folder, and the WAL files of all timelines that end after a place.
+func walFilesSince(dir string, place uint64) (files []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, x := range entries {
+		file := filepath.Join(dir, x.Name())
+		info, err := os.Stat(file)
+		if err != nil {
+			return nil, err
+		}
+		size := uint64(info.Size())
+		var timeline, high, low uint64
+		if n, _ := fmt.Sscanf(x.Name(), "%8X%8X%8X", &timeline, &high, &low); n == 3 { // also with .partial
+			if begin := high<<32 + low*size; begin+size > place && !isRecycled(file, begin) {
+				files = append(files, file)
+			}
+		} else if strings.HasSuffix(file, ".history") && size > 0 {
+			files = append(files, file)
+		}
+	}
+	return files, nil
+}
+
+// isRecycled reports whether a WAL file only waits to be used: its first page is not the one that its name says.
+func isRecycled(file string, begin uint64) bool {
+	place, err := pageAt(file, 0)
+	return err == nil && place != begin
+}
+
+// dumpWAL returns what pg_waldump prints about one kind of records, without the ends of long lines.
+func (rp *repairer) dumpWAL(ctx context.Context, kind string, from database.Position) string {
+	cmd := rp.install.command(ctx, "pg_waldump", "-p", rp.data.Path+"/pg_wal", "-t", fmt.Sprint(from.Timeline), "--rmgr="+kind, "-s", lsn(from.Offset))
+	out, err := cmd.StdoutPipe()
+	if err != nil || cmd.Start() != nil {
+		return ""
+	}
+	lines := truncateLines(out)
+	_ = cmd.Wait() // it ends with an error at the end of the log
+	return lines
+}
+
+// truncateLines returns the first part of each line.
+func truncateLines(text io.Reader) string {
+	var lines strings.Builder
+	in := bufio.NewReader(text)
+	for inside := false; ; {
+		part, more, err := in.ReadLine()
+		if err != nil {
+			return lines.String()
+		}
+		if !inside {
+			lines.Write(part)
+			lines.WriteByte('\n')
+		}
+		inside = more
+	}
+}
+
+// commits returns the times of the commits in the output of pg_waldump, without those of the daemon. It commits empty messages,
+// to see whether the server and its replicas still write.
+func commits(transactions, messages string) (times []string) {
+	number := func(line string) string {
+		_, after, _ := strings.Cut(line, "tx:")
+		before, _, _ := strings.Cut(after, ",")
+		return strings.TrimSpace(before)
+	}
+	daemon := map[string]bool{}
+	for line := range strings.Lines(messages) {
+		if strings.Contains(line, `prefix "murakumo"`) || strings.Contains(line, "message size 0 bytes") { // the latter in PostgreSQL 13
+			daemon[number(line)] = true
+		}
+	}
+	for line := range strings.Lines(transactions) {
+		if _, commit, ok := strings.Cut(line, "desc: COMMIT "); ok && !daemon[number(line)] {
+			time, _, _ := strings.Cut(commit, ".")
+			times = append(times, time)
+		}
+	}
+	return times
+}

@@ -1,0 +1,168 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"murakumo/internal/database"
+	"murakumo/internal/testkit/needs"
+)
+
+// TestPartOfRecord: the log of a primary that dies ends within a record. Its replicas can never apply that.
+func TestPartOfRecord(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, 1)
+	c.Take(0)
+	c.Settled(0)
+	c.Hosts[0].Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
+	rows := c.Hosts[0].Insert(0, 5)
+	first := c.Hosts[0]
+	server := first.Server.(testServer)
+	first.Stop()
+	first.Must("CHECKPOINT") // after that of the promotion
+	for _, title := range []string{"checkpointer", "background writer"} {
+		server.signalAll(t, title, syscall.SIGSTOP) // they would complete the record
+	}
+	// The process that writes the log begins with the whole pages, and writes the rest after its next pause. It is stopped in between.
+	first.Must("ALTER SYSTEM SET wal_writer_delay = '3s'", "SELECT pg_reload_conf()::text")
+	for incomplete := "false"; incomplete != "true"; {
+		server.signalAll(t, "walwriter", syscall.SIGCONT)
+		end, err := first.SQL("SELECT (pg_current_wal_insert_lsn() + 500000)::text")
+		if err != nil {
+			t.Fatal(err)
+		}
+		first.Must("SELECT pg_logical_emit_message(false, 'test', repeat('x', 1000000))::text")
+		await(t, first, "SELECT (pg_current_wal_flush_lsn() > '"+end+"')::text")
+		server.signalAll(t, "walwriter", syscall.SIGSTOP)
+		if incomplete, err = first.SQL("SELECT (pg_current_wal_flush_lsn() < pg_current_wal_insert_lsn())::text"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, h := range c.Hosts[1:] {
+		await(t, h, "SELECT (pg_wal_lsn_diff(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) > 500000)::text")
+	}
+	c.Cut(0)
+	c.Take(1)
+	rows = append(rows, c.Hosts[1].Insert(100, 5)...)
+	c.Expect(1, rows, "SELECT string_agg(n::text, ',' ORDER BY n) FROM test.numbers")
+}
+
+// TestFetchGivesUp: a host that cannot fetch what it lacks lets another one take over soon.
+func TestFetchGivesUp(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	r, err := s.Halt(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if row, err := s.SQL(t.Context(), "SHOW wal_retrieve_retry_interval"); err != nil || row[0] != "1h" { // each time is a line in its log
+		t.Errorf("a halted server looks for more each %v, %v", row, err)
+	}
+	from := database.Source{Host: s.Self, PositionReport: r}
+	from.ConnInfo = "port=" + needs.FreePort("127.0.0.1")
+	if _, err := s.Fetch(t.Context(), r, from); err != nil {
+		t.Errorf("it lacks nothing: %v", err)
+	}
+	from.Offset++
+	if _, err := s.Fetch(t.Context(), r, from); err == nil || !strings.Contains(err.Error(), "nothing has arrived for 5s") {
+		t.Error(err)
+	}
+}
+
+// TestPositionAfterRestart: a halted replica that starts again accepts connections long before it has applied everything that it has
+// confirmed. Another host with less must not take over, and the rest must not be taken for the part of a record.
+func TestPositionAfterRestart(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, 1)
+	first, second := c.Hosts[0], c.Hosts[1]
+	s := second.Server.(testServer)
+	c.Take(0)
+	c.Settled(0)
+	second.Stop()
+	first.Must("CREATE SCHEMA test", "SELECT pg_logical_emit_message(true, 'test', repeat('x', 5000000))::text") // more than one file of the log
+	own, err := s.Halt(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	from, err := first.Driver.Source(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	second.Must("ALTER SYSTEM SET recovery_min_apply_delay = '1h'")
+	if err := s.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	session, err := s.halter.launcher.startAndConnect(t.Context(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	session.close()
+	await(t, second, "SELECT (pg_last_wal_replay_lsn() < '"+lsn(own.Offset)+"')::text")
+	if err := s.Follow(t.Context(), own, from); err == nil {
+		t.Error("it follows with the position of its last run")
+	}
+	short, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if r, err := s.Halt(short); err == nil {
+		t.Errorf("it reports %s, and has confirmed %s", lsn(r.Offset), lsn(own.Offset))
+	}
+	second.Must("ALTER SYSTEM SET recovery_min_apply_delay = 0", "SELECT pg_reload_conf()::text")
+	if r, err := s.Halt(t.Context()); err != nil || r.Position != own.Position {
+		t.Errorf("it reports %s, %v, and has confirmed %s", lsn(r.Offset), err, lsn(own.Offset))
+	}
+	second.Start()
+	c.Settled(0)
+
+	t.Log("a replica was away for longer than its primary has kept its log, which is in an archive")
+	second.Stop()
+	if _, err := s.Halt(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	first.Must("CREATE TABLE test.numbers (n int PRIMARY KEY)", "ALTER SYSTEM SET wal_keep_size = '1MB'", "SELECT pg_reload_conf()")
+	rows := first.Insert(0, 5)
+	primary, archive := first.Server.(testServer), filepath.Join(s.StateDir, "archive")
+	if err := os.Mkdir(archive, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	oldest := func() string {
+		files, _ := filepath.Glob(filepath.Join(primary.DataDir, "pg_wal", "????????????????????????"))
+		return files[0]
+	}
+	save := func() {
+		t.Helper()
+		if out, err := needs.Command("sh", "-c", "cp "+primary.DataDir+"/pg_wal/0000* "+archive+" && chmod 644 "+archive+"/*").CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	first.Must("SELECT pg_switch_wal()", "SELECT pg_logical_emit_message(true, 'test', '')")
+	save()
+	if err := primary.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	c.Take(0) // with another timeline
+	rows = append(rows, first.Insert(100, 5)...)
+	for begin := oldest(); filepath.Base(oldest())[:8] == filepath.Base(begin)[:8]; {
+		first.Must("SELECT pg_switch_wal()", "SELECT pg_logical_emit_message(true, 'test', '')")
+		save()
+		first.Must("CHECKPOINT")
+	}
+	config, err := os.OpenFile(filepath.Join(s.install.config, "postgresql.conf"), os.O_APPEND|os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = fmt.Fprintf(config, "restore_command = 'cp %s/%%f %%p'\n", archive)
+	if err := errors.Join(err, config.Close()); err != nil {
+		t.Fatal(err)
+	}
+	second.Start()
+	c.Settled(0)
+	c.Expect(1, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
+}

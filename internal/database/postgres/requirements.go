@@ -1,0 +1,116 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"murakumo/internal/database"
+)
+
+// This file has the settings on which the promise about data rests. --adopt, each look, the examination and the table in docs/postgresql.md
+// follow from them.
+
+// requirement is a setting with the value that the promise needs.
+type requirement struct {
+	name, value string
+	accepts     func(value string) bool // other good values; nil: there are none
+	guard       guard
+	reason      string // what happens with another value
+}
+
+// guard is what the daemon does about a wrong value.
+type guard int
+
+const (
+	byRestart   guard = iota // --adopt refuses it, and a replica is not ready. The server needs a restart
+	byReload                 // a replica is not ready
+	forWrites                // a replica is not ready, and a primary has a problem
+	byOperator               // the examination names it
+	byReconcile              // Tend sets it again on a primary
+	bySyncGroup              // the rules compare it with their group, see [database.Status.Waits]
+)
+
+var requirements = []requirement{
+	{"listen_addresses", "'*'", func(v string) bool { return strings.Contains(v, "0.0.0.0") }, byRestart, "other hosts and clients of the virtual IP cannot connect"},
+	{"wal_level", "replica", func(v string) bool { return v == "logical" }, byRestart, "no replica can follow"},
+	{"max_wal_senders", "10", func(v string) bool { return v != "0" }, byRestart, "no replica can connect"},
+	{"hot_standby", "on", nil, byRestart, "a replica cannot report its position"},
+	{"recovery_min_apply_delay", "0", nil, byReload, "its takeover waits, and that of another host, too, unless this one has confirms: false"},
+	{"default_transaction_read_only", "off", nil, forWrites, "clients cannot write on a primary"},
+	{"fsync", "on", nil, byOperator, "a power failure takes confirmed transactions, or damages the data"},
+	{"full_page_writes", "on", nil, byOperator, "a power failure can damage the data, and pg_rewind refuses to work"},
+	{"data_sync_retry", "off", nil, byOperator, "the server goes on after the disk has lost a write"},
+	{"synchronous_commit", "on", func(v string) bool { return v == "remote_apply" }, byOperator, "a commit is confirmed before the disk of a replica has it"},
+	{"restart_after_crash", "off", nil, byReconcile, "after a crash, clients see transactions that no replica has"},
+	{"synchronous_standby_names", "ANY …", nil, bySyncGroup, "commits wait for other replicas than a takeover asks"},
+}
+
+// action returns what PostgreSQL needs to use a new value.
+func (r requirement) action() string {
+	if r.guard == byRestart || r.name == "data_sync_retry" {
+		return "restart"
+	}
+	return "reload"
+}
+
+// requiredColumns returns the columns of a query for the values of the requirements.
+func requiredColumns() string {
+	var columns []string
+	for _, r := range requirements {
+		columns = append(columns, "current_setting("+quote(r.name)+")")
+	}
+	return strings.Join(columns, ", ")
+}
+
+// readings are the values of a running server, by name.
+type readings map[string]string
+
+func readingsOf(columns []string) readings {
+	has := readings{}
+	for i, r := range requirements {
+		has[r.name] = columns[i]
+	}
+	return has
+}
+
+// wrong returns the requirements with a guard that the server does not meet.
+func (has readings) wrong(g guard) []requirement {
+	return slices.DeleteFunc(slices.Clone(requirements), func(r requirement) bool {
+		value := has[r.name]
+		return r.guard != g || value == strings.Trim(r.value, "'") || r.accepts != nil && r.accepts(value)
+	})
+}
+
+// mistakes returns the wrong settings with some guards, and what to do; "" if there are none.
+func (has readings) mistakes(guards ...guard) string {
+	var all []string
+	for _, g := range guards {
+		for _, r := range has.wrong(g) {
+			all = append(all, fmt.Sprintf("%s = %s, so %s: set it to %s and %s PostgreSQL", r.name, has[r.name], r.reason, r.value, r.action()))
+		}
+	}
+	return joined(all...)
+}
+
+// wrongSettings asks a server for the requirements with a guard that it does not meet. Each comes with its value there and its file.
+func (c *session) wrongSettings(ctx context.Context, g guard) (wrong []requirement, found []database.Setting, err error) {
+	row, err := c.values(ctx, len(requirements), "SELECT "+requiredColumns())
+	if err != nil {
+		return nil, nil, err
+	}
+	has := readingsOf(row)
+	wrong = has.wrong(g)
+	for _, r := range wrong {
+		file, err := c.values(ctx, 1, "SELECT sourcefile FROM pg_settings WHERE name = "+quote(r.name))
+		if err != nil {
+			return nil, nil, err
+		}
+		found = append(found, database.Setting{Name: r.name, Value: has[r.name], File: file[0]})
+	}
+	return wrong, found, nil
+}
+
+// rewindable is the condition of SQL that pg_rewind can know all changed pages.
+const rewindable = "current_setting('data_checksums') = 'on' OR current_setting('wal_log_hints') = 'on'"

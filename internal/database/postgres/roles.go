@@ -1,0 +1,151 @@
+package postgres
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/pbkdf2"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
+)
+
+// roleManager creates and maintains the daemons' roles on a primary.
+type roleManager struct {
+	opts   *Options
+	local  *localConnector
+	access *accessRules
+
+	// created reports that the roles exist on this primary, or that reconcile has to retry.
+	// A promotion resets it.
+	created  atomic.Bool
+	problems problem.Set // reported only while this host is the primary
+
+	// Only reconcile uses the fields below, under pollState.mu.
+	verified      string    // the roles and the password when they were last found correct
+	recreatedAt   time.Time // the last attempt to create the roles again
+	recreatedWith string    // the password of that attempt, only ever compared with the present one
+}
+
+// role is PostgreSQL's role for replication and repairs.
+const role = "murakumo"
+
+// localRole is a superuser without a password, for the daemon of this host. So a takeover needs neither the name of the first superuser nor a
+// line for it in pg_hba.conf: nobody could repair them while all servers are replicas.
+const localRole = "murakumo_local"
+
+// ensure lets the daemons use a primary.
+func (ro *roleManager) ensure(ctx context.Context, c *session) error {
+	if _, err := ro.access.claim(ctx); err != nil || ro.created.Load() {
+		return err
+	}
+	return ro.create(ctx, c)
+}
+
+// create makes the roles of the daemons. The password may belong to an earlier key. The message tells a later repair that no client
+// committed this.
+func (ro *roleManager) create(ctx context.Context, c *session) error {
+	if err := c.lockSettings(ctx); err != nil {
+		return err
+	}
+	// Rules for passwords can refuse a verifier, or a password that the role has had. So one that is right is not set again.
+	stored, err := c.row(ctx, rolesQuery)
+	if err != nil {
+		return fmt.Errorf("read the role %s: %w", role, err)
+	}
+	setPassword := ""
+	if password := passwordOf(ro.opts.Keys()[0]); len(stored) < 2 || !isStoredAs(password, stored[1]) {
+		setPassword = " PASSWORD " + quote(verifier(password, []byte(rand.Text())))
+	}
+	const forever = " CONNECTION LIMIT -1 VALID UNTIL 'infinity'"
+	_, err = c.row(ctx, `SET synchronous_commit = local;
+		DO $$ BEGIN
+			IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '`+role+`') THEN CREATE ROLE `+role+`; END IF;
+			IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '`+localRole+`') THEN CREATE ROLE `+localRole+`; END IF;
+		END $$;
+		ALTER ROLE `+localRole+` SUPERUSER LOGIN PASSWORD NULL`+forever+`;
+		ALTER ROLE `+role+` LOGIN REPLICATION`+setPassword+forever+`;
+		GRANT CONNECT ON DATABASE postgres TO `+role+`;
+		GRANT EXECUTE ON FUNCTION pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
+			pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) TO `+role+`;
+		SELECT pg_logical_emit_message(true, 'murakumo', '');
+		SELECT pg_reload_conf()::text`)
+	if err != nil {
+		return fmt.Errorf("make the role %s: %w", role, err)
+	}
+	ro.created.Store(true)
+	return nil
+}
+
+// passwordOf returns the password of the role for replication that follows from a key of the cluster.
+func passwordOf(key string) string {
+	return hex.EncodeToString(database.Secret(key, "postgres replication")[:16])
+}
+
+// rolesQuery returns whether the roles of the daemons are as create has made them, and the stored form of the password.
+const rolesQuery = `SELECT (r.rolcanlogin AND r.rolreplication AND r.rolconnlimit = -1 AND coalesce(r.rolvaliduntil, 'infinity') = 'infinity'
+  AND has_database_privilege(r.oid, 'postgres', 'CONNECT') AND l.rolcanlogin AND l.rolsuper)::text, coalesce(r.rolpassword, '')
+ FROM pg_authid r, pg_authid l WHERE r.rolname = '` + role + `' AND l.rolname = '` + localRole + `'`
+
+// recreateInterval is the time between two attempts to make the roles again with one key. Something can forbid it, such as rules for passwords.
+const recreateInterval = time.Minute
+
+// reconcile makes the roles of a primary again if somebody has changed them, or if the cluster has another key. Otherwise a replica that
+// connects again would be refused.
+func (ro *roleManager) reconcile(ctx context.Context, view *session) error {
+	row, err := view.row(ctx, rolesQuery)
+	password := passwordOf(ro.opts.Keys()[0])
+	stored := strings.Join(row, " ") + " " + password
+	switch {
+	case err != nil:
+		return err
+	case stored == ro.verified, len(row) == 2 && row[0] == "true" && isStoredAs(password, row[1]):
+		ro.verified = stored
+		ro.problems.Replace(nil)
+		return nil
+	}
+	if password == ro.recreatedWith && time.Since(ro.recreatedAt) < recreateInterval {
+		return nil
+	}
+	ro.recreatedAt, ro.recreatedWith = time.Now(), password
+	ro.opts.Log.Info("database: making the roles of the daemons again", "alias", ro.opts.Alias)
+	err = ro.local.withSession(ctx, func(c *session) error { return ro.create(ctx, c) })
+	ro.report(err)
+	return err
+}
+
+// verifier returns the form in which PostgreSQL stores a password (RFC 5803). Nobody can log in with it.
+func verifier(password string, salt []byte) string {
+	const iterations = 4096                                                      // PostgreSQL's default
+	salted, _ := pbkdf2.Key(sha256.New, password, salt, iterations, sha256.Size) // it refuses only other sizes
+	key := func(name string) []byte {
+		h := hmac.New(sha256.New, salted)
+		h.Write([]byte(name))
+		return h.Sum(nil)
+	}
+	stored, encode := sha256.Sum256(key("Client Key")), base64.StdEncoding.EncodeToString
+	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", iterations, encode(salt), encode(stored[:]), encode(key("Server Key")))
+}
+
+// isStoredAs reports whether PostgreSQL has stored a password in this form.
+func isStoredAs(password, stored string) bool {
+	_, rest, _ := strings.Cut(stored, ":")
+	text, _, _ := strings.Cut(rest, "$")
+	salt, err := base64.StdEncoding.DecodeString(text)
+	return err == nil && stored == verifier(password, salt)
+}
+
+// report notes whether the primary has the roles with which other daemons log in.
+func (ro *roleManager) report(err error) {
+	ro.problems.Report(err != nil, database.Undone.With(database.Chore{Alias: ro.opts.Alias, Task: "make the roles for the replicas", Error: err}))
+	if err != nil {
+		ro.opts.Log.Warn("database: could not make the roles of the daemons", "alias", ro.opts.Alias, "error", err, "problem", database.Undone.Code)
+	}
+}

@@ -1,0 +1,81 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"murakumo/internal/database/datadir"
+)
+
+// slotInstaller writes the pending slot copies into the data directory of a stopped server.
+type slotInstaller struct {
+	install *installation
+	data    *dataDir
+	copies  *slotCopies
+}
+
+// hasWAL reports whether this host has what the subscriber would read first, on any timeline.
+func (si *slotInstaller) hasWAL(f slotFiles) bool {
+	name := filepath.Base(wal{segment: f.segment}.file(f.restart))
+	found, _ := filepath.Glob(filepath.Join(si.data.Path, "pg_wal", "????????"+name[8:])) // the pattern is valid
+	return len(found) > 0
+}
+
+// installable returns those of some copies with which the server can start.
+func (si *slotInstaller) installable(ctx context.Context, waiting map[string]slotFiles) (fit map[string]slotFiles, err error) {
+	level, err := si.install.setting(ctx, "wal_level")
+	limit, err2 := si.install.setting(ctx, "max_replication_slots")
+	present, err3 := os.ReadDir(filepath.Join(si.data.Path, slotFile("")))
+	free, err4 := strconv.Atoi(limit)
+	if err := errors.Join(err, err2, err3, err4); err != nil || level != "logical" {
+		return nil, err
+	}
+	fit, free = map[string]slotFiles{}, free-len(present)
+	for _, name := range slices.Sorted(maps.Keys(waiting)) {
+		f := waiting[name]
+		if datadir.Exists(filepath.Join(si.data.Path, slotFile(name))) && !f.replaces || !si.hasWAL(f) || !f.replaces && free <= 0 {
+			continue
+		}
+		if !f.replaces {
+			free--
+		}
+		fit[name] = f
+	}
+	return fit, nil
+}
+
+// installPending gives a stopped server the copies that wait for its start.
+func (si *slotInstaller) installPending(ctx context.Context) error {
+	si.copies.mu.Lock()
+	defer si.copies.mu.Unlock()
+	waiting := si.copies.waiting
+	si.copies.waiting = nil
+	if len(waiting) == 0 {
+		return nil
+	}
+	fit, err := si.installable(ctx, waiting)
+	if err != nil {
+		return fmt.Errorf("copy replication slots: %w", err)
+	}
+	for name, f := range fit {
+		dir := filepath.Join(si.data.Path, slotFile(name))
+		next := dir + ".tmp" // the server deletes it if this is interrupted
+		err := errors.Join(si.data.Owner.Do(func() error { return errors.Join(os.RemoveAll(next), os.Mkdir(next, 0o700)) }), si.data.Write(next+"/state", f.state))
+		if err == nil && f.snapshot != "" {
+			err = si.data.Write(filepath.Join(si.data.Path, snapshotFile(f.restart)), f.snapshot)
+		}
+		if err == nil {
+			err = si.data.Owner.Do(func() error { return errors.Join(os.RemoveAll(dir), os.Rename(next, dir)) })
+		}
+		if err != nil {
+			return fmt.Errorf("copy the replication slot %s: %w", name, err)
+		}
+	}
+	return nil
+}

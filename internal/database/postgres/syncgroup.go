@@ -1,0 +1,153 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/database"
+)
+
+// syncGroupSetter changes which replicas a primary's commits wait for.
+type syncGroupSetter struct {
+	opts     *Options
+	local    *localConnector
+	settings *settingsEditor
+	roles    *roleManager
+	backup   *restoredBackup
+}
+
+// noStandby returns the synchronous_standby_names of each replica from its start on, which no server has. So commits wait from the first moment after
+// a promotion. One process reads that setting for all others, and it may be busy with the disks: with an empty setting, commits
+// would not wait for seconds.
+func noStandby() string { return "this_server_is_a_replica" }
+
+// standbyNames returns the value of synchronous_standby_names for a group.
+func standbyNames(self netip.Addr, timeline uint64, g database.SyncGroup) string {
+	if g.Acks <= 0 {
+		return ""
+	}
+	var names []string
+	for _, h := range g.Hosts {
+		if h != self {
+			names = append(names, `"`+replicaName(h, timeline)+`"`)
+		}
+	}
+	return fmt.Sprintf("ANY %d (%s)", g.Acks, strings.Join(names, ", "))
+}
+
+// primarySettings returns the settings of a server that accepts writes, while commits wait for these names. When one of its processes has crashed,
+// it must not start again by itself: clients would see transactions that no replica has confirmed. A replica may, because that is faster.
+func primarySettings(names string) []string {
+	return []string{"synchronous_standby_names", names, "restart_after_crash", "off"}
+}
+
+// parseStandbyNames returns the group for which names returns this value. If there is no such group, commits wait for a server that is not one of our hosts.
+func parseStandbyNames(self netip.Addr, timeline uint64, names string) database.SyncGroup {
+	g := database.SyncGroup{Hosts: []netip.Addr{self}}
+	for _, name := range strings.Split(names, `"`) {
+		if h, _, ok := parseReplicaName(name); ok {
+			g.Hosts = append(g.Hosts, h)
+		}
+	}
+	slices.SortFunc(g.Hosts, netip.Addr.Compare)
+	_, _ = fmt.Sscanf(names, "ANY %d", &g.Acks) // the next line compares it
+	if standbyNames(self, timeline, g) != names {
+		return database.SyncGroup{Acks: 1}
+	}
+	return g
+}
+
+// set changes whom commits wait for.
+func (sg *syncGroupSetter) set(ctx context.Context, timeline uint64, g database.SyncGroup) error {
+	c, err := sg.local.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	if err := sg.roles.ensure(ctx, c); err != nil {
+		return err
+	}
+	if sg.backup.isRestored(timeline) { // an earlier release has adopted it
+		if err := sg.backup.choose(timeline); err != nil {
+			return err
+		}
+	}
+	names := standbyNames(sg.opts.Self, timeline, g)
+	if names != "" {
+		if err := sg.enableWaiting(ctx, c); err != nil {
+			return err
+		}
+	}
+	if err := sg.settings.removeRestoreSettings(ctx, c); err != nil { // an adopted server was never halted
+		return err
+	}
+	settings, err := sg.settings.forReplicas(ctx, c)
+	if err != nil {
+		return err
+	}
+	if err := sg.settings.set(ctx, c, append(settings, primarySettings(names)...)...); err != nil || names == "" {
+		return err
+	}
+	// Replicas have to answer once more: what they have confirmed already does not end a wait that began before.
+	_, err = c.row(ctx, "SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'murakumo', '')")
+	return err
+}
+
+// enableWaiting makes commits wait, unless they do. One process tells all others whether they have to wait at all, and it can be busy with the
+// disks for minutes. So before replicas count, a commit shows that it waits for nobody, and another one that it waits for a server that does
+// not exist. The latter lasts for some milliseconds, because clients wait, too.
+func (sg *syncGroupSetter) enableWaiting(ctx context.Context, c *session) error {
+	if err := c.lockSettings(ctx); err != nil {
+		return err
+	}
+	row, err := c.row(ctx, `SELECT current_setting('synchronous_standby_names'),
+		(SELECT setting FROM pg_file_settings WHERE name = 'synchronous_standby_names' ORDER BY seqno DESC LIMIT 1)`)
+	if err != nil || !slices.Contains(row, "") && !slices.Contains(row, noStandby()) {
+		return err
+	}
+	for _, names := range []string{"", noStandby()} {
+		if names == "" && !slices.Contains(row, "") {
+			continue // an earlier call has seen that
+		}
+		if err := sg.settings.set(ctx, c, "synchronous_standby_names", names); err != nil {
+			return err
+		}
+		if err := c.awaitCommitMode(ctx, names != ""); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitCommitMode returns when commits wait for replicas, or when they do not. It ends the wait of its own commit, of which PostgreSQL warns.
+func (c *session) awaitCommitMode(ctx context.Context, wait bool) error {
+	if _, err := c.row(ctx, "SET synchronous_commit = on; SET client_min_messages = warning; SET log_min_messages = fatal"); err != nil {
+		return err
+	}
+	for limit := 10; ; { // milliseconds
+		c.warned = false
+		_, err := c.row(ctx, fmt.Sprintf("SET statement_timeout = %d", limit))
+		if err == nil {
+			_, err = c.row(ctx, "DO $$ BEGIN PERFORM pg_logical_emit_message(true, 'murakumo', ''); COMMIT; END $$")
+		}
+		switch {
+		case c.conn.IsClosed():
+			return fmt.Errorf("find out whether commits wait for replicas: %w", err)
+		case err != nil:
+			limit = min(2*limit, 1000) // the disk may be slow
+		case c.warned == wait:
+			_, err = c.row(ctx, "RESET client_min_messages; RESET log_min_messages; RESET statement_timeout")
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("wait until all processes of PostgreSQL know whether commits wait for replicas: %w", cmp.Or(err, ctx.Err()))
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+}

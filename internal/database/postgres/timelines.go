@@ -1,0 +1,125 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"murakumo/internal/database"
+)
+
+// timelineFiles reads, creates and removes the timeline history files in pg_wal.
+type timelineFiles struct {
+	data *dataDir
+}
+
+// history returns how far the data of a running server go, and the way there.
+func (tl *timelineFiles) history(ctx context.Context, c *session) (database.History, error) {
+	row, err := c.row(ctx, "IDENTIFY_SYSTEM")
+	if err != nil || len(row) < 3 {
+		return database.History{}, errors.Join(errors.New("the server does not report its position"), err)
+	}
+	var h database.History
+	if h.Timeline, err = strconv.ParseUint(row[1], 10, 32); err != nil {
+		return h, err
+	}
+	if h.Offset, err = parseLSN(row[2]); err != nil {
+		return h, err
+	}
+	h.Forks, err = tl.forks(h.Timeline)
+	return h, err
+}
+
+func (tl *timelineFiles) path(timeline uint64) string {
+	return filepath.Join(tl.data.Path, "pg_wal", fmt.Sprintf("%08X.history", timeline))
+}
+
+// forks reads where earlier timelines ended.
+func (tl *timelineFiles) forks(timeline uint64) ([]database.Position, error) {
+	if timeline == 1 {
+		return nil, nil
+	}
+	text, err := tl.data.Owner.Read(tl.path(timeline))
+	if err != nil {
+		return nil, fmt.Errorf("read the history of timeline %d: %w", timeline, err)
+	}
+	var forks []database.Position
+	for line := range strings.Lines(string(text)) {
+		words := strings.Fields(line)
+		if len(words) < 2 || strings.HasPrefix(words[0], "#") {
+			continue
+		}
+		number, err := strconv.ParseUint(words[0], 10, 32)
+		if err != nil {
+			return nil, fmt.Errorf("the history of timeline %d has the line %q", timeline, line)
+		}
+		place, err := parseLSN(words[1])
+		if err != nil {
+			return nil, fmt.Errorf("the history of timeline %d: %w", timeline, err)
+		}
+		forks = append(forks, database.Position{Timeline: number, Offset: place})
+	}
+	return forks, nil
+}
+
+// reserve makes PostgreSQL pass over the number of a timeline. Without it, two histories could get one number, and no
+// server would notice. The file only has to be there until the promotion, so nothing waits for the disk: there can be hundreds.
+func (tl *timelineFiles) reserve(timeline uint64) error {
+	err := tl.data.Owner.Do(func() error {
+		f, err := os.OpenFile(tl.path(timeline), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		if err != nil {
+			return err
+		}
+		return f.Close()
+	})
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("reserve timeline %d: %w", timeline, err)
+	}
+	return nil
+}
+
+// removeReservations removes the files of reserve above the newest real one. A replica does not start with them.
+func (tl *timelineFiles) removeReservations() error {
+	files, _ := tl.filesAbove(0, database.History{})
+	for _, f := range files {
+		info, err := os.Stat(f)
+		if err != nil || info.Size() > 0 {
+			return err
+		}
+		if err := tl.data.Remove(f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// filesAbove returns the history files of later timelines, the newest first, and whether one of them is not on a way.
+func (tl *timelineFiles) filesAbove(timeline uint64, way database.History) (files []string, abandoned bool) {
+	all, _ := filepath.Glob(filepath.Join(tl.data.Path, "pg_wal", "????????.history")) // the pattern is valid
+	for _, file := range slices.Backward(all) {
+		n, _ := strconv.ParseUint(filepath.Base(file)[:8], 16, 32)
+		if info, err := os.Stat(file); err == nil && n > timeline {
+			files = append(files, file)
+			isInHistory := n == way.Timeline || slices.ContainsFunc(way.Forks, func(p database.Position) bool { return p.Timeline == n })
+			abandoned = abandoned || info.Size() > 0 && !isInHistory
+		}
+	}
+	return files, abandoned
+}
+
+// timelineAt returns the timeline of the file whose last byte is at a place. A file in which a timeline has ended exists on the next one, too, and that
+// one has only what the others have.
+func timelineAt(h database.History, last uint64) uint64 {
+	for _, fork := range h.Forks {
+		if fork.Offset > last {
+			return fork.Timeline
+		}
+	}
+	return h.Timeline
+}

@@ -1,0 +1,216 @@
+package postgres
+
+import (
+	"errors"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"murakumo/internal/database"
+	"murakumo/internal/testkit/needs"
+)
+
+// shell runs commands as root in the folder of the configuration, and returns what they print.
+func (s testServer) shell(t *testing.T, commands string) string {
+	t.Helper()
+	cmd := needs.Command("sh", "-ec", commands)
+	cmd.Dir = s.install.config
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v: %s", commands, err, out)
+	}
+	return string(out)
+}
+
+// repair runs the command with which a problem ends.
+func (s testServer) repair(t *testing.T, problem string) {
+	t.Helper()
+	_, command, ok := strings.Cut(problem, " run ")
+	if !ok {
+		t.Fatalf("the problem has no command: %q", problem)
+	}
+	s.shell(t, command)
+}
+
+// TestMistakes: an operator or a tool spoils the configuration of a server that runs. The daemon changes none of the files, and does not stop
+// the server. It names the mistake, and its command repairs it.
+func TestMistakes(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	// The folder of the test belongs to root, and that of the configuration to postgres, like /etc and /etc/postgresql.
+	s.shell(t, `mkdir conf.d; echo 'work_mem = 5MB' >conf.d/site.conf; echo 'temp_buffers = 9MB' >own.conf
+		printf "include_dir 'conf.d'\ninclude 'own.conf'\n" >>postgresql.conf; mv postgresql.conf managed; ln -s managed postgresql.conf`)
+	if _, err := s.Halt(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	s.shell(t, "cp -a . ../good")
+	const files = "stat -c '%n %U %G %a' .. ../data/postgresql.auto.conf; find . -printf '%p %y %u %g %m %s %T@\n'"
+	for _, c := range []struct {
+		name, damage string
+		want         []string // a part of each problem, one after the other
+		halts        bool     // PostgreSQL still uses new settings
+		stopped      string   // a part of the error if the server has to start; "": that is not tried
+	}{
+		{"an unknown setting", "echo 'statment_timeout = 5' >>postgresql.conf", []string{"postgresql.conf is wrong (statment_timeout: unrecognized"}, false, "statment_timeout"},
+		{"a wrong value", "echo ' Work_Mem = 5GBB' >>conf.d/site.conf", []string{"line 2 of " + s.install.config + "/conf.d/site.conf is wrong (Work_Mem"}, true, ""},
+		{"a last line without an end", "printf 'log_statement =' >>conf.d/site.conf", []string{"one of the last two lines", "line 2 of "}, false, ""},
+		{"a name that a shell would run", `echo '<<<<' >"conf.d/it's; exit 1.conf"`, []string{"exit 1.conf is wrong (syntax error)"}, false, ""},
+		{"a missing file", "rm own.conf", []string{`is wrong (could not open file "` + s.install.config + "/own.conf"}, false, ""},
+		{"a missing folder", `echo "include_dir 'gone'" >>postgresql.conf`, []string{"is wrong (could not open directory"}, false, ""},
+		{"a closed file in a folder of root", "chmod 600 conf.d/site.conf", []string{"site.conf: run chgrp postgres "}, false, ""},
+		{"a closed included folder", "chmod 700 conf.d", []string{"may not read " + s.install.config + "/conf.d: "}, false, ""},
+		{"a closed file behind a link", "chown root: managed", []string{"managed: run chown postgres "}, false, "managed: run chown"},
+		{"a closed folder with a closed file", "chown root: . managed", []string{"may not read " + s.install.config + ": ", "managed: run chgrp"}, false, "managed: run chgrp"},
+		{"a closed pg_hba.conf", "chown root: pg_hba.conf", []string{"pg_hba.conf: run chown"}, true, ""},
+		{"a closed pg_ident.conf", "chmod 0 pg_ident.conf", []string{"pg_ident.conf: run chown"}, true, ""},
+		{"a wrong line in the file of ALTER SYSTEM", "echo 'work_mem = 7 MB' >>../data/postgresql.auto.conf", []string{"auto.conf is wrong (syntax error)"}, false, ""},
+		{"a closed file of ALTER SYSTEM", "chown root: ../data/postgresql.auto.conf", []string{"auto.conf: run chown"}, false, "auto.conf: run chown"},
+	} {
+		t.Log(c.name)
+		for _, statement := range []string{"ALTER SYSTEM SET wal_retrieve_retry_interval = '2s'", "SELECT pg_reload_conf()::text"} { // so Halt has to change it
+			if _, err := s.SQL(t.Context(), statement); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := s.process.awaitReload(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		before := s.shell(t, c.damage+"; "+files)
+		if _, err := s.Halt(t.Context()); (err == nil) != c.halts || err != nil && !strings.Contains(err.Error(), c.want[0]) {
+			t.Errorf("a takeover: %v", err)
+		}
+		if err := s.ExpectStart(t.Context()); err == nil {
+			t.Error("a planned move would stop the server")
+		}
+		if after := s.shell(t, files); after != before {
+			t.Fatalf("the files were\n%sand are\n%s", before, after)
+		}
+		for _, want := range c.want {
+			x, err := s.Examine(t.Context())
+			flaw, err2 := s.readiness.takeoverFlaw(t.Context())
+			if err := errors.Join(err, err2); err != nil || !strings.Contains(x.Mistake, want) || flaw != x.Mistake {
+				t.Fatalf("--doctor says %q, and a replica %q, want %q: %v", x.Mistake, flaw, want, err)
+			}
+			if c.stopped != "" && want == c.want[len(c.want)-1] {
+				s.expectNoStart(t, c.stopped, files)
+			}
+			s.repair(t, x.Mistake)
+		}
+		_, err := s.Halt(t.Context())
+		row, err2 := s.SQL(t.Context(), "SHOW work_mem")
+		if err := errors.Join(err, err2, s.ExpectStart(t.Context())); err != nil || row[0] != "5MB" {
+			t.Fatalf("after the repair, work_mem is %q: %v", row, err)
+		}
+		s.shell(t, "test -L postgresql.conf; rm -r ./*; cp -a ../good/. .")
+	}
+}
+
+// expectNoStart kills the server, which does not start again for this reason. What a shell prints of its files stays the same.
+func (s testServer) expectNoStart(t *testing.T, reason, files string) {
+	t.Helper()
+	before := s.shell(t, files)
+	if err := s.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Halt(t.Context()); err == nil || !strings.Contains(err.Error(), reason) {
+		t.Errorf("a start: %v, want %q", err, reason)
+	}
+	if after := s.shell(t, files); after != before {
+		t.Fatalf("before a start, the files were\n%sand are\n%s", before, after)
+	}
+}
+
+// TestClosedAutoConf: root has replaced the file of ALTER SYSTEM of a primary. That goes on until a reload, after which its commits wait for nobody.
+// The rules need both facts: a look shows it, and Confirm fails.
+func TestClosedAutoConf(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	g := database.SyncGroup{Hosts: []netip.Addr{s.Self, s.Self.Next()}, Acks: 1}
+	if err := s.SetSyncGroup(t.Context(), 1, g); err != nil {
+		t.Fatal(err)
+	}
+	s.shell(t, "chown root: "+s.data.autoConf())
+	if s.Ready(t.Context()) == nil {
+		t.Error("--adopt accepts such a server")
+	}
+	for _, reloaded := range []bool{false, true} {
+		if reloaded {
+			_, err := s.SQL(t.Context(), "SELECT pg_reload_conf()::text")
+			if err := errors.Join(err, s.process.awaitReload(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+		}
+		err := s.SetSyncGroup(t.Context(), 1, g)
+		if st, _ := s.Poll(t.Context()); !st.Writable || (st.SyncGroup.Acks == 0) != reloaded || err == nil || !strings.Contains(err.Error(), "run chown postgres "+s.data.autoConf()) {
+			t.Errorf("reloaded: %t, commits wait for %v: %v", reloaded, st.SyncGroup, err)
+		}
+	}
+}
+
+// TestForeignSettings: a setting names what only the database of an application has. PostgreSQL starts with it, although it looks wrong in the one of the daemon.
+func TestForeignSettings(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	conf := filepath.Join(s.install.config, "postgresql.conf")
+	text, err := os.ReadFile(conf)
+	text = append(text, "default_text_search_config = 'public.ours'\nwork_mem = 5MB\n"...)
+	if err = errors.Join(err, os.WriteFile(conf, text, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Halt(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	x, err := s.Examine(t.Context())
+	flaw, err2 := s.readiness.takeoverFlaw(t.Context())
+	if err := errors.Join(err, err2, s.ExpectStart(t.Context())); err != nil || x.Mistake+flaw != "" {
+		t.Errorf("--doctor says %q, a replica %q, and --move %v", x.Mistake, flaw, err)
+	}
+	if after, err := os.ReadFile(conf); err != nil || string(after) != string(text) {
+		t.Errorf("the configuration was changed: %v\n%s", err, after)
+	}
+}
+
+// TestPendingSettings: an administrator writes settings that need a restart, and moves the alias for that.
+func TestPendingSettings(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	conf := filepath.Join(s.install.config, "postgresql.conf")
+	text, err := os.ReadFile(conf)
+	if err = errors.Join(err, os.WriteFile(conf, append(text, "shared_buffers = 32MB\nmax_connections = 177\n"...), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Stop(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Halt(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if row, err := s.SQL(t.Context(), "SELECT current_setting('shared_buffers'), current_setting('max_connections')"); err != nil || !slices.Equal(row, []string{"32MB", "177"}) {
+		t.Errorf("its settings are %q: %v", row, err)
+	}
+}
+
+// TestNewDisk: the data folder is a mount point, and only root can read its lost+found. The daemon leaves it so, and its command lets other hosts copy the data.
+func TestNewDisk(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	s.shell(t, "mkdir -m 700 ../data/lost+found")
+	refused := s.Ready(t.Context())
+	x, err := s.Examine(t.Context())
+	flaw, err2 := s.readiness.takeoverFlaw(t.Context())
+	if err := errors.Join(err, err2); err != nil || refused == nil || x.Mistake != refused.Error() || flaw != x.Mistake {
+		t.Fatalf("--adopt says %v, --doctor %q, and a replica %q: %v", refused, x.Mistake, flaw, err)
+	}
+	if owner := s.shell(t, "stat -c %U ../data/lost+found"); owner != "root\n" {
+		t.Errorf("it belongs to %s", owner)
+	}
+	s.repair(t, x.Mistake)
+	p, _ := s.process.postmaster()
+	_, err = s.install.run(t.Context(), "pg_basebackup", "-D", filepath.Join(s.install.config, "copy"), "-c", "fast", "-X", "none", "-N", "-h", p.sockets, "-p", p.port)
+	if err := errors.Join(err, s.Ready(t.Context())); err != nil {
+		t.Error(err)
+	}
+}
