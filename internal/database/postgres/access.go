@@ -29,8 +29,10 @@ type accessRules struct {
 	cachedPaths atomic.Pointer[accessFiles] // valid only for the postmaster that it names
 }
 
-// Between these lines, pg_hba.conf admits the daemon and the other data hosts, and pg_ident.conf says which user the daemon is. They stand
-// first, because the first line that fits counts. The first one also has the alias: links can lead from the folders of several clusters to one file.
+// These lines enclose the daemon's blocks. The block in pg_hba.conf admits the daemon and the other
+// data hosts, and the block in pg_ident.conf maps the daemon's user to its role. A block comes
+// first in its file, because the first matching line wins. Its first line also names the alias:
+// symlinks can lead from the directories of several clusters to one file.
 const (
 	hbaBlockStart   = "# The other data hosts of this alias"
 	identBlockStart = "# The daemon of this host"
@@ -38,8 +40,8 @@ const (
 	blockEnd        = "# End of Murakumo's lines.\n"
 )
 
-// claim makes sure that the server starts as a replica from now on, and admits the other data hosts. If that changed
-// something, it takes effect with the next reload.
+// claim makes the server start as a replica from now on, and admits the other data hosts. A change
+// takes effect with the next reload.
 func (ar *accessRules) claim(ctx context.Context) (changed bool, err error) {
 	ar.mu.Lock()
 	defer ar.mu.Unlock()
@@ -52,31 +54,33 @@ func (ar *accessRules) claim(ctx context.Context) (changed bool, err error) {
 	return ar.writeRules(ctx, func(file, text string, mode os.FileMode) error {
 		err := ar.data.WriteMode(file, text, mode)
 		if err == nil {
-			ar.opts.Log.Info("database: wrote the lines of the daemon into a file; a tool that manages it should keep them", "alias", ar.opts.Alias, "file", file)
+			ar.opts.Log.Info("database: wrote the lines of the daemon into a file; a tool that manages it should keep them",
+				"alias", ar.opts.Alias, "file", file)
 		}
 		return err
 	})
 }
 
-// paths are the paths of pg_hba.conf and pg_ident.conf in one run of the server.
+// accessFiles are the paths of pg_hba.conf and pg_ident.conf in one run of the server.
 type accessFiles struct {
 	server     int
 	hba, ident string
 }
 
-// cachePaths asks a running server for them, once.
+// cachePaths asks a running server for the paths of its access files, once per run.
 func (ar *accessRules) cachePaths(ctx context.Context, c *session) error {
 	if known := ar.cachedPaths.Load(); known != nil && known.server == c.server {
 		return nil
 	}
 	row, err := c.values(ctx, 2, "SELECT current_setting('hba_file'), current_setting('ident_file')")
 	if err == nil {
-		ar.cachedPaths.Store(&accessFiles{c.server, row[0], row[1]})
+		ar.cachedPaths.Store(&accessFiles{server: c.server, hba: row[0], ident: row[1]})
 	}
 	return err
 }
 
-// paths returns the files that the server reads, or would read. If it cannot tell, they are the usual ones.
+// paths returns the access files that the server reads, or would read. If PostgreSQL cannot be
+// asked, it returns the default paths.
 func (ar *accessRules) paths(ctx context.Context) accessFiles {
 	p, running := ar.process.postmaster()
 	if known := ar.cachedPaths.Load(); known != nil && running && known.server == p.pid {
@@ -85,39 +89,51 @@ func (ar *accessRules) paths(ctx context.Context) accessFiles {
 	hba, err := ar.install.setting(ctx, "hba_file")
 	ident, err2 := ar.install.setting(ctx, "ident_file")
 	if err != nil || err2 != nil {
-		return accessFiles{0, filepath.Join(ar.install.config, "pg_hba.conf"), filepath.Join(ar.install.config, "pg_ident.conf")}
+		return accessFiles{
+			hba:   filepath.Join(ar.install.config, "pg_hba.conf"),
+			ident: filepath.Join(ar.install.config, "pg_ident.conf"),
+		}
 	}
-	return accessFiles{0, hba, ident}
+	return accessFiles{hba: hba, ident: ident}
 }
 
 var errAccessRules = errors.New("admit the daemon and the other data hosts")
 
+// writeFunc writes a file, or only checks that it could.
+type writeFunc func(file, text string, mode os.FileMode) error
+
 // writeRules writes the lines for the daemon and the other data hosts, if they are not there yet.
-func (ar *accessRules) writeRules(ctx context.Context, write func(file, text string, mode os.FileMode) error) (changed bool, err error) {
-	door := fmt.Sprintf("local all %s peer map=%s\n", localRole, role)
+func (ar *accessRules) writeRules(ctx context.Context, write writeFunc) (changed bool, err error) {
+	rules := fmt.Sprintf("local all %s peer map=%s\n", localRole, role)
 	for _, h := range ar.opts.OtherHosts() {
-		for _, database := range []string{"replication", "postgres"} { // pg_rewind needs the second one
-			door += fmt.Sprintf("host %s %s %v/%d scram-sha-256\n", database, role, h, h.BitLen())
+		for _, database := range []string{"replication", "postgres"} { // pg_rewind needs the database postgres
+			rules += fmt.Sprintf("host %s %s %v/%d scram-sha-256\n", database, role, h, h.BitLen())
 		}
 	}
 	put := func(file, usual, begins, lines string) (changed bool, err error) {
 		if file == filepath.Join(ar.install.config, usual) {
-			if changed, err = ar.putBlock(file, begins, lines, write); errors.Is(err, os.ErrPermission) {
+			changed, err = ar.putBlock(file, begins, lines, write)
+			if errors.Is(err, os.ErrPermission) {
 				err = ar.permissionError(ar.install.config)
 			}
 			return changed, err
 		}
-		// The owner of the data can name any file, so root does not change this one.
-		err = ar.data.Owner.Do(func() (err error) { changed, err = ar.putBlock(file, begins, lines, write); return err })
+		// The owner of the data can name any file, so it is changed as the owner, not as root.
+		err = ar.data.Owner.Do(func() (err error) {
+			changed, err = ar.putBlock(file, begins, lines, write)
+			return err
+		})
 		if errors.Is(err, os.ErrPermission) {
-			err = fmt.Errorf("%s cannot replace %s: allow that, or keep %s in %s", ar.data.Owner.Name, file, usual, ar.install.config)
+			err = fmt.Errorf("%s cannot replace %s: allow that, or keep %s in %s",
+				ar.data.Owner.Name, file, usual, ar.install.config)
 		}
 		return changed, err
 	}
 	at := ar.paths(ctx)
-	mapped, err := put(at.ident, "pg_ident.conf", identBlockStart, fmt.Sprintf("%s %s %s\n", role, ar.data.Owner.Name, localRole))
+	mapping := fmt.Sprintf("%s %s %s\n", role, ar.data.Owner.Name, localRole)
+	mapped, err := put(at.ident, "pg_ident.conf", identBlockStart, mapping)
 	if err == nil {
-		changed, err = put(at.hba, "pg_hba.conf", hbaBlockStart, door)
+		changed, err = put(at.hba, "pg_hba.conf", hbaBlockStart, rules)
 	}
 	if err != nil {
 		return false, fmt.Errorf("%w: %w", errAccessRules, err)
@@ -125,10 +141,12 @@ func (ar *accessRules) writeRules(ctx context.Context, write func(file, text str
 	return changed || mapped, nil
 }
 
-// permissionError returns that the owner of the data cannot change the files in a folder, and all that is to do.
+// permissionError explains that the owner of the data cannot change the files in a directory, with
+// the commands that fix it.
 func (ar *accessRules) permissionError(path string) error {
 	for _, file := range []string{"pg_hba.conf", "pg_ident.conf"} {
-		if closed := ar.data.accessProblem(filepath.Join(path, file)); closed != "" { // also by a folder above
+		// A parent directory can be the cause.
+		if closed := ar.data.accessProblem(filepath.Join(path, file)); closed != "" {
 			return errors.New(closed)
 		}
 	}
@@ -139,9 +157,9 @@ func (ar *accessRules) permissionError(path string) error {
 	return fmt.Errorf("%s cannot change the files in %s: run %s", ar.data.Owner.Name, path, remedy)
 }
 
-// putBlock puts lines at the beginning of a file of the configuration, in place of those that an earlier call has put there. Only those of other aliases may
-// stand before them.
-func (ar *accessRules) putBlock(file, begins, lines string, write func(file, text string, mode os.FileMode) error) (changed bool, err error) {
+// putBlock puts a block of lines at the start of a configuration file, and removes the block of an
+// earlier call. Only the blocks of other aliases may come before it.
+func (ar *accessRules) putBlock(file, begins, lines string, write writeFunc) (changed bool, err error) {
 	mode := os.FileMode(0o600)
 	var old []byte
 	if err := ar.data.Owner.In(pathToTrust(file), func() (err error) {
@@ -155,7 +173,7 @@ func (ar *accessRules) putBlock(file, begins, lines string, write func(file, tex
 	}
 	first := begins + " (" + ar.opts.Alias + ")" + replaced
 	own := first + lines + blockEnd
-	next := withoutBlock(string(old), begins+replaced) // of an earlier release
+	next := withoutBlock(string(old), begins+replaced) // the block of an earlier release
 	if before, _, ok := strings.Cut(next, own); !ok || !hasOnlyOwnBlocks(before) {
 		next = own + withoutBlock(next, first)
 	}
@@ -165,7 +183,8 @@ func (ar *accessRules) putBlock(file, begins, lines string, write func(file, tex
 	return true, write(ar.writeTarget(file), next, mode)
 }
 
-// pathToTrust returns what only root may control before root uses a file: its folder, or all that a link leads through.
+// pathToTrust returns the path that only root may control before root uses a file: the file's
+// directory, or for a symlink everything that it leads through.
 func pathToTrust(file string) string {
 	if info, err := os.Lstat(file); err == nil && info.Mode().IsRegular() {
 		return filepath.Dir(file)
@@ -173,7 +192,8 @@ func pathToTrust(file string) string {
 	return file
 }
 
-// withoutBlock returns a text without the lines that begin with this one and end with blockEnd.
+// withoutBlock returns text without the block that starts with the line first and ends with
+// blockEnd.
 func withoutBlock(text, first string) string {
 	before, after, ok := strings.Cut(text, first)
 	if !ok {
@@ -195,8 +215,9 @@ func hasOnlyOwnBlocks(text string) bool {
 	return true
 }
 
-// writeTarget returns the file to which a link leads, such as that of a tool which manages the configuration. If the owner of the data has made the link and
-// cannot change that file, root does not do it either: it returns the link, so that a copy takes its place.
+// writeTarget resolves a symlink, such as a configuration management tool makes. If the owner of
+// the data has made the link and cannot write its target, root does not write it either:
+// writeTarget then returns the link itself, so that a regular file replaces it.
 func (ar *accessRules) writeTarget(file string) string {
 	target := file
 	_ = ar.data.Owner.In(file, func() error {
@@ -212,12 +233,12 @@ func (ar *accessRules) writeTarget(file string) string {
 	return target
 }
 
-// reconcile puts the lines of the daemon back, and lets data hosts connect that the server did not know when it was promoted or halted. They may have
-// lost their power together with it, or be new. The next primary may have to fetch from a halted server. What cannot be written is found now, and not in
-// a takeover.
+// reconcile restores the daemon's lines, and admits data hosts that were unknown when the server
+// was promoted or halted. Those hosts may be new, or may have lost power together with this host.
+// The next primary may have to fetch from a halted server. A file that cannot be written is found
+// now, not during a takeover.
 func (ar *accessRules) reconcile(ctx context.Context, seen pollResult) error {
-	// An earlier run of the daemon has looked after a replica that follows a promotion, and after a server with its files.
-	wasClaimed := seen.Streaming && seen.SourceTimeline != 0 || seen.refused && (datadir.Exists(ar.data.passwordFile()) || datadir.Exists(ar.unit.dropInFile(unitDir)))
+	wasClaimed := ar.wasClaimedEarlier(seen)
 	if !ar.claimed.Load() && !wasClaimed {
 		return nil
 	}
@@ -226,8 +247,19 @@ func (ar *accessRules) reconcile(ctx context.Context, seen pollResult) error {
 	if !changed || !running {
 		return err
 	}
-	if err := syscall.Kill(p.pid, syscall.SIGHUP); err != nil { // nobody may be able to log in
+	if err := syscall.Kill(p.pid, syscall.SIGHUP); err != nil { // a signal, because logins may be refused
 		return err
 	}
 	return ar.process.awaitReload(ctx)
+}
+
+// wasClaimedEarlier reports whether an earlier run of the daemon has managed the server.
+func (ar *accessRules) wasClaimedEarlier(seen pollResult) bool {
+	if seen.followsPromotion() {
+		return true
+	}
+	if !seen.refused {
+		return false
+	}
+	return datadir.Exists(ar.data.passwordFile()) || datadir.Exists(ar.unit.dropInFile(unitDir))
 }

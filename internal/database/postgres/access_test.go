@@ -29,7 +29,7 @@ func TestNewHost(t *testing.T) {
 	}
 	look := func(writable bool) {
 		t.Helper()
-		if st, err := s.tended(t); err != nil || st.Writable != writable {
+		if st, err := s.reconciled(t); err != nil || st.Writable != writable {
 			t.Fatal(st, err)
 		}
 	}
@@ -123,7 +123,7 @@ func TestManagedFiles(t *testing.T) {
 	}
 }
 
-// TestSharedAccess: links lead from the folders of two clusters to one pg_hba.conf. Each daemon keeps to its own lines there, so nobody is refused in between.
+// TestSharedAccess: links lead from the directories of two clusters to one pg_hba.conf. Each daemon keeps to its own lines there, so nobody is refused in between.
 func TestSharedAccess(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)

@@ -23,13 +23,14 @@ type localConnector struct {
 	prefersLocalRole atomic.Bool
 }
 
-// connect connects through the Unix socket, where the server knows the owner of the data folder (peer): as the superuser with the same name,
-// which each server has at first, or as the daemon's own one.
+// connect connects through the Unix socket, where peer authentication identifies the owner of the
+// data directory. It logs in as the superuser with the owner's name, which every new server has, or
+// as localRole.
 func (lc *localConnector) connect(ctx context.Context) (*session, error) {
 	return lc.connectTo(ctx, "postgres", forControl)
 }
 
-// withSession calls a function with a connection of its own. The lock of the settings ends with that.
+// withSession calls do with a new session, and closes it. That also releases the settings lock.
 func (lc *localConnector) withSession(ctx context.Context, do func(*session) error) error {
 	c, err := lc.connect(ctx)
 	if err != nil {
@@ -62,24 +63,26 @@ func (lc *localConnector) connectTo(ctx context.Context, database string, use pu
 		return c, nil
 	}
 	if own {
-		err = err2 // about the role that people know
+		err = err2 // report the error of the role that operators know
 	}
 	return nil, err
 }
 
 func (lc *localConnector) login(ctx context.Context, p postmaster, name, database string, use purpose) (*session, error) {
-	// ParseConfig also reads the environment and files of the user, so everything is set here.
+	// ParseConfig also reads the environment and the user's files, so everything is set here.
 	cfg, err := pgconn.ParseConfig("host=/nowhere port=5432 user=nobody sslmode=disable passfile=/dev/null connect_timeout=0 target_session_attrs=any")
 	if err != nil {
 		return nil, err
 	}
-	cfg.User, cfg.Password, cfg.Database = name, "", database
+	cfg.User = name
+	cfg.Password = ""
+	cfg.Database = database
 	cfg.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return lc.data.Owner.Dial(ctx, p.socket())
 	}
 	c, err := open(ctx, cfg, use)
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
-		err = refused // the rest names the socket above
+		err = refused // the wrapping error names the placeholder host above
 	}
 	if err == nil && !c.isSuperuser() {
 		c.close()

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +15,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/datadir"
 )
 
 // remoteConnector logs in to the servers of other hosts as the replication role.
@@ -26,14 +24,16 @@ type remoteConnector struct {
 	data    *dataDir
 }
 
-// passwords returns those that another server can expect. Its daemon may not know a new key yet. And only a primary can change the password, so
-// without one the last password stays: the file has that.
+// passwords returns the passwords that another server may expect. Its daemon may not know a new key
+// yet. And only a primary can change the password, so without a primary the last password stays
+// valid: the password file has it.
 func (rc *remoteConnector) passwords() (all []string) {
 	for _, key := range rc.opts.Keys() {
 		all = append(all, passwordOf(key))
 	}
 	text, _ := rc.data.Owner.Read(rc.data.passwordFile()) // a new host has none
-	if last, ok := strings.CutPrefix(strings.TrimSpace(string(text)), passwordLine); ok && !slices.Contains(all, last) {
+	last, ok := strings.CutPrefix(strings.TrimSpace(string(text)), passwordLine)
+	if ok && !slices.Contains(all, last) {
 		all = append(all, last)
 	}
 	return all
@@ -45,7 +45,8 @@ const passwordLine = "*:*:*:" + role + ":"
 // passwordTimeout is how long another server may take to accept or refuse a password.
 const passwordTimeout = time.Second
 
-// negotiatePassword returns the password that another server expects, and writes it into the file.
+// negotiatePassword returns the password that another server expects, and writes it into the
+// password file.
 func (rc *remoteConnector) negotiatePassword(ctx context.Context, from database.Source) (password string, err error) {
 	known := rc.passwords()
 	password = known[0]
@@ -62,13 +63,14 @@ func (rc *remoteConnector) negotiatePassword(ctx context.Context, from database.
 		}
 	}
 	text, _ := rc.data.Owner.Read(rc.data.passwordFile())
-	if line := passwordLine + password + "\n"; line != string(text) && datadir.Exists(filepath.Join(rc.data.Path, "PG_VERSION")) { // a copy needs an empty folder, or none
+	line := passwordLine + password + "\n"
+	if line != string(text) && rc.data.hasVersionFile() { // a copy needs an empty directory, or none
 		err = rc.data.Write(rc.data.passwordFile(), line)
 	}
 	return password, err
 }
 
-// dial connects to the server of another host as the role for replication.
+// dial connects to the server of another host as the replication role.
 func (rc *remoteConnector) dial(ctx context.Context, to database.Source) (*session, error) {
 	password, err := rc.negotiatePassword(ctx, to)
 	if err != nil {
@@ -77,7 +79,9 @@ func (rc *remoteConnector) dial(ctx context.Context, to database.Source) (*sessi
 	return rc.dialAs(ctx, to, password, forSQL)
 }
 
-func (rc *remoteConnector) dialAs(ctx context.Context, to database.Source, password string, use purpose) (*session, error) {
+func (rc *remoteConnector) dialAs(
+	ctx context.Context, to database.Source, password string, use purpose,
+) (*session, error) {
 	cfg, err := pgconn.ParseConfig(rc.conninfo(to, "repair") + " dbname=postgres sslmode=prefer")
 	if err != nil {
 		return nil, err
@@ -86,15 +90,19 @@ func (rc *remoteConnector) dialAs(ctx context.Context, to database.Source, passw
 	return open(ctx, cfg, use)
 }
 
-// clientCommand returns a program of PostgreSQL that logs in on another server as the role for replication. It sets its search_path itself.
-func (rc *remoteConnector) clientCommand(ctx context.Context, to database.Source, name string, args ...string) (*exec.Cmd, error) {
+// clientCommand returns a PostgreSQL program that logs in to another server as the replication
+// role. The program sets its search_path itself.
+func (rc *remoteConnector) clientCommand(
+	ctx context.Context, to database.Source, name string, args ...string,
+) (*exec.Cmd, error) {
 	password, err := rc.negotiatePassword(ctx, to)
 	cmd := rc.install.command(ctx, name, args...)
-	cmd.Env = append(cmd.Env, "PGPASSWORD="+password, "PGOPTIONS=-c role=none -c local_preload_libraries=") // other users can read arguments
+	// The password is in the environment, because other users can read arguments.
+	cmd.Env = append(cmd.Env, "PGPASSWORD="+password, "PGOPTIONS=-c role=none -c local_preload_libraries=")
 	return cmd, err
 }
 
-// conninfo returns how to reach another server as the role for replication.
+// conninfo returns the connection string for another server, as the replication role.
 func (rc *remoteConnector) conninfo(from database.Source, name string) string {
 	port := cmp.Or(strings.TrimPrefix(from.ConnInfo, "port="), "5432")
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
@@ -105,8 +113,8 @@ func (rc *remoteConnector) conninfo(from database.Source, name string) string {
 		from.Host, port, role, name)
 }
 
-// reach returns why this host could not follow another server if that became the primary, nil if it could. It logs in as a replica does, and
-// asks for nothing.
+// reach returns why this host could not follow another server after its promotion, or nil. It logs
+// in as a replica does, and sends no query.
 func (rc *remoteConnector) reach(ctx context.Context, there database.Source) (err error) {
 	for _, p := range rc.passwords() {
 		c, err2 := rc.dialAs(ctx, there, p, forFollowing)
@@ -114,18 +122,25 @@ func (rc *remoteConnector) reach(ctx context.Context, there database.Source) (er
 			c.close()
 			return nil
 		}
-		if err = err2; !isRefused(err) {
+		err = err2
+		if !isRefused(err) {
 			break
 		}
 	}
 	if isRecovering(err) {
 		return nil
 	}
-	if refused, ok := errors.AsType[*pgconn.PgError](err); ok { // the rest names the account for people who connect
+	// The wrapping error names the account, which only helps people who connect.
+	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return errors.New(refused.Message)
 	}
 	if broken, ok := errors.AsType[*net.OpError](err); ok {
 		return broken
 	}
 	return err
+}
+
+// streamingConninfo returns the primary_conninfo with which this server streams from another one.
+func (rc *remoteConnector) streamingConninfo(from database.Source, name string) string {
+	return rc.conninfo(from, name) + " passfile=" + rc.data.passwordFile()
 }

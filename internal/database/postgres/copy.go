@@ -27,22 +27,32 @@ type copier struct {
 	preflight *copyPreflight
 }
 
-// receive makes room for the data of a primary, and writes them there, ready for a start as a replica.
+// receive makes room for the primary's data and writes them there, ready for a start as a replica.
 func (cp *copier) receive(ctx context.Context, from database.Source) error {
 	outside, options, err := cp.makeRoom(ctx, from)
 	if err != nil {
 		return err
 	}
-	cmd, err := cp.remote.clientCommand(ctx, from, "pg_basebackup", append(options, "-D", cp.data.Unfinished(), "-X", "stream", "-c", "fast", "-d", cp.remote.conninfo(from, "copy"))...)
+	options = append(options, "-D", cp.data.Unfinished(), "-X", "stream", "-c", "fast")
+	options = append(options, "-d", cp.remote.conninfo(from, "copy"))
+	cmd, err := cp.remote.clientCommand(ctx, from, "pg_basebackup", options...)
 	if err != nil {
 		return err
 	}
-	cmd.Dir = cp.data.Path // one of its two processes goes on when the daemon is killed: there, Kill finds it before the next copy
+	// One of pg_basebackup's two processes survives a killed daemon. In this directory, kill finds
+	// it before the next copy.
+	cmd.Dir = cp.data.Path
 	if err := runWithProgress(cmd, cp.opts.ReportProgress); err != nil {
 		return err
 	}
 	if err = cp.disks.moveIntoPlace(outside); err == nil {
-		err = errors.Join(cp.data.restrictMode(), cp.data.End(repairing), cp.data.End(rewinding), cp.data.ForgetCopy(), cp.launcher.configureAsReplica(""))
+		err = errors.Join(
+			cp.data.restrictMode(),
+			cp.data.End(repairing),
+			cp.data.End(rewinding),
+			cp.data.ForgetCopy(),
+			cp.launcher.configureAsReplica(""),
+		)
 	}
 	for _, f := range outside {
 		if err == nil {
@@ -54,12 +64,14 @@ func (cp *copier) receive(ctx context.Context, from database.Source) error {
 	return err
 }
 
-// markArchived waits until the primary has archived the WAL files of a new copy, and notes that. Otherwise the archive could lack a file when the
-// primary dies. pg_basebackup notes each file that it has received to its end, without waiting, and may leave out the last one.
+// markArchived waits until the primary has archived the WAL segments of a new copy, and marks them
+// as archived. Otherwise the archive could lack a segment when the primary dies. pg_basebackup
+// marks each segment that it has received completely, without waiting, and may leave out the last
+// one.
 func (cp *copier) markArchived(ctx context.Context, from database.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
-	files, _ := filepath.Glob(filepath.Join(cp.data.Path, "pg_wal", strings.Repeat("[0-9A-F]", 24))) // the pattern is valid
+	files := cp.data.walSegments()
 	p, err := cp.remote.dial(ctx, from)
 	if err != nil {
 		return err
@@ -68,16 +80,19 @@ func (cp *copier) markArchived(ctx context.Context, from database.Source) error 
 	exists := func(file string) string { return "(pg_stat_file(" + quote(file) + ", true)).size IS NOT NULL" }
 	for _, file := range files {
 		name := filepath.Base(file)
-		row, err := p.values(ctx, 1, "SELECT ("+quote(name)+` COLLATE "C" >= pg_walfile_name(pg_current_wal_insert_lsn()))::text`)
+		row, err := p.values(ctx, 1,
+			"SELECT ("+quote(name)+` COLLATE "C" >= pg_walfile_name(pg_current_wal_insert_lsn()))::text`)
 		if err != nil || row[0] == "true" { // the replica will stream it from its beginning
 			return err
 		}
 		status := "pg_wal/archive_status/" + name
 		archived := exists(status + ".done")
-		if datadir.Exists(filepath.Join(cp.data.Path, status+".done")) { // the primary may have removed such an older file, with its note
+		// The primary may have removed such an older segment, with its status file.
+		if datadir.Exists(filepath.Join(cp.data.Path, status+".done")) {
 			archived = "NOT " + exists(status+".ready")
 		}
-		if err := p.until(ctx, "the primary has archived "+name, "SELECT (current_setting('archive_mode') = 'off' OR "+archived+")::text"); err != nil {
+		query := "SELECT (current_setting('archive_mode') = 'off' OR " + archived + ")::text"
+		if err := p.until(ctx, "the primary has archived "+name, query); err != nil {
 			return err
 		}
 		if err := cp.data.Write(filepath.Join(cp.data.Path, status+".done"), ""); err != nil {
@@ -87,51 +102,53 @@ func (cp *copier) markArchived(ctx context.Context, from database.Source) error 
 	return nil
 }
 
-// makeRoom ends the server and makes room for a copy on all of its disks. It returns those outside of the data folder by their links, and the options
-// with which pg_basebackup uses them.
-func (cp *copier) makeRoom(ctx context.Context, from database.Source) (outside map[string]*datadir.Dir, options []string, err error) {
-	again, hasData := cp.data.Is(datadir.Copying), datadir.Exists(filepath.Join(cp.data.Path, "PG_VERSION"))
+// makeRoom kills the server and makes room for a copy on all of its disks. It returns the
+// directories outside of the data directory, by link, and the options with which pg_basebackup uses
+// them.
+func (cp *copier) makeRoom(
+	ctx context.Context, from database.Source,
+) (outside map[string]*datadir.Dir, options []string, err error) {
+	isRetry := cp.data.Is(datadir.Copying)
+	hasData := cp.data.hasVersionFile()
 	if err := cp.data.CanMove(); err != nil && hasData {
-		return nil, nil, errors.Join(fmt.Errorf("%w. %s", err, cp.preflight.manualCopyAdvice()), cp.disks.writePlan(cp.disks.current()))
+		err = fmt.Errorf("%w. %s", err, cp.preflight.manualCopyAdvice())
+		return nil, nil, errors.Join(err, cp.disks.writePlan(cp.disks.current()))
 	}
-	theirs, err := cp.tablespaces(ctx, from)
+	onPrimary, err := cp.tablespaces(ctx, from)
 	if err != nil {
 		return nil, nil, err
 	}
-	own, use := cp.disks.current(), disks{}
-	if again || len(own) == 0 && !hasData { // the data folder has no links now, also if an operator has emptied it
+	own := cp.disks.current()
+	// The data directory has no links now, also if an operator has emptied it.
+	if isRetry || len(own) == 0 && !hasData {
 		if own, err = cp.disks.readPlan(); err != nil {
 			return nil, nil, err
 		}
 	}
-	if log := own["pg_wal"]; log != "" {
-		use["pg_wal"] = log
+	use, err := cp.chooseDisks(own, onPrimary)
+	if err != nil {
+		return nil, nil, err
 	}
-	for link, path := range theirs {
-		if use[link] = cmp.Or(own[link], path); own[link] == "" {
-			if err := isFree(path); err != nil {
-				return nil, nil, fmt.Errorf("the primary has a tablespace in %s: %w", path, err)
-			}
-		}
-	}
-	maps.DeleteFunc(use, func(_, path string) bool { return strings.HasPrefix(path, cp.data.Path+"/") }) // PostgreSQL warns of that
 	for link, path := range use {
-		if files, _ := os.ReadDir(path); !again && len(files) > 0 && datadir.IsMountPoint(path) {
-			use[link] = filepath.Join(path, filepath.Base(link)) // what is there stays
+		if files, _ := os.ReadDir(path); !isRetry && len(files) > 0 && datadir.IsMountPoint(path) {
+			use[link] = filepath.Join(path, filepath.Base(link)) // the files at the mount point stay
 		}
 	}
 	if err := errors.Join(cp.disks.writePlan(use), cp.process.kill()); err != nil {
 		return nil, nil, err
 	}
-	if !hasData { // the drop-in of the unit writes them before each start
-		if err := errors.Join(cp.data.Remove(cp.data.autoConf()), cp.data.Remove(cp.data.standbySignal())); err != nil {
+	if !hasData { // the unit's drop-in writes these files before each start
+		err := errors.Join(cp.data.Remove(cp.data.autoConf()), cp.data.Remove(cp.data.standbySignal()))
+		if err != nil {
 			return nil, nil, err
 		}
 	}
-	if err := errors.Join(cp.data.MakeRoom(), cp.disks.writePlan(use)); err != nil { // Tend can have noted the present disks
+	// Reconcile may have recorded the old disks meanwhile.
+	if err := errors.Join(cp.data.MakeRoom(), cp.disks.writePlan(use)); err != nil {
 		return nil, nil, err
 	}
-	if err := cp.data.Remove(filepath.Join(cp.data.Path, datadir.LostAndFound)); err != nil { // the copy can have that of the primary
+	// The copy can bring the primary's lost+found.
+	if err := cp.data.Remove(filepath.Join(cp.data.Path, datadir.LostAndFound)); err != nil {
 		return nil, nil, err
 	}
 	outside = map[string]*datadir.Dir{}
@@ -140,17 +157,19 @@ func (cp *copier) makeRoom(ctx context.Context, from database.Source) (outside m
 		if err := cp.disks.makeRoomAt(link, f); err != nil {
 			return nil, nil, err
 		}
-		if outside[link] = f; link == "pg_wal" {
+		outside[link] = f
+		if link == "pg_wal" {
 			options = append(options, "--waldir="+f.Unfinished())
 		} else {
 			escape := strings.NewReplacer("=", `\=`).Replace
-			options = append(options, "--tablespace-mapping="+escape(theirs[link])+"="+escape(f.Unfinished()))
+			options = append(options, "--tablespace-mapping="+escape(onPrimary[link])+"="+escape(f.Unfinished()))
 		}
 	}
 	return outside, options, nil
 }
 
-// isFree returns why a folder cannot become a tablespace, nil if it can. Another server of this host may use it.
+// isFree returns why a directory cannot become a tablespace, or nil. Another server on this host
+// may use it.
 func isFree(path string) error {
 	files, err := os.ReadDir(path)
 	switch {
@@ -164,7 +183,7 @@ func isFree(path string) error {
 	return err
 }
 
-// tablespaces returns those of a primary.
+// tablespaces returns the tablespace directories of a primary.
 func (cp *copier) tablespaces(ctx context.Context, from database.Source) (disks, error) {
 	c, err := cp.remote.dial(ctx, from)
 	if err != nil {
@@ -178,4 +197,25 @@ func (cp *copier) tablespaces(ctx context.Context, from database.Source) (disks,
 	}
 	found := disks{}
 	return found, json.Unmarshal([]byte(row[0]), &found)
+}
+
+// chooseDisks returns where a copy puts its WAL and its tablespaces: where this host has them now,
+// or else where the primary has them.
+func (cp *copier) chooseDisks(own, onPrimary disks) (disks, error) {
+	use := disks{}
+	if walDir := own["pg_wal"]; walDir != "" {
+		use["pg_wal"] = walDir
+	}
+	for link, path := range onPrimary {
+		use[link] = cmp.Or(own[link], path)
+		if own[link] != "" {
+			continue
+		}
+		if err := isFree(path); err != nil {
+			return nil, fmt.Errorf("the primary has a tablespace in %s: %w", path, err)
+		}
+	}
+	// PostgreSQL warns of a tablespace inside the data directory.
+	maps.DeleteFunc(use, func(_, path string) bool { return strings.HasPrefix(path, cp.data.Path+"/") })
+	return use, nil
 }

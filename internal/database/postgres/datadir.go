@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
@@ -18,18 +19,22 @@ type dataDir struct {
 	*datadir.Dir
 }
 
-// hasData reports whether the data folder has a database. Base backups send this file last.
+// hasData reports whether the data directory has a database. Base backups send pg_control last.
 func (dd *dataDir) hasData() bool { return datadir.Exists(filepath.Join(dd.Path, "global/pg_control")) }
 
-// expectNoForeignFiles returns an error if the folder has files of something else. A copy would move them away.
+// expectNoForeignFiles returns an error if the directory has files that are not PostgreSQL's. A
+// copy would move them away.
 func (dd *dataDir) expectNoForeignFiles() error {
 	files, err := os.ReadDir(dd.Path)
-	harmless := []string{datadir.LostAndFound, autoConf, "standby.signal"} // a new disk has the first one, and the drop-in of the unit writes the others before each start
+	// A new disk has lost+found, and the unit's drop-in writes the other two before each start.
+	harmless := []string{datadir.LostAndFound, autoConf, "standby.signal"}
 	files = slices.DeleteFunc(files, func(x os.DirEntry) bool { return slices.Contains(harmless, x.Name()) })
-	if errors.Is(err, os.ErrNotExist) || err == nil && len(files) == 0 || datadir.Exists(filepath.Join(dd.Path, "PG_VERSION")) {
+	isEmpty := errors.Is(err, os.ErrNotExist) || err == nil && len(files) == 0
+	if isEmpty || dd.hasVersionFile() {
 		return nil
 	}
-	return cmp.Or(err, fmt.Errorf("%s has files, but no data of PostgreSQL: mount its disk if that is missing, correct `data` in the configuration, or name an empty folder inside it", dd.Path))
+	return cmp.Or(err,
+		fmt.Errorf("%s has files, but no data of PostgreSQL: mount its disk if that is missing, correct `data` in the configuration, or name an empty folder inside it", dd.Path))
 }
 
 func (dd *dataDir) pidFile() string { return filepath.Join(dd.Path, "postmaster.pid") }
@@ -42,7 +47,8 @@ const autoConf = "postgresql.auto.conf"
 
 func (dd *dataDir) autoConf() string { return filepath.Join(dd.Path, autoConf) }
 
-// passwordFile has the password for other servers. A setting would show it in the log of this one.
+// passwordFile has the password for other servers. In a setting, the password would show in the
+// server log.
 func (dd *dataDir) passwordFile() string { return filepath.Join(dd.Path, "murakumo.pgpass") }
 
 // resolve returns the path of a file that a setting names.
@@ -53,34 +59,40 @@ func (dd *dataDir) resolve(file string) string {
 	return filepath.Join(dd.Path, file)
 }
 
-// accessProblem returns that PostgreSQL may not read a file or a folder, and the command; "" if it may.
+// accessProblem returns why PostgreSQL cannot read a file or a directory, with the command that
+// fixes it, or "" if it can.
 func (dd *dataDir) accessProblem(path string) string {
 	if closed := dd.Owner.Closed(path); closed != "" {
-		return harm + ", because " + closed
+		return mistakeEffect + ", because " + closed
 	}
 	return ""
 }
 
-// predatesCopy reports whether data are older than the last copy that an earlier release has noted, because that copy went to another disk.
+// predatesCopy reports whether the data are older than the last copy that an earlier release has
+// recorded, because that copy went to another disk.
 func (dd *dataDir) predatesCopy(st database.Status) bool {
-	var system, place string
+	var system, offset string
 	var copied database.Position
-	_, err := fmt.Sscan(dd.Copied(), &system, &copied.Timeline, &place)
+	_, err := fmt.Sscan(dd.Copied(), &system, &copied.Timeline, &offset)
 	if err == nil {
-		copied.Offset, err = parseLSN(place)
+		copied.Offset, err = parseLSN(offset)
 	}
-	return err == nil && system == st.SystemID && !st.Restored && st.Compare(copied) < 0
+	if err != nil || system != st.SystemID {
+		return false
+	}
+	return !st.Restored && st.Compare(copied) < 0
 }
 
-// fullDisk returns that a disk of the data has too little space for a primary, "" if each has enough.
+// fullDisk describes a disk of the data that has too little space for a primary, or returns "".
 func (dd *dataDir) fullDisk() string {
-	return service.FullDisk(dd.Path, filepath.Join(dd.Path, "pg_wal"))
+	return service.FullDisk(dd.Path, dd.walDir())
 }
 
-// unreadableLostAndFound returns that PostgreSQL cannot read lost+found on a disk of the data, "" if it can: pg_basebackup and pg_rewind read all folders there, also for other hosts.
+// unreadableLostAndFound describes a lost+found that PostgreSQL cannot read on a disk of the data,
+// or returns "". pg_basebackup and pg_rewind read all directories there, also for other hosts.
 func (dd *dataDir) unreadableLostAndFound() string {
 	links, _ := filepath.Glob(filepath.Join(dd.Path, "pg_tblspc", "*")) // the pattern is valid
-	for _, path := range append(links, dd.Path, filepath.Join(dd.Path, "pg_wal")) {
+	for _, path := range append(links, dd.Path, dd.walDir()) {
 		if err := dd.Owner.ExpectLostAndFound(path); err != nil {
 			return err.Error()
 		}
@@ -88,12 +100,25 @@ func (dd *dataDir) unreadableLostAndFound() string {
 	return ""
 }
 
-// restrictMode sets the mode of the data folder to that of its subfolders, which pg_basebackup copies from the primary. PostgreSQL does not start if all users
-// can read the data folder, as on a new disk.
+// restrictMode gives the data directory the mode of its subdirectories, which pg_basebackup copies
+// from the primary. PostgreSQL does not start if all users can read the data directory, as on a new
+// disk.
 func (dd *dataDir) restrictMode() error {
 	inside, err := os.Stat(filepath.Join(dd.Path, "global"))
 	if err != nil {
 		return err
 	}
-	return dd.Owner.Do(func() error { return os.Chmod(dd.Path, 0o700|inside.Mode().Perm()&0o050) })
+	mode := 0o700 | inside.Mode().Perm()&0o050
+	return dd.Owner.Do(func() error { return os.Chmod(dd.Path, mode) })
+}
+
+// hasVersionFile reports whether the directory has PG_VERSION, as even incomplete data have.
+func (dd *dataDir) hasVersionFile() bool { return datadir.Exists(filepath.Join(dd.Path, "PG_VERSION")) }
+
+func (dd *dataDir) walDir() string { return filepath.Join(dd.Path, "pg_wal") }
+
+// walSegments returns the paths of the WAL segments, in the order of their names.
+func (dd *dataDir) walSegments() []string {
+	files, _ := filepath.Glob(filepath.Join(dd.walDir(), strings.Repeat("[0-9A-F]", 24))) // the pattern is valid
+	return files
 }

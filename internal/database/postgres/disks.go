@@ -8,13 +8,15 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"murakumo/internal/database/datadir"
 )
 
-// This file is about data on several disks. Links in the data folder lead to the log and the tablespaces then, and a copy uses the same disks.
-// The earlier data stay complete: their links lead to what belongs to them.
+// This file handles data on several disks. Symlinks in the data directory then lead to the WAL and
+// the tablespaces, and a copy uses the same disks. The data that are kept aside stay complete:
+// their symlinks are updated.
 
 // diskLayout knows which parts of the data are on other disks, and stores that in a plan file.
 type diskLayout struct {
@@ -22,14 +24,18 @@ type diskLayout struct {
 	data *dataDir
 }
 
-// disks are folders outside of the data folder, by their links in it, such as pg_wal and pg_tblspc/16384.
+// disks maps symlinks in the data directory, such as pg_wal and pg_tblspc/16384, to the directories
+// outside of it.
 type disks map[string]string
 
-// current returns those of the present data.
+// paths returns the directories, sorted.
+func (d disks) paths() []string { return slices.Sorted(maps.Values(d)) }
+
+// current returns the disks of the present data.
 func (dl *diskLayout) current() disks {
 	found := disks{}
 	links, _ := filepath.Glob(filepath.Join(dl.data.Path, "pg_tblspc", "*")) // the pattern is valid
-	for _, link := range append(links, filepath.Join(dl.data.Path, "pg_wal")) {
+	for _, link := range append(links, dl.data.walDir()) {
 		if path, err := os.Readlink(link); err == nil && filepath.IsAbs(path) {
 			found[strings.TrimPrefix(link, dl.data.Path+"/")] = filepath.Clean(path)
 		}
@@ -37,10 +43,12 @@ func (dl *diskLayout) current() disks {
 	return found
 }
 
-// expectMounted returns an error if a part of the data is on a disk that is not mounted. The server does not start without it.
+// expectMounted returns an error if a part of the data is on a disk that is not mounted. The server
+// does not start without it.
 func (dl *diskLayout) expectMounted() error {
 	for name, path := range dl.current() {
-		// Another disk may have replaced that of the log. PostgreSQL does not start with an earlier log, but it does with earlier tables.
+		// Another disk may have replaced the WAL disk. PostgreSQL does not start with outdated WAL,
+		// but it does start with outdated tables.
 		if files, _ := os.ReadDir(path); name == "pg_wal" && len(files) > 0 {
 			continue
 		}
@@ -51,7 +59,8 @@ func (dl *diskLayout) expectMounted() error {
 	return nil
 }
 
-// makeRoomAt empties a folder outside of the data folder. Its content is kept beside it, and the earlier data have a link to that.
+// makeRoomAt empties a directory outside of the data directory. It keeps the content beside the
+// directory, and points the symlink of the earlier data there.
 func (dl *diskLayout) makeRoomAt(link string, f *datadir.Dir) error {
 	if err := f.MakeRoom(); err != nil || f.Aside == "" {
 		return err
@@ -60,7 +69,8 @@ func (dl *diskLayout) makeRoomAt(link string, f *datadir.Dir) error {
 	if err != nil {
 		return err
 	}
-	earlier, _ := filepath.Glob(filepath.Join(filepath.Dir(data), "*", link)) // an operator can have given them any name; the pattern is valid
+	// An operator can have renamed the earlier data; the pattern is valid.
+	earlier, _ := filepath.Glob(filepath.Join(filepath.Dir(data), "*", link))
 	for _, link := range earlier {
 		if err := dl.relink(link, f.Path, f.Aside); err != nil {
 			return err
@@ -69,37 +79,50 @@ func (dl *diskLayout) makeRoomAt(link string, f *datadir.Dir) error {
 	return nil
 }
 
-// relink lets a link follow a folder whose content has moved. A link to another place stays.
+// relink points a symlink at the new path of a directory whose content has moved. It leaves a
+// symlink with another target alone.
 func (dl *diskLayout) relink(link, from, to string) error {
 	if leads, err := os.Readlink(link); err != nil || filepath.Clean(leads) != from {
 		return nil
 	}
 	next := link + ".murakumo"
-	return dl.data.Owner.Do(func() error { return errors.Join(os.Symlink(to, next), os.Rename(next, link)) })
+	return dl.data.Owner.Do(func() error {
+		return errors.Join(os.Symlink(to, next), os.Rename(next, link))
+	})
 }
 
-// moveIntoPlace moves what pg_basebackup has written into the data folder and those outside of it.
+// moveIntoPlace moves what pg_basebackup has written into the data directory and the external
+// directories.
 func (dl *diskLayout) moveIntoPlace(outside map[string]*datadir.Dir) error {
 	err := dl.data.Place()
 	for link, f := range outside {
-		err = errors.Join(err, f.Place(), dl.relink(filepath.Join(dl.data.Path, link), f.Unfinished(), f.Path))
+		path := filepath.Join(dl.data.Path, link)
+		err = errors.Join(err, f.Place(), dl.relink(path, f.Unfinished(), f.Path))
 	}
 	return err
 }
 
-// externalDir returns a folder outside of the data folder.
+// externalDir returns a directory outside of the data directory.
 func (dl *diskLayout) externalDir(path string) *datadir.Dir {
-	return &datadir.Dir{Path: path, Supplied: true, Owner: dl.data.Owner, Notes: dl.opts.StateDir, Log: dl.opts.Log}
+	return &datadir.Dir{
+		Path:     path,
+		Supplied: true,
+		Owner:    dl.data.Owner,
+		Notes:    dl.opts.StateDir,
+		Log:      dl.opts.Log,
+	}
 }
 
-// planFile has the disks of the present data, or of a copy that is not complete. An operator can empty the data folder. Without the file, the next copy would
-// put everything on the disk of that folder.
+// planFile records the disks of the present data, or of an incomplete copy. An operator can empty
+// the data directory. Without the file, the next copy would put everything on the data directory's
+// disk.
 func (dl *diskLayout) planFile() string {
-	return filepath.Join(dl.opts.StateDir, "database-"+strings.ReplaceAll(strings.Trim(dl.data.Path, "/"), "/", "-")+".disks")
+	name := strings.ReplaceAll(strings.Trim(dl.data.Path, "/"), "/", "-")
+	return filepath.Join(dl.opts.StateDir, "database-"+name+".disks")
 }
 
 func (dl *diskLayout) writePlan(d disks) error {
-	if len(d) == 0 { // without a file it is the same plan, and the disk of the daemon can be full
+	if len(d) == 0 { // no file means an empty plan, and the daemon's disk can be full
 		if err := os.Remove(dl.planFile()); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -114,7 +137,7 @@ func (dl *diskLayout) writePlan(d disks) error {
 
 func (dl *diskLayout) readPlan() (d disks, err error) {
 	text, err := datadir.Read(dl.planFile())
-	if errors.Is(err, fs.ErrNotExist) { // of an earlier release
+	if errors.Is(err, fs.ErrNotExist) { // earlier releases wrote no plan
 		return disks{}, nil
 	}
 	if err == nil {

@@ -19,7 +19,7 @@ func TestEarlierDisk(t *testing.T) {
 	one, two := c.Hosts[0], c.Hosts[1]
 	s := two.Server.(testServer)
 	two.Stop()
-	s.StateDir = filepath.Join(s.StateDir, "missing") // the daemon cannot write into its folder, which costs no copy
+	s.StateDir = filepath.Join(s.StateDir, "missing") // the daemon cannot write into its directory, which costs no copy
 	s.data.Notes = s.StateDir
 	two.Start()
 	c.Take(0)
@@ -63,7 +63,7 @@ func TestEarlierDisk(t *testing.T) {
 	if err := errors.Join(os.Mkdir(s.StateDir, 0o755), os.WriteFile(s.data.CopyFile(), fmt.Appendln(nil, newer.SystemID, newer.Timeline, lsn(newer.Offset)), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if st, err := s.tended(t); err != nil || !st.Empty || !strings.Contains(st.Unready, s.data.CopyFile()) || s.data.Copied() == "" {
+	if st, err := s.reconciled(t); err != nil || !st.Empty || !strings.Contains(st.Unready, s.data.CopyFile()) || s.data.Copied() == "" {
 		t.Errorf("the earlier data count, or will: %+v, %v", st, err)
 	}
 

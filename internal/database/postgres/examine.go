@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -29,17 +28,19 @@ const examineQuery = `SELECT split_part(current_setting('server_version'), ' ', 
  (SELECT setting FROM pg_settings WHERE name = 'recovery_min_apply_delay'),
  coalesce((SELECT last_failed_wal FROM pg_stat_archiver WHERE last_failed_time > coalesce(last_archived_time, '-infinity')), ''), (` + crowdedQuery + `)`
 
-// accessQuery has at most as many lines as a message between hosts can have.
+// accessQuery returns the access rules for remote clients, at most as many as fit into a message
+// between hosts.
 const accessQuery = `SELECT coalesce(string_agg(line, E'\n'), '') FROM (SELECT DISTINCT concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), address, netmask, auth_method) AS line
  FROM pg_hba_file_rules WHERE type <> 'local' AND user_name <> '{` + role + `}' AND auth_method <> 'reject' AND address NOT IN ('127.0.0.1', '::1', 'localhost') ORDER BY line LIMIT 100) AS lines`
 
-// crowdedQuery returns how many connections are in use, and by whom most of them, if only those are left that PostgreSQL keeps for administrators.
+// crowdedQuery returns how many connections are in use and which client has the most, if only the
+// connections reserved for administrators are left.
 const crowdedQuery = `WITH clients AS MATERIALIZED (SELECT coalesce(host(client_addr), 'the host itself') AS client FROM pg_stat_activity WHERE backend_type = 'client backend'),
  most AS (SELECT concat(count(*), ' of them from ', client) AS text FROM clients GROUP BY client ORDER BY count(*) DESC LIMIT 1)
  SELECT CASE WHEN (SELECT count(*) FROM clients) >= current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int - coalesce(current_setting('reserved_connections', true), '0')::int
  THEN concat((SELECT count(*) FROM clients), ' of ', current_setting('max_connections'), ' connections are in use, ', (SELECT text FROM most)) ELSE '' END`
 
-// examine looks at the settings and the disks of a running server.
+// examine inspects the settings and the disks of a running server.
 func (ex *examiner) examine(ctx context.Context) (x database.Examination, err error) {
 	c, err := ex.local.connect(ctx)
 	if err != nil {
@@ -50,13 +51,22 @@ func (ex *examiner) examine(ctx context.Context) (x database.Examination, err er
 	if err != nil {
 		return x, err
 	}
-	x = database.Examination{Version: row[0], Primary: row[1] != "true", Repairable: row[2] == "true", Durable: true, Archive: row[4], Crowded: row[5]}
-	x.Free, x.Size = datadir.Space(ex.data.Path, filepath.Join(ex.data.Path, "pg_wal")) // the log can be on another disk
+	x = database.Examination{
+		Version:    row[0],
+		Primary:    row[1] != "true",
+		Repairable: row[2] == "true",
+		Durable:    true,
+		Archive:    row[4],
+		Crowded:    row[5],
+	}
+	x.Free, x.Size = datadir.Space(ex.data.Path, ex.data.walDir()) // the WAL can be on another disk
 	x.Earlier = append(ex.data.Earlier(), ex.data.Rewound()...)
-	if x.Delay, err = time.ParseDuration(row[3] + "ms"); err != nil {
+	x.Delay, err = time.ParseDuration(row[3] + "ms")
+	if err != nil {
 		return x, err
 	}
-	if x.Limits, err = c.limits(ctx); err != nil {
+	x.Limits, err = c.limits(ctx)
+	if err != nil {
 		return x, err
 	}
 	_, unsafe, err := c.wrongSettings(ctx, byOperator)
@@ -70,8 +80,9 @@ func (ex *examiner) examine(ctx context.Context) (x database.Examination, err er
 			x.AddUnsafe(u)
 		}
 	}
-	if files, err := ex.settings.readFiles(ctx, c); err == nil { // otherwise there is a mistake
-		x.Settings, x.Overrides = files.compared(ex.opts.Keys()[0]), files.overrides()
+	if files, err := ex.settings.readFiles(ctx, c); err == nil { // otherwise x.Mistake has the reason
+		x.Settings = files.compared(ex.opts.Keys()[0])
+		x.Overrides = files.overrides()
 		if x.Primary {
 			x.Lowered = files.lowered(x.Limits)
 		}
@@ -79,10 +90,12 @@ func (ex *examiner) examine(ctx context.Context) (x database.Examination, err er
 	if err := ex.survey.addTo(ctx, c, &x); err != nil {
 		return x, err
 	}
-	if x.Slots, err = ex.slots(ctx, c); err != nil {
+	x.Slots, err = ex.slots(ctx, c)
+	if err != nil {
 		return x, err
 	}
-	if x.Mistake, err = ex.validator.firstMistake(ctx, c); err != nil {
+	x.Mistake, err = ex.validator.firstMistake(ctx, c)
+	if err != nil {
 		return x, err
 	}
 	x.Mistake = cmp.Or(x.Mistake, ex.smallDisk(ctx, c), ex.data.unreadableLostAndFound())
@@ -104,21 +117,27 @@ func (ex *examiner) slots(ctx context.Context, c *session) (all []database.Slot,
 		return nil, fmt.Errorf("read the replication slots: %w", err)
 	}
 	err = json.Unmarshal([]byte(row[0]), &all)
-	for i := range all {
-		all[i].Idle = all[i].Idle && !(all[i].Logical && ex.copies.has(all[i].Name))
+	for i, slot := range all {
+		if slot.Idle && slot.Logical && ex.copies.has(slot.Name) {
+			all[i].Idle = false
+		}
 	}
 	return all, err
 }
 
-// smallDisk returns what is wrong if the log can become larger than its disk, "" if it cannot. Often somebody has moved it there.
+// smallDisk describes a WAL disk that the WAL can outgrow, or returns "". Often somebody has moved
+// the WAL there.
 func (ex *examiner) smallDisk(ctx context.Context, c *session) string {
-	row, err := c.values(ctx, 1, "SELECT sum(setting::bigint)::text FROM pg_settings WHERE name IN ('max_wal_size', 'wal_keep_size')") // MB
+	// Both settings are in MB.
+	row, err := c.values(ctx, 1,
+		"SELECT sum(setting::bigint)::text FROM pg_settings WHERE name IN ('max_wal_size', 'wal_keep_size')")
 	if err != nil {
 		return ""
 	}
 	most, _ := strconv.ParseUint(row[0], 10, 40)
-	if _, size := datadir.Space(filepath.Join(ex.data.Path, "pg_wal")); size > 0 && size>>20 < most {
-		return fmt.Sprintf("the disk of pg_wal has %d MB, and the log can need %d MB: lower max_wal_size or wal_keep_size, and reload PostgreSQL", size>>20, most)
+	if _, size := datadir.Space(ex.data.walDir()); size > 0 && size>>20 < most {
+		return fmt.Sprintf("the disk of pg_wal has %d MB, and the log can need %d MB: lower max_wal_size or wal_keep_size, and reload PostgreSQL",
+			size>>20, most)
 	}
 	return ""
 }

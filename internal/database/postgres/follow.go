@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync/atomic"
 
 	"murakumo/internal/database"
@@ -37,7 +36,8 @@ type follower struct {
 // retryEvery is how often a replica tries to connect to its primary.
 const retryEvery = "500ms"
 
-// prepare gives a halted server a log, a history and a password with which it can follow another one, and connects to it.
+// prepare connects to a halted server, after giving it WAL, a timeline history and a password with
+// which it can follow from.
 func (fo *follower) prepare(ctx context.Context, own database.PositionReport, from database.Source) (*session, error) {
 	if err := fo.halter.truncateTornTail(ctx, own); err != nil {
 		return nil, err
@@ -62,24 +62,28 @@ func (fo *follower) follow(ctx context.Context, own database.PositionReport, fro
 	if err := c.lockSettings(ctx); err != nil {
 		return err
 	}
-	if err := fo.settings.apply(ctx, c, fo.settings.readAutoConf().takeBack(standbyDelay)); err != nil {
+	takeBack := fo.settings.readAutoConf().takeBack(standbyDelay)
+	if err := fo.settings.apply(ctx, c, takeBack); err != nil {
 		return err
 	}
 	fo.logAtFollow.Store(service.Now(fo.install.owner, fo.install.log))
 	fo.followedRun.Store(&own.RunID)
 	fo.slotCopier.due.Store(true)
-	return fo.settings.set(ctx, c, retryDelay, retryEvery,
-		"primary_conninfo", fo.remote.conninfo(from, replicaName(fo.opts.Self, from.Timeline))+" passfile="+fo.data.passwordFile())
+	conninfo := fo.remote.streamingConninfo(from, replicaName(fo.opts.Self, from.Timeline))
+	return fo.settings.set(ctx, c, retryDelay, retryEvery, "primary_conninfo", conninfo)
 }
 
-// fetch makes a halted server follow another replica until it has what that one had.
-func (fo *follower) fetch(ctx context.Context, own database.PositionReport, from database.Source) (database.PositionReport, error) {
+// fetch makes a halted server follow another replica until it has reached that replica's position.
+func (fo *follower) fetch(
+	ctx context.Context, own database.PositionReport, from database.Source,
+) (database.PositionReport, error) {
 	c, err := fo.prepare(ctx, own, from)
 	if err != nil {
 		return database.PositionReport{}, err
 	}
 	defer c.close()
-	if err := fo.settings.set(ctx, c, retryDelay, retryEvery, "primary_conninfo", fo.remote.conninfo(from, "fetch")+" passfile="+fo.data.passwordFile()); err != nil {
+	conninfo := fo.remote.streamingConninfo(from, "fetch")
+	if err := fo.settings.set(ctx, c, retryDelay, retryEvery, "primary_conninfo", conninfo); err != nil {
 		return database.PositionReport{}, err
 	}
 	if err := c.awaitOffset(ctx, from.Offset); err != nil {
@@ -88,28 +92,33 @@ func (fo *follower) fetch(ctx context.Context, own database.PositionReport, from
 	return fo.halter.stopReceiving(ctx, c)
 }
 
-// expectUndamagedWAL returns [database.ErrHopeless] if a halted server has ended since it was told to follow, and would do so each time. That happens after
-// a crash while it received the file again in which a timeline began: it prefers that file, whose log ends before the timeline begins.
+// expectUndamagedWAL returns [database.ErrNeedsCopy] if a halted server has exited since it was
+// told to follow, and would exit each time. That happens after a crash while the server received
+// the first segment of a timeline again: it prefers that segment, whose WAL ends before the
+// timeline begins.
 func (fo *follower) expectUndamagedWAL(own database.PositionReport, from database.Source) error {
 	if run := fo.followedRun.Load(); run == nil || *run == own.RunID {
 		return nil
 	}
-	files, _ := filepath.Glob(filepath.Join(fo.data.Path, "pg_wal", strings.Repeat("[0-9A-F]", 24))) // the pattern is valid
-	for _, file := range files {
+	for _, file := range fo.data.walSegments() {
 		info, err := os.Stat(file)
 		timeline, _ := strconv.ParseUint(filepath.Base(file)[:8], 16, 32)
-		if err != nil || info.Size() == 0 || info.Size() > 1<<30 || !datadir.Exists(fo.timelines.path(timeline)) {
+		isSegment := err == nil && info.Size() != 0 && info.Size() <= 1<<30
+		if !isSegment || !datadir.Exists(fo.timelines.path(timeline)) {
 			continue
 		}
-		w := wal{folder: filepath.Dir(file), timeline: timeline, segment: uint64(info.Size())}
-		if w.file(own.Offset) == file && timeline > timelineAt(from.History, own.Offset) && timeline <= from.Timeline {
-			return fo.preflight.needsCopy(fmt.Errorf("a crash has damaged their log: %s ends at %s, before its timeline begins", file, lsn(own.Offset)))
+		w := wal{dir: filepath.Dir(file), timeline: timeline, segment: uint64(info.Size())}
+		beginsLater := timeline > timelineAt(from.History, own.Offset) && timeline <= from.Timeline
+		if w.file(own.Offset) == file && beginsLater {
+			reason := fmt.Errorf("a crash has damaged their log: %s ends at %s, before its timeline begins",
+				file, lsn(own.Offset))
+			return fo.preflight.needsCopy(reason)
 		}
 	}
 	return nil
 }
 
-// forgetSource forgets that the server has followed another one.
+// forgetSource forgets that the server has followed another server.
 func (fo *follower) forgetSource() {
 	fo.logAtFollow.Store(nil)
 	fo.followedRun.Store(nil)

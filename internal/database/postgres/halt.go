@@ -46,20 +46,22 @@ func (ha *halter) halt(ctx context.Context) (database.PositionReport, error) {
 	return ha.stopReceiving(ctx, c)
 }
 
-// ensureReplica returns a connection to the server, which is a replica then. A writable one is killed.
+// ensureReplica makes the server run as a replica, and returns a connection to it. It kills a
+// writable server.
 func (ha *halter) ensureReplica(ctx context.Context) (*session, error) {
 	p, running := ha.process.postmaster()
 	if !running {
 		return ha.launcher.startAndConnect(ctx, "")
 	}
 	c, err := ha.local.connect(ctx)
-	// Without a socket, an administrator has restarted it a moment ago.
-	if err != nil && (ctx.Err() != nil || (p.sockets == "" || isRecovering(err)) && datadir.Exists(ha.data.standbySignal())) {
-		c, err := ha.launcher.awaitConnection(ctx) // after a crash this can take long, and another start would begin again
+	if err != nil && ha.shouldWaitForStart(ctx, p, err) {
+		// After a crash this can take long, and another start would begin again.
+		c, err := ha.launcher.awaitConnection(ctx)
 		if !errors.Is(err, errStuck) {
 			return c, err
 		}
-		ha.opts.Log.Warn("database: the replica does not finish its shutdown; killing it and starting it again", "alias", ha.opts.Alias)
+		ha.opts.Log.Warn("database: the replica does not finish its shutdown; killing it and starting it again",
+			"alias", ha.opts.Alias)
 	}
 	if err == nil {
 		row, err := c.values(ctx, 2, "SELECT pg_is_in_recovery()::text, current_setting('synchronous_standby_names')")
@@ -68,31 +70,47 @@ func (ha *halter) ensureReplica(ctx context.Context) (*session, error) {
 		if ha.restartRequested.Swap(false) && isReplica {
 			why = ha.restartReason(ctx, c)
 		}
-		if isReplica && row[1] != "" && why == "" { // without a name since its start, commits might not wait at once: see noStandby
+		// Without a standby name since its start, commits might not wait at once: see noStandby.
+		if isReplica && row[1] != "" && why == "" {
 			return c, nil
 		}
 		defer c.close()
 		if err != nil && errors.Is(ctx.Err(), context.Canceled) {
-			return nil, err // a newer call has interrupted this one, and the server may be a good replica
+			return nil, err // a newer call has interrupted this call, and the server may be a healthy replica
 		}
 		if isReplica {
 			if err := ha.validator.expectStart(ctx, c); err != nil {
 				return nil, err
 			}
-			ha.opts.Log.Info("database: restarting the replica", "alias", ha.opts.Alias, "reason", cmp.Or(why, "something else has started it"))
+			ha.opts.Log.Info("database: restarting the replica",
+				"alias", ha.opts.Alias, "reason", cmp.Or(why, "something else has started it"))
 			stopping, cancel := context.WithTimeout(ctx, restartStopTimeout)
 			defer cancel()
 			_ = ha.process.stop(stopping, syscall.SIGINT) // otherwise it is killed, and recovers for longer
 		}
 	}
-	return ha.launcher.startAndConnect(ctx, "") // that kills the present server
+	return ha.launcher.startAndConnect(ctx, "") // this kills the running server
+}
+
+// shouldWaitForStart reports whether a server that has refused a connection is left to finish its
+// start, instead of being killed. That is safe only for a server that starts as a replica. A call
+// that has been cancelled kills nothing.
+func (ha *halter) shouldWaitForStart(ctx context.Context, p postmaster, err error) bool {
+	if ctx.Err() != nil {
+		return true
+	}
+	// Without a socket, an administrator has restarted the server a moment ago.
+	if (p.sockets == "" || isRecovering(err)) && datadir.Exists(ha.data.standbySignal()) {
+		return true
+	}
+	return false
 }
 
 // restartStopTimeout is how long a replica may take to stop for a restart.
 const restartStopTimeout = 5 * time.Second
 
-// restartReason returns why a replica should start again now, "" if it should not. One that receives nothing may be needed for a takeover, and a
-// restart would end an operator's pause of the replay.
+// restartReason returns why a replica should restart now, or "". A replica that receives nothing
+// may be needed for a takeover, and a restart would end an operator's pause of the replay.
 func (ha *halter) restartReason(ctx context.Context, c *session) string {
 	switch {
 	case ha.slotCopier.wantsRestart.Load() && c.is(ctx, replays+" AND "+unused):
@@ -103,13 +121,16 @@ func (ha *halter) restartReason(ctx context.Context, c *session) string {
 	return ""
 }
 
-// stopReceiving ends the receiver of a replica, and waits until it has applied everything.
+// stopReceiving stops the WAL receiver of a replica, and waits until the replica has applied
+// everything.
 func (ha *halter) stopReceiving(ctx context.Context, c *session) (database.PositionReport, error) {
 	ha.limits.seenPrimaryAt.Store(nil)
-	if err := ha.access.cachePaths(ctx, c); err != nil { // that is faster than to ask the program
+	if err := ha.access.cachePaths(ctx, c); err != nil { // faster than asking postgres -C
 		return database.PositionReport{}, err
 	}
-	if _, err := ha.access.claim(ctx); err != nil && !errors.Is(err, errAccessRules) { // Tend finds that, too. A takeover by another host needs the position all the same
+	// Reconcile reports errAccessRules, too. A takeover by another host needs the position all the
+	// same.
+	if _, err := ha.access.claim(ctx); err != nil && !errors.Is(err, errAccessRules) {
 		return database.PositionReport{}, err
 	}
 	if err := ha.settings.removeRestoreSettings(ctx, c); err != nil {
@@ -122,37 +143,48 @@ func (ha *halter) stopReceiving(ctx context.Context, c *session) (database.Posit
 	if err != nil {
 		return database.PositionReport{}, err
 	}
-	settings = append(settings, ha.settings.readAutoConf().override(standbyDelay, "0")...) // no query delays a takeover
-	// While it follows nobody, it would write to its log each time that it looks for more. The slot is one that another program has used.
-	if err := ha.settings.set(ctx, c, append(settings, "primary_conninfo", "", "primary_slot_name", "", "restore_command", "",
-		"synchronous_standby_names", noStandby(), "restart_after_crash", "on", retryDelay, "1h")...); err != nil {
+	// No query delays a takeover.
+	settings = append(settings, ha.settings.readAutoConf().override(standbyDelay, "0")...)
+	// A replica that follows nobody would write to the server log at each retry, hence the long
+	// retryDelay. A slot name can be left over from another program.
+	settings = append(settings,
+		"primary_conninfo", "",
+		"primary_slot_name", "",
+		"restore_command", "",
+		"synchronous_standby_names", noStandby(),
+		"restart_after_crash", "on",
+		retryDelay, "1h",
+	)
+	if err := ha.settings.set(ctx, c, settings...); err != nil {
 		return database.PositionReport{}, err
 	}
 	if _, err := c.row(ctx, "SELECT pg_wal_replay_resume()::text"); err != nil {
 		return database.PositionReport{}, err
 	}
-	place, err := c.applied(ctx, ha.archive.hasUnreadWAL)
+	offset, err := c.awaitApplied(ctx, ha.archive.hasUnreadWAL)
 	if err != nil {
 		return database.PositionReport{}, err
 	}
 	ha.archive.hasUnreadWAL = false
 	var st database.Status
 	_, err = ha.status.read(ctx, c, &st)
-	st.Offset = place // without the part of a record at the end of the log, which no other host can fetch
+	st.Offset = offset // without a partial record at the end of the WAL, which no other host can fetch
 	return st.PositionReport(), err
 }
 
-// connectFor connects to a halted server that is about to go a way: that of another server, or none before a promotion.
+// connectFor connects to a halted server that is about to take on a history: another server's, or
+// the empty history before a promotion.
 //
-// A replica gets the history file of its primary's timeline at once, long before it has the log up to there. If that primary is lost, the replica
-// goes on asking for its timeline, and names it in its own history. Only a start without the file ends that.
-func (ha *halter) connectFor(ctx context.Context, way database.History) (*session, error) {
+// A replica gets the history file of its primary's timeline at once, long before it has the WAL up
+// to there. If that primary is lost, the replica keeps asking for that timeline, and names it in
+// its own history. Only a restart without the file ends that.
+func (ha *halter) connectFor(ctx context.Context, history database.History) (*session, error) {
 	c, err := ha.local.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
 	h, err := ha.timelines.history(ctx, c)
-	if _, abandoned := ha.timelines.filesAbove(h.Timeline, way); err == nil && !abandoned {
+	if _, abandoned := ha.timelines.filesAbove(h.Timeline, history); err == nil && !abandoned {
 		return c, nil
 	}
 	defer c.close()
@@ -165,7 +197,8 @@ func (ha *halter) connectFor(ctx context.Context, way database.History) (*sessio
 	return ha.local.connect(ctx)
 }
 
-// dropUnreachedTimelines starts a halted server again without the history files of timelines that its log does not reach.
+// dropUnreachedTimelines restarts a halted server without the history files of timelines that its
+// WAL does not reach.
 func (ha *halter) dropUnreachedTimelines(ctx context.Context, c *session) error {
 	before, err := ha.stopReceiving(ctx, c) // after a start, it may not have applied everything yet
 	if err == nil {
@@ -178,7 +211,8 @@ func (ha *halter) dropUnreachedTimelines(ctx context.Context, c *session) error 
 		return err
 	}
 	files, _ := ha.timelines.filesAbove(before.Timeline, database.History{})
-	ha.opts.Log.Info("database: removing the history of timelines that this host has not reached", "alias", ha.opts.Alias, "files", files)
+	ha.opts.Log.Info("database: removing the history of timelines that this host has not reached",
+		"alias", ha.opts.Alias, "files", files)
 	for _, file := range files {
 		if err := ha.data.Remove(file); err != nil {
 			return err
@@ -191,12 +225,14 @@ func (ha *halter) dropUnreachedTimelines(ctx context.Context, c *session) error 
 	return err
 }
 
-// errChanged is returned if the server is not as it was when it was halted. After a start, it answers long before it has applied
-// everything, and what follows would be taken for the part of a record.
+// errChanged is returned if the server is not as it was when it was halted. After a start, a server
+// answers long before it has applied everything, and the unapplied WAL would be mistaken for a
+// partial record.
 var errChanged = errors.New("PostgreSQL has started again, or has other data, since this host reported its position")
 
-// truncateTornTail removes the beginning of a large record from the log of a halted server, which has reported its position. The primary that
-// wrote it died before the rest arrived. PostgreSQL would ask the next primary for the rest, which that one does not have, for ever.
+// truncateTornTail removes the beginning of a large record from the WAL of a halted server that has
+// reported its position. The primary that wrote the record died before the rest arrived. PostgreSQL
+// would ask the next primary for the rest for ever, in vain.
 func (ha *halter) truncateTornTail(ctx context.Context, own database.PositionReport) error {
 	c, err := ha.local.connect(ctx)
 	if err != nil {
@@ -211,7 +247,11 @@ func (ha *halter) truncateTornTail(ctx context.Context, own database.PositionRep
 		return errChanged
 	}
 	continues := false
-	if err := ha.data.Owner.Do(func() error { continues = w.continues(own.Offset); return nil }); err != nil || !continues {
+	err = ha.data.Owner.Do(func() error {
+		continues = w.continues(own.Offset)
+		return nil
+	})
+	if err != nil || !continues {
 		return err
 	}
 	if err := ha.validator.expectStart(ctx, c); err != nil {

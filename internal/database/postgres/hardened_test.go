@@ -56,7 +56,7 @@ func TestHardened(t *testing.T) {
 	if err := os.WriteFile(file, []byte("local all all scram-sha-256\n"), 0o644); err != nil { // as a tool for the configuration of hosts does
 		t.Fatal(err)
 	}
-	if _, err := s.tended(t); err != nil { // puts the lines of the daemon back
+	if _, err := s.reconciled(t); err != nil { // puts the lines of the daemon back
 		t.Fatal(err)
 	}
 
@@ -95,7 +95,7 @@ func TestHardened(t *testing.T) {
 	}
 	for _, change := range [][]string{{"between", "secret"}, {"next", "between"}} {
 		keys.Store(&[]string{change[0]})
-		if _, err := s.tended(t); err != nil {
+		if _, err := s.reconciled(t); err != nil {
 			t.Fatal(err)
 		}
 		if next, withdrawn := logIn(change[0]), logIn(change[1]); next != nil || !isRefused(withdrawn) {
@@ -195,7 +195,7 @@ func TestProof(t *testing.T) {
 	}
 	expect("the daemon cannot log in")
 	s.poll.closeConn() // as if the daemon had started again
-	if _, err := s.tended(t); !isRefused(err) {
+	if _, err := s.reconciled(t); !isRefused(err) {
 		t.Errorf("a look has changed pg_hba.conf: %v", err)
 	}
 	if st, err := s.Poll(t.Context()); err != nil || !st.Up {

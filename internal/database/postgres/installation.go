@@ -18,19 +18,21 @@ import (
 	"murakumo/internal/database/service"
 )
 
-// installation is what belongs to a data folder.
+// installation is what belongs to a data directory: programs, configuration, systemd unit and
+// owner. The first successful poll fills it in, and it does not change afterwards.
 type installation struct {
 	data     string
-	version  string // major version; "": the folder is empty
-	programs string // folder
-	config   string // folder with postgresql.conf; it can be the data folder
-	unit     string // of systemd; "": none starts this server
-	cluster  string // the name that Debian's programs use, with the version; "": it has none
+	version  string // major version, or "" if the data directory is empty
+	programs string // directory of the programs
+	config   string // directory with postgresql.conf; it can be the data directory
+	unit     string // systemd unit, or "" if none starts this server
+	cluster  string // Debian's cluster name, which its programs use with the version, or ""
 	owner    datadir.Owner
 }
 
-// hostFS has the files of this host. The owner of the data can replace some that locate reads.
-var hostFS = boundedFS{os.DirFS("/").(listedFS)}
+// hostFS is the file system of this host. It bounds reads, because the owner of the data can
+// replace some files that locate reads.
+var hostFS = boundedFS{listedFS: os.DirFS("/").(listedFS)}
 
 type listedFS interface {
 	fs.StatFS
@@ -41,11 +43,13 @@ type boundedFS struct{ listedFS }
 
 func (boundedFS) ReadFile(name string) ([]byte, error) { return datadir.Read("/" + name) }
 
-// findInstallation finds what belongs to a data folder. unit is the systemd unit that the configuration names, "" if it names none.
+// findInstallation finds the installation of a data directory. unit is the systemd unit that the
+// configuration names, or "".
 func findInstallation(data, unit string) (installation, error) {
 	h, err := locate(hostFS, dataDirOf, data, unit)
 	if err == nil && h.unit == "" && service.HasSystemd() {
-		err = fmt.Errorf("no systemd unit starts a PostgreSQL server with the data folder %s: correct `data`, or name the unit with `unit`", data)
+		err = fmt.Errorf("no systemd unit starts a PostgreSQL server with the data folder %s: correct `data`, or name the unit with `unit`",
+			data)
 		if others := Folders(); len(others) > 0 {
 			err = fmt.Errorf("%w; this host has servers with %s", err, strings.Join(others, ", "))
 		}
@@ -57,7 +61,7 @@ func findInstallation(data, unit string) (installation, error) {
 	return h, err
 }
 
-// Folders returns the data folders of the servers that packages have set up on this host.
+// Folders returns the data directories of the servers that packages have set up on this host.
 func Folders() (all []string) {
 	for _, h := range installed(hostFS) {
 		if data := dataDirOf(h); data != "" {
@@ -67,19 +71,22 @@ func Folders() (all []string) {
 	return all
 }
 
-// setting returns the value of a setting with which the server would start. The server need not run.
+// setting returns the value of a setting with which the server would start. The server need not
+// run.
 func (h installation) setting(ctx context.Context, name string) (string, error) {
-	text, err := service.Output(h.owner.Command(ctx, filepath.Join(h.programs, "postgres"), "-C", name, "-D", h.config))
+	text, err := service.Output(h.command(ctx, "postgres", "-C", name, "-D", h.config))
 	return strings.TrimSpace(text), err
 }
 
-// dataDirOf returns the data folder of an installed server. The setting can be in any included file,
-// as under Patroni. If PostgreSQL refuses its configuration, the folder that the package wrote counts.
+// dataDirOf returns the data directory of an installed server. The setting can be in any included
+// file, as under Patroni. If PostgreSQL refuses its configuration, dataDirOf returns the directory
+// that the package wrote.
 func dataDirOf(h installation) (data string) {
 	ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTime)
 	defer cancel()
 	var err error
-	if h.owner, err = datadir.OwnerOf(h.config, "postgres"); err != nil { // the configuration can belong to root
+	h.owner, err = datadir.OwnerOf(h.config, "postgres")
+	if err != nil { // the configuration can belong to root
 		h.owner, err = datadir.OwnerOf("/nonexistent", "postgres")
 	}
 	if err == nil {
@@ -93,28 +100,31 @@ func dataDirOf(h installation) (data string) {
 
 var versionNumber = regexp.MustCompile(`^[0-9.]{1,5}`)
 
-// locate does what findInstallation does, with the files of a host, and without the owner.
+// locate finds an installation in the file system of a host. It does not fill in the owner.
 func locate(host fs.FS, dataOf func(installation) string, data, unit string) (installation, error) {
 	h, all := installation{config: data}, installed(host)
 	unit = strings.TrimSuffix(unit, ".service")
 	likely := slices.DeleteFunc(slices.Clone(all), func(h installation) bool { return h.data != data })
-	for _, other := range append(likely, all...) { // each question starts a program
+	for _, other := range append(likely, all...) { // each call of dataOf starts a program
 		if unit != "" && other.unit == unit || dataOf(other) == data {
 			h = other
 			break
 		}
 	}
-	h.data, h.unit = data, cmp.Or(unit, h.unit)
+	h.data = data
+	h.unit = cmp.Or(unit, h.unit)
 	if version, err := fs.ReadFile(host, inside(data)+"/PG_VERSION"); err == nil {
-		h.version = versionNumber.FindString(string(version)) // a link could lead to a secret, and errors have the version
+		// A link could lead to a secret, and errors have the version.
+		h.version = versionNumber.FindString(string(version))
 	}
-	folders := []string{inside(h.programs)}
-	for _, pattern := range []string{"usr/lib/postgresql/", "usr/pgsql-"} { // Debian and Red Hat; without data, the newest version
+	dirs := []string{inside(h.programs)}
+	// Debian and Red Hat; without data, the newest version.
+	for _, pattern := range []string{"usr/lib/postgresql/", "usr/pgsql-"} {
 		found, _ := fs.Glob(host, pattern+cmp.Or(h.version, "*")+"/bin") // the patterns are valid
 		slices.Reverse(found)
-		folders = append(folders, found...)
+		dirs = append(dirs, found...)
 	}
-	for _, f := range append(folders, "usr/bin") {
+	for _, f := range append(dirs, "usr/bin") {
 		if _, err := fs.Stat(host, f+"/postgres"); err == nil {
 			h.programs = "/" + f
 			return h, nil
@@ -123,33 +133,36 @@ func locate(host fs.FS, dataOf func(installation) string, data, unit string) (in
 	if h.version == "" {
 		return h, errors.New("PostgreSQL is not installed on this host: install its server package, with the version of the primary")
 	}
-	return h, fmt.Errorf("the data in %s are those of PostgreSQL %s, which is not installed on this host: install the server package of that version", data, h.version)
+	return h, fmt.Errorf("the data in %s are those of PostgreSQL %s, which is not installed on this host: install the server package of that version",
+		data, h.version)
 }
 
-// inside returns a path as fs.FS has it.
+// inside returns a path in the form of fs.FS.
 func inside(file string) string { return strings.TrimPrefix(path.Clean(file), "/") }
 
-// startupLog is in the data folder. It has the log of a server that neither systemd nor Debian's programs start.
+// startupLog is in the data directory. It is the log of a server that neither systemd nor Debian's
+// programs start.
 const startupLog = "startup.log"
 
-// command returns one of PostgreSQL's programs, which runs as the owner of the data folder.
+// command returns one of PostgreSQL's programs, which runs as the owner of the data directory.
 func (h *installation) command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	return h.owner.Command(ctx, filepath.Join(h.programs, name), args...)
 }
 
-// run runs a program of PostgreSQL and returns what it prints. An error has its last line.
+// run runs a PostgreSQL program and returns its output. An error includes the last line.
 func (h *installation) run(ctx context.Context, name string, args ...string) (string, error) {
 	return service.Output(h.command(ctx, name, args...))
 }
 
-// log returns the files with the log of the server: the one that it begins with, and that of its logging collector, if it has one.
+// log returns the files of the server log: the startup log, and the logging collector's current
+// file if there is one.
 func (h installation) log() []string {
 	files := []string{filepath.Join(h.data, startupLog)}
 	if h.cluster != "" {
 		files[0] = fmt.Sprintf("/var/log/postgresql/postgresql-%s-%s.log", h.version, h.cluster)
 	}
 	current, _ := h.owner.Read(filepath.Join(h.data, "current_logfiles"))
-	first, _, _ := strings.Cut(string(current), "\n") // others are for programs
+	first, _, _ := strings.Cut(string(current), "\n") // the other lines name machine-readable formats
 	if _, file, ok := strings.Cut(first, " "); ok {
 		if !filepath.IsAbs(file) {
 			file = filepath.Join(h.data, file)
@@ -159,7 +172,8 @@ func (h installation) log() []string {
 	return files
 }
 
-// hasUmbrellaUnit reports whether the unit is one of Debian. Red Hat has units with such names, too, and there postgresql.service is another server.
+// hasUmbrellaUnit reports whether the unit is Debian's. Red Hat has units with such names, too, and
+// there postgresql.service is another server.
 func (h installation) hasUmbrellaUnit() bool {
 	return h.cluster != "" && strings.HasPrefix(h.unit, "postgresql@")
 }

@@ -14,7 +14,8 @@ import (
 // installed returns the servers that packages have set up on a host.
 func installed(host fs.FS) []installation { return append(clusters(host), services(host)...) }
 
-// isCluster reports whether Debian's programs allow this version and name. The user postgres can make such folders, and root names a unit after them.
+// isCluster reports whether Debian's programs allow this version and name. The user postgres can
+// make such directories, and root names a unit after them.
 var isCluster = regexp.MustCompile(`^[0-9][0-9.]*/[-.\w]+$`).MatchString
 
 // clusters returns the servers of Debian. The configuration is in /etc/postgresql/VERSION/NAME.
@@ -26,7 +27,13 @@ func clusters(host fs.FS) (all []installation) {
 		if !isCluster(version + "/" + name) {
 			continue
 		}
-		h := installation{config: "/" + dir, version: version, cluster: name, programs: "/usr/lib/postgresql/" + version + "/bin", unit: "postgresql@" + version + "-" + name}
+		h := installation{
+			config:   "/" + dir,
+			version:  version,
+			cluster:  name,
+			programs: "/usr/lib/postgresql/" + version + "/bin",
+			unit:     "postgresql@" + version + "-" + name,
+		}
 		for line := range linesOf(host, f) {
 			if key, value, _ := strings.Cut(line, "="); strings.TrimSpace(key) == "data_directory" {
 				value, _, _ = strings.Cut(value, "#")
@@ -38,10 +45,12 @@ func clusters(host fs.FS) (all []installation) {
 	return all
 }
 
-// services returns the servers of Red Hat and its relatives. The environment of the unit names the data folder.
+// services returns the servers of Red Hat and its relatives. The environment of the unit names the
+// data directory.
 func services(host fs.FS) (all []installation) {
 	units := map[string]installation{}
-	for _, pattern := range []string{"%s/postgresql*.service", "%s/postgresql*.service.d/*.conf"} { // the last value counts
+	// Drop-ins come second, because the last value wins.
+	for _, pattern := range []string{"%s/postgresql*.service", "%s/postgresql*.service.d/*.conf"} {
 		for _, dir := range []string{"usr/lib/systemd/system", "etc/systemd/system"} {
 			files, _ := fs.Glob(host, fmt.Sprintf(pattern, dir)) // the patterns are valid
 			for _, f := range files {
@@ -51,7 +60,8 @@ func services(host fs.FS) (all []installation) {
 		}
 	}
 	for name, h := range units {
-		if h.unit = name; h.data != "" {
+		if h.data != "" {
+			h.unit = name
 			h.config = h.data
 			all = append(all, h)
 		}
@@ -60,7 +70,7 @@ func services(host fs.FS) (all []installation) {
 	return all
 }
 
-// readUnit adds what a file of systemd says about data and programs.
+// readUnit adds the data directory and the programs that a unit file names.
 func readUnit(host fs.FS, file string, h installation) installation {
 	for line := range linesOf(host, file) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")

@@ -43,7 +43,7 @@ const (
 `
 )
 
-// TestLocate: the data folder is enough to find programs, configuration and unit.
+// TestLocate: the data directory is enough to find programs, configuration and unit.
 func TestLocate(t *testing.T) {
 	for _, c := range []struct{ name, files, data, unit, want string }{
 		{"Debian", debian, "/var/lib/postgresql/15/main", "", "/usr/lib/postgresql/15/bin /etc/postgresql/15/main postgresql@15-main main"},
@@ -71,7 +71,7 @@ func TestLocate(t *testing.T) {
 	}
 }
 
-// TestInstalled: these folders are offered by murakumo init --postgres.
+// TestInstalled: these directories are offered by murakumo init --postgres.
 func TestInstalled(t *testing.T) {
 	for files, want := range map[string]string{
 		debian: "/var/lib/postgresql/15/main /srv/big", redhat: "/var/lib/pgsql/16/data /srv/pg17", fedora: "/var/lib/pgsql/data", "": "",
@@ -86,8 +86,8 @@ func TestInstalled(t *testing.T) {
 	}
 }
 
-// TestFolderOfSomethingElse: a copy would move the files of a folder that is named by mistake.
-func TestFolderOfSomethingElse(t *testing.T) {
+// TestForeignDirectory: a copy would move the files of a directory that is named by mistake.
+func TestForeignDirectory(t *testing.T) {
 	s := New(Options{DataDir: filepath.Join(t.TempDir(), "data"), StateDir: t.TempDir()})
 	s.install.programs = "/usr/bin"
 	look := func(wrong bool) {

@@ -33,12 +33,14 @@ type launcher struct {
 	startFailed atomic.Bool // the server has accepted no connection since lastStart
 }
 
-// The settings that the driver makes. A copy of another host's data has that host's.
-var ownSettings = []string{"primary_conninfo", "primary_slot_name", "synchronous_standby_names", "restore_command", retryDelay, "restart_after_crash", "listen_addresses"}
+// ownSettings are the settings that the driver writes. A copy of another host's data brings that
+// host's values.
+var ownSettings = []string{"primary_conninfo", "primary_slot_name", "synchronous_standby_names",
+	"restore_command", retryDelay, "restart_after_crash", "listen_addresses"}
 
-// start starts the server as a replica of a primary, given as a primary_conninfo; "": of nobody.
+// start starts the server as a replica. primary is its primary_conninfo, or "" to follow nobody.
 func (la *launcher) start(ctx context.Context, primary string) error {
-	if err := la.process.kill(); err != nil { // a crashed one can have left processes
+	if err := la.process.kill(); err != nil { // a crashed server can have left processes
 		return err
 	}
 	la.unit.awaitSettled(ctx)
@@ -55,13 +57,16 @@ func (la *launcher) start(ctx context.Context, primary string) error {
 		return err
 	}
 	lower := la.limits.mayLower()
-	if la.startFailed.Swap(true) || lower || la.settings.readAutoConf().hasRaised() { // otherwise each start would wait for six programs
+	failedBefore := la.startFailed.Swap(true)
+	// Fit the limits only with a reason: each start would wait for six programs.
+	if failedBefore || lower || la.settings.readAutoConf().hasRaised() {
 		if err := la.limits.fit(ctx, lower); err != nil {
 			return err
 		}
 	}
-	if err := la.slotInstaller.installPending(ctx); err != nil { // the data are more important
-		la.opts.Log.Warn("database: subscribers may stop after a takeover by this host", "alias", la.opts.Alias, "error", err, "problem", slotUncopied.Code)
+	if err := la.slotInstaller.installPending(ctx); err != nil { // the start matters more than the slots
+		la.opts.Log.Warn("database: subscribers may stop after a takeover by this host",
+			"alias", la.opts.Alias, "error", err, "problem", slotUncopied.Code)
 	}
 	err := la.service().Start(ctx, la.background)
 	if service.HasSystemd() && la.install.hasUmbrellaUnit() {
@@ -70,25 +75,39 @@ func (la *launcher) start(ctx context.Context, primary string) error {
 	return err
 }
 
-// service describes the server as this host runs it.
+// service describes how this host runs the server.
 func (la *launcher) service() service.Service {
-	return service.Service{Name: "PostgreSQL", Unit: la.install.unit, Command: la.startCommand, Process: la.process.pid, Log: la.install.log, Explain: la.whyStopped, Owner: la.install.owner, Last: &la.lastStart}
+	return service.Service{
+		Name:    "PostgreSQL",
+		Unit:    la.install.unit,
+		Command: la.startCommand,
+		Process: la.process.pid,
+		Log:     la.install.log,
+		Explain: la.whyStopped,
+		Owner:   la.install.owner,
+		Last:    &la.lastStart,
+	}
 }
 
-// whyStopped returns why the server does not start, "" if neither its files nor its log have a known reason.
+// whyStopped returns why the server does not start, or "" if neither its files nor its log show a
+// known reason.
 func (la *launcher) whyStopped(log []byte) string {
-	return cmp.Or(la.data.Owner.Closed(filepath.Join(la.install.config, "postgresql.conf")), la.lastError(log))
+	conf := filepath.Join(la.install.config, "postgresql.conf")
+	return cmp.Or(la.data.Owner.Closed(conf), la.lastError(log))
 }
 
 // startCommand returns the command that starts the server without systemd.
 func (la *launcher) startCommand(ctx context.Context) *exec.Cmd {
 	if la.install.cluster != "" { // Debian's program does the same
-		return exec.CommandContext(ctx, "pg_ctlcluster", "--skip-systemctl-redirect", la.install.version, la.install.cluster, "start", "--", "--no-wait")
+		return exec.CommandContext(ctx, "pg_ctlcluster", "--skip-systemctl-redirect", la.install.version,
+			la.install.cluster, "start", "--", "--no-wait")
 	}
-	return la.install.command(ctx, "pg_ctl", "start", "--wait", "--silent", "-D", la.install.config, "-l", filepath.Join(la.data.Path, startupLog))
+	return la.install.command(ctx, "pg_ctl", "start", "--wait", "--silent", "-D", la.install.config, "-l",
+		filepath.Join(la.data.Path, startupLog))
 }
 
-// configureAsReplica changes a stopped server so that it starts as a replica of a primary, or of nobody.
+// configureAsReplica changes a stopped server so that it starts as a replica of a primary, or of
+// nobody.
 func (la *launcher) configureAsReplica(primary string) error {
 	if err := la.timelines.removeReservations(); err != nil {
 		return err
@@ -96,18 +115,30 @@ func (la *launcher) configureAsReplica(primary string) error {
 	if err := la.process.removeLockFiles(); err != nil {
 		return err
 	}
-	copied := la.data.Is(datadir.Copying) || la.data.Is(repairing) // with the file, and the other host can have a larger disk
-	// Clients use the virtual IP, which comes and goes.
-	lines := []string{"primary_conninfo = " + quote(primary), "primary_slot_name = ''", "restore_command = ''", "wal_retrieve_retry_interval = '" + retryEvery + "'", "synchronous_standby_names = " + quote(noStandby()), "listen_addresses = '*'"}
-	if err := la.settings.writeAutoConf(func(name string) bool {
-		return slices.Contains(ownSettings, name) || isRestoreSetting(name) || name == walKeepSize && copied
-	}, lines); err != nil {
+	// postgresql.auto.conf then comes from another host, which can have a larger disk.
+	copied := la.data.Is(datadir.Copying) || la.data.Is(repairing)
+	lines := []string{
+		"primary_conninfo = " + quote(primary),
+		"primary_slot_name = ''",
+		"restore_command = ''",
+		"wal_retrieve_retry_interval = '" + retryEvery + "'",
+		"synchronous_standby_names = " + quote(noStandby()),
+		"listen_addresses = '*'", // clients use the virtual IP, which comes and goes
+	}
+	isOld := func(name string) bool {
+		if name == walKeepSize && copied {
+			return true
+		}
+		return slices.Contains(ownSettings, name) || isRestoreSetting(name)
+	}
+	if err := la.settings.writeAutoConf(isOld, lines); err != nil {
 		return err
 	}
 	return la.data.Write(la.data.standbySignal(), "")
 }
 
-// startAndConnect starts the server as a replica of a primary, or of nobody, and returns a connection to it.
+// startAndConnect starts the server as a replica of a primary, or of nobody, and returns a
+// connection to it.
 func (la *launcher) startAndConnect(ctx context.Context, primary string) (*session, error) {
 	if err := la.start(ctx, primary); err != nil {
 		return nil, err

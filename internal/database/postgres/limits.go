@@ -14,8 +14,9 @@ import (
 	"murakumo/internal/database/datadir"
 )
 
-// This file has the limits that a replica needs at least as high as its primary. With less, it
-// pauses its replay or does not start. The control file has those of the primary.
+// This file handles the limits: settings that a replica needs at least as high as its primary. With
+// lower values, a replica pauses its replay or does not start. The control file has the primary's
+// values.
 
 // limitManager keeps a replica's limits at least as high as its primary's.
 type limitManager struct {
@@ -33,18 +34,23 @@ type limitManager struct {
 }
 
 var (
-	limits = []string{"max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction"}
-	// limitsInControlFile are their names in the control file.
-	limitsInControlFile = []string{"max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_xacts", "max_locks_per_xact"}
+	limits = []string{"max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_transactions",
+		"max_locks_per_transaction"}
+	// limitsInControlFile are the names of the limits in the output of pg_controldata, in the same
+	// order.
+	limitsInControlFile = []string{"max_connections", "max_worker_processes", "max_wal_senders",
+		"max_prepared_xacts", "max_locks_per_xact"}
 )
 
-// limits returns those of a running server.
+// limits returns the limits of a running server.
 func (c *session) limits(ctx context.Context) (has map[string]int, err error) {
-	err = c.decode(ctx, "SELECT json_object_agg(name, current_setting(name)::int)::text FROM unnest('{"+strings.Join(limits, ",")+"}'::text[]) AS name", &has)
+	err = c.decode(ctx,
+		"SELECT json_object_agg(name, current_setting(name)::int)::text FROM unnest('{"+strings.Join(limits, ",")+"}'::text[]) AS name", &has)
 	return has, err
 }
 
-// tooLow returns the limits of a replica that are lower than those of its primary, and what to do; "" if none is.
+// tooLow describes the limits of a replica that are lower than its primary's, and what to do, or
+// returns "".
 func (lk *limitManager) tooLow(ctx context.Context, c *session) (string, error) {
 	control, err := lk.control.read(ctx)
 	has, err2 := c.limits(ctx)
@@ -61,7 +67,7 @@ func (lk *limitManager) tooLow(ctx context.Context, c *session) (string, error) 
 }
 
 // lowered returns the limits that the files set lower than the server has them.
-func (f files) lowered(has map[string]int) (all []string) {
+func (f configFiles) lowered(has map[string]int) (all []string) {
 	for _, name := range limits {
 		if n, err := strconv.Atoi(f.wanted(name)); err == nil && n < has[name] {
 			all = append(all, fmt.Sprintf("%s = %d", name, n))
@@ -70,7 +76,8 @@ func (f files) lowered(has map[string]int) (all []string) {
 	return all
 }
 
-// loweredInFiles returns those of a running server; none if it does not tell.
+// loweredInFiles returns the limits that the files set lower than the running server has them, or
+// none if it does not answer.
 func (lk *limitManager) loweredInFiles(ctx context.Context) (all []string) {
 	_ = lk.local.withSession(ctx, func(c *session) error {
 		files, err := lk.settings.readFiles(ctx, c)
@@ -81,11 +88,11 @@ func (lk *limitManager) loweredInFiles(ctx context.Context) (all []string) {
 	return all
 }
 
-// fit gives a stopped server limits with which it starts as a replica: its own ones, or those
-// of its last primary where these are higher.
+// fit gives a stopped server limits with which it starts as a replica: its own, or its last
+// primary's where those are higher.
 //
-// So no order of restarts and moves lowers a limit. Only a start as a primary writes a lower one
-// into the WAL, and with lower, the server gets such a start, to which no client can connect.
+// So no order of restarts and moves lowers a limit. Only a start as a primary writes a lower limit
+// into the WAL. If lower is set, the server gets such a start, in single-user mode.
 func (lk *limitManager) fit(ctx context.Context, lower bool) error {
 	var back []string
 	for _, name := range limits {
@@ -96,7 +103,7 @@ func (lk *limitManager) fit(ctx context.Context, lower bool) error {
 	}
 	control, err := lk.control.read(ctx)
 	if err != nil {
-		return nil // the start has a better error
+		return nil // the start will fail with a better error
 	}
 	var names, raise []string
 	for _, name := range limits {
@@ -106,7 +113,9 @@ func (lk *limitManager) fit(ctx context.Context, lower bool) error {
 			return nil
 		}
 		if own < control.limits[name] {
-			names, raise = append(names, name), append(raise, lk.settings.readAutoConf().override(name, strconv.Itoa(control.limits[name]))...)
+			names = append(names, name)
+			higher := strconv.Itoa(control.limits[name])
+			raise = append(raise, lk.settings.readAutoConf().override(name, higher)...)
 		}
 	}
 	if names == nil {
@@ -114,21 +123,31 @@ func (lk *limitManager) fit(ctx context.Context, lower bool) error {
 	}
 	if lower {
 		if err = lk.process.runSingleUser(ctx); err == nil {
-			lk.opts.Log.Info("database: the last primary starts with lower limits", "alias", lk.opts.Alias, "settings", strings.Join(names, " "))
+			lk.opts.Log.Info("database: the last primary starts with lower limits",
+				"alias", lk.opts.Alias, "settings", strings.Join(names, " "))
 			return nil
 		}
-		lk.opts.Log.Warn("database: could not lower the limits", "alias", lk.opts.Alias, "error", err, "problem", lowering.Code)
+		lk.opts.Log.Warn("database: could not lower the limits",
+			"alias", lk.opts.Alias, "error", err, "problem", lowering.Code)
 	}
-	lk.opts.Log.Info("database: the replica starts with the higher limits of its primary", "alias", lk.opts.Alias, "settings", strings.Join(names, " "))
+	lk.opts.Log.Info("database: the replica starts with the higher limits of its primary",
+		"alias", lk.opts.Alias, "settings", strings.Join(names, " "))
 	return lk.settings.applyStopped(raise)
 }
 
-// mayLower reports whether the next start may add to the WAL. That needs a server that was the
-// primary a moment ago, so that no host has more of its timeline, and that will be the next one.
-// Data that a copy, a rewind or a restore has brought since then have a label.
+// mayLower reports whether the next start may add to the WAL, and consumes seenPrimaryAt. The
+// server must have been the primary a moment ago, so that no host has more of its timeline, and it
+// must be the next primary. Data that a copy, a rewind or a restore has brought since then have a
+// backup_label.
 func (lk *limitManager) mayLower() bool {
-	led := lk.seenPrimaryAt.Swap(nil)
-	return led != nil && time.Since(*led) < time.Minute && lk.opts.IsOnlyCandidate != nil && lk.opts.IsOnlyCandidate() && !datadir.Exists(filepath.Join(lk.data.Path, "backup_label"))
+	seenAt := lk.seenPrimaryAt.Swap(nil)
+	if seenAt == nil || time.Since(*seenAt) >= time.Minute {
+		return false
+	}
+	if lk.opts.IsOnlyCandidate == nil || !lk.opts.IsOnlyCandidate() {
+		return false
+	}
+	return !datadir.Exists(filepath.Join(lk.data.Path, "backup_label"))
 }
 
 // hasRaised reports whether the daemon overrides a limit.

@@ -23,7 +23,7 @@ func nobody(t *testing.T) datadir.Owner {
 	return o
 }
 
-// TestLinks: the owner of the data makes links to a folder of root, and the daemon changes nothing there.
+// TestLinks: the owner of the data makes links to a directory of root, and the daemon changes nothing there.
 func TestLinks(t *testing.T) {
 	needs.Root(t)
 	root := t.TempDir()
@@ -70,7 +70,7 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// TestLinkedDisk: the owner of the data links pg_wal to an empty folder of root. A copy does not give that folder away.
+// TestLinkedDisk: the owner of the data links pg_wal to an empty directory of root. A copy does not give that directory away.
 func TestLinkedDisk(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()

@@ -7,10 +7,12 @@ import (
 	"strings"
 )
 
-// This file explains failures with the log of the server. Clients can write any text there, also whole lines. So nothing is decided by it, and only
-// messages that are known to have no statement and no value leave this file.
+// This file explains failures from the server log. The log is untrusted input: clients can write
+// any text there, also whole lines. So no decision depends on it, and only messages that are known
+// to contain no statement and no value leave this file.
 
-// entry finds the severity and the message in a line. The other lines of a statement begin with a tab. A verbose log has an error code.
+// entry finds the severity and the message in a line. The continuation lines of a statement begin
+// with a tab. A verbose log has an error code.
 var entry = regexp.MustCompile(`^(?:[^\t].*?)??\b([A-Z]{3,9}):  (?:[0-9A-Z]{5}: )?(.*)`)
 
 // messages returns the severity and the text of each entry of a log.
@@ -24,9 +26,10 @@ func messages(log []byte) iter.Seq2[string, string] {
 	}
 }
 
-// known returns a function that returns the beginning of a text which matches one of the patterns, "" if none does. In a pattern, FILE stands for a
-// path in quotes, and REASON for an optional error of the system.
-func known(patterns ...string) func(text string) string {
+// messageMatcher returns a function that returns the prefix of a text that matches one of the
+// patterns, or "". In a pattern, FILE stands for a quoted path, and REASON for an optional system
+// error.
+func messageMatcher(patterns ...string) func(text string) string {
 	return regexp.MustCompile(strings.NewReplacer(
 		"FILE", `"[\w./@+-]{1,200}"`,
 		"REASON", `(: (No such file or directory|Permission denied|No space left on device|Read-only file system|Input/output error|Cannot allocate memory|Too many open files))?`,
@@ -34,10 +37,10 @@ func known(patterns ...string) func(text string) string {
 }
 
 var (
-	// lostWAL finds the error of a server whose log is gone, for example with a disk of its own.
-	lostWAL = known(`required WAL directory FILE does not exist`, `could not locate (a valid|required) checkpoint record`)
-	// startError finds other reasons why a server ends.
-	startError = known(
+	// lostWAL finds the error of a server whose WAL is gone, for example with its disk.
+	lostWAL = messageMatcher(`required WAL directory FILE does not exist`, `could not locate (a valid|required) checkpoint record`)
+	// startError finds other reasons why a server exits.
+	startError = messageMatcher(
 		`could not (access|create|fsync|load|open|read|remove old|stat|write|write to) ((configuration|lock|log|private key|root certificate|server certificate) )?(file|directory|library) FILEREASON`,
 		`could not (create any (TCP/IP|Unix-domain) sockets|create (shared memory segment|semaphores)|map anonymous shared memory)REASON`,
 		`could not load [\w./-]*pg_hba\.conf`,
@@ -52,24 +55,27 @@ var (
 		`WAL (contains references to invalid pages|ends before (end of online backup|consistent recovery point))`,
 		`logical replication slot FILE exists, but "?wal_level"? < "?logical"?`,
 		`too many replication slots active before shutdown`)
-	// wrongLine finds what comes before the error about a file of the configuration.
-	wrongLine = known(`(unrecognized configuration parameter FILE|syntax error) in file FILE line \d+`, `invalid value for parameter FILE`,
+	// wrongLine finds the message that precedes the error about a configuration file.
+	wrongLine = messageMatcher(`(unrecognized configuration parameter FILE|syntax error) in file FILE line \d+`,
+		`invalid value for parameter FILE`,
 		`could not open configuration (file|directory) FILEREASON`)
 	// refusal finds in the journal why Debian's program starts no server.
-	refusal = known(`Error: (invalid line \d+ in [\w./@+-]+|[\w./@+-]+ is not accessible or does not exist|Port conflict|Config owner \S+ and data owner \S+ do not match)`)
-	// streamError finds why the receiver of a replica has ended, and streamReason what the system or the primary has said about that.
-	streamError = known(`could not (connect to the primary server|(receive data from|send data to) WAL stream|start WAL streaming)`,
+	refusal = messageMatcher(`Error: (invalid line \d+ in [\w./@+-]+|[\w./@+-]+ is not accessible or does not exist|Port conflict|Config owner \S+ and data owner \S+ do not match)`)
+	// streamError finds why the WAL receiver has exited, and streamReason finds the cause that the
+	// system or the primary reported.
+	streamError = messageMatcher(`could not (connect to the primary server|(receive data from|send data to) WAL stream|start WAL streaming)`,
 		`database system identifier differs between the primary and standby`, `highest timeline \d+ of the primary is behind recovery timeline \d+`,
 		`could not (create|fsync|open|write to) file FILEREASON`)
-	streamReason = regexp.MustCompile(`requested WAL segment [0-9A-F]{24} ` + deleted + `|Connection (refused|timed out)|timeout expired|No route to host|Network is unreachable|` +
+	streamReason = regexp.MustCompile(`requested WAL segment [0-9A-F]{24} ` + segmentRemoved + `|Connection (refused|timed out)|timeout expired|No route to host|Network is unreachable|` +
 		`server closed the connection unexpectedly|password authentication failed|no pg_hba\.conf entry|pg_hba\.conf rejects|exceeds "?max_wal_senders"?|too many clients|` +
 		`the database system is (starting up|shutting down)`).FindString
 )
 
-// deleted is what a primary answers that no longer has a part of its log.
-const deleted = "has already been removed"
+// segmentRemoved is the response of a primary that no longer has a WAL segment.
+const segmentRemoved = "has already been removed"
 
-// lastError returns the last known reason in a log why the server has ended or was not started, and what to do; "" if there is none.
+// lastError returns the last known reason in a log why the server has exited or was not started,
+// and what to do, or "".
 func (la *launcher) lastError(log []byte) (found string) {
 	before := ""
 	for severity, text := range messages(log) {
@@ -91,7 +97,8 @@ func (la *launcher) lastError(log []byte) (found string) {
 	return found
 }
 
-// silence returns why a replica receives nothing from its primary, and what to do; "" if its log has no known reason.
+// silence returns why a replica receives nothing from its primary and what to do, or "" if the
+// server log has no known reason.
 func (fo *follower) silence() (why string) {
 	joined := fo.logAtFollow.Load()
 	if joined == nil {
@@ -103,7 +110,7 @@ func (fo *follower) silence() (why string) {
 		}
 	}
 	switch result := fo.archive.lastFailure.Load(); {
-	case !strings.HasSuffix(why, deleted):
+	case !strings.HasSuffix(why, segmentRemoved):
 		return why
 	case result == nil:
 		return why + ": to copy the data again, " + fo.opts.RebuildAdvice()

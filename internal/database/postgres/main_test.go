@@ -12,7 +12,7 @@ import (
 	"murakumo/internal/database/service"
 )
 
-// templates has a data folder for each folder of programs. A copy of it takes a tenth of the time of initdb.
+// templates has a data directory for each directory of programs. A copy of it takes a tenth of the time of initdb.
 var templates struct {
 	sync.Mutex
 	folders map[string]string

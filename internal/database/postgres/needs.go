@@ -13,7 +13,8 @@ import (
 )
 
 // This file finds what the databases need of their host: locales, collations and the libraries of
-// extensions. A replica applies the WAL without them, so only clients would notice, after a takeover.
+// extensions. A replica applies the WAL without them, so only clients would notice, after a
+// takeover.
 
 // needsSurvey finds what the databases need of their host.
 type needsSurvey struct {
@@ -23,7 +24,8 @@ type needsSurvey struct {
 	visits map[string]visit // the last visit of each database, by name
 }
 
-// databasesQuery returns the databases with their locales. Those with the limit -2 are half dropped.
+// databasesQuery returns the databases with their locales. A database with the connection limit -2
+// is half dropped.
 const databasesQuery = `SELECT coalesce(json_agg(json_build_object('name', datname, 'locales', ARRAY[datcollate::text, datctype::text]) ORDER BY oid), '[]')::text
  FROM pg_database WHERE datallowconn AND datconnlimit <> -2`
 
@@ -34,8 +36,8 @@ const librariesQuery = `SELECT coalesce(json_object_agg(library, EXISTS (
  FROM (SELECT DISTINCT replace(probin, '$libdir/', '') AS library FROM pg_proc WHERE probin <> '') AS used,
   (SELECT setting AS installed FROM pg_config WHERE name = 'PKGLIBDIR') AS config`
 
-// collationsQuery returns the collations in use, with the version that this host has. The columns
-// for the locales of ICU have had three names. Before PostgreSQL 15, a database has no version.
+// collationsQuery returns the collations in use, with the version that this host has. The column
+// for ICU locales has had three names. Before PostgreSQL 15, a database has no collation version.
 const collationsQuery = `SELECT coalesce(json_agg(json_build_object('name', name, 'system', system, 'version', version)), '[]')::text FROM (
  SELECT coalesce(to_jsonb(c) ->> 'colllocale', to_jsonb(c) ->> 'colliculocale', collcollate) AS name, collprovider = 'c' AS system, pg_collation_actual_version(oid) AS version
  FROM pg_collation AS c WHERE collprovider <> 'd' AND (oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass)
@@ -52,15 +54,16 @@ type visit struct {
 }
 
 const (
-	// maxVisits is how many databases one examination logs in to, and visitTimeout how long that may
-	// take. The next one goes on with the others.
+	// maxVisits is how many databases one examination logs in to, and visitTimeout is how long that
+	// may take. The next examination continues with the remaining databases.
 	maxVisits    = 8
 	visitTimeout = time.Second
 	// maxNeeds bounds the messages between hosts.
 	maxNeeds = 200
 )
 
-// isPlain reports whether a name or a version may leave this host. Owners of databases choose some.
+// isPlain reports whether a name or a version may leave this host. Some are untrusted input from
+// the owners of databases.
 var isPlain = regexp.MustCompile(`^[\w./@+=-]{1,100}$`).MatchString
 
 // addTo adds what the databases need, as far as it is known.
@@ -80,13 +83,16 @@ func (ns *needsSurvey) addTo(ctx context.Context, c *session, x *database.Examin
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
 	for i, d := range databases {
-		if next[d.Name] = last[d.Name]; i < maxVisits && ctx.Err() == nil {
+		next[d.Name] = last[d.Name]
+		if i < maxVisits && ctx.Err() == nil {
 			next[d.Name] = ns.visit(ctx, d.Name, d.Locales, last[d.Name])
 		}
 	}
-	x.Has, x.Collations = map[string]bool{}, map[string]string{}
-	// All visits tell of the same host, so a later one corrects an earlier one.
-	for _, v := range slices.SortedFunc(maps.Values(next), func(a, b visit) int { return a.found.Compare(b.found) }) {
+	x.Has = map[string]bool{}
+	x.Collations = map[string]string{}
+	// All visits describe the same host, so a later visit corrects an earlier one.
+	oldestFirst := func(a, b visit) int { return a.found.Compare(b.found) }
+	for _, v := range slices.SortedFunc(maps.Values(next), oldestFirst) {
 		if len(x.Has)+len(x.Collations) < maxNeeds {
 			maps.Copy(x.Has, v.has)
 			maps.Copy(x.Collations, v.collations)
@@ -96,10 +102,15 @@ func (ns *needsSurvey) addTo(ctx context.Context, c *session, x *database.Examin
 	return nil
 }
 
-// visit finds what one database needs. If that fails, what the last visit has found stays.
+// visit finds what one database needs. If that fails, the result of the last visit stays.
 func (ns *needsSurvey) visit(ctx context.Context, name string, locales []string, last visit) visit {
 	now := time.Now()
-	v := visit{now, now, map[string]bool{}, map[string]string{}}
+	v := visit{
+		at:         now,
+		found:      now,
+		has:        map[string]bool{},
+		collations: map[string]string{},
+	}
 	last.at = now
 	var libraries map[string]bool
 	var collations []struct {
@@ -112,12 +123,19 @@ func (ns *needsSurvey) visit(ctx context.Context, name string, locales []string,
 		if c.is(ctx, "current_setting('server_version_num')::int >= 150000") {
 			own = defaultCollation
 		}
-		if c.decode(ctx, librariesQuery, &libraries) != nil || c.decode(ctx, fmt.Sprintf(collationsQuery, own), &collations) != nil {
+		err := c.decode(ctx, librariesQuery, &libraries)
+		if err == nil {
+			err = c.decode(ctx, fmt.Sprintf(collationsQuery, own), &collations)
+		}
+		if err != nil {
 			c.close()
 			return last
 		}
-	} else if c, _ = ns.local.connect(ctx); c == nil { // a missing locale prevents the login
-		return last
+	} else {
+		c, _ = ns.local.connect(ctx) // a missing locale prevents the login
+		if c == nil {
+			return last
+		}
 	}
 	defer c.close()
 	for library, has := range libraries {
@@ -137,7 +155,8 @@ func (ns *needsSurvey) visit(ctx context.Context, name string, locales []string,
 		if !isPlain(locale) {
 			continue
 		}
-		_, err := c.row(ctx, suppressErrorLog+"SET lc_time = "+quote(locale)) // the server accepts only a locale that it can load
+		// The server accepts only a locale that it can load.
+		_, err := c.row(ctx, suppressErrorLog+"SET lc_time = "+quote(locale))
 		if c.lost(err) != nil || ctx.Err() != nil {
 			return last
 		}

@@ -11,7 +11,8 @@ import (
 //
 // An override is a line in the file of ALTER SYSTEM, where the operator has lines, too. PostgreSQL
 // drops comments there, so a setting of our own marks it: murakumo.max_connections = '100|60' means
-// that the daemon has written 100 in place of the operator's 60. Copies of the data carry both lines.
+// that the daemon has written 100 in place of the operator's 60. Copies of the data carry both
+// lines.
 
 const (
 	markPrefix   = "murakumo."
@@ -24,17 +25,18 @@ const (
 // overridable are the names of all overrides.
 var overridable = append([]string{standbyDelay, retryDelay, walKeepSize, feedback}, limits...)
 
-// unmarked are values that count as the daemon's without a mark, for which each takeover would wait.
-// Earlier releases wrote 30s.
+// unmarked are values that count as the daemon's without a mark, because each takeover would wait
+// for the mark to be written. Earlier releases wrote 30s.
 var unmarked = map[string][]string{standbyDelay: {"0", "30s"}, retryDelay: {"1h", retryEvery}}
 
-// readAutoConf are the values in the file of ALTER SYSTEM, by name.
+// autoSettings are the values in postgresql.auto.conf, by name.
 type autoSettings map[string]string
 
-// own reports whether the daemon has written the present line of a setting, and returns the value
-// that this line has replaced; "": none.
+// own reports whether the daemon has written the present line of a setting. It returns the value
+// that the line has replaced, or "".
 func (a autoSettings) own(name string) (replaced string, isOwn bool) {
-	if written, replaced, _ := strings.Cut(a[markPrefix+name], "|"); written != "" && written == a[name] {
+	written, replaced, _ := strings.Cut(a[markPrefix+name], "|")
+	if written != "" && written == a[name] {
 		return replaced, true
 	}
 	return "", slices.Contains(unmarked[name], a[name])
@@ -65,9 +67,9 @@ func (a autoSettings) takeBack(name string) (changes []string) {
 	return changes
 }
 
-// overrides returns the values of the operator that do not count because of an override, or of a
-// line that may be the override of an earlier release.
-func (f files) overrides() (all []database.Override) {
+// overrides returns the operator's values that are hidden by an override, or by a line that may be
+// an override of an earlier release.
+func (f configFiles) overrides() (all []database.Override) {
 	for _, name := range overridable {
 		_, isOwn := f.auto.own(name)
 		hidden, isSet := f.below[name]
@@ -75,10 +77,12 @@ func (f files) overrides() (all []database.Override) {
 			hidden, isSet = f.chosen()[name]
 		}
 		if isOwn && !isSet && slices.Contains(limits, name) {
-			hidden, isSet = database.Choice{Setting: database.Setting{Name: name, Value: f.defaults[name]}, Typed: true}, true
+			hidden = database.Choice{Setting: database.Setting{Name: name, Value: f.defaults[name]}, Typed: true}
+			isSet = true
 		}
 		used := database.Choice{Setting: database.Setting{Value: f.auto[name]}, Typed: true}
-		if isSet && hidden.IsHarmless() && used.IsHarmless() && hidden.Value != used.Value && name != retryDelay {
+		mayShow := isSet && hidden.IsHarmless() && used.IsHarmless()
+		if mayShow && hidden.Value != used.Value && name != retryDelay {
 			all = append(all, database.Override{Name: name, Value: used.Value, Hides: hidden.String(), Own: isOwn})
 		}
 	}

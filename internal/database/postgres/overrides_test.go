@@ -38,7 +38,7 @@ func (s testServer) reviewed(t *testing.T, names ...string) string {
 	t.Helper()
 	_, _ = s.Poll(t.Context()) // its connection can have ended with the last server
 	s.reconciler.overridesReviewedAt = time.Time{}
-	_, err := s.tended(t)
+	_, err := s.reconciled(t)
 	if err := errors.Join(err, s.process.awaitReload(t.Context())); err != nil {
 		t.Fatal(err)
 	}

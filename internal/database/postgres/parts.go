@@ -161,25 +161,31 @@ func New(o Options) *Server {
 		validator: validator,
 		limits:    limits,
 	}
-	poller := &poller{
-		opts:       opts,
+	observer := &runningObserver{
 		background: background,
-		install:    install,
-		data:       data,
 		poll:       poll,
-		control:    control,
-		process:    process,
-		local:      local,
 		access:     access,
 		roles:      roles,
 		backup:     backup,
 		status:     status,
 		limits:     limits,
 		copies:     copies,
-		slotCopier: slotCopier,
 		halter:     halter,
 		follower:   follower,
 		readiness:  readiness,
+	}
+	poller := &poller{
+		opts:       opts,
+		install:    install,
+		data:       data,
+		poll:       poll,
+		control:    control,
+		process:    process,
+		local:      local,
+		backup:     backup,
+		slotCopier: slotCopier,
+		halter:     halter,
+		observer:   observer,
 	}
 	reconciler := &reconciler{
 		opts:       opts,

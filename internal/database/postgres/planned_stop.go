@@ -10,8 +10,6 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// This file stops a server in the planned way: for a move, or for a restart.
-
 // plannedStopper stops a primary for a planned move.
 type plannedStopper struct {
 	opts      *Options
@@ -22,13 +20,13 @@ type plannedStopper struct {
 	lastCheckpoint atomic.Pointer[checkpoint] // the next stop consumes it
 }
 
-// checkpoint is the last one that has prepared a move.
+// checkpoint is a checkpoint that has prepared a move.
 type checkpoint struct {
-	at    time.Time
-	place uint64
+	at     time.Time
+	offset uint64
 }
 
-// preparedFor is how long such a checkpoint belongs to the next stop.
+// preparedFor is how long after a checkpoint a stop counts as the move that it has prepared.
 const preparedFor = 10 * time.Second
 
 // checkpoint writes what the primary would have to write when it stops.
@@ -38,22 +36,25 @@ func (pl *plannedStopper) checkpoint(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		place, err := parseLSN(row[0])
-		pl.lastCheckpoint.Store(&checkpoint{time.Now(), place})
+		offset, err := parseLSN(row[0])
+		pl.lastCheckpoint.Store(&checkpoint{at: time.Now(), offset: offset})
 		return err
 	})
 }
 
-// disconnectLagging disconnects the replicas that have not received a place which another replica has.
-// PostgreSQL would not stop before they have everything. They get the rest from the next primary.
+// disconnectLagging disconnects the replicas that have not received an offset which another replica
+// has. PostgreSQL would not stop before they have everything. They get the rest from the next
+// primary.
 const disconnectLagging = `WITH replicas AS (SELECT pid, flush_lsn >= '%s' AS has FROM pg_stat_replication WHERE usename = '` + role + `' AND application_name LIKE '%%/%%')
  SELECT count(pg_terminate_backend(pid))::text FROM replicas WHERE NOT has AND EXISTS (SELECT FROM replicas WHERE has)`
 
-// stop ends the primary in the planned way.
+// stop disconnects lagging replicas if a checkpoint has prepared the move, and shuts the primary
+// down.
 func (pl *plannedStopper) stop(ctx context.Context) error {
-	_ = pl.local.withSession(ctx, func(c *session) error { // it stops in any case
-		if last := pl.lastCheckpoint.Swap(nil); last != nil && time.Since(last.at) < preparedFor {
-			_, err := c.row(ctx, fmt.Sprintf(disconnectLagging, lsn(last.place)))
+	_ = pl.local.withSession(ctx, func(c *session) error { // the server stops even if this fails
+		last := pl.lastCheckpoint.Swap(nil)
+		if last != nil && time.Since(last.at) < preparedFor {
+			_, err := c.row(ctx, fmt.Sprintf(disconnectLagging, lsn(last.offset)))
 			return err
 		}
 		pl.logMistake(ctx, c)
@@ -65,6 +66,7 @@ func (pl *plannedStopper) stop(ctx context.Context) error {
 // logMistake logs why a server that has to stop will not start again.
 func (pl *plannedStopper) logMistake(ctx context.Context, c *session) {
 	if err := pl.validator.expectStart(ctx, c); err != nil {
-		pl.opts.Log.Error("database: the server is stopped and will not start again: correct its configuration", "alias", pl.opts.Alias, "error", err, "problem", problem.CheckFails.Code)
+		pl.opts.Log.Error("database: the server is stopped and will not start again: correct its configuration",
+			"alias", pl.opts.Alias, "error", err, "problem", problem.CheckFails.Code)
 	}
 }

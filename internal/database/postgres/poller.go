@@ -13,23 +13,16 @@ import (
 // poller reads the state of the data directory and the server, and changes neither.
 type poller struct {
 	opts       *Options
-	background *sync.WaitGroup
 	install    *installation
 	data       *dataDir
 	poll       *pollState
 	control    *controlFile
 	process    *serverProcess
 	local      *localConnector
-	access     *accessRules
-	roles      *roleManager
 	backup     *restoredBackup
-	status     *statusReader
-	limits     *limitManager
-	copies     *slotCopies
 	slotCopier *slotCopier
 	halter     *halter
-	follower   *follower
-	readiness  *readinessChecker
+	observer   *runningObserver
 }
 
 // pollState is what Poll leaves for Reconcile and for the next Poll.
@@ -44,23 +37,31 @@ type pollState struct {
 	accessError string
 }
 
-// pollResult is what a look has found, for Tend.
+// pollResult is what a poll has found, for Reconcile.
 type pollResult struct {
 	database.Status
 	settings readings
 	refused  bool // the server does not let the daemon log in
-	// chosen reports that a replica has got a restored timeline from its primary, and its data do not say so yet.
+	// chosen reports that a replica has received a restored timeline from its primary, and that
+	// this is not recorded in its data yet.
 	chosen bool
 }
 
-// run returns how the server looks.
+// followsPromotion reports whether the server streams from a primary that a daemon has told it to
+// follow.
+func (r pollResult) followsPromotion() bool { return r.Streaming && r.SourceTimeline != 0 }
+
+// run polls the server, and keeps the result for Reconcile.
 func (po *poller) run(ctx context.Context) (database.Status, error) {
 	po.poll.mu.Lock()
 	defer po.poll.mu.Unlock()
 	seen, err := po.observe(ctx)
 	if po.data.predatesCopy(seen.Status) {
-		seen = pollResult{Status: database.Status{SystemID: seen.SystemID, Empty: true,
-			Unready: "its data are older than its last copy, which went to another disk. Repair a host with newer data. If there is none, delete " + po.data.CopyFile()}}
+		seen = pollResult{Status: database.Status{
+			SystemID: seen.SystemID,
+			Empty:    true,
+			Unready:  "its data are older than its last copy, which went to another disk. Repair a host with newer data. If there is none, delete " + po.data.CopyFile(),
+		}}
 	}
 	po.poll.last = seen
 	po.slotCopier.mayChange.Store(false)
@@ -68,7 +69,7 @@ func (po *poller) run(ctx context.Context) (database.Status, error) {
 	return seen.Status, err
 }
 
-// observe looks at the folder, and at the server if one runs.
+// observe inspects the data directory, and the server if there are data.
 func (po *poller) observe(ctx context.Context) (seen pollResult, err error) {
 	hasData := po.data.hasData()
 	if !hasData {
@@ -76,26 +77,47 @@ func (po *poller) observe(ctx context.Context) (seen pollResult, err error) {
 			return seen, err
 		}
 	}
-	if po.install.programs == "" { // all other calls come after a successful look
-		if *po.install, err = findInstallation(po.data.Path, po.opts.Unit); err != nil {
-			*po.install = installation{}
-			return seen, err
-		}
-		po.data.SetOwner(po.install.owner)
+	if err := po.ensureInstallation(); err != nil {
+		return seen, err
 	}
-	if seen.Empty = po.data.Is(datadir.Copying); seen.Empty {
+	if po.data.Is(datadir.Copying) {
+		seen.Empty = true
 		return seen, nil
 	}
-	if seen.Empty = !hasData; seen.Empty {
+	if !hasData {
+		seen.Empty = true
 		return seen, po.data.expectNoForeignFiles()
 	}
+	return po.observeServer(ctx)
+}
+
+// ensureInstallation finds the installation, once. All other calls of Server come after a poll in
+// which this has succeeded.
+func (po *poller) ensureInstallation() error {
+	if po.install.programs != "" {
+		return nil
+	}
+	found, err := findInstallation(po.data.Path, po.opts.Unit)
+	if err != nil {
+		*po.install = installation{}
+		return err
+	}
+	*po.install = found
+	po.data.SetOwner(po.install.owner)
+	return nil
+}
+
+// observeServer asks the server for its status. If the server does not answer, it reads the control
+// file.
+func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error) {
 	p, running := po.process.postmaster()
 	if !running || p != po.poll.diskRecordedFor { // only a start can bring other data
 		if err := po.data.ExpectDisk(); err != nil {
 			return seen, err
 		}
 	}
-	seen.RepairIncomplete, seen.SyncGroup.Acks = po.data.Is(repairing), -1
+	seen.RepairIncomplete = po.data.Is(repairing)
+	seen.SyncGroup.Acks = -1
 	if po.poll.conn != nil && (!running || po.poll.conn.server != p.pid) {
 		po.poll.closeConn()
 	}
@@ -104,48 +126,67 @@ func (po *poller) observe(ctx context.Context) (seen pollResult, err error) {
 	}
 	if po.poll.conn != nil {
 		answered := seen
-		if err = po.observeRunning(ctx, po.poll.conn, &answered); err == nil {
+		if err = po.observer.observe(ctx, po.poll.conn, &answered); err == nil {
 			return answered, nil
 		}
 		po.poll.closeConn()
 	}
 	c, unread := po.control.readLocked(ctx)
-	seen.SystemID, seen.Position, seen.Restored, seen.refused = c.system, c.position, po.backup.isRestored(c.position.Timeline), isRefused(err)
-	if isRecovering(err) { // with another error, it may work for clients: pg_hba.conf can refuse this daemon, or all connections are in use
+	seen.SystemID = c.system
+	seen.Position = c.position
+	seen.Restored = po.backup.isRestored(c.position.Timeline)
+	seen.refused = isRefused(err)
+	// After any other error, the server may work for clients: pg_hba.conf can refuse this daemon,
+	// or all connections are in use.
+	if isRecovering(err) {
 		err = nil
 	}
 	return seen, cmp.Or(unread, err)
 }
 
-// observeRunning adds what a server answers.
-func (po *poller) observeRunning(ctx context.Context, c *session, seen *pollResult) (err error) {
-	if seen.settings, err = po.status.read(ctx, c, &seen.Status); err != nil {
+// runningObserver asks a running server for its status during a poll, and passes what it learns on
+// to the parts that need it.
+type runningObserver struct {
+	background *sync.WaitGroup
+	poll       *pollState
+	access     *accessRules
+	roles      *roleManager
+	backup     *restoredBackup
+	status     *statusReader
+	limits     *limitManager
+	copies     *slotCopies
+	halter     *halter
+	follower   *follower
+	readiness  *readinessChecker
+}
+
+// observe adds what the server answers to seen.
+func (ob *runningObserver) observe(ctx context.Context, c *session, seen *pollResult) (err error) {
+	seen.settings, err = ob.status.read(ctx, c, &seen.Status)
+	if err != nil {
 		return err
 	}
-	if po.limits.seenPrimaryAt.Store(nil); seen.Writable && po.roles.created.Load() {
-		po.limits.seenPrimaryAt.Store(new(time.Now()))
+	ob.limits.seenPrimaryAt.Store(nil)
+	if seen.Writable && ob.roles.created.Load() {
+		ob.limits.seenPrimaryAt.Store(new(time.Now()))
 	}
-	if err := po.access.cachePaths(ctx, c); err != nil {
+	if err := ob.access.cachePaths(ctx, c); err != nil {
 		return err
 	}
-	if po.backup.isRestoring() {
-		po.backup.restoringPID.Store(int64(c.server))
-	}
-	// PostgreSQL deletes the file that tells it a moment before the server has its new timeline.
-	restored := po.backup.isRestored(seen.Timeline) || !seen.Writable && po.backup.restoringPID.Load() == int64(c.server)
-	seen.chosen = restored && !po.backup.isRestoring() && po.backup.followsChosen(seen.Status)
-	seen.Restored = restored && !seen.chosen
+	seen.Restored, seen.chosen = ob.backup.classify(c.server, seen.Status)
 	if seen.Writable {
 		seen.NoWrites = seen.settings.mistakes(forWrites)
-		po.copies.forget()
-		po.readiness.proof.Forget()
+		ob.copies.forget()
+		ob.readiness.proof.Forget()
 		return nil
 	}
-	seen.Unready = cmp.Or(po.poll.accessError, joined(seen.settings.mistakes(byRestart, byReload, forWrites), po.readiness.proof.Flaw(po.background, po.readiness.takeoverFlaw)))
+	mistakes := seen.settings.mistakes(byRestart, byReload, forWrites)
+	flaw := ob.readiness.proof.Flaw(ob.background, ob.readiness.takeoverFlaw)
+	seen.Unready = cmp.Or(ob.poll.accessError, joined(mistakes, flaw))
 	if seen.Streaming {
-		seen.RestartReason = po.halter.restartReason(ctx, c)
+		seen.RestartReason = ob.halter.restartReason(ctx, c)
 	} else if seen.Source.IsValid() {
-		seen.Silence = po.follower.silence()
+		seen.Silence = ob.follower.silence()
 	}
 	return nil
 }

@@ -11,8 +11,8 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// TestTouch: the log of a server has space of its own, so commits alone do not notice a full disk.
-func TestTouch(t *testing.T) {
+// TestProbeDisk: the log of a server has space of its own, so commits alone do not notice a full disk.
+func TestProbeDisk(t *testing.T) {
 	t.Parallel()
 	needs.Root(t)
 	needs.Program(t, "pg_lsclusters", "postgresql")

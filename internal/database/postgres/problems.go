@@ -94,7 +94,7 @@ type (
 )
 
 func slotOf(alias string, s database.Slot) ofSlot {
-	return ofSlot{alias, s.Name, fmt.Sprintf("%d MB", s.Kept>>20)}
+	return ofSlot{Alias: alias, Slot: s.Name, Kept: fmt.Sprintf("%d MB", s.Kept>>20)}
 }
 
 // idleWAL is how many bytes a slot of the primary may keep while its reader is away.
@@ -112,22 +112,26 @@ func Review(alias string, h database.Host) []problem.Problem {
 		wrong = append(wrong, database.Unsafe{Name: "fsync", Text: "fsync = off"})
 	}
 	if x.Delay > 0 && !h.Summary.IsUnready() {
-		wrong = append(wrong, database.Unsafe{Name: "recovery_min_apply_delay", Text: fmt.Sprint("recovery_min_apply_delay = ", x.Delay)})
+		wrong = append(wrong,
+			database.Unsafe{Name: "recovery_min_apply_delay", Text: fmt.Sprint("recovery_min_apply_delay = ", x.Delay)})
 	}
 	for _, u := range wrong {
 		for _, r := range requirements {
-			all.Add(r.name == u.Name, unsafeSetting.With(wrongValue{alias, u.Text, r.reason, r.value, r.action()}))
+			args := wrongValue{Alias: alias, Setting: u.Text, Reason: r.reason, Value: r.value, Action: r.action()}
+			all.Add(r.name == u.Name, unsafeSetting.With(args))
 		}
 	}
 	all.Add(x.Lowered != nil, lowering.With(problem.AliasDetail{Alias: alias, Detail: strings.Join(x.Lowered, ", ")}))
 	for _, o := range x.Overrides {
 		isLowered := x.Primary && slices.Contains(limits, o.Name)
-		all.Add(o.Own && !isLowered, overridden.With(wrongValue{Alias: alias, Setting: o.Hides, Value: o.Value, Reason: reasonOf(o.Name)}))
-		all.Add(!o.Own, hidden.With(hiddenValue{alias, o.Hides, o.Name, o.Value}))
+		all.Add(o.Own && !isLowered,
+			overridden.With(wrongValue{Alias: alias, Setting: o.Hides, Value: o.Value, Reason: reasonOf(o.Name)}))
+		all.Add(!o.Own, hidden.With(hiddenValue{Alias: alias, Setting: o.Hides, Name: o.Name, Value: o.Value}))
 	}
 	all.Add(!x.Repairable, noRewind.With(problem.OfAlias{Alias: alias}))
-	all.Add(x.Archive != "" && x.Primary, archiveFails.With(problem.AliasDetail{Alias: alias, Detail: x.Archive}))
-	all.Add(x.Archive != "" && !x.Primary, archiveGap.With(problem.AliasDetail{Alias: alias, Detail: x.Archive}))
+	unarchived := problem.AliasDetail{Alias: alias, Detail: x.Archive}
+	all.Add(x.Archive != "" && x.Primary, archiveFails.With(unarchived))
+	all.Add(x.Archive != "" && !x.Primary, archiveGap.With(unarchived))
 	for _, s := range x.Slots {
 		switch {
 		case !s.Idle:
@@ -162,12 +166,14 @@ func Compare(alias string, hosts database.Hosts) []problem.Problem {
 	for _, h := range replicas {
 		x := h.Examined
 		unreadable := x.Mistake != "" && len(x.Access) == 0
-		if i := slices.IndexFunc(primary.Access, func(line string) bool { return !slices.Contains(x.Access, line) }); i >= 0 && !unreadable {
+		i := slices.IndexFunc(primary.Access, func(line string) bool { return !slices.Contains(x.Access, line) })
+		if i >= 0 && !unreadable {
 			all.Add(true, accessDiffers.With(problem.AliasDetail{Alias: alias, Detail: primary.Access[i]}).At(h.Address))
 		}
 		for _, s := range x.Slots {
 			row := slotMissing
-			if primary.Version == "" || slices.ContainsFunc(primary.Slots, func(o database.Slot) bool { return o.Name == s.Name }) {
+			hasSameName := func(o database.Slot) bool { return o.Name == s.Name }
+			if primary.Version == "" || slices.ContainsFunc(primary.Slots, hasSameName) {
 				row = slotIdle
 			} else if s.Lost {
 				row = slotLost

@@ -31,25 +31,32 @@ type postmaster struct {
 	port, sockets string // sockets is "" until the server has some
 }
 
-// postmaster returns the server that runs with the data folder. The file of a crashed one can name another process.
+// postmaster returns the server that runs with the data directory. The PID file of a crashed server
+// can name an unrelated process.
 func (pr *serverProcess) postmaster() (postmaster, bool) {
-	text, _ := pr.data.ReadPID(pr.data.pidFile()) // without a server, there is none
+	text, _ := pr.data.ReadPID(pr.data.pidFile()) // without a server, there is no file
 	p, ok := parsePostmaster(string(text))
 	return p, ok && pr.data.Owns(p.pid)
 }
 
-// shutdownTimeout is how long a replica may take to shut down while the daemon needs it. A kill loses nothing: the next start applies more of the log.
+// shutdownTimeout is how long a replica may take to shut down while the daemon needs it. A kill
+// loses nothing: the next start applies more of the WAL.
 const shutdownTimeout = 10 * time.Second
 
 var errStuck = errors.New("PostgreSQL does not finish its shutdown")
 
-// isStuckInShutdown reports whether the server has been shutting down for too long. It has written its state into postmaster.pid when that began.
+// isStuckInShutdown reports whether the server has been shutting down for too long. The server
+// writes its state into postmaster.pid when the shutdown begins.
 func (pr *serverProcess) isStuckInShutdown() bool {
 	const state = 7
 	text, _ := pr.data.ReadPID(pr.data.pidFile()) // it may have ended
 	lines := strings.Split(string(text), "\n")
 	info, err := os.Lstat(pr.data.pidFile())
-	return err == nil && len(lines) > state && strings.TrimSpace(lines[state]) == "stopping" && time.Since(info.ModTime()).Abs() > shutdownTimeout
+	if err != nil || len(lines) <= state {
+		return false
+	}
+	isStopping := strings.TrimSpace(lines[state]) == "stopping"
+	return isStopping && time.Since(info.ModTime()).Abs() > shutdownTimeout
 }
 
 func (pr *serverProcess) pid() (pid int, running bool) {
@@ -57,20 +64,22 @@ func (pr *serverProcess) pid() (pid int, running bool) {
 	return p.pid, running
 }
 
-// parsePostmaster reads a postmaster.pid: process, data folder, start, port, folder of the socket, and more.
+// parsePostmaster reads a postmaster.pid: process, data directory, start, port, directory of the
+// socket, and more.
 func parsePostmaster(text string) (postmaster, bool) {
 	lines := strings.Split(text, "\n")
 	if len(lines) < 5 {
 		return postmaster{}, false
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(lines[0]))
-	return postmaster{pid, strings.TrimSpace(lines[3]), strings.TrimSpace(lines[4])}, err == nil
+	p := postmaster{pid: pid, port: strings.TrimSpace(lines[3]), sockets: strings.TrimSpace(lines[4])}
+	return p, err == nil
 }
 
 // socket returns the Unix socket of the server.
 func (p postmaster) socket() string { return filepath.Join(p.sockets, ".s.PGSQL."+p.port) }
 
-// quitTimeout is how long a server may take to end by itself, so that clients hear of it.
+// quitTimeout is how long a server may take to exit by itself, so that its clients are notified.
 const quitTimeout = 300 * time.Millisecond
 
 // kill ends the server at once, with all of its processes.
@@ -81,7 +90,7 @@ func (pr *serverProcess) kill() error {
 	return pr.data.Kill(quitTimeout)
 }
 
-// stop ends the server by a signal, and waits until all processes have ended.
+// stop sends the server a signal, and waits until all of its processes have exited.
 func (pr *serverProcess) stop(ctx context.Context, sig syscall.Signal) error {
 	p, ok := pr.postmaster()
 	if !ok {
@@ -90,11 +99,14 @@ func (pr *serverProcess) stop(ctx context.Context, sig syscall.Signal) error {
 	if err := syscall.Kill(p.pid, sig); err != nil {
 		return fmt.Errorf("stop PostgreSQL: %w", err)
 	}
-	return service.Until(ctx, "PostgreSQL stops", func() (bool, error) { return len(pr.data.Processes()) == 0, nil })
+	return service.Until(ctx, "PostgreSQL stops", func() (bool, error) {
+		return len(pr.data.Processes()) == 0, nil
+	})
 }
 
-// awaitReload returns when the server has read its settings, if it was told to do so. Its first process reads them and tells all others before it
-// accepts the next connection. So one that only asks for encryption is enough: any response will do.
+// awaitReload returns when the server has finished a reload that was requested. The postmaster
+// reads the settings and signals all other processes before it accepts the next connection. So a
+// connection that only asks for encryption is enough: any response will do.
 func (pr *serverProcess) awaitReload(ctx context.Context) error {
 	p, running := pr.postmaster()
 	if !running {
@@ -118,7 +130,8 @@ func (pr *serverProcess) awaitReload(ctx context.Context) error {
 	return cmp.Or(ctx.Err(), err)
 }
 
-// runSingleUser starts the stopped server as a primary to which no client can connect, and stops it. That adds to its WAL.
+// runSingleUser starts the stopped server as a primary to which no client can connect, and stops
+// it. That adds to its WAL.
 func (pr *serverProcess) runSingleUser(ctx context.Context) error {
 	if err := pr.data.Remove(pr.data.standbySignal()); err != nil {
 		return err
@@ -127,8 +140,8 @@ func (pr *serverProcess) runSingleUser(ctx context.Context) error {
 	return errors.Join(err, pr.data.Write(pr.data.standbySignal(), ""))
 }
 
-// removeLockFiles removes the files of the last server. Another one does not start if a process has its number, and be it a dead one
-// that nobody has waited for.
+// removeLockFiles removes the lock files of the last server. A new server does not start while any
+// process has the old PID, even a zombie.
 func (pr *serverProcess) removeLockFiles() error {
 	file := pr.data.pidFile()
 	text, err := pr.data.Owner.Read(file)
@@ -138,9 +151,10 @@ func (pr *serverProcess) removeLockFiles() error {
 		return err
 	}
 	if last, ok := parsePostmaster(string(text)); ok {
-		socket := last.socket() + ".lock" // the number and the data folder are on its first lines, too
+		socket := last.socket() + ".lock" // its first two lines are the PID and the data directory, too
 		lock, _ := pr.data.Owner.Read(socket)
-		if owner := strings.SplitAfterN(string(lock), "\n", 3); len(owner) == 3 && strings.HasPrefix(string(text), owner[0]+owner[1]) {
+		owner := strings.SplitAfterN(string(lock), "\n", 3)
+		if len(owner) == 3 && strings.HasPrefix(string(text), owner[0]+owner[1]) {
 			if err := pr.data.Remove(socket); err != nil {
 				return err
 			}

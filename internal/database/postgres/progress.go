@@ -7,10 +7,12 @@ import (
 	"path/filepath"
 )
 
-// runWithProgress runs pg_basebackup or pg_rewind, and reports its progress. An error has its last other line.
+// runWithProgress runs pg_basebackup or pg_rewind, and reports its progress. An error includes the
+// last line that is not a progress line.
 func runWithProgress(cmd *exec.Cmd, report func(done, total uint64)) error {
 	out := &progressLines{advance: report}
-	cmd.Args, cmd.Stdout, cmd.Stderr = append(cmd.Args, "--progress"), out, out
+	cmd.Args = append(cmd.Args, "--progress")
+	cmd.Stdout, cmd.Stderr = out, out
 	if err := cmd.Run(); err != nil {
 		_, _ = out.Write([]byte("\n")) // the last line may have no end
 		return fmt.Errorf("%s: %w: %s", filepath.Base(cmd.Path), err, out.last)
@@ -18,10 +20,11 @@ func runWithProgress(cmd *exec.Cmd, report func(done, total uint64)) error {
 	return nil
 }
 
-// progressLines reads what these programs print. Each second, there is a line such as "1200/48000 kB (2%), 0/1 tablespace".
+// progressLines parses the output of pg_basebackup and pg_rewind. Each second, there is a line such
+// as "1200/48000 kB (2%), 0/1 tablespace".
 type progressLines struct {
 	advance func(done, total uint64)
-	rest    []byte // of a line
+	rest    []byte // the incomplete line so far
 	last    string
 }
 
@@ -30,7 +33,8 @@ const maxLine = 16 << 10
 
 func (p *progressLines) Write(text []byte) (int, error) {
 	for part := range bytes.Lines(text) {
-		if p.rest = append(p.rest, part[:min(len(part), maxLine-len(p.rest))]...); part[len(part)-1] != '\n' {
+		p.rest = append(p.rest, part[:min(len(part), maxLine-len(p.rest))]...)
+		if part[len(part)-1] != '\n' {
 			break
 		}
 		line := string(bytes.TrimSpace(p.rest))

@@ -33,10 +33,12 @@ func (pm *promoter) promote(ctx context.Context, timeline uint64, g database.Syn
 		return err
 	}
 	defer c.close()
-	if err := pm.settings.set(ctx, c, primarySettings(standbyNames(pm.opts.Self, timeline, g))...); err != nil {
+	names := standbyNames(pm.opts.Self, timeline, g)
+	if err := pm.settings.set(ctx, c, primarySettings(names)...); err != nil {
 		return err
 	}
-	// PostgreSQL takes the next number for which it knows no history. Another host can have used that up.
+	// PostgreSQL takes the next timeline number without a history file. Another host can have used
+	// that number.
 	h, err := pm.timelines.history(ctx, c)
 	if err != nil {
 		return err
@@ -52,7 +54,8 @@ func (pm *promoter) promote(ctx context.Context, timeline uint64, g database.Syn
 	if err := c.until(ctx, "it is promoted", "SELECT (NOT pg_is_in_recovery())::text"); err != nil {
 		return err
 	}
-	if h, err = pm.timelines.history(ctx, c); err == nil && h.Timeline != timeline {
+	h, err = pm.timelines.history(ctx, c)
+	if err == nil && h.Timeline != timeline {
 		err = fmt.Errorf("PostgreSQL has taken timeline %d, not %d", h.Timeline, timeline)
 	}
 	if err != nil {
@@ -61,13 +64,15 @@ func (pm *promoter) promote(ctx context.Context, timeline uint64, g database.Syn
 	pm.needsWALSwitch.Store(true)
 	pm.announced.Store(false)
 	pm.follower.forgetSource()
-	// A subscriber can have read more from the last primary than this server has. It would leave out what is at the same places now.
+	// A subscriber can have read further on the last primary than this server's WAL goes. It would
+	// skip new WAL at the same offsets.
 	if _, err := c.row(ctx, "SELECT pg_switch_wal() WHERE EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')"); err != nil {
 		return err
 	}
 	pm.roles.created.Store(false)
-	if err := pm.roles.ensure(ctx, c); err != nil { // such as rules for passwords. The roles are there since an earlier primary
-		pm.roles.created.Store(true) // so that reconcile tries again
+	// Password rules can refuse this. The roles exist since an earlier primary.
+	if err := pm.roles.ensure(ctx, c); err != nil {
+		pm.roles.created.Store(true) // so that roleManager.reconcile tries again
 		pm.roles.report(err)
 	}
 	return nil
@@ -76,8 +81,10 @@ func (pm *promoter) promote(ctx context.Context, timeline uint64, g database.Syn
 // testCommit commits a message and returns when that is confirmed.
 func (pm *promoter) testCommit(ctx context.Context) error {
 	err := pm.commitMessage(ctx)
-	// With strict, the only replica that can confirm it may need the checkpoint for its repair. The commit goes first, because clients wait for it.
-	if first := !pm.announced.Swap(true); first || err == nil {
+	// With strict, the only replica that can confirm the commit may need the checkpoint for its
+	// repair. The commit goes first, because clients wait for it.
+	first := !pm.announced.Swap(true)
+	if first || err == nil {
 		pm.background.Go(pm.announce)
 	}
 	return err
@@ -90,15 +97,17 @@ func (pm *promoter) commitMessage(ctx context.Context) error {
 	}
 	defer c.close()
 	c.warned = false
-	_, err = c.row(ctx, "SET synchronous_commit = on; SET client_min_messages = warning; SELECT pg_logical_emit_message(true, 'murakumo', '')::text")
+	_, err = c.row(ctx,
+		"SET synchronous_commit = on; SET client_min_messages = warning; SELECT pg_logical_emit_message(true, 'murakumo', '')::text")
 	if err == nil && c.warned { // PostgreSQL reports success then
 		return errors.New("somebody has cancelled the wait of a commit for its replicas")
 	}
 	return err
 }
 
-// announce writes a checkpoint, which tells pg_rewind on other hosts of the promotion. And if files of the log are archived, a new one begins:
-// PostgreSQL renames the last one at the next promotion, and a replica that was away since before this one would ask for it in vain.
+// announce writes a checkpoint, from which pg_rewind on other hosts learns of the promotion. If WAL
+// is archived, it also switches to a new segment: PostgreSQL renames the last segment at the next
+// promotion, and a replica that has been away since before this promotion would ask for it in vain.
 func (pm *promoter) announce() {
 	ctx := context.Background()
 	c, err := pm.local.connect(ctx)
@@ -109,7 +118,7 @@ func (pm *promoter) announce() {
 		}
 		_, err = c.row(ctx, "CHECKPOINT")
 	}
-	if err != nil { // PostgreSQL writes one by itself, within minutes
+	if err != nil { // PostgreSQL writes a checkpoint by itself within minutes
 		pm.announced.Store(false)
 	}
 }

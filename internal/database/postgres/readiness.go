@@ -24,8 +24,8 @@ type readinessChecker struct {
 	proof service.Proof // the last result of takeoverFlaw, which runs in the background
 }
 
-// checkAdoptable returns why other hosts could not follow this server as it runs now, nil if they can. Nothing is changed, because a
-// restart is for the operator to choose.
+// checkAdoptable returns why other hosts could not follow this server as it runs now, or nil. It
+// changes nothing, because the operator chooses when to restart.
 func (rd *readinessChecker) checkAdoptable(ctx context.Context) error {
 	if _, running := rd.process.postmaster(); !running {
 		return nil // it starts with the settings that it needs
@@ -42,25 +42,26 @@ func (rd *readinessChecker) checkAdoptable(ctx context.Context) error {
 		var change []string
 		for i, r := range wrong {
 			line := r.name + " = " + r.value
-			if file := found[i].File; file != "" && file != conf { // an included file wins over the line that everybody edits
+			// An included file wins over the line that everybody edits.
+			if file := found[i].File; file != "" && file != conf {
 				line += " (in " + file + ", which has it now)"
 			}
 			change = append(change, line)
 		}
-		if !c.is(ctx, rewindable) { // it takes another restart later
+		if !c.is(ctx, rewindable) { // enabling it later would take another restart
 			change = append(change, "wal_log_hints = on")
 		}
-		return fmt.Errorf("other hosts cannot follow this server as it runs: set %s in %s, restart PostgreSQL, and run this command again", strings.Join(change, ", "), conf)
+		return fmt.Errorf("other hosts cannot follow this server as it runs: set %s in %s, restart PostgreSQL, and run this command again",
+			strings.Join(change, ", "), conf)
 	})
 }
 
-// This file finds out what a takeover by this replica would run into.
-
-// takeoverFlaw returns why a takeover by this replica would fail, "" if nothing speaks against it.
+// takeoverFlaw returns why a takeover by this replica would fail, or "".
 func (rd *readinessChecker) takeoverFlaw(ctx context.Context) (string, error) {
 	c, err := rd.local.connect(ctx)
 	if isRefused(err) {
-		return fmt.Sprintf("the daemon cannot log in (%v): admit that role in pg_hba.conf with the method peer, and reload PostgreSQL", err), nil
+		return fmt.Sprintf("the daemon cannot log in (%v): admit that role in pg_hba.conf with the method peer, and reload PostgreSQL",
+			err), nil
 	} else if err != nil {
 		return "", err
 	}

@@ -32,40 +32,48 @@ type reconciler struct {
 	overridesReviewedAt time.Time // see endOverrides
 }
 
-// run keeps up what is the daemon's own, as the last look has found it.
+// run reconciles the server with the result of the last poll.
 func (rn *reconciler) run(ctx context.Context) {
 	rn.poll.mu.Lock()
 	defer rn.poll.mu.Unlock()
 	rn.slotCopier.mayChange.Store(true)
 	seen := rn.poll.last
-	if seen.SystemID == "" || seen.Empty || !rn.data.hasData() || rn.data.Is(datadir.Copying) { // a copy can have begun since the look
+	if !rn.hasUsableData(seen) {
 		return
 	}
 	var errs []error
 	if p, running := rn.process.postmaster(); !running || p != rn.poll.diskRecordedFor {
 		if rn.data.NoteDisk() != nil {
-			return // the next look reports it
+			return // the next poll reports it
 		}
-		errs, rn.poll.diskRecordedFor = append(errs, rn.disks.writePlan(rn.disks.current())), p // somebody can put the data aside, with their links
+		// Somebody can put the data aside, with their links.
+		errs = append(errs, rn.disks.writePlan(rn.disks.current()))
+		rn.poll.diskRecordedFor = p
 	}
 	if seen.Up && !seen.Restored && !seen.NeverJoined {
-		errs = append(errs, rn.data.ForgetCopy()) // they have passed it, see predatesCopy
+		errs = append(errs, rn.data.ForgetCopy()) // the data are newer than the last copy, see predatesCopy
 	}
 	if seen.chosen {
 		errs = append(errs, rn.backup.choose(seen.Timeline))
 	}
-	if rn.poll.accessError = ""; seen.Up || seen.refused {
+	rn.poll.accessError = ""
+	if seen.Up || seen.refused {
 		if err := rn.access.reconcile(ctx, seen); err != nil && ctx.Err() == nil {
-			errs, rn.poll.accessError = append(errs, err), err.Error()
+			errs = append(errs, err)
+			rn.poll.accessError = err.Error()
 		}
 	}
 	switch {
-	case seen.Writable && rn.roles.created.Load(): // otherwise Confirm is about to make roles and settings, or nobody has chosen these data
-		errs = append(errs, rn.roles.reconcile(ctx, rn.poll.conn), rn.settings.reconcileRequired(ctx, seen.settings))
+	case seen.Writable && rn.roles.created.Load():
+		// Without the roles, SetSyncGroup is about to create roles and settings, or nobody has chosen these
+		// data.
+		errs = append(errs, rn.roles.reconcile(ctx, rn.poll.conn))
+		errs = append(errs, rn.settings.reconcileRequired(ctx, seen.settings))
 	case seen.Up && !seen.Writable:
 		errs = append(errs, rn.freeWAL(ctx))
 	}
-	if rn.poll.conn != nil && (seen.Writable && rn.roles.created.Load() || seen.Streaming && seen.SourceTimeline != 0) {
+	isManagedPrimary := seen.Writable && rn.roles.created.Load()
+	if rn.poll.conn != nil && (isManagedPrimary || seen.followsPromotion()) {
 		errs = append(errs, rn.endOverrides(ctx, rn.poll.conn, seen.Writable))
 	}
 	if seen.Streaming {
@@ -76,10 +84,19 @@ func (rn *reconciler) run(ctx context.Context) {
 	}
 }
 
+// hasUsableData reports whether the poll has found data, and no copy has begun since.
+func (rn *reconciler) hasUsableData(seen pollResult) bool {
+	if seen.SystemID == "" || seen.Empty {
+		return false
+	}
+	return rn.data.hasData() && !rn.data.Is(datadir.Copying)
+}
+
 // freeInterval is the time between two checkpoints of a replica whose disk is almost full.
 const freeInterval = 5 * time.Second
 
-// freeWAL makes a replica with a full disk delete the WAL that it no longer needs. By itself, the server may do that too late.
+// freeWAL makes a replica with a full disk delete the WAL that it no longer needs. By itself, the
+// server may do that too late.
 func (rn *reconciler) freeWAL(ctx context.Context) error {
 	if time.Since(rn.walFreedAt) < freeInterval || rn.data.fullDisk() == "" {
 		return nil
@@ -91,42 +108,52 @@ func (rn *reconciler) freeWAL(ctx context.Context) error {
 	})
 }
 
-// reviewInterval is the time between two looks at the reasons of the overrides.
+// reviewInterval is the time between two checks of whether the overrides are still needed.
 const reviewInterval = 5 * time.Second
 
-// endOverrides takes back the overrides whose reasons have gone, on a primary or a replica that follows one.
-func (rn *reconciler) endOverrides(ctx context.Context, view *session, primary bool) error {
+// endOverrides takes back the overrides whose reasons have gone, on a primary or a replica that
+// follows one.
+func (rn *reconciler) endOverrides(ctx context.Context, pollConn *session, primary bool) error {
 	if time.Since(rn.overridesReviewedAt) < reviewInterval {
 		return nil
 	}
 	rn.overridesReviewedAt = time.Now()
-	files, err := rn.settings.readFiles(ctx, view)
+	files, err := rn.settings.readFiles(ctx, pollConn)
 	if err != nil {
 		return err
 	}
 	var names, changes []string
 	for _, name := range overridable {
 		back := files.auto.takeBack(name)
-		if _, isOwn := files.auto.own(name); back != nil && (!isOwn || !rn.isOverrideNeeded(ctx, view, name, files.wanted(name), primary)) {
-			names, changes = append(names, name), append(changes, back...)
+		if back == nil {
+			continue
+		}
+		_, isOwn := files.auto.own(name)
+		if !isOwn || !rn.isOverrideNeeded(ctx, pollConn, name, files.wanted(name), primary) {
+			names = append(names, name)
+			changes = append(changes, back...)
 		}
 	}
 	if changes == nil {
 		return nil
 	}
 	return rn.local.withSession(ctx, func(c *session) error {
-		// A halt can have begun since the look. It holds the lock for long, and looks must go on.
-		if !c.is(ctx, "pg_try_advisory_lock("+settingsLock+")") || c.server != view.server || !maps.Equal(files.auto, rn.settings.readAutoConf()) {
+		// A halt can have begun since the poll. It holds the settings lock for long, and polls must
+		// go on.
+		locked := c.is(ctx, "pg_try_advisory_lock("+settingsLock+")")
+		if !locked || c.server != pollConn.server || !maps.Equal(files.auto, rn.settings.readAutoConf()) {
 			return nil
 		}
-		rn.opts.Log.Info("database: taking back overridden settings", "alias", rn.opts.Alias, "settings", strings.Join(names, " "))
+		rn.opts.Log.Info("database: taking back overridden settings",
+			"alias", rn.opts.Alias, "settings", strings.Join(names, " "))
 		err := rn.settings.apply(ctx, c, changes)
 		_, err2 := c.row(ctx, "SELECT pg_reload_conf()")
 		return errors.Join(err, err2)
 	})
 }
 
-// isOverrideNeeded reports whether the reason of an override may still be there. wanted is the value without it.
+// isOverrideNeeded reports whether the reason of an override may still be there. wanted is the
+// value without it.
 func (rn *reconciler) isOverrideNeeded(ctx context.Context, c *session, name, wanted string, primary bool) bool {
 	switch name {
 	case standbyDelay, retryDelay: // Follow takes back what a replica needs only while it is halted
@@ -134,7 +161,8 @@ func (rn *reconciler) isOverrideNeeded(ctx context.Context, c *session, name, wa
 	case walKeepSize:
 		return strings.Trim(wanted, "0 kMGTB") == ""
 	case feedback:
-		return rn.copies.has("") || !c.is(ctx, "NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')")
+		const noLogicalSlots = "NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')"
+		return rn.copies.has("") || !c.is(ctx, noLogicalSlots)
 	}
 	control, err := rn.control.readLocked(ctx)
 	n, err2 := strconv.Atoi(wanted)

@@ -12,9 +12,9 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// TestLookChangesNothing: a primary and a replica need tending. As long as they are only looked at and examined, as during a pause, they stay as they are.
-// A replica restarts only in a Halt that a look has asked for.
-func TestLookChangesNothing(t *testing.T) {
+// TestPollChangesNothing: a primary and a replica need reconciling. As long as they are only looked at and examined, as during a pause, they stay as they are.
+// A replica restarts only in a Halt that a poll has asked for.
+func TestPollChangesNothing(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, 1)
 	one, two := c.Hosts[0], c.Hosts[1]

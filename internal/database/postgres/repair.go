@@ -31,26 +31,34 @@ type repairer struct {
 	discarded atomic.Uint64 // transactions that repairs have removed since the daemon started
 }
 
-// repairTimeout is how long a repair waits for this server to stop, and for a checkpoint of the primary. Then it begins again.
+// repairTimeout is how long a repair waits for this server to stop, and for a checkpoint of the
+// primary. Then it begins again.
 const repairTimeout = 10 * time.Second
 
-// repairing is what During is told for a repair, and rewinding for the part of it that copies from the primary.
+// The markers of a repair: repairing covers all of it, and rewinding the part that copies from the
+// primary.
 const (
 	repairing = "repairing"
 	rewinding = "rewinding"
 )
 
-// walTimeout is how long a repair waits for the log of the primary. The primary may have deleted it already.
+// walTimeout is how long a repair waits for the WAL of the primary. The primary may have deleted it
+// already.
 const walTimeout = time.Minute
 
-// permanentRewindError finds the last lines of pg_rewind after which each other attempt would fail, too: it lacks the log since the last checkpoint before the primary
-// was promoted, because the last copy is newer or PostgreSQL has deleted it, or it cannot know all changed pages. It has one exit status for all errors.
-// What it passes on from a server comes after other words.
+// permanentRewindError matches the last lines of pg_rewind after which every retry would fail, too.
+// Either pg_rewind lacks the WAL since the last checkpoint before the primary was promoted, because
+// the last copy is newer or PostgreSQL has deleted it. Or it cannot know all changed pages.
+// pg_rewind has one exit status for all errors. Text that it passes on from a server comes after
+// other words, so it cannot match.
 var permanentRewindError = regexp.MustCompile(`^pg_rewind: exit status 1: pg_rewind: (error|fatal): (could not find (previous WAL record|common ancestor)|target server needs to use either data checksums)`)
 
-// repair removes the transactions that a primary lacks, and keeps their WAL. Until it can do both, the data stay as they are. If pg_rewind cannot work, or was
-// interrupted, it returns [database.ErrHopeless].
-func (rp *repairer) repair(ctx context.Context, from database.Source) (r database.PositionReport, discarded string, err error) {
+// repair removes the transactions that a primary lacks, and keeps their WAL. Until it can do both,
+// the data stay as they are. If pg_rewind cannot work, or was interrupted, it returns
+// [database.ErrNeedsCopy].
+func (rp *repairer) repair(
+	ctx context.Context, from database.Source,
+) (r database.PositionReport, discarded string, err error) {
 	count := 0
 	own, err := rp.stopForRewind(ctx, from)
 	if err == nil {
@@ -60,7 +68,8 @@ func (rp *repairer) repair(ctx context.Context, from database.Source) (r databas
 	diverged := !isInHistory(own.Position, from.History) // otherwise an earlier attempt has removed them
 	if err == nil && diverged {
 		var read string
-		if read, err = rp.saveDivergedWAL(own, from.History); discarded != "" && read != "" {
+		read, err = rp.saveDivergedWAL(own, from.History)
+		if discarded != "" && read != "" {
 			discarded += " (their WAL is kept: " + read + ")"
 		}
 	}
@@ -82,32 +91,25 @@ func (rp *repairer) repair(ctx context.Context, from database.Source) (r databas
 	return r, discarded, err
 }
 
-// stopForRewind stops the server so that pg_rewind can use its data, and returns how far these go.
+// stopForRewind stops the server so that pg_rewind can use its data, and returns their position and
+// history.
 func (rp *repairer) stopForRewind(ctx context.Context, from database.Source) (own database.History, err error) {
-	begin, starting := rp.halter.ensureReplica, ctx // a crashed server has to start first: pg_rewind cannot do that beside standby.signal
+	// A crashed server has to start first: pg_rewind cannot recover it beside standby.signal.
+	start := rp.halter.ensureReplica
+	starting := ctx
 	if rp.data.Is(repairing) {
 		limited, cancel := context.WithTimeout(ctx, walTimeout)
 		defer cancel()
 		starting = limited
-		control, err := rp.control.read(ctx)
+		needsWAL, err := rp.inspectInterrupted(ctx, from)
 		if err != nil {
 			return own, err
 		}
-		// The last pg_rewind may have ended, and the data are not consistent yet. If it has not, the server must not hear of the timeline of
-		// the primary: it would never start again.
-		switch hasEnded := isInHistory(control.needed, from.History); {
-		case hasEnded && (!rp.data.Is(rewinding) || control.needed.Timeline == from.Timeline):
-			begin = func(ctx context.Context) (*session, error) { return rp.startAfterRewind(ctx, from) }
-		case !rp.data.Is(rewinding):
-		case rp.hasRewound(): // another attempt would not see what it has to copy: that is in the log of this host, which pg_rewind replaces, too
-			return own, rp.preflight.needsCopy(errors.New("pg_rewind was interrupted"))
-		default: // it has failed before it wrote anything
-			if err := rp.data.End(rewinding); err != nil {
-				return own, err
-			}
+		if needsWAL {
+			start = func(ctx context.Context) (*session, error) { return rp.startAfterRewind(ctx, from) }
 		}
 	}
-	c, err := begin(starting)
+	c, err := start(starting)
 	if err != nil {
 		if rp.data.Is(repairing) && ctx.Err() == nil { // nothing else can make these data consistent
 			err = rp.preflight.needsCopy(fmt.Errorf("the server does not start after a repair: %w", err))
@@ -124,15 +126,39 @@ func (rp *repairer) stopForRewind(ctx context.Context, from database.Source) (ow
 	return own, rp.process.stop(stopping, syscall.SIGINT)
 }
 
-// hasRewound reports whether pg_rewind has written to the data since it began. The server did not run meanwhile.
+// inspectInterrupted finds out how far an interrupted repair got. It reports whether pg_rewind has
+// ended, so that the data may need the primary's WAL to become consistent. Otherwise the server
+// must not learn of the primary's timeline: it would never start again.
+func (rp *repairer) inspectInterrupted(ctx context.Context, from database.Source) (needsWAL bool, err error) {
+	control, err := rp.control.read(ctx)
+	if err != nil {
+		return false, err
+	}
+	hasEnded := isInHistory(control.minRecovery, from.History)
+	switch {
+	case hasEnded && (!rp.data.Is(rewinding) || control.minRecovery.Timeline == from.Timeline):
+		return true, nil
+	case !rp.data.Is(rewinding):
+		return false, nil
+	case rp.hasRewound():
+		// Another attempt would not see what it has to copy: that is in this host's WAL, which
+		// pg_rewind replaces, too.
+		return false, rp.preflight.needsCopy(errors.New("pg_rewind was interrupted"))
+	default: // pg_rewind has failed before it wrote anything
+		return false, rp.data.End(rewinding)
+	}
+}
+
+// hasRewound reports whether pg_rewind has written to the data since it began. The server did not
+// run meanwhile.
 func (rp *repairer) hasRewound() bool {
 	began, err := rp.data.Began(rewinding)
 	if err != nil {
 		return true
 	}
 	disks, _ := filepath.Glob(filepath.Join(rp.data.Path, "pg_tblspc", "*")) // the pattern is valid
-	for _, folder := range append(disks, filepath.Join(rp.data.Path, "pg_wal"), rp.data.Path) {
-		if err := filepath.WalkDir(folder+"/", func(_ string, x fs.DirEntry, err error) error { // it may be a link
+	for _, dir := range append(disks, rp.data.walDir(), rp.data.Path) {
+		if err := filepath.WalkDir(dir+"/", func(_ string, x fs.DirEntry, err error) error { // it may be a link
 			if err != nil || x.IsDir() {
 				return err
 			}
@@ -147,15 +173,18 @@ func (rp *repairer) hasRewound() bool {
 	return false
 }
 
-// isInHistory reports whether data that go so far are those of a primary. It may have gone on since it described itself.
+// isInHistory reports whether a position is part of a primary's history. The primary may have
+// advanced since it reported that history.
 func isInHistory(p database.Position, primary database.History) bool {
 	return p.Timeline == primary.Timeline || p.ContinuedBy(primary)
 }
 
-// writeTimeline makes sure that the control file of the stopped server has its timeline. Without that, pg_rewind before PostgreSQL 16
-// looks for the end of the log on the one before. It is missing if the server was promoted and died before its first checkpoint, and
-// only a start that is not one as a replica writes it. No client can connect to that one. But it adds to the log, where another host can
-// have something else on the same timeline. So the data may not count any more.
+// writeTimeline makes sure that the control file of the stopped server has the server's timeline.
+// Otherwise pg_rewind before PostgreSQL 16 looks for the end of the WAL on the previous timeline.
+// The timeline is missing if the server was promoted and died before its first checkpoint. Only a
+// start as a primary writes it, so the server runs in single-user mode. That adds to the WAL, where
+// another host can have different records on the same timeline. So the data must not count any
+// more.
 func (rp *repairer) writeTimeline(ctx context.Context, timeline uint64) error {
 	c, err := rp.control.read(ctx)
 	if err != nil || c.position.Timeline >= timeline {
@@ -164,10 +193,11 @@ func (rp *repairer) writeTimeline(ctx context.Context, timeline uint64) error {
 	return rp.process.runSingleUser(ctx)
 }
 
-// rewind makes the data of the stopped server those of a primary, and halts it.
+// rewind runs pg_rewind on the stopped server, and then starts and halts the server.
 func (rp *repairer) rewind(ctx context.Context, from database.Source) (database.PositionReport, error) {
 	began := time.Now()
-	cmd, err := rp.remote.clientCommand(ctx, from, "pg_rewind", "-D", rp.data.Path, "--source-server="+rp.remote.conninfo(from, "repair")+" dbname=postgres")
+	source := "--source-server=" + rp.remote.conninfo(from, "repair") + " dbname=postgres"
+	cmd, err := rp.remote.clientCommand(ctx, from, "pg_rewind", "-D", rp.data.Path, source)
 	if err != nil {
 		return database.PositionReport{}, err
 	}
@@ -181,7 +211,8 @@ func (rp *repairer) rewind(ctx context.Context, from database.Source) (database.
 		return database.PositionReport{}, err
 	}
 	rp.slotCopier.queueAll(ctx, from)
-	fetching, cancel := context.WithTimeout(ctx, time.Since(began)+walTimeout) // it takes less time to apply the log than to write it
+	// Applying the WAL takes less time than the primary needed to write it.
+	fetching, cancel := context.WithTimeout(ctx, time.Since(began)+walTimeout)
 	defer cancel()
 	c, err := rp.startAfterRewind(fetching, from)
 	if err != nil {
@@ -195,17 +226,19 @@ func (rp *repairer) rewind(ctx context.Context, from database.Source) (database.
 	return r, err
 }
 
-// startAfterRewind starts the server after pg_rewind, and returns when it accepts connections. While the files were copied, the primary
-// went on, and the data are consistent only together with that part of its log. So the server follows the primary, under a
-// name that confirms no commits.
+// startAfterRewind starts the server after pg_rewind, and returns when it accepts connections. The
+// primary kept writing while the files were copied, and the data are consistent only together with
+// that part of its WAL. So the server follows the primary, under a name that confirms no commits.
 func (rp *repairer) startAfterRewind(ctx context.Context, from database.Source) (*session, error) {
-	if _, err := rp.remote.negotiatePassword(ctx, from); err != nil { // the primary may not have the file
+	// The primary may not have had a password file to copy.
+	if _, err := rp.remote.negotiatePassword(ctx, from); err != nil {
 		return nil, err
 	}
-	return rp.launcher.startAndConnect(ctx, rp.remote.conninfo(from, "repair")+" passfile="+rp.data.passwordFile())
+	return rp.launcher.startAndConnect(ctx, rp.remote.streamingConninfo(from, "repair"))
 }
 
-// awaitCheckpoint waits until the control file of the primary has its timeline. Before that, pg_rewind sees nothing to do.
+// awaitCheckpoint waits until the control file of the primary has its timeline. Before that,
+// pg_rewind sees nothing to do.
 func (rp *repairer) awaitCheckpoint(ctx context.Context, from database.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
@@ -214,5 +247,6 @@ func (rp *repairer) awaitCheckpoint(ctx context.Context, from database.Source) e
 		return err
 	}
 	defer c.close()
-	return c.until(ctx, "the primary has written a checkpoint", fmt.Sprintf("SELECT (timeline_id = %d)::text FROM pg_control_checkpoint()", from.Timeline))
+	return c.until(ctx, "the primary has written a checkpoint",
+		fmt.Sprintf("SELECT (timeline_id = %d)::text FROM pg_control_checkpoint()", from.Timeline))
 }

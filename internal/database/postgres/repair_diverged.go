@@ -16,14 +16,14 @@ import (
 
 // This file describes and keeps the transactions that a repair removes.
 
-// messagesTimeout is how much longer pg_waldump may take for messages than for transactions. It prints their text, too: a minute for one of
-// 300 MB.
+// messagesTimeout is how much longer pg_waldump may take for messages than for transactions. It
+// prints their text, too: a minute for one of 300 MB.
 const messagesTimeout = 5 * time.Second
 
 // describeDiverged counts and describes the transactions of this host that a primary lacks.
 func (rp *repairer) describeDiverged(ctx context.Context, own, primary database.History) (count int, what string) {
 	var times []string
-	most := "" // some of the daemon may be among them
+	most := "" // the count can include the daemon's own commits
 	for _, from := range divergence(own, primary) {
 		began := time.Now()
 		transactions := rp.dumpWAL(ctx, "Transaction", from)
@@ -43,25 +43,29 @@ func (rp *repairer) describeDiverged(ctx context.Context, own, primary database.
 	return len(times), fmt.Sprintf("%s%d transactions since %s", most, len(times), times[0])
 }
 
-// divergence returns where this host left the way of a primary, and where each of its timelines since then began.
+// divergence returns where this host's history left the primary's, and where each of its later
+// timelines began.
 func divergence(own, primary database.History) (begins []database.Position) {
-	way, other := append(slices.Clone(own.Forks), own.Position), append(slices.Clone(primary.Forks), primary.Position)
-	for i, f := range slices.Backward(way) {
-		if n := slices.IndexFunc(other, func(p database.Position) bool { return p.Timeline == f.Timeline }); n >= 0 {
+	history := append(slices.Clone(own.Forks), own.Position)
+	other := append(slices.Clone(primary.Forks), primary.Position)
+	for i, f := range slices.Backward(history) {
+		n := slices.IndexFunc(other, func(p database.Position) bool { return p.Timeline == f.Timeline })
+		if n >= 0 {
 			if other[n].Offset < f.Offset { // otherwise the primary has all of this timeline that is here
 				begins = slices.Insert(begins, 0, other[n])
 			}
 			return begins
 		}
 		if i > 0 {
-			begins = slices.Insert(begins, 0, database.Position{Timeline: f.Timeline, Offset: way[i-1].Offset})
+			begins = slices.Insert(begins, 0, database.Position{Timeline: f.Timeline, Offset: history[i-1].Offset})
 		}
 	}
 	return begins
 }
 
-// saveDivergedWAL keeps the WAL of the stopped server from where it left the way of a primary, and the history files. It returns the command that reads
-// it, "" if there is none. pg_rewind fails in that case, and if a part is missing: then a copy keeps all data.
+// saveDivergedWAL keeps the history files, and the WAL of the stopped server since it diverged from
+// the primary. It returns the command that reads this WAL, or "" if there is none. pg_rewind fails
+// if there is none or a part is missing: then a copy keeps all data.
 func (rp *repairer) saveDivergedWAL(own, primary database.History) (read string, err error) {
 	begins := divergence(own, primary)
 	if len(begins) == 0 {
@@ -71,7 +75,7 @@ func (rp *repairer) saveDivergedWAL(own, primary database.History) (read string,
 	var files []string
 	var kept string
 	err = rp.data.Owner.Do(func() (err error) {
-		files, err = walFilesSince(filepath.Join(rp.data.Path, "pg_wal"), fork.Offset)
+		files, err = walFilesSince(rp.data.walDir(), fork.Offset)
 		return err
 	})
 	if err == nil {
@@ -85,8 +89,9 @@ func (rp *repairer) saveDivergedWAL(own, primary database.History) (read string,
 	return read, nil
 }
 
-// walFilesSince returns the history files in a folder, and the WAL files of all timelines that end after a place.
-func walFilesSince(dir string, place uint64) (files []string, err error) {
+// walFilesSince returns the history files in a directory, and the WAL files of all timelines that
+// end after an offset.
+func walFilesSince(dir string, offset uint64) (files []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -100,7 +105,7 @@ func walFilesSince(dir string, place uint64) (files []string, err error) {
 		size := uint64(info.Size())
 		var timeline, high, low uint64
 		if n, _ := fmt.Sscanf(x.Name(), "%8X%8X%8X", &timeline, &high, &low); n == 3 { // also with .partial
-			if begin := high<<32 + low*size; begin+size > place && !isRecycled(file, begin) {
+			if begin := high<<32 + low*size; begin+size > offset && !isRecycled(file, begin) {
 				files = append(files, file)
 			}
 		} else if strings.HasSuffix(file, ".history") && size > 0 {
@@ -110,21 +115,23 @@ func walFilesSince(dir string, place uint64) (files []string, err error) {
 	return files, nil
 }
 
-// isRecycled reports whether a WAL file only waits to be used: its first page is not the one that its name says.
+// isRecycled reports whether a WAL segment only waits to be reused: its first page does not match
+// its name.
 func isRecycled(file string, begin uint64) bool {
-	place, err := pageAt(file, 0)
-	return err == nil && place != begin
+	offset, err := pageAt(file, 0)
+	return err == nil && offset != begin
 }
 
 // dumpWAL returns what pg_waldump prints about one kind of records, without the ends of long lines.
 func (rp *repairer) dumpWAL(ctx context.Context, kind string, from database.Position) string {
-	cmd := rp.install.command(ctx, "pg_waldump", "-p", rp.data.Path+"/pg_wal", "-t", fmt.Sprint(from.Timeline), "--rmgr="+kind, "-s", lsn(from.Offset))
+	cmd := rp.install.command(ctx, "pg_waldump", "-p", rp.data.Path+"/pg_wal", "-t", fmt.Sprint(from.Timeline),
+		"--rmgr="+kind, "-s", lsn(from.Offset))
 	out, err := cmd.StdoutPipe()
 	if err != nil || cmd.Start() != nil {
 		return ""
 	}
 	lines := truncateLines(out)
-	_ = cmd.Wait() // it ends with an error at the end of the log
+	_ = cmd.Wait() // it ends with an error at the end of the WAL
 	return lines
 }
 
@@ -145,8 +152,8 @@ func truncateLines(text io.Reader) string {
 	}
 }
 
-// commits returns the times of the commits in the output of pg_waldump, without those of the daemon. It commits empty messages,
-// to see whether the server and its replicas still write.
+// commits returns the times of the commits in the output of pg_waldump, without the daemon's own.
+// The daemon commits empty messages to test whether the server and its replicas still write.
 func commits(transactions, messages string) (times []string) {
 	number := func(line string) string {
 		_, after, _ := strings.Cut(line, "tx:")
@@ -155,7 +162,8 @@ func commits(transactions, messages string) (times []string) {
 	}
 	daemon := map[string]bool{}
 	for line := range strings.Lines(messages) {
-		if strings.Contains(line, `prefix "murakumo"`) || strings.Contains(line, "message size 0 bytes") { // the latter in PostgreSQL 13
+		// PostgreSQL 13 prints only the size.
+		if strings.Contains(line, `prefix "murakumo"`) || strings.Contains(line, "message size 0 bytes") {
 			daemon[number(line)] = true
 		}
 	}

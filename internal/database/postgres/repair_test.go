@@ -14,7 +14,7 @@ import (
 	"murakumo/internal/database/servertest"
 )
 
-// replace puts a script in the place of one of the server's programs. REAL in it is the folder with all of them.
+// replace puts a script in the place of one of the server's programs. REAL in it is the directory with all of them.
 func (s testServer) replace(t *testing.T, program, script string) {
 	t.Helper()
 	dir := t.TempDir()

@@ -9,25 +9,28 @@ import (
 	"time"
 )
 
-// applyQuery looks at the process that replays. While that waits for its next attempt, there is no receiver, and it reads its
-// settings before it starts one. The place comes last: it has to be as new as the rest.
+// applyQuery inspects the startup process, which replays the WAL. While that process waits for its
+// next attempt, there is no WAL receiver, and the process reads its settings before it starts one.
+// The offset comes last: it must be at least as new as the other columns.
 const applyQuery = `SELECT a.pid::text, coalesce(a.wait_event = 'RecoveryRetrieveRetryInterval', false)::text,
  coalesce(pg_last_wal_receive_lsn() <= pg_last_wal_replay_lsn(), false)::text,
  coalesce(a.wait_event_type IN ('Lock', 'BufferPin') OR a.wait_event LIKE 'RecoveryConflict%', false)::text, pg_last_wal_replay_lsn()::text
  FROM pg_stat_activity a WHERE a.backend_type = 'startup'`
 
-// terminateClients ends what clients do. The process that replays would wait for them for max_standby_streaming_delay as it was when that
-// wait began.
+// terminateClients ends all client transactions. The startup process would wait for them, for
+// max_standby_streaming_delay as it was when the wait began.
 const terminateClients = `SELECT count(pg_terminate_backend(pid))::text FROM pg_stat_activity WHERE backend_type = 'client backend' AND xact_start IS NOT NULL`
 
-// applied waits until a server without a receiver has applied its log, and returns how far that goes.
+// awaitApplied waits until a server without a WAL receiver has applied its WAL, and returns the
+// offset.
 //
-// The log of a primary that died often ends within a record, which is never applied. And after a restart, nothing is known
-// about what was received before. In both cases, everything is applied when the server has looked for more since the first
-// look here, and waits again. Each wait puts its process to sleep once, so two more sleeps before a look show that this is another wait. The same goes
-// for unread files of the log, which it has not received.
-func (c *session) applied(ctx context.Context, unread bool) (uint64, error) {
-	process, first := "", 0 // that waited, and its sleeps
+// The WAL of a primary that died often ends within a record, which is never applied. After a
+// restart, nothing is known about what was received before. And unread segments from the archive
+// were not received at all. In these cases, everything is applied when the server has searched for
+// more WAL since the first query here, and waits again. Each wait puts the startup process to sleep
+// once, so two more sleeps before a query show that this is another wait.
+func (c *session) awaitApplied(ctx context.Context, unread bool) (uint64, error) {
+	process, first := "", 0 // the startup process when it first waited, and its sleep count then
 	for {
 		slept := 0
 		if process != "" {
@@ -41,13 +44,15 @@ func (c *session) applied(ctx context.Context, unread bool) (uint64, error) {
 		if err != nil {
 			return 0, fmt.Errorf("wait until everything is applied: %w", err)
 		}
-		waits, hasAll, isBlocked := row[1] == "true", row[2] == "true", row[3] == "true"
+		waits := row[1] == "true"
+		hasAll := row[2] == "true" && !unread
+		isBlocked := row[3] == "true"
 		switch {
 		case isBlocked:
 			if _, err := c.row(ctx, terminateClients); err != nil {
 				return 0, err
 			}
-		case waits && (hasAll && !unread || slept >= 2):
+		case waits && (hasAll || slept >= 2):
 			return parseLSN(row[4])
 		case waits:
 			if process == "" {
@@ -56,7 +61,9 @@ func (c *session) applied(ctx context.Context, unread bool) (uint64, error) {
 					return 0, err
 				}
 			}
-			if _, err := c.row(ctx, "SELECT pg_reload_conf()"); err != nil { // wake it, so that it looks for more at once. It can need a second for that
+			// Wake the startup process, so that it searches for more WAL at once. That can take a
+			// second.
+			if _, err := c.row(ctx, "SELECT pg_reload_conf()"); err != nil {
 				return 0, err
 			}
 		}
@@ -68,15 +75,16 @@ func (c *session) applied(ctx context.Context, unread bool) (uint64, error) {
 	}
 }
 
-// fetchStallTimeout is how long a host that lacks transactions waits for the next one, before another host takes over. The one that
-// has them may have deleted that part of its log.
+// fetchStallTimeout is how long a host that lacks transactions waits for the next one, before
+// another host takes over. The source may have deleted that part of its WAL.
 const fetchStallTimeout = 5 * time.Second
 
-// awaitOffset waits until a server has applied its log up to a place.
-func (c *session) awaitOffset(ctx context.Context, place uint64) error {
+// awaitOffset waits until a server has applied its WAL up to an offset.
+func (c *session) awaitOffset(ctx context.Context, offset uint64) error {
 	last, since := "", time.Now()
 	for {
-		row, err := c.values(ctx, 2, fmt.Sprintf("SELECT concat(pg_last_wal_replay_lsn(), ' ', pg_last_wal_receive_lsn()), (pg_last_wal_replay_lsn() >= '%s')::text", lsn(place)))
+		row, err := c.values(ctx, 2,
+			fmt.Sprintf("SELECT concat(pg_last_wal_replay_lsn(), ' ', pg_last_wal_receive_lsn()), (pg_last_wal_replay_lsn() >= '%s')::text", lsn(offset)))
 		switch {
 		case err != nil:
 			return err

@@ -9,13 +9,13 @@ import (
 	"murakumo/internal/database"
 )
 
-// This file has the settings on which the promise about data rests. --adopt, each look, the examination and the table in docs/postgresql.md
-// follow from them.
+// This file has the settings on which the promise about data rests. --adopt, each poll, the
+// examination and the table in docs/postgresql.md follow from them.
 
 // requirement is a setting with the value that the promise needs.
 type requirement struct {
 	name, value string
-	accepts     func(value string) bool // other good values; nil: there are none
+	accepts     func(value string) bool // accepts other safe values; nil if there are none
 	guard       guard
 	reason      string // what happens with another value
 }
@@ -28,23 +28,87 @@ const (
 	byReload                 // a replica is not ready
 	forWrites                // a replica is not ready, and a primary has a problem
 	byOperator               // the examination names it
-	byReconcile              // Tend sets it again on a primary
-	bySyncGroup              // the rules compare it with their group, see [database.Status.Waits]
+	byReconcile              // Reconcile sets it again on a primary
+	bySyncGroup              // the rules compare it with their sync group, see [database.Status.SyncGroup]
 )
 
 var requirements = []requirement{
-	{"listen_addresses", "'*'", func(v string) bool { return strings.Contains(v, "0.0.0.0") }, byRestart, "other hosts and clients of the virtual IP cannot connect"},
-	{"wal_level", "replica", func(v string) bool { return v == "logical" }, byRestart, "no replica can follow"},
-	{"max_wal_senders", "10", func(v string) bool { return v != "0" }, byRestart, "no replica can connect"},
-	{"hot_standby", "on", nil, byRestart, "a replica cannot report its position"},
-	{"recovery_min_apply_delay", "0", nil, byReload, "its takeover waits, and that of another host, too, unless this one has confirms: false"},
-	{"default_transaction_read_only", "off", nil, forWrites, "clients cannot write on a primary"},
-	{"fsync", "on", nil, byOperator, "a power failure takes confirmed transactions, or damages the data"},
-	{"full_page_writes", "on", nil, byOperator, "a power failure can damage the data, and pg_rewind refuses to work"},
-	{"data_sync_retry", "off", nil, byOperator, "the server goes on after the disk has lost a write"},
-	{"synchronous_commit", "on", func(v string) bool { return v == "remote_apply" }, byOperator, "a commit is confirmed before the disk of a replica has it"},
-	{"restart_after_crash", "off", nil, byReconcile, "after a crash, clients see transactions that no replica has"},
-	{"synchronous_standby_names", "ANY …", nil, bySyncGroup, "commits wait for other replicas than a takeover asks"},
+	{
+		name:    "listen_addresses",
+		value:   "'*'",
+		accepts: func(v string) bool { return strings.Contains(v, "0.0.0.0") },
+		guard:   byRestart,
+		reason:  "other hosts and clients of the virtual IP cannot connect",
+	},
+	{
+		name:    "wal_level",
+		value:   "replica",
+		accepts: func(v string) bool { return v == "logical" },
+		guard:   byRestart,
+		reason:  "no replica can follow",
+	},
+	{
+		name:    "max_wal_senders",
+		value:   "10",
+		accepts: func(v string) bool { return v != "0" },
+		guard:   byRestart,
+		reason:  "no replica can connect",
+	},
+	{
+		name:   "hot_standby",
+		value:  "on",
+		guard:  byRestart,
+		reason: "a replica cannot report its position",
+	},
+	{
+		name:   "recovery_min_apply_delay",
+		value:  "0",
+		guard:  byReload,
+		reason: "its takeover waits, and that of another host, too, unless this one has confirms: false",
+	},
+	{
+		name:   "default_transaction_read_only",
+		value:  "off",
+		guard:  forWrites,
+		reason: "clients cannot write on a primary",
+	},
+	{
+		name:   "fsync",
+		value:  "on",
+		guard:  byOperator,
+		reason: "a power failure takes confirmed transactions, or damages the data",
+	},
+	{
+		name:   "full_page_writes",
+		value:  "on",
+		guard:  byOperator,
+		reason: "a power failure can damage the data, and pg_rewind refuses to work",
+	},
+	{
+		name:   "data_sync_retry",
+		value:  "off",
+		guard:  byOperator,
+		reason: "the server goes on after the disk has lost a write",
+	},
+	{
+		name:    "synchronous_commit",
+		value:   "on",
+		accepts: func(v string) bool { return v == "remote_apply" },
+		guard:   byOperator,
+		reason:  "a commit is confirmed before the disk of a replica has it",
+	},
+	{
+		name:   "restart_after_crash",
+		value:  "off",
+		guard:  byReconcile,
+		reason: "after a crash, clients see transactions that no replica has",
+	},
+	{
+		name:   "synchronous_standby_names",
+		value:  "ANY …",
+		guard:  bySyncGroup,
+		reason: "commits wait for other replicas than a takeover asks",
+	},
 }
 
 // action returns what PostgreSQL needs to use a new value.
@@ -79,22 +143,27 @@ func readingsOf(columns []string) readings {
 func (has readings) wrong(g guard) []requirement {
 	return slices.DeleteFunc(slices.Clone(requirements), func(r requirement) bool {
 		value := has[r.name]
-		return r.guard != g || value == strings.Trim(r.value, "'") || r.accepts != nil && r.accepts(value)
+		if r.guard != g {
+			return true
+		}
+		return value == strings.Trim(r.value, "'") || r.accepts != nil && r.accepts(value)
 	})
 }
 
-// mistakes returns the wrong settings with some guards, and what to do; "" if there are none.
+// mistakes returns the wrong settings with some guards, and what to do, or "" if there are none.
 func (has readings) mistakes(guards ...guard) string {
 	var all []string
 	for _, g := range guards {
 		for _, r := range has.wrong(g) {
-			all = append(all, fmt.Sprintf("%s = %s, so %s: set it to %s and %s PostgreSQL", r.name, has[r.name], r.reason, r.value, r.action()))
+			all = append(all,
+				fmt.Sprintf("%s = %s, so %s: set it to %s and %s PostgreSQL", r.name, has[r.name], r.reason, r.value, r.action()))
 		}
 	}
 	return joined(all...)
 }
 
-// wrongSettings asks a server for the requirements with a guard that it does not meet. Each comes with its value there and its file.
+// wrongSettings asks a server for the requirements with a guard that it does not meet. Each comes
+// with its value there and its file.
 func (c *session) wrongSettings(ctx context.Context, g guard) (wrong []requirement, found []database.Setting, err error) {
 	row, err := c.values(ctx, len(requirements), "SELECT "+requiredColumns())
 	if err != nil {
@@ -112,5 +181,5 @@ func (c *session) wrongSettings(ctx context.Context, g guard) (wrong []requireme
 	return wrong, found, nil
 }
 
-// rewindable is the condition of SQL that pg_rewind can know all changed pages.
+// rewindable is the SQL condition under which pg_rewind can know all changed pages.
 const rewindable = "current_setting('data_checksums') = 'on' OR current_setting('wal_log_hints') = 'on'"

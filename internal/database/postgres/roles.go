@@ -23,8 +23,8 @@ type roleManager struct {
 	local  *localConnector
 	access *accessRules
 
-	// created reports that the roles exist on this primary, or that reconcile has to retry.
-	// A promotion resets it.
+	// created reports that the roles exist on this primary, or that reconcile has to retry. A
+	// promotion resets it.
 	created  atomic.Bool
 	problems problem.Set // reported only while this host is the primary
 
@@ -37,11 +37,12 @@ type roleManager struct {
 // role is PostgreSQL's role for replication and repairs.
 const role = "murakumo"
 
-// localRole is a superuser without a password, for the daemon of this host. So a takeover needs neither the name of the first superuser nor a
-// line for it in pg_hba.conf: nobody could repair them while all servers are replicas.
+// localRole is a superuser without a password, for the daemon of this host. With it, a takeover
+// needs neither the name of the first superuser nor a line for it in pg_hba.conf: nobody could
+// repair them while all servers are replicas.
 const localRole = "murakumo_local"
 
-// ensure lets the daemons use a primary.
+// ensure claims a primary and creates the roles, so that the daemons can use it.
 func (ro *roleManager) ensure(ctx context.Context, c *session) error {
 	if _, err := ro.access.claim(ctx); err != nil || ro.created.Load() {
 		return err
@@ -49,19 +50,21 @@ func (ro *roleManager) ensure(ctx context.Context, c *session) error {
 	return ro.create(ctx, c)
 }
 
-// create makes the roles of the daemons. The password may belong to an earlier key. The message tells a later repair that no client
-// committed this.
+// create creates or resets the daemons' roles. The stored password may belong to an earlier key.
+// The logical message shows a later repair that no client made this commit.
 func (ro *roleManager) create(ctx context.Context, c *session) error {
 	if err := c.lockSettings(ctx); err != nil {
 		return err
 	}
-	// Rules for passwords can refuse a verifier, or a password that the role has had. So one that is right is not set again.
+	// Password rules can refuse a verifier, or a password that the role has had. So a correct
+	// password is not set again.
 	stored, err := c.row(ctx, rolesQuery)
 	if err != nil {
 		return fmt.Errorf("read the role %s: %w", role, err)
 	}
 	setPassword := ""
-	if password := passwordOf(ro.opts.Keys()[0]); len(stored) < 2 || !isStoredAs(password, stored[1]) {
+	password := passwordOf(ro.opts.Keys()[0])
+	if len(stored) < 2 || !isStoredAs(password, stored[1]) {
 		setPassword = " PASSWORD " + quote(verifier(password, []byte(rand.Text())))
 	}
 	const forever = " CONNECTION LIMIT -1 VALID UNTIL 'infinity'"
@@ -84,23 +87,25 @@ func (ro *roleManager) create(ctx context.Context, c *session) error {
 	return nil
 }
 
-// passwordOf returns the password of the role for replication that follows from a key of the cluster.
+// passwordOf derives the password of the replication role from a key of the cluster.
 func passwordOf(key string) string {
 	return hex.EncodeToString(database.Secret(key, "postgres replication")[:16])
 }
 
-// rolesQuery returns whether the roles of the daemons are as create has made them, and the stored form of the password.
+// rolesQuery returns whether the roles of the daemons are as create has made them, and the stored
+// form of the password.
 const rolesQuery = `SELECT (r.rolcanlogin AND r.rolreplication AND r.rolconnlimit = -1 AND coalesce(r.rolvaliduntil, 'infinity') = 'infinity'
   AND has_database_privilege(r.oid, 'postgres', 'CONNECT') AND l.rolcanlogin AND l.rolsuper)::text, coalesce(r.rolpassword, '')
  FROM pg_authid r, pg_authid l WHERE r.rolname = '` + role + `' AND l.rolname = '` + localRole + `'`
 
-// recreateInterval is the time between two attempts to make the roles again with one key. Something can forbid it, such as rules for passwords.
+// recreateInterval is the time between two attempts to create the roles again with the same key.
+// Password rules, for example, can make the attempts fail.
 const recreateInterval = time.Minute
 
-// reconcile makes the roles of a primary again if somebody has changed them, or if the cluster has another key. Otherwise a replica that
-// connects again would be refused.
-func (ro *roleManager) reconcile(ctx context.Context, view *session) error {
-	row, err := view.row(ctx, rolesQuery)
+// reconcile makes the roles of a primary again if somebody has changed them, or if the cluster has
+// another key. Otherwise a replica that connects again would be refused.
+func (ro *roleManager) reconcile(ctx context.Context, pollConn *session) error {
+	row, err := pollConn.row(ctx, rolesQuery)
 	password := passwordOf(ro.opts.Keys()[0])
 	stored := strings.Join(row, " ") + " " + password
 	switch {
@@ -114,14 +119,16 @@ func (ro *roleManager) reconcile(ctx context.Context, view *session) error {
 	if password == ro.recreatedWith && time.Since(ro.recreatedAt) < recreateInterval {
 		return nil
 	}
-	ro.recreatedAt, ro.recreatedWith = time.Now(), password
+	ro.recreatedAt = time.Now()
+	ro.recreatedWith = password
 	ro.opts.Log.Info("database: making the roles of the daemons again", "alias", ro.opts.Alias)
 	err = ro.local.withSession(ctx, func(c *session) error { return ro.create(ctx, c) })
 	ro.report(err)
 	return err
 }
 
-// verifier returns the form in which PostgreSQL stores a password (RFC 5803). Nobody can log in with it.
+// verifier returns the form in which PostgreSQL stores a password (RFC 5803). Nobody can log in
+// with it.
 func verifier(password string, salt []byte) string {
 	const iterations = 4096                                                      // PostgreSQL's default
 	salted, _ := pbkdf2.Key(sha256.New, password, salt, iterations, sha256.Size) // it refuses only other sizes
@@ -131,7 +138,8 @@ func verifier(password string, salt []byte) string {
 		return h.Sum(nil)
 	}
 	stored, encode := sha256.Sum256(key("Client Key")), base64.StdEncoding.EncodeToString
-	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", iterations, encode(salt), encode(stored[:]), encode(key("Server Key")))
+	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s",
+		iterations, encode(salt), encode(stored[:]), encode(key("Server Key")))
 }
 
 // isStoredAs reports whether PostgreSQL has stored a password in this form.
@@ -142,10 +150,12 @@ func isStoredAs(password, stored string) bool {
 	return err == nil && stored == verifier(password, salt)
 }
 
-// report notes whether the primary has the roles with which other daemons log in.
+// report records whether the roles could be created, as a problem and in the log.
 func (ro *roleManager) report(err error) {
-	ro.problems.Report(err != nil, database.Undone.With(database.Chore{Alias: ro.opts.Alias, Task: "make the roles for the replicas", Error: err}))
+	chore := database.Chore{Alias: ro.opts.Alias, Task: "make the roles for the replicas", Error: err}
+	ro.problems.Report(err != nil, database.Undone.With(chore))
 	if err != nil {
-		ro.opts.Log.Warn("database: could not make the roles of the daemons", "alias", ro.opts.Alias, "error", err, "problem", database.Undone.Code)
+		ro.opts.Log.Warn("database: could not make the roles of the daemons",
+			"alias", ro.opts.Alias, "error", err, "problem", database.Undone.Code)
 	}
 }

@@ -1,8 +1,8 @@
 // Package postgres lets package database use a PostgreSQL server on this host. It decides nothing.
 //
-// The daemon runs as root. It talks to the server through its Unix socket as the owner of the data folder, and runs
-// PostgreSQL's own programs as that user. Settings are changed by ALTER SYSTEM, or in postgresql.auto.conf while the server
-// is stopped or refuses that.
+// The daemon runs as root. It talks to the server through its Unix socket as the owner of the data
+// directory, and runs PostgreSQL's own programs as that user. Settings are changed by ALTER SYSTEM,
+// or in postgresql.auto.conf while the server is stopped or refuses that.
 package postgres
 
 import (
@@ -80,7 +80,9 @@ func (s *Server) Follow(ctx context.Context, own database.PositionReport, from d
 }
 
 // Fetch makes a halted server follow another replica until it has reached that replica's position.
-func (s *Server) Fetch(ctx context.Context, own database.PositionReport, from database.Source) (database.PositionReport, error) {
+func (s *Server) Fetch(
+	ctx context.Context, own database.PositionReport, from database.Source,
+) (database.PositionReport, error) {
 	return s.follower.fetch(ctx, own, from)
 }
 
@@ -115,7 +117,9 @@ func (s *Server) Kill() error {
 }
 
 // Repair removes the transactions that a primary lacks, and keeps their WAL.
-func (s *Server) Repair(ctx context.Context, from database.Source) (r database.PositionReport, discarded string, err error) {
+func (s *Server) Repair(
+	ctx context.Context, from database.Source,
+) (r database.PositionReport, discarded string, err error) {
 	return s.repairer.repair(ctx, from)
 }
 
@@ -150,8 +154,8 @@ func (s *Server) Examine(ctx context.Context) (database.Examination, error) {
 	return s.examiner.examine(ctx)
 }
 
-// Copy replaces the data by those of a primary. Earlier data are kept aside. If the server does not start with a complete copy, it returns
-// [database.ErrCopied].
+// Copy replaces the data with a copy of a primary's data. Earlier data are kept aside. If the
+// server does not start with a complete copy, Copy returns [database.ErrCopyDoesNotStart].
 func (s *Server) Copy(ctx context.Context, from database.Source) (r database.PositionReport, err error) {
 	if !s.preflight.copiesConfig() {
 		_, err = s.access.claim(ctx) // while nothing has changed yet
@@ -166,7 +170,8 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Pos
 	s.follower.forgetSource()
 	s.slotCopier.queueAll(ctx, from)
 	if err := s.copier.markArchived(ctx, from); err != nil {
-		s.Log.Warn("database: if this host becomes the primary, it archives a file again that the archive may refuse", "alias", s.Alias, "error", err)
+		s.Log.Warn("database: if this host becomes the primary, it archives a file again that the archive may refuse",
+			"alias", s.Alias, "error", err)
 	}
 	if r, err = s.halter.halt(ctx); err != nil {
 		return r, fmt.Errorf("%w: %w", database.ErrCopyDoesNotStart, err)
@@ -177,7 +182,8 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Pos
 // Receive is the part of a copy that can outlive the daemon. When it returns nil, the data count.
 func (s *Server) Receive(ctx context.Context, from database.Source) error {
 	if s.install.programs == "" { // a worker begins here
-		if _, err := s.Poll(ctx); s.install.programs == "" {
+		_, err := s.Poll(ctx)
+		if s.install.programs == "" {
 			return err
 		}
 	}
@@ -196,7 +202,8 @@ func (s *Server) Choose(ctx context.Context, _ string) error {
 	return s.backup.choose(st.Timeline)
 }
 
-// Shutdown is part of [database.Restartable], as is RestartDue.
+// Shutdown stops the server with a fast shutdown. It is part of [database.Restartable], as is
+// RestartDue.
 func (s *Server) Shutdown(ctx context.Context) error { return s.process.stop(ctx, syscall.SIGINT) }
 
 // pendingQuery returns the settings that wait for a restart. Reading the files marks them in this
@@ -217,10 +224,11 @@ func (s *Server) RestartDue(ctx context.Context) (due string, err error) {
 // Wait returns when the server has ended, or ctx is done.
 func (s *Server) Wait(ctx context.Context) { service.Wait(ctx, s.process.pid) }
 
-// ProbeDisk writes to the log and to the data folder, and waits for no replica.
+// ProbeDisk writes to the WAL and to the data directory, and waits for no replica.
 //
-// The log is written to files that exist already, so a full disk shows only in a new file. The server writes that one: root
-// may use space that it may not. Then the file is deleted, so that others can take the space before the next attempt.
+// The WAL is written to files that exist already, so a full disk shows only in a new file. The
+// server writes that one: root may use space that it may not. Then the file is deleted, so that
+// others can take the space before the next attempt.
 func (s *Server) ProbeDisk(ctx context.Context) error {
 	c, err := s.local.connect(ctx)
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
@@ -248,7 +256,7 @@ func (s *Server) Problems(primary bool) []problem.Problem {
 // Discarded returns how many transactions Repair has removed since the daemon started.
 func (s *Server) Discarded() uint64 { return s.repairer.discarded.Load() }
 
-// Close waits for what goes on, and closes the connection of Look.
+// Close closes the connection of Poll, and waits for the background work.
 func (s *Server) Close() {
 	s.poll.mu.Lock()
 	if s.slotCopier.cancelRound != nil {

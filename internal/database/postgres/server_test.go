@@ -43,8 +43,8 @@ func (s testServer) SQL(ctx context.Context, statement string) ([]string, error)
 	return c.row(ctx, statement)
 }
 
-// tended looks at the server and tends it, as the driver does.
-func (s testServer) tended(t *testing.T) (database.Status, error) {
+// reconciled polls and reconciles the server, as the runner does.
+func (s testServer) reconciled(t *testing.T) (database.Status, error) {
 	defer s.Reconcile(t.Context())
 	return s.Poll(t.Context())
 }
@@ -121,7 +121,7 @@ func newSingleOf(t *testing.T, programs string) testServer {
 	return testServer{s}
 }
 
-// newServer returns a server with its configuration outside of the data folder, as on Debian.
+// newServer returns a server with its configuration outside of the data directory, as on Debian.
 func newServer(t *testing.T, dir string, self netip.Addr, hasData bool, port string) *Server {
 	return newServerOf(t, *programs, dir, self, hasData, port)
 }
@@ -142,7 +142,7 @@ func newServerOf(t *testing.T, programs, dir string, self netip.Addr, hasData bo
 	}
 	for _, d := range []string{data, config, sockets} {
 		if d == data && !hasData && self.As4()[3] > 2 {
-			continue // somebody has put the data aside, with their folder
+			continue // somebody has put the data aside, with their directory
 		}
 		if err := os.Mkdir(d, 0o700); err != nil {
 			t.Fatal(err)

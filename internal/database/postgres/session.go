@@ -18,9 +18,10 @@ import (
 // session is a connection to a server. Only open makes one.
 type session struct {
 	conn   *pgconn.PgConn
-	server int    // its process, if it runs on this host
-	end    uint64 // see whole
-	// warned reports that the server has sent a warning. It does so only if client_min_messages is changed.
+	server int    // the postmaster's PID, if the server runs on this host
+	end    uint64 // the WAL end that the last poll saw, see flushedRecordEnd
+	// warned reports that the server has sent a warning. It does so only if client_min_messages is
+	// changed.
 	warned bool
 }
 
@@ -29,35 +30,49 @@ type purpose int
 
 const (
 	forSQL       purpose = iota
-	forControl           // SQL and the commands of replication
+	forControl           // SQL and replication commands
 	forPolling           // like forControl, but it only reads, and has the default_transaction_read_only of clients
 	forFollowing         // the login of a replica, which runs no SQL
 )
 
-// needed are the settings that the first statement of a session depends on. Those of the login win over those of a database or a role.
-var needed = map[string]string{
-	"role": "none", "search_path": "", "local_preload_libraries": "", "client_encoding": "SQL_ASCII", "standard_conforming_strings": "on",
-	"default_transaction_read_only": "off", "default_transaction_isolation": "read committed", // a replica refuses serializable
-	"application_name": "murakumo", "client_min_messages": "error", "statement_timeout": "0", "lock_timeout": "0",
+// loginSettings are the settings that the first statement of a session depends on. Settings of the
+// login win over settings of a database or a role.
+var loginSettings = map[string]string{
+	"role":                          "none",
+	"search_path":                   "",
+	"local_preload_libraries":       "",
+	"client_encoding":               "SQL_ASCII",
+	"standard_conforming_strings":   "on",
+	"default_transaction_read_only": "off",
+	"default_transaction_isolation": "read committed", // a replica refuses serializable
+	"application_name":              "murakumo",
+	"client_min_messages":           "error",
+	"statement_timeout":             "0",
+	"lock_timeout":                  "0",
 }
 
-// resetSettingsQuery gives its default to each other setting that the owner of a database or a role has chosen.
-// The look reads no value of ALTER ROLE ALL, either: its session would keep that after a RESET.
+// resetSettingsQuery resets every other setting that the owner of a database or a role has chosen.
+// It also resets default_transaction_read_only from ALTER ROLE ALL: the poll's session would keep
+// that value after the operator's RESET.
 const resetSettingsQuery = `SELECT count(set_config(name, boot_val, false)) FROM pg_settings
  WHERE EXISTS (SELECT FROM pg_db_role_setting) AND context = 'user'
  AND (source IN ('database', 'user', 'database user') OR source = 'global' AND name = 'default_transaction_read_only')`
 
-// suppressStatementLog keeps the statements of a session out of the log of the server. Only a superuser may set that.
+// suppressStatementLog keeps the statements of a session out of the server log. Only a superuser
+// may set that.
 const suppressStatementLog = `SET log_statement = none; SET log_min_error_statement = panic; SET log_min_duration_statement = -1;
  SET log_min_duration_sample = -1; SET log_transaction_sample_rate = 0; `
 
-// maxRow is the size in bytes of the largest row that the daemon accepts. The largest ones have the files of a replication slot.
+// maxRow is the size in bytes of the largest row that the daemon accepts. The largest rows carry
+// the files of a replication slot.
 const maxRow = 128 << 20
 
-// open connects to a server. The session has nothing that the owner of a database or a role has set.
+// open connects to a server. The session has nothing that the owner of a database or a role has
+// set.
 func open(ctx context.Context, cfg *pgconn.Config, use purpose) (c *session, err error) {
 	c = &session{}
-	cfg.RuntimeParams = maps.Clone(needed) // also drops what libpq knows about keepalives, which would be settings of the server here
+	// This also drops libpq's keepalive parameters, which would be sent as settings of the server.
+	cfg.RuntimeParams = maps.Clone(loginSettings)
 	switch use {
 	case forPolling:
 		delete(cfg.RuntimeParams, "default_transaction_read_only")
@@ -68,7 +83,8 @@ func open(ctx context.Context, cfg *pgconn.Config, use purpose) (c *session, err
 		cfg.RuntimeParams["replication"] = "true"
 	}
 	cfg.OnNotice = func(*pgconn.PgConn, *pgconn.Notice) { c.warned = true }
-	if c.conn, err = pgconn.ConnectConfig(ctx, cfg); err != nil {
+	c.conn, err = pgconn.ConnectConfig(ctx, cfg)
+	if err != nil {
 		return nil, err
 	}
 	c.conn.Frontend().SetMaxBodyLen(maxRow)
@@ -93,7 +109,8 @@ func (c *session) resetForeignSettings(ctx context.Context) error {
 
 func (c *session) isSuperuser() bool { return c.conn.ParameterStatus("is_superuser") == "on" }
 
-// isRecovering reports whether a server refused a connection because it still reads its log, or shuts down.
+// isRecovering reports whether a server refused a connection because it still reads its WAL, or
+// shuts down.
 func isRecovering(err error) bool {
 	refused, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && refused.Code == "57P03" // cannot_connect_now
@@ -110,7 +127,8 @@ func (c *session) row(ctx context.Context, sql string) (row []string, err error)
 	results := c.conn.Exec(ctx, sql)
 	for results.NextResult() {
 		rows := results.ResultReader()
-		if row = nil; rows.NextRow() {
+		row = nil
+		if rows.NextRow() {
 			for _, v := range rows.Values() {
 				row = append(row, string(v))
 			}
@@ -126,7 +144,7 @@ func (c *session) row(ctx context.Context, sql string) (row []string, err error)
 	return row, nil
 }
 
-// values returns the first n values of that row, or an error.
+// values runs statements and returns the first n values of the last one's first row, or an error.
 func (c *session) values(ctx context.Context, n int, sql string) ([]string, error) {
 	row, err := c.row(ctx, sql)
 	if err == nil && len(row) < n {
@@ -152,16 +170,17 @@ func (c *session) until(ctx context.Context, what, sql string) error {
 	})
 }
 
-// quote returns a text as a literal of SQL. The commands of replication rule out parameters.
+// quote returns a text as an SQL literal. Replication connections do not support parameters.
 func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
-// quoteName returns a text as an identifier of SQL.
+// quoteName returns a text as an SQL identifier.
 func quoteName(text string) string { return `"` + strings.ReplaceAll(text, `"`, `""`) + `"` }
 
 // isRefused reports whether a server works, but not for this role or this database.
 func isRefused(err error) bool {
 	refused, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && len(refused.Code) == 5 && slices.Contains([]string{"28", "3D", "42"}, refused.Code[:2]) // login, database, rights
+	// The classes of SQLSTATE for a refused login, a missing database and missing rights.
+	return ok && len(refused.Code) == 5 && slices.Contains([]string{"28", "3D", "42"}, refused.Code[:2])
 }
 
 // decode reads the one value of a query as JSON.

@@ -22,8 +22,9 @@ type settingsEditor struct {
 // settingsLock is the number of an advisory lock: "murakumo".
 const settingsLock = "7887336085149543791"
 
-// lockSettings lets one session at a time change settings, until it ends. When a call has been given up, the server can still carry out its last
-// statement, and would undo what the next call has changed.
+// lockSettings lets one session at a time change settings, until that session ends. After a call
+// has been abandoned, the server can still run its last statement, which would undo the change of
+// the next call.
 func (c *session) lockSettings(ctx context.Context) error {
 	if _, err := c.row(ctx, "SELECT pg_advisory_lock("+settingsLock+")"); err != nil {
 		return fmt.Errorf("wait until PostgreSQL has ended an earlier change of its settings: %w", err)
@@ -31,18 +32,21 @@ func (c *session) lockSettings(ctx context.Context) error {
 	return nil
 }
 
-// set changes settings, given as names and values, so that they survive a restart. It returns when all processes of the server have been told.
+// set changes settings, given as pairs of name and value, so that they survive a restart. It
+// returns when all processes of the server have been signalled.
 func (se *settingsEditor) set(ctx context.Context, c *session, settings ...string) error {
 	var written, used []string
 	for i := 0; i < len(settings); i += 2 {
 		name, value := quote(settings[i]), quote(settings[i+1])
-		written = append(written, "coalesce((SELECT setting FROM files WHERE name = "+name+" ORDER BY seqno DESC LIMIT 1) = "+value+", false)::text")
+		written = append(written,
+			"coalesce((SELECT setting FROM files WHERE name = "+name+" ORDER BY seqno DESC LIMIT 1) = "+value+", false)::text")
 		used = append(used, "current_setting("+name+") = "+value)
 	}
 	if err := c.lockSettings(ctx); err != nil {
 		return err
 	}
-	row, err := c.values(ctx, len(written), "WITH files AS MATERIALIZED (SELECT * FROM pg_file_settings) SELECT "+strings.Join(written, ", "))
+	row, err := c.values(ctx, len(written),
+		"WITH files AS MATERIALIZED (SELECT * FROM pg_file_settings) SELECT "+strings.Join(written, ", "))
 	if err != nil {
 		return fmt.Errorf("read settings: %w", err)
 	}
@@ -60,13 +64,15 @@ func (se *settingsEditor) set(ctx context.Context, c *session, settings ...strin
 	if err := se.process.awaitReload(ctx); err != nil {
 		return fmt.Errorf("wait until PostgreSQL reads its settings: %w", err)
 	}
-	if row, err = c.values(ctx, 1, "SELECT ("+strings.Join(used, " AND ")+")::text"); err != nil || row[0] == "true" {
+	row, err = c.values(ctx, 1, "SELECT ("+strings.Join(used, " AND ")+")::text")
+	if err != nil || row[0] == "true" {
 		return err
 	}
-	return se.explain(ctx, c, errors.New("PostgreSQL does not use its new settings: look for an error in postgresql.conf"))
+	return se.explain(ctx, c,
+		errors.New("PostgreSQL does not use its new settings: look for an error in postgresql.conf"))
 }
 
-// explain returns the mistake in the configuration because of which a change has failed, or the error of that change if there is none.
+// explain returns the configuration mistake that made a change fail, or err if there is no mistake.
 func (se *settingsEditor) explain(ctx context.Context, c *session, err error) error {
 	if mistake, _ := se.validator.wrongSetting(ctx, c); mistake != "" {
 		return errors.New(mistake)
@@ -74,12 +80,16 @@ func (se *settingsEditor) explain(ctx context.Context, c *session, err error) er
 	return err
 }
 
-// alter writes a setting into the file of ALTER SYSTEM, or removes it if there is no value. allow_alter_system = off is for servers whose settings are those of
-// a program. This is one, so it writes the file itself then.
+// alter writes a setting with ALTER SYSTEM, or removes it if there is no value. allow_alter_system
+// = off is meant for servers whose settings a program manages. The daemon is such a program, so it
+// then writes the file itself.
 func (se *settingsEditor) alter(ctx context.Context, c *session, name string, value ...string) error {
-	statement, lines := "ALTER SYSTEM RESET "+quoteName(name), []string(nil)
+	statement := "ALTER SYSTEM RESET " + quoteName(name)
+	var lines []string
 	for _, v := range value {
-		statement, lines = "ALTER SYSTEM SET "+quoteName(name)+" = "+quote(v), []string{name + " = " + quote(strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(v))}
+		statement = "ALTER SYSTEM SET " + quoteName(name) + " = " + quote(v)
+		escaped := strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(v)
+		lines = []string{name + " = " + quote(escaped)}
 	}
 	if strings.HasPrefix(name, markPrefix) { // ALTER SYSTEM refuses a name that the session does not know
 		if _, err := c.row(ctx, "SELECT set_config("+quote(name)+", "+quote(strings.Join(value, ""))+", false)"); err != nil {
@@ -99,31 +109,36 @@ func (se *settingsEditor) alter(ctx context.Context, c *session, name string, va
 	return se.writeAutoConf(func(other string) bool { return other == name }, lines)
 }
 
-// apply writes such names and values into the file of a running server. They count after a reload.
+// apply writes pairs of name and value into postgresql.auto.conf of a running server. The value ""
+// removes a line. The changes take effect with the next reload.
 func (se *settingsEditor) apply(ctx context.Context, c *session, changes []string) error {
 	for pair := range slices.Chunk(changes, 2) {
-		if err := se.alter(ctx, c, pair[0], slices.DeleteFunc(pair[1:], func(v string) bool { return v == "" })...); err != nil {
+		value := slices.DeleteFunc(pair[1:], func(v string) bool { return v == "" })
+		if err := se.alter(ctx, c, pair[0], value...); err != nil {
 			return fmt.Errorf("take back %s: %w", pair[0], err)
 		}
 	}
 	return nil
 }
 
-// applyStopped does the same for a stopped server.
+// applyStopped writes pairs of name and value into postgresql.auto.conf of a stopped server. The
+// value "" removes a line.
 func (se *settingsEditor) applyStopped(changes []string) error {
 	if len(changes) == 0 {
 		return nil
 	}
 	var names, lines []string
 	for pair := range slices.Chunk(changes, 2) {
-		if names = append(names, pair[0]); pair[1] != "" {
+		names = append(names, pair[0])
+		if pair[1] != "" {
 			lines = append(lines, pair[0]+" = "+quote(pair[1]))
 		}
 	}
 	return se.writeAutoConf(func(name string) bool { return slices.Contains(names, name) }, lines)
 }
 
-// readAutoConf returns none if the file is closed: wrongSetting names that.
+// readAutoConf returns the settings in postgresql.auto.conf, or none if the file is unreadable:
+// wrongSetting reports that.
 func (se *settingsEditor) readAutoConf() autoSettings {
 	text, _ := se.data.Owner.Read(se.data.autoConf())
 	all := autoSettings{}
@@ -135,7 +150,8 @@ func (se *settingsEditor) readAutoConf() autoSettings {
 	return all
 }
 
-// writeAutoConf replaces settings in the file of ALTER SYSTEM by others.
+// writeAutoConf removes the settings that isOld selects from postgresql.auto.conf, and appends the
+// lines next.
 func (se *settingsEditor) writeAutoConf(isOld func(name string) bool, next []string) error {
 	file := se.data.autoConf()
 	if closed := se.data.Owner.Closed(file); closed != "" {
@@ -145,23 +161,26 @@ func (se *settingsEditor) writeAutoConf(isOld func(name string) bool, next []str
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	lines := slices.DeleteFunc(strings.Split(strings.TrimRight(string(text), "\n"), "\n"), func(line string) bool {
+	lines := strings.Split(strings.TrimRight(string(text), "\n"), "\n")
+	lines = slices.DeleteFunc(lines, func(line string) bool {
 		name, _, _ := strings.Cut(line, "=")
 		return isOld(strings.TrimSpace(name))
 	})
 	return se.data.Write(file, strings.Join(append(lines, next...), "\n")+"\n")
 }
 
-// restoreSettingsPattern are the settings that a restored backup leaves behind. With a target, a replica would stop in the middle of the log, or become a primary by
-// itself, and a command such as that of Barman would run at each takeover. They are removed, not emptied: PostgreSQL refuses an empty target beside that of
-// the next restore.
+// restoreSettingsPattern matches the settings that a restored backup leaves behind. With a recovery
+// target, a replica would stop in the middle of the WAL, or promote itself. A recovery_end_command,
+// such as Barman's, would run at each takeover. They are removed, not emptied: PostgreSQL refuses
+// an empty target beside the target of the next restore.
 const restoreSettingsPattern = "^recovery_(target|end_command)"
 
 var isRestoreSetting = regexp.MustCompile(restoreSettingsPattern).MatchString
 
-// removeRestoreSettings removes them from a running server.
+// removeRestoreSettings removes the settings that a restored backup has left from a running server.
 func (se *settingsEditor) removeRestoreSettings(ctx context.Context, c *session) error {
-	row, err := c.values(ctx, 1, `SELECT coalesce(string_agg(DISTINCT name, ' '), '') FROM pg_file_settings WHERE name ~ '`+restoreSettingsPattern+`' AND sourcefile LIKE '%/postgresql.auto.conf'`)
+	row, err := c.values(ctx, 1,
+		`SELECT coalesce(string_agg(DISTINCT name, ' '), '') FROM pg_file_settings WHERE name ~ '`+restoreSettingsPattern+`' AND sourcefile LIKE '%/postgresql.auto.conf'`)
 	if err != nil {
 		return fmt.Errorf("read what a restored backup has left: %w", err)
 	}
@@ -173,10 +192,11 @@ func (se *settingsEditor) removeRestoreSettings(ctx context.Context, c *session)
 	return nil
 }
 
-// reconcileRequired gives a primary the values back that somebody has changed.
+// reconcileRequired restores the required settings of a primary that somebody has changed.
 func (se *settingsEditor) reconcileRequired(ctx context.Context, has readings) (err error) {
 	for _, r := range has.wrong(byReconcile) {
-		err = errors.Join(err, se.local.withSession(ctx, func(c *session) error { return se.set(ctx, c, r.name, r.value) }))
+		restore := func(c *session) error { return se.set(ctx, c, r.name, r.value) }
+		err = errors.Join(err, se.local.withSession(ctx, restore))
 	}
 	return err
 }

@@ -14,7 +14,7 @@ import (
 	"murakumo/internal/database"
 )
 
-// This file asks PostgreSQL what its configuration files say.
+// This file asks PostgreSQL for the content of its configuration files.
 
 // filesQuery returns the lines of the configuration in their order, and the defaults of the limits.
 // A name counts if it belongs to the server or to an extension: any other word can be a secret.
@@ -24,9 +24,10 @@ var filesQuery = `SELECT coalesce(json_agg(json_build_object('name', lower(f.nam
  (SELECT json_object_agg(name, boot_val) FROM pg_settings WHERE name = ANY ('{` + strings.Join(limits, ",") + `}'))::text
  FROM pg_file_settings AS f LEFT JOIN pg_settings AS s ON lower(s.name) = lower(f.name)`
 
-// files is what the configuration says.
-type files struct {
-	// below has the settings of postgresql.conf and its includes, and above those of ALTER SYSTEM, which win.
+// configFiles is the content of the configuration files.
+type configFiles struct {
+	// below has the settings of postgresql.conf and its includes. above has the settings of ALTER
+	// SYSTEM, which win.
 	below, above map[string]database.Choice
 	auto         autoSettings
 	defaults     map[string]string // of the limits
@@ -34,13 +35,17 @@ type files struct {
 
 var errUnparsed = errors.New("PostgreSQL cannot read all of its configuration")
 
-func (se *settingsEditor) readFiles(ctx context.Context, c *session) (files, error) {
-	f := files{below: map[string]database.Choice{}, above: map[string]database.Choice{}, auto: se.readAutoConf()}
+func (se *settingsEditor) readFiles(ctx context.Context, c *session) (configFiles, error) {
+	f := configFiles{
+		below: map[string]database.Choice{},
+		above: map[string]database.Choice{},
+		auto:  se.readAutoConf(),
+	}
 	row, err := c.values(ctx, 3, filesQuery)
 	if err != nil {
-		return files{}, fmt.Errorf("read the configuration: %w", err)
+		return configFiles{}, fmt.Errorf("read the configuration: %w", err)
 	} else if row[1] == "true" {
-		return files{}, errUnparsed
+		return configFiles{}, errUnparsed
 	}
 	var lines []database.Choice
 	err = errors.Join(json.Unmarshal([]byte(row[0]), &lines), json.Unmarshal([]byte(row[2]), &f.defaults))
@@ -55,22 +60,24 @@ func (se *settingsEditor) readFiles(ctx context.Context, c *session) (files, err
 }
 
 // chosen returns the settings as they would be without the daemon.
-func (f files) chosen() map[string]database.Choice {
+func (f configFiles) chosen() map[string]database.Choice {
 	all := maps.Clone(f.below)
 	for name, line := range f.above {
 		replaced, isOwn := f.auto.own(name)
 		if isOwn {
 			line.Value = replaced
 		}
-		if (!isOwn || replaced != "") && !slices.Contains(ownSettings, name) && !strings.HasPrefix(name, markPrefix) {
+		hasOperatorValue := !isOwn || replaced != ""
+		if hasOperatorValue && !slices.Contains(ownSettings, name) && !strings.HasPrefix(name, markPrefix) {
 			all[name] = line
 		}
 	}
 	return all
 }
 
-// wanted returns the value that a setting would have without the daemon; "": a default that is not known here.
-func (f files) wanted(name string) string {
+// wanted returns the value that a setting would have without the daemon, or "" for an unknown
+// default.
+func (f configFiles) wanted(name string) string {
 	if line, isSet := f.chosen()[name]; isSet {
 		return line.Value
 	}
@@ -88,7 +95,7 @@ var mayDiffer = regexp.MustCompile(strings.Join([]string{
 }, "|")).MatchString
 
 // compared returns the settings that should be the same on all hosts.
-func (f files) compared(key string) database.Settings {
+func (f configFiles) compared(key string) database.Settings {
 	all := f.chosen()
 	maps.DeleteFunc(all, func(name string, _ database.Choice) bool { return mayDiffer(name) })
 	return database.NewSettings(key, all)

@@ -84,7 +84,7 @@ func TestInstalledNeed(t *testing.T) {
 	}
 }
 
-// TestFilesElsewhere: included files name the data folder and pg_hba.conf, as under Patroni.
+// TestFilesElsewhere: included files name the data directory and pg_hba.conf, as under Patroni.
 func TestFilesElsewhere(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)

@@ -23,7 +23,7 @@ func TestKeep(t *testing.T) {
 		3 << 30: {"wal_keep_size", "3GB"}, 820 << 20: {"wal_keep_size", "820MB"},
 		0: nil, // the disk is full, or does not tell its size
 	} {
-		if got := keep(size); !slices.Equal(got, want) {
+		if got := walKeepPair(size); !slices.Equal(got, want) {
 			t.Errorf("%d bytes: %q, want %q", size, got, want)
 		}
 	}

@@ -15,16 +15,18 @@ import (
 	"sync"
 )
 
-// This file lets subscribers go on after a takeover. PostgreSQL replicates no replication slots, so each replica has copies of the logical ones of
-// its primary. A copy begins with the files of the slot, which a server reads when it starts. From then on, it follows what the subscriber has
-// confirmed, and is never ahead of that. The primary keeps no log for a copy.
+// The files slots*.go let subscribers continue after a takeover. PostgreSQL replicates no replication
+// slots, so each replica has copies of its primary's logical slots. A copy begins with the files of
+// the slot, which a server reads when it starts. From then on, the copy follows what the subscriber
+// has confirmed, and is never ahead of it. The primary keeps no WAL for a copy.
 
 // logicalSlot is a replication slot for a subscriber.
 type logicalSlot struct {
 	Name, Database string
-	Confirmed      uint64 // what its subscriber has
-	Lost           bool   // the server has deleted what it needs
-	Synced         bool   // PostgreSQL 17 or later has copied it itself: while the server is a replica, nobody can use or delete it
+	Confirmed      uint64 // the offset that the subscriber has confirmed
+	Lost           bool   // the server has deleted WAL that the slot needs
+	// PostgreSQL 17 or later has copied the slot itself: on a replica, nobody can use or drop it.
+	Synced bool
 }
 
 func (c *session) logicalSlots(ctx context.Context) (all map[string]logicalSlot, err error) {
@@ -42,9 +44,11 @@ func (c *session) logicalSlots(ctx context.Context) (all map[string]logicalSlot,
 // isSlotName reports whether PostgreSQL allows a name. It becomes a part of a path here.
 var isSlotName = regexp.MustCompile(`^[a-z0-9_]{1,63}$`).MatchString
 
-// readableSlots returns the logical slots of a primary whose subscribers can go on, and its timeline. It fails on a replica, which can lack some.
+// readableSlots returns the logical slots of a primary whose subscribers can go on, and its
+// timeline. It fails on a replica, which can lack some.
 func (c *session) readableSlots(ctx context.Context) (all map[string]logicalSlot, timeline uint64, err error) {
-	row, err := c.values(ctx, 1, "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)") // an error during recovery
+	// On a replica, this query fails.
+	row, err := c.values(ctx, 1, "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)")
 	if err != nil {
 		return nil, 0, fmt.Errorf("read the timeline of the primary: %w", err)
 	}
@@ -58,13 +62,13 @@ func (c *session) readableSlots(ctx context.Context) (all map[string]logicalSlot
 
 // slotCopies is what a replica knows about the logical slots of its primary.
 type slotCopies struct {
-	mu       sync.Mutex             // guards what follows
-	seen     map[string]logicalSlot // of the primary, lately
-	timeline uint64                 // of that primary
-	waiting  map[string]slotFiles   // for the next start
+	mu       sync.Mutex             // guards the fields below
+	seen     map[string]logicalSlot // the primary's slots in the last round
+	timeline uint64                 // the timeline of that primary
+	pending  map[string]slotFiles   // copies to install at the next start
 }
 
-// has reports whether the primary of this replica has had a slot lately; "": any.
+// has reports whether the primary had a slot in the last round. The name "" matches any slot.
 func (c *slotCopies) has(name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,7 +76,8 @@ func (c *slotCopies) has(name string) bool {
 	return ok || name == "" && len(c.seen) > 0
 }
 
-// hadOn reports whether the primary on this timeline has had a slot lately. The next primary can lack one that was never deleted.
+// hadOn reports whether the primary on this timeline had a slot in the last round. The next primary
+// can lack a slot that nobody has dropped.
 func (c *slotCopies) hadOn(timeline uint64, name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -80,25 +85,27 @@ func (c *slotCopies) hadOn(timeline uint64, name string) bool {
 	return ok && c.timeline == timeline
 }
 
-// forget makes what is known of the primary count no longer.
+// forget discards what is known about the primary's slots.
 func (c *slotCopies) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.seen, c.waiting = nil, nil
+	c.seen = nil
+	c.pending = nil
 }
 
-// slotFiles are those of a slot, by their names in the data folder.
+// slotFiles is the content of a slot's files.
 type slotFiles struct {
 	state    string
-	snapshot string // "": the subscriber reads from where the slot was made
+	snapshot string // "" if the subscriber reads from where the slot was created
 	restart  uint64 // where the subscriber begins to read
-	segment  uint64 // size
-	replaces bool   // one that does not follow
+	segment  uint64 // the size of a WAL segment
+	replaces bool   // it replaces a copy that cannot be advanced
 }
 
-// snapshotFile has the transactions that ran at a place of the log. A reader that lacks it would leave some out.
-func snapshotFile(place uint64) string {
-	return fmt.Sprintf("pg_logical/snapshots/%X-%X.snap", place>>32, uint32(place))
+// snapshotFile has the transactions that ran at an offset of the WAL. A reader that lacks it would
+// leave some out.
+func snapshotFile(offset uint64) string {
+	return fmt.Sprintf("pg_logical/snapshots/%X-%X.snap", offset>>32, uint32(offset))
 }
 
 func slotFile(name string) string { return "pg_replslot/" + name }
@@ -120,9 +127,11 @@ func (c *session) readSlot(ctx context.Context, name string, synced bool) (f slo
 			return f, err
 		}
 	}
-	f.state, f.restart = string(state), binary.NativeEndian.Uint64(state[restart:])
-	row, err := c.values(ctx, 3, "SELECT coalesce(encode(pg_read_binary_file("+quote(snapshotFile(f.restart))+", 0, 1 << 29, true), 'hex'), ''), "+read+
-		", (SELECT setting FROM pg_settings WHERE name = 'wal_segment_size')")
+	f.state = string(state)
+	f.restart = binary.NativeEndian.Uint64(state[restart:])
+	row, err := c.values(ctx, 3,
+		"SELECT coalesce(encode(pg_read_binary_file("+quote(snapshotFile(f.restart))+", 0, 1 << 29, true), 'hex'), ''), "+read+
+			", (SELECT setting FROM pg_settings WHERE name = 'wal_segment_size')")
 	if err != nil {
 		return f, err
 	}
@@ -136,15 +145,33 @@ func (c *session) readSlot(ctx context.Context, name string, synced bool) (f slo
 	return f, errors.Join(err, err2)
 }
 
-// clearSynced removes the mark that PostgreSQL has copied a slot from the file of that. A primary keeps it after its promotion, and no replica could use
-// such a slot.
+// clearSynced clears the flag in a slot's state file that marks it as synchronized by PostgreSQL. A
+// primary keeps the flag after its promotion, and no replica could use such a slot.
 func clearSynced(state []byte) error {
-	const checksum, version, mark = 4, 8, 193 // the checksum is about all that follows it
+	const checksum, version, mark = 4, 8, 193 // offsets in the file; the checksum covers all that follows it
 	sum := func() uint32 { return crc32.Checksum(state[version:], crc32.MakeTable(crc32.Castagnoli)) }
-	if len(state) <= mark || binary.NativeEndian.Uint32(state[version:]) != 5 || state[mark] != 1 || binary.NativeEndian.Uint32(state[checksum:]) != sum() {
+	isKnownFormat := len(state) > mark && binary.NativeEndian.Uint32(state[version:]) == 5
+	if !isKnownFormat || state[mark] != 1 || binary.NativeEndian.Uint32(state[checksum:]) != sum() {
 		return errors.New("its file has an unknown format")
 	}
 	state[mark] = 0
 	binary.NativeEndian.PutUint32(state[checksum:], sum())
 	return nil
+}
+
+// replace stores the slots of the primary on a timeline, and the copies to install at the next
+// start.
+func (c *slotCopies) replace(timeline uint64, seen map[string]logicalSlot, pending map[string]slotFiles) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.seen = seen
+	c.timeline = timeline
+	c.pending = pending
+}
+
+// clonePending returns the copies to install at the next start.
+func (c *slotCopies) clonePending() map[string]slotFiles {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.pending)
 }

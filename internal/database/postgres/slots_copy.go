@@ -45,22 +45,30 @@ type slotCopier struct {
 }
 
 const (
-	// slotRoundInterval is the time between two looks at the slots of the primary, and slotRoundTimeout how long one may take.
+	// slotRoundInterval is the time between two rounds, and slotRoundTimeout is how long a round
+	// may take.
 	slotRoundInterval = 5 * time.Second
 	slotRoundTimeout  = time.Minute
-	// maxSlotLag is how many bytes of the log a copy may keep that does not follow any more.
+	// maxSlotLag is how many bytes of WAL a copy may retain when it cannot be advanced any more.
 	maxSlotLag = 1 << 30
-	// slotRestartInterval is the time after which a server may restart again for the same slot of the same primary.
+	// slotRestartInterval is the time after which a server may restart again for the same slot of
+	// the same primary.
 	slotRestartInterval = 10 * time.Minute
 )
 
-// startRound lets the copies of a replica follow, in the background. One caller uses it at a time.
+// startRound starts a round in the background, if one is due and none runs. The caller holds
+// pollState.mu.
 func (sc *slotCopier) startRound() {
-	if !sc.due.Load() && time.Since(sc.roundStartedAt) < slotRoundInterval || !sc.running.CompareAndSwap(false, true) {
+	if !sc.due.Load() && time.Since(sc.roundStartedAt) < slotRoundInterval {
+		return
+	}
+	wasRunning := !sc.running.CompareAndSwap(false, true)
+	if wasRunning {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), slotRoundTimeout)
-	sc.roundStartedAt, sc.cancelRound = time.Now(), cancel
+	sc.roundStartedAt = time.Now()
+	sc.cancelRound = cancel
 	sc.due.Store(false)
 	sc.background.Go(func() {
 		defer sc.running.Store(false)
@@ -68,75 +76,84 @@ func (sc *slotCopier) startRound() {
 		if err := sc.runRound(ctx); errors.Is(err, errMayBePaused) {
 			sc.due.Store(true)
 		} else if err != nil {
-			sc.opts.Log.Debug("database: the copies of logical replication slots do not follow", "alias", sc.opts.Alias, "error", err)
+			sc.opts.Log.Debug("database: the copies of logical replication slots do not follow",
+				"alias", sc.opts.Alias, "error", err)
 		}
 	})
 }
 
-// errMayBePaused ends work in the background that Tend has begun.
+// errMayBePaused ends a round when Reconcile has not followed the last poll.
 var errMayBePaused = errors.New("the database may be paused")
 
-// runRound lets the copies follow the slots of the primary.
+// runRound advances or drops the copies to match the primary's slots, and queues the missing
+// copies.
 func (sc *slotCopier) runRound(ctx context.Context) error {
 	c, err := sc.local.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	row, err := c.values(ctx, 3, "SELECT current_setting('wal_level'), current_setting('primary_conninfo'), current_setting('hot_standby_feedback')")
+	row, err := c.values(ctx, 3,
+		"SELECT current_setting('wal_level'), current_setting('primary_conninfo'), current_setting('hot_standby_feedback')")
 	if err != nil {
 		return err
 	}
-	if row[0] != "logical" { // it would not start with a logical slot
+	if row[0] != "logical" { // the server would not start with a logical slot
 		return nil
 	}
 	_, port, _ := strings.Cut(row[1], " port=")
 	port, _, _ = strings.Cut(port, " ")
 	host, _ := sourceOf(row[1])
-	p, err := sc.remote.dial(ctx, database.Source{Host: host, PositionReport: database.PositionReport{ConnInfo: "port=" + port}})
+	primary := database.Source{Host: host, PositionReport: database.PositionReport{ConnInfo: "port=" + port}}
+	p, err := sc.remote.dial(ctx, primary)
 	if err != nil {
 		return err
 	}
 	defer p.close()
-	theirs, timeline, err := p.readableSlots(ctx)
+	onPrimary, timeline, err := p.readableSlots(ctx)
 	if err != nil {
 		return err
 	}
 	sc.restarts.resetUnlessOn(timeline)
-	ours, err := c.logicalSlots(ctx)
+	here, err := c.logicalSlots(ctx)
 	if err != nil {
 		return err
 	}
 	if !sc.mayChange.Load() {
 		return errMayBePaused
 	}
-	if len(theirs) > 0 && row[2] != "on" { // so that the primary keeps the rows of its catalog that the copies need
+	// With feedback, the primary keeps the catalog rows that the copies need.
+	if len(onPrimary) > 0 && row[2] != "on" {
 		// The settings are locked until the connection ends, and a takeover changes some.
-		if err := sc.local.withSession(ctx, func(c *session) error {
+		enableFeedback := func(c *session) error {
 			return sc.settings.set(ctx, c, sc.settings.readAutoConf().override(feedback, "on")...)
-		}); err != nil {
+		}
+		if err := sc.local.withSession(ctx, enableFeedback); err != nil {
 			return err
 		}
 	}
 	var errs []error
-	for name, own := range ours {
-		their, ok := theirs[name]
+	for name, own := range here {
+		original, ok := onPrimary[name]
 		if !own.Lost {
-			delete(sc.restarts.at, name) // PostgreSQL 16 and later give a copy up that was away from the primary, and it can be made again
+			// PostgreSQL 16 and later invalidate a copy that was away from the primary, and it can
+			// be made again.
+			delete(sc.restarts.at, name)
 		}
 		switch {
 		case !sc.mayChange.Load():
 			return errMayBePaused
-		case own.Synced: // await replaces it
+		case own.Synced: // queueMissing replaces it
 		case !ok && !sc.copies.hadOn(timeline, name): // somebody uses it here, or the primary has no copy of it
 		case !ok, own.Lost:
 			_, err = c.row(ctx, "SELECT pg_drop_replication_slot("+quote(name)+")")
 			errs = append(errs, err)
-			delete(ours, name)
-		case own.Confirmed < their.Confirmed:
-			err = sc.advance(ctx, own, their.Confirmed)
-			if err != nil && their.Confirmed-own.Confirmed > maxSlotLag && sc.mayChange.Load() {
-				_, err = c.row(ctx, "SELECT pg_drop_replication_slot("+quote(name)+")") // another copy begins where the subscriber is now
+			delete(here, name)
+		case own.Confirmed < original.Confirmed:
+			err = sc.advance(ctx, own, original.Confirmed)
+			if err != nil && original.Confirmed-own.Confirmed > maxSlotLag && sc.mayChange.Load() {
+				// Another copy begins where the subscriber is now.
+				_, err = c.row(ctx, "SELECT pg_drop_replication_slot("+quote(name)+")")
 			}
 			errs = append(errs, err)
 		}
@@ -144,15 +161,16 @@ func (sc *slotCopier) runRound(ctx context.Context) error {
 	if !sc.mayChange.Load() {
 		return errMayBePaused
 	}
-	err = sc.queueMissing(ctx, p, timeline, theirs, ours)
+	err = sc.queueMissing(ctx, p, timeline, onPrimary, here)
 	return errors.Join(append(errs, err, sc.requestRestart(ctx, c, p))...)
 }
 
-// advance lets a copy follow its subscriber, as far as this replica has the log.
+// advance lets a copy follow its subscriber, as far as this replica has the WAL.
 func (sc *slotCopier) advance(ctx context.Context, slot logicalSlot, to uint64) error {
 	c, err := sc.local.connectTo(ctx, slot.Database, forControl)
 	if err != nil { // that error can have the name of the database
-		return fmt.Errorf("connect to the database of the replication slot %s: the log of the server has the reason", slot.Name)
+		return fmt.Errorf("connect to the database of the replication slot %s: the log of the server has the reason",
+			slot.Name)
 	}
 	defer c.close()
 	_, err = c.row(ctx, fmt.Sprintf(`SET log_min_messages = fatal; SELECT pg_replication_slot_advance(slot_name, least(%s, pg_last_wal_replay_lsn())) FROM pg_replication_slots
@@ -160,35 +178,37 @@ func (sc *slotCopier) advance(ctx context.Context, slot logicalSlot, to uint64) 
 	return err
 }
 
-// queueMissing reads the slots of the primary of which this server has no copy that follows, for its next start. It removes those from theirs that cannot
-// have one.
-func (sc *slotCopier) queueMissing(ctx context.Context, p *session, timeline uint64, theirs, ours map[string]logicalSlot) error {
-	waiting := map[string]slotFiles{}
+// queueMissing reads the primary's slots of which this server has no usable copy, and queues them
+// for its next start. It removes the slots that cannot have a copy from onPrimary.
+func (sc *slotCopier) queueMissing(
+	ctx context.Context, p *session, timeline uint64, onPrimary, here map[string]logicalSlot,
+) error {
+	pending := map[string]slotFiles{}
 	var errs []error
-	for name, their := range theirs {
-		own, ok := ours[name]
+	for name, original := range onPrimary {
+		own, ok := here[name]
 		if ok && !own.Synced {
 			continue
 		}
-		if !ok && datadir.Exists(filepath.Join(sc.data.Path, slotFile(name))) { // one of another kind
-			delete(theirs, name)
+		// A slot of another kind has the name.
+		if !ok && datadir.Exists(filepath.Join(sc.data.Path, slotFile(name))) {
+			delete(onPrimary, name)
 			continue
 		}
-		f, err := p.readSlot(ctx, name, their.Synced)
+		f, err := p.readSlot(ctx, name, original.Synced)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("read the replication slot %s: %w", name, err))
 			continue
 		}
 		f.replaces = ok
-		waiting[name] = f
+		pending[name] = f
 	}
-	sc.copies.mu.Lock()
-	defer sc.copies.mu.Unlock()
-	sc.copies.seen, sc.copies.timeline, sc.copies.waiting = theirs, timeline, waiting
+	sc.copies.replace(timeline, onPrimary, pending)
 	return errors.Join(errs...)
 }
 
-// queueAll reads all slots of a primary, for the first start with a copy of its data. Without them, the copy is still one.
+// queueAll queues all slots of a primary, for the first start after a copy or a rewind. A failure
+// is only logged: the data are valid without the slots.
 func (sc *slotCopier) queueAll(ctx context.Context, from database.Source) {
 	sc.copies.forget()
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
@@ -196,23 +216,23 @@ func (sc *slotCopier) queueAll(ctx context.Context, from database.Source) {
 	p, err := sc.remote.dial(ctx, from)
 	if err == nil {
 		defer p.close()
-		var theirs map[string]logicalSlot
+		var onPrimary map[string]logicalSlot
 		var timeline uint64
-		if theirs, timeline, err = p.readableSlots(ctx); err == nil {
-			err = sc.queueMissing(ctx, p, timeline, theirs, nil)
+		if onPrimary, timeline, err = p.readableSlots(ctx); err == nil {
+			err = sc.queueMissing(ctx, p, timeline, onPrimary, nil)
 		}
 	}
 	if err != nil {
-		sc.opts.Log.Warn("database: could not read the logical replication slots of the primary", "alias", sc.opts.Alias, "error", err, "problem", slotUncopied.Code)
+		sc.opts.Log.Warn("database: could not read the logical replication slots of the primary",
+			"alias", sc.opts.Alias, "error", err, "problem", slotUncopied.Code)
 	}
 }
 
-// requestRestart lets looks ask for the restart of a replica that no client uses, so that it takes the copies that wait. It holds a lock on the primary until the
-// replica follows again: commits may wait for replicas, so one of them restarts at a time.
+// requestRestart makes polls ask for the restart of a replica that no client uses, so that the
+// pending copies get installed. It holds a lock on the primary until the replica follows again:
+// commits may wait for replicas, so only one replica restarts at a time.
 func (sc *slotCopier) requestRestart(ctx context.Context, c, p *session) error {
-	sc.copies.mu.Lock()
-	due := maps.Clone(sc.copies.waiting)
-	sc.copies.mu.Unlock()
+	due := sc.copies.clonePending()
 	maps.DeleteFunc(due, func(name string, f slotFiles) bool {
 		return time.Since(sc.restarts.at[name]) < slotRestartInterval || !sc.slotInstaller.hasWAL(f)
 	})
@@ -224,7 +244,8 @@ func (sc *slotCopier) requestRestart(ctx context.Context, c, p *session) error {
 		return err
 	} else if len(fit) == 0 {
 		sc.restarts.record(due)
-		sc.opts.Log.Warn("database: this replica cannot have copies of logical replication slots: set wal_level = logical, raise max_replication_slots, and restart PostgreSQL", "alias", sc.opts.Alias, "problem", slotUncopied.Code)
+		sc.opts.Log.Warn("database: this replica cannot have copies of logical replication slots: set wal_level = logical, raise max_replication_slots, and restart PostgreSQL",
+			"alias", sc.opts.Alias, "problem", slotUncopied.Code)
 		return nil
 	}
 	if err := sc.validator.expectStart(ctx, c); err != nil {
@@ -236,8 +257,12 @@ func (sc *slotCopier) requestRestart(ctx context.Context, c, p *session) error {
 	if !sc.mayChange.Load() {
 		return errMayBePaused
 	}
-	if _, err := c.row(ctx, "CHECKPOINT"); err != nil || !c.is(ctx, replays+" AND "+unused) { // the stop takes less time after a checkpoint
+	// The stop takes less time after a checkpoint.
+	if _, err := c.row(ctx, "CHECKPOINT"); err != nil {
 		return err
+	}
+	if !c.is(ctx, replays+" AND "+unused) {
+		return nil
 	}
 	sc.wantsRestart.Store(true)
 	defer sc.wantsRestart.Store(false)
@@ -245,7 +270,10 @@ func (sc *slotCopier) requestRestart(ctx context.Context, c, p *session) error {
 		if sc.wantsRestart.Load() { // until Halt has returned
 			return c.is(ctx, "NOT "+unused), nil
 		}
-		_ = sc.local.withSession(ctx, func(c *session) error { done = c.is(ctx, streams); return nil }) // it may not run
+		_ = sc.local.withSession(ctx, func(c *session) error { // the server may not run
+			done = c.is(ctx, streams)
+			return nil
+		})
 		return done, nil
 	})
 	if pid, _ := sc.process.pid(); pid != c.server {
@@ -260,15 +288,15 @@ type slotRestarts struct {
 	timeline uint64               // of the primary at those times
 }
 
-// record notes that some slots are no reason for a restart for a while.
+// record records an attempt, so that these slots cause no restart for slotRestartInterval.
 func (r *slotRestarts) record(slots map[string]slotFiles) {
 	for name := range slots {
 		r.at[name] = time.Now()
 	}
 }
 
-// resetUnlessOn forgets what was tried under another primary than the one on this timeline. A takeover can cost a replica its copy, or come before the
-// restart that it has asked for.
+// resetUnlessOn forgets the attempts made under another primary than the one on this timeline. A
+// takeover can cost a replica its copy, or come before the restart that it has requested.
 func (r *slotRestarts) resetUnlessOn(timeline uint64) {
 	if r.timeline != timeline {
 		clear(r.at)

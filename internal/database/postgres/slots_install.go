@@ -27,8 +27,10 @@ func (si *slotInstaller) hasWAL(f slotFiles) bool {
 	return len(found) > 0
 }
 
-// installable returns those of some copies with which the server can start.
-func (si *slotInstaller) installable(ctx context.Context, waiting map[string]slotFiles) (fit map[string]slotFiles, err error) {
+// installable returns the pending copies with which the server can start.
+func (si *slotInstaller) installable(
+	ctx context.Context, pending map[string]slotFiles,
+) (fit map[string]slotFiles, err error) {
 	level, err := si.install.setting(ctx, "wal_level")
 	limit, err2 := si.install.setting(ctx, "max_replication_slots")
 	present, err3 := os.ReadDir(filepath.Join(si.data.Path, slotFile("")))
@@ -36,10 +38,13 @@ func (si *slotInstaller) installable(ctx context.Context, waiting map[string]slo
 	if err := errors.Join(err, err2, err3, err4); err != nil || level != "logical" {
 		return nil, err
 	}
-	fit, free = map[string]slotFiles{}, free-len(present)
-	for _, name := range slices.Sorted(maps.Keys(waiting)) {
-		f := waiting[name]
-		if datadir.Exists(filepath.Join(si.data.Path, slotFile(name))) && !f.replaces || !si.hasWAL(f) || !f.replaces && free <= 0 {
+	fit = map[string]slotFiles{}
+	free -= len(present)
+	for _, name := range slices.Sorted(maps.Keys(pending)) {
+		f := pending[name]
+		isNameTaken := datadir.Exists(filepath.Join(si.data.Path, slotFile(name))) && !f.replaces
+		hasRoom := f.replaces || free > 0
+		if isNameTaken || !si.hasWAL(f) || !hasRoom {
 			continue
 		}
 		if !f.replaces {
@@ -50,23 +55,24 @@ func (si *slotInstaller) installable(ctx context.Context, waiting map[string]slo
 	return fit, nil
 }
 
-// installPending gives a stopped server the copies that wait for its start.
+// installPending writes the pending copies into the data directory of a stopped server.
 func (si *slotInstaller) installPending(ctx context.Context) error {
 	si.copies.mu.Lock()
 	defer si.copies.mu.Unlock()
-	waiting := si.copies.waiting
-	si.copies.waiting = nil
-	if len(waiting) == 0 {
+	pending := si.copies.pending
+	si.copies.pending = nil
+	if len(pending) == 0 {
 		return nil
 	}
-	fit, err := si.installable(ctx, waiting)
+	fit, err := si.installable(ctx, pending)
 	if err != nil {
 		return fmt.Errorf("copy replication slots: %w", err)
 	}
 	for name, f := range fit {
 		dir := filepath.Join(si.data.Path, slotFile(name))
 		next := dir + ".tmp" // the server deletes it if this is interrupted
-		err := errors.Join(si.data.Owner.Do(func() error { return errors.Join(os.RemoveAll(next), os.Mkdir(next, 0o700)) }), si.data.Write(next+"/state", f.state))
+		makeNext := func() error { return errors.Join(os.RemoveAll(next), os.Mkdir(next, 0o700)) }
+		err := errors.Join(si.data.Owner.Do(makeNext), si.data.Write(next+"/state", f.state))
 		if err == nil && f.snapshot != "" {
 			err = si.data.Write(filepath.Join(si.data.Path, snapshotFile(f.restart)), f.snapshot)
 		}

@@ -46,8 +46,8 @@ func TestSlotThatNeverFollows(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := s.slotCopier.queueMissing(t.Context(), nil, 1, map[string]logicalSlot{"read": {}}, nil)
-	if err != nil || len(s.slotCopier.copies.waiting) > 0 {
-		t.Errorf("waits for a start: %v, %v", s.slotCopier.copies.waiting, err)
+	if err != nil || len(s.slotCopier.copies.pending) > 0 {
+		t.Errorf("waits for a start: %v, %v", s.slotCopier.copies.pending, err)
 	}
 	if s.slotCopier.copies.has("read") {
 		t.Error("--doctor does not name it")
@@ -67,7 +67,7 @@ func TestNoRoomForSlots(t *testing.T) {
 	s.write(t, "pg_wal/000000010000000000000000", "")
 	take := func(name string, replaces bool) string {
 		t.Helper()
-		s.slotCopier.copies.waiting = map[string]slotFiles{name: {state: "follows", segment: 1 << 24, replaces: replaces}}
+		s.slotCopier.copies.pending = map[string]slotFiles{name: {state: "follows", segment: 1 << 24, replaces: replaces}}
 		if err := s.slotCopier.slotInstaller.installPending(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -85,7 +85,7 @@ func TestNoRoomForSlots(t *testing.T) {
 	}
 }
 
-// seventeen returns the folder with the programs of PostgreSQL 17 or later.
+// seventeen returns the directory with the programs of PostgreSQL 17 or later.
 func seventeen(t *testing.T) string {
 	if *programs != "" {
 		text, err := needs.Command(filepath.Join(*programs, "postgres"), "--version").Output()

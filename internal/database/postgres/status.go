@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -20,7 +19,8 @@ type statusReader struct {
 	timelines *timelineFiles
 }
 
-// statusQuery identifies the run of the server by its checkpointer. That goes on during a promotion, and has another start after each crash.
+// statusQuery identifies the run of the server by its checkpointer. That process survives a
+// promotion, and restarts after each crash.
 var statusQuery = `SELECT pg_is_in_recovery()::text, (SELECT system_identifier::text FROM pg_control_system()),
  current_setting('primary_conninfo'), ` + streams + `::text,
  coalesce((SELECT string_agg(application_name, ' ') FROM pg_stat_replication WHERE state = 'streaming'), ''), current_setting('port'),
@@ -31,18 +31,21 @@ var statusQuery = `SELECT pg_is_in_recovery()::text, (SELECT system_identifier::
  (SELECT concat(pid, ' ', extract(epoch FROM backend_start)) FROM pg_stat_activity WHERE backend_type = 'checkpointer'),
  CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text, ` + requiredColumns()
 
-// read fills in the status of a running server, and returns the settings on which the promise rests.
+// read fills in the status of a running server, and returns the settings on which the promise
+// rests.
 func (sr *statusReader) read(ctx context.Context, c *session, st *database.Status) (readings, error) {
 	row, err := c.values(ctx, 11+len(requirements), statusQuery)
 	if err != nil {
 		return nil, err
 	}
 	has := readingsOf(row[11:])
-	st.Up, st.Writable, st.SystemID = true, row[0] == "false", row[1]
+	st.Up = true
+	st.Writable = row[0] == "false"
+	st.SystemID = row[1]
 	st.ConnInfo = "port=" + row[5]
 	st.Source, st.SourceTimeline = sourceOf(row[2])
 	st.Streaming = row[3] == "true"
-	st.NeverJoined = row[7] == "false" // each primary makes the role, and its replicas get it with the data
+	st.NeverJoined = row[7] == "false" // each primary creates the role, and its replicas get it with the data
 	if lag, err := strconv.ParseFloat(row[6], 64); err == nil {
 		st.Lag = time.Duration(lag * float64(time.Second))
 	}
@@ -50,13 +53,15 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 		st.LastCommitAt = time.UnixMilli(int64(newest * 1000))
 	}
 	st.RunID = row[9]
-	if st.History, err = sr.timelines.history(ctx, c); err != nil {
+	st.History, err = sr.timelines.history(ctx, c)
+	if err != nil {
 		return nil, err
 	}
 	end, _ := parseLSN(row[10])
-	st.TornTail = st.Offset - c.whole(end, st.Offset)
+	st.TornTail = st.Offset - c.flushedRecordEnd(end, st.Offset)
 	if !st.Writable {
-		st.Replay, st.Unapplied = database.Replay{Received: st.Offset, Applied: end}, st.Offset-min(end, st.Offset)
+		st.Replay = database.Replay{Received: st.Offset, Applied: end}
+		st.Unapplied = st.Offset - min(end, st.Offset)
 	}
 	for _, name := range strings.Fields(row[4]) {
 		if h, timeline, ok := parseReplicaName(name); ok && timeline == st.Timeline {
@@ -69,7 +74,8 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 	return has, nil
 }
 
-// replicaName returns the name under which a host follows a promotion. Only such replicas confirm commits.
+// replicaName returns the name under which a host follows a promotion. Only such replicas confirm
+// commits.
 func replicaName(h netip.Addr, timeline uint64) string { return fmt.Sprintf("%v/%d", h, timeline) }
 
 func parseReplicaName(name string) (h netip.Addr, timeline uint64, ok bool) {
@@ -79,11 +85,13 @@ func parseReplicaName(name string) (h netip.Addr, timeline uint64, ok bool) {
 	return h, timeline, err == nil && err2 == nil
 }
 
-// sourceOf returns whom a server follows under which promotion, from its setting primary_conninfo.
+// sourceOf parses primary_conninfo. It returns the host that a server follows, and the timeline in
+// its replica name.
 func sourceOf(conninfo string) (h netip.Addr, timeline uint64) {
 	for word := range strings.FieldsSeq(conninfo) {
 		key, value, _ := strings.Cut(word, "=")
-		switch value = strings.Trim(value, "'"); key {
+		value = strings.Trim(value, "'")
+		switch key {
 		case "host":
 			h, _ = netip.ParseAddr(value)
 		case "application_name":
@@ -93,22 +101,24 @@ func sourceOf(conninfo string) (h netip.Addr, timeline uint64) {
 	return h, timeline
 }
 
-// readHalted returns how a halted server looks, with the end of what it has applied, and its log.
+// readHalted returns the status of a halted server, with the applied offset, and its WAL.
 func (sr *statusReader) readHalted(ctx context.Context, c *session) (now database.Status, w wal, err error) {
 	if _, err := sr.read(ctx, c, &now); err != nil {
 		return now, w, err
 	}
-	row, err := c.values(ctx, 3, `SELECT pg_last_wal_replay_lsn()::text, (SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'), current_setting('wal_block_size')`)
+	row, err := c.values(ctx, 3,
+		`SELECT pg_last_wal_replay_lsn()::text, (SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'), current_setting('wal_block_size')`)
 	if err != nil {
 		return now, w, err
 	}
 	now.Offset, err = parseLSN(row[0])
 	segment, err2 := parseSize(row[1])
 	page, err3 := parseSize(row[2])
-	return now, wal{filepath.Join(sr.data.Path, "pg_wal"), now.Timeline, segment, page}, errors.Join(err, err2, err3)
+	w = wal{dir: sr.data.walDir(), timeline: now.Timeline, segment: segment, page: page}
+	return now, w, errors.Join(err, err2, err3)
 }
 
-// Conditions of SQL about a replica.
+// SQL conditions about a replica.
 const (
 	streams = "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
 	replays = streams + " AND NOT pg_is_wal_replay_paused()"

@@ -21,9 +21,10 @@ type syncGroupSetter struct {
 	backup   *restoredBackup
 }
 
-// noStandby returns the synchronous_standby_names of each replica from its start on, which no server has. So commits wait from the first moment after
-// a promotion. One process reads that setting for all others, and it may be busy with the disks: with an empty setting, commits
-// would not wait for seconds.
+// noStandby returns a standby name that no server has. Each replica has it as
+// synchronous_standby_names from its start on, so commits wait from the first moment after a
+// promotion. The checkpointer reads that setting for all other processes, and it may be busy with
+// the disks: with an empty setting, commits would not wait for seconds.
 func noStandby() string { return "this_server_is_a_replica" }
 
 // standbyNames returns the value of synchronous_standby_names for a group.
@@ -40,13 +41,15 @@ func standbyNames(self netip.Addr, timeline uint64, g database.SyncGroup) string
 	return fmt.Sprintf("ANY %d (%s)", g.Acks, strings.Join(names, ", "))
 }
 
-// primarySettings returns the settings of a server that accepts writes, while commits wait for these names. When one of its processes has crashed,
-// it must not start again by itself: clients would see transactions that no replica has confirmed. A replica may, because that is faster.
+// primarySettings returns the settings of a primary whose commits wait for these names. A primary
+// must not restart by itself after one of its processes has crashed: clients would see transactions
+// that no replica has confirmed. A replica may, because that is faster.
 func primarySettings(names string) []string {
 	return []string{"synchronous_standby_names", names, "restart_after_crash", "off"}
 }
 
-// parseStandbyNames returns the group for which names returns this value. If there is no such group, commits wait for a server that is not one of our hosts.
+// parseStandbyNames is the inverse of standbyNames. If no sync group has this value, commits wait
+// for a server that is not one of the data hosts.
 func parseStandbyNames(self netip.Addr, timeline uint64, names string) database.SyncGroup {
 	g := database.SyncGroup{Hosts: []netip.Addr{self}}
 	for _, name := range strings.Split(names, `"`) {
@@ -62,7 +65,7 @@ func parseStandbyNames(self netip.Addr, timeline uint64, names string) database.
 	return g
 }
 
-// set changes whom commits wait for.
+// set makes commits wait for a sync group.
 func (sg *syncGroupSetter) set(ctx context.Context, timeline uint64, g database.SyncGroup) error {
 	c, err := sg.local.connect(ctx)
 	if err != nil {
@@ -90,17 +93,21 @@ func (sg *syncGroupSetter) set(ctx context.Context, timeline uint64, g database.
 	if err != nil {
 		return err
 	}
-	if err := sg.settings.set(ctx, c, append(settings, primarySettings(names)...)...); err != nil || names == "" {
+	settings = append(settings, primarySettings(names)...)
+	if err := sg.settings.set(ctx, c, settings...); err != nil || names == "" {
 		return err
 	}
-	// Replicas have to answer once more: what they have confirmed already does not end a wait that began before.
+	// Replicas have to answer once more: what they have confirmed already does not end a wait that
+	// began before.
 	_, err = c.row(ctx, "SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'murakumo', '')")
 	return err
 }
 
-// enableWaiting makes commits wait, unless they do. One process tells all others whether they have to wait at all, and it can be busy with the
-// disks for minutes. So before replicas count, a commit shows that it waits for nobody, and another one that it waits for a server that does
-// not exist. The latter lasts for some milliseconds, because clients wait, too.
+// enableWaiting makes commits wait, unless they do. The checkpointer decides for all other
+// processes whether commits wait at all, and it can be busy with the disks for minutes. So before
+// replicas count, one commit shows that it waits for nobody, and a second commit shows that it
+// waits for a server that does not exist. The second lasts only some milliseconds, because clients
+// wait, too.
 func (sg *syncGroupSetter) enableWaiting(ctx context.Context, c *session) error {
 	if err := c.lockSettings(ctx); err != nil {
 		return err
@@ -124,7 +131,8 @@ func (sg *syncGroupSetter) enableWaiting(ctx context.Context, c *session) error 
 	return nil
 }
 
-// awaitCommitMode returns when commits wait for replicas, or when they do not. It ends the wait of its own commit, of which PostgreSQL warns.
+// awaitCommitMode returns when commits wait for replicas, or if wait is false, when they do not. It
+// cancels the wait of its own test commit, and PostgreSQL's warning about that is the evidence.
 func (c *session) awaitCommitMode(ctx context.Context, wait bool) error {
 	if _, err := c.row(ctx, "SET synchronous_commit = on; SET client_min_messages = warning; SET log_min_messages = fatal"); err != nil {
 		return err
@@ -146,7 +154,8 @@ func (c *session) awaitCommitMode(ctx context.Context, wait bool) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("wait until all processes of PostgreSQL know whether commits wait for replicas: %w", cmp.Or(err, ctx.Err()))
+			return fmt.Errorf("wait until all processes of PostgreSQL know whether commits wait for replicas: %w",
+				cmp.Or(err, ctx.Err()))
 		case <-time.After(5 * time.Millisecond):
 		}
 	}

@@ -19,17 +19,20 @@ type systemdUnit struct {
 	process *serverProcess
 }
 
-// unitDir is where drop-ins of an administrator are.
+// unitDir is the directory of an administrator's drop-ins.
 const unitDir = "/etc/systemd/system"
 
-// dropIn makes every start of the server one as a replica: at boot, after a crash and by hand. Without the last line, the daemon would have to
-// start it once more, see standby. Its commands run as the owner of the data: see folder.Owner.
+// dropIn returns the drop-in that makes the server always start as a replica: at boot, after a
+// crash and by hand. Without its last line, the daemon would have to restart the server, see
+// ensureReplica. Its commands run as the owner of the data: see datadir.Owner.
 //
-// Only the first process gets the signal to stop. If a unit is stopped while it starts, systemd skips ExecStop, and by default sends SIGTERM to all
-// processes. A replica then loses its startup process while it waits for a client, and never tells its other processes to end.
+// Only the postmaster gets the signal to stop. If a unit is stopped while it starts, systemd skips
+// ExecStop, and by default sends SIGTERM to all processes. A replica then loses its startup process
+// while it waits for a client, and never signals its other processes to exit.
 func (su *systemdUnit) dropIn() string {
 	quote := func(path string) string { return `"` + strings.NewReplacer("%", "%%", "$", "$$").Replace(path) + `"` }
-	as := fmt.Sprintf("+/usr/bin/setpriv --reuid=%d --regid=%d --init-groups /bin/sh -c", su.data.Owner.UID, su.data.Owner.GID)
+	as := fmt.Sprintf("+/usr/bin/setpriv --reuid=%d --regid=%d --init-groups /bin/sh -c",
+		su.data.Owner.UID, su.data.Owner.GID)
 	return fmt.Sprintf(`# Murakumo decides which host has the primary. Delete this file when the alias no longer has this database.
 [Service]
 KillMode=mixed
@@ -39,13 +42,13 @@ ExecStartPre=-%[1]s 'echo synchronous_standby_names = %[3]s >>"$$0"' %[4]s
 `, as, quote(su.data.standbySignal()), noStandby(), quote(su.data.autoConf()))
 }
 
-func (su *systemdUnit) dropInFile(folder string) string {
-	return filepath.Join(folder, su.install.unit+".service.d", "murakumo.conf")
+func (su *systemdUnit) dropInFile(dir string) string {
+	return filepath.Join(dir, su.install.unit+".service.d", "murakumo.conf")
 }
 
 // installDropIn adds the drop-in to the systemd unit of the server, if it is not there yet.
-func (su *systemdUnit) installDropIn(ctx context.Context, folder string) error {
-	file := su.dropInFile(folder)
+func (su *systemdUnit) installDropIn(ctx context.Context, dir string) error {
+	file := su.dropInFile(dir)
 	if old, err := os.ReadFile(file); err == nil && string(old) == su.dropIn() {
 		return nil
 	}
@@ -65,9 +68,10 @@ func (su *systemdUnit) installDropIn(ctx context.Context, folder string) error {
 // unitTimeout is how long systemd may take until the server has a process, or until it has ended.
 const unitTimeout = 3 * time.Second
 
-// awaitSettled waits while systemd stops or starts the server, and returns as soon as there is one. An administrator or an
-// upgrade can have ordered that, and their command would fail if another one came between. Debian's unit can also wait for ever
-// for a server that was killed, so this has a limit.
+// awaitSettled waits while systemd stops or starts the server, and returns as soon as a server
+// runs. An administrator or an upgrade can have ordered that, and their command would fail if
+// another command came between. Debian's unit can also wait for ever for a server that was killed,
+// so the wait has a timeout.
 func (su *systemdUnit) awaitSettled(ctx context.Context) {
 	if !service.HasSystemd() {
 		return
@@ -75,16 +79,21 @@ func (su *systemdUnit) awaitSettled(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
 	defer cancel()
 	_ = service.Until(ctx, "systemd has ended its work", func() (bool, error) {
-		state, _ := exec.CommandContext(ctx, "systemctl", "show", "--property=ActiveState", "--value", su.install.unit).Output()
+		state, _ := exec.CommandContext(ctx, "systemctl", "show", "--property=ActiveState", "--value",
+			su.install.unit).Output()
 		_, running := su.process.postmaster()
 		return running || !strings.HasSuffix(strings.TrimSpace(string(state)), "activating"), nil // or deactivating
 	})
 }
 
-// startUmbrellaUnit starts Debian's postgresql.service, which runs no server and passes orders on to all. Somebody who stops the server with it stops
-// it, too, and systemctl reload postgresql would fail from then on. Its requirements are the other servers of the host: they stay as they are.
+// startUmbrellaUnit starts Debian's postgresql.service, which runs no server and passes orders on
+// to all. Somebody who stops the server with it stops it, too, and systemctl reload postgresql
+// would fail from then on. Its requirements are the other servers of the host: they stay as they
+// are.
 func startUmbrellaUnit() {
 	ctx, cancel := context.WithTimeout(context.Background(), unitTimeout)
 	defer cancel()
-	_ = exec.CommandContext(ctx, "systemctl", "start", "--no-block", "--job-mode=ignore-requirements", "postgresql.service").Run() // the server runs without it
+	// An error is harmless: the server runs without this unit.
+	_ = exec.CommandContext(ctx, "systemctl", "start", "--no-block", "--job-mode=ignore-requirements",
+		"postgresql.service").Run()
 }

@@ -19,17 +19,19 @@ type timelineFiles struct {
 	data *dataDir
 }
 
-// history returns how far the data of a running server go, and the way there.
+// history returns the position of a running server, and where its earlier timelines ended.
 func (tl *timelineFiles) history(ctx context.Context, c *session) (database.History, error) {
 	row, err := c.row(ctx, "IDENTIFY_SYSTEM")
 	if err != nil || len(row) < 3 {
 		return database.History{}, errors.Join(errors.New("the server does not report its position"), err)
 	}
 	var h database.History
-	if h.Timeline, err = strconv.ParseUint(row[1], 10, 32); err != nil {
+	h.Timeline, err = strconv.ParseUint(row[1], 10, 32)
+	if err != nil {
 		return h, err
 	}
-	if h.Offset, err = parseLSN(row[2]); err != nil {
+	h.Offset, err = parseLSN(row[2])
+	if err != nil {
 		return h, err
 	}
 	h.Forks, err = tl.forks(h.Timeline)
@@ -59,17 +61,18 @@ func (tl *timelineFiles) forks(timeline uint64) ([]database.Position, error) {
 		if err != nil {
 			return nil, fmt.Errorf("the history of timeline %d has the line %q", timeline, line)
 		}
-		place, err := parseLSN(words[1])
+		offset, err := parseLSN(words[1])
 		if err != nil {
 			return nil, fmt.Errorf("the history of timeline %d: %w", timeline, err)
 		}
-		forks = append(forks, database.Position{Timeline: number, Offset: place})
+		forks = append(forks, database.Position{Timeline: number, Offset: offset})
 	}
 	return forks, nil
 }
 
-// reserve makes PostgreSQL pass over the number of a timeline. Without it, two histories could get one number, and no
-// server would notice. The file only has to be there until the promotion, so nothing waits for the disk: there can be hundreds.
+// reserve creates an empty history file, so that PostgreSQL skips the number of a timeline. Without
+// it, two histories could get one number, and no server would notice. The file only has to exist
+// until the promotion, so nothing waits for the disk: there can be hundreds.
 func (tl *timelineFiles) reserve(timeline uint64) error {
 	err := tl.data.Owner.Do(func() error {
 		f, err := os.OpenFile(tl.path(timeline), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
@@ -84,7 +87,8 @@ func (tl *timelineFiles) reserve(timeline uint64) error {
 	return nil
 }
 
-// removeReservations removes the files of reserve above the newest real one. A replica does not start with them.
+// removeReservations removes the empty history files above the newest real one. A replica does not
+// start with them.
 func (tl *timelineFiles) removeReservations() error {
 	files, _ := tl.filesAbove(0, database.History{})
 	for _, f := range files {
@@ -99,22 +103,25 @@ func (tl *timelineFiles) removeReservations() error {
 	return nil
 }
 
-// filesAbove returns the history files of later timelines, the newest first, and whether one of them is not on a way.
-func (tl *timelineFiles) filesAbove(timeline uint64, way database.History) (files []string, abandoned bool) {
+// filesAbove returns the history files of later timelines, the newest first, and whether one of
+// these timelines is missing from history.
+func (tl *timelineFiles) filesAbove(timeline uint64, history database.History) (files []string, abandoned bool) {
 	all, _ := filepath.Glob(filepath.Join(tl.data.Path, "pg_wal", "????????.history")) // the pattern is valid
 	for _, file := range slices.Backward(all) {
 		n, _ := strconv.ParseUint(filepath.Base(file)[:8], 16, 32)
 		if info, err := os.Stat(file); err == nil && n > timeline {
 			files = append(files, file)
-			isInHistory := n == way.Timeline || slices.ContainsFunc(way.Forks, func(p database.Position) bool { return p.Timeline == n })
-			abandoned = abandoned || info.Size() > 0 && !isInHistory
+			isOnTimeline := func(p database.Position) bool { return p.Timeline == n }
+			isKnown := n == history.Timeline || slices.ContainsFunc(history.Forks, isOnTimeline)
+			abandoned = abandoned || info.Size() > 0 && !isKnown
 		}
 	}
 	return files, abandoned
 }
 
-// timelineAt returns the timeline of the file whose last byte is at a place. A file in which a timeline has ended exists on the next one, too, and that
-// one has only what the others have.
+// timelineAt returns the timeline of the segment whose last byte is at an offset. A segment in
+// which a timeline has ended exists on the next timeline, too, and only that version has no WAL
+// that the other hosts lack.
 func timelineAt(h database.History, last uint64) uint64 {
 	for _, fork := range h.Forks {
 		if fork.Offset > last {

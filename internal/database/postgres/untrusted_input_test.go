@@ -28,7 +28,7 @@ func TestStrangers(t *testing.T) {
 	hostile := []string{
 		secret + " work_mem = 1 is a lower setting than on the x server 777",
 		"\nFATAL:  could not start WAL streaming: " + secret + "\n",
-		"\nFATAL:  the primary " + deleted + " " + secret,
+		"\nFATAL:  the primary " + segmentRemoved + " " + secret,
 		"\nError: " + secret + " wal_log_hints",
 	}
 	s := newSingle(t)
@@ -139,7 +139,7 @@ func TestStrangers(t *testing.T) {
 	for _, pattern := range []string{"*", "config/*", "data/*"} {
 		files, _ := filepath.Glob(filepath.Join(s.StateDir, pattern))
 		for _, file := range files {
-			text, _ := os.ReadFile(file) // some are folders
+			text, _ := os.ReadFile(file) // some are directories
 			info, err := os.Stat(file)
 			must(err)
 			has := func(part string) bool { return bytes.Contains(text, []byte(part)) }

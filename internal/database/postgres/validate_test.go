@@ -13,7 +13,7 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// shell runs commands as root in the folder of the configuration, and returns what they print.
+// shell runs commands as root in the directory of the configuration, and returns what they print.
 func (s testServer) shell(t *testing.T, commands string) string {
 	t.Helper()
 	cmd := needs.Command("sh", "-ec", commands)
@@ -40,7 +40,7 @@ func (s testServer) repair(t *testing.T, problem string) {
 func TestMistakes(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	// The folder of the test belongs to root, and that of the configuration to postgres, like /etc and /etc/postgresql.
+	// The directory of the test belongs to root, and that of the configuration to postgres, like /etc and /etc/postgresql.
 	s.shell(t, `mkdir conf.d; echo 'work_mem = 5MB' >conf.d/site.conf; echo 'temp_buffers = 9MB' >own.conf
 		printf "include_dir 'conf.d'\ninclude 'own.conf'\n" >>postgresql.conf; mv postgresql.conf managed; ln -s managed postgresql.conf`)
 	if _, err := s.Halt(t.Context()); err != nil {
@@ -124,7 +124,7 @@ func (s testServer) expectNoStart(t *testing.T, reason, files string) {
 }
 
 // TestClosedAutoConf: root has replaced the file of ALTER SYSTEM of a primary. That goes on until a reload, after which its commits wait for nobody.
-// The rules need both facts: a look shows it, and Confirm fails.
+// The rules need both facts: a poll shows it, and Confirm fails.
 func TestClosedAutoConf(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
@@ -193,7 +193,7 @@ func TestPendingSettings(t *testing.T) {
 	}
 }
 
-// TestNewDisk: the data folder is a mount point, and only root can read its lost+found. The daemon leaves it so, and its command lets other hosts copy the data.
+// TestNewDisk: the data directory is a mount point, and only root can read its lost+found. The daemon leaves it so, and its command lets other hosts copy the data.
 func TestNewDisk(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)

@@ -19,9 +19,11 @@ import (
 	"murakumo/internal/database/service"
 )
 
-// This file gets log that the primary has deleted from the archive of the operator, for a replica that was away. The server must not do that itself:
-// a takeover would wait for an archive that hangs, and a replica would apply what a former primary has archived and the others lack. So its
-// own restore_command is always empty, and the daemon runs the one of postgresql.conf, for files of the primary's history.
+// This file gets WAL that the primary has deleted from the operator's archive, for a replica that
+// was away. The server must not do that itself: a takeover would wait for an archive that hangs,
+// and a replica would apply WAL that a former primary has archived and the other hosts lack. So the
+// server's own restore_command is always empty, and the daemon runs the command from
+// postgresql.conf, only for segments in the primary's history.
 
 // archiveFetcher gets WAL that the primary has deleted from the operator's archive.
 type archiveFetcher struct {
@@ -39,22 +41,27 @@ type archiveFetcher struct {
 }
 
 const (
-	// archiveTime is how long a replica gets files before it applies them, and archiveFiles how many at most.
+	// archiveTime is how long a replica gets files before it applies them, and archiveFiles how
+	// many at most.
 	archiveTime  = 10 * time.Second
 	archiveFiles = 64
 )
 
-// restoreCommand returns the command of the operator, "" if there is none.
+// restoreCommand returns the command of the operator, or "" if there is none.
 func (c *session) restoreCommand(ctx context.Context) (string, error) {
-	row, err := c.values(ctx, 1, `SELECT coalesce((SELECT setting FROM pg_file_settings WHERE name = 'restore_command' AND sourcefile NOT LIKE '%/postgresql.auto.conf' ORDER BY seqno DESC LIMIT 1), '')`)
+	row, err := c.values(ctx, 1,
+		`SELECT coalesce((SELECT setting FROM pg_file_settings WHERE name = 'restore_command' AND sourcefile NOT LIKE '%/postgresql.auto.conf' ORDER BY seqno DESC LIMIT 1), '')`)
 	if err != nil {
 		return "", fmt.Errorf("read restore_command: %w", err)
 	}
 	return row[0], nil
 }
 
-// fetchDeleted gets the log from the archive that a halted server needs next, if the primary has deleted it. It can follow without.
-func (af *archiveFetcher) fetchDeleted(ctx context.Context, c *session, own database.PositionReport, from database.Source) {
+// fetchDeleted gets the next WAL that a halted server needs from the archive, if the primary has
+// deleted it. A failure is only recorded: the server can follow without it.
+func (af *archiveFetcher) fetchDeleted(
+	ctx context.Context, c *session, own database.PositionReport, from database.Source,
+) {
 	command, err := c.restoreCommand(ctx)
 	if err == nil && command == "" {
 		af.lastFailure.Store(nil)
@@ -70,13 +77,16 @@ func (af *archiveFetcher) fetchDeleted(ctx context.Context, c *session, own data
 	}
 }
 
-func (af *archiveFetcher) fetchSegments(ctx context.Context, c *session, command string, own database.PositionReport, from database.Source) error {
+func (af *archiveFetcher) fetchSegments(
+	ctx context.Context, c *session, command string, own database.PositionReport, from database.Source,
+) error {
 	_, w, err := af.status.readHalted(ctx, c)
 	if err != nil {
 		return err
 	}
 	first := own.Offset / w.segment * w.segment
-	end := min(first+archiveFiles*w.segment, from.Offset/w.segment*w.segment) // the primary has the file that it writes
+	// The primary has the file that it writes.
+	end := min(first+archiveFiles*w.segment, from.Offset/w.segment*w.segment)
 	if first >= end {
 		return nil
 	}
@@ -88,7 +98,8 @@ func (af *archiveFetcher) fetchSegments(ctx context.Context, c *session, command
 	began := time.Now()
 	for next := first; next < end && time.Since(began) < archiveTime; next += w.segment {
 		w.timeline = timelineAt(from.History, next+w.segment-1)
-		row, err := p.values(ctx, 1, "SELECT (pg_stat_file("+quote("pg_wal/"+filepath.Base(w.file(next)))+", true)).size::text")
+		row, err := p.values(ctx, 1,
+			"SELECT (pg_stat_file("+quote("pg_wal/"+filepath.Base(w.file(next)))+", true)).size::text")
 		if err != nil || row[0] != "" {
 			return err // the primary has the rest
 		}
@@ -99,14 +110,15 @@ func (af *archiveFetcher) fetchSegments(ctx context.Context, c *session, command
 	return nil
 }
 
-// fetchSegment gets one file of the log.
+// fetchSegment gets one WAL segment from the archive.
 func (af *archiveFetcher) fetchSegment(ctx context.Context, command string, w wal, begin uint64, system string) error {
 	const next = "pg_wal/RECOVERYXLOG" // PostgreSQL's own name for it: tools may expect that
 	path, name := filepath.Join(af.data.Path, next), filepath.Base(w.file(begin))
 	if err := af.data.Remove(path); err != nil {
 		return err
 	}
-	cmd := af.data.Owner.Command(ctx, "/bin/sh", "-c", strings.NewReplacer("%%", "%", "%f", name, "%p", next, "%r", strings.Repeat("0", 24)).Replace(command))
+	placeholders := strings.NewReplacer("%%", "%", "%f", name, "%p", next, "%r", strings.Repeat("0", 24))
+	cmd := af.data.Owner.Command(ctx, "/bin/sh", "-c", placeholders.Replace(command))
 	cmd.Dir = af.data.Path
 	cmd.Env = append(cmd.Env, "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
 	if u, err := user.LookupId(strconv.Itoa(af.data.Owner.UID)); err == nil {
@@ -115,33 +127,37 @@ func (af *archiveFetcher) fetchSegment(ctx context.Context, command string, w wa
 	var out service.Printed
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Run(); err != nil {
-		// Other hosts and the page get the error, and the output can have a password of the archive.
+		// Other hosts and the web page get the error, and the output can have a password of the
+		// archive.
 		file := strings.TrimSuffix(af.disks.planFile(), ".disks") + ".restore_command"
 		if failed := os.WriteFile(file, []byte(out.String()), 0o600); failed != nil {
 			return fmt.Errorf("get %s with restore_command: %w; its output is lost: %w", name, err, failed)
 		}
 		return fmt.Errorf("get %s with restore_command: %w: see %s", name, err, file)
 	}
-	if err := af.data.Owner.Do(func() error { return check(path, begin, w.segment, system) }); err != nil {
+	if err := af.data.Owner.Do(func() error { return checkSegment(path, begin, w.segment, system) }); err != nil {
 		return fmt.Errorf("restore_command has returned %w", err)
 	}
 	af.hasUnreadWAL = true
-	done := filepath.Join(af.data.Path, "pg_wal/archive_status", name+".done") // so that it is not archived again after a promotion
+	// With this status file, the segment is not archived again after a promotion.
+	done := filepath.Join(af.data.Path, "pg_wal/archive_status", name+".done")
 	return errors.Join(af.data.Write(done, ""), af.data.Rename(path, w.file(begin)))
 }
 
-// check returns an error if a file is not the part of the log of a database that begins at a place.
-func check(path string, begin, size uint64, system string) error {
+// checkSegment returns an error unless a file is this database's WAL segment that starts at begin.
+func checkSegment(path string, begin, size uint64, system string) error {
 	f, err := datadir.Open(path)
 	if err != nil {
 		return fmt.Errorf("no file: %w", err)
 	}
 	defer f.Close()
-	header := make([]byte, 32) // magic number and flags, timeline, place, the rest of a record, the system and more
+	// The header has magic number and flags, timeline, offset, remaining length and system identifier.
+	header := make([]byte, 32)
 	_, err = io.ReadFull(f, header)
 	info, err2 := f.Stat()
+	isComplete := err == nil && err2 == nil && uint64(info.Size()) == size
 	switch {
-	case err != nil || err2 != nil || uint64(info.Size()) != size || binary.NativeEndian.Uint64(header[8:]) != begin:
+	case !isComplete || binary.NativeEndian.Uint64(header[8:]) != begin:
 		return errors.New("something else than that file of the log")
 	case fmt.Sprint(binary.NativeEndian.Uint64(header[24:])) != system:
 		return errors.New("the log of another database")
