@@ -7,22 +7,23 @@ import (
 	"strings"
 )
 
-// Earlier releases noted in the folder of the daemon how new the last copy of the data was. This file reads and removes such a note.
+// Earlier releases recorded the position of the last copy in the state directory. This file reads
+// and removes such a record.
 
-// CopyFile is where the note is.
-func (f *Dir) CopyFile() string { return f.marker("copied") }
+// CopyFile returns the path of the record.
+func (d *Dir) CopyFile() string { return d.stateFile("copied") }
 
-// Copied returns the note, "" if there is none.
-func (f *Dir) Copied() string {
-	text, _ := os.ReadFile(f.CopyFile())
+// Copied returns the record, or "" if there is none.
+func (d *Dir) Copied() string {
+	text, _ := os.ReadFile(d.CopyFile())
 	return strings.TrimSpace(string(text))
 }
 
-// ForgetCopy removes the note.
-func (f *Dir) ForgetCopy() error {
-	err := os.Remove(f.CopyFile())
+// ForgetCopy removes the record.
+func (d *Dir) ForgetCopy() error {
+	err := os.Remove(d.CopyFile())
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	return errors.Join(err, syncNames(filepath.Dir(f.CopyFile())))
+	return errors.Join(err, syncNames(filepath.Dir(d.CopyFile())))
 }

@@ -15,7 +15,7 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// TestKill: a person may work in the data folder while the server is killed.
+// TestKill: a person may work in the data directory while the server is killed.
 func TestKill(t *testing.T) {
 	f := &Dir{Path: t.TempDir(), Programs: []string{"sleep"}}
 	start := func(program string, args ...string) *exec.Cmd {
@@ -42,7 +42,7 @@ func TestKill(t *testing.T) {
 	}
 }
 
-// TestContainer: the server of a container can have a data folder with the same path.
+// TestContainer: the server of a container can have a data directory with the same path.
 func TestContainer(t *testing.T) {
 	needs.Root(t)
 	f := &Dir{Path: t.TempDir(), Programs: []string{"sleep"}}
@@ -87,7 +87,7 @@ func TestCopy(t *testing.T) {
 	}
 	copying(errors.New("the network fails"))
 	copying(nil)
-	kept := f.Earlier() // on the disk to which the folder leads
+	kept := f.Earlier() // on the disk to which the directory leads
 	if len(kept) != 1 || !Exists(filepath.Join(kept[0], "old")) || Exists(filepath.Join(f.Path, "old")) {
 		t.Errorf("kept: %v", kept)
 	}
@@ -96,7 +96,8 @@ func TestCopy(t *testing.T) {
 	}
 }
 
-// TestMountPoint: it cannot be renamed, so its data move into a hidden folder, if the server permits that.
+// TestMountPoint: it cannot be renamed, so its data move into a hidden directory, if the server
+// permits that.
 func TestMountPoint(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()

@@ -9,102 +9,114 @@ import (
 	"strings"
 )
 
-// This file finds out that the disk of a data folder is not mounted. Its mount point looks like an empty folder then, and a copy would fill another disk.
+// This file detects that the disk of a data directory is not mounted. The mount point then looks
+// like an empty directory, and a copy would fill another disk.
 
-// fstab names the disks. It is a variable because a test has another one.
+// fstab lists the disks. It is a variable so that a test can replace it.
 var fstab = "/etc/fstab"
 
-// CheckDisk returns an error if the data folder belongs to a disk that is not mounted.
-func (f *Dir) CheckDisk() error {
-	_, err := f.missingDisk()
+// CheckDisk returns an error if the data directory belongs to a disk that is not mounted.
+func (d *Dir) CheckDisk() error {
+	_, err := d.missingDisk()
 	return err
 }
 
-// missingDisk returns where the disk of the data folder has to be mounted, and an error, if it is not.
-func (f *Dir) missingDisk() (dir string, err error) {
+// missingDisk returns the mount point and an error if the disk of the data directory is not
+// mounted.
+func (d *Dir) missingDisk() (dir string, err error) {
 	mounted, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
-		return "", nil // nobody knows
+		return "", nil // unknown
 	}
-	path := f.target()
-	if link, err := os.Readlink(path); err == nil { // it leads nowhere while the disk is missing
-		if path = link; !filepath.IsAbs(link) {
-			path = filepath.Join(filepath.Dir(f.Path), link)
+	path := d.target()
+	if link, err := os.Readlink(path); err == nil { // the link dangles while the disk is missing
+		path = link
+		if !filepath.IsAbs(link) {
+			path = filepath.Join(filepath.Dir(d.Path), link)
 		}
 	}
 	units, _ := filepath.Glob("/etc/systemd/system/*.*/*.mount") // the enabled ones; the pattern is valid
 	for _, file := range append(units, fstab) {
 		text, _ := os.ReadFile(file) // it need not exist
 		if dir := findMissing(path, mountPoints(string(text)), string(mounted)); dir != "" {
-			return dir, fmt.Errorf("its disk is not mounted: run mount %s; if the disk is gone, delete it from %s", dir, file)
+			return dir, fmt.Errorf("its disk is not mounted: run mount %s; if the disk is gone, delete it from %s",
+				dir, file)
 		}
 	}
 	return "", nil
 }
 
-// ExpectDisk returns an error if the data were on a disk when NoteDisk saw them last, and that is not mounted now: earlier files can be below
-// its mount point.
-func (f *Dir) ExpectDisk() error {
-	noted, _ := os.ReadFile(f.marker("disk")) // it need not exist
-	dir, err := f.missingDisk()
-	if dir, _ = filepath.EvalSymlinks(dir); dir != string(noted) {
-		return nil // another disk has taken its place, or it is a new one
+// ExpectDisk returns an error if the disk that NoteDisk recorded last is not mounted now. Older
+// files can be hidden below its mount point.
+func (d *Dir) ExpectDisk() error {
+	recorded, _ := os.ReadFile(d.stateFile("disk")) // it need not exist
+	dir, err := d.missingDisk()
+	dir, _ = filepath.EvalSymlinks(dir)
+	if dir != string(recorded) {
+		return nil // another disk has replaced it, or the missing disk is new
 	}
 	return err
 }
 
-// NoteDisk notes the disk of the data if it is mounted. Otherwise it is ExpectDisk.
-func (f *Dir) NoteDisk() error {
-	if f.CheckDisk() != nil {
-		return f.ExpectDisk()
+// NoteDisk records the mount point of the data. If their disk is not mounted, it returns the result
+// of ExpectDisk.
+func (d *Dir) NoteDisk() error {
+	if d.CheckDisk() != nil {
+		return d.ExpectDisk()
 	}
-	if noted, _ := os.ReadFile(f.marker("disk")); f.disk() != string(noted) {
-		_ = os.WriteFile(f.marker("disk"), []byte(f.disk()), 0o600) // a full disk of the daemon must not stop the server. The next start repeats it
+	if recorded, _ := os.ReadFile(d.stateFile("disk")); d.mountPoint() != string(recorded) {
+		// A full state directory must not stop the server. The next start retries.
+		_ = os.WriteFile(d.stateFile("disk"), []byte(d.mountPoint()), 0o600)
 	}
 	return nil
 }
 
-// disk returns where that of the folder is mounted, "/" for that of the system.
-func (f *Dir) disk() string {
-	path := f.target()
+// mountPoint returns the mount point of the data directory, "/" for the root file system.
+func (d *Dir) mountPoint() string {
+	path := d.target()
 	for path != "/" && !IsMountPoint(path) {
 		path = filepath.Dir(path)
 	}
 	return path
 }
 
-// unescape replaces what stands for white space in /etc/fstab and mountinfo.
+// unescape decodes the escaped white space in /etc/fstab and mountinfo.
 var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
 
-// where finds the mount point in a unit of systemd.
-var where = regexp.MustCompile(`(?m)^\s*Where=(.*\S)`)
+// whereLine finds the mount point in a systemd unit.
+var whereLine = regexp.MustCompile(`(?m)^\s*Where=(.*\S)`)
 
-// mountPoints returns where disks are mounted at each start, from the text of a unit or of /etc/fstab.
+// mountPoints returns where disks are mounted at each boot, given the text of a unit or of
+// /etc/fstab.
 func mountPoints(text string) (all []string) {
-	if unit := where.FindStringSubmatch(text); unit != nil {
+	if unit := whereLine.FindStringSubmatch(text); unit != nil {
 		return unit[1:]
 	}
 	for line := range strings.Lines(text) {
-		if x := strings.Fields(line); len(x) >= 4 && x[0][0] != '#' && !slices.Contains(strings.Split(x[3], ","), "noauto") {
-			all = append(all, unescape(x[1]))
+		fields := strings.Fields(line)
+		isEntry := len(fields) >= 4 && fields[0][0] != '#'
+		if isEntry && !slices.Contains(strings.Split(fields[3], ","), "noauto") {
+			all = append(all, unescape(fields[1]))
 		}
 	}
 	return all
 }
 
-// findMissing returns the first mount point at or above a folder that is not mounted, or "". It does not touch the mounted ones: they may hang.
+// findMissing returns the first mount point at or above a directory that is not mounted, or "". It
+// does not access mounted file systems: they may hang.
 func findMissing(path string, points []string, mountinfo string) string {
 	mounted := map[string]bool{}
 	for line := range strings.Lines(mountinfo) {
-		if x := strings.Fields(line); len(x) > 4 {
-			mounted[unescape(x[4])] = true
+		if fields := strings.Fields(line); len(fields) > 4 {
+			mounted[unescape(fields[4])] = true
 		}
 	}
 	for _, point := range points {
 		if mounted[filepath.Clean(point)] {
 			continue
 		}
-		if real, err := filepath.EvalSymlinks(point); err == nil && !mounted[real] && strings.HasPrefix(path+"/", real+"/") {
+		resolved, err := filepath.EvalSymlinks(point)
+		if err == nil && !mounted[resolved] && strings.HasPrefix(path+"/", resolved+"/") {
 			return point
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// TestMissingDisk: the mount point of a disk is an empty folder when the disk is missing.
+// TestMissingDisk: the mount point of a disk is an empty directory when the disk is missing.
 func TestMissingDisk(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
@@ -39,7 +39,8 @@ func TestMissingDisk(t *testing.T) {
 	}
 }
 
-// TestEarlierFiles: the data were moved to a disk of their own, and the earlier files are still below its mount point. They do not count when the disk is missing.
+// TestEarlierFiles: the data were moved to a disk of their own, and the earlier files are still
+// below its mount point. They do not count when the disk is missing.
 func TestEarlierFiles(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
@@ -64,7 +65,8 @@ func TestEarlierFiles(t *testing.T) {
 	}
 }
 
-// TestLinkToMissingDisk: the data folder is a link to a folder on a disk of its own, and that is missing. A copy would fill the disk of the system.
+// TestLinkToMissingDisk: the data directory is a link to a directory on a disk of its own, and that
+// is missing. A copy would fill the disk of the system.
 func TestLinkToMissingDisk(t *testing.T) {
 	dir := t.TempDir()
 	disk, f := filepath.Join(dir, "disk"), &Dir{Path: filepath.Join(dir, "data"), Notes: dir}

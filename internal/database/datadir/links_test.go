@@ -16,7 +16,7 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// linked is a host on which the owner of a data folder has made links to a folder of root.
+// linked is a host on which the owner of a data directory has made links to a directory of root.
 type linked struct {
 	t          *testing.T
 	root, home string // home belongs to the owner
@@ -54,7 +54,8 @@ func (l linked) list() string {
 	return string(out)
 }
 
-// TestLinksOfOwner: the owner of the data makes links to files of root, and root changes and reads nothing there.
+// TestLinksOfOwner: the owner of the data makes links to files of root, and root changes and reads
+// nothing there.
 func TestLinksOfOwner(t *testing.T) {
 	data := func(l linked) error { return errors.Join(os.Remove(l.f.Path), os.Symlink(l.root, l.f.Path)) }
 	for name, c := range map[string]struct {
@@ -68,9 +69,9 @@ func TestLinksOfOwner(t *testing.T) {
 		"a file to read":     {func(l linked) error { return os.Symlink(l.root+"/file", l.f.Path+"/x") }, func(l linked) error { _, err := l.f.Owner.Read(l.f.Path + "/x"); return err }, false},
 		"earlier data":       {data, func(l linked) error { return l.f.MakeRoom() }, false},
 		"half a copy": {data, func(l linked) error {
-			return errors.Join(os.WriteFile(l.f.marker(Copying), []byte(begun), 0o600), l.f.MakeRoom())
+			return errors.Join(os.WriteFile(l.f.stateFile(Copying), []byte(begun), 0o600), l.f.MakeRoom())
 		}, false},
-		"a marker": {data, func(l linked) error { return l.f.mark("repairing") }, true},
+		"a marker": {data, func(l linked) error { return l.f.setAttribute("repairing") }, true},
 		"an empty folder that root may not give away": {func(l linked) error { return errors.Join(os.Remove(l.f.Path), os.Symlink(l.root+"/empty", l.f.Path)) }, func(l linked) error { return l.f.MakeRoom() }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -113,7 +114,8 @@ func TestOwnerOf(t *testing.T) {
 	}
 }
 
-// TestServerOfAnotherUser: a link in place of the data folder lets root kill no server of another user.
+// TestServerOfAnotherUser: a link in place of the data directory lets root kill no server of
+// another user.
 func TestServerOfAnotherUser(t *testing.T) {
 	l := newLinked(t)
 	l.f.Programs = []string{"sleep"}
@@ -164,7 +166,8 @@ func TestLinksOfPeople(t *testing.T) {
 	}
 }
 
-// TestKeepWhereRootHelps: the folder above the data belongs to another user, or root has a folder among data that are on a disk of their own.
+// TestKeepWhereRootHelps: the directory above the data belongs to another user, or root has a
+// directory among data that are on a disk of their own.
 func TestKeepWhereRootHelps(t *testing.T) {
 	l := newLinked(t)
 	l.must(unix.Setxattr(l.f.Path, "security.selinux", []byte("system_u:object_r:tmp_t:s0"), 0)) // SELinux was switched off later
@@ -191,14 +194,15 @@ func TestKeepWhereRootHelps(t *testing.T) {
 	}
 }
 
-// TestLostAndFound: no command asks for a folder of root to which the owner has made a link.
+// TestLostAndFound: no command asks for a directory of root to which the owner has made a link.
 func TestLostAndFound(t *testing.T) {
 	l := newLinked(t)
 	l.must(os.Mkdir(filepath.Join(l.root, LostAndFound), 0o700), os.Symlink(filepath.Join(l.root, LostAndFound), filepath.Join(l.f.Path, LostAndFound)), os.Symlink(l.root, l.f.Path+"/pg_wal"))
 	l.must(l.f.Owner.ExpectLostAndFound(l.f.Path), l.f.Owner.ExpectLostAndFound(l.f.Path+"/pg_wal"), l.f.Owner.ExpectLostAndFound(l.home+"/missing"))
 }
 
-// TestPIDWithTwoNames: a backup with hard links does not hide a running server. A hard link to a file of root is not read.
+// TestPIDWithTwoNames: a backup with hard links does not hide a running server. A hard link to a
+// file of root is not read.
 func TestPIDWithTwoNames(t *testing.T) {
 	l := newLinked(t)
 	own, other := l.f.Path+"/own.pid", l.f.Path+"/other.pid"

@@ -12,76 +12,87 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file keeps the markers of what is not complete. A power failure may neither lose one before the data are complete, nor bring
-// it back later: by then, the data can have confirmed transactions that no other host has.
+// This file keeps the markers of incomplete copies and repairs. A power failure must not lose a
+// marker before the data are complete. Nor may it bring a marker back later: by then, the data can
+// have confirmed transactions that no other host has.
 //
-// The marker of a repair is an attribute of the data folder, and a file in the folder of the daemon. The attribute stays if the daemon's folder is
-// lost, as with a container that has no volume for it, and the file if somebody copies the data to another disk. The marker of a copy is among the
-// data: see unfinished.go. Earlier releases used the attribute or the file for it. With those, the data do not count either, but they are not deleted.
+// The marker of a repair is both an extended attribute of the data directory and a file in the
+// state directory. The attribute survives the loss of the state directory, as in a container
+// without a volume for it. The file survives a copy of the data to another disk. The marker of a
+// copy is among the data: see unfinished.go. Earlier releases used the attribute or the file for a
+// copy, too. Data with such a marker do not count, but are not deleted.
 
-// begun is in the file of an earlier release whose copy has written to the data folder. The file was empty before that.
+// begun is the content of the marker file of an earlier release once its copy has written to the
+// data directory. Before that, the file was empty.
 const begun = "begun"
 
-// attribute begins the names of the attributes.
-const attribute = "user.murakumo."
+// attributePrefix begins the names of the extended attributes.
+const attributePrefix = "user.murakumo."
 
-// fsync and syncfs return when the disk has a file, or all files of a file system. They are variables because a test records them.
+// fsync flushes a file to disk, and syncfs a whole file system. They are variables so that a test
+// can record the calls.
 var (
 	fsync  = (*os.File).Sync
 	syncfs = func(f *os.File) error { return unix.Syncfs(int(f.Fd())) }
 )
 
-func (f *Dir) marker(what string) string {
-	return filepath.Join(f.Notes, "database-"+strings.ReplaceAll(strings.Trim(f.Path, "/"), "/", "-")+"."+what)
+// stateFile returns the path of a file about this data directory in the state directory.
+func (d *Dir) stateFile(suffix string) string {
+	name := strings.ReplaceAll(strings.Trim(d.Path, "/"), "/", "-")
+	return filepath.Join(d.Notes, "database-"+name+"."+suffix)
 }
 
-// Is reports whether what During began was not completed.
-func (f *Dir) Is(what string) bool {
-	if what == Copying && Exists(f.copyMarker()) {
+// Is reports whether an operation that During began is incomplete.
+func (d *Dir) Is(operation string) bool {
+	if operation == Copying && Exists(d.copyMarker()) {
 		return true
 	}
-	text, err := os.ReadFile(f.marker(what))
-	return f.isMarked(what) || err == nil && (what != Copying || string(text) == begun)
+	text, err := os.ReadFile(d.stateFile(operation))
+	hasFile := err == nil && (operation != Copying || string(text) == begun)
+	return d.hasAttribute(operation) || hasFile
 }
 
-// isMarked reports whether the data folder itself has the attribute.
-func (f *Dir) isMarked(what string) bool {
-	_, err := unix.Getxattr(f.Path, attribute+what, nil)
+// hasAttribute reports whether the data directory itself has the attribute.
+func (d *Dir) hasAttribute(operation string) bool {
+	_, err := unix.Getxattr(d.Path, attributePrefix+operation, nil)
 	return err == nil
 }
 
-// During keeps a marker until do has succeeded and the disk has the data. MakeRoom sets that of a copy: the present data are complete.
-func (f *Dir) During(what string, do func() error) error {
-	if what != Copying {
-		if err := errors.Join(f.note(what), f.mark(what)); err != nil {
+// During keeps the marker of an operation until do has succeeded and the data are on disk. For a
+// copy, MakeRoom sets the marker: until then, the present data are complete.
+func (d *Dir) During(operation string, do func() error) error {
+	if operation != Copying {
+		if err := errors.Join(d.createMarkerFile(operation), d.setAttribute(operation)); err != nil {
 			return fmt.Errorf("note that the data are incomplete: %w", err)
 		}
 	}
 	err := do()
 	if err == nil {
-		err = toDisk(f.Path, syncfs) // mbstream does not wait for it. PostgreSQL's programs do, also for their other disks
+		// mbstream does not sync. PostgreSQL's programs do, including their other disks.
+		err = toDisk(d.Path, syncfs)
 	}
-	if err = cmp.Or(err, f.AwaitDaemon()); err != nil {
-		if failed := f.Withdraw(); failed != nil {
-			f.Log.Warn("database: the next copy keeps a part of this one aside", "folder", f.Path, "error", failed)
+	err = cmp.Or(err, d.AwaitDaemon())
+	if err != nil {
+		if failed := d.Withdraw(); failed != nil {
+			d.Log.Warn("database: the next copy keeps a part of this one aside", "folder", d.Path, "error", failed)
 		}
 		return err
 	}
-	return f.End(what)
+	return d.End(operation)
 }
 
-// Began returns when During began.
-func (f *Dir) Began(what string) (time.Time, error) {
-	info, err := os.Stat(f.marker(what))
+// Began returns when During began an operation.
+func (d *Dir) Began(operation string) (time.Time, error) {
+	info, err := os.Stat(d.stateFile(operation))
 	if err != nil {
 		return time.Time{}, err
 	}
 	return info.ModTime(), nil
 }
 
-// note writes the file of a marker.
-func (f *Dir) note(what string) error {
-	file := f.marker(what)
+// createMarkerFile creates the file of a marker, and syncs it.
+func (d *Dir) createMarkerFile(operation string) error {
+	file := d.stateFile(operation)
 	w, err := os.OpenFile(file, os.O_CREATE|os.O_WRONLY, 0o600) // it may be there already
 	if err != nil {
 		return err
@@ -89,30 +100,33 @@ func (f *Dir) note(what string) error {
 	return errors.Join(fsync(w), w.Close(), syncNames(filepath.Dir(file)))
 }
 
-// mark sets the attribute of the data folder. Not every file system has attributes: then the file has to do.
-func (f *Dir) mark(what string) error {
-	if f.Owner.Do(func() error { return unix.Setxattr(f.Path, attribute+what, nil, 0) }) != nil {
+// setAttribute sets the attribute of a marker. On a file system without extended attributes, the
+// file alone is the marker.
+func (d *Dir) setAttribute(operation string) error {
+	set := func() error { return unix.Setxattr(d.Path, attributePrefix+operation, nil, 0) }
+	if err := d.Owner.Do(set); err != nil {
 		return nil
 	}
-	return syncNames(f.Path)
+	return syncNames(d.Path)
 }
 
-// End removes the marker: this was completed, or the data that it is about were replaced.
-func (f *Dir) End(what string) error {
-	if what == Copying {
-		return f.endCopy()
+// End removes the marker of an operation: it is complete, or its data were replaced.
+func (d *Dir) End(operation string) error {
+	if operation == Copying {
+		return d.endCopy()
 	}
-	return f.unmark(what)
+	return d.unmark(operation)
 }
 
 // unmark removes the attribute and the file.
-func (f *Dir) unmark(what string) error {
-	if f.isMarked(what) {
-		if err := errors.Join(f.Owner.Do(func() error { return unix.Removexattr(f.Path, attribute+what) }), syncNames(f.Path)); err != nil {
+func (d *Dir) unmark(operation string) error {
+	if d.hasAttribute(operation) {
+		err := d.Owner.Do(func() error { return unix.Removexattr(d.Path, attributePrefix+operation) })
+		if err := errors.Join(err, syncNames(d.Path)); err != nil {
 			return err
 		}
 	}
-	file := f.marker(what)
+	file := d.stateFile(operation)
 	if err := os.Remove(file); errors.Is(err, os.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -121,15 +135,16 @@ func (f *Dir) unmark(what string) error {
 	return syncNames(filepath.Dir(file))
 }
 
-// syncNames returns when the disk has the names in a folder, and its attributes.
-func syncNames(folder string) error {
-	err := toDisk(folder, fsync)
+// syncNames flushes the entries and the attributes of a directory to disk.
+func syncNames(dir string) error {
+	err := toDisk(dir, fsync)
 	if errors.Is(err, unix.EINVAL) { // some network file systems cannot do it
 		return nil
 	}
 	return err
 }
 
+// toDisk opens a directory and calls fsync or syncfs on it.
 func toDisk(path string, sync func(*os.File) error) error {
 	f, err := os.OpenFile(path, unix.O_DIRECTORY, 0) // the owner can put a pipe in its place
 	if err != nil {
@@ -138,18 +153,19 @@ func toDisk(path string, sync func(*os.File) error) error {
 	return errors.Join(sync(f), f.Close())
 }
 
-// Share notes that this process does something with the data, until release or its end. Several processes can do it at once.
-func (f *Dir) Share(what string) (release func(), err error) {
-	file, err := os.OpenFile(f.marker(what), os.O_CREATE|os.O_RDONLY, 0o600)
+// Share announces with a shared lock that this process runs an operation on the data, until release
+// is called or the process ends. Several processes can hold the lock at once.
+func (d *Dir) Share(operation string) (release func(), err error) {
+	file, err := os.OpenFile(d.stateFile(operation), os.O_CREATE|os.O_RDONLY, 0o600)
 	if err != nil {
 		return func() {}, err
 	}
 	return func() { file.Close() }, unix.Flock(int(file.Fd()), unix.LOCK_SH)
 }
 
-// IsShared reports whether any process does that.
-func (f *Dir) IsShared(what string) bool {
-	file, err := os.Open(f.marker(what))
+// IsShared reports whether any process holds the lock of Share for an operation.
+func (d *Dir) IsShared(operation string) bool {
+	file, err := os.Open(d.stateFile(operation))
 	if err != nil {
 		return false
 	}

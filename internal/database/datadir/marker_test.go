@@ -14,7 +14,7 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// newFolder returns a data folder with a file, and the folder of its daemon.
+// newFolder returns a data directory with a file, and the directory of its daemon.
 func newFolder(t *testing.T) *Dir {
 	t.Helper()
 	dir := t.TempDir()
@@ -25,20 +25,20 @@ func newFolder(t *testing.T) *Dir {
 	return f
 }
 
-// TestPowerFailure: the power can fail at any moment. Whatever the disk has by then, data that are not complete have a marker. Those that
-// count have none that comes back.
+// TestPowerFailure: the power can fail at any moment. Whatever the disk has by then, data that are
+// not complete have a marker. Those that count have none that comes back.
 func TestPowerFailure(t *testing.T) {
 	f := newFolder(t)
-	if err := f.mark("test"); err != nil || !f.isMarked("test") {
+	if err := f.setAttribute("test"); err != nil || !f.hasAttribute("test") {
 		needs.Missing(t, "this file system has no attributes")
 	}
 	var story []string
 	happens := func(what string) {
 		for _, x := range []string{"repairing", Copying} {
-			if Exists(f.marker(x)) {
+			if Exists(f.stateFile(x)) {
 				what += ", file"
 			}
-			if f.isMarked(x) {
+			if f.hasAttribute(x) {
 				what += ", attribute"
 			}
 		}
@@ -58,7 +58,7 @@ func TestPowerFailure(t *testing.T) {
 	want := func(what string, lines ...string) {
 		t.Helper()
 		for i := range lines {
-			lines[i] = strings.ReplaceAll(lines[i], "MARKER", filepath.Base(f.marker(what)))
+			lines[i] = strings.ReplaceAll(lines[i], "MARKER", filepath.Base(f.stateFile(what)))
 		}
 		if !slices.Equal(story, lines) {
 			t.Errorf("%s:\n%s\nwant\n%s", what, strings.Join(story, "\n"), strings.Join(lines, "\n"))
@@ -103,8 +103,8 @@ func TestLostMarker(t *testing.T) {
 	f := newFolder(t)
 	fails := errors.New("the network fails")
 	for _, lose := range []func() error{
-		func() error { return os.Remove(f.marker("repairing")) },
-		func() error { return unix.Removexattr(f.Path, attribute+"repairing") },
+		func() error { return os.Remove(f.stateFile("repairing")) },
+		func() error { return unix.Removexattr(f.Path, attributePrefix+"repairing") },
 	} {
 		if err := f.During("repairing", func() error { return fails }); !errors.Is(err, fails) {
 			t.Fatal(err)
@@ -121,8 +121,8 @@ func TestLostMarker(t *testing.T) {
 	}
 }
 
-// TestEarlierDataAreBack: a copy fails for long, and an operator puts the earlier data back into their place. They count, and the next copy
-// keeps them again.
+// TestEarlierDataAreBack: a copy fails for long, and an operator puts the earlier data back into
+// their place. They count, and the next copy keeps them again.
 func TestEarlierDataAreBack(t *testing.T) {
 	f := newFolder(t)
 	fails := errors.New("there is no primary any more")
@@ -133,7 +133,7 @@ func TestEarlierDataAreBack(t *testing.T) {
 		}
 	}
 	attempt()
-	kept, _ := filepath.Glob(f.Path + before + "*")
+	kept, _ := filepath.Glob(f.Path + asideInfix + "*")
 	if len(kept) != 1 {
 		t.Fatalf("kept: %v", kept)
 	}
@@ -144,12 +144,13 @@ func TestEarlierDataAreBack(t *testing.T) {
 		t.Error("complete data count as half a copy")
 	}
 	attempt()
-	if kept, _ := filepath.Glob(f.Path + before + "*/old"); len(kept) != 1 {
+	if kept, _ := filepath.Glob(f.Path + asideInfix + "*/old"); len(kept) != 1 {
 		t.Error("a copy has deleted the only complete data")
 	}
 }
 
-// TestRestoreAfterCopy: a copy does not end, and an operator restores a backup. No copy deletes that, and it counts unless it is mixed with the copy.
+// TestRestoreAfterCopy: a copy does not end, and an operator restores a backup. No copy deletes
+// that, and it counts unless it is mixed with the copy.
 func TestRestoreAfterCopy(t *testing.T) {
 	const aside, over = "mkdir .before-1; mv * .before-1; touch restored", "touch restored"
 	for name, c := range map[string]struct {
@@ -211,8 +212,8 @@ func TestRestoreAfterCopy(t *testing.T) {
 // TestEarlierRelease: its markers say that the data are not complete, but not whose they are.
 func TestEarlierRelease(t *testing.T) {
 	for _, mark := range []func(f *Dir) error{
-		func(f *Dir) error { return os.WriteFile(f.marker(Copying), []byte(begun), 0o600) },
-		func(f *Dir) error { return unix.Setxattr(f.Path, attribute+Copying, nil, 0) },
+		func(f *Dir) error { return os.WriteFile(f.stateFile(Copying), []byte(begun), 0o600) },
+		func(f *Dir) error { return unix.Setxattr(f.Path, attributePrefix+Copying, nil, 0) },
 	} {
 		f := newFolder(t)
 		if err := mark(f); err != nil {

@@ -23,19 +23,22 @@ import (
 
 // Owner is the user that a server runs as.
 //
-// The owner controls the data folder and can put a link at any place there. So root itself changes nothing below it, and reads nothing that matters:
-// Do, In and Command have only the rights of the owner, for whom a link leads nowhere new. Only keep moves data as root, with names that lead nowhere else.
+// The owner controls the data directory and can put a link anywhere in it. So root changes nothing
+// below it, and reads nothing there that matters. Do, In and Command have only the permissions of
+// the owner, who gains nothing from a link. Only setAside moves data as root, by names that cannot
+// lead elsewhere.
 type Owner struct {
 	Name     string
 	UID, GID int
-	groups   []int // when the daemon began to look after the server
+	groups   []int // as they were when the daemon began to manage the server
 }
 
-// OwnerOf returns the user that a data folder belongs to, or the one with this name if there is no folder. It refuses a path with which another user has
-// chosen the result: by a link, or by removing the folder.
-func OwnerOf(path, otherwise string) (Owner, error) {
-	u, err := user.Lookup(otherwise)
-	last, exists, links := follow(path)
+// OwnerOf returns the owner of a data directory, or the user fallback if the directory is missing.
+// It refuses a path where another user can have chosen the result: with a link, or by removing the
+// directory.
+func OwnerOf(path, fallback string) (Owner, error) {
+	u, err := user.Lookup(fallback)
+	last, exists, links := resolve(path)
 	if exists {
 		u, err = user.LookupId(strconv.Itoa(last.uid))
 	}
@@ -45,19 +48,23 @@ func OwnerOf(path, otherwise string) (Owner, error) {
 	o := Owner{Name: u.Username}
 	o.UID, err = strconv.Atoi(u.Uid)
 	if o.UID == 0 {
-		return o, fmt.Errorf("%s belongs to root, and database servers do not run as root: chown it to %s", path, otherwise)
+		return o, fmt.Errorf("%s belongs to root, and database servers do not run as root: chown it to %s",
+			path, fallback)
 	}
 	for _, link := range links {
 		if link.uid != 0 && link.uid != o.UID {
-			return Owner{}, fmt.Errorf("%s leads to data of %s by a link of user %d: if that is right, run chown -h root %s", path, o.Name, link.uid, link.path)
+			return Owner{}, fmt.Errorf("%s leads to data of %s by a link of user %d: "+
+				"if that is right, run chown -h root %s", path, o.Name, link.uid, link.path)
 		}
 	}
 	if last.uid != 0 && last.uid != o.UID {
-		return Owner{}, fmt.Errorf("%s is missing in a folder of user %d: create it, and chown it to the user of the server", path, last.uid)
+		return Owner{}, fmt.Errorf("%s is missing in a folder of user %d: "+
+			"create it, and chown it to the user of the server", path, last.uid)
 	}
-	gid, err2 := strconv.Atoi(u.Gid)
-	o.GID, o.groups = gid, o.findGroups()
-	return o, errors.Join(err, err2)
+	gid, gidErr := strconv.Atoi(u.Gid)
+	o.GID = gid
+	o.groups = o.findGroups()
+	return o, errors.Join(err, gidErr)
 }
 
 // owned is a file with its owner.
@@ -66,9 +73,10 @@ type owned struct {
 	uid  int
 }
 
-// follow returns the last file on a path that exists, whether that is the end of the path, and the links on the way. It holds each file open while it
-// looks at it, so a link cannot hide behind a file that takes its place for a moment.
-func follow(path string) (last owned, exists bool, links []owned) {
+// resolve returns the last existing file on a path, whether that is the end of the path, and the
+// links in between. It holds each file open while it checks it, so a link cannot hide behind a file
+// that replaces it for a moment.
+func resolve(path string) (last owned, exists bool, links []owned) {
 	const maxLinks = 40 // as in the kernel
 	at := unix.AT_FDCWD
 	defer func() { unix.Close(at) }()
@@ -86,21 +94,23 @@ func follow(path string) (last owned, exists bool, links []owned) {
 		if err != nil {
 			return last, false, links
 		}
-		var is unix.Stat_t
-		err = unix.Fstat(fd, &is)
-		next := owned{filepath.Join(last.path, name), int(is.Uid)}
+		var stat unix.Stat_t
+		err = unix.Fstat(fd, &stat)
+		next := owned{path: filepath.Join(last.path, name), uid: int(stat.Uid)}
 		if name == "/" {
 			next.path = name
 		}
-		if err == nil && is.Mode&unix.S_IFMT != unix.S_IFLNK {
+		if err == nil && stat.Mode&unix.S_IFMT != unix.S_IFLNK {
 			unix.Close(at)
-			at, last = fd, next
+			at = fd
+			last = next
 			continue
 		}
 		target := make([]byte, unix.PathMax)
 		n, err := unix.Readlinkat(fd, "", target)
 		unix.Close(fd)
-		if links = append(links, next); err != nil || len(links) > maxLinks {
+		links = append(links, next)
+		if err != nil || len(links) > maxLinks {
 			return last, false, links
 		}
 		rest = append(split(string(target[:n])), rest...)
@@ -108,10 +118,10 @@ func follow(path string) (last owned, exists bool, links []owned) {
 	return last, true, links
 }
 
-// Own gives a file to the owner.
+// Own makes the owner own a file.
 func (o Owner) Own(path string) error { return os.Chown(path, o.UID, o.GID) }
 
-// Do uses files as the owner. It may start no program.
+// Do accesses files as the owner. do must not start a program.
 func (o Owner) Do(do func() error) error {
 	if os.Geteuid() != 0 || o.UID == 0 {
 		return do()
@@ -119,23 +129,25 @@ func (o Owner) Do(do func() error) error {
 	return netio.As(o.UID, o.GID, o.groups, do)
 }
 
-// expectOnlyRoot returns an error with all that has to be changed until nobody but root can change or replace a folder.
-func expectOnlyRoot(folder string) error {
+// expectOnlyRoot returns an error unless only root can change or replace a directory. The error
+// lists all that has to be changed.
+func expectOnlyRoot(dir string) error {
 	var all []string
 	err := program.Rules{Refuse: func(_ program.Risk, why string) bool {
 		all = append(all, why)
 		return false
-	}}.CheckFile(folder)
+	}}.CheckFile(dir)
 	if len(all) == 0 {
 		return err
 	}
 	return errors.New(strings.Join(all, "; "))
 }
 
-// In uses files in a folder that may belong to root, such as that of the configuration or the one above the data. Only where no other user can change
-// the way there, root does it.
-func (o Owner) In(folder string, do func() error) error {
-	why := expectOnlyRoot(folder)
+// In accesses files in a directory that may belong to root, such as the configuration directory or
+// the parent of the data directory. It acts as root only if no other user can change the path, and
+// otherwise as the owner.
+func (o Owner) In(dir string, do func() error) error {
+	why := expectOnlyRoot(dir)
 	if why == nil {
 		return do()
 	}
@@ -155,8 +167,9 @@ func (o Owner) Dial(ctx context.Context, path string) (conn net.Conn, err error)
 	return conn, err
 }
 
-// Command returns a program that runs as the owner. Its children end with it. It ends with the daemon, even if that is killed: the next one
-// would use the same data beside it.
+// Command returns a command that runs as the owner. Its children end with it. It ends with the
+// daemon, even if the daemon is killed: otherwise the next daemon would use the same data at the
+// same time.
 func (o Owner) Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
@@ -165,15 +178,17 @@ func (o Owner) Command(ctx context.Context, program string, args ...string) *exe
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	if os.Geteuid() == 0 {
-		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(o.UID), Gid: uint32(o.GID)}
+		credential := &syscall.Credential{Uid: uint32(o.UID), Gid: uint32(o.GID)}
 		for _, id := range o.findGroups() { // some can be new
-			cmd.SysProcAttr.Credential.Groups = append(cmd.SysProcAttr.Credential.Groups, uint32(id))
+			credential.Groups = append(credential.Groups, uint32(id))
 		}
+		cmd.SysProcAttr.Credential = credential
 	}
 	return cmd
 }
 
-// findGroups returns all groups of the owner, some of which may read the key of a certificate or enter the folder of a disk.
+// findGroups returns all groups of the owner. The owner may need them to read the key of a
+// certificate, or to enter the directory of a disk.
 func (o Owner) findGroups() (all []int) {
 	u, err := user.LookupId(strconv.Itoa(o.UID))
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// TestCommandEndsWithDaemon: pg_rewind must not go on when the daemon was killed. The daemon is another process of this test.
+// TestCommandEndsWithDaemon: pg_rewind must not go on when the daemon was killed. The daemon is
+// another process of this test.
 func TestCommandEndsWithDaemon(t *testing.T) {
 	const inside = "MURAKUMO_TEST_DAEMON"
 	if os.Getenv(inside) != "" {

@@ -13,29 +13,34 @@ import (
 	"time"
 )
 
-// killTime is how long the kernel may take to end what was killed.
-const killTime = 5 * time.Second
+// killTimeout is how long the kernel may take to end what was killed.
+const killTimeout = 5 * time.Second
 
-// Owns reports whether a process belongs to the server: each one works in the data folder. So may the shell of a person.
-func (f *Dir) Owns(pid int) bool { return f.owns(f.target(), pid) }
+// Owns reports whether a process belongs to the server: it works in the data directory, and runs
+// one of the server's programs. The shell of an operator can work there, too.
+func (d *Dir) Owns(pid int) bool { return d.owns(d.target(), pid) }
 
-func (f *Dir) owns(data string, pid int) bool {
-	works := fmt.Sprintf("/proc/%d/cwd", pid)
-	folder, err := os.Readlink(works)
-	if err != nil || folder != data {
+func (d *Dir) owns(data string, pid int) bool {
+	cwdLink := fmt.Sprintf("/proc/%d/cwd", pid)
+	cwd, err := os.Readlink(cwdLink)
+	if err != nil || cwd != data {
 		return false
 	}
-	// In a container, another folder can have the same path. Others are not looked at: their disk may hang.
-	there, err := os.Stat(works)
-	here, err2 := os.Stat(data)
-	if err != nil || err2 != nil || !os.SameFile(there, here) {
+	// In a container, another directory can have the same path. Directories with other paths are
+	// never accessed: their disk may hang.
+	cwdInfo, cwdErr := os.Stat(cwdLink)
+	dataInfo, dataErr := os.Stat(data)
+	if cwdErr != nil || dataErr != nil || !os.SameFile(cwdInfo, dataInfo) {
 		return false
 	}
-	if process, err := os.Stat(filepath.Dir(works)); err != nil || f.isStranger(process) && f.isStranger(here) { // a link leads to the server of another user
+	// A link can lead to the server of another user.
+	process, err := os.Stat(filepath.Dir(cwdLink))
+	if err != nil || d.hasOtherOwner(process) && d.hasOtherOwner(dataInfo) {
 		return false
 	}
 	program, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
-	if !slices.Contains(f.Programs, filepath.Base(strings.TrimSuffix(program, " (deleted)"))) { // by an upgrade
+	program = strings.TrimSuffix(program, " (deleted)") // by an upgrade
+	if !slices.Contains(d.Programs, filepath.Base(program)) {
 		return false
 	}
 	state, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
@@ -43,31 +48,35 @@ func (f *Dir) owns(data string, pid int) bool {
 	return !bytes.HasPrefix(after, []byte(" Z"))
 }
 
-// isStranger reports whether a file or a process belongs to another user than the owner, if that is known.
-func (f *Dir) isStranger(info fs.FileInfo) bool {
-	uid := f.uid.Load()
+// hasOtherOwner reports whether a file or a process belongs to a user other than the owner. It
+// reports false while the owner is unknown.
+func (d *Dir) hasOtherOwner(info fs.FileInfo) bool {
+	uid := d.uid.Load()
 	return uid != 0 && info.Sys().(*syscall.Stat_t).Uid != uid
 }
 
-// Processes returns all processes of the server. Without the first one, its children may still write.
-func (f *Dir) Processes() (pids []int) {
-	data := f.target()
-	folders, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
-	for _, x := range folders {
-		if pid, err := strconv.Atoi(filepath.Base(x)); err == nil && f.owns(data, pid) {
+// Processes returns all processes of the server. Children may still write after the main process
+// has ended.
+func (d *Dir) Processes() (pids []int) {
+	data := d.target()
+	dirs, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
+	for _, dir := range dirs {
+		if pid, err := strconv.Atoi(filepath.Base(dir)); err == nil && d.owns(data, pid) {
 			pids = append(pids, pid)
 		}
 	}
 	return pids
 }
 
-// Kill ends all processes of the server. Until the patience is over, they may end by themselves.
-func (f *Dir) Kill(patience time.Duration) error {
+// Kill ends all processes of the server. They get the grace period to end by themselves.
+func (d *Dir) Kill(grace time.Duration) error {
 	begin := time.Now()
-	for pids := f.Processes(); len(pids) > 0; pids = f.Processes() {
-		if waited := time.Since(begin); waited > killTime {
-			return fmt.Errorf("processes %v of %s do not end: they wait for a disk", pids, f.Path)
-		} else if waited >= patience {
+	for pids := d.Processes(); len(pids) > 0; pids = d.Processes() {
+		waited := time.Since(begin)
+		if waited > killTimeout {
+			return fmt.Errorf("processes %v of %s do not end: they wait for a disk", pids, d.Path)
+		}
+		if waited >= grace {
 			for _, pid := range pids {
 				_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
 			}

@@ -13,10 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestKeepFiles: the disk has the files of a repair before it begins, only their owner reads them, and their number and size have limits.
+// TestKeepFiles: the disk has the files of a repair before it begins, only their owner reads them,
+// and their number and size have limits.
 func TestKeepFiles(t *testing.T) {
 	l := newLinked(t)
-	l.must(unix.Mount("tmpfs", l.home, "tmpfs", 0, "size=1m,mode=755")) // only root can create a folder beside the data
+	l.must(unix.Mount("tmpfs", l.home, "tmpfs", 0, "size=1m,mode=755")) // only root can create a directory beside the data
 	t.Cleanup(func() { l.must(unix.Unmount(l.home, 0)) })
 	log, all := l.f.Path+"/log", l.f.Path+".rewound"
 	l.must(os.Mkdir(l.f.Path, 0o700), l.f.Owner.Own(l.f.Path), l.f.Write(log, "rows"))

@@ -12,13 +12,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file keeps a copy that is not complete apart from all other data. Two entries of the data folder do that. Neither is hidden, so both
-// leave with the content when an operator moves or deletes it:
+// This file keeps an incomplete copy apart from all other data, with two entries of the data
+// directory. Neither is hidden, so both go along when an operator moves or deletes the content:
 //
 //   - The marker is a file. While it is there, the data do not count.
-//   - The copy writes to a folder of its own, and a copy that fails goes back there. Nothing else is ever deleted.
+//   - The copy writes to a subdirectory of its own, and a failed copy is moved back there. Nothing
+//     else is ever deleted.
 
-// Copying is what During is told for a copy, which uses MakeRoom and Place.
+// Copying is the operation of During for a copy, which uses MakeRoom and Place.
 const Copying = "copying"
 
 const (
@@ -26,17 +27,20 @@ const (
 	unfinished = "murakumo.unfinished"
 )
 
-// Unfinished returns the folder to which a copy writes. It is empty after MakeRoom.
-func (f *Dir) Unfinished() string { return filepath.Join(f.Path, unfinished) }
+// Unfinished returns the directory to which a copy writes. It is empty after MakeRoom.
+func (d *Dir) Unfinished() string { return filepath.Join(d.Path, unfinished) }
 
-func (f *Dir) copyMarker() string { return filepath.Join(f.Path, copyMarker) }
+func (d *Dir) copyMarker() string { return filepath.Join(d.Path, copyMarker) }
 
-// content returns the entries of the data folder that belong to the present data. A new disk has lost+found.
-func (f *Dir) content() ([]string, error) {
-	entries, err := os.ReadDir(f.Path)
+// content returns the entries of the data directory that belong to the present data. A new disk has
+// lost+found.
+func (d *Dir) content() ([]string, error) {
+	entries, err := os.ReadDir(d.Path)
 	var names []string
-	for _, x := range entries {
-		if name := x.Name(); !slices.Contains([]string{LostAndFound, copyMarker, unfinished}, name) && !strings.HasPrefix(name, before) {
+	for _, entry := range entries {
+		name := entry.Name()
+		isReserved := slices.Contains([]string{LostAndFound, copyMarker, unfinished}, name)
+		if !isReserved && !strings.HasPrefix(name, asideInfix) {
 			names = append(names, name)
 		}
 	}
@@ -46,106 +50,114 @@ func (f *Dir) content() ([]string, error) {
 	return names, err
 }
 
-// beginCopy prepares an empty data folder.
-func (f *Dir) beginCopy() error {
-	if err := f.Owner.Do(func() error {
-		w, err := os.OpenFile(f.copyMarker(), os.O_CREATE|os.O_RDWR, 0o600) // it may be there already
+// beginCopy creates the marker and the subdirectory of a copy in an empty data directory.
+func (d *Dir) beginCopy() error {
+	if err := d.Owner.Do(func() error {
+		w, err := os.OpenFile(d.copyMarker(), os.O_CREATE|os.O_RDWR, 0o600) // it may be there already
 		if err != nil {
 			return err
 		}
-		return errors.Join(w.Close(), os.Mkdir(f.Unfinished(), 0o700), syncNames(f.Path))
+		return errors.Join(w.Close(), os.Mkdir(d.Unfinished(), 0o700), syncNames(d.Path))
 	}); err != nil {
 		return err
 	}
-	return f.unmark(Copying) // of an earlier release
+	return d.unmark(Copying) // of an earlier release
 }
 
-// deleteUnfinished deletes the folder of a copy.
-func (f *Dir) deleteUnfinished() error {
-	if !Exists(f.Unfinished()) {
+// deleteUnfinished deletes the directory of a copy.
+func (d *Dir) deleteUnfinished() error {
+	if !Exists(d.Unfinished()) {
 		return nil
 	}
-	return f.Owner.Do(func() error { return os.RemoveAll(f.Unfinished()) })
+	return d.Owner.Do(func() error { return os.RemoveAll(d.Unfinished()) })
 }
 
-// Place moves what a copy has written into the data folder, where a server can start with it. It does not count yet.
-func (f *Dir) Place() error {
-	if err := f.AwaitDaemon(); err != nil {
+// Place moves what a copy has written into the data directory, where a server can start with it. It
+// does not count yet.
+func (d *Dir) Place() error {
+	if err := d.AwaitDaemon(); err != nil {
 		return err
 	}
-	f.placed = true
-	return f.Owner.Do(func() error {
-		entries, err := os.ReadDir(f.Unfinished())
-		for _, x := range entries {
-			if err == nil && x.Name() != unfinished { // a backup program can bring any folder of the primary
-				err = os.Rename(filepath.Join(f.Unfinished(), x.Name()), filepath.Join(f.Path, x.Name()))
+	d.placed = true
+	return d.Owner.Do(func() error {
+		entries, err := os.ReadDir(d.Unfinished())
+		for _, entry := range entries {
+			if err == nil && entry.Name() != unfinished { // a backup program can bring any directory of the primary
+				from := filepath.Join(d.Unfinished(), entry.Name())
+				err = os.Rename(from, filepath.Join(d.Path, entry.Name()))
 			}
 		}
 		if err != nil {
 			return err
 		}
-		return os.RemoveAll(f.Unfinished()) // MariaDB would take it for a database
+		return os.RemoveAll(d.Unfinished()) // MariaDB would take it for a database
 	})
 }
 
-// Withdraw ends the server and takes Place back, because the copy has failed. Only the daemon that has called Place knows whose the content is.
-func (f *Dir) Withdraw() error {
-	placed := f.placed
-	if f.placed = false; !placed || !Exists(f.copyMarker()) {
+// Withdraw kills the server and undoes Place, because the copy has failed. Only the process that
+// has called Place knows that the content is the copy.
+func (d *Dir) Withdraw() error {
+	placed := d.placed
+	d.placed = false
+	if !placed || !Exists(d.copyMarker()) {
 		return nil
 	}
-	if err := f.Kill(0); err != nil {
+	if err := d.Kill(0); err != nil {
 		return err
 	}
-	return f.Owner.Do(func() error {
-		names, err := f.content()
-		err = errors.Join(err, os.MkdirAll(f.Unfinished(), 0o700))
+	return d.Owner.Do(func() error {
+		names, err := d.content()
+		err = errors.Join(err, os.MkdirAll(d.Unfinished(), 0o700))
 		for _, name := range names {
 			if err == nil {
-				err = os.Rename(filepath.Join(f.Path, name), filepath.Join(f.Unfinished(), name))
+				from := filepath.Join(d.Path, name)
+				err = os.Rename(from, filepath.Join(d.Unfinished(), name))
 			}
 		}
 		return err
 	})
 }
 
-// endCopy lets a copy count.
-func (f *Dir) endCopy() error {
-	if !Exists(f.copyMarker()) {
-		return fmt.Errorf("somebody has replaced the content of %s meanwhile", f.Path)
+// endCopy removes the marker of a copy, so that its data count.
+func (d *Dir) endCopy() error {
+	if !Exists(d.copyMarker()) {
+		return fmt.Errorf("somebody has replaced the content of %s meanwhile", d.Path)
 	}
-	f.placed = false
-	if err := errors.Join(f.deleteUnfinished(), f.Remove(f.copyMarker())); err != nil {
+	d.placed = false
+	if err := errors.Join(d.deleteUnfinished(), d.Remove(d.copyMarker())); err != nil {
 		return err
 	}
-	return syncNames(f.Path)
+	return syncNames(d.Path)
 }
 
-// AwaitDaemon returns when a daemon wants this copy, or an error when one wants its end. Until then, nothing may follow from the end of a transfer.
-func (f *Dir) AwaitDaemon() error {
-	if f.Attend == nil {
+// AwaitDaemon returns when a daemon has requested this copy, or an error when a daemon has
+// cancelled it. Until then, the end of a transfer must have no consequences.
+func (d *Dir) AwaitDaemon() error {
+	if d.Attend == nil {
 		return nil
 	}
-	return f.Attend()
+	return d.Attend()
 }
 
-// Pin has the marker and the folder of a copy open, by their paths. So no other file can get their numbers.
+// Pin holds the marker and the subdirectory of a copy open, by path, so that no other file can
+// reuse their inode numbers.
 type Pin map[string]*os.File
 
-// PinCopy returns the pin of the copy that is under way. Without a marker, it does not hold.
-func (f *Dir) PinCopy() Pin {
+// PinCopy pins the copy that is under way. Without a marker, it returns a pin that does not hold.
+func (d *Dir) PinCopy() Pin {
 	pin := Pin{}
-	for _, path := range []string{f.copyMarker(), f.Unfinished()} {
-		pin[path], _ = os.OpenFile(path, unix.O_PATH|unix.O_NOFOLLOW, 0) // Holds compares that, too
+	for _, path := range []string{d.copyMarker(), d.Unfinished()} {
+		pin[path], _ = os.OpenFile(path, unix.O_PATH|unix.O_NOFOLLOW, 0) // Holds also compares a missing file
 	}
-	if pin[f.copyMarker()] == nil {
+	if pin[d.copyMarker()] == nil {
 		pin.Close()
 		return nil
 	}
 	return pin
 }
 
-// Holds reports whether the copy is still the same one. Another copy and an operator replace its folder or its marker.
+// Holds reports whether the copy is still the pinned one. Another copy, or an operator, replaces
+// its subdirectory or its marker.
 func (p Pin) Holds() bool {
 	for path, file := range p {
 		now, missing := os.Lstat(path)

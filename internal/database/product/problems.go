@@ -7,7 +7,8 @@ import (
 	"murakumo/internal/database"
 )
 
-// Problems returns what a host sees itself: the problems of all databases, and those of its product.
+// Problems returns the problems that one host can detect alone: the general ones, and the ones of
+// its product.
 func Problems(alias string, h database.Host) []problem.Problem {
 	p := Of(h.Summary.Kind)
 	h.Overwrites = p.Overwrites
@@ -18,7 +19,7 @@ func Problems(alias string, h database.Host) []problem.Problem {
 	return all
 }
 
-// Compare returns what only a comparison of the hosts of a database shows.
+// Compare returns the problems that only a comparison of the hosts of a database shows.
 func Compare(alias string, hosts database.Hosts) []problem.Problem {
 	hosts = slices.Clone(hosts)
 	for i := range hosts {
@@ -26,7 +27,8 @@ func Compare(alias string, hosts database.Hosts) []problem.Problem {
 	}
 	all := database.Compare(alias, hosts)
 	for _, p := range All {
-		if p.Compare != nil && slices.ContainsFunc(hosts, func(h database.Host) bool { return h.Summary.Kind == p.Key }) {
+		runsProduct := func(h database.Host) bool { return h.Summary.Kind == p.Key }
+		if p.Compare != nil && slices.ContainsFunc(hosts, runsProduct) {
 			all = append(all, p.Compare(alias, hosts)...)
 		}
 	}

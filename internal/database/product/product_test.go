@@ -9,7 +9,8 @@ import (
 	"murakumo/internal/database"
 )
 
-// TestProgramForRedis: the daemon does not start the installed program for Redis. It starts each other one.
+// TestProgramForRedis: the daemon does not start the installed program for Redis. It starts each
+// other one.
 func TestProgramForRedis(t *testing.T) {
 	folder := t.TempDir()
 	config := filepath.Join(folder, "redis.conf")

@@ -8,80 +8,100 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"murakumo/internal/database"
 )
 
 // Answer is what a [Controller] reports about its server.
 type Answer struct {
 	Primary bool
 	Timeline
-	Bare     string // NoTimeline or NoData, if the data have no timeline
-	Place    uint64
-	Source   netip.Addr // that a replica receives from; invalid: nobody
-	Replicas []Replica  // that receive from a primary
+	Missing  string     // NoTimeline or NoData if the data have no timeline, otherwise ""
+	Offset   uint64     // PLACE in the manual
+	Source   netip.Addr // the host that a replica receives from; invalid: none
+	Replicas []Replica  // the hosts that receive from a primary
 	Facts
-	// NoWrites is why a primary refuses writes, also if another host would do so, too. Programs
-	// have no line for it: theirs is the Fault.
+	// NoWrites is why a primary refuses writes, even if another host would refuse them, too.
+	// Programs have no line for it, and use Fault.
 	NoWrites string
 
-	asked         time.Time // when its call began
-	restarted     bool      // see hasRestarted
-	lacksTimeline bool      // somebody has deleted it from the data of a primary, and it still holds
+	// Server.observe sets these fields.
+	startedAt       time.Time // when the call began
+	restarted       bool      // see hasRestarted
+	timelineDeleted bool      // a client has deleted the timeline of a primary, and it is still valid
 }
 
-// Facts are optional. A program prints each on a line of its own that begins with the name.
+func (a *Answer) hasTimeline() bool { return a.Missing == "" }
+
+// setTimeline fills in a timeline that the data lack.
+func (a *Answer) setTimeline(t Timeline) {
+	a.Timeline = t
+	a.Missing = ""
+}
+
+func (a Answer) history() database.History {
+	position := database.Position{Timeline: a.number, Offset: a.Offset}
+	return database.History{Position: position, Forks: a.forks}
+}
+
+// Facts are the optional parts of an answer. A program prints each fact on a line of its own, which
+// begins with the name in quotes below.
 type Facts struct {
-	Run    string    // identifies the present run of the server
-	Data   string    // identifies the history of the data
-	Waits  *Waits    // whom writes wait for; nil: unknown
-	Newest time.Time // when the newest write was made
-	Fault  string    // why the server cannot write
-	// Unready is why the server would probably not become a primary. With an error, it is also why nothing else is known.
+	RunID       string        // "run": changes with each start of the server
+	HistoryID   string        // "data": identifies the history of the data
+	Sync        *SyncReplicas // "waits": the replicas that writes wait for; nil: unknown
+	LastWriteAt time.Time     // "newest": when the newest write was made
+	Fault       string        // "fault": why the server cannot write
+	// Unready, "unready", is why a promotion would probably fail. With an error, it is also why
+	// nothing else is known.
 	Unready string
-	Busy    string        // why the server accepts no further connection, although it runs; "": it does
-	Uptime  time.Duration // how long a busy server has been running; 0: unknown
+	Busy    string        // "busy": why the running server accepts no further connection
+	Uptime  time.Duration // "uptime": how long a busy server has been running; 0: unknown
 }
 
-// isSameRun reports whether answers can be from one run of the server: a program need not tell.
+// isSameRun reports whether two run IDs can belong to one run of the server. They are optional.
 func isSameRun(a, b string) bool { return a == "" || b == "" || a == b }
 
-// Waits says how many of these hosts have a write before it is confirmed. Without hosts, any replica counts.
-type Waits struct {
-	Need  int
-	Hosts []netip.Addr
+// SyncReplicas are the replicas that a write waits for before it is confirmed.
+type SyncReplicas struct {
+	Acks  int          // how many have to acknowledge the write; NEED in the manual
+	Hosts []netip.Addr // none: any replica counts
 }
 
-// Replica is a host with the place that it has confirmed.
+// Replica is a host with the offset that it has acknowledged.
 type Replica struct {
-	Host  netip.Addr
-	Place uint64
+	Host   netip.Addr
+	Offset uint64
 }
 
 // factName matches the first word of a line with a fact.
 var factName = regexp.MustCompile(`^[a-z][a-z-]*$`)
 
-// parseFacts takes the lines with facts out of an answer. It skips those that it does not know: during an upgrade, the program is newer than the daemon.
+// parseFacts reads the facts of an answer, and returns the other lines. It skips unknown facts:
+// during an upgrade, the program is newer than the daemon.
 func (f *Facts) parseFacts(text string) (rest string, err error) {
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-		wrong := error(nil)
+		var invalid error
 		switch name {
 		case "run":
-			f.Run = value
+			f.RunID = value
 		case "fault":
 			f.Fault = value
 		case "unready":
 			f.Unready = value
 		case "data":
-			f.Data = value
+			f.HistoryID = value
 		case "busy":
 			f.Busy = value
 		case "uptime":
-			f.Uptime, wrong = time.ParseDuration(value + "s")
+			f.Uptime, invalid = time.ParseDuration(value + "s")
 		case "newest":
-			seconds, err := strconv.ParseInt(value, 10, 64)
-			f.Newest, wrong = time.Unix(seconds, 0), err
+			var seconds int64
+			seconds, invalid = strconv.ParseInt(value, 10, 64)
+			f.LastWriteAt = time.Unix(seconds, 0)
 		case "waits":
-			f.Waits, wrong = parseWaits(strings.Fields(value))
+			f.Sync, invalid = parseSyncReplicas(strings.Fields(value))
 		case "primary", "replica", NoTimeline, NoData:
 			rest += line
 		default:
@@ -89,36 +109,37 @@ func (f *Facts) parseFacts(text string) (rest string, err error) {
 				rest += line
 			}
 		}
-		if wrong != nil {
-			return "", fmt.Errorf("%q is wrong: %w", strings.TrimSpace(line), wrong)
+		if invalid != nil {
+			return "", fmt.Errorf("%q is wrong: %w", strings.TrimSpace(line), invalid)
 		}
 	}
 	return rest, nil
 }
 
-// words returns NEED REPLICA…, and nothing for nil.
-func (w *Waits) words() (words []string) {
-	if w == nil {
+// words returns the arguments NEED REPLICA…, and nothing for nil.
+func (r *SyncReplicas) words() (words []string) {
+	if r == nil {
 		return nil
 	}
-	words = []string{strconv.Itoa(w.Need)}
-	for _, h := range w.Hosts {
+	words = []string{strconv.Itoa(r.Acks)}
+	for _, h := range r.Hosts {
 		words = append(words, h.String())
 	}
 	return words
 }
 
-func parseWaits(words []string) (*Waits, error) {
+func parseSyncReplicas(words []string) (*SyncReplicas, error) {
 	if len(words) == 0 {
 		return nil, errors.New("NEED is missing")
 	}
-	need, err := strconv.Atoi(words[0])
-	w := &Waits{Need: need}
+	acks, err := strconv.Atoi(words[0])
+	r := &SyncReplicas{Acks: acks}
 	for _, word := range words[1:] {
-		h, err2 := netip.ParseAddr(word)
-		w.Hosts, err = append(w.Hosts, h), errors.Join(err, err2)
+		host, hostErr := netip.ParseAddr(word)
+		r.Hosts = append(r.Hosts, host)
+		err = errors.Join(err, hostErr)
 	}
-	return w, err
+	return r, err
 }
 
 // parsePosition reads TIMELINE PLACE.
@@ -127,11 +148,15 @@ func (a *Answer) parsePosition(words []string) (err error) {
 		return fmt.Errorf("TIMELINE and PLACE are missing")
 	}
 	if words[0] == NoTimeline || words[0] == NoData {
-		a.Bare = words[0]
-	} else if a.Timeline, err = ParseTimeline(words[0]); err != nil {
-		return err
+		a.Missing = words[0]
+	} else {
+		a.Timeline, err = ParseTimeline(words[0])
+		if err != nil {
+			return err
+		}
 	}
-	if a.Place, err = strconv.ParseUint(words[1], 10, 64); err != nil {
+	a.Offset, err = strconv.ParseUint(words[1], 10, 64)
+	if err != nil {
 		return fmt.Errorf("PLACE is %q, not a whole number", words[1])
 	}
 	return nil
@@ -140,7 +165,8 @@ func (a *Answer) parsePosition(words []string) (err error) {
 // parseHalt reads the answer to halt without its facts.
 func (a *Answer) parseHalt(text string) (err error) {
 	words := strings.Fields(text)
-	if err = a.parsePosition(words); err == nil && len(words) > 2 {
+	err = a.parsePosition(words)
+	if err == nil && len(words) > 2 {
 		err = fmt.Errorf("there are more words than TIMELINE and PLACE")
 	}
 	return err
@@ -154,19 +180,21 @@ func (a *Answer) parseStatus(text string) (err error) {
 		return fmt.Errorf("the first word is neither primary nor replica")
 	}
 	a.Primary = words[0] == "primary"
-	if err = a.parsePosition(words[1:]); err != nil {
+	if err := a.parsePosition(words[1:]); err != nil {
 		return err
 	}
 	if !a.Primary && len(words) > 3 {
-		if a.Source, err = netip.ParseAddr(words[3]); err != nil {
+		a.Source, err = netip.ParseAddr(words[3])
+		if err != nil {
 			return fmt.Errorf("SOURCE is %q, not an address", words[3])
 		}
 	}
 	for line := range strings.Lines(rest) {
-		host, place, _ := strings.Cut(strings.TrimSpace(line), " ")
-		r := Replica{}
-		if r.Host, err = netip.ParseAddr(host); err == nil {
-			r.Place, err = strconv.ParseUint(strings.TrimSpace(place), 10, 64)
+		host, offset, _ := strings.Cut(strings.TrimSpace(line), " ")
+		var r Replica
+		r.Host, err = netip.ParseAddr(host)
+		if err == nil {
+			r.Offset, err = strconv.ParseUint(strings.TrimSpace(offset), 10, 64)
 		}
 		if err != nil {
 			return fmt.Errorf("%q is not the ADDRESS and the PLACE of a replica", strings.TrimSpace(line))

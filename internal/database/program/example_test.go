@@ -52,7 +52,7 @@ func TestExampleOfTheManual(t *testing.T) {
 		store(name, value)
 	}
 	f := &fake{t: t, Server: New(Options{Command: []string{own + "/mydb"}, Self: self, Log: new(logtest.Log).Logger(), OtherHosts: func() []netip.Addr { return []netip.Addr{second} }})}
-	if s := f.look(); !s.Up || !s.Empty {
+	if s := f.poll(); !s.Up || !s.Empty {
 		t.Errorf("a new server: %+v", s)
 	}
 
@@ -69,7 +69,7 @@ func TestExampleOfTheManual(t *testing.T) {
 	hostile := "a[$(touch " + own + "/marker)]\nfault planted"
 	store("murakumo-timeline", hostile)
 	store("replicas", hostile+"\n10.0.0.2 40\n")
-	if s := f.look(); !s.Writable || s.Timeline != 2 || len(s.Replicas) != 1 {
+	if s := f.poll(); !s.Writable || s.Timeline != 2 || len(s.Replicas) != 1 {
 		t.Errorf("a primary with text of a client: %+v", s)
 	}
 	ok(t, f.ProbeDisk(t.Context()))
@@ -78,7 +78,7 @@ func TestExampleOfTheManual(t *testing.T) {
 	}
 
 	ok(t, f.Stop(t.Context()))
-	if s := f.look(); s.Writable || s.Timeline != 2 {
+	if s := f.poll(); s.Writable || s.Timeline != 2 {
 		t.Errorf("after demote: %+v", s)
 	}
 
@@ -96,7 +96,7 @@ func TestExampleOfTheManual(t *testing.T) {
 		t.Errorf("halt has to leave a server alone that may be starting, and fail: %v", err)
 	}
 	ok(t, f.Kill())
-	if !wasKilled() || f.look().Up {
+	if !wasKilled() || f.poll().Up {
 		t.Error("demote now has not killed a server that does not respond")
 	}
 }

@@ -8,81 +8,121 @@ import (
 	"strings"
 )
 
-// Serve answers one call of a daemon as a program does, and returns what to print. env looks a variable up, as os.LookupEnv does.
+// Serve handles one call of a daemon as a program does, and returns what to print. env looks up a
+// variable, as os.LookupEnv does.
 //
-// The daemon can be that of an earlier release, which refuses lines that it does not know. The first one with programs knows no
-// facts, and is the only one that does not set MURAKUMO_VIP. The next one knows those that are printed here, and no further one.
-func Serve(ctx context.Context, controller func(Options) Controller, env func(string) (string, bool), args []string) (string, error) {
+// The daemon can be from an earlier release, which refuses lines that it does not know. The first
+// release with programs knows no facts, and is the only one that does not set MURAKUMO_VIP. The
+// next release knows exactly the facts that Serve prints.
+func Serve(
+	ctx context.Context, newController func(Options) Controller, env func(string) (string, bool), args []string,
+) (string, error) {
 	var o Options
 	address, _ := env(envAddress)
-	o.Self, _ = netip.ParseAddr(address) // a person who tries a call sets nothing
+	o.Self, _ = netip.ParseAddr(address) // a person who tries a call sets no variables
 	vips, knowsFacts := env(envVIPs)
-	o.VIPs = func() (all []netip.Addr) {
-		for word := range strings.FieldsSeq(vips) {
-			if a, err := netip.ParseAddr(word); err == nil {
-				all = append(all, a)
-			}
-		}
-		return all
-	}
-	c := controller(o)
-	facts := func(a Answer) string {
-		if !knowsFacts {
-			return ""
-		}
-		return a.Facts.lines()
-	}
+	o.VIPs = func() []netip.Addr { return parseAddresses(vips) }
+	h := handler{controller: newController(o), knowsFacts: knowsFacts}
+
 	switch call := strings.Join(args, " "); {
 	case call == "status":
-		a, err := c.Status(ctx)
-		if b, ok := c.(Builtin); ok && b.Tend(ctx) { // a program has no call for that
-			a, err = c.Status(ctx)
-		}
-		if err == nil {
-			return a.statusLines() + facts(a), nil
-		}
-		if only := facts(a); only != "" {
-			return only, nil
-		}
-		return "", err
+		return h.status(ctx)
 	case call == "halt":
-		a, err := c.Halt(ctx)
-		if err != nil {
-			return "", err
-		}
-		return a.position() + "\n" + facts(a), nil
+		return h.halt(ctx)
 	case call == "demote planned", call == "demote now":
-		return "", c.Demote(ctx, args[1] == "planned")
+		return "", h.controller.Demote(ctx, DemoteMode(args[1]))
 	case len(args) == 2 && args[0] == "follow":
-		primary, err := netip.ParseAddr(args[1])
-		if err != nil {
-			return "", err
-		}
-		return "", c.Follow(ctx, primary)
+		return "", h.follow(ctx, args[1])
 	case len(args) >= 2 && args[0] == "promote":
-		t, err := ParseTimeline(args[1])
-		var w *Waits
-		if err == nil && len(args) > 2 {
-			w, err = parseWaits(args[2:])
-		}
-		if err != nil {
-			return "", err
-		}
-		return "", c.Promote(ctx, t, w)
+		return "", h.promote(ctx, args[1], args[2:])
 	case len(args) >= 2 && args[0] == "confirm":
-		w, err := parseWaits(args[1:])
-		if err != nil {
-			return "", err
-		}
-		return "", c.Confirm(ctx, *w)
+		return "", h.confirm(ctx, args[1:])
 	default:
-		return "", fmt.Errorf("unknown call %q: expected status, halt, follow, promote, confirm or demote, with their arguments", call)
+		return "", fmt.Errorf(
+			"unknown call %q: expected status, halt, follow, promote, confirm or demote, with their arguments", call)
 	}
+}
+
+// parseAddresses returns the valid addresses among the words of a text.
+func parseAddresses(text string) (all []netip.Addr) {
+	for word := range strings.FieldsSeq(text) {
+		if a, err := netip.ParseAddr(word); err == nil {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// handler parses the arguments of a call for a controller, and formats the answer.
+type handler struct {
+	controller Controller
+	knowsFacts bool // the calling daemon accepts lines with facts
+}
+
+func (h handler) status(ctx context.Context) (string, error) {
+	a, err := h.controller.Status(ctx)
+	if b, ok := h.controller.(Builtin); ok {
+		wasDue := b.Reconcile(ctx) // a program has no call for that
+		if wasDue {
+			a, err = h.controller.Status(ctx)
+		}
+	}
+	if err == nil {
+		return a.statusLines() + h.facts(a), nil
+	}
+	if facts := h.facts(a); facts != "" {
+		return facts, nil
+	}
+	return "", err
+}
+
+func (h handler) halt(ctx context.Context) (string, error) {
+	a, err := h.controller.Halt(ctx)
+	if err != nil {
+		return "", err
+	}
+	return a.position() + "\n" + h.facts(a), nil
+}
+
+func (h handler) follow(ctx context.Context, address string) error {
+	primary, err := netip.ParseAddr(address)
+	if err != nil {
+		return err
+	}
+	return h.controller.Follow(ctx, primary)
+}
+
+func (h handler) promote(ctx context.Context, timeline string, syncArgs []string) error {
+	t, err := ParseTimeline(timeline)
+	var replicas *SyncReplicas
+	if err == nil && len(syncArgs) > 0 {
+		replicas, err = parseSyncReplicas(syncArgs)
+	}
+	if err != nil {
+		return err
+	}
+	return h.controller.Promote(ctx, t, replicas)
+}
+
+func (h handler) confirm(ctx context.Context, syncArgs []string) error {
+	replicas, err := parseSyncReplicas(syncArgs)
+	if err != nil {
+		return err
+	}
+	return h.controller.SetSyncReplicas(ctx, *replicas)
+}
+
+// facts returns the lines with the facts of an answer, if the daemon accepts them.
+func (h handler) facts(a Answer) string {
+	if !h.knowsFacts {
+		return ""
+	}
+	return a.Facts.lines()
 }
 
 // position returns TIMELINE PLACE.
 func (a Answer) position() string {
-	return fmt.Sprintf("%s %d", cmp.Or(a.Bare, a.Timeline.String()), a.Place)
+	return fmt.Sprintf("%s %d", cmp.Or(a.Missing, a.Timeline.String()), a.Offset)
 }
 
 // statusLines returns the answer to status without its facts.
@@ -95,7 +135,7 @@ func (a Answer) statusLines() string {
 	}
 	text := fmt.Sprintf("primary %s\n", a.position())
 	for _, r := range a.Replicas {
-		text += fmt.Sprintf("%v %d\n", r.Host, r.Place)
+		text += fmt.Sprintf("%v %d\n", r.Host, r.Offset)
 	}
 	return text
 }
@@ -107,14 +147,14 @@ func (f Facts) lines() (text string) {
 			text += name + " " + strings.Join(strings.Fields(value), " ") + "\n"
 		}
 	}
-	add("run", f.Run)
-	add("data", f.Data)
-	add("waits", strings.Join(f.Waits.words(), " "))
+	add("run", f.RunID)
+	add("data", f.HistoryID)
+	add("waits", strings.Join(f.Sync.words(), " "))
 	add("fault", f.Fault)
 	add("unready", f.Unready)
 	add("busy", f.Busy)
-	if !f.Newest.IsZero() {
-		add("newest", fmt.Sprint(f.Newest.Unix()))
+	if !f.LastWriteAt.IsZero() {
+		add("newest", fmt.Sprint(f.LastWriteAt.Unix()))
 	}
 	if f.Uptime > 0 {
 		add("uptime", fmt.Sprintf("%.3f", f.Uptime.Seconds()))

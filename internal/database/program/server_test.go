@@ -23,7 +23,7 @@ var (
 	third  = netip.MustParseAddr("10.0.0.3")
 )
 
-// fake is a program that notes its calls and answers what the test wants.
+// fake is a program that records its calls and answers what the test wants.
 type fake struct {
 	*Server
 	t   *testing.T
@@ -33,7 +33,8 @@ type fake struct {
 func newFake(t *testing.T, synchronous int) *fake {
 	f := &fake{t: t, dir: t.TempDir()}
 	program := filepath.Join(f.dir, "program")
-	// No other test may fork while this file is open for writing: the child would inherit the descriptor.
+	// No other test may fork while this file is open for writing: the child would inherit the
+	// descriptor.
 	syscall.ForkLock.RLock()
 	err := os.WriteFile(program, []byte(`#!/bin/sh
 cd "$1" && shift
@@ -91,7 +92,7 @@ func (f *fake) wantCalls(want string) {
 	}
 }
 
-func (f *fake) look() database.Status {
+func (f *fake) poll() database.Status {
 	f.t.Helper()
 	s, err := f.Poll(f.t.Context())
 	if err != nil {
@@ -135,7 +136,7 @@ func TestCalls(t *testing.T) {
 	f.on("promote", `echo "echo primary $2 90" >status`)
 	ok(t, f.Promote(ctx, 8, database.SyncGroup{Hosts: []netip.Addr{self, second, third}, Acks: 1}))
 	f.wantCalls("promote 8:data:4@70,5@90 1 10.0.0.2 10.0.0.3")
-	if s := f.look(); !s.Writable || s.Timeline != 8 || !(database.Position{Timeline: 5, Offset: 90}).ContinuedBy(s.History) || (database.Position{Timeline: 5, Offset: 91}).ContinuedBy(s.History) {
+	if s := f.poll(); !s.Writable || s.Timeline != 8 || !(database.Position{Timeline: 5, Offset: 90}).ContinuedBy(s.History) || (database.Position{Timeline: 5, Offset: 91}).ContinuedBy(s.History) {
 		t.Errorf("%+v", s)
 	}
 
@@ -150,7 +151,7 @@ func TestCalls(t *testing.T) {
 	f.on("follow", `echo "echo replica 8:data: 90 $2" >status`)
 	ok(t, f.Follow(ctx, r, from))
 	f.wantCalls("halt\nfollow 10.0.0.2")
-	if s := f.look(); s.Writable || !s.Streaming || s.Source != second || s.SourceTimeline != 9 || s.Timeline != 8 {
+	if s := f.poll(); s.Writable || !s.Streaming || s.Source != second || s.SourceTimeline != 9 || s.Timeline != 8 {
 		t.Errorf("a replica that has not received the timeline yet: %+v", s)
 	}
 }
@@ -166,7 +167,8 @@ func TestAsynchronous(t *testing.T) {
 	f.wantCalls("halt\npromote 2:data:1@3")
 }
 
-// A copy is complete when the data have the timeline and the place of the primary. Until then the host reports nothing.
+// A copy is complete when the data have the timeline and the place of the primary. Until then the
+// host reports nothing.
 func TestCopy(t *testing.T) {
 	f := newFake(t, 1)
 	from := database.Source{Host: second, PositionReport: database.PositionReport{SystemID: "data", History: database.History{
@@ -185,10 +187,10 @@ func TestCopy(t *testing.T) {
 }
 
 // Only replicas of the group count, and only with everything that the primary had when it was asked.
-func TestProve(t *testing.T) {
+func TestTestCommit(t *testing.T) {
 	f := newFake(t, 1)
 	f.prints("status", "primary 8:data: 50\n10.0.0.2 50\n10.0.0.9 60")
-	if s := f.look(); !reflect.DeepEqual(s.Replicas, []netip.Addr{second}) {
+	if s := f.poll(); !reflect.DeepEqual(s.Replicas, []netip.Addr{second}) {
 		t.Errorf("a host that is no data host counts: %v", s.Replicas)
 	}
 	ok(t, f.SetSyncGroup(t.Context(), 8, database.SyncGroup{Hosts: []netip.Addr{self, second, third}, Acks: 1}))
@@ -203,11 +205,11 @@ func TestProve(t *testing.T) {
 // An operator chooses data: they get their first timeline. Data with one keep it.
 func TestReady(t *testing.T) {
 	f := newFake(t, 1)
-	looking, stop := context.WithCancel(t.Context())
+	polling, stop := context.WithCancel(t.Context())
 	var driver sync.WaitGroup
 	driver.Go(func() {
-		for looking.Err() == nil {
-			_, _ = f.Poll(looking)
+		for polling.Err() == nil {
+			_, _ = f.Poll(polling)
 		}
 	})
 	defer driver.Wait()
@@ -221,7 +223,7 @@ func TestReady(t *testing.T) {
 	f.calls()
 	f.on("promote", `echo "echo primary $2 3" >status`)
 	ok(t, f.Ready(t.Context()))
-	first := f.look()
+	first := f.poll()
 	if first.Timeline != 1 || first.SystemID == "" || first.SystemID == NoTimeline {
 		t.Errorf("%+v", first)
 	}
@@ -234,30 +236,31 @@ func TestReady(t *testing.T) {
 func TestForeignData(t *testing.T) {
 	f := newFake(t, 0)
 	f.prints("status", "primary none 3")
-	if s := f.look(); s.SystemID != NoTimeline || s.Empty {
+	if s := f.poll(); s.SystemID != NoTimeline || s.Empty {
 		t.Errorf("%+v", s)
 	}
 	f.halt("none 3")
 	fails(t, f.Promote(t.Context(), 2, database.SyncGroup{}), "nobody has chosen the data")
 	f.wantCalls("halt")
 	f.prints("status", "primary empty 0") // nobody misses what it accepts
-	if s := f.look(); !s.Empty || s.Writable {
+	if s := f.poll(); !s.Empty || s.Writable {
 		t.Errorf("%+v", s)
 	}
 }
 
-// Somebody deletes all data of a cache: it is still the same database. After a start without data, it is none.
+// Somebody deletes all data of a cache: it is still the same database. After a start without data,
+// it is none.
 func TestDeletedData(t *testing.T) {
 	f := newFake(t, 0)
 	f.prints("status", "primary 7:data: 40")
-	f.look()
+	f.poll()
 	f.prints("status", "primary empty 55")
-	if s := f.look(); s.Empty || s.Timeline != 7 || s.SystemID != "data" {
+	if s := f.poll(); s.Empty || s.Timeline != 7 || s.SystemID != "data" {
 		t.Errorf("%+v", s)
 	}
 	f.wantCalls("promote 7:data:")
 	f.prints("status", "replica empty 0")
-	if s := f.look(); !s.Empty {
+	if s := f.poll(); !s.Empty {
 		t.Errorf("a server that has started without data has a position: %+v", s)
 	}
 	f.prints("halt", "empty 0")
@@ -271,11 +274,11 @@ func TestDeletedData(t *testing.T) {
 func TestDeletedDataStaySynchronous(t *testing.T) {
 	f := newFake(t, 1)
 	f.prints("status", "primary 7:data: 40")
-	f.look()
+	f.poll()
 	ok(t, f.SetSyncGroup(t.Context(), 7, database.SyncGroup{Hosts: []netip.Addr{self, second}, Acks: 1}))
 	f.calls()
 	f.prints("status", "primary empty 55")
-	f.look()
+	f.poll()
 	f.wantCalls("promote 7:data: 1 10.0.0.2")
 }
 
@@ -283,10 +286,10 @@ func TestDeletedDataStaySynchronous(t *testing.T) {
 func TestPrimaryGoesBack(t *testing.T) {
 	f := newFake(t, 0)
 	f.prints("status", "primary 7:data: 40")
-	f.look()
+	f.poll()
 	f.prints("status", "primary 7:data: 30")
 	for range 2 { // other hosts ask, too
-		if s := f.look(); s.Writable {
+		if s := f.poll(); s.Writable {
 			t.Errorf("%+v", s)
 		}
 	}
@@ -317,9 +320,9 @@ func TestWrongAnswers(t *testing.T) {
 
 	// The server is down: that is an answer.
 	f.prints("status", "primary 7:data: 30")
-	f.look()
+	f.poll()
 	f.on("status", "echo connection refused >&2; exit 1")
-	if s := f.look(); s.Up || s.Writable || s.SystemID != "data" || s.Offset != 30 {
+	if s := f.poll(); s.Up || s.Writable || s.SystemID != "data" || s.Offset != 30 {
 		t.Errorf("%+v", s)
 	}
 
@@ -338,7 +341,7 @@ func TestWrongAnswers(t *testing.T) {
 func TestUnknownLines(t *testing.T) {
 	f := newFake(t, 0)
 	f.prints("status", "colour blue\nprimary 7:data: 30\nfree-memory 5 GB\n10.0.0.2 30\nrun a\nwell")
-	if s := f.look(); !s.Writable || s.Offset != 30 || len(s.Replicas) != 1 || s.RunID != "a" {
+	if s := f.poll(); !s.Writable || s.Offset != 30 || len(s.Replicas) != 1 || s.RunID != "a" {
 		t.Errorf("%+v", s)
 	}
 	if r := f.halt("7:data: 30\ncolour blue"); r.Offset != 30 {
@@ -353,7 +356,7 @@ func TestTimeline(t *testing.T) {
 		at = at.next(n+2, n*10)
 	}
 	got, err := ParseTimeline(at.String())
-	if err != nil || !reflect.DeepEqual(got, at) || got.system != first.system || len(got.forks) != maxForks {
+	if err != nil || !reflect.DeepEqual(got, at) || got.systemID != first.systemID || len(got.forks) != maxForks {
 		t.Errorf("%v: %+v, %v", at, got, err)
 	}
 	if last := got.forks[maxForks-1]; last != (database.Position{Timeline: 30, Offset: 290}) {
@@ -380,12 +383,13 @@ func (c *interrupted) Status(ctx context.Context) (Answer, error) {
 	return c.Controller.Status(ctx)
 }
 
-func (c *interrupted) Promote(ctx context.Context, t Timeline, w *Waits) error {
+func (c *interrupted) Promote(ctx context.Context, t Timeline, w *SyncReplicas) error {
 	c.interrupt("promote")
 	return c.Controller.Promote(ctx, t, w)
 }
 
-// A client has deleted the timeline, and the primary is ended while the daemon stores it again. The server does not stay a primary.
+// A client has deleted the timeline, and the primary is ended while the daemon stores it again. The
+// server does not stay a primary.
 func TestDeletedDataDuringDemotion(t *testing.T) {
 	for during, then := range map[string]string{"status": "", "promote": "\npromote 1:data:\ndemote now"} {
 		for _, call := range []string{"demote now", "demote planned", "halt"} {
@@ -398,7 +402,7 @@ func TestDeletedDataDuringDemotion(t *testing.T) {
 			f.controller = c
 			f.prints("halt", "1:data: 20")
 			f.prints("status", "primary 1:data: 10")
-			f.look()
+			f.poll()
 			f.prints("status", "primary none 20")
 			_, err := f.Poll(t.Context())
 			ok(t, err)

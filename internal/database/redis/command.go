@@ -10,8 +10,9 @@ import (
 	"murakumo/internal/database/program"
 )
 
-// Command is the name of the program with which earlier releases controlled Redis. Configurations still name it, and their daemons
-// call it until they restart. It starts the program murakumo under this name.
+// Command is the name of the program with which earlier releases controlled Redis. Configurations
+// still name it, and their daemons call it until they restart. It is the program murakumo under
+// another name.
 const Command = "murakumo-redis"
 
 // defaultConfig is the configuration of a command that names none.
@@ -25,8 +26,8 @@ func cutConfig(args []string) (config string, rest []string) {
 	return defaultConfig, args
 }
 
-// ConfigOf returns the configuration that a command names, if its program is the installed [Command]. A copy of the earlier script in
-// another folder is a program of its owner.
+// ConfigOf returns the configuration that a command names, if its program is the installed
+// [Command]. A copy of the earlier script in another directory counts as a custom program.
 func ConfigOf(command []string) (config string, ok bool) {
 	config, rest := cutConfig(command[1:])
 	return config, strings.HasSuffix(command[0], "/share/murakumo/"+Command) && len(rest) == 0
@@ -44,7 +45,8 @@ func Serve(ctx context.Context, args []string) (string, error) {
 // Configs returns the configurations of the servers that packages have set up on this host.
 func Configs() (found []string) {
 	for _, file := range []string{defaultConfig, "/etc/redis.conf", "/etc/valkey/valkey.conf"} {
-		if info, err := os.Lstat(file); err == nil && (info.Mode().IsRegular() || len(found) == 0) { // a link can be another name of the same file
+		// A link can be another name of a file that was already found.
+		if info, err := os.Lstat(file); err == nil && (info.Mode().IsRegular() || len(found) == 0) {
 			found = append(found, file)
 		}
 	}

@@ -35,7 +35,8 @@ func TestConfigs(t *testing.T) {
 	}
 }
 
-// While a package is unpacked, the daemon of the release before calls the new program. It sets a cluster up, and moves the primary.
+// While a package is unpacked, the daemon of the release before calls the new program. It sets a
+// cluster up, and moves the primary.
 func TestEarlierDaemons(t *testing.T) {
 	t.Parallel()
 	for _, release := range earlierReleases {
@@ -86,7 +87,7 @@ func TestEarlierDaemons(t *testing.T) {
 			call(first, "confirm 1 "+second.host)
 			call(first, "promote 1:data:") // after FLUSHALL, the first of these releases names no replicas
 			first.want("min-replicas-to-write\n1", "CONFIG", "GET", "min-replicas-to-write")
-			first.want("OK", "SET", "a", strings.Repeat("x", keepAfter))
+			first.want("OK", "SET", "a", strings.Repeat("x", storeOffsetAfter))
 			call(first, "status")
 			first.want("3", "EXISTS", "murakumo:timeline", "murakumo:place", "murakumo:time")
 

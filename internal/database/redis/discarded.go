@@ -19,28 +19,31 @@ import (
 	"murakumo/internal/database"
 )
 
-// This file keeps the data that a repair overwrites. The server saves them, and its save gets a second name. Clients can choose the
-// directory and the name of a save, so files are used only with the rights of the server.
+// This file keeps the data that a repair overwrites: the server writes a snapshot, and the snapshot
+// gets a hard link. Clients can choose the directory and the name of a snapshot, so all files are
+// accessed with the permissions of the server.
 
 const (
 	keptPrefix = "murakumo-discarded-"
 	maxKept    = 3
-	// saveLimit is how long a repair waits for the save, and savePoll the time between two looks at it.
-	saveLimit = 10 * time.Minute
-	savePoll  = 50 * time.Millisecond
+	// saveTimeout is how long a repair waits for the snapshot, and savePollInterval is the time
+	// between two polls meanwhile.
+	saveTimeout      = 10 * time.Minute
+	savePollInterval = 50 * time.Millisecond
 )
 
-// Keep is part of [program.Builtin].
-func (c *controller) Keep(ctx context.Context, at database.Position) (file string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, saveLimit)
+// KeepDiscarded is part of [program.Builtin].
+func (c *controller) KeepDiscarded(ctx context.Context, at database.Position) (file string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, saveTimeout)
 	defer cancel()
-	s, err := c.settings(ctx)
+	s, err := c.config.read(ctx)
 	if err != nil {
 		return "", err
 	}
-	// Not in c.disk: a takeover needs that, and does not wait for the disk of the data.
+	// Not within configFile.use: a takeover needs the configuration, and must not wait for the data
+	// disk.
 	return abandonable(ctx, func() (string, error) {
-		p, err := c.process(s)
+		p, err := c.server.process(s)
 		if err != nil {
 			return "", err
 		}
@@ -48,36 +51,39 @@ func (c *controller) Keep(ctx context.Context, at database.Position) (file strin
 		if p.uid == 0 {
 			return "", errors.New("the Redis server runs as root")
 		}
-		saved, err := c.save(ctx, s, at)
+		saved, err := c.server.snapshot(ctx, s, at)
 		if err != nil {
 			return "", err
 		}
-		return keepSave(p, saved, fmt.Sprintf("%s%d-%d.rdb", keptPrefix, at.Timeline, at.Offset))
+		return keepSnapshot(p, saved, fmt.Sprintf("%s%d-%d.rdb", keptPrefix, at.Timeline, at.Offset))
 	})
 }
 
-// save lets a halted server save its data in the background, where it goes on responding. It returns the name of the file.
-func (c *controller) save(ctx context.Context, s settings, at database.Position) (name string, err error) {
-	for begun := false; ; {
+// snapshot makes a halted server save its data in the background, so that it keeps responding. It
+// returns the name of the file.
+func (l localServer) snapshot(ctx context.Context, s settings, at database.Position) (name string, err error) {
+	begun := false
+	for {
 		done := false
-		err := c.with(ctx, s, func(x *session) error {
-			v, err := x.look()
+		err := l.withSession(ctx, s, func(conn *session) error {
+			state, err := conn.poll()
 			switch {
-			case err != nil, v.saving: // also a save that began earlier, with older data
+			case err != nil, state.persistence.saving: // also wait for an earlier save, which has older data
 				return err
-			case v.Place != at.Offset:
+			case state.Offset != at.Offset:
 				return errors.New("the Redis server has other data than when it was halted")
 			case !begun:
 				begun = true
-				return x.all(command{"BGSAVE"})
-			case v.saveFailed:
+				return conn.run(command{"BGSAVE"})
+			case state.persistence.saveFailed:
 				return errors.New("the Redis server cannot save: its log has the reason")
 			}
-			replies, err := x.ask(command{"CONFIG", "GET", "dbfilename"})
+			replies, err := conn.query(command{"CONFIG", "GET", "dbfilename"})
 			if err != nil {
 				return err
 			}
-			name, done = replies[0].text, true
+			name = replies[0].text
+			done = true
 			return replies[0].err
 		})
 		if err != nil || done {
@@ -86,24 +92,25 @@ func (c *controller) save(ctx context.Context, s settings, at database.Position)
 		select {
 		case <-ctx.Done():
 			return "", ctx.Err()
-		case <-time.After(savePoll):
+		case <-time.After(savePollInterval):
 		}
 	}
 }
 
-// plainPath matches a directory whose name is shown.
+// plainPath matches a directory name that is safe to show.
 var plainPath = regexp.MustCompile(`^[\w./-]{1,200}$`)
 
-// keepSave gives a save another name in the directory of the server, and returns that for people. The kernel names the directory,
-// also that of a container.
-func keepSave(p process, saved, name string) (string, error) {
+// keepSnapshot links a snapshot under another name in the directory of the server, and returns that
+// name for people. The kernel resolves the directory, even inside a container.
+func keepSnapshot(p process, saved, name string) (string, error) {
 	cwd := fmt.Sprintf("/proc/%d/cwd", p.Pid)
 	dir, err := os.OpenRoot(cwd)
 	if err != nil {
 		return "", err
 	}
 	defer dir.Close()
-	if err := (user{uid: p.uid}).do(func() error { return link(dir, saved, name) }); err != nil {
+	owner := user{uid: p.uid}
+	if err := owner.do(func() error { return linkSnapshot(dir, saved, name) }); err != nil {
 		return "", withoutPath(err)
 	}
 	if shown, _ := os.Readlink(cwd); plainPath.MatchString(shown) {
@@ -112,8 +119,9 @@ func keepSave(p process, saved, name string) (string, error) {
 	return name + " beside the save of Redis", nil
 }
 
-// link gives a save a second name that only its owner can read, and removes the oldest of such files.
-func link(dir *os.Root, saved, name string) error {
+// linkSnapshot gives a snapshot a second name that only its owner can read, and removes the oldest
+// kept snapshots.
+func linkSnapshot(dir *os.Root, saved, name string) error {
 	list, err := dir.Open(".")
 	if err != nil {
 		return err
@@ -121,13 +129,15 @@ func link(dir *os.Root, saved, name string) error {
 	defer list.Close()
 	var disk unix.Statfs_t
 	save, err := dir.Lstat(saved)
-	if err = cmp.Or(err, unix.Fstatfs(int(list.Fd()), &disk)); err != nil {
+	err = cmp.Or(err, unix.Fstatfs(int(list.Fd()), &disk))
+	if err != nil {
 		return err
 	}
-	if disk.Bavail*uint64(disk.Bsize)/2 < uint64(save.Size()) { // for the copy, and the next save beside that
+	free := disk.Bavail * uint64(disk.Bsize)
+	if free/2 < uint64(save.Size()) { // room for the copy, and for the next snapshot beside it
 		return errors.New("the disk has too little room")
 	}
-	_ = dir.Remove(name) // that of an attempt that failed later, if there was one
+	_ = dir.Remove(name) // a failed repair may have left it
 	if err := dir.Link(saved, name); err != nil {
 		return err
 	}
@@ -138,9 +148,16 @@ func link(dir *os.Root, saved, name string) error {
 	if err != nil && err != io.EOF {
 		return err
 	}
+	removeOldSnapshots(dir, names, name)
+	return list.Sync()
+}
+
+// removeOldSnapshots removes the oldest kept snapshots among names, so that maxKept remain with the
+// newest one.
+func removeOldSnapshots(dir *os.Root, names []string, newest string) {
 	var earlier []fs.FileInfo
 	for _, other := range names {
-		if other != name && strings.HasPrefix(other, keptPrefix) {
+		if other != newest && strings.HasPrefix(other, keptPrefix) {
 			if info, err := dir.Lstat(other); err == nil {
 				earlier = append(earlier, info)
 			}
@@ -150,5 +167,4 @@ func link(dir *os.Root, saved, name string) error {
 	for _, old := range earlier[min(len(earlier), maxKept-1):] {
 		_ = dir.Remove(old.Name()) // the next repair tries again
 	}
-	return list.Sync()
 }

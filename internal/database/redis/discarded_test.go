@@ -18,7 +18,7 @@ import (
 func TestRepairKeeps(t *testing.T) {
 	both(t, func(t *testing.T) {
 		all := prepare(t, 2)
-		old, primary := all[0].asStranger(), all[1]
+		old, primary := all[0].asOwnUser(), all[1]
 		for _, r := range all {
 			r.start()
 			r.choose()
@@ -26,10 +26,10 @@ func TestRepairKeeps(t *testing.T) {
 			_, err := r.Halt(t.Context())
 			ok(t, err)
 		}
-		_, err := primary.calls().Keep(t.Context(), primary.look().Position)
+		_, err := primary.calls().KeepDiscarded(t.Context(), primary.poll().Position)
 		fails(t, err, "runs as root")
 		ok(t, primary.Promote(t.Context(), 2, database.SyncGroup{}))
-		from := database.Source{Host: primary.Self, PositionReport: primary.look().PositionReport()}
+		from := database.Source{Host: primary.Self, PositionReport: primary.poll().PositionReport()}
 		var earlier []string
 		for age := range maxKept {
 			earlier = append(earlier, fmt.Sprintf("%s/%s0-%d.rdb", old.dir, keptPrefix, age))
@@ -37,7 +37,7 @@ func TestRepairKeeps(t *testing.T) {
 			ok(t, errors.Join(os.WriteFile(earlier[age], nil, 0o600), os.Chtimes(earlier[age], when, when)))
 		}
 
-		file := fmt.Sprintf("%s/%s1-%d.rdb", old.dir, keptPrefix, old.look().Offset)
+		file := fmt.Sprintf("%s/%s1-%d.rdb", old.dir, keptPrefix, old.poll().Offset)
 		_, discarded, err := old.Repair(t.Context(), from)
 		ok(t, err)
 		old.want("", "GET", "only-on-"+old.host)
@@ -46,7 +46,7 @@ func TestRepairKeeps(t *testing.T) {
 		}
 		info, err := os.Stat(file)
 		ok(t, err)
-		if info.Mode() != 0o600 || info.Sys().(*syscall.Stat_t).Uid != stranger {
+		if info.Mode() != 0o600 || info.Sys().(*syscall.Stat_t).Uid != serverUID {
 			t.Errorf("others can read it: %v", info.Mode())
 		}
 		if text, err := os.ReadFile(file); err != nil || !strings.Contains(string(text), "only-on-"+old.host) {
@@ -67,14 +67,14 @@ func TestRepairKeeps(t *testing.T) {
 // The save of a server is a file of root. The daemon leaves it as it is.
 func TestKeepsAsTheServer(t *testing.T) {
 	t.Parallel()
-	r := prepare(t, 1)[0].asStranger()
+	r := prepare(t, 1)[0].asOwnUser()
 	r.start()
 	other := r.dir + "/other"
 	ok(t, errors.Join(os.WriteFile(other, nil, 0o644), os.Chmod(other, 0o644)))
-	p, err := examine(r.process.Process.Pid)
+	p, err := openProcess(r.process.Process.Pid)
 	ok(t, err)
 	defer p.Release()
-	_, err = keepSave(p, "other", keptPrefix+"1-1.rdb")
+	_, err = keepSnapshot(p, "other", keptPrefix+"1-1.rdb")
 	if info, _ := os.Stat(other); !errors.Is(err, syscall.EPERM) || info == nil || info.Mode() != 0o644 {
 		t.Errorf("%v, %v", info, err)
 	}

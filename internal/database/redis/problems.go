@@ -6,13 +6,15 @@ import (
 )
 
 var dataLost = database.Define[problem.OfAlias](problem.Row{
-	Code: "redis-data-lost", Severity: problem.Warning, Effect: problem.Blocks, Explains: []problem.Code{database.DataLost.Code}, Journaled: true,
+	Code: "redis-data-lost", Severity: problem.Warning, Effect: problem.Blocks,
+	Explains: []problem.Code{database.DataLost.Code}, Journaled: true,
 	Title: database.DataLost.Title,
-	Remedy: `Start a host that has them. Otherwise the last save of Redis may have them. To keep it, run on each host redis-cli CONFIG SET save "" before anything restarts the server. ` +
+	Remedy: `Start a host that has them. Otherwise the last save of Redis may have them. ` +
+		`To keep it, run on each host redis-cli CONFIG SET save "" before anything restarts the server. ` +
 		"docs/redis.md has the next steps.",
 })
 
-// Compare returns what the hosts of a database show together.
+// Compare returns the problems that only a comparison of the hosts of a database shows.
 func Compare(alias string, hosts database.Hosts) []problem.Problem {
 	var all database.List
 	all.Add(hosts.HaveLostData(), dataLost.With(problem.OfAlias{Alias: alias}))

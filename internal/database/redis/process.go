@@ -16,7 +16,8 @@ import (
 	"murakumo/internal/lib/ports"
 )
 
-// process is that of the server. The kernel says which one that is. A pidfile is never read: the server can write any number there.
+// process is the process of the server, as the kernel identifies it. A pid file is never read: the
+// server can write any number there.
 type process struct {
 	*os.Process
 	name    string
@@ -33,20 +34,21 @@ func sinceBoot() time.Duration {
 	return time.Duration(now.Nano())
 }
 
-// process returns the server that listens at the port. The caller releases it. The port is from the configuration, so a user that can
-// write that file gets root to act only on a process of its own.
-func (c *controller) process(s settings) (process, error) {
-	for _, host := range c.here(s) {
+// process returns the server that listens at the port. The caller releases it. The port comes from
+// the configuration, so a user that can write that file may make root act only on a process of that
+// user.
+func (l localServer) process(s settings) (process, error) {
+	for _, host := range l.addresses(s) {
 		found, _ := ports.User("tcp", netip.AddrPortFrom(host, s.port))
 		pid, err := strconv.Atoi(found.PID)
-		if err != nil || pid == os.Getpid() || !isServer(found.Name) {
+		if err != nil || pid == os.Getpid() || !isServerName(found.Name) {
 			continue
 		}
-		p, err := examine(pid)
+		p, err := openProcess(pid)
 		if err != nil {
 			return p, err
 		}
-		if err := c.checkWriters(s, p); err != nil {
+		if err := l.checkWriters(s, p); err != nil {
 			p.Release()
 			return process{}, err
 		}
@@ -55,57 +57,64 @@ func (c *controller) process(s settings) (process, error) {
 	return process{}, fmt.Errorf("no process of Redis listens at port %d", s.port)
 }
 
-func isServer(name string) bool {
+func isServerName(name string) bool {
 	return strings.Contains(name, "redis") || strings.Contains(name, "valkey")
 }
 
-// checkWriters returns an error if another user than root and the owner of the process can change the configuration.
-func (c *controller) checkWriters(s settings, p process) error {
+// checkWriters returns an error if any user other than root and the owner of the process can change
+// the configuration.
+func (l localServer) checkWriters(s settings, p process) error {
 	for _, w := range s.writers {
 		if w.uid != p.uid {
-			return fmt.Errorf("it belongs to user %d, and %v can change %s: give that file, its includes and their folders to root or to the user of Redis", p.uid, w, c.config)
+			return fmt.Errorf("it belongs to user %d, and %v can change %s: "+
+				"give that file, its includes and their folders to root or to the user of Redis",
+				p.uid, w, l.configPath)
 		}
 	}
 	return nil
 }
 
-// checkKill returns why [controller.kill] would refuse. It runs each second, so it does not search all processes: it believes the
-// number that the server has named, and only reads. The number of a server in a container shows nothing.
-func (c *controller) checkKill(s settings, pid int) error {
-	p, err := examine(pid)
+// checkKill returns why [localServer.kill] would refuse. It runs each second, so it does not search
+// all processes: it trusts the pid that the server has reported, and only reads. The pid of a
+// server in a container means nothing on the host.
+func (l localServer) checkKill(s settings, pid int) error {
+	p, err := openProcess(pid)
 	if err != nil {
 		return nil
 	}
 	defer p.Release()
-	if !isServer(p.name) {
+	if !isServerName(p.name) {
 		return nil
 	}
-	return c.checkWriters(s, p)
+	return l.checkWriters(s, p)
 }
 
-// examine takes hold of a process before it reads about it, so a signal reaches no later process with the same number.
-func examine(pid int) (p process, err error) {
-	if p.Process, err = os.FindProcess(pid); err != nil {
+// openProcess gets a handle on a process before it reads about it, so a signal cannot reach a later
+// process with the same pid.
+func openProcess(pid int) (p process, err error) {
+	p.Process, err = os.FindProcess(pid)
+	if err != nil {
 		return p, err
 	}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	stat, err2 := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	status, statusErr := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	stat, statErr := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	_, uid, _ := strings.Cut(string(status), "\nUid:")
-	_, err3 := fmt.Sscan(uid, &p.uid)
+	_, uidErr := fmt.Sscan(uid, &p.uid)
 	const startTime = 19 // among the fields after the name, which the process chooses
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	if errors.Join(err, err2, err3) != nil || len(fields) <= startTime {
+	if errors.Join(statusErr, statErr, uidErr) != nil || len(fields) <= startTime {
 		p.Release()
 		return process{}, fmt.Errorf("process %d has ended", pid)
 	}
 	p.name, _, _ = strings.Cut(strings.TrimPrefix(string(status), "Name:\t"), "\n")
-	ticks, _ := number(fields[startTime])
+	ticks, _ := parseNumber(fields[startTime])
 	p.started = time.Duration(ticks) * tick
 	return p, nil
 }
 
-func (c *controller) kill(s settings) error {
-	p, err := c.process(s)
+// kill ends the server with SIGKILL.
+func (l localServer) kill(s settings) error {
+	p, err := l.process(s)
 	if err == nil {
 		defer p.Release()
 		err = p.Kill()
@@ -116,9 +125,10 @@ func (c *controller) kill(s settings) error {
 	return nil
 }
 
-// endClients ends the connections of the server. It goes on for a moment, because clients connect again at once.
-func (c *controller) endClients(s settings) error {
-	p, err := c.process(s)
+// disconnectClients closes the connections of the server. It keeps doing so for a moment, because
+// clients reconnect at once.
+func (l localServer) disconnectClients(s settings) error {
+	p, err := l.process(s)
 	if err != nil {
 		return err
 	}

@@ -14,25 +14,28 @@ import (
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/program"
 	"murakumo/internal/testkit/needs"
 )
 
-// Applications often use another database than the first one. Their data are data, which a copy would delete.
+// Applications often use another database than the first one. Their data are data, which a copy
+// would delete.
 func TestSecondDatabase(t *testing.T) {
 	both(t, func(t *testing.T) {
 		r := newRedis(t, 1)[0]
-		if s := r.look(); !s.Empty {
+		if s := r.poll(); !s.Empty {
 			t.Errorf("%+v", s)
 		}
 		r.want("OK", "-n", "1", "SET", "important", "1")
-		if s := r.look(); s.Empty {
+		if s := r.poll(); s.Empty {
 			t.Error("a server with data counts as one without")
 		}
 	})
 }
 
-// Guides to safe servers switch the default user off. The driver then logs in as the user of the replicas. The servers have not started again since the
-// files, which the configuration includes with a pattern, name that one.
+// Guides to safe servers switch the default user off. The driver then logs in as the user of the
+// replicas. The servers have not started again since the files, which the configuration includes
+// with a pattern, name that one.
 func TestUser(t *testing.T) {
 	both(t, func(t *testing.T) {
 		folder := filepath.Join(t.TempDir(), "more settings")
@@ -59,14 +62,14 @@ func TestServers(t *testing.T) {
 		second.follow(first)
 		first.want("OK", "SET", "a", "1")
 		first.want("1", "WAIT", "1", "5000")
-		if s := first.look(); s.SyncGroup.Acks != 1 || len(s.SyncGroup.Hosts) != 2 || s.RunID == "" {
+		if s := first.poll(); s.SyncGroup.Acks != 1 || len(s.SyncGroup.Hosts) != 2 || s.RunID == "" {
 			t.Errorf("%+v", s)
 		}
 
 		t.Log("somebody deletes everything, and writes still need a replica")
 		first.want("OK", "FLUSHALL")
 		ok(t, needs.Poll(func() error {
-			if s := first.look(); s.Empty || s.Timeline != 1 {
+			if s := first.poll(); s.Empty || s.Timeline != 1 {
 				return fmt.Errorf("%+v", s)
 			}
 			if got := first.do("GET", "murakumo:timeline"); got != "1:data:" {
@@ -90,7 +93,7 @@ func TestServers(t *testing.T) {
 			t.Errorf("a halted server passes its data on, so takes-over: false need not be refused: %+v", got)
 		}
 		ok(t, second.Promote(t.Context(), 2, database.SyncGroup{Hosts: []netip.Addr{first.Self, second.Self}, Acks: 1}))
-		from := database.Source{Host: second.Self, PositionReport: second.look().PositionReport(), Writable: true}
+		from := database.Source{Host: second.Self, PositionReport: second.poll().PositionReport(), Writable: true}
 		ok(t, first.Follow(t.Context(), old, from))
 		ok(t, second.TestCommit(t.Context()))
 		second.want("OK", "SET", "c", "1")
@@ -101,7 +104,7 @@ func TestServers(t *testing.T) {
 		t.Log("the replica hangs: after a moment it no longer counts as one, so that writes need not wait for it")
 		first.signal(syscall.SIGSTOP)
 		ok(t, needs.Poll(func() error {
-			if s := second.look(); len(s.Replicas) > 0 {
+			if s := second.poll(); len(s.Replicas) > 0 {
 				return errors.New("it still counts")
 			}
 			return nil
@@ -110,19 +113,20 @@ func TestServers(t *testing.T) {
 			t.Fatalf("Redis has given it up first:\n%s", held)
 		}
 		t.Log("what hangs is killed, and starts again as a replica of nobody")
-		ok(t, first.calls().Demote(t.Context(), false))
+		ok(t, first.calls().Demote(t.Context(), program.Immediate))
 		first.wantKilled()
 		first.start()
 		_, err = first.Poll(t.Context()) // its setting is that of the file again
 		fails(t, err, "MASTERDOWN")
 		first.Reconcile(t.Context())
-		if s := first.look(); s.Writable || s.Source.IsValid() {
+		if s := first.poll(); s.Writable || s.Source.IsValid() {
 			t.Errorf("%+v", s)
 		}
 	})
 }
 
-// A server that has started again, with its last backup, is not the one that was halted. People read how old its data are.
+// A server that has started again, with its last backup, is not the one that was halted. People
+// read how old its data are.
 func TestRestarts(t *testing.T) {
 	both(t, func(t *testing.T) {
 		r := newRedis(t, 1, "save")[0]
@@ -137,14 +141,15 @@ func TestRestarts(t *testing.T) {
 		r.start()
 		r.want("", "GET", "confirmed")
 		fails(t, r.Promote(t.Context(), 2, database.SyncGroup{}), "it was halted")
-		if s := r.look(); s.Writable || !s.LastCommitAt.Equal(time.Unix(old, 0)) {
+		if s := r.poll(); s.Writable || !s.LastCommitAt.Equal(time.Unix(old, 0)) {
 			t.Errorf("%+v", s)
 		}
 	})
 }
 
-// With maxmemory, Redis can evict the timeline. It is stored again, but a save of that second lacks it, also that of a replica. After a power failure, the
-// daemon does not know these data any more, and they are those of the database all the same.
+// With maxmemory, Redis can evict the timeline. It is stored again, but a save of that second lacks
+// it, also that of a replica. After a power failure, the daemon does not know these data any more,
+// and they are those of the database all the same.
 func TestEvictsTheTimeline(t *testing.T) {
 	both(t, func(t *testing.T) {
 		all := newRedis(t, 2)
@@ -159,7 +164,7 @@ func TestEvictsTheTimeline(t *testing.T) {
 			r.kill()
 			r.start()
 			r.Server = New(r.Options) // another daemon
-			if s := r.look(); s.SystemID != "data" || s.Timeline != 1 || s.Offset == 0 {
+			if s := r.poll(); s.SystemID != "data" || s.Timeline != 1 || s.Offset == 0 {
 				t.Errorf("%s: %+v", r.host, s)
 			}
 		}
@@ -178,9 +183,9 @@ func TestAppendOnly(t *testing.T) {
 		first.choose()
 		second.follow(first)
 		first.want("OK", "SET", "a", strings.Repeat("x", 1000))
-		place := first.look().Offset // the next look stores it
+		place := first.poll().Offset // the next poll stores it
 		ok(t, needs.Poll(func() error {
-			first.look()
+			first.poll()
 			if got := first.do("GET", "murakumo:place"); !isAtLeast(got, place) {
 				return errors.New(got)
 			}
@@ -188,14 +193,14 @@ func TestAppendOnly(t *testing.T) {
 		}))
 		first.kill()
 		first.start()
-		if s := first.look(); s.Offset < place || s.Timeline != 1 {
+		if s := first.poll(); s.Offset < place || s.Timeline != 1 {
 			t.Errorf("it was at %d, and is at %+v", place, s)
 		}
 	})
 }
 
-// Somebody has written appendonly only into the file. After a power failure, Redis starts without its data, which are still in its last
-// save. docs/redis.md has these steps.
+// Somebody has written appendonly only into the file. After a power failure, Redis starts without
+// its data, which are still in its last save. docs/redis.md has these steps.
 func TestForgetsItsData(t *testing.T) {
 	both(t, func(t *testing.T) {
 		r := newRedis(t, 1, "save 3600 1")[0]
@@ -213,14 +218,14 @@ func TestForgetsItsData(t *testing.T) {
 		}
 		r.signal(syscall.SIGKILL)
 		restart("yes")
-		if s := r.look(); !s.Empty {
+		if s := r.poll(); !s.Empty {
 			t.Fatalf("%+v", s)
 		}
 		r.want("OK", "CONFIG", "SET", "save", "") // otherwise it saves that it has nothing
 		r.signal(syscall.SIGTERM)
 		restart("no")
 		r.want("1", "GET", "a")
-		if s := r.look(); s.Empty || s.Timeline != 1 {
+		if s := r.poll(); s.Empty || s.Timeline != 1 {
 			t.Errorf("%+v", s)
 		}
 		r.want("OK", "CONFIG", "SET", "appendonly", "yes")
@@ -233,7 +238,8 @@ func TestForgetsItsData(t *testing.T) {
 	})
 }
 
-// A primary whose memory is full refuses writes. Its replica has the same data, and has to take over all the same.
+// A primary whose memory is full refuses writes. Its replica has the same data, and has to take
+// over all the same.
 func TestFullMemory(t *testing.T) {
 	both(t, func(t *testing.T) {
 		r := newRedis(t, 1)[0]
@@ -241,9 +247,9 @@ func TestFullMemory(t *testing.T) {
 		_, err := r.Halt(t.Context())
 		ok(t, err)
 		r.want("OK", "CONFIG", "SET", "maxmemory", "1000")
-		for _, x := range [][2]string{{"allkeys-lru", ""}, {"noeviction", willBeFull}} {
+		for _, x := range [][2]string{{"allkeys-lru", ""}, {"noeviction", reasonWouldBeFull}} {
 			r.want("OK", "CONFIG", "SET", "maxmemory-policy", x[0])
-			if s := r.look(); s.Unready != x[1] {
+			if s := r.poll(); s.Unready != x[1] {
 				t.Errorf("a full replica with %s: %+v", x[0], s)
 			}
 		}
@@ -251,7 +257,7 @@ func TestFullMemory(t *testing.T) {
 		if got := r.do("SET", "a", "1"); !strings.HasPrefix(got, "OOM") {
 			t.Errorf("the memory is not full: %s", got)
 		}
-		if s := r.look(); !s.Writable || s.NoWrites != isFull {
+		if s := r.poll(); !s.Writable || s.NoWrites != reasonFull {
 			t.Errorf("nobody hears why clients cannot write: %+v", s)
 		}
 		if x, err := r.Examine(t.Context()); err != nil || x.Mistake != "" {
@@ -262,12 +268,12 @@ func TestFullMemory(t *testing.T) {
 		t.Log("it has memory, and lacks replicas")
 		r.want("OK", "CONFIG", "SET", "maxmemory", "0")
 		r.want("OK", "CONFIG", "SET", "min-replicas-to-write", "1")
-		if s := r.look(); s.NoWrites != "" || s.SyncGroup.Acks != 1 {
+		if s := r.poll(); s.NoWrites != "" || s.SyncGroup.Acks != 1 {
 			t.Errorf("the group shows that: %+v", s)
 		}
 		r.Synchronous = 0
 		r.Server = New(r.Options)
-		if s := r.look(); s.NoWrites != isAlone {
+		if s := r.poll(); s.NoWrites != reasonNoReplicas {
 			t.Errorf("there is no group: %+v", s)
 		}
 	})
@@ -299,49 +305,51 @@ func TestVirtualIP(t *testing.T) {
 		}
 		_, err := r.Halt(t.Context())
 		ok(t, err)
-		if s := r.look(); !strings.Contains(s.Unready, "10.0.0.100") {
+		if s := r.poll(); !strings.Contains(s.Unready, "10.0.0.100") {
 			t.Errorf("the replica would take over: %+v", s)
 		}
 	})
 }
 
-// Clients that leave their connections open keep the driver out. The others can go on, and on the next host it would be the same.
+// Clients that leave their connections open keep the driver out. The others can go on, and on the
+// next host it would be the same.
 func TestFullOfClients(t *testing.T) {
 	both(t, func(t *testing.T) {
 		r := newRedis(t, 1, "maxclients 5")[0]
 		r.choose()
 		r.fill()
 		for range 10 { // the answer does not always arrive
-			if s := r.look(); !s.Writable || s.Timeline != 1 {
+			if s := r.poll(); !s.Writable || s.Timeline != 1 {
 				t.Fatalf("%+v", s)
 			}
 		}
 		if x, err := r.Examine(t.Context()); err != nil || !strings.Contains(x.Mistake, "maxclients") {
 			t.Errorf("nobody hears of it: %+v, %v", x, err)
 		}
-		run := r.look().RunID
+		run := r.poll().RunID
 		_, err := r.Halt(t.Context()) // its memory may have the newest data, so the connections end, and not the server
 		ok(t, err)
-		if s := r.look(); s.Writable || s.RunID != run {
+		if s := r.poll(); s.Writable || s.RunID != run {
 			t.Errorf("it was halted in run %s: %+v", run, s)
 		}
 		r.fill()
 		ok(t, r.Kill())
 		r.wantKilled()
-		if s := r.look(); s.Up {
+		if s := r.poll(); s.Up {
 			t.Errorf("it was killed: %+v", s)
 		}
 	})
 }
 
-// After a crash, the server starts again as a replica, and the clients are back before the driver is. It is no primary any more.
+// After a crash, the server starts again as a replica, and the clients are back before the driver
+// is. It is no primary any more.
 func TestCrashesFullOfClients(t *testing.T) {
 	both(t, func(t *testing.T) {
 		r := newRedis(t, 1, "maxclients 5")[0]
 		r.choose()
 		r.fill()
 		for range 5 {
-			if s := r.look(); !s.Writable {
+			if s := r.poll(); !s.Writable {
 				t.Fatalf("%+v", s)
 			}
 		}
@@ -352,8 +360,8 @@ func TestCrashesFullOfClients(t *testing.T) {
 		r.start()
 		r.fill()
 		up := true
-		for range 3 { // a look that is delayed makes the server seem older
-			up = up && r.look().Up
+		for range 3 { // a poll that is delayed makes the server seem older
+			up = up && r.poll().Up
 		}
 		if up {
 			t.Error("it still counts as the primary")
@@ -370,30 +378,30 @@ func TestFullDisk(t *testing.T) {
 		ok(t, os.Mkdir(filepath.Join(r.dir, "dump.rdb"), 0o700))
 		r.do("BGSAVE")
 		ok(t, needs.Poll(func() error {
-			r.look()
+			r.poll()
 			if err := r.ProbeDisk(t.Context()); err == nil {
 				return errors.New("nobody notices that the primary cannot write")
 			}
 			return nil
 		}))
 		fails(t, r.ProbeDisk(t.Context()), "MISCONF")
-		if s := r.look(); s.NoWrites != isUnsaved {
+		if s := r.poll(); s.NoWrites != reasonCannotSave {
 			t.Errorf("nobody hears why clients cannot write: %+v", s)
 		}
 
 		t.Log("as a replica, it is not ready until it has saved")
 		_, err := r.Halt(t.Context())
 		ok(t, err)
-		for _, x := range [][2]string{{"no", ""}, {"yes", willNotSave}} {
+		for _, x := range [][2]string{{"no", ""}, {"yes", reasonWouldNotSave}} {
 			r.want("OK", "CONFIG", "SET", "stop-writes-on-bgsave-error", x[0])
-			if s := r.look(); s.Unready != x[1] || s.NoWrites != "" {
+			if s := r.poll(); s.Unready != x[1] || s.NoWrites != "" {
 				t.Errorf("stop-writes-on-bgsave-error %s: %+v", x[0], s)
 			}
 		}
 		ok(t, os.Remove(filepath.Join(r.dir, "dump.rdb")))
 		r.do("BGSAVE")
 		ok(t, needs.Poll(func() error {
-			if s := r.look(); s.Unready != "" {
+			if s := r.poll(); s.Unready != "" {
 				return errors.New(s.Unready)
 			}
 			return nil
@@ -416,7 +424,7 @@ func TestNewPassword(t *testing.T) {
 			func() { r.want("OK", "CONFIG", "SET", "requirepass", "new password") },
 		} {
 			step()
-			if s := r.look(); !s.Writable {
+			if s := r.poll(); !s.Writable {
 				t.Errorf("%+v", s)
 			}
 		}
@@ -426,7 +434,8 @@ func TestNewPassword(t *testing.T) {
 	})
 }
 
-// Redis understands escapes in quotes, and CONFIG REWRITE writes them. The driver sends what Redis has read.
+// Redis understands escapes in quotes, and CONFIG REWRITE writes them. The driver sends what Redis
+// has read.
 func TestQuotedPassword(t *testing.T) {
 	both(t, func(t *testing.T) {
 		r := newRedis(t, 1)[0]
@@ -440,7 +449,7 @@ func TestQuotedPassword(t *testing.T) {
 			r.kill()
 			r.password = password
 			r.start()
-			r.look()
+			r.poll()
 			ok(t, r.calls().Follow(t.Context(), r.Self))
 			r.want("masterauth\n"+password, "CONFIG", "GET", "masterauth")
 		}
@@ -481,12 +490,12 @@ func TestForbiddenCommands(t *testing.T) {
 		ok(t, err)
 		for _, command := range []string{"config", "replicaof", "wait"} {
 			r.want("OK", "ACL", "SETUSER", "default", "-"+command)
-			if s := r.look(); !strings.Contains(s.Unready, "refuses "+strings.ToUpper(command)) {
+			if s := r.poll(); !strings.Contains(s.Unready, "refuses "+strings.ToUpper(command)) {
 				t.Errorf("without %s: %q", command, s.Unready)
 			}
 			r.want("OK", "ACL", "SETUSER", "default", "+"+command)
 		}
-		if s := r.look(); s.Unready != "" || s.Writable {
+		if s := r.poll(); s.Unready != "" || s.Writable {
 			t.Errorf("%+v", s)
 		}
 	})
@@ -517,7 +526,7 @@ func TestLargeData(t *testing.T) {
 		}
 		first.want("OK", data...)
 		second.want("OK", "CONFIG", "SET", "key-load-delay", "4000") // microseconds
-		copied, report := make(chan error, 1), first.look().PositionReport()
+		copied, report := make(chan error, 1), first.poll().PositionReport()
 		go func() {
 			_, err := second.Copy(t.Context(), database.Source{Host: first.Self, PositionReport: report})
 			copied <- err
@@ -528,15 +537,15 @@ func TestLargeData(t *testing.T) {
 			}
 			return nil
 		}))
-		if s := second.look(); !s.Empty && s.Timeline != 1 {
+		if s := second.poll(); !s.Empty && s.Timeline != 1 {
 			t.Errorf("half a copy counts: %+v", s)
 		}
 		ok(t, <-copied)
 	})
 }
 
-// A container can have a configuration that nobody can write. Without the line of the driver, a server would start as a primary with old
-// data, and all replicas would copy them.
+// A container can have a configuration that nobody can write. Without the line of the driver, a
+// server would start as a primary with old data, and all replicas would copy them.
 func TestReadOnlyConfiguration(t *testing.T) {
 	both(t, func(t *testing.T) {
 		needs.Root(t)
@@ -548,20 +557,21 @@ func TestReadOnlyConfiguration(t *testing.T) {
 		fails(t, r.promote(), "cannot write "+r.config)
 
 		r.want("OK", "SET", timelineKey, "1:data:")
-		r.look()
-		if s := r.look(); !strings.Contains(s.Unready, "cannot write "+r.config) {
+		r.poll()
+		if s := r.poll(); !strings.Contains(s.Unready, "cannot write "+r.config) {
 			t.Errorf("nobody hears of it: %+v", s)
 		}
 
 		t.Log("writing ends all the same")
 		fails(t, r.Kill(), "cannot write "+r.config)
-		if s := r.look(); !strings.HasPrefix(r.do("SET", "a", "1"), "READONLY") {
+		if s := r.poll(); !strings.HasPrefix(r.do("SET", "a", "1"), "READONLY") {
 			t.Errorf("%+v", s)
 		}
 	})
 }
 
-// Guides to safe servers switch the default user off, and tools save settings with CONFIG REWRITE. Valkey then writes its own names.
+// Guides to safe servers switch the default user off, and tools save settings with CONFIG REWRITE.
+// Valkey then writes its own names.
 func TestRewrite(t *testing.T) {
 	both(t, func(t *testing.T) {
 		all := newRedis(t, 2, "user admin on >other ~* &* +@all", "masteruser admin", "masterauth other")
@@ -575,7 +585,7 @@ func TestRewrite(t *testing.T) {
 			if r.isValkey() && !strings.Contains(r.configText(), "primaryauth") {
 				t.Errorf("this Valkey writes the old names:\n%s", r.configText())
 			}
-			if s := r.look(); !s.Up || s.Timeline != 1 || s.Unready != "" {
+			if s := r.poll(); !s.Up || s.Timeline != 1 || s.Unready != "" {
 				t.Errorf("%+v", s)
 			}
 		}
@@ -618,7 +628,7 @@ func TestWithoutPassword(t *testing.T) {
 		r.want("OK", "CONFIG", "SET", "requirepass", "")
 		r.choose()
 		r.append(`requirepass ""`)
-		if s := r.look(); !s.Writable {
+		if s := r.poll(); !s.Writable {
 			t.Errorf("%+v", s)
 		}
 		r.want("OK", "CONFIG", "SET", "requirepass", "secret")
@@ -628,6 +638,6 @@ func TestWithoutPassword(t *testing.T) {
 }
 
 func isAtLeast(text string, place uint64) bool {
-	n, _ := number(text)
+	n, _ := parseNumber(text)
 	return n >= place
 }

@@ -14,19 +14,23 @@ import (
 	"time"
 )
 
-// This file has as much of RESP 2 as the calls need: https://redis.io/docs/latest/develop/reference/protocol-spec
+// This file implements as much of RESP 2 as the calls need:
+// https://redis.io/docs/latest/develop/reference/protocol-spec
 
 const (
-	// maxReceived bounds all responses of a connection together. A look has 5 kB, and 80 bytes for each replica.
+	// maxReceived limits all responses of a connection together. A poll has 5 kB, and 80 bytes for
+	// each replica.
 	maxReceived = 1 << 20
 	// maxElements bounds an array. The longest one has a setting and its value.
 	maxElements = 16
+	// maxDepth is how deep arrays may be nested: an element is never an array.
+	maxDepth = 1
 )
 
 var (
 	errNotListening = errors.New("nothing responds")
 	errClosed       = errors.New("the Redis server has closed the connection")
-	errForeign      = errors.New("the response is not that of a Redis server, or too long")
+	errNotRedis     = errors.New("the response is not that of a Redis server, or too long")
 )
 
 // command is the name of a command with its arguments.
@@ -34,11 +38,12 @@ type command []string
 
 // reply is the response to a command.
 type reply struct {
-	text string // of an array: that of its last element
+	text string // for an array, the text of its last element
 	err  error  // a refusal
 }
 
-// A code is a kind of refusal: the beginning of the server's message. The rest can quote a password, or text of a client.
+// A code is a kind of refusal: the beginning of the server's message. The rest of the message is
+// dropped, because it can quote a password or the text of a client.
 type code string
 
 const (
@@ -60,8 +65,13 @@ const (
 	otherCode      code = "ERR"
 )
 
-var codes = []code{tooManyClients, unknownCommand, noPermission, wrongPassword, wrongPassword5, noLogin, needsNoLogin, needsNoLogin5,
-	runsScript, loading, noPrimary, outOfMemory, cannotSave, wrongType, "DENIED", "READONLY", noReplicas, "EXECABORT"}
+// knownCodes are the codes that may be passed on.
+var knownCodes = []code{
+	tooManyClients, unknownCommand, noPermission,
+	wrongPassword, wrongPassword5, noLogin, needsNoLogin, needsNoLogin5,
+	runsScript, loading, noPrimary, outOfMemory, cannotSave, wrongType,
+	"DENIED", "READONLY", noReplicas, "EXECABORT",
+}
 
 // refusal is an error that the server has sent.
 type refusal struct {
@@ -72,11 +82,11 @@ type refusal struct {
 func (r refusal) Error() string { return fmt.Sprintf("Redis refuses %s: %s", r.command, r.code) }
 
 func refusalOf(c command, message string) refusal {
-	r := refusal{c[0], otherCode}
+	r := refusal{command: c[0], code: otherCode}
 	if c[0] == "CONFIG" {
 		r.command = strings.Join(c[:3], " ")
 	}
-	for _, known := range codes {
+	for _, known := range knownCodes {
 		if strings.HasPrefix(message, string(known)) {
 			r.code = known
 		}
@@ -84,8 +94,8 @@ func refusalOf(c command, message string) refusal {
 	return r
 }
 
-// is reports whether an error is a refusal with one of these codes.
-func is(err error, codes ...code) bool {
+// isRefusal reports whether an error is a refusal with one of these codes.
+func isRefusal(err error, codes ...code) bool {
 	r, _ := errors.AsType[refusal](err)
 	for _, c := range codes {
 		if r.code == c {
@@ -98,7 +108,7 @@ func is(err error, codes ...code) bool {
 // session is a connection to a server. It ends with its context.
 type session struct {
 	ctx     context.Context
-	conn    net.Conn
+	socket  net.Conn
 	in      *bufio.Reader
 	release func() bool
 }
@@ -106,81 +116,97 @@ type session struct {
 // dial connects to the first of the hosts that listens.
 func dial(ctx context.Context, port uint16, hosts ...netip.Addr) (*session, error) {
 	for _, h := range hosts {
-		conn, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", netip.AddrPortFrom(h, port).String())
+		dialer := net.Dialer{KeepAlive: -1}
+		socket, err := dialer.DialContext(ctx, "tcp", netip.AddrPortFrom(h, port).String())
 		if err == nil {
-			return &session{ctx, conn, bufio.NewReader(io.LimitReader(conn, maxReceived)), context.AfterFunc(ctx, func() { conn.Close() })}, nil
+			return &session{
+				ctx:     ctx,
+				socket:  socket,
+				in:      bufio.NewReader(io.LimitReader(socket, maxReceived)),
+				release: context.AfterFunc(ctx, func() { socket.Close() }),
+			}, nil
 		}
 		if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 			if _, limited := ctx.Deadline(); limited {
 				<-ctx.Done() // the dialer can notice the deadline first
 			}
 		}
-		if !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, syscall.ENETUNREACH) && !errors.Is(err, syscall.EHOSTUNREACH) {
-			return nil, fmt.Errorf("connect to Redis: %w", err) // such as too many open files, which says nothing about the server
+		if !isUnreachable(err) { // such as too many open files, which proves nothing about the server
+			return nil, fmt.Errorf("connect to Redis: %w", err)
 		}
 	}
 	return nil, fmt.Errorf("%w at port %d", errNotListening, port)
 }
 
-func (x *session) close() {
-	x.release()
-	x.conn.Close()
+// isUnreachable reports whether an error of a dial proves that no server can be reached there.
+func isUnreachable(err error) bool {
+	return errors.Is(err, syscall.ECONNREFUSED) ||
+		errors.Is(err, syscall.ENETUNREACH) ||
+		errors.Is(err, syscall.EHOSTUNREACH)
+}
+
+func (conn *session) close() {
+	conn.release()
+	conn.socket.Close()
 }
 
 // connect returns a session in which the server accepts commands.
 func connect(ctx context.Context, s settings, hosts ...netip.Addr) (*session, error) {
-	x, err := dial(ctx, s.port, hosts...)
+	conn, err := dial(ctx, s.port, hosts...)
 	if err != nil {
 		return nil, err
 	}
-	if err = x.login(s); err == nil {
-		return x, nil
+	err = conn.login(s)
+	if err == nil {
+		return conn, nil
 	}
-	x.close()
+	conn.close()
 	if err == errClosed {
 		return nil, whyClosed(ctx, s.port, hosts)
 	}
 	return nil, err
 }
 
-// login always sends something, so that a server with too many clients shows here.
-func (x *session) login(s settings) error {
+// login authenticates. It always sends a command, so that it detects a server with too many
+// clients.
+func (conn *session) login(s settings) error {
 	var err error
 	switch {
 	case s.password != "":
-		err = x.all(command{"AUTH", s.password})
+		err = conn.run(command{"AUTH", s.password})
 	case s.user == "":
-		if err = x.all(command{"PING"}); is(err, loading, noPrimary, cannotSave, unknownCommand, noPermission) {
+		err = conn.run(command{"PING"})
+		if isRefusal(err, loading, noPrimary, cannotSave, unknownCommand, noPermission) {
 			return nil
 		}
 	}
-	if is(err, needsNoLogin, needsNoLogin5) {
+	if isRefusal(err, needsNoLogin, needsNoLogin5) {
 		return nil
 	}
-	if s.user != "" && (s.password == "" || is(err, wrongPassword)) { // the default user can be switched off
-		return x.all(command{"AUTH", s.user, s.userPassword})
+	if s.user != "" && (s.password == "" || isRefusal(err, wrongPassword)) { // the default user can be switched off
+		return conn.run(command{"AUTH", s.user, s.userPassword})
 	}
 	return err
 }
 
-// whyClosed connects again, and only listens. A server with too many clients says so at once and closes the connection. A client that
-// speaks first can get a reset instead.
+// whyClosed connects again and only reads. A server with too many clients sends its refusal at once
+// and closes the connection. A client that writes first can get a reset instead.
 func whyClosed(ctx context.Context, port uint16, hosts []netip.Addr) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	x, err := dial(ctx, port, hosts...)
+	conn, err := dial(ctx, port, hosts...)
 	if err != nil {
 		return errClosed
 	}
-	defer x.close()
-	if r, _ := x.read(command{"a connection"}, true); r.err != nil {
+	defer conn.close()
+	if r, _ := conn.read(command{"a connection"}, maxDepth); r.err != nil {
 		return r.err
 	}
 	return errClosed
 }
 
-// ask sends commands at once, and returns a reply for each.
-func (x *session) ask(commands ...command) ([]reply, error) {
+// query sends commands in one pipeline, and returns a reply for each.
+func (conn *session) query(commands ...command) ([]reply, error) {
 	var out []byte
 	for _, c := range commands {
 		out = fmt.Appendf(out, "*%d\r\n", len(c))
@@ -188,25 +214,26 @@ func (x *session) ask(commands ...command) ([]reply, error) {
 			out = fmt.Appendf(out, "$%d\r\n%s\r\n", len(word), word)
 		}
 	}
-	_, err := x.conn.Write(out)
+	_, err := conn.socket.Write(out)
 	replies := make([]reply, len(commands))
 	for i := 0; i < len(commands) && err == nil; i++ {
-		replies[i], err = x.read(commands[i], true)
+		replies[i], err = conn.read(commands[i], maxDepth)
 	}
 	switch {
 	case err == nil:
 		return replies, nil
-	case x.ctx.Err() != nil:
-		return nil, fmt.Errorf("the Redis server does not respond to %s: %w", commands[0][0], context.Cause(x.ctx))
-	case err == errForeign, err == bufio.ErrBufferFull:
-		return nil, errForeign
+	case conn.ctx.Err() != nil:
+		return nil, fmt.Errorf("the Redis server does not respond to %s: %w", commands[0][0], context.Cause(conn.ctx))
+	case err == errNotRedis, err == bufio.ErrBufferFull:
+		return nil, errNotRedis
 	}
 	return nil, errClosed
 }
 
-// all sends commands at once, and returns the first refusal. The server carries out the others all the same.
-func (x *session) all(commands ...command) error {
-	replies, err := x.ask(commands...)
+// run sends commands in one pipeline, and returns the first refusal. The server still runs the
+// remaining commands.
+func (conn *session) run(commands ...command) error {
+	replies, err := conn.query(commands...)
 	for _, r := range replies {
 		if r.err != nil {
 			return r.err
@@ -215,13 +242,14 @@ func (x *session) all(commands ...command) error {
 	return err
 }
 
-// read reads the response to a command. Only an outer one can be an array.
-func (x *session) read(c command, outer bool) (r reply, err error) {
-	line, err := x.in.ReadSlice('\n')
+// read reads the response to a command. depth is how many levels of arrays it may have.
+func (conn *session) read(c command, depth int) (r reply, err error) {
+	line, err := conn.in.ReadSlice('\n')
 	if err != nil {
 		return r, err
 	}
-	kind, text := line[0], strings.TrimRight(string(line[1:]), "\r\n")
+	kind := line[0]
+	text := strings.TrimRight(string(line[1:]), "\r\n")
 	n, notNumber := strconv.Atoi(text)
 	switch {
 	case kind == '+', kind == ':':
@@ -233,16 +261,25 @@ func (x *session) read(c command, outer bool) (r reply, err error) {
 		return r, nil
 	case kind == '$' && 0 <= n && n <= maxReceived/2:
 		value := make([]byte, n+len("\r\n"))
-		_, err := io.ReadFull(x.in, value)
+		_, err := io.ReadFull(conn.in, value)
 		return reply{text: string(value[:n])}, err
-	case kind == '*' && outer && 0 <= n && n <= maxElements:
-		for ; n > 0 && err == nil; n-- {
-			refused := r.err
-			if r, err = x.read(c, false); refused != nil {
-				r.err = refused
-			}
-		}
-		return r, err
+	case kind == '*' && depth > 0:
+		return conn.readArray(c, n, depth)
 	}
-	return r, errForeign
+	return r, errNotRedis
+}
+
+// readArray reads n elements. It returns the last element, with the first refusal among them.
+func (conn *session) readArray(c command, n, depth int) (r reply, err error) {
+	if n < 0 || n > maxElements {
+		return r, errNotRedis
+	}
+	for ; n > 0 && err == nil; n-- {
+		refused := r.err
+		r, err = conn.read(c, depth-1)
+		if refused != nil {
+			r.err = refused
+		}
+	}
+	return r, err
 }

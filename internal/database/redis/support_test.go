@@ -77,7 +77,7 @@ func prepare(t *testing.T, n int, settings ...string) (all []*redis) {
 	return all
 }
 
-// openDir returns a folder that other users can read.
+// openDir returns a directory that other users can read.
 func openDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -85,15 +85,16 @@ func openDir(t *testing.T) string {
 	return dir
 }
 
-// stranger is the user of a server that does not run as root.
-const stranger = 1
+// serverUID is the user of a server that does not run as root.
+const serverUID = 1
 
-// asStranger gives the server a user of its own, with the folder and the configuration, as the package of Debian does.
-func (r *redis) asStranger() *redis {
+// asOwnUser gives the server a user of its own, with the directory and the configuration, as the
+// package of Debian does.
+func (r *redis) asOwnUser() *redis {
 	r.t.Helper()
 	needs.Root(r.t)
-	r.as = &syscall.Credential{Uid: stranger, Gid: stranger}
-	ok(r.t, errors.Join(os.Chown(r.dir, stranger, stranger), os.Chown(r.config, stranger, stranger)))
+	r.as = &syscall.Credential{Uid: serverUID, Gid: serverUID}
+	ok(r.t, errors.Join(os.Chown(r.dir, serverUID, serverUID), os.Chown(r.config, serverUID, serverUID)))
 	return r
 }
 
@@ -181,7 +182,7 @@ func (r *redis) send(commands ...command) []reply {
 	x, err := connect(r.t.Context(), settings{port: r.portNumber(), password: r.password}, r.Self)
 	ok(r.t, err)
 	defer x.close()
-	replies, err := x.ask(commands...)
+	replies, err := x.query(commands...)
 	ok(r.t, err)
 	return replies
 }
@@ -193,7 +194,8 @@ func (r *redis) want(answer string, command ...string) {
 	}
 }
 
-// fill connects as many clients as maxclients 5 allows. The server can still count a connection that was closed a moment ago.
+// fill connects as many clients as maxclients 5 allows. The server can still count a connection
+// that was closed a moment ago.
 func (r *redis) fill() {
 	r.t.Helper()
 	for range 5 {
@@ -212,8 +214,8 @@ func (r *redis) fill() {
 	}
 }
 
-// look looks and tends, as the daemon does each second.
-func (r *redis) look() database.Status {
+// poll polls and reconciles, as the daemon does each second.
+func (r *redis) poll() database.Status {
 	r.t.Helper()
 	s, err := r.Poll(r.t.Context())
 	ok(r.t, err)
@@ -235,7 +237,7 @@ func (r *redis) promote() error {
 func (r *redis) choose() {
 	r.t.Helper()
 	ok(r.t, r.promote())
-	if s := r.look(); !s.Writable || s.Timeline != 1 {
+	if s := r.poll(); !s.Writable || s.Timeline != 1 {
 		r.t.Fatalf("%+v", s)
 	}
 }
@@ -243,13 +245,13 @@ func (r *redis) choose() {
 // follow copies the data of a primary, and follows it.
 func (r *redis) follow(p *redis) {
 	r.t.Helper()
-	from := database.Source{Host: p.Self, PositionReport: p.look().PositionReport(), Writable: true}
+	from := database.Source{Host: p.Self, PositionReport: p.poll().PositionReport(), Writable: true}
 	own, err := r.Copy(r.t.Context(), from)
 	ok(r.t, err)
 	ok(r.t, r.Follow(r.t.Context(), own, from))
-	r.look()
+	r.poll()
 	ok(r.t, needs.Poll(func() error {
-		if s := p.look(); len(s.Replicas) == 0 {
+		if s := p.poll(); len(s.Replicas) == 0 {
 			return fmt.Errorf("%+v", s)
 		}
 		return nil

@@ -1,5 +1,6 @@
-// Package servertest tests a kind of database server: real ones on this machine, each with its driver. The lease and its note
-// are in memory, and the test takes the part of the duty: it tells hosts to take over and to leave.
+// Package servertest tests a driver with real servers on this machine, each with a runner. The
+// lease and the topology are in memory, and the test plays the duty: it makes hosts take over and
+// step down.
 package servertest
 
 import (
@@ -28,9 +29,9 @@ type Server interface {
 	SQL(ctx context.Context, statement string) ([]string, error)
 }
 
-// Place is where a server of a test is.
+// Place describes where a server of a test runs.
 type Place struct {
-	Folder string // for all of its files; others can read it
+	Folder string // for all of its files; other users can read it
 	Self   netip.Addr
 	Port   string
 	First  bool // it has data, and runs
@@ -40,18 +41,19 @@ type Place struct {
 
 // Cluster has servers that form one database.
 type Cluster struct {
-	t    *testing.T
-	rule database.Config
-	mu   sync.Mutex // guards what follows
-	note database.Topology
-	// token is that of the newest lease, held by holder.
-	token, version uint64
-	holder         netip.Addr
-	cut            map[netip.Addr]bool // from all others, and from the arbiter
-	unknown        netip.Addr          // is in no table
+	t      *testing.T
+	config database.Config
+
+	mu       sync.Mutex // guards what follows
+	topology database.Topology
+	token    uint64              // of the newest lease
+	holder   netip.Addr          // of the newest lease
+	version  uint64              // counts the changes of the lease and the topology
+	cut      map[netip.Addr]bool // hosts that reach neither other hosts nor the arbiter
+	unknown  netip.Addr          // a host that no other host lists
 
 	Hosts []*Host
-	// Discarded has what servers have removed, and Warned why confirmed transactions may be lost.
+	// Discarded receives what repairs have removed, and Warned why confirmed transactions may be lost.
 	Discarded, Warned chan string
 }
 
@@ -67,11 +69,19 @@ type Host struct {
 
 var errCut = errors.New("cut off")
 
-// New returns a cluster with n hosts. Only the first one has data. Commits wait for so many replicas.
+// New returns a cluster with n hosts. Only the first one has data. synchronous is how many replicas
+// a commit waits for.
 func New(t *testing.T, n, synchronous int, server func(Place) Server) *Cluster {
-	c := &Cluster{t: t, rule: database.Config{Synchronous: synchronous}, cut: map[netip.Addr]bool{}, Discarded: make(chan string, 8), Warned: make(chan string, 8)}
+	c := &Cluster{
+		t:         t,
+		config:    database.Config{Synchronous: synchronous},
+		cut:       map[netip.Addr]bool{},
+		Discarded: make(chan string, 8),
+		Warned:    make(chan string, 8),
+	}
 	for i := range n {
-		c.Hosts = append(c.Hosts, &Host{Cluster: c, Addr: netip.AddrFrom4([4]byte{127, 0, 9, byte(i + 1)}), Ended: make(chan error, 8)})
+		addr := netip.AddrFrom4([4]byte{127, 0, 9, byte(i + 1)})
+		c.Hosts = append(c.Hosts, &Host{Cluster: c, Addr: addr, Ended: make(chan error, 8)})
 	}
 	for i, h := range c.Hosts {
 		dir := t.TempDir()
@@ -80,14 +90,13 @@ func New(t *testing.T, n, synchronous int, server func(Place) Server) *Cluster {
 				t.Fatal(err)
 			}
 		}
-		h.Server = server(Place{Folder: dir, Self: h.Addr, First: i == 0, Port: needs.FreePort("127.0.0.1"), Hosts: func() (all []netip.Addr) {
-			for _, o := range c.Hosts {
-				if o != h {
-					all = append(all, o.Addr)
-				}
-			}
-			return append(all, netip.MustParseAddr("127.0.0.1"))
-		}})
+		h.Server = server(Place{
+			Folder: dir,
+			Self:   h.Addr,
+			First:  i == 0,
+			Port:   needs.FreePort("127.0.0.1"),
+			Hosts:  h.peerAddresses,
+		})
 		t.Cleanup(func() {
 			if h.Stop != nil {
 				h.Stop()
@@ -102,23 +111,41 @@ func New(t *testing.T, n, synchronous int, server func(Place) Server) *Cluster {
 	return c
 }
 
-// SetStrict makes commits wait if too few replicas are there. It counts for drivers that start afterwards.
-func (c *Cluster) SetStrict() { c.rule.Strict = true }
+// peerAddresses returns the other hosts, and the address from which all of them connect.
+func (h *Host) peerAddresses() (all []netip.Addr) {
+	for _, o := range h.Hosts {
+		if o != h {
+			all = append(all, o.Addr)
+		}
+	}
+	return append(all, netip.MustParseAddr("127.0.0.1"))
+}
 
-// Start starts the driver of a host.
+// SetStrict makes commits wait if too few replicas are there. It applies to runners that start
+// afterwards.
+func (c *Cluster) SetStrict() { c.config.Strict = true }
+
+// Start starts the runner of a host.
 func (h *Host) Start() {
-	rule := h.rule
-	rule.Self = h.Addr
-	var mark database.Watermark
+	config := h.config
+	config.Self = h.Addr
+	var watermark database.Watermark
 	if h.Driver != nil {
-		mark = h.Driver.State().Data.Watermark
+		watermark = h.Driver.State().Data.Watermark
 	}
 	driver := database.NewRunner(database.RunnerOptions{
-		Name: "db", Config: rule, Server: h.Server, Topologies: h, Peers: h, Situation: h.situation, SystemID: h.note.SystemID, Watermark: mark,
-		OnOutcome: func(o database.Outcome) { h.Ended <- o.Err },
-		OnDiscard: func(what string) { h.Discarded <- what },
-		OnWarning: func(why string) { h.Warned <- why },
-		Log:       slog.New(slog.NewTextHandler(h.t.Output(), nil)).With("host", h.Addr),
+		Name:       "db",
+		Config:     config,
+		Server:     h.Server,
+		Topologies: h,
+		Peers:      h,
+		Situation:  h.situation,
+		SystemID:   h.topology.SystemID,
+		Watermark:  watermark,
+		OnOutcome:  func(o database.Outcome) { h.Ended <- o.Err },
+		OnDiscard:  func(what string) { h.Discarded <- what },
+		OnWarning:  func(why string) { h.Warned <- why },
+		Log:        slog.New(slog.NewTextHandler(h.t.Output(), nil)).With("host", h.Addr),
 	})
 	h.mu.Lock()
 	h.Driver = driver
@@ -138,14 +165,14 @@ func (h *Host) isCut() bool {
 	return h.cut[h.Addr]
 }
 
-// Read is part of [database.Notes], as is Write.
+// Read is part of [database.Topologies], as is Write.
 func (h *Host) Read(context.Context) (database.Topology, uint64, uint64, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.cut[h.Addr] {
 		return database.Topology{}, 0, 0, errCut
 	}
-	return h.note, h.token, h.version, nil
+	return h.topology, h.token, h.version, nil
 }
 
 func (h *Host) Write(_ context.Context, n database.Topology) error {
@@ -154,12 +181,13 @@ func (h *Host) Write(_ context.Context, n database.Topology) error {
 	if h.cut[h.Addr] || h.holder != h.Addr {
 		return errCut
 	}
-	h.note = n
+	h.topology = n
 	h.version++
 	return nil
 }
 
-func (h *Host) other(a netip.Addr) (*Host, error) {
+// reach returns another host, or errCut if one of the two hosts is cut off.
+func (h *Host) reach(a netip.Addr) (*Host, error) {
 	for _, o := range h.Hosts {
 		if o.Addr == a && !h.isCut() && !o.isCut() {
 			return o, nil
@@ -170,7 +198,7 @@ func (h *Host) other(a netip.Addr) (*Host, error) {
 
 // RequestPosition is part of [database.Peers], as are the three methods after it.
 func (h *Host) RequestPosition(ctx context.Context, a database.RequestPosition) (database.PositionReport, error) {
-	o, err := h.other(a.Host)
+	o, err := h.reach(a.Host)
 	if err != nil {
 		return database.PositionReport{}, err
 	}
@@ -178,7 +206,7 @@ func (h *Host) RequestPosition(ctx context.Context, a database.RequestPosition) 
 }
 
 func (h *Host) QueryServer(ctx context.Context, a netip.Addr) (database.Source, error) {
-	o, err := h.other(a)
+	o, err := h.reach(a)
 	if err != nil {
 		return database.Source{}, err
 	}
@@ -186,13 +214,13 @@ func (h *Host) QueryServer(ctx context.Context, a netip.Addr) (database.Source, 
 }
 
 func (h *Host) AnnouncePrimary(_ context.Context, a netip.Addr) {
-	if o, err := h.other(a); err == nil {
+	if o, err := h.reach(a); err == nil {
 		o.Driver.PrimaryAnnounced()
 	}
 }
 
 func (h *Host) SendProgress(_ context.Context, a netip.Addr, own database.History) (database.History, error) {
-	o, err := h.other(a)
+	o, err := h.reach(a)
 	if err != nil {
 		return database.History{}, err
 	}
@@ -223,28 +251,30 @@ func (h *Host) situation() database.Situation {
 	return at
 }
 
-// Cut separates the daemon of a host from all others. Their servers hear each other on this machine.
+// Cut separates the daemon of a host from all other daemons. The servers still reach each other.
 func (c *Cluster) Cut(i int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.cut[c.Hosts[i].Addr] = true
 }
 
-// Forget cuts a host off and takes it out of all tables, as if the others had started while it was off.
+// Forget cuts a host off and removes it from all lists of hosts, as if the other hosts had started
+// while it was down.
 func (c *Cluster) Forget(i int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.unknown, c.cut[c.Hosts[i].Addr] = c.Hosts[i].Addr, true
+	c.unknown = c.Hosts[i].Addr
+	c.cut[c.unknown] = true
 }
 
-// Forge changes the note, as a daemon that the test stands in for would, or a fault of the rules.
+// Forge changes the topology, as a simulated daemon or a bug in the rules would.
 func (c *Cluster) Forge(change func(*database.Topology)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	change(&c.note)
+	change(&c.topology)
 }
 
-// Mend ends what Cut or Forget began.
+// Mend undoes Cut and Forget.
 func (c *Cluster) Mend() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -252,7 +282,7 @@ func (c *Cluster) Mend() {
 	c.unknown = netip.Addr{}
 }
 
-// Take lets a host take over. It tries again, as the duty does.
+// Take makes a host take over. It retries, as the duty does.
 func (c *Cluster) Take(i int) {
 	c.t.Helper()
 	h := c.Hosts[i]
@@ -277,7 +307,7 @@ func (c *Cluster) Try(i int) error {
 	c.token++
 	c.version++
 	c.holder = h.Addr
-	token, note := c.token, c.note
+	token, topology := c.token, c.topology
 	c.mu.Unlock()
 	for _, o := range c.Hosts {
 		if o.Addr == old && o != h {
@@ -285,9 +315,9 @@ func (c *Cluster) Try(i int) error {
 		}
 	}
 	for len(h.Ended) > 0 {
-		<-h.Ended // that it lost an earlier lease
+		<-h.Ended // drop the loss of an earlier lease
 	}
-	h.Driver.Take(database.Take{Token: token, Topology: note})
+	h.Driver.Take(database.Take{Token: token, Topology: topology})
 	select {
 	case err := <-h.Ended:
 		return err
@@ -301,13 +331,19 @@ func (c *Cluster) Settled(primary int) {
 	c.t.Helper()
 	begin := time.Now()
 	if err := needs.Poll(func() error {
-		for i, h := range c.Hosts { // one that is about to connect again would undo what a test does to it
-			if s := h.Driver.State(); i != primary && (!s.Server.Streaming || s.Task.Kind != database.NoTask || s.Data.Assessment.Usable && s.Data.Assessment.Grade != database.Complete) {
+		for i, h := range c.Hosts { // a host that is about to connect again would undo what a test does to it
+			s := h.Driver.State()
+			isIncomplete := s.Data.Assessment.Usable && s.Data.Assessment.Grade != database.Complete
+			follows := s.Server.Streaming && s.Task.Kind == database.NoTask && !isIncomplete
+			if i != primary && !follows {
 				return fmt.Errorf("host %d does not follow yet: %v: %s", i, s, s.Wait.Why)
 			}
 		}
 		s := c.Hosts[primary].Driver.State()
-		if s.Phase == database.Primary && s.AsPrimary.CommitTested && len(s.Server.Replicas) == len(c.Hosts)-1 && len(s.Lease.Topology.SyncGroups) == 1 && len(s.AsPrimary.SyncGroup.Hosts) == len(c.Hosts) {
+		commits := s.Phase == database.Primary && s.AsPrimary.CommitTested
+		allStream := len(s.Server.Replicas) == len(c.Hosts)-1
+		allInSyncGroup := len(s.Lease.Topology.SyncGroups) == 1 && len(s.AsPrimary.SyncGroup.Hosts) == len(c.Hosts)
+		if commits && allStream && allInSyncGroup {
 			return nil
 		}
 		return fmt.Errorf("not all hosts follow %d: %+v", primary, s)
@@ -317,7 +353,7 @@ func (c *Cluster) Settled(primary int) {
 	c.t.Logf("all hosts follow host %d after %v", primary, time.Since(begin).Round(time.Millisecond))
 }
 
-// SQL runs a statement on a host as a client does that waits for two seconds.
+// SQL runs a statement on a host, as a client with a timeout of two seconds.
 func (h *Host) SQL(statement string) (string, error) { return h.within(2*time.Second, statement) }
 
 func (h *Host) within(limit time.Duration, statement string) (string, error) {
@@ -337,7 +373,8 @@ func (h *Host) Must(statements ...string) {
 	}
 }
 
-// Insert inserts numbers into the table numbers until one is not confirmed, or there are enough, and returns those that are.
+// Insert inserts up to count numbers into the table numbers, and returns the confirmed ones. It
+// stops at the first insert that is not confirmed.
 func (h *Host) Insert(from, count int) (confirmed []string) {
 	for i := from; i < from+count; i++ {
 		if _, err := h.SQL(fmt.Sprintf("INSERT INTO test.numbers VALUES (%d)", i)); err != nil {
@@ -348,7 +385,8 @@ func (h *Host) Insert(from, count int) (confirmed []string) {
 	return confirmed
 }
 
-// Confirmed inserts numbers into the table numbers, all of which have to be confirmed, and returns them.
+// Confirmed inserts numbers into the table numbers, all of which have to be confirmed, and returns
+// them.
 func (h *Host) Confirmed(from, count int) (confirmed []string) {
 	h.t.Helper()
 	for i := from; i < from+count; i++ {

@@ -13,18 +13,19 @@ import (
 	"murakumo/internal/database/datadir"
 )
 
-// This file finds out why a server does not start. systemctl only says where to look.
+// This file finds out why a server does not start. systemctl only points to the logs.
 
 // maxLogRead is how much of the log of a start is read.
 const maxLogRead = 64 << 10
 
-// Failure returns why the server does not start: the last error in its log, or what is known without that.
-func (s Service) Failure(what string) error {
+// Failure returns why the server does not start: the last error in its log, or else fallback.
+func (s Service) Failure(fallback string) error {
 	why := s.Last.Find(s.Unit, s.Explain)
-	return fmt.Errorf("%s does not start: %s: see %s", s.Name, cmp.Or(why, what), s.logs())
+	return fmt.Errorf("%s does not start: %s: see %s", s.Name, cmp.Or(why, fallback), s.logs())
 }
 
-// Find returns what a function finds in the log since the start, or in the journal of the unit.
+// Find applies find to the log since the start. If that yields nothing, it tries the journal of the
+// unit.
 func (s *Start) Find(unit string, find func(log []byte) string) string {
 	found := find(s.Read())
 	if found == "" && HasSystemd() { // the server has not begun its own log yet, or has none
@@ -33,22 +34,22 @@ func (s *Start) Find(unit string, find func(log []byte) string) string {
 	return found
 }
 
-// logs returns where a person reads why the server does not run.
+// logs returns where an operator finds out why the server does not run.
 func (s Service) logs() string {
 	if !HasSystemd() {
 		return strings.Join(s.Log(), " and ")
 	}
-	places := []string{"journalctl -u " + s.Unit}
+	sources := []string{"journalctl -u " + s.Unit}
 	for _, file := range s.Log() {
-		if length(file) > 0 {
-			places = append(places, file)
+		if fileSize(file) > 0 {
+			sources = append(sources, file)
 		}
 	}
-	return strings.Join(places, " and ")
+	return strings.Join(sources, " and ")
 }
 
-// length returns how long a log is, 0 without one.
-func length(file string) int64 {
+// fileSize returns the size of a file, or 0 if it is missing.
+func fileSize(file string) int64 {
 	info, err := os.Stat(file)
 	if err != nil {
 		return 0
@@ -58,12 +59,12 @@ func length(file string) int64 {
 
 // Read returns the end of each file of the log, at most what was written since the start.
 func (s *Start) Read() (text []byte) {
-	if s.log == nil { // there was none
+	if s.log == nil { // there was no start
 		return nil
 	}
 	_ = s.owner.Do(func() error {
-		for _, file := range s.log() { // the server can have begun another one
-			text = append(text, readFrom(file, s.lengths[file])...)
+		for _, file := range s.log() { // the server can have begun a new file
+			text = append(text, readFrom(file, s.sizes[file])...)
 		}
 		return nil
 	})
@@ -83,20 +84,24 @@ func readFrom(file string, begin int64) []byte {
 	if info.Size() < begin { // it was rotated
 		begin = 0
 	}
-	text, _ := io.ReadAll(io.NewSectionReader(f, max(begin, info.Size()-maxLogRead), maxLogRead))
+	begin = max(begin, info.Size()-maxLogRead)
+	text, _ := io.ReadAll(io.NewSectionReader(f, begin, maxLogRead))
 	return text
 }
 
-// journalTime is how long the journal may take: another host can take over meanwhile.
-const journalTime = time.Second
+// journalTimeout is how long the journal may take: another host can take over meanwhile.
+const journalTimeout = time.Second
 
-// journal returns the newest lines of a systemd unit since a time, none if the journal does not answer soon.
+// journal returns the newest lines of a systemd unit since a time, none if the journal does not
+// answer soon.
 func journal(unit string, since time.Time) []byte {
-	ctx, cancel := context.WithTimeout(context.Background(), journalTime)
+	ctx, cancel := context.WithTimeout(context.Background(), journalTimeout)
 	defer cancel()
 	found := make(chan []byte, 1)
 	go func() { // a program that waits for a disk does not end when it is killed
-		text, _ := exec.CommandContext(ctx, "journalctl", "--unit="+unit, fmt.Sprintf("--since=@%d", since.Unix()), "--lines=200", "--output=cat").Output()
+		cmd := exec.CommandContext(ctx, "journalctl",
+			"--unit="+unit, fmt.Sprintf("--since=@%d", since.Unix()), "--lines=200", "--output=cat")
+		text, _ := cmd.Output()
 		found <- text
 	}()
 	select {

@@ -1,4 +1,5 @@
-// Package service starts and watches a database server on this host, through systemd where that runs. It knows no kind of server.
+// Package service starts and watches a database server on this host, through systemd where that
+// runs. It is independent of the product.
 package service
 
 import (
@@ -22,42 +23,45 @@ import (
 type Service struct {
 	Name string // for people
 	Unit string // of systemd
-	// Command returns what starts the server where systemd does not run.
+	// Command returns the command that starts the server on a host without systemd.
 	Command func(context.Context) *exec.Cmd
-	// Process returns the first process of the server.
+	// Process returns the main process of the server.
 	Process func() (pid int, running bool)
 	// Log returns the files to which the server writes its errors now. They need not exist.
 	Log func() []string
-	// Explain returns what a log says about why the server does not start; "": nothing. Clients can write into the log, so it decides nothing.
+	// Explain extracts from a log why the server does not start, or returns "". Clients can write
+	// to the log, so the result is only shown and decides nothing.
 	Explain func(log []byte) string
-	// Owner reads the log.
+	// Owner is the user that reads the log.
 	Owner datadir.Owner
 	// Last is the last start.
 	Last *Start
 }
 
-// Start is when a server was started, or was told something, and how long its log was then. What is before that can be errors of last week.
+// Start is a position in the server's log: the time of a start or of a command, and the sizes of
+// the log files then. What comes before it can be errors of last week.
 type Start struct {
-	at      time.Time
-	owner   datadir.Owner
-	log     func() []string
-	lengths map[string]int64
+	at    time.Time
+	owner datadir.Owner
+	log   func() []string
+	sizes map[string]int64
 }
 
-// Now returns a start at this moment.
+// Now returns the present position in the log.
 func Now(owner datadir.Owner, log func() []string) *Start {
-	s := &Start{time.Now(), owner, log, map[string]int64{}}
+	s := &Start{at: time.Now(), owner: owner, log: log, sizes: map[string]int64{}}
 	for _, file := range log() {
-		s.lengths[file] = length(file)
+		s.sizes[file] = fileSize(file)
 	}
 	return s
 }
 
 const (
-	// startTime is how long a server may take until it has a process. It may recover for longer after that.
-	startTime = 15 * time.Second
-	// appearTime is how long it may take after the command that starts it has succeeded.
-	appearTime = 3 * time.Second
+	// startTimeout is how long a server may take until it has a process. It may recover for longer
+	// after that.
+	startTimeout = 15 * time.Second
+	// appearTimeout is how long the process may take to appear after the start command has succeeded.
+	appearTimeout = 3 * time.Second
 	// ConnectTime is how long a server that is not overloaded needs at most to accept a connection.
 	ConnectTime = 2 * time.Second
 )
@@ -68,26 +72,28 @@ func HasSystemd() bool {
 	return err == nil
 }
 
-// Start starts a server that does not run, and returns when it has a process. background has what goes on after that.
+// Start starts a server that is not running, and returns when it has a process. The start command
+// can run on after that, in background.
 func (s Service) Start(ctx context.Context, background *sync.WaitGroup) error {
-	ctx, cancel := context.WithTimeout(ctx, startTime)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	*s.Last = *Now(s.Owner, s.Log)
 	cmd := s.command(ctx)
-	// It can wait until the server accepts connections, and nobody has to wait for that here.
+	// The command can block until the server accepts connections. Start does not wait for that.
 	ended := make(chan error, 1)
 	background.Go(func() {
 		var out Printed
 		cmd.Stdout, cmd.Stderr = &out, &out
 		err := cmd.Run()
 		if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-			said, _, _ := strings.Cut(strings.TrimSpace(out.String()), "\n") // what follows is advice, or a part of the log
-			ended <- fmt.Errorf("%s: %w: %s", strings.Join(cmd.Args, " "), err, cmp.Or(s.Explain([]byte(said)), said))
+			firstLine, _, _ := strings.Cut(strings.TrimSpace(out.String()), "\n") // the rest is advice, or the log
+			reason := cmp.Or(s.Explain([]byte(firstLine)), firstLine)
+			ended <- fmt.Errorf("%s: %w: %s", strings.Join(cmd.Args, " "), err, reason)
 			return
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(appearTime):
+		case <-time.After(appearTimeout):
 			ended <- errors.New("it has ended again")
 		}
 	})
@@ -108,9 +114,10 @@ func (s Service) Start(ctx context.Context, background *sync.WaitGroup) error {
 func (s Service) command(ctx context.Context) *exec.Cmd {
 	var cmd *exec.Cmd
 	if HasSystemd() {
-		// systemd refuses a unit that starts often, as during a repair. And start would do nothing before systemd has noticed the end of the last
-		// server, or wait for the pause after which the unit restarts it.
-		_ = exec.CommandContext(ctx, "systemctl", "reset-failed", s.Unit).Run() // it fails if the unit has not been started yet
+		// systemd refuses a unit that starts often, as during a repair; reset-failed clears that,
+		// and fails if the unit has never started. "start" would do nothing until systemd has
+		// noticed the end of the last server, or would wait for the restart delay of the unit.
+		_ = exec.CommandContext(ctx, "systemctl", "reset-failed", s.Unit).Run()
 		cmd = exec.CommandContext(ctx, "systemctl", "restart", s.Unit)
 	} else {
 		cmd = s.Command(ctx)
@@ -154,7 +161,8 @@ func Wait(ctx context.Context, find func() (pid int, running bool)) {
 			return // it has just ended
 		}
 		for ctx.Err() == nil {
-			n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 1000)
+			exited := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
+			n, err := unix.Poll(exited, 1000)
 			if n > 0 || err != nil && !errors.Is(err, unix.EINTR) {
 				break
 			}
@@ -164,10 +172,11 @@ func Wait(ctx context.Context, find func() (pid int, running bool)) {
 	}
 }
 
-// Until repeats a condition until it is true.
-func Until(ctx context.Context, what string, is func() (bool, error)) error {
-	for pause := 2 * time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
-		ok, err := is()
+// Until polls a condition until it is true. what describes the condition for errors.
+func Until(ctx context.Context, what string, condition func() (bool, error)) error {
+	delay := 2 * time.Millisecond
+	for {
+		ok, err := condition()
 		if err != nil {
 			return fmt.Errorf("wait until %s: %w", what, err)
 		}
@@ -177,8 +186,9 @@ func Until(ctx context.Context, what string, is func() (bool, error)) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("wait until %s: %w", what, ctx.Err())
-		case <-time.After(pause):
+		case <-time.After(delay):
 		}
+		delay = min(2*delay, 50*time.Millisecond)
 	}
 }
 
@@ -189,13 +199,14 @@ const maxPrinted = 1 << 20
 type Printed struct{ text []byte }
 
 func (p *Printed) Write(text []byte) (int, error) {
-	p.text = append(p.text, text[:min(len(text), maxPrinted-len(p.text))]...)
+	room := maxPrinted - len(p.text)
+	p.text = append(p.text, text[:min(len(text), room)]...)
 	return len(text), nil
 }
 
 func (p *Printed) String() string { return string(p.text) }
 
-// Output runs a program and returns what it prints. An error has the last line of that.
+// Output runs a program and returns its output. An error includes the last line of the output.
 func Output(cmd *exec.Cmd) (string, error) {
 	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
@@ -213,7 +224,7 @@ func LastLine(text string) string {
 	return text[strings.LastIndexByte(text, '\n')+1:]
 }
 
-// ErrorOf returns one error with all reasons, nil without any.
+// ErrorOf returns one error with all reasons, or nil if there are none.
 func ErrorOf(reasons []string) error {
 	if len(reasons) == 0 {
 		return nil

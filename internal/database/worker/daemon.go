@@ -21,61 +21,79 @@ import (
 
 // This file is the daemon's side.
 
-// orderEvery is the time between two orders. The worker answers each with its progress.
-const orderEvery = time.Second
+// orderInterval is the time between two orders. The worker answers each with its progress.
+const orderInterval = time.Second
 
-// Workers are those of one database. They are a [database.Workers].
+// Workers starts and supervises the workers of one database. It implements [database.Workers].
 type Workers struct {
 	Kind string
 	database.ServerOptions
-	// Restarts reports whether the daemon ends now, and another one follows.
+	// Restarts reports whether the daemon is ending for a restart.
 	Restarts func() bool
 }
 
 func (w Workers) order(from database.Source) order {
-	return order{Kind: w.Kind, Alias: w.Alias, Data: w.DataDir, Unit: w.Unit, Folder: w.StateDir, Self: w.Self, Keys: w.Keys(), Hosts: w.OtherHosts(), From: from}
+	return order{
+		Kind:       w.Kind,
+		Alias:      w.Alias,
+		DataDir:    w.DataDir,
+		Unit:       w.Unit,
+		StateDir:   w.StateDir,
+		Self:       w.Self,
+		Keys:       w.Keys(),
+		OtherHosts: w.OtherHosts(),
+		From:       from,
+	}
 }
 
 var errNoResult = errors.New("the process that copies has ended without a result")
 
-// Receive lets a worker copy the data of a primary, or go on with that.
-func (w Workers) Receive(ctx context.Context, from database.Source, here func(context.Context, database.Source) error) error {
+// receiveFunc copies the data of a primary in the daemon's own process.
+type receiveFunc = func(context.Context, database.Source) error
+
+// Receive copies the data of a primary in a worker. It resumes the worker of an earlier daemon if
+// there is one.
+func (w Workers) Receive(ctx context.Context, from database.Source, inProcess receiveFunc) error {
 	if !available {
-		return here(ctx, from)
+		return inProcess(ctx, from)
 	}
 	dir, err := os.Open(w.StateDir)
 	if err != nil {
-		return w.without(ctx, from, here, err)
+		return w.fallBack(ctx, from, inProcess, err)
 	}
 	defer dir.Close()
 	id := sha256.Sum256([]byte(w.DataDir))
-	socket := &net.UnixAddr{Net: "unix", Name: fmt.Sprintf("/proc/self/fd/%d/copy-%x.sock", dir.Fd(), id[:8])} // a path has 107 bytes at most
+	// The path of a socket has 107 bytes at most, so it names the directory by its descriptor.
+	path := fmt.Sprintf("/proc/self/fd/%d/copy-%x.sock", dir.Fd(), id[:8])
+	socket := &net.UnixAddr{Net: "unix", Name: path}
 	defer func() {
 		if !w.Restarts() {
-			_ = os.Remove(socket.Name) // so does the next copy
+			_ = os.Remove(socket.Name) // otherwise the next copy removes it
 		}
 	}()
 	if conn, err := net.DialUnix("unix", nil, socket); err == nil {
 		w.Log.Info("database: found the copy that an earlier daemon has begun", "alias", w.Alias)
-		if err := w.follow(ctx, conn, from); !errors.Is(err, errNoResult) { // otherwise it was of another primary, or not whole any more
+		// There is no result if the worker copied from another primary, or its copy was touched.
+		if err := w.supervise(ctx, conn, from); !errors.Is(err, errNoResult) {
 			return err
 		}
 	}
 	conn, cmd, err := w.launch(socket, from)
 	if err != nil {
-		return w.without(ctx, from, here, err)
+		return w.fallBack(ctx, from, inProcess, err)
 	}
-	err = w.follow(ctx, conn, from)
+	err = w.supervise(ctx, conn, from)
 	if ctx.Err() == nil || !w.Restarts() {
-		_ = cmd.Wait() // the result says more
+		_ = cmd.Wait() // err is more specific than the exit status
 	}
 	return err
 }
 
-// without copies in the daemon, such as when its own disk is full.
-func (w Workers) without(ctx context.Context, from database.Source, here func(context.Context, database.Source) error, why error) error {
+// fallBack copies in the daemon's own process when no worker can start, such as when the state
+// directory is full.
+func (w Workers) fallBack(ctx context.Context, from database.Source, inProcess receiveFunc, why error) error {
 	w.Log.Info("database: this copy begins again if the daemon restarts", "alias", w.Alias, "error", why)
-	return here(ctx, from)
+	return inProcess(ctx, from)
 }
 
 // launch starts a worker that listens at a socket, and connects to it.
@@ -103,16 +121,18 @@ func (w Workers) launch(socket *net.UnixAddr, from database.Source) (*net.UnixCo
 	return conn, cmd, err
 }
 
-// follow repeats the order and passes reports on, until the worker has ended or the daemon restarts.
-func (w Workers) follow(ctx context.Context, conn net.Conn, from database.Source) error {
+// supervise repeats the order and forwards reports, until the worker has ended or the daemon
+// restarts.
+func (w Workers) supervise(ctx context.Context, conn net.Conn, from database.Source) error {
 	var reading sync.WaitGroup
 	defer reading.Wait()
 	defer conn.Close()
 	ended := make(chan error, 1)
-	reading.Go(func() { ended <- w.read(conn) })
-	o, done := w.order(from), ctx.Done()
+	reading.Go(func() { ended <- w.readReports(conn) })
+	o := w.order(from)
+	done := ctx.Done()
 	for {
-		_ = json.NewEncoder(conn).Encode(o) // read notices that the worker has ended
+		_ = json.NewEncoder(conn).Encode(o) // readReports notices that the worker has ended
 		select {
 		case err := <-ended:
 			if err != nil && ctx.Err() != nil {
@@ -123,25 +143,28 @@ func (w Workers) follow(ctx context.Context, conn net.Conn, from database.Source
 			if w.Restarts() {
 				return ctx.Err()
 			}
-			o.Cancel, done = true, nil
-		case <-time.After(orderEvery):
-			o.Keys, o.Hosts = w.Keys(), w.OtherHosts()
+			o.Cancel = true
+			done = nil // from now on, wait for the end of the worker
+		case <-time.After(orderInterval):
+			o.Keys = w.Keys()
+			o.OtherHosts = w.OtherHosts()
 		}
 	}
 }
 
-// read returns the result of a worker when that has ended.
-func (w Workers) read(conn net.Conn) error {
+// readReports forwards the reports of a worker, and returns its result when it has ended.
+func (w Workers) readReports(conn net.Conn) error {
 	result := errNoResult
-	for reports := json.NewDecoder(conn); ; {
+	reports := json.NewDecoder(conn)
+	for {
 		var r report
 		switch err := reports.Decode(&r); {
 		case err != nil:
 			return result
 		case r.Log != nil:
-			w.log(r.Log)
-		case r.Kept != "" && w.OnCopyStart != nil:
-			w.OnCopyStart(r.Kept)
+			w.forwardLog(r.Log)
+		case r.AsideDir != "" && w.OnCopyStart != nil:
+			w.OnCopyStart(r.AsideDir)
 		case r.Progress != nil:
 			w.ReportProgress(r.Progress[0], r.Progress[1])
 		case r.Result != nil && *r.Result == "":
@@ -152,8 +175,8 @@ func (w Workers) read(conn net.Conn) error {
 	}
 }
 
-// log repeats a line of the worker's log.
-func (w Workers) log(line []byte) {
+// forwardLog writes a line of the worker's log to the daemon's log.
+func (w Workers) forwardLog(line []byte) {
 	var head struct {
 		Level slog.Level
 		Msg   string
@@ -171,8 +194,8 @@ func (w Workers) log(line []byte) {
 	w.Log.Log(context.Background(), head.Level, head.Msg, attributes...)
 }
 
-// Send lets a worker send the data of this host over a connection.
-func (w Workers) Send(ctx context.Context, conn *net.TCPConn, here func(context.Context, net.Conn) error) error {
+// Send sends the data of this host over a connection, in a worker.
+func (w Workers) Send(ctx context.Context, conn *net.TCPConn, inProcess func(context.Context, net.Conn) error) error {
 	file, err := conn.File()
 	if err != nil {
 		return err
@@ -180,8 +203,8 @@ func (w Workers) Send(ctx context.Context, conn *net.TCPConn, here func(context.
 	cmd, err := start(sendCopy, w.order(database.Source{}), file)
 	defer file.Close()
 	if err != nil {
-		_ = syscall.SetNonblock(int(file.Fd()), true) // the attempt has changed that for the socket
-		return here(ctx, conn)
+		_ = syscall.SetNonblock(int(file.Fd()), true) // the attempt has made the socket blocking
+		return inProcess(ctx, conn)
 	}
 	file.Close()
 	conn.Close() // the other host has to notice the end of the worker

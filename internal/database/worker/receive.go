@@ -18,80 +18,84 @@ import (
 // This file is the worker that receives a copy.
 
 const (
-	// orphanFor is how long a worker waits for the next daemon, and orphanTick the time between two looks at the copy meanwhile.
-	orphanFor  = 10 * time.Minute
-	orphanTick = 200 * time.Millisecond
+	// orphanTimeout is how long a worker waits for the next daemon.
+	orphanTimeout = 10 * time.Minute
+	// orphanCheckInterval is how often it checks meanwhile that its copy is untouched.
+	orphanCheckInterval = 200 * time.Millisecond
 )
 
-// report is what a worker tells the daemon. One field is set.
+// report is the message from a worker to the daemon. At most one field is set. The JSON names never
+// change, because the daemon can be from another release.
 type report struct {
-	Log      json.RawMessage `json:",omitempty"`
-	Kept     string          `json:",omitempty"`
-	Progress *[2]uint64      `json:",omitempty"` // done and total
+	Log      json.RawMessage `json:"Log,omitempty"`
+	AsideDir string          `json:"Kept,omitempty"`     // where the earlier data were set aside
+	Progress *[2]uint64      `json:"Progress,omitempty"` // bytes done, and in total
 	// Result is the last report: the error, or "" if the copy is complete.
-	Result *string `json:",omitempty"`
+	Result *string `json:"Result,omitempty"`
 }
 
-// receiver is what the copy and the loop of a worker share.
+// receiver is the state that the copying goroutine and the serving goroutine of a worker share.
 type receiver struct {
 	mu       sync.Mutex // guards what follows
-	ordered  *sync.Cond // there is a daemon
-	daemon   net.Conn   // nil: there is none
-	order    order
+	changed  *sync.Cond // signals each change of daemon
+	daemon   net.Conn   // set from the first order of a daemon until it disconnects, otherwise nil
+	order    order      // the latest one; it outlives its daemon
 	progress *[2]uint64
 }
 
-func (r *receiver) present() order {
+func (r *receiver) latestOrder() order {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.order
 }
 
-func (r *receiver) set(daemon net.Conn, o order) {
+func (r *receiver) setOrder(daemon net.Conn, o order) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.daemon, r.order = daemon, o
-	r.ordered.Broadcast()
+	r.daemon = daemon
+	r.order = o
+	r.changed.Broadcast()
 }
 
-// attend returns when a daemon has ordered this copy, or its end.
-func (r *receiver) attend() {
+// awaitOrder returns when a connected daemon has ordered this copy, or cancelled it.
+func (r *receiver) awaitOrder() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for r.daemon == nil {
-		r.ordered.Wait()
+		r.changed.Wait()
 	}
 }
 
-// tell sends a report if there is a daemon. One that is frozen does not fill the socket: it asks for no progress.
-func (r *receiver) tell(x report) {
+// send sends a report if a daemon is connected. The socket of a frozen daemon does not fill up,
+// because progress is sent only in response to an order.
+func (r *receiver) send(message report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.daemon != nil {
-		_ = json.NewEncoder(r.daemon).Encode(x) // serve notices that it has ended
+		_ = json.NewEncoder(r.daemon).Encode(message) // serve notices that the daemon has ended
 	}
 }
 
-// Write takes a line of the log.
+// Write sends a line of the log to the daemon.
 func (r *receiver) Write(line []byte) (int, error) {
-	r.tell(report{Log: line})
+	r.send(report{Log: line})
 	return len(line), nil
 }
 
-func (r *receiver) noteProgress(done, total uint64) {
+func (r *receiver) setProgress(done, total uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.progress = &[2]uint64{done, total}
 }
 
-func (r *receiver) tellProgress() {
+func (r *receiver) sendProgress() {
 	r.mu.Lock()
 	progress := r.progress
 	r.mu.Unlock()
-	r.tell(report{Progress: progress})
+	r.send(report{Progress: progress})
 }
 
-// receive copies the data, and serves one daemon after the other until that has ended.
+// receive copies the data, and serves one daemon after the other until the copy has ended.
 func receive(first order, socket *os.File) error {
 	l, err := net.FileListener(socket)
 	if err := errors.Join(err, socket.Close()); err != nil {
@@ -100,25 +104,29 @@ func receive(first order, socket *os.File) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	r := &receiver{order: first}
-	r.ordered = sync.NewCond(&r.mu)
-	o := options(r.present, slog.New(slog.NewJSONHandler(r, nil)))
-	o.OnCopyStart, o.OnProgress = func(folder string) { r.tell(report{Kept: folder}) }, r.noteProgress
-	o.Attend = func() error { r.attend(); return ctx.Err() }
+	r.changed = sync.NewCond(&r.mu)
+	o := serverOptions(r.latestOrder, slog.New(slog.NewJSONHandler(r, nil)))
+	o.OnCopyStart = func(dir string) { r.send(report{AsideDir: dir}) }
+	o.OnProgress = r.setProgress
+	o.Attend = func() error {
+		r.awaitOrder()
+		return ctx.Err()
+	}
 	server, ok := newServer(first.Kind, o).(interface {
 		Receive(context.Context, database.Source) error
 	})
 	if !ok {
 		return fmt.Errorf("%s receives no copies", first.Kind)
 	}
-	ended := make(chan error, 2) // the process ends with the first of both
+	ended := make(chan error, 2) // the process ends with the first of the two goroutines
 	go func() {
-		r.attend()
+		r.awaitOrder()
 		result := ""
 		if err := server.Receive(ctx, first.From); err != nil {
 			result = err.Error()
 		}
 		if ctx.Err() == nil || result == "" {
-			r.tell(report{Result: &result})
+			r.send(report{Result: &result})
 		}
 		ended <- nil
 	}()
@@ -126,35 +134,39 @@ func receive(first order, socket *os.File) error {
 	return <-ended
 }
 
-// serve takes the orders of daemons. It returns why the worker has to end at once.
+// serve reads the orders of daemons. It returns why the worker has to end at once.
 func (r *receiver) serve(l *net.UnixListener, first order, cancel func()) error {
-	daemon, err := awaitDaemon(l, func() bool { return true })
+	daemon, err := acceptDaemon(l, func() bool { return true })
 	for err == nil {
 		last := first
-		for orders := json.NewDecoder(daemon); orders.Decode(&last) == nil; r.tellProgress() {
-			if last.Cancel || !isSame(last.From, first.From) {
+		orders := json.NewDecoder(daemon)
+		for orders.Decode(&last) == nil {
+			if last.Cancel || !isSamePrimary(last.From, first.From) {
 				cancel()
 			}
-			r.set(daemon, last)
+			r.setOrder(daemon, last)
+			r.sendProgress()
 		}
-		r.set(nil, last)
+		r.setOrder(nil, last)
 		daemon.Close()
-		pin := (&datadir.Dir{Path: first.Data}).PinCopy()
-		daemon, err = awaitDaemon(l, pin.Holds)
+		pin := (&datadir.Dir{Path: first.DataDir}).PinCopy()
+		daemon, err = acceptDaemon(l, pin.Holds)
 		pin.Close()
 	}
 	return err
 }
 
-// isSame reports whether two sources are the same primary: the same promotion of the same data on the same host.
-func isSame(a, b database.Source) bool {
+// isSamePrimary reports whether two sources are the same primary: the same promotion of the same
+// data on the same host.
+func isSamePrimary(a, b database.Source) bool {
 	return a.Host == b.Host && a.SystemID == b.SystemID && a.Timeline == b.Timeline
 }
 
-// awaitDaemon returns the connection of the next daemon. untouched reports whether the copy is still that of this worker.
-func awaitDaemon(l *net.UnixListener, untouched func() bool) (net.Conn, error) {
-	for end := time.Now().Add(orphanFor); time.Now().Before(end); {
-		_ = l.SetDeadline(time.Now().Add(orphanTick)) // Accept has the error, too
+// acceptDaemon returns the connection of the next daemon. untouched reports whether the copy still
+// belongs to this worker.
+func acceptDaemon(l *net.UnixListener, untouched func() bool) (net.Conn, error) {
+	for end := time.Now().Add(orphanTimeout); time.Now().Before(end); {
+		_ = l.SetDeadline(time.Now().Add(orphanCheckInterval)) // Accept returns the error, too
 		daemon, err := l.Accept()
 		if !untouched() {
 			return nil, errors.New("the daemon has ended, and the data folder has no copy of this process")
@@ -163,5 +175,5 @@ func awaitDaemon(l *net.UnixListener, untouched func() bool) (net.Conn, error) {
 			return daemon, err
 		}
 	}
-	return nil, fmt.Errorf("no daemon has asked for it for %v", orphanFor)
+	return nil, fmt.Errorf("no daemon has asked for it for %v", orphanTimeout)
 }

@@ -1,11 +1,17 @@
-// Package worker runs both ends of a copy in processes of their own, so that the copy outlives a restart of a daemon.
+// Package worker runs both ends of a copy in processes of their own, so that the copy outlives a
+// restart of a daemon.
 //
-// A worker is the daemon's program, and does what the daemon would do itself. It decides nothing, and no rule about data knows of it:
+// A worker runs the daemon's program, and does what the daemon would do itself. It makes no
+// decisions, and the rules for databases do not know about it:
 //
-//   - The marker of the copy is among the data all the time. So the next daemon finds a host without data, and orders a copy.
-//   - If that is an order to copy the same promotion of the same host, the worker goes on. Otherwise it ends, and another one begins.
-//   - Without an order, a worker only transfers. It neither puts the copy in place nor lets it count.
-//   - Without an order, it ends as a killed daemon does when anything else touches the copy, or when no order comes for long.
+//   - The marker of the copy is among the data all the time. So the next daemon finds a host without
+//     data, and orders a copy.
+//   - If that order names the same promotion of the same host, the worker goes on. Otherwise it
+//     ends, and another worker begins.
+//   - Without a daemon, a worker only transfers. It neither moves the copy into place nor removes
+//     the marker.
+//   - Without a daemon, a worker ends like a killed daemon when anything else touches the copy, or
+//     when no daemon connects for a long time.
 package worker
 
 import (
@@ -33,33 +39,45 @@ const (
 	sendCopy    = "--send-copy"
 )
 
-// order is what a daemon tells a worker. A worker can be of another release than the daemon, so fields are only added.
+// order is the message from a daemon to a worker. A worker can be from another release than the
+// daemon, so the JSON names never change, and fields are only added.
 type order struct {
-	Kind, Alias, Data, Unit, Folder string
-	Self                            netip.Addr
-	Keys                            []string
-	Hosts                           []netip.Addr
-	From                            database.Source
-	Cancel                          bool
+	Kind       string          `json:"Kind"`
+	Alias      string          `json:"Alias"`
+	DataDir    string          `json:"Data"`
+	Unit       string          `json:"Unit"`
+	StateDir   string          `json:"Folder"`
+	Self       netip.Addr      `json:"Self"`
+	Keys       []string        `json:"Keys"`
+	OtherHosts []netip.Addr    `json:"Hosts"`
+	From       database.Source `json:"From"`
+	Cancel     bool            `json:"Cancel"`
 }
 
-// options returns those of the server. present returns the newest order: a reload changes keys and hosts.
-func options(present func() order, log *slog.Logger) database.ServerOptions {
-	o := present()
+// serverOptions returns the options for the driver in a worker. latest returns the latest order: a
+// reload changes keys and hosts.
+func serverOptions(latest func() order, log *slog.Logger) database.ServerOptions {
+	o := latest()
 	return database.ServerOptions{
-		Alias: o.Alias, DataDir: o.Data, Unit: o.Unit, StateDir: o.Folder, Self: o.Self, Log: log,
-		Keys: func() []string { return present().Keys }, OtherHosts: func() []netip.Addr { return present().Hosts },
+		Alias:      o.Alias,
+		DataDir:    o.DataDir,
+		Unit:       o.Unit,
+		StateDir:   o.StateDir,
+		Self:       o.Self,
+		Log:        log,
+		Keys:       func() []string { return latest().Keys },
+		OtherHosts: func() []netip.Addr { return latest().OtherHosts },
 	}
 }
 
-// available reports that this program can be a worker. That of a test mostly cannot.
+// available reports that this program can be a worker. Most test programs cannot.
 var available bool
 
 // newServer is a variable because tests have a product of their own.
 var newServer = func(kind string, o database.ServerOptions) any { return product.Of(kind).New(o) }
 
-// Main does the work and ends the process if that is a worker. Otherwise it returns at once. Only a program that has called it
-// starts workers.
+// Main does the work and exits if this process is a worker. Otherwise it returns at once. Only a
+// program that has called Main starts workers.
 func Main() {
 	available = true
 	if len(os.Args) < 2 || os.Args[1] != receiveCopy && os.Args[1] != sendCopy {
@@ -74,7 +92,7 @@ func Main() {
 	var o order
 	err := json.NewDecoder(os.Stdin).Decode(&o)
 	if err == nil {
-		fmt.Print(".") // see start
+		fmt.Print(".") // see startAndAwait
 		err = work(o, os.NewFile(3, "socket"))
 	}
 	if err != nil {
@@ -84,13 +102,15 @@ func Main() {
 	os.Exit(0)
 }
 
-// send is a worker that sends the data of this host over a connection. It needs no daemon: it only reads, and ends with the connection.
+// send is the worker that sends the data of this host over a connection. It needs no daemon: it
+// only reads, and ends with the connection.
 func send(o order, socket *os.File) error {
 	conn, err := net.FileConn(socket)
 	if err := errors.Join(err, socket.Close()); err != nil {
 		return err
 	}
-	server, ok := newServer(o.Kind, options(func() order { return o }, slog.Default())).(interface {
+	options := serverOptions(func() order { return o }, slog.Default())
+	server, ok := newServer(o.Kind, options).(interface {
 		Send(context.Context, net.Conn) error
 	})
 	if !ok {
@@ -99,31 +119,38 @@ func send(o order, socket *os.File) error {
 	return server.Send(context.Background(), conn)
 }
 
-// start starts a worker with a socket, and returns when it has its order. With systemd, it gets a scope: a unit can end
-// its whole control group with the daemon.
+// start starts a worker with a socket, and returns when the worker has read its order. With
+// systemd, the worker gets a scope of its own: a unit can kill its whole control group with the
+// daemon.
 func start(work string, o order, socket *os.File) (cmd *exec.Cmd, err error) {
 	text, err := json.Marshal(o)
 	if err != nil || !available {
 		return nil, errors.Join(err, errors.ErrUnsupported)
 	}
 	plain := []string{fmt.Sprintf("/proc/%d/exe", os.Getpid()), work, o.Alias} // an upgrade may have replaced the file
-	ways := [][]string{plain}
+	attempts := [][]string{plain}
 	if service.HasSystemd() {
-		ways = [][]string{append([]string{"systemd-run", "--scope", "--quiet", "--collect", "--description=Murakumo copies the data of " + o.Alias}, plain...), plain}
+		description := "--description=Murakumo copies the data of " + o.Alias
+		inScope := append([]string{"systemd-run", "--scope", "--quiet", "--collect", description}, plain...)
+		attempts = [][]string{inScope, plain}
 	}
-	for _, argv := range ways {
+	for _, argv := range attempts {
 		cmd = exec.Command(argv[0], argv[1:]...)
-		cmd.Stdin, cmd.Stderr, cmd.ExtraFiles = bytes.NewReader(text), os.Stderr, []*os.File{socket} // other users can read arguments
-		cmd.Dir, cmd.SysProcAttr = "/", &syscall.SysProcAttr{Setsid: true}
-		if err = begin(cmd); err == nil {
+		cmd.Stdin = bytes.NewReader(text) // not as arguments, which other users can read
+		cmd.Stderr = os.Stderr
+		cmd.ExtraFiles = []*os.File{socket}
+		cmd.Dir = "/"
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+		err = startAndAwait(cmd)
+		if err == nil {
 			return cmd, nil
 		}
 	}
 	return nil, err
 }
 
-// begin starts a program, and waits until it prints something.
-func begin(cmd *exec.Cmd) error {
+// startAndAwait starts a program, and waits until it prints something.
+func startAndAwait(cmd *exec.Cmd) error {
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()

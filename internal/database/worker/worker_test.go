@@ -24,7 +24,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// slowCopy is a product whose transfer lasts until the test writes a file. Its data are the number of the process that has copied them.
+// slowCopy is a product whose transfer lasts until the test writes a file. Its data are the number
+// of the process that has copied them.
 type slowCopy struct{ database.ServerOptions }
 
 func filesOf(o database.ServerOptions) *datadir.Dir {

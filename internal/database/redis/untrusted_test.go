@@ -21,7 +21,8 @@ import (
 // secret is in all text that the tests plant, and in the passwords.
 const secret = "hush"
 
-// outputs makes each call, as the daemon and as the program do, and returns all that they show or write.
+// outputs makes each call, as the daemon and as the program do, and returns all that they show or
+// write.
 func (r *redis) outputs() string {
 	r.t.Helper()
 	ctx := r.t.Context()
@@ -53,11 +54,12 @@ func (r *redis) wantSilence(where string) {
 	}
 }
 
-// A client and the user of the server write commands, lines of the protocol and a secret into each place that they can fill. Nothing
-// runs, nothing of it is shown or stored, and the primary stays one.
+// A client and the user of the server write commands, lines of the protocol and a secret into each
+// place that they can fill. Nothing runs, nothing of it is shown or stored, and the primary stays
+// one.
 func TestHostileText(t *testing.T) {
 	both(t, func(t *testing.T) {
-		r := prepare(t, 1, "requirepass password-"+secret)[0].asStranger()
+		r := prepare(t, 1, "requirepass password-"+secret)[0].asOwnUser()
 		r.password = "password-" + secret
 		r.start()
 		r.choose()
@@ -65,13 +67,13 @@ func TestHostileText(t *testing.T) {
 		hostile := "a[$(touch " + marker + ")]`touch " + marker + "` " + secret + "\x1b[2J\r\nfault " + secret + "\r\nrole:slave\r\n"
 		stays := func(where string) {
 			t.Helper()
-			if s := r.look(); !s.Writable || s.SystemID != "data" || s.Timeline != 1 || s.Offset > 1<<30 || s.LastCommitAt.Year() > 9999 || len(s.Replicas) > 0 {
+			if s := r.poll(); !s.Writable || s.SystemID != "data" || s.Timeline != 1 || s.Offset > 1<<30 || s.LastCommitAt.Year() > 9999 || len(s.Replicas) > 0 {
 				t.Errorf("after %s: %+v", where, s)
 			}
 			r.wantSilence(where)
 		}
 
-		for _, key := range []string{timelineKey, placeKey, timeKey} {
+		for _, key := range []string{timelineKey, offsetKey, timeKey} {
 			for _, value := range []string{hostile, "1:" + hostile + ":", "1:" + strings.Repeat(secret, 20_000) + ":", "99999999999999999999"} {
 				r.want("OK", "SET", key, value)
 				stays("a value of " + key)
@@ -88,10 +90,10 @@ func TestHostileText(t *testing.T) {
 			x, err := connect(t.Context(), settings{port: r.portNumber(), password: r.password}, r.Self)
 			ok(t, err)
 			defer x.close()
-			if x.all(command{"REPLCONF", "ip-address", address}) != nil {
+			if x.run(command{"REPLCONF", "ip-address", address}) != nil {
 				continue // newer servers refuse it themselves
 			}
-			ok(t, x.all(command{"PSYNC", "?", "-1"}))
+			ok(t, x.run(command{"PSYNC", "?", "-1"}))
 			ok(t, needs.Poll(func() error {
 				if info := r.do("INFO", "replication"); !strings.Contains(info, "state=online") {
 					return errors.New(info)
@@ -204,17 +206,17 @@ func TestFilesOfOthers(t *testing.T) {
 		}, true, false},
 		{"a link of the user to a file that it can read", func(t *testing.T, r *redis) string {
 			other := file(t, openDir(t), 0o644)
-			link(t, stranger, other, r.config)
+			link(t, serverUID, other, r.config)
 			return other
 		}, true, false},
 		{"a link of the user to a file of root", func(t *testing.T, r *redis) string {
 			other := file(t, openDir(t), 0o600)
-			link(t, stranger, other, r.config)
+			link(t, serverUID, other, r.config)
 			return other
 		}, false, false},
 		{"a link of the user to a folder of root", func(t *testing.T, r *redis) string {
 			other := file(t, openDir(t), 0o600)
-			r.ConfigFile = link(t, stranger, filepath.Dir(other), r.dir+"/folder") + "/other.conf"
+			r.ConfigFile = link(t, serverUID, filepath.Dir(other), r.dir+"/folder") + "/other.conf"
 			return other
 		}, false, false},
 		{"a hard link to a file of root", func(t *testing.T, r *redis) string {
@@ -233,13 +235,13 @@ func TestFilesOfOthers(t *testing.T) {
 		}, true, true},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			r := prepare(t, 1)[0].asStranger()
+			r := prepare(t, 1)[0].asOwnUser()
 			other := x.plant(t, r)
-			s, why := r.calls().startAsReplica(t.Context())
+			s, why := r.calls().config.ensureReplicaOf(t.Context())
 			after, err := os.ReadFile(other)
 			ok(t, err)
 			if read, written := s.password == secret, string(after) != text; read != x.read || written != x.written {
-				t.Errorf("read: %v, written: %v; %v; %v", read, written, why, s.skipped)
+				t.Errorf("read: %v, written: %v; %v; %v", read, written, why, s.includeErr)
 			}
 		})
 	}
@@ -264,16 +266,17 @@ func TestEndlessIncludes(t *testing.T) {
 	} {
 		ok(t, os.WriteFile(config, []byte("port 7000\n"+strings.Repeat("include "+include+"\n", 3)), 0o600))
 		s, err := readSettings(config)
-		if fails(t, s.skipped, want); err != nil || s.port != 7000 {
+		if fails(t, s.includeErr, want); err != nil || s.port != 7000 {
 			t.Errorf("%s: port %d, %v", include, s.port, err)
 		}
 	}
 }
 
-// The user of the server names the port of another server. Root neither kills that one nor ends its connections.
+// The user of the server names the port of another server. Root neither kills that one nor ends its
+// connections.
 func TestProcessOfOthers(t *testing.T) {
 	t.Parallel()
-	own, other := prepare(t, 1)[0].asStranger(), newRedis(t, 1, "maxclients 5")[0]
+	own, other := prepare(t, 1)[0].asOwnUser(), newRedis(t, 1, "maxclients 5")[0]
 	own.append("port "+other.port, fmt.Sprintf("pidfile %s/pid", own.dir))
 	ok(t, os.WriteFile(own.dir+"/pid", fmt.Appendln(nil, other.process.Process.Pid), 0o644))
 	other.fill()
@@ -284,23 +287,24 @@ func TestProcessOfOthers(t *testing.T) {
 	fails(t, err, "maxclients")
 }
 
-// If a third user can change the configuration, root would not kill the server. The operator reads that while all works.
+// If a third user can change the configuration, root would not kill the server. The operator reads
+// that while all works.
 func TestThirdUser(t *testing.T) {
 	both(t, func(t *testing.T) {
-		r := prepare(t, 1)[0].asStranger()
+		r := prepare(t, 1)[0].asOwnUser()
 		r.start()
 		r.choose()
 		ok(t, r.Ready(t.Context()))
 		ok(t, errors.Join(os.Chmod(r.config, 0o644), os.Chown(r.config, 4242, 0)))
-		if s := r.look(); !s.Writable {
+		if s := r.poll(); !s.Writable {
 			t.Errorf("%+v", s)
 		}
 		fails(t, r.Ready(t.Context()), "user 4242 can change "+r.config)
 	})
 }
 
-// The server listens only at the address of its host, so each local user can have its port at 127.0.0.1. That user gets no password,
-// and cannot answer for the server.
+// The server listens only at the address of its host, so each local user can have its port at
+// 127.0.0.1. That user gets no password, and cannot answer for the server.
 func TestLoopbackOfOthers(t *testing.T) {
 	t.Parallel()
 	r := newRedis(t, 1)[0]
@@ -316,10 +320,11 @@ func TestLoopbackOfOthers(t *testing.T) {
 	r.choose()
 }
 
-// A server with too many clients loses them at a halt. Another user's service at the same port of another address does not.
+// A server with too many clients loses them at a halt. Another user's service at the same port of
+// another address does not.
 func TestConnectionsOfOthers(t *testing.T) {
 	t.Parallel()
-	r := prepare(t, 1, "maxclients 5")[0].asStranger()
+	r := prepare(t, 1, "maxclients 5")[0].asOwnUser()
 	r.start()
 	r.choose()
 	l, err := net.Listen("tcp", "127.0.9.2:"+r.port)
@@ -340,20 +345,20 @@ func TestConnectionsOfOthers(t *testing.T) {
 	ok(t, err)
 }
 
-// FuzzLook: whatever a server responds, a look returns only words of a known form.
-func FuzzLook(f *testing.F) {
+// FuzzPoll: whatever a server responds, a poll returns only words of a known form.
+func FuzzPoll(f *testing.F) {
 	id := strings.Repeat("0", 40)
 	bulk := func(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text) }
 	f.Add(bulk("1:data:") + bulk("5") + bulk("6") + bulk("\nrun_id:"+id) + "+\r\n" +
-		bulk("\nrole:master\r\nslave0:ip=::1,port=1,state=online,offset=5,lag=0\r\nmaster_replid:"+id+"\r\nmaster_repl_offset:7") + strings.Repeat("*1\r\n:1\r\n", len(lookCommands)-6))
+		bulk("\nrole:master\r\nslave0:ip=::1,port=1,state=online,offset=5,lag=0\r\nmaster_replid:"+id+"\r\nmaster_repl_offset:7") + strings.Repeat("*1\r\n:1\r\n", len(pollCommands)-6))
 	f.Fuzz(func(t *testing.T, response string) {
 		x := &session{in: bufio.NewReader(strings.NewReader(response))}
-		replies := make([]reply, len(lookCommands))
-		for i, c := range lookCommands {
-			replies[i], _ = x.read(c, true)
+		replies := make([]reply, len(pollCommands))
+		for i, c := range pollCommands {
+			replies[i], _ = x.read(c, maxDepth)
 		}
-		v, _ := parseLook(replies)
-		if words := fmt.Sprint(v.Timeline, v.Bare, v.Run, v.Data, v.Source, v.Replicas); strings.ContainsAny(words, "\r\n$`%\x1b") {
+		v, _ := parsePoll(replies)
+		if words := fmt.Sprint(v.Timeline, v.Missing, v.RunID, v.HistoryID, v.Source, v.Replicas); strings.ContainsAny(words, "\r\n$`%\x1b") {
 			t.Errorf("%q", words)
 		}
 	})

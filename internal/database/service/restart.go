@@ -12,10 +12,11 @@ func IsReplaced(pid int) bool {
 	return strings.HasSuffix(program, " (deleted)")
 }
 
-// maxNamed is how many changes Due names. Other hosts get its text.
+// maxNamed is how many changes Due lists. Its text is sent to other hosts.
 const maxNamed = 5
 
-// Due returns what waits for a restart of a server, "" if nothing does. changed are settings or files.
+// Due returns why a server needs a restart, or "". changed are the settings or files that have
+// changed.
 func Due(pid int, changed []string) string {
 	var all []string
 	if IsReplaced(pid) {

@@ -15,10 +15,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Closed returns what keeps the owner from reading a file or a folder, with the command that repairs it; "" if no permission is missing.
-// That can be a folder above it. The command opens nothing to other users, and gives the owner only what the owner could replace anyway.
+// Closed returns which permission the owner lacks to read a file or a directory, with the command
+// that repairs it; "" if none is missing. The cause can be a parent directory. The command opens
+// nothing to other users, and gives the owner only what the owner could replace anyway.
 func (o Owner) Closed(path string) string {
-	if !o.isDenied(path, os.O_RDONLY|syscall.O_NONBLOCK) { // a pipe would wait
+	if !o.isDenied(path, os.O_RDONLY|syscall.O_NONBLOCK) { // opening a pipe would block
 		return ""
 	}
 	isHidden := func() bool { return o.isDenied(path, unix.O_PATH|unix.O_NOFOLLOW) }
@@ -58,7 +59,8 @@ func (o Owner) has(path string) bool {
 
 var isPlainWord = regexp.MustCompile(`^[\w./@+-]+$`).MatchString
 
-// ShellWord returns a text as one word of a command. Root runs the commands that the daemon prints, and the owner can choose names of files.
+// ShellWord quotes a text as one word of a shell command. Root runs the commands that the daemon
+// prints, and the owner can choose the names of files.
 func ShellWord(text string) string {
 	if isPlainWord(text) {
 		return text

@@ -10,7 +10,7 @@ import (
 func TestManualHasTheRequirements(t *testing.T) {
 	table := "| setting | value | who sets it | otherwise |\n| --- | --- | --- | --- |\n"
 	for _, r := range requirements {
-		table += fmt.Sprintf("| `%s` | `%s` | %s | %s |\n", r.name, r.value, map[bool]string{true: "the daemon", false: "it is the default"}[r.byDaemon], r.reason)
+		table += fmt.Sprintf("| `%s` | `%s` | %s | %s |\n", r.name, r.value, map[bool]string{true: "the daemon", false: "it is the default"}[r.managed], r.reason)
 	}
 	if manual, err := os.ReadFile("../../../docs/redis.md"); err != nil || !strings.Contains(string(manual), table+"\n") {
 		t.Errorf("docs/redis.md lacks this table: %v\n%s", err, table)
@@ -28,8 +28,8 @@ func TestRequirements(t *testing.T) {
 				other = "no"
 			}
 			r.want("OK", "CONFIG", "SET", x.name, other)
-			s := r.look()
-			if x.byDaemon {
+			s := r.poll()
+			if x.managed {
 				r.want(x.name+"\n"+x.value, "CONFIG", "GET", x.name)
 				continue
 			}
@@ -40,14 +40,14 @@ func TestRequirements(t *testing.T) {
 			fails(t, r.Ready(t.Context()), remedy)
 			r.want("OK", strings.Fields(remedy)...)
 		}
-		if s := r.look(); s.Unready != "" {
+		if s := r.poll(); s.Unready != "" {
 			t.Error(s.Unready)
 		}
 	})
 }
 
-// During a pause, the daemon only looks and examines. Everything that it keeps up is due here.
-func TestLookChangesNothing(t *testing.T) {
+// During a pause, the daemon only polls and examines. Everything that it keeps up is due here.
+func TestPollChangesNothing(t *testing.T) {
 	t.Parallel()
 	r := newRedis(t, 1)[0]
 	original := r.configText()
@@ -55,9 +55,9 @@ func TestLookChangesNothing(t *testing.T) {
 	state := func() string {
 		files, err := os.ReadDir(r.StateDir)
 		ok(t, err)
-		return fmt.Sprint(r.configText(), files, r.send(append(readBack(), get(timelineKey), get(placeKey))...))
+		return fmt.Sprint(r.configText(), files, r.send(append(getRequirements(), getPrefix(timelineKey), getPrefix(offsetKey))...))
 	}
-	onlyTendChanges := func(what string) {
+	onlyReconcileChanges := func(what string) {
 		t.Helper()
 		before := state()
 		for range 2 {
@@ -65,22 +65,22 @@ func TestLookChangesNothing(t *testing.T) {
 			_, _ = r.Examine(t.Context())
 		}
 		if after := state(); after != before {
-			t.Errorf("%s: a look has made\n%s\ninto\n%s", what, before, after)
+			t.Errorf("%s: a poll has made\n%s\ninto\n%s", what, before, after)
 		}
 		if r.Reconcile(t.Context()); state() == before {
 			t.Errorf("%s: nothing was kept up", what)
 		}
 	}
 	ok(t, r.promote())
-	onlyTendChanges("the file of the timelines")
+	onlyReconcileChanges("the file of the timelines")
 	ok(t, os.WriteFile(r.config, []byte(original), 0o600))
-	onlyTendChanges("the line in the configuration")
-	r.want("OK", "SET", placeKey, "99999")
-	onlyTendChanges("the place")
+	onlyReconcileChanges("the line in the configuration")
+	r.want("OK", "SET", offsetKey, "99999")
+	onlyReconcileChanges("the place")
 	r.want("1", "DEL", timelineKey)
-	onlyTendChanges("the timeline")
+	onlyReconcileChanges("the timeline")
 	_, err := r.Halt(t.Context())
 	ok(t, err)
 	r.want("OK", "CONFIG", "SET", "replica-serve-stale-data", "no")
-	onlyTendChanges("a setting")
+	onlyReconcileChanges("a setting")
 }

@@ -13,7 +13,7 @@ import (
 func TestTimelinesCannotBeWritten(t *testing.T) {
 	var log bytes.Buffer
 	s := Over(Options{Alias: "db", StateDir: filepath.Join(t.TempDir(), "missing"), Log: slog.New(slog.NewTextHandler(&log, nil))}, nil)
-	s.recalled, s.unstored = []string{"data 1"}, true
+	s.timelines = timelineCache{lines: []string{"data 1"}, dirty: true}
 	s.Reconcile(t.Context())
 	s.Reconcile(t.Context())
 	if all := s.Problems(false); len(all) != 1 || strings.Count(log.String(), "problem=database-chore") != 1 {

@@ -8,10 +8,11 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// TestClosed: the command lets the owner of a server read a file, and gives away nothing that root has protected.
+// TestClosed: the command lets the owner of a server read a file, and gives away nothing that root
+// has protected.
 func TestClosed(t *testing.T) {
 	for _, c := range []struct {
-		name, damage string // in the folder of all
+		name, damage string // in the directory of all
 		path, closed string
 		own          bool // afterwards
 	}{

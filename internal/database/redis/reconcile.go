@@ -1,0 +1,85 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+)
+
+// This file keeps up to date what the daemon owns: its line in the configuration, its settings and
+// its keys.
+
+// pendingWork is all that lasts from one call to the next. Status and Reconcile run concurrently,
+// and exchange it without a lock.
+type pendingWork struct {
+	// due is replaced by each Status, and taken by Reconcile; nil: nothing is due.
+	due atomic.Pointer[updates]
+	// configErr is the result of the last attempt of Reconcile to write the configuration; nil:
+	// there was none. Status reports it while the line is missing.
+	configErr atomic.Pointer[error]
+}
+
+// lastConfigErr returns why Reconcile could not write the configuration, or nil.
+func (p *pendingWork) lastConfigErr() error {
+	if err := p.configErr.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// updates are what a poll has found to be out of date.
+type updates struct {
+	replicaOfLine bool // the configuration lacks it, perhaps after CONFIG REWRITE
+	commands      []command
+}
+
+// storeOffsetAfter is how many bytes clients write before the offset is stored again. Storing it
+// takes fewer bytes, so an idle server stays idle.
+const storeOffsetAfter = 200
+
+// dueUpdates returns what is out of date, or nil. Nothing is due until the data are adopted.
+func dueUpdates(s settings, state serverState, now time.Time) *updates {
+	if state.Missing != "" {
+		return nil
+	}
+	due := updates{replicaOfLine: !s.startsAsReplica, commands: setManaged(state.unmet)}
+	if state.Primary && state.isStoredOffsetStale(now) {
+		store := command{"MSET", offsetKey, fmt.Sprint(state.Offset), timeKey, fmt.Sprint(now.Unix())}
+		due.commands = append(due.commands, store)
+	}
+	if !due.replicaOfLine && due.commands == nil {
+		return nil
+	}
+	return &due
+}
+
+// isStoredOffsetStale reports whether a primary should store its offset and the time among the data
+// again. A server finds them there after a restart.
+func (state serverState) isStoredOffsetStale(now time.Time) bool {
+	interval := 10 * time.Second
+	if state.persistence.appendOnly {
+		interval = time.Second
+	}
+	hasGrown := state.Offset >= state.storedOffset+storeOffsetAfter
+	isOld := now.Sub(state.LastWriteAt).Abs() >= interval
+	isForged := state.storedOffset > state.Offset // only a client stores a higher offset
+	return hasGrown && isOld || isForged
+}
+
+// Reconcile is part of [program.Builtin]. It ignores refusals: the server then lacks replicas,
+// memory or a permission, which a poll shows.
+func (c *controller) Reconcile(ctx context.Context) (wasDue bool) {
+	due := c.pending.due.Swap(nil)
+	if due == nil {
+		return false
+	}
+	if due.replicaOfLine {
+		_, err := c.config.ensureReplicaOf(ctx)
+		c.pending.configErr.Store(&err)
+	}
+	if s, err := c.config.read(ctx); err == nil && due.commands != nil {
+		_ = c.server.send(ctx, s, due.commands...)
+	}
+	return true
+}
