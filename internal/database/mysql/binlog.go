@@ -3,7 +3,6 @@ package mysql
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,74 +14,62 @@ import (
 	"murakumo/internal/lib/textfile"
 )
 
-// This file keeps the names of the server's logs. With another binary log, a server does not know any more how far its data go. With
-// another relay log, it cannot apply what it has confirmed. Without a name in the option file, both names depend on the rest of the
-// configuration, and often on the name of the host.
+// binlog keeps the names of the server's logs, and verifies that the binary log belongs to the
+// data. With another binary log, a server no longer knows its position. With another relay log, it
+// cannot apply what it has acknowledged. Without a name in the option file, both names depend on
+// the rest of the configuration, and often on the host name. All state is in files.
+type binlog struct {
+	opts     *Options
+	dir      *datadir.Dir
+	install  *installation
+	identity *identity
+}
 
-// logNote has the names, as lines for the option file. It is beside the data, because it belongs to them.
-func (s *Server) logNote() string { return filepath.Join(s.DataDir, "murakumo.logs") }
+// namesFile returns the path of the file with the log names, as option lines. It is in the data
+// directory, because it belongs to the data.
+func (b *binlog) namesFile() string { return filepath.Join(b.opts.DataDir, "murakumo.logs") }
 
-// logSetting finds the lines of logNote that the option file gets. The owner of the data can write others there, and that file is also for programs of root.
+// logSetting matches the lines of namesFile that go into the option file. The owner of the data can
+// write other lines there, and root's programs read the option file, too.
 var logSetting = regexp.MustCompile(`(?m)^(log_bin|relay_log) = .*\n`)
 
-// logLines returns what the option file says about the logs.
-func (s *Server) logLines() string {
-	if noted, err := s.readNote(s.logNote()); err == nil {
-		return strings.Join(logSetting.FindAllString(string(noted), -1), "")
+// optionLines returns the lines of the option file that name the logs.
+func (b *binlog) optionLines() string {
+	if saved, err := readMetadata(b.dir, b.namesFile()); err == nil {
+		return strings.Join(logSetting.FindAllString(string(saved), -1), "")
 	}
-	folders := []string{s.DataDir}
-	if filepath.IsAbs(s.home.log) {
-		folders = append(folders, filepath.Dir(s.home.log))
+	dirs := []string{b.opts.DataDir}
+	if filepath.IsAbs(b.install.binlog) {
+		dirs = append(dirs, filepath.Dir(b.install.binlog))
 	}
 	newest := ""
-	_ = s.files.Owner.Do(func() error { newest = newestLog(folders...); return nil })
-	return "log_bin = " + s.inData(cmp.Or(newest, s.home.log, "binlog")) + "\n"
+	_ = b.dir.Owner.Do(func() error { newest = newestLog(dirs...); return nil })
+	return "log_bin = " + b.relativeToData(cmp.Or(newest, b.install.binlog, "binlog")) + "\n"
 }
 
-// noteLogs writes down which logs a server uses, and makes each start use them again.
-func (s *Server) noteLogs(ctx context.Context, c *session) error {
-	row, err := c.row(ctx, "SELECT @@global.log_bin_basename, @@global.relay_log_basename")
-	if err != nil {
-		return err
-	}
-	r, err := c.replication(ctx)
-	if err != nil {
-		return err
-	}
-	lines := "log_bin = " + s.inData(row[0]) + "\n"
-	file := r["Relay_Log_File"] // MariaDB does not tell the basename if it is the default
-	if relay := cmp.Or(row[1], strings.TrimSuffix(file, filepath.Ext(file))); relay != "" {
-		lines += "relay_log = " + s.inData(relay) + "\n"
-	}
-	if old, err := s.readNote(s.logNote()); err != nil || !strings.HasPrefix(string(old), lines) { // without a source, nobody needs a relay log
-		if err := s.files.Write(s.logNote(), lines); err != nil {
-			return err
-		}
-	}
-	return errors.Join(s.pair(), s.claim())
-}
-
-// inData shortens a path in the data folder: the folder can get another name.
-func (s *Server) inData(path string) string {
+// relativeToData shortens a path in the data directory, because the directory can be renamed.
+func (b *binlog) relativeToData(path string) string {
 	if !filepath.IsAbs(path) {
 		return path
 	}
 	there, err := os.Stat(filepath.Dir(path))
-	here, err2 := os.Stat(s.DataDir)
+	here, err2 := os.Stat(b.opts.DataDir)
 	if err == nil && err2 == nil && os.SameFile(there, here) {
 		return filepath.Base(path)
 	}
 	return path
 }
 
-// wrongLog is the error of a server that runs without the binary log of its data. So nobody knows how far they go.
-type wrongLog string
+// wrongLogError is the error of a server that runs without the binary log of its data, so its
+// position is unknown.
+type wrongLogError string
 
-func (w wrongLog) Error() string { return string(w) }
+func (w wrongLogError) Error() string { return string(w) }
 
-// checkLog returns a wrongLog if the data of a server do not count. Before they belong to a database of Murakumo, they need no log.
-func (s *Server) checkLog(ctx context.Context, c *session) error {
-	if !datadir.Exists(s.systemFile()) {
+// verify returns a wrongLogError if the server's position cannot be trusted. Data that are not
+// adopted need no log.
+func (b *binlog) verify(ctx context.Context, c *session) error {
+	if !b.identity.isAdopted() {
 		return nil
 	}
 	var query template = "SELECT @@global.log_bin_basename, 'its transactions are in a table'"
@@ -91,59 +78,59 @@ func (s *Server) checkLog(ctx context.Context, c *session) error {
 	}
 	row, err := c.row(ctx, query)
 	if isError(err, noBinaryLog) || err == nil && row[0] == "" {
-		return wrongLog(s.home.brand() + " runs without its binary log, so nobody knows how far its data go")
+		return wrongLogError(b.install.productName() + " runs without its binary log, so nobody knows how far its data go")
 	} else if err != nil {
 		return err
 	}
-	name := s.inData(row[0])
-	noted, err := s.readNote(s.logNote())
-	if err == nil && !strings.HasPrefix(string(noted), "log_bin = "+name+"\n") {
-		return wrongLog(fmt.Sprintf("%s runs with the binary log %s, and %s names that of its data: take log_bin out of the command line of the server", s.home.brand(), name, s.logNote()))
+	name := b.relativeToData(row[0])
+	saved, err := readMetadata(b.dir, b.namesFile())
+	if err == nil && !strings.HasPrefix(string(saved), "log_bin = "+name+"\n") {
+		return wrongLogError(fmt.Sprintf("%s runs with the binary log %s, and %s names that of its data: "+
+			"take log_bin out of the command line of the server", b.install.productName(), name, b.namesFile()))
 	} else if row[1] != "" {
 		return nil
 	} else if err != nil { // an earlier release has started it with a new one
-		return wrongLog("the binary log " + name + " is empty, so nobody knows how far the data go: to copy them again, " + s.RebuildAdvice())
-	} else if why := s.missingLog(); why != "" {
-		return wrongLog(why)
+		return wrongLogError("the binary log " + name + " is empty, so nobody knows how far the data go: to copy them again, " + b.opts.RebuildAdvice())
+	} else if why := b.missingReason(); why != "" {
+		return wrongLogError(why)
 	}
 	return nil
 }
 
-// hasLogged returns an error if a replica of MariaDB has applied transactions that are not in its binary log: it was closed then.
-func (c *session) hasLogged(ctx context.Context) error {
-	applied, err := c.gtids(ctx, "SELECT @@global.gtid_slave_pos")
-	logged, err2 := c.logged(ctx)
-	err = errors.Join(err, err2)
-	for _, g := range applied {
-		if err == nil && !covers(logged, g) {
-			err = fmt.Errorf("it has applied %v, which its binary log lacks: to copy the data again, %s", g, c.rebuild)
-		}
-	}
-	return err
-}
-
-// newestLog returns the binary log in some folders that was written last, "" if there is none. Earlier releases noted no name, and
-// could start the server with a new log or with none. Call it as the owner.
-func newestLog(folders ...string) (name string) {
+// newestLog returns the most recently written binary log in dirs, or "". Earlier releases recorded
+// no name, and could start the server with a new log or with none. Call it as the owner of the
+// data.
+func newestLog(dirs ...string) (name string) {
 	var newest time.Time
 	used := false
-	for _, dir := range folders {
+	for _, dir := range dirs {
 		indexes, _ := filepath.Glob(filepath.Join(dir, "*.index")) // the pattern is valid
 		for _, index := range indexes {
 			files, _, _ := textfile.Read(index, textfile.MaxSize)
 			for file := range strings.Lines(string(files)) {
-				if file = strings.TrimSpace(file); !filepath.IsAbs(file) {
+				file = strings.TrimSpace(file)
+				if !filepath.IsAbs(file) {
 					file = filepath.Join(dir, file)
 				}
 				info, err := os.Stat(file)
 				if err != nil || strings.Contains(filepath.Base(file), "relay") {
 					continue
 				}
-				if has := hasTransactions(file); has && !used || has == used && info.ModTime().After(newest) {
-					name, newest, used = strings.TrimSuffix(file, filepath.Ext(file)), info.ModTime(), has
+				has := hasTransactions(file)
+				isNewer := has == used && info.ModTime().After(newest)
+				if has && !used || isNewer { // a log with transactions beats an empty one
+					name = strings.TrimSuffix(file, filepath.Ext(file))
+					newest = info.ModTime()
+					used = has
 				}
 			}
 		}
 	}
 	return name
+}
+
+// canWrite returns why the server cannot write a binary log, or nil. Root does not try it: the
+// owner of the data chooses the path.
+func (b *binlog) canWrite(log string) error {
+	return b.install.owner.Do(func() error { return b.dir.CanWrite(log) })
 }

@@ -16,10 +16,10 @@ import (
 // far the data go.
 func TestBinaryLog(t *testing.T) {
 	s, options := newAlone(t, func() []netip.Addr { return nil })
-	if _, err := s.SQL(t.Context(), "SET GLOBAL event_scheduler = OFF"); err != nil { // that it runs would be a transaction after the first look
+	if _, err := s.SQL(t.Context(), "SET GLOBAL event_scheduler = OFF"); err != nil { // that it runs would be a transaction after the first poll
 		t.Fatal(err)
 	}
-	s.home.log = "" // the daemon runs already when the operator writes log_bin = log, as --adopt says
+	s.install.binlog = "" // the daemon runs already when the operator writes log_bin = log, as --adopt says
 	if err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{Hosts: []netip.Addr{s.Self}}); err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestBinaryLog(t *testing.T) {
 		t.Log(what)
 		kill(t, s)
 		s.begin(t)
-		if s.home, err = examineHome(t.Context(), s.DataDir, *program, options); err != nil {
+		if *s.install, err = inspectInstallation(t.Context(), s.DataDir, *program, options); err != nil {
 			t.Fatal(err)
 		}
 		r, err := s.Halt(t.Context())
@@ -55,14 +55,14 @@ func TestBinaryLog(t *testing.T) {
 	reboot("the operator has deleted log_bin")
 	configure("server_id = 1\n", "server_id = 1\nlog_bin = other\n")
 	reboot("the operator has chosen another name")
-	if !s.home.maria {
+	if !s.install.maria {
 		return
 	}
 
 	for _, line := range []string{"", "log_bin\n"} {
-		text, _, _ := strings.Cut(s.optionFile(), "log_bin = ")
+		text, _, _ := strings.Cut(s.optionFile.text(), "log_bin = ")
 		configure("log_bin = other\n", "")
-		if err := errors.Join(os.WriteFile(s.home.options, []byte(text+line), 0o644), os.Remove(s.logNote())); err != nil {
+		if err := errors.Join(os.WriteFile(s.install.optionFile, []byte(text+line), 0o644), os.Remove(s.binlog.namesFile())); err != nil {
 			t.Fatal(err)
 		}
 		reboot(fmt.Sprintf("an earlier release has written the option file, with the line %q", line))

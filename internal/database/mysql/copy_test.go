@@ -35,7 +35,7 @@ func TestKilledCopy(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = earlier.Process.Kill() })
 	s := New(Options{DataDir: data, Self: netip.MustParseAddr("127.0.9.1"), StateDir: dir, Log: slog.New(slog.DiscardHandler)})
-	s.home = home{maria: true, options: filepath.Join(dir, "zz.cnf"), owner: datadir.Owner{}}
+	*s.install = installation{maria: true, optionFile: filepath.Join(dir, "zz.cnf"), owner: datadir.Owner{}}
 	if _, err := s.Copy(t.Context(), database.Source{}); err == nil {
 		t.Fatal("there is nothing to copy")
 	}
@@ -47,7 +47,7 @@ func TestKilledCopy(t *testing.T) {
 // newDonor returns a daemon of MariaDB without a server, which has the keys that the test stores.
 func newDonor(t *testing.T, self string, keys *atomic.Value) *Server {
 	s := New(Options{DataDir: t.TempDir(), Self: netip.MustParseAddr(self), Keys: func() []string { return keys.Load().([]string) }, Log: slog.New(slog.DiscardHandler)})
-	s.home = home{maria: true}
+	*s.install = installation{maria: true}
 	t.Cleanup(s.Close)
 	return s
 }
@@ -64,11 +64,11 @@ func TestDonorRestarts(t *testing.T) {
 	attempts := 0
 	s.Keys = func() []string { // it is called for each attempt
 		if attempts++; attempts == 3 {
-			donor.serveCopies()
+			donor.donor.listen()
 		}
 		return []string{"secret"}
 	}
-	if err := s.awaitDonor(t.Context(), sourceAt(donor, copyPort)); err != nil || attempts != 3 {
+	if err := s.preflight.awaitDonor(t.Context(), sourceAt(donor, copyPort)); err != nil || attempts != 3 {
 		t.Errorf("after %d attempts: %v", attempts, err)
 	}
 }
@@ -78,7 +78,7 @@ func TestKeysOfCopies(t *testing.T) {
 	var there, here atomic.Value
 	there.Store([]string{"old"})
 	donor, s := newDonor(t, "127.0.9.7", &there), newDonor(t, "127.0.9.8", &here)
-	donor.serveCopies()
+	donor.donor.listen()
 	from := sourceAt(donor, donor.donor.port())
 	for _, c := range []struct {
 		there, here string
@@ -93,14 +93,14 @@ func TestKeysOfCopies(t *testing.T) {
 	} {
 		there.Store(strings.Fields(c.there))
 		here.Store(strings.Fields(c.here))
-		if err := s.canReceive(t.Context(), from); (err == nil) != c.fits {
+		if err := s.preflight.canReceive(t.Context(), from); (err == nil) != c.fits {
 			t.Errorf("the donor has %q, this host %q: %v", c.there, c.here, err)
 		}
 	}
 
 	t.Log("a host shows a key, whatever the donor has shown")
 	for key, accepted := range map[string]bool{"new": true, "old": false} {
-		cfg := s.handshake(probe)
+		cfg := copyTLSConfig(s.Keys(), probeProtocol)
 		cfg.VerifyConnection = nil
 		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certificateOf(key) }
 		conn, err := tls.Dial("tcp", netip.AddrPortFrom(donor.Self, donor.donor.port()).String(), cfg)

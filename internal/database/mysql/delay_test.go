@@ -33,13 +33,13 @@ func TestDelay(t *testing.T) {
 	t.Log("while it runs")
 	c.Hosts[0].Must(delay...)
 	if err := needs.Poll(func() error {
-		s, err := c.Hosts[0].Server.(testServer).connect(t.Context())
+		s, err := c.Hosts[0].Server.(testServer).connector.connect(t.Context())
 		if err != nil {
 			return err
 		}
 		defer s.close()
-		r, err := s.replication(t.Context())
-		if err == nil && (r == nil || r.delays()) {
+		r, err := s.replicaStatus(t.Context())
+		if err == nil && (r == nil || r.hasDelay()) {
 			err = errors.New("the replica still has a delay")
 		}
 		return err

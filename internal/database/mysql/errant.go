@@ -3,66 +3,124 @@ package mysql
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
-	"hash/crc32"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"murakumo/internal/database"
 )
 
-// This file names what somebody has run on a replica. A statement such as FLUSH changes no row, but it is a transaction that the primary lacks, and
-// only rewriting the binary log would remove it. So the replica needs a copy, and people learn how to avoid the next one.
+// This file explains errant transactions: writes on a replica. A statement such as FLUSH changes no
+// row, but it is a transaction that the primary lacks, and only rewriting the binary log would
+// remove it. So the replica needs a copy, and the operator learns how to avoid the next one.
 
-// Kinds of events in the binary logs of both servers.
-const (
-	query    = 2
-	tableMap = 19 // precedes changed rows
-)
-
-// maintenance matches the statements that change no row and have a form that is not logged. Only these words are shown: others can be secret.
-var maintenance = regexp.MustCompile(`(?i)^\s*(FLUSH|ANALYZE|OPTIMIZE|REPAIR)\s+([a-z_]{1,20})\b`)
-
-// ownStatement is the last result of lastOwn, with the transactions that were named then. Reading a log can take seconds.
-type ownStatement struct {
-	mu       sync.Mutex
-	of, text string
+// extraTransactions returns the transactions of this host that the primary lacks, or "". For
+// MariaDB, it names the last one of each domain. primary returns the primary's GTID set. It is
+// called last, because a replica can receive more in the meantime.
+func (c *session) extraTransactions(ctx context.Context, primary func() (string, error)) (string, error) {
+	row, err := c.row(ctx, c.either("SELECT @@global.gtid_binlog_pos", "SELECT @@global.gtid_executed"))
+	if err != nil {
+		return "", err
+	}
+	set, err := primary()
+	if err != nil {
+		return "", err
+	}
+	if !c.maria {
+		row, err = c.row(ctx, "SELECT gtid_subtract(?, ?)", row[0], set)
+		if err != nil {
+			return "", err
+		}
+		return strings.Join(strings.Fields(row[0]), ""), nil
+	}
+	own, err := parseGTIDs(row[0])
+	there, err2 := parseGTIDs(set)
+	extra := slices.DeleteFunc(own, func(g gtid) bool { return covers(there, g) })
+	return listOf(extra), errors.Join(err, err2)
 }
 
-// advice returns what follows the end of a sentence if the last thing that this server has logged itself is maintenance, otherwise "".
-// own identifies the transactions that the caller is about.
-func (c *session) advice(ctx context.Context, own string) string {
-	c.own.mu.Lock()
-	defer c.own.mu.Unlock()
-	if c.own.of != own {
+// lacksOwnTransactions reports whether a source has transactions that this MariaDB server wrote and
+// no longer has: its data or its log were rolled back. It would skip them because they carry its
+// own server ID, and seem complete. MySQL fetches them, see requirements.
+func (c *session) lacksOwnTransactions(ctx context.Context, source database.Source) (bool, error) {
+	if !c.maria {
+		return false, nil
+	}
+	self, err := c.value(ctx, "SELECT @@global.server_id")
+	state, err2 := c.binlogState(ctx)
+	there, err3 := parseGTIDs(source.GTIDSet)
+	isLost := func(g gtid) bool { return g.server == number(self) && !covers(state, g) }
+	return slices.ContainsFunc(there, isLost), errors.Join(err, err2, err3)
+}
+
+// extraTransactionsError returns the error of a host that has more transactions than the primary.
+func extraTransactionsError(primary netip.Addr, extra string) error {
+	return fmt.Errorf("it has transactions that %v lacks: %s", primary, extra)
+}
+
+// errantError returns the error, with its remedy, of a replica on which a client has written.
+func (c *session) errantError(ctx context.Context, primary netip.Addr, extra string) error {
+	return fmt.Errorf("%w. Somebody has written on this replica, so it cannot begin to follow any more. "+
+		"Save what you need, and %s%s",
+		extraTransactionsError(primary, extra), c.rebuildAdvice, c.maintenanceHint(ctx, extra))
+}
+
+// maintenance matches statements that change no row and have an unlogged form. Only the matched
+// words are shown: the rest can be secret.
+var maintenance = regexp.MustCompile(`(?i)^\s*(FLUSH|ANALYZE|OPTIMIZE|REPAIR)\s+([a-z_]{1,20})\b`)
+
+// statementCache has the last result of maintenanceHint. Reading a log can take seconds.
+type statementCache struct {
+	mu           sync.Mutex
+	transactions string // the key
+	hint         string
+}
+
+// maintenanceHint returns text to append to a sentence if the last statement that originated on
+// this server is maintenance, otherwise "". own identifies the errant transactions.
+func (c *session) maintenanceHint(ctx context.Context, own string) string {
+	c.lastStatement.mu.Lock()
+	defer c.lastStatement.mu.Unlock()
+	if c.lastStatement.transactions != own {
 		row, err := c.row(ctx, "SELECT @@global.log_bin_basename, @@global.server_id")
 		if err != nil {
 			return ""
 		}
-		c.own.of, c.own.text = own, ""
-		if words, at := c.lastOwn(row[0], uint32(number(row[1]))); words != nil {
-			c.own.text = fmt.Sprintf(". The last statement that this server has logged itself is %[1]s %[2]s, at %[3]s. It changes no row, but counts as a write: "+
+		c.lastStatement.transactions = own
+		c.lastStatement.hint = ""
+		if words, at := c.lastMaintenance(row[0], uint32(number(row[1]))); words != nil {
+			c.lastStatement.hint = fmt.Sprintf(". The last statement that this server has logged itself is %[1]s %[2]s, at %[3]s. "+
+				"It changes no row, but counts as a write: "+
 				"on replicas use %[1]s LOCAL %[2]s, and the option --skip-write-binlog of %[4]s",
-				strings.ToUpper(words[1]), strings.ToUpper(words[2]), at.Format(time.DateTime), c.either("mariadb-check", "mysqlcheck"))
+				strings.ToUpper(words[1]), strings.ToUpper(words[2]), at.Format(time.DateTime),
+				c.either("mariadb-check", "mysqlcheck"))
 		}
 	}
-	return c.own.text
+	return c.lastStatement.hint
 }
 
-// maxLogs is how many files of the binary log lastOwn reads.
+// maxLogs is how many binary log files lastMaintenance reads.
 const maxLogs = 3
 
-// lastOwn returns what maintenance matches of the last statement of a server in a binary log, and its time. It returns nil for any other
-// statement, for rows, and for a log that is encrypted.
-func (c *session) lastOwn(log string, server uint32) (words []string, at time.Time) {
-	files := numbered(c.owner, log)
+// lastMaintenance returns the match of maintenance in the last statement that a server ID has in a
+// binary log, and the statement's time. It returns nil for any other statement, for row events, and
+// for an encrypted log.
+func (c *session) lastMaintenance(log string, server uint32) (words []string, at time.Time) {
+	files := logFiles(c.owner, log)
 	for _, file := range slices.Backward(files[max(0, len(files)-maxLogs):]) {
 		found := false
 		_ = c.owner.Do(func() error { // without the log, the problem has no statement
 			_, err := readEvents(file, func(kind byte, event []byte) bool {
-				if (kind == query || kind == tableMap) && binary.LittleEndian.Uint32(event[5:]) == server {
-					found, words, at = true, maintenance.FindStringSubmatch(textOf(kind, event)), time.Unix(int64(binary.LittleEndian.Uint32(event)), 0)
+				isWrite := kind == queryEvent || kind == tableMapEvent
+				if isWrite && binary.LittleEndian.Uint32(event[5:]) == server {
+					found = true
+					words = maintenance.FindStringSubmatch(statementText(kind, event))
+					at = time.Unix(int64(binary.LittleEndian.Uint32(event)), 0)
 				}
 				return true
 			})
@@ -73,27 +131,4 @@ func (c *session) lastOwn(log string, server uint32) (words []string, at time.Ti
 		}
 	}
 	return words, at
-}
-
-// textOf returns the beginning of the statement in an event, "" if it has none. Variables and the name of a database come before it.
-func textOf(kind byte, event []byte) string {
-	const database, variables, fixed = 27, 30, 32 // the places of two lengths, and the end of them
-	if kind != query {
-		return ""
-	}
-	at := fixed + int(binary.LittleEndian.Uint16(event[variables:])) + int(event[database]) + 1
-	event = withoutChecksum(event)
-	return string(event[min(at, len(event)):])
-}
-
-// withoutChecksum returns an event up to the end of its statement. What follows can look like more letters of the last word.
-func withoutChecksum(event []byte) []byte {
-	length := int(binary.LittleEndian.Uint32(event[9:]))
-	if length > len(event) { // only its beginning was read
-		return event
-	}
-	if end := length - crc32.Size; end >= 0 && crc32.ChecksumIEEE(event[:end]) == binary.LittleEndian.Uint32(event[end:]) {
-		return event[:end]
-	}
-	return event[:length] // binlog_checksum = NONE
 }

@@ -19,7 +19,7 @@ func TestMaintenanceOnReplica(t *testing.T) {
 	s := two.Server.(testServer)
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	c.Expect(1, one.Confirmed(0, 2), all)
-	if !s.home.maria { // MySQL refuses ANALYZE on a replica unless somebody does this
+	if !s.install.maria { // MySQL refuses ANALYZE on a replica unless somebody does this
 		two.Must("SET GLOBAL super_read_only = 0")
 	}
 	two.Must("FLUSH LOCAL STATUS", "ANALYZE LOCAL TABLE test.numbers")
@@ -27,13 +27,13 @@ func TestMaintenanceOnReplica(t *testing.T) {
 		t.Fatalf("%q, %v", x.Mistake, err)
 	}
 	two.Must("FLUSH STATUS")
-	const advice = "on replicas use FLUSH LOCAL STATUS,"
-	if x, err := s.Examine(t.Context()); !strings.Contains(x.Mistake, advice) {
+	const hint = "on replicas use FLUSH LOCAL STATUS,"
+	if x, err := s.Examine(t.Context()); !strings.Contains(x.Mistake, hint) {
 		t.Errorf("%q, %v", x.Mistake, err)
 	}
 	one.Insert(2, 1)
 	if err := needs.Poll(func() error {
-		if why := two.Driver.State().Wait.Why; s.home.maria && !strings.Contains(why, advice) { // MySQL goes on until it has to follow again
+		if why := two.Driver.State().Wait.Why; s.install.maria && !strings.Contains(why, hint) { // MySQL goes on until it has to follow again
 			return fmt.Errorf("the replica says %q", why)
 		}
 		return nil
@@ -54,7 +54,7 @@ func TestStatementEndsBeforeChecksum(t *testing.T) {
 			if trailer > 0 {
 				event = binary.LittleEndian.AppendUint32(event, crc32.ChecksumIEEE(event))
 			}
-			if got := textOf(query, append(event, "the next event"...)); got != statement {
+			if got := statementText(queryEvent, append(event, "the next event"...)); got != statement {
 				t.Fatalf("with a checksum of %d bytes: %q", trailer, got)
 			}
 		}

@@ -11,16 +11,16 @@ import (
 // TestLocked: a client has locked all tables and was forgotten. Every client that writes waits for it.
 func TestLocked(t *testing.T) {
 	s, _ := newAlone(t, nil)
-	c, err := s.connect(t.Context())
+	c, err := s.connector.connect(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.close()
-	if err := errors.Join(s.prepare(t.Context(), c), c.exec(t.Context(), "CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")); err != nil {
+	if err := errors.Join(s.process.configure(t.Context(), c), c.exec(t.Context(), "CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")); err != nil {
 		t.Fatal(err)
 	}
 	s.backup(t)
-	if why, err := c.locked(t.Context(), 0); err != nil || why != nil {
+	if why, err := globalLockHolder(t.Context(), c, 0); err != nil || why != nil {
 		t.Errorf("nobody waits: %v, %v", why, err)
 	}
 	writing := make(chan error, 1)
@@ -30,7 +30,7 @@ func TestLocked(t *testing.T) {
 	}()
 	var lock *database.Lock
 	if err := needs.Poll(func() error {
-		if lock, err = c.locked(t.Context(), 0); err == nil && lock == nil {
+		if lock, err = globalLockHolder(t.Context(), c, 0); err == nil && lock == nil {
 			err = errors.New("nobody has locked it")
 		}
 		return err

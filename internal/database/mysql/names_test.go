@@ -23,7 +23,7 @@ func TestAccounts(t *testing.T) {
 				if len(name) > 32 {
 					t.Errorf("MySQL does not accept the account %s", name)
 				}
-				if host, number, c := parseAccount(name); host != numberOf(h) || number != timeline || c != confirms {
+				if host, number, c := parseAccount(name); host != serverID(h) || number != timeline || c != confirms {
 					t.Errorf("%s is read as %x, %d, %t", name, host, number, c)
 				}
 			}
@@ -37,7 +37,7 @@ func TestAccounts(t *testing.T) {
 	}
 }
 
-func TestPlaces(t *testing.T) {
+func TestOffsets(t *testing.T) {
 	for _, c := range []struct {
 		position, state, own string
 		want                 uint64
@@ -50,20 +50,20 @@ func TestPlaces(t *testing.T) {
 		{"0-2-900", "0-1-100,0-2-900", "", 900},
 		{"0-1-100,7-2-5", "0-1-100,7-1-3,7-2-5", "2", 105},
 	} {
-		if got, err := placeOfMariaDB(c.position, c.state, c.own); got != c.want || err != nil {
+		if got, err := offsetOfMariaDB(c.position, c.state, c.own); got != c.want || err != nil {
 			t.Errorf("%+v: %d, %v", c, got, err)
 		}
 	}
 	const a, b = "3e11fa47-71ca-11e1-9e33-c80aa9429562", "4e11fa47-71ca-11e1-9e33-c80aa9429562"
 	for set, want := range map[string]uint64{"": 0, a + ":1-7": 7, a + ":1-7:9," + b + ":3": 9, a + ":1-2:tag:1-3": 5} {
-		if got, err := placeOfMySQL(set); got != want || err != nil {
+		if got, err := offsetOfMySQL(set); got != want || err != nil {
 			t.Errorf("%s: %d, %v", set, got, err)
 		}
 	}
-	if _, err := placeOfMySQL(a + ":7-1"); err == nil {
+	if _, err := offsetOfMySQL(a + ":7-1"); err == nil {
 		t.Error("a range that ends before it begins was accepted")
 	}
-	if parsePlace("log.999999:9").compare(parsePlace("log.1000000:4")) >= 0 {
+	if parseCoordinates("log.999999:9").compare(parseCoordinates("log.1000000:4")) >= 0 {
 		t.Error("a later file of the log comes first")
 	}
 }
@@ -107,13 +107,13 @@ socket                            /run/mysqld/mysqld.sock
 func TestOptionFile(t *testing.T) {
 	for _, maria := range []bool{false, true} {
 		s := New(Options{Self: netip.MustParseAddr("10.0.0.1")})
-		s.home = home{maria: maria, owner: datadir.Owner{}}
-		text := s.optionFile()
+		*s.install = installation{maria: maria, owner: datadir.Owner{}}
+		text := s.optionFile.text()
 		for _, line := range []string{"read_only = 1", "server_id = 167772161", choose(maria, "skip_slave_start = 1", "skip_replica_start = 1"),
 			choose(maria, "loose_init_rpl_role = MASTER", "relay_log_recovery = 0"),
 			choose(maria, "init_file =", "super_read_only = 1")} {
 			if !strings.Contains(text, "\n"+line+"\n") {
-				t.Errorf("%s: the option file lacks %s", s.home.brand(), line)
+				t.Errorf("%s: the option file lacks %s", s.install.productName(), line)
 			}
 		}
 	}
@@ -122,7 +122,7 @@ func TestOptionFile(t *testing.T) {
 // TestStall: a copy ends when the other host has lost its power, because it can block commits.
 func TestStall(t *testing.T) {
 	c := &deadline{}
-	if _, err := (impatient{c}).Write([]byte("data")); err != nil || time.Until(c.Time) > stallTime || c.IsZero() {
+	if _, err := (stallLimitedConn{c}).Write([]byte("data")); err != nil || time.Until(c.Time) > stallTimeout || c.IsZero() {
 		t.Errorf("a write may take until %v, %v", c.Time, err)
 	}
 }

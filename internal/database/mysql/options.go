@@ -12,12 +12,13 @@ import (
 	"murakumo/internal/lib/textfile"
 )
 
-// This file reads the option files of a server. The program of the server prints its settings, but not which file has them.
+// This file reads the option files of a server. The server's program prints its settings, but not
+// which file has them.
 
-// options is what the option files have for the server, in the order in which it reads them.
+// options is the content of the option files, in the order in which the server reads them.
 type options struct {
-	files, folders []string
-	settings       []database.Setting
+	files, dirs []string
+	settings    []database.Setting
 }
 
 // Limits of what is read. Files can include each other.
@@ -27,68 +28,90 @@ const (
 	maxSettings    = 10_000
 )
 
-// forServer finds the groups of an option file that the server reads.
-var forServer = regexp.MustCompile(`(?i)^\[\s*(mysqld|mariadbd?|server)(-\d[\d.]*)?\s*\]`)
+// serverGroup matches the option groups that the server reads.
+var serverGroup = regexp.MustCompile(`(?i)^\[\s*(mysqld|mariadbd?|server)(-\d[\d.]*)?\s*\]`)
 
-// synonyms has the present words in names of settings for the earlier ones.
+// synonyms replaces the old words in setting names by the current words.
 var synonyms = strings.NewReplacer("slave", "replica", "master", "source")
 
-// readOptionFile returns an option file, "" if it cannot be read. Root reads it only if no other user can change it.
-func (h home) readOptionFile(file string) string {
+// readOptionFile returns an option file, or "" if it cannot be read. Root reads it only if no other
+// user can change it.
+func (inst installation) readOptionFile(file string) string {
 	var text []byte
-	_ = h.owner.In(file, func() (err error) { text, _, err = textfile.Read(file, maxOptionSize); return err }) // /etc/my.cnf need not exist
+	_ = inst.owner.In(file, func() (err error) { // /etc/my.cnf need not exist
+		text, _, err = textfile.Read(file, maxOptionSize)
+		return err
+	})
 	return string(text)
 }
 
 // readOptions reads all option files.
-func (h home) readOptions() (o options) {
-	for _, f := range h.files {
-		o.read(h, f)
+func (inst installation) readOptions() (o options) {
+	for _, f := range inst.configFiles {
+		o.read(inst, f)
 	}
 	return o
 }
 
-// read reads a file, and those that it includes. If another user can change it, all of them are read as the owner of the data.
-func (o *options) read(h home, file string) {
+// read reads a file and the files that it includes. If another user can change it, all of them are
+// read as the owner of the data.
+func (o *options) read(inst installation, file string) {
 	if len(o.files) < maxOptionFiles {
 		o.files = append(o.files, file)
-		_ = h.owner.In(file, func() error { o.parse(h, file); return nil })
+		_ = inst.owner.In(file, func() error { o.parse(inst, file); return nil })
 	}
 }
 
-func (o *options) parse(h home, file string) {
-	counts := false
-	for line := range strings.Lines(h.readOptionFile(file)) {
+// parse adds the settings of a file, and follows its includes.
+func (o *options) parse(inst installation, file string) {
+	inServerGroup := false
+	for line := range strings.Lines(inst.readOptionFile(file)) {
 		line = strings.TrimSpace(line)
 		if dir, ok := strings.CutPrefix(line, "!includedir"); ok {
-			o.readFolder(h, strings.TrimSpace(dir))
+			o.readDir(inst, strings.TrimSpace(dir))
 		} else if other, ok := strings.CutPrefix(line, "!include"); ok {
-			o.read(h, strings.TrimSpace(other))
+			o.read(inst, strings.TrimSpace(other))
 		} else if strings.HasPrefix(line, "[") {
-			counts = forServer.MatchString(line)
-		} else if line, _, _ = strings.Cut(line, "#"); counts && line != "" && line[0] != ';' && len(o.settings) < maxSettings {
-			name, value, has := strings.Cut(line, "=")
-			value = choose(has, strings.Trim(strings.TrimSpace(value), `"'`), "ON")
-			o.settings = append(o.settings, database.Setting{Name: strings.TrimPrefix(strings.ToLower(strings.ReplaceAll(strings.TrimSpace(name), "-", "_")), "loose_"), Value: value, File: file})
+			inServerGroup = serverGroup.MatchString(line)
+		} else if inServerGroup {
+			o.addSetting(line, file)
 		}
 	}
 }
 
-func (o *options) readFolder(h home, dir string) {
-	if len(o.folders) >= maxOptionFiles {
+// addSetting adds the setting in a line of a server group, unless the line is empty or a comment.
+func (o *options) addSetting(line, file string) {
+	line, _, _ = strings.Cut(line, "#")
+	if line == "" || line[0] == ';' || len(o.settings) >= maxSettings {
 		return
 	}
-	o.folders = append(o.folders, dir)
+	name, value, has := strings.Cut(line, "=")
+	value = choose(has, strings.Trim(strings.TrimSpace(value), `"'`), "ON")
+	name = strings.ToLower(strings.ReplaceAll(strings.TrimSpace(name), "-", "_"))
+	name = strings.TrimPrefix(name, "loose_")
+	o.settings = append(o.settings, database.Setting{Name: name, Value: value, File: file})
+}
+
+// readDir reads the option files of an included directory.
+func (o *options) readDir(inst installation, dir string) {
+	if len(o.dirs) >= maxOptionFiles {
+		return
+	}
+	o.dirs = append(o.dirs, dir)
 	var files []os.DirEntry
-	_ = h.owner.In(dir, func() (err error) { files, err = os.ReadDir(dir); return err }) // closed reports one that is not readable
+	_ = inst.owner.In(dir, func() (err error) { // unreadableReason reports a failure
+		files, err = os.ReadDir(dir)
+		return err
+	})
 	for _, f := range files {
 		if strings.HasSuffix(f.Name(), ".cnf") {
-			o.read(h, filepath.Join(dir, f.Name()))
+			o.read(inst, filepath.Join(dir, f.Name()))
 		}
 	}
 }
 
-// last returns the line of a setting that counts, as if one file did not exist. Without such a line, File is "".
+// last returns the effective line of a setting, ignoring the file without. If there is no such
+// line, File is "".
 func (o options) last(name, without string) database.Setting {
 	for _, x := range slices.Backward(o.settings) {
 		if synonyms.Replace(x.Name) == synonyms.Replace(name) && x.File != without {
@@ -98,50 +121,25 @@ func (o options) last(name, without string) database.Setting {
 	return database.Setting{}
 }
 
-// setting returns a setting of a running server with the option file that has it.
-func (h home) setting(name, value string) database.Setting {
-	return database.Setting{Name: name, Value: value, File: h.readOptions().last(name, "").File}
+// setting returns a setting of the running server, with the option file that sets it.
+func (inst installation) setting(name, value string) database.Setting {
+	return database.Setting{Name: name, Value: value, File: inst.readOptions().last(name, "").File}
 }
 
-// wantsScheduler reports whether the server would start its event scheduler without our option file. By default, only MySQL does.
-func (h home) wantsScheduler() bool {
-	return meaning("", cmp.Or(h.readOptions().last("event_scheduler", h.options).Value, choose(h.maria, "OFF", "ON"))) == "ON"
+// wantsScheduler reports whether the server would start its event scheduler without the daemon's
+// option file. By default, only MySQL does.
+func (inst installation) wantsScheduler() bool {
+	configured := inst.readOptions().last("event_scheduler", inst.optionFile).Value
+	return normalize("", cmp.Or(configured, choose(inst.maria, "OFF", "ON"))) == "ON"
 }
 
-// overridden returns the settings of the operator that our option file replaces by other values. scheduled reports that the events are as
-// the operator can expect: they run, or this is a replica.
-func (s *Server) overridden(scheduled bool) (all []string) {
-	o := s.home.readOptions()
-	for _, ours := range o.settings {
-		if ours.File != s.home.options || ours != o.last(ours.Name, "") {
-			continue
-		}
-		theirs := o.last(ours.Name, s.home.options)
-		same := meaning(ours.Name, theirs.Value) == meaning(ours.Name, ours.Value)
-		switch ours.Name {
-		case "plugin_load_add", "ignore_db_dirs": // each line adds to a list
-			same = true
-		case "event_scheduler":
-			same = same || scheduled
-		case "bind_address":
-			same = same || theirs.Value == "127.0.0.1" // the packages have written that
-		case "log_bin", "relay_log":
-			name := s.inData(strings.TrimSuffix(theirs.Value, filepath.Ext(theirs.Value))) // the server removes the ending
-			same = theirs.Value == "ON" || theirs.Value == "" || filepath.Clean(name) == filepath.Clean(ours.Value)
-		}
-		if !same && theirs.File != "" {
-			all = append(all, theirs.String())
-		}
-	}
-	return all
-}
-
-// meaning returns one value for all spellings that have the same effect.
-func meaning(name, value string) string {
-	if name == "bind_address" && isOpen(value) {
+// normalize returns one value for all spellings that have the same effect.
+func normalize(name, value string) string {
+	if name == "bind_address" && listensEverywhere(value) {
 		return "*"
 	}
-	switch value = strings.ToUpper(value); value {
+	value = strings.ToUpper(value)
+	switch value {
 	case "1", "TRUE":
 		return "ON"
 	case "0", "FALSE":

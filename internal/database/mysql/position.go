@@ -10,85 +10,42 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"murakumo/internal/database"
 )
 
-// history returns how far the data of a running server go, and the way there.
-func (s *Server) history(ctx context.Context, c *session, writable bool) (h database.History, err error) {
-	var row []string
-	if c.maria {
-		if row, err = c.row(ctx, "SELECT @@gtid_binlog_pos, @@gtid_binlog_state"); err == nil {
-			h.GTIDSet = row[1]
-		}
-	} else if h.GTIDSet, err = c.setOfMySQL(ctx, writable); err == nil {
-		h.Offset, err = placeOfMySQL(h.GTIDSet)
-	}
-	if err != nil {
-		return h, err
-	}
-	_, rows, err := c.query(ctx, "SELECT timeline, place, host FROM murakumo.promotion ORDER BY timeline")
-	if err != nil && !isError(err, noTable, noDatabase) {
-		return h, err
-	}
-	if writable {
-		rows = s.keepPromotions(rows)
-	}
-	h.Timeline = 1
-	for _, row := range rows {
-		timeline, err := strconv.ParseUint(row[0], 10, 64)
-		place, err2 := strconv.ParseUint(row[1], 10, 64)
-		if err != nil || err2 != nil {
-			return h, errors.New("the table murakumo.promotion has a row without numbers")
-		}
-		if timeline > h.Timeline {
-			h.Forks = append(h.Forks, database.Position{Timeline: h.Timeline, Offset: place})
-			h.Timeline = timeline
-		}
-	}
-	own := "" // the number of this server, if another one is the primary
-	if len(rows) > 0 && rows[len(rows)-1][2] != s.Self.String() {
-		server, err := c.row(ctx, c.either("SELECT @@global.server_id, if(@@global.gtid_domain_id = 0, @@global.server_id, '')", "SELECT @@global.server_uuid, ''"))
-		if err != nil {
-			return h, err
-		}
-		h.OwnServerID, own = server[0], server[1]
-	}
-	if !c.maria {
-		return h, nil
-	}
-	h.Offset, err = placeOfMariaDB(row[0], row[1], own)
-	return h, err
-}
+// This file has GTIDs and binary log coordinates, and turns GTIDs into offsets.
 
-// owners finds the threads in gtid_owned, which has the form "uuid:7#12:8#13".
-var owners = regexp.MustCompile(`#\d+`)
+// ownerThreads matches the thread IDs in gtid_owned, which has the form "uuid:7#12:8#13".
+var ownerThreads = regexp.MustCompile(`#\d+`)
 
-// setOfMySQL returns the transactions of a server. A primary also has those that wait to be confirmed: replicas can have them already.
-func (c *session) setOfMySQL(ctx context.Context, writable bool) (string, error) {
+// gtidSetOfMySQL returns the GTID set of a MySQL server. For a primary, it includes commits that
+// wait for an acknowledgement: replicas can have them already.
+func (c *session) gtidSetOfMySQL(ctx context.Context, writable bool) (string, error) {
 	waiting := ""
-	if writable { // first, because each one moves from here to gtid_executed
+	if writable { // first, because each GTID moves from here to gtid_executed
 		row, err := c.row(ctx, "SELECT @@global.gtid_owned")
 		if err != nil {
 			return "", err
 		}
-		waiting = owners.ReplaceAllString(row[0], "")
+		waiting = ownerThreads.ReplaceAllString(row[0], "")
 	}
-	row, err := c.row(ctx, "SELECT gtid_subtract(concat(@@global.gtid_executed, ',', ?), '')", waiting) // the server joins the ranges
+	// The server joins the ranges.
+	row, err := c.row(ctx, "SELECT gtid_subtract(concat(@@global.gtid_executed, ',', ?), '')", waiting)
 	if err != nil {
 		return "", err
 	}
 	return strings.Join(strings.Fields(row[0]), ""), nil
 }
 
-// gtid is a transaction of MariaDB. All servers count the transactions of a domain together.
+// gtid identifies a MariaDB transaction. All servers share one sequence for each domain.
 type gtid struct{ domain, server, number uint64 }
 
 func (g gtid) String() string { return fmt.Sprintf("%d-%d-%d", g.domain, g.server, g.number) }
 
+// parseGTIDs parses a comma-separated list of MariaDB GTIDs.
 func parseGTIDs(text string) (all []gtid, err error) {
 	for word := range strings.SplitSeq(text, ",") {
-		if word = strings.TrimSpace(word); word == "" {
+		word = strings.TrimSpace(word)
+		if word == "" {
 			continue
 		}
 		var g gtid
@@ -100,27 +57,31 @@ func parseGTIDs(text string) (all []gtid, err error) {
 	return all, nil
 }
 
-// logged returns the last transaction of each server and domain in the binary log of MariaDB.
-func (c *session) logged(ctx context.Context) ([]gtid, error) {
+// binlogState returns the last transaction of each server and domain in MariaDB's binary log.
+func (c *session) binlogState(ctx context.Context) ([]gtid, error) {
 	return c.gtids(ctx, "SELECT @@global.gtid_binlog_state")
 }
 
+// gtids returns the MariaDB GTIDs that a query selects.
 func (c *session) gtids(ctx context.Context, query template) ([]gtid, error) {
 	text, err := c.value(ctx, query)
 	all, err2 := parseGTIDs(text)
 	return all, errors.Join(err, err2)
 }
 
-// covers reports whether a state, which has the last transaction of each server, contains one.
+// covers reports whether a state, which has the last transaction of each server, contains g.
 func covers(state []gtid, g gtid) bool {
-	return slices.ContainsFunc(state, func(p gtid) bool { return p.domain == g.domain && p.server == g.server && p.number >= g.number })
+	return slices.ContainsFunc(state, func(p gtid) bool {
+		return p.domain == g.domain && p.server == g.server && p.number >= g.number
+	})
 }
 
-// placeOfMariaDB returns how many transactions lead to a position, which has the last one of each domain. Those that somebody has
-// written on a replica do not count: its data would look newer than those with confirmed transactions. own is the number of such a
-// server, "" for a primary, and state has the last transaction of each server. Each promotion writes to domain 0, so the last
-// transaction there is that of a primary. In others, it can be of any time.
-func placeOfMariaDB(position, state, own string) (n uint64, err error) {
+// offsetOfMariaDB returns how many transactions lead to a position, which has the last GTID of each
+// domain. Writes on a replica do not count: its data would seem newer than data with confirmed
+// transactions. own is the server ID of a replica, "" for a primary, and state has the last GTID of
+// each server. Each promotion writes to domain 0, so the last transaction there comes from a
+// primary. In other domains, it can be of any age.
+func offsetOfMariaDB(position, state, own string) (n uint64, err error) {
 	last, err := parseGTIDs(position)
 	all, err2 := parseGTIDs(state)
 	for _, g := range last {
@@ -137,11 +98,13 @@ func placeOfMariaDB(position, state, own string) (n uint64, err error) {
 	return n, errors.Join(err, err2)
 }
 
-// placeOfMySQL counts the transactions of a set such as "uuid:1-7:9,uuid:1-3", also with tags between the numbers.
-func placeOfMySQL(set string) (n uint64, err error) {
+// offsetOfMySQL counts the transactions of a GTID set such as "uuid:1-7:9,uuid:1-3". The set may
+// have tags between the numbers.
+func offsetOfMySQL(set string) (n uint64, err error) {
 	for server := range strings.SplitSeq(set, ",") {
 		for i, numbers := range strings.Split(server, ":") {
-			if i == 0 || numbers == "" || numbers[0] < '0' || numbers[0] > '9' {
+			isInterval := numbers != "" && numbers[0] >= '0' && numbers[0] <= '9'
+			if i == 0 || !isInterval {
 				continue
 			}
 			first, last, ranged := strings.Cut(numbers, "-")
@@ -159,70 +122,79 @@ func placeOfMySQL(set string) (n uint64, err error) {
 	return n, nil
 }
 
-// stateAfterCopy returns the state of MariaDB's log for a copy that goes up to a position. In a state, the last
-// transaction of each domain comes last.
+// stateAfterCopy returns MariaDB's gtid_binlog_state for a copy that reaches a position. In a
+// state, the last transaction of each domain comes last.
 func stateAfterCopy(primary, position string) (string, error) {
 	state, err := parseGTIDs(primary)
 	last, err2 := parseGTIDs(position)
 	type origin struct{ domain, server uint64 }
 	newest := map[origin]gtid{}
 	for _, g := range slices.Concat(state, last) {
-		newest[origin{g.domain, g.server}] = g
+		newest[origin{domain: g.domain, server: g.server}] = g
 	}
 	for _, g := range last {
-		delete(newest, origin{g.domain, g.server})
+		delete(newest, origin{domain: g.domain, server: g.server})
 	}
+	earlier := slices.SortedFunc(maps.Values(newest), func(a, b gtid) int {
+		return strings.Compare(a.String(), b.String())
+	})
 	var words []string
-	for _, g := range append(slices.SortedFunc(maps.Values(newest), func(a, b gtid) int { return strings.Compare(a.String(), b.String()) }), last...) {
+	for _, g := range append(earlier, last...) {
 		words = append(words, g.String())
 	}
 	return strings.Join(words, ","), errors.Join(err, err2)
 }
 
-// place is one in the log of a server.
-type place struct {
+// coordinates are a file of a binary log or relay log, and a byte offset in it.
+type coordinates struct {
 	file string
 	at   uint64
 }
 
-func (p place) String() string { return fmt.Sprintf("%s:%d", p.file, p.at) }
+func (p coordinates) String() string { return fmt.Sprintf("%s:%d", p.file, p.at) }
 
-func parsePlace(text string) place {
+// parseCoordinates parses "file:offset".
+func parseCoordinates(text string) coordinates {
 	file, at, _ := strings.Cut(text, ":")
-	return place{file, number(at)}
+	return coordinates{file: file, at: number(at)}
 }
 
-// compare orders places. The number in the name of a file can get one more digit.
-func (p place) compare(q place) int {
-	return cmp.Or(cmp.Compare(len(p.file), len(q.file)), cmp.Compare(p.file, q.file), cmp.Compare(p.at, q.at))
+// compare orders coordinates. The number in a file name can grow by a digit.
+func (p coordinates) compare(q coordinates) int {
+	return cmp.Or(
+		cmp.Compare(len(p.file), len(q.file)),
+		cmp.Compare(p.file, q.file),
+		cmp.Compare(p.at, q.at),
+	)
 }
 
-// ordinal returns a number that grows with the place. No file of the log reaches a terabyte.
-func (p place) ordinal() uint64 {
+// ordinal returns a number that grows with the coordinates. No log file reaches a terabyte.
+func (p coordinates) ordinal() uint64 {
 	return number(p.file[strings.LastIndexByte(p.file, '.')+1:])<<40 + p.at
 }
 
-// endOfLog returns where the log had its last committed transaction. In MariaDB, SHOW MASTER STATUS hangs while commits wait for a
-// replica.
-func (c *session) endOfLog(ctx context.Context) (place, error) {
+// endOfLog returns the coordinates after the last committed transaction. In MariaDB, SHOW MASTER
+// STATUS hangs while commits wait for a replica.
+func (c *session) endOfLog(ctx context.Context) (coordinates, error) {
 	if c.maria {
-		_, rows, err := c.query(ctx, "SHOW GLOBAL STATUS LIKE 'Binlog_snapshot_%'") // file and position, in this order
+		// The rows are the file and the position, in this order.
+		_, rows, err := c.query(ctx, "SHOW GLOBAL STATUS LIKE 'Binlog_snapshot_%'")
 		if err != nil || len(rows) < 2 {
-			return place{}, errors.Join(errors.New("MariaDB does not report the end of its log"), err)
+			return coordinates{}, errors.Join(errors.New("MariaDB does not report the end of its log"), err)
 		}
-		return parsePlace(rows[0][1] + ":" + rows[1][1]), nil
+		return parseCoordinates(rows[0][1] + ":" + rows[1][1]), nil
 	}
 	_, row, err := c.logStatus(ctx)
 	if err != nil {
-		return place{}, err
+		return coordinates{}, err
 	}
-	return parsePlace(row[0] + ":" + row[1]), nil
+	return parseCoordinates(row[0] + ":" + row[1]), nil
 }
 
 // errNoLog is the error of a server that runs without a binary log.
 var errNoLog = errors.New("the server has no binary log")
 
-// logStatus returns what a server says about its binary log, with the names of the columns.
+// logStatus returns the status row of the binary log, with the column names.
 func (c *session) logStatus(ctx context.Context) (names, row []string, err error) {
 	names, rows, err := c.query(ctx, "SHOW BINARY LOG STATUS")
 	if isError(err, syntaxError) { // MySQL 8.0 and MariaDB
@@ -235,38 +207,4 @@ func (c *session) logStatus(ctx context.Context) (names, row []string, err error
 		return nil, nil, err
 	}
 	return names, rows[0], nil
-}
-
-// lacking returns the transactions of this host that a primary lacks, "" if there are none. MariaDB names the last one of each domain.
-// primary returns the set of the primary. It is asked last, because a replica can receive more meanwhile.
-func (c *session) lacking(ctx context.Context, primary func() (string, error)) (string, error) {
-	row, err := c.row(ctx, c.either("SELECT @@global.gtid_binlog_pos", "SELECT @@global.gtid_executed"))
-	if err != nil {
-		return "", err
-	}
-	set, err := primary()
-	if err != nil {
-		return "", err
-	}
-	if !c.maria {
-		if row, err = c.row(ctx, "SELECT gtid_subtract(?, ?)", row[0], set); err != nil {
-			return "", err
-		}
-		return strings.Join(strings.Fields(row[0]), ""), nil
-	}
-	own, err := parseGTIDs(row[0])
-	there, err2 := parseGTIDs(set)
-	return listOf(slices.DeleteFunc(own, func(g gtid) bool { return covers(there, g) })), errors.Join(err, err2)
-}
-
-// isOlder reports whether a source has transactions that this server of MariaDB has written, and no longer has: its data or its log were set back. It would
-// skip them, because they have its own number, and look as if it had everything. MySQL gets them, see requirements.
-func (c *session) isOlder(ctx context.Context, source database.Source) (bool, error) {
-	if !c.maria {
-		return false, nil
-	}
-	self, err := c.value(ctx, "SELECT @@global.server_id")
-	state, err2 := c.logged(ctx)
-	there, err3 := parseGTIDs(source.GTIDSet)
-	return slices.ContainsFunc(there, func(g gtid) bool { return g.server == number(self) && !covers(state, g) }), errors.Join(err, err2, err3)
 }

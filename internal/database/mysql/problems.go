@@ -40,7 +40,7 @@ var (
 		Reason: "connection {connection} of the user {user} on {client} has locked all tables, for {seconds} s at least",
 		Remedy: "It may be a backup that still runs. If it was forgotten, run there as an administrator: KILL {connection}",
 	})
-	// Nobody sees the end of this fault: an operator may want an event to stay disabled.
+	// The daemon cannot see this fault end: an operator may want an event to stay disabled.
 	eventsStopped = database.Define[database.Chore](problem.Row{
 		Code: "mysql-events", Severity: problem.Warning, Lasts: time.Hour,
 		Title: "scheduled events of {alias} were not enabled when {host} took over", Reason: "{error}",
@@ -61,13 +61,23 @@ type (
 func Review(alias string, h database.Host) []problem.Problem {
 	var all database.List
 	if l := h.Examined.Locked; l != nil {
-		all.Add(true, tablesLocked.With(lockHolder{alias, l.Connection, l.User, l.Client, l.Seconds}))
+		all.Add(true, tablesLocked.With(lockHolder{
+			Alias:      alias,
+			Connection: l.Connection,
+			User:       l.User,
+			Client:     l.Client,
+			Seconds:    l.Seconds,
+		}))
 	}
 	for _, u := range h.Examined.Unsafe {
 		wrong := wrongValue{Alias: alias, Setting: u.Text}
-		switch i := slices.IndexFunc(requirements, func(r requirement) bool { return r.kept == byOperator && string(r.mySQL) == u.Name }); {
+		i := slices.IndexFunc(requirements, func(r requirement) bool {
+			return r.enforced == byOperator && string(r.mySQL) == u.Name
+		})
+		switch {
 		case i >= 0:
-			wrong.Reason, wrong.Value = requirements[i].reason, string(requirements[i].value)
+			wrong.Reason = requirements[i].reason
+			wrong.Value = string(requirements[i].value)
 			all.Add(true, unsafeSetting.With(wrong))
 		case strings.HasPrefix(u.Name, "rpl_semi_sync_"):
 			all.Add(true, foreignReplica.With(wrong))
@@ -83,17 +93,9 @@ func Review(alias string, h database.Host) []problem.Problem {
 	return all
 }
 
-// Problems returns the chores that fail.
-func (s *Server) Problems(primary bool) []problem.Problem {
-	if !primary {
-		return s.raised.Problems()
-	}
-	return append(s.raised.Problems(), s.ofPrimary.Problems()...)
-}
+const removeMarkerTask = "remove murakumo.lacks from the data"
 
-const removeLacks = "remove murakumo.lacks from the data"
-
-// chore returns the problem that a task of the daemon fails.
-func (s *Server) chore(task string, err error) problem.Problem {
-	return database.Undone.With(database.Chore{Alias: s.Alias, Task: task, Error: err})
+// choreProblem returns the problem that a task of the daemon fails.
+func choreProblem(alias, task string, err error) problem.Problem {
+	return database.Undone.With(database.Chore{Alias: alias, Task: task, Error: err})
 }

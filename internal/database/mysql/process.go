@@ -2,36 +2,55 @@ package mysql
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
-	"murakumo/internal/lib/textfile"
 )
 
-// process returns the process of the server.
-func (s *Server) process() (pid int, running bool) {
-	if pid := int(s.pid.Load()); pid != 0 && s.files.Owns(pid) {
+// process finds, starts and stops the server's process.
+type process struct {
+	opts       *Options
+	dir        *datadir.Dir
+	install    *installation
+	tasks      *tasks
+	binlog     *binlog
+	optionFile *optionFile
+
+	pid atomic.Int64 // where the server was last found
+
+	// Only calls that start or configure the server use these two. They have no lock.
+	errorLog  string // as the running server reported it; "" if it is off or unknown
+	lastStart service.Start
+}
+
+// find returns the server's process ID.
+func (p *process) find() (pid int, running bool) {
+	if pid := int(p.pid.Load()); pid != 0 && p.dir.Owns(pid) {
 		return pid, true
 	}
-	pids := s.files.Processes()
+	pids := p.dir.Processes()
 	if len(pids) == 0 {
 		return 0, false
 	}
-	s.pid.Store(int64(pids[0]))
+	p.pid.Store(int64(pids[0]))
 	return pids[0], true
 }
 
-// run returns the process of the server with the time of its start, "" if it does not run. No two runs have the same one.
-func (s *Server) run() string {
-	pid, running := s.process()
+// runID returns the server's process ID with its start time, or "" if it does not run. No two runs
+// have the same ID.
+func (p *process) runID() string {
+	pid, running := p.find()
 	state, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	after := string(state[bytes.LastIndexByte(state, ')')+1:]) // the name of the program comes before
 	if words := strings.Fields(after); running && err == nil && len(words) > 19 {
@@ -40,54 +59,93 @@ func (s *Server) run() string {
 	return ""
 }
 
-// Kill ends the server at once. It must not end by itself: commits that still wait for a replica would be confirmed.
-func (s *Server) Kill() error { return s.files.Kill(0) }
+// kill ends the server at once. A clean shutdown would confirm commits that still wait for a replica.
+func (p *process) kill() error { return p.dir.Kill(0) }
 
-// start starts the server as a replica that follows nobody.
-func (s *Server) start(ctx context.Context) error {
-	if err := s.Kill(); err != nil {
+// start starts the server as a replica without a source.
+func (p *process) start(ctx context.Context) error {
+	if err := p.kill(); err != nil {
 		return err
 	}
-	if err := s.claim(); err != nil {
+	if err := p.optionFile.write(); err != nil {
 		return err
 	}
-	if why := s.missingLog(); why != "" && !datadir.Exists(s.logElsewhere()+".index") { // mostly, the server cannot write there
-		return wrongLog(why)
+	// Without the index, the server usually cannot write to the log's directory either.
+	if why := p.binlog.missingReason(); why != "" && !datadir.Exists(p.binlog.externalPath()+".index") {
+		return wrongLogError(why)
 	}
-	return s.service().Start(ctx, &s.background)
+	return p.service().Start(ctx, &p.tasks.group)
+}
+
+// configure applies the settings of the option file to a server that was started before the file
+// was written.
+func (p *process) configure(ctx context.Context, c *session) error {
+	p.errorLog = cmp.Or(p.queryErrorLog(ctx, c), p.errorLog)
+	type plugin struct{ name, library template }
+	plugins := []plugin{
+		{name: "rpl_semi_sync_source", library: "semisync_source.so"},
+		{name: "rpl_semi_sync_replica", library: "semisync_replica.so"},
+		{name: "clone", library: "mysql_clone.so"},
+	}
+	if c.maria {
+		plugins = []plugin{{name: "metadata_lock_info", library: "metadata_lock_info.so"}}
+	}
+	for _, plugin := range plugins {
+		row, err := c.row(ctx, "SELECT count(*) FROM information_schema.plugins WHERE plugin_name = '"+plugin.name+"'")
+		if err == nil && row[0] == "0" {
+			err = c.exec(ctx, "INSTALL PLUGIN "+plugin.name+" SONAME '"+plugin.library+"'")
+		}
+		if err != nil && !c.maria { // MariaDB works without it, see killLockHolders
+			return err
+		}
+	}
+	if err := c.applyRequired(ctx, atOnce); err != nil {
+		return err
+	}
+	return c.exec(ctx, "SET GLOBAL rpl_semi_sync_replica_enabled = 0", "SET GLOBAL replica_net_timeout = 4")
 }
 
 // service describes the server as this host runs it.
-func (s *Server) service() service.Service {
-	log := []string{s.errors}
-	if s.errors == "" { // this daemon has not seen it run
-		log = []string{s.startupLog()}
-		if s.home.errors != "" {
-			log = append(log, s.home.errors)
+func (p *process) service() service.Service {
+	log := []string{p.errorLog}
+	if p.errorLog == "" { // this daemon has not seen it run
+		log = []string{p.startupLog()}
+		if p.install.errorLog != "" {
+			log = append(log, p.install.errorLog)
 		}
 	}
-	return service.Service{Name: s.home.brand(), Unit: s.unit(), Command: s.starter, Process: s.process, Log: func() []string { return log }, Explain: s.lastError, Owner: s.home.owner, Last: &s.started}
+	return service.Service{
+		Name:    p.install.productName(),
+		Unit:    p.unit(),
+		Command: p.startCommand,
+		Process: p.find,
+		Log:     func() []string { return log },
+		Explain: p.explainFailedStart,
+		Owner:   p.install.owner,
+		Last:    &p.lastStart,
+	}
 }
 
-// starter returns the command that starts the server without systemd.
-func (s *Server) starter(ctx context.Context) *exec.Cmd {
-	return s.inBackground(ctx, s.home.command(ctx, s.home.program).Args)
+// startCommand returns the command that starts the server without systemd.
+func (p *process) startCommand(ctx context.Context) *exec.Cmd {
+	return p.detachedCommand(ctx, p.install.command(ctx, p.install.program).Args)
 }
 
-// inBackground returns a command that starts a server and ends at once, so the server is no child of this daemon. It begins in the data folder, where Kill
-// finds it.
-func (s *Server) inBackground(ctx context.Context, server []string) *exec.Cmd {
-	cmd := s.home.owner.Command(ctx, "/bin/sh", append([]string{"-c", `log=$1; shift; "$@" </dev/null >>"$log" 2>&1 &`, "sh", s.startupLog()}, server...)...)
-	cmd.Dir = s.DataDir
+// detachedCommand returns a command that starts a server and exits at once, so the server is no
+// child of this daemon. The server starts in the data directory, where kill finds it.
+func (p *process) detachedCommand(ctx context.Context, server []string) *exec.Cmd {
+	shell := []string{"-c", `log=$1; shift; "$@" </dev/null >>"$log" 2>&1 &`, "sh", p.startupLog()}
+	cmd := p.install.owner.Command(ctx, "/bin/sh", append(shell, server...)...)
+	cmd.Dir = p.opts.DataDir
 	return cmd
 }
 
 // unit returns the systemd unit of the server.
-func (s *Server) unit() string {
-	if s.Unit != "" {
-		return s.Unit
+func (p *process) unit() string {
+	if p.opts.Unit != "" {
+		return p.opts.Unit
 	}
-	if s.home.maria {
+	if p.install.maria {
 		return "mariadb"
 	}
 	for _, dir := range []string{"/etc", "/usr/lib"} { // systemctl could hang
@@ -98,34 +156,46 @@ func (s *Server) unit() string {
 	return "mysql"
 }
 
-// maxNote limits the small files that the daemon and mariadb-backup keep with the data.
-const maxNote = 64 << 10
-
-// readNote reads such a file as the owner of the data.
-func (s *Server) readNote(file string) (text []byte, err error) {
-	err = s.files.Owner.Do(func() (err error) { text, _, err = textfile.Read(file, maxNote); return err })
-	return text, err
-}
-
-// systemFile has the identity of the data. Copies get the same one.
-func (s *Server) systemFile() string { return filepath.Join(s.DataDir, "murakumo.system") }
-
-// system returns the identity of the data. Before anybody has chosen them, it is made of when and where they were created.
-func (s *Server) system() string {
-	if b, err := s.readNote(s.systemFile()); err == nil {
-		return strings.TrimSpace(string(b))
-	}
-	var x unix.Statx_t
-	if err := unix.Statx(unix.AT_FDCWD, filepath.Join(s.DataDir, "mysql"), 0, unix.STATX_INO|unix.STATX_BTIME, &x); err != nil {
-		return ""
-	}
-	return fmt.Sprintf("%x-%x%08x", x.Ino, x.Btime.Sec, x.Btime.Nsec)
-}
-
-// keepSystem writes the identity down.
-func (s *Server) keepSystem(system string) error {
-	if datadir.Exists(s.systemFile()) {
+// stopUnit stops systemd from restarting the server.
+func (p *process) stopUnit(ctx context.Context) error {
+	if !service.HasSystemd() {
 		return nil
 	}
-	return s.files.Write(s.systemFile(), system+"\n")
+	_, err := service.Output(exec.CommandContext(ctx, "systemctl", "stop", p.unit()))
+	return err
+}
+
+// restartDue returns why the server needs a restart, or "". The server reads its option files only
+// when it starts, and does not report what it has read. So each file that is newer than the process
+// counts.
+func (p *process) restartDue() (string, error) {
+	pid, ticks, running := strings.Cut(p.runID(), "-")
+	var now unix.Timespec
+	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &now); err != nil || !running {
+		return "", err
+	}
+	started := time.Now().Add(time.Duration(number(ticks)+1)*tick - time.Duration(now.Nano()))
+	changed := slices.DeleteFunc(p.install.readOptions().files, func(file string) bool {
+		var x unix.Stat_t // tools can set the time of the content, but not the inode's
+		return file == p.install.optionFile || unix.Stat(file, &x) != nil || !time.Unix(x.Ctim.Unix()).After(started)
+	})
+	return service.Due(int(number(pid)), changed), nil
+}
+
+// tick is the unit in which Linux reports the start time of a process.
+const tick = 10 * time.Millisecond
+
+// shutdown stops the server cleanly, and waits until it has exited.
+func (p *process) shutdown(ctx context.Context) error {
+	pid, running := p.find()
+	if !running {
+		return nil
+	}
+	if err := unix.Kill(pid, unix.SIGTERM); err != nil {
+		return fmt.Errorf("stop %s: %w", p.install.productName(), err)
+	}
+	return service.Until(ctx, p.install.productName()+" stops", func() (bool, error) {
+		_, running := p.find()
+		return !running, nil
+	})
 }

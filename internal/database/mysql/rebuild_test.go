@@ -22,7 +22,7 @@ func TestRebuildRefused(t *testing.T) {
 		t.Errorf("nothing speaks against a copy, and got %v", err)
 	}
 	two.Stop()
-	run, options := s.run(), filepath.Dir(s.home.options)
+	run, options := s.process.runID(), filepath.Dir(s.install.optionFile)
 	if err := errors.Join(os.Chown(options, 0, 1), os.Chmod(options, 0o770)); err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func TestRebuildRefused(t *testing.T) {
 	if _, _, err := s.Repair(t.Context(), database.Source{Host: from.Host, PositionReport: database.PositionReport{SystemID: "other", ConnInfo: from.ConnInfo}}); err == nil {
 		t.Error("the repair has succeeded")
 	}
-	if kept := s.files.Earlier(); s.run() != run || len(kept) > 0 {
+	if kept := s.dir.Earlier(); s.process.runID() != run || len(kept) > 0 {
 		t.Errorf("the replica has lost its data: %v", kept)
 	}
 }

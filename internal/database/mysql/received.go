@@ -2,44 +2,54 @@ package mysql
 
 import "sync"
 
-// received is up to where a replica had received the log of its source. CHANGE MASTER and RESET SLAVE delete what was not applied, and a replica has
-// perhaps confirmed it.
-type received struct {
-	mu          sync.Mutex // guards what follows
-	run, source string     // of which server, and with which account
-	at          place
-	applied     bool // all of it
-	lost        bool
-	older       bool // see errOlder
+// receiveTracker remembers how far a replica has received the binary log of its source, to detect a
+// lost relay log. CHANGE MASTER and RESET SLAVE delete transactions that were not applied, and the
+// replica may have acknowledged them.
+type receiveTracker struct {
+	mu         sync.Mutex  // guards all fields
+	run        string      // the server's run to which at belongs
+	account    string      // the replication account to which at belongs
+	at         coordinates // the highest coordinates received
+	applied    bool        // everything up to at was applied
+	lost       bool        // the replica went back behind at before it had applied everything
+	rolledBack bool        // see errRolledBack
 }
 
-// compare notes how far a replica is, and reports whether it has lost something. While it follows by GTID, it has confirmed nothing.
-func (x *received) compare(run string, r replication) (lost bool) {
+// observe records how far a replica is, and reports whether it has lost transactions. While a
+// replica follows by GTID, it has acknowledged nothing.
+func (x *receiveTracker) observe(run string, r replicaStatus) (lost bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if r == nil || r.byGTID() {
-		return x.lost || x.older
+		return x.lost || x.rolledBack
 	}
 	at := r.received()
-	if !x.lost && (x.run != run || x.source != r["Source_User"]) { // after a crash, it receives some of it again
-		x.run, x.source, x.at = run, r["Source_User"], at
+	// After a crash, the replica receives some transactions again.
+	if !x.lost && (x.run != run || x.account != r["Source_User"]) {
+		x.run = run
+		x.account = r["Source_User"]
+		x.at = at
 	}
-	if x.lost = at.compare(x.at) < 0 && !x.applied; !x.lost {
-		x.at, x.applied = at, r.applied() == at
+	x.lost = at.compare(x.at) < 0 && !x.applied
+	if !x.lost {
+		x.at = at
+		x.applied = r.applied() == at
 	}
-	return x.lost || x.older
+	return x.lost || x.rolledBack
 }
 
-// noteOlder notes that the data have gone back, perhaps together with the mark.
-func (x *received) noteOlder() {
+// markRolledBack records that the data have gone back in time, perhaps together with the watermark.
+func (x *receiveTracker) markRolledBack() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.older = true
+	x.rolledBack = true
 }
 
-// forget deletes what was noted, when the server has everything that a primary had, or becomes one.
-func (x *received) forget() {
+// forget clears the record, when the server has caught up with a primary or becomes the primary.
+func (x *receiveTracker) forget() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.run, x.lost, x.older = "", false, false
+	x.run = ""
+	x.lost = false
+	x.rolledBack = false
 }

@@ -11,7 +11,7 @@ import (
 func TestResetLog(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	one, two := c.Hosts[0], c.Hosts[1]
-	if !one.Server.(testServer).home.maria {
+	if !one.Server.(testServer).install.maria {
 		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does") // RESET MASTER has other effects in MySQL
 	}
 	c.Take(0)
@@ -27,7 +27,7 @@ func TestResetLog(t *testing.T) {
 	c.Take(1)
 	c.Settled(1)
 	rows = append(rows, two.Confirmed(200, 5)...)
-	if kept := one.Server.(testServer).files.Earlier(); len(kept) != 1 {
+	if kept := one.Server.(testServer).dir.Earlier(); len(kept) != 1 {
 		t.Errorf("the replica has copied the data more than once: %v", kept)
 	}
 	c.Take(0)

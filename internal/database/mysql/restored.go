@@ -4,39 +4,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
-	"slices"
-
-	"murakumo/internal/database/datadir"
 )
 
-// This file recognises a restored backup. The daemon must neither replace it nor follow with it, because an operator has just restored it.
-
-// isRestored reports whether the data are a backup that nobody has chosen. All data of a database have its identity in a file, and no
-// backup program copies that. It copies the schema murakumo, or leaves a file or a folder of its own.
-func (s *Server) isRestored() bool {
-	return !datadir.Exists(s.systemFile()) && slices.ContainsFunc([]string{"murakumo", "mariadb_backup_info", "xtrabackup_info", "#clone"}, func(name string) bool {
-		return datadir.Exists(filepath.Join(s.DataDir, name))
-	})
-}
-
-// Choose makes a restored backup the data of the database, for an operator. system identifies these; "": nobody has chosen any before.
+// Choose adopts a restored backup as the data of the database, for an operator. system is the
+// database's system ID, or "" if it has none yet.
 func (s *Server) Choose(ctx context.Context, system string) error {
-	if !s.isRestored() {
+	if !s.identity.isRestored() {
 		return nil
 	}
-	if _, running := s.process(); !running {
-		return fmt.Errorf("the restored backup does not run: start %s, look at the data, and run this command again", s.home.brand())
+	if _, running := s.process.find(); !running {
+		return fmt.Errorf("the restored backup does not run: start %s, look at the data, and run this command again",
+			s.install.productName())
 	}
-	if err := s.Ready(ctx); err != nil { // it may have no log yet
+	if err := s.examiner.ready(ctx); err != nil { // it may have no log yet
 		return err
 	}
-	c, err := s.connect(ctx)
+	c, err := s.connector.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	if r, err := c.replication(ctx); err != nil {
+	if r, err := c.replicaStatus(ctx); err != nil {
 		return err
 	} else if r != nil { // it was made on a replica, whose relay log it lacks
 		if err := c.exec(ctx, "STOP REPLICA", "RESET REPLICA ALL"); err != nil {
@@ -44,10 +32,11 @@ func (s *Server) Choose(ctx context.Context, system string) error {
 		}
 	}
 	if system == "" {
-		system = s.system()
+		system = s.identity.systemID()
 	}
-	if err := errors.Join(s.beginCopy(ctx, c), s.files.ForgetCopy()); err != nil { // a server with an identity needs the log of its data
+	// A server with an identity needs the log of its data.
+	if err := errors.Join(s.copier.assignCopyID(ctx, c), s.dir.ForgetCopy()); err != nil {
 		return err
 	}
-	return s.keepSystem(system)
+	return s.identity.persist(system)
 }

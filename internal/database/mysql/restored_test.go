@@ -29,12 +29,12 @@ func TestRestored(t *testing.T) {
 	sql("", "CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = 1, SOURCE_USER = 'murakumo-1'") // backups are made on replicas, too
 	sql("", "START REPLICA")
 	backup := filepath.Join(s.StateDir, "backup")
-	if s.home.maria {
-		program := s.home.beside("mariadb-backup")
+	if s.install.maria {
+		program := s.install.toolPath("mariadb-backup")
 		for _, args := range [][]string{
-			{program, "--defaults-file=" + s.home.defaults, "--backup", "--socket=" + s.home.socket, "--target-dir=" + backup},
+			{program, "--defaults-file=" + s.install.defaultsFile, "--backup", "--socket=" + s.install.socket, "--target-dir=" + backup},
 			{program, "--prepare", "--target-dir=" + backup},
-			{"chown", "-R", s.home.owner.Name + ":", backup},
+			{"chown", "-R", s.install.owner.Name + ":", backup},
 		} {
 			if out, err := needs.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %v\n%s", args, err, out)
@@ -53,7 +53,7 @@ func TestRestored(t *testing.T) {
 	kill(t, s)
 	relay := filepath.Join(s.StateDir, "conf.d", "zzz.cnf") // a clone has the name of the last relay log of a replica, and not that log
 	// A copy has begun, and its primary is lost.
-	if err := s.files.MakeRoom(); err != nil {
+	if err := s.dir.MakeRoom(); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := needs.Command("sh", "-ec", `cd "$0"; mkdir .before-1; mv * .before-1; mv "$1"/* .`, s.DataDir, backup).CombinedOutput(); err != nil {

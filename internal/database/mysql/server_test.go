@@ -50,7 +50,7 @@ type testServer struct{ *Server }
 
 // SQL runs a statement as a client does.
 func (s testServer) SQL(ctx context.Context, statement string) ([]string, error) {
-	c, err := s.connect(ctx)
+	c, err := s.connector.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -119,12 +119,12 @@ innodb_buffer_pool_size = 32M
 			t.Fatal(err)
 		}
 	}
-	if s.home, err = examineHome(t.Context(), data, program, options); err != nil {
+	if *s.install, err = inspectInstallation(t.Context(), data, program, options); err != nil {
 		t.Fatal(err)
 	}
-	s.files.Owner = s.home.owner
+	s.dir.Owner = s.install.owner
 	if p.First {
-		install, _ := newData.LoadOrStore(program, sync.OnceValues(s.install))
+		install, _ := newData.LoadOrStore(program, sync.OnceValues(s.installData))
 		installed, err := install.(func() (string, error))()
 		if err != nil {
 			t.Fatal(err)
@@ -137,22 +137,22 @@ innodb_buffer_pool_size = 32M
 	return testServer{s}
 }
 
-// newData has the first call of install for each program.
+// newData has the first call of installData for each program.
 var newData sync.Map
 
-// install makes the data of a new server, and returns their folder. All tests begin with a copy.
-func (s *Server) install() (string, error) {
-	install := s.initialize
-	if s.home.maria {
+// installData makes the data of a new server, and returns their directory. All tests begin with a copy.
+func (s *Server) installData() (string, error) {
+	install := s.copier.initialize
+	if s.install.maria {
 		install = func(ctx context.Context) error {
-			_, err := service.Output(s.home.command(ctx, "/usr/bin/mariadb-install-db", "--auth-root-authentication-method=socket", "--skip-test-db"))
+			_, err := service.Output(s.install.command(ctx, "/usr/bin/mariadb-install-db", "--auth-root-authentication-method=socket", "--skip-test-db"))
 			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
-	installed := filepath.Join(os.TempDir(), "new-"+s.home.brand())
-	return installed, errors.Join(install(ctx), os.Rename(s.DataDir, installed), os.Mkdir(s.DataDir, 0o700), s.files.Owner.Own(s.DataDir))
+	installed := filepath.Join(os.TempDir(), "new-"+s.install.productName())
+	return installed, errors.Join(install(ctx), os.Rename(s.DataDir, installed), os.Mkdir(s.DataDir, 0o700), s.dir.Owner.Own(s.DataDir))
 }
 
 // pem returns a file with a certificate and its key.
@@ -174,7 +174,7 @@ func (s *Server) pem(t *testing.T, dir string) string {
 // begin starts the server as systemd does, without the daemon.
 func (s testServer) begin(t *testing.T) {
 	t.Helper()
-	server := s.home.command(context.Background(), s.home.program)
+	server := s.install.command(context.Background(), s.install.program)
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +190,7 @@ func (s testServer) begin(t *testing.T) {
 // backup locks the server as a client does that copies its files, until somebody ends the connection.
 func (s testServer) backup(t *testing.T) {
 	t.Helper()
-	c, err := s.dial(t.Context(), "unix", s.home.socket, "root", "", (&net.Dialer{}).DialContext)
+	c, err := s.connector.dial(t.Context(), "unix", s.install.socket, "root", "", (&net.Dialer{}).DialContext)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -202,12 +202,12 @@ func (s testServer) backup(t *testing.T) {
 
 // encrypted reports whether the replica encrypts what it receives.
 func (s testServer) encrypted(t *testing.T) (bool, error) {
-	c, err := s.connect(t.Context())
+	c, err := s.connector.connect(t.Context())
 	if err != nil {
 		return false, err
 	}
 	defer c.close()
-	r, err := c.replication(t.Context())
+	r, err := c.replicaStatus(t.Context())
 	return r["Source_SSL_Allowed"] == "Yes", err
 }
 
@@ -277,7 +277,7 @@ func TestServersOfMySQL(t *testing.T) {
 
 // playLife plays the life of a database with three real servers.
 func playLife(t *testing.T, c *servertest.Cluster) {
-	if c.Hosts[0].Server.(testServer).home.maria { // it refuses a password that an account has had already
+	if c.Hosts[0].Server.(testServer).install.maria { // it refuses a password that an account has had already
 		c.Hosts[0].Must("INSTALL SONAME 'password_reuse_check'")
 	}
 	c.Take(0) // it adopts a server that runs
@@ -298,7 +298,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	c.Hosts[1].Stop()
 	c.Hosts[1].Must("STOP REPLICA IO_THREAD")
 	own := "SET STATEMENT gtid_domain_id = 7 FOR "
-	if !c.Hosts[1].Server.(testServer).home.maria {
+	if !c.Hosts[1].Server.(testServer).install.maria {
 		own = ""
 		c.Hosts[1].Must("SET GLOBAL super_read_only = 0")
 	}
@@ -328,7 +328,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	if extra := c.Hosts[1].Insert(300, 1); len(extra) > 0 { // it is in the log of this server, and no replica has it
 		t.Errorf("a host that is cut off has confirmed %v", extra)
 	}
-	if s := c.Hosts[1].Server.(testServer); !s.home.maria { // a replica can have it, whose acknowledgement was lost
+	if s := c.Hosts[1].Server.(testServer); !s.install.maria { // a replica can have it, whose acknowledgement was lost
 		if err := needs.Poll(func() error {
 			st, err := s.Poll(t.Context())
 			if err == nil && s.must(t, "SELECT gtid_subset("+quote(st.GTIDSet)+", @@global.gtid_executed)") == "1" {
@@ -363,7 +363,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 
 	t.Log("a planned switchover")
 	earlier := c.Hosts[2].Server.(testServer)
-	before, _ := earlier.process()
+	before, _ := earlier.process.find()
 	c.Hosts[2].Driver.Leave(database.Leave{Planned: true})
 	if err := <-c.Hosts[2].Ended; err != nil {
 		t.Error(err)
@@ -375,7 +375,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	if waits, err := c.Hosts[2].SQL("SELECT @@global.rpl_semi_sync_source_enabled"); err != nil || waits != "0" {
 		t.Errorf("the earlier primary applies nothing until it has replicas of its own: %s, %v", waits, err)
 	}
-	if after, _ := earlier.process(); after != before {
+	if after, _ := earlier.process.find(); after != before {
 		t.Errorf("the earlier primary did not go on as a replica: its process was %d, and is %d now", before, after)
 	}
 
@@ -386,7 +386,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	if err := os.WriteFile(filter, []byte("[mysqld]\nreplicate_ignore_table = test.ticks\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	run := last.run()
+	run := last.process.runID()
 	kill(t, last)
 	leftOut := func() error {
 		s, group := c.Hosts[2].Driver.State(), c.Hosts[0].Driver.State().Lease.Topology.SyncGroups
@@ -399,12 +399,12 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 		t.Fatal(err)
 	}
 	c.Hosts[0].Confirmed(500, 1)
-	run = last.run()
+	run = last.process.runID()
 	kill(t, last)
 	if err := needs.Poll(leftOut); err != nil {
 		t.Fatal(err)
 	}
-	if !last.home.maria { // an empty server does not know the settings of a component that the data have
+	if !last.install.maria { // an empty server does not know the settings of a component that the data have
 		c.Hosts[0].Must("INSTALL COMPONENT 'file://component_validate_password'")
 		if err := os.WriteFile(filter, []byte("[mysqld]\nvalidate_password.policy = LOW\n"), 0o644); err != nil {
 			t.Fatal(err)

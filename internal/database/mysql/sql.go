@@ -12,9 +12,11 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// This file sends SQL. Only templates are translated for MariaDB, and only templates appear in errors. The values go in last.
+// This file sends SQL. Only templates are translated for MariaDB, and only templates appear in
+// errors. The values go in last.
 
-// template is SQL in the words of MySQL 8, with ? for each value. It is made of constants: the compiler refuses a string variable in its place.
+// template is SQL in the dialect of MySQL 8, with ? for each value. It is made of constants: the
+// compiler refuses a string variable in its place.
 type template string
 
 // statement is a template with its values.
@@ -23,9 +25,9 @@ type statement struct {
 	values []any
 }
 
-func (t template) with(values ...any) statement { return statement{t, values} }
+func (t template) with(values ...any) statement { return statement{template: t, values: values} }
 
-// times returns a list that has a template n times.
+// times returns a comma-separated list of n copies of the template.
 func (t template) times(n int) template {
 	return template(strings.Join(slices.Repeat([]string{string(t)}, n), ", "))
 }
@@ -33,7 +35,7 @@ func (t template) times(n int) template {
 // secret is a value that the server must not write into its logs.
 type secret string
 
-// number returns a number that the server has sent as text, 0 if it is none.
+// number parses a number that the server has sent as text. It returns 0 for any other text.
 func number(text string) uint64 {
 	n, _ := strconv.ParseUint(text, 10, 64)
 	return n
@@ -42,10 +44,12 @@ func number(text string) uint64 {
 // either returns the template for this server.
 func (c *session) either(mariaDB, mySQL template) template { return choose(c.maria, mariaDB, mySQL) }
 
-// inMariaDB has the words of MariaDB for those of MySQL 8.
+// inMariaDB translates from the dialect of MySQL 8 to the dialect of MariaDB.
 var inMariaDB = strings.NewReplacer(
 	"rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave",
-	"rpl_semi_sync_source_", "rpl_semi_sync_master_", "rpl_semi_sync_replica_", "rpl_semi_sync_slave_", "Rpl_semi_sync_source_", "Rpl_semi_sync_master_",
+	"rpl_semi_sync_source_", "rpl_semi_sync_master_",
+	"rpl_semi_sync_replica_", "rpl_semi_sync_slave_",
+	"Rpl_semi_sync_source_", "Rpl_semi_sync_master_",
 	"replica_net_timeout", "slave_net_timeout", "CHANGE REPLICATION SOURCE TO", "CHANGE MASTER TO",
 	"SOURCE_AUTO_POSITION = 1", "MASTER_USE_GTID = slave_pos", "SOURCE_AUTO_POSITION = 0", "MASTER_USE_GTID = no",
 	", GET_SOURCE_PUBLIC_KEY = 1", "", "SOURCE_", "MASTER_")
@@ -70,7 +74,7 @@ func (c *session) exec(ctx context.Context, templates ...template) error {
 // run runs statements one after the other.
 func (c *session) run(ctx context.Context, statements ...statement) error {
 	for _, x := range statements {
-		if slices.ContainsFunc(x.values, func(v any) bool { _, is := v.(secret); return is }) {
+		if slices.ContainsFunc(x.values, isSecret) {
 			if err := c.stopLogs(ctx); err != nil {
 				return err
 			}
@@ -78,7 +82,7 @@ func (c *session) run(ctx context.Context, statements ...statement) error {
 		_, err := c.conn.ExecContext(ctx, c.translate(x.template), x.values...)
 		if isError(err, syntaxError) { // its message repeats the statement, with the values
 			err = withoutMessage(err)
-		} else if isError(err, accountFailed) { // the reason is a warning, such as that of a rule for passwords
+		} else if isError(err, accountFailed) { // the reason is in a warning, for example from a password policy
 			if _, all, _ := c.query(ctx, "SHOW WARNINGS"); len(all) > 1 {
 				err = fmt.Errorf("%w: %s", err, all[0][2])
 			}
@@ -90,13 +94,20 @@ func (c *session) run(ctx context.Context, statements ...statement) error {
 	return nil
 }
 
-// stopLogs keeps the next statements of this connection out of the general log and the slow log. A hash instead of the password would not do:
-// servers with rules for passwords refuse it, and a replica needs the password itself.
+func isSecret(value any) bool {
+	_, is := value.(secret)
+	return is
+}
+
+// stopLogs keeps the next statements of this connection out of the general log and the slow log. A
+// hash instead of the password would not work: servers with a password policy refuse it, and a
+// replica needs the password itself.
 func (c *session) stopLogs(ctx context.Context) error {
 	return c.exec(ctx, "SET SESSION sql_log_off = 1, "+c.either("slow_query_log = 0", "long_query_time = 31536000"))
 }
 
-// withoutMessage returns an error of the server with its number only. The message can repeat what a client has written.
+// withoutMessage strips a server error down to its number. The message can repeat what a client has
+// written.
 func withoutMessage(err error) error {
 	if my, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		return &mysql.MySQLError{Number: my.Number, SQLState: my.SQLState, Message: "the server refuses it"}
@@ -112,17 +123,19 @@ func (c *session) kill(ctx context.Context, id string) {
 // maxResult limits the bytes of a result. Clients decide how many events and connections there are.
 const maxResult = 16 << 20
 
-// query returns the names of the columns, and the rows.
+// query returns the column names and the rows.
 func (c *session) query(ctx context.Context, query template, values ...any) (names []string, all [][]string, err error) {
 	rows, err := c.conn.QueryContext(ctx, c.translate(query), values...)
 	if err != nil {
 		return nil, nil, c.explain(err)
 	}
 	defer rows.Close()
-	if names, err = rows.Columns(); err != nil {
+	names, err = rows.Columns()
+	if err != nil {
 		return nil, nil, err
 	}
-	fields, to := make([]sql.NullString, len(names)), make([]any, len(names))
+	fields := make([]sql.NullString, len(names))
+	to := make([]any, len(names))
 	for i := range fields {
 		to[i] = &fields[i]
 	}
@@ -132,7 +145,8 @@ func (c *session) query(ctx context.Context, query template, values ...any) (nam
 		}
 		var row []string
 		for _, v := range fields {
-			row, size = append(row, v.String), size+len(v.String)+16 // an empty one needs memory, too
+			row = append(row, v.String)
+			size += len(v.String) + 16 // an empty field needs memory, too
 		}
 		if size > maxResult {
 			return nil, nil, fmt.Errorf("the answer to %s has more than %d MB", query, maxResult>>20)
@@ -154,11 +168,20 @@ func (c *session) row(ctx context.Context, query template, values ...any) ([]str
 	return all[0], nil
 }
 
-// value returns the last column of that row: the only one, or the value that SHOW STATUS has after the name.
+// value returns the last column of the first row: the only column, or the value of SHOW STATUS.
 func (c *session) value(ctx context.Context, query template, values ...any) (string, error) {
 	row, err := c.row(ctx, query, values...)
 	if err != nil {
 		return "", err
 	}
 	return row[len(row)-1], nil
+}
+
+// listOf returns a comma-separated list for people.
+func listOf[T fmt.Stringer](all []T) string {
+	var words []string
+	for _, x := range all {
+		words = append(words, x.String())
+	}
+	return strings.Join(words, ", ")
 }

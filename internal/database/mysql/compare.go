@@ -1,0 +1,60 @@
+package mysql
+
+import (
+	"context"
+	"regexp"
+	"strings"
+
+	"murakumo/internal/database"
+)
+
+// This file finds the settings that should be equal on all hosts.
+
+// mayDiffer reports whether hosts may have different values of a setting. The name is in the
+// dialect of MySQL 8.
+var mayDiffer = regexp.MustCompile(strings.Join([]string{
+	// Paths.
+	`(dir|_file|_index|_directory|socket)$`, `^(log_error|log_basename|ssl_(ca|capath|cert|key|crl|crlpath))$`,
+	// The host's role in replication.
+	`^(server_id|gtid_domain_id|bind_address|log_bin|relay_log|ignore_db_dirs|replica_net_timeout)$`, `^(report|rpl_semi_sync|clone)(_|$)`,
+	// The size of the machine.
+	`^(innodb_buffer_pool_\w+|key_buffer_size)$`,
+}, "|")).MatchString
+
+// comparableSettings returns the settings that the option files name, with the running server's
+// values, and its plugins. Only the server knows which names are settings, and how values are
+// spelled.
+func (ex *examiner) comparableSettings(ctx context.Context, c *session) (database.Settings, error) {
+	named := map[string]bool{}
+	for _, x := range ex.install.readOptions().settings {
+		name := synonyms.Replace(x.Name)
+		named[name] = true
+		named[strings.TrimPrefix(name, "skip_")] = true
+	}
+	for _, r := range requiredOf(c.maria, atStart, byRestart, atOnce) { // our option file overrides them
+		delete(named, synonyms.Replace(strings.TrimPrefix(string(r.name), "loose_")))
+	}
+	// The columns: name, value, whether the value is not free text, and whether it was persisted.
+	_, rows, err := c.query(ctx, c.either(
+		"SELECT variable_name, global_value, variable_type <> 'VARCHAR', 0 FROM information_schema.system_variables WHERE variable_scope <> 'SESSION ONLY'",
+		`SELECT variable_name, variable_value, max_value <> '0' OR variable_value IN ('ON', 'OFF'), variable_name IN (SELECT variable_name FROM performance_schema.persisted_variables)
+		 FROM performance_schema.global_variables JOIN performance_schema.variables_info USING (variable_name)`))
+	if err != nil {
+		return database.Settings{}, err
+	}
+	_, plugins, err := c.query(ctx,
+		"SELECT plugin_name, plugin_status FROM information_schema.plugins WHERE plugin_library IS NOT NULL")
+	all := map[string]database.Choice{}
+	for _, row := range rows {
+		name := strings.ToLower(row[0])
+		if same := synonyms.Replace(name); (named[same] || row[3] == "1") && !mayDiffer(same) {
+			all[name] = database.Choice{Setting: database.Setting{Value: row[1]}, Typed: row[2] == "1"}
+		}
+	}
+	for _, row := range plugins {
+		if name := strings.ToLower(row[0]); !mayDiffer(name) {
+			all["the plugin "+name] = database.Choice{Setting: database.Setting{Value: row[1]}, Typed: true}
+		}
+	}
+	return database.NewSettings(ex.opts.Keys()[0], all), err
+}

@@ -1,0 +1,64 @@
+package mysql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+)
+
+// diskProbe tests whether the disks of the data and of the binary log accept writes.
+type diskProbe struct {
+	opts    *Options
+	install *installation
+	binlog  *binlog
+
+	busy sync.Mutex // held while a probe writes, even after its caller has given up
+}
+
+var errProbePending = errors.New("an earlier write has not ended yet")
+
+// probe writes a small file beside the data and beside the binary log, as a commit does. It commits
+// nothing: InnoDB's log is preallocated, and a transaction in the binary log would wait for a
+// replica.
+func (dp *diskProbe) probe(ctx context.Context) error {
+	if !dp.busy.TryLock() {
+		return errProbePending
+	}
+	ended := make(chan error, 1)
+	go func() { // ends when the disk answers
+		files := []string{filepath.Join(dp.opts.DataDir, "murakumo.touch")}
+		if log := dp.binlog.externalPath(); log != "" {
+			files = append(files, log+".touch")
+		}
+		err := dp.install.owner.Do(func() error {
+			for _, f := range files {
+				if err := touch(f); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		dp.busy.Unlock() // before the caller has the result, and can call again
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("write to the disks of %s: %w", dp.opts.DataDir, ctx.Err())
+	}
+}
+
+// touch creates, syncs and removes a small file.
+func touch(file string) error {
+	_ = os.Remove(file) // a daemon that was killed has left it
+	f, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(make([]byte, 16<<10))
+	return errors.Join(err, f.Sync(), f.Close(), os.Remove(file))
+}

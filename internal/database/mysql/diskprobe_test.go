@@ -1,0 +1,44 @@
+package mysql
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"murakumo/internal/testkit/needs"
+)
+
+// A full disk fails, and a write that hangs is not followed by others.
+func TestProbeDisk(t *testing.T) {
+	needs.Root(t)
+	dir := t.TempDir()
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1m"); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Unmount(dir, syscall.MNT_DETACH)
+	s := New(Options{DataDir: dir})
+	if err := s.ProbeDisk(t.Context()); err != nil {
+		t.Errorf("a disk with space: %v", err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "large"), make([]byte, 1<<20), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.ProbeDisk(t.Context()); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("a full disk: %v", err)
+	}
+	if err := s.CanCopy(); err == nil || !strings.Contains(err.Error(), "systemctl stop murakumo mysql") {
+		t.Errorf("a copy would fill the disk: %v", err)
+	}
+
+	s.DataDir, s.install.binlog = t.TempDir(), filepath.Join(dir, "bin")
+	if err := s.ProbeDisk(t.Context()); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("the disk of the binary log is full: %v", err)
+	}
+	s.diskProbe.busy.Lock()
+	if err := s.ProbeDisk(t.Context()); err != errProbePending {
+		t.Errorf("a disk that hangs: %v", err)
+	}
+}

@@ -1,0 +1,30 @@
+// Package mysql is the driver for a MariaDB or MySQL server on this host. It decides nothing.
+//
+// The daemon runs as root and talks to the server through its Unix socket. Replicas follow by GTID.
+//
+// # Parts
+//
+// [Server] implements the interfaces, and leaves the work to small parts. Each part owns its
+// state, and lists the parts that it uses as its first fields. No part refers to Server or
+// to a part above it. Server lists them from the bottom up. To follow a takeover, read
+// replica.haltWith, [Server.Fetch], [Server.Promote] and [Server.Follow].
+//
+// # Which replicas acknowledge commits
+//
+// The servers wait for any semi-synchronous replica. Only members of the sync group must count, so
+// a replica needs one account to follow a timeline, and another account to acknowledge its commits:
+// see admit.go. Each host creates the accounts for itself. They are not replicated.
+//
+// A replica first catches up by GTID and acknowledges nothing. Then it reconnects semi-synchronously,
+// with its coordinates in the primary's binary log. This has two reasons, both seen with
+// MariaDB 10.11:
+//   - A replica that follows by GTID deletes its relay log when it restarts, including
+//     transactions that it has acknowledged and not applied.
+//   - A replica that has received a transaction and reconnects by GTID never acknowledges it.
+//     The primary then hangs forever.
+//
+// # Positions
+//
+// The timeline is in the table murakumo.promotion: a new row is the first transaction of each
+// primary. The offset is the number of transactions.
+package mysql

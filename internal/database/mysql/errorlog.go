@@ -1,0 +1,107 @@
+package mysql
+
+import (
+	"bytes"
+	"context"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// This file finds out from logs why the server or mariadb-backup has failed.
+
+// startupLog returns the file with the output of a server that was started without systemd.
+func (p *process) startupLog() string { return filepath.Join(p.opts.DataDir, "startup.log") }
+
+// queryErrorLog asks a running server for its error log, and returns "" if it has none. MySQL does
+// not report it before it runs.
+func (p *process) queryErrorLog(ctx context.Context, c *session) string {
+	row, err := c.row(ctx, "SELECT @@global.log_error")
+	if err != nil {
+		return ""
+	}
+	return errorLogPath(p.opts.DataDir, row[0])
+}
+
+// errorLogPath returns the file that a value of log_error means, or "".
+func errorLogPath(data, setting string) string {
+	switch {
+	case setting == "" || setting == "stderr":
+		return ""
+	case filepath.IsAbs(setting):
+		return setting
+	}
+	return filepath.Join(data, setting)
+}
+
+// abortMessage is the last error of a server that gives up.
+const abortMessage = "Aborting"
+
+// beforeClients returns a log up to where the server accepts connections. After that, the log has
+// untrusted input: names of refused logins and failed statements, including line breaks.
+func beforeClients(log []byte) []byte {
+	log, _, _ = bytes.Cut(log, []byte("ready for connections"))
+	return log
+}
+
+// startError matches an error of the startup threads, after its time or after the program's name.
+// MySQL writes a number and a subsystem before the text.
+var startError = regexp.MustCompile(`^(?:[\d:.TZ+ -]+ [01]|\S+:) \[ERROR\] (?:\[\S+\] )*(.*)`)
+
+// lastError returns the last informative error of a start.
+func lastError(log []byte) (found string) {
+	for line := range bytes.Lines(beforeClients(log)) {
+		var text string
+		if match := startError.FindSubmatch(line); match != nil {
+			text = string(match[1])
+		}
+		text = strings.TrimSpace(text)
+		if text != abortMessage && text != "" {
+			found = text
+		}
+	}
+	return found
+}
+
+var (
+	// withoutInnoDB matches the last error of a server whose InnoDB does not start.
+	withoutInnoDB = regexp.MustCompile(`^(Unknown/unsupported storage engine: InnoDB|Data Dictionary initialization failed)`)
+	// firstOfInnoDB matches InnoDB's first error, which has the reason, without its advice to
+	// delete files.
+	firstOfInnoDB = regexp.MustCompile(`\[ERROR\] (?:\[MY-\d+\] \[InnoDB\]|InnoDB:) (.+?)(?:\.? Please .*|\.)?\n`)
+	// lostFiles matches errors about missing or damaged files.
+	lostFiles = regexp.MustCompile(`(?i)not found|cannot find|missing|corrupt|space id|creating system tablespace|cannot create redo log`)
+)
+
+// explainFailedStart returns for people why the server does not start, and what to do if files are
+// lost. If the data came back without their binary log, MariaDB advises a switch that guesses what
+// was committed. Another host knows it, so the advice here is a copy.
+func (p *process) explainFailedStart(log []byte) (found string) {
+	log = beforeClients(log)
+	found = lastError(log)
+	if bytes.Contains(log, []byte("--tc-heuristic-recover")) {
+		found = "its data need the binary log that they had before: bring that back, " +
+			"or replace the data by those of another host: " + p.opts.RebuildAdvice()
+	} else if first := firstOfInnoDB.FindSubmatch(log); first != nil && withoutInnoDB.MatchString(found) {
+		found = "InnoDB: " + string(first[1])
+		if lostFiles.MatchString(found) {
+			found += ": if files in " + p.opts.DataDir + " are lost or damaged, " + p.opts.RebuildAdvice()
+		}
+	}
+	return found
+}
+
+// backupError returns for people why mariadb-backup has failed. Its first error has the reason,
+// such as a missing file. Its last line is about its threads.
+func backupError(output string) string {
+	for line := range strings.Lines(output) {
+		for _, sign := range []string{"mariadb-backup: ", "mariabackup: ", "[ERROR] "} {
+			before, text, found := strings.Cut(strings.TrimSpace(line), sign)
+			isMessage := found && (before == "" || sign == "[ERROR] ")
+			if isMessage && !strings.HasPrefix(text, "Warning") {
+				return text
+			}
+		}
+	}
+	return optionError(output)
+}

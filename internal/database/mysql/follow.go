@@ -1,0 +1,129 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"murakumo/internal/database"
+)
+
+// This file has the calls that connect a halted server to a source.
+
+// Follow makes a halted server follow a primary. The server acknowledges commits if the primary has
+// an account for that.
+func (s *Server) Follow(ctx context.Context, own database.PositionReport, from database.Source) error {
+	c, err := s.connector.connectExclusive(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	if err := s.replica.verifyUnchanged(ctx, c, own); err != nil {
+		return err
+	}
+	if extra, err := c.extraTransactions(ctx, gtidSetOf(from)); err != nil {
+		return err
+	} else if extra != "" {
+		return c.errantError(ctx, from.Host, extra)
+	}
+	if err := errors.Join(s.filters.detect(ctx, c), s.filters.persist()); err != nil {
+		return err
+	}
+	syncIDs := parseConnInfo(from.ConnInfo).confirming
+	confirms := slices.Contains(syncIDs, fmt.Sprint(serverID(s.Self)))
+	// The primary soon learns of missing rows, and gives this host an account that does not acknowledge.
+	if reason := s.filters.missingRowsReason(); confirms && reason != "" {
+		return errors.New(reason)
+	}
+	account := accountOf(s.Self, from.Timeline, confirms)
+	if err := s.replica.startByGTID(ctx, c, from, account); errors.Is(err, errRolledBack) {
+		return s.preflight.needsCopy(ctx, from, err)
+	} else if err != nil {
+		return err
+	}
+	if !confirms { // it soon gets another account, see admit: the runner has to see that it was connected
+		return s.replica.awaitStreaming(ctx, c, from)
+	}
+	if err := s.replica.awaitCatchUp(ctx, c, from); err != nil {
+		return err
+	}
+	if err := s.replica.startAcknowledging(ctx, c); err != nil {
+		return err
+	}
+	return s.replica.awaitStreaming(ctx, c, from)
+}
+
+// Fetch makes a halted server follow another replica until it has that replica's transactions.
+func (s *Server) Fetch(
+	ctx context.Context, own database.PositionReport, from database.Source,
+) (database.PositionReport, error) {
+	c, err := s.connector.connectExclusive(ctx)
+	if err != nil {
+		return database.PositionReport{}, err
+	}
+	defer c.close()
+	if err := s.replica.verifyUnchanged(ctx, c, own); err != nil {
+		return database.PositionReport{}, err
+	}
+	defer repeat(ctx, s.clients.killLockHolders)()
+	if err := s.replica.startByGTID(ctx, c, from, sharedAccount); err != nil {
+		return database.PositionReport{}, err
+	}
+	if err := s.replica.awaitHistory(ctx, c, from); err != nil {
+		return database.PositionReport{}, err
+	}
+	return s.replica.haltWith(ctx, c)
+}
+
+// Repair halts the server, and asks for a copy if the primary lacks some of its transactions: these
+// servers cannot remove any. It also asks for a copy if it is unknown which transactions the data
+// have.
+func (s *Server) Repair(
+	ctx context.Context, from database.Source,
+) (r database.PositionReport, discarded string, err error) {
+	why, wrong := errors.AsType[wrongCopyError](s.binlog.verifyPairing())
+	if wrong && s.identity.systemID() == from.SystemID {
+		return r, "", s.preflight.needsCopy(ctx, from, why)
+	}
+	c, err := s.replica.connectReadOnly(ctx)
+	if err != nil {
+		return r, "", err
+	}
+	defer c.close()
+	r, err = s.replica.haltWith(ctx, c)
+	if err != nil {
+		return r, "", err
+	}
+	extra, err := c.extraTransactions(ctx, gtidSetOf(from))
+	if err != nil || extra == "" && r.ContinuedBy(from.History) {
+		return r, "", err
+	}
+	extra = cmp.Or(extra, fmt.Sprintf("%d of timeline %d", r.Offset, r.Timeline))
+	err = s.preflight.needsCopy(ctx, from, extraTransactionsError(from.Host, extra))
+	if !errors.Is(err, database.ErrNeedsCopy) { // nothing is discarded
+		return r, "", err
+	}
+	s.discarded.Add(countDiverged(r, from))
+	hint := c.maintenanceHint(ctx, extra)
+	return r, fmt.Sprintf("transactions of this host (%s; kept aside with the earlier data of %s%s)",
+		extra, s.DataDir, hint), err
+}
+
+// countDiverged returns how many transactions own has after the fork of the primary's history, or 1
+// if the history does not show it.
+func countDiverged(own database.PositionReport, primary database.Source) uint64 {
+	count := uint64(1)
+	for _, fork := range primary.Forks {
+		if fork.Timeline == own.Timeline && fork.Offset < own.Offset {
+			count = own.Offset - fork.Offset
+		}
+	}
+	return count
+}
+
+// gtidSetOf returns the argument of extraTransactions for a source that has reported its GTID set.
+func gtidSetOf(from database.Source) func() (string, error) {
+	return func() (string, error) { return from.GTIDSet, nil }
+}

@@ -1,0 +1,115 @@
+package mysql
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"murakumo/internal/database/datadir"
+)
+
+// This file parses the files of binary logs and relay logs.
+
+// Event types.
+const (
+	queryEvent    = 2
+	tableMapEvent = 19  // precedes changed rows
+	gtidEvent     = 162 // MariaDB: begins a transaction, and has its GTID
+	gtidListEvent = 163 // MariaDB: begins a file, and lists the GTIDs before it
+)
+
+// readEvents calls do for each event of a log file, until do returns false. event has the start of
+// the event, and the bytes after a short one. cut reports that the file is truncated. Call it as
+// the owner of the data.
+func readEvents(file string, do func(kind byte, event []byte) bool) (cut bool, err error) {
+	f, err := os.OpenFile(file, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would block here; its size is 0
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return false, err
+	}
+	event := make([]byte, 512) // enough for the first words of a statement
+	for at, length := int64(4), int64(0); at < info.Size(); at += length {
+		n, err := f.ReadAt(event, at)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return false, err
+		}
+		clear(event[n:])
+		length = int64(binary.LittleEndian.Uint32(event[9:]))
+		if n < 19 || length < 19 || at+length > info.Size() {
+			return true, nil
+		}
+		if !do(event[4], event) {
+			break
+		}
+	}
+	return false, nil
+}
+
+// gtidOfEvent returns the GTID in a gtidEvent.
+func gtidOfEvent(event []byte) gtid {
+	return gtid{
+		domain: uint64(binary.LittleEndian.Uint32(event[27:])),
+		server: uint64(binary.LittleEndian.Uint32(event[5:])),
+		number: binary.LittleEndian.Uint64(event[19:]),
+	}
+}
+
+// hasTransactions reports whether a MariaDB binary log file, or a file before it, has transactions.
+func hasTransactions(file string) (has bool) {
+	_, _ = readEvents(file, func(kind byte, event []byte) bool { // an unreadable file has none
+		hasEarlier := kind == gtidListEvent && binary.LittleEndian.Uint32(event[19:])<<4 > 0 // the number of GTIDs
+		has = kind == gtidEvent || hasEarlier
+		return !has
+	})
+	return has
+}
+
+// statementText returns the start of the statement in an event, or "" if it has none. Variables and
+// a database name precede the statement.
+func statementText(kind byte, event []byte) string {
+	const (
+		databaseLengthAt  = 27
+		variablesLengthAt = 30
+		headerSize        = 32
+	)
+	if kind != queryEvent {
+		return ""
+	}
+	variablesLength := int(binary.LittleEndian.Uint16(event[variablesLengthAt:]))
+	at := headerSize + variablesLength + int(event[databaseLengthAt]) + 1
+	event = withoutChecksum(event)
+	return string(event[min(at, len(event)):])
+}
+
+// withoutChecksum returns an event up to the end of its statement. The bytes after it can look like
+// more letters of the last word.
+func withoutChecksum(event []byte) []byte {
+	length := int(binary.LittleEndian.Uint32(event[9:]))
+	if length > len(event) { // only its beginning was read
+		return event
+	}
+	end := length - crc32.Size
+	if end >= 0 && crc32.ChecksumIEEE(event[:end]) == binary.LittleEndian.Uint32(event[end:]) {
+		return event[:end]
+	}
+	return event[:length] // binlog_checksum = NONE
+}
+
+// logFiles returns the numbered files of a log, as far as the owner of the data can see them.
+func logFiles(owner datadir.Owner, log string) (files []string) {
+	log = strings.NewReplacer(`\`, `\\`, "[", `\[`, "*", `\*`, "?", `\?`).Replace(log)
+	_ = owner.Do(func() (err error) { // the pattern is valid
+		files, err = filepath.Glob(log + ".[0-9]*")
+		return err
+	})
+	return files
+}

@@ -1,0 +1,151 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"murakumo/internal/database/datadir"
+	"murakumo/internal/lib/textfile"
+)
+
+// optionFile writes the daemon's own option file. With it, the server always starts read-only,
+// without a source, and with the logs of its data.
+type optionFile struct {
+	opts     *Options
+	dir      *datadir.Dir
+	install  *installation
+	identity *identity
+	binlog   *binlog
+
+	mu sync.Mutex // held while the file is written
+}
+
+// write replaces the option file if its content is out of date.
+func (f *optionFile) write() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	text := f.text()
+	if err := f.install.withOptionFileAccess(func() error {
+		if old, _, err := textfile.Read(f.install.optionFile, maxOptionSize); err == nil && string(old) == text {
+			return nil
+		}
+		// The current file can belong to root in a directory of the owner, who may only replace it.
+		next := f.install.optionFile + ".murakumo"
+		_ = os.Remove(next) // a daemon that was killed has left it
+		if err := os.WriteFile(next, []byte(text), 0o644); err != nil {
+			return err
+		}
+		// The umask may be strict, and the server runs as another user.
+		return errors.Join(os.Chmod(next, 0o644), os.Rename(next, f.install.optionFile))
+	}); err != nil {
+		return fmt.Errorf("make %s start as a replica: %w", f.install.productName(), err)
+	}
+	return nil
+}
+
+// text returns the content of the option file.
+func (f *optionFile) text() string {
+	lines := []string{
+		"# Murakumo decides which host has the primary. Delete this file when the alias no longer has this database.",
+		"[mysqld]",
+		fmt.Sprintf("server_id = %d", serverID(f.opts.Self)),
+		"bind_address = *",
+	}
+	if f.install.maria {
+		// A hidden directory would count as a database, which programs such as mariadb-dump cannot use.
+		for _, name := range f.dir.Hidden() {
+			lines = append(lines, "ignore_db_dirs = "+name)
+		}
+	} else {
+		lines = append(lines,
+			"plugin_load_add = semisync_source.so",
+			"plugin_load_add = semisync_replica.so",
+			"plugin_load_add = mysql_clone.so")
+	}
+	for _, r := range requiredOf(f.install.maria, atStart, byRestart, atOnce) {
+		lines = append(lines, r.String())
+	}
+	return strings.Join(lines, "\n") + "\n" + f.binlog.optionLines()
+}
+
+// pinLogNames records which logs the running server uses, and makes each start use them again.
+func (f *optionFile) pinLogNames(ctx context.Context, c *session) error {
+	row, err := c.row(ctx, "SELECT @@global.log_bin_basename, @@global.relay_log_basename")
+	if err != nil {
+		return err
+	}
+	r, err := c.replicaStatus(ctx)
+	if err != nil {
+		return err
+	}
+	lines := "log_bin = " + f.binlog.relativeToData(row[0]) + "\n"
+	file := r["Relay_Log_File"] // MariaDB does not report a default basename
+	if relay := cmp.Or(row[1], strings.TrimSuffix(file, filepath.Ext(file))); relay != "" {
+		lines += "relay_log = " + f.binlog.relativeToData(relay) + "\n"
+	}
+	old, err := readMetadata(f.dir, f.binlog.namesFile())
+	if err != nil || !strings.HasPrefix(string(old), lines) { // without a source, the server names no relay log
+		if err := f.dir.Write(f.binlog.namesFile(), lines); err != nil {
+			return err
+		}
+	}
+	return errors.Join(f.binlog.pair(), f.write())
+}
+
+// overridden returns the operator's settings that the daemon's option file replaces by other
+// values. scheduled reports that scheduled events behave as the operator expects: they run, or this
+// is a replica.
+func (f *optionFile) overridden(scheduled bool) (all []string) {
+	o := f.install.readOptions()
+	for _, ours := range o.settings {
+		if ours.File != f.install.optionFile || ours != o.last(ours.Name, "") {
+			continue
+		}
+		theirs := o.last(ours.Name, f.install.optionFile)
+		same := normalize(ours.Name, theirs.Value) == normalize(ours.Name, ours.Value)
+		switch ours.Name {
+		case "plugin_load_add", "ignore_db_dirs": // each line adds to a list
+			same = true
+		case "event_scheduler":
+			same = same || scheduled
+		case "bind_address":
+			same = same || theirs.Value == "127.0.0.1" // the packages have written that
+		case "log_bin", "relay_log":
+			// The server removes the ending.
+			name := f.binlog.relativeToData(strings.TrimSuffix(theirs.Value, filepath.Ext(theirs.Value)))
+			same = theirs.Value == "ON" || theirs.Value == "" || filepath.Clean(name) == filepath.Clean(ours.Value)
+		}
+		if !same && theirs.File != "" {
+			all = append(all, theirs.String())
+		}
+	}
+	return all
+}
+
+// violations returns the violated requirements with one of these enforcements, with the remedies,
+// or "".
+func (f *optionFile) violations(vars variables, ways ...enforcement) string {
+	if !f.identity.isAdopted() { // the daemon has set nothing yet
+		return ""
+	}
+	var all []string
+	for _, r := range vars.violated(ways...) {
+		if r.enforced == forWrites && vars.values[r.name] == "" { // MariaDB has deprecated its name
+			continue
+		}
+		remedy := "run " + string(r.statement())
+		if r.enforced == byRestart {
+			remedy = "restart " + f.install.productName()
+		}
+		actual := f.install.setting(string(r.name), vars.values[r.name])
+		all = append(all, fmt.Sprintf("it runs with %v, so %s: take that out of its configuration, and %s",
+			actual, r.reason, remedy))
+	}
+	return strings.Join(all, "; ")
+}

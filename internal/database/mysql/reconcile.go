@@ -1,0 +1,114 @@
+package mysql
+
+import (
+	"context"
+	"errors"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
+	"murakumo/internal/database/datadir"
+)
+
+// reconciler keeps up to date what the daemon owns: accounts, tables, metadata files and the option
+// file. It runs under the poller's lock, which also guards its fields.
+type reconciler struct {
+	opts            *Options
+	dir             *datadir.Dir
+	primaryProblems *problem.Set
+	identity        *identity
+	binlog          *binlog
+	optionFile      *optionFile
+	accounts        *accounts
+	promotions      *promotions
+	filters         *filters
+	scheduler       *scheduler
+	poller          *poller
+
+	problems      problem.Set // the chores that fail; has its own lock
+	logEnd        coordinates // the end of the binary log when this server was last reconciled as a primary
+	optionFileRun string      // the run during which the option file was written
+	lastWarning   string      // the last error about accounts that was logged as a warning
+}
+
+// reconcile acts on the result of the last poll, on that poll's connection.
+func (rc *reconciler) reconcile(ctx context.Context) {
+	rc.poller.withLastPoll(func(c *session, st database.Status) {
+		rc.poller.recordDisk()
+		if c == nil || !st.Up || !rc.identity.isAdopted() {
+			return
+		}
+		// The watermark replaces this file of an earlier release.
+		if rc.dir.Copied() != "" && rc.binlog.verifyPairing() == nil {
+			_ = rc.dir.ForgetCopy()
+		}
+		if st.Writable {
+			rc.report(rc.reconcilePrimary(ctx, c, st))
+		} else {
+			rc.report(rc.reconcileReplica(ctx, c, st))
+		}
+	})
+}
+
+// report raises or clears the problem about accounts, and logs err.
+func (rc *reconciler) report(err error) {
+	lasting := isError(err, accountFailed) // it does not end by itself
+	if lasting || err == nil {
+		rc.problems.Report(lasting, choreProblem(rc.opts.Alias, "look after the accounts", err))
+	}
+	if lasting && err.Error() != rc.lastWarning {
+		rc.lastWarning = err.Error()
+		rc.opts.Log.Warn("database: cannot look after accounts and events",
+			"alias", rc.opts.Alias, "error", err, "problem", database.Undone.Code)
+	} else if err != nil {
+		rc.opts.Log.Debug("database: cannot look after accounts and events", "alias", rc.opts.Alias, "error", err)
+	}
+}
+
+// reconcilePrimary restores the promotion table, the accounts and the record of scheduled events.
+func (rc *reconciler) reconcilePrimary(ctx context.Context, c *session, st database.Status) error {
+	if rc.accounts.baseKey.Load() == nil { // SetSyncGroup comes first
+		return nil
+	}
+	rc.promotions.restoreTable()
+	if !datadir.Exists(rc.filters.markerFile()) {
+		rc.primaryProblems.Clear(choreProblem(rc.opts.Alias, removeMarkerTask, nil))
+	}
+	if rc.accounts.isLockedOut(ctx) {
+		rc.accounts.invalidatePasswords()
+	}
+	err := errors.Join(
+		rc.accounts.ensureBase(ctx, c),
+		rc.accounts.admitNewHosts(ctx, c, st.Timeline),
+		rc.scheduler.recordEvents(ctx, c),
+	)
+	at := parseConnInfo(st.ConnInfo).log
+	// The binary log was reset: replicas wait at coordinates that it lacks, and would acknowledge
+	// nothing.
+	if at.compare(rc.logEnd) < 0 {
+		if failed := rc.accounts.disconnectReplicas(ctx, c, nil); failed != nil {
+			return failed
+		}
+	}
+	rc.logEnd = at
+	return err
+}
+
+// reconcileReplica saves detected filters, and updates the option file and the passwords.
+func (rc *reconciler) reconcileReplica(ctx context.Context, c *session, st database.Status) error {
+	err := rc.filters.persist()
+	// An earlier release may have written the option file, and the next start has to be right.
+	if st.SourceTimeline != 0 && rc.optionFileRun != st.RunID {
+		if rc.optionFile.write() == nil {
+			rc.optionFileRun = st.RunID
+		}
+	}
+	// An administrator can have dropped sharedAccount on the primary, which recreates it only for
+	// itself.
+	row, failed := c.row(ctx, "SELECT count(*) "+fromPrivileges+"grantee = ?", "'"+sharedAccount+"'@'%'")
+	sharedIsMissing := failed == nil && row[0] == "0"
+	if c.login.password != localPassword(rc.opts.Keys()[0]) || sharedIsMissing {
+		rc.poller.closeConn()
+		rc.accounts.renewInBackground()
+	}
+	return errors.Join(err, failed)
+}

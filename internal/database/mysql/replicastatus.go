@@ -1,0 +1,57 @@
+package mysql
+
+import (
+	"context"
+	"slices"
+	"strings"
+)
+
+// replicaStatus is the row of SHOW REPLICA STATUS, by the column names of MySQL 8.
+type replicaStatus map[string]string
+
+// replicaStatus returns the replication state, or nil if the server has no source.
+func (c *session) replicaStatus(ctx context.Context) (replicaStatus, error) {
+	names, all, err := c.query(ctx, "SHOW REPLICA STATUS")
+	if err != nil || len(all) == 0 {
+		return nil, err
+	}
+	r := replicaStatus{}
+	modern := strings.NewReplacer("Slave", "Replica", "Master", "Source")
+	for i, name := range names {
+		r[modern.Replace(name)] = all[0][i]
+	}
+	return r, nil
+}
+
+// isReceiving reports whether the source sends transactions. A source can refuse to do so after it
+// has accepted the connection.
+func (r replicaStatus) isReceiving() bool {
+	step, _, _ := strings.Cut(r["Replica_IO_State"], " ")
+	return r["Replica_IO_Running"] == "Yes" && !slices.Contains([]string{"Checking", "Registering", "Requesting"}, step)
+}
+
+// byGTID reports whether the replica requests transactions by GTID, not by coordinates.
+func (r replicaStatus) byGTID() bool {
+	return r["Auto_Position"] == "1" || r["Using_Gtid"] != "" && r["Using_Gtid"] != "No"
+}
+
+// received returns how far the replica has received the source's binary log.
+func (r replicaStatus) received() coordinates {
+	return coordinates{file: r["Source_Log_File"], at: number(r["Read_Source_Log_Pos"])}
+}
+
+// applied returns how far the replica has applied the source's binary log.
+func (r replicaStatus) applied() coordinates {
+	return coordinates{file: r["Relay_Source_Log_File"], at: number(r["Exec_Source_Log_Pos"])}
+}
+
+// hasDelay reports whether an operator has configured delayed replication.
+func (r replicaStatus) hasDelay() bool { return r["SQL_Delay"] != "" && r["SQL_Delay"] != "0" }
+
+// isRunning reports whether the replica both receives and applies transactions.
+func (r replicaStatus) isRunning() bool { return r.isReceiving() && r["Replica_SQL_Running"] == "Yes" }
+
+// hasApplyError reports whether an error has stopped the thread that applies transactions.
+func (r replicaStatus) hasApplyError() bool {
+	return r["Replica_SQL_Running"] == "No" && r["Last_SQL_Error"] != ""
+}

@@ -1,0 +1,130 @@
+package mysql
+
+import (
+	"context"
+	"slices"
+	"strings"
+)
+
+// This file has the settings on which the durability guarantee rests. The option file, --adopt,
+// each poll, the examination and the table in docs/mysql.md are derived from them.
+
+// requirement is a setting with the value that the guarantee needs.
+type requirement struct {
+	mariaDB, mySQL template // the setting's names; "" if that product does not need it
+	value          template
+	or             string // another accepted value, or ""
+	enforced       enforcement
+	reason         string // what happens with another value
+}
+
+// enforcement is how a setting gets its value.
+type enforcement int
+
+const (
+	// atStart settings come from the option file. They matter only for a start, or the daemon
+	// changes them later, so they are not read back.
+	atStart enforcement = iota
+	// byRestart settings come from the option file. A server with another value needs a restart.
+	byRestart
+	// atOnce settings come from the option file, and from configure for a running server.
+	atOnce
+	// onPrimary settings come from setRequiredAcks.
+	onPrimary
+	// byOperator settings are left to the operator.
+	byOperator
+	// forWrites settings are left to the operator. With another value, a primary has a problem and
+	// a replica is not ready.
+	forWrites
+)
+
+// requirements lists all required settings. MySQL ignores a name with "loose_" while its plugin is
+// missing, and so does a version of MariaDB that lacks the setting.
+var requirements = []requirement{
+	{"read_only", "read_only", "1", "", atStart, "a server accepts writes without the lease"},
+	{"", "super_read_only", "1", "", atStart, "administrators write on a replica"},
+	{"skip_slave_start", "skip_replica_start", "1", "", atStart, "a replica follows an earlier primary"},
+	{"event_scheduler", "event_scheduler", "OFF", "", atStart, "events write on a replica"}, // see enableEvents
+	{"init_file", "", "", "", atStart, "its statements are transactions that no other host has"},
+	{"rpl_semi_sync_master_enabled", "loose_rpl_semi_sync_source_enabled", "0", "", atStart, "a replica waits for replicas of its own"},
+	{"rpl_semi_sync_slave_enabled", "loose_rpl_semi_sync_replica_enabled", "0", "", atStart, "a replica confirms commits before it has caught up"},
+	{"loose_init_rpl_role", "", "MASTER", "", atStart, "a start after a crash discards transactions that may have been confirmed"},
+	{"", "replicate_same_server_id", "1", "", atStart, "a host whose disk was set back skips what it wrote since then"},
+	{"relay_log_recovery", "relay_log_recovery", "0", "", byRestart, "a start discards what a replica has confirmed and not applied"},
+	{"log_slave_updates", "log_replica_updates", "1", "", byRestart, "a replica cannot pass on what it has received"},
+	{"", "gtid_mode", "ON", "", byRestart, "nobody can compare the transactions of two hosts"},
+	{"", "enforce_gtid_consistency", "ON", "", byRestart, "some transactions get no GTID of their own"},
+	{"sync_binlog", "sync_binlog", "1", "", atOnce, "a power failure takes the end of the binary log"},
+	{"gtid_strict_mode", "", "1", "", atOnce, "a replica applies a transaction twice"},
+	{"rpl_semi_sync_master_timeout", "rpl_semi_sync_source_timeout", maxAckTimeout, "", onPrimary, "a commit stops waiting for a replica"},
+	{"rpl_semi_sync_master_wait_no_slave", "rpl_semi_sync_source_wait_no_replica", "ON", "", onPrimary, "commits do not wait while no replica is connected"},
+	{"rpl_semi_sync_master_wait_point", "rpl_semi_sync_source_wait_point", "AFTER_SYNC", "", onPrimary, "clients see rows that no replica has"},
+	{"innodb_flush_log_at_trx_commit", "innodb_flush_log_at_trx_commit", "1", "3", byOperator, "after a power failure, the data lack transactions of the binary log"},
+	{"binlog_format", "binlog_format", "ROW", "MIXED", byOperator, "some statements have another result on a replica"},
+	{"tx_read_only", "transaction_read_only", "OFF", "", forWrites, "clients cannot write on a primary"},
+}
+
+// maxAckTimeout is how long commits wait, in milliseconds: 49 days. The servers accept no more.
+const maxAckTimeout = "4294967295"
+
+// required is a requirement with its name in one product.
+type required struct {
+	name template
+	requirement
+}
+
+// requiredOf returns a product's requirements that have one of these enforcements.
+func requiredOf(maria bool, ways ...enforcement) (all []required) {
+	for _, r := range requirements {
+		if name := choose(maria, r.mariaDB, r.mySQL); name != "" && slices.Contains(ways, r.enforced) {
+			all = append(all, required{name: name, requirement: r})
+		}
+	}
+	return all
+}
+
+// String returns the line of an option file.
+func (r required) String() string { return strings.TrimSpace(string(r.name + " = " + r.value)) }
+
+// statement returns the statement that sets the value in a running server.
+func (r required) statement() template { return "SET GLOBAL " + r.name + " = " + r.value }
+
+// applyRequired sets the requirements with this enforcement in the running server.
+func (c *session) applyRequired(ctx context.Context, way enforcement) error {
+	for _, r := range requiredOf(c.maria, way) {
+		if err := c.exec(ctx, r.statement()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// variables are the global variables of a running server, by name.
+type variables struct {
+	maria  bool
+	values map[template]string
+}
+
+// readVariables asks the server for the required settings, and for how many replicas its commits
+// wait.
+func (c *session) readVariables(ctx context.Context) (variables, error) {
+	var names template = "'rpl_semi_sync_source_enabled', 'rpl_semi_sync_source_wait_for_replica_count'"
+	for _, r := range requiredOf(c.maria, byRestart, atOnce, onPrimary, byOperator, forWrites) {
+		names += ", '" + r.name + "'"
+	}
+	_, rows, err := c.query(ctx, "SHOW GLOBAL VARIABLES WHERE variable_name IN ("+names+")")
+	vars := variables{maria: c.maria, values: map[template]string{}}
+	for _, row := range rows {
+		vars.values[template(row[0])] = row[1]
+	}
+	return vars, err
+}
+
+// violated returns the requirements with one of these enforcements that have a wrong value. A
+// missing value is wrong.
+func (vars variables) violated(ways ...enforcement) []required {
+	return slices.DeleteFunc(requiredOf(vars.maria, ways...), func(r required) bool {
+		value := vars.values[r.name]
+		return normalize("", value) == normalize("", string(r.value)) || value == r.or && r.or != ""
+	})
+}

@@ -1,0 +1,104 @@
+package mysql
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"murakumo/internal/testkit/needs"
+)
+
+// TestRequirementsInManual: the manual has the table of the code.
+func TestRequirementsInManual(t *testing.T) {
+	ways := map[enforcement]string{atStart: "start", byRestart: "restart", atOnce: "daemon", onPrimary: "primary", byOperator: "you", forWrites: "you, for clients"}
+	code := func(text template) string {
+		return choose(text == "", "", "`"+strings.TrimPrefix(string(text), "loose_")+"`")
+	}
+	table := "| MariaDB | MySQL | value | set by | otherwise |\n| --- | --- | --- | --- | --- |\n"
+	for _, r := range requirements {
+		value := cmp.Or(code(r.value), "empty") + choose(r.or == "", "", " or "+code(template(r.or)))
+		table += fmt.Sprintf("| %s | %s | %s | %s | %s |\n", code(r.mariaDB), choose(r.mySQL == r.mariaDB, "the same", code(r.mySQL)), value, ways[r.enforced], r.reason)
+	}
+	if manual, err := os.ReadFile("../../../docs/mysql.md"); err != nil || !strings.Contains(string(manual), table+"\n") {
+		t.Errorf("docs/mysql.md lacks this table: %v\n%s", err, table)
+	}
+}
+
+// TestRequirements: the operator's configuration has relay_log_recovery = 1, as guides advise it.
+func TestRequirements(t *testing.T) {
+	c := newCluster(t, 2, 1)
+	c.Take(0)
+	c.Settled(0)
+	one, two := c.Hosts[0], c.Hosts[1]
+	primary, replica := one.Server.(testServer), two.Server.(testServer)
+	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
+
+	t.Log("somebody makes transactions read-only")
+	readOnly := "SET GLOBAL " + string(requiredOf(primary.install.maria, forWrites)[0].name)
+	for _, value := range []string{"ON", "OFF"} {
+		one.Must(readOnly + " = " + value)
+		two.Must(readOnly + " = " + value)
+		first, err := primary.Poll(t.Context())
+		second, err2 := replica.Poll(t.Context())
+		for _, why := range []string{first.NoWrites, second.Unready} {
+			if err := errors.Join(err, err2); err != nil || !first.Writable || strings.HasSuffix(why, readOnly+" = OFF") != (value == "ON") {
+				t.Errorf("%s: the primary says %q, and the replica %q: %v", value, first.NoWrites, second.Unready, err)
+			}
+		}
+	}
+
+	t.Log("somebody changes a setting of the running servers")
+	one.Must("SET GLOBAL sync_binlog = 0")
+	two.Must("SET GLOBAL sync_binlog = 0")
+	x, err := primary.Examine(t.Context())
+	st, err2 := replica.Poll(t.Context())
+	if remedy := "run SET GLOBAL sync_binlog = 1"; errors.Join(err, err2) != nil || !strings.HasSuffix(x.Mistake, remedy) || !strings.HasSuffix(st.Unready, remedy) {
+		t.Errorf("the primary says %q, and the replica %q: %v", x.Mistake, st.Unready, errors.Join(err, err2))
+	}
+
+	t.Log("the replica runs with the option file of an earlier release")
+	two.Stop()
+	kill(t, replica)
+	own := filepath.Join(replica.StateDir, "conf.d", "own.cnf")
+	earlier := strings.Replace(replica.optionFile.text(), "relay_log_recovery = 0\n", "", 1)
+	if err := errors.Join(os.WriteFile(own, []byte("[mysqld]\nrelay_log_recovery = 1\n"), 0o644), os.WriteFile(replica.install.optionFile, []byte(earlier), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	replica.begin(t)
+	two.Must("SET GLOBAL rpl_semi_sync_replica_enabled = 1", "START REPLICA")
+	rows := one.Confirmed(0, 1)
+	if err := replica.Ready(t.Context()); !strings.Contains(fmt.Sprint(err), "write relay_log_recovery = 0") {
+		t.Errorf("--adopt says %v", err)
+	}
+	if st, err := replica.Poll(t.Context()); err != nil || !strings.Contains(st.Unready, "relay_log_recovery = ON ("+own+")") {
+		t.Errorf("the next start would discard confirmed rows, and the replica says %q: %v", st.Unready, err)
+	}
+	replica.reconcileAfterPause(t)
+	two.Start()
+	if err := needs.Poll(func() error {
+		if s := two.Driver.State(); !s.Server.Streaming {
+			return fmt.Errorf("%v: %s", s, s.Wait.Why)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	c.Settled(0)
+
+	t.Log("it has confirmed rows and not applied them, and both hosts lose their power")
+	two.Stop()
+	two.Must("STOP REPLICA SQL_THREAD")
+	rows = append(rows, one.Confirmed(1, 20)...)
+	one.Stop()
+	kill(t, primary)
+	kill(t, replica)
+	c.Cut(0)
+	replica.begin(t)
+	two.Start()
+	c.Take(1)
+	c.Expect(1, rows, all)
+}

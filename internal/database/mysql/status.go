@@ -1,0 +1,135 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"strconv"
+	"strings"
+	"time"
+
+	"murakumo/internal/database"
+)
+
+// statusReader asks a running server for its status. It changes nothing in the server.
+type statusReader struct {
+	received   *receiveTracker
+	identity   *identity
+	binlog     *binlog
+	optionFile *optionFile
+	process    *process
+	promotions *promotions
+	filters    *filters
+	semiSync   *semiSync
+	readiness  *readiness
+}
+
+// read fills st with the position and the replication state of the server.
+func (sr *statusReader) read(ctx context.Context, c *session, st *database.Status) error {
+	if err := sr.binlog.verify(ctx, c); err != nil {
+		return err
+	}
+	writable, err := c.writable(ctx)
+	if err != nil {
+		return err
+	}
+	port, err := c.row(ctx, "SELECT @@port, "+c.hasTLSExpression())
+	if err != nil {
+		return err
+	}
+	st.Up = true
+	st.Writable = writable
+	st.ConnInfo = "port=" + port[0]
+	st.RunID = sr.process.runID()
+	st.SyncGroup.Acks = -1
+	if strings.EqualFold(port[1], "yes") {
+		st.ConnInfo += " tls=1"
+	}
+	st.History, err = sr.promotions.history(ctx, c, st.Writable)
+	if err != nil {
+		return err
+	}
+	vars, err := c.readVariables(ctx)
+	if err != nil {
+		return err
+	}
+	if st.Writable {
+		st.NoWrites = sr.optionFile.violations(vars, forWrites)
+		return sr.semiSync.readPrimaryStatus(ctx, c, vars, st)
+	}
+	return sr.readReplicaStatus(ctx, c, vars, st)
+}
+
+// readReplicaStatus adds to st the source of a replica, how far it is, and why it is not ready.
+func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars variables, st *database.Status) error {
+	st.Unready = cmp.Or(st.Unready, sr.optionFile.violations(vars, byRestart, atOnce, forWrites))
+	if sr.identity.isAdopted() { // filters do not matter before that
+		if err := sr.filters.detect(ctx, c); err != nil {
+			return err
+		}
+		st.Filtered = sr.filters.missingRowsReason() != ""
+	}
+	r, err := c.replicaStatus(ctx)
+	st.LostTransactions = sr.received.observe(st.RunID, r)
+	if err != nil || r == nil {
+		return err
+	}
+	_, timeline, confirms := parseAccount(r["Source_User"])
+	st.Source, _ = netip.ParseAddr(r["Source_Host"])
+	st.SourceTimeline = timeline
+	// A replica that should acknowledge commits and does not yet needs another Follow.
+	st.Streaming = timeline != 0 && r.isRunning() && confirms != r.byGTID()
+	if confirms && r.hasDelay() {
+		st.RestartReason = "its replication has a delay, for which a takeover would wait" // see removeDelay
+	}
+	if why := sr.readiness.replicationError(r); why != nil && r.hasApplyError() {
+		st.Unready = why.Error()
+	} else if why != nil && !r.isReceiving() {
+		st.Silence = why.Error()
+	} else if !r.isReceiving() { // after each takeover, a replica gets another account
+		st.Silence = "it connects again in a moment"
+	}
+	st.Replay = database.Replay{Received: r.received().ordinal(), Applied: r.applied().ordinal()}
+	if seconds, err := strconv.ParseFloat(r["Seconds_Behind_Source"], 64); err == nil {
+		st.Lag = time.Duration(seconds * float64(time.Second))
+	}
+	return nil
+}
+
+// hasTLSExpression returns an SQL expression that is YES if the server has a certificate.
+func (c *session) hasTLSExpression() template {
+	return c.either("@@have_ssl",
+		"(SELECT value FROM performance_schema.tls_channel_status WHERE channel = 'mysql_main' AND property = 'Enabled')")
+}
+
+// connInfo is what a server publishes about itself in Status.ConnInfo.
+type connInfo struct {
+	port       string      // for clients and replicas
+	copy       string      // the donor's port; "" if it is closed
+	tls        bool        // it has a certificate
+	detached   bool        // its daemon knows detachedProtocol
+	log        coordinates // the end of its binary log
+	confirming []string    // the server IDs of the hosts that acknowledge commits
+}
+
+// parseConnInfo parses Status.ConnInfo. It ignores unknown words and invalid ports.
+func parseConnInfo(text string) connInfo {
+	e := connInfo{port: "3306"}
+	for word := range strings.FieldsSeq(text) {
+		key, value, _ := strings.Cut(word, "=")
+		if word == "tls=1" {
+			e.tls = true
+		} else if word == detachedProtocol {
+			e.detached = true
+		} else if key == "confirm" {
+			e.confirming = strings.Split(value, ",")
+		} else if key == "log" {
+			e.log = parseCoordinates(value)
+		} else if _, err := strconv.ParseUint(value, 10, 16); err == nil && key == "port" {
+			e.port = value
+		} else if err == nil && key == "copy" {
+			e.copy = value
+		}
+	}
+	return e
+}
