@@ -14,23 +14,23 @@ type ID uint64
 
 // Value is what the arbiter stores for an alias.
 type Value struct {
-	Holder ID
+	Holder ID `json:"Holder"`
 	// Token rises with each change of holder.
-	Token uint64
+	Token uint64 `json:"Token"`
 	// Length is how long the lease is valid without renewal.
-	Length time.Duration
+	Length time.Duration `json:"Length"`
 	// Candidates are the nodes that may take the lease after a silence, ascending, with the
 	// holder.
-	Candidates []ID
+	Candidates []ID `json:"Candidates"`
 	// Nonce is random, so that no two values are equal.
-	Nonce uint64
+	Nonce uint64 `json:"Nonce"`
 	// Released reports that the holder no longer acts.
-	Released bool
+	Released bool `json:"Released"`
 	// Data is what the holder keeps here. The next holder gets it together with the lease, and from then on no earlier one
 	// can change it.
-	Data []byte `json:",omitempty"`
+	Data []byte `json:"Data,omitempty"`
 	// Doubtful reports that Data may lack the last changes, because an operator recovered the arbiter. The next change ends it.
-	Doubtful bool `json:",omitempty"`
+	Doubtful bool `json:"Doubtful,omitempty"`
 }
 
 // isUnclaimed reports that the arbiter does not know the holder: it never had one, or it was
