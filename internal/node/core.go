@@ -204,14 +204,14 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		Health: checks, Duties: duties, Leases: leases, VIPs: vips, Excluded: c.excluded,
 		Version: func() string { return c.version }, Parts: c.partProblems, TestDNS: c.testDNS, Changed: wake.New(), Simulated: env.Transport != nil,
 	}}
-	peers.Handle(duties.Answers())
-	peers.Handle(c.Answers())
+	duties.HandleRequests()
+	c.Commands.HandleRequests()
 	c.hooks, c.notices, c.gossip, c.leases, c.vips, c.duties, c.health = hooks, notices, members, leases, vips, duties, checks
 	c.parts = c.allParts()
 	return c, nil
 }
 
-// newGossip returns the gossip of the node. peers get the questions of others, leases all other messages.
+// newGossip returns the gossip of the node. peers get the requests of other hosts, leases all other messages.
 func (c *Core) newGossip(cfg *config.Config, env Env, peers *call.Peers) (*gossip.Gossip, error) {
 	self := cfg.Host.Addrs[0]
 	silent, linkUp := vip.AskAgain, func() bool { return self.IsLoopback() || c.vips.LinkUp(c.config().Duties) }

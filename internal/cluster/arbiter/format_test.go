@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -114,6 +115,15 @@ func TestReleasedMessages(t *testing.T) {
 		m, err := unpack(b[1:])
 		if err != nil || !bytes.Equal(pack(m), b[1:]) {
 			t.Errorf("%s: got %s, in the release %s (%v)", name, pack(m), b[1:], err)
+		}
+	}
+}
+
+// A renamed field must not change what voters send or store.
+func TestExplicitJSON(t *testing.T) {
+	for _, of := range []reflect.Type{reflect.TypeFor[message](), reflect.TypeFor[table]()} {
+		for _, field := range compat.ImplicitJSON(of) {
+			t.Errorf("%s needs a concrete type, and a name in a json tag", field)
 		}
 	}
 }

@@ -1,9 +1,12 @@
-// Package call lets a daemon send requests to others over messages that can get lost, such as those
-// of package gossip, and answers theirs.
+// Package call carries requests between daemons over messages that can get lost, such as the
+// messages of package gossip.
 //
-// A result is compressed and sent in parts that fit a packet each. The caller repeats its request
-// until it has all parts, and says which ones it has. Results are kept for a while, so a repeated
-// request does no work twice.
+// Each kind of request is one [Request], from [Declare]. The caller and the handler both use that
+// value, so the compiler checks that they agree. [Peers] encodes requests and relays them.
+//
+// Below that, [Calls] carries bytes. A result is compressed and sent in parts that fit a packet each.
+// The caller repeats its request until it has all parts, and says which ones it has. Results are kept
+// for a while, so a repeated request does no work twice.
 package call
 
 import (

@@ -3,8 +3,6 @@ package call
 import (
 	"context"
 	"encoding/json"
-	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -13,78 +11,64 @@ import (
 	"murakumo/internal/core/catalog"
 )
 
-const (
-	// maxRelays is how many nodes pass a question on to one that does not respond.
-	maxRelays = 3
-	// relayTimeout is how long they wait for its answer at most.
-	relayTimeout = 10 * time.Second
-)
-
-// Peers asks other nodes, and answers their questions.
+// Peers carries the requests of this host to other hosts, and passes theirs to the handlers.
 type Peers struct {
 	*Calls
-	view    func() *catalog.View
-	answers map[string]Answer
-	heard   sync.Map // when the last question of each node came
+	view     func() *catalog.View
+	handlers map[string]handler // by the name of the request; not changed after Run begins
+	heard    sync.Map           // when the last request came from each address
 }
 
-// Question is a question to another node: one field, whose name selects the answer, with what it is about.
-type Question map[string]any
-
-// Answer is how this node answers the questions of one name.
-type Answer struct {
-	mayBeRelayed bool
-	give         func(ctx context.Context, about json.RawMessage) any
+// handler is a [Handler] that takes and returns JSON.
+type handler struct {
+	route Route
+	serve func(ctx context.Context, from netip.Addr, args json.RawMessage) json.RawMessage
 }
 
-// Direct returns the answer to a question that only the node which has it may send.
-func Direct[T any](give func(ctx context.Context, about T) any) Answer {
-	return Answer{give: func(ctx context.Context, b json.RawMessage) any {
-		var about T
-		if json.Unmarshal(b, &about) != nil {
-			return nil
-		}
-		return give(ctx, about)
-	}}
+// message is a request as it travels: a JSON object with a field that has the name of the request,
+// and its arguments as the value. All releases skip other fields.
+type message struct {
+	name string
+	args json.RawMessage
+	// sender is the host for which a relay sends the request. It is invalid in all other messages.
+	sender netip.Addr
 }
 
-// Relayed returns the answer to a question that changes nothing. So every node may pass it on.
-func Relayed[T any](give func(ctx context.Context, about T) any) Answer {
-	return Answer{true, Direct(give).give}
-}
+// senderField is the name of message.sender in JSON.
+const senderField = "from"
 
-// relay is a question for another node, which the one that has it cannot reach.
-type relay struct {
-	To       netip.Addr      `json:"to"`
-	Question json.RawMessage `json:"question"`
-	// Seconds is how long the asking node still waits. Earlier releases do not send it.
-	Seconds float64 `json:"seconds,omitempty"`
-}
+// null is the reply to a request that is unknown or malformed.
+var null = json.RawMessage("null")
 
 // NewPeers returns the peers of a daemon. See [New] for send.
 func NewPeers(send func(to netip.Addr, b []byte), view func() *catalog.View) *Peers {
-	p := &Peers{view: view}
-	p.answers = map[string]Answer{"relay": Direct(p.relay)}
-	p.Calls = New(send, func(ctx context.Context, from netip.Addr, question []byte) []byte {
-		p.heard.Store(from, time.Now())
-		return p.answer(ctx, question)
+	p := &Peers{view: view, handlers: map[string]handler{}}
+	p.Calls = New(send, func(ctx context.Context, source netip.Addr, request []byte) []byte {
+		p.heard.Store(source, time.Now())
+		return p.dispatch(ctx, source, request)
 	})
+	relayRequest.Handle(p, p.relay)
 	return p
 }
 
-func (p *Peers) answer(ctx context.Context, question []byte) []byte {
-	var answer any // null for a question that only a later release can answer
-	if _, a, about := p.find(question); a.give != nil {
-		answer = a.give(ctx, about)
-	}
-	b, _ := json.Marshal(answer) // it can always be encoded
-	return b
+// Handles reports whether a request has a handler on this host.
+func (p *Peers) Handles(d Declaration) bool {
+	_, handled := p.handlers[d.Name]
+	return handled
 }
 
-// Handle adds answers to the questions of these names, before Run.
-func (p *Peers) Handle(answers map[string]Answer) { maps.Copy(p.answers, answers) }
+// Forget removes the handler of a request, so that a test can play a host of an earlier release.
+func (p *Peers) Forget(name string) { delete(p.handlers, name) }
 
-// Heard returns the nodes that have asked something since a time.
+// ServesRequests reports whether a node serves requests at all. During an upgrade, its release may
+// be too old.
+func (p *Peers) ServesRequests(node netip.Addr) bool {
+	m, _ := p.view().Member(node)
+	return m.Set == nil || m.Set.AnswersRequests()
+}
+
+// Heard returns the nodes from which a request has come since a time. Of a relayed request, that is
+// the relay.
 func (p *Peers) Heard(since time.Time) []netip.Addr {
 	all := []netip.Addr{}
 	for from, at := range p.heard.Range {
@@ -96,116 +80,51 @@ func (p *Peers) Heard(since time.Time) []netip.Addr {
 	return all
 }
 
-// find returns the answer to a question, and what that is about.
-func (p *Peers) find(question []byte) (name string, a Answer, about json.RawMessage) {
-	var fields map[string]json.RawMessage
-	_ = json.Unmarshal(question, &fields)
-	for name, about := range fields { // later releases may add some
-		if a, ok := p.answers[name]; ok {
-			return name, a, about
-		}
-	}
-	return "", Answer{}, nil
-}
-
-// relay asks another node in place of the one that cannot reach it. The answer is null if that does not respond.
-func (p *Peers) relay(ctx context.Context, r relay) any {
-	var answer json.RawMessage
-	if name, a, about := p.find(r.Question); a.mayBeRelayed {
-		wait := relayTimeout
-		if r.Seconds != 0 { // a relay that nobody waits for would keep others from being served
-			wait = time.Duration(min(r.Seconds, relayTimeout.Seconds()) * float64(time.Second))
-		}
-		ctx, cancel := context.WithTimeout(ctx, wait)
-		defer cancel()
-		_ = p.Ask(ctx, r.To, Question{name: about}, &answer)
-	}
-	return answer
-}
-
-// Ask sends a question to another node, or answers it itself if that is this one, and decodes the answer.
-func (p *Peers) Ask(ctx context.Context, to netip.Addr, q Question, answer any) error {
-	b, _ := json.Marshal(q) // it can always be encoded
+// exchange sends an encoded request to a host, which can be this one, and returns the encoded reply.
+func (p *Peers) exchange(ctx context.Context, to netip.Addr, request []byte) (json.RawMessage, error) {
 	if to == p.view().Self() {
-		return json.Unmarshal(p.answer(ctx, b), answer)
+		return p.dispatch(ctx, to, request), nil
 	}
-	text, err := p.Do(ctx, to, b)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(text, answer)
+	return p.Do(ctx, to, request)
 }
 
-// AskVia lets another node ask, if via is valid.
-func (p *Peers) AskVia(ctx context.Context, via, to netip.Addr, q Question, answer any) error {
-	if !via.IsValid() {
-		return p.Ask(ctx, to, q, answer)
+// dispatch passes an encoded request to its handler, and returns the encoded reply.
+func (p *Peers) dispatch(ctx context.Context, source netip.Addr, request []byte) json.RawMessage {
+	m, known := p.parse(request)
+	if !known {
+		return null
 	}
-	b, _ := json.Marshal(q) // it can always be encoded
-	r := relay{To: to, Question: b}
-	if end, ok := ctx.Deadline(); ok {
-		r.Seconds = time.Until(end).Seconds()
+	h := p.handlers[m.name]
+	if h.route == Relayable && m.sender.IsValid() {
+		return h.serve(ctx, m.sender, m.args)
 	}
-	var text json.RawMessage
-	if err := p.Ask(ctx, via, Question{"relay": r}, &text); err != nil {
-		return err
-	}
-	if string(text) == "null" {
-		return fmt.Errorf("%v does not respond to %v", to, via)
-	}
-	return json.Unmarshal(text, answer)
+	return h.serve(ctx, source, m.args)
 }
 
-// CanAnswer reports whether a node can be asked: its release may be an earlier one, during an upgrade.
-func (p *Peers) CanAnswer(node netip.Addr) bool {
-	m, _ := p.view().Member(node)
-	return m.Set == nil || m.Set.AnswersRequests()
-}
-
-// Reach asks a node. If it does not respond for half of the time, others pass the question on: a firewall may block
-// the way between these two. via is the node that did so, invalid if none had to.
-func (p *Peers) Reach(ctx context.Context, to netip.Addr, q Question, answer any) (via netip.Addr, err error) {
-	direct := ctx
-	if end, ok := ctx.Deadline(); ok {
-		var cancel context.CancelFunc
-		direct, cancel = context.WithTimeout(ctx, time.Until(end)/2)
-		defer cancel()
-	}
-	if err = p.Ask(direct, to, q, answer); err == nil {
-		return netip.Addr{}, nil
-	}
-	type relayed struct {
-		via  netip.Addr
-		text json.RawMessage
-	}
-	relays, answers := p.relays(to), make(chan relayed, maxRelays)
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for _, via := range relays {
-		go func() {
-			a := relayed{via: via}
-			_ = p.AskVia(ctx, via, to, q, &a.text)
-			answers <- a
-		}()
-	}
-	for range relays {
-		if a := <-answers; a.text != nil {
-			return a.via, json.Unmarshal(a.text, answer)
+// parse decodes a request. known is false if it is malformed, or if this host has no handler for it.
+func (p *Peers) parse(request []byte) (m message, known bool) {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(request, &fields) // malformed JSON has no fields
+	var sender netip.Addr
+	_ = json.Unmarshal(fields[senderField], &sender) // only a relay adds it
+	for name, args := range fields {
+		if _, handled := p.handlers[name]; handled {
+			return message{name: name, args: args, sender: sender}, true
 		}
 	}
-	return netip.Addr{}, err
+	return message{}, false
 }
 
-// relays returns nodes that may reach another one, none if that is dead.
-func (p *Peers) relays(to netip.Addr) (relays []netip.Addr) {
-	v := p.view()
-	if m, _ := v.Member(to); m.Status != catalog.Alive {
-		return nil
+func (m message) encode() []byte {
+	fields := map[string]json.RawMessage{m.name: m.args}
+	if m.sender.IsValid() {
+		fields[senderField] = encode(m.sender)
 	}
-	for m := range v.Members() {
-		if m.Status == catalog.Alive && m.Owner != v.Self() && m.Owner != to && len(relays) < maxRelays {
-			relays = append(relays, m.Owner)
-		}
-	}
-	return relays
+	return encode(fields)
+}
+
+// encode returns the JSON of a value. It is empty for a value that JSON cannot have, such as NaN.
+func encode[T any](value T) json.RawMessage {
+	b, _ := json.Marshal(value)
+	return b
 }

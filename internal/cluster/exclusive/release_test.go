@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"murakumo/internal/core/lease"
 	"murakumo/internal/testkit/compat"
 )
 
@@ -21,5 +22,12 @@ func TestReleasedPromises(t *testing.T) {
 		if json.Unmarshal(b[1:], &old) != nil || json.Unmarshal(now, &again) != nil || !reflect.DeepEqual(old, again) {
 			t.Errorf("%s: got %s, in the release %s", name, now, b[1:])
 		}
+	}
+}
+
+// A renamed field must not change what hosts send about leases.
+func TestExplicitJSON(t *testing.T) {
+	for _, field := range compat.ImplicitJSON(reflect.TypeFor[lease.Message]()) {
+		t.Errorf("%s needs a concrete type, and a name in a json tag", field)
 	}
 }

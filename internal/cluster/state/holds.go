@@ -6,11 +6,13 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"murakumo/internal/core/cause"
 )
 
 // Hold is an operator's order that this node does not become active.
 type Hold struct {
-	Kind string `json:"kind"` // drain, move, freeze or pause
+	Kind cause.Order `json:"kind"`
 	// Since is when it began; zero from an earlier release.
 	Since time.Time `json:"since,omitzero"`
 	// Until is when it ends; zero: when the operator ends it.
@@ -23,16 +25,16 @@ type Hold struct {
 func (h Hold) isOver(now time.Time) bool { return !h.Until.IsZero() && !now.Before(h.Until) }
 
 // Drains reports whether the node also gives up its duties, as soon as another node can take over.
-func (h Hold) Drains() bool { return h.Kind != "freeze" }
+func (h Hold) Drains() bool { return h.Kind != cause.FreezeOrder }
 
 // holdKey returns where the state has a hold. There is one of each kind for an alias, and one for all ("").
-func holdKey(kind, alias string) string { return kind + " " + alias }
+func holdKey(kind cause.Order, alias string) string { return string(kind) + " " + alias }
 
 // Pause returns the hold because of which this node leaves the database server of an alias alone.
 func (s *File) Pause(alias string) (h Hold, paused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h, paused = s.data.Holds[holdKey("pause", alias)]
+	h, paused = s.data.Holds[holdKey(cause.PauseOrder, alias)]
 	return h, paused
 }
 
@@ -40,7 +42,7 @@ func (s *File) Pause(alias string) (h Hold, paused bool) {
 func (s *File) Hold(alias string) (h Hold, held bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, kind := range []string{"drain", "move", "freeze"} {
+	for _, kind := range []cause.Order{cause.DrainOrder, cause.MoveOrder, cause.FreezeOrder} {
 		for _, of := range []string{"", alias} {
 			if h, held = s.data.Holds[holdKey(kind, of)]; held && !h.isOver(time.Now()) {
 				return h, true
@@ -58,7 +60,7 @@ func (s *File) Holds() iter.Seq2[string, Hold] {
 	return func(yield func(string, Hold) bool) {
 		for _, k := range slices.Sorted(maps.Keys(all)) {
 			_, alias, _ := strings.Cut(k, " ")
-			if h := all[k]; h.Kind != "move" && !h.isOver(time.Now()) && !yield(alias, h) {
+			if h := all[k]; h.Kind != cause.MoveOrder && !h.isOver(time.Now()) && !yield(alias, h) {
 				return
 			}
 		}
@@ -72,7 +74,7 @@ func (s *File) SetHold(alias string, h Hold) {
 }
 
 // EndHold ends a hold of an alias. Without an alias, it ends all of that kind.
-func (s *File) EndHold(kind, alias string) {
+func (s *File) EndHold(kind cause.Order, alias string) {
 	s.changeHolds(func(holds map[string]Hold) {
 		maps.DeleteFunc(holds, func(k string, h Hold) bool { return h.Kind == kind && (alias == "" || k == holdKey(kind, alias)) })
 	})
@@ -113,12 +115,12 @@ func (s *File) Orders() (o Orders, until time.Time) {
 			continue
 		}
 		kind, name, _ := strings.Cut(k, " ")
-		switch kind {
-		case "drain":
+		switch cause.Order(kind) {
+		case cause.DrainOrder:
 			o.Drained[name] = true
-		case "freeze":
+		case cause.FreezeOrder:
 			o.Frozen[name] = true
-		case "pause":
+		case cause.PauseOrder:
 			o.Paused[name] = true
 		}
 		for _, w := range h.Withdrawn {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"murakumo/internal/check"
-	"murakumo/internal/cluster/call"
 	"murakumo/internal/config"
 	"murakumo/internal/core/cloud"
 	"murakumo/internal/core/problem"
@@ -99,7 +98,7 @@ func (x *Duty) poll(ctx context.Context) bool {
 	})
 	for _, c := range standbys[:min(len(standbys), x.Nearest)] {
 		asking.Go(func() {
-			if r := x.AskCloud(ctx, c.Address, CloudQuestion{Alias: x.name, Test: true}); r != nil && r.Doubt == "" {
+			if r := x.AskCloud(ctx, c.Address, CloudArgs{Alias: x.name, Test: true}); r != nil && r.Doubt == "" {
 				ready.Store(true)
 			}
 		})
@@ -108,13 +107,13 @@ func (x *Duty) poll(ctx context.Context) bool {
 	return ready.Load()
 }
 
-// CloudQuestion asks a host about the cloud of an alias. With Test, the host asks the cloud first.
-type CloudQuestion struct {
+// CloudArgs select the alias of a [CloudReport]. With Test, the host asks the cloud first.
+type CloudArgs struct {
 	Alias string `json:"alias"`
 	Test  bool   `json:"test,omitempty"`
 }
 
-// CloudReport is the answer.
+// CloudReport is what a host knows of the cloud of an alias.
 type CloudReport struct {
 	// Delivered reports that the host is active, and that the cloud delivers all addresses to it.
 	Delivered bool `json:"delivered,omitempty"`
@@ -126,22 +125,26 @@ type CloudReport struct {
 
 // AskCloud returns the report of a host. It is nil if the alias has no cloud there, if the host has an
 // earlier release, or if it does not respond.
-func (d *shared) AskCloud(ctx context.Context, host netip.Addr, q CloudQuestion) (r *CloudReport) {
+func (d *shared) AskCloud(ctx context.Context, host netip.Addr, args CloudArgs) *CloudReport {
 	ctx, cancel := context.WithTimeout(ctx, testPatience+2*time.Second)
 	defer cancel()
-	if !d.Peers.CanAnswer(host) || d.Peers.Ask(ctx, host, call.Question{"cloud": q}, &r) != nil {
+	if !d.Peers.ServesRequests(host) {
 		return nil
 	}
-	return r
+	report, err := cloudRequest.Ask(ctx, d.Peers, host, args)
+	if err != nil {
+		return nil
+	}
+	return report
 }
 
-func (d *Duties) answerCloud(ctx context.Context, q CloudQuestion) any {
-	x := d.single.Get(q.Alias)
+func (d *Duties) handleCloud(ctx context.Context, _ netip.Addr, args CloudArgs) *CloudReport {
+	x := d.single.Get(args.Alias)
 	if x == nil || !x.cfg.Load().Cloud.IsSet() {
 		return nil
 	}
 	var report CloudReport
-	if q.Test && !x.testCloud(ctx) {
+	if args.Test && !x.testCloud(ctx) {
 		report.Doubt = "the cloud has not responded within " + testPatience.String()
 	}
 	rs := &x.resources
@@ -154,7 +157,7 @@ func (d *Duties) answerCloud(ctx context.Context, q CloudQuestion) any {
 		}
 	}
 	report.Delivered = rs.isDelivered()
-	return report
+	return &report
 }
 
 // TestClouds asks the clouds of all aliases now, and waits for the results for testPatience at most.

@@ -185,7 +185,9 @@ func TestCanFollow(t *testing.T) {
 	} {
 		r.runner = database.NewRunner(database.RunnerOptions{SystemID: c.chosen})
 		r.Peers = call.NewPeers(nil, func() *catalog.View { return view })
-		r.Peers.Handle(map[string]call.Answer{"source": call.Direct(func(context.Context, string) any { return database.Source{PositionReport: c.there} })})
+		sourceRequest.Handle(r.Peers, func(context.Context, netip.Addr, string) *database.Source {
+			return &database.Source{PositionReport: c.there}
+		})
 		if err := r.CanFollow(t.Context(), view.Self()); fmt.Sprint(err) != c.want { // it answers itself
 			t.Errorf("data %q here, %+v there: %v, want %s", c.chosen, c.there, err, c.want)
 		}

@@ -2,11 +2,14 @@ package duty
 
 import (
 	"cmp"
+	"context"
 	"iter"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
+	"murakumo/internal/cluster/call"
 	"murakumo/internal/cluster/exclusive"
 	"murakumo/internal/config"
 	"murakumo/internal/core/failover"
@@ -78,6 +81,10 @@ func (d *Duties) Databases() map[string]*why.Database {
 		all[name] = r.describe()
 	}
 	return all
+}
+
+func (d *Duties) handleDatabases(context.Context, netip.Addr, call.Nothing) map[string]*why.Database {
+	return d.Databases()
 }
 
 // standing returns what this host has of the database.

@@ -19,6 +19,7 @@ import (
 	"murakumo/internal/lib/task"
 	"murakumo/internal/lib/wake"
 	"murakumo/internal/report/journal"
+	"murakumo/internal/report/why"
 )
 
 // Duty is an alias with one active node. It is the shell of its driver.
@@ -237,7 +238,7 @@ func (x *Duty) Describe(at *failover.Situation) {
 
 // describe sets what only this node knows. Of several obstacles, it names the first one. It returns the kind of hold if that
 // is an order of an operator.
-func (x *Duty) describe(at *failover.Situation) (hold string) {
+func (x *Duty) describe(at *failover.Situation) (hold cause.Order) {
 	cfg := x.cfg.Load()
 	health, duty, leaving := x.Records.Service(x.name)
 	at.Healthy, at.Failing, at.Present = health == failover.Healthy, health == failover.Unhealthy, at.Present && !leaving
@@ -291,7 +292,7 @@ func (x *Duty) describe(at *failover.Situation) (hold string) {
 	at.Unready, at.Blind = at.Unready || unready || x.unready.Load(), blind
 	at.Obstacle = cmp.Or(refused, foreign, at.Unreachable, unknown, x.vipOfHost(), inUse, data)
 	if at.Obstacle == neverTakesOver {
-		hold = "reserved"
+		hold = why.HoldReserved
 	}
 	if h, held := x.State.Hold(x.name); held {
 		at.Frozen, at.Drained = !h.Drains(), h.Drains()

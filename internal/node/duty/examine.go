@@ -99,10 +99,11 @@ func (r *Database) refused(ctx context.Context, own database.Examination) string
 	var all []doctor.Facts
 	var others []database.Examination
 	for _, h := range rivals(r.Catalog.View(), r.name) {
-		var facts doctor.Facts
 		if !h.Alive {
 			continue
-		} else if err := r.Peers.Ask(ctx, h.Host, call.Question{"facts": true}, &facts); err != nil {
+		}
+		facts, err := FactsRequest.Ask(ctx, r.Peers, h.Host, call.Nothing{})
+		if err != nil {
 			return ""
 		}
 		all, others = append(all, facts), append(others, facts.Databases.Of(r.name))

@@ -9,99 +9,119 @@ import (
 	"murakumo/internal/database"
 )
 
-// haltRequest asks a host to stop receiving and to report its position.
-type haltRequest struct {
-	Alias   string           `json:"alias"`
-	Token   uint64           `json:"token"`
-	System  string           `json:"system"`
-	Lineage database.Lineage `json:"lineage,omitzero"`
+// This file implements [database.Peers]. Each method is followed by its handler on the other host.
+
+type haltArgs struct {
+	Alias    string           `json:"alias"`
+	Token    uint64           `json:"token"`
+	SystemID string           `json:"system"`
+	Lineage  database.Lineage `json:"lineage,omitzero"`
 }
 
-// tellRequest tells the primary how far a replica is.
-type tellRequest struct {
-	Alias string                    `json:"alias"`
-	Told  database.ProgressReceived `json:"told"`
+type haltReply struct {
+	Report *database.PositionReport `json:"report,omitempty"` // nil: the host has nothing to report
 }
 
-// RequestPosition is part of [database.Peers], as are the next methods. They are never relayed.
-func (r *Database) RequestPosition(ctx context.Context, a database.RequestPosition) (report database.PositionReport, err error) {
-	answer := struct {
-		Report *database.PositionReport `json:"report"`
-	}{}
-	if err = r.Peers.Ask(ctx, a.Host, call.Question{"halt": haltRequest{r.name, a.Token, a.SystemID, a.Lineage}}, &answer); err == nil && answer.Report == nil {
-		err = fmt.Errorf("%v does not report its position", a.Host)
-	}
+// RequestPosition halts the server of a host, and returns its position.
+func (r *Database) RequestPosition(ctx context.Context, a database.RequestPosition) (database.PositionReport, error) {
+	args := haltArgs{Alias: r.name, Token: a.Token, SystemID: a.SystemID, Lineage: a.Lineage}
+	reply, err := haltRequest.Ask(ctx, r.Peers, a.Host, args)
 	if err != nil {
-		return report, err
+		return database.PositionReport{}, err
 	}
-	return *answer.Report, nil
+	if reply.Report == nil {
+		return database.PositionReport{}, fmt.Errorf("%v does not report its position", a.Host)
+	}
+	return *reply.Report, nil
 }
 
-func (r *Database) QueryServer(ctx context.Context, h netip.Addr) (database.Source, error) {
-	return Find(ctx, r.Peers, h, r.name)
+func (d *Duties) handleHalt(ctx context.Context, _ netip.Addr, args haltArgs) haltReply {
+	r := d.Database(args.Alias)
+	if r == nil {
+		return haltReply{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
+	defer cancel()
+	request := database.RequestPosition{Token: args.Token, SystemID: args.SystemID, Lineage: args.Lineage}
+	report, err := r.runner.ReportPosition(ctx, request)
+	if err != nil {
+		return haltReply{}
+	}
+	return haltReply{Report: &report}
+}
+
+// QueryServer returns the server of a host.
+func (r *Database) QueryServer(ctx context.Context, host netip.Addr) (database.Source, error) {
+	return Find(ctx, r.Peers, host, r.name)
 }
 
 // Find asks a host, perhaps this one, for the server of an alias.
-func Find(ctx context.Context, peers *call.Peers, h netip.Addr, alias string) (s database.Source, err error) {
-	var answer *database.Source
-	if err = peers.Ask(ctx, h, call.Question{"source": alias}, &answer); err == nil && answer == nil {
-		err = fmt.Errorf("%v does not describe its server", h)
-	}
+func Find(ctx context.Context, peers *call.Peers, host netip.Addr, alias string) (database.Source, error) {
+	source, err := sourceRequest.Ask(ctx, peers, host, alias)
 	if err != nil {
-		return s, err
+		return database.Source{}, err
 	}
-	return *answer, nil
-}
-
-func (r *Database) AnnouncePrimary(ctx context.Context, h netip.Addr) {
-	var answer bool
-	_ = r.Peers.Ask(ctx, h, call.Question{"summon": r.name}, &answer) // hosts look each second anyway
-}
-
-func (r *Database) SendProgress(ctx context.Context, h netip.Addr, own database.History) (confirmed database.History, err error) {
-	err = r.Peers.Ask(ctx, h, call.Question{"tell": tellRequest{r.name, database.ProgressReceived{Host: r.Self, History: own}}}, &confirmed)
-	return confirmed, err
-}
-
-// Answers returns how this node answers what other data hosts ask.
-func (d *Duties) Answers() map[string]call.Answer {
-	return map[string]call.Answer{
-		"databases":  call.Relayed(func(context.Context, bool) any { return d.Databases() }),
-		"cloud":      call.Relayed(d.answerCloud),
-		"checkpoint": call.Direct(d.answerCheckpoint),
-		"restart":    call.Direct(d.answerRestart),
-		"halt": call.Direct(func(ctx context.Context, h haltRequest) any {
-			ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
-			defer cancel()
-			answer := map[string]*database.PositionReport{} // empty if this host has nothing to report
-			if r := d.Database(h.Alias); r != nil {
-				if report, err := r.runner.ReportPosition(ctx, database.RequestPosition{Token: h.Token, SystemID: h.System, Lineage: h.Lineage}); err == nil {
-					answer["report"] = &report
-				}
-			}
-			return answer
-		}),
-		"source": call.Direct(func(ctx context.Context, alias string) any {
-			ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
-			defer cancel()
-			if r := d.Database(alias); r != nil {
-				if s, err := r.runner.Source(ctx); err == nil {
-					return s
-				}
-			}
-			return nil
-		}),
-		"tell": call.Direct(func(_ context.Context, t tellRequest) any {
-			if r := d.Database(t.Alias); r != nil {
-				return r.runner.ProgressReceived(t.Told)
-			}
-			return nil
-		}),
-		"summon": call.Direct(func(_ context.Context, alias string) any {
-			if r := d.Database(alias); r != nil {
-				r.runner.PrimaryAnnounced()
-			}
-			return true
-		}),
+	if source == nil {
+		return database.Source{}, fmt.Errorf("%v does not describe its server", host)
 	}
+	return *source, nil
+}
+
+func (d *Duties) handleSource(ctx context.Context, _ netip.Addr, alias string) *database.Source {
+	r := d.Database(alias)
+	if r == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
+	defer cancel()
+	source, err := r.runner.Source(ctx)
+	if err != nil {
+		return nil
+	}
+	return &source
+}
+
+// AnnouncePrimary tells a host that the database has a new primary.
+func (r *Database) AnnouncePrimary(ctx context.Context, host netip.Addr) {
+	_, _ = announceRequest.Ask(ctx, r.Peers, host, r.name) // hosts poll each second anyway
+}
+
+func (d *Duties) handleAnnounce(_ context.Context, _ netip.Addr, alias string) call.Nothing {
+	if r := d.Database(alias); r != nil {
+		r.runner.PrimaryAnnounced()
+	}
+	return call.Nothing{}
+}
+
+type progressArgs struct {
+	Alias    string          `json:"alias"`
+	Progress replicaProgress `json:"told"`
+}
+
+type replicaProgress struct {
+	// Replica is the host that has this history. The primary counts replicas to confirm
+	// transactions, so it uses this field, which the encryption covers, and not the sender of the
+	// request: see [call.Handler].
+	Replica netip.Addr `json:"Host"`
+	database.History
+}
+
+// SendProgress tells the primary how far this replica is, and returns what is confirmed.
+func (r *Database) SendProgress(ctx context.Context, primary netip.Addr, own database.History) (database.History, error) {
+	args := progressArgs{Alias: r.name, Progress: replicaProgress{Replica: r.Self, History: own}}
+	confirmed, err := progressRequest.Ask(ctx, r.Peers, primary, args)
+	if err != nil || confirmed == nil {
+		return database.History{}, err
+	}
+	return *confirmed, nil
+}
+
+func (d *Duties) handleProgress(_ context.Context, _ netip.Addr, args progressArgs) *database.History {
+	r := d.Database(args.Alias)
+	if r == nil {
+		return nil
+	}
+	event := database.ProgressReceived{Host: args.Progress.Replica, History: args.Progress.History}
+	confirmed := r.runner.ProgressReceived(event)
+	return &confirmed
 }

@@ -2,6 +2,7 @@ package duty
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
 	"murakumo/internal/database"
@@ -15,23 +16,23 @@ const dueEvery = 5 * time.Second
 // due is what waits for the end of one run of the server.
 type due struct{ run, what string }
 
-// CheckpointRequest asks the primary of an alias for a checkpoint. The answer is its duration.
-type CheckpointRequest struct {
+// CheckpointArgs are the arguments of [CheckpointRequest]. Limit is how long the caller waits.
+type CheckpointArgs struct {
 	Alias string        `json:"alias"`
 	Limit time.Duration `json:"limit"`
 }
 
-// RestartRequest asks a host for its [database.Member]. With Run, it also restarts the replica
+// RestartArgs are the arguments of [RestartRequest]. With Run, the host restarts the replica
 // that has this run. So a request that is repeated or recorded has no further effect.
-type RestartRequest struct {
+type RestartArgs struct {
 	Alias string `json:"alias"`
 	Run   string `json:"run,omitempty"`
 	User  string `json:"user,omitempty"`
 }
 
-// answerCheckpoint returns how long a checkpoint took, and 0 if there was none.
-func (d *Duties) answerCheckpoint(ctx context.Context, q CheckpointRequest) any {
-	r := d.Database(q.Alias)
+// handleCheckpoint returns how long a checkpoint took, and 0 if there was none.
+func (d *Duties) handleCheckpoint(ctx context.Context, _ netip.Addr, args CheckpointArgs) time.Duration {
+	r := d.Database(args.Alias)
 	if r == nil || r.runner.State().Phase != database.Primary {
 		return 0
 	}
@@ -39,7 +40,7 @@ func (d *Duties) answerCheckpoint(ctx context.Context, q CheckpointRequest) any 
 	if !ok {
 		return 0
 	}
-	ctx, cancel := context.WithTimeout(ctx, q.Limit+databaseTimeout) // the caller gives up first
+	ctx, cancel := context.WithTimeout(ctx, args.Limit+databaseTimeout) // the caller gives up first
 	defer cancel()
 	begin := time.Now()
 	if err := server.Checkpoint(ctx); err != nil {
@@ -49,19 +50,19 @@ func (d *Duties) answerCheckpoint(ctx context.Context, q CheckpointRequest) any 
 	return time.Since(begin)
 }
 
-// answerRestart returns the member of this host, nil if its server does not tell what is due.
-func (d *Duties) answerRestart(ctx context.Context, q RestartRequest) any {
-	r := d.Database(q.Alias)
+// handleRestart returns the member of this host, nil if its server does not tell what is due.
+func (d *Duties) handleRestart(ctx context.Context, from netip.Addr, args RestartArgs) *database.Member {
+	r := d.Database(args.Alias)
 	if r == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
 	defer cancel()
 	_, restartable := r.server.(database.Restartable)
-	if restartable && q.Run != "" {
-		r.Log.Info("database: restarting the replica", "alias", r.name, "reason", r.restartDue(), "user", q.User)
-		r.runner.Restart(q.Run)
-		return database.Member{}
+	if restartable && args.Run != "" {
+		r.Log.Info("database: restarting the replica", "alias", r.name, "reason", r.restartDue(), "user", args.User, "peer", from)
+		r.runner.Restart(args.Run)
+		return &database.Member{}
 	}
 	m := database.Member{Run: r.runner.State().Server.RunID, Manual: !restartable}
 	err := r.findDue(ctx)
@@ -76,7 +77,7 @@ func (d *Duties) answerRestart(ctx context.Context, q RestartRequest) any {
 	if server, ok := r.server.(lowerer); ok && m.Role == database.RolePrimary {
 		m.Lowered = server.Lowered(ctx)
 	}
-	return m
+	return &m
 }
 
 // lowerer is a server with limits that only a restart of the primary can lower.

@@ -13,6 +13,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/node/duty"
 	"murakumo/internal/report/doctor"
 )
 
@@ -56,7 +57,7 @@ func (c *Commands) cluster(others map[catalog.Owner]answer) doctor.Cluster {
 			h.Facts = c.facts()
 		case h.Status != catalog.Alive:
 			h.Untold = &problem.NoReport
-		case !c.Peers.CanAnswer(h.Address), a.earlier:
+		case !c.Peers.ServesRequests(h.Address), a.earlier:
 			h.Untold = &problem.EarlierRelease
 		case !asked && len(members) > atOnce: // they take turns, so it can be any of them
 			h.Untold = &problem.NotAsked
@@ -93,7 +94,7 @@ func (c *Commands) contacts(others map[catalog.Owner]answer) roster.Contacts {
 
 // isDeaf reports whether the heartbeats of a node arrive, and those of this one do not arrive there. After a while, the table calls it dead.
 func (c *Commands) isDeaf(o catalog.Owner) bool {
-	return o != c.View().Self() && c.Gossip.Hears(o) && !c.Gossip.Life(o).HearsUs && c.Peers.CanAnswer(o)
+	return o != c.View().Self() && c.Gossip.Hears(o) && !c.Gossip.Life(o).HearsUs && c.Peers.ServesRequests(o)
 }
 
 // present returns the hosts that should respond, as many as can measure at once.
@@ -154,7 +155,7 @@ func (x *answers) get(ctx context.Context, c *Commands) map[catalog.Owner]answer
 	var asking sync.WaitGroup
 	asking.Go(func() { x.voting.Store(c.workingVoters(ctx)) })
 	hosts := slices.DeleteFunc(roster.Hosts(c.View(), nil), func(h roster.Host) bool {
-		return h.Own || !h.IsAlive() || !c.Peers.CanAnswer(h.Address)
+		return h.Own || !h.IsAlive() || !c.Peers.ServesRequests(h.Address)
 	})
 	// A host whose turn did not come last time goes first.
 	slices.SortStableFunc(hosts, func(a, b roster.Host) int { return x.last[a.Address].at.Compare(x.last[b.Address].at) })
@@ -176,9 +177,10 @@ func (x *answers) get(ctx context.Context, c *Commands) map[catalog.Owner]answer
 
 // askFacts returns the answer of a host. If none comes, that has the facts of the one before.
 func (c *Commands) askFacts(ctx context.Context, host catalog.Owner, before answer) answer {
-	a, r := answer{at: time.Now()}, doctor.Report{}
-	if _, err := c.Peers.Reach(ctx, host, call.Question{"facts": true}, &r.Facts); err == nil {
-		return c.answerOf(ctx, host, &r)
+	a := answer{at: time.Now()}
+	facts, _, err := duty.FactsRequest.Reach(ctx, c.Peers, host, call.Nothing{})
+	if err == nil {
+		return c.answerOf(ctx, host, &doctor.Report{Facts: facts})
 	}
 	a.facts, a.told, a.open, a.count = before.facts, before.told, before.open, before.count+1
 	if a.open.IsZero() || a.at.Sub(before.at) > forgottenAfter {

@@ -9,14 +9,13 @@ import (
 	"sync"
 	"time"
 
-	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/report/why"
 )
 
 // This file keeps a copy of all journals while a page is open. Hosts send only what is new: their
-// answers take the same way as heartbeats.
+// replies take the same way as heartbeats.
 
 const (
 	// maxCopied is how many entries all hosts together send at first.
@@ -30,22 +29,21 @@ const (
 	restFactor = 10
 )
 
-// newsWanted is the question for the entries after a cursor, and news is the answer.
-type newsWanted struct {
+type newsArgs struct {
 	After journal.Cursor `json:"after"`
 	Limit int            `json:"limit"`
 }
 
-type news struct {
+type newsReply struct {
 	Now     time.Time       `json:"now"`
 	Entries []journal.Entry `json:"entries"`
 	Next    journal.Cursor  `json:"next"`
 	Whole   bool            `json:"whole,omitempty"`
 }
 
-func (c *Commands) news(_ context.Context, q newsWanted) any {
-	n := news{Now: time.Now()}
-	n.Entries, n.Next, n.Whole = c.Journal.After(q.After, min(max(q.Limit, 1), maxPast))
+func (c *Commands) handleNews(_ context.Context, _ netip.Addr, args newsArgs) newsReply {
+	n := newsReply{Now: time.Now()}
+	n.Entries, n.Next, n.Whole = c.Journal.After(args.After, min(max(args.Limit, 1), maxPast))
 	return n
 }
 
@@ -115,9 +113,9 @@ func (c *Commands) updateCopy(ctx context.Context, n *why.Node, held *journalCop
 	if len(held.entries) > 2*limit {
 		held.next = journal.Cursor{}
 	}
-	var got news
 	begin := time.Now()
-	switch _, err := c.Peers.Reach(ctx, n.Address, call.Question{"news": newsWanted{held.next, limit}}, &got); {
+	got, _, err := newsRequest.Reach(ctx, c.Peers, n.Address, newsArgs{After: held.next, Limit: limit})
+	switch {
 	case err != nil:
 		n.Missing = why.NoResponse
 	case !got.Now.IsZero():
@@ -131,7 +129,8 @@ func (c *Commands) updateCopy(ctx context.Context, n *why.Node, held *journalCop
 	case time.Since(held.sent) < chronicleKept:
 		n.Journal = held.entries
 	default:
-		if c.ask(ctx, n, call.Question{"past": ""}); n.Missing == 0 {
+		c.ask(ctx, n, pastRequest, "")
+		if n.Missing == 0 {
 			*held = journalCopy{entries: n.Journal, sent: time.Now()}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/product"
+	"murakumo/internal/node/duty"
 	"murakumo/internal/report/doctor"
 )
 
@@ -47,9 +48,15 @@ func compareDatabases(cluster *doctor.Cluster) {
 func (c *Commands) askStandings(ctx context.Context, host catalog.Owner, f *doctor.Facts) {
 	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
-	var standings map[string]database.Summary
-	if _, err := c.Peers.Reach(ctx, host, call.Question{"databases": true}, &standings); err != nil {
+	databases, _, err := duty.DatabasesRequest.Reach(ctx, c.Peers, host, call.Nothing{})
+	if err != nil {
 		f.Problems = append(f.Problems, problem.NoReport.With(problem.None{}))
+	}
+	standings := map[string]database.Summary{}
+	for alias, db := range databases {
+		if db != nil {
+			standings[alias] = db.Summary
+		}
 	}
 	addStandings(f, standings)
 }

@@ -13,8 +13,10 @@ import (
 	"murakumo/internal/cluster/exclusive"
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database"
+	"murakumo/internal/node/duty"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/why"
 )
@@ -195,7 +197,7 @@ func (c *Commands) absent(ctx context.Context, alias string, known []netip.Addr)
 	var testing sync.WaitGroup
 	for i, n := range nodes {
 		testing.Go(func() {
-			silent[i] = !n.IsAlive() || !n.Own && c.Peers.CanAnswer(n.Address) && !c.responds(ctx, n.Address, callTimeout)
+			silent[i] = !n.IsAlive() || !n.Own && c.Peers.ServesRequests(n.Address) && !c.responds(ctx, n.Address, callTimeout)
 		})
 	}
 	testing.Wait()
@@ -219,7 +221,7 @@ func (c *Commands) absent(ctx context.Context, alias string, known []netip.Addr)
 // moveHere moves an alias to this host as soon as that may take over.
 func (c *Commands) moveHere(ctx context.Context, alias string) ([]control.Step, error) {
 	c.awaitReady(ctx, alias, c.View().Self(), callTimeout) // otherwise the move says why
-	return c.Order(ctx, control.Order{Action: "move", Alias: alias, To: c.View().Self().String()})
+	return c.Order(ctx, control.Order{Action: control.Move, Alias: alias, To: c.View().Self().String()})
 }
 
 // refuseRestored returns why a restored backup on this host cannot become the data of an alias, nil if it can: no other host may have data
@@ -280,8 +282,8 @@ func (c *Commands) awaitPrimary(ctx context.Context, alias string) control.Step 
 // heldText says which order of an operator keeps this host from taking over an alias, and how to end it; "" if there is none.
 func heldText(s *state.File, alias string) string {
 	for of, h := range s.Holds() {
-		if (of == "" || of == alias) && h.Kind != "pause" { // see refusePaused
-			return fmt.Sprintf("NO PRIMARY yet: %s is %s. To let this host take over: %s", alias, h.Why, strings.TrimSpace("mrkmctl un"+h.Kind+" "+of))
+		if (of == "" || of == alias) && h.Kind != cause.PauseOrder { // see refusePaused
+			return fmt.Sprintf("NO PRIMARY yet: %s is %s. To let this host take over: %s", alias, h.Why, strings.TrimSpace("mrkmctl un"+string(h.Kind)+" "+of))
 		}
 	}
 	return ""
@@ -302,8 +304,8 @@ func (c *Commands) Databases(ctx context.Context) map[netip.Addr]map[string]*why
 	defer cancel()
 	var mu sync.Mutex // guards all
 	askInTurns(ctx, hosts, func(h netip.Addr) {
-		var found map[string]*why.Database
-		if _, err := c.Peers.Reach(ctx, h, call.Question{"databases": true}, &found); err == nil {
+		found, _, err := duty.DatabasesRequest.Reach(ctx, c.Peers, h, call.Nothing{})
+		if err == nil {
 			mu.Lock()
 			defer mu.Unlock()
 			all[h] = found

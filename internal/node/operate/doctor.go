@@ -61,7 +61,7 @@ func (c *Commands) Doctor(ctx context.Context) (doctor.Diagnosis, error) {
 func (c *Commands) measureAll(ctx context.Context, hosts []roster.Host) ([]doctor.Node, map[netip.Addr]doctor.Machine) {
 	nodes := make([]doctor.Node, len(hosts))
 	for i, h := range hosts {
-		earlier := !h.Own && !c.Peers.CanAnswer(h.Address)
+		earlier := !h.Own && !c.Peers.ServesRequests(h.Address)
 		nodes[i] = doctor.Node{Address: h.Address, Name: c.label(h.Address), Own: h.Own, Status: h.Status.String(), Since: h.Since, Earlier: earlier, Silent: earlier}
 	}
 	forAll := func(ask func(i int, n *doctor.Node)) {
@@ -79,10 +79,11 @@ func (c *Commands) measureAll(ctx context.Context, hosts []roster.Host) ([]docto
 	forAll(func(i int, n *doctor.Node) {
 		short, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		var now time.Time
 		begin := time.Now()
-		via, err := c.Peers.Reach(short, n.Address, call.Question{"clock": true}, &now)
-		if n.Silent, ways[i] = err != nil, via; err == nil {
+		now, via, err := clockRequest.Reach(short, c.Peers, n.Address, call.Nothing{})
+		n.Silent = err != nil
+		ways[i] = via
+		if err == nil {
 			clocks[i] = ahead(now, begin)
 		}
 	})
@@ -97,7 +98,9 @@ func (c *Commands) measureAll(ctx context.Context, hosts []roster.Host) ([]docto
 		if n.Ahead = clocks[i].Seconds(); n.Silent {
 			found[i] = c.testMachine(ctx, n.Address)
 		} else {
-			n.Silent = c.Peers.AskVia(ctx, ways[i], n.Address, call.Question{"measure": true}, &n.Report) != nil
+			report, err := measureRequest.AskVia(ctx, c.Peers, ways[i], n.Address, call.Nothing{})
+			n.Report = report
+			n.Silent = err != nil
 		}
 	})
 	machines := map[netip.Addr]doctor.Machine{}
@@ -117,6 +120,11 @@ func (c *Commands) testMachine(ctx context.Context, host netip.Addr) doctor.Mach
 		return doctor.Absent
 	}
 	return 0
+}
+
+func (c *Commands) handleMeasure(ctx context.Context, _ netip.Addr, _ call.Nothing) doctor.Report {
+	const withClouds = true // an operator has asked
+	return c.measure(ctx, time.Now().Add(-callTimeout/4), withClouds)
 }
 
 // measure tests the ways to all other hosts, and this machine. What it finds replaces what the last
@@ -147,7 +155,7 @@ func (c *Commands) measure(ctx context.Context, since time.Time, clouds bool) do
 	if clouds {
 		measuring.Go(func() { c.Duties.TestClouds(ctx) })
 	}
-	others := slices.DeleteFunc(c.present(), func(h roster.Host) bool { return h.Own || !c.Peers.CanAnswer(h.Address) })
+	others := slices.DeleteFunc(c.present(), func(h roster.Host) bool { return h.Own || !c.Peers.ServesRequests(h.Address) })
 	r.Links = make([]doctor.Link, len(others))
 	for i, to := range others {
 		measuring.Go(func() { r.Links[i] = c.measureLink(ctx, to.Address) })
@@ -185,8 +193,8 @@ func (c *Commands) measureLink(ctx context.Context, to netip.Addr) doctor.Link {
 	ping := func(size int) bool {
 		ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 		defer cancel()
-		var pong bool
-		return c.Peers.Ask(ctx, to, call.Question{"ping": strings.Repeat(".", size)}, &pong) == nil
+		_, err := pingRequest.Ask(ctx, c.Peers, to, strings.Repeat(".", size))
+		return err == nil
 	}
 	// If a few are late, the machine may only be busy: more of them tell.
 	start := time.Now()
@@ -209,8 +217,9 @@ func (c *Commands) measureLink(ctx context.Context, to netip.Addr) doctor.Link {
 	if l.Received > 0 {
 		asking, cancel := context.WithTimeout(ctx, pingTimeout)
 		defer cancel()
-		var now time.Time
-		if begin := time.Now(); c.Peers.Ask(asking, to, call.Question{"clock": true}, &now) == nil {
+		begin := time.Now()
+		now, err := clockRequest.Ask(asking, c.Peers, to, call.Nothing{})
+		if err == nil {
 			l.Ahead = ahead(now, begin).Seconds()
 		}
 	}

@@ -3,7 +3,6 @@ package operate
 import (
 	"context"
 	"net/netip"
-	"sync"
 	"time"
 
 	"murakumo/internal/cluster/call"
@@ -11,13 +10,17 @@ import (
 )
 
 // Another machine can have the address of a node, too. What the others send to that node then reaches the other machine, but what the node
-// sends still arrives. So it tells them why it does not respond, and needs no answer.
+// sends still arrives. So it tells them why it does not respond, and needs no reply.
 
-// duplicate says that another machine has the address of a node, too.
+type duplicateArgs struct {
+	Address netip.Addr `json:"address"` // of the sender
+	MAC     string     `json:"link"`    // of the other machine
+}
+
+// duplicate is the latest report of a node that another machine has its address, too.
 type duplicate struct {
-	Address netip.Addr `json:"address"`
-	Link    string     `json:"link"` // the link address of that machine
-	at      time.Time
+	conflict problem.Conflict
+	at       time.Time
 }
 
 const (
@@ -35,30 +38,27 @@ func (c *Commands) reportDuplicate(ctx context.Context) {
 		}
 		ctx, cancel := context.WithTimeout(ctx, reportFor)
 		defer cancel()
-		var telling sync.WaitGroup
+		var others []netip.Addr
 		for _, m := range c.present() {
-			if !m.Own && c.Peers.CanAnswer(m.Address) {
-				telling.Go(func() {
-					var heard bool
-					_ = c.Peers.Ask(ctx, m.Address, call.Question{"taken": duplicate{Address: v.Address, Link: v.LinkAddress}}, &heard)
-				})
+			if !m.Own {
+				others = append(others, m.Address)
 			}
 		}
-		telling.Wait()
+		duplicateRequest.AskAll(ctx, c.Peers, others, duplicateArgs{Address: v.Address, MAC: v.LinkAddress})
 	}
 }
 
-func (c *Commands) receiveDuplicate(_ context.Context, about duplicate) any {
-	about.at = time.Now()
-	c.duplicates.Store(about.Address, about)
-	return true
+func (c *Commands) handleDuplicate(_ context.Context, from netip.Addr, args duplicateArgs) call.Nothing {
+	conflict := problem.Conflict{Address: args.Address, MAC: args.MAC}
+	c.duplicates.Store(from, duplicate{conflict: conflict, at: time.Now()})
+	return call.Nothing{}
 }
 
 // reportedDuplicates returns the other hosts that have said that another machine has their address, too.
 func (c *Commands) reportedDuplicates() (all []problem.Problem) {
-	for _, x := range c.duplicates.Range {
+	for host, x := range c.duplicates.Range {
 		if x := x.(duplicate); time.Since(x.at) < duplicateCounts {
-			all = append(all, problem.AddressConflict.With(problem.Conflict{Address: x.Address, MAC: x.Link}).At(x.Address))
+			all = append(all, problem.AddressConflict.With(x.conflict).At(host.(netip.Addr)))
 		}
 	}
 	return all

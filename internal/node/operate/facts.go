@@ -107,7 +107,7 @@ func (c *Commands) networkProblems() []problem.Problem {
 	}
 	for m := range v.Members() {
 		switch life := c.Gossip.Life(m.Owner); {
-		case m.Owner == v.Self(), life.Far, time.Since(life.Asked) < unheardAfter, !c.Peers.CanAnswer(m.Owner): // its silence means nothing
+		case m.Owner == v.Self(), life.Far, time.Since(life.Asked) < unheardAfter, !c.Peers.ServesRequests(m.Owner): // its silence means nothing
 		case c.isDeaf(m.Owner) && (m.Status == catalog.Alive || m.Status == catalog.Dead):
 			all = append(all, problem.Deaf.With(problem.PathFault{Peer: m.Owner, Port: port}))
 		case m.Status == catalog.Alive && time.Since(life.Last) > unheardAfter:

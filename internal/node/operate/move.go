@@ -10,6 +10,7 @@ import (
 
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/report/control"
@@ -77,7 +78,7 @@ func (c *Commands) objection(ctx context.Context, s roster.Service, target catal
 	if refusal := c.refusal(ctx, s, target); refusal != "" {
 		return false, control.Errorf(control.Conflict, "no other host could follow %s on %s, so writes would wait: %s. When that is repaired, mrkmctl doctor tests it at once", s.Name, c.label(target), refusal)
 	}
-	cloud := c.Duties.AskCloud(ctx, target, duty.CloudQuestion{Alias: s.Name, Test: true})
+	cloud := c.Duties.AskCloud(ctx, target, duty.CloudArgs{Alias: s.Name, Test: true})
 	if cloud != nil && cloud.Doubt != "" {
 		return true, control.Errorf(control.Conflict, "the cloud may not move the address of %s to %s, so this could cause an outage: %s", s.Name, c.label(target), cloud.Doubt)
 	}
@@ -90,20 +91,20 @@ func bystanders(s roster.Service, from, to catalog.Owner) []roster.Host {
 }
 
 // heldForMove returns the request that keeps a host from having a duty while that moves.
-func heldForMove(alias, user string) remoteHold {
-	return remoteHold{Alias: alias, Seconds: moveTime.Seconds(), User: user, Hold: state.Hold{Kind: "move", Why: "held back while " + user + " moves it"}}
+func heldForMove(alias, user string) holdArgs {
+	return holdArgs{Alias: alias, Seconds: moveTime.Seconds(), User: user, Hold: state.Hold{Kind: cause.MoveOrder, Why: "held back while " + user + " moves it"}}
 }
 
 // endMove lets hosts have a duty again, even after a failure, or when the operator has given up.
 func (c *Commands) endMove(ctx context.Context, alias string, hosts []roster.Host) {
-	_ = c.sendAll(context.WithoutCancel(ctx), hosts, remoteHold{Alias: alias, End: true, Hold: state.Hold{Kind: "move"}}) // the holds end by themselves, too
+	_ = c.sendAll(context.WithoutCancel(ctx), hosts, holdArgs{Alias: alias, End: true, Hold: state.Hold{Kind: cause.MoveOrder}}) // the holds end by themselves, too
 }
 
 // confirmCloud waits until the cloud delivers the addresses of an alias to its new active host.
 func (c *Commands) confirmCloud(ctx context.Context, alias string, host catalog.Owner, begin time.Time) control.Step {
 	doubt, began := "", false
 	for {
-		r := c.Duties.AskCloud(ctx, host, duty.CloudQuestion{Alias: alias})
+		r := c.Duties.AskCloud(ctx, host, duty.CloudArgs{Alias: alias})
 		if r != nil && r.Delivered {
 			return control.Step{Alias: alias, Text: fmt.Sprintf("the cloud has moved the address, %.1f s after the command", time.Since(begin).Seconds())}
 		}

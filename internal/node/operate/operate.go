@@ -25,7 +25,6 @@ import (
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
-	"murakumo/internal/report/why"
 )
 
 // Options are the parts of a node that commands need.
@@ -74,29 +73,6 @@ type Commands struct {
 
 // callTimeout is how long this node waits for the reports of others.
 const callTimeout = 2 * time.Second
-
-// Answers returns how this node answers the questions of others. Hosts of earlier releases ask with the same names.
-func (c *Commands) Answers() map[string]call.Answer {
-	return map[string]call.Answer{
-		"why": call.Relayed(func(_ context.Context, alias string) any { return c.report(alias) }),
-		"recent": call.Relayed(func(context.Context, bool) any {
-			return why.Report{Now: time.Now(), Journal: c.Journal.Recent(maxRecent)}
-		}),
-		"past": call.Relayed(func(_ context.Context, alias string) any {
-			return why.Report{Now: time.Now(), Journal: c.Journal.Past(alias, maxPast)}
-		}),
-		"news":    call.Relayed(c.news),
-		"ping":    call.Direct(func(context.Context, string) any { return true }),
-		"clock":   call.Relayed(func(context.Context, bool) any { return time.Now() }),
-		"facts":   call.Relayed(func(context.Context, bool) any { return c.facts() }),
-		"measure": call.Relayed(func(ctx context.Context, _ bool) any { return c.measure(ctx, time.Now().Add(-callTimeout/4), true) }),
-		"nonce":   call.Direct(func(context.Context, bool) any { return c.nonces.issue() }),
-		"hold":    call.Direct(c.obey),
-		"pause":   call.Direct(func(_ context.Context, alias string) any { return c.ownWork(alias) }),
-		"taken":   call.Direct(c.receiveDuplicate),
-		"stop":    call.Direct(func(ctx context.Context, alias string) any { return c.ownLoss(ctx, alias) }),
-	}
-}
 
 // commanded records a command for an alias or for the node. Call it when the command can no longer be refused.
 func (c *Commands) commanded(ctx context.Context, alias, format string, args ...any) {

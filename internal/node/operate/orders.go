@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/control"
@@ -27,8 +28,8 @@ const idleTime = 4 * time.Second
 // moveTime bounds a planned move. Afterwards every node may take over again.
 const moveTime = 30 * time.Second
 
-// remoteHold is a request to hold an alias on another node, or to end that.
-type remoteHold struct {
+// holdArgs make a node hold an alias, or end that.
+type holdArgs struct {
 	// Nonce was chosen by that node and counts once, so a recorded request has no effect.
 	Nonce   string     `json:"nonce"`
 	Alias   string     `json:"alias"`
@@ -60,17 +61,13 @@ func (n *nonces) use(nonce string) bool {
 	return issued && time.Now().Before(end.(time.Time))
 }
 
-// obey carries out the request of another node. It returns "" or why not.
-func (c *Commands) obey(_ context.Context, r remoteHold) any {
+// handleHold carries out a holdRequest. It returns "", or why it refuses.
+func (c *Commands) handleHold(_ context.Context, from netip.Addr, r holdArgs) string {
 	if !c.nonces.use(r.Nonce) {
 		return "the request came too late; try again"
 	}
 	if r.Note != "" {
-		kind := r.Hold.Kind
-		if r.End {
-			kind = "end-" + kind
-		}
-		c.Journal.Add(journal.Entry{Event: journal.Commanded, Alias: r.Alias, User: r.User, Why: r.Note, Reason: kind, Seconds: r.Seconds, Target: r.Target})
+		c.Journal.Add(c.holdEntry(from, r))
 	}
 	if r.End {
 		c.State.EndHold(r.Hold.Kind, r.Alias)
@@ -79,10 +76,25 @@ func (c *Commands) obey(_ context.Context, r remoteHold) any {
 		c.State.SetHold(r.Alias, r.Hold)
 	}
 	c.holdsChanged()
-	if r.Hold.Kind == "pause" && !c.State.Flush() {
+	if r.Hold.Kind == cause.PauseOrder && !c.State.Flush() {
 		return "a restart of its daemon would undo the command, because it cannot write " + c.State.Path + " now"
 	}
 	return ""
+}
+
+// holdEntry returns the entry of the journal for a holdRequest.
+func (c *Commands) holdEntry(from netip.Addr, r holdArgs) journal.Entry {
+	e := journal.Entry{
+		Event: journal.Commanded, Alias: r.Alias, User: r.User, Why: r.Note,
+		Reason: string(r.Hold.Kind), Seconds: r.Seconds, Target: r.Target,
+	}
+	if r.End {
+		e.Reason = r.Hold.Kind.End()
+	}
+	if from != c.View().Self() {
+		e.From = from
+	}
+	return e
 }
 
 // endAfter returns the end of a hold that lasts for some seconds, zero if it lasts until an operator ends it.
@@ -94,14 +106,16 @@ func endAfter(seconds float64) (end time.Time) {
 }
 
 // send makes a node, perhaps this one, hold an alias.
-func (c *Commands) send(ctx context.Context, to catalog.Owner, r remoteHold) error {
+func (c *Commands) send(ctx context.Context, to catalog.Owner, r holdArgs) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if err := c.Peers.Ask(ctx, to, call.Question{"nonce": true}, &r.Nonce); err != nil {
+	nonce, err := nonceRequest.Ask(ctx, c.Peers, to, call.Nothing{})
+	if err != nil {
 		return err
 	}
-	var refused string
-	if err := c.Peers.Ask(ctx, to, call.Question{"hold": r}, &refused); err != nil {
+	r.Nonce = nonce
+	refused, err := holdRequest.Ask(ctx, c.Peers, to, r)
+	if err != nil {
 		return err
 	}
 	if refused != "" {
@@ -111,11 +125,11 @@ func (c *Commands) send(ctx context.Context, to catalog.Owner, r remoteHold) err
 }
 
 // sendAll sends to several nodes at once. The error names those that failed. Nodes of earlier releases know no holds.
-func (c *Commands) sendAll(ctx context.Context, nodes []roster.Host, r remoteHold) error {
+func (c *Commands) sendAll(ctx context.Context, nodes []roster.Host, r holdArgs) error {
 	errs := make([]error, len(nodes))
 	var sending sync.WaitGroup
 	for i, n := range nodes {
-		if !c.Peers.CanAnswer(n.Address) {
+		if !c.Peers.ServesRequests(n.Address) {
 			continue
 		}
 		sending.Go(func() {
@@ -147,8 +161,8 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 		return c.drainNode(ctx, o, user, details)
 	case control.Undrain:
 		if !o.DryRun {
-			c.drained(ctx, o, "end-drain", "ended the drain of this node")
-			c.State.EndHold("drain", o.Alias)
+			c.drained(ctx, o, cause.DrainOrder.End(), "ended the drain of this node")
+			c.State.EndHold(cause.DrainOrder, o.Alias)
 			c.holdsChanged()
 		}
 		return []control.Step{{Alias: o.Alias, Text: "this node may become active again; the duties stay where they are"}}, nil
@@ -178,7 +192,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 	if err != nil {
 		return nil, err
 	}
-	h := state.Hold{Kind: "drain", Until: endAfter(o.Seconds), Why: "drained by " + user + details}
+	h := state.Hold{Kind: cause.DrainOrder, Until: endAfter(o.Seconds), Why: "drained by " + user + details}
 	var steps []control.Step
 	moving := map[int]string{} // the steps that have to be confirmed
 	for _, name := range names {
@@ -231,7 +245,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 			_ = c.sendAll(ctx, others, heldForMove(name, user)) // one that does not respond takes nothing over
 		}
 	}
-	c.drained(ctx, o, "drain", "drained this node"+details)
+	c.drained(ctx, o, string(cause.DrainOrder), "drained this node"+details)
 	c.State.SetHold(o.Alias, h)
 	c.holdsChanged()
 	for _, name := range h.Withdrawn {
@@ -314,13 +328,13 @@ func (c *Commands) freeze(ctx context.Context, o control.Order, user, details st
 	}
 	var names, earlier []string
 	for _, n := range nodes {
-		if c.Peers.CanAnswer(n.Address) {
+		if c.Peers.ServesRequests(n.Address) {
 			names = append(names, n.Label())
 		} else {
 			earlier = append(earlier, n.Label())
 		}
 	}
-	r, text := remoteHold{Alias: o.Alias, User: user, Hold: state.Hold{Kind: "freeze"}}, "no automatic changes on "
+	r, text := holdArgs{Alias: o.Alias, User: user, Hold: state.Hold{Kind: cause.FreezeOrder}}, "no automatic changes on "
 	if o.Action == control.Unfreeze {
 		r.End, r.Note, text = true, "allowed automatic changes again", "automatic changes again on "
 	} else {

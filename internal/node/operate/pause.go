@@ -9,13 +9,12 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"murakumo/internal/cluster/call"
 	"murakumo/internal/cluster/exclusive"
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database"
 	"murakumo/internal/report/control"
@@ -38,14 +37,14 @@ type work struct {
 	Hosts []netip.Addr `json:"hosts,omitempty"`
 }
 
-func (c *Commands) ownWork(alias string) work {
+func (c *Commands) handleWork(_ context.Context, _ netip.Addr, alias string) *work {
 	db := c.Duties.Database(alias)
 	if db == nil {
-		return work{}
+		return &work{}
 	}
 	w := workOf(db.Present())
 	w.Hosts = db.DataHosts()
-	return w
+	return &w
 }
 
 func workOf(s database.State) work {
@@ -65,21 +64,11 @@ func workOf(s database.State) work {
 func (c *Commands) works(ctx context.Context, alias string, nodes []roster.Candidate) map[netip.Addr]*work {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	all := map[netip.Addr]*work{}
-	var mu sync.Mutex // guards all
-	var asking sync.WaitGroup
+	var hosts []netip.Addr
 	for _, n := range nodes {
-		asking.Go(func() {
-			var w *work
-			if !c.Peers.CanAnswer(n.Address) || c.Peers.Ask(ctx, n.Address, call.Question{"pause": alias}, &w) == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				all[n.Address] = w
-			}
-		})
+		hosts = append(hosts, n.Address)
 	}
-	asking.Wait()
-	return all
+	return workRequest.AskAll(ctx, c.Peers, hosts, alias)
 }
 
 // refusePause returns why an alias cannot be paused, nil if it can. nodes publish it, and removed ones are no longer in the cluster.
@@ -125,7 +114,7 @@ func (c *Commands) pause(ctx context.Context, o control.Order, user, details str
 	if err := refusePause(o.Alias, nodes, c.works(ctx, o.Alias, nodes), c.isRemoved); err != nil {
 		return nil, control.Errorf(control.Conflict, "%s was not paused: %w", o.Alias, err)
 	}
-	r := remoteHold{Alias: o.Alias, User: user, Note: "paused the database on this node" + details, Hold: state.Hold{Kind: "pause", Why: "paused by " + user + details}}
+	r := holdArgs{Alias: o.Alias, User: user, Note: "paused the database on this node" + details, Hold: state.Hold{Kind: cause.PauseOrder, Why: "paused by " + user + details}}
 	done, err := c.sendEach(ctx, nodes, r, o.DryRun)
 	if err != nil {
 		return nil, control.Errorf(control.Unavailable, "%[1]s is NOT PAUSED on all hosts, only on %[2]s for certain. Touch no server: run this command again, or mrkmctl resume %[1]s\n%[3]w", o.Alias, done, err)
@@ -165,7 +154,7 @@ func (c *Commands) resume(ctx context.Context, o control.Order, user string) ([]
 			}
 		}
 	}
-	done, err := c.sendEach(ctx, nodes, remoteHold{Alias: o.Alias, User: user, End: true, Note: "ended the pause of the database", Hold: state.Hold{Kind: "pause"}}, o.DryRun)
+	done, err := c.sendEach(ctx, nodes, holdArgs{Alias: o.Alias, User: user, End: true, Note: "ended the pause of the database", Hold: state.Hold{Kind: cause.PauseOrder}}, o.DryRun)
 	steps := []control.Step{{Alias: o.Alias, Text: "the daemons look after the servers again on " + done}}
 	if err != nil {
 		steps = append(steps, control.Step{Alias: o.Alias, Failed: true, Text: "NOT RESUMED on " + strings.ReplaceAll(err.Error(), "\n", "; ") +
@@ -175,7 +164,7 @@ func (c *Commands) resume(ctx context.Context, o control.Order, user string) ([]
 }
 
 // sendEach sends to nodes in their order, so that the best one takes over what waits. It returns the names of those that have obeyed.
-func (c *Commands) sendEach(ctx context.Context, nodes []roster.Candidate, r remoteHold, dryRun bool) (done string, err error) {
+func (c *Commands) sendEach(ctx context.Context, nodes []roster.Candidate, r holdArgs, dryRun bool) (done string, err error) {
 	var names []string
 	for _, n := range nodes {
 		var failed error

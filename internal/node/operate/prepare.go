@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database"
 	"murakumo/internal/node/duty"
@@ -47,9 +46,10 @@ func (c *Commands) handover(ctx context.Context, alias string, from, to netip.Ad
 		QueryServer: func(ctx context.Context, host netip.Addr) (database.Source, error) {
 			return duty.Find(ctx, c.Peers, host, alias)
 		},
-		Checkpoint: func(ctx context.Context) (took time.Duration) {
+		Checkpoint: func(ctx context.Context) time.Duration {
 			end, _ := ctx.Deadline()
-			_ = c.Peers.Ask(ctx, from, call.Question{"checkpoint": duty.CheckpointRequest{Alias: alias, Limit: time.Until(end)}}, &took) // an earlier release makes none
+			args := duty.CheckpointArgs{Alias: alias, Limit: time.Until(end)}
+			took, _ := duty.CheckpointRequest.Ask(ctx, c.Peers, from, args) // an earlier release makes none
 			return took
 		},
 		OnWait: func(waits string) { control.Tell(ctx, control.Step{Alias: alias, Text: "waits for " + waits}) },

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/roster"
 )
@@ -28,7 +27,7 @@ func (c *Commands) loss(ctx context.Context, s roster.Service, active catalog.Ow
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	_ = c.Peers.Ask(ctx, active, call.Question{"stop": s.Name}, &reason) // an earlier release does not know
+	reason, _ = lossRequest.Ask(ctx, c.Peers, active, s.Name) // an earlier release does not know
 	return reason
 }
 

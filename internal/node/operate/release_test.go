@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,14 +26,14 @@ func TestReleasedRequests(t *testing.T) {
 		var value any
 		switch kind {
 		case "question": // after the head of the call
-			content, value = b[bytes.IndexByte(b, '{'):], new(call.Question)
+			content, value = b[bytes.IndexByte(b, '{'):], new(json.RawMessage)
 			if of == "hold" {
 				value = &struct {
-					Hold remoteHold `json:"hold"`
+					Hold holdArgs `json:"hold"`
 				}{}
 			}
-			if _, ok := new(Commands).Answers()[of]; !ok {
-				t.Errorf("no answer to %s", content)
+			if !slices.ContainsFunc(call.Declarations(), func(d call.Declaration) bool { return d.Name == of }) {
+				t.Errorf("%s is not declared", content)
 			}
 		case "result": // after kind, number, place and count
 			var err error

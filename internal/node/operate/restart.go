@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database"
 	"murakumo/internal/node/duty"
@@ -23,7 +22,7 @@ const (
 	// restartTime is how long one server may take until it follows again, and failingFor how long
 	// a fault may last meanwhile.
 	restartTime, failingFor = 10 * time.Minute, 15 * time.Second
-	// restartPoll is the time between two questions to the hosts, and memberTimeout the limit of one.
+	// restartPoll is the time between two requests to the hosts, and memberTimeout the limit of one.
 	restartPoll, memberTimeout = 500 * time.Millisecond, 4 * time.Second
 )
 
@@ -115,7 +114,7 @@ func (c *Commands) planRestart(ctx context.Context, alias string) (database.Memb
 // members asks the living data hosts of an alias. It also returns why no server may stop now.
 func (c *Commands) members(ctx context.Context, alias string) (all database.Members, unsettled string) {
 	for _, n := range c.service(alias).Select(roster.Candidate.IsAlive) {
-		m := c.askRestart(ctx, n.Address, duty.RestartRequest{Alias: alias})
+		m := c.askRestart(ctx, n.Address, duty.RestartArgs{Alias: alias})
 		if m == nil {
 			return all, n.Label() + " does not describe a database server: that one may be restarting, or the host does not respond, has none, or has an earlier release"
 		}
@@ -125,10 +124,10 @@ func (c *Commands) members(ctx context.Context, alias string) (all database.Memb
 	return all, all.Unsettled()
 }
 
-func (c *Commands) askRestart(ctx context.Context, host netip.Addr, q duty.RestartRequest) (m *database.Member) {
+func (c *Commands) askRestart(ctx context.Context, host netip.Addr, args duty.RestartArgs) *database.Member {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
-	_ = c.Peers.Ask(ctx, host, call.Question{"restart": q}, &m) // the caller asks again
+	m, _ := duty.RestartRequest.Ask(ctx, c.Peers, host, args) // the caller asks again
 	return m
 }
 
@@ -165,7 +164,7 @@ func (c *Commands) awaitRestart(ctx context.Context, alias string, m database.Me
 			return all, nil
 		default:
 			if fault = all.Cost(all[i]); fault == "" {
-				c.askRestart(ctx, m.Host, duty.RestartRequest{Alias: alias, Run: m.Run, User: user})
+				c.askRestart(ctx, m.Host, duty.RestartArgs{Alias: alias, Run: m.Run, User: user})
 			}
 		}
 		if fault == "" {

@@ -138,8 +138,7 @@ func (c *Commands) isAboutDead(ctx context.Context, p problem.Problem) bool {
 func (c *Commands) responds(ctx context.Context, o netip.Addr, within time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	var now time.Time
-	_, err := c.Peers.Reach(ctx, o, call.Question{"clock": true}, &now)
+	_, _, err := clockRequest.Reach(ctx, c.Peers, o, call.Nothing{})
 	return err == nil
 }
 

@@ -52,7 +52,7 @@ func (c *Commands) explain(ctx context.Context, name string) why.Answer {
 		facts.Voters = arbiter.Voters
 	}
 	c.others.forget() // the problems should be as new as the reports
-	facts.Nodes = c.collect(ctx, c.service(name), call.Question{"why": name}, call.Question{"past": name})
+	facts.Nodes = c.collect(ctx, name, whyRequest)
 	facts.Assessment, facts.Now = c.Assess(ctx), time.Now()
 	return why.Explain(facts)
 }
@@ -73,20 +73,23 @@ func (c *Commands) History(ctx context.Context, text string, since time.Time) (w
 
 // history returns the incidents of an alias, or of all ("").
 func (c *Commands) history(ctx context.Context, name string, since time.Time) why.History {
-	q := call.Question{"past": name}
-	p := why.Past{Since: since, Alias: name, Nodes: c.collect(ctx, c.service(name), q, q)}
+	p := why.Past{Since: since, Alias: name, Nodes: c.collect(ctx, name, pastRequest)}
 	p.Now, p.Services = time.Now(), append([]roster.Service{}, roster.Services(c.View(), nil)...)
 	return why.Review(p)
 }
 
-// collect returns all members with their reports. The hosts of a service get the first question,
-// and are asked first if there are too many.
-func (c *Commands) collect(ctx context.Context, s roster.Service, ofService, ofOthers call.Question) []why.Node {
+// reportRequest is whyRequest or pastRequest.
+type reportRequest = call.Request[string, why.Report]
+
+// collect returns all members with their reports about an alias. The hosts of the alias get the
+// request, and are asked first if there are too many. All other hosts get pastRequest.
+func (c *Commands) collect(ctx context.Context, alias string, request reportRequest) []why.Node {
+	s := c.service(alias)
 	return c.gather(ctx, s, func(ctx context.Context, n *why.Node) {
 		if _, publishes := s.Candidate(n.Address); publishes {
-			c.ask(ctx, n, ofService)
+			c.ask(ctx, n, request, alias)
 		} else {
-			c.ask(ctx, n, ofOthers)
+			c.ask(ctx, n, pastRequest, alias)
 		}
 	})
 }
@@ -111,7 +114,7 @@ func (c *Commands) gather(ctx context.Context, s roster.Service, ask func(contex
 			n.Missing = why.Removed
 		case !h.IsAlive() && !c.isDeaf(h.Address):
 			n.Missing = why.Silent
-		case !c.Peers.CanAnswer(h.Address):
+		case !c.Peers.ServesRequests(h.Address):
 			n.Missing = why.EarlierRelease
 		default:
 			wanted = append(wanted, n)
@@ -124,12 +127,14 @@ func (c *Commands) gather(ctx context.Context, s roster.Service, ask func(contex
 }
 
 // ask gets the report of a node, with the times of our clock.
-func (c *Commands) ask(ctx context.Context, n *why.Node, q call.Question) {
+func (c *Commands) ask(ctx context.Context, n *why.Node, request reportRequest, alias string) {
 	begin := time.Now()
-	switch via, err := c.Peers.Reach(ctx, n.Address, q, &n.Report); {
+	report, via, err := request.Reach(ctx, c.Peers, n.Address, alias)
+	n.Report = report
+	switch {
 	case err != nil:
 		n.Missing = why.NoResponse
-	case n.Report.Now.IsZero(): // it does not know the question
+	case n.Report.Now.IsZero(): // it does not know the request
 		n.Missing = why.EarlierRelease
 	default:
 		if via.IsValid() {

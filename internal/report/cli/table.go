@@ -67,41 +67,41 @@ var table = []group{
 	}},
 	{"planned work", []command{
 		{
-			word: "move", args: "NAME [HOST]", takes: "json dry-run for reason", like: "failover switchover switch failback takeover", common: true, run: giveOrder,
+			word: string(control.Move), args: "NAME [HOST]", takes: "json dry-run for reason", like: "failover switchover switch failback takeover", common: true, run: giveOrder,
 			summary: "move a duty to another host",
 			detail:  "Without HOST, the next host takes it. If that host cannot take over, nothing changes. For a database, --for is how long to wait for a replica.",
 			example: "move web web-2",
 		}, {
-			word: "restart", args: "NAME", takes: "json dry-run", run: giveOrder,
+			word: string(control.Restart), args: "NAME", takes: "json dry-run", run: giveOrder,
 			summary: "restart the servers of a database, one after the other",
 			detail:  "It restarts those with a restart due: first the replicas, then the primary after a move.",
 			example: "restart db",
 		}, {
-			word: "drain", args: "[NAME]", takes: "json dry-run for reason", like: "cordon maint maintenance disable", common: true, run: giveOrder,
+			word: string(control.Drain), args: "[NAME]", takes: "json dry-run for reason", like: "cordon maint maintenance disable", common: true, run: giveOrder,
 			summary: "take this host out, for one alias or for all",
 			detail:  "It gives up each duty as soon as another host can take over, and takes none. The exit status is 1 if a duty has to stay.",
 			example: "drain --for 1h --reason 'kernel update' && reboot",
 		}, {
-			word: "undrain", args: "[NAME]", takes: "json dry-run", like: "uncordon enable", run: giveOrder,
+			word: string(control.Undrain), args: "[NAME]", takes: "json dry-run", like: "uncordon enable", run: giveOrder,
 			summary: "end a drain",
 			detail:  "The duties stay where they are.",
 			example: "undrain",
 		}, {
-			word: "freeze", args: "NAME", takes: "json dry-run for reason", like: "pin lock", run: giveOrder,
+			word: string(control.Freeze), args: "NAME", takes: "json dry-run for reason", like: "pin lock", run: giveOrder,
 			summary: "keep a duty where it is, whatever happens",
 			detail:  "The NAME all means every duty.",
 			example: "freeze web --for 30m",
 		}, {
-			word: "unfreeze", args: "NAME", takes: "json dry-run", like: "thaw unpin unlock", run: giveOrder,
+			word: string(control.Unfreeze), args: "NAME", takes: "json dry-run", like: "thaw unpin unlock", run: giveOrder,
 			summary: "end a freeze",
 			example: "unfreeze web",
 		}, {
-			word: "pause", args: "NAME", takes: "json dry-run reason", run: giveOrder,
+			word: string(control.Pause), args: "NAME", takes: "json dry-run reason", run: giveOrder,
 			summary: "leave the servers of a database alone, on all hosts",
 			detail:  "No daemon starts, stops or changes them, and no host takes over. A pause does not end by itself.",
 			example: "pause db --reason 'major upgrade'",
 		}, {
-			word: "resume", args: "NAME", takes: "json dry-run", like: "unpause", run: giveOrder,
+			word: string(control.Resume), args: "NAME", takes: "json dry-run", like: "unpause", run: giveOrder,
 			summary: "end a pause",
 			example: "resume db",
 		},

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 )
@@ -54,11 +55,11 @@ func (f Facts) Hears(deaf netip.Addr) bool {
 
 // Hold is an order of an operator that is still in force on a host.
 type Hold struct {
-	Kind  string    `json:"kind"`            // drain, freeze or pause
-	Alias string    `json:"alias,omitempty"` // "" for all
-	Since time.Time `json:"since,omitzero"`
-	Until time.Time `json:"until,omitzero"` // zero: it ends when an operator ends it
-	Why   string    `json:"why"`            // such as "drained by alice: kernel update"
+	Kind  cause.Order `json:"kind"`            // never a move
+	Alias string      `json:"alias,omitempty"` // "" for all
+	Since time.Time   `json:"since,omitzero"`
+	Until time.Time   `json:"until,omitzero"` // zero: it ends when an operator ends it
+	Why   string      `json:"why"`            // such as "drained by alice: kernel update"
 }
 
 // The faults of a [Loss]. With "", it was the network or a hook.

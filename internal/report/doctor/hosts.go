@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
@@ -179,9 +180,9 @@ func (x *search) orders() {
 			}
 			var p problem.Problem
 			switch hold.Kind {
-			case "pause":
+			case cause.PauseOrder:
 				p = problem.Paused.With(o)
-			case "freeze": // it applies to all hosts
+			case cause.FreezeOrder: // it applies to all hosts
 				o.Subject, o.Argument = cmp.Or(hold.Alias, "every alias"), " "+cmp.Or(hold.Alias, "all")
 				p = problem.Frozen.With(o)
 			default:

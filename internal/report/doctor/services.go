@@ -96,7 +96,7 @@ func lowered(s roster.Service, impacts []impact) roster.Service {
 // service. Without such a fault, the condition is a problem of its own.
 func (x *search) judge(s roster.Service, impacts []impact) Service {
 	of := problem.OfAlias{Alias: s.Name}
-	blocker := cause(impacts, func(e effect) bool { return e.Effect == problem.Blocks })
+	blocker := worstFault(impacts, func(e effect) bool { return e.Effect == problem.Blocks })
 	switch {
 	case s.IsDown():
 		starting := s.Select(func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Starting })
@@ -113,7 +113,7 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 		return Service{s, Fine}
 	}
 	serving := addresses(s.Select(roster.Candidate.Serves))
-	f := cmp.Or(blocker, cause(impacts, func(e effect) bool { return e.host != serving[0] }))
+	f := cmp.Or(blocker, worstFault(impacts, func(e effect) bool { return e.host != serving[0] }))
 	switch {
 	case blocker != nil && blocker.Effect >= problem.Blocks: // its own text says so
 	case f == nil:
@@ -126,8 +126,8 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 	return Service{s, Exposed}
 }
 
-// cause returns the most severe fault with a certain effect, nil if there is none.
-func cause(impacts []impact, has func(effect) bool) (worst *fault) {
+// worstFault returns the most severe fault with a certain effect, nil if there is none.
+func worstFault(impacts []impact, has func(effect) bool) (worst *fault) {
 	for _, i := range impacts {
 		if has(i.effect) && (worst == nil || i.Severity > worst.Severity) {
 			worst = i.fault
@@ -140,7 +140,7 @@ func cause(impacts []impact, has func(effect) bool) (worst *fault) {
 // if each has one; nil: the cause is not known.
 func causeOfOutage(s roster.Service, impacts []impact) *fault {
 	on := func(hosts ...netip.Addr) *fault {
-		return cause(impacts, func(e effect) bool { return slices.Contains(hosts, e.host) })
+		return worstFault(impacts, func(e effect) bool { return slices.Contains(hosts, e.host) })
 	}
 	active := s.Select(func(c roster.Candidate) bool { return c.Role == roster.Active })
 	if f := on(addresses(active)...); f != nil {

@@ -1,6 +1,10 @@
 package journal
 
-import "strings"
+import (
+	"strings"
+
+	"murakumo/internal/core/cause"
+)
 
 // Releases before e880935e recorded parts of a command only in words. Their sentences cannot change
 // any more, so this file may read them.
@@ -11,14 +15,14 @@ const (
 )
 
 // CommandKind returns the kind of a command, such as move or drain.
-func (e *Entry) CommandKind() string {
+func (e *Entry) CommandKind() cause.Order {
 	switch {
 	case e.Reason != "":
-		return e.Reason
+		return cause.Order(e.Reason)
 	case strings.HasPrefix(e.Why, movedWords):
-		return "move"
+		return cause.MoveOrder
 	case strings.HasPrefix(e.Why, drainedWords):
-		return "drain"
+		return cause.DrainOrder
 	}
 	return ""
 }

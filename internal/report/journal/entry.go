@@ -85,10 +85,12 @@ type Entry struct {
 	// Hooked reports, of Active, that on-activate runs afterwards, and that clients arrive when it has ended.
 	Hooked bool `json:"hooked,omitempty"`
 	// Order is the kind of the command because of which this node released the duty.
-	Order string `json:"order,omitempty"`
+	Order cause.Order `json:"order,omitempty"`
 	// Target is the host that a command is about, and Note the reason that the operator gave.
 	Target netip.Addr `json:"target,omitzero"`
 	Note   string     `json:"note,omitempty"`
+	// From is the host on which the operator gave a command, if that is another one.
+	From netip.Addr `json:"from,omitzero"`
 	// Keys are those of the configuration that a reload changed.
 	Keys []string `json:"keys,omitempty"`
 	// Resumed are the aliases for which a daemon that starts is still active. Records reports that it

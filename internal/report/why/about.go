@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database"
@@ -91,7 +92,7 @@ func (p *present) doing(c roster.Candidate) string {
 		return p.role(c)
 	case d.Role == database.RoleUnusable:
 		return d.String()
-	case d.isIncomplete() && n.Hold != "drain":
+	case d.isIncomplete() && n.Hold != cause.DrainOrder:
 		return with(d.String(), d.Why)
 	case d.Why == n.CheckError:
 		return p.role(c) + "; " + d.String()
@@ -146,7 +147,7 @@ func (p *present) role(c roster.Candidate) string {
 		return p.releasing(c) + "; " + p.health(c)
 	case p.releasing(c) != "":
 		return p.releasing(c)
-	case !p.works(c) && n.Hold == "drain":
+	case !p.works(c) && n.Hold == cause.DrainOrder:
 		return n.Obstacle + "; " + p.health(c)
 	case !p.works(c):
 		return p.health(c)
@@ -177,7 +178,7 @@ func (p *present) health(c roster.Candidate) string {
 func (p *present) readiness(c roster.Candidate) string {
 	n := p.report(c)
 	switch doubt := p.doubt(c); {
-	case n.Hold == "reserved":
+	case n.Hold == HoldReserved:
 		return n.Obstacle
 	case n.Obstacle != "":
 		return "may not become active: " + p.obstacle(n)

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"murakumo/internal/core/cause"
 	"murakumo/internal/report/journal"
 )
 
@@ -51,7 +52,7 @@ type Report struct {
 	Obstacle   string `json:"obstacle,omitempty"`
 	// Hold is drain, move or freeze if the obstacle is an order of an operator, and reserved if the
 	// node never takes over by itself.
-	Hold string `json:"hold,omitempty"`
+	Hold cause.Order `json:"hold,omitempty"`
 	// Holder is the MAC address of the machine that has a virtual IP, if that is the obstacle. Links
 	// are the MAC addresses of this node.
 	Holder string   `json:"holder,omitempty"`
@@ -101,3 +102,6 @@ func (r *Report) Correct(ahead time.Duration) {
 		}
 	}
 }
+
+// HoldReserved is the Hold of a host that never takes over by itself. Its file orders that.
+const HoldReserved cause.Order = "reserved"

@@ -56,14 +56,14 @@ type replay struct {
 	node       netip.Addr
 	open       *tenure
 	hadDuty    bool
-	sick, down *lapse            // the check fails; no client reaches the host
-	diverted   *lapse            // the cloud delivers the address elsewhere
-	sickAt     time.Time         // when the host noted sick
-	judged     bool              // this run has recorded a change of health
-	changed    time.Time         // when the host started, or may have got the alias
-	orders     map[string]*Event // by kind, of this tenure
-	lastOrder  string            // the kind of the latest one that can end a tenure
-	failure    *Event            // the last one of this tenure
+	sick, down *lapse                 // the check fails; no client reaches the host
+	diverted   *lapse                 // the cloud delivers the address elsewhere
+	sickAt     time.Time              // when the host noted sick
+	judged     bool                   // this run has recorded a change of health
+	changed    time.Time              // when the host started, or may have got the alias
+	orders     map[cause.Order]*Event // by kind, of this tenure
+	lastOrder  cause.Order            // the kind of the latest one that can end a tenure
+	failure    *Event                 // the last one of this tenure
 }
 
 // replay adds the tenures that the journal of a host has.
@@ -104,7 +104,7 @@ func (r *replay) begin(e *Event) {
 		t.from, t.number, t.took = forever, e.Entry.Transition, e
 	}
 	t.lapses = selected([]*lapse{r.sick, r.down}, func(l *lapse) bool { return l != nil })
-	r.open, r.hadDuty, r.orders, r.failure = t, true, map[string]*Event{}, nil
+	r.open, r.hadDuty, r.orders, r.failure = t, true, map[cause.Order]*Event{}, nil
 	r.tenures = append(r.tenures, t)
 }
 
@@ -290,7 +290,7 @@ func (r *replay) noteDetail(e *Event) {
 	case e.is(journal.Commanded) && e.Entry.Error == "":
 		kind := e.Entry.CommandKind()
 		r.orders[kind] = e
-		if kind == "move" || kind == "drain" {
+		if kind == cause.MoveOrder || kind == cause.DrainOrder {
 			r.lastOrder = kind
 		}
 	case e.is(journal.Stalled):
@@ -308,7 +308,7 @@ func (r *replay) release(e *Event) Reason {
 		order = r.lastOrder
 	}
 	switch {
-	case order == "move":
+	case order == cause.MoveOrder:
 		return r.order(Moved, order)
 	case order != "" || c.Is(cause.Drained):
 		return r.order(Drained, order)
@@ -341,7 +341,7 @@ var releases = map[string]Code{
 }
 
 // order returns a reason with the command of this kind that is in force.
-func (r *replay) order(code Code, kind string) Reason {
+func (r *replay) order(code Code, kind cause.Order) Reason {
 	why := Reason{Code: code, Node: r.node}
 	if e := r.orders[kind]; e != nil && kind != "" {
 		why.User, why.Other, why.Detail = e.Entry.User, cmp.Or(e.Entry.Target, r.addressOf(e.Entry.MovedTo())), e.Entry.Note

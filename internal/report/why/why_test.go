@@ -235,7 +235,7 @@ func (s *script) addNode(name string, address netip.Addr, priority, state string
 
 func (s *script) report(v values) Report {
 	r := Report{
-		Works: !v.has("unhealthy") && !v.has("unchecked"), CheckError: v["unhealthy"], Obstacle: v["obstacle"], Hold: v["hold"], Preempt: v.number("preempt"),
+		Works: !v.has("unhealthy") && !v.has("unchecked"), CheckError: v["unhealthy"], Obstacle: v["obstacle"], Hold: cause.Order(v["hold"]), Preempt: v.number("preempt"),
 		Unreachable: v["unreachable"], Holder: v["holder"], Links: strings.Fields(v["links"]),
 	}
 	if !v.has("form") {
@@ -259,7 +259,7 @@ func (s *script) report(v values) Report {
 
 func (s *script) entry(n *Node, at time.Time, event journal.Event, v values) journal.Entry {
 	e := journal.Entry{
-		Time: at, Event: event, Alias: cmp.Or(v["alias"], s.Alias), Why: v["why"], Reason: v["reason"], Order: v["order"], Undelivered: v.has("undelivered"), Cut: v.has("cut"),
+		Time: at, Event: event, Alias: cmp.Or(v["alias"], s.Alias), Why: v["why"], Reason: v["reason"], Order: cause.Order(v["order"]), Undelivered: v.has("undelivered"), Cut: v.has("cut"),
 		Transition: uint64(v.number("number")), Unnoticed: v.number("unnoticed"), Status: v["status"], Outcome: v["outcome"], Seconds: v.number("took"),
 		Error: v["error"], User: v["user"], Keys: strings.Fields(strings.ReplaceAll(v["keys"], ",", "")), Resumed: strings.Fields(v["resumed"]),
 	}

@@ -1,14 +1,12 @@
 package sim_test
 
 import (
-	"context"
 	"crypto/rand"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"murakumo/internal/cluster/call"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/report/why"
@@ -38,8 +36,7 @@ func TestPageOfManyHosts(t *testing.T) {
 			return chronicle, int(c.Net.Sent(standby.Addr).PacketBytes - before)
 		}
 		synctest.Wait()
-		earlier := map[string]call.Answer{"news": call.Relayed(func(context.Context, any) any { return nil })}
-		c.Hosts[3].Core().Peers.Handle(earlier) // it sends its journal only as a whole
+		c.Hosts[3].Core().Peers.Forget("news") // like an earlier release, it sends its journal only as a whole
 		first, whole := look()
 		if again, _ := look(); len(first.Missing) > 0 || again.Made != first.Made {
 			t.Errorf("the journals of %v are missing, or a chronicle was made without news", first.Missing)

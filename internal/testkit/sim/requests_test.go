@@ -2,17 +2,77 @@ package sim_test
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
+	"net/netip"
 	"path/filepath"
+	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"murakumo/internal/cluster/call"
 	"murakumo/internal/config"
+	"murakumo/internal/report/control"
+	"murakumo/internal/report/journal"
+	"murakumo/internal/testkit/compat"
 	"murakumo/internal/testkit/golden"
 	"murakumo/internal/testkit/sim"
 )
+
+// TestRequestDeclarations: each request has a handler, and no Go name decides what travels.
+func TestRequestDeclarations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 1)
+		c.Start()
+		defer c.Stop()
+		for _, d := range call.Declarations() {
+			if !c.Hosts[0].Core().Peers.Handles(d) {
+				t.Errorf("the request %s has no handler: add it to HandleRequests", d.Name)
+			}
+			for _, field := range append(compat.ImplicitJSON(d.Args), compat.ImplicitJSON(d.Reply)...) {
+				t.Errorf("the request %s carries %s: it needs a concrete type, and a name in a json tag", d.Name, field)
+			}
+		}
+	})
+}
+
+// TestRequestFormats pins the JSON of each request and reply, once empty and once with all fields.
+// Earlier releases skip a new field. Any other difference breaks an upgrade.
+func TestRequestFormats(t *testing.T) {
+	// A line break after each list and object keeps differences short.
+	breaks := strings.NewReplacer(`},"`, "},\n\t\"", `],"`, "],\n\t\"")
+	samples := func(t *testing.T, of reflect.Type) (texts []string) {
+		for _, value := range []any{reflect.Zero(of).Interface(), compat.Sample(of)} {
+			b, err := json.Marshal(value)
+			if err != nil {
+				t.Fatal(err)
+			}
+			texts = append(texts, breaks.Replace(string(b)))
+		}
+		return texts
+	}
+	golden.Files(t, "testdata/requests/formats.txt", func(t *testing.T, _ string) string {
+		var out strings.Builder
+		for _, d := range call.Declarations() {
+			if d.Name == "relay" { // it carries the other requests; TestRelay of package call has its bytes
+				continue
+			}
+			fmt.Fprintf(&out, "%s, %v\n", d.Name, d.Route)
+			for _, args := range samples(t, d.Args) {
+				fmt.Fprintf(&out, "request {%q:%s}\n", d.Name, args)
+			}
+			for _, reply := range samples(t, d.Reply) {
+				fmt.Fprintf(&out, "reply %s\n", reply)
+			}
+			out.WriteString("\n")
+		}
+		return out.String()
+	})
+}
 
 // timeOfDay matches what depends on the delays of the network, and on the time zone.
 var timeOfDay = regexp.MustCompile(`\d{4}-\d\d-\d\dT[^"]+`)
@@ -49,5 +109,25 @@ func TestRequestReplies(t *testing.T) {
 			played = golden.Story(story, send, func() []string { return []string{timeOfDay.ReplaceAllString(string(reply), "TIME")} })
 		})
 		return played
+	})
+}
+
+// The journal of a host shows on which other host the operator gave an order.
+func TestJournalHasSenderOfOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 2)
+		c.OneActive()
+		c.Start()
+		defer c.Stop()
+		here, there := c.Hosts[0], c.Hosts[1]
+		c.Within(time.Minute, "the first host is active", func() string { return c.Acts(here) })
+		order(t, here, control.Order{Action: control.Freeze, Alias: sim.Service})
+		for host, want := range map[*sim.Host]netip.Addr{here: {}, there: here.Addr} {
+			entries := host.Core().Journal().Recent(50)
+			i := slices.IndexFunc(entries, func(e journal.Entry) bool { return e.Event == journal.Commanded })
+			if i < 0 || entries[i].From != want {
+				t.Errorf("the journal of %v lacks a command from %v: %+v", host.Addr, want, entries)
+			}
+		}
 	})
 }

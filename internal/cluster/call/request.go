@@ -1,0 +1,180 @@
+package call
+
+import (
+	"context"
+	"encoding/json"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// Request is one kind of request between hosts. It carries Args, and its handler returns a Reply.
+// Both travel as JSON, and hosts of all releases have to agree on them.
+//
+// A host replies null if its release lacks the request, or if it cannot decode the arguments. The
+// caller then gets the zero Reply and no error. So if that matters, let Reply be a pointer.
+type Request[Args, Reply any] struct {
+	name  string
+	route Route
+}
+
+// Route is the way that a request may take.
+type Route int
+
+const (
+	// Direct requests go straight to their host. A relay could repeat a request, so each one that
+	// changes something is Direct.
+	Direct Route = iota
+	// Relayable requests change nothing. Any host passes them on for a caller that cannot reach
+	// their host.
+	Relayable
+)
+
+// Handler returns the reply to a request. ctx ends when the daemon stops; it does not end when a
+// caller on another host gives up.
+//
+// from is the host that sent the request, which can be this host:
+//
+//   - If the request came straight, from is the source address of its packet, with every release.
+//     That is the address of the node, unless NAT rewrites it or the machine lacks that address.
+//   - If the request was relayed, from is the source address that the relay saw. A relay of an
+//     earlier release does not pass it on, and from is then the relay. The release of the caller
+//     makes no difference.
+//
+// The auth-key proves that a member wrote the request, but not which member: all have the same key,
+// and the encryption does not cover the source address. An attacker without the key can send a
+// recorded request again from any address. So use from for logs and reports. It must not grant a
+// right, and the safety of data must not depend on it.
+type Handler[Args, Reply any] func(ctx context.Context, from netip.Addr, args Args) Reply
+
+// Nothing is the Args or the Reply of a request that needs none. It travels as true, because the
+// first releases ignore a request whose value is empty.
+type Nothing struct{}
+
+// MarshalJSON returns true.
+func (Nothing) MarshalJSON() ([]byte, error) { return []byte("true"), nil }
+
+// UnmarshalJSON accepts a boolean or null.
+func (*Nothing) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, new(bool)) }
+
+// Declaration describes a request, for the tests that pin what travels.
+type Declaration struct {
+	Name        string
+	Route       Route
+	Args, Reply reflect.Type
+}
+
+// declarations is written only while packages are initialized.
+var declarations []Declaration
+
+// Declare returns a request, for a variable at the top level of a package. The name travels, so it
+// never changes. Declare panics if the name is in use.
+func Declare[Args, Reply any](name string, route Route) Request[Args, Reply] {
+	isDeclared := slices.ContainsFunc(declarations, func(d Declaration) bool { return d.Name == name })
+	if isDeclared || name == senderField {
+		panic("the name of the request " + name + " is in use")
+	}
+	declarations = append(declarations, Declaration{
+		Name: name, Route: route,
+		Args: reflect.TypeFor[Args](), Reply: reflect.TypeFor[Reply](),
+	})
+	return Request[Args, Reply]{name: name, route: route}
+}
+
+// Declarations returns all requests of this program, sorted by name.
+func Declarations() []Declaration {
+	byName := func(a, b Declaration) int { return strings.Compare(a.Name, b.Name) }
+	return slices.SortedFunc(slices.Values(declarations), byName)
+}
+
+// Handle sets the handler of the request on this host. Call it before [Calls.Run].
+func (r Request[Args, Reply]) Handle(p *Peers, handle Handler[Args, Reply]) {
+	serve := func(ctx context.Context, from netip.Addr, encoded json.RawMessage) json.RawMessage {
+		var args Args
+		if json.Unmarshal(encoded, &args) != nil {
+			return null
+		}
+		return encode(handle(ctx, from, args))
+	}
+	p.handlers[r.name] = handler{route: r.route, serve: serve}
+}
+
+// Ask sends the request to a host, and waits for the reply until ctx is done. If the host is this
+// one, Ask calls the handler.
+func (r Request[Args, Reply]) Ask(ctx context.Context, p *Peers, to netip.Addr, args Args) (Reply, error) {
+	return r.decode(p.exchange(ctx, to, r.message(args).encode()))
+}
+
+// AskAll sends the request to several hosts at once. It returns the replies by host, when all have
+// come or ctx is done. A host that has not replied is missing. A host whose release serves no
+// requests is not asked, and has the zero Reply.
+func (r Request[Args, Reply]) AskAll(ctx context.Context, p *Peers, hosts []netip.Addr, args Args) map[netip.Addr]Reply {
+	replies := map[netip.Addr]Reply{}
+	var mu sync.Mutex // guards replies
+	var asking sync.WaitGroup
+	for _, host := range hosts {
+		asking.Go(func() {
+			var reply Reply
+			var err error
+			if p.ServesRequests(host) {
+				reply, err = r.Ask(ctx, p, host, args)
+			}
+			if err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				replies[host] = reply
+			}
+		})
+	}
+	asking.Wait()
+	return replies
+}
+
+// AskVia sends a Relayable request through the host via. If via is invalid, it sends it straight.
+func (r Request[Args, Reply]) AskVia(ctx context.Context, p *Peers, via, to netip.Addr, args Args) (Reply, error) {
+	if !via.IsValid() {
+		return r.Ask(ctx, p, to, args)
+	}
+	return r.decode(p.exchangeVia(ctx, via, to, r.message(args).encode()))
+}
+
+// Reach sends a Relayable request to a host. If no reply comes in half of the time, other hosts relay
+// the request: a firewall may block the way between these two hosts. via is the relay that brought
+// the reply, and invalid if none was needed.
+func (r Request[Args, Reply]) Reach(ctx context.Context, p *Peers, to netip.Addr, args Args) (reply Reply, via netip.Addr, err error) {
+	straight, cancel := firstHalf(ctx)
+	defer cancel()
+	reply, err = r.Ask(straight, p, to, args)
+	if err == nil {
+		return reply, netip.Addr{}, nil
+	}
+	relayed, ok := p.exchangeViaAny(ctx, to, r.message(args).encode())
+	if !ok {
+		return reply, netip.Addr{}, err
+	}
+	reply, err = r.decode(relayed.reply, nil)
+	return reply, relayed.via, err
+}
+
+func (r Request[Args, Reply]) message(args Args) message {
+	return message{name: r.name, args: encode(args)}
+}
+
+// decode decodes the result of an exchange.
+func (Request[Args, Reply]) decode(encoded json.RawMessage, err error) (Reply, error) {
+	var reply Reply
+	if err == nil {
+		err = json.Unmarshal(encoded, &reply)
+	}
+	return reply, err
+}
+
+// String returns direct or relayable.
+func (r Route) String() string {
+	if r == Relayable {
+		return "relayable"
+	}
+	return "direct"
+}

@@ -1,0 +1,53 @@
+package duty
+
+import (
+	"time"
+
+	"murakumo/internal/cluster/call"
+	"murakumo/internal/database"
+	"murakumo/internal/report/doctor"
+	"murakumo/internal/report/why"
+)
+
+// This file declares the requests between hosts that are about duties and databases. Where the
+// arguments are a string, they are the alias.
+
+var (
+	// haltRequest makes a data host stop receiving, and report its position.
+	haltRequest = call.Declare[haltArgs, haltReply]("halt", call.Direct)
+	// sourceRequest returns the server of a host, and nil if the host cannot describe it.
+	sourceRequest = call.Declare[string, *database.Source]("source", call.Direct)
+	// announceRequest tells a data host that the database has a new primary.
+	announceRequest = call.Declare[string, call.Nothing]("summon", call.Direct)
+	// progressRequest tells the primary how far a replica is. It returns what the primary knows to
+	// be confirmed, and nil if the host lacks the database.
+	progressRequest = call.Declare[progressArgs, *database.History]("tell", call.Direct)
+
+	// CheckpointRequest makes the primary write a checkpoint. It returns how long that took, and 0
+	// if there was none.
+	CheckpointRequest = call.Declare[CheckpointArgs, time.Duration]("checkpoint", call.Direct)
+	// RestartRequest returns what waits for a restart of a server, and nil if that is not known. It
+	// can also restart a replica.
+	RestartRequest = call.Declare[RestartArgs, *database.Member]("restart", call.Direct)
+	// DatabasesRequest returns the databases of a host by alias.
+	DatabasesRequest = call.Declare[call.Nothing, map[string]*why.Database]("databases", call.Relayable)
+
+	// cloudRequest returns what a host knows of the cloud of an alias, and nil if it has none there.
+	cloudRequest = call.Declare[CloudArgs, *CloudReport]("cloud", call.Relayable)
+
+	// FactsRequest returns all that a host knows of itself without measuring. Its handler is in
+	// package operate, which knows all parts of a node.
+	FactsRequest = call.Declare[call.Nothing, doctor.Facts]("facts", call.Relayable)
+)
+
+// HandleRequests sets the handlers of these requests.
+func (d *Duties) HandleRequests() {
+	haltRequest.Handle(d.Peers, d.handleHalt)
+	sourceRequest.Handle(d.Peers, d.handleSource)
+	announceRequest.Handle(d.Peers, d.handleAnnounce)
+	progressRequest.Handle(d.Peers, d.handleProgress)
+	CheckpointRequest.Handle(d.Peers, d.handleCheckpoint)
+	RestartRequest.Handle(d.Peers, d.handleRestart)
+	DatabasesRequest.Handle(d.Peers, d.handleDatabases)
+	cloudRequest.Handle(d.Peers, d.handleCloud)
+}

@@ -1,0 +1,86 @@
+package operate
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"murakumo/internal/cluster/call"
+	"murakumo/internal/node/duty"
+	"murakumo/internal/report/doctor"
+	"murakumo/internal/report/why"
+)
+
+// This file declares the requests that commands send to other hosts. Package duty has more.
+
+// Requests for explanations. Where the arguments are a string, they are the alias.
+var (
+	// whyRequest returns what only the host knows about an alias, with its journal.
+	whyRequest = call.Declare[string, why.Report]("why", call.Relayable)
+	// pastRequest returns the journal about an alias, or about all aliases ("").
+	pastRequest = call.Declare[string, why.Report]("past", call.Relayable)
+	// recentRequest returns the latest entries of the journal. Only earlier releases send it.
+	recentRequest = call.Declare[call.Nothing, why.Report]("recent", call.Relayable)
+	// newsRequest returns the entries of the journal after a cursor.
+	newsRequest = call.Declare[newsArgs, newsReply]("news", call.Relayable)
+)
+
+// Requests of the doctor.
+var (
+	// pingRequest tests the way to a host. Its string pads the packet, and must not be empty.
+	pingRequest = call.Declare[string, call.Nothing]("ping", call.Direct)
+	// clockRequest returns the time of the host.
+	clockRequest = call.Declare[call.Nothing, time.Time]("clock", call.Relayable)
+	// measureRequest makes a host test its machine, and the ways to all other hosts.
+	measureRequest = call.Declare[call.Nothing, doctor.Report]("measure", call.Relayable)
+	// duplicateRequest reports that another machine has the address of the sender, too.
+	duplicateRequest = call.Declare[duplicateArgs, call.Nothing]("taken", call.Direct)
+)
+
+// Requests for orders. Where the arguments are a string, they are the alias.
+var (
+	// nonceRequest returns a nonce for one holdRequest.
+	nonceRequest = call.Declare[call.Nothing, string]("nonce", call.Direct)
+	// holdRequest begins or ends a hold on a host. It returns "", or why the host refuses.
+	holdRequest = call.Declare[holdArgs, string]("hold", call.Direct)
+	// workRequest returns what a host does to its database server, and nil if its release cannot pause.
+	workRequest = call.Declare[string, *work]("pause", call.Direct)
+	// lossRequest returns why the database server of a host would not start again after a planned
+	// stop. It returns "" if the server would start, or if that is not known.
+	lossRequest = call.Declare[string, string]("stop", call.Direct)
+)
+
+// HandleRequests sets the handlers of these requests.
+func (c *Commands) HandleRequests() {
+	whyRequest.Handle(c.Peers, func(_ context.Context, _ netip.Addr, alias string) why.Report {
+		return c.report(alias)
+	})
+	pastRequest.Handle(c.Peers, func(_ context.Context, _ netip.Addr, alias string) why.Report {
+		return why.Report{Now: time.Now(), Journal: c.Journal.Past(alias, maxPast)}
+	})
+	recentRequest.Handle(c.Peers, func(context.Context, netip.Addr, call.Nothing) why.Report {
+		return why.Report{Now: time.Now(), Journal: c.Journal.Recent(maxRecent)}
+	})
+	newsRequest.Handle(c.Peers, c.handleNews)
+
+	pingRequest.Handle(c.Peers, func(context.Context, netip.Addr, string) call.Nothing {
+		return call.Nothing{}
+	})
+	clockRequest.Handle(c.Peers, func(context.Context, netip.Addr, call.Nothing) time.Time {
+		return time.Now()
+	})
+	measureRequest.Handle(c.Peers, c.handleMeasure)
+	duplicateRequest.Handle(c.Peers, c.handleDuplicate)
+	duty.FactsRequest.Handle(c.Peers, func(context.Context, netip.Addr, call.Nothing) doctor.Facts {
+		return c.facts()
+	})
+
+	nonceRequest.Handle(c.Peers, func(context.Context, netip.Addr, call.Nothing) string {
+		return c.nonces.issue()
+	})
+	holdRequest.Handle(c.Peers, c.handleHold)
+	workRequest.Handle(c.Peers, c.handleWork)
+	lossRequest.Handle(c.Peers, func(ctx context.Context, _ netip.Addr, alias string) string {
+		return c.ownLoss(ctx, alias)
+	})
+}
