@@ -12,7 +12,7 @@ func historyOf(timeline, place uint64, forks ...Position) History {
 
 func TestAssess(t *testing.T) {
 	first := Position{2, 40}
-	mark := Watermark{SystemID: "s", RunID: "1", Confirmed: historyOf(3, 90, first), Lineage: Lineage{}.with(Promotion{3, first})}
+	watermark := Watermark{SystemID: "s", RunID: "1", Confirmed: historyOf(3, 90, first), Lineage: Lineage{}.with(Promotion{3, first})}
 	for _, c := range []struct {
 		name   string
 		change func(*Status, *Watermark)
@@ -30,9 +30,9 @@ func TestAssess(t *testing.T) {
 		{"a backup with the next number", func(s *Status, _ *Watermark) { s.History = historyOf(4, 200, first, Position{3, 95}) }, Foreign},
 		{"a backup with the same number", func(s *Status, _ *Watermark) { s.History = historyOf(3, 200, Position{2, 30}) }, Foreign},
 		{"another database", func(s *Status, _ *Watermark) { s.SystemID = "t" }, Foreign},
-		{"a cluster of an earlier release", func(_ *Status, m *Watermark) { *m = Watermark{SystemID: "s", Lineage: noteOf(1, 5, 6).lineage()} }, Complete},
+		{"a cluster of an earlier release", func(_ *Status, m *Watermark) { *m = Watermark{SystemID: "s", Lineage: topologyOf(1, 5, 6).lineage()} }, Complete},
 	} {
-		s, m := Status{History: historyOf(3, 100, first), SystemID: "s", Up: true, RunID: "1"}, mark
+		s, m := Status{History: historyOf(3, 100, first), SystemID: "s", Up: true, RunID: "1"}, watermark
 		c.change(&s, &m)
 		if j := Assess(s, "s", m, 1); j.Grade != c.want || (j.Why == "") != (c.want == Complete) {
 			t.Errorf("%s: %+v, want %s", c.name, j, c.want)
@@ -40,7 +40,7 @@ func TestAssess(t *testing.T) {
 	}
 }
 
-func TestSets(t *testing.T) {
+func TestGTIDSets(t *testing.T) {
 	for _, c := range []struct {
 		set, other, own string
 		want            bool
@@ -77,7 +77,7 @@ func TestOwnTransactionsOrderNothing(t *testing.T) {
 		{with(13, "a:1-13", "c"), PositionReport{History: with(11, "a:1-10,b:1", "").History, SystemID: "s"}, "WriteTopology"}, // of an earlier release
 	} {
 		n := newNode(t)
-		n.step(Take{Token: 7, Topology: noteOf(1, 3, 6, three)})
+		n.step(Take{Token: 7, Topology: topologyOf(1, 3, 6, three)})
 		n.step(n.done(TaskDone{Report: c.own}))
 		n.step(PositionReceived{addrOf(1), 7, PositionReport{Empty: true}})
 		n.expect(c.want, PositionReceived{addrOf(2), 7, c.other})
@@ -86,9 +86,9 @@ func TestOwnTransactionsOrderNothing(t *testing.T) {
 
 // A host with an earlier release reports a restored backup as complete.
 func TestBackupOfEarlierRelease(t *testing.T) {
-	n, note := newNode(t), noteOf(1, 3, 6, three)
-	note.Lineage = Lineage{}.with(Promotion{Timeline: 3})
-	n.step(Take{Token: 7, Topology: note})
+	n, topology := newNode(t), topologyOf(1, 3, 6, three)
+	topology.Lineage = Lineage{}.with(Promotion{Timeline: 3})
+	n.step(Take{Token: 7, Topology: topology})
 	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.step(PositionReceived{addrOf(1), 7, reportOf(4, 20, Position{3, 10})})
 	n.expect("WriteTopology", PositionReceived{addrOf(2), 7, reportOf(3, 100)})
@@ -103,7 +103,7 @@ func TestVolatileServer(t *testing.T) {
 		n := newNode(t)
 		n.Data.Watermark.RunID, n.at.Hosts = "1", n.at.Hosts[:1]
 		n.step(Polled{Status{History: historyOf(3, 100), SystemID: "s", Up: true, Volatile: true, RunID: "2"}})
-		n.step(Take{Token: 7, Topology: noteOf(0, 3, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0)}})})
+		n.step(Take{Token: 7, Topology: topologyOf(0, 3, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0)}})})
 		own := reportOf(3, 100)
 		own.RunID = "2"
 		n.step(n.done(TaskDone{Report: own}))
@@ -127,7 +127,7 @@ func TestLoadingServer(t *testing.T) {
 func TestOnlyIncompleteDataAreLeft(t *testing.T) {
 	n := newNode(t)
 	n.step(Polled{Status{History: historyOf(3, 100), SystemID: "s", Up: true, Filtered: true}})
-	n.step(Take{Token: 7, Topology: noteOf(1, 3, 6)})
+	n.step(Take{Token: 7, Topology: topologyOf(1, 3, 6)})
 	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.now = n.now.Add(asyncReportWait)
 	if n.step(nil); len(n.Wait.Missing) == 0 || !strings.Contains(n.Wait.Why, "mrkmctl accept-loss db") {
@@ -137,13 +137,13 @@ func TestOnlyIncompleteDataAreLeft(t *testing.T) {
 	n.expect("WriteTopology", nil)
 }
 
-// A chosen backup has the host and the timeline of the note by chance. It is promoted all the same, so that the others give their data up.
-func TestChosenBackupIsPromoted(t *testing.T) {
+// A chosen backup has the host and the timeline of the topology by chance. It is promoted all the same, so that the others give their data up.
+func TestAdoptedBackupIsPromoted(t *testing.T) {
 	n := newNode(t)
-	n.look()
+	n.poll()
 	n.step(Adopted{})
 	n.at.AcceptLoss = true
-	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: noteOf(0, 3, 6, three)})
+	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: topologyOf(0, 3, 6, three)})
 }
 
 // The primary lacks transactions that this host knows to be confirmed: some rule has failed, unless they were given up.
@@ -152,12 +152,12 @@ func TestConfirmedDataAreKept(t *testing.T) {
 		confirmed, loss uint64
 		want            string
 	}{{60, 0, ""}, {50, 0, "Repair"}, {60, 4, "Repair"}, {60, 3, ""}} {
-		n, note := newNode(t), noteOf(1, 4, 7, SyncGroup{Hosts: []netip.Addr{addrOf(1)}})
-		note.Lineage = Lineage{Promotions: []Promotion{{Timeline: 3}, {4, Position{3, 50}}}, Loss: c.loss}
+		n, topology := newNode(t), topologyOf(1, 4, 7, SyncGroup{Hosts: []netip.Addr{addrOf(1)}})
+		topology.Lineage = Lineage{Promotions: []Promotion{{Timeline: 3}, {4, Position{3, 50}}}, Loss: c.loss}
 		n.step(CommitPointReceived{historyOf(3, c.confirmed)})
-		n.expect("Halt", n.done(TaskDone{Token: 7, Topology: note}))
+		n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topology}))
 		n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
-		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: note}))
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topology}))
 		n.expect(c.want, n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 200, Position{3, 50}), Writable: true}}))
 		if c.want != "" {
 			continue
@@ -167,13 +167,13 @@ func TestConfirmedDataAreKept(t *testing.T) {
 			t.Errorf("it is %v: %s", n.State, n.Wait.Why)
 		}
 		n.expect("ReadTopology", Rebuild{})
-		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: note}))
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topology}))
 		n.expect("Copy", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 200, Position{3, 50}), Writable: true}}))
 	}
 }
 
 // All voters have lost their state, and the table has only who is back. The data hosts know each other all the same.
-func TestNoteIsLost(t *testing.T) {
+func TestTopologyIsLost(t *testing.T) {
 	n := newNode(t)
 	n.Data.Watermark.DataHosts, n.at.Hosts = three.Hosts[:2], nil
 	n.expect("RequestPosition Halt", Take{Token: 7})

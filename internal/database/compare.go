@@ -11,10 +11,10 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// This file has the problems that only a comparison of hosts shows. One without a host explains
-// problems of all hosts of its alias.
+// This file has the problems that only a comparison of hosts shows. A problem without a host explains
+// problems on all hosts of its alias.
 
-// What keeps all hosts from taking over.
+// Problems that keep all hosts from taking over.
 var (
 	unchosen = Define[choice](problem.Row{
 		Code: "unchosen", Severity: problem.Info, Effect: problem.Blocks, Journaled: true,
@@ -22,7 +22,7 @@ var (
 		Title:    "nobody has chosen the data of {alias} yet",
 		Remedy:   "Run on {where}: mrkmctl adopt {alias}",
 	})
-	// DataLost is for a database whose data an operator has chosen once.
+	// DataLost applies only to a database whose data were adopted once.
 	DataLost = Define[problem.OfAlias](problem.Row{
 		Code: "data-lost", Severity: problem.Warning, Effect: problem.Blocks, Explains: []problem.Code{empty.Code, copyFails.Code}, Journaled: true,
 		Title:  "no host that responds has the data of {alias} any more",
@@ -42,7 +42,7 @@ var (
 	})
 )
 
-// What differs between hosts.
+// Differences between hosts.
 var (
 	otherData = Define[rivalry](problem.Row{
 		Code: "other-data", Severity: problem.Warning, Effect: problem.Stops, Explains: []problem.Code{out.Code},
@@ -73,15 +73,15 @@ type (
 	}
 )
 
-// Hosts are all that have a database, also those that are silent.
+// Hosts are all data hosts of a database, including the silent ones.
 type Hosts []Host
 
-func (hosts Hosts) that(is func(Host) bool) Hosts {
+func (hosts Hosts) filter(is func(Host) bool) Hosts {
 	return slices.DeleteFunc(slices.Clone(hosts), func(h Host) bool { return !is(h) })
 }
 
-func (hosts Hosts) with(roles ...Role) Hosts {
-	return hosts.that(func(h Host) bool { return h.Summary.Role.Is(roles...) })
+func (hosts Hosts) withRole(roles ...Role) Hosts {
+	return hosts.filter(func(h Host) bool { return h.Summary.Role.Is(roles...) })
 }
 
 func (hosts Hosts) addresses() (all []netip.Addr) {
@@ -114,70 +114,85 @@ func (hosts Hosts) Examined() (primary Examination, replicas Hosts) {
 	return primary, replicas
 }
 
-// HaveLostData reports whether no host that runs has data, although an operator has chosen some.
+// HaveLostData reports whether no running host has data, although an operator has adopted some.
 func (hosts Hosts) HaveLostData() bool {
-	mayHave := func(h Host) bool { return !h.Gone && (h.Summary.Role != RoleEmpty || h.Summary.Unready != "") }
-	return !slices.ContainsFunc(hosts, mayHave) && slices.ContainsFunc(hosts, func(h Host) bool { return h.Summary.Adopted })
+	mayHave := func(h Host) bool {
+		return !h.Gone && (h.Summary.Role != RoleEmpty || h.Summary.Unready != "")
+	}
+	knowsOfAdoption := func(h Host) bool { return h.Summary.Adopted }
+	return !slices.ContainsFunc(hosts, mayHave) && slices.ContainsFunc(hosts, knowsOfAdoption)
 }
 
-// mayBeChosen reports whether the host knows of a choice of the data, or has not told.
-func (h Host) mayBeChosen() bool {
-	return h.Summary.Adopted || h.Summary.Unread || !h.Summary.Role.Is(RoleNotAdopted, RoleEmpty, RoleUnusable, RoleUnknown)
+// mayBeAdopted reports whether the host knows of adopted data, or has not ruled them out.
+func (h Host) mayBeAdopted() bool {
+	isUnused := h.Summary.Role.Is(RoleNotAdopted, RoleEmpty, RoleUnusable, RoleUnknown)
+	return h.Summary.Adopted || h.Summary.Unread || !isUnused
 }
 
-// Compare returns what the hosts of a database show together.
+// Compare returns the problems that the hosts of a database show together.
 func Compare(alias string, hosts Hosts) []problem.Problem {
 	var all List
-	primaries, copiers := hosts.with(RolePrimary), hosts.with(RoleCopying, RoleRepairing)
+	primaries, copiers := hosts.withRole(RolePrimary), hosts.withRole(RoleCopying, RoleRepairing)
 	switch {
-	case !slices.ContainsFunc(hosts, Host.mayBeChosen):
+	case !slices.ContainsFunc(hosts, Host.mayBeAdopted):
 		where := "the host that has them"
-		if some := hosts.with(RoleNotAdopted); len(some) == 1 {
+		if some := hosts.withRole(RoleNotAdopted); len(some) == 1 {
 			where = some[0].Name + ", which has data"
 		} else if len(some) > 1 {
 			where = "the host with the right data (" + some.names(" or ") + ")"
 		}
-		all.Add(true, unchosen.With(choice{alias, where}))
+		all = append(all, unchosen.With(choice{Alias: alias, Where: where}))
 	case hosts.HaveLostData():
-		all.Add(true, DataLost.With(problem.OfAlias{Alias: alias}))
+		all = append(all, DataLost.With(problem.OfAlias{Alias: alias}))
 	case len(primaries) == 0:
-		all = hosts.waiting(alias)
+		all = hosts.waitingTakeover(alias)
 	case len(copiers) > 0:
-		copiers = copiers.that(func(h Host) bool { return h.Summary.CopyError == "" })
-		all.Add(len(copiers) > 0 && primaries[0].Summary.isAlone(), awaitsCopy.With(problem.OfReplicas{Alias: alias, Peers: copiers.addresses()}))
-	case len(hosts.with(RoleReplica, RoleHalted)) == 0: // perhaps somebody has chosen the wrong data
+		copiers = copiers.filter(func(h Host) bool { return h.Summary.CopyError == "" })
+		if len(copiers) > 0 && primaries[0].Summary.isAlone() {
+			all = append(all, awaitsCopy.With(problem.OfReplicas{Alias: alias, Peers: copiers.addresses()}))
+		}
+	case len(hosts.withRole(RoleReplica, RoleHalted)) == 0: // perhaps somebody has adopted the wrong data
 		for _, h := range hosts {
-			all.Add(h.Summary.Foreign, otherData.With(rivalry{alias, primaries[0].Name, h.fate()}).At(h.Address))
+			args := rivalry{Alias: alias, Primary: primaries[0].Name, Fate: h.copyConsequence()}
+			all.Add(h.Summary.Foreign, otherData.With(args).At(h.Address))
 		}
 	}
-	return slices.Concat(all, hosts.closed(alias), hosts.versions(alias), hosts.unlike(alias))
+	return slices.Concat(all, hosts.unreachableServers(alias), hosts.versionProblems(alias), hosts.environmentProblems(alias))
 }
 
-// waiting returns that a takeover waits for the data of other hosts. The remedy names the waiting
-// host with the newest data.
-func (hosts Hosts) waiting(alias string) (all List) {
-	waiting := hosts.with(RoleTakingOver, RoleHalted, RoleReplica).that(func(h Host) bool { return len(h.Summary.Missing) > 0 })
+// waitingTakeover returns the problem of a takeover that waits for the data of other hosts. The
+// remedy names the waiting host with the newest data.
+func (hosts Hosts) waitingTakeover(alias string) (all List) {
+	candidates := hosts.withRole(RoleTakingOver, RoleHalted, RoleReplica)
+	waiting := candidates.filter(func(h Host) bool { return len(h.Summary.Missing) > 0 })
 	if len(waiting) == 0 {
 		return nil
 	}
 	best := slices.MaxFunc(waiting, func(a, b Host) int { return a.Summary.Newest.Compare(b.Summary.Newest) })
 	var missing Hosts
 	for _, a := range best.Summary.Missing {
-		known := hosts.that(func(h Host) bool { return h.Address == a })
+		known := hosts.filter(func(h Host) bool { return h.Address == a })
 		missing = append(missing, append(known, Host{Name: a.String()})[0]) // it may have been removed
 	}
-	return List{awaitsData.With(wait{alias, missing.names(" or "), best.Name, loss(best.Summary.Newest, missing)})}
+	return List{awaitsData.With(wait{
+		Alias:   alias,
+		Missing: missing.names(" or "),
+		Best:    best.Name,
+		Loss:    describeLoss(best.Summary.Newest, missing),
+	})}
 }
 
-// noticedWithin is how long it can take until a host that is lost counts as dead.
+// noticedWithin is how long it can take until a failed host counts as dead.
 const noticedWithin = 30 * time.Second
 
-// loss returns what is lost if a host whose newest transaction has this time takes over without others.
-func loss(newest time.Time, missing Hosts) string {
+// describeLoss explains what is lost if a host takes over without the missing hosts. newest is the
+// time of its newest transaction.
+func describeLoss(newest time.Time, missing Hosts) string {
 	if newest.IsZero() {
 		return "The transactions that no other host has are lost then. Nobody knows how old the data there are."
 	}
-	last, when := slices.MaxFunc(missing, func(a, b Host) int { return a.Died.Compare(b.Died) }), ""
+	last := slices.MaxFunc(missing, func(a, b Host) int { return a.Died.Compare(b.Died) })
+	when := ""
 	if gap := last.Died.Sub(newest); gap > noticedWithin {
 		when = fmt.Sprintf(", %v before %s was lost", gap.Round(time.Second), last.Name)
 	} else if gap > 0 {
@@ -186,16 +201,17 @@ func loss(newest time.Time, missing Hosts) string {
 	return fmt.Sprintf("The newest transaction there is from %s%s. Later ones are lost then.", newest.Local().Format(time.DateTime), when)
 }
 
-// closed returns the hosts that others could not follow. If no host could, others go first.
-func (hosts Hosts) closed(alias string) (all List) {
-	running := hosts.that(func(h Host) bool { return !h.Gone })
+// unreachableServers returns a problem for each host that other hosts could not follow. If no host
+// could follow it, it goes last in a takeover.
+func (hosts Hosts) unreachableServers(alias string) (all List) {
+	running := hosts.filter(func(h Host) bool { return !h.Gone })
 	for _, h := range running {
 		isRefusal := func(c Closed) bool { return c.Host == h.Address && !c.Primary }
-		refused := hosts.that(func(other Host) bool { return slices.ContainsFunc(other.Examined.Closed, isRefusal) })
+		refused := hosts.filter(func(other Host) bool { return slices.ContainsFunc(other.Examined.Closed, isRefusal) })
 		if len(refused) == 0 {
 			continue
 		}
-		p := closed.With(closure{alias, refused[0].Examined.RefusedBy(h.Address), refused.addresses()})
+		p := closed.With(closure{Alias: alias, Detail: refused[0].Examined.RefusedBy(h.Address), Peers: refused.addresses()})
 		if len(refused) == len(running)-1 {
 			p.Effect = problem.Doubts
 		}
@@ -204,7 +220,7 @@ func (hosts Hosts) closed(alias string) (all List) {
 	return all
 }
 
-func (hosts Hosts) versions(alias string) (all List) {
+func (hosts Hosts) versionProblems(alias string) (all List) {
 	byVersion := map[string]Hosts{}
 	for _, h := range hosts {
 		byVersion[h.Examined.Version] = append(byVersion[h.Examined.Version], h)

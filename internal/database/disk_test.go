@@ -10,8 +10,8 @@ import (
 // primaryOf returns a primary whose replicas both follow, with the group of three.
 func primaryOf(t *testing.T) *node {
 	n := newNode(t)
-	n.look(addrOf(1), addrOf(2))
-	n.expect("WriteTopology", Take{Token: 7, Topology: noteOf(0, 3, 6, three)})
+	n.poll(addrOf(1), addrOf(2))
+	n.expect("WriteTopology", Take{Token: 7, Topology: topologyOf(0, 3, 6, three)})
 	n.expect("AnnouncePrimary SetSyncGroup", n.done(TaskDone{}))
 	n.expect("TestCommit", n.done(TaskDone{}))
 	n.expect("Outcome", n.done(TaskDone{}))
@@ -48,7 +48,7 @@ func TestFullDisk(t *testing.T) {
 	t.Log("it goes on if no other host could take over")
 	for what, change := range map[string]func(n *node){
 		"the arbiter does not work":                       func(n *node) { n.at.ArbiterDown = true },
-		"a host with newer transactions may be missing":   func(n *node) { n.look(addrOf(1)) },
+		"a host with newer transactions may be missing":   func(n *node) { n.poll(addrOf(1)) },
 		"the replicas follow, and their daemons are dead": func(n *node) { n.at.Hosts = []Peer{{Host: addrOf(1)}, {Host: addrOf(2)}} },
 	} {
 		n := primaryOf(t)
@@ -87,7 +87,7 @@ func TestHangingDisk(t *testing.T) {
 	}
 }
 
-// A busy host may not answer some looks.
+// A busy host may not answer some polls.
 func TestServerThatDoesNotAnswer(t *testing.T) {
 	n := primaryOf(t)
 	writable := n.Server

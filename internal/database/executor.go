@@ -7,226 +7,80 @@ import (
 	"time"
 )
 
-// executor carries out the effects of Step. Only the goroutine of Run uses it.
+// Timeouts of effects.
+const (
+	requestTimeout  = 3 * time.Second  // of requests to other hosts and to the arbiter
+	callTimeout     = 30 * time.Second // of calls of the server that have no timeout of their own
+	promoteTimeout  = 20 * time.Second
+	stopTimeout     = 10 * time.Second
+	shutdownTimeout = 5 * time.Minute // no client waits for a replica, and a kill loses nothing
+	noTimeout       = 0               // for copies and repairs
+)
+
+// executor carries out the effects of Step. Only the goroutine of Run changes its fields.
 type executor struct {
 	*Runner
 	ctx     context.Context
 	running sync.WaitGroup
 
-	cancel context.CancelFunc // of the newest call of the server
-	ended  <-chan struct{}    // closed when it has ended
+	// cancelCall and callEnded belong to the latest call of the server. Calls run one at a time.
+	cancelCall context.CancelFunc
+	callEnded  <-chan struct{}
 
-	// A look counts only if no call changed the server meanwhile. Confirm changes only whom commits wait for, and can take long.
-	changed, confirmed calls
-
-	looking bool      // or tending: both use the same connection
-	again   bool      // another look was asked for meanwhile
-	looked  time.Time // when the last look began
-	asking  map[asking]bool
+	poller poller
+	// requesting has the calls of RequestPosition that are under way.
+	requesting map[positionRequest]bool
 }
 
-// asking is a request for a position that is under way.
-type asking struct {
+type positionRequest struct {
 	host  netip.Addr
 	token uint64
 }
 
-// calls are those of one kind.
-type calls struct {
-	begun int
-	ended <-chan struct{} // closed when the newest one has ended
-}
-
-func (c *calls) begin(ended <-chan struct{}) { c.begun, c.ended = c.begun+1, ended }
-
-// past returns how many there were, and -1 if one is under way: a look that begins now can see what was there before.
-func (c *calls) past() int {
-	select {
-	case <-c.ended:
-		return c.begun
-	default:
-		if c.begun == 0 {
-			return 0
-		}
-		return -1
-	}
-}
-
-// Events that concern the executor only, or have to pass it.
+// Events for the executor. Step never gets them.
 type (
-	serverEnded struct{}
-	tendEnded   struct{}
-	// lookEnded is the result of a look that began after so many calls.
-	lookEnded struct {
-		changed, confirmed int
-		status             Status
-		err                error
-	}
-	askEnded struct {
+	serverEnded    struct{}
+	reconcileEnded struct{}
+	requestEnded   struct {
 		PositionReceived
 		err error
 	}
 )
 
-// receive returns the event that Step gets, and false if that gets none.
+// receive translates a queued event into an event for Step. It returns false if there is none.
 func (e *executor) receive(ev Event) (Event, bool) {
 	switch ev := ev.(type) {
 	case serverEnded:
-		e.look()
+		e.poll()
 		return nil, false
-	case tendEnded:
-		if e.looking = false; e.again {
-			e.look()
-		}
+	case reconcileEnded:
+		e.reconcileEnded()
 		return nil, false
-	case lookEnded:
-		e.looking = false
-		current := ev.changed == e.changed.begun
-		if ev.err != nil {
-			e.Log.Debug("database: cannot look at the server", "alias", e.Name, "error", ev.err)
-			return PollFailed{ev.status, ev.err}, current
-		}
-		if ev.confirmed != e.confirmed.begun {
-			ev.status.SyncGroup = UnknownSyncGroup
-		}
-		return Polled{ev.status}, current
+	case pollEnded:
+		return e.pollEnded(ev)
 	case TaskDone:
-		e.look() // the server may have ended, or receive data
-	case askEnded:
-		delete(e.asking, asking{ev.Host, ev.Token})
+		e.poll() // the server may have ended, or have begun to stream
+	case requestEnded:
+		delete(e.requesting, positionRequest{host: ev.Host, token: ev.Token})
 		return ev.PositionReceived, ev.err == nil
 	}
 	return ev, true
 }
 
-// look looks at the server, unless that is under way.
-func (e *executor) look() {
-	if e.again = e.looking; e.looking {
-		return
-	}
-	e.looking, e.looked = true, time.Now()
-	changed, confirmed := e.changed.past(), e.confirmed.past()
-	e.running.Go(func() {
-		ctx, cancel := context.WithTimeout(e.ctx, pollTimeout)
-		defer cancel()
-		s, err := e.Server.Poll(ctx)
-		e.post(lookEnded{changed, confirmed, s, err})
-	})
-}
-
-// tend lets the server keep up what is the daemon's own. The next look waits for that.
-func (e *executor) tend() {
-	e.looking = true
-	e.running.Go(func() {
-		ctx, cancel := context.WithTimeout(e.ctx, pollTimeout)
-		defer cancel()
-		e.Server.Reconcile(ctx)
-		e.post(tendEnded{})
-	})
-}
-
-// call lets the server do one thing, after the call before it has ended.
-func (e *executor) call(number uint64, limit time.Duration, f func(ctx context.Context) (PositionReport, error)) {
-	before := e.interrupt()
-	ctx, cancel := e.limited(limit)
-	ended := make(chan struct{})
-	e.cancel, e.ended = cancel, ended
-	e.running.Go(func() {
-		defer close(ended)
-		defer cancel()
-		if before != nil {
-			<-before
-		}
-		r, err := PositionReport{}, ctx.Err()
-		if err == nil {
-			r, err = f(ctx)
-		}
-		e.post(TaskDone{TaskID: number, Err: err, Report: r})
-	})
-}
-
-// limited returns a context for a call; limit 0: it may take as long as it takes.
-func (e *executor) limited(limit time.Duration) (context.Context, context.CancelFunc) {
-	if limit == 0 {
-		return context.WithCancel(e.ctx)
-	}
-	return context.WithTimeout(e.ctx, limit)
-}
-
-// change is call for what changes how the server looks.
-func (e *executor) change(number uint64, limit time.Duration, f func(ctx context.Context) (PositionReport, error)) {
-	e.call(number, limit, f)
-	e.changed.begin(e.ended)
-}
-
-// interrupt ends the present call, and returns what is closed when it has ended.
-func (e *executor) interrupt() <-chan struct{} {
-	if e.cancel != nil {
-		e.cancel()
-	}
-	return e.ended
-}
-
-// kill ends the server at once. The present call may hang with it.
-func (e *executor) kill() {
-	before := e.interrupt()
-	ended := make(chan struct{})
-	e.ended = ended
-	e.changed.begin(ended)
-	e.running.Go(func() {
-		defer close(ended)
-		err := e.Server.Kill()
-		e.raised.Report(err != nil, Unkillable.With(Chore{Alias: e.Name, Error: err}))
-		if err != nil {
-			e.Log.Error("database: the server could not be killed", "alias", e.Name, "error", err, "problem", Unkillable.Code)
-		}
-		if before != nil {
-			<-before
-		}
-	})
-}
-
-// ask does something that concerns other hosts or the arbiter.
-func (e *executor) ask(number uint64, f func(ctx context.Context, done *TaskDone) error) {
-	e.running.Go(func() {
-		ctx, cancel := context.WithTimeout(e.ctx, requestTimeout)
-		defer cancel()
-		done := TaskDone{TaskID: number}
-		done.Err = f(ctx, &done)
-		e.post(done)
-	})
-}
-
+// carryOut starts the effects in their order. It does not wait for them.
 func (e *executor) carryOut(effects []Effect) {
-	s := e.Server
-	none := func(err error) (PositionReport, error) { return PositionReport{}, err }
-	for _, x := range effects {
-		switch x := x.(type) {
+	for _, effect := range effects {
+		switch x := effect.(type) {
 		case RequestPosition:
-			e.askPosition(x)
+			e.requestPosition(x)
 		case SendPosition:
-			e.mu.Lock()
-			if answer := e.requests[x.Request]; answer != nil {
-				answer <- x.PositionReport
-				delete(e.requests, x.Request)
-			}
-			e.mu.Unlock()
+			e.respond(x)
 		case AnnouncePrimary:
-			for _, h := range e.Situation().Hosts {
-				e.running.Go(func() {
-					ctx, cancel := context.WithTimeout(e.ctx, requestTimeout)
-					defer cancel()
-					e.Peers.AnnouncePrimary(ctx, h.Host)
-				})
+			for _, p := range e.Situation().Hosts {
+				e.spawn(requestTimeout, func(ctx context.Context) { e.Peers.AnnouncePrimary(ctx, p.Host) })
 			}
 		case SendProgress:
-			e.running.Go(func() {
-				ctx, cancel := context.WithTimeout(e.ctx, requestTimeout)
-				defer cancel()
-				if confirmed, err := e.Peers.SendProgress(ctx, x.Host, x.History); err == nil { // the next look repeats it
-					e.post(CommitPointReceived{confirmed})
-				}
-			})
+			e.sendProgress(x)
 		case Warn:
 			if e.OnWarning != nil {
 				e.OnWarning(x.Why)
@@ -234,69 +88,182 @@ func (e *executor) carryOut(effects []Effect) {
 		case Kill:
 			e.kill()
 		case Reconcile:
-			e.tend()
+			e.reconcile()
 		case ProbeDisk:
-			e.running.Go(func() { e.post(DiskProbed{s.ProbeDisk(e.ctx)}) })
+			e.running.Go(func() { e.post(DiskProbed{Err: e.Server.ProbeDisk(e.ctx)}) })
 		case Outcome:
 			e.OnOutcome(x)
 		case ReadTopology:
-			e.ask(x.TaskID, func(ctx context.Context, d *TaskDone) (err error) {
-				d.Topology, d.Token, d.Version, err = e.Topologies.Read(ctx)
-				return err
+			e.request(x.TaskID, func(ctx context.Context, done *TaskDone) {
+				t, token, version, err := e.Topologies.Read(ctx)
+				*done = TaskDone{Topology: t, Token: token, Version: version, Err: err}
 			})
 		case WriteTopology:
-			e.ask(x.TaskID, func(ctx context.Context, _ *TaskDone) error { return e.Topologies.Write(ctx, x.Topology) })
+			e.request(x.TaskID, func(ctx context.Context, done *TaskDone) {
+				done.Err = e.Topologies.Write(ctx, x.Topology)
+			})
 		case QueryServer:
-			e.ask(x.TaskID, func(ctx context.Context, d *TaskDone) (err error) {
-				d.Source, err = e.Peers.QueryServer(ctx, x.Host)
-				return err
+			e.request(x.TaskID, func(ctx context.Context, done *TaskDone) {
+				done.Source, done.Err = e.Peers.QueryServer(ctx, x.Host)
 			})
-		case Halt:
-			e.change(x.TaskID, callLimit, s.Halt)
-		case Fetch:
-			e.change(x.TaskID, callLimit, func(ctx context.Context) (PositionReport, error) { return s.Fetch(ctx, x.Own, x.From) })
-		case Promote:
-			e.change(x.TaskID, promoteLimit, func(ctx context.Context) (PositionReport, error) {
-				return none(s.Promote(ctx, x.Timeline, x.SyncGroup))
-			})
-		case SetSyncGroup:
-			e.call(x.TaskID, callLimit, func(ctx context.Context) (PositionReport, error) {
-				return none(s.SetSyncGroup(ctx, x.Timeline, x.SyncGroup))
-			})
-			e.confirmed.begin(e.ended)
-		case TestCommit:
-			e.call(x.TaskID, TestCommitTimeout, func(ctx context.Context) (PositionReport, error) { return none(s.TestCommit(ctx)) })
-		case Follow:
-			e.change(x.TaskID, callLimit, func(ctx context.Context) (PositionReport, error) { return none(s.Follow(ctx, x.Own, x.Source)) })
-		case Stop:
-			e.change(x.TaskID, stopLimit, func(ctx context.Context) (PositionReport, error) { return none(s.Stop(ctx)) })
-		case Shutdown:
-			e.change(x.TaskID, shutdownLimit, func(ctx context.Context) (PositionReport, error) { return none(s.(Restartable).Shutdown(ctx)) })
-		case Copy:
-			e.change(x.TaskID, 0, func(ctx context.Context) (PositionReport, error) { return s.Copy(ctx, x.Source) })
-		case Repair:
-			e.change(x.TaskID, 0, func(ctx context.Context) (PositionReport, error) {
-				r, discarded, err := s.Repair(ctx, x.Source)
-				if discarded != "" {
-					e.OnDiscard(discarded)
-				}
-				return r, err
-			})
+		default:
+			e.startServerTask(effect)
 		}
 	}
 }
 
-// askPosition asks another host to halt, unless an earlier request is still under way.
-func (e *executor) askPosition(a RequestPosition) {
-	key := asking{a.Host, a.Token}
-	if e.asking[key] {
+// startServerTask starts an effect that is a task for the local server.
+func (e *executor) startServerTask(effect Effect) {
+	server := e.Server
+	switch x := effect.(type) {
+	case Halt:
+		e.change(x.TaskID, callTimeout, server.Halt)
+	case Fetch:
+		e.change(x.TaskID, callTimeout, func(ctx context.Context) (PositionReport, error) {
+			return server.Fetch(ctx, x.Own, x.From)
+		})
+	case Promote:
+		e.change(x.TaskID, promoteTimeout, withoutReport(func(ctx context.Context) error {
+			return server.Promote(ctx, x.Timeline, x.SyncGroup)
+		}))
+	case SetSyncGroup:
+		e.call(x.TaskID, callTimeout, withoutReport(func(ctx context.Context) error {
+			return server.SetSyncGroup(ctx, x.Timeline, x.SyncGroup)
+		}))
+		e.poller.groupChanges.add(e.callEnded)
+	case TestCommit:
+		e.call(x.TaskID, TestCommitTimeout, withoutReport(server.TestCommit))
+	case Follow:
+		e.change(x.TaskID, callTimeout, withoutReport(func(ctx context.Context) error {
+			return server.Follow(ctx, x.Own, x.Source)
+		}))
+	case Stop:
+		e.change(x.TaskID, stopTimeout, withoutReport(server.Stop))
+	case Shutdown:
+		e.change(x.TaskID, shutdownTimeout, withoutReport(server.(Restartable).Shutdown))
+	case Copy:
+		e.change(x.TaskID, noTimeout, func(ctx context.Context) (PositionReport, error) {
+			return server.Copy(ctx, x.Source)
+		})
+	case Repair:
+		e.change(x.TaskID, noTimeout, func(ctx context.Context) (PositionReport, error) {
+			report, discarded, err := server.Repair(ctx, x.Source)
+			if discarded != "" {
+				e.OnDiscard(discarded)
+			}
+			return report, err
+		})
+	}
+}
+
+// serverCall is a call of the server with its arguments bound.
+type serverCall func(context.Context) (PositionReport, error)
+
+func withoutReport(f func(context.Context) error) serverCall {
+	return func(ctx context.Context) (PositionReport, error) { return PositionReport{}, f(ctx) }
+}
+
+// call cancels the previous call of the server, and starts f when that call has ended.
+func (e *executor) call(taskID uint64, timeout time.Duration, f serverCall) {
+	previousEnded := e.interrupt()
+	ctx, cancel := e.withTimeout(timeout)
+	ended := make(chan struct{})
+	e.cancelCall = cancel
+	e.callEnded = ended
+	e.running.Go(func() {
+		defer close(ended)
+		defer cancel()
+		if previousEnded != nil {
+			<-previousEnded
+		}
+		done := TaskDone{TaskID: taskID, Err: ctx.Err()}
+		if done.Err == nil {
+			done.Report, done.Err = f(ctx)
+		}
+		e.post(done)
+	})
+}
+
+// change is like call, and also discards the polls that overlap f.
+func (e *executor) change(taskID uint64, timeout time.Duration, f serverCall) {
+	e.call(taskID, timeout, f)
+	e.poller.changes.add(e.callEnded)
+}
+
+// interrupt cancels the latest call. It returns the channel that its end closes, or nil.
+func (e *executor) interrupt() <-chan struct{} {
+	if e.cancelCall != nil {
+		e.cancelCall()
+	}
+	return e.callEnded
+}
+
+// kill ends the server without waiting for the latest call, which may hang with the server.
+func (e *executor) kill() {
+	previousEnded := e.interrupt()
+	ended := make(chan struct{})
+	e.callEnded = ended
+	e.poller.changes.add(ended)
+	e.running.Go(func() {
+		defer close(ended)
+		err := e.Server.Kill()
+		e.problems.Report(err != nil, Unkillable.With(Chore{Alias: e.Name, Error: err}))
+		if err != nil {
+			e.Log.Error("database: the server could not be killed",
+				"alias", e.Name, "error", err, "problem", Unkillable.Code)
+		}
+		if previousEnded != nil {
+			<-previousEnded
+		}
+	})
+}
+
+// withTimeout returns a context that ends with Run, or after a timeout other than noTimeout.
+func (e *executor) withTimeout(timeout time.Duration) (context.Context, context.CancelFunc) {
+	if timeout == noTimeout {
+		return context.WithCancel(e.ctx)
+	}
+	return context.WithTimeout(e.ctx, timeout)
+}
+
+// spawn runs f in a goroutine that Run waits for.
+func (e *executor) spawn(timeout time.Duration, f func(context.Context)) {
+	e.running.Go(func() {
+		ctx, cancel := e.withTimeout(timeout)
+		defer cancel()
+		f(ctx)
+	})
+}
+
+// request starts a task for the arbiter or another host. f fills in the result.
+func (e *executor) request(taskID uint64, f func(context.Context, *TaskDone)) {
+	e.spawn(requestTimeout, func(ctx context.Context) {
+		var done TaskDone
+		f(ctx, &done)
+		done.TaskID = taskID
+		e.post(done)
+	})
+}
+
+// requestPosition asks another host to halt, unless the same request is still under way.
+func (e *executor) requestPosition(x RequestPosition) {
+	key := positionRequest{host: x.Host, token: x.Token}
+	if e.requesting[key] {
 		return
 	}
-	e.asking[key] = true
-	e.running.Go(func() {
-		ctx, cancel := context.WithTimeout(e.ctx, requestTimeout)
-		defer cancel()
-		r, err := e.Peers.RequestPosition(ctx, a)
-		e.post(askEnded{PositionReceived{Host: a.Host, Token: a.Token, PositionReport: r}, err})
+	e.requesting[key] = true
+	e.spawn(requestTimeout, func(ctx context.Context) {
+		report, err := e.Peers.RequestPosition(ctx, x)
+		received := PositionReceived{Host: x.Host, Token: x.Token, PositionReport: report}
+		e.post(requestEnded{PositionReceived: received, err: err})
+	})
+}
+
+// sendProgress ignores errors, because the next poll repeats the effect.
+func (e *executor) sendProgress(x SendProgress) {
+	e.spawn(requestTimeout, func(ctx context.Context) {
+		if confirmed, err := e.Peers.SendProgress(ctx, x.Host, x.History); err == nil {
+			e.post(CommitPointReceived{History: confirmed})
+		}
 	})
 }

@@ -11,10 +11,10 @@ import (
 func TestMixed(t *testing.T) {
 	n := newNode(t)
 	n.Server.Streaming = false
-	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: noteOf(1, 4, 7)}))
+	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 4, 7)}))
 	follow := func(want string, groups ...SyncGroup) {
 		t.Helper()
-		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 4, 7, groups...)}))
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 4, 7, groups...)}))
 		n.expect(want, n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(4, 300, Position{3, 100}), Writable: true}}))
 	}
 	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
@@ -28,7 +28,7 @@ func TestMixed(t *testing.T) {
 		}
 	}
 	again()
-	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 4, 7)}))
+	n.step(n.done(TaskDone{Token: 7, Topology: topologyOf(1, 4, 7)}))
 	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
 	follow("", three)
 	again()
@@ -45,11 +45,11 @@ func TestMixed(t *testing.T) {
 // The others die before its data are replaced. It takes over with them, and needs no copy later: it no longer reads the damaged part.
 func TestMixedPrimary(t *testing.T) {
 	n := primaryOf(t)
-	note := n.Lease.Topology
+	topology := n.Lease.Topology
 	n.expect("Kill Outcome Halt", LeaseLost{})
 	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.Recovery.NeedsCopy = true
-	n.expect("RequestPosition RequestPosition", Take{Token: 9, Topology: note})
+	n.expect("RequestPosition RequestPosition", Take{Token: 9, Topology: topology})
 	n.now = n.now.Add(retryInterval)
 	n.expect("RequestPosition RequestPosition WriteTopology", nil)
 	n.step(n.done(TaskDone{}))

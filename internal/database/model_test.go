@@ -24,7 +24,7 @@ import (
 //
 // A host that has lost its lease notices that at any later time. So the promise does not depend on clocks.
 //
-// From withMarks on, servers report only what a driver sees: nobody tells the rules of a backup or of a disk that was set back.
+// From withWatermarks on, servers report only what a driver sees: nobody tells the rules of a backup or of a disk that was set back.
 // modelkinds_test.go has the positions of each product.
 //
 // The servers keep the rules that are not those of Step, unless a flaw is chosen: TestModelFindsFlaws.
@@ -39,27 +39,27 @@ const (
 )
 
 type model struct {
-	r       *rand.Rand
-	pcg     *rand.PCG
-	rule    Config
-	flaw    flaw
-	kinds   []int // of faults in this history
-	n       int   // hosts, also those that are no data hosts now
-	now     time.Time
-	hosts   [maxHosts]simHost
-	cut     [maxHosts][maxHosts]bool
-	away    [maxHosts]bool // cannot reach the arbiter
-	note    Topology       // what the arbiter stores
-	earlier Topology       // that it stored before
-	late    lateWrite
-	doubt   bool   // an operator recovered it
-	unable  int    // a host whose server cannot be promoted; nobody: all can
-	lease   uint64 // the newest token
-	version uint64 // of the note and the lease
-	holder  int    // nobody: it is released
-	truth   wal    // everything up to the last confirmed commit
-	fault   int    // one of so many calls of a server fails, or its answer is lost
-	calm    bool
+	r        *rand.Rand
+	pcg      *rand.PCG
+	rule     Config
+	flaw     flaw
+	kinds    []int // of faults in this history
+	n        int   // hosts, also those that are no data hosts now
+	now      time.Time
+	hosts    [maxHosts]simHost
+	cut      [maxHosts][maxHosts]bool
+	away     [maxHosts]bool // cannot reach the arbiter
+	topology Topology       // what the arbiter stores
+	earlier  Topology       // that it stored before
+	late     delayedWrite
+	doubt    bool   // an operator recovered it
+	unable   int    // a host whose server cannot be promoted; nobody: all can
+	lease    uint64 // the newest token
+	version  uint64 // of the topology and the lease
+	holder   int    // nobody: it is released
+	truth    wal    // everything up to the last confirmed commit
+	fault    int    // one of so many calls of a server fails, or its answer is lost
+	calm     bool
 
 	// A host that is silent for a while.
 	silent      int
@@ -81,10 +81,10 @@ type model struct {
 	commits, promotions int
 }
 
-// lateWrite is a note whose Write has failed, and that the arbiter stores later, if nothing else has changed.
-type lateWrite struct {
-	note    Topology
-	version uint64
+// delayedWrite is a topology whose WriteTopology has failed, and that the arbiter stores later, if nothing else has changed.
+type delayedWrite struct {
+	topology Topology
+	version  uint64
 }
 
 func (m *model) logf(format string, args ...any) {
@@ -135,26 +135,26 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 		}
 		h.member, h.up, h.source, h.named, h.replayed = true, true, 0, 1, 1
 		h.wal.add(1, 0)
-		if h.mark = (Watermark{SystemID: "s"}); m.volatile {
-			h.mark.RunID = "0"
+		if h.watermark = (Watermark{SystemID: "s"}); m.volatile {
+			h.watermark.RunID = "0"
 		}
-		h.step.Data.SystemID, h.step.Data.Watermark = "s", h.mark
+		h.step.Data.SystemID, h.step.Data.Watermark = "s", h.watermark
 		for j := range first {
 			h.met[j] = true
 		}
 	}
 	a := &m.hosts[0]
 	a.primary, a.source, a.group, a.next = true, nobody, all, all
-	m.note = Topology{SystemID: "s", Primary: addrOf(0), Timeline: 1, Token: 1, DataHosts: all.Hosts}
+	m.topology = Topology{SystemID: "s", Primary: addrOf(0), Timeline: 1, Token: 1, DataHosts: all.Hosts}
 	if synchronous > 0 {
-		m.note.SyncGroups = []SyncGroup{all}
+		m.topology.SyncGroups = []SyncGroup{all}
 	}
 	if first > synchronous+1 && synchronous > 0 && m.chance(4) {
 		m.leaveBehind(first - 1)
 	}
-	if m.hides = seed >= withMarks; m.hides { // otherwise an earlier release has written the note
+	if m.hides = seed >= withWatermarks; m.hides { // otherwise an earlier release has written the topology
 		m.made = []Promotion{{Timeline: 1}, promotionOf(a.wal.history(a.wal.n))}
-		m.note.Lineage = Lineage{}.with(m.made[0]).with(m.made[1])
+		m.topology.Lineage = Lineage{}.with(m.made[0]).with(m.made[1])
 	}
 	if m.hides {
 		if m.chance(3) {
@@ -166,9 +166,9 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 		m.castRoles()
 	}
 	m.always = m.confirmers(nobody) - 1
-	m.earlier = m.note
+	m.earlier = m.topology
 	m.lease, m.holder, a.lease, a.takes = 1, 0, 1, true
-	a.inbox = []Event{Polled{m.status(0)}, Take{Token: 1, Topology: m.note}}
+	a.inbox = []Event{Polled{m.status(0)}, Take{Token: 1, Topology: m.topology}}
 }
 
 // leaveBehind begins a history after a takeover that one host has missed: its daemon stands still, or cannot reach the arbiter. It has transactions
@@ -200,7 +200,7 @@ func (m *model) leaveBehind(i int) {
 	a := &m.hosts[0]
 	a.group.Hosts = a.group.Without(addrOf(i))
 	a.next = a.group
-	m.note.Timeline, m.note.SyncGroups = 2, []SyncGroup{a.group}
+	m.topology.Timeline, m.topology.SyncGroups = 2, []SyncGroup{a.group}
 }
 
 func (m *model) linked(a, b int) bool { return a == b || !m.cut[a][b] && !m.cut[b][a] }
@@ -299,7 +299,7 @@ func (m *model) settled() bool {
 	if !p.up || !p.primary || p.lease != m.lease || p.step.Phase != Primary || !p.step.AsPrimary.CommitTested || p.step.Task.Kind != NoTask || p.confirmed < p.wal.n {
 		return false
 	}
-	if m.rule.Synchronous > 0 && (len(m.note.SyncGroups) != 1 || !m.isGroup(m.note.SyncGroups[0], m.holder)) {
+	if m.rule.Synchronous > 0 && (len(m.topology.SyncGroups) != 1 || !m.isGroup(m.topology.SyncGroups[0], m.holder)) {
 		return false
 	}
 	for i := range m.n {
@@ -369,7 +369,7 @@ func play(t *testing.T, from, n uint64, f flaw) (first uint64, failure string) {
 
 // chosen are histories beyond those of -short. Each shows if a rule is broken that seldom matters: its mutant in test/mutants/database.txt
 // survives otherwise, or takes long. After a change of the model, break the rule and search with -histories 600000.
-var chosen = []uint64{1908, 2200, 54565, withMarks + 2828, withMarks + 3812, withSets + 2, withSets + 9, withVolatile + 20, withVolatile + 1352}
+var chosen = []uint64{1908, 2200, 54565, withWatermarks + 2828, withWatermarks + 3812, withSets + 2, withSets + 9, withVolatile + 20, withVolatile + 1352}
 
 func TestModel(t *testing.T) {
 	n, skipped := cmp.Or(*histories, needs.Size(400, 5000, 40_000)), needs.Seed(t)-1
@@ -379,8 +379,8 @@ func TestModel(t *testing.T) {
 			t.Fatalf("%s; to see it: go test ./internal/database -run TestSeed -v -seed %d", what, seed)
 		}
 	}
-	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withImages, n / 4}, {withMarks, n / 4}, {withPauses, n / 4}, {withSets, n / 8}, {withVolatile, n / 8},
-		{withPauses + withRestarts, n / 8}, {withSets + withRestarts, n / 8}, {withLate, n / 8}, {withSets + withLate, n / 8}} {
+	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withImages, n / 4}, {withWatermarks, n / 4}, {withPauses, n / 4}, {withSets, n / 8}, {withVolatile, n / 8},
+		{withPauses + withRestarts, n / 8}, {withSets + withRestarts, n / 8}, {withLag, n / 8}, {withSets + withLag, n / 8}} {
 		if seed, what := play(t, uint64(kind.from)+skipped, uint64(kind.n), ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database -run TestSeed -v -seed %d", what, seed)
 		}
@@ -407,19 +407,19 @@ type flaw string
 // that kind in Step, too.
 // The number is that of the history.
 var flaws = map[flaw]uint64{
-	followsAgain: 21306, oldHolderWrites: 1415, startsAsPrimary: 189, readsOldNote: 29489,
+	followsAgain: 21306, oldHolderWrites: 1415, startsAsPrimary: 189, readsOldTopology: 29489,
 	unnamedConfirm: 4647, restartsInPlace: 326, cutsLog: 948, losesMarker: 56797,
 }
 
 const (
-	followsAgain    flaw = "rule 2: a halted server receives again after a restart"
-	oldHolderWrites flaw = "rule 6: an earlier holder of the lease can still change the note"
-	startsAsPrimary flaw = "rule 11: a server starts as a primary if it was one"
-	readsOldNote    flaw = "rule 14: the arbiter returns an older note"
-	unnamedConfirm  flaw = "rule 16: replicas that follow another promotion confirm commits"
-	restartsInPlace flaw = "rule 20: a primary starts again in place, and clients see what no replica has"
-	cutsLog         flaw = "rule 21: a server that was restarted deletes what it has not applied yet"
-	losesMarker     flaw = "rule 12: a host forgets that its copy or repair was not completed"
+	followsAgain     flaw = "rule 2: a halted server receives again after a restart"
+	oldHolderWrites  flaw = "rule 6: an earlier holder of the lease can still change the note"
+	startsAsPrimary  flaw = "rule 11: a server starts as a primary if it was one"
+	readsOldTopology flaw = "rule 14: the arbiter returns an older note"
+	unnamedConfirm   flaw = "rule 16: replicas that follow another promotion confirm commits"
+	restartsInPlace  flaw = "rule 20: a primary starts again in place, and clients see what no replica has"
+	cutsLog          flaw = "rule 21: a server that was restarted deletes what it has not applied yet"
+	losesMarker      flaw = "rule 12: a host forgets that its copy or repair was not completed"
 )
 
 func TestModelFindsFlaws(t *testing.T) {

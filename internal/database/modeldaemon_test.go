@@ -19,7 +19,7 @@ func (m *model) advance(i int, ev Event) {
 	for _, j := range m.asynchronousHosts(i) {
 		at.Asynchronous = append(at.Asynchronous, addrOf(j))
 	}
-	for j := range m.n { // each host is late for a while, and the hosts disagree about when
+	for j := range m.n { // each host lags for a while, and the hosts disagree about when
 		if m.lagging && !m.calm && (m.now.Unix()+int64(i+5*j))%16 < 6 {
 			at.Lagging = append(at.Lagging, addrOf(j))
 		}
@@ -40,7 +40,7 @@ func (m *model) advance(i int, ev Event) {
 		h.groupSetAt = at
 	}
 	if !m.hides {
-		h.mark = next.Data.Watermark
+		h.watermark = next.Data.Watermark
 	}
 	if at.Paused {
 		m.expectHandsOff(i, effects)
@@ -66,7 +66,7 @@ func (m *model) advance(i int, ev Event) {
 			case h.gives, e.Err != nil && (e.Yield || m.chance(2)):
 				m.release(i)
 			case e.Err != nil: // the duty tries again
-				h.inbox = append(h.inbox, Take{h.lease, m.note, m.doubt})
+				h.inbox = append(h.inbox, Take{h.lease, m.topology, m.doubt})
 				if h.lease != m.lease {
 					m.release(i)
 				}
@@ -94,13 +94,13 @@ func (m *model) acceptLoss(at *Situation, missing []netip.Addr) {
 	if !m.calm || missing == nil {
 		return
 	}
-	needsAll := m.doubt || m.note.SystemID == "" // also a host that was right to begin its repair (rule 19)
+	needsAll := m.doubt || m.topology.SystemID == "" // also a host that was right to begin its repair (rule 19)
 	for j := range m.n {
 		if o := m.hosts[j]; o.isGone() || o.broken && (m.rule.Strict || needsAll) {
 			at.Lost = append(at.Lost, addrOf(j))
 		}
 	}
-	isUnproved := func(h netip.Addr) bool { // its daemon was killed before it had stored its mark
+	isUnproved := func(h netip.Addr) bool { // its daemon was killed before it had stored its watermark
 		j := m.hosts[hostOf(h)].step.Data.Assessment
 		return j.Grade == Incomplete && j.Usable && m.hosts[hostOf(h)].step.Data.Halted
 	}
@@ -112,7 +112,7 @@ func (m *model) acceptLoss(at *Situation, missing []netip.Addr) {
 
 // isGone reports whether a host no longer has the data that it had.
 func (h simHost) isGone() bool {
-	return !h.member || h.empty || h.restored || h.stranger || h.lacks || h.errant > 0 && h.step.Recovery.RebuildOrdered || h.wal.n < h.had
+	return !h.member || h.empty || h.restored || h.neverJoined || h.lacks || h.errant > 0 && h.step.Recovery.RebuildOrdered || h.wal.n < h.had
 }
 
 // interrupt ends the call of a server, which may have been carried out or not.
@@ -134,12 +134,12 @@ func (m *model) release(i int) {
 	h.inbox = slices.DeleteFunc(h.inbox, func(e Event) bool { _, take := e.(Take); return take })
 }
 
-// store stores a note in the arbiter.
+// store stores a topology in the arbiter.
 func (m *model) store(n Topology) {
 	if m.chance(2) {
-		m.earlier = m.note
+		m.earlier = m.topology
 	}
-	m.note, m.doubt = n, false
+	m.topology, m.doubt = n, false
 	m.version++
 }
 
@@ -173,8 +173,8 @@ func (m *model) errand(i int) {
 			h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: errModel})
 			return
 		}
-		n := m.note
-		if m.flaw == readsOldNote && !m.calm && m.chance(3) {
+		n := m.topology
+		if m.flaw == readsOldTopology && !m.calm && m.chance(3) {
 			n = m.earlier
 			n.Token = m.lease
 		}
@@ -186,7 +186,7 @@ func (m *model) errand(i int) {
 			err = errModel
 		case m.flaw == oldHolderWrites && !m.calm, m.lease == e.Topology.Token && m.holder == i:
 			if !m.calm && m.chance(10) { // it is still under way
-				m.late, err = lateWrite{e.Topology, m.version}, errModel
+				m.late, err = delayedWrite{e.Topology, m.version}, errModel
 				break
 			}
 			if m.store(e.Topology); !m.calm && m.chance(10) {
@@ -219,7 +219,7 @@ func (m *model) daemon(i int) {
 	}
 	m.gossip(i, m.r.IntN(m.n))
 	if m.hides && m.chance(4) {
-		h.mark, h.paused = h.step.Data.Watermark, m.paused
+		h.watermark, h.paused = h.step.Data.Watermark, m.paused
 	}
 	if h.lease != 0 && h.lease != m.lease && (m.calm || m.chance(3)) {
 		h.lease, h.takes, h.gives = 0, false, false
@@ -253,7 +253,7 @@ func (m *model) daemon(i int) {
 		h.lease, h.takes = m.lease, true
 		m.logf("%d has the lease, token %d", i, h.lease)
 		m.advance(i, Polled{m.status(i)})
-		m.advance(i, Take{h.lease, m.note, m.doubt})
+		m.advance(i, Take{h.lease, m.topology, m.doubt})
 	}
 }
 

@@ -51,15 +51,15 @@ var faults = []func(m *model, i int){
 		}
 	},
 	(*model).crashServer,
-	func(m *model, i int) { // a Confirm whose answer was an error takes effect
+	func(m *model, i int) { // a SetSyncGroup whose answer was an error takes effect
 		if h := &m.hosts[i]; h.up && h.primary && len(h.later) > 0 {
 			m.waitFor(i, h.later[0])
 			h.later = h.later[1:]
 		}
 	},
-	func(m *model, i int) { // so does a Write
-		if m.holder == i && m.version == m.late.version && m.lease == m.late.note.Token {
-			m.store(m.late.note)
+	func(m *model, i int) { // so does a WriteTopology
+		if m.holder == i && m.version == m.late.version && m.lease == m.late.topology.Token {
+			m.store(m.late.topology)
 		}
 	},
 	(*model).loseDisk,
@@ -82,7 +82,7 @@ var faults = []func(m *model, i int){
 		}
 	},
 	func(m *model, _ int) { // the primary dies for good while its group changes
-		if i := m.holder; i != nobody && (len(m.note.SyncGroups) > 1 || m.now.Sub(m.hosts[i].groupSetAt) < SettleTime) {
+		if i := m.holder; i != nobody && (len(m.topology.SyncGroups) > 1 || m.now.Sub(m.hosts[i].groupSetAt) < SettleTime) {
 			m.losePower(i)
 			m.loseDisk(i)
 		}
@@ -115,7 +115,7 @@ func (m *model) crash(i int) {
 		m.carryOut(i)
 	}
 	h.state = dead
-	h.step = State{Data: DataState{SystemID: "s", Watermark: h.mark}}
+	h.step = State{Data: DataState{SystemID: "s", Watermark: h.watermark}}
 	h.groupSetAt = time.Time{}
 	h.call = nil
 	h.errands = nil
@@ -137,7 +137,7 @@ func (m *model) losePower(i int) {
 // isNeeded reports whether a host may have the last copy of confirmed transactions. The groups are made for the loss of no more
 // than Need hosts.
 func (m *model) isNeeded(i int) bool {
-	if m.doubt || m.note.SystemID == "" || m.unable != nobody || m.rule.Synchronous == 0 {
+	if m.doubt || m.topology.SystemID == "" || m.unable != nobody || m.rule.Synchronous == 0 {
 		return true
 	}
 	for j := range m.n {
@@ -145,10 +145,10 @@ func (m *model) isNeeded(i int) bool {
 			return true // it is about to be in a group
 		}
 	}
-	for _, g := range m.note.SyncGroups {
+	for _, g := range m.topology.SyncGroups {
 		lost := 0
 		for j := range m.n {
-			if h := &m.hosts[j]; g.Has(addrOf(j)) && (j == i || !h.member || h.empty || h.restored || h.stranger || h.lacks || h.wal.n < h.had || m.rule.Strict && !h.isComplete()) { // see rule 17
+			if h := &m.hosts[j]; g.Has(addrOf(j)) && (j == i || !h.member || h.empty || h.restored || h.neverJoined || h.lacks || h.wal.n < h.had || m.rule.Strict && !h.isComplete()) { // see rule 17
 				lost++
 			}
 		}
@@ -162,7 +162,7 @@ func (m *model) isNeeded(i int) bool {
 // isComplete reports whether a host has usable data, and nothing is about to replace them.
 func (h *simHost) isComplete() bool {
 	_, repair := h.call.(Repair)
-	return h.member && !h.empty && !h.restored && !h.stranger && !h.lacks && h.wal.n >= h.had && !h.broken && !repair
+	return h.member && !h.empty && !h.restored && !h.neverJoined && !h.lacks && h.wal.n >= h.had && !h.broken && !repair
 }
 
 func (m *model) loseDisk(i int) {
@@ -186,13 +186,13 @@ func (m *model) loseDisk(i int) {
 	m.logf("%d has a restored backup", i)
 }
 
-// withMarks is added to the seeds of histories in which no server recognises bad data. Marks are stored late, and have what is confirmed.
-const withMarks = 4 << 32
+// withWatermarks is added to the seeds of histories in which no server recognises bad data. Watermarks are stored late, and have what is confirmed.
+const withWatermarks = 4 << 32
 
-// setBack starts a host with a snapshot of its data. No server can tell that. The mark is up to date: a few seconds more are a limit of the promise.
+// setBack starts a host with a snapshot of its data. No server can tell that. The watermark is up to date: a few seconds more are a limit of the promise.
 func (m *model) setBack(i int) {
 	h := &m.hosts[i]
-	if !h.isComplete() || h.wal.n < 2 || !m.isMarked(i) || h.call != nil || m.isNeeded(i) {
+	if !h.isComplete() || h.wal.n < 2 || !m.isInWatermark(i) || h.call != nil || m.isNeeded(i) {
 		return
 	}
 	m.losePower(i)
@@ -200,17 +200,17 @@ func (m *model) setBack(i int) {
 	m.logf("%d is set back to %d", i, h.wal.n)
 }
 
-// isMarked reports whether the stored mark of a host has all of its transactions.
-func (m *model) isMarked(i int) bool {
+// isInWatermark reports whether the stored watermark of a host has all of its transactions.
+func (m *model) isInWatermark(i int) bool {
 	h := &m.hosts[i]
 	own := m.history(i, h.wal.n)
-	return h.mark.Confirmed.Position == own.Position && h.mark.Confirmed.Contains(own)
+	return h.watermark.Confirmed.Position == own.Position && h.watermark.Confirmed.Contains(own)
 }
 
-// moveDisk lets a host start with its data folder on another disk: the right one is not mounted, or is there again. No server can tell that.
+// moveDisk lets a host start with its data directory on another disk: the right one is not mounted, or is there again. No server can tell that.
 func (m *model) moveDisk(i int) {
 	h := &m.hosts[i]
-	if !h.isComplete() || h.errant > 0 || !m.isMarked(i) || h.call != nil || m.isNeeded(i) {
+	if !h.isComplete() || h.errant > 0 || !m.isInWatermark(i) || h.call != nil || m.isNeeded(i) {
 		return // see setBack
 	}
 	here := h.wal
@@ -231,7 +231,7 @@ func (m *model) join(i int) {
 	m.hosts[i] = simHost{member: true, empty: true, source: nobody, state: running, run: m.hosts[i].run + 1}
 	if m.images {
 		h := &m.hosts[i]
-		h.empty, h.stranger, h.up = false, true, m.ids%2 == 0
+		h.empty, h.neverJoined, h.up = false, true, m.ids%2 == 0
 		for id := range 1 + m.ids%40 {
 			h.wal.add(1, 9000+id)
 		}
@@ -268,32 +268,32 @@ func (m *model) forget(i int) {
 // missesHosts reports whether a data host has not stored the present data hosts yet.
 func (m *model) missesHosts(h simHost) bool {
 	for j, o := range m.hosts[:m.n] {
-		if h.member && o.member && !(slices.Contains(h.mark.DataHosts, addrOf(j)) && slices.Contains(h.step.Data.Watermark.DataHosts, addrOf(j))) {
+		if h.member && o.member && !(slices.Contains(h.watermark.DataHosts, addrOf(j)) && slices.Contains(h.step.Data.Watermark.DataHosts, addrOf(j))) {
 			return true
 		}
 	}
 	return false
 }
 
-// recoverArbiter is what an operator does when most voters have lost their disks: the newest notes are gone. A host without
+// recoverArbiter is what an operator does when most voters have lost their disks: the newest topologies are gone. A host without
 // complete data could not report then, for ever.
 func (m *model) recoverArbiter(int) {
 	if slices.ContainsFunc(m.hosts[:m.n], func(h simHost) bool { return h.member && (!h.isComplete() || h.step.Task.Kind == QueryingPrimary) }) {
 		return // a repair may begin at once with what was found
 	}
 	for _, h := range m.hosts[:m.n] {
-		if own := h.wal.history(h.wal.n); m.hides && (h.member && !h.mark.Lineage.has(own) || !reflect.DeepEqual(h.mark.Lineage, h.step.Data.Watermark.Lineage)) {
+		if own := h.wal.history(h.wal.n); m.hides && (h.member && !h.watermark.Lineage.has(own) || !reflect.DeepEqual(h.watermark.Lineage, h.step.Data.Watermark.Lineage)) {
 			return // if nobody has stored a promotion, an operator has to choose its data
 		}
 	}
 	if m.rule.Synchronous == 0 && m.lease >= 1<<8 {
 		return // a takeover needs no report then, and cannot know the timelines of the last recovery
 	}
-	m.note, m.doubt, m.holder = m.earlier, true, nobody
+	m.topology, m.doubt, m.holder = m.earlier, true, nobody
 	if m.hides && m.rule.Synchronous > 0 && m.ids%2 == 0 && !slices.ContainsFunc(m.hosts[:m.n], m.missesHosts) { // or all voters have lost their state, and nobody notices
-		m.note, m.doubt = Topology{}, false
+		m.topology, m.doubt = Topology{}, false
 	}
 	m.lease += 1 << 8
 	m.version += 1 << 8
-	m.logf("the arbiter is recovered with the note %+v", m.note)
+	m.logf("the arbiter is recovered with the note %+v", m.topology)
 }

@@ -9,24 +9,24 @@ import (
 
 // This file has what differs between the products. Without it, the servers of the model are PostgreSQL.
 
-// These are added to the seeds of histories, which also have all that withMarks has, pauses, and disks that are missing for a while.
+// These are added to the seeds of histories, which also have all that withWatermarks has, pauses, and disks that are missing for a while.
 const (
 	withPauses   = 5 << 32
-	withSets     = 6 << 32 // MySQL: a server names each transaction, and its place is their number. A copy waits for commits
+	withSets     = 6 << 32 // MySQL: a server names each transaction, and its offset is their number. A copy waits for commits
 	withVolatile = 7 << 32 // Redis: a server starts with its last save
 )
 
 // withRestarts is added to any seed: an operator restarts servers, without a look at what they do.
 const withRestarts = 1 << 31
 
-// withLate is added to any seed: replicas are late now and then, so they leave the group and return.
-const withLate = 1 << 30
+// withLag is added to any seed: replicas lag now and then, so they leave the group and return.
+const withLag = 1 << 30
 
 // products is what the seed has chosen.
 type products struct{ pauses, sets, volatile, restarts, lagging bool }
 
 func productsOf(seed uint64) products {
-	return products{seed >= withPauses, seed>>32 == withSets>>32, seed>>32 == withVolatile>>32, seed&withRestarts != 0, seed&withLate != 0}
+	return products{seed >= withPauses, seed>>32 == withSets>>32, seed>>32 == withVolatile>>32, seed&withRestarts != 0, seed&withLag != 0}
 }
 
 // add writes a transaction on a server. Each server counts its own ones.
@@ -37,7 +37,7 @@ func (m *model) add(i int, timeline uint16) {
 	h.wal.e[h.wal.n-1].by = uint8(i + 1)
 }
 
-// history returns what a server says about its log up to a place.
+// history returns what a server says about its log up to an offset.
 func (m *model) history(i, place int) History {
 	h := &m.hosts[i]
 	own := h.wal.history(place)

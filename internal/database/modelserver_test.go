@@ -45,7 +45,7 @@ func (w *wal) follows(from *wal) bool {
 	return from.timeline() == w.timeline()
 }
 
-// history returns the way to a place of the log.
+// history returns the way to an offset of the log.
 func (w *wal) history(n int) History {
 	if n == 0 {
 		return History{}
@@ -67,10 +67,10 @@ type simHost struct {
 	wal           wal
 	empty, broken bool
 	restored      bool      // from a backup, and nobody has chosen them
-	stranger      bool      // those of an image, with the identifier of the database. Only a server that runs can tell that
+	neverJoined   bool      // those of an image, with the identifier of the database. Only a server that runs can tell that
 	ruined        bool      // for a flaw: the server does not start with these data
-	other         *wal      // on the other disk that its data folder is on at times
-	mark          Watermark // what its daemon has stored
+	other         *wal      // on the other disk that its data directory is on at times
+	watermark     Watermark // what its daemon has stored
 	had           int       // before it was set back
 	lacks         bool      // its settings have left out rows
 	errant        int       // transactions that somebody has written on this replica
@@ -85,7 +85,7 @@ type simHost struct {
 	group       SyncGroup // what its processes wait for
 	next        SyncGroup // and from then on
 	nextAt      time.Time
-	later       []SyncGroup // what an earlier Confirm makes of it, although it has failed
+	later       []SyncGroup // what an earlier SetSyncGroup makes of it, although it has failed
 	ack, sent   [maxHosts]int
 	confirmed   int
 	haltedRun   int  // at the last Halt
@@ -100,7 +100,7 @@ type simHost struct {
 	// groupSetAt is when this daemon last set a sync group. Some faults aim at the moments after that.
 	groupSetAt   time.Time
 	call         Effect // of the server: one at a time
-	marker       int    // of Prove: its place. Of Repair and Copy: they have begun
+	marker       int    // of TestCommit: its offset. Of Repair and Copy: they have begun
 	proveUntil   time.Time
 	errands      []Effect // what goes to other hosts and to the arbiter
 	inbox        []Event
@@ -145,7 +145,7 @@ func (m *model) confirm(i int) {
 	m.show(i, upTo)
 }
 
-// show lets clients see the log of a primary up to a place, and compares it with all that they have seen before.
+// show lets clients see the log of a primary up to an offset, and compares it with all that they have seen before.
 func (m *model) show(i, upTo int) {
 	p := &m.hosts[i]
 	p.confirmed = upTo
@@ -200,7 +200,7 @@ func (m *model) stream(i int) {
 	if !p.up || p.empty || p.broken || !m.linked(i, int(h.source)) {
 		return
 	}
-	if p.stranger { // replicas cannot log in there: a driver knows the data of an image by the lack of their role
+	if p.neverJoined { // replicas cannot log in there: a driver knows the data of an image by the lack of their role
 		return
 	}
 	for range 1 + m.r.IntN(3) {
@@ -283,7 +283,7 @@ func (m *model) status(i int) Status {
 	if h.up && !h.primary {
 		place = h.replayed
 	}
-	s := Status{SystemID: "s", Up: h.up, Writable: h.up && h.primary, SyncGroup: SyncGroup{Acks: -1}, Empty: h.empty, RepairIncomplete: h.broken, Restored: h.restored && !m.hides, NeverJoined: h.up && h.stranger, Filtered: h.lacks}
+	s := Status{SystemID: "s", Up: h.up, Writable: h.up && h.primary, SyncGroup: SyncGroup{Acks: -1}, Empty: h.empty, RepairIncomplete: h.broken, Restored: h.restored && !m.hides, NeverJoined: h.up && h.neverJoined, Filtered: h.lacks}
 	if h.empty {
 		s.SystemID = ""
 	}
@@ -314,7 +314,7 @@ func (m *model) status(i int) Status {
 
 func (m *model) report(i int) PositionReport {
 	h := &m.hosts[i]
-	return PositionReport{History: m.history(i, h.wal.n), SystemID: "s", RunID: strconv.Itoa(h.run), NeverJoined: h.stranger}
+	return PositionReport{History: m.history(i, h.wal.n), SystemID: "s", RunID: strconv.Itoa(h.run), NeverJoined: h.neverJoined}
 }
 
 var errModel = errors.New("a fault of the model")
@@ -471,7 +471,7 @@ func (m *model) isUnchanged(i int, own PositionReport) bool {
 
 // expectGivenUp fails if the data of another database are about to be lost, and no operator has given them up.
 func (m *model) expectGivenUp(i int) {
-	if h := &m.hosts[i]; h.stranger && !h.step.Recovery.RebuildOrdered {
+	if h := &m.hosts[i]; h.neverJoined && !h.step.Recovery.RebuildOrdered {
 		m.fail("host %d replaces the data of another database", i)
 	}
 }
@@ -501,7 +501,7 @@ func (m *model) replace(i int, number uint64, from Source, fails bool, done func
 		done(number, errModel)
 		return
 	}
-	h.wal, h.broken, h.empty, h.restored, h.stranger, h.source = p.wal, false, false, false, false, nobody
+	h.wal, h.broken, h.empty, h.restored, h.neverJoined, h.source = p.wal, false, false, false, false, nobody
 	h.lacks, h.errant, h.had = false, 0, 0
 	m.start(i)
 	h.wal, h.replayed, h.haltedRun = p.wal, p.wal.n, h.run

@@ -11,14 +11,14 @@ import (
 func TestPausedReplica(t *testing.T) {
 	n := newNode(t)
 	n.at.Paused = true
-	n.expect("", n.done(TaskDone{Token: 7, Topology: noteOf(1, 4, 7)}))
+	n.expect("", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 4, 7)}))
 	n.now = n.now.Add(time.Minute)
 	if _, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, Polled{Status{SystemID: "s"}}); effects != nil {
 		t.Errorf("a look leads to %T", effects[0])
 	}
 	n.expect("", Polled{Status{SystemID: "s"}})
 	n.expect("", PositionRequested{Request: 1, Token: 8, SystemID: "s"})
-	n.expect("Outcome", Take{Token: 9, Topology: noteOf(1, 4, 7)})
+	n.expect("Outcome", Take{Token: 9, Topology: topologyOf(1, 4, 7)})
 	n.at.Paused = false
 	n.expect("Halt", nil)
 }

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// TestLate: each second, a replica receives 100 more. It is late while it needs 5 s or more for that.
-func TestLate(t *testing.T) {
+// TestApplyDelay: each second, a replica receives 100 more. It lags while it needs 5 s or more for that.
+func TestApplyDelay(t *testing.T) {
 	n, r := newNode(t), Replay{}
 	seconds := func(count int, applies uint64, streams bool) (ranks string) {
 		for range count {
@@ -47,17 +47,17 @@ func TestLate(t *testing.T) {
 	}
 }
 
-// TestLateLeavesGroup: no takeover has to wait for the report of a late replica, while another one confirms the commits.
-func TestLateLeavesGroup(t *testing.T) {
+// TestLaggingReplicaLeavesGroup: no takeover has to wait for the report of a lagging replica, while another one confirms the commits.
+func TestLaggingReplicaLeavesGroup(t *testing.T) {
 	n := newNode(t)
-	n.Phase, n.Lease.Topology = Primary, noteOf(0, 3, 7, three)
+	n.Phase, n.Lease.Topology = Primary, topologyOf(0, 3, 7, three)
 	for _, c := range []struct {
 		late, following []netip.Addr
 		want            string
 	}{
 		{[]netip.Addr{addrOf(1)}, []netip.Addr{addrOf(1), addrOf(2)}, "1 of 10.0.0.1, 10.0.0.3"},
 		{[]netip.Addr{addrOf(1), addrOf(2)}, []netip.Addr{addrOf(1), addrOf(2)}, three.String()},
-		{[]netip.Addr{addrOf(1)}, []netip.Addr{addrOf(1)}, three.String()}, // only the late one can confirm
+		{[]netip.Addr{addrOf(1)}, []netip.Addr{addrOf(1)}, three.String()}, // only the lagging one can confirm
 	} {
 		n.at.Lagging, n.Server.Replicas = c.late, c.following
 		s := step{State: n.State, cfg: Config{Self: addrOf(0), Synchronous: 1}, now: n.now, env: n.at}
@@ -69,18 +69,18 @@ func TestLateLeavesGroup(t *testing.T) {
 	if s := (step{State: n.State, cfg: Config{Self: addrOf(0), Synchronous: 1}, now: n.now, env: n.at}); !s.wantedSyncGroup().Equal(three) {
 		t.Errorf("with sets, the group is %s", s.wantedSyncGroup())
 	}
-	// An unready host does not publish that it is late, so it would return to the group.
+	// An unready host does not publish that it lags, so it would return to the group.
 	n = newNode(t)
-	n.AsReplica.Topology, n.Polls.backlog.delay = noteOf(1, 3, 7, SyncGroup{Hosts: []netip.Addr{addrOf(1), addrOf(2)}, Acks: 1}), LagThreshold
+	n.AsReplica.Topology, n.Polls.backlog.delay = topologyOf(1, 3, 7, SyncGroup{Hosts: []netip.Addr{addrOf(1), addrOf(2)}, Acks: 1}), LagThreshold
 	if why := n.Unready(Config{Self: addrOf(0)}); why != "" {
 		t.Errorf("the late host is unready: %s", why)
 	}
 }
 
-// busyCluster is a primary on host 0 that writes one place each millisecond, and two replicas.
+// busyCluster is a primary on host 0 that writes one offset each millisecond, and two replicas.
 type busyCluster struct {
 	begin time.Time
-	// The replica of a host is so late, until it catches up at a time after the beginning.
+	// The replica of a host lags so much, until it catches up at a time after the beginning.
 	late, until [3]time.Duration
 	checkpoints []time.Duration // how long the next ones take
 	dies        time.Duration   // the primary; 0: never

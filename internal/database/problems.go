@@ -4,13 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
 	"murakumo/internal/core/problem"
 )
 
-// This file has the problems that a host sees itself, with any product. compare.go has the others.
+// This file has the problems that a host detects by itself, with any product. compare.go has the
+// problems that need several hosts.
 
 // Define adds a row about databases to the table of problems.
 func Define[A any](r problem.Row) problem.Typed[A] {
@@ -18,10 +20,10 @@ func Define[A any](r problem.Row) problem.Typed[A] {
 	return problem.Define[A](r)
 }
 
-// withoutData follows from a host whose data do not count.
+// withoutData are the problems that follow when the data of a host do not count.
 var withoutData = []problem.Code{problem.CheckFails.Code, problem.OnlyCopy.Code}
 
-// The data of a host.
+// Problems with the data of a host.
 var (
 	unusable = Define[problem.AliasDetail](problem.Row{
 		Code: "database-unusable", Severity: problem.Warning, Effect: problem.Stops, After: 3 * time.Second, Explains: withoutData,
@@ -58,7 +60,7 @@ var (
 		Title: "the database of {alias} on {host} is out", Reason: "{detail}",
 		Remedy: "To replace its data by a copy from the primary, run on {host}: mrkmctl rebuild {alias}. {fate}",
 	})
-	// OrphanedCommits is the problem of a host that is out by rule 23.
+	// OrphanedCommits is the problem of a host that is out by rule 23, keep confirmed commits.
 	OrphanedCommits = Define[problem.AliasDetail](problem.Row{
 		Code: "keeps-confirmed", Severity: problem.Warning, Effect: problem.Stops, Explains: []problem.Code{out.Code},
 		Title: "CONFIRMED transactions of {alias} are only on {host}, and not on the primary", Reason: "{detail}",
@@ -66,7 +68,7 @@ var (
 	})
 )
 
-// A primary.
+// Problems of a primary.
 var (
 	blocked = Define[problem.AliasDetail](problem.Row{
 		Code: "blocked", Severity: problem.Critical, After: 2 * time.Second, // replicas take a moment to follow a new primary
@@ -90,7 +92,7 @@ var (
 	})
 )
 
-// The check beside a database.
+// Problems of the check that is configured beside a database.
 var (
 	PrimaryCheck = Define[problem.AliasDetail](problem.Row{
 		Code: "primary-check", Severity: problem.Critical,
@@ -104,7 +106,7 @@ var (
 	})
 )
 
-// A server.
+// Problems of a server in any role.
 var (
 	lagging = Define[delay](problem.Row{
 		Code: "replica-late", Severity: problem.Info,
@@ -121,7 +123,7 @@ var (
 		Title: "the database of {alias} on {host} refuses new clients", Reason: "{detail}",
 		Remedy: "Look for a client that does not close its connections. Otherwise raise max_connections, first on the replicas.",
 	})
-	// Mistake is what is wrong with a server that runs, in the words of its product.
+	// Mistake is what is wrong with a running server, in the words of its driver.
 	Mistake = Define[problem.AliasDetail](problem.Row{
 		Code: "database-mistake", Severity: problem.Warning,
 		Title: "the database of {alias} on {host} needs repair", Reason: "{detail}",
@@ -133,6 +135,7 @@ var (
 		Title: "{host} cannot {task} of {alias}", Reason: "{error}",
 		Remedy: "Correct that before the next takeover. The log of the database server may say more.",
 	})
+	// Unkillable is raised by the runner when [Server.Kill] fails.
 	Unkillable = Define[Chore](problem.Row{
 		Code: "unkillable", Severity: problem.Warning, Lasts: time.Minute,
 		Title: "the database server of {alias} on {host} could not be killed", Reason: "{error}",
@@ -148,7 +151,7 @@ var (
 
 // The arguments of these rows.
 type (
-	// Chore is what the daemon does for a server, such as "make the accounts", and why that fails.
+	// Chore is a maintenance task of the daemon, such as "make the accounts", and why it fails.
 	Chore struct {
 		Alias, Task string
 		Error       error
@@ -160,12 +163,12 @@ type (
 	}
 )
 
-// Host is what one host has told about a database.
+// Host is what one host has reported about a database.
 type Host struct {
 	Address netip.Addr
 	Name    string
-	// Silent reports that the host has told nothing. Gone reports that it does not run either, and
-	// Died is since when it is dead; zero: it is not, or nobody knows.
+	// Silent reports that the host has not responded. Gone reports that it is not running either.
+	// Died is since when it has been dead; zero: it is not, or the time is unknown.
 	Silent, Gone bool
 	Died         time.Time
 	// Overwrites reports that a copy deletes the present data.
@@ -177,8 +180,8 @@ type Host struct {
 	Examined Examination
 }
 
-// fate returns what a copy does to the data of the host.
-func (h Host) fate() string {
+// copyConsequence explains what a copy does to the present data of the host.
+func (h Host) copyConsequence() string {
 	if h.Overwrites {
 		return "That deletes its present data."
 	}
@@ -188,66 +191,98 @@ func (h Host) fate() string {
 // List collects problems.
 type List []problem.Problem
 
-// Add adds a problem if it is there.
-func (l *List) Add(there bool, p problem.Problem) {
-	if there {
+// Add appends a problem if a condition holds.
+func (l *List) Add(condition bool, p problem.Problem) {
+	if condition {
 		*l = append(*l, p)
 	}
 }
 
-// Problems returns what a host sees itself.
+// Problems returns the problems that a host detects by itself.
 func Problems(alias string, h Host) []problem.Problem {
-	var all List
-	d, x, of := h.Summary, h.Examined, problem.OfAlias{Alias: alias}
-	detail := func(text string) problem.AliasDetail { return problem.AliasDetail{Alias: alias, Detail: text} }
+	return slices.Concat(h.roleProblems(alias), h.examinationProblems(alias))
+}
+
+// detailOf returns a function that makes the argument of most rows.
+func detailOf(alias string) func(text string) problem.AliasDetail {
+	return func(text string) problem.AliasDetail { return problem.AliasDetail{Alias: alias, Detail: text} }
+}
+
+// roleProblems returns the problems that the summary shows.
+func (h Host) roleProblems(alias string) List {
+	d := h.Summary
+	of, detail := problem.OfAlias{Alias: alias}, detailOf(alias)
 	switch {
 	case d.Role == RoleUnusable:
-		all.Add(true, unusable.With(detail(d.Why)))
+		return List{unusable.With(detail(d.Why))}
 	case d.Role == RoleUnknown && d.Unread:
-		all.Add(true, problem.DataUnknown.With(of))
+		return List{problem.DataUnknown.With(of)}
 	case d.Role == RoleNotAdopted:
-		all.Add(true, notAdopted.With(of))
+		return List{notAdopted.With(of)}
 	case d.Role == RoleOut:
-		all.Add(true, out.With(exclusion{alias, d.Why, h.fate()}))
-		all.Add(x.OrphanedCommits != "", OrphanedCommits.With(detail(x.OrphanedCommits)))
+		all := List{out.With(exclusion{Alias: alias, Detail: d.Why, Fate: h.copyConsequence()})}
+		orphaned := h.Examined.OrphanedCommits
+		all.Add(orphaned != "", OrphanedCommits.With(detail(orphaned)))
+		return all
 	case d.Role.Is(RoleEmpty, RoleCopying) && d.CopyError != "":
-		all.Add(true, copyFails.With(detail(cmp.Or(d.Why, d.CopyError))))
+		return List{copyFails.With(detail(cmp.Or(d.Why, d.CopyError)))}
 	case d.Role == RoleEmpty:
-		all.Add(true, empty.With(detail(cmp.Or(d.Unready, d.Why))))
+		return List{empty.With(detail(cmp.Or(d.Unready, d.Why)))}
 	case d.Role.Is(RoleCopying, RoleRepairing):
-		all.Add(true, copying.With(of))
+		return List{copying.With(of)}
 	case d.Role == RoleHalted && d.Starts:
-		all.Add(true, starting.With(of))
+		return List{starting.With(of)}
 	case d.Role == RolePrimary:
-		replicas := problem.OfReplicas{Alias: alias, Peers: d.Others}
-		all.Add(d.isAlone() || d.Needed, problem.CatchingUp.With(replicas))
-		all.Add(d.isAlone(), problem.OnlyCopy.With(replicas))
-		all.Add(d.Needed, problem.StaysNeeded.With(replicas))
-		all.Add(d.Blocked(), blocked.With(detail(d.Waits())))
-		all.Add(d.isLax() && !d.Blocked(), lax.With(detail(d.Waits())))
-		all.Add(d.NoWrites != "", noWrites.With(detail(d.NoWrites)))
-		all.Add(d.Unwritable && d.NoWrites == "", unwritable.With(detail(d.Why)))
-	case d.Role.Is(RoleReplica, RoleHalted) && !d.Down: // otherwise the check of the alias has the reason
-		all.Add(d.Role == RoleHalted, problem.Unfollowing.With(problem.Refusal{Alias: alias, Detail: d.Why, Peer: d.Source}))
-		all.Add(d.Unready != "" && d.Behind, problem.Behind.With(detail(d.Unready)))
-		all.Add(d.ApplyDelay > 0, lagging.With(delay{alias, d.ApplyDelay}))
-		all.Add(d.IsUnready(), problem.Unready.With(detail(d.Unready)))
+		return d.primaryProblems(alias)
+	case d.Role.Is(RoleReplica, RoleHalted) && !d.Down: // the check of the alias reports a server that is down
+		return d.replicaProblems(alias)
 	}
+	return nil
+}
+
+func (d Summary) primaryProblems(alias string) (all List) {
+	detail := detailOf(alias)
+	replicas := problem.OfReplicas{Alias: alias, Peers: d.Others}
+	all.Add(d.isAlone() || d.Needed, problem.CatchingUp.With(replicas))
+	all.Add(d.isAlone(), problem.OnlyCopy.With(replicas))
+	all.Add(d.Needed, problem.StaysNeeded.With(replicas))
+	all.Add(d.Blocked(), blocked.With(detail(d.Waits())))
+	all.Add(d.isLax() && !d.Blocked(), lax.With(detail(d.Waits())))
+	all.Add(d.NoWrites != "", noWrites.With(detail(d.NoWrites)))
+	all.Add(d.Unwritable && d.NoWrites == "", unwritable.With(detail(d.Why)))
+	return all
+}
+
+func (d Summary) replicaProblems(alias string) (all List) {
+	detail := detailOf(alias)
+	refusal := problem.Refusal{Alias: alias, Detail: d.Why, Peer: d.Source}
+	all.Add(d.Role == RoleHalted, problem.Unfollowing.With(refusal))
+	all.Add(d.Unready != "" && d.Behind, problem.Behind.With(detail(d.Unready)))
+	all.Add(d.ApplyDelay > 0, lagging.With(delay{Alias: alias, Seconds: d.ApplyDelay}))
+	all.Add(d.IsUnready(), problem.Unready.With(detail(d.Unready)))
+	return all
+}
+
+// examinationProblems returns the problems that the examination shows.
+func (h Host) examinationProblems(alias string) (all List) {
+	x, detail := h.Examined, detailOf(alias)
 	for _, c := range x.Closed {
-		all.Add(c.Primary, problem.Severed.With(problem.Refusal{Alias: alias, Detail: c.Error, Peer: c.Host}))
+		refusal := problem.Refusal{Alias: alias, Detail: c.Error, Peer: c.Host}
+		all.Add(c.Primary, problem.Severed.With(refusal))
 	}
-	all.Add(x.Error != "" && d.Role != RoleUnusable, unexamined.With(detail(x.Error)))
+	all.Add(x.Error != "" && h.Summary.Role != RoleUnusable, unexamined.With(detail(x.Error)))
 	all.Add(x.Crowded != "", crowded.With(detail(x.Crowded)))
-	all.Add(x.Mistake != "" && !d.IsUnready(), Mistake.With(detail(x.Mistake)))
+	all.Add(x.Mistake != "" && !h.Summary.IsUnready(), Mistake.With(detail(x.Mistake)))
 	all.Add(x.Free < min(x.Size/10, littleSpace), x.space(alias))
 	return all
 }
 
 // IsUnready reports whether a replica has a fault that keeps it from taking over. Its examination
-// mostly finds the same fault.
+// mostly finds that fault too.
 func (d Summary) IsUnready() bool { return d.Unready != "" && !d.Behind }
 
-// littleSpace is the most bytes that count as little. On a small disk, it is a tenth.
+// littleSpace is the free space below which a disk is reported. For a small disk, the limit is a
+// tenth of its size.
 const littleSpace = 20 << 30
 
 func (x Examination) space(alias string) problem.Problem {

@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// Progress is how far long work is. Only people and their programs read it.
+// Progress is how far a long operation is. No decision depends on it.
 type Progress struct {
 	Work Work `json:"work"`
 	Unit Unit `json:"unit"`
-	// Total is an estimate, and grows while clients write; 0: nobody knows it.
+	// Total is an estimate that grows while clients write; 0: unknown.
 	Done  uint64 `json:"done"`
 	Total uint64 `json:"total,omitempty"`
-	// Rate is how much was done in a second lately. Left is in seconds; 0: no end is in sight.
+	// Rate is the recent amount per second. Left is the estimated time in seconds; 0: unknown.
 	Rate float64 `json:"rate"`
 	Left float64 `json:"left,omitempty"`
 }
 
-// Work is what takes long.
+// Work is a kind of long operation.
 type Work string
 
 // The kinds of work.
@@ -37,7 +37,7 @@ const (
 	Transactions Unit = "transactions"
 )
 
-// format returns an amount for people.
+// format returns an amount as text, such as "12.5 MB".
 func (u Unit) format(n float64) string {
 	if u != Bytes {
 		return fmt.Sprintf("%.0f %s", n, u)
@@ -49,7 +49,7 @@ func (u Unit) format(n float64) string {
 	return fmt.Sprintf("%.1f %cB", n, prefix[0])
 }
 
-// String returns the progress for people, such as "275.0 MB of 1.0 GB, 12.5 MB/s, 58s left".
+// String returns a text such as "275.0 MB of 1.0 GB, 12.5 MB/s, 58s left".
 func (p Progress) String() string {
 	parts := []string{p.Unit.format(float64(p.Done))}
 	switch {
@@ -70,7 +70,7 @@ func (p Progress) String() string {
 // rateWindow is the time over which a rate is measured.
 const rateWindow = 20 * time.Second
 
-// Meter turns amounts into a [Progress]. The zero value has none.
+// Meter computes a [Progress] from a series of samples. The zero value has no samples.
 type Meter struct {
 	Work    Work
 	Unit    Unit
@@ -82,9 +82,9 @@ type sample struct {
 	done, total uint64
 }
 
-func (s sample) rest() float64 { return float64(s.total) - float64(s.done) }
+func (s sample) remaining() float64 { return float64(s.total) - float64(s.done) }
 
-// Record adds how much is done, and of how much.
+// Record adds a sample.
 func (m *Meter) Record(now time.Time, done, total uint64) {
 	if n := len(m.samples); n > 0 && done < m.samples[n-1].done { // the work has begun again
 		m.samples = nil
@@ -95,10 +95,11 @@ func (m *Meter) Record(now time.Time, done, total uint64) {
 	if total > 0 {
 		total = max(total, done)
 	}
-	m.samples = append(m.samples, sample{now, done, total})
+	m.samples = append(m.samples, sample{at: now, done: done, total: total})
 }
 
-// Progress returns the present progress, nil if nothing was noted. Work that reports nothing for a while stands still.
+// Progress returns the current progress, or nil without samples. After rateWindow without a
+// sample, the work counts as stalled.
 func (m *Meter) Progress(now time.Time) *Progress {
 	if len(m.samples) == 0 {
 		return nil
@@ -110,8 +111,9 @@ func (m *Meter) Progress(now time.Time) *Progress {
 		return p
 	}
 	p.Rate = float64(last.done-first.done) / seconds
-	if gained := first.rest() - last.rest(); gained > 0 && first.total > 0 { // the total can grow faster than the work is done
-		p.Left = last.rest() * seconds / gained
+	gained := first.remaining() - last.remaining() // the total can grow faster than the work is done
+	if gained > 0 && first.total > 0 {
+		p.Left = last.remaining() * seconds / gained
 	}
 	return p
 }

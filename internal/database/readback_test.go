@@ -10,12 +10,12 @@ import (
 )
 
 // An order whose answer was an error may have been carried out, or will be. So the server is told again before anything follows from it.
-func TestLateConfirm(t *testing.T) {
+func TestDelayedSetSyncGroup(t *testing.T) {
 	n := primaryOf(t)
 	alone := SyncGroup{Hosts: []netip.Addr{addrOf(0)}}
-	n.look()
+	n.poll()
 	n.now = n.now.Add(silenceTimeout)
-	n.look()
+	n.poll()
 	if n.Task.Kind != WritingTopology || !n.Task.Topology.newest().Equal(alone) {
 		t.Fatalf("the replicas are silent, and the note is %+v", n.Task.Topology)
 	}
@@ -23,9 +23,9 @@ func TestLateConfirm(t *testing.T) {
 	n.expect("", n.done(TaskDone{Err: errors.New("no answer")}))
 
 	t.Log("the replicas are back before the second attempt")
-	n.look(addrOf(1), addrOf(2))
+	n.poll(addrOf(1), addrOf(2))
 	n.now = n.now.Add(SettleTime)
-	n.look(addrOf(1), addrOf(2))
+	n.poll(addrOf(1), addrOf(2))
 	if n.Task.Kind != WritingTopology || !n.Task.Topology.newest().Equal(three) {
 		t.Fatalf("the note is %+v", n.Task.Topology)
 	}
@@ -65,13 +65,13 @@ func TestRestartEndsHalted(t *testing.T) {
 	n.expect("Halt", PositionRequested{Request: 2, Token: 8, SystemID: "s"})
 }
 
-// The note names all data hosts, also those that this daemon has never heard of.
+// The topology names all data hosts, also those that this daemon has never heard of.
 func TestDataHosts(t *testing.T) {
 	strange := addrOf(8)
 	n := newNode(t)
-	note := noteOf(1, 5, 6, three)
-	note.DataHosts = []netip.Addr{addrOf(0), addrOf(1), addrOf(2), strange}
-	n.step(Take{Token: 7, Topology: note, Doubtful: true})
+	topology := topologyOf(1, 5, 6, three)
+	topology.DataHosts = []netip.Addr{addrOf(0), addrOf(1), addrOf(2), strange}
+	n.step(Take{Token: 7, Topology: topology, Doubtful: true})
 	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
 	n.step(PositionReceived{addrOf(2), 7, reportOf(3, 90)})
@@ -80,7 +80,7 @@ func TestDataHosts(t *testing.T) {
 		t.Fatalf("the arbiter may have forgotten a primary, and the takeover waits for %v", n.Wait.Missing)
 	}
 	n.step(PositionReceived{strange, 7, reportOf(3, 90)})
-	if !slices.Equal(n.Task.Topology.DataHosts, note.DataHosts) {
+	if !slices.Equal(n.Task.Topology.DataHosts, topology.DataHosts) {
 		t.Errorf("the next note has %v", n.Task.Topology.DataHosts)
 	}
 
@@ -88,7 +88,7 @@ func TestDataHosts(t *testing.T) {
 	n.at.Hosts = []Peer{{addrOf(1), true}, {addrOf(2), true}}
 	for range 20 {
 		n.now = n.now.Add(time.Second)
-		n.look(addrOf(1), addrOf(2))
+		n.poll(addrOf(1), addrOf(2))
 		n.step(n.done(TaskDone{}))
 	}
 	if !slices.Equal(n.Lease.Topology.DataHosts, three.Hosts) {
@@ -96,11 +96,11 @@ func TestDataHosts(t *testing.T) {
 	}
 }
 
-// The arbiter may have no note whose answer was an error, so the note with a new data host is written again.
+// The arbiter may have no topology whose answer was an error, so the topology with a new data host is written again.
 func TestDataHostsAreWrittenAgain(t *testing.T) {
 	n := primaryOf(t)
 	n.at.Hosts = append(slices.Clone(n.at.Hosts), Peer{Host: addrOf(8)})
-	n.look(addrOf(1), addrOf(2))
+	n.poll(addrOf(1), addrOf(2))
 	if n.Task.Kind != WritingTopology || !slices.Contains(n.Task.Topology.DataHosts, addrOf(8)) {
 		t.Fatalf("there is another data host, and the note is %+v", n.Task.Topology)
 	}
@@ -113,7 +113,7 @@ func TestReportVoidsWhatWasRead(t *testing.T) {
 	n := newNode(t)
 	n.step(PositionRequested{Request: 1, Token: 7, SystemID: "s"})
 	n.expect("SendPosition ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
-	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
 	found := n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 100), Writable: true}})
 	n.expect("SendPosition", PositionRequested{Request: 2, Token: 8, SystemID: "s"})
 	n.expect("", found)
@@ -127,7 +127,7 @@ func TestUnguardedPrimary(t *testing.T) {
 		s, refusal := n.Server, errors.New("permission denied")
 		s.SyncGroup = SyncGroup{Hosts: []netip.Addr{addrOf(0)}}
 		n.expect("SetSyncGroup", Polled{s})
-		s.SyncGroup.Acks = -1 // a look during Confirm does not tell it
+		s.SyncGroup.Acks = -1 // a poll during SetSyncGroup does not tell it
 		n.expect("", Polled{s})
 		if !strict {
 			n.expect("WriteTopology", n.done(TaskDone{Err: refusal}))
@@ -152,7 +152,7 @@ func TestUnguardedPrimary(t *testing.T) {
 // A replica that streams asks for a restart.
 func TestRestartOfReplica(t *testing.T) {
 	n := newNode(t)
-	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+	n.step(n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
 	s := n.Server
 	s.RestartReason, n.now = "it has new slots", n.now.Add(followInterval)
 	n.expect("Halt", Polled{s})

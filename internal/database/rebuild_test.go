@@ -59,14 +59,14 @@ func rebuild(t *testing.T, server Status, strict bool, groups ...SyncGroup) {
 func TestRebuildWaits(t *testing.T) {
 	n := newNode(t)
 	n.expect("ReadTopology", Rebuild{})
-	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7, three)}))
+	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, three)}))
 	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
 	primary := TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}
-	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7, three)}))
+	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, three)}))
 	n.expect("", n.done(primary))
 	n.now = n.now.Add(followInterval)
 	n.expect("ReadTopology", nil)
-	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7, SyncGroup{Hosts: three.Hosts[1:], Acks: 1})}))
+	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, SyncGroup{Hosts: three.Hosts[1:], Acks: 1})}))
 	n.expect("Copy", n.done(primary))
 }
 
@@ -74,11 +74,11 @@ func TestRebuildWaits(t *testing.T) {
 // operator who has found the reason need not wait.
 func TestFailedCopy(t *testing.T) {
 	n := newNode(t)
-	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+	n.step(n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
 	begins := func(first Event, want string) {
 		t.Helper()
 		n.expect("ReadTopology", first)
-		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
 		n.expect("Copy", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
 		if n.State.String() != "copying" || n.Wait.Why != want {
 			t.Errorf("%v: %q, want %q", n.State, n.Wait.Why, want)
@@ -108,9 +108,9 @@ func TestFailedCopy(t *testing.T) {
 func TestCopyThatDoesNotStart(t *testing.T) {
 	n := newNode(t)
 	n.expect("ReadTopology", Rebuild{})
-	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7, three)}))
+	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, three)}))
 	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
-	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
 	n.expect("Copy", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
 	n.step(n.done(TaskDone{Err: fmt.Errorf("%w: a file is missing", ErrCopyDoesNotStart)}))
 	for range 3 {
@@ -123,12 +123,12 @@ func TestCopyThatDoesNotStart(t *testing.T) {
 	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 300)}))
 }
 
-// A person can also empty the data folder of a host that needs one, while its daemon runs.
-func TestEmptiedFolder(t *testing.T) {
+// A person can also empty the data directory of a host that needs one, while its daemon runs.
+func TestEmptiedDirectory(t *testing.T) {
 	n := newNode(t)
 	n.State = State{}
 	n.step(Polled{Status{SystemID: "other", NeverJoined: true}})
-	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 1, 7)}))
+	n.step(n.done(TaskDone{Token: 7, Topology: topologyOf(1, 1, 7)}))
 	if n.Phase != Out {
 		t.Fatalf("%v: %s", n.Phase, n.Wait.Why)
 	}
@@ -136,19 +136,19 @@ func TestEmptiedFolder(t *testing.T) {
 	n.step(Polled{Status{Empty: true}})
 	n.now = n.now.Add(followInterval)
 	n.expect("ReadTopology", nil)
-	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 1, 7)}))
+	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 1, 7)}))
 	n.expect("Copy", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(1, 300), Writable: true}}))
 }
 
 // The disk of the data was missing, and copies to the one below failed. An administrator mounts it again, so the host does not wait for another copy.
 func TestDiskIsBack(t *testing.T) {
 	n := newNode(t)
-	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+	n.step(n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
 	good := n.Server
 	n.now = n.now.Add(followInterval)
 	n.expect("ReadTopology", Polled{Status{Empty: true}})
 	for range 2 {
-		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
 		n.expect("Copy", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
 		n.now = n.now.Add(time.Hour)
 		n.step(n.done(TaskDone{Err: errors.New("the disk is full")}))
@@ -162,9 +162,9 @@ func TestEarlierDataWait(t *testing.T) {
 	n := newNode(t)
 	find := func(groups ...SyncGroup) {
 		t.Helper()
-		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7, groups...)}))
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, groups...)}))
 	}
-	n.step(n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7, three)}))
+	n.step(n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, three)}))
 	n.now = n.now.Add(followInterval)
 	n.expect("ReadTopology", Polled{Status{SystemID: n.Data.SystemID, Empty: true}})
 	find(three)
@@ -179,7 +179,7 @@ func TestEarlierDataWait(t *testing.T) {
 func TestCommandWorksAsPrinted(t *testing.T) {
 	n := newNode(t)
 	n.Server.Streaming = false
-	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
 	if want := fmt.Sprintf("run on %v: mrkmctl rebuild db", addrOf(0)); !strings.HasSuffix(n.Wait.Why, want) {
 		t.Errorf("got %q, want %q at its end", n.Wait.Why, want)
 	}

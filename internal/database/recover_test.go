@@ -17,7 +17,7 @@ func TestOutEnds(t *testing.T) {
 	n := newNode(t)
 	good := n.Server
 	n.step(Polled{Status{SystemID: "8", Up: true}})
-	n.expect("", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+	n.expect("", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
 	if n.Phase != Out {
 		t.Fatalf("with the data of another database: %v", n.Phase)
 	}
@@ -41,7 +41,7 @@ func TestRepairIsTriedAgain(t *testing.T) {
 		if n.Task.Kind != ReadingTopology {
 			n.expect("ReadTopology", nil)
 		}
-		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: noteOf(1, 3, 7)}))
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
 		n.expect("Repair", n.done(TaskDone{Source: Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
 		n.step(n.done(TaskDone{Err: errors.New("no connection")}))
 	}
@@ -61,8 +61,8 @@ func TestRepairIsTriedAgain(t *testing.T) {
 	}
 }
 
-// The note has room for a limited number of hosts. Replicas that come and go must not stop the primary.
-func TestNoteHasRoom(t *testing.T) {
+// The topology has room for a limited number of hosts. Replicas that come and go must not stop the primary.
+func TestTopologyHasRoom(t *testing.T) {
 	all := []netip.Addr{addrOf(0), addrOf(1), addrOf(2), addrOf(3), addrOf(4)}
 	n := Topology{}
 	for need := range 2 {
@@ -97,7 +97,7 @@ func TestNoteHasRoom(t *testing.T) {
 func TestForeignDataDoNotTakeOver(t *testing.T) {
 	n := newNode(t)
 	n.step(Polled{Status{SystemID: "8", Up: true, Writable: true}})
-	n.expect("Outcome ReadTopology", Take{Token: 7, Topology: noteOf(0, 0, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0)}})})
+	n.expect("Outcome ReadTopology", Take{Token: 7, Topology: topologyOf(0, 0, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0)}})})
 }
 
 // A promotion that is under way can end after the next Halt, which would count the server as a replica.
@@ -106,7 +106,7 @@ func TestNewLeaseDuringPromotion(t *testing.T) {
 	n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
 	n.step(PositionReceived{addrOf(2), 7, reportOf(3, 90)})
 	n.expect("Promote", n.done(TaskDone{}))
-	n.expect("", Take{Token: 7, Topology: noteOf(1, 5, 6, three)}) // it goes on
+	n.expect("", Take{Token: 7, Topology: topologyOf(1, 5, 6, three)}) // it goes on
 	n.expect("Kill RequestPosition RequestPosition Halt", Take{Token: 8, Topology: n.Lease.Topology})
 }
 
@@ -139,7 +139,7 @@ func TestPromotionSkipsHostWithoutData(t *testing.T) {
 	empty.Empty = true
 	n := newNode(t)
 	n.at.Lost = []netip.Addr{addrOf(2)}
-	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: noteOf(1, 5, 6), Doubtful: true})
+	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: topologyOf(1, 5, 6), Doubtful: true})
 	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.expect("WriteTopology", PositionReceived{addrOf(1), 7, empty})
 

@@ -1,34 +1,25 @@
 package database
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 )
 
-// This file decides which server restarts next when settings or new programs wait for that.
+// This file decides the order of a rolling restart, and whether the next restart is safe.
 
-// Restartable is a server that the daemon can start again with new settings or a new program.
-type Restartable interface {
-	// RestartDue returns what waits for a restart of the running server, "" if nothing does.
-	RestartDue(ctx context.Context) (string, error)
-	// Shutdown ends a replica in the orderly way, and returns when no process is left.
-	Shutdown(ctx context.Context) error
-}
-
-// Member is a living data host during a restart of the servers.
+// Member is a living data host during a rolling restart.
 type Member struct {
 	Host netip.Addr `json:"-"`
 	Name string     `json:"-"`
 	Summary
-	Run string `json:"run,omitempty"`
-	// Mistake is why its server would not start again; "": nothing is known against it.
+	Run string `json:"run,omitempty"` // see [Status.RunID]
+	// Mistake is why the server would not start again, or "".
 	Mistake string `json:"mistake,omitempty"`
 	// Lowered is [Examination.Lowered] of a primary.
 	Lowered []string `json:"lowered,omitempty"`
-	// Manual reports that the daemon does not start its server.
+	// Manual reports that the daemon cannot start this server.
 	Manual bool `json:"manual,omitempty"`
 }
 
@@ -43,7 +34,7 @@ func (all Members) primary() (Member, bool) {
 	return Member{}, false
 }
 
-// Due returns the members that wait for a restart, in their order: the primary is the last one.
+// Due returns the members that need a restart, with the primary last.
 func (all Members) Due() Members {
 	var replicas, primary Members
 	for _, m := range all {
@@ -58,7 +49,7 @@ func (all Members) Due() Members {
 	return append(replicas, primary...)
 }
 
-// Unsettled returns why no server may stop now, "" if all do what they should.
+// Unsettled returns why no server may stop now, or "" if replication is healthy.
 func (all Members) Unsettled() string {
 	for _, m := range all {
 		switch {
@@ -79,15 +70,16 @@ func (all Members) Unsettled() string {
 	}
 }
 
-// Cost returns what clients or data would lose if the server of a member stopped now, "" if nothing.
-// The primary moves first.
+// Cost returns what harm it would do to stop the server of a member now, or "". The role of primary
+// moves away before its server stops.
 func (all Members) Cost(m Member) string {
 	p, _ := all.primary()
 	switch {
 	case m.Mistake != "":
 		return m.Name + " would not come back: " + m.Mistake
 	case p.Lowered != nil:
-		return fmt.Sprintf("%s is lower than on the primary %s, which has to restart first. mrkmctl doctor has the steps", strings.Join(p.Lowered, ", "), p.Name)
+		const text = "%s is lower than on the primary %s, which has to restart first. mrkmctl doctor has the steps"
+		return fmt.Sprintf(text, strings.Join(p.Lowered, ", "), p.Name)
 	case slices.Contains(p.Confirming, m.Host) && len(p.Confirming) <= p.Acks:
 		return fmt.Sprintf("commits would wait while %s restarts, because no other replica can confirm them", m.Name)
 	}

@@ -13,245 +13,291 @@ import (
 	"murakumo/internal/lib/wake"
 )
 
-// TopologyStore stores the note in the lease of the alias.
+// TopologyStore stores the topology in the lease of the alias.
 type TopologyStore interface {
-	// Read returns the newest note with the token and the version of the lease.
-	Read(ctx context.Context) (n Topology, token, version uint64, err error)
-	// Write stores a note, if this host still has the lease with its token. An error means that it is unknown whether it was stored, or that the lease is lost.
-	Write(ctx context.Context, n Topology) error
+	// Read returns the newest topology, with the token and the version of the lease.
+	Read(ctx context.Context) (t Topology, token, version uint64, err error)
+	// Write stores a topology, if this host still holds the lease with the topology's token. After
+	// an error, the lease is lost, or it is unknown whether the topology was stored.
+	Write(ctx context.Context, t Topology) error
 }
 
-// Peers are the daemons of the other data hosts.
+// Peers sends requests to the daemons of the other data hosts.
 type Peers interface {
-	RequestPosition(ctx context.Context, a RequestPosition) (PositionReport, error)
-	QueryServer(ctx context.Context, h netip.Addr) (Source, error)
-	// AnnouncePrimary tells one of them that there is a new primary.
-	AnnouncePrimary(ctx context.Context, h netip.Addr)
-	// SendProgress tells the primary how far this replica is, and returns what is confirmed.
-	SendProgress(ctx context.Context, h netip.Addr, own History) (confirmed History, err error)
+	// RequestPosition asks a host to halt its server, and returns its position.
+	RequestPosition(ctx context.Context, request RequestPosition) (PositionReport, error)
+	// QueryServer returns a description of the server of a host.
+	QueryServer(ctx context.Context, host netip.Addr) (Source, error)
+	// AnnouncePrimary notifies a host that there is a new primary.
+	AnnouncePrimary(ctx context.Context, host netip.Addr)
+	// SendProgress reports to the primary how far this replica is, and returns the commit point.
+	SendProgress(ctx context.Context, host netip.Addr, own History) (confirmed History, err error)
 }
 
-// RunnerOptions are what a Driver needs.
+// RunnerOptions are the dependencies of a Runner.
 type RunnerOptions struct {
-	Name       string
+	Name       string // of the alias
 	Config     Config
 	Server     Server
 	Topologies TopologyStore
 	Peers      Peers
-	// Situation returns what Step has to know. It must not block.
+	// Situation returns the input of that name for Step. It must not block.
 	Situation func() Situation
-	// OnOutcome reports the end of Take or Leave, see the effect OnOutcome. It must not block.
+	// OnOutcome receives each Outcome. It must not block.
 	OnOutcome func(Outcome)
-	// OnStep is called after each step that changed something for people. It may be nil and must not block.
+	// OnStep receives the state after each step. It may be nil, and must not block.
 	OnStep func(State)
-	// OnDiscard reports that transactions were removed from this host, because the primary lacks them.
+	// OnDiscard receives a description of the transactions that a repair has removed from this host.
 	OnDiscard func(what string)
-	// OnWarning reports that confirmed transactions may have been lost. It may be nil and must not block.
+	// OnWarning receives why confirmed transactions may have been lost. It may be nil, and must not
+	// block.
 	OnWarning func(why string)
-	// SystemID is that of the database when this host saw its note last, and Mark what it has stored.
+	// SystemID and Watermark are the values of [DataState] that this host has stored on its disk.
 	SystemID  string
 	Watermark Watermark
 	Log       *slog.Logger
 }
 
-// Times of a driver.
 const (
-	busyTick       = 100 * time.Millisecond // between two steps while something happens
-	idleTick       = time.Second
-	requestTimeout = 3 * time.Second // of what others are asked
-	// pollTimeout is how long the server may take to describe itself, see maxUnseen.
-	pollTimeout = 2 * time.Second
-	// The limits of the server's calls. None is for copies and repairs, which take as long as they take.
-	callLimit     = 30 * time.Second
-	promoteLimit  = 20 * time.Second
-	stopLimit     = 10 * time.Second
-	shutdownLimit = 5 * time.Minute // no client waits for a replica, and a kill loses nothing
+	// busyTick is the time between two steps during a takeover or a task.
+	busyTick = 100 * time.Millisecond
+	// idleTick is the time between two steps otherwise, and between two polls.
+	idleTick = time.Second
 )
 
-// Runner runs Step for the database of one alias.
+// Runner runs Step for the database of one alias. Its methods are safe for concurrent use.
 type Runner struct {
 	RunnerOptions
-	wakeUp wake.Signal
-	done   chan struct{}
-	judged chan struct{} // closed when it is known whether the server can be used
-	raised problem.Set
+	wakeUp      wake.Signal
+	done        chan struct{} // closed when Run has returned
+	serverKnown chan struct{}
+	problems    problem.Set
 
-	mu       sync.Mutex // guards what follows
-	posted   []Event
-	requests map[uint64]chan PositionReport
-	last     uint64 // request
-	state    State
+	mu          sync.Mutex // guards the fields below
+	state       State
+	queue       []Event
+	requests    map[uint64]chan PositionReport // the calls of ReportPosition that wait
+	lastRequest uint64
 }
 
-// NewRunner returns a driver; Run starts it.
+// NewRunner returns a runner that does nothing until Run is called.
 func NewRunner(o RunnerOptions) *Runner {
 	o.Config.Alias = o.Name
-	return &Runner{RunnerOptions: o, wakeUp: wake.New(), done: make(chan struct{}), judged: make(chan struct{}), requests: map[uint64]chan PositionReport{}, state: State{Data: DataState{SystemID: o.SystemID, Watermark: o.Watermark}}}
+	return &Runner{
+		RunnerOptions: o,
+		wakeUp:        wake.New(),
+		done:          make(chan struct{}),
+		serverKnown:   make(chan struct{}),
+		state:         State{Data: DataState{SystemID: o.SystemID, Watermark: o.Watermark}},
+		requests:      map[uint64]chan PositionReport{},
+	}
 }
 
-func (d *Runner) post(ev Event) {
-	d.mu.Lock()
-	d.posted = append(d.posted, ev)
-	d.mu.Unlock()
-	d.wakeUp.Set()
+// post queues an event for the goroutine of Run.
+func (r *Runner) post(ev Event) {
+	r.mu.Lock()
+	r.queue = append(r.queue, ev)
+	r.mu.Unlock()
+	r.wakeUp.Set()
 }
 
-// Take makes this host the primary. Ended reports the end.
-func (d *Runner) Take(t Take) { d.post(t) }
+// Take makes this host the primary. OnOutcome receives the result.
+func (r *Runner) Take(order Take) { r.post(order) }
 
-// Leave ends that. Ended reports the end.
-func (d *Runner) Leave(order Leave) { d.post(order) }
+// Leave makes this host give up the role of primary. OnOutcome receives the result.
+func (r *Runner) Leave(order Leave) { r.post(order) }
 
 // LeaseLost reports that the lease has ended.
-func (d *Runner) LeaseLost() { d.post(LeaseLost{}) }
+func (r *Runner) LeaseLost() { r.post(LeaseLost{}) }
 
-// PrimaryAnnounced makes this host look for a new primary.
-func (d *Runner) PrimaryAnnounced() { d.post(PrimaryAnnounced{}) }
+// PrimaryAnnounced makes this host look for a new primary at once.
+func (r *Runner) PrimaryAnnounced() { r.post(PrimaryAnnounced{}) }
 
 // Rebuild makes this host copy the data of the primary.
-func (d *Runner) Rebuild() { d.post(Rebuild{}) }
+func (r *Runner) Rebuild() { r.post(Rebuild{}) }
 
-// Restart makes a replica start again if its server has this run. The server has to be [Restartable].
-func (d *Runner) Restart(run string) { d.post(Restart{run}) }
+// Restart restarts a replica whose server still has this run ID. The server must be [Restartable].
+func (r *Runner) Restart(runID string) { r.post(Restart{RunID: runID}) }
 
-// Adopt makes the restored data of this host those of the database.
-func (d *Runner) Adopt() { d.post(Adopted{}) }
+// Adopt makes the restored data of this host the data of the database.
+func (r *Runner) Adopt() { r.post(Adopted{}) }
 
-// ProgressReceived notes how far a replica is, and returns what this host knows to be confirmed.
-func (d *Runner) ProgressReceived(ev ProgressReceived) History {
-	d.post(ev)
-	return d.State().Data.Watermark.Confirmed
+// ProgressReceived records how far a replica is, and returns the commit point of this host.
+func (r *Runner) ProgressReceived(ev ProgressReceived) History {
+	r.post(ev)
+	return r.State().Data.Watermark.Confirmed
 }
 
-// State returns the present state.
-func (d *Runner) State() State {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.state
+// State returns the state after the latest step.
+func (r *Runner) State() State {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.state
 }
 
-// Problems returns those that the state does not show.
-func (d *Runner) Problems() []problem.Problem { return d.raised.Problems() }
+// Problems returns the problems that the state does not show.
+func (r *Runner) Problems() []problem.Problem { return r.problems.Problems() }
 
-// ServerKnown is closed when the server was looked at, or so many looks have failed that it cannot be used.
-func (d *Runner) ServerKnown() <-chan struct{} { return d.judged }
+// ServerKnown is closed after the first poll that succeeds, or when so many polls have failed that
+// the server counts as unusable.
+func (r *Runner) ServerKnown() <-chan struct{} { return r.serverKnown }
 
-// ReportPosition answers the daemon that holds the lease: this host stops receiving and reports its position.
-func (d *Runner) ReportPosition(ctx context.Context, a RequestPosition) (PositionReport, error) {
-	answer := make(chan PositionReport, 1)
-	d.mu.Lock()
-	d.last++
-	request := d.last
-	d.requests[request] = answer
-	d.mu.Unlock()
-	defer func() {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		delete(d.requests, request)
-	}()
-	d.post(PositionRequested{request, a.Token, a.SystemID, a.Lineage})
+// ReportPosition responds to the daemon that holds the lease: it halts the local server, and
+// returns its position.
+func (r *Runner) ReportPosition(ctx context.Context, request RequestPosition) (PositionReport, error) {
+	id, response := r.openRequest()
+	defer r.closeRequest(id)
+	r.post(PositionRequested{
+		Request:  id,
+		Token:    request.Token,
+		SystemID: request.SystemID,
+		Lineage:  request.Lineage,
+	})
 	select {
-	case r := <-answer:
-		return r, nil
-	case <-d.done:
+	case report := <-response:
+		return report, nil
+	case <-r.done:
 		return PositionReport{}, errors.New("the daemon stops")
 	case <-ctx.Done():
 		return PositionReport{}, ctx.Err()
 	}
 }
 
-// Source returns the server of this host as another one would follow it.
-func (d *Runner) Source(ctx context.Context) (Source, error) {
-	state := d.State()
-	s, err := d.Server.Poll(ctx)
-	from := Source{Host: d.Config.Self, PositionReport: s.PositionReport(), Writable: s.Up && s.Writable, Unapplied: s.Unapplied, Lag: s.Lag}
-	from.Empty = from.Empty || s.NeverJoined // other hosts have no account there
-	from.LossTimeline = state.Data.Watermark.Lineage.Loss
-	if s.GTIDSet == "" { // see withoutLate
-		from.SyncReplicas = slices.DeleteFunc(slices.Clone(state.Lease.Topology.DataHosts), func(h netip.Addr) bool { return h == d.Config.Self || !state.Lease.Topology.CountsOn(h) })
-	}
-	from.Writable = from.Writable && state.Lease.Token != 0 && s.Contains(state.Data.Watermark.Confirmed) // otherwise the next look explains it
-	return from, err
+func (r *Runner) openRequest() (id uint64, response <-chan PositionReport) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lastRequest++
+	r.requests[r.lastRequest] = make(chan PositionReport, 1)
+	return r.lastRequest, r.requests[r.lastRequest]
 }
 
-// Run decides until ctx is done, and then returns nil. The server goes on.
-func (d *Runner) Run(ctx context.Context) error {
-	defer close(d.done)
+func (r *Runner) closeRequest(id uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.requests, id)
+}
+
+// respond passes a position to the call of ReportPosition that waits for it, if it still does.
+func (r *Runner) respond(x SendPosition) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if response := r.requests[x.Request]; response != nil {
+		response <- x.PositionReport
+		delete(r.requests, x.Request)
+	}
+}
+
+// Source polls the local server, and describes it for a host that may follow it.
+func (r *Runner) Source(ctx context.Context) (Source, error) {
+	state := r.State()
+	watermark, topology := state.Data.Watermark, state.Lease.Topology
+	status, err := r.Server.Poll(ctx)
+	// A server that lacks confirmed commits is no primary to follow. The next poll deals with it.
+	isPrimary := state.Lease.Token != 0 && status.Contains(watermark.Confirmed)
+	source := Source{
+		Host:           r.Config.Self,
+		PositionReport: status.PositionReport(),
+		Writable:       isPrimary && status.Up && status.Writable,
+		LossTimeline:   watermark.Lineage.Loss,
+		Unapplied:      status.Unapplied,
+		Lag:            status.Lag,
+	}
+	if status.NeverJoined {
+		source.Empty = true // the server has no account for other hosts
+	}
+	if status.GTIDSet == "" { // with GTID sets, a lagging replica never leaves the sync group
+		source.SyncReplicas = slices.DeleteFunc(slices.Clone(topology.DataHosts), func(host netip.Addr) bool {
+			return host == r.Config.Self || !topology.CountsOn(host)
+		})
+	}
+	return source, err
+}
+
+// Run calls Step and carries out its effects until ctx is done, and then returns nil. The server
+// keeps running.
+func (r *Runner) Run(ctx context.Context) error {
+	defer close(r.done)
 	ctx, cancel := context.WithCancel(ctx)
-	e := &executor{Runner: d, ctx: ctx, asking: map[asking]bool{}}
+	e := &executor{Runner: r, ctx: ctx, requesting: map[positionRequest]bool{}}
 	defer e.running.Wait()
 	defer cancel()
-	e.running.Go(func() { d.watch(ctx) })
+	e.running.Go(func() { r.watchServer(ctx) })
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for s := d.State(); ; {
+	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-d.wakeUp:
+		case <-r.wakeUp:
 		case <-timer.C:
 		}
-		for _, ev := range append(d.take(s.Polls.HasStatus), nil) { // nil: time has passed
+		for _, ev := range append(r.dequeue(), nil) { // nil: time has passed
 			if ev, ok := e.receive(ev); ok {
-				next, effects := Step(d.Config, s, time.Now(), d.Situation(), ev)
-				d.publish(next)
-				s = next
+				next, effects := Step(r.Config, r.State(), time.Now(), r.Situation(), ev)
+				r.publish(next)
 				e.carryOut(effects)
 			}
 		}
-		if time.Since(e.looked) >= idleTick {
-			e.look()
+		if time.Since(e.poller.startedAt) >= idleTick {
+			e.poll()
 		}
-		if s.Phase == TakingOver || s.Task.Kind != NoTask {
-			timer.Reset(busyTick)
-		} else {
-			timer.Reset(idleTick)
-		}
+		timer.Reset(tickOf(r.State()))
 	}
 }
 
-// take returns what has happened. Before the first look at the server, only that counts, and the rest waits.
-func (d *Runner) take(known bool) (events []Event) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if known {
-		events, d.posted = d.posted, nil
+// tickOf returns the time until the next step without an event.
+func tickOf(s State) time.Duration {
+	if s.Phase == TakingOver || s.Task.Kind != NoTask {
+		return busyTick
+	}
+	return idleTick
+}
+
+// dequeue returns the events to handle now. Until the server has a status, Step would ignore all
+// but polls, so other events stay in the queue.
+func (r *Runner) dequeue() []Event {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.state.Polls.HasStatus {
+		events := r.queue
+		r.queue = nil
 		return events
 	}
-	for i, ev := range d.posted {
+	for i, ev := range r.queue {
 		switch ev.(type) {
-		case lookEnded, tendEnded:
-			d.posted = slices.Delete(d.posted, i, i+1)
+		case pollEnded, reconcileEnded:
+			r.queue = slices.Delete(r.queue, i, i+1)
 			return []Event{ev}
 		}
 	}
 	return nil
 }
 
-// watch notices the end of the server at once.
-func (d *Runner) watch(ctx context.Context) {
+// watchServer triggers a poll as soon as the server ends.
+func (r *Runner) watchServer(ctx context.Context) {
 	for ctx.Err() == nil {
-		d.Server.Wait(ctx)
-		d.post(serverEnded{})
+		r.Server.Wait(ctx)
+		r.post(serverEnded{})
 		select {
 		case <-ctx.Done():
-		case <-time.After(busyTick): // the server may not start again
+		case <-time.After(busyTick): // the server may stay down
 		}
 	}
 }
 
-func (d *Runner) publish(s State) {
-	d.mu.Lock()
-	before := d.state
-	d.state = s
-	d.mu.Unlock()
+// publish makes the result of a step visible to other goroutines.
+func (r *Runner) publish(s State) {
+	r.mu.Lock()
+	before := r.state
+	r.state = s
+	r.mu.Unlock()
 	if s.IsServerKnown() && !before.IsServerKnown() {
-		close(d.judged)
+		close(r.serverKnown)
 	}
 	if s.Phase != before.Phase || s.Wait.Why != before.Wait.Why {
-		d.Log.Info("database: "+s.String(), "alias", d.Name, "why", s.Wait.Why)
+		r.Log.Info("database: "+s.String(), "alias", r.Name, "why", s.Wait.Why)
 	}
-	if d.OnStep != nil {
-		d.OnStep(s)
+	if r.OnStep != nil {
+		r.OnStep(s)
 	}
 }

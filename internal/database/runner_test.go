@@ -19,7 +19,7 @@ type stubborn struct {
 	still bool   // it has stopped
 
 	mu     sync.Mutex // guards what follows
-	calls  int        // under way, except Look, Touch and Kill
+	calls  int        // under way, except Poll, ProbeDisk and Kill
 	status Status
 }
 
@@ -111,25 +111,25 @@ func (s *stubborn) Copy(ctx context.Context, from Source) (PositionReport, error
 
 func (s *stubborn) Wait(ctx context.Context) { <-ctx.Done() }
 
-// world is the arbiter and the only other host, which is the primary of the note as long as this one is not.
+// world is the arbiter and the only other host, which is the primary of the topology as long as this one is not.
 type world struct {
-	mu      sync.Mutex
-	note    Topology
-	token   uint64
-	version uint64
-	other   History
+	mu       sync.Mutex
+	topology Topology
+	token    uint64
+	version  uint64
+	other    History
 }
 
 func (w *world) Read(context.Context) (Topology, uint64, uint64, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.note, w.token, w.version, nil
+	return w.topology, w.token, w.version, nil
 }
 
 func (w *world) Write(_ context.Context, n Topology) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.note = n
+	w.topology = n
 	return nil
 }
 
@@ -138,7 +138,7 @@ func (w *world) lend() Take {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.token++
-	return Take{Token: w.token, Topology: w.note}
+	return Take{Token: w.token, Topology: w.topology}
 }
 
 func (w *world) RequestPosition(context.Context, RequestPosition) (PositionReport, error) {
@@ -160,7 +160,7 @@ func (w *world) promote() {
 	w.token++
 	w.version++
 	w.other = History{Position: Position{w.other.Timeline + 1, w.other.Offset + 1}, Forks: append(w.other.Forks, w.other.Position)}
-	w.note.Timeline, w.note.Token = w.other.Timeline, w.token
+	w.topology.Timeline, w.topology.Token = w.other.Timeline, w.token
 }
 
 func (w *world) newest() uint64 {
@@ -175,7 +175,7 @@ func (w *world) SendProgress(_ context.Context, _ netip.Addr, own History) (Hist
 	return History{}, nil
 }
 
-// TestCallsThatHang: whatever call of the server hangs once, the driver gets on. A copy may take as long as it wants, until there
+// TestCallsThatHang: whatever call of the server hangs once, the runner goes on. A copy may take as long as it wants, until there
 // is another primary.
 func TestCallsThatHang(t *testing.T) {
 	follows := func(d *Runner) bool { s := d.State(); return s.Server.Streaming && s.Task.Kind == NoTask }
@@ -204,7 +204,7 @@ func TestCallsThatHang(t *testing.T) {
 	} {
 		t.Run(c.hangs, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := &world{note: Topology{SystemID: "s", Primary: addrOf(1), Timeline: c.other.Timeline, Token: 5}, token: 5, other: c.other}
+				w := &world{topology: Topology{SystemID: "s", Primary: addrOf(1), Timeline: c.other.Timeline, Token: 5}, token: 5, other: c.other}
 				server := &stubborn{t: t, hangs: c.hangs, status: c.own}
 				ended := make(chan error, 100)
 				d := NewRunner(RunnerOptions{
@@ -263,7 +263,7 @@ func standStill(t *testing.T, call string) {
 
 // newPrimary lets a server become the primary, whose only replica is silent.
 func newPrimary(t *testing.T, server func(s *stubborn) Server) (*Runner, <-chan error) {
-	w := &world{note: Topology{SystemID: "s", Primary: addrOf(1), Timeline: 3, Token: 5}, token: 6, other: History{Position: Position{3, 10}}}
+	w := &world{topology: Topology{SystemID: "s", Primary: addrOf(1), Timeline: 3, Token: 5}, token: 6, other: History{Position: Position{3, 10}}}
 	ended := make(chan error, 9)
 	d := NewRunner(RunnerOptions{
 		Name: "db", Config: Config{Self: addrOf(0), Synchronous: 1}, Server: server(&stubborn{t: t, status: Status{History: w.other, SystemID: "s", Up: true}}),
@@ -277,11 +277,11 @@ func newPrimary(t *testing.T, server func(s *stubborn) Server) (*Runner, <-chan 
 		stop()
 		<-done
 	})
-	d.Take(Take{Token: 6, Topology: w.note})
+	d.Take(Take{Token: 6, Topology: w.topology})
 	return d, ended
 }
 
-// busy is a server that needs long for Confirm, and does not answer each second look meanwhile.
+// busy is a server that needs long for SetSyncGroup, and does not answer each second poll meanwhile.
 type busy struct {
 	*stubborn
 	confirming, silent atomic.Bool
@@ -290,7 +290,7 @@ type busy struct {
 func (s *busy) SetSyncGroup(ctx context.Context, timeline uint64, g SyncGroup) error {
 	s.confirming.Store(true)
 	defer s.confirming.Store(false)
-	time.Sleep(callLimit - time.Second)
+	time.Sleep(callTimeout - time.Second)
 	return s.stubborn.SetSyncGroup(ctx, timeline, g)
 }
 

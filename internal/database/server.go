@@ -11,112 +11,140 @@ import (
 	"net/netip"
 )
 
-// Server is a database server on this host. The driver makes one call at a time, except Look, Tend, Touch and Kill. When the context
-// of a call ends, the call returns soon, and the next one finds the server as it is.
+// Server is the driver of a database server on this host.
+//
+// The runner makes one call at a time. Only Poll, Reconcile, ProbeDisk, Kill and Wait run beside
+// other calls. When the context of a call ends, the call returns soon, and the next call has to cope
+// with whatever state the server is in.
 type Server interface {
-	// Poll describes the server, and changes neither that nor a file. An error means that it runs and does not answer, or that it cannot be used at all. Then the
-	// status has what is known without it.
+	// Poll returns the status, and changes neither the server nor a file. An error means that the
+	// server runs and does not respond, or that it cannot be used at all. The status then has what is
+	// known without the server.
 	Poll(ctx context.Context) (Status, error)
-	// Reconcile keeps up what is the daemon's own, as the last look found it: its accounts, its marked lines, its copies of slots. It never
-	// starts or stops the server, see [Status.Restart]. What fails is tried again after the next look.
+	// Reconcile updates what the daemon owns in the server, based on the last poll: its accounts, its
+	// marked lines in configuration files, its copies of slots. It never starts or stops the server,
+	// see [Status.RestartReason]. What fails is retried after the next poll.
 	Reconcile(ctx context.Context)
-	// ProbeDisk writes something small to the disks of the primary, and waits for no replica. It takes as long as the disks do.
+	// ProbeDisk writes something small to the disks of the primary, and waits for no replica. It
+	// takes as long as the disks do.
 	ProbeDisk(ctx context.Context) error
-	// Halt makes it a replica that follows nobody, also after a restart, and starts it if necessary. It returns when
-	// everything that was received is applied.
+	// Halt makes the server a replica that follows nobody, also after a restart, and starts it if
+	// necessary. It returns when the server has applied everything that it had received.
 	Halt(ctx context.Context) (PositionReport, error)
-	// Follow makes a halted server follow a primary. Their histories are compared already. own is what Halt reported: if the server
-	// has started again since then, or has other data, nothing changes and Follow returns an error. The same goes for Fetch.
+	// Follow makes a halted server follow a primary. The caller has compared their histories. own is
+	// what Halt returned: if the server has restarted since then, or has other data, Follow changes
+	// nothing and returns an error.
 	Follow(ctx context.Context, own PositionReport, from Source) error
-	// Fetch makes a halted server follow another replica until it has what that one had, and halts it again.
+	// Fetch makes a halted server follow another replica up to that replica's position, and halts it
+	// again. It checks own as Follow does.
 	Fetch(ctx context.Context, own PositionReport, from Source) (PositionReport, error)
-	// Promote makes a halted server accept writes on a timeline. Its commits wait for the group from the first one on.
+	// Promote makes a halted server accept writes on a new timeline. Even the first commit waits for
+	// the sync group.
 	Promote(ctx context.Context, timeline uint64, g SyncGroup) error
-	// SetSyncGroup changes whom commits wait for. When it returns nil, no later commit is confirmed by fewer, and no earlier call of it can
-	// take effect any more. After an error, it may have changed that, and may still do so.
+	// SetSyncGroup changes which replicas commits wait for. After it has returned nil, no commit is
+	// confirmed with fewer acknowledgements, and no earlier call can take effect any more. After an
+	// error, the change may have happened, or may still happen.
 	SetSyncGroup(ctx context.Context, timeline uint64, g SyncGroup) error
-	// TestCommit commits something and returns when that is confirmed.
+	// TestCommit commits something, and returns when the commit is confirmed.
 	TestCommit(ctx context.Context) error
-	// Stop ends the primary in the planned way: its replicas have everything then.
+	// Stop shuts the primary down in the planned way: its replicas have everything afterwards.
 	Stop(ctx context.Context) error
-	// Kill ends the server at once, with all of its processes.
+	// Kill ends all processes of the server at once.
 	Kill() error
-	// Repair removes the transactions that a primary lacks, and halts the server. discarded describes them for people.
+	// Repair removes the transactions that a primary lacks, and halts the server. discarded describes
+	// those transactions for operators.
 	Repair(ctx context.Context, from Source) (r PositionReport, discarded string, err error)
-	// Copy replaces the data by those of a primary and halts the server. Earlier data are kept aside. Until it can begin, it changes nothing. It returns
-	// ErrCopied if the copy is complete, and the server does not start with it.
+	// Copy replaces the data by a copy from a primary, and halts the server. It keeps the old data
+	// aside, and changes nothing until the copy can begin. See also [ErrCopyDoesNotStart].
 	Copy(ctx context.Context, from Source) (PositionReport, error)
 	// Wait returns when the server has ended, or ctx is done.
 	Wait(ctx context.Context)
 }
 
-// ErrCopyDoesNotStart is an error after a copy that is complete. Another one would end in the same way.
-var ErrCopyDoesNotStart = errors.New("the data were copied")
-
-// ErrNeedsCopy is an error of Follow or Repair after which each other attempt would fail, too. Only a copy helps.
-var ErrNeedsCopy = errors.New("the data have to be copied")
-
-// ServerOptions are what a Server needs.
-type ServerOptions struct {
-	Alias      string
-	DataDir    string // the data folder
-	ConfigFile string // the configuration file, of a product that needs no data folder
-	Self       netip.Addr
-	// Command is the program that controls the server, with its first arguments; nil: the product needs none. Synchronous is how many
-	// replicas confirm; 0: the program need not be able to wait for them.
-	Command     []string
-	Synchronous int
-	// Unit is the systemd unit of the server; "": the one that the distribution has for the data folder.
-	Unit string
-	// Keys returns the present secrets of the cluster. While the first one is replaced, hosts can have them in another order.
-	// A reload changes them, so call it for each use.
-	Keys func() []string
-	// VIPs returns the virtual IPs, where clients connect to the primary; nil: there are none.
-	VIPs func() []netip.Addr
-	// OtherHosts returns the other data hosts. They may connect.
-	OtherHosts func() []netip.Addr
-	// IsOnlyCandidate reports whether an operator keeps all other hosts from taking over; nil: nobody knows.
-	IsOnlyCandidate func() bool
-	// StateDir is where the daemon keeps its state. A file there says that a copy or a repair is not complete.
-	StateDir string
-	// OnCopyStart reports that a copy begins, and in which folder it keeps the earlier data; nil: nobody wants to know.
-	OnCopyStart func(folder string)
-	// OnProgress reports how many bytes of a copy or a repair are done, and of how many; nil: nobody wants to know.
-	OnProgress func(done, total uint64)
-	// Workers let a copy outlive the daemon; nil: it does not. In a worker, Attend returns when a daemon wants the copy, or its end.
-	Workers Workers
-	Attend  func() error
-	Log     *slog.Logger
+// Restartable is a Server that the daemon can restart for new settings or a new binary.
+type Restartable interface {
+	// RestartDue returns what takes effect only after a restart of the running server, or "".
+	RestartDue(ctx context.Context) (string, error)
+	// Shutdown shuts a replica down cleanly, and returns when no process is left.
+	Shutdown(ctx context.Context) error
 }
 
-// Workers run the two ends of a copy in other processes, with the methods Receive and Send of another server. If no process
-// can be started, they call here.
+// ErrCopyDoesNotStart means that a copy is complete, but the server does not start with it. Another
+// copy would end in the same way.
+var ErrCopyDoesNotStart = errors.New("the data were copied")
+
+// ErrNeedsCopy means that Follow or Repair would fail again on every retry. Only a copy helps.
+var ErrNeedsCopy = errors.New("the data have to be copied")
+
+// ServerOptions are the settings and the dependencies of a driver.
+type ServerOptions struct {
+	Alias      string
+	DataDir    string
+	ConfigFile string // for a product that needs no data directory
+	Self       netip.Addr
+	// Command is the program that controls the server, with its first arguments; nil: the product
+	// needs none.
+	Command []string
+	// Synchronous is how many replicas acknowledge a commit. With 0, the server need not be able to
+	// wait for replicas.
+	Synchronous int
+	// Unit is the systemd unit of the server; "": the distribution's unit for the data directory.
+	Unit string
+	// Keys returns the current secrets of the cluster. During a key rotation, their order can differ
+	// between hosts. A reload changes them, so call Keys for each use.
+	Keys func() []string
+	// VIPs returns the virtual IPs at which clients connect to the primary; nil: there are none.
+	VIPs func() []netip.Addr
+	// OtherHosts returns the other data hosts, which may connect to the server.
+	OtherHosts func() []netip.Addr
+	// IsOnlyCandidate reports whether an operator keeps all other hosts from taking over; nil: unknown.
+	IsOnlyCandidate func() bool
+	// StateDir is the state directory of the daemon. It has the marker of an incomplete copy or repair.
+	StateDir string
+	// OnCopyStart is called when a copy begins, with the directory that keeps the old data. It may be
+	// nil.
+	OnCopyStart func(dir string)
+	// OnProgress receives the progress of a copy or a repair in bytes. It may be nil.
+	OnProgress func(done, total uint64)
+	// Workers let a copy outlive the daemon; nil: copies run in the daemon.
+	Workers Workers
+	// Attend is set only in a worker. It returns when a daemon wants the copy, or wants it to end.
+	Attend func() error
+	Log    *slog.Logger
+}
+
+// Workers run the two ends of a copy in worker processes, each of which has its own driver. If no
+// process can be started, they call the function here in the daemon instead.
 type Workers interface {
 	Receive(ctx context.Context, from Source, here func(context.Context, Source) error) error
 	Send(ctx context.Context, conn *net.TCPConn, here func(context.Context, net.Conn) error) error
 }
 
-// ReceiveInWorker runs the long part of a copy, in a worker if there are any.
-func (o ServerOptions) ReceiveInWorker(ctx context.Context, from Source, receive func(context.Context, Source) error) error {
+// ReceiveInWorker runs the long part of a copy, in a worker if there are workers.
+func (o ServerOptions) ReceiveInWorker(
+	ctx context.Context, from Source, receive func(context.Context, Source) error,
+) error {
 	if o.Workers == nil {
 		return receive(ctx, from)
 	}
 	return o.Workers.Receive(ctx, from, receive)
 }
 
-// ReportProgress calls Progress.
+// ReportProgress calls OnProgress, if it is set.
 func (o ServerOptions) ReportProgress(done, total uint64) {
 	if o.OnProgress != nil {
 		o.OnProgress(done, total)
 	}
 }
 
-// RebuildAdvice returns what to do to copy the data of this host again. People also read it on other hosts.
+// RebuildAdvice returns how an operator orders a new copy for this host. It names the host, because
+// operators also read it on other hosts.
 func (o ServerOptions) RebuildAdvice() string {
 	return fmt.Sprintf("run on %v: mrkmctl rebuild %s", o.Self, o.Alias)
 }
 
-// Secret returns a secret for a purpose that follows from a key of the cluster. Releases keep the purposes, or their servers refuse each other.
+// Secret derives the secret for a purpose from a key of the cluster. A purpose must never change,
+// or the servers of different releases refuse each other.
 func Secret(key, purpose string) []byte {
 	h := hmac.New(sha256.New, []byte(key))
 	h.Write([]byte(purpose))

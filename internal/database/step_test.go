@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// node is one host in the tests of single rules. Its server has applied the log up to place 100 of timeline 3.
+// node is one host in the tests of single rules. Its server has applied the log up to offset 100 of timeline 3.
 type node struct {
 	*testing.T
 	State
@@ -31,7 +31,7 @@ func newNode(t *testing.T) *node {
 
 var three = SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1), addrOf(2)}, Acks: 1}
 
-func noteOf(host int, timeline, token uint64, groups ...SyncGroup) Topology {
+func topologyOf(host int, timeline, token uint64, groups ...SyncGroup) Topology {
 	return Topology{SystemID: "s", Primary: addrOf(host), Timeline: timeline, Token: token, SyncGroups: groups}
 }
 
@@ -54,7 +54,7 @@ func (n *node) step(ev Event) string {
 	var words []string
 	for _, e := range effects {
 		switch e.(type) {
-		case SendProgress, Reconcile: // each look can have them
+		case SendProgress, Reconcile: // each poll can have them
 		default:
 			words = append(words, reflect.TypeOf(e).Name())
 		}
@@ -70,8 +70,8 @@ func (n *node) expect(want string, ev Event) {
 	}
 }
 
-// look lets the server look like a primary that these hosts follow.
-func (n *node) look(replicas ...netip.Addr) {
+// poll reports the server as a primary that these hosts follow.
+func (n *node) poll(replicas ...netip.Addr) {
 	n.step(Polled{Status{History: History{Position: Position{3, 100}}, SystemID: "s", Up: true, Writable: true, Replicas: replicas}})
 }
 
@@ -81,7 +81,7 @@ func (n *node) done(d TaskDone) TaskDone { d.TaskID = n.Task.ID; return d }
 // taking returns a host that takes over with the token 7, and has halted.
 func taking(t *testing.T, groups ...SyncGroup) *node {
 	n := newNode(t)
-	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: noteOf(1, 5, 6, groups...)})
+	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: topologyOf(1, 5, 6, groups...)})
 	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
 	return n
 }
@@ -98,7 +98,7 @@ func TestReportComesAfterTheReceiverHasStopped(t *testing.T) {
 func TestEnoughReports(t *testing.T) {
 	four := SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1), addrOf(2), addrOf(3)}, Acks: 1}
 	n := newNode(t)
-	n.expect("RequestPosition RequestPosition RequestPosition Halt", Take{Token: 7, Topology: noteOf(1, 5, 6, four)}) // also one that has been silent since this daemon started
+	n.expect("RequestPosition RequestPosition RequestPosition Halt", Take{Token: 7, Topology: topologyOf(1, 5, 6, four)}) // also one that has been silent since this daemon started
 	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.expect("", PositionReceived{addrOf(1), 7, reportOf(3, 90)}) // two of the three that are needed
 	n.now = n.now.Add(2 * time.Second)
@@ -130,7 +130,7 @@ func TestNewestDataAreFetched(t *testing.T) {
 }
 
 func TestTimelineIsNew(t *testing.T) {
-	n := taking(t, three) // the note has 5, which no living host knows
+	n := taking(t, three) // the topology has 5, which no living host knows
 	n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
 	n.expect("WriteTopology", PositionReceived{addrOf(2), 7, reportOf(3, 90)})
 	if p := n.Task.Topology; p.Timeline != 6 || p.Token != 7 || p.Primary != addrOf(0) || len(p.SyncGroups) != 1 {
@@ -171,16 +171,16 @@ func TestGroupChanges(t *testing.T) {
 }
 
 func TestWhomAReplicaFollows(t *testing.T) {
-	lost := func() *node { // a daemon that starts reads the note first
+	lost := func() *node { // a daemon that starts reads the topology first
 		n := newNode(t)
 		n.Server.Streaming = false
 		return n
 	}
-	halted := func(note Topology, token uint64) *node {
+	halted := func(topology Topology, token uint64) *node {
 		n := lost()
-		n.expect("Halt", n.done(TaskDone{Token: 7, Topology: noteOf(1, 4, 7)}))
+		n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 4, 7)}))
 		n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
-		n.expect("QueryServer", n.done(TaskDone{Token: token, Topology: note}))
+		n.expect("QueryServer", n.done(TaskDone{Token: token, Topology: topology}))
 		return n
 	}
 	primary := func(forkedAt uint64) TaskDone {
@@ -188,21 +188,21 @@ func TestWhomAReplicaFollows(t *testing.T) {
 	}
 	t.Log("another host is taking over")
 	n := lost()
-	n.expect("", n.done(TaskDone{Token: 8, Topology: noteOf(1, 4, 7)}))
+	n.expect("", n.done(TaskDone{Token: 8, Topology: topologyOf(1, 4, 7)}))
 	t.Log("the primary of the note has all of our data")
-	n = halted(noteOf(1, 4, 7), 7)
+	n = halted(topologyOf(1, 4, 7), 7)
 	n.expect("Follow", n.done(primary(100)))
 	t.Log("it lacks some")
-	n = halted(noteOf(1, 4, 7), 7)
+	n = halted(topologyOf(1, 4, 7), 7)
 	n.expect("Repair", n.done(primary(99)))
 	t.Log("it lacks some, and a takeover may need them")
-	n = halted(noteOf(1, 4, 7, three), 7)
+	n = halted(topologyOf(1, 4, 7, three), 7)
 	n.expect("", n.done(primary(99)))
 	t.Log("another promotion than that of the note")
-	n = halted(noteOf(1, 5, 7), 7)
+	n = halted(topologyOf(1, 5, 7), 7)
 	n.expect("", n.done(primary(100)))
 	t.Log("it has a restored backup that nobody has chosen, with the number of its last promotion")
-	n = halted(noteOf(1, 4, 7), 7)
+	n = halted(topologyOf(1, 4, 7), 7)
 	restored := primary(99)
 	restored.Source.Empty = true
 	n.expect("", n.done(restored))
@@ -217,19 +217,19 @@ func TestErrorStays(t *testing.T) {
 		n.step(n.done(TaskDone{Err: refuses}))
 		n.now = n.now.Add(followInterval)
 		n.step(Polled{Status{History: History{Position: Position{3, 100}}, SystemID: "s", Up: true, Source: addrOf(1), SourceTimeline: 5}})
-		n.expect("", n.done(TaskDone{Token: 8, Topology: noteOf(1, 5, 7)})) // a host is taking over
+		n.expect("", n.done(TaskDone{Token: 8, Topology: topologyOf(1, 5, 7)})) // a host is taking over
 		if n.Wait.Why != refuses.Error() {
 			t.Fatalf("while another host takes over: %s", n.Wait.Why)
 		}
 		n.now = n.now.Add(followInterval)
 		n.expect("ReadTopology", nil)
-		n.expect("Halt", n.done(TaskDone{Token: 7, Topology: noteOf(1, 5, 7)}))
+		n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 5, 7)}))
 		if n.Wait.Why != refuses.Error() {
 			t.Fatalf("while it is halted again: %s", n.Wait.Why)
 		}
 	}
 	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
-	n.expect("", n.done(TaskDone{Token: 8, Topology: noteOf(1, 5, 7)}))
+	n.expect("", n.done(TaskDone{Token: 8, Topology: topologyOf(1, 5, 7)}))
 	if n.Wait.Why != "waits for a primary" {
 		t.Errorf("it has halted: %s", n.Wait.Why)
 	}
@@ -249,7 +249,7 @@ func testStrict(t *testing.T, want SyncGroup, at Situation) {
 	n.at = at
 	rule := Config{Self: addrOf(0), Synchronous: 1, Strict: true}
 	two := SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1}
-	events := []Event{Take{Token: 7, Topology: noteOf(1, 3, 6, two)}}
+	events := []Event{Take{Token: 7, Topology: topologyOf(1, 3, 6, two)}}
 	for len(events) > 0 {
 		var effects []Effect
 		n.State, effects = Step(rule, n.State, n.now, n.at, events[0])
@@ -334,15 +334,15 @@ func TestReplicaWithoutPower(t *testing.T) {
 	}
 }
 
-func TestDoubtfulNote(t *testing.T) {
+func TestDoubtfulTopology(t *testing.T) {
 	for name, take := range map[string]Take{
-		"an operator recovered the arbiter":   {Token: 7, Topology: noteOf(0, 3, 6, three), Doubtful: true},
+		"an operator recovered the arbiter":   {Token: 7, Topology: topologyOf(0, 3, 6, three), Doubtful: true},
 		"an earlier release dropped the note": {Token: 7},
 	} {
 		n := newNode(t)
-		n.look()
+		n.poll()
 		n.State.Server.Writable = true
-		n.expect("RequestPosition RequestPosition Halt", take) // although it is the primary of that note
+		n.expect("RequestPosition RequestPosition Halt", take) // although it is the primary of that topology
 		n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
 		n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
 		n.now = n.now.Add(asyncReportWait)
@@ -358,18 +358,18 @@ func TestBehind(t *testing.T) {
 	two := SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1}
 	alive, dead := []Peer{{addrOf(0), true}, {addrOf(1), true}}, []Peer{{addrOf(0), true}, {addrOf(1), false}}
 	for _, c := range []struct {
-		self  int
-		note  Topology
-		hosts []Peer
-		want  bool
+		self     int
+		topology Topology
+		hosts    []Peer
+		want     bool
 	}{
-		{2, noteOf(0, 3, 6, two), alive, true},
-		{1, noteOf(0, 3, 6, two), alive, false},
-		{2, noteOf(0, 3, 6, two), dead, false}, // only the primary has newer data
-		{2, noteOf(0, 3, 6, two, three), alive, false},
-		{2, noteOf(0, 3, 6), alive, false}, // synchronous: 0
+		{2, topologyOf(0, 3, 6, two), alive, true},
+		{1, topologyOf(0, 3, 6, two), alive, false},
+		{2, topologyOf(0, 3, 6, two), dead, false}, // only the primary has newer data
+		{2, topologyOf(0, 3, 6, two, three), alive, false},
+		{2, topologyOf(0, 3, 6), alive, false}, // synchronous: 0
 	} {
-		if got := (State{AsReplica: ReplicaState{Topology: c.note}}).IsBehind(addrOf(c.self), c.hosts); got != c.want {
+		if got := (State{AsReplica: ReplicaState{Topology: c.topology}}).IsBehind(addrOf(c.self), c.hosts); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}
@@ -377,7 +377,7 @@ func TestBehind(t *testing.T) {
 
 // A replica that could not take over is known as one while all works.
 func TestUnready(t *testing.T) {
-	ready := State{Data: DataState{SystemID: "7"}, Server: Status{SystemID: "7"}, AsReplica: ReplicaState{Topology: noteOf(0, 3, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1})}}
+	ready := State{Data: DataState{SystemID: "7"}, Server: Status{SystemID: "7"}, AsReplica: ReplicaState{Topology: topologyOf(0, 3, 6, SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1})}}
 	flawed, active, foreign := ready, ready, ready
 	flawed.Server.Unready, active.Server.Unready, foreign.Server.Unready = "a flaw", "a flaw", "a flaw"
 	active.Phase, foreign.Data.SystemID = Primary, "8"
@@ -401,7 +401,7 @@ func TestUnready(t *testing.T) {
 // A server that refuses the daemon has not ended. Its reason is the cause of the takeover.
 func TestCauseOfTheEnd(t *testing.T) {
 	for unready, want := range map[string]string{"": "the server has ended", "too many clients": "too many clients"} {
-		primary := State{Data: DataState{SystemID: "s"}, Polls: PollState{HasStatus: true, Failures: maxFailedPolls - 1}, Phase: Primary, Lease: LeaseState{Token: 7, Topology: noteOf(0, 3, 7)}}
+		primary := State{Data: DataState{SystemID: "s"}, Polls: PollState{HasStatus: true, Failures: maxFailedPolls - 1}, Phase: Primary, Lease: LeaseState{Token: 7, Topology: topologyOf(0, 3, 7)}}
 		missed := PollFailed{Status: Status{SystemID: "s", Unready: unready}, Err: errors.New("no look")}
 		_, effects := Step(Config{Self: addrOf(0)}, primary, time.Unix(1e9, 0), Situation{}, missed)
 		got := ""
@@ -451,7 +451,7 @@ func TestPrimaryWithoutLease(t *testing.T) {
 	n := newNode(t)
 	writable := Status{History: History{Position: Position{3, 100}}, SystemID: "s", Up: true, Writable: true}
 	n.expect("", Polled{writable}) // the daemon may have crashed, and gets the lease again
-	n.expect("WriteTopology", Take{Token: 7, Topology: noteOf(0, 3, 6, three)})
+	n.expect("WriteTopology", Take{Token: 7, Topology: topologyOf(0, 3, 6, three)})
 	n.expect("AnnouncePrimary SetSyncGroup", n.done(TaskDone{}))
 	n.expect("Kill Outcome Halt", LeaseLost{})
 
@@ -485,7 +485,7 @@ func TestPlannedStopAfterAJoin(t *testing.T) {
 		n.step(n.done(TaskDone{}))
 		n.step(n.done(TaskDone{}))
 		n.Lease.Topology.SyncGroups, n.AsPrimary.SyncGroup, n.AsPrimary.SyncGroupSince, n.AsPrimary.CommitTested, n.Task.Kind, n.Task.ID = []SyncGroup{alone, three}, three, n.now, true, NoTask, 0
-		n.look(addrOf(1), addrOf(2))
+		n.poll(addrOf(1), addrOf(2))
 		if moved := *n; !strings.Contains(moved.step(Leave{Planned: true}), "Stop") {
 			t.Fatal("clients wait, although its daemon goes on and reports what it has")
 		}
@@ -508,7 +508,7 @@ func TestPlannedStopAfterAJoin(t *testing.T) {
 	n.step(n.done(TaskDone{}))
 	n.step(n.done(TaskDone{}))
 	n.Lease.Topology.SyncGroups, n.AsPrimary.SyncGroup, n.AsPrimary.CommitTested, n.Task.Kind, n.Task.ID, n.Wait.RetryAt = []SyncGroup{alone}, alone, true, NoTask, 0, n.now.Add(time.Second)
-	n.look(addrOf(1), addrOf(2))
+	n.poll(addrOf(1), addrOf(2))
 	if got := n.step(Leave{Planned: true, Final: true}); strings.Contains(got, "Stop") {
 		t.Fatal("it stops before the note has the new group")
 	}

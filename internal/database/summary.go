@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Role is what a host is for a database, in the words of operators and of the API.
+// Role is the state of a host's database, in the words of operators and of the API.
 type Role string
 
 // The roles.
@@ -20,16 +20,16 @@ const (
 	RoleTakingOver Role = "taking over"
 	RoleStopping   Role = "stopping"
 	RoleEmpty      Role = "empty"
-	RoleNotAdopted Role = "not adopted" // it has data, and the arbiter knows of no choice by an operator
-	RoleOut        Role = "out"         // it needs a person
-	RoleUnknown    Role = "unknown"     // the server was not looked at yet, or see Standing.Unread
-	RoleUnusable   Role = "unusable"    // its programs or its directory are missing
+	RoleNotAdopted Role = "not adopted" // it has data, and no operator has adopted any
+	RoleOut        Role = "out"         // it needs an operator
+	RoleUnknown    Role = "unknown"     // the server was not polled yet, or see Summary.Unread
+	RoleUnusable   Role = "unusable"    // its binaries or its data directory are missing
 )
 
 // Is reports whether the role is one of these.
 func (r Role) Is(some ...Role) bool { return slices.Contains(some, r) }
 
-// CheckResult is that of the check beside a database.
+// CheckResult is the result of the health check that is configured beside a database.
 type CheckResult string
 
 // The results.
@@ -38,13 +38,13 @@ const (
 	CheckBad  CheckResult = "bad"
 )
 
-// Summary is what a host has of a database, without asking its server. Its JSON is that of the
-// question "databases", which earlier releases answer, too.
+// Summary is what a host reports about its database without asking the server. Hosts send it in
+// response to the request "databases", as earlier releases do.
 type Summary struct {
 	Role Role `json:"role"`
-	// Kind is the key of the configuration that describes the server.
+	// Kind is the configuration key of the product.
 	Kind string `json:"kind,omitempty"`
-	// Adopted reports that an operator has chosen the data, as far as the host knows.
+	// Adopted reports that an operator has adopted data, as far as the host knows.
 	Adopted bool `json:"chosen,omitempty"`
 	// Why is what the host waits for, or what is wrong with its data.
 	Why string `json:"why,omitempty"`
@@ -52,48 +52,51 @@ type Summary struct {
 	Unready string `json:"unready,omitempty"`
 	// Foreign reports that the host has the data of another database.
 	Foreign bool `json:"foreign,omitempty"`
-	// Missing are the hosts for whose data a takeover waits. One of them is enough to go on.
+	// Missing are the hosts whose reports a takeover waits for. One of them is enough to go on.
 	Missing []netip.Addr `json:"missing,omitempty"`
-	// Newest is when the newest transaction of a host with Missing was committed; zero: nobody knows.
+	// Newest is when the newest local transaction was committed. It is set only with Missing, and
+	// only if it is known.
 	Newest time.Time `json:"newest,omitzero"`
 
-	// Of a primary: Acks hosts of Group have a transaction before its commit is confirmed, and
-	// Confirming are those that follow now. Synchronous and Strict are what the configuration wants.
+	// A primary confirms a commit when Acks of the SyncReplicas have the transaction. Confirming are
+	// the SyncReplicas that follow now. Synchronous and Strict are from the configuration.
 	Acks         int          `json:"need,omitempty"`
 	SyncReplicas []netip.Addr `json:"group,omitempty"`
 	Confirming   []netip.Addr `json:"confirming,omitempty"`
 	Synchronous  int          `json:"synchronous"`
 	Strict       bool         `json:"strict,omitempty"`
-	// Needed reports that the primary still has confirmed transactions that no replica is known to have.
+	// Needed reports that the primary has confirmed transactions that no replica is known to have.
 	Needed bool `json:"needed,omitempty"`
 
-	// Earlier releases send none of the rest.
+	// Earlier releases send none of the remaining fields.
 
-	// Down reports that the server does not run, and Starts that the daemon starts it without an
-	// error so far. Behind reports that Unready ends when the replica has caught up, and Unwritable
-	// that the disk of a primary takes no writes.
-	Starts     bool `json:"starts,omitempty"`
-	Down       bool `json:"down,omitempty"`
-	Behind     bool `json:"behind,omitempty"`
+	// Starts reports that the daemon is starting the server, without an error so far.
+	Starts bool `json:"starts,omitempty"`
+	// Down reports that the server does not run.
+	Down bool `json:"down,omitempty"`
+	// Behind reports that the reason in Unready ends when the replica has caught up.
+	Behind bool `json:"behind,omitempty"`
+	// Unwritable reports that the disk of a primary accepts no writes.
 	Unwritable bool `json:"unwritable,omitempty"`
 	// NoWrites is why a primary refuses the writes of clients, and what to do.
 	NoWrites string `json:"no_writes,omitempty"`
-	// Read is the alias at which clients read; "": there is none.
+	// Read is the alias for reading clients; "": there is none.
 	Read string `json:"read,omitempty"`
-	// Timeline is the number of the promotion that the data are from, and Progress how far long work is.
-	Timeline uint64    `json:"timeline,omitempty"`
+	// Timeline is the number of the promotion that the data come from.
+	Timeline uint64 `json:"timeline,omitempty"`
+	// Progress is set during a copy, a repair or a catch-up.
 	Progress *Progress `json:"progress,omitempty"`
-	// Check is the result of the check beside the database; "": there is none.
+	// Check is "" if no check is configured beside the database.
 	Check CheckResult `json:"check,omitempty"`
-	// Unread reports that the host does not know whether an operator has chosen the data: the arbiter has not answered.
+	// Unread reports that the arbiter has not responded, so it is unknown whether data were adopted.
 	Unread bool `json:"unread,omitempty"`
 	// CopyError is why the last copy failed.
 	CopyError string `json:"copy_error,omitempty"`
-	// ApplyDelay is [State.ApplyDelay] in seconds.
+	// ApplyDelay is how many seconds a lagging replica needs at least to apply what it receives.
 	ApplyDelay float64 `json:"late,omitempty"`
-	// RestartDue is what waits for a restart of the server, such as a setting or a new program.
+	// RestartDue is what takes effect only after a restart, such as a setting or a new binary.
 	RestartDue string `json:"restart_due,omitempty"`
-	// Source is the primary that a replica knows, and Others are the other data hosts.
+	// Source is the primary that a replica follows or tries to follow. Others are the other data hosts.
 	Source netip.Addr   `json:"source,omitzero"`
 	Others []netip.Addr `json:"others,omitempty"`
 }
@@ -104,10 +107,10 @@ func (d Summary) Blocked() bool { return len(d.Confirming) < d.Acks }
 // isAlone reports whether the commits of a primary should wait for replicas, and wait for none.
 func (d Summary) isAlone() bool { return d.Role == RolePrimary && d.Synchronous > 0 && d.Acks == 0 }
 
-// isLax reports whether strict does not count yet, because too few replicas have followed.
+// isLax reports whether strict is not in effect yet, because too few replicas have followed.
 func (d Summary) isLax() bool { return d.Strict && d.Acks > 0 && d.Acks < d.Synchronous }
 
-// Waits returns what is wrong with the replicas of a primary, "" if nothing is.
+// Waits returns what is wrong with the replicas of a primary, or "".
 func (d Summary) Waits() string {
 	switch {
 	case d.isAlone():

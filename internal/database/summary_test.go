@@ -9,7 +9,7 @@ import (
 )
 
 // Each state has a role in the words of operators, and only the problems that are true of it.
-func TestStandingAndProblems(t *testing.T) {
+func TestSummaryAndProblems(t *testing.T) {
 	self, second, third := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.0.0.3")
 	group, one := SyncGroup{Hosts: []netip.Addr{self, second, third}, Acks: 1}, []netip.Addr{third}
 	with := func(s Status, change func(*State)) State {

@@ -108,7 +108,7 @@ func (r *Database) run(ctx context.Context) error {
 	return r.runner.Run(ctx)
 }
 
-// Read is part of [database.Notes], as is Write.
+// Read is part of [database.TopologyStore], as is Write.
 func (r *Database) Read(ctx context.Context) (n database.Topology, token, version uint64, err error) {
 	v, number, err := r.Leases.Arbiter.ReadNewest(ctx, r.name)
 	if err == nil {

@@ -11,8 +11,8 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// This file compares what no copy of the data brings along: the settings of the servers, and what
-// their databases need of a host. Only what both hosts have told is compared.
+// This file compares what replication does not carry: the settings of the servers, and what the data
+// need from a host. A value is compared only if both hosts have reported it.
 
 var (
 	settingsDiffer = Define[problem.AliasDetail](problem.Row{
@@ -32,25 +32,24 @@ var (
 	})
 )
 
-// Settings are those that the operator has chosen for a server, without those that may differ
-// between hosts.
+// Settings are the operator's settings of a server, except those that may differ between hosts.
 type Settings struct {
-	// Key identifies the key of the hashes. While a key is replaced, hosts can use different ones.
+	// Key identifies the key of the hashes. During a key rotation, hosts can use different keys.
 	Key string `json:"key"`
-	// Values has a harmless value as it is, and any other one as a keyed hash.
+	// Values has harmless values in plain text, and all other values as keyed hashes.
 	Values map[string]string `json:"values"`
 }
 
 const (
 	hashPrefix = "hash:"
-	// maxSettings bounds the messages between hosts. Of a server with more, none is compared.
+	// maxSettings bounds the messages between hosts. If a server has more, none is compared.
 	maxSettings = 1000
 )
 
 // isWord reports whether a value has the form of a number with its unit, or of a keyword.
 var isWord = regexp.MustCompile(`^[\w. -]{1,32}$`).MatchString
 
-// Choice is a setting of the operator.
+// Choice is a setting that the operator has made.
 type Choice struct {
 	Setting
 	// Typed reports that the server accepts only a number or a keyword. Any other value can be a secret.
@@ -60,22 +59,23 @@ type Choice struct {
 // IsHarmless reports whether the value may leave this host.
 func (c Choice) IsHarmless() bool { return c.Typed && isWord(c.Value) }
 
-// NewSettings returns the settings as hosts send them. key is the present key of the cluster.
+// NewSettings returns the settings as hosts send them. key is the current key of the cluster.
 func NewSettings(key string, all map[string]Choice) Settings {
 	if len(all) > maxSettings {
 		return Settings{}
 	}
 	hash := func(text string) string { return hex.EncodeToString(Secret(key, "settings "+text)[:8]) }
-	s := Settings{hash(""), map[string]string{}}
+	s := Settings{Key: hash(""), Values: map[string]string{}}
 	for name, c := range all {
-		if s.Values[name] = c.Value; !c.IsHarmless() {
+		s.Values[name] = c.Value
+		if !c.IsHarmless() {
 			s.Values[name] = hashPrefix + hash(name+"="+c.Value)
 		}
 	}
 	return s
 }
 
-// differences returns where the settings of a replica differ from those of the primary, for people.
+// differences describes each setting in which a replica differs from the primary.
 func (s Settings) differences(primary Settings) (all []string) {
 	if s.Key == "" || s.Key != primary.Key {
 		return nil
@@ -89,14 +89,14 @@ func (s Settings) differences(primary Settings) (all []string) {
 		case strings.HasPrefix(here, hashPrefix) && strings.HasPrefix(there, hashPrefix):
 			all = append(all, name+" has another value")
 		default:
-			all = append(all, fmt.Sprintf("%s is %s (primary: %s)", name, shown(here), shown(there)))
+			all = append(all, fmt.Sprintf("%s is %s (primary: %s)", name, displayValue(here), displayValue(there)))
 		}
 	}
 	return all
 }
 
-// shown returns one of [Settings.Values] for people.
-func shown(value string) string {
+// displayValue returns one of [Settings.Values] as operators see it.
+func displayValue(value string) string {
 	switch {
 	case value == "":
 		return "not set"
@@ -106,35 +106,37 @@ func shown(value string) string {
 	return value
 }
 
-// Lacks returns what the data need, this host lacks, and another host has; "" if there is nothing.
-// What all hosts lack is mostly a leftover that nobody uses. What the primary lacks, too, counts
-// only there: it is no reason against a move.
+// Lacks lists the dependencies of the data that this host lacks and another host has, or returns "".
+// What all hosts lack is mostly an unused leftover. What the primary lacks too is reported only for
+// the primary, because it is no reason against a move.
 func (x Examination) Lacks(others []Examination) string {
 	var all []string
 	for _, need := range slices.Sorted(maps.Keys(x.Has)) {
-		isNoWorse := !x.Primary && slices.ContainsFunc(others, func(o Examination) bool {
-			has, told := o.Has[need]
-			return o.Primary && told && !has
+		primaryLacksIt := !x.Primary && slices.ContainsFunc(others, func(o Examination) bool {
+			has, reported := o.Has[need]
+			return o.Primary && reported && !has
 		})
-		if !x.Has[need] && !isNoWorse && slices.ContainsFunc(others, func(o Examination) bool { return o.Has[need] }) {
+		existsElsewhere := slices.ContainsFunc(others, func(o Examination) bool { return o.Has[need] })
+		if !x.Has[need] && !primaryLacksIt && existsElsewhere {
 			all = append(all, need)
 		}
 	}
 	return strings.Join(all, ", ")
 }
 
-// sortsUnlike returns the collations of which the primary has another version, for people.
-func (x Examination) sortsUnlike(primary Examination) (all []string) {
+// collationDifferences describes each collation of which the primary has another version.
+func (x Examination) collationDifferences(primary Examination) (all []string) {
 	for _, name := range slices.Sorted(maps.Keys(x.Collations)) {
-		if there, told := primary.Collations[name]; told && there != x.Collations[name] {
+		if there, reported := primary.Collations[name]; reported && there != x.Collations[name] {
 			all = append(all, fmt.Sprintf("%s has the version %s (primary: %s)", name, x.Collations[name], there))
 		}
 	}
 	return all
 }
 
-// unlike returns where a takeover would change what clients get.
-func (hosts Hosts) unlike(alias string) (all List) {
+// environmentProblems returns the differences between hosts that clients would notice after a
+// takeover.
+func (hosts Hosts) environmentProblems(alias string) (all List) {
 	primary, _ := hosts.Examined()
 	var examined []Examination
 	for _, h := range hosts {
@@ -154,10 +156,11 @@ func (hosts Hosts) unlike(alias string) (all List) {
 		if h.Examined.Primary {
 			continue
 		}
-		sorts, settings := h.Examined.sortsUnlike(primary), h.Examined.Settings.differences(primary.Settings)
+		sorts := h.Examined.collationDifferences(primary)
+		settings := h.Examined.Settings.differences(primary.Settings)
 		all.Add(sorts != nil, found(sortsDiffer, sorts...))
 		p := found(settingsDiffer, settings...)
-		if h.Reserved { // a host for reports often has other settings on purpose
+		if h.Reserved { // a host for analytics often has other settings on purpose
 			p.Severity = problem.Info
 		}
 		all.Add(settings != nil, p)
