@@ -62,7 +62,7 @@ import (
 //	  uint32 role       = 24;        // bits of Candidate: 1 reserved, 2 asynchronous
 //	  bool   paused     = 25;        // see Candidate.Paused
 //	  bool   alone      = 26;        // see Candidate.Alone
-//	  uint32 late       = 27;        // see Candidate.Late; at most 255, and only with failed and unready
+//	  uint32 late       = 27;        // see Candidate.LagRank; at most 255, and only with failed and unready
 //	}
 //
 //	message Key {
@@ -145,7 +145,7 @@ func appendRecord(b []byte, r *Record) []byte {
 		b = wire.AppendBytes(b, 15, s.target)
 	}
 	b = wire.AppendUint(b, 16, protowire.EncodeBool(r.Released))
-	if s.candidate.Late != 0 { // so earlier releases let others go first, too
+	if s.candidate.LagRank != 0 { // so earlier releases let others go first, too
 		s.candidate.Failed, s.candidate.Unready = true, true
 	}
 	b = wire.AppendUint(b, 17, s.candidate.bits())
@@ -158,7 +158,7 @@ func appendRecord(b []byte, r *Record) []byte {
 	b = wire.AppendUint(b, 24, protowire.EncodeBool(s.candidate.Reserved)|protowire.EncodeBool(s.candidate.Asynchronous)<<1)
 	b = wire.AppendUint(b, 25, protowire.EncodeBool(s.candidate.Paused))
 	b = wire.AppendUint(b, 26, protowire.EncodeBool(s.candidate.Alone))
-	b = wire.AppendUint(b, 27, uint64(s.candidate.Late))
+	b = wire.AppendUint(b, 27, uint64(s.candidate.LagRank))
 	return append(b, s.unknown...)
 }
 
@@ -309,7 +309,7 @@ func decodeRecord(b []byte) (Record, error) {
 			if v, err = f.Uint(math.MaxUint8); err == nil && (!c.Failed || !c.Unready) {
 				err = errors.New("late: expected failed and unready with it")
 			}
-			c.Late, c.Failed, c.Unready = uint8(v), false, false
+			c.LagRank, c.Failed, c.Unready = uint8(v), false, false
 		default:
 			unknown = append(unknown, f.Raw...)
 		}

@@ -94,7 +94,7 @@ var kinds = []func(Record) Record{
 	func(r Record) Record {
 		return r.WithCandidate(Candidate{Single: true, Failed: true, Refused: true, Unready: true, Lease: 1 << 63})
 	},
-	func(r Record) Record { return r.WithCandidate(Candidate{Single: true, Late: 3}) },
+	func(r Record) Record { return r.WithCandidate(Candidate{Single: true, LagRank: 3}) },
 	func(r Record) Record { return r.WithCandidate(Candidate{Undecided: true, Asynchronous: true}) },
 	func(r Record) Record { r.Port = 81; return r.WithText("\x03a=b\x00") },
 	func(r Record) Record { r.Static, r.Checked = false, false; return r.WithTarget("www.example.") },

@@ -169,8 +169,8 @@ type Candidate struct {
 	Refused bool
 	// Unready reports that Failed is not about a hook: nobody has tried, but an attempt would probably fail.
 	Unready bool
-	// Late ranks a replica that applies its log late: the higher, the later; 0: it is not. It excludes Failed.
-	Late uint8
+	// LagRank ranks a lagging replica: the higher, the longer its lag; 0: it does not lag. It excludes Failed.
+	LagRank uint8
 	// Reserved reports that the node never takes over a database by itself, Asynchronous that no commit waits for it.
 	Reserved, Asynchronous bool
 	// Undecided reports that the first round of an activity-check has not decided about Duty yet.

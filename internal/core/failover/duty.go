@@ -127,8 +127,8 @@ func StepDuty(rule DutyRule, s DutyState, now time.Time, at Situation, ev DutyEv
 	if now.Before(d.unreachableAt()) {
 		d.at.Unreachable = ""
 	}
-	if d.Unready, d.Late = d.at.Unready, d.at.Late; d.Unready || d.Failed {
-		d.Late = 0
+	if d.Unready, d.LagRank = d.at.Unready, d.at.LagRank; d.Unready || d.Failed {
+		d.LagRank = 0
 	}
 	d.listen()
 	if d.Began.IsZero() && (d.Phase == Starting || d.Phase == Releasing) {

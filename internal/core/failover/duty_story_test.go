@@ -129,7 +129,7 @@ func (p *dutyPlayer) command(w []string) {
 		p.at.Unreachable, p.at.Failing = "", has("unhealthy")
 		p.at.Drained, p.at.Frozen, p.at.Stuck = has("drained"), has("frozen"), has("stuck")
 		p.at.Crowded, p.at.Unready, p.at.Unfit = has("crowded"), has("unready"), has("unfit")
-		p.at.Blind, p.at.Late = has("blind"), lateness(w)
+		p.at.Blind, p.at.LagRank = has("blind"), lateness(w)
 		if p.at.Present {
 			p.at.Priority = p.priority(w[1])
 		}
@@ -152,7 +152,7 @@ func (p *dutyPlayer) command(w []string) {
 		c := &p.at.Others[i]
 		c.Priority, c.Healthy, c.Failed, c.Released = p.priority(w[2]), w[3] == "healthy", has("failed"), has("released")
 		c.Stale, c.Left, c.Exclusive, c.Drained, c.Unready = has("stale"), false, has("exclusive"), has("drained"), has("unready")
-		c.Alone, c.Late = has("alone"), lateness(w)
+		c.Alone, c.LagRank = has("alone"), lateness(w)
 		c.Undecided, c.Told, c.Current = has("undecided"), has("told"), has("current")
 		heartbeat := c.Heartbeat
 		c.Single, c.HearsUs, c.Heartbeat = !has("old") && !has("plain"), !has("deaf"), p.now

@@ -20,7 +20,7 @@ type Candidate struct {
 	Exclusive       bool
 	Healthy, Failed bool  // see catalog.Candidate
 	Unready         bool  // an attempt would probably fail there, and has not
-	Late            uint8 // see Situation
+	LagRank         uint8 // see Situation
 	Drained         bool  // an operator wants it to give up the duty
 	Duty            catalog.Duty
 	Released        bool
@@ -82,7 +82,7 @@ func (c Candidate) chance() chance {
 	switch {
 	case c.Failed:
 		return none
-	case c.Unready, c.Late != 0:
+	case c.Unready, c.LagRank != 0:
 		return poor
 	}
 	return good
@@ -90,11 +90,11 @@ func (c Candidate) chance() chance {
 
 // compare orders candidates: healthy and not alone, better chance, less late, not drained, better priority, lower address.
 //
-// For earlier releases, a late candidate is just unready, and they are never late themselves. Late ones go before unready ones, so the
+// For earlier releases, a lagging candidate is just unready, and they never lag themselves. Lagging ones go before unready ones, so the
 // first of them waits for no such host: at worst, two hosts ask for the lease.
 func (c Candidate) compare(d Candidate) int {
 	return cmp.Or(compareBool(c.Healthy && !c.Alone, d.Healthy && !d.Alone), cmp.Compare(c.chance(), d.chance()),
-		compareBool(c.Late != 0, d.Late != 0), cmp.Compare(c.Late, d.Late), compareBool(d.Drained, c.Drained),
+		compareBool(c.LagRank != 0, d.LagRank != 0), cmp.Compare(c.LagRank, d.LagRank), compareBool(d.Drained, c.Drained),
 		cmp.Compare(c.Priority, d.Priority), c.Owner.Compare(d.Owner))
 }
 
@@ -286,7 +286,7 @@ func (d *dutyStep) isGone(c Candidate) bool {
 // self returns this node as the others see it.
 func (d *dutyStep) self() Candidate {
 	healthy := d.at.Healthy && d.at.Unreachable == "" && !(d.hasDuty() && d.Returning)
-	return Candidate{Owner: d.at.Self, Priority: d.at.Priority, Healthy: healthy, Failed: d.Failed, Unready: d.Unready, Late: d.Late, Drained: d.at.Drained,
+	return Candidate{Owner: d.at.Self, Priority: d.at.Priority, Healthy: healthy, Failed: d.Failed, Unready: d.Unready, LagRank: d.LagRank, Drained: d.at.Drained,
 		Alone: d.isAlone()}
 }
 

@@ -46,8 +46,8 @@ type ability struct {
 	Obstacle string
 	// Unready reports that an attempt to take the duty would probably fail here. So other nodes go first.
 	Unready bool
-	// Late ranks a node that would take long to take the duty: the higher, the longer; 0: it would not.
-	Late uint8
+	// LagRank ranks a node that would take long to take the duty: the higher, the longer; 0: it would not.
+	LagRank uint8
 	// Blind reports that the cloud cannot be asked, so it might not follow a move that nothing forces.
 	Blind bool
 	// Drained reports that an operator wants this node to give up the duty, Frozen that it is to stay where it is.

@@ -77,7 +77,7 @@ func candidates(v *catalog.View, entries []catalog.Entry, alive bool) (all []Can
 		described := e.Candidate()
 		c.Single, c.Healthy, c.Failed, c.Exclusive = described.Single, described.Healthy, described.Failed, described.Lease != 0
 		c.Failed, c.Unready = c.Failed && !described.Unready, described.Unready // earlier releases know only the first one
-		c.Alone, c.Late = described.Alone, described.Late
+		c.Alone, c.LagRank = described.Alone, described.LagRank
 		if !c.Single {
 			c.Healthy = e.Active
 		}

@@ -108,8 +108,8 @@ type Standing struct {
 	Acted   uint64
 	Failed  bool // on-activate failed lately, or, if Refused, this node did not get the lease
 	Refused bool
-	Unready bool // see Situation, as is Late
-	Late    uint8
+	Unready bool // see Situation, as is LagRank
+	LagRank uint8
 	Alone   bool // it has the duty, and no other node has responded since its start; see Candidate
 	Barred  bool // other nodes do not count on this one, whatever its health; see isBarred
 }

@@ -154,7 +154,7 @@ func (r *Database) situation() database.Situation {
 		if e.Candidate().Asynchronous {
 			at.Asynchronous = append(at.Asynchronous, e.Owner)
 		}
-		if e.Candidate().Late > 0 {
+		if e.Candidate().LagRank > 0 {
 			at.Lagging = append(at.Lagging, e.Owner)
 		}
 	}

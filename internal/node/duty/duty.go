@@ -282,7 +282,7 @@ func (x *Duty) describe(at *failover.Situation) (hold cause.Order) {
 	if x.db != nil {
 		s := x.db.runner.State()
 		data, at.Unready, at.Unfit = x.db.obstacle(), x.db.unready() != "", s.Phase == database.Primary && s.AsPrimary.Disk.WantsTakeover
-		at.Late = s.LagRank()
+		at.LagRank = s.LagRank()
 		if h, paused := x.State.Pause(x.name); paused {
 			obstacle, excluded := whilePaused(s, x.db.note(), x.Self, h.Why)
 			data, at.Excluded = cmp.Or(obstacle, data), cmp.Or(at.Excluded, excluded)

@@ -107,7 +107,7 @@ func (r *Records) withState(rec catalog.Record, c nameState) catalog.Record {
 			Frozen:  r.orders.Frozen.Has(rec.Name), Paused: r.orders.Paused[rec.Name], Alone: c.standing.Alone,
 		}
 		if !candidate.Failed {
-			candidate.Late = c.standing.Late
+			candidate.LagRank = c.standing.LagRank
 		}
 		if d.Exclusive {
 			candidate.Lease = r.leaseID
