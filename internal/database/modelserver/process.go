@@ -1,0 +1,76 @@
+package modelserver
+
+// This file starts and ends servers.
+
+const (
+	maxReplay  = 30 // entries since the last checkpoint
+	maxUnsaved = 10 // entries since the last save of a volatile server
+)
+
+// Start starts a server if it can start, as systemd does after a crash. The server always begins
+// as a replica (rule 11).
+func (c *Cluster) Start(host int) {
+	s := c.Servers[host]
+	canStart := s.Member && s.hasData() && !s.ruined
+	if s.Up || !canStart {
+		return
+	}
+	s.Up = true
+	s.Run++
+	s.Primary = c.Flaw == StartsAsPrimary && s.Source == Nobody && s.Primary
+	s.Confirmed = 0
+	s.forgetReplicas()
+	if c.Flaw == FollowsAgain && s.Source == Nobody {
+		s.Source = s.sourceBeforeHalt
+	}
+	if c.Product.Volatile && s.Log.Len > 1 {
+		s.Log.Len -= c.World.IntN(min(s.Log.Len, maxUnsaved))
+		s.Source = Nobody
+	}
+	s.Applied = s.Log.Len - c.World.IntN(min(s.Log.Len, maxReplay))
+}
+
+// StartAsReplica ends a primary, and starts a server that does not run.
+func (c *Cluster) StartAsReplica(host int) error {
+	s := c.Servers[host]
+	if s.Primary {
+		c.Kill(host)
+	}
+	c.Start(host)
+	if !s.Up {
+		return ErrFailed
+	}
+	return nil
+}
+
+// Kill ends a server at once.
+func (c *Cluster) Kill(host int) {
+	s := c.Servers[host]
+	s.Up = false
+	if c.Flaw != StartsAsPrimary {
+		s.Primary = false
+	}
+}
+
+// Crash is the end of one process of a server. All other processes end with it.
+func (c *Cluster) Crash(host int) {
+	if s := c.Servers[host]; c.Flaw == RestartsInPlace && s.Primary {
+		s.Run++
+		c.confirmUpTo(host, s.Log.Len)
+		return
+	}
+	c.Kill(host)
+}
+
+// Stop ends a primary in the planned way: the replicas that it reaches get everything first.
+func (c *Cluster) Stop(host int) {
+	for replica, r := range c.Servers {
+		if int(r.Source) != host {
+			continue
+		}
+		for range MaxLog {
+			c.Stream(replica)
+		}
+	}
+	c.Kill(host)
+}
