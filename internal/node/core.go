@@ -59,6 +59,8 @@ type Env struct {
 	Hook hook.Executor
 	// Program runs verify and the program of a cloud; nil: real processes.
 	Program duty.Program
+	// NewServer makes the server of a database; nil: the driver of its product.
+	NewServer duty.ServerFactory
 	// WriteFile replaces the state file; nil: on the real disk, durably. Only starting and stopping wait
 	// for it, for a few seconds at most.
 	WriteFile func(path string, data []byte) error
@@ -193,6 +195,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		Self: self, Log: c.log, Catalog: c.cat, State: c.state, Records: c.records, Gossip: members, Peers: peers,
 		Hooks: hooks, Notices: notices, Journal: c.journal, VIPs: vips, Routes: route.New(c.log), Leases: leases,
 		Config: c.config, Program: env.Program, Probe: probes, Nearest: cmp.Or(env.Nearest, failover.Nearest), Changed: addressChanged, Act: c.act,
+		NewServer: env.NewServer,
 	})
 	checks := &health.Checks{Options: health.Options{
 		Log: c.log, Records: c.records, State: c.state, Probe: duties.WithDatabases(), Act: c.act, Starts: failover.NewStarts(),

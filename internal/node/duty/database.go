@@ -517,6 +517,9 @@ func (r *Database) newServer() product.Server {
 		},
 		OnProgress: func(done, total uint64) { r.meter.note(r.runner.State(), database.Bytes, done, total) },
 	}
+	if x.NewServer != nil {
+		return x.NewServer(o)
+	}
 	o.Workers = worker.Workers{Kind: cfg.Kind, ServerOptions: o, Restarts: x.restarts.Load}
 	return product.Of(cfg.Kind).New(o)
 }

@@ -24,6 +24,8 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
+	"murakumo/internal/database/product"
 	"murakumo/internal/host/hook"
 	"murakumo/internal/host/notify"
 	"murakumo/internal/host/route"
@@ -52,6 +54,8 @@ type Options struct {
 	Leases  *exclusive.Leases
 	Config  func() *config.Config
 	Program Program // runs verify and the program of a cloud; nil: real processes
+	// NewServer makes the server of a database; nil: the driver of its product.
+	NewServer ServerFactory
 	// Probe makes the probe of a check with a script or a program.
 	Probe   func(config.HealthCheck) check.Probe
 	Nearest int // see failover.Near
@@ -60,6 +64,9 @@ type Options struct {
 	// Act carries out a transition of an alias with an activity check.
 	Act func(t failover.Transition, why string, command config.Command)
 }
+
+// ServerFactory makes the server of a database.
+type ServerFactory func(database.ServerOptions) product.Server
 
 // VIPs holds virtual IPs on this machine; see vip.Manager.
 type VIPs interface {

@@ -19,7 +19,7 @@ import (
 	"murakumo/internal/testkit/sim"
 )
 
-var runs = flag.Int("runs", 0, "how many clusters TestDutyChaos and TestOutages run through random faults, if not as usual")
+var runs = flag.Int("runs", 0, "how many clusters a test runs through random faults, if not as usual")
 
 // randomStories runs a story with one seed after the other. A story that fails prints the command that runs it alone.
 // That command tries several times, because no seed decides which host wins a race.

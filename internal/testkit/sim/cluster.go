@@ -39,6 +39,8 @@ type Cluster struct {
 	World World
 	Cloud Cloud
 	Hosts []*Host
+	// Database is nil before [Cluster.WithDatabase].
+	Database *Database
 
 	t       *testing.T
 	started time.Time
@@ -238,6 +240,9 @@ func (c *Cluster) Stop() {
 			h.Kill()
 		}
 	}
+	if c.Database != nil {
+		c.Database.end(c.t)
+	}
 	// Probes of memberlist continue until their timeouts. Wait for them here: virtual time stops when the main
 	// goroutine of the bubble ends.
 	time.Sleep(15 * time.Second)
@@ -309,6 +314,7 @@ func (h *Host) boot() *process {
 		Log:       slog.New(slog.NewTextHandler(&h.log, nil)),
 		Journal:   h.journal,
 		Transport: p.endpoint,
+		NewServer: h.serverFactory(p),
 		LinkUp: func() bool {
 			h.mu.Lock()
 			defer h.mu.Unlock()
@@ -374,7 +380,14 @@ func (h *Host) boot() *process {
 }
 
 // Kill crashes the host. No hook runs, and no goodbye is sent. The disk keeps its state of this moment.
-func (h *Host) Kill() { h.kill(func() { h.c.World.setVIP(h.Addr, netip.Addr{}) }) }
+func (h *Host) Kill() {
+	h.kill(func() {
+		h.c.World.setVIP(h.Addr, netip.Addr{})
+		if h.c.Database != nil {
+			h.c.Database.KillServer(h)
+		}
+	})
+}
 
 // KillDaemon crashes only the daemon. The kernel removes the VIP of an exclusive alias before the lease ends, and any other after
 // 5 s.

@@ -11,6 +11,9 @@
 //		b.Crash()
 //	})
 //
+// With [Cluster.WithDatabase], the service is a database on fake servers, and a client judges it.
+// Its stories are the text files in testdata/database.
+//
 // How the network behaves:
 //
 //   - Sending never blocks. A full inbox drops packets, as a socket does. The mock network of memberlist has

@@ -128,6 +128,13 @@ func (n *Network) areNeighbours(a, b netip.Addr) bool {
 	return true
 }
 
+// areLinked reports whether packets pass between two hosts, in both directions.
+func (n *Network) areLinked(a, b netip.Addr) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return !n.cutLocked(a, b) && !n.cutLocked(b, a)
+}
+
 // Sent returns what a host has sent so far.
 func (n *Network) Sent(a netip.Addr) Traffic {
 	n.mu.Lock()

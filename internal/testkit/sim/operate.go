@@ -109,6 +109,14 @@ func (h *Host) Stall(d time.Duration) {
 	h.c.World.keepVIP(h.Addr)
 }
 
+// StallDuties lets only the duties of the daemon stand still for a time, and returns at once.
+// With a shorter [Network.Pause], it is a standstill after which the duties wake last.
+func (h *Host) StallDuties(d time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.stalled = time.Now().Add(d)
+}
+
 // FailHooks makes the host's on-activate fail, or succeed again.
 func (h *Host) FailHooks(fail bool) {
 	h.mu.Lock()

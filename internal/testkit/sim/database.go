@@ -1,0 +1,143 @@
+package sim
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"murakumo/internal/config"
+	"murakumo/internal/database/modelserver"
+	"murakumo/internal/lib/task"
+)
+
+// replicationTick is the time in which servers move a batch of entries and its acknowledgement.
+const replicationTick = 20 * time.Millisecond
+
+// Database is the fake servers of all hosts, and a client of them. A server outlives its daemon,
+// and ends with its host. Replication obeys the cuts of the network.
+type Database struct {
+	cluster *Cluster
+	ticking task.Task
+
+	mu      sync.Mutex // guards all below
+	servers modelserver.Cluster
+	faults  [modelserver.MaxHosts]ServerFaults
+	client  client
+}
+
+// ServerFaults are what is wrong with a server.
+type ServerFaults struct {
+	// Lags: the replica stays connected, and receives nothing.
+	Lags bool
+	// Disconnected: the server reaches no other server. The daemons still reach each other.
+	Disconnected bool
+	// RefusesPromotion: each promotion fails.
+	RefusesPromotion bool
+}
+
+// WithDatabase makes the service a database on all hosts, after [Cluster.Exclusive]. The first
+// host has data and a running server; nobody has chosen them yet. The other hosts have no data.
+//
+// [Cluster.Stop] fails the test if a primary has lacked a confirmed commit, see [Database.TakeLost].
+func (c *Cluster) WithDatabase(cfg config.Database) {
+	d := &Database{cluster: c}
+	d.servers.World = serverWorld{d}
+	for _, h := range c.Hosts {
+		h.Edit(func(file *config.Config) {
+			file.HealthChecks = nil // a database has its own
+			file.Duties[0].Database = new(cfg)
+		})
+		d.servers.Servers = append(d.servers.Servers, &modelserver.Server{
+			Member: true,
+			Disk:   modelserver.Disk{Empty: true, Source: modelserver.Nobody},
+		})
+	}
+	first := d.servers.Servers[0]
+	first.Empty = false
+	first.Log.Add(1, 0)
+	first.Process = modelserver.Process{Up: true, Primary: true}
+	c.Database = d
+	d.ticking = task.Start(c.t.Context(), d.run)
+}
+
+// run replicates, and lets the client write and judge, until ctx is done.
+func (d *Database) run(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(replicationTick):
+			d.tick()
+		}
+	}
+}
+
+func (d *Database) tick() {
+	atAlias := d.cluster.World.VIPHolders()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.client.write(&d.servers, atAlias)
+	for host, s := range d.servers.Servers {
+		if !d.faults[host].Lags {
+			d.servers.Stream(host)
+		}
+		if s.Source != modelserver.Nobody {
+			d.servers.DeliverAck(int(s.Source), host)
+		}
+		d.servers.Confirm(host)
+	}
+	d.client.judge(&d.servers)
+}
+
+// end stops the servers and the client.
+func (d *Database) end(t *testing.T) {
+	d.ticking.End()
+	for _, lost := range d.TakeLost() {
+		t.Error(lost)
+	}
+}
+
+// KillServer ends the server of a host at once. Only a daemon starts it again.
+func (d *Database) KillServer(h *Host) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.servers.Kill(h.number())
+}
+
+// ChangeFaults changes what is wrong with the server of a host.
+func (d *Database) ChangeFaults(h *Host, change func(*ServerFaults)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	change(&d.faults[h.number()])
+}
+
+// Server returns a copy of the server of a host.
+func (d *Database) Server(h *Host) modelserver.Server {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return *d.servers.Servers[h.number()]
+}
+
+// number returns the number of the host in package modelserver.
+func (h *Host) number() int { return modelserver.HostOf(h.Addr) }
+
+// serverWorld is the [modelserver.World] of a database. The servers call it with the mutex held.
+type serverWorld struct{ *Database }
+
+func (serverWorld) Now() time.Time { return time.Now() }
+
+// IntN always chooses the middle, so that the servers do the same in each run.
+func (serverWorld) IntN(n int) int { return n / 2 }
+
+func (w serverWorld) Linked(a, b int) bool {
+	if w.faults[a].Disconnected || w.faults[b].Disconnected {
+		return false
+	}
+	return w.cluster.Net.areLinked(modelserver.Addr(a), modelserver.Addr(b))
+}
+
+func (serverWorld) IsCopySource(int) bool     { return false } // only servers with GTIDs ask
+func (serverWorld) MayFollowRestore(int) bool { return true }
+
+func (w serverWorld) Confirmed(host int) { w.client.collect(host, w.servers.Servers[host]) }

@@ -1,0 +1,198 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
+	"murakumo/internal/database/modelserver"
+	"murakumo/internal/database/product"
+	"murakumo/internal/node/duty"
+)
+
+// callTakes is the least time of a call that changes a server.
+const callTakes = 50 * time.Millisecond
+
+// driver is the [product.Server] with which one run of a daemon controls the fake server of its host.
+type driver struct {
+	db      *Database
+	servers *modelserver.Cluster // of db: use it only within do
+	host    int
+	daemon  *process
+}
+
+// serverFactory returns what makes the driver of a daemon, nil if the cluster has no fake servers.
+func (h *Host) serverFactory(p *process) duty.ServerFactory {
+	db := h.c.Database
+	if db == nil {
+		return nil
+	}
+	return func(database.ServerOptions) product.Server {
+		return &driver{db: db, servers: &db.servers, host: h.number(), daemon: p}
+	}
+}
+
+// do calls f with the mutex of the servers. A daemon that was killed can do nothing any more.
+func (d *driver) do(f func() error) error {
+	if d.daemon.died.Load() != nil {
+		return errors.New("the daemon is dead")
+	}
+	d.db.mu.Lock()
+	defer d.db.mu.Unlock()
+	return f()
+}
+
+// call does one step after the other. Each takes time, and is repeated while it is pending.
+func (d *driver) call(ctx context.Context, steps ...func() error) error {
+	for len(steps) > 0 {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(callTakes):
+		}
+		err := d.do(steps[0])
+		if err == nil {
+			steps = steps[1:]
+		} else if !errors.Is(err, modelserver.ErrPending) {
+			return err
+		}
+	}
+	return nil
+}
+
+// report is call for steps that leave the server halted. It returns the position of the server.
+func (d *driver) report(ctx context.Context, steps ...func() error) (r database.PositionReport, err error) {
+	if err := d.call(ctx, steps...); err != nil {
+		return r, err
+	}
+	err = d.do(func() error {
+		r = d.servers.Report(d.host)
+		return nil
+	})
+	return r, err
+}
+
+func (d *driver) server() *modelserver.Server { return d.servers.Servers[d.host] }
+
+func (d *driver) Poll(context.Context) (s database.Status, err error) {
+	err = d.do(func() error {
+		s = d.servers.Poll(d.host)
+		return nil
+	})
+	return s, err
+}
+
+func (d *driver) Halt(ctx context.Context) (database.PositionReport, error) {
+	return d.report(ctx, func() error {
+		if err := d.servers.StartAsReplica(d.host); err != nil {
+			return err
+		}
+		return d.servers.Halt(d.host)
+	})
+}
+
+func (d *driver) Follow(ctx context.Context, own database.PositionReport, from database.Source) error {
+	return d.call(ctx, func() error { return d.servers.Follow(d.host, own, from) })
+}
+
+func (d *driver) Fetch(ctx context.Context, own database.PositionReport, from database.Source) (database.PositionReport, error) {
+	return d.report(ctx, func() error { return d.servers.Fetch(d.host, own, from) })
+}
+
+func (d *driver) Promote(ctx context.Context, timeline uint64, g database.SyncGroup) error {
+	return d.call(ctx, func() error {
+		if d.db.faults[d.host].RefusesPromotion {
+			return modelserver.ErrFailed
+		}
+		return d.servers.Promote(d.host, timeline, g)
+	})
+}
+
+func (d *driver) SetSyncGroup(ctx context.Context, _ uint64, g database.SyncGroup) error {
+	return d.call(ctx, func() error { return d.servers.SetSyncGroup(d.host, g) })
+}
+
+func (d *driver) TestCommit(ctx context.Context) error {
+	var offset int
+	write := func() error {
+		s := d.server()
+		if !s.IsWritable() || s.Log.Len == modelserver.MaxLog {
+			return modelserver.ErrFailed
+		}
+		d.servers.Write(d.host)
+		offset = s.Log.Len
+		return nil
+	}
+	return d.call(ctx, write, func() error { return d.servers.CommitResult(d.host, offset) })
+}
+
+func (d *driver) Stop(ctx context.Context) error {
+	return d.call(ctx, func() error {
+		d.servers.Stop(d.host)
+		return nil
+	})
+}
+
+func (d *driver) Kill() error {
+	return d.do(func() error {
+		d.servers.Kill(d.host)
+		return nil
+	})
+}
+
+func (d *driver) Repair(ctx context.Context, from database.Source) (database.PositionReport, string, error) {
+	r, err := d.replace(ctx, from)
+	if err != nil {
+		return r, "", err
+	}
+	return r, "some transactions", nil
+}
+
+func (d *driver) Copy(ctx context.Context, from database.Source) (database.PositionReport, error) {
+	err := d.do(func() error {
+		d.server().Empty = true
+		return nil
+	})
+	if err != nil {
+		return database.PositionReport{}, err
+	}
+	return d.replace(ctx, from)
+}
+
+// replace replaces the data by the data of a primary.
+func (d *driver) replace(ctx context.Context, from database.Source) (database.PositionReport, error) {
+	prepared := func(step func(int, database.Source)) func() error {
+		return func() error {
+			err := d.servers.PrepareReplace(d.host, from)
+			if err == nil {
+				step(d.host, from)
+			}
+			return err
+		}
+	}
+	return d.report(ctx, prepared(d.servers.BeginReplace), prepared(d.servers.FinishReplace))
+}
+
+func (d *driver) Wait(ctx context.Context) {
+	_ = d.call(ctx, func() error { // each error ends the wait, too
+		if d.server().Up {
+			return modelserver.ErrPending
+		}
+		return nil
+	})
+}
+
+// A fake server has no accounts, disks or settings that could be wrong.
+
+func (*driver) Reconcile(context.Context)       {}
+func (*driver) ProbeDisk(context.Context) error { return nil }
+func (*driver) Ready(context.Context) error     { return nil }
+func (*driver) Problems(bool) []problem.Problem { return nil }
+func (*driver) Discarded() uint64               { return 0 }
+func (*driver) Close()                          {}
+
+func (*driver) Examine(context.Context) (database.Examination, error) {
+	return database.Examination{}, nil
+}

@@ -1,0 +1,213 @@
+package sim_test
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/config"
+	"murakumo/internal/report/control"
+	"murakumo/internal/testkit/sim"
+)
+
+// This file has the words of the stories about databases.
+
+// databaseVerbs are what happens in a story, and what an operator does.
+var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
+	// The files, before the daemons start.
+	{"HOST never takes over", func(s *databaseStory, a arguments) {
+		editDatabase(a.hosts[0], func(db *config.Database) { db.TakesOver = false })
+	}},
+	{"commits are strict", func(s *databaseStory, _ arguments) {
+		for _, h := range s.Hosts {
+			editDatabase(h, func(db *config.Database) { db.Strict = true })
+		}
+	}},
+
+	{"the daemons start", func(s *databaseStory, _ arguments) { s.Start() }},
+	{"wait TIME", func(_ *databaseStory, a arguments) { time.Sleep(a.time) }},
+
+	{"HOST dies", func(_ *databaseStory, a arguments) { a.hosts[0].Kill() }},
+	{"HOST starts", func(_ *databaseStory, a arguments) { a.hosts[0].Start() }},
+	{"the daemon of HOST is killed", func(_ *databaseStory, a arguments) { a.hosts[0].KillDaemon() }},
+	{"the daemon of HOST stops", func(_ *databaseStory, a arguments) { a.hosts[0].Shutdown() }},
+	{"the daemon of HOST restarts", func(_ *databaseStory, a arguments) {
+		a.hosts[0].Pause()
+		time.Sleep(time.Second)
+		a.hosts[0].Start()
+	}},
+	{"the daemon of HOST stands still for TIME, and its duty wakes last", func(s *databaseStory, a arguments) {
+		s.Net.Pause(a.hosts[0].Addr, a.time)
+		a.hosts[0].StallDuties(a.time + 3*time.Second)
+		time.Sleep(a.time + 3*time.Second)
+	}},
+
+	{"the server of HOST dies", func(s *databaseStory, a arguments) { s.Database.KillServer(a.hosts[0]) }},
+	{"the server of HOST lags", serverFault(func(f *sim.ServerFaults) { f.Lags = true })},
+	{"the server of HOST is disconnected", serverFault(func(f *sim.ServerFaults) { f.Disconnected = true })},
+	{"the server of HOST refuses promotions", serverFault(func(f *sim.ServerFaults) { f.RefusesPromotion = true })},
+	{"the server of HOST works", serverFault(func(f *sim.ServerFaults) { *f = sim.ServerFaults{} })},
+
+	{"HOST is cut off", func(s *databaseStory, a arguments) { s.heal = append(s.heal, isolate(s.Cluster, a.hosts[0])) }},
+	{"the network heals", func(s *databaseStory, _ arguments) {
+		for _, heal := range s.heal {
+			heal()
+		}
+		s.heal = nil
+	}},
+
+	{"on HOST: adopt", databaseOrder(control.Adopt)},
+	{"on HOST: accept-loss", databaseOrder(control.AcceptLoss)},
+	{"on HOST: rebuild", databaseOrder(control.Rebuild)},
+	{"on HOST: promote", promote},
+	{"on HOST: promote without HOST", promote},
+	{"on HOST: move to HOST", aliasOrder("move")},
+	{"on HOST: pause", aliasOrder("pause")},
+	{"on HOST: resume", aliasOrder("resume")},
+	{"on HOST: drain", aliasOrder("drain")},
+	{"on HOST: undrain", aliasOrder("undrain")},
+	{"the reply has TEXT", func(s *databaseStory, a arguments) {
+		if !strings.Contains(s.reply, a.text) {
+			s.t.Fatalf("%s: it is %q", s.place, s.reply)
+		}
+	}},
+	{"the reply came within TIME", func(s *databaseStory, a arguments) {
+		if s.replyTook > a.time {
+			s.t.Fatalf("%s: it took %v", s.place, s.replyTook)
+		}
+	}},
+
+	{"confirmed commits are lost", func(s *databaseStory, _ arguments) {
+		if len(s.Database.TakeLost()) == 0 {
+			s.t.Fatalf("%s: none is", s.place)
+		}
+	}},
+}
+
+// databaseConditions are what a story expects. Each returns what is wrong, or "".
+var databaseConditions = []phrase[func(*databaseStory, arguments) string]{
+	// These two are about transactions that the client has begun during the present line.
+	{"HOST confirms commits", func(s *databaseStory, a arguments) string {
+		got := s.Database.Confirmers(s.began)
+		return unless(slices.Contains(got, a.hosts[0].Addr), "commits are confirmed by %v", got)
+	}},
+	{"no commit is confirmed", func(s *databaseStory, _ arguments) string {
+		got := s.Database.Confirmers(s.began)
+		return unless(len(got) == 0, "commits are confirmed by %v", got)
+	}},
+	{"HOST has the alias", func(s *databaseStory, a arguments) string {
+		got := s.World.VIPHolders()
+		return unless(slices.Equal(got, []netip.Addr{a.hosts[0].Addr}), "the alias is at %v", got)
+	}},
+	{"no host has the alias", func(s *databaseStory, _ arguments) string {
+		got := s.World.VIPHolders()
+		return unless(len(got) == 0, "the alias is at %v", got)
+	}},
+	{"HOST accepts writes", func(s *databaseStory, a arguments) string {
+		server := s.Database.Server(a.hosts[0])
+		return unless(server.IsWritable(), "it does not")
+	}},
+	{"HOST accepts no writes", func(s *databaseStory, a arguments) string {
+		server := s.Database.Server(a.hosts[0])
+		return unless(!server.IsWritable(), "it does")
+	}},
+	{"the server of HOST is down", func(s *databaseStory, a arguments) string {
+		return unless(!s.Database.Server(a.hosts[0]).Up, "it runs")
+	}},
+	{"HOST follows HOST", func(s *databaseStory, a arguments) string { return s.follows(a.hosts[0], a.hosts[1]) }},
+	{"why on HOST has TEXT", func(s *databaseStory, a arguments) string {
+		got := whyText(s.t, a.hosts[0])
+		return unless(strings.Contains(got, a.text), "it is:\n%s", got)
+	}},
+	// These two are about the log since the last verb.
+	{"HOST logs TEXT", func(s *databaseStory, a arguments) string {
+		return unless(len(a.hosts[0].Logged(s.acted, a.text)) > 0, "it does not")
+	}},
+	{"HOST does not log TEXT", func(s *databaseStory, a arguments) string {
+		return unless(len(a.hosts[0].Logged(s.acted, a.text)) == 0, "it does")
+	}},
+}
+
+// unless returns "" if all is well, and otherwise a message.
+func unless(isWell bool, format string, args ...any) string {
+	if isWell {
+		return ""
+	}
+	return fmt.Sprintf(format, args...)
+}
+
+// follows returns "" if a server follows a primary and has all of its log.
+func (s *databaseStory) follows(replica, primary *sim.Host) string {
+	r, p := s.Database.Server(replica), s.Database.Server(primary)
+	if !r.Up || r.Source < 0 || s.Hosts[r.Source] != primary {
+		return fmt.Sprintf("%v does not follow %v", replica.Addr, primary.Addr)
+	}
+	return unless(slices.Equal(r.Log.Entries[:r.Log.Len], p.Log.Entries[:p.Log.Len]), "%v has another log", replica.Addr)
+}
+
+// setUp starts all hosts and adopts the data of the first. It returns when both replicas are in
+// the sync group, and no older group counts.
+func (s *databaseStory) setUp() {
+	for _, line := range []string{
+		"the daemons start", "wait 3s", "on 1: adopt",
+		"within 5s 2 follows 1", "within 5s 3 follows 1", "wait 6s", "within 2s 1 confirms commits",
+	} {
+		s.tell(line)
+	}
+}
+
+func editDatabase(h *sim.Host, edit func(*config.Database)) {
+	h.Edit(func(cfg *config.Config) {
+		db := *cfg.Duties[0].Database
+		edit(&db)
+		cfg.Duties[0].Database = &db
+	})
+}
+
+func serverFault(change func(*sim.ServerFaults)) func(*databaseStory, arguments) {
+	return func(s *databaseStory, a arguments) { s.Database.ChangeFaults(a.hosts[0], change) }
+}
+
+func databaseOrder(o control.DatabaseOrder) func(*databaseStory, arguments) {
+	return func(s *databaseStory, a arguments) {
+		s.command(func(ctx context.Context) ([]control.Step, error) {
+			return a.hosts[0].Core().OrderDatabase(ctx, sim.Service, o)
+		})
+	}
+}
+
+func promote(s *databaseStory, a arguments) {
+	s.command(func(ctx context.Context) ([]control.Step, error) {
+		return a.hosts[0].Core().Promote(ctx, sim.Service, addresses(a.hosts[1:]))
+	})
+}
+
+func aliasOrder(action control.Action) func(*databaseStory, arguments) {
+	return func(s *databaseStory, a arguments) {
+		o := control.Order{Action: action, Alias: sim.Service}
+		if len(a.hosts) > 1 {
+			o.To = a.hosts[1].Addr.String()
+		}
+		s.command(func(ctx context.Context) ([]control.Step, error) { return a.hosts[0].Core().Order(ctx, o) })
+	}
+}
+
+// command runs a command of an operator, and keeps its reply.
+func (s *databaseStory) command(run func(context.Context) ([]control.Step, error)) {
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+	defer cancel()
+	steps, err := run(ctx)
+	var lines []string
+	for _, step := range steps {
+		lines = append(lines, step.Text)
+	}
+	if err != nil {
+		lines = append(lines, err.Error())
+	}
+	s.reply = strings.Join(lines, "\n")
+	s.replyTook = time.Since(s.began)
+	s.t.Logf("%s: %s", s.place, s.reply)
+}
