@@ -1,11 +1,10 @@
-package database
+package database_test
 
 import (
 	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"net/netip"
 	"runtime"
 	"slices"
 	"strings"
@@ -14,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	. "murakumo/internal/database"
+	"murakumo/internal/database/modelserver"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -25,7 +26,7 @@ import (
 // A host that has lost its lease notices that at any later time. So the promise does not depend on clocks.
 //
 // From withWatermarks on, servers report only what a driver sees: nobody tells the rules of a backup or of a disk that was set back.
-// modelkinds_test.go has the positions of each product.
+// Package modelserver has the servers, and the positions of each product.
 //
 // The servers keep the rules that are not those of Step, unless a flaw is chosen: TestModelFindsFlaws.
 //
@@ -33,9 +34,9 @@ import (
 //	go test ./internal/database -run TestSeed -v -seed 17
 
 const (
-	maxHosts = 5
-	maxLog   = 200
-	nobody   = -1
+	maxHosts = modelserver.MaxHosts
+	maxLog   = modelserver.MaxLog
+	nobody   = modelserver.Nobody
 )
 
 type model struct {
@@ -47,18 +48,19 @@ type model struct {
 	n        int   // hosts, also those that are no data hosts now
 	now      time.Time
 	hosts    [maxHosts]simHost
+	servers  modelserver.Cluster // of the hosts
 	cut      [maxHosts][maxHosts]bool
 	away     [maxHosts]bool // cannot reach the arbiter
 	topology Topology       // what the arbiter stores
 	earlier  Topology       // that it stored before
 	late     delayedWrite
-	doubt    bool   // an operator recovered it
-	unable   int    // a host whose server cannot be promoted; nobody: all can
-	lease    uint64 // the newest token
-	version  uint64 // of the topology and the lease
-	holder   int    // nobody: it is released
-	truth    wal    // everything up to the last confirmed commit
-	fault    int    // one of so many calls of a server fails, or its answer is lost
+	doubt    bool            // an operator recovered it
+	unable   int             // a host whose server cannot be promoted; nobody: all can
+	lease    uint64          // the newest token
+	version  uint64          // of the topology and the lease
+	holder   int             // nobody: it is released
+	truth    modelserver.Log // everything up to the last confirmed commit
+	fault    int             // one of so many calls of a server fails, or its answer is lost
 	calm     bool
 
 	// A host that is silent for a while.
@@ -76,7 +78,6 @@ type model struct {
 	made    []Promotion
 	failure string
 	log     func(string, ...any)
-	ids     uint16
 
 	commits, promotions int
 }
@@ -100,15 +101,18 @@ func (m *model) fail(format string, args ...any) {
 	}
 }
 
-func addrOf(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}) }
-
-func hostOf(a netip.Addr) int { return int(a.As4()[3]) - 1 }
-
 func (m *model) reset(seed uint64, n, synchronous int) {
 	pcg, r, log, flaw := m.pcg, m.r, m.log, m.flaw
 	*m = model{pcg: pcg, r: r, log: log, flaw: flaw, n: n, rule: Config{Synchronous: synchronous}, now: time.Unix(1e9, 0)}
 	m.pcg.Seed(seed, 1)
 	m.products = productsOf(seed)
+	m.servers = modelserver.Cluster{
+		World: serverWorld{m}, Flaw: flaw,
+		Product: modelserver.Product{GTIDs: m.sets, Volatile: m.volatile, HidesRestore: seed >= withWatermarks},
+	}
+	for i := range n {
+		m.servers.Servers = append(m.servers.Servers, &m.hosts[i].Server)
+	}
 	m.fault = []int{3, 8, 30}[m.r.IntN(3)]
 	m.rule.Strict, m.unable = m.chance(2), nobody
 	if n > 2 && m.chance(4) && !m.sets { // a deadlock needs another promotion of the primary
@@ -125,16 +129,16 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 	}
 	all := SyncGroup{Acks: synchronous}
 	for i := range first {
-		all.Hosts = append(all.Hosts, addrOf(i))
+		all.Hosts = append(all.Hosts, modelserver.Addr(i))
 	}
 	for i := range n {
 		h := &m.hosts[i]
 		if i >= first {
-			*h = simHost{source: nobody, state: dead}
+			*h = absentHost(0)
 			continue
 		}
-		h.member, h.up, h.source, h.named, h.replayed = true, true, 0, 1, 1
-		h.wal.add(1, 0)
+		h.Member, h.Up, h.Source, h.SourceTimeline, h.Applied = true, true, 0, 1, 1
+		h.Log.Add(1, 0)
 		if h.watermark = (Watermark{SystemID: "s"}); m.volatile {
 			h.watermark.RunID = "0"
 		}
@@ -144,8 +148,8 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 		}
 	}
 	a := &m.hosts[0]
-	a.primary, a.source, a.group, a.next = true, nobody, all, all
-	m.topology = Topology{SystemID: "s", Primary: addrOf(0), Timeline: 1, Token: 1, DataHosts: all.Hosts}
+	a.Primary, a.Source, a.Group, a.NextGroup = true, nobody, all, all
+	m.topology = Topology{SystemID: "s", Primary: modelserver.Addr(0), Timeline: 1, Token: 1, DataHosts: all.Hosts}
 	if synchronous > 0 {
 		m.topology.SyncGroups = []SyncGroup{all}
 	}
@@ -153,8 +157,8 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 		m.leaveBehind(first - 1)
 	}
 	if m.hides = seed >= withWatermarks; m.hides { // otherwise an earlier release has written the topology
-		m.made = []Promotion{{Timeline: 1}, promotionOf(a.wal.history(a.wal.n))}
-		m.topology.Lineage = Lineage{}.with(m.made[0]).with(m.made[1])
+		m.made = []Promotion{{Timeline: 1}, PromotionOf(a.Log.History(a.Log.Len))}
+		m.topology.Lineage = Lineage{}.With(m.made[0]).With(m.made[1])
 	}
 	if m.hides {
 		if m.chance(3) {
@@ -168,14 +172,14 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 	m.always = m.confirmers(nobody) - 1
 	m.earlier = m.topology
 	m.lease, m.holder, a.lease, a.takes = 1, 0, 1, true
-	a.inbox = []Event{Polled{m.status(0)}, Take{Token: 1, Topology: m.topology}}
+	a.inbox = []Event{Polled{m.servers.Poll(0)}, Take{Token: 1, Topology: m.topology}}
 }
 
 // leaveBehind begins a history after a takeover that one host has missed: its daemon stands still, or cannot reach the arbiter. It has transactions
 // that were given up, and its server still follows the host that is the primary again.
 func (m *model) leaveBehind(i int) {
 	for j := range m.n {
-		if h := &m.hosts[j]; h.member {
+		if h := &m.hosts[j]; h.Member {
 			timeline, more := uint16(2), 3
 			if j == i {
 				timeline, more = 1, 1+m.r.IntN(30)
@@ -185,22 +189,22 @@ func (m *model) leaveBehind(i int) {
 			}
 			for range more {
 				if j != i {
-					m.ids = uint16(h.wal.n)
+					m.servers.LastID = uint16(h.Log.Len)
 				} else {
-					m.ids = 1000 + uint16(h.wal.n)
+					m.servers.LastID = 1000 + uint16(h.Log.Len)
 				}
-				h.wal.add(timeline, m.ids)
+				h.Log.Add(timeline, m.servers.LastID)
 			}
-			if h.replayed = h.wal.n; j != i {
-				h.named = 2
+			if h.Applied = h.Log.Len; j != i {
+				h.SourceTimeline = 2
 			}
 		}
 	}
-	m.ids = 2000
+	m.servers.LastID = 2000
 	a := &m.hosts[0]
-	a.group.Hosts = a.group.Without(addrOf(i))
-	a.next = a.group
-	m.topology.Timeline, m.topology.SyncGroups = 2, []SyncGroup{a.group}
+	a.Group.Hosts = a.Group.Without(modelserver.Addr(i))
+	a.NextGroup = a.Group
+	m.topology.Timeline, m.topology.SyncGroups = 2, []SyncGroup{a.Group}
 }
 
 func (m *model) linked(a, b int) bool { return a == b || !m.cut[a][b] && !m.cut[b][a] }
@@ -220,7 +224,7 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 			m.speak()
 		}
 		if m.chance(60) { // nothing happens for a while, so that somebody loses patience
-			m.now = m.now.Add(time.Duration(m.r.IntN(int(silenceTimeout) >> m.r.IntN(8))))
+			m.now = m.now.Add(time.Duration(m.r.IntN(int(SilenceTimeout) >> m.r.IntN(8))))
 			if !m.silentUntil.IsZero() && m.now.After(m.silentUntil) {
 				m.now = m.silentUntil
 			}
@@ -243,22 +247,22 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 		case what == 0:
 			m.write(i)
 		case what < 4:
-			m.stream(i)
+			m.servers.Stream(i)
 		case what == 4:
-			m.hear(i, m.r.IntN(n))
+			m.servers.DeliverAck(i, m.r.IntN(n))
 		default:
 			m.daemon(i)
 		}
 	}
 	// The faults stop. A primary has to confirm a new transaction, and all hosts have to follow it.
 	m.calm, m.paused, m.partial = true, false, [maxHosts]bool{}
-	m.slow = int(m.ids) % n
+	m.slow = int(m.servers.LastID) % n
 	if n > 2 && !m.hosts[m.slow].isGone() && slices.ContainsFunc(m.hosts[:n], simHost.isGone) { // otherwise nobody is given up
-		m.slowUntil = m.now.Add(reportTimeout + time.Second)
+		m.slowUntil = m.now.Add(ReportTimeout + time.Second)
 	}
 	m.cut, m.away = [maxHosts][maxHosts]bool{}, [maxHosts]bool{}
 	for i := range n {
-		if m.hosts[i].member {
+		if m.hosts[i].Member {
 			m.hosts[i].state = running
 		}
 	}
@@ -275,8 +279,8 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 			if i := m.r.IntN(n); !m.chance(4) {
 				m.daemon(i)
 			} else {
-				m.stream(i)
-				m.hear(m.r.IntN(n), i)
+				m.servers.Stream(i)
+				m.servers.DeliverAck(m.r.IntN(n), i)
 			}
 		}
 		if m.settled() || m.failure != "" {
@@ -296,7 +300,7 @@ func (m *model) settled() bool {
 		return false
 	}
 	p := &m.hosts[m.holder]
-	if !p.up || !p.primary || p.lease != m.lease || p.step.Phase != Primary || !p.step.AsPrimary.CommitTested || p.step.Task.Kind != NoTask || p.confirmed < p.wal.n {
+	if !p.Up || !p.Primary || p.lease != m.lease || p.step.Phase != Primary || !p.step.AsPrimary.CommitTested || p.step.Task.Kind != NoTask || p.Confirmed < p.Log.Len {
 		return false
 	}
 	if m.rule.Synchronous > 0 && (len(m.topology.SyncGroups) != 1 || !m.isGroup(m.topology.SyncGroups[0], m.holder)) {
@@ -304,17 +308,17 @@ func (m *model) settled() bool {
 	}
 	for i := range m.n {
 		h := &m.hosts[i]
-		if i == m.holder || !h.member {
+		if i == m.holder || !h.Member {
 			continue
 		}
-		if !h.up || h.primary || h.empty || h.broken || h.lacks || int(h.source) != m.holder || h.named != p.wal.timeline() || h.wal.n != p.wal.n {
+		if !h.Up || h.Primary || h.Empty || h.RepairIncomplete || h.Filtered || int(h.Source) != m.holder || h.SourceTimeline != p.Log.Timeline() || h.Log.Len != p.Log.Len {
 			return false
 		}
-		if !slices.Equal(h.wal.e[:p.wal.n], p.wal.e[:p.wal.n]) {
+		if !slices.Equal(h.Log.Entries[:p.Log.Len], p.Log.Entries[:p.Log.Len]) {
 			m.fail("host %d has other data than the primary, and nobody notices", i)
 		}
 	}
-	if m.truth.n > p.wal.n || !slices.Equal(p.wal.e[:m.truth.n], m.truth.e[:m.truth.n]) {
+	if m.truth.Len > p.Log.Len || !slices.Equal(p.Log.Entries[:m.truth.Len], m.truth.Entries[:m.truth.Len]) {
 		m.fail("confirmed transactions are missing at the end")
 	}
 	return true
@@ -401,24 +405,25 @@ func TestSeed(t *testing.T) {
 }
 
 // flaw is a rule that the servers, the arbiter or the leases of the model break.
-type flaw string
+type flaw = modelserver.Flaw
 
 // flaws are the rules that Step cannot keep alone. Each has to show in some history: otherwise the model would miss a fault of
 // that kind in Step, too.
 // The number is that of the history.
 var flaws = map[flaw]uint64{
-	followsAgain: 21306, oldHolderWrites: 1415, startsAsPrimary: 189, readsOldTopology: 29489,
-	unnamedConfirm: 4647, restartsInPlace: 326, cutsLog: 948, losesMarker: 56797,
+	modelserver.FollowsAgain:    21306,
+	oldHolderWrites:             1415,
+	modelserver.StartsAsPrimary: 189,
+	readsOldTopology:            29489,
+	modelserver.AcksAnyTimeline: 4647,
+	modelserver.RestartsInPlace: 326,
+	modelserver.CutsLog:         948,
+	losesMarker:                 56797,
 }
 
 const (
-	followsAgain     flaw = "rule 2: a halted server receives again after a restart"
 	oldHolderWrites  flaw = "rule 6: an earlier holder of the lease can still change the note"
-	startsAsPrimary  flaw = "rule 11: a server starts as a primary if it was one"
 	readsOldTopology flaw = "rule 14: the arbiter returns an older note"
-	unnamedConfirm   flaw = "rule 16: replicas that follow another promotion confirm commits"
-	restartsInPlace  flaw = "rule 20: a primary starts again in place, and clients see what no replica has"
-	cutsLog          flaw = "rule 21: a server that was restarted deletes what it has not applied yet"
 	losesMarker      flaw = "rule 12: a host forgets that its copy or repair was not completed"
 )
 

@@ -1,8 +1,11 @@
-package database
+package database_test
 
 import (
 	"net/netip"
 	"slices"
+
+	. "murakumo/internal/database"
+	"murakumo/internal/database/modelserver"
 )
 
 // This file has the daemons of the model, with their duties, leases and messages.
@@ -13,15 +16,15 @@ func (m *model) advance(i int, ev Event) {
 	at := Situation{Paused: h.paused}
 	for j := range m.n {
 		if j != i && h.met[j] {
-			at.Hosts = append(at.Hosts, Peer{addrOf(j), m.linked(i, j) && m.hosts[j].state == running})
+			at.Hosts = append(at.Hosts, Peer{modelserver.Addr(j), m.linked(i, j) && m.hosts[j].state == running})
 		}
 	}
 	for _, j := range m.asynchronousHosts(i) {
-		at.Asynchronous = append(at.Asynchronous, addrOf(j))
+		at.Asynchronous = append(at.Asynchronous, modelserver.Addr(j))
 	}
 	for j := range m.n { // each host lags for a while, and the hosts disagree about when
 		if m.lagging && !m.calm && (m.now.Unix()+int64(i+5*j))%16 < 6 {
-			at.Lagging = append(at.Lagging, addrOf(j))
+			at.Lagging = append(at.Lagging, modelserver.Addr(j))
 		}
 	}
 	if m.arbiter(i) && (m.calm || !m.chance(3)) {
@@ -29,10 +32,10 @@ func (m *model) advance(i int, ev Event) {
 	}
 	m.acceptLoss(&at, h.step.Wait.Missing)
 	rule := m.rule
-	rule.Self = addrOf(i)
+	rule.Self = modelserver.Addr(i)
 	before := h.step.Phase
 	next, effects := Step(rule, h.step, m.now, at, ev)
-	if err := next.check(); err != nil {
+	if err := next.Check(); err != nil {
 		m.fail("host %d after %T: %v", i, ev, err)
 	}
 	h.step = next
@@ -59,7 +62,7 @@ func (m *model) advance(i int, ev Event) {
 		case Kill:
 			m.interrupt(i)
 			if m.calm || !m.chance(8) { // a process can hang, or the order is lost
-				m.stop(i)
+				m.servers.Kill(i)
 			}
 		case Outcome:
 			switch {
@@ -96,15 +99,15 @@ func (m *model) acceptLoss(at *Situation, missing []netip.Addr) {
 	}
 	needsAll := m.doubt || m.topology.SystemID == "" // also a host that was right to begin its repair (rule 19)
 	for j := range m.n {
-		if o := m.hosts[j]; o.isGone() || o.broken && (m.rule.Strict || needsAll) {
-			at.Lost = append(at.Lost, addrOf(j))
+		if o := m.hosts[j]; o.isGone() || o.RepairIncomplete && (m.rule.Strict || needsAll) {
+			at.Lost = append(at.Lost, modelserver.Addr(j))
 		}
 	}
 	isUnproved := func(h netip.Addr) bool { // its daemon was killed before it had stored its watermark
-		j := m.hosts[hostOf(h)].step.Data.Assessment
-		return j.Grade == Incomplete && j.Usable && m.hosts[hostOf(h)].step.Data.Halted
+		j := m.hosts[modelserver.HostOf(h)].step.Data.Assessment
+		return j.Grade == Incomplete && j.Usable && m.hosts[modelserver.HostOf(h)].step.Data.Halted
 	}
-	if m.rule.Strict || m.ids%2 == 0 || slices.ContainsFunc(missing, isUnproved) { // with Lost, commits wait for none although the rule is strict
+	if m.rule.Strict || m.servers.LastID%2 == 0 || slices.ContainsFunc(missing, isUnproved) { // with Lost, commits wait for none although the rule is strict
 		at.AcceptLoss = !slices.ContainsFunc(missing, func(h netip.Addr) bool { return !slices.Contains(at.Lost, h) && !isUnproved(h) })
 		at.Lost = nil
 	}
@@ -112,7 +115,7 @@ func (m *model) acceptLoss(at *Situation, missing []netip.Addr) {
 
 // isGone reports whether a host no longer has the data that it had.
 func (h simHost) isGone() bool {
-	return !h.member || h.empty || h.restored || h.neverJoined || h.lacks || h.errant > 0 && h.step.Recovery.RebuildOrdered || h.wal.n < h.had
+	return !h.Member || h.Empty || h.Restored || h.NeverJoined || h.Filtered || h.Errant > 0 && h.step.Recovery.RebuildOrdered || h.Log.Len < h.had
 }
 
 // interrupt ends the call of a server, which may have been carried out or not.
@@ -156,12 +159,12 @@ func (m *model) errand(i int) {
 	}
 	switch e := e.(type) {
 	case RequestPosition:
-		tell(hostOf(e.Host), PositionRequested{Request: e.Token<<8 | uint64(i), Token: e.Token, SystemID: e.SystemID, Lineage: e.Lineage})
+		tell(modelserver.HostOf(e.Host), PositionRequested{Request: e.Token<<8 | uint64(i), Token: e.Token, SystemID: e.SystemID, Lineage: e.Lineage})
 	case SendPosition:
-		tell(int(e.Request&0xff), PositionReceived{Host: addrOf(i), Token: e.Request >> 8, PositionReport: e.PositionReport})
+		tell(int(e.Request&0xff), PositionReceived{Host: modelserver.Addr(i), Token: e.Request >> 8, PositionReport: e.PositionReport})
 	case SendProgress:
-		if p := &m.hosts[hostOf(e.Host)]; m.linked(i, hostOf(e.Host)) && p.state == running {
-			tell(hostOf(e.Host), ProgressReceived{addrOf(i), e.History})
+		if p := &m.hosts[modelserver.HostOf(e.Host)]; m.linked(i, modelserver.HostOf(e.Host)) && p.state == running {
+			tell(modelserver.HostOf(e.Host), ProgressReceived{modelserver.Addr(i), e.History})
 			tell(i, CommitPointReceived{p.step.Data.Watermark.Confirmed})
 		}
 	case AnnouncePrimary:
@@ -170,7 +173,7 @@ func (m *model) errand(i int) {
 		}
 	case ReadTopology:
 		if !m.arbiter(i) {
-			h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: errModel})
+			h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: modelserver.ErrFailed})
 			return
 		}
 		n := m.topology
@@ -183,31 +186,31 @@ func (m *model) errand(i int) {
 		err := error(nil)
 		switch {
 		case !m.arbiter(i):
-			err = errModel
+			err = modelserver.ErrFailed
 		case m.flaw == oldHolderWrites && !m.calm, m.lease == e.Topology.Token && m.holder == i:
 			if !m.calm && m.chance(10) { // it is still under way
-				m.late, err = delayedWrite{e.Topology, m.version}, errModel
+				m.late, err = delayedWrite{e.Topology, m.version}, modelserver.ErrFailed
 				break
 			}
 			if m.store(e.Topology); !m.calm && m.chance(10) {
-				err = errModel // the answer is lost
+				err = modelserver.ErrFailed // the answer is lost
 			}
 		default:
-			err = errModel
+			err = modelserver.ErrFailed
 		}
 		h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: err})
 	case ProbeDisk:
 		h.inbox = append(h.inbox, DiskProbed{})
 	case QueryServer:
-		j := hostOf(e.Host)
+		j := modelserver.HostOf(e.Host)
 		p := &m.hosts[j]
 		if !m.linked(i, j) || p.state != running {
-			h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: errModel})
+			h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: modelserver.ErrFailed})
 			return
 		}
-		there := m.report(j)
-		there.Empty = p.empty || p.broken || p.restored && !m.hides
-		h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Source: Source{Host: e.Host, PositionReport: there, Writable: p.up && p.primary && p.step.Lease.Token != 0}})
+		there := m.servers.Report(j)
+		there.Empty = p.Empty || p.RepairIncomplete || p.Restored && !m.hides
+		h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Source: Source{Host: e.Host, PositionReport: there, Writable: p.Up && p.Primary && p.step.Lease.Token != 0}})
 	}
 }
 
@@ -237,22 +240,22 @@ func (m *model) daemon(i int) {
 	case what == 3 && h.call != nil:
 		m.carryOut(i)
 	case what == 4:
-		m.advance(i, Polled{m.status(i)})
+		m.advance(i, Polled{m.servers.Poll(i)})
 	case what == 5:
 		m.advance(i, nil)
-		if m.calm && (h.step.Phase == Out || (h.lacks || h.errant > 0 && h.step.Wait.ServerFailed) && !h.step.Recovery.RebuildOrdered) && m.holder != nobody && m.hosts[m.holder].step.AsPrimary.CommitTested && m.hosts[m.holder].step.Phase == Primary {
+		if m.calm && (h.step.Phase == Out || (h.Filtered || h.Errant > 0 && h.step.Wait.ServerFailed) && !h.step.Recovery.RebuildOrdered) && m.holder != nobody && m.hosts[m.holder].step.AsPrimary.CommitTested && m.hosts[m.holder].step.Phase == Primary {
 			m.advance(i, Rebuild{})
 		}
 	}
 	h = &m.hosts[i]
-	if h.lease == 0 && m.arbiter(i) && !h.empty && !h.broken && h.step.Phase == Replica && m.chance(8) && (!h.paused || h.primary) && !(m.sets && h.step.Recovery.RebuildOrdered) &&
+	if h.lease == 0 && m.arbiter(i) && !h.Empty && !h.RepairIncomplete && h.step.Phase == Replica && m.chance(8) && (!h.paused || h.Primary) && !(m.sets && h.step.Recovery.RebuildOrdered) &&
 		(m.holder == nobody || !m.arbiter(m.holder) || m.hosts[m.holder].state != running || m.hosts[m.holder].lease != m.lease) && m.mayTake(i) { // it is released or has ended
 		m.lease++
 		m.version++
 		m.holder = i
 		h.lease, h.takes = m.lease, true
 		m.logf("%d has the lease, token %d", i, h.lease)
-		m.advance(i, Polled{m.status(i)})
+		m.advance(i, Polled{m.servers.Poll(i)})
 		m.advance(i, Take{h.lease, m.topology, m.doubt})
 	}
 }
@@ -260,7 +263,7 @@ func (m *model) daemon(i int) {
 // gossip brings the table of another host, which also has hosts that are dead.
 func (m *model) gossip(i, from int) {
 	h, o := &m.hosts[i], &m.hosts[from]
-	if i == from || !o.member || o.state != running || !m.linked(i, from) {
+	if i == from || !o.Member || o.state != running || !m.linked(i, from) {
 		return
 	}
 	h.met[from] = true

@@ -1,9 +1,12 @@
-package database
+package database_test
 
 import (
 	"reflect"
 	"slices"
 	"time"
+
+	. "murakumo/internal/database"
+	"murakumo/internal/database/modelserver"
 )
 
 // This file has the faults of the model. Each concerns a host, or all.
@@ -13,7 +16,7 @@ func (m *model) silence(i int) {
 	if !m.silentUntil.IsZero() || m.hosts[i].state != running {
 		return
 	}
-	m.silent, m.silentUntil = i, m.now.Add(silenceTimeout+time.Duration(m.r.IntN(1500)-300)*time.Millisecond)
+	m.silent, m.silentUntil = i, m.now.Add(SilenceTimeout+time.Duration(m.r.IntN(1500)-300)*time.Millisecond)
 	if m.chance(2) {
 		m.hosts[i].state = frozen
 	} else {
@@ -52,10 +55,7 @@ var faults = []func(m *model, i int){
 	},
 	(*model).crashServer,
 	func(m *model, i int) { // a SetSyncGroup whose answer was an error takes effect
-		if h := &m.hosts[i]; h.up && h.primary && len(h.later) > 0 {
-			m.waitFor(i, h.later[0])
-			h.later = h.later[1:]
-		}
+		m.servers.ApplyDelayedGroup(i)
 	},
 	func(m *model, i int) { // so does a WriteTopology
 		if m.holder == i && m.version == m.late.version && m.lease == m.late.topology.Token {
@@ -101,7 +101,7 @@ var faults = []func(m *model, i int){
 // init adds what ends other faults: without it, nothing would happen in most histories.
 func init() {
 	boot := func(m *model, i int) {
-		if m.hosts[i].member {
+		if m.hosts[i].Member {
 			m.hosts[i].state = running
 		}
 	}
@@ -122,15 +122,15 @@ func (m *model) crash(i int) {
 	h.inbox = nil
 	h.met = [maxHosts]bool{}
 	h.lease, h.takes, h.gives = 0, false, false
-	m.logf("%d: the daemon crashes, the server runs: %v", i, h.up)
+	m.logf("%d: the daemon crashes, the server runs: %v", i, h.Up)
 }
 
 func (m *model) losePower(i int) {
-	m.stop(i)
+	m.servers.Kill(i)
 	m.crash(i)
-	m.stop(i)
+	m.servers.Kill(i)
 	if h := &m.hosts[i]; m.flaw == losesMarker {
-		h.empty, h.broken = h.empty && h.wal.n == 0, false
+		h.Empty, h.RepairIncomplete = h.Empty && h.Log.Len == 0, false
 	}
 }
 
@@ -141,14 +141,14 @@ func (m *model) isNeeded(i int) bool {
 		return true
 	}
 	for j := range m.n {
-		if s := m.hosts[j].step; s.Phase == TakingOver && slices.ContainsFunc(s.Takeover.Reports, func(r PositionReceived) bool { return r.Host == addrOf(i) }) {
+		if s := m.hosts[j].step; s.Phase == TakingOver && slices.ContainsFunc(s.Takeover.Reports, func(r PositionReceived) bool { return r.Host == modelserver.Addr(i) }) {
 			return true // it is about to be in a group
 		}
 	}
 	for _, g := range m.topology.SyncGroups {
 		lost := 0
 		for j := range m.n {
-			if h := &m.hosts[j]; g.Has(addrOf(j)) && (j == i || !h.member || h.empty || h.restored || h.neverJoined || h.lacks || h.wal.n < h.had || m.rule.Strict && !h.isComplete()) { // see rule 17
+			if h := &m.hosts[j]; g.Has(modelserver.Addr(j)) && (j == i || !h.Member || h.Empty || h.Restored || h.NeverJoined || h.Filtered || h.Log.Len < h.had || m.rule.Strict && !h.isComplete()) { // see rule 17
 				lost++
 			}
 		}
@@ -162,26 +162,26 @@ func (m *model) isNeeded(i int) bool {
 // isComplete reports whether a host has usable data, and nothing is about to replace them.
 func (h *simHost) isComplete() bool {
 	_, repair := h.call.(Repair)
-	return h.member && !h.empty && !h.restored && !h.neverJoined && !h.lacks && h.wal.n >= h.had && !h.broken && !repair
+	return h.Member && !h.Empty && !h.Restored && !h.NeverJoined && !h.Filtered && h.Log.Len >= h.had && !h.RepairIncomplete && !repair
 }
 
 func (m *model) loseDisk(i int) {
-	if !m.hosts[i].member || m.isNeeded(i) {
+	if !m.hosts[i].Member || m.isNeeded(i) {
 		return
 	}
-	m.hosts[i] = simHost{member: true, empty: true, source: nobody, state: dead, run: m.hosts[i].run + 1}
+	m.hosts[i] = emptyHost(m.hosts[i].Run + 1)
 	m.hosts[i].step.Data.SystemID = "s"
-	if m.ids%3 > 0 || m.volatile { // a save has no timeline of its own: see setBack
+	if m.servers.LastID%3 > 0 || m.volatile { // a save has no timeline of its own: see setBack
 		m.logf("%d has lost its disk", i)
 		return
 	}
 	// An operator restores a backup there, and its server runs. It chooses a timeline that its own log does not have: another host can have it.
 	h := &m.hosts[i]
-	h.empty, h.restored, h.wal = false, true, m.truth
-	h.wal.n = min(1+int(m.ids)%7, m.truth.n)
-	h.wal.add(h.wal.timeline()+1+m.ids%2, 5000+m.ids)
-	if m.hides && (h.wal.n > m.truth.n || slices.Contains(m.made, promotionOf(h.wal.history(h.wal.n)))) { // no position tells it from a real promotion
-		h.empty, h.restored, h.wal = true, false, wal{}
+	h.Empty, h.Restored, h.Log = false, true, m.truth
+	h.Log.Len = min(1+int(m.servers.LastID)%7, m.truth.Len)
+	h.Log.Add(h.Log.Timeline()+1+m.servers.LastID%2, 5000+m.servers.LastID)
+	if m.hides && (h.Log.Len > m.truth.Len || slices.Contains(m.made, PromotionOf(h.Log.History(h.Log.Len)))) { // no position tells it from a real promotion
+		h.Empty, h.Restored, h.Log = true, false, modelserver.Log{}
 	}
 	m.logf("%d has a restored backup", i)
 }
@@ -192,50 +192,51 @@ const withWatermarks = 4 << 32
 // setBack starts a host with a snapshot of its data. No server can tell that. The watermark is up to date: a few seconds more are a limit of the promise.
 func (m *model) setBack(i int) {
 	h := &m.hosts[i]
-	if !h.isComplete() || h.wal.n < 2 || !m.isInWatermark(i) || h.call != nil || m.isNeeded(i) {
+	if !h.isComplete() || h.Log.Len < 2 || !m.isInWatermark(i) || h.call != nil || m.isNeeded(i) {
 		return
 	}
 	m.losePower(i)
-	h.had, h.wal.n = h.wal.n, 1+m.r.IntN(h.wal.n-1)
-	m.logf("%d is set back to %d", i, h.wal.n)
+	h.had, h.Log.Len = h.Log.Len, 1+m.r.IntN(h.Log.Len-1)
+	m.logf("%d is set back to %d", i, h.Log.Len)
 }
 
 // isInWatermark reports whether the stored watermark of a host has all of its transactions.
 func (m *model) isInWatermark(i int) bool {
 	h := &m.hosts[i]
-	own := m.history(i, h.wal.n)
+	own := m.servers.History(i, h.Log.Len)
 	return h.watermark.Confirmed.Position == own.Position && h.watermark.Confirmed.Contains(own)
 }
 
 // moveDisk lets a host start with its data directory on another disk: the right one is not mounted, or is there again. No server can tell that.
 func (m *model) moveDisk(i int) {
 	h := &m.hosts[i]
-	if !h.isComplete() || h.errant > 0 || !m.isInWatermark(i) || h.call != nil || m.isNeeded(i) {
+	if !h.isComplete() || h.Errant > 0 || !m.isInWatermark(i) || h.call != nil || m.isNeeded(i) {
 		return // see setBack
 	}
-	here := h.wal
+	here := h.Log
 	switch m.losePower(i); {
 	case h.other == nil:
-		h.other, h.wal, h.empty = &here, wal{}, true
-	case h.other.n < here.n && slices.Equal(h.other.e[:h.other.n], here.e[:h.other.n]):
-		h.other, h.wal, h.had = nil, *h.other, here.n
+		h.other, h.Log, h.Empty = &here, modelserver.Log{}, true
+	case h.other.Len < here.Len && slices.Equal(h.other.Entries[:h.other.Len], here.Entries[:h.other.Len]):
+		h.other, h.Log, h.had = nil, *h.other, here.Len
 	}
-	m.logf("%d has its data on another disk, up to %d", i, h.wal.n)
+	m.logf("%d has its data on another disk, up to %d", i, h.Log.Len)
 }
 
 // join adds a host to those with the database.
 func (m *model) join(i int) {
-	if m.hosts[i].member {
+	if m.hosts[i].Member {
 		return
 	}
-	m.hosts[i] = simHost{member: true, empty: true, source: nobody, state: running, run: m.hosts[i].run + 1}
+	m.hosts[i] = emptyHost(m.hosts[i].Run + 1)
+	m.hosts[i].state = running
 	if m.images {
 		h := &m.hosts[i]
-		h.empty, h.neverJoined, h.up = false, true, m.ids%2 == 0
-		for id := range 1 + m.ids%40 {
-			h.wal.add(1, 9000+id)
+		h.Empty, h.NeverJoined, h.Up = false, true, m.servers.LastID%2 == 0
+		for id := range 1 + m.servers.LastID%40 {
+			h.Log.Add(1, 9000+id)
 		}
-		h.replayed = h.wal.n
+		h.Applied = h.Log.Len
 	}
 	m.logf("%d joins", i)
 }
@@ -245,11 +246,11 @@ const withImages = 3 << 32
 
 // retire removes a host for ever, and its records.
 func (m *model) retire(i int) {
-	if !m.hosts[i].member || m.confirmers(nobody) <= m.rule.Synchronous+1 || m.isNeeded(i) {
+	if !m.hosts[i].Member || m.confirmers(nobody) <= m.rule.Synchronous+1 || m.isNeeded(i) {
 		return
 	}
 	m.release(i)
-	m.hosts[i] = simHost{source: nobody, state: dead, run: m.hosts[i].run + 1}
+	m.hosts[i] = absentHost(m.hosts[i].Run + 1)
 	for j := range m.n {
 		m.forget(j)
 	}
@@ -268,7 +269,7 @@ func (m *model) forget(i int) {
 // missesHosts reports whether a data host has not stored the present data hosts yet.
 func (m *model) missesHosts(h simHost) bool {
 	for j, o := range m.hosts[:m.n] {
-		if h.member && o.member && !(slices.Contains(h.watermark.DataHosts, addrOf(j)) && slices.Contains(h.step.Data.Watermark.DataHosts, addrOf(j))) {
+		if h.Member && o.Member && !(slices.Contains(h.watermark.DataHosts, modelserver.Addr(j)) && slices.Contains(h.step.Data.Watermark.DataHosts, modelserver.Addr(j))) {
 			return true
 		}
 	}
@@ -278,11 +279,11 @@ func (m *model) missesHosts(h simHost) bool {
 // recoverArbiter is what an operator does when most voters have lost their disks: the newest topologies are gone. A host without
 // complete data could not report then, for ever.
 func (m *model) recoverArbiter(int) {
-	if slices.ContainsFunc(m.hosts[:m.n], func(h simHost) bool { return h.member && (!h.isComplete() || h.step.Task.Kind == QueryingPrimary) }) {
+	if slices.ContainsFunc(m.hosts[:m.n], func(h simHost) bool { return h.Member && (!h.isComplete() || h.step.Task.Kind == QueryingPrimary) }) {
 		return // a repair may begin at once with what was found
 	}
 	for _, h := range m.hosts[:m.n] {
-		if own := h.wal.history(h.wal.n); m.hides && (h.member && !h.watermark.Lineage.has(own) || !reflect.DeepEqual(h.watermark.Lineage, h.step.Data.Watermark.Lineage)) {
+		if own := h.Log.History(h.Log.Len); m.hides && (h.Member && !h.watermark.Lineage.Has(own) || !reflect.DeepEqual(h.watermark.Lineage, h.step.Data.Watermark.Lineage)) {
 			return // if nobody has stored a promotion, an operator has to choose its data
 		}
 	}
@@ -290,7 +291,7 @@ func (m *model) recoverArbiter(int) {
 		return // a takeover needs no report then, and cannot know the timelines of the last recovery
 	}
 	m.topology, m.doubt, m.holder = m.earlier, true, nobody
-	if m.hides && m.rule.Synchronous > 0 && m.ids%2 == 0 && !slices.ContainsFunc(m.hosts[:m.n], m.missesHosts) { // or all voters have lost their state, and nobody notices
+	if m.hides && m.rule.Synchronous > 0 && m.servers.LastID%2 == 0 && !slices.ContainsFunc(m.hosts[:m.n], m.missesHosts) { // or all voters have lost their state, and nobody notices
 		m.topology, m.doubt = Topology{}, false
 	}
 	m.lease += 1 << 8

@@ -1,10 +1,7 @@
-package database
+package database_test
 
 import (
-	"fmt"
-	"net/netip"
-	"slices"
-	"strings"
+	. "murakumo/internal/database"
 )
 
 // This file has what differs between the products. Without it, the servers of the model are PostgreSQL.
@@ -29,82 +26,18 @@ func productsOf(seed uint64) products {
 	return products{seed >= withPauses, seed>>32 == withSets>>32, seed>>32 == withVolatile>>32, seed&withRestarts != 0, seed&withLag != 0}
 }
 
-// add writes a transaction on a server. Each server counts its own ones.
-func (m *model) add(i int, timeline uint16) {
-	h := &m.hosts[i]
-	m.ids++
-	h.wal.add(timeline, m.ids)
-	h.wal.e[h.wal.n-1].by = uint8(i + 1)
-}
-
-// history returns what a server says about its log up to an offset.
-func (m *model) history(i, place int) History {
-	h := &m.hosts[i]
-	own := h.wal.history(place)
-	if !m.sets || place == 0 {
-		return own
-	}
-	var counts [maxHosts + 1]int
-	for _, e := range h.wal.e[:place] {
-		counts[e.by]++
-	}
-	counts[i+1] += h.errant
-	var set []string
-	for by, n := range counts {
-		if n > 0 {
-			set = append(set, fmt.Sprintf("s%d:1-%d", by, n))
-		}
-	}
-	own.GTIDSet, own.Offset = strings.Join(set, ","), own.Offset+uint64(h.errant)
-	if int(h.wal.e[place-1].by) != i+1 {
-		own.OwnServerID = fmt.Sprint("s", i+1)
-	}
-	return own
-}
-
 // writeOnReplica is what an administrator does by mistake.
 func (m *model) writeOnReplica(i int) {
 	h := &m.hosts[i]
-	if h.up && !h.primary && h.isComplete() && h.source != nobody && h.errant == 0 && h.wal.n > 0 && int(h.wal.e[h.wal.n-1].by) != i+1 && h.wal.timeline() == h.named {
-		h.errant = 1 + m.r.IntN(8)
-		m.logf("%d has %d transactions of its own", i, h.errant)
-	}
-}
-
-// lacksOwn reports whether a server with sets refuses to follow another one, which lacks some of its transactions.
-func (m *model) lacksOwn(i int, from *simHost) bool {
-	h := &m.hosts[i]
-	return m.sets && (h.errant > 0 || h.wal.n > from.wal.n || !slices.Equal(h.wal.e[:h.wal.n], from.wal.e[:h.wal.n]))
-}
-
-// blocksCopies reports whether a primary with sets has commits that wait.
-func (m *model) blocksCopies(i int) bool {
-	p := &m.hosts[i]
-	return m.sets && p.up && p.primary && !p.holds && p.confirmed < p.wal.n && p.next.Acks > 0
-}
-
-// isDeadlocked reports whether a host tries to copy it meanwhile, and too few replicas follow.
-func (m *model) isDeadlocked(i int, replicas []netip.Addr) bool {
-	g := m.hosts[i].next
-	confirming := slices.DeleteFunc(slices.Clone(replicas), func(h netip.Addr) bool { return !g.Has(h) })
-	return m.blocksCopies(i) && len(confirming) < g.Acks && slices.ContainsFunc(m.hosts[:m.n], func(h simHost) bool {
-		repair, repairs := h.call.(Repair)
-		whole, copies := h.call.(Copy)
-		return repairs && repair.Source.Host == addrOf(i) || copies && whole.Source.Host == addrOf(i)
-	})
-}
-
-// load lets a volatile server begin with its last save.
-func (m *model) load(i int) {
-	if h := &m.hosts[i]; m.volatile && h.wal.n > 1 {
-		h.wal.n, h.source = h.wal.n-m.r.IntN(min(h.wal.n, 10)), nobody
-		m.logf("%d starts with %d", i, h.wal.n)
+	if h.Up && !h.Primary && h.isComplete() && h.Source != nobody && h.Errant == 0 && h.Log.Len > 0 && int(h.Log.Entries[h.Log.Len-1].Writer) != i+1 && h.Log.Timeline() == h.SourceTimeline {
+		h.Errant = 1 + m.r.IntN(8)
+		m.logf("%d has %d transactions of its own", i, h.Errant)
 	}
 }
 
 // confirmedOn returns how many of the confirmed transactions a host has.
 func (m *model) confirmedOn(i int) (n int) {
-	for w := &m.hosts[i].wal; n < min(w.n, m.truth.n) && w.e[n] == m.truth.e[n]; {
+	for w := &m.hosts[i].Log; n < min(w.Len, m.truth.Len) && w.Entries[n] == m.truth.Entries[n]; {
 		n++
 	}
 	return n
@@ -114,11 +47,11 @@ func (m *model) confirmedOn(i int) (n int) {
 func (m *model) lose(i int, asked bool) {
 	have := m.confirmedOn(i)
 	for j, o := range m.hosts[:m.n] {
-		if !asked && o.up && o.step.Data.Assessment.Usable && o.isComplete() && m.confirmedOn(j) > have && m.hosts[i].run == m.hosts[i].haltedRun {
+		if !asked && o.Up && o.step.Data.Assessment.Usable && o.isComplete() && m.confirmedOn(j) > have && m.hosts[i].Run == m.hosts[i].HaltedRun {
 			m.fail("host %d gives up confirmed transactions that host %d has", i, j)
 		}
 	}
-	m.truth.n = have
+	m.truth.Len = have
 	m.logf("%d gives up all after %d", i, have)
 }
 

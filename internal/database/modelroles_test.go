@@ -1,8 +1,11 @@
-package database
+package database_test
 
 import (
 	"net/netip"
 	"slices"
+
+	. "murakumo/internal/database"
+	"murakumo/internal/database/modelserver"
 )
 
 // This file gives hosts of the model other roles: they never take over, or never confirm.
@@ -32,13 +35,13 @@ func (m *model) castRoles() {
 // leaveOut lets the server of a host begin to leave out rows, so that it may not confirm, or no longer.
 func (m *model) leaveOut(i int) {
 	h := &m.hosts[i]
-	if m.partial[i] = !m.partial[i]; m.partial[i] && m.hides && h.isComplete() && h.source != nobody && !h.step.Data.Halted && h.lease == 0 && !m.isNeeded(i) {
-		h.lacks = true
-		m.advance(i, Polled{m.status(i)})
+	if m.partial[i] = !m.partial[i]; m.partial[i] && m.hides && h.isComplete() && h.Source != nobody && !h.step.Data.Halted && h.lease == 0 && !m.isNeeded(i) {
+		h.Filtered = true
+		m.advance(i, Polled{m.servers.Poll(i)})
 	}
 	able := m.confirmers(nobody)
 	for j := range m.n { // until it has another copy, a host that has left out rows confirms nothing either
-		if m.hosts[j].member && m.hosts[j].lacks && !m.async[j] && !m.partial[j] {
+		if m.hosts[j].Member && m.hosts[j].Filtered && !m.async[j] && !m.partial[j] {
 			able--
 		}
 	}
@@ -48,7 +51,7 @@ func (m *model) leaveOut(i int) {
 // asynchronousHosts returns for which hosts the files say that commits never wait. Those that another host does not know yet are missing.
 func (m *model) asynchronousHosts(seenBy int) (hosts []int) {
 	for i := range m.n {
-		if (m.async[i] || m.partial[i] || m.hosts[i].lacks) && i != seenBy && m.hosts[seenBy].met[i] {
+		if (m.async[i] || m.partial[i] || m.hosts[i].Filtered) && i != seenBy && m.hosts[seenBy].met[i] {
 			hosts = append(hosts, i)
 		}
 	}
@@ -58,20 +61,20 @@ func (m *model) asynchronousHosts(seenBy int) (hosts []int) {
 // mayTake reports whether a host takes over: by itself, because it was the last primary, or because an operator promotes it. In the end, an
 // operator does that only if nothing else helps.
 func (m *model) mayTake(i int) bool {
-	return !m.reserved[i] || m.topology.Primary == addrOf(i) || !m.calm && m.chance(100) || m.calm && m.needsOperator()
+	return !m.reserved[i] || m.topology.Primary == modelserver.Addr(i) || !m.calm && m.chance(100) || m.calm && m.needsOperator()
 }
 
 // needsOperator reports whether no host can take over by itself: the others are out, have no complete data, or transactions that were given up.
 func (m *model) needsOperator() bool {
 	newest := History{}
 	for _, h := range m.hosts[:m.n] {
-		if own := h.wal.history(h.wal.n); h.isComplete() && own.Compare(newest.Position) > 0 {
+		if own := h.Log.History(h.Log.Len); h.isComplete() && own.Compare(newest.Position) > 0 {
 			newest = own
 		}
 	}
 	for i, h := range m.hosts[:m.n] {
 		mayTake := !m.reserved[i] && i != m.unable && h.step.Phase != Out
-		if mayTake && h.isComplete() && h.wal.history(h.wal.n).ContinuedBy(newest) && (!m.pauses || h.step.Data.Assessment.Grade == Complete) {
+		if mayTake && h.isComplete() && h.Log.History(h.Log.Len).ContinuedBy(newest) && (!m.pauses || h.step.Data.Assessment.Grade == Complete) {
 			return false
 		}
 	}
@@ -81,7 +84,7 @@ func (m *model) needsOperator() bool {
 // confirmers returns how many hosts besides a primary may confirm its commits.
 func (m *model) confirmers(primary int) (n int) {
 	for i := range m.n {
-		if i != primary && m.hosts[i].member && !m.async[i] && !m.partial[i] {
+		if i != primary && m.hosts[i].Member && !m.async[i] && !m.partial[i] {
 			n++
 		}
 	}
@@ -90,5 +93,5 @@ func (m *model) confirmers(primary int) (n int) {
 
 // isGroup reports whether a primary has the group that the files ask for.
 func (m *model) isGroup(g SyncGroup, primary int) bool {
-	return len(g.Hosts) == 1+m.confirmers(primary) && !slices.ContainsFunc(g.Hosts, func(h netip.Addr) bool { return hostOf(h) != primary && m.async[hostOf(h)] })
+	return len(g.Hosts) == 1+m.confirmers(primary) && !slices.ContainsFunc(g.Hosts, func(h netip.Addr) bool { return modelserver.HostOf(h) != primary && m.async[modelserver.HostOf(h)] })
 }

@@ -178,7 +178,7 @@ func TestRestartOnlyOnce(t *testing.T) {
 	s := n.Server
 	s.RunID = "second"
 	n.step(Polled{s})
-	n.step(n.done(TaskDone{Err: errModel}))
+	n.step(n.done(TaskDone{Err: errors.New("it fails")}))
 	n.expect("", Restart{"first"})
 	n.at.Paused = true
 	n.expect("", Restart{"second"})
