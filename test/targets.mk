@@ -57,7 +57,7 @@ results:
 # Two lanes. Servers and daemons have time limits, so they are never at a disadvantage: first those of the end-to-end
 # tests, then the others. What only computes gets the CPU time that they leave.
 .PHONY: test-parts unit-parts e2e-parts servers plain-tests computing
-COMPUTING = $(addprefix ./internal/,database testkit/sim cluster/arbiter) ./test/architecture ./test/mutants
+COMPUTING = $(addprefix ./internal/,database/rules testkit/sim cluster/arbiter) ./test/architecture ./test/mutants
 test-parts: servers computing
 servers: compile
 	@status=0; $(if $(MURAKUMO_SANDBOX),$(MAKE) e2e-parts || status=1;) $(MAKE) plain-tests && exit $$status

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -28,7 +28,7 @@ func TestLongCopy(t *testing.T) {
 
 			fast, before := d.slowDown(t, two.name, "2mbit"), two.mark()
 			t.Log(two.mrkmctl(t, "rebuild", "db"))
-			done := two.advances(t, database.WorkCopy, 0)
+			done := two.advances(t, dbreport.WorkCopy, 0)
 			for _, command := range []string{"list", "why"} {
 				wait(t, "mrkmctl "+command+" shows the progress", settle, func() string {
 					out := one.mrkmctl(t, command, "db")
@@ -47,7 +47,7 @@ func TestLongCopy(t *testing.T) {
 				func() { two.killDaemon(t); two.startDaemon(t) },
 			} {
 				fault()
-				done = two.advances(t, database.WorkCopy, done)
+				done = two.advances(t, dbreport.WorkCopy, done)
 			}
 			if now := slices.Concat(one.running("murakumo-copy"), two.running("murakumo-copy")); len(now) == 0 || !slices.Equal(now, workers) {
 				t.Errorf("the processes %v have begun the copy, and %v make it now", workers, now)
@@ -73,7 +73,7 @@ func (d *databases) catchUp(t *testing.T) {
 	t.Helper()
 	fast := d.slowDown(t, d.data[1].name, "4mbit")
 	d.servers[0].query(t, "SELECT length(pg_logical_emit_message(false, 'test', repeat('x', 1000000))::text) FROM generate_series(1, 30)")
-	d.data[1].advances(t, database.WorkCatchUp, 0)
+	d.data[1].advances(t, dbreport.WorkCatchUp, 0)
 	t.Log(d.data[0].says(t, "MB behind", "list", "db"))
 	fast()
 	d.healthy(t)
@@ -114,15 +114,15 @@ func (l *lab) slowDown(t *testing.T, host, rate string) (fast func()) {
 }
 
 // progress returns what the API says about the long work of a host, nil if there is none.
-func (h *host) progress(t *testing.T) *database.Progress {
+func (h *host) progress(t *testing.T) *dbreport.Progress {
 	_, text, _ := strings.Cut(h.mrkmctl(t, "list", "db", "--json"), `"progress":`)
-	var p *database.Progress
+	var p *dbreport.Progress
 	_ = json.NewDecoder(strings.NewReader(text)).Decode(&p) // the daemon may just start
 	return p
 }
 
 // advances waits until work has a rate, and has come further than it was. It returns how far.
-func (h *host) advances(t *testing.T, work database.Work, was uint64) (done uint64) {
+func (h *host) advances(t *testing.T, work dbreport.Work, was uint64) (done uint64) {
 	t.Helper()
 	wait(t, h.name+" goes on with its "+string(work), time.Minute, func() string {
 		p := h.progress(t)

@@ -23,7 +23,10 @@ const root = "../.."
 var only = flag.String("only", "", "run only the mutants whose claims contain this `text`")
 
 // rules are the packages whose mutants make test runs: those that decide. Their tests need no server and no real time.
-var rules = []string{"./internal/database", "./internal/core/failover", "./internal/core/cloud", "./internal/core/lease"}
+var rules = []string{
+	"./internal/database", "./internal/database/rules", "./internal/database/runner", "./internal/database/dbreport",
+	"./internal/core/failover", "./internal/core/cloud", "./internal/core/lease",
+}
 
 // load returns all mutants, named after their file and claim.
 func load(t *testing.T) map[string]Mutant {

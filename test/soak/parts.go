@@ -47,7 +47,7 @@ var parts = []part{
 	{
 		name: "models", summary: "the models of databases, leases and the arbiter, with many random histories",
 		steps: []step{
-			{packages: words("./internal/database")},
+			{packages: words("./internal/database/rules")},
 			{packages: words("./internal/core/lease"), flags: words("-runs 20000")},
 			{packages: words("./internal/cluster/arbiter"), only: words("TestHistories")},
 		},
@@ -73,7 +73,7 @@ var parts = []part{
 		servers: otherServers,
 		steps: []step{
 			{race: true, flags: words("-cpu 1 -p 2 -parallel 4"), packages: words(`./internal/database/datadir ./internal/database/mysql ./internal/database/postgres
-				./internal/database/product ./internal/database/program ./internal/database/redis ./internal/database/service ./internal/database/worker`)},
+				./internal/database/product ./internal/database/program ./internal/database/redis ./internal/database/runner ./internal/database/service ./internal/database/worker`)},
 		},
 	},
 	{

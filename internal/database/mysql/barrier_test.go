@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/database/servertest"
 	"murakumo/internal/testkit/needs"
 )
@@ -92,7 +92,7 @@ func playStrict(t *testing.T, c *servertest.Cluster) {
 	two.Driver.Rebuild()
 	c.Mend()
 	if err := needs.Poll(func() error {
-		if s := one.Driver.State(); s.Phase == database.Primary {
+		if s := one.Driver.State(); s.Phase == rules.Primary {
 			return fmt.Errorf("the replica is %v, and commits still wait", two.Driver.State())
 		}
 		return nil

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // clients finds and disconnects clients that are in the daemon's way. A backup can lock a replica
@@ -101,7 +101,7 @@ const lockReportSeconds = 10
 
 // globalLockHolder returns the client that has locked all tables, if writes of other clients have
 // waited for that many seconds. This causes no takeover: the client can be a running backup.
-func globalLockHolder(ctx context.Context, c *session, seconds int) (*database.Lock, error) {
+func globalLockHolder(ctx context.Context, c *session, seconds int) (*dbreport.Lock, error) {
 	locks := c.either(`SELECT thread_id AS id FROM information_schema.metadata_lock_info WHERE lock_mode IN ('MDL_BACKUP_FTWRL1', 'MDL_BACKUP_FTWRL2', 'MDL_BACKUP_WAIT_COMMIT')`,
 		`SELECT t.processlist_id AS id FROM performance_schema.metadata_locks l JOIN performance_schema.threads t ON t.thread_id = l.owner_thread_id
  WHERE l.object_type IN ('GLOBAL', 'COMMIT') AND l.lock_type = 'SHARED' AND l.lock_status = 'GRANTED'`)
@@ -111,7 +111,7 @@ func globalLockHolder(ctx context.Context, c *session, seconds int) (*database.L
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
-	lock := &database.Lock{
+	lock := &dbreport.Lock{
 		Connection: rows[0][0],
 		User:       rows[0][1],
 		Client:     rows[0][2],

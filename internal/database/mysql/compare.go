@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // This file finds the settings that should be equal on all hosts.
@@ -24,7 +24,7 @@ var mayDiffer = regexp.MustCompile(strings.Join([]string{
 // comparableSettings returns the settings that the option files name, with the running server's
 // values, and its plugins. Only the server knows which names are settings, and how values are
 // spelled.
-func (ex *examiner) comparableSettings(ctx context.Context, c *session) (database.Settings, error) {
+func (ex *examiner) comparableSettings(ctx context.Context, c *session) (dbreport.Settings, error) {
 	named := map[string]bool{}
 	for _, x := range ex.install.readOptions().settings {
 		name := synonyms.Replace(x.Name)
@@ -40,21 +40,21 @@ func (ex *examiner) comparableSettings(ctx context.Context, c *session) (databas
 		`SELECT variable_name, variable_value, max_value <> '0' OR variable_value IN ('ON', 'OFF'), variable_name IN (SELECT variable_name FROM performance_schema.persisted_variables)
 		 FROM performance_schema.global_variables JOIN performance_schema.variables_info USING (variable_name)`))
 	if err != nil {
-		return database.Settings{}, err
+		return dbreport.Settings{}, err
 	}
 	_, plugins, err := c.query(ctx,
 		"SELECT plugin_name, plugin_status FROM information_schema.plugins WHERE plugin_library IS NOT NULL")
-	all := map[string]database.Choice{}
+	all := map[string]dbreport.Choice{}
 	for _, row := range rows {
 		name := strings.ToLower(row[0])
 		if same := synonyms.Replace(name); (named[same] || row[3] == "1") && !mayDiffer(same) {
-			all[name] = database.Choice{Setting: database.Setting{Value: row[1]}, Typed: row[2] == "1"}
+			all[name] = dbreport.Choice{Setting: dbreport.Setting{Value: row[1]}, Typed: row[2] == "1"}
 		}
 	}
 	for _, row := range plugins {
 		if name := strings.ToLower(row[0]); !mayDiffer(name) {
-			all["the plugin "+name] = database.Choice{Setting: database.Setting{Value: row[1]}, Typed: true}
+			all["the plugin "+name] = dbreport.Choice{Setting: dbreport.Setting{Value: row[1]}, Typed: true}
 		}
 	}
-	return database.NewSettings(ex.opts.Keys()[0], all), err
+	return dbreport.NewSettings(ex.opts.Keys()[0], all), err
 }

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/dbreport"
 )
 
 // donor sends MariaDB's data to other data hosts, because mariadb-backup can read only the files of
@@ -71,7 +71,7 @@ func (d *donor) listen() {
 	d.primaryProblems.Report(err != nil, choreProblem(d.opts.Alias, "offer copies of the data", err))
 	if err != nil {
 		d.opts.Log.Warn("database: other hosts cannot copy the data of this one",
-			"error", err, "problem", database.Undone.Code)
+			"error", err, "problem", dbreport.Undone.Code)
 		return
 	}
 	d.mu.Lock()

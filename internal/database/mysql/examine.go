@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/dbreport"
 )
 
 // examiner inspects a running server for operators: before --adopt, and for the list of problems.
@@ -95,7 +95,7 @@ func listensEverywhere(address string) bool {
 }
 
 // examine inspects the settings and the disks of the running server.
-func (ex *examiner) examine(ctx context.Context) (x database.Examination, err error) {
+func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err error) {
 	c, err := ex.connector.connect(ctx)
 	if err != nil {
 		return x, err
@@ -111,7 +111,7 @@ func (ex *examiner) examine(ctx context.Context) (x database.Examination, err er
 		return x, err
 	}
 	version, _, _ := strings.Cut(row[0], "-")
-	x = database.Examination{
+	x = dbreport.Examination{
 		Version:    version,
 		Primary:    writable,
 		Repairable: true,
@@ -192,7 +192,7 @@ func (ex *examiner) errantTransactions(ctx context.Context, c *session) string {
 // its filters in its status instead.
 func (ex *examiner) unsafeSettings(
 	ctx context.Context, c *session, vars variables, writable bool,
-) (all []database.Setting, err error) {
+) (all []dbreport.Setting, err error) {
 	for _, r := range vars.violated(byOperator) {
 		all = append(all, ex.install.setting(string(r.name), vars.values[r.name]))
 	}
@@ -207,7 +207,7 @@ func (ex *examiner) unsafeSettings(
 // foreignReplicas returns a setting for each replica that acknowledges commits and is no data host.
 // The server waits for any replica, so a foreign replica can be the only one that has a
 // transaction.
-func (ex *examiner) foreignReplicas(ctx context.Context, c *session) (all []database.Setting, err error) {
+func (ex *examiner) foreignReplicas(ctx context.Context, c *session) (all []dbreport.Setting, err error) {
 	ours, err := ex.accounts.connectedReplicas(ctx, c)
 	if err != nil {
 		return nil, err
@@ -221,7 +221,7 @@ func (ex *examiner) foreignReplicas(ctx context.Context, c *session) (all []data
 	for _, row := range others {
 		host, _, _ := strings.Cut(row[0], ":")
 		name := "rpl_semi_sync_" + choose(c.maria, "slave", "replica") + "_enabled"
-		all = append(all, database.Setting{Name: name, Value: "1", File: "on " + host})
+		all = append(all, dbreport.Setting{Name: name, Value: "1", File: "on " + host})
 	}
 	return all, err
 }

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/dbreport"
 )
 
 // filters finds replication filters, because of which a confirmed transaction can be missing after
@@ -27,14 +27,14 @@ type filters struct {
 
 // all returns the settings that keep transactions from replicas. No commit waits for such a
 // transaction, so it is confirmed at once.
-func (f *filters) all(ctx context.Context, c *session) ([]database.Setting, error) {
+func (f *filters) all(ctx context.Context, c *session) ([]dbreport.Setting, error) {
 	onReplica, err := f.replicaFilters(ctx, c)
 	onLog, err2 := f.logFilters(ctx, c)
 	return append(onReplica, onLog...), errors.Join(err, err2)
 }
 
 // replicaFilters returns the settings with which this server skips rows as a replica.
-func (f *filters) replicaFilters(ctx context.Context, c *session) (all []database.Setting, err error) {
+func (f *filters) replicaFilters(ctx context.Context, c *session) (all []dbreport.Setting, err error) {
 	replica := c.either("slave", "replica")
 	statements := []template{"SHOW GLOBAL VARIABLES WHERE variable_name LIKE 'replicate%' " +
 		"OR variable_name IN ('" + replica + "_skip_errors', '" + replica + "_exec_mode')"}
@@ -64,7 +64,7 @@ func (f *filters) replicaFilters(ctx context.Context, c *session) (all []databas
 }
 
 // logFilters returns the settings that keep rows out of this server's binary log.
-func (f *filters) logFilters(ctx context.Context, c *session) (all []database.Setting, err error) {
+func (f *filters) logFilters(ctx context.Context, c *session) (all []dbreport.Setting, err error) {
 	columns, row, err := c.logStatus(ctx)
 	for i, name := range columns {
 		name = strings.ToLower(name)
@@ -107,7 +107,7 @@ func (f *filters) removeMarker() {
 	if err := f.dir.Remove(f.markerFile()); err != nil {
 		f.primaryProblems.Raise(choreProblem(f.opts.Alias, removeMarkerTask, err))
 		f.opts.Log.Warn("database: cannot note that the data are complete",
-			"alias", f.opts.Alias, "error", err, "problem", database.Undone.Code)
+			"alias", f.opts.Alias, "error", err, "problem", dbreport.Undone.Code)
 	}
 }
 

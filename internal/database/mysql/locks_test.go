@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -28,7 +28,7 @@ func TestLocked(t *testing.T) {
 		_, err := s.SQL(t.Context(), "INSERT INTO test.numbers VALUES (1)")
 		writing <- err
 	}()
-	var lock *database.Lock
+	var lock *dbreport.Lock
 	if err := needs.Poll(func() error {
 		if lock, err = globalLockHolder(t.Context(), c, 0); err == nil && lock == nil {
 			err = errors.New("nobody has locked it")

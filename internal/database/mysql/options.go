@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/lib/textfile"
 )
 
@@ -18,7 +18,7 @@ import (
 // options is the content of the option files, in the order in which the server reads them.
 type options struct {
 	files, dirs []string
-	settings    []database.Setting
+	settings    []dbreport.Setting
 }
 
 // Limits of what is read. Files can include each other.
@@ -89,7 +89,7 @@ func (o *options) addSetting(line, file string) {
 	value = choose(has, strings.Trim(strings.TrimSpace(value), `"'`), "ON")
 	name = strings.ToLower(strings.ReplaceAll(strings.TrimSpace(name), "-", "_"))
 	name = strings.TrimPrefix(name, "loose_")
-	o.settings = append(o.settings, database.Setting{Name: name, Value: value, File: file})
+	o.settings = append(o.settings, dbreport.Setting{Name: name, Value: value, File: file})
 }
 
 // readDir reads the option files of an included directory.
@@ -112,18 +112,18 @@ func (o *options) readDir(inst installation, dir string) {
 
 // last returns the effective line of a setting, ignoring the file without. If there is no such
 // line, File is "".
-func (o options) last(name, without string) database.Setting {
+func (o options) last(name, without string) dbreport.Setting {
 	for _, x := range slices.Backward(o.settings) {
 		if synonyms.Replace(x.Name) == synonyms.Replace(name) && x.File != without {
 			return x
 		}
 	}
-	return database.Setting{}
+	return dbreport.Setting{}
 }
 
 // setting returns a setting of the running server, with the option file that sets it.
-func (inst installation) setting(name, value string) database.Setting {
-	return database.Setting{Name: name, Value: value, File: inst.readOptions().last(name, "").File}
+func (inst installation) setting(name, value string) dbreport.Setting {
+	return dbreport.Setting{Name: name, Value: value, File: inst.readOptions().last(name, "").File}
 }
 
 // wantsScheduler reports whether the server would start its event scheduler without the daemon's

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -70,7 +70,7 @@ func TestMissingDisk(t *testing.T) {
 			run := two.Driver.State().Process.LastTaskID
 			two.Driver.Rebuild()
 			if err := needs.Poll(func() error {
-				if st := two.Driver.State(); st.Process.LastTaskID == run || st.Task.Kind != database.NoTask || !strings.Contains(st.Recovery.CopyError, "mistake") {
+				if st := two.Driver.State(); st.Process.LastTaskID == run || st.Task.Kind != rules.NoTask || !strings.Contains(st.Recovery.CopyError, "mistake") {
 					return fmt.Errorf("%v: %s", st, st.Recovery.CopyError)
 				}
 				return nil

@@ -6,42 +6,42 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 const hasSetting = "the database of {alias} on {host} has {setting}"
 
 var (
-	unsafeSetting = database.Define[wrongValue](problem.Row{
+	unsafeSetting = dbreport.Define[wrongValue](problem.Row{
 		Code: "mysql-unsafe", Severity: problem.Warning, Spread: problem.Shared, Title: hasSetting, Reason: "{reason}",
 		Remedy: "Set it to {value} there, also in the option file.",
 	})
-	logFilter = database.Define[wrongValue](problem.Row{
+	logFilter = dbreport.Define[wrongValue](problem.Row{
 		Code: "mysql-log-filter", Severity: problem.Warning, Title: hasSetting, Reason: "no other host gets these rows",
 		Remedy: "Save the tables with mysqldump, remove the setting on all hosts, restart the servers, and load the tables again.",
 	})
-	replicaFilter = database.Define[wrongValue](problem.Row{
+	replicaFilter = dbreport.Define[wrongValue](problem.Row{
 		Code: "mysql-replica-filter", Severity: problem.Warning, Title: hasSetting, Reason: "as a replica, it would lack confirmed rows",
 		Remedy: "Remove the setting there, and restart the server. If it has been a replica with it, run there: mrkmctl rebuild {alias}",
 	})
-	foreignReplica = database.Define[wrongValue](problem.Row{
+	foreignReplica = dbreport.Define[wrongValue](problem.Row{
 		Code: "mysql-foreign-replica", Severity: problem.Warning,
 		Title: "a replica of {alias} that is no data host has {setting}", Reason: "it confirms commits, and cannot take over",
 		Remedy: "Set it to 0 on that replica, also in its option file, and restart its replication.",
 	})
-	overridden = database.Define[wrongValue](problem.Row{
+	overridden = dbreport.Define[wrongValue](problem.Row{
 		Code: "mysql-overridden", Severity: problem.Info, Spread: problem.Shared,
 		Title: "the database of {alias} on {host} ignores {setting}", Reason: "zz-murakumo.cnf overrides it",
 		Remedy: "Remove it from your file: docs/mysql.md has the reason. If it is event_scheduler, turn that on with SET GLOBAL on the primary.",
 	})
-	tablesLocked = database.Define[lockHolder](problem.Row{
+	tablesLocked = dbreport.Define[lockHolder](problem.Row{
 		Code: "mysql-locked", Severity: problem.Critical,
 		Title:  "no client can write to the database of {alias} on {host}",
 		Reason: "connection {connection} of the user {user} on {client} has locked all tables, for {seconds} s at least",
 		Remedy: "It may be a backup that still runs. If it was forgotten, run there as an administrator: KILL {connection}",
 	})
 	// The daemon cannot see this fault end: an operator may want an event to stay disabled.
-	eventsStopped = database.Define[database.Chore](problem.Row{
+	eventsStopped = dbreport.Define[dbreport.Chore](problem.Row{
 		Code: "mysql-events", Severity: problem.Warning, Lasts: time.Hour,
 		Title: "scheduled events of {alias} were not enabled when {host} took over", Reason: "{error}",
 		Remedy: "Enable them there with ALTER EVENT, and run SET GLOBAL event_scheduler = ON. This problem is shown for an hour.",
@@ -58,8 +58,8 @@ type (
 )
 
 // Review returns the problems of MariaDB and MySQL in the examination of one host.
-func Review(alias string, h database.Host) []problem.Problem {
-	var all database.List
+func Review(alias string, h dbreport.Host) []problem.Problem {
+	var all dbreport.List
 	if l := h.Examined.Locked; l != nil {
 		all.Add(true, tablesLocked.With(lockHolder{
 			Alias:      alias,
@@ -97,5 +97,5 @@ const removeMarkerTask = "remove murakumo.lacks from the data"
 
 // choreProblem returns the problem that a task of the daemon fails.
 func choreProblem(alias, task string, err error) problem.Problem {
-	return database.Undone.With(database.Chore{Alias: alias, Task: task, Error: err})
+	return dbreport.Undone.With(dbreport.Chore{Alias: alias, Task: task, Error: err})
 }

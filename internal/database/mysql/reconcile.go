@@ -7,6 +7,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/dbreport"
 )
 
 // reconciler keeps up to date what the daemon owns: accounts, tables, metadata files and the option
@@ -58,7 +59,7 @@ func (rc *reconciler) report(err error) {
 	if lasting && err.Error() != rc.lastWarning {
 		rc.lastWarning = err.Error()
 		rc.opts.Log.Warn("database: cannot look after accounts and events",
-			"alias", rc.opts.Alias, "error", err, "problem", database.Undone.Code)
+			"alias", rc.opts.Alias, "error", err, "problem", dbreport.Undone.Code)
 	} else if err != nil {
 		rc.opts.Log.Debug("database: cannot look after accounts and events", "alias", rc.opts.Alias, "error", err)
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // scheduler lets scheduled events run on the primary only. On a replica they would write errant
@@ -113,7 +113,7 @@ func (sc *scheduler) enableEvents(ctx context.Context, c *session) (run bool, er
 // reportStart raises the problem that events were not enabled in a promotion, or clears it if err
 // is nil.
 func (sc *scheduler) reportStart(err error) {
-	sc.primaryProblems.Report(err != nil, eventsStopped.With(database.Chore{Alias: sc.opts.Alias, Error: err}))
+	sc.primaryProblems.Report(err != nil, eventsStopped.With(dbreport.Chore{Alias: sc.opts.Alias, Error: err}))
 	if err != nil {
 		sc.opts.Log.Warn("database: scheduled events do not run: enable them, and the event_scheduler",
 			"alias", sc.opts.Alias, "error", err, "problem", eventsStopped.Code)

@@ -8,6 +8,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/service"
 )
 
@@ -108,7 +109,7 @@ func (s *Server) ProbeDisk(ctx context.Context) error { return s.diskProbe.probe
 func (s *Server) Ready(ctx context.Context) error { return s.examiner.ready(ctx) }
 
 // Examine inspects the settings and the disks of the running server.
-func (s *Server) Examine(ctx context.Context) (database.Examination, error) {
+func (s *Server) Examine(ctx context.Context) (dbreport.Examination, error) {
 	return s.examiner.examine(ctx)
 }
 

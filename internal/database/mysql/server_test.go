@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/database/servertest"
 	"murakumo/internal/database/service"
 	"murakumo/internal/testkit/needs"
@@ -364,7 +364,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	t.Log("a planned switchover")
 	earlier := c.Hosts[2].Server.(testServer)
 	before, _ := earlier.process.find()
-	c.Hosts[2].Driver.Leave(database.Leave{Planned: true})
+	c.Hosts[2].Driver.Leave(rules.Leave{Planned: true})
 	if err := <-c.Hosts[2].Ended; err != nil {
 		t.Error(err)
 	}

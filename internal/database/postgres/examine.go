@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/dbreport"
 )
 
 // examiner collects the examination of a running server.
@@ -41,7 +41,7 @@ const crowdedQuery = `WITH clients AS MATERIALIZED (SELECT coalesce(host(client_
  THEN concat((SELECT count(*) FROM clients), ' of ', current_setting('max_connections'), ' connections are in use, ', (SELECT text FROM most)) ELSE '' END`
 
 // examine inspects the settings and the disks of a running server.
-func (ex *examiner) examine(ctx context.Context) (x database.Examination, err error) {
+func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err error) {
 	c, err := ex.local.connect(ctx)
 	if err != nil {
 		return x, err
@@ -51,7 +51,7 @@ func (ex *examiner) examine(ctx context.Context) (x database.Examination, err er
 	if err != nil {
 		return x, err
 	}
-	x = database.Examination{
+	x = dbreport.Examination{
 		Version:    row[0],
 		Primary:    row[1] != "true",
 		Repairable: row[2] == "true",
@@ -108,7 +108,7 @@ func (ex *examiner) examine(ctx context.Context) (x database.Examination, err er
 }
 
 // slots returns the replication slots of a server. Copies are not idle, although nobody reads them.
-func (ex *examiner) slots(ctx context.Context, c *session) (all []database.Slot, err error) {
+func (ex *examiner) slots(ctx context.Context, c *session) (all []dbreport.Slot, err error) {
 	row, err := c.values(ctx, 1, `SELECT coalesce(json_agg(json_build_object('name', slot_name, 'logical', slot_type = 'logical',
 		'idle', NOT active AND (restart_lsn IS NOT NULL OR slot_type = 'logical' AND wal_status = 'lost' AND pg_is_in_recovery()), 'lost', wal_status IS NOT DISTINCT FROM 'lost', 'synced', pg_is_in_recovery() AND coalesce(to_jsonb(s) ->> 'synced' = 'true', false),
 		'kept', greatest(0, coalesce(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn, 0))::bigint) ORDER BY slot_name), '[]')::text

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -52,7 +53,7 @@ func TestImageIsLeftAlone(t *testing.T) {
 	expect := func() {
 		t.Helper()
 		if err := needs.Poll(func() error {
-			if s := second.Driver.State(); s.Phase != database.Out || !s.Server.Up {
+			if s := second.Driver.State(); s.Phase != rules.Out || !s.Server.Up {
 				return errors.New(s.String() + ": " + s.Wait.Why)
 			}
 			return nil

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -40,7 +40,7 @@ func TestArbiterBeginsAnew(t *testing.T) {
 	c.Forget(0)
 
 	two.Start()
-	c.Forge(func(n *database.Topology) { *n = database.Topology{} })
+	c.Forge(func(n *rules.Topology) { *n = rules.Topology{} })
 	if err := c.Try(1); err == nil || !strings.Contains(err.Error(), "waits for "+one.Addr.String()) {
 		t.Fatalf("the takeover does not wait for the host with the rows: %v", err)
 	}

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // This file finds what the databases need of their host: locales, collations and the libraries of
@@ -67,7 +67,7 @@ const (
 var isPlain = regexp.MustCompile(`^[\w./@+=-]{1,100}$`).MatchString
 
 // addTo adds what the databases need, as far as it is known.
-func (ns *needsSurvey) addTo(ctx context.Context, c *session, x *database.Examination) error {
+func (ns *needsSurvey) addTo(ctx context.Context, c *session, x *dbreport.Examination) error {
 	type entry struct {
 		Name    string
 		Locales []string

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // This file has the settings that the daemon overrides for a while, and takes back.
@@ -69,7 +69,7 @@ func (a autoSettings) takeBack(name string) (changes []string) {
 
 // overrides returns the operator's values that are hidden by an override, or by a line that may be
 // an override of an earlier release.
-func (f configFiles) overrides() (all []database.Override) {
+func (f configFiles) overrides() (all []dbreport.Override) {
 	for _, name := range overridable {
 		_, isOwn := f.auto.own(name)
 		hidden, isSet := f.below[name]
@@ -77,13 +77,13 @@ func (f configFiles) overrides() (all []database.Override) {
 			hidden, isSet = f.chosen()[name]
 		}
 		if isOwn && !isSet && slices.Contains(limits, name) {
-			hidden = database.Choice{Setting: database.Setting{Name: name, Value: f.defaults[name]}, Typed: true}
+			hidden = dbreport.Choice{Setting: dbreport.Setting{Name: name, Value: f.defaults[name]}, Typed: true}
 			isSet = true
 		}
-		used := database.Choice{Setting: database.Setting{Value: f.auto[name]}, Typed: true}
+		used := dbreport.Choice{Setting: dbreport.Setting{Value: f.auto[name]}, Typed: true}
 		mayShow := isSet && hidden.IsHarmless() && used.IsHarmless()
 		if mayShow && hidden.Value != used.Value && name != retryDelay {
-			all = append(all, database.Override{Name: name, Value: used.Value, Hides: hidden.String(), Own: isOwn})
+			all = append(all, dbreport.Override{Name: name, Value: used.Value, Hides: hidden.String(), Own: isOwn})
 		}
 	}
 	return all

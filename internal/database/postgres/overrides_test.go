@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // must runs statements that have to succeed, and returns the first row of the last one.
@@ -24,7 +25,7 @@ func (s testServer) must(t *testing.T, statements ...string) (first string) {
 	return first
 }
 
-func (s testServer) examined(t *testing.T) database.Examination {
+func (s testServer) examined(t *testing.T) dbreport.Examination {
 	t.Helper()
 	x, err := s.Examine(t.Context())
 	if err != nil {
@@ -152,7 +153,7 @@ func TestOverrides(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if has := s.reviewed(t, standbyDelay); has != "0" || !slices.ContainsFunc(s.examined(t).Overrides, func(o database.Override) bool { return o.Own && o.Name == standbyDelay }) {
+	if has := s.reviewed(t, standbyDelay); has != "0" || !slices.ContainsFunc(s.examined(t).Overrides, func(o dbreport.Override) bool { return o.Own && o.Name == standbyDelay }) {
 		t.Errorf("a halted server has the delay %s, and names %v", has, s.examined(t).Overrides)
 	}
 	if err := s.Follow(t.Context(), own, database.Source{Host: s.Self, PositionReport: database.PositionReport{History: own.History, ConnInfo: "port=1"}}); err != nil {

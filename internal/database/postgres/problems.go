@@ -6,48 +6,48 @@ import (
 	"strings"
 
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // Settings and the archive.
 var (
-	unsafeSetting = database.Define[wrongValue](problem.Row{
+	unsafeSetting = dbreport.Define[wrongValue](problem.Row{
 		Code: "postgres-unsafe", Severity: problem.Warning, Spread: problem.Shared,
 		Title: "the database of {alias} on {host} has {setting}", Reason: "{reason}",
 		Remedy: "Set it to {value} there, and {action} PostgreSQL.",
 	})
-	lowering = database.Define[problem.AliasDetail](problem.Row{
+	lowering = dbreport.Define[problem.AliasDetail](problem.Row{
 		Code: "postgres-lowering", Severity: problem.Info,
 		Title: "the primary of {alias} on {host} has higher limits than its files", Reason: "they have {detail}, which a move does not bring into effect",
 		Remedy: "Run mrkmctl drain {alias} on each replica, and systemctl stop postgresql on {host}: its daemon starts the server with the lower limits. " +
 			"When it is the primary again, without a restart due, run mrkmctl undrain {alias} on the replicas, and mrkmctl restart {alias}.",
 	})
-	overridden = database.Define[wrongValue](problem.Row{
+	overridden = dbreport.Define[wrongValue](problem.Row{
 		Code: "postgres-overridden", Severity: problem.Info, Spread: problem.Shared,
 		Title: "the database of {alias} on {host} ignores {setting}", Reason: "the daemon has set {value}, because {reason}",
 		Remedy: "The daemon takes that back when the reason has gone.",
 	})
-	hidden = database.Define[hiddenValue](problem.Row{
+	hidden = dbreport.Define[hiddenValue](problem.Row{
 		Code: "postgres-hidden", Severity: problem.Info, Spread: problem.Shared,
 		Title: "the database of {alias} on {host} ignores {setting}", Reason: "postgresql.auto.conf has {value}, from ALTER SYSTEM or from an earlier release of murakumo",
 		Remedy: "Run there: ALTER SYSTEM RESET {name}, and reload PostgreSQL. If {value} is right, remove the ignored line instead.",
 	})
-	noRewind = database.Define[problem.OfAlias](problem.Row{
+	noRewind = dbreport.Define[problem.OfAlias](problem.Row{
 		Code: "postgres-no-rewind", Severity: problem.Info, Spread: problem.Shared,
 		Title: "the database of {alias} on {host} has neither data checksums nor wal_log_hints", Reason: "pg_rewind cannot work, so an old primary needs a full copy",
 		Remedy: "Set wal_log_hints = on there, and restart PostgreSQL.",
 	})
-	accessDiffers = database.Define[problem.AliasDetail](problem.Row{
+	accessDiffers = dbreport.Define[problem.AliasDetail](problem.Row{
 		Code: "postgres-access", Severity: problem.Warning,
 		Title: "pg_hba.conf of {alias} on {host} lacks a line that the primary has", Reason: "{detail}",
 		Remedy: "Use the same pg_hba.conf on all hosts, and reload PostgreSQL. Otherwise these clients are refused after a takeover.",
 	})
-	archiveFails = database.Define[problem.AliasDetail](problem.Row{
+	archiveFails = dbreport.Define[problem.AliasDetail](problem.Row{
 		Code: "postgres-archive", Severity: problem.Warning,
 		Title: "archive_command of {alias} on {host} fails", Reason: "{detail} is not archived, and WAL fills the disk",
 		Remedy: "Look into the log of the server. If the archive has that file from another database, move it away. If another host takes over first, make a new base backup.",
 	})
-	archiveGap = database.Define[problem.AliasDetail](problem.Row{
+	archiveGap = dbreport.Define[problem.AliasDetail](problem.Row{
 		Code: "postgres-archive-gap", Severity: problem.Info,
 		Title: "the archive of {alias} may lack a WAL file that {host} has", Reason: "{detail}",
 		Remedy: "Make a new base backup: a restore from an earlier one ends before this file. Or let {host} archive it as the primary: mrkmctl move {alias} {host}",
@@ -58,27 +58,27 @@ const dropSlot = "run on {host}: SELECT pg_drop_replication_slot('{slot}')"
 
 // Replication slots.
 var (
-	slotIdle = database.Define[ofSlot](problem.Row{
+	slotIdle = dbreport.Define[ofSlot](problem.Row{
 		Code: "postgres-slot-idle", Severity: problem.Warning,
 		Title: "nobody reads the replication slot {slot} of {alias} on {host}", Reason: "it keeps {kept} of WAL, and fills the disk",
 		Remedy: "If nobody needs it, " + dropSlot,
 	})
-	slotSynced = database.Define[ofSlot](problem.Row{
+	slotSynced = dbreport.Define[ofSlot](problem.Row{
 		Code: "postgres-slot-synced", Severity: problem.Warning,
 		Title: "nobody reads the replication slot {slot} of {alias} on {host}", Reason: "PostgreSQL has copied it from an earlier primary, and it keeps {kept} of WAL",
 		Remedy: "A replica refuses to delete it. Before it fills the disk, run there: mrkmctl rebuild {alias}",
 	})
-	slotMissing = database.Define[ofSlot](problem.Row{
+	slotMissing = dbreport.Define[ofSlot](problem.Row{
 		Code: "postgres-slot-missing", Severity: problem.Warning,
 		Title:  "the primary of {alias} lacks the replication slot {slot}, which {host} has",
 		Remedy: "Its subscriber has stopped, and goes on after mrkmctl move {alias} {host}. If nobody needs it, " + dropSlot,
 	})
-	slotLost = database.Define[ofSlot](problem.Row{
+	slotLost = dbreport.Define[ofSlot](problem.Row{
 		Code: "postgres-slot-lost", Severity: problem.Warning,
 		Title:  "the primary of {alias} lacks the replication slot {slot}, and its copy on {host} is lost",
 		Remedy: "Let its subscriber copy its tables again, as under \"Subscribers\" in docs/restore.md. Then " + dropSlot,
 	})
-	slotUncopied = database.Define[ofSlot](problem.Row{
+	slotUncopied = dbreport.Define[ofSlot](problem.Row{
 		Code: "postgres-slot-uncopied", Severity: problem.Info, Spread: problem.Shared,
 		Title: "{alias} on {host} lacks the logical replication slot {slot}", Reason: "its subscriber would stop after a takeover",
 		Remedy: "A replica copies the slot when it restarts, with wal_level = logical and room in max_replication_slots. " +
@@ -93,7 +93,7 @@ type (
 	ofSlot      struct{ Alias, Slot, Kept string }
 )
 
-func slotOf(alias string, s database.Slot) ofSlot {
+func slotOf(alias string, s dbreport.Slot) ofSlot {
 	return ofSlot{Alias: alias, Slot: s.Name, Kept: fmt.Sprintf("%d MB", s.Kept>>20)}
 }
 
@@ -101,19 +101,19 @@ func slotOf(alias string, s database.Slot) ofSlot {
 const idleWAL = 1 << 30
 
 // Review returns the problems of PostgreSQL in the examination of one host.
-func Review(alias string, h database.Host) []problem.Problem {
+func Review(alias string, h dbreport.Host) []problem.Problem {
 	x := h.Examined
 	if x.Version == "" {
 		return nil
 	}
-	var all database.List
+	var all dbreport.List
 	wrong := slices.Clone(x.Unsafe)
 	if !x.Durable {
-		wrong = append(wrong, database.Unsafe{Name: "fsync", Text: "fsync = off"})
+		wrong = append(wrong, dbreport.Unsafe{Name: "fsync", Text: "fsync = off"})
 	}
 	if x.Delay > 0 && !h.Summary.IsUnready() {
 		wrong = append(wrong,
-			database.Unsafe{Name: "recovery_min_apply_delay", Text: fmt.Sprint("recovery_min_apply_delay = ", x.Delay)})
+			dbreport.Unsafe{Name: "recovery_min_apply_delay", Text: fmt.Sprint("recovery_min_apply_delay = ", x.Delay)})
 	}
 	for _, u := range wrong {
 		for _, r := range requirements {
@@ -160,8 +160,8 @@ func reasonOf(name string) string {
 }
 
 // Compare returns where the replicas differ from the primary.
-func Compare(alias string, hosts database.Hosts) []problem.Problem {
-	var all database.List
+func Compare(alias string, hosts dbreport.Hosts) []problem.Problem {
+	var all dbreport.List
 	primary, replicas := hosts.Examined()
 	for _, h := range replicas {
 		x := h.Examined
@@ -172,7 +172,7 @@ func Compare(alias string, hosts database.Hosts) []problem.Problem {
 		}
 		for _, s := range x.Slots {
 			row := slotMissing
-			hasSameName := func(o database.Slot) bool { return o.Name == s.Name }
+			hasSameName := func(o dbreport.Slot) bool { return o.Name == s.Name }
 			if primary.Version == "" || slices.ContainsFunc(primary.Slots, hasSameName) {
 				row = slotIdle
 			} else if s.Lost {
@@ -181,7 +181,7 @@ func Compare(alias string, hosts database.Hosts) []problem.Problem {
 			all.Add(s.Idle && isCopy(s), row.With(slotOf(alias, s)).At(h.Address))
 		}
 		for _, s := range primary.Slots {
-			copied := slices.ContainsFunc(x.Slots, func(o database.Slot) bool { return isCopy(o) && o.Name == s.Name })
+			copied := slices.ContainsFunc(x.Slots, func(o dbreport.Slot) bool { return isCopy(o) && o.Name == s.Name })
 			all.Add(s.Logical && !copied, slotUncopied.With(slotOf(alias, s)).At(h.Address))
 		}
 	}
@@ -189,4 +189,4 @@ func Compare(alias string, hosts database.Hosts) []problem.Problem {
 }
 
 // isCopy reports whether the slot of a replica would serve a subscriber after a takeover.
-func isCopy(s database.Slot) bool { return s.Logical && !s.Synced }
+func isCopy(s dbreport.Slot) bool { return s.Logical && !s.Synced }

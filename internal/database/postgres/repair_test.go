@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/database/servertest"
 )
 
@@ -222,9 +223,9 @@ func TestShortPromotion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Forge(func(n *database.Topology) { // as its daemon would
+	c.Forge(func(n *rules.Topology) { // as its daemon would
 		n.Timeline = r.Timeline + 5
-		n.Lineage.Promotions = append(slices.Clip(n.Lineage.Promotions), database.Promotion{Timeline: n.Timeline, From: r.Position})
+		n.Lineage.Promotions = append(slices.Clip(n.Lineage.Promotions), rules.Promotion{Timeline: n.Timeline, From: r.Position})
 	})
 	server.signalAll(t, "checkpointer", syscall.SIGSTOP)
 	if err := server.Promote(t.Context(), r.Timeline+5, both); err != nil {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // This file has the settings on which the promise about data rests. --adopt, each poll, the
@@ -164,7 +164,7 @@ func (has readings) mistakes(guards ...guard) string {
 
 // wrongSettings asks a server for the requirements with a guard that it does not meet. Each comes
 // with its value there and its file.
-func (c *session) wrongSettings(ctx context.Context, g guard) (wrong []requirement, found []database.Setting, err error) {
+func (c *session) wrongSettings(ctx context.Context, g guard) (wrong []requirement, found []dbreport.Setting, err error) {
 	row, err := c.values(ctx, len(requirements), "SELECT "+requiredColumns())
 	if err != nil {
 		return nil, nil, err
@@ -176,7 +176,7 @@ func (c *session) wrongSettings(ctx context.Context, g guard) (wrong []requireme
 		if err != nil {
 			return nil, nil, err
 		}
-		found = append(found, database.Setting{Name: r.name, Value: has[r.name], File: file[0]})
+		found = append(found, dbreport.Setting{Name: r.name, Value: has[r.name], File: file[0]})
 	}
 	return wrong, found, nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // roleManager creates and maintains the daemons' roles on a primary.
@@ -152,10 +153,10 @@ func isStoredAs(password, stored string) bool {
 
 // report records whether the roles could be created, as a problem and in the log.
 func (ro *roleManager) report(err error) {
-	chore := database.Chore{Alias: ro.opts.Alias, Task: "make the roles for the replicas", Error: err}
-	ro.problems.Report(err != nil, database.Undone.With(chore))
+	chore := dbreport.Chore{Alias: ro.opts.Alias, Task: "make the roles for the replicas", Error: err}
+	ro.problems.Report(err != nil, dbreport.Undone.With(chore))
 	if err != nil {
 		ro.opts.Log.Warn("database: could not make the roles of the daemons",
-			"alias", ro.opts.Alias, "error", err, "problem", database.Undone.Code)
+			"alias", ro.opts.Alias, "error", err, "problem", dbreport.Undone.Code)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/service"
 )
 
@@ -150,7 +151,7 @@ func (s *Server) Lowered(ctx context.Context) []string {
 }
 
 // Examine inspects the settings and the disks of a running server.
-func (s *Server) Examine(ctx context.Context) (database.Examination, error) {
+func (s *Server) Examine(ctx context.Context) (dbreport.Examination, error) {
 	return s.examiner.examine(ctx)
 }
 

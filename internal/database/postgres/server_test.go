@@ -21,6 +21,7 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/database/servertest"
 	"murakumo/internal/testkit/needs"
 )
@@ -366,7 +367,7 @@ func TestServers(t *testing.T) {
 	}
 
 	t.Log("a planned switchover")
-	c.Hosts[2].Driver.Leave(database.Leave{Planned: true})
+	c.Hosts[2].Driver.Leave(rules.Leave{Planned: true})
 	if err := <-c.Hosts[2].Ended; err != nil {
 		t.Error(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // This file asks PostgreSQL for the content of its configuration files.
@@ -28,7 +28,7 @@ var filesQuery = `SELECT coalesce(json_agg(json_build_object('name', lower(f.nam
 type configFiles struct {
 	// below has the settings of postgresql.conf and its includes. above has the settings of ALTER
 	// SYSTEM, which win.
-	below, above map[string]database.Choice
+	below, above map[string]dbreport.Choice
 	auto         autoSettings
 	defaults     map[string]string // of the limits
 }
@@ -37,8 +37,8 @@ var errUnparsed = errors.New("PostgreSQL cannot read all of its configuration")
 
 func (se *settingsEditor) readFiles(ctx context.Context, c *session) (configFiles, error) {
 	f := configFiles{
-		below: map[string]database.Choice{},
-		above: map[string]database.Choice{},
+		below: map[string]dbreport.Choice{},
+		above: map[string]dbreport.Choice{},
 		auto:  se.readAutoConf(),
 	}
 	row, err := c.values(ctx, 3, filesQuery)
@@ -47,7 +47,7 @@ func (se *settingsEditor) readFiles(ctx context.Context, c *session) (configFile
 	} else if row[1] == "true" {
 		return configFiles{}, errUnparsed
 	}
-	var lines []database.Choice
+	var lines []dbreport.Choice
 	err = errors.Join(json.Unmarshal([]byte(row[0]), &lines), json.Unmarshal([]byte(row[2]), &f.defaults))
 	for _, line := range lines {
 		if filepath.Base(line.File) == autoConf {
@@ -60,7 +60,7 @@ func (se *settingsEditor) readFiles(ctx context.Context, c *session) (configFile
 }
 
 // chosen returns the settings as they would be without the daemon.
-func (f configFiles) chosen() map[string]database.Choice {
+func (f configFiles) chosen() map[string]dbreport.Choice {
 	all := maps.Clone(f.below)
 	for name, line := range f.above {
 		replaced, isOwn := f.auto.own(name)
@@ -95,8 +95,8 @@ var mayDiffer = regexp.MustCompile(strings.Join([]string{
 }, "|")).MatchString
 
 // compared returns the settings that should be the same on all hosts.
-func (f configFiles) compared(key string) database.Settings {
+func (f configFiles) compared(key string) dbreport.Settings {
 	all := f.chosen()
-	maps.DeleteFunc(all, func(name string, _ database.Choice) bool { return mayDiffer(name) })
-	return database.NewSettings(key, all)
+	maps.DeleteFunc(all, func(name string, _ dbreport.Choice) bool { return mayDiffer(name) })
+	return dbreport.NewSettings(key, all)
 }

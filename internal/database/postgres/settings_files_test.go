@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/testkit/logtest"
 )
 
@@ -50,18 +50,18 @@ func TestNeeds(t *testing.T) {
 	if err != nil && !strings.Contains(err.Error(), "ICU is not supported") {
 		t.Fatal(err)
 	}
-	sorts := func(x database.Examination) bool { return err != nil || x.Collations["de"] != "" }
-	var x database.Examination
+	sorts := func(x dbreport.Examination) bool { return err != nil || x.Collations["de"] != "" }
+	var x dbreport.Examination
 	for range 20 { // on a busy machine, one examination does not reach all databases
-		if x = s.examined(t); sorts(x) && x.Lacks([]database.Examination{{Has: map[string]bool{"the locale xx_XX.UTF-8": true}}}) != "" {
+		if x = s.examined(t); sorts(x) && x.Lacks([]dbreport.Examination{{Has: map[string]bool{"the locale xx_XX.UTF-8": true}}}) != "" {
 			break
 		}
 	}
-	others := database.Examination{Has: map[string]bool{}}
+	others := dbreport.Examination{Has: map[string]bool{}}
 	for need := range x.Has {
 		others.Has[need] = true
 	}
-	if got := x.Lacks([]database.Examination{others}); got != "the library gone, the locale xx_XX.UTF-8" || !x.Has["the library plpgsql"] || !x.Has["the locale C"] || !sorts(x) {
+	if got := x.Lacks([]dbreport.Examination{others}); got != "the library gone, the locale xx_XX.UTF-8" || !x.Has["the library plpgsql"] || !x.Has["the locale C"] || !sorts(x) {
 		t.Errorf("it lacks %q of %v, with the collations %v", got, x.Has, x.Collations)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/database/servertest"
 	"murakumo/internal/testkit/needs"
 )
@@ -178,7 +178,7 @@ func TestSyncedSlots(t *testing.T) {
 	c.Settled(1) // otherwise it can miss the end of the log, and a repair would replace the slot of the other host
 
 	t.Log("it becomes a replica again, and the server refuses to delete the slot")
-	two.Driver.Leave(database.Leave{Planned: true})
+	two.Driver.Leave(rules.Leave{Planned: true})
 	if err := <-two.Ended; err != nil {
 		t.Error(err)
 	}

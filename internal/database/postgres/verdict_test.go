@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/database/servertest"
 	"murakumo/internal/testkit/needs"
 )
@@ -16,7 +17,7 @@ func TestOnlyProofCounts(t *testing.T) {
 	const all = "SELECT string_agg(n::text, ',' ORDER BY n) FROM test.numbers"
 	c := newCluster(t, 3, 1)
 	one, two, three := c.Hosts[0], c.Hosts[1], c.Hosts[2]
-	becomes := func(h *servertest.Host, what string, is func(database.State) bool) {
+	becomes := func(h *servertest.Host, what string, is func(rules.State) bool) {
 		t.Helper()
 		if err := needs.Poll(func() error {
 			if s := h.Driver.State(); !is(s) {
@@ -41,7 +42,7 @@ func TestOnlyProofCounts(t *testing.T) {
 	three.Stop()
 	three.Must("SELECT pg_promote()::text")
 	rows := one.Confirmed(0, 3)
-	becomes(one, "without the third host", func(s database.State) bool {
+	becomes(one, "without the third host", func(s rules.State) bool {
 		return len(s.Lease.Topology.SyncGroups) == 1 && len(s.Lease.Topology.SyncGroups[0].Hosts) == 2
 	})
 	end(one)
@@ -49,7 +50,7 @@ func TestOnlyProofCounts(t *testing.T) {
 	three.Start()
 	c.Take(1)
 	c.Expect(1, rows, all)
-	becomes(three, "out", func(s database.State) bool { return s.Phase == database.Out && s.AwaitsAdoption() })
+	becomes(three, "out", func(s rules.State) bool { return s.Phase == rules.Out && s.AwaitsAdoption() })
 
 	t.Log("a wrong note lets a host take over that lacks confirmed rows")
 	rows = append(rows, two.Confirmed(10, 3)...)
@@ -57,15 +58,15 @@ func TestOnlyProofCounts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	becomes(two, "marked", func(s database.State) bool { return s.Data.Watermark.Confirmed.Compare(st.Position) >= 0 })
+	becomes(two, "marked", func(s rules.State) bool { return s.Data.Watermark.Confirmed.Compare(st.Position) >= 0 })
 	end(two)
 	c.Mend()
 	c.Cut(1)
-	c.Forge(func(n *database.Topology) { n.SyncGroups = []database.SyncGroup{{Hosts: []netip.Addr{one.Addr}}} })
+	c.Forge(func(n *rules.Topology) { n.SyncGroups = []database.SyncGroup{{Hosts: []netip.Addr{one.Addr}}} })
 	one.Start()
 	c.Take(0)
 	c.Mend()
 	two.Start()
-	becomes(two, "keeping its data", func(s database.State) bool { return s.Data.HasOrphanedCommits })
+	becomes(two, "keeping its data", func(s rules.State) bool { return s.Data.HasOrphanedCommits })
 	c.Expect(1, rows, all)
 }

@@ -4,15 +4,15 @@ import (
 	"slices"
 
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // Problems returns the problems that one host can detect alone: the general ones, and the ones of
 // its product.
-func Problems(alias string, h database.Host) []problem.Problem {
+func Problems(alias string, h dbreport.Host) []problem.Problem {
 	p := Of(h.Summary.Kind)
 	h.Overwrites = p.Overwrites
-	all := database.Problems(alias, h)
+	all := dbreport.Problems(alias, h)
 	if p.Review != nil {
 		all = append(all, p.Review(alias, h)...)
 	}
@@ -20,14 +20,14 @@ func Problems(alias string, h database.Host) []problem.Problem {
 }
 
 // Compare returns the problems that only a comparison of the hosts of a database shows.
-func Compare(alias string, hosts database.Hosts) []problem.Problem {
+func Compare(alias string, hosts dbreport.Hosts) []problem.Problem {
 	hosts = slices.Clone(hosts)
 	for i := range hosts {
 		hosts[i].Overwrites = Of(hosts[i].Summary.Kind).Overwrites
 	}
-	all := database.Compare(alias, hosts)
+	all := dbreport.Compare(alias, hosts)
 	for _, p := range All {
-		runsProduct := func(h database.Host) bool { return h.Summary.Kind == p.Key }
+		runsProduct := func(h dbreport.Host) bool { return h.Summary.Kind == p.Key }
 		if p.Compare != nil && slices.ContainsFunc(hosts, runsProduct) {
 			all = append(all, p.Compare(alias, hosts)...)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/mysql"
 	"murakumo/internal/database/postgres"
 	"murakumo/internal/database/program"
@@ -21,7 +22,7 @@ type Server interface {
 	// an operator is about to adopt its data.
 	Ready(ctx context.Context) error
 	// Examine checks a running server for faults that would otherwise go unnoticed.
-	Examine(ctx context.Context) (database.Examination, error)
+	Examine(ctx context.Context) (dbreport.Examination, error)
 	// Problems returns the background tasks that fail. primary is whether this host is the primary.
 	Problems(primary bool) []problem.Problem
 	// Discarded returns how many transactions repairs have removed since the daemon started.
@@ -45,11 +46,11 @@ type Product struct {
 	// Overwrites reports that a copy deletes the data of a host, and does not keep them aside.
 	Overwrites bool
 	// Places is the unit of the offsets in its log; "": none that people know.
-	Places database.Unit
+	Places dbreport.Unit
 	// Review returns the product's own problems on one host, and Compare those between hosts. Both
 	// may be nil.
-	Review  func(alias string, h database.Host) []problem.Problem
-	Compare func(alias string, hosts database.Hosts) []problem.Problem
+	Review  func(alias string, h dbreport.Host) []problem.Problem
+	Compare func(alias string, hosts dbreport.Hosts) []problem.Problem
 }
 
 // All are the products.
@@ -57,14 +58,14 @@ var All = []Product{
 	{
 		Key: "postgres", Name: "PostgreSQL",
 		Create: "create them with initdb",
-		Find:   postgres.Folders, Path: "data folder", Places: database.Bytes,
+		Find:   postgres.Folders, Path: "data folder", Places: dbreport.Bytes,
 		New:    func(o database.ServerOptions) Server { return postgres.New(o) },
 		Review: postgres.Review, Compare: postgres.Compare,
 	},
 	{
 		Key: "mysql", Name: "MariaDB or MySQL",
 		Create: "create them as for a new server",
-		Find:   mysqlDataDirs, Path: "data folder", Places: database.Transactions,
+		Find:   mysqlDataDirs, Path: "data folder", Places: dbreport.Transactions,
 		New:    func(o database.ServerOptions) Server { return mysql.New(o) },
 		Review: mysql.Review,
 	},

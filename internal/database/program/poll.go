@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // This file finds out the status of the server.
@@ -44,9 +45,9 @@ func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 }
 
 // Examine reports the mistakes of a running primary, which nothing else shows.
-func (s *Server) Examine(ctx context.Context) (database.Examination, error) {
+func (s *Server) Examine(ctx context.Context) (dbreport.Examination, error) {
 	a, err := s.statusWithGrace(ctx)
-	x := database.Examination{Primary: a.Primary, Repairable: true, Durable: true}
+	x := dbreport.Examination{Primary: a.Primary, Repairable: true, Durable: true}
 	if a.Primary && a.Unready != a.NoWrites { // each poll already reports NoWrites
 		x.Mistake = a.Unready
 	}

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // This file keeps the timeline stored: among the data, and in the state directory.
@@ -50,11 +50,11 @@ func (s *Server) restoreTimeline(ctx context.Context) error {
 
 // reportTask raises or clears the problem of a background task. It logs each failure once.
 func (s *Server) reportTask(task string, err error) {
-	p := database.Undone.With(database.Chore{Alias: s.Alias, Task: task, Error: err})
+	p := dbreport.Undone.With(dbreport.Chore{Alias: s.Alias, Task: task, Error: err})
 	isSame := func(raised problem.Problem) bool { return raised.Key() == p.Key() }
 	if err != nil && !slices.ContainsFunc(s.problems.Problems(), isSame) {
 		s.Log.Warn("database: cannot keep the timeline of the data",
-			"alias", s.Alias, "error", err, "problem", database.Undone.Code)
+			"alias", s.Alias, "error", err, "problem", dbreport.Undone.Code)
 	}
 	s.problems.Report(err != nil, p)
 }

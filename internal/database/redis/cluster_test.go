@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/database/servertest"
 	"murakumo/internal/testkit/needs"
 )
@@ -31,7 +31,7 @@ func TestRestartedPrimary(t *testing.T) {
 		all[i].kill()
 		all[i].start()
 		ok(t, needs.Poll(func() error {
-			if s := h.Driver.State(); !s.Server.Up || s.Server.RunID == run || s.Phase != database.Replica {
+			if s := h.Driver.State(); !s.Server.Up || s.Server.RunID == run || s.Phase != rules.Replica {
 				return fmt.Errorf("the daemon has not seen the start: %+v", s)
 			}
 			return nil
@@ -50,7 +50,7 @@ func TestRestartedPrimary(t *testing.T) {
 	go func() { ended <- c.Try(0) }()
 	ok(t, needs.Poll(func() error {
 		s := c.Hosts[0].Driver.State()
-		if s.Phase == database.Primary {
+		if s.Phase == rules.Primary {
 			t.Fatal("the server has taken over with its last save")
 		}
 		if !strings.Contains(s.Wait.Why, "waits for "+second.host) {

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
+	"murakumo/internal/database/runner"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -42,10 +44,10 @@ type Place struct {
 // Cluster has servers that form one database.
 type Cluster struct {
 	t      *testing.T
-	config database.Config
+	config rules.Config
 
 	mu       sync.Mutex // guards what follows
-	topology database.Topology
+	topology rules.Topology
 	token    uint64              // of the newest lease
 	holder   netip.Addr          // of the newest lease
 	version  uint64              // counts the changes of the lease and the topology
@@ -62,7 +64,7 @@ type Host struct {
 	*Cluster
 	Addr   netip.Addr
 	Server Server
-	Driver *database.Runner
+	Driver *runner.Runner
 	Ended  chan error // of Take and Leave
 	Stop   context.CancelFunc
 }
@@ -74,7 +76,7 @@ var errCut = errors.New("cut off")
 func New(t *testing.T, n, synchronous int, server func(Place) Server) *Cluster {
 	c := &Cluster{
 		t:         t,
-		config:    database.Config{Synchronous: synchronous},
+		config:    rules.Config{Synchronous: synchronous},
 		cut:       map[netip.Addr]bool{},
 		Discarded: make(chan string, 8),
 		Warned:    make(chan string, 8),
@@ -129,11 +131,11 @@ func (c *Cluster) SetStrict() { c.config.Strict = true }
 func (h *Host) Start() {
 	config := h.config
 	config.Self = h.Addr
-	var watermark database.Watermark
+	var watermark rules.Watermark
 	if h.Driver != nil {
 		watermark = h.Driver.State().Data.Watermark
 	}
-	driver := database.NewRunner(database.RunnerOptions{
+	driver := runner.NewRunner(runner.RunnerOptions{
 		Name:       "db",
 		Config:     config,
 		Server:     h.Server,
@@ -142,7 +144,7 @@ func (h *Host) Start() {
 		Situation:  h.situation,
 		SystemID:   h.topology.SystemID,
 		Watermark:  watermark,
-		OnOutcome:  func(o database.Outcome) { h.Ended <- o.Err },
+		OnOutcome:  func(o rules.Outcome) { h.Ended <- o.Err },
 		OnDiscard:  func(what string) { h.Discarded <- what },
 		OnWarning:  func(why string) { h.Warned <- why },
 		Log:        slog.New(slog.NewTextHandler(h.t.Output(), nil)).With("host", h.Addr),
@@ -166,16 +168,16 @@ func (h *Host) isCut() bool {
 }
 
 // Read is part of [database.Topologies], as is Write.
-func (h *Host) Read(context.Context) (database.Topology, uint64, uint64, error) {
+func (h *Host) Read(context.Context) (rules.Topology, uint64, uint64, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.cut[h.Addr] {
-		return database.Topology{}, 0, 0, errCut
+		return rules.Topology{}, 0, 0, errCut
 	}
 	return h.topology, h.token, h.version, nil
 }
 
-func (h *Host) Write(_ context.Context, n database.Topology) error {
+func (h *Host) Write(_ context.Context, n rules.Topology) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.cut[h.Addr] || h.holder != h.Addr {
@@ -197,7 +199,7 @@ func (h *Host) reach(a netip.Addr) (*Host, error) {
 }
 
 // RequestPosition is part of [database.Peers], as are the three methods after it.
-func (h *Host) RequestPosition(ctx context.Context, a database.RequestPosition) (database.PositionReport, error) {
+func (h *Host) RequestPosition(ctx context.Context, a rules.RequestPosition) (database.PositionReport, error) {
 	o, err := h.reach(a.Host)
 	if err != nil {
 		return database.PositionReport{}, err
@@ -224,25 +226,25 @@ func (h *Host) SendProgress(_ context.Context, a netip.Addr, own database.Histor
 	if err != nil {
 		return database.History{}, err
 	}
-	return o.driver().ProgressReceived(database.ProgressReceived{Host: h.Addr, History: own}), nil
+	return o.driver().ProgressReceived(rules.ProgressReceived{Host: h.Addr, History: own}), nil
 }
 
-func (h *Host) driver() *database.Runner {
+func (h *Host) driver() *runner.Runner {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.Driver
 }
 
-func (h *Host) situation() database.Situation {
+func (h *Host) situation() rules.Situation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	at := database.Situation{Adopted: h.Addr == h.Hosts[0].Addr}
+	at := rules.Situation{Adopted: h.Addr == h.Hosts[0].Addr}
 	if !h.cut[h.Addr] {
 		at.LeaseVersion = h.version
 	}
 	for _, o := range h.Hosts {
 		if o != h && o.Addr != h.unknown {
-			at.Hosts = append(at.Hosts, database.Peer{Host: o.Addr, Alive: !h.cut[h.Addr] && !h.cut[o.Addr]})
+			at.Hosts = append(at.Hosts, rules.Peer{Host: o.Addr, Alive: !h.cut[h.Addr] && !h.cut[o.Addr]})
 			if o.Driver != nil && o.Driver.State().Server.Filtered {
 				at.Asynchronous = append(at.Asynchronous, o.Addr)
 			}
@@ -268,7 +270,7 @@ func (c *Cluster) Forget(i int) {
 }
 
 // Forge changes the topology, as a simulated daemon or a bug in the rules would.
-func (c *Cluster) Forge(change func(*database.Topology)) {
+func (c *Cluster) Forge(change func(*rules.Topology)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	change(&c.topology)
@@ -317,7 +319,7 @@ func (c *Cluster) Try(i int) error {
 	for len(h.Ended) > 0 {
 		<-h.Ended // drop the loss of an earlier lease
 	}
-	h.Driver.Take(database.Take{Token: token, Topology: topology})
+	h.Driver.Take(rules.Take{Token: token, Topology: topology})
 	select {
 	case err := <-h.Ended:
 		return err
@@ -333,14 +335,14 @@ func (c *Cluster) Settled(primary int) {
 	if err := needs.Poll(func() error {
 		for i, h := range c.Hosts { // a host that is about to connect again would undo what a test does to it
 			s := h.Driver.State()
-			isIncomplete := s.Data.Assessment.Usable && s.Data.Assessment.Grade != database.Complete
-			follows := s.Server.Streaming && s.Task.Kind == database.NoTask && !isIncomplete
+			isIncomplete := s.Data.Assessment.Usable && s.Data.Assessment.Grade != rules.Complete
+			follows := s.Server.Streaming && s.Task.Kind == rules.NoTask && !isIncomplete
 			if i != primary && !follows {
 				return fmt.Errorf("host %d does not follow yet: %v: %s", i, s, s.Wait.Why)
 			}
 		}
 		s := c.Hosts[primary].Driver.State()
-		commits := s.Phase == database.Primary && s.AsPrimary.CommitTested
+		commits := s.Phase == rules.Primary && s.AsPrimary.CommitTested
 		allStream := len(s.Server.Replicas) == len(c.Hosts)-1
 		allInSyncGroup := len(s.Lease.Topology.SyncGroups) == 1 && len(s.AsPrimary.SyncGroup.Hosts) == len(c.Hosts)
 		if commits && allStream && allInSyncGroup {

@@ -12,7 +12,8 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/lib/task"
 )
 
@@ -43,12 +44,12 @@ type Beside struct {
 }
 
 // result returns the state of the check as other hosts get it.
-func (b Beside) result() database.CheckResult {
+func (b Beside) result() dbreport.CheckResult {
 	switch {
 	case !b.Failing.IsZero():
-		return database.CheckBad
+		return dbreport.CheckBad
 	case b.Passed:
-		return database.CheckGood
+		return dbreport.CheckGood
 	}
 	return ""
 }
@@ -57,12 +58,12 @@ func (b Beside) result() database.CheckResult {
 //
 // A host whose check succeeds is better. Any other one is only worth a try if the check has worked on this primary, and has then
 // failed for long. So a check that works nowhere moves nothing, and one that breaks everywhere moves the primary once.
-func (b Beside) Moves(now time.Time, to database.CheckResult) bool {
+func (b Beside) Moves(now time.Time, to dbreport.CheckResult) bool {
 	if b.Failing.IsZero() || now.Sub(b.Moved) < b.Pause {
 		return false
 	}
 	lasts := now.Sub(b.Failing) >= besidePatience
-	if to == database.CheckGood {
+	if to == dbreport.CheckGood {
 		return b.Passed || lasts
 	}
 	return b.Passed && lasts
@@ -110,7 +111,7 @@ func (r *Database) checkBeside(ctx context.Context) {
 	for {
 		cfg, wanted := r.Config().Beside(r.name), ""
 		s := r.runner.State()
-		primary := s.Phase == database.Primary
+		primary := s.Phase == rules.Primary
 		if cfg != nil {
 			wanted = fmt.Sprint(cfg.Script, cfg.Rule, primary, s.Lease.Token)
 		}
@@ -166,9 +167,9 @@ func (b Beside) problems(alias string) []problem.Problem {
 	case b.Failing.IsZero():
 		return nil
 	case !b.Primary:
-		return []problem.Problem{database.ReplicaCheck.With(failure)}
+		return []problem.Problem{dbreport.ReplicaCheck.With(failure)}
 	case b.Stays != "":
 		failure.Detail += "; the primary stays: " + b.Stays
 	}
-	return []problem.Problem{database.PrimaryCheck.With(failure)}
+	return []problem.Problem{dbreport.PrimaryCheck.With(failure)}
 }

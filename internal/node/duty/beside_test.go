@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 func TestBesideMoves(t *testing.T) {
@@ -22,7 +22,7 @@ func TestBesideMoves(t *testing.T) {
 		{"it has never worked on this primary", Beside{Failing: ago(900)}, true, false},
 		{"the primary has just come back", Beside{Passed: true, Failing: ago(30), Moved: ago(50), Pause: besidePause}, false, false},
 	} {
-		good, bad, none := c.primary.Moves(now, database.CheckGood), c.primary.Moves(now, database.CheckBad), c.primary.Moves(now, "")
+		good, bad, none := c.primary.Moves(now, dbreport.CheckGood), c.primary.Moves(now, dbreport.CheckBad), c.primary.Moves(now, "")
 		if good != c.toGood || bad != c.toBad || none != c.toBad {
 			t.Errorf("%s: it moves to a host whose check succeeds: %t, fails: %t, has no result: %t", c.story, good, bad, none)
 		}
@@ -34,7 +34,7 @@ func TestBesideCalmsDown(t *testing.T) {
 	now, moves := time.Unix(1000, 0), 0
 	b := Beside{Passed: true, Failing: now}
 	for end := now.Add(3 * time.Hour); now.Before(end); now = now.Add(time.Second) {
-		if b.Moves(now, database.CheckGood) {
+		if b.Moves(now, dbreport.CheckGood) {
 			b.noteMove(now)
 			moves++
 		}

@@ -21,7 +21,10 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/product"
+	"murakumo/internal/database/rules"
+	"murakumo/internal/database/runner"
 	"murakumo/internal/database/worker"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
@@ -34,7 +37,7 @@ type Database struct {
 	name   string
 	duty   *Duty
 	cfg    *config.Database
-	runner *database.Runner
+	runner *runner.Runner
 	server product.Server
 	meter  meter
 	beside beside
@@ -45,7 +48,7 @@ type Database struct {
 	failed              atomic.Pointer[examination]     // the last one if it has failed, otherwise nil
 	refusal             atomic.Value                    // a string: see refused
 	due                 atomic.Pointer[due]             // see findDue
-	severed             atomic.Pointer[database.Closed] // the primary, if this replica cannot connect to it
+	severed             atomic.Pointer[dbreport.Closed] // the primary, if this replica cannot connect to it
 
 	// Only the driver uses these: what this host has published, and the token of the lease with which this host took over again.
 	published, primary bool
@@ -54,7 +57,7 @@ type Database struct {
 	retaken            uint64
 	kept               uint64 // the timeline of the primary that people were told lacks transactions of this host
 	system             string // and marked: what the state file has, since markedAt
-	marked             database.Watermark
+	marked             rules.Watermark
 	markedAt           time.Time
 
 	mu   sync.Mutex           // guards what follows
@@ -83,8 +86,8 @@ func (x *Duty) newDatabase(cfg *config.Database) *Database {
 	r := &Database{shared: x.shared, name: x.name, duty: x, cfg: cfg}
 	r.server = r.newServer()
 	system, mark := r.storedMark()
-	r.runner = database.NewRunner(database.RunnerOptions{
-		Name: x.name, Config: database.Config{Self: x.Self, Synchronous: cfg.Synchronous, Asynchronous: !cfg.Confirms, Strict: cfg.Strict},
+	r.runner = runner.NewRunner(runner.RunnerOptions{
+		Name: x.name, Config: rules.Config{Self: x.Self, Synchronous: cfg.Synchronous, Asynchronous: !cfg.Confirms, Strict: cfg.Strict},
 		Server: r.server, Topologies: r, Peers: r, Situation: r.situation, OnOutcome: r.ended, OnStep: r.changed, OnDiscard: r.discarded,
 		OnWarning: r.warn, SystemID: system, Watermark: mark, Log: x.Log,
 	})
@@ -109,7 +112,7 @@ func (r *Database) run(ctx context.Context) error {
 }
 
 // Read is part of [database.TopologyStore], as is Write.
-func (r *Database) Read(ctx context.Context) (n database.Topology, token, version uint64, err error) {
+func (r *Database) Read(ctx context.Context) (n rules.Topology, token, version uint64, err error) {
 	v, number, err := r.Leases.Arbiter.ReadNewest(ctx, r.name)
 	if err == nil {
 		n, err = noteOf(v.Data)
@@ -117,7 +120,7 @@ func (r *Database) Read(ctx context.Context) (n database.Topology, token, versio
 	return n, v.Token, uint64(number), err
 }
 
-func (r *Database) Write(ctx context.Context, n database.Topology) error {
+func (r *Database) Write(ctx context.Context, n rules.Topology) error {
 	k := r.Leases.Get(r.name)
 	if k == nil {
 		return errors.New("this host does not hold the lease")
@@ -133,9 +136,9 @@ func (r *Database) Write(ctx context.Context, n database.Topology) error {
 }
 
 // situation returns what the driver has to know.
-func (r *Database) situation() database.Situation {
+func (r *Database) situation() rules.Situation {
 	view := r.Catalog.View()
-	at := database.Situation{Adopted: r.adopted.Load(), AcceptLoss: r.acceptLoss.Load()}
+	at := rules.Situation{Adopted: r.adopted.Load(), AcceptLoss: r.acceptLoss.Load()}
 	if k := r.Leases.Get(r.name); k != nil {
 		_, version := k.Value()
 		at.LeaseVersion = uint64(version)
@@ -145,7 +148,7 @@ func (r *Database) situation() database.Situation {
 	_, at.Paused = r.State.Pause(r.name)
 	for _, o := range exclusive.Others(view, r.name) {
 		m, _ := view.Member(o)
-		at.Hosts = append(at.Hosts, database.Peer{Host: o, Alive: m.Status == catalog.Alive})
+		at.Hosts = append(at.Hosts, rules.Peer{Host: o, Alive: m.Status == catalog.Alive})
 		if isSilent(r.Gossip.Life(o), time.Now(), r.Config().Gossip.NodeLifetime) {
 			at.Silent = append(at.Silent, o)
 		}
@@ -186,7 +189,7 @@ func (r *Database) runHook(e failover.DutyEffect) bool {
 		r.leave(r.Hooks.Expect())
 		_, _, removed := r.Records.Service(r.name)
 		planned := e.Reason != failover.ReasonFailover && e.Reason != failover.ReasonConflict || e.Why.Is(cause.Undelivered)
-		r.runner.Leave(database.Leave{Planned: planned, Final: removed || e.Reason == failover.ReasonShutdown})
+		r.runner.Leave(rules.Leave{Planned: planned, Final: removed || e.Reason == failover.ReasonShutdown})
 	}
 	return true
 }
@@ -209,20 +212,20 @@ func (r *Database) leave(over func()) {
 func (r *Database) take() {
 	k := r.Leases.Get(r.name)
 	if k == nil || k.Grant().Token == 0 {
-		r.ended(database.Outcome{Err: errors.New("this host does not hold the lease")})
+		r.ended(rules.Outcome{Err: errors.New("this host does not hold the lease")})
 		return
 	}
 	v, _ := k.Value()
 	note, err := noteOf(v.Data)
 	if err != nil {
-		r.ended(database.Outcome{Err: err, Yield: true})
+		r.ended(rules.Outcome{Err: err, Yield: true})
 		return
 	}
-	r.runner.Take(database.Take{Token: k.Grant().Token, Topology: note, Doubtful: v.Doubtful})
+	r.runner.Take(rules.Take{Token: k.Grant().Token, Topology: note, Doubtful: v.Doubtful})
 }
 
 // noteOf returns the note that the arbiter stores with a lease.
-func noteOf(data []byte) (n database.Topology, err error) {
+func noteOf(data []byte) (n rules.Topology, err error) {
 	if len(data) > 0 {
 		if err = json.Unmarshal(data, &n); err != nil {
 			err = fmt.Errorf("the arbiter has a note that this release cannot read: %w", err)
@@ -232,7 +235,7 @@ func noteOf(data []byte) (n database.Topology, err error) {
 }
 
 // ended reports the end of what runHook began.
-func (r *Database) ended(outcome database.Outcome) {
+func (r *Database) ended(outcome rules.Outcome) {
 	err := outcome.Err
 	defer r.leave(nil) // after the hook that follows
 	r.mu.Lock()
@@ -277,7 +280,7 @@ func (r *Database) obstacle() string {
 }
 
 // unchosen returns why a host knows of no data that an operator has chosen, and what to do.
-func unchosen(alias string, s database.State) string {
+func unchosen(alias string, s rules.State) string {
 	if !s.Data.NotAdopted {
 		return fmt.Sprintf("the arbiter has not told this host which data of %s count: mrkmctl arbiter shows what it waits for", alias)
 	}
@@ -286,9 +289,9 @@ func unchosen(alias string, s database.State) string {
 
 // whilePaused returns why a host may not take the duty during a pause, and why it has to release it at once; "": it may, or need not.
 // Only a server that is still the primary gets clients. No other one becomes that, so an active host does not wait for a successor.
-func whilePaused(s database.State, n database.Topology, self netip.Addr, why string) (obstacle, excluded string) {
+func whilePaused(s rules.State, n rules.Topology, self netip.Addr, why string) (obstacle, excluded string) {
 	switch {
-	case s.Phase == database.Primary, s.IsPrimaryOf(n, self):
+	case s.Phase == rules.Primary, s.IsPrimaryOf(n, self):
 		return "", ""
 	case !s.Polls.HasStatus: // a daemon that restarts keeps the address until its first look
 		return why, ""
@@ -297,10 +300,10 @@ func whilePaused(s database.State, n database.Topology, self netip.Addr, why str
 }
 
 // rivals returns the other hosts that take over a database by themselves.
-func rivals(v *catalog.View, name string) (hosts []database.Peer) {
+func rivals(v *catalog.View, name string) (hosts []rules.Peer) {
 	for _, e := range exclusive.Candidates(v, name) {
 		if m, _ := v.Member(e.Owner); e.Owner != v.Self() && !e.Candidate().Reserved {
-			hosts = append(hosts, database.Peer{Host: e.Owner, Alive: m.Status == catalog.Alive})
+			hosts = append(hosts, rules.Peer{Host: e.Owner, Alive: m.Status == catalog.Alive})
 		}
 	}
 	return hosts
@@ -333,13 +336,13 @@ func (r *Database) storable(ctx context.Context) error {
 }
 
 // changed publishes what the state of the database means for others.
-func (r *Database) changed(s database.State) {
+func (r *Database) changed(s rules.State) {
 	r.mu.Lock()
 	if !r.down.IsZero() && time.Since(r.down) >= othersFirst { // no other host has taken over
 		r.down = time.Time{}
 		r.duty.driver.Reassert()
 	}
-	if r.fail && s.Phase == database.Replica && s.Server.Streaming && !r.lost.IsZero() { // it gets what it lacked
+	if r.fail && s.Phase == rules.Replica && s.Server.Streaming && !r.lost.IsZero() { // it gets what it lacked
 		r.fail = false
 		r.duty.driver.Forgive()
 	}
@@ -349,7 +352,7 @@ func (r *Database) changed(s database.State) {
 			r.promoted = promotion{}
 		}
 	}
-	if s.Server.Streaming || s.Phase == database.Primary {
+	if s.Server.Streaming || s.Phase == rules.Primary {
 		r.lost, r.followed = time.Time{}, true
 	} else if r.lost.IsZero() {
 		r.lost = time.Now()
@@ -363,12 +366,12 @@ func (r *Database) changed(s database.State) {
 	r.storeMark(s)
 	if s.Data.HasOrphanedCommits && s.AsReplica.Topology.Timeline != r.kept {
 		r.kept = s.AsReplica.Topology.Timeline
-		r.Log.Error("database: the primary lacks confirmed transactions of this host", "alias", r.name, "why", s.Wait.Why, "problem", database.OrphanedCommits.Code)
+		r.Log.Error("database: the primary lacks confirmed transactions of this host", "alias", r.name, "why", s.Wait.Why, "problem", dbreport.OrphanedCommits.Code)
 		r.alarm(s.Wait.Why)
 	}
 	if r.cfg.Read != "" {
 		_, duty, _ := r.Records.Service(r.name) // after a restart, the duty is known before the phase
-		if primary := s.Phase == database.Primary || duty == catalog.DutyActive; !r.published || primary != r.primary {
+		if primary := s.Phase == rules.Primary || duty == catalog.DutyActive; !r.published || primary != r.primary {
 			r.published, r.primary = true, primary
 			r.Records.SetReads(r.cfg.Read, primary)
 		}
@@ -417,7 +420,7 @@ func (r *Database) healthy() error {
 }
 
 // healthOf returns the same for a state. With down, this host was the primary, and could not use its server any more for that reason.
-func healthOf(s database.State, down string) error {
+func healthOf(s rules.State, down string) error {
 	switch {
 	case down != "" && s.Polls.Failures > 0 && s.Server.Unready == "": // it hung, and the daemon ended it
 		return errors.New("the server did not answer")
@@ -427,7 +430,7 @@ func healthOf(s database.State, down string) error {
 		return errors.New(cmp.Or(s.Wait.Why, "the database was not looked at yet"))
 	case s.Server.RepairIncomplete && s.Server.Unready != "":
 		return s.Server.NoCopy()
-	case s.Phase == database.Out, s.Server.RepairIncomplete:
+	case s.Phase == rules.Out, s.Server.RepairIncomplete:
 		return errors.New(cmp.Or(s.Wait.Why, "a repair of the data was not completed"))
 	case s.Server.Empty, s.Recovery.RebuildOrdered, s.Data.SystemID != "" && s.Server.SystemID != s.Data.SystemID:
 		return s.Server.NoCopy()
@@ -437,7 +440,7 @@ func healthOf(s database.State, down string) error {
 		return errors.New("the server did not answer")
 	case !s.Server.Up:
 		return errors.New("the server does not run")
-	case s.Phase == database.Primary && s.AsPrimary.Disk.WantsTakeover:
+	case s.Phase == rules.Primary && s.AsPrimary.Disk.WantsTakeover:
 		return errors.New(s.Wait.Why)
 	case s.Polls.Failures > 0: // it may only be busy. If it hangs, it has not worked since the last answer
 		return fmt.Errorf("the server does not answer: %w", check.ErrUnknown)
@@ -515,7 +518,7 @@ func (r *Database) newServer() product.Server {
 		OnCopyStart: func(folder string) {
 			x.Journal.Add(journal.Entry{Event: journal.Copying, Alias: x.name, Why: "copies the data of the primary, and keeps the earlier ones in " + folder})
 		},
-		OnProgress: func(done, total uint64) { r.meter.note(r.runner.State(), database.Bytes, done, total) },
+		OnProgress: func(done, total uint64) { r.meter.note(r.runner.State(), dbreport.Bytes, done, total) },
 	}
 	if x.NewServer != nil {
 		return x.NewServer(o)

@@ -19,17 +19,20 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/product"
+	"murakumo/internal/database/rules"
+	"murakumo/internal/database/runner"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 )
 
 // Only a host with a complete copy of the right data can take over.
 func TestHealthOfDatabase(t *testing.T) {
-	good := database.State{Polls: database.PollState{HasStatus: true}, Data: database.DataState{SystemID: "7"}, Server: database.Status{SystemID: "7", Up: true}}
+	good := rules.State{Polls: rules.PollState{HasStatus: true}, Data: rules.DataState{SystemID: "7"}, Server: database.Status{SystemID: "7", Up: true}}
 	empty, given, foreign, down := good, good, good, good
 	empty.Server.Empty, given.Recovery.RebuildOrdered, foreign.Server.SystemID, down.Server.Up = true, true, "8", false
-	for _, s := range []database.State{{}, empty, given, foreign, down} {
+	for _, s := range []rules.State{{}, empty, given, foreign, down} {
 		if healthOf(s, "") == nil {
 			t.Errorf("healthy: %+v", s)
 		}
@@ -120,7 +123,7 @@ func testFirstLook(t *testing.T, server database.Server, want []failover.Health)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := config.Config{Duties: []config.Duty{{Name: "db", Database: &config.Database{}}}}
 		log := slog.New(slog.DiscardHandler)
-		r := &Database{runner: database.NewRunner(database.RunnerOptions{Server: server, SystemID: "7", Log: log, Situation: func() database.Situation { return database.Situation{} }})}
+		r := &Database{runner: runner.NewRunner(runner.RunnerOptions{Server: server, SystemID: "7", Log: log, Situation: func() rules.Situation { return rules.Situation{} }})}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go func() { _ = r.runner.Run(ctx) }()
@@ -145,7 +148,7 @@ func testFirstLook(t *testing.T, server database.Server, want []failover.Health)
 func TestFailedAtOnce(t *testing.T) {
 	r := bareDatabase()
 	r.duty = &Duty{driver: failover.NewDutyDriver(failover.DutyOptions{})}
-	follows, halted := database.State{Server: database.Status{Streaming: true}}, database.State{}
+	follows, halted := rules.State{Server: database.Status{Streaming: true}}, rules.State{}
 	r.changed(follows)
 	r.fail = true
 	r.changed(follows)
@@ -183,7 +186,7 @@ func TestCanFollow(t *testing.T) {
 		{"7", database.PositionReport{SystemID: "8", ConnInfo: "port=3306"}, "<nil>"},
 		{"", database.PositionReport{SystemID: "8", ConnInfo: "port=3306"}, "<nil>"},
 	} {
-		r.runner = database.NewRunner(database.RunnerOptions{SystemID: c.chosen})
+		r.runner = runner.NewRunner(runner.RunnerOptions{SystemID: c.chosen})
 		r.Peers = call.NewPeers(nil, func() *catalog.View { return view })
 		sourceRequest.Handle(r.Peers, func(context.Context, netip.Addr, string) *database.Source {
 			return &database.Source{PositionReport: c.there}
@@ -198,13 +201,13 @@ func TestCanFollow(t *testing.T) {
 func TestExaminedServers(t *testing.T) {
 	up := database.Status{SystemID: "7", Up: true, Writable: true}
 	for _, c := range []struct {
-		state database.State
+		state rules.State
 		want  bool
 	}{
-		{database.State{Polls: database.PollState{HasStatus: true}, Phase: database.Primary, Data: database.DataState{SystemID: "7"}, Server: up}, true},
-		{database.State{Polls: database.PollState{HasStatus: true}, Server: up}, true}, // before --adopt
-		{database.State{Polls: database.PollState{HasStatus: true}, Phase: database.Out, Data: database.DataState{SystemID: "8"}, Server: up}, false},
-		{database.State{Polls: database.PollState{HasStatus: true}, Data: database.DataState{SystemID: "7"}, Server: database.Status{SystemID: "7"}}, false},
+		{rules.State{Polls: rules.PollState{HasStatus: true}, Phase: rules.Primary, Data: rules.DataState{SystemID: "7"}, Server: up}, true},
+		{rules.State{Polls: rules.PollState{HasStatus: true}, Server: up}, true}, // before --adopt
+		{rules.State{Polls: rules.PollState{HasStatus: true}, Phase: rules.Out, Data: rules.DataState{SystemID: "8"}, Server: up}, false},
+		{rules.State{Polls: rules.PollState{HasStatus: true}, Data: rules.DataState{SystemID: "7"}, Server: database.Status{SystemID: "7"}}, false},
 	} {
 		if got := isExamined(c.state); got != c.want {
 			t.Errorf("%+v: %t", c.state, got)
@@ -215,7 +218,7 @@ func TestExaminedServers(t *testing.T) {
 // TestNobodyCouldFollow: such a host lets others take over first. It is enough that one could follow it.
 func TestNobodyCouldFollow(t *testing.T) {
 	self := netip.MustParseAddr("10.0.0.1")
-	refuses := doctor.Facts{Databases: database.Examinations{{Alias: "db", Closed: []database.Closed{{Host: self, Error: "no response"}}}}}
+	refuses := doctor.Facts{Databases: dbreport.Examinations{{Alias: "db", Closed: []dbreport.Closed{{Host: self, Error: "no response"}}}}}
 	for _, c := range []struct {
 		others []doctor.Facts
 		want   string
@@ -232,7 +235,7 @@ func TestNobodyCouldFollow(t *testing.T) {
 
 // TestAdoptStoppedServer: the daemon does not start a server before somebody has chosen its data, so --adopt would wait for ever.
 func TestAdoptStoppedServer(t *testing.T) {
-	s := database.State{Polls: database.PollState{HasStatus: true}, Data: database.DataState{NotAdopted: true}, Server: database.Status{SystemID: "7"}}
+	s := rules.State{Polls: rules.PollState{HasStatus: true}, Data: rules.DataState{NotAdopted: true}, Server: database.Status{SystemID: "7"}}
 	cfg := &config.Database{Kind: "postgres"}
 	if err := refuseOrder("db", control.Adopt, s, cfg); err == nil || err.Error() != "the server with the data of db does not run: start it, and run this command again" {
 		t.Error(err)

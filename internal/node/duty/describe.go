@@ -14,7 +14,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/product"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/why"
@@ -88,7 +88,7 @@ func (d *Duties) handleDatabases(context.Context, netip.Addr, call.Nothing) map[
 }
 
 // standing returns what this host has of the database.
-func (r *Database) standing() database.Summary {
+func (r *Database) standing() dbreport.Summary {
 	s := r.runner.State()
 	d := s.Summary(r.runner.Config)
 	d.Progress, d.Check = r.meter.of(s), r.Beside().result()
@@ -102,11 +102,11 @@ func (r *Database) standing() database.Summary {
 // problems returns what this host sees itself.
 func (r *Database) problems() []problem.Problem {
 	d := r.standing()
-	all := product.Problems(r.name, database.Host{Summary: d, Examined: r.known()})
+	all := product.Problems(r.name, dbreport.Host{Summary: d, Examined: r.known()})
 	if old := r.Leases.Arbiter.DropData(); len(old) > 0 {
-		all = append(all, database.OldVoter.With(problem.OfReplicas{Alias: r.name, Peers: old}))
+		all = append(all, dbreport.OldVoter.With(problem.OfReplicas{Alias: r.name, Peers: old}))
 	}
-	return slices.Concat(all, r.runner.Problems(), r.server.Problems(d.Role == database.RolePrimary), r.Beside().problems(r.name))
+	return slices.Concat(all, r.runner.Problems(), r.server.Problems(d.Role == dbreport.RolePrimary), r.Beside().problems(r.name))
 }
 
 // describe returns what operators see of this database.
@@ -114,7 +114,7 @@ func (r *Database) describe() *why.Database {
 	s := r.standing()
 	s.Kind, s.Behind, s.Unready = r.cfg.Family(), s.Behind && s.Unready != "", r.unready()
 	d := &why.Database{Summary: s, Asynchronous: r.runner.Config.Asynchronous || r.runner.State().Server.Filtered, Discarded: r.server.Discarded()}
-	if s.Role == database.RoleReplica {
+	if s.Role == dbreport.RoleReplica {
 		d.Lag = r.lag().Seconds()
 	}
 	if h, paused := r.State.Pause(r.name); paused {
@@ -147,7 +147,7 @@ func (r *Database) lag() time.Duration {
 
 // Know adds what this host knows of its databases without asking their servers, and whose data an operator has chosen.
 func (d *Duties) Know(to *doctor.Facts) {
-	to.Standings, to.Chosen = map[string]database.Summary{}, map[string]bool{}
+	to.Standings, to.Chosen = map[string]dbreport.Summary{}, map[string]bool{}
 	for name, r := range d.databases() {
 		s := r.standing()
 		to.Standings[name], to.Chosen[name] = s, s.Adopted

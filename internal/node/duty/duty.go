@@ -14,7 +14,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/host/hook"
 	"murakumo/internal/lib/task"
 	"murakumo/internal/lib/wake"
@@ -281,7 +281,7 @@ func (x *Duty) describe(at *failover.Situation) (hold cause.Order) {
 	}
 	if x.db != nil {
 		s := x.db.runner.State()
-		data, at.Unready, at.Unfit = x.db.obstacle(), x.db.unready() != "", s.Phase == database.Primary && s.AsPrimary.Disk.WantsTakeover
+		data, at.Unready, at.Unfit = x.db.obstacle(), x.db.unready() != "", s.Phase == rules.Primary && s.AsPrimary.Disk.WantsTakeover
 		at.LagRank = s.LagRank()
 		if h, paused := x.State.Pause(x.name); paused {
 			obstacle, excluded := whilePaused(s, x.db.note(), x.Self, h.Why)

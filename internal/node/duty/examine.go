@@ -13,6 +13,8 @@ import (
 
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/report/doctor"
 )
 
@@ -29,7 +31,7 @@ const (
 
 // examination is what was found in one run of the server. After a copy or a restart, it says nothing.
 type examination struct {
-	database.Examination
+	dbreport.Examination
 	run string
 }
 
@@ -47,7 +49,7 @@ type stopper interface {
 
 // ExpectStart returns why the server would not start again after a planned move, nil if it would, or if nobody knows.
 func (r *Database) ExpectStart(ctx context.Context) error {
-	if server, ok := r.server.(stopper); ok && r.runner.State().Phase == database.Primary {
+	if server, ok := r.server.(stopper); ok && r.runner.State().Phase == rules.Primary {
 		return server.ExpectStart(ctx)
 	}
 	return nil
@@ -61,7 +63,7 @@ func (r *Database) examineOften(ctx context.Context) {
 			r.severed.Store(r.findSevered(ctx))
 			// While commits wait, MariaDB answers some questions later, and each of them would keep a connection until then.
 			s := r.runner.State()
-			if s.Server.Streaming || s.Phase == database.Primary && !s.Summary(r.runner.Config).Blocked() {
+			if s.Server.Streaming || s.Phase == rules.Primary && !s.Summary(r.runner.Config).Blocked() {
 				works = r.examine(ctx, !works) // the server may have been busy once
 			}
 		case <-ctx.Done():
@@ -76,14 +78,14 @@ func (r *Database) examine(ctx context.Context, tell bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 	defer cancel()
 	run := r.runner.State().Server.RunID
-	var closed []database.Closed
+	var closed []dbreport.Closed
 	var reaching sync.WaitGroup
 	reaching.Go(func() { closed = r.closed(ctx) })
 	x, err := r.server.Examine(ctx)
 	reaching.Wait()
 	if err != nil {
 		if tell {
-			r.failed.Store(&examination{database.Examination{Error: err.Error()}, run})
+			r.failed.Store(&examination{dbreport.Examination{Error: err.Error()}, run})
 		}
 		return false
 	}
@@ -95,9 +97,9 @@ func (r *Database) examine(ctx context.Context, tell bool) bool {
 }
 
 // refused returns what the examinations of the other hosts show against a takeover by this one; "": nothing, or nobody knows.
-func (r *Database) refused(ctx context.Context, own database.Examination) string {
+func (r *Database) refused(ctx context.Context, own dbreport.Examination) string {
 	var all []doctor.Facts
-	var others []database.Examination
+	var others []dbreport.Examination
 	for _, h := range rivals(r.Catalog.View(), r.name) {
 		if !h.Alive {
 			continue
@@ -129,19 +131,19 @@ func refusedByAll(self netip.Addr, alias string, others []doctor.Facts) (reason 
 func (r *Database) unready() string {
 	s := r.runner.State()
 	refusal, _ := r.refusal.Load().(string)
-	if s.Phase != database.Replica {
+	if s.Phase != rules.Replica {
 		refusal = ""
 	}
 	return cmp.Or(s.Unready(r.runner.Config), refusal)
 }
 
 // closed returns the hosts that could take over, and that this one could not follow then. That it follows the primary, it shows all the time.
-func (r *Database) closed(ctx context.Context) (all []database.Closed) {
+func (r *Database) closed(ctx context.Context) (all []dbreport.Closed) {
 	s := r.runner.State()
-	if s.Phase != database.Primary && !s.Server.Streaming {
+	if s.Phase != rules.Primary && !s.Server.Streaming {
 		return nil
 	}
-	hosts := slices.DeleteFunc(rivals(r.Catalog.View(), r.name), func(h database.Peer) bool { return !h.Alive || h.Host == s.Server.Source })
+	hosts := slices.DeleteFunc(rivals(r.Catalog.View(), r.name), func(h rules.Peer) bool { return !h.Alive || h.Host == s.Server.Source })
 	results := make([]error, len(hosts))
 	var asking sync.WaitGroup
 	for i, h := range hosts {
@@ -150,21 +152,21 @@ func (r *Database) closed(ctx context.Context) (all []database.Closed) {
 	asking.Wait()
 	for i, err := range results {
 		if err != nil {
-			all = append(all, database.Closed{Host: hosts[i].Host, Error: err.Error()})
+			all = append(all, dbreport.Closed{Host: hosts[i].Host, Error: err.Error()})
 		}
 	}
 	return all
 }
 
 // findSevered returns the primary if this replica receives nothing because it cannot connect there, otherwise nil.
-func (r *Database) findSevered(ctx context.Context) *database.Closed {
+func (r *Database) findSevered(ctx context.Context) *dbreport.Closed {
 	s := r.runner.State()
 	primary := s.AsReplica.Topology.Primary
-	if s.Phase != database.Replica || s.Server.Streaming || r.waited() < severedAfter || !slices.Contains(rivals(r.Catalog.View(), r.name), database.Peer{Host: primary, Alive: true}) {
+	if s.Phase != rules.Replica || s.Server.Streaming || r.waited() < severedAfter || !slices.Contains(rivals(r.Catalog.View(), r.name), rules.Peer{Host: primary, Alive: true}) {
 		return nil
 	}
 	if err := r.CanFollow(ctx, primary); err != nil {
-		return &database.Closed{Host: primary, Error: err.Error(), Primary: true}
+		return &dbreport.Closed{Host: primary, Error: err.Error(), Primary: true}
 	}
 	return nil
 }
@@ -200,13 +202,13 @@ func (r *Database) reach(ctx context.Context, server reacher, there database.Sou
 }
 
 // isExamined reports whether a server runs and belongs to the database. One with other data accepts writes, too, and would look like the primary.
-func isExamined(s database.State) bool {
-	return s.Polls.HasStatus && s.Server.Up && !s.Server.Empty && s.Phase != database.Out
+func isExamined(s rules.State) bool {
+	return s.Polls.HasStatus && s.Server.Up && !s.Server.Empty && s.Phase != rules.Out
 }
 
 // known returns what this host knows of its database without asking the server.
-func (r *Database) known() database.Examination {
-	s, found := r.runner.State(), database.Examination{Alias: r.name}
+func (r *Database) known() dbreport.Examination {
+	s, found := r.runner.State(), dbreport.Examination{Alias: r.name}
 	counts := func(x *examination) bool { return x != nil && isExamined(s) && x.run == s.Server.RunID }
 	if x := r.examined.Load(); counts(x) && x.Primary == s.Server.Writable {
 		found = x.Examination
@@ -222,14 +224,14 @@ func (r *Database) known() database.Examination {
 	case s.Server.Up && !s.Server.Empty: // otherwise, the check of the alias has the reason
 		found.Unready, found.Waits, found.Blocked = d.Unready, d.Waits(), d.Blocked()
 	}
-	if severed := r.severed.Load(); severed != nil && s.Phase == database.Replica && !s.Server.Streaming {
-		found.Closed = []database.Closed{*severed}
+	if severed := r.severed.Load(); severed != nil && s.Phase == rules.Replica && !s.Server.Streaming {
+		found.Closed = []dbreport.Closed{*severed}
 	}
 	return found
 }
 
 // Examine examines the databases of this host, and returns what it knows of them then.
-func (d *Duties) Examine(ctx context.Context) (all database.Examinations) {
+func (d *Duties) Examine(ctx context.Context) (all dbreport.Examinations) {
 	var examining sync.WaitGroup
 	for _, r := range d.databases() {
 		examining.Go(func() {
@@ -242,7 +244,7 @@ func (d *Duties) Examine(ctx context.Context) (all database.Examinations) {
 	examining.Wait()
 	for _, r := range d.databases() {
 		// Of a server without any finding, hosts with an earlier release would say that it is not durable.
-		if x := r.known(); !reflect.DeepEqual(x, database.Examination{Alias: r.name}) {
+		if x := r.known(); !reflect.DeepEqual(x, dbreport.Examination{Alias: r.name}) {
 			all = append(all, x)
 		}
 	}

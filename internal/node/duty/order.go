@@ -7,19 +7,19 @@ import (
 	"time"
 
 	"murakumo/internal/config"
-	"murakumo/internal/database"
 	"murakumo/internal/database/product"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/report/control"
 )
 
 // Order carries out an order of an operator about the data of this host. It returns the state before, and when the newest
 // transaction of this host was committed.
-func (r *Database) Order(ctx context.Context, order control.DatabaseOrder) (before database.State, newest time.Time, err error) {
+func (r *Database) Order(ctx context.Context, order control.DatabaseOrder) (before rules.State, newest time.Time, err error) {
 	if x, ok := r.server.(interface{ LogInAgain() }); ok && order == control.Adopt { // an administrator may have followed the advice of the last attempt
 		x.LogInAgain()
 	}
 	// The daemon may have just started, and the data may have just been chosen on another host.
-	before = r.await(ctx, func(s database.State) bool {
+	before = r.await(ctx, func(s rules.State) bool {
 		return s.Polls.HasStatus && (order != control.Rebuild || s.Data.SystemID != "") && (order != control.Adopt || !isStopped(s))
 	})
 	newest = r.newest()
@@ -48,7 +48,7 @@ func (r *Database) Order(ctx context.Context, order control.DatabaseOrder) (befo
 		if err := r.server.Ready(ctx); err != nil {
 			return before, newest, control.Errorf(control.Conflict, "%w", err)
 		}
-		if s := r.await(ctx, func(s database.State) bool { return s.Data.SystemID != "" || s.Data.NotAdopted }); s.Data.SystemID == "" && !s.Data.NotAdopted {
+		if s := r.await(ctx, func(s rules.State) bool { return s.Data.SystemID != "" || s.Data.NotAdopted }); s.Data.SystemID == "" && !s.Data.NotAdopted {
 			return before, newest, control.Errorf(control.Conflict, "%s", unchosen(r.name, s)) // the arbiter may have a choice
 		}
 		if x, ok := r.server.(interface { // last, because what it marks stays when the order is refused
@@ -71,11 +71,11 @@ func (r *Database) Order(ctx context.Context, order control.DatabaseOrder) (befo
 }
 
 // Present returns the state of the database on this host.
-func (r *Database) Present() database.State { return r.runner.State() }
+func (r *Database) Present() rules.State { return r.runner.State() }
 
 // isAdopted reports whether an earlier order chose the data of this host: it is the primary, or becomes that now.
-func isAdopted(s database.State) bool {
-	return s.Phase == database.Primary || s.Lease.Token != 0 && !s.AwaitsAdoption()
+func isAdopted(s rules.State) bool {
+	return s.Phase == rules.Primary || s.Lease.Token != 0 && !s.AwaitsAdoption()
 }
 
 // IsRestored reports whether this host has a restored backup, although an operator has chosen the data of the database before.
@@ -85,12 +85,12 @@ func (r *Database) IsRestored() bool {
 }
 
 // isStopped reports whether the server has data that nobody has chosen, and does not run.
-func isStopped(s database.State) bool {
+func isStopped(s rules.State) bool {
 	return s.Data.SystemID == "" && !s.Server.Empty && !s.Server.Up
 }
 
 // refuseOrder returns why an order about data makes no sense, nil if it does.
-func refuseOrder(alias string, order control.DatabaseOrder, s database.State, cfg *config.Database) error {
+func refuseOrder(alias string, order control.DatabaseOrder, s rules.State, cfg *config.Database) error {
 	server := product.Of(cfg.Kind)
 	switch {
 	case !s.Polls.HasStatus:
@@ -121,7 +121,7 @@ func refuseOrder(alias string, order control.DatabaseOrder, s database.State, cf
 }
 
 // await returns the state of the database when it is as wanted, or after databaseTimeout.
-func (r *Database) await(ctx context.Context, is func(database.State) bool) database.State {
+func (r *Database) await(ctx context.Context, is func(rules.State) bool) rules.State {
 	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
 	defer cancel()
 	for {

@@ -15,6 +15,8 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/database"
 	"murakumo/internal/database/product"
+	"murakumo/internal/database/rules"
+	"murakumo/internal/database/runner"
 	"murakumo/internal/report/control"
 )
 
@@ -51,7 +53,7 @@ func TestRefusedAdopt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, r := &unreadyServer{}, bareDatabase()
 		r.server = server
-		r.runner = database.NewRunner(database.RunnerOptions{Server: server, Topologies: r, Log: slog.New(slog.DiscardHandler), Situation: func() database.Situation { return database.Situation{} }})
+		r.runner = runner.NewRunner(runner.RunnerOptions{Server: server, Topologies: r, Log: slog.New(slog.DiscardHandler), Situation: func() rules.Situation { return rules.Situation{} }})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go func() { _ = r.runner.Run(ctx) }()
@@ -68,7 +70,7 @@ func TestAdoptWithoutVoter(t *testing.T) {
 			server, r := &unreadyServer{}, bareDatabase()
 			r.server = server
 			r.Leases.Arbiter = arbiter.New(arbiter.Options{Voters: []netip.Addr{netip.MustParseAddr("10.0.0.3")}, Send: func(netip.Addr, []byte) {}})
-			r.runner = database.NewRunner(database.RunnerOptions{Server: server, Topologies: r, SystemID: system, Log: slog.New(slog.DiscardHandler), Situation: func() database.Situation { return database.Situation{} }})
+			r.runner = runner.NewRunner(runner.RunnerOptions{Server: server, Topologies: r, SystemID: system, Log: slog.New(slog.DiscardHandler), Situation: func() rules.Situation { return rules.Situation{} }})
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			go func() { _ = r.runner.Run(ctx) }()
@@ -83,13 +85,13 @@ func TestAdoptWithoutVoter(t *testing.T) {
 func TestAdoptTwice(t *testing.T) {
 	restored := database.Status{Restored: true}
 	for _, c := range []struct {
-		state database.State
+		state rules.State
 		want  bool
 	}{
-		{database.State{Phase: database.Primary, Lease: database.LeaseState{Token: 7}, Server: restored}, true},
-		{database.State{Phase: database.TakingOver, Lease: database.LeaseState{Token: 7}}, true},
-		{database.State{Phase: database.TakingOver, Lease: database.LeaseState{Token: 7}, Server: restored}, false},
-		{database.State{}, false},
+		{rules.State{Phase: rules.Primary, Lease: rules.LeaseState{Token: 7}, Server: restored}, true},
+		{rules.State{Phase: rules.TakingOver, Lease: rules.LeaseState{Token: 7}}, true},
+		{rules.State{Phase: rules.TakingOver, Lease: rules.LeaseState{Token: 7}, Server: restored}, false},
+		{rules.State{}, false},
 	} {
 		if got := isAdopted(c.state); got != c.want {
 			t.Errorf("%v with a lease: %v, restored: %v: %v", c.state, c.state.Lease.Token != 0, c.state.Server.Restored, got)
@@ -107,7 +109,7 @@ func TestPromoteNeedsData(t *testing.T) {
 		{database.Status{SystemID: "7", Up: true, Restored: true}, true},
 		{database.Status{SystemID: "8", Up: true}, true},
 	} {
-		s := database.State{Polls: database.PollState{HasStatus: true}, Data: database.DataState{SystemID: "7"}, Server: c.server}
+		s := rules.State{Polls: rules.PollState{HasStatus: true}, Data: rules.DataState{SystemID: "7"}, Server: c.server}
 		if err := refuseOrder("db", control.Promote, s, &config.Database{Kind: "postgres"}); (err != nil) != c.refused {
 			t.Errorf("%+v: %v", c.server, err)
 		}

@@ -8,7 +8,7 @@ import (
 	"murakumo/internal/cluster/exclusive"
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/core/catalog"
-	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 )
 
 // TestPauseFromTheFirstStep: the rules know of a pause from the state file alone, without other hosts or voters.
@@ -28,20 +28,20 @@ func TestPauseFromTheFirstStep(t *testing.T) {
 
 func TestWhilePaused(t *testing.T) {
 	self := netip.MustParseAddr("10.0.0.1")
-	server := func(writable bool, timeline uint64) (s database.State) {
+	server := func(writable bool, timeline uint64) (s rules.State) {
 		s.Polls.HasStatus, s.Server.Writable, s.Server.Timeline = true, writable, timeline
 		return s
 	}
 	for name, c := range map[string]struct {
-		state        database.State
+		state        rules.State
 		takes, keeps bool
 	}{
 		"the primary of the note": {server(true, 2), true, true},
 		"promoted by hand":        {server(true, 3), false, false},
 		"a replica, or stopped":   {server(false, 2), false, false},
-		"not looked at yet":       {database.State{}, false, true},
+		"not looked at yet":       {rules.State{}, false, true},
 	} {
-		obstacle, excluded := whilePaused(c.state, database.Topology{Primary: self, Timeline: 2}, self, "paused")
+		obstacle, excluded := whilePaused(c.state, rules.Topology{Primary: self, Timeline: 2}, self, "paused")
 		if (obstacle == "") != c.takes || (excluded == "") != c.keeps {
 			t.Errorf("%s: obstacle %q, excluded %q", name, obstacle, excluded)
 		}

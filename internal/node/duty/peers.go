@@ -7,15 +7,16 @@ import (
 
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 )
 
 // This file implements [database.Peers]. Each method is followed by its handler on the other host.
 
 type haltArgs struct {
-	Alias    string           `json:"alias"`
-	Token    uint64           `json:"token"`
-	SystemID string           `json:"system"`
-	Lineage  database.Lineage `json:"lineage,omitzero"`
+	Alias    string        `json:"alias"`
+	Token    uint64        `json:"token"`
+	SystemID string        `json:"system"`
+	Lineage  rules.Lineage `json:"lineage,omitzero"`
 }
 
 type haltReply struct {
@@ -23,7 +24,7 @@ type haltReply struct {
 }
 
 // RequestPosition halts the server of a host, and returns its position.
-func (r *Database) RequestPosition(ctx context.Context, a database.RequestPosition) (database.PositionReport, error) {
+func (r *Database) RequestPosition(ctx context.Context, a rules.RequestPosition) (database.PositionReport, error) {
 	args := haltArgs{Alias: r.name, Token: a.Token, SystemID: a.SystemID, Lineage: a.Lineage}
 	reply, err := haltRequest.Ask(ctx, r.Peers, a.Host, args)
 	if err != nil {
@@ -42,7 +43,7 @@ func (d *Duties) handleHalt(ctx context.Context, _ netip.Addr, args haltArgs) ha
 	}
 	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
 	defer cancel()
-	request := database.RequestPosition{Token: args.Token, SystemID: args.SystemID, Lineage: args.Lineage}
+	request := rules.RequestPosition{Token: args.Token, SystemID: args.SystemID, Lineage: args.Lineage}
 	report, err := r.runner.ReportPosition(ctx, request)
 	if err != nil {
 		return haltReply{}
@@ -121,7 +122,7 @@ func (d *Duties) handleProgress(_ context.Context, _ netip.Addr, args progressAr
 	if r == nil {
 		return nil
 	}
-	event := database.ProgressReceived{Host: args.Progress.Replica, History: args.Progress.History}
+	event := rules.ProgressReceived{Host: args.Progress.Replica, History: args.Progress.History}
 	confirmed := r.runner.ProgressReceived(event)
 	return &confirmed
 }

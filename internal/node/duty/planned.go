@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/rules"
 )
 
 // This file has the part of one host in planned work: the checkpoint before a move, and a restart.
@@ -33,7 +35,7 @@ type RestartArgs struct {
 // handleCheckpoint returns how long a checkpoint took, and 0 if there was none.
 func (d *Duties) handleCheckpoint(ctx context.Context, _ netip.Addr, args CheckpointArgs) time.Duration {
 	r := d.Database(args.Alias)
-	if r == nil || r.runner.State().Phase != database.Primary {
+	if r == nil || r.runner.State().Phase != rules.Primary {
 		return 0
 	}
 	server, ok := r.server.(interface{ Checkpoint(context.Context) error })
@@ -51,7 +53,7 @@ func (d *Duties) handleCheckpoint(ctx context.Context, _ netip.Addr, args Checkp
 }
 
 // handleRestart returns the member of this host, nil if its server does not tell what is due.
-func (d *Duties) handleRestart(ctx context.Context, from netip.Addr, args RestartArgs) *database.Member {
+func (d *Duties) handleRestart(ctx context.Context, from netip.Addr, args RestartArgs) *dbreport.Member {
 	r := d.Database(args.Alias)
 	if r == nil {
 		return nil
@@ -62,9 +64,9 @@ func (d *Duties) handleRestart(ctx context.Context, from netip.Addr, args Restar
 	if restartable && args.Run != "" {
 		r.Log.Info("database: restarting the replica", "alias", r.name, "reason", r.restartDue(), "user", args.User, "peer", from)
 		r.runner.Restart(args.Run)
-		return &database.Member{}
+		return &dbreport.Member{}
 	}
-	m := database.Member{Run: r.runner.State().Server.RunID, Manual: !restartable}
+	m := dbreport.Member{Run: r.runner.State().Server.RunID, Manual: !restartable}
 	err := r.findDue(ctx)
 	if m.Summary = r.standing(); err != nil && !m.Down || m.Run != r.runner.State().Server.RunID {
 		return nil
@@ -74,7 +76,7 @@ func (d *Duties) handleRestart(ctx context.Context, from netip.Addr, args Restar
 			m.Mistake = err.Error()
 		}
 	}
-	if server, ok := r.server.(lowerer); ok && m.Role == database.RolePrimary {
+	if server, ok := r.server.(lowerer); ok && m.Role == dbreport.RolePrimary {
 		m.Lowered = server.Lowered(ctx)
 	}
 	return &m
@@ -102,7 +104,7 @@ func (r *Database) watchDue(ctx context.Context) {
 func (r *Database) findDue(ctx context.Context) error {
 	s := r.runner.State()
 	server, ok := r.server.(database.Restartable)
-	if !ok || !s.Server.Streaming && s.Phase != database.Primary {
+	if !ok || !s.Server.Streaming && s.Phase != rules.Primary {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/product"
+	"murakumo/internal/database/rules"
 )
 
 // This file measures long work for people: a copy, a rewind, and a replica that catches up.
@@ -18,28 +20,28 @@ const catchUpEvery = 2 * time.Second
 type meter struct {
 	mu   sync.Mutex
 	task uint64 // its number; 0: the replica follows
-	database.Meter
+	dbreport.Meter
 }
 
 // workOf returns the long work that a host may do in a state, "" if there is none, and the number of its task.
-func workOf(s database.State) (database.Work, uint64) {
+func workOf(s rules.State) (dbreport.Work, uint64) {
 	switch {
-	case s.Task.Kind == database.Copying:
-		return database.WorkCopy, s.Task.ID
-	case s.Task.Kind == database.Repairing:
-		return database.WorkRewind, s.Task.ID
-	case s.Phase == database.Replica && s.Server.Streaming:
-		return database.WorkCatchUp, 0
+	case s.Task.Kind == rules.Copying:
+		return dbreport.WorkCopy, s.Task.ID
+	case s.Task.Kind == rules.Repairing:
+		return dbreport.WorkRewind, s.Task.ID
+	case s.Phase == rules.Replica && s.Server.Streaming:
+		return dbreport.WorkCatchUp, 0
 	}
 	return "", 0
 }
 
 // note adds an amount of the work of a state.
-func (m *meter) note(s database.State, unit database.Unit, done, total uint64) {
+func (m *meter) note(s rules.State, unit dbreport.Unit, done, total uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if work, task := workOf(s); work != m.Work || task != m.task {
-		m.task, m.Meter = task, database.Meter{Work: work, Unit: unit}
+		m.task, m.Meter = task, dbreport.Meter{Work: work, Unit: unit}
 	}
 	m.Record(time.Now(), done, total)
 }
@@ -47,11 +49,11 @@ func (m *meter) note(s database.State, unit database.Unit, done, total uint64) {
 func (m *meter) reset() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.Meter = database.Meter{}
+	m.Meter = dbreport.Meter{}
 }
 
 // of returns the progress of the work of a state, nil if there is none.
-func (m *meter) of(s database.State) *database.Progress {
+func (m *meter) of(s rules.State) *dbreport.Progress {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if work, task := workOf(s); work == "" || work != m.Work || task != m.task {
@@ -74,7 +76,7 @@ func (r *Database) measureCatchUp(ctx context.Context) {
 			return
 		}
 		s := r.runner.State()
-		if work, _ := workOf(s); work != database.WorkCatchUp {
+		if work, _ := workOf(s); work != dbreport.WorkCatchUp {
 			goal, asked, behind = database.Position{}, time.Time{}, false
 			continue
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/report/control"
 )
 
@@ -51,7 +51,7 @@ func (r *Database) isReserved() bool {
 }
 
 // note returns the newest note that this host has heard of, without asking.
-func (r *Database) note() (n database.Topology) {
+func (r *Database) note() (n rules.Topology) {
 	if k := r.Leases.Get(r.name); k != nil {
 		v, _ := k.Value()
 		n, _ = noteOf(v.Data)
@@ -70,8 +70,8 @@ func (r *Database) DataHosts() []netip.Addr {
 }
 
 // CanPromote returns why this host cannot become the primary, nil if it can, and when its newest transaction was committed; zero: nobody knows.
-func (r *Database) CanPromote(ctx context.Context) (before database.State, newest time.Time, err error) {
-	before = r.await(ctx, func(s database.State) bool { return s.Polls.HasStatus && s.Data.SystemID != "" })
+func (r *Database) CanPromote(ctx context.Context) (before rules.State, newest time.Time, err error) {
+	before = r.await(ctx, func(s rules.State) bool { return s.Polls.HasStatus && s.Data.SystemID != "" })
 	return before, r.newest(), refuseOrder(r.name, control.Promote, before, r.cfg)
 }
 

@@ -8,12 +8,13 @@ import (
 
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 )
 
 // TestLossIsOver: an operator has given up hosts that do not answer, and this one follows another primary after all. While all hosts work, it follows
 // one until it is promoted.
 func TestLossIsOver(t *testing.T) {
-	follows, halted := database.State{Server: database.Status{Streaming: true}}, database.State{}
+	follows, halted := rules.State{Server: database.Status{Streaming: true}}, rules.State{}
 	for _, lost := range [][]netip.Addr{{netip.MustParseAddr("10.0.0.9")}, nil} {
 		r := bareDatabase()
 		r.changed(follows)
@@ -50,7 +51,7 @@ func TestNobodyWaitsForReserved(t *testing.T) {
 			here.SetStatus(host, catalog.Alive, time.Now())
 		}
 	}
-	if got, want := rivals(here.View(), "db"), []database.Peer{{Host: second, Alive: true}}; !slices.Equal(got, want) {
+	if got, want := rivals(here.View(), "db"), []rules.Peer{{Host: second, Alive: true}}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/failover"
-	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/node/publish"
 )
 
@@ -36,7 +36,7 @@ func TestReadsAfterRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		expect("at the start")
-		r.changed(database.State{Phase: database.Replica}) // as each driver begins
+		r.changed(rules.State{Phase: rules.Replica}) // as each driver begins
 		expect("after the first step")
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/why"
 )
@@ -28,7 +29,7 @@ var (
 	CheckpointRequest = call.Declare[CheckpointArgs, time.Duration]("checkpoint", call.Direct)
 	// RestartRequest returns what waits for a restart of a server, and nil if that is not known. It
 	// can also restart a replica.
-	RestartRequest = call.Declare[RestartArgs, *database.Member]("restart", call.Direct)
+	RestartRequest = call.Declare[RestartArgs, *dbreport.Member]("restart", call.Direct)
 	// DatabasesRequest returns the databases of a host by alias.
 	DatabasesRequest = call.Declare[call.Nothing, map[string]*why.Database]("databases", call.Relayable)
 

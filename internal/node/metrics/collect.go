@@ -6,7 +6,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/lib/histogram"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
@@ -121,15 +121,15 @@ func nodesOf(s roster.Service) (active, standby int) {
 func (c collector) collectDatabases(s sender) {
 	for alias, d := range c.OwnDatabases() { // a host has few
 		role := d.Role
-		s.flag(primary, role == database.RolePrimary, alias)
+		s.flag(primary, role == dbreport.RolePrimary, alias)
 		s.flag(paused, d.Paused != "", alias)
 		s.count(discarded, d.Discarded, alias)
 		switch role {
-		case database.RolePrimary:
+		case dbreport.RolePrimary:
 			if d.Synchronous > 0 {
 				s.gauge(confirming, float64(len(d.Confirming)), alias)
 			}
-		case database.RoleReplica:
+		case dbreport.RoleReplica:
 			s.gauge(dataLag, d.Lag, alias)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/lib/histogram"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
@@ -58,9 +58,9 @@ func (n *fakeNode) Proxies() []control.Proxy { return n.proxies }
 func (n *fakeNode) Version() string          { return "1.2.3" }
 func (n *fakeNode) OwnDatabases() map[string]*why.Database {
 	return map[string]*why.Database{
-		"orders": {Summary: database.Summary{Role: "primary", Synchronous: 1, Confirming: []netip.Addr{peer}}, Discarded: 3},
-		"bills":  {Paused: "paused by root", Summary: database.Summary{Role: "replica", Synchronous: 1}, Lag: 0.2},
-		"cache":  {Summary: database.Summary{Role: "primary"}},
+		"orders": {Summary: dbreport.Summary{Role: "primary", Synchronous: 1, Confirming: []netip.Addr{peer}}, Discarded: 3},
+		"bills":  {Paused: "paused by root", Summary: dbreport.Summary{Role: "replica", Synchronous: 1}, Lag: 0.2},
+		"cache":  {Summary: dbreport.Summary{Role: "primary"}},
 	}
 }
 func (n *fakeNode) Assess(context.Context) doctor.Assessment {

@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/report/control"
 )
@@ -33,7 +34,7 @@ func (c *Commands) FollowChecks(ctx context.Context) error {
 				continue
 			}
 			interval = besideEvery
-			if b := db.Beside(); b.Primary && !b.Failing.IsZero() && db.Present().Phase == database.Primary && time.Since(refused[d.Name]) >= besideAgain {
+			if b := db.Beside(); b.Primary && !b.Failing.IsZero() && db.Present().Phase == rules.Primary && time.Since(refused[d.Name]) >= besideAgain {
 				targets, err := c.besideTargets(ctx, d.Name, b)
 				if err == nil {
 					if err = c.moveAway(ctx, d.Name, b.Error, targets); err != nil {
@@ -59,10 +60,10 @@ func (c *Commands) besideTargets(ctx context.Context, alias string, b duty.Besid
 	told := c.Databases(ctx)
 	targets := c.service(alias).Select(func(n roster.Candidate) bool {
 		d := told[n.Address][alias]
-		return !n.Own && n.Readiness == roster.Ready && d != nil && d.Role == database.RoleReplica && b.Moves(time.Now(), d.Check)
+		return !n.Own && n.Readiness == roster.Ready && d != nil && d.Role == dbreport.RoleReplica && b.Moves(time.Now(), d.Check)
 	})
 	rank := func(n roster.Candidate) int {
-		if told[n.Address][alias].Check == database.CheckGood {
+		if told[n.Address][alias].Check == dbreport.CheckGood {
 			return 0
 		}
 		return 1
@@ -77,13 +78,13 @@ func (c *Commands) besideTargets(ctx context.Context, alias string, b duty.Besid
 // moveAway moves a primary to the first host that can take it.
 func (c *Commands) moveAway(ctx context.Context, alias, why string, targets []roster.Candidate) (err error) {
 	for _, to := range targets {
-		c.Log.Warn("database: the check beside the primary fails; moving the primary", "alias", alias, "peer", to.Address, "error", why, "problem", database.PrimaryCheck.Code)
+		c.Log.Warn("database: the check beside the primary fails; moving the primary", "alias", alias, "peer", to.Address, "error", why, "problem", dbreport.PrimaryCheck.Code)
 		var steps []control.Step
 		if steps, err = c.move(ctx, control.Order{Action: control.Move, Alias: alias, To: to.Address.String(), Seconds: besideAgain.Seconds()}, "the check of "+alias, time.Now()); err != nil {
 			continue // nothing has happened
 		}
 		if i := slices.IndexFunc(steps, func(s control.Step) bool { return s.Failed }); i >= 0 {
-			c.Log.Warn("database: the move has not ended as planned", "alias", alias, "why", steps[i].Text, "problem", database.PrimaryCheck.Code)
+			c.Log.Warn("database: the move has not ended as planned", "alias", alias, "why", steps[i].Text, "problem", dbreport.PrimaryCheck.Code)
 		}
 		return nil // clients have noticed it, so it counts
 	}

@@ -8,7 +8,7 @@ import (
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/product"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/report/doctor"
@@ -24,9 +24,9 @@ func compareDatabases(cluster *doctor.Cluster) {
 		facts[cluster.Hosts[i].Address] = &cluster.Hosts[i].Facts
 	}
 	for _, s := range cluster.Services {
-		var hosts database.Hosts
+		var hosts dbreport.Hosts
 		for _, c := range s.Candidates {
-			h := database.Host{Address: c.Address, Name: c.Label(), Reserved: c.Reserved, Silent: true, Gone: c.Status == catalog.Dead || c.IsGone()}
+			h := dbreport.Host{Address: c.Address, Name: c.Label(), Reserved: c.Reserved, Silent: true, Gone: c.Status == catalog.Dead || c.IsGone()}
 			if c.Status == catalog.Dead {
 				h.Died = c.Since
 			}
@@ -38,7 +38,7 @@ func compareDatabases(cluster *doctor.Cluster) {
 				cluster.Needs[h.Summary.Read] = s.Name
 			}
 		}
-		if slices.ContainsFunc(hosts, func(h database.Host) bool { return !h.Silent }) {
+		if slices.ContainsFunc(hosts, func(h dbreport.Host) bool { return !h.Silent }) {
 			cluster.Compared = append(cluster.Compared, product.Compare(s.Name, hosts)...)
 		}
 	}
@@ -52,7 +52,7 @@ func (c *Commands) askStandings(ctx context.Context, host catalog.Owner, f *doct
 	if err != nil {
 		f.Problems = append(f.Problems, problem.NoReport.With(problem.None{}))
 	}
-	standings := map[string]database.Summary{}
+	standings := map[string]dbreport.Summary{}
 	for alias, db := range databases {
 		if db != nil {
 			standings[alias] = db.Summary
@@ -62,9 +62,9 @@ func (c *Commands) askStandings(ctx context.Context, host catalog.Owner, f *doct
 }
 
 // addStandings raises what such a host would raise with this release.
-func addStandings(f *doctor.Facts, standings map[string]database.Summary) {
+func addStandings(f *doctor.Facts, standings map[string]dbreport.Summary) {
 	f.Standings = standings
 	for _, alias := range slices.Sorted(maps.Keys(standings)) {
-		f.Problems = append(f.Problems, product.Problems(alias, database.Host{Summary: standings[alias], Examined: f.Databases.Of(alias)})...)
+		f.Problems = append(f.Problems, product.Problems(alias, dbreport.Host{Summary: standings[alias], Examined: f.Databases.Of(alias)})...)
 	}
 }

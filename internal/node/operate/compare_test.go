@@ -13,7 +13,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/testkit/golden"
 )
@@ -44,7 +44,7 @@ func storyCluster(t *testing.T, lines []string) doctor.Cluster {
 		Hosts:    []doctor.Host{{Host: roster.Host{Address: address(9), Name: "web-1", Own: true, Status: catalog.Alive}}},
 		Services: []roster.Service{{Name: "db"}}, Port: 10870,
 	}
-	standings := map[string]database.Summary{}
+	standings := map[string]dbreport.Summary{}
 	for _, line := range lines {
 		words := append(strings.SplitN(line, " ", 3), "", "")
 		decode := func(to any) {
@@ -56,9 +56,9 @@ func storyCluster(t *testing.T, lines []string) doctor.Cluster {
 		switch words[0] {
 		case "#", "young":
 		case "examined":
-			x := database.Examination{Alias: "db", Version: "17.2", Primary: standings[words[1]].Role == database.RolePrimary, Repairable: true, Durable: true, Free: 90 << 30, Size: 100 << 30}
+			x := dbreport.Examination{Alias: "db", Version: "17.2", Primary: standings[words[1]].Role == dbreport.RolePrimary, Repairable: true, Durable: true, Free: 90 << 30, Size: 100 << 30}
 			decode(&x)
-			f.Databases = database.Examinations{x}
+			f.Databases = dbreport.Examinations{x}
 		case "full":
 			f.Problems = append(f.Problems, problem.DiskFull.With(problem.Space{Directory: "/srv/db", Left: "0 MB"}))
 		case "paused":
@@ -66,7 +66,7 @@ func storyCluster(t *testing.T, lines []string) doctor.Cluster {
 		default:
 			n, state := byte(len(c.Hosts)), words[1]
 			h := doctor.Host{Host: roster.Host{Address: address(n), Name: words[0], Status: catalog.Alive}}
-			d := database.Summary{Kind: "postgres", Adopted: true, Synchronous: 1, Source: address(1), Others: []netip.Addr{address(n%3 + 1), address((n+1)%3 + 1)}}
+			d := dbreport.Summary{Kind: "postgres", Adopted: true, Synchronous: 1, Source: address(1), Others: []netip.Addr{address(n%3 + 1), address((n+1)%3 + 1)}}
 			decode(&d)
 			d.Newest = d.Newest.Add(storyTime.Sub(time.Date(2026, 3, 1, 3, 12, 5, 0, time.UTC))) // the stories have local times
 			if len(d.Missing) == 0 {
@@ -88,7 +88,7 @@ func storyCluster(t *testing.T, lines []string) doctor.Cluster {
 	}
 	for i := range c.Hosts[1:] {
 		h := &c.Hosts[i+1]
-		addStandings(&h.Facts, map[string]database.Summary{"db": standings[h.Name]})
+		addStandings(&h.Facts, map[string]dbreport.Summary{"db": standings[h.Name]})
 		h.Facts.Problems = slices.DeleteFunc(h.Facts.Problems, func(p problem.Problem) bool { return p.After > 0 && slices.Contains(lines, "young") })
 	}
 	compareDatabases(&c)

@@ -15,7 +15,8 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/why"
@@ -54,7 +55,7 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 		return nil, err
 	case order == control.Rebuild:
 		return []control.Step{{Alias: alias, Text: copyText(self, c.primaryLabel(alias, "the next primary"), alias, c.Config().Duty(alias).Database.Family(), before.Server.Empty)}}, nil
-	case before.Phase == database.Primary:
+	case before.Phase == rules.Primary:
 		return []control.Step{{Alias: alias, Text: self + " is the primary already"}}, nil
 	}
 	step := c.awaitPrimary(ctx, alias)
@@ -65,7 +66,7 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 }
 
 // hasOtherData reports whether an operator has chosen the data of another host, and those of this one are no copy of them.
-func hasOtherData(s database.State) bool {
+func hasOtherData(s rules.State) bool {
 	return s.Polls.HasStatus && s.Data.SystemID != "" && !s.Server.Empty && !s.Server.Restored && (s.Server.SystemID != s.Data.SystemID || s.Server.NeverJoined)
 }
 
@@ -91,7 +92,7 @@ func (c *Commands) Promote(ctx context.Context, alias string, lost []netip.Addr)
 	before, newest, err := db.CanPromote(ctx)
 	self := c.View().Self()
 	switch {
-	case before.Phase == database.Primary:
+	case before.Phase == rules.Primary:
 		return []control.Step{{Alias: alias, Text: c.label(self) + " is the primary already"}}, nil
 	case err != nil:
 		return nil, err
@@ -239,7 +240,7 @@ func (c *Commands) refuseRestored(ctx context.Context, alias string) error {
 func haveData(all map[netip.Addr]map[string]*why.Database, self netip.Addr, alias string) (hosts []netip.Addr) {
 	for host, databases := range all {
 		db := databases[alias]
-		if host != self && db != nil && (db.Unread && db.Role == database.RoleUnknown || !db.Role.Is(database.RoleEmpty, database.RoleOut, database.RoleUnusable, database.RoleUnknown)) {
+		if host != self && db != nil && (db.Unread && db.Role == dbreport.RoleUnknown || !db.Role.Is(dbreport.RoleEmpty, dbreport.RoleOut, dbreport.RoleUnusable, dbreport.RoleUnknown)) {
 			hosts = append(hosts, host)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/report/why"
 )
 
@@ -33,13 +35,13 @@ func TestNewerData(t *testing.T) {
 	all, host := map[netip.Addr]map[string]*why.Database{}, netip.MustParseAddr("10.0.0.1")
 	self, want := host, []netip.Addr(nil)
 	for _, role := range []string{"out", "replica", "primary", "empty", "halted"} {
-		all[host] = map[string]*why.Database{"db": {Summary: database.Summary{Role: database.Role(role)}}}
+		all[host] = map[string]*why.Database{"db": {Summary: dbreport.Summary{Role: dbreport.Role(role)}}}
 		if role != "out" && role != "empty" {
 			want = append(want, host)
 		}
 		host = host.Next()
 	}
-	all[host] = map[string]*why.Database{"other": {Summary: database.Summary{Role: "primary"}}}
+	all[host] = map[string]*why.Database{"other": {Summary: dbreport.Summary{Role: "primary"}}}
 	if got := haveData(all, self, "db"); !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
@@ -68,7 +70,7 @@ func TestOtherData(t *testing.T) {
 		server database.Status
 		want   bool
 	}{{database.Status{SystemID: "1"}, false}, {database.Status{SystemID: "2"}, true}, {database.Status{SystemID: "1", NeverJoined: true}, true}, {database.Status{SystemID: "2", Empty: true}, false}} {
-		if got := hasOtherData(database.State{Polls: database.PollState{HasStatus: true}, Data: database.DataState{SystemID: "1"}, Server: x.server}); got != x.want {
+		if got := hasOtherData(rules.State{Polls: rules.PollState{HasStatus: true}, Data: rules.DataState{SystemID: "1"}, Server: x.server}); got != x.want {
 			t.Errorf("%+v: %t", x.server, got)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/host/machine"
 	"murakumo/internal/host/vip"
 	"murakumo/internal/report/doctor"
@@ -133,7 +133,7 @@ func (c *Commands) handleMeasure(ctx context.Context, _ netip.Addr, _ call.Nothi
 func (c *Commands) measure(ctx context.Context, since time.Time, clouds bool) doctor.Report {
 	begin, cfg, directory := time.Now(), c.Config(), filepath.Dir(c.State.Path)
 	var r doctor.Report
-	var examined database.Examinations
+	var examined dbreport.Examinations
 	var dryRuns []problem.Problem
 	var measuring sync.WaitGroup
 	measuring.Go(func() {

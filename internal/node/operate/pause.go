@@ -16,7 +16,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/why"
 )
@@ -47,14 +47,14 @@ func (c *Commands) handleWork(_ context.Context, _ netip.Addr, alias string) *wo
 	return &w
 }
 
-func workOf(s database.State) work {
-	w := work{Database: true, Busy: s.Task.Kind != database.NoTask || !s.Process.IdleInPause}
+func workOf(s rules.State) work {
+	w := work{Database: true, Busy: s.Task.Kind != rules.NoTask || !s.Process.IdleInPause}
 	switch {
-	case s.Phase == database.TakingOver, s.Phase == database.Leaving:
+	case s.Phase == rules.TakingOver, s.Phase == rules.Leaving:
 		w.Long = "a takeover"
-	case s.Task.Kind == database.Copying:
+	case s.Task.Kind == rules.Copying:
 		w.Long = "a copy"
-	case s.Task.Kind == database.Repairing:
+	case s.Task.Kind == rules.Repairing:
 		w.Long = "a repair"
 	}
 	return w

@@ -8,7 +8,7 @@ import (
 
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 )
 
 func TestRefusePause(t *testing.T) {
@@ -18,13 +18,13 @@ func TestRefusePause(t *testing.T) {
 		want string
 	}{
 		{&work{Database: true, Hosts: []netip.Addr{a, removed}}, "<nil>"},
-		{new(workOf(database.State{Task: database.Task{Kind: database.Halting}})), "<nil>"}, // a server that does not start is a reason for a pause
+		{new(workOf(rules.State{Task: rules.Task{Kind: rules.Halting}})), "<nil>"}, // a server that does not start is a reason for a pause
 		{&work{Database: true, Hosts: []netip.Addr{a, away}}, "10.0.0.2 does not answer"},
 		{nil, "a has an earlier release"},
 		{&work{}, "mrkmctl freeze db"},
-		{new(workOf(database.State{Phase: database.TakingOver})), "a takeover is under way on a"},
-		{new(workOf(database.State{Task: database.Task{Kind: database.Copying}})), "a copy is under way on a"},
-		{new(workOf(database.State{Task: database.Task{Kind: database.Repairing}})), "a repair is under way on a"},
+		{new(workOf(rules.State{Phase: rules.TakingOver})), "a takeover is under way on a"},
+		{new(workOf(rules.State{Task: rules.Task{Kind: rules.Copying}})), "a copy is under way on a"},
+		{new(workOf(rules.State{Task: rules.Task{Kind: rules.Repairing}})), "a repair is under way on a"},
 	} {
 		err := refusePause("db", []roster.Candidate{{Host: roster.Host{Address: a, Name: "a"}, Candidate: catalog.Candidate{Lease: 1}}}, map[netip.Addr]*work{a: c.work}, func(h netip.Addr) bool { return h == removed })
 		if !strings.Contains(fmt.Sprint(err), c.want) {

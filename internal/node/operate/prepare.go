@@ -12,6 +12,8 @@ import (
 
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/runner"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/report/control"
 )
@@ -26,8 +28,8 @@ const (
 )
 
 // handover returns the preparation of a move to one host, or without one to any that is ready.
-func (c *Commands) handover(ctx context.Context, alias string, from, to netip.Addr) database.Handover {
-	return database.Handover{
+func (c *Commands) handover(ctx context.Context, alias string, from, to netip.Addr) runner.Handover {
+	return runner.Handover{
 		Primary: from, Name: c.label,
 		Serves: func() bool {
 			n, _ := c.service(alias).Candidate(from)
@@ -66,7 +68,7 @@ func (c *Commands) prepare(ctx context.Context, s roster.Service, from, planned 
 	defer cancel()
 	to, err := c.handover(ctx, s.Name, from, hostIf(only, planned)).Prepare(ctx)
 	switch {
-	case errors.Is(err, database.ErrNoCandidate):
+	case errors.Is(err, runner.ErrNoCandidate):
 		return to, control.Errorf(control.Conflict, "%s stays on %s, because %w: mrkmctl why %[1]s", s.Name, c.label(from), err)
 	case err != nil:
 		return to, control.Errorf(control.Conflict, "%s stays on %s, because clients would have to wait for %w. Nothing was changed. "+
@@ -101,7 +103,7 @@ func (c *Commands) PrepareStop(ctx context.Context) {
 	var preparing sync.WaitGroup
 	for alias, db := range c.Duties.Databases() {
 		next, exists := c.service(alias).Standby()
-		if !exists || db.Role != database.RolePrimary || db.Paused != "" {
+		if !exists || db.Role != dbreport.RolePrimary || db.Paused != "" {
 			continue
 		}
 		h := c.handover(ctx, alias, c.View().Self(), next.Address) // nobody holds the others back

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/report/control"
 )
@@ -41,7 +41,7 @@ func (c *Commands) restart(ctx context.Context, o control.Order, user string) (s
 		return steps, nil
 	case o.DryRun:
 		for _, m := range all.Due() {
-			if m.Role == database.RolePrimary {
+			if m.Role == dbreport.RolePrimary {
 				say("the primary moves from %s to a replica", m.Name)
 			}
 			say("%s restarts for %s", m.Name, m.RestartDue)
@@ -52,7 +52,7 @@ func (c *Commands) restart(ctx context.Context, o control.Order, user string) (s
 	var restarted []netip.Addr
 	for moved := false; err == nil && len(all.Due()) > 0; {
 		m := all.Due()[0]
-		switch isPrimary := m.Role == database.RolePrimary; {
+		switch isPrimary := m.Role == dbreport.RolePrimary; {
 		case slices.Contains(restarted, m.Host), isPrimary && moved:
 			err = fmt.Errorf("%s still waits for a restart, for %s", m.Name, m.RestartDue)
 		case isPrimary:
@@ -81,8 +81,8 @@ func (c *Commands) restart(ctx context.Context, o control.Order, user string) (s
 }
 
 // planRestart returns the members of an alias, or why one of their restarts would do harm.
-func (c *Commands) planRestart(ctx context.Context, alias string) (database.Members, error) {
-	refuse := func(why string) (database.Members, error) {
+func (c *Commands) planRestart(ctx context.Context, alias string) (dbreport.Members, error) {
+	refuse := func(why string) (dbreport.Members, error) {
 		return nil, control.Errorf(control.Conflict, "no server of %s was restarted: %s", alias, why)
 	}
 	s := c.service(alias)
@@ -94,7 +94,7 @@ func (c *Commands) planRestart(ctx context.Context, alias string) (database.Memb
 		return nil, err
 	}
 	all, why := c.members(ctx, alias)
-	if slices.ContainsFunc(all, func(m database.Member) bool { return m.Manual }) {
+	if slices.ContainsFunc(all, func(m dbreport.Member) bool { return m.Manual }) {
 		return refuse("the daemon does not start servers of this kind. Restart the replicas yourself, one at a time. Then run mrkmctl move " + alias + ", and restart the old primary")
 	} else if why != "" {
 		return refuse(why + ". To see what each host does: mrkmctl why " + alias)
@@ -104,7 +104,7 @@ func (c *Commands) planRestart(ctx context.Context, alias string) (database.Memb
 			return refuse(cost)
 		}
 		// A replica that is not ready can be so because it waits for its restart.
-		if m.Role == database.RolePrimary && len(s.Select(func(n roster.Candidate) bool { return n.Address != m.Host && n.Readiness >= roster.Doubtful })) == 0 {
+		if m.Role == dbreport.RolePrimary && len(s.Select(func(n roster.Candidate) bool { return n.Address != m.Host && n.Readiness >= roster.Doubtful })) == 0 {
 			return refuse("no other host can take over from " + m.Name)
 		}
 	}
@@ -112,7 +112,7 @@ func (c *Commands) planRestart(ctx context.Context, alias string) (database.Memb
 }
 
 // members asks the living data hosts of an alias. It also returns why no server may stop now.
-func (c *Commands) members(ctx context.Context, alias string) (all database.Members, unsettled string) {
+func (c *Commands) members(ctx context.Context, alias string) (all dbreport.Members, unsettled string) {
 	for _, n := range c.service(alias).Select(roster.Candidate.IsAlive) {
 		m := c.askRestart(ctx, n.Address, duty.RestartArgs{Alias: alias})
 		if m == nil {
@@ -124,7 +124,7 @@ func (c *Commands) members(ctx context.Context, alias string) (all database.Memb
 	return all, all.Unsettled()
 }
 
-func (c *Commands) askRestart(ctx context.Context, host netip.Addr, args duty.RestartArgs) *database.Member {
+func (c *Commands) askRestart(ctx context.Context, host netip.Addr, args duty.RestartArgs) *dbreport.Member {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	m, _ := duty.RestartRequest.Ask(ctx, c.Peers, host, args) // the caller asks again
@@ -132,13 +132,13 @@ func (c *Commands) askRestart(ctx context.Context, host netip.Addr, args duty.Re
 }
 
 // hasRun reports whether the server of a member has not started again.
-func hasRun(all database.Members, m database.Member) bool {
-	return slices.ContainsFunc(all, func(now database.Member) bool { return now.Host == m.Host && now.Run == m.Run })
+func hasRun(all dbreport.Members, m dbreport.Member) bool {
+	return slices.ContainsFunc(all, func(now dbreport.Member) bool { return now.Host == m.Host && now.Run == m.Run })
 }
 
 // awaitRestart restarts a replica as soon as that costs nothing, or waits for a primary that has
 // moved. It returns the members when all follow again.
-func (c *Commands) awaitRestart(ctx context.Context, alias string, m database.Member, user string) (database.Members, error) {
+func (c *Commands) awaitRestart(ctx context.Context, alias string, m dbreport.Member, user string) (dbreport.Members, error) {
 	ctx, cancel := context.WithTimeout(ctx, restartTime)
 	defer cancel()
 	told, working := "", time.Now()
@@ -147,7 +147,7 @@ func (c *Commands) awaitRestart(ctx context.Context, alias string, m database.Me
 			return nil, err
 		}
 		all, waits := c.members(ctx, alias)
-		i := slices.IndexFunc(all, func(now database.Member) bool { return now.Host == m.Host })
+		i := slices.IndexFunc(all, func(now dbreport.Member) bool { return now.Host == m.Host })
 		fault := "" // it does not end by itself, unless it does so in a moment
 		switch {
 		case ctx.Err() != nil:
@@ -155,9 +155,9 @@ func (c *Commands) awaitRestart(ctx context.Context, alias string, m database.Me
 		case i >= 0 && all[i].Down && !all[i].Starts && all[i].Why != "":
 			fault = m.Name + " does not come back: " + all[i].Why
 		case waits != "":
-		case i < 0, all[i].Role == database.RolePrimary:
+		case i < 0, all[i].Role == dbreport.RolePrimary:
 			return nil, fmt.Errorf("%s has left the cluster, or has become the primary", m.Name)
-		case m.Role == database.RolePrimary, !hasRun(all, m):
+		case m.Role == dbreport.RolePrimary, !hasRun(all, m):
 			if n, _ := c.service(alias).Candidate(m.Host); !n.Reserved && !n.Drained { // the move may need it
 				c.awaitReady(ctx, alias, m.Host, failingFor)
 			}

@@ -15,7 +15,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/report/why"
@@ -205,17 +205,17 @@ func (b tab) outage(t *testing.T) {
 func (b tab) databaseAndListeners(t *testing.T) {
 	s := pair(t, 7).add(t, third, catalog.Alive, duty("www", catalog.DutyInactive, 7))
 	s.databases = map[netip.Addr]map[string]*why.Database{
-		self:  {"www": {Summary: database.Summary{Role: database.RolePrimary, Acks: 1, SyncReplicas: []netip.Addr{other}, Confirming: []netip.Addr{other}}}},
-		other: {"www": {Summary: database.Summary{Role: database.RoleReplica}, Lag: 0.21}},
-		third: {"www": {Summary: database.Summary{Role: database.RoleReplica, RestartDue: "max_connections",
-			Progress: &database.Progress{Work: database.WorkCatchUp, Unit: database.Bytes, Done: 1e6, Total: 4e6, Left: 58}}, Lag: 12.3}},
+		self:  {"www": {Summary: dbreport.Summary{Role: dbreport.RolePrimary, Acks: 1, SyncReplicas: []netip.Addr{other}, Confirming: []netip.Addr{other}}}},
+		other: {"www": {Summary: dbreport.Summary{Role: dbreport.RoleReplica}, Lag: 0.21}},
+		third: {"www": {Summary: dbreport.Summary{Role: dbreport.RoleReplica, RestartDue: "max_connections",
+			Progress: &dbreport.Progress{Work: dbreport.WorkCatchUp, Unit: dbreport.Bytes, Done: 1e6, Total: 4e6, Left: 58}}, Lag: 12.3}},
 	}
 	front := func(status, why string) []doctor.Listener {
 		return []doctor.Listener{{Name: "front", Network: "tcp", Listen: netip.MustParseAddrPort("0.0.0.0:443"), Open: 2,
 			Backends: []doctor.Backend{{Address: netip.MustParseAddrPort("10.0.1.1:80"), Status: status, Error: why}}}}
 	}
 	b.open(t, s.tell(facts{
-		self:  {Standings: map[string]database.Summary{"www": {Kind: "postgres"}}, Version: "1.2.3", Hearing: map[netip.Addr]bool{other: true}},
+		self:  {Standings: map[string]dbreport.Summary{"www": {Kind: "postgres"}}, Version: "1.2.3", Hearing: map[netip.Addr]bool{other: true}},
 		other: {Listeners: front("up", ""), Version: "1.2.4", Hearing: map[netip.Addr]bool{self: true, third: false}},
 		third: {Listeners: front("failing", "no route to host")},
 	}), "")

@@ -18,7 +18,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
@@ -47,7 +47,7 @@ func (n fakeNode) assess(facts map[netip.Addr]doctor.Facts, contacts roster.Cont
 	return doctor.Assess(c)
 }
 func (fakeNode) Databases(context.Context) map[netip.Addr]map[string]*why.Database {
-	return map[netip.Addr]map[string]*why.Database{self: {"db": {Summary: database.Summary{Role: "replica"}, Lag: 12.3}}}
+	return map[netip.Addr]map[string]*why.Database{self: {"db": {Summary: dbreport.Summary{Role: "replica"}, Lag: 12.3}}}
 }
 func (fakeNode) Why(context.Context, string) (why.Answer, error) {
 	return why.Answer{Summary: []string{reason}}, nil

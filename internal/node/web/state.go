@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/why"
@@ -130,7 +130,7 @@ func databaseOf(d *why.Database) string {
 		return ""
 	}
 	text := string(d.Role)
-	if d.Role == database.RoleReplica { // in whole seconds: what changes all the time would disturb the reader
+	if d.Role == dbreport.RoleReplica { // in whole seconds: what changes all the time would disturb the reader
 		text = fmt.Sprintf("replica, %.0f s behind", d.Lag)
 	}
 	if d.Unready != "" {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/catalog"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/report/why"
 )
 
@@ -165,7 +165,7 @@ func TestTableOfDatabases(t *testing.T) {
 	}
 	n.put(t, record(self, catalog.DutyActive))
 	n.mergePeer(t, peer, record(peer, catalog.DutyInactive))
-	n.databases = map[netip.Addr]map[string]*why.Database{self: {"db": {Summary: database.Summary{Role: "primary"}}}, peer: {"db": {Summary: database.Summary{Role: "replica"}, Lag: 0.2}}}
+	n.databases = map[netip.Addr]map[string]*why.Database{self: {"db": {Summary: dbreport.Summary{Role: "primary"}}}, peer: {"db": {Summary: dbreport.Summary{Role: "replica"}, Lag: 0.2}}}
 	handler := newHandler(n, noLog)
 	for phrase, want := range map[string]string{
 		"": "* 10.0.0.133           60  Master        100  Active    db (primary)\n* 10.0.0.133           60  Origin          -  Active    server-01\n" +
@@ -182,7 +182,7 @@ func TestTableOfDatabases(t *testing.T) {
 			t.Errorf("%q: got\n%swant\n%s", phrase, got, want)
 		}
 	}
-	waits := Record{Owner: self, Address: self, Name: "db", State: "failed", HookFailed: true, Database: &why.Database{Summary: database.Summary{Role: "taking over", Missing: []netip.Addr{peer}}}}
+	waits := Record{Owner: self, Address: self, Name: "db", State: "failed", HookFailed: true, Database: &why.Database{Summary: dbreport.Summary{Role: "taking over", Missing: []netip.Addr{peer}}}}
 	if got := TableText([]Record{waits}); !strings.Contains(got, "  Starting  db (taking over)\n") {
 		t.Errorf("no hook has failed on a host that waits for the data of another one:\n%s", got)
 	}

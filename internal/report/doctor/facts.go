@@ -7,7 +7,7 @@ import (
 
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // Facts are what one host tells the others while somebody looks at the cluster: its problems, and
@@ -31,8 +31,8 @@ type Facts struct {
 	Votes bool `json:"votes,omitempty"`
 	// Standings and Databases are what the host has of replicated databases. This package only
 	// carries them: see [Cluster.Compared].
-	Standings map[string]database.Summary `json:"standings,omitempty"`
-	Databases database.Examinations       `json:"databases,omitempty"`
+	Standings map[string]dbreport.Summary `json:"standings,omitempty"`
+	Databases dbreport.Examinations       `json:"databases,omitempty"`
 	// Chosen repeats that field of each standing, for the API and for earlier releases.
 	Chosen map[string]bool `json:"chosen,omitempty"`
 	// Settings are those that should be the same on all hosts; see [Setting].

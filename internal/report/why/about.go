@@ -11,7 +11,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/journal"
 )
@@ -88,9 +88,9 @@ func (p *present) doing(c roster.Candidate) string {
 	switch d := n.Database; {
 	case !c.IsAlive() || p.isSilent(c):
 		return p.absent(c)
-	case d == nil || d.Role == database.RoleTakingOver:
+	case d == nil || d.Role == dbreport.RoleTakingOver:
 		return p.role(c)
-	case d.Role == database.RoleUnusable:
+	case d.Role == dbreport.RoleUnusable:
 		return d.String()
 	case d.isIncomplete() && n.Hold != cause.DrainOrder:
 		return with(d.String(), d.Why)
@@ -184,7 +184,7 @@ func (p *present) readiness(c roster.Candidate) string {
 		return "may not become active: " + p.obstacle(n)
 	case doubt != "":
 		return "healthy, but " + doubt
-	case c.Readiness != roster.Ready || p.service.Blocked || p.hasOnlyCopy() || n.Database != nil && n.Database.Role == database.RoleHalted:
+	case c.Readiness != roster.Ready || p.service.Blocked || p.hasOnlyCopy() || n.Database != nil && n.Database.Role == dbreport.RoleHalted:
 		return "healthy"
 	}
 	return "healthy, ready to take over"
@@ -236,7 +236,7 @@ func (p *present) attempt(c roster.Candidate) string {
 		return "its on-activate has been running " + p.since(n.HookSince)
 	case n == p.waiting():
 		return "it waits for data of " + strings.Join(p.names(n.Database.Missing), " or ")
-	case n.Database != nil && n.Database.Role == database.RoleTakingOver:
+	case n.Database != nil && n.Database.Role == dbreport.RoleTakingOver:
 		return "its server does not accept writes yet"
 	}
 	return ""

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // This file has the sentences about the data of a replicated database.
@@ -24,7 +24,7 @@ func (p *present) databases(is func(*Database) bool) (all []*Node) {
 
 // primary returns the host with the primary; nil: none is known.
 func (p *present) primary() *Node {
-	if all := p.databases(func(d *Database) bool { return d.Role == database.RolePrimary }); all != nil {
+	if all := p.databases(func(d *Database) bool { return d.Role == dbreport.RolePrimary }); all != nil {
 		return all[0]
 	}
 	return nil

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"time"
 
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // Database is what a host has of a database whose data are replicated.
 type Database struct {
-	database.Summary
+	dbreport.Summary
 	// Lag is by how many seconds a replica is behind.
 	Lag float64 `json:"lag"`
 	// Asynchronous reports that no commit waits for the host.
@@ -35,11 +35,11 @@ func (d *Database) String() string {
 
 func (d *Database) role() string {
 	switch {
-	case d.Role == database.RoleReplica && d.Asynchronous:
+	case d.Role == dbreport.RoleReplica && d.Asynchronous:
 		return fmt.Sprintf("replica, %.1f s, confirms nothing", d.Lag)
-	case d.Role == database.RoleReplica:
+	case d.Role == dbreport.RoleReplica:
 		return fmt.Sprintf("replica, %.1f s", d.Lag)
-	case d.Role == database.RoleUnusable:
+	case d.Role == dbreport.RoleUnusable:
 		return "unusable: " + d.Why
 	}
 	return string(d.Role)
@@ -47,10 +47,10 @@ func (d *Database) role() string {
 
 // isIncomplete reports whether the host has no data that others could use, which explains what else is wrong with it.
 func (d *Database) isIncomplete() bool {
-	return d != nil && (d.Unread || d.Role.Is(database.RoleNotAdopted, database.RoleEmpty, database.RoleCopying, database.RoleRepairing, database.RoleOut, database.RoleUnusable))
+	return d != nil && (d.Unread || d.Role.Is(dbreport.RoleNotAdopted, dbreport.RoleEmpty, dbreport.RoleCopying, dbreport.RoleRepairing, dbreport.RoleOut, dbreport.RoleUnusable))
 }
 
 // isOnlyCopy reports whether a primary has transactions that no other host has, so that none can take over.
 func (d *Database) isOnlyCopy() bool {
-	return d != nil && d.Role == database.RolePrimary && (d.Synchronous > 0 && d.Acks == 0 || d.Needed)
+	return d != nil && d.Role == dbreport.RolePrimary && (d.Synchronous > 0 && d.Acks == 0 || d.Needed)
 }

@@ -18,7 +18,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/testkit/golden"
@@ -248,8 +248,8 @@ func (s *script) report(v values) Report {
 		r.Hook, r.HookSince = "active", s.at(v["activating"])
 	}
 	if v.has("data") {
-		r.Database = &Database{Lag: v.number("lag"), Summary: database.Summary{
-			Newest: s.at(v["newest"]), Role: database.Role(v["data"]), Why: v["waits"], Unready: v["unready"], Acks: int(v.number("need")),
+		r.Database = &Database{Lag: v.number("lag"), Summary: dbreport.Summary{
+			Newest: s.at(v["newest"]), Role: dbreport.Role(v["data"]), Why: v["waits"], Unready: v["unready"], Acks: int(v.number("need")),
 			Synchronous: cmp.Or(int(v.number("synchronous")), 1), Strict: v.has("strict"), Needed: v.has("needed"),
 			SyncReplicas: v.addresses("group"), Confirming: v.addresses("confirming"), Missing: v.addresses("missing"),
 		}}

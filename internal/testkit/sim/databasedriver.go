@@ -7,6 +7,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/modelserver"
 	"murakumo/internal/database/product"
 	"murakumo/internal/node/duty"
@@ -193,6 +194,6 @@ func (*driver) Problems(bool) []problem.Problem { return nil }
 func (*driver) Discarded() uint64               { return 0 }
 func (*driver) Close()                          {}
 
-func (*driver) Examine(context.Context) (database.Examination, error) {
-	return database.Examination{}, nil
+func (*driver) Examine(context.Context) (dbreport.Examination, error) {
+	return dbreport.Examination{}, nil
 }

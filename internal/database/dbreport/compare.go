@@ -1,0 +1,235 @@
+package dbreport
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/core/problem"
+)
+
+// This file has the problems that only a comparison of hosts shows. A problem without a host explains
+// problems on all hosts of its alias.
+
+// Problems that keep all hosts from taking over.
+var (
+	unchosen = Define[choice](problem.Row{
+		Code: "unchosen", Severity: problem.Info, Effect: problem.Blocks, Journaled: true,
+		Explains: []problem.Code{notAdopted.Code, empty.Code, problem.CheckFails.Code},
+		Title:    "nobody has chosen the data of {alias} yet",
+		Remedy:   "Run on {where}: mrkmctl adopt {alias}",
+	})
+	// DataLost applies only to a database whose data were adopted once.
+	DataLost = Define[problem.OfAlias](problem.Row{
+		Code: "data-lost", Severity: problem.Warning, Effect: problem.Blocks, Explains: []problem.Code{empty.Code, copyFails.Code}, Journaled: true,
+		Title:  "no host that responds has the data of {alias} any more",
+		Remedy: "Start a host that has them. If there is none, restore a backup on one host.",
+	})
+	awaitsData = Define[wait](problem.Row{
+		Code: "awaits-data", Severity: problem.Warning, Effect: problem.Blocks, Journaled: true,
+		Explains: []problem.Code{problem.TakeoverFailed.Code, problem.Unfollowing.Code, problem.Behind.Code},
+		Title:    "the takeover of {alias} waits for {missing}, which may have transactions that no other host has",
+		Remedy:   "If {missing} cannot be repaired, run on {best}: mrkmctl accept-loss {alias}. {loss}",
+	})
+	awaitsCopy = Define[problem.OfReplicas](problem.Row{
+		Code: "awaits-copy", Severity: problem.Info, Effect: problem.Blocks, Journaled: true,
+		Explains: []problem.Code{copying.Code, problem.OnlyCopy.Code, problem.CatchingUp.Code},
+		Title:    "no host can take over {alias} before the copy to {peers} is complete",
+		Remedy:   copying.Remedy,
+	})
+)
+
+// Differences between hosts.
+var (
+	otherData = Define[rivalry](problem.Row{
+		Code: "other-data", Severity: problem.Warning, Effect: problem.Stops, Explains: []problem.Code{out.Code},
+		Title: "{host} has other data of {alias} than the primary {primary}, which no host follows yet",
+		Remedy: "If the data of {primary} are right, run on {host}: mrkmctl rebuild {alias}. {fate} " +
+			"If the data of {host} are right, give {alias} another name on all hosts, and run mrkmctl adopt with that name on {host}.",
+	})
+	closed = Define[closure](problem.Row{
+		Code: "cannot-follow", Severity: problem.Warning,
+		Title: "{peers} could not follow {alias} on {host}", Reason: "{detail}",
+		Remedy: "Open the port of that server in the firewalls, or correct the setting that refuses replicas. Otherwise writes may wait after a takeover by {host}.",
+	})
+	versionsDiffer = Define[problem.AliasDetail](problem.Row{
+		Code: "versions-differ", Severity: problem.Info,
+		Title: "the servers of {alias} have different versions", Reason: "{detail}",
+		Remedy: "Upgrade the replicas first. Then run mrkmctl move {alias}, and upgrade the last host.",
+	})
+)
+
+// The arguments of these rows.
+type (
+	choice  struct{ Alias, Where string }
+	wait    struct{ Alias, Missing, Best, Loss string }
+	rivalry struct{ Alias, Primary, Fate string }
+	closure struct {
+		Alias, Detail string
+		Peers         []netip.Addr
+	}
+)
+
+// Hosts are all data hosts of a database, including the silent ones.
+type Hosts []Host
+
+func (hosts Hosts) filter(is func(Host) bool) Hosts {
+	return slices.DeleteFunc(slices.Clone(hosts), func(h Host) bool { return !is(h) })
+}
+
+func (hosts Hosts) withRole(roles ...Role) Hosts {
+	return hosts.filter(func(h Host) bool { return h.Summary.Role.Is(roles...) })
+}
+
+func (hosts Hosts) addresses() (all []netip.Addr) {
+	for _, h := range hosts {
+		all = append(all, h.Address)
+	}
+	return all
+}
+
+func (hosts Hosts) names(between string) string {
+	var all []string
+	for _, h := range hosts {
+		all = append(all, h.Name)
+	}
+	return strings.Join(all, between)
+}
+
+// Examined returns the examination of the primary, the zero value if there is none, and the
+// replicas that were examined.
+func (hosts Hosts) Examined() (primary Examination, replicas Hosts) {
+	for _, h := range hosts {
+		switch x := h.Examined; {
+		case x.Version == "":
+		case x.Primary:
+			primary = x
+		default:
+			replicas = append(replicas, h)
+		}
+	}
+	return primary, replicas
+}
+
+// HaveLostData reports whether no running host has data, although an operator has adopted some.
+func (hosts Hosts) HaveLostData() bool {
+	mayHave := func(h Host) bool {
+		return !h.Gone && (h.Summary.Role != RoleEmpty || h.Summary.Unready != "")
+	}
+	knowsOfAdoption := func(h Host) bool { return h.Summary.Adopted }
+	return !slices.ContainsFunc(hosts, mayHave) && slices.ContainsFunc(hosts, knowsOfAdoption)
+}
+
+// mayBeAdopted reports whether the host knows of adopted data, or has not ruled them out.
+func (h Host) mayBeAdopted() bool {
+	isUnused := h.Summary.Role.Is(RoleNotAdopted, RoleEmpty, RoleUnusable, RoleUnknown)
+	return h.Summary.Adopted || h.Summary.Unread || !isUnused
+}
+
+// Compare returns the problems that the hosts of a database show together.
+func Compare(alias string, hosts Hosts) []problem.Problem {
+	var all List
+	primaries, copiers := hosts.withRole(RolePrimary), hosts.withRole(RoleCopying, RoleRepairing)
+	switch {
+	case !slices.ContainsFunc(hosts, Host.mayBeAdopted):
+		where := "the host that has them"
+		if some := hosts.withRole(RoleNotAdopted); len(some) == 1 {
+			where = some[0].Name + ", which has data"
+		} else if len(some) > 1 {
+			where = "the host with the right data (" + some.names(" or ") + ")"
+		}
+		all = append(all, unchosen.With(choice{Alias: alias, Where: where}))
+	case hosts.HaveLostData():
+		all = append(all, DataLost.With(problem.OfAlias{Alias: alias}))
+	case len(primaries) == 0:
+		all = hosts.waitingTakeover(alias)
+	case len(copiers) > 0:
+		copiers = copiers.filter(func(h Host) bool { return h.Summary.CopyError == "" })
+		if len(copiers) > 0 && primaries[0].Summary.isAlone() {
+			all = append(all, awaitsCopy.With(problem.OfReplicas{Alias: alias, Peers: copiers.addresses()}))
+		}
+	case len(hosts.withRole(RoleReplica, RoleHalted)) == 0: // perhaps somebody has adopted the wrong data
+		for _, h := range hosts {
+			args := rivalry{Alias: alias, Primary: primaries[0].Name, Fate: h.copyConsequence()}
+			all.Add(h.Summary.Foreign, otherData.With(args).At(h.Address))
+		}
+	}
+	return slices.Concat(all, hosts.unreachableServers(alias), hosts.versionProblems(alias), hosts.environmentProblems(alias))
+}
+
+// waitingTakeover returns the problem of a takeover that waits for the data of other hosts. The
+// remedy names the waiting host with the newest data.
+func (hosts Hosts) waitingTakeover(alias string) (all List) {
+	candidates := hosts.withRole(RoleTakingOver, RoleHalted, RoleReplica)
+	waiting := candidates.filter(func(h Host) bool { return len(h.Summary.Missing) > 0 })
+	if len(waiting) == 0 {
+		return nil
+	}
+	best := slices.MaxFunc(waiting, func(a, b Host) int { return a.Summary.Newest.Compare(b.Summary.Newest) })
+	var missing Hosts
+	for _, a := range best.Summary.Missing {
+		known := hosts.filter(func(h Host) bool { return h.Address == a })
+		missing = append(missing, append(known, Host{Name: a.String()})[0]) // it may have been removed
+	}
+	return List{awaitsData.With(wait{
+		Alias:   alias,
+		Missing: missing.names(" or "),
+		Best:    best.Name,
+		Loss:    describeLoss(best.Summary.Newest, missing),
+	})}
+}
+
+// noticedWithin is how long it can take until a failed host counts as dead.
+const noticedWithin = 30 * time.Second
+
+// describeLoss explains what is lost if a host takes over without the missing hosts. newest is the
+// time of its newest transaction.
+func describeLoss(newest time.Time, missing Hosts) string {
+	if newest.IsZero() {
+		return "The transactions that no other host has are lost then. Nobody knows how old the data there are."
+	}
+	last := slices.MaxFunc(missing, func(a, b Host) int { return a.Died.Compare(b.Died) })
+	when := ""
+	if gap := last.Died.Sub(newest); gap > noticedWithin {
+		when = fmt.Sprintf(", %v before %s was lost", gap.Round(time.Second), last.Name)
+	} else if gap > 0 {
+		when = ", when " + last.Name + " was lost"
+	}
+	return fmt.Sprintf("The newest transaction there is from %s%s. Later ones are lost then.", newest.Local().Format(time.DateTime), when)
+}
+
+// unreachableServers returns a problem for each host that other hosts could not follow. If no host
+// could follow it, it goes last in a takeover.
+func (hosts Hosts) unreachableServers(alias string) (all List) {
+	running := hosts.filter(func(h Host) bool { return !h.Gone })
+	for _, h := range running {
+		isRefusal := func(c Closed) bool { return c.Host == h.Address && !c.Primary }
+		refused := hosts.filter(func(other Host) bool { return slices.ContainsFunc(other.Examined.Closed, isRefusal) })
+		if len(refused) == 0 {
+			continue
+		}
+		p := closed.With(closure{Alias: alias, Detail: refused[0].Examined.RefusedBy(h.Address), Peers: refused.addresses()})
+		if len(refused) == len(running)-1 {
+			p.Effect = problem.Doubts
+		}
+		all = append(all, p.At(h.Address))
+	}
+	return all
+}
+
+func (hosts Hosts) versionProblems(alias string) (all List) {
+	byVersion := map[string]Hosts{}
+	for _, h := range hosts {
+		byVersion[h.Examined.Version] = append(byVersion[h.Examined.Version], h)
+	}
+	delete(byVersion, "")
+	var each []string
+	for _, version := range slices.Sorted(maps.Keys(byVersion)) {
+		each = append(each, version+" on "+byVersion[version].names(", "))
+	}
+	all.Add(len(each) > 1, versionsDiffer.With(problem.AliasDetail{Alias: alias, Detail: strings.Join(each, "; ")}))
+	return all
+}

@@ -1,0 +1,157 @@
+package dbreport
+
+import (
+	"fmt"
+	"net/netip"
+	"time"
+)
+
+// Examination is the result of a search for faults that do not show in normal operation. No failover
+// depends on it. Hosts send it to each other, and the API returns it.
+type Examination struct {
+	Alias   string `json:"alias"`
+	Version string `json:"version"` // "": the server was not examined, or reports none
+	// Error is why the server could not be examined.
+	Error   string `json:"error,omitempty"`
+	Primary bool   `json:"primary"`
+	// Repairable reports that a repair can remove transactions that a new primary lacks.
+	Repairable bool `json:"repairable"`
+	// Durable reports that confirmed transactions are on disk.
+	Durable bool `json:"durable"`
+	// Unsafe are the settings that can lose confirmed transactions in a takeover.
+	Unsafe []Unsafe `json:"unsafe,omitempty"`
+	// Overridden are the operator's settings that the daemon replaces, with their files.
+	Overridden []string `json:"overridden,omitempty"`
+	// Mistake is what is wrong with a running server, mostly with its configuration.
+	Mistake string `json:"mistake,omitempty"`
+	// Crowded is why the server refuses new connections, with the numbers.
+	Crowded string `json:"crowded,omitempty"`
+	// Locked is a client's long-held lock on all tables, which blocks the writes of other clients.
+	Locked *Lock `json:"locked,omitempty"`
+	// Overrides are lines in a file of the daemon that hide a setting of the operator.
+	Overrides []Override `json:"overrides,omitempty"`
+	// Settings should be the same on all hosts.
+	Settings Settings `json:"settings,omitzero"`
+	// Has reports for each dependency of the data, such as "the locale de_DE.UTF-8", whether it is
+	// installed on the host.
+	Has map[string]bool `json:"has,omitempty"`
+	// Collations has the host's version of each collation that the data use.
+	Collations map[string]string `json:"collations,omitempty"`
+	// Limits are the settings that must be at least as high on a replica as on its primary. Earlier
+	// releases compare them.
+	Limits map[string]int `json:"limits,omitempty"`
+	// Lowered are the limits that a primary's configuration files set below their running values. A
+	// move cannot bring them into effect.
+	Lowered []string `json:"lowered,omitempty"`
+	// Delay is the configured apply delay of a replica, if a takeover has to wait for it.
+	Delay time.Duration `json:"delay,omitempty"`
+	// Archive is the log file that could not be archived.
+	Archive string `json:"archive,omitempty"`
+	// Slots are the replication slots. Each keeps the log until its consumer has read it.
+	Slots []Slot `json:"slots,omitempty"`
+	// Access are the rules that admit remote clients, if replication does not carry them.
+	Access []string `json:"access,omitempty"`
+	// Free and Size are in bytes. They describe the disk of the data or of the log, whichever is fuller.
+	Free uint64 `json:"free"`
+	Size uint64 `json:"size"`
+	// Earlier are the directories with old data that copies have replaced.
+	Earlier []string `json:"earlier,omitempty"`
+
+	// The daemon fills in the remaining fields.
+
+	// Closed are the servers of other hosts that this host could not follow.
+	Closed []Closed `json:"closed,omitempty"`
+	// OrphanedCommits explains that the primary lacks confirmed commits of this host, and what to do.
+	OrphanedCommits string `json:"keeps,omitempty"`
+	// Unready, Waits and Blocked repeat the [Summary], for the API and for earlier releases.
+	Unready string `json:"unready,omitempty"`
+	Waits   string `json:"waits,omitempty"`
+	Blocked bool   `json:"blocked,omitempty"`
+}
+
+// Examinations has one examination for each database of a host.
+type Examinations []Examination
+
+// Of returns the examination of an alias, the zero value if there is none.
+func (all Examinations) Of(alias string) Examination {
+	for _, x := range all {
+		if x.Alias == alias {
+			return x
+		}
+	}
+	return Examination{}
+}
+
+// RefusedBy returns why the examined host could not follow the given host as its primary. It returns
+// "" if no obstacle is known.
+func (x Examination) RefusedBy(host netip.Addr) string {
+	for _, c := range x.Closed {
+		if c.Host == host {
+			return c.Error
+		}
+	}
+	return ""
+}
+
+// Closed is a host whose server refuses a replica's connection. Primary reports that this server is
+// the primary now.
+type Closed struct {
+	Host    netip.Addr `json:"host"`
+	Error   string     `json:"error"`
+	Primary bool       `json:"primary,omitempty"`
+}
+
+// Lock is a lock of a client on all tables.
+type Lock struct {
+	Connection string `json:"connection"` // its number, for KILL
+	User       string `json:"user"`
+	Client     string `json:"client"`  // the host
+	Seconds    int    `json:"seconds"` // how long other clients have waited
+}
+
+// Slot is a replication slot.
+type Slot struct {
+	Name    string `json:"name"`
+	Logical bool   `json:"logical,omitempty"` // for subscribers, not for a replica
+	Idle    bool   `json:"idle,omitempty"`    // nobody reads it
+	Synced  bool   `json:"synced,omitempty"`  // a replica has copied it itself, and nobody can use or delete it there
+	Lost    bool   `json:"lost,omitempty"`    // the server has deleted log that the slot needs
+	Kept    uint64 `json:"kept"`              // bytes of the log
+}
+
+// Setting is one setting of a server.
+type Setting struct {
+	Name, Value string
+	File        string // the option file that has the setting, or another origin; "": none
+}
+
+// String returns the setting as the option file has it, with the file.
+func (s Setting) String() string {
+	if s.File == "" {
+		return fmt.Sprintf("%s = %s", s.Name, s.Value)
+	}
+	return fmt.Sprintf("%s = %s (%s)", s.Name, s.Value, s.File)
+}
+
+// Override is a value that hides a setting of the operator.
+type Override struct {
+	Name  string `json:"name"`
+	Value string `json:"value"`
+	Hides string `json:"hides"`         // with its value and its origin
+	Own   bool   `json:"own,omitempty"` // the daemon is known to have written it, and removes it again
+}
+
+// Unsafe is a [Setting] as hosts send it.
+type Unsafe struct {
+	Name string `json:"name"`
+	Text string `json:"text"` // with its value and its origin
+}
+
+func (u Unsafe) String() string { return u.Text }
+
+// AddUnsafe appends settings to Unsafe.
+func (x *Examination) AddUnsafe(all ...Setting) {
+	for _, s := range all {
+		x.Unsafe = append(x.Unsafe, Unsafe{Name: s.Name, Text: s.String()})
+	}
+}

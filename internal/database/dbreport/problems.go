@@ -1,0 +1,298 @@
+package dbreport
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/core/problem"
+)
+
+// This file has the problems that a host detects by itself, with any product. compare.go has the
+// problems that need several hosts.
+
+// Define adds a row about databases to the table of problems.
+func Define[A any](r problem.Row) problem.Typed[A] {
+	r.Kind = problem.KindDatabase
+	return problem.Define[A](r)
+}
+
+// withoutData are the problems that follow when the data of a host do not count.
+var withoutData = []problem.Code{problem.CheckFails.Code, problem.OnlyCopy.Code}
+
+// Problems with the data of a host.
+var (
+	unusable = Define[problem.AliasDetail](problem.Row{
+		Code: "database-unusable", Severity: problem.Warning, Effect: problem.Stops, After: 3 * time.Second, Explains: withoutData,
+		Title: "the database server of {alias} on {host} cannot be used", Reason: "{detail}",
+		Remedy: "Repair the server on {host}.",
+	})
+	notAdopted = Define[problem.OfAlias](problem.Row{
+		Code: "not-adopted", Severity: problem.Info, Effect: problem.Stops, Spread: problem.Shared, Explains: withoutData, Journaled: true,
+		Title:  "the data of {alias} on {host} are not adopted",
+		Remedy: "Start all data hosts and voters. If the database is new, run on the host with the right data: mrkmctl adopt {alias}",
+	})
+	empty = Define[problem.AliasDetail](problem.Row{
+		Code: "no-data", Severity: problem.Info, Effect: problem.Stops, Explains: withoutData, Journaled: true,
+		Title: "{host} has no data of {alias} that count", Reason: "{detail}",
+		Remedy: "The host copies the data as soon as there is a primary.",
+	})
+	copying = Define[problem.OfAlias](problem.Row{
+		Code: "copying", Severity: problem.Info, Effect: problem.Stops, Explains: withoutData, Journaled: true,
+		Title:  "{host} gets the data of {alias} from the primary",
+		Remedy: "Wait. mrkmctl list {alias} shows when it follows.",
+	})
+	starting = Define[problem.OfAlias](problem.Row{
+		Code: "replica-starts", Severity: problem.Info, Effect: problem.Stops, Explains: withoutData, Journaled: true,
+		Title:  "the replica of {alias} on {host} starts",
+		Remedy: "Wait. After a crash, the log of the database server shows how far it is.",
+	})
+	copyFails = Define[problem.AliasDetail](problem.Row{
+		Code: "copy-fails", Severity: problem.Warning, Effect: problem.Stops, Explains: withoutData,
+		Title: "{host} cannot copy the data of {alias}", Reason: "{detail}",
+		Remedy: "Correct that. The host tries again by itself.",
+	})
+	out = Define[exclusion](problem.Row{
+		Code: "database-out", Severity: problem.Warning, Effect: problem.Stops, Explains: withoutData,
+		Title: "the database of {alias} on {host} is out", Reason: "{detail}",
+		Remedy: "To replace its data by a copy from the primary, run on {host}: mrkmctl rebuild {alias}. {fate}",
+	})
+	// OrphanedCommits is the problem of a host that is out by rule 23, keep confirmed commits.
+	OrphanedCommits = Define[problem.AliasDetail](problem.Row{
+		Code: "keeps-confirmed", Severity: problem.Warning, Effect: problem.Stops, Explains: []problem.Code{out.Code},
+		Title: "CONFIRMED transactions of {alias} are only on {host}, and not on the primary", Reason: "{detail}",
+		Remedy: "Save these transactions before you rebuild {host}.",
+	})
+)
+
+// Problems of a primary.
+var (
+	blocked = Define[problem.AliasDetail](problem.Row{
+		Code: "blocked", Severity: problem.Critical, After: 2 * time.Second, // replicas take a moment to follow a new primary
+		Title: "clients of {alias} cannot write on {host}", Reason: "{detail}",
+		Remedy: "Start or repair the replicas. To see what each host does: mrkmctl why {alias}",
+	})
+	lax = Define[problem.AliasDetail](problem.Row{
+		Code: "not-strict", Severity: problem.Warning, After: problem.OnlyCopy.After,
+		Title: "commits of {alias} on {host} wait for too few replicas", Reason: "{detail}",
+		Remedy: "Start the other replicas, or lower synchronous.",
+	})
+	noWrites = Define[problem.AliasDetail](problem.Row{
+		Code: "refuses-writes", Severity: problem.Critical,
+		Title: "the primary of {alias} on {host} refuses writes", Reason: "{detail}",
+		Remedy: "Correct that on {host}. If another host is ready to take over, mrkmctl move {alias} helps, too.",
+	})
+	unwritable = Define[problem.AliasDetail](problem.Row{
+		Code: "unwritable", Severity: problem.Critical,
+		Title: "the disk of {alias} on {host} takes no writes", Reason: "the primary {detail}",
+		Remedy: "Free some space there, or repair the disk.",
+	})
+)
+
+// Problems of the check that is configured beside a database.
+var (
+	PrimaryCheck = Define[problem.AliasDetail](problem.Row{
+		Code: "primary-check", Severity: problem.Critical,
+		Title: "the check beside the primary of {alias} fails on {host}", Reason: "{detail}",
+		Remedy: "Repair what it tests on {host}. To try another host: mrkmctl move {alias}",
+	})
+	ReplicaCheck = Define[problem.AliasDetail](problem.Row{
+		Code: "replica-check", Severity: problem.Info,
+		Title: "the check beside the replica of {alias} fails on {host}", Reason: "{detail}",
+		Remedy: "Repair what it tests on {host}. If it can only succeed on the primary, use a check that works on a replica, too.",
+	})
+)
+
+// Problems of a server in any role.
+var (
+	lagging = Define[delay](problem.Row{
+		Code: "replica-late", Severity: problem.Info,
+		Title: "the replica of {alias} on {host} is late", Reason: "it needs at least {seconds} s to apply what it receives",
+		Remedy: "Look for a slow disk, a long query, a large transaction or a paused replay there. Until it has caught up, other hosts go first, and a takeover can wait for it.",
+	})
+	unexamined = Define[problem.AliasDetail](problem.Row{
+		Code: "unexamined", Severity: problem.Unknown,
+		Title: "the database of {alias} on {host} could not be examined", Reason: "{detail}",
+		Remedy: "Look into the log of the server there. To try again: mrkmctl doctor",
+	})
+	crowded = Define[problem.AliasDetail](problem.Row{
+		Code: "crowded", Severity: problem.Critical,
+		Title: "the database of {alias} on {host} refuses new clients", Reason: "{detail}",
+		Remedy: "Look for a client that does not close its connections. Otherwise raise max_connections, first on the replicas.",
+	})
+	// Mistake is what is wrong with a running server, in the words of its driver.
+	Mistake = Define[problem.AliasDetail](problem.Row{
+		Code: "database-mistake", Severity: problem.Warning,
+		Title: "the database of {alias} on {host} needs repair", Reason: "{detail}",
+		Remedy: "Correct it soon. It may stop clients now, or at the next restart or takeover.",
+	})
+	// Undone is a chore of the daemon that keeps failing.
+	Undone = Define[Chore](problem.Row{
+		Code: "database-chore", Severity: problem.Warning,
+		Title: "{host} cannot {task} of {alias}", Reason: "{error}",
+		Remedy: "Correct that before the next takeover. The log of the database server may say more.",
+	})
+	// Unkillable is raised by the runner when [Server.Kill] fails.
+	Unkillable = Define[Chore](problem.Row{
+		Code: "unkillable", Severity: problem.Warning, Lasts: time.Minute,
+		Title: "the database server of {alias} on {host} could not be killed", Reason: "{error}",
+		Remedy: "Kill its processes, or switch that host off: the server may still accept writes.",
+	})
+	// OldVoter keeps all hosts from taking over.
+	OldVoter = Define[problem.OfReplicas](problem.Row{
+		Code: "old-voter", Severity: problem.Warning, Effect: problem.Blocks, Spread: problem.Shared,
+		Title: "no host can take over {alias}", Reason: "the release of the voter {peers} does not store what a database needs",
+		Remedy: "Upgrade murakumo on {peers}.",
+	})
+)
+
+// The arguments of these rows.
+type (
+	// Chore is a maintenance task of the daemon, such as "make the accounts", and why it fails.
+	Chore struct {
+		Alias, Task string
+		Error       error
+	}
+	exclusion struct{ Alias, Detail, Fate string }
+	delay     struct {
+		Alias   string
+		Seconds float64
+	}
+)
+
+// Host is what one host has reported about a database.
+type Host struct {
+	Address netip.Addr
+	Name    string
+	// Silent reports that the host has not responded. Gone reports that it is not running either.
+	// Died is since when it has been dead; zero: it is not, or the time is unknown.
+	Silent, Gone bool
+	Died         time.Time
+	// Overwrites reports that a copy deletes the present data.
+	Overwrites bool
+	// Reserved reports that the host never takes over by itself.
+	Reserved bool
+
+	Summary  Summary
+	Examined Examination
+}
+
+// copyConsequence explains what a copy does to the present data of the host.
+func (h Host) copyConsequence() string {
+	if h.Overwrites {
+		return "That deletes its present data."
+	}
+	return "Its present data are kept aside."
+}
+
+// List collects problems.
+type List []problem.Problem
+
+// Add appends a problem if a condition holds.
+func (l *List) Add(condition bool, p problem.Problem) {
+	if condition {
+		*l = append(*l, p)
+	}
+}
+
+// Problems returns the problems that a host detects by itself.
+func Problems(alias string, h Host) []problem.Problem {
+	return slices.Concat(h.roleProblems(alias), h.examinationProblems(alias))
+}
+
+// detailOf returns a function that makes the argument of most rows.
+func detailOf(alias string) func(text string) problem.AliasDetail {
+	return func(text string) problem.AliasDetail { return problem.AliasDetail{Alias: alias, Detail: text} }
+}
+
+// roleProblems returns the problems that the summary shows.
+func (h Host) roleProblems(alias string) List {
+	d := h.Summary
+	of, detail := problem.OfAlias{Alias: alias}, detailOf(alias)
+	switch {
+	case d.Role == RoleUnusable:
+		return List{unusable.With(detail(d.Why))}
+	case d.Role == RoleUnknown && d.Unread:
+		return List{problem.DataUnknown.With(of)}
+	case d.Role == RoleNotAdopted:
+		return List{notAdopted.With(of)}
+	case d.Role == RoleOut:
+		all := List{out.With(exclusion{Alias: alias, Detail: d.Why, Fate: h.copyConsequence()})}
+		orphaned := h.Examined.OrphanedCommits
+		all.Add(orphaned != "", OrphanedCommits.With(detail(orphaned)))
+		return all
+	case d.Role.Is(RoleEmpty, RoleCopying) && d.CopyError != "":
+		return List{copyFails.With(detail(cmp.Or(d.Why, d.CopyError)))}
+	case d.Role == RoleEmpty:
+		return List{empty.With(detail(cmp.Or(d.Unready, d.Why)))}
+	case d.Role.Is(RoleCopying, RoleRepairing):
+		return List{copying.With(of)}
+	case d.Role == RoleHalted && d.Starts:
+		return List{starting.With(of)}
+	case d.Role == RolePrimary:
+		return d.primaryProblems(alias)
+	case d.Role.Is(RoleReplica, RoleHalted) && !d.Down: // the check of the alias reports a server that is down
+		return d.replicaProblems(alias)
+	}
+	return nil
+}
+
+func (d Summary) primaryProblems(alias string) (all List) {
+	detail := detailOf(alias)
+	replicas := problem.OfReplicas{Alias: alias, Peers: d.Others}
+	all.Add(d.isAlone() || d.Needed, problem.CatchingUp.With(replicas))
+	all.Add(d.isAlone(), problem.OnlyCopy.With(replicas))
+	all.Add(d.Needed, problem.StaysNeeded.With(replicas))
+	all.Add(d.Blocked(), blocked.With(detail(d.Waits())))
+	all.Add(d.isLax() && !d.Blocked(), lax.With(detail(d.Waits())))
+	all.Add(d.NoWrites != "", noWrites.With(detail(d.NoWrites)))
+	all.Add(d.Unwritable && d.NoWrites == "", unwritable.With(detail(d.Why)))
+	return all
+}
+
+func (d Summary) replicaProblems(alias string) (all List) {
+	detail := detailOf(alias)
+	refusal := problem.Refusal{Alias: alias, Detail: d.Why, Peer: d.Source}
+	all.Add(d.Role == RoleHalted, problem.Unfollowing.With(refusal))
+	all.Add(d.Unready != "" && d.Behind, problem.Behind.With(detail(d.Unready)))
+	all.Add(d.ApplyDelay > 0, lagging.With(delay{Alias: alias, Seconds: d.ApplyDelay}))
+	all.Add(d.IsUnready(), problem.Unready.With(detail(d.Unready)))
+	return all
+}
+
+// examinationProblems returns the problems that the examination shows.
+func (h Host) examinationProblems(alias string) (all List) {
+	x, detail := h.Examined, detailOf(alias)
+	for _, c := range x.Closed {
+		refusal := problem.Refusal{Alias: alias, Detail: c.Error, Peer: c.Host}
+		all.Add(c.Primary, problem.Severed.With(refusal))
+	}
+	all.Add(x.Error != "" && h.Summary.Role != RoleUnusable, unexamined.With(detail(x.Error)))
+	all.Add(x.Crowded != "", crowded.With(detail(x.Crowded)))
+	all.Add(x.Mistake != "" && !h.Summary.IsUnready(), Mistake.With(detail(x.Mistake)))
+	all.Add(x.Free < min(x.Size/10, littleSpace), x.space(alias))
+	return all
+}
+
+// IsUnready reports whether a replica has a fault that keeps it from taking over. Its examination
+// mostly finds that fault too.
+func (d Summary) IsUnready() bool { return d.Unready != "" && !d.Behind }
+
+// littleSpace is the free space below which a disk is reported. For a small disk, the limit is a
+// tenth of its size.
+const littleSpace = 20 << 30
+
+func (x Examination) space(alias string) problem.Problem {
+	space := problem.DataSpace{Alias: alias, Left: fmt.Sprintf("%.1f GB", float64(x.Free)/(1<<30))}
+	if len(x.Earlier) > 0 {
+		space.Earlier = " If nobody needs the data from before a copy or a repair, delete " + strings.Join(x.Earlier, ", ")
+	}
+	p := problem.LittleSpace.With(space)
+	if x.Free < x.Size/100 {
+		p.Severity = problem.Warning
+	}
+	return p
+}

@@ -1,0 +1,87 @@
+package dbreport
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// This file decides the order of a rolling restart, and whether the next restart is safe.
+
+// Member is a living data host during a rolling restart.
+type Member struct {
+	Host netip.Addr `json:"-"`
+	Name string     `json:"-"`
+	Summary
+	Run string `json:"run,omitempty"` // see [Status.RunID]
+	// Mistake is why the server would not start again, or "".
+	Mistake string `json:"mistake,omitempty"`
+	// Lowered is [Examination.Lowered] of a primary.
+	Lowered []string `json:"lowered,omitempty"`
+	// Manual reports that the daemon cannot start this server.
+	Manual bool `json:"manual,omitempty"`
+}
+
+// Members are all living data hosts.
+type Members []Member
+
+// primary returns the member that accepts writes.
+func (all Members) primary() (Member, bool) {
+	if i := slices.IndexFunc(all, func(m Member) bool { return m.Role == RolePrimary }); i >= 0 {
+		return all[i], true
+	}
+	return Member{}, false
+}
+
+// Due returns the members that need a restart, with the primary last.
+func (all Members) Due() Members {
+	var replicas, primary Members
+	for _, m := range all {
+		switch {
+		case m.RestartDue == "":
+		case m.Role == RolePrimary:
+			primary = append(primary, m)
+		default:
+			replicas = append(replicas, m)
+		}
+	}
+	return append(replicas, primary...)
+}
+
+// Unsettled returns why no server may stop now, or "" if replication is healthy.
+func (all Members) Unsettled() string {
+	for _, m := range all {
+		switch {
+		case m.Role.Is(RolePrimary, RoleReplica):
+		case m.Why != "":
+			return fmt.Sprintf("%s follows no primary: %s", m.Name, m.Why)
+		default:
+			return m.Name + " follows no primary"
+		}
+	}
+	switch p, found := all.primary(); {
+	case !found:
+		return "there is no primary"
+	case p.Needed:
+		return "no replica has all transactions of " + p.Name
+	default:
+		return p.Waits()
+	}
+}
+
+// Cost returns what harm it would do to stop the server of a member now, or "". The role of primary
+// moves away before its server stops.
+func (all Members) Cost(m Member) string {
+	p, _ := all.primary()
+	switch {
+	case m.Mistake != "":
+		return m.Name + " would not come back: " + m.Mistake
+	case p.Lowered != nil:
+		const text = "%s is lower than on the primary %s, which has to restart first. mrkmctl doctor has the steps"
+		return fmt.Sprintf(text, strings.Join(p.Lowered, ", "), p.Name)
+	case slices.Contains(p.Confirming, m.Host) && len(p.Confirming) <= p.Acks:
+		return fmt.Sprintf("commits would wait while %s restarts, because no other replica can confirm them", m.Name)
+	}
+	return ""
+}

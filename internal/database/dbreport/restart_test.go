@@ -1,0 +1,29 @@
+package dbreport
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+)
+
+func hostNumber(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}) }
+
+func TestRestartCostsNothing(t *testing.T) {
+	member := func(i int, role Role) Member {
+		return Member{Host: hostNumber(i), Name: fmt.Sprint("db", i), Summary: Summary{Role: role, RestartDue: "a new program"}}
+	}
+	all := Members{member(0, RolePrimary), member(1, RoleReplica), member(2, RoleReplica)}
+	all[0].Acks, all[0].Synchronous, all[0].Confirming = 1, 1, []netip.Addr{hostNumber(1), hostNumber(2)}
+	if due := all.Due(); due[2].Host != hostNumber(0) || all.Unsettled() != "" || all.Cost(due[0]) != "" {
+		t.Errorf("the last one is %s; %q, %q", due[2].Name, all.Unsettled(), all.Cost(due[0]))
+	}
+	all[0].Confirming = all[0].Confirming[:1]
+	if !strings.HasPrefix(all.Cost(all[1]), "commits would wait while db1 restarts") || all.Cost(all[2]) != "" {
+		t.Errorf("only db1 confirms commits: %q, %q", all.Cost(all[1]), all.Cost(all[2]))
+	}
+	all[2].Role = RoleHalted
+	if got := all.Unsettled(); got != "db2 follows no primary" {
+		t.Errorf("a replica has not come back: %q", got)
+	}
+}

@@ -1,0 +1,124 @@
+package dbreport
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// Role is the state of a host's database, in the words of operators and of the API.
+type Role string
+
+// The roles.
+const (
+	RolePrimary    Role = "primary"
+	RoleReplica    Role = "replica"
+	RoleHalted     Role = "halted" // it has data, and receives nothing
+	RoleCopying    Role = "copying"
+	RoleRepairing  Role = "repairing"
+	RoleTakingOver Role = "taking over"
+	RoleStopping   Role = "stopping"
+	RoleEmpty      Role = "empty"
+	RoleNotAdopted Role = "not adopted" // it has data, and no operator has adopted any
+	RoleOut        Role = "out"         // it needs an operator
+	RoleUnknown    Role = "unknown"     // the server was not polled yet, or see Summary.Unread
+	RoleUnusable   Role = "unusable"    // its binaries or its data directory are missing
+)
+
+// Is reports whether the role is one of these.
+func (r Role) Is(some ...Role) bool { return slices.Contains(some, r) }
+
+// CheckResult is the result of the health check that is configured beside a database.
+type CheckResult string
+
+// The results.
+const (
+	CheckGood CheckResult = "good"
+	CheckBad  CheckResult = "bad"
+)
+
+// Summary is what a host reports about its database without asking the server. Hosts send it in
+// response to the request "databases", as earlier releases do.
+type Summary struct {
+	Role Role `json:"role"`
+	// Kind is the configuration key of the product.
+	Kind string `json:"kind,omitempty"`
+	// Adopted reports that an operator has adopted data, as far as the host knows.
+	Adopted bool `json:"chosen,omitempty"`
+	// Why is what the host waits for, or what is wrong with its data.
+	Why string `json:"why,omitempty"`
+	// Unready is why a takeover by this host would probably fail.
+	Unready string `json:"unready,omitempty"`
+	// Foreign reports that the host has the data of another database.
+	Foreign bool `json:"foreign,omitempty"`
+	// Missing are the hosts whose reports a takeover waits for. One of them is enough to go on.
+	Missing []netip.Addr `json:"missing,omitempty"`
+	// Newest is when the newest local transaction was committed. It is set only with Missing, and
+	// only if it is known.
+	Newest time.Time `json:"newest,omitzero"`
+
+	// A primary confirms a commit when Acks of the SyncReplicas have the transaction. Confirming are
+	// the SyncReplicas that follow now. Synchronous and Strict are from the configuration.
+	Acks         int          `json:"need,omitempty"`
+	SyncReplicas []netip.Addr `json:"group,omitempty"`
+	Confirming   []netip.Addr `json:"confirming,omitempty"`
+	Synchronous  int          `json:"synchronous"`
+	Strict       bool         `json:"strict,omitempty"`
+	// Needed reports that the primary has confirmed transactions that no replica is known to have.
+	Needed bool `json:"needed,omitempty"`
+
+	// Earlier releases send none of the remaining fields.
+
+	// Starts reports that the daemon is starting the server, without an error so far.
+	Starts bool `json:"starts,omitempty"`
+	// Down reports that the server does not run.
+	Down bool `json:"down,omitempty"`
+	// Behind reports that the reason in Unready ends when the replica has caught up.
+	Behind bool `json:"behind,omitempty"`
+	// Unwritable reports that the disk of a primary accepts no writes.
+	Unwritable bool `json:"unwritable,omitempty"`
+	// NoWrites is why a primary refuses the writes of clients, and what to do.
+	NoWrites string `json:"no_writes,omitempty"`
+	// Read is the alias for reading clients; "": there is none.
+	Read string `json:"read,omitempty"`
+	// Timeline is the number of the promotion that the data come from.
+	Timeline uint64 `json:"timeline,omitempty"`
+	// Progress is set during a copy, a repair or a catch-up.
+	Progress *Progress `json:"progress,omitempty"`
+	// Check is "" if no check is configured beside the database.
+	Check CheckResult `json:"check,omitempty"`
+	// Unread reports that the arbiter has not responded, so it is unknown whether data were adopted.
+	Unread bool `json:"unread,omitempty"`
+	// CopyError is why the last copy failed.
+	CopyError string `json:"copy_error,omitempty"`
+	// ApplyDelay is how many seconds a lagging replica needs at least to apply what it receives.
+	ApplyDelay float64 `json:"late,omitempty"`
+	// RestartDue is what takes effect only after a restart, such as a setting or a new binary.
+	RestartDue string `json:"restart_due,omitempty"`
+	// Source is the primary that a replica follows or tries to follow. Others are the other data hosts.
+	Source netip.Addr   `json:"source,omitzero"`
+	Others []netip.Addr `json:"others,omitempty"`
+}
+
+// Blocked reports whether commits wait now, and with them the clients that write.
+func (d Summary) Blocked() bool { return len(d.Confirming) < d.Acks }
+
+// isAlone reports whether the commits of a primary should wait for replicas, and wait for none.
+func (d Summary) isAlone() bool { return d.Role == RolePrimary && d.Synchronous > 0 && d.Acks == 0 }
+
+// isLax reports whether strict is not in effect yet, because too few replicas have followed.
+func (d Summary) isLax() bool { return d.Strict && d.Acks > 0 && d.Acks < d.Synchronous }
+
+// Waits returns what is wrong with the replicas of a primary, or "".
+func (d Summary) Waits() string {
+	switch {
+	case d.isAlone():
+		return "no replica confirms commits, so no other host takes over by itself"
+	case d.Blocked():
+		return fmt.Sprintf("commits wait: %d of %d necessary replicas follow", len(d.Confirming), d.Acks)
+	case d.isLax():
+		return fmt.Sprintf("strict: true does not count before %d replicas follow", d.Synchronous)
+	}
+	return ""
+}

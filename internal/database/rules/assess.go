@@ -1,0 +1,112 @@
+package rules
+
+import (
+	"slices"
+
+	"murakumo/internal/database"
+)
+
+// This file decides whether the data of a host count (rule 12, proven data only).
+
+// Grade is how far data can be trusted.
+type Grade string
+
+// The grades.
+const (
+	// Complete data have every confirmed transaction that their host ever had. Only complete data
+	// count in a takeover.
+	Complete Grade = "complete"
+	// Incomplete data may lack some. They count again after they have caught up with a primary.
+	Incomplete Grade = "incomplete"
+	// Foreign data are not known to belong to the database. They are left alone (rule 22, backups
+	// need an operator).
+	Foreign Grade = "foreign"
+)
+
+// Assessment is a grade with its reason.
+type Assessment struct {
+	Grade Grade
+	Why   string
+	// Usable reports that the data are a true state of the database, though perhaps an old one.
+	Usable bool
+	// Backup reports that the data are foreign because they were restored. An operator can adopt them.
+	Backup bool
+}
+
+// Assess grades the data of a server. systemID identifies the database, and is "" until an operator
+// has adopted data. If synchronous is 0, commits wait for no replica, and old data are as good as any.
+func Assess(server database.Status, systemID string, w Watermark, synchronous int) Assessment {
+	complete := Assessment{Grade: Complete, Usable: true}
+	unusable := func(why string) Assessment { return Assessment{Grade: Incomplete, Why: why} }
+	stale := func(why string) Assessment { return Assessment{Grade: Incomplete, Why: why, Usable: true} }
+	foreign := func(why string) Assessment { return Assessment{Grade: Foreign, Why: why} }
+	backup := func(why string) Assessment { return Assessment{Grade: Foreign, Why: why, Backup: true} }
+	switch {
+	case server.Empty, server.RepairIncomplete:
+		return unusable(server.NoCopy().Error())
+	case server.Restored:
+		return backup("its data are a restored backup")
+	case systemID == "":
+		return complete
+	case server.SystemID != systemID:
+		return foreign("it has the data of another database")
+	case server.NeverJoined:
+		return foreign("its data were not copied from this database. " +
+			"They have the same identifier, as those of hosts made from one image")
+	case server.Timeline == 0: // the server has not run yet
+		return unusable("its server has not said how far its data go")
+	case w.Lineage.excludes(server.History):
+		return backup("its data are from a promotion that no daemon has made, such as that of a restored backup")
+	case server.Filtered:
+		return unusable("its settings leave out rows")
+	case !w.Lineage.isZero() && !w.Lineage.has(server.History):
+		return unusable("its data are older than all promotions that the arbiter remembers")
+	case synchronous == 0:
+		return complete
+	case server.LostTransactions:
+		return stale("it has lost transactions that it had: " +
+			"somebody has changed its replication, or has set its disk back")
+	case w.SystemID != systemID:
+		return stale("this daemon has never seen its data as new as those of a primary")
+	case server.Writable && server.RunID != "" && server.RunID == w.RunID:
+		return complete // it has been the primary without a break
+	case !server.Contains(w.Confirmed):
+		return stale("its data have gone back: they lack confirmed transactions that this host had")
+	case server.Volatile && w.RunID != "" && server.RunID != w.RunID:
+		return stale("its server has started again, and has only what it had saved")
+	}
+	return complete
+}
+
+// assess grades the data of this host.
+func (s *step) assess() Assessment {
+	if s.Recovery.RebuildOrdered {
+		return Assessment{Grade: Incomplete, Why: s.Server.NoCopy().Error()}
+	}
+	server := s.Server
+	server.History = s.Data.History
+	server.NeverJoined = s.neverJoined() && (s.Lease.Token == 0 || s.neverJoinedFor(s.Lease.Topology))
+	return Assess(server, s.Data.SystemID, s.Data.Watermark, s.cfg.Synchronous)
+}
+
+// hasData reports whether this host has data with which it may halt, report and follow.
+func (s *step) hasData() bool {
+	hasCopy := !s.Server.Empty && !s.Server.RepairIncomplete
+	return hasCopy && !s.Recovery.RebuildOrdered && !s.assess().Backup
+}
+
+// neverJoined reports whether the local data do not come from the database, although they may have
+// its identifier. PostgreSQL would let such a server follow, and it would keep its different data.
+func (s *step) neverJoined() bool {
+	return s.Data.SystemID != "" && s.Server.NeverJoined && !s.Recovery.RebuildOrdered
+}
+
+// neverJoinedFor is like neverJoined, but makes an exception for data that an operator has just
+// adopted, which look the same. The exception ends when another host has joined a sync group, or
+// with the next promotion. After that, such data come from new hardware, and a replica outside of
+// all sync groups may have the real data.
+func (s *step) neverJoinedFor(t Topology) bool {
+	justAdopted := t.Primary == s.cfg.Self && (s.env.Adopted || t.Timeline == s.Server.Timeline)
+	hasReplicas := slices.ContainsFunc(t.SyncGroups, func(g database.SyncGroup) bool { return len(g.Hosts) > 1 })
+	return s.neverJoined() && (!justAdopted || hasReplicas)
+}

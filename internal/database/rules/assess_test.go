@@ -1,0 +1,178 @@
+package rules
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"murakumo/internal/database"
+)
+
+func historyOf(timeline, place uint64, forks ...database.Position) database.History {
+	return reportOf(timeline, place, forks...).History
+}
+
+func TestAssess(t *testing.T) {
+	first := database.Position{Timeline: 2, Offset: 40}
+	watermark := Watermark{SystemID: "s", RunID: "1", Confirmed: historyOf(3, 90, first), Lineage: Lineage{}.with(Promotion{3, first})}
+	for _, c := range []struct {
+		name   string
+		change func(*database.Status, *Watermark)
+		want   Grade
+	}{
+		{"a replica", func(*database.Status, *Watermark) {}, Complete},
+		{"after a restart", func(s *database.Status, _ *Watermark) { s.RunID = "2" }, Complete},
+		{"Redis", func(s *database.Status, _ *Watermark) { s.Volatile = true }, Complete},
+		{"Redis after a restart", func(s *database.Status, _ *Watermark) { s.Volatile, s.RunID = true, "2" }, Incomplete},
+		{"a snapshot", func(s *database.Status, _ *Watermark) { s.Offset = 89 }, Incomplete},
+		{"its relay log was deleted", func(s *database.Status, _ *Watermark) { s.LostTransactions = true }, Incomplete},
+		{"a new host", func(_ *database.Status, m *Watermark) { *m = Watermark{Lineage: m.Lineage} }, Incomplete},
+		{"rows are left out", func(s *database.Status, _ *Watermark) { s.Filtered = true }, Incomplete},
+		{"very old data", func(s *database.Status, m *Watermark) { s.History, m.Confirmed = historyOf(2, 30), database.History{} }, Incomplete},
+		{"a backup with the next number", func(s *database.Status, _ *Watermark) { s.History = historyOf(4, 200, first, database.Position{Timeline: 3, Offset: 95}) }, Foreign},
+		{"a backup with the same number", func(s *database.Status, _ *Watermark) { s.History = historyOf(3, 200, database.Position{Timeline: 2, Offset: 30}) }, Foreign},
+		{"another database", func(s *database.Status, _ *Watermark) { s.SystemID = "t" }, Foreign},
+		{"a cluster of an earlier release", func(_ *database.Status, m *Watermark) {
+			*m = Watermark{SystemID: "s", Lineage: topologyOf(1, 5, 6).lineage()}
+		}, Complete},
+	} {
+		s, m := database.Status{History: historyOf(3, 100, first), SystemID: "s", Up: true, RunID: "1"}, watermark
+		c.change(&s, &m)
+		if j := Assess(s, "s", m, 1); j.Grade != c.want || (j.Why == "") != (c.want == Complete) {
+			t.Errorf("%s: %+v, want %s", c.name, j, c.want)
+		}
+	}
+}
+
+// What somebody has written on a replica makes its data more, and not newer.
+func TestOwnTransactionsOrderNothing(t *testing.T) {
+	with := func(place uint64, set, own string) database.PositionReport {
+		return database.PositionReport{History: database.History{Position: database.Position{Timeline: 3, Offset: place}, GTIDSet: set, OwnServerID: own}, SystemID: "s", KnowsLineage: true}
+	}
+	for _, c := range []struct {
+		own, other database.PositionReport
+		want       string
+	}{
+		{with(15, "a:1-10,b:1-5", "b"), with(13, "a:1-13", "c"), "Fetch"},
+		{with(13, "a:1-13", "c"), with(15, "a:1-10,b:1-5", "b"), "WriteTopology"},
+		{with(13, "a:1-13", "c"), database.PositionReport{History: with(11, "a:1-10,b:1", "").History, SystemID: "s"}, "WriteTopology"}, // of an earlier release
+	} {
+		n := newNode(t)
+		n.step(Take{Token: 7, Topology: topologyOf(1, 3, 6, three)})
+		n.step(n.done(TaskDone{Report: c.own}))
+		n.step(PositionReceived{addrOf(1), 7, database.PositionReport{Empty: true}})
+		n.expect(c.want, PositionReceived{addrOf(2), 7, c.other})
+	}
+}
+
+// A host with an earlier release reports a restored backup as complete.
+func TestBackupOfEarlierRelease(t *testing.T) {
+	n, topology := newNode(t), topologyOf(1, 3, 6, three)
+	topology.Lineage = Lineage{}.with(Promotion{Timeline: 3})
+	n.step(Take{Token: 7, Topology: topology})
+	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
+	n.step(PositionReceived{addrOf(1), 7, reportOf(4, 20, database.Position{Timeline: 3, Offset: 10})})
+	n.expect("WriteTopology", PositionReceived{addrOf(2), 7, reportOf(3, 100)})
+	if n.Task.Topology.Lineage.Loss != 0 {
+		t.Errorf("confirmed transactions are no longer protected: %+v", n.Task.Topology)
+	}
+}
+
+// Redis has started again with its last save. Its host was the primary, and alone.
+func TestVolatileServer(t *testing.T) {
+	for newer, want := range map[uint64]string{90: "Warn WriteTopology", 200: "Fetch"} {
+		n := newNode(t)
+		n.Data.Watermark.RunID, n.at.Hosts = "1", n.at.Hosts[:1]
+		n.step(Polled{database.Status{History: historyOf(3, 100), SystemID: "s", Up: true, Volatile: true, RunID: "2"}})
+		n.step(Take{Token: 7, Topology: topologyOf(0, 3, 6, database.SyncGroup{Hosts: []netip.Addr{addrOf(0)}})})
+		own := reportOf(3, 100)
+		own.RunID = "2"
+		n.step(n.done(TaskDone{Report: own}))
+		n.now = n.now.Add(asyncReportWait)
+		n.expect("RequestPosition", nil)
+		if !strings.Contains(n.Wait.Why, "started again") || !strings.Contains(n.Wait.Why, "mrkmctl accept-loss db") {
+			t.Errorf("the reason is %q", n.Wait.Why)
+		}
+		n.expect(want, PositionReceived{addrOf(1), 7, reportOf(3, newer)})
+	}
+}
+
+// A server that still loads its save does not answer that it has nothing: an older save would win.
+func TestLoadingServer(t *testing.T) {
+	n := newNode(t)
+	n.step(Polled{database.Status{Volatile: true}})
+	n.expect("", PositionRequested{Request: 1, Token: 7, SystemID: "s"})
+}
+
+// Without a promise, no group makes a takeover wait. Data that do not count still need an operator, who hears of that.
+func TestOnlyIncompleteDataAreLeft(t *testing.T) {
+	n := newNode(t)
+	n.step(Polled{database.Status{History: historyOf(3, 100), SystemID: "s", Up: true, Filtered: true}})
+	n.step(Take{Token: 7, Topology: topologyOf(1, 3, 6)})
+	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
+	n.now = n.now.Add(asyncReportWait)
+	if n.step(nil); len(n.Wait.Missing) == 0 || !strings.Contains(n.Wait.Why, "mrkmctl accept-loss db") {
+		t.Errorf("%v is missing: %s", n.Wait.Missing, n.Wait.Why)
+	}
+	n.at.AcceptLoss, n.at.Hosts = true, nil
+	n.expect("WriteTopology", nil)
+}
+
+// A chosen backup has the host and the timeline of the topology by chance. It is promoted all the same, so that the others give their data up.
+func TestAdoptedBackupIsPromoted(t *testing.T) {
+	n := newNode(t)
+	n.poll()
+	n.step(Adopted{})
+	n.at.AcceptLoss = true
+	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: topologyOf(0, 3, 6, three)})
+}
+
+// The primary lacks transactions that this host knows to be confirmed: some rule has failed, unless they were given up.
+func TestConfirmedDataAreKept(t *testing.T) {
+	for _, c := range []struct {
+		confirmed, loss uint64
+		want            string
+	}{{60, 0, ""}, {50, 0, "Repair"}, {60, 4, "Repair"}, {60, 3, ""}} {
+		n, topology := newNode(t), topologyOf(1, 4, 7, database.SyncGroup{Hosts: []netip.Addr{addrOf(1)}})
+		topology.Lineage = Lineage{Promotions: []Promotion{{Timeline: 3}, {4, database.Position{Timeline: 3, Offset: 50}}}, Loss: c.loss}
+		n.step(CommitPointReceived{historyOf(3, c.confirmed)})
+		n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topology}))
+		n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topology}))
+		n.expect(c.want, n.done(TaskDone{Source: database.Source{Host: addrOf(1), PositionReport: reportOf(4, 200, database.Position{Timeline: 3, Offset: 50}), Writable: true}}))
+		if c.want != "" {
+			continue
+		}
+		n.now = n.now.Add(repairRetryDelay)
+		if n.expect("", nil); n.Phase != Out || !strings.Contains(n.Wait.Why, "mrkmctl rebuild db") {
+			t.Errorf("it is %v: %s", n.State, n.Wait.Why)
+		}
+		n.expect("ReadTopology", Rebuild{})
+		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topology}))
+		n.expect("Copy", n.done(TaskDone{Source: database.Source{Host: addrOf(1), PositionReport: reportOf(4, 200, database.Position{Timeline: 3, Offset: 50}), Writable: true}}))
+	}
+}
+
+// All voters have lost their state, and the table has only who is back. The data hosts know each other all the same.
+func TestTopologyIsLost(t *testing.T) {
+	n := newNode(t)
+	n.Data.Watermark.DataHosts, n.at.Hosts = three.Hosts[:2], nil
+	n.expect("RequestPosition Halt", Take{Token: 7})
+	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
+	other := reportOf(3, 100)
+	other.DataHosts = three.Hosts // the third one has joined while this one was away
+	n.expect("", PositionReceived{addrOf(1), 7, other})
+	n.expect("WriteTopology", PositionReceived{addrOf(2), 7, reportOf(3, 100)})
+}
+
+// Promotions fail again and again, and that of the data is not forgotten.
+func TestLineageHasRoom(t *testing.T) {
+	data := historyOf(3, 100, database.Position{Timeline: 2, Offset: 40})
+	l := Lineage{}.with(promotionOf(data))
+	for timeline := range uint64(100) {
+		l = l.with(Promotion{1e6 + timeline, database.Position{Timeline: 1e6, Offset: 1 << 50}}).trimmed(data)
+	}
+	if !l.has(data) || len(l.Promotions) != maxPromotions {
+		t.Errorf("%+v", l)
+	}
+}

@@ -1,0 +1,113 @@
+package rules
+
+import (
+	"net/netip"
+	"time"
+)
+
+// This file has what the rules take as given: the configuration, the situation and the limits.
+
+// Config is the configuration of one database on this host.
+type Config struct {
+	// Alias names the database in commands that operators are advised to run.
+	Alias string
+	Self  netip.Addr
+	// Synchronous is how many replicas acknowledge a transaction before its commit is confirmed.
+	// With 0, confirmed transactions can be lost.
+	Synchronous int
+	// Asynchronous reports that no commit waits for this host when it is a replica.
+	Asynchronous bool
+	// Strict reports that commits wait when fewer replicas follow. Otherwise the remaining replicas
+	// are enough.
+	Strict bool
+}
+
+// Situation is what the daemon knows about the cluster at the time of a step.
+type Situation struct {
+	// Hosts are the other data hosts in the cluster's table, ascending.
+	Hosts []Peer
+	// Silent are the hosts that have sent nothing for a moment. They may have lost power, although
+	// the table still has them as alive.
+	Silent []netip.Addr
+	// Asynchronous are the hosts for which commits never wait: they are configured so, or they lack
+	// rows (see [Status.Filtered]). If a host is still missing here, commits only wait for one host
+	// too many.
+	Asynchronous []netip.Addr
+	// Lagging are the replicas that need long to apply their log, see [State.ApplyDelay].
+	Lagging []netip.Addr
+	// LeaseVersion is the newest version of the lease that this host has heard of without asking
+	// the arbiter. Each new topology has a new version.
+	LeaseVersion uint64
+	// ArbiterDown reports that the arbiter does not work, so no other host could get the lease now.
+	ArbiterDown bool
+	// Paused reports that an operator works on the servers (rule 24, hands off in a pause).
+	Paused bool
+	// Adopted reports that an operator has adopted the data of this host.
+	Adopted bool
+	// AcceptLoss reports that an operator accepts the loss of transactions that exist only on hosts
+	// which do not report.
+	AcceptLoss bool
+	// Lost are the hosts that an operator has given up, with their data. No commit waits for them.
+	Lost []netip.Addr
+}
+
+// Peer is another data host of the same database.
+type Peer struct {
+	Host  netip.Addr
+	Alive bool
+}
+
+// Limits of a takeover.
+const (
+	// reportTimeout is how long a takeover waits for reports that it needs.
+	reportTimeout = 8 * time.Second
+	// asyncReportWait is how long a takeover waits for living hosts whose reports it does not need,
+	// if confirmed transactions can be lost.
+	asyncReportWait = time.Second
+	// extraReportWait replaces asyncReportWait if none can be lost. Further hosts can then only add
+	// transactions that were never confirmed.
+	extraReportWait = 100 * time.Millisecond
+	// retryInterval is the time between two requests for the same report, and between two attempts
+	// to set or test a sync group.
+	retryInterval = 300 * time.Millisecond
+	// maxForgotten is how many promotions a recovered arbiter may have forgotten.
+	maxForgotten = 256
+)
+
+// Limits of a primary.
+const (
+	// SettleTime is how long the processes of a server may go on using the previous sync group.
+	SettleTime = 2 * time.Second
+	// TestCommitTimeout is how long a test commit waits for replicas. Clients wait as long for the
+	// first commit after a promotion.
+	TestCommitTimeout = 3 * time.Second
+	// maxStopDelay is how long a planned stop waits until a takeover no longer needs this host.
+	maxStopDelay = 4 * time.Second
+	// silenceTimeout is how long a replica may be silent before it leaves the sync group.
+	silenceTimeout = 5 * time.Second
+	// deadlockTimeout is how long a copy and commits may wait for each other before the primary is
+	// killed. Without strict, commits go on after 8 s.
+	deadlockTimeout = 15 * time.Second
+	// maxSyncFailures is how often in a row a strict primary may fail to set its sync group while
+	// its commits wait for nobody.
+	maxSyncFailures = 3
+)
+
+// Limits of a host without the lease.
+const (
+	// followInterval is the time between two attempts to follow the primary.
+	followInterval = time.Second
+	// connectTimeout is how long a replica may take to connect to its primary.
+	connectTimeout = 5 * time.Second
+	// graceTime is how long a server that accepted writes when this daemon started may go on without
+	// the lease. The daemon may have crashed, and gets the lease again if no other host has taken it.
+	graceTime = 5 * time.Second
+	// maxRepairs is how often in a row a repair may fail before an operator is needed. The host still
+	// tries again after repairRetryDelay, or with another primary.
+	maxRepairs       = 3
+	repairRetryDelay = 5 * time.Minute
+)
+
+// maxFailedPolls is how many polls in a row may fail before the server counts as dead. The server
+// has two seconds for each poll.
+const maxFailedPolls = 5

@@ -1,0 +1,124 @@
+package rules
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"murakumo/internal/database"
+)
+
+// primaryOf returns a primary whose replicas both follow, with the group of three.
+func primaryOf(t *testing.T) *node {
+	n := newNode(t)
+	n.poll(addrOf(1), addrOf(2))
+	n.expect("WriteTopology", Take{Token: 7, Topology: topologyOf(0, 3, 6, three)})
+	n.expect("AnnouncePrimary SetSyncGroup", n.done(TaskDone{}))
+	n.expect("TestCommit", n.done(TaskDone{}))
+	n.expect("Outcome", n.done(TaskDone{}))
+	return n
+}
+
+// fail lets the disk fail for a while. The server answers meanwhile.
+func (n *node) fail(d time.Duration) {
+	n.Helper()
+	for range d / time.Second {
+		n.now = n.now.Add(time.Second)
+		if strings.Contains(n.step(nil), "ProbeDisk") {
+			n.step(DiskProbed{errors.New("no space left")})
+		}
+	}
+}
+
+func TestFullDisk(t *testing.T) {
+	n := primaryOf(t)
+	if n.fail(10 * time.Second); n.AsPrimary.Disk.WantsTakeover || n.Wait.Why != "" {
+		t.Errorf("after 10 s: %q", n.Wait.Why)
+	}
+	if d := n.Summary(Config{}); !d.Unwritable || d.Why != "cannot write: no space left" {
+		t.Errorf("people hear nothing before the takeover: %+v", d)
+	}
+	if n.fail(10 * time.Second); !n.AsPrimary.Disk.WantsTakeover {
+		t.Error("after 20 s, no other host should take over")
+	}
+	n.step(DiskProbed{})
+	if n.step(nil); n.AsPrimary.Disk.WantsTakeover || n.Wait.Why != "" || n.Summary(Config{}).Unwritable {
+		t.Errorf("it can write again: %q", n.Wait.Why)
+	}
+
+	t.Log("it goes on if no other host could take over")
+	for what, change := range map[string]func(n *node){
+		"the arbiter does not work":                       func(n *node) { n.at.ArbiterDown = true },
+		"a host with newer transactions may be missing":   func(n *node) { n.poll(addrOf(1)) },
+		"the replicas follow, and their daemons are dead": func(n *node) { n.at.Hosts = []Peer{{Host: addrOf(1)}, {Host: addrOf(2)}} },
+	} {
+		n := primaryOf(t)
+		change(n)
+		if n.fail(35 * time.Second); n.AsPrimary.Disk.WantsTakeover || !strings.Contains(n.Wait.Why, "goes on") {
+			t.Errorf("%s: unfit %v, %q", what, n.AsPrimary.Disk.WantsTakeover, n.Wait.Why)
+		}
+	}
+}
+
+// One attempt can hang. The next one begins when it has ended.
+func TestHangingDisk(t *testing.T) {
+	n := primaryOf(t)
+	n.now = n.now.Add(probeInterval)
+	n.expect("ProbeDisk", nil)
+	for i := range 40 {
+		n.now = n.now.Add(time.Second)
+		if got := n.step(nil); strings.Contains(got, "ProbeDisk") {
+			t.Fatalf("another attempt: %s", got)
+		}
+		if i == 20 && n.AsPrimary.Disk.WantsTakeover {
+			t.Error("20 s are too short")
+		}
+	}
+	if !n.AsPrimary.Disk.WantsTakeover {
+		t.Errorf("after 40 s: %q", n.Wait.Why)
+	}
+
+	t.Log("the daemon stood still, and not the disk")
+	n = primaryOf(t)
+	n.now = n.now.Add(probeInterval)
+	n.expect("ProbeDisk", nil)
+	n.now = n.now.Add(time.Hour)
+	if n.step(nil); n.AsPrimary.Disk.WantsTakeover || n.AsPrimary.Disk.FailureScore != 1 {
+		t.Errorf("after an hour without a step: %d failures", n.AsPrimary.Disk.FailureScore)
+	}
+}
+
+// A busy host may not answer some polls.
+func TestServerThatDoesNotAnswer(t *testing.T) {
+	n := primaryOf(t)
+	writable := n.Server
+	unseen := PollFailed{database.Status{SystemID: "s"}, errors.New("timeout")}
+	for range maxFailedPolls - 1 {
+		n.expect("", unseen)
+	}
+	n.expect("", Polled{writable})
+	for range maxFailedPolls - 1 {
+		n.expect("", unseen)
+	}
+	n.expect("Outcome", unseen)
+
+	t.Log("people read what the server of a replica says")
+	n = newNode(t)
+	for range maxFailedPolls {
+		n.step(unseen)
+	}
+	if n.Wait.Why != "timeout" || !n.Wait.ServerFailed {
+		t.Errorf("got %q", n.Wait.Why)
+	}
+
+	t.Log("a daemon that has just started says why it knows nothing")
+	n = newNode(t)
+	n.State = State{Data: DataState{SystemID: "s"}}
+	if n.expect("", PollFailed{Err: errors.New("no programs")}); n.Polls.HasStatus || n.Wait.Why != "no programs" {
+		t.Errorf("known %v, %q", n.Polls.HasStatus, n.Wait.Why)
+	}
+	if n.step(Polled{writable}); n.Wait.Why != "" {
+		t.Errorf("it was repaired, and says %q", n.Wait.Why)
+	}
+}

@@ -1,0 +1,75 @@
+// Package rules decides which server of a replicated database accepts writes, and which server
+// the replicas follow.
+//
+// It promises that no transaction is lost whose commit was acknowledged by as many replicas as the
+// configuration asks for, whatever hosts, network, daemons and clocks do. The promise does not
+// depend on stopping an old primary in time: after a takeover, too few replicas follow the old
+// primary to acknowledge anything.
+//
+// [Step] contains the rules. It is pure: it takes a [State], the time and an [Event], and returns
+// the next state and a list of [Effect]. Package runner owns the goroutine and the timers, and
+// carries out the effects. A [database.Server] is the driver of one product on this host. It decides
+// nothing.
+//
+// The arbiter stores the [Topology] in the value of the lease. So the host that takes the lease
+// also takes the topology, and no earlier holder can change it any more.
+//
+// # The rules
+//
+// Comments refer to a rule by its number and its name.
+//
+//  1. Halt before reporting. A server stops receiving before it reports its position.
+//  2. Stay halted. It does not start to receive again by itself, not even after a restart.
+//  3. Enough reports. A takeover needs reports from so many hosts of each sync group that at least
+//     one of them has every confirmed transaction. The last primary has them all, if its daemon has
+//     run since then and has seen that nothing of its log was lost.
+//  4. Fetch first. The new primary has every transaction of the last primary that any report has.
+//     It fetches what it lacks.
+//  5. Unique timelines. No timeline number is used twice.
+//  6. Own the topology. The new holder of the lease owns the topology before it requests reports.
+//  7. Store the group first. A new sync group is in the topology before a commit waits for it.
+//  8. Keep the old group. The old sync group stays in the topology until the new one has everything.
+//  9. Follow the topology. Replicas follow only the primary that the topology names.
+//  10. Fencing. A host never obeys a token that is lower than a token it has obeyed before.
+//  11. Start as a replica. Every server starts as a replica.
+//  12. Proven data only. Data count only with proof, also on the local host: they come from a known
+//     promotion, and have not gone back. See [Assess].
+//  13. Timeline before offset. Of two positions, the one with the higher timeline is newer.
+//  14. Fresh topology. Before a host follows, it reads the newest topology, never a cached one.
+//  15. Compare before connecting. Histories are compared before a replica connects. Otherwise it
+//     would acknowledge commits that it does not have.
+//  16. Only followers acknowledge. Only replicas that were told to follow the current promotion
+//     acknowledge commits.
+//  17. Keep needed data. A host's data are repaired or replaced only when no sync group counts on
+//     them, or when commits wait for that (strict).
+//  18. Reporting ends a takeover. A host that reports its position ends its own takeover.
+//  19. Doubt needs all hosts. If the topology may be outdated, a takeover needs all data hosts.
+//     The topology and the watermarks list them.
+//  20. No primary by restart. No server restarts as a primary by itself: clients would see
+//     transactions that no replica has.
+//  21. Keep unreported log. No log is deleted unless it ends at the position that the host reported.
+//  22. Backups need an operator. A restored backup neither counts nor is changed until an operator
+//     has adopted or replaced it.
+//  23. Keep confirmed commits. No repair removes what its host knows to be confirmed, unless that
+//     was given up. This holds even if another rule fails. See [Watermark].
+//  24. Hands off in a pause. During a pause, no effect starts, stops or changes a server. Only a
+//     host whose server is still the primary of the topology gets the lease.
+//
+// # Further principles
+//
+// The rules remember nothing that a poll can return. An error of a call means that the server may
+// have carried it out, or may still do so. So commits count as waiting for a sync group only after
+// the server has accepted that group, and only until a poll shows something else.
+//
+// A replica that would fail to take over reports that while everything works, see [database.Status.Unready].
+// Other hosts go first then. But if its data count, it may always try as the last candidate.
+//
+// Among the hosts that may take over, a lagging replica goes last, see [State.ApplyDelay]. Unless
+// the product uses GTID sets, it also leaves the sync group while enough other replicas follow. A
+// planned move is prepared while the primary still serves, see Handover in package runner.
+//
+// A replica whose settings filter out rows acknowledges nothing until it has a new copy, see
+// [database.Status.Filtered].
+//
+// The model in model_test.go plays random faults against these rules.
+package rules

@@ -1,0 +1,116 @@
+package rules
+
+import (
+	"net/netip"
+
+	"murakumo/internal/database"
+)
+
+// Effect is an output of Step: something that the caller has to do. Most effects are named after
+// the method of [Server] or [Peers] that carries them out.
+//
+// An effect with a TaskID ends with one TaskDone. A new task replaces the previous one, whose result
+// no longer counts. The server carries out one task at a time.
+type Effect any
+
+// Effects that are no tasks.
+type (
+	// RequestPosition asks another host to halt and to report its position.
+	RequestPosition struct {
+		Host     netip.Addr
+		Token    uint64
+		SystemID string
+		Lineage  Lineage
+	}
+	// SendPosition responds to PositionRequested.
+	SendPosition struct {
+		Request uint64
+		database.PositionReport
+	}
+	// SendProgress reports to the primary how far this replica is. It can end with
+	// CommitPointReceived.
+	SendProgress struct {
+		Host netip.Addr
+		database.History
+	}
+	// Warn reports that confirmed transactions may have been lost, because the product is volatile.
+	Warn struct{ Why string }
+	// AnnouncePrimary notifies the other hosts that there is a new primary.
+	AnnouncePrimary struct{}
+	// Kill ends the server at once.
+	Kill struct{}
+	// Reconcile brings what the daemon owns in the server up to date.
+	Reconcile struct{}
+	// ProbeDisk writes something small to the disks of the primary. It ends with DiskProbed.
+	ProbeDisk struct{}
+	// Outcome reports the end of Take or Leave. An Outcome with an error can also come later: this
+	// host is no longer the primary, and has to take over again if it keeps the lease.
+	Outcome struct {
+		Err error
+		// Yield reports that another host should try first.
+		Yield bool
+	}
+)
+
+// Tasks for the arbiter and for other hosts.
+type (
+	// ReadTopology reads the newest topology through the leader of the arbiter.
+	ReadTopology struct{ TaskID uint64 }
+	// WriteTopology stores a topology, if this host still holds the lease.
+	WriteTopology struct {
+		TaskID   uint64
+		Topology Topology
+	}
+	// QueryServer asks a host to describe its server as a Source.
+	QueryServer struct {
+		TaskID uint64
+		Host   netip.Addr
+	}
+)
+
+// Tasks for the local server.
+type (
+	// Halt makes the server a replica that follows nobody, starts it if necessary, and waits until
+	// it has applied everything.
+	Halt struct{ TaskID uint64 }
+	// Fetch makes the server follow another replica up to that replica's position, and halts it.
+	Fetch struct {
+		TaskID uint64
+		Own    database.PositionReport // what the local server reported when it halted
+		From   database.Source
+	}
+	// Promote makes the server accept writes on a new timeline. Commits wait for the sync group.
+	Promote struct {
+		TaskID    uint64
+		Timeline  uint64
+		SyncGroup database.SyncGroup
+	}
+	// SetSyncGroup changes which replicas commits wait for.
+	SetSyncGroup struct {
+		TaskID    uint64
+		Timeline  uint64
+		SyncGroup database.SyncGroup
+	}
+	// TestCommit commits a message, and ends when the commit is confirmed.
+	TestCommit struct{ TaskID uint64 }
+	// Follow makes the server follow a primary. Their histories were compared.
+	Follow struct {
+		TaskID uint64
+		Own    database.PositionReport // what the local server reported when it halted
+		Source database.Source
+	}
+	// Repair removes the transactions that the primary lacks, and halts the server.
+	Repair struct {
+		TaskID uint64
+		Source database.Source
+	}
+	// Copy replaces missing or abandoned data by a copy from the primary, and halts the server.
+	Copy struct {
+		TaskID uint64
+		Source database.Source
+	}
+	// Stop shuts a primary down in the planned way: its replicas have everything afterwards.
+	Stop struct{ TaskID uint64 }
+	// Shutdown shuts a replica down cleanly. Its server is [Restartable].
+	Shutdown struct{ TaskID uint64 }
+)

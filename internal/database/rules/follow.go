@@ -1,0 +1,210 @@
+package rules
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"murakumo/internal/database"
+)
+
+// This file makes a host follow the primary. The host reads the topology (topologyRead), halts its
+// server, queries the primary and compares the two histories (primaryQueried). Then it connects, or
+// recovery.go repairs or copies its data first.
+
+// follow decides the next action in the phase Replica.
+func (s *step) follow() {
+	switch {
+	case s.env.Paused:
+		s.Wait.Why = explainPause(s.Server)
+		s.Wait.ServerFailed = false
+	case !s.isRetryDue():
+	case s.Task.Kind.isRecovery():
+		s.rereadTopology()
+	case s.isIdle():
+		s.retryAfter(followInterval)
+		s.checkReplication()
+	}
+}
+
+// checkReplication starts the next task of a replica, unless it streams from the right primary.
+func (s *step) checkReplication() {
+	server := s.Server
+	switch {
+	case !s.hasData(), !s.hasOurData(), s.neverJoined():
+		s.readTopology()
+	case server.Writable && s.now.Sub(s.Process.GraceSince) < graceTime: // it may get the lease again
+	case server.Writable:
+		s.kill()
+		s.halt()
+	case !server.Up, server.RestartReason != "" && server.Streaming:
+		s.halt()
+	case s.streamsFrom(s.AsReplica.Topology) && !s.hasNewerLease() && !s.needsCatchUpTarget():
+		s.Wait.Why = ""
+	default:
+		s.readTopology()
+	}
+}
+
+func (s *step) readTopology() { s.emit(ReadTopology{TaskID: s.startTask(ReadingTopology)}) }
+
+// hasNewerLease reports whether the lease has changed since this host read the topology.
+func (s *step) hasNewerLease() bool { return s.env.LeaseVersion > s.AsReplica.Version }
+
+// pointsAt reports whether the server is set up to follow the promotion of a topology.
+func (s *step) pointsAt(t Topology) bool {
+	return s.Server.Source == t.Primary && s.Server.SourceTimeline == t.Timeline
+}
+
+// streamsFrom reports whether the server receives data from the primary of a topology.
+func (s *step) streamsFrom(t Topology) bool { return s.Server.Streaming && s.pointsAt(t) }
+
+// explainPause returns what is unusual about a server without the lease during a pause, or "".
+func explainPause(server database.Status) string {
+	switch {
+	case server.Writable:
+		return "its server still accepts writes, and this host has no lease"
+	case server.Up && !server.Streaming:
+		return "its server follows nobody before the pause ends"
+	}
+	return ""
+}
+
+// explainWait sets the explanation for operators, unless it would hide an error of the server.
+func (s *step) explainWait(why string) {
+	if !s.Wait.ServerFailed || s.Wait.Why == "" {
+		s.Wait.Why = why
+	}
+}
+
+// goOut enters the phase Out.
+func (s *step) goOut(why string) {
+	s.Phase = Out
+	s.Wait.Why = why
+}
+
+// topologyRead continues with the newest topology (rule 14, fresh topology).
+func (s *step) topologyRead(ev TaskDone) {
+	t := ev.Topology
+	s.Data.NotAdopted = ev.Err == nil && t.SystemID == ""
+	switch {
+	case ev.Err != nil:
+		s.explainWait(fmt.Sprintf("cannot read from the arbiter whom to follow: %v", ev.Err))
+		return
+	case s.Data.NotAdopted:
+		s.Wait.Why = "nobody has chosen the data of this database yet"
+		return
+	}
+	s.Data.SystemID = t.SystemID
+	s.recordTopology(t)
+
+	own := s.assess()
+	rebuilds := s.Recovery.RebuildOrdered
+	takeoverUnderWay := t.Token != ev.Token
+	switch {
+	case own.Backup && !s.isValidPrimaryOf(t): // rule 22, backups need an operator
+		s.goOut(own.Why + ", and mrkmctl adopt " + s.cfg.Alias + " would make them those of all hosts")
+	case own.Grade == Foreign && s.Server.SystemID != "" && !s.hasOurData():
+		s.goOut(own.Why)
+	case s.neverJoinedFor(t) && s.Server.Streaming:
+		// It followed before the data were adopted, and is about to replicate the adoption.
+	case s.neverJoinedFor(t):
+		s.goOut(own.Why)
+	case s.Server.Writable && !rebuilds:
+		// checkReplication kills the server, unless this host gets the lease again.
+	case takeoverUnderWay || t.Primary == s.cfg.Self: // rule 9, follow the topology
+		s.explainWait("waits for a primary")
+	case s.streamsFrom(t) && !rebuilds:
+		s.AsReplica = ReplicaState{Topology: t, Version: ev.Version}
+		s.Wait.Why = ""
+		if s.needsCatchUpTarget() {
+			s.queryPrimary(QueryingTarget)
+		}
+	case !s.Data.Halted && (s.hasData() || s.mustHaltBeforeRebuild(t)):
+		s.explainSilence(t)
+		s.halt() // the position must not change while it is compared
+	default:
+		s.AsReplica = ReplicaState{Topology: t, Version: ev.Version}
+		s.queryPrimary(QueryingPrimary)
+	}
+}
+
+// explainSilence explains why a server that is set up for the right primary receives nothing.
+func (s *step) explainSilence(t Topology) {
+	if s.Server.Up && s.pointsAt(t) {
+		advice := "the log of the server has the reason. If the primary has deleted its own log, " + s.rebuildAdvice()
+		reason := cmp.Or(s.Server.Silence, s.Server.Unready, advice)
+		s.explainWait(fmt.Sprintf("receives nothing from %s: %s", t.Primary, reason))
+	}
+}
+
+// queryPrimary asks the primary for its position. That is at least as far as this host was before
+// its server started, so it serves as the target for catching up.
+func (s *step) queryPrimary(kind TaskKind) {
+	s.Data.CatchUp = CatchUp{RunID: s.Server.RunID}
+	s.emit(QueryServer{TaskID: s.startTask(kind), Host: s.AsReplica.Topology.Primary})
+}
+
+// isExpectedPrimary reports whether QueryServer has found the primary of the topology. The timeline
+// alone does not show that: a restored backup can have the same number.
+func (s *step) isExpectedPrimary(ev TaskDone) bool {
+	from := ev.Source
+	if ev.Err != nil || !from.Writable || from.Empty {
+		return false
+	}
+	return from.Timeline == s.AsReplica.Topology.Timeline && from.SystemID == s.Data.SystemID
+}
+
+// primaryQueried connects to the primary if it continues the local data (rule 15, compare before
+// connecting). Otherwise the data need a repair or a copy.
+func (s *step) primaryQueried(ev TaskDone) {
+	t, from := s.AsReplica.Topology, ev.Source
+	switch {
+	case ev.Err != nil:
+		s.Wait.Why = fmt.Sprintf("%s does not answer: %v", t.Primary, ev.Err)
+		return
+	case !s.isExpectedPrimary(ev):
+		s.Wait.Why = fmt.Sprintf("waits until %s accepts writes", t.Primary)
+		return
+	}
+	s.recordPrimary(from)
+
+	own := s.Data.HaltedAt
+	isIntact := !s.Server.RepairIncomplete && !s.Recovery.NeedsCopy
+	switch {
+	case s.Recovery.RebuildOrdered || s.Server.Empty:
+		s.replaceData(from)
+	case isIntact && own.ContinuedBy(from.History) && from.Contains(own.History):
+		s.Process.Fence = max(s.Process.Fence, t.Token)
+		s.Data.Halted = false
+		s.emit(Follow{TaskID: s.startTask(Joining), Own: own, Source: from})
+	default:
+		s.repairData(from)
+	}
+}
+
+// joined handles the result of Follow.
+func (s *step) joined(err error) {
+	if err != nil {
+		s.serverFailed(err)
+		s.Recovery.NeedsCopy = errors.Is(err, database.ErrNeedsCopy)
+		return
+	}
+	s.Server.Source = s.AsReplica.Topology.Primary
+	s.Server.SourceTimeline = s.AsReplica.Topology.Timeline
+	s.Server.Streaming = false
+	s.Wait.Missing = nil
+	s.retryAfter(connectTimeout) // a poll that shows it streaming ends the wait earlier
+}
+
+// restart shuts down a replica that streams from its primary, and checkReplication starts it again.
+// An order for another run of the server is outdated, or has been carried out.
+func (s *step) restart(ev Restart) {
+	isStreamingReplica := s.Phase == Replica && s.isIdle() && s.Server.Streaming
+	if isStreamingReplica && !s.env.Paused && s.Server.RunID == ev.RunID {
+		s.Server.Up = false
+		s.Server.Streaming = false
+		s.Data.Halted = false
+		s.emit(Shutdown{TaskID: s.startTask(Stopping)})
+	}
+}

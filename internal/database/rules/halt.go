@@ -1,0 +1,117 @@
+package rules
+
+import (
+	"fmt"
+	"slices"
+
+	"murakumo/internal/database"
+)
+
+// This file halts the local server, and reports its position to a host that takes over.
+
+// reportPosition responds to the host with the lease.
+func (s *step) reportPosition(ev PositionRequested) {
+	if ev.SystemID == s.Data.SystemID {
+		s.recordLineage(ev.Lineage)
+	}
+	mayBeLoading := s.Server.Volatile && !s.Server.Up && s.Server.SystemID == ""
+	switch {
+	case ev.Token < s.Process.Fence: // rule 10, fencing
+		s.sendPosition(ev.Request, database.PositionReport{Fenced: true})
+		return
+	case s.env.Paused: // rule 24, hands off in a pause
+		return
+	case mayBeLoading: // its snapshot may be the newest, so "empty" would be wrong. The request is repeated
+		return
+	case !s.hasDataOf(ev.SystemID): // rule 12, proven data only
+		s.sendPosition(ev.Request, database.PositionReport{Empty: true})
+		return
+	case s.Lease.Token != 0 && s.Lease.Token < ev.Token: // rule 18, reporting ends a takeover
+		s.stepDown(Outcome{Err: errNewerLease})
+	}
+	s.Process.Fence = ev.Token
+	s.Data.SystemID = ev.SystemID
+	if s.Data.Halted {
+		s.dropTask() // a topology or a primary that it is about to return may be outdated
+		s.sendPosition(ev.Request, s.ownReport())
+		return
+	}
+	s.Process.PositionRequests = append(slices.Clone(s.Process.PositionRequests), ev.Request)
+	if s.Task.Kind != Halting {
+		s.halt()
+	}
+}
+
+// hasDataOf reports whether this host has data of a database that it may halt and report.
+func (s *step) hasDataOf(systemID string) bool {
+	isUnusedImage := s.Lease.Token == 0 && s.neverJoined() && !s.Server.Streaming
+	return s.hasData() && s.Server.SystemID == systemID && !isUnusedImage
+}
+
+func (s *step) sendPosition(request uint64, report database.PositionReport) {
+	s.emit(SendPosition{Request: request, PositionReport: report})
+}
+
+// halt stops replication (rule 1, halt before reporting), also across restarts of the server
+// (rule 2, stay halted).
+func (s *step) halt() { s.emit(Halt{TaskID: s.startTask(Halting)}) }
+
+// halted handles the result of a task that leaves the server halted.
+func (s *step) halted(ev TaskDone) {
+	requests := s.Process.PositionRequests
+	s.Process.PositionRequests = nil // after an error, the other hosts repeat them
+	if ev.Err != nil {
+		s.haltFailed(ev.Err)
+		return
+	}
+	s.applyHaltReport(ev.Report)
+	s.Wait.ServerFailed = false
+	s.retryNow()
+	s.markCompleteIfCaughtUp()
+	if s.Phase == TakingOver && s.neverJoinedFor(s.Lease.Topology) {
+		s.abortTakeover(errNeverJoined)
+	}
+	for _, request := range requests {
+		s.sendPosition(request, s.ownReport())
+	}
+}
+
+func (s *step) haltFailed(err error) {
+	if s.Phase == TakingOver {
+		s.abortTakeover(fmt.Errorf("the server cannot take over: %w", err))
+		return
+	}
+	s.serverFailed(err)
+	s.retryAfter(followInterval)
+}
+
+// applyHaltReport records the report of the halted server, and patches its status to match.
+func (s *step) applyHaltReport(report database.PositionReport) {
+	s.Data.Halted = true
+	s.Data.HaltedAt = report
+	s.Data.History = report.History
+	s.Polls.backlog = backlog{}
+
+	s.Server.History = report.History
+	s.Server.SystemID = report.SystemID
+	s.Server.RunID = report.RunID
+	s.Server.NeverJoined = report.NeverJoined
+	s.Server.LostTransactions = report.LostTransactions
+	s.Server.Up = true
+	s.Server.Writable = false
+	s.Server.Streaming = false
+	s.Server.TornTail = 0
+}
+
+// ownReport returns what this halted host reports to other hosts.
+func (s *step) ownReport() database.PositionReport {
+	var report database.PositionReport
+	own := s.assess()
+	if own.Usable {
+		report = s.Data.HaltedAt
+	}
+	report.Empty = own.Grade != Complete
+	report.KnowsLineage = !s.Data.Watermark.Lineage.isZero()
+	report.DataHosts = s.Data.Watermark.DataHosts
+	return report
+}

@@ -1,0 +1,86 @@
+package rules
+
+import (
+	"cmp"
+	"slices"
+
+	"murakumo/internal/database"
+)
+
+// Promotion identifies a timeline by its number and by the position at which it began. The number
+// alone is not enough: a restored backup takes the next number that it does not know.
+type Promotion struct {
+	Timeline uint64            `json:"n"`
+	From     database.Position `json:"from,omitzero"`
+}
+
+// promotionOf returns the promotion that began the current timeline of a history.
+func promotionOf(h database.History) Promotion {
+	return Promotion{Timeline: h.Timeline, From: h.LastFork()}
+}
+
+func (p Promotion) compare(q Promotion) int {
+	return cmp.Or(cmp.Compare(p.Timeline, q.Timeline), p.From.Compare(q.From))
+}
+
+// Lineage lists the promotions that the daemons have made, including failed and abandoned ones.
+type Lineage struct {
+	Promotions []Promotion `json:"promotions,omitempty"` // ascending
+	// Unnamed is the newest timeline of an earlier release, which did not record where it began.
+	Unnamed uint64 `json:"unnamed,omitempty"`
+	// Forgotten is the newest timeline that may be missing from Promotions.
+	Forgotten uint64 `json:"forgotten,omitempty"`
+	// Loss is the newest timeline that may have begun without some confirmed transactions, because
+	// an operator gave them up or replication was asynchronous.
+	Loss uint64 `json:"loss,omitempty"`
+}
+
+// maxPromotions is how many promotions a lineage keeps. The value of the lease has room for these.
+const maxPromotions = 8
+
+func (l Lineage) isZero() bool { return l.Promotions == nil && l.Unnamed == 0 }
+
+// has reports whether a history comes from one of the promotions.
+func (l Lineage) has(h database.History) bool {
+	return h.Timeline <= l.Unnamed || slices.Contains(l.Promotions, promotionOf(h))
+}
+
+// excludes reports whether a history certainly comes from a promotion that no daemon has made.
+func (l Lineage) excludes(h database.History) bool {
+	return !l.isZero() && !l.has(h) && h.Timeline > l.Forgotten
+}
+
+// with returns the lineage with one more promotion. All before the first one counts as forgotten.
+func (l Lineage) with(p Promotion) Lineage {
+	if l.isZero() {
+		l.Forgotten = max(p.Timeline, 1) - 1
+	}
+	return l.merge(Lineage{Promotions: []Promotion{p}})
+}
+
+// merge returns the union of two lineages.
+func (l Lineage) merge(other Lineage) Lineage {
+	l.Unnamed = max(l.Unnamed, other.Unnamed)
+	l.Forgotten = max(l.Forgotten, other.Forgotten)
+	l.Loss = max(l.Loss, other.Loss)
+	for _, p := range other.Promotions {
+		if i, found := slices.BinarySearchFunc(l.Promotions, p, Promotion.compare); !found {
+			l.Promotions = slices.Insert(slices.Clone(l.Promotions), i, p)
+		}
+	}
+	return l
+}
+
+// trimmed returns the lineage without its oldest promotions, if it has more than maxPromotions. The
+// promotion of the local data stays, because many later promotions can have failed.
+func (l Lineage) trimmed(local database.History) Lineage {
+	for len(l.Promotions) > maxPromotions {
+		oldest := 0
+		if l.Promotions[0] == promotionOf(local) {
+			oldest = 1
+		}
+		l.Forgotten = max(l.Forgotten, l.Promotions[oldest].Timeline)
+		l.Promotions = slices.Delete(slices.Clone(l.Promotions), oldest, oldest+1)
+	}
+	return l
+}

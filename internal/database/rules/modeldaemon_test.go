@@ -1,0 +1,273 @@
+package rules
+
+import (
+	"net/netip"
+	"slices"
+
+	"murakumo/internal/database"
+	"murakumo/internal/database/modelserver"
+)
+
+// This file has the daemons of the model, with their duties, leases and messages.
+
+// advance lets a daemon take one event, or notice the time.
+func (m *model) advance(i int, ev Event) {
+	h := &m.hosts[i]
+	at := Situation{Paused: h.paused}
+	for j := range m.n {
+		if j != i && h.met[j] {
+			at.Hosts = append(at.Hosts, Peer{modelserver.Addr(j), m.linked(i, j) && m.hosts[j].state == running})
+		}
+	}
+	for _, j := range m.asynchronousHosts(i) {
+		at.Asynchronous = append(at.Asynchronous, modelserver.Addr(j))
+	}
+	for j := range m.n { // each host lags for a while, and the hosts disagree about when
+		if m.lagging && !m.calm && (m.now.Unix()+int64(i+5*j))%16 < 6 {
+			at.Lagging = append(at.Lagging, modelserver.Addr(j))
+		}
+	}
+	if m.arbiter(i) && (m.calm || !m.chance(3)) {
+		at.LeaseVersion = m.version
+	}
+	m.acceptLoss(&at, h.step.Wait.Missing)
+	rule := m.rule
+	rule.Self = modelserver.Addr(i)
+	before := h.step.Phase
+	next, effects := Step(rule, h.step, m.now, at, ev)
+	if err := next.check(); err != nil {
+		m.fail("host %d after %T: %v", i, ev, err)
+	}
+	h.step = next
+	if at := next.AsPrimary.SyncGroupSince; !at.IsZero() {
+		h.groupSetAt = at
+	}
+	if !m.hides {
+		h.watermark = next.Data.Watermark
+	}
+	if at.Paused {
+		m.expectHandsOff(i, effects)
+	}
+	if m.volatile && next.Task.Kind == WritingTopology && next.Phase == TakingOver && next.Data.Halted && (at.AcceptLoss || at.Lost != nil) {
+		m.lose(i, true)
+	}
+	if next.Data.HasOrphanedCommits {
+		m.fail("host %d has confirmed transactions that the primary lacks", i)
+	}
+	if m.log != nil && (before != next.Phase || len(effects) > 0) {
+		m.logf("%d: %T%+v: phase %d, why %q, effects %T%+v", i, ev, ev, next.Phase, next.Wait.Why, effects, effects)
+	}
+	for _, e := range effects {
+		switch e := e.(type) {
+		case Kill:
+			m.interrupt(i)
+			if m.calm || !m.chance(8) { // a process can hang, or the order is lost
+				m.servers.Kill(i)
+			}
+		case Outcome:
+			switch {
+			case h.gives, e.Err != nil && (e.Yield || m.chance(2)):
+				m.release(i)
+			case e.Err != nil: // the duty tries again
+				h.inbox = append(h.inbox, Take{h.lease, m.topology, m.doubt})
+				if h.lease != m.lease {
+					m.release(i)
+				}
+			}
+			h.takes, h.gives = false, false
+		case Warn:
+			m.lose(i, false)
+		case Reconcile:
+		case SendProgress:
+			if m.hides {
+				h.errands = append(h.errands, e)
+			}
+		case RequestPosition, SendPosition, AnnouncePrimary, ReadTopology, WriteTopology, QueryServer, ProbeDisk:
+			h.errands = append(h.errands, e)
+		default:
+			m.interrupt(i)
+			h.call, h.marker = e, 0
+		}
+	}
+}
+
+// acceptLoss lets an operator give up hosts that are gone, in the end: by their names, or all for which a takeover waits. Nobody gives up one whose repair
+// has begun too early (rule 17), or whose server only needs a while.
+func (m *model) acceptLoss(at *Situation, missing []netip.Addr) {
+	if !m.calm || missing == nil {
+		return
+	}
+	needsAll := m.doubt || m.topology.SystemID == "" // also a host that was right to begin its repair (rule 19)
+	for j := range m.n {
+		if o := m.hosts[j]; o.isGone() || o.RepairIncomplete && (m.rule.Strict || needsAll) {
+			at.Lost = append(at.Lost, modelserver.Addr(j))
+		}
+	}
+	isUnproved := func(h netip.Addr) bool { // its daemon was killed before it had stored its watermark
+		j := m.hosts[modelserver.HostOf(h)].step.Data.Assessment
+		return j.Grade == Incomplete && j.Usable && m.hosts[modelserver.HostOf(h)].step.Data.Halted
+	}
+	if m.rule.Strict || m.servers.LastID%2 == 0 || slices.ContainsFunc(missing, isUnproved) { // with Lost, commits wait for none although the rule is strict
+		at.AcceptLoss = !slices.ContainsFunc(missing, func(h netip.Addr) bool { return !slices.Contains(at.Lost, h) && !isUnproved(h) })
+		at.Lost = nil
+	}
+}
+
+// isGone reports whether a host no longer has the data that it had.
+func (h simHost) isGone() bool {
+	return !h.Member || h.Empty || h.Restored || h.NeverJoined || h.Filtered || h.Errant > 0 && h.step.Recovery.RebuildOrdered || h.Log.Len < h.had
+}
+
+// interrupt ends the call of a server, which may have been carried out or not.
+func (m *model) interrupt(i int) {
+	h := &m.hosts[i]
+	if h.call != nil && m.chance(2) {
+		m.carryOut(i)
+	}
+	h.call = nil
+}
+
+// release gives the lease back, or notices that it is lost.
+func (m *model) release(i int) {
+	h := &m.hosts[i]
+	if h.lease == m.lease && m.arbiter(i) {
+		m.holder = nobody
+	}
+	h.lease = 0
+	h.inbox = slices.DeleteFunc(h.inbox, func(e Event) bool { _, take := e.(Take); return take })
+}
+
+// store stores a topology in the arbiter.
+func (m *model) store(n Topology) {
+	if m.chance(2) {
+		m.earlier = m.topology
+	}
+	m.topology, m.doubt = n, false
+	m.version++
+}
+
+// errand carries out one thing that concerns other hosts or the arbiter.
+func (m *model) errand(i int) {
+	h := &m.hosts[i]
+	k := m.r.IntN(len(h.errands))
+	e := h.errands[k]
+	h.errands = slices.Delete(h.errands, k, k+1)
+	tell := func(j int, ev Event) {
+		if to := &m.hosts[j]; m.linked(i, j) && to.state != dead && len(to.inbox) < 8 {
+			to.inbox = append(to.inbox, ev)
+		}
+	}
+	switch e := e.(type) {
+	case RequestPosition:
+		tell(modelserver.HostOf(e.Host), PositionRequested{Request: e.Token<<8 | uint64(i), Token: e.Token, SystemID: e.SystemID, Lineage: e.Lineage})
+	case SendPosition:
+		tell(int(e.Request&0xff), PositionReceived{Host: modelserver.Addr(i), Token: e.Request >> 8, PositionReport: e.PositionReport})
+	case SendProgress:
+		if p := &m.hosts[modelserver.HostOf(e.Host)]; m.linked(i, modelserver.HostOf(e.Host)) && p.state == running {
+			tell(modelserver.HostOf(e.Host), ProgressReceived{modelserver.Addr(i), e.History})
+			tell(i, CommitPointReceived{p.step.Data.Watermark.Confirmed})
+		}
+	case AnnouncePrimary:
+		for j := range m.n {
+			tell(j, PrimaryAnnounced{})
+		}
+	case ReadTopology:
+		if !m.arbiter(i) {
+			h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: modelserver.ErrFailed})
+			return
+		}
+		n := m.topology
+		if m.flaw == readsOldTopology && !m.calm && m.chance(3) {
+			n = m.earlier
+			n.Token = m.lease
+		}
+		h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Token: m.lease, Topology: n, Version: m.version})
+	case WriteTopology:
+		err := error(nil)
+		switch {
+		case !m.arbiter(i):
+			err = modelserver.ErrFailed
+		case m.flaw == oldHolderWrites && !m.calm, m.lease == e.Topology.Token && m.holder == i:
+			if !m.calm && m.chance(10) { // it is still under way
+				m.late, err = delayedWrite{e.Topology, m.version}, modelserver.ErrFailed
+				break
+			}
+			if m.store(e.Topology); !m.calm && m.chance(10) {
+				err = modelserver.ErrFailed // the answer is lost
+			}
+		default:
+			err = modelserver.ErrFailed
+		}
+		h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: err})
+	case ProbeDisk:
+		h.inbox = append(h.inbox, DiskProbed{})
+	case QueryServer:
+		j := modelserver.HostOf(e.Host)
+		p := &m.hosts[j]
+		if !m.linked(i, j) || p.state != running {
+			h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: modelserver.ErrFailed})
+			return
+		}
+		there := m.servers.Report(j)
+		there.Empty = p.Empty || p.RepairIncomplete || p.Restored && !m.hides
+		h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Source: database.Source{Host: e.Host, PositionReport: there, Writable: p.Up && p.Primary && p.step.Lease.Token != 0}})
+	}
+}
+
+// daemon lets the daemon of a host do one thing.
+func (m *model) daemon(i int) {
+	h := &m.hosts[i]
+	if h.state != running {
+		return
+	}
+	m.gossip(i, m.r.IntN(m.n))
+	if m.hides && m.chance(4) {
+		h.watermark, h.paused = h.step.Data.Watermark, m.paused
+	}
+	if h.lease != 0 && h.lease != m.lease && (m.calm || m.chance(3)) {
+		h.lease, h.takes, h.gives = 0, false, false
+		h.inbox = slices.DeleteFunc(h.inbox, func(e Event) bool { _, take := e.(Take); return take })
+		m.advance(i, LeaseLost{})
+		return
+	}
+	switch what := m.r.IntN(8); {
+	case (what < 2 || what > 5) && len(h.inbox) > 0:
+		ev := h.inbox[0]
+		h.inbox = slices.Delete(h.inbox, 0, 1)
+		m.advance(i, ev)
+	case what == 2 && len(h.errands) > 0:
+		m.errand(i)
+	case what == 3 && h.call != nil:
+		m.carryOut(i)
+	case what == 4:
+		m.advance(i, Polled{m.servers.Poll(i)})
+	case what == 5:
+		m.advance(i, nil)
+		if m.calm && (h.step.Phase == Out || (h.Filtered || h.Errant > 0 && h.step.Wait.ServerFailed) && !h.step.Recovery.RebuildOrdered) && m.holder != nobody && m.hosts[m.holder].step.AsPrimary.CommitTested && m.hosts[m.holder].step.Phase == Primary {
+			m.advance(i, Rebuild{})
+		}
+	}
+	h = &m.hosts[i]
+	if h.lease == 0 && m.arbiter(i) && !h.Empty && !h.RepairIncomplete && h.step.Phase == Replica && m.chance(8) && (!h.paused || h.Primary) && !(m.sets && h.step.Recovery.RebuildOrdered) &&
+		(m.holder == nobody || !m.arbiter(m.holder) || m.hosts[m.holder].state != running || m.hosts[m.holder].lease != m.lease) && m.mayTake(i) { // it is released or has ended
+		m.lease++
+		m.version++
+		m.holder = i
+		h.lease, h.takes = m.lease, true
+		m.logf("%d has the lease, token %d", i, h.lease)
+		m.advance(i, Polled{m.servers.Poll(i)})
+		m.advance(i, Take{h.lease, m.topology, m.doubt})
+	}
+}
+
+// gossip brings the table of another host, which also has hosts that are dead.
+func (m *model) gossip(i, from int) {
+	h, o := &m.hosts[i], &m.hosts[from]
+	if i == from || !o.Member || o.state != running || !m.linked(i, from) {
+		return
+	}
+	h.met[from] = true
+	for j := range m.n {
+		h.met[j] = h.met[j] || o.met[j] && j != i
+	}
+}

@@ -1,0 +1,66 @@
+package rules
+
+// This file has what differs between the products. Without it, the servers of the model are PostgreSQL.
+
+// These are added to the seeds of histories, which also have all that withWatermarks has, pauses, and disks that are missing for a while.
+const (
+	withPauses   = 5 << 32
+	withSets     = 6 << 32 // MySQL: a server names each transaction, and its offset is their number. A copy waits for commits
+	withVolatile = 7 << 32 // Redis: a server starts with its last save
+)
+
+// withRestarts is added to any seed: an operator restarts servers, without a look at what they do.
+const withRestarts = 1 << 31
+
+// withLag is added to any seed: replicas lag now and then, so they leave the group and return.
+const withLag = 1 << 30
+
+// products is what the seed has chosen.
+type products struct{ pauses, sets, volatile, restarts, lagging bool }
+
+func productsOf(seed uint64) products {
+	return products{seed >= withPauses, seed>>32 == withSets>>32, seed>>32 == withVolatile>>32, seed&withRestarts != 0, seed&withLag != 0}
+}
+
+// writeOnReplica is what an administrator does by mistake.
+func (m *model) writeOnReplica(i int) {
+	h := &m.hosts[i]
+	if h.Up && !h.Primary && h.isComplete() && h.Source != nobody && h.Errant == 0 && h.Log.Len > 0 && int(h.Log.Entries[h.Log.Len-1].Writer) != i+1 && h.Log.Timeline() == h.SourceTimeline {
+		h.Errant = 1 + m.r.IntN(8)
+		m.logf("%d has %d transactions of its own", i, h.Errant)
+	}
+}
+
+// confirmedOn returns how many of the confirmed transactions a host has.
+func (m *model) confirmedOn(i int) (n int) {
+	for w := &m.hosts[i].Log; n < min(w.Len, m.truth.Len) && w.Entries[n] == m.truth.Entries[n]; {
+		n++
+	}
+	return n
+}
+
+// lose gives up the confirmed transactions that a host lacks. People have been told of that. Unless they asked for it, no server may have more.
+func (m *model) lose(i int, asked bool) {
+	have := m.confirmedOn(i)
+	for j, o := range m.hosts[:m.n] {
+		if !asked && o.Up && o.step.Data.Assessment.Usable && o.isComplete() && m.confirmedOn(j) > have && m.hosts[i].Run == m.hosts[i].HaltedRun {
+			m.fail("host %d gives up confirmed transactions that host %d has", i, j)
+		}
+	}
+	m.truth.Len = have
+	m.logf("%d gives up all after %d", i, have)
+}
+
+// pause begins or ends one. Each host hears of that at any later time.
+func (m *model) pause() { m.paused = !m.paused }
+
+// expectHandsOff fails if a host changes its server during a pause.
+func (m *model) expectHandsOff(i int, effects []Effect) {
+	for _, e := range effects {
+		switch e.(type) {
+		case RequestPosition, SendPosition, SendProgress, AnnouncePrimary, Outcome, ReadTopology, WriteTopology, QueryServer:
+		default:
+			m.fail("host %d orders %T during a pause", i, e)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package rules
+
+import (
+	"net/netip"
+	"slices"
+
+	"murakumo/internal/database"
+	"murakumo/internal/database/modelserver"
+)
+
+// This file gives hosts of the model other roles: they never take over, or never confirm.
+
+// withRoles is added to the seeds of histories in which hosts have roles.
+const withRoles = 1 << 32
+
+// roles are what the files of the hosts say. They belong to a host for ever, whatever becomes of its data.
+type roles struct {
+	cast bool // in this history
+	// reserved never take over by themselves, async never confirm.
+	reserved, async [maxHosts]bool
+	// partial do not confirm now. That can change, and ends when the faults stop.
+	partial [maxHosts]bool
+	// always is how many replicas can confirm from the beginning on, whichever host is the primary. With strict, commits wait for so many.
+	always int
+}
+
+// castRoles gives roles to hosts at the beginning of a history. The first group has all hosts, as if the files had just been changed.
+func (m *model) castRoles() {
+	m.cast = true
+	for i := range m.n {
+		m.reserved[i], m.async[i] = i > 0 && m.chance(2), m.chance(2)
+	}
+}
+
+// leaveOut lets the server of a host begin to leave out rows, so that it may not confirm, or no longer.
+func (m *model) leaveOut(i int) {
+	h := &m.hosts[i]
+	if m.partial[i] = !m.partial[i]; m.partial[i] && m.hides && h.isComplete() && h.Source != nobody && !h.step.Data.Halted && h.lease == 0 && !m.isNeeded(i) {
+		h.Filtered = true
+		m.advance(i, Polled{m.servers.Poll(i)})
+	}
+	able := m.confirmers(nobody)
+	for j := range m.n { // until it has another copy, a host that has left out rows confirms nothing either
+		if m.hosts[j].Member && m.hosts[j].Filtered && !m.async[j] && !m.partial[j] {
+			able--
+		}
+	}
+	m.always = min(m.always, able-1)
+}
+
+// asynchronousHosts returns for which hosts the files say that commits never wait. Those that another host does not know yet are missing.
+func (m *model) asynchronousHosts(seenBy int) (hosts []int) {
+	for i := range m.n {
+		if (m.async[i] || m.partial[i] || m.hosts[i].Filtered) && i != seenBy && m.hosts[seenBy].met[i] {
+			hosts = append(hosts, i)
+		}
+	}
+	return hosts
+}
+
+// mayTake reports whether a host takes over: by itself, because it was the last primary, or because an operator promotes it. In the end, an
+// operator does that only if nothing else helps.
+func (m *model) mayTake(i int) bool {
+	return !m.reserved[i] || m.topology.Primary == modelserver.Addr(i) || !m.calm && m.chance(100) || m.calm && m.needsOperator()
+}
+
+// needsOperator reports whether no host can take over by itself: the others are out, have no complete data, or transactions that were given up.
+func (m *model) needsOperator() bool {
+	newest := database.History{}
+	for _, h := range m.hosts[:m.n] {
+		if own := h.Log.History(h.Log.Len); h.isComplete() && own.Compare(newest.Position) > 0 {
+			newest = own
+		}
+	}
+	for i, h := range m.hosts[:m.n] {
+		mayTake := !m.reserved[i] && i != m.unable && h.step.Phase != Out
+		if mayTake && h.isComplete() && h.Log.History(h.Log.Len).ContinuedBy(newest) && (!m.pauses || h.step.Data.Assessment.Grade == Complete) {
+			return false
+		}
+	}
+	return true
+}
+
+// confirmers returns how many hosts besides a primary may confirm its commits.
+func (m *model) confirmers(primary int) (n int) {
+	for i := range m.n {
+		if i != primary && m.hosts[i].Member && !m.async[i] && !m.partial[i] {
+			n++
+		}
+	}
+	return n
+}
+
+// isGroup reports whether a primary has the group that the files ask for.
+func (m *model) isGroup(g database.SyncGroup, primary int) bool {
+	return len(g.Hosts) == 1+m.confirmers(primary) && !slices.ContainsFunc(g.Hosts, func(h netip.Addr) bool { return modelserver.HostOf(h) != primary && m.async[modelserver.HostOf(h)] })
+}

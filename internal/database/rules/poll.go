@@ -1,0 +1,95 @@
+package rules
+
+import "murakumo/internal/database"
+
+// This file turns the polls of the local server into state.
+
+func (s *step) polled(status database.Status) {
+	s.applyStatus(status)
+	s.Polls.Failures = 0
+	s.advanceWatermark()
+}
+
+// pollFailed counts a poll without a response. For a while, the server may only be busy.
+func (s *step) pollFailed(ev PollFailed) {
+	if !s.Polls.HasStatus {
+		s.Wait.Why = ev.Err.Error()
+	}
+	s.Polls.Failures++
+	if s.Polls.Failures < maxFailedPolls {
+		return
+	}
+	switch {
+	case ev.SystemID != "":
+		s.applyStatus(ev.Status)
+		s.serverFailed(ev.Err)
+	case s.Polls.HasStatus:
+		dead := s.Server
+		dead.Up = false
+		dead.Writable = false
+		dead.Streaming = false
+		dead.Replicas = nil
+		s.applyStatus(dead)
+	}
+}
+
+// reconcile follows each poll, except during a pause.
+func (s *step) reconcile() {
+	s.Process.IdleInPause = s.env.Paused
+	if !s.env.Paused {
+		s.emit(Reconcile{})
+	}
+}
+
+// applyStatus replaces the last status of the server, and reacts to what has changed.
+func (s *step) applyStatus(status database.Status) {
+	before := s.Server
+	if !s.Polls.HasStatus {
+		s.Wait.Why = "" // it explained why polls failed
+	}
+	if s.Phase == Replica && status.Streaming && !before.Streaming {
+		s.retryNow()
+	}
+	if !status.Up && status.SystemID == before.SystemID {
+		status.NeverJoined = before.NeverJoined // only a running server can report that
+	}
+	if status.Empty || status.SystemID != before.SystemID {
+		s.Data.History = database.History{}
+	}
+	if status.Up {
+		s.Data.History = status.History
+	}
+	dataAreBack := before.Empty && !status.Empty // such as when a disk is mounted again
+	if dataAreBack && s.isIdle() && !s.Recovery.RebuildOrdered {
+		s.Recovery.CopyError = ""
+		s.retryNow()
+	}
+	if status.RunID != s.Data.HaltedAt.RunID {
+		s.Data.Halted = false // the server has restarted, and may not have applied everything yet
+	}
+	if status.SyncGroup.Acks >= 0 {
+		s.Polls.CommitsAlone = status.SyncGroup.Acks == 0
+	}
+	if !status.CopyDeadlock || !before.CopyDeadlock {
+		s.Polls.DeadlockSince = s.now
+	}
+	s.Server = status
+	s.Polls.HasStatus = true
+	s.Polls.backlog = s.Polls.backlog.after(status, s.now)
+	if s.Phase == Primary {
+		s.applyPrimaryStatus(before)
+	}
+}
+
+// applyPrimaryStatus is the part of applyStatus that only concerns a primary.
+func (s *step) applyPrimaryStatus(before database.Status) {
+	group := s.Server.SyncGroup
+	hasOtherGroup := group.Acks >= 0 && !group.WaitsLike(s.AsPrimary.SyncGroup)
+	if hasOtherGroup || s.Server.RunID != before.RunID {
+		s.AsPrimary.SyncGroup = database.UnknownSyncGroup
+	}
+	if s.Server.Writable {
+		s.Data.LastPrimaryPosition = s.Server.Position
+	}
+	s.trackSilentReplicas()
+}

@@ -1,0 +1,66 @@
+package rules
+
+import (
+	"net/netip"
+	"slices"
+
+	"murakumo/internal/database"
+)
+
+// This file has the questions that callers ask about a State.
+
+// IsServerKnown reports whether polls have shown if the server can be used.
+func (s State) IsServerKnown() bool {
+	return s.Polls.HasStatus || s.Polls.Failures >= maxFailedPolls
+}
+
+// EffectiveSyncGroup returns the group that the commits of a primary wait for, according to its
+// server.
+func (s State) EffectiveSyncGroup() database.SyncGroup {
+	if s.Phase == Primary && s.Server.SyncGroup.Acks < 0 {
+		// The server cannot report its group, or was not polled since the promotion.
+		return s.AsPrimary.SyncGroup
+	}
+	return s.Server.SyncGroup
+}
+
+// Unready returns why this host would probably fail to take over, or "". Other hosts go first then.
+func (s State) Unready(cfg Config) string {
+	leftOutOnPurpose := cfg.Asynchronous || s.ApplyDelay() > 0
+	switch {
+	case s.Phase != Replica || !s.hasOurData():
+		return ""
+	case s.Server.Unready != "":
+		return s.Server.Unready
+	case s.AsReplica.Topology.leavesOut(cfg.Self) && !leftOutOnPurpose:
+		return "it lacks transactions of the primary"
+	case s.Data.Assessment.Grade == Incomplete && s.Server.Up:
+		return s.Data.Assessment.Why
+	}
+	return ""
+}
+
+// AwaitsAdoption reports whether the data are left alone, and an operator can adopt them for all
+// hosts.
+func (s State) AwaitsAdoption() bool {
+	return s.Server.Restored || s.Data.Assessment.Backup || s.Data.HasOrphanedCommits
+}
+
+// IsPrimaryOf reports whether the local server accepts writes under the promotion of a topology.
+func (s State) IsPrimaryOf(t Topology, self netip.Addr) bool {
+	return s.Server.Writable && t.Primary == self && t.Timeline == s.Server.Timeline
+}
+
+// hasOurData reports whether the server has the data of this database. A server with other data is
+// left alone.
+func (s State) hasOurData() bool {
+	return s.Data.SystemID != "" && s.Server.SystemID == s.Data.SystemID
+}
+
+// IsBehind reports whether a living replica should take over before this host, because it is in a
+// sync group and this host is not. This host would have to fetch that replica's data first.
+func (s State) IsBehind(self netip.Addr, hosts []Peer) bool {
+	t := s.AsReplica.Topology
+	isAhead := func(p Peer) bool { return p.Alive && p.Host != t.Primary && t.CountsOn(p.Host) }
+	return s.Phase == Replica && t.leavesOut(self) && slices.ContainsFunc(hosts, isAhead)
+}

@@ -1,0 +1,186 @@
+package rules
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"murakumo/internal/database"
+)
+
+// This file repairs or copies data that cannot follow the primary, and ends the phase Out.
+
+// rebuild handles an operator's order to replace the local data.
+func (s *step) rebuild() {
+	if s.Phase != Replica && s.Phase != Out {
+		return
+	}
+	s.Phase = Replica
+	s.Recovery.RebuildOrdered = true
+	s.Recovery.FailedRepairs = 0
+	s.Data.Halted = false
+	s.Data.HasOrphanedCommits = false
+	s.dropTask()
+	s.retryNow()
+}
+
+// rebuildAdvice returns how an operator orders a rebuild of this host.
+func (s *step) rebuildAdvice() string {
+	return database.ServerOptions{Alias: s.cfg.Alias, Self: s.cfg.Self}.RebuildAdvice()
+}
+
+// mustKeepData reports whether a takeover may still need the local data (rule 17, keep needed data).
+// With strict, the host never leaves its sync group, so it cannot wait for that.
+func (s *step) mustKeepData(t Topology) bool { return t.CountsOn(s.cfg.Self) && !s.cfg.Strict }
+
+// mustHaltBeforeRebuild reports whether the data that an operator has given up are still needed. The
+// server has to stop streaming then, so that the primary removes it from the sync group.
+func (s *step) mustHaltBeforeRebuild(t Topology) bool {
+	isIntact := !s.Server.Empty && !s.Server.RepairIncomplete && !s.Server.Restored
+	isNeeded := isIntact && s.hasOurData() && s.mustKeepData(t)
+	return s.Recovery.RebuildOrdered && isNeeded
+}
+
+// replaceData copies over data that are missing or given up, as soon as no takeover can need them.
+func (s *step) replaceData(from database.Source) {
+	hasGivenUpData := s.Recovery.RebuildOrdered && s.Data.Halted
+	hasEarlierData := s.Server.Empty && s.hasOurData()
+	if (hasGivenUpData || hasEarlierData) && s.mustKeepData(s.AsReplica.Topology) {
+		s.Wait.Why = "waits with the copy until no group counts on the present data"
+		return
+	}
+	s.startCopy(from)
+}
+
+// repairData removes the transactions that the primary lacks, as soon as the rules allow it.
+func (s *step) repairData(from database.Source) {
+	t := s.AsReplica.Topology
+	isUntouched := !s.Server.RepairIncomplete
+	switch {
+	case isUntouched && s.wouldLoseCommits(from.History): // rule 23, keep confirmed commits
+		const why = "it has CONFIRMED transactions that the primary %s lacks, and keeps them. " +
+			"Save what you need from this host. To give them up, %s"
+		s.goOut(fmt.Sprintf(why, t.Primary, s.rebuildAdvice()))
+		s.Data.HasOrphanedCommits = true
+	case isUntouched && s.mustKeepData(t):
+		s.Wait.Why = fmt.Sprintf("has transactions that %s lacks, and waits until no group counts on it", t.Primary)
+	case s.Recovery.NeedsCopy:
+		s.startCopy(from)
+	default:
+		s.Server.RepairIncomplete = true
+		s.Data.Halted = false
+		s.Wait.Why = ""
+		s.emit(Repair{TaskID: s.startTask(Repairing), Source: from})
+	}
+}
+
+func (s *step) startCopy(from database.Source) {
+	s.Server.Empty = true
+	s.Data.Halted = false
+	s.Wait.Why = s.Recovery.CopyError
+	s.emit(Copy{TaskID: s.startTask(Copying), Source: from})
+}
+
+// rereadTopology reads a changed topology during a copy or a repair. These take hours, and the
+// primary can hang meanwhile without closing the connection.
+func (s *step) rereadTopology() {
+	if s.hasNewerLease() && s.Process.RereadID == 0 {
+		s.Process.RereadID = s.nextTaskID()
+		s.retryAfter(followInterval)
+		s.emit(ReadTopology{TaskID: s.Process.RereadID})
+	}
+}
+
+// topologyReread abandons a copy or a repair if there is a new primary.
+func (s *step) topologyReread(ev TaskDone) {
+	t, before := ev.Topology, s.AsReplica.Topology
+	switch {
+	case ev.Err != nil, !s.Task.Kind.isRecovery():
+	case t.Primary == before.Primary && t.Timeline == before.Timeline:
+		s.AsReplica = ReplicaState{Topology: t, Version: ev.Version}
+	case t.Token == ev.Token: // otherwise a takeover is still under way
+		s.dropTask()
+		s.retryNow()
+	}
+}
+
+// recoveryEnded handles the result of Repair or Copy.
+func (s *step) recoveryEnded(task Task, ev TaskDone) {
+	if ev.Err == nil {
+		s.Recovery = RecoveryState{}
+		s.Server.Empty = false
+		s.Server.RepairIncomplete = false
+		s.halted(ev)
+		return
+	}
+	s.Wait.Why = ev.Err.Error()
+	switch {
+	case errors.Is(ev.Err, database.ErrCopyDoesNotStart): // checkReplication retries the start, not the copy
+		s.Recovery = RecoveryState{}
+		s.Server = database.Status{SystemID: s.Data.SystemID}
+		s.serverFailed(ev.Err)
+	case errors.Is(ev.Err, database.ErrNeedsCopy):
+		s.Recovery.NeedsCopy = true
+		s.retryNow()
+	case s.Recovery.NeedsCopy: // the copy in place of a repair has failed, perhaps before it began
+		s.Recovery.NeedsCopy = false
+		s.Server.Empty = false
+		s.Server.RepairIncomplete = true
+		s.repairFailed()
+	case s.Server.Empty:
+		s.copyFailed(s.now.Sub(task.StartedAt), ev.Err)
+	default:
+		s.repairFailed()
+	}
+}
+
+// copyFailed schedules the next copy. The first retry begins at once. Later ones back off, so that
+// copies which fail at their end do not keep the primary busy all the time.
+func (s *step) copyFailed(took time.Duration, err error) {
+	if s.Recovery.CopyError != "" {
+		backoff := 4 * took
+		s.retryAfter(backoff)
+		if backoff > time.Minute {
+			next := s.Wait.RetryAt.Format(time.DateTime)
+			s.Wait.Why += fmt.Sprintf(". The next copy begins at %s. To begin now, %s", next, s.rebuildAdvice())
+		}
+	}
+	s.Recovery.CopyError = "the last attempt failed: " + err.Error()
+}
+
+func (s *step) repairFailed() {
+	s.Recovery.FailedRepairs++
+	if s.Recovery.FailedRepairs >= maxRepairs {
+		s.Phase = Out
+		s.retryAfter(repairRetryDelay)
+	}
+}
+
+// reconsider decides in the phase Out whether the host may try to follow again.
+func (s *step) reconsider() {
+	own := s.assess()
+	switch {
+	case !s.isIdle():
+	case s.Server.Empty: // an operator has emptied the data directory
+		s.Phase = Replica
+		s.Wait.Why = ""
+		s.Data.HasOrphanedCommits = false
+		s.Recovery.FailedRepairs = 0
+	case s.Data.HasOrphanedCommits:
+		if s.hasNewerLease() { // another primary may have these commits
+			s.Phase = Replica
+			s.Data.HasOrphanedCommits = false
+		}
+	case s.Recovery.FailedRepairs > 0:
+		if s.isRetryDue() {
+			s.Phase = Replica
+			s.Recovery.FailedRepairs = maxRepairs - 1 // one more attempt
+		}
+	case own.Grade != Foreign: // the host was out because of one wrong status
+		s.Phase = Replica
+		s.Wait.Why = ""
+	case own.Backup && !s.Server.Restored && s.isRetryDue(): // a newer topology may know the promotion
+		s.retryAfter(followInterval)
+		s.emit(ReadTopology{TaskID: s.startTask(ReadingLineage)})
+	}
+}

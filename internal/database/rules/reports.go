@@ -1,0 +1,228 @@
+package rules
+
+import (
+	"errors"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/database"
+)
+
+// This file collects the position reports of a takeover, and decides when there are enough.
+
+// requestPositions asks each host whose data do not count yet to halt and to report.
+func (s *step) requestPositions() {
+	hasDecided := s.Task.Kind == WritingTopology || s.Task.Kind == Promoting
+	isDue := s.now.Sub(s.Takeover.RequestedAt) >= retryInterval
+	if s.Data.SystemID == "" || hasDecided || !isDue {
+		return
+	}
+	s.Takeover.RequestedAt = s.now
+	for _, p := range s.otherHosts() {
+		if !s.hasCompleteReport(p.Host) {
+			s.emit(RequestPosition{
+				Host:     p.Host,
+				Token:    s.Lease.Token,
+				SystemID: s.Data.SystemID,
+				Lineage:  s.Data.Watermark.Lineage,
+			})
+		}
+	}
+}
+
+// positionReceived records the report of another host, if it belongs to the current takeover.
+func (s *step) positionReceived(ev PositionReceived) {
+	if s.Phase != TakingOver || ev.Token != s.Lease.Token {
+		return
+	}
+	if ev.Fenced {
+		s.stepDown(Outcome{Err: errNewerLease})
+		return
+	}
+	isReplaced := func(r PositionReceived) bool { return r.Host == ev.Host }
+	s.Takeover.Reports = append(without(s.Takeover.Reports, isReplaced), ev)
+	s.requireHosts(ev.DataHosts)
+}
+
+// report returns the response of another host, whatever it says.
+func (t TakeoverState) report(host netip.Addr) (PositionReceived, bool) {
+	for _, r := range t.Reports {
+		if r.Host == host {
+			return r, true
+		}
+	}
+	return PositionReceived{}, false
+}
+
+func (t TakeoverState) hasResponded(host netip.Addr) bool {
+	_, ok := t.report(host)
+	return ok
+}
+
+// reportedEmpty reports whether a host has responded that it has no complete copy of the data.
+func (t TakeoverState) reportedEmpty(host netip.Addr) bool {
+	r, ok := t.report(host)
+	return ok && r.Empty
+}
+
+// usableReport returns the report of another host, if its data are a true state of the database.
+func (s *step) usableReport(host netip.Addr) (PositionReceived, bool) {
+	r, ok := s.Takeover.report(host)
+	// A host with an earlier release does not check which promotion its data come from.
+	isUnknownPromotion := !r.KnowsLineage && s.Data.Watermark.Lineage.excludes(r.History)
+	return r, ok && r.SystemID == s.Data.SystemID && !isUnknownPromotion
+}
+
+// hasCompleteReport reports whether the data of a host, which may be this host, count for the
+// takeover (rule 12, proven data only).
+func (s *step) hasCompleteReport(host netip.Addr) bool {
+	if host == s.cfg.Self {
+		return s.assess().Grade == Complete
+	}
+	r, ok := s.usableReport(host)
+	return ok && !r.Empty
+}
+
+// reportsToUse returns the reports that the promotion builds on. Incomplete data are used only if
+// confirmed commits may be lost anyway.
+func (s *step) reportsToUse() (reports []PositionReceived) {
+	useIncomplete := s.mayLoseCommits()
+	for _, p := range s.otherHosts() {
+		if r, ok := s.usableReport(p.Host); ok && (!r.Empty || useIncomplete) {
+			reports = append(reports, r)
+		}
+	}
+	return reports
+}
+
+// mayLoseCommits reports whether a confirmed commit may be missing from all reports so far.
+func (s *step) mayLoseCommits() bool {
+	return !s.hasAllCommits() && len(s.Lease.Topology.missing(s.hasCompleteReport)) > 0
+}
+
+// hasAllCommits reports whether this host was the last primary, and its data still go as far as
+// they did then. It may have lost the lease only because too few voters worked.
+func (s *step) hasAllCommits() bool {
+	last, own := s.Data.LastPrimaryPosition, s.Data.HaltedAt
+	t := s.Lease.Topology
+	wasLastPrimary := last != database.Position{} && t.Primary == s.cfg.Self && t.Timeline == last.Timeline
+	if !wasLastPrimary || own.Timeline != last.Timeline || own.Offset < last.Offset {
+		return false
+	}
+	return s.assess().Grade == Complete
+}
+
+// missingReports returns the hosts of which the takeover needs at least one more report. It returns
+// none if there are enough (rule 3, enough reports).
+func (s *step) missingReports() []netip.Addr {
+	if s.hasAllCommits() {
+		return nil
+	}
+	groups := s.Lease.Topology.SyncGroups
+	for i, group := range groups {
+		missing := without(group.Missing(s.hasCompleteReport), s.isGivenUp)
+		// A member of a real sync group that reports no data may only lack its disk. But of the
+		// hosts that requireAllHosts has added, nobody knows whether they ever had data.
+		addedByDoubt := s.isDoubtful() && i == len(groups)-1
+		if addedByDoubt && s.env.Lost != nil {
+			missing = without(missing, s.Takeover.reportedEmpty)
+		}
+		if len(missing) > 0 {
+			return missing
+		}
+	}
+	counts := func(p Peer) bool { return s.hasCompleteReport(p.Host) }
+	someDataCount := s.hasCompleteReport(s.cfg.Self) || slices.ContainsFunc(s.otherHosts(), counts)
+	if !someDataCount && s.env.Lost == nil {
+		return []netip.Addr{s.cfg.Self} // no sync group asks for it, but some data have to count
+	}
+	return nil
+}
+
+// isGivenUp reports whether an operator's list of lost hosts lets the takeover do without complete
+// data from a host. That holds for the listed hosts, and for this host, which the operator chose.
+func (s *step) isGivenUp(host netip.Addr) bool {
+	return slices.Contains(s.env.Lost, host) || s.env.Lost != nil && host == s.cfg.Self
+}
+
+// othersHaveBetterData reports whether the local data do not count, and another host should take
+// over instead. Only an operator promotes data that do not count.
+func (s *step) othersHaveBetterData(own Assessment) bool {
+	switch {
+	case own.Grade != Incomplete:
+		return own.Grade == Foreign
+	case s.env.Lost == nil && !s.env.AcceptLoss:
+		return len(s.missingReports()) == 0
+	}
+	return !own.Usable && slices.ContainsFunc(s.otherHosts(), func(p Peer) bool {
+		_, ok := s.usableReport(p.Host)
+		return ok
+	})
+}
+
+// isLastResort reports whether the product loses data in a restart, and all data hosts have
+// responded. No host will ever have more than the newest of these reports.
+func (s *step) isLastResort() bool {
+	isSilent := func(p Peer) bool { return !s.Takeover.hasResponded(p.Host) }
+	return s.Server.Volatile && s.assess().Usable && !slices.ContainsFunc(s.otherHosts(), isSilent)
+}
+
+// awaitMissingReports explains the wait to operators after a second, and ends it at reportTimeout.
+func (s *step) awaitMissingReports(own Assessment) {
+	waited := s.now.Sub(s.Takeover.StartedAt)
+	if waited >= asyncReportWait {
+		s.explainMissingReports(own)
+	}
+	if waited >= reportTimeout {
+		s.abortTakeover(errors.New(s.Wait.Why)) // another host may reach the missing ones
+	}
+}
+
+func (s *step) explainMissingReports(own Assessment) {
+	missing := s.missingReports()
+	why := "no other host has to have all transactions: mrkmctl accept-loss " + s.cfg.Alias +
+		" goes on with what is there"
+	if others := (database.SyncGroup{Hosts: missing}).Without(s.cfg.Self); len(others) > 0 {
+		missing = others
+		why = "waits for " + anyOf(others) + ", which may have transactions that no other host has"
+	}
+	if own.Grade != Complete {
+		why = own.Why + "; " + why
+	}
+	s.Wait.Missing = missing
+	s.Wait.Why = why
+}
+
+// anyOf joins addresses with "or".
+func anyOf(hosts []netip.Addr) string {
+	var names []string
+	for _, host := range hosts {
+		names = append(names, host.String())
+	}
+	return strings.Join(names, " or ")
+}
+
+// awaitsLivingHost reports whether a takeover that could go on still waits for the response of a
+// living host.
+func (s *step) awaitsLivingHost() bool {
+	isAwaited := func(p Peer) bool {
+		return p.Alive && !slices.Contains(s.env.Lost, p.Host) && !s.Takeover.hasResponded(p.Host)
+	}
+	if s.Data.SystemID == "" || !slices.ContainsFunc(s.env.Hosts, isAwaited) {
+		return false
+	}
+	return s.now.Sub(s.Takeover.StartedAt) < s.livingHostTimeout()
+}
+
+// livingHostTimeout returns how long awaitsLivingHost may wait.
+func (s *step) livingHostTimeout() time.Duration {
+	switch {
+	case s.env.Lost != nil, len(s.missingReports()) > 0:
+		return reportTimeout // hosts were given up, but a server in crash recovery is only slow
+	case s.env.AcceptLoss, len(s.Lease.Topology.SyncGroups) == 0:
+		return asyncReportWait
+	}
+	return extraReportWait
+}

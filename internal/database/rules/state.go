@@ -1,0 +1,261 @@
+package rules
+
+import (
+	"errors"
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/database"
+)
+
+// State is what a host knows about its part of a database. The zero value is the state of a daemon
+// that has just started.
+//
+// The fields are grouped by how long they live. A new field belongs in the group whose end should
+// reset it. These invariants always hold, see check:
+//   - A host without a token is neither TakingOver, Primary nor Leaving.
+//   - A token is at least the fence: a host with an older lease has stepped down.
+//   - Halted data are complete, and no task changes them.
+type State struct {
+	Phase Phase
+	Wait  Wait
+
+	// These groups outlive every change of role.
+	Process ProcessState
+	// Server is the last status of the local server. The rules patch it when they know the result
+	// of a call before the next poll does.
+	Server database.Status
+	Polls  PollState
+	Data   DataState
+
+	// Each of these groups ends with what it is named after.
+	Lease     LeaseState
+	Task      Task
+	Takeover  TakeoverState
+	AsPrimary PrimaryState
+	AsReplica ReplicaState
+	Recovery  RecoveryState
+}
+
+// Phase is the part that a host plays.
+type Phase uint8
+
+// The phases.
+const (
+	Replica    Phase = iota // follows the primary, or looks for it
+	Out                     // needs an operator, unless the reason ends by itself
+	TakingOver              // holds the lease, and works towards its promotion
+	Primary                 // accepts writes
+	Leaving                 // stops the server, so that another host can take over
+)
+
+// Wait is what the host is waiting for. It outlives a change of phase, so that operators can still
+// read why a takeover has failed.
+type Wait struct {
+	// Why explains the wait if an operator may have to act. Otherwise it is "".
+	Why string
+	// ServerFailed reports that Why is an error of the local server. That error is the cause of
+	// other waits, so their explanations do not replace it.
+	ServerFailed bool
+	// Missing are the hosts whose reports the latest takeover lacked. One of them is enough to go on.
+	Missing []netip.Addr
+	// RetryAt is the earliest time at which a replica or a primary starts its next task.
+	RetryAt time.Time
+}
+
+// ProcessState lives as long as the daemon.
+type ProcessState struct {
+	// GraceSince is when the daemon started or the last pause ended, see graceTime.
+	GraceSince time.Time
+	// Fence is the highest token that this host has obeyed (rule 10, fencing).
+	Fence uint64
+	// LastTaskID is the last ID that an effect was given.
+	LastTaskID uint64
+	// IdleInPause reports that a poll has ended during this pause, so no Reconcile is under way.
+	IdleInPause bool
+
+	// The remaining fields track calls that run beside the task, and can end in any phase.
+
+	// PositionRequests are the requests of other hosts that wait until the server has halted.
+	PositionRequests []uint64
+	// RereadID identifies a ReadTopology beside a copy or a repair; 0: none is under way.
+	RereadID uint64
+	// ProbingDisk reports that a ProbeDisk is under way.
+	ProbingDisk bool
+}
+
+// PollState is what the series of polls has shown, beyond the last status.
+type PollState struct {
+	// HasStatus reports that State.Server is valid. Until then, the rules decide nothing.
+	HasStatus bool
+	// Failures counts the polls in a row that have failed.
+	Failures int
+	// CommitsAlone reports that commits waited for no replica when the server last reported its
+	// sync group.
+	CommitsAlone bool
+	// DeadlockSince is since when the server has reported [Status.CopyDeadlock].
+	DeadlockSince time.Time
+
+	backlog backlog
+}
+
+// DataState is what the host knows about the data of its server.
+type DataState struct {
+	// SystemID identifies the database, according to the newest topology. While it is "", no adopted
+	// data are known, and the server is left alone.
+	SystemID string
+	// NotAdopted reports that the arbiter has confirmed that no operator has adopted any data.
+	NotAdopted bool
+	// History is how far the data went when the server last ran.
+	History database.History
+	// Halted reports that the server has followed nobody since it reported HaltedAt, so that this
+	// report is still true.
+	Halted   bool
+	HaltedAt database.PositionReport
+	// Assessment is whether the data counted at the end of the last step.
+	Assessment Assessment
+	// Watermark is stored on disk by the caller.
+	Watermark Watermark
+	// CatchUp is how far incomplete data have to get before they count again.
+	CatchUp CatchUp
+	// LastPrimaryPosition is how far the data went when this daemon last saw its server as primary.
+	LastPrimaryPosition database.Position
+	// HasOrphanedCommits reports that the primary lacks confirmed commits of this host, which is Out
+	// for that reason (rule 23, keep confirmed commits).
+	HasOrphanedCommits bool
+}
+
+// CatchUp is a position of the primary that a replica has to reach. It is valid only for the run of
+// the local server during which it was queried.
+type CatchUp struct {
+	Target database.History
+	RunID  string
+}
+
+// LeaseState lives from Take until the host is a replica again.
+type LeaseState struct {
+	// Token identifies the lease under which this host has or takes the database; 0: it has none.
+	Token uint64
+	// Topology is the value of that lease. It is the only field that stays when the lease ends,
+	// because [Runner.Source] still reports its sync groups.
+	Topology Topology
+	// RecordsAlone reports that the stored topology is known to have a sync group without
+	// acknowledgements, so that a takeover needs this host.
+	RecordsAlone bool
+	// CallerWaits reports that the sender of Take or Leave waits for the Outcome.
+	CallerWaits bool
+}
+
+// Task is the effect whose result the host is waiting for. There is at most one.
+type Task struct {
+	Kind TaskKind
+	// ID is the TaskID of the effect and of its TaskDone. It is 0 exactly for NoTask.
+	ID        uint64
+	StartedAt time.Time
+	// Topology is what a task of the kind WritingTopology stores.
+	Topology Topology
+}
+
+// TaskKind is the purpose of a task.
+type TaskKind uint8
+
+// The kinds of tasks.
+const (
+	NoTask            TaskKind = iota
+	ReadingTopology            // to find the primary
+	QueryingPrimary            // to compare histories before following
+	ReadingLineage             // to see whether a newer topology knows the promotion of the local data
+	QueryingTarget             // to learn how far incomplete data have to catch up
+	WritingTopology            // the arbiter stores Task.Topology
+	Halting                    // the server stops receiving, and applies the rest
+	Fetching                   // the server gets missing transactions from another replica
+	Joining                    // the server begins to follow the primary
+	Repairing                  // transactions that the primary lacks are removed
+	Copying                    // the data are replaced by a copy from the primary
+	Promoting                  // the server begins to accept writes
+	SettingSyncGroup           // commits begin to wait for other replicas
+	TestingCommit              // the first commit after a promotion
+	SettlingSyncGroup          // a commit which shows that the newest sync group has everything
+	Stopping                   // the server shuts down in the planned way
+)
+
+// changesData reports whether the position of the server can move during such a task.
+func (k TaskKind) changesData() bool {
+	return slices.Contains([]TaskKind{Joining, Fetching, Promoting, Repairing, Copying}, k)
+}
+
+// isRecovery reports whether such a task is a copy or a repair, which can take hours.
+func (k TaskKind) isRecovery() bool { return k == Copying || k == Repairing }
+
+// TakeoverState lives for one phase TakingOver.
+type TakeoverState struct {
+	StartedAt time.Time
+	// RequestedAt is when the other hosts were last asked for their positions.
+	RequestedAt time.Time
+	// Reports has the latest response of each host.
+	Reports []PositionReceived
+}
+
+// PrimaryState lives from a promotion through the phases Primary and Leaving.
+type PrimaryState struct {
+	// SyncGroup is the group that commits are known to wait for, or UnknownSyncGroup.
+	SyncGroup      database.SyncGroup
+	SyncGroupSince time.Time
+	// SyncFailures counts the calls of SetSyncGroup in a row that failed while commits waited for
+	// no replica.
+	SyncFailures int
+	// CommitTested reports that a first commit was confirmed since the promotion.
+	CommitTested bool
+	// Silent are the replicas of the newest sync group that do not stream.
+	Silent []silence
+	// Progress has the latest position of each replica of the newest sync group.
+	Progress []ProgressReceived
+	// StopWantedSince is since when a planned stop has waited for the newest sync group to have
+	// everything, see isNeededForTakeover. It is zero if no stop is wanted.
+	StopWantedSince time.Time
+	Disk            DiskState
+}
+
+// silence is since when a replica has not streamed.
+type silence struct {
+	host  netip.Addr
+	since time.Time
+}
+
+// ReplicaState is the primary that this host follows or tries to follow. A promotion ends it.
+type ReplicaState struct {
+	Topology Topology
+	// Version is the version of the lease at which a topology was last read. It stays after a
+	// promotion, because versions only rise.
+	Version uint64
+}
+
+// RecoveryState lives until a copy or a repair has succeeded.
+type RecoveryState struct {
+	// RebuildOrdered reports that an operator has given up the data of this host.
+	RebuildOrdered bool
+	// NeedsCopy reports that a repair cannot help, see [ErrNeedsCopy].
+	NeedsCopy bool
+	// FailedRepairs counts the repairs in a row that have failed.
+	FailedRepairs int
+	// CopyError is why the last copy failed. Operators read it while the next copy runs.
+	CopyError string
+}
+
+// check returns the invariant that a state breaks, or nil. The model calls it after each step.
+func (s *State) check() error {
+	switch {
+	case s.Lease.Token == 0 && s.Phase != Replica && s.Phase != Out:
+		return errors.New("acts without a lease")
+	case s.Lease.Token != 0 && s.Lease.Token < s.Process.Fence:
+		return errors.New("keeps a lease although it has obeyed a newer one")
+	case (s.Task.Kind == NoTask) != (s.Task.ID == 0):
+		return errors.New("waits for a result without a number")
+	case s.Data.Halted && s.Task.Kind.changesData():
+		return errors.New("counts data as halted that a task changes")
+	case s.Data.Halted && s.Phase == Primary:
+		return errors.New("counts the data of a primary as halted")
+	}
+	return nil
+}

@@ -1,0 +1,190 @@
+package rules
+
+import (
+	"fmt"
+	"time"
+)
+
+// Step applies one event to a state, and returns the next state and the effects to carry out. It
+// does not change anything that the given state refers to.
+//
+// The caller calls Step after each event, at least once a second, and ten times a second during a
+// takeover or a task. It never passes a Polled that is older than the last change of the server, and
+// sets the sync group of a poll that overlaps SetSyncGroup to UnknownSyncGroup.
+func Step(cfg Config, state State, now time.Time, env Situation, ev Event) (State, []Effect) {
+	s := &step{State: state, cfg: cfg, now: now, env: env}
+	s.trackPause()
+	s.handle(ev)
+	if !s.Polls.HasStatus {
+		return s.State, s.effects // other hosts repeat their requests
+	}
+	switch s.Phase {
+	case TakingOver:
+		s.takeOver()
+	case Primary:
+		s.lead()
+	case Replica:
+		s.follow()
+	case Out:
+		s.reconsider()
+	}
+	s.Data.Assessment = s.assess()
+	return s.State, s.effects
+}
+
+// step is one call of Step: the state that it changes, its inputs, and the effects so far.
+type step struct {
+	State
+	cfg     Config
+	now     time.Time
+	env     Situation
+	effects []Effect
+}
+
+func (s *step) emit(e Effect) { s.effects = append(s.effects, e) }
+
+// startTask replaces the current task, and returns the ID for the effect of the new one.
+func (s *step) startTask(kind TaskKind) uint64 {
+	s.Task = Task{Kind: kind, ID: s.nextTaskID(), StartedAt: s.now}
+	return s.Task.ID
+}
+
+func (s *step) nextTaskID() uint64 {
+	s.Process.LastTaskID++
+	return s.Process.LastTaskID
+}
+
+// dropTask makes the result of the current task no longer count.
+func (s *step) dropTask() { s.Task = Task{} }
+
+func (s *step) isIdle() bool { return s.Task.Kind == NoTask }
+
+func (s *step) retryNow() { s.Wait.RetryAt = s.now }
+
+func (s *step) retryAfter(d time.Duration) { s.Wait.RetryAt = s.now.Add(d) }
+
+func (s *step) isRetryDue() bool { return !s.now.Before(s.Wait.RetryAt) }
+
+// serverFailed shows operators an error of the local server.
+func (s *step) serverFailed(err error) {
+	s.Wait.Why = err.Error()
+	s.Wait.ServerFailed = true
+}
+
+// trackPause forgets what an operator can change during a pause, which is anything about the
+// server. The grace time begins when the daemon starts, and again when a pause ends.
+func (s *step) trackPause() {
+	if s.Process.GraceSince.IsZero() {
+		s.Process.GraceSince = s.now
+	}
+	if !s.env.Paused {
+		s.Process.IdleInPause = false
+		return
+	}
+	s.Process.GraceSince = s.now
+	s.Data.Halted = false
+	s.Recovery.NeedsCopy = false
+}
+
+// handle passes an event to its handler. Before the first status, only polls count.
+func (s *step) handle(ev Event) {
+	switch ev := ev.(type) {
+	case Polled:
+		s.polled(ev.Status)
+		s.reconcile()
+		return
+	case PollFailed:
+		s.pollFailed(ev)
+		s.reconcile()
+		return
+	}
+	if !s.Polls.HasStatus {
+		return
+	}
+	switch ev := ev.(type) {
+	case DiskProbed:
+		s.diskProbed(ev)
+	case Take:
+		s.take(ev)
+	case Leave:
+		s.leave(ev)
+	case LeaseLost:
+		s.leaseLost()
+	case PositionRequested:
+		s.reportPosition(ev)
+	case PositionReceived:
+		s.positionReceived(ev)
+	case ProgressReceived:
+		s.progressReceived(ev)
+	case CommitPointReceived:
+		s.commitPointReceived(ev)
+	case Adopted:
+		s.markComplete()
+		s.Data.HasOrphanedCommits = false
+	case PrimaryAnnounced:
+		s.retryNow()
+	case Restart:
+		s.restart(ev)
+	case Rebuild:
+		s.rebuild()
+	case TaskDone:
+		s.taskDone(ev)
+	}
+}
+
+// taskDone handles the result of an effect, unless its task was replaced or dropped.
+func (s *step) taskDone(ev TaskDone) {
+	switch ev.TaskID {
+	case 0: // matches no task
+	case s.Process.RereadID:
+		s.Process.RereadID = 0
+		s.topologyReread(ev)
+	case s.Task.ID:
+		task := s.Task
+		s.dropTask()
+		s.continueAfter(task, ev)
+	}
+}
+
+// continueAfter passes the result of a task to its handler.
+func (s *step) continueAfter(task Task, ev TaskDone) {
+	if s.env.Paused && (task.Kind == ReadingTopology || task.Kind == QueryingPrimary) {
+		return // both lead to changes of the server, and are repeated after the pause
+	}
+	switch task.Kind {
+	case ReadingTopology:
+		s.topologyRead(ev)
+	case QueryingPrimary:
+		s.primaryQueried(ev)
+	case ReadingLineage:
+		if ev.Err == nil {
+			s.recordTopology(ev.Topology)
+		}
+	case QueryingTarget:
+		if s.isExpectedPrimary(ev) {
+			s.recordPrimary(ev.Source)
+		}
+	case WritingTopology:
+		s.topologyWritten(task.Topology, ev.Err)
+	case Halting:
+		s.halted(ev)
+	case Fetching:
+		if ev.Err != nil {
+			s.abortTakeover(fmt.Errorf("this host lacks transactions and cannot fetch them: %w", ev.Err))
+			return
+		}
+		s.halted(ev)
+	case Joining:
+		s.joined(ev.Err)
+	case Repairing, Copying:
+		s.recoveryEnded(task, ev)
+	case Promoting:
+		s.promoted(ev.Err)
+	case SettingSyncGroup:
+		s.syncGroupSet(ev.Err)
+	case TestingCommit, SettlingSyncGroup:
+		s.commitTested(task.Kind, ev.Err)
+	case Stopping:
+		s.stopped(ev.Err)
+	}
+}

@@ -1,0 +1,110 @@
+package rules
+
+import (
+	"errors"
+	"time"
+)
+
+// This file ends a takeover or the time as primary. Every way leads to becomeReplica.
+
+var (
+	errLeaseLost  = errors.New("the lease has ended")
+	errNewerLease = errors.New("another host has the lease")
+	errPaused     = errors.New("the database is paused")
+	// errNeverJoined is about the empty database that every host made from one image has.
+	errNeverJoined = errors.New("the data of this host were not copied from this database")
+)
+
+// leave handles the order to give up the role of primary.
+func (s *step) leave(ev Leave) {
+	s.Lease.CallerWaits = true
+	switch {
+	case s.env.Paused:
+		s.stepDown(Outcome{})
+	case ev.Planned && s.Phase == Leaving: // the stop is under way
+	case ev.Planned && s.Phase == Primary:
+		if !ev.Final || !s.isNeededForTakeover() {
+			s.stop()
+		} else if !s.wantsToStop() {
+			s.AsPrimary.StopWantedSince = s.now
+		}
+	default:
+		s.stepDown(Outcome{})
+	}
+}
+
+func (s *step) leaseLost() {
+	if s.Lease.Token != 0 {
+		s.stepDown(Outcome{Err: errLeaseLost})
+	}
+}
+
+// wantsToStop reports whether a planned stop waits until a takeover no longer needs this host.
+func (s *step) wantsToStop() bool { return !s.AsPrimary.StopWantedSince.IsZero() }
+
+// stop shuts the primary down in the planned way.
+func (s *step) stop() {
+	s.Phase = Leaving
+	s.AsPrimary.StopWantedSince = time.Time{}
+	s.emit(Stop{TaskID: s.startTask(Stopping)})
+}
+
+// stopped handles the result of Stop or Shutdown.
+func (s *step) stopped(err error) {
+	var outcome Outcome
+	if s.AsPrimary.SyncFailures >= maxSyncFailures { // see syncGroupSet
+		outcome.Err = errors.New(s.Wait.Why)
+	}
+	s.assumeServerDown()
+	s.becomeReplica(outcome)
+	if err != nil {
+		s.kill()
+	}
+}
+
+// kill ends the server, unless an operator works on it. No promise depends on the kill.
+func (s *step) kill() {
+	if !s.env.Paused {
+		s.emit(Kill{})
+	}
+}
+
+// assumeServerDown records that the server has ended, before a poll shows it.
+func (s *step) assumeServerDown() {
+	s.Server.Up = false
+	s.Server.Writable = false
+	s.Data.Halted = false
+}
+
+// stepDown kills a server that may accept writes, and makes this host a replica.
+func (s *step) stepDown(outcome Outcome) {
+	isPrimary := s.Phase == Primary || s.Phase == Leaving
+	mayAcceptWrites := isPrimary || s.Server.Writable || s.Task.Kind == Promoting
+	if mayAcceptWrites && s.hasOurData() && !s.env.Paused {
+		s.emit(Kill{})
+		s.assumeServerDown()
+	}
+	s.becomeReplica(outcome)
+}
+
+// abortTakeover steps down, and lets another host try first.
+func (s *step) abortTakeover(err error) { s.stepDown(Outcome{Err: err, Yield: true}) }
+
+// refuseTakeover lets another host try first, and leaves the server as it is.
+func (s *step) refuseTakeover(err error) { s.becomeReplica(Outcome{Err: err, Yield: true}) }
+
+// becomeReplica ends the lease and all that belongs to it. The host follows nobody yet.
+func (s *step) becomeReplica(outcome Outcome) {
+	if s.Task.Kind == Fetching {
+		s.Data.Halted = false
+	}
+	if s.Lease.CallerWaits || s.Lease.Token != 0 {
+		s.emit(outcome)
+	}
+	s.Phase = Replica
+	s.Lease = LeaseState{Topology: s.Lease.Topology}
+	s.Takeover = TakeoverState{}
+	s.AsPrimary = PrimaryState{}
+	s.dropTask()
+	s.retryNow()
+}

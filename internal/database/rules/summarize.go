@@ -1,0 +1,94 @@
+package rules
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/database/dbreport"
+)
+
+// This file describes a State for operators. No decision depends on it.
+
+// String returns the role of the host.
+func (s State) String() string { return string(s.role()) }
+
+func (s State) role() dbreport.Role {
+	switch {
+	case s.Phase == Out:
+		return dbreport.RoleOut
+	case s.Phase == TakingOver:
+		return dbreport.RoleTakingOver
+	case s.Phase == Primary:
+		return dbreport.RolePrimary
+	case s.Phase == Leaving:
+		return dbreport.RoleStopping
+	case s.Task.Kind == Copying:
+		return dbreport.RoleCopying
+	case s.Task.Kind == Repairing:
+		return dbreport.RoleRepairing
+	case s.Server.Empty:
+		return dbreport.RoleEmpty
+	case s.Server.Streaming:
+		return dbreport.RoleReplica
+	}
+	return dbreport.RoleHalted
+}
+
+// Summary returns the part of a summary that follows from the state. The daemon adds the rest.
+func (s State) Summary(cfg Config) dbreport.Summary {
+	adopted := s.Data.SystemID != ""
+	d := dbreport.Summary{
+		Role:        s.role(),
+		Adopted:     adopted,
+		Why:         oneLine(s.Wait.Why),
+		Unready:     s.Unready(cfg),
+		Foreign:     s.Phase == Out && (s.Server.SystemID != s.Data.SystemID || s.Server.NeverJoined),
+		Missing:     s.Wait.Missing,
+		Synchronous: cfg.Synchronous,
+		Down:        !s.Server.Up,
+		Starts:      !s.Server.Up && s.Task.Kind == Halting && !s.Wait.ServerFailed,
+		Behind:      s.Server.Unready == "",
+		CopyError:   s.Recovery.CopyError,
+		Source:      s.AsReplica.Topology.Primary,
+		ApplyDelay:  s.ApplyDelay().Round(time.Second).Seconds(),
+		Timeline:    s.Data.History.Timeline,
+		Unread:      s.Polls.HasStatus && !adopted && !s.Data.NotAdopted,
+	}
+	switch {
+	case !s.Polls.HasStatus && s.Wait.Why != "":
+		d.Role = dbreport.RoleUnusable
+	case !s.Polls.HasStatus:
+		d.Role = dbreport.RoleUnknown
+	case s.Recovery.RebuildOrdered && d.Role == dbreport.RoleHalted: // the copy has not begun
+		d.Role = dbreport.RoleEmpty
+	case d.Unread && !s.Server.Empty:
+		d.Role = dbreport.RoleUnknown
+	case !adopted && !s.Server.Empty:
+		d.Role = dbreport.RoleNotAdopted
+	case s.Phase == Primary:
+		s.summarizePrimary(cfg, &d)
+	}
+	return d
+}
+
+// summarizePrimary fills in the fields that only a primary has.
+func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
+	group := s.EffectiveSyncGroup()
+	d.Acks = max(0, group.Acks)
+	d.Strict = cfg.Strict
+	d.Needed = d.Acks > 0 && s.Lease.Topology.hasGroupWithoutAcks()
+	d.NoWrites = s.Server.NoWrites
+	d.Unwritable = s.isUnwritable()
+	if d.Unwritable && d.Why == "" { // it is too early for a takeover
+		d.Why = "cannot write: " + oneLine(s.AsPrimary.Disk.Fault)
+	}
+	for _, host := range group.Without(cfg.Self) {
+		d.SyncReplicas = append(d.SyncReplicas, host)
+		if slices.Contains(s.Server.Replicas, host) {
+			d.Confirming = append(d.Confirming, host)
+		}
+	}
+}
+
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }

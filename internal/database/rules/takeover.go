@@ -1,0 +1,322 @@
+package rules
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"murakumo/internal/database"
+)
+
+// This file takes a database over. The host with the lease
+//
+//  1. halts its server, and requests the positions of the other hosts (takeOver),
+//  2. waits until it has enough reports (reports.go),
+//  3. fetches the transactions that it lacks (fetchOrPromote),
+//  4. stores its promotion in the topology (storePromotion), and
+//  5. promotes its server (topologyWritten, promoted).
+//
+// lead.go continues with the first commit, which ends the takeover for the caller.
+
+// take handles the order to take over.
+func (s *step) take(ev Take) {
+	s.Lease.CallerWaits = true
+	switch {
+	case ev.Token < s.Process.Fence: // rule 10, fencing
+		s.becomeReplica(Outcome{Err: errNewerLease})
+		return
+	case s.Phase == TakingOver && ev.Token == s.Lease.Token:
+		return // this takeover is under way
+	case s.Task.Kind == Promoting: // the promotion could take effect after the next Halt
+		s.kill()
+		s.assumeServerDown()
+	}
+	s.Lease = LeaseState{Token: ev.Token, Topology: ev.Topology, CallerWaits: true}
+	s.Process.Fence = ev.Token
+	knownHosts := s.Data.Watermark.DataHosts
+	s.recordTopology(ev.Topology)
+	topologyIsLost := ev.Topology.SystemID == "" && s.Data.SystemID != ""
+	if ev.Doubtful || topologyIsLost {
+		s.requireAllHosts(knownHosts)
+	}
+	if ev.Topology.SystemID != "" {
+		s.Data.SystemID = ev.Topology.SystemID
+	}
+	s.beginTakeover()
+}
+
+// requireAllHosts marks the topology as doubtful (rule 19, doubt needs all hosts). Since it was
+// written, each data host may have been the primary, even without replicas. The number of those
+// promotions is unknown too, so the timeline jumps (rule 5, unique timelines).
+func (s *step) requireAllHosts(known []netip.Addr) {
+	t := &s.Lease.Topology
+	t.Primary = netip.Addr{}
+	t.Timeline = max(t.Timeline, s.Server.Timeline) + maxForgotten
+	if s.cfg.Synchronous > 0 {
+		all := s.groupWith(s.otherHosts())
+		all.Acks = 0
+		*t = t.with(all)
+	}
+	s.requireHosts(known)
+}
+
+// isDoubtful reports whether requireAllHosts has marked the topology.
+func (s *step) isDoubtful() bool { return !s.Lease.Topology.Primary.IsValid() }
+
+// requireHosts makes a doubtful takeover also need the data hosts that some watermark lists.
+func (s *step) requireHosts(hosts []netip.Addr) {
+	t := &s.Lease.Topology
+	if s.isDoubtful() && s.cfg.Synchronous > 0 && len(t.SyncGroups) > 0 {
+		widened := t.newest().Merge(database.SyncGroup{Hosts: hosts})
+		t.SyncGroups = slices.Clone(t.SyncGroups)
+		t.SyncGroups[len(t.SyncGroups)-1] = widened
+	}
+}
+
+// beginTakeover enters the phase TakingOver, unless the local data rule that out.
+func (s *step) beginTakeover() {
+	s.Phase = TakingOver
+	s.Takeover = TakeoverState{StartedAt: s.now, RequestedAt: s.now.Add(-retryInterval)}
+	s.AsPrimary = PrimaryState{}
+	s.Wait.Why = ""
+	s.dropTask()
+	switch {
+	case s.Data.SystemID != "" && !s.hasOurData():
+		s.refuseTakeover(errors.New("this host has the data of another database"))
+	case s.canKeepRunningPrimary():
+		s.keepRunningPrimary()
+	case s.neverJoinedFor(s.Lease.Topology):
+		s.refuseTakeover(errNeverJoined)
+	case !s.hasData():
+		s.refuseTakeover(s.Server.NoCopy())
+	case s.Data.SystemID == "" && !s.env.Adopted:
+		s.refuseTakeover(errors.New("nobody has chosen the data of this database yet"))
+	}
+}
+
+// canKeepRunningPrimary reports whether the server needs no promotion: an operator has just adopted
+// a writable server, or it is still the primary of the topology, such as after a crash of the daemon.
+func (s *step) canKeepRunningPrimary() bool {
+	if s.Data.SystemID == "" && s.env.Adopted && s.Server.Writable {
+		return true
+	}
+	dataCount := s.Server.Restored || s.assess().Grade == Complete
+	return s.isValidPrimaryOf(s.Lease.Topology) && dataCount && !s.env.AcceptLoss
+}
+
+// keepRunningPrimary stores the present timeline of the server under the new token.
+func (s *step) keepRunningPrimary() {
+	t := s.Lease.Topology
+	t.SystemID = s.Server.SystemID
+	t.Primary = s.cfg.Self
+	t.Timeline = s.Server.Timeline
+	t.Token = s.Lease.Token
+	if len(t.SyncGroups) == 0 && s.cfg.Synchronous > 0 {
+		t = t.with(s.soloGroup())
+	}
+	s.recordPromotion(s.Data.History)
+	s.writeTopology(t)
+}
+
+// isPrimaryOf reports whether the server accepts writes under the promotion of a topology.
+func (s *step) isPrimaryOf(t Topology) bool { return s.IsPrimaryOf(t, s.cfg.Self) }
+
+// isValidPrimaryOf is like isPrimaryOf, but rejects a restored backup that nobody has adopted.
+func (s *step) isValidPrimaryOf(t Topology) bool {
+	// Releases whose topologies list no data hosts did not mark a backup when it was adopted.
+	adoptedByEarlierRelease := s.Server.Restored && len(t.DataHosts) == 0
+	return s.isPrimaryOf(t) && (!s.assess().Backup || adoptedByEarlierRelease)
+}
+
+// takeOver decides the next action in the phase TakingOver.
+func (s *step) takeOver() {
+	if s.env.Paused {
+		if s.isIdle() {
+			s.abortTakeover(errPaused)
+		}
+		return
+	}
+	s.requestPositions()
+	own := s.assess()
+	switch {
+	case !s.isIdle():
+	case !s.Data.Halted:
+		s.halt()
+	case s.othersHaveBetterData(own):
+		const advice = "another host has to take over, by itself or with mrkmctl promote %s there, because %s"
+		s.abortTakeover(fmt.Errorf(advice, s.cfg.Alias, own.Why))
+	case len(s.missingReports()) > 0 && !s.env.AcceptLoss && !s.isLastResort():
+		s.awaitMissingReports(own)
+	case s.awaitsLivingHost(): // it may have transactions that no other host has
+	default:
+		s.fetchOrPromote()
+	}
+}
+
+// fetchOrPromote fetches what this host lacks (rule 4, fetch first). If it lacks nothing, it stores
+// its promotion in the topology.
+func (s *step) fetchOrPromote() {
+	s.Wait.Missing = nil
+	own := s.Data.HaltedAt
+	reports := s.reportsToUse()
+	best, found := s.bestSource(reports)
+	switch {
+	case !found:
+		if s.mayLoseCommits() && !s.env.AcceptLoss && s.env.Lost == nil { // see isLastResort
+			s.emit(Warn{Why: "the servers that had all confirmed writes have started again. " +
+				"This host has the newest of their saves, and later writes may be lost"})
+		}
+		s.storePromotion(reports)
+	case best.Timeline > own.Timeline && !best.Contains(own.History):
+		const diverged = "%s has newer data, and this host has transactions that were given up"
+		s.abortTakeover(fmt.Errorf(diverged, best.Host))
+	default:
+		s.Data.Halted = false
+		s.emit(Fetch{TaskID: s.startTask(Fetching), Own: own, From: best})
+	}
+}
+
+// bestSource returns the most advanced host among those with transactions that this host lacks.
+func (s *step) bestSource(reports []PositionReceived) (best database.Source, found bool) {
+	own := s.Data.HaltedAt
+	for _, r := range reports {
+		if !r.KnowsLineage && r.Position.Compare(own.Position) <= 0 {
+			continue // an earlier release does not report which transactions were written on the replica
+		}
+		hasMore := r.Timeline >= own.Timeline && !own.Contains(r.History) // rule 13, timeline before offset
+		if hasMore && r.Position.Compare(best.Position) > 0 {
+			best = database.Source{Host: r.Host, PositionReport: r.PositionReport}
+			found = true
+		}
+	}
+	return best, found
+}
+
+// storePromotion writes the topology in which this host is the primary of a new timeline.
+func (s *step) storePromotion(reports []PositionReceived) {
+	own := s.Data.HaltedAt
+	mayLoseCommits := s.mayLoseCommits()
+	s.recordPromotion(own.History)
+
+	t := s.Lease.Topology
+	t.SystemID = own.SystemID
+	t.Primary = s.cfg.Self
+	t.Token = s.Lease.Token
+	t.Timeline = s.highestTimeline(reports) + 1 // rule 5, unique timelines
+	t.Lineage = Lineage{Promotions: []Promotion{{Timeline: t.Timeline, From: own.Position}}}
+	if mayLoseCommits || len(t.SyncGroups) == 0 || s.env.AcceptLoss {
+		t.Lineage.Loss = t.Timeline
+	}
+	t.SyncGroups = s.groupsAfterPromotion(reports)
+	s.writeTopology(t)
+}
+
+// highestTimeline returns the highest timeline in the topology, the local data and the reports.
+func (s *step) highestTimeline(reports []PositionReceived) uint64 {
+	highest := max(s.Lease.Topology.Timeline, s.Data.HaltedAt.Timeline)
+	for _, r := range reports {
+		highest = max(highest, r.Timeline)
+	}
+	return highest
+}
+
+// groupsAfterPromotion returns the sync groups of the new topology. The newest group consists of
+// the hosts that have reported.
+func (s *step) groupsAfterPromotion(reports []PositionReceived) []database.SyncGroup {
+	if s.cfg.Synchronous == 0 {
+		return nil
+	}
+	var replicas []Peer
+	for _, r := range reports {
+		replicas = append(replicas, Peer{Host: r.Host})
+	}
+	replicas = s.withoutAsynchronous(replicas)
+	if s.cfg.Strict && len(replicas) < s.cfg.Synchronous && len(s.env.Lost) == 0 {
+		replicas = s.withoutAsynchronous(s.otherHosts()) // commits wait for them
+	}
+	group := s.groupWith(replicas)
+
+	t := s.Lease.Topology
+	continuesAsBefore := s.hasAllCommits() && group.Equal(t.newest())
+	if len(t.missing(s.hasCompleteReport)) > 0 && !continuesAsBefore {
+		t.SyncGroups = []database.SyncGroup{s.soloGroup()} // only this host has everything, or all that is left
+	}
+	return t.with(group).SyncGroups
+}
+
+// writeTopology stores a topology, with the data hosts and the promotions that this host knows.
+func (s *step) writeTopology(t Topology) {
+	t.DataHosts = s.dataHosts()
+	t.Lineage = s.Data.Watermark.Lineage.merge(t.Lineage).trimmed(s.Data.History)
+	s.emit(WriteTopology{TaskID: s.startTask(WritingTopology), Topology: t})
+	s.Task.Topology = t
+}
+
+// topologyWritten handles the result of WriteTopology, during a takeover or as the primary.
+func (s *step) topologyWritten(t Topology, err error) {
+	if err != nil {
+		s.writeFailed(t, err)
+		return
+	}
+	s.recordTopology(t)
+	s.Lease.RecordsAlone = t.hasGroupWithoutAcks()
+	switch {
+	case s.Phase == Primary:
+		s.Lease.Topology = t
+	case s.isPrimaryOf(t): // see keepRunningPrimary
+		s.Lease.Topology = t
+		s.Data.SystemID = t.SystemID
+		s.becomePrimary(database.UnknownSyncGroup)
+		s.advanceWatermark()
+	case s.env.Paused: // takeOver aborts
+	case !s.Data.Halted && s.Data.SystemID != "":
+		// The server has restarted meanwhile. The takeover goes on from its halt, and takes the
+		// next timeline (rule 5, unique timelines).
+		s.Lease.Topology = t
+	default:
+		s.Lease.Topology = t
+		s.Data.SystemID = t.SystemID
+		s.markComplete()
+		s.Data.Halted = false
+		s.emit(Promote{TaskID: s.startTask(Promoting), Timeline: t.Timeline, SyncGroup: t.newest()})
+	}
+}
+
+// writeFailed handles a topology that the arbiter may or may not have stored. A primary goes on
+// with the sync groups of both versions.
+func (s *step) writeFailed(t Topology, err error) {
+	s.Lease.RecordsAlone = false
+	if s.Phase == TakingOver {
+		s.abortTakeover(fmt.Errorf("the arbiter does not store the promotion: %w", err))
+		return
+	}
+	before := s.Lease.Topology
+	t.DataHosts = before.DataHosts // so that lead writes changes of these two fields again
+	t.Lineage = before.Lineage
+	for _, group := range before.SyncGroups {
+		t = t.with(group)
+	}
+	s.Lease.Topology = t
+}
+
+// promoted handles the result of Promote.
+func (s *step) promoted(err error) {
+	if err != nil {
+		s.kill()
+		s.assumeServerDown()
+		s.becomeReplica(Outcome{Err: fmt.Errorf("the server was not promoted: %w", err), Yield: true})
+		return
+	}
+	halted := s.Data.HaltedAt
+	s.Data.History = database.History{
+		Position: database.Position{Timeline: s.Lease.Topology.Timeline, Offset: halted.Offset},
+		Forks:    append(slices.Clip(halted.Forks), halted.Position),
+		GTIDSet:  halted.GTIDSet,
+	}
+	s.Server.History = s.Data.History
+	s.Server.Up = true
+	s.Server.Writable = true
+	s.Server.Replicas = nil
+	s.becomePrimary(s.Lease.Topology.newest())
+}

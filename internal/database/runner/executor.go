@@ -1,0 +1,273 @@
+package runner
+
+import (
+	"context"
+	"net/netip"
+	"sync"
+	"time"
+
+	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/rules"
+)
+
+// Timeouts of effects.
+const (
+	requestTimeout  = 3 * time.Second  // of requests to other hosts and to the arbiter
+	callTimeout     = 30 * time.Second // of calls of the server that have no timeout of their own
+	promoteTimeout  = 20 * time.Second
+	stopTimeout     = 10 * time.Second
+	shutdownTimeout = 5 * time.Minute // no client waits for a replica, and a kill loses nothing
+	noTimeout       = 0               // for copies and repairs
+)
+
+// executor carries out the effects of Step. Only the goroutine of Run changes its fields.
+type executor struct {
+	*Runner
+	ctx     context.Context
+	running sync.WaitGroup
+
+	// cancelCall and callEnded belong to the latest call of the server. Calls run one at a time.
+	cancelCall context.CancelFunc
+	callEnded  <-chan struct{}
+
+	poller poller
+	// requesting has the calls of RequestPosition that are under way.
+	requesting map[positionRequest]bool
+}
+
+type positionRequest struct {
+	host  netip.Addr
+	token uint64
+}
+
+// Events for the executor. Step never gets them.
+type (
+	serverEnded    struct{}
+	reconcileEnded struct{}
+	requestEnded   struct {
+		rules.PositionReceived
+		err error
+	}
+)
+
+// receive translates a queued event into an event for Step. It returns false if there is none.
+func (e *executor) receive(ev rules.Event) (rules.Event, bool) {
+	switch ev := ev.(type) {
+	case serverEnded:
+		e.poll()
+		return nil, false
+	case reconcileEnded:
+		e.reconcileEnded()
+		return nil, false
+	case pollEnded:
+		return e.pollEnded(ev)
+	case rules.TaskDone:
+		e.poll() // the server may have ended, or have begun to stream
+	case requestEnded:
+		delete(e.requesting, positionRequest{host: ev.Host, token: ev.Token})
+		return ev.PositionReceived, ev.err == nil
+	}
+	return ev, true
+}
+
+// carryOut starts the effects in their order. It does not wait for them.
+func (e *executor) carryOut(effects []rules.Effect) {
+	for _, effect := range effects {
+		switch x := effect.(type) {
+		case rules.RequestPosition:
+			e.requestPosition(x)
+		case rules.SendPosition:
+			e.respond(x)
+		case rules.AnnouncePrimary:
+			for _, p := range e.Situation().Hosts {
+				e.spawn(requestTimeout, func(ctx context.Context) { e.Peers.AnnouncePrimary(ctx, p.Host) })
+			}
+		case rules.SendProgress:
+			e.sendProgress(x)
+		case rules.Warn:
+			if e.OnWarning != nil {
+				e.OnWarning(x.Why)
+			}
+		case rules.Kill:
+			e.kill()
+		case rules.Reconcile:
+			e.reconcile()
+		case rules.ProbeDisk:
+			e.running.Go(func() { e.post(rules.DiskProbed{Err: e.Server.ProbeDisk(e.ctx)}) })
+		case rules.Outcome:
+			e.OnOutcome(x)
+		case rules.ReadTopology:
+			e.request(x.TaskID, func(ctx context.Context, done *rules.TaskDone) {
+				t, token, version, err := e.Topologies.Read(ctx)
+				*done = rules.TaskDone{Topology: t, Token: token, Version: version, Err: err}
+			})
+		case rules.WriteTopology:
+			e.request(x.TaskID, func(ctx context.Context, done *rules.TaskDone) {
+				done.Err = e.Topologies.Write(ctx, x.Topology)
+			})
+		case rules.QueryServer:
+			e.request(x.TaskID, func(ctx context.Context, done *rules.TaskDone) {
+				done.Source, done.Err = e.Peers.QueryServer(ctx, x.Host)
+			})
+		default:
+			e.startServerTask(effect)
+		}
+	}
+}
+
+// startServerTask starts an effect that is a task for the local server.
+func (e *executor) startServerTask(effect rules.Effect) {
+	server := e.Server
+	switch x := effect.(type) {
+	case rules.Halt:
+		e.change(x.TaskID, callTimeout, server.Halt)
+	case rules.Fetch:
+		e.change(x.TaskID, callTimeout, func(ctx context.Context) (database.PositionReport, error) {
+			return server.Fetch(ctx, x.Own, x.From)
+		})
+	case rules.Promote:
+		e.change(x.TaskID, promoteTimeout, withoutReport(func(ctx context.Context) error {
+			return server.Promote(ctx, x.Timeline, x.SyncGroup)
+		}))
+	case rules.SetSyncGroup:
+		e.call(x.TaskID, callTimeout, withoutReport(func(ctx context.Context) error {
+			return server.SetSyncGroup(ctx, x.Timeline, x.SyncGroup)
+		}))
+		e.poller.groupChanges.add(e.callEnded)
+	case rules.TestCommit:
+		e.call(x.TaskID, rules.TestCommitTimeout, withoutReport(server.TestCommit))
+	case rules.Follow:
+		e.change(x.TaskID, callTimeout, withoutReport(func(ctx context.Context) error {
+			return server.Follow(ctx, x.Own, x.Source)
+		}))
+	case rules.Stop:
+		e.change(x.TaskID, stopTimeout, withoutReport(server.Stop))
+	case rules.Shutdown:
+		e.change(x.TaskID, shutdownTimeout, withoutReport(server.(database.Restartable).Shutdown))
+	case rules.Copy:
+		e.change(x.TaskID, noTimeout, func(ctx context.Context) (database.PositionReport, error) {
+			return server.Copy(ctx, x.Source)
+		})
+	case rules.Repair:
+		e.change(x.TaskID, noTimeout, func(ctx context.Context) (database.PositionReport, error) {
+			report, discarded, err := server.Repair(ctx, x.Source)
+			if discarded != "" {
+				e.OnDiscard(discarded)
+			}
+			return report, err
+		})
+	}
+}
+
+// serverCall is a call of the server with its arguments bound.
+type serverCall func(context.Context) (database.PositionReport, error)
+
+func withoutReport(f func(context.Context) error) serverCall {
+	return func(ctx context.Context) (database.PositionReport, error) { return database.PositionReport{}, f(ctx) }
+}
+
+// call cancels the previous call of the server, and starts f when that call has ended.
+func (e *executor) call(taskID uint64, timeout time.Duration, f serverCall) {
+	previousEnded := e.interrupt()
+	ctx, cancel := e.withTimeout(timeout)
+	ended := make(chan struct{})
+	e.cancelCall = cancel
+	e.callEnded = ended
+	e.running.Go(func() {
+		defer close(ended)
+		defer cancel()
+		if previousEnded != nil {
+			<-previousEnded
+		}
+		done := rules.TaskDone{TaskID: taskID, Err: ctx.Err()}
+		if done.Err == nil {
+			done.Report, done.Err = f(ctx)
+		}
+		e.post(done)
+	})
+}
+
+// change is like call, and also discards the polls that overlap f.
+func (e *executor) change(taskID uint64, timeout time.Duration, f serverCall) {
+	e.call(taskID, timeout, f)
+	e.poller.changes.add(e.callEnded)
+}
+
+// interrupt cancels the latest call. It returns the channel that its end closes, or nil.
+func (e *executor) interrupt() <-chan struct{} {
+	if e.cancelCall != nil {
+		e.cancelCall()
+	}
+	return e.callEnded
+}
+
+// kill ends the server without waiting for the latest call, which may hang with the server.
+func (e *executor) kill() {
+	previousEnded := e.interrupt()
+	ended := make(chan struct{})
+	e.callEnded = ended
+	e.poller.changes.add(ended)
+	e.running.Go(func() {
+		defer close(ended)
+		err := e.Server.Kill()
+		e.problems.Report(err != nil, dbreport.Unkillable.With(dbreport.Chore{Alias: e.Name, Error: err}))
+		if err != nil {
+			e.Log.Error("database: the server could not be killed",
+				"alias", e.Name, "error", err, "problem", dbreport.Unkillable.Code)
+		}
+		if previousEnded != nil {
+			<-previousEnded
+		}
+	})
+}
+
+// withTimeout returns a context that ends with Run, or after a timeout other than noTimeout.
+func (e *executor) withTimeout(timeout time.Duration) (context.Context, context.CancelFunc) {
+	if timeout == noTimeout {
+		return context.WithCancel(e.ctx)
+	}
+	return context.WithTimeout(e.ctx, timeout)
+}
+
+// spawn runs f in a goroutine that Run waits for.
+func (e *executor) spawn(timeout time.Duration, f func(context.Context)) {
+	e.running.Go(func() {
+		ctx, cancel := e.withTimeout(timeout)
+		defer cancel()
+		f(ctx)
+	})
+}
+
+// request starts a task for the arbiter or another host. f fills in the result.
+func (e *executor) request(taskID uint64, f func(context.Context, *rules.TaskDone)) {
+	e.spawn(requestTimeout, func(ctx context.Context) {
+		var done rules.TaskDone
+		f(ctx, &done)
+		done.TaskID = taskID
+		e.post(done)
+	})
+}
+
+// requestPosition asks another host to halt, unless the same request is still under way.
+func (e *executor) requestPosition(x rules.RequestPosition) {
+	key := positionRequest{host: x.Host, token: x.Token}
+	if e.requesting[key] {
+		return
+	}
+	e.requesting[key] = true
+	e.spawn(requestTimeout, func(ctx context.Context) {
+		report, err := e.Peers.RequestPosition(ctx, x)
+		received := rules.PositionReceived{Host: x.Host, Token: x.Token, PositionReport: report}
+		e.post(requestEnded{PositionReceived: received, err: err})
+	})
+}
+
+// sendProgress ignores errors, because the next poll repeats the effect.
+func (e *executor) sendProgress(x rules.SendProgress) {
+	e.spawn(requestTimeout, func(ctx context.Context) {
+		if confirmed, err := e.Peers.SendProgress(ctx, x.Host, x.History); err == nil {
+			e.post(rules.CommitPointReceived{History: confirmed})
+		}
+	})
+}

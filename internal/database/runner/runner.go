@@ -1,0 +1,305 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
+	"murakumo/internal/lib/wake"
+)
+
+// TopologyStore stores the topology in the lease of the alias.
+type TopologyStore interface {
+	// Read returns the newest topology, with the token and the version of the lease.
+	Read(ctx context.Context) (t rules.Topology, token, version uint64, err error)
+	// Write stores a topology, if this host still holds the lease with the topology's token. After
+	// an error, the lease is lost, or it is unknown whether the topology was stored.
+	Write(ctx context.Context, t rules.Topology) error
+}
+
+// Peers sends requests to the daemons of the other data hosts.
+type Peers interface {
+	// RequestPosition asks a host to halt its server, and returns its position.
+	RequestPosition(ctx context.Context, request rules.RequestPosition) (database.PositionReport, error)
+	// QueryServer returns a description of the server of a host.
+	QueryServer(ctx context.Context, host netip.Addr) (database.Source, error)
+	// AnnouncePrimary notifies a host that there is a new primary.
+	AnnouncePrimary(ctx context.Context, host netip.Addr)
+	// SendProgress reports to the primary how far this replica is, and returns the commit point.
+	SendProgress(ctx context.Context, host netip.Addr, own database.History) (confirmed database.History, err error)
+}
+
+// RunnerOptions are the dependencies of a Runner.
+type RunnerOptions struct {
+	Name       string // of the alias
+	Config     rules.Config
+	Server     database.Server
+	Topologies TopologyStore
+	Peers      Peers
+	// Situation returns the input of that name for Step. It must not block.
+	Situation func() rules.Situation
+	// OnOutcome receives each Outcome. It must not block.
+	OnOutcome func(rules.Outcome)
+	// OnStep receives the state after each step. It may be nil, and must not block.
+	OnStep func(rules.State)
+	// OnDiscard receives a description of the transactions that a repair has removed from this host.
+	OnDiscard func(what string)
+	// OnWarning receives why confirmed transactions may have been lost. It may be nil, and must not
+	// block.
+	OnWarning func(why string)
+	// SystemID and Watermark are the values of [DataState] that this host has stored on its disk.
+	SystemID  string
+	Watermark rules.Watermark
+	Log       *slog.Logger
+}
+
+const (
+	// busyTick is the time between two steps during a takeover or a task.
+	busyTick = 100 * time.Millisecond
+	// idleTick is the time between two steps otherwise, and between two polls.
+	idleTick = time.Second
+)
+
+// Runner runs Step for the database of one alias. Its methods are safe for concurrent use.
+type Runner struct {
+	RunnerOptions
+	wakeUp      wake.Signal
+	done        chan struct{} // closed when Run has returned
+	serverKnown chan struct{}
+	problems    problem.Set
+
+	mu          sync.Mutex // guards the fields below
+	state       rules.State
+	queue       []rules.Event
+	requests    map[uint64]chan database.PositionReport // the calls of ReportPosition that wait
+	lastRequest uint64
+}
+
+// NewRunner returns a runner that does nothing until Run is called.
+func NewRunner(o RunnerOptions) *Runner {
+	o.Config.Alias = o.Name
+	return &Runner{
+		RunnerOptions: o,
+		wakeUp:        wake.New(),
+		done:          make(chan struct{}),
+		serverKnown:   make(chan struct{}),
+		state:         rules.State{Data: rules.DataState{SystemID: o.SystemID, Watermark: o.Watermark}},
+		requests:      map[uint64]chan database.PositionReport{},
+	}
+}
+
+// post queues an event for the goroutine of Run.
+func (r *Runner) post(ev rules.Event) {
+	r.mu.Lock()
+	r.queue = append(r.queue, ev)
+	r.mu.Unlock()
+	r.wakeUp.Set()
+}
+
+// Take makes this host the primary. OnOutcome receives the result.
+func (r *Runner) Take(order rules.Take) { r.post(order) }
+
+// Leave makes this host give up the role of primary. OnOutcome receives the result.
+func (r *Runner) Leave(order rules.Leave) { r.post(order) }
+
+// LeaseLost reports that the lease has ended.
+func (r *Runner) LeaseLost() { r.post(rules.LeaseLost{}) }
+
+// PrimaryAnnounced makes this host look for a new primary at once.
+func (r *Runner) PrimaryAnnounced() { r.post(rules.PrimaryAnnounced{}) }
+
+// Rebuild makes this host copy the data of the primary.
+func (r *Runner) Rebuild() { r.post(rules.Rebuild{}) }
+
+// Restart restarts a replica whose server still has this run ID. The server must be [Restartable].
+func (r *Runner) Restart(runID string) { r.post(rules.Restart{RunID: runID}) }
+
+// Adopt makes the restored data of this host the data of the database.
+func (r *Runner) Adopt() { r.post(rules.Adopted{}) }
+
+// ProgressReceived records how far a replica is, and returns the commit point of this host.
+func (r *Runner) ProgressReceived(ev rules.ProgressReceived) database.History {
+	r.post(ev)
+	return r.State().Data.Watermark.Confirmed
+}
+
+// State returns the state after the latest step.
+func (r *Runner) State() rules.State {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.state
+}
+
+// Problems returns the problems that the state does not show.
+func (r *Runner) Problems() []problem.Problem { return r.problems.Problems() }
+
+// ServerKnown is closed after the first poll that succeeds, or when so many polls have failed that
+// the server counts as unusable.
+func (r *Runner) ServerKnown() <-chan struct{} { return r.serverKnown }
+
+// ReportPosition responds to the daemon that holds the lease: it halts the local server, and
+// returns its position.
+func (r *Runner) ReportPosition(ctx context.Context, request rules.RequestPosition) (database.PositionReport, error) {
+	id, response := r.openRequest()
+	defer r.closeRequest(id)
+	r.post(rules.PositionRequested{
+		Request:  id,
+		Token:    request.Token,
+		SystemID: request.SystemID,
+		Lineage:  request.Lineage,
+	})
+	select {
+	case report := <-response:
+		return report, nil
+	case <-r.done:
+		return database.PositionReport{}, errors.New("the daemon stops")
+	case <-ctx.Done():
+		return database.PositionReport{}, ctx.Err()
+	}
+}
+
+func (r *Runner) openRequest() (id uint64, response <-chan database.PositionReport) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lastRequest++
+	r.requests[r.lastRequest] = make(chan database.PositionReport, 1)
+	return r.lastRequest, r.requests[r.lastRequest]
+}
+
+func (r *Runner) closeRequest(id uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.requests, id)
+}
+
+// respond passes a position to the call of ReportPosition that waits for it, if it still does.
+func (r *Runner) respond(x rules.SendPosition) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if response := r.requests[x.Request]; response != nil {
+		response <- x.PositionReport
+		delete(r.requests, x.Request)
+	}
+}
+
+// Source polls the local server, and describes it for a host that may follow it.
+func (r *Runner) Source(ctx context.Context) (database.Source, error) {
+	state := r.State()
+	watermark, topology := state.Data.Watermark, state.Lease.Topology
+	status, err := r.Server.Poll(ctx)
+	// A server that lacks confirmed commits is no primary to follow. The next poll deals with it.
+	isPrimary := state.Lease.Token != 0 && status.Contains(watermark.Confirmed)
+	source := database.Source{
+		Host:           r.Config.Self,
+		PositionReport: status.PositionReport(),
+		Writable:       isPrimary && status.Up && status.Writable,
+		LossTimeline:   watermark.Lineage.Loss,
+		Unapplied:      status.Unapplied,
+		Lag:            status.Lag,
+	}
+	if status.NeverJoined {
+		source.Empty = true // the server has no account for other hosts
+	}
+	if status.GTIDSet == "" { // with GTID sets, a lagging replica never leaves the sync group
+		source.SyncReplicas = slices.DeleteFunc(slices.Clone(topology.DataHosts), func(host netip.Addr) bool {
+			return host == r.Config.Self || !topology.CountsOn(host)
+		})
+	}
+	return source, err
+}
+
+// Run calls Step and carries out its effects until ctx is done, and then returns nil. The server
+// keeps running.
+func (r *Runner) Run(ctx context.Context) error {
+	defer close(r.done)
+	ctx, cancel := context.WithCancel(ctx)
+	e := &executor{Runner: r, ctx: ctx, requesting: map[positionRequest]bool{}}
+	defer e.running.Wait()
+	defer cancel()
+	e.running.Go(func() { r.watchServer(ctx) })
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-r.wakeUp:
+		case <-timer.C:
+		}
+		for _, ev := range append(r.dequeue(), nil) { // nil: time has passed
+			if ev, ok := e.receive(ev); ok {
+				next, effects := rules.Step(r.Config, r.State(), time.Now(), r.Situation(), ev)
+				r.publish(next)
+				e.carryOut(effects)
+			}
+		}
+		if time.Since(e.poller.startedAt) >= idleTick {
+			e.poll()
+		}
+		timer.Reset(tickOf(r.State()))
+	}
+}
+
+// tickOf returns the time until the next step without an event.
+func tickOf(s rules.State) time.Duration {
+	if s.Phase == rules.TakingOver || s.Task.Kind != rules.NoTask {
+		return busyTick
+	}
+	return idleTick
+}
+
+// dequeue returns the events to handle now. Until the server has a status, Step would ignore all
+// but polls, so other events stay in the queue.
+func (r *Runner) dequeue() []rules.Event {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.state.Polls.HasStatus {
+		events := r.queue
+		r.queue = nil
+		return events
+	}
+	for i, ev := range r.queue {
+		switch ev.(type) {
+		case pollEnded, reconcileEnded:
+			r.queue = slices.Delete(r.queue, i, i+1)
+			return []rules.Event{ev}
+		}
+	}
+	return nil
+}
+
+// watchServer triggers a poll as soon as the server ends.
+func (r *Runner) watchServer(ctx context.Context) {
+	for ctx.Err() == nil {
+		r.Server.Wait(ctx)
+		r.post(serverEnded{})
+		select {
+		case <-ctx.Done():
+		case <-time.After(busyTick): // the server may stay down
+		}
+	}
+}
+
+// publish makes the result of a step visible to other goroutines.
+func (r *Runner) publish(s rules.State) {
+	r.mu.Lock()
+	before := r.state
+	r.state = s
+	r.mu.Unlock()
+	if s.IsServerKnown() && !before.IsServerKnown() {
+		close(r.serverKnown)
+	}
+	if s.Phase != before.Phase || s.Wait.Why != before.Wait.Why {
+		r.Log.Info("database: "+s.String(), "alias", r.Name, "why", s.Wait.Why)
+	}
+	if r.OnStep != nil {
+		r.OnStep(s)
+	}
+}
