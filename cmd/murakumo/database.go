@@ -50,7 +50,7 @@ func (c *commandLine) inspectDatabase(h *setup.Host, old *config.Config, std std
 	h.Service.Database, h.Service.Data = c.Init.database()
 	if h.Service.Chosen = h.Service.Data != ""; h.Service.Database != "" && !h.Service.Chosen {
 		p := product.Of(h.Service.Database)
-		if h.Service.Data, err = onlyFolder(p, p.Find()); err != nil {
+		if h.Service.Data, err = onlyFolder(p, p.Discover()); err != nil {
 			return err
 		}
 	}

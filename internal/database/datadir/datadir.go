@@ -16,22 +16,22 @@ import (
 type Dir struct {
 	Path  string
 	Owner Owner
-	// Supplied reports that Path comes from a link or a server, not from the configuration. Root
+	// UntrustedPath reports that Path comes from a link or a server, not from the configuration. Root
 	// never changes the owner of such a directory.
-	Supplied bool
+	UntrustedPath bool
 	// Programs are the names of the server's programs.
 	Programs []string
-	// HidesFolders reports that the server ignores a subdirectory whose name begins with a dot.
-	HidesFolders bool
-	// Aside is where MakeRoom has moved the earlier data; "": it has found none.
-	Aside string
-	// Notes is the daemon's state directory. It has the marker file of an incomplete repair.
-	Notes string
-	// Kept is called when MakeRoom has put earlier data aside. It may be nil.
-	Kept func(folder string)
-	// Attend implements AwaitDaemon in a worker; nil: this process is the daemon.
-	Attend func() error
-	Log    *slog.Logger
+	// IgnoresDotDirs reports that the server ignores a subdirectory whose name begins with a dot.
+	IgnoresDotDirs bool
+	// AsideDir is where MakeRoom has moved the earlier data; "": it has found none.
+	AsideDir string
+	// StateDir is the daemon's state directory. It has the marker file of an incomplete repair.
+	StateDir string
+	// OnSetAside is called when MakeRoom has put earlier data aside. It may be nil.
+	OnSetAside func(folder string)
+	// WaitForDaemon implements AwaitDaemon in a worker; nil: this process is the daemon.
+	WaitForDaemon func() error
+	Log           *slog.Logger
 
 	placed bool          // this process has moved a copy into Path, and the copy does not count yet
 	uid    atomic.Uint32 // of the owner, for Owns, which runs concurrently with SetOwner; 0: unknown

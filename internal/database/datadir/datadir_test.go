@@ -67,27 +67,27 @@ func TestContainer(t *testing.T) {
 // TestCopy: what a copy finds is kept aside, and what an unfinished copy left is not.
 func TestCopy(t *testing.T) {
 	dir, disk := t.TempDir(), filepath.Join(t.TempDir(), "disk")
-	f := &Dir{Path: filepath.Join(dir, "data"), Notes: dir, Owner: Owner{UID: os.Getuid(), GID: os.Getgid()}, Log: slog.New(slog.DiscardHandler)}
+	f := &Dir{Path: filepath.Join(dir, "data"), StateDir: dir, Owner: Owner{UID: os.Getuid(), GID: os.Getgid()}, Log: slog.New(slog.DiscardHandler)}
 	if err := errors.Join(os.MkdirAll(filepath.Join(disk, "old"), 0o700), os.Chmod(disk, 0o755), os.Symlink(disk, f.Path)); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.CanKeep(); err != nil {
+	if err := f.CheckSpaceForCopy(); err != nil {
 		t.Error(err)
 	}
 	copying := func(result error) {
-		err := f.During(Copying, func() error {
+		err := f.WithMarker(Copying, func() error {
 			if err := f.MakeRoom(); err != nil {
 				t.Fatal(err)
 			}
-			return errors.Join(os.WriteFile(filepath.Join(f.Unfinished(), "new"), nil, 0o600), f.Place(), result)
+			return errors.Join(os.WriteFile(filepath.Join(f.Unfinished(), "new"), nil, 0o600), f.InstallCopy(), result)
 		})
-		if !errors.Is(err, result) || f.Is(Copying) != (result != nil) {
-			t.Errorf("a copy that ends with %v: %v, under way: %t", result, err, f.Is(Copying))
+		if !errors.Is(err, result) || f.IsIncomplete(Copying) != (result != nil) {
+			t.Errorf("a copy that ends with %v: %v, under way: %t", result, err, f.IsIncomplete(Copying))
 		}
 	}
 	copying(errors.New("the network fails"))
 	copying(nil)
-	kept := f.Earlier() // on the disk to which the directory leads
+	kept := f.AsideDirs() // on the disk to which the directory leads
 	if len(kept) != 1 || !Exists(filepath.Join(kept[0], "old")) || Exists(filepath.Join(f.Path, "old")) {
 		t.Errorf("kept: %v", kept)
 	}
@@ -101,7 +101,7 @@ func TestCopy(t *testing.T) {
 func TestMountPoint(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
-	f := &Dir{Path: filepath.Join(dir, "disk"), Notes: dir, Owner: Owner{}, Log: slog.New(slog.DiscardHandler)}
+	f := &Dir{Path: filepath.Join(dir, "disk"), StateDir: dir, Owner: Owner{}, Log: slog.New(slog.DiscardHandler)}
 	if err := os.Mkdir(f.Path, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -116,17 +116,17 @@ func TestMountPoint(t *testing.T) {
 	if err := errors.Join(os.Mkdir(filepath.Join(f.Path, "lost+found"), 0o700), f.MakeRoom()); err != nil {
 		t.Errorf("a new disk is not empty enough: %v", err)
 	}
-	if err := errors.Join(f.End(Copying), os.WriteFile(filepath.Join(f.Path, "old"), nil, 0o600)); err != nil {
+	if err := errors.Join(f.RemoveMarker(Copying), os.WriteFile(filepath.Join(f.Path, "old"), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if f.CanKeep() == nil || f.MakeRoom() == nil {
+	if f.CheckSpaceForCopy() == nil || f.MakeRoom() == nil {
 		t.Error("a mount point was renamed")
 	}
-	f.HidesFolders = true
-	if err := errors.Join(f.CanKeep(), f.MakeRoom(), f.MakeRoom(), f.End(Copying)); err != nil {
+	f.IgnoresDotDirs = true
+	if err := errors.Join(f.CheckSpaceForCopy(), f.MakeRoom(), f.MakeRoom(), f.RemoveMarker(Copying)); err != nil {
 		t.Error(err)
 	}
-	kept := f.Earlier()
+	kept := f.AsideDirs()
 	if files, err := os.ReadDir(f.Path); err != nil || len(kept) != 1 || !Exists(filepath.Join(kept[0], "old")) || len(files) != 2 {
 		t.Errorf("kept: %v, there: %v, %v", kept, files, err)
 	}

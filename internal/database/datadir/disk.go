@@ -46,7 +46,7 @@ func (d *Dir) missingDisk() (dir string, err error) {
 	return "", nil
 }
 
-// ExpectDisk returns an error if the disk that NoteDisk recorded last is not mounted now. Older
+// ExpectDisk returns an error if the disk that RecordDisk recorded last is not mounted now. Older
 // files can be hidden below its mount point.
 func (d *Dir) ExpectDisk() error {
 	recorded, _ := os.ReadFile(d.stateFile("disk")) // it need not exist
@@ -58,9 +58,9 @@ func (d *Dir) ExpectDisk() error {
 	return err
 }
 
-// NoteDisk records the mount point of the data. If their disk is not mounted, it returns the result
+// RecordDisk records the mount point of the data. If their disk is not mounted, it returns the result
 // of ExpectDisk.
-func (d *Dir) NoteDisk() error {
+func (d *Dir) RecordDisk() error {
 	if d.CheckDisk() != nil {
 		return d.ExpectDisk()
 	}

@@ -44,7 +44,7 @@ func TestMissingDisk(t *testing.T) {
 func TestEarlierFiles(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
-	f := &Dir{Path: filepath.Join(dir, "data"), Notes: dir}
+	f := &Dir{Path: filepath.Join(dir, "data"), StateDir: dir}
 	defer func(path string) { fstab = path }(fstab)
 	fstab = filepath.Join(dir, "fstab")
 	if err := errors.Join(os.Mkdir(f.Path, 0o755), os.WriteFile(fstab, []byte("UUID=1 "+f.Path+" ext4 nofail 0 2\n"), 0o644)); err != nil {
@@ -56,7 +56,7 @@ func TestEarlierFiles(t *testing.T) {
 	if err := unix.Mount("tmpfs", f.Path, "tmpfs", 0, ""); err != nil {
 		t.Fatal(err)
 	}
-	there := f.NoteDisk()
+	there := f.RecordDisk()
 	if err := errors.Join(there, unix.Unmount(f.Path, unix.MNT_DETACH)); err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func TestEarlierFiles(t *testing.T) {
 // is missing. A copy would fill the disk of the system.
 func TestLinkToMissingDisk(t *testing.T) {
 	dir := t.TempDir()
-	disk, f := filepath.Join(dir, "disk"), &Dir{Path: filepath.Join(dir, "data"), Notes: dir}
+	disk, f := filepath.Join(dir, "disk"), &Dir{Path: filepath.Join(dir, "data"), StateDir: dir}
 	defer func(path string) { fstab = path }(fstab)
 	fstab = filepath.Join(dir, "fstab")
 	if err := errors.Join(os.Mkdir(disk, 0o755), os.Symlink("disk/mysql", f.Path), os.WriteFile(fstab, []byte("UUID=1 "+disk+" ext4 nofail 0 2\n"), 0o644)); err != nil {

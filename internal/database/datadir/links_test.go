@@ -34,9 +34,9 @@ func newLinked(t *testing.T) linked {
 	o.UID, _ = strconv.Atoi(nobody.Uid)
 	o.GID, _ = strconv.Atoi(nobody.Gid)
 	dir := t.TempDir()
-	l := linked{t, filepath.Join(dir, "root"), filepath.Join(dir, "home"), &Dir{Path: filepath.Join(dir, "home/data"), Notes: dir, Owner: o, Log: slog.New(slog.DiscardHandler)}}
+	l := linked{t, filepath.Join(dir, "root"), filepath.Join(dir, "home"), &Dir{Path: filepath.Join(dir, "home/data"), StateDir: dir, Owner: o, Log: slog.New(slog.DiscardHandler)}}
 	l.must(os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(l.root, 0o755), os.WriteFile(l.root+"/file", []byte("secret"), 0o600), os.Mkdir(l.root+"/empty", 0o755),
-		os.MkdirAll(l.f.Path, 0o755), o.Own(l.home), o.Own(l.f.Path))
+		os.MkdirAll(l.f.Path, 0o755), o.Chown(l.home), o.Chown(l.f.Path))
 	return l
 }
 
@@ -127,7 +127,7 @@ func TestServerOfAnotherUser(t *testing.T) {
 	if l.f.Owns(server.Process.Pid) {
 		t.Error("root would kill it")
 	}
-	if l.must(l.f.Owner.Own(l.root)); !l.f.Owns(server.Process.Pid) {
+	if l.must(l.f.Owner.Chown(l.root)); !l.f.Owns(server.Process.Pid) {
 		t.Error("a server that uses the data of the owner is not found")
 	}
 }
@@ -136,9 +136,9 @@ func TestServerOfAnotherUser(t *testing.T) {
 func TestLinksOfPeople(t *testing.T) {
 	l := newLinked(t)
 	disk := filepath.Join(l.root, "disk") // nobody else can write beside it
-	l.must(os.Mkdir(disk, 0o750), l.f.Owner.Own(disk), os.Remove(l.f.Path), os.Symlink(disk, l.f.Path))
-	l.must(l.f.Write(l.f.Path+"/old", "data"), l.f.MakeRoom(), l.f.Write(l.f.Path+"/new", ""), l.f.End(Copying))
-	if kept := l.f.Earlier(); len(kept) != 1 || filepath.Dir(kept[0]) != l.root || !Exists(kept[0]+"/old") || Exists(disk+"/old") {
+	l.must(os.Mkdir(disk, 0o750), l.f.Owner.Chown(disk), os.Remove(l.f.Path), os.Symlink(disk, l.f.Path))
+	l.must(l.f.Write(l.f.Path+"/old", "data"), l.f.MakeRoom(), l.f.Write(l.f.Path+"/new", ""), l.f.RemoveMarker(Copying))
+	if kept := l.f.AsideDirs(); len(kept) != 1 || filepath.Dir(kept[0]) != l.root || !Exists(kept[0]+"/old") || Exists(disk+"/old") {
 		t.Errorf("kept: %v", kept)
 	}
 	if info, err := os.Stat(disk); err != nil || info.Mode().Perm() != 0o750 || !l.f.isOwn(disk) {
@@ -175,15 +175,15 @@ func TestKeepWhereRootHelps(t *testing.T) {
 
 	l = newLinked(t)
 	l.must(os.Chown(l.home, 1, 1), os.Chmod(l.home, 0o2775), os.Mkdir(l.f.Path+"/backup", 0o700), os.WriteFile(l.f.Path+"/backup/dump", nil, 0o600), l.f.Write(l.f.Path+"/old", ""))
-	l.must(l.f.CanKeep(), l.f.MakeRoom(), l.f.End(Copying))
-	if kept := l.f.Earlier(); len(kept) != 1 || !Exists(kept[0]+"/old") || !l.f.isOwn(l.f.Path) || Exists(l.f.Path+"/old") {
+	l.must(l.f.CheckSpaceForCopy(), l.f.MakeRoom(), l.f.RemoveMarker(Copying))
+	if kept := l.f.AsideDirs(); len(kept) != 1 || !Exists(kept[0]+"/old") || !l.f.isOwn(l.f.Path) || Exists(l.f.Path+"/old") {
 		t.Errorf("kept: %v", kept)
 	}
 
 	l.must(unix.Mount("tmpfs", l.f.Path, "tmpfs", 0, ""))
 	t.Cleanup(func() { l.must(unix.Unmount(l.f.Path, 0)) })
-	l.f.HidesFolders = true
-	l.must(l.f.Owner.Own(l.f.Path), l.f.Write(l.f.Path+"/a", ""), os.Mkdir(l.f.Path+"/backup", 0o700), os.WriteFile(l.f.Path+"/backup/dump", nil, 0o600), l.f.Write(l.f.Path+"/old", ""))
+	l.f.IgnoresDotDirs = true
+	l.must(l.f.Owner.Chown(l.f.Path), l.f.Write(l.f.Path+"/a", ""), os.Mkdir(l.f.Path+"/backup", 0o700), os.WriteFile(l.f.Path+"/backup/dump", nil, 0o600), l.f.Write(l.f.Path+"/old", ""))
 	l.must(os.Mkdir(l.f.Path+"/disk", 0o755), unix.Mount("tmpfs", l.f.Path+"/disk", "tmpfs", 0, ""))
 	if err := l.f.MakeRoom(); err == nil || !Exists(l.f.Path+"/a") || len(l.f.Hidden()) > 0 {
 		t.Errorf("some data were moved, and others not: %v, %v", err, l.f.Hidden())

@@ -39,11 +39,11 @@ var (
 // stateFile returns the path of a file about this data directory in the state directory.
 func (d *Dir) stateFile(suffix string) string {
 	name := strings.ReplaceAll(strings.Trim(d.Path, "/"), "/", "-")
-	return filepath.Join(d.Notes, "database-"+name+"."+suffix)
+	return filepath.Join(d.StateDir, "database-"+name+"."+suffix)
 }
 
-// Is reports whether an operation that During began is incomplete.
-func (d *Dir) Is(operation string) bool {
+// IsIncomplete reports whether an operation that During began is incomplete.
+func (d *Dir) IsIncomplete(operation string) bool {
 	if operation == Copying && Exists(d.copyMarker()) {
 		return true
 	}
@@ -58,9 +58,9 @@ func (d *Dir) hasAttribute(operation string) bool {
 	return err == nil
 }
 
-// During keeps the marker of an operation until do has succeeded and the data are on disk. For a
+// WithMarker keeps the marker of an operation until do has succeeded and the data are on disk. For a
 // copy, MakeRoom sets the marker: until then, the present data are complete.
-func (d *Dir) During(operation string, do func() error) error {
+func (d *Dir) WithMarker(operation string, do func() error) error {
 	if operation != Copying {
 		if err := errors.Join(d.createMarkerFile(operation), d.setAttribute(operation)); err != nil {
 			return fmt.Errorf("note that the data are incomplete: %w", err)
@@ -73,16 +73,16 @@ func (d *Dir) During(operation string, do func() error) error {
 	}
 	err = cmp.Or(err, d.AwaitDaemon())
 	if err != nil {
-		if failed := d.Withdraw(); failed != nil {
+		if failed := d.UninstallCopy(); failed != nil {
 			d.Log.Warn("database: the next copy keeps a part of this one aside", "folder", d.Path, "error", failed)
 		}
 		return err
 	}
-	return d.End(operation)
+	return d.RemoveMarker(operation)
 }
 
-// Began returns when During began an operation.
-func (d *Dir) Began(operation string) (time.Time, error) {
+// MarkerTime returns when During began an operation.
+func (d *Dir) MarkerTime(operation string) (time.Time, error) {
 	info, err := os.Stat(d.stateFile(operation))
 	if err != nil {
 		return time.Time{}, err
@@ -110,8 +110,8 @@ func (d *Dir) setAttribute(operation string) error {
 	return syncNames(d.Path)
 }
 
-// End removes the marker of an operation: it is complete, or its data were replaced.
-func (d *Dir) End(operation string) error {
+// RemoveMarker removes the marker of an operation: it is complete, or its data were replaced.
+func (d *Dir) RemoveMarker(operation string) error {
 	if operation == Copying {
 		return d.endCopy()
 	}

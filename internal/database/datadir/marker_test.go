@@ -18,8 +18,8 @@ import (
 func newFolder(t *testing.T) *Dir {
 	t.Helper()
 	dir := t.TempDir()
-	f := &Dir{Path: filepath.Join(dir, "data"), Notes: filepath.Join(dir, "daemon"), Owner: Owner{UID: os.Getuid(), GID: os.Getgid()}, Log: slog.New(slog.DiscardHandler)}
-	if err := errors.Join(os.Mkdir(f.Path, 0o700), os.Mkdir(f.Notes, 0o700), os.WriteFile(filepath.Join(f.Path, "old"), nil, 0o600)); err != nil {
+	f := &Dir{Path: filepath.Join(dir, "data"), StateDir: filepath.Join(dir, "daemon"), Owner: Owner{UID: os.Getuid(), GID: os.Getgid()}, Log: slog.New(slog.DiscardHandler)}
+	if err := errors.Join(os.Mkdir(f.Path, 0o700), os.Mkdir(f.StateDir, 0o700), os.WriteFile(filepath.Join(f.Path, "old"), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	return f
@@ -65,7 +65,7 @@ func TestPowerFailure(t *testing.T) {
 		}
 		story = nil
 	}
-	if err := f.During("repairing", change); err != nil {
+	if err := f.WithMarker("repairing", change); err != nil {
 		t.Error(err)
 	}
 	want("repairing",
@@ -77,7 +77,7 @@ func TestPowerFailure(t *testing.T) {
 		"disk has data, file, old data",
 		"disk has daemon, old data")
 
-	if err := f.During(Copying, func() error { return errors.Join(f.MakeRoom(), change()) }); err != nil {
+	if err := f.WithMarker(Copying, func() error { return errors.Join(f.MakeRoom(), change()) }); err != nil {
 		t.Error(err)
 	}
 	want(Copying,
@@ -106,16 +106,16 @@ func TestLostMarker(t *testing.T) {
 		func() error { return os.Remove(f.stateFile("repairing")) },
 		func() error { return unix.Removexattr(f.Path, attributePrefix+"repairing") },
 	} {
-		if err := f.During("repairing", func() error { return fails }); !errors.Is(err, fails) {
+		if err := f.WithMarker("repairing", func() error { return fails }); !errors.Is(err, fails) {
 			t.Fatal(err)
 		}
 		if err := lose(); err != nil {
 			t.Fatal(err)
 		}
-		if !f.Is("repairing") {
+		if !f.IsIncomplete("repairing") {
 			t.Error("half repaired data count as complete")
 		}
-		if err := f.End("repairing"); err != nil || f.Is("repairing") {
+		if err := f.RemoveMarker("repairing"); err != nil || f.IsIncomplete("repairing") {
 			t.Errorf("the marker stays: %v", err)
 		}
 	}
@@ -128,7 +128,7 @@ func TestEarlierDataAreBack(t *testing.T) {
 	fails := errors.New("there is no primary any more")
 	attempt := func() {
 		t.Helper()
-		if err := f.During(Copying, func() error { return errors.Join(f.MakeRoom(), fails) }); !errors.Is(err, fails) {
+		if err := f.WithMarker(Copying, func() error { return errors.Join(f.MakeRoom(), fails) }); !errors.Is(err, fails) {
 			t.Fatal(err)
 		}
 	}
@@ -140,7 +140,7 @@ func TestEarlierDataAreBack(t *testing.T) {
 	if err := errors.Join(os.RemoveAll(f.Path), os.Rename(kept[0], f.Path)); err != nil {
 		t.Fatal(err)
 	}
-	if f.Is(Copying) {
+	if f.IsIncomplete(Copying) {
 		t.Error("complete data count as half a copy")
 	}
 	attempt()
@@ -178,7 +178,7 @@ func TestRestoreAfterCopy(t *testing.T) {
 			attempt := func() error {
 				must(f.MakeRoom(), os.WriteFile(f.Unfinished()+"/half", nil, 0o600))
 				if c.placed {
-					must(f.Place())
+					must(f.InstallCopy())
 				}
 				if c.meanwhile {
 					restore()
@@ -188,22 +188,22 @@ func TestRestoreAfterCopy(t *testing.T) {
 			must(os.Remove(f.Path + "/old"))
 			if c.killed {
 				_ = attempt()
-				f = &Dir{Path: f.Path, Notes: f.Notes, Owner: f.Owner, Log: f.Log}
+				f = &Dir{Path: f.Path, StateDir: f.StateDir, Owner: f.Owner, Log: f.Log}
 			} else {
-				_ = f.During(Copying, attempt)
+				_ = f.WithMarker(Copying, attempt)
 			}
 			if !c.meanwhile {
 				restore()
 			}
-			if f.Is(Copying) == c.counts {
+			if f.IsIncomplete(Copying) == c.counts {
 				t.Errorf("the data count: %t", !c.counts)
 			}
-			must(f.During(Copying, f.MakeRoom))
-			if !Exists(f.Aside + "/restored") {
+			must(f.WithMarker(Copying, f.MakeRoom))
+			if !Exists(f.AsideDir + "/restored") {
 				t.Error("a copy has deleted the restored data")
 			}
-			if kept := (&Dir{Path: f.Aside}); Exists(f.Aside+"/half") != (c.killed && !c.counts) || kept.Is(Copying) == c.counts {
-				t.Errorf("half a copy is kept: %t, with a marker: %t", Exists(f.Aside+"/half"), kept.Is(Copying))
+			if kept := (&Dir{Path: f.AsideDir}); Exists(f.AsideDir+"/half") != (c.killed && !c.counts) || kept.IsIncomplete(Copying) == c.counts {
+				t.Errorf("half a copy is kept: %t, with a marker: %t", Exists(f.AsideDir+"/half"), kept.IsIncomplete(Copying))
 			}
 		})
 	}
@@ -219,13 +219,13 @@ func TestEarlierRelease(t *testing.T) {
 		if err := mark(f); err != nil {
 			t.Fatal(err)
 		}
-		if !f.Is(Copying) {
+		if !f.IsIncomplete(Copying) {
 			t.Error("a half copy counts as complete")
 		}
-		if err := f.During(Copying, f.MakeRoom); err != nil || f.Is(Copying) {
+		if err := f.WithMarker(Copying, f.MakeRoom); err != nil || f.IsIncomplete(Copying) {
 			t.Errorf("the marker stays: %v", err)
 		}
-		if !Exists(f.Aside + "/old") {
+		if !Exists(f.AsideDir + "/old") {
 			t.Error("the data were deleted, and could be a restored backup")
 		}
 	}

@@ -118,8 +118,8 @@ func resolve(path string) (last owned, exists bool, links []owned) {
 	return last, true, links
 }
 
-// Own makes the owner own a file.
-func (o Owner) Own(path string) error { return os.Chown(path, o.UID, o.GID) }
+// Chown makes the owner own a file.
+func (o Owner) Chown(path string) error { return os.Chown(path, o.UID, o.GID) }
 
 // Do accesses files as the owner. do must not start a program.
 func (o Owner) Do(do func() error) error {

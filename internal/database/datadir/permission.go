@@ -15,10 +15,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Closed returns which permission the owner lacks to read a file or a directory, with the command
+// MissingPermission returns which permission the owner lacks to read a file or a directory, with the command
 // that repairs it; "" if none is missing. The cause can be a parent directory. The command opens
 // nothing to other users, and gives the owner only what the owner could replace anyway.
-func (o Owner) Closed(path string) string {
+func (o Owner) MissingPermission(path string) string {
 	if !o.isDenied(path, os.O_RDONLY|syscall.O_NONBLOCK) { // opening a pipe would block
 		return ""
 	}

@@ -20,7 +20,7 @@ func TestKeepFiles(t *testing.T) {
 	l.must(unix.Mount("tmpfs", l.home, "tmpfs", 0, "size=1m,mode=755")) // only root can create a directory beside the data
 	t.Cleanup(func() { l.must(unix.Unmount(l.home, 0)) })
 	log, all := l.f.Path+"/log", l.f.Path+".rewound"
-	l.must(os.Mkdir(l.f.Path, 0o700), l.f.Owner.Own(l.f.Path), l.f.Write(log, "rows"))
+	l.must(os.Mkdir(l.f.Path, 0o700), l.f.Owner.Chown(l.f.Path), l.f.Write(log, "rows"))
 
 	var synced []string
 	defer func(one func(*os.File) error) { fsync = one }(fsync)
@@ -63,7 +63,7 @@ func TestKeepFiles(t *testing.T) {
 		t.Errorf("%v; kept: %s", err, names())
 	}
 	other := l.root + "/empty"
-	l.must(os.RemoveAll(all), l.f.Owner.Own(other), os.Symlink(other, all))
+	l.must(os.RemoveAll(all), l.f.Owner.Chown(other), os.Symlink(other, all))
 	if _, err := l.f.KeepFiles("6", []string{log, l.root + "/file"}); !errors.Is(err, os.ErrPermission) {
 		t.Errorf("a file of root: %v", err)
 	}

@@ -29,11 +29,11 @@ func (d *Dir) target() string {
 	return d.Path
 }
 
-// CanKeep returns why a copy cannot set the present data aside, or nil: a tenth of each disk has to
+// CheckSpaceForCopy returns why a copy cannot set the present data aside, or nil: a tenth of each disk has to
 // stay free. others are further directories with data.
-func (d *Dir) CanKeep(others ...string) error {
+func (d *Dir) CheckSpaceForCopy(others ...string) error {
 	path := d.target()
-	if err := d.CanMove(); err != nil {
+	if err := d.CheckMovable(); err != nil {
 		return err
 	}
 	used := map[uint64]uint64{} // by disk
@@ -67,10 +67,10 @@ func addUsage(used map[uint64]uint64, dir string) (disk uint64) {
 	return disk
 }
 
-// CanMove returns an error if the data cannot be set aside: their directory is a mount point, which
+// CheckMovable returns an error if the data cannot be set aside: their directory is a mount point, which
 // cannot be renamed, and the server tolerates no hidden directory in it.
-func (d *Dir) CanMove() error {
-	if path := d.target(); IsMountPoint(path) && !d.HidesFolders {
+func (d *Dir) CheckMovable() error {
+	if path := d.target(); IsMountPoint(path) && !d.IgnoresDotDirs {
 		return fmt.Errorf("%s is a mount point, so its data cannot be kept aside", path)
 	}
 	return nil
@@ -122,14 +122,14 @@ func (d *Dir) create() error {
 		if err := os.MkdirAll(d.Path, 0o700); err != nil {
 			return err
 		}
-		return d.Owner.Own(d.Path)
+		return d.Owner.Chown(d.Path)
 	}
 	existing := d.Path
 	if !Exists(existing) {
 		existing = filepath.Dir(existing)
 	}
 	var err error
-	if !d.Supplied && expectOnlyRoot(existing) == nil {
+	if !d.UntrustedPath && expectOnlyRoot(existing) == nil {
 		err = create()
 	} else {
 		err = d.Owner.Do(create)
@@ -147,8 +147,8 @@ func (d *Dir) isOwn(path string) bool {
 	return err == nil && int(info.Sys().(*syscall.Stat_t).Uid) == d.Owner.UID
 }
 
-// Earlier returns the directories with data that were set aside.
-func (d *Dir) Earlier() []string {
+// AsideDirs returns the directories with data that were set aside.
+func (d *Dir) AsideDirs() []string {
 	path := d.target()
 	beside, _ := filepath.Glob(path + asideInfix + "*") // valid unless the directory has a strange name
 	inside, _ := filepath.Glob(filepath.Join(path, asideInfix+"*"))
@@ -162,7 +162,7 @@ func (d *Dir) setAside(path string, files []string) error {
 	name := asideInfix + time.Now().Format("20060102-150405")
 	aside := path + name
 	move := func() error { return d.replace(path, filepath.Base(path)+name) }
-	if IsMountPoint(path) && d.HidesFolders {
+	if IsMountPoint(path) && d.IgnoresDotDirs {
 		aside = filepath.Join(path, name)
 		move = func() error { return d.hide(path, name, files) }
 	}
@@ -173,17 +173,17 @@ func (d *Dir) setAside(path string, files []string) error {
 	if err != nil {
 		return err
 	}
-	d.Aside = aside
+	d.AsideDir = aside
 	d.Log.Warn("database: the earlier data were kept; delete them when nobody needs them", "folder", aside)
-	if d.Kept != nil {
-		d.Kept(aside)
+	if d.OnSetAside != nil {
+		d.OnSetAside(aside)
 	}
 	return nil
 }
 
-// KeepLog sets aside a log that is outside of the data directory, because the earlier data need it.
+// SetLogAside sets aside a log that is outside of the data directory, because the earlier data need it.
 // The names of its files are path with an extension.
-func (d *Dir) KeepLog(path string) error {
+func (d *Dir) SetLogAside(path string) error {
 	all, err := os.ReadDir(filepath.Dir(path))
 	name := filepath.Base(path)
 	all = slices.DeleteFunc(all, func(entry fs.DirEntry) bool {

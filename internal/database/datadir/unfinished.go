@@ -72,9 +72,9 @@ func (d *Dir) deleteUnfinished() error {
 	return d.Owner.Do(func() error { return os.RemoveAll(d.Unfinished()) })
 }
 
-// Place moves what a copy has written into the data directory, where a server can start with it. It
+// InstallCopy moves what a copy has written into the data directory, where a server can start with it. It
 // does not count yet.
-func (d *Dir) Place() error {
+func (d *Dir) InstallCopy() error {
 	if err := d.AwaitDaemon(); err != nil {
 		return err
 	}
@@ -94,9 +94,9 @@ func (d *Dir) Place() error {
 	})
 }
 
-// Withdraw kills the server and undoes Place, because the copy has failed. Only the process that
+// UninstallCopy kills the server and undoes Place, because the copy has failed. Only the process that
 // has called Place knows that the content is the copy.
-func (d *Dir) Withdraw() error {
+func (d *Dir) UninstallCopy() error {
 	placed := d.placed
 	d.placed = false
 	if !placed || !Exists(d.copyMarker()) {
@@ -133,10 +133,10 @@ func (d *Dir) endCopy() error {
 // AwaitDaemon returns when a daemon has requested this copy, or an error when a daemon has
 // cancelled it. Until then, the end of a transfer must have no consequences.
 func (d *Dir) AwaitDaemon() error {
-	if d.Attend == nil {
+	if d.WaitForDaemon == nil {
 		return nil
 	}
-	return d.Attend()
+	return d.WaitForDaemon()
 }
 
 // Pin holds the marker and the subdirectory of a copy open, by path, so that no other file can

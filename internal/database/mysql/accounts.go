@@ -138,7 +138,7 @@ func (a *accounts) renewInBackground() {
 	}
 	a.tasks.group.Go(func() {
 		defer a.writer.busy.Unlock()
-		ctx, cancel := context.WithTimeout(a.tasks.ctx, service.ConnectTime)
+		ctx, cancel := context.WithTimeout(a.tasks.ctx, service.ConnectTimeout)
 		defer cancel()
 		c, err := a.connector.connect(ctx)
 		if err != nil {

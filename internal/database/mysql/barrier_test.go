@@ -29,7 +29,7 @@ func playStrict(t *testing.T, c *servertest.Cluster) {
 		h.Start()
 	}
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	one, two := c.Hosts[0], c.Hosts[1]
 	primary := one.Server.(testServer)
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
@@ -68,7 +68,7 @@ func playStrict(t *testing.T, c *servertest.Cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	from, err := one.Driver.Source(t.Context())
+	from, err := one.Runner.Source(t.Context())
 	if err == nil {
 		err = two.Server.Follow(t.Context(), own, from)
 	}
@@ -89,11 +89,11 @@ func playStrict(t *testing.T, c *servertest.Cluster) {
 	}
 	c.Cut(1) // or it could follow first
 	two.Start()
-	two.Driver.Rebuild()
-	c.Mend()
+	two.Runner.Rebuild()
+	c.Heal()
 	if err := needs.Poll(func() error {
-		if s := one.Driver.State(); s.Phase == rules.Primary {
-			return fmt.Errorf("the replica is %v, and commits still wait", two.Driver.State())
+		if s := one.Runner.State(); s.Phase == rules.Primary {
+			return fmt.Errorf("the replica is %v, and commits still wait", two.Runner.State())
 		}
 		return nil
 	}); err != nil {
@@ -107,7 +107,7 @@ func playStrict(t *testing.T, c *servertest.Cluster) {
 	}
 	c.Take(0) // as the duty does
 	answer = client("INSERT INTO test.numbers VALUES (20)")
-	c.Settled(0)
+	c.AwaitSettled(0)
 	if err := <-answer; err != nil {
 		t.Fatal(err)
 	}

@@ -58,7 +58,7 @@ type denial struct {
 // refused clients occupy it for a moment. So connect retries: when a replica is lost, clients wait
 // until the daemon tells the server to continue without it.
 func (cn *connector) connect(ctx context.Context) (*session, error) {
-	ctx, cancel := context.WithTimeout(ctx, service.ConnectTime)
+	ctx, cancel := context.WithTimeout(ctx, service.ConnectTimeout)
 	defer cancel()
 	for {
 		c, err := cn.login(ctx)
@@ -82,7 +82,7 @@ func (cn *connector) connectExclusive(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	waiting, cancel := context.WithTimeout(ctx, service.ConnectTime)
+	waiting, cancel := context.WithTimeout(ctx, service.ConnectTimeout)
 	defer cancel()
 	if err := service.Until(waiting, "an earlier statement ends", func() (bool, error) {
 		row, err := c.row(ctx, "SELECT get_lock('murakumo', 0), coalesce(is_used_lock('murakumo'), 0)")
@@ -107,7 +107,7 @@ func (cn *connector) login(ctx context.Context) (*session, error) {
 		return nil, errStopped
 	}
 	candidates := []credentials{{name: "root"}, {name: cn.install.owner.Name, as: cn.install.owner}}
-	adopted := cn.identity.isAdopted() || cn.dir.Is(datadir.Copying)
+	adopted := cn.identity.isAdopted() || cn.dir.IsIncomplete(datadir.Copying)
 	last := cn.lastDenial.Load()
 	again := cn.retryAll.Swap(false)
 	if last != nil && last.run != cn.process.runID() {

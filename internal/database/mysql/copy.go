@@ -31,7 +31,7 @@ func (s *Server) Receive(ctx context.Context, from database.Source) error {
 	if err := s.discover(ctx); err != nil {
 		return err
 	}
-	return s.dir.During(datadir.Copying, func() error { return s.copier.receive(ctx, from) })
+	return s.dir.WithMarker(datadir.Copying, func() error { return s.copier.receive(ctx, from) })
 }
 
 // Send is the sending part of a copy, which can outlive the daemon.
@@ -87,7 +87,7 @@ func (cp *copier) receive(ctx context.Context, from database.Source) (err error)
 		return err
 	}
 	defer func() {
-		if err != nil && datadir.Exists(filepath.Join(cp.opts.DataDir, "mysql")) && cp.dir.Is(datadir.Copying) {
+		if err != nil && datadir.Exists(filepath.Join(cp.opts.DataDir, "mysql")) && cp.dir.IsIncomplete(datadir.Copying) {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
 			defer cancel()
 			// Otherwise the next copy keeps the files of another start aside.
@@ -95,7 +95,7 @@ func (cp *copier) receive(ctx context.Context, from database.Source) (err error)
 		}
 	}()
 	if log != "" {
-		if err := cp.dir.KeepLog(log); err != nil {
+		if err := cp.dir.SetLogAside(log); err != nil {
 			return fmt.Errorf("keep the binary log aside: %w", err)
 		}
 	}

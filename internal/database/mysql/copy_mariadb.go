@@ -27,7 +27,7 @@ func (cp *copier) copyMariaDB(ctx context.Context, from database.Source) error {
 	if out, err := combinedOutput(prepare); err != nil {
 		return fmt.Errorf("prepare the copy with mariadb-backup: %w: %s", err, backupError(string(out)))
 	}
-	if err := cp.dir.Place(); err != nil {
+	if err := cp.dir.InstallCopy(); err != nil {
 		return err
 	}
 	position, err := cp.positionOfCopy()

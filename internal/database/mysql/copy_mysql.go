@@ -103,7 +103,7 @@ func (cp *copier) initialize(ctx context.Context) error {
 			filepath.Base(cp.install.program), err, cmp.Or(why, service.LastLine(string(out))))
 	}
 	// Also after an error: settings can name files in the data directory itself.
-	return errors.Join(err, cp.dir.Place())
+	return errors.Join(err, cp.dir.InstallCopy())
 }
 
 // looseOptionFile returns the path of the option file that looseArgs writes.

@@ -12,7 +12,7 @@ import (
 func TestDelay(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	c.Hosts[0].Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	rows := c.Hosts[0].Confirmed(0, 5)
 	delay := []string{"STOP REPLICA", "CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 3600", "START REPLICA"}
@@ -28,7 +28,7 @@ func TestDelay(t *testing.T) {
 	c.Hosts[1].Start()
 	c.Take(1)
 	c.Expect(1, rows, all)
-	c.Settled(1)
+	c.AwaitSettled(1)
 
 	t.Log("while it runs")
 	c.Hosts[0].Must(delay...)
@@ -46,7 +46,7 @@ func TestDelay(t *testing.T) {
 	}); err != nil {
 		t.Error(err)
 	}
-	c.Settled(1)
+	c.AwaitSettled(1)
 	rows = append(rows, c.Hosts[1].Confirmed(100, 5)...)
 	c.Expect(1, rows, all)
 
@@ -62,13 +62,13 @@ func TestDelay(t *testing.T) {
 	kill(t, c.Hosts[1].Server.(testServer))
 	replica.Must("STOP REPLICA", "CHANGE REPLICATION SOURCE TO SOURCE_CONNECT_RETRY = 2")
 	replica.Start()
-	note := c.Hosts[1].Driver.State().Lease.Topology
-	if r, err := replica.Driver.ReportPosition(t.Context(), rules.RequestPosition{Token: note.Token, SystemID: note.SystemID}); err != nil || !r.Empty {
+	note := c.Hosts[1].Runner.State().Lease.Topology
+	if r, err := replica.Runner.ReportPosition(t.Context(), rules.RequestPosition{Token: note.Token, SystemID: note.SystemID}); err != nil || !r.Empty {
 		t.Errorf("it lacks confirmed rows, and its report counts in a takeover: %v", err)
 	}
 	c.Hosts[1].Start()
 	c.Take(1)
 	c.Expect(1, rows, all)
-	c.Settled(1)
+	c.AwaitSettled(1)
 	c.Expect(0, rows, all)
 }

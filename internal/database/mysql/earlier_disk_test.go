@@ -17,25 +17,25 @@ func TestEarlierDisk(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	one, two := c.Hosts[0], c.Hosts[1]
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	c.Take(1) // its data are no copy
-	c.Settled(1)
+	c.AwaitSettled(1)
 	two.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	rows := two.Confirmed(0, 3)
 	s := one.Server.(testServer)
 	disk, other := s.DataDir+".disk", s.DataDir+".other"
 	one.Stop()
 	kill(t, s)
-	if err := errors.Join(os.Rename(s.DataDir, disk), os.Mkdir(s.DataDir, 0o700), s.dir.Owner.Own(s.DataDir)); err != nil {
+	if err := errors.Join(os.Rename(s.DataDir, disk), os.Mkdir(s.DataDir, 0o700), s.dir.Owner.Chown(s.DataDir)); err != nil {
 		t.Fatal(err)
 	}
 	one.Start()
-	c.Settled(1)
+	c.AwaitSettled(1)
 	rows = append(rows, two.Confirmed(10, 3)...)
-	newest, err := two.Driver.Source(t.Context())
+	newest, err := two.Runner.Source(t.Context())
 	if err == nil {
 		err = needs.Poll(func() error {
-			if mark := one.Driver.State().Data.Watermark.Confirmed; !mark.Contains(newest.History) {
+			if mark := one.Runner.State().Data.Watermark.Confirmed; !mark.Contains(newest.History) {
 				return fmt.Errorf("the mark stays at %v", mark)
 			}
 			return nil
@@ -60,9 +60,9 @@ func TestEarlierDisk(t *testing.T) {
 
 	t.Log("the other host is back")
 	two.Start()
-	c.Mend()
+	c.Heal()
 	c.Take(1)
-	c.Settled(1)
+	c.AwaitSettled(1)
 	rows = append(rows, two.Confirmed(20, 3)...)
 	c.Take(0)
 	c.Expect(0, rows, all)

@@ -14,7 +14,7 @@ import (
 func TestMaintenanceOnReplica(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	one, two := c.Hosts[0], c.Hosts[1]
 	s := two.Server.(testServer)
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
@@ -33,14 +33,14 @@ func TestMaintenanceOnReplica(t *testing.T) {
 	}
 	one.Insert(2, 1)
 	if err := needs.Poll(func() error {
-		if why := two.Driver.State().Wait.Why; s.install.maria && !strings.Contains(why, hint) { // MySQL goes on until it has to follow again
+		if why := two.Runner.State().Wait.Why; s.install.maria && !strings.Contains(why, hint) { // MySQL goes on until it has to follow again
 			return fmt.Errorf("the replica says %q", why)
 		}
 		return nil
 	}); err != nil {
 		t.Error(err)
 	}
-	t.Log(two.Driver.State().Wait.Why)
+	t.Log(two.Runner.State().Wait.Why)
 }
 
 // TestStatementEndsBeforeChecksum: whatever bytes follow the statement of an event, they are no part of it.

@@ -145,9 +145,9 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		x.Locked, _ = globalLockHolder(ctx, c, lockReportSeconds)
 	}
 	x.Free, x.Size = datadir.Space(ex.opts.DataDir, filepath.Dir(row[2]))
-	x.Earlier = ex.dir.Earlier()
+	x.Earlier = ex.dir.AsideDirs()
 	_ = ex.install.owner.Do(func() error { // the server has named this path
-		x.Earlier = append(x.Earlier, (&datadir.Dir{Path: row[2]}).Earlier()...)
+		x.Earlier = append(x.Earlier, (&datadir.Dir{Path: row[2]}).AsideDirs()...)
 		return nil
 	})
 	// MariaDB does not answer while commits wait, which is reported anyway.

@@ -22,11 +22,11 @@ func TestFilteredReplica(t *testing.T) {
 	follow := func(primary int) {
 		t.Helper()
 		if err := needs.Poll(func() error {
-			p := c.Hosts[primary].Driver.State()
-			if s := three.Driver.State(); !s.Server.Streaming || s.Server.Source != c.Hosts[primary].Addr || !s.Server.Filtered {
+			p := c.Hosts[primary].Runner.State()
+			if s := three.Runner.State(); !s.Server.Streaming || s.Server.Source != c.Hosts[primary].Addr || !s.Server.Filtered {
 				return fmt.Errorf("the filtered replica does not follow, or seems to have all rows: %v, %q, %+v", s, s.Wait.Why, s.Server)
 			}
-			if primary == 0 && (len(p.Lease.Topology.SyncGroups) != 1 || len(p.AsPrimary.SyncGroup.Hosts) != 2 || c.Hosts[1].Driver.State().Data.Watermark.SystemID == "") {
+			if primary == 0 && (len(p.Lease.Topology.SyncGroups) != 1 || len(p.AsPrimary.SyncGroup.Hosts) != 2 || c.Hosts[1].Runner.State().Data.Watermark.SystemID == "") {
 				return fmt.Errorf("commits do not wait for the other replica alone: %v", p.Lease.Topology.SyncGroups)
 			}
 			return nil

@@ -23,7 +23,7 @@ func TestLinks(t *testing.T) {
 	nobody, err := datadir.OwnerOf("/nowhere", "nobody")
 	*s.install, s.dir.Owner = installation{maria: true, owner: nobody, optionFile: filepath.Join(dir, "zz.cnf"), includer: dir}, nobody
 	root := filepath.Join(dir, "root")
-	if err := errors.Join(err, os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(s.DataDir, 0o700), nobody.Own(s.DataDir), os.WriteFile(root, []byte("secret"), 0o600),
+	if err := errors.Join(err, os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(s.DataDir, 0o700), nobody.Chown(s.DataDir), os.WriteFile(root, []byte("secret"), 0o600),
 		os.Symlink(root, s.DataDir+"/murakumo.touch"), os.Symlink(root, s.identity.file()), os.Mkdir(s.DataDir+"/.before-\nuser = root", 0o700),
 		os.WriteFile(s.binlog.namesFile(), []byte("log_bin = mine\nplugin_dir = /tmp\n[client]\nrelay_log = relay\n"), 0o644)); err != nil {
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func TestLinks(t *testing.T) {
 		t.Errorf("the server cannot read its option file: %v, %v", info, err)
 	}
 
-	if err := errors.Join(nobody.Own(dir), os.WriteFile(s.binlog.namesFile(), []byte("log_bin = other\n"), 0o644), s.optionFile.write()); err != nil {
+	if err := errors.Join(nobody.Chown(dir), os.WriteFile(s.binlog.namesFile(), []byte("log_bin = other\n"), 0o644), s.optionFile.write()); err != nil {
 		t.Errorf("somebody has given the folder of the configuration to the server, and its option file stays as it was: %v", err)
 	}
 }

@@ -45,7 +45,7 @@ func (b *binlog) logIDFile() string {
 // pathToKeep returns the external binary log that a copy would delete. It returns "" for the log of
 // a failed copy, and for a log in the data directory.
 func (b *binlog) pathToKeep() string {
-	if b.dir.Is(datadir.Copying) {
+	if b.dir.IsIncomplete(datadir.Copying) {
 		data, _ := b.readCopyID(filepath.Join(b.dir.Unfinished(), filepath.Base(b.dataIDFile())))
 		if log, _ := b.readCopyID(b.logIDFile()); log == "" || log == data {
 			return ""

@@ -21,13 +21,13 @@ func TestMissingDisk(t *testing.T) {
 	two.Stop()
 	s := two.Server.(testServer)
 	logs := filepath.Join(s.StateDir, "logs")
-	if err := errors.Join(os.Mkdir(logs, 0o700), s.dir.Owner.Own(logs)); err != nil {
+	if err := errors.Join(os.Mkdir(logs, 0o700), s.dir.Owner.Chown(logs)); err != nil {
 		t.Fatal(err)
 	}
 	s.install.binlog = filepath.Join(logs, "bin")
 	two.Start()
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	rows := one.Confirmed(0, 3)
 	reboot := func(what string, change func() error) {
@@ -39,21 +39,21 @@ func TestMissingDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		two.Start()
-		c.Settled(0)
+		c.AwaitSettled(0)
 	}
 
 	reboot("an earlier release has noted nothing", func() error { return errors.Join(os.Remove(s.binlog.dataIDFile()), os.Remove(s.binlog.logIDFile())) })
-	if kept := s.dir.Earlier(); len(kept) > 0 {
+	if kept := s.dir.AsideDirs(); len(kept) > 0 {
 		t.Fatalf("the upgrade has copied the data, and kept %v", kept)
 	}
 	disk, other := s.DataDir+".disk", s.DataDir+".other"
 	reboot("the disk of the data is missing", func() error {
-		return errors.Join(os.Rename(s.DataDir, disk), os.Mkdir(s.DataDir, 0o700), s.dir.Owner.Own(s.DataDir))
+		return errors.Join(os.Rename(s.DataDir, disk), os.Mkdir(s.DataDir, 0o700), s.dir.Owner.Chown(s.DataDir))
 	})
 	rows = append(rows, one.Confirmed(10, 3)...)
 	reboot("the disk is back", func() error { return errors.Join(os.Rename(s.DataDir, other), os.Rename(disk, s.DataDir)) })
 	rows = append(rows, one.Confirmed(20, 3)...)
-	if kept := s.dir.Earlier(); len(kept) != 1 {
+	if kept := s.dir.AsideDirs(); len(kept) != 1 {
 		t.Errorf("the data of the disk were not kept: %v", kept)
 	}
 	x, err := s.Examine(t.Context())
@@ -67,10 +67,10 @@ func TestMissingDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 2 {
-			run := two.Driver.State().Process.LastTaskID
-			two.Driver.Rebuild()
+			run := two.Runner.State().Process.LastTaskID
+			two.Runner.Rebuild()
 			if err := needs.Poll(func() error {
-				if st := two.Driver.State(); st.Process.LastTaskID == run || st.Task.Kind != rules.NoTask || !strings.Contains(st.Recovery.CopyError, "mistake") {
+				if st := two.Runner.State(); st.Process.LastTaskID == run || st.Task.Kind != rules.NoTask || !strings.Contains(st.Recovery.CopyError, "mistake") {
 					return fmt.Errorf("%v: %s", st, st.Recovery.CopyError)
 				}
 				return nil
@@ -81,8 +81,8 @@ func TestMissingDisk(t *testing.T) {
 		if err := os.Remove(mistake); err != nil {
 			t.Fatal(err)
 		}
-		two.Driver.Rebuild()
-		c.Settled(0)
+		two.Runner.Rebuild()
+		c.AwaitSettled(0)
 		if x, err := s.Examine(t.Context()); err != nil || len(x.Earlier) != 5 {
 			t.Errorf("it keeps what copies have left that failed: %v, %v", x.Earlier, err)
 		}
@@ -102,7 +102,7 @@ func TestMissingDisk(t *testing.T) {
 	}
 	missing("the server cannot write there")
 	if s.install.maria { // MySQL has its transactions in a table, too
-		if err := errors.Join(os.Mkdir(logs, 0o700), s.dir.Owner.Own(logs)); err != nil {
+		if err := errors.Join(os.Mkdir(logs, 0o700), s.dir.Owner.Chown(logs)); err != nil {
 			t.Fatal(err)
 		}
 		s.begin(t)
@@ -112,7 +112,7 @@ func TestMissingDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	two.Start()
-	c.Settled(0)
+	c.AwaitSettled(0)
 	rows = append(rows, one.Confirmed(30, 3)...)
 
 	t.Log("the disk of the data was missing, and the host with the newer ones is lost")

@@ -26,11 +26,11 @@ type poller struct {
 	readiness *readiness
 	status    *statusReader
 
-	mu             sync.Mutex      // held during a poll and during withLastPoll; guards the fields below
-	conn           *session        // nil if there is none
-	last           database.Status // the result of the last poll
-	diskCheckedRun string          // the run for which the disk of the data was recorded
-	proof          service.Proof   // checks in the background whether a replica could take over
+	mu             sync.Mutex             // held during a poll and during withLastPoll; guards the fields below
+	conn           *session               // nil if there is none
+	last           database.Status        // the result of the last poll
+	diskCheckedRun string                 // the run for which the disk of the data was recorded
+	proof          service.ReadinessCheck // checks in the background whether a replica could take over
 }
 
 // poll returns the status of the server, and changes nothing.
@@ -52,7 +52,7 @@ func (p *poller) poll(ctx context.Context) (found database.Status, _ error) {
 		*p.install = h
 		p.dir.SetOwner(h.owner)
 	}
-	if empty || p.dir.Is(datadir.Copying) {
+	if empty || p.dir.IsIncomplete(datadir.Copying) {
 		return database.Status{Empty: true}, nil
 	}
 	if run := p.process.runID(); run == "" || run != p.diskCheckedRun { // only a start can bring other data
@@ -128,10 +128,10 @@ func (p *poller) addReadiness(st *database.Status) {
 		st.Filtered = false
 		st.RepairIncomplete = false
 		st.Unready = ""
-		p.proof.Forget()
+		p.proof.Reset()
 		return
 	}
-	reason := p.proof.Flaw(&p.tasks.group, p.readiness.unreadyReason)
+	reason := p.proof.Result(&p.tasks.group, p.readiness.unreadyReason)
 	if st.Unready == "" {
 		st.Unready = reason
 	}
@@ -154,7 +154,7 @@ func (p *poller) recordDisk() {
 	if p.last.SystemID == "" || !isNewRun {
 		return
 	}
-	if err := p.dir.NoteDisk(); err == nil {
+	if err := p.dir.RecordDisk(); err == nil {
 		p.diskCheckedRun = p.last.RunID
 	}
 }

@@ -39,7 +39,7 @@ func (pf *copyPreflight) canReplaceData() error {
 		others = logFiles(pf.install.owner, log) // only the log's own files
 		rest = fmt.Sprintf(", delete %s.*", log)
 	}
-	if err := pf.dir.CanKeep(others...); err != nil {
+	if err := pf.dir.CheckSpaceForCopy(others...); err != nil {
 		obstacles = append(obstacles, fmt.Sprintf("%v. To copy the data without keeping these: "+
 			"run systemctl stop murakumo %s, empty %s%s, and run systemctl start murakumo",
 			err, pf.process.unit(), pf.opts.DataDir, rest))

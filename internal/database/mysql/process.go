@@ -31,7 +31,7 @@ type process struct {
 
 	// Only calls that start or configure the server use these two. They have no lock.
 	errorLog  string // as the running server reported it; "" if it is off or unknown
-	lastStart service.Start
+	lastStart service.LogPosition
 }
 
 // find returns the server's process ID.
@@ -115,14 +115,14 @@ func (p *process) service() service.Service {
 		}
 	}
 	return service.Service{
-		Name:    p.install.productName(),
-		Unit:    p.unit(),
-		Command: p.startCommand,
-		Process: p.find,
-		Log:     func() []string { return log },
-		Explain: p.explainFailedStart,
-		Owner:   p.install.owner,
-		Last:    &p.lastStart,
+		Name:      p.install.productName(),
+		Unit:      p.unit(),
+		Command:   p.startCommand,
+		Process:   p.find,
+		Log:       func() []string { return log },
+		Explain:   p.explainFailedStart,
+		Owner:     p.install.owner,
+		LastStart: &p.lastStart,
 	}
 }
 
@@ -179,7 +179,7 @@ func (p *process) restartDue() (string, error) {
 		var x unix.Stat_t // tools can set the time of the content, but not the inode's
 		return file == p.install.optionFile || unix.Stat(file, &x) != nil || !time.Unix(x.Ctim.Unix()).After(started)
 	})
-	return service.Due(int(number(pid)), changed), nil
+	return service.RestartReason(int(number(pid)), changed), nil
 }
 
 // tick is the unit in which Linux reports the start time of a process.

@@ -15,7 +15,7 @@ import (
 func TestRebuildRefused(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	two := c.Hosts[1]
 	s := two.Server.(testServer)
 	if err := s.CanCopy(); err != nil {
@@ -32,7 +32,7 @@ func TestRebuildRefused(t *testing.T) {
 			t.Errorf("--rebuild does not name all reasons at once: %v, want %q", err, want)
 		}
 	}
-	from, err := c.Hosts[0].Driver.Source(t.Context())
+	from, err := c.Hosts[0].Runner.Source(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func TestRebuildRefused(t *testing.T) {
 	if _, _, err := s.Repair(t.Context(), database.Source{Host: from.Host, PositionReport: database.PositionReport{SystemID: "other", ConnInfo: from.ConnInfo}}); err == nil {
 		t.Error("the repair has succeeded")
 	}
-	if kept := s.dir.Earlier(); s.process.runID() != run || len(kept) > 0 {
+	if kept := s.dir.AsideDirs(); s.process.runID() != run || len(kept) > 0 {
 		t.Errorf("the replica has lost its data: %v", kept)
 	}
 }

@@ -17,7 +17,7 @@ func TestEndOfRelayLog(t *testing.T) {
 		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does") // MySQL names what it has received
 	}
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	two.Stop()
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)", "CREATE TABLE test.plain (n int) ENGINE = MyISAM")
 	two.Must("STOP REPLICA", "SET GLOBAL slave_parallel_threads = 2", "START REPLICA")

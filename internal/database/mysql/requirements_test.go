@@ -32,7 +32,7 @@ func TestRequirementsInManual(t *testing.T) {
 func TestRequirements(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	one, two := c.Hosts[0], c.Hosts[1]
 	primary, replica := one.Server.(testServer), two.Server.(testServer)
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
@@ -80,14 +80,14 @@ func TestRequirements(t *testing.T) {
 	replica.reconcileAfterPause(t)
 	two.Start()
 	if err := needs.Poll(func() error {
-		if s := two.Driver.State(); !s.Server.Streaming {
+		if s := two.Runner.State(); !s.Server.Streaming {
 			return fmt.Errorf("%v: %s", s, s.Wait.Why)
 		}
 		return nil
 	}); err != nil {
 		t.Fatal(err)
 	}
-	c.Settled(0)
+	c.AwaitSettled(0)
 
 	t.Log("it has confirmed rows and not applied them, and both hosts lose their power")
 	two.Stop()

@@ -15,19 +15,19 @@ func TestResetLog(t *testing.T) {
 		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does") // RESET MASTER has other effects in MySQL
 	}
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	rows := one.Confirmed(0, 20)
 	c.Take(1)
-	c.Settled(1)
+	c.AwaitSettled(1)
 	two.Stop()
 	two.Must("RESET MASTER")                                // the replica waits at a place that the new log does not have yet
 	_, _ = two.SQL("INSERT INTO test.numbers VALUES (100)") // a client writes at once, and waits for the replica
 	two.Start()
 	c.Take(1)
-	c.Settled(1)
+	c.AwaitSettled(1)
 	rows = append(rows, two.Confirmed(200, 5)...)
-	if kept := one.Server.(testServer).dir.Earlier(); len(kept) != 1 {
+	if kept := one.Server.(testServer).dir.AsideDirs(); len(kept) != 1 {
 		t.Errorf("the replica has copied the data more than once: %v", kept)
 	}
 	c.Take(0)

@@ -15,7 +15,7 @@ func TestOlderData(t *testing.T) {
 	one, two := c.Hosts[0], c.Hosts[1]
 	s := two.Server.(testServer)
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	rows := one.Confirmed(0, 3)
 	two.Stop()
@@ -24,19 +24,19 @@ func TestOlderData(t *testing.T) {
 		t.Fatal(string(out))
 	}
 	two.Start()
-	c.Settled(0)
+	c.AwaitSettled(0)
 	c.Take(1)
-	c.Settled(1)
+	c.AwaitSettled(1)
 	rows = append(rows, two.Confirmed(10, 3)...)
 	c.Take(0)
 	rows = append(rows, one.Confirmed(20, 3)...)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	two.Stop()
 	kill(t, s)
 	if err := errors.Join(os.Rename(s.DataDir, s.DataDir+".other"), os.Rename(s.DataDir+".disk", s.DataDir)); err != nil {
 		t.Fatal(err)
 	}
 	two.Start()
-	c.Settled(0)
+	c.AwaitSettled(0)
 	c.Expect(1, rows, all)
 }

@@ -24,7 +24,7 @@ import (
 func TestConfirmations(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	one, two := c.Hosts[0], c.Hosts[1]
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	two.Stop()
@@ -90,9 +90,9 @@ func TestConfirmations(t *testing.T) {
 	c.Expect(1, rows, all)
 
 	t.Log("a replica loses its power, and the end of what it has received")
-	c.Mend()
+	c.Heal()
 	one.Start()
-	c.Settled(1)
+	c.AwaitSettled(1)
 	one.Stop()
 	one.Must("STOP REPLICA SQL_THREAD")
 	two.Confirmed(35, 3)
@@ -142,7 +142,7 @@ func TestConfirmations(t *testing.T) {
 	two.Insert(60, 20)
 	one.Start()
 	if err := needs.Poll(func() error { // somebody is told of the extra transaction
-		s := one.Driver.State()
+		s := one.Runner.State()
 		if !strings.Contains(s.Wait.Why, "it has transactions that "+two.Addr.String()+" lacks") {
 			return fmt.Errorf("%v: %s", s, s.Wait.Why)
 		}
@@ -156,7 +156,7 @@ func TestConfirmations(t *testing.T) {
 func TestForeignReplica(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	one, two := c.Hosts[0], c.Hosts[1]
 	examine := func() string {
 		x, err := one.Server.(testServer).Examine(t.Context())
@@ -261,7 +261,7 @@ func TestForeignReplica(t *testing.T) {
 	}
 	two.Start()
 	if err := needs.Poll(func() error {
-		if why := two.Driver.State().Unready(two.Driver.Config); !strings.Contains(why, "delete "+filepath.Join(s.DataDir, "auto.cnf")) {
+		if why := two.Runner.State().Unready(two.Runner.Config); !strings.Contains(why, "delete "+filepath.Join(s.DataDir, "auto.cnf")) {
 			return errors.New(why)
 		}
 		return nil
@@ -275,7 +275,7 @@ func TestForeignReplica(t *testing.T) {
 func TestWrittenReplica(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	one, two := c.Hosts[0], c.Hosts[1]
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	one.Confirmed(0, 3)
@@ -294,7 +294,7 @@ func TestWrittenReplica(t *testing.T) {
 	one.Confirmed(10, 2) // after the second one, its log would show no gap
 	remedy := fmt.Sprintf("to copy the data again, run on %v: mrkmctl rebuild db", two.Addr)
 	if err := needs.Poll(func() error {
-		if why := two.Driver.State().Unready(two.Driver.Config); !strings.Contains(why, remedy) {
+		if why := two.Runner.State().Unready(two.Runner.Config); !strings.Contains(why, remedy) {
 			return fmt.Errorf("a host that cannot take over says %q", why)
 		}
 		return nil

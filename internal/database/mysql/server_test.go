@@ -78,9 +78,9 @@ func (s testServer) must(t *testing.T, statement string) string {
 }
 
 // newServer returns a server with a configuration of its own.
-func newServer(t *testing.T, program string, p servertest.Place, more ...string) testServer {
-	data, options := filepath.Join(p.Folder, "data"), filepath.Join(p.Folder, "my.cnf")
-	s := New(Options{Alias: "db", DataDir: data, Self: p.Self, Keys: func() []string { return []string{"secret"} }, StateDir: p.Folder, OtherHosts: p.Hosts, Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("host", p.Self)})
+func newServer(t *testing.T, program string, p servertest.Location, more ...string) testServer {
+	data, options := filepath.Join(p.Dir, "data"), filepath.Join(p.Dir, "my.cnf")
+	s := New(Options{Alias: "db", DataDir: data, Self: p.Self, Keys: func() []string { return []string{"secret"} }, StateDir: p.Dir, OtherHosts: p.Hosts, Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("host", p.Self)})
 	// A server that starts deletes the temporary tables of others in the same tmpdir.
 	text := fmt.Sprintf(`[mysqld]
 datadir = %[1]s/data
@@ -95,7 +95,7 @@ log_bin = log
 server_id = 1
 innodb_buffer_pool_size = 32M
 !includedir %[1]s/conf.d
-`, p.Folder, p.Port)
+`, p.Dir, p.Port)
 	if isMariaDB(program) {
 		text = strings.Replace(text, "server_id", "innodb_log_file_size = 16M\nlog_slave_updates = 1\nserver_id", 1)
 	} else {
@@ -103,9 +103,9 @@ innodb_buffer_pool_size = 32M
 	}
 	text = strings.Replace(text, "!includedir", strings.Join(append(more, "!includedir"), "\n"), 1)
 	if p.First { // the others have no certificate, or do not need it
-		text = strings.Replace(text, "server_id", "require_secure_transport = ON\nssl_cert = "+s.pem(t, p.Folder)+"\nssl_key = "+s.pem(t, p.Folder)+"\nserver_id", 1)
+		text = strings.Replace(text, "server_id", "require_secure_transport = ON\nssl_cert = "+s.pem(t, p.Dir)+"\nssl_key = "+s.pem(t, p.Dir)+"\nserver_id", 1)
 	}
-	for _, err := range []error{os.Mkdir(filepath.Join(p.Folder, "conf.d"), 0o755), os.WriteFile(options, []byte(text), 0o644), os.Mkdir(data, 0o700)} {
+	for _, err := range []error{os.Mkdir(filepath.Join(p.Dir, "conf.d"), 0o755), os.WriteFile(options, []byte(text), 0o644), os.Mkdir(data, 0o700)} {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -114,8 +114,8 @@ innodb_buffer_pool_size = 32M
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range []string{p.Folder, data, filepath.Join(p.Folder, "conf.d")} {
-		if err := owner.Own(f); err != nil {
+	for _, f := range []string{p.Dir, data, filepath.Join(p.Dir, "conf.d")} {
+		if err := owner.Chown(f); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -152,7 +152,7 @@ func (s *Server) installData() (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	installed := filepath.Join(os.TempDir(), "new-"+s.install.productName())
-	return installed, errors.Join(install(ctx), os.Rename(s.DataDir, installed), os.Mkdir(s.DataDir, 0o700), s.dir.Owner.Own(s.DataDir))
+	return installed, errors.Join(install(ctx), os.Rename(s.DataDir, installed), os.Mkdir(s.DataDir, 0o700), s.dir.Owner.Chown(s.DataDir))
 }
 
 // pem returns a file with a certificate and its key.
@@ -221,7 +221,7 @@ func newAlone(t *testing.T, hosts func() []netip.Addr) (s testServer, options st
 	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755)); err != nil { // the server runs as another user
 		t.Fatal(err)
 	}
-	s = newServer(t, *program, servertest.Place{Folder: dir, Self: netip.MustParseAddr("127.0.9.1"), First: true, Port: needs.FreePort("127.0.0.1"), Hosts: hosts})
+	s = newServer(t, *program, servertest.Location{Dir: dir, Self: netip.MustParseAddr("127.0.9.1"), First: true, Port: needs.FreePort("127.0.0.1"), Hosts: hosts})
 	t.Cleanup(func() {
 		s.Close()
 		if err := s.Kill(); err != nil {
@@ -239,7 +239,7 @@ func newClusterOf(t *testing.T, program string, n, synchronous int) *servertest.
 	t.Parallel()
 	needs.Root(t)
 	needs.Program(t, program, "mariadb-server")
-	return servertest.New(t, n, synchronous, func(p servertest.Place) servertest.Server { return newServer(t, program, p) })
+	return servertest.New(t, n, synchronous, func(p servertest.Location) servertest.Server { return newServer(t, program, p) })
 }
 
 // all returns all numbers of a host.
@@ -281,7 +281,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 		c.Hosts[0].Must("INSTALL SONAME 'password_reuse_check'")
 	}
 	c.Take(0) // it adopts a server that runs
-	c.Settled(0)
+	c.AwaitSettled(0)
 	for _, h := range c.Hosts[1:] {
 		if r, err := h.Server.(testServer).encrypted(t); err != nil || !r {
 			t.Errorf("%v follows in clear text: %v", h.Addr, err)
@@ -318,7 +318,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	ticks(t, c.Hosts[1])
 	rows = append(rows, c.Hosts[1].Insert(100, 20)...)
 	c.Expect(1, rows, all)
-	c.Settled(1)
+	c.AwaitSettled(1)
 
 	t.Log("the primary is cut off and goes on")
 	c.Cut(1)
@@ -341,20 +341,20 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	}
 	c.Take(2)
 	rows = append(rows, c.Hosts[2].Insert(200, 5)...)
-	c.Mend()
+	c.Heal()
 	if err := needs.Poll(func() error { // the data with the extra transaction are replaced
 		select {
 		case what := <-c.Discarded:
 			t.Log(what)
 			return nil
 		default:
-			s := c.Hosts[1].Driver.State()
+			s := c.Hosts[1].Runner.State()
 			return fmt.Errorf("nothing was discarded: %v, %s", s, s.Wait.Why)
 		}
 	}); err != nil {
 		t.Fatal(err)
 	}
-	c.Settled(2)
+	c.AwaitSettled(2)
 	c.Expect(2, rows, all)
 	c.Expect(1, rows, all)
 	if extra, err := c.Hosts[1].SQL("SELECT count(*) FROM test.numbers WHERE n = 300"); err != nil || extra != "0" {
@@ -364,12 +364,12 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	t.Log("a planned switchover")
 	earlier := c.Hosts[2].Server.(testServer)
 	before, _ := earlier.process.find()
-	c.Hosts[2].Driver.Leave(rules.Leave{Planned: true})
+	c.Hosts[2].Runner.Leave(rules.Leave{Planned: true})
 	if err := <-c.Hosts[2].Ended; err != nil {
 		t.Error(err)
 	}
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	c.Expect(0, rows, all)
 	ticks(t, c.Hosts[0])
 	if waits, err := c.Hosts[2].SQL("SELECT @@global.rpl_semi_sync_source_enabled"); err != nil || waits != "0" {
@@ -389,7 +389,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	run := last.process.runID()
 	kill(t, last)
 	leftOut := func() error {
-		s, group := c.Hosts[2].Driver.State(), c.Hosts[0].Driver.State().Lease.Topology.SyncGroups
+		s, group := c.Hosts[2].Runner.State(), c.Hosts[0].Runner.State().Lease.Topology.SyncGroups
 		if s.Server.RunID == run || !s.Server.Streaming || !s.Server.Filtered || !strings.Contains(s.Server.Unready, "replicate_ignore_table = test.ticks ("+filter+")") || len(group) != 1 || len(group[0].Hosts) != 2 {
 			return fmt.Errorf("%v, %q, groups %v", s, s.Server.Unready, group)
 		}
@@ -410,6 +410,6 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 			t.Fatal(err)
 		}
 	}
-	c.Hosts[2].Driver.Rebuild()
-	c.Settled(0)
+	c.Hosts[2].Runner.Rebuild()
+	c.AwaitSettled(0)
 }

@@ -49,9 +49,9 @@ func TestHostileText(t *testing.T) {
 	said, err := os.Create(filepath.Join(t.TempDir(), "said")) // all that the daemons say
 	ok(err)
 	t.Cleanup(func() { said.Close() })
-	c := servertest.New(t, 2, 1, func(p servertest.Place) servertest.Server {
-		s := newServer(t, *program, p, "general_log = 1", "general_log_file = "+p.Folder+"/general.log", "loose_log_raw = 1",
-			"slow_query_log = 1", "slow_query_log_file = "+p.Folder+"/slow.log", "long_query_time = 0", "log_slow_admin_statements = 1",
+	c := servertest.New(t, 2, 1, func(p servertest.Location) servertest.Server {
+		s := newServer(t, *program, p, "general_log = 1", "general_log_file = "+p.Dir+"/general.log", "loose_log_raw = 1",
+			"slow_query_log = 1", "slow_query_log_file = "+p.Dir+"/slow.log", "long_query_time = 0", "log_slow_admin_statements = 1",
 			"sql_mode = NO_BACKSLASH_ESCAPES,ANSI_QUOTES", "character_set_server = gbk", "loose_skip_character_set_client_handshake")
 		s.Log = slog.New(slog.NewTextHandler(said, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		return s
@@ -60,12 +60,12 @@ func TestHostileText(t *testing.T) {
 	listen := func() {
 		for _, h := range c.Hosts {
 			x, err := h.Server.(testServer).Examine(t.Context())
-			state := h.Driver.State()
+			state := h.Runner.State()
 			fmt.Fprintf(said, "%#v\n%#v\n%v\n", state, x, err)
 		}
 	}
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 
 	t.Log("names of a user, a database, a table and an event")
 	user := credentials{name: "@" + hostile, password: "Secret-1"}
@@ -92,7 +92,7 @@ func TestHostileText(t *testing.T) {
 	if got := two.must(t, "SELECT status, definer, @@event_scheduler FROM information_schema.events"); got != "ENABLED|"+user.name+"@%|ON" {
 		t.Errorf("after a takeover, the event is %s", got)
 	}
-	c.Settled(1)
+	c.AwaitSettled(1)
 
 	t.Log("refused logins, and statements that fail at each login and on the replica")
 	for _, s := range []testServer{one, two} {
@@ -109,7 +109,7 @@ func TestHostileText(t *testing.T) {
 	ok(replica("SET SESSION sql_log_bin = 0", "CREATE USER "+planted))
 	ok(primary("SET GLOBAL init_connect = ''", "CREATE USER "+planted+" IDENTIFIED BY '"+planted+"'"))
 	ok(needs.Poll(func() error {
-		if why := c.Hosts[0].Driver.State().Unready(c.Hosts[0].Driver.Config); !strings.Contains(why, "it cannot apply") {
+		if why := c.Hosts[0].Runner.State().Unready(c.Hosts[0].Runner.Config); !strings.Contains(why, "it cannot apply") {
 			return errors.New(why)
 		}
 		return nil
@@ -174,7 +174,7 @@ func TestOutOfOrder(t *testing.T) {
 		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does") // MySQL skips such transactions itself
 	}
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	two.Stop()
 	applied := func(count string) {
 		t.Helper()
@@ -208,7 +208,7 @@ func TestOutOfOrder(t *testing.T) {
 	}
 
 	two.Start()
-	c.Settled(0)
+	c.AwaitSettled(0)
 	two.Stop()
 	one.Must(fmt.Sprintf("CREATE TRIGGER test.fail BEFORE INSERT ON test.numbers FOR EACH ROW IF @@global.read_only THEN SIGNAL SQLSTATE '45000' SET MYSQL_ERRNO = %d, MESSAGE_TEXT = '%s'; END IF",
 		outOfOrder, s.must(t, "SELECT @@gtid_binlog_pos")))

@@ -94,7 +94,7 @@ func TestManagedFiles(t *testing.T) {
 		at := func(name string) string { return filepath.Join(dir, name) }
 		s.install.config = at(c.config)
 		file := filepath.Join(s.install.config, "pg_hba.conf")
-		err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755), os.Mkdir(at("root"), 0o755), os.Mkdir(at("own"), 0o755), s.data.Owner.Own(at("own")))
+		err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755), os.Mkdir(at("root"), 0o755), os.Mkdir(at("own"), 0o755), s.data.Owner.Chown(at("own")))
 		if c.managed != "" {
 			err = errors.Join(err, os.Symlink(at(c.managed), file))
 		}

@@ -26,7 +26,7 @@ func TestArchive(t *testing.T) {
 		if err := os.Mkdir(d, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.data.Owner.Own(d); err != nil {
+		if err := s.data.Owner.Chown(d); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -90,7 +90,7 @@ func TestArchive(t *testing.T) {
 		}
 	})
 	restored.write(t, "recovery.signal", "")
-	if err := s.data.Owner.Own(filepath.Join(backup, "recovery.signal")); err != nil {
+	if err := s.data.Owner.Chown(filepath.Join(backup, "recovery.signal")); err != nil {
 		t.Fatal(err)
 	}
 	// It has its own socket: the killed server can have left the lock of another one.

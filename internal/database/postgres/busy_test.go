@@ -45,7 +45,7 @@ func TestBusyServers(t *testing.T) {
 	first, second := c.Hosts[0], c.Hosts[1]
 	server := func(h *servertest.Host) testServer { return h.Server.(testServer) }
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	first.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	rows := first.Insert(0, 3)
 
@@ -77,7 +77,7 @@ func TestBusyServers(t *testing.T) {
 	}
 	first.Start()
 	c.Take(1)
-	c.Settled(1)
+	c.AwaitSettled(1)
 	c.Expect(1, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
 
 	t.Log("a query on the replica blocks its replay")
@@ -95,7 +95,7 @@ func TestBusyServers(t *testing.T) {
 	if text := <-ended; !strings.Contains(text, "due to administrator command") { // otherwise PostgreSQL has ended it, much later
 		t.Errorf("the query that blocked the takeover was not ended: %s", text)
 	}
-	c.Settled(0)
+	c.AwaitSettled(0)
 
 	t.Log("the checkpointer of the next primary waits for a disk")
 	for _, h := range c.Hosts {
@@ -106,7 +106,7 @@ func TestBusyServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	server(second).signalAll(t, "checkpointer", syscall.SIGSTOP)
-	both := first.Driver.State().AsPrimary.SyncGroup
+	both := first.Runner.State().AsPrimary.SyncGroup
 	if err := second.Server.Promote(t.Context(), r.Timeline+1, both); err != nil {
 		t.Fatal(err)
 	}

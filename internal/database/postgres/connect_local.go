@@ -46,7 +46,7 @@ func (lc *localConnector) connectTo(ctx context.Context, database string, use pu
 	if !running {
 		return nil, errStopped
 	}
-	ctx, cancel := context.WithTimeout(ctx, service.ConnectTime)
+	ctx, cancel := context.WithTimeout(ctx, service.ConnectTimeout)
 	defer cancel()
 	names := []string{lc.data.Owner.Name, localRole}
 	own := lc.prefersLocalRole.Load()

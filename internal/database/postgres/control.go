@@ -46,7 +46,7 @@ func (cf *controlFile) readLocked(ctx context.Context) (controlData, error) {
 		return cf.cached, err
 	}
 	// A hanging server has used up the caller's deadline.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), service.ConnectTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), service.ConnectTimeout)
 	defer cancel()
 	out, err := cf.install.run(ctx, "pg_controldata", cf.data.Path)
 	if err != nil {

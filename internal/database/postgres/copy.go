@@ -48,17 +48,17 @@ func (cp *copier) receive(ctx context.Context, from database.Source) error {
 	if err = cp.disks.moveIntoPlace(outside); err == nil {
 		err = errors.Join(
 			cp.data.restrictMode(),
-			cp.data.End(repairing),
-			cp.data.End(rewinding),
+			cp.data.RemoveMarker(repairing),
+			cp.data.RemoveMarker(rewinding),
 			cp.data.ForgetCopy(),
 			cp.launcher.configureAsReplica(""),
 		)
 	}
 	for _, f := range outside {
 		if err == nil {
-			err = f.End(datadir.Copying)
+			err = f.RemoveMarker(datadir.Copying)
 		} else {
-			err = errors.Join(err, f.Withdraw())
+			err = errors.Join(err, f.UninstallCopy())
 		}
 	}
 	return err
@@ -108,9 +108,9 @@ func (cp *copier) markArchived(ctx context.Context, from database.Source) error 
 func (cp *copier) makeRoom(
 	ctx context.Context, from database.Source,
 ) (outside map[string]*datadir.Dir, options []string, err error) {
-	isRetry := cp.data.Is(datadir.Copying)
+	isRetry := cp.data.IsIncomplete(datadir.Copying)
 	hasData := cp.data.hasVersionFile()
-	if err := cp.data.CanMove(); err != nil && hasData {
+	if err := cp.data.CheckMovable(); err != nil && hasData {
 		err = fmt.Errorf("%w. %s", err, cp.preflight.manualCopyAdvice())
 		return nil, nil, errors.Join(err, cp.disks.writePlan(cp.disks.current()))
 	}

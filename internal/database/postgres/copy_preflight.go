@@ -24,7 +24,7 @@ type copyPreflight struct {
 func (cc *copyPreflight) check() error {
 	var all []string
 	if !cc.copiesConfig() {
-		ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTime)
+		ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTimeout)
 		defer cancel()
 		checkOnly := func(file, _ string, _ os.FileMode) error { return cc.data.CanWrite(file) }
 		if _, err := cc.access.writeRules(ctx, checkOnly); err != nil {
@@ -35,7 +35,7 @@ func (cc *copyPreflight) check() error {
 			all = append(all, err.Error())
 		}
 	}
-	if err := cc.data.CanKeep(cc.disks.current().paths()...); err != nil {
+	if err := cc.data.CheckSpaceForCopy(cc.disks.current().paths()...); err != nil {
 		// An emptied directory has no links, see makeRoom. Without the plan, the WAL would go to
 		// the disk of the data.
 		_ = cc.disks.writePlan(cc.disks.current())

@@ -20,7 +20,7 @@ func TestKilledCopy(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	c.Hosts[1].Stop()
 	c.Take(0)
-	from, err := c.Hosts[0].Driver.Source(t.Context())
+	from, err := c.Hosts[0].Runner.Source(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,14 +69,14 @@ func TestArchivedCopy(t *testing.T) {
 	archive := t.TempDir()
 	first, s := c.Hosts[0].Server.(testServer), c.Hosts[1].Server.(testServer)
 	c.Hosts[0].Must("ALTER SYSTEM SET archive_mode = on", "ALTER SYSTEM SET archive_command = 'sleep 1 && test ! -f "+archive+"/%f && cp %p "+archive+"/%f'")
-	if err := errors.Join(os.Chmod(filepath.Dir(archive), 0o755), first.data.Owner.Own(archive)); err != nil {
+	if err := errors.Join(os.Chmod(filepath.Dir(archive), 0o755), first.data.Owner.Chown(archive)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := first.install.run(t.Context(), "pg_ctl", "restart", "-w", "-D", first.install.config, "-l", "/dev/null"); err != nil {
 		t.Fatal(err)
 	}
 	c.Take(0)
-	from, err := c.Hosts[0].Driver.Source(t.Context())
+	from, err := c.Hosts[0].Runner.Source(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

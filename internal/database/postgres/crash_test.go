@@ -40,7 +40,7 @@ func TestCrash(t *testing.T) {
 
 	t.Log("something else starts it as a replica. After a promotion, its commits might not wait for replicas at once")
 	s.write(t, "standby.signal", "")
-	if err := errors.Join(s.data.Owner.Own(s.data.standbySignal()), s.halter.launcher.startCommand(t.Context()).Run()); err != nil {
+	if err := errors.Join(s.data.Owner.Chown(s.data.standbySignal()), s.halter.launcher.startCommand(t.Context()).Run()); err != nil {
 		t.Fatal(err)
 	}
 	last := ""

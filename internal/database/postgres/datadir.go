@@ -62,7 +62,7 @@ func (dd *dataDir) resolve(file string) string {
 // accessProblem returns why PostgreSQL cannot read a file or a directory, with the command that
 // fixes it, or "" if it can.
 func (dd *dataDir) accessProblem(path string) string {
-	if closed := dd.Owner.Closed(path); closed != "" {
+	if closed := dd.Owner.MissingPermission(path); closed != "" {
 		return mistakeEffect + ", because " + closed
 	}
 	return ""

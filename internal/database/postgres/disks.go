@@ -62,7 +62,7 @@ func (dl *diskLayout) expectMounted() error {
 // makeRoomAt empties a directory outside of the data directory. It keeps the content beside the
 // directory, and points the symlink of the earlier data there.
 func (dl *diskLayout) makeRoomAt(link string, f *datadir.Dir) error {
-	if err := f.MakeRoom(); err != nil || f.Aside == "" {
+	if err := f.MakeRoom(); err != nil || f.AsideDir == "" {
 		return err
 	}
 	data, err := filepath.EvalSymlinks(dl.data.Path)
@@ -72,7 +72,7 @@ func (dl *diskLayout) makeRoomAt(link string, f *datadir.Dir) error {
 	// An operator can have renamed the earlier data; the pattern is valid.
 	earlier, _ := filepath.Glob(filepath.Join(filepath.Dir(data), "*", link))
 	for _, link := range earlier {
-		if err := dl.relink(link, f.Path, f.Aside); err != nil {
+		if err := dl.relink(link, f.Path, f.AsideDir); err != nil {
 			return err
 		}
 	}
@@ -94,10 +94,10 @@ func (dl *diskLayout) relink(link, from, to string) error {
 // moveIntoPlace moves what pg_basebackup has written into the data directory and the external
 // directories.
 func (dl *diskLayout) moveIntoPlace(outside map[string]*datadir.Dir) error {
-	err := dl.data.Place()
+	err := dl.data.InstallCopy()
 	for link, f := range outside {
 		path := filepath.Join(dl.data.Path, link)
-		err = errors.Join(err, f.Place(), dl.relink(path, f.Unfinished(), f.Path))
+		err = errors.Join(err, f.InstallCopy(), dl.relink(path, f.Unfinished(), f.Path))
 	}
 	return err
 }
@@ -105,11 +105,11 @@ func (dl *diskLayout) moveIntoPlace(outside map[string]*datadir.Dir) error {
 // externalDir returns a directory outside of the data directory.
 func (dl *diskLayout) externalDir(path string) *datadir.Dir {
 	return &datadir.Dir{
-		Path:     path,
-		Supplied: true,
-		Owner:    dl.data.Owner,
-		Notes:    dl.opts.StateDir,
-		Log:      dl.opts.Log,
+		Path:          path,
+		UntrustedPath: true,
+		Owner:         dl.data.Owner,
+		StateDir:      dl.opts.StateDir,
+		Log:           dl.opts.Log,
 	}
 }
 

@@ -35,7 +35,7 @@ func TestDisks(t *testing.T) {
 	dir := filepath.Dir(first.StateDir) + "/second"
 	folder := func(path string) string {
 		t.Helper()
-		if err := errors.Join(os.MkdirAll(path, 0o755), first.data.Owner.Own(path)); err != nil {
+		if err := errors.Join(os.MkdirAll(path, 0o755), first.data.Owner.Chown(path)); err != nil {
 			t.Fatal(err)
 		}
 		return path
@@ -53,7 +53,7 @@ func TestDisks(t *testing.T) {
 	second.OtherHosts = first.OtherHosts
 	t.Cleanup(func() { _ = second.Kill() })
 	log, space := filepath.Join(second.DataDir, "pg_wal"), filepath.Join(second.DataDir, "pg_tblspc", sql(first, "SELECT oid::text FROM pg_tablespace WHERE spcname = 'fast'"))
-	if err := errors.Join(os.Symlink(disk, log), os.Mkdir(filepath.Dir(space), 0o700), second.data.Owner.Own(filepath.Dir(space)), os.Symlink(fast, space),
+	if err := errors.Join(os.Symlink(disk, log), os.Mkdir(filepath.Dir(space), 0o700), second.data.Owner.Chown(filepath.Dir(space)), os.Symlink(fast, space),
 		os.WriteFile(disk+"/old", nil, 0o600), os.WriteFile(fast+"/old", nil, 0o600), os.Chmod(second.DataDir, 0o755)); err != nil { // a new disk has this mode
 		t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func TestPutAside(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, 1)
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	two := c.Hosts[1]
 	s := two.Server.(testServer)
 	log, disk, old := filepath.Join(s.DataDir, "pg_wal"), s.DataDir+"-log", s.DataDir+"_old"
@@ -160,13 +160,13 @@ func TestPutAside(t *testing.T) {
 		t.Fatal(err)
 	}
 	two.Start()
-	c.Settled(0)
+	c.AwaitSettled(0)
 	two.Stop()
 	if err := errors.Join(s.Kill(), os.Rename(s.DataDir, old)); err != nil {
 		t.Fatal(err)
 	}
 	two.Start()
-	c.Settled(0)
+	c.AwaitSettled(0)
 	if leads, err := os.Readlink(log); err != nil || leads != disk {
 		t.Errorf("the new log is in %q, %v", leads, err)
 	}

@@ -20,10 +20,10 @@ func TestEarlierDisk(t *testing.T) {
 	s := two.Server.(testServer)
 	two.Stop()
 	s.StateDir = filepath.Join(s.StateDir, "missing") // the daemon cannot write into its directory, which costs no copy
-	s.data.Notes = s.StateDir
+	s.data.StateDir = s.StateDir
 	two.Start()
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	one.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	rows := one.Confirmed(0, 3)
 	disk, other := s.DataDir+".disk", s.DataDir+".other"
@@ -32,11 +32,11 @@ func TestEarlierDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	two.Start()
-	c.Settled(0)
+	c.AwaitSettled(0)
 	rows = append(rows, one.Confirmed(10, 3)...)
 	newer, err := one.Server.Poll(t.Context())
 	if err := errors.Join(err, needs.Poll(func() error {
-		if mark := two.Driver.State().Data.Watermark; mark.Confirmed.Compare(newer.Position) < 0 {
+		if mark := two.Runner.State().Data.Watermark; mark.Confirmed.Compare(newer.Position) < 0 {
 			return fmt.Errorf("it has stored %+v", mark)
 		}
 		return nil
@@ -55,7 +55,7 @@ func TestEarlierDisk(t *testing.T) {
 	if err := c.Try(1); err == nil {
 		t.Error("it takes over with data that lack confirmed rows")
 	}
-	if j := two.Driver.State().Data.Assessment; !strings.Contains(j.Why, "its data have gone back") {
+	if j := two.Runner.State().Data.Assessment; !strings.Contains(j.Why, "its data have gone back") {
 		t.Errorf("it says %+v", j)
 	}
 
@@ -69,9 +69,9 @@ func TestEarlierDisk(t *testing.T) {
 
 	t.Log("the other host is back")
 	one.Start()
-	c.Mend()
+	c.Heal()
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	rows = append(rows, one.Confirmed(20, 3)...)
 	c.Take(1)
 	c.Expect(1, rows, all)

@@ -60,7 +60,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		Crowded:    row[5],
 	}
 	x.Free, x.Size = datadir.Space(ex.data.Path, ex.data.walDir()) // the WAL can be on another disk
-	x.Earlier = append(ex.data.Earlier(), ex.data.Rewound()...)
+	x.Earlier = append(ex.data.AsideDirs(), ex.data.Rewound()...)
 	x.Delay, err = time.ParseDuration(row[3] + "ms")
 	if err != nil {
 		return x, err

@@ -28,7 +28,7 @@ type follower struct {
 	halter     *halter
 
 	// logAtFollow is how long the server log was when the server began to follow.
-	logAtFollow atomic.Pointer[service.Start]
+	logAtFollow atomic.Pointer[service.LogPosition]
 	// followedRun is the run of the server that was last told to follow, see expectUndamagedWAL.
 	followedRun atomic.Pointer[string]
 }
@@ -66,7 +66,7 @@ func (fo *follower) follow(ctx context.Context, own database.PositionReport, fro
 	if err := fo.settings.apply(ctx, c, takeBack); err != nil {
 		return err
 	}
-	fo.logAtFollow.Store(service.Now(fo.install.owner, fo.install.log))
+	fo.logAtFollow.Store(service.LogPositionNow(fo.install.owner, fo.install.log))
 	fo.followedRun.Store(&own.RunID)
 	fo.slotCopier.due.Store(true)
 	conninfo := fo.remote.streamingConninfo(from, replicaName(fo.opts.Self, from.Timeline))

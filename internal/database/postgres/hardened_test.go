@@ -163,7 +163,7 @@ func TestProof(t *testing.T) {
 	access := filepath.Join(s.install.config, "pg_hba.conf")
 	key, missing := filepath.Join(s.DataDir, "key"), filepath.Join(s.DataDir, "missing")
 	s.write(t, "key", "")
-	if err := errors.Join(s.data.Owner.Own(key), os.Chmod(key, 0o640)); err != nil {
+	if err := errors.Join(s.data.Owner.Chown(key), os.Chmod(key, 0o640)); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ file, line, want string }{

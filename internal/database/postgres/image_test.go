@@ -53,7 +53,7 @@ func TestImageIsLeftAlone(t *testing.T) {
 	expect := func() {
 		t.Helper()
 		if err := needs.Poll(func() error {
-			if s := second.Driver.State(); s.Phase != rules.Out || !s.Server.Up {
+			if s := second.Runner.State(); s.Phase != rules.Out || !s.Server.Up {
 				return errors.New(s.String() + ": " + s.Wait.Why)
 			}
 			return nil
@@ -69,7 +69,7 @@ func TestImageIsLeftAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := needs.Poll(func() error {
-		if second.Driver.State().Server.Up {
+		if second.Runner.State().Server.Up {
 			return errors.New("the daemon has not seen that it is down")
 		}
 		return nil

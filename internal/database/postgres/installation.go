@@ -50,7 +50,7 @@ func findInstallation(data, unit string) (installation, error) {
 	if err == nil && h.unit == "" && service.HasSystemd() {
 		err = fmt.Errorf("no systemd unit starts a PostgreSQL server with the data folder %s: correct `data`, or name the unit with `unit`",
 			data)
-		if others := Folders(); len(others) > 0 {
+		if others := DataDirs(); len(others) > 0 {
 			err = fmt.Errorf("%w; this host has servers with %s", err, strings.Join(others, ", "))
 		}
 	}
@@ -61,8 +61,8 @@ func findInstallation(data, unit string) (installation, error) {
 	return h, err
 }
 
-// Folders returns the data directories of the servers that packages have set up on this host.
-func Folders() (all []string) {
+// DataDirs returns the data directories of the servers that packages have set up on this host.
+func DataDirs() (all []string) {
 	for _, h := range installed(hostFS) {
 		if data := dataDirOf(h); data != "" {
 			all = append(all, data)
@@ -82,7 +82,7 @@ func (h installation) setting(ctx context.Context, name string) (string, error) 
 // file, as under Patroni. If PostgreSQL refuses its configuration, dataDirOf returns the directory
 // that the package wrote.
 func dataDirOf(h installation) (data string) {
-	ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTime)
+	ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTimeout)
 	defer cancel()
 	var err error
 	h.owner, err = datadir.OwnerOf(h.config, "postgres")

@@ -29,7 +29,7 @@ type launcher struct {
 	slotInstaller *slotInstaller
 	disks         *diskLayout
 
-	lastStart   service.Start
+	lastStart   service.LogPosition
 	startFailed atomic.Bool // the server has accepted no connection since lastStart
 }
 
@@ -78,14 +78,14 @@ func (la *launcher) start(ctx context.Context, primary string) error {
 // service describes how this host runs the server.
 func (la *launcher) service() service.Service {
 	return service.Service{
-		Name:    "PostgreSQL",
-		Unit:    la.install.unit,
-		Command: la.startCommand,
-		Process: la.process.pid,
-		Log:     la.install.log,
-		Explain: la.whyStopped,
-		Owner:   la.install.owner,
-		Last:    &la.lastStart,
+		Name:      "PostgreSQL",
+		Unit:      la.install.unit,
+		Command:   la.startCommand,
+		Process:   la.process.pid,
+		Log:       la.install.log,
+		Explain:   la.whyStopped,
+		Owner:     la.install.owner,
+		LastStart: &la.lastStart,
 	}
 }
 
@@ -93,7 +93,7 @@ func (la *launcher) service() service.Service {
 // known reason.
 func (la *launcher) whyStopped(log []byte) string {
 	conf := filepath.Join(la.install.config, "postgresql.conf")
-	return cmp.Or(la.data.Owner.Closed(conf), la.lastError(log))
+	return cmp.Or(la.data.Owner.MissingPermission(conf), la.lastError(log))
 }
 
 // startCommand returns the command that starts the server without systemd.
@@ -116,7 +116,7 @@ func (la *launcher) configureAsReplica(primary string) error {
 		return err
 	}
 	// postgresql.auto.conf then comes from another host, which can have a larger disk.
-	copied := la.data.Is(datadir.Copying) || la.data.Is(repairing)
+	copied := la.data.IsIncomplete(datadir.Copying) || la.data.IsIncomplete(repairing)
 	lines := []string{
 		"primary_conninfo = " + quote(primary),
 		"primary_slot_name = ''",

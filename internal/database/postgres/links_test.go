@@ -38,7 +38,7 @@ func TestLinks(t *testing.T) {
 	s := New(Options{DataDir: filepath.Join(t.TempDir(), "data")})
 	s.data.Owner = nobody(t)
 	s.install.owner, s.install.config = s.data.Owner, s.DataDir
-	if err := errors.Join(s.data.Owner.Own(filepath.Dir(s.DataDir)), os.Symlink(root, s.DataDir)); err != nil {
+	if err := errors.Join(s.data.Owner.Chown(filepath.Dir(s.DataDir)), os.Symlink(root, s.DataDir)); err != nil {
 		t.Fatal(err)
 	}
 	list := func() string {

@@ -51,7 +51,7 @@ func TestLoggingCollector(t *testing.T) {
 	s.write(t, "current_logfiles", "stderr old.log\ncsvlog old.csv\n")
 	s.write(t, "old.log", "FATAL:  last week\n")
 	s.write(t, startupLog, "FATAL:  last week\n")
-	start := service.Now(s.install.owner, s.install.log)
+	start := service.LogPositionNow(s.install.owner, s.install.log)
 	s.write(t, startupLog, "FATAL:  last week\nLOG:  redirecting log output to logging collector process\n")
 	s.write(t, "new.log", "FATAL:  could not load pg_hba.conf\n")
 	s.write(t, "current_logfiles", "stderr "+s.DataDir+"/new.log\n")
@@ -87,7 +87,7 @@ func TestDoesNotStart(t *testing.T) {
 func TestSilence(t *testing.T) {
 	s := New(Options{Alias: "db"})
 	file := filepath.Join(t.TempDir(), "log")
-	s.follower.logAtFollow.Store(service.Now(datadir.Owner{}, func() []string { return []string{file} }))
+	s.follower.logAtFollow.Store(service.LogPositionNow(datadir.Owner{}, func() []string { return []string{file} }))
 	if err := os.WriteFile(file, []byte("FATAL:  could not receive data from WAL stream: ERROR:  requested WAL segment 000000010000000000000005 has already been removed\nLOG:  waiting\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

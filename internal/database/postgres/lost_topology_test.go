@@ -16,10 +16,10 @@ func TestArbiterBeginsAnew(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	one, two := c.Hosts[0], c.Hosts[1]
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	one.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	if err := needs.Poll(func() error {
-		if m := two.Driver.State().Data.Watermark; len(m.DataHosts) != 2 {
+		if m := two.Runner.State().Data.Watermark; len(m.DataHosts) != 2 {
 			return fmt.Errorf("the replica has not stored the data hosts: %+v", m)
 		}
 		return nil
@@ -36,7 +36,7 @@ func TestArbiterBeginsAnew(t *testing.T) {
 	c.Cut(1)
 	rows := one.Confirmed(0, 3)
 	powerOff(0)
-	c.Mend()
+	c.Heal()
 	c.Forget(0)
 
 	two.Start()
@@ -44,7 +44,7 @@ func TestArbiterBeginsAnew(t *testing.T) {
 	if err := c.Try(1); err == nil || !strings.Contains(err.Error(), "waits for "+one.Addr.String()) {
 		t.Fatalf("the takeover does not wait for the host with the rows: %v", err)
 	}
-	c.Mend()
+	c.Heal()
 	one.Start()
 	c.Take(1)
 	c.Expect(1, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")

@@ -37,7 +37,7 @@ func (s *Server) template(t *testing.T) string {
 	}
 	dir, err := os.MkdirTemp("", "postgres-template-")
 	if err == nil {
-		err = s.data.Owner.Own(dir)
+		err = s.data.Owner.Chown(dir)
 	}
 	if err == nil {
 		_, err = s.install.run(t.Context(), "initdb", "-D", dir, "-A", "peer", "--no-sync", "--wal-segsize="+fmt.Sprint(segment>>20))

@@ -69,7 +69,7 @@ func TestDropIn(t *testing.T) {
 	s := New(Options{DataDir: filepath.Join(dir, "my 100% $data")})
 	victim := filepath.Join(dir, "victim")
 	s.data.Owner = nobody(t)
-	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(s.DataDir, 0o700), s.data.Owner.Own(s.DataDir), os.WriteFile(victim, nil, 0o600),
+	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(s.DataDir, 0o700), s.data.Owner.Chown(s.DataDir), os.WriteFile(victim, nil, 0o600),
 		os.Symlink(victim, s.data.standbySignal()), os.Symlink(victim, s.data.autoConf())); err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +93,7 @@ func TestDropIn(t *testing.T) {
 	if err := errors.Join(err, err2); err != nil || !info.Mode().IsRegular() || root.Size() > 0 || root.Sys().(*syscall.Stat_t).Uid != 0 {
 		t.Errorf("%v, the file of root: %v, %v", info, root, err)
 	}
-	if err := errors.Join(os.Remove(s.data.autoConf()), os.WriteFile(s.data.autoConf(), nil, 0o600), s.data.Owner.Own(s.data.autoConf()), os.Chown(s.data.standbySignal(), 0, 0)); err != nil { // somebody has made it by hand
+	if err := errors.Join(os.Remove(s.data.autoConf()), os.WriteFile(s.data.autoConf(), nil, 0o600), s.data.Owner.Chown(s.data.autoConf()), os.Chown(s.data.standbySignal(), 0, 0)); err != nil { // somebody has made it by hand
 		t.Fatal(err)
 	}
 	start()

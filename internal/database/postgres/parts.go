@@ -17,12 +17,12 @@ func New(o Options) *Server {
 	// The files and processes of the server, and connections to it.
 	install := &installation{}
 	data := &dataDir{Dir: &datadir.Dir{
-		Path:     o.DataDir,
-		Programs: []string{"postgres", "pg_basebackup"},
-		Notes:    o.StateDir,
-		Kept:     o.OnCopyStart,
-		Attend:   o.Attend,
-		Log:      o.Log,
+		Path:          o.DataDir,
+		Programs:      []string{"postgres", "pg_basebackup"},
+		StateDir:      o.StateDir,
+		OnSetAside:    o.OnCopyStart,
+		WaitForDaemon: o.Attend,
+		Log:           o.Log,
 	}}
 	poll := &pollState{}
 	control := &controlFile{install: install, data: data, poll: poll}

@@ -80,7 +80,7 @@ func (po *poller) observe(ctx context.Context) (seen pollResult, err error) {
 	if err := po.ensureInstallation(); err != nil {
 		return seen, err
 	}
-	if po.data.Is(datadir.Copying) {
+	if po.data.IsIncomplete(datadir.Copying) {
 		seen.Empty = true
 		return seen, nil
 	}
@@ -116,7 +116,7 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 			return seen, err
 		}
 	}
-	seen.RepairIncomplete = po.data.Is(repairing)
+	seen.RepairIncomplete = po.data.IsIncomplete(repairing)
 	seen.SyncGroup.Acks = -1
 	if po.poll.conn != nil && (!running || po.poll.conn.server != p.pid) {
 		po.poll.closeConn()
@@ -177,11 +177,11 @@ func (ob *runningObserver) observe(ctx context.Context, c *session, seen *pollRe
 	if seen.Writable {
 		seen.NoWrites = seen.settings.mistakes(forWrites)
 		ob.copies.forget()
-		ob.readiness.proof.Forget()
+		ob.readiness.proof.Reset()
 		return nil
 	}
 	mistakes := seen.settings.mistakes(byRestart, byReload, forWrites)
-	flaw := ob.readiness.proof.Flaw(ob.background, ob.readiness.takeoverFlaw)
+	flaw := ob.readiness.proof.Result(ob.background, ob.readiness.takeoverFlaw)
 	seen.Unready = cmp.Or(ob.poll.accessError, joined(mistakes, flaw))
 	if seen.Streaming {
 		seen.RestartReason = ob.halter.restartReason(ctx, c)

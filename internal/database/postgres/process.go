@@ -112,7 +112,7 @@ func (pr *serverProcess) awaitReload(ctx context.Context) error {
 	if !running {
 		return errStopped
 	}
-	ctx, cancel := context.WithTimeout(ctx, service.ConnectTime)
+	ctx, cancel := context.WithTimeout(ctx, service.ConnectTimeout)
 	defer cancel()
 	conn, err := pr.data.Owner.Dial(ctx, p.socket())
 	if err != nil {

@@ -21,7 +21,7 @@ type readinessChecker struct {
 	validator *configValidator
 	limits    *limitManager
 
-	proof service.Proof // the last result of takeoverFlaw, which runs in the background
+	proof service.ReadinessCheck // the last result of takeoverFlaw, which runs in the background
 }
 
 // checkAdoptable returns why other hosts could not follow this server as it runs now, or nil. It
@@ -30,7 +30,7 @@ func (rd *readinessChecker) checkAdoptable(ctx context.Context) error {
 	if _, running := rd.process.postmaster(); !running {
 		return nil // it starts with the settings that it needs
 	}
-	if closed := cmp.Or(rd.data.unreadableLostAndFound(), rd.data.Owner.Closed(rd.data.autoConf())); closed != "" {
+	if closed := cmp.Or(rd.data.unreadableLostAndFound(), rd.data.Owner.MissingPermission(rd.data.autoConf())); closed != "" {
 		return errors.New(closed)
 	}
 	return rd.local.withSession(ctx, func(c *session) error {

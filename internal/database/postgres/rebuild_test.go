@@ -16,7 +16,7 @@ func TestRebuild(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, 1)
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	second := c.Hosts[1]
 	s := second.Server.(testServer)
 	if err := s.CanCopy(); err != nil {
@@ -28,7 +28,7 @@ func TestRebuild(t *testing.T) {
 	conf, access := filepath.Join(s.install.config, "postgresql.conf"), filepath.Join(s.install.config, "pg_hba.conf")
 	text, err := os.ReadFile(conf)
 	if err := errors.Join(err, os.WriteFile(conf, append(text[:len(text):len(text)], "shared_preload_libraries = missing\n"...), 0o644), os.WriteFile(access, []byte("local all all peer\nlocal all x scram-sha256\n"), 0o644),
-		s.data.Owner.Own(filepath.Dir(s.install.config)), os.Chown(s.install.config, 0, 4), os.Chmod(s.install.config, 0o755)); err != nil {
+		s.data.Owner.Chown(filepath.Dir(s.install.config)), os.Chown(s.install.config, 0, 4), os.Chmod(s.install.config, 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	err = s.CanCopy()
@@ -38,7 +38,7 @@ func TestRebuild(t *testing.T) {
 		}
 	}
 	before, _ := s.process.postmaster()
-	from, err := c.Hosts[0].Driver.Source(t.Context())
+	from, err := c.Hosts[0].Runner.Source(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,9 +54,9 @@ func TestRebuild(t *testing.T) {
 		t.Fatal(err)
 	}
 	second.Start()
-	second.Driver.Rebuild()
+	second.Runner.Rebuild()
 	if err := needs.Poll(func() error {
-		if st := second.Driver.State(); !strings.Contains(st.Wait.Why, "missing") || st.Server.Empty || st.Recovery.RebuildOrdered {
+		if st := second.Runner.State(); !strings.Contains(st.Wait.Why, "missing") || st.Server.Empty || st.Recovery.RebuildOrdered {
 			return errors.New(st.String() + ": " + st.Wait.Why)
 		}
 		return nil
@@ -66,7 +66,7 @@ func TestRebuild(t *testing.T) {
 	if err := errors.Join(s.data.Owner.Do(func() error { return os.WriteFile(filepath.Join(s.DataDir, "copied"), nil, 0o600) }), os.WriteFile(conf, text, 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	c.Settled(0)
+	c.AwaitSettled(0)
 	if _, err := os.Stat(filepath.Join(s.DataDir, "copied")); err != nil {
 		t.Errorf("the data were copied once more: %v", err)
 	}
@@ -84,7 +84,7 @@ func TestRebuildStrict(t *testing.T) {
 		h.Start()
 	}
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	second := c.Hosts[1]
 	s := second.Server.(testServer)
 	second.Stop()
@@ -93,13 +93,13 @@ func TestRebuildStrict(t *testing.T) {
 	}
 	second.Start()
 	if err := needs.Poll(func() error { // until then, the copy begins at once
-		if st := second.Driver.State(); !st.Wait.ServerFailed {
+		if st := second.Runner.State(); !st.Wait.ServerFailed {
 			return errors.New(st.String() + ": " + st.Wait.Why)
 		}
 		return nil
 	}); err != nil {
 		t.Fatal(err)
 	}
-	second.Driver.Rebuild()
-	c.Settled(0)
+	second.Runner.Rebuild()
+	c.AwaitSettled(0)
 }

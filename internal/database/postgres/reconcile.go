@@ -43,7 +43,7 @@ func (rn *reconciler) run(ctx context.Context) {
 	}
 	var errs []error
 	if p, running := rn.process.postmaster(); !running || p != rn.poll.diskRecordedFor {
-		if rn.data.NoteDisk() != nil {
+		if rn.data.RecordDisk() != nil {
 			return // the next poll reports it
 		}
 		// Somebody can put the data aside, with their links.
@@ -89,7 +89,7 @@ func (rn *reconciler) hasUsableData(seen pollResult) bool {
 	if seen.SystemID == "" || seen.Empty {
 		return false
 	}
-	return rn.data.hasData() && !rn.data.Is(datadir.Copying)
+	return rn.data.hasData() && !rn.data.IsIncomplete(datadir.Copying)
 }
 
 // freeInterval is the time between two checkpoints of a replica whose disk is almost full.

@@ -28,7 +28,7 @@ func TestPollChangesNothing(t *testing.T) {
 	replica.install.programs = programs
 	two.Start()
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	one.Stop()
 	two.Stop()
 	pid := func() int { p, _ := replica.process.postmaster(); return p.pid }

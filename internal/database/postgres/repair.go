@@ -74,7 +74,7 @@ func (rp *repairer) repair(
 		}
 	}
 	if err == nil {
-		err = rp.data.During(repairing, func() (err error) {
+		err = rp.data.WithMarker(repairing, func() (err error) {
 			if diverged {
 				if err := rp.writeTimeline(ctx, own.Timeline); err != nil {
 					return err
@@ -97,7 +97,7 @@ func (rp *repairer) stopForRewind(ctx context.Context, from database.Source) (ow
 	// A crashed server has to start first: pg_rewind cannot recover it beside standby.signal.
 	start := rp.halter.ensureReplica
 	starting := ctx
-	if rp.data.Is(repairing) {
+	if rp.data.IsIncomplete(repairing) {
 		limited, cancel := context.WithTimeout(ctx, walTimeout)
 		defer cancel()
 		starting = limited
@@ -111,7 +111,7 @@ func (rp *repairer) stopForRewind(ctx context.Context, from database.Source) (ow
 	}
 	c, err := start(starting)
 	if err != nil {
-		if rp.data.Is(repairing) && ctx.Err() == nil { // nothing else can make these data consistent
+		if rp.data.IsIncomplete(repairing) && ctx.Err() == nil { // nothing else can make these data consistent
 			err = rp.preflight.needsCopy(fmt.Errorf("the server does not start after a repair: %w", err))
 		}
 		return own, err
@@ -136,23 +136,23 @@ func (rp *repairer) inspectInterrupted(ctx context.Context, from database.Source
 	}
 	hasEnded := isInHistory(control.minRecovery, from.History)
 	switch {
-	case hasEnded && (!rp.data.Is(rewinding) || control.minRecovery.Timeline == from.Timeline):
+	case hasEnded && (!rp.data.IsIncomplete(rewinding) || control.minRecovery.Timeline == from.Timeline):
 		return true, nil
-	case !rp.data.Is(rewinding):
+	case !rp.data.IsIncomplete(rewinding):
 		return false, nil
 	case rp.hasRewound():
 		// Another attempt would not see what it has to copy: that is in this host's WAL, which
 		// pg_rewind replaces, too.
 		return false, rp.preflight.needsCopy(errors.New("pg_rewind was interrupted"))
 	default: // pg_rewind has failed before it wrote anything
-		return false, rp.data.End(rewinding)
+		return false, rp.data.RemoveMarker(rewinding)
 	}
 }
 
 // hasRewound reports whether pg_rewind has written to the data since it began. The server did not
 // run meanwhile.
 func (rp *repairer) hasRewound() bool {
-	began, err := rp.data.Began(rewinding)
+	began, err := rp.data.MarkerTime(rewinding)
 	if err != nil {
 		return true
 	}
@@ -201,7 +201,7 @@ func (rp *repairer) rewind(ctx context.Context, from database.Source) (database.
 	if err != nil {
 		return database.PositionReport{}, err
 	}
-	if err := rp.data.During(rewinding, func() error {
+	if err := rp.data.WithMarker(rewinding, func() error {
 		err := runWithProgress(cmd, rp.opts.ReportProgress)
 		if err != nil && permanentRewindError.MatchString(err.Error()) {
 			err = rp.preflight.needsCopy(fmt.Errorf("pg_rewind cannot repair them: %w", err))

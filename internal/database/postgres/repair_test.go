@@ -40,7 +40,7 @@ func (s testServer) replace(t *testing.T, program, script string) {
 func newRepair(t *testing.T, statements ...string) (c *servertest.Cluster, from database.Source, rows []string) {
 	c = newCluster(t, 2, 1)
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	from, rows = diverge(t, c, statements...)
 	return c, from, rows
 }
@@ -61,7 +61,7 @@ func diverge(t *testing.T, c *servertest.Cluster, statements ...string) (from da
 	c.Cut(0)
 	second.Start()
 	c.Take(1)
-	from, err := second.Driver.Source(t.Context())
+	from, err := second.Runner.Source(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +75,7 @@ func TestRepeatedRepair(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	first := c.Hosts[0]
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	c.SetStrict()
 	first.Must("CREATE TABLE pages WITH (fillfactor = 10) AS SELECT repeat('x', 500) FROM generate_series(1, 1000)") // PostgreSQL's own checkpoint takes 100 ms for each
 	from, rows := diverge(t, c)
@@ -86,16 +86,16 @@ func TestRepeatedRepair(t *testing.T) {
 	if err := os.Mkdir(all, 0o700); err != nil { // of root
 		t.Fatal(err)
 	}
-	if _, _, err := server.Repair(t.Context(), from); err == nil || !strings.HasSuffix(err.Error(), "run install -d -m 700 -o postgres "+all) || server.data.Is(repairing) {
+	if _, _, err := server.Repair(t.Context(), from); err == nil || !strings.HasSuffix(err.Error(), "run install -d -m 700 -o postgres "+all) || server.data.IsIncomplete(repairing) {
 		t.Fatalf("a repair ends with: %v", err)
 	}
-	if err := server.data.Owner.Own(all); err != nil {
+	if err := server.data.Owner.Chown(all); err != nil {
 		t.Fatal(err)
 	}
 
 	t.Log("pg_rewind fails")
 	server.replace(t, "pg_rewind", "echo 'pg_rewind: error: could not find common ancestor' >&2; exit 1")
-	if _, discarded, err := server.Repair(t.Context(), from); !errors.Is(err, database.ErrNeedsCopy) || !strings.HasPrefix(discarded, "1 transaction") || len(server.data.Earlier()) > 0 {
+	if _, discarded, err := server.Repair(t.Context(), from); !errors.Is(err, database.ErrNeedsCopy) || !strings.HasPrefix(discarded, "1 transaction") || len(server.data.AsideDirs()) > 0 {
 		t.Fatalf("a repair that only a copy can replace discards %q: %v", discarded, err)
 	}
 	server.install.programs = programs
@@ -111,9 +111,9 @@ func TestRepeatedRepair(t *testing.T) {
 	if rewound == 0 || rewound != size {
 		t.Errorf("pg_rewind has reported %d of %d bytes", rewound, size)
 	}
-	c.Mend()
+	c.Heal()
 	first.Start()
-	c.Settled(1)
+	c.AwaitSettled(1)
 	c.Expect(0, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
 	if kept, _ := filepath.Glob(all + "/*"); len(kept) != 1 { // the pattern is valid
 		t.Errorf("the attempts have kept %v", kept)
@@ -152,9 +152,9 @@ func TestInterruptedRepair(t *testing.T) {
 	if _, _, err := server.Repair(t.Context(), from); !errors.Is(err, database.ErrNeedsCopy) || !strings.HasSuffix(err.Error(), "was interrupted") {
 		t.Fatalf("the next attempt starts the server with what pg_rewind has left: %v", err)
 	}
-	c.Mend()
+	c.Heal()
 	first.Start()
-	c.Settled(1)
+	c.AwaitSettled(1)
 	c.Expect(0, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
 	if aside, _ := filepath.Glob(server.DataDir + ".before-*"); len(aside) != 1 { // the pattern is valid
 		t.Errorf("the earlier data are in %v", aside)
@@ -165,7 +165,7 @@ func TestInterruptedRepair(t *testing.T) {
 	if err := server.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	_ = server.data.During(repairing, func() error { return errors.New("it has failed") })
+	_ = server.data.WithMarker(repairing, func() error { return errors.New("it has failed") })
 	if err := server.data.Write(server.DataDir+"/backup_label", "START WAL LOCA"); err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +173,7 @@ func TestInterruptedRepair(t *testing.T) {
 		t.Fatalf("the repair would be repeated for ever: %v", err)
 	}
 	first.Start()
-	c.Settled(1)
+	c.AwaitSettled(1)
 }
 
 // TestRepairWithoutLog: a host has its log since a checkpoint after the promotion of another one only, because its last copy is newer than that, or because it
@@ -197,9 +197,9 @@ func TestRepairWithoutLog(t *testing.T) {
 			}
 		}
 	}
-	c.Mend()
+	c.Heal()
 	first.Start()
-	c.Settled(1)
+	c.AwaitSettled(1)
 	c.Expect(0, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
 	if aside, _ := filepath.Glob(server.DataDir + ".before-*"); len(aside) != 1 { // the pattern is valid
 		t.Errorf("the earlier data are in %v", aside)
@@ -214,9 +214,9 @@ func TestShortPromotion(t *testing.T) {
 	first, second := c.Hosts[0], c.Hosts[1]
 	server := second.Server.(testServer)
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	first.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
-	both := first.Driver.State().AsPrimary.SyncGroup
+	both := first.Runner.State().AsPrimary.SyncGroup
 	first.Stop()
 	second.Stop()
 	r, err := server.Halt(t.Context())
@@ -242,8 +242,8 @@ func TestShortPromotion(t *testing.T) {
 	second.Start()
 	c.Take(0)
 	rows := first.Insert(10, 1)
-	c.Mend()
-	c.Settled(0)
+	c.Heal()
+	c.AwaitSettled(0)
 	c.Expect(1, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
 	what := <-c.Discarded
 	if what[:2] != "1 " {

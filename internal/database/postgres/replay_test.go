@@ -20,7 +20,7 @@ func TestPartOfRecord(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1)
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	c.Hosts[0].Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	rows := c.Hosts[0].Insert(0, 5)
 	first := c.Hosts[0]
@@ -84,14 +84,14 @@ func TestPositionAfterRestart(t *testing.T) {
 	first, second := c.Hosts[0], c.Hosts[1]
 	s := second.Server.(testServer)
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	second.Stop()
 	first.Must("CREATE SCHEMA test", "SELECT pg_logical_emit_message(true, 'test', repeat('x', 5000000))::text") // more than one file of the log
 	own, err := s.Halt(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	from, err := first.Driver.Source(t.Context())
+	from, err := first.Runner.Source(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func TestPositionAfterRestart(t *testing.T) {
 		t.Errorf("it reports %s, %v, and has confirmed %s", lsn(r.Offset), err, lsn(own.Offset))
 	}
 	second.Start()
-	c.Settled(0)
+	c.AwaitSettled(0)
 
 	t.Log("a replica was away for longer than its primary has kept its log, which is in an archive")
 	second.Stop()
@@ -163,6 +163,6 @@ func TestPositionAfterRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	second.Start()
-	c.Settled(0)
+	c.AwaitSettled(0)
 	c.Expect(1, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
 }

@@ -17,7 +17,7 @@ func TestExpectStart(t *testing.T) {
 	s := newSingle(t)
 	conf, access, key := filepath.Join(s.install.config, "postgresql.conf"), filepath.Join(s.install.config, "pg_hba.conf"), filepath.Join(s.DataDir, "key")
 	s.write(t, "key", "")
-	if err := errors.Join(s.data.Owner.Own(key), os.Chmod(key, 0o640)); err != nil {
+	if err := errors.Join(s.data.Owner.Chown(key), os.Chmod(key, 0o640)); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {

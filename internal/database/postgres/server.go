@@ -188,7 +188,7 @@ func (s *Server) Receive(ctx context.Context, from database.Source) error {
 			return err
 		}
 	}
-	return s.data.During(datadir.Copying, func() error { return s.copier.receive(ctx, from) })
+	return s.data.WithMarker(datadir.Copying, func() error { return s.copier.receive(ctx, from) })
 }
 
 // Choose makes a restored backup the data of the database, for an operator.
@@ -215,7 +215,7 @@ func (s *Server) RestartDue(ctx context.Context) (due string, err error) {
 	err = s.local.withSession(ctx, func(c *session) error {
 		row, err := c.values(ctx, 1, pendingQuery)
 		if err == nil {
-			due = service.Due(c.server, strings.Fields(row[0]))
+			due = service.RestartReason(c.server, strings.Fields(row[0]))
 		}
 		return err
 	})

@@ -83,8 +83,8 @@ func newClusterOf(t *testing.T, programs string, n, synchronous int) *servertest
 	if programs == "" {
 		needs.Program(t, "pg_lsclusters", "postgresql")
 	}
-	return servertest.New(t, n, synchronous, func(p servertest.Place) servertest.Server {
-		s := newServerOf(t, programs, p.Folder, p.Self, p.First, p.Port)
+	return servertest.New(t, n, synchronous, func(p servertest.Location) servertest.Server {
+		s := newServerOf(t, programs, p.Dir, p.Self, p.First, p.Port)
 		s.OtherHosts = p.Hosts
 		t.Cleanup(func() {
 			if text, err := os.ReadFile(filepath.Join(s.DataDir, startupLog)); err == nil && t.Failed() {
@@ -137,7 +137,7 @@ func newServerOf(t *testing.T, programs, dir string, self netip.Addr, hasData bo
 	s.data.SetOwner(s.install.owner)
 	s.install.config, s.install.programs = config, cmp.Or(programs, s.install.programs)
 	own := func(path string) {
-		if err := s.data.Owner.Own(path); err != nil {
+		if err := s.data.Owner.Chown(path); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -191,7 +191,7 @@ func examine(t *testing.T, c *servertest.Cluster) {
 		if len(x.Slots) != 2 || x.Slots[1].Name != "read" || !x.Slots[0].Idle || x.Slots[0].Logical || x.Slots[0].Name != "left" {
 			t.Errorf("host %d: slots %+v", i, x.Slots)
 		}
-		if newest := h.Driver.State().Server.LastCommitAt; newest.IsZero() != (i == 0) || i > 0 && time.Since(newest).Abs() > time.Minute {
+		if newest := h.Runner.State().Server.LastCommitAt; newest.IsZero() != (i == 0) || i > 0 && time.Since(newest).Abs() > time.Minute {
 			t.Errorf("host %d: its newest transaction is from %v", i, newest)
 		}
 		server := h.Server.(testServer)
@@ -220,7 +220,7 @@ func examine(t *testing.T, c *servertest.Cluster) {
 // expectCrowded connects clients until the server refuses them.
 func expectCrowded(t *testing.T, h *servertest.Host) {
 	t.Helper()
-	s, at := h.Server.(testServer), h.Driver.State().Server
+	s, at := h.Server.(testServer), h.Runner.State().Server
 	var clients []*session
 	defer func() {
 		for _, c := range clients {
@@ -308,7 +308,7 @@ func TestServers(t *testing.T) {
 	c.Hosts[0].Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)", "CREATE PUBLICATION numbers FOR TABLE test.numbers")
 	subscribe(t, c, subscriber)
 	expectSlot(t, c, "read")
-	c.Settled(0)
+	c.AwaitSettled(0)
 	rows := c.Hosts[0].Insert(0, 20)
 	examine(t, c)
 
@@ -324,7 +324,7 @@ func TestServers(t *testing.T) {
 	c.Take(1)
 	rows = append(rows, c.Hosts[1].Insert(100, 20)...)
 	c.Expect(1, rows, all)
-	c.Settled(1)
+	c.AwaitSettled(1)
 	if _, err := subscriber.SQL(t.Context(), "ALTER SUBSCRIPTION numbers ENABLE"); err != nil {
 		t.Fatal(err)
 	}
@@ -350,8 +350,8 @@ func TestServers(t *testing.T) {
 		}
 		written <- numbers
 	}()
-	c.Mend()
-	c.Settled(2)
+	c.Heal()
+	c.AwaitSettled(2)
 	stop()
 	rows = append(rows, <-written...)
 	c.Expect(2, rows, all)
@@ -367,14 +367,14 @@ func TestServers(t *testing.T) {
 	}
 
 	t.Log("a planned switchover")
-	c.Hosts[2].Driver.Leave(rules.Leave{Planned: true})
+	c.Hosts[2].Runner.Leave(rules.Leave{Planned: true})
 	if err := <-c.Hosts[2].Ended; err != nil {
 		t.Error(err)
 	}
 	c.Take(0)
 	c.Hosts[0].Must("SELECT pg_create_logical_replication_slot('late', 'pgoutput')")
 	expectSlot(t, c, "late") // replicas restart for that
-	c.Settled(0)
+	c.AwaitSettled(0)
 	c.Expect(0, rows, all)
 	expectSubscribed(t, subscriber, rows)
 	if left, err := c.Hosts[0].SQL("SHOW recovery_end_command"); err != nil || left != "" {

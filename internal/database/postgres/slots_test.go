@@ -105,7 +105,7 @@ func TestSyncedSlots(t *testing.T) {
 	one, two := c.Hosts[0], c.Hosts[1]
 	one.Must("ALTER SYSTEM SET synchronized_standby_slots = 'of_patroni'", "SELECT pg_reload_conf()::text") // the subscriber would wait for that one
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	two.Stop() // it would make a copy
 	one.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)", "CREATE PUBLICATION numbers FOR TABLE test.numbers", "SELECT pg_create_physical_replication_slot('of_patroni')")
 	subscriber := newSingleOf(t, programs)
@@ -167,7 +167,7 @@ func TestSyncedSlots(t *testing.T) {
 	c.Take(1)
 	rows = append(rows, two.Confirmed(100, 10)...)
 	expectSubscribed(t, subscriber, rows)
-	c.Settled(1)
+	c.AwaitSettled(1)
 	place, err := two.SQL("SELECT pg_current_wal_lsn()::text")
 	if err != nil {
 		t.Fatal(err)
@@ -175,10 +175,10 @@ func TestSyncedSlots(t *testing.T) {
 	rows = append(rows, two.Confirmed(150, 10)...)
 	one.Must("SELECT pg_drop_replication_slot('read')::text") // so that it needs a copy of the copy
 	slot(one, "NOT synced AND confirmed_flush_lsn > '"+place+"'")
-	c.Settled(1) // otherwise it can miss the end of the log, and a repair would replace the slot of the other host
+	c.AwaitSettled(1) // otherwise it can miss the end of the log, and a repair would replace the slot of the other host
 
 	t.Log("it becomes a replica again, and the server refuses to delete the slot")
-	two.Driver.Leave(rules.Leave{Planned: true})
+	two.Runner.Leave(rules.Leave{Planned: true})
 	if err := <-two.Ended; err != nil {
 		t.Error(err)
 	}
@@ -186,7 +186,7 @@ func TestSyncedSlots(t *testing.T) {
 	rows = append(rows, one.Confirmed(200, 10)...)
 	expectSubscribed(t, subscriber, rows)
 	slot(two, "NOT synced AND confirmed_flush_lsn > '"+place+"'")
-	c.Settled(0)
+	c.AwaitSettled(0)
 	if p, _ = one.Server.(testServer).process.postmaster(); syscall.Kill(p.pid, syscall.SIGKILL) != nil {
 		t.Fatal("the server has ended")
 	}

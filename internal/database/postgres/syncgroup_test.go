@@ -129,7 +129,7 @@ func TestConfirm(t *testing.T) {
 
 	t.Log("the second host has what a commit waits for, and counts from now on")
 	log := filepath.Join(s.StateDir, "received")
-	if err := errors.Join(os.Mkdir(log, 0o700), s.data.Owner.Own(log)); err != nil {
+	if err := errors.Join(os.Mkdir(log, 0o700), s.data.Owner.Chown(log)); err != nil {
 		t.Fatal(err)
 	}
 	replica := s.install.command(t.Context(), "pg_receivewal", "-D", log, "--synchronous", "--status-interval=0", "-d", fmt.Sprintf("host=%s port=%s application_name=%s", p.sockets, p.port, replicaName(second, 1)))

@@ -16,8 +16,8 @@ func TestAbandonedTimeline(t *testing.T) {
 	first, second := c.Hosts[0], c.Hosts[1]
 	s := second.Server.(testServer)
 	c.Take(0)
-	c.Settled(0)
-	group := first.Driver.State().AsPrimary.SyncGroup
+	c.AwaitSettled(0)
+	group := first.Runner.State().AsPrimary.SyncGroup
 	hear := func() database.PositionReport {
 		t.Helper()
 		second.Stop()

@@ -162,10 +162,10 @@ func TestOddFiles(t *testing.T) {
 	}
 	owner := nobody(t)
 	for kind, replace := range map[string]func(file string) error{
-		"a pipe":   func(file string) error { return errors.Join(syscall.Mkfifo(file, 0o600), owner.Own(file)) },
+		"a pipe":   func(file string) error { return errors.Join(syscall.Mkfifo(file, 0o600), owner.Chown(file)) },
 		"a device": func(file string) error { return os.Symlink("/dev/zero", file) },
 		"a huge file": func(file string) error {
-			return errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, 1<<40), owner.Own(file))
+			return errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, 1<<40), owner.Chown(file))
 		},
 		"root's file": func(file string) error { return os.Symlink(secret, file) },
 	} {

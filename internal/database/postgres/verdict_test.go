@@ -20,7 +20,7 @@ func TestOnlyProofCounts(t *testing.T) {
 	becomes := func(h *servertest.Host, what string, is func(rules.State) bool) {
 		t.Helper()
 		if err := needs.Poll(func() error {
-			if s := h.Driver.State(); !is(s) {
+			if s := h.Runner.State(); !is(s) {
 				return fmt.Errorf("%v: not %s: %v, %q, %+v, %+v", h.Addr, what, s, s.Wait.Why, s.Data.Assessment, s.Data.Watermark)
 			}
 			return nil
@@ -35,7 +35,7 @@ func TestOnlyProofCounts(t *testing.T) {
 		}
 	}
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	one.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 
 	t.Log("old data get a timeline of their own, as a backup that is restored to its end")
@@ -60,12 +60,12 @@ func TestOnlyProofCounts(t *testing.T) {
 	}
 	becomes(two, "marked", func(s rules.State) bool { return s.Data.Watermark.Confirmed.Compare(st.Position) >= 0 })
 	end(two)
-	c.Mend()
+	c.Heal()
 	c.Cut(1)
 	c.Forge(func(n *rules.Topology) { n.SyncGroups = []database.SyncGroup{{Hosts: []netip.Addr{one.Addr}}} })
 	one.Start()
 	c.Take(0)
-	c.Mend()
+	c.Heal()
 	two.Start()
 	becomes(two, "keeping its data", func(s rules.State) bool { return s.Data.HasOrphanedCommits })
 	c.Expect(1, rows, all)

@@ -124,7 +124,7 @@ func (af *archiveFetcher) fetchSegment(ctx context.Context, command string, w wa
 	if u, err := user.LookupId(strconv.Itoa(af.data.Owner.UID)); err == nil {
 		cmd.Env = append(cmd.Env, "HOME="+u.HomeDir)
 	}
-	var out service.Printed
+	var out service.LimitedBuffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Run(); err != nil {
 		// Other hosts and the web page get the error, and the output can have a password of the

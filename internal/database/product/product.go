@@ -38,15 +38,15 @@ type Product struct {
 	// Create tells operators how to create data where there are none; "": the server starts
 	// without.
 	Create string
-	// Find returns the paths of the servers that packages have set up on this host. Path names the
+	// Discover returns the paths of the servers that packages have set up on this host. Path names the
 	// kind of these paths, for people.
-	Find func() []string
-	Path string
-	New  func(database.ServerOptions) Server
+	Discover func() []string
+	Path     string
+	New      func(database.ServerOptions) Server
 	// Overwrites reports that a copy deletes the data of a host, and does not keep them aside.
 	Overwrites bool
-	// Places is the unit of the offsets in its log; "": none that people know.
-	Places dbreport.Unit
+	// OffsetUnit is the unit of the offsets in its log; "": none that people know.
+	OffsetUnit dbreport.Unit
 	// Review returns the product's own problems on one host, and Compare those between hosts. Both
 	// may be nil.
 	Review  func(alias string, h dbreport.Host) []problem.Problem
@@ -57,25 +57,25 @@ type Product struct {
 var All = []Product{
 	{
 		Key: "postgres", Name: "PostgreSQL",
-		Create: "create them with initdb",
-		Find:   postgres.Folders, Path: "data folder", Places: dbreport.Bytes,
+		Create:   "create them with initdb",
+		Discover: postgres.DataDirs, Path: "data folder", OffsetUnit: dbreport.Bytes,
 		New:    func(o database.ServerOptions) Server { return postgres.New(o) },
 		Review: postgres.Review, Compare: postgres.Compare,
 	},
 	{
 		Key: "mysql", Name: "MariaDB or MySQL",
-		Create: "create them as for a new server",
-		Find:   mysqlDataDirs, Path: "data folder", Places: dbreport.Transactions,
+		Create:   "create them as for a new server",
+		Discover: mysqlDataDirs, Path: "data folder", OffsetUnit: dbreport.Transactions,
 		New:    func(o database.ServerOptions) Server { return mysql.New(o) },
 		Review: mysql.Review,
 	},
 	{
 		Key: "redis", Name: "Redis or Valkey",
-		Find: redis.Configs, Path: "configuration file",
+		Discover: redis.Configs, Path: "configuration file",
 		New:        func(o database.ServerOptions) Server { return redis.New(o) },
 		Overwrites: true, Compare: redis.Compare,
 	},
-	{Key: "program", Find: func() []string { return nil }, New: newProgram, Overwrites: true},
+	{Key: "program", Discover: func() []string { return nil }, New: newProgram, Overwrites: true},
 }
 
 // newProgram returns the server that a program controls. For the installed Redis program, it uses

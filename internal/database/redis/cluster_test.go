@@ -23,22 +23,22 @@ func TestRestartedPrimary(t *testing.T) {
 	all := newRedis(t, 2, "save")
 	first, second := all[0], all[1]
 	first.choose()
-	c := servertest.New(t, 2, 1, func(p servertest.Place) servertest.Server { return all[p.Self.As4()[3]-1] })
+	c := servertest.New(t, 2, 1, func(p servertest.Location) servertest.Server { return all[p.Self.As4()[3]-1] })
 	crash := func(i int) {
 		t.Helper()
 		h := c.Hosts[i]
-		run := h.Driver.State().Server.RunID
+		run := h.Runner.State().Server.RunID
 		all[i].kill()
 		all[i].start()
 		ok(t, needs.Poll(func() error {
-			if s := h.Driver.State(); !s.Server.Up || s.Server.RunID == run || s.Phase != rules.Replica {
+			if s := h.Runner.State(); !s.Server.Up || s.Server.RunID == run || s.Phase != rules.Replica {
 				return fmt.Errorf("the daemon has not seen the start: %+v", s)
 			}
 			return nil
 		}))
 	}
 	c.Take(0)
-	c.Settled(0)
+	c.AwaitSettled(0)
 	first.want("OK", "SAVE")
 	first.confirm("a")
 
@@ -49,7 +49,7 @@ func TestRestartedPrimary(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- c.Try(0) }()
 	ok(t, needs.Poll(func() error {
-		s := c.Hosts[0].Driver.State()
+		s := c.Hosts[0].Runner.State()
 		if s.Phase == rules.Primary {
 			t.Fatal("the server has taken over with its last save")
 		}
@@ -58,12 +58,12 @@ func TestRestartedPrimary(t *testing.T) {
 		}
 		return nil
 	}))
-	c.Mend()
+	c.Heal()
 	if <-ended == nil {
 		t.Fatal("the server has taken over with its last save")
 	}
 	c.Take(1)
-	c.Settled(1)
+	c.AwaitSettled(1)
 	first.want("1", "GET", "a")
 	if len(c.Warned) > 0 {
 		t.Errorf("nothing was lost: %s", <-c.Warned)

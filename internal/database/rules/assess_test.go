@@ -29,8 +29,12 @@ func TestAssess(t *testing.T) {
 		{"a new host", func(_ *database.Status, m *Watermark) { *m = Watermark{Lineage: m.Lineage} }, Incomplete},
 		{"rows are left out", func(s *database.Status, _ *Watermark) { s.Filtered = true }, Incomplete},
 		{"very old data", func(s *database.Status, m *Watermark) { s.History, m.Confirmed = historyOf(2, 30), database.History{} }, Incomplete},
-		{"a backup with the next number", func(s *database.Status, _ *Watermark) { s.History = historyOf(4, 200, first, database.Position{Timeline: 3, Offset: 95}) }, Foreign},
-		{"a backup with the same number", func(s *database.Status, _ *Watermark) { s.History = historyOf(3, 200, database.Position{Timeline: 2, Offset: 30}) }, Foreign},
+		{"a backup with the next number", func(s *database.Status, _ *Watermark) {
+			s.History = historyOf(4, 200, first, database.Position{Timeline: 3, Offset: 95})
+		}, Foreign},
+		{"a backup with the same number", func(s *database.Status, _ *Watermark) {
+			s.History = historyOf(3, 200, database.Position{Timeline: 2, Offset: 30})
+		}, Foreign},
 		{"another database", func(s *database.Status, _ *Watermark) { s.SystemID = "t" }, Foreign},
 		{"a cluster of an earlier release", func(_ *database.Status, m *Watermark) {
 			*m = Watermark{SystemID: "s", Lineage: topologyOf(1, 5, 6).lineage()}

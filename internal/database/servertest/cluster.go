@@ -31,12 +31,12 @@ type Server interface {
 	SQL(ctx context.Context, statement string) ([]string, error)
 }
 
-// Place describes where a server of a test runs.
-type Place struct {
-	Folder string // for all of its files; other users can read it
-	Self   netip.Addr
-	Port   string
-	First  bool // it has data, and runs
+// Location describes where a server of a test runs.
+type Location struct {
+	Dir   string // for all of its files; other users can read it
+	Self  netip.Addr
+	Port  string
+	First bool // it has data, and runs
 	// Hosts returns the other hosts, and the address from which all of them connect.
 	Hosts func() []netip.Addr
 }
@@ -64,7 +64,7 @@ type Host struct {
 	*Cluster
 	Addr   netip.Addr
 	Server Server
-	Driver *runner.Runner
+	Runner *runner.Runner
 	Ended  chan error // of Take and Leave
 	Stop   context.CancelFunc
 }
@@ -73,7 +73,7 @@ var errCut = errors.New("cut off")
 
 // New returns a cluster with n hosts. Only the first one has data. synchronous is how many replicas
 // a commit waits for.
-func New(t *testing.T, n, synchronous int, server func(Place) Server) *Cluster {
+func New(t *testing.T, n, synchronous int, server func(Location) Server) *Cluster {
 	c := &Cluster{
 		t:         t,
 		config:    rules.Config{Synchronous: synchronous},
@@ -92,12 +92,12 @@ func New(t *testing.T, n, synchronous int, server func(Place) Server) *Cluster {
 				t.Fatal(err)
 			}
 		}
-		h.Server = server(Place{
-			Folder: dir,
-			Self:   h.Addr,
-			First:  i == 0,
-			Port:   needs.FreePort("127.0.0.1"),
-			Hosts:  h.peerAddresses,
+		h.Server = server(Location{
+			Dir:   dir,
+			Self:  h.Addr,
+			First: i == 0,
+			Port:  needs.FreePort("127.0.0.1"),
+			Hosts: h.peerAddresses,
 		})
 		t.Cleanup(func() {
 			if h.Stop != nil {
@@ -132,8 +132,8 @@ func (h *Host) Start() {
 	config := h.config
 	config.Self = h.Addr
 	var watermark rules.Watermark
-	if h.Driver != nil {
-		watermark = h.Driver.State().Data.Watermark
+	if h.Runner != nil {
+		watermark = h.Runner.State().Data.Watermark
 	}
 	driver := runner.NewRunner(runner.RunnerOptions{
 		Name:       "db",
@@ -150,7 +150,7 @@ func (h *Host) Start() {
 		Log:        slog.New(slog.NewTextHandler(h.t.Output(), nil)).With("host", h.Addr),
 	})
 	h.mu.Lock()
-	h.Driver = driver
+	h.Runner = driver
 	h.mu.Unlock()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -204,7 +204,7 @@ func (h *Host) RequestPosition(ctx context.Context, a rules.RequestPosition) (da
 	if err != nil {
 		return database.PositionReport{}, err
 	}
-	return o.Driver.ReportPosition(ctx, a)
+	return o.Runner.ReportPosition(ctx, a)
 }
 
 func (h *Host) QueryServer(ctx context.Context, a netip.Addr) (database.Source, error) {
@@ -212,12 +212,12 @@ func (h *Host) QueryServer(ctx context.Context, a netip.Addr) (database.Source, 
 	if err != nil {
 		return database.Source{}, err
 	}
-	return o.Driver.Source(ctx)
+	return o.Runner.Source(ctx)
 }
 
 func (h *Host) AnnouncePrimary(_ context.Context, a netip.Addr) {
 	if o, err := h.reach(a); err == nil {
-		o.Driver.PrimaryAnnounced()
+		o.Runner.PrimaryAnnounced()
 	}
 }
 
@@ -232,7 +232,7 @@ func (h *Host) SendProgress(_ context.Context, a netip.Addr, own database.Histor
 func (h *Host) driver() *runner.Runner {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.Driver
+	return h.Runner
 }
 
 func (h *Host) situation() rules.Situation {
@@ -245,7 +245,7 @@ func (h *Host) situation() rules.Situation {
 	for _, o := range h.Hosts {
 		if o != h && o.Addr != h.unknown {
 			at.Hosts = append(at.Hosts, rules.Peer{Host: o.Addr, Alive: !h.cut[h.Addr] && !h.cut[o.Addr]})
-			if o.Driver != nil && o.Driver.State().Server.Filtered {
+			if o.Runner != nil && o.Runner.State().Server.Filtered {
 				at.Asynchronous = append(at.Asynchronous, o.Addr)
 			}
 		}
@@ -276,8 +276,8 @@ func (c *Cluster) Forge(change func(*rules.Topology)) {
 	change(&c.topology)
 }
 
-// Mend undoes Cut and Forget.
-func (c *Cluster) Mend() {
+// Heal undoes Cut and Forget.
+func (c *Cluster) Heal() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clear(c.cut)
@@ -292,7 +292,7 @@ func (c *Cluster) Take(i int) {
 	if err := needs.Poll(func() error {
 		err := c.Try(i)
 		if err != nil && time.Since(begin) > 20*time.Second {
-			c.t.Fatalf("host %d does not take over: %v: %+v", i, err, h.Driver.State())
+			c.t.Fatalf("host %d does not take over: %v: %+v", i, err, h.Runner.State())
 		}
 		return err
 	}); err != nil {
@@ -313,13 +313,13 @@ func (c *Cluster) Try(i int) error {
 	c.mu.Unlock()
 	for _, o := range c.Hosts {
 		if o.Addr == old && o != h {
-			o.Driver.LeaseLost()
+			o.Runner.LeaseLost()
 		}
 	}
 	for len(h.Ended) > 0 {
 		<-h.Ended // drop the loss of an earlier lease
 	}
-	h.Driver.Take(rules.Take{Token: token, Topology: topology})
+	h.Runner.Take(rules.Take{Token: token, Topology: topology})
 	select {
 	case err := <-h.Ended:
 		return err
@@ -328,20 +328,20 @@ func (c *Cluster) Try(i int) error {
 	}
 }
 
-// Settled waits until all hosts follow one, and commits wait for them.
-func (c *Cluster) Settled(primary int) {
+// AwaitSettled waits until all hosts follow one, and commits wait for them.
+func (c *Cluster) AwaitSettled(primary int) {
 	c.t.Helper()
 	begin := time.Now()
 	if err := needs.Poll(func() error {
 		for i, h := range c.Hosts { // a host that is about to connect again would undo what a test does to it
-			s := h.Driver.State()
+			s := h.Runner.State()
 			isIncomplete := s.Data.Assessment.Usable && s.Data.Assessment.Grade != rules.Complete
 			follows := s.Server.Streaming && s.Task.Kind == rules.NoTask && !isIncomplete
 			if i != primary && !follows {
 				return fmt.Errorf("host %d does not follow yet: %v: %s", i, s, s.Wait.Why)
 			}
 		}
-		s := c.Hosts[primary].Driver.State()
+		s := c.Hosts[primary].Runner.State()
 		commits := s.Phase == rules.Primary && s.AsPrimary.CommitTested
 		allStream := len(s.Server.Replicas) == len(c.Hosts)-1
 		allInSyncGroup := len(s.Lease.Topology.SyncGroups) == 1 && len(s.AsPrimary.SyncGroup.Hosts) == len(c.Hosts)

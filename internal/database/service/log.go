@@ -20,13 +20,13 @@ const maxLogRead = 64 << 10
 
 // Failure returns why the server does not start: the last error in its log, or else fallback.
 func (s Service) Failure(fallback string) error {
-	why := s.Last.Find(s.Unit, s.Explain)
+	why := s.LastStart.Find(s.Unit, s.Explain)
 	return fmt.Errorf("%s does not start: %s: see %s", s.Name, cmp.Or(why, fallback), s.logs())
 }
 
 // Find applies find to the log since the start. If that yields nothing, it tries the journal of the
 // unit.
-func (s *Start) Find(unit string, find func(log []byte) string) string {
+func (s *LogPosition) Find(unit string, find func(log []byte) string) string {
 	found := find(s.Read())
 	if found == "" && HasSystemd() { // the server has not begun its own log yet, or has none
 		found = find(journal(unit, s.at))
@@ -58,7 +58,7 @@ func fileSize(file string) int64 {
 }
 
 // Read returns the end of each file of the log, at most what was written since the start.
-func (s *Start) Read() (text []byte) {
+func (s *LogPosition) Read() (text []byte) {
 	if s.log == nil { // there was no start
 		return nil
 	}

@@ -11,9 +11,9 @@ import (
 	"murakumo/internal/database/datadir"
 )
 
-// Proof checks periodically, in the background, whether a replica could take over. A takeover does
+// ReadinessCheck checks periodically, in the background, whether a replica could take over. A takeover does
 // not consult it: by then it is too late.
-type Proof struct {
+type ReadinessCheck struct {
 	flaw      atomic.Pointer[string] // the result of the last check that completed; nil: none
 	running   atomic.Bool            // at most one check runs at a time
 	startedAt time.Time              // of the last check
@@ -26,14 +26,14 @@ const (
 	minFreeSpace = 64 << 20
 )
 
-// Flaw returns why a takeover would fail, according to the last check, and starts the next check if
+// Result returns why a takeover would fail, according to the last check, and starts the next check if
 // it is due. It is not safe for concurrent use.
-func (p *Proof) Flaw(background *sync.WaitGroup, find func(context.Context) (string, error)) string {
+func (p *ReadinessCheck) Result(background *sync.WaitGroup, find func(context.Context) (string, error)) string {
 	if time.Since(p.startedAt) >= checkInterval && p.running.CompareAndSwap(false, true) {
 		p.startedAt = time.Now()
 		background.Go(func() {
 			defer p.running.Store(false)
-			ctx, cancel := context.WithTimeout(context.Background(), ConnectTime)
+			ctx, cancel := context.WithTimeout(context.Background(), ConnectTimeout)
 			defer cancel()
 			if flaw, err := find(ctx); err == nil { // otherwise the server is busy, or ends
 				p.flaw.Store(&flaw)
@@ -46,8 +46,8 @@ func (p *Proof) Flaw(background *sync.WaitGroup, find func(context.Context) (str
 	return ""
 }
 
-// Forget drops the result of the last check, because the server has become a primary.
-func (p *Proof) Forget() { p.flaw.Store(nil) }
+// Reset drops the result of the last check, because the server has become a primary.
+func (p *ReadinessCheck) Reset() { p.flaw.Store(nil) }
 
 // FullDisk returns a message if one of the directories has too little free space for a new primary,
 // or "". The directories can be on different disks.

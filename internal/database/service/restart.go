@@ -15,9 +15,9 @@ func IsReplaced(pid int) bool {
 // maxNamed is how many changes Due lists. Its text is sent to other hosts.
 const maxNamed = 5
 
-// Due returns why a server needs a restart, or "". changed are the settings or files that have
+// RestartReason returns why a server needs a restart, or "". changed are the settings or files that have
 // changed.
-func Due(pid int, changed []string) string {
+func RestartReason(pid int, changed []string) string {
 	var all []string
 	if IsReplaced(pid) {
 		all = append(all, "a new program")

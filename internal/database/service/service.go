@@ -34,22 +34,22 @@ type Service struct {
 	Explain func(log []byte) string
 	// Owner is the user that reads the log.
 	Owner datadir.Owner
-	// Last is the last start.
-	Last *Start
+	// LastStart is the last start.
+	LastStart *LogPosition
 }
 
-// Start is a position in the server's log: the time of a start or of a command, and the sizes of
+// LogPosition is a position in the server's log: the time of a start or of a command, and the sizes of
 // the log files then. What comes before it can be errors of last week.
-type Start struct {
+type LogPosition struct {
 	at    time.Time
 	owner datadir.Owner
 	log   func() []string
 	sizes map[string]int64
 }
 
-// Now returns the present position in the log.
-func Now(owner datadir.Owner, log func() []string) *Start {
-	s := &Start{at: time.Now(), owner: owner, log: log, sizes: map[string]int64{}}
+// LogPositionNow returns the present position in the log.
+func LogPositionNow(owner datadir.Owner, log func() []string) *LogPosition {
+	s := &LogPosition{at: time.Now(), owner: owner, log: log, sizes: map[string]int64{}}
 	for _, file := range log() {
 		s.sizes[file] = fileSize(file)
 	}
@@ -62,8 +62,8 @@ const (
 	startTimeout = 15 * time.Second
 	// appearTimeout is how long the process may take to appear after the start command has succeeded.
 	appearTimeout = 3 * time.Second
-	// ConnectTime is how long a server that is not overloaded needs at most to accept a connection.
-	ConnectTime = 2 * time.Second
+	// ConnectTimeout is how long a server that is not overloaded needs at most to accept a connection.
+	ConnectTimeout = 2 * time.Second
 )
 
 // HasSystemd reports whether systemd starts the servers of this host.
@@ -77,12 +77,12 @@ func HasSystemd() bool {
 func (s Service) Start(ctx context.Context, background *sync.WaitGroup) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	*s.Last = *Now(s.Owner, s.Log)
+	*s.LastStart = *LogPositionNow(s.Owner, s.Log)
 	cmd := s.command(ctx)
 	// The command can block until the server accepts connections. Start does not wait for that.
 	ended := make(chan error, 1)
 	background.Go(func() {
-		var out Printed
+		var out LimitedBuffer
 		cmd.Stdout, cmd.Stderr = &out, &out
 		err := cmd.Run()
 		if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
@@ -195,16 +195,16 @@ func Until(ctx context.Context, what string, condition func() (bool, error)) err
 // maxPrinted is how many bytes of the output of a program are kept.
 const maxPrinted = 1 << 20
 
-// Printed keeps the beginning of what a program prints.
-type Printed struct{ text []byte }
+// LimitedBuffer keeps the beginning of what a program prints.
+type LimitedBuffer struct{ text []byte }
 
-func (p *Printed) Write(text []byte) (int, error) {
+func (p *LimitedBuffer) Write(text []byte) (int, error) {
 	room := maxPrinted - len(p.text)
 	p.text = append(p.text, text[:min(len(text), room)]...)
 	return len(text), nil
 }
 
-func (p *Printed) String() string { return string(p.text) }
+func (p *LimitedBuffer) String() string { return string(p.text) }
 
 // Output runs a program and returns its output. An error includes the last line of the output.
 func Output(cmd *exec.Cmd) (string, error) {

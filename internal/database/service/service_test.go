@@ -21,7 +21,7 @@ func TestStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	s := Service{Name: "the server", Last: &Start{}, Log: func() []string { return nil }, Explain: func([]byte) string { return "" },
+	s := Service{Name: "the server", LastStart: &LogPosition{}, Log: func() []string { return nil }, Explain: func([]byte) string { return "" },
 		Process: func() (int, bool) {
 			text, _ := os.ReadFile(file)
 			pid, err := strconv.Atoi(strings.TrimSpace(string(text)))

@@ -28,8 +28,8 @@ const orderInterval = time.Second
 type Workers struct {
 	Kind string
 	database.ServerOptions
-	// Restarts reports whether the daemon is ending for a restart.
-	Restarts func() bool
+	// IsRestarting reports whether the daemon is ending for a restart.
+	IsRestarting func() bool
 }
 
 func (w Workers) order(from database.Source) order {
@@ -67,7 +67,7 @@ func (w Workers) Receive(ctx context.Context, from database.Source, inProcess re
 	path := fmt.Sprintf("/proc/self/fd/%d/copy-%x.sock", dir.Fd(), id[:8])
 	socket := &net.UnixAddr{Net: "unix", Name: path}
 	defer func() {
-		if !w.Restarts() {
+		if !w.IsRestarting() {
 			_ = os.Remove(socket.Name) // otherwise the next copy removes it
 		}
 	}()
@@ -83,7 +83,7 @@ func (w Workers) Receive(ctx context.Context, from database.Source, inProcess re
 		return w.fallBack(ctx, from, inProcess, err)
 	}
 	err = w.supervise(ctx, conn, from)
-	if ctx.Err() == nil || !w.Restarts() {
+	if ctx.Err() == nil || !w.IsRestarting() {
 		_ = cmd.Wait() // err is more specific than the exit status
 	}
 	return err
@@ -140,7 +140,7 @@ func (w Workers) supervise(ctx context.Context, conn net.Conn, from database.Sou
 			}
 			return err
 		case <-done:
-			if w.Restarts() {
+			if w.IsRestarting() {
 				return ctx.Err()
 			}
 			o.Cancel = true
@@ -217,7 +217,7 @@ func (w Workers) Send(ctx context.Context, conn *net.TCPConn, inProcess func(con
 		}
 		return err
 	case <-ctx.Done():
-		if !w.Restarts() {
+		if !w.IsRestarting() {
 			_ = cmd.Process.Kill() // it may have ended
 			<-ended
 		}

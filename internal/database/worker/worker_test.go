@@ -29,14 +29,14 @@ func TestMain(m *testing.M) {
 type slowCopy struct{ database.ServerOptions }
 
 func filesOf(o database.ServerOptions) *datadir.Dir {
-	return &datadir.Dir{Path: o.DataDir, Notes: o.StateDir, Owner: datadir.Owner{UID: os.Getuid(), GID: os.Getgid()}, Attend: o.Attend, Log: o.Log}
+	return &datadir.Dir{Path: o.DataDir, StateDir: o.StateDir, Owner: datadir.Owner{UID: os.Getuid(), GID: os.Getgid()}, WaitForDaemon: o.Attend, Log: o.Log}
 }
 
 func (s slowCopy) Receive(ctx context.Context, _ database.Source) error {
 	attend := s.Attend
 	s.Attend = func() error { return errors.Join(os.WriteFile(s.StateDir+"/waits", nil, 0o600), attend()) }
 	f := filesOf(s.ServerOptions)
-	return f.During(datadir.Copying, func() error {
+	return f.WithMarker(datadir.Copying, func() error {
 		if err := errors.Join(f.MakeRoom(), os.WriteFile(f.Unfinished()+"/table", []byte(strconv.Itoa(os.Getpid())), 0o600)); err != nil {
 			return err
 		}
@@ -44,7 +44,7 @@ func (s slowCopy) Receive(ctx context.Context, _ database.Source) error {
 		if err := service.Until(ctx, "the transfer ends", func() (bool, error) { return datadir.Exists(s.StateDir + "/sent"), nil }); err != nil {
 			return err
 		}
-		return f.Place()
+		return f.InstallCopy()
 	})
 }
 
@@ -69,7 +69,7 @@ func promotion(timeline uint64) (from database.Source) {
 
 // copy orders a copy, and returns its result.
 func (h host) copy(ctx context.Context, timeline uint64, restarts bool) error {
-	w := Workers{ServerOptions: h.ServerOptions, Restarts: func() bool { return restarts }}
+	w := Workers{ServerOptions: h.ServerOptions, IsRestarting: func() bool { return restarts }}
 	return w.Receive(ctx, promotion(timeline), func(context.Context, database.Source) error { return errors.New("no worker was started") })
 }
 
@@ -104,7 +104,7 @@ func (h host) endTransfer() {
 func (h host) copier() int {
 	text, _ := os.ReadFile(h.DataDir + "/table")
 	pid, _ := strconv.Atoi(string(text))
-	if filesOf(h.ServerOptions).Is(datadir.Copying) {
+	if filesOf(h.ServerOptions).IsIncomplete(datadir.Copying) {
 		return 0
 	}
 	return pid

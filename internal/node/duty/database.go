@@ -523,6 +523,6 @@ func (r *Database) newServer() product.Server {
 	if x.NewServer != nil {
 		return x.NewServer(o)
 	}
-	o.Workers = worker.Workers{Kind: cfg.Kind, ServerOptions: o, Restarts: x.restarts.Load}
+	o.Workers = worker.Workers{Kind: cfg.Kind, ServerOptions: o, IsRestarting: x.restarts.Load}
 	return product.Of(cfg.Kind).New(o)
 }

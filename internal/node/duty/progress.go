@@ -65,7 +65,7 @@ func (m *meter) of(s rules.State) *dbreport.Progress {
 // measureCatchUp compares this replica with its primary until ctx is done. It catches up if it lacks what the primary had at the
 // look before. A replica that is current asks seldom, because the primary looks at its server for each question.
 func (r *Database) measureCatchUp(ctx context.Context) {
-	unit := product.Of(r.cfg.Kind).Places
+	unit := product.Of(r.cfg.Kind).OffsetUnit
 	var goal database.Position // zero: the primary was not asked
 	var asked time.Time
 	var start uint64
