@@ -42,7 +42,7 @@ func (d *Dir) stateFile(suffix string) string {
 	return filepath.Join(d.StateDir, "database-"+name+"."+suffix)
 }
 
-// IsIncomplete reports whether an operation that During began is incomplete.
+// IsIncomplete reports whether an operation that WithMarker began is incomplete.
 func (d *Dir) IsIncomplete(operation string) bool {
 	if operation == Copying && Exists(d.copyMarker()) {
 		return true
@@ -81,7 +81,7 @@ func (d *Dir) WithMarker(operation string, do func() error) error {
 	return d.RemoveMarker(operation)
 }
 
-// MarkerTime returns when During began an operation.
+// MarkerTime returns when WithMarker began an operation.
 func (d *Dir) MarkerTime(operation string) (time.Time, error) {
 	info, err := os.Stat(d.stateFile(operation))
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 //   - The copy writes to a subdirectory of its own, and a failed copy is moved back there. Nothing
 //     else is ever deleted.
 
-// Copying is the operation of During for a copy, which uses MakeRoom and Place.
+// Copying is the operation of WithMarker for a copy, which uses MakeRoom and InstallCopy.
 const Copying = "copying"
 
 const (
@@ -94,8 +94,8 @@ func (d *Dir) InstallCopy() error {
 	})
 }
 
-// UninstallCopy kills the server and undoes Place, because the copy has failed. Only the process that
-// has called Place knows that the content is the copy.
+// UninstallCopy kills the server and undoes InstallCopy, because the copy has failed. Only the process that
+// has called InstallCopy knows that the content is the copy.
 func (d *Dir) UninstallCopy() error {
 	placed := d.placed
 	d.placed = false

@@ -12,7 +12,7 @@ func IsReplaced(pid int) bool {
 	return strings.HasSuffix(program, " (deleted)")
 }
 
-// maxNamed is how many changes Due lists. Its text is sent to other hosts.
+// maxNamed is how many changes RestartReason lists. Its text is sent to other hosts.
 const maxNamed = 5
 
 // RestartReason returns why a server needs a restart, or "". changed are the settings or files that have
