@@ -68,7 +68,7 @@ func (fo *follower) follow(ctx context.Context, own database.PositionReport, fro
 	}
 	fo.logAtFollow.Store(service.LogPositionNow(fo.install.owner, fo.install.log))
 	fo.followedRun.Store(&own.RunID)
-	fo.slotCopier.due.Store(true)
+	fo.slotCopier.makeRoundDue()
 	conninfo := fo.remote.streamingConninfo(from, replicaName(fo.opts.Self, from.Timeline))
 	return fo.settings.set(ctx, c, retryDelay, retryEvery, "primary_conninfo", conninfo)
 }

@@ -35,9 +35,12 @@ type halter struct {
 	restartRequested atomic.Bool
 }
 
+// setRestartRequested records whether the last poll has asked for a restart.
+func (ha *halter) setRestartRequested(requested bool) { ha.restartRequested.Store(requested) }
+
 // halt makes the server a replica that follows nobody.
 func (ha *halter) halt(ctx context.Context) (database.PositionReport, error) {
-	defer ha.slotCopier.wantsRestart.Store(false)
+	defer ha.slotCopier.endRestartRequest()
 	c, err := ha.ensureReplica(ctx)
 	if err != nil {
 		return database.PositionReport{}, err
@@ -113,7 +116,7 @@ const restartStopTimeout = 5 * time.Second
 // may be needed for a takeover, and a restart would end an operator's pause of the replay.
 func (ha *halter) restartReason(ctx context.Context, c *session) string {
 	switch {
-	case ha.slotCopier.wantsRestart.Load() && c.is(ctx, replays+" AND "+unused):
+	case ha.slotCopier.requestsRestart() && c.is(ctx, replays+" AND "+unused):
 		return "it takes copies of logical replication slots"
 	case service.IsReplaced(c.server) && c.is(ctx, replays) && ha.validator.startsAgain(ctx, c):
 		return "an upgrade has replaced its program"
@@ -124,7 +127,7 @@ func (ha *halter) restartReason(ctx context.Context, c *session) string {
 // stopReceiving stops the WAL receiver of a replica, and waits until the replica has applied
 // everything.
 func (ha *halter) stopReceiving(ctx context.Context, c *session) (database.PositionReport, error) {
-	ha.limits.seenPrimaryAt.Store(nil)
+	ha.limits.forgetPrimary()
 	if err := ha.access.cachePaths(ctx, c); err != nil { // faster than asking postgres -C
 		return database.PositionReport{}, err
 	}
@@ -165,7 +168,7 @@ func (ha *halter) stopReceiving(ctx context.Context, c *session) (database.Posit
 	if err != nil {
 		return database.PositionReport{}, err
 	}
-	ha.archive.hasUnreadWAL = false
+	ha.archive.markWALRead()
 	var st database.Status
 	_, err = ha.status.read(ctx, c, &st)
 	st.Offset = offset // without a partial record at the end of the WAL, which no other host can fetch

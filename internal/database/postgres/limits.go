@@ -135,6 +135,12 @@ func (lk *limitManager) fit(ctx context.Context, lower bool) error {
 	return lk.settings.applyStopped(raise)
 }
 
+// recordPrimary records that a poll has just seen the server as the primary.
+func (lk *limitManager) recordPrimary() { lk.seenPrimaryAt.Store(new(time.Now())) }
+
+// forgetPrimary records that the server is not known to be the primary.
+func (lk *limitManager) forgetPrimary() { lk.seenPrimaryAt.Store(nil) }
+
 // mayLower reports whether the next start may add to the WAL, and consumes seenPrimaryAt. The
 // server must have been the primary a moment ago, so that no host has more of its timeline, and it
 // must be the next primary. Data that a copy, a rewind or a restore has brought since then have a

@@ -109,7 +109,7 @@ func (fo *follower) silence() (why string) {
 			why = strings.TrimSuffix(what+": "+streamReason(text), ": ")
 		}
 	}
-	switch result := fo.archive.lastFailure.Load(); {
+	switch result := fo.archive.lastResult(); {
 	case !strings.HasSuffix(why, segmentRemoved):
 		return why
 	case result == nil:

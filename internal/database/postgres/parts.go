@@ -1,242 +1,323 @@
 package postgres
 
 import (
+	"sync"
 	"time"
 
 	"murakumo/internal/database/datadir"
 )
 
+// This file connects the parts of a Server. They form five layers. A part uses only parts of the
+// layers before its own, and parts that its own layer has created before it.
+
 // New returns the server with this data directory. The server need not run, and the directory may
 // be empty.
-//
-// Each part depends only on parts above it.
 func New(o Options) *Server {
 	s := &Server{Options: o}
-	opts, background := &s.Options, &s.background
+	s.hostLayer = newHostLayer(&s.Options)
+	s.configLayer = newConfigLayer(s.hostLayer)
+	s.startLayer = newStartLayer(s.hostLayer, s.configLayer)
+	s.changeLayer = newChangeLayer(s.hostLayer, s.configLayer, s.startLayer)
+	s.upkeepLayer = newUpkeepLayer(s.hostLayer, s.configLayer, s.startLayer, s.changeLayer)
+	return s
+}
 
-	// The files and processes of the server, and connections to it.
-	install := &installation{}
-	data := &dataDir{Dir: &datadir.Dir{
-		Path:          o.DataDir,
+// hostLayer has the files and processes of the server, and connections to it.
+type hostLayer struct {
+	opts       *Options
+	background *sync.WaitGroup // has the goroutines that continue after a call has returned
+
+	install *installation
+	data    *dataDir
+	poll    *pollState
+	control *controlFile
+	process *serverProcess
+	local   *localConnector
+	remote  *remoteConnector
+}
+
+func newHostLayer(opts *Options) hostLayer {
+	host := hostLayer{opts: opts, background: &sync.WaitGroup{}}
+	host.install = &installation{}
+	host.data = &dataDir{Dir: &datadir.Dir{
+		Path:          opts.DataDir,
 		Programs:      []string{"postgres", "pg_basebackup"},
-		StateDir:      o.StateDir,
-		OnSetAside:    o.OnCopyStart,
-		WaitForDaemon: o.Attend,
-		Log:           o.Log,
+		StateDir:      opts.StateDir,
+		OnSetAside:    opts.OnCopyStart,
+		WaitForDaemon: opts.Attend,
+		Log:           opts.Log,
 	}}
-	poll := &pollState{}
-	control := &controlFile{install: install, data: data, poll: poll}
-	process := &serverProcess{install: install, data: data}
-	local := &localConnector{data: data, process: process}
-	remote := &remoteConnector{opts: opts, install: install, data: data}
+	host.poll = &pollState{}
+	host.control = &controlFile{install: host.install, data: host.data, poll: host.poll}
+	host.process = &serverProcess{install: host.install, data: host.data}
+	host.local = &localConnector{data: host.data, process: host.process}
+	host.remote = &remoteConnector{opts: host.opts, install: host.install, data: host.data}
+	return host
+}
 
-	// Configuration and accounts.
-	validator := &configValidator{install: install, data: data, local: local}
-	settings := &settingsEditor{data: data, process: process, local: local, validator: validator}
-	unit := &systemdUnit{install: install, data: data, process: process}
-	access := &accessRules{opts: opts, install: install, data: data, process: process, unit: unit}
-	roles := &roleManager{opts: opts, local: local, access: access}
+// configLayer checks and changes the configuration and the accounts.
+type configLayer struct {
+	validator *configValidator
+	settings  *settingsEditor
+	unit      *systemdUnit
+	access    *accessRules
+	roles     *roleManager
+}
 
-	// What the data contain, and what a start needs.
-	timelines := &timelineFiles{data: data}
-	backup := &restoredBackup{data: data, timelines: timelines}
-	status := &statusReader{opts: opts, data: data, timelines: timelines}
-	limits := &limitManager{
-		opts:     opts,
-		install:  install,
-		data:     data,
-		control:  control,
-		process:  process,
-		local:    local,
-		settings: settings,
+func newConfigLayer(host hostLayer) configLayer {
+	var config configLayer
+	config.validator = &configValidator{install: host.install, data: host.data, local: host.local}
+	config.settings = &settingsEditor{
+		data:      host.data,
+		process:   host.process,
+		local:     host.local,
+		validator: config.validator,
 	}
-	copies := &slotCopies{}
-	slotInstaller := &slotInstaller{install: install, data: data, copies: copies}
-	slotCopier := &slotCopier{
-		opts:          opts,
-		background:    background,
-		data:          data,
-		process:       process,
-		local:         local,
-		remote:        remote,
-		validator:     validator,
-		settings:      settings,
-		copies:        copies,
-		slotInstaller: slotInstaller,
+	config.unit = &systemdUnit{install: host.install, data: host.data, process: host.process}
+	config.access = &accessRules{
+		opts:    host.opts,
+		install: host.install,
+		data:    host.data,
+		process: host.process,
+		unit:    config.unit,
+	}
+	config.roles = &roleManager{opts: host.opts, local: host.local, access: config.access}
+	return config
+}
+
+// startLayer knows what the data contain, prepares them for a start, and starts the server.
+type startLayer struct {
+	timelines     *timelineFiles
+	backup        *restoredBackup
+	status        *statusReader
+	limits        *limitManager
+	copies        *slotCopies
+	slotInstaller *slotInstaller
+	slotCopier    *slotCopier
+	disks         *diskLayout
+	launcher      *launcher
+	archive       *archiveFetcher
+	preflight     *copyPreflight
+}
+
+func newStartLayer(host hostLayer, config configLayer) startLayer {
+	var start startLayer
+	start.timelines = &timelineFiles{data: host.data}
+	start.backup = &restoredBackup{data: host.data, timelines: start.timelines}
+	start.status = &statusReader{opts: host.opts, data: host.data, timelines: start.timelines}
+	start.limits = &limitManager{
+		opts:     host.opts,
+		install:  host.install,
+		data:     host.data,
+		control:  host.control,
+		process:  host.process,
+		local:    host.local,
+		settings: config.settings,
+	}
+	start.copies = &slotCopies{}
+	start.slotInstaller = &slotInstaller{install: host.install, data: host.data, copies: start.copies}
+	start.slotCopier = &slotCopier{
+		opts:          host.opts,
+		background:    host.background,
+		data:          host.data,
+		process:       host.process,
+		local:         host.local,
+		remote:        host.remote,
+		validator:     config.validator,
+		settings:      config.settings,
+		copies:        start.copies,
+		slotInstaller: start.slotInstaller,
 		restarts:      slotRestarts{at: map[string]time.Time{}},
 	}
-	disks := &diskLayout{opts: opts, data: data}
-	launcher := &launcher{
-		opts:          opts,
-		background:    background,
-		install:       install,
-		data:          data,
-		process:       process,
-		local:         local,
-		settings:      settings,
-		unit:          unit,
-		timelines:     timelines,
-		limits:        limits,
-		slotInstaller: slotInstaller,
-		disks:         disks,
+	start.disks = &diskLayout{opts: host.opts, data: host.data}
+	start.launcher = &launcher{
+		opts:          host.opts,
+		background:    host.background,
+		install:       host.install,
+		data:          host.data,
+		process:       host.process,
+		local:         host.local,
+		settings:      config.settings,
+		unit:          config.unit,
+		timelines:     start.timelines,
+		limits:        start.limits,
+		slotInstaller: start.slotInstaller,
+		disks:         start.disks,
 	}
-	archive := &archiveFetcher{data: data, remote: remote, status: status, disks: disks}
-	preflight := &copyPreflight{
-		install:   install,
-		data:      data,
-		validator: validator,
-		access:    access,
-		disks:     disks,
+	start.archive = &archiveFetcher{
+		data:   host.data,
+		remote: host.remote,
+		status: start.status,
+		disks:  start.disks,
 	}
+	start.preflight = &copyPreflight{
+		install:   host.install,
+		data:      host.data,
+		validator: config.validator,
+		access:    config.access,
+		disks:     start.disks,
+	}
+	return start
+}
 
-	// Changes of role.
-	halter := &halter{
-		opts:       opts,
-		data:       data,
-		process:    process,
-		local:      local,
-		validator:  validator,
-		settings:   settings,
-		access:     access,
-		timelines:  timelines,
-		status:     status,
-		limits:     limits,
-		slotCopier: slotCopier,
-		launcher:   launcher,
-		archive:    archive,
-	}
-	follower := &follower{
-		opts:       opts,
-		install:    install,
-		data:       data,
-		remote:     remote,
-		settings:   settings,
-		timelines:  timelines,
-		slotCopier: slotCopier,
-		archive:    archive,
-		preflight:  preflight,
-		halter:     halter,
-	}
-	syncGroup := &syncGroupSetter{opts: opts, local: local, settings: settings, roles: roles, backup: backup}
-	promoter := &promoter{
-		opts:       opts,
-		background: background,
-		local:      local,
-		settings:   settings,
-		roles:      roles,
-		timelines:  timelines,
-		halter:     halter,
-		follower:   follower,
-	}
-	stopper := &plannedStopper{opts: opts, process: process, local: local, validator: validator}
-	copier := &copier{
-		opts:      opts,
-		data:      data,
-		process:   process,
-		remote:    remote,
-		disks:     disks,
-		launcher:  launcher,
-		preflight: preflight,
-	}
-	repairer := &repairer{
-		opts:       opts,
-		install:    install,
-		data:       data,
-		control:    control,
-		process:    process,
-		remote:     remote,
-		timelines:  timelines,
-		slotCopier: slotCopier,
-		launcher:   launcher,
-		preflight:  preflight,
-		halter:     halter,
-	}
+// changeLayer changes the role of the server: it halts, follows, promotes, copies and repairs.
+type changeLayer struct {
+	halter    *halter
+	follower  *follower
+	syncGroup *syncGroupSetter
+	promoter  *promoter
+	stopper   *plannedStopper
+	copier    *copier
+	repairer  *repairer
+}
 
-	// Observation and upkeep.
-	readiness := &readinessChecker{
-		install:   install,
-		data:      data,
-		process:   process,
-		local:     local,
-		validator: validator,
-		limits:    limits,
+func newChangeLayer(host hostLayer, config configLayer, start startLayer) changeLayer {
+	var change changeLayer
+	change.halter = &halter{
+		opts:       host.opts,
+		data:       host.data,
+		process:    host.process,
+		local:      host.local,
+		validator:  config.validator,
+		settings:   config.settings,
+		access:     config.access,
+		timelines:  start.timelines,
+		status:     start.status,
+		limits:     start.limits,
+		slotCopier: start.slotCopier,
+		launcher:   start.launcher,
+		archive:    start.archive,
 	}
-	observer := &runningObserver{
-		background: background,
-		poll:       poll,
-		access:     access,
-		roles:      roles,
-		backup:     backup,
-		status:     status,
-		limits:     limits,
-		copies:     copies,
-		halter:     halter,
-		follower:   follower,
-		readiness:  readiness,
+	change.follower = &follower{
+		opts:       host.opts,
+		install:    host.install,
+		data:       host.data,
+		remote:     host.remote,
+		settings:   config.settings,
+		timelines:  start.timelines,
+		slotCopier: start.slotCopier,
+		archive:    start.archive,
+		preflight:  start.preflight,
+		halter:     change.halter,
 	}
-	poller := &poller{
-		opts:       opts,
-		install:    install,
-		data:       data,
-		poll:       poll,
-		control:    control,
-		process:    process,
-		local:      local,
-		backup:     backup,
-		slotCopier: slotCopier,
-		halter:     halter,
-		observer:   observer,
+	change.syncGroup = &syncGroupSetter{
+		opts:     host.opts,
+		local:    host.local,
+		settings: config.settings,
+		roles:    config.roles,
+		backup:   start.backup,
 	}
-	reconciler := &reconciler{
-		opts:       opts,
-		data:       data,
-		poll:       poll,
-		control:    control,
-		process:    process,
-		local:      local,
-		settings:   settings,
-		access:     access,
-		roles:      roles,
-		backup:     backup,
-		copies:     copies,
-		slotCopier: slotCopier,
-		disks:      disks,
+	change.promoter = &promoter{
+		opts:       host.opts,
+		background: host.background,
+		local:      host.local,
+		settings:   config.settings,
+		roles:      config.roles,
+		timelines:  start.timelines,
+		halter:     change.halter,
+		follower:   change.follower,
 	}
-	survey := &needsSurvey{local: local}
-	examiner := &examiner{
-		opts:      opts,
-		data:      data,
-		local:     local,
-		validator: validator,
-		settings:  settings,
-		copies:    copies,
-		survey:    survey,
+	change.stopper = &plannedStopper{
+		opts:      host.opts,
+		process:   host.process,
+		local:     host.local,
+		validator: config.validator,
 	}
+	change.copier = &copier{
+		opts:      host.opts,
+		data:      host.data,
+		process:   host.process,
+		remote:    host.remote,
+		disks:     start.disks,
+		launcher:  start.launcher,
+		preflight: start.preflight,
+	}
+	change.repairer = &repairer{
+		opts:       host.opts,
+		install:    host.install,
+		data:       host.data,
+		control:    host.control,
+		process:    host.process,
+		remote:     host.remote,
+		timelines:  start.timelines,
+		slotCopier: start.slotCopier,
+		launcher:   start.launcher,
+		preflight:  start.preflight,
+		halter:     change.halter,
+	}
+	return change
+}
 
-	s.install = install
-	s.data = data
-	s.poll = poll
-	s.process = process
-	s.local = local
-	s.remote = remote
-	s.validator = validator
-	s.access = access
-	s.roles = roles
-	s.backup = backup
-	s.limits = limits
-	s.slotCopier = slotCopier
-	s.disks = disks
-	s.preflight = preflight
-	s.halter = halter
-	s.follower = follower
-	s.syncGroup = syncGroup
-	s.promoter = promoter
-	s.stopper = stopper
-	s.copier = copier
-	s.repairer = repairer
-	s.readiness = readiness
-	s.poller = poller
-	s.reconciler = reconciler
-	s.examiner = examiner
-	return s
+// upkeepLayer observes the server, and keeps what the daemon owns in it up to date.
+type upkeepLayer struct {
+	readiness  *readinessChecker
+	observer   *runningObserver
+	poller     *poller
+	reconciler *reconciler
+	survey     *needsSurvey
+	examiner   *examiner
+}
+
+func newUpkeepLayer(host hostLayer, config configLayer, start startLayer, change changeLayer) upkeepLayer {
+	var upkeep upkeepLayer
+	upkeep.readiness = &readinessChecker{
+		install:   host.install,
+		data:      host.data,
+		process:   host.process,
+		local:     host.local,
+		validator: config.validator,
+		limits:    start.limits,
+	}
+	upkeep.observer = &runningObserver{
+		background: host.background,
+		poll:       host.poll,
+		access:     config.access,
+		roles:      config.roles,
+		backup:     start.backup,
+		status:     start.status,
+		limits:     start.limits,
+		copies:     start.copies,
+		halter:     change.halter,
+		follower:   change.follower,
+		readiness:  upkeep.readiness,
+	}
+	upkeep.poller = &poller{
+		opts:       host.opts,
+		install:    host.install,
+		data:       host.data,
+		poll:       host.poll,
+		control:    host.control,
+		process:    host.process,
+		local:      host.local,
+		backup:     start.backup,
+		slotCopier: start.slotCopier,
+		halter:     change.halter,
+		observer:   upkeep.observer,
+	}
+	upkeep.reconciler = &reconciler{
+		opts:       host.opts,
+		data:       host.data,
+		poll:       host.poll,
+		control:    host.control,
+		process:    host.process,
+		local:      host.local,
+		settings:   config.settings,
+		access:     config.access,
+		roles:      config.roles,
+		backup:     start.backup,
+		copies:     start.copies,
+		slotCopier: start.slotCopier,
+		disks:      start.disks,
+	}
+	upkeep.survey = &needsSurvey{local: host.local}
+	upkeep.examiner = &examiner{
+		opts:      host.opts,
+		data:      host.data,
+		local:     host.local,
+		validator: config.validator,
+		settings:  config.settings,
+		copies:    start.copies,
+		survey:    upkeep.survey,
+	}
+	return upkeep
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"sync"
-	"time"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
@@ -64,8 +63,8 @@ func (po *poller) run(ctx context.Context) (database.Status, error) {
 		}}
 	}
 	po.poll.last = seen
-	po.slotCopier.mayChange.Store(false)
-	po.halter.restartRequested.Store(seen.RestartReason != "")
+	po.slotCopier.forbidChanges()
+	po.halter.setRestartRequested(seen.RestartReason != "")
 	return seen.Status, err
 }
 
@@ -166,9 +165,9 @@ func (ob *runningObserver) observe(ctx context.Context, c *session, seen *pollRe
 	if err != nil {
 		return err
 	}
-	ob.limits.seenPrimaryAt.Store(nil)
-	if seen.Writable && ob.roles.created.Load() {
-		ob.limits.seenPrimaryAt.Store(new(time.Now()))
+	ob.limits.forgetPrimary()
+	if seen.Writable && ob.roles.areCreated() {
+		ob.limits.recordPrimary()
 	}
 	if err := ob.access.cachePaths(ctx, c); err != nil {
 		return err

@@ -69,12 +69,7 @@ func (pm *promoter) promote(ctx context.Context, timeline uint64, g database.Syn
 	if _, err := c.row(ctx, "SELECT pg_switch_wal() WHERE EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')"); err != nil {
 		return err
 	}
-	pm.roles.created.Store(false)
-	// Password rules can refuse this. The roles exist since an earlier primary.
-	if err := pm.roles.ensure(ctx, c); err != nil {
-		pm.roles.created.Store(true) // so that roleManager.reconcile tries again
-		pm.roles.report(err)
-	}
+	pm.roles.renew(ctx, c)
 	return nil
 }
 

@@ -36,7 +36,7 @@ type reconciler struct {
 func (rn *reconciler) run(ctx context.Context) {
 	rn.poll.mu.Lock()
 	defer rn.poll.mu.Unlock()
-	rn.slotCopier.mayChange.Store(true)
+	rn.slotCopier.allowChanges()
 	seen := rn.poll.last
 	if !rn.hasUsableData(seen) {
 		return
@@ -64,7 +64,7 @@ func (rn *reconciler) run(ctx context.Context) {
 		}
 	}
 	switch {
-	case seen.Writable && rn.roles.created.Load():
+	case seen.Writable && rn.roles.areCreated():
 		// Without the roles, SetSyncGroup is about to create roles and settings, or nobody has chosen these
 		// data.
 		errs = append(errs, rn.roles.reconcile(ctx, rn.poll.conn))
@@ -72,7 +72,7 @@ func (rn *reconciler) run(ctx context.Context) {
 	case seen.Up && !seen.Writable:
 		errs = append(errs, rn.freeWAL(ctx))
 	}
-	isManagedPrimary := seen.Writable && rn.roles.created.Load()
+	isManagedPrimary := seen.Writable && rn.roles.areCreated()
 	if rn.poll.conn != nil && (isManagedPrimary || seen.followsPromotion()) {
 		errs = append(errs, rn.endOverrides(ctx, rn.poll.conn, seen.Writable))
 	}

@@ -250,3 +250,6 @@ func (rp *repairer) awaitCheckpoint(ctx context.Context, from database.Source) e
 	return c.until(ctx, "the primary has written a checkpoint",
 		fmt.Sprintf("SELECT (timeline_id = %d)::text FROM pg_control_checkpoint()", from.Timeline))
 }
+
+// discardedTransactions returns how many transactions repairs have removed since the daemon started.
+func (rp *repairer) discardedTransactions() uint64 { return rp.discarded.Load() }

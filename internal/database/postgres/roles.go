@@ -51,6 +51,19 @@ func (ro *roleManager) ensure(ctx context.Context, c *session) error {
 	return ro.create(ctx, c)
 }
 
+// renew resets the roles on a server that has just been promoted. Password rules can refuse that.
+// It is only reported, because the roles exist since an earlier primary.
+func (ro *roleManager) renew(ctx context.Context, c *session) {
+	ro.created.Store(false)
+	if err := ro.ensure(ctx, c); err != nil {
+		ro.created.Store(true) // so that reconcile tries again
+		ro.report(err)
+	}
+}
+
+// areCreated reports whether the roles exist on this primary, or reconcile has to retry.
+func (ro *roleManager) areCreated() bool { return ro.created.Load() }
+
 // create creates or resets the daemons' roles. The stored password may belong to an earlier key.
 // The logical message shows a later repair that no client made this commit.
 func (ro *roleManager) create(ctx context.Context, c *session) error {

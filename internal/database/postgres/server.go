@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -30,34 +29,12 @@ type Options = database.ServerOptions
 // connects. A part has its own state, and never refers back to Server.
 type Server struct {
 	Options
-	// background has the goroutines that continue after a call has returned.
-	background sync.WaitGroup
 
-	install    *installation
-	data       *dataDir
-	poll       *pollState
-	process    *serverProcess
-	local      *localConnector
-	remote     *remoteConnector
-	validator  *configValidator
-	access     *accessRules
-	roles      *roleManager
-	backup     *restoredBackup
-	limits     *limitManager
-	slotCopier *slotCopier
-	disks      *diskLayout
-	preflight  *copyPreflight
-	halter     *halter
-	follower   *follower
-	syncGroup  *syncGroupSetter
-	promoter   *promoter
-	stopper    *plannedStopper
-	copier     *copier
-	repairer   *repairer
-	readiness  *readinessChecker
-	poller     *poller
-	reconciler *reconciler
-	examiner   *examiner
+	hostLayer
+	configLayer
+	startLayer
+	changeLayer
+	upkeepLayer
 }
 
 // Poll returns the status of the server. It changes nothing.
@@ -255,14 +232,12 @@ func (s *Server) Problems(primary bool) []problem.Problem {
 }
 
 // Discarded returns how many transactions Repair has removed since the daemon started.
-func (s *Server) Discarded() uint64 { return s.repairer.discarded.Load() }
+func (s *Server) Discarded() uint64 { return s.repairer.discardedTransactions() }
 
 // Close closes the connection of Poll, and waits for the background work.
 func (s *Server) Close() {
 	s.poll.mu.Lock()
-	if s.slotCopier.cancelRound != nil {
-		s.slotCopier.cancelRound()
-	}
+	s.slotCopier.stopRound()
 	s.poll.closeConn()
 	s.poll.last = pollResult{}
 	s.poll.mu.Unlock()

@@ -56,6 +56,29 @@ const (
 	slotRestartInterval = 10 * time.Minute
 )
 
+// forbidChanges keeps a round from beginning a change until the next allowChanges. Each poll calls
+// it.
+func (sc *slotCopier) forbidChanges() { sc.mayChange.Store(false) }
+
+// allowChanges records that Reconcile has followed the last poll, so the database is not paused.
+func (sc *slotCopier) allowChanges() { sc.mayChange.Store(true) }
+
+// makeRoundDue lets the next round start without waiting for its interval.
+func (sc *slotCopier) makeRoundDue() { sc.due.Store(true) }
+
+// requestsRestart reports whether a round waits for a restart of the server.
+func (sc *slotCopier) requestsRestart() bool { return sc.wantsRestart.Load() }
+
+// endRestartRequest records that a halt has returned, with or without the restart.
+func (sc *slotCopier) endRestartRequest() { sc.wantsRestart.Store(false) }
+
+// stopRound cancels the round that runs, if any. The caller holds pollState.mu.
+func (sc *slotCopier) stopRound() {
+	if sc.cancelRound != nil {
+		sc.cancelRound()
+	}
+}
+
 // startRound starts a round in the background, if one is due and none runs. The caller holds
 // pollState.mu.
 func (sc *slotCopier) startRound() {

@@ -57,6 +57,13 @@ func (c *session) restoreCommand(ctx context.Context) (string, error) {
 	return row[0], nil
 }
 
+// lastResult returns why the last attempt failed, or "" if it did not. It returns nil if there is
+// no restore_command.
+func (af *archiveFetcher) lastResult() *string { return af.lastFailure.Load() }
+
+// markWALRead records that the server has applied all fetched segments.
+func (af *archiveFetcher) markWALRead() { af.hasUnreadWAL = false }
+
 // fetchDeleted gets the next WAL that a halted server needs from the archive, if the primary has
 // deleted it. A failure is only recorded: the server can follow without it.
 func (af *archiveFetcher) fetchDeleted(
