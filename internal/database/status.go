@@ -2,8 +2,11 @@ package database
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"time"
+
+	"murakumo/internal/core/problem"
 )
 
 // Status is the result of a poll of the local server.
@@ -47,17 +50,17 @@ type Status struct {
 	SourceTimeline uint64
 	// Streaming reports that the server receives data from Source.
 	Streaming bool
-	// Silence is why the server receives nothing, and what to do. It is "" if the server is
-	// streaming, or reports no reason.
-	Silence string
-	// Unready is why a promotion would probably fail, and what to do, or "". The driver checks this
-	// on a replica, so that operators learn of it before a takeover.
-	Unready string
-	// NoWrites is why a primary refuses the writes of clients, and what to do, or "". It is only for
-	// operators. A replica that would refuse writes is Unready.
-	NoWrites string
+	// Silence is why the server receives nothing. It is nil if the server is streaming, or reports no
+	// reason.
+	Silence problem.Faults
+	// Unready is why a promotion would probably fail. The driver checks this on a replica, so that
+	// operators learn of it before a takeover.
+	Unready problem.Faults
+	// NoWrites is why a primary refuses the writes of clients. It is only for operators. A replica
+	// that would refuse writes is Unready.
+	NoWrites problem.Faults
 	// RestartReason is why a replica has to restart, or "". The next Halt restarts it.
-	RestartReason string
+	RestartReason RestartReason
 	// CopyDeadlock reports that the commits of a primary wait for a host that is copying its data,
 	// while the copy waits for these commits.
 	CopyDeadlock bool
@@ -73,6 +76,10 @@ type Status struct {
 	// Replicas are the hosts that follow the promotion of this server.
 	Replicas []netip.Addr
 }
+
+// RestartReason names why a replica has to restart. It is no fault, because the daemon needs no
+// operator for it. Each driver has constants for its reasons.
+type RestartReason string
 
 // Replay is how far a replica has received the log of its primary, and how far it has applied it.
 // It is zero if the server does not report that, or applies everything as it arrives.
@@ -94,9 +101,9 @@ func (s Status) Reached(primary Position) (offset uint64, caughtUp bool) {
 // NoCopy returns the error for a host without a complete copy of the data, with the reason if the
 // driver knows one.
 func (s Status) NoCopy() error {
-	text := "this host has no complete copy of the data"
-	if s.Unready != "" {
-		text += ": " + s.Unready
+	const text = "this host has no complete copy of the data"
+	if s.Unready.Any() {
+		return fmt.Errorf("%s: %w", text, s.Unready.Err())
 	}
 	return errors.New(text)
 }

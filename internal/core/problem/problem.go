@@ -41,14 +41,18 @@ func (t Typed[A]) With(arguments A) Problem {
 				p.Peers = []netip.Addr{peer}
 			}
 		default:
-			text := format(value)
-			if len(text) > maxArgument {
-				text = strings.ToValidUTF8(text[:maxArgument], "") + "…"
-			}
-			p.Arguments[name] = text
+			p.Arguments[name] = shorten(format(value))
 		}
 	}
 	return p
+}
+
+// shorten cuts an argument that is too long.
+func shorten(text string) string {
+	if len(text) > maxArgument {
+		return strings.ToValidUTF8(text[:maxArgument], "") + "…"
+	}
+	return text
 }
 
 // At returns the problem of another host.

@@ -129,17 +129,27 @@ func Define[A any](r Row) Typed[A] {
 	if r.Code == "" || r.Kind == "" || r.Severity == 0 || r.Title == "" || r.Remedy == "" {
 		panic(fmt.Sprintf("the row %q is incomplete", r.Code))
 	}
-	if _, twice := Lookup(r.Code); twice {
-		panic(fmt.Sprintf("two rows have the code %q", r.Code))
-	}
-	known := append(argumentNames(reflect.TypeFor[A]()), "host")
-	for _, name := range placeholders(r.Title + r.Reason + r.Remedy) {
-		if !slices.Contains(known, name) {
-			panic(fmt.Sprintf("the row %q has no argument %s", r.Code, name))
-		}
-	}
+	expectNew(r.Code)
+	expectArguments(r.Code, r.Title+r.Reason+r.Remedy, append(argumentNames(reflect.TypeFor[A]()), "host"))
 	table = append(table, r)
 	return Typed[A]{r}
+}
+
+// expectNew panics if a problem or a fault has the code.
+func expectNew(code Code) {
+	_, isProblem := Lookup(code)
+	if isProblem || slices.ContainsFunc(faultTable, func(r FaultRow) bool { return r.Code == code }) {
+		panic(fmt.Sprintf("two rows have the code %q", code))
+	}
+}
+
+// expectArguments panics if the texts of a row name an argument that is not known.
+func expectArguments(code Code, texts string, known []string) {
+	for _, name := range placeholders(texts) {
+		if !slices.Contains(known, name) {
+			panic(fmt.Sprintf("the row %q has no argument %s", code, name))
+		}
+	}
 }
 
 // Table returns the rows of all packages that the program links, by kind and code.

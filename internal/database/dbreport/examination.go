@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"time"
+
+	"murakumo/internal/core/problem"
 )
 
 // Examination is the result of a search for faults that do not show in normal operation. No failover
@@ -23,7 +25,7 @@ type Examination struct {
 	// Overridden are the operator's settings that the daemon replaces, with their files.
 	Overridden []string `json:"overridden,omitempty"`
 	// Mistake is what is wrong with a running server, mostly with its configuration.
-	Mistake string `json:"mistake,omitempty"`
+	Mistake problem.Faults `json:"mistake_faults,omitempty"`
 	// Crowded is why the server refuses new connections, with the numbers.
 	Crowded string `json:"crowded,omitempty"`
 	// Locked is a client's long-held lock on all tables, which blocks the writes of other clients.
@@ -59,6 +61,8 @@ type Examination struct {
 
 	// The daemon fills in the remaining fields.
 
+	// MistakeText is Mistake as a sentence. Earlier releases send and read only this.
+	MistakeText string `json:"mistake,omitempty"`
 	// Closed are the servers of other hosts that this host could not follow.
 	Closed []Closed `json:"closed,omitempty"`
 	// OrphanedCommits explains that the primary lacks confirmed commits of this host, and what to do.

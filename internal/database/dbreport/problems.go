@@ -272,7 +272,7 @@ func (h Host) examinationProblems(alias string) (all List) {
 	}
 	all.Add(x.Error != "" && h.Summary.Role != RoleUnusable, unexamined.With(detail(x.Error)))
 	all.Add(x.Crowded != "", crowded.With(detail(x.Crowded)))
-	all.Add(x.Mistake != "" && !h.Summary.IsUnready(), Mistake.With(detail(x.Mistake)))
+	all.Add(x.MistakeText != "" && !h.Summary.IsUnready(), Mistake.With(detail(x.MistakeText)))
 	all.Add(x.Free < min(x.Size/10, littleSpace), x.space(alias))
 	return all
 }

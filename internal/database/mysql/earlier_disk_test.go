@@ -78,7 +78,7 @@ func (s testServer) leftover(t *testing.T) {
 		s.reconcileAfterPause(t)
 		st, err := s.Poll(t.Context())
 		if older := data == "10"; err != nil || st.RepairIncomplete != older || datadir.Exists(s.dir.CopyFile()) != older {
-			t.Errorf("with the data of copy %s, the note is %q, and the server says %q: %v", data, s.dir.Copied(), st.Unready, err)
+			t.Errorf("with the data of copy %s, the note is %q, and the server says %q: %v", data, s.dir.Copied(), st.Unready.String(), err)
 		}
 	}
 }

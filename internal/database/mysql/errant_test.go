@@ -23,13 +23,13 @@ func TestMaintenanceOnReplica(t *testing.T) {
 		two.Must("SET GLOBAL super_read_only = 0")
 	}
 	two.Must("FLUSH LOCAL STATUS", "ANALYZE LOCAL TABLE test.numbers")
-	if x, err := s.Examine(t.Context()); err != nil || x.Mistake != "" {
-		t.Fatalf("%q, %v", x.Mistake, err)
+	if x, err := s.Examine(t.Context()); err != nil || x.Mistake.String() != "" {
+		t.Fatalf("%q, %v", x.Mistake.String(), err)
 	}
 	two.Must("FLUSH STATUS")
 	const hint = "on replicas use FLUSH LOCAL STATUS,"
-	if x, err := s.Examine(t.Context()); !strings.Contains(x.Mistake, hint) {
-		t.Errorf("%q, %v", x.Mistake, err)
+	if x, err := s.Examine(t.Context()); !strings.Contains(x.Mistake.String(), hint) {
+		t.Errorf("%q, %v", x.Mistake.String(), err)
 	}
 	one.Insert(2, 1)
 	if err := needs.Poll(func() error {

@@ -12,6 +12,7 @@ import (
 
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 )
 
 // examiner inspects a running server for operators: before --adopt, and for the list of problems.
@@ -118,7 +119,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		Durable:    true,
 		Limits:     map[string]int{"max_allowed_packet": int(number(row[1]))},
 	}
-	x.Mistake, err = ex.readiness.loginRefusal(ctx, c)
+	mistake, err := ex.readiness.loginRefusal(ctx, c)
 	if err != nil {
 		return x, err
 	}
@@ -126,12 +127,12 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	if err != nil {
 		return x, err
 	}
-	x.Mistake = cmp.Or(
-		x.Mistake,
+	x.Mistake = fault.Sentence(cmp.Or(
+		mistake,
 		ex.install.unreadableReason(),
 		ex.optionFile.violations(vars, byRestart, atOnce),
 		ex.errantTransactions(ctx, c),
-	)
+	))
 	x.Overridden = ex.optionFile.overridden(!writable || row[3] == "ON")
 	x.Settings, err = ex.comparableSettings(ctx, c)
 	if err != nil {

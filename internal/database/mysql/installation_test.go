@@ -34,8 +34,8 @@ func TestClosedOptions(t *testing.T) {
 		t.Helper()
 		flaw, err := s.readiness.unreadyReason(t.Context())
 		x, err2 := s.Examine(t.Context())
-		if err := errors.Join(err, err2); err != nil || !strings.HasSuffix(flaw, want) || !strings.HasSuffix(x.Mistake, want) || want == "" && flaw+x.Mistake != "" {
-			t.Errorf("%s: a replica says %q, and a primary %q: %v", what, flaw, x.Mistake, err)
+		if err := errors.Join(err, err2); err != nil || !strings.HasSuffix(flaw, want) || !strings.HasSuffix(x.Mistake.String(), want) || want == "" && flaw+x.Mistake.String() != "" {
+			t.Errorf("%s: a replica says %q, and a primary %q: %v", what, flaw, x.Mistake.String(), err)
 		}
 	}
 	files := errors.Join(os.Chown(s.StateDir, 0, 0), os.Chmod(s.StateDir, os.ModeSticky|0o777), os.Chown(dir, 0, 0), os.WriteFile(filepath.Join(dir, "client.cnf"), []byte("[client]\npassword = secret\n[mysqldump]\n[mariadb-backup]\n"), 0o600), os.WriteFile(filepath.Join(dir, "size.cnf"), []byte("[mysqld]\nmax_connections = 50\n"), 0o644))

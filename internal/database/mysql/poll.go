@@ -9,6 +9,7 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
 
@@ -78,7 +79,7 @@ func (p *poller) statusOfFiles() database.Status {
 	}
 	if why, wrong := errors.AsType[wrongCopyError](p.binlog.verifyPairing()); wrong { // Halt returns other errors
 		st.RepairIncomplete = true
-		st.Unready = why.Error()
+		st.Unready = fault.Sentence(why.Error())
 	}
 	return st
 }
@@ -105,7 +106,7 @@ func (p *poller) queryServer(ctx context.Context, st database.Status) (database.
 			return answer, nil
 		}
 		if _, ok := errors.AsType[wrongLogError](err); ok {
-			st.Unready = cmp.Or(st.Unready, err.Error()) // it has no position until Halt has restarted it
+			st.Unready = fault.Sentence(cmp.Or(st.Unready.String(), err.Error())) // it has no position until Halt has restarted it
 			return st, nil
 		}
 		p.closeConn()
@@ -127,16 +128,16 @@ func (p *poller) addReadiness(st *database.Status) {
 	if st.Writable {
 		st.Filtered = false
 		st.RepairIncomplete = false
-		st.Unready = ""
+		st.Unready = nil
 		p.proof.Reset()
 		return
 	}
 	reason := p.proof.Result(&p.tasks.group, p.readiness.unreadyReason)
-	if st.Unready == "" {
-		st.Unready = reason
+	if !st.Unready.Any() {
+		st.Unready = fault.Sentence(reason)
 	}
 	if st.Filtered {
-		st.Unready = p.filters.missingRowsReason()
+		st.Unready = fault.Sentence(p.filters.missingRowsReason())
 	}
 }
 

@@ -44,9 +44,9 @@ func TestRequirements(t *testing.T) {
 		two.Must(readOnly + " = " + value)
 		first, err := primary.Poll(t.Context())
 		second, err2 := replica.Poll(t.Context())
-		for _, why := range []string{first.NoWrites, second.Unready} {
+		for _, why := range []string{first.NoWrites.String(), second.Unready.String()} {
 			if err := errors.Join(err, err2); err != nil || !first.Writable || strings.HasSuffix(why, readOnly+" = OFF") != (value == "ON") {
-				t.Errorf("%s: the primary says %q, and the replica %q: %v", value, first.NoWrites, second.Unready, err)
+				t.Errorf("%s: the primary says %q, and the replica %q: %v", value, first.NoWrites.String(), second.Unready.String(), err)
 			}
 		}
 	}
@@ -56,8 +56,8 @@ func TestRequirements(t *testing.T) {
 	two.Must("SET GLOBAL sync_binlog = 0")
 	x, err := primary.Examine(t.Context())
 	st, err2 := replica.Poll(t.Context())
-	if remedy := "run SET GLOBAL sync_binlog = 1"; errors.Join(err, err2) != nil || !strings.HasSuffix(x.Mistake, remedy) || !strings.HasSuffix(st.Unready, remedy) {
-		t.Errorf("the primary says %q, and the replica %q: %v", x.Mistake, st.Unready, errors.Join(err, err2))
+	if remedy := "run SET GLOBAL sync_binlog = 1"; errors.Join(err, err2) != nil || !strings.HasSuffix(x.Mistake.String(), remedy) || !strings.HasSuffix(st.Unready.String(), remedy) {
+		t.Errorf("the primary says %q, and the replica %q: %v", x.Mistake.String(), st.Unready.String(), errors.Join(err, err2))
 	}
 
 	t.Log("the replica runs with the option file of an earlier release")
@@ -74,8 +74,8 @@ func TestRequirements(t *testing.T) {
 	if err := replica.Ready(t.Context()); !strings.Contains(fmt.Sprint(err), "write relay_log_recovery = 0") {
 		t.Errorf("--adopt says %v", err)
 	}
-	if st, err := replica.Poll(t.Context()); err != nil || !strings.Contains(st.Unready, "relay_log_recovery = ON ("+own+")") {
-		t.Errorf("the next start would discard confirmed rows, and the replica says %q: %v", st.Unready, err)
+	if st, err := replica.Poll(t.Context()); err != nil || !strings.Contains(st.Unready.String(), "relay_log_recovery = ON ("+own+")") {
+		t.Errorf("the next start would discard confirmed rows, and the replica says %q: %v", st.Unready.String(), err)
 	}
 	replica.reconcileAfterPause(t)
 	two.Start()

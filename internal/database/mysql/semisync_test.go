@@ -183,13 +183,13 @@ func TestForeignReplica(t *testing.T) {
 	t.Log("a replica receives nothing, and says why")
 	one.Must("DROP USER report")
 	two.Must("STOP REPLICA")
-	if st, err := s.Poll(t.Context()); err != nil || st.Silence == "" {
+	if st, err := s.Poll(t.Context()); err != nil || st.Silence.String() == "" {
 		t.Errorf("a replica that is not connected for a moment asks for a new copy: %v", err)
 	}
 	two.Must("START REPLICA")
 	if err := needs.Poll(func() error {
-		if st, err := s.Poll(t.Context()); err != nil || !strings.Contains(st.Silence, "'report@") {
-			return fmt.Errorf("got %q, %v", st.Silence, err)
+		if st, err := s.Poll(t.Context()); err != nil || !strings.Contains(st.Silence.String(), "'report@") {
+			return fmt.Errorf("got %q, %v", st.Silence.String(), err)
 		}
 		return nil
 	}); err != nil {
@@ -224,8 +224,8 @@ func TestForeignReplica(t *testing.T) {
 	}
 	two.Must("SET GLOBAL init_connect = ''")
 	one.Must("SET GLOBAL init_connect = 'INSERT INTO audit.logins VALUES (1)'") // replicas go on until they connect again
-	if x, err := one.Server.(testServer).Examine(t.Context()); err != nil || !strings.Contains(x.Mistake, "init_connect fails") {
-		t.Errorf("the primary refuses replicas and most clients, and does not say so: %q, %v", x.Mistake, err)
+	if x, err := one.Server.(testServer).Examine(t.Context()); err != nil || !strings.Contains(x.Mistake.String(), "init_connect fails") {
+		t.Errorf("the primary refuses replicas and most clients, and does not say so: %q, %v", x.Mistake.String(), err)
 	}
 	one.Must("SET GLOBAL init_connect = ''")
 	admin, err := s.connector.connect(t.Context())
@@ -248,8 +248,8 @@ func TestForeignReplica(t *testing.T) {
 		if flaw, err := s.readiness.unreadyReason(t.Context()); err != nil || !strings.Contains(flaw, "no certificate") {
 			t.Errorf("nobody could connect after a takeover, and the host counts as ready: %q, %v", flaw, err)
 		}
-		if x, err := s.Examine(t.Context()); err != nil || !strings.Contains(x.Mistake, "no certificate") { // on a primary, only this finds it
-			t.Errorf("examined: %q, %v", x.Mistake, err)
+		if x, err := s.Examine(t.Context()); err != nil || !strings.Contains(x.Mistake.String(), "no certificate") { // on a primary, only this finds it
+			t.Errorf("examined: %q, %v", x.Mistake.String(), err)
 		}
 		return
 	}

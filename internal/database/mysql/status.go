@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/fault"
 )
 
 // statusReader asks a running server for its status. It changes nothing in the server.
@@ -54,7 +55,7 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 		return err
 	}
 	if st.Writable {
-		st.NoWrites = sr.optionFile.violations(vars, forWrites)
+		st.NoWrites = fault.Sentence(sr.optionFile.violations(vars, forWrites))
 		return sr.semiSync.readPrimaryStatus(ctx, c, vars, st)
 	}
 	return sr.readReplicaStatus(ctx, c, vars, st)
@@ -62,7 +63,7 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 
 // readReplicaStatus adds to st the source of a replica, how far it is, and why it is not ready.
 func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars variables, st *database.Status) error {
-	st.Unready = cmp.Or(st.Unready, sr.optionFile.violations(vars, byRestart, atOnce, forWrites))
+	st.Unready = fault.Sentence(cmp.Or(st.Unready.String(), sr.optionFile.violations(vars, byRestart, atOnce, forWrites)))
 	if sr.identity.isAdopted() { // filters do not matter before that
 		if err := sr.filters.detect(ctx, c); err != nil {
 			return err
@@ -83,11 +84,11 @@ func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars 
 		st.RestartReason = "its replication has a delay, for which a takeover would wait" // see removeDelay
 	}
 	if why := sr.readiness.replicationError(r); why != nil && r.hasApplyError() {
-		st.Unready = why.Error()
+		st.Unready = fault.Sentence(why.Error())
 	} else if why != nil && !r.isReceiving() {
-		st.Silence = why.Error()
+		st.Silence = fault.Sentence(why.Error())
 	} else if !r.isReceiving() { // after each takeover, a replica gets another account
-		st.Silence = "it connects again in a moment"
+		st.Silence = fault.Sentence("it connects again in a moment")
 	}
 	st.Replay = database.Replay{Received: r.received().ordinal(), Applied: r.applied().ordinal()}
 	if seconds, err := strconv.ParseFloat(r["Seconds_Behind_Source"], 64); err == nil {

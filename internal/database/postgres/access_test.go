@@ -72,7 +72,7 @@ func TestNewHost(t *testing.T) {
 		t.Errorf("a takeover by another host waits for the position of this one: %v", err)
 	}
 	look(false)
-	if st, err := s.Poll(t.Context()); err != nil || !strings.Contains(st.Unready, "admit the daemon and the other data hosts: ") {
+	if st, err := s.Poll(t.Context()); err != nil || !strings.Contains(st.Unready.String(), "admit the daemon and the other data hosts: ") {
 		t.Errorf("a takeover would fail, and nobody hears of it: %+v, %v", st, err)
 	}
 }

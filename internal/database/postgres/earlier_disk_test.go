@@ -63,7 +63,7 @@ func TestEarlierDisk(t *testing.T) {
 	if err := errors.Join(os.Mkdir(s.StateDir, 0o755), os.WriteFile(s.data.CopyFile(), fmt.Appendln(nil, newer.SystemID, newer.Timeline, lsn(newer.Offset)), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if st, err := s.reconciled(t); err != nil || !st.Empty || !strings.Contains(st.Unready, s.data.CopyFile()) || s.data.Copied() == "" {
+	if st, err := s.reconciled(t); err != nil || !st.Empty || !strings.Contains(st.Unready.String(), s.data.CopyFile()) || s.data.Copied() == "" {
 		t.Errorf("the earlier data count, or will: %+v, %v", st, err)
 	}
 

@@ -11,6 +11,7 @@ import (
 
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 )
 
 // examiner collects the examination of a running server.
@@ -94,14 +95,14 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	if err != nil {
 		return x, err
 	}
-	x.Mistake, err = ex.validator.firstMistake(ctx, c)
+	mistake, err := ex.validator.firstMistake(ctx, c)
 	if err != nil {
 		return x, err
 	}
-	x.Mistake = cmp.Or(x.Mistake, ex.smallDisk(ctx, c), ex.data.unreadableLostAndFound())
+	x.Mistake = fault.Sentence(cmp.Or(mistake, ex.smallDisk(ctx, c), ex.data.unreadableLostAndFound()))
 	if row, err = c.values(ctx, 1, accessQuery); err == nil && row[0] != "" {
 		x.Access = strings.Split(row[0], "\n")
-	} else if x.Mistake != "" { // such as a pg_hba.conf that the server may not read
+	} else if x.Mistake.Any() { // such as a pg_hba.conf that the server may not read
 		err = c.lost(err)
 	}
 	return x, err

@@ -7,6 +7,7 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 )
 
 // poller reads the state of the data directory and the server, and changes neither.
@@ -59,7 +60,7 @@ func (po *poller) run(ctx context.Context) (database.Status, error) {
 		seen = pollResult{Status: database.Status{
 			SystemID: seen.SystemID,
 			Empty:    true,
-			Unready:  "its data are older than its last copy, which went to another disk. Repair a host with newer data. If there is none, delete " + po.data.CopyFile(),
+			Unready:  fault.Sentence("its data are older than its last copy, which went to another disk. Repair a host with newer data. If there is none, delete " + po.data.CopyFile()),
 		}}
 	}
 	po.poll.last = seen
@@ -174,18 +175,18 @@ func (ob *runningObserver) observe(ctx context.Context, c *session, seen *pollRe
 	}
 	seen.Restored, seen.chosen = ob.backup.classify(c.server, seen.Status)
 	if seen.Writable {
-		seen.NoWrites = seen.settings.mistakes(forWrites)
+		seen.NoWrites = fault.Sentence(seen.settings.mistakes(forWrites))
 		ob.copies.forget()
 		ob.readiness.proof.Reset()
 		return nil
 	}
 	mistakes := seen.settings.mistakes(byRestart, byReload, forWrites)
 	flaw := ob.readiness.proof.Result(ob.background, ob.readiness.takeoverFlaw)
-	seen.Unready = cmp.Or(ob.poll.accessError, joined(mistakes, flaw))
+	seen.Unready = fault.Sentence(cmp.Or(ob.poll.accessError, joined(mistakes, flaw)))
 	if seen.Streaming {
-		seen.RestartReason = ob.halter.restartReason(ctx, c)
+		seen.RestartReason = database.RestartReason(ob.halter.restartReason(ctx, c))
 	} else if seen.Source.IsValid() {
-		seen.Silence = ob.follower.silence()
+		seen.Silence = fault.Sentence(ob.follower.silence())
 	}
 	return nil
 }

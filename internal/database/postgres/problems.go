@@ -165,7 +165,7 @@ func Compare(alias string, hosts dbreport.Hosts) []problem.Problem {
 	primary, replicas := hosts.Examined()
 	for _, h := range replicas {
 		x := h.Examined
-		unreadable := x.Mistake != "" && len(x.Access) == 0
+		unreadable := x.MistakeText != "" && len(x.Access) == 0
 		i := slices.IndexFunc(primary.Access, func(line string) bool { return !slices.Contains(x.Access, line) })
 		if i >= 0 && !unreadable {
 			all.Add(true, accessDiffers.With(problem.AliasDetail{Alias: alias, Detail: primary.Access[i]}).At(h.Address))

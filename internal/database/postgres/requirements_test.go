@@ -58,7 +58,7 @@ func TestReady(t *testing.T) {
 			s.poll.closeConn()
 		}
 		if err := errors.Join(err, err2, needs.Poll(func() error {
-			if st, err := s.Poll(t.Context()); err != nil || !st.Writable || strings.HasPrefix(st.NoWrites, readOnly) != x.refuses {
+			if st, err := s.Poll(t.Context()); err != nil || !st.Writable || strings.HasPrefix(st.NoWrites.String(), readOnly) != x.refuses {
 				return fmt.Errorf("%+v, %v", st, err)
 			}
 			return nil
@@ -76,7 +76,7 @@ func TestReady(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if st, err := s.Poll(t.Context()); err != nil || !strings.HasPrefix(st.Unready, "recovery_min_apply_delay = 1h, so ") || !strings.Contains(st.Unready, readOnly) {
+	if st, err := s.Poll(t.Context()); err != nil || !strings.HasPrefix(st.Unready.String(), "recovery_min_apply_delay = 1h, so ") || !strings.Contains(st.Unready.String(), readOnly) {
 		t.Errorf("it is ready: %+v, %v", st, err)
 	}
 	want := fmt.Sprintf("[full_page_writes = off (%s) synchronous_commit = remote_write (%[1]s)]", s.data.autoConf())

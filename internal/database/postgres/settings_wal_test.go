@@ -42,8 +42,8 @@ func TestSmallDisk(t *testing.T) {
 		if err := s.process.awaitReload(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if x, err := s.Examine(t.Context()); err != nil || strings.Contains(x.Mistake, "the disk of pg_wal has") != (size == "1000TB") {
-			t.Errorf("max_wal_size = %s: %q, %v", size, x.Mistake, err)
+		if x, err := s.Examine(t.Context()); err != nil || strings.Contains(x.Mistake.String(), "the disk of pg_wal has") != (size == "1000TB") {
+			t.Errorf("max_wal_size = %s: %q, %v", size, x.Mistake.String(), err)
 		}
 	}
 }

@@ -91,13 +91,13 @@ func TestMistakes(t *testing.T) {
 		for _, want := range c.want {
 			x, err := s.Examine(t.Context())
 			flaw, err2 := s.readiness.takeoverFlaw(t.Context())
-			if err := errors.Join(err, err2); err != nil || !strings.Contains(x.Mistake, want) || flaw != x.Mistake {
-				t.Fatalf("--doctor says %q, and a replica %q, want %q: %v", x.Mistake, flaw, want, err)
+			if err := errors.Join(err, err2); err != nil || !strings.Contains(x.Mistake.String(), want) || flaw != x.Mistake.String() {
+				t.Fatalf("--doctor says %q, and a replica %q, want %q: %v", x.Mistake.String(), flaw, want, err)
 			}
 			if c.stopped != "" && want == c.want[len(c.want)-1] {
 				s.expectNoStart(t, c.stopped, files)
 			}
-			s.repair(t, x.Mistake)
+			s.repair(t, x.Mistake.String())
 		}
 		_, err := s.Halt(t.Context())
 		row, err2 := s.SQL(t.Context(), "SHOW work_mem")
@@ -165,8 +165,8 @@ func TestForeignSettings(t *testing.T) {
 	}
 	x, err := s.Examine(t.Context())
 	flaw, err2 := s.readiness.takeoverFlaw(t.Context())
-	if err := errors.Join(err, err2, s.ExpectStart(t.Context())); err != nil || x.Mistake+flaw != "" {
-		t.Errorf("--doctor says %q, a replica %q, and --move %v", x.Mistake, flaw, err)
+	if err := errors.Join(err, err2, s.ExpectStart(t.Context())); err != nil || x.Mistake.String()+flaw != "" {
+		t.Errorf("--doctor says %q, a replica %q, and --move %v", x.Mistake.String(), flaw, err)
 	}
 	if after, err := os.ReadFile(conf); err != nil || string(after) != string(text) {
 		t.Errorf("the configuration was changed: %v\n%s", err, after)
@@ -201,13 +201,13 @@ func TestNewDisk(t *testing.T) {
 	refused := s.Ready(t.Context())
 	x, err := s.Examine(t.Context())
 	flaw, err2 := s.readiness.takeoverFlaw(t.Context())
-	if err := errors.Join(err, err2); err != nil || refused == nil || x.Mistake != refused.Error() || flaw != x.Mistake {
-		t.Fatalf("--adopt says %v, --doctor %q, and a replica %q: %v", refused, x.Mistake, flaw, err)
+	if err := errors.Join(err, err2); err != nil || refused == nil || x.Mistake.String() != refused.Error() || flaw != x.Mistake.String() {
+		t.Fatalf("--adopt says %v, --doctor %q, and a replica %q: %v", refused, x.Mistake.String(), flaw, err)
 	}
 	if owner := s.shell(t, "stat -c %U ../data/lost+found"); owner != "root\n" {
 		t.Errorf("it belongs to %s", owner)
 	}
-	s.repair(t, x.Mistake)
+	s.repair(t, x.Mistake.String())
 	p, _ := s.process.postmaster()
 	_, err = s.install.run(t.Context(), "pg_basebackup", "-D", filepath.Join(s.install.config, "copy"), "-c", "fast", "-X", "none", "-N", "-h", p.sockets, "-p", p.port)
 	if err := errors.Join(err, s.Ready(t.Context())); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 )
 
 // This file finds out the status of the server.
@@ -40,7 +41,7 @@ func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 		SystemID: s.baseline.systemID,
 		History:  s.baseline.history(),
 		Volatile: true,
-		Unready:  a.Unready,
+		Unready:  fault.Sentence(a.Unready),
 	}, err
 }
 
@@ -49,7 +50,7 @@ func (s *Server) Examine(ctx context.Context) (dbreport.Examination, error) {
 	a, err := s.statusWithGrace(ctx)
 	x := dbreport.Examination{Primary: a.Primary, Repairable: true, Durable: true}
 	if a.Primary && a.Unready != a.NoWrites { // each poll already reports NoWrites
-		x.Mistake = a.Unready
+		x.Mistake = fault.Sentence(a.Unready)
 	}
 	return x, err
 }
@@ -160,10 +161,10 @@ func (s *Server) toStatus(a Answer) database.Status {
 		RunID:          a.RunID,
 		SyncGroup:      s.syncGroupOf(a),
 		LastCommitAt:   a.LastWriteAt,
-		Unready:        a.Unready,
+		Unready:        fault.Sentence(a.Unready),
 	}
 	if a.Primary {
-		status.NoWrites = cmp.Or(a.NoWrites, a.Fault)
+		status.NoWrites = fault.Sentence(cmp.Or(a.NoWrites, a.Fault))
 	}
 	if a.Source == s.replica.source.Host { // the data may not have the new timeline yet
 		status.SourceTimeline = s.replica.source.Timeline

@@ -122,11 +122,11 @@ func TestFacts(t *testing.T) {
 	}
 	ok(t, f.ProbeDisk(t.Context()))
 	f.prints("status", "replica 8:data: 50\nunready promote is forbidden")
-	if s := f.poll(); !s.Up || s.Unready != "promote is forbidden" {
+	if s := f.poll(); !s.Up || s.Unready.String() != "promote is forbidden" {
 		t.Errorf("a server that could not take over: %+v", s)
 	}
 	f.prints("status", "unready the password is wrong")
-	if s, err := f.Poll(t.Context()); s.Unready != "the password is wrong" || s.SystemID != "data" || err == nil || err.Error() != s.Unready {
+	if s, err := f.Poll(t.Context()); s.Unready.String() != "the password is wrong" || s.SystemID != "data" || err == nil || err.Error() != s.Unready.String() {
 		t.Errorf("a server that does not let the program in: %+v, %v", s, err)
 	}
 	for text, want := range map[string]string{"waits": "NEED is missing", "waits for 2": `"waits for 2" is wrong`, "newest today": `"newest today" is wrong`} {
@@ -144,7 +144,7 @@ func TestFullForLong(t *testing.T) {
 	f.poll()
 	f.prints("status", "busy too many clients")
 	f.primary.writableAt = f.primary.writableAt.Add(-busyGrace)
-	if s, err := f.Poll(t.Context()); err == nil || s.Up || s.Unready != "too many clients" {
+	if s, err := f.Poll(t.Context()); err == nil || s.Up || s.Unready.String() != "too many clients" {
 		t.Errorf("got %+v, %v", s, err)
 	}
 }

@@ -249,7 +249,7 @@ func TestFullMemory(t *testing.T) {
 		r.want("OK", "CONFIG", "SET", "maxmemory", "1000")
 		for _, x := range [][2]string{{"allkeys-lru", ""}, {"noeviction", reasonWouldBeFull}} {
 			r.want("OK", "CONFIG", "SET", "maxmemory-policy", x[0])
-			if s := r.poll(); s.Unready != x[1] {
+			if s := r.poll(); s.Unready.String() != x[1] {
 				t.Errorf("a full replica with %s: %+v", x[0], s)
 			}
 		}
@@ -257,10 +257,10 @@ func TestFullMemory(t *testing.T) {
 		if got := r.do("SET", "a", "1"); !strings.HasPrefix(got, "OOM") {
 			t.Errorf("the memory is not full: %s", got)
 		}
-		if s := r.poll(); !s.Writable || s.NoWrites != reasonFull {
+		if s := r.poll(); !s.Writable || s.NoWrites.String() != reasonFull {
 			t.Errorf("nobody hears why clients cannot write: %+v", s)
 		}
-		if x, err := r.Examine(t.Context()); err != nil || x.Mistake != "" {
+		if x, err := r.Examine(t.Context()); err != nil || x.Mistake.String() != "" {
 			t.Errorf("people hear it twice: %+v, %v", x, err)
 		}
 		ok(t, r.ProbeDisk(t.Context())) // no other host takes over
@@ -268,12 +268,12 @@ func TestFullMemory(t *testing.T) {
 		t.Log("it has memory, and lacks replicas")
 		r.want("OK", "CONFIG", "SET", "maxmemory", "0")
 		r.want("OK", "CONFIG", "SET", "min-replicas-to-write", "1")
-		if s := r.poll(); s.NoWrites != "" || s.SyncGroup.Acks != 1 {
+		if s := r.poll(); s.NoWrites.String() != "" || s.SyncGroup.Acks != 1 {
 			t.Errorf("the group shows that: %+v", s)
 		}
 		r.Synchronous = 0
 		r.Server = New(r.Options)
-		if s := r.poll(); s.NoWrites != reasonNoReplicas {
+		if s := r.poll(); s.NoWrites.String() != reasonNoReplicas {
 			t.Errorf("there is no group: %+v", s)
 		}
 	})
@@ -299,13 +299,13 @@ func TestVirtualIP(t *testing.T) {
 			for a := range strings.FieldsSeq(x.vips) {
 				vips = append(vips, netip.MustParseAddr(a))
 			}
-			if got, err := r.Examine(t.Context()); err != nil || (x.closed == "") != (got.Mistake == "") || !strings.Contains(got.Mistake, x.closed) {
-				t.Errorf("bind %s: the primary says %q, %v", x.bind, got.Mistake, err)
+			if got, err := r.Examine(t.Context()); err != nil || (x.closed == "") != (got.Mistake.String() == "") || !strings.Contains(got.Mistake.String(), x.closed) {
+				t.Errorf("bind %s: the primary says %q, %v", x.bind, got.Mistake.String(), err)
 			}
 		}
 		_, err := r.Halt(t.Context())
 		ok(t, err)
-		if s := r.poll(); !strings.Contains(s.Unready, "10.0.0.100") {
+		if s := r.poll(); !strings.Contains(s.Unready.String(), "10.0.0.100") {
 			t.Errorf("the replica would take over: %+v", s)
 		}
 	})
@@ -323,7 +323,7 @@ func TestFullOfClients(t *testing.T) {
 				t.Fatalf("%+v", s)
 			}
 		}
-		if x, err := r.Examine(t.Context()); err != nil || !strings.Contains(x.Mistake, "maxclients") {
+		if x, err := r.Examine(t.Context()); err != nil || !strings.Contains(x.Mistake.String(), "maxclients") {
 			t.Errorf("nobody hears of it: %+v, %v", x, err)
 		}
 		run := r.poll().RunID
@@ -385,7 +385,7 @@ func TestFullDisk(t *testing.T) {
 			return nil
 		}))
 		fails(t, r.ProbeDisk(t.Context()), "MISCONF")
-		if s := r.poll(); s.NoWrites != reasonCannotSave {
+		if s := r.poll(); s.NoWrites.String() != reasonCannotSave {
 			t.Errorf("nobody hears why clients cannot write: %+v", s)
 		}
 
@@ -394,15 +394,15 @@ func TestFullDisk(t *testing.T) {
 		ok(t, err)
 		for _, x := range [][2]string{{"no", ""}, {"yes", reasonWouldNotSave}} {
 			r.want("OK", "CONFIG", "SET", "stop-writes-on-bgsave-error", x[0])
-			if s := r.poll(); s.Unready != x[1] || s.NoWrites != "" {
+			if s := r.poll(); s.Unready.String() != x[1] || s.NoWrites.String() != "" {
 				t.Errorf("stop-writes-on-bgsave-error %s: %+v", x[0], s)
 			}
 		}
 		ok(t, os.Remove(filepath.Join(r.dir, "dump.rdb")))
 		r.do("BGSAVE")
 		ok(t, needs.Poll(func() error {
-			if s := r.poll(); s.Unready != "" {
-				return errors.New(s.Unready)
+			if s := r.poll(); s.Unready.String() != "" {
+				return errors.New(s.Unready.String())
 			}
 			return nil
 		}))
@@ -465,7 +465,7 @@ func TestPassword(t *testing.T) {
 		r.password = "changed"
 		s, err := r.Poll(t.Context()) // with an error it counts as dead only after some time
 		fails(t, err, "WRONGPASS")
-		if s.Unready == "" {
+		if s.Unready.String() == "" {
 			t.Error("nobody hears of it before a takeover")
 		}
 		_, err = r.Halt(t.Context())
@@ -490,12 +490,12 @@ func TestForbiddenCommands(t *testing.T) {
 		ok(t, err)
 		for _, command := range []string{"config", "replicaof", "wait"} {
 			r.want("OK", "ACL", "SETUSER", "default", "-"+command)
-			if s := r.poll(); !strings.Contains(s.Unready, "refuses "+strings.ToUpper(command)) {
-				t.Errorf("without %s: %q", command, s.Unready)
+			if s := r.poll(); !strings.Contains(s.Unready.String(), "refuses "+strings.ToUpper(command)) {
+				t.Errorf("without %s: %q", command, s.Unready.String())
 			}
 			r.want("OK", "ACL", "SETUSER", "default", "+"+command)
 		}
-		if s := r.poll(); s.Unready != "" || s.Writable {
+		if s := r.poll(); s.Unready.String() != "" || s.Writable {
 			t.Errorf("%+v", s)
 		}
 	})
@@ -558,7 +558,7 @@ func TestReadOnlyConfiguration(t *testing.T) {
 
 		r.want("OK", "SET", timelineKey, "1:data:")
 		r.poll()
-		if s := r.poll(); !strings.Contains(s.Unready, "cannot write "+r.config) {
+		if s := r.poll(); !strings.Contains(s.Unready.String(), "cannot write "+r.config) {
 			t.Errorf("nobody hears of it: %+v", s)
 		}
 
@@ -585,7 +585,7 @@ func TestRewrite(t *testing.T) {
 			if r.isValkey() && !strings.Contains(r.configText(), "primaryauth") {
 				t.Errorf("this Valkey writes the old names:\n%s", r.configText())
 			}
-			if s := r.poll(); !s.Up || s.Timeline != 1 || s.Unready != "" {
+			if s := r.poll(); !s.Up || s.Timeline != 1 || s.Unready.String() != "" {
 				t.Errorf("%+v", s)
 			}
 		}
@@ -613,7 +613,7 @@ func TestLongScript(t *testing.T) {
 			}
 			return nil
 		}))
-		if s, _ := r.Poll(t.Context()); !strings.Contains(s.Unready, "SCRIPT KILL") || strings.Contains(s.Unready, "password") {
+		if s, _ := r.Poll(t.Context()); !strings.Contains(s.Unready.String(), "SCRIPT KILL") || strings.Contains(s.Unready.String(), "password") {
 			t.Errorf("%+v", s)
 		}
 		ok(t, r.Kill())

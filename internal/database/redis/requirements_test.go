@@ -34,14 +34,14 @@ func TestRequirements(t *testing.T) {
 				continue
 			}
 			remedy := "CONFIG SET " + x.name + " " + x.value
-			if found, err := r.Examine(t.Context()); err != nil || !strings.HasSuffix(found.Mistake, remedy) || s.Unready != found.Mistake {
-				t.Errorf("%s: %q, %+v, %v", x.name, s.Unready, found, err)
+			if found, err := r.Examine(t.Context()); err != nil || !strings.HasSuffix(found.Mistake.String(), remedy) || s.Unready.String() != found.Mistake.String() {
+				t.Errorf("%s: %q, %+v, %v", x.name, s.Unready.String(), found, err)
 			}
 			fails(t, r.Ready(t.Context()), remedy)
 			r.want("OK", strings.Fields(remedy)...)
 		}
-		if s := r.poll(); s.Unready != "" {
-			t.Error(s.Unready)
+		if s := r.poll(); s.Unready.String() != "" {
+			t.Error(s.Unready.String())
 		}
 	})
 }

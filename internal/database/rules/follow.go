@@ -133,7 +133,7 @@ func (s *step) topologyRead(ev TaskDone) {
 func (s *step) explainSilence(t Topology) {
 	if s.Server.Up && s.pointsAt(t) {
 		advice := "the log of the server has the reason. If the primary has deleted its own log, " + s.rebuildAdvice()
-		reason := cmp.Or(s.Server.Silence, s.Server.Unready, advice)
+		reason := cmp.Or(s.Server.Silence.String(), s.Server.Unready.String(), advice)
 		s.explainWait(fmt.Sprintf("receives nothing from %s: %s", t.Primary, reason))
 	}
 }

@@ -81,7 +81,7 @@ func (s *step) leadInPause() {
 func primaryFault(server database.Status) error {
 	switch {
 	case !server.Up: // if Unready is set, the server may be running and refuse the daemon
-		return errors.New(cmp.Or(server.Unready, "the server has ended"))
+		return cmp.Or(server.Unready.Err(), errors.New("the server has ended"))
 	case !server.Writable: // it has restarted as a replica, or somebody has made it read-only
 		return errors.New("the server no longer accepts writes")
 	}

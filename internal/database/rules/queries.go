@@ -30,8 +30,8 @@ func (s State) Unready(cfg Config) string {
 	switch {
 	case s.Phase != Replica || !s.hasOurData():
 		return ""
-	case s.Server.Unready != "":
-		return s.Server.Unready
+	case s.Server.Unready.Any():
+		return s.Server.Unready.String()
 	case s.AsReplica.Topology.leavesOut(cfg.Self) && !leftOutOnPurpose:
 		return "it lacks transactions of the primary"
 	case s.Data.Assessment.Grade == Incomplete && s.Server.Up:

@@ -385,7 +385,8 @@ func TestBehind(t *testing.T) {
 func TestUnready(t *testing.T) {
 	ready := State{Data: DataState{SystemID: "7"}, Server: database.Status{SystemID: "7"}, AsReplica: ReplicaState{Topology: topologyOf(0, 3, 6, database.SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1})}}
 	flawed, active, foreign := ready, ready, ready
-	flawed.Server.Unready, active.Server.Unready, foreign.Server.Unready = "a flaw", "a flaw", "a flaw"
+	flaw := unforeseen("a flaw")
+	flawed.Server.Unready, active.Server.Unready, foreign.Server.Unready = flaw, flaw, flaw
 	active.Phase, foreign.Data.SystemID = Primary, "8"
 	for _, c := range []struct {
 		s    State
@@ -408,7 +409,7 @@ func TestUnready(t *testing.T) {
 func TestCauseOfTheEnd(t *testing.T) {
 	for unready, want := range map[string]string{"": "the server has ended", "too many clients": "too many clients"} {
 		primary := State{Data: DataState{SystemID: "s"}, Polls: PollState{HasStatus: true, Failures: maxFailedPolls - 1}, Phase: Primary, Lease: LeaseState{Token: 7, Topology: topologyOf(0, 3, 7)}}
-		missed := PollFailed{Status: database.Status{SystemID: "s", Unready: unready}, Err: errors.New("no look")}
+		missed := PollFailed{Status: database.Status{SystemID: "s", Unready: unforeseen(unready)}, Err: errors.New("no look")}
 		_, effects := Step(Config{Self: addrOf(0)}, primary, time.Unix(1e9, 0), Situation{}, missed)
 		got := ""
 		for _, e := range effects {

@@ -48,7 +48,7 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		Synchronous: cfg.Synchronous,
 		Down:        !s.Server.Up,
 		Starts:      !s.Server.Up && s.Task.Kind == Halting && !s.Wait.ServerFailed,
-		Behind:      s.Server.Unready == "",
+		Behind:      !s.Server.Unready.Any(),
 		CopyError:   s.Recovery.CopyError,
 		Source:      s.AsReplica.Topology.Primary,
 		ApplyDelay:  s.ApplyDelay().Round(time.Second).Seconds(),
@@ -78,7 +78,7 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	d.Acks = max(0, group.Acks)
 	d.Strict = cfg.Strict
 	d.Needed = d.Acks > 0 && s.Lease.Topology.hasGroupWithoutAcks()
-	d.NoWrites = s.Server.NoWrites
+	d.NoWrites = s.Server.NoWrites.String()
 	d.Unwritable = s.isUnwritable()
 	if d.Unwritable && d.Why == "" { // it is too early for a takeover
 		d.Why = "cannot write: " + oneLine(s.AsPrimary.Disk.Fault)

@@ -41,13 +41,13 @@ func TestSummaryAndProblems(t *testing.T) {
 		{"commits wait for nobody", with(database.Status{}, leads), dbreport.RolePrimary, []problem.Code{problem.CatchingUp.Code, problem.OnlyCopy.Code}},
 		{"replicas lack earlier commits", with(database.Status{SyncGroup: group, Replicas: one}, func(s *State) { s.Phase, s.Lease.Topology.SyncGroups = Primary, []database.SyncGroup{{}, group} }), dbreport.RolePrimary, []problem.Code{problem.CatchingUp.Code, problem.StaysNeeded.Code}},
 		{"a disk hangs", with(database.Status{SyncGroup: group, Replicas: one}, func(s *State) { s.Phase, s.AsPrimary.Disk.FailureScore = Primary, maxFailureScore }), dbreport.RolePrimary, []problem.Code{"unwritable"}},
-		{"a primary refuses writes", with(database.Status{SyncGroup: group, Replicas: one, NoWrites: "it is read-only"}, leads), dbreport.RolePrimary, []problem.Code{"refuses-writes"}},
-		{"it cannot save", with(database.Status{SyncGroup: group, Replicas: one, NoWrites: "MISCONF"}, func(s *State) { s.Phase, s.AsPrimary.Disk.FailureScore = Primary, maxFailureScore }), dbreport.RolePrimary, []problem.Code{"refuses-writes"}},
+		{"a primary refuses writes", with(database.Status{SyncGroup: group, Replicas: one, NoWrites: unforeseen("it is read-only")}, leads), dbreport.RolePrimary, []problem.Code{"refuses-writes"}},
+		{"it cannot save", with(database.Status{SyncGroup: group, Replicas: one, NoWrites: unforeseen("MISCONF")}, func(s *State) { s.Phase, s.AsPrimary.Disk.FailureScore = Primary, maxFailureScore }), dbreport.RolePrimary, []problem.Code{"refuses-writes"}},
 		{"one write has failed", with(database.Status{SyncGroup: group, Replicas: one}, func(s *State) { s.Phase, s.AsPrimary.Disk.Errors = Primary, 1 }), dbreport.RolePrimary, nil},
 		{"a server that hangs is no full disk", with(database.Status{SyncGroup: group, Replicas: one}, func(s *State) { s.Phase, s.AsPrimary.Disk.Errors, s.Polls.Failures = Primary, 2, 1 }), dbreport.RolePrimary, nil},
 		{"a replica", with(database.Status{Streaming: true}, func(s *State) { s.Wait.Why = "it followed a moment ago" }), dbreport.RoleReplica, nil},
 		{"a replica that no group has", with(database.Status{Streaming: true}, func(s *State) { s.AsReplica.Topology.SyncGroups = []database.SyncGroup{{Hosts: one}} }), dbreport.RoleReplica, []problem.Code{problem.Behind.Code}},
-		{"a replica with a mistake", with(database.Status{Streaming: true, Unready: "line 2 is wrong"}, nil), dbreport.RoleReplica, []problem.Code{problem.Unready.Code}},
+		{"a replica with a mistake", with(database.Status{Streaming: true, Unready: unforeseen("line 2 is wrong")}, nil), dbreport.RoleReplica, []problem.Code{problem.Unready.Code}},
 		{"a replica that follows nobody", with(database.Status{}, nil), dbreport.RoleHalted, []problem.Code{problem.Unfollowing.Code}},
 		{"a replica that does not run has a failing check", with(database.Status{}, func(s *State) { s.Server.Up = false }), dbreport.RoleHalted, nil},
 		{"a replica that starts", with(database.Status{}, func(s *State) { s.Server.Up, s.Task.Kind = false, Halting }), dbreport.RoleHalted, []problem.Code{"replica-starts"}},
@@ -63,4 +63,12 @@ func TestSummaryAndProblems(t *testing.T) {
 			t.Errorf("%s: %s with %v, want %s with %v", c.name, d.Role, got, c.role, c.problems)
 		}
 	}
+}
+
+// unforeseen returns a fault with this text, nil for "".
+func unforeseen(text string) problem.Faults {
+	if text == "" {
+		return nil
+	}
+	return problem.Faults{{Code: "unforeseen-error", Reason: text}}
 }

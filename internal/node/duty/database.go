@@ -422,13 +422,13 @@ func (r *Database) healthy() error {
 // healthOf returns the same for a state. With down, this host was the primary, and could not use its server any more for that reason.
 func healthOf(s rules.State, down string) error {
 	switch {
-	case down != "" && s.Polls.Failures > 0 && s.Server.Unready == "": // it hung, and the daemon ended it
+	case down != "" && s.Polls.Failures > 0 && !s.Server.Unready.Any(): // it hung, and the daemon ended it
 		return errors.New("the server did not answer")
 	case down != "": // it may run, and refuse the daemon
-		return errors.New(cmp.Or(s.Server.Unready, down))
+		return cmp.Or(s.Server.Unready.Err(), errors.New(down))
 	case !s.Polls.HasStatus:
 		return errors.New(cmp.Or(s.Wait.Why, "the database was not looked at yet"))
-	case s.Server.RepairIncomplete && s.Server.Unready != "":
+	case s.Server.RepairIncomplete && s.Server.Unready.Any():
 		return s.Server.NoCopy()
 	case s.Phase == rules.Out, s.Server.RepairIncomplete:
 		return errors.New(cmp.Or(s.Wait.Why, "a repair of the data was not completed"))

@@ -20,6 +20,7 @@ import (
 	"murakumo/internal/core/failover"
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/product"
 	"murakumo/internal/database/rules"
 	"murakumo/internal/database/runner"
@@ -49,7 +50,7 @@ func TestHealthOfDatabase(t *testing.T) {
 	if err := healthOf(down, ""); err.Error() != down.Wait.Why {
 		t.Error(err)
 	}
-	down.Wait.Why, down.Server.Unready = "", "WRONGPASS" // the host looks for the next primary already
+	down.Wait.Why, down.Server.Unready = "", fault.Of(errors.New("WRONGPASS")) // the host looks for the next primary already
 	if err := healthOf(down, "the server has ended"); err.Error() != "WRONGPASS" {
 		t.Error(err)
 	}

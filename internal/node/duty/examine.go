@@ -212,6 +212,7 @@ func (r *Database) known() dbreport.Examination {
 	counts := func(x *examination) bool { return x != nil && isExamined(s) && x.run == s.Server.RunID }
 	if x := r.examined.Load(); counts(x) && x.Primary == s.Server.Writable {
 		found = x.Examination
+		found.MistakeText = found.Mistake.String()
 	}
 	if x := r.failed.Load(); counts(x) {
 		found.Error = x.Error

@@ -1,0 +1,155 @@
+package problem
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Fault is the precise cause of a problem, such as a full disk. The problem says what follows from
+// it, and how urgent that is: one fault keeps a replica from taking over, and a primary from
+// writing. A fault travels with its texts, so a host shows the faults of a later release, too.
+type Fault struct {
+	Code      Code              `json:"code"`
+	Reason    string            `json:"reason"`
+	Remedy    string            `json:"remedy,omitempty"`
+	Arguments map[string]string `json:"arguments,omitempty"`
+}
+
+// Faults is what a driver reports: nothing, one fault, or several. A list is never changed after it
+// was made.
+//
+// A driver uses a row of package fault, or defines its own in its file faults.go:
+//
+//	var memoryFull = problem.DefineFault[limit](problem.FaultRow{
+//		Code: "redis-memory-full", Title: "Redis has reached maxmemory",
+//		Reason: "Redis refuses writes, because its {megabytes} MB of memory are full",
+//		Remedy: "Raise maxmemory, or delete keys.",
+//	})
+//
+//	type limit struct{ Megabytes int }
+//
+// It raises the row in a status, or in the error of any call:
+//
+//	status.NoWrites = memoryFull.With(limit{Megabytes: 100})
+//	return memoryFull.With(limit{Megabytes: 100}).Err()
+//
+// [slices.Concat] joins lists, and [FirstOf] chooses one. Code that has to know a fault asks
+// [TypedFault.In], and never reads its texts.
+type Faults []Fault
+
+// FaultRow describes one fault.
+type FaultRow struct {
+	// Code differs from the codes of all problems. A product's own codes begin with its name.
+	Code Code
+	// Title names the fault in the documentation. It has no arguments.
+	Title string
+	// Reason is a clause that says what is wrong. Remedy has whole sentences, and begins with a verb.
+	// It ends without a period if it ends with a command. {name} stands for the argument Name.
+	// Remedy is "" only if nobody can know one: people then read the remedy of the problem.
+	Reason, Remedy string
+}
+
+// TypedFault is a row whose arguments are the fields of the struct A.
+type TypedFault[A any] struct{ FaultRow }
+
+var faultTable []FaultRow
+
+// DefineFault adds a row to the table of faults. It is for variables of packages, and panics if the
+// row is incomplete, or if a text names an argument that A lacks.
+func DefineFault[A any](r FaultRow) TypedFault[A] {
+	if r.Code == "" || r.Title == "" || r.Reason == "" {
+		panic(fmt.Sprintf("the row %q is incomplete", r.Code))
+	}
+	if r.Remedy != "" && !unicode.IsUpper(rune(r.Remedy[0])) {
+		panic(fmt.Sprintf("the remedy of the row %q does not begin with a capital letter", r.Code))
+	}
+	expectNew(r.Code)
+	expectArguments(r.Code, r.Reason+r.Remedy, argumentNames(reflect.TypeFor[A]()))
+	faultTable = append(faultTable, r)
+	return TypedFault[A]{r}
+}
+
+// FaultTable returns the faults of all packages that the program links, by code.
+func FaultTable() []FaultRow {
+	return slices.SortedFunc(slices.Values(faultTable), func(a, b FaultRow) int { return cmp.Compare(a.Code, b.Code) })
+}
+
+// With returns the fault with these arguments, as a list of one. Arguments stay text: braces in
+// them mean nothing.
+func (t TypedFault[A]) With(arguments A) Faults {
+	texts := map[string]string{}
+	fields := reflect.ValueOf(arguments)
+	for i, name := range argumentNames(fields.Type()) {
+		texts[name] = shorten(format(fields.Field(i).Interface()))
+	}
+	fill := func(text string) string {
+		return placeholder.ReplaceAllStringFunc(text, func(found string) string { return texts[found[1:len(found)-1]] })
+	}
+	return Faults{{Code: t.Code, Reason: fill(t.Reason), Remedy: fill(t.Remedy), Arguments: texts}}
+}
+
+// In reports whether a list has this fault.
+func (t TypedFault[A]) In(all Faults) bool { return slices.Contains(all.Codes(), t.Code) }
+
+// FirstOf returns the first list that has a fault, or nil.
+func FirstOf(lists ...Faults) Faults {
+	for _, all := range lists {
+		if all.Any() {
+			return all
+		}
+	}
+	return nil
+}
+
+// Any reports whether there is a fault.
+func (all Faults) Any() bool { return len(all) > 0 }
+
+// Codes returns the codes of the faults, each once.
+func (all Faults) Codes() (codes []Code) {
+	for _, f := range all {
+		if !slices.Contains(codes, f.Code) {
+			codes = append(codes, f.Code)
+		}
+	}
+	return codes
+}
+
+// String returns all reasons with their remedies as one sentence, or "". That is the form for
+// errors, logs, and the text fields that programs and earlier releases read.
+func (all Faults) String() string {
+	var sentences []string
+	for _, f := range all {
+		sentence := f.Reason
+		if f.Remedy != "" {
+			sentence += ": " + strings.ToLower(f.Remedy[:1]) + strings.TrimSuffix(f.Remedy[1:], ".")
+		}
+		sentences = append(sentences, sentence)
+	}
+	return strings.Join(sentences, "; ")
+}
+
+// Err returns an error that carries the faults, or nil if there are none. Callers may wrap it with
+// %w. Their words appear in logs and text fields, while a problem shows the faults alone.
+func (all Faults) Err() error {
+	if !all.Any() {
+		return nil
+	}
+	return &faultError{all}
+}
+
+type faultError struct{ faults Faults }
+
+func (e *faultError) Error() string { return e.faults.String() }
+
+// FaultsIn returns the faults that an error carries, or nil.
+func FaultsIn(err error) Faults {
+	if carrier, ok := errors.AsType[*faultError](err); ok {
+		return carrier.faults
+	}
+	return nil
+}

@@ -1,0 +1,118 @@
+// Package fault has the faults that the drivers of several products report. [problem.Faults] shows
+// how a driver raises one, and how it defines its own.
+package fault
+
+import (
+	"murakumo/internal/core/problem"
+)
+
+// Disks and files.
+var (
+	DiskFull = problem.DefineFault[Space](problem.FaultRow{
+		Code: "data-disk-full", Title: "a disk of the database is full",
+		Reason: "its disk has {megabytes} MB left for {path}",
+		Remedy: "Free some space.",
+	})
+	DiskUnwritable = problem.DefineFault[problem.Failure](problem.FaultRow{
+		Code: "data-disk-unwritable", Title: "a write to a disk of the database fails",
+		Reason: "{error}",
+		Remedy: "Free some space there, or repair the disk.",
+	})
+	DiskMissing = problem.DefineFault[Mount](problem.FaultRow{
+		Code: "data-disk-missing", Title: "the disk of the data is not mounted",
+		Reason: "its disk is not mounted",
+		Remedy: "Run mount {directory}; if the disk is gone, delete it from {file}",
+	})
+	Permission = problem.DefineFault[Denial](problem.FaultRow{
+		Code: "wrong-permissions", Title: "the user of the server may not read a file",
+		Reason: "{user} may not read {path}",
+		Remedy: "Run {command}",
+	})
+	LostAndFound = problem.DefineFault[Denial](problem.FaultRow{
+		Code: "lost-and-found", Title: "the user of the server may not read lost+found among the data",
+		Reason: "{user} cannot read {path}, so no host can copy the data or follow after a repair",
+		Remedy: "Run {command}",
+	})
+)
+
+// Configuration.
+var (
+	WrongSetting = problem.DefineFault[Setting](problem.FaultRow{
+		Code: "wrong-setting", Title: "a setting of the server has a value that is not safe",
+		Reason: "{name} = {value}, so {effect}",
+		Remedy: "Set it to {wanted} in {file}, and {apply}",
+	})
+	InvalidFile = problem.DefineFault[Line](problem.FaultRow{
+		Code: "invalid-configuration", Title: "the server does not accept a line of its configuration",
+		Reason: "line {line} of {file} is wrong ({error}), so {effect}",
+		Remedy: "Correct it and {apply}",
+	})
+)
+
+// Connections.
+var (
+	LoginRefused = problem.DefineFault[Login](problem.FaultRow{
+		Code: "login-refused", Title: "the server refuses the login of the daemon",
+		Reason: "the daemon cannot log in ({error})",
+		Remedy: "Let it in: {how}",
+	})
+	TooManyClients = problem.DefineFault[Limit](problem.FaultRow{
+		Code: "too-many-clients", Title: "the server has no free connection",
+		Reason: "{product} accepts no further connection",
+		Remedy: "Raise {setting}, or end clients that leave theirs open.",
+	})
+	PrimaryUnreachable = problem.DefineFault[problem.Failure](problem.FaultRow{
+		Code: "primary-unreachable", Title: "a replica cannot connect to the server of the primary",
+		Reason: "{error}",
+		Remedy: "Check that the server of the primary runs, and that no firewall closes its port.",
+	})
+	ReplicaRefused = problem.DefineFault[problem.Failure](problem.FaultRow{
+		Code: "replica-refused", Title: "the server of the primary refuses the login of a replica",
+		Reason: "{error}",
+		Remedy: "Look into the log of the server on the primary, and correct the setting or the account that it names.",
+	})
+	LogGone = problem.DefineFault[Rebuild](problem.FaultRow{
+		Code: "log-gone", Title: "the primary has deleted log that a replica needs",
+		Reason: "{error}",
+		Remedy: "To copy the data again, {advice}",
+	})
+)
+
+// Unforeseen is an error for which no driver has a row.
+var Unforeseen = problem.DefineFault[problem.Failure](problem.FaultRow{
+	Code: "unforeseen-error", Title: "an error of the server or the system for which Murakumo knows no remedy",
+	Reason: "{error}",
+})
+
+// Of returns the faults that an error carries, or else the error as [Unforeseen]. It returns nil for
+// nil.
+func Of(err error) problem.Faults {
+	if all := problem.FaultsIn(err); all.Any() || err == nil {
+		return all
+	}
+	return Unforeseen.With(problem.Failure{Error: err})
+}
+
+// The arguments of these rows.
+type (
+	// Space is what is left on the disk of a directory.
+	Space struct {
+		Path      string
+		Megabytes uint64
+	}
+	// Mount is a mount point, and the file that lists it.
+	Mount struct{ Directory, File string }
+	// Denial is a path that a user cannot read, and the shell command that repairs that.
+	Denial struct{ User, Path, Command string }
+	// Setting is a setting with a wrong value. Effect is what follows from that value. File is where
+	// the wanted value belongs, and Apply what brings it into effect, such as "reload PostgreSQL".
+	Setting struct{ Name, Value, Wanted, File, Effect, Apply string }
+	// Line is a line that the server rejects with Error. Effect and Apply are as in [Setting].
+	Line struct{ File, Line, Error, Effect, Apply string }
+	// Login is the refusal of a server, and how this product admits the daemon.
+	Login struct{ Error, How string }
+	// Limit names the setting that limits the connections of a product.
+	Limit struct{ Product, Setting string }
+	// Rebuild is the error of a server, and the advice that names the command for a new copy.
+	Rebuild struct{ Error, Advice string }
+)
