@@ -1,12 +1,13 @@
 package datadir
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"murakumo/internal/database/fault"
 )
 
 // This file detects that the disk of a data directory is not mounted. The mount point then looks
@@ -39,8 +40,7 @@ func (d *Dir) missingDisk() (dir string, err error) {
 	for _, file := range append(units, fstab) {
 		text, _ := os.ReadFile(file) // it need not exist
 		if dir := findMissing(path, mountPoints(string(text)), string(mounted)); dir != "" {
-			return dir, fmt.Errorf("its disk is not mounted: run mount %s; if the disk is gone, delete it from %s",
-				dir, file)
+			return dir, fault.DiskMissing.With(fault.Mount{Directory: dir, File: file}).Err()
 		}
 	}
 	return "", nil

@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"murakumo/internal/database/fault"
 )
 
 // LostAndFound is the directory on each new disk where fsck puts what it recovers.
@@ -20,6 +22,6 @@ func (o Owner) ExpectLostAndFound(disk string) error {
 	if !o.has(disk) || !o.isDenied(found, os.O_RDONLY|syscall.O_DIRECTORY) {
 		return nil
 	}
-	return fmt.Errorf("%s cannot read %s, so no host can copy the data or follow after a repair: "+
-		"run chown -R %[1]s %[3]s", o.Name, found, ShellWord(found))
+	command := fmt.Sprintf("chown -R %s %s", o.Name, ShellWord(found))
+	return fault.LostAndFound.With(fault.Denial{User: o.Name, Path: found, Command: command}).Err()
 }

@@ -13,14 +13,17 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/fault"
 )
 
 // MissingPermission returns which permission the owner lacks to read a file or a directory, with the command
-// that repairs it; "" if none is missing. The cause can be a parent directory. The command opens
+// that repairs it; nil if none is missing. The cause can be a parent directory. The command opens
 // nothing to other users, and gives the owner only what the owner could replace anyway.
-func (o Owner) MissingPermission(path string) string {
+func (o Owner) MissingPermission(path string) problem.Faults {
 	if !o.isDenied(path, os.O_RDONLY|syscall.O_NONBLOCK) { // opening a pipe would block
-		return ""
+		return nil
 	}
 	isHidden := func() bool { return o.isDenied(path, unix.O_PATH|unix.O_NOFOLLOW) }
 	if target, err := filepath.EvalSymlinks(path); err == nil && !isHidden() {
@@ -37,7 +40,7 @@ func (o Owner) MissingPermission(path string) string {
 	if o.has(path) || o.has(filepath.Dir(path)) {
 		command = fmt.Sprintf("chown %s %s && chmod u+rwX %[2]s", o.Name, ShellWord(path))
 	}
-	return fmt.Sprintf("%s may not read %s: run %s", o.Name, path, command)
+	return fault.Permission.With(fault.Denial{User: o.Name, Path: path, Command: command})
 }
 
 // isDenied reports whether the owner lacks the permission to open a file with these flags.

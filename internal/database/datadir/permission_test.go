@@ -27,14 +27,14 @@ func TestClosed(t *testing.T) {
 			l := newLinked(t)
 			all := strings.TrimSuffix(l.home, "home")
 			l.must(needs.Command("sh", "-ec", "cd "+ShellWord(all)+"; "+c.damage).Run())
-			problem, command, _ := strings.Cut(l.f.Owner.MissingPermission(all+c.path), ": run ")
+			problem, command, _ := strings.Cut(l.f.Owner.MissingPermission(all+c.path).String(), ": run ")
 			if problem != "nobody may not read "+all+c.closed {
 				t.Fatalf("the problem is %q", problem)
 			}
 			l.must(needs.Command("sh", "-ec", command).Run())
 			_, err := l.f.Owner.Read(all + c.path)
 			info, err2 := os.Stat(all + c.closed)
-			if l.must(err, err2); l.f.isOwn(all+c.closed) != c.own || info.Mode()&0o027 != 0 || l.f.Owner.MissingPermission(all+c.path) != "" {
+			if l.must(err, err2); l.f.isOwn(all+c.closed) != c.own || info.Mode()&0o027 != 0 || l.f.Owner.MissingPermission(all+c.path).Any() {
 				t.Errorf("after %s, it has the mode %v, and is the owner's: %t", command, info.Mode(), l.f.isOwn(all+c.closed))
 			}
 		})

@@ -34,7 +34,7 @@ func TestClosedOptions(t *testing.T) {
 		t.Helper()
 		flaw, err := s.readiness.unreadyReason(t.Context())
 		x, err2 := s.Examine(t.Context())
-		if err := errors.Join(err, err2); err != nil || !strings.HasSuffix(flaw, want) || !strings.HasSuffix(x.Mistake.String(), want) || want == "" && flaw+x.Mistake.String() != "" {
+		if err := errors.Join(err, err2); err != nil || !strings.HasSuffix(flaw.String(), want) || !strings.HasSuffix(x.Mistake.String(), want) || want == "" && flaw.String()+x.Mistake.String() != "" {
 			t.Errorf("%s: a replica says %q, and a primary %q: %v", what, flaw, x.Mistake.String(), err)
 		}
 	}

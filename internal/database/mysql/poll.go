@@ -134,7 +134,7 @@ func (p *poller) addReadiness(st *database.Status) {
 	}
 	reason := p.proof.Result(&p.tasks.group, p.readiness.unreadyReason)
 	if !st.Unready.Any() {
-		st.Unready = fault.Sentence(reason)
+		st.Unready = reason
 	}
 	if st.Filtered {
 		st.Unready = fault.Sentence(p.filters.missingRowsReason())

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
 
@@ -20,25 +23,25 @@ type readiness struct {
 	filters   *filters
 }
 
-// unreadyReason returns what would make a takeover by this replica fail, or "".
-func (rd *readiness) unreadyReason(ctx context.Context) (string, error) {
+// unreadyReason returns what would make a takeover by this replica fail, or nil.
+func (rd *readiness) unreadyReason(ctx context.Context) (problem.Faults, error) {
 	c, err := rd.connector.connect(ctx)
 	if isRefused(err) {
-		return err.Error(), nil
+		return fault.Of(err), nil
 	} else if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer c.close()
 	if c.login.name == daemonAccount {
 		if full, err := c.row(ctx,
 			"SELECT count(*) "+fromPrivileges+c.adminPrivileges()); err == nil && full[0] != "2" {
-			return "its account " + daemonAccount + " lacks privileges " + c.grantRemedy(), nil
+			return fault.Sentence("its account " + daemonAccount + " lacks privileges " + c.grantRemedy()), nil
 		}
 	}
 	row, err := c.row(ctx,
 		"SELECT @@global.log_bin_basename, @@global.innodb_force_recovery, @@global.innodb_read_only")
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	var reasons []string
 	if why := rd.install.unreadableReason(); why != "" {
@@ -47,7 +50,7 @@ func (rd *readiness) unreadyReason(ctx context.Context) (string, error) {
 	type check func(context.Context, *session) (string, error)
 	for _, find := range []check{rd.loginRefusal, rd.filters.logFilterReason, rd.duplicateUUID} {
 		if found, err := find(ctx, c); err != nil {
-			return "", err
+			return nil, err
 		} else if found != "" {
 			reasons = append(reasons, found)
 		}
@@ -56,10 +59,8 @@ func (rd *readiness) unreadyReason(ctx context.Context) (string, error) {
 		reasons = append(reasons, fmt.Sprintf("innodb_force_recovery = %s and innodb_read_only = %s keep it from writing: "+
 			"take them out of the configuration, and restart %s", row[1], row[2], rd.install.productName()))
 	}
-	if full := service.FullDisk(rd.opts.DataDir, filepath.Dir(row[0])); full != "" {
-		reasons = append(reasons, full)
-	}
-	return strings.Join(reasons, "; "), nil
+	full := service.FullDisk(rd.opts.DataDir, filepath.Dir(row[0]))
+	return slices.Concat(fault.Sentence(strings.Join(reasons, "; ")), full), nil
 }
 
 // loginRefusal returns why the server accepts neither clients nor replicas, or "".

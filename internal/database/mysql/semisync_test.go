@@ -215,11 +215,11 @@ func TestForeignReplica(t *testing.T) {
 		t.Error(err)
 	}
 	two.Must("SET GLOBAL init_connect = 'INSERT INTO audit.logins VALUES (1)'") // a replica lets nobody write
-	if flaw, err := s.readiness.unreadyReason(t.Context()); err != nil || flaw != "" || reach() != nil {
+	if flaw, err := s.readiness.unreadyReason(t.Context()); err != nil || flaw.Any() || reach() != nil {
 		t.Errorf("with an audit of logins, a replica counts as not ready: %q, %v, %v", flaw, err, reach())
 	}
 	two.Must("SET GLOBAL init_connect = 'SET SESSION sql_log_bin = 0'")
-	if flaw, err := s.readiness.unreadyReason(t.Context()); err != nil || !strings.Contains(flaw, "init_connect") {
+	if flaw, err := s.readiness.unreadyReason(t.Context()); err != nil || !strings.Contains(flaw.String(), "init_connect") {
 		t.Errorf("no replica could follow the host, and nobody knows why: %q, %v", flaw, err)
 	}
 	two.Must("SET GLOBAL init_connect = ''")
@@ -245,7 +245,7 @@ func TestForeignReplica(t *testing.T) {
 	}
 	if s.install.maria { // MySQL makes a certificate for itself
 		two.Must("SET GLOBAL require_secure_transport = ON")
-		if flaw, err := s.readiness.unreadyReason(t.Context()); err != nil || !strings.Contains(flaw, "no certificate") {
+		if flaw, err := s.readiness.unreadyReason(t.Context()); err != nil || !strings.Contains(flaw.String(), "no certificate") {
 			t.Errorf("nobody could connect after a takeover, and the host counts as ready: %q, %v", flaw, err)
 		}
 		if x, err := s.Examine(t.Context()); err != nil || !strings.Contains(x.Mistake.String(), "no certificate") { // on a primary, only this finds it
@@ -587,14 +587,14 @@ func TestAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 		flaw, err := s.readiness.unreadyReason(t.Context())
-		if err != nil || !strings.Contains(flaw, "murakumo_local lacks privileges") {
+		if err != nil || !strings.Contains(flaw.String(), "murakumo_local lacks privileges") {
 			t.Errorf("with %s, the host counts as ready: %q, %v", rest, flaw, err)
 		}
 		if _, err := s.Halt(t.Context()); err == nil || !strings.Contains(err.Error(), "run there: SET") {
 			t.Errorf("a takeover fails, and nobody knows what to do: %v", err)
 		}
-		root.follow(t, flaw)
-		if flaw, err := s.readiness.unreadyReason(t.Context()); err != nil || flaw != "" {
+		root.follow(t, flaw.String())
+		if flaw, err := s.readiness.unreadyReason(t.Context()); err != nil || flaw.Any() {
 			t.Errorf("it is still not ready: %s, %v", flaw, err)
 		}
 	}

@@ -62,7 +62,7 @@ func (dd *dataDir) resolve(file string) string {
 // accessProblem returns why PostgreSQL cannot read a file or a directory, with the command that
 // fixes it, or "" if it can.
 func (dd *dataDir) accessProblem(path string) string {
-	if closed := dd.Owner.MissingPermission(path); closed != "" {
+	if closed := dd.Owner.MissingPermission(path).String(); closed != "" {
 		return mistakeEffect + ", because " + closed
 	}
 	return ""
@@ -85,7 +85,7 @@ func (dd *dataDir) predatesCopy(st database.Status) bool {
 
 // fullDisk describes a disk of the data that has too little space for a primary, or returns "".
 func (dd *dataDir) fullDisk() string {
-	return service.FullDisk(dd.Path, dd.walDir())
+	return service.FullDisk(dd.Path, dd.walDir()).String()
 }
 
 // unreadableLostAndFound describes a lost+found that PostgreSQL cannot read on a disk of the data,

@@ -93,7 +93,7 @@ func (la *launcher) service() service.Service {
 // known reason.
 func (la *launcher) whyStopped(log []byte) string {
 	conf := filepath.Join(la.install.config, "postgresql.conf")
-	return cmp.Or(la.data.Owner.MissingPermission(conf), la.lastError(log))
+	return cmp.Or(la.data.Owner.MissingPermission(conf).String(), la.lastError(log))
 }
 
 // startCommand returns the command that starts the server without systemd.

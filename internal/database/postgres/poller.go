@@ -5,6 +5,7 @@ import (
 	"context"
 	"sync"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/fault"
@@ -181,7 +182,10 @@ func (ob *runningObserver) observe(ctx context.Context, c *session, seen *pollRe
 		return nil
 	}
 	mistakes := seen.settings.mistakes(byRestart, byReload, forWrites)
-	flaw := ob.readiness.proof.Result(ob.background, ob.readiness.takeoverFlaw)
+	flaw := ob.readiness.proof.Result(ob.background, func(ctx context.Context) (problem.Faults, error) {
+		text, err := ob.readiness.takeoverFlaw(ctx)
+		return fault.Sentence(text), err
+	}).String()
 	seen.Unready = fault.Sentence(cmp.Or(ob.poll.accessError, joined(mistakes, flaw)))
 	if seen.Streaming {
 		seen.RestartReason = database.RestartReason(ob.halter.restartReason(ctx, c))

@@ -30,7 +30,7 @@ func (rd *readinessChecker) checkAdoptable(ctx context.Context) error {
 	if _, running := rd.process.postmaster(); !running {
 		return nil // it starts with the settings that it needs
 	}
-	if closed := cmp.Or(rd.data.unreadableLostAndFound(), rd.data.Owner.MissingPermission(rd.data.autoConf())); closed != "" {
+	if closed := cmp.Or(rd.data.unreadableLostAndFound(), rd.data.Owner.MissingPermission(rd.data.autoConf()).String()); closed != "" {
 		return errors.New(closed)
 	}
 	return rd.local.withSession(ctx, func(c *session) error {

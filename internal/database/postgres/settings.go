@@ -154,7 +154,7 @@ func (se *settingsEditor) readAutoConf() autoSettings {
 // lines next.
 func (se *settingsEditor) writeAutoConf(isOld func(name string) bool, next []string) error {
 	file := se.data.autoConf()
-	if closed := se.data.Owner.MissingPermission(file); closed != "" {
+	if closed := se.data.Owner.MissingPermission(file).String(); closed != "" {
 		return errors.New(closed)
 	}
 	text, err := se.data.Owner.Read(file)
