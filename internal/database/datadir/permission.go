@@ -18,12 +18,20 @@ import (
 	"murakumo/internal/database/fault"
 )
 
-// MissingPermission returns which permission the owner lacks to read a file or a directory, with the command
-// that repairs it; nil if none is missing. The cause can be a parent directory. The command opens
-// nothing to other users, and gives the owner only what the owner could replace anyway.
+// MissingPermission returns the [Owner.Denial] of a path as a fault, or nil if there is none.
 func (o Owner) MissingPermission(path string) problem.Faults {
+	if denial, isDenied := o.Denial(path); isDenied {
+		return fault.Permission.With(denial)
+	}
+	return nil
+}
+
+// Denial returns which permission the owner lacks to read a file or a directory, with the command
+// that repairs it. The cause can be a parent directory. The command opens nothing to other users,
+// and gives the owner only what the owner could replace anyway.
+func (o Owner) Denial(path string) (_ fault.Denial, isDenied bool) {
 	if !o.isDenied(path, os.O_RDONLY|syscall.O_NONBLOCK) { // opening a pipe would block
-		return nil
+		return fault.Denial{}, false
 	}
 	isHidden := func() bool { return o.isDenied(path, unix.O_PATH|unix.O_NOFOLLOW) }
 	if target, err := filepath.EvalSymlinks(path); err == nil && !isHidden() {
@@ -40,7 +48,7 @@ func (o Owner) MissingPermission(path string) problem.Faults {
 	if o.has(path) || o.has(filepath.Dir(path)) {
 		command = fmt.Sprintf("chown %s %s && chmod u+rwX %[2]s", o.Name, ShellWord(path))
 	}
-	return fault.Permission.With(fault.Denial{User: o.Name, Path: path, Command: command})
+	return fault.Denial{User: o.Name, Path: path, Command: command}, true
 }
 
 // isDenied reports whether the owner lacks the permission to open a file with these flags.

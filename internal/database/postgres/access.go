@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
 
@@ -124,8 +125,8 @@ func (ar *accessRules) writeRules(ctx context.Context, write writeFunc) (changed
 			return err
 		})
 		if errors.Is(err, os.ErrPermission) {
-			err = fmt.Errorf("%s cannot replace %s: allow that, or keep %s in %s",
-				ar.data.Owner.Name, file, usual, ar.install.config)
+			moved := movedFile{User: ar.data.Owner.Name, File: file, Name: usual, Directory: ar.install.config}
+			err = accessFileElsewhere.With(moved).Err()
 		}
 		return changed, err
 	}
@@ -146,15 +147,15 @@ func (ar *accessRules) writeRules(ctx context.Context, write writeFunc) (changed
 func (ar *accessRules) permissionError(path string) error {
 	for _, file := range []string{"pg_hba.conf", "pg_ident.conf"} {
 		// A parent directory can be the cause.
-		if closed := ar.data.accessProblem(filepath.Join(path, file)); closed != "" {
-			return errors.New(closed)
+		if closed := ar.data.accessProblem(filepath.Join(path, file)); closed.Any() {
+			return closed.Err()
 		}
 	}
-	remedy := fmt.Sprintf("chown -R %s %s", ar.data.Owner.Name, path)
+	command := fmt.Sprintf("chown -R %s %s", ar.data.Owner.Name, path)
 	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o700 != 0o700 {
-		remedy += " && chmod -R u+rwX " + path
+		command += " && chmod -R u+rwX " + path
 	}
-	return fmt.Errorf("%s cannot change the files in %s: run %s", ar.data.Owner.Name, path, remedy)
+	return accessDirUnwritable.With(fault.Denial{User: ar.data.Owner.Name, Path: path, Command: command}).Err()
 }
 
 // putBlock puts a block of lines at the start of a configuration file, and removes the block of an

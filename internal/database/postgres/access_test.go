@@ -72,9 +72,11 @@ func TestNewHost(t *testing.T) {
 		t.Errorf("a takeover by another host waits for the position of this one: %v", err)
 	}
 	look(false)
-	if st, err := s.Poll(t.Context()); err != nil || !strings.Contains(st.Unready.String(), "admit the daemon and the other data hosts: ") {
+	st, err := s.Poll(t.Context())
+	if err != nil || !strings.Contains(st.Unready.String(), "admit the daemon and the other data hosts: run chown") {
 		t.Errorf("a takeover would fail, and nobody hears of it: %+v, %v", st, err)
 	}
+	expectCodes(t, st.Unready, "postgres-hba-unwritable")
 }
 
 // TestManagedFiles: a tool or an administrator has made pg_hba.conf a file of root, or a link to another one. It stays so, unless the owner of the data

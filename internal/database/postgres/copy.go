@@ -111,7 +111,7 @@ func (cp *copier) makeRoom(
 	isRetry := cp.data.IsIncomplete(datadir.Copying)
 	hasData := cp.data.hasVersionFile()
 	if err := cp.data.CheckMovable(); err != nil && hasData {
-		err = fmt.Errorf("%w. %s", err, cp.preflight.manualCopyAdvice())
+		err = cp.preflight.withManualCopy(err)
 		return nil, nil, errors.Join(err, cp.disks.writePlan(cp.disks.current()))
 	}
 	onPrimary, err := cp.tablespaces(ctx, from)
@@ -168,26 +168,26 @@ func (cp *copier) makeRoom(
 	return outside, options, nil
 }
 
-// isFree returns why a directory cannot become a tablespace, or nil. Another server on this host
+// expectFree returns why a directory cannot become a tablespace, or nil. Another server on this host
 // may use it.
-func isFree(path string) error {
+func expectFree(path string) error {
 	files, err := os.ReadDir(path)
 	switch {
 	case len(files) > 0 && !datadir.IsMountPoint(path):
-		return errors.New("this host has other files there: move them away")
+		return tablespaceInUse.With(dataPath{Path: path}).Err()
 	case errors.Is(err, fs.ErrNotExist) && !datadir.Exists(filepath.Dir(path)):
-		return fmt.Errorf("this host has no %s: create it, or mount its disk", filepath.Dir(path))
-	case errors.Is(err, fs.ErrNotExist):
+		return tablespaceMissing.With(missingParent{Path: path, Parent: filepath.Dir(path)}).Err()
+	case err == nil || errors.Is(err, fs.ErrNotExist):
 		return nil
 	}
-	return err
+	return fmt.Errorf("the primary has a tablespace in %s: %w", path, err)
 }
 
 // tablespaces returns the tablespace directories of a primary.
 func (cp *copier) tablespaces(ctx context.Context, from database.Source) (disks, error) {
 	c, err := cp.remote.dial(ctx, from)
 	if err != nil {
-		return nil, err
+		return nil, withFaults(err, remoteLoginFault(err))
 	}
 	defer c.close()
 	row, err := c.values(ctx, 1, `SELECT coalesce(json_object_agg('pg_tblspc/' || oid, pg_tablespace_location(oid)), '{}')::text
@@ -211,8 +211,8 @@ func (cp *copier) chooseDisks(own, onPrimary disks) (disks, error) {
 		if own[link] != "" {
 			continue
 		}
-		if err := isFree(path); err != nil {
-			return nil, fmt.Errorf("the primary has a tablespace in %s: %w", path, err)
+		if err := expectFree(path); err != nil {
+			return nil, err
 		}
 	}
 	// PostgreSQL warns of a tablespace inside the data directory.

@@ -4,9 +4,10 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strings"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
 
@@ -22,33 +23,39 @@ type copyPreflight struct {
 // check returns everything that prevents a copy and what to do, or nil. After the copy has begun it
 // would be too late: the present data may be a healthy replica.
 func (cc *copyPreflight) check() error {
-	var all []string
+	var obstacles []error
 	if !cc.copiesConfig() {
 		ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTimeout)
 		defer cancel()
 		checkOnly := func(file, _ string, _ os.FileMode) error { return cc.data.CanWrite(file) }
 		if _, err := cc.access.writeRules(ctx, checkOnly); err != nil {
-			all = append(all, err.Error())
+			obstacles = append(obstacles, err)
 		}
 		// If the server does not answer, no healthy replica is lost.
 		if err := cc.validator.connectAndExpectStart(ctx); err != nil {
-			all = append(all, err.Error())
+			obstacles = append(obstacles, err)
 		}
 	}
 	if err := cc.data.CheckSpaceForCopy(cc.disks.current().paths()...); err != nil {
 		// An emptied directory has no links, see makeRoom. Without the plan, the WAL would go to
 		// the disk of the data.
 		_ = cc.disks.writePlan(cc.disks.current())
-		all = append(all, fmt.Sprintf("%v. %s", err, cc.manualCopyAdvice()))
+		obstacles = append(obstacles, cc.withManualCopy(err))
 	}
-	return service.ErrorOf(all)
+	var texts []string
+	var faults problem.Faults
+	for _, err := range obstacles {
+		texts = append(texts, err.Error())
+		faults = append(faults, fault.Of(diagnoseWrite(err))...)
+	}
+	return withFaults(service.ErrorOf(texts), faults)
 }
 
-// manualCopyAdvice returns how an operator gets a copy if the present data cannot be kept aside.
-func (cc *copyPreflight) manualCopyAdvice() string {
+// withManualCopy returns why the present data cannot be kept aside, and how an operator gets a copy
+// all the same.
+func (cc *copyPreflight) withManualCopy(err error) error {
 	dirs := append([]string{cc.data.Path}, cc.disks.current().paths()...)
-	return fmt.Sprintf("To copy the data without keeping these: run systemctl stop murakumo %s, empty %s, and run systemctl start murakumo",
-		cc.install.unit, strings.Join(dirs, ", "))
+	return cannotKeepAside.With(manualCopy{Error: err, Unit: cc.install.unit, Directories: dirs}).Err()
 }
 
 // copiesConfig reports whether a copy brings the primary's configuration, because the configuration

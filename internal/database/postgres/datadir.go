@@ -9,8 +9,10 @@ import (
 	"slices"
 	"strings"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
 
@@ -33,8 +35,7 @@ func (dd *dataDir) expectNoForeignFiles() error {
 	if isEmpty || dd.hasVersionFile() {
 		return nil
 	}
-	return cmp.Or(err,
-		fmt.Errorf("%s has files, but no data of PostgreSQL: mount its disk if that is missing, correct `data` in the configuration, or name an empty folder inside it", dd.Path))
+	return cmp.Or(err, foreignFiles.With(dataPath{Path: dd.Path}).Err())
 }
 
 func (dd *dataDir) pidFile() string { return filepath.Join(dd.Path, "postmaster.pid") }
@@ -59,13 +60,13 @@ func (dd *dataDir) resolve(file string) string {
 	return filepath.Join(dd.Path, file)
 }
 
-// accessProblem returns why PostgreSQL cannot read a file or a directory, with the command that
-// fixes it, or "" if it can.
-func (dd *dataDir) accessProblem(path string) string {
-	if closed := dd.Owner.MissingPermission(path).String(); closed != "" {
-		return mistakeEffect + ", because " + closed
+// accessProblem returns why PostgreSQL may not read a file or a directory of its configuration, or
+// nil if it may.
+func (dd *dataDir) accessProblem(path string) problem.Faults {
+	if denial, isDenied := dd.Owner.Denial(path); isDenied {
+		return configDenied.With(denial)
 	}
-	return ""
+	return nil
 }
 
 // predatesCopy reports whether the data are older than the last copy that an earlier release has
@@ -83,21 +84,21 @@ func (dd *dataDir) predatesCopy(st database.Status) bool {
 	return !st.Restored && st.Compare(copied) < 0
 }
 
-// fullDisk describes a disk of the data that has too little space for a primary, or returns "".
-func (dd *dataDir) fullDisk() string {
-	return service.FullDisk(dd.Path, dd.walDir()).String()
+// fullDisk describes a disk of the data that has too little space for a primary, or returns nil.
+func (dd *dataDir) fullDisk() problem.Faults {
+	return service.FullDisk(dd.Path, dd.walDir())
 }
 
 // unreadableLostAndFound describes a lost+found that PostgreSQL cannot read on a disk of the data,
-// or returns "". pg_basebackup and pg_rewind read all directories there, also for other hosts.
-func (dd *dataDir) unreadableLostAndFound() string {
+// or returns nil. pg_basebackup and pg_rewind read all directories there, also for other hosts.
+func (dd *dataDir) unreadableLostAndFound() problem.Faults {
 	links, _ := filepath.Glob(filepath.Join(dd.Path, "pg_tblspc", "*")) // the pattern is valid
 	for _, path := range append(links, dd.Path, dd.walDir()) {
 		if err := dd.Owner.ExpectLostAndFound(path); err != nil {
-			return err.Error()
+			return fault.Of(err)
 		}
 	}
-	return ""
+	return nil
 }
 
 // restrictMode gives the data directory the mode of its subdirectories, which pg_basebackup copies

@@ -140,7 +140,7 @@ func TestDisks(t *testing.T) {
 		t.Fatal(err)
 	}
 	resize((there.Blocks-there.Bfree)*uint64(there.Bsize) + 8<<20)
-	if flaw, err := second.readiness.takeoverFlaw(t.Context()); err != nil || !strings.Contains(flaw, "MB left for "+disk+"/pg_wal: free some space") {
+	if flaw, err := second.readiness.takeoverFlaw(t.Context()); err != nil || !strings.Contains(flaw.String(), "MB left for "+disk+"/pg_wal: free some space") {
 		t.Errorf("found %q, %v", flaw, err)
 	}
 }

@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/dbreport"
-	"murakumo/internal/database/fault"
 )
 
 // examiner collects the examination of a running server.
@@ -99,7 +98,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	if err != nil {
 		return x, err
 	}
-	x.Mistake = fault.Sentence(cmp.Or(mistake, ex.smallDisk(ctx, c), ex.data.unreadableLostAndFound()))
+	x.Mistake = problem.FirstOf(mistake, ex.smallDisk(ctx, c), ex.data.unreadableLostAndFound())
 	if row, err = c.values(ctx, 1, accessQuery); err == nil && row[0] != "" {
 		x.Access = strings.Split(row[0], "\n")
 	} else if x.Mistake.Any() { // such as a pg_hba.conf that the server may not read
@@ -126,19 +125,18 @@ func (ex *examiner) slots(ctx context.Context, c *session) (all []dbreport.Slot,
 	return all, err
 }
 
-// smallDisk describes a WAL disk that the WAL can outgrow, or returns "". Often somebody has moved
+// smallDisk describes a WAL disk that the WAL can outgrow, or returns nil. Often somebody has moved
 // the WAL there.
-func (ex *examiner) smallDisk(ctx context.Context, c *session) string {
+func (ex *examiner) smallDisk(ctx context.Context, c *session) problem.Faults {
 	// Both settings are in MB.
 	row, err := c.values(ctx, 1,
 		"SELECT sum(setting::bigint)::text FROM pg_settings WHERE name IN ('max_wal_size', 'wal_keep_size')")
 	if err != nil {
-		return ""
+		return nil
 	}
 	most, _ := strconv.ParseUint(row[0], 10, 40)
 	if _, size := datadir.Space(ex.data.walDir()); size > 0 && size>>20 < most {
-		return fmt.Sprintf("the disk of pg_wal has %d MB, and the log can need %d MB: lower max_wal_size or wal_keep_size, and reload PostgreSQL",
-			size>>20, most)
+		return smallWALDisk.With(walSpace{Megabytes: size >> 20, Needed: most})
 	}
-	return ""
+	return nil
 }

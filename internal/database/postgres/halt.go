@@ -69,7 +69,7 @@ func (ha *halter) ensureReplica(ctx context.Context) (*session, error) {
 	if err == nil {
 		row, err := c.values(ctx, 2, "SELECT pg_is_in_recovery()::text, current_setting('synchronous_standby_names')")
 		isReplica := err == nil && row[0] == "true"
-		why := ""
+		var why database.RestartReason
 		if ha.restartRequested.Swap(false) && isReplica {
 			why = ha.restartReason(ctx, c)
 		}
@@ -86,7 +86,7 @@ func (ha *halter) ensureReplica(ctx context.Context) (*session, error) {
 				return nil, err
 			}
 			ha.opts.Log.Info("database: restarting the replica",
-				"alias", ha.opts.Alias, "reason", cmp.Or(why, "something else has started it"))
+				"alias", ha.opts.Alias, "reason", string(cmp.Or(why, startedOtherwise)))
 			stopping, cancel := context.WithTimeout(ctx, restartStopTimeout)
 			defer cancel()
 			_ = ha.process.stop(stopping, syscall.SIGINT) // otherwise it is killed, and recovers for longer
@@ -112,14 +112,21 @@ func (ha *halter) shouldWaitForStart(ctx context.Context, p postmaster, err erro
 // restartStopTimeout is how long a replica may take to stop for a restart.
 const restartStopTimeout = 5 * time.Second
 
+// The reasons why a replica restarts.
+const (
+	takesSlotCopies  database.RestartReason = "it takes copies of logical replication slots"
+	programReplaced  database.RestartReason = "an upgrade has replaced its program"
+	startedOtherwise database.RestartReason = "something else has started it"
+)
+
 // restartReason returns why a replica should restart now, or "". A replica that receives nothing
 // may be needed for a takeover, and a restart would end an operator's pause of the replay.
-func (ha *halter) restartReason(ctx context.Context, c *session) string {
+func (ha *halter) restartReason(ctx context.Context, c *session) database.RestartReason {
 	switch {
 	case ha.slotCopier.requestsRestart() && c.is(ctx, replays+" AND "+unused):
-		return "it takes copies of logical replication slots"
+		return takesSlotCopies
 	case service.IsReplaced(c.server) && c.is(ctx, replays) && ha.validator.startsAgain(ctx, c):
-		return "an upgrade has replaced its program"
+		return programReplaced
 	}
 	return ""
 }

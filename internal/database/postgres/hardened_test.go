@@ -151,7 +151,7 @@ func TestProof(t *testing.T) {
 	}
 	expect := func(want string) {
 		t.Helper()
-		if flaw, err := s.readiness.takeoverFlaw(t.Context()); err != nil || !strings.HasPrefix(flaw, want) || (want == "") != (flaw == "") {
+		if flaw, err := s.readiness.takeoverFlaw(t.Context()); err != nil || !strings.HasPrefix(flaw.String(), want) || (want == "") == flaw.Any() {
 			t.Errorf("found %q, %v, want %q", flaw, err, want)
 		}
 	}
@@ -168,7 +168,7 @@ func TestProof(t *testing.T) {
 	}
 	for _, c := range []struct{ file, line, want string }{
 		{conf, "ssl = on\nssl_cert_file = key\nssl_key_file = '" + missing + "'", `PostgreSQL does not start again, because TLS needs a file: could not open file "` + missing},
-		{conf, "ssl = on\nssl_cert_file = key\nssl_key_file = key", "PostgreSQL does not start again, because others can use its TLS key: chmod 600 " + key},
+		{conf, "ssl = on\nssl_cert_file = key\nssl_key_file = key", "PostgreSQL does not start again, because others can use its TLS key: run chmod 600 " + key},
 		{conf, "shared_buffers = 17MB", ""}, // it waits for a restart
 		{conf, "statment_timeout = 60s", "line N of " + conf + " is wrong (statment_timeout: unrecognized configuration parameter)"},
 		{conf, "work_mem = 4XB", "line N of " + conf + " is wrong (work_mem: setting could not be applied)"},

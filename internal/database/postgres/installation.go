@@ -3,7 +3,6 @@ package postgres
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
@@ -48,10 +48,9 @@ func (boundedFS) ReadFile(name string) ([]byte, error) { return datadir.Read("/"
 func findInstallation(data, unit string) (installation, error) {
 	h, err := locate(hostFS, dataDirOf, data, unit)
 	if err == nil && h.unit == "" && service.HasSystemd() {
-		err = fmt.Errorf("no systemd unit starts a PostgreSQL server with the data folder %s: correct `data`, or name the unit with `unit`",
-			data)
+		err = noUnit.With(dataPath{Path: data}).Err()
 		if others := DataDirs(); len(others) > 0 {
-			err = fmt.Errorf("%w; this host has servers with %s", err, strings.Join(others, ", "))
+			err = otherDataDirs.With(dataChoice{Path: data, Others: others}).Err()
 		}
 	}
 	if err != nil {
@@ -131,10 +130,9 @@ func locate(host fs.FS, dataOf func(installation) string, data, unit string) (in
 		}
 	}
 	if h.version == "" {
-		return h, errors.New("PostgreSQL is not installed on this host: install its server package, with the version of the primary")
+		return h, notInstalled.With(problem.None{}).Err()
 	}
-	return h, fmt.Errorf("the data in %s are those of PostgreSQL %s, which is not installed on this host: install the server package of that version",
-		data, h.version)
+	return h, versionMissing.With(dataVersion{Path: data, Version: h.version}).Err()
 }
 
 // inside returns a path in the form of fs.FS.

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
 )
 
@@ -49,21 +50,20 @@ func (c *session) limits(ctx context.Context) (has map[string]int, err error) {
 	return has, err
 }
 
-// tooLow describes the limits of a replica that are lower than its primary's, and what to do, or
-// returns "".
-func (lk *limitManager) tooLow(ctx context.Context, c *session) (string, error) {
+// tooLow returns the limits of a replica that are lower than its primary's.
+func (lk *limitManager) tooLow(ctx context.Context, c *session) (all problem.Faults, err error) {
 	control, err := lk.control.read(ctx)
 	has, err2 := c.limits(ctx)
-	var all []string
+	if err := cmp.Or(err, err2); err != nil {
+		return nil, err
+	}
 	for _, name := range limits {
-		if has[name] < control.limits[name] {
-			all = append(all, fmt.Sprintf("%s = %d, but the primary has %d", name, has[name], control.limits[name]))
+		values := limitValues{Name: name, Value: has[name], Primary: control.limits[name]}
+		if values.Value < values.Primary {
+			all = append(all, lowLimit.With(values)...)
 		}
 	}
-	if err := cmp.Or(err, err2); err != nil || len(all) == 0 {
-		return "", err
-	}
-	return strings.Join(all, ", ") + ": set at least that in postgresql.conf, and restart PostgreSQL", nil
+	return all, nil
 }
 
 // lowered returns the limits that the files set lower than the server has them.

@@ -2,9 +2,13 @@ package postgres
 
 import (
 	"cmp"
+	"errors"
 	"iter"
 	"regexp"
 	"strings"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/fault"
 )
 
 // This file explains failures from the server log. The log is untrusted input: clients can write
@@ -66,13 +70,24 @@ var (
 	streamError = messageMatcher(`could not (connect to the primary server|(receive data from|send data to) WAL stream|start WAL streaming)`,
 		`database system identifier differs between the primary and standby`, `highest timeline \d+ of the primary is behind recovery timeline \d+`,
 		`could not (create|fsync|open|write to) file FILEREASON`)
-	streamReason = regexp.MustCompile(`requested WAL segment [0-9A-F]{24} ` + segmentRemoved + `|Connection (refused|timed out)|timeout expired|No route to host|Network is unreachable|` +
-		`server closed the connection unexpectedly|password authentication failed|no pg_hba\.conf entry|pg_hba\.conf rejects|exceeds "?max_wal_senders"?|too many clients|` +
-		`the database system is (starting up|shutting down)`).FindString
+	streamReason = regexp.MustCompile(segmentRemoved + "|" + notReached + "|" + loginRejected + "|" + noFreeConnection).FindString
 )
 
-// segmentRemoved is the response of a primary that no longer has a WAL segment.
-const segmentRemoved = "has already been removed"
+// The causes that streamReason finds, by kind.
+const (
+	segmentRemoved = `requested WAL segment [0-9A-F]{24} has already been removed`
+	notReached     = `Connection (refused|timed out)|timeout expired|No route to host|Network is unreachable|` +
+		`server closed the connection unexpectedly|the database system is (starting up|shutting down)`
+	loginRejected    = `password authentication failed|no pg_hba\.conf entry|pg_hba\.conf rejects`
+	noFreeConnection = `exceeds "?max_wal_senders"?|too many clients`
+)
+
+var (
+	isSegmentRemoved   = regexp.MustCompile(segmentRemoved).MatchString
+	isNotReached       = regexp.MustCompile(notReached).MatchString
+	isLoginRejected    = regexp.MustCompile(loginRejected).MatchString
+	isNoFreeConnection = regexp.MustCompile(noFreeConnection).MatchString
+)
 
 // lastError returns the last known reason in a log why the server has exited or was not started,
 // and what to do, or "".
@@ -97,26 +112,46 @@ func (la *launcher) lastError(log []byte) (found string) {
 	return found
 }
 
-// silence returns why a replica receives nothing from its primary and what to do, or "" if the
-// server log has no known reason.
-func (fo *follower) silence() (why string) {
+// silence returns why a replica receives nothing from its primary, or nil if the server log has no
+// known reason.
+func (fo *follower) silence() problem.Faults {
 	joined := fo.logAtFollow.Load()
 	if joined == nil {
-		return ""
+		return nil
 	}
+	var what, cause string
 	for severity, text := range messages(joined.Read()) {
-		if what := streamError(text); severity == "FATAL" && what != "" {
-			why = strings.TrimSuffix(what+": "+streamReason(text), ": ")
+		if found := streamError(text); severity == "FATAL" && found != "" {
+			what, cause = found, streamReason(text)
 		}
 	}
+	message := strings.TrimSuffix(what+": "+cause, ": ")
+	failure := problem.Failure{Error: errors.New(message)}
+	switch {
+	case what == "":
+		return nil
+	case isSegmentRemoved(cause):
+		return fo.deletedWALFault(message)
+	case isNotReached(cause):
+		return fault.PrimaryUnreachable.With(failure)
+	case isLoginRejected(cause):
+		return fault.ReplicaRefused.With(failure)
+	case isNoFreeConnection(cause):
+		return primaryFull.With(serverMessage{Error: message})
+	case isDiskFailure(what):
+		return fault.DiskUnwritable.With(failure)
+	}
+	return fault.Unforeseen.With(failure)
+}
+
+// deletedWALFault returns the fault of a replica whose primary has deleted WAL that it needs.
+func (fo *follower) deletedWALFault(message string) problem.Faults {
 	switch result := fo.archive.lastResult(); {
-	case !strings.HasSuffix(why, segmentRemoved):
-		return why
 	case result == nil:
-		return why + ": to copy the data again, " + fo.opts.RebuildAdvice()
+		return fault.LogGone.With(fault.Rebuild{Error: message, Advice: fo.opts.RebuildAdvice()})
 	case *result == "":
-		return why + ": restore_command gets it from the archive"
+		return walFromArchive.With(serverMessage{Error: message})
 	default:
-		return why + ": " + *result + ": if the archive lacks it, " + fo.opts.RebuildAdvice()
+		return restoreFails.With(restoreError{Error: message, Failure: *result, Advice: fo.opts.RebuildAdvice()})
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
@@ -94,9 +95,30 @@ func TestSilence(t *testing.T) {
 	failure := "get 1 with restore_command: exit status 1"
 	for want, result := range map[string]*string{"mrkmctl rebuild db": nil, "gets it from the archive": new(string), failure: &failure} {
 		s.halter.archive.lastFailure.Store(result)
-		if got := s.follower.silence(); !strings.Contains(got, want) {
+		if got := s.follower.silence(); !strings.Contains(got.String(), want) {
 			t.Errorf("got %q without %q", got, want)
 		}
+	}
+}
+
+// TestSilenceCodes: each kind of error of the WAL receiver has its own remedy.
+func TestSilenceCodes(t *testing.T) {
+	const connect = "could not connect to the primary server: connection to server failed: "
+	const removed = "requested WAL segment 000000010000000000000005 has already been removed"
+	for message, want := range map[string]problem.Code{
+		connect + "Connection refused":                                         "primary-unreachable",
+		connect + "FATAL:  no pg_hba.conf entry for host":                      "replica-refused",
+		connect + "FATAL:  sorry, too many clients already":                    "postgres-primary-full",
+		"could not receive data from WAL stream: ERROR:  " + removed:           "log-gone",
+		`could not write to file "pg_wal/xlogtemp.1": No space left on device`: "data-disk-unwritable",
+	} {
+		s := New(Options{Alias: "db"})
+		file := filepath.Join(t.TempDir(), "log")
+		s.follower.logAtFollow.Store(service.LogPositionNow(datadir.Owner{}, func() []string { return []string{file} }))
+		if err := os.WriteFile(file, []byte("FATAL:  "+message+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		expectCodes(t, s.follower.silence(), want)
 	}
 }
 

@@ -3,12 +3,12 @@ package postgres
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
-	"murakumo/internal/database/fault"
 )
 
 // poller reads the state of the data directory and the server, and changes neither.
@@ -34,8 +34,8 @@ type pollState struct {
 	last pollResult // of the last poll
 	// diskRecordedFor is the postmaster whose disks Reconcile has recorded.
 	diskRecordedFor postmaster
-	// accessError is why Reconcile could not write the access rules, or "" if it could.
-	accessError string
+	// accessFault is why Reconcile could not write the access rules, or nil if it could.
+	accessFault problem.Faults
 }
 
 // pollResult is what a poll has found, for Reconcile.
@@ -61,7 +61,7 @@ func (po *poller) run(ctx context.Context) (database.Status, error) {
 		seen = pollResult{Status: database.Status{
 			SystemID: seen.SystemID,
 			Empty:    true,
-			Unready:  fault.Sentence("its data are older than its last copy, which went to another disk. Repair a host with newer data. If there is none, delete " + po.data.CopyFile()),
+			Unready:  olderThanCopy.With(dataPath{Path: po.data.CopyFile()}),
 		}}
 	}
 	po.poll.last = seen
@@ -142,7 +142,7 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 	if isRecovering(err) {
 		err = nil
 	}
-	return seen, cmp.Or(unread, err)
+	return seen, cmp.Or(unread, withFaults(err, localLoginFault(err)))
 }
 
 // runningObserver asks a running server for its status during a poll, and passes what it learns on
@@ -176,21 +176,18 @@ func (ob *runningObserver) observe(ctx context.Context, c *session, seen *pollRe
 	}
 	seen.Restored, seen.chosen = ob.backup.classify(c.server, seen.Status)
 	if seen.Writable {
-		seen.NoWrites = fault.Sentence(seen.settings.mistakes(forWrites))
+		seen.NoWrites = seen.settings.mistakes(forWrites)
 		ob.copies.forget()
 		ob.readiness.proof.Reset()
 		return nil
 	}
 	mistakes := seen.settings.mistakes(byRestart, byReload, forWrites)
-	flaw := ob.readiness.proof.Result(ob.background, func(ctx context.Context) (problem.Faults, error) {
-		text, err := ob.readiness.takeoverFlaw(ctx)
-		return fault.Sentence(text), err
-	}).String()
-	seen.Unready = fault.Sentence(cmp.Or(ob.poll.accessError, joined(mistakes, flaw)))
+	flaw := ob.readiness.proof.Result(ob.background, ob.readiness.takeoverFlaw)
+	seen.Unready = problem.FirstOf(ob.poll.accessFault, slices.Concat(mistakes, flaw))
 	if seen.Streaming {
-		seen.RestartReason = database.RestartReason(ob.halter.restartReason(ctx, c))
+		seen.RestartReason = ob.halter.restartReason(ctx, c)
 	} else if seen.Source.IsValid() {
-		seen.Silence = fault.Sentence(ob.follower.silence())
+		seen.Silence = ob.follower.silence()
 	}
 	return nil
 }

@@ -1,14 +1,13 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/service"
 )
 
@@ -30,8 +29,9 @@ func (rd *readinessChecker) checkAdoptable(ctx context.Context) error {
 	if _, running := rd.process.postmaster(); !running {
 		return nil // it starts with the settings that it needs
 	}
-	if closed := cmp.Or(rd.data.unreadableLostAndFound(), rd.data.Owner.MissingPermission(rd.data.autoConf()).String()); closed != "" {
-		return errors.New(closed)
+	closed := problem.FirstOf(rd.data.unreadableLostAndFound(), rd.data.Owner.MissingPermission(rd.data.autoConf()))
+	if closed.Any() {
+		return closed.Err()
 	}
 	return rd.local.withSession(ctx, func(c *session) error {
 		wrong, found, err := c.wrongSettings(ctx, byRestart)
@@ -56,25 +56,19 @@ func (rd *readinessChecker) checkAdoptable(ctx context.Context) error {
 	})
 }
 
-// takeoverFlaw returns why a takeover by this replica would fail, or "".
-func (rd *readinessChecker) takeoverFlaw(ctx context.Context) (string, error) {
+// takeoverFlaw returns why a takeover by this replica would fail, or nil.
+func (rd *readinessChecker) takeoverFlaw(ctx context.Context) (problem.Faults, error) {
 	c, err := rd.local.connect(ctx)
 	if isRefused(err) {
-		return fmt.Sprintf("the daemon cannot log in (%v): admit that role in pg_hba.conf with the method peer, and reload PostgreSQL",
-			err), nil
+		return localLoginFault(err), nil
 	} else if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer c.close()
 	mistake, err := rd.validator.firstMistake(ctx, c)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	lower, err := rd.limits.tooLow(ctx, c)
-	return joined(mistake, rd.data.fullDisk(), rd.data.unreadableLostAndFound(), lower), err
-}
-
-// joined returns one text with all reasons that are not empty.
-func joined(reasons ...string) string {
-	return strings.Join(slices.DeleteFunc(reasons, func(r string) bool { return r == "" }), "; ")
+	return slices.Concat(mistake, rd.data.fullDisk(), rd.data.unreadableLostAndFound(), lower), err
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 )
 
 // reconciler brings what the daemon owns in the server up to date, from the last poll. Its fields
@@ -56,11 +57,11 @@ func (rn *reconciler) run(ctx context.Context) {
 	if seen.chosen {
 		errs = append(errs, rn.backup.choose(seen.Timeline))
 	}
-	rn.poll.accessError = ""
+	rn.poll.accessFault = nil
 	if seen.Up || seen.refused {
 		if err := rn.access.reconcile(ctx, seen); err != nil && ctx.Err() == nil {
 			errs = append(errs, err)
-			rn.poll.accessError = err.Error()
+			rn.poll.accessFault = fault.Of(diagnoseWrite(err))
 		}
 	}
 	switch {
@@ -98,7 +99,7 @@ const freeInterval = 5 * time.Second
 // freeWAL makes a replica with a full disk delete the WAL that it no longer needs. By itself, the
 // server may do that too late.
 func (rn *reconciler) freeWAL(ctx context.Context) error {
-	if time.Since(rn.walFreedAt) < freeInterval || rn.data.fullDisk() == "" {
+	if time.Since(rn.walFreedAt) < freeInterval || !rn.data.fullDisk().Any() {
 		return nil
 	}
 	rn.walFreedAt = time.Now()

@@ -2,11 +2,12 @@ package postgres
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 )
 
 // This file has the settings on which the promise about data rests. --adopt, each poll, the
@@ -150,16 +151,21 @@ func (has readings) wrong(g guard) []requirement {
 	})
 }
 
-// mistakes returns the wrong settings with some guards, and what to do, or "" if there are none.
-func (has readings) mistakes(guards ...guard) string {
-	var all []string
+// mistakes returns the wrong settings with some guards, or nil if there are none.
+func (has readings) mistakes(guards ...guard) (all problem.Faults) {
 	for _, g := range guards {
 		for _, r := range has.wrong(g) {
-			all = append(all,
-				fmt.Sprintf("%s = %s, so %s: set it to %s and %s PostgreSQL", r.name, has[r.name], r.reason, r.value, r.action()))
+			all = append(all, fault.WrongSetting.With(fault.Setting{
+				Name:   r.name,
+				Value:  has[r.name],
+				Wanted: r.value,
+				File:   "the configuration", // a poll does not ask which file has the value
+				Effect: r.reason,
+				Apply:  r.action() + " PostgreSQL",
+			})...)
 		}
 	}
-	return joined(all...)
+	return all
 }
 
 // wrongSettings asks a server for the requirements with a guard that it does not meet. Each comes

@@ -95,7 +95,11 @@ func (ro *roleManager) create(ctx context.Context, c *session) error {
 		SELECT pg_logical_emit_message(true, 'murakumo', '');
 		SELECT pg_reload_conf()::text`)
 	if err != nil {
-		return fmt.Errorf("make the role %s: %w", role, err)
+		failed := fmt.Errorf("make the role %s: %w", role, err)
+		if c.lost(err) != nil || isDiskFailure(err.Error()) {
+			return diagnoseWrite(failed)
+		}
+		return withFaults(failed, rolesRefused.With(roleError{Role: role, Error: err}))
 	}
 	ro.created.Store(true)
 	return nil

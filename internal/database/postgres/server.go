@@ -165,7 +165,8 @@ func (s *Server) Receive(ctx context.Context, from database.Source) error {
 			return err
 		}
 	}
-	return s.data.WithMarker(datadir.Copying, func() error { return s.copier.receive(ctx, from) })
+	err := s.data.WithMarker(datadir.Copying, func() error { return s.copier.receive(ctx, from) })
+	return diagnoseWrite(err)
 }
 
 // Choose makes a restored backup the data of the database, for an operator.

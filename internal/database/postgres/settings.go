@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"murakumo/internal/core/problem"
 )
 
 // settingsEditor reads the configuration and changes postgresql.auto.conf. It has no lock of its
@@ -68,14 +70,13 @@ func (se *settingsEditor) set(ctx context.Context, c *session, settings ...strin
 	if err != nil || row[0] == "true" {
 		return err
 	}
-	return se.explain(ctx, c,
-		errors.New("PostgreSQL does not use its new settings: look for an error in postgresql.conf"))
+	return se.explain(ctx, c, settingsIgnored.With(problem.None{}).Err())
 }
 
 // explain returns the configuration mistake that made a change fail, or err if there is no mistake.
 func (se *settingsEditor) explain(ctx context.Context, c *session, err error) error {
-	if mistake, _ := se.validator.wrongSetting(ctx, c); mistake != "" {
-		return errors.New(mistake)
+	if mistake, _ := se.validator.wrongSetting(ctx, c); mistake.Any() {
+		return mistake.Err()
 	}
 	return err
 }
@@ -154,8 +155,8 @@ func (se *settingsEditor) readAutoConf() autoSettings {
 // lines next.
 func (se *settingsEditor) writeAutoConf(isOld func(name string) bool, next []string) error {
 	file := se.data.autoConf()
-	if closed := se.data.Owner.MissingPermission(file).String(); closed != "" {
-		return errors.New(closed)
+	if closed := se.data.Owner.MissingPermission(file); closed.Any() {
+		return closed.Err()
 	}
 	text, err := se.data.Owner.Read(file)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

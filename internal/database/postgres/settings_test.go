@@ -40,7 +40,7 @@ func TestManagedServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect("1h", "true")
-	if flaw, err := s.readiness.takeoverFlaw(t.Context()); err != nil || flaw != "" {
+	if flaw, err := s.readiness.takeoverFlaw(t.Context()); err != nil || flaw.Any() {
 		t.Errorf("a takeover would fail: %q, %v", flaw, err)
 	}
 	if err := s.Promote(t.Context(), 2, database.SyncGroup{}); err != nil {

@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -11,7 +10,9 @@ import (
 	"strings"
 	"syscall"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 )
 
 // This file finds mistakes that PostgreSQL only writes into the server log when it reloads its
@@ -57,18 +58,15 @@ const suppressErrorLog = "SET log_min_messages = panic; "
 const tlsQuery = suppressErrorLog + `SELECT count(pg_read_binary_file(file, 0, 1))::text
  FROM (VALUES (current_setting('ssl_key_file')), (current_setting('ssl_cert_file')), (current_setting('ssl_ca_file'))) AS files (file) WHERE file <> ''`
 
-// mistakeEffect is what follows from a mistake. A server that uses no new settings cannot be
-// halted, and another host can need its position.
-const mistakeEffect = "PostgreSQL uses no new settings, or does not start again, and a takeover can wait for it"
-
-// firstMistake returns what is wrong with the configuration and what to do, or "" if nothing is.
-func (cv *configValidator) firstMistake(ctx context.Context, c *session) (found string, err error) {
-	for _, find := range []func(context.Context, *session) (string, error){cv.wrongSetting, cv.wrongAccess, cv.wrongTLS} {
+// firstMistake returns what is wrong with the configuration, or nil if nothing is.
+func (cv *configValidator) firstMistake(ctx context.Context, c *session) (found problem.Faults, err error) {
+	type check func(context.Context, *session) (problem.Faults, error)
+	for _, find := range []check{cv.wrongSetting, cv.wrongAccess, cv.wrongTLS} {
 		found, err = find(ctx, c)
 		if err != nil {
-			return "", fmt.Errorf("look for mistakes in the configuration: %w", err)
+			return nil, fmt.Errorf("look for mistakes in the configuration: %w", err)
 		}
-		if found != "" {
+		if found.Any() {
 			break
 		}
 	}
@@ -77,91 +75,92 @@ func (cv *configValidator) firstMistake(ctx context.Context, c *session) (found 
 
 // wrongSetting returns the first mistake in postgresql.conf, the files that it includes, and the
 // file of ALTER SYSTEM.
-func (cv *configValidator) wrongSetting(ctx context.Context, c *session) (string, error) {
-	if closed := cv.data.accessProblem(cv.data.autoConf()); closed != "" { // PostgreSQL skips it without an error
+func (cv *configValidator) wrongSetting(ctx context.Context, c *session) (problem.Faults, error) {
+	if closed := cv.data.accessProblem(cv.data.autoConf()); closed.Any() { // PostgreSQL skips it without an error
 		return closed, nil
 	}
 	row, err := c.row(ctx, settingsQuery)
 	if err != nil || len(row) < 5 {
-		return "", err
+		return nil, err
 	}
 	file := row[0]
 	name := row[2]
 	why := row[3]
 	line, _ := strconv.Atoi(row[1]) // 0: the mistake is in no line
-	if closed := cv.data.accessProblem(row[4]); closed != "" {
+	if closed := cv.data.accessProblem(row[4]); closed.Any() {
 		return closed, nil
 	}
 	text, _ := cv.data.Owner.Read(file)
 	isBeforeUnendedLine := !bytes.HasSuffix(text, []byte("\n")) && line == bytes.Count(text, []byte("\n"))
 	if why == "syntax error" && isBeforeUnendedLine {
 		// PostgreSQL has the same number for this line and the next one.
-		return fmt.Sprintf("one of the last two lines of %s is wrong (%s), so %s: correct it and reload PostgreSQL. To learn which one, end the last line: run echo >>%s",
-			file, why, mistakeEffect, datadir.ShellWord(file)), nil
+		endLine := "echo >>" + datadir.ShellWord(file)
+		return invalidLastLines.With(unendedFile{File: file, Error: why, Command: endLine}), nil
 	}
 	if name != "" {
 		why = name + ": " + why
 	}
 	if line == 0 {
-		return fmt.Sprintf("the configuration is wrong (%s), so %s: correct it and reload PostgreSQL", why, mistakeEffect), nil
+		return invalidConfig.With(serverMessage{Error: why}), nil
 	}
 	// With the name, the command changes no other setting if the lines have moved since.
 	comment := datadir.ShellWord(fmt.Sprintf(`%ds/^\s*%s/#&/`, line, name))
-	return fmt.Sprintf("%s, or make it a comment: run sed -i --follow-symlinks %s %s",
-		wrongAt(file, row[1], why), comment, datadir.ShellWord(file)), nil
+	wrong := wrongLineAt(file, row[1], why)
+	wrong.Apply += ", or make it a comment: run sed -i --follow-symlinks " + comment + " " + datadir.ShellWord(file)
+	return fault.InvalidFile.With(wrong), nil
 }
 
-func wrongAt(file, line, why string) string {
-	return fmt.Sprintf("line %s of %s is wrong (%s), so %s: correct it and reload PostgreSQL", line, file, why, mistakeEffect)
+// wrongLineAt describes a line of the configuration that PostgreSQL does not accept.
+func wrongLineAt(file, line, why string) fault.Line {
+	return fault.Line{File: file, Line: line, Error: why, Effect: mistakeEffect, Apply: "reload PostgreSQL"}
 }
 
 // wrongAccess returns the first mistake in the access files, or a missing library. It does not
 // suggest commenting a line out: that could admit more clients.
-func (cv *configValidator) wrongAccess(ctx context.Context, c *session) (string, error) {
+func (cv *configValidator) wrongAccess(ctx context.Context, c *session) (problem.Faults, error) {
 	files, err := c.values(ctx, 2, "SELECT current_setting('hba_file'), current_setting('ident_file')")
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	for _, file := range files {
 		if _, err := c.row(ctx, suppressErrorLog+"SELECT pg_read_binary_file("+quote(file)+", 0, 0, true)"); err != nil {
-			return cmp.Or(cv.data.accessProblem(file),
-				fmt.Sprintf("%s: %v: correct that and reload PostgreSQL", mistakeEffect, err)), c.lost(err)
+			unreadable := accessFileUnreadable.With(fileError{File: file, Error: err})
+			return problem.FirstOf(cv.data.accessProblem(file), unreadable), c.lost(err)
 		}
 	}
 	row, err := c.row(ctx, startQuery)
 	if err != nil && strings.Contains(err.Error(), "pg_hba") { // the file is missing
-		return fmt.Sprintf("PostgreSQL does not start again: %v: correct that and reload PostgreSQL", err), nil
+		return accessFileMissing.With(fileError{File: files[0], Error: err}), nil
 	} else if err != nil || len(row) < 3 {
-		return "", err
+		return nil, err
 	}
-	return wrongAt(row[0], row[1], row[2]), nil
+	return fault.InvalidFile.With(wrongLineAt(row[0], row[1], row[2])), nil
 }
 
 // wrongTLS returns why the server could not load its TLS files again.
-func (cv *configValidator) wrongTLS(ctx context.Context, c *session) (string, error) {
+func (cv *configValidator) wrongTLS(ctx context.Context, c *session) (problem.Faults, error) {
 	row, err := c.values(ctx, 3,
 		"SELECT current_setting('ssl'), current_setting('ssl_key_file'), current_setting('ssl_cert_file')")
 	if err != nil || row[0] != "on" {
-		return "", err
+		return nil, err
 	}
 	if _, err := c.row(ctx, tlsQuery); err != nil {
-		return fmt.Sprintf("PostgreSQL does not start again, because TLS needs a file: %v", err), c.lost(err)
+		return tlsFileUnreadable.With(problem.Failure{Error: err}), c.lost(err)
 	}
 	key, certificate := cv.data.resolve(row[1]), cv.data.resolve(row[2])
-	return cmp.Or(cv.keyTooOpen(key), cv.keyMismatch(certificate, key)), nil
+	return problem.FirstOf(cv.keyTooOpen(key), cv.keyMismatch(certificate, key)), nil
 }
 
-// keyMismatch describes a certificate that belongs to another key, or returns "". PostgreSQL knows
+// keyMismatch describes a certificate that belongs to another key, or returns nil. PostgreSQL knows
 // more kinds of keys than Go, so no other error counts.
-func (cv *configValidator) keyMismatch(certificate, key string) string {
+func (cv *configValidator) keyMismatch(certificate, key string) problem.Faults {
 	public, _ := cv.data.Owner.Read(certificate)
 	private, _ := cv.data.Owner.Read(key)
 	_, err := tls.X509KeyPair(public, private)
 	if err == nil || !strings.Contains(err.Error(), "does not match") {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("PostgreSQL does not start again, because the certificate %s does not match the key %s: install both of one pair, and reload PostgreSQL",
-		certificate, key)
+	return tlsKeyMismatch.With(keyPair{Certificate: certificate, Key: key})
 }
 
 // lost returns the error of a statement if the server stops or does not respond, and nil if it has
@@ -174,21 +173,21 @@ func (c *session) lost(err error) error {
 }
 
 // keyTooOpen describes a TLS key that PostgreSQL refuses because other users can read it, or
-// returns "". A key that root owns may be shared with a group.
-func (cv *configValidator) keyTooOpen(file string) string {
+// returns nil. A key that root owns may be shared with a group.
+func (cv *configValidator) keyTooOpen(file string) problem.Faults {
 	info, err := os.Stat(file)
 	if err != nil {
-		return "" // the server can read it
+		return nil // the server can read it
 	}
 	allowed := os.FileMode(0o700)
 	if info.Sys().(*syscall.Stat_t).Uid == 0 {
 		allowed = 0o740
 	}
 	if mode := info.Mode().Perm(); mode&^allowed != 0 {
-		return fmt.Sprintf("PostgreSQL does not start again, because others can use its TLS key: chmod %o %s",
-			mode&allowed, file)
+		chmod := fmt.Sprintf("chmod %o %s", mode&allowed, datadir.ShellWord(file))
+		return tlsKeyOpen.With(repairCommand{Command: chmod})
 	}
-	return ""
+	return nil
 }
 
 // connectAndExpectStart returns why the server would not start again after a stop. It returns nil
@@ -204,8 +203,8 @@ func (cv *configValidator) connectAndExpectStart(ctx context.Context) error {
 
 // expectStart returns an error if a running server would not start again, as far as that is known.
 func (cv *configValidator) expectStart(ctx context.Context, c *session) error {
-	if mistake, _ := cv.firstMistake(ctx, c); mistake != "" {
-		return fmt.Errorf("PostgreSQL has to start again for this, and would not: %s", mistake)
+	if mistake, _ := cv.firstMistake(ctx, c); mistake.Any() {
+		return fmt.Errorf("PostgreSQL has to start again for this, and would not: %w", mistake.Err())
 	}
 	return nil
 }
@@ -213,7 +212,7 @@ func (cv *configValidator) expectStart(ctx context.Context, c *session) error {
 // startsAgain reports whether the installed program is known to accept the configuration of a
 // running server.
 func (cv *configValidator) startsAgain(ctx context.Context, c *session) bool {
-	if mistake, err := cv.firstMistake(ctx, c); err != nil || mistake != "" {
+	if mistake, err := cv.firstMistake(ctx, c); err != nil || mistake.Any() {
 		return false
 	}
 	_, err := cv.install.setting(ctx, "port")

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/testkit/needs"
 )
@@ -26,11 +27,11 @@ func (s testServer) shell(t *testing.T, commands string) string {
 }
 
 // repair runs the command with which a problem ends.
-func (s testServer) repair(t *testing.T, problem string) {
+func (s testServer) repair(t *testing.T, text string) {
 	t.Helper()
-	_, command, ok := strings.Cut(problem, " run ")
+	_, command, ok := strings.Cut(text, " run ")
 	if !ok {
-		t.Fatalf("the problem has no command: %q", problem)
+		t.Fatalf("the problem has no command: %q", text)
 	}
 	s.shell(t, command)
 }
@@ -50,24 +51,25 @@ func TestMistakes(t *testing.T) {
 	const files = "stat -c '%n %U %G %a' .. ../data/postgresql.auto.conf; find . -printf '%p %y %u %g %m %s %T@\n'"
 	for _, c := range []struct {
 		name, damage string
-		want         []string // a part of each problem, one after the other
-		halts        bool     // PostgreSQL still uses new settings
-		stopped      string   // a part of the error if the server has to start; "": that is not tried
+		code         problem.Code // of the first problem
+		want         []string     // a part of each problem, one after the other
+		halts        bool         // PostgreSQL still uses new settings
+		stopped      string       // a part of the error if the server has to start; "": that is not tried
 	}{
-		{"an unknown setting", "echo 'statment_timeout = 5' >>postgresql.conf", []string{"postgresql.conf is wrong (statment_timeout: unrecognized"}, false, "statment_timeout"},
-		{"a wrong value", "echo ' Work_Mem = 5GBB' >>conf.d/site.conf", []string{"line 2 of " + s.install.config + "/conf.d/site.conf is wrong (Work_Mem"}, true, ""},
-		{"a last line without an end", "printf 'log_statement =' >>conf.d/site.conf", []string{"one of the last two lines", "line 2 of "}, false, ""},
-		{"a name that a shell would run", `echo '<<<<' >"conf.d/it's; exit 1.conf"`, []string{"exit 1.conf is wrong (syntax error)"}, false, ""},
-		{"a missing file", "rm own.conf", []string{`is wrong (could not open file "` + s.install.config + "/own.conf"}, false, ""},
-		{"a missing folder", `echo "include_dir 'gone'" >>postgresql.conf`, []string{"is wrong (could not open directory"}, false, ""},
-		{"a closed file in a folder of root", "chmod 600 conf.d/site.conf", []string{"site.conf: run chgrp postgres "}, false, ""},
-		{"a closed included folder", "chmod 700 conf.d", []string{"may not read " + s.install.config + "/conf.d: "}, false, ""},
-		{"a closed file behind a link", "chown root: managed", []string{"managed: run chown postgres "}, false, "managed: run chown"},
-		{"a closed folder with a closed file", "chown root: . managed", []string{"may not read " + s.install.config + ": ", "managed: run chgrp"}, false, "managed: run chgrp"},
-		{"a closed pg_hba.conf", "chown root: pg_hba.conf", []string{"pg_hba.conf: run chown"}, true, ""},
-		{"a closed pg_ident.conf", "chmod 0 pg_ident.conf", []string{"pg_ident.conf: run chown"}, true, ""},
-		{"a wrong line in the file of ALTER SYSTEM", "echo 'work_mem = 7 MB' >>../data/postgresql.auto.conf", []string{"auto.conf is wrong (syntax error)"}, false, ""},
-		{"a closed file of ALTER SYSTEM", "chown root: ../data/postgresql.auto.conf", []string{"auto.conf: run chown"}, false, "auto.conf: run chown"},
+		{"an unknown setting", "echo 'statment_timeout = 5' >>postgresql.conf", "invalid-configuration", []string{"postgresql.conf is wrong (statment_timeout: unrecognized"}, false, "statment_timeout"},
+		{"a wrong value", "echo ' Work_Mem = 5GBB' >>conf.d/site.conf", "invalid-configuration", []string{"line 2 of " + s.install.config + "/conf.d/site.conf is wrong (Work_Mem"}, true, ""},
+		{"a last line without an end", "printf 'log_statement =' >>conf.d/site.conf", "postgres-invalid-last-line", []string{"one of the last two lines", "line 2 of "}, false, ""},
+		{"a name that a shell would run", `echo '<<<<' >"conf.d/it's; exit 1.conf"`, "invalid-configuration", []string{"exit 1.conf is wrong (syntax error)"}, false, ""},
+		{"a missing file", "rm own.conf", "invalid-configuration", []string{`is wrong (could not open file "` + s.install.config + "/own.conf"}, false, ""},
+		{"a missing folder", `echo "include_dir 'gone'" >>postgresql.conf`, "invalid-configuration", []string{"is wrong (could not open directory"}, false, ""},
+		{"a closed file in a folder of root", "chmod 600 conf.d/site.conf", "postgres-configuration-permissions", []string{"site.conf: run chgrp postgres "}, false, ""},
+		{"a closed included folder", "chmod 700 conf.d", "postgres-configuration-permissions", []string{"may not read " + s.install.config + "/conf.d: "}, false, ""},
+		{"a closed file behind a link", "chown root: managed", "postgres-configuration-permissions", []string{"managed: run chown postgres "}, false, "managed: run chown"},
+		{"a closed folder with a closed file", "chown root: . managed", "postgres-configuration-permissions", []string{"may not read " + s.install.config + ": ", "managed: run chgrp"}, false, "managed: run chgrp"},
+		{"a closed pg_hba.conf", "chown root: pg_hba.conf", "postgres-configuration-permissions", []string{"pg_hba.conf: run chown"}, true, ""},
+		{"a closed pg_ident.conf", "chmod 0 pg_ident.conf", "postgres-configuration-permissions", []string{"pg_ident.conf: run chown"}, true, ""},
+		{"a wrong line in the file of ALTER SYSTEM", "echo 'work_mem = 7 MB' >>../data/postgresql.auto.conf", "invalid-configuration", []string{"auto.conf is wrong (syntax error)"}, false, ""},
+		{"a closed file of ALTER SYSTEM", "chown root: ../data/postgresql.auto.conf", "postgres-configuration-permissions", []string{"auto.conf: run chown"}, false, "auto.conf: run chown"},
 	} {
 		t.Log(c.name)
 		for _, statement := range []string{"ALTER SYSTEM SET wal_retrieve_retry_interval = '2s'", "SELECT pg_reload_conf()::text"} { // so Halt has to change it
@@ -91,8 +93,11 @@ func TestMistakes(t *testing.T) {
 		for _, want := range c.want {
 			x, err := s.Examine(t.Context())
 			flaw, err2 := s.readiness.takeoverFlaw(t.Context())
-			if err := errors.Join(err, err2); err != nil || !strings.Contains(x.Mistake.String(), want) || flaw != x.Mistake.String() {
+			if err := errors.Join(err, err2); err != nil || !strings.Contains(x.Mistake.String(), want) || flaw.String() != x.Mistake.String() {
 				t.Fatalf("--doctor says %q, and a replica %q, want %q: %v", x.Mistake.String(), flaw, want, err)
+			}
+			if want == c.want[0] {
+				expectCodes(t, x.Mistake, c.code)
 			}
 			if c.stopped != "" && want == c.want[len(c.want)-1] {
 				s.expectNoStart(t, c.stopped, files)
@@ -165,7 +170,7 @@ func TestForeignSettings(t *testing.T) {
 	}
 	x, err := s.Examine(t.Context())
 	flaw, err2 := s.readiness.takeoverFlaw(t.Context())
-	if err := errors.Join(err, err2, s.ExpectStart(t.Context())); err != nil || x.Mistake.String()+flaw != "" {
+	if err := errors.Join(err, err2, s.ExpectStart(t.Context())); err != nil || x.Mistake.Any() || flaw.Any() {
 		t.Errorf("--doctor says %q, a replica %q, and --move %v", x.Mistake.String(), flaw, err)
 	}
 	if after, err := os.ReadFile(conf); err != nil || string(after) != string(text) {
@@ -201,9 +206,10 @@ func TestNewDisk(t *testing.T) {
 	refused := s.Ready(t.Context())
 	x, err := s.Examine(t.Context())
 	flaw, err2 := s.readiness.takeoverFlaw(t.Context())
-	if err := errors.Join(err, err2); err != nil || refused == nil || x.Mistake.String() != refused.Error() || flaw != x.Mistake.String() {
+	if err := errors.Join(err, err2); err != nil || refused == nil || x.Mistake.String() != refused.Error() || flaw.String() != x.Mistake.String() {
 		t.Fatalf("--adopt says %v, --doctor %q, and a replica %q: %v", refused, x.Mistake.String(), flaw, err)
 	}
+	expectCodes(t, flaw, "lost-and-found")
 	if owner := s.shell(t, "stat -c %U ../data/lost+found"); owner != "root\n" {
 		t.Errorf("it belongs to %s", owner)
 	}

@@ -1,0 +1,82 @@
+package postgres
+
+import (
+	"errors"
+	"net"
+	"regexp"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/fault"
+)
+
+// This file finds the fault in an error of the server, its programs or the system.
+
+// diagnosedError is an error with the faults that were found in it. It keeps the text and the chain
+// of the error.
+type diagnosedError struct {
+	error
+	faults problem.Faults
+}
+
+func (e diagnosedError) Unwrap() []error { return []error{e.faults.Err(), e.error} }
+
+// withFaults returns an error that reads like err, and carries the faults.
+func withFaults(err error, faults problem.Faults) error {
+	if err == nil || !faults.Any() {
+		return err
+	}
+	return diagnosedError{error: err, faults: faults}
+}
+
+// tooManyConnections is the SQLSTATE of a server that has no free connection.
+const tooManyConnections = "53300"
+
+// isFull reports whether a server has refused a connection because it has no free one.
+func isFull(err error) bool {
+	refused, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && refused.Code == tooManyConnections
+}
+
+// localLoginFault returns why the daemon cannot connect to the server of this host, or nil if no
+// row fits.
+func localLoginFault(err error) problem.Faults {
+	switch {
+	case isRefused(err):
+		const how = "admit that role in pg_hba.conf with the method peer, and reload PostgreSQL"
+		return fault.LoginRefused.With(fault.Login{Error: err.Error(), How: how})
+	case isFull(err):
+		return fault.TooManyClients.With(fault.Limit{Product: "PostgreSQL", Setting: "max_connections"})
+	}
+	return nil
+}
+
+// remoteLoginFault returns why the daemon cannot connect to the server of the primary, or nil if no
+// row fits.
+func remoteLoginFault(err error) problem.Faults {
+	_, isNetwork := errors.AsType[*net.OpError](err)
+	switch {
+	case isRefused(err):
+		return fault.ReplicaRefused.With(problem.Failure{Error: err})
+	case isFull(err):
+		return primaryFull.With(serverMessage{Error: err.Error()})
+	case isNetwork || pgconn.Timeout(err):
+		return fault.PrimaryUnreachable.With(problem.Failure{Error: err})
+	}
+	return nil
+}
+
+// isDiskFailure reports whether a text has the system's error for a disk that takes no writes.
+// PostgreSQL and its programs report such errors only as text.
+var isDiskFailure = regexp.MustCompile(
+	`(?i)no space left on device|disk quota exceeded|read-only file system|input/output error`).MatchString
+
+// diagnoseWrite returns the error of something that writes files. If the error has no fault yet and
+// the disk is its cause, it then carries that fault.
+func diagnoseWrite(err error) error {
+	if err == nil || problem.FaultsIn(err).Any() || !isDiskFailure(err.Error()) {
+		return err
+	}
+	return withFaults(err, fault.DiskUnwritable.With(problem.Failure{Error: err}))
+}

@@ -1,0 +1,205 @@
+package postgres
+
+import (
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/fault"
+)
+
+// This file has the faults that only PostgreSQL has. Package fault has the faults that products
+// share.
+
+// mistakeEffect is what follows from a mistake in the configuration. A server that uses no new
+// settings cannot be halted, and another host can need its position.
+const mistakeEffect = "PostgreSQL uses no new settings, or does not start again, and a takeover can wait for it"
+
+// Mistakes in the configuration.
+var (
+	invalidLastLines = problem.DefineFault[unendedFile](problem.FaultRow{
+		Code: "postgres-invalid-last-line", Title: "PostgreSQL does not accept the end of a configuration file",
+		Reason: "one of the last two lines of {file} is wrong ({error}), so " + mistakeEffect,
+		Remedy: "Correct it and reload PostgreSQL. To learn which one, end the last line: run {command}",
+	})
+	invalidConfig = problem.DefineFault[serverMessage](problem.FaultRow{
+		Code: "postgres-invalid-configuration", Title: "PostgreSQL does not accept its configuration, and names no line",
+		Reason: "the configuration is wrong ({error}), so " + mistakeEffect,
+		Remedy: "Correct it and reload PostgreSQL.",
+	})
+	configDenied = problem.DefineFault[fault.Denial](problem.FaultRow{
+		Code: "postgres-configuration-permissions", Title: "PostgreSQL may not read a part of its configuration",
+		Reason: mistakeEffect + ", because {user} may not read {path}",
+		Remedy: "Run {command}",
+	})
+	settingsIgnored = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "postgres-settings-ignored", Title: "PostgreSQL does not use settings that the daemon has written",
+		Reason: "PostgreSQL does not use its new settings",
+		Remedy: "Look for an error in postgresql.conf.",
+	})
+	lowLimit = problem.DefineFault[limitValues](problem.FaultRow{
+		Code: "postgres-low-limit", Title: "a replica has a lower limit than its primary",
+		Reason: "{name} = {value}, but the primary has {primary}",
+		Remedy: "Set at least that in postgresql.conf, and restart PostgreSQL.",
+	})
+	smallWALDisk = problem.DefineFault[walSpace](problem.FaultRow{
+		Code: "postgres-small-wal-disk", Title: "the WAL can outgrow its disk",
+		Reason: "the disk of pg_wal has {megabytes} MB, and the log can need {needed} MB",
+		Remedy: "Lower max_wal_size or wal_keep_size, and reload PostgreSQL.",
+	})
+)
+
+// The files of TLS.
+var (
+	tlsFileUnreadable = problem.DefineFault[problem.Failure](problem.FaultRow{
+		Code: "postgres-tls-file", Title: "PostgreSQL cannot read a file that TLS needs",
+		Reason: "PostgreSQL does not start again, because TLS needs a file: {error}",
+		Remedy: "Install that file so that PostgreSQL can read it, or correct the setting that names it.",
+	})
+	tlsKeyMismatch = problem.DefineFault[keyPair](problem.FaultRow{
+		Code: "postgres-tls-mismatch", Title: "the TLS certificate belongs to another key",
+		Reason: "PostgreSQL does not start again, because the certificate {certificate} does not match the key {key}",
+		Remedy: "Install both of one pair, and reload PostgreSQL.",
+	})
+	tlsKeyOpen = problem.DefineFault[repairCommand](problem.FaultRow{
+		Code: "postgres-tls-key-permissions", Title: "other users can read the TLS key",
+		Reason: "PostgreSQL does not start again, because others can use its TLS key",
+		Remedy: "Run {command}",
+	})
+)
+
+// pg_hba.conf, pg_ident.conf and the roles of the daemons.
+var (
+	accessFileUnreadable = problem.DefineFault[fileError](problem.FaultRow{
+		Code: "postgres-hba-unreadable", Title: "PostgreSQL cannot read pg_hba.conf or pg_ident.conf",
+		Reason: mistakeEffect + ": {error}",
+		Remedy: "Make {file} a file that PostgreSQL can read, and reload PostgreSQL.",
+	})
+	accessFileMissing = problem.DefineFault[fileError](problem.FaultRow{
+		Code: "postgres-hba-missing", Title: "pg_hba.conf is missing",
+		Reason: "PostgreSQL does not start again: {error}",
+		Remedy: "Restore {file}, for example from another data host, and reload PostgreSQL.",
+	})
+	accessDirUnwritable = problem.DefineFault[fault.Denial](problem.FaultRow{
+		Code: "postgres-hba-unwritable", Title: "the daemon cannot write its lines into pg_hba.conf",
+		Reason: "{user} cannot change the files in {path}, which have to admit the daemon and the other data hosts",
+		Remedy: "Run {command}",
+	})
+	accessFileElsewhere = problem.DefineFault[movedFile](problem.FaultRow{
+		Code: "postgres-hba-elsewhere", Title: "hba_file or ident_file names a file that the daemon cannot replace",
+		Reason: "{user} cannot replace {file}, which has to admit the daemon and the other data hosts",
+		Remedy: "Allow that, or keep {name} in {directory}",
+	})
+	rolesRefused = problem.DefineFault[roleError](problem.FaultRow{
+		Code: "postgres-roles-refused", Title: "the primary refuses to create or change the roles of the daemons",
+		Reason: "PostgreSQL refuses to make the role {role} ({error})",
+		Remedy: "Look into the log of the server. If password rules are the cause, exempt {role} from them.",
+	})
+)
+
+// Why a replica receives nothing.
+var (
+	primaryFull = problem.DefineFault[serverMessage](problem.FaultRow{
+		Code: "postgres-primary-full", Title: "the primary has no free connection for a replica",
+		Reason: "{error}",
+		Remedy: "End connections to the primary that nobody needs, or raise the limit, first on the replicas.",
+	})
+	walFromArchive = problem.DefineFault[serverMessage](problem.FaultRow{
+		Code: "postgres-wal-from-archive", Title: "a replica gets WAL that the primary has deleted from the archive",
+		Reason: "{error}",
+		Remedy: "Wait: restore_command gets it from the archive.",
+	})
+	restoreFails = problem.DefineFault[restoreError](problem.FaultRow{
+		Code: "postgres-restore-fails", Title: "restore_command does not return WAL that the primary has deleted",
+		Reason: "{error}: {failure}",
+		Remedy: "If the archive lacks it, {advice}",
+	})
+)
+
+// The installation and the data directory.
+var (
+	notInstalled = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "postgres-not-installed", Title: "PostgreSQL is not installed",
+		Reason: "PostgreSQL is not installed on this host",
+		Remedy: "Install its server package, with the version of the primary.",
+	})
+	versionMissing = problem.DefineFault[dataVersion](problem.FaultRow{
+		Code: "postgres-version-missing", Title: "the version of PostgreSQL that the data need is not installed",
+		Reason: "the data in {path} are those of PostgreSQL {version}, which is not installed on this host",
+		Remedy: "Install the server package of that version.",
+	})
+	noUnit = problem.DefineFault[dataPath](problem.FaultRow{
+		Code: "postgres-no-unit", Title: "no systemd unit starts a PostgreSQL server",
+		Reason: "no systemd unit starts a PostgreSQL server with the data folder {path}",
+		Remedy: "Correct `data`, or name the unit with `unit`.",
+	})
+	otherDataDirs = problem.DefineFault[dataChoice](problem.FaultRow{
+		Code: "postgres-other-data", Title: "the PostgreSQL servers of the host have other data directories",
+		Reason: "no systemd unit starts a PostgreSQL server with the data folder {path}",
+		Remedy: "Correct `data`, or name the unit with `unit`; this host has servers with {others}",
+	})
+	foreignFiles = problem.DefineFault[dataPath](problem.FaultRow{
+		Code: "postgres-foreign-files", Title: "the data directory has other files than data of PostgreSQL",
+		Reason: "{path} has files, but no data of PostgreSQL",
+		Remedy: "Mount its disk if that is missing, correct `data` in the configuration, or name an empty folder inside it.",
+	})
+	olderThanCopy = problem.DefineFault[dataPath](problem.FaultRow{
+		Code: "postgres-older-than-copy", Title: "the data are older than the last copy of the host",
+		Reason: "its data are older than its last copy, which went to another disk",
+		Remedy: "Repair a host with newer data. If there is none, delete {path}",
+	})
+)
+
+// What prevents a copy.
+var (
+	cannotKeepAside = problem.DefineFault[manualCopy](problem.FaultRow{
+		Code: "postgres-cannot-keep-aside", Title: "a copy cannot keep the present data aside",
+		Reason: "{error}",
+		Remedy: "To copy the data without keeping these: " +
+			"run systemctl stop murakumo {unit}, empty {directories}, and run systemctl start murakumo",
+	})
+	tablespaceInUse = problem.DefineFault[dataPath](problem.FaultRow{
+		Code: "postgres-tablespace-in-use", Title: "the directory of a tablespace of the primary has other files",
+		Reason: "the primary has a tablespace in {path}: this host has other files there",
+		Remedy: "Move them away.",
+	})
+	tablespaceMissing = problem.DefineFault[missingParent](problem.FaultRow{
+		Code: "postgres-tablespace-missing", Title: "the host lacks the directory above a tablespace of the primary",
+		Reason: "the primary has a tablespace in {path}: this host has no {parent}",
+		Remedy: "Create it, or mount its disk.",
+	})
+)
+
+// The arguments of these rows.
+type (
+	serverMessage struct{ Error string }
+	repairCommand struct{ Command string }
+	unendedFile   struct{ File, Error, Command string }
+	keyPair       struct{ Certificate, Key string }
+	dataPath      struct{ Path string }
+	dataVersion   struct{ Path, Version string }
+	missingParent struct{ Path, Parent string }
+	// movedFile is an access file that usually has Name, and is in Directory.
+	movedFile struct{ User, File, Name, Directory string }
+	// restoreError is the Error of the WAL receiver, and the Failure of restore_command.
+	restoreError struct{ Error, Failure, Advice string }
+	walSpace     struct{ Megabytes, Needed uint64 }
+	limitValues  struct {
+		Name           string
+		Value, Primary int
+	}
+	fileError struct {
+		File  string
+		Error error
+	}
+	roleError struct {
+		Role  string
+		Error error
+	}
+	dataChoice struct {
+		Path   string
+		Others []string
+	}
+	manualCopy struct {
+		Error       error
+		Unit        string
+		Directories []string
+	}
+)
