@@ -153,3 +153,20 @@ func FaultsIn(err error) Faults {
 	}
 	return nil
 }
+
+// AttachTo returns an error that carries the faults, and keeps the text and the chain of err. It
+// returns err itself if that is nil, or if there are no faults.
+func (all Faults) AttachTo(err error) error {
+	if err == nil || !all.Any() {
+		return err
+	}
+	return &diagnosedError{error: err, faults: all}
+}
+
+// diagnosedError is an error with the faults that were found in it.
+type diagnosedError struct {
+	error
+	faults Faults
+}
+
+func (e *diagnosedError) Unwrap() []error { return []error{e.faults.Err(), e.error} }

@@ -187,7 +187,7 @@ func expectFree(path string) error {
 func (cp *copier) tablespaces(ctx context.Context, from database.Source) (disks, error) {
 	c, err := cp.remote.dial(ctx, from)
 	if err != nil {
-		return nil, withFaults(err, remoteLoginFault(err))
+		return nil, remoteLoginFault(err).AttachTo(err)
 	}
 	defer c.close()
 	row, err := c.values(ctx, 1, `SELECT coalesce(json_object_agg('pg_tblspc/' || oid, pg_tablespace_location(oid)), '{}')::text

@@ -48,7 +48,7 @@ func (cc *copyPreflight) check() error {
 		texts = append(texts, err.Error())
 		faults = append(faults, fault.Of(diagnoseWrite(err))...)
 	}
-	return withFaults(service.ErrorOf(texts), faults)
+	return faults.AttachTo(service.ErrorOf(texts))
 }
 
 // withManualCopy returns why the present data cannot be kept aside, and how an operator gets a copy

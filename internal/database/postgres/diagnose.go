@@ -13,23 +13,6 @@ import (
 
 // This file finds the fault in an error of the server, its programs or the system.
 
-// diagnosedError is an error with the faults that were found in it. It keeps the text and the chain
-// of the error.
-type diagnosedError struct {
-	error
-	faults problem.Faults
-}
-
-func (e diagnosedError) Unwrap() []error { return []error{e.faults.Err(), e.error} }
-
-// withFaults returns an error that reads like err, and carries the faults.
-func withFaults(err error, faults problem.Faults) error {
-	if err == nil || !faults.Any() {
-		return err
-	}
-	return diagnosedError{error: err, faults: faults}
-}
-
 // tooManyConnections is the SQLSTATE of a server that has no free connection.
 const tooManyConnections = "53300"
 
@@ -78,5 +61,5 @@ func diagnoseWrite(err error) error {
 	if err == nil || problem.FaultsIn(err).Any() || !isDiskFailure(err.Error()) {
 		return err
 	}
-	return withFaults(err, fault.DiskUnwritable.With(problem.Failure{Error: err}))
+	return fault.DiskUnwritable.With(problem.Failure{Error: err}).AttachTo(err)
 }

@@ -142,7 +142,7 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 	if isRecovering(err) {
 		err = nil
 	}
-	return seen, cmp.Or(unread, withFaults(err, localLoginFault(err)))
+	return seen, cmp.Or(unread, localLoginFault(err).AttachTo(err))
 }
 
 // runningObserver asks a running server for its status during a poll, and passes what it learns on

@@ -99,7 +99,7 @@ func (ro *roleManager) create(ctx context.Context, c *session) error {
 		if c.lost(err) != nil || isDiskFailure(err.Error()) {
 			return diagnoseWrite(failed)
 		}
-		return withFaults(failed, rolesRefused.With(roleError{Role: role, Error: err}))
+		return rolesRefused.With(roleError{Role: role, Error: err}).AttachTo(failed)
 	}
 	ro.created.Store(true)
 	return nil

@@ -170,7 +170,7 @@ func (w Workers) readReports(conn net.Conn) error {
 		case r.Result != nil && *r.Result == "":
 			result = nil
 		case r.Result != nil:
-			result = errors.New(*r.Result)
+			result = r.Faults.AttachTo(errors.New(*r.Result))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
 )
@@ -24,14 +25,16 @@ const (
 	orphanCheckInterval = 200 * time.Millisecond
 )
 
-// report is the message from a worker to the daemon. At most one field is set. The JSON names never
-// change, because the daemon can be from another release.
+// report is the message from a worker to the daemon. At most one field is set, but Faults come
+// with Result. The JSON names never change, because the daemon can be from another release.
 type report struct {
 	Log      json.RawMessage `json:"Log,omitempty"`
 	AsideDir string          `json:"Kept,omitempty"`     // where the earlier data were set aside
 	Progress *[2]uint64      `json:"Progress,omitempty"` // bytes done, and in total
 	// Result is the last report: the error, or "" if the copy is complete.
 	Result *string `json:"Result,omitempty"`
+	// Faults are the faults that the error in Result carries.
+	Faults problem.Faults `json:"Faults,omitempty"`
 }
 
 // receiver is the state that the copying goroutine and the serving goroutine of a worker share.
@@ -122,11 +125,12 @@ func receive(first order, socket *os.File) error {
 	go func() {
 		r.awaitOrder()
 		result := ""
-		if err := server.Receive(ctx, first.From); err != nil {
+		err := server.Receive(ctx, first.From)
+		if err != nil {
 			result = err.Error()
 		}
 		if ctx.Err() == nil || result == "" {
-			r.send(report{Result: &result})
+			r.send(report{Result: &result, Faults: problem.FaultsIn(err)})
 		}
 		ended <- nil
 	}()

@@ -12,8 +12,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 	"murakumo/internal/testkit/needs"
 )
@@ -28,11 +30,17 @@ func TestMain(m *testing.M) {
 // of the process that has copied them.
 type slowCopy struct{ database.ServerOptions }
 
+// timelineOfFullDisk is the timeline from which a slowCopy fails at once.
+const timelineOfFullDisk = 99
+
 func filesOf(o database.ServerOptions) *datadir.Dir {
 	return &datadir.Dir{Path: o.DataDir, StateDir: o.StateDir, Owner: datadir.Owner{UID: os.Getuid(), GID: os.Getgid()}, WaitForDaemon: o.Attend, Log: o.Log}
 }
 
-func (s slowCopy) Receive(ctx context.Context, _ database.Source) error {
+func (s slowCopy) Receive(ctx context.Context, from database.Source) error {
+	if from.Timeline == timelineOfFullDisk {
+		return fmt.Errorf("receive: %w", fault.DiskFull.With(fault.Space{Path: "/data", Megabytes: 3}).Err())
+	}
 	attend := s.Attend
 	s.Attend = func() error { return errors.Join(os.WriteFile(s.StateDir+"/waits", nil, 0o600), attend()) }
 	f := filesOf(s.ServerOptions)
@@ -124,6 +132,15 @@ func TestCopyOutlivesRestart(t *testing.T) {
 	}
 	if err := h.copy(t.Context(), 1, false); err != nil || h.copier() != first {
 		t.Errorf("process %d has begun the copy, and %d has completed it: %v", first, h.copier(), err)
+	}
+}
+
+// TestFaultOfCopy: the daemon gets the text of the worker's error, and its fault.
+func TestFaultOfCopy(t *testing.T) {
+	err := newHost(t).copy(t.Context(), timelineOfFullDisk, false)
+	const want = "receive: its disk has 3 MB left for /data: free some space"
+	if faults := problem.FaultsIn(err); !fault.DiskFull.In(faults) || err.Error() != want {
+		t.Errorf("got %v with the faults %v", err, faults.Codes())
 	}
 }
 
