@@ -3,7 +3,6 @@ package mysql
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -60,14 +59,8 @@ func (b *binlog) relativeToData(path string) string {
 	return path
 }
 
-// wrongLogError is the error of a server that runs without the binary log of its data, so its
-// position is unknown.
-type wrongLogError string
-
-func (w wrongLogError) Error() string { return string(w) }
-
-// verify returns a wrongLogError if the server's position cannot be trusted. Data that are not
-// adopted need no log.
+// verify returns an error if the server's position cannot be trusted: see isWrongLog. Data that are
+// not adopted need no log.
 func (b *binlog) verify(ctx context.Context, c *session) error {
 	if !b.identity.isAdopted() {
 		return nil
@@ -78,23 +71,20 @@ func (b *binlog) verify(ctx context.Context, c *session) error {
 	}
 	row, err := c.row(ctx, query)
 	if isError(err, noBinaryLog) || err == nil && row[0] == "" {
-		return wrongLogError(b.install.productName() + " runs without its binary log, so nobody knows how far its data go")
+		return logOff.With(ofProduct{Product: b.install.productName()}).Err()
 	} else if err != nil {
 		return err
 	}
 	name := b.relativeToData(row[0])
 	saved, err := readMetadata(b.dir, b.namesFile())
 	if err == nil && !strings.HasPrefix(string(saved), "log_bin = "+name+"\n") {
-		return wrongLogError(fmt.Sprintf("%s runs with the binary log %s, and %s names that of its data: "+
-			"take log_bin out of the command line of the server", b.install.productName(), name, b.namesFile()))
+		return otherLog.With(logName{Product: b.install.productName(), Log: name, File: b.namesFile()}).Err()
 	} else if row[1] != "" {
 		return nil
 	} else if err != nil { // an earlier release has started it with a new one
-		return wrongLogError("the binary log " + name + " is empty, so nobody knows how far the data go: to copy them again, " + b.opts.RebuildAdvice())
-	} else if why := b.missingReason(); why != "" {
-		return wrongLogError(why)
+		return emptyLog.With(logRebuild{Log: name, Advice: b.opts.RebuildAdvice()}).Err()
 	}
-	return nil
+	return b.checkPresent().Err()
 }
 
 // newestLog returns the most recently written binary log in dirs, or "". Earlier releases recorded

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 )
 
@@ -95,7 +96,7 @@ func TestBinaryLog(t *testing.T) {
 	if err := os.Remove(filepath.Join(s.DataDir, next)); err != nil {
 		t.Fatal(err)
 	}
-	if r, err := s.Halt(t.Context()); err == nil || !strings.Contains(err.Error(), "0-9-999") {
+	if r, err := s.Halt(t.Context()); !notLogged.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "0-9-999") {
 		t.Errorf("a replica reports %v, and has more: %v", r.Position, err)
 	}
 }

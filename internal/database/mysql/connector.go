@@ -18,6 +18,7 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
 
@@ -68,7 +69,8 @@ func (cn *connector) connect(ctx context.Context) (*session, error) {
 		cn.crowded.Store(true)
 		select {
 		case <-ctx.Done():
-			return nil, err
+			limit := fault.Limit{Product: cn.install.productName(), Setting: "max_connections"}
+			return nil, diagnosed(err, fault.TooManyClients.With(limit))
 		case <-time.After(time.Millisecond):
 		}
 	}
@@ -141,7 +143,7 @@ func (cn *connector) login(ctx context.Context) (*session, error) {
 		}
 		refused = cmp.Or(refused, err)
 	}
-	err := fmt.Errorf("%s does not let this daemon log in: %w %s", cn.install.productName(), refused, cn.loginRemedy())
+	err := diagnosed(refused, fault.LoginRefused.With(fault.Login{Error: refused.Error(), How: cn.loginRemedy()}))
 	cn.lastDenial.Store(&denial{run: cn.process.runID(), err: err})
 	return nil, err
 }
@@ -183,7 +185,7 @@ func adminAdvice(maria bool, statements string) string {
 	if !maria {
 		statements = "SET GLOBAL super_read_only = 0; " + statements + "; SET GLOBAL super_read_only = @@global.read_only"
 	}
-	return "(as an administrator, run there: SET SESSION sql_log_bin = 0; " + statements + ")"
+	return "as an administrator, run there: SET SESSION sql_log_bin = 0; " + statements
 }
 
 // replicationPassword returns the replication password of the current cluster key.
@@ -231,8 +233,12 @@ func (cn *connector) verifySocketOwner(conn *net.UnixConn) error {
 	}
 	isSystemd := peer.Pid == 1 && peer.Uid == 0
 	if int(peer.Uid) != cn.install.owner.UID && !isSystemd {
-		return fmt.Errorf("a program of the user %d listens there, not of %s: delete the socket, and restart %s",
-			peer.Uid, cn.install.owner.Name, cn.install.productName())
+		return foreignSocket.With(socketOwner{
+			Product: cn.install.productName(),
+			Socket:  cn.install.socket,
+			User:    cn.install.owner.Name,
+			UID:     peer.Uid,
+		}).Err()
 	}
 	return nil
 }
@@ -298,7 +304,7 @@ func (cn *connector) reach(ctx context.Context, peer database.Source) (err error
 			break
 		}
 	}
-	// Clients hold all connections only for a moment. For a replica, see initConnectFailure.
+	// Clients hold all connections only for a moment. For a replica, see checkInitConnect.
 	if isError(err, tooManyConnections) || isError(err, loginAborted) && !peer.Writable {
 		return nil
 	}

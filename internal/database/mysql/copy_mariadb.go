@@ -84,7 +84,7 @@ func (cp *copier) download(ctx context.Context, from database.Source) error {
 	if protocols != nil {
 		conn = tls.Server(raw, copyTLSConfig(cp.opts.Keys()))
 		if err := binary.Read(conn, binary.BigEndian, &count.total); err != nil {
-			return fmt.Errorf("%w: the log of Murakumo on %v may have the reason", err, from.Host)
+			return interrupted(from, err)
 		}
 	}
 	cp.opts.Log.Info("database: the data are copied", "from", from.Host)
@@ -98,15 +98,20 @@ func (cp *copier) download(ctx context.Context, from database.Source) error {
 	if err := unpack.Start(); err != nil {
 		return err
 	}
-	_, err = io.Copy(in, io.TeeReader(conn, count))
-	if err != nil {
-		err = fmt.Errorf("%w: the log of Murakumo on %v may have the reason", err, from.Host)
-	}
-	err = errors.Join(err, in.Close())
+	_, broken := io.Copy(in, io.TeeReader(conn, count))
+	err = errors.Join(broken, in.Close())
 	if err2 := unpack.Wait(); err2 != nil {
 		err = errors.Join(err, fmt.Errorf("mbstream: %w: %s", err2, service.LastLine(string(log))))
 	}
+	if broken != nil {
+		return interrupted(from, err)
+	}
 	return err
+}
+
+// interrupted returns the error of a copy whose stream has ended early.
+func interrupted(from database.Source, err error) error {
+	return diagnosed(err, copyInterrupted.With(donorFailure{Donor: from.Host, Error: err}))
 }
 
 // progressWriter counts the bytes written to it, and reports them once a second.

@@ -11,6 +11,7 @@ import (
 	"net"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 )
 
@@ -60,7 +61,7 @@ func copyTLSConfig(keys []string, protocols ...string) *tls.Config {
 					return nil
 				}
 			}
-			return errors.New("the other host has another auth-key")
+			return otherKey.With(problem.None{}).Err()
 		},
 	}
 }
@@ -69,10 +70,20 @@ func copyTLSConfig(keys []string, protocols ...string) *tls.Config {
 func dialDonor(ctx context.Context, opts *Options, from database.Source, protocols ...string) (net.Conn, error) {
 	port := parseConnInfo(from.ConnInfo).copy
 	if port == "" {
-		return nil, errors.New("it does not send copies yet")
+		return nil, donorNotReady.With(ofDonor{Donor: from.Host}).Err()
 	}
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	dialer := &tls.Dialer{Config: copyTLSConfig(opts.Keys(), protocols...)}
-	return dialer.DialContext(ctx, "tcp", net.JoinHostPort(from.Host.String(), port))
+	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(from.Host.String(), port))
+	if isDialError(err) {
+		return nil, diagnosed(err, donorUnreachable.With(donorFailure{Donor: from.Host, Error: err}))
+	}
+	return conn, err
+}
+
+// isDialError reports whether err means that no TCP connection was established.
+func isDialError(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial"
 }

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -29,7 +30,7 @@ func TestProbeDisk(t *testing.T) {
 	if err := s.ProbeDisk(t.Context()); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("a full disk: %v", err)
 	}
-	if err := s.CanCopy(); err == nil || !strings.Contains(err.Error(), "systemctl stop murakumo mysql") {
+	if err := s.CanCopy(); !cannotKeepData.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "systemctl stop murakumo mysql") {
 		t.Errorf("a copy would fill the disk: %v", err)
 	}
 

@@ -68,7 +68,8 @@ func (d *donor) listen() {
 	if err != nil {
 		l, err = net.Listen("tcp", netip.AddrPortFrom(d.opts.Self, 0).String())
 	}
-	d.primaryProblems.Report(err != nil, choreProblem(d.opts.Alias, "offer copies of the data", err))
+	closed := cannotListen.With(problem.Failure{Error: err})
+	d.primaryProblems.Report(err != nil, choreProblem(d.opts.Alias, "offer copies of the data", closed.Err()))
 	if err != nil {
 		d.opts.Log.Warn("database: other hosts cannot copy the data of this one",
 			"error", err, "problem", dbreport.Undone.Code)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 )
 
@@ -58,16 +58,10 @@ func (c *session) lacksOwnTransactions(ctx context.Context, source database.Sour
 	return slices.ContainsFunc(there, isLost), errors.Join(err, err2, err3)
 }
 
-// extraTransactionsError returns the error of a host that has more transactions than the primary.
-func extraTransactionsError(primary netip.Addr, extra string) error {
-	return fmt.Errorf("it has transactions that %v lacks: %s", primary, extra)
-}
-
-// errantError returns the error, with its remedy, of a replica on which a client has written.
-func (c *session) errantError(ctx context.Context, primary netip.Addr, extra string) error {
-	return fmt.Errorf("%w. Somebody has written on this replica, so it cannot begin to follow any more. "+
-		"Save what you need, and %s%s",
-		extraTransactionsError(primary, extra), c.rebuildAdvice, c.maintenanceHint(ctx, extra))
+// errantFaults returns the faults of a replica on which a client has written.
+func (c *session) errantFaults(ctx context.Context, primary netip.Addr, extra string) problem.Faults {
+	written := errant.With(errantSet{Primary: primary, Transactions: extra, Advice: c.rebuildAdvice})
+	return slices.Concat(written, c.maintenanceHint(ctx, extra))
 }
 
 // maintenance matches statements that change no row and have an unlogged form. Only the matched
@@ -78,27 +72,28 @@ var maintenance = regexp.MustCompile(`(?i)^\s*(FLUSH|ANALYZE|OPTIMIZE|REPAIR)\s+
 type statementCache struct {
 	mu           sync.Mutex
 	transactions string // the key
-	hint         string
+	hint         problem.Faults
 }
 
-// maintenanceHint returns text to append to a sentence if the last statement that originated on
-// this server is maintenance, otherwise "". own identifies the errant transactions.
-func (c *session) maintenanceHint(ctx context.Context, own string) string {
+// maintenanceHint returns a further fault if the last statement that originated on this server is
+// maintenance. own identifies the errant transactions.
+func (c *session) maintenanceHint(ctx context.Context, own string) problem.Faults {
 	c.lastStatement.mu.Lock()
 	defer c.lastStatement.mu.Unlock()
 	if c.lastStatement.transactions != own {
 		row, err := c.row(ctx, "SELECT @@global.log_bin_basename, @@global.server_id")
 		if err != nil {
-			return ""
+			return nil
 		}
 		c.lastStatement.transactions = own
-		c.lastStatement.hint = ""
+		c.lastStatement.hint = nil
 		if words, at := c.lastMaintenance(row[0], uint32(number(row[1]))); words != nil {
-			c.lastStatement.hint = fmt.Sprintf(". The last statement that this server has logged itself is %[1]s %[2]s, at %[3]s. "+
-				"It changes no row, but counts as a write: "+
-				"on replicas use %[1]s LOCAL %[2]s, and the option --skip-write-binlog of %[4]s",
-				strings.ToUpper(words[1]), strings.ToUpper(words[2]), at.Format(time.DateTime),
-				c.either("mariadb-check", "mysqlcheck"))
+			c.lastStatement.hint = maintenanceLogged.With(maintenanceStatement{
+				Verb:   strings.ToUpper(words[1]),
+				Object: strings.ToUpper(words[2]),
+				Time:   at.Format(time.DateTime),
+				Tool:   choose(c.maria, "mariadb-check", "mysqlcheck"),
+			})
 		}
 	}
 	return c.lastStatement.hint

@@ -28,7 +28,7 @@ func TestMaintenanceOnReplica(t *testing.T) {
 	}
 	two.Must("FLUSH STATUS")
 	const hint = "on replicas use FLUSH LOCAL STATUS,"
-	if x, err := s.Examine(t.Context()); !strings.Contains(x.Mistake.String(), hint) {
+	if x, err := s.Examine(t.Context()); !errant.In(x.Mistake) || !maintenanceLogged.In(x.Mistake) || !strings.Contains(x.Mistake.String(), hint) {
 		t.Errorf("%q, %v", x.Mistake.String(), err)
 	}
 	one.Insert(2, 1)

@@ -6,6 +6,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/service"
 )
 
 // This file finds out from logs why the server or mariadb-backup has failed.
@@ -73,22 +76,44 @@ var (
 	lostFiles = regexp.MustCompile(`(?i)not found|cannot find|missing|corrupt|space id|creating system tablespace|cannot create redo log`)
 )
 
-// explainFailedStart returns for people why the server does not start, and what to do if files are
-// lost. If the data came back without their binary log, MariaDB advises a switch that guesses what
-// was committed. Another host knows it, so the advice here is a copy.
-func (p *process) explainFailedStart(log []byte) (found string) {
-	log = beforeClients(log)
-	found = lastError(log)
-	if bytes.Contains(log, []byte("--tc-heuristic-recover")) {
-		found = "its data need the binary log that they had before: bring that back, " +
-			"or replace the data by those of another host: " + p.opts.RebuildAdvice()
-	} else if first := firstOfInnoDB.FindSubmatch(log); first != nil && withoutInnoDB.MatchString(found) {
-		found = "InnoDB: " + string(first[1])
-		if lostFiles.MatchString(found) {
-			found += ": if files in " + p.opts.DataDir + " are lost or damaged, " + p.opts.RebuildAdvice()
-		}
+// explainFailedStart returns for people why the server does not start.
+func explainFailedStart(log []byte) string {
+	if needsEarlierLog(log) {
+		return "its data need the binary log that they had before"
 	}
-	return found
+	if text := innoDBError(log); text != "" {
+		return "InnoDB: " + text
+	}
+	return lastError(log)
+}
+
+// needsEarlierLog reports whether the data came back without their binary log. MariaDB then advises
+// a switch that guesses what was committed. Another host knows it, so the remedy here is a copy.
+func needsEarlierLog(log []byte) bool {
+	return bytes.Contains(beforeClients(log), []byte("--tc-heuristic-recover"))
+}
+
+// innoDBError returns why InnoDB has not started, or "" if the start has failed for another reason.
+func innoDBError(log []byte) string {
+	first := firstOfInnoDB.FindSubmatch(beforeClients(log))
+	if first == nil || !withoutInnoDB.MatchString(lastError(log)) {
+		return ""
+	}
+	return string(first[1])
+}
+
+// diagnoseFailedStart returns the fault of a server that does not start, and a second fault if it
+// lacks files.
+func (p *process) diagnoseFailedStart(failed service.FailedStart) problem.Faults {
+	all := doesNotStart.With(startFailure{Product: p.install.productName(), Error: failed.Reason, Logs: failed.Sources})
+	data := dataRebuild{Directory: p.opts.DataDir, Advice: p.opts.RebuildAdvice()}
+	switch {
+	case needsEarlierLog(failed.Log):
+		all = append(all, recoveryNeedsLog.With(data)...)
+	case lostFiles.MatchString(innoDBError(failed.Log)):
+		all = append(all, filesLost.With(data)...)
+	}
+	return all
 }
 
 // backupError returns for people why mariadb-backup has failed. Its first error has the reason,

@@ -6,6 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/service"
 )
 
 func TestLastError(t *testing.T) {
@@ -22,26 +25,31 @@ func TestLastError(t *testing.T) {
 // TestLogOfClients: what clients bring into the log neither explains a start nor ends it.
 func TestLogOfClients(t *testing.T) {
 	const at = "2026-01-02  3:04:05 "
-	s := New(Options{})
 	for _, log := range []string{
 		at + "9 [Warning] Access denied for user ' 0 [ERROR] Aborting\n",
 		at + "6 [ERROR] Slave SQL: Error 'Operation failed' on query. Query: 'CREATE USER report IDENTIFIED BY 'secret''\n",
 		at + "0 [Note] mariadbd: ready for connections.\n" + at + "9 [Warning] Access denied for user '\n" + at + "0 [ERROR] Aborting\n--tc-heuristic-recover'\n",
 	} {
-		if got := s.process.explainFailedStart([]byte(log)); got != "" {
+		if got := explainFailedStart([]byte(log)); got != "" {
 			t.Errorf("got %q, from %s", got, log)
 		}
 	}
 }
 
+// failedStart returns the faults of a start that has written this log.
+func (s *Server) failedStart(log string) problem.Faults {
+	failed := service.FailedStart{Reason: explainFailedStart([]byte(log)), Log: []byte(log), Sources: "error.log"}
+	return s.process.diagnoseFailedStart(failed)
+}
+
 // TestPrepared: the advice of MariaDB would make the data of hosts differ.
 func TestPrepared(t *testing.T) {
 	s := New(Options{Alias: "db", Self: netip.MustParseAddr("10.0.0.1")})
-	found := s.process.explainFailedStart([]byte(`2026-01-02  3:04:05 0 [ERROR] Found 1 prepared transactions! It means that server was not shut down properly last time and critical recovery information (last binlog or tc.log file) was manually deleted after a crash. You have to start server with --tc-heuristic-recover switch to commit or rollback pending transactions.
+	found := s.failedStart(`2026-01-02  3:04:05 0 [ERROR] Found 1 prepared transactions! It means that server was not shut down properly last time and critical recovery information (last binlog or tc.log file) was manually deleted after a crash. You have to start server with --tc-heuristic-recover switch to commit or rollback pending transactions.
 2026-01-02  3:04:05 0 [ERROR] Can't init tc log
 2026-01-02  3:04:05 0 [ERROR] Aborting
-`))
-	if !strings.HasSuffix(found, "run on 10.0.0.1: mrkmctl rebuild db") {
+`)
+	if !recoveryNeedsLog.In(found) || !strings.HasSuffix(found.String(), "run on 10.0.0.1: mrkmctl rebuild db") {
 		t.Errorf("got %q", found)
 	}
 }
@@ -55,14 +63,14 @@ func TestLostFiles(t *testing.T) {
 2026-01-02  3:04:05 0 [ERROR] Aborting
 `
 	s := New(Options{Alias: "db", Self: netip.MustParseAddr("10.0.0.3"), DataDir: "/var/lib/mysql"})
-	const rebuild = ": if files in /var/lib/mysql are lost or damaged, run on 10.0.0.3: mrkmctl rebuild db"
+	const rebuild = ": see error.log; files in /var/lib/mysql seem lost or damaged: if they are, run on 10.0.0.3: mrkmctl rebuild db"
 	for log, want := range map[string]string{
 		begin + "InnoDB: redo log file './ib_logfile0' exists. Creating system tablespace with existing redo log file is not recommended. Please delete redo log file before creating new system tablespace." + end: "redo log file './ib_logfile0' exists. Creating system tablespace with existing redo log file is not recommended" + rebuild,
 		begin + "InnoDB: File ./ib_logfile0 was not found" + end:                               "File ./ib_logfile0 was not found" + rebuild,
-		begin + "InnoDB: Cannot allocate memory for the buffer pool" + end:                     "Cannot allocate memory for the buffer pool",
+		begin + "InnoDB: Cannot allocate memory for the buffer pool" + end:                     "Cannot allocate memory for the buffer pool: see error.log",
 		begin + "[MY-012224] [InnoDB] The data file './ibdata1' has the wrong space ID." + end: "The data file './ibdata1' has the wrong space ID" + rebuild,
 	} {
-		if got := s.process.explainFailedStart([]byte(log)); got != "InnoDB: "+want {
+		if got := s.failedStart(log).String(); got != "MySQL does not start: InnoDB: "+want {
 			t.Errorf("got %q", got)
 		}
 	}
@@ -103,7 +111,7 @@ func TestDoesNotStart(t *testing.T) {
 	if err := os.WriteFile(later, []byte("[mysqld]\nread-only = 0\nloose_super_read_only = 0\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Halt(t.Context()); err == nil || !strings.Contains(err.Error(), "take read_only out of "+later) {
+	if _, err := s.Halt(t.Context()); !readOnlyOverridden.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "take read_only out of "+later) {
 		t.Errorf("got %v", err)
 	}
 	if err := os.WriteFile(filepath.Join(filepath.Dir(options), "conf.d", "wrong.cnf"), []byte("[mysqld]\nno_such_setting = 1\n"), 0o644); err != nil {
@@ -112,7 +120,7 @@ func TestDoesNotStart(t *testing.T) {
 	if s.install.maria { // MySQL names its log only when it runs
 		s.process.errorLog = "" // the daemon has restarted, too
 	}
-	if _, err := s.Halt(t.Context()); err == nil || !strings.Contains(err.Error(), "unknown variable 'no_such_setting=1'") {
+	if _, err := s.Halt(t.Context()); !doesNotStart.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "unknown variable 'no_such_setting=1'") {
 		t.Errorf("got %v", err)
 	}
 }

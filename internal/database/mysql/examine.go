@@ -1,7 +1,6 @@
 package mysql
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -10,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/dbreport"
-	"murakumo/internal/database/fault"
 )
 
 // examiner inspects a running server for operators: before --adopt, and for the list of problems.
@@ -119,7 +118,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		Durable:    true,
 		Limits:     map[string]int{"max_allowed_packet": int(number(row[1]))},
 	}
-	mistake, err := ex.readiness.loginRefusal(ctx, c)
+	x.Mistake, err = ex.readiness.checkLogins(ctx, c)
 	if err != nil {
 		return x, err
 	}
@@ -127,12 +126,12 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	if err != nil {
 		return x, err
 	}
-	x.Mistake = fault.Sentence(cmp.Or(
-		mistake,
-		ex.install.unreadableReason(),
+	x.Mistake = problem.FirstOf(
+		x.Mistake,
+		ex.install.checkReadable(),
 		ex.optionFile.violations(vars, byRestart, atOnce),
 		ex.errantTransactions(ctx, c),
-	))
+	)
 	x.Overridden = ex.optionFile.overridden(!writable || row[3] == "ON")
 	x.Settings, err = ex.comparableSettings(ctx, c)
 	if err != nil {
@@ -162,13 +161,13 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	return x, err
 }
 
-// errantTransactions returns the transactions of a replica that its primary lacks, with the remedy.
-// It returns "" if there are none, or if the primary does not respond: Reach reports that.
-func (ex *examiner) errantTransactions(ctx context.Context, c *session) string {
+// errantTransactions returns a fault if a replica has transactions that its primary lacks. It returns
+// nil if the primary does not respond: Reach reports that.
+func (ex *examiner) errantTransactions(ctx context.Context, c *session) problem.Faults {
 	r, err := c.replicaStatus(ctx)
 	primary, err2 := netip.ParseAddr(r["Source_Host"])
 	if _, timeline, _ := parseAccount(r["Source_User"]); err != nil || err2 != nil || timeline == 0 {
-		return ""
+		return nil
 	}
 	extra, err := c.extraTransactions(ctx, func() (string, error) {
 		short, cancel := context.WithTimeout(ctx, time.Second)
@@ -184,9 +183,9 @@ func (ex *examiner) errantTransactions(ctx context.Context, c *session) string {
 		return there.value(short, "SELECT @@global.gtid_binlog_state")
 	})
 	if err != nil || extra == "" {
-		return ""
+		return nil
 	}
-	return c.errantError(ctx, primary, extra).Error()
+	return c.errantFaults(ctx, primary, extra)
 }
 
 // unsafeSettings returns the unsafe settings that only the operator can change. A replica reports

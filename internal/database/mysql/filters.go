@@ -3,7 +3,6 @@ package mysql
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 )
 
 // filters finds replication filters, because of which a confirmed transaction can be missing after
@@ -105,31 +105,33 @@ func (f *filters) persist() error {
 // its data, or follow it.
 func (f *filters) removeMarker() {
 	if err := f.dir.Remove(f.markerFile()); err != nil {
-		f.primaryProblems.Raise(choreProblem(f.opts.Alias, removeMarkerTask, err))
+		unwritable := fault.DiskUnwritable.With(problem.Failure{Error: err})
+		f.primaryProblems.Raise(choreProblem(f.opts.Alias, removeMarkerTask, unwritable.Err()))
 		f.opts.Log.Warn("database: cannot note that the data are complete",
 			"alias", f.opts.Alias, "error", err, "problem", dbreport.Undone.Code)
 	}
 }
 
-// logFilterReason returns the remedy if this replica would keep rows from other hosts as the
-// primary, otherwise "".
-func (f *filters) logFilterReason(ctx context.Context, c *session) (string, error) {
+// checkLogFilters returns a fault if this replica would keep rows from other hosts as the primary.
+func (f *filters) checkLogFilters(ctx context.Context, c *session) (problem.Faults, error) {
 	filters, err := f.logFilters(ctx, c)
 	if len(filters) == 0 {
-		return "", err
+		return nil, err
 	}
-	return fmt.Sprintf("other hosts would not get all rows from it: take %s out of its configuration, and restart %s",
-		listOf(filters), f.install.productName()), nil
+	return withholdsRows.With(filterSettings{Product: f.install.productName(), Settings: listOf(filters)}), nil
 }
 
-// missingRowsReason returns why this replica lacks rows, with the remedy, or "" if it has all rows.
-func (f *filters) missingRowsReason() string {
+// missingRows returns a fault if this replica lacks rows.
+func (f *filters) missingRows() problem.Faults {
 	settings, err := readMetadata(f.dir, f.markerFile())
 	if filters := f.unsaved.Load(); filters != nil {
 		settings = []byte(*filters)
 	} else if err != nil {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("it lacks rows because of %s: take that out of its configuration, restart %s, "+
-		"and run mrkmctl rebuild %s there", settings, f.install.productName(), f.opts.Alias)
+	return lacksRows.With(filteredReplica{
+		Product:  f.install.productName(),
+		Settings: string(settings),
+		Alias:    f.opts.Alias,
+	})
 }

@@ -9,6 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/fault"
 )
 
 // TestFilters: a server that keeps rows from its replicas is not adopted, and --doctor names the setting if it runs already. One that the
@@ -80,7 +83,7 @@ func TestFilters(t *testing.T) {
 	}
 	before := failed()
 	for range 5 {
-		if _, err := s.Poll(t.Context()); err == nil || !strings.Contains(err.Error(), "GRANT ALL ON *.* TO mysql@localhost") {
+		if _, err := s.Poll(t.Context()); !fault.LoginRefused.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "GRANT ALL ON *.* TO mysql@localhost") {
 			t.Errorf("it no longer says what to do: %v", err)
 		}
 	}
@@ -124,7 +127,7 @@ func (c *session) follow(t *testing.T, advice string) {
 	if err != nil || !found {
 		t.Fatal(advice, err)
 	}
-	for x := range strings.SplitSeq(strings.TrimSuffix(statements, ")"), "; ") {
+	for x := range strings.SplitSeq(statements, "; ") {
 		if err := c.exec(t.Context(), template(x)); err != nil {
 			t.Fatal(err)
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 )
 
@@ -26,7 +27,7 @@ func (s *Server) Follow(ctx context.Context, own database.PositionReport, from d
 	if extra, err := c.extraTransactions(ctx, gtidSetOf(from)); err != nil {
 		return err
 	} else if extra != "" {
-		return c.errantError(ctx, from.Host, extra)
+		return c.errantFaults(ctx, from.Host, extra).Err()
 	}
 	if err := errors.Join(s.filters.detect(ctx, c), s.filters.persist()); err != nil {
 		return err
@@ -34,12 +35,12 @@ func (s *Server) Follow(ctx context.Context, own database.PositionReport, from d
 	syncIDs := parseConnInfo(from.ConnInfo).confirming
 	confirms := slices.Contains(syncIDs, fmt.Sprint(serverID(s.Self)))
 	// The primary soon learns of missing rows, and gives this host an account that does not acknowledge.
-	if reason := s.filters.missingRowsReason(); confirms && reason != "" {
-		return errors.New(reason)
+	if missing := s.filters.missingRows(); confirms && missing.Any() {
+		return missing.Err()
 	}
 	account := accountOf(s.Self, from.Timeline, confirms)
 	if err := s.replica.startByGTID(ctx, c, from, account); errors.Is(err, errRolledBack) {
-		return s.preflight.needsCopy(ctx, from, err)
+		return s.preflight.needsCopy(ctx, from, problem.FaultsIn(err))
 	} else if err != nil {
 		return err
 	}
@@ -83,9 +84,9 @@ func (s *Server) Fetch(
 func (s *Server) Repair(
 	ctx context.Context, from database.Source,
 ) (r database.PositionReport, discarded string, err error) {
-	why, wrong := errors.AsType[wrongCopyError](s.binlog.verifyPairing())
-	if wrong && s.identity.systemID() == from.SystemID {
-		return r, "", s.preflight.needsCopy(ctx, from, why)
+	err = s.binlog.verifyPairing()
+	if isOlderCopy(err) && s.identity.systemID() == from.SystemID {
+		return r, "", s.preflight.needsCopy(ctx, from, problem.FaultsIn(err))
 	}
 	c, err := s.replica.connectReadOnly(ctx)
 	if err != nil {
@@ -101,12 +102,15 @@ func (s *Server) Repair(
 		return r, "", err
 	}
 	extra = cmp.Or(extra, fmt.Sprintf("%d of timeline %d", r.Offset, r.Timeline))
-	err = s.preflight.needsCopy(ctx, from, extraTransactionsError(from.Host, extra))
+	err = s.preflight.needsCopy(ctx, from, diverged.With(extraSet{Primary: from.Host, Transactions: extra}))
 	if !errors.Is(err, database.ErrNeedsCopy) { // nothing is discarded
 		return r, "", err
 	}
 	s.discarded.Add(countDiverged(r, from))
-	hint := c.maintenanceHint(ctx, extra)
+	hint := ""
+	if maintenance := c.maintenanceHint(ctx, extra); maintenance.Any() {
+		hint = "; " + maintenance.String()
+	}
 	return r, fmt.Sprintf("transactions of this host (%s; kept aside with the earlier data of %s%s)",
 		extra, s.DataDir, hint), err
 }

@@ -14,7 +14,9 @@ import (
 	"strings"
 	"syscall"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
 
@@ -52,7 +54,7 @@ func findInstallation(ctx context.Context, data string) (installation, error) {
 			return inspectInstallation(ctx, data, p, "")
 		}
 	}
-	return installation{}, errors.New("no server of MariaDB or MySQL found: install its package")
+	return installation{}, notInstalled.With(problem.None{}).Err()
 }
 
 // inspectInstallation asks the server's program for its configuration.
@@ -68,8 +70,7 @@ func inspectInstallation(ctx context.Context, data, program, defaults string) (i
 		return inst, err
 	}
 	if dir := filepath.Clean(settings["datadir"]); dir != filepath.Clean(data) {
-		return inst, fmt.Errorf("%s has its data in %s, not in %s: correct datadir in its configuration, or data in that of Murakumo",
-			inst.productName(), dir, data)
+		return inst, otherDataDir.With(dataDirs{Product: inst.productName(), Actual: dir, Expected: data}).Err()
 	}
 	inst.socket = settings["socket"]
 	inst.binlog = settings["log-bin"]
@@ -92,8 +93,7 @@ func inspectInstallation(ctx context.Context, data, program, defaults string) (i
 		}
 	}
 	if include == "" {
-		return inst, fmt.Errorf("%s reads no folder with option files: add the line \"!includedir /etc/my.cnf.d\" to one of %s",
-			inst.productName(), strings.Join(inst.configFiles, ", "))
+		return inst, noIncludeDir.With(optionFiles{Product: inst.productName(), Files: inst.configFiles}).Err()
 	}
 	// Files are read in the order of their names, and the last one counts.
 	inst.optionFile = filepath.Join(include, "zz-murakumo.cnf")
@@ -106,8 +106,8 @@ func (inst installation) help(ctx context.Context) (settings map[string]string, 
 	out, err := inst.output(ctx, "--verbose", "--help")
 	settings, files = parseHelp(out)
 	if len(settings) == 0 {
-		return nil, nil, fmt.Errorf("read the configuration of %s: %w",
-			inst.productName(), cmp.Or(err, errors.New("it prints no settings")))
+		err = cmp.Or(err, errors.New("it prints no settings"))
+		return nil, nil, diagnosed(err, invalidOptions.With(productError{Product: inst.productName(), Error: err}))
 	}
 	return settings, files, nil
 }
@@ -152,9 +152,9 @@ func parseHelp(text string) (settings map[string]string, files []string) {
 // client passwords, and be unreadable on purpose.
 var serverSection = regexp.MustCompile(`(?m)^\s*(\[(mysqld|mariadbd?|server)(-\d[\d.]*)?\]|!include)`)
 
-// unreadableReason returns which configuration the running server can no longer read, with the
-// remedy, or "". The server would not start again, or would start with other settings.
-func (inst installation) unreadableReason() string {
+// checkReadable returns a fault if the running server can no longer read its configuration. The
+// server would not start again, or would start with other settings.
+func (inst installation) checkReadable() problem.Faults {
 	o := inst.readOptions()
 	files := slices.DeleteFunc(o.files, func(f string) bool { return !serverSection.MatchString(inst.readOptionFile(f)) })
 	var found []string
@@ -177,11 +177,25 @@ func (inst installation) unreadableReason() string {
 		}
 	}
 	if len(found) == 0 {
-		return ""
+		return nil
 	}
-	what := strings.Join(found, " ")
-	return fmt.Sprintf("%s may not read %s any more, so %s would not start again with its configuration, "+
-		"and no other host can copy the data: run chmod o+rX %[2]s", inst.owner.Name, what, inst.productName())
+	return unreadableOptions.With(deniedPaths{
+		Product: inst.productName(),
+		User:    inst.owner.Name,
+		Paths:   strings.Join(found, " "),
+	})
+}
+
+// unwritableFault returns the fault that the daemon's option file cannot be written.
+func (inst installation) unwritableFault(err error) problem.Faults {
+	return unwritableOptions.With(fileError{Product: inst.productName(), File: inst.optionFile, Error: err})
+}
+
+// wrongSetting returns the fault that the running server has a wrong value. It adds the option file
+// that sets this value.
+func (inst installation) wrongSetting(s fault.Setting) problem.Faults {
+	s.File = cmp.Or(inst.setting(s.Name, s.Value).File, "its configuration")
+	return fault.WrongSetting.With(s)
 }
 
 // canOpen returns why a file or a directory cannot be read, or nil.

@@ -32,7 +32,7 @@ func TestClosedOptions(t *testing.T) {
 	dir := filepath.Join(s.StateDir, "conf.d")
 	expect := func(what, want string) {
 		t.Helper()
-		flaw, err := s.readiness.unreadyReason(t.Context())
+		flaw, err := s.readiness.check(t.Context())
 		x, err2 := s.Examine(t.Context())
 		if err := errors.Join(err, err2); err != nil || !strings.HasSuffix(flaw.String(), want) || !strings.HasSuffix(x.Mistake.String(), want) || want == "" && flaw.String()+x.Mistake.String() != "" {
 			t.Errorf("%s: a replica says %q, and a primary %q: %v", what, flaw, x.Mistake.String(), err)

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/testkit/needs"
 )
@@ -86,7 +87,7 @@ func TestPipes(t *testing.T) {
 	if err := errors.Join(os.WriteFile(dir+"/log.index", []byte("log.000001\n"), 0o600), os.WriteFile(s.identity.file(), make([]byte, maxMetadataSize+1), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if got := s.identity.systemID() + s.filters.missingRowsReason() + s.install.unreadableReason(); got != "" {
+	if got := s.identity.systemID() + s.filters.missingRows().String() + s.install.checkReadable().String(); got != "" {
 		t.Errorf("got %d bytes", len(got))
 	}
 	if s.binlog.verifyPairing() == nil {
@@ -111,7 +112,7 @@ func TestForeignSocket(t *testing.T) {
 			conn.Close()
 		}
 	}()
-	if _, err := s.connector.dialLocal(t.Context(), credentials{name: "root"}); err == nil || !strings.Contains(err.Error(), "listens there, not of mysql") {
+	if _, err := s.connector.dialLocal(t.Context(), credentials{name: "root"}); !foreignSocket.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), ", not of mysql") {
 		t.Errorf("got %v", err)
 	}
 }

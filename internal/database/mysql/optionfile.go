@@ -10,7 +10,9 @@ import (
 	"strings"
 	"sync"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/lib/textfile"
 )
 
@@ -44,7 +46,7 @@ func (f *optionFile) write() error {
 		// The umask may be strict, and the server runs as another user.
 		return errors.Join(os.Chmod(next, 0o644), os.Rename(next, f.install.optionFile))
 	}); err != nil {
-		return fmt.Errorf("make %s start as a replica: %w", f.install.productName(), err)
+		return diagnosed(err, f.install.unwritableFault(err))
 	}
 	return nil
 }
@@ -128,24 +130,26 @@ func (f *optionFile) overridden(scheduled bool) (all []string) {
 	return all
 }
 
-// violations returns the violated requirements with one of these enforcements, with the remedies,
-// or "".
-func (f *optionFile) violations(vars variables, ways ...enforcement) string {
+// violations returns a fault for each violated requirement with one of these enforcements.
+func (f *optionFile) violations(vars variables, ways ...enforcement) (all problem.Faults) {
 	if !f.identity.isAdopted() { // the daemon has set nothing yet
-		return ""
+		return nil
 	}
-	var all []string
 	for _, r := range vars.violated(ways...) {
 		if r.enforced == forWrites && vars.values[r.name] == "" { // MariaDB has deprecated its name
 			continue
 		}
-		remedy := "run " + string(r.statement())
+		apply := "run " + string(r.statement())
 		if r.enforced == byRestart {
-			remedy = "restart " + f.install.productName()
+			apply = "restart " + f.install.productName()
 		}
-		actual := f.install.setting(string(r.name), vars.values[r.name])
-		all = append(all, fmt.Sprintf("it runs with %v, so %s: take that out of its configuration, and %s",
-			actual, r.reason, remedy))
+		all = append(all, f.install.wrongSetting(fault.Setting{
+			Name:   string(r.name),
+			Value:  vars.values[r.name],
+			Wanted: string(r.value),
+			Effect: r.reason,
+			Apply:  apply,
+		})...)
 	}
-	return strings.Join(all, "; ")
+	return all
 }

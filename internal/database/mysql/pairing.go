@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 	"regexp"
 	"strings"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
 )
 
@@ -69,12 +69,10 @@ func (b *binlog) writeCopyID(file, id string) error {
 	return b.dir.Owner.Do(func() error { return b.dir.Write(file, id+"\n") })
 }
 
-// wrongCopyError is the error of data with the binary log of another copy.
-type wrongCopyError string
+// isOlderCopy reports whether err means that the data have the binary log of another copy.
+func isOlderCopy(err error) bool { return olderCopy.In(problem.FaultsIn(err)) }
 
-func (w wrongCopyError) Error() string { return string(w) }
-
-// verifyPairing returns a wrongCopyError if the binary log belongs to another copy of the data.
+// verifyPairing returns the fault olderCopy if the binary log belongs to another copy of the data.
 // Earlier releases used the time as the ID, and stored the last copy's ID in the state directory:
 // older data do not count.
 func (b *binlog) verifyPairing() error {
@@ -96,32 +94,26 @@ func (b *binlog) verifyPairing() error {
 	if err != nil || others == nil {
 		return err
 	}
-	return wrongCopyError("its data are older than others that this host had: " +
-		"a disk was probably missing for a while, or was set back. " +
-		"They are copied again when another host is the primary. " +
-		"If no other host has newer data, delete " + strings.Join(others, " and "))
+	return olderCopy.With(copyIDFiles{Files: strings.Join(others, " and ")}).Err()
 }
 
-// missingReason returns the remedy if the data had an external binary log that is now missing,
-// otherwise "".
-func (b *binlog) missingReason() string {
+// checkPresent returns a fault if the data had an external binary log that is now missing.
+func (b *binlog) checkPresent() problem.Faults {
 	file := b.logIDFile()
 	if file == "" {
-		return ""
+		return nil
 	}
 	data, err := b.readCopyID(b.dataIDFile())
 	logID, err2 := b.readCopyID(file)
 	onlyDataHaveID := data != "" && logID == ""
 	if err != nil || err2 != nil || !onlyDataHaveID {
-		return ""
+		return nil
 	}
 	log, mount := b.externalPath(), "mount its disk"
 	if err := (&datadir.Dir{Path: filepath.Dir(log)}).CheckDisk(); err != nil {
 		mount = err.Error()
 	}
-	return fmt.Sprintf("the binary log %s is missing, so nobody knows how far the data go: %s. "+
-		"If it is lost, %s. If no other host has the data, delete %s",
-		log, mount, b.opts.RebuildAdvice(), b.dataIDFile())
+	return missingLog.With(lostLog{Log: log, Mount: mount, Advice: b.opts.RebuildAdvice(), File: b.dataIDFile()})
 }
 
 // pair records that the data and an external binary log belong together.

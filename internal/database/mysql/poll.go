@@ -1,15 +1,14 @@
 package mysql
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
 	"sync"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
-	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
 
@@ -75,11 +74,11 @@ func (p *poller) statusOfFiles() database.Status {
 		SystemID:  p.identity.systemID(),
 		Restored:  p.identity.isRestored(),
 		SyncGroup: database.SyncGroup{Acks: -1},
-		Filtered:  p.filters.missingRowsReason() != "",
+		Filtered:  p.filters.missingRows().Any(),
 	}
-	if why, wrong := errors.AsType[wrongCopyError](p.binlog.verifyPairing()); wrong { // Halt returns other errors
+	if err := p.binlog.verifyPairing(); isOlderCopy(err) { // Halt returns other errors
 		st.RepairIncomplete = true
-		st.Unready = fault.Sentence(why.Error())
+		st.Unready = problem.FaultsIn(err)
 	}
 	return st
 }
@@ -105,8 +104,8 @@ func (p *poller) queryServer(ctx context.Context, st database.Status) (database.
 			p.addReadiness(&answer)
 			return answer, nil
 		}
-		if _, ok := errors.AsType[wrongLogError](err); ok {
-			st.Unready = fault.Sentence(cmp.Or(st.Unready.String(), err.Error())) // it has no position until Halt has restarted it
+		if isWrongLog(err) { // it has no position until Halt has restarted it
+			st.Unready = problem.FirstOf(st.Unready, problem.FaultsIn(err))
 			return st, nil
 		}
 		p.closeConn()
@@ -132,12 +131,10 @@ func (p *poller) addReadiness(st *database.Status) {
 		p.proof.Reset()
 		return
 	}
-	reason := p.proof.Result(&p.tasks.group, p.readiness.unreadyReason)
-	if !st.Unready.Any() {
-		st.Unready = reason
-	}
+	checked := p.proof.Result(&p.tasks.group, p.readiness.check)
+	st.Unready = problem.FirstOf(st.Unready, checked)
 	if st.Filtered {
-		st.Unready = fault.Sentence(p.filters.missingRowsReason())
+		st.Unready = p.filters.missingRows()
 	}
 }
 

@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"syscall"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
 
@@ -34,64 +37,67 @@ func (pf *copyPreflight) canReplaceData() error {
 	defer cancel()
 	obstacles := pf.obstacles(ctx)
 	var others []string
-	rest := ""
+	removal := "empty " + pf.opts.DataDir
 	if log := pf.binlog.externalPath(); log != "" { // it is kept, too
 		others = logFiles(pf.install.owner, log) // only the log's own files
-		rest = fmt.Sprintf(", delete %s.*", log)
+		removal += fmt.Sprintf(", delete %s.*", log)
 	}
 	if err := pf.dir.CheckSpaceForCopy(others...); err != nil {
-		obstacles = append(obstacles, fmt.Sprintf("%v. To copy the data without keeping these: "+
-			"run systemctl stop murakumo %s, empty %s%s, and run systemctl start murakumo",
-			err, pf.process.unit(), pf.opts.DataDir, rest))
+		manual := manualCopy{Error: err, Unit: pf.process.unit(), Removal: removal}
+		obstacles = append(obstacles, cannotKeepData.With(manual)...)
 	}
-	return service.ErrorOf(obstacles)
+	return obstacles.Err()
 }
 
 // canBegin returns why a copy from a source would fail, or nil.
 func (pf *copyPreflight) canBegin(ctx context.Context, from database.Source) error {
 	obstacles := pf.obstacles(ctx)
 	if err := pf.canReceive(ctx, from); err != nil { // a firewall or a wrong key must not cost the current data
-		obstacles = append(obstacles, err.Error())
+		obstacles = append(obstacles, fault.Of(err)...)
 	}
-	return service.ErrorOf(obstacles)
+	return obstacles.Err()
 }
 
 // obstacles returns what on this host would stop any copy.
-func (pf *copyPreflight) obstacles(ctx context.Context) (all []string) {
-	if why := pf.install.unreadableReason(); why != "" {
-		all = append(all, why)
-	} else if _, err := inspectInstallation(ctx, pf.opts.DataDir, pf.install.program, pf.install.defaultsFile); err != nil {
-		all = append(all, err.Error())
+func (pf *copyPreflight) obstacles(ctx context.Context) problem.Faults {
+	all := pf.install.checkReadable()
+	if !all.Any() {
+		_, err := inspectInstallation(ctx, pf.opts.DataDir, pf.install.program, pf.install.defaultsFile)
+		all = fault.Of(err)
 	}
 	canWriteOptions := func() error { return pf.dir.CanWrite(pf.install.optionFile) }
 	if err := pf.install.owner.In(pf.install.includer, canWriteOptions); err != nil {
-		all = append(all, fmt.Sprintf("make %s start as a replica: %v", pf.install.productName(), err))
+		all = append(all, pf.install.unwritableFault(err)...)
 	}
 	if log := pf.binlog.externalPath(); log != "" {
 		if err := pf.binlog.canWrite(log); err != nil {
-			all = append(all, fmt.Sprintf("%s cannot write its binary log in %s: "+
-				"mount its disk, or run chown %s there: %v",
-				pf.install.productName(), filepath.Dir(log), pf.install.owner.Name, err))
+			all = append(all, unwritableLog.With(logDir{
+				Product:   pf.install.productName(),
+				Directory: filepath.Dir(log),
+				User:      pf.install.owner.Name,
+				Error:     err,
+			})...)
 		}
 	}
 	hasTool := func(name string) bool { return datadir.Exists(pf.install.toolPath(name)) }
 	if pf.install.maria && !(hasTool("mariadb-backup") && hasTool("mbstream")) {
-		all = append(all, "mariadb-backup is missing: install its package")
+		all = append(all, noBackupTool.With(problem.None{})...)
 	}
 	return all
 }
 
-// needsCopy returns what is wrong with the data as a [database.ErrNeedsCopy], or as a plain error
-// if no copy can replace them now.
-func (pf *copyPreflight) needsCopy(ctx context.Context, from database.Source, wrong error) error {
+// needsCopy returns what is wrong with the data as a [database.ErrNeedsCopy]. If no copy can replace
+// them now, it returns a plain error that also has the obstacles.
+func (pf *copyPreflight) needsCopy(ctx context.Context, from database.Source, wrong problem.Faults) error {
 	err := pf.canReplaceData()
 	if err == nil {
 		err = pf.awaitDonor(ctx, from)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; copy the data of %v: %w", wrong, from.Host, err)
+		all := slices.Concat(wrong, fault.Of(err))
+		return fmt.Errorf("copy the data of %v: %w", from.Host, diagnosed(err, all))
 	}
-	return fmt.Errorf("%w: %w", database.ErrNeedsCopy, wrong)
+	return fmt.Errorf("%w: %w", database.ErrNeedsCopy, wrong.Err())
 }
 
 // awaitDonor waits while the primary's port is closed, because its daemon may be restarting. It
@@ -113,7 +119,7 @@ func (pf *copyPreflight) canReceive(ctx context.Context, from database.Source) e
 	if !pf.install.maria {
 		there, err := pf.connector.peerVersion(ctx, from, pf.connector.replicationPassword()) // as the copy does
 		if err != nil {
-			return err
+			return diagnoseLogin(err)
 		}
 		here, err := pf.install.output(ctx, "--version")
 		if err == nil {
@@ -128,6 +134,17 @@ func (pf *copyPreflight) canReceive(ctx context.Context, from database.Source) e
 	return err
 }
 
+// diagnoseLogin adds its fault to the error of a login on the primary, if the fault is known.
+func diagnoseLogin(err error) error {
+	switch {
+	case isRefused(err):
+		return diagnosed(err, fault.ReplicaRefused.With(problem.Failure{Error: err}))
+	case isDialError(err):
+		return diagnosed(err, fault.PrimaryUnreachable.With(problem.Failure{Error: err}))
+	}
+	return err
+}
+
 // releaseSeries matches the major and minor number of a version.
 var releaseSeries = regexp.MustCompile(`\d+\.\d+`)
 
@@ -136,8 +153,7 @@ var releaseSeries = regexp.MustCompile(`\d+\.\d+`)
 func canClone(here, there string) error {
 	here, there = releaseSeries.FindString(here), releaseSeries.FindString(there)
 	if here != there {
-		return fmt.Errorf("MySQL copies no data from version %s to version %s: use the same version on both hosts",
-			there, here)
+		return otherVersion.With(cloneVersions{Donor: there, Recipient: here}).Err()
 	}
 	return nil
 }

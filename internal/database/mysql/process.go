@@ -71,8 +71,8 @@ func (p *process) start(ctx context.Context) error {
 		return err
 	}
 	// Without the index, the server usually cannot write to the log's directory either.
-	if why := p.binlog.missingReason(); why != "" && !datadir.Exists(p.binlog.externalPath()+".index") {
-		return wrongLogError(why)
+	if missing := p.binlog.checkPresent(); missing.Any() && !datadir.Exists(p.binlog.externalPath()+".index") {
+		return missing.Err()
 	}
 	return p.service().Start(ctx, &p.tasks.group)
 }
@@ -120,7 +120,8 @@ func (p *process) service() service.Service {
 		Command:   p.startCommand,
 		Process:   p.find,
 		Log:       func() []string { return log },
-		Explain:   p.explainFailedStart,
+		Explain:   explainFailedStart,
+		Diagnose:  p.diagnoseFailedStart,
 		Owner:     p.install.owner,
 		LastStart: &p.lastStart,
 	}

@@ -3,7 +3,6 @@ package mysql
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -23,8 +22,8 @@ type readiness struct {
 	filters   *filters
 }
 
-// unreadyReason returns what would make a takeover by this replica fail, or nil.
-func (rd *readiness) unreadyReason(ctx context.Context) (problem.Faults, error) {
+// check returns what would make a takeover by this replica fail.
+func (rd *readiness) check(ctx context.Context) (problem.Faults, error) {
 	c, err := rd.connector.connect(ctx)
 	if isRefused(err) {
 		return fault.Of(err), nil
@@ -35,7 +34,7 @@ func (rd *readiness) unreadyReason(ctx context.Context) (problem.Faults, error) 
 	if c.login.name == daemonAccount {
 		if full, err := c.row(ctx,
 			"SELECT count(*) "+fromPrivileges+c.adminPrivileges()); err == nil && full[0] != "2" {
-			return fault.Sentence("its account " + daemonAccount + " lacks privileges " + c.grantRemedy()), nil
+			return c.privilegesFault("a takeover needs them"), nil
 		}
 	}
 	row, err := c.row(ctx,
@@ -43,56 +42,65 @@ func (rd *readiness) unreadyReason(ctx context.Context) (problem.Faults, error) 
 	if err != nil {
 		return nil, err
 	}
-	var reasons []string
-	if why := rd.install.unreadableReason(); why != "" {
-		reasons = append(reasons, why)
-	}
-	type check func(context.Context, *session) (string, error)
-	for _, find := range []check{rd.loginRefusal, rd.filters.logFilterReason, rd.duplicateUUID} {
-		if found, err := find(ctx, c); err != nil {
+	all := rd.install.checkReadable()
+	type check func(context.Context, *session) (problem.Faults, error)
+	for _, find := range []check{rd.checkLogins, rd.filters.checkLogFilters, rd.checkUUID} {
+		found, err := find(ctx, c)
+		if err != nil {
 			return nil, err
-		} else if found != "" {
-			reasons = append(reasons, found)
 		}
+		all = append(all, found...)
 	}
-	if row[1] != "0" || !isOff(row[2]) {
-		reasons = append(reasons, fmt.Sprintf("innodb_force_recovery = %s and innodb_read_only = %s keep it from writing: "+
-			"take them out of the configuration, and restart %s", row[1], row[2], rd.install.productName()))
-	}
-	full := service.FullDisk(rd.opts.DataDir, filepath.Dir(row[0]))
-	return slices.Concat(fault.Sentence(strings.Join(reasons, "; ")), full), nil
+	return slices.Concat(all,
+		rd.checkOff("innodb_force_recovery", row[1]),
+		rd.checkOff("innodb_read_only", row[2]),
+		service.FullDisk(rd.opts.DataDir, filepath.Dir(row[0])),
+	), nil
 }
 
-// loginRefusal returns why the server accepts neither clients nor replicas, or "".
-func (rd *readiness) loginRefusal(ctx context.Context, c *session) (string, error) {
-	if why, err := rd.initConnectFailure(ctx, c); err != nil || why != "" {
-		return why, err
+// checkOff returns a fault if a setting that keeps InnoDB from writing is on.
+func (rd *readiness) checkOff(name, value string) problem.Faults {
+	if isOff(value) {
+		return nil
+	}
+	return rd.install.wrongSetting(fault.Setting{
+		Name:   name,
+		Value:  value,
+		Wanted: "0",
+		Effect: "it cannot write",
+		Apply:  "restart " + rd.install.productName(),
+	})
+}
+
+// checkLogins returns a fault if the server accepts neither clients nor replicas.
+func (rd *readiness) checkLogins(ctx context.Context, c *session) (problem.Faults, error) {
+	if found, err := rd.checkInitConnect(ctx, c); err != nil || found.Any() {
+		return found, err
 	}
 	// MariaDB has this variable since 10.5.
 	_, secure, err := c.query(ctx,
 		"SHOW GLOBAL VARIABLES WHERE variable_name = 'require_secure_transport' AND value = 'ON'")
 	if err != nil || len(secure) == 0 {
-		return "", err
+		return nil, err
 	}
 	row, err := c.row(ctx, "SELECT "+c.hasTLSExpression())
 	if err != nil || strings.EqualFold(row[0], "yes") {
-		return "", err
+		return nil, err
 	}
-	return "it has no certificate, and with require_secure_transport = ON no client gets in: " +
-		"set ssl_cert and ssl_key, or take the setting out of the configuration, and restart " + rd.install.productName(), nil
+	return noCertificate.With(ofProduct{Product: rd.install.productName()}), nil
 }
 
-// initConnectFailure returns why init_connect keeps accounts without SUPER, such as replicas, from
-// logging in, or "". The server gives a client no reason, and on a replica the reason can be that
-// it is read-only: a login audit works on a primary. So a replica is judged only if init_connect
-// cannot write.
-func (rd *readiness) initConnectFailure(ctx context.Context, c *session) (string, error) {
+// checkInitConnect returns a fault if init_connect keeps accounts without SUPER, such as replicas,
+// from logging in. The server gives a client no reason, and on a replica the reason can be that it
+// is read-only: a login audit works on a primary. So a replica is judged only if init_connect cannot
+// write.
+func (rd *readiness) checkInitConnect(ctx context.Context, c *session) (problem.Faults, error) {
 	row, err := c.row(ctx, "SELECT @@global.init_connect")
 	if err != nil || row[0] == "" {
-		return "", err
+		return nil, err
 	}
 	if writable, err := c.writable(ctx); err != nil || !writable && !onlySets.MatchString(row[0]) {
-		return "", err
+		return nil, err
 	}
 	short, cancel := context.WithTimeout(ctx, time.Second) // a statement that writes can wait for a replica
 	defer cancel()
@@ -101,50 +109,54 @@ func (rd *readiness) initConnectFailure(ctx context.Context, c *session) (string
 		guest.close()
 	}
 	if !isError(err, loginAborted) { // other checks report other errors
-		return "", nil
+		return nil, nil
 	}
-	return "only accounts with SUPER can log in, and no replica, because init_connect fails: the log of " + rd.install.productName() +
-		" has the reason. Run SET GLOBAL init_connect = '' there, and correct it in the configuration", nil
+	return initConnectFails.With(ofProduct{Product: rd.install.productName()}), nil
 }
 
 // onlySets matches statements that all begin with SET.
 var onlySets = regexp.MustCompile(`(?i)^(\s*SET\s[^;]*;?)+\s*$`)
 
-// duplicateUUID returns the remedy if a MySQL replica has the server_uuid of its source, otherwise
-// "". Their transactions could not be told apart. MySQL accepts such a source because of
-// replicate_same_server_id, see requirements.
-func (rd *readiness) duplicateUUID(ctx context.Context, c *session) (string, error) {
+// checkUUID returns a fault if a MySQL replica has the server_uuid of its source. Their transactions
+// could not be told apart. MySQL accepts such a source because of replicate_same_server_id, see
+// requirements.
+func (rd *readiness) checkUUID(ctx context.Context, c *session) (problem.Faults, error) {
 	r, err := c.replicaStatus(ctx)
 	if err != nil || r["Source_UUID"] == "" {
-		return "", err
+		return nil, err
 	}
 	if own, err := c.row(ctx, "SELECT @@global.server_uuid"); err != nil || own[0] != r["Source_UUID"] {
-		return "", err
+		return nil, err
 	}
-	return rd.duplicateUUIDRemedy(), nil
+	return rd.uuidFault("its source has the server_uuid " + r["Source_UUID"] + ", too"), nil
 }
 
-// duplicateUUIDRemedy returns what to do about two hosts with one server_uuid.
-func (rd *readiness) duplicateUUIDRemedy() string {
-	return fmt.Sprintf("two hosts have the same auto.cnf. Stop MySQL here, delete %s, and start it",
-		filepath.Join(rd.opts.DataDir, "auto.cnf"))
+// uuidFault returns the fault that two hosts have one server_uuid.
+func (rd *readiness) uuidFault(evidence string) problem.Faults {
+	return sameUUID.With(uuidFile{File: filepath.Join(rd.opts.DataDir, "auto.cnf"), Evidence: evidence})
 }
 
-// replicationError returns why a replica makes no progress, with the remedy, or nil.
-func (rd *readiness) replicationError(r replicaStatus) error {
+// replicationFault returns why a replica makes no progress, or nil.
+func (rd *readiness) replicationFault(r replicaStatus) problem.Faults {
 	if r["Last_SQL_Error"] != "" {
 		return cannotApply(r, rd.opts.RebuildAdvice())
 	}
 	// This error is about the connection and the log files: it contains no statements.
 	text := strings.TrimSuffix(r["Last_IO_Error"], ".")
+	errno := uint16(number(r["Last_IO_Errno"]))
+	failure := problem.Failure{Error: errors.New(text)}
 	switch {
 	case text == "":
 		return nil
 	// The duplicate is another replica or the source.
 	case strings.Contains(text, "server_uuid"), strings.Contains(text, "server UUID"):
-		text += ": " + rd.duplicateUUIDRemedy()
+		return rd.uuidFault(text)
 	case strings.Contains(text, "purged"), strings.Contains(text, "Could not find first log"):
-		text += ": to copy the data again, " + rd.opts.RebuildAdvice()
+		return fault.LogGone.With(fault.Rebuild{Error: text, Advice: rd.opts.RebuildAdvice()})
+	case errno == cannotConnect, errno == connectionLost:
+		return fault.PrimaryUnreachable.With(failure)
+	case errno == loginAborted, slices.Contains(loginRefusals, errno):
+		return fault.ReplicaRefused.With(failure)
 	}
-	return errors.New(text)
+	return fault.Unforeseen.With(failure)
 }

@@ -54,7 +54,8 @@ func (rc *reconciler) reconcile(ctx context.Context) {
 func (rc *reconciler) report(err error) {
 	lasting := isError(err, accountFailed) // it does not end by itself
 	if lasting || err == nil {
-		rc.problems.Report(lasting, choreProblem(rc.opts.Alias, "look after the accounts", err))
+		refused := accountRefused.With(problem.Failure{Error: err})
+		rc.problems.Report(lasting, choreProblem(rc.opts.Alias, "look after the accounts", refused.Err()))
 	}
 	if lasting && err.Error() != rc.lastWarning {
 		rc.lastWarning = err.Error()

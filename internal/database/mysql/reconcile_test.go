@@ -24,7 +24,7 @@ func (s testServer) reconcileAfterPause(t *testing.T) {
 	before := s.everything(t)
 	_, err := s.Poll(t.Context())
 	_, err2 := s.Examine(t.Context())
-	_, err3 := s.readiness.unreadyReason(t.Context()) // a poll at a replica begins it now and then
+	_, err3 := s.readiness.check(t.Context()) // a poll at a replica begins it now and then
 	if err := errors.Join(err, err2, err3); err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/service"
 )
 
@@ -37,11 +38,11 @@ func applyAll(ctx context.Context, c *session) error {
 			}
 			all, err := hasAppliedRetrieved(ctx, c, r)
 			if err == nil && !all {
-				err = cannotApply(r, c.rebuildAdvice)
+				err = cannotApply(r, c.rebuildAdvice).Err()
 			}
 			return all, err
 		default:
-			return false, cannotApply(r, c.rebuildAdvice)
+			return false, cannotApply(r, c.rebuildAdvice).Err()
 		}
 		if !c.maria {
 			return hasAppliedRetrieved(ctx, c, r)
@@ -65,22 +66,20 @@ func hasAppliedRetrieved(ctx context.Context, c *session, r replicaStatus) (bool
 func verifyAlreadyApplied(ctx context.Context, c *session, r replicaStatus) error {
 	next, err := nextTransaction(ctx, c, r)
 	if err != nil {
-		return errors.Join(cannotApply(r, c.rebuildAdvice), err)
+		return errors.Join(cannotApply(r, c.rebuildAdvice).Err(), err)
 	}
 	state, err := c.binlogState(ctx)
 	if err == nil && !covers(state, next) {
-		err = fmt.Errorf("%w%s", cannotApply(r, c.rebuildAdvice), c.maintenanceHint(ctx, listOf(state)))
+		err = slices.Concat(cannotApply(r, c.rebuildAdvice), c.maintenanceHint(ctx, listOf(state))).Err()
 	}
 	return err
 }
 
-// cannotApply returns the error of a replica that cannot apply a received transaction. It omits the
+// cannotApply returns the fault of a replica that cannot apply a received transaction. It omits the
 // server's message, which contains the statement or the row: other hosts and the web page show this
-// error.
-func cannotApply(r replicaStatus, rebuild string) error {
-	return fmt.Errorf("it cannot apply what it has received, perhaps because somebody has written on this host "+
-		"(error %d after %v, SHOW REPLICA STATUS there has more): to copy the data again, %s",
-		number(r["Last_SQL_Errno"]), r.applied(), rebuild)
+// fault.
+func cannotApply(r replicaStatus, rebuild string) problem.Faults {
+	return applyFails.With(applyError{Number: number(r["Last_SQL_Errno"]), Position: r.applied(), Advice: rebuild})
 }
 
 // verifyAppliedIsLogged returns an error if a MariaDB replica has applied transactions that are not
@@ -91,8 +90,7 @@ func verifyAppliedIsLogged(ctx context.Context, c *session) error {
 	err = errors.Join(err, err2)
 	for _, g := range applied {
 		if err == nil && !covers(logged, g) {
-			err = fmt.Errorf("it has applied %v, which its binary log lacks: to copy the data again, %s",
-				g, c.rebuildAdvice)
+			err = notLogged.With(transactionRebuild{Transaction: g, Advice: c.rebuildAdvice}).Err()
 		}
 	}
 	return err
@@ -130,8 +128,7 @@ func verifyRelayLog(ctx context.Context, c *session, r replicaStatus) error {
 			return err
 		}
 		if missing != nil && (more || !cut) {
-			return fmt.Errorf("the disk has damaged %s, so %v cannot be applied, which this host may have confirmed: "+
-				"to copy the data again, %s", f, *missing, c.rebuildAdvice)
+			return relayLogDamaged.With(damagedFile{File: f, Transaction: *missing, Advice: c.rebuildAdvice}).Err()
 		}
 	}
 	return nil

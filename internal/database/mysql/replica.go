@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/service"
 )
@@ -106,13 +107,7 @@ func (rp *replica) startReadOnly(ctx context.Context) (*session, error) {
 				"RESET PERSIST IF EXISTS read_only", "RESET PERSIST IF EXISTS super_read_only"))
 		}
 		c.close()
-		why := "see that it reads " + rp.install.optionFile
-		// A later file in the same directory wins.
-		if x := rp.install.setting("read_only", ""); x.File > rp.install.optionFile {
-			why = "take read_only out of " + x.File
-		}
-		notReplica := fmt.Errorf("%s does not start as a replica: %s", rp.install.productName(), why)
-		return nil, errors.Join(notReplica, rp.process.kill(), err)
+		return nil, errors.Join(rp.whyWritable().Err(), rp.process.kill(), err)
 	}
 	if err := rp.binlog.verify(ctx, c); err != nil {
 		c.close()
@@ -120,6 +115,16 @@ func (rp *replica) startReadOnly(ctx context.Context) (*session, error) {
 		return nil, err
 	}
 	return c, nil
+}
+
+// whyWritable returns the fault of a server that has started writable.
+func (rp *replica) whyWritable() problem.Faults {
+	product := rp.install.productName()
+	// A later file in the same directory wins.
+	if x := rp.install.setting("read_only", ""); x.File > rp.install.optionFile {
+		return readOnlyOverridden.With(productFile{Product: product, File: x.File})
+	}
+	return optionsIgnored.With(productFile{Product: product, File: rp.install.optionFile})
 }
 
 // haltWith stops a read-only server from receiving, and waits until it has applied everything.
@@ -229,7 +234,7 @@ func (rp *replica) verifyUnchanged(ctx context.Context, c *session, own database
 	return nil
 }
 
-var errRolledBack = errors.New("it lacks transactions that it has written itself, and would skip them: its disk was probably set back")
+var errRolledBack = rolledBack.With(problem.None{}).Err()
 
 // startByGTID connects a halted server to a source, by GTID and without acknowledging anything.
 func (rp *replica) startByGTID(ctx context.Context, c *session, from database.Source, account string) error {
@@ -257,7 +262,7 @@ func (rp *replica) awaitCatchUp(ctx context.Context, c *session, from database.S
 	return service.Until(ctx, fmt.Sprintf("it has the transactions of %v", from.Host), func() (bool, error) {
 		r, err := c.replicaStatus(ctx)
 		if err == nil {
-			err = rp.readiness.replicationError(r)
+			err = rp.readiness.replicationFault(r).Err()
 		}
 		return err == nil && r.applied().compare(parseConnInfo(from.ConnInfo).log) >= 0, err
 	})
@@ -287,7 +292,7 @@ func (rp *replica) awaitStreaming(ctx context.Context, c *session, from database
 	return service.Until(ctx, fmt.Sprintf("%v sends its transactions", from.Host), func() (bool, error) {
 		r, err := c.replicaStatus(ctx)
 		if err == nil && !r.isReceiving() {
-			err = rp.readiness.replicationError(r)
+			err = rp.readiness.replicationFault(r).Err()
 		}
 		return err == nil && r.isReceiving(), err
 	})
@@ -302,7 +307,7 @@ func (rp *replica) awaitHistory(ctx context.Context, c *session, from database.S
 		}
 		r, err := c.replicaStatus(ctx)
 		if err == nil {
-			err = rp.readiness.replicationError(r)
+			err = rp.readiness.replicationFault(r).Err()
 		}
 		return false, err
 	})

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"murakumo/internal/database/fault"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -74,7 +75,7 @@ func TestRequirements(t *testing.T) {
 	if err := replica.Ready(t.Context()); !strings.Contains(fmt.Sprint(err), "write relay_log_recovery = 0") {
 		t.Errorf("--adopt says %v", err)
 	}
-	if st, err := replica.Poll(t.Context()); err != nil || !strings.Contains(st.Unready.String(), "relay_log_recovery = ON ("+own+")") {
+	if st, err := replica.Poll(t.Context()); err != nil || !fault.WrongSetting.In(st.Unready) || !strings.HasSuffix(st.Unready.String(), "set it to 0 in "+own+", and restart "+replica.install.productName()) {
 		t.Errorf("the next start would discard confirmed rows, and the replica says %q: %v", st.Unready.String(), err)
 	}
 	replica.reconcileAfterPause(t)

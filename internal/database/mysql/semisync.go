@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/service"
 )
@@ -34,7 +35,7 @@ type semiSync struct {
 // validate returns an error if the server cannot wait for a sync group.
 func (ss *semiSync) validate(g database.SyncGroup) error {
 	if ss.install.maria && g.Acks > 1 {
-		return errors.New("MariaDB can wait for one replica only: set synchronous: 1")
+		return tooManyAcks.With(problem.None{}).Err()
 	}
 	return nil
 }

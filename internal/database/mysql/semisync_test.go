@@ -16,7 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -112,7 +114,7 @@ func TestConfirmations(t *testing.T) {
 		if err := os.WriteFile(last, damaged, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if r, err := server.Halt(t.Context()); err == nil || !strings.Contains(err.Error(), "the disk has damaged") {
+		if r, err := server.Halt(t.Context()); !relayLogDamaged.In(problem.FaultsIn(err)) {
 			t.Errorf("the disk has damaged the middle, and the host reports %v: %v", r.Position, err)
 		}
 		kill(t, server)
@@ -183,12 +185,12 @@ func TestForeignReplica(t *testing.T) {
 	t.Log("a replica receives nothing, and says why")
 	one.Must("DROP USER report")
 	two.Must("STOP REPLICA")
-	if st, err := s.Poll(t.Context()); err != nil || st.Silence.String() == "" {
+	if st, err := s.Poll(t.Context()); err != nil || !st.Silence.Any() {
 		t.Errorf("a replica that is not connected for a moment asks for a new copy: %v", err)
 	}
 	two.Must("START REPLICA")
 	if err := needs.Poll(func() error {
-		if st, err := s.Poll(t.Context()); err != nil || !strings.Contains(st.Silence.String(), "'report@") {
+		if st, err := s.Poll(t.Context()); err != nil || !fault.ReplicaRefused.In(st.Silence) || !strings.Contains(st.Silence.String(), "'report@") {
 			return fmt.Errorf("got %q, %v", st.Silence.String(), err)
 		}
 		return nil
@@ -215,16 +217,16 @@ func TestForeignReplica(t *testing.T) {
 		t.Error(err)
 	}
 	two.Must("SET GLOBAL init_connect = 'INSERT INTO audit.logins VALUES (1)'") // a replica lets nobody write
-	if flaw, err := s.readiness.unreadyReason(t.Context()); err != nil || flaw.Any() || reach() != nil {
+	if flaw, err := s.readiness.check(t.Context()); err != nil || flaw.Any() || reach() != nil {
 		t.Errorf("with an audit of logins, a replica counts as not ready: %q, %v, %v", flaw, err, reach())
 	}
 	two.Must("SET GLOBAL init_connect = 'SET SESSION sql_log_bin = 0'")
-	if flaw, err := s.readiness.unreadyReason(t.Context()); err != nil || !strings.Contains(flaw.String(), "init_connect") {
+	if flaw, err := s.readiness.check(t.Context()); err != nil || !initConnectFails.In(flaw) {
 		t.Errorf("no replica could follow the host, and nobody knows why: %q, %v", flaw, err)
 	}
 	two.Must("SET GLOBAL init_connect = ''")
 	one.Must("SET GLOBAL init_connect = 'INSERT INTO audit.logins VALUES (1)'") // replicas go on until they connect again
-	if x, err := one.Server.(testServer).Examine(t.Context()); err != nil || !strings.Contains(x.Mistake.String(), "init_connect fails") {
+	if x, err := one.Server.(testServer).Examine(t.Context()); err != nil || !initConnectFails.In(x.Mistake) {
 		t.Errorf("the primary refuses replicas and most clients, and does not say so: %q, %v", x.Mistake.String(), err)
 	}
 	one.Must("SET GLOBAL init_connect = ''")
@@ -245,10 +247,10 @@ func TestForeignReplica(t *testing.T) {
 	}
 	if s.install.maria { // MySQL makes a certificate for itself
 		two.Must("SET GLOBAL require_secure_transport = ON")
-		if flaw, err := s.readiness.unreadyReason(t.Context()); err != nil || !strings.Contains(flaw.String(), "no certificate") {
+		if flaw, err := s.readiness.check(t.Context()); err != nil || !noCertificate.In(flaw) {
 			t.Errorf("nobody could connect after a takeover, and the host counts as ready: %q, %v", flaw, err)
 		}
-		if x, err := s.Examine(t.Context()); err != nil || !strings.Contains(x.Mistake.String(), "no certificate") { // on a primary, only this finds it
+		if x, err := s.Examine(t.Context()); err != nil || !noCertificate.In(x.Mistake) { // on a primary, only this finds it
 			t.Errorf("examined: %q, %v", x.Mistake.String(), err)
 		}
 		return
@@ -586,15 +588,15 @@ func TestAlone(t *testing.T) {
 			"GRANT "+rest+" ON *.* TO murakumo_local@localhost"); err != nil {
 			t.Fatal(err)
 		}
-		flaw, err := s.readiness.unreadyReason(t.Context())
-		if err != nil || !strings.Contains(flaw.String(), "murakumo_local lacks privileges") {
+		flaw, err := s.readiness.check(t.Context())
+		if err != nil || !lacksPrivileges.In(flaw) {
 			t.Errorf("with %s, the host counts as ready: %q, %v", rest, flaw, err)
 		}
-		if _, err := s.Halt(t.Context()); err == nil || !strings.Contains(err.Error(), "run there: SET") {
+		if _, err := s.Halt(t.Context()); !lacksPrivileges.In(problem.FaultsIn(err)) {
 			t.Errorf("a takeover fails, and nobody knows what to do: %v", err)
 		}
 		root.follow(t, flaw.String())
-		if flaw, err := s.readiness.unreadyReason(t.Context()); err != nil || flaw.Any() {
+		if flaw, err := s.readiness.check(t.Context()); err != nil || flaw.Any() {
 			t.Errorf("it is still not ready: %s, %v", flaw, err)
 		}
 	}

@@ -306,7 +306,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 		c.Hosts[1].Must(own + "CREATE DATABASE IF NOT EXISTS own")
 	}
 	for i, h := range c.Hosts {
-		if x, err := h.Server.(testServer).Examine(t.Context()); err != nil || strings.Contains(x.Mistake.String(), "it has transactions that "+c.Hosts[0].Addr.String()+" lacks") != (i == 1) {
+		if x, err := h.Server.(testServer).Examine(t.Context()); err != nil || errant.In(x.Mistake) != (i == 1) {
 			t.Errorf("only host 1 has transactions of its own, and host %d says %q: %v", i, x.Mistake.String(), err)
 		}
 	}
@@ -390,7 +390,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	kill(t, last)
 	leftOut := func() error {
 		s, group := c.Hosts[2].Runner.State(), c.Hosts[0].Runner.State().Lease.Topology.SyncGroups
-		if s.Server.RunID == run || !s.Server.Streaming || !s.Server.Filtered || !strings.Contains(s.Server.Unready.String(), "replicate_ignore_table = test.ticks ("+filter+")") || len(group) != 1 || len(group[0].Hosts) != 2 {
+		if s.Server.RunID == run || !s.Server.Streaming || !s.Server.Filtered || !lacksRows.In(s.Server.Unready) || !strings.Contains(s.Server.Unready.String(), "replicate_ignore_table = test.ticks ("+filter+")") || len(group) != 1 || len(group[0].Hosts) != 2 {
 			return fmt.Errorf("%v, %q, groups %v", s, s.Server.Unready.String(), group)
 		}
 		return nil

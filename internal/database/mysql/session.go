@@ -4,11 +4,11 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/go-sql-driver/mysql"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
 )
 
@@ -39,14 +39,18 @@ func (c *session) close() {
 // privileges.
 func (c *session) explain(err error) error {
 	if c.login.name == daemonAccount && isError(err, databaseDenied, tableDenied, statementDenied) {
-		return fmt.Errorf("%w %s", err, c.grantRemedy())
+		return diagnosed(err, c.privilegesFault(err.Error()))
 	}
 	return err
 }
 
-// grantRemedy returns how an administrator gives daemonAccount its privileges again.
-func (c *session) grantRemedy() string {
-	return adminAdvice(c.maria, "GRANT ALL ON *.* TO "+daemonAccount+"@localhost WITH GRANT OPTION")
+// privilegesFault returns the fault that daemonAccount lacks privileges.
+func (c *session) privilegesFault(evidence string) problem.Faults {
+	return lacksPrivileges.With(missingGrant{
+		Account:  daemonAccount,
+		Evidence: evidence,
+		How:      adminAdvice(c.maria, "GRANT ALL ON *.* TO "+daemonAccount+"@localhost WITH GRANT OPTION"),
+	})
 }
 
 // runUnlogged runs statements that are not replicated: they get no GTID, and wait for no other host.
@@ -100,6 +104,8 @@ const (
 	relayLogError8     = 13121 // MySQL 8: the relay log cannot be read
 	outOfOrder         = 1950  // MariaDB: a replica has this transaction already
 	donorError         = 3862
+	cannotConnect      = 2003 // a replica's own error about its source
+	connectionLost     = 2013 // a replica's own error about its source
 	cannotRestart      = 3707 // MySQL: no supervisor restarts the server after a clone
 )
 
@@ -109,11 +115,12 @@ func isError(err error, numbers ...uint16) bool {
 	return ok && slices.Contains(numbers, my.Number)
 }
 
-// isRefused reports whether a server works, but denies a login. The bare numbers mean a missing
-// plugin, an expired password and a locked account.
-func isRefused(err error) bool {
-	return isError(err, accessDenied, noPassword, 1524, 1820, 1862, 3118, 4151)
-}
+// loginRefusals are the errors of a server that works, but denies a login. The bare numbers mean a
+// missing plugin, an expired password and a locked account.
+var loginRefusals = []uint16{accessDenied, noPassword, 1524, 1820, 1862, 3118, 4151}
+
+// isRefused reports whether err is one of loginRefusals.
+func isRefused(err error) bool { return isError(err, loginRefusals...) }
 
 // choose returns a if first is true, otherwise b.
 func choose[T any](first bool, a, b T) T {

@@ -1,15 +1,14 @@
 package mysql
 
 import (
-	"cmp"
 	"context"
 	"net/netip"
 	"strconv"
 	"strings"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
-	"murakumo/internal/database/fault"
 )
 
 // statusReader asks a running server for its status. It changes nothing in the server.
@@ -55,20 +54,23 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 		return err
 	}
 	if st.Writable {
-		st.NoWrites = fault.Sentence(sr.optionFile.violations(vars, forWrites))
+		st.NoWrites = sr.optionFile.violations(vars, forWrites)
 		return sr.semiSync.readPrimaryStatus(ctx, c, vars, st)
 	}
 	return sr.readReplicaStatus(ctx, c, vars, st)
 }
 
+// delayedReplication makes the rules halt the server, which ends the delay: see removeDelay.
+const delayedReplication database.RestartReason = "its replication has a delay, for which a takeover would wait"
+
 // readReplicaStatus adds to st the source of a replica, how far it is, and why it is not ready.
 func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars variables, st *database.Status) error {
-	st.Unready = fault.Sentence(cmp.Or(st.Unready.String(), sr.optionFile.violations(vars, byRestart, atOnce, forWrites)))
+	st.Unready = problem.FirstOf(st.Unready, sr.optionFile.violations(vars, byRestart, atOnce, forWrites))
 	if sr.identity.isAdopted() { // filters do not matter before that
 		if err := sr.filters.detect(ctx, c); err != nil {
 			return err
 		}
-		st.Filtered = sr.filters.missingRowsReason() != ""
+		st.Filtered = sr.filters.missingRows().Any()
 	}
 	r, err := c.replicaStatus(ctx)
 	st.LostTransactions = sr.received.observe(st.RunID, r)
@@ -81,14 +83,13 @@ func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars 
 	// A replica that should acknowledge commits and does not yet needs another Follow.
 	st.Streaming = timeline != 0 && r.isRunning() && confirms != r.byGTID()
 	if confirms && r.hasDelay() {
-		st.RestartReason = "its replication has a delay, for which a takeover would wait" // see removeDelay
+		st.RestartReason = delayedReplication
 	}
-	if why := sr.readiness.replicationError(r); why != nil && r.hasApplyError() {
-		st.Unready = fault.Sentence(why.Error())
-	} else if why != nil && !r.isReceiving() {
-		st.Silence = fault.Sentence(why.Error())
+	stalled := sr.readiness.replicationFault(r)
+	if r.hasApplyError() {
+		st.Unready = stalled
 	} else if !r.isReceiving() { // after each takeover, a replica gets another account
-		st.Silence = fault.Sentence("it connects again in a moment")
+		st.Silence = problem.FirstOf(stalled, reconnecting.With(problem.None{}))
 	}
 	st.Replay = database.Replay{Received: r.received().ordinal(), Applied: r.applied().ordinal()}
 	if seconds, err := strconv.ParseFloat(r["Seconds_Behind_Source"], 64); err == nil {

@@ -18,10 +18,26 @@ import (
 // maxLogRead is how much of the log of a start is read.
 const maxLogRead = 64 << 10
 
+// FailedStart is what is known about a start that has failed.
+type FailedStart struct {
+	Reason  string // from Explain, or else from the start command
+	Log     []byte // the text that Explain has read last
+	Sources string // where an operator finds the whole log
+}
+
 // Failure returns why the server does not start: the last error in its log, or else fallback.
 func (s Service) Failure(fallback string) error {
-	why := s.LastStart.Find(s.Unit, s.Explain)
-	return fmt.Errorf("%s does not start: %s: see %s", s.Name, cmp.Or(why, fallback), s.logs())
+	var failed FailedStart
+	why := s.LastStart.Find(s.Unit, func(log []byte) string {
+		failed.Log = log
+		return s.Explain(log)
+	})
+	failed.Reason = cmp.Or(why, fallback)
+	failed.Sources = s.logs()
+	if s.Diagnose != nil {
+		return s.Diagnose(failed).Err()
+	}
+	return fmt.Errorf("%s does not start: %s: see %s", s.Name, failed.Reason, failed.Sources)
 }
 
 // Find applies find to the log since the start. If that yields nothing, it tries the journal of the

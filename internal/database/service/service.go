@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
 )
 
@@ -32,6 +33,8 @@ type Service struct {
 	// Explain extracts from a log why the server does not start, or returns "". Clients can write
 	// to the log, so the result is only shown and decides nothing.
 	Explain func(log []byte) string
+	// Diagnose returns the faults of a start that has failed. It can be nil.
+	Diagnose func(FailedStart) problem.Faults
 	// Owner is the user that reads the log.
 	Owner datadir.Owner
 	// LastStart is the last start.

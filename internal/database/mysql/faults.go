@@ -1,0 +1,349 @@
+package mysql
+
+import (
+	"net/netip"
+	"slices"
+
+	"murakumo/internal/core/problem"
+)
+
+// This file has the faults of MariaDB and MySQL. Package fault has the faults that products share.
+
+// The installation and the configuration.
+var (
+	notInstalled = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "mysql-not-installed", Title: "neither MariaDB nor MySQL is installed",
+		Reason: "no server of MariaDB or MySQL found",
+		Remedy: "Install its package.",
+	})
+	invalidOptions = problem.DefineFault[productError](problem.FaultRow{
+		Code: "mysql-invalid-options", Title: "the server's program does not report its configuration",
+		Reason: "cannot read the configuration of {product}: {error}",
+		Remedy: "Correct the option files, until {product} prints its settings with --verbose --help",
+	})
+	otherDataDir = problem.DefineFault[dataDirs](problem.FaultRow{
+		Code: "mysql-other-datadir", Title: "the server and the daemon name different data directories",
+		Reason: "{product} has its data in {actual}, not in {expected}",
+		Remedy: "Correct datadir in its configuration, or data in the configuration of Murakumo.",
+	})
+	noIncludeDir = problem.DefineFault[optionFiles](problem.FaultRow{
+		Code: "mysql-no-includedir", Title: "the server reads no directory that could have the daemon's option file",
+		Reason: "{product} reads no directory with option files",
+		Remedy: `Add the line "!includedir /etc/my.cnf.d" to one of {files}`,
+	})
+	unreadableOptions = problem.DefineFault[deniedPaths](problem.FaultRow{
+		Code: "mysql-unreadable-options", Title: "the user of the server may not read its option files",
+		Reason: "{user} may not read {paths} any more, so {product} would not start again with its configuration, " +
+			"and no other host can copy the data",
+		Remedy: "Run chmod o+rX {paths}",
+	})
+	unwritableOptions = problem.DefineFault[fileError](problem.FaultRow{
+		Code: "mysql-unwritable-options", Title: "the daemon cannot write its option file",
+		Reason: "cannot make {product} start as a replica: {error}",
+		Remedy: "Let the daemon write {file}",
+	})
+	optionsIgnored = problem.DefineFault[productFile](problem.FaultRow{
+		Code: "mysql-options-ignored", Title: "the server ignores the daemon's option file",
+		Reason: "{product} does not start as a replica",
+		Remedy: "See that it reads {file}",
+	})
+	readOnlyOverridden = problem.DefineFault[productFile](problem.FaultRow{
+		Code: "mysql-read-only-overridden", Title: "a later option file makes the server start writable",
+		Reason: "{product} does not start as a replica",
+		Remedy: "Take read_only out of {file}",
+	})
+	tooManyAcks = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "mysql-one-replica-only", Title: "commits of MariaDB should wait for several replicas",
+		Reason: "MariaDB can wait for one replica only",
+		Remedy: "Set synchronous: 1",
+	})
+)
+
+// Starts.
+var (
+	doesNotStart = problem.DefineFault[startFailure](problem.FaultRow{
+		Code: "mysql-does-not-start", Title: "the server does not start",
+		Reason: "{product} does not start: {error}",
+		Remedy: "See {logs}",
+	})
+	recoveryNeedsLog = problem.DefineFault[dataRebuild](problem.FaultRow{
+		Code: "mysql-recovery-needs-binlog", Title: "crash recovery lacks the binary log of the data",
+		Reason: "crash recovery cannot end without that log",
+		Remedy: "Bring the log back, or replace the data by a copy from another host: {advice}",
+	})
+	filesLost = problem.DefineFault[dataRebuild](problem.FaultRow{
+		Code: "mysql-files-lost", Title: "InnoDB misses files, or finds them damaged",
+		Reason: "files in {directory} seem lost or damaged",
+		Remedy: "If they are, {advice}",
+	})
+)
+
+// Logins and accounts.
+var (
+	foreignSocket = problem.DefineFault[socketOwner](problem.FaultRow{
+		Code: "mysql-foreign-socket", Title: "another user's program listens at the socket of the server",
+		Reason: "a program of the user {uid} listens at {socket}, not of {user}",
+		Remedy: "Delete the socket, and restart {product}.",
+	})
+	lacksPrivileges = problem.DefineFault[missingGrant](problem.FaultRow{
+		Code: "mysql-lacks-privileges", Title: "an administrator has revoked privileges of the daemon's account",
+		Reason: "its account {account} lacks privileges ({evidence})",
+		Remedy: "Grant them again: {how}",
+	})
+	noCertificate = problem.DefineFault[ofProduct](problem.FaultRow{
+		Code: "mysql-no-certificate", Title: "the server requires TLS, and has no certificate",
+		Reason: "it has no certificate, and with require_secure_transport = ON no client gets in",
+		Remedy: "Set ssl_cert and ssl_key, or take the setting out of the configuration, and restart {product}.",
+	})
+	initConnectFails = problem.DefineFault[ofProduct](problem.FaultRow{
+		Code: "mysql-init-connect", Title: "init_connect fails, so the server ends new connections",
+		Reason: "only accounts with SUPER can log in, and no replica, because init_connect fails",
+		Remedy: "Run SET GLOBAL init_connect = '' there, and correct it in the configuration. " +
+			"The log of {product} has the reason.",
+	})
+	accountRefused = problem.DefineFault[problem.Failure](problem.FaultRow{
+		Code: "mysql-account-refused", Title: "the server refuses to create or change an account of the daemon",
+		Reason: "{error}",
+		Remedy: "Check the password policy of the server, and the accounts whose names begin with murakumo.",
+	})
+)
+
+// The binary log. See also isWrongLog.
+var (
+	logOff = problem.DefineFault[ofProduct](problem.FaultRow{
+		Code: "mysql-binlog-off", Title: "the server runs without its binary log",
+		Reason: "{product} runs without its binary log, so nobody knows how far its data go",
+		Remedy: "Look into the log of {product} for why it cannot write one.",
+	})
+	otherLog = problem.DefineFault[logName](problem.FaultRow{
+		Code: "mysql-other-binlog", Title: "the server runs with a binary log that does not belong to its data",
+		Reason: "{product} runs with the binary log {log}, and {file} names the log of its data",
+		Remedy: "Take log_bin out of the command line of the server.",
+	})
+	emptyLog = problem.DefineFault[logRebuild](problem.FaultRow{
+		Code: "mysql-binlog-empty", Title: "the server has begun a new binary log",
+		Reason: "the binary log {log} is empty, so nobody knows how far the data go",
+		Remedy: "To copy them again, {advice}",
+	})
+	missingLog = problem.DefineFault[lostLog](problem.FaultRow{
+		Code: "mysql-binlog-missing", Title: "the binary log outside the data directory is missing",
+		Reason: "the binary log {log} is missing, so nobody knows how far the data go",
+		Remedy: "Bring it back: {mount}. If it is lost, {advice}. If no other host has the data, delete {file}",
+	})
+	unwritableLog = problem.DefineFault[logDir](problem.FaultRow{
+		Code: "mysql-binlog-unwritable", Title: "the server cannot write to the directory of its binary log",
+		Reason: "{product} cannot write its binary log in {directory} ({error})",
+		Remedy: "Mount its disk, or run chown {user} there.",
+	})
+	olderCopy = problem.DefineFault[copyIDFiles](problem.FaultRow{
+		Code: "mysql-older-copy", Title: "the data belong to an earlier copy than the binary log",
+		Reason: "its data are older than others that this host had: " +
+			"a disk was probably missing for a while, or was set back",
+		Remedy: "Wait until another host is the primary: they are copied again then. " +
+			"If no other host has newer data, delete {files}",
+	})
+)
+
+// isWrongLog reports whether err means that the server runs without the binary log of its data, so
+// that its position is unknown.
+func isWrongLog(err error) bool {
+	wrong := []problem.Code{logOff.Code, otherLog.Code, emptyLog.Code, missingLog.Code}
+	return slices.ContainsFunc(problem.FaultsIn(err), func(f problem.Fault) bool {
+		return slices.Contains(wrong, f.Code)
+	})
+}
+
+// Replication.
+var (
+	withholdsRows = problem.DefineFault[filterSettings](problem.FaultRow{
+		Code: "mysql-withholds-rows", Title: "a filter keeps rows out of the binary log of a replica",
+		Reason: "other hosts would not get all rows from it",
+		Remedy: "Take {settings} out of its configuration, and restart {product}.",
+	})
+	lacksRows = problem.DefineFault[filteredReplica](problem.FaultRow{
+		Code: "mysql-lacks-rows", Title: "a replica has run with a replication filter",
+		Reason: "it lacks rows because of {settings}",
+		Remedy: "Take that out of its configuration, restart {product}, and run there: mrkmctl rebuild {alias}",
+	})
+	sameUUID = problem.DefineFault[uuidFile](problem.FaultRow{
+		Code: "mysql-same-uuid", Title: "two servers of MySQL have the same server_uuid",
+		Reason: "two hosts have the same auto.cnf ({evidence})",
+		Remedy: "Stop MySQL here, delete {file}, and start it.",
+	})
+	applyFails = problem.DefineFault[applyError](problem.FaultRow{
+		Code: "mysql-cannot-apply", Title: "a replica cannot apply a transaction of the primary",
+		Reason: "it cannot apply what it has received, perhaps because somebody has written on this host " +
+			"(error {number} after {position}, SHOW REPLICA STATUS there has more)",
+		Remedy: "To copy the data again, {advice}",
+	})
+	notLogged = problem.DefineFault[transactionRebuild](problem.FaultRow{
+		Code: "mysql-not-logged", Title: "the binary log of a replica lacks a transaction that it has applied",
+		Reason: "it has applied {transaction}, which its binary log lacks",
+		Remedy: "To copy the data again, {advice}",
+	})
+	relayLogDamaged = problem.DefineFault[damagedFile](problem.FaultRow{
+		Code: "mysql-relay-log-damaged", Title: "the disk has damaged the relay log of a replica",
+		Reason: "the disk has damaged {file}, so {transaction} cannot be applied, which this host may have confirmed",
+		Remedy: "To copy the data again, {advice}",
+	})
+	errant = problem.DefineFault[errantSet](problem.FaultRow{
+		Code: "mysql-errant-transactions", Title: "somebody has written on a replica",
+		Reason: "it has transactions that {primary} lacks: {transactions}. " +
+			"Somebody has written on this replica, so it cannot begin to follow any more",
+		Remedy: "Save what you need, and {advice}",
+	})
+	maintenanceLogged = problem.DefineFault[maintenanceStatement](problem.FaultRow{
+		Code: "mysql-maintenance-logged", Title: "a statement such as FLUSH or ANALYZE was logged on a replica",
+		Reason: "the last statement that this server has logged itself is {verb} {object}, at {time}. " +
+			"It changes no row, but counts as a write",
+		Remedy: "On replicas use {verb} LOCAL {object}, and the option --skip-write-binlog of {tool}.",
+	})
+)
+
+// States that the daemon ends by itself. They need no remedy.
+var (
+	reconnecting = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "mysql-reconnecting", Title: "a replica is between two connections to the primary",
+		Reason: "it connects again in a moment",
+	})
+	diverged = problem.DefineFault[extraSet](problem.FaultRow{
+		Code: "mysql-diverged", Title: "a host needs a copy, because the primary lacks some of its transactions",
+		Reason: "it has transactions that {primary} lacks: {transactions}",
+	})
+	rolledBack = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "mysql-rolled-back", Title: "a host needs a copy, because it has lost its own transactions",
+		Reason: "it lacks transactions that it has written itself, and would skip them: its disk was probably set back",
+	})
+)
+
+// Copies.
+var (
+	noBackupTool = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "mysql-no-mariadb-backup", Title: "mariadb-backup is not installed",
+		Reason: "mariadb-backup is missing",
+		Remedy: "Install its package.",
+	})
+	cannotKeepData = problem.DefineFault[manualCopy](problem.FaultRow{
+		Code: "mysql-cannot-keep-data", Title: "the present data cannot be kept aside during a copy",
+		Reason: "{error}",
+		Remedy: "To copy the data without keeping these: run systemctl stop murakumo {unit}, {removal}, " +
+			"and run systemctl start murakumo",
+	})
+	otherVersion = problem.DefineFault[cloneVersions](problem.FaultRow{
+		Code: "mysql-other-version", Title: "MySQL cannot clone a server of another release series",
+		Reason: "MySQL copies no data from version {donor} to version {recipient}",
+		Remedy: "Use the same version on both hosts.",
+	})
+	cannotListen = problem.DefineFault[problem.Failure](problem.FaultRow{
+		Code: "mysql-cannot-listen", Title: "the daemon of a primary cannot open a port for copies",
+		Reason: "{error}",
+		Remedy: "Check that this host has that address, and that the daemon may listen there. Then restart murakumo.",
+	})
+	donorNotReady = problem.DefineFault[ofDonor](problem.FaultRow{
+		Code: "mysql-donor-not-ready", Title: "the daemon of the primary has no port for copies",
+		Reason: "{donor} does not send copies yet",
+		Remedy: "Wait. If that lasts, look into the log of Murakumo on {donor}.",
+	})
+	donorUnreachable = problem.DefineFault[donorFailure](problem.FaultRow{
+		Code: "mysql-donor-unreachable", Title: "a host cannot connect to the primary's port for copies",
+		Reason: "{error}",
+		Remedy: "Check that Murakumo runs on {donor}, and that no firewall closes that port.",
+	})
+	otherKey = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "mysql-other-key", Title: "the two hosts of a copy have no auth-key in common",
+		Reason: "the other host has another auth-key",
+		Remedy: "Give all hosts the same auth-key.",
+	})
+	copyInterrupted = problem.DefineFault[donorFailure](problem.FaultRow{
+		Code: "mysql-copy-interrupted", Title: "the primary's stream of data has ended early",
+		Reason: "{error}",
+		Remedy: "Look into the log of Murakumo on {donor}, which may have the reason.",
+	})
+)
+
+// The arguments of these rows. Product is "MariaDB" or "MySQL". Advice names the command for a new
+// copy. Evidence is how the fault has shown, mostly an error of the server.
+type (
+	ofProduct    struct{ Product string }
+	productFile  struct{ Product, File string }
+	productError struct {
+		Product string
+		Error   error
+	}
+	fileError struct {
+		Product, File string
+		Error         error
+	}
+	dataDirs    struct{ Product, Actual, Expected string }
+	optionFiles struct {
+		Product string
+		Files   []string
+	}
+	deniedPaths struct{ Product, User, Paths string }
+
+	startFailure struct{ Product, Error, Logs string }
+	dataRebuild  struct{ Directory, Advice string }
+
+	socketOwner struct {
+		Product, Socket, User string
+		UID                   uint32
+	}
+	missingGrant struct{ Account, Evidence, How string }
+
+	logName    struct{ Product, Log, File string }
+	logRebuild struct{ Log, Advice string }
+	lostLog    struct{ Log, Mount, Advice, File string }
+	logDir     struct {
+		Product, Directory, User string
+		Error                    error
+	}
+	copyIDFiles struct{ Files string }
+
+	filterSettings  struct{ Product, Settings string }
+	filteredReplica struct{ Product, Settings, Alias string }
+	uuidFile        struct{ File, Evidence string }
+	applyError      struct {
+		Number   uint64
+		Position coordinates
+		Advice   string
+	}
+	transactionRebuild struct {
+		Transaction gtid
+		Advice      string
+	}
+	damagedFile struct {
+		Transaction  gtid
+		File, Advice string
+	}
+	extraSet struct {
+		Primary      netip.Addr
+		Transactions string
+	}
+	errantSet struct {
+		Primary              netip.Addr
+		Transactions, Advice string
+	}
+	maintenanceStatement struct{ Verb, Object, Time, Tool string }
+
+	manualCopy struct {
+		Error         error
+		Unit, Removal string
+	}
+	cloneVersions struct{ Donor, Recipient string }
+	ofDonor       struct{ Donor netip.Addr }
+	donorFailure  struct {
+		Donor netip.Addr
+		Error error
+	}
+)
+
+// diagnosedError is an error with the faults that explain it. Both stay visible to package errors.
+type diagnosedError struct{ faults, cause error }
+
+func (e *diagnosedError) Error() string   { return e.faults.Error() }
+func (e *diagnosedError) Unwrap() []error { return []error{e.faults, e.cause} }
+
+// diagnosed returns an error that has the text of the faults, and wraps their cause, too.
+func diagnosed(cause error, all problem.Faults) error {
+	return &diagnosedError{faults: all.Err(), cause: cause}
+}
