@@ -48,17 +48,19 @@ func (c *Commands) reportDuplicate(ctx context.Context) {
 	}
 }
 
-func (c *Commands) handleDuplicate(_ context.Context, from netip.Addr, args duplicateArgs) call.Nothing {
+// handleDuplicate stores a report under the address that it names. The encryption covers that
+// address, and not the sender: see [call.Handler].
+func (c *Commands) handleDuplicate(_ context.Context, _ netip.Addr, args duplicateArgs) call.Nothing {
 	conflict := problem.Conflict{Address: args.Address, MAC: args.MAC}
-	c.duplicates.Store(from, duplicate{conflict: conflict, at: time.Now()})
+	c.duplicates.Store(args.Address, duplicate{conflict: conflict, at: time.Now()})
 	return call.Nothing{}
 }
 
 // reportedDuplicates returns the other hosts that have said that another machine has their address, too.
 func (c *Commands) reportedDuplicates() (all []problem.Problem) {
-	for host, x := range c.duplicates.Range {
+	for _, x := range c.duplicates.Range {
 		if x := x.(duplicate); time.Since(x.at) < duplicateCounts {
-			all = append(all, problem.AddressConflict.With(x.conflict).At(host.(netip.Addr)))
+			all = append(all, problem.AddressConflict.With(x.conflict).At(x.conflict.Address))
 		}
 	}
 	return all

@@ -16,6 +16,7 @@ import (
 
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/config"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/testkit/compat"
@@ -128,6 +129,31 @@ func TestJournalHasSenderOfOrder(t *testing.T) {
 			if i < 0 || entries[i].From != want {
 				t.Errorf("the journal of %v lacks a command from %v: %+v", host.Addr, want, entries)
 			}
+		}
+	})
+}
+
+// The report of an address conflict is about the address that it names. NAT or a replay can give its
+// packet another source.
+func TestAddressConflictIgnoresSender(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 3)
+		c.Start()
+		defer c.Stop()
+		time.Sleep(5 * time.Second)
+		source, receiver, affected := c.Hosts[0], c.Hosts[1], c.Hosts[2]
+		request := fmt.Sprintf(`{"taken":{"address":"%v","link":"02:00:00:00:00:01"}}`, affected.Addr)
+		if _, err := source.Core().Peers.Do(t.Context(), receiver.Addr, []byte(request)); err != nil {
+			t.Fatal(err)
+		}
+		var hosts []string
+		for _, f := range receiver.Core().Problems(t.Context()) {
+			if f.Code == problem.AddressConflict.Code {
+				hosts = append(hosts, f.Host)
+			}
+		}
+		if !slices.Equal(hosts, []string{"server-03"}) {
+			t.Errorf("the conflict is reported for %v, want server-03", hosts)
 		}
 	})
 }
