@@ -316,12 +316,13 @@ func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owne
 	}
 }
 
-// freeze keeps a duty where it is, or ends that, on all nodes that have the alias.
+// freeze keeps a duty where it is, or ends that, on all living nodes that have the alias.
 func (c *Commands) freeze(ctx context.Context, o control.Order, user, details string) ([]control.Step, error) {
 	nodes := roster.Hosts(c.View(), nil)
 	if o.Alias != "" {
 		nodes = hostsOf(c.service(o.Alias).Candidates)
 	}
+	notReached := c.notReached(o, nodes)
 	nodes = slices.DeleteFunc(nodes, func(h roster.Host) bool { return !h.IsAlive() })
 	if len(nodes) == 0 {
 		return nil, c.unknownAlias(o.Alias)
@@ -344,7 +345,7 @@ func (c *Commands) freeze(ctx context.Context, o control.Order, user, details st
 	if len(earlier) > 0 {
 		text += "; without effect on " + strings.Join(earlier, ", ") + ", because of an earlier release"
 	}
-	step := []control.Step{{Alias: o.Alias, Text: text}}
+	step := append([]control.Step{{Alias: o.Alias, Text: text}}, notReached...)
 	if !r.End {
 		step = append(step, c.stillTended(ctx, o.Alias)...)
 	}
@@ -363,6 +364,26 @@ func (c *Commands) freeze(ctx context.Context, o control.Order, user, details st
 		err = errors.Join(err, errors.New("the command has taken effect on the other hosts only; run it again when all respond"))
 	}
 	return step, err
+}
+
+// notReached returns a step that names the dead and stopped hosts, if there are any. Each host stores
+// its own freeze, so these miss the order. The step is no failure: scripts run while a host is down.
+func (c *Commands) notReached(o control.Order, hosts []roster.Host) []control.Step {
+	var absent []string
+	for _, h := range hosts {
+		if !h.IsAlive() && h.Status != catalog.Removed {
+			absent = append(absent, fmt.Sprintf("%s (%s)", c.label(h.Address), h.Word()))
+		}
+	}
+	if len(absent) == 0 {
+		return nil
+	}
+	effect := "A host that misses the freeze can take over"
+	if o.Action == control.Unfreeze {
+		effect = "A frozen host returns frozen, and takes over nothing"
+	}
+	text := fmt.Sprintf("not reached: %s. %s: run this command again when it is back", strings.Join(absent, ", "), effect)
+	return []control.Step{{Alias: o.Alias, Text: text}}
 }
 
 // holdsChanged makes the holds of this node take effect.

@@ -185,6 +185,61 @@ func TestFreeze(t *testing.T) {
 	})
 }
 
+// TestFreezeNamesAbsentHosts: freeze and unfreeze succeed without a host that is away. They name it,
+// and the remedy that they print works.
+func TestFreezeNamesAbsentHosts(t *testing.T) {
+	cases := []struct {
+		state string
+		leave func(*sim.Host)
+		alias string
+	}{
+		{state: "dead", leave: (*sim.Host).Kill, alias: sim.Service},
+		{state: "dead", leave: (*sim.Host).Kill},
+		{state: "stopped", leave: (*sim.Host).Shutdown, alias: sim.Service},
+		{state: "stopped", leave: (*sim.Host).Shutdown},
+	}
+	for _, tc := range cases {
+		t.Run(tc.state+"/"+tc.alias, func(t *testing.T) {
+			oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				active, absent := c.Hosts[0], c.Hosts[1]
+				want := func(action control.Action, text string) {
+					t.Helper()
+					steps, err := active.Core().Order(t.Context(), control.Order{Action: action, Alias: tc.alias})
+					var lines []string
+					for _, s := range steps {
+						lines = append(lines, s.Text)
+						if s.Failed {
+							t.Errorf("%s has the exit status 1: %s", action, s.Text)
+						}
+					}
+					if got := strings.Join(lines, "\n"); err != nil || got != text {
+						t.Errorf("%s: %v, got:\n%s\nwant:\n%s", action, err, got, text)
+					}
+				}
+				want(control.Freeze, "no automatic changes on server-01, server-02, server-03")
+				time.Sleep(5 * time.Second)
+				tc.leave(absent)
+				time.Sleep(time.Minute)
+
+				notReached := "not reached: server-02 (" + tc.state + "). "
+				want(control.Freeze, "no automatic changes on server-01, server-03\n"+notReached+
+					"A host that misses the freeze can take over: run this command again when it is back")
+				want(control.Unfreeze, "automatic changes again on server-01, server-03\n"+notReached+
+					"A frozen host returns frozen, and takes over nothing: run this command again when it is back")
+
+				absent.Start()
+				time.Sleep(10 * time.Second)
+				frozen := sim.Service + " -> 10.0.0.200 (frozen)"
+				wantMarked(t, c, "frozen", frozen)
+				want(control.Unfreeze, "automatic changes again on server-01, server-02, server-03")
+				active.Break()
+				c.Within(time.Minute, "the host that was away takes over", func() string { return c.Acts(absent) })
+				return absent
+			})
+		})
+	}
+}
+
 // TestDoctor: a rule that blocks one direction between two hosts is named as such.
 func TestDoctor(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
