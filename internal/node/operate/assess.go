@@ -24,9 +24,12 @@ const (
 	factsTimeout = 500 * time.Millisecond
 	// factsKept is how long nobody asks again, and factsCount how long they count if that fails.
 	factsKept, factsCount = time.Second, 15 * time.Second
-	// silentAfter is how long a living node may leave questions open, and silentQuestions how many: a few can get lost. Questions that are
-	// further apart than forgottenAfter say nothing about the time between them.
-	silentAfter, silentQuestions, forgottenAfter = 5 * time.Second, 3, 30 * time.Second
+	// A living host counts as silent when silentRequests in a row have had no reply for silentAfter:
+	// a few can get lost.
+	silentAfter, silentRequests = 5 * time.Second, 3
+	// forgottenAfter is the longest gap between such requests. After a longer one, the count begins
+	// again.
+	forgottenAfter = 30 * time.Second
 )
 
 // Assess returns what is wrong with the cluster, and what that means for its services. It asks the
@@ -39,7 +42,7 @@ func (c *Commands) Assess(ctx context.Context) doctor.Assessment {
 func (c *Commands) Problems(ctx context.Context) []doctor.Finding { return c.Assess(ctx).Findings() }
 
 // cluster returns what this host knows of all hosts.
-func (c *Commands) cluster(others map[catalog.Owner]answer) doctor.Cluster {
+func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 	v, contacts := c.View(), c.contacts(others)
 	cluster := doctor.Cluster{Services: roster.Services(v, contacts), Port: c.Config().Gossip.Port}
 	cluster.Voting, _ = c.others.voting.Load().([]netip.Addr)
@@ -47,8 +50,8 @@ func (c *Commands) cluster(others map[catalog.Owner]answer) doctor.Cluster {
 	for _, member := range members {
 		h := doctor.Host{Host: member}
 		h.Name, h.Heard = cmp.Or(h.Name, c.State.Name(h.Address)), c.Gossip.Life(h.Address).Last
-		if told := others[h.Address].told; told.After(h.Heard) {
-			h.Heard = told
+		if received := others[h.Address].received; received.After(h.Heard) {
+			h.Heard = received
 		}
 		switch a, asked := others[h.Address]; {
 		case h.Status == catalog.Removed:
@@ -61,7 +64,7 @@ func (c *Commands) cluster(others map[catalog.Owner]answer) doctor.Cluster {
 			h.Untold = &problem.EarlierRelease
 		case !asked && len(members) > atOnce: // they take turns, so it can be any of them
 			h.Untold = &problem.NotAsked
-		case a.told.IsZero() || a.at.Sub(a.told) > factsCount:
+		case a.received.IsZero() || a.asked.Sub(a.received) > factsCount:
 			h.Untold = &problem.NoReport
 		default:
 			h.Facts = a.facts
@@ -73,19 +76,19 @@ func (c *Commands) cluster(others map[catalog.Owner]answer) doctor.Cluster {
 }
 
 // contacts returns what this host and others know better than the table.
-func (c *Commands) contacts(others map[catalog.Owner]answer) roster.Contacts {
+func (c *Commands) contacts(others map[catalog.Owner]hostFacts) roster.Contacts {
 	contacts := roster.Contacts{}
 	for m := range c.View().Members() {
 		a, life := others[m.Owner], c.Gossip.Life(m.Owner)
 		heard := c.isDeaf(m.Owner)
 		for _, other := range others {
-			heard = heard || other.count == 0 && other.facts.Hears(m.Owner)
+			heard = heard || other.missed == 0 && other.facts.Hears(m.Owner)
 		}
 		switch late := !life.Far && !life.Last.IsZero() && !c.Gossip.Hears(m.Owner); {
 		case m.Owner == c.View().Self():
 		case heard && m.Status == catalog.Dead:
 			contacts[m.Owner] = roster.Deaf
-		case !heard && m.Status == catalog.Alive && (a.isSilent() || a.count > 0 && late):
+		case !heard && m.Status == catalog.Alive && (a.isSilent() || a.missed > 0 && late):
 			contacts[m.Owner] = roster.Silent
 		}
 	}
@@ -103,54 +106,59 @@ func (c *Commands) present() []roster.Host {
 	return all[:min(len(all), atOnce)]
 }
 
-// answers are the facts of other nodes.
-type answers struct {
-	mu   sync.Mutex // held while this node asks, so that all who look wait for the same answers
+// factsCache has the facts of other hosts.
+type factsCache struct {
+	mu   sync.Mutex // held while this host asks, so that all callers wait for the same replies
 	at   time.Time
-	last map[catalog.Owner]answer
+	last map[catalog.Owner]hostFacts
 	// voting has the addresses of the voters that have proved to work, as for mrkmctl arbiter.
 	voting atomic.Value
 }
 
-// answer has the latest facts of a node. open is since when its questions are open, zero if it has answered the last one, and count how many.
-type answer struct {
+// hostFacts are the latest facts of a host, and how the requests for newer ones have ended.
+type hostFacts struct {
 	facts    doctor.Facts
-	told     time.Time // when they came
-	open, at time.Time
-	count    int
-	earlier  bool // its release does not know the question
+	received time.Time // when the facts came
+	asked    time.Time // the time of the latest request
+	// missed is how many requests in a row have had no reply, and missedSince when the first of
+	// them was sent. Both are zero after a reply.
+	missed      int
+	missedSince time.Time
+	earlier     bool // its release lacks the request
 }
 
-func (a answer) isSilent() bool { return a.count >= silentQuestions && a.at.Sub(a.open) >= silentAfter }
+func (a hostFacts) isSilent() bool {
+	return a.missed >= silentRequests && a.asked.Sub(a.missedSince) >= silentAfter
+}
 
-// answerOf returns the answer that a report is.
-func (c *Commands) answerOf(ctx context.Context, host catalog.Owner, r *doctor.Report) answer {
+// factsOf returns the facts in a report that a host has just sent.
+func (c *Commands) factsOf(ctx context.Context, host catalog.Owner, r *doctor.Report) hostFacts {
 	earlier := r.Problems == nil && r.Version == ""
 	lacksStandings := r.Standings == nil && len(r.Databases)+len(r.Chosen) > 0
 	r.Translate(c.Config().Gossip.Port)
 	if lacksStandings {
 		c.askStandings(ctx, host, &r.Facts)
 	}
-	return answer{facts: r.Facts, told: time.Now(), at: time.Now(), earlier: earlier}
+	return hostFacts{facts: r.Facts, received: time.Now(), asked: time.Now(), earlier: earlier}
 }
 
-// forget makes the next look ask again.
-func (x *answers) forget() {
+// forget makes the next call of get ask again.
+func (x *factsCache) forget() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.at = time.Time{}
 }
 
-func (x *answers) get(ctx context.Context, c *Commands) map[catalog.Owner]answer {
+func (x *factsCache) get(ctx context.Context, c *Commands) map[catalog.Owner]hostFacts {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if time.Since(x.at) < factsKept {
 		return x.last
 	}
-	// The answers are for all who look. A caller that gives up must not make hosts look silent.
+	// The replies are for all callers. A caller that gives up must not make hosts look silent.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), factsTimeout)
 	defer cancel()
-	next := map[catalog.Owner]answer{}
+	next := map[catalog.Owner]hostFacts{}
 	var mu sync.Mutex // guards next
 	var asking sync.WaitGroup
 	asking.Go(func() { x.voting.Store(c.workingVoters(ctx)) })
@@ -158,7 +166,7 @@ func (x *answers) get(ctx context.Context, c *Commands) map[catalog.Owner]answer
 		return h.Own || !h.IsAlive() || !c.Peers.ServesRequests(h.Address)
 	})
 	// A host whose turn did not come last time goes first.
-	slices.SortStableFunc(hosts, func(a, b roster.Host) int { return x.last[a.Address].at.Compare(x.last[b.Address].at) })
+	slices.SortStableFunc(hosts, func(a, b roster.Host) int { return x.last[a.Address].asked.Compare(x.last[b.Address].asked) })
 	unasked := askInTurns(ctx, hosts, func(h roster.Host) {
 		a := c.askFacts(ctx, h.Address, x.last[h.Address])
 		mu.Lock()
@@ -166,7 +174,7 @@ func (x *answers) get(ctx context.Context, c *Commands) map[catalog.Owner]answer
 		next[h.Address] = a
 	})
 	for _, h := range unasked {
-		if before := x.last[h.Address]; time.Since(before.told) < factsCount {
+		if before := x.last[h.Address]; time.Since(before.received) < factsCount {
 			next[h.Address] = before
 		}
 	}
@@ -175,18 +183,19 @@ func (x *answers) get(ctx context.Context, c *Commands) map[catalog.Owner]answer
 	return next
 }
 
-// askFacts returns the answer of a host. If none comes, that has the facts of the one before.
-func (c *Commands) askFacts(ctx context.Context, host catalog.Owner, before answer) answer {
-	a := answer{at: time.Now()}
+// askFacts asks a host for its facts. Without a reply, it returns the earlier facts, and counts the miss.
+func (c *Commands) askFacts(ctx context.Context, host catalog.Owner, before hostFacts) hostFacts {
+	asked := time.Now()
 	facts, _, err := duty.FactsRequest.Reach(ctx, c.Peers, host, call.Nothing{})
 	if err == nil {
-		return c.answerOf(ctx, host, &doctor.Report{Facts: facts})
+		return c.factsOf(ctx, host, &doctor.Report{Facts: facts})
 	}
-	a.facts, a.told, a.open, a.count = before.facts, before.told, before.open, before.count+1
-	if a.open.IsZero() || a.at.Sub(before.at) > forgottenAfter {
-		a.open, a.count = a.at, 1
+	next := hostFacts{facts: before.facts, received: before.received, asked: asked, missed: 1, missedSince: asked}
+	if before.missed > 0 && asked.Sub(before.asked) <= forgottenAfter {
+		next.missed = before.missed + 1
+		next.missedSince = before.missedSince
 	}
-	return a
+	return next
 }
 
 // workingVoters asks the voters. It does not wait for hosts that are known to be dead or stopped.

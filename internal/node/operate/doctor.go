@@ -43,7 +43,7 @@ func (c *Commands) Doctor(ctx context.Context) (doctor.Diagnosis, error) {
 	nodes, machines := c.measureAll(ctx, hosts)
 	for i := range nodes {
 		if n := &nodes[i]; !n.Silent { // a host with a broken network may take too long, and then its facts are those from before
-			told[n.Address] = c.answerOf(ctx, n.Address, &n.Report)
+			told[n.Address] = c.factsOf(ctx, n.Address, &n.Report)
 		}
 	}
 	c.others.forget()

@@ -60,7 +60,7 @@ type Options struct {
 type Commands struct {
 	Options
 	nonces   nonces
-	others   answers
+	others   factsCache
 	journals journals
 	writes   machine.Writes
 	// duplicates has the latest report of each node whose address another machine has, too.

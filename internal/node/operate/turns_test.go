@@ -11,7 +11,7 @@ import (
 func TestAskInTurns(t *testing.T) {
 	for _, c := range []struct {
 		hosts int
-		takes time.Duration // each answer
+		takes time.Duration // each reply
 		asked int
 	}{
 		{100, time.Millisecond, 100},
@@ -24,7 +24,7 @@ func TestAskInTurns(t *testing.T) {
 			var open, asked atomic.Int32
 			unasked := askInTurns(ctx, make([]int, c.hosts), func(int) {
 				if asked.Add(1); open.Add(1) > atOnce {
-					t.Error("too many questions are open")
+					t.Error("too many requests are open")
 				}
 				time.Sleep(c.takes)
 				open.Add(-1)
