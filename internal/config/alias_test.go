@@ -75,6 +75,23 @@ func TestEveryKeyOfADutyIsUsed(t *testing.T) {
 	}
 }
 
+// mrkmctl yaml prints a default only beside the key that it needs: otherwise its file would not load.
+func TestDefaultThatNeedsAKey(t *testing.T) {
+	type entry struct{ vip, repeat int }
+	keys := []key[entry]{
+		{name: "vip", form: of(func(e *entry) *int { return &e.vip }, integer(1, 9)).unless(func(e *entry) bool { return e.vip == 0 })},
+		{name: "repeat", form: of(func(e *entry) *int { return &e.repeat }, integer(1, 9)).with(aVIP), def: "3"},
+	}
+	e := withDefaults(keys)
+	if printKeys(keys, &e).Get("repeat") != nil {
+		t.Error("repeat is printed without vip")
+	}
+	e.vip = 1
+	if printKeys(keys, &e).Get("repeat") == nil {
+		t.Error("repeat is missing beside vip")
+	}
+}
+
 func TestLabels(t *testing.T) {
 	const text = "10.0.0.100/24 eth0:0123456789"
 	if v, err := parseVIP(text); err != nil || v.Interface != "eth0" || v.Label != "eth0:0123456789" || v.String() != text {

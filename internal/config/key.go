@@ -51,7 +51,8 @@ type need struct {
 	without string // the mistake if it is missing
 }
 
-// with returns the form of a key that needs something else.
+// with returns the form of a key that needs something else. Without the needed key, it is a mistake
+// in a file, and its default is not printed.
 func (f form[T]) with(n need) form[T] {
 	f.needs = n
 	return f
@@ -170,5 +171,14 @@ func readKeys[T any](l *loader, v tree.Value, keys []key[T], into *T) map[string
 
 // printKeys returns a mapping of the keys that have a value, in the order of the table.
 func printKeys[T any](keys []key[T], from *T) *tree.Node {
-	return tree.Map(keys, func(k key[T]) (string, *tree.Node) { return k.name, k.form.print(from) })
+	isSet := func(name string) bool {
+		return slices.ContainsFunc(keys, func(k key[T]) bool { return k.name == name && k.form.print(from) != nil })
+	}
+	return tree.Map(keys, func(k key[T]) (string, *tree.Node) {
+		// A default is always there. Without the key that it needs, printing it would be a mistake.
+		if needed := k.form.needs.key; k.def != "" && needed != "" && !isSet(needed) {
+			return k.name, nil
+		}
+		return k.name, k.form.print(from)
+	})
 }
