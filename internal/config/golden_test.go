@@ -11,6 +11,8 @@ import (
 	"murakumo/internal/check/expr"
 )
 
+const goldenHint = "If that is intended, as after a new key with a default, run: go test ./internal/config -run TestGolden -update"
+
 // TestGolden loads each NAME.yml of the archives in testdata. It compares the configuration, or the mistakes,
 // with NAME.out, where "all checks" stands for their names.
 func TestGolden(t *testing.T) {
@@ -42,7 +44,7 @@ func TestGolden(t *testing.T) {
 				out = append(out, f, txtar.File{Name: name + ".out", Data: []byte(got)})
 				t.Run(name, func(t *testing.T) {
 					if got != want && !*update {
-						t.Errorf("%s\ngot:\n%s\nwant:\n%s", f.Data, got, want)
+						t.Errorf("%s\ngot:\n%s\nwant:\n%s\n%s", f.Data, got, want, goldenHint)
 					}
 				})
 			}

@@ -317,7 +317,7 @@ func TestSignatures(t *testing.T) {
 	last := ""
 	for _, s := range Signatures() {
 		if s.Name <= last {
-			t.Errorf("%s is out of order", s.Name)
+			t.Errorf("%s is out of order: sort the rows of signatures.go by name", s.Name)
 		}
 		last = s.Name
 		optional := false

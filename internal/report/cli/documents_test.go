@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"os"
+	"regexp"
 	"testing"
 
 	"murakumo/internal/testkit/manual"
@@ -12,4 +14,18 @@ func TestDocumentedCommands(t *testing.T) {
 		_, err := parse(args)
 		return err
 	})
+}
+
+func TestEveryCommandIsDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/commands.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, g := range table {
+		for _, c := range g.commands {
+			if !regexp.MustCompile("`(mrkmctl )?" + c.word + "[ `]").Match(page) {
+				t.Errorf("docs/commands.md lacks `%s`: add it to a table", c.word)
+			}
+		}
+	}
 }

@@ -102,19 +102,39 @@ func TestEveryRequestIsDocumented(t *testing.T) {
 	}
 	h := newHandler(newFakeNode(t), noLog)
 
-	known := slices.Sorted(slices.Values(h.patterns))
 	var documented []string
 	for _, m := range regexp.MustCompile(`(?m)^### ([A-Z]+ /.*)$`).FindAllStringSubmatch(string(text), -1) {
 		documented = append(documented, m[1])
 	}
-	slices.Sort(documented)
-	if !slices.Equal(known, documented) {
-		t.Errorf("documented: %s\nserved:     %s", documented, known)
+	for _, request := range h.patterns {
+		if !slices.Contains(documented, request) {
+			t.Errorf("docs/api.md lacks the section ### %s", request)
+		}
 	}
-	for _, kind := range []EventKind{EventReady, EventEnd, EventMissed, EventJoined, EventLost, EventLeft, EventRemoved, EventRecordAdded,
-		EventRecordGone, EventActivity, EventDuty, EventChanged, EventHealth, EventHook} {
-		if !strings.Contains(string(text), "`"+string(kind)+"`") {
-			t.Errorf("event %s is not documented", kind)
+	for _, request := range documented {
+		if !slices.Contains(h.patterns, request) {
+			t.Errorf("docs/api.md has %s, which newHandler does not serve", request)
+		}
+	}
+}
+
+// The kinds come from the source, so a new one cannot be forgotten here.
+func TestEveryEventIsDocumented(t *testing.T) {
+	text, err := os.ReadFile("../../../docs/api.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, err := os.ReadFile("event.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	kinds := regexp.MustCompile(`EventKind = "(.+?)"`).FindAllStringSubmatch(string(source), -1)
+	if len(kinds) == 0 {
+		t.Fatal("event.go declares no EventKind")
+	}
+	for _, kind := range kinds {
+		if !strings.Contains(string(text), "`"+kind[1]+"`") {
+			t.Errorf("the table of events in docs/api.md lacks `%s`", kind[1])
 		}
 	}
 }
