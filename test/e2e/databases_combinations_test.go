@@ -13,6 +13,9 @@ import (
 
 // TestCombinations is TestPostgres for each product, in clusters with random combinations of settings and of kinds of faults.
 // No confirmed row is lost, and each wait ends by itself or names the command that ends it.
+//
+// With -hard, a power failure drops what was not synced, and the faults of powerFaults and logFaults and reboots by systemd are added.
+// Then the test also fails if a fault that destroys no data needs a command, or, with one cluster, if the primary is late.
 func TestCombinations(t *testing.T) {
 	needs.OnlySoak(t)
 	needs.Root(t)
@@ -21,15 +24,25 @@ func TestCombinations(t *testing.T) {
 		server func(t *testing.T, l *lab, number int) dataServer
 		pairs  bool
 		faults []fault
+		// Only with -hard:
+		hard     []fault
+		rebooted *debianServer
 	}{
-		{"PostgreSQL", postgresServer, true, processFaults},
-		{"MariaDB", newMariaDB, true, nil},
-		{"MySQL", newMySQL, true, nil},
-		{"Redis", newRedisData, false, nil}, // its promise does not cover a write that only the replica of a dead daemon has
+		{"PostgreSQL", postgresServer, true, processFaults, logFaults, debianPostgres},
+		{"MariaDB", newMariaDB, true, nil, logFaults, debianMariaDB},
+		{"MySQL", newMySQL, true, nil, logFaults, nil},
+		{"Redis", newRedisData, false, nil, nil, nil}, // its promise does not cover a write that only the replica of a dead daemon has
 	} {
 		t.Run(product.name, func(t *testing.T) {
 			t.Parallel()
 			s := &series{left: cmp.Or(*faults, 10), combined: true, allTakeOver: product.name == "Redis", pairs: product.pairs, server: product.server, kinds: slices.Concat(databaseFaults, diskFaults, product.faults)}
+			if *hard {
+				s.lossyDisks = true
+				s.kinds = slices.Concat(s.kinds, powerFaults, product.hard)
+			}
+			if *hard && product.rebooted != nil && strings.Contains(rebootKind, *only) {
+				t.Run("reboots", func(t *testing.T) { s.playReboots(t, product.rebooted) })
+			}
 			s.play(t)
 		})
 	}
@@ -41,6 +54,7 @@ type combination struct {
 	voters               []int  // the numbers of the hosts that vote
 	strict               bool
 	restores, lostVoters bool
+	lossyDisks           bool // a power failure drops what was not synced
 }
 
 // role has the keys that are for one host only.
@@ -76,7 +90,7 @@ func (c combination) String() string {
 	for i, r := range c.roles {
 		text += either(r != role{}, fmt.Sprintf(", host %d {%s}", i+1, strings.TrimSuffix(r.String(), ", ")))
 	}
-	return text + either(c.restores, ", restores") + either(c.lostVoters, ", lost voters")
+	return text + either(c.restores, ", restores") + either(c.lostVoters, ", lost voters") + either(c.lossyDisks, ", lossy disks")
 }
 
 // either returns a text, or nothing.

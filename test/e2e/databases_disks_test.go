@@ -51,6 +51,7 @@ var diskFaults = []fault{
 		for _, h := range off {
 			d.powerOff(t, h)
 		}
+		d.effects.dataDestroyed = true
 		for _, h := range lost {
 			clearFolder(t, filepath.Join(h.dir, "lib"))
 		}
@@ -78,6 +79,7 @@ var diskFaults = []fault{
 		d.plugAgain(t, h)
 		d.writers.shun.Store(h.addr) // a restored server accepts writes, and nobody has promised to keep them
 		d.serverOf(h).restore(t, d.backup)
+		d.syncDisks(t, h)
 		d.operator.restored = h
 		h.startDaemon(t)
 		return func() {
@@ -142,6 +144,7 @@ func (d *databases) awaitCopies(t *testing.T, active int) {
 func (d *databases) loseDisk(t *testing.T, h *host) {
 	t.Helper()
 	d.note(t, "%s loses its disk", h.name)
+	d.effects.dataDestroyed = true
 	d.powerOff(t, h)
 	clearFolder(t, filepath.Join(h.dir, "lib"))
 	clearFolder(t, d.serverOf(h).folder())
@@ -270,7 +273,7 @@ func (d *databases) recoverArbiter(t *testing.T, lost []*host) {
 			if strings.Contains(out, "error") {
 				return out
 			}
-			d.commands[words[0]]++
+			d.countCommand(words[0])
 			return ""
 		}
 		time.Sleep(500 * time.Millisecond) // each question costs CPU time

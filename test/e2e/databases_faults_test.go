@@ -72,12 +72,7 @@ var databaseFaults = []fault{
 		}
 	}, false, nil},
 	{"the primary is moved", func(t *testing.T, d *databases, active int) func() {
-		wait(t, "another host can take over", time.Minute, func() string { // not at once, if a takeover failed there just before
-			if out := d.data[active].mrkmctl(t, "--move", "db"); strings.Contains(out, "error") {
-				return out
-			}
-			return ""
-		})
+		d.move(t, active)
 		return func() {}
 	}, false, combination.hasStandby},
 	{"the arbiter loses its majority", func(t *testing.T, d *databases, active int) func() {
@@ -138,6 +133,17 @@ var databaseFaults = []fault{
 	}, true, nil},
 }
 
+// move moves the primary to another host.
+func (d *databases) move(t *testing.T, active int) {
+	t.Helper()
+	wait(t, "another host can take over", time.Minute, func() string { // not at once, if a takeover failed there just before
+		if out := d.data[active].mrkmctl(t, "--move", "db"); strings.Contains(out, "error") {
+			return out
+		}
+		return ""
+	})
+}
+
 // refusesWrites reports whether a server accepts no writes, or does not run. One whose commits wait for others accepts them.
 func (d *databases) refusesWrites(t *testing.T, host int) bool {
 	t.Helper()
@@ -171,10 +177,14 @@ func (d *databases) endAll(t *testing.T, h *host) {
 	}
 }
 
-// powerOff is endAll for a host that starts again later.
+// powerOff is endAll for a host that starts again later. A lossy disk drops what was not synced.
 func (d *databases) powerOff(t *testing.T, h *host) {
 	t.Helper()
 	d.endAll(t, h)
+	d.effects.powerFailed = true
+	if disk := d.disks[h]; disk != nil {
+		disk.losePower(t)
+	}
 	run(t, "ip", "-n", h.ns, "addr", "flush", "dev", "eth0", "to", vip)
 	until(t, "the observer sees that "+h.name+" is off", settle, func() string { // who asks it next wants to know about the time after this
 		if d.observer.holder() == h {
@@ -187,6 +197,7 @@ func (d *databases) powerOff(t *testing.T, h *host) {
 // boot starts a host again. The distribution may start its server before the daemon. No daemon starts Redis.
 func (d *databases) boot(t *testing.T, h *host) {
 	t.Helper()
+	d.syncDisks(t, h) // what the test has changed while the host was off
 	d.plugAgain(t, h)
 	for i, c := range d.servers {
 		if d.data[i] == h && (d.volatile() || d.random.IntN(2) == 0 && !isEmpty(c.folder())) {

@@ -60,6 +60,9 @@ func (o *operator) attend(t *testing.T, d *databases) {
 	o.asked = time.Now()
 	text := d.data[0].mrkmctl(t, "--why", "db")
 	if strings.Contains(text, "CONFIRMED") {
+		if primary := d.observer.holder(); primary != nil {
+			d.countLost(len(d.writers.missing(t, d.serverOf(primary), time.Time{})))
+		}
 		t.Fatalf("a rule has failed, and the second line keeps the rows:\n%s", text)
 	}
 	before := o.named
@@ -85,7 +88,8 @@ func (o *operator) attend(t *testing.T, d *databases) {
 		out := a.host.mrkmctl(t, a.command, "db")
 		d.note(t, "the operator reads:\n%s\nand runs on %s: mrkmctl %s db: %s", text, a.host.name, a.command, out)
 		if !strings.HasPrefix(out, "error") {
-			d.commands[a.command]++
+			d.countCommand(a.command)
+			d.judgeCommand(t, a.command)
 			o.gaveUp = o.gaveUp || a.command == "accept-loss"
 			if a.command == "rebuild" && a.host == o.restored { // other hosts name the command for a moment longer
 				o.restored = nil

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"runtime"
@@ -36,6 +35,8 @@ type series struct {
 	combined bool
 	// allTakeOver: murakumo -t refuses takes-over: false for this product.
 	allTakeOver bool
+	// lossyDisks: each cluster has them.
+	lossyDisks bool
 
 	founding chan struct{} // has the clusters that start. That takes more CPU time than anything later
 
@@ -48,23 +49,6 @@ type series struct {
 	sum    tally
 }
 
-// tally is what has happened to clusters.
-type tally struct {
-	rows, lost int
-	excused    int            // rows that were lost within the limits of Redis
-	copies     int            // how often a host kept its old data aside and copied others
-	commands   map[string]int // waits that a person has ended
-	story      []string       // of one cluster
-}
-
-// note logs something, and keeps it for the files of a cluster that fails.
-func (c *tally) note(t *testing.T, format string, args ...any) {
-	t.Helper()
-	line := time.Now().UTC().Format("15:04:05.000 ") + fmt.Sprintf(format, args...)
-	c.story = append(c.story, line)
-	t.Log(line)
-}
-
 // played is a fault that is over.
 type played struct {
 	name  string
@@ -74,15 +58,15 @@ type played struct {
 // play plays all faults. A cluster that fails ends, and the others play what is left.
 func (s *series) play(t *testing.T) {
 	s.kinds = slices.DeleteFunc(s.kinds, func(f fault) bool { return !strings.Contains(f.name, *only) })
-	if len(s.kinds) == 0 {
+	if len(s.kinds) == 0 && len(s.sum.outcomes) == 0 { // -only can have chosen the reboots alone
 		t.Fatalf("no fault has %q in its name", *only)
 	}
-	s.seed, s.seen, s.sum.commands = needs.Seed(t), map[string]bool{}, map[string]int{}
+	s.seed, s.seen = needs.Seed(t), map[string]bool{}
 	s.founding = make(chan struct{}, 2)
 	var running sync.WaitGroup
 	for range *clusters {
 		running.Go(func() {
-			for s.next() {
+			for len(s.kinds) > 0 && s.next() {
 				s.mu.Lock()
 				seed := s.seed
 				s.seed++
@@ -115,6 +99,7 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 	if s.combined {
 		with = combine(seed)
 	}
+	with.lossyDisks = s.lossyDisks
 	for i := range with.roles {
 		with.roles[i].reserved = with.roles[i].reserved && !s.allTakeOver
 	}
@@ -125,10 +110,12 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 	d := newDatabases(t, seed, with, s.server, "")
 	d.kinds = s.kinds
 	d.note(t, "%v", with)
+	d.begin("the first start")
 	count, now := 0, "the first start"
 	defer func() { // not in Cleanup, which ends the daemons first
 		how := fmt.Sprintf("seed %d: %v: %d faults", seed, with, count)
 		if kept := d.keepFailed(t); kept != "" {
+			d.outcome().failed++
 			how += fmt.Sprintf(", and then it FAILED: %s; see %s", now, kept)
 		}
 		if d.writers != nil {
@@ -176,6 +163,8 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 		}
 		lasts := time.Duration(500+d.random.IntN(4000)) * time.Millisecond
 		now = fmt.Sprintf("%s, for %v", f.name, lasts)
+		d.begin(f.name)
+		d.effects = effects{}
 		d.operator.remember(d)
 		d.writers.calm.Store(false)
 		time.Sleep(calmPause + time.Duration(d.random.IntN(200))*time.Millisecond)
@@ -185,12 +174,14 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 		heal := f.do(t, d, at)
 		time.Sleep(lasts)
 		heal()
+		ended := time.Now()
 		took := d.healthy(t)
+		d.judgeReturn(t, ended, took)
 		d.writers.shun.Store("")
 		pause, _ := d.writers.pause(from)
 		after := d.primary(t)
 		d.note(t, "no commit for %.2f s, healthy after %.1f s, %s -> %s", pause.Seconds(), took.Seconds(), before.name, after.name)
-		if d.lost += d.missing(t, after, healthy); t.Failed() {
+		if d.countLost(d.missing(t, after, healthy)); t.Failed() {
 			return
 		}
 		if !d.volatile() { // Redis can go back to a save of any age
@@ -201,11 +192,13 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 	}
 	d.writers.stop()
 	now = "the end"
+	d.begin(now)
 	d.operator.remember(d)
-	d.lost += d.complete(t)
+	d.countLost(d.complete(t))
 	if s.promote {
 		now = "all hosts but one are lost, and an operator promotes that one"
-		d.lost += d.promoteLast(t)
+		d.begin(now)
+		d.countLost(d.promoteLast(t))
 	}
 }
 
@@ -241,10 +234,7 @@ func (s *series) end(how string, with combination, c tally) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ends, s.seen[with.String()] = append(s.ends, how), true
-	s.sum.rows, s.sum.lost, s.sum.excused, s.sum.copies = s.sum.rows+c.rows, s.sum.lost+c.lost, s.sum.excused+c.excused, s.sum.copies+c.copies
-	for command, n := range c.commands {
-		s.sum.commands[command] += n
-	}
+	s.sum.add(c)
 }
 
 // report returns how long the clients waited, and what became of the clusters.
@@ -282,11 +272,7 @@ func (s *series) report() string {
 	line("all faults", all)
 	slices.Sort(s.ends)
 	fmt.Fprintf(&out, "%s\n%d faults in %d combinations, %d confirmed rows, %d of them lost, %d more within documented limits and reported, %d times the data of a host were replaced\n",
-		strings.Join(s.ends, "\n"), len(all), len(s.seen), s.sum.rows, s.sum.lost, s.sum.excused, s.sum.copies)
-	var commands []string
-	for _, command := range slices.Sorted(maps.Keys(s.sum.commands)) {
-		commands = append(commands, fmt.Sprintf("%d %s", s.sum.commands[command], command))
-	}
-	fmt.Fprintf(&out, "waits that needed a command: %s", cmp.Or(strings.Join(commands, ", "), "none"))
+		strings.Join(s.ends, "\n"), len(all), len(s.seen), s.sum.rows, s.sum.total().lost, s.sum.excused, s.sum.copies)
+	out.WriteString(s.sum.reportKinds())
 	return out.String()
 }

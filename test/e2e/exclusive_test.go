@@ -91,7 +91,17 @@ const exclusiveWeb = "alias: {name: web, vip: " + vip + "/24, exclusive: true}"
 
 // exclusiveHosts adds a host for the rest of each file, with a lease of 2 s, and starts the daemons. voters are the
 // numbers of the hosts that vote.
-func (l *lab) exclusiveHosts(t *testing.T, voters []int, files ...string) (all []*host) {
+func (l *lab) exclusiveHosts(t *testing.T, voters []int, files ...string) []*host {
+	t.Helper()
+	all := l.configureExclusiveHosts(t, voters, files...)
+	for _, h := range all {
+		h.startDaemon(t)
+	}
+	return all
+}
+
+// configureExclusiveHosts is exclusiveHosts without the start of the daemons.
+func (l *lab) configureExclusiveHosts(t *testing.T, voters []int, files ...string) (all []*host) {
 	t.Helper()
 	addr := func(i int) string { return fmt.Sprintf("10.0.0.1%d", i) }
 	var list []string
@@ -120,9 +130,6 @@ log-path: %s
 			}
 		}
 	})
-	for _, h := range all {
-		h.startDaemon(t)
-	}
 	return all
 }
 

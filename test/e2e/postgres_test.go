@@ -62,13 +62,16 @@ type databases struct {
 	writers  *writers
 	operator *operator // nil: nobody runs a command, except to recover the arbiter
 	backup   string    // folder of the last one
+	// disks has the disk of each host if the combination has lossy disks.
+	disks   map[*host]*lossyDisk
+	effects effects // of the present fault
 	tally
 }
 
 // newDatabases starts the daemons of a cluster. The hosts with data are the first ones. All have these settings, too.
 func newDatabases(t *testing.T, seed uint64, with combination, server func(t *testing.T, l *lab, number int) dataServer, settings string) *databases {
 	t.Helper()
-	d := &databases{lab: newLab(t), combination: with, random: rand.New(rand.NewPCG(seed, 1)), tally: tally{commands: map[string]int{}}}
+	d := &databases{lab: newLab(t), combination: with, random: rand.New(rand.NewPCG(seed, 1))}
 	data, voters := len(with.roles), with.voters
 	var files []string
 	for i := range data {
@@ -79,13 +82,19 @@ func newDatabases(t *testing.T, seed uint64, with combination, server func(t *te
 	for len(files) < slices.Max(voters) {
 		files = append(files, settings)
 	}
-	all := d.exclusiveHosts(t, voters, files...)
+	all := d.configureExclusiveHosts(t, voters, files...)
 	d.data = all[:data]
 	for i, c := range d.servers {
 		c.on(all[i])
 	}
 	for _, v := range voters {
 		d.arbiters = append(d.arbiters, all[v-1])
+	}
+	if with.lossyDisks {
+		d.installDisks(t, seed)
+	}
+	for _, h := range all {
+		h.startDaemon(t)
 	}
 	return d
 }

@@ -1,0 +1,182 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"murakumo/test/e2e/container"
+)
+
+// The hosts of the random faults have no systemd, and what a reboot does depends on the order of
+// units. So reboots have a cluster of their own: two hosts with systemd and Debian's packages, and a witness.
+
+const (
+	rebootKind = "systemd reboots the primary"
+	// rebootPause is how long clients may wait: a reboot is a planned move.
+	rebootPause = time.Second
+)
+
+// slowStop delays the stop of the daemon, as a late replica does. A server that waits for the daemon
+// serves meanwhile. Without the delay, chance decides whether a server that does not wait ends first.
+const slowStop = `cd /etc/systemd/system; mkdir -p murakumo.service.d
+	printf '[Service]\nExecStop=/bin/sleep 2\n' >murakumo.service.d/slow.conf; systemctl daemon-reload`
+
+// debianServer is a server as Debian packages it. Its commands are for the shell of a host.
+type debianServer struct {
+	client    dataServer // only connects
+	block     string     // of the configuration
+	unit      string
+	configure string
+	create    string // the table and the user of the clients
+	rows      string // prints their numbers
+}
+
+var debianPostgres = &debianServer{
+	client: &cluster{},
+	block:  "postgres: {data: /var/lib/postgresql/15/main}",
+	unit:   "postgresql",
+	configure: `cd /etc/postgresql/15/main; echo 'host all all 10.0.0.0/24 trust' >>pg_hba.conf
+		printf "listen_addresses = '*'\nwal_log_hints = on\nshared_buffers = 16MB\n" >conf.d/test.conf`,
+	create: `runuser -u postgres -- psql -c 'CREATE TABLE numbers (n int PRIMARY KEY)'`,
+	rows:   `runuser -u postgres -- psql -Atc 'SELECT n FROM numbers'`,
+}
+
+var debianMariaDB = &debianServer{
+	client: &mysqlServer{},
+	block:  "mysql: {data: /var/lib/mysql}",
+	unit:   "mariadb",
+	configure: `printf '[mysqld]\nlog_bin = log\nlog_slave_updates = 1\nbind_address = *\nskip_name_resolve\ninnodb_log_file_size = 16M\n' \
+		>/etc/mysql/mariadb.conf.d/60-test.cnf`,
+	create: `mariadb -e 'CREATE DATABASE test; CREATE TABLE test.numbers (n int PRIMARY KEY); CREATE USER client; GRANT ALL ON test.* TO client'`,
+	rows:   `mariadb -NBe 'SELECT n FROM test.numbers'`,
+}
+
+// playReboots reboots each of two hosts while it has the primary. The daemon has to move the primary
+// before its server ends, no row may be lost, and the host has to follow again without a command.
+func (s *series) playReboots(t *testing.T, server *debianServer) {
+	var c tally
+	defer func() { s.sum.add(c) }() // no other cluster runs yet
+	l := newLab(t)
+	primary, replica := server.found(t, l)
+	w := l.writeRows(t, server.client, nil)
+	for range 2 {
+		w.awaitCommit(t)
+		c.begin(rebootKind)
+		from := time.Now()
+		log := primary.shutDown(t)
+		ended := time.Now()
+		primary.plug(t)
+		primary.run(t, "systemctl", "enable", "--now", "murakumo")
+		primary, replica = replica, primary
+		toHealth := awaitRoles(t, primary, replica)
+		w.awaitCommit(t)
+
+		pause, _ := w.pause(from)
+		toCommit, _ := w.pause(ended)
+		lost := server.missing(t, primary, w)
+		s.over(rebootKind, pause)
+		c.countReturn(toCommit, toHealth)
+		c.countLost(lost)
+		c.note(t, "%s was rebooted: no commit for %v", replica.Name, pause)
+		if unplanned := strings.Contains(log, "the server has ended"); lost > 0 || pause > rebootPause || unplanned {
+			c.outcome().failed++
+			t.Errorf("the reboot was no planned move: %d rows are lost, clients waited for %v, and the daemon logged:\n%s", lost, pause, log)
+		}
+	}
+	c.rows = len(w.rows())
+}
+
+// found starts the cluster, and returns when the replica follows.
+func (s *debianServer) found(t *testing.T, l *lab) (primary, replica *dataHost) {
+	t.Helper()
+	const file = `auth-key: a key for this test
+host: %s, %s
+initial-nodes: 10.0.0.11, 10.0.0.12
+arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13], lease: 2}
+`
+	witness := l.addHost(t, "server-03", "10.0.0.13", "master", binaries(t))
+	write(t, filepath.Join(witness.dir, "murakumo.yml"), fmt.Sprintf(file, witness.addr, witness.name)+
+		fmt.Sprintf("socket: %s\nworking-dir: %s\nlog-path: %s\n", witness.socket(), witness.dir, witness.logPath()), 0o600)
+	witness.startDaemon(t)
+	install := func(name, addr string) *dataHost {
+		h := &dataHost{&systemd{container.Start(t, name)}, l, addr}
+		h.plug(t)
+		for _, program := range []string{"murakumo", "mrkmctl"} {
+			container.Copy(t, filepath.Join(binaries(t), program), h.Path("/usr/bin/"+program))
+		}
+		write(t, h.Path("/etc/murakumo.yml"), fmt.Sprintf(file, addr, name)+
+			fmt.Sprintf("log-path: /var/log/murakumo/log\nalias: {name: db, vip: %s/24, %s}\n", vip, s.block), 0o600)
+		h.shell(t, s.configure)
+		h.shell(t, "mkdir -p /var/log/murakumo; ln -s murakumo /usr/bin/murakumo-install-init-script; murakumo-install-init-script")
+		h.shell(t, slowStop)
+		h.run(t, "systemctl", "enable", "--now", s.unit, "murakumo")
+		return h
+	}
+	primary, replica = install("server-01", "10.0.0.11"), install("server-02", "10.0.0.12")
+	primary.shell(t, s.create)
+	primary.wait(t, "the first host adopts its data", primary.mrkmctl("--adopt", "db"))
+	primary.wait(t, "the first host is the primary", func() string { return primary.is("primary") })
+	replica.wait(t, "the second host copies", replica.mrkmctl("--rebuild", "db"))
+	awaitRoles(t, primary, replica)
+	return primary, replica
+}
+
+// missing returns how many confirmed rows a host lacks.
+func (s *debianServer) missing(t *testing.T, h *dataHost, w *writers) (lost int) {
+	t.Helper()
+	confirmed, has := w.rows(), map[string]bool{}
+	for n := range strings.FieldsSeq(h.shell(t, s.rows)) {
+		has[n] = true
+	}
+	for _, r := range confirmed {
+		if !has[strconv.Itoa(r.n)] {
+			lost++
+		}
+	}
+	return lost
+}
+
+// awaitRoles waits until the replica can take over, and returns how long that took.
+func awaitRoles(t *testing.T, primary, replica *dataHost) time.Duration {
+	t.Helper()
+	return until(t, replica.Name+" follows "+primary.Name, 2*time.Minute, func() string {
+		if wrong := primary.is("primary") + replica.is("replica"); wrong != "" {
+			return wrong
+		}
+		why, _ := primary.Command("mrkmctl", "--why", "db").CombinedOutput() // after an error, it lacks the sentence
+		return contains(string(why), "One host can be lost")
+	})
+}
+
+// shutDown lets systemd stop all units, and boots the host again. It returns what the daemon logged
+// meanwhile. The host boots without its network, so its daemon is left disabled.
+func (h *dataHost) shutDown(t *testing.T) (log string) {
+	t.Helper()
+	before := h.log()
+	h.run(t, "systemctl", "disable", "murakumo")
+	_ = h.Command("systemctl", "--no-block", "exit").Run() // the shutdown can end this command, too
+	until(t, h.Name+" shuts down", 3*time.Minute, func() string {
+		_, err := os.Stat(h.Path("/"))
+		return either(err == nil, "its systemd still runs")
+	})
+	_ = in(h.lab.bridge, "ip", "link", "delete", "to-"+h.Name).Run() // the kernel may have removed it with the host
+	h.Reboot(t)
+	return strings.TrimPrefix(h.log(), before)
+}
+
+func (h *dataHost) shell(t *testing.T, script string) string {
+	t.Helper()
+	return h.run(t, "sh", "-ec", "cd /; "+script)
+}
+
+// awaitCommit waits until a further row is confirmed.
+func (w *writers) awaitCommit(t *testing.T) {
+	t.Helper()
+	from := time.Now()
+	until(t, "clients write", settle, func() string { return either(len(w.since(from)) == 0, "no row is confirmed") })
+}
