@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,6 +40,17 @@ var kinds = map[problem.Kind]string{
 	problem.KindUpstream:      "The DNS servers for names outside the cluster.",
 }
 
+const faultsHeading = `
+## Faults of databases
+
+A fault is the precise cause of a problem of a database. Its reason and its remedy replace those of the problem; without a remedy, the problem keeps its own.
+The code, the severity and the alert of the problem stay the same. [The API](api.md#get-v1problems) and the journal have the faults beside that code, and
+[the metrics](monitoring.md) have a series for each. A host with an earlier release reports no faults, and shows reason and remedy as one sentence.
+
+| fault | meaning | reason | what to do |
+| --- | --- | --- | --- |
+`
+
 // TestProblemsPage: the manual has all rows. The text before the first kind is written by hand.
 func TestProblemsPage(t *testing.T) {
 	golden.Files(t, "../../docs/problems.md", func(_ *testing.T, text string) string {
@@ -53,6 +65,10 @@ func TestProblemsPage(t *testing.T) {
 			}
 			wrong := problem.Words{Title: row.Title, Reason: row.Reason}.Text()
 			fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", row.Code, row.Severity, cell(wrong), cell(row.Remedy))
+		}
+		page.WriteString(faultsHeading)
+		for _, row := range problem.FaultTable() {
+			fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", row.Code, cell(row.Title), cell(row.Reason), cell(row.Remedy))
 		}
 		return introduction + page.String()
 	})
@@ -76,15 +92,22 @@ func TestRows(t *testing.T) {
 		if row.Alert != "" && !strings.Contains(string(rules), "- alert: "+row.Alert+"\n") {
 			t.Errorf("%s names the alert %s, which does not exist", row.Code, row.Alert)
 		}
-		if rest := placeholder.ReplaceAllString(row.Title+row.Reason+row.Remedy, ""); strings.ContainsAny(rest, "{}") {
-			t.Errorf("%s has braces that are no placeholder, which has only lower-case letters", row.Code)
-		}
+		expectPlaceholders(t, row.Code, row.Title+row.Reason+row.Remedy+row.Besides)
+	}
+	for _, row := range problem.FaultTable() {
+		expectPlaceholders(t, row.Code, row.Reason+row.Remedy)
+	}
+}
+
+func expectPlaceholders(t *testing.T, code problem.Code, texts string) {
+	if rest := placeholder.ReplaceAllString(texts, ""); strings.ContainsAny(rest, "{}") {
+		t.Errorf("%s has braces that are no placeholder, which has only lower-case letters", code)
 	}
 }
 
 // TestAllRowsAreLinked: no package has a row that these tests do not see.
 func TestAllRowsAreLinked(t *testing.T) {
-	definition, found := regexp.MustCompile(`Define\[.*Row\{\s*Code: +"([^"]+)"`), 0
+	definition, found := regexp.MustCompile(`Define(?:Fault)?\[.*Row\{\s*Code: +"([^"]+)"`), 0
 	err := filepath.WalkDir("..", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
@@ -92,7 +115,10 @@ func TestAllRowsAreLinked(t *testing.T) {
 		source, err := os.ReadFile(path)
 		for _, row := range definition.FindAllSubmatch(source, -1) {
 			found++
-			if _, linked := problem.Lookup(problem.Code(row[1])); !linked {
+			code := problem.Code(row[1])
+			_, isProblem := problem.Lookup(code)
+			isFault := slices.ContainsFunc(problem.FaultTable(), func(r problem.FaultRow) bool { return r.Code == code })
+			if !isProblem && !isFault {
 				t.Errorf("%s has the row %s: import its package here", path, row[1])
 			}
 		}

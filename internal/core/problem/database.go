@@ -28,18 +28,28 @@ var (
 	})
 )
 
+// SeeServerLog begins the remedy of a problem for which no fault has one.
+const SeeServerLog = "The log of the database server there may say more. "
+
+const (
+	clientsToo    = "Clients may not get in either."
+	othersGoFirst = "Until it is repaired, other hosts go first, and mrkmctl move refuses this one."
+)
+
 // Replicas.
 var (
 	Severed = Define[Refusal](Row{
 		Code: "severed", Kind: KindDatabase, Severity: Warning, Effect: Stops, Spread: Shared,
 		Explains: []Code{Unfollowing.Code, Behind.Code, Unready.Code, OnlyCopy.Code, CatchingUp.Code},
 		Title:    "{host} cannot connect to the database of {alias} on {peers}", Reason: "{detail}",
-		Remedy: "Open the port of that server in the firewall of {peers} and on the way, or correct the setting that refuses replicas. Clients may not get in either.",
+		Remedy:  "Open the port of that server in the firewall of {peers} and on the way, or correct the setting that refuses replicas. " + clientsToo,
+		Besides: clientsToo,
 	})
 	Unfollowing = Define[Refusal](Row{
 		Code: "unfollowing", Kind: KindDatabase, Severity: Warning, Effect: Doubts, After: 15 * time.Second, Explains: []Code{Behind.Code, OnlyCopy.Code},
 		Title: "the replica of {alias} on {host} follows no primary", Reason: "{detail}",
-		Remedy: "Look into the log of the database server there. " + seeWhy,
+		Remedy:  "Look into the log of the database server there. " + seeWhy,
+		Besides: seeWhy,
 	})
 	Behind = Define[AliasDetail](Row{
 		Code: "replica-behind", Kind: KindDatabase, Severity: Info, Effect: Doubts, Explains: []Code{OnlyCopy.Code},
@@ -49,7 +59,8 @@ var (
 	Unready = Define[AliasDetail](Row{
 		Code: "database-unready", Kind: KindDatabase, Severity: Warning, Effect: Doubts, Explains: []Code{Unfollowing.Code},
 		Title: "the database of {alias} on {host} could probably not take over", Reason: "{detail}",
-		Remedy: "Correct that. Until then, other hosts go first, and mrkmctl move refuses this one.",
+		Remedy:  SeeServerLog + othersGoFirst,
+		Besides: othersGoFirst,
 	})
 )
 

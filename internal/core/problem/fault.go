@@ -119,6 +119,37 @@ func (all Faults) Codes() (codes []Code) {
 	return codes
 }
 
+// reasons returns the reasons of all faults as one clause.
+func (all Faults) reasons() string {
+	var reasons []string
+	for _, f := range all {
+		reasons = append(reasons, f.Reason)
+	}
+	return strings.Join(reasons, "; ")
+}
+
+// remedies returns the remedies of the faults that have one, each once.
+func (all Faults) remedies() (remedies []string) {
+	for _, f := range all {
+		if f.Remedy != "" && !slices.Contains(remedies, f.Remedy) {
+			remedies = append(remedies, f.Remedy)
+		}
+	}
+	return remedies
+}
+
+// joinSentences joins the texts that are not empty. A text that ends with a command gets a period
+// only if another text follows.
+func joinSentences(texts []string) (joined string) {
+	for _, text := range texts {
+		if joined != "" && text != "" {
+			joined = strings.TrimSuffix(joined, ".") + ". "
+		}
+		joined += text
+	}
+	return joined
+}
+
 // String returns all reasons with their remedies as one sentence, or "". That is the form for
 // errors, logs, and the text fields that programs and earlier releases read.
 func (all Faults) String() string {
@@ -139,12 +170,19 @@ func (all Faults) Err() error {
 	if !all.Any() {
 		return nil
 	}
-	return &faultError{all}
+	return &faultError{faults: all}
 }
 
-type faultError struct{ faults Faults }
+// Wrap is like Err for faults that describe another error, which [errors.Is] still finds.
+func (all Faults) Wrap(cause error) error { return &faultError{faults: all, cause: cause} }
+
+type faultError struct {
+	faults Faults
+	cause  error
+}
 
 func (e *faultError) Error() string { return e.faults.String() }
+func (e *faultError) Unwrap() error { return e.cause }
 
 // FaultsIn returns the faults that an error carries, or nil.
 func FaultsIn(err error) Faults {

@@ -20,12 +20,15 @@ type Problem struct {
 	Peers     []netip.Addr      `json:"peers,omitempty"`
 	Since     time.Time         `json:"since,omitzero"` // zero: not known
 	Arguments map[string]string `json:"arguments,omitempty"`
+	// Faults are its precise causes, if they are known. An argument has them as a sentence, too, which
+	// earlier releases show.
+	Faults Faults `json:"faults,omitempty"`
 }
 
 // maxArgument is the longest argument in bytes. Hooks and checks can report pages.
 const maxArgument = 1000
 
-// With returns the problem with these arguments.
+// With returns the problem with these arguments, and with the faults that an error among them carries.
 func (t Typed[A]) With(arguments A) Problem {
 	p := Problem{Row: t.Row, Arguments: map[string]string{}}
 	fields := reflect.ValueOf(arguments)
@@ -42,6 +45,9 @@ func (t Typed[A]) With(arguments A) Problem {
 			}
 		default:
 			p.Arguments[name] = shorten(format(value))
+			if err, isError := value.(error); isError {
+				p.Faults = FaultsIn(err)
+			}
 		}
 	}
 	return p
@@ -53,6 +59,12 @@ func shorten(text string) string {
 		return strings.ToValidUTF8(text[:maxArgument], "") + "…"
 	}
 	return text
+}
+
+// Because returns the problem with its precise causes.
+func (p Problem) Because(faults Faults) Problem {
+	p.Faults = faults
+	return p
 }
 
 // At returns the problem of another host.
@@ -122,7 +134,8 @@ func (w Words) Text() string {
 }
 
 // Words returns the texts with their arguments. host and peers are the names of those hosts.
-// Arguments stay text: braces in them mean nothing.
+// Arguments stay text: braces in them mean nothing. If a fault has a remedy, the faults replace the
+// reason and the remedy of the row.
 func (p Problem) Words(host, peers string) Words {
 	fill := func(text string) string {
 		return placeholder.ReplaceAllStringFunc(text, func(found string) string {
@@ -138,7 +151,11 @@ func (p Problem) Words(host, peers string) Words {
 			}
 		})
 	}
-	return Words{fill(p.Title), fill(p.Reason), fill(p.Remedy)}
+	if remedies := p.Faults.remedies(); len(remedies) > 0 {
+		remedy := joinSentences(append(remedies, fill(p.Besides)))
+		return Words{Title: fill(p.Title), Reason: p.Faults.reasons(), Remedy: remedy}
+	}
+	return Words{Title: fill(p.Title), Reason: fill(p.Reason), Remedy: fill(p.Remedy)}
 }
 
 // Arguments that many rows have.

@@ -4,6 +4,8 @@
 // raises it, in a [Set] or as the result of a method Problems. Package doctor joins the problems
 // of all hosts into one list, and each output is a view of that list.
 //
+// A problem of a database also has its precise causes, see [Faults].
+//
 // The rows are in the other files of this package. Each database has its own in its package.
 package problem
 
@@ -30,6 +32,8 @@ type Row struct {
 	Title  string `json:"title"`
 	Reason string `json:"reason,omitempty"`
 	Remedy string `json:"remedy"`
+	// Besides is what people read after the remedy of a [Fault], which replaces Remedy.
+	Besides string `json:"besides,omitempty"`
 	// Effect is what the problem means for its alias on its host; without an alias, for all.
 	Effect Effect `json:"effect,omitempty"`
 	// Explains has the problems that follow from this one on the same host, or on a path to it.
@@ -130,7 +134,7 @@ func Define[A any](r Row) Typed[A] {
 		panic(fmt.Sprintf("the row %q is incomplete", r.Code))
 	}
 	expectNew(r.Code)
-	expectArguments(r.Code, r.Title+r.Reason+r.Remedy, append(argumentNames(reflect.TypeFor[A]()), "host"))
+	expectArguments(r.Code, r.Title+r.Reason+r.Remedy+r.Besides, append(argumentNames(reflect.TypeFor[A]()), "host"))
 	table = append(table, r)
 	return Typed[A]{r}
 }

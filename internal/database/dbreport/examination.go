@@ -63,6 +63,8 @@ type Examination struct {
 
 	// MistakeText is Mistake as a sentence. Earlier releases send and read only this.
 	MistakeText string `json:"mistake,omitempty"`
+	// ErrorFaults are the faults behind Error.
+	ErrorFaults problem.Faults `json:"error_faults,omitempty"`
 	// Closed are the servers of other hosts that this host could not follow.
 	Closed []Closed `json:"closed,omitempty"`
 	// OrphanedCommits explains that the primary lacks confirmed commits of this host, and what to do.
@@ -103,6 +105,8 @@ type Closed struct {
 	Host    netip.Addr `json:"host"`
 	Error   string     `json:"error"`
 	Primary bool       `json:"primary,omitempty"`
+	// Faults are those behind Error, if the driver knows them.
+	Faults problem.Faults `json:"faults,omitempty"`
 }
 
 // Lock is a lock of a client on all tables.

@@ -1,7 +1,6 @@
 package dbreport
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -23,6 +22,16 @@ func Define[A any](r problem.Row) problem.Typed[A] {
 // withoutData are the problems that follow when the data of a host do not count.
 var withoutData = []problem.Code{problem.CheckFails.Code, problem.OnlyCopy.Code}
 
+// The advice that holds whichever fault has caused a problem.
+const (
+	copiesSoon   = "The host copies the data as soon as there is a primary."
+	triesAgain   = "The host tries again by itself."
+	rebuildHelps = "To replace its data by a copy from the primary, run on {host}: mrkmctl rebuild {alias}. {fate}"
+	moveHelps    = "If another host is ready to take over, mrkmctl move {alias} lets clients write again."
+	repairSoon   = "Repair it soon: it may stop clients now, or at the next restart or takeover."
+	repairInTime = "Repair it before the next takeover."
+)
+
 // Problems with the data of a host.
 var (
 	unusable = Define[problem.AliasDetail](problem.Row{
@@ -38,7 +47,7 @@ var (
 	empty = Define[problem.AliasDetail](problem.Row{
 		Code: "no-data", Severity: problem.Info, Effect: problem.Stops, Explains: withoutData, Journaled: true,
 		Title: "{host} has no data of {alias} that count", Reason: "{detail}",
-		Remedy: "The host copies the data as soon as there is a primary.",
+		Remedy: copiesSoon, Besides: copiesSoon,
 	})
 	copying = Define[problem.OfAlias](problem.Row{
 		Code: "copying", Severity: problem.Info, Effect: problem.Stops, Explains: withoutData, Journaled: true,
@@ -53,12 +62,12 @@ var (
 	copyFails = Define[problem.AliasDetail](problem.Row{
 		Code: "copy-fails", Severity: problem.Warning, Effect: problem.Stops, Explains: withoutData,
 		Title: "{host} cannot copy the data of {alias}", Reason: "{detail}",
-		Remedy: "Correct that. The host tries again by itself.",
+		Remedy: problem.SeeServerLog + triesAgain, Besides: triesAgain,
 	})
 	out = Define[exclusion](problem.Row{
 		Code: "database-out", Severity: problem.Warning, Effect: problem.Stops, Explains: withoutData,
 		Title: "the database of {alias} on {host} is out", Reason: "{detail}",
-		Remedy: "To replace its data by a copy from the primary, run on {host}: mrkmctl rebuild {alias}. {fate}",
+		Remedy: rebuildHelps, Besides: rebuildHelps,
 	})
 	// OrphanedCommits is the problem of a host that is out by rule 23, keep confirmed commits.
 	OrphanedCommits = Define[problem.AliasDetail](problem.Row{
@@ -83,12 +92,13 @@ var (
 	noWrites = Define[problem.AliasDetail](problem.Row{
 		Code: "refuses-writes", Severity: problem.Critical,
 		Title: "the primary of {alias} on {host} refuses writes", Reason: "{detail}",
-		Remedy: "Correct that on {host}. If another host is ready to take over, mrkmctl move {alias} helps, too.",
+		Remedy: problem.SeeServerLog + moveHelps, Besides: moveHelps,
 	})
 	unwritable = Define[problem.AliasDetail](problem.Row{
 		Code: "unwritable", Severity: problem.Critical,
 		Title: "the disk of {alias} on {host} takes no writes", Reason: "the primary {detail}",
-		Remedy: "Free some space there, or repair the disk.",
+		Remedy:  "Free some space there, or repair the disk.",
+		Besides: "If the fault lasts, a host that is ready takes over by itself.",
 	})
 )
 
@@ -123,17 +133,17 @@ var (
 		Title: "the database of {alias} on {host} refuses new clients", Reason: "{detail}",
 		Remedy: "Look for a client that does not close its connections. Otherwise raise max_connections, first on the replicas.",
 	})
-	// Mistake is what is wrong with a running server, in the words of its driver.
+	// Mistake is what is wrong with a running server.
 	Mistake = Define[problem.AliasDetail](problem.Row{
 		Code: "database-mistake", Severity: problem.Warning,
 		Title: "the database of {alias} on {host} needs repair", Reason: "{detail}",
-		Remedy: "Correct it soon. It may stop clients now, or at the next restart or takeover.",
+		Remedy: problem.SeeServerLog + repairSoon, Besides: repairSoon,
 	})
 	// Undone is a chore of the daemon that keeps failing.
 	Undone = Define[Chore](problem.Row{
 		Code: "database-chore", Severity: problem.Warning,
 		Title: "{host} cannot {task} of {alias}", Reason: "{error}",
-		Remedy: "Correct that before the next takeover. The log of the database server may say more.",
+		Remedy: problem.SeeServerLog + repairInTime, Besides: repairInTime,
 	})
 	// Unkillable is raised by the runner when [Server.Kill] fails.
 	Unkillable = Define[Chore](problem.Row{
@@ -214,20 +224,24 @@ func (h Host) roleProblems(alias string) List {
 	of, detail := problem.OfAlias{Alias: alias}, detailOf(alias)
 	switch {
 	case d.Role == RoleUnusable:
-		return List{unusable.With(detail(d.Why))}
+		return List{unusable.With(detail(d.Why)).Because(d.Faults.Why)}
 	case d.Role == RoleUnknown && d.Unread:
 		return List{problem.DataUnknown.With(of)}
 	case d.Role == RoleNotAdopted:
 		return List{notAdopted.With(of)}
 	case d.Role == RoleOut:
-		all := List{out.With(exclusion{Alias: alias, Detail: d.Why, Fate: h.copyConsequence()})}
+		all := List{out.With(exclusion{Alias: alias, Detail: d.Why, Fate: h.copyConsequence()}).Because(d.Faults.Why)}
 		orphaned := h.Examined.OrphanedCommits
 		all.Add(orphaned != "", OrphanedCommits.With(detail(orphaned)))
 		return all
+	case d.Role.Is(RoleEmpty, RoleCopying) && d.CopyError != "" && d.Why != "":
+		return List{copyFails.With(detail(d.Why)).Because(d.Faults.Why)}
 	case d.Role.Is(RoleEmpty, RoleCopying) && d.CopyError != "":
-		return List{copyFails.With(detail(cmp.Or(d.Why, d.CopyError)))}
+		return List{copyFails.With(detail(d.CopyError)).Because(d.Faults.CopyError)}
+	case d.Role == RoleEmpty && d.Unready != "":
+		return List{empty.With(detail(d.Unready)).Because(d.Faults.Unready)}
 	case d.Role == RoleEmpty:
-		return List{empty.With(detail(cmp.Or(d.Unready, d.Why)))}
+		return List{empty.With(detail(d.Why)).Because(d.Faults.Why)}
 	case d.Role.Is(RoleCopying, RoleRepairing):
 		return List{copying.With(of)}
 	case d.Role == RoleHalted && d.Starts:
@@ -248,18 +262,18 @@ func (d Summary) primaryProblems(alias string) (all List) {
 	all.Add(d.Needed, problem.StaysNeeded.With(replicas))
 	all.Add(d.Blocked(), blocked.With(detail(d.Waits())))
 	all.Add(d.isLax() && !d.Blocked(), lax.With(detail(d.Waits())))
-	all.Add(d.NoWrites != "", noWrites.With(detail(d.NoWrites)))
-	all.Add(d.Unwritable && d.NoWrites == "", unwritable.With(detail(d.Why)))
+	all.Add(d.NoWrites != "", noWrites.With(detail(d.NoWrites)).Because(d.Faults.NoWrites))
+	all.Add(d.Unwritable && d.NoWrites == "", unwritable.With(detail(d.Why)).Because(d.Faults.Why))
 	return all
 }
 
 func (d Summary) replicaProblems(alias string) (all List) {
 	detail := detailOf(alias)
 	refusal := problem.Refusal{Alias: alias, Detail: d.Why, Peer: d.Source}
-	all.Add(d.Role == RoleHalted, problem.Unfollowing.With(refusal))
+	all.Add(d.Role == RoleHalted, problem.Unfollowing.With(refusal).Because(d.Faults.Why))
 	all.Add(d.Unready != "" && d.Behind, problem.Behind.With(detail(d.Unready)))
 	all.Add(d.ApplyDelay > 0, lagging.With(delay{Alias: alias, Seconds: d.ApplyDelay}))
-	all.Add(d.IsUnready(), problem.Unready.With(detail(d.Unready)))
+	all.Add(d.IsUnready(), problem.Unready.With(detail(d.Unready)).Because(d.Faults.Unready))
 	return all
 }
 
@@ -268,11 +282,11 @@ func (h Host) examinationProblems(alias string) (all List) {
 	x, detail := h.Examined, detailOf(alias)
 	for _, c := range x.Closed {
 		refusal := problem.Refusal{Alias: alias, Detail: c.Error, Peer: c.Host}
-		all.Add(c.Primary, problem.Severed.With(refusal))
+		all.Add(c.Primary, problem.Severed.With(refusal).Because(c.Faults))
 	}
-	all.Add(x.Error != "" && h.Summary.Role != RoleUnusable, unexamined.With(detail(x.Error)))
+	all.Add(x.Error != "" && h.Summary.Role != RoleUnusable, unexamined.With(detail(x.Error)).Because(x.ErrorFaults))
 	all.Add(x.Crowded != "", crowded.With(detail(x.Crowded)))
-	all.Add(x.MistakeText != "" && !h.Summary.IsUnready(), Mistake.With(detail(x.MistakeText)))
+	all.Add(x.MistakeText != "" && !h.Summary.IsUnready(), Mistake.With(detail(x.MistakeText)).Because(x.Mistake))
 	all.Add(x.Free < min(x.Size/10, littleSpace), x.space(alias))
 	return all
 }

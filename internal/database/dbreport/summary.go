@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"murakumo/internal/core/problem"
 )
 
 // Role is the state of a host's database, in the words of operators and of the API.
@@ -97,8 +99,18 @@ type Summary struct {
 	// RestartDue is what takes effect only after a restart, such as a setting or a new binary.
 	RestartDue string `json:"restart_due,omitempty"`
 	// Source is the primary that a replica follows or tries to follow. Others are the other data hosts.
-	Source netip.Addr   `json:"source,omitzero"`
-	Others []netip.Addr `json:"others,omitempty"`
+	Source netip.Addr    `json:"source,omitzero"`
+	Others []netip.Addr  `json:"others,omitempty"`
+	Faults SummaryFaults `json:"faults,omitzero"`
+}
+
+// SummaryFaults has the faults behind the text fields of a [Summary] with the same names. A text
+// without faults is no report of a driver, or comes from an earlier release.
+type SummaryFaults struct {
+	Why       problem.Faults `json:"why,omitempty"`
+	Unready   problem.Faults `json:"unready,omitempty"`
+	NoWrites  problem.Faults `json:"no_writes,omitempty"`
+	CopyError problem.Faults `json:"copy_error,omitempty"`
 }
 
 // Blocked reports whether commits wait now, and with them the clients that write.

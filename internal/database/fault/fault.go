@@ -18,6 +18,10 @@ var (
 		Reason: "{error}",
 		Remedy: "Free some space there, or repair the disk.",
 	})
+	DiskHangs = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "data-disk-hangs", Title: "a write to a disk of the database does not end",
+		Reason: "its disk does not respond",
+	})
 	DiskMissing = problem.DefineFault[Mount](problem.FaultRow{
 		Code: "data-disk-missing", Title: "the disk of the data is not mounted",
 		Reason: "its disk is not mounted",
@@ -78,6 +82,13 @@ var (
 	})
 )
 
+// CopyPostponed follows the fault of a copy that has failed repeatedly.
+var CopyPostponed = problem.DefineFault[NextCopy](problem.FaultRow{
+	Code: "copy-postponed", Title: "a host waits before it tries another copy",
+	Reason: "the next copy begins at {time}",
+	Remedy: "To begin now, {advice}",
+})
+
 // Unforeseen is an error for which no driver has a row.
 var Unforeseen = problem.DefineFault[problem.Failure](problem.FaultRow{
 	Code: "unforeseen-error", Title: "an error of the server or the system for which Murakumo knows no remedy",
@@ -113,6 +124,8 @@ type (
 	Login struct{ Error, How string }
 	// Limit names the setting that limits the connections of a product.
 	Limit struct{ Product, Setting string }
+	// NextCopy is when a copy begins, and the advice that names the command for a new copy.
+	NextCopy struct{ Time, Advice string }
 	// Rebuild is the error of a server, and the advice that names the command for a new copy.
 	Rebuild struct{ Error, Advice string }
 )

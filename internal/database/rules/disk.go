@@ -3,6 +3,9 @@ package rules
 import (
 	"slices"
 	"time"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/fault"
 )
 
 // This file detects that a disk of the primary is full or hangs. The server can look alive for
@@ -14,7 +17,7 @@ type DiskState struct {
 	ProbedAt time.Time
 	// FailureScore rises while probes fail or hang, and Fault is the latest reason.
 	FailureScore int
-	Fault        string
+	Fault        problem.Faults
 	// WantsTakeover reports that the score has reached its limit, and another host can take over.
 	WantsTakeover bool
 	// Errors counts the probes in a row that returned an error. It is only for reports.
@@ -43,7 +46,7 @@ func (s *step) probeDisk() {
 		disk.ProbedAt = s.now
 		if s.Process.ProbingDisk {
 			disk.FailureScore++
-			disk.Fault = "its disk does not respond"
+			disk.Fault = fault.DiskHangs.With(problem.None{})
 		} else {
 			s.Process.ProbingDisk = true
 			s.emit(ProbeDisk{})
@@ -54,9 +57,9 @@ func (s *step) probeDisk() {
 	case disk.FailureScore < maxFailureScore:
 		s.Wait.Why = ""
 	case disk.WantsTakeover:
-		s.Wait.Why = "cannot write, so another host should take over: " + disk.Fault
+		s.Wait.explain("cannot write, so another host should take over: "+disk.Fault.String(), disk.Fault)
 	default:
-		s.Wait.Why = "cannot write, and goes on because no other host could take over: " + disk.Fault
+		s.Wait.explain("cannot write, and goes on because no other host could take over: "+disk.Fault.String(), disk.Fault)
 	}
 }
 
@@ -68,7 +71,7 @@ func (s *step) diskProbed(ev DiskProbed) {
 		disk.Errors = 0
 	} else if s.Phase == Primary {
 		disk.FailureScore += errorScore
-		disk.Fault = ev.Err.Error()
+		disk.Fault = fault.Of(ev.Err)
 		disk.Errors++
 	}
 }

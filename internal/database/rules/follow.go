@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 )
 
@@ -72,10 +73,13 @@ func explainPause(server database.Status) string {
 
 // explainWait sets the explanation for operators, unless it would hide an error of the server.
 func (s *step) explainWait(why string) {
-	if !s.Wait.ServerFailed || s.Wait.Why == "" {
+	if !s.Wait.showsServerError() {
 		s.Wait.Why = why
 	}
 }
+
+// showsServerError reports whether Why is an error of the server, which nothing should hide.
+func (w Wait) showsServerError() bool { return w.ServerFailed && w.Why != "" }
 
 // goOut enters the phase Out.
 func (s *step) goOut(why string) {
@@ -131,10 +135,10 @@ func (s *step) topologyRead(ev TaskDone) {
 
 // explainSilence explains why a server that is set up for the right primary receives nothing.
 func (s *step) explainSilence(t Topology) {
-	if s.Server.Up && s.pointsAt(t) {
+	if s.Server.Up && s.pointsAt(t) && !s.Wait.showsServerError() {
 		advice := "the log of the server has the reason. If the primary has deleted its own log, " + s.rebuildAdvice()
-		reason := cmp.Or(s.Server.Silence.String(), s.Server.Unready.String(), advice)
-		s.explainWait(fmt.Sprintf("receives nothing from %s: %s", t.Primary, reason))
+		faults := problem.FirstOf(s.Server.Silence, s.Server.Unready)
+		s.Wait.explain(fmt.Sprintf("receives nothing from %s: %s", t.Primary, cmp.Or(faults.String(), advice)), faults)
 	}
 }
 

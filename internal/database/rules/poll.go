@@ -13,7 +13,7 @@ func (s *step) polled(status database.Status) {
 // pollFailed counts a poll without a response. For a while, the server may only be busy.
 func (s *step) pollFailed(ev PollFailed) {
 	if !s.Polls.HasStatus {
-		s.Wait.Why = ev.Err.Error()
+		s.Wait.explainError(ev.Err)
 	}
 	s.Polls.Failures++
 	if s.Polls.Failures < maxFailedPolls {
@@ -62,6 +62,7 @@ func (s *step) applyStatus(status database.Status) {
 	dataAreBack := before.Empty && !status.Empty // such as when a disk is mounted again
 	if dataAreBack && s.isIdle() && !s.Recovery.RebuildOrdered {
 		s.Recovery.CopyError = ""
+		s.Recovery.CopyFaults = nil
 		s.retryNow()
 	}
 	if status.RunID != s.Data.HaltedAt.RunID {

@@ -3,9 +3,11 @@ package rules
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/fault"
 )
 
 // This file repairs or copies data that cannot follow the primary, and ends the phase Out.
@@ -77,7 +79,7 @@ func (s *step) repairData(from database.Source) {
 func (s *step) startCopy(from database.Source) {
 	s.Server.Empty = true
 	s.Data.Halted = false
-	s.Wait.Why = s.Recovery.CopyError
+	s.Wait.explain(s.Recovery.CopyError, s.Recovery.CopyFaults)
 	s.emit(Copy{TaskID: s.startTask(Copying), Source: from})
 }
 
@@ -113,7 +115,7 @@ func (s *step) recoveryEnded(task Task, ev TaskDone) {
 		s.halted(ev)
 		return
 	}
-	s.Wait.Why = ev.Err.Error()
+	s.Wait.explainError(ev.Err)
 	switch {
 	case errors.Is(ev.Err, database.ErrCopyDoesNotStart): // checkReplication retries the start, not the copy
 		s.Recovery = RecoveryState{}
@@ -142,10 +144,13 @@ func (s *step) copyFailed(took time.Duration, err error) {
 		s.retryAfter(backoff)
 		if backoff > time.Minute {
 			next := s.Wait.RetryAt.Format(time.DateTime)
-			s.Wait.Why += fmt.Sprintf(". The next copy begins at %s. To begin now, %s", next, s.rebuildAdvice())
+			why := fmt.Sprintf("%v. The next copy begins at %s. To begin now, %s", err, next, s.rebuildAdvice())
+			postponed := fault.CopyPostponed.With(fault.NextCopy{Time: next, Advice: s.rebuildAdvice()})
+			s.Wait.explain(why, slices.Concat(fault.Of(err), postponed))
 		}
 	}
 	s.Recovery.CopyError = "the last attempt failed: " + err.Error()
+	s.Recovery.CopyFaults = fault.Of(err)
 }
 
 func (s *step) repairFailed() {

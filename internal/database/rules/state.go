@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 )
 
@@ -55,6 +56,8 @@ const (
 type Wait struct {
 	// Why explains the wait if an operator may have to act. Otherwise it is "".
 	Why string
+	// explained is the latest value of Why that told of faults.
+	explained explanation
 	// ServerFailed reports that Why is an error of the local server. That error is the cause of
 	// other waits, so their explanations do not replace it.
 	ServerFailed bool
@@ -241,6 +244,8 @@ type RecoveryState struct {
 	FailedRepairs int
 	// CopyError is why the last copy failed. Operators read it while the next copy runs.
 	CopyError string
+	// CopyFaults are the faults that CopyError tells of.
+	CopyFaults problem.Faults
 }
 
 // check returns the invariant that a state breaks, or nil. The model calls it after each step.

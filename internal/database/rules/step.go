@@ -67,7 +67,7 @@ func (s *step) isRetryDue() bool { return !s.now.Before(s.Wait.RetryAt) }
 
 // serverFailed shows operators an error of the local server.
 func (s *step) serverFailed(err error) {
-	s.Wait.Why = err.Error()
+	s.Wait.explainError(err)
 	s.Wait.ServerFailed = true
 }
 

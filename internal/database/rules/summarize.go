@@ -54,6 +54,10 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		ApplyDelay:  s.ApplyDelay().Round(time.Second).Seconds(),
 		Timeline:    s.Data.History.Timeline,
 		Unread:      s.Polls.HasStatus && !adopted && !s.Data.NotAdopted,
+		Faults:      dbreport.SummaryFaults{Why: s.Wait.Faults(), CopyError: s.Recovery.CopyFaults},
+	}
+	if d.Unready != "" {
+		d.Faults.Unready = s.Server.Unready
 	}
 	switch {
 	case !s.Polls.HasStatus && s.Wait.Why != "":
@@ -79,9 +83,11 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	d.Strict = cfg.Strict
 	d.Needed = d.Acks > 0 && s.Lease.Topology.hasGroupWithoutAcks()
 	d.NoWrites = s.Server.NoWrites.String()
+	d.Faults.NoWrites = s.Server.NoWrites
 	d.Unwritable = s.isUnwritable()
 	if d.Unwritable && d.Why == "" { // it is too early for a takeover
-		d.Why = "cannot write: " + oneLine(s.AsPrimary.Disk.Fault)
+		d.Why = "cannot write: " + oneLine(s.AsPrimary.Disk.Fault.String())
+		d.Faults.Why = s.AsPrimary.Disk.Fault
 	}
 	for _, host := range group.Without(cfg.Self) {
 		d.SyncReplicas = append(d.SyncReplicas, host)

@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"murakumo/internal/cluster/call"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/rules"
 	"murakumo/internal/report/doctor"
 )
@@ -85,7 +87,7 @@ func (r *Database) examine(ctx context.Context, tell bool) bool {
 	reaching.Wait()
 	if err != nil {
 		if tell {
-			r.failed.Store(&examination{dbreport.Examination{Error: err.Error()}, run})
+			r.failed.Store(&examination{dbreport.Examination{Error: err.Error(), ErrorFaults: fault.Of(err)}, run})
 		}
 		return false
 	}
@@ -152,7 +154,7 @@ func (r *Database) closed(ctx context.Context) (all []dbreport.Closed) {
 	asking.Wait()
 	for i, err := range results {
 		if err != nil {
-			all = append(all, dbreport.Closed{Host: hosts[i].Host, Error: err.Error()})
+			all = append(all, dbreport.Closed{Host: hosts[i].Host, Error: err.Error(), Faults: problem.FaultsIn(err)})
 		}
 	}
 	return all
@@ -166,7 +168,7 @@ func (r *Database) findSevered(ctx context.Context) *dbreport.Closed {
 		return nil
 	}
 	if err := r.CanFollow(ctx, primary); err != nil {
-		return &dbreport.Closed{Host: primary, Error: err.Error(), Primary: true}
+		return &dbreport.Closed{Host: primary, Error: err.Error(), Faults: problem.FaultsIn(err), Primary: true}
 	}
 	return nil
 }
@@ -215,7 +217,7 @@ func (r *Database) known() dbreport.Examination {
 		found.MistakeText = found.Mistake.String()
 	}
 	if x := r.failed.Load(); counts(x) {
-		found.Error = x.Error
+		found.Error, found.ErrorFaults = x.Error, x.ErrorFaults
 	}
 	switch d := s.Summary(r.runner.Config); {
 	case !s.Polls.HasStatus:

@@ -27,6 +27,9 @@ func (s sender) findings(all []doctor.Finding) {
 	}
 	for _, f := range all[:min(len(all), maxLabels)] {
 		send(findings, string(f.Kind), f.Severity().String(), f.Host, f.Alias, string(f.Code), alertOf(f))
+		for _, fault := range f.Faults.Codes() {
+			send(faults, f.Severity().String(), f.Host, f.Alias, string(f.Code), string(fault))
+		}
 		if !f.Unknown {
 			send(problems, string(f.Kind), f.Severity().String(), f.Host, f.Alias)
 		}

@@ -175,6 +175,7 @@ var (
 
 	problems = metric("problem", "Always 1. What is wrong with the cluster.", "problem", "severity", "host", "alias")
 	findings = metric("finding", "Always 1. Each problem with its code, and what is not known.", "problem", "severity", "host", "alias", "code", "alert")
+	faults   = metric("fault", "Always 1. Each precise cause of a finding.", "severity", "host", "alias", "code", "fault")
 
 	healthy = metric("alias_healthy", "Whether the service behind an alias works on this node.", "alias")
 	active  = metric("alias_active", "Whether this node is active for an alias.", "alias")

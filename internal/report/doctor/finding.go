@@ -27,6 +27,8 @@ type Finding struct {
 	Host      string            `json:"host,omitempty"`
 	Alias     string            `json:"alias,omitempty"`
 	Arguments map[string]string `json:"arguments,omitempty"`
+	// Faults are its precise causes, if they are known.
+	Faults problem.Faults `json:"faults,omitempty"`
 	// Since is when it began; zero: nobody knows.
 	Since time.Time `json:"since,omitzero"`
 
@@ -43,7 +45,7 @@ func newFinding(p problem.Problem, w problem.Words, severity problem.Severity) F
 	return Finding{
 		Title: w.Title, Reason: w.Reason, Text: w.Text(), Remedy: w.Remedy,
 		Down: severity == problem.Critical, Severe: severity >= problem.Warning, Unknown: severity == problem.Unknown,
-		Code: p.Code, Kind: p.Kind, Alias: p.Alias, Arguments: p.Arguments, Since: p.Since,
+		Code: p.Code, Kind: p.Kind, Alias: p.Alias, Arguments: p.Arguments, Faults: p.Faults, Since: p.Since,
 	}
 }
 

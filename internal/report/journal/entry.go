@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"murakumo/internal/core/cause"
+	"murakumo/internal/core/problem"
 )
 
 // Event is what happened.
@@ -97,10 +98,11 @@ type Entry struct {
 	// would list them: earlier releases did not.
 	Records bool     `json:"records,omitempty"`
 	Resumed []string `json:"resumed,omitempty"`
-	// Remedy is what to do about a Trouble. Peers and Arguments are those of its problem.
+	// Remedy is what to do about a Trouble. Peers, Arguments and Faults are those of its problem.
 	Remedy    string            `json:"remedy,omitempty"`
 	Peers     []netip.Addr      `json:"peers,omitempty"`
 	Arguments map[string]string `json:"arguments,omitempty"`
+	Faults    problem.Faults    `json:"faults,omitempty"`
 	// Unnoticed is for how many seconds it had lasted at most: since the last good check, the last heartbeat of Peer or the node of Cause, or the loss
 	// of the network link of clients.
 	Unnoticed float64 `json:"unnoticed,omitempty"`

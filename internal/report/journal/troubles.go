@@ -17,10 +17,23 @@ type Troubles map[problem.Key]trouble
 type trouble struct {
 	Entry
 	written bool
+	// latest are the codes of its faults at the latest look.
+	latest []problem.Code
+}
+
+// hasNewFaults reports whether two looks in a row have found other faults than the entry has.
+func (t trouble) hasNewFaults(codes []problem.Code) bool {
+	return len(codes) > 0 && slices.Equal(codes, t.latest) && !slices.Equal(codes, t.Faults.Codes())
+}
+
+// over returns the entry for the end of the trouble.
+func (t trouble) over(now time.Time) Entry {
+	return Entry{Time: now, Event: Over, Alias: t.Alias, Why: t.Why, Cause: t.Cause, Peers: t.Peers}
 }
 
 // Update takes the problems of one look, and returns what the journal needs. What is over before the
-// next look is no trouble. words returns the texts of a problem.
+// next look is no trouble. A problem that gets other faults ends, and begins again.
+// words returns the texts of a problem.
 func (t Troubles) Update(all []problem.Problem, now time.Time, words func(problem.Problem) problem.Words) (entries []Entry) {
 	lasting := map[problem.Key]bool{}
 	for _, p := range all {
@@ -29,20 +42,27 @@ func (t Troubles) Update(all []problem.Problem, now time.Time, words func(proble
 		}
 		key := p.Key()
 		lasting[key] = true
-		switch known, seen := t[key]; {
+		known, seen := t[key]
+		switch {
 		case !seen:
-			t[key] = trouble{Entry: troubleEntry(p, words(p), now)}
+			known.Entry = troubleEntry(p, words(p), now)
 		case !known.written:
-			t[key], entries = trouble{known.Entry, true}, append(entries, known.Entry)
+			known.written = true
+			entries = append(entries, known.Entry)
+		case known.hasNewFaults(p.Faults.Codes()):
+			entries = append(entries, known.over(now))
+			known.Entry = troubleEntry(p, words(p), now)
+			entries = append(entries, known.Entry)
 		}
+		known.latest = p.Faults.Codes()
+		t[key] = known
 	}
 	for _, key := range slices.Sorted(maps.Keys(t)) {
 		if lasting[key] {
 			continue
 		}
-		if over := t[key]; over.written {
-			over.Time, over.Event, over.Remedy, over.Arguments = now, Over, "", nil
-			entries = append(entries, over.Entry)
+		if t[key].written {
+			entries = append(entries, t[key].over(now))
 		}
 		delete(t, key)
 	}
@@ -52,12 +72,12 @@ func (t Troubles) Update(all []problem.Problem, now time.Time, words func(proble
 func troubleEntry(p problem.Problem, w problem.Words, now time.Time) Entry {
 	return Entry{
 		Time: now, Event: Trouble, Alias: p.Alias, Why: w.Text(), Remedy: w.Remedy,
-		Cause: cause.Cause{Code: string(p.Code)}, Peers: p.Peers, Arguments: p.Arguments,
+		Cause: cause.Cause{Code: string(p.Code)}, Peers: p.Peers, Arguments: p.Arguments, Faults: p.Faults,
 	}
 }
 
 // Problem returns the problem of a Trouble. Its row is empty if this release does not know it.
 func (e Entry) Problem() problem.Problem {
 	row, _ := problem.Lookup(problem.Code(e.Cause.Code))
-	return problem.Problem{Row: row, Alias: e.Alias, Peers: e.Peers, Since: e.Time, Arguments: e.Arguments}
+	return problem.Problem{Row: row, Alias: e.Alias, Peers: e.Peers, Since: e.Time, Arguments: e.Arguments, Faults: e.Faults}
 }

@@ -104,6 +104,8 @@ func (p *trouble) isPartOf(o *trouble) bool {
 	switch {
 	case p.Code == "" || p.Code != o.Code:
 		return ownHost && p.text == o.text && p.from.Sub(o.to) < flapping
+	case !slices.Equal(p.Faults.Codes(), o.Faults.Codes()):
+		return false
 	case p.Key() == o.Key() && ownHost:
 		return p.from.Sub(o.to) < flapping
 	case p.Spread == problem.Path:
