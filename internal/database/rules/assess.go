@@ -106,7 +106,7 @@ func (s *step) neverJoined() bool {
 // with the next promotion. After that, such data come from new hardware, and a replica outside of
 // all sync groups may have the real data.
 func (s *step) neverJoinedFor(t Topology) bool {
-	justAdopted := t.Primary == s.cfg.Self && (s.env.Adopted || t.Timeline == s.Server.Timeline)
+	justAdopted := t.Primary == s.cfg.Self && (s.Orders.Adopted || t.Timeline == s.Server.Timeline)
 	hasReplicas := slices.ContainsFunc(t.SyncGroups, func(g database.SyncGroup) bool { return len(g.Hosts) > 1 })
 	return s.neverJoined() && (!justAdopted || hasReplicas)
 }

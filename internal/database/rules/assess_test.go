@@ -118,7 +118,8 @@ func TestOnlyIncompleteDataAreLeft(t *testing.T) {
 	if n.step(nil); len(n.Wait.Missing) == 0 || !strings.Contains(n.Wait.Why, "mrkmctl accept-loss db") {
 		t.Errorf("%v is missing: %s", n.Wait.Missing, n.Wait.Why)
 	}
-	n.at.AcceptLoss, n.at.Hosts = true, nil
+	n.at.Hosts = nil
+	n.Orders.AcceptLoss = true
 	n.expect("WriteTopology", nil)
 }
 
@@ -126,8 +127,7 @@ func TestOnlyIncompleteDataAreLeft(t *testing.T) {
 func TestAdoptedBackupIsPromoted(t *testing.T) {
 	n := newNode(t)
 	n.poll()
-	n.step(Adopted{})
-	n.at.AcceptLoss = true
+	n.step(Adopted{Backup: true})
 	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: topologyOf(0, 3, 6, three)})
 }
 
@@ -136,7 +136,7 @@ func TestConfirmedDataAreKept(t *testing.T) {
 	for _, c := range []struct {
 		confirmed, loss uint64
 		want            string
-	}{{60, 0, ""}, {50, 0, "Repair"}, {60, 4, "Repair"}, {60, 3, ""}} {
+	}{{60, 0, "AlertOrphanedCommits"}, {50, 0, "Repair"}, {60, 4, "Repair"}, {60, 3, "AlertOrphanedCommits"}} {
 		n, topology := newNode(t), topologyOf(1, 4, 7, database.SyncGroup{Hosts: []netip.Addr{addrOf(1)}})
 		topology.Lineage = Lineage{Promotions: []Promotion{{Timeline: 3}, {4, database.Position{Timeline: 3, Offset: 50}}}, Loss: c.loss}
 		n.step(CommitPointReceived{historyOf(3, c.confirmed)})
@@ -144,7 +144,7 @@ func TestConfirmedDataAreKept(t *testing.T) {
 		n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
 		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topology}))
 		n.expect(c.want, n.done(TaskDone{Source: database.Source{Host: addrOf(1), PositionReport: reportOf(4, 200, database.Position{Timeline: 3, Offset: 50}), Writable: true}}))
-		if c.want != "" {
+		if c.want == "Repair" {
 			continue
 		}
 		n.now = n.now.Add(repairRetryDelay)

@@ -20,6 +20,10 @@ type Config struct {
 	// Strict reports that commits wait when fewer replicas follow. Otherwise the remaining replicas
 	// are enough.
 	Strict bool
+	// Reserved reports that this host takes over only on an operator's order (takes-over: false).
+	Reserved bool
+	// StartsEmpty reports that the product needs no data to start, so an empty server can be adopted.
+	StartsEmpty bool
 }
 
 // Situation is what the daemon knows about the cluster at the time of a step.
@@ -38,17 +42,12 @@ type Situation struct {
 	// LeaseVersion is the newest version of the lease that this host has heard of without asking
 	// the arbiter. Each new topology has a new version.
 	LeaseVersion uint64
+	// LeaseToken is the token of the lease that the duty holds now; 0: it holds none.
+	LeaseToken uint64
 	// ArbiterDown reports that the arbiter does not work, so no other host could get the lease now.
 	ArbiterDown bool
 	// Paused reports that an operator works on the servers (rule 24, hands off in a pause).
 	Paused bool
-	// Adopted reports that an operator has adopted the data of this host.
-	Adopted bool
-	// AcceptLoss reports that an operator accepts the loss of transactions that exist only on hosts
-	// which do not report.
-	AcceptLoss bool
-	// Lost are the hosts that an operator has given up, with their data. No commit waits for them.
-	Lost []netip.Addr
 }
 
 // Peer is another data host of the same database.

@@ -14,6 +14,11 @@
 // The arbiter stores the [Topology] in the value of the lease. So the host that takes the lease
 // also takes the topology, and no earlier holder can change it any more.
 //
+// The duty of the alias owns the lease, and chooses among the hosts. All that it needs to know about
+// the database is decided here: which host may take over ([State.Obstacle], [State.Health]), when a
+// failed primary starts again and a failure is forgiven ([DutyState]), and which orders of an
+// operator are refused ([Refusal]) or have ended ([OrderState]).
+//
 // # The rules
 //
 // Comments refer to a rule by its number and its name.

@@ -33,8 +33,6 @@ type (
 		Host netip.Addr
 		database.History
 	}
-	// Warn reports that confirmed transactions may have been lost, because the product is volatile.
-	Warn struct{ Why string }
 	// AnnouncePrimary notifies the other hosts that there is a new primary.
 	AnnouncePrimary struct{}
 	// Kill ends the server at once.
@@ -43,13 +41,29 @@ type (
 	Reconcile struct{}
 	// ProbeDisk writes something small to the disks of the primary. It ends with DiskProbed.
 	ProbeDisk struct{}
+)
+
+// Effects for the duty and for operators. The caller publishes the state before it carries them out.
+type (
 	// Outcome reports the end of Take or Leave. An Outcome with an error can also come later: this
-	// host is no longer the primary, and has to take over again if it keeps the lease.
+	// host is no longer the primary, and is unhealthy until the duty has moved or RetryDuty follows.
 	Outcome struct {
-		Err error
+		// TransitionID identifies the transition that waits for this outcome; 0: none does.
+		TransitionID uint64
+		Err          error
 		// Yield reports that another host should try first.
 		Yield bool
 	}
+	// RetryDuty makes a duty that is still active repeat its transition, and so send Take again.
+	RetryDuty struct{}
+	// Forgive makes the duty forget the failed takeovers of this host.
+	Forgive struct{}
+	// Retake asks for a Take with the lease that the duty holds now.
+	Retake struct{}
+	// Warn reports that confirmed transactions may have been lost, because the product is volatile.
+	Warn struct{ Why string }
+	// AlertOrphanedCommits reports that the primary lacks confirmed transactions of this host.
+	AlertOrphanedCommits struct{ Why string }
 )
 
 // Tasks for the arbiter and for other hosts.

@@ -24,12 +24,25 @@ type (
 
 // Events from the duty, which owns the lease.
 type (
+	// TransitionStarted reports that the duty becomes active or inactive. It counts before the first
+	// status. Take, TakeFailed or Leave follows, unless there is no lease to give up.
+	TransitionStarted struct{}
 	// Take orders this host to take over. It holds the lease with this token and this topology.
 	Take struct {
 		Token    uint64
 		Topology Topology
 		// Doubtful reports that the arbiter was recovered, and may have lost a newer topology.
 		Doubtful bool
+		// TransitionID returns in the Outcome. It is 0 if the duty is active already.
+		TransitionID uint64
+	}
+	// TakeFailed replaces Take if the lease is gone, or its topology cannot be read. It counts
+	// before the first status.
+	TakeFailed struct {
+		TransitionID uint64
+		Err          error
+		// Yield reports that another host should try first.
+		Yield bool
 	}
 	// Leave orders this host to give up the role of primary.
 	Leave struct {
@@ -37,6 +50,8 @@ type (
 		Planned bool
 		// Final reports that this daemon will not report a position to the next primary.
 		Final bool
+		// TransitionID returns in the Outcome.
+		TransitionID uint64
 	}
 	// LeaseLost reports that the lease has ended.
 	LeaseLost struct{}
@@ -70,10 +85,19 @@ type (
 	CommitPointReceived struct{ database.History }
 )
 
-// Events from an operator.
+// Events from an operator. refusal.go decides which of them the caller may pass.
 type (
-	// Adopted makes the restored data of this host the data of the database.
-	Adopted struct{}
+	// Adopted makes the data of this host the data of the database.
+	Adopted struct {
+		// Backup is [State.AwaitsAdoption] from before the driver marked the data as adopted.
+		Backup bool
+	}
+	// LossAccepted lets the waiting takeover go on without the reports that it lacks.
+	LossAccepted struct{}
+	// PromotionOrdered lets this host take over once, and gives up the data of the lost hosts.
+	PromotionOrdered struct{ Lost []netip.Addr }
+	// PromotionCanceled withdraws PromotionOrdered.
+	PromotionCanceled struct{}
 	// Rebuild orders this host to copy the data of the primary. The old data are kept aside.
 	Rebuild struct{}
 	// Restart orders a replica to restart its server, if the server still has this RunID.

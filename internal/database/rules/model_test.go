@@ -172,7 +172,7 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 	m.always = m.confirmers(nobody) - 1
 	m.earlier = m.topology
 	m.lease, m.holder, a.lease, a.takes = 1, 0, 1, true
-	a.inbox = []Event{Polled{m.servers.Poll(0)}, Take{Token: 1, Topology: m.topology}}
+	a.inbox = []Event{Polled{m.servers.Poll(0)}, m.activate(0)}
 }
 
 // leaveBehind begins a history after a takeover that one host has missed: its daemon stands still, or cannot reach the arbiter. It has transactions
@@ -387,6 +387,16 @@ func TestModel(t *testing.T) {
 		{withPauses + withRestarts, n / 8}, {withSets + withRestarts, n / 8}, {withLag, n / 8}, {withSets + withLag, n / 8}} {
 		if seed, what := play(t, uint64(kind.from)+skipped, uint64(kind.n), ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database -run TestSeed -v -seed %d", what, seed)
+		}
+	}
+}
+
+// TestModelOfDuties plays histories in which the duties do only what the rules ask for.
+func TestModelOfDuties(t *testing.T) {
+	n, skipped := uint64(cmp.Or(*histories, needs.Size(400, 5000, 40_000))), needs.Seed(t)-1
+	for _, kind := range []uint64{0, withRoles, withPauses, withSets, withVolatile} {
+		if seed, what := play(t, kind+withObedientDuty+skipped, n/4, ""); what != "" {
+			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)
 		}
 	}
 }

@@ -1,14 +1,13 @@
 package rules
 
 import (
-	"net/netip"
 	"slices"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/modelserver"
 )
 
-// This file has the daemons of the model, with their duties, leases and messages.
+// This file has the daemons of the model, with their leases and messages.
 
 // advance lets a daemon take one event, or notice the time.
 func (m *model) advance(i int, ev Event) {
@@ -30,11 +29,11 @@ func (m *model) advance(i int, ev Event) {
 	if m.arbiter(i) && (m.calm || !m.chance(3)) {
 		at.LeaseVersion = m.version
 	}
-	m.acceptLoss(&at, h.step.Wait.Missing)
-	rule := m.rule
-	rule.Self = modelserver.Addr(i)
+	if m.obedient {
+		at.LeaseToken = h.lease
+	}
 	before := h.step.Phase
-	next, effects := Step(rule, h.step, m.now, at, ev)
+	next, effects := Step(m.configOf(i), h.step, m.now, at, ev)
 	if err := next.check(); err != nil {
 		m.fail("host %d after %T: %v", i, ev, err)
 	}
@@ -48,7 +47,7 @@ func (m *model) advance(i int, ev Event) {
 	if at.Paused {
 		m.expectHandsOff(i, effects)
 	}
-	if m.volatile && next.Task.Kind == WritingTopology && next.Phase == TakingOver && next.Data.Halted && (at.AcceptLoss || at.Lost != nil) {
+	if m.volatile && next.Task.Kind == WritingTopology && next.Phase == TakingOver && next.Data.Halted && (next.Orders.AcceptLoss || next.Orders.Promotion.Lost != nil) {
 		m.lose(i, true)
 	}
 	if next.Data.HasOrphanedCommits {
@@ -57,6 +56,7 @@ func (m *model) advance(i int, ev Event) {
 	if m.log != nil && (before != next.Phase || len(effects) > 0) {
 		m.logf("%d: %T%+v: phase %d, why %q, effects %T%+v", i, ev, ev, next.Phase, next.Wait.Why, effects, effects)
 	}
+	defer m.checkOrders(i)
 	for _, e := range effects {
 		switch e := e.(type) {
 		case Kill:
@@ -64,17 +64,8 @@ func (m *model) advance(i int, ev Event) {
 			if m.calm || !m.chance(8) { // a process can hang, or the order is lost
 				m.servers.Kill(i)
 			}
-		case Outcome:
-			switch {
-			case h.gives, e.Err != nil && (e.Yield || m.chance(2)):
-				m.release(i)
-			case e.Err != nil: // the duty tries again
-				h.inbox = append(h.inbox, Take{h.lease, m.topology, m.doubt})
-				if h.lease != m.lease {
-					m.release(i)
-				}
-			}
-			h.takes, h.gives = false, false
+		case Outcome, RetryDuty, Forgive, Retake:
+			m.dutyEffect(i, e)
 		case Warn:
 			m.lose(i, false)
 		case Reconcile:
@@ -88,28 +79,6 @@ func (m *model) advance(i int, ev Event) {
 			m.interrupt(i)
 			h.call, h.marker = e, 0
 		}
-	}
-}
-
-// acceptLoss lets an operator give up hosts that are gone, in the end: by their names, or all for which a takeover waits. Nobody gives up one whose repair
-// has begun too early (rule 17), or whose server only needs a while.
-func (m *model) acceptLoss(at *Situation, missing []netip.Addr) {
-	if !m.calm || missing == nil {
-		return
-	}
-	needsAll := m.doubt || m.topology.SystemID == "" // also a host that was right to begin its repair (rule 19)
-	for j := range m.n {
-		if o := m.hosts[j]; o.isGone() || o.RepairIncomplete && (m.rule.Strict || needsAll) {
-			at.Lost = append(at.Lost, modelserver.Addr(j))
-		}
-	}
-	isUnproved := func(h netip.Addr) bool { // its daemon was killed before it had stored its watermark
-		j := m.hosts[modelserver.HostOf(h)].step.Data.Assessment
-		return j.Grade == Incomplete && j.Usable && m.hosts[modelserver.HostOf(h)].step.Data.Halted
-	}
-	if m.rule.Strict || m.servers.LastID%2 == 0 || slices.ContainsFunc(missing, isUnproved) { // with Lost, commits wait for none although the rule is strict
-		at.AcceptLoss = !slices.ContainsFunc(missing, func(h netip.Addr) bool { return !slices.Contains(at.Lost, h) && !isUnproved(h) })
-		at.Lost = nil
 	}
 }
 
@@ -224,10 +193,15 @@ func (m *model) daemon(i int) {
 	if m.hides && m.chance(4) {
 		h.watermark, h.paused = h.step.Data.Watermark, m.paused
 	}
+	m.giveUpLostHosts(i)
+	if m.obedient {
+		m.followRules(i)
+	}
 	if h.lease != 0 && h.lease != m.lease && (m.calm || m.chance(3)) {
 		h.lease, h.takes, h.gives = 0, false, false
 		h.inbox = slices.DeleteFunc(h.inbox, func(e Event) bool { _, take := e.(Take); return take })
 		m.advance(i, LeaseLost{})
+		m.becomeInactive(i)
 		return
 	}
 	switch what := m.r.IntN(8); {
@@ -249,14 +223,11 @@ func (m *model) daemon(i int) {
 	}
 	h = &m.hosts[i]
 	if h.lease == 0 && m.arbiter(i) && !h.Empty && !h.RepairIncomplete && h.step.Phase == Replica && m.chance(8) && (!h.paused || h.Primary) && !(m.sets && h.step.Recovery.RebuildOrdered) &&
-		(m.holder == nobody || !m.arbiter(m.holder) || m.hosts[m.holder].state != running || m.hosts[m.holder].lease != m.lease) && m.mayTake(i) { // it is released or has ended
-		m.lease++
-		m.version++
-		m.holder = i
-		h.lease, h.takes = m.lease, true
-		m.logf("%d has the lease, token %d", i, h.lease)
+		m.isLeaseFree() && m.mayTake(i) {
+		m.grantLease(i)
+		h.takes = true
 		m.advance(i, Polled{m.servers.Poll(i)})
-		m.advance(i, Take{h.lease, m.topology, m.doubt})
+		m.advance(i, m.activate(i))
 	}
 }
 

@@ -65,7 +65,7 @@ var faults = []func(m *model, i int){
 	func(m *model, i int) { // a planned switchover, or the disk of the primary hangs
 		if h := &m.hosts[i]; h.lease != 0 && h.state == running && !h.takes && !h.gives {
 			h.gives = true
-			m.advance(i, Leave{Planned: m.chance(2), Final: true})
+			m.advance(i, Leave{Planned: m.chance(2), Final: true, TransitionID: m.startTransition(i)})
 		}
 	},
 	(*model).recoverArbiter,
@@ -116,6 +116,7 @@ func (m *model) crash(i int) {
 	h.state = dead
 	h.step = State{Data: DataState{SystemID: "s", Watermark: h.watermark}}
 	h.groupSetAt = time.Time{}
+	h.duty = simDuty{}
 	h.call = nil
 	h.errands = nil
 	h.inbox = nil

@@ -35,6 +35,7 @@ type simHost struct {
 	inbox        []Event
 	lease        uint64 // that it believes to have
 	takes, gives bool   // what the duty waits for
+	duty         simDuty
 }
 
 type daemonState uint8

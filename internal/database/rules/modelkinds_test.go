@@ -16,10 +16,10 @@ const withRestarts = 1 << 31
 const withLag = 1 << 30
 
 // products is what the seed has chosen.
-type products struct{ pauses, sets, volatile, restarts, lagging bool }
+type products struct{ pauses, sets, volatile, restarts, lagging, obedient bool }
 
 func productsOf(seed uint64) products {
-	return products{seed >= withPauses, seed>>32 == withSets>>32, seed>>32 == withVolatile>>32, seed&withRestarts != 0, seed&withLag != 0}
+	return products{seed >= withPauses, seed>>32 == withSets>>32, seed>>32 == withVolatile>>32, seed&withRestarts != 0, seed&withLag != 0, seed&withObedientDuty != 0}
 }
 
 // writeOnReplica is what an administrator does by mistake.
@@ -58,7 +58,7 @@ func (m *model) pause() { m.paused = !m.paused }
 func (m *model) expectHandsOff(i int, effects []Effect) {
 	for _, e := range effects {
 		switch e.(type) {
-		case RequestPosition, SendPosition, SendProgress, AnnouncePrimary, Outcome, ReadTopology, WriteTopology, QueryServer:
+		case RequestPosition, SendPosition, SendProgress, AnnouncePrimary, Outcome, RetryDuty, Forgive, Retake, ReadTopology, WriteTopology, QueryServer:
 		default:
 			m.fail("host %d orders %T during a pause", i, e)
 		}

@@ -58,12 +58,6 @@ func (m *model) asynchronousHosts(seenBy int) (hosts []int) {
 	return hosts
 }
 
-// mayTake reports whether a host takes over: by itself, because it was the last primary, or because an operator promotes it. In the end, an
-// operator does that only if nothing else helps.
-func (m *model) mayTake(i int) bool {
-	return !m.reserved[i] || m.topology.Primary == modelserver.Addr(i) || !m.calm && m.chance(100) || m.calm && m.needsOperator()
-}
-
 // needsOperator reports whether no host can take over by itself: the others are out, have no complete data, or transactions that were given up.
 func (m *model) needsOperator() bool {
 	newest := database.History{}

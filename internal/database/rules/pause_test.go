@@ -31,7 +31,7 @@ func TestPausedPrimary(t *testing.T) {
 	n.at.Paused = true
 	n.expect("Outcome", LeaseLost{})
 	n.now = n.now.Add(time.Minute)
-	n.expect("", nil)
+	n.expect("RetryDuty", nil)
 	n.expect("WriteTopology", Take{Token: 9, Topology: n.Lease.Topology})
 	n.expect("AnnouncePrimary Outcome", n.done(TaskDone{}))
 	n.expect("Outcome", Leave{Planned: true, Final: true})
@@ -50,7 +50,7 @@ func TestResumedPrimary(t *testing.T) {
 	n.at.Paused = true
 	n.expect("Outcome", LeaseLost{})
 	n.now = n.now.Add(time.Hour)
-	n.expect("", nil)
+	n.expect("RetryDuty", nil)
 	n.at.Paused = false
 	n.expect("", nil)
 	n.now = n.now.Add(graceTime)

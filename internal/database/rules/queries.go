@@ -2,7 +2,6 @@ package rules
 
 import (
 	"net/netip"
-	"slices"
 
 	"murakumo/internal/database"
 )
@@ -13,6 +12,9 @@ import (
 func (s State) IsServerKnown() bool {
 	return s.Polls.HasStatus || s.Polls.Failures >= maxFailedPolls
 }
+
+// HoldsLease reports whether this host has or takes the database.
+func (s State) HoldsLease() bool { return s.Lease.Token != 0 }
 
 // EffectiveSyncGroup returns the group that the commits of a primary wait for, according to its
 // server.
@@ -55,12 +57,4 @@ func (s State) IsPrimaryOf(t Topology, self netip.Addr) bool {
 // left alone.
 func (s State) hasOurData() bool {
 	return s.Data.SystemID != "" && s.Server.SystemID == s.Data.SystemID
-}
-
-// IsBehind reports whether a living replica should take over before this host, because it is in a
-// sync group and this host is not. This host would have to fetch that replica's data first.
-func (s State) IsBehind(self netip.Addr, hosts []Peer) bool {
-	t := s.AsReplica.Topology
-	isAhead := func(p Peer) bool { return p.Alive && p.Host != t.Primary && t.CountsOn(p.Host) }
-	return s.Phase == Replica && t.leavesOut(self) && slices.ContainsFunc(hosts, isAhead)
 }

@@ -114,7 +114,8 @@ func TestNewLeaseDuringPromotion(t *testing.T) {
 // An operator has given up the hosts that are missing. If the new primary loses its power a moment later, it must not wait for them again.
 func TestLossIsAcceptedOnce(t *testing.T) {
 	n := taking(t, three)
-	n.now, n.at.AcceptLoss = n.now.Add(asyncReportWait), true
+	n.now = n.now.Add(asyncReportWait)
+	n.Orders.AcceptLoss = true
 	n.expect("RequestPosition RequestPosition", nil) // they live, and may only be slow
 	n.now = n.now.Add(reportTimeout - asyncReportWait)
 	n.expect("RequestPosition RequestPosition WriteTopology", nil)
@@ -126,7 +127,7 @@ func TestLossIsAcceptedOnce(t *testing.T) {
 // An operator promotes this host and gives up one that is lost. Another one only recovers from a crash, and may have the newest transactions.
 func TestOnlyLostHostsAreGivenUp(t *testing.T) {
 	n := taking(t, three)
-	n.at.Lost = []netip.Addr{addrOf(2)}
+	n.Orders.Promotion = n.promotion([]netip.Addr{addrOf(2)})
 	n.now = n.now.Add(reportTimeout - time.Second)
 	if n.expect("RequestPosition RequestPosition", nil); !slices.Equal(n.Wait.Missing, []netip.Addr{addrOf(1)}) {
 		t.Errorf("it waits for %v", n.Wait.Missing)
@@ -139,13 +140,13 @@ func TestPromotionSkipsHostWithoutData(t *testing.T) {
 	empty := reportOf(3, 0)
 	empty.Empty = true
 	n := newNode(t)
-	n.at.Lost = []netip.Addr{addrOf(2)}
+	n.Orders.Promotion = n.promotion([]netip.Addr{addrOf(2)})
 	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: topologyOf(1, 5, 6), Doubtful: true})
 	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.expect("WriteTopology", PositionReceived{addrOf(1), 7, empty})
 
 	n = taking(t, three) // whose commits it has confirmed: its disk may not be mounted
-	n.at.Lost = []netip.Addr{addrOf(2)}
+	n.Orders.Promotion = n.promotion([]netip.Addr{addrOf(2)})
 	n.expect("", PositionReceived{addrOf(1), 7, empty})
 }
 
@@ -153,7 +154,7 @@ func TestPromotionSkipsHostWithoutData(t *testing.T) {
 func TestPromotionWaitsForLivingHost(t *testing.T) {
 	n := taking(t, database.SyncGroup{Hosts: three.Hosts[1:], Acks: 1})
 	n.at.Hosts = append(n.at.Hosts, Peer{Host: addrOf(3), Alive: true})
-	n.at.Lost = three.Hosts[1:]
+	n.Orders.Promotion = n.promotion(three.Hosts[1:])
 	n.now = n.now.Add(reportTimeout - time.Second)
 	n.expect("RequestPosition RequestPosition RequestPosition", nil)
 	n.now = n.now.Add(time.Second)

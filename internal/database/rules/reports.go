@@ -126,7 +126,7 @@ func (s *step) missingReports() []netip.Addr {
 		// A member of a real sync group that reports no data may only lack its disk. But of the
 		// hosts that requireAllHosts has added, nobody knows whether they ever had data.
 		addedByDoubt := s.isDoubtful() && i == len(groups)-1
-		if addedByDoubt && s.env.Lost != nil {
+		if addedByDoubt && s.lostHosts() != nil {
 			missing = without(missing, s.Takeover.reportedEmpty)
 		}
 		if len(missing) > 0 {
@@ -135,7 +135,7 @@ func (s *step) missingReports() []netip.Addr {
 	}
 	counts := func(p Peer) bool { return s.hasCompleteReport(p.Host) }
 	someDataCount := s.hasCompleteReport(s.cfg.Self) || slices.ContainsFunc(s.otherHosts(), counts)
-	if !someDataCount && s.env.Lost == nil {
+	if !someDataCount && s.lostHosts() == nil {
 		return []netip.Addr{s.cfg.Self} // no sync group asks for it, but some data have to count
 	}
 	return nil
@@ -144,7 +144,7 @@ func (s *step) missingReports() []netip.Addr {
 // isGivenUp reports whether an operator's list of lost hosts lets the takeover do without complete
 // data from a host. That holds for the listed hosts, and for this host, which the operator chose.
 func (s *step) isGivenUp(host netip.Addr) bool {
-	return slices.Contains(s.env.Lost, host) || s.env.Lost != nil && host == s.cfg.Self
+	return slices.Contains(s.lostHosts(), host) || s.lostHosts() != nil && host == s.cfg.Self
 }
 
 // othersHaveBetterData reports whether the local data do not count, and another host should take
@@ -153,7 +153,7 @@ func (s *step) othersHaveBetterData(own Assessment) bool {
 	switch {
 	case own.Grade != Incomplete:
 		return own.Grade == Foreign
-	case s.env.Lost == nil && !s.env.AcceptLoss:
+	case s.lostHosts() == nil && !s.Orders.AcceptLoss:
 		return len(s.missingReports()) == 0
 	}
 	return !own.Usable && slices.ContainsFunc(s.otherHosts(), func(p Peer) bool {
@@ -208,7 +208,7 @@ func anyOf(hosts []netip.Addr) string {
 // living host.
 func (s *step) awaitsLivingHost() bool {
 	isAwaited := func(p Peer) bool {
-		return p.Alive && !slices.Contains(s.env.Lost, p.Host) && !s.Takeover.hasResponded(p.Host)
+		return p.Alive && !slices.Contains(s.lostHosts(), p.Host) && !s.Takeover.hasResponded(p.Host)
 	}
 	if s.Data.SystemID == "" || !slices.ContainsFunc(s.env.Hosts, isAwaited) {
 		return false
@@ -219,9 +219,9 @@ func (s *step) awaitsLivingHost() bool {
 // livingHostTimeout returns how long awaitsLivingHost may wait.
 func (s *step) livingHostTimeout() time.Duration {
 	switch {
-	case s.env.Lost != nil, len(s.missingReports()) > 0:
+	case s.lostHosts() != nil, len(s.missingReports()) > 0:
 		return reportTimeout // hosts were given up, but a server in crash recovery is only slow
-	case s.env.AcceptLoss, len(s.Lease.Topology.SyncGroups) == 0:
+	case s.Orders.AcceptLoss, len(s.Lease.Topology.SyncGroups) == 0:
 		return asyncReportWait
 	}
 	return extraReportWait

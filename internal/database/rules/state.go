@@ -29,6 +29,9 @@ type State struct {
 	Server database.Status
 	Polls  PollState
 	Data   DataState
+	Stream StreamState
+	Duty   DutyState
+	Orders OrderState
 
 	// Each of these groups ends with what it is named after.
 	Lease     LeaseState
@@ -77,6 +80,8 @@ type ProcessState struct {
 	LastTaskID uint64
 	// IdleInPause reports that a poll has ended during this pause, so no Reconcile is under way.
 	IdleInPause bool
+	// AlertedTimeline identifies the primary of the last AlertOrphanedCommits.
+	AlertedTimeline uint64
 
 	// The remaining fields track calls that run beside the task, and can end in any phase.
 

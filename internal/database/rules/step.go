@@ -14,10 +14,17 @@ import (
 func Step(cfg Config, state State, now time.Time, env Situation, ev Event) (State, []Effect) {
 	s := &step{State: state, cfg: cfg, now: now, env: env}
 	s.trackPause()
+	s.expirePromotion()
 	s.handle(ev)
-	if !s.Polls.HasStatus {
-		return s.State, s.effects // other hosts repeat their requests
+	if s.Polls.HasStatus { // until then, other hosts repeat their requests
+		s.advance()
 	}
+	s.conclude()
+	return s.State, s.effects
+}
+
+// advance decides the next action in the current phase.
+func (s *step) advance() {
 	switch s.Phase {
 	case TakingOver:
 		s.takeOver()
@@ -29,7 +36,6 @@ func Step(cfg Config, state State, now time.Time, env Situation, ev Event) (Stat
 		s.reconsider()
 	}
 	s.Data.Assessment = s.assess()
-	return s.State, s.effects
 }
 
 // step is one call of Step: the state that it changes, its inputs, and the effects so far.
@@ -86,7 +92,7 @@ func (s *step) trackPause() {
 	s.Recovery.NeedsCopy = false
 }
 
-// handle passes an event to its handler. Before the first status, only polls count.
+// handle passes an event to its handler. Before the first status, most events do not count.
 func (s *step) handle(ev Event) {
 	switch ev := ev.(type) {
 	case Polled:
@@ -96,6 +102,12 @@ func (s *step) handle(ev Event) {
 	case PollFailed:
 		s.pollFailed(ev)
 		s.reconcile()
+		return
+	case TransitionStarted:
+		s.Duty.Outage = Outage{}
+		return
+	case TakeFailed:
+		s.takeFailed(ev)
 		return
 	}
 	if !s.Polls.HasStatus {
@@ -119,8 +131,13 @@ func (s *step) handle(ev Event) {
 	case CommitPointReceived:
 		s.commitPointReceived(ev)
 	case Adopted:
-		s.markComplete()
-		s.Data.HasOrphanedCommits = false
+		s.adopt(ev)
+	case LossAccepted:
+		s.Orders.AcceptLoss = true
+	case PromotionOrdered:
+		s.orderPromotion(ev)
+	case PromotionCanceled:
+		s.Orders.Promotion = PromotionOrder{}
 	case PrimaryAnnounced:
 		s.retryNow()
 	case Restart:

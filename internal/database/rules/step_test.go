@@ -81,6 +81,11 @@ func (n *node) poll(replicas ...netip.Addr) {
 	n.step(Polled{database.Status{History: database.History{Position: database.Position{Timeline: 3, Offset: 100}}, SystemID: "s", Up: true, Writable: true, Replicas: replicas}})
 }
 
+// promotion returns an order that was just given.
+func (n *node) promotion(lost []netip.Addr) PromotionOrder {
+	return PromotionOrder{Until: n.now.Add(promotionTimeout), Lost: lost}
+}
+
 // done ends the task that the host waits for.
 func (n *node) done(d TaskDone) TaskDone { d.TaskID = n.Task.ID; return d }
 
@@ -244,13 +249,14 @@ func TestErrorStays(t *testing.T) {
 // With strict, a host that takes over alone lets commits wait, and clients can read. They do not wait for hosts that an operator knows to be lost.
 func TestStrict(t *testing.T) {
 	two := database.SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1)}, Acks: 1}
-	testStrict(t, two, Situation{})
-	testStrict(t, database.SyncGroup{Hosts: two.Hosts[:1]}, Situation{Lost: two.Hosts[1:]})
-	testStrict(t, database.SyncGroup{Hosts: two.Hosts[:1]}, Situation{Asynchronous: two.Hosts[1:]})
+	testStrict(t, two, Situation{}, nil)
+	testStrict(t, database.SyncGroup{Hosts: two.Hosts[:1]}, Situation{}, two.Hosts[1:])
+	testStrict(t, database.SyncGroup{Hosts: two.Hosts[:1]}, Situation{Asynchronous: two.Hosts[1:]}, nil)
 }
 
-func testStrict(t *testing.T, want database.SyncGroup, at Situation) {
+func testStrict(t *testing.T, want database.SyncGroup, at Situation, lost []netip.Addr) {
 	n := newNode(t)
+	n.Orders.Promotion = n.promotion(lost)
 	at.Hosts = n.at.Hosts[:1]
 	n.at = at
 	rule := Config{Self: addrOf(0), Synchronous: 1, Strict: true}
@@ -375,7 +381,7 @@ func TestBehind(t *testing.T) {
 		{2, topologyOf(0, 3, 6, two, three), alive, false},
 		{2, topologyOf(0, 3, 6), alive, false}, // synchronous: 0
 	} {
-		if got := (State{AsReplica: ReplicaState{Topology: c.topology}}).IsBehind(addrOf(c.self), c.hosts); got != c.want {
+		if got := (State{AsReplica: ReplicaState{Topology: c.topology}}).isBehind(addrOf(c.self), c.hosts); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

@@ -18,6 +18,7 @@ var (
 // leave handles the order to give up the role of primary.
 func (s *step) leave(ev Leave) {
 	s.Lease.CallerWaits = true
+	s.expectOutcome(Transition{ID: ev.TransitionID})
 	switch {
 	case s.env.Paused:
 		s.stepDown(Outcome{})

@@ -22,6 +22,7 @@ import (
 // take handles the order to take over.
 func (s *step) take(ev Take) {
 	s.Lease.CallerWaits = true
+	s.expectOutcome(Transition{ID: ev.TransitionID, Activates: true})
 	switch {
 	case ev.Token < s.Process.Fence: // rule 10, fencing
 		s.becomeReplica(Outcome{Err: errNewerLease})
@@ -90,7 +91,7 @@ func (s *step) beginTakeover() {
 		s.refuseTakeover(errNeverJoined)
 	case !s.hasData():
 		s.refuseTakeover(s.Server.NoCopy())
-	case s.Data.SystemID == "" && !s.env.Adopted:
+	case s.Data.SystemID == "" && !s.Orders.Adopted:
 		s.refuseTakeover(errors.New("nobody has chosen the data of this database yet"))
 	}
 }
@@ -98,11 +99,11 @@ func (s *step) beginTakeover() {
 // canKeepRunningPrimary reports whether the server needs no promotion: an operator has just adopted
 // a writable server, or it is still the primary of the topology, such as after a crash of the daemon.
 func (s *step) canKeepRunningPrimary() bool {
-	if s.Data.SystemID == "" && s.env.Adopted && s.Server.Writable {
+	if s.Data.SystemID == "" && s.Orders.Adopted && s.Server.Writable {
 		return true
 	}
 	dataCount := s.Server.Restored || s.assess().Grade == Complete
-	return s.isValidPrimaryOf(s.Lease.Topology) && dataCount && !s.env.AcceptLoss
+	return s.isValidPrimaryOf(s.Lease.Topology) && dataCount && !s.Orders.AcceptLoss
 }
 
 // keepRunningPrimary stores the present timeline of the server under the new token.
@@ -146,7 +147,7 @@ func (s *step) takeOver() {
 	case s.othersHaveBetterData(own):
 		const advice = "another host has to take over, by itself or with mrkmctl promote %s there, because %s"
 		s.abortTakeover(fmt.Errorf(advice, s.cfg.Alias, own.Why))
-	case len(s.missingReports()) > 0 && !s.env.AcceptLoss && !s.isLastResort():
+	case len(s.missingReports()) > 0 && !s.Orders.AcceptLoss && !s.isLastResort():
 		s.awaitMissingReports(own)
 	case s.awaitsLivingHost(): // it may have transactions that no other host has
 	default:
@@ -163,7 +164,7 @@ func (s *step) fetchOrPromote() {
 	best, found := s.bestSource(reports)
 	switch {
 	case !found:
-		if s.mayLoseCommits() && !s.env.AcceptLoss && s.env.Lost == nil { // see isLastResort
+		if s.mayLoseCommits() && !s.Orders.AcceptLoss && s.lostHosts() == nil { // see isLastResort
 			s.emit(Warn{Why: "the servers that had all confirmed writes have started again. " +
 				"This host has the newest of their saves, and later writes may be lost"})
 		}
@@ -205,7 +206,7 @@ func (s *step) storePromotion(reports []PositionReceived) {
 	t.Token = s.Lease.Token
 	t.Timeline = s.highestTimeline(reports) + 1 // rule 5, unique timelines
 	t.Lineage = Lineage{Promotions: []Promotion{{Timeline: t.Timeline, From: own.Position}}}
-	if mayLoseCommits || len(t.SyncGroups) == 0 || s.env.AcceptLoss {
+	if mayLoseCommits || len(t.SyncGroups) == 0 || s.Orders.AcceptLoss {
 		t.Lineage.Loss = t.Timeline
 	}
 	t.SyncGroups = s.groupsAfterPromotion(reports)
@@ -232,7 +233,7 @@ func (s *step) groupsAfterPromotion(reports []PositionReceived) []database.SyncG
 		replicas = append(replicas, Peer{Host: r.Host})
 	}
 	replicas = s.withoutAsynchronous(replicas)
-	if s.cfg.Strict && len(replicas) < s.cfg.Synchronous && len(s.env.Lost) == 0 {
+	if s.cfg.Strict && len(replicas) < s.cfg.Synchronous && len(s.lostHosts()) == 0 {
 		replicas = s.withoutAsynchronous(s.otherHosts()) // commits wait for them
 	}
 	group := s.groupWith(replicas)

@@ -45,7 +45,9 @@ type positionRequest struct {
 type (
 	serverEnded    struct{}
 	reconcileEnded struct{}
-	requestEnded   struct {
+	// barrier is reached when the results of all earlier events are published.
+	barrier      struct{ reached chan<- struct{} }
+	requestEnded struct {
 		rules.PositionReceived
 		err error
 	}
@@ -59,6 +61,9 @@ func (e *executor) receive(ev rules.Event) (rules.Event, bool) {
 		return nil, false
 	case reconcileEnded:
 		e.reconcileEnded()
+		return nil, false
+	case barrier:
+		close(ev.reached)
 		return nil, false
 	case pollEnded:
 		return e.pollEnded(ev)
@@ -97,6 +102,10 @@ func (e *executor) carryOut(effects []rules.Effect) {
 			e.running.Go(func() { e.post(rules.DiskProbed{Err: e.Server.ProbeDisk(e.ctx)}) })
 		case rules.Outcome:
 			e.OnOutcome(x)
+		case rules.RetryDuty, rules.Forgive, rules.Retake, rules.AlertOrphanedCommits:
+			if e.OnDutyEffect != nil {
+				e.OnDutyEffect(x)
+			}
 		case rules.ReadTopology:
 			e.request(x.TaskID, func(ctx context.Context, done *rules.TaskDone) {
 				t, token, version, err := e.Topologies.Read(ctx)

@@ -47,6 +47,9 @@ type RunnerOptions struct {
 	Situation func() rules.Situation
 	// OnOutcome receives each Outcome. It must not block.
 	OnOutcome func(rules.Outcome)
+	// OnDutyEffect receives RetryDuty, Forgive, Retake and AlertOrphanedCommits. It may be nil, and
+	// must not block.
+	OnDutyEffect func(rules.Effect)
 	// OnStep receives the state after each step. It may be nil, and must not block.
 	OnStep func(rules.State)
 	// OnDiscard receives a description of the transactions that a repair has removed from this host.
@@ -57,7 +60,9 @@ type RunnerOptions struct {
 	// SystemID and Watermark are the values of [DataState] that this host has stored on its disk.
 	SystemID  string
 	Watermark rules.Watermark
-	Log       *slog.Logger
+	// StoreWatermark receives those values when they have changed. It may be nil, and must not block.
+	StoreWatermark func(systemID string, w rules.Watermark)
+	Log            *slog.Logger
 }
 
 const (
@@ -74,6 +79,7 @@ type Runner struct {
 	done        chan struct{} // closed when Run has returned
 	serverKnown chan struct{}
 	problems    problem.Set
+	stored      storedWatermark // only the goroutine of Run uses it
 
 	mu          sync.Mutex // guards the fields below
 	state       rules.State
@@ -109,6 +115,12 @@ func (r *Runner) Take(order rules.Take) { r.post(order) }
 // Leave makes this host give up the role of primary. OnOutcome receives the result.
 func (r *Runner) Leave(order rules.Leave) { r.post(order) }
 
+// TransitionStarted reports that the duty becomes active or inactive.
+func (r *Runner) TransitionStarted() { r.post(rules.TransitionStarted{}) }
+
+// TakeFailed reports that there is no lease or no topology for Take. OnOutcome receives the error.
+func (r *Runner) TakeFailed(ev rules.TakeFailed) { r.post(ev) }
+
 // LeaseLost reports that the lease has ended.
 func (r *Runner) LeaseLost() { r.post(rules.LeaseLost{}) }
 
@@ -121,8 +133,17 @@ func (r *Runner) Rebuild() { r.post(rules.Rebuild{}) }
 // Restart restarts a replica whose server still has this run ID. The server must be [Restartable].
 func (r *Runner) Restart(runID string) { r.post(rules.Restart{RunID: runID}) }
 
-// Adopt makes the restored data of this host the data of the database.
-func (r *Runner) Adopt() { r.post(rules.Adopted{}) }
+// Order passes an operator's order to Step, and returns when State shows it or Run has ended. Once
+// the server has a status, that takes one step, which waits for nothing.
+func (r *Runner) Order(order rules.Event) {
+	published := make(chan struct{})
+	r.post(order)
+	r.post(barrier{reached: published})
+	select {
+	case <-published:
+	case <-r.done:
+	}
+}
 
 // ProgressReceived records how far a replica is, and returns the commit point of this host.
 func (r *Runner) ProgressReceived(ev rules.ProgressReceived) database.History {
@@ -255,8 +276,8 @@ func tickOf(s rules.State) time.Duration {
 	return idleTick
 }
 
-// dequeue returns the events to handle now. Until the server has a status, Step would ignore all
-// but polls, so other events stay in the queue.
+// dequeue returns the events to handle now. Until the server has a status, Step would ignore
+// most events, so these stay in the queue.
 func (r *Runner) dequeue() []rules.Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -265,14 +286,17 @@ func (r *Runner) dequeue() []rules.Event {
 		r.queue = nil
 		return events
 	}
-	for i, ev := range r.queue {
+	var events, deferred []rules.Event
+	for _, ev := range r.queue {
 		switch ev.(type) {
-		case pollEnded, reconcileEnded:
-			r.queue = slices.Delete(r.queue, i, i+1)
-			return []rules.Event{ev}
+		case pollEnded, reconcileEnded, rules.TransitionStarted, rules.TakeFailed:
+			events = append(events, ev)
+		default:
+			deferred = append(deferred, ev)
 		}
 	}
-	return nil
+	r.queue = deferred
+	return events
 }
 
 // watchServer triggers a poll as soon as the server ends.
@@ -299,6 +323,7 @@ func (r *Runner) publish(s rules.State) {
 	if s.Phase != before.Phase || s.Wait.Why != before.Wait.Why {
 		r.Log.Info("database: "+s.String(), "alias", r.Name, "why", s.Wait.Why)
 	}
+	r.storeWatermark(s.Data)
 	if r.OnStep != nil {
 		r.OnStep(s)
 	}

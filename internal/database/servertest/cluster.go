@@ -238,7 +238,7 @@ func (h *Host) driver() *runner.Runner {
 func (h *Host) situation() rules.Situation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	at := rules.Situation{Adopted: h.Addr == h.Hosts[0].Addr}
+	var at rules.Situation
 	if !h.cut[h.Addr] {
 		at.LeaseVersion = h.version
 	}
@@ -318,6 +318,10 @@ func (c *Cluster) Try(i int) error {
 	}
 	for len(h.Ended) > 0 {
 		<-h.Ended // drop the loss of an earlier lease
+	}
+	isNewDatabase := topology.SystemID == "" && h.Runner.State().Data.SystemID == ""
+	if isNewDatabase && h.Addr == h.Hosts[0].Addr {
+		h.Runner.Order(rules.Adopted{})
 	}
 	h.Runner.Take(rules.Take{Token: token, Topology: topology})
 	select {

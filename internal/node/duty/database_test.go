@@ -20,45 +20,17 @@ import (
 	"murakumo/internal/core/failover"
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
-	"murakumo/internal/database/fault"
 	"murakumo/internal/database/product"
 	"murakumo/internal/database/rules"
 	"murakumo/internal/database/runner"
-	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 )
 
-// Only a host with a complete copy of the right data can take over.
-func TestHealthOfDatabase(t *testing.T) {
-	good := rules.State{Polls: rules.PollState{HasStatus: true}, Data: rules.DataState{SystemID: "7"}, Server: database.Status{SystemID: "7", Up: true}}
-	empty, given, foreign, down := good, good, good, good
-	empty.Server.Empty, given.Recovery.RebuildOrdered, foreign.Server.SystemID, down.Server.Up = true, true, "8", false
-	for _, s := range []rules.State{{}, empty, given, foreign, down} {
-		if healthOf(s, "") == nil {
-			t.Errorf("healthy: %+v", s)
-		}
-	}
-	if err := healthOf(good, ""); err != nil {
+// A server that may hang is neither healthy nor unhealthy. Otherwise the report of an outage would
+// begin only when the daemon gives up.
+func TestBusyServerIsUnknown(t *testing.T) {
+	if err := asCheckResult(rules.ErrMayBeBusy); !errors.Is(err, check.ErrUnknown) {
 		t.Error(err)
-	}
-	busy := good
-	busy.Polls.Failures = 1
-	if err := healthOf(busy, ""); !errors.Is(err, check.ErrUnknown) { // otherwise a report of an outage would begin when the daemon gives up
-		t.Errorf("a server that may hang: %v", err)
-	}
-	down.Wait.ServerFailed, down.Wait.Why = true, "WRONGPASS" // it may run, and people read what it says
-	if err := healthOf(down, ""); err.Error() != down.Wait.Why {
-		t.Error(err)
-	}
-	down.Wait.Why, down.Server.Unready = "", fault.Of(errors.New("WRONGPASS")) // the host looks for the next primary already
-	if err := healthOf(down, "the server has ended"); err.Error() != "WRONGPASS" {
-		t.Error(err)
-	}
-	if err := healthOf(good, "the server no longer accepts writes"); err == nil || err.Error() != "the server no longer accepts writes" { // it has not ended
-		t.Error(err)
-	}
-	if err := healthOf(down, ""); err.Error() == "" {
-		t.Error("unhealthy, and nobody knows why")
 	}
 }
 
@@ -82,7 +54,7 @@ func TestSilentHost(t *testing.T) {
 	}
 }
 
-// slowServer needs more than a second for each look.
+// slowServer needs more than a second for each poll.
 type slowServer struct{ database.Server }
 
 func (slowServer) Poll(ctx context.Context) (database.Status, error) {
@@ -105,9 +77,9 @@ func (unusableServer) Poll(context.Context) (database.Status, error) {
 	return database.Status{}, errors.New("PostgreSQL is not installed on this host")
 }
 
-// After a restart of the daemon, the health of before counts until the server was looked at, also if that takes long. A server
+// After a restart of the daemon, the health of before counts until the server was polled, also if that takes long. A server
 // that cannot be used is reported sooner than one that hangs.
-func TestFirstLook(t *testing.T) {
+func TestFirstPoll(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		server database.Server
@@ -116,22 +88,23 @@ func TestFirstLook(t *testing.T) {
 		{"slow", slowServer{}, []failover.Health{failover.Healthy}},
 		{"unusable", unusableServer{}, []failover.Health{failover.Healthy, failover.Unhealthy}},
 	} {
-		t.Run(c.name, func(t *testing.T) { testFirstLook(t, c.server, c.want) })
+		t.Run(c.name, func(t *testing.T) { testFirstPoll(t, c.server, c.want) })
 	}
 }
 
-func testFirstLook(t *testing.T, server database.Server, want []failover.Health) {
+func testFirstPoll(t *testing.T, server database.Server, want []failover.Health) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := config.Config{Duties: []config.Duty{{Name: "db", Database: &config.Database{}}}}
 		log := slog.New(slog.DiscardHandler)
-		r := &Database{runner: runner.NewRunner(runner.RunnerOptions{Server: server, SystemID: "7", Log: log, Situation: func() rules.Situation { return rules.Situation{} }})}
+		r := bareDatabase()
+		r.runner = runner.NewRunner(runner.RunnerOptions{Server: server, SystemID: "7", Log: log, Situation: func() rules.Situation { return rules.Situation{} }})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go func() { _ = r.runner.Run(ctx) }()
 		var published []failover.Health
 		health := failover.NewHealthDriver(failover.HealthDriver{
 			Name: "db", Rule: cfg.Checked()[0].Rule, Resume: failover.Healthy, Addr: func() netip.Addr { return netip.Addr{} },
-			Check:   func(ctx context.Context) error { r.awaitLook(ctx); return r.healthy() },
+			Check:   func(ctx context.Context) error { return asCheckResult(r.awaitFirstPoll(ctx).Health()) },
 			Publish: func(h failover.Health) { published = append(published, h) },
 			Shell:   failover.Shell{Log: log, Act: func(failover.Transition, string) {}},
 		})
@@ -142,25 +115,6 @@ func testFirstLook(t *testing.T, server database.Server, want []failover.Health)
 			t.Errorf("published %v, want %v", published, want)
 		}
 	})
-}
-
-// TestFailedAtOnce: a takeover fails before the server ceases to receive data. Other hosts have to go first then, or this one tries it again
-// without a pause. One that lacked data is forgiven when it gets them.
-func TestFailedAtOnce(t *testing.T) {
-	r := bareDatabase()
-	r.duty = &Duty{driver: failover.NewDutyDriver(failover.DutyOptions{})}
-	follows, halted := rules.State{Server: database.Status{Streaming: true}}, rules.State{}
-	r.changed(follows)
-	r.fail = true
-	r.changed(follows)
-	if !r.fail {
-		t.Error("the failure is forgotten at once")
-	}
-	r.changed(halted)
-	r.changed(follows)
-	if r.fail {
-		t.Error("it receives data again, and the failure still counts")
-	}
 }
 
 // closedServer lets no other host log in.
@@ -237,20 +191,20 @@ func TestNobodyCouldFollow(t *testing.T) {
 // TestAdoptStoppedServer: the daemon does not start a server before somebody has chosen its data, so --adopt would wait for ever.
 func TestAdoptStoppedServer(t *testing.T) {
 	s := rules.State{Polls: rules.PollState{HasStatus: true}, Data: rules.DataState{NotAdopted: true}, Server: database.Status{SystemID: "7"}}
-	cfg := &config.Database{Kind: "postgres"}
-	if err := refuseOrder("db", control.Adopt, s, cfg); err == nil || err.Error() != "the server with the data of db does not run: start it, and run this command again" {
+	refuse := func(s rules.State) error { return bareDatabase().Orders().explain(s.RefuseAdopt(rules.Config{}), s) }
+	if err := refuse(s); err == nil || err.Error() != "the server with the data of db does not run: start it, and run this command again" {
 		t.Error(err)
 	}
 	s.Polls.Failures, s.Wait.Why = 1, "nobody has chosen the data of this database yet" // the daemon has just started
-	if err := refuseOrder("db", control.Adopt, s, cfg); err == nil || strings.Contains(err.Error(), s.Wait.Why) || strings.Contains(err.Error(), "start it") {
+	if err := refuse(s); err == nil || strings.Contains(err.Error(), s.Wait.Why) || strings.Contains(err.Error(), "start it") {
 		t.Error(err)
 	}
 	s.Polls.Failures, s.Wait.Why, s.Wait.ServerFailed = 5, "MySQL does not let this daemon log in", true // to start it again would change nothing
-	if err := refuseOrder("db", control.Adopt, s, cfg); err == nil || strings.Contains(err.Error(), "start it") || !strings.HasSuffix(err.Error(), s.Wait.Why) {
+	if err := refuse(s); err == nil || strings.Contains(err.Error(), "start it") || !strings.HasSuffix(err.Error(), s.Wait.Why) {
 		t.Error(err)
 	}
 	s.Polls.Failures, s.Wait.ServerFailed, s.Server.Up = 0, false, true
-	if err := refuseOrder("db", control.Adopt, s, cfg); err != nil {
+	if err := refuse(s); err != nil {
 		t.Error(err)
 	}
 }

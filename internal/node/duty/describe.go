@@ -87,70 +87,52 @@ func (d *Duties) handleDatabases(context.Context, netip.Addr, call.Nothing) map[
 	return d.Databases()
 }
 
-// standing returns what this host has of the database.
-func (r *Database) standing() dbreport.Summary {
-	s := r.runner.State()
-	d := s.Summary(r.runner.Config)
-	d.Progress, d.Check = r.meter.of(s), r.Beside().result()
-	d.Kind, d.Others = product.KeyOf(r.cfg.Kind, r.cfg.Program), exclusive.Others(r.Catalog.View(), r.name)
-	if d.Read, d.RestartDue = r.cfg.Read, r.restartDue(); len(d.Missing) > 0 {
-		d.Newest = r.newest()
+// summary returns what this host has of the database.
+func (db *Database) summary() dbreport.Summary {
+	s := db.runner.State()
+	d := s.Summary(db.runner.Config)
+	d.Progress, d.Check = db.progress.of(s), db.SideCheck().Result()
+	d.Kind, d.Others = product.KeyOf(db.cfg.Kind, db.cfg.Program), exclusive.Others(db.Catalog.View(), db.name)
+	d.Read = db.cfg.Read
+	d.RestartDue = db.restarts.restartDue()
+	if len(d.Missing) > 0 {
+		d.Newest = s.LastCommitAt()
 	}
 	return d
 }
 
 // problems returns what this host sees itself.
-func (r *Database) problems() []problem.Problem {
-	d := r.standing()
-	all := product.Problems(r.name, dbreport.Host{Summary: d, Examined: r.known()})
-	if old := r.Leases.Arbiter.DropData(); len(old) > 0 {
-		all = append(all, dbreport.OldVoter.With(problem.OfReplicas{Alias: r.name, Peers: old}))
+func (db *Database) problems() []problem.Problem {
+	d := db.summary()
+	all := product.Problems(db.name, dbreport.Host{Summary: d, Examined: db.examiner.known()})
+	if old := db.Leases.Arbiter.DropData(); len(old) > 0 {
+		all = append(all, dbreport.OldVoter.With(problem.OfReplicas{Alias: db.name, Peers: old}))
 	}
-	return slices.Concat(all, r.runner.Problems(), r.server.Problems(d.Role == dbreport.RolePrimary), r.Beside().problems(r.name))
+	return slices.Concat(all, db.runner.Problems(), db.server.Problems(d.Role == dbreport.RolePrimary), db.sideCheck.problems())
 }
 
 // describe returns what operators see of this database.
-func (r *Database) describe() *why.Database {
-	s := r.standing()
-	s.Kind, s.Behind, s.Unready = r.cfg.Family(), s.Behind && s.Unready != "", r.unready()
-	d := &why.Database{Summary: s, Asynchronous: r.runner.Config.Asynchronous || r.runner.State().Server.Filtered, Discarded: r.server.Discarded()}
+func (db *Database) describe() *why.Database {
+	s := db.summary()
+	s.Kind = db.cfg.Family()
+	s.Behind = s.Behind && s.Unready != ""
+	s.Unready = db.examiner.unready()
+	d := &why.Database{Summary: s, Asynchronous: db.runner.Config.Asynchronous || db.runner.State().Server.Filtered, Discarded: db.server.Discarded()}
 	if s.Role == dbreport.RoleReplica {
-		d.Lag = r.lag().Seconds()
+		d.Lag = db.runner.State().Lag(time.Now()).Seconds()
 	}
-	if h, paused := r.State.Pause(r.name); paused {
+	if h, paused := db.State.Pause(db.name); paused {
 		d.Paused, d.PausedSince = h.Why, h.Since
 	}
 	return d
-}
-
-// newest returns when the newest transaction of this host was committed, as far as anybody knows: some servers do not tell, and then
-// it is when the host received data last.
-func (r *Database) newest() time.Time {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if at := r.runner.State().Server.LastCommitAt; !at.IsZero() || !r.followed {
-		return at
-	}
-	return r.lost
-}
-
-// lag returns how old the data of this host are. Without a primary that it follows, they grow older.
-func (r *Database) lag() time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	lag := r.runner.State().Server.Lag
-	if !r.lost.IsZero() {
-		lag += time.Since(r.lost)
-	}
-	return lag
 }
 
 // Know adds what this host knows of its databases without asking their servers, and whose data an operator has chosen.
 func (d *Duties) Know(to *doctor.Facts) {
 	to.Standings, to.Chosen = map[string]dbreport.Summary{}, map[string]bool{}
 	for name, r := range d.databases() {
-		s := r.standing()
+		s := r.summary()
 		to.Standings[name], to.Chosen[name] = s, s.Adopted
-		to.Databases = append(to.Databases, r.known())
+		to.Databases = append(to.Databases, r.examiner.known())
 	}
 }

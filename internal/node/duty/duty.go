@@ -14,7 +14,6 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database/rules"
 	"murakumo/internal/host/hook"
 	"murakumo/internal/lib/task"
 	"murakumo/internal/lib/wake"
@@ -157,7 +156,7 @@ func (x *Duty) RunHook(e failover.DutyEffect) {
 	if e.Why.Is(cause.Meanwhile) || e.Why.Is(cause.Repeated) {
 		x.resources.claim(false)
 	}
-	if x.db == nil || !x.db.runHook(e) { // otherwise the hook follows
+	if x.db == nil || !x.db.transitions.begin(e) { // otherwise the hook follows
 		x.enqueue(e.Transition)
 	}
 }
@@ -280,13 +279,7 @@ func (x *Duty) describe(at *failover.Situation) (hold cause.Order) {
 		at.Excluded = cmp.Or(at.Excluded, inUse)
 	}
 	if x.db != nil {
-		s := x.db.runner.State()
-		data, at.Unready, at.Unfit = x.db.obstacle(), x.db.unready() != "", s.Phase == rules.Primary && s.AsPrimary.Disk.WantsTakeover
-		at.LagRank = s.LagRank()
-		if h, paused := x.State.Pause(x.name); paused {
-			obstacle, excluded := whilePaused(s, x.db.note(), x.Self, h.Why)
-			data, at.Excluded = cmp.Or(obstacle, data), cmp.Or(at.Excluded, excluded)
-		}
+		data = x.db.describeCandidate(at)
 	}
 	unready, blind := x.resources.doubts()
 	at.Unready, at.Blind = at.Unready || unready || x.unready.Load(), blind

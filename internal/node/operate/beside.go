@@ -10,7 +10,6 @@ import (
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/rules"
-	"murakumo/internal/node/duty"
 	"murakumo/internal/report/control"
 )
 
@@ -34,14 +33,14 @@ func (c *Commands) FollowChecks(ctx context.Context) error {
 				continue
 			}
 			interval = besideEvery
-			if b := db.Beside(); b.Primary && !b.Failing.IsZero() && db.Present().Phase == rules.Primary && time.Since(refused[d.Name]) >= besideAgain {
+			if b := db.SideCheck(); b.SeeksTarget(db.Present()) && time.Since(refused[d.Name]) >= besideAgain {
 				targets, err := c.besideTargets(ctx, d.Name, b)
 				if err == nil {
 					if err = c.moveAway(ctx, d.Name, b.Error, targets); err != nil {
 						refused[d.Name] = time.Now()
 					}
 				}
-				db.NoteMove(err)
+				db.RecordMove(err)
 			}
 		}
 		select {
@@ -53,7 +52,7 @@ func (c *Commands) FollowChecks(ctx context.Context) error {
 }
 
 // besideTargets returns the hosts to which the check moves a primary, the best first, or why there is none.
-func (c *Commands) besideTargets(ctx context.Context, alias string, b duty.Beside) ([]roster.Candidate, error) {
+func (c *Commands) besideTargets(ctx context.Context, alias string, b rules.SideCheck) ([]roster.Candidate, error) {
 	if h, held := c.State.Hold(alias); held {
 		return nil, errors.New("it is " + h.Why)
 	}

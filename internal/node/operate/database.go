@@ -40,12 +40,13 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 	if err := c.refusePaused(alias); err != nil {
 		return nil, err
 	}
-	if order == control.Adopt && db.IsRestored() {
+	if order == control.Adopt && db.Orders().IsRestored() {
 		if err := c.refuseRestored(ctx, alias); err != nil {
 			return nil, err
 		}
 	}
-	before, newest, err := db.Order(ctx, order)
+	before, err := db.Orders().Give(ctx, order)
+	newest := before.LastCommitAt()
 	self := c.label(c.View().Self())
 	switch {
 	case err != nil && order == control.Adopt && hasOtherData(before):
@@ -89,7 +90,8 @@ func (c *Commands) Promote(ctx context.Context, alias string, lost []netip.Addr)
 	if err := c.refusePaused(alias); err != nil {
 		return nil, err
 	}
-	before, newest, err := db.CanPromote(ctx)
+	before, err := db.Orders().CanPromote(ctx)
+	newest := before.LastCommitAt()
 	self := c.View().Self()
 	switch {
 	case before.Phase == rules.Primary:
@@ -107,8 +109,8 @@ func (c *Commands) Promote(ctx context.Context, alias string, lost []netip.Addr)
 		}
 	}
 	if gone.primary {
-		db.Promote(ctx, nil)
-		defer db.EndPromotion()
+		db.Orders().Promote(ctx, nil)
+		defer db.Orders().CancelPromotion()
 		steps, err := c.moveHere(ctx, alias)
 		return steps, c.failed(ctx, alias, "move the primary to this host", err)
 	}
@@ -123,7 +125,7 @@ func (c *Commands) Promote(ctx context.Context, alias string, lost []netip.Addr)
 	if err := c.freeLostLease(ctx, alias, lost); err != nil {
 		return nil, err
 	}
-	db.Promote(ctx, gone.data)
+	db.Orders().Promote(ctx, gone.data)
 	step := c.awaitPrimary(ctx, alias)
 	var missing []netip.Addr
 	if now := c.Duties.Databases()[alias]; now != nil { // a reload may have removed it

@@ -10,7 +10,8 @@ import (
 	"murakumo/internal/database/rules"
 )
 
-// This file implements [database.Peers]. Each method is followed by its handler on the other host.
+// dbPeers implements [runner.Peers]. Each method is followed by its handler on the other host.
+type dbPeers struct{ *dbBase }
 
 type haltArgs struct {
 	Alias    string        `json:"alias"`
@@ -24,9 +25,9 @@ type haltReply struct {
 }
 
 // RequestPosition halts the server of a host, and returns its position.
-func (r *Database) RequestPosition(ctx context.Context, a rules.RequestPosition) (database.PositionReport, error) {
-	args := haltArgs{Alias: r.name, Token: a.Token, SystemID: a.SystemID, Lineage: a.Lineage}
-	reply, err := haltRequest.Ask(ctx, r.Peers, a.Host, args)
+func (p dbPeers) RequestPosition(ctx context.Context, a rules.RequestPosition) (database.PositionReport, error) {
+	args := haltArgs{Alias: p.name, Token: a.Token, SystemID: a.SystemID, Lineage: a.Lineage}
+	reply, err := haltRequest.Ask(ctx, p.Peers, a.Host, args)
 	if err != nil {
 		return database.PositionReport{}, err
 	}
@@ -37,14 +38,14 @@ func (r *Database) RequestPosition(ctx context.Context, a rules.RequestPosition)
 }
 
 func (d *Duties) handleHalt(ctx context.Context, _ netip.Addr, args haltArgs) haltReply {
-	r := d.Database(args.Alias)
-	if r == nil {
+	db := d.Database(args.Alias)
+	if db == nil {
 		return haltReply{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
 	defer cancel()
 	request := rules.RequestPosition{Token: args.Token, SystemID: args.SystemID, Lineage: args.Lineage}
-	report, err := r.runner.ReportPosition(ctx, request)
+	report, err := db.runner.ReportPosition(ctx, request)
 	if err != nil {
 		return haltReply{}
 	}
@@ -52,8 +53,8 @@ func (d *Duties) handleHalt(ctx context.Context, _ netip.Addr, args haltArgs) ha
 }
 
 // QueryServer returns the server of a host.
-func (r *Database) QueryServer(ctx context.Context, host netip.Addr) (database.Source, error) {
-	return Find(ctx, r.Peers, host, r.name)
+func (p dbPeers) QueryServer(ctx context.Context, host netip.Addr) (database.Source, error) {
+	return Find(ctx, p.Peers, host, p.name)
 }
 
 // Find asks a host, perhaps this one, for the server of an alias.
@@ -69,13 +70,13 @@ func Find(ctx context.Context, peers *call.Peers, host netip.Addr, alias string)
 }
 
 func (d *Duties) handleSource(ctx context.Context, _ netip.Addr, alias string) *database.Source {
-	r := d.Database(alias)
-	if r == nil {
+	db := d.Database(alias)
+	if db == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
 	defer cancel()
-	source, err := r.runner.Source(ctx)
+	source, err := db.runner.Source(ctx)
 	if err != nil {
 		return nil
 	}
@@ -83,13 +84,13 @@ func (d *Duties) handleSource(ctx context.Context, _ netip.Addr, alias string) *
 }
 
 // AnnouncePrimary tells a host that the database has a new primary.
-func (r *Database) AnnouncePrimary(ctx context.Context, host netip.Addr) {
-	_, _ = announceRequest.Ask(ctx, r.Peers, host, r.name) // hosts poll each second anyway
+func (p dbPeers) AnnouncePrimary(ctx context.Context, host netip.Addr) {
+	_, _ = announceRequest.Ask(ctx, p.Peers, host, p.name) // hosts poll each second anyway
 }
 
 func (d *Duties) handleAnnounce(_ context.Context, _ netip.Addr, alias string) call.Nothing {
-	if r := d.Database(alias); r != nil {
-		r.runner.PrimaryAnnounced()
+	if db := d.Database(alias); db != nil {
+		db.runner.PrimaryAnnounced()
 	}
 	return call.Nothing{}
 }
@@ -108,9 +109,9 @@ type replicaProgress struct {
 }
 
 // SendProgress tells the primary how far this replica is, and returns what is confirmed.
-func (r *Database) SendProgress(ctx context.Context, primary netip.Addr, own database.History) (database.History, error) {
-	args := progressArgs{Alias: r.name, Progress: replicaProgress{Replica: r.Self, History: own}}
-	confirmed, err := progressRequest.Ask(ctx, r.Peers, primary, args)
+func (p dbPeers) SendProgress(ctx context.Context, primary netip.Addr, own database.History) (database.History, error) {
+	args := progressArgs{Alias: p.name, Progress: replicaProgress{Replica: p.Self, History: own}}
+	confirmed, err := progressRequest.Ask(ctx, p.Peers, primary, args)
 	if err != nil || confirmed == nil {
 		return database.History{}, err
 	}
@@ -118,11 +119,11 @@ func (r *Database) SendProgress(ctx context.Context, primary netip.Addr, own dat
 }
 
 func (d *Duties) handleProgress(_ context.Context, _ netip.Addr, args progressArgs) *database.History {
-	r := d.Database(args.Alias)
-	if r == nil {
+	db := d.Database(args.Alias)
+	if db == nil {
 		return nil
 	}
 	event := rules.ProgressReceived{Host: args.Progress.Replica, History: args.Progress.History}
-	confirmed := r.runner.ProgressReceived(event)
+	confirmed := db.runner.ProgressReceived(event)
 	return &confirmed
 }

@@ -14,7 +14,7 @@ import (
 	"murakumo/internal/node/publish"
 )
 
-// After a restart, the primary gets no clients of the replicas while the daemon looks at its server.
+// After a restart, the primary gets no clients of the replicas while the daemon polls its server.
 func TestReadsAfterRestart(t *testing.T) {
 	self := netip.MustParseAddr("10.0.0.1")
 	for active, want := range map[bool]catalog.Priority{true: catalog.Backup, false: catalog.Master} {
@@ -36,7 +36,7 @@ func TestReadsAfterRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		expect("at the start")
-		r.changed(rules.State{Phase: rules.Replica}) // as each driver begins
+		(&dbPublisher{dbBase: r.dbBase}).publish(rules.State{Phase: rules.Replica}) // as each runner begins
 		expect("after the first step")
 	}
 }

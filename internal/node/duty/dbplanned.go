@@ -3,6 +3,7 @@ package duty
 import (
 	"context"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"murakumo/internal/database"
@@ -12,8 +13,14 @@ import (
 
 // This file has the part of one host in planned work: the checkpoint before a move, and a restart.
 
-// dueEvery is the time between two looks for what waits for a restart.
+// dueEvery is the time between two queries for what waits for a restart.
 const dueEvery = 5 * time.Second
+
+// restartWatcher knows which changes wait for a restart of the server.
+type restartWatcher struct {
+	*dbBase
+	due atomic.Pointer[due]
+}
 
 // due is what waits for the end of one run of the server.
 type due struct{ run, what string }
@@ -34,11 +41,11 @@ type RestartArgs struct {
 
 // handleCheckpoint returns how long a checkpoint took, and 0 if there was none.
 func (d *Duties) handleCheckpoint(ctx context.Context, _ netip.Addr, args CheckpointArgs) time.Duration {
-	r := d.Database(args.Alias)
-	if r == nil || r.runner.State().Phase != rules.Primary {
+	db := d.Database(args.Alias)
+	if db == nil || db.runner.State().Phase != rules.Primary {
 		return 0
 	}
-	server, ok := r.server.(interface{ Checkpoint(context.Context) error })
+	server, ok := db.server.(interface{ Checkpoint(context.Context) error })
 	if !ok {
 		return 0
 	}
@@ -46,7 +53,7 @@ func (d *Duties) handleCheckpoint(ctx context.Context, _ netip.Addr, args Checkp
 	defer cancel()
 	begin := time.Now()
 	if err := server.Checkpoint(ctx); err != nil {
-		r.Log.Info("database: no checkpoint before the move", "alias", r.name, "error", err)
+		db.Log.Info("database: no checkpoint before the move", "alias", db.name, "error", err)
 		return 0
 	}
 	return time.Since(begin)
@@ -54,29 +61,30 @@ func (d *Duties) handleCheckpoint(ctx context.Context, _ netip.Addr, args Checkp
 
 // handleRestart returns the member of this host, nil if its server does not tell what is due.
 func (d *Duties) handleRestart(ctx context.Context, from netip.Addr, args RestartArgs) *dbreport.Member {
-	r := d.Database(args.Alias)
-	if r == nil {
+	db := d.Database(args.Alias)
+	if db == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
 	defer cancel()
-	_, restartable := r.server.(database.Restartable)
+	_, restartable := db.server.(database.Restartable)
 	if restartable && args.Run != "" {
-		r.Log.Info("database: restarting the replica", "alias", r.name, "reason", r.restartDue(), "user", args.User, "peer", from)
-		r.runner.Restart(args.Run)
+		db.Log.Info("database: restarting the replica", "alias", db.name, "reason", db.restarts.restartDue(), "user", args.User, "peer", from)
+		db.runner.Restart(args.Run)
 		return &dbreport.Member{}
 	}
-	m := dbreport.Member{Run: r.runner.State().Server.RunID, Manual: !restartable}
-	err := r.findDue(ctx)
-	if m.Summary = r.standing(); err != nil && !m.Down || m.Run != r.runner.State().Server.RunID {
+	m := dbreport.Member{Run: db.runner.State().Server.RunID, Manual: !restartable}
+	err := db.restarts.findDue(ctx)
+	m.Summary = db.summary()
+	if err != nil && !m.Down || m.Run != db.runner.State().Server.RunID {
 		return nil
 	}
-	if server, ok := r.server.(stopper); ok && m.RestartDue != "" {
+	if server, ok := db.server.(stopper); ok && m.RestartDue != "" {
 		if err := server.ExpectStart(ctx); err != nil {
 			m.Mistake = err.Error()
 		}
 	}
-	if server, ok := r.server.(lowerer); ok && m.Role == dbreport.RolePrimary {
+	if server, ok := db.server.(lowerer); ok && m.Role == dbreport.RolePrimary {
 		m.Lowered = server.Lowered(ctx)
 	}
 	return &m
@@ -88,12 +96,12 @@ type lowerer interface {
 	Lowered(ctx context.Context) []string
 }
 
-// watchDue looks for what waits for a restart, until ctx is done.
-func (r *Database) watchDue(ctx context.Context) {
+// run queries what waits for a restart, until ctx is done.
+func (w *restartWatcher) run(ctx context.Context) {
 	for {
 		select {
 		case <-time.After(dueEvery):
-			_ = r.findDue(ctx) // the last result stays
+			_ = w.findDue(ctx) // the last result stays
 		case <-ctx.Done():
 			return
 		}
@@ -101,9 +109,9 @@ func (r *Database) watchDue(ctx context.Context) {
 }
 
 // findDue asks a server that belongs to the database what waits for its restart.
-func (r *Database) findDue(ctx context.Context) error {
-	s := r.runner.State()
-	server, ok := r.server.(database.Restartable)
+func (w *restartWatcher) findDue(ctx context.Context) error {
+	s := w.runner.State()
+	server, ok := w.server.(database.Restartable)
 	if !ok || !s.Server.Streaming && s.Phase != rules.Primary {
 		return nil
 	}
@@ -111,14 +119,14 @@ func (r *Database) findDue(ctx context.Context) error {
 	defer cancel()
 	what, err := server.RestartDue(ctx)
 	if err == nil {
-		r.due.Store(&due{s.Server.RunID, what})
+		w.due.Store(&due{run: s.Server.RunID, what: what})
 	}
 	return err
 }
 
 // restartDue returns what waits for a restart of the server, "" if nothing is known to.
-func (r *Database) restartDue() string {
-	if d, s := r.due.Load(), r.runner.State().Server; d != nil && s.Up && d.run == s.RunID {
+func (w *restartWatcher) restartDue() string {
+	if d, s := w.due.Load(), w.runner.State().Server; d != nil && s.Up && d.run == s.RunID {
 		return d.what
 	}
 	return ""

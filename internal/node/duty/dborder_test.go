@@ -43,9 +43,9 @@ func (s *unreadyServer) Choose(context.Context, string) error {
 
 // bareDatabase returns a database without voters.
 func bareDatabase() *Database {
-	return &Database{name: "db", cfg: &config.Database{Kind: "postgres"}, shared: &shared{Options: Options{
+	return assembleDatabase(&dbBase{name: "db", cfg: &config.Database{Kind: "postgres"}, shared: &shared{Options: Options{
 		Leases: &exclusive.Leases{Arbiter: &arbiter.Arbiter{}}, State: &state.File{},
-	}}}
+	}}})
 }
 
 // TestRefusedAdopt: a restored backup that was marked as the right data would soon follow a primary, or replace its data.
@@ -53,11 +53,11 @@ func TestRefusedAdopt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, r := &unreadyServer{}, bareDatabase()
 		r.server = server
-		r.runner = runner.NewRunner(runner.RunnerOptions{Server: server, Topologies: r, Log: slog.New(slog.DiscardHandler), Situation: func() rules.Situation { return rules.Situation{} }})
+		r.runner = runner.NewRunner(runner.RunnerOptions{Server: server, Topologies: topologyStore{r.dbBase}, Log: slog.New(slog.DiscardHandler), Situation: func() rules.Situation { return rules.Situation{} }})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go func() { _ = r.runner.Run(ctx) }()
-		if _, _, err := r.Order(ctx, control.Adopt); err == nil || err.Error() != "set wal_level" || server.chosen {
+		if _, err := r.Orders().Give(ctx, control.Adopt); err == nil || err.Error() != "set wal_level" || server.chosen {
 			t.Errorf("chosen: %v, error: %v", server.chosen, err)
 		}
 	})
@@ -70,48 +70,13 @@ func TestAdoptWithoutVoter(t *testing.T) {
 			server, r := &unreadyServer{}, bareDatabase()
 			r.server = server
 			r.Leases.Arbiter = arbiter.New(arbiter.Options{Voters: []netip.Addr{netip.MustParseAddr("10.0.0.3")}, Send: func(netip.Addr, []byte) {}})
-			r.runner = runner.NewRunner(runner.RunnerOptions{Server: server, Topologies: r, SystemID: system, Log: slog.New(slog.DiscardHandler), Situation: func() rules.Situation { return rules.Situation{} }})
+			r.runner = runner.NewRunner(runner.RunnerOptions{Server: server, Topologies: topologyStore{r.dbBase}, SystemID: system, Log: slog.New(slog.DiscardHandler), Situation: func() rules.Situation { return rules.Situation{} }})
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			go func() { _ = r.runner.Run(ctx) }()
-			if _, _, err := r.Order(ctx, control.Adopt); err == nil || !strings.HasPrefix(err.Error(), want) {
+			if _, err := r.Orders().Give(ctx, control.Adopt); err == nil || !strings.HasPrefix(err.Error(), want) {
 				t.Errorf("system %q: %v, want %s", system, err, want)
 			}
 		})
-	}
-}
-
-// TestAdoptTwice: a second order does nothing on a primary, also if its data were restored once. Otherwise, a later takeover would accept a loss.
-func TestAdoptTwice(t *testing.T) {
-	restored := database.Status{Restored: true}
-	for _, c := range []struct {
-		state rules.State
-		want  bool
-	}{
-		{rules.State{Phase: rules.Primary, Lease: rules.LeaseState{Token: 7}, Server: restored}, true},
-		{rules.State{Phase: rules.TakingOver, Lease: rules.LeaseState{Token: 7}}, true},
-		{rules.State{Phase: rules.TakingOver, Lease: rules.LeaseState{Token: 7}, Server: restored}, false},
-		{rules.State{}, false},
-	} {
-		if got := isAdopted(c.state); got != c.want {
-			t.Errorf("%v with a lease: %v, restored: %v: %v", c.state, c.state.Lease.Token != 0, c.state.Server.Restored, got)
-		}
-	}
-}
-
-// TestPromoteNeedsData: an order that cannot succeed must not recover the arbiter first.
-func TestPromoteNeedsData(t *testing.T) {
-	for _, c := range []struct {
-		server  database.Status
-		refused bool
-	}{
-		{database.Status{SystemID: "7", Up: true}, false},
-		{database.Status{SystemID: "7", Up: true, Restored: true}, true},
-		{database.Status{SystemID: "8", Up: true}, true},
-	} {
-		s := rules.State{Polls: rules.PollState{HasStatus: true}, Data: rules.DataState{SystemID: "7"}, Server: c.server}
-		if err := refuseOrder("db", control.Promote, s, &config.Database{Kind: "postgres"}); (err != nil) != c.refused {
-			t.Errorf("%+v: %v", c.server, err)
-		}
 	}
 }

@@ -7,29 +7,8 @@ import (
 	"time"
 
 	"murakumo/internal/core/catalog"
-	"murakumo/internal/database"
 	"murakumo/internal/database/rules"
 )
-
-// TestLossIsOver: an operator has given up hosts that do not answer, and this one follows another primary after all. While all hosts work, it follows
-// one until it is promoted.
-func TestLossIsOver(t *testing.T) {
-	follows, halted := rules.State{Server: database.Status{Streaming: true}}, rules.State{}
-	for _, lost := range [][]netip.Addr{{netip.MustParseAddr("10.0.0.9")}, nil} {
-		r := bareDatabase()
-		r.changed(follows)
-		r.promote(promotion{time.Now().Add(promotionTime), lost})
-		r.changed(follows)
-		r.changed(halted)
-		if !r.isPromoted() {
-			t.Errorf("lost %v: the order has ended before the takeover", lost)
-		}
-		r.changed(follows)
-		if ended := !r.isPromoted(); ended != (lost != nil) {
-			t.Errorf("lost %v: it follows a primary again, and the order has ended: %v", lost, ended)
-		}
-	}
-}
 
 // TestNobodyWaitsForReserved: a host that never takes over may have the newest data. The others do not leave the first turn to it.
 func TestNobodyWaitsForReserved(t *testing.T) {

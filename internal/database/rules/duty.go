@@ -1,0 +1,144 @@
+package rules
+
+import (
+	"time"
+
+	"murakumo/internal/core/cause"
+	"murakumo/internal/core/failover"
+)
+
+// This file has the dialogue with the duty. The duty owns the lease and the virtual IP, and chooses
+// among the hosts that may take over (candidacy.go). Each of its transitions waits for an Outcome.
+// The rules decide when it starts a dead primary again, and when it forgets a failed takeover.
+
+// restartDelay is how long other hosts have to take over after the primary has failed. Then the
+// failed primary is started again.
+const restartDelay = 2 * time.Second
+
+// DutyState is what the rules remember of the duty. It outlives every change of role.
+type DutyState struct {
+	// Waiting is the transition that waits for an Outcome. It is zero if none does.
+	Waiting Transition
+	// Outage is zero unless this host has just ceased to be the primary without an order.
+	Outage Outage
+	// TakeoverFailed reports that the duty holds a failed takeover against this host.
+	TakeoverFailed bool
+	// RetakenToken is the latest token for which Retake was emitted.
+	RetakenToken uint64
+}
+
+// Transition is a change of the duty to active or to inactive.
+type Transition struct {
+	ID        uint64
+	Activates bool
+}
+
+// Outage makes a failed primary unhealthy, so that the duty moves. It ends with the next transition,
+// or after restartDelay.
+type Outage struct {
+	Since time.Time
+	Why   string
+}
+
+func (o Outage) isActive() bool { return !o.Since.IsZero() }
+
+// Release describes why the duty becomes inactive on this host.
+type Release struct {
+	Reason failover.Reason
+	Why    cause.Cause
+	// AliasRemoved reports that a reload has removed the alias from this host.
+	AliasRemoved bool
+}
+
+// Leave returns the event for a release. It is planned unless this host has failed or another one
+// is active. If only the cloud does not deliver the address, the server still works.
+func (r Release) Leave(transitionID uint64) Leave {
+	isForced := r.Reason == failover.ReasonFailover || r.Reason == failover.ReasonConflict
+	return Leave{
+		TransitionID: transitionID,
+		Planned:      !isForced || r.Why.Is(cause.Undelivered),
+		Final:        r.AliasRemoved || r.Reason == failover.ReasonShutdown,
+	}
+}
+
+// expectOutcome records the transition that the next Outcome ends. An order that belongs to no
+// transition leaves an earlier one waiting.
+func (s *step) expectOutcome(t Transition) {
+	if t.ID != 0 {
+		s.Duty.Waiting = t
+	}
+}
+
+// takeFailed handles a Take that the caller could not even put together.
+func (s *step) takeFailed(ev TakeFailed) {
+	s.expectOutcome(Transition{ID: ev.TransitionID, Activates: true})
+	s.emit(Outcome{Err: ev.Err, Yield: ev.Yield})
+}
+
+// conclude ends every step. The order matters: resumesStreaming compares with the previous step
+// until trackStream has run, and a failure must not be forgiven in the step that reports it.
+func (s *step) conclude() {
+	s.retryAfterOutage()
+	s.forgiveIfRepaired()
+	s.endNeedlessOrders()
+	s.trackStream()
+	s.retakeIfLeaseIsNew()
+	s.alertOrphanedCommits()
+	for i, effect := range s.effects {
+		if outcome, ok := effect.(Outcome); ok {
+			outcome.TransitionID = s.Duty.Waiting.ID
+			s.effects[i] = outcome
+			s.recordOutcome(outcome)
+		}
+	}
+}
+
+// recordOutcome ends the waiting transition. A failure that no transition waits for is an outage.
+func (s *step) recordOutcome(outcome Outcome) {
+	waiting := s.Duty.Waiting
+	s.Duty.Waiting = Transition{}
+	switch {
+	case waiting.ID != 0 && outcome.Err == nil:
+		s.endServedOrders()
+	case waiting.ID != 0:
+		s.Duty.TakeoverFailed = waiting.Activates
+	case outcome.Err != nil:
+		s.Duty.Outage = Outage{Since: s.now, Why: outcome.Err.Error()}
+	}
+}
+
+// retryAfterOutage starts a failed primary again if no other host has taken over.
+func (s *step) retryAfterOutage() {
+	if s.Duty.Outage.isActive() && s.now.Sub(s.Duty.Outage.Since) >= restartDelay {
+		s.Duty.Outage = Outage{}
+		s.emit(RetryDuty{})
+	}
+}
+
+// forgiveIfRepaired lets a host whose takeover has failed compete again, once it receives what it
+// lacked. A stream that never broke shows nothing: the host would try again without a pause.
+func (s *step) forgiveIfRepaired() {
+	if s.Duty.TakeoverFailed && s.Phase == Replica && s.resumesStreaming() {
+		s.Duty.TakeoverFailed = false
+		s.emit(Forgive{})
+	}
+}
+
+// retakeIfLeaseIsNew handles a daemon that stood still, lost the lease, and got another one before
+// the duty noticed. Another host may have been the primary in between.
+func (s *step) retakeIfLeaseIsNew() {
+	if s.HoldsLease() && s.env.LeaseToken > max(s.Lease.Token, s.Duty.RetakenToken) {
+		s.Duty.RetakenToken = s.env.LeaseToken
+		s.emit(Retake{})
+	}
+}
+
+// alertOrphanedCommits alerts operators once for each primary that lacks confirmed commits of this
+// host (rule 23, keep confirmed commits).
+func (s *step) alertOrphanedCommits() {
+	timeline := s.AsReplica.Topology.Timeline
+	if s.Data.HasOrphanedCommits && timeline != s.Process.AlertedTimeline {
+		s.Process.AlertedTimeline = timeline
+		s.emit(AlertOrphanedCommits{Why: s.Wait.Why})
+	}
+}

@@ -1,0 +1,71 @@
+package rules
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// This file decides the health of a host. The duty leaves an unhealthy host, and goes to none.
+
+// ErrMayBeBusy is the health of a server whose last poll has failed. It is neither good nor bad yet.
+// If the server hangs, it has not worked since its last response.
+var ErrMayBeBusy = errors.New("the server does not answer")
+
+var errNoResponse = errors.New("the server did not answer")
+
+// Health returns why the database does not work on this host, or nil. The lag of a replica does not
+// count: otherwise all replicas would be unhealthy together with their primary.
+func (s State) Health() error {
+	hasOtherData := s.Data.SystemID != "" && !s.hasOurData()
+	switch {
+	case s.Duty.Outage.isActive():
+		return s.outageError()
+	case !s.Polls.HasStatus:
+		return errors.New(cmp.Or(s.Wait.Why, "the database was not looked at yet"))
+	case s.Server.RepairIncomplete && s.Server.Unready.Any():
+		return s.Server.NoCopy()
+	case s.Phase == Out, s.Server.RepairIncomplete:
+		return errors.New(cmp.Or(s.Wait.Why, "a repair of the data was not completed"))
+	case s.Server.Empty, s.Recovery.RebuildOrdered, hasOtherData:
+		return s.Server.NoCopy()
+	case !s.Server.Up:
+		return s.downError()
+	case s.WantsTakeover():
+		return errors.New(s.Wait.Why)
+	case s.Polls.Failures > 0:
+		return ErrMayBeBusy
+	}
+	return nil
+}
+
+// outageError returns why the primary has failed.
+func (s State) outageError() error {
+	if s.Polls.Failures > 0 && !s.Server.Unready.Any() { // it hung, and the daemon ended it
+		return errNoResponse
+	}
+	return cmp.Or(s.Server.Unready.Err(), errors.New(s.Duty.Outage.Why)) // it may run, and refuse the daemon
+}
+
+// downError returns why the server counts as down.
+func (s State) downError() error {
+	switch {
+	case s.Wait.ServerFailed && s.Wait.Why != "":
+		return errors.New(s.Wait.Why)
+	case s.Polls.Failures > 0:
+		return errNoResponse
+	}
+	return errors.New("the server does not run")
+}
+
+// ReadHealth returns why clients of the alias for replicas should not read on this host, or nil.
+func (s State) ReadHealth(now time.Time, maxLag time.Duration) error {
+	if err := s.Health(); err != nil {
+		return err
+	}
+	if lag := s.Lag(now); lag > maxLag {
+		return fmt.Errorf("it is %v behind", lag.Round(time.Second))
+	}
+	return nil
+}

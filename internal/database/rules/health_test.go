@@ -1,0 +1,49 @@
+package rules
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"murakumo/internal/database"
+	"murakumo/internal/database/fault"
+)
+
+// Only a host with a complete copy of the right data can take over.
+func TestHealth(t *testing.T) {
+	good := State{Polls: PollState{HasStatus: true}, Data: DataState{SystemID: "7"}, Server: database.Status{SystemID: "7", Up: true}}
+	empty, given, foreign, down := good, good, good, good
+	empty.Server.Empty, given.Recovery.RebuildOrdered, foreign.Server.SystemID, down.Server.Up = true, true, "8", false
+	for _, s := range []State{{}, empty, given, foreign, down} {
+		if s.Health() == nil {
+			t.Errorf("healthy: %+v", s)
+		}
+	}
+	if err := good.Health(); err != nil {
+		t.Error(err)
+	}
+	busy := good
+	busy.Polls.Failures = 1
+	if err := busy.Health(); !errors.Is(err, ErrMayBeBusy) { // otherwise a report of an outage would begin when the daemon gives up
+		t.Errorf("a server that may hang: %v", err)
+	}
+	down.Wait.ServerFailed, down.Wait.Why = true, "WRONGPASS" // it may run, and people read what it says
+	if err := down.Health(); err.Error() != down.Wait.Why {
+		t.Error(err)
+	}
+	down.Wait.Why, down.Server.Unready = "", fault.Of(errors.New("WRONGPASS")) // the host looks for the next primary already
+	if err := withOutage(down, "the server has ended").Health(); err.Error() != "WRONGPASS" {
+		t.Error(err)
+	}
+	if err := withOutage(good, "the server no longer accepts writes").Health(); err == nil || err.Error() != "the server no longer accepts writes" { // it has not ended
+		t.Error(err)
+	}
+	if err := down.Health(); err.Error() == "" {
+		t.Error("unhealthy, and nobody knows why")
+	}
+}
+
+func withOutage(s State, why string) State {
+	s.Duty.Outage = Outage{Since: time.Unix(1e9, 0), Why: why}
+	return s
+}

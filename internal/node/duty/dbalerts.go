@@ -1,0 +1,36 @@
+package duty
+
+import (
+	"murakumo/internal/core/failover"
+	"murakumo/internal/database/dbreport"
+	"murakumo/internal/report/journal"
+)
+
+// dbAlerts tells operators about transactions that are lost or at risk.
+type dbAlerts struct{ *dbBase }
+
+// discarded reports that a repair has removed transactions, confirmed or not, from this host.
+func (a dbAlerts) discarded(what string) {
+	a.Log.Warn("database: transactions were discarded", "alias", a.name, "what", what)
+	a.send(what + " were discarded, because the primary lacks them")
+}
+
+// possibleLoss reports that confirmed transactions may be gone.
+func (a dbAlerts) possibleLoss(why string) {
+	a.Log.Warn("database: confirmed writes may be lost", "alias", a.name, "why", why)
+	a.send(why)
+}
+
+// orphanedCommits reports that the primary lacks confirmed transactions of this host.
+func (a dbAlerts) orphanedCommits(why string) {
+	a.Log.Error("database: the primary lacks confirmed transactions of this host",
+		"alias", a.name, "why", why, "problem", dbreport.OrphanedCommits.Code)
+	a.send(why)
+}
+
+// send writes to the journal, and notifies.
+func (a dbAlerts) send(why string) {
+	a.Journal.Add(journal.Entry{Event: journal.Attention, Alias: a.name, Why: why})
+	transition := failover.Transition{Name: a.name, Addr: a.Self, Kind: failover.KindActivity, Status: "inactive"}
+	a.Notices.NotifyFailure(transition, why)
+}

@@ -1,0 +1,95 @@
+package duty
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"murakumo/internal/check"
+	"murakumo/internal/config"
+	"murakumo/internal/core/failover"
+	"murakumo/internal/database/rules"
+)
+
+// This file passes the verdicts of the rules to the duty: whether this host may take over, and
+// whether it is healthy.
+
+// neverTakesOver is the obstacle of a host that only an operator promotes.
+const neverTakesOver = "never takes over (takes-over: false)"
+
+// describeCandidate adds the database to the situation of the duty. It returns why this host may
+// not take over, or "".
+func (db *Database) describeCandidate(at *failover.Situation) (obstacle string) {
+	s, cfg := db.runner.State(), db.runner.Config
+	candidacy, pauseReason := dbFacts{db.dbBase}.candidacy()
+	at.Unready = db.examiner.unready() != ""
+	at.Unfit = s.WantsTakeover()
+	at.LagRank = s.LagRank()
+	if s.MustRelease(cfg, candidacy) {
+		at.Excluded = cmp.Or(at.Excluded, "its server is no primary, and the database is "+pauseReason)
+	}
+	switch s.Obstacle(cfg, time.Now(), candidacy) {
+	case rules.ObstaclePaused:
+		return pauseReason
+	case rules.ObstacleNotAdopted:
+		return explainNotAdopted(db.name, s)
+	case rules.ObstacleOldVoter:
+		const text = "the voter %v has an earlier release, which does not store what a database needs: upgrade it"
+		return fmt.Sprintf(text, candidacy.OldVoters[0])
+	case rules.ObstacleReserved:
+		return neverTakesOver
+	case rules.ObstacleBehind:
+		return "other hosts have newer data and go first"
+	}
+	return ""
+}
+
+// explainNotAdopted returns why a host knows of no adopted data, and what to do.
+func explainNotAdopted(alias string, s rules.State) string {
+	if !s.Data.NotAdopted {
+		return fmt.Sprintf("the arbiter has not told this host which data of %s count: mrkmctl arbiter shows what it waits for", alias)
+	}
+	return fmt.Sprintf("nobody has chosen the data of %[1]s yet: run mrkmctl adopt %[1]s on the host that has them", alias)
+}
+
+// WithDatabases returns probes that also check databases: the alias of the primary, and the alias
+// for reads.
+func (d *Duties) WithDatabases() func(config.HealthCheck) check.Probe {
+	return func(h config.HealthCheck) check.Probe {
+		if h.Script != nil || len(h.Command) > 0 || h.TTL > 0 {
+			return d.Probe(h)
+		}
+		return func(ctx context.Context) error {
+			if db := d.Database(h.Name); db != nil {
+				return asCheckResult(db.awaitFirstPoll(ctx).Health())
+			}
+			for _, db := range d.databases() {
+				if db.cfg.Read == h.Name {
+					s := db.awaitFirstPoll(ctx)
+					return asCheckResult(s.ReadHealth(time.Now(), db.cfg.MaxLag))
+				}
+			}
+			return errors.New("the database is being removed")
+		}
+	}
+}
+
+// awaitFirstPoll returns the state once polls have shown if the server can be used. Until then, the
+// health from an earlier run of the daemon counts.
+func (db *Database) awaitFirstPoll(ctx context.Context) rules.State {
+	select {
+	case <-db.runner.ServerKnown():
+	case <-ctx.Done():
+	}
+	return db.runner.State()
+}
+
+// asCheckResult marks a health that is neither good nor bad yet, in the way of package check.
+func asCheckResult(health error) error {
+	if errors.Is(health, rules.ErrMayBeBusy) {
+		return fmt.Errorf("%w: %w", health, check.ErrUnknown)
+	}
+	return health
+}

@@ -1,0 +1,289 @@
+package duty
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"murakumo/internal/cluster/call"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
+	"murakumo/internal/database/rules"
+	"murakumo/internal/report/doctor"
+)
+
+// This file finds out while everything works what would show after a takeover only.
+
+const (
+	// examineEvery is the time between two examinations of a database. Operators who ask do not wait for the next one.
+	examineEvery = 20 * time.Second
+	// examineTimeout is how long an examination may take, and reachTimeout an attempt to log in on another host.
+	examineTimeout, reachTimeout = 4 * time.Second, time.Second
+)
+
+// examiner examines the local server, and keeps what it has found.
+type examiner struct {
+	*dbBase
+	examined atomic.Pointer[examination]     // the last one that worked
+	failed   atomic.Pointer[examination]     // the last one if it has failed, otherwise nil
+	refusal  atomic.Value                    // a string, see findRefusal
+	severed  atomic.Pointer[dbreport.Closed] // the primary, if this replica cannot connect to it
+}
+
+// examination is what was found in one run of the server. A copy or a restart outdates it.
+type examination struct {
+	dbreport.Examination
+	run string
+}
+
+// reacher is a server that other hosts follow over the network.
+type reacher interface {
+	// Reach returns why this host could not follow another server if that became the primary, nil if it could.
+	Reach(ctx context.Context, there database.Source) error
+}
+
+// stopper is a server that ends with a planned move, and starts again as a replica.
+type stopper interface {
+	// ExpectStart returns why it would not start again, nil if it would.
+	ExpectStart(ctx context.Context) error
+}
+
+// ExpectStart returns why the server would not start again after a planned move, nil if it would, or if nobody knows.
+func (db *Database) ExpectStart(ctx context.Context) error {
+	if server, ok := db.server.(stopper); ok && db.runner.State().Phase == rules.Primary {
+		return server.ExpectStart(ctx)
+	}
+	return nil
+}
+
+// run examines the database until ctx is done. During a takeover, and while the server starts or gets its data, it does not.
+func (e *examiner) run(ctx context.Context) {
+	hasFailed := false
+	for {
+		select {
+		case <-time.After(examineEvery):
+			e.severed.Store(e.findSevered(ctx))
+			// While commits wait, MariaDB answers some questions later, and each of them would keep a connection until then.
+			s := e.runner.State()
+			if s.Server.Streaming || s.Phase == rules.Primary && !s.Summary(e.runner.Config).Blocked() {
+				err := e.examine(ctx)
+				if err != nil && hasFailed { // the server may have been busy once
+					e.recordFailure(s, err)
+				}
+				hasFailed = err != nil
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// examine finds out what can be wrong with the server of this host, and which others it could not follow.
+func (e *examiner) examine(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
+	defer cancel()
+	run := e.runner.State().Server.RunID
+	var closed []dbreport.Closed
+	var reaching sync.WaitGroup
+	reaching.Go(func() { closed = e.findClosed(ctx) })
+	x, err := e.server.Examine(ctx)
+	reaching.Wait()
+	if err != nil {
+		return err
+	}
+	x.Alias, x.Closed = e.name, closed
+	e.examined.Store(&examination{Examination: x, run: run})
+	e.failed.Store(nil)
+	e.refusal.Store(e.findRefusal(ctx, x))
+	return nil
+}
+
+// recordFailure makes a failed examination a problem until one works. s is the state at its start.
+func (e *examiner) recordFailure(s rules.State, err error) {
+	failure := dbreport.Examination{Error: err.Error(), ErrorFaults: fault.Of(err)}
+	e.failed.Store(&examination{Examination: failure, run: s.Server.RunID})
+}
+
+// findRefusal returns what the examinations of other hosts show against a takeover by this host. It
+// returns "" if they show nothing, or are unknown.
+func (e *examiner) findRefusal(ctx context.Context, own dbreport.Examination) string {
+	var all []doctor.Facts
+	var others []dbreport.Examination
+	for _, h := range rivals(e.Catalog.View(), e.name) {
+		if !h.Alive {
+			continue
+		}
+		facts, err := FactsRequest.Ask(ctx, e.Peers, h.Host, call.Nothing{})
+		if err != nil {
+			return ""
+		}
+		all, others = append(all, facts), append(others, facts.Databases.Of(e.name))
+	}
+	if lacks := own.Lacks(others); lacks != "" {
+		return "it lacks " + lacks
+	}
+	return refusedByAll(e.Self, e.name, all)
+}
+
+func refusedByAll(self netip.Addr, alias string, others []doctor.Facts) (reason string) {
+	for _, f := range others {
+		why := f.Databases.Of(alias).RefusedBy(self)
+		if why == "" {
+			return ""
+		}
+		reason = "no other host could follow it: " + why
+	}
+	return reason
+}
+
+// unready returns why this host would probably fail to take over, "" if nothing speaks against it.
+func (e *examiner) unready() string {
+	s := e.runner.State()
+	refusal, _ := e.refusal.Load().(string)
+	if s.Phase != rules.Replica {
+		refusal = ""
+	}
+	return cmp.Or(s.Unready(e.runner.Config), refusal)
+}
+
+// findClosed returns the hosts that could take over, and that this host could not follow then. It
+// leaves out the primary, which replication tests all the time.
+func (e *examiner) findClosed(ctx context.Context) (all []dbreport.Closed) {
+	s := e.runner.State()
+	if s.Phase != rules.Primary && !s.Server.Streaming {
+		return nil
+	}
+	hosts := slices.DeleteFunc(rivals(e.Catalog.View(), e.name), func(h rules.Peer) bool { return !h.Alive || h.Host == s.Server.Source })
+	results := make([]error, len(hosts))
+	var asking sync.WaitGroup
+	for i, h := range hosts {
+		asking.Go(func() { results[i] = e.canFollow(ctx, h.Host) })
+	}
+	asking.Wait()
+	for i, err := range results {
+		if err != nil {
+			all = append(all, dbreport.Closed{Host: hosts[i].Host, Error: err.Error(), Faults: problem.FaultsIn(err)})
+		}
+	}
+	return all
+}
+
+// findSevered returns the primary if this replica receives nothing because it cannot connect there, otherwise nil.
+func (e *examiner) findSevered(ctx context.Context) *dbreport.Closed {
+	s := e.runner.State()
+	primary := s.AsReplica.Topology.Primary
+	isAlive := slices.Contains(rivals(e.Catalog.View(), e.name), rules.Peer{Host: primary, Alive: true})
+	if !isAlive || !s.IsCutOff(time.Now()) {
+		return nil
+	}
+	if err := e.canFollow(ctx, primary); err != nil {
+		return &dbreport.Closed{Host: primary, Error: err.Error(), Faults: problem.FaultsIn(err), Primary: true}
+	}
+	return nil
+}
+
+// CanFollow returns why this host could not follow another host if that became the primary. It
+// returns nil if it could, or if that is unknown.
+func (db *Database) CanFollow(ctx context.Context, h netip.Addr) error {
+	return db.examiner.canFollow(ctx, h)
+}
+
+func (e *examiner) canFollow(ctx context.Context, h netip.Addr) (err error) {
+	server, ok := e.server.(reacher)
+	if !ok {
+		return nil
+	}
+	for range 2 { // its server may have ended since it was described, or a packet was lost
+		there, unknown := dbPeers{e.dbBase}.QueryServer(ctx, h)
+		if unknown != nil { // perhaps its host has just died, or is only slow
+			return nil
+		}
+		hasOurData := !there.Empty && there.SystemID == e.runner.State().Data.SystemID
+		if there.ConnInfo == "" || !hasOurData { // it has no account for other hosts before it gets the data
+			return nil
+		}
+		err = e.reach(ctx, server, there)
+		if err == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+func (e *examiner) reach(ctx context.Context, server reacher, there database.Source) error {
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	err := server.Reach(ctx, there)
+	netErr, isNetErr := errors.AsType[net.Error](err)
+	timedOut := ctx.Err() != nil || isNetErr && netErr.Timeout()
+	if err != nil && timedOut {
+		return errors.New("no response from the port of its server")
+	}
+	return err
+}
+
+// isExamined reports whether a server runs and belongs to the database. A server with other data
+// accepts writes, too, and would look like the primary.
+func isExamined(s rules.State) bool {
+	runs := s.Polls.HasStatus && s.Server.Up
+	return runs && !s.Server.Empty && s.Phase != rules.Out
+}
+
+// known returns what this host knows of its database without asking the server.
+func (e *examiner) known() dbreport.Examination {
+	s, found := e.runner.State(), dbreport.Examination{Alias: e.name}
+	counts := func(x *examination) bool { return x != nil && isExamined(s) && x.run == s.Server.RunID }
+	if x := e.examined.Load(); counts(x) && x.Primary == s.Server.Writable {
+		found = x.Examination
+		found.MistakeText = found.Mistake.String()
+	}
+	if x := e.failed.Load(); counts(x) {
+		found.Error, found.ErrorFaults = x.Error, x.ErrorFaults
+	}
+	switch d := s.Summary(e.runner.Config); {
+	case !s.Polls.HasStatus:
+		found.Error = s.Wait.Why
+	case s.Data.HasOrphanedCommits:
+		found.OrphanedCommits = s.Wait.Why
+	case s.Server.Up && !s.Server.Empty: // otherwise, the check of the alias has the reason
+		found.Unready = d.Unready
+		found.Waits = d.Waits()
+		found.Blocked = d.Blocked()
+	}
+	if severed := e.severed.Load(); severed != nil && s.Phase == rules.Replica && !s.Server.Streaming {
+		found.Closed = []dbreport.Closed{*severed}
+	}
+	return found
+}
+
+// Examine examines the databases of this host, and returns what it knows of them then.
+func (d *Duties) Examine(ctx context.Context) (all dbreport.Examinations) {
+	var examining sync.WaitGroup
+	for _, db := range d.databases() {
+		examining.Go(func() {
+			if s := db.runner.State(); isExamined(s) { // otherwise, the check of the alias has the reason
+				if err := db.examiner.examine(ctx); err != nil {
+					db.examiner.recordFailure(s, err)
+				}
+			}
+			db.examiner.severed.Store(db.examiner.findSevered(ctx))
+		})
+	}
+	examining.Wait()
+	for _, db := range d.databases() {
+		// Of a server without any finding, hosts with an earlier release would say that it is not durable.
+		if x := db.examiner.known(); !reflect.DeepEqual(x, dbreport.Examination{Alias: db.name}) {
+			all = append(all, x)
+		}
+	}
+	return all
+}

@@ -1,0 +1,71 @@
+package duty
+
+import (
+	"time"
+
+	"murakumo/internal/cluster/exclusive"
+	"murakumo/internal/cluster/gossip"
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/database/rules"
+)
+
+// dbFacts collects what the rules need to know about the cluster. Nothing here blocks.
+type dbFacts struct{ *dbBase }
+
+// situation returns the input of a step.
+func (f dbFacts) situation() rules.Situation {
+	view := f.Catalog.View()
+	var at rules.Situation
+	if lease := f.Leases.Get(f.name); lease != nil {
+		_, version := lease.Value()
+		at.LeaseVersion = uint64(version)
+		at.LeaseToken = lease.Grant().Token
+		at.ArbiterDown = at.LeaseToken != 0 && !f.Leases.Arbiter.Works()
+	}
+	_, at.Paused = f.State.Pause(f.name)
+	for _, host := range exclusive.Others(view, f.name) {
+		member, _ := view.Member(host)
+		at.Hosts = append(at.Hosts, rules.Peer{Host: host, Alive: member.Status == catalog.Alive})
+		if isSilent(f.Gossip.Life(host), time.Now(), f.Config().Gossip.NodeLifetime) {
+			at.Silent = append(at.Silent, host)
+		}
+	}
+	for _, e := range exclusive.Candidates(view, f.name) {
+		if e.Candidate().Asynchronous {
+			at.Asynchronous = append(at.Asynchronous, e.Owner)
+		}
+		if e.Candidate().LagRank > 0 {
+			at.Lagging = append(at.Lagging, e.Owner)
+		}
+	}
+	return at
+}
+
+// candidacy returns the input of [rules.State.Obstacle], and the reason for a pause.
+func (f dbFacts) candidacy() (c rules.Candidacy, pauseReason string) {
+	pause, paused := f.State.Pause(f.name)
+	return rules.Candidacy{
+		Topology:  topologyStore(f).cached(),
+		Rivals:    rivals(f.Catalog.View(), f.name),
+		OldVoters: f.Leases.Arbiter.DropData(),
+		Paused:    paused,
+	}, pause.Why
+}
+
+// isSilent reports whether several heartbeats of a host are missing in a row. After twice the
+// lifetime of a node, the table knows whether it is dead. If not, a firewall drops only its heartbeats.
+func isSilent(l gossip.Life, now time.Time, lifetime time.Duration) bool {
+	sendsHeartbeats := !l.Far && l.Every > 0
+	silence := now.Sub(l.Last)
+	return sendsHeartbeats && silence >= 4*l.Every && silence < 2*lifetime
+}
+
+// rivals returns the other hosts that take over a database by themselves.
+func rivals(v *catalog.View, name string) (hosts []rules.Peer) {
+	for _, e := range exclusive.Candidates(v, name) {
+		if m, _ := v.Member(e.Owner); e.Owner != v.Self() && !e.Candidate().Reserved {
+			hosts = append(hosts, rules.Peer{Host: e.Owner, Alive: m.Status == catalog.Alive})
+		}
+	}
+	return hosts
+}

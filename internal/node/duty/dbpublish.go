@@ -1,0 +1,41 @@
+package duty
+
+import (
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/database/rules"
+)
+
+// dbPublisher copies the state of a database into the records of this host. Its fields are what it
+// has published, and only the goroutine of the runner uses them.
+type dbPublisher struct {
+	*dbBase
+	hasReads  bool // the alias for reads was published
+	isPrimary bool
+	filtered  bool
+	lagRank   uint8
+}
+
+func (p *dbPublisher) publish(s rules.State) {
+	if p.cfg.Read != "" {
+		p.publishReads(s)
+	}
+	if s.LagRank() != p.lagRank {
+		p.lagRank = s.LagRank()
+		p.duty.driver.Wake() // it publishes the rank
+	}
+	if s.Server.Filtered != p.filtered {
+		p.filtered = s.Server.Filtered
+		p.Records.SetPartial(p.name, p.filtered)
+	}
+}
+
+// publishReads keeps readers away from the primary.
+func (p *dbPublisher) publishReads(s rules.State) {
+	_, duty, _ := p.Records.Service(p.name) // after a restart, the duty is known before the phase
+	isPrimary := s.Phase == rules.Primary || duty == catalog.DutyActive
+	if !p.hasReads || isPrimary != p.isPrimary {
+		p.hasReads = true
+		p.isPrimary = isPrimary
+		p.Records.SetReads(p.cfg.Read, isPrimary)
+	}
+}
