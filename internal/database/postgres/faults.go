@@ -147,6 +147,20 @@ var (
 	})
 )
 
+// Why the server does not start.
+var (
+	doesNotStart = problem.DefineFault[startFailure](problem.FaultRow{
+		Code: "postgres-does-not-start", Title: "PostgreSQL does not start",
+		Reason: "PostgreSQL does not start: {error}",
+		Remedy: "See {logs}",
+	})
+	walLost = problem.DefineFault[rebuildAdvice](problem.FaultRow{
+		Code: "postgres-wal-lost", Title: "PostgreSQL lacks the WAL that it needs to start",
+		Reason: "it does not find its WAL",
+		Remedy: "If pg_wal is lost, {advice}",
+	})
+)
+
 // What prevents a copy.
 var (
 	cannotKeepAside = problem.DefineFault[manualCopy](problem.FaultRow{
@@ -171,6 +185,8 @@ var (
 type (
 	serverMessage struct{ Error string }
 	repairCommand struct{ Command string }
+	rebuildAdvice struct{ Advice string }
+	startFailure  struct{ Error, Logs string }
 	unendedFile   struct{ File, Error, Command string }
 	keyPair       struct{ Certificate, Key string }
 	dataPath      struct{ Path string }

@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os/exec"
@@ -10,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
@@ -83,17 +83,21 @@ func (la *launcher) service() service.Service {
 		Command:   la.startCommand,
 		Process:   la.process.pid,
 		Log:       la.install.log,
-		Explain:   la.whyStopped,
+		Explain:   lastError,
+		Diagnose:  la.diagnoseStart,
 		Owner:     la.install.owner,
 		LastStart: &la.lastStart,
 	}
 }
 
-// whyStopped returns why the server does not start, or "" if neither its files nor its log show a
-// known reason.
-func (la *launcher) whyStopped(log []byte) string {
-	conf := filepath.Join(la.install.config, "postgresql.conf")
-	return cmp.Or(la.data.Owner.MissingPermission(conf).String(), la.lastError(log))
+// diagnoseStart returns the faults of a start that has failed: the failure, and the causes that the
+// files of the server or its log show.
+func (la *launcher) diagnoseStart(failed service.FailedStart) problem.Faults {
+	all := doesNotStart.With(startFailure{Error: failed.Reason, Logs: failed.Sources})
+	if _, isWALLost := findLastError(failed.Log); isWALLost {
+		all = append(all, walLost.With(rebuildAdvice{Advice: la.opts.RebuildAdvice()})...)
+	}
+	return append(all, la.data.Owner.MissingPermission(filepath.Join(la.install.config, "postgresql.conf"))...)
 }
 
 // startCommand returns the command that starts the server without systemd.

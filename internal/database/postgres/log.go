@@ -89,9 +89,15 @@ var (
 	isNoFreeConnection = regexp.MustCompile(noFreeConnection).MatchString
 )
 
-// lastError returns the last known reason in a log why the server has exited or was not started,
-// and what to do, or "".
-func (la *launcher) lastError(log []byte) (found string) {
+// lastError returns the last known reason in a log why the server has exited or was not started, or
+// "".
+func lastError(log []byte) string {
+	found, _ := findLastError(log)
+	return found
+}
+
+// findLastError returns the result of lastError, and whether that error is about missing WAL.
+func findLastError(log []byte) (found string, isWALLost bool) {
 	before := ""
 	for severity, text := range messages(log) {
 		switch {
@@ -99,7 +105,7 @@ func (la *launcher) lastError(log []byte) (found string) {
 			before = cmp.Or(wrongLine(text), before)
 		case severity != "FATAL" && severity != "PANIC":
 		case lostWAL(text) != "":
-			found = lostWAL(text) + ": if pg_wal is lost, " + la.opts.RebuildAdvice()
+			found = lostWAL(text)
 		case strings.HasPrefix(startError(text), "configuration file ") && before != "":
 			found = before + ": " + startError(text)
 		default:
@@ -109,7 +115,7 @@ func (la *launcher) lastError(log []byte) (found string) {
 	for line := range strings.Lines(string(log)) {
 		found = cmp.Or(found, strings.TrimPrefix(refusal(line), "Error: "))
 	}
-	return found
+	return found, lostWAL(found) != ""
 }
 
 // silence returns why a replica receives nothing from its primary, or nil if the server log has no

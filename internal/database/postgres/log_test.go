@@ -18,14 +18,12 @@ import (
 
 // TestLastError: only what is known to have no statement and no value is quoted from a log.
 func TestLastError(t *testing.T) {
-	s := New(Options{Alias: "db", Self: netip.MustParseAddr("10.0.0.3")})
-	const rebuild = ": if pg_wal is lost, run on 10.0.0.3: mrkmctl rebuild db"
 	for log, want := range map[string]string{
 		`2026-01-02 03:04:05.006 CET [7] LOG:  could not bind IPv4 address "0.0.0.0": Address already in use
 2026-01-02 03:04:05.006 CET [7] FATAL:  could not create any TCP/IP sockets
 2026-01-02 03:04:06.000 CET [8] app@app FATAL:  the database system is starting up`: "could not create any TCP/IP sockets",
-		`FATAL:  XX000: required WAL directory "pg_wal" does not exist`: `required WAL directory "pg_wal" does not exist` + rebuild,
-		`PANIC:  could not locate a valid checkpoint record`:            "could not locate a valid checkpoint record" + rebuild,
+		`FATAL:  XX000: required WAL directory "pg_wal" does not exist`: `required WAL directory "pg_wal" does not exist`,
+		`PANIC:  could not locate a valid checkpoint record`:            "could not locate a valid checkpoint record",
 		`LOG:  invalid value for parameter "work_mem": "secret"
 FATAL:  configuration file "a.conf" contains errors`: `invalid value for parameter "work_mem": configuration file "a.conf" contains errors`,
 		`Starting postgresql@17-main.service - PostgreSQL Cluster 17-main...
@@ -39,10 +37,23 @@ Error: invalid line 2 in /etc/postgresql/17/main/conf.d/a.conf: archive_command 
 		`[9] STATEMENT:  SELECT 'FATAL:  could not open file "secret"'`:                     "",
 		"STATEMENT:  SELECT '\n\tFATAL:  could not open file \"secret\"'":                   "",
 	} {
-		if got := s.halter.launcher.lastError([]byte(log + "\n")); got != want {
+		if got := lastError([]byte(log + "\n")); got != want {
 			t.Errorf("%s\ngot %q, want %q", log, got, want)
 		}
 	}
+}
+
+// TestLostWAL: only a server that lacks its WAL gets the advice to copy the data again.
+func TestLostWAL(t *testing.T) {
+	s := New(Options{Alias: "db", Self: netip.MustParseAddr("10.0.0.3")})
+	const lost = "PANIC:  could not locate a valid checkpoint record\n"
+	faults := s.launcher.diagnoseStart(service.FailedStart{Log: []byte(lost)})
+	expectCodes(t, faults, "postgres-does-not-start", "postgres-wal-lost")
+	if !strings.HasSuffix(faults.String(), ": if pg_wal is lost, run on 10.0.0.3: mrkmctl rebuild db") {
+		t.Errorf("got %q", faults)
+	}
+	const later = "FATAL:  could not create any TCP/IP sockets\n"
+	expectCodes(t, s.launcher.diagnoseStart(service.FailedStart{Log: []byte(lost + later)}), "postgres-does-not-start")
 }
 
 // TestLoggingCollector: a server that writes its log itself can begin another file with each start.
