@@ -182,6 +182,9 @@ func (d *databases) powerOff(t *testing.T, h *host) {
 	t.Helper()
 	d.endAll(t, h)
 	d.effects.powerFailed = true
+	if d.volatile() {
+		d.effects.dataDestroyed = true
+	}
 	if disk := d.disks[h]; disk != nil {
 		disk.losePower(t)
 	}

@@ -20,7 +20,7 @@ const primaryWithin = 20 * time.Second
 // effects is what a fault has done to the hosts.
 type effects struct {
 	powerFailed   bool
-	dataDestroyed bool // a disk was lost or set back, so a person may have to decide
+	dataDestroyed bool // a disk was lost or set back, or the memory of a Redis. A person may have to decide
 }
 
 // installDisks gives each host a lossy disk for the state of its daemon, and for the data and logs of
