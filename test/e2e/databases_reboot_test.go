@@ -83,9 +83,19 @@ func (s *series) playReboots(t *testing.T, server *debianServer) {
 		c.countReturn(toCommit, toHealth)
 		c.countLost(lost)
 		c.note(t, "%s was rebooted: no commit for %v", replica.Name, pause)
-		if unplanned := strings.Contains(log, "the server has ended"); lost > 0 || pause > rebootPause || unplanned {
+		var wrong []string
+		if lost > 0 {
+			wrong = append(wrong, fmt.Sprintf("LOST: %d rows", lost))
+		}
+		if strings.Contains(log, "the server has ended") {
+			wrong = append(wrong, "UNPLANNED: the server ended before the daemon had moved the primary")
+		}
+		if pause > rebootPause {
+			wrong = append(wrong, fmt.Sprintf("LATE: clients waited for %v", pause))
+		}
+		if len(wrong) > 0 {
 			c.outcome().failed++
-			t.Errorf("the reboot was no planned move: %d rows are lost, clients waited for %v, and the daemon logged:\n%s", lost, pause, log)
+			t.Errorf("%s. The daemon logged:\n%s", strings.Join(wrong, "; "), log)
 		}
 	}
 	c.rows = len(w.rows())
