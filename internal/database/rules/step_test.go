@@ -140,6 +140,17 @@ func TestNewestDataAreFetched(t *testing.T) {
 	n.expect("Outcome", PositionReceived{addrOf(2), 7, reportOf(3, 90)})
 }
 
+// Two hosts have more than this one. The longer log ends with transactions that were given up.
+func TestNewestTimelineIsFetched(t *testing.T) {
+	n := taking(t, three)
+	n.step(PositionReceived{addrOf(1), 7, reportOf(3, 500)})
+	newest := PositionReceived{addrOf(2), 7, reportOf(4, 120, database.Position{Timeline: 3, Offset: 110})}
+	_, effects := Step(Config{Self: addrOf(0), Synchronous: 1}, n.State, n.now, n.at, newest)
+	if fetch, ok := effects[0].(Fetch); !ok || fetch.From.Host != newest.Host {
+		t.Errorf("effects %+v", effects)
+	}
+}
+
 func TestTimelineIsNew(t *testing.T) {
 	n := taking(t, three) // the topology has 5, which no living host knows
 	n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
