@@ -32,6 +32,12 @@ var (
 		Reason: "{user} may not read {path}",
 		Remedy: "Run {command}",
 	})
+	CannotKeepAside = problem.DefineFault[ManualCopy](problem.FaultRow{
+		Code: "cannot-keep-aside", Title: "a copy cannot keep the present data aside",
+		Reason: "{error}",
+		Remedy: "To copy the data without keeping these: " +
+			"run systemctl stop murakumo {unit}, {removal}, and run systemctl start murakumo",
+	})
 	LostAndFound = problem.DefineFault[Denial](problem.FaultRow{
 		Code: "lost-and-found", Title: "the user of the server may not read lost+found among the data",
 		Reason: "{user} cannot read {path}, so no host can copy the data or follow after a repair",
@@ -115,6 +121,12 @@ type (
 	Mount struct{ Directory, File string }
 	// Denial is a path that a user cannot read, and the shell command that repairs that.
 	Denial struct{ User, Path, Command string }
+	// ManualCopy is why the data cannot be kept aside. Unit is the server's systemd unit, and Removal
+	// is how an operator removes the data, such as "empty /var/lib/mysql".
+	ManualCopy struct {
+		Error         error
+		Unit, Removal string
+	}
 	// Setting is a setting with a wrong value. Effect is what follows from that value. File is where
 	// the wanted value belongs, and Apply what brings it into effect, such as "reload PostgreSQL".
 	Setting struct{ Name, Value, Wanted, File, Effect, Apply string }

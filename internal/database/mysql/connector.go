@@ -70,7 +70,7 @@ func (cn *connector) connect(ctx context.Context) (*session, error) {
 		select {
 		case <-ctx.Done():
 			limit := fault.Limit{Product: cn.install.productName(), Setting: "max_connections"}
-			return nil, diagnosed(err, fault.TooManyClients.With(limit))
+			return nil, fault.TooManyClients.With(limit).AttachTo(err)
 		case <-time.After(time.Millisecond):
 		}
 	}
@@ -143,7 +143,7 @@ func (cn *connector) login(ctx context.Context) (*session, error) {
 		}
 		refused = cmp.Or(refused, err)
 	}
-	err := diagnosed(refused, fault.LoginRefused.With(fault.Login{Error: refused.Error(), How: cn.loginRemedy()}))
+	err := restate(refused, fault.LoginRefused.With(fault.Login{Error: refused.Error(), How: cn.loginRemedy()}))
 	cn.lastDenial.Store(&denial{run: cn.process.runID(), err: err})
 	return nil, err
 }

@@ -10,6 +10,7 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 )
 
 // Copy replaces the data by a copy of the primary's data. The earlier data are kept aside.
@@ -31,7 +32,8 @@ func (s *Server) Receive(ctx context.Context, from database.Source) error {
 	if err := s.discover(ctx); err != nil {
 		return err
 	}
-	return s.dir.WithMarker(datadir.Copying, func() error { return s.copier.receive(ctx, from) })
+	err := s.dir.WithMarker(datadir.Copying, func() error { return s.copier.receive(ctx, from) })
+	return fault.DiagnoseWrite(err)
 }
 
 // Send is the sending part of a copy, which can outlive the daemon.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/service"
+	"murakumo/internal/database/fault"
 )
 
 // This file receives a copy of MariaDB.
@@ -101,9 +101,9 @@ func (cp *copier) download(ctx context.Context, from database.Source) error {
 	_, broken := io.Copy(in, io.TeeReader(conn, count))
 	err = errors.Join(broken, in.Close())
 	if err2 := unpack.Wait(); err2 != nil {
-		err = errors.Join(err, fmt.Errorf("mbstream: %w: %s", err2, service.LastLine(string(log))))
+		err = errors.Join(err, fmt.Errorf("mbstream: %w: %s", err2, unpackError(string(log))))
 	}
-	if broken != nil {
+	if broken != nil && !fault.IsDiskFailure(string(log)) { // on a full disk, mbstream stops reading
 		return interrupted(from, err)
 	}
 	return err
@@ -111,7 +111,7 @@ func (cp *copier) download(ctx context.Context, from database.Source) error {
 
 // interrupted returns the error of a copy whose stream has ended early.
 func interrupted(from database.Source, err error) error {
-	return diagnosed(err, copyInterrupted.With(donorFailure{Donor: from.Host, Error: err}))
+	return restate(err, copyInterrupted.With(donorFailure{Donor: from.Host, Error: err}))
 }
 
 // progressWriter counts the bytes written to it, and reports them once a second.

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/testkit/needs"
@@ -93,7 +94,7 @@ func TestKeysOfCopies(t *testing.T) {
 	} {
 		there.Store(strings.Fields(c.there))
 		here.Store(strings.Fields(c.here))
-		if err := s.preflight.canReceive(t.Context(), from); (err == nil) != c.fits {
+		if err := s.preflight.canReceive(t.Context(), from); (err == nil) != c.fits || otherKey.In(problem.FaultsIn(err)) == c.fits {
 			t.Errorf("the donor has %q, this host %q: %v", c.there, c.here, err)
 		}
 	}

@@ -77,7 +77,7 @@ func dialDonor(ctx context.Context, opts *Options, from database.Source, protoco
 	dialer := &tls.Dialer{Config: copyTLSConfig(opts.Keys(), protocols...)}
 	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(from.Host.String(), port))
 	if isDialError(err) {
-		return nil, diagnosed(err, donorUnreachable.With(donorFailure{Donor: from.Host, Error: err}))
+		return nil, donorUnreachable.With(donorFailure{Donor: from.Host, Error: err}).AttachTo(err)
 	}
 	return conn, err
 }

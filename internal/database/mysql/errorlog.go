@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
 
@@ -114,6 +115,16 @@ func (p *process) diagnoseFailedStart(failed service.FailedStart) problem.Faults
 		all = append(all, filesLost.With(data)...)
 	}
 	return all
+}
+
+// unpackError returns for people why mbstream has failed. Its last line does not name a full disk.
+func unpackError(output string) string {
+	for line := range strings.Lines(output) {
+		if fault.IsDiskFailure(line) {
+			return strings.TrimSpace(line)
+		}
+	}
+	return service.LastLine(output)
 }
 
 // backupError returns for people why mariadb-backup has failed. Its first error has the reason,

@@ -223,12 +223,6 @@ var (
 		Reason: "mariadb-backup is missing",
 		Remedy: "Install its package.",
 	})
-	cannotKeepData = problem.DefineFault[manualCopy](problem.FaultRow{
-		Code: "mysql-cannot-keep-data", Title: "the present data cannot be kept aside during a copy",
-		Reason: "{error}",
-		Remedy: "To copy the data without keeping these: run systemctl stop murakumo {unit}, {removal}, " +
-			"and run systemctl start murakumo",
-	})
 	otherVersion = problem.DefineFault[cloneVersions](problem.FaultRow{
 		Code: "mysql-other-version", Title: "MySQL cannot clone a server of another release series",
 		Reason: "MySQL copies no data from version {donor} to version {recipient}",
@@ -325,10 +319,6 @@ type (
 	}
 	maintenanceStatement struct{ Verb, Object, Time, Tool string }
 
-	manualCopy struct {
-		Error         error
-		Unit, Removal string
-	}
 	cloneVersions struct{ Donor, Recipient string }
 	ofDonor       struct{ Donor netip.Addr }
 	donorFailure  struct {
@@ -337,13 +327,14 @@ type (
 	}
 )
 
-// diagnosedError is an error with the faults that explain it. Both stay visible to package errors.
-type diagnosedError struct{ faults, cause error }
+// restatedError has the text of its faults. Its cause stays visible to package errors.
+type restatedError struct{ faults, cause error }
 
-func (e *diagnosedError) Error() string   { return e.faults.Error() }
-func (e *diagnosedError) Unwrap() []error { return []error{e.faults, e.cause} }
+func (e *restatedError) Error() string   { return e.faults.Error() }
+func (e *restatedError) Unwrap() []error { return []error{e.faults, e.cause} }
 
-// diagnosed returns an error that has the text of the faults, and wraps their cause, too.
-func diagnosed(cause error, all problem.Faults) error {
-	return &diagnosedError{faults: all.Err(), cause: cause}
+// restate returns an error that wraps cause, and reads like the faults with their remedies. It is for
+// errors that people also read in logs and commands. [problem.Faults.AttachTo] keeps the cause's text.
+func restate(cause error, all problem.Faults) error {
+	return &restatedError{faults: all.Err(), cause: cause}
 }

@@ -84,6 +84,36 @@ func TestFaultsHaveOwnCodes(t *testing.T) {
 	await("login-refused")
 }
 
+// TestCopyOntoFullDisk: the stream breaks, too, but the remedy is on this host.
+func TestCopyOntoFullDisk(t *testing.T) {
+	if !isMariaDB(*program) {
+		t.Skip(needs.LeftOut + "MySQL has no stream of its own")
+	}
+	c := newCluster(t, 2, 1)
+	c.Hosts[1].Stop()
+	c.Take(0)
+	s := c.Hosts[1].Server.(testServer)
+	if err := syscall.Mount("tmpfs", s.DataDir, "tmpfs", 0, "size=2m,mode=700"); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Unmount(s.DataDir, syscall.MNT_DETACH)
+	if err := s.install.owner.Chown(s.DataDir); err != nil {
+		t.Fatal(err)
+	}
+	if err := needs.Poll(func() error {
+		from, err := c.Hosts[0].Runner.Source(t.Context())
+		if err == nil {
+			_, err = s.Copy(t.Context(), from)
+		}
+		if got := problem.FaultsIn(err); !fault.DiskUnwritable.In(got) {
+			return fmt.Errorf("got %v: %v", got.Codes(), err)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestReplicationFaults has errors with which a replica stops receiving.
 func TestReplicationFaults(t *testing.T) {
 	s := New(Options{Alias: "db", DataDir: "/var/lib/mysql"})

@@ -43,8 +43,8 @@ func (pf *copyPreflight) canReplaceData() error {
 		removal += fmt.Sprintf(", delete %s.*", log)
 	}
 	if err := pf.dir.CheckSpaceForCopy(others...); err != nil {
-		manual := manualCopy{Error: err, Unit: pf.process.unit(), Removal: removal}
-		obstacles = append(obstacles, cannotKeepData.With(manual)...)
+		manual := fault.ManualCopy{Error: err, Unit: pf.process.unit(), Removal: removal}
+		obstacles = append(obstacles, fault.CannotKeepAside.With(manual)...)
 	}
 	return obstacles.Err()
 }
@@ -95,7 +95,7 @@ func (pf *copyPreflight) needsCopy(ctx context.Context, from database.Source, wr
 	}
 	if err != nil {
 		all := slices.Concat(wrong, fault.Of(err))
-		return fmt.Errorf("copy the data of %v: %w", from.Host, diagnosed(err, all))
+		return fmt.Errorf("copy the data of %v: %w", from.Host, restate(err, all))
 	}
 	return fmt.Errorf("%w: %w", database.ErrNeedsCopy, wrong.Err())
 }
@@ -138,9 +138,9 @@ func (pf *copyPreflight) canReceive(ctx context.Context, from database.Source) e
 func diagnoseLogin(err error) error {
 	switch {
 	case isRefused(err):
-		return diagnosed(err, fault.ReplicaRefused.With(problem.Failure{Error: err}))
+		return fault.ReplicaRefused.With(problem.Failure{Error: err}).AttachTo(err)
 	case isDialError(err):
-		return diagnosed(err, fault.PrimaryUnreachable.With(problem.Failure{Error: err}))
+		return fault.PrimaryUnreachable.With(problem.Failure{Error: err}).AttachTo(err)
 	}
 	return err
 }

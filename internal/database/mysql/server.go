@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
 
@@ -84,7 +85,8 @@ func (s *Server) Reconcile(ctx context.Context) { s.reconciler.reconcile(ctx) }
 
 // Halt makes the server a replica that has no source and has applied all that it received.
 func (s *Server) Halt(ctx context.Context) (database.PositionReport, error) {
-	return s.replica.halt(ctx)
+	r, err := s.replica.halt(ctx)
+	return r, fault.DiagnoseWrite(err)
 }
 
 // TestCommit commits a transaction, and returns when the commit is acknowledged.

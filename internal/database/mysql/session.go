@@ -39,7 +39,7 @@ func (c *session) close() {
 // privileges.
 func (c *session) explain(err error) error {
 	if c.login.name == daemonAccount && isError(err, databaseDenied, tableDenied, statementDenied) {
-		return diagnosed(err, c.privilegesFault(err.Error()))
+		return restate(err, c.privilegesFault(err.Error()))
 	}
 	return err
 }

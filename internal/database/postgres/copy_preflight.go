@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
@@ -46,7 +47,7 @@ func (cc *copyPreflight) check() error {
 	var faults problem.Faults
 	for _, err := range obstacles {
 		texts = append(texts, err.Error())
-		faults = append(faults, fault.Of(diagnoseWrite(err))...)
+		faults = append(faults, fault.Of(fault.DiagnoseWrite(err))...)
 	}
 	return faults.AttachTo(service.ErrorOf(texts))
 }
@@ -55,7 +56,8 @@ func (cc *copyPreflight) check() error {
 // all the same.
 func (cc *copyPreflight) withManualCopy(err error) error {
 	dirs := append([]string{cc.data.Path}, cc.disks.current().paths()...)
-	return cannotKeepAside.With(manualCopy{Error: err, Unit: cc.install.unit, Directories: dirs}).Err()
+	manual := fault.ManualCopy{Error: err, Unit: cc.install.unit, Removal: "empty " + strings.Join(dirs, ", ")}
+	return fault.CannotKeepAside.With(manual).Err()
 }
 
 // copiesConfig reports whether a copy brings the primary's configuration, because the configuration

@@ -3,7 +3,6 @@ package postgres
 import (
 	"errors"
 	"net"
-	"regexp"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -48,18 +47,4 @@ func remoteLoginFault(err error) problem.Faults {
 		return fault.PrimaryUnreachable.With(problem.Failure{Error: err})
 	}
 	return nil
-}
-
-// isDiskFailure reports whether a text has the system's error for a disk that takes no writes.
-// PostgreSQL and its programs report such errors only as text.
-var isDiskFailure = regexp.MustCompile(
-	`(?i)no space left on device|disk quota exceeded|read-only file system|input/output error`).MatchString
-
-// diagnoseWrite returns the error of something that writes files. If the error has no fault yet and
-// the disk is its cause, it then carries that fault.
-func diagnoseWrite(err error) error {
-	if err == nil || problem.FaultsIn(err).Any() || !isDiskFailure(err.Error()) {
-		return err
-	}
-	return fault.DiskUnwritable.With(problem.Failure{Error: err}).AttachTo(err)
 }

@@ -163,12 +163,6 @@ var (
 
 // What prevents a copy.
 var (
-	cannotKeepAside = problem.DefineFault[manualCopy](problem.FaultRow{
-		Code: "postgres-cannot-keep-aside", Title: "a copy cannot keep the present data aside",
-		Reason: "{error}",
-		Remedy: "To copy the data without keeping these: " +
-			"run systemctl stop murakumo {unit}, empty {directories}, and run systemctl start murakumo",
-	})
 	tablespaceInUse = problem.DefineFault[dataPath](problem.FaultRow{
 		Code: "postgres-tablespace-in-use", Title: "the directory of a tablespace of the primary has other files",
 		Reason: "the primary has a tablespace in {path}: this host has other files there",
@@ -212,10 +206,5 @@ type (
 	dataChoice struct {
 		Path   string
 		Others []string
-	}
-	manualCopy struct {
-		Error       error
-		Unit        string
-		Directories []string
 	}
 )

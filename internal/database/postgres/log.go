@@ -144,7 +144,7 @@ func (fo *follower) silence() problem.Faults {
 		return fault.ReplicaRefused.With(failure)
 	case isNoFreeConnection(cause):
 		return primaryFull.With(serverMessage{Error: message})
-	case isDiskFailure(what):
+	case fault.IsDiskFailure(what):
 		return fault.DiskUnwritable.With(failure)
 	}
 	return fault.Unforeseen.With(failure)

@@ -61,7 +61,7 @@ func (rn *reconciler) run(ctx context.Context) {
 	if seen.Up || seen.refused {
 		if err := rn.access.reconcile(ctx, seen); err != nil && ctx.Err() == nil {
 			errs = append(errs, err)
-			rn.poll.accessFault = fault.Of(diagnoseWrite(err))
+			rn.poll.accessFault = fault.Of(fault.DiagnoseWrite(err))
 		}
 	}
 	switch {

@@ -16,6 +16,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 )
 
 // roleManager creates and maintains the daemons' roles on a primary.
@@ -96,8 +97,8 @@ func (ro *roleManager) create(ctx context.Context, c *session) error {
 		SELECT pg_reload_conf()::text`)
 	if err != nil {
 		failed := fmt.Errorf("make the role %s: %w", role, err)
-		if c.lost(err) != nil || isDiskFailure(err.Error()) {
-			return diagnoseWrite(failed)
+		if c.lost(err) != nil || fault.IsDiskFailure(err.Error()) {
+			return fault.DiagnoseWrite(failed)
 		}
 		return rolesRefused.With(roleError{Role: role, Error: err}).AttachTo(failed)
 	}
