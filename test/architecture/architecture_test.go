@@ -112,12 +112,32 @@ func TestNotLinked(t *testing.T) {
 	}
 }
 
-// TestNamesExist looks for the functions and types that ARCHITECTURE.md names in its journeys.
-func TestNamesExist(t *testing.T) {
-	text, err := os.ReadFile("../../ARCHITECTURE.md")
+// readFile returns a file of the repository.
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile("../../" + path)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return string(text)
+}
+
+// TestTakeoverPageHasAllRules: each numbered rule of databases has a test on that page.
+func TestTakeoverPageHasAllRules(t *testing.T) {
+	page := readFile(t, "docs/contributing/takeover.md")
+	rules := regexp.MustCompile(`(?m)^//  (\d+\. [^.]+)\.`).FindAllStringSubmatch(readFile(t, "internal/database/rules/doc.go"), -1)
+	if len(rules) < 24 {
+		t.Errorf("only %d rules were found", len(rules))
+	}
+	for _, rule := range rules {
+		if !strings.Contains(page, "| "+rule[1]+" | `Test") {
+			t.Errorf("docs/contributing/takeover.md has no test for the rule %q", rule[1])
+		}
+	}
+}
+
+// TestNamesExist looks for the functions and types in the journeys of ARCHITECTURE.md, and on the page about a takeover.
+func TestNamesExist(t *testing.T) {
 	declared := map[string]bool{} // Name, or Type.Method
 	declaration := regexp.MustCompile(`^(?:func|type) (?:\([a-z]+ \*?([A-Za-z]+)[^)]*\) )?([A-Za-z]+)`)
 	var files []string
@@ -136,14 +156,15 @@ func TestNamesExist(t *testing.T) {
 			}
 		}
 	}
-	_, journeys, ok := strings.Cut(string(text), "\n## The way of a query\n")
+	_, journeys, ok := strings.Cut(readFile(t, "ARCHITECTURE.md"), "\n## The way of a query\n")
 	if !ok {
 		t.Fatal("ARCHITECTURE.md has no section about the way of a query")
 	}
+	journeys += readFile(t, "docs/contributing/takeover.md")
 	names := regexp.MustCompile("`(?:([A-Za-z]+)\\.)?([A-Za-z]+)`").FindAllStringSubmatch(journeys, -1)
 	for _, n := range names {
 		if !declared[strings.TrimPrefix(n[1]+"."+n[2], ".")] && n[2] != "gossip" && n[2] != "time" {
-			t.Errorf("ARCHITECTURE.md names %s, which does not exist", n[0])
+			t.Errorf("ARCHITECTURE.md or docs/contributing/takeover.md names %s, which does not exist", n[0])
 		}
 	}
 	if len(names) < 15 {

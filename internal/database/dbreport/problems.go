@@ -145,7 +145,7 @@ var (
 		Title: "{host} cannot {task} of {alias}", Reason: "{error}",
 		Remedy: problem.SeeServerLog + repairInTime, Besides: repairInTime,
 	})
-	// Unkillable is raised by the runner when [Server.Kill] fails.
+	// Unkillable is raised by the runner when [database.Server.Kill] fails.
 	Unkillable = Define[Chore](problem.Row{
 		Code: "unkillable", Severity: problem.Warning, Lasts: time.Minute,
 		Title: "the database server of {alias} on {host} could not be killed", Reason: "{error}",

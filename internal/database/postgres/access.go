@@ -254,7 +254,8 @@ func (ar *accessRules) reconcile(ctx context.Context, seen pollResult) error {
 	return ar.process.awaitReload(ctx)
 }
 
-// wasClaimedEarlier reports whether an earlier run of the daemon has managed the server.
+// wasClaimedEarlier reports whether an earlier run of the daemon has managed the server. A
+// replica that follows a promotion proves that, and so does a server with the daemon's files.
 func (ar *accessRules) wasClaimedEarlier(seen pollResult) bool {
 	if seen.followsPromotion() {
 		return true

@@ -57,7 +57,7 @@ type replicaState struct {
 type primaryState struct {
 	// syncGroup is the group of the last successful Promote or SetSyncGroup; no hosts: unknown.
 	syncGroup database.SyncGroup
-	// writableAt is when a poll last found the server writable. It is zero after a demotion, and
+	// writableAt is when a poll last found the server writable. It is zero after Stop or Kill, and
 	// after a poll that found the server not writable.
 	writableAt time.Time
 }

@@ -21,7 +21,7 @@ type Timeline struct {
 	forks    []database.Position
 }
 
-// Words that a program prints in offset of a timeline.
+// Words that a program prints in place of a timeline.
 const (
 	NoTimeline = "none"  // the data were never adopted
 	NoData     = "empty" // the server has no data

@@ -34,7 +34,7 @@ type Situation struct {
 	// the table still has them as alive.
 	Silent []netip.Addr
 	// Asynchronous are the hosts for which commits never wait: they are configured so, or they lack
-	// rows (see [Status.Filtered]). If a host is still missing here, commits only wait for one host
+	// rows (see [database.Status.Filtered]). If a host is still missing here, commits only wait for one host
 	// too many.
 	Asynchronous []netip.Addr
 	// Lagging are the replicas that need long to apply their log, see [State.ApplyDelay].

@@ -21,7 +21,8 @@
 //
 // # The rules
 //
-// Comments refer to a rule by its number and its name.
+// Comments refer to a rule by its number and its name. docs/contributing/takeover.md leads through a
+// takeover, and names the test of each rule.
 //
 //  1. Halt before reporting. A server stops receiving before it reports its position.
 //  2. Stay halted. It does not start to receive again by itself, not even after a restart.

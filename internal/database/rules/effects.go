@@ -7,7 +7,7 @@ import (
 )
 
 // Effect is an output of Step: something that the caller has to do. Most effects are named after
-// the method of [Server] or [Peers] that carries them out.
+// the method of [database.Server] or the runner's Peers that carries them out.
 //
 // An effect with a TaskID ends with one TaskDone. A new task replaces the previous one, whose result
 // no longer counts. The server carries out one task at a time.
@@ -125,6 +125,6 @@ type (
 	}
 	// Stop shuts a primary down in the planned way: its replicas have everything afterwards.
 	Stop struct{ TaskID uint64 }
-	// Shutdown shuts a replica down cleanly. Its server is [Restartable].
+	// Shutdown shuts a replica down cleanly. Its server is [database.Restartable].
 	Shutdown struct{ TaskID uint64 }
 )

@@ -11,7 +11,7 @@ type Event any
 
 // Events from the local server.
 type (
-	// Polled is the result of [Server.Poll].
+	// Polled is the result of [database.Server.Poll].
 	Polled struct{ database.Status }
 	// PollFailed reports that the server does not respond. Status has what is known without it.
 	PollFailed struct {

@@ -102,7 +102,7 @@ type PollState struct {
 	// CommitsAlone reports that commits waited for no replica when the server last reported its
 	// sync group.
 	CommitsAlone bool
-	// DeadlockSince is since when the server has reported [Status.CopyDeadlock].
+	// DeadlockSince is since when the server has reported [database.Status.CopyDeadlock].
 	DeadlockSince time.Time
 
 	backlog backlog
@@ -146,7 +146,7 @@ type LeaseState struct {
 	// Token identifies the lease under which this host has or takes the database; 0: it has none.
 	Token uint64
 	// Topology is the value of that lease. It is the only field that stays when the lease ends,
-	// because [Runner.Source] still reports its sync groups.
+	// because the runner still reports its sync groups.
 	Topology Topology
 	// RecordsAlone reports that the stored topology is known to have a sync group without
 	// acknowledgements, so that a takeover needs this host.
@@ -243,7 +243,7 @@ type ReplicaState struct {
 type RecoveryState struct {
 	// RebuildOrdered reports that an operator has given up the data of this host.
 	RebuildOrdered bool
-	// NeedsCopy reports that a repair cannot help, see [ErrNeedsCopy].
+	// NeedsCopy reports that a repair cannot help, see [database.ErrNeedsCopy].
 	NeedsCopy bool
 	// FailedRepairs counts the repairs in a row that have failed.
 	FailedRepairs int

@@ -90,7 +90,7 @@ func (e *executor) pollEnded(ev pollEnded) (_ rules.Event, isCurrent bool) {
 	return rules.Polled{Status: ev.status}, isCurrent
 }
 
-// reconcile starts [Server.Reconcile]. The next poll waits for its end.
+// reconcile starts [database.Server.Reconcile]. The next poll waits for its end.
 func (e *executor) reconcile() {
 	e.poller.busy = true
 	e.spawn(pollTimeout, func(ctx context.Context) {

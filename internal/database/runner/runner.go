@@ -57,7 +57,7 @@ type RunnerOptions struct {
 	// OnWarning receives why confirmed transactions may have been lost. It may be nil, and must not
 	// block.
 	OnWarning func(why string)
-	// SystemID and Watermark are the values of [DataState] that this host has stored on its disk.
+	// SystemID and Watermark are the values of [rules.DataState] that this host has stored on its disk.
 	SystemID  string
 	Watermark rules.Watermark
 	// StoreWatermark receives those values when they have changed. It may be nil, and must not block.
@@ -130,7 +130,7 @@ func (r *Runner) PrimaryAnnounced() { r.post(rules.PrimaryAnnounced{}) }
 // Rebuild makes this host copy the data of the primary.
 func (r *Runner) Rebuild() { r.post(rules.Rebuild{}) }
 
-// Restart restarts a replica whose server still has this run ID. The server must be [Restartable].
+// Restart restarts a replica whose server still has this run ID. The server must be [database.Restartable].
 func (r *Runner) Restart(runID string) { r.post(rules.Restart{RunID: runID}) }
 
 // Order passes an operator's order to Step, and returns when State shows it or Run has ended. Once
