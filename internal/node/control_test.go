@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -104,7 +105,7 @@ func TestRunCheck(t *testing.T) {
 		// The service fails and recovers between two scheduled probes.
 		scheduled := last()
 		c.Within(2*time.Second, "a probe", func() string {
-			if last() == scheduled {
+			if reflect.DeepEqual(last(), scheduled) {
 				return "none yet"
 			}
 			return ""
@@ -121,7 +122,7 @@ func TestRunCheck(t *testing.T) {
 		if v, err := core.RunCheck(t.Context(), sim.Service); err != nil || !v.Succeeded() || v.Error != "" {
 			t.Errorf("mended: %+v, %v", v, err)
 		}
-		if now := last(); now != scheduled {
+		if now := last(); !reflect.DeepEqual(now, scheduled) {
 			t.Errorf("the last scheduled result was %+v and is %+v", scheduled, now)
 		}
 		c.Holds(5*time.Second, "nothing has changed", func() string { return c.Settled(h) })

@@ -50,8 +50,9 @@ func TestEveryRowInEveryOutput(t *testing.T) {
 		time.Sleep(time.Minute)
 		v := newViewer(t, active)
 		calm = v.get(v.web, "/metrics")
-		for _, row := range problem.Table() {
-			p, begin := example(row, third.Addr), time.Now()
+		for _, p := range examples(third.Addr) {
+			row, begin := p.Row, time.Now()
+			p.Since = begin.Add(-row.After)
 			words := p.Words("server-02", "server-03")
 			needsOutage := row.Severity == problem.Quiet && row.Effect == problem.Blocks
 			if needsOutage {
@@ -85,9 +86,23 @@ func TestEveryRowInEveryOutput(t *testing.T) {
 
 var placeholder = regexp.MustCompile(`\{([a-z]+)\}`)
 
+// examples returns a problem for each row, and a replica that is not ready for each fault.
+func examples(peer netip.Addr) (all []problem.Problem) {
+	for _, row := range problem.Table() {
+		all = append(all, example(row, peer))
+	}
+	for _, row := range problem.FaultTable() {
+		upper := func(text string) string { return placeholder.ReplaceAllStringFunc(text, strings.ToUpper) }
+		faults := problem.Faults{{Code: row.Code, Reason: upper(row.Reason), Remedy: upper(row.Remedy)}}
+		unready := problem.AliasDetail{Alias: sim.Service, Detail: faults.String()}
+		all = append(all, problem.Unready.With(unready).Because(faults))
+	}
+	return all
+}
+
 // example returns a problem with all arguments that the texts of a row name.
 func example(row problem.Row, peer netip.Addr) problem.Problem {
-	p := problem.Problem{Row: row, Since: time.Now().Add(-row.After), Arguments: map[string]string{}}
+	p := problem.Problem{Row: row, Arguments: map[string]string{}}
 	for _, found := range placeholder.FindAllStringSubmatch(row.Title+row.Reason+row.Remedy, -1) {
 		switch name := found[1]; name {
 		case "host":
@@ -145,6 +160,11 @@ func (v *viewer) expect(p problem.Problem, w problem.Words, there bool) {
 		v.t.Fatal(err)
 	}
 	whole, asJSON := []string{w.Text(), w.Remedy}, []string{fmt.Sprintf("%q", p.Code), `"remedy":`}
+	series := []string{fmt.Sprintf("code=%q", p.Code)}
+	for _, fault := range p.Faults {
+		asJSON = append(asJSON, fmt.Sprintf("%q", fault.Code))
+		series = append(series, fmt.Sprintf("code=%q,fault=%q", p.Code, fault.Code))
+	}
 	for _, output := range []struct {
 		name, text string
 		parts      []string
@@ -154,7 +174,7 @@ func (v *viewer) expect(p problem.Problem, w problem.Words, there bool) {
 		{"--doctor", diagnosis.Text(), whole},
 		{"/v1/problems", v.get(v.api, "/v1/problems"), asJSON},
 		{"the page", v.get(v.web, "/events"), asJSON},
-		{"the metrics", v.get(v.web, "/metrics"), []string{fmt.Sprintf("code=%q", p.Code)}},
+		{"the metrics", v.get(v.web, "/metrics"), series},
 	} {
 		if has := !slices.ContainsFunc(output.parts, func(part string) bool { return !strings.Contains(output.text, part) }); has != there {
 			v.t.Errorf("%s, raised: %t, but %s has it: %t\n%.1500s", p.Code, there, output.name, has, output.text)
@@ -168,6 +188,12 @@ func (v *viewer) expectStory(h *sim.Host, p problem.Problem, w problem.Words, be
 		if !slices.ContainsFunc(h.Journal(), func(e journal.Entry) bool { return e.Event == event && e.Why == w.Text() && e.Time.After(begin) }) {
 			v.t.Errorf("%s: the journal has no entry %s", p.Code, event)
 		}
+	}
+	hasFaults := func(e journal.Entry) bool {
+		return e.Event == journal.Trouble && e.Time.After(begin) && slices.Equal(e.Faults.Codes(), p.Faults.Codes())
+	}
+	if !slices.ContainsFunc(h.Journal(), hasFaults) {
+		v.t.Errorf("%s: the journal lacks the faults %v", p.Code, p.Faults.Codes())
 	}
 	past, err := v.History(v.t.Context(), "", begin)
 	if text := past.Text(); err != nil || !strings.Contains(text, w.Title) {

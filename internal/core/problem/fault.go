@@ -170,18 +170,21 @@ func (all Faults) Err() error {
 	if !all.Any() {
 		return nil
 	}
-	return &faultError{faults: all}
+	return all.Wrap(nil)
 }
 
 // Wrap is like Err for faults that describe another error, which [errors.Is] still finds.
-func (all Faults) Wrap(cause error) error { return &faultError{faults: all, cause: cause} }
+func (all Faults) Wrap(cause error) error {
+	return &faultError{text: all.String(), faults: all, cause: cause}
+}
 
 type faultError struct {
+	text   string
 	faults Faults
 	cause  error
 }
 
-func (e *faultError) Error() string { return e.faults.String() }
+func (e *faultError) Error() string { return e.text }
 func (e *faultError) Unwrap() error { return e.cause }
 
 // FaultsIn returns the faults that an error carries, or nil.
@@ -198,13 +201,5 @@ func (all Faults) AttachTo(err error) error {
 	if err == nil || !all.Any() {
 		return err
 	}
-	return &diagnosedError{error: err, faults: all}
+	return &faultError{text: err.Error(), faults: all, cause: err}
 }
-
-// diagnosedError is an error with the faults that were found in it.
-type diagnosedError struct {
-	error
-	faults Faults
-}
-
-func (e *diagnosedError) Unwrap() []error { return []error{e.faults.Err(), e.error} }

@@ -48,18 +48,15 @@ func OwnerOf(path, fallback string) (Owner, error) {
 	o := Owner{Name: u.Username}
 	o.UID, err = strconv.Atoi(u.Uid)
 	if o.UID == 0 {
-		return o, fmt.Errorf("%s belongs to root, and database servers do not run as root: chown it to %s",
-			path, fallback)
+		return o, ownedByRoot.With(ownership{Path: path, User: fallback}).Err()
 	}
 	for _, link := range links {
 		if link.uid != 0 && link.uid != o.UID {
-			return Owner{}, fmt.Errorf("%s leads to data of %s by a link of user %d: "+
-				"if that is right, run chown -h root %s", path, o.Name, link.uid, link.path)
+			return Owner{}, foreignLink.With(ownership{Path: path, User: o.Name, Link: link.path, Other: link.uid}).Err()
 		}
 	}
 	if last.uid != 0 && last.uid != o.UID {
-		return Owner{}, fmt.Errorf("%s is missing in a folder of user %d: "+
-			"create it, and chown it to the user of the server", path, last.uid)
+		return Owner{}, missingInForeign.With(ownership{Path: path, Other: last.uid}).Err()
 	}
 	gid, gidErr := strconv.Atoi(u.Gid)
 	o.GID = gid

@@ -31,7 +31,7 @@ const (
 func (d *Dir) KeepFiles(name string, files []string) (string, error) {
 	all := d.target() + rewoundSuffix
 	if err := d.createBeside(all); err != nil {
-		return "", fmt.Errorf("%w: run install -d -m 700 -o %s %s", err, d.Owner.Name, all)
+		return "", cannotCreateKept.With(directoryError{Path: all, User: d.Owner.Name, Error: err}).Wrap(err)
 	}
 	kept := filepath.Join(all, repairPrefix+name)
 	if err := d.Owner.Do(func() error {
@@ -46,8 +46,7 @@ func (d *Dir) KeepFiles(name string, files []string) (string, error) {
 		deleteOldest(kept)
 		return nil
 	}); err != nil {
-		return "", fmt.Errorf("%w: free some space there, or make %s a link to a folder of %s on another disk",
-			err, all, d.Owner.Name)
+		return "", cannotKeep.With(directoryError{Path: all, User: d.Owner.Name, Error: err}).Wrap(err)
 	}
 	return kept, nil
 }

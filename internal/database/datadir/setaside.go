@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"murakumo/internal/core/problem"
 )
 
 // This file makes room for a copy of the data, and sets the present data aside.
@@ -40,8 +42,7 @@ func (d *Dir) CheckSpaceForCopy(others ...string) error {
 	for _, path := range append([]string{path}, others...) {
 		disk := addUsage(used, path)
 		if free, size := Space(path); free < used[disk]+size/10 {
-			return fmt.Errorf("the disk of %s has no room for a second copy: "+
-				"%d of %d MB are free, and the data have %d MB", path, free>>20, size>>20, used[disk]>>20)
+			return noRoomForCopy.With(room{Path: path, Free: free >> 20, Size: size >> 20, Used: used[disk] >> 20}).Err()
 		}
 	}
 	return nil
@@ -98,7 +99,7 @@ func (d *Dir) MakeRoom() error {
 			files = append(files, copyMarker)
 		}
 		if err := d.setAside(path, files); err != nil {
-			return fmt.Errorf("keep the present data aside: %w: move the content of the folder to another place", err)
+			return cannotSetAside.With(problem.Failure{Error: err}).Wrap(err)
 		}
 	} else if err := d.CheckDisk(); err != nil {
 		return err
@@ -135,8 +136,7 @@ func (d *Dir) create() error {
 		err = d.Owner.Do(create)
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("%w: if the data belong there, run install -d -m 700 -o %s %s",
-			err, d.Owner.Name, d.target())
+		return cannotCreate.With(directoryError{Path: d.target(), User: d.Owner.Name, Error: err}).Wrap(err)
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 )
 
@@ -23,7 +24,7 @@ type Answer struct {
 	Facts
 	// NoWrites is why a primary refuses writes, even if another host would refuse them, too.
 	// Programs have no line for it, and use Fault.
-	NoWrites string
+	NoWrites problem.Faults
 
 	// Server.observe sets these fields.
 	startedAt       time.Time // when the call began
@@ -47,16 +48,16 @@ func (a Answer) history() database.History {
 // Facts are the optional parts of an answer. A program prints each fact on a line of its own, which
 // begins with the name in quotes below.
 type Facts struct {
-	RunID       string        // "run": changes with each start of the server
-	HistoryID   string        // "data": identifies the history of the data
-	Sync        *SyncReplicas // "waits": the replicas that writes wait for; nil: unknown
-	LastWriteAt time.Time     // "newest": when the newest write was made
-	Fault       string        // "fault": why the server cannot write
+	RunID       string         // "run": changes with each start of the server
+	HistoryID   string         // "data": identifies the history of the data
+	Sync        *SyncReplicas  // "waits": the replicas that writes wait for; nil: unknown
+	LastWriteAt time.Time      // "newest": when the newest write was made
+	Fault       problem.Faults // "fault": why the server cannot write
 	// Unready, "unready", is why a promotion would probably fail. With an error, it is also why
 	// nothing else is known.
-	Unready string
-	Busy    string        // "busy": why the running server accepts no further connection
-	Uptime  time.Duration // "uptime": how long a busy server has been running; 0: unknown
+	Unready problem.Faults
+	Busy    problem.Faults // "busy": why the running server accepts no further connection
+	Uptime  time.Duration  // "uptime": how long a busy server has been running; 0: unknown
 }
 
 // isSameRun reports whether two run IDs can belong to one run of the server. They are optional.
@@ -87,13 +88,13 @@ func (f *Facts) parseFacts(text string) (rest string, err error) {
 		case "run":
 			f.RunID = value
 		case "fault":
-			f.Fault = value
+			f.Fault = parseFault(printedFault, value)
 		case "unready":
-			f.Unready = value
+			f.Unready = parseFault(printedUnready, value)
 		case "data":
 			f.HistoryID = value
 		case "busy":
-			f.Busy = value
+			f.Busy = parseFault(printedBusy, value)
 		case "uptime":
 			f.Uptime, invalid = time.ParseDuration(value + "s")
 		case "newest":

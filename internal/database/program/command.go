@@ -1,7 +1,6 @@
 package program
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 	"os/exec"
 	"strings"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/host/hook"
 )
 
@@ -67,8 +67,8 @@ func (c command) query(ctx context.Context, call string, parse func(*Answer, str
 	if err == nil {
 		return a, nil
 	}
-	if reason := cmp.Or(a.Unready, a.Busy); reason != "" { // such a line can be the whole answer
-		return a, errors.New(reason)
+	if faults := problem.FirstOf(a.Unready, a.Busy); faults.Any() { // such a line can be the whole answer
+		return a, faults.Err()
 	}
 	oneLine := strings.Join(strings.Fields(out), " ")
 	return a, fmt.Errorf("%s %s printed %.100q: %w", c.Command[0], call, oneLine, err)

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
-	"murakumo/internal/database/fault"
 )
 
 // This file finds out the status of the server.
@@ -41,7 +41,7 @@ func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 		SystemID: s.baseline.systemID,
 		History:  s.baseline.history(),
 		Volatile: true,
-		Unready:  fault.Sentence(a.Unready),
+		Unready:  a.Unready,
 	}, err
 }
 
@@ -49,8 +49,8 @@ func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 func (s *Server) Examine(ctx context.Context) (dbreport.Examination, error) {
 	a, err := s.statusWithGrace(ctx)
 	x := dbreport.Examination{Primary: a.Primary, Repairable: true, Durable: true}
-	if a.Primary && a.Unready != a.NoWrites { // each poll already reports NoWrites
-		x.Mistake = fault.Sentence(a.Unready)
+	if a.Primary && !slices.Equal(a.Unready.Codes(), a.NoWrites.Codes()) { // each poll already reports NoWrites
+		x.Mistake = a.Unready
 	}
 	return x, err
 }
@@ -59,10 +59,7 @@ func (s *Server) Examine(ctx context.Context) (dbreport.Examination, error) {
 func (s *Server) ProbeDisk(context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.baseline.Fault != "" {
-		return errors.New(s.baseline.Fault)
-	}
-	return nil
+	return s.baseline.Fault.Err()
 }
 
 // statusWithGrace returns the status of the server, or the baseline for a primary that has accepted
@@ -81,8 +78,8 @@ func (s *Server) statusWithGrace(ctx context.Context) (Answer, error) {
 	case err == nil:
 		s.primary.writableAt = time.Time{}
 		return a, nil
-	case a.Busy == "" || sinceWritable >= busyGrace: // the server is down, or its state is unknown
-		a.Unready = cmp.Or(a.Unready, a.Busy)
+	case !a.Busy.Any() || sinceWritable >= busyGrace: // the server is down, or its state is unknown
+		a.Unready = problem.FirstOf(a.Unready, a.Busy)
 		return a, err
 	case a.Uptime != 0 && a.Uptime < sinceWritable:
 		return a, errRestarted
@@ -161,10 +158,10 @@ func (s *Server) toStatus(a Answer) database.Status {
 		RunID:          a.RunID,
 		SyncGroup:      s.syncGroupOf(a),
 		LastCommitAt:   a.LastWriteAt,
-		Unready:        fault.Sentence(a.Unready),
+		Unready:        a.Unready,
 	}
 	if a.Primary {
-		status.NoWrites = fault.Sentence(cmp.Or(a.NoWrites, a.Fault))
+		status.NoWrites = problem.FirstOf(a.NoWrites, a.Fault)
 	}
 	if a.Source == s.replica.source.Host { // the data may not have the new timeline yet
 		status.SourceTimeline = s.replica.source.Timeline

@@ -150,9 +150,9 @@ func (f Facts) lines() (text string) {
 	add("run", f.RunID)
 	add("data", f.HistoryID)
 	add("waits", strings.Join(f.Sync.words(), " "))
-	add("fault", f.Fault)
-	add("unready", f.Unready)
-	add("busy", f.Busy)
+	add("fault", f.Fault.String())
+	add("unready", f.Unready.String())
+	add("busy", f.Busy.String())
 	if !f.LastWriteAt.IsZero() {
 		add("newest", fmt.Sprint(f.LastWriteAt.Unix()))
 	}

@@ -80,8 +80,8 @@ func (s *Server) Ready(ctx context.Context) error {
 		return err
 	case !a.Primary:
 		return errors.New("the server of this host accepts no writes: run this on the host whose server does")
-	case a.Unready != "":
-		return errors.New(a.Unready)
+	case a.Unready.Any():
+		return a.Unready.Err()
 	}
 	if s.Synchronous > 0 {
 		if err := s.controller.SetSyncReplicas(ctx, SyncReplicas{}); err != nil {

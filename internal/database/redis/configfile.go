@@ -37,8 +37,7 @@ func (c configFile) ensureReplicaOf(ctx context.Context) (settings, error) {
 			return s, err
 		}
 		if err := c.appendReplicaOf(); err != nil {
-			return s, fmt.Errorf("cannot write %s, and without that Redis would start as a primary with old data: %w",
-				c.path, err)
+			return s, fileUnwritable.With(fileError{File: c.path, Error: err}).Wrap(err)
 		}
 		return s, nil
 	})

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/program"
 )
 
@@ -68,8 +69,7 @@ var pollCommands = append([]command{
 
 var (
 	errLoading     = errors.New("the Redis server has started, and reads its data (LOADING)")
-	errFollowsName = errors.New("the Redis server follows a host by its name, and Murakumo has not told it to: " +
-		"remove replicaof from its configuration, and restart it")
+	errFollowsName = followsName.With(problem.None{}).Err()
 )
 
 // poll queries the role and the position of the server.

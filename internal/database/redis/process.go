@@ -66,9 +66,7 @@ func isServerName(name string) bool {
 func (l localServer) checkWriters(s settings, p process) error {
 	for _, w := range s.writers {
 		if w.uid != p.uid {
-			return fmt.Errorf("it belongs to user %d, and %v can change %s: "+
-				"give that file, its includes and their folders to root or to the user of Redis",
-				p.uid, w, l.configPath)
+			return foreignFile.With(fileWriter{File: l.configPath, User: fmt.Sprint(p.uid), Writer: w.String()}).Err()
 		}
 	}
 	return nil

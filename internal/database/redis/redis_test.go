@@ -247,7 +247,7 @@ func TestFullMemory(t *testing.T) {
 		_, err := r.Halt(t.Context())
 		ok(t, err)
 		r.want("OK", "CONFIG", "SET", "maxmemory", "1000")
-		for _, x := range [][2]string{{"allkeys-lru", ""}, {"noeviction", reasonWouldBeFull}} {
+		for _, x := range [][2]string{{"allkeys-lru", ""}, {"noeviction", memoryFull.With(wouldRefuse).String()}} {
 			r.want("OK", "CONFIG", "SET", "maxmemory-policy", x[0])
 			if s := r.poll(); s.Unready.String() != x[1] {
 				t.Errorf("a full replica with %s: %+v", x[0], s)
@@ -257,7 +257,7 @@ func TestFullMemory(t *testing.T) {
 		if got := r.do("SET", "a", "1"); !strings.HasPrefix(got, "OOM") {
 			t.Errorf("the memory is not full: %s", got)
 		}
-		if s := r.poll(); !s.Writable || s.NoWrites.String() != reasonFull {
+		if s := r.poll(); !s.Writable || !memoryFull.In(s.NoWrites) {
 			t.Errorf("nobody hears why clients cannot write: %+v", s)
 		}
 		if x, err := r.Examine(t.Context()); err != nil || x.Mistake.String() != "" {
@@ -273,7 +273,7 @@ func TestFullMemory(t *testing.T) {
 		}
 		r.Synchronous = 0
 		r.Server = New(r.Options)
-		if s := r.poll(); s.NoWrites.String() != reasonNoReplicas {
+		if s := r.poll(); !tooFewReplicas.In(s.NoWrites) {
 			t.Errorf("there is no group: %+v", s)
 		}
 	})
@@ -385,14 +385,14 @@ func TestFullDisk(t *testing.T) {
 			return nil
 		}))
 		fails(t, r.ProbeDisk(t.Context()), "MISCONF")
-		if s := r.poll(); s.NoWrites.String() != reasonCannotSave {
+		if s := r.poll(); !saveFails.In(s.NoWrites) {
 			t.Errorf("nobody hears why clients cannot write: %+v", s)
 		}
 
 		t.Log("as a replica, it is not ready until it has saved")
 		_, err := r.Halt(t.Context())
 		ok(t, err)
-		for _, x := range [][2]string{{"no", ""}, {"yes", reasonWouldNotSave}} {
+		for _, x := range [][2]string{{"no", ""}, {"yes", saveFails.With(wouldRefuse).String()}} {
 			r.want("OK", "CONFIG", "SET", "stop-writes-on-bgsave-error", x[0])
 			if s := r.poll(); s.Unready.String() != x[1] || s.NoWrites.String() != "" {
 				t.Errorf("stop-writes-on-bgsave-error %s: %+v", x[0], s)

@@ -54,8 +54,7 @@ func (c *controller) Follow(ctx context.Context, primary netip.Addr) error {
 		return err
 	}
 	if err := ping(ctx, s, primary); err != nil {
-		return fmt.Errorf("the Redis server on %v does not respond to this host: "+
-			"look at bind, protected-mode and requirepass there: %w", primary, err)
+		return primarySilent.With(hostError{Primary: primary, Error: err}).Wrap(err)
 	}
 	return c.server.withSession(ctx, s, func(conn *session) error {
 		err := conn.run(setReplication(s, c.server.self)...)

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/fault"
 )
 
 // This file lists the settings that the guarantees about data depend on. Each poll reads them back.
@@ -15,6 +18,7 @@ type requirement struct {
 	name, value string
 	managed     bool   // the daemon sets the value in the running server; otherwise an operator has to
 	reason      string // what happens with another value
+	found       string // the value of the server; only unmetRequirements sets it
 }
 
 // maxLag is the time in seconds after which a silent replica no longer counts. Redis lists it for a
@@ -58,6 +62,7 @@ func getRequirements() (all []command) {
 func unmetRequirements(replies []reply) (all []requirement) {
 	for i, r := range requirements {
 		if replies[i].text != r.value {
+			r.found = replies[i].text
 			all = append(all, r)
 		}
 	}
@@ -76,14 +81,15 @@ func setManaged(some []requirement) (all []command) {
 
 func configSet(name, value string) command { return command{"CONFIG", "SET", name, value} }
 
-// settingMistake returns what an operator has to do about unmet settings, or "".
-func settingMistake(unmet []requirement, configPath string) string {
+// wrongSetting returns the first unmet setting that an operator has to change, or nil.
+func wrongSetting(unmet []requirement, configPath string) problem.Faults {
 	i := slices.IndexFunc(unmet, func(r requirement) bool { return !r.managed })
 	if i < 0 {
-		return ""
+		return nil
 	}
 	r := unmet[i]
-	return fmt.Sprintf("Redis runs without \"%s %s\", so %s: write that into %s, "+
-		"and run: redis-cli CONFIG SET %[1]s %[2]s",
-		r.name, r.value, r.reason, configPath)
+	return fault.WrongSetting.With(fault.Setting{
+		Name: r.name, Value: r.found, Wanted: r.value, File: configPath, Effect: r.reason,
+		Apply: fmt.Sprintf("run: redis-cli CONFIG SET %s %s", r.name, r.value),
+	})
 }

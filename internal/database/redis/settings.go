@@ -46,11 +46,10 @@ type configParser struct {
 func readSettings(path string) (settings, error) {
 	r := configParser{settings: settings{port: 6379}, bytesLeft: maxBytes, filesLeft: maxFiles, namesLeft: maxNames}
 	if err := r.read(path, nil); err != nil {
-		return settings{}, fmt.Errorf("cannot read %s, the configuration of Redis: %w", path, err)
+		return settings{}, fileUnreadable.With(fileError{File: path, Error: err}).Wrap(err)
 	}
 	if r.port == 0 {
-		return settings{}, fmt.Errorf("%s has no port without TLS, which Murakumo and the replicas need: "+
-			"write \"port 6379\" there", path)
+		return settings{}, noPlainPort.With(fileError{File: path}).Err()
 	}
 	return r.settings, nil
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/program"
 )
 
@@ -25,7 +27,7 @@ func (c *controller) Status(ctx context.Context) (program.Answer, error) {
 	switch {
 	case err == nil:
 		c.pending.due.Store(dueUpdates(s, state, time.Now()))
-		state.Unready = c.unreadyReason(s, state)
+		state.Unready = c.unreadyFaults(s, state)
 		return state.Answer, nil
 	case isRefusal(err, noPrimary): // the server has started with a setting that blocks the poll
 		c.pending.due.Store(&updates{commands: setManaged(requirements)})
@@ -61,39 +63,28 @@ func (c *controller) explainFailure(
 	case errors.Is(err, errNotListening), err == errClosed, err == errLoading:
 		return a, program.Down{Err: err}
 	case isRefusal(err, tooManyClients):
-		a.Busy = "Redis accepts no further connection: raise maxclients, or end clients that leave theirs open"
+		a.Busy = fault.TooManyClients.With(fault.Limit{Product: "Redis", Setting: "maxclients"})
 		if p, err := c.server.process(s); err == nil {
 			defer p.Release()
 			a.Uptime = max(begin-p.started, time.Millisecond)
 		}
-		return a, errors.New(a.Busy)
+		return a, a.Busy.Err()
 	case isRefusal(err, runsScript):
-		a.Unready = "Redis runs a script or function that takes long, and serves no client (BUSY): " +
-			"end it with SCRIPT KILL or FUNCTION KILL"
+		a.Unready = scriptRuns.With(problem.None{})
 	case isRefusal(err, wrongPassword, wrongPassword5, noLogin):
 		r, _ := errors.AsType[refusal](err)
-		a.Unready = fmt.Sprintf("Redis refuses the password in %s, so write the present one there: %s",
-			c.config.path, r.code)
+		a.Unready = fault.LoginRefused.With(fault.Login{
+			Error: fmt.Sprintf("Redis refuses the password in %s: %s", c.config.path, r.code),
+			How:   "write the present password into " + c.config.path,
+		})
 		if s.includeErr != nil {
-			a.Unready += fmt.Sprintf(". An included file was left out: %v", s.includeErr)
+			a.Unready = slices.Concat(a.Unready, includeSkipped.With(problem.Failure{Error: s.includeErr}))
 		}
 	default:
-		a.Unready = err.Error()
+		a.Unready = fault.Of(err)
 	}
-	return a, errors.New(a.Unready)
+	return a, a.Unready.Err()
 }
-
-// The reasons why a server refuses writes, or would as the primary.
-const (
-	reasonFull       = "Redis refuses writes, because its memory is full: raise maxmemory, or delete keys"
-	reasonCannotSave = "Redis cannot save its data, and refuses writes (MISCONF): its log has the reason"
-	reasonNoReplicas = "Redis has fewer replicas than min-replicas-to-write (NOREPLICAS): " +
-		"start them, or lower that setting"
-	reasonWouldBeFull = "Redis would refuse writes as the primary, because its memory is full: " +
-		"raise maxmemory, or delete keys"
-	reasonWouldNotSave = "Redis cannot save its data, and would refuse writes as the primary (MISCONF): " +
-		"correct what its log names, and run redis-cli BGSAVE"
-)
 
 // probeWrite records why a primary refuses writes. The write never runs, and its offset is invalid
 // anyway.
@@ -102,13 +93,13 @@ func (c *controller) probeWrite(conn *session, state *serverState) error {
 	for _, r := range replies {
 		switch {
 		case isRefusal(r.err, outOfMemory):
-			state.NoWrites = reasonFull
-			state.Unready = reasonFull
+			state.NoWrites = memoryFull.With(refusesNow)
+			state.Unready = state.NoWrites
 		case isRefusal(r.err, cannotSave):
-			state.NoWrites = reasonCannotSave
-			state.Fault = reasonCannotSave
+			state.NoWrites = saveFails.With(refusesNow)
+			state.Fault = state.NoWrites
 		case isRefusal(r.err, noReplicas) && !c.synchronous: // otherwise the sync group shows that replicas are missing
-			state.NoWrites = reasonNoReplicas
+			state.NoWrites = tooFewReplicas.With(problem.None{})
 		}
 	}
 	return err
@@ -129,9 +120,9 @@ func (conn *session) predictWrite(state *serverState) error {
 	p := state.persistence
 	switch {
 	case p.saveFailed && stopsOnFailedSave, p.aofFailed && p.appendOnly:
-		state.Unready = reasonWouldNotSave
+		state.Unready = saveFails.With(wouldRefuse)
 	case isMemoryFull(replies[0].text):
-		state.Unready = reasonWouldBeFull
+		state.Unready = memoryFull.With(wouldRefuse)
 	}
 	return nil
 }
@@ -145,46 +136,44 @@ func isMemoryFull(info string) bool {
 	return limit > 0 && used > limit+buffers && firstField(info, "maxmemory_policy") == "noeviction"
 }
 
-// unreadyReason returns the first reason why a takeover by this host would fail, or "".
-func (c *controller) unreadyReason(s settings, state serverState) string {
+// unreadyFaults returns the first reason why a takeover by this host would fail, or nil.
+func (c *controller) unreadyFaults(s settings, state serverState) problem.Faults {
 	if err := c.pending.lastConfigErr(); err != nil && !s.startsAsReplica {
-		return err.Error()
+		return fault.Of(err)
 	}
 	if state.refused != nil {
-		return fmt.Sprintf("%v. A takeover needs that command: allow it in %s, and restart Redis",
-			state.refused, c.config.path)
+		return commandRefused.With(fileError{File: c.config.path, Error: state.refused})
 	}
-	if mistake := settingMistake(state.unmet, c.config.path); mistake != "" {
-		return mistake
+	if wrong := wrongSetting(state.unmet, c.config.path); wrong.Any() {
+		return wrong
 	}
-	if mistake := c.bindMistake(state.bind); mistake != "" {
-		return mistake
+	if wrong := c.wrongBind(state.bind); wrong.Any() {
+		return wrong
 	}
-	if state.Unready != "" { // see probeWrite and predictWrite
+	if state.Unready.Any() { // see probeWrite and predictWrite
 		return state.Unready
 	}
 	if err := c.server.checkKill(s, state.pid); err != nil {
-		return fmt.Sprintf("Murakumo would not kill a Redis server that hangs: %v", err)
+		return problem.FirstOf(problem.FaultsIn(err), notKillable.With(problem.Failure{Error: err}))
 	}
-	return ""
+	return nil
 }
 
-// bindMistake returns what an operator has to do if the server does not listen at a virtual IP, or "".
-func (c *controller) bindMistake(bind []string) string {
+// wrongBind returns a fault if the server does not listen at a virtual IP.
+func (c *controller) wrongBind(bind []string) problem.Faults {
 	var vips []netip.Addr
 	if c.vips != nil {
 		vips = c.vips()
 	}
 	i := slices.IndexFunc(vips, func(vip netip.Addr) bool { return !listensAt(bind, vip) })
 	if i < 0 {
-		return ""
+		return nil
 	}
 	wildcard := "0.0.0.0"
 	if slices.ContainsFunc(vips, netip.Addr.Is6) {
 		wildcard += " ::"
 	}
-	return fmt.Sprintf("Redis does not listen at %v, where clients connect: "+
-		"write \"bind %s\" into %s, and restart Redis", vips[i], wildcard, c.config.path)
+	return vipNotBound.With(binding{VIP: vips[i], Wanted: wildcard, File: c.config.path})
 }
 
 // listensAt reports whether clients can connect at a virtual IP. Redis skips an address that its

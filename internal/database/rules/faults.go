@@ -1,6 +1,8 @@
 package rules
 
 import (
+	"errors"
+
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/fault"
 )
@@ -20,6 +22,14 @@ func (w Wait) Faults() problem.Faults {
 		return nil
 	}
 	return w.explained.faults
+}
+
+// Err returns Why as an error that carries its faults, or nil if Why is "".
+func (w Wait) Err() error {
+	if w.Why == "" {
+		return nil
+	}
+	return w.Faults().AttachTo(errors.New(w.Why))
 }
 
 // explain sets Why to a text that tells of faults.

@@ -33,7 +33,7 @@ func (s State) Health() error {
 	case !s.Server.Up:
 		return s.downError()
 	case s.WantsTakeover():
-		return errors.New(s.Wait.Why)
+		return s.Wait.Err()
 	case s.Polls.Failures > 0:
 		return ErrMayBeBusy
 	}
@@ -52,7 +52,7 @@ func (s State) outageError() error {
 func (s State) downError() error {
 	switch {
 	case s.Wait.ServerFailed && s.Wait.Why != "":
-		return errors.New(s.Wait.Why)
+		return s.Wait.Err()
 	case s.Polls.Failures > 0:
 		return errNoResponse
 	}

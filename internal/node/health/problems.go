@@ -23,7 +23,8 @@ func (c *Checks) Problems(cfg *config.Config, past func() []journal.Entry) (all 
 		case c.Last(h.Name).Primary:
 			all = append(all, problem.HasPrimary.With(problem.OfAlias{Alias: h.Name}))
 		default:
-			all = append(all, problem.CheckFails.With(problem.AliasDetail{Alias: h.Name, Detail: c.Failure(h.Name), Since: cmp.Or(c.Worked(h.Name), since()[h.Name])}))
+			failure := problem.AliasDetail{Alias: h.Name, Detail: c.Failure(h.Name), Since: cmp.Or(c.Worked(h.Name), since()[h.Name])}
+			all = append(all, problem.CheckFails.With(failure).Because(c.Last(h.Name).Faults))
 		}
 	}
 	return all

@@ -8,6 +8,7 @@ import (
 	"murakumo/internal/check"
 	"murakumo/internal/config"
 	"murakumo/internal/core/failover"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
 )
 
@@ -62,6 +63,7 @@ func resultOf(name string, begin time.Time, took time.Duration, err error) contr
 		v.Result, v.Error = "unknown", err.Error()
 	case err != nil:
 		v.Result, v.Error, v.Primary = "bad", err.Error(), errors.Is(err, check.ErrPrimary)
+		v.Faults = problem.FaultsIn(err)
 	}
 	return v
 }

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"murakumo/internal/core/problem"
 )
 
 // Check is a health check of this node.
@@ -27,6 +29,8 @@ type CheckResult struct {
 	Time    time.Time `json:"time,omitzero"`   // of its start, by this node's clock
 	Seconds float64   `json:"duration"`        // how long it took
 	Error   string    `json:"error,omitempty"` // why it failed
+	// Faults are the precise causes that the driver of a database has found.
+	Faults problem.Faults `json:"faults,omitempty"`
 	// Primary reports that it failed because the database is a primary, and the check expects a replica.
 	Primary bool `json:"primary,omitempty"`
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -158,7 +159,7 @@ func TestControlClient(t *testing.T) {
 	if file, err := c.Configuration(ctx); err != nil || string(file) != "auth-key: secret\n" {
 		t.Errorf("configuration: %q, %v", file, err)
 	}
-	if v, err := c.RunCheck(ctx, "Web"); err != nil || v != (CheckResult{Name: "web", Result: "bad", Seconds: 0.5, Error: "refused"}) || v.Succeeded() {
+	if v, err := c.RunCheck(ctx, "Web"); err != nil || !reflect.DeepEqual(v, CheckResult{Name: "web", Result: "bad", Seconds: 0.5, Error: "refused"}) || v.Succeeded() {
 		t.Errorf("check: %+v, %v", v, err)
 	}
 	if _, err := c.RunCheck(ctx, "db"); KindOf(err) != NotFound {

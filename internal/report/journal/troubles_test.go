@@ -2,6 +2,7 @@ package journal
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -28,5 +29,21 @@ func TestTroubles(t *testing.T) {
 	const text = " full-disk the disk of /var on a is full: it has 9 MB left\n"
 	if want := "0 trouble" + text + "3 over" + text; got != want {
 		t.Errorf("got:\n%swant:\n%s", got, want)
+	}
+}
+
+// A replica that stays unready for another cause has another trouble. One look does not count.
+func TestTroubleWithOtherFault(t *testing.T) {
+	known := Troubles{}
+	var got []string
+	for i, code := range []problem.Code{"full", "full", "login", "full", "login", "login", "login"} {
+		p := problem.Unready.With(problem.AliasDetail{Alias: "db"}).Because(problem.Faults{{Code: code}})
+		words := func(p problem.Problem) problem.Words { return p.Words("a", "") }
+		for _, e := range known.Update([]problem.Problem{p}, time.Unix(int64(i), 0), words) {
+			got = append(got, fmt.Sprint(e.Time.Unix(), " ", e.Event, " ", e.Faults.Codes()))
+		}
+	}
+	if want := []string{"0 trouble [full]", "5 over []", "5 trouble [login]"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -1,0 +1,112 @@
+package redis
+
+import (
+	"net/netip"
+
+	"murakumo/internal/core/problem"
+)
+
+// Why a server refuses writes, or would as the primary.
+var (
+	memoryFull = problem.DefineFault[writeRefusal](problem.FaultRow{
+		Code: "redis-memory-full", Title: "Redis has reached maxmemory, and may evict nothing",
+		Reason: "Redis {refuses}, because its memory is full",
+		Remedy: "Raise maxmemory, or delete keys.",
+	})
+	saveFails = problem.DefineFault[writeRefusal](problem.FaultRow{
+		Code: "redis-cannot-save", Title: "the last save of Redis has failed",
+		Reason: "Redis cannot save its data, and {refuses} (MISCONF)",
+		Remedy: "Correct what its log names, and run redis-cli BGSAVE",
+	})
+	tooFewReplicas = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "redis-too-few-replicas", Title: "a primary of Redis waits for replicas that are missing",
+		Reason: "Redis has fewer replicas than min-replicas-to-write (NOREPLICAS)",
+		Remedy: "Start them, or lower that setting.",
+	})
+)
+
+// Why the daemon cannot control a server.
+var (
+	scriptRuns = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "redis-script-runs", Title: "a script blocks Redis",
+		Reason: "Redis runs a script or function that takes long, and serves no client (BUSY)",
+		Remedy: "End it with SCRIPT KILL or FUNCTION KILL",
+	})
+	commandRefused = problem.DefineFault[fileError](problem.FaultRow{
+		Code: "redis-command-refused", Title: "Redis refuses a command that the daemon needs",
+		Reason: "{error}. A takeover needs that command",
+		Remedy: "Allow it in {file}, and restart Redis.",
+	})
+	notKillable = problem.DefineFault[problem.Failure](problem.FaultRow{
+		Code: "redis-not-killable", Title: "the daemon cannot tell which process is the Redis server",
+		Reason: "Murakumo would not kill a Redis server that hangs: {error}",
+	})
+	foreignFile = problem.DefineFault[fileWriter](problem.FaultRow{
+		Code: "redis-foreign-file", Title: "another user can change the configuration of Redis",
+		Reason: "Murakumo would not kill a Redis server that hangs: it belongs to user {user}, and {writer} can change {file}",
+		Remedy: "Give that file, its includes and their folders to root or to the user of Redis.",
+	})
+	followsName = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "redis-follows-name", Title: "somebody else has made Redis a replica",
+		Reason: "the Redis server follows a host by its name, and Murakumo has not told it to",
+		Remedy: "Remove replicaof from its configuration, and restart it.",
+	})
+	primarySilent = problem.DefineFault[hostError](problem.FaultRow{
+		Code: "redis-primary-silent", Title: "the primary of Redis does not admit a replica",
+		Reason: "the Redis server on {primary} does not respond to this host ({error})",
+		Remedy: "Look at bind, protected-mode and requirepass there.",
+	})
+)
+
+// What is wrong with the configuration file.
+var (
+	fileUnreadable = problem.DefineFault[fileError](problem.FaultRow{
+		Code: "redis-file-unreadable", Title: "the daemon cannot read the configuration of Redis",
+		Reason: "cannot read {file}, the configuration of Redis: {error}",
+		Remedy: "Let the daemon read it, or name the right file in the configuration of Murakumo.",
+	})
+	includeSkipped = problem.DefineFault[problem.Failure](problem.FaultRow{
+		Code: "redis-include-skipped", Title: "the daemon has not read a file that may have the password of Redis",
+		Reason: "an included file was left out: {error}",
+	})
+	fileUnwritable = problem.DefineFault[fileError](problem.FaultRow{
+		Code: "redis-file-unwritable", Title: "the daemon cannot write the configuration of Redis",
+		Reason: "cannot write {file}, and without that Redis would start as a primary with old data: {error}",
+		Remedy: "Let the daemon write that file.",
+	})
+	noPlainPort = problem.DefineFault[fileError](problem.FaultRow{
+		Code: "redis-no-port", Title: "Redis listens only with TLS",
+		Reason: "{file} has no port without TLS, which Murakumo and the replicas need",
+		Remedy: `Write "port 6379" there.`,
+	})
+	vipNotBound = problem.DefineFault[binding](problem.FaultRow{
+		Code: "redis-vip-not-bound", Title: "Redis does not listen at a virtual IP",
+		Reason: "Redis does not listen at {vip}, where clients connect",
+		Remedy: `Write "bind {wanted}" into {file}, and restart Redis.`,
+	})
+)
+
+// The arguments of these rows.
+type (
+	// writeRefusal is refusesNow or wouldRefuse.
+	writeRefusal struct{ Refuses string }
+	fileError    struct {
+		File  string
+		Error error
+	}
+	fileWriter struct{ File, User, Writer string }
+	hostError  struct {
+		Primary netip.Addr
+		Error   error
+	}
+	binding struct {
+		VIP          netip.Addr
+		Wanted, File string
+	}
+)
+
+// How a fault shows on a primary, and on a replica.
+var (
+	refusesNow  = writeRefusal{Refuses: "refuses writes"}
+	wouldRefuse = writeRefusal{Refuses: "would refuse writes as the primary"}
+)
