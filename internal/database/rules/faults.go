@@ -24,11 +24,8 @@ func (w Wait) Faults() problem.Faults {
 	return w.explained.faults
 }
 
-// Err returns Why as an error that carries its faults, or nil if Why is "".
+// Err returns Why as an error that carries its faults. It never returns nil.
 func (w Wait) Err() error {
-	if w.Why == "" {
-		return nil
-	}
 	return w.Faults().AttachTo(errors.New(w.Why))
 }
 
