@@ -28,11 +28,11 @@ type Server interface {
 	// ProbeDisk writes something small to the disks of the primary, and waits for no replica. It
 	// takes as long as the disks do.
 	ProbeDisk(ctx context.Context) error
-	// Halt makes the server a replica that follows nobody, also after a restart, and starts it if
+	// HaltReplication makes the server a replica that follows nobody, also after a restart, and starts it if
 	// necessary. It returns when the server has applied everything that it had received.
-	Halt(ctx context.Context) (PositionReport, error)
+	HaltReplication(ctx context.Context) (PositionReport, error)
 	// Follow makes a halted server follow a primary. The caller has compared their histories. own is
-	// what Halt returned: if the server has restarted since then, or has other data, Follow changes
+	// what HaltReplication returned: if the server has restarted since then, or has other data, Follow changes
 	// nothing and returns an error.
 	Follow(ctx context.Context, own PositionReport, from Source) error
 	// Fetch makes a halted server follow another replica up to that replica's position, and halts it

@@ -59,14 +59,14 @@ type Status struct {
 	// NoWrites is why a primary refuses the writes of clients. It is only for operators. A replica
 	// that would refuse writes is Unready.
 	NoWrites problem.Faults
-	// RestartReason is why a replica has to restart, or "". The next Halt restarts it.
+	// RestartReason is why a replica has to restart, or "". The next HaltReplication restarts it.
 	RestartReason RestartReason
 	// CopyDeadlock reports that the commits of a primary wait for a host that is copying its data,
 	// while the copy waits for these commits.
 	CopyDeadlock bool
-	// Lag is the age of the newest transaction that a replica has applied, if it has received newer
+	// AppliedCommitAge is the age of the newest transaction that a replica has applied, if it has received newer
 	// ones.
-	Lag time.Duration
+	AppliedCommitAge time.Duration
 	// Unapplied is how much of the end of History a replica has received but not applied. Most
 	// drivers count nothing in History before it is applied.
 	Unapplied uint64
@@ -95,7 +95,7 @@ func (s Status) CrashSafe() History {
 // up with a position of the primary.
 func (s Status) Reached(primary Position) (offset uint64, caughtUp bool) {
 	offset = s.Offset - min(s.Unapplied, s.Offset)
-	return offset, offset >= primary.Offset || s.Offset >= primary.Offset && s.Lag == 0
+	return offset, offset >= primary.Offset || s.Offset >= primary.Offset && s.AppliedCommitAge == 0
 }
 
 // NoCopy returns the error for a host without a complete copy of the data, with the reason if the
@@ -117,7 +117,7 @@ func (s Status) PositionReport() PositionReport {
 		ConnInfo:         s.ConnInfo,
 		NeverJoined:      s.NeverJoined,
 		LostTransactions: s.LostTransactions,
-		Empty:            s.Empty || s.RepairIncomplete || s.Restored,
+		Unproven:         s.Empty || s.RepairIncomplete || s.Restored,
 	}
 }
 
@@ -128,12 +128,12 @@ type PositionReport struct {
 	SystemID string `json:"System"`
 	RunID    string `json:"-"`
 	ConnInfo string `json:"Connect"`
-	// NeverJoined and LostTransactions stay on this host. Other hosts only see Empty.
+	// NeverJoined and LostTransactions stay on this host. Other hosts only see Unproven.
 	NeverJoined, LostTransactions bool `json:"-"`
-	// Empty reports that the data do not count. They have a History then only if they are usable.
-	Empty bool `json:"Empty"`
-	// Fenced reports that the host has obeyed a newer token, and refuses the request.
-	Fenced bool `json:"Outdated"`
+	// Unproven reports that the data do not count. They have a History then only if they are usable.
+	Unproven bool `json:"Empty"`
+	// StaleToken reports that the host has obeyed a newer token, and refuses the request.
+	StaleToken bool `json:"Outdated"`
 	// KnowsLineage reports that the host has checked which promotion its data come from, and
 	// DataHosts are the data hosts that it knows. Earlier releases send neither.
 	KnowsLineage bool         `json:"Judged,omitempty"`
@@ -148,9 +148,9 @@ type Source struct {
 	// LossTimeline is the newest timeline that may have begun without some confirmed transactions.
 	// The stored topology may not have it yet.
 	LossTimeline uint64 `json:"Loss,omitempty"`
-	// Unapplied and Lag mean the same as in [Status]. Earlier releases send neither.
-	Unapplied uint64        `json:"Unapplied,omitempty"`
-	Lag       time.Duration `json:"Lag,omitempty"`
+	// Unapplied and AppliedCommitAge mean the same as in [Status]. Earlier releases send neither.
+	Unapplied        uint64        `json:"Unapplied,omitempty"`
+	AppliedCommitAge time.Duration `json:"Lag,omitempty"`
 	// SyncReplicas are the replicas in the sync groups of a primary. A takeover waits for their
 	// reports.
 	SyncReplicas []netip.Addr `json:"Counted,omitempty"`

@@ -30,9 +30,9 @@ func (g SyncGroup) WaitsLike(other SyncGroup) bool {
 	return g.Acks == other.Acks && (g.Acks <= 0 || slices.Equal(g.Hosts, other.Hosts))
 }
 
-// Missing returns the unavailable members if a takeover needs at least one of them. If it returns
+// AwaitedHosts returns the unavailable members if a takeover needs at least one of them. If it returns
 // nil, each confirmed transaction is on an available member (rule 3, enough reports).
-func (g SyncGroup) Missing(isAvailable func(netip.Addr) bool) []netip.Addr {
+func (g SyncGroup) AwaitedHosts(isAvailable func(netip.Addr) bool) []netip.Addr {
 	unavailable := slices.DeleteFunc(slices.Clone(g.Hosts), isAvailable)
 	if len(unavailable) <= g.Acks {
 		return nil

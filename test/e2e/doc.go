@@ -41,6 +41,9 @@
 //	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestCombinations -faults 300 -clusters 4 -timeout 3h
 //	env MURAKUMO_SOAK=true MURAKUMO_SEED=34 go test -v ./test/e2e -run TestCombinations/Redis -faults 20
 //
+// With -hard, its hosts have disks that lose unsynced writes, and there are power failures, reboots, snapshots and lost logs.
+// Some of those still fail, as docs/limits.md states, so no part of make soak has that flag.
+//
 // TestPlannedWorkOnPostgres moves the primary beside late replicas and a slow checkpoint, and restarts the servers. In make soak,
 // the other products follow, and TestMoveBesidePatroni measures how long clients wait with each tool.
 //

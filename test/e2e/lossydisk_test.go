@@ -28,6 +28,11 @@ func newLossyDisk(t *testing.T, folders ...string) *lossyDisk {
 	t.Helper()
 	needs.Root(t)
 	k := &lossyDisk{dir: t.TempDir(), folders: folders}
+	control, err := k.openLoopControl()
+	if err != nil {
+		t.Skip(needs.LeftOut + "disks that lose unsynced writes (they need loop devices)")
+	}
+	control.Close()
 	content := filepath.Join(k.dir, "content")
 	must(t, os.Mkdir(content, 0o755))
 	for i, folder := range folders {
@@ -105,7 +110,7 @@ func (k *lossyDisk) unmount() (err error) {
 // attach returns a loop device with the image. It fails while the last device still has the image,
 // and if another program takes the free device first: the kernel never replaces the file of a device.
 func (k *lossyDisk) attach() (*os.File, error) {
-	const miscMajor, controlMinor, loopMajor = 10, 237, 7
+	const loopMajor = 7
 	image, err := os.OpenFile(k.image(), os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
@@ -114,7 +119,7 @@ func (k *lossyDisk) attach() (*os.File, error) {
 	if err := unix.Flock(int(image.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil { // the device inherits the lock
 		return nil, fmt.Errorf("%s is still in use: %w", k.image(), err)
 	}
-	control, err := k.openDevice("loop-control", unix.S_IFCHR, unix.Mkdev(miscMajor, controlMinor))
+	control, err := k.openLoopControl()
 	if err != nil {
 		return nil, err
 	}
@@ -133,6 +138,11 @@ func (k *lossyDisk) attach() (*os.File, error) {
 		return nil, fmt.Errorf("attach loop device %d: %w", free, err)
 	}
 	return device, nil
+}
+
+func (k *lossyDisk) openLoopControl() (*os.File, error) {
+	const miscMajor, controlMinor = 10, 237
+	return k.openDevice("loop-control", unix.S_IFCHR, unix.Mkdev(miscMajor, controlMinor))
 }
 
 // openDevice makes a device file and opens it. The /dev of the sandbox has no loop devices.

@@ -63,9 +63,9 @@ func (c *Cluster) acknowledges(replica, source *Server) bool {
 	return replica.SourceTimeline == source.Log.Timeline() || c.Flaw == AcksAnyTimeline
 }
 
-// Halt makes a running replica follow nobody, also after a restart (rule 2). It ends when the
+// HaltReplication makes a running replica follow nobody, also after a restart (rule 2). It ends when the
 // replica has applied everything.
-func (c *Cluster) Halt(host int) error {
+func (c *Cluster) HaltReplication(host int) error {
 	s := c.Servers[host]
 	s.sourceBeforeHalt = s.Source
 	s.Source = Nobody

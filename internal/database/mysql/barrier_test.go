@@ -64,7 +64,7 @@ func playStrict(t *testing.T, c *servertest.Cluster) {
 	two.Must("STOP REPLICA IO_THREAD", "SET GLOBAL rpl_semi_sync_replica_enabled = 0", "START REPLICA IO_THREAD")
 	answer := client("INSERT INTO test.numbers VALUES (10)")
 	await(two, "SELECT count(*) FROM test.numbers", "4")
-	own, err := two.Server.Halt(t.Context())
+	own, err := two.Server.HaltReplication(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ func TestBinaryLog(t *testing.T) {
 		if *s.install, err = inspectInstallation(t.Context(), s.DataDir, *program, options); err != nil {
 			t.Fatal(err)
 		}
-		r, err := s.Halt(t.Context())
+		r, err := s.HaltReplication(t.Context())
 		if name, err2 := s.SQL(t.Context(), "SELECT @@global.log_bin_basename"); err != nil || r.Position != want.Position || err2 != nil || name[0] != filepath.Join(s.DataDir, "log") {
 			t.Errorf("it has the log %v and %v instead of %v: %v", name, r.Position, want.Position, errors.Join(err, err2))
 		}
@@ -96,7 +96,7 @@ func TestBinaryLog(t *testing.T) {
 	if err := os.Remove(filepath.Join(s.DataDir, next)); err != nil {
 		t.Fatal(err)
 	}
-	if r, err := s.Halt(t.Context()); !notLogged.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "0-9-999") {
+	if r, err := s.HaltReplication(t.Context()); !notLogged.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "0-9-999") {
 		t.Errorf("a replica reports %v, and has more: %v", r.Position, err)
 	}
 }

@@ -63,7 +63,7 @@ func TestDelay(t *testing.T) {
 	replica.Must("STOP REPLICA", "CHANGE REPLICATION SOURCE TO SOURCE_CONNECT_RETRY = 2")
 	replica.Start()
 	note := c.Hosts[1].Runner.State().Lease.Topology
-	if r, err := replica.Runner.ReportPosition(t.Context(), rules.RequestPosition{Token: note.Token, SystemID: note.SystemID}); err != nil || !r.Empty {
+	if r, err := replica.Runner.HaltAndReport(t.Context(), rules.HaltAndReport{Token: note.Token, SystemID: note.SystemID}); err != nil || !r.Unproven {
 		t.Errorf("it lacks confirmed rows, and its report counts in a takeover: %v", err)
 	}
 	c.Hosts[1].Start()

@@ -101,7 +101,7 @@ Error in my_thread_global_end(): 1 threads didn't exit
 // TestDoesNotStart: the error of a server that does not start is the one in its log, and comes at once.
 func TestDoesNotStart(t *testing.T) {
 	s, options := newAlone(t, func() []netip.Addr { return nil })
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Kill(); err != nil {
@@ -111,7 +111,7 @@ func TestDoesNotStart(t *testing.T) {
 	if err := os.WriteFile(later, []byte("[mysqld]\nread-only = 0\nloose_super_read_only = 0\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Halt(t.Context()); !readOnlyOverridden.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "take read_only out of "+later) {
+	if _, err := s.HaltReplication(t.Context()); !readOnlyOverridden.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "take read_only out of "+later) {
 		t.Errorf("got %v", err)
 	}
 	if err := os.WriteFile(filepath.Join(filepath.Dir(options), "conf.d", "wrong.cnf"), []byte("[mysqld]\nno_such_setting = 1\n"), 0o644); err != nil {
@@ -120,7 +120,7 @@ func TestDoesNotStart(t *testing.T) {
 	if s.install.maria { // MySQL names its log only when it runs
 		s.process.errorLog = "" // the daemon has restarted, too
 	}
-	if _, err := s.Halt(t.Context()); !doesNotStart.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "unknown variable 'no_such_setting=1'") {
+	if _, err := s.HaltReplication(t.Context()); !doesNotStart.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "unknown variable 'no_such_setting=1'") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -49,7 +49,7 @@ func TestFaultsHaveOwnCodes(t *testing.T) {
 	if err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	await()

@@ -52,7 +52,7 @@ func TestSchedulerAfterUpgrade(t *testing.T) {
 		t.Helper()
 		timeline++
 		written := os.WriteFile(own, []byte("[mysqld]\nevent_scheduler = "+option+"\n"), 0o644)
-		_, err := s.Halt(t.Context())
+		_, err := s.HaltReplication(t.Context())
 		if err := errors.Join(written, err, s.Promote(t.Context(), timeline, database.SyncGroup{Hosts: []netip.Addr{s.Self}})); err != nil {
 			t.Fatal(err)
 		}

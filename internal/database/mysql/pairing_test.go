@@ -93,7 +93,7 @@ func TestMissingDisk(t *testing.T) {
 	two.Stop()
 	missing := func(what string) {
 		t.Helper()
-		if r, err := s.Halt(t.Context()); !missingLog.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "mount its disk") {
+		if r, err := s.HaltReplication(t.Context()); !missingLog.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "mount its disk") {
 			t.Errorf("%s: nobody knows how far its data go, and it reports %v: %v", what, r.Position, err)
 		}
 	}

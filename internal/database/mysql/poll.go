@@ -104,7 +104,7 @@ func (p *poller) queryServer(ctx context.Context, st database.Status) (database.
 			p.addReadiness(&answer)
 			return answer, nil
 		}
-		if isWrongLog(err) { // it has no position until Halt has restarted it
+		if isWrongLog(err) { // it has no position until HaltReplication has restarted it
 			st.Unready = problem.FirstOf(st.Unready, problem.FaultsIn(err))
 			return st, nil
 		}

@@ -74,7 +74,7 @@ func TestEndOfRelayLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if got := s.must(t, "SELECT count(*) FROM test.numbers"); got != "202" {

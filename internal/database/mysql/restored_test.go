@@ -69,7 +69,7 @@ func TestRestored(t *testing.T) {
 		t.Error("nobody has looked at the data, and they count")
 	}
 	s.begin(t)
-	if st, err := s.Poll(t.Context()); err != nil || !st.Up || !st.Restored || !st.PositionReport().Empty {
+	if st, err := s.Poll(t.Context()); err != nil || !st.Up || !st.Restored || !st.PositionReport().Unproven {
 		t.Errorf("the daemon would replace it: %+v, %v", st, err)
 	}
 	if err := s.Choose(t.Context(), before.SystemID); err != nil {
@@ -78,7 +78,7 @@ func TestRestored(t *testing.T) {
 	if st, err := s.Poll(t.Context()); err != nil || st.Restored || st.SystemID != before.SystemID {
 		t.Errorf("an operator has chosen it, and it does not count: %+v, %v", st, err)
 	}
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Promote(t.Context(), before.Timeline+1, alone); err != nil {

@@ -114,7 +114,7 @@ func TestConfirmations(t *testing.T) {
 		if err := os.WriteFile(last, damaged, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if r, err := server.Halt(t.Context()); !relayLogDamaged.In(problem.FaultsIn(err)) {
+		if r, err := server.HaltReplication(t.Context()); !relayLogDamaged.In(problem.FaultsIn(err)) {
 			t.Errorf("the disk has damaged the middle, and the host reports %v: %v", r.Position, err)
 		}
 		kill(t, server)
@@ -547,7 +547,7 @@ func TestAlone(t *testing.T) {
 		ended <- err
 	}()
 	waiting()
-	halted, err := s.Halt(t.Context())
+	halted, err := s.HaltReplication(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -592,7 +592,7 @@ func TestAlone(t *testing.T) {
 		if err != nil || !lacksPrivileges.In(flaw) {
 			t.Errorf("with %s, the host counts as ready: %q, %v", rest, flaw, err)
 		}
-		if _, err := s.Halt(t.Context()); !lacksPrivileges.In(problem.FaultsIn(err)) {
+		if _, err := s.HaltReplication(t.Context()); !lacksPrivileges.In(problem.FaultsIn(err)) {
 			t.Errorf("a takeover fails, and nobody knows what to do: %v", err)
 		}
 		root.follow(t, flaw.String())
@@ -613,7 +613,7 @@ func TestAlone(t *testing.T) {
 		sql("SET PERSIST_ONLY read_only = 0")
 		kill(t, s)
 		if err := needs.Poll(func() error { // the driver repeats it, too
-			halted, err = s.Halt(t.Context())
+			halted, err = s.HaltReplication(t.Context())
 			return err
 		}); err != nil {
 			t.Fatal(err)
@@ -697,14 +697,14 @@ func (s testServer) crowd(t *testing.T, release func() error) {
 	}
 }
 
-// hang stops the process, as a kernel or a disk can do. Halt has to end it then.
+// hang stops the process, as a kernel or a disk can do. HaltReplication has to end it then.
 func (s testServer) hang(t *testing.T) {
 	t.Helper()
 	pid, _ := s.process.find()
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Error(err)
 	}
 	if now, _ := s.process.find(); now == pid {

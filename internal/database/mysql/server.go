@@ -83,8 +83,8 @@ func (s *Server) Poll(ctx context.Context) (database.Status, error) { return s.p
 // Reconcile updates the daemon's accounts, tables, metadata files and option file.
 func (s *Server) Reconcile(ctx context.Context) { s.reconciler.reconcile(ctx) }
 
-// Halt makes the server a replica that has no source and has applied all that it received.
-func (s *Server) Halt(ctx context.Context) (database.PositionReport, error) {
+// HaltReplication makes the server a replica that has no source and has applied all that it received.
+func (s *Server) HaltReplication(ctx context.Context) (database.PositionReport, error) {
 	r, err := s.replica.halt(ctx)
 	return r, fault.DiagnoseWrite(err)
 }

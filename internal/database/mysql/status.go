@@ -93,7 +93,7 @@ func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars 
 	}
 	st.Replay = database.Replay{Received: r.received().ordinal(), Applied: r.applied().ordinal()}
 	if seconds, err := strconv.ParseFloat(r["Seconds_Behind_Source"], 64); err == nil {
-		st.Lag = time.Duration(seconds * float64(time.Second))
+		st.AppliedCommitAge = time.Duration(seconds * float64(time.Second))
 	}
 	return nil
 }

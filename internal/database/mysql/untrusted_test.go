@@ -116,7 +116,7 @@ func TestHostileText(t *testing.T) {
 	}))
 	listen()
 	c.Hosts[0].Stop()
-	_, err = one.Halt(t.Context())
+	_, err = one.HaltReplication(t.Context())
 	fmt.Fprintln(said, err, one.process.service().Failure("as if it had ended"), two.process.service().Failure("as if it had ended"))
 
 	t.Log("the cluster gets another key")
@@ -203,7 +203,7 @@ func TestOutOfOrder(t *testing.T) {
 	one.Confirmed(0, 3)
 	applied("3")
 	two.Must("STOP REPLICA", "CHANGE MASTER TO RELAY_LOG_FILE = "+quote(r["Relay_Log_File"])+", RELAY_LOG_POS = "+r["Relay_Log_Pos"]) // as after a crash
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
@@ -216,7 +216,7 @@ func TestOutOfOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	one.Must("CREATE DATABASE later") // after it, the log of the replica would show no gap
-	if _, err := s.Halt(t.Context()); err == nil || !strings.Contains(err.Error(), "error 1950") {
+	if _, err := s.HaltReplication(t.Context()); err == nil || !strings.Contains(err.Error(), "error 1950") {
 		t.Errorf("the replica lacks a confirmed row, and reports %v", err)
 	}
 }

@@ -51,7 +51,7 @@ func TestNewHost(t *testing.T) {
 	}
 
 	hosts = nil
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	_, _ = s.Poll(t.Context()) // its connection ended with the primary
@@ -68,7 +68,7 @@ func TestNewHost(t *testing.T) {
 	if err := errors.Join(os.Chown(s.install.config, 1, -1), os.Chmod(s.install.config, 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Errorf("a takeover by another host waits for the position of this one: %v", err)
 	}
 	look(false)

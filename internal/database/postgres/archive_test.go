@@ -47,7 +47,7 @@ func TestArchive(t *testing.T) {
 
 	sql("ALTER SYSTEM SET archive_mode = on")
 	sql("ALTER SYSTEM SET archive_command = 'cp %p " + archive + "/part && mv " + archive + "/part " + archive + "/%f'") // after a kill, the server archives a file again
-	if _, err := s.Halt(t.Context()); err != nil {                                                                       // it was writable, so this starts it again
+	if _, err := s.HaltReplication(t.Context()); err != nil {                                                            // it was writable, so this starts it again
 		t.Fatal(err)
 	}
 	p, _ := s.process.postmaster()
@@ -55,7 +55,7 @@ func TestArchive(t *testing.T) {
 		t.Fatal(err)
 	}
 	run("pg_basebackup", "-D", backup, "-c", "fast", "-h", p.sockets, "-p", p.port)
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Promote(t.Context(), 5, database.SyncGroup{}); err != nil {

@@ -101,7 +101,7 @@ func TestBusyServers(t *testing.T) {
 	for _, h := range c.Hosts {
 		h.Stop()
 	}
-	r, err := second.Server.Halt(t.Context())
+	r, err := second.Server.HaltReplication(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -53,7 +53,7 @@ func TestCrash(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	r, err := s.Halt(t.Context())
+	r, err := s.HaltReplication(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -51,7 +51,7 @@ func TestFaultCodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.shell(t, fmt.Sprintf("chmod 755 %[1]s/..; mv %[2]s %[1]s; ln -s %[1]s/pg_wal %[2]s", disk, s.data.walDir()))
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	s.awaitUnready(t)

@@ -63,7 +63,7 @@ func TestHardened(t *testing.T) {
 	if _, err := s.SQL(t.Context(), "ALTER FUNCTION pg_ls_dir(text, boolean, boolean) RENAME TO hidden"); err != nil { // so that admit fails, as with rules for passwords
 		t.Fatal(err)
 	}
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Promote(t.Context(), 2, database.SyncGroup{}); err != nil {
@@ -143,10 +143,10 @@ func TestProof(t *testing.T) {
 	if err := os.WriteFile(conf, append(text, "max_connections = 50\n"...), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Halt(t.Context()); err == nil {
+	if _, err := s.HaltReplication(t.Context()); err == nil {
 		t.Error("a replica starts with a lower max_connections than its primary")
 	}
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatalf("it does not start with that of the primary: %v", err)
 	}
 	expect := func(want string) {

@@ -16,7 +16,7 @@ func TestImage(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
 	for i, image := range []bool{true, false} {
-		if r, err := s.Halt(t.Context()); err != nil || r.NeverJoined != image {
+		if r, err := s.HaltReplication(t.Context()); err != nil || r.NeverJoined != image {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		if err := s.Promote(t.Context(), 2+uint64(i), database.SyncGroup{}); err != nil {
@@ -53,7 +53,7 @@ func TestImageIsLeftAlone(t *testing.T) {
 	expect := func() {
 		t.Helper()
 		if err := needs.Poll(func() error {
-			if s := second.Runner.State(); s.Phase != rules.Out || !s.Server.Up {
+			if s := second.Runner.State(); s.Phase != rules.NeedsOperator || !s.Server.Up {
 				return errors.New(s.String() + ": " + s.Wait.Why)
 			}
 			return nil

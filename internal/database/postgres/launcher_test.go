@@ -103,7 +103,7 @@ func expectItRuns(t *testing.T, s *Server, process *exec.Cmd) {
 
 func expectHaltSpares(ctx context.Context, t *testing.T, s *Server, process *exec.Cmd) {
 	t.Helper()
-	if _, err := s.Halt(ctx); err == nil {
+	if _, err := s.HaltReplication(ctx); err == nil {
 		t.Error("a server that does not answer was halted")
 	}
 	if ended, err := syscall.Wait4(process.Process.Pid, nil, syscall.WNOHANG, nil); ended != 0 || err != nil {
@@ -132,7 +132,7 @@ func TestInterruptedHalt(t *testing.T) {
 // TestRecoveringPrimary: a server that would accept writes afterwards is ended.
 func TestRecoveringPrimary(t *testing.T) {
 	s, process := recovering(t)
-	if _, err := s.Halt(t.Context()); err == nil {
+	if _, err := s.HaltReplication(t.Context()); err == nil {
 		t.Error("a server without programs was started")
 	}
 	if err := process.Wait(); err == nil {
@@ -166,7 +166,7 @@ func TestLocks(t *testing.T) {
 func TestStuckShutdown(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	p, _ := s.process.postmaster()
@@ -207,7 +207,7 @@ func TestStuckShutdown(t *testing.T) {
 	defer cancel()
 	var log logtest.Log
 	s.Log = log.Logger()
-	if _, err := s.Halt(ctx); err != nil {
+	if _, err := s.HaltReplication(ctx); err != nil {
 		t.Errorf("the replica does not come back: %v", err)
 	}
 	log.Want(t, 1, "does not finish its shutdown")

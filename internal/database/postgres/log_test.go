@@ -76,7 +76,7 @@ func TestLoggingCollector(t *testing.T) {
 func TestDoesNotStart(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Kill(); err != nil {
@@ -90,7 +90,7 @@ func TestDoesNotStart(t *testing.T) {
 	if err := os.WriteFile(file, append(text, "shared_preload_libraries = 'missing'\n"...), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Halt(t.Context()); err == nil || !strings.HasPrefix(err.Error(), `PostgreSQL does not start: could not access file "missing": No such file or directory: see `) {
+	if _, err := s.HaltReplication(t.Context()); err == nil || !strings.HasPrefix(err.Error(), `PostgreSQL does not start: could not access file "missing": No such file or directory: see `) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -159,7 +159,7 @@ func TestMixedLog(t *testing.T) {
 	from.History = database.History{Position: database.Position{Timeline: 2, Offset: places[1]}, Forks: []database.Position{{Timeline: 1, Offset: places[1]}}}
 	follow := func() error {
 		t.Helper()
-		own, err := s.Halt(t.Context())
+		own, err := s.HaltReplication(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -52,9 +52,9 @@ func (s testServer) restart(t *testing.T, timeline uint64) {
 	if err := s.Stop(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	_, err := s.Halt(t.Context())
+	_, err := s.HaltReplication(t.Context())
 	if err != nil { // only the second start looks at the limits
-		_, err = s.Halt(t.Context())
+		_, err = s.HaltReplication(t.Context())
 	}
 	if err := errors.Join(err, s.Promote(t.Context(), timeline, database.SyncGroup{})); err != nil {
 		t.Fatal(err)
@@ -108,7 +108,7 @@ func TestLimits(t *testing.T) {
 
 	t.Log("a replica never adds to its WAL")
 	s.must(t, "ALTER SYSTEM SET max_connections = 40")
-	if _, err := s.Halt(t.Context()); err != nil { // it has just been the primary
+	if _, err := s.HaltReplication(t.Context()); err != nil { // it has just been the primary
 		t.Fatal(err)
 	}
 	s.must(t, "ALTER SYSTEM SET max_connections = 30")
@@ -136,7 +136,7 @@ func TestLimitsOfCopy(t *testing.T) {
 	}
 	s.shell(t, "rm -r ../data/*; mv ../copy/* ../data")
 	s.halter.launcher.startFailed.Store(true) // so the first start looks at the limits
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if has := s.must(t, "SHOW max_connections"); has != "100" {
@@ -149,7 +149,7 @@ func TestOverrides(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
 	s.must(t, "ALTER SYSTEM SET max_standby_streaming_delay = '1h'")
-	own, err := s.Halt(t.Context())
+	own, err := s.HaltReplication(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +163,7 @@ func TestOverrides(t *testing.T) {
 		t.Errorf("a replica has the delay %s", has)
 	}
 
-	_, err = s.Halt(t.Context())
+	_, err = s.HaltReplication(t.Context())
 	err = errors.Join(err, s.local.withSession(t.Context(), func(c *session) error {
 		return s.limits.settings.set(t.Context(), c, s.limits.settings.readAutoConf().override(feedback, "on")...)
 	}))

@@ -80,7 +80,7 @@ func (pm *promoter) testCommit(ctx context.Context) error {
 	// repair. The commit goes first, because clients wait for it.
 	first := !pm.announced.Swap(true)
 	if first || err == nil {
-		pm.background.Go(pm.announce)
+		pm.background.Go(pm.checkpointAfterPromotion)
 	}
 	return err
 }
@@ -100,10 +100,10 @@ func (pm *promoter) commitMessage(ctx context.Context) error {
 	return err
 }
 
-// announce writes a checkpoint, from which pg_rewind on other hosts learns of the promotion. If WAL
+// checkpointAfterPromotion writes a checkpoint, from which pg_rewind on other hosts learns of the promotion. If WAL
 // is archived, it also switches to a new segment: PostgreSQL renames the last segment at the next
 // promotion, and a replica that has been away since before this promotion would ask for it in vain.
-func (pm *promoter) announce() {
+func (pm *promoter) checkpointAfterPromotion() {
 	ctx := context.Background()
 	c, err := pm.local.connect(ctx)
 	if err == nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // TestPollChangesNothing: a primary and a replica need reconciling. As long as they are only looked at and examined, as during a pause, they stay as they are.
-// A replica restarts only in a Halt that a poll has asked for.
+// A replica restarts only in a HaltReplication that a poll has asked for.
 func TestPollChangesNothing(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, 1)
@@ -100,7 +100,7 @@ func TestPollChangesNothing(t *testing.T) {
 	asks(true, "all is well")
 	two.Must("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()::text") // as if the primary had ended
 	await(t, two, "SELECT (NOT "+streams+")::text")
-	if _, err := replica.Halt(t.Context()); err != nil || pid() != before {
+	if _, err := replica.HaltReplication(t.Context()); err != nil || pid() != before {
 		t.Errorf("the replica has restarted: %v", err)
 	}
 	one.Start()

@@ -52,7 +52,7 @@ func diverge(t *testing.T, c *servertest.Cluster, statements ...string) (from da
 	rows = first.Confirmed(0, 1)
 	first.Stop()
 	second.Stop()
-	if _, err := second.Server.Halt(t.Context()); err != nil {
+	if _, err := second.Server.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	first.Insert(10, 1) // no replica confirms it
@@ -219,7 +219,7 @@ func TestShortPromotion(t *testing.T) {
 	both := first.Runner.State().AsPrimary.SyncGroup
 	first.Stop()
 	second.Stop()
-	r, err := server.Halt(t.Context())
+	r, err := server.HaltReplication(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -58,7 +58,7 @@ func TestPartOfRecord(t *testing.T) {
 func TestFetchGivesUp(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	r, err := s.Halt(t.Context())
+	r, err := s.HaltReplication(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func TestPositionAfterRestart(t *testing.T) {
 	c.AwaitSettled(0)
 	second.Stop()
 	first.Must("CREATE SCHEMA test", "SELECT pg_logical_emit_message(true, 'test', repeat('x', 5000000))::text") // more than one file of the log
-	own, err := s.Halt(t.Context())
+	own, err := s.HaltReplication(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,11 +111,11 @@ func TestPositionAfterRestart(t *testing.T) {
 	}
 	short, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if r, err := s.Halt(short); err == nil {
+	if r, err := s.HaltReplication(short); err == nil {
 		t.Errorf("it reports %s, and has confirmed %s", lsn(r.Offset), lsn(own.Offset))
 	}
 	second.Must("ALTER SYSTEM SET recovery_min_apply_delay = 0", "SELECT pg_reload_conf()::text")
-	if r, err := s.Halt(t.Context()); err != nil || r.Position != own.Position {
+	if r, err := s.HaltReplication(t.Context()); err != nil || r.Position != own.Position {
 		t.Errorf("it reports %s, %v, and has confirmed %s", lsn(r.Offset), err, lsn(own.Offset))
 	}
 	second.Start()
@@ -123,7 +123,7 @@ func TestPositionAfterRestart(t *testing.T) {
 
 	t.Log("a replica was away for longer than its primary has kept its log, which is in an archive")
 	second.Stop()
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	first.Must("CREATE TABLE test.numbers (n int PRIMARY KEY)", "ALTER SYSTEM SET wal_keep_size = '1MB'", "SELECT pg_reload_conf()")

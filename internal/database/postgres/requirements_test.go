@@ -68,7 +68,7 @@ func TestReady(t *testing.T) {
 	}
 
 	t.Log("somebody changes settings of a replica")
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.local.withSession(t.Context(), func(c *session) error {

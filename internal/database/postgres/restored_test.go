@@ -6,7 +6,7 @@ import "testing"
 func TestEndOfRestore(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	expect := func(restored bool) {

@@ -48,8 +48,8 @@ func (s *Server) Reconcile(ctx context.Context) {
 	s.reconciler.run(ctx)
 }
 
-// Halt makes the server a replica that follows nobody, and returns its position.
-func (s *Server) Halt(ctx context.Context) (database.PositionReport, error) {
+// HaltReplication makes the server a replica that follows nobody, and returns its position.
+func (s *Server) HaltReplication(ctx context.Context) (database.PositionReport, error) {
 	return s.halter.halt(ctx)
 }
 

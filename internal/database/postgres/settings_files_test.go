@@ -19,7 +19,7 @@ func TestComparedSettings(t *testing.T) {
 	s := newSingle(t)
 	s.shell(t, `printf "archive_command = 'true SECRET'\napp.pin = 4711\nJIT = off\nstatement_timeout = 1h\n" >>postgresql.conf`)
 	s.must(t, "ALTER SYSTEM SET random_page_cost = 1.5")
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	s.shell(t, "echo 'SECRET = on' >>postgresql.conf")
@@ -95,7 +95,7 @@ func TestFilesElsewhere(t *testing.T) {
 	if data := dataDirOf(installation{config: s.install.config, programs: s.install.programs}); data != s.DataDir {
 		t.Errorf("the data are in %q", data)
 	}
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if admitted := s.must(t, "SELECT address FROM pg_hba_file_rules WHERE type = 'host'"); admitted != "127.0.0.3" {

@@ -36,7 +36,7 @@ func TestManagedServer(t *testing.T) {
 		}
 	}
 	expect("5s", "false")
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	expect("1h", "true")

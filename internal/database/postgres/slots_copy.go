@@ -290,7 +290,7 @@ func (sc *slotCopier) requestRestart(ctx context.Context, c, p *session) error {
 	sc.wantsRestart.Store(true)
 	defer sc.wantsRestart.Store(false)
 	err = service.Until(ctx, "the replica follows again", func() (done bool, _ error) {
-		if sc.wantsRestart.Load() { // until Halt has returned
+		if sc.wantsRestart.Load() { // until HaltReplication has returned
 			return c.is(ctx, "NOT "+unused), nil
 		}
 		_ = sc.local.withSession(ctx, func(c *session) error { // the server may not run

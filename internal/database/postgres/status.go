@@ -47,7 +47,7 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 	st.Streaming = row[3] == "true"
 	st.NeverJoined = row[7] == "false" // each primary creates the role, and its replicas get it with the data
 	if lag, err := strconv.ParseFloat(row[6], 64); err == nil {
-		st.Lag = time.Duration(lag * float64(time.Second))
+		st.AppliedCommitAge = time.Duration(lag * float64(time.Second))
 	}
 	if newest, err := strconv.ParseFloat(row[8], 64); err == nil && newest > 0 {
 		st.LastCommitAt = time.UnixMilli(int64(newest * 1000))

@@ -21,7 +21,7 @@ func TestAbandonedTimeline(t *testing.T) {
 	hear := func() database.PositionReport {
 		t.Helper()
 		second.Stop()
-		r, err := s.Halt(t.Context())
+		r, err := s.HaltReplication(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -29,7 +29,7 @@ func TestAbandonedTimeline(t *testing.T) {
 		if err := errors.Join(s.Kill(), s.data.Write(s.backup.timelines.path(r.Timeline+1), history)); err != nil {
 			t.Fatal(err)
 		}
-		if r, err = s.Halt(t.Context()); err != nil {
+		if r, err = s.HaltReplication(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		return r

@@ -54,7 +54,7 @@ func TestStrangers(t *testing.T) {
 	}
 	halt := func() database.PositionReport {
 		t.Helper()
-		r, err := s.Halt(t.Context())
+		r, err := s.HaltReplication(t.Context())
 		must(err)
 		return r
 	}

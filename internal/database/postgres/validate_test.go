@@ -44,7 +44,7 @@ func TestMistakes(t *testing.T) {
 	// The directory of the test belongs to root, and that of the configuration to postgres, like /etc and /etc/postgresql.
 	s.shell(t, `mkdir conf.d; echo 'work_mem = 5MB' >conf.d/site.conf; echo 'temp_buffers = 9MB' >own.conf
 		printf "include_dir 'conf.d'\ninclude 'own.conf'\n" >>postgresql.conf; mv postgresql.conf managed; ln -s managed postgresql.conf`)
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	s.shell(t, "cp -a . ../good")
@@ -72,7 +72,7 @@ func TestMistakes(t *testing.T) {
 		{"a closed file of ALTER SYSTEM", "chown root: ../data/postgresql.auto.conf", "postgres-configuration-permissions", []string{"auto.conf: run chown"}, false, "auto.conf: run chown"},
 	} {
 		t.Log(c.name)
-		for _, statement := range []string{"ALTER SYSTEM SET wal_retrieve_retry_interval = '2s'", "SELECT pg_reload_conf()::text"} { // so Halt has to change it
+		for _, statement := range []string{"ALTER SYSTEM SET wal_retrieve_retry_interval = '2s'", "SELECT pg_reload_conf()::text"} { // so HaltReplication has to change it
 			if _, err := s.SQL(t.Context(), statement); err != nil {
 				t.Fatal(err)
 			}
@@ -81,7 +81,7 @@ func TestMistakes(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := s.shell(t, c.damage+"; "+files)
-		if _, err := s.Halt(t.Context()); (err == nil) != c.halts || err != nil && !strings.Contains(err.Error(), c.want[0]) {
+		if _, err := s.HaltReplication(t.Context()); (err == nil) != c.halts || err != nil && !strings.Contains(err.Error(), c.want[0]) {
 			t.Errorf("a takeover: %v", err)
 		}
 		if err := s.ExpectStart(t.Context()); err == nil {
@@ -104,7 +104,7 @@ func TestMistakes(t *testing.T) {
 			}
 			s.repair(t, x.Mistake.String())
 		}
-		_, err := s.Halt(t.Context())
+		_, err := s.HaltReplication(t.Context())
 		row, err2 := s.SQL(t.Context(), "SHOW work_mem")
 		if err := errors.Join(err, err2, s.ExpectStart(t.Context())); err != nil || row[0] != "5MB" {
 			t.Fatalf("after the repair, work_mem is %q: %v", row, err)
@@ -120,7 +120,7 @@ func (s testServer) expectNoStart(t *testing.T, reason, files string) {
 	if err := s.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Halt(t.Context()); err == nil || !strings.Contains(err.Error(), reason) {
+	if _, err := s.HaltReplication(t.Context()); err == nil || !strings.Contains(err.Error(), reason) {
 		t.Errorf("a start: %v, want %q", err, reason)
 	}
 	if after := s.shell(t, files); after != before {
@@ -165,7 +165,7 @@ func TestForeignSettings(t *testing.T) {
 	if err = errors.Join(err, os.WriteFile(conf, text, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	x, err := s.Examine(t.Context())
@@ -190,7 +190,7 @@ func TestPendingSettings(t *testing.T) {
 	if err := s.Stop(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Halt(t.Context()); err != nil {
+	if _, err := s.HaltReplication(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if row, err := s.SQL(t.Context(), "SELECT current_setting('shared_buffers'), current_setting('max_connections')"); err != nil || !slices.Equal(row, []string{"32MB", "177"}) {

@@ -50,7 +50,7 @@ func TestOnlyProofCounts(t *testing.T) {
 	three.Start()
 	c.Take(1)
 	c.Expect(1, rows, all)
-	becomes(three, "out", func(s rules.State) bool { return s.Phase == rules.Out && s.AwaitsAdoption() })
+	becomes(three, "out", func(s rules.State) bool { return s.Phase == rules.NeedsOperator && s.AwaitsAdoption() })
 
 	t.Log("a wrong note lets a host take over that lacks confirmed rows")
 	rows = append(rows, two.Confirmed(10, 3)...)

@@ -59,10 +59,10 @@ func TestExampleOfTheManual(t *testing.T) {
 	store("murakumo-timeline", "1:data:")
 	store("log-position", "40")
 	store("count-keys", "3")
-	r, err := f.Halt(t.Context())
+	r, err := f.HaltReplication(t.Context())
 	ok(t, err)
 	ok(t, f.Follow(t.Context(), r, database.Source{Host: second}))
-	_, err = f.Halt(t.Context())
+	_, err = f.HaltReplication(t.Context())
 	ok(t, err)
 	ok(t, f.Promote(t.Context(), 2, database.SyncGroup{}))
 
@@ -88,11 +88,11 @@ func TestExampleOfTheManual(t *testing.T) {
 		return strings.Contains(string(args), "KILL")
 	}
 	store("hangs", "") // a server that counts as down gets no demote, only halt
-	if _, err := f.Halt(t.Context()); err == nil || !wasKilled() {
+	if _, err := f.HaltReplication(t.Context()); err == nil || !wasKilled() {
 		t.Errorf("halt has to kill a server that hangs, and fail: %v", err)
 	}
 	store("down", "")
-	if _, err := f.Halt(t.Context()); err == nil || wasKilled() {
+	if _, err := f.HaltReplication(t.Context()); err == nil || wasKilled() {
 		t.Errorf("halt has to leave a server alone that may be starting, and fail: %v", err)
 	}
 	ok(t, f.Kill())

@@ -16,8 +16,8 @@ import (
 // followTimeout is how long a server may receive nothing before an attempt to follow has failed.
 const followTimeout = 10 * time.Second
 
-// Halt makes the server a replica that follows nobody.
-func (s *Server) Halt(ctx context.Context) (database.PositionReport, error) {
+// HaltReplication makes the server a replica that follows nobody.
+func (s *Server) HaltReplication(ctx context.Context) (database.PositionReport, error) {
 	end := s.demotions.begin()
 	defer end()
 	a, err := s.observe(ctx, s.haltWithRunID)
@@ -171,5 +171,5 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (database.Posit
 	if err := s.followUntil(ctx, from, caughtUp); err != nil {
 		return database.PositionReport{}, fmt.Errorf("copy the data of %v: %w", from.Host, err)
 	}
-	return s.Halt(ctx)
+	return s.HaltReplication(ctx)
 }

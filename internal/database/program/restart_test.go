@@ -40,7 +40,7 @@ func TestRunOfStatus(t *testing.T) {
 	f.prints("status", "replica 8:data: 90\nrun a")
 	f.poll()
 	f.prints("halt", "8:data: 90")
-	r, err := f.Halt(t.Context())
+	r, err := f.HaltReplication(t.Context())
 	ok(t, err)
 	if s := f.poll(); r.RunID != s.RunID {
 		t.Errorf("halted in run %q, and polled in run %q", r.RunID, s.RunID)

@@ -69,7 +69,7 @@ func (f *fake) halt(position string) database.PositionReport {
 	f.t.Helper()
 	f.prints("halt", position)
 	f.prints("status", "replica "+position)
-	r, err := f.Halt(f.t.Context())
+	r, err := f.HaltReplication(f.t.Context())
 	ok(f.t, err)
 	return r
 }
@@ -121,7 +121,7 @@ func TestCalls(t *testing.T) {
 	f := newFake(t, 1)
 	ctx := t.Context()
 	f.prints("halt", "5:data:4@70 90")
-	r, err := f.Halt(ctx)
+	r, err := f.HaltReplication(ctx)
 	ok(t, err)
 	want := database.PositionReport{SystemID: "data", History: database.History{Position: database.Position{Timeline: 5, Offset: 90}, Forks: []database.Position{{Timeline: 4, Offset: 70}}}}
 	if !reflect.DeepEqual(r, want) {
@@ -264,7 +264,7 @@ func TestDeletedData(t *testing.T) {
 		t.Errorf("a server that has started without data has a position: %+v", s)
 	}
 	f.prints("halt", "empty 0")
-	_, err := f.Halt(t.Context())
+	_, err := f.HaltReplication(t.Context())
 	fails(t, err, "has no data")
 	f.calls()
 	f.wantCalls("")
@@ -315,7 +315,7 @@ func TestWrongAnswers(t *testing.T) {
 		fails(t, err, want)
 	}
 	f.prints("halt", "replica 7:data: 30")
-	_, err := f.Halt(t.Context())
+	_, err := f.HaltReplication(t.Context())
 	fails(t, err, `halt printed "replica 7:data: 30": "replica" is not a TIMELINE`)
 
 	// The server is down: that is an answer.
@@ -397,7 +397,7 @@ func TestDeletedDataDuringDemotion(t *testing.T) {
 			c := &interrupted{Controller: f.controller, end: map[string]func(){
 				"demote now":     func() { ok(t, f.Kill()) },
 				"demote planned": func() { ok(t, f.Stop(t.Context())) },
-				"halt":           func() { _, err := f.Halt(t.Context()); ok(t, err) },
+				"halt":           func() { _, err := f.HaltReplication(t.Context()); ok(t, err) },
 			}[call]}
 			f.controller = c
 			f.prints("halt", "1:data: 20")

@@ -23,7 +23,7 @@ func TestRepairKeeps(t *testing.T) {
 			r.start()
 			r.choose()
 			r.want("OK", "SET", "only-on-"+r.host, "1")
-			_, err := r.Halt(t.Context())
+			_, err := r.HaltReplication(t.Context())
 			ok(t, err)
 		}
 		_, err := primary.calls().KeepDiscarded(t.Context(), primary.poll().Position)

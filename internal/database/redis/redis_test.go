@@ -82,9 +82,9 @@ func TestServers(t *testing.T) {
 		t.Log("the primary is stopped, and the other one takes over")
 		first.want("OK", "SET", "b", "1")
 		ok(t, first.Stop(t.Context()))
-		old, err := first.Halt(t.Context())
+		old, err := first.HaltReplication(t.Context())
 		ok(t, err)
-		new, err := second.Halt(t.Context())
+		new, err := second.HaltReplication(t.Context())
 		ok(t, err)
 		if old.Position != new.Position {
 			t.Errorf("after a planned stop, the replica is at %v, and the primary was at %v", new.Position, old.Position)
@@ -135,7 +135,7 @@ func TestRestarts(t *testing.T) {
 		r.want("OK", "SET", "murakumo:time", fmt.Sprint(old))
 		r.want("OK", "SAVE")
 		r.want("OK", "SET", "confirmed", "1")
-		_, err := r.Halt(t.Context())
+		_, err := r.HaltReplication(t.Context())
 		ok(t, err)
 		r.kill()
 		r.start()
@@ -168,7 +168,7 @@ func TestEvictsTheTimeline(t *testing.T) {
 				t.Errorf("%s: %+v", r.host, s)
 			}
 		}
-		_, err := second.Halt(t.Context())
+		_, err := second.HaltReplication(t.Context())
 		ok(t, err)
 		ok(t, second.Promote(t.Context(), 2, database.SyncGroup{}))
 		second.want("1", "GET", "a")
@@ -244,7 +244,7 @@ func TestFullMemory(t *testing.T) {
 	both(t, func(t *testing.T) {
 		r := newRedis(t, 1)[0]
 		r.choose()
-		_, err := r.Halt(t.Context())
+		_, err := r.HaltReplication(t.Context())
 		ok(t, err)
 		r.want("OK", "CONFIG", "SET", "maxmemory", "1000")
 		for _, x := range [][2]string{{"allkeys-lru", ""}, {"noeviction", memoryFull.With(wouldRefuse).String()}} {
@@ -303,7 +303,7 @@ func TestVirtualIP(t *testing.T) {
 				t.Errorf("bind %s: the primary says %q, %v", x.bind, got.Mistake.String(), err)
 			}
 		}
-		_, err := r.Halt(t.Context())
+		_, err := r.HaltReplication(t.Context())
 		ok(t, err)
 		if s := r.poll(); !strings.Contains(s.Unready.String(), "10.0.0.100") {
 			t.Errorf("the replica would take over: %+v", s)
@@ -327,7 +327,7 @@ func TestFullOfClients(t *testing.T) {
 			t.Errorf("nobody hears of it: %+v, %v", x, err)
 		}
 		run := r.poll().RunID
-		_, err := r.Halt(t.Context()) // its memory may have the newest data, so the connections end, and not the server
+		_, err := r.HaltReplication(t.Context()) // its memory may have the newest data, so the connections end, and not the server
 		ok(t, err)
 		if s := r.poll(); s.Writable || s.RunID != run {
 			t.Errorf("it was halted in run %s: %+v", run, s)
@@ -390,7 +390,7 @@ func TestFullDisk(t *testing.T) {
 		}
 
 		t.Log("as a replica, it is not ready until it has saved")
-		_, err := r.Halt(t.Context())
+		_, err := r.HaltReplication(t.Context())
 		ok(t, err)
 		for _, x := range [][2]string{{"no", ""}, {"yes", saveFails.With(wouldRefuse).String()}} {
 			r.want("OK", "CONFIG", "SET", "stop-writes-on-bgsave-error", x[0])
@@ -468,7 +468,7 @@ func TestPassword(t *testing.T) {
 		if s.Unready.String() == "" {
 			t.Error("nobody hears of it before a takeover")
 		}
-		_, err = r.Halt(t.Context())
+		_, err = r.HaltReplication(t.Context())
 		fails(t, err, "WRONGPASS")
 		r.want("OK", "SET", "a", "1")
 
@@ -486,7 +486,7 @@ func TestForbiddenCommands(t *testing.T) {
 	both(t, func(t *testing.T) {
 		r := newRedis(t, 1)[0]
 		r.choose()
-		_, err := r.Halt(t.Context())
+		_, err := r.HaltReplication(t.Context())
 		ok(t, err)
 		for _, command := range []string{"config", "replicaof", "wait"} {
 			r.want("OK", "ACL", "SETUSER", "default", "-"+command)

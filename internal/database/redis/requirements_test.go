@@ -79,7 +79,7 @@ func TestPollChangesNothing(t *testing.T) {
 	onlyReconcileChanges("the place")
 	r.want("1", "DEL", timelineKey)
 	onlyReconcileChanges("the timeline")
-	_, err := r.Halt(t.Context())
+	_, err := r.HaltReplication(t.Context())
 	ok(t, err)
 	r.want("OK", "CONFIG", "SET", "replica-serve-stale-data", "no")
 	onlyReconcileChanges("a setting")

@@ -13,11 +13,12 @@ type Grade string
 
 // The grades.
 const (
-	// Complete data have every confirmed transaction that their host ever had. Only complete data
+	// Intact data have every confirmed transaction that their host ever had, though they may be
+	// behind the primary. Only intact data
 	// count in a takeover.
-	Complete Grade = "complete"
-	// Incomplete data may lack some. They count again after they have caught up with a primary.
-	Incomplete Grade = "incomplete"
+	Intact Grade = "intact"
+	// Unproven data may lack some. They count again after they have caught up with a primary.
+	Unproven Grade = "unproven"
 	// Foreign data are not known to belong to the database. They are left alone (rule 22, backups
 	// need an operator).
 	Foreign Grade = "foreign"
@@ -36,9 +37,9 @@ type Assessment struct {
 // Assess grades the data of a server. systemID identifies the database, and is "" until an operator
 // has adopted data. If synchronous is 0, commits wait for no replica, and old data are as good as any.
 func Assess(server database.Status, systemID string, w Watermark, synchronous int) Assessment {
-	complete := Assessment{Grade: Complete, Usable: true}
-	unusable := func(why string) Assessment { return Assessment{Grade: Incomplete, Why: why} }
-	stale := func(why string) Assessment { return Assessment{Grade: Incomplete, Why: why, Usable: true} }
+	intact := Assessment{Grade: Intact, Usable: true}
+	unusable := func(why string) Assessment { return Assessment{Grade: Unproven, Why: why} }
+	stale := func(why string) Assessment { return Assessment{Grade: Unproven, Why: why, Usable: true} }
 	foreign := func(why string) Assessment { return Assessment{Grade: Foreign, Why: why} }
 	backup := func(why string) Assessment { return Assessment{Grade: Foreign, Why: why, Backup: true} }
 	switch {
@@ -47,7 +48,7 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 	case server.Restored:
 		return backup("its data are a restored backup")
 	case systemID == "":
-		return complete
+		return intact
 	case server.SystemID != systemID:
 		return foreign("it has the data of another database")
 	case server.NeverJoined:
@@ -62,26 +63,26 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 	case !w.Lineage.isZero() && !w.Lineage.has(server.History):
 		return unusable("its data are older than all promotions that the arbiter remembers")
 	case synchronous == 0:
-		return complete
+		return intact
 	case server.LostTransactions:
 		return stale("it has lost transactions that it had: " +
 			"somebody has changed its replication, or has set its disk back")
 	case w.SystemID != systemID:
 		return stale("this daemon has never seen its data as new as those of a primary")
 	case server.Writable && server.RunID != "" && server.RunID == w.RunID:
-		return complete // it has been the primary without a break
+		return intact // it has been the primary without a break
 	case !server.Contains(w.Confirmed):
 		return stale("its data have gone back: they lack confirmed transactions that this host had")
 	case server.Volatile && w.RunID != "" && server.RunID != w.RunID:
 		return stale("its server has started again, and has only what it had saved")
 	}
-	return complete
+	return intact
 }
 
 // assess grades the data of this host.
 func (s *step) assess() Assessment {
 	if s.Recovery.RebuildOrdered {
-		return Assessment{Grade: Incomplete, Why: s.Server.NoCopy().Error()}
+		return Assessment{Grade: Unproven, Why: s.Server.NoCopy().Error()}
 	}
 	server := s.Server
 	server.History = s.Data.History

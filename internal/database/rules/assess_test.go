@@ -20,15 +20,15 @@ func TestAssess(t *testing.T) {
 		change func(*database.Status, *Watermark)
 		want   Grade
 	}{
-		{"a replica", func(*database.Status, *Watermark) {}, Complete},
-		{"after a restart", func(s *database.Status, _ *Watermark) { s.RunID = "2" }, Complete},
-		{"Redis", func(s *database.Status, _ *Watermark) { s.Volatile = true }, Complete},
-		{"Redis after a restart", func(s *database.Status, _ *Watermark) { s.Volatile, s.RunID = true, "2" }, Incomplete},
-		{"a snapshot", func(s *database.Status, _ *Watermark) { s.Offset = 89 }, Incomplete},
-		{"its relay log was deleted", func(s *database.Status, _ *Watermark) { s.LostTransactions = true }, Incomplete},
-		{"a new host", func(_ *database.Status, m *Watermark) { *m = Watermark{Lineage: m.Lineage} }, Incomplete},
-		{"rows are left out", func(s *database.Status, _ *Watermark) { s.Filtered = true }, Incomplete},
-		{"very old data", func(s *database.Status, m *Watermark) { s.History, m.Confirmed = historyOf(2, 30), database.History{} }, Incomplete},
+		{"a replica", func(*database.Status, *Watermark) {}, Intact},
+		{"after a restart", func(s *database.Status, _ *Watermark) { s.RunID = "2" }, Intact},
+		{"Redis", func(s *database.Status, _ *Watermark) { s.Volatile = true }, Intact},
+		{"Redis after a restart", func(s *database.Status, _ *Watermark) { s.Volatile, s.RunID = true, "2" }, Unproven},
+		{"a snapshot", func(s *database.Status, _ *Watermark) { s.Offset = 89 }, Unproven},
+		{"its relay log was deleted", func(s *database.Status, _ *Watermark) { s.LostTransactions = true }, Unproven},
+		{"a new host", func(_ *database.Status, m *Watermark) { *m = Watermark{Lineage: m.Lineage} }, Unproven},
+		{"rows are left out", func(s *database.Status, _ *Watermark) { s.Filtered = true }, Unproven},
+		{"very old data", func(s *database.Status, m *Watermark) { s.History, m.Confirmed = historyOf(2, 30), database.History{} }, Unproven},
 		{"a backup with the next number", func(s *database.Status, _ *Watermark) {
 			s.History = historyOf(4, 200, first, database.Position{Timeline: 3, Offset: 95})
 		}, Foreign},
@@ -38,11 +38,11 @@ func TestAssess(t *testing.T) {
 		{"another database", func(s *database.Status, _ *Watermark) { s.SystemID = "t" }, Foreign},
 		{"a cluster of an earlier release", func(_ *database.Status, m *Watermark) {
 			*m = Watermark{SystemID: "s", Lineage: topologyOf(1, 5, 6).lineage()}
-		}, Complete},
+		}, Intact},
 	} {
 		s, m := database.Status{History: historyOf(3, 100, first), SystemID: "s", Up: true, RunID: "1"}, watermark
 		c.change(&s, &m)
-		if j := Assess(s, "s", m, 1); j.Grade != c.want || (j.Why == "") != (c.want == Complete) {
+		if j := Assess(s, "s", m, 1); j.Grade != c.want || (j.Why == "") != (c.want == Intact) {
 			t.Errorf("%s: %+v, want %s", c.name, j, c.want)
 		}
 	}
@@ -64,7 +64,7 @@ func TestOwnTransactionsOrderNothing(t *testing.T) {
 		n := newNode(t)
 		n.step(Take{Token: 7, Topology: topologyOf(1, 3, 6, three)})
 		n.step(n.done(TaskDone{Report: c.own}))
-		n.step(PositionReceived{addrOf(1), 7, database.PositionReport{Empty: true}})
+		n.step(PositionReceived{addrOf(1), 7, database.PositionReport{Unproven: true}})
 		n.expect(c.want, PositionReceived{addrOf(2), 7, c.other})
 	}
 }
@@ -93,7 +93,7 @@ func TestVolatileServer(t *testing.T) {
 		own.RunID = "2"
 		n.step(n.done(TaskDone{Report: own}))
 		n.now = n.now.Add(asyncReportWait)
-		n.expect("RequestPosition", nil)
+		n.expect("HaltAndReport", nil)
 		if !strings.Contains(n.Wait.Why, "started again") || !strings.Contains(n.Wait.Why, "mrkmctl accept-loss db") {
 			t.Errorf("the reason is %q", n.Wait.Why)
 		}
@@ -105,7 +105,7 @@ func TestVolatileServer(t *testing.T) {
 func TestLoadingServer(t *testing.T) {
 	n := newNode(t)
 	n.step(Polled{database.Status{Volatile: true}})
-	n.expect("", PositionRequested{Request: 1, Token: 7, SystemID: "s"})
+	n.expect("", HaltRequested{Request: 1, Token: 7, SystemID: "s"})
 }
 
 // Without a promise, no group makes a takeover wait. Data that do not count still need an operator, who hears of that.
@@ -128,7 +128,7 @@ func TestAdoptedBackupIsPromoted(t *testing.T) {
 	n := newNode(t)
 	n.poll()
 	n.step(Adopted{Backup: true})
-	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: topologyOf(0, 3, 6, three)})
+	n.expect("HaltAndReport HaltAndReport HaltReplication", Take{Token: 7, Topology: topologyOf(0, 3, 6, three)})
 }
 
 // The primary lacks transactions that this host knows to be confirmed: some rule has failed, unless they were given up.
@@ -140,7 +140,7 @@ func TestConfirmedDataAreKept(t *testing.T) {
 		n, topology := newNode(t), topologyOf(1, 4, 7, database.SyncGroup{Hosts: []netip.Addr{addrOf(1)}})
 		topology.Lineage = Lineage{Promotions: []Promotion{{Timeline: 3}, {4, database.Position{Timeline: 3, Offset: 50}}}, Loss: c.loss}
 		n.step(CommitPointReceived{historyOf(3, c.confirmed)})
-		n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topology}))
+		n.expect("HaltReplication", n.done(TaskDone{Token: 7, Topology: topology}))
 		n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
 		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topology}))
 		n.expect(c.want, n.done(TaskDone{Source: database.Source{Host: addrOf(1), PositionReport: reportOf(4, 200, database.Position{Timeline: 3, Offset: 50}), Writable: true}}))
@@ -148,7 +148,7 @@ func TestConfirmedDataAreKept(t *testing.T) {
 			continue
 		}
 		n.now = n.now.Add(repairRetryDelay)
-		if n.expect("", nil); n.Phase != Out || !strings.Contains(n.Wait.Why, "mrkmctl rebuild db") {
+		if n.expect("", nil); n.Phase != NeedsOperator || !strings.Contains(n.Wait.Why, "mrkmctl rebuild db") {
 			t.Errorf("it is %v: %s", n.State, n.Wait.Why)
 		}
 		n.expect("ReadTopology", Rebuild{})
@@ -161,7 +161,7 @@ func TestConfirmedDataAreKept(t *testing.T) {
 func TestTopologyIsLost(t *testing.T) {
 	n := newNode(t)
 	n.Data.Watermark.DataHosts, n.at.Hosts = three.Hosts[:2], nil
-	n.expect("RequestPosition Halt", Take{Token: 7})
+	n.expect("HaltAndReport HaltReplication", Take{Token: 7})
 	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
 	other := reportOf(3, 100)
 	other.DataHosts = three.Hosts // the third one has joined while this one was away

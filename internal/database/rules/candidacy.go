@@ -30,12 +30,12 @@ type Obstacle uint8
 
 // The obstacles. Of several, the first one is reported.
 const (
-	NoObstacle         Obstacle = iota
-	ObstaclePaused              // during a pause, no server becomes the primary
-	ObstacleNotAdopted          // no adopted data are known
-	ObstacleOldVoter            // the arbiter could lose the topology
-	ObstacleReserved            // only an operator promotes this host
-	ObstacleBehind              // hosts with newer data go first
+	NoObstacle               Obstacle = iota
+	ObstaclePaused                    // during a pause, no server becomes the primary
+	ObstacleNotAdopted                // no adopted data are known
+	ObstacleOldVoter                  // the arbiter could lose the topology
+	ObstacleManualPromotion           // only an operator promotes this host
+	ObstacleOutsideSyncGroup          // hosts with newer data go first
 )
 
 // Obstacle returns why this host may not take over now.
@@ -49,10 +49,10 @@ func (s State) Obstacle(cfg Config, now time.Time, c Candidacy) Obstacle {
 		return ObstacleOldVoter
 	case s.Orders.Promotion.isValid(now):
 		return NoObstacle
-	case s.isReserved(cfg, c.Topology):
-		return ObstacleReserved
-	case s.isBehind(cfg.Self, c.Rivals) && s.isWithinHeadStart(now):
-		return ObstacleBehind
+	case s.needsManualPromotion(cfg, c.Topology):
+		return ObstacleManualPromotion
+	case s.isOutsideSyncGroup(cfg.Self, c.Rivals) && s.isWithinHeadStart(now):
+		return ObstacleOutsideSyncGroup
 	}
 	return NoObstacle
 }
@@ -64,22 +64,24 @@ func (s State) MustRelease(cfg Config, c Candidacy) bool {
 	return c.Paused && s.Polls.HasStatus && !s.isStillPrimary(cfg, c.Topology)
 }
 
-// WantsTakeover reports whether this primary should be replaced, because it cannot write.
-func (s State) WantsTakeover() bool { return s.Phase == Primary && s.AsPrimary.Disk.WantsTakeover }
+// WantsReplacement reports whether this primary should be replaced, because it cannot write.
+func (s State) WantsReplacement() bool {
+	return s.Phase == Primary && s.AsPrimary.Disk.WantsReplacement
+}
 
 func (s State) isStillPrimary(cfg Config, t Topology) bool {
 	return s.Phase == Primary || s.IsPrimaryOf(t, cfg.Self)
 }
 
-// isReserved reports whether this host may not take over by itself. The last primary may: an
+// needsManualPromotion reports whether this host may not take over by itself. The last primary may: an
 // operator has made it one.
-func (s State) isReserved(cfg Config, t Topology) bool {
-	return cfg.Reserved && !s.Orders.Adopted && t.Primary != cfg.Self
+func (s State) needsManualPromotion(cfg Config, t Topology) bool {
+	return cfg.ManualPromotionOnly && !s.Orders.Adopted && t.Primary != cfg.Self
 }
 
-// isBehind reports whether a living replica should take over before this host, because it is in a
+// isOutsideSyncGroup reports whether a living replica should take over before this host, because it is in a
 // sync group and this host is not. This host would have to fetch that replica's data first.
-func (s State) isBehind(self netip.Addr, rivals []Peer) bool {
+func (s State) isOutsideSyncGroup(self netip.Addr, rivals []Peer) bool {
 	t := s.AsReplica.Topology
 	isAhead := func(p Peer) bool { return p.Alive && p.Host != t.Primary && t.CountsOn(p.Host) }
 	return s.Phase == Replica && t.leavesOut(self) && slices.ContainsFunc(rivals, isAhead)

@@ -25,7 +25,7 @@ func TestHeadStart(t *testing.T) {
 	n.expectObstacle(NoObstacle, Config{}, c) // it streams, so it can be the target of a planned move
 	n.pollReplica(interrupted)
 	n.now = n.now.Add(headStart - time.Second)
-	n.expectObstacle(ObstacleBehind, Config{}, c)
+	n.expectObstacle(ObstacleOutsideSyncGroup, Config{}, c)
 
 	promoted := *n
 	promoted.step(PromotionOrdered{})
@@ -36,19 +36,19 @@ func TestHeadStart(t *testing.T) {
 }
 
 func TestReservedHost(t *testing.T) {
-	n, reserved := newNode(t), Config{Reserved: true}
+	n, reserved := newNode(t), Config{ManualPromotionOnly: true}
 	other, own := Candidacy{Topology: topologyOf(1, 3, 6)}, Candidacy{Topology: topologyOf(0, 3, 6)}
-	n.expectObstacle(ObstacleReserved, reserved, other)
+	n.expectObstacle(ObstacleManualPromotion, reserved, other)
 	n.expectObstacle(NoObstacle, reserved, own)
 
 	n.step(PromotionOrdered{})
 	n.expectObstacle(NoObstacle, reserved, other)
 	n.step(PromotionCanceled{})
-	n.expectObstacle(ObstacleReserved, reserved, other)
+	n.expectObstacle(ObstacleManualPromotion, reserved, other)
 
 	n.step(PromotionOrdered{})
 	n.now = n.now.Add(promotionTimeout) // without a step
-	n.expectObstacle(ObstacleReserved, reserved, other)
+	n.expectObstacle(ObstacleManualPromotion, reserved, other)
 }
 
 // No host takes a new database before its data are adopted. Then even a reserved host does.
@@ -57,12 +57,12 @@ func TestAdoptionAllowsTakeover(t *testing.T) {
 	n.poll()
 	n.expectObstacle(ObstacleNotAdopted, Config{}, Candidacy{})
 	n.step(Adopted{})
-	n.expectObstacle(NoObstacle, Config{Reserved: true}, Candidacy{})
+	n.expectObstacle(NoObstacle, Config{ManualPromotionOnly: true}, Candidacy{})
 	n.expectObstacle(ObstacleOldVoter, Config{}, Candidacy{OldVoters: []netip.Addr{addrOf(2)}})
 
 	n.step(Take{Token: 1, TransitionID: 1})
 	n.step(n.done(TaskDone{}))
-	n.expectObstacle(ObstacleReserved, Config{Reserved: true}, Candidacy{Topology: topologyOf(1, 4, 2)})
+	n.expectObstacle(ObstacleManualPromotion, Config{ManualPromotionOnly: true}, Candidacy{Topology: topologyOf(1, 4, 2)})
 }
 
 func TestWhilePaused(t *testing.T) {

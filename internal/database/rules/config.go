@@ -20,8 +20,8 @@ type Config struct {
 	// Strict reports that commits wait when fewer replicas follow. Otherwise the remaining replicas
 	// are enough.
 	Strict bool
-	// Reserved reports that this host takes over only on an operator's order (takes-over: false).
-	Reserved bool
+	// ManualPromotionOnly reports that this host takes over only on an operator's order (takes-over: false).
+	ManualPromotionOnly bool
 	// StartsEmpty reports that the product needs no data to start, so an empty server can be adopted.
 	StartsEmpty bool
 }
@@ -63,6 +63,8 @@ const (
 	// asyncReportWait is how long a takeover waits for living hosts whose reports it does not need,
 	// if confirmed transactions can be lost.
 	asyncReportWait = time.Second
+	// explainAfter is how long a takeover waits for needed reports before operators read about it.
+	explainAfter = time.Second
 	// extraReportWait replaces asyncReportWait if none can be lost. Further hosts can then only add
 	// transactions that were never confirmed.
 	extraReportWait = 100 * time.Millisecond

@@ -18,8 +18,8 @@ type DiskState struct {
 	// FailureScore rises while probes fail or hang, and Fault is the latest reason.
 	FailureScore int
 	Fault        problem.Faults
-	// WantsTakeover reports that the score has reached its limit, and another host can take over.
-	WantsTakeover bool
+	// WantsReplacement reports that the score has reached its limit, and another host can take over.
+	WantsReplacement bool
 	// Errors counts the probes in a row that returned an error. It is only for reports.
 	Errors int
 }
@@ -52,11 +52,11 @@ func (s *step) probeDisk() {
 			s.emit(ProbeDisk{})
 		}
 	}
-	disk.WantsTakeover = disk.FailureScore >= maxFailureScore && s.isReplaceable()
+	disk.WantsReplacement = disk.FailureScore >= maxFailureScore && s.isReplaceable()
 	switch {
 	case disk.FailureScore < maxFailureScore:
 		s.Wait.Why = ""
-	case disk.WantsTakeover:
+	case disk.WantsReplacement:
 		s.Wait.explain("cannot write, so another host should take over: "+disk.Fault.String(), disk.Fault)
 	default:
 		s.Wait.explain("cannot write, and goes on because no other host could take over: "+disk.Fault.String(), disk.Fault)
@@ -86,5 +86,5 @@ func (s State) isUnwritable() bool {
 // isReplaceable reports whether another host could take over without a report from this host.
 func (s *step) isReplaceable() bool {
 	hasReplica := slices.ContainsFunc(s.Server.Replicas, s.isStreaming)
-	return hasReplica && !s.env.ArbiterDown && s.Lease.Topology.missing(s.isStreaming) == nil
+	return hasReplica && !s.env.ArbiterDown && s.Lease.Topology.awaitedHosts(s.isStreaming) == nil
 }

@@ -33,17 +33,17 @@ func (n *node) fail(d time.Duration) {
 
 func TestFullDisk(t *testing.T) {
 	n := primaryOf(t)
-	if n.fail(10 * time.Second); n.AsPrimary.Disk.WantsTakeover || n.Wait.Why != "" {
+	if n.fail(10 * time.Second); n.AsPrimary.Disk.WantsReplacement || n.Wait.Why != "" {
 		t.Errorf("after 10 s: %q", n.Wait.Why)
 	}
 	if d := n.Summary(Config{}); !d.Unwritable || d.Why != "cannot write: no space left" {
 		t.Errorf("people hear nothing before the takeover: %+v", d)
 	}
-	if n.fail(10 * time.Second); !n.AsPrimary.Disk.WantsTakeover {
+	if n.fail(10 * time.Second); !n.AsPrimary.Disk.WantsReplacement {
 		t.Error("after 20 s, no other host should take over")
 	}
 	n.step(DiskProbed{})
-	if n.step(nil); n.AsPrimary.Disk.WantsTakeover || n.Wait.Why != "" || n.Summary(Config{}).Unwritable {
+	if n.step(nil); n.AsPrimary.Disk.WantsReplacement || n.Wait.Why != "" || n.Summary(Config{}).Unwritable {
 		t.Errorf("it can write again: %q", n.Wait.Why)
 	}
 
@@ -55,8 +55,8 @@ func TestFullDisk(t *testing.T) {
 	} {
 		n := primaryOf(t)
 		change(n)
-		if n.fail(35 * time.Second); n.AsPrimary.Disk.WantsTakeover || !strings.Contains(n.Wait.Why, "goes on") {
-			t.Errorf("%s: unfit %v, %q", what, n.AsPrimary.Disk.WantsTakeover, n.Wait.Why)
+		if n.fail(35 * time.Second); n.AsPrimary.Disk.WantsReplacement || !strings.Contains(n.Wait.Why, "goes on") {
+			t.Errorf("%s: unfit %v, %q", what, n.AsPrimary.Disk.WantsReplacement, n.Wait.Why)
 		}
 	}
 }
@@ -71,11 +71,11 @@ func TestHangingDisk(t *testing.T) {
 		if got := n.step(nil); strings.Contains(got, "ProbeDisk") {
 			t.Fatalf("another attempt: %s", got)
 		}
-		if i == 20 && n.AsPrimary.Disk.WantsTakeover {
+		if i == 20 && n.AsPrimary.Disk.WantsReplacement {
 			t.Error("20 s are too short")
 		}
 	}
-	if !n.AsPrimary.Disk.WantsTakeover {
+	if !n.AsPrimary.Disk.WantsReplacement {
 		t.Errorf("after 40 s: %q", n.Wait.Why)
 	}
 
@@ -84,7 +84,7 @@ func TestHangingDisk(t *testing.T) {
 	n.now = n.now.Add(probeInterval)
 	n.expect("ProbeDisk", nil)
 	n.now = n.now.Add(time.Hour)
-	if n.step(nil); n.AsPrimary.Disk.WantsTakeover || n.AsPrimary.Disk.FailureScore != 1 {
+	if n.step(nil); n.AsPrimary.Disk.WantsReplacement || n.AsPrimary.Disk.FailureScore != 1 {
 		t.Errorf("after an hour without a step: %d failures", n.AsPrimary.Disk.FailureScore)
 	}
 }

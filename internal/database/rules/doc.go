@@ -36,7 +36,7 @@
 //  7. Store the group first. A new sync group is in the topology before a commit waits for it.
 //  8. Keep the old group. The old sync group stays in the topology until the new one has everything.
 //  9. Follow the topology. Replicas follow only the primary that the topology names.
-//  10. Fencing. A host never obeys a token that is lower than a token it has obeyed before.
+//  10. Fencing. A host never obeys a token that is lower than a token that its daemon has obeyed.
 //  11. Start as a replica. Every server starts as a replica.
 //  12. Proven data only. Data count only with proof, also on the local host: they come from a known
 //     promotion, and have not gone back. See [Assess].

@@ -15,14 +15,14 @@ type Effect any
 
 // Effects that are no tasks.
 type (
-	// RequestPosition asks another host to halt and to report its position.
-	RequestPosition struct {
+	// HaltAndReport asks another host to halt and to report its position.
+	HaltAndReport struct {
 		Host     netip.Addr
 		Token    uint64
 		SystemID string
 		Lineage  Lineage
 	}
-	// SendPosition responds to PositionRequested.
+	// SendPosition responds to HaltRequested.
 	SendPosition struct {
 		Request uint64
 		database.PositionReport
@@ -84,9 +84,9 @@ type (
 
 // Tasks for the local server.
 type (
-	// Halt makes the server a replica that follows nobody, starts it if necessary, and waits until
+	// HaltReplication makes the server a replica that follows nobody, starts it if necessary, and waits until
 	// it has applied everything.
-	Halt struct{ TaskID uint64 }
+	HaltReplication struct{ TaskID uint64 }
 	// Fetch makes the server follow another replica up to that replica's position, and halts it.
 	Fetch struct {
 		TaskID uint64

@@ -59,8 +59,8 @@ type (
 
 // Events from other hosts.
 type (
-	// PositionRequested is the RequestPosition of the host with the lease. SendPosition responds.
-	PositionRequested struct {
+	// HaltRequested is the HaltAndReport of the host with the lease. SendPosition responds.
+	HaltRequested struct {
 		Request  uint64 // identifies the request on this host
 		Token    uint64
 		SystemID string // of the requesting host's database
@@ -68,7 +68,7 @@ type (
 		// replicated a promotion that its daemon has not heard of, and that the arbiter has lost.
 		Lineage Lineage
 	}
-	// PositionReceived is another host's response to RequestPosition.
+	// PositionReceived is another host's response to HaltAndReport.
 	PositionReceived struct {
 		Host  netip.Addr
 		Token uint64 // of the request
@@ -108,7 +108,7 @@ type (
 type TaskDone struct {
 	TaskID uint64
 	Err    error
-	// Report is the result of Halt, Fetch, Repair and Copy.
+	// Report is the result of HaltReplication, Fetch, Repair and Copy.
 	Report database.PositionReport
 	// Token, Topology and Version are the lease as ReadTopology found it.
 	Token    uint64

@@ -37,9 +37,9 @@ func (s *step) checkReplication() {
 	case server.Writable && s.now.Sub(s.Process.GraceSince) < graceTime: // it may get the lease again
 	case server.Writable:
 		s.kill()
-		s.halt()
+		s.haltReplication()
 	case !server.Up, server.RestartReason != "" && server.Streaming:
-		s.halt()
+		s.haltReplication()
 	case s.streamsFrom(s.AsReplica.Topology) && !s.hasNewerLease() && !s.needsCatchUpTarget():
 		s.Wait.Why = ""
 	default:
@@ -81,9 +81,9 @@ func (s *step) explainWait(why string) {
 // showsServerError reports whether Why is an error of the server, which nothing should hide.
 func (w Wait) showsServerError() bool { return w.ServerFailed && w.Why != "" }
 
-// goOut enters the phase Out.
-func (s *step) goOut(why string) {
-	s.Phase = Out
+// awaitOperator enters the phase NeedsOperator.
+func (s *step) awaitOperator(why string) {
+	s.Phase = NeedsOperator
 	s.Wait.Why = why
 }
 
@@ -107,13 +107,13 @@ func (s *step) topologyRead(ev TaskDone) {
 	takeoverUnderWay := t.Token != ev.Token
 	switch {
 	case own.Backup && !s.isValidPrimaryOf(t): // rule 22, backups need an operator
-		s.goOut(own.Why + ", and mrkmctl adopt " + s.cfg.Alias + " would make them those of all hosts")
+		s.awaitOperator(own.Why + ", and mrkmctl adopt " + s.cfg.Alias + " would make them those of all hosts")
 	case own.Grade == Foreign && s.Server.SystemID != "" && !s.hasOurData():
-		s.goOut(own.Why)
+		s.awaitOperator(own.Why)
 	case s.neverJoinedFor(t) && s.Server.Streaming:
 		// It followed before the data were adopted, and is about to replicate the adoption.
 	case s.neverJoinedFor(t):
-		s.goOut(own.Why)
+		s.awaitOperator(own.Why)
 	case s.Server.Writable && !rebuilds:
 		// checkReplication kills the server, unless this host gets the lease again.
 	case takeoverUnderWay || t.Primary == s.cfg.Self: // rule 9, follow the topology
@@ -124,9 +124,9 @@ func (s *step) topologyRead(ev TaskDone) {
 		if s.needsCatchUpTarget() {
 			s.queryPrimary(QueryingTarget)
 		}
-	case !s.Data.Halted && (s.hasData() || s.mustHaltBeforeRebuild(t)):
+	case !s.Data.ReplicationHalted && (s.hasData() || s.mustHaltBeforeRebuild(t)):
 		s.explainSilence(t)
-		s.halt() // the position must not change while it is compared
+		s.haltReplication() // the position must not change while it is compared
 	default:
 		s.AsReplica = ReplicaState{Topology: t, Version: ev.Version}
 		s.queryPrimary(QueryingPrimary)
@@ -153,7 +153,7 @@ func (s *step) queryPrimary(kind TaskKind) {
 // alone does not show that: a restored backup can have the same number.
 func (s *step) isExpectedPrimary(ev TaskDone) bool {
 	from := ev.Source
-	if ev.Err != nil || !from.Writable || from.Empty {
+	if ev.Err != nil || !from.Writable || from.Unproven {
 		return false
 	}
 	return from.Timeline == s.AsReplica.Topology.Timeline && from.SystemID == s.Data.SystemID
@@ -180,7 +180,7 @@ func (s *step) primaryQueried(ev TaskDone) {
 		s.replaceData(from)
 	case isIntact && own.ContinuedBy(from.History) && from.Contains(own.History):
 		s.Process.Fence = max(s.Process.Fence, t.Token)
-		s.Data.Halted = false
+		s.Data.ReplicationHalted = false
 		s.emit(Follow{TaskID: s.startTask(Joining), Own: own, Source: from})
 	default:
 		s.repairData(from)
@@ -208,7 +208,7 @@ func (s *step) restart(ev Restart) {
 	if isStreamingReplica && !s.env.Paused && s.Server.RunID == ev.RunID {
 		s.Server.Up = false
 		s.Server.Streaming = false
-		s.Data.Halted = false
+		s.Data.ReplicationHalted = false
 		s.emit(Shutdown{TaskID: s.startTask(Stopping)})
 	}
 }

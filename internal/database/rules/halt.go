@@ -9,36 +9,36 @@ import (
 
 // This file halts the local server, and reports its position to a host that takes over.
 
-// reportPosition responds to the host with the lease.
-func (s *step) reportPosition(ev PositionRequested) {
+// haltAndReport responds to the host with the lease.
+func (s *step) haltAndReport(ev HaltRequested) {
 	if ev.SystemID == s.Data.SystemID {
 		s.recordLineage(ev.Lineage)
 	}
 	mayBeLoading := s.Server.Volatile && !s.Server.Up && s.Server.SystemID == ""
 	switch {
 	case ev.Token < s.Process.Fence: // rule 10, fencing
-		s.sendPosition(ev.Request, database.PositionReport{Fenced: true})
+		s.sendPosition(ev.Request, database.PositionReport{StaleToken: true})
 		return
 	case s.env.Paused: // rule 24, hands off in a pause
 		return
 	case mayBeLoading: // its snapshot may be the newest, so "empty" would be wrong. The request is repeated
 		return
 	case !s.hasDataOf(ev.SystemID): // rule 12, proven data only
-		s.sendPosition(ev.Request, database.PositionReport{Empty: true})
+		s.sendPosition(ev.Request, database.PositionReport{Unproven: true})
 		return
 	case s.Lease.Token != 0 && s.Lease.Token < ev.Token: // rule 18, reporting ends a takeover
 		s.stepDown(Outcome{Err: errNewerLease})
 	}
 	s.Process.Fence = ev.Token
 	s.Data.SystemID = ev.SystemID
-	if s.Data.Halted {
+	if s.Data.ReplicationHalted {
 		s.dropTask() // a topology or a primary that it is about to return may be outdated
 		s.sendPosition(ev.Request, s.ownReport())
 		return
 	}
 	s.Process.PositionRequests = append(slices.Clone(s.Process.PositionRequests), ev.Request)
-	if s.Task.Kind != Halting {
-		s.halt()
+	if s.Task.Kind != HaltingReplication {
+		s.haltReplication()
 	}
 }
 
@@ -52,9 +52,9 @@ func (s *step) sendPosition(request uint64, report database.PositionReport) {
 	s.emit(SendPosition{Request: request, PositionReport: report})
 }
 
-// halt stops replication (rule 1, halt before reporting), also across restarts of the server
+// haltReplication stops replication (rule 1, halt before reporting), also across restarts of the server
 // (rule 2, stay halted).
-func (s *step) halt() { s.emit(Halt{TaskID: s.startTask(Halting)}) }
+func (s *step) haltReplication() { s.emit(HaltReplication{TaskID: s.startTask(HaltingReplication)}) }
 
 // halted handles the result of a task that leaves the server halted.
 func (s *step) halted(ev TaskDone) {
@@ -67,7 +67,7 @@ func (s *step) halted(ev TaskDone) {
 	s.applyHaltReport(ev.Report)
 	s.Wait.ServerFailed = false
 	s.retryNow()
-	s.markCompleteIfCaughtUp()
+	s.markIntactIfCaughtUp()
 	if s.Phase == TakingOver && s.neverJoinedFor(s.Lease.Topology) {
 		s.abortTakeover(errNeverJoined)
 	}
@@ -87,7 +87,7 @@ func (s *step) haltFailed(err error) {
 
 // applyHaltReport records the report of the halted server, and patches its status to match.
 func (s *step) applyHaltReport(report database.PositionReport) {
-	s.Data.Halted = true
+	s.Data.ReplicationHalted = true
 	s.Data.HaltedAt = report
 	s.Data.History = report.History
 	s.Polls.backlog = backlog{}
@@ -110,7 +110,7 @@ func (s *step) ownReport() database.PositionReport {
 	if own.Usable {
 		report = s.Data.HaltedAt
 	}
-	report.Empty = own.Grade != Complete
+	report.Unproven = own.Grade != Intact
 	report.KnowsLineage = !s.Data.Watermark.Lineage.isZero()
 	report.DataHosts = s.Data.Watermark.DataHosts
 	return report

@@ -26,13 +26,13 @@ func (s State) Health() error {
 		return errors.New(cmp.Or(s.Wait.Why, "the database was not looked at yet"))
 	case s.Server.RepairIncomplete && s.Server.Unready.Any():
 		return s.Server.NoCopy()
-	case s.Phase == Out, s.Server.RepairIncomplete:
+	case s.Phase == NeedsOperator, s.Server.RepairIncomplete:
 		return errors.New(cmp.Or(s.Wait.Why, "a repair of the data was not completed"))
 	case s.Server.Empty, s.Recovery.RebuildOrdered, hasOtherData:
 		return s.Server.NoCopy()
 	case !s.Server.Up:
 		return s.downError()
-	case s.WantsTakeover():
+	case s.WantsReplacement():
 		return s.Wait.Err()
 	case s.Polls.Failures > 0:
 		return ErrMayBeBusy
@@ -64,7 +64,7 @@ func (s State) ReadHealth(now time.Time, maxLag time.Duration) error {
 	if err := s.Health(); err != nil {
 		return err
 	}
-	if lag := s.Lag(now); lag > maxLag {
+	if lag := s.Staleness(now); lag > maxLag {
 		return fmt.Errorf("it is %v behind", lag.Round(time.Second))
 	}
 	return nil

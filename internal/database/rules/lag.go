@@ -8,7 +8,7 @@ import (
 )
 
 // This file measures the apply lag of a replica, with the local clock only. The lag ranks the hosts
-// that may take over, and decides nothing about data.
+// that may take over, and can take a replica out of the sync group (membership.go).
 
 // LagThreshold is the delay from which a replica counts as lagging. Shorter delays come and go with
 // the load.
@@ -22,8 +22,8 @@ type backlog struct {
 	delay time.Duration
 }
 
-// after returns the backlog after a poll. The delay grows only while the replica is streaming: the
-// log of a dead primary can end with a partial record, which is never applied.
+// after returns the backlog after a poll. A target that is not reached counts only while the
+// replica is streaming: the log of a dead primary can end with a partial record, which is never applied.
 func (b backlog) after(status database.Status, now time.Time) backlog {
 	replay := status.Replay
 	switch {

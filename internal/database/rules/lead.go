@@ -23,12 +23,12 @@ func (s *step) becomePrimary(group database.SyncGroup) {
 	s.AsReplica = ReplicaState{Version: s.AsReplica.Version}
 	s.Takeover = TakeoverState{}
 
-	s.Data.Halted = false
+	s.Data.ReplicationHalted = false
 	s.Data.LastPrimaryPosition = s.Server.Position
 	s.Recovery.NeedsCopy = false
 	s.Server.CopyDeadlock = false
 	if group.Acks >= 0 {
-		s.Polls.CommitsAlone = false // it was about the server before its promotion
+		s.Polls.ServerWaitsForNoAcks = false // it was about the server before its promotion
 	}
 	s.Wait.Why = ""
 	s.retryNow()
@@ -61,7 +61,7 @@ func (s *step) lead() {
 // leadInPause replaces lead during a pause. Clients come to this host as long as its server is the
 // primary.
 func (s *step) leadInPause() {
-	s.AsPrimary.Disk.WantsTakeover = false
+	s.AsPrimary.Disk.WantsReplacement = false
 	s.Wait.Why = ""
 	fault := primaryFault(s.Server)
 	switch {
@@ -108,7 +108,7 @@ func (s *step) isNeededForTakeover() bool {
 	t := s.Lease.Topology
 	isNew := func(host netip.Addr) bool { return !t.newest().Has(host) }
 	groupIsChanging := len(t.SyncGroups) > 1 || slices.ContainsFunc(s.wantedSyncGroup().Hosts, isNew)
-	return groupIsChanging && len(t.missing(s.isStreaming)) > 0
+	return groupIsChanging && len(t.awaitedHosts(s.isStreaming)) > 0
 }
 
 // maintainSyncGroup starts the next task that brings the topology and the server up to date.
@@ -151,7 +151,7 @@ func (s *step) syncGroupSet(err error) {
 		s.AsPrimary.SyncGroup = s.Lease.Topology.newest()
 		s.AsPrimary.SyncGroupSince = s.now
 		s.AsPrimary.SyncFailures = 0
-		s.Polls.CommitsAlone = false
+		s.Polls.ServerWaitsForNoAcks = false
 		return
 	}
 	s.AsPrimary.SyncGroup = database.UnknownSyncGroup // the server may have set the group, or may still do so
@@ -173,7 +173,7 @@ func (s *step) syncGroupSet(err error) {
 // commitsAloneUnrecorded reports whether commits wait for nobody, although a takeover would rely on
 // the replicas to have them.
 func (s *step) commitsAloneUnrecorded() bool {
-	return s.Polls.CommitsAlone && !s.Lease.RecordsAlone && s.Lease.Topology.newest().Acks > 0
+	return s.Polls.ServerWaitsForNoAcks && !s.Lease.StoredGroupNeedsNoAcks && s.Lease.Topology.newest().Acks > 0
 }
 
 // recordCommitsAlone makes a takeover need this host, until the newest group has everything again.

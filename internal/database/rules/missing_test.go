@@ -21,7 +21,7 @@ func TestMissing(t *testing.T) {
 		var effects []Effect
 		s, effects = Step(rule, s, now, at, ev)
 		for _, e := range effects {
-			if h, ok := e.(Halt); ok {
+			if h, ok := e.(HaltReplication); ok {
 				s, _ = Step(rule, s, now, at, TaskDone{TaskID: h.TaskID, Report: data})
 			}
 		}

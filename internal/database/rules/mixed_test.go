@@ -13,7 +13,7 @@ import (
 func TestMixed(t *testing.T) {
 	n := newNode(t)
 	n.Server.Streaming = false
-	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 4, 7)}))
+	n.expect("HaltReplication", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 4, 7)}))
 	follow := func(want string, groups ...database.SyncGroup) {
 		t.Helper()
 		n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 4, 7, groups...)}))
@@ -25,7 +25,7 @@ func TestMixed(t *testing.T) {
 	again := func() {
 		n.now = n.now.Add(followInterval)
 		n.step(nil)
-		if n.Task.Kind == Halting {
+		if n.Task.Kind == HaltingReplication {
 			n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
 		}
 	}
@@ -48,12 +48,12 @@ func TestMixed(t *testing.T) {
 func TestMixedPrimary(t *testing.T) {
 	n := primaryOf(t)
 	topology := n.Lease.Topology
-	n.expect("Kill Outcome Halt", LeaseLost{})
+	n.expect("Kill Outcome HaltReplication", LeaseLost{})
 	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.Recovery.NeedsCopy = true
-	n.expect("RequestPosition RequestPosition", Take{Token: 9, Topology: topology})
+	n.expect("HaltAndReport HaltAndReport", Take{Token: 9, Topology: topology})
 	n.now = n.now.Add(retryInterval)
-	n.expect("RequestPosition RequestPosition WriteTopology", nil)
+	n.expect("HaltAndReport HaltAndReport WriteTopology", nil)
 	n.step(n.done(TaskDone{}))
 	if n.step(n.done(TaskDone{})); n.Phase != Primary || n.Recovery.NeedsCopy {
 		t.Errorf("%v, %t", n.Phase, n.Recovery.NeedsCopy)

@@ -289,7 +289,7 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 	}
 	for i := range n {
 		h := &m.hosts[i]
-		m.logf("%d: daemon %d lease %d/%d holder %d takes %v call %T%v errands %v inbox %+v phase %d task %d %d why %q halted %v server %+v", i, h.state, h.lease, m.lease, m.holder, h.takes, h.call, h.call, h.errands, h.inbox, h.step.Phase, h.step.Task.Kind, h.step.Task.ID, h.step.Wait.Why, h.step.Data.Halted, h.step.Server)
+		m.logf("%d: daemon %d lease %d/%d holder %d takes %v call %T%v errands %v inbox %+v phase %d task %d %d why %q halted %v server %+v", i, h.state, h.lease, m.lease, m.holder, h.takes, h.call, h.call, h.errands, h.inbox, h.step.Phase, h.step.Task.Kind, h.step.Task.ID, h.step.Wait.Why, h.step.Data.ReplicationHalted, h.step.Server)
 	}
 	m.fail("no primary that all hosts follow")
 	return m.failure

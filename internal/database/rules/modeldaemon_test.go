@@ -47,7 +47,7 @@ func (m *model) advance(i int, ev Event) {
 	if at.Paused {
 		m.expectHandsOff(i, effects)
 	}
-	if m.volatile && next.Task.Kind == WritingTopology && next.Phase == TakingOver && next.Data.Halted && (next.Orders.AcceptLoss || next.Orders.Promotion.Lost != nil) {
+	if m.volatile && next.Task.Kind == WritingTopology && next.Phase == TakingOver && next.Data.ReplicationHalted && (next.Orders.AcceptLoss || next.Orders.Promotion.Lost != nil) {
 		m.lose(i, true)
 	}
 	if next.Data.HasOrphanedCommits {
@@ -73,7 +73,7 @@ func (m *model) advance(i int, ev Event) {
 			if m.hides {
 				h.errands = append(h.errands, e)
 			}
-		case RequestPosition, SendPosition, AnnouncePrimary, ReadTopology, WriteTopology, QueryServer, ProbeDisk:
+		case HaltAndReport, SendPosition, AnnouncePrimary, ReadTopology, WriteTopology, QueryServer, ProbeDisk:
 			h.errands = append(h.errands, e)
 		default:
 			m.interrupt(i)
@@ -127,8 +127,8 @@ func (m *model) errand(i int) {
 		}
 	}
 	switch e := e.(type) {
-	case RequestPosition:
-		tell(modelserver.HostOf(e.Host), PositionRequested{Request: e.Token<<8 | uint64(i), Token: e.Token, SystemID: e.SystemID, Lineage: e.Lineage})
+	case HaltAndReport:
+		tell(modelserver.HostOf(e.Host), HaltRequested{Request: e.Token<<8 | uint64(i), Token: e.Token, SystemID: e.SystemID, Lineage: e.Lineage})
 	case SendPosition:
 		tell(int(e.Request&0xff), PositionReceived{Host: modelserver.Addr(i), Token: e.Request >> 8, PositionReport: e.PositionReport})
 	case SendProgress:
@@ -178,7 +178,7 @@ func (m *model) errand(i int) {
 			return
 		}
 		there := m.servers.Report(j)
-		there.Empty = p.Empty || p.RepairIncomplete || p.Restored && !m.hides
+		there.Unproven = p.Empty || p.RepairIncomplete || p.Restored && !m.hides
 		h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Source: database.Source{Host: e.Host, PositionReport: there, Writable: p.Up && p.Primary && p.step.Lease.Token != 0}})
 	}
 }
@@ -217,7 +217,7 @@ func (m *model) daemon(i int) {
 		m.advance(i, Polled{m.servers.Poll(i)})
 	case what == 5:
 		m.advance(i, nil)
-		if m.calm && (h.step.Phase == Out || (h.Filtered || h.Errant > 0 && h.step.Wait.ServerFailed) && !h.step.Recovery.RebuildOrdered) && m.holder != nobody && m.hosts[m.holder].step.AsPrimary.CommitTested && m.hosts[m.holder].step.Phase == Primary {
+		if m.calm && (h.step.Phase == NeedsOperator || (h.Filtered || h.Errant > 0 && h.step.Wait.ServerFailed) && !h.step.Recovery.RebuildOrdered) && m.holder != nobody && m.hosts[m.holder].step.AsPrimary.CommitTested && m.hosts[m.holder].step.Phase == Primary {
 			m.advance(i, Rebuild{})
 		}
 	}

@@ -32,7 +32,7 @@ type simDuty struct {
 func (m *model) configOf(i int) Config {
 	cfg := m.rule
 	cfg.Self = modelserver.Addr(i)
-	cfg.Reserved = m.reserved[i]
+	cfg.ManualPromotionOnly = m.reserved[i]
 	return cfg
 }
 
@@ -70,11 +70,11 @@ func (m *model) isLeaseFree() bool {
 // and after the faults only if nothing else helps.
 func (m *model) mayTake(i int) bool {
 	h := &m.hosts[i]
-	if m.obstacleOf(i) == ObstacleReserved && (!m.calm && m.chance(100) || m.calm && m.needsOperator()) {
+	if m.obstacleOf(i) == ObstacleManualPromotion && (!m.calm && m.chance(100) || m.calm && m.needsOperator()) {
 		m.promoteHost(i, nil)
 	}
 	obstacle := m.obstacleOf(i)
-	takes := obstacle == NoObstacle || obstacle == ObstacleBehind
+	takes := obstacle == NoObstacle || obstacle == ObstacleOutsideSyncGroup
 	if m.obedient {
 		takes = m.isCandidate(i) && (!h.duty.failed || m.chance(4))
 	}
@@ -210,7 +210,7 @@ func (m *model) giveUpLostHosts(i int) {
 	}
 	isUnproved := func(host netip.Addr) bool { // its daemon was killed before it had stored its watermark
 		data := m.hosts[modelserver.HostOf(host)].step.Data
-		return data.Assessment.Grade == Incomplete && data.Assessment.Usable && data.Halted
+		return data.Assessment.Grade == Unproven && data.Assessment.Usable && data.ReplicationHalted
 	}
 	mayReport := func(host netip.Addr) bool { return !slices.Contains(lost, host) && !isUnproved(host) }
 	// With lost hosts, commits wait for no replica although the rule is strict.

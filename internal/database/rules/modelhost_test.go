@@ -171,7 +171,7 @@ func (m *model) carryOut(i int) {
 func (m *model) callServer(i int, fault callFault) (taskID uint64, err error) {
 	h := &m.hosts[i]
 	switch e := h.call.(type) {
-	case Halt:
+	case HaltReplication:
 		return e.TaskID, m.halt(i, fault)
 	case Fetch:
 		return e.TaskID, m.servers.Fetch(i, e.Own, e.From)
@@ -210,7 +210,7 @@ func (m *model) halt(i int, fault callFault) error {
 	case i == m.slow && m.now.Before(m.slowUntil):
 		return modelserver.ErrPending
 	}
-	return m.servers.Halt(i)
+	return m.servers.HaltReplication(i)
 }
 
 func (m *model) promote(i int, e Promote, fault callFault) error {

@@ -35,7 +35,7 @@ func (m *model) castRoles() {
 // leaveOut lets the server of a host begin to leave out rows, so that it may not confirm, or no longer.
 func (m *model) leaveOut(i int) {
 	h := &m.hosts[i]
-	if m.partial[i] = !m.partial[i]; m.partial[i] && m.hides && h.isComplete() && h.Source != nobody && !h.step.Data.Halted && h.lease == 0 && !m.isNeeded(i) {
+	if m.partial[i] = !m.partial[i]; m.partial[i] && m.hides && h.isComplete() && h.Source != nobody && !h.step.Data.ReplicationHalted && h.lease == 0 && !m.isNeeded(i) {
 		h.Filtered = true
 		m.advance(i, Polled{m.servers.Poll(i)})
 	}
@@ -67,8 +67,8 @@ func (m *model) needsOperator() bool {
 		}
 	}
 	for i, h := range m.hosts[:m.n] {
-		mayTake := !m.reserved[i] && i != m.unable && h.step.Phase != Out
-		if mayTake && h.isComplete() && h.Log.History(h.Log.Len).ContinuedBy(newest) && (!m.pauses || h.step.Data.Assessment.Grade == Complete) {
+		mayTake := !m.reserved[i] && i != m.unable && h.step.Phase != NeedsOperator
+		if mayTake && h.isComplete() && h.Log.History(h.Log.Len).ContinuedBy(newest) && (!m.pauses || h.step.Data.Assessment.Grade == Intact) {
 			return false
 		}
 	}

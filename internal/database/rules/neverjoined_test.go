@@ -19,11 +19,11 @@ func TestNeverJoined(t *testing.T) {
 	n.State = State{}
 	poll(n, false)
 	n.step(n.done(TaskDone{Token: 7, Topology: topologyOf(1, 1, 7)}))
-	if n.Phase != Out || !strings.Contains(n.Wait.Why, "same identifier") {
+	if n.Phase != NeedsOperator || !strings.Contains(n.Wait.Why, "same identifier") {
 		t.Errorf("%v: %s", n.Phase, n.Wait.Why)
 	}
-	_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, PositionRequested{Request: 1, Token: 8, SystemID: "s"})
-	if r, ok := effects[0].(SendPosition); !ok || !r.Empty {
+	_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, HaltRequested{Request: 1, Token: 8, SystemID: "s"})
+	if r, ok := effects[0].(SendPosition); !ok || !r.Unproven {
 		t.Errorf("it reports data: %+v", effects)
 	}
 	t.Log("these data do not take over, also if nobody else can")
@@ -56,21 +56,21 @@ func TestStoppedAndNeverJoined(t *testing.T) {
 	n.step(n.done(TaskDone{Token: 7, Topology: topologyOf(1, 2, 7)}))
 	t.Log("an administrator restarts the server of the image")
 	n.now = n.now.Add(followInterval)
-	if n.expect("", Polled{database.Status{History: data, SystemID: "s"}}); n.Phase != Out {
+	if n.expect("", Polled{database.Status{History: data, SystemID: "s"}}); n.Phase != NeedsOperator {
 		t.Errorf("%v: %s", n.Phase, n.Wait.Why)
 	}
 
 	t.Log("the daemon starts before its server")
 	n = newNode(t)
 	n.State = State{Data: DataState{SystemID: "s"}}
-	n.expect("Halt", Polled{database.Status{History: data, SystemID: "s"}})
-	n.expect("", PositionRequested{Request: 1, Token: 8, SystemID: "s"})
+	n.expect("HaltReplication", Polled{database.Status{History: data, SystemID: "s"}})
+	n.expect("", HaltRequested{Request: 1, Token: 8, SystemID: "s"})
 	_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, n.done(TaskDone{Report: database.PositionReport{History: data, SystemID: "s", NeverJoined: true}}))
-	if r, ok := effects[0].(SendPosition); !ok || !r.Empty {
+	if r, ok := effects[0].(SendPosition); !ok || !r.Unproven {
 		t.Errorf("it reports data: %+v", effects)
 	}
 	n.expect("SendPosition ReadTopology", n.done(TaskDone{Report: database.PositionReport{History: data, SystemID: "s", NeverJoined: true}}))
-	if n.expect("", n.done(TaskDone{Token: 8, Topology: topologyOf(1, 2, 8)})); n.Phase != Out {
+	if n.expect("", n.done(TaskDone{Token: 8, Topology: topologyOf(1, 2, 8)})); n.Phase != NeedsOperator {
 		t.Errorf("%v: %s", n.Phase, n.Wait.Why)
 	}
 
@@ -78,7 +78,7 @@ func TestStoppedAndNeverJoined(t *testing.T) {
 	n = newNode(t)
 	n.State = State{Data: DataState{SystemID: "s"}}
 	n.step(Polled{database.Status{History: data, SystemID: "s"}})
-	n.expect("RequestPosition RequestPosition Halt", Take{Token: 8, Topology: topologyOf(0, 2, 7, three)})
+	n.expect("HaltAndReport HaltAndReport HaltReplication", Take{Token: 8, Topology: topologyOf(0, 2, 7, three)})
 	n.expect("Outcome ReadTopology", n.done(TaskDone{Report: database.PositionReport{History: data, SystemID: "s", NeverJoined: true}}))
 
 	t.Log("the only replica was off before that, so no group has it")
@@ -101,7 +101,7 @@ func TestRestored(t *testing.T) {
 		n.State = State{}
 		n.step(Polled{database.Status{History: database.History{Position: database.Position{Timeline: 3, Offset: 50}}, SystemID: "s", Up: true, Writable: true, Restored: true}})
 		n.step(n.done(TaskDone{Token: 7, Topology: topology}))
-		if (n.Phase == Out) != named {
+		if (n.Phase == NeedsOperator) != named {
 			t.Errorf("the note has data hosts: %v: phase %v, %s", named, n.Phase, n.Wait.Why)
 		}
 		if n.step(Take{Token: 8, Topology: topology}); named {

@@ -35,7 +35,7 @@ func (p PromotionOrder) isValid(now time.Time) bool { return now.Before(p.Until)
 // adopt handles the order to make the local data the database. A backup lacks what the other hosts
 // have confirmed since, so adopting one accepts that loss.
 func (s *step) adopt(ev Adopted) {
-	s.markComplete()
+	s.markIntact()
 	s.Data.HasOrphanedCommits = false
 	s.Orders.Adopted = true
 	s.Orders.AcceptLoss = ev.Backup

@@ -19,10 +19,10 @@ func TestPausedReplica(t *testing.T) {
 		t.Errorf("a look leads to %T", effects[0])
 	}
 	n.expect("", Polled{database.Status{SystemID: "s"}})
-	n.expect("", PositionRequested{Request: 1, Token: 8, SystemID: "s"})
+	n.expect("", HaltRequested{Request: 1, Token: 8, SystemID: "s"})
 	n.expect("Outcome", Take{Token: 9, Topology: topologyOf(1, 4, 7)})
 	n.at.Paused = false
-	n.expect("Halt", nil)
+	n.expect("HaltReplication", nil)
 }
 
 // The primary loses its lease, gets it again, and its daemon stops. Its server notices nothing of that.
@@ -54,7 +54,7 @@ func TestResumedPrimary(t *testing.T) {
 	n.at.Paused = false
 	n.expect("", nil)
 	n.now = n.now.Add(graceTime)
-	n.expect("Kill Halt", nil)
+	n.expect("Kill HaltReplication", nil)
 }
 
 // The operator lets the primary confirm commits alone. From then on, a takeover needs this host.
@@ -65,7 +65,7 @@ func TestPausedPrimaryAlone(t *testing.T) {
 	s.SyncGroup = database.SyncGroup{Hosts: []netip.Addr{addrOf(0)}}
 	n.expect("WriteTopology", Polled{s})
 	n.expect("WriteTopology", n.done(TaskDone{Err: errors.New("no answer")}))
-	if n.expect("", n.done(TaskDone{})); n.Lease.Topology.missing(func(h netip.Addr) bool { return h != addrOf(0) }) == nil {
+	if n.expect("", n.done(TaskDone{})); n.Lease.Topology.awaitedHosts(func(h netip.Addr) bool { return h != addrOf(0) }) == nil {
 		t.Errorf("the groups are %v", n.Lease.Topology.SyncGroups)
 	}
 }
@@ -73,10 +73,10 @@ func TestPausedPrimaryAlone(t *testing.T) {
 // The operator lets a halted replica follow again. What it reported before is old.
 func TestPauseEndsHalted(t *testing.T) {
 	n := newNode(t)
-	n.step(PositionRequested{Request: 1, Token: 7, SystemID: "s"})
+	n.step(HaltRequested{Request: 1, Token: 7, SystemID: "s"})
 	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.at.Paused = true
 	n.step(nil)
 	n.at.Paused = false
-	n.expect("Halt", PositionRequested{Request: 2, Token: 8, SystemID: "s"})
+	n.expect("HaltReplication", HaltRequested{Request: 2, Token: 8, SystemID: "s"})
 }

@@ -89,5 +89,5 @@ func TestRestartOnlyOnce(t *testing.T) {
 	n.at.Paused = false
 	n.expect("Shutdown", Restart{"second"})
 	n.expect("", Restart{"second"})
-	n.expect("Kill Halt", n.done(TaskDone{Err: context.DeadlineExceeded})) // it does not finish its shutdown
+	n.expect("Kill HaltReplication", n.done(TaskDone{Err: context.DeadlineExceeded})) // it does not finish its shutdown
 }

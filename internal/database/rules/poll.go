@@ -66,10 +66,10 @@ func (s *step) applyStatus(status database.Status) {
 		s.retryNow()
 	}
 	if status.RunID != s.Data.HaltedAt.RunID {
-		s.Data.Halted = false // the server has restarted, and may not have applied everything yet
+		s.Data.ReplicationHalted = false // the server has restarted, and may not have applied everything yet
 	}
 	if status.SyncGroup.Acks >= 0 {
-		s.Polls.CommitsAlone = status.SyncGroup.Acks == 0
+		s.Polls.ServerWaitsForNoAcks = status.SyncGroup.Acks == 0
 	}
 	if !status.CopyDeadlock || !before.CopyDeadlock {
 		s.Polls.DeadlockSince = s.now

@@ -36,7 +36,7 @@ func (s State) Unready(cfg Config) string {
 		return s.Server.Unready.String()
 	case s.AsReplica.Topology.leavesOut(cfg.Self) && !leftOutOnPurpose:
 		return "it lacks transactions of the primary"
-	case s.Data.Assessment.Grade == Incomplete && s.Server.Up:
+	case s.Data.Assessment.Grade == Unproven && s.Server.Up:
 		return s.Data.Assessment.Why
 	}
 	return ""

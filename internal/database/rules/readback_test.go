@@ -52,19 +52,19 @@ func TestReadBack(t *testing.T) {
 // A server that starts again while it is halted answers before it has applied all that it has confirmed.
 func TestRestartEndsHalted(t *testing.T) {
 	n := newNode(t)
-	n.step(PositionRequested{Request: 1, Token: 7, SystemID: "s"})
+	n.step(HaltRequested{Request: 1, Token: 7, SystemID: "s"})
 	report := reportOf(3, 100)
 	report.RunID = "1"
 	n.step(n.done(TaskDone{Report: report}))
 	s := database.Status{History: database.History{Position: database.Position{Timeline: 3, Offset: 60}}, SystemID: "s", Up: true, RunID: "1"}
-	if n.step(Polled{s}); !n.Data.Halted {
+	if n.step(Polled{s}); !n.Data.ReplicationHalted {
 		t.Error("a look ends that")
 	}
 	s.RunID = "2"
-	if n.step(Polled{s}); n.Data.Halted {
+	if n.step(Polled{s}); n.Data.ReplicationHalted {
 		t.Error("it has started again")
 	}
-	n.expect("Halt", PositionRequested{Request: 2, Token: 8, SystemID: "s"})
+	n.expect("HaltReplication", HaltRequested{Request: 2, Token: 8, SystemID: "s"})
 }
 
 // The topology names all data hosts, also those that this daemon has never heard of.
@@ -113,11 +113,11 @@ func TestDataHostsAreWrittenAgain(t *testing.T) {
 // A host that has reported its position does not follow the primary that it had just found.
 func TestReportVoidsWhatWasRead(t *testing.T) {
 	n := newNode(t)
-	n.step(PositionRequested{Request: 1, Token: 7, SystemID: "s"})
+	n.step(HaltRequested{Request: 1, Token: 7, SystemID: "s"})
 	n.expect("SendPosition ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
 	found := n.done(TaskDone{Source: database.Source{Host: addrOf(1), PositionReport: reportOf(3, 100), Writable: true}})
-	n.expect("SendPosition", PositionRequested{Request: 2, Token: 8, SystemID: "s"})
+	n.expect("SendPosition", HaltRequested{Request: 2, Token: 8, SystemID: "s"})
 	n.expect("", found)
 }
 
@@ -133,7 +133,7 @@ func TestUnguardedPrimary(t *testing.T) {
 		n.expect("", Polled{s})
 		if !strict {
 			n.expect("WriteTopology", n.done(TaskDone{Err: refusal}))
-			if missing := n.Task.Topology.missing(func(h netip.Addr) bool { return h != addrOf(0) }); len(missing) == 0 || !n.Task.Topology.newest().Equal(three) {
+			if missing := n.Task.Topology.awaitedHosts(func(h netip.Addr) bool { return h != addrOf(0) }); len(missing) == 0 || !n.Task.Topology.newest().Equal(three) {
 				t.Errorf("a takeover would go on without this host, or replicas never count again: %v", n.Task.Topology.SyncGroups)
 			}
 			continue
@@ -157,5 +157,5 @@ func TestRestartOfReplica(t *testing.T) {
 	n.step(n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
 	s := n.Server
 	s.RestartReason, n.now = "it has new slots", n.now.Add(followInterval)
-	n.expect("Halt", Polled{s})
+	n.expect("HaltReplication", Polled{s})
 }

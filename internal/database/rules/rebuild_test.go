@@ -44,7 +44,7 @@ func rebuild(t *testing.T, server database.Status, strict bool, groups ...databa
 			switch e := e.(type) {
 			case ReadTopology:
 				events = append(events, TaskDone{TaskID: e.TaskID, Token: 5, Topology: Topology{SystemID: "7", Primary: primary, Timeline: 1, Token: 5, SyncGroups: groups}})
-			case Halt:
+			case HaltReplication:
 				events = append(events, TaskDone{TaskID: e.TaskID, Err: errors.New("it does not start")}, nil)
 			case QueryServer:
 				events = append(events, TaskDone{TaskID: e.TaskID, Source: source})
@@ -61,7 +61,7 @@ func rebuild(t *testing.T, server database.Status, strict bool, groups ...databa
 func TestRebuildWaits(t *testing.T) {
 	n := newNode(t)
 	n.expect("ReadTopology", Rebuild{})
-	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, three)}))
+	n.expect("HaltReplication", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, three)}))
 	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
 	primary := TaskDone{Source: database.Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}
 	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, three)}))
@@ -110,18 +110,18 @@ func TestFailedCopy(t *testing.T) {
 func TestCopyThatDoesNotStart(t *testing.T) {
 	n := newNode(t)
 	n.expect("ReadTopology", Rebuild{})
-	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, three)}))
+	n.expect("HaltReplication", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, three)}))
 	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
 	n.expect("Copy", n.done(TaskDone{Source: database.Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
 	n.step(n.done(TaskDone{Err: fmt.Errorf("%w: a file is missing", database.ErrCopyDoesNotStart)}))
 	for range 3 {
 		n.now = n.now.Add(followInterval)
-		n.expect("Halt", Polled{database.Status{SystemID: n.Data.SystemID, History: reportOf(3, 300).History}})
+		n.expect("HaltReplication", Polled{database.Status{SystemID: n.Data.SystemID, History: reportOf(3, 300).History}})
 		n.expect("", n.done(TaskDone{Err: errors.New("a file is missing")}))
 	}
 	n.now = n.now.Add(followInterval)
-	n.expect("Halt", nil)
+	n.expect("HaltReplication", nil)
 	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 300)}))
 }
 
@@ -131,7 +131,7 @@ func TestEmptiedDirectory(t *testing.T) {
 	n.State = State{}
 	n.step(Polled{database.Status{SystemID: "other", NeverJoined: true}})
 	n.step(n.done(TaskDone{Token: 7, Topology: topologyOf(1, 1, 7)}))
-	if n.Phase != Out {
+	if n.Phase != NeedsOperator {
 		t.Fatalf("%v: %s", n.Phase, n.Wait.Why)
 	}
 	n.now = n.now.Add(followInterval)
@@ -156,7 +156,7 @@ func TestDiskIsBack(t *testing.T) {
 		n.step(n.done(TaskDone{Err: errors.New("the disk is full")}))
 	}
 	good.Up, good.Streaming = false, false
-	n.expect("Halt", Polled{good})
+	n.expect("HaltReplication", Polled{good})
 }
 
 // Earlier data are back, and their server has confirmed commits before the daemon saw them. They stay until the primary no longer counts on them.
@@ -181,7 +181,7 @@ func TestEarlierDataWait(t *testing.T) {
 func TestCommandWorksAsPrinted(t *testing.T) {
 	n := newNode(t)
 	n.Server.Streaming = false
-	n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
+	n.expect("HaltReplication", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
 	if want := fmt.Sprintf("run on %v: mrkmctl rebuild db", addrOf(0)); !strings.HasSuffix(n.Wait.Why, want) {
 		t.Errorf("got %q, want %q at its end", n.Wait.Why, want)
 	}

@@ -19,12 +19,12 @@ func TestOutEnds(t *testing.T) {
 	good := n.Server
 	n.step(Polled{database.Status{SystemID: "8", Up: true}})
 	n.expect("", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
-	if n.Phase != Out {
+	if n.Phase != NeedsOperator {
 		t.Fatalf("with the data of another database: %v", n.Phase)
 	}
 	n.now = n.now.Add(followInterval)
 	n.step(Polled{database.Status{SystemID: "8", Up: true}})
-	if n.Phase != Out {
+	if n.Phase != NeedsOperator {
 		t.Error("it follows with the data of another database")
 	}
 	if n.step(Polled{good}); n.Phase != Replica {
@@ -49,12 +49,12 @@ func TestRepairIsTriedAgain(t *testing.T) {
 	for range maxRepairs {
 		fail()
 	}
-	if n.expect("", nil); n.Phase != Out {
+	if n.expect("", nil); n.Phase != NeedsOperator {
 		t.Fatalf("after %d failures: %v", maxRepairs, n.Phase)
 	}
 	n.now = n.now.Add(repairRetryDelay)
 	n.step(nil)
-	if fail(); n.Phase != Out {
+	if fail(); n.Phase != NeedsOperator {
 		t.Errorf("after another failure: %v", n.Phase)
 	}
 	if n.step(PrimaryAnnounced{}); n.Phase != Replica {
@@ -101,14 +101,14 @@ func TestForeignDataDoNotTakeOver(t *testing.T) {
 	n.expect("Outcome ReadTopology", Take{Token: 7, Topology: topologyOf(0, 0, 6, database.SyncGroup{Hosts: []netip.Addr{addrOf(0)}})})
 }
 
-// A promotion that is under way can end after the next Halt, which would count the server as a replica.
+// A promotion that is under way can end after the next HaltReplication, which would count the server as a replica.
 func TestNewLeaseDuringPromotion(t *testing.T) {
 	n := taking(t, three)
 	n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
 	n.step(PositionReceived{addrOf(2), 7, reportOf(3, 90)})
 	n.expect("Promote", n.done(TaskDone{}))
 	n.expect("", Take{Token: 7, Topology: topologyOf(1, 5, 6, three)}) // it goes on
-	n.expect("Kill RequestPosition RequestPosition Halt", Take{Token: 8, Topology: n.Lease.Topology})
+	n.expect("Kill HaltAndReport HaltAndReport HaltReplication", Take{Token: 8, Topology: n.Lease.Topology})
 }
 
 // An operator has given up the hosts that are missing. If the new primary loses its power a moment later, it must not wait for them again.
@@ -116,10 +116,10 @@ func TestLossIsAcceptedOnce(t *testing.T) {
 	n := taking(t, three)
 	n.now = n.now.Add(asyncReportWait)
 	n.Orders.AcceptLoss = true
-	n.expect("RequestPosition RequestPosition", nil) // they live, and may only be slow
+	n.expect("HaltAndReport HaltAndReport", nil) // they live, and may only be slow
 	n.now = n.now.Add(reportTimeout - asyncReportWait)
-	n.expect("RequestPosition RequestPosition WriteTopology", nil)
-	if missing := n.Task.Topology.missing(func(h netip.Addr) bool { return h == addrOf(0) }); missing != nil {
+	n.expect("HaltAndReport HaltAndReport WriteTopology", nil)
+	if missing := n.Task.Topology.awaitedHosts(func(h netip.Addr) bool { return h == addrOf(0) }); missing != nil {
 		t.Errorf("the next takeover waits for %v: %v", missing, n.Task.Topology.SyncGroups)
 	}
 }
@@ -129,7 +129,7 @@ func TestOnlyLostHostsAreGivenUp(t *testing.T) {
 	n := taking(t, three)
 	n.Orders.Promotion = n.promotion([]netip.Addr{addrOf(2)})
 	n.now = n.now.Add(reportTimeout - time.Second)
-	if n.expect("RequestPosition RequestPosition", nil); !slices.Equal(n.Wait.Missing, []netip.Addr{addrOf(1)}) {
+	if n.expect("HaltAndReport HaltAndReport", nil); !slices.Equal(n.Wait.Missing, []netip.Addr{addrOf(1)}) {
 		t.Errorf("it waits for %v", n.Wait.Missing)
 	}
 	n.expect("Fetch", PositionReceived{addrOf(1), 7, reportOf(3, 101)})
@@ -138,10 +138,10 @@ func TestOnlyLostHostsAreGivenUp(t *testing.T) {
 // A host that lives has no complete copy, so an operator who promotes another one gives up nothing there, and cannot name it as lost either.
 func TestPromotionSkipsHostWithoutData(t *testing.T) {
 	empty := reportOf(3, 0)
-	empty.Empty = true
+	empty.Unproven = true
 	n := newNode(t)
 	n.Orders.Promotion = n.promotion([]netip.Addr{addrOf(2)})
-	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: topologyOf(1, 5, 6), Doubtful: true})
+	n.expect("HaltAndReport HaltAndReport HaltReplication", Take{Token: 7, Topology: topologyOf(1, 5, 6), Doubtful: true})
 	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.expect("WriteTopology", PositionReceived{addrOf(1), 7, empty})
 
@@ -156,7 +156,7 @@ func TestPromotionWaitsForLivingHost(t *testing.T) {
 	n.at.Hosts = append(n.at.Hosts, Peer{Host: addrOf(3), Alive: true})
 	n.Orders.Promotion = n.promotion(three.Hosts[1:])
 	n.now = n.now.Add(reportTimeout - time.Second)
-	n.expect("RequestPosition RequestPosition RequestPosition", nil)
+	n.expect("HaltAndReport HaltAndReport HaltAndReport", nil)
 	n.now = n.now.Add(time.Second)
-	n.expect("RequestPosition RequestPosition RequestPosition WriteTopology", nil)
+	n.expect("HaltAndReport HaltAndReport HaltAndReport WriteTopology", nil)
 }

@@ -10,17 +10,18 @@ import (
 	"murakumo/internal/database/fault"
 )
 
-// This file repairs or copies data that cannot follow the primary, and ends the phase Out.
+// This file repairs or copies data that cannot follow the primary, and ends the phase
+// NeedsOperator.
 
 // rebuild handles an operator's order to replace the local data.
 func (s *step) rebuild() {
-	if s.Phase != Replica && s.Phase != Out {
+	if s.Phase != Replica && s.Phase != NeedsOperator {
 		return
 	}
 	s.Phase = Replica
 	s.Recovery.RebuildOrdered = true
 	s.Recovery.FailedRepairs = 0
-	s.Data.Halted = false
+	s.Data.ReplicationHalted = false
 	s.Data.HasOrphanedCommits = false
 	s.dropTask()
 	s.retryNow()
@@ -45,7 +46,7 @@ func (s *step) mustHaltBeforeRebuild(t Topology) bool {
 
 // replaceData copies over data that are missing or given up, as soon as no takeover can need them.
 func (s *step) replaceData(from database.Source) {
-	hasGivenUpData := s.Recovery.RebuildOrdered && s.Data.Halted
+	hasGivenUpData := s.Recovery.RebuildOrdered && s.Data.ReplicationHalted
 	hasEarlierData := s.Server.Empty && s.hasOurData()
 	if (hasGivenUpData || hasEarlierData) && s.mustKeepData(s.AsReplica.Topology) {
 		s.Wait.Why = "waits with the copy until no group counts on the present data"
@@ -62,7 +63,7 @@ func (s *step) repairData(from database.Source) {
 	case isUntouched && s.wouldLoseCommits(from.History): // rule 23, keep confirmed commits
 		const why = "it has CONFIRMED transactions that the primary %s lacks, and keeps them. " +
 			"Save what you need from this host. To give them up, %s"
-		s.goOut(fmt.Sprintf(why, t.Primary, s.rebuildAdvice()))
+		s.awaitOperator(fmt.Sprintf(why, t.Primary, s.rebuildAdvice()))
 		s.Data.HasOrphanedCommits = true
 	case isUntouched && s.mustKeepData(t):
 		s.Wait.Why = fmt.Sprintf("has transactions that %s lacks, and waits until no group counts on it", t.Primary)
@@ -70,7 +71,7 @@ func (s *step) repairData(from database.Source) {
 		s.startCopy(from)
 	default:
 		s.Server.RepairIncomplete = true
-		s.Data.Halted = false
+		s.Data.ReplicationHalted = false
 		s.Wait.Why = ""
 		s.emit(Repair{TaskID: s.startTask(Repairing), Source: from})
 	}
@@ -78,7 +79,7 @@ func (s *step) repairData(from database.Source) {
 
 func (s *step) startCopy(from database.Source) {
 	s.Server.Empty = true
-	s.Data.Halted = false
+	s.Data.ReplicationHalted = false
 	s.Wait.explain(s.Recovery.CopyError, s.Recovery.CopyFaults)
 	s.emit(Copy{TaskID: s.startTask(Copying), Source: from})
 }
@@ -156,12 +157,12 @@ func (s *step) copyFailed(took time.Duration, err error) {
 func (s *step) repairFailed() {
 	s.Recovery.FailedRepairs++
 	if s.Recovery.FailedRepairs >= maxRepairs {
-		s.Phase = Out
+		s.Phase = NeedsOperator
 		s.retryAfter(repairRetryDelay)
 	}
 }
 
-// reconsider decides in the phase Out whether the host may try to follow again.
+// reconsider decides whether a host that needs an operator may try to follow again.
 func (s *step) reconsider() {
 	own := s.assess()
 	switch {

@@ -12,8 +12,8 @@ import (
 
 // This file collects the position reports of a takeover, and decides when there are enough.
 
-// requestPositions asks each host whose data do not count yet to halt and to report.
-func (s *step) requestPositions() {
+// haltOtherHosts asks each host whose data do not count yet to halt and to report.
+func (s *step) haltOtherHosts() {
 	hasDecided := s.Task.Kind == WritingTopology || s.Task.Kind == Promoting
 	isDue := s.now.Sub(s.Takeover.RequestedAt) >= retryInterval
 	if s.Data.SystemID == "" || hasDecided || !isDue {
@@ -21,8 +21,8 @@ func (s *step) requestPositions() {
 	}
 	s.Takeover.RequestedAt = s.now
 	for _, p := range s.otherHosts() {
-		if !s.hasCompleteReport(p.Host) {
-			s.emit(RequestPosition{
+		if !s.hasIntactData(p.Host) {
+			s.emit(HaltAndReport{
 				Host:     p.Host,
 				Token:    s.Lease.Token,
 				SystemID: s.Data.SystemID,
@@ -37,7 +37,7 @@ func (s *step) positionReceived(ev PositionReceived) {
 	if s.Phase != TakingOver || ev.Token != s.Lease.Token {
 		return
 	}
-	if ev.Fenced {
+	if ev.StaleToken {
 		s.stepDown(Outcome{Err: errNewerLease})
 		return
 	}
@@ -61,10 +61,10 @@ func (t TakeoverState) hasResponded(host netip.Addr) bool {
 	return ok
 }
 
-// reportedEmpty reports whether a host has responded that it has no complete copy of the data.
-func (t TakeoverState) reportedEmpty(host netip.Addr) bool {
+// reportedUnproven reports whether a host has responded that it has no data that count.
+func (t TakeoverState) reportedUnproven(host netip.Addr) bool {
 	r, ok := t.report(host)
-	return ok && r.Empty
+	return ok && r.Unproven
 }
 
 // usableReport returns the report of another host, if its data are a true state of the database.
@@ -75,22 +75,22 @@ func (s *step) usableReport(host netip.Addr) (PositionReceived, bool) {
 	return r, ok && r.SystemID == s.Data.SystemID && !isUnknownPromotion
 }
 
-// hasCompleteReport reports whether the data of a host, which may be this host, count for the
+// hasIntactData reports whether the data of a host, which may be this host, count for the
 // takeover (rule 12, proven data only).
-func (s *step) hasCompleteReport(host netip.Addr) bool {
+func (s *step) hasIntactData(host netip.Addr) bool {
 	if host == s.cfg.Self {
-		return s.assess().Grade == Complete
+		return s.assess().Grade == Intact
 	}
 	r, ok := s.usableReport(host)
-	return ok && !r.Empty
+	return ok && !r.Unproven
 }
 
-// reportsToUse returns the reports that the promotion builds on. Incomplete data are used only if
+// reportsToUse returns the reports that the promotion builds on. Unproven data are used only if
 // confirmed commits may be lost anyway.
 func (s *step) reportsToUse() (reports []PositionReceived) {
 	useIncomplete := s.mayLoseCommits()
 	for _, p := range s.otherHosts() {
-		if r, ok := s.usableReport(p.Host); ok && (!r.Empty || useIncomplete) {
+		if r, ok := s.usableReport(p.Host); ok && (!r.Unproven || useIncomplete) {
 			reports = append(reports, r)
 		}
 	}
@@ -99,7 +99,7 @@ func (s *step) reportsToUse() (reports []PositionReceived) {
 
 // mayLoseCommits reports whether a confirmed commit may be missing from all reports so far.
 func (s *step) mayLoseCommits() bool {
-	return !s.hasAllCommits() && len(s.Lease.Topology.missing(s.hasCompleteReport)) > 0
+	return !s.hasAllCommits() && len(s.Lease.Topology.awaitedHosts(s.hasIntactData)) > 0
 }
 
 // hasAllCommits reports whether this host was the last primary, and its data still go as far as
@@ -111,7 +111,7 @@ func (s *step) hasAllCommits() bool {
 	if !wasLastPrimary || own.Timeline != last.Timeline || own.Offset < last.Offset {
 		return false
 	}
-	return s.assess().Grade == Complete
+	return s.assess().Grade == Intact
 }
 
 // missingReports returns the hosts of which the takeover needs at least one more report. It returns
@@ -122,26 +122,26 @@ func (s *step) missingReports() []netip.Addr {
 	}
 	groups := s.Lease.Topology.SyncGroups
 	for i, group := range groups {
-		missing := without(group.Missing(s.hasCompleteReport), s.isGivenUp)
+		missing := without(group.AwaitedHosts(s.hasIntactData), s.isGivenUp)
 		// A member of a real sync group that reports no data may only lack its disk. But of the
 		// hosts that requireAllHosts has added, nobody knows whether they ever had data.
 		addedByDoubt := s.isDoubtful() && i == len(groups)-1
 		if addedByDoubt && s.lostHosts() != nil {
-			missing = without(missing, s.Takeover.reportedEmpty)
+			missing = without(missing, s.Takeover.reportedUnproven)
 		}
 		if len(missing) > 0 {
 			return missing
 		}
 	}
-	counts := func(p Peer) bool { return s.hasCompleteReport(p.Host) }
-	someDataCount := s.hasCompleteReport(s.cfg.Self) || slices.ContainsFunc(s.otherHosts(), counts)
+	counts := func(p Peer) bool { return s.hasIntactData(p.Host) }
+	someDataCount := s.hasIntactData(s.cfg.Self) || slices.ContainsFunc(s.otherHosts(), counts)
 	if !someDataCount && s.lostHosts() == nil {
 		return []netip.Addr{s.cfg.Self} // no sync group asks for it, but some data have to count
 	}
 	return nil
 }
 
-// isGivenUp reports whether an operator's list of lost hosts lets the takeover do without complete
+// isGivenUp reports whether an operator's list of lost hosts lets the takeover do without intact
 // data from a host. That holds for the listed hosts, and for this host, which the operator chose.
 func (s *step) isGivenUp(host netip.Addr) bool {
 	return slices.Contains(s.lostHosts(), host) || s.lostHosts() != nil && host == s.cfg.Self
@@ -151,7 +151,7 @@ func (s *step) isGivenUp(host netip.Addr) bool {
 // over instead. Only an operator promotes data that do not count.
 func (s *step) othersHaveBetterData(own Assessment) bool {
 	switch {
-	case own.Grade != Incomplete:
+	case own.Grade != Unproven:
 		return own.Grade == Foreign
 	case s.lostHosts() == nil && !s.Orders.AcceptLoss:
 		return len(s.missingReports()) == 0
@@ -169,10 +169,10 @@ func (s *step) isLastResort() bool {
 	return s.Server.Volatile && s.assess().Usable && !slices.ContainsFunc(s.otherHosts(), isSilent)
 }
 
-// awaitMissingReports explains the wait to operators after a second, and ends it at reportTimeout.
+// awaitMissingReports explains the wait to operators, and ends it at reportTimeout.
 func (s *step) awaitMissingReports(own Assessment) {
 	waited := s.now.Sub(s.Takeover.StartedAt)
-	if waited >= asyncReportWait {
+	if waited >= explainAfter {
 		s.explainMissingReports(own)
 	}
 	if waited >= reportTimeout {
@@ -182,13 +182,13 @@ func (s *step) awaitMissingReports(own Assessment) {
 
 func (s *step) explainMissingReports(own Assessment) {
 	missing := s.missingReports()
-	why := "no other host has to have all transactions: mrkmctl accept-loss " + s.cfg.Alias +
+	why := "no other host is known to have all transactions: mrkmctl accept-loss " + s.cfg.Alias +
 		" goes on with what is there"
 	if others := (database.SyncGroup{Hosts: missing}).Without(s.cfg.Self); len(others) > 0 {
 		missing = others
 		why = "waits for " + anyOf(others) + ", which may have transactions that no other host has"
 	}
-	if own.Grade != Complete {
+	if own.Grade != Intact {
 		why = own.Why + "; " + why
 	}
 	s.Wait.Missing = missing

@@ -17,7 +17,7 @@ import (
 // reset it. These invariants always hold, see check:
 //   - A host without a token is neither TakingOver, Primary nor Leaving.
 //   - A token is at least the fence: a host with an older lease has stepped down.
-//   - Halted data are complete, and no task changes them.
+//   - While replication is halted, no task changes the data.
 type State struct {
 	Phase Phase
 	Wait  Wait
@@ -47,11 +47,11 @@ type Phase uint8
 
 // The phases.
 const (
-	Replica    Phase = iota // follows the primary, or looks for it
-	Out                     // needs an operator, unless the reason ends by itself
-	TakingOver              // holds the lease, and works towards its promotion
-	Primary                 // accepts writes
-	Leaving                 // stops the server, so that another host can take over
+	Replica       Phase = iota // follows the primary, or looks for it
+	NeedsOperator              // needs an operator, unless the reason ends by itself
+	TakingOver                 // holds the lease, and works towards its promotion
+	Primary                    // accepts writes
+	Leaving                    // stops the server, so that another host can take over
 )
 
 // Wait is what the host is waiting for. It outlives a change of phase, so that operators can still
@@ -99,9 +99,9 @@ type PollState struct {
 	HasStatus bool
 	// Failures counts the polls in a row that have failed.
 	Failures int
-	// CommitsAlone reports that commits waited for no replica when the server last reported its
+	// ServerWaitsForNoAcks reports that commits waited for no replica when the server last reported its
 	// sync group.
-	CommitsAlone bool
+	ServerWaitsForNoAcks bool
 	// DeadlockSince is since when the server has reported [database.Status.CopyDeadlock].
 	DeadlockSince time.Time
 
@@ -117,20 +117,20 @@ type DataState struct {
 	NotAdopted bool
 	// History is how far the data went when the server last ran.
 	History database.History
-	// Halted reports that the server has followed nobody since it reported HaltedAt, so that this
+	// ReplicationHalted reports that the server has followed nobody since it reported HaltedAt, so that this
 	// report is still true.
-	Halted   bool
-	HaltedAt database.PositionReport
+	ReplicationHalted bool
+	HaltedAt          database.PositionReport
 	// Assessment is whether the data counted at the end of the last step.
 	Assessment Assessment
 	// Watermark is stored on disk by the caller.
 	Watermark Watermark
-	// CatchUp is how far incomplete data have to get before they count again.
+	// CatchUp is how far unproven data have to get before they count again.
 	CatchUp CatchUp
 	// LastPrimaryPosition is how far the data went when this daemon last saw its server as primary.
 	LastPrimaryPosition database.Position
-	// HasOrphanedCommits reports that the primary lacks confirmed commits of this host, which is Out
-	// for that reason (rule 23, keep confirmed commits).
+	// HasOrphanedCommits reports that the primary lacks confirmed commits of this host, which needs an
+	// operator for that reason (rule 23, keep confirmed commits).
 	HasOrphanedCommits bool
 }
 
@@ -148,9 +148,9 @@ type LeaseState struct {
 	// Topology is the value of that lease. It is the only field that stays when the lease ends,
 	// because the runner still reports its sync groups.
 	Topology Topology
-	// RecordsAlone reports that the stored topology is known to have a sync group without
+	// StoredGroupNeedsNoAcks reports that the stored topology is known to have a sync group without
 	// acknowledgements, so that a takeover needs this host.
-	RecordsAlone bool
+	StoredGroupNeedsNoAcks bool
 	// CallerWaits reports that the sender of Take or Leave waits for the Outcome.
 	CallerWaits bool
 }
@@ -170,22 +170,22 @@ type TaskKind uint8
 
 // The kinds of tasks.
 const (
-	NoTask            TaskKind = iota
-	ReadingTopology            // to find the primary
-	QueryingPrimary            // to compare histories before following
-	ReadingLineage             // to see whether a newer topology knows the promotion of the local data
-	QueryingTarget             // to learn how far incomplete data have to catch up
-	WritingTopology            // the arbiter stores Task.Topology
-	Halting                    // the server stops receiving, and applies the rest
-	Fetching                   // the server gets missing transactions from another replica
-	Joining                    // the server begins to follow the primary
-	Repairing                  // transactions that the primary lacks are removed
-	Copying                    // the data are replaced by a copy from the primary
-	Promoting                  // the server begins to accept writes
-	SettingSyncGroup           // commits begin to wait for other replicas
-	TestingCommit              // the first commit after a promotion
-	SettlingSyncGroup          // a commit which shows that the newest sync group has everything
-	Stopping                   // the server shuts down in the planned way
+	NoTask             TaskKind = iota
+	ReadingTopology             // to find the primary
+	QueryingPrimary             // to compare histories before following
+	ReadingLineage              // to see whether a newer topology knows the promotion of the local data
+	QueryingTarget              // to learn how far unproven data have to catch up
+	WritingTopology             // the arbiter stores Task.Topology
+	HaltingReplication          // the server stops receiving, and applies the rest
+	Fetching                    // the server gets missing transactions from another replica
+	Joining                     // the server begins to follow the primary
+	Repairing                   // transactions that the primary lacks are removed
+	Copying                     // the data are replaced by a copy from the primary
+	Promoting                   // the server begins to accept writes
+	SettingSyncGroup            // commits begin to wait for other replicas
+	TestingCommit               // the first commit after a promotion
+	SettlingSyncGroup           // a commit which shows that the newest sync group has everything
+	Stopping                    // the server shuts down in the planned way
 )
 
 // changesData reports whether the position of the server can move during such a task.
@@ -256,15 +256,15 @@ type RecoveryState struct {
 // check returns the invariant that a state breaks, or nil. The model calls it after each step.
 func (s *State) check() error {
 	switch {
-	case s.Lease.Token == 0 && s.Phase != Replica && s.Phase != Out:
+	case s.Lease.Token == 0 && s.Phase != Replica && s.Phase != NeedsOperator:
 		return errors.New("acts without a lease")
 	case s.Lease.Token != 0 && s.Lease.Token < s.Process.Fence:
 		return errors.New("keeps a lease although it has obeyed a newer one")
 	case (s.Task.Kind == NoTask) != (s.Task.ID == 0):
 		return errors.New("waits for a result without a number")
-	case s.Data.Halted && s.Task.Kind.changesData():
+	case s.Data.ReplicationHalted && s.Task.Kind.changesData():
 		return errors.New("counts data as halted that a task changes")
-	case s.Data.Halted && s.Phase == Primary:
+	case s.Data.ReplicationHalted && s.Phase == Primary:
 		return errors.New("counts the data of a primary as halted")
 	}
 	return nil

@@ -32,7 +32,7 @@ func (s *step) advance() {
 		s.lead()
 	case Replica:
 		s.follow()
-	case Out:
+	case NeedsOperator:
 		s.reconsider()
 	}
 	s.Data.Assessment = s.assess()
@@ -88,7 +88,7 @@ func (s *step) trackPause() {
 		return
 	}
 	s.Process.GraceSince = s.now
-	s.Data.Halted = false
+	s.Data.ReplicationHalted = false
 	s.Recovery.NeedsCopy = false
 }
 
@@ -122,8 +122,8 @@ func (s *step) handle(ev Event) {
 		s.leave(ev)
 	case LeaseLost:
 		s.leaseLost()
-	case PositionRequested:
-		s.reportPosition(ev)
+	case HaltRequested:
+		s.haltAndReport(ev)
 	case PositionReceived:
 		s.positionReceived(ev)
 	case ProgressReceived:
@@ -183,7 +183,7 @@ func (s *step) continueAfter(task Task, ev TaskDone) {
 		}
 	case WritingTopology:
 		s.topologyWritten(task.Topology, ev.Err)
-	case Halting:
+	case HaltingReplication:
 		s.halted(ev)
 	case Fetching:
 		if ev.Err != nil {

@@ -92,14 +92,14 @@ func (n *node) done(d TaskDone) TaskDone { d.TaskID = n.Task.ID; return d }
 // taking returns a host that takes over with the token 7, and has halted.
 func taking(t *testing.T, groups ...database.SyncGroup) *node {
 	n := newNode(t)
-	n.expect("RequestPosition RequestPosition Halt", Take{Token: 7, Topology: topologyOf(1, 5, 6, groups...)})
+	n.expect("HaltAndReport HaltAndReport HaltReplication", Take{Token: 7, Topology: topologyOf(1, 5, 6, groups...)})
 	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
 	return n
 }
 
 func TestReportComesAfterTheReceiverHasStopped(t *testing.T) {
 	n := newNode(t)
-	n.expect("Halt", PositionRequested{Request: 1, Token: 7, SystemID: "s"})
+	n.expect("HaltReplication", HaltRequested{Request: 1, Token: 7, SystemID: "s"})
 	n.expect("SendPosition ReadTopology", n.done(TaskDone{Report: reportOf(3, 101)}))
 	if n.Data.HaltedAt.Offset != 101 {
 		t.Errorf("reported %+v", n.Data.HaltedAt)
@@ -109,18 +109,18 @@ func TestReportComesAfterTheReceiverHasStopped(t *testing.T) {
 func TestEnoughReports(t *testing.T) {
 	four := database.SyncGroup{Hosts: []netip.Addr{addrOf(0), addrOf(1), addrOf(2), addrOf(3)}, Acks: 1}
 	n := newNode(t)
-	n.expect("RequestPosition RequestPosition RequestPosition Halt", Take{Token: 7, Topology: topologyOf(1, 5, 6, four)}) // also one that has been silent since this daemon started
+	n.expect("HaltAndReport HaltAndReport HaltAndReport HaltReplication", Take{Token: 7, Topology: topologyOf(1, 5, 6, four)}) // also one that has been silent since this daemon started
 	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.expect("", PositionReceived{addrOf(1), 7, reportOf(3, 90)}) // two of the three that are needed
 	n.now = n.now.Add(2 * time.Second)
-	n.expect("RequestPosition RequestPosition", nil)
+	n.expect("HaltAndReport HaltAndReport", nil)
 	if !strings.Contains(n.Wait.Why, "10.0.0.3 or 10.0.0.4") {
 		t.Errorf("the reason is %q", n.Wait.Why)
 	}
 	n.expect("WriteTopology", PositionReceived{addrOf(2), 7, reportOf(3, 90)})
 	n = taking(t, three)
 	n.now = n.now.Add(reportTimeout)
-	n.expect("RequestPosition RequestPosition Outcome", nil)
+	n.expect("HaltAndReport HaltAndReport Outcome", nil)
 }
 
 func TestNewestDataAreFetched(t *testing.T) {
@@ -165,7 +165,7 @@ func TestTimelineIsNew(t *testing.T) {
 
 func TestGroupChanges(t *testing.T) {
 	n := taking(t, three)
-	n.step(PositionReceived{addrOf(1), 7, database.PositionReport{Empty: true}})
+	n.step(PositionReceived{addrOf(1), 7, database.PositionReport{Unproven: true}})
 	n.step(PositionReceived{addrOf(2), 7, reportOf(3, 90)})
 	n.step(n.done(TaskDone{}))
 	n.step(n.done(TaskDone{}))
@@ -200,7 +200,7 @@ func TestWhomAReplicaFollows(t *testing.T) {
 	}
 	halted := func(topology Topology, token uint64) *node {
 		n := lost()
-		n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 4, 7)}))
+		n.expect("HaltReplication", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 4, 7)}))
 		n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
 		n.expect("QueryServer", n.done(TaskDone{Token: token, Topology: topology}))
 		return n
@@ -226,7 +226,7 @@ func TestWhomAReplicaFollows(t *testing.T) {
 	t.Log("it has a restored backup that nobody has chosen, with the number of its last promotion")
 	n = halted(topologyOf(1, 4, 7), 7)
 	restored := primary(99)
-	restored.Source.Empty = true
+	restored.Source.Unproven = true
 	n.expect("", n.done(restored))
 }
 
@@ -234,7 +234,7 @@ func TestWhomAReplicaFollows(t *testing.T) {
 func TestErrorStays(t *testing.T) {
 	n := newNode(t)
 	refuses := errors.New("the disk is read-only")
-	n.expect("Halt", PositionRequested{Request: 1, Token: 7, SystemID: "s"})
+	n.expect("HaltReplication", HaltRequested{Request: 1, Token: 7, SystemID: "s"})
 	for range 3 {
 		n.step(n.done(TaskDone{Err: refuses}))
 		n.now = n.now.Add(followInterval)
@@ -245,7 +245,7 @@ func TestErrorStays(t *testing.T) {
 		}
 		n.now = n.now.Add(followInterval)
 		n.expect("ReadTopology", nil)
-		n.expect("Halt", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 5, 7)}))
+		n.expect("HaltReplication", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 5, 7)}))
 		if n.Wait.Why != refuses.Error() {
 			t.Fatalf("while it is halted again: %s", n.Wait.Why)
 		}
@@ -279,7 +279,7 @@ func testStrict(t *testing.T, want database.SyncGroup, at Situation, lost []neti
 		events = events[1:]
 		for _, e := range effects {
 			switch e := e.(type) {
-			case Halt:
+			case HaltReplication:
 				n.now = n.now.Add(asyncReportWait)
 				events = append(events, TaskDone{TaskID: e.TaskID, Report: reportOf(3, 100)})
 			case WriteTopology:
@@ -365,7 +365,7 @@ func TestDoubtfulTopology(t *testing.T) {
 		n := newNode(t)
 		n.poll()
 		n.State.Server.Writable = true
-		n.expect("RequestPosition RequestPosition Halt", take) // although it is the primary of that topology
+		n.expect("HaltAndReport HaltAndReport HaltReplication", take) // although it is the primary of that topology
 		n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
 		n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
 		n.now = n.now.Add(asyncReportWait)
@@ -392,7 +392,7 @@ func TestBehind(t *testing.T) {
 		{2, topologyOf(0, 3, 6, two, three), alive, false},
 		{2, topologyOf(0, 3, 6), alive, false}, // synchronous: 0
 	} {
-		if got := (State{AsReplica: ReplicaState{Topology: c.topology}}).isBehind(addrOf(c.self), c.hosts); got != c.want {
+		if got := (State{AsReplica: ReplicaState{Topology: c.topology}}).isOutsideSyncGroup(addrOf(c.self), c.hosts); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}
@@ -442,10 +442,10 @@ func TestCauseOfTheEnd(t *testing.T) {
 
 func TestOlderTokensAreRefused(t *testing.T) {
 	n := newNode(t)
-	n.step(PositionRequested{Request: 1, Token: 7, SystemID: "s"})
+	n.step(HaltRequested{Request: 1, Token: 7, SystemID: "s"})
 	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
-	next, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, PositionRequested{Request: 2, Token: 6, SystemID: "s"})
-	if r, ok := effects[0].(SendPosition); !ok || !r.Fenced || next.Process.Fence != 7 {
+	next, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, HaltRequested{Request: 2, Token: 6, SystemID: "s"})
+	if r, ok := effects[0].(SendPosition); !ok || !r.StaleToken || next.Process.Fence != 7 {
 		t.Errorf("effects %+v, fence %d", effects, next.Process.Fence)
 	}
 }
@@ -454,8 +454,8 @@ func TestIncompleteDataAreNotReported(t *testing.T) {
 	for _, s := range []database.Status{{SystemID: "s", Empty: true}, {SystemID: "s", Up: true, RepairIncomplete: true}, {SystemID: "another", Up: true, Writable: true}} {
 		n := newNode(t)
 		n.step(Polled{s})
-		_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, PositionRequested{Request: 1, Token: 7, SystemID: "s"})
-		if r, ok := effects[0].(SendPosition); !ok || !r.Empty {
+		_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, HaltRequested{Request: 1, Token: 7, SystemID: "s"})
+		if r, ok := effects[0].(SendPosition); !ok || !r.Unproven {
 			t.Errorf("%+v: %+v", s, effects)
 		}
 	}
@@ -465,7 +465,7 @@ func TestReportEndsTheOwnTakeover(t *testing.T) {
 	n := taking(t, three)
 	n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
 	n.expect("WriteTopology", PositionReceived{addrOf(2), 7, reportOf(3, 90)})
-	n.expect("Outcome SendPosition ReadTopology", PositionRequested{Request: 1, Token: 8, SystemID: "s"})
+	n.expect("Outcome SendPosition ReadTopology", HaltRequested{Request: 1, Token: 8, SystemID: "s"})
 	if n.step(TaskDone{TaskID: 3}); n.Phase != Replica || n.Lease.Token != 0 {
 		t.Errorf("it goes on: %v, token %d", n.Phase, n.Lease.Token)
 	}
@@ -477,7 +477,7 @@ func TestPrimaryWithoutLease(t *testing.T) {
 	n.expect("", Polled{writable}) // the daemon may have crashed, and gets the lease again
 	n.expect("WriteTopology", Take{Token: 7, Topology: topologyOf(0, 3, 6, three)})
 	n.expect("AnnouncePrimary SetSyncGroup", n.done(TaskDone{}))
-	n.expect("Kill Outcome Halt", LeaseLost{})
+	n.expect("Kill Outcome HaltReplication", LeaseLost{})
 
 	t.Log("nobody has chosen the data: the server is left alone")
 	n = newNode(t)
@@ -495,7 +495,7 @@ func TestFailedPromotion(t *testing.T) {
 	n.step(PositionReceived{addrOf(1), 7, reportOf(3, 90)})
 	n.step(PositionReceived{addrOf(2), 7, reportOf(3, 90)})
 	n.step(n.done(TaskDone{}))
-	n.expect("Kill Outcome Halt", n.done(TaskDone{Err: errors.New("no space")}))
+	n.expect("Kill Outcome HaltReplication", n.done(TaskDone{Err: errors.New("no space")}))
 }
 
 // TestPlannedStopAfterAJoin: a replica has just joined, and the group without it still counts. If the primary stopped now, a takeover

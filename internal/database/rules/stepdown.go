@@ -74,7 +74,7 @@ func (s *step) kill() {
 func (s *step) assumeServerDown() {
 	s.Server.Up = false
 	s.Server.Writable = false
-	s.Data.Halted = false
+	s.Data.ReplicationHalted = false
 }
 
 // stepDown kills a server that may accept writes, and makes this host a replica.
@@ -97,7 +97,7 @@ func (s *step) refuseTakeover(err error) { s.becomeReplica(Outcome{Err: err, Yie
 // becomeReplica ends the lease and all that belongs to it. The host follows nobody yet.
 func (s *step) becomeReplica(outcome Outcome) {
 	if s.Task.Kind == Fetching {
-		s.Data.Halted = false
+		s.Data.ReplicationHalted = false
 	}
 	if s.Lease.CallerWaits || s.Lease.Token != 0 {
 		s.emit(outcome)

@@ -37,8 +37,10 @@ func (s StreamState) brokenFor(now time.Time) time.Duration {
 	return now.Sub(s.BrokenSince)
 }
 
-// Lag returns how old the data of this host are. Without a primary to follow, they grow older.
-func (s State) Lag(now time.Time) time.Duration { return s.Server.Lag + s.Stream.brokenFor(now) }
+// Staleness returns how old the data of this host are. Without a primary to follow, they grow older.
+func (s State) Staleness(now time.Time) time.Duration {
+	return s.Server.AppliedCommitAge + s.Stream.brokenFor(now)
+}
 
 // LastCommitAt returns when the newest transaction of this host was committed, or zero if that is
 // unknown. For a server that does not report it, it is when the host last received data.

@@ -15,7 +15,7 @@ func (s State) String() string { return string(s.role()) }
 
 func (s State) role() dbreport.Role {
 	switch {
-	case s.Phase == Out:
+	case s.Phase == NeedsOperator:
 		return dbreport.RoleOut
 	case s.Phase == TakingOver:
 		return dbreport.RoleTakingOver
@@ -43,11 +43,11 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		Adopted:     adopted,
 		Why:         oneLine(s.Wait.Why),
 		Unready:     s.Unready(cfg),
-		Foreign:     s.Phase == Out && (s.Server.SystemID != s.Data.SystemID || s.Server.NeverJoined),
+		Foreign:     s.Phase == NeedsOperator && (s.Server.SystemID != s.Data.SystemID || s.Server.NeverJoined),
 		Missing:     s.Wait.Missing,
 		Synchronous: cfg.Synchronous,
 		Down:        !s.Server.Up,
-		Starts:      !s.Server.Up && s.Task.Kind == Halting && !s.Wait.ServerFailed,
+		Starts:      !s.Server.Up && s.Task.Kind == HaltingReplication && !s.Wait.ServerFailed,
 		Behind:      !s.Server.Unready.Any(),
 		CopyError:   s.Recovery.CopyError,
 		Source:      s.AsReplica.Topology.Primary,

@@ -35,7 +35,7 @@ func TestSummaryAndProblems(t *testing.T) {
 		{"no data", State{Polls: PollState{HasStatus: true}, Server: database.Status{Empty: true}}, dbreport.RoleEmpty, []problem.Code{"no-data"}},
 		{"a copy", with(database.Status{Empty: true}, func(s *State) { s.Task.Kind = Copying }), dbreport.RoleCopying, []problem.Code{"copying"}},
 		{"a second copy", with(database.Status{Empty: true}, func(s *State) { s.Task.Kind, s.Recovery.CopyError = Copying, "no space" }), dbreport.RoleCopying, []problem.Code{"copy-fails"}},
-		{"other data", with(database.Status{}, func(s *State) { s.Phase = Out }), dbreport.RoleOut, []problem.Code{"database-out"}},
+		{"other data", with(database.Status{}, func(s *State) { s.Phase = NeedsOperator }), dbreport.RoleOut, []problem.Code{"database-out"}},
 		{"a primary that one of two replicas follows", with(database.Status{SyncGroup: group, Replicas: one}, leads), dbreport.RolePrimary, nil},
 		{"commits wait", with(database.Status{SyncGroup: group}, leads), dbreport.RolePrimary, []problem.Code{"blocked"}},
 		{"commits wait for nobody", with(database.Status{}, leads), dbreport.RolePrimary, []problem.Code{problem.CatchingUp.Code, problem.OnlyCopy.Code}},
@@ -50,8 +50,8 @@ func TestSummaryAndProblems(t *testing.T) {
 		{"a replica with a mistake", with(database.Status{Streaming: true, Unready: unforeseen("line 2 is wrong")}, nil), dbreport.RoleReplica, []problem.Code{problem.Unready.Code}},
 		{"a replica that follows nobody", with(database.Status{}, nil), dbreport.RoleHalted, []problem.Code{problem.Unfollowing.Code}},
 		{"a replica that does not run has a failing check", with(database.Status{}, func(s *State) { s.Server.Up = false }), dbreport.RoleHalted, nil},
-		{"a replica that starts", with(database.Status{}, func(s *State) { s.Server.Up, s.Task.Kind = false, Halting }), dbreport.RoleHalted, []problem.Code{"replica-starts"}},
-		{"its last start has failed", with(database.Status{}, func(s *State) { s.Server.Up, s.Task.Kind, s.Wait.ServerFailed = false, Halting, true }), dbreport.RoleHalted, nil},
+		{"a replica that starts", with(database.Status{}, func(s *State) { s.Server.Up, s.Task.Kind = false, HaltingReplication }), dbreport.RoleHalted, []problem.Code{"replica-starts"}},
+		{"its last start has failed", with(database.Status{}, func(s *State) { s.Server.Up, s.Task.Kind, s.Wait.ServerFailed = false, HaltingReplication, true }), dbreport.RoleHalted, nil},
 		{"a takeover", with(database.Status{}, func(s *State) { s.Phase, s.Wait.Missing = TakingOver, one }), dbreport.RoleTakingOver, nil},
 	} {
 		d := c.state.Summary(Config{Self: self, Synchronous: 1})

@@ -29,7 +29,7 @@ func (s *step) take(ev Take) {
 		return
 	case s.Phase == TakingOver && ev.Token == s.Lease.Token:
 		return // this takeover is under way
-	case s.Task.Kind == Promoting: // the promotion could take effect after the next Halt
+	case s.Task.Kind == Promoting: // the promotion could take effect after the next HaltReplication
 		s.kill()
 		s.assumeServerDown()
 	}
@@ -102,7 +102,7 @@ func (s *step) canKeepRunningPrimary() bool {
 	if s.Data.SystemID == "" && s.Orders.Adopted && s.Server.Writable {
 		return true
 	}
-	dataCount := s.Server.Restored || s.assess().Grade == Complete
+	dataCount := s.Server.Restored || s.assess().Grade == Intact
 	return s.isValidPrimaryOf(s.Lease.Topology) && dataCount && !s.Orders.AcceptLoss
 }
 
@@ -138,12 +138,12 @@ func (s *step) takeOver() {
 		}
 		return
 	}
-	s.requestPositions()
+	s.haltOtherHosts()
 	own := s.assess()
 	switch {
 	case !s.isIdle():
-	case !s.Data.Halted:
-		s.halt()
+	case !s.Data.ReplicationHalted:
+		s.haltReplication()
 	case s.othersHaveBetterData(own):
 		const advice = "another host has to take over, by itself or with mrkmctl promote %s there, because %s"
 		s.abortTakeover(fmt.Errorf(advice, s.cfg.Alias, own.Why))
@@ -173,7 +173,7 @@ func (s *step) fetchOrPromote() {
 		const diverged = "%s has newer data, and this host has transactions that were given up"
 		s.abortTakeover(fmt.Errorf(diverged, best.Host))
 	default:
-		s.Data.Halted = false
+		s.Data.ReplicationHalted = false
 		s.emit(Fetch{TaskID: s.startTask(Fetching), Own: own, From: best})
 	}
 }
@@ -240,7 +240,7 @@ func (s *step) groupsAfterPromotion(reports []PositionReceived) []database.SyncG
 
 	t := s.Lease.Topology
 	continuesAsBefore := s.hasAllCommits() && group.Equal(t.newest())
-	if len(t.missing(s.hasCompleteReport)) > 0 && !continuesAsBefore {
+	if len(t.awaitedHosts(s.hasIntactData)) > 0 && !continuesAsBefore {
 		t.SyncGroups = []database.SyncGroup{s.soloGroup()} // only this host has everything, or all that is left
 	}
 	return t.with(group).SyncGroups
@@ -261,7 +261,7 @@ func (s *step) topologyWritten(t Topology, err error) {
 		return
 	}
 	s.recordTopology(t)
-	s.Lease.RecordsAlone = t.hasGroupWithoutAcks()
+	s.Lease.StoredGroupNeedsNoAcks = t.hasGroupWithoutAcks()
 	switch {
 	case s.Phase == Primary:
 		s.Lease.Topology = t
@@ -271,15 +271,15 @@ func (s *step) topologyWritten(t Topology, err error) {
 		s.becomePrimary(database.UnknownSyncGroup)
 		s.advanceWatermark()
 	case s.env.Paused: // takeOver aborts
-	case !s.Data.Halted && s.Data.SystemID != "":
+	case !s.Data.ReplicationHalted && s.Data.SystemID != "":
 		// The server has restarted meanwhile. The takeover goes on from its halt, and takes the
 		// next timeline (rule 5, unique timelines).
 		s.Lease.Topology = t
 	default:
 		s.Lease.Topology = t
 		s.Data.SystemID = t.SystemID
-		s.markComplete()
-		s.Data.Halted = false
+		s.markIntact()
+		s.Data.ReplicationHalted = false
 		s.emit(Promote{TaskID: s.startTask(Promoting), Timeline: t.Timeline, SyncGroup: t.newest()})
 	}
 }
@@ -287,7 +287,7 @@ func (s *step) topologyWritten(t Topology, err error) {
 // writeFailed handles a topology that the arbiter may or may not have stored. A primary goes on
 // with the sync groups of both versions.
 func (s *step) writeFailed(t Topology, err error) {
-	s.Lease.RecordsAlone = false
+	s.Lease.StoredGroupNeedsNoAcks = false
 	if s.Phase == TakingOver {
 		s.abortTakeover(fmt.Errorf("the arbiter does not store the promotion: %w", err))
 		return

@@ -47,10 +47,10 @@ func (t Topology) hasGroupWithoutAcks() bool {
 	return slices.ContainsFunc(t.SyncGroups, func(g database.SyncGroup) bool { return g.Acks == 0 })
 }
 
-// missing returns [database.SyncGroup.Missing] of the first group that has too few hosts available.
-func (t Topology) missing(isAvailable func(netip.Addr) bool) []netip.Addr {
+// awaitedHosts returns [database.SyncGroup.AwaitedHosts] of the first group that has too few hosts available.
+func (t Topology) awaitedHosts(isAvailable func(netip.Addr) bool) []netip.Addr {
 	for _, g := range t.SyncGroups {
-		if hosts := g.Missing(isAvailable); hosts != nil {
+		if hosts := g.AwaitedHosts(isAvailable); hosts != nil {
 			return hosts
 		}
 	}

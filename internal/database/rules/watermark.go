@@ -12,8 +12,8 @@ import (
 // Watermark is what a host stores about its data, on the disk of the daemon. It shows whether the
 // data have gone back. Nothing waits for that write, so the stored value can be a few seconds old.
 type Watermark struct {
-	// SystemID identifies the data that were last complete, and RunID the run of their server.
-	// SystemID is "" if this host has never had complete data.
+	// SystemID identifies the data that were last intact, and RunID the run of their server.
+	// SystemID is "" if this host has never had intact data.
 	SystemID string `json:"system,omitempty"`
 	RunID    string `json:"run,omitempty"`
 	// Confirmed is how far this host has had transactions that it knows to be confirmed.
@@ -60,9 +60,9 @@ func (s *step) recordPrimary(from database.Source) {
 	lineage.Loss = max(lineage.Loss, from.LossTimeline)
 }
 
-// markComplete records that the local data count: they have caught up with a primary, or they are
+// markIntact records that the local data count: they have caught up with a primary, or they are
 // the data of the primary.
-func (s *step) markComplete() {
+func (s *step) markIntact() {
 	s.recordPromotion(s.Data.History)
 	s.Data.CatchUp.Target = database.History{}
 	w := &s.Data.Watermark
@@ -73,12 +73,12 @@ func (s *step) markComplete() {
 	}
 }
 
-// markCompleteIfCaughtUp lets incomplete data count once they have reached their target.
-func (s *step) markCompleteIfCaughtUp() {
+// markIntactIfCaughtUp lets unproven data count once they have reached their target.
+func (s *step) markIntactIfCaughtUp() {
 	catchUp := s.Data.CatchUp
 	hasTarget := catchUp.Target.Timeline != 0 && catchUp.RunID == s.Server.RunID
-	if hasTarget && s.assess().Grade == Incomplete && s.Server.CrashSafe().Contains(catchUp.Target) {
-		s.markComplete()
+	if hasTarget && s.assess().Grade == Unproven && s.Server.CrashSafe().Contains(catchUp.Target) {
+		s.markIntact()
 	}
 }
 
@@ -87,7 +87,7 @@ func (s *step) markCompleteIfCaughtUp() {
 func (s *step) needsCatchUpTarget() bool {
 	catchUp := s.Data.CatchUp
 	hasTarget := catchUp.Target.Timeline == s.AsReplica.Topology.Timeline && catchUp.RunID == s.Server.RunID
-	return !hasTarget && s.assess().Grade == Incomplete && !s.Server.Filtered
+	return !hasTarget && s.assess().Grade == Unproven && !s.Server.Filtered
 }
 
 // advanceWatermark updates the watermark after a poll.
@@ -99,13 +99,13 @@ func (s *step) advanceWatermark() {
 			// Somebody has reset the log, and its offsets start again. No watermark is comparable.
 			w.Lineage.Loss = server.Timeline + 1
 		}
-		s.markComplete()
+		s.markIntact()
 		s.advanceCommitPoint()
 	case s.Phase != Replica || !server.Streaming || !s.hasOurData():
-	case s.assess().Grade != Complete:
-		s.markCompleteIfCaughtUp()
+	case s.assess().Grade != Intact:
+		s.markIntactIfCaughtUp()
 	case server.Volatile && w.RunID != server.RunID:
-		s.markComplete() // an earlier release stored no watermark, or replication is asynchronous
+		s.markIntact() // an earlier release stored no watermark, or replication is asynchronous
 	case s.cfg.Synchronous > 0 && s.hasProgressToSend():
 		s.emit(SendProgress{Host: server.Source, History: server.CrashSafe()})
 	}
@@ -129,7 +129,7 @@ func (s *step) progressReceived(ev ProgressReceived) {
 }
 
 func (s *step) commitPointReceived(ev CommitPointReceived) {
-	if s.Phase == Replica && s.assess().Grade == Complete {
+	if s.Phase == Replica && s.assess().Grade == Intact {
 		s.raiseConfirmed(ev.History)
 	}
 }

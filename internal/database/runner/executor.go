@@ -32,7 +32,7 @@ type executor struct {
 	callEnded  <-chan struct{}
 
 	poller poller
-	// requesting has the calls of RequestPosition that are under way.
+	// requesting has the calls of HaltAndReport that are under way.
 	requesting map[positionRequest]bool
 }
 
@@ -80,7 +80,7 @@ func (e *executor) receive(ev rules.Event) (rules.Event, bool) {
 func (e *executor) carryOut(effects []rules.Effect) {
 	for _, effect := range effects {
 		switch x := effect.(type) {
-		case rules.RequestPosition:
+		case rules.HaltAndReport:
 			e.requestPosition(x)
 		case rules.SendPosition:
 			e.respond(x)
@@ -129,8 +129,8 @@ func (e *executor) carryOut(effects []rules.Effect) {
 func (e *executor) startServerTask(effect rules.Effect) {
 	server := e.Server
 	switch x := effect.(type) {
-	case rules.Halt:
-		e.change(x.TaskID, callTimeout, server.Halt)
+	case rules.HaltReplication:
+		e.change(x.TaskID, callTimeout, server.HaltReplication)
 	case rules.Fetch:
 		e.change(x.TaskID, callTimeout, func(ctx context.Context) (database.PositionReport, error) {
 			return server.Fetch(ctx, x.Own, x.From)
@@ -259,14 +259,14 @@ func (e *executor) request(taskID uint64, f func(context.Context, *rules.TaskDon
 }
 
 // requestPosition asks another host to halt, unless the same request is still under way.
-func (e *executor) requestPosition(x rules.RequestPosition) {
+func (e *executor) requestPosition(x rules.HaltAndReport) {
 	key := positionRequest{host: x.Host, token: x.Token}
 	if e.requesting[key] {
 		return
 	}
 	e.requesting[key] = true
 	e.spawn(requestTimeout, func(ctx context.Context) {
-		report, err := e.Peers.RequestPosition(ctx, x)
+		report, err := e.Peers.HaltAndReport(ctx, x)
 		received := rules.PositionReceived{Host: x.Host, Token: x.Token, PositionReport: report}
 		e.post(requestEnded{PositionReceived: received, err: err})
 	})

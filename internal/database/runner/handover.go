@@ -229,7 +229,7 @@ func (h Handover) race(ctx context.Context, target database.History) (best netip
 		responses[i] = make(chan *database.Source, 1)
 		querying.Go(func() {
 			defer close(responses[i])
-			if s, err := h.query(ctx, host); err == nil && !s.Empty {
+			if s, err := h.query(ctx, host); err == nil && !s.Unproven {
 				responses[i] <- &s
 			}
 		})
@@ -249,8 +249,8 @@ func (h Handover) race(ctx context.Context, target database.History) (best netip
 			best = host
 			bestPosition = applied.Position
 			waitsFor = h.Name(host) + " to apply the transactions of the primary"
-			if s.Lag >= time.Second {
-				waitsFor += fmt.Sprintf(" (it is %.0f s behind)", s.Lag.Seconds())
+			if s.AppliedCommitAge >= time.Second {
+				waitsFor += fmt.Sprintf(" (it is %.0f s behind)", s.AppliedCommitAge.Seconds())
 			}
 		}
 	}

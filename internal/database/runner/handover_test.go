@@ -34,7 +34,7 @@ func (c *busyCluster) handover() Handover {
 		QueryServer: func(_ context.Context, h netip.Addr) (database.Source, error) {
 			s := database.Source{PositionReport: database.PositionReport{History: database.History{Position: database.Position{Timeline: 1, Offset: uint64(time.Since(c.begin).Milliseconds())}}}, Writable: h == addrOf(0)}
 			if i := hostOf(h); c.until[i] == 0 || time.Since(c.begin) < time.Hour+c.until[i] {
-				s.Lag, s.Unapplied = c.late[i], uint64(c.late[i].Milliseconds())
+				s.AppliedCommitAge, s.Unapplied = c.late[i], uint64(c.late[i].Milliseconds())
 			}
 			if time.Since(c.begin) < time.Hour+c.counted {
 				s.SyncReplicas = []netip.Addr{addrOf(1), addrOf(2)}

@@ -26,8 +26,8 @@ type TopologyStore interface {
 
 // Peers sends requests to the daemons of the other data hosts.
 type Peers interface {
-	// RequestPosition asks a host to halt its server, and returns its position.
-	RequestPosition(ctx context.Context, request rules.RequestPosition) (database.PositionReport, error)
+	// HaltAndReport asks a host to halt its server, and returns its position.
+	HaltAndReport(ctx context.Context, request rules.HaltAndReport) (database.PositionReport, error)
 	// QueryServer returns a description of the server of a host.
 	QueryServer(ctx context.Context, host netip.Addr) (database.Source, error)
 	// AnnouncePrimary notifies a host that there is a new primary.
@@ -84,7 +84,7 @@ type Runner struct {
 	mu          sync.Mutex // guards the fields below
 	state       rules.State
 	queue       []rules.Event
-	requests    map[uint64]chan database.PositionReport // the calls of ReportPosition that wait
+	requests    map[uint64]chan database.PositionReport // the calls of HaltAndReport that wait
 	lastRequest uint64
 }
 
@@ -165,12 +165,12 @@ func (r *Runner) Problems() []problem.Problem { return r.problems.Problems() }
 // the server counts as unusable.
 func (r *Runner) ServerKnown() <-chan struct{} { return r.serverKnown }
 
-// ReportPosition responds to the daemon that holds the lease: it halts the local server, and
+// HaltAndReport responds to the daemon that holds the lease: it halts the local server, and
 // returns its position.
-func (r *Runner) ReportPosition(ctx context.Context, request rules.RequestPosition) (database.PositionReport, error) {
+func (r *Runner) HaltAndReport(ctx context.Context, request rules.HaltAndReport) (database.PositionReport, error) {
 	id, response := r.openRequest()
 	defer r.closeRequest(id)
-	r.post(rules.PositionRequested{
+	r.post(rules.HaltRequested{
 		Request:  id,
 		Token:    request.Token,
 		SystemID: request.SystemID,
@@ -200,7 +200,7 @@ func (r *Runner) closeRequest(id uint64) {
 	delete(r.requests, id)
 }
 
-// respond passes a position to the call of ReportPosition that waits for it, if it still does.
+// respond passes a position to the call of HaltAndReport that waits for it, if it still does.
 func (r *Runner) respond(x rules.SendPosition) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -218,15 +218,15 @@ func (r *Runner) Source(ctx context.Context) (database.Source, error) {
 	// A server that lacks confirmed commits is no primary to follow. The next poll deals with it.
 	isPrimary := state.Lease.Token != 0 && status.Contains(watermark.Confirmed)
 	source := database.Source{
-		Host:           r.Config.Self,
-		PositionReport: status.PositionReport(),
-		Writable:       isPrimary && status.Up && status.Writable,
-		LossTimeline:   watermark.Lineage.Loss,
-		Unapplied:      status.Unapplied,
-		Lag:            status.Lag,
+		Host:             r.Config.Self,
+		PositionReport:   status.PositionReport(),
+		Writable:         isPrimary && status.Up && status.Writable,
+		LossTimeline:     watermark.Lineage.Loss,
+		Unapplied:        status.Unapplied,
+		AppliedCommitAge: status.AppliedCommitAge,
 	}
 	if status.NeverJoined {
-		source.Empty = true // the server has no account for other hosts
+		source.Unproven = true // the server has no account for other hosts
 	}
 	if status.GTIDSet == "" { // with GTID sets, a lagging replica never leaves the sync group
 		source.SyncReplicas = slices.DeleteFunc(slices.Clone(topology.DataHosts), func(host netip.Addr) bool {

@@ -63,7 +63,7 @@ func (s *stubborn) Reconcile(context.Context) {}
 
 func (s *stubborn) ProbeDisk(context.Context) error { return nil }
 
-func (s *stubborn) Halt(ctx context.Context) (database.PositionReport, error) {
+func (s *stubborn) HaltReplication(ctx context.Context) (database.PositionReport, error) {
 	return s.call(ctx, "Halt", func(st *database.Status) {
 		st.Up, st.Writable, st.Source, st.Streaming = true, false, netip.Addr{}, false
 	})
@@ -148,7 +148,7 @@ func (w *world) lend() rules.Take {
 	return rules.Take{Token: w.token, Topology: w.topology}
 }
 
-func (w *world) RequestPosition(context.Context, rules.RequestPosition) (database.PositionReport, error) {
+func (w *world) HaltAndReport(context.Context, rules.HaltAndReport) (database.PositionReport, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return database.PositionReport{History: w.other, SystemID: "s"}, nil
@@ -340,7 +340,7 @@ func (imageServer) Poll(context.Context) (database.Status, error) {
 
 // No host tries to log in on such a server: it has no account for that, and people would look for a firewall.
 func TestNobodyFollowsImage(t *testing.T) {
-	if from, err := NewRunner(RunnerOptions{Server: imageServer{}}).Source(t.Context()); err != nil || !from.Empty {
+	if from, err := NewRunner(RunnerOptions{Server: imageServer{}}).Source(t.Context()); err != nil || !from.Unproven {
 		t.Errorf("%+v, %v", from, err)
 	}
 }

@@ -198,13 +198,13 @@ func (h *Host) reach(a netip.Addr) (*Host, error) {
 	return nil, errCut
 }
 
-// RequestPosition is part of [database.Peers], as are the three methods after it.
-func (h *Host) RequestPosition(ctx context.Context, a rules.RequestPosition) (database.PositionReport, error) {
+// HaltAndReport is part of [database.Peers], as are the three methods after it.
+func (h *Host) HaltAndReport(ctx context.Context, a rules.HaltAndReport) (database.PositionReport, error) {
 	o, err := h.reach(a.Host)
 	if err != nil {
 		return database.PositionReport{}, err
 	}
-	return o.Runner.ReportPosition(ctx, a)
+	return o.Runner.HaltAndReport(ctx, a)
 }
 
 func (h *Host) QueryServer(ctx context.Context, a netip.Addr) (database.Source, error) {
@@ -339,7 +339,7 @@ func (c *Cluster) AwaitSettled(primary int) {
 	if err := needs.Poll(func() error {
 		for i, h := range c.Hosts { // a host that is about to connect again would undo what a test does to it
 			s := h.Runner.State()
-			isIncomplete := s.Data.Assessment.Usable && s.Data.Assessment.Grade != rules.Complete
+			isIncomplete := s.Data.Assessment.Usable && s.Data.Assessment.Grade != rules.Intact
 			follows := s.Server.Streaming && s.Task.Kind == rules.NoTask && !isIncomplete
 			if i != primary && !follows {
 				return fmt.Errorf("host %d does not follow yet: %v: %s", i, s, s.Wait.Why)

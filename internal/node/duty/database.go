@@ -60,12 +60,12 @@ func (x *Duty) newDatabase(cfg *config.Database) *Database {
 	base.runner = runner.NewRunner(runner.RunnerOptions{
 		Name: x.name,
 		Config: rules.Config{
-			Self:         x.Self,
-			Synchronous:  cfg.Synchronous,
-			Asynchronous: !cfg.Confirms,
-			Strict:       cfg.Strict,
-			Reserved:     !cfg.TakesOver,
-			StartsEmpty:  product.Of(cfg.Kind).Create == "",
+			Self:                x.Self,
+			Synchronous:         cfg.Synchronous,
+			Asynchronous:        !cfg.Confirms,
+			Strict:              cfg.Strict,
+			ManualPromotionOnly: !cfg.TakesOver,
+			StartsEmpty:         product.Of(cfg.Kind).Create == "",
 		},
 		Server:         base.server,
 		Topologies:     topologyStore{base},

@@ -137,7 +137,7 @@ func TestCanFollow(t *testing.T) {
 	}{
 		{"7", database.PositionReport{SystemID: "7", ConnInfo: "port=3306"}, "port=3306 is closed"},
 		{"7", database.PositionReport{SystemID: "7"}, "<nil>"},
-		{"7", database.PositionReport{SystemID: "7", ConnInfo: "port=3306", Empty: true}, "<nil>"},
+		{"7", database.PositionReport{SystemID: "7", ConnInfo: "port=3306", Unproven: true}, "<nil>"},
 		{"7", database.PositionReport{SystemID: "8", ConnInfo: "port=3306"}, "<nil>"},
 		{"", database.PositionReport{SystemID: "8", ConnInfo: "port=3306"}, "<nil>"},
 	} {
@@ -161,7 +161,7 @@ func TestExaminedServers(t *testing.T) {
 	}{
 		{rules.State{Polls: rules.PollState{HasStatus: true}, Phase: rules.Primary, Data: rules.DataState{SystemID: "7"}, Server: up}, true},
 		{rules.State{Polls: rules.PollState{HasStatus: true}, Server: up}, true}, // before --adopt
-		{rules.State{Polls: rules.PollState{HasStatus: true}, Phase: rules.Out, Data: rules.DataState{SystemID: "8"}, Server: up}, false},
+		{rules.State{Polls: rules.PollState{HasStatus: true}, Phase: rules.NeedsOperator, Data: rules.DataState{SystemID: "8"}, Server: up}, false},
 		{rules.State{Polls: rules.PollState{HasStatus: true}, Data: rules.DataState{SystemID: "7"}, Server: database.Status{SystemID: "7"}}, false},
 	} {
 		if got := isExamined(c.state); got != c.want {

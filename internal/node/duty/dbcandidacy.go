@@ -25,7 +25,7 @@ func (db *Database) describeCandidate(at *failover.Situation) (obstacle string) 
 	s, cfg := db.runner.State(), db.runner.Config
 	candidacy, pauseReason := dbFacts{db.dbBase}.candidacy()
 	at.Unready = db.examiner.unready() != ""
-	at.Unfit = s.WantsTakeover()
+	at.Unfit = s.WantsReplacement()
 	at.LagRank = s.LagRank()
 	if s.MustRelease(cfg, candidacy) {
 		at.Excluded = cmp.Or(at.Excluded, "its server is no primary, and the database is "+pauseReason)
@@ -38,9 +38,9 @@ func (db *Database) describeCandidate(at *failover.Situation) (obstacle string) 
 	case rules.ObstacleOldVoter:
 		const text = "the voter %v has an earlier release, which does not store what a database needs: upgrade it"
 		return fmt.Sprintf(text, candidacy.OldVoters[0])
-	case rules.ObstacleReserved:
+	case rules.ObstacleManualPromotion:
 		return neverTakesOver
-	case rules.ObstacleBehind:
+	case rules.ObstacleOutsideSyncGroup:
 		return "other hosts have newer data and go first"
 	}
 	return ""

@@ -207,7 +207,7 @@ func (e *examiner) canFollow(ctx context.Context, h netip.Addr) (err error) {
 		if unknown != nil { // perhaps its host has just died, or is only slow
 			return nil
 		}
-		hasOurData := !there.Empty && there.SystemID == e.runner.State().Data.SystemID
+		hasOurData := !there.Unproven && there.SystemID == e.runner.State().Data.SystemID
 		if there.ConnInfo == "" || !hasOurData { // it has no account for other hosts before it gets the data
 			return nil
 		}
@@ -235,7 +235,7 @@ func (e *examiner) reach(ctx context.Context, server reacher, there database.Sou
 // accepts writes, too, and would look like the primary.
 func isExamined(s rules.State) bool {
 	runs := s.Polls.HasStatus && s.Server.Up
-	return runs && !s.Server.Empty && s.Phase != rules.Out
+	return runs && !s.Server.Empty && s.Phase != rules.NeedsOperator
 }
 
 // known returns what this host knows of its database without asking the server.

@@ -24,8 +24,8 @@ type haltReply struct {
 	Report *database.PositionReport `json:"report,omitempty"` // nil: the host has nothing to report
 }
 
-// RequestPosition halts the server of a host, and returns its position.
-func (p dbPeers) RequestPosition(ctx context.Context, a rules.RequestPosition) (database.PositionReport, error) {
+// HaltAndReport halts the server of a host, and returns its position.
+func (p dbPeers) HaltAndReport(ctx context.Context, a rules.HaltAndReport) (database.PositionReport, error) {
 	args := haltArgs{Alias: p.name, Token: a.Token, SystemID: a.SystemID, Lineage: a.Lineage}
 	reply, err := haltRequest.Ask(ctx, p.Peers, a.Host, args)
 	if err != nil {
@@ -44,8 +44,8 @@ func (d *Duties) handleHalt(ctx context.Context, _ netip.Addr, args haltArgs) ha
 	}
 	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
 	defer cancel()
-	request := rules.RequestPosition{Token: args.Token, SystemID: args.SystemID, Lineage: args.Lineage}
-	report, err := db.runner.ReportPosition(ctx, request)
+	request := rules.HaltAndReport{Token: args.Token, SystemID: args.SystemID, Lineage: args.Lineage}
+	report, err := db.runner.HaltAndReport(ctx, request)
 	if err != nil {
 		return haltReply{}
 	}

@@ -30,7 +30,7 @@ func (s topologyStore) Write(ctx context.Context, t rules.Topology) error {
 		return errors.New("this host does not hold the lease")
 	}
 	if value, _ := lease.Value(); value.Token != t.Token { // this process stood still, and has the lease again
-		return errors.New("the note belongs to an earlier lease")
+		return errors.New("the topology belongs to an earlier lease")
 	}
 	data, err := json.Marshal(t)
 	if err != nil {
@@ -54,7 +54,7 @@ func decodeTopology(data []byte) (t rules.Topology, err error) {
 		return t, nil
 	}
 	if err := json.Unmarshal(data, &t); err != nil {
-		return t, fmt.Errorf("the arbiter has a note that this release cannot read: %w", err)
+		return t, fmt.Errorf("the arbiter stores a description of the database that this release cannot read: %w", err)
 	}
 	return t, nil
 }

@@ -119,7 +119,7 @@ func (db *Database) describe() *why.Database {
 	s.Unready = db.examiner.unready()
 	d := &why.Database{Summary: s, Asynchronous: db.runner.Config.Asynchronous || db.runner.State().Server.Filtered, Discarded: db.server.Discarded()}
 	if s.Role == dbreport.RoleReplica {
-		d.Lag = db.runner.State().Lag(time.Now()).Seconds()
+		d.Lag = db.runner.State().Staleness(time.Now()).Seconds()
 	}
 	if h, paused := db.State.Pause(db.name); paused {
 		d.Paused, d.PausedSince = h.Why, h.Since

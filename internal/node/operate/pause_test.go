@@ -18,7 +18,7 @@ func TestRefusePause(t *testing.T) {
 		want string
 	}{
 		{&work{Database: true, Hosts: []netip.Addr{a, removed}}, "<nil>"},
-		{new(workOf(rules.State{Task: rules.Task{Kind: rules.Halting}})), "<nil>"}, // a server that does not start is a reason for a pause
+		{new(workOf(rules.State{Task: rules.Task{Kind: rules.HaltingReplication}})), "<nil>"}, // a server that does not start is a reason for a pause
 		{&work{Database: true, Hosts: []netip.Addr{a, away}}, "10.0.0.2 does not answer"},
 		{nil, "a has an earlier release"},
 		{&work{}, "mrkmctl freeze db"},

@@ -85,12 +85,12 @@ func (d *driver) Poll(context.Context) (s database.Status, err error) {
 	return s, err
 }
 
-func (d *driver) Halt(ctx context.Context) (database.PositionReport, error) {
+func (d *driver) HaltReplication(ctx context.Context) (database.PositionReport, error) {
 	return d.report(ctx, func() error {
 		if err := d.servers.StartAsReplica(d.host); err != nil {
 			return err
 		}
-		return d.servers.Halt(d.host)
+		return d.servers.HaltReplication(d.host)
 	})
 }
 
