@@ -87,3 +87,11 @@ func TestWhilePaused(t *testing.T) {
 		}
 	}
 }
+
+// An operator who adopts a restored backup wants its host to take over, whatever its file says.
+func TestAdoptedBackupAllowsTakeover(t *testing.T) {
+	n := newNode(t)
+	n.pollReplica(interrupted)
+	n.step(Adopted{Backup: true})
+	n.expectObstacle(NoObstacle, Config{ManualPromotionOnly: true}, Candidacy{Topology: topologyOf(1, 3, 6)})
+}

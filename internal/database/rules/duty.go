@@ -66,6 +66,7 @@ func (r Release) Leave(transitionID uint64) Leave {
 func (s *step) expectOutcome(t Transition) {
 	if t.ID != 0 {
 		s.Duty.Waiting = t
+		s.Duty.Outage = Outage{}
 	}
 }
 

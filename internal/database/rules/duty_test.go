@@ -57,6 +57,16 @@ func TestReplacedPrimaryDoesNotStartAgain(t *testing.T) {
 	}
 }
 
+// The runner can deliver the end of the last primary after the duty has begun its next transition.
+func TestTakeoverEndsOutage(t *testing.T) {
+	n := deadPrimary(t)
+	n.pollReplica(interrupted)
+	n.step(Take{Token: 9, Topology: n.Lease.Topology, TransitionID: 2})
+	if err := n.Health(); err != nil {
+		t.Errorf("the host that takes over is unhealthy: %v", err)
+	}
+}
+
 // A takeover fails before the stream breaks. Other hosts have to go first then, or this host would
 // try again without a pause. It is forgiven when it receives data again.
 func TestFailureIsForgivenAfterRepair(t *testing.T) {

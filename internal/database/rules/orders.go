@@ -33,12 +33,16 @@ type PromotionOrder struct {
 func (p PromotionOrder) isValid(now time.Time) bool { return now.Before(p.Until) }
 
 // adopt handles the order to make the local data the database. A backup lacks what the other hosts
-// have confirmed since, so adopting one accepts that loss.
+// have confirmed since, so adopting one accepts that loss. It also counts as an order to promote
+// this host, because Orders.Adopted ends at once for a database that is known.
 func (s *step) adopt(ev Adopted) {
 	s.markIntact()
 	s.Data.HasOrphanedCommits = false
 	s.Orders.Adopted = true
 	s.Orders.AcceptLoss = ev.Backup
+	if ev.Backup {
+		s.orderPromotion(PromotionOrdered{})
+	}
 }
 
 func (s *step) orderPromotion(ev PromotionOrdered) {
