@@ -32,8 +32,15 @@ type world struct {
 const nobody = -1
 
 type flight struct {
-	to        int
-	began, at time.Time
+	to int
+	at time.Time
+	// fromProven reports that the former holder knew for certain that it had the address.
+	fromProven bool
+}
+
+type reading struct {
+	at    time.Time
+	place Place
 }
 
 type host struct {
@@ -42,7 +49,8 @@ type host struct {
 	// The running call ends at ends; a take has written to the cloud if wrote is set.
 	ends, pause time.Time
 	wrote       bool
-	failed      []time.Time // when calls have failed
+	readings    []reading
+	proven      bool // a take has succeeded, or two readings have shown the address here
 	handedOver  bool
 }
 
@@ -58,7 +66,7 @@ func newWorld(t *rapid.T) *world {
 	}
 	w.activate(0)
 	w.settle(0)
-	w.moves, w.flights = nil, nil
+	w.moves, w.flights, w.hosts[0].readings = nil, nil, nil
 	return w
 }
 
@@ -69,6 +77,13 @@ func (w *world) activate(i int) {
 
 func (w *world) step(i int, ev Event) {
 	h := w.hosts[i]
+	switch ev := ev.(type) {
+	case Read:
+		h.readings = append(h.readings, reading{w.now, ev.Place})
+		h.proven = h.proven || ev.Place == Here && h.state.IsDelivered()
+	case Taken:
+		h.proven = ev.Done
+	}
 	var effects []Do
 	h.state, effects = Step(w.rule, h.state, w.now, h.at, ev)
 	for _, do := range effects {
@@ -99,9 +114,6 @@ func (w *world) result(i int) Event {
 		fails, pause = true, time.Duration(w.random.IntN(20))*time.Second
 		h.pause = w.now.Add(pause)
 	}
-	if fails {
-		h.failed = append(h.failed, w.now)
-	}
 	switch h.state.Running {
 	case Where:
 		place := map[int]Place{nobody: Free, i: Here}[w.holder]
@@ -120,7 +132,8 @@ func (w *world) result(i int) Event {
 	if h.wrote || fails || w.holder == i || w.moving != nil {
 		return Taken{Done: !fails && w.holder == i && w.random.Float64() >= w.flaky, Pause: pause}
 	}
-	w.holder, w.moving = nobody, &flight{i, w.now, w.now.Add(time.Duration(1+w.random.IntN(w.slowest)) * time.Second)}
+	fromProven := w.holder != nobody && w.hosts[w.holder].proven
+	w.holder, w.moving = nobody, &flight{i, w.now.Add(time.Duration(1+w.random.IntN(w.slowest)) * time.Second), fromProven}
 	w.flights = append(w.flights, *w.moving)
 	if h.wrote, h.ends = true, w.moving.at; w.random.Float64() < w.flaky {
 		h.ends = w.now // the connection breaks, and the move goes on
@@ -175,21 +188,39 @@ func TestOutageMovesNothing(t *testing.T) {
 	})
 }
 
-// isLateUnnoticed reports whether the first move in a partition ends later than a takeover should, and
-// the old host has seen no error that explains this. For that host, a person has removed the address.
-func (w *world) isLateUnnoticed(old *host, split time.Time) bool {
+// isOutageNoticed reports whether the old host has seen errors that explain a late move: outages of at
+// least two readings, with no gap as long as a takeover between the split and the first sign of the move.
+func (w *world) isOutageNoticed(old *host, split time.Time) bool {
+	explained, lost := split, 0
+	for i, r := range old.readings {
+		if r.place == Unknown {
+			lost++
+			continue
+		}
+		if lost > 1 && old.readings[i-lost].at.Sub(explained) < w.rule.Takeover {
+			explained = r.at
+		}
+		if lost = 0; r.place != Here {
+			return explained.After(split) && r.at.Sub(explained) < w.rule.Takeover
+		}
+	}
+	return true // it has seen no move, and so has no reason for one of its own
+}
+
+// looksLikeLoss reports whether the old host cannot tell the first move in a partition from a loss of the
+// address that nobody else would repair: its own move may never have happened, or the other is late for
+// no reason that it has seen.
+func (w *world) looksLikeLoss(old *host, split time.Time) bool {
 	if len(w.flights) == 0 {
 		return false
 	}
 	move := w.flights[0]
-	from, to := move.began.Add(readEvery+time.Second-w.rule.Takeover), move.began // its next reading shows the move
-	noticed := slices.ContainsFunc(old.failed, func(at time.Time) bool { return at.After(from) && !at.After(to) })
-	return !noticed && move.at.Sub(split) >= w.rule.Takeover
+	isLate := move.at.Sub(split) >= w.rule.Takeover
+	return !move.fromProven || isLate && !w.isOutageNoticed(old, split)
 }
 
 // TestPartitionMovesOnce: a partition moves the address at most once, and its end at most once more.
-// The exception is a move that is late for a reason that only its own host sees. In any case, the
-// address ends at the host that stays.
+// The exception is a move that looks like a loss. In any case, the address ends at the host that stays.
 func TestPartitionMovesOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)
@@ -198,7 +229,7 @@ func TestPartitionMovesOnce(t *testing.T) {
 		w.run(3)
 		w.activate(1)
 		w.weather()
-		promised := !w.isLateUnnoticed(old, split)
+		promised := !w.looksLikeLoss(old, split)
 		if promised && fmt.Sprint(w.moves) != "[]" && fmt.Sprint(w.moves) != "[1]" {
 			t.Fatalf("in the partition, the address went to %v", w.moves)
 		}

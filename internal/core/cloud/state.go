@@ -119,7 +119,10 @@ type State struct {
 	sole     bool      // as of the last step
 	failures int       // tests in a row that were no success
 	pause    time.Time // the cloud wants no call before this time
-	troubled time.Time // the end of the latest series of readings or takes that failed
+	// tookOver is when this host last became active while a candidate was silent.
+	tookOver time.Time
+	// troubled is the end of the latest errors that may have delayed a move of a silent host.
+	troubled time.Time
 }
 
 // tenure is what belongs to the duty. It begins when this host becomes active.
@@ -137,8 +140,8 @@ type tenure struct {
 	// Failed is the series of takes that failed.
 	Failed Series
 
-	// unproven is the time of the only reading that says that an owed move has happened. It can be stale.
-	unproven time.Time
+	// unproven reports that only one reading says that an owed move has happened. It can be stale.
+	unproven bool
 	// lateMoveEnds is until when a free address may be in a move that the cloud's errors have delayed.
 	lateMoveEnds time.Time
 

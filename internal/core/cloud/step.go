@@ -76,7 +76,7 @@ func (d *step) event(ev Event) {
 	case Taken:
 		d.ended(ev.Pause)
 		if ev.Done {
-			d.Unready, d.Owed = "", false
+			d.Unready, d.Owed, d.unproven = "", false, false
 			d.note(Read{Place: Here})
 			d.plan(Where, readEvery)
 			return
@@ -100,6 +100,9 @@ func (d *step) follow() {
 	case !d.begun || d.Active != d.at.Active:
 		d.cancel() // a take of a former active host would undo that of the next one
 		d.tenure = tenure{Active: d.at.Active, Inherited: d.at.Active && !d.begun}
+		if d.Active && d.begun && d.at.Unheard {
+			d.tookOver = d.now
+		}
 		d.begun, d.Next, d.Due = true, 0, time.Time{}
 		switch {
 		case d.Active && d.rule.ByHook:
@@ -138,7 +141,7 @@ func (d *step) claim() {
 
 // note keeps the result of a reading.
 func (d *step) note(r Read) {
-	if d.Blind.Count > 0 || d.Failed.Count > 0 {
+	if d.IsBlind() && d.mayHaveDelayed(d.Blind) || d.Failed.Count > 0 && d.mayHaveDelayed(d.Failed) {
 		d.troubled = d.now
 	}
 	switch r.Place {
@@ -146,14 +149,11 @@ func (d *step) note(r Read) {
 		d.Blind.add(d.now, r.Detail)
 		d.freeAgain = false
 	case Here:
-		arrived := tenure{Active: d.Active, Place: Here}
-		if d.Owed {
-			arrived.unproven = d.now
-		}
-		d.tenure, d.Blind = arrived, Series{}
+		unproven := d.Owed || d.unproven && d.Place != Here
+		d.tenure, d.Blind = tenure{Active: d.Active, Place: Here, unproven: unproven}, Series{}
 	default:
-		d.Owed, d.unproven = d.Owed || d.wasStale(), time.Time{}
-		if becameFree := r.Place == Free && d.Place != Free; becameFree && d.isTroubled() {
+		d.Owed = d.Owed || d.unproven && d.isLostLongAgo()
+		if r.Place == Free && d.Place != Free && d.suspectsLateMove() {
 			d.lateMoveEnds = d.now.Add(d.rule.Takeover)
 		}
 		d.freeAgain = r.Place == Free && d.Place == Free && d.Blind.Count == 0
@@ -208,14 +208,18 @@ func (d *step) mayTake() bool {
 	return false
 }
 
-// wasStale reports whether a resource that is gone again has never arrived: only one reading showed it
-// here, and no silent standby can have taken it since. An outage after that reading does not change this.
-func (d *step) wasStale() bool {
-	return !d.unproven.IsZero() && d.unproven.Sub(d.at.Lost) >= d.rule.Takeover
+// mayHaveDelayed reports whether errors began while a silent host could still be moving the resource:
+// soon after it fell silent, or soon after other errors that have delayed it.
+func (d *step) mayHaveDelayed(errors Series) bool {
+	isSoonAfter := func(t time.Time) bool { return errors.Since.Sub(t) < d.rule.Takeover }
+	return isSoonAfter(d.at.Lost) || isSoonAfter(d.tookOver) || isSoonAfter(d.troubled)
 }
 
-// isTroubled reports whether the cloud has failed of late. It may have delayed a silent host, too.
-func (d *step) isTroubled() bool { return d.now.Sub(d.troubled) < d.rule.Takeover }
+// suspectsLateMove reports whether a resource that has become free may be in a delayed move of a silent
+// host. After a take that has failed, this host has probably freed it itself.
+func (d *step) suspectsLateMove() bool {
+	return d.Failed.Count == 0 && d.now.Sub(d.troubled) < d.rule.Takeover
+}
 
 // isLostLongAgo reports whether every silent standby has had the time to move the resource.
 func (d *step) isLostLongAgo() bool { return d.now.Sub(d.at.Lost) >= d.rule.Takeover }
