@@ -43,7 +43,7 @@ var kinds = map[problem.Kind]string{
 const faultsHeading = `
 ## Faults of databases
 
-A fault is the precise cause of a problem of a database. Its reason and its remedy replace those of the problem; without a remedy, the problem keeps its own.
+A fault is the precise cause of a problem of a database. Its reason is part of the problem's reason. Its remedy, if it has one, replaces the problem's remedy.
 The code, the severity and the alert of the problem stay the same. [The API](api.md#get-v1problems) and the journal have the faults beside that code, and
 [the metrics](monitoring.md) have a series for each. A host with an earlier release reports no faults, and shows reason and remedy as one sentence.
 

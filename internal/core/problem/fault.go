@@ -2,12 +2,12 @@ package problem
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // Fault is the precise cause of a problem, such as a full disk. The problem says what follows from
@@ -119,14 +119,25 @@ func (all Faults) Codes() (codes []Code) {
 	return codes
 }
 
-// reasons returns the reasons of all faults as one clause.
-func (all Faults) reasons() string {
-	var reasons []string
+// mergeInto returns a text that tells of the faults, on one line, with all their reasons and without
+// their remedies. It keeps what the text says besides.
+func (all Faults) mergeInto(text string) string {
+	text = oneLine(text)
 	for _, f := range all {
-		reasons = append(reasons, f.Reason)
+		reason := oneLine(f.Reason)
+		text = strings.ReplaceAll(text, oneLine(f.sentence()), reason)
+		switch {
+		case strings.Contains(text, strings.TrimSuffix(reason, "…")): // a journal shortens reasons
+		case strings.Contains(reason, text):
+			text = reason
+		default:
+			text += "; " + reason
+		}
 	}
-	return strings.Join(reasons, "; ")
+	return text
 }
+
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 // remedies returns the remedies of the faults that have one, each once.
 func (all Faults) remedies() (remedies []string) {
@@ -138,16 +149,33 @@ func (all Faults) remedies() (remedies []string) {
 	return remedies
 }
 
-// joinSentences joins the texts that are not empty. A text that ends with a command gets a period
-// only if another text follows.
+// joinSentences joins the texts that are not empty. A semicolon follows a text that ends with a
+// command: pasted into a shell, a period would become part of its last word.
 func joinSentences(texts []string) (joined string) {
 	for _, text := range texts {
-		if joined != "" && text != "" {
-			joined = strings.TrimSuffix(joined, ".") + ". "
+		switch {
+		case joined == "" || text == "":
+			joined += text
+		case strings.HasSuffix(joined, "."):
+			joined += " " + text
+		default:
+			joined += "; " + lowerFirst(text)
 		}
-		joined += text
 	}
 	return joined
+}
+
+func lowerFirst(text string) string {
+	first, size := utf8.DecodeRuneInString(text)
+	return string(unicode.ToLower(first)) + text[size:]
+}
+
+// sentence returns the reason with the remedy.
+func (f Fault) sentence() string {
+	if f.Remedy == "" {
+		return f.Reason
+	}
+	return f.Reason + ": " + strings.TrimSuffix(lowerFirst(f.Remedy), ".")
 }
 
 // String returns all reasons with their remedies as one sentence, or "". That is the form for
@@ -155,17 +183,13 @@ func joinSentences(texts []string) (joined string) {
 func (all Faults) String() string {
 	var sentences []string
 	for _, f := range all {
-		sentence := f.Reason
-		if f.Remedy != "" {
-			sentence += ": " + strings.ToLower(f.Remedy[:1]) + strings.TrimSuffix(f.Remedy[1:], ".")
-		}
-		sentences = append(sentences, sentence)
+		sentences = append(sentences, f.sentence())
 	}
 	return strings.Join(sentences, "; ")
 }
 
 // Err returns an error that carries the faults, or nil if there are none. Callers may wrap it with
-// %w. Their words appear in logs and text fields, while a problem shows the faults alone.
+// %w, or join it with other errors.
 func (all Faults) Err() error {
 	if !all.Any() {
 		return nil
@@ -187,12 +211,20 @@ type faultError struct {
 func (e *faultError) Error() string { return e.text }
 func (e *faultError) Unwrap() error { return e.cause }
 
-// FaultsIn returns the faults that an error carries, or nil.
-func FaultsIn(err error) Faults {
-	if carrier, ok := errors.AsType[*faultError](err); ok {
-		return carrier.faults
+// FaultsIn returns the faults of an error and of all errors that it joins, or nil. Faults that
+// describe another error replace the faults of that error.
+func FaultsIn(err error) (all Faults) {
+	switch e := err.(type) {
+	case *faultError:
+		return e.faults
+	case interface{ Unwrap() error }:
+		return FaultsIn(e.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, branch := range e.Unwrap() {
+			all = append(all, FaultsIn(branch)...)
+		}
 	}
-	return nil
+	return all
 }
 
 // AttachTo returns an error that carries the faults, and keeps the text and the chain of err. It

@@ -134,8 +134,8 @@ func (w Words) Text() string {
 }
 
 // Words returns the texts with their arguments. host and peers are the names of those hosts.
-// Arguments stay text: braces in them mean nothing. If a fault has a remedy, the faults replace the
-// reason and the remedy of the row.
+// Arguments stay text: braces in them mean nothing. If a fault has a remedy, the remedies of the
+// faults leave the reason, and replace the remedy of the row.
 func (p Problem) Words(host, peers string) Words {
 	fill := func(text string) string {
 		return placeholder.ReplaceAllStringFunc(text, func(found string) string {
@@ -153,7 +153,7 @@ func (p Problem) Words(host, peers string) Words {
 	}
 	if remedies := p.Faults.remedies(); len(remedies) > 0 {
 		remedy := joinSentences(append(remedies, fill(p.Besides)))
-		return Words{Title: fill(p.Title), Reason: p.Faults.reasons(), Remedy: remedy}
+		return Words{Title: fill(p.Title), Reason: p.Faults.mergeInto(fill(p.Reason)), Remedy: remedy}
 	}
 	return Words{Title: fill(p.Title), Reason: fill(p.Reason), Remedy: fill(p.Remedy)}
 }

@@ -2,6 +2,7 @@ package problem
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -68,4 +69,35 @@ func TestDefineRefusesUnknownArguments(t *testing.T) {
 		}
 	}()
 	Define[None](Row{Code: "wrong", Kind: KindDaemon, Severity: Info, Title: "{alias}", Remedy: "none"})
+}
+
+// A problem shows the faults of all branches of an error, and the text that no fault covers.
+func TestWordsLoseNothing(t *testing.T) {
+	start := Faults{{Code: "start", Reason: "line 3\nis wrong", Remedy: "Run echo >>/a.conf"}}
+	room := Faults{{Code: "room", Reason: "there is no room", Remedy: "Free some space."}}
+	row := Typed[Failure]{Row{Reason: "{error}", Besides: "Repair it soon."}}
+	for _, c := range []struct {
+		err  error
+		want Words
+	}{
+		{
+			err: fmt.Errorf("it needs a copy, because %w; %w", start.Err(), room.Err()),
+			want: Words{
+				Reason: "it needs a copy, because line 3 is wrong; there is no room",
+				Remedy: "Run echo >>/a.conf; free some space. Repair it soon.",
+			},
+		},
+		{
+			err:  errors.Join(errors.New("a repair was interrupted,"), room.Err()),
+			want: Words{Reason: "a repair was interrupted, there is no room", Remedy: "Free some space. Repair it soon."},
+		},
+		{
+			err:  room.AttachTo(errors.New("error 28")),
+			want: Words{Reason: "error 28; there is no room", Remedy: "Free some space. Repair it soon."},
+		},
+	} {
+		if got := row.With(Failure{Error: c.err}).Words("a", ""); got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
 }
