@@ -28,11 +28,6 @@ var (
 
 // Why data cannot be kept before a copy or a repair replaces them.
 var (
-	noRoomForCopy = problem.DefineFault[room](problem.FaultRow{
-		Code: "no-room-for-copy", Title: "the disk cannot hold the present data and a copy",
-		Reason: "the disk of {path} has no room for a second copy: " +
-			"{free} of {size} MB are free, and the data have {used} MB",
-	})
 	cannotSetAside = problem.DefineFault[problem.Failure](problem.FaultRow{
 		Code: "data-not-set-aside", Title: "the present data cannot be moved before a copy",
 		Reason: "keep the present data aside: {error}",
@@ -62,10 +57,5 @@ type (
 	directoryError struct {
 		Path, User string
 		Error      error
-	}
-	// room has the sizes of a disk and of the data on it, in megabytes.
-	room struct {
-		Path             string
-		Free, Size, Used uint64
 	}
 )

@@ -42,7 +42,8 @@ func (d *Dir) CheckSpaceForCopy(others ...string) error {
 	for _, path := range append([]string{path}, others...) {
 		disk := addUsage(used, path)
 		if free, size := Space(path); free < used[disk]+size/10 {
-			return noRoomForCopy.With(room{Path: path, Free: free >> 20, Size: size >> 20, Used: used[disk] >> 20}).Err()
+			const noRoom = "the disk of %s has no room for a second copy: %d of %d MB are free, and the data have %d MB"
+			return fmt.Errorf(noRoom, path, free>>20, size>>20, used[disk]>>20)
 		}
 	}
 	return nil

@@ -88,13 +88,6 @@ var (
 	})
 )
 
-// CopyPostponed follows the fault of a copy that has failed repeatedly.
-var CopyPostponed = problem.DefineFault[NextCopy](problem.FaultRow{
-	Code: "copy-postponed", Title: "a host waits before it tries another copy",
-	Reason: "the next copy begins at {time}",
-	Remedy: "To begin now, {advice}",
-})
-
 // Unforeseen is an error for which no driver has a row.
 var Unforeseen = problem.DefineFault[problem.Failure](problem.FaultRow{
 	Code: "unforeseen-error", Title: "an error of the server or the system for which Murakumo knows no remedy",
@@ -136,8 +129,6 @@ type (
 	Login struct{ Error, How string }
 	// Limit names the setting that limits the connections of a product.
 	Limit struct{ Product, Setting string }
-	// NextCopy is when a copy begins, and the advice that names the command for a new copy.
-	NextCopy struct{ Time, Advice string }
 	// Rebuild is the error of a server, and the advice that names the command for a new copy.
 	Rebuild struct{ Error, Advice string }
 )

@@ -143,7 +143,7 @@ func (cn *connector) login(ctx context.Context) (*session, error) {
 		}
 		refused = cmp.Or(refused, err)
 	}
-	err := restate(refused, fault.LoginRefused.With(fault.Login{Error: refused.Error(), How: cn.loginRemedy()}))
+	err := fault.LoginRefused.With(fault.Login{Error: refused.Error(), How: cn.loginRemedy()}).Wrap(refused)
 	cn.lastDenial.Store(&denial{run: cn.process.runID(), err: err})
 	return nil, err
 }

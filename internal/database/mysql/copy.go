@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"strings"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
@@ -33,6 +34,14 @@ func (s *Server) Receive(ctx context.Context, from database.Source) error {
 		return err
 	}
 	err := s.dir.WithMarker(datadir.Copying, func() error { return s.copier.receive(ctx, from) })
+	return diagnoseCopy(err)
+}
+
+// diagnoseCopy blames the local disk for the disk error of a copy, unless the primary has sent it.
+func diagnoseCopy(err error) error {
+	if err != nil && strings.Contains(err.Error(), "Clone Donor Error") {
+		return err
+	}
 	return fault.DiagnoseWrite(err)
 }
 

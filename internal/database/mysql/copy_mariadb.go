@@ -111,7 +111,7 @@ func (cp *copier) download(ctx context.Context, from database.Source) error {
 
 // interrupted returns the error of a copy whose stream has ended early.
 func interrupted(from database.Source, err error) error {
-	return restate(err, copyInterrupted.With(donorFailure{Donor: from.Host, Error: err}))
+	return copyInterrupted.With(donorFailure{Donor: from.Host, Error: err}).Wrap(err)
 }
 
 // progressWriter counts the bytes written to it, and reports them once a second.

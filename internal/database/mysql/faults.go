@@ -326,15 +326,3 @@ type (
 		Error error
 	}
 )
-
-// restatedError has the text of its faults. Its cause stays visible to package errors.
-type restatedError struct{ faults, cause error }
-
-func (e *restatedError) Error() string   { return e.faults.Error() }
-func (e *restatedError) Unwrap() []error { return []error{e.faults, e.cause} }
-
-// restate returns an error that wraps cause, and reads like the faults with their remedies. It is for
-// errors that people also read in logs and commands. [problem.Faults.AttachTo] keeps the cause's text.
-func restate(cause error, all problem.Faults) error {
-	return &restatedError{faults: all.Err(), cause: cause}
-}

@@ -133,3 +133,15 @@ func TestReplicationFaults(t *testing.T) {
 		}
 	}
 }
+
+// A disk error that the primary sends during a copy is no fault of the local disk.
+func TestDiagnoseCopy(t *testing.T) {
+	sent := errors.New("Error 3862 (HY000): Clone Donor Error: 1024 : Error reading file (errno: 5 - Input/output error)")
+	if got := problem.FaultsIn(diagnoseCopy(sent)); got.Any() {
+		t.Errorf("the primary's disk: %v", got.Codes())
+	}
+	local := errors.New("mbstream: No space left on device")
+	if got := problem.FaultsIn(diagnoseCopy(local)); !fault.DiskUnwritable.In(got) {
+		t.Errorf("the local disk: %v", got.Codes())
+	}
+}

@@ -107,7 +107,7 @@ func (inst installation) help(ctx context.Context) (settings map[string]string, 
 	settings, files = parseHelp(out)
 	if len(settings) == 0 {
 		err = cmp.Or(err, errors.New("it prints no settings"))
-		return nil, nil, restate(err, invalidOptions.With(productError{Product: inst.productName(), Error: err}))
+		return nil, nil, invalidOptions.With(productError{Product: inst.productName(), Error: err}).Wrap(err)
 	}
 	return settings, files, nil
 }

@@ -46,7 +46,7 @@ func (f *optionFile) write() error {
 		// The umask may be strict, and the server runs as another user.
 		return errors.Join(os.Chmod(next, 0o644), os.Rename(next, f.install.optionFile))
 	}); err != nil {
-		return restate(err, f.install.unwritableFault(err))
+		return f.install.unwritableFault(err).Wrap(err)
 	}
 	return nil
 }

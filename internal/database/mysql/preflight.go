@@ -95,7 +95,7 @@ func (pf *copyPreflight) needsCopy(ctx context.Context, from database.Source, wr
 	}
 	if err != nil {
 		all := slices.Concat(wrong, fault.Of(err))
-		return fmt.Errorf("copy the data of %v: %w", from.Host, restate(err, all))
+		return fmt.Errorf("copy the data of %v: %w", from.Host, all.Wrap(err))
 	}
 	return fmt.Errorf("%w: %w", database.ErrNeedsCopy, wrong.Err())
 }

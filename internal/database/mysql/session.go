@@ -39,7 +39,7 @@ func (c *session) close() {
 // privileges.
 func (c *session) explain(err error) error {
 	if c.login.name == daemonAccount && isError(err, databaseDenied, tableDenied, statementDenied) {
-		return restate(err, c.privilegesFault(err.Error()))
+		return c.privilegesFault(err.Error()).Wrap(err)
 	}
 	return err
 }

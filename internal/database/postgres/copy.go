@@ -10,10 +10,12 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 )
 
 // copier replaces the data with a base backup of the primary.
@@ -62,6 +64,17 @@ func (cp *copier) receive(ctx context.Context, from database.Source) error {
 		}
 	}
 	return err
+}
+
+// fromServer matches an error that a server has sent. During a copy, only the primary's server runs.
+var fromServer = regexp.MustCompile(`\b(ERROR|FATAL|PANIC): `)
+
+// diagnoseCopy blames the local disk for the disk error of a copy, unless the primary has sent it.
+func diagnoseCopy(err error) error {
+	if err != nil && fromServer.MatchString(err.Error()) {
+		return err
+	}
+	return fault.DiagnoseWrite(err)
 }
 
 // markArchived waits until the primary has archived the WAL segments of a new copy, and marks them

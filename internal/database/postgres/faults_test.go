@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -98,4 +100,16 @@ func TestFaultCodes(t *testing.T) {
 	s.poll.closeConn()
 	_, err := s.Poll(t.Context())
 	expectCodes(t, problem.FaultsIn(err), "login-refused")
+}
+
+// A disk error that the primary sends during a copy is no fault of the local disk.
+func TestDiagnoseCopy(t *testing.T) {
+	sent := errors.New("pg_basebackup: error: backup failed: ERROR:  could not read file: Input/output error")
+	if got := problem.FaultsIn(diagnoseCopy(sent)); got.Any() {
+		t.Errorf("the primary's disk: %v", got.Codes())
+	}
+	local := errors.New("pg_basebackup: error: could not write to file: No space left on device")
+	if got := problem.FaultsIn(diagnoseCopy(local)); !fault.DiskUnwritable.In(got) {
+		t.Errorf("the local disk: %v", got.Codes())
+	}
 }

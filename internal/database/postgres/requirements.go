@@ -17,6 +17,7 @@ import (
 type requirement struct {
 	name, value string
 	accepts     func(value string) bool // accepts other safe values; nil if there are none
+	isDefault   bool                    // PostgreSQL has the value if nothing sets it
 	guard       guard
 	reason      string // what happens with another value
 }
@@ -42,61 +43,70 @@ var requirements = []requirement{
 		reason:  "other hosts and clients of the virtual IP cannot connect",
 	},
 	{
-		name:    "wal_level",
-		value:   "replica",
-		accepts: func(v string) bool { return v == "logical" },
-		guard:   byRestart,
-		reason:  "no replica can follow",
+		name:      "wal_level",
+		value:     "replica",
+		isDefault: true,
+		accepts:   func(v string) bool { return v == "logical" },
+		guard:     byRestart,
+		reason:    "no replica can follow",
 	},
 	{
-		name:    "max_wal_senders",
-		value:   "10",
-		accepts: func(v string) bool { return v != "0" },
-		guard:   byRestart,
-		reason:  "no replica can connect",
+		name:      "max_wal_senders",
+		value:     "10",
+		isDefault: true,
+		accepts:   func(v string) bool { return v != "0" },
+		guard:     byRestart,
+		reason:    "no replica can connect",
 	},
 	{
-		name:   "hot_standby",
-		value:  "on",
-		guard:  byRestart,
-		reason: "a replica cannot report its position",
+		name:      "hot_standby",
+		value:     "on",
+		isDefault: true,
+		guard:     byRestart,
+		reason:    "a replica cannot report its position",
 	},
 	{
-		name:   "recovery_min_apply_delay",
-		value:  "0",
-		guard:  byReload,
-		reason: "its takeover waits, and that of another host, too, unless this one has confirms: false",
+		name:      "recovery_min_apply_delay",
+		value:     "0",
+		isDefault: true,
+		guard:     byReload,
+		reason:    "its takeover waits, and that of another host, too, unless this one has confirms: false",
 	},
 	{
-		name:   "default_transaction_read_only",
-		value:  "off",
-		guard:  forWrites,
-		reason: "clients cannot write on a primary",
+		name:      "default_transaction_read_only",
+		value:     "off",
+		isDefault: true,
+		guard:     forWrites,
+		reason:    "clients cannot write on a primary",
 	},
 	{
-		name:   "fsync",
-		value:  "on",
-		guard:  byOperator,
-		reason: "a power failure takes confirmed transactions, or damages the data",
+		name:      "fsync",
+		value:     "on",
+		isDefault: true,
+		guard:     byOperator,
+		reason:    "a power failure takes confirmed transactions, or damages the data",
 	},
 	{
-		name:   "full_page_writes",
-		value:  "on",
-		guard:  byOperator,
-		reason: "a power failure can damage the data, and pg_rewind refuses to work",
+		name:      "full_page_writes",
+		value:     "on",
+		isDefault: true,
+		guard:     byOperator,
+		reason:    "a power failure can damage the data, and pg_rewind refuses to work",
 	},
 	{
-		name:   "data_sync_retry",
-		value:  "off",
-		guard:  byOperator,
-		reason: "the server goes on after the disk has lost a write",
+		name:      "data_sync_retry",
+		value:     "off",
+		isDefault: true,
+		guard:     byOperator,
+		reason:    "the server goes on after the disk has lost a write",
 	},
 	{
-		name:    "synchronous_commit",
-		value:   "on",
-		accepts: func(v string) bool { return v == "remote_apply" },
-		guard:   byOperator,
-		reason:  "a commit is confirmed before the disk of a replica has it",
+		name:      "synchronous_commit",
+		value:     "on",
+		isDefault: true,
+		accepts:   func(v string) bool { return v == "remote_apply" },
+		guard:     byOperator,
+		reason:    "a commit is confirmed before the disk of a replica has it",
 	},
 	{
 		name:   "restart_after_crash",
@@ -118,6 +128,15 @@ func (r requirement) action() string {
 		return "restart"
 	}
 	return "reload"
+}
+
+// where returns where the value belongs: a poll does not ask which file has it. A setting that only
+// one host has is reported as a difference, so removing it can be the better remedy.
+func (r requirement) where() string {
+	if r.isDefault {
+		return "the configuration, or remove it if no other host sets it"
+	}
+	return "the configuration"
 }
 
 // requiredColumns returns the columns of a query for the values of the requirements.
@@ -159,7 +178,7 @@ func (has readings) mistakes(guards ...guard) (all problem.Faults) {
 				Name:   r.name,
 				Value:  has[r.name],
 				Wanted: r.value,
-				File:   "the configuration", // a poll does not ask which file has the value
+				File:   r.where(),
 				Effect: r.reason,
 				Apply:  r.action() + " PostgreSQL",
 			})...)

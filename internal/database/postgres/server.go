@@ -19,7 +19,6 @@ import (
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/dbreport"
-	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
 
@@ -167,7 +166,7 @@ func (s *Server) Receive(ctx context.Context, from database.Source) error {
 		}
 	}
 	err := s.data.WithMarker(datadir.Copying, func() error { return s.copier.receive(ctx, from) })
-	return fault.DiagnoseWrite(err)
+	return diagnoseCopy(err)
 }
 
 // Choose makes a restored backup the data of the database, for an operator.

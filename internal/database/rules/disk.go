@@ -71,7 +71,7 @@ func (s *step) diskProbed(ev DiskProbed) {
 		disk.Errors = 0
 	} else if s.Phase == Primary {
 		disk.FailureScore += errorScore
-		disk.Fault = fault.Of(ev.Err)
+		disk.Fault = fault.Of(fault.DiagnoseWrite(ev.Err))
 		disk.Errors++
 	}
 }

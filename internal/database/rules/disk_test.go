@@ -2,11 +2,15 @@ package rules
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 )
 
 // primaryOf returns a primary whose replicas both follow, with the group of three.
@@ -120,5 +124,24 @@ func TestServerThatDoesNotAnswer(t *testing.T) {
 	}
 	if n.step(Polled{writable}); n.Wait.Why != "" {
 		t.Errorf("it was repaired, and says %q", n.Wait.Why)
+	}
+}
+
+// The full disk of a primary has its own fault, and people still read why the primary stays.
+func TestFullDiskHasFault(t *testing.T) {
+	n := primaryOf(t)
+	n.Server.Replicas = nil
+	for range maxFailureScore / errorScore {
+		n.step(DiskProbed{Err: errors.New("write /srv/touch: no space left on device")})
+	}
+	n.step(nil)
+	all := dbreport.Problems("db", dbreport.Host{Summary: n.Summary(Config{})})
+	tellsAll := func(p problem.Problem) bool {
+		const want = "the primary cannot write, and goes on because no other host could take over: " +
+			"write /srv/touch: no space left on device"
+		return fault.DiskUnwritable.In(p.Faults) && p.Words("a", "").Reason == want
+	}
+	if !slices.ContainsFunc(all, tellsAll) {
+		t.Errorf("got %+v", all)
 	}
 }

@@ -29,6 +29,14 @@ func (w Wait) Err() error {
 	return w.Faults().AttachTo(errors.New(w.Why))
 }
 
+// errOr is like Err, with a text for the case that Why is empty.
+func (w Wait) errOr(fallback string) error {
+	if w.Why == "" {
+		return errors.New(fallback)
+	}
+	return w.Err()
+}
+
 // explain sets Why to a text that tells of faults.
 func (w *Wait) explain(why string, faults problem.Faults) {
 	w.Why = why

@@ -23,11 +23,11 @@ func (s State) Health() error {
 	case s.Duty.Outage.isActive():
 		return s.outageError()
 	case !s.Polls.HasStatus:
-		return errors.New(cmp.Or(s.Wait.Why, "the database was not looked at yet"))
+		return s.Wait.errOr("the database was not looked at yet")
 	case s.Server.RepairIncomplete && s.Server.Unready.Any():
 		return s.Server.NoCopy()
 	case s.Phase == NeedsOperator, s.Server.RepairIncomplete:
-		return errors.New(cmp.Or(s.Wait.Why, "a repair of the data was not completed"))
+		return s.Wait.errOr("a repair of the data was not completed")
 	case s.Server.Empty, s.Recovery.RebuildOrdered, hasOtherData:
 		return s.Server.NoCopy()
 	case !s.Server.Up:

@@ -3,7 +3,6 @@ package rules
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"murakumo/internal/database"
@@ -146,8 +145,7 @@ func (s *step) copyFailed(took time.Duration, err error) {
 		if backoff > time.Minute {
 			next := s.Wait.RetryAt.Format(time.DateTime)
 			why := fmt.Sprintf("%v. The next copy begins at %s. To begin now, %s", err, next, s.rebuildAdvice())
-			postponed := fault.CopyPostponed.With(fault.NextCopy{Time: next, Advice: s.rebuildAdvice()})
-			s.Wait.explain(why, slices.Concat(fault.Of(err), postponed))
+			s.Wait.explain(why, fault.Of(err))
 		}
 	}
 	s.Recovery.CopyError = "the last attempt failed: " + err.Error()
