@@ -114,6 +114,8 @@ type fault struct {
 	hosts []netip.Addr
 	// effects are its own, and those of the problems that it explains.
 	effects []effect
+	// absorbed are the precise causes of the problems that it explains, or that were merged into it.
+	absorbed problem.Faults
 	// down, exposed and held are the services that are down because of it, lack a standby, or stay where they are.
 	down, exposed, held []string
 	unheard             bool // a silent host may serve those that are down

@@ -10,7 +10,7 @@ import (
 
 // This file makes one problem of many. The fields of their rows say how they relate.
 
-// explain removes the problems that follow from others. Their effects pass to those.
+// explain removes the problems that follow from others. Their effects and precise causes pass to those.
 func (x *search) explain() {
 	causes := slices.DeleteFunc(slices.Clone(x.found), func(f *fault) bool { return len(f.Explains) == 0 })
 	heirs := map[*fault]*fault{}
@@ -29,10 +29,24 @@ func (x *search) explain() {
 	x.found = slices.DeleteFunc(x.found, func(f *fault) bool {
 		if heirs[f] != nil {
 			root(f).effects = append(root(f).effects, f.effects...)
+			root(f).absorbCauses(f)
 		}
 		return heirs[f] != nil
 	})
 }
+
+// absorbCauses keeps the precise causes of a problem that gets no finding, each code once. An alert
+// on such a cause fires whichever problem is shown.
+func (f *fault) absorbCauses(other *fault) {
+	for _, cause := range other.causes() {
+		if !slices.Contains(f.causes().Codes(), cause.Code) {
+			f.absorbed = append(f.absorbed, cause)
+		}
+	}
+}
+
+// causes returns the problem's own precise causes, and then the absorbed ones.
+func (f *fault) causes() problem.Faults { return slices.Concat(f.Faults, f.absorbed) }
 
 // explains reports whether another problem follows from this one.
 func (f *fault) explains(other *fault) bool {
@@ -93,6 +107,7 @@ func (f *fault) join(other *fault) {
 		f.hosts = append(f.hosts, other.Host)
 	}
 	f.effects, f.vital = append(f.effects, other.effects...), f.vital || other.vital
+	f.absorbCauses(other)
 	if f.Since.IsZero() || !other.Since.IsZero() && other.Since.Before(f.Since) {
 		f.Since = other.Since
 	}
@@ -116,6 +131,7 @@ func stars(paths []*fault) (all []*fault) {
 		slices.SortFunc(f.Peers, netip.Addr.Compare)
 		for _, path := range best.paths {
 			f.effects = append(f.effects, path.effects...)
+			f.absorbCauses(path)
 		}
 		all = append(all, f)
 		paths = slices.DeleteFunc(paths, func(f *fault) bool { return slices.Contains(best.paths, f) })

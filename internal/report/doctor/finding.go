@@ -27,7 +27,7 @@ type Finding struct {
 	Host      string            `json:"host,omitempty"`
 	Alias     string            `json:"alias,omitempty"`
 	Arguments map[string]string `json:"arguments,omitempty"`
-	// Faults are its precise causes, if they are known.
+	// Faults are its precise causes, if they are known, and those of the problems that it explains.
 	Faults problem.Faults `json:"faults,omitempty"`
 	// Since is when it began; zero: nobody knows.
 	Since time.Time `json:"since,omitzero"`
@@ -75,6 +75,7 @@ func (x *search) findings() (all, quiet []Finding) {
 			found.Title, found.Text = found.Title+", "+after, found.Text+", "+after
 		}
 		found.effects, found.hosts = f.effects, slices.Concat(f.hosts, f.Peers)
+		found.Faults = f.causes()
 		if len(f.hosts) == 1 {
 			found.Host = f.Host.String()
 			if h := x.hosts[f.Host]; h != nil {
