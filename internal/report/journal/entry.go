@@ -2,7 +2,9 @@ package journal
 
 import (
 	"encoding/json"
+	"maps"
 	"net/netip"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -138,19 +140,37 @@ const maxText = 500
 // maxKeys is how many changed keys an entry has at most.
 const maxKeys = 100
 
+// maxFaults is how many faults an entry has at most.
+const maxFaults = 8
+
 // clip shortens the texts that come from elsewhere.
 func (e *Entry) clip() {
 	e.Keys = e.Keys[:min(len(e.Keys), maxKeys)]
 	for _, s := range []*string{&e.Why, &e.Cause.Detail, &e.Error, &e.User, &e.Note, &e.Remedy} {
-		if len(*s) <= maxText {
-			continue
-		}
-		end := maxText
-		for !utf8.RuneStart((*s)[end]) {
-			end--
-		}
-		*s = (*s)[:end] + "…"
+		*s = clipText(*s)
 	}
+	e.Faults = slices.Clone(e.Faults[:min(len(e.Faults), maxFaults)]) // the problem has the same list
+	for i := range e.Faults {
+		f := &e.Faults[i]
+		f.Reason = clipText(f.Reason)
+		f.Remedy = clipText(f.Remedy)
+		f.Arguments = maps.Clone(f.Arguments)
+		for name, text := range f.Arguments {
+			f.Arguments[name] = clipText(text)
+		}
+	}
+}
+
+// clipText cuts a text that is longer than maxText.
+func clipText(text string) string {
+	if len(text) <= maxText {
+		return text
+	}
+	end := maxText
+	for !utf8.RuneStart(text[end]) {
+		end--
+	}
+	return text[:end] + "…"
 }
 
 // topic returns the entries among which this one competes for space.

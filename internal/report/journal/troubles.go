@@ -32,7 +32,7 @@ func (t trouble) over(now time.Time) Entry {
 }
 
 // Update takes the problems of one look, and returns what the journal needs. What is over before the
-// next look is no trouble. A problem that gets other faults ends, and begins again.
+// next look is no trouble. A problem that gets other faults is not over: another Trouble replaces its entry.
 // words returns the texts of a problem.
 func (t Troubles) Update(all []problem.Problem, now time.Time, words func(problem.Problem) problem.Words) (entries []Entry) {
 	lasting := map[problem.Key]bool{}
@@ -50,7 +50,6 @@ func (t Troubles) Update(all []problem.Problem, now time.Time, words func(proble
 			known.written = true
 			entries = append(entries, known.Entry)
 		case known.hasNewFaults(p.Faults.Codes()):
-			entries = append(entries, known.over(now))
 			known.Entry = troubleEntry(p, words(p), now)
 			entries = append(entries, known.Entry)
 		}

@@ -43,7 +43,7 @@ func TestTroubleWithOtherFault(t *testing.T) {
 			got = append(got, fmt.Sprint(e.Time.Unix(), " ", e.Event, " ", e.Faults.Codes()))
 		}
 	}
-	if want := []string{"0 trouble [full]", "5 over []", "5 trouble [login]"}; !slices.Equal(got, want) {
+	if want := []string{"0 trouble [full]", "5 trouble [login]"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

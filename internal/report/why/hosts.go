@@ -27,6 +27,7 @@ type trouble struct {
 	events      []*Event
 	times       int
 	told        bool // an outage has it
+	replaced    bool // its problem went on with other faults
 }
 
 // troubles returns them, the oldest first. One that follows from another is left out.
@@ -69,17 +70,21 @@ func (t *timeline) troubles() (all []*trouble) {
 // troublesOf pairs the entries of each host. A trouble ends with its daemon at the latest.
 func troublesOf(events []*Event) (all []*trouble) {
 	for _, e := range events {
-		isOpen := func(p *trouble) bool {
-			return len(p.events) == 1 && p.events[0].run == e.run && p.events[0].Entry.Why == e.Entry.Why
-		}
+		isOpen := func(p *trouble) bool { return len(p.events) == 1 && !p.replaced && p.events[0].run == e.run }
+		isEnded := func(p *trouble) bool { return isOpen(p) && p.events[0].Entry.Why == e.Entry.Why }
 		if e.is(journal.Trouble) {
 			p := &trouble{Problem: e.Entry.Problem(), span: span{e.Time, latest(e.Time, e.run.to)}, hosts: []netip.Addr{e.Node}, text: e.Text, events: []*Event{e}, times: 1}
 			if e.Entry.Remedy != "" {
 				p.again = "Yes, unless it was repaired. " + withoutStop(e.Entry.Remedy)
 			}
+			isReplaced := func(o *trouble) bool { return p.Faults.Any() && isOpen(o) && o.Key() == p.Key() }
+			if earlier := last(all, isReplaced); earlier != nil {
+				earlier.to = e.Time
+				earlier.replaced = true
+			}
 			all = append(all, p)
 		} else if e.is(journal.Over) {
-			if p := last(all, isOpen); p != nil {
+			if p := last(all, isEnded); p != nil {
 				p.to, p.events = e.Time, append(p.events, e)
 			}
 		}
