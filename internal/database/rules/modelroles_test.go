@@ -40,12 +40,25 @@ func (m *model) leaveOut(i int) {
 		m.advance(i, Polled{m.servers.Poll(i)})
 	}
 	able := m.confirmers(nobody)
-	for j := range m.n { // until it has another copy, a host that has left out rows confirms nothing either
-		if m.hosts[j].Member && m.hosts[j].Filtered && !m.async[j] && !m.partial[j] {
+	for j := range m.n {
+		mayConfirm := m.hosts[j].Member && !m.async[j] && !m.partial[j]
+		// Until it has another copy, a host that has left out rows confirms nothing either. And no
+		// primary can wait for a new host of which it has not heard.
+		if mayConfirm && (m.hosts[j].Filtered || !m.isKnownToAll(j)) {
 			able--
 		}
 	}
 	m.always = min(m.always, able-1)
+}
+
+// isKnownToAll reports whether each other member has heard of a host.
+func (m *model) isKnownToAll(host int) bool {
+	for i := range m.n {
+		if i != host && m.hosts[i].Member && !m.hosts[i].met[host] {
+			return false
+		}
+	}
+	return true
 }
 
 // asynchronousHosts returns for which hosts the files say that commits never wait. Those that another host does not know yet are missing.
