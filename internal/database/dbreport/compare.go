@@ -34,6 +34,12 @@ var (
 		Title:    "the takeover of {alias} waits for {missing}, which may have transactions that no other host has",
 		Remedy:   "If {missing} cannot be repaired, run on {best}: mrkmctl accept-loss {alias}. {loss}",
 	})
+	awaitsPromotion = Define[choice](problem.Row{
+		Code: "awaits-promotion", Severity: problem.Warning, Effect: problem.Blocks, Journaled: true,
+		Explains: []problem.Code{empty.Code, problem.Unfollowing.Code, problem.Behind.Code},
+		Title:    "only hosts with takes-over: false have the data of {alias}",
+		Remedy:   "Unless the data of another host can come back, run on {where}: mrkmctl promote {alias}",
+	})
 	awaitsCopy = Define[problem.OfReplicas](problem.Row{
 		Code: "awaits-copy", Severity: problem.Info, Effect: problem.Blocks, Journaled: true,
 		Explains: []problem.Code{copying.Code, problem.OnlyCopy.Code, problem.CatchingUp.Code},
@@ -146,6 +152,9 @@ func Compare(alias string, hosts Hosts) []problem.Problem {
 		all = append(all, DataLost.With(problem.OfAlias{Alias: alias}))
 	case len(primaries) == 0:
 		all = hosts.waitingTakeover(alias)
+		if len(all) == 0 {
+			all = hosts.neededPromotion(alias)
+		}
 	case len(copiers) > 0:
 		copiers = copiers.filter(func(h Host) bool { return h.Summary.CopyError == "" })
 		if len(copiers) > 0 && primaries[0].Summary.isAlone() {
@@ -158,6 +167,17 @@ func Compare(alias string, hosts Hosts) []problem.Problem {
 		}
 	}
 	return slices.Concat(all, hosts.unreachableServers(alias), hosts.versionProblems(alias), hosts.environmentProblems(alias))
+}
+
+// neededPromotion returns the problem of a database whose data are left only on hosts that never
+// take over by themselves. A silent host may still have data, so it prevents that conclusion.
+func (hosts Hosts) neededPromotion(alias string) List {
+	mayTakeOver := func(h Host) bool { return !h.Reserved && h.Summary.Role != RoleEmpty }
+	withData := hosts.withRole(RoleHalted, RoleReplica)
+	if len(withData) == 0 || slices.ContainsFunc(hosts, mayTakeOver) || len(hosts.withRole(RoleTakingOver)) > 0 {
+		return nil
+	}
+	return List{awaitsPromotion.With(choice{Alias: alias, Where: withData[0].Name})}
 }
 
 // waitingTakeover returns the problem of a takeover that waits for the data of other hosts. The

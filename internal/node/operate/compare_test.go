@@ -21,7 +21,7 @@ import (
 // TestDatabaseStories reads testdata/databases/*.txt. Each paragraph is a story of the alias db,
 // as a host without it sees it. The lines with > are what an operator reads; -update writes them.
 //
-//	db-N STATE JSON    a data host with its standing; STATE is active, standby, inactive, failing or dead
+//	db-N STATE JSON    a data host with its standing; STATE is active, standby, inactive, reserved, failing or dead
 //	examined db-N JSON what differs from a good examination
 //	full|paused db-N   a disk is full; an operator has paused the alias
 //	young              all has just begun
@@ -81,7 +81,8 @@ func storyCluster(t *testing.T, lines []string) doctor.Cluster {
 				}
 			}
 			candidate := roster.Candidate{Host: h.Host, Form: roster.Single, Turn: int(n), Role: map[string]roster.Role{"active": roster.Active, "standby": roster.Standby}[state]}
-			candidate.Healthy = candidate.Role != roster.Inactive
+			candidate.Reserved = state == "reserved"
+			candidate.Healthy = candidate.Role != roster.Inactive || candidate.Reserved
 			candidate.Readiness = candidate.TableReadiness()
 			c.Hosts, c.Services[0].Candidates = append(c.Hosts, h), append(c.Services[0].Candidates, candidate)
 		}
