@@ -49,8 +49,8 @@ func (d *databases) night(t *testing.T, h *host, disk *smallDisk) {
 	kill([]int{c.postmaster()}, syscall.SIGINT)
 	mistake := incident{
 		alias: "db",
-		page:  "the check of db fails on server-02: … invalid line 2 in " + file + " … Repair the service on server-02",
-		why:   "invalid line 2 in " + file + " … Repair the service on server-02",
+		page:  "the check of db fails on server-02: … invalid line 2 in " + file + " … See /var/log/postgresql/",
+		why:   "invalid line 2 in " + file + " … See /var/log/postgresql/",
 	}
 	mistake.isFound(t, d.data[0])
 	heal()
