@@ -15,8 +15,6 @@ import (
 
 func addrOf(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}) }
 
-func hostOf(a netip.Addr) int { return int(a.As4()[3]) - 1 }
-
 // node is one host in the tests of single rules. Its server has applied the log up to offset 100 of timeline 3.
 type node struct {
 	*testing.T
