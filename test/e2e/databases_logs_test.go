@@ -49,7 +49,6 @@ func (c *cluster) stopApplying(*testing.T) { kill(c.named("startup"), syscall.SI
 func (m *mysqlServer) makeDurable(t *testing.T, seed uint64) {
 	t.Helper()
 	file := filepath.Join("/etc/netns", m.host.ns, "mysql/my.cnf")
-	run(t, "sed", "-i", "/^innodb_doublewrite /d", file)
 	if seed%2 == 1 {
 		run(t, "sed", "-i", "/^sync_relay_log /d", file)
 		t.Logf("%s has the default of sync_relay_log", m.host.name)

@@ -105,7 +105,6 @@ skip_name_resolve = 1
 bind_address = *
 innodb_buffer_pool_size = 16M
 innodb_buffer_pool_load_at_startup = 0
-innodb_doublewrite = 0
 innodb_use_native_aio = 0
 %[2]s
 !includedir /etc/mysql/conf.d/
