@@ -30,8 +30,8 @@ import (
 //
 // The servers keep the rules that are not those of Step, unless a flaw is chosen: TestModelFindsFlaws.
 //
-//	go test ./internal/database -run TestModel$ -histories 1000000
-//	go test ./internal/database -run TestSeed -v -seed 17
+//	go test ./internal/database/rules -run TestModel$ -histories 1000000
+//	go test ./internal/database/rules -run TestSeed -v -seed 17
 
 const (
 	maxHosts = modelserver.MaxHosts
@@ -380,13 +380,13 @@ func TestModel(t *testing.T) {
 	for _, seed := range chosen {
 		size := sizes[seed%uint64(len(sizes))]
 		if what := newModel().run(seed, size[0], size[1]); what != "" {
-			t.Fatalf("%s; to see it: go test ./internal/database -run TestSeed -v -seed %d", what, seed)
+			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)
 		}
 	}
 	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withImages, n / 4}, {withWatermarks, n / 4}, {withPauses, n / 4}, {withSets, n / 8}, {withVolatile, n / 8},
 		{withPauses + withRestarts, n / 8}, {withSets + withRestarts, n / 8}, {withLag, n / 8}, {withSets + withLag, n / 8}} {
 		if seed, what := play(t, uint64(kind.from)+skipped, uint64(kind.n), ""); what != "" {
-			t.Fatalf("%s; to see it: go test ./internal/database -run TestSeed -v -seed %d", what, seed)
+			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)
 		}
 	}
 }

@@ -81,7 +81,8 @@ func (m *model) needsOperator() bool {
 	}
 	for i, h := range m.hosts[:m.n] {
 		mayTake := !m.reserved[i] && i != m.unable && h.step.Phase != NeedsOperator
-		if mayTake && h.isComplete() && h.Log.History(h.Log.Len).ContinuedBy(newest) && (!m.pauses || h.step.Data.Assessment.Grade == Intact) {
+		counts := h.isComplete() && h.step.Data.Assessment.Grade == Intact
+		if mayTake && counts && h.Log.History(h.Log.Len).ContinuedBy(newest) {
 			return false
 		}
 	}
