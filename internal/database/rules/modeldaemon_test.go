@@ -73,7 +73,9 @@ func (m *model) advance(i int, ev Event) {
 			if m.hides {
 				h.errands = append(h.errands, e)
 			}
-		case HaltAndReport, SendPosition, AnnouncePrimary, ReadTopology, WriteTopology, QueryServer, ProbeDisk:
+		case WriteTopology: // the runner ends the previous write first
+			h.errands = append(without(h.errands, func(e Effect) bool { _, is := e.(WriteTopology); return is }), e)
+		case HaltAndReport, SendPosition, AnnouncePrimary, ReadTopology, QueryServer, ProbeDisk:
 			h.errands = append(h.errands, e)
 		default:
 			m.interrupt(i)

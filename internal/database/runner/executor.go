@@ -31,6 +31,10 @@ type executor struct {
 	cancelCall context.CancelFunc
 	callEnded  <-chan struct{}
 
+	// cancelWrite and writeEnded belong to the latest write of the topology.
+	cancelWrite context.CancelFunc
+	writeEnded  <-chan struct{}
+
 	poller poller
 	// requesting has the calls of HaltAndReport that are under way.
 	requesting map[positionRequest]bool
@@ -112,9 +116,7 @@ func (e *executor) carryOut(effects []rules.Effect) {
 				*done = rules.TaskDone{Topology: t, Token: token, Version: version, Err: err}
 			})
 		case rules.WriteTopology:
-			e.request(x.TaskID, func(ctx context.Context, done *rules.TaskDone) {
-				done.Err = e.Topologies.Write(ctx, x.Topology)
-			})
+			e.writeTopology(x)
 		case rules.QueryServer:
 			e.request(x.TaskID, func(ctx context.Context, done *rules.TaskDone) {
 				done.Source, done.Err = e.Peers.QueryServer(ctx, x.Host)
@@ -255,6 +257,27 @@ func (e *executor) request(taskID uint64, f func(context.Context, *rules.TaskDon
 		f(ctx, &done)
 		done.TaskID = taskID
 		e.post(done)
+	})
+}
+
+// writeTopology ends the previous write, and then starts this one. The lease accepts any write with
+// its token, so an older topology must not get there last.
+func (e *executor) writeTopology(x rules.WriteTopology) {
+	previous := e.writeEnded
+	if previous != nil {
+		e.cancelWrite()
+	}
+	ctx, cancel := context.WithTimeout(e.ctx, requestTimeout)
+	ended := make(chan struct{})
+	e.cancelWrite = cancel
+	e.writeEnded = ended
+	e.running.Go(func() {
+		defer close(ended)
+		defer cancel()
+		if previous != nil {
+			<-previous
+		}
+		e.post(rules.TaskDone{TaskID: x.TaskID, Err: e.Topologies.Write(ctx, x.Topology)})
 	})
 }
 
