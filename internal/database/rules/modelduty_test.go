@@ -134,7 +134,9 @@ func (m *model) dutyEffect(i int, effect Effect) {
 			h.takes = h.lease != 0
 		}
 	case Retake:
-		m.sendTake(i, Take{Token: h.lease, Topology: m.topology, Doubtful: m.doubt})
+		if h.lease == m.lease { // otherwise that lease has ended too, and the daemon will get LeaseLost
+			m.sendTake(i, Take{Token: h.lease, Topology: m.topology, Doubtful: m.doubt})
+		}
 	}
 }
 
