@@ -422,7 +422,7 @@ type flaw = modelserver.Flaw
 // The number is that of the history.
 var flaws = map[flaw]uint64{
 	modelserver.FollowsAgain:    21306,
-	oldHolderWrites:             1415,
+	oldHolderWrites:             1964,
 	modelserver.StartsAsPrimary: 189,
 	readsOldTopology:            29489,
 	modelserver.AcksAnyTimeline: 4647,
