@@ -63,6 +63,13 @@ func (h History) Contains(other History) bool {
 	return hasTimeline && gtidSetContains(h.GTIDSet, other.GTIDSet, other.OwnServerID)
 }
 
+// HasErrant reports whether somebody has written transactions on this replica that a primary lacks.
+func (h History) HasErrant(primary History) bool {
+	have, _ := parseGTIDSet(primary.GTIDSet)
+	own, _ := parseGTIDSet(h.GTIDSet)
+	return slices.ContainsFunc(own, func(r gtidRange) bool { return r.server == h.OwnServerID && !r.isCoveredBy(have) })
+}
+
 // forkIsIn reports whether other agrees on where the timeline of h began, or no longer remembers.
 func (h History) forkIsIn(other History) bool {
 	fork := h.LastFork()

@@ -55,7 +55,8 @@ type Server interface {
 	// those transactions for operators.
 	Repair(ctx context.Context, from Source) (r PositionReport, discarded string, err error)
 	// Copy replaces the data by a copy from a primary, and halts the server. It keeps the old data
-	// aside, and changes nothing until the copy can begin. See also [ErrCopyDoesNotStart].
+	// aside, and changes nothing until the copy can begin. from.Replaces says whether a later copy may
+	// delete them. See also [ErrCopyDoesNotStart].
 	Copy(ctx context.Context, from Source) (PositionReport, error)
 	// Wait returns when the server has ended, or ctx is done.
 	Wait(ctx context.Context)

@@ -154,6 +154,9 @@ type Source struct {
 	// SyncReplicas are the replicas in the sync groups of a primary. A takeover waits for their
 	// reports.
 	SyncReplicas []netip.Addr `json:"Counted,omitempty"`
+	// Replaces is about the local data, and is set only in the argument of [Server.Copy]. No other
+	// host can send it.
+	Replaces OldData `json:"-"`
 }
 
 // Applied returns how far the server has applied its log.

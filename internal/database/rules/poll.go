@@ -71,6 +71,7 @@ func (s *step) applyStatus(status database.Status) {
 	if status.SyncGroup.Acks >= 0 {
 		s.Polls.ServerWaitsForNoAcks = status.SyncGroup.Acks == 0
 	}
+	s.trackLoneCommits(status)
 	if !status.CopyDeadlock || !before.CopyDeadlock {
 		s.Polls.DeadlockSince = s.now
 	}

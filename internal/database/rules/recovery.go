@@ -69,6 +69,8 @@ func (s *step) repairData(from database.Source) {
 	case s.Recovery.NeedsCopy:
 		s.startCopy(from)
 	default:
+		s.Recovery.OldData = s.oldData(from)
+		s.Recovery.ComparedWith = from.Timeline
 		s.Server.RepairIncomplete = true
 		s.Data.ReplicationHalted = false
 		s.Wait.Why = ""
@@ -77,6 +79,7 @@ func (s *step) repairData(from database.Source) {
 }
 
 func (s *step) startCopy(from database.Source) {
+	from.Replaces = s.oldData(from)
 	s.Server.Empty = true
 	s.Data.ReplicationHalted = false
 	s.Wait.explain(s.Recovery.CopyError, s.Recovery.CopyFaults)

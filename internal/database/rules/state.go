@@ -129,6 +129,9 @@ type DataState struct {
 	CatchUp CatchUp
 	// LastPrimaryPosition is how far the data went when this daemon last saw its server as primary.
 	LastPrimaryPosition database.Position
+	// ConfirmedAloneOn is the timeline of the server if its commits waited for no replica when this
+	// daemon last saw it as primary, otherwise 0.
+	ConfirmedAloneOn uint64
 	// HasOrphanedCommits reports that the primary lacks confirmed commits of this host, which needs an
 	// operator for that reason (rule 23, keep confirmed commits).
 	HasOrphanedCommits bool
@@ -245,6 +248,10 @@ type RecoveryState struct {
 	RebuildOrdered bool
 	// NeedsCopy reports that a repair cannot help, see [database.ErrNeedsCopy].
 	NeedsCopy bool
+	// OldData is what was proven about the data before their repair began, and ComparedWith the
+	// timeline of the primary at that time.
+	OldData      database.OldData
+	ComparedWith uint64
 	// FailedRepairs counts the repairs in a row that have failed.
 	FailedRepairs int
 	// CopyError is why the last copy failed. Operators read it while the next copy runs.

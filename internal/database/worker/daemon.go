@@ -43,6 +43,7 @@ func (w Workers) order(from database.Source) order {
 		Keys:       w.Keys(),
 		OtherHosts: w.OtherHosts(),
 		From:       from,
+		Replaces:   from.Replaces,
 	}
 }
 

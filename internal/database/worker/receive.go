@@ -125,7 +125,9 @@ func receive(first order, socket *os.File) error {
 	go func() {
 		r.awaitOrder()
 		result := ""
-		err := server.Receive(ctx, first.From)
+		from := first.From
+		from.Replaces = first.Replaces
+		err := server.Receive(ctx, from)
 		if err != nil {
 			result = err.Error()
 		}

@@ -52,6 +52,8 @@ type order struct {
 	OtherHosts []netip.Addr    `json:"Hosts"`
 	From       database.Source `json:"From"`
 	Cancel     bool            `json:"Cancel"`
+	// Replaces is the field of From that JSON leaves out.
+	Replaces database.OldData `json:"Replaces,omitzero"`
 }
 
 // serverOptions returns the options for the driver in a worker. latest returns the latest order: a

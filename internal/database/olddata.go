@@ -1,0 +1,22 @@
+package database
+
+// OldData is what the rules know about the data that a copy replaces. The zero value means that they
+// have to stay until a person deletes them: an operator has ordered the copy, or they may have
+// confirmed transactions that the primary lacks.
+type OldData struct {
+	Kind OldDataKind `json:"Kind,omitempty"`
+	// Shared is the position up to which the primary has the transactions of these data.
+	Shared Position `json:"Shared,omitzero"`
+}
+
+// OldDataKind is why no confirmed transaction depends on data that the daemon replaces by itself.
+type OldDataKind string
+
+// The kinds of old data. They are stored, so the values never change.
+const (
+	// EarlierState is data of which the primary has every transaction.
+	EarlierState OldDataKind = "earlier-state"
+	// UnconfirmedTail is data that end with transactions which the primary lacks, and which no client
+	// was told are committed.
+	UnconfirmedTail OldDataKind = "unconfirmed-tail"
+)
