@@ -38,7 +38,7 @@ func TestCombinations(t *testing.T) {
 			s := &series{left: cmp.Or(*faults, 10), combined: true, allTakeOver: product.name == "Redis", pairs: product.pairs, server: product.server, kinds: slices.Concat(databaseFaults, diskFaults, product.faults)}
 			if *hard {
 				s.lossyDisks = true
-				s.kinds = slices.Concat(s.kinds, powerFaults, product.hard)
+				s.kinds = slices.Concat(s.kinds, powerFaults, fullDiskFaults, product.hard)
 			}
 			if *hard && product.rebooted != nil && strings.Contains(rebootKind, *only) {
 				t.Run("reboots", func(t *testing.T) { s.playReboots(t, product.rebooted) })

@@ -49,6 +49,26 @@ func (k *lossyDisk) image() string { return filepath.Join(k.dir, "image") }
 func (k *lossyDisk) root() string  { return filepath.Join(k.dir, "root") }
 func (k *lossyDisk) saved() string { return filepath.Join(k.dir, "snapshot") }
 
+func (k *lossyDisk) ballast() string { return filepath.Join(k.root(), "ballast") }
+
+// fill takes all free blocks. It writes none of them, so the image does not grow.
+func (k *lossyDisk) fill(t *testing.T) {
+	t.Helper()
+	ballast, err := os.OpenFile(k.ballast(), os.O_CREATE|os.O_WRONLY, 0o600)
+	must(t, err)
+	defer ballast.Close()
+	const moreThanAll = 1 << 40
+	if err := unix.Fallocate(int(ballast.Fd()), 0, 0, moreThanAll); !errors.Is(err, unix.ENOSPC) {
+		t.Fatalf("the disk is not full: %v", err)
+	}
+}
+
+// empty frees what fill has taken.
+func (k *lossyDisk) empty(t *testing.T) {
+	t.Helper()
+	must(t, os.Remove(k.ballast()))
+}
+
 // sync writes everything to the disk, as the kernel does after half a minute.
 func (k *lossyDisk) sync(t *testing.T) {
 	t.Helper()
@@ -155,7 +175,7 @@ func (k *lossyDisk) openDevice(name string, kind uint32, number uint64) (*os.Fil
 }
 
 // TestLossyDisk: a synced file survives a power failure, and an unsynced one does not. A snapshot
-// sets all folders of the disk back.
+// sets all folders of the disk back. A full disk takes no file.
 func TestLossyDisk(t *testing.T) {
 	parallel(t)
 	data, state := t.TempDir(), t.TempDir()
@@ -191,4 +211,11 @@ func TestLossyDisk(t *testing.T) {
 	if !has(data + "/first") {
 		t.Error("a file from before the snapshot is lost")
 	}
+
+	disk.fill(t)
+	if err := os.WriteFile(data+"/more", make([]byte, 1<<16), 0o644); !errors.Is(err, unix.ENOSPC) {
+		t.Errorf("writing to a full disk: %v", err)
+	}
+	disk.empty(t)
+	write(t, data+"/more", "row", 0o644)
 }
