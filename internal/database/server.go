@@ -70,6 +70,13 @@ type Restartable interface {
 	Shutdown(ctx context.Context) error
 }
 
+// Supervised is a Server that systemd can run.
+type Supervised interface {
+	// SystemdUnit returns the unit of a server that a poll has found running, or "" if it has none.
+	// It runs beside other calls.
+	SystemdUnit(ctx context.Context) string
+}
+
 // ErrCopyDoesNotStart means that a copy is complete, but the server does not start with it. Another
 // copy would end in the same way.
 var ErrCopyDoesNotStart = errors.New("the data were copied")

@@ -145,6 +145,12 @@ var (
 		Title: "{host} cannot {task} of {alias}", Reason: "{error}",
 		Remedy: problem.SeeServerLog + repairInTime, Besides: repairInTime,
 	})
+	// UnplannedReboot is raised when systemd cannot be told to stop the daemon before the server.
+	UnplannedReboot = Define[Chore](problem.Row{
+		Code: "unplanned-reboot", Severity: problem.Info,
+		Title: "a reboot of {host} may stop the server of {alias} before the primary has moved", Reason: "{error}",
+		Remedy: "Correct that, or run mrkmctl move {alias} before you reboot the primary.",
+	})
 	// Unkillable is raised by the runner when [database.Server.Kill] fails.
 	Unkillable = Define[Chore](problem.Row{
 		Code: "unkillable", Severity: problem.Warning, Lasts: time.Minute,

@@ -98,6 +98,9 @@ func (s *Server) Kill() error { return s.process.kill() }
 // Wait returns when the server has exited, or ctx is done.
 func (s *Server) Wait(ctx context.Context) { service.Wait(ctx, s.process.find) }
 
+// SystemdUnit is part of [database.Supervised].
+func (s *Server) SystemdUnit(context.Context) string { return s.process.unit() }
+
 // RestartDue returns why the server needs a restart, or "". It is part of [database.Restartable].
 func (s *Server) RestartDue(context.Context) (string, error) { return s.process.restartDue() }
 

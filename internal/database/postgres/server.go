@@ -89,6 +89,9 @@ func (s *Server) Stop(ctx context.Context) error {
 	return s.stopper.stop(ctx)
 }
 
+// SystemdUnit is part of [database.Supervised].
+func (s *Server) SystemdUnit(context.Context) string { return s.install.unit }
+
 // Kill ends the server at once, with all of its processes.
 func (s *Server) Kill() error {
 	return s.process.kill()

@@ -114,6 +114,14 @@ func (s *Server) awaitFreshPoll(ctx context.Context) error {
 // Problems returns the background tasks that fail.
 func (s *Server) Problems(bool) []problem.Problem { return s.problems.Problems() }
 
+// SystemdUnit is part of [database.Supervised]. The unit of a program's server is unknown.
+func (s *Server) SystemdUnit(ctx context.Context) string {
+	if b, ok := s.controller.(Builtin); ok {
+		return b.SystemdUnit(ctx)
+	}
+	return ""
+}
+
 // Wait returns when ctx is done. It does not watch the process: the runner polls each second.
 func (s *Server) Wait(ctx context.Context) { <-ctx.Done() }
 

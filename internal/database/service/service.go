@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -68,12 +67,6 @@ const (
 	// ConnectTimeout is how long a server that is not overloaded needs at most to accept a connection.
 	ConnectTimeout = 2 * time.Second
 )
-
-// HasSystemd reports whether systemd starts the servers of this host.
-func HasSystemd() bool {
-	_, err := os.Stat("/run/systemd/system")
-	return err == nil
-}
 
 // Start starts a server that is not running, and returns when it has a process. The start command
 // can run on after that, in background.

@@ -26,6 +26,7 @@ type Database struct {
 	restarts    *restartWatcher
 	progress    *progressMeter
 	sideCheck   *sideChecker
+	stopOrder   *stopOrder
 }
 
 // dbBase is what all parts of a database use. It does not change after newDatabase.
@@ -47,6 +48,7 @@ func assembleDatabase(base *dbBase) *Database {
 		restarts:    &restartWatcher{dbBase: base},
 		progress:    &progressMeter{dbBase: base},
 		sideCheck:   &sideChecker{dbBase: base},
+		stopOrder:   &stopOrder{dbBase: base},
 	}
 }
 
@@ -93,6 +95,7 @@ func (db *Database) run(ctx context.Context) error {
 	parts.Go(func() { db.restarts.run(ctx) })
 	parts.Go(func() { db.progress.measureCatchUp(ctx) })
 	parts.Go(func() { db.sideCheck.run(ctx) })
+	parts.Go(func() { db.stopOrder.run(ctx) })
 	defer db.transitions.close()
 	if db.duty.driver.Last == catalog.DutyActive { // the server did not notice the restart of the daemon
 		db.transitions.take(noTransition)

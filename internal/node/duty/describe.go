@@ -108,7 +108,8 @@ func (db *Database) problems() []problem.Problem {
 	if old := db.Leases.Arbiter.DropData(); len(old) > 0 {
 		all = append(all, dbreport.OldVoter.With(problem.OfReplicas{Alias: db.name, Peers: old}))
 	}
-	return slices.Concat(all, db.runner.Problems(), db.server.Problems(d.Role == dbreport.RolePrimary), db.sideCheck.problems())
+	return slices.Concat(all, db.runner.Problems(), db.server.Problems(d.Role == dbreport.RolePrimary),
+		db.sideCheck.problems(), db.stopOrder.failure.Problems())
 }
 
 // describe returns what operators see of this database.
