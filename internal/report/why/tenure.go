@@ -104,7 +104,10 @@ func (r *replay) begin(e *Event) {
 		t.from, t.number, t.took = forever, e.Entry.Transition, e
 	}
 	t.lapses = selected([]*lapse{r.sick, r.down}, func(l *lapse) bool { return l != nil })
-	r.open, r.hadDuty, r.orders, r.failure = t, true, map[cause.Order]*Event{}, nil
+	r.open = t
+	r.hadDuty = true
+	r.orders = map[cause.Order]*Event{}
+	r.failure = nil
 	r.tenures = append(r.tenures, t)
 }
 
