@@ -61,7 +61,9 @@ var parts = []part{
 		downloads: [][]string{words("make --no-print-directory mock")},
 		steps: []step{
 			{
-				race: true, flags: words("-cpu 1 -p 2"), except: words("TestHistories"),
+				// These two repeat one story many times, and would take longer than all other tests together.
+				except: words("TestHistories TestEveryRowInEveryOutput"),
+				race:   true, flags: words("-cpu 1 -p 2"),
 				packages: words(`./cmd/... ./internal/check/... ./internal/cluster/... ./internal/config/... ./internal/core/balance ./internal/core/catalog/...
 					./internal/core/cloud ./internal/core/failover ./internal/core/problem ./internal/core/roster ./internal/ec2/... ./internal/host/...
 					./internal/lib/... ./internal/node/... ./internal/report/... ./internal/serve/...`),
