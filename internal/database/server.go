@@ -77,6 +77,14 @@ type Supervised interface {
 	SystemdUnit(ctx context.Context) string
 }
 
+// Admittable is a Server that has to do something itself when it joins the sync group, see
+// [Status.NeedsAdmission].
+type Admittable interface {
+	// StartAcknowledging makes a replica that streams from a primary acknowledge its commits. It
+	// changes nothing if that primary has not admitted the replica yet.
+	StartAcknowledging(ctx context.Context, from Source) error
+}
+
 // ErrCopyDoesNotStart means that a copy is complete, but the server does not start with it. Another
 // copy would end in the same way.
 var ErrCopyDoesNotStart = errors.New("the data were copied")

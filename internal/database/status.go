@@ -50,6 +50,9 @@ type Status struct {
 	SourceTimeline uint64
 	// Streaming reports that the server receives data from Source.
 	Streaming bool
+	// NeedsAdmission reports that a streaming replica acknowledges nothing before
+	// [Admittable.StartAcknowledging].
+	NeedsAdmission bool
 	// Silence is why the server receives nothing. It is nil if the server is streaming, or reports no
 	// reason.
 	Silence problem.Faults
@@ -75,6 +78,8 @@ type Status struct {
 	LastCommitAt time.Time
 	// Replicas are the hosts that follow the promotion of this server.
 	Replicas []netip.Addr
+	// Joining are the Replicas in the sync group that do not acknowledge commits yet.
+	Joining []netip.Addr
 }
 
 // RestartReason names why a replica has to restart. It is no fault, because the daemon needs no

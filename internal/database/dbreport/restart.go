@@ -19,6 +19,8 @@ type Member struct {
 	Mistake string `json:"mistake,omitempty"`
 	// Lowered is [Examination.Lowered] of a primary.
 	Lowered []string `json:"lowered,omitempty"`
+	// AwaitsReplica reports that a primary expects a further replica to confirm commits.
+	AwaitsReplica bool `json:"awaits_replica,omitempty"`
 	// Manual reports that the daemon cannot start this server.
 	Manual bool `json:"manual,omitempty"`
 }
@@ -68,6 +70,14 @@ func (all Members) Unsettled() string {
 	default:
 		return p.Waits()
 	}
+}
+
+// HasNewcomer reports whether a replica is about to confirm commits. A restart that would be
+// refused now may be safe in a moment.
+func (all Members) HasNewcomer() bool {
+	isConnecting := func(m Member) bool { return m.Role == RoleHalted && !m.Down && !m.Faults.Why.Any() }
+	p, found := all.primary()
+	return found && (p.AwaitsReplica || p.Needed || slices.ContainsFunc(all, isConnecting))
 }
 
 // Cost returns what harm it would do to stop the server of a member now, or "". The role of primary

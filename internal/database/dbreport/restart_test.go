@@ -22,7 +22,13 @@ func TestRestartCostsNothing(t *testing.T) {
 	if !strings.HasPrefix(all.Cost(all[1]), "commits would wait while db1 restarts") || all.Cost(all[2]) != "" {
 		t.Errorf("only db1 confirms commits: %q, %q", all.Cost(all[1]), all.Cost(all[2]))
 	}
+	if all.HasNewcomer() {
+		t.Error("a restart waits although no replica is about to confirm commits")
+	}
 	all[2].Role = RoleHalted
+	if !all.HasNewcomer() {
+		t.Error("a restart does not wait for a replica that is connecting")
+	}
 	if got := all.Unsettled(); got != "db2 follows no primary" {
 		t.Errorf("a replica has not come back: %q", got)
 	}

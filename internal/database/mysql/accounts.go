@@ -3,6 +3,7 @@ package mysql
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +25,8 @@ type accounts struct {
 	baseKey atomic.Pointer[string]
 	// lastLoginCheck is when isLockedOut last logged in. Only the reconciler uses it.
 	lastLoginCheck time.Time
+	// joiningSince is since when each host has been in Status.Joining. Only the reconciler uses it.
+	joiningSince map[netip.Addr]time.Time
 }
 
 // fromPrivileges selects from the privileges of all accounts. The table mysql.user is locked while

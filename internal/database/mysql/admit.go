@@ -1,11 +1,15 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
+
+	"murakumo/internal/database"
 )
 
 // This file decides, through accounts, which replicas may follow and which may acknowledge.
@@ -52,8 +56,8 @@ func (a *accounts) connectedReplicas(ctx context.Context, c *session) (all []con
 }
 
 // admit lets exactly the other data hosts follow a timeline, and the members of group acknowledge
-// its commits. A host whose account changes has to reconnect, which its own daemon sees in its next
-// poll.
+// its commits. A new member keeps its connection, and reconnects with its new account by itself. Any
+// other host whose account changes is disconnected, which its own daemon sees in its next poll.
 func (a *accounts) admit(ctx context.Context, c *session, timeline uint64, group []netip.Addr) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -78,7 +82,37 @@ func (a *accounts) admit(ctx context.Context, c *session, timeline uint64, group
 	if err := a.create(ctx, c, plan.create); err != nil {
 		return err
 	}
+	for _, h := range group {
+		want = append(want, asyncAccount(h, timeline))
+	}
 	return a.disconnectReplicas(ctx, c, want) // a replica would stay connected without its account
+}
+
+// switchTimeout is how long a new member of the sync group may keep its earlier connection.
+const switchTimeout = 4 * time.Second
+
+// disconnectLateMembers ends the earlier connections of new members that have not reconnected in
+// time. The daemon of an earlier release reconnects only then.
+func (a *accounts) disconnectLateMembers(ctx context.Context, c *session, st database.Status) error {
+	since := map[netip.Addr]time.Time{}
+	var late []string
+	for _, h := range st.Joining {
+		since[h] = cmp.Or(a.joiningSince[h], time.Now())
+		if time.Since(since[h]) >= switchTimeout {
+			late = append(late, asyncAccount(h, st.Timeline))
+		}
+	}
+	a.joiningSince = since
+	if len(late) == 0 {
+		return nil
+	}
+	replicas, err := a.connectedReplicas(ctx, c)
+	for _, r := range replicas {
+		if slices.Contains(late, r.account) {
+			c.kill(ctx, r.connection)
+		}
+	}
+	return err
 }
 
 // wantedAccounts returns one account for each other data host and each other member of group.

@@ -16,8 +16,8 @@
 // see admit.go. Each host creates the accounts for itself. They are not replicated.
 //
 // A replica first catches up by GTID and acknowledges nothing. Then it reconnects semi-synchronously,
-// with its coordinates in the primary's binary log. This has two reasons, both seen with
-// MariaDB 10.11:
+// with its coordinates in the primary's binary log: in [Server.Follow] if it is a member already,
+// otherwise in [Server.StartAcknowledging]. This has two reasons, both seen with MariaDB 10.11:
 //   - A replica that follows by GTID deletes its relay log when it restarts, including
 //     transactions that it has acknowledged and not applied.
 //   - A replica that has received a transaction and reconnects by GTID never acknowledges it.

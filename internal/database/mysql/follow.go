@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
@@ -32,8 +31,7 @@ func (s *Server) Follow(ctx context.Context, own database.PositionReport, from d
 	if err := errors.Join(s.filters.detect(ctx, c), s.filters.persist()); err != nil {
 		return err
 	}
-	syncIDs := parseConnInfo(from.ConnInfo).confirming
-	confirms := slices.Contains(syncIDs, fmt.Sprint(serverID(s.Self)))
+	confirms := parseConnInfo(from.ConnInfo).admits(s.Self)
 	// The primary soon learns of missing rows, and gives this host an account that does not acknowledge.
 	if missing := s.filters.missingRows(); confirms && missing.Any() {
 		return missing.Err()
@@ -44,13 +42,42 @@ func (s *Server) Follow(ctx context.Context, own database.PositionReport, from d
 	} else if err != nil {
 		return err
 	}
-	if !confirms { // it soon gets another account, see admit: the runner has to see that it was connected
+	if !confirms {
 		return s.replica.awaitStreaming(ctx, c, from)
 	}
+	return s.acknowledge(ctx, c, from)
+}
+
+// StartAcknowledging makes a replica that the primary has admitted to its sync group acknowledge
+// commits. The replica is not halted: it has acknowledged nothing, so it may receive again what it
+// has not applied.
+func (s *Server) StartAcknowledging(ctx context.Context, from database.Source) error {
+	if !parseConnInfo(from.ConnInfo).admits(s.Self) {
+		return nil
+	}
+	c, err := s.connector.connectExclusive(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	var now database.Status
+	if err := s.replica.status.read(ctx, c, &now); err != nil {
+		return err
+	}
+	followsPromotion := now.Source == from.Host && now.SourceTimeline == from.Timeline
+	if !now.NeedsAdmission || !followsPromotion || now.Filtered {
+		return errors.New("the server does not wait for its admission by this primary")
+	}
+	return s.acknowledge(ctx, c, from)
+}
+
+// acknowledge reconnects a replica that follows by GTID as a member of the sync group, once it has
+// caught up.
+func (s *Server) acknowledge(ctx context.Context, c *session, from database.Source) error {
 	if err := s.replica.awaitCatchUp(ctx, c, from); err != nil {
 		return err
 	}
-	if err := s.replica.startAcknowledging(ctx, c); err != nil {
+	if err := s.replica.startAcknowledging(ctx, c, syncAccount(s.Self, from.Timeline)); err != nil {
 		return err
 	}
 	return s.replica.awaitStreaming(ctx, c, from)

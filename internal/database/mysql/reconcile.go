@@ -81,6 +81,7 @@ func (rc *reconciler) reconcilePrimary(ctx context.Context, c *session, st datab
 	err := errors.Join(
 		rc.accounts.ensureBase(ctx, c),
 		rc.accounts.admitNewHosts(ctx, c, st.Timeline),
+		rc.accounts.disconnectLateMembers(ctx, c, st),
 		rc.scheduler.recordEvents(ctx, c),
 	)
 	at := parseConnInfo(st.ConnInfo).log

@@ -269,12 +269,12 @@ func (rp *replica) awaitCatchUp(ctx context.Context, c *session, from database.S
 }
 
 // startAcknowledging reconnects a replica that has caught up: by coordinates, and semi-synchronously.
-func (rp *replica) startAcknowledging(ctx context.Context, c *session) error {
+func (rp *replica) startAcknowledging(ctx context.Context, c *session, account string) error {
 	rp.received.forget()
 	if err := c.exec(ctx, "STOP REPLICA"); err != nil {
 		return err
 	}
-	if err := errors.Join(followByCoordinates(ctx, c), rp.optionFile.pinLogNames(ctx, c)); err != nil {
+	if err := errors.Join(followByCoordinates(ctx, c, account), rp.optionFile.pinLogNames(ctx, c)); err != nil {
 		return err
 	}
 	return c.exec(ctx, "SET GLOBAL rpl_semi_sync_replica_enabled = 1", "START REPLICA")
@@ -283,8 +283,9 @@ func (rp *replica) startAcknowledging(ctx context.Context, c *session) error {
 // followByCoordinates makes a replica request binary log coordinates from its source, instead of
 // GTIDs. The replica then keeps its relay log after a crash, and acknowledges what it has when it
 // reconnects: see the package comment.
-func followByCoordinates(ctx context.Context, c *session) error {
-	return c.exec(ctx, "CHANGE REPLICATION SOURCE TO SOURCE_AUTO_POSITION = 0")
+func followByCoordinates(ctx context.Context, c *session, account string) error {
+	const change template = "CHANGE REPLICATION SOURCE TO SOURCE_USER = ?, SOURCE_AUTO_POSITION = 0"
+	return c.run(ctx, change.with(account))
 }
 
 // awaitStreaming waits until the server receives data from its source.

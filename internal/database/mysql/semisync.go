@@ -82,11 +82,11 @@ func (ss *semiSync) awaitGroup(ctx context.Context, c *session, g database.SyncG
 // readPrimaryStatus adds to st which replicas follow this timeline, and which may acknowledge its
 // commits.
 func (ss *semiSync) readPrimaryStatus(ctx context.Context, c *session, vars variables, st *database.Status) error {
-	if err := ss.readCaughtUp(ctx, c, st); err != nil {
-		return err
-	}
 	accounts, err := ss.accounts.listReplicaAccounts(ctx, c)
 	if err != nil {
+		return err
+	}
+	if err := ss.readCaughtUp(ctx, c, accounts, st); err != nil {
 		return err
 	}
 	var confirming []uint32
@@ -125,19 +125,26 @@ func (ss *semiSync) readPrimaryStatus(ctx context.Context, c *session, vars vari
 }
 
 // readCaughtUp adds to st the replicas of this timeline that have caught up on their current
-// connection.
-func (ss *semiSync) readCaughtUp(ctx context.Context, c *session, st *database.Status) error {
+// connection, and the members of the sync group that have not reconnected with their new account.
+func (ss *semiSync) readCaughtUp(ctx context.Context, c *session, accounts []string, st *database.Status) error {
 	replicas, err := ss.accounts.connectedReplicas(ctx, c)
 	if err != nil {
 		return err
 	}
 	caughtUp := map[string]bool{}
 	for _, r := range replicas {
-		if r.current || ss.caughtUp[r.connection] {
-			caughtUp[r.connection] = true
-			if r.timeline == st.Timeline && r.host.IsValid() {
-				st.Replicas = append(st.Replicas, r.host)
-			}
+		if !r.current && !ss.caughtUp[r.connection] {
+			continue
+		}
+		caughtUp[r.connection] = true
+		if r.timeline != st.Timeline || !r.host.IsValid() || slices.Contains(st.Replicas, r.host) {
+			continue
+		}
+		st.Replicas = append(st.Replicas, r.host)
+		account := syncAccount(r.host, r.timeline)
+		hasSwitched := slices.ContainsFunc(replicas, func(other connectedReplica) bool { return other.account == account })
+		if slices.Contains(accounts, account) && !hasSwitched {
+			st.Joining = append(st.Joining, r.host)
 		}
 	}
 	ss.caughtUp = caughtUp

@@ -61,7 +61,10 @@ type Server struct {
 	discarded atomic.Uint64 // transactions that repairs have removed
 }
 
-var _ database.Server = (*Server)(nil)
+var (
+	_ database.Server     = (*Server)(nil)
+	_ database.Admittable = (*Server)(nil)
+)
 
 // tasks owns the goroutines that continue after a call has returned.
 type tasks struct {

@@ -3,6 +3,7 @@ package mysql
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -82,6 +83,7 @@ func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars 
 	st.SourceTimeline = timeline
 	// A replica that should acknowledge commits and does not yet needs another Follow.
 	st.Streaming = timeline != 0 && r.isRunning() && confirms != r.byGTID()
+	st.NeedsAdmission = st.Streaming && !confirms
 	if confirms && r.hasDelay() {
 		st.RestartReason = delayedReplication
 	}
@@ -112,6 +114,11 @@ type connInfo struct {
 	detached   bool        // its daemon knows detachedProtocol
 	log        coordinates // the end of its binary log
 	confirming []string    // the server IDs of the hosts that acknowledge commits
+}
+
+// admits reports whether a host has the account that acknowledges commits.
+func (e connInfo) admits(h netip.Addr) bool {
+	return slices.Contains(e.confirming, strconv.FormatUint(uint64(serverID(h)), 10))
 }
 
 // parseConnInfo parses Status.ConnInfo. It ignores unknown words and invalid ports.

@@ -74,6 +74,8 @@
 // the product uses GTID sets, it also leaves the sync group while enough other replicas follow. A
 // planned move is prepared while the primary still serves, see Handover in package runner.
 //
+// A replica joins the sync group when it keeps up with the primary, see admission.go.
+//
 // A replica whose settings filter out rows acknowledges nothing until it has a new copy, see
 // [database.Status.Filtered].
 //

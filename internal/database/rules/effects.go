@@ -33,6 +33,8 @@ type (
 		Host netip.Addr
 		database.History
 	}
+	// QueryReplica asks a replica how far it has applied the log. It can end with ReplicaQueried.
+	QueryReplica struct{ Host netip.Addr }
 	// AnnouncePrimary notifies the other hosts that there is a new primary.
 	AnnouncePrimary struct{}
 	// Kill ends the server at once.
@@ -111,6 +113,11 @@ type (
 	Follow struct {
 		TaskID uint64
 		Own    database.PositionReport // what the local server reported when it halted
+		Source database.Source
+	}
+	// StartAcknowledging makes a streaming server acknowledge commits. It is [database.Admittable].
+	StartAcknowledging struct {
+		TaskID uint64
 		Source database.Source
 	}
 	// Repair removes the transactions that the primary lacks, and halts the server.

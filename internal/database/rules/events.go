@@ -81,6 +81,11 @@ type (
 		Host netip.Addr
 		database.History
 	}
+	// ReplicaQueried is the response to QueryReplica.
+	ReplicaQueried struct {
+		Host    netip.Addr
+		Applied database.History
+	}
 	// CommitPointReceived is the primary's response to SendProgress: how far commits are confirmed.
 	CommitPointReceived struct{ database.History }
 )

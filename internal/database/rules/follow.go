@@ -40,7 +40,7 @@ func (s *step) checkReplication() {
 		s.haltReplication()
 	case !server.Up, server.RestartReason != "" && server.Streaming:
 		s.haltReplication()
-	case s.streamsFrom(s.AsReplica.Topology) && !s.hasNewerLease() && !s.needsCatchUpTarget():
+	case s.streamsFrom(s.AsReplica.Topology) && !s.hasNewerLease() && !s.needsPrimary():
 		s.Wait.Why = ""
 	default:
 		s.readTopology()
@@ -48,6 +48,9 @@ func (s *step) checkReplication() {
 }
 
 func (s *step) readTopology() { s.emit(ReadTopology{TaskID: s.startTask(ReadingTopology)}) }
+
+// needsPrimary reports whether a streaming replica has to query its primary.
+func (s *step) needsPrimary() bool { return s.needsCatchUpTarget() || s.isAdmitted() }
 
 // hasNewerLease reports whether the lease has changed since this host read the topology.
 func (s *step) hasNewerLease() bool { return s.env.LeaseVersion > s.AsReplica.Version }
@@ -121,7 +124,7 @@ func (s *step) topologyRead(ev TaskDone) {
 	case s.streamsFrom(t) && !rebuilds:
 		s.AsReplica = ReplicaState{Topology: t, Version: ev.Version}
 		s.Wait.Why = ""
-		if s.needsCatchUpTarget() {
+		if s.needsPrimary() {
 			s.queryPrimary(QueryingTarget)
 		}
 	case !s.Data.ReplicationHalted && (s.hasData() || s.mustHaltBeforeRebuild(t)):

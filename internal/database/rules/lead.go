@@ -107,7 +107,8 @@ func (s *step) isStopDue() bool {
 func (s *step) isNeededForTakeover() bool {
 	t := s.Lease.Topology
 	isNew := func(host netip.Addr) bool { return !t.newest().Has(host) }
-	groupIsChanging := len(t.SyncGroups) > 1 || slices.ContainsFunc(s.wantedSyncGroup().Hosts, isNew)
+	hasNewcomers := len(s.AsPrimary.Newcomers) > 0 || slices.ContainsFunc(s.wantedSyncGroup().Hosts, isNew)
+	groupIsChanging := len(t.SyncGroups) > 1 || hasNewcomers
 	return groupIsChanging && len(t.awaitedHosts(s.isStreaming)) > 0
 }
 

@@ -34,16 +34,21 @@ func (s *step) wantedSyncGroup() database.SyncGroup {
 	return newest // commits wait
 }
 
-// withoutLagging removes the lagging replicas from a list, if enough other replicas stream. A
-// takeover needs reports from the sync group, and a replica reports only after it has applied
-// everything.
+// withoutLagging removes the replicas that lag or still catch up from a list, if enough other
+// replicas stream. A takeover needs reports from the sync group, and a replica reports only after
+// it has applied everything.
 //
-// With GTID sets, a lagging replica stays. It would be halted to leave the group, and that
-// disconnects a client that holds a lock, such as a backup.
+// With GTID sets, a lagging member stays. It would be halted to leave the group, and that
+// disconnects a client that holds a lock, such as a backup. A replica that catches up always stays
+// outside, because such a server acknowledges nothing before it has caught up.
 func (s *step) withoutLagging(replicas []Peer) []Peer {
-	prompt := without(replicas, func(p Peer) bool { return slices.Contains(s.env.Lagging, p.Host) })
+	caughtUp := without(replicas, s.isCatchingUp)
+	if s.Server.GTIDSet != "" {
+		return caughtUp
+	}
+	prompt := without(caughtUp, func(p Peer) bool { return slices.Contains(s.env.Lagging, p.Host) })
 	streaming := without(prompt, func(p Peer) bool { return !s.isStreaming(p.Host) })
-	if len(streaming) < s.cfg.Synchronous || s.Server.GTIDSet != "" {
+	if len(streaming) < s.cfg.Synchronous {
 		return replicas
 	}
 	return prompt

@@ -75,7 +75,7 @@ func (m *model) advance(i int, ev Event) {
 			}
 		case WriteTopology: // the runner ends the previous write first
 			h.errands = append(without(h.errands, func(e Effect) bool { _, is := e.(WriteTopology); return is }), e)
-		case HaltAndReport, SendPosition, AnnouncePrimary, ReadTopology, QueryServer, ProbeDisk:
+		case HaltAndReport, SendPosition, AnnouncePrimary, ReadTopology, QueryServer, QueryReplica, ProbeDisk:
 			h.errands = append(h.errands, e)
 		default:
 			m.interrupt(i)
@@ -137,6 +137,10 @@ func (m *model) errand(i int) {
 		if p := &m.hosts[modelserver.HostOf(e.Host)]; m.linked(i, modelserver.HostOf(e.Host)) && p.state == running {
 			tell(modelserver.HostOf(e.Host), ProgressReceived{modelserver.Addr(i), e.History})
 			tell(i, CommitPointReceived{p.step.Data.Watermark.Confirmed})
+		}
+	case QueryReplica:
+		if j := modelserver.HostOf(e.Host); m.linked(i, j) && m.hosts[j].state == running {
+			tell(i, ReplicaQueried{Host: e.Host, Applied: m.servers.Poll(j).History})
 		}
 	case AnnouncePrimary:
 		for j := range m.n {

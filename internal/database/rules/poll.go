@@ -94,4 +94,5 @@ func (s *step) applyPrimaryStatus(before database.Status) {
 		s.Data.LastPrimaryPosition = s.Server.Position
 	}
 	s.trackSilentReplicas()
+	s.trackNewcomers()
 }

@@ -177,11 +177,12 @@ const (
 	ReadingTopology             // to find the primary
 	QueryingPrimary             // to compare histories before following
 	ReadingLineage              // to see whether a newer topology knows the promotion of the local data
-	QueryingTarget              // to learn how far unproven data have to catch up
+	QueryingTarget              // for a streaming replica that catches up, or was admitted
 	WritingTopology             // the arbiter stores Task.Topology
 	HaltingReplication          // the server stops receiving, and applies the rest
 	Fetching                    // the server gets missing transactions from another replica
 	Joining                     // the server begins to follow the primary
+	Acknowledging               // a streaming server begins to acknowledge commits
 	Repairing                   // transactions that the primary lacks are removed
 	Copying                     // the data are replaced by a copy from the primary
 	Promoting                   // the server begins to accept writes
@@ -220,6 +221,8 @@ type PrimaryState struct {
 	CommitTested bool
 	// Silent are the replicas of the newest sync group that do not stream.
 	Silent []silence
+	// Newcomers are the streaming replicas that wait for their admission to that group.
+	Newcomers []newcomer
 	// Progress has the latest position of each replica of the newest sync group.
 	Progress []ProgressReceived
 	// StopWantedSince is since when a planned stop has waited for the newest sync group to have

@@ -128,6 +128,8 @@ func (s *step) handle(ev Event) {
 		s.positionReceived(ev)
 	case ProgressReceived:
 		s.progressReceived(ev)
+	case ReplicaQueried:
+		s.replicaQueried(ev)
 	case CommitPointReceived:
 		s.commitPointReceived(ev)
 	case Adopted:
@@ -178,9 +180,7 @@ func (s *step) continueAfter(task Task, ev TaskDone) {
 			s.recordTopology(ev.Topology)
 		}
 	case QueryingTarget:
-		if s.isExpectedPrimary(ev) {
-			s.recordPrimary(ev.Source)
-		}
+		s.targetQueried(ev)
 	case WritingTopology:
 		s.topologyWritten(task.Topology, ev.Err)
 	case HaltingReplication:
@@ -193,6 +193,7 @@ func (s *step) continueAfter(task Task, ev TaskDone) {
 		s.halted(ev)
 	case Joining:
 		s.joined(ev.Err)
+	case Acknowledging: // the next poll shows the result
 	case Repairing, Copying:
 		s.recoveryEnded(task, ev)
 	case Promoting:

@@ -173,7 +173,9 @@ func TestGroupChanges(t *testing.T) {
 	}
 	t.Log("a replica comes: the note has the new group before a commit counts on it")
 	both := database.Status{History: database.History{Position: database.Position{Timeline: 6, Offset: 200}}, SystemID: "s", Up: true, Writable: true, Replicas: []netip.Addr{addrOf(1), addrOf(2)}}
-	n.expect("WriteTopology", Polled{both})
+	n.expect("QueryReplica WriteTopology", Polled{both}) // for its own promotion
+	n.expect("", n.done(TaskDone{}))
+	n.expect("WriteTopology", ReplicaQueried{Host: addrOf(1), Applied: both.History})
 	if len(n.Task.Topology.SyncGroups) != 2 || !n.Task.Topology.newest().Equal(three) {
 		t.Errorf("the note is %+v", n.Task.Topology)
 	}

@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"slices"
 	"strings"
 	"time"
 
@@ -91,7 +90,7 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	}
 	for _, host := range group.Without(cfg.Self) {
 		d.SyncReplicas = append(d.SyncReplicas, host)
-		if slices.Contains(s.Server.Replicas, host) {
+		if s.isConfirming(host) {
 			d.Confirming = append(d.Confirming, host)
 		}
 	}

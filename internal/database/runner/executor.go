@@ -94,6 +94,8 @@ func (e *executor) carryOut(effects []rules.Effect) {
 			}
 		case rules.SendProgress:
 			e.sendProgress(x)
+		case rules.QueryReplica:
+			e.queryReplica(x.Host)
 		case rules.Warn:
 			if e.OnWarning != nil {
 				e.OnWarning(x.Why)
@@ -151,6 +153,10 @@ func (e *executor) startServerTask(effect rules.Effect) {
 	case rules.Follow:
 		e.change(x.TaskID, callTimeout, withoutReport(func(ctx context.Context) error {
 			return server.Follow(ctx, x.Own, x.Source)
+		}))
+	case rules.StartAcknowledging:
+		e.change(x.TaskID, callTimeout, withoutReport(func(ctx context.Context) error {
+			return server.(database.Admittable).StartAcknowledging(ctx, x.Source)
 		}))
 	case rules.Stop:
 		e.change(x.TaskID, stopTimeout, withoutReport(server.Stop))
@@ -300,6 +306,15 @@ func (e *executor) sendProgress(x rules.SendProgress) {
 	e.spawn(requestTimeout, func(ctx context.Context) {
 		if confirmed, err := e.Peers.SendProgress(ctx, x.Host, x.History); err == nil {
 			e.post(rules.CommitPointReceived{History: confirmed})
+		}
+	})
+}
+
+// queryReplica ignores errors, because the next poll repeats the effect.
+func (e *executor) queryReplica(host netip.Addr) {
+	e.spawn(requestTimeout, func(ctx context.Context) {
+		if replica, err := e.Peers.QueryServer(ctx, host); err == nil {
+			e.post(rules.ReplicaQueried{Host: host, Applied: replica.Applied()})
 		}
 	})
 }

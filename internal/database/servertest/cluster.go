@@ -347,7 +347,7 @@ func (c *Cluster) AwaitSettled(primary int) {
 		}
 		s := c.Hosts[primary].Runner.State()
 		commits := s.Phase == rules.Primary && s.AsPrimary.CommitTested
-		allStream := len(s.Server.Replicas) == len(c.Hosts)-1
+		allStream := len(s.Server.Replicas) == len(c.Hosts)-1 && len(s.Server.Joining) == 0
 		allInSyncGroup := len(s.Lease.Topology.SyncGroups) == 1 && len(s.AsPrimary.SyncGroup.Hosts) == len(c.Hosts)
 		if commits && allStream && allInSyncGroup {
 			return nil

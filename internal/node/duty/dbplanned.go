@@ -76,6 +76,7 @@ func (d *Duties) handleRestart(ctx context.Context, from netip.Addr, args Restar
 	m := dbreport.Member{Run: db.runner.State().Server.RunID, Manual: !restartable}
 	err := db.restarts.findDue(ctx)
 	m.Summary = db.summary()
+	m.AwaitsReplica = db.runner.State().AwaitsReplica()
 	if err != nil && !m.Down || m.Run != db.runner.State().Server.RunID {
 		return nil
 	}

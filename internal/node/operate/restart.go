@@ -32,6 +32,7 @@ func (c *Commands) restart(ctx context.Context, o control.Order, user string) (s
 	say := func(format string, args ...any) {
 		steps = append(steps, control.Step{Alias: o.Alias, Text: fmt.Sprintf(format, args...)})
 	}
+	c.awaitNewcomers(ctx, o.Alias)
 	all, err := c.planRestart(ctx, o.Alias)
 	switch {
 	case err != nil:
@@ -78,6 +79,22 @@ func (c *Commands) restart(ctx context.Context, o control.Order, user string) (s
 		steps[len(steps)-1].Failed = true
 	}
 	return steps, nil
+}
+
+// awaitNewcomers gives replicas that are joining the sync group a moment to do so. Otherwise a
+// restart just after a move or after another restart would be refused.
+func (c *Commands) awaitNewcomers(ctx context.Context, alias string) {
+	ctx, cancel := context.WithTimeout(ctx, failingFor)
+	defer cancel()
+	for ctx.Err() == nil {
+		if all, _ := c.members(ctx, alias); !all.HasNewcomer() {
+			return
+		}
+		select {
+		case <-time.After(restartPoll):
+		case <-ctx.Done():
+		}
+	}
 }
 
 // planRestart returns the members of an alias, or why one of their restarts would do harm.

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
 
@@ -32,7 +33,7 @@ const (
 // all is known, and no problem is urgent.
 func (a Assessment) Verdict() Verdict {
 	if len(a.findings) == 0 {
-		return Verdict{Level: LevelOK, Text: allWork(a.Services)}
+		return a.verdictWithoutProblems()
 	}
 	worst := a.findings[0]
 	v := Verdict{Level: Level(worst.Severity().String()), Text: worst.Title + others(a.findings), Next: "mrkmctl why"}
@@ -44,6 +45,17 @@ func (a Assessment) Verdict() Verdict {
 		v.Next += " " + worst.Alias
 	}
 	return v
+}
+
+// verdictWithoutProblems is ok, unless only the primary of a database has its newest commits. That
+// usually ends in a moment, but until then the loss of one host loses them.
+func (a Assessment) verdictWithoutProblems() Verdict {
+	for _, f := range a.quiet {
+		if f.Code == problem.CatchingUp.Code {
+			return Verdict{Level: LevelInfo, Text: allWork(a.Services) + ", but " + f.Title, Next: "mrkmctl why " + f.Alias}
+		}
+	}
+	return Verdict{Level: LevelOK, Text: allWork(a.Services)}
 }
 
 func allWork(services []Service) string {
