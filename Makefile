@@ -158,6 +158,18 @@ bench-failover: build
 bench-many: build
 	$(GO) run ./test/many
 
+# What a move, a reboot, a killed server and a power failure cost the clients of PostgreSQL, compared with Patroni (root).
+# It needs free space in bin for four copies of the data, and 8 GB for WAL. pgbench runs for BETWEEN before each event.
+MEGABYTES ?= 5120
+ROUNDS    ?= 3
+BETWEEN   ?= 5s
+.PHONY: bench-database
+bench-database: export MORE_PACKAGES = true
+bench-database: toolchain
+	@test -n "$(SANDBOX)" || { echo 'The benchmark needs the sandbox: root on Debian.' >&2; exit 1; }
+	@$(SANDBOX) env MURAKUMO_SOAK=true go test -v -vet=off -count=1 -timeout 3h ./test/e2e -run '^TestBesidePatroni$$' \
+	  -megabytes $(MEGABYTES) -repeat $(ROUNDS) -between $(BETWEEN)
+
 .PHONY: clean
 clean:
 	rm -rf $(BIN)

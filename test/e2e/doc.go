@@ -45,10 +45,14 @@
 // Some of those still fail, as docs/limits.md states, so no part of make soak has that flag.
 //
 // TestPlannedWorkOnPostgres moves the primary beside late replicas and a slow checkpoint, and restarts the servers. In make soak,
-// the other products follow, and TestMoveBesidePatroni measures how long clients wait with each tool.
+// the other products follow.
 //
 //	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestPlanned
-//	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestMoveBesidePatroni
+//
+// TestBesidePatroni is make bench-database: it measures what a move, a reboot, a killed server and a power failure cost the
+// clients of PostgreSQL with each tool. make soak runs it with few data. With -dump, it prints the logs of each event.
+//
+//	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestBesidePatroni/Murakumo -megabytes 500 -repeat 2 -dump
 //
 // TestPage looks at the page of a host with Chromium. TestPicture has a database and a load balancer there, for make picture.
 //

@@ -21,6 +21,8 @@ import (
 type lossyDisk struct {
 	dir     string   // has the image, the device files and the root of the file system
 	folders []string // each shows one directory of the disk
+
+	loopFlags uint32 // further flags of the loop device
 }
 
 // newLossyDisk puts folders on one new disk. They keep their paths and their content.
@@ -152,7 +154,7 @@ func (k *lossyDisk) attach() (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	config := unix.LoopConfig{Fd: uint32(image.Fd()), Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR}}
+	config := unix.LoopConfig{Fd: uint32(image.Fd()), Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR | k.loopFlags}}
 	if err := unix.IoctlLoopConfigure(int(device.Fd()), &config); err != nil {
 		device.Close()
 		return nil, fmt.Errorf("attach loop device %d: %w", free, err)

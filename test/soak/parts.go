@@ -28,7 +28,7 @@ var (
 	failoverTests = words("TestCloud TestRouted TestNoFalseFailover TestPowerReturns")
 	leaseTests    = words("TestExclusive TestExclusiveArbiter TestExclusiveCost TestExclusiveDatabase")
 	upgradeTests  = words("TestTwin TestTwinDifferences TestUpgrade TestUpgradeManyLeases")
-	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestPatroni TestMoveBesidePatroni")
+	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestPatroni TestBesidePatroni")
 	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestLongCopy TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
 		TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestStatusOfDatabase TestCloudPostgres`)
 	namedTests = slices.Concat(originalTests, failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults"))

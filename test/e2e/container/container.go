@@ -100,6 +100,9 @@ func Start(t *testing.T, name string) *Host {
 	return h
 }
 
+// PowerOff ends all processes of a host at once. Reboot starts it again.
+func (h *Host) PowerOff() { h.end() }
+
 // Reboot cuts the power of a host and boots it again, without its network. What it has written is still there.
 func (h *Host) Reboot(t *testing.T) {
 	t.Helper()
@@ -178,6 +181,11 @@ func Copy(t *testing.T, from, to string) {
 // Path returns the path of a file of the host, as the test sees it.
 func (h *Host) Path(file string) string {
 	return "/proc/" + h.PID() + "/root" + file
+}
+
+// StoredPath returns the path of a file that the host has written. It is valid while the host is off, too.
+func (h *Host) StoredPath(file string) string {
+	return "/proc/" + h.disk + "/root/mnt/upper" + file
 }
 
 // PID returns the process ID of the host's systemd.
