@@ -17,13 +17,15 @@ type statusReader struct {
 	opts      *Options
 	data      *dataDir
 	timelines *timelineFiles
+
+	senders senderTracker
 }
 
 // statusQuery identifies the run of the server by its checkpointer. That process survives a
 // promotion, and restarts after each crash.
 var statusQuery = `SELECT pg_is_in_recovery()::text, (SELECT system_identifier::text FROM pg_control_system()),
  current_setting('primary_conninfo'), ` + streams + `::text,
- coalesce((SELECT string_agg(application_name, ' ') FROM pg_stat_replication WHERE state = 'streaming'), ''), current_setting('port'),
+ ` + sendersColumn + `, current_setting('port'),
  CASE WHEN pg_is_in_recovery() AND pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()
   THEN greatest(0, extract(epoch FROM now() - pg_last_xact_replay_timestamp())) ELSE 0 END::text,
  EXISTS (SELECT FROM pg_roles WHERE rolname = '` + role + `')::text,
@@ -63,15 +65,11 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 		st.Replay = database.Replay{Received: st.Offset, Applied: end}
 		st.Unapplied = st.Offset - min(end, st.Offset)
 	}
-	for _, name := range strings.Fields(row[4]) {
-		if h, timeline, ok := parseReplicaName(name); ok && timeline == st.Timeline {
-			st.Replicas = append(st.Replicas, h)
-		}
-	}
 	if st.Writable {
 		st.SyncGroup = parseStandbyNames(sr.opts.Self, st.Timeline, has["synchronous_standby_names"])
 	}
-	return has, nil
+	st.Replicas, err = sr.senders.replicas(row[4], st.Timeline, time.Now())
+	return has, err
 }
 
 // replicaName returns the name under which a host follows a promotion. Only such replicas confirm

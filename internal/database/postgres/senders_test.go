@@ -1,0 +1,71 @@
+package postgres
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"murakumo/internal/testkit/needs"
+)
+
+func TestStuckSender(t *testing.T) {
+	var tracker senderTracker
+	now := time.Unix(1e9, 0)
+	expect := func(want int, flushed string, waits bool) {
+		t.Helper()
+		column := fmt.Sprintf(`[{"pid": 7, "name": "10.0.0.2/3", "flushed": %q, "waits": %v}]`, flushed, waits)
+		if hosts, err := tracker.replicas(column, 3, now); err != nil || len(hosts) != want {
+			t.Errorf("%s: got %v, %v, want %d replicas", column, hosts, err, want)
+		}
+		now = now.Add(stuckAfter)
+	}
+	const waits, isIdle = true, false
+	expect(1, "0/10", isIdle)
+	expect(1, "0/10", isIdle)
+	expect(1, "0/10", waits)
+	expect(1, "0/20", waits)
+	expect(0, "0/20", waits)
+	expect(1, "0/30", waits)
+}
+
+// The daemon of a replica is back, and the primary still has the connection from before the power
+// failure. A receiver that stands still looks the same.
+func TestDeadConnectionJoinsNoGroup(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, 1)
+	c.Take(0)
+	c.AwaitSettled(0)
+	first, second := c.Hosts[0], c.Hosts[1]
+	first.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
+	receiver, err := second.SQL("SELECT pid::text FROM pg_stat_wal_receiver")
+	pid, _ := strconv.Atoi(receiver)
+	if err != nil || pid <= 0 {
+		t.Fatalf("the WAL receiver is %q: %v", receiver, err)
+	}
+	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	c.Cut(1)
+	first.Confirmed(0, 1) // when the replica has left the group
+	c.Heal()
+	healed := time.Now()
+	if err := needs.Poll(func() error {
+		s := first.Runner.State()
+		if groups := s.Lease.Topology.SyncGroups; groups[len(groups)-1].Has(second.Addr) {
+			t.Fatalf("commits wait for the dead connection: %v", groups)
+		}
+		if time.Since(healed) < 2*time.Second {
+			return errors.New("the primary may not have polled yet")
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Kill(pid, syscall.SIGCONT); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitSettled(0)
+}
