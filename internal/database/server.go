@@ -92,6 +92,10 @@ var ErrCopyDoesNotStart = errors.New("the data were copied")
 // ErrNeedsCopy means that Follow or Repair would fail again on every retry. Only a copy helps.
 var ErrNeedsCopy = errors.New("the data have to be copied")
 
+// ErrLogGone means that Follow has failed because the primary has deleted log that the server needs.
+// The error is also an [ErrNeedsCopy] if nothing prevents a copy, such as a lack of room.
+var ErrLogGone = errors.New("the primary has deleted log that this host needs")
+
 // ServerOptions are the settings and the dependencies of a driver.
 type ServerOptions struct {
 	Alias      string

@@ -94,6 +94,8 @@ type Summary struct {
 	Unread bool `json:"unread,omitempty"`
 	// CopyError is why the last copy failed.
 	CopyError string `json:"copy_error,omitempty"`
+	// ClaimsCopy reports that the host is about to begin a copy that no operator has ordered.
+	ClaimsCopy bool `json:"claims_copy,omitempty"`
 	// ApplyDelay is how many seconds a lagging replica needs at least to apply what it receives.
 	ApplyDelay float64 `json:"late,omitempty"`
 	// RestartDue is what takes effect only after a restart, such as a setting or a new binary.

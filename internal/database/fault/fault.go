@@ -81,10 +81,10 @@ var (
 		Reason: "{error}",
 		Remedy: "Look into the log of the server on the primary, and correct the setting or the account that it names.",
 	})
-	LogGone = problem.DefineFault[Rebuild](problem.FaultRow{
+	LogGone = problem.DefineFault[problem.Failure](problem.FaultRow{
 		Code: "log-gone", Title: "the primary has deleted log that a replica needs",
 		Reason: "{error}",
-		Remedy: "To copy the data again, {advice}",
+		Remedy: "The host copies the data by itself, if it has room, when no other host is copying.",
 	})
 )
 
@@ -129,6 +129,4 @@ type (
 	Login struct{ Error, How string }
 	// Limit names the setting that limits the connections of a product.
 	Limit struct{ Product, Setting string }
-	// Rebuild is the error of a server, and the advice that names the command for a new copy.
-	Rebuild struct{ Error, Advice string }
 )

@@ -1,6 +1,7 @@
 package modelserver
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 
@@ -25,6 +26,9 @@ func (c *Cluster) Stream(host int) {
 	source := c.Servers[s.Source]
 	// The data of an image lack the account with which replicas log in.
 	if !source.canSend() || !c.World.Linked(host, int(s.Source)) || source.NeverJoined {
+		return
+	}
+	if !source.hasLogFor(s) {
 		return
 	}
 	c.receive(host, source)
@@ -85,7 +89,7 @@ func (c *Cluster) Fetch(host int, own database.PositionReport, from database.Sou
 	s, source := c.Servers[host], c.Servers[HostOf(from.Host)]
 	isConnected := s.Up && source.canSend() && c.World.Linked(host, HostOf(from.Host))
 	for !c.hasReached(host, from.History) {
-		if !isConnected || !s.Log.hasNext(&source.Log) {
+		if !isConnected || !source.hasLogFor(s) || !s.Log.hasNext(&source.Log) {
 			return ErrFailed
 		}
 		s.Log.append(source.Log.Entries[s.Log.Len])
@@ -114,6 +118,9 @@ func (c *Cluster) Follow(host int, own database.PositionReport, from database.So
 	}
 	if c.Product.GTIDs && s.hasMoreThan(primary) {
 		return ErrFailed
+	}
+	if !primary.hasLogFor(s) && c.World.Linked(host, HostOf(from.Host)) {
+		return errors.Join(database.ErrLogGone, database.ErrNeedsCopy)
 	}
 	if int(s.Source) != HostOf(from.Host) || uint64(s.SourceTimeline) != from.Timeline {
 		primary.sent[host] = 0

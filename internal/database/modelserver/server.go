@@ -46,6 +46,8 @@ type Server struct {
 // Disk is what survives the end of a server.
 type Disk struct {
 	Log Log
+	// Deleted is how many entries at the start of Log the server can no longer send.
+	Deleted int
 	// These mean what they mean in [database.Status]. Only a running server reports NeverJoined.
 	Empty, RepairIncomplete, Restored, NeverJoined, Filtered bool
 	// Errant counts the transactions that somebody has written on this replica.
@@ -93,6 +95,9 @@ func (d *Disk) hasData() bool { return !d.Empty && !d.RepairIncomplete }
 
 // IsWritable reports whether the server runs as a primary.
 func (s *Server) IsWritable() bool { return s.Up && s.Primary }
+
+// hasLogFor reports whether this server still has the entry that a replica needs next.
+func (s *Server) hasLogFor(replica *Server) bool { return replica.Log.Len >= s.Deleted }
 
 // canSend reports whether other servers can stream from this server.
 func (s *Server) canSend() bool { return s.Up && s.hasData() }

@@ -71,14 +71,14 @@ func (c *Cluster) isStreaming(host int) bool {
 	s := c.Servers[host]
 	source := c.Servers[s.Source]
 	isConnected := s.Up && source.Up && c.World.Linked(host, int(s.Source))
-	return isConnected && s.Log.canStream(&source.Log)
+	return isConnected && source.hasLogFor(s) && s.Log.canStream(&source.Log)
 }
 
 // replicasOf returns the hosts that follow the promotion of a primary.
 func (c *Cluster) replicasOf(primary int) (replicas []netip.Addr) {
 	p := c.Servers[primary]
 	for host, s := range c.Servers {
-		follows := int(s.Source) == primary && s.Up && !s.Primary
+		follows := int(s.Source) == primary && s.Up && !s.Primary && p.hasLogFor(s)
 		hasAcked := p.acked[host] > 0 && c.acknowledges(s, p)
 		if follows && hasAcked && c.World.Linked(primary, host) {
 			replicas = append(replicas, Addr(host))

@@ -8,6 +8,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/fault"
 )
 
 // This file has the calls that connect a halted server to a source.
@@ -15,6 +16,14 @@ import (
 // Follow makes a halted server follow a primary. The server acknowledges commits if the primary has
 // an account for that.
 func (s *Server) Follow(ctx context.Context, own database.PositionReport, from database.Source) error {
+	err := s.follow(ctx, own, from)
+	if faults := problem.FaultsIn(err); fault.LogGone.In(faults) {
+		return fmt.Errorf("%w: %w", database.ErrLogGone, s.preflight.needsCopy(ctx, from, faults))
+	}
+	return err
+}
+
+func (s *Server) follow(ctx context.Context, own database.PositionReport, from database.Source) error {
 	c, err := s.connector.connectExclusive(ctx)
 	if err != nil {
 		return err

@@ -151,8 +151,8 @@ func (rd *readiness) replicationFault(r replicaStatus) problem.Faults {
 	// The duplicate is another replica or the source.
 	case strings.Contains(text, "server_uuid"), strings.Contains(text, "server UUID"):
 		return rd.uuidFault(text)
-	case strings.Contains(text, "purged"), strings.Contains(text, "Could not find first log"):
-		return fault.LogGone.With(fault.Rebuild{Error: text, Advice: rd.opts.RebuildAdvice()})
+	case r.isLogGone():
+		return fault.LogGone.With(failure)
 	case errno == cannotConnect, errno == connectionLost:
 		return fault.PrimaryUnreachable.With(failure)
 	case errno == loginAborted, slices.Contains(loginRefusals, errno):

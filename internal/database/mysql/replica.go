@@ -295,7 +295,8 @@ func (rp *replica) awaitStreaming(ctx context.Context, c *session, from database
 		if err == nil && !r.isReceiving() {
 			err = rp.readiness.replicationFault(r).Err()
 		}
-		return err == nil && r.isReceiving(), err
+		// A source that has accepted the request names its log file first. Before that, it can refuse.
+		return err == nil && r.isReceiving() && r.received().file != "", err
 	})
 }
 

@@ -55,3 +55,11 @@ func (r replicaStatus) isRunning() bool { return r.isReceiving() && r["Replica_S
 func (r replicaStatus) hasApplyError() bool {
 	return r["Replica_SQL_Running"] == "No" && r["Last_SQL_Error"] != ""
 }
+
+// isLogGone reports whether the source has refused the replica because it has deleted binary logs.
+// All refusals have the number 1236, which MySQL has only in the text.
+func (r replicaStatus) isLogGone() bool {
+	text := r["Last_IO_Error"]
+	isRefusal := r["Last_IO_Errno"] == "1236" || strings.HasPrefix(text, "Got fatal error 1236 ")
+	return isRefusal && (strings.Contains(text, "purged") || strings.Contains(text, "Could not find first log"))
+}

@@ -109,7 +109,7 @@ var (
 	restoreFails = problem.DefineFault[restoreError](problem.FaultRow{
 		Code: "postgres-restore-fails", Title: "restore_command does not return WAL that the primary has deleted",
 		Reason: "{error}: {failure}",
-		Remedy: "If the archive lacks it, {advice}",
+		Remedy: "Repair the archive. Otherwise the host copies the data by itself after a minute, if it has room.",
 	})
 )
 
@@ -189,7 +189,7 @@ type (
 	// movedFile is an access file that usually has Name, and is in Directory.
 	movedFile struct{ User, File, Name, Directory string }
 	// restoreError is the Error of the WAL receiver, and the Failure of restore_command.
-	restoreError struct{ Error, Failure, Advice string }
+	restoreError struct{ Error, Failure string }
 	walSpace     struct{ Megabytes, Needed uint64 }
 	limitValues  struct {
 		Name           string

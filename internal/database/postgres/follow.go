@@ -48,7 +48,7 @@ func (fo *follower) prepare(ctx context.Context, own database.PositionReport, fr
 	return fo.halter.connectFor(ctx, from.History)
 }
 
-// follow makes a halted server follow a primary.
+// follow makes a halted server follow a primary. If the WAL for that is gone, the server stays halted.
 func (fo *follower) follow(ctx context.Context, own database.PositionReport, from database.Source) error {
 	if err := fo.expectUndamagedWAL(own, from); err != nil {
 		return err
@@ -58,7 +58,9 @@ func (fo *follower) follow(ctx context.Context, own database.PositionReport, fro
 		return err
 	}
 	defer c.close()
-	fo.archive.fetchDeleted(ctx, c, own, from)
+	if gone := fo.archive.fetchDeleted(ctx, c, own, from); gone.Any() {
+		return fmt.Errorf("%w: %w", database.ErrLogGone, fo.preflight.needsCopy(gone.Err()))
+	}
 	if err := c.lockSettings(ctx); err != nil {
 		return err
 	}

@@ -154,10 +154,10 @@ func (fo *follower) silence() problem.Faults {
 func (fo *follower) deletedWALFault(message string) problem.Faults {
 	switch result := fo.archive.lastResult(); {
 	case result == nil:
-		return fault.LogGone.With(fault.Rebuild{Error: message, Advice: fo.opts.RebuildAdvice()})
+		return fault.LogGone.With(problem.Failure{Error: errors.New(message)})
 	case *result == "":
 		return walFromArchive.With(serverMessage{Error: message})
 	default:
-		return restoreFails.With(restoreError{Error: message, Failure: *result, Advice: fo.opts.RebuildAdvice()})
+		return restoreFails.With(restoreError{Error: message, Failure: *result})
 	}
 }

@@ -104,7 +104,7 @@ func TestSilence(t *testing.T) {
 		t.Fatal(err)
 	}
 	failure := "get 1 with restore_command: exit status 1"
-	for want, result := range map[string]*string{"mrkmctl rebuild db": nil, "gets it from the archive": new(string), failure: &failure} {
+	for want, result := range map[string]*string{"copies the data by itself": nil, "gets it from the archive": new(string), failure: &failure} {
 		s.halter.archive.lastFailure.Store(result)
 		if got := s.follower.silence(); !strings.Contains(got.String(), want) {
 			t.Errorf("got %q without %q", got, want)

@@ -14,8 +14,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
 
@@ -24,6 +26,9 @@ import (
 // and a replica would apply WAL that a former primary has archived and the other hosts lack. So the
 // server's own restore_command is always empty, and the daemon runs the command from
 // postgresql.conf, only for segments in the primary's history.
+//
+// The same question to the primary shows that the WAL is gone, so that the replica needs a copy.
+// The server log shows that too, but no decision may depend on it.
 
 // archiveFetcher gets WAL that the primary has deleted from the operator's archive.
 type archiveFetcher struct {
@@ -38,9 +43,20 @@ type archiveFetcher struct {
 	// lastFailure is why the last attempt failed, or "" if it did not. It is nil if there is no
 	// restore_command.
 	lastFailure atomic.Pointer[string]
+	// stuck is only used by the runner's calls, too.
+	stuck archiveFailure
+}
+
+// archiveFailure is since when the archive has failed a server at one position; zero: it has not.
+type archiveFailure struct {
+	at    database.Position
+	since time.Time
 }
 
 const (
+	// archivePatience is how long restore_command may fail before a copy replaces it. Its exit status
+	// does not tell a missing file from an archive that is down for a moment.
+	archivePatience = time.Minute
 	// archiveTime is how long a replica gets files before it applies them, and archiveFiles how
 	// many at most.
 	archiveTime  = 10 * time.Second
@@ -65,56 +81,78 @@ func (af *archiveFetcher) lastResult() *string { return af.lastFailure.Load() }
 func (af *archiveFetcher) markWALRead() { af.hasUnreadWAL = false }
 
 // fetchDeleted gets the next WAL that a halted server needs from the archive, if the primary has
-// deleted it. A failure is only recorded: the server can follow without it.
+// deleted it. It returns a fault if only a copy helps: there is no archive, or it has not helped for
+// archivePatience. Any other failure is only recorded, and the server tries to follow.
 func (af *archiveFetcher) fetchDeleted(
 	ctx context.Context, c *session, own database.PositionReport, from database.Source,
-) {
+) (gone problem.Faults) {
 	command, err := c.restoreCommand(ctx)
-	if err == nil && command == "" {
-		af.lastFailure.Store(nil)
-		return
-	}
-	af.lastFailure.Store(new(string))
+	lacking := ""
 	if err == nil {
-		err = af.fetchSegments(ctx, c, command, own, from)
+		lacking, err = af.fetchSegments(ctx, c, command, own, from)
 	}
+	failure := ""
 	if err != nil {
-		failure := err.Error()
-		af.lastFailure.Store(&failure)
+		failure = err.Error()
 	}
+	af.lastFailure.Store(&failure)
+	if command == "" {
+		af.lastFailure.Store(nil)
+	}
+	if lacking == "" || af.stuck.at != own.Position {
+		af.stuck = archiveFailure{at: own.Position}
+	}
+	if lacking != "" && af.stuck.since.IsZero() {
+		af.stuck.since = time.Now()
+	}
+	message := "the primary no longer has the WAL segment " + lacking
+	switch {
+	case lacking == "":
+		return nil
+	case command == "":
+		return fault.LogGone.With(problem.Failure{Error: errors.New(message)})
+	case time.Since(af.stuck.since) >= archivePatience:
+		return restoreFails.With(restoreError{Error: message, Failure: failure})
+	}
+	return nil
 }
 
+// fetchSegments fetches the next segments that the primary has deleted. lacking names the first one
+// that the archive has not returned either. It is "" if there is none, or the primary was not asked.
 func (af *archiveFetcher) fetchSegments(
 	ctx context.Context, c *session, command string, own database.PositionReport, from database.Source,
-) error {
+) (lacking string, err error) {
 	_, w, err := af.status.readHalted(ctx, c)
 	if err != nil {
-		return err
+		return "", err
 	}
 	first := own.Offset / w.segment * w.segment
 	// The primary has the file that it writes.
 	end := min(first+archiveFiles*w.segment, from.Offset/w.segment*w.segment)
 	if first >= end {
-		return nil
+		return "", nil
 	}
 	p, err := af.remote.dial(ctx, from)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer p.close()
 	began := time.Now()
 	for next := first; next < end && time.Since(began) < archiveTime; next += w.segment {
 		w.timeline = timelineAt(from.History, next+w.segment-1)
-		row, err := p.values(ctx, 1,
-			"SELECT (pg_stat_file("+quote("pg_wal/"+filepath.Base(w.file(next)))+", true)).size::text")
+		name := filepath.Base(w.file(next))
+		row, err := p.values(ctx, 1, "SELECT (pg_stat_file("+quote("pg_wal/"+name)+", true)).size::text")
 		if err != nil || row[0] != "" {
-			return err // the primary has the rest
+			return "", err // the primary has the rest
+		}
+		if command == "" {
+			return name, nil
 		}
 		if err := af.fetchSegment(ctx, command, w, next, own.SystemID); err != nil {
-			return err
+			return name, err
 		}
 	}
-	return nil
+	return "", nil
 }
 
 // fetchSegment gets one WAL segment from the archive.

@@ -81,9 +81,6 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 
 // assess grades the data of this host.
 func (s *step) assess() Assessment {
-	if s.Recovery.RebuildOrdered {
-		return Assessment{Grade: Unproven, Why: s.Server.NoCopy().Error()}
-	}
 	server := s.Server
 	server.History = s.Data.History
 	server.NeverJoined = s.neverJoined() && (s.Lease.Token == 0 || s.neverJoinedFor(s.Lease.Topology))
@@ -93,13 +90,13 @@ func (s *step) assess() Assessment {
 // hasData reports whether this host has data with which it may halt, report and follow.
 func (s *step) hasData() bool {
 	hasCopy := !s.Server.Empty && !s.Server.RepairIncomplete
-	return hasCopy && !s.Recovery.RebuildOrdered && !s.assess().Backup
+	return hasCopy && !s.assess().Backup
 }
 
 // neverJoined reports whether the local data do not come from the database, although they may have
 // its identifier. PostgreSQL would let such a server follow, and it would keep its different data.
 func (s *step) neverJoined() bool {
-	return s.Data.SystemID != "" && s.Server.NeverJoined && !s.Recovery.RebuildOrdered
+	return s.Data.SystemID != "" && s.Server.NeverJoined
 }
 
 // neverJoinedFor is like neverJoined, but makes an exception for data that an operator has just

@@ -107,6 +107,8 @@ const (
 	// tries again after repairRetryDelay, or with another primary.
 	maxRepairs       = 3
 	repairRetryDelay = 5 * time.Minute
+	// copyBackoff is how many times as long as a useless copy has taken the next one waits.
+	copyBackoff = 4
 )
 
 // maxFailedPolls is how many polls in a row may fail before the server counts as dead. The server

@@ -76,6 +76,9 @@
 //
 // A replica joins the sync group when it keeps up with the primary, see admission.go.
 //
+// A replica whose log is gone from the primary copies by itself, and hosts take turns with such
+// copies, see copyturn.go. Data count until their copy begins, also if an operator has ordered it.
+//
 // A replica whose settings filter out rows acknowledges nothing until it has a new copy, see
 // [database.Status.Filtered].
 //

@@ -82,6 +82,12 @@ type (
 		TaskID uint64
 		Host   netip.Addr
 	}
+	// QuerySummaries asks hosts for their summaries. Other hosts must see the new state of this host
+	// before it is carried out.
+	QuerySummaries struct {
+		TaskID uint64
+		Hosts  []netip.Addr
+	}
 )
 
 // Tasks for the local server.

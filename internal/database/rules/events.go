@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // Event is an input of Step. It is nil if only time has passed.
@@ -121,4 +122,6 @@ type TaskDone struct {
 	Version  uint64
 	// Source is the result of QueryServer.
 	Source database.Source
+	// Summaries is the result of QuerySummaries. It lacks the hosts that have not responded.
+	Summaries map[netip.Addr]dbreport.Summary
 }

@@ -32,7 +32,7 @@ func (s *step) follow() {
 func (s *step) checkReplication() {
 	server := s.Server
 	switch {
-	case !s.hasData(), !s.hasOurData(), s.neverJoined():
+	case s.Recovery.RebuildOrdered, !s.hasData(), !s.hasOurData(), s.neverJoined():
 		s.readTopology()
 	case server.Writable && s.now.Sub(s.Process.GraceSince) < graceTime: // it may get the lease again
 	case server.Writable:
@@ -106,9 +106,9 @@ func (s *step) topologyRead(ev TaskDone) {
 	s.recordTopology(t)
 
 	own := s.assess()
-	rebuilds := s.Recovery.RebuildOrdered
-	takeoverUnderWay := t.Token != ev.Token
 	switch {
+	case s.Recovery.RebuildOrdered:
+		s.prepareRebuild(ev)
 	case own.Backup && !s.isValidPrimaryOf(t): // rule 22, backups need an operator
 		s.awaitOperator(own.Why + ", and mrkmctl adopt " + s.cfg.Alias + " would make them those of all hosts")
 	case own.Grade == Foreign && s.Server.SystemID != "" && !s.hasOurData():
@@ -117,17 +117,17 @@ func (s *step) topologyRead(ev TaskDone) {
 		// It followed before the data were adopted, and is about to replicate the adoption.
 	case s.neverJoinedFor(t):
 		s.awaitOperator(own.Why)
-	case s.Server.Writable && !rebuilds:
+	case s.Server.Writable:
 		// checkReplication kills the server, unless this host gets the lease again.
-	case takeoverUnderWay || t.Primary == s.cfg.Self: // rule 9, follow the topology
+	case !s.namesOtherPrimary(ev): // rule 9, follow the topology
 		s.explainWait("waits for a primary")
-	case s.streamsFrom(t) && !rebuilds:
+	case s.streamsFrom(t):
 		s.AsReplica = ReplicaState{Topology: t, Version: ev.Version}
 		s.Wait.Why = ""
 		if s.needsPrimary() {
 			s.queryPrimary(QueryingTarget)
 		}
-	case !s.Data.ReplicationHalted && (s.hasData() || s.mustHaltBeforeRebuild(t)):
+	case !s.Data.ReplicationHalted && s.hasData():
 		s.explainSilence(t)
 		s.haltReplication() // the position must not change while it is compared
 	default:
@@ -136,10 +136,16 @@ func (s *step) topologyRead(ev TaskDone) {
 	}
 }
 
+// namesOtherPrimary reports whether ReadTopology has found another host as the primary, and no
+// takeover under way.
+func (s *step) namesOtherPrimary(ev TaskDone) bool {
+	return ev.Topology.Token == ev.Token && ev.Topology.Primary != s.cfg.Self
+}
+
 // explainSilence explains why a server that is set up for the right primary receives nothing.
 func (s *step) explainSilence(t Topology) {
 	if s.Server.Up && s.pointsAt(t) && !s.Wait.showsServerError() {
-		advice := "the log of the server has the reason. If the primary has deleted its own log, " + s.rebuildAdvice()
+		const advice = "the log of the server has the reason"
 		faults := problem.FirstOf(s.Server.Silence, s.Server.Unready)
 		s.Wait.explain(fmt.Sprintf("receives nothing from %s: %s", t.Primary, cmp.Or(faults.String(), advice)), faults)
 	}
@@ -169,19 +175,26 @@ func (s *step) primaryQueried(ev TaskDone) {
 	switch {
 	case ev.Err != nil:
 		s.Wait.Why = fmt.Sprintf("%s does not answer: %v", t.Primary, ev.Err)
+		s.keepServerUp()
 		return
 	case !s.isExpectedPrimary(ev):
 		s.Wait.Why = fmt.Sprintf("waits until %s accepts writes", t.Primary)
+		s.keepServerUp()
 		return
 	}
 	s.recordPrimary(from)
 
 	own := s.Data.HaltedAt
 	isIntact := !s.Server.RepairIncomplete && !s.Recovery.NeedsCopy
+	isContinued := isIntact && own.ContinuedBy(from.History) && from.Contains(own.History)
+	isLogGone := s.Recovery.LogGoneOn == from.Timeline
+	s.Recovery.LogGoneOn = 0
 	switch {
 	case s.Recovery.RebuildOrdered || s.Server.Empty:
 		s.replaceData(from)
-	case isIntact && own.ContinuedBy(from.History) && from.Contains(own.History):
+	case isContinued && isLogGone:
+		s.replaceOldState(from)
+	case isContinued:
 		s.Process.Fence = max(s.Process.Fence, t.Token)
 		s.Data.ReplicationHalted = false
 		s.emit(Follow{TaskID: s.startTask(Joining), Own: own, Source: from})
@@ -192,10 +205,17 @@ func (s *step) primaryQueried(ev TaskDone) {
 
 // joined handles the result of Follow.
 func (s *step) joined(err error) {
+	if errors.Is(err, database.ErrLogGone) {
+		s.logIsGone(err)
+		return
+	}
 	if err != nil {
 		s.serverFailed(err)
 		s.Recovery.NeedsCopy = errors.Is(err, database.ErrNeedsCopy)
 		return
+	}
+	if s.Recovery.ReplacesOldState { // the copy has failed, and is no longer needed
+		s.Recovery = RecoveryState{}
 	}
 	s.Server.Source = s.AsReplica.Topology.Primary
 	s.Server.SourceTimeline = s.AsReplica.Topology.Timeline

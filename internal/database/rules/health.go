@@ -28,7 +28,7 @@ func (s State) Health() error {
 		return s.Server.NoCopy()
 	case s.Phase == NeedsOperator, s.Server.RepairIncomplete:
 		return s.Wait.errOr("a repair of the data was not completed")
-	case s.Server.Empty, s.Recovery.RebuildOrdered, hasOtherData:
+	case s.Server.Empty, s.rebuildsUnusableData(), hasOtherData:
 		return s.Server.NoCopy()
 	case !s.Server.Up:
 		return s.downError()

@@ -25,7 +25,7 @@ func (s *step) becomePrimary(group database.SyncGroup) {
 
 	s.Data.ReplicationHalted = false
 	s.Data.LastPrimaryPosition = s.Server.Position
-	s.Recovery.NeedsCopy = false
+	s.Recovery = RecoveryState{}
 	s.Server.CopyDeadlock = false
 	if group.Acks >= 0 {
 		s.Polls.ServerWaitsForNoAcks = false // it was about the server before its promotion

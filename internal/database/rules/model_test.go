@@ -234,6 +234,10 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 			m.leaveOut(i)
 		case m.restarts && m.hosts[i].state == running && m.chance(30):
 			m.advance(i, Restart{m.hosts[i].step.Server.RunID})
+		case seed&withCopies != 0 && m.chance(25):
+			m.deleteLog()
+		case seed&withCopies != 0 && m.chance(150):
+			m.orderRebuild(i)
 		case m.pauses && m.chance(300):
 			m.pause()
 		case m.sets && m.chance(100):

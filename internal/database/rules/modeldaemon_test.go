@@ -37,6 +37,7 @@ func (m *model) advance(i int, ev Event) {
 	if err := next.check(); err != nil {
 		m.fail("host %d after %T: %v", i, ev, err)
 	}
+	m.expectOneCopy(i, next)
 	h.step = next
 	if at := next.AsPrimary.SyncGroupSince; !at.IsZero() {
 		h.groupSetAt = at
@@ -75,7 +76,7 @@ func (m *model) advance(i int, ev Event) {
 			}
 		case WriteTopology: // the runner ends the previous write first
 			h.errands = append(without(h.errands, func(e Effect) bool { _, is := e.(WriteTopology); return is }), e)
-		case HaltAndReport, SendPosition, AnnouncePrimary, ReadTopology, QueryServer, QueryReplica, ProbeDisk:
+		case HaltAndReport, SendPosition, AnnouncePrimary, ReadTopology, QueryServer, QueryReplica, QuerySummaries, ProbeDisk:
 			h.errands = append(h.errands, e)
 		default:
 			m.interrupt(i)
@@ -86,7 +87,7 @@ func (m *model) advance(i int, ev Event) {
 
 // isGone reports whether a host no longer has the data that it had.
 func (h simHost) isGone() bool {
-	return !h.Member || h.Empty || h.Restored || h.NeverJoined || h.Filtered || h.Errant > 0 && h.step.Recovery.RebuildOrdered || h.Log.Len < h.had
+	return !h.Member || h.Empty || h.Restored || h.NeverJoined || h.Filtered || h.Log.Len < h.had
 }
 
 // interrupt ends the call of a server, which may have been carried out or not.
@@ -174,6 +175,8 @@ func (m *model) errand(i int) {
 			err = modelserver.ErrFailed
 		}
 		h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: err})
+	case QuerySummaries:
+		h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Summaries: m.summaries(i, e.Hosts)})
 	case ProbeDisk:
 		h.inbox = append(h.inbox, DiskProbed{})
 	case QueryServer:
@@ -228,7 +231,7 @@ func (m *model) daemon(i int) {
 		}
 	}
 	h = &m.hosts[i]
-	if h.lease == 0 && m.arbiter(i) && !h.Empty && !h.RepairIncomplete && h.step.Phase == Replica && m.chance(8) && (!h.paused || h.Primary) && !(m.sets && h.step.Recovery.RebuildOrdered) &&
+	if h.lease == 0 && m.arbiter(i) && !h.Empty && !h.RepairIncomplete && h.step.Phase == Replica && m.chance(8) && (!h.paused || h.Primary) && !h.step.rebuildsUnusableData() &&
 		m.isLeaseFree() && m.mayTake(i) {
 		m.grantLease(i)
 		h.takes = true

@@ -29,6 +29,7 @@ type simHost struct {
 	call       Effect // of the server: one at a time
 	marker     int    // of TestCommit: its offset. Of Repair and Copy: they have begun
 	proveUntil time.Time
+	hasTurn    bool // its task is a copy for which it has waited for its turn
 	// groupSetAt is when this daemon last set a sync group. Some faults aim at the moments after that.
 	groupSetAt   time.Time
 	errands      []Effect // what goes to other hosts and to the arbiter
@@ -187,6 +188,7 @@ func (m *model) callServer(i int, fault callFault) (taskID uint64, err error) {
 		return e.TaskID, m.replace(i, e.Source, fault)
 	case Copy:
 		h.Empty = true
+		h.NeverJoined = h.NeverJoined && !h.step.Recovery.RebuildOrdered // those data are aside now
 		return e.TaskID, m.replace(i, e.Source, fault)
 	case Shutdown:
 		if h.IsWritable() && h.lease == m.lease {

@@ -38,6 +38,7 @@ func (p PromotionOrder) isValid(now time.Time) bool { return now.Before(p.Until)
 func (s *step) adopt(ev Adopted) {
 	s.markIntact()
 	s.Data.HasOrphanedCommits = false
+	s.Recovery.RebuildOrdered = false
 	s.Orders.Adopted = true
 	s.Orders.AcceptLoss = ev.Backup
 	if ev.Backup {

@@ -60,7 +60,9 @@ func (s *step) applyStatus(status database.Status) {
 		s.Data.History = status.History
 	}
 	dataAreBack := before.Empty && !status.Empty // such as when a disk is mounted again
-	if dataAreBack && s.isIdle() && !s.Recovery.RebuildOrdered {
+	// Data that a failed copy has not touched only seem to come back.
+	hasNeverLeft := s.Recovery.RebuildOrdered || s.Recovery.ReplacesOldState
+	if dataAreBack && s.isIdle() && !hasNeverLeft {
 		s.Recovery.CopyError = ""
 		s.Recovery.CopyFaults = nil
 		s.retryNow()

@@ -34,6 +34,8 @@ func (s State) Unready(cfg Config) string {
 		return ""
 	case s.Server.Unready.Any():
 		return s.Server.Unready.String()
+	case s.Recovery.RebuildOrdered:
+		return "an operator has ordered a copy that replaces its data"
 	case s.AsReplica.Topology.leavesOut(cfg.Self) && !leftOutOnPurpose:
 		return "it lacks transactions of the primary"
 	case s.Data.Assessment.Grade == Unproven && s.Server.Up:
@@ -46,6 +48,12 @@ func (s State) Unready(cfg Config) string {
 // hosts.
 func (s State) AwaitsAdoption() bool {
 	return s.Server.Restored || s.Data.Assessment.Backup || s.Data.HasOrphanedCommits
+}
+
+// rebuildsUnusableData reports whether an operator has ordered a copy over data that are no true state
+// of the database, such as a restored backup. The host is as good as empty then.
+func (s State) rebuildsUnusableData() bool {
+	return s.Recovery.RebuildOrdered && !s.Data.Assessment.Usable
 }
 
 // IsPrimaryOf reports whether the local server accepts writes under the promotion of a topology.

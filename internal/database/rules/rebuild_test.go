@@ -96,7 +96,8 @@ func TestFailedCopy(t *testing.T) {
 	n.step(n.done(TaskDone{Err: errors.New("the disk is full")}))
 	n.now = n.now.Add(3 * time.Hour)
 	n.expect("", nil)
-	if !strings.HasPrefix(n.Wait.Why, "the disk is full. The next copy begins at ") {
+	command := fmt.Sprintf("run on %v: mrkmctl rebuild db", addrOf(0)) // people read it on any host
+	if !strings.HasPrefix(n.Wait.Why, "the disk is full. The next copy begins at ") || !strings.HasSuffix(n.Wait.Why, command) {
 		t.Errorf("it waits, and says %q", n.Wait.Why)
 	}
 	begins(Rebuild{}, failed)
@@ -177,12 +178,64 @@ func TestEarlierDataWait(t *testing.T) {
 	n.expect("Copy", n.done(TaskDone{Source: database.Source{Host: addrOf(1), PositionReport: reportOf(3, 300), Writable: true}}))
 }
 
-// A command that people shall run has the alias, and says where: they read it on any host.
-func TestCommandWorksAsPrinted(t *testing.T) {
+// A replica has all confirmed commits when an operator orders its rebuild, and then the primary dies.
+func TestAwaitingRebuildCounts(t *testing.T) {
 	n := newNode(t)
-	n.Server.Streaming = false
-	n.expect("HaltReplication", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7)}))
-	if want := fmt.Sprintf("run on %v: mrkmctl rebuild db", addrOf(0)); !strings.HasSuffix(n.Wait.Why, want) {
-		t.Errorf("got %q, want %q at its end", n.Wait.Why, want)
+	n.step(Rebuild{})
+	n.expect("HaltReplication", HaltRequested{Request: 1, Token: 8, SystemID: "s"})
+	n.expect("SendPosition ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
+	if report := (&step{State: n.State, cfg: Config{Synchronous: 1}}).ownReport(); report.Unproven || report.Offset != 100 {
+		t.Errorf("it reports %+v", report)
+	}
+	if n.Health() != nil || n.RefusePromotion() != NoRefusal || n.Unready(Config{}) == "" {
+		t.Errorf("it has to be the last candidate: %v, %q", n.Health(), n.Unready(Config{}))
+	}
+
+	t.Log("it starts its server again while there is no primary")
+	n.step(Polled{database.Status{SystemID: "s"}})
+	n.expect("HaltReplication", n.done(TaskDone{Token: 8, Topology: topologyOf(1, 3, 7, three)}))
+
+	t.Log("the order ends when its data become those of the primary")
+	n.step(Take{Token: 9, Topology: topologyOf(1, 3, 7, three)})
+	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
+	n.step(PositionReceived{addrOf(1), 9, reportOf(3, 90)})
+	n.expect("WriteTopology", PositionReceived{addrOf(2), 9, reportOf(3, 90)})
+	n.expect("Promote", n.done(TaskDone{}))
+	if n.step(n.done(TaskDone{})); n.Phase != Primary || n.Recovery.RebuildOrdered {
+		t.Errorf("%v, and the order is in force: %v", n.State, n.Recovery.RebuildOrdered)
+	}
+}
+
+// The order to replace data does not make them count, and starts no server on them.
+func TestRebuildOfDataThatDoNotCount(t *testing.T) {
+	for name, server := range map[string]database.Status{
+		"a restored backup": {SystemID: "s", Restored: true},
+		"another database":  {SystemID: "other"},
+		"an image":          {SystemID: "s", NeverJoined: true, Up: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNode(t)
+			server.History = reportOf(3, 100).History
+			n.step(Polled{server})
+			n.expect("ReadTopology", Rebuild{})
+			n.expect("", n.done(TaskDone{Token: 8, Topology: topologyOf(1, 3, 7, three)}))
+			n.expect("SendPosition", HaltRequested{Request: 1, Token: 8, SystemID: "s"})
+			if n.Health() == nil || n.RefusePromotion() == NoRefusal || n.Data.Assessment.Usable {
+				t.Errorf("the data count: %v, %+v", n.Health(), n.Data.Assessment)
+			}
+			n.expect("Outcome ReadTopology", Take{Token: 9, Topology: topologyOf(1, 3, 7, three)})
+			n.expect("QueryServer", n.done(TaskDone{Token: 10, Topology: topologyOf(1, 4, 10)}))
+			n.expect("Copy", n.done(TaskDone{Source: primaryAt(4, 300)}))
+		})
+	}
+}
+
+// Of two orders about a restored backup, the later one holds.
+func TestAdoptionEndsRebuild(t *testing.T) {
+	n := newNode(t)
+	n.step(Polled{database.Status{SystemID: "s", Restored: true}})
+	n.step(Rebuild{})
+	if n.step(Adopted{Backup: true}); n.Recovery.RebuildOrdered {
+		t.Error("a copy would replace the adopted data")
 	}
 }

@@ -35,12 +35,34 @@ func (s *step) rebuildAdvice() string {
 // With strict, the host never leaves its sync group, so it cannot wait for that.
 func (s *step) mustKeepData(t Topology) bool { return t.CountsOn(s.cfg.Self) && !s.cfg.Strict }
 
+// prepareRebuild continues with the newest topology after an operator's order. The order covers any
+// data, also restored and foreign ones.
+func (s *step) prepareRebuild(ev TaskDone) {
+	switch {
+	case !s.namesOtherPrimary(ev): // rule 9, follow the topology
+		s.explainWait("waits for a primary")
+		s.keepServerUp()
+	case !s.Data.ReplicationHalted && s.mustHaltBeforeRebuild(ev.Topology):
+		s.haltReplication()
+	default:
+		s.AsReplica = ReplicaState{Topology: ev.Topology, Version: ev.Version}
+		s.queryPrimary(QueryingPrimary)
+	}
+}
+
+// keepServerUp starts the server of a host that finds no primary for its rebuild. The host may be
+// the only one that can take over.
+func (s *step) keepServerUp() {
+	if s.Recovery.RebuildOrdered && !s.Server.Up && s.hasDataOf(s.Data.SystemID) {
+		s.haltReplication()
+	}
+}
+
 // mustHaltBeforeRebuild reports whether the data that an operator has given up are still needed. The
 // server has to stop streaming then, so that the primary removes it from the sync group.
 func (s *step) mustHaltBeforeRebuild(t Topology) bool {
 	isIntact := !s.Server.Empty && !s.Server.RepairIncomplete && !s.Server.Restored
-	isNeeded := isIntact && s.hasOurData() && s.mustKeepData(t)
-	return s.Recovery.RebuildOrdered && isNeeded
+	return isIntact && s.hasOurData() && s.mustKeepData(t)
 }
 
 // replaceData copies over data that are missing or given up, as soon as no takeover can need them.
@@ -52,6 +74,30 @@ func (s *step) replaceData(from database.Source) {
 		return
 	}
 	s.startCopy(from)
+}
+
+// logIsGone handles a Follow that has found the log deleted on the primary.
+func (s *step) logIsGone(err error) {
+	s.serverFailed(err)
+	if !errors.Is(err, database.ErrNeedsCopy) || s.env.Paused {
+		s.retryAfter(turnInterval)
+		return
+	}
+	s.Recovery.LogGoneOn = s.AsReplica.Topology.Timeline
+	s.retryNow()
+}
+
+// replaceOldState copies over an earlier state of the primary, from which no log leads to the present.
+func (s *step) replaceOldState(from database.Source) {
+	s.retryAfter(turnInterval)
+	switch {
+	case s.mustKeepData(s.AsReplica.Topology):
+		s.explainCopyWait("no group counts on the present data")
+	case s.now.Before(s.Stream.NextCopyAt):
+		s.explainCopyWait(s.Stream.NextCopyAt.Format(time.DateTime) + ", because the log was gone after its last copy, too")
+	default:
+		s.claimTurn(from)
+	}
 }
 
 // repairData removes the transactions that the primary lacks, as soon as the rules allow it.
@@ -67,7 +113,7 @@ func (s *step) repairData(from database.Source) {
 	case isUntouched && s.mustKeepData(t):
 		s.Wait.Why = fmt.Sprintf("has transactions that %s lacks, and waits until no group counts on it", t.Primary)
 	case s.Recovery.NeedsCopy:
-		s.startCopy(from)
+		s.claimTurn(from)
 	default:
 		s.Recovery.OldData = s.oldData(from)
 		s.Recovery.ComparedWith = from.Timeline
@@ -112,6 +158,9 @@ func (s *step) topologyReread(ev TaskDone) {
 // recoveryEnded handles the result of Repair or Copy.
 func (s *step) recoveryEnded(task Task, ev TaskDone) {
 	if ev.Err == nil {
+		if s.Recovery.ReplacesOldState { // a primary that keeps too little log must not send copies all the time
+			s.Stream.NextCopyAt = s.now.Add(max(copyBackoff*s.now.Sub(task.StartedAt), time.Minute))
+		}
 		s.Recovery = RecoveryState{}
 		s.Server.Empty = false
 		s.Server.RepairIncomplete = false
@@ -143,13 +192,16 @@ func (s *step) recoveryEnded(task Task, ev TaskDone) {
 // copies which fail at their end do not keep the primary busy all the time.
 func (s *step) copyFailed(took time.Duration, err error) {
 	if s.Recovery.CopyError != "" {
-		backoff := 4 * took
+		backoff := copyBackoff * took
 		s.retryAfter(backoff)
 		if backoff > time.Minute {
 			next := s.Wait.RetryAt.Format(time.DateTime)
 			why := fmt.Sprintf("%v. The next copy begins at %s. To begin now, %s", err, next, s.rebuildAdvice())
 			s.Wait.explain(why, fault.Of(err))
 		}
+	}
+	if s.Recovery.ReplacesOldState && s.Wait.RetryAt.Before(s.now.Add(turnInterval)) {
+		s.retryAfter(turnInterval)
 	}
 	s.Recovery.CopyError = "the last attempt failed: " + err.Error()
 	s.Recovery.CopyFaults = fault.Of(err)

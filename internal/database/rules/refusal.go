@@ -83,7 +83,7 @@ func (s State) RefusePromotion() Refusal {
 
 func (s State) lacksCopy() bool {
 	isPartial := s.Server.Empty || s.Server.RepairIncomplete
-	return isPartial || s.Server.NeverJoined || s.Recovery.RebuildOrdered
+	return isPartial || s.Server.NeverJoined || s.rebuildsUnusableData()
 }
 
 // IsAdoptedHere reports whether an earlier order has adopted the local data: the host is the

@@ -166,6 +166,8 @@ type Task struct {
 	StartedAt time.Time
 	// Topology is what a task of the kind WritingTopology stores.
 	Topology Topology
+	// Source is the primary from which a task of the kind ClaimingTurn wants to copy.
+	Source database.Source
 }
 
 // TaskKind is the purpose of a task.
@@ -178,6 +180,7 @@ const (
 	QueryingPrimary             // to compare histories before following
 	ReadingLineage              // to see whether a newer topology knows the promotion of the local data
 	QueryingTarget              // for a streaming replica that catches up, or was admitted
+	ClaimingTurn                // to see whether another host is in the way of a copy
 	WritingTopology             // the arbiter stores Task.Topology
 	HaltingReplication          // the server stops receiving, and applies the rest
 	Fetching                    // the server gets missing transactions from another replica
@@ -247,8 +250,16 @@ type ReplicaState struct {
 
 // RecoveryState lives until a copy or a repair has succeeded.
 type RecoveryState struct {
-	// RebuildOrdered reports that an operator has given up the data of this host.
+	// RebuildOrdered reports that an operator wants the data of this host replaced. Until the copy
+	// begins, they count as they did before. The order ends if they become the data of the primary.
 	RebuildOrdered bool
+	// LogGoneOn is the timeline of a primary that has just been found to lack log which this host
+	// needs; 0: none has. It is good for one attempt to copy, so that the finding is never old.
+	LogGoneOn uint64
+	// ReplacesOldState reports that the latest copy began for that reason.
+	ReplacesOldState bool
+	// SilenceSince is since when a copy has waited for hosts that do not respond, see silentHostWait.
+	SilenceSince time.Time
 	// NeedsCopy reports that a repair cannot help, see [database.ErrNeedsCopy].
 	NeedsCopy bool
 	// OldData is what was proven about the data before their repair began, and ComparedWith the

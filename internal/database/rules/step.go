@@ -90,6 +90,10 @@ func (s *step) trackPause() {
 	s.Process.GraceSince = s.now
 	s.Data.ReplicationHalted = false
 	s.Recovery.NeedsCopy = false
+	s.Recovery.LogGoneOn = 0
+	if s.claimsTurn() {
+		s.dropTask()
+	}
 }
 
 // handle passes an event to its handler. Before the first status, most events do not count.
@@ -175,6 +179,8 @@ func (s *step) continueAfter(task Task, ev TaskDone) {
 		s.topologyRead(ev)
 	case QueryingPrimary:
 		s.primaryQueried(ev)
+	case ClaimingTurn:
+		s.summariesQueried(task.Source, ev.Summaries)
 	case ReadingLineage:
 		if ev.Err == nil {
 			s.recordTopology(ev.Topology)

@@ -15,6 +15,9 @@ type StreamState struct {
 	BrokenSince time.Time
 	// WasCurrent reports that this daemon has seen either. Otherwise BrokenSince is only its start.
 	WasCurrent bool
+	// NextCopyAt is the earliest time for another copy because of deleted log, after one that has not
+	// led to streaming yet.
+	NextCopyAt time.Time
 }
 
 func (s *step) trackStream() {

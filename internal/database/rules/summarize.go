@@ -7,7 +7,7 @@ import (
 	"murakumo/internal/database/dbreport"
 )
 
-// This file describes a State for operators. No decision depends on it.
+// This file describes a State for operators, and for hosts that wait for their turn to copy.
 
 // String returns the role of the host.
 func (s State) String() string { return string(s.role()) }
@@ -49,6 +49,7 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		Starts:      !s.Server.Up && s.Task.Kind == HaltingReplication && !s.Wait.ServerFailed,
 		Behind:      !s.Server.Unready.Any(),
 		CopyError:   s.Recovery.CopyError,
+		ClaimsCopy:  s.claimsTurn(),
 		Source:      s.AsReplica.Topology.Primary,
 		ApplyDelay:  s.ApplyDelay().Round(time.Second).Seconds(),
 		Timeline:    s.Data.History.Timeline,
@@ -63,7 +64,7 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		d.Role = dbreport.RoleUnusable
 	case !s.Polls.HasStatus:
 		d.Role = dbreport.RoleUnknown
-	case s.Recovery.RebuildOrdered && d.Role == dbreport.RoleHalted: // the copy has not begun
+	case s.rebuildsUnusableData() && d.Role == dbreport.RoleHalted: // the copy has not begun
 		d.Role = dbreport.RoleEmpty
 	case d.Unread && !s.Server.Empty:
 		d.Role = dbreport.RoleUnknown

@@ -123,6 +123,10 @@ func (e *executor) carryOut(effects []rules.Effect) {
 			e.request(x.TaskID, func(ctx context.Context, done *rules.TaskDone) {
 				done.Source, done.Err = e.Peers.QueryServer(ctx, x.Host)
 			})
+		case rules.QuerySummaries:
+			e.request(x.TaskID, func(ctx context.Context, done *rules.TaskDone) {
+				done.Summaries = e.querySummaries(ctx, x.Hosts)
+			})
 		default:
 			e.startServerTask(effect)
 		}
@@ -299,6 +303,24 @@ func (e *executor) requestPosition(x rules.HaltAndReport) {
 		received := rules.PositionReceived{Host: x.Host, Token: x.Token, PositionReport: report}
 		e.post(requestEnded{PositionReceived: received, err: err})
 	})
+}
+
+// querySummaries asks all hosts at once, and returns the summaries of those that respond.
+func (e *executor) querySummaries(ctx context.Context, hosts []netip.Addr) map[netip.Addr]dbreport.Summary {
+	summaries := map[netip.Addr]dbreport.Summary{}
+	var mu sync.Mutex // guards summaries
+	var asking sync.WaitGroup
+	for _, host := range hosts {
+		asking.Go(func() {
+			if summary, err := e.Peers.QuerySummary(ctx, host); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				summaries[host] = summary
+			}
+		})
+	}
+	asking.Wait()
+	return summaries
 }
 
 // sendProgress ignores errors, because the next poll repeats the effect.

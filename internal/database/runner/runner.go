@@ -11,6 +11,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/rules"
 	"murakumo/internal/lib/wake"
 )
@@ -30,6 +31,8 @@ type Peers interface {
 	HaltAndReport(ctx context.Context, request rules.HaltAndReport) (database.PositionReport, error)
 	// QueryServer returns a description of the server of a host.
 	QueryServer(ctx context.Context, host netip.Addr) (database.Source, error)
+	// QuerySummary returns the summary of a host. It is zero if the host lacks the database.
+	QuerySummary(ctx context.Context, host netip.Addr) (dbreport.Summary, error)
 	// AnnouncePrimary notifies a host that there is a new primary.
 	AnnouncePrimary(ctx context.Context, host netip.Addr)
 	// SendProgress reports to the primary how far this replica is, and returns the commit point.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/rules"
 )
 
@@ -174,6 +175,10 @@ func (w *world) newest() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.version
+}
+
+func (w *world) QuerySummary(context.Context, netip.Addr) (dbreport.Summary, error) {
+	return dbreport.Summary{}, nil
 }
 
 func (w *world) AnnouncePrimary(context.Context, netip.Addr) {}

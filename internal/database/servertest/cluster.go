@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/rules"
 	"murakumo/internal/database/runner"
 	"murakumo/internal/testkit/needs"
@@ -198,7 +199,7 @@ func (h *Host) reach(a netip.Addr) (*Host, error) {
 	return nil, errCut
 }
 
-// HaltAndReport is part of [database.Peers], as are the three methods after it.
+// HaltAndReport is part of [database.Peers], as are the four methods after it.
 func (h *Host) HaltAndReport(ctx context.Context, a rules.HaltAndReport) (database.PositionReport, error) {
 	o, err := h.reach(a.Host)
 	if err != nil {
@@ -213,6 +214,18 @@ func (h *Host) QueryServer(ctx context.Context, a netip.Addr) (database.Source, 
 		return database.Source{}, err
 	}
 	return o.Runner.Source(ctx)
+}
+
+func (h *Host) QuerySummary(_ context.Context, a netip.Addr) (dbreport.Summary, error) {
+	o, err := h.reach(a)
+	if err != nil {
+		return dbreport.Summary{}, err
+	}
+	r := o.driver()
+	if r == nil { // its daemon has never run
+		return dbreport.Summary{}, nil
+	}
+	return r.State().Summary(r.Config), nil
 }
 
 func (h *Host) AnnouncePrimary(_ context.Context, a netip.Addr) {

@@ -7,6 +7,7 @@ import (
 
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/rules"
 )
 
@@ -81,6 +82,16 @@ func (d *Duties) handleSource(ctx context.Context, _ netip.Addr, alias string) *
 		return nil
 	}
 	return &source
+}
+
+// QuerySummary returns the summary of a host. Each release with databases knows this request, and
+// its handler is handleDatabases.
+func (p dbPeers) QuerySummary(ctx context.Context, host netip.Addr) (dbreport.Summary, error) {
+	databases, _, err := DatabasesRequest.Reach(ctx, p.Peers, host, call.Nothing{})
+	if db := databases[p.name]; db != nil {
+		return db.Summary, err
+	}
+	return dbreport.Summary{}, err
 }
 
 // AnnouncePrimary tells a host that the database has a new primary.

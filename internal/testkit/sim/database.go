@@ -34,6 +34,8 @@ type ServerFaults struct {
 	Disconnected bool
 	// RefusesPromotion: each promotion fails.
 	RefusesPromotion bool
+	// CopiesSlowly: a copy or a repair does not end.
+	CopiesSlowly bool
 }
 
 // WithDatabase makes the service a database on all hosts, after [Cluster.Exclusive]. The first
@@ -103,6 +105,14 @@ func (d *Database) KillServer(h *Host) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.servers.Kill(h.number())
+}
+
+// DeleteLog makes the server of a host delete the log that it has now.
+func (d *Database) DeleteLog(h *Host) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s := d.servers.Servers[h.number()]
+	s.Deleted = s.Log.Len
 }
 
 // ChangeFaults changes what is wrong with the server of a host.

@@ -173,7 +173,13 @@ func (d *driver) replace(ctx context.Context, from database.Source) (database.Po
 			return err
 		}
 	}
-	return d.report(ctx, prepared(d.servers.BeginReplace), prepared(d.servers.FinishReplace))
+	transfer := func() error {
+		if d.db.faults[d.host].CopiesSlowly {
+			return modelserver.ErrPending
+		}
+		return nil
+	}
+	return d.report(ctx, prepared(d.servers.BeginReplace), transfer, prepared(d.servers.FinishReplace))
 }
 
 func (d *driver) Wait(ctx context.Context) {

@@ -49,6 +49,8 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"the server of HOST lags", serverFault(func(f *sim.ServerFaults) { f.Lags = true })},
 	{"the server of HOST is disconnected", serverFault(func(f *sim.ServerFaults) { f.Disconnected = true })},
 	{"the server of HOST refuses promotions", serverFault(func(f *sim.ServerFaults) { f.RefusesPromotion = true })},
+	{"the server of HOST copies slowly", serverFault(func(f *sim.ServerFaults) { *f = sim.ServerFaults{CopiesSlowly: true} })},
+	{"the server of HOST deletes its log", func(s *databaseStory, a arguments) { s.Database.DeleteLog(a.hosts[0]) }},
 	{"the server of HOST works", serverFault(func(f *sim.ServerFaults) { *f = sim.ServerFaults{} })},
 
 	{"HOST is cut off", func(s *databaseStory, a arguments) { s.heal = append(s.heal, isolate(s.Cluster, a.hosts[0])) }},
