@@ -44,6 +44,9 @@ type Status struct {
 	// LostTransactions reports that a replica has lost transactions that its watermark may not cover,
 	// such as those that it had not applied yet.
 	LostTransactions bool
+	// UnprovenAcks reports that a replica may have lost transactions that it had acknowledged and
+	// not synced, as after a power failure. It ends when the replica has caught up with a primary.
+	UnprovenAcks bool
 	// Source is the host that the server is set up to follow, and SourceTimeline the timeline that
 	// it was given with that host.
 	Source         netip.Addr
@@ -122,6 +125,7 @@ func (s Status) PositionReport() PositionReport {
 		ConnInfo:         s.ConnInfo,
 		NeverJoined:      s.NeverJoined,
 		LostTransactions: s.LostTransactions,
+		UnprovenAcks:     s.UnprovenAcks,
 		Unproven:         s.Empty || s.RepairIncomplete || s.Restored,
 	}
 }
@@ -137,6 +141,8 @@ type PositionReport struct {
 	NeverJoined, LostTransactions bool `json:"-"`
 	// Unproven reports that the data do not count. They have a History then only if they are usable.
 	Unproven bool `json:"Empty"`
+	// UnprovenAcks is sent only if nothing else makes the data Unproven. Earlier releases ignore it.
+	UnprovenAcks bool `json:"UnprovenAcks,omitempty"`
 	// StaleToken reports that the host has obeyed a newer token, and refuses the request.
 	StaleToken bool `json:"Outdated"`
 	// KnowsLineage reports that the host has checked which promotion its data come from, and
@@ -144,6 +150,9 @@ type PositionReport struct {
 	KnowsLineage bool         `json:"Judged,omitempty"`
 	DataHosts    []netip.Addr `json:"Hosts,omitempty"`
 }
+
+// HasAllItSynced reports whether the data count, or would if their acknowledgements were proven.
+func (r PositionReport) HasAllItSynced() bool { return !r.Unproven || r.UnprovenAcks }
 
 // Source describes a server that another server may follow.
 type Source struct {

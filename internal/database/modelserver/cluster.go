@@ -35,6 +35,8 @@ type Product struct {
 	GTIDs bool
 	// Volatile is Redis: a server starts with its last save.
 	Volatile bool
+	// UnsyncedAcks reports that a replica syncs only what it has applied, and acknowledges more.
+	UnsyncedAcks bool
 	// HidesRestore reports that a server does not recognise a restored backup.
 	HidesRestore bool
 }

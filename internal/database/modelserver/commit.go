@@ -26,6 +26,7 @@ func (c *Cluster) Promote(host int, timeline uint64, g database.SyncGroup) error
 	s.holdsWrites = s.wasDeadlocked
 	s.wasDeadlocked = false
 	s.Primary = true
+	s.UnprovenAcks = false
 	s.Source = Nobody
 	s.Applied = s.Log.Len
 	s.Commits = Commits{Group: g, NextGroup: g, Confirmed: s.Log.Len} // no client waits for older entries

@@ -27,7 +27,19 @@ func (c *Cluster) Start(host int) {
 		s.Log.Len -= c.World.IntN(min(s.Log.Len, maxUnsaved))
 		s.Source = Nobody
 	}
-	s.Applied = s.Log.Len - c.World.IntN(min(s.Log.Len, maxReplay))
+	if !s.hasUnsyncedLog {
+		s.Applied = s.Log.Len - c.World.IntN(min(s.Log.Len, maxReplay))
+	}
+}
+
+// LosePower ends a server, which loses a part of what it has not synced.
+func (c *Cluster) LosePower(host int) {
+	c.Kill(host)
+	if s := c.Servers[host]; s.hasUnsyncedLog {
+		s.Log.Len -= c.World.IntN(s.Log.Len - s.Applied + 1)
+		s.UnprovenAcks = true
+		s.Source = Nobody
+	}
 }
 
 // StartAsReplica ends a primary, and starts a server that does not run.

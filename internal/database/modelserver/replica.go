@@ -32,7 +32,10 @@ func (c *Cluster) Stream(host int) {
 		return
 	}
 	c.receive(host, source)
-	if c.acknowledges(s, source) {
+	if s.Log.Len >= s.catchUpTo {
+		s.UnprovenAcks = false
+	}
+	if c.acknowledges(s, source) && !s.UnprovenAcks {
 		source.sent[host] = s.Log.Len
 	}
 }
@@ -78,6 +81,7 @@ func (c *Cluster) HaltReplication(host int) error {
 		return ErrPending
 	}
 	s.HaltedRun = s.Run
+	s.hasUnsyncedLog = false
 	return nil
 }
 
@@ -128,6 +132,8 @@ func (c *Cluster) Follow(host int, own database.PositionReport, from database.So
 	}
 	s.Source = int8(HostOf(from.Host))
 	s.SourceTimeline = uint16(from.Timeline)
+	s.hasUnsyncedLog = c.Product.UnsyncedAcks
+	s.catchUpTo = int(from.Offset)
 	return nil
 }
 

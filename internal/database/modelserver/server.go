@@ -49,13 +49,16 @@ type Disk struct {
 	// Deleted is how many entries at the start of Log the server can no longer send.
 	Deleted int
 	// These mean what they mean in [database.Status]. Only a running server reports NeverJoined.
-	Empty, RepairIncomplete, Restored, NeverJoined, Filtered bool
+	Empty, RepairIncomplete, Restored, NeverJoined, Filtered, UnprovenAcks bool
 	// Errant counts the transactions that somebody has written on this replica.
 	Errant int
 	// Source is the host that the server streams from, or Nobody. SourceTimeline is the promotion
 	// that the server was told to follow.
 	Source         int8
 	SourceTimeline uint16
+
+	hasUnsyncedLog bool // it has followed a primary, and has not applied everything since
+	catchUpTo      int  // the offset of its primary when it began to follow
 
 	sourceBeforeHalt int8 // see FollowsAgain
 	ruined           bool // the server does not start with these data; see CutsLog

@@ -26,6 +26,7 @@ func (c *Cluster) Poll(host int) database.Status {
 		Restored:         s.Restored && !c.Product.HidesRestore,
 		NeverJoined:      s.Up && s.NeverJoined,
 		Filtered:         s.Filtered,
+		UnprovenAcks:     s.UnprovenAcks,
 	}
 	if !s.Empty {
 		status.SystemID = SystemID
@@ -51,10 +52,11 @@ func (c *Cluster) Poll(host int) database.Status {
 func (c *Cluster) Report(host int) database.PositionReport {
 	s := c.Servers[host]
 	return database.PositionReport{
-		History:     c.History(host, s.Log.Len),
-		SystemID:    SystemID,
-		RunID:       strconv.Itoa(s.Run),
-		NeverJoined: s.NeverJoined,
+		History:      c.History(host, s.Log.Len),
+		SystemID:     SystemID,
+		RunID:        strconv.Itoa(s.Run),
+		NeverJoined:  s.NeverJoined,
+		UnprovenAcks: s.UnprovenAcks,
 	}
 }
 

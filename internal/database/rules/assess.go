@@ -32,6 +32,8 @@ type Assessment struct {
 	Usable bool
 	// Backup reports that the data are foreign because they were restored. An operator can adopt them.
 	Backup bool
+	// OnlyAcksUnproven reports that the data would be intact without [database.Status.UnprovenAcks].
+	OnlyAcksUnproven bool
 }
 
 // Assess grades the data of a server. systemID identifies the database, and is "" until an operator
@@ -75,6 +77,9 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 		return stale("its data have gone back: they lack confirmed transactions that this host had")
 	case server.Volatile && w.RunID != "" && server.RunID != w.RunID:
 		return stale("its server has started again, and has only what it had saved")
+	case server.UnprovenAcks: // last, because all other reasons weigh more
+		const why = "it may have lost commits that it had acknowledged and not synced, as in a power failure"
+		return Assessment{Grade: Unproven, Why: why, Usable: true, OnlyAcksUnproven: true}
 	}
 	return intact
 }

@@ -28,7 +28,8 @@
 //  2. Stay halted. It does not start to receive again by itself, not even after a restart.
 //  3. Enough reports. A takeover needs reports from so many hosts of each sync group that at least
 //     one of them has every confirmed transaction. The last primary has them all, if its daemon has
-//     run since then and has seen that nothing of its log was lost.
+//     run since then and has seen that nothing of its log was lost. A replica that may have lost
+//     unsynced commits counts only together with the last primary.
 //  4. Fetch first. The new primary has every transaction of the last primary that any report has.
 //     It fetches what it lacks.
 //  5. Unique timelines. No timeline number is used twice.

@@ -97,6 +97,7 @@ func (s *step) applyHaltReport(report database.PositionReport) {
 	s.Server.RunID = report.RunID
 	s.Server.NeverJoined = report.NeverJoined
 	s.Server.LostTransactions = report.LostTransactions
+	s.Server.UnprovenAcks = report.UnprovenAcks
 	s.Server.Up = true
 	s.Server.Writable = false
 	s.Server.Streaming = false
@@ -111,6 +112,7 @@ func (s *step) ownReport() database.PositionReport {
 		report = s.Data.HaltedAt
 	}
 	report.Unproven = own.Grade != Intact
+	report.UnprovenAcks = own.OnlyAcksUnproven
 	report.KnowsLineage = !s.Data.Watermark.Lineage.isZero()
 	report.DataHosts = s.Data.Watermark.DataHosts
 	return report

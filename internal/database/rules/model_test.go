@@ -108,7 +108,7 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 	m.products = productsOf(seed)
 	m.servers = modelserver.Cluster{
 		World: serverWorld{m}, Flaw: flaw,
-		Product: modelserver.Product{GTIDs: m.sets, Volatile: m.volatile, HidesRestore: seed >= withWatermarks},
+		Product: modelserver.Product{GTIDs: m.sets, Volatile: m.volatile, HidesRestore: seed >= withWatermarks, UnsyncedAcks: seed&withUnsyncedAcks != 0},
 	}
 	for i := range n {
 		m.servers.Servers = append(m.servers.Servers, &m.hosts[i].Server)
@@ -388,7 +388,7 @@ func TestModel(t *testing.T) {
 		}
 	}
 	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withImages, n / 4}, {withWatermarks, n / 4}, {withPauses, n / 4}, {withSets, n / 8}, {withVolatile, n / 8},
-		{withPauses + withRestarts, n / 8}, {withSets + withRestarts, n / 8}, {withLag, n / 8}, {withSets + withLag, n / 8}} {
+		{withPauses + withRestarts, n / 8}, {withSets + withRestarts, n / 8}, {withLag, n / 8}, {withSets + withLag, n / 8}, {withUnsyncedAcks, n / 8}, {withSets + withUnsyncedAcks, n / 8}} {
 		if seed, what := play(t, uint64(kind.from)+skipped, uint64(kind.n), ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)
 		}

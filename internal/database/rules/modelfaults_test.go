@@ -128,7 +128,7 @@ func (m *model) crash(i int) {
 func (m *model) losePower(i int) {
 	m.servers.Kill(i)
 	m.crash(i)
-	m.servers.Kill(i)
+	m.servers.LosePower(i)
 	if h := &m.hosts[i]; m.flaw == losesMarker {
 		h.Empty, h.RepairIncomplete = h.Empty && h.Log.Len == 0, false
 	}
@@ -137,6 +137,9 @@ func (m *model) losePower(i int) {
 // isNeeded reports whether a host may have the last copy of confirmed transactions. The groups are made for the loss of no more
 // than Need hosts.
 func (m *model) isNeeded(i int) bool {
+	if m.servers.Product.UnsyncedAcks {
+		return true
+	}
 	if m.doubt || m.topology.SystemID == "" || m.unable != nobody || m.rule.Synchronous == 0 {
 		return true
 	}

@@ -15,6 +15,10 @@ const withRestarts = 1 << 31
 // withLag is added to any seed: replicas lag now and then, so they leave the group and return.
 const withLag = 1 << 30
 
+// withUnsyncedAcks is added to any seed: replicas lose what they have not applied with their power.
+// All disks return: the promise does not cover a lost disk together with a power failure.
+const withUnsyncedAcks = 1 << 26
+
 // products is what the seed has chosen.
 type products struct{ pauses, sets, volatile, restarts, lagging, obedient bool }
 

@@ -90,7 +90,7 @@ func (s *step) hasIntactData(host netip.Addr) bool {
 func (s *step) reportsToUse() (reports []PositionReceived) {
 	useIncomplete := s.mayLoseCommits()
 	for _, p := range s.otherHosts() {
-		if r, ok := s.usableReport(p.Host); ok && (!r.Unproven || useIncomplete) {
+		if r, ok := s.usableReport(p.Host); ok && (r.HasAllItSynced() || useIncomplete) {
 			reports = append(reports, r)
 		}
 	}
@@ -99,7 +99,7 @@ func (s *step) reportsToUse() (reports []PositionReceived) {
 
 // mayLoseCommits reports whether a confirmed commit may be missing from all reports so far.
 func (s *step) mayLoseCommits() bool {
-	return !s.hasAllCommits() && len(s.Lease.Topology.awaitedHosts(s.hasIntactData)) > 0
+	return !s.hasAllCommits() && len(s.Lease.Topology.awaitedHosts(s.countsAsReport)) > 0
 }
 
 // hasAllCommits reports whether this host was the last primary, and its data still go as far as
@@ -122,7 +122,7 @@ func (s *step) missingReports() []netip.Addr {
 	}
 	groups := s.Lease.Topology.SyncGroups
 	for i, group := range groups {
-		missing := without(group.AwaitedHosts(s.hasIntactData), s.isGivenUp)
+		missing := without(group.AwaitedHosts(s.countsAsReport), s.isGivenUp)
 		// A member of a real sync group that reports no data may only lack its disk. But of the
 		// hosts that requireAllHosts has added, nobody knows whether they ever had data.
 		addedByDoubt := s.isDoubtful() && i == len(groups)-1
@@ -133,8 +133,8 @@ func (s *step) missingReports() []netip.Addr {
 			return missing
 		}
 	}
-	counts := func(p Peer) bool { return s.hasIntactData(p.Host) }
-	someDataCount := s.hasIntactData(s.cfg.Self) || slices.ContainsFunc(s.otherHosts(), counts)
+	counts := func(p Peer) bool { return s.countsAsReport(p.Host) }
+	someDataCount := s.countsAsReport(s.cfg.Self) || slices.ContainsFunc(s.otherHosts(), counts)
 	if !someDataCount && s.lostHosts() == nil {
 		return []netip.Addr{s.cfg.Self} // no sync group asks for it, but some data have to count
 	}
@@ -151,6 +151,8 @@ func (s *step) isGivenUp(host netip.Addr) bool {
 // over instead. Only an operator promotes data that do not count.
 func (s *step) othersHaveBetterData(own Assessment) bool {
 	switch {
+	case own.OnlyAcksUnproven: // it fetches what it has lost from the reports that it waits for
+		return false
 	case own.Grade != Unproven:
 		return own.Grade == Foreign
 	case s.lostHosts() == nil && !s.Orders.AcceptLoss:
