@@ -187,6 +187,7 @@ func (d *databases) powerOff(t *testing.T, h *host) {
 	}
 	if disk := d.disks[h]; disk != nil {
 		disk.losePower(t)
+		newBootID(d.life, h.ns)
 	}
 	run(t, "ip", "-n", h.ns, "addr", "flush", "dev", "eth0", "to", vip)
 	until(t, "the observer sees that "+h.name+" is off", settle, func() string { // who asks it next wants to know about the time after this

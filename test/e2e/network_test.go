@@ -137,6 +137,10 @@ func (l *lab) isolate(t *testing.T, onOff string) {
 // in returns a command that runs inside a namespace. `ip netns exec` replaces itself by the program, so the process
 // ID is that of the program.
 func in(ns string, argv ...string) *exec.Cmd {
+	if file, ok := bootIDs.Load(ns); ok { // `ip netns exec` gives the program mounts of its own
+		const withBootID = `mount --no-mtab --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"`
+		argv = append([]string{"sh", "-c", withBootID, file.(string)}, argv...)
+	}
 	return needs.Command("ip", append([]string{"netns", "exec", ns}, argv...)...)
 }
 
