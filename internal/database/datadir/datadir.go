@@ -129,6 +129,20 @@ func (d *Dir) Remove(file string) error {
 	return err
 }
 
+// Sync flushes a file that the server has written to disk.
+func (d *Dir) Sync(file string) error {
+	return d.Owner.Do(func() error {
+		r, err := Open(file)
+		if err != nil {
+			return err
+		}
+		return errors.Join(fsync(r), r.Close())
+	})
+}
+
+// SyncNames flushes to disk which files the directory has.
+func (d *Dir) SyncNames() error { return d.Owner.Do(func() error { return syncNames(d.Path) }) }
+
 // Space returns the free bytes and the size of the fullest file system that holds one of the paths.
 func Space(paths ...string) (free, size uint64) {
 	for _, p := range paths {

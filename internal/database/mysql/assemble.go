@@ -38,6 +38,7 @@ func New(o Options) *Server {
 // assembleBase creates the parts for the files, the process, and what the daemon owns inside the
 // server.
 func assembleBase(s *Server) {
+	s.acks = &ackRecord{opts: &s.Options, dir: s.dir, bootID: readBootID()}
 	s.identity = &identity{opts: &s.Options, dir: s.dir}
 	s.binlog = &binlog{
 		opts:     &s.Options,
@@ -128,6 +129,7 @@ func assembleMonitoring(s *Server) {
 		filters:   s.filters,
 	}
 	s.status = &statusReader{
+		acks:       s.acks,
 		received:   s.received,
 		identity:   s.identity,
 		binlog:     s.binlog,
@@ -155,6 +157,7 @@ func assembleMonitoring(s *Server) {
 		opts:            &s.Options,
 		dir:             s.dir,
 		primaryProblems: s.primaryProblems,
+		acks:            s.acks,
 		identity:        s.identity,
 		binlog:          s.binlog,
 		optionFile:      s.optionFile,
@@ -178,9 +181,11 @@ func assembleOperations(s *Server) {
 	}
 	s.replica = &replica{
 		opts:       &s.Options,
+		dir:        s.dir,
 		install:    s.install,
 		barrier:    s.barrier,
 		received:   s.received,
+		acks:       s.acks,
 		identity:   s.identity,
 		binlog:     s.binlog,
 		optionFile: s.optionFile,

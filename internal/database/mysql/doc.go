@@ -23,6 +23,12 @@
 //   - A replica that has received a transaction and reconnects by GTID never acknowledges it.
 //     The primary then hangs forever.
 //
+// # Power failures
+//
+// A replica syncs what it applies, but by default not its relay log, and MariaDB does not sync its
+// position in that log either. acks.go decides whether the log can have lost acknowledged commits.
+// drain.go applies what is there, and takes the position from the binary log.
+//
 // # Positions
 //
 // The timeline is in the table murakumo.promotion: a new row is the first transaction of each

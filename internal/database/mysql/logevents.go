@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -15,9 +16,13 @@ import (
 
 // This file parses the files of binary logs and relay logs.
 
+// firstEventAt is the offset of the first event in each file.
+const firstEventAt = 4
+
 // Event types.
 const (
 	queryEvent    = 2
+	stopEvent     = 3   // ends the last file when the server shuts down
 	tableMapEvent = 19  // precedes changed rows
 	gtidEvent     = 162 // MariaDB: begins a transaction, and has its GTID
 	gtidListEvent = 163 // MariaDB: begins a file, and lists the GTIDs before it
@@ -37,7 +42,7 @@ func readEvents(file string, do func(kind byte, event []byte) bool) (cut bool, e
 		return false, err
 	}
 	event := make([]byte, 512) // enough for the first words of a statement
-	for at, length := int64(4), int64(0); at < info.Size(); at += length {
+	for at, length := int64(firstEventAt), int64(0); at < info.Size(); at += length {
 		n, err := f.ReadAt(event, at)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return false, err
@@ -52,6 +57,38 @@ func readEvents(file string, do func(kind byte, event []byte) bool) (cut bool, e
 		}
 	}
 	return false, nil
+}
+
+// readTail returns the last bytes of a log file: enough for an event that names a file. Call it as
+// the owner of the data.
+func readTail(file string) ([]byte, error) {
+	f, err := datadir.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	tail := make([]byte, min(info.Size(), 1024))
+	_, err = f.ReadAt(tail, info.Size()-int64(len(tail)))
+	return tail, err
+}
+
+// endsWithStop reports whether the tail of a log file is a stopEvent, with or without a checksum.
+func endsWithStop(tail []byte) bool {
+	const headerSize = 19
+	return slices.ContainsFunc([]int{headerSize, headerSize + crc32.Size}, func(length int) bool {
+		event := tail[max(0, len(tail)-length):]
+		return len(event) == length && event[4] == stopEvent && int(binary.LittleEndian.Uint32(event[9:])) == length
+	})
+}
+
+// endsWithName reports whether the tail of a log file names the next file, with or without a checksum.
+func endsWithName(tail []byte, next string) bool {
+	beforeChecksum := tail[:max(0, len(tail)-crc32.Size)]
+	return strings.HasSuffix(string(tail), next) || strings.HasSuffix(string(beforeChecksum), next)
 }
 
 // gtidOfEvent returns the GTID in a gtidEvent.

@@ -23,6 +23,9 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.SyncGr
 		return err
 	}
 	s.received.forget()
+	if err := s.acks.end(); err != nil {
+		return err
+	}
 	if err := c.setSuperReadOnly(ctx, false); err != nil {
 		return err
 	}

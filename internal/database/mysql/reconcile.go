@@ -16,6 +16,7 @@ type reconciler struct {
 	opts            *Options
 	dir             *datadir.Dir
 	primaryProblems *problem.Set
+	acks            *ackRecord
 	identity        *identity
 	binlog          *binlog
 	optionFile      *optionFile
@@ -99,6 +100,9 @@ func (rc *reconciler) reconcilePrimary(ctx context.Context, c *session, st datab
 // reconcileReplica saves detected filters, and updates the option file and the passwords.
 func (rc *reconciler) reconcileReplica(ctx context.Context, c *session, st database.Status) error {
 	err := rc.filters.persist()
+	if st.SourceTimeline != 0 {
+		err = errors.Join(err, rc.acks.keepCurrent(ctx, c))
+	}
 	// An earlier release may have written the option file, and the next start has to be right.
 	if st.SourceTimeline != 0 && rc.optionFileRun != st.RunID {
 		if rc.optionFile.write() == nil {

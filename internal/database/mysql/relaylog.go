@@ -15,7 +15,7 @@ import (
 // This file makes a replica apply its relay log, and proves that it has applied all of it.
 
 // applyAll waits until a replica that has stopped receiving has applied everything.
-func applyAll(ctx context.Context, c *session) error {
+func applyAll(ctx context.Context, c *session, proof ackProof) error {
 	if err := c.exec(ctx, "START REPLICA SQL_THREAD"); err != nil {
 		return err
 	}
@@ -26,11 +26,14 @@ func applyAll(ctx context.Context, c *session) error {
 		}
 		switch r["Last_SQL_Errno"] {
 		case "", "0":
-		case fmt.Sprint(outOfOrder): // after a crash, the replica repeats the last applied transaction
+		case fmt.Sprint(outOfOrder): // parallel threads or a filter have left a gap among applied transactions
 			if err := verifyAlreadyApplied(ctx, c, r); err != nil {
 				return false, err
 			}
-			return false, c.exec(ctx, "SET GLOBAL sql_slave_skip_counter = 1", "START REPLICA SQL_THREAD")
+			if err := skipApplied(ctx, c); err != nil {
+				return false, err
+			}
+			return false, c.exec(ctx, "START REPLICA SQL_THREAD")
 		case fmt.Sprint(relayLogError), fmt.Sprint(relayLogError8): // a power failure has truncated the relay log
 			if c.maria {
 				err := verifyRelayLog(ctx, c, r)
@@ -49,6 +52,10 @@ func applyAll(ctx context.Context, c *session) error {
 		}
 		// The state only shows when it is worth reading the relay log.
 		idle := strings.Contains(r["Replica_SQL_Running_State"], "has read all relay log")
+		if idle && proof == acksUnproven { // its position can be after the end of a cut file
+			has, _ := hasWholeTransaction(ctx, c, r)
+			return !has, nil
+		}
 		return idle && isRelayLogApplied(ctx, c, r), nil
 	})
 }
@@ -149,35 +156,63 @@ func pendingRelayLogs(ctx context.Context, c *session, r replicaStatus) ([]strin
 	}), nil
 }
 
-// isRelayLogApplied reports whether MariaDB's relay log has no whole transaction after the position
-// up to which the replica has committed. The start of a transaction can be there, which was not
-// acknowledged. An unreadable file proves nothing: the replica has just deleted it, or stops with
-// an error.
-func isRelayLogApplied(ctx context.Context, c *session, r replicaStatus) bool {
+// endsWithShutdown reports whether the run that received the relay log has ended with a shutdown,
+// which syncs the log. Each earlier file of that run ends with the name of the next one.
+func endsWithShutdown(ctx context.Context, c *session, r replicaStatus) bool {
+	files, _ := pendingRelayLogs(ctx, c, r) // without files, nothing is proven
+	for _, file := range files {
+		var tail []byte
+		err := c.owner.Do(func() (err error) {
+			tail, err = readTail(file)
+			return err
+		})
+		if err != nil || !endsWithName(tail, nextLogFile(filepath.Base(file))) {
+			return err == nil && endsWithStop(tail)
+		}
+	}
+	return false
+}
+
+// relayEvent is an event of MariaDB's relay log, as the server describes it.
+type relayEvent struct {
+	coordinates
+	kind, info string
+}
+
+// gtid returns the GTID of an event of the kind Gtid, whose info is like "BEGIN GTID 0-1-5 cid=7".
+func (e relayEvent) gtid() (g gtid, err error) {
+	_, text, _ := strings.Cut(e.info, "GTID ")
+	_, err = fmt.Sscanf(text, "%d-%d-%d", &g.domain, &g.server, &g.number)
+	return g, err
+}
+
+// errRelayLogGone is the error about a position whose relay log does not exist.
+var errRelayLogGone = errors.New("the relay log is gone")
+
+// walkRelayLog calls do for each event after the position up to which MariaDB has committed, until
+// do returns false. The server reads the files, because they can be encrypted.
+func walkRelayLog(ctx context.Context, c *session, r replicaStatus, do func(relayEvent) bool) error {
 	files, err := pendingRelayLogs(ctx, c, r)
 	if err != nil {
-		return false
+		return err
 	}
-	at := number(r["Relay_Log_Pos"])
-	var seen, begun bool
+	if !slices.ContainsFunc(files, func(f string) bool { return filepath.Base(f) == r["Relay_Log_File"] }) {
+		return errRelayLogGone
+	}
 	for _, f := range files {
 		name := filepath.Base(f)
-		from := choose(name == r["Relay_Log_File"], at, 4)
-		seen = seen || name == r["Relay_Log_File"]
+		from := choose(name == r["Relay_Log_File"], number(r["Relay_Log_Pos"]), firstEventAt)
 		for skip, limit := 0, 256; ; {
-			// The server reads the file, because it can be encrypted.
 			_, rows, err := c.query(ctx, "SHOW RELAYLOG EVENTS IN ? FROM ? LIMIT ?, ?", name, from, skip, limit)
-			if err != nil && limit > 1 { // the statements can be too long together
-				limit = 1
+			if err != nil && limit > 1 { // the statements can be too long together, or the file is cut
+				limit /= 2
 				continue
 			} else if err != nil {
-				return false
+				return withoutMessage(err)
 			}
 			for _, row := range rows {
-				if kind, info := row[2], row[5]; kind == "Gtid" {
-					begun = !strings.HasPrefix(info, "GTID") // BEGIN, or XA START
-				} else if endsTransaction(kind, info, begun) {
-					return false
+				if !do(relayEvent{coordinates: coordinates{file: name, at: number(row[1])}, kind: row[2], info: row[5]}) {
+					return nil
 				}
 			}
 			if len(rows) < limit {
@@ -185,9 +220,67 @@ func isRelayLogApplied(ctx context.Context, c *session, r replicaStatus) bool {
 			}
 			from = number(rows[len(rows)-1][1])
 			skip = 1
+			limit = min(2*limit, 256)
 		}
 	}
-	return seen
+	return nil
+}
+
+// hasWholeTransaction reports whether MariaDB's relay log has a whole transaction that the replica
+// has not committed. The start of a transaction can be there, which was not acknowledged.
+func hasWholeTransaction(ctx context.Context, c *session, r replicaStatus) (has bool, err error) {
+	begun := false
+	err = walkRelayLog(ctx, c, r, func(e relayEvent) bool {
+		if e.kind == "Gtid" {
+			begun = !strings.HasPrefix(e.info, "GTID") // BEGIN, or XA START
+		}
+		has = endsTransaction(e.kind, e.info, begun)
+		return !has
+	})
+	return has, err
+}
+
+// isRelayLogApplied reports whether MariaDB has committed each whole transaction of its relay log.
+// An unreadable file proves nothing: the replica has just deleted it, or stops with an error.
+func isRelayLogApplied(ctx context.Context, c *session, r replicaStatus) bool {
+	has, err := hasWholeTransaction(ctx, c, r)
+	return err == nil && !has
+}
+
+// skipApplied moves a MariaDB replica past the transactions that its binary log has. After a crash,
+// its stored position is before them, and after forgetPosition it can be inside one.
+func skipApplied(ctx context.Context, c *session) error {
+	if err := c.exec(ctx, "STOP REPLICA"); err != nil {
+		return err
+	}
+	r, err := c.replicaStatus(ctx)
+	state, err2 := c.binlogState(ctx)
+	if err := errors.Join(err, err2); err != nil {
+		return err
+	}
+	var target coordinates // the first transaction that is not applied, or else the last one
+	var applied bool
+	err = walkRelayLog(ctx, c, r, func(e relayEvent) bool {
+		if e.kind == "Gtid" {
+			g, err := e.gtid()
+			applied = err == nil && covers(state, g)
+			target = e.coordinates
+			return applied
+		}
+		if e.at == firstEventAt && !applied { // no transaction begins before this file
+			target = e.coordinates
+		}
+		return true
+	})
+	if ctx.Err() != nil {
+		return err
+	}
+	if target.file == "" { // if the log is unreadable, the server reports that when it gets there
+		return nil
+	}
+	const move template = "CHANGE REPLICATION SOURCE TO SOURCE_AUTO_POSITION = 0, RELAY_LOG_FILE = ?, RELAY_LOG_POS = ?"
+	const skip template = "SET GLOBAL sql_slave_skip_counter = ?"
+	return c.run(ctx, move.with(target.file, target.at), skip.with(choose(applied, 1, 0)))
 }
 
 // endsTransaction reports whether an event is the last of a transaction. Without BEGIN, a statement
@@ -212,13 +305,10 @@ func nextTransaction(ctx context.Context, c *session, r replicaStatus) (gtid, er
 		}
 		skip++
 		if len(rows) == 0 {
-			file, at = nextLogFile(file), 4
+			file, at = nextLogFile(file), firstEventAt
 			skip = 0
-		} else if kind, info := rows[0][2], rows[0][5]; kind == "Gtid" { // such as "BEGIN GTID 0-1-5 cid=7"
-			var g gtid
-			_, info, _ = strings.Cut(info, "GTID ")
-			_, err := fmt.Sscanf(info, "%d-%d-%d", &g.domain, &g.server, &g.number)
-			return g, err
+		} else if e := (relayEvent{kind: rows[0][2], info: rows[0][5]}); e.kind == "Gtid" {
+			return e.gtid()
 		}
 	}
 	return gtid{}, errors.New("the relay log has no further transaction")

@@ -5,19 +5,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 )
 
 // replica operates the server as a replica: it halts the server, and connects it to a source.
 type replica struct {
 	opts       *Options
+	dir        *datadir.Dir
 	install    *installation
 	barrier    *writeBarrier
 	received   *receiveTracker
+	acks       *ackRecord
 	identity   *identity
 	binlog     *binlog
 	optionFile *optionFile
@@ -32,6 +34,8 @@ type replica struct {
 	// wrongLogRun is the run that has a wrong binary log although the option file names the right
 	// one.
 	wrongLogRun string
+	// forgottenRun is the run that has started without relay-log.info, see forgetPosition.
+	forgottenRun string
 }
 
 // halt makes the server a replica without a source, and returns its position.
@@ -40,8 +44,15 @@ func (rp *replica) halt(ctx context.Context) (database.PositionReport, error) {
 	if err != nil {
 		return database.PositionReport{}, err
 	}
-	defer c.close()
-	return rp.haltWith(ctx, c)
+	report, err := rp.haltWith(ctx, c)
+	if errors.Is(err, errStalePosition) {
+		if c, err = rp.forgetPosition(ctx, c); err != nil {
+			return database.PositionReport{}, err
+		}
+		report, err = rp.haltWith(ctx, c)
+	}
+	c.close()
+	return report, err
 }
 
 // connectReadOnly returns an exclusive connection to the server, which is then read-only. It
@@ -165,31 +176,6 @@ func (rp *replica) haltWith(ctx context.Context, c *session) (database.PositionR
 	return st.PositionReport(), nil
 }
 
-// drainAndDetach applies the whole relay log, and only then removes the source and the relay log.
-func (rp *replica) drainAndDetach(ctx context.Context, c *session) error {
-	r, err := c.replicaStatus(ctx)
-	if err != nil || r == nil {
-		return err
-	}
-	rp.received.observe(rp.process.runID(), r)
-	if err := c.exec(ctx, "STOP REPLICA IO_THREAD"); err != nil {
-		return err
-	}
-	if err := rp.removeDelay(ctx, c, r); err != nil {
-		return err
-	}
-	if err := applyAll(ctx, c); err != nil {
-		return err
-	}
-	// A foreign source may have sent transactions that this server did not log.
-	if c.maria && strings.HasPrefix(r["Source_User"], sharedAccount) {
-		if err := verifyAppliedIsLogged(ctx, c); err != nil {
-			return err
-		}
-	}
-	return c.exec(ctx, "STOP REPLICA", "RESET REPLICA ALL")
-}
-
 // removeDelay makes a replica that has stopped receiving apply everything at once. CHANGE
 // REPLICATION SOURCE deletes the relay log, unless it names the coordinates at which the replica
 // continues.
@@ -275,6 +261,9 @@ func (rp *replica) startAcknowledging(ctx context.Context, c *session, account s
 		return err
 	}
 	if err := errors.Join(followByCoordinates(ctx, c, account), rp.optionFile.pinLogNames(ctx, c)); err != nil {
+		return err
+	}
+	if err := rp.acks.begin(ctx, c); err != nil {
 		return err
 	}
 	return c.exec(ctx, "SET GLOBAL rpl_semi_sync_replica_enabled = 1", "START REPLICA")

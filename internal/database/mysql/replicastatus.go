@@ -63,3 +63,10 @@ func (r replicaStatus) isLogGone() bool {
 	isRefusal := r["Last_IO_Errno"] == "1236" || strings.HasPrefix(text, "Got fatal error 1236 ")
 	return isRefusal && (strings.Contains(text, "purged") || strings.Contains(text, "Could not find first log"))
 }
+
+// cannotReadRelayLog reports whether the replica has stopped at a part of its relay log that it
+// cannot read.
+func (r replicaStatus) cannotReadRelayLog() bool {
+	unreadable := []uint64{relayLogError, relayLogError8, applierFatal, applierFatal8}
+	return slices.Contains(unreadable, number(r["Last_SQL_Errno"]))
+}

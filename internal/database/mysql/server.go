@@ -29,6 +29,7 @@ type Server struct {
 	primaryProblems *problem.Set // failed chores that count only while this host is the primary
 
 	// The files, the process, and what the daemon owns inside the server.
+	acks       *ackRecord
 	identity   *identity
 	binlog     *binlog
 	optionFile *optionFile

@@ -98,10 +98,16 @@ const (
 	syntaxError        = 1064
 	noTable            = 1146
 	loginAborted       = 1184 // init_connect has failed
+	noReplicaState     = 1201 // the server could not load what it has stored about its replication
+	relayLogInit       = 1380 // the position in the relay log is wrong
 	noBinaryLog        = 1381
 	accountFailed      = 1396
+	applierFatal       = 1593  // a replica cannot begin to apply, as if its relay log has no header
+	applierFatal8      = 13117 // MySQL 8: as applierFatal
 	relayLogError      = 1594  // the relay log cannot be read
 	relayLogError8     = 13121 // MySQL 8: the relay log cannot be read
+	noReceiverState8   = 1871  // MySQL 8: as noReplicaState
+	noApplierState8    = 1872  // MySQL 8: as noReplicaState
 	outOfOrder         = 1950  // MariaDB: a replica has this transaction already
 	donorError         = 3862
 	cannotConnect      = 2003 // a replica's own error about its source

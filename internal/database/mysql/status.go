@@ -15,6 +15,7 @@ import (
 // statusReader asks a running server for its status. It changes nothing in the server.
 type statusReader struct {
 	received   *receiveTracker
+	acks       *ackRecord
 	identity   *identity
 	binlog     *binlog
 	optionFile *optionFile
@@ -73,7 +74,8 @@ func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars 
 		}
 		st.Filtered = sr.filters.missingRows().Any()
 	}
-	r, err := c.replicaStatus(ctx)
+	r, unproven, err := sr.acks.observe(ctx, c)
+	st.UnprovenAcks = unproven
 	st.LostTransactions = sr.received.observe(st.RunID, r)
 	if err != nil || r == nil {
 		return err
