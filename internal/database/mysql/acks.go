@@ -134,7 +134,7 @@ func (a *ackRecord) write(ctx context.Context, c *session, condition string) err
 }
 
 // examine returns the proof for a replica that is about to apply its relay log. A server that was
-// shut down has synced that log. This is recorded, because applying the log deletes the evidence.
+// shut down has synced that log. It records the result, because applying deletes the evidence.
 func (a *ackRecord) examine(ctx context.Context, c *session, r replicaStatus) (ackProof, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -143,10 +143,10 @@ func (a *ackRecord) examine(ctx context.Context, c *session, r replicaStatus) (a
 	if proof != acksUnproven || condition == relayLogLost {
 		return proof, nil
 	}
-	if r != nil && !r.byGTID() && endsWithShutdown(ctx, c, r) {
+	if !r.byGTID() && endsWithShutdown(ctx, c, r) {
 		return acksProven, a.dir.Write(a.file(), relayLogSynced+"\n")
 	}
-	return acksUnproven, nil
+	return acksUnproven, a.dir.Write(a.file(), relayLogLost+"\n")
 }
 
 // markLost records that acknowledged commits may be lost.

@@ -44,15 +44,17 @@ func (rp *replica) drain(ctx context.Context, c *session, r replicaStatus) error
 		return nil
 	case c.maria && isError(err, noReplicaState) && !rp.hasForgottenPosition():
 		return fmt.Errorf("%w: %w", errStalePosition, err)
-	case ctx.Err() != nil, proof == acksProven, proof == noRecord && !isUnreadable(ctx, c, err):
+	case ctx.Err() != nil, proof == acksProven:
+		return err
+	case proof == noRecord && !isUnreadable(ctx, c, err):
 		return err
 	}
 	rp.opts.Log.Warn("database: the rest of the relay log cannot be applied, and is received again",
 		"alias", rp.opts.Alias, "error", err)
-	if proof == noRecord && r.byGTID() { // it has acknowledged nothing
-		return nil
+	if proof == noRecord && !r.byGTID() { // it may have acknowledged commits under an earlier release
+		return rp.acks.markLost()
 	}
-	return rp.acks.markLost()
+	return nil
 }
 
 // applyRelayLog stops the receiver, and waits until the replica has applied everything.
