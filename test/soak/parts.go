@@ -160,7 +160,7 @@ var parts = []part{
 const databaseMutants = "^(database|mysql|program|redis)$"
 
 // versionTests are the tests of the driver that depend on the version of PostgreSQL.
-var versionTests = words("TestConfirm TestCrash TestNeeds TestSyncedSlots TestLimits TestLimitsOfCopy TestOverrides TestServers TestStuckShutdown TestStrangers")
+var versionTests = words("TestConfirm TestCrash TestNeeds TestSyncedSlots TestLimits TestLimitsOfCopy TestOverrides TestServers TestStuckShutdown TestStrangers TestWALIsGone")
 
 // faultsOf returns the part with the random faults of one product. Each run has other seeds, so several runs add up.
 func faultsOf(name, product, faults string, servers ...string) part {

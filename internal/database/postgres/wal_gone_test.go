@@ -9,10 +9,12 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/testkit/needs"
 )
 
 // A replica was away for longer than the primary keeps its WAL.
 func TestWALIsGone(t *testing.T) {
+	needs.OnlySoak(t)
 	t.Parallel()
 	c := newCluster(t, 2, 1)
 	c.Take(0)

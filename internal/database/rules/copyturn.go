@@ -105,5 +105,5 @@ func (s *step) explainCopyWait(until string) {
 		s.Wait.Why = why
 		return
 	}
-	s.Wait.explain("the primary has deleted log that this host lacks. It "+why, s.Wait.Faults())
+	s.Wait.explain("the primary has deleted log that this host lacks. It "+why, s.Recovery.LogGoneFaults)
 }

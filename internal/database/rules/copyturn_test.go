@@ -124,9 +124,12 @@ func TestCopiesTakeTurns(t *testing.T) {
 			if !r.Summary(Config{}).ClaimsCopy {
 				t.Error("the other host does not see the claim")
 			}
+			if !strings.Contains(r.Wait.Why, "until 10.0.0.3 ") {
+				t.Errorf("each attempt changes the explanation, and so the log: %s", r.Wait.Why)
+			}
 			r.step(r.done(r.others))
-			if r.Summary(Config{}).ClaimsCopy || !strings.Contains(r.Wait.Why, "until 10.0.0.3 ") {
-				t.Errorf("it keeps its claim, or does not name the host: %s", r.Wait.Why)
+			if r.Summary(Config{}).ClaimsCopy {
+				t.Error("it keeps its claim")
 			}
 			r.others = responses(dbreport.RolePrimary, dbreport.RoleOut) // that host needs an operator
 			r.expectCopy()

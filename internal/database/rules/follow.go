@@ -214,7 +214,7 @@ func (s *step) joined(err error) {
 		s.Recovery.NeedsCopy = errors.Is(err, database.ErrNeedsCopy)
 		return
 	}
-	if s.Recovery.ReplacesOldState { // the copy has failed, and is no longer needed
+	if s.Recovery.LogGoneFaults.Any() { // the log is there after all, such as on another primary
 		s.Recovery = RecoveryState{}
 	}
 	s.Server.Source = s.AsReplica.Topology.Primary

@@ -13,7 +13,10 @@ import (
 // If the server hangs, it has not worked since its last response.
 var ErrMayBeBusy = errors.New("the server does not answer")
 
-var errNoResponse = errors.New("the server did not answer")
+var (
+	errNoResponse    = errors.New("the server did not answer")
+	errAwaitsRebuild = errors.New("an operator has ordered a copy that replaces its data")
+)
 
 // Health returns why the database does not work on this host, or nil. The lag of a replica does not
 // count: otherwise all replicas would be unhealthy together with their primary.
@@ -63,6 +66,9 @@ func (s State) downError() error {
 func (s State) ReadHealth(now time.Time, maxLag time.Duration) error {
 	if err := s.Health(); err != nil {
 		return err
+	}
+	if s.Recovery.RebuildOrdered {
+		return errAwaitsRebuild
 	}
 	if lag := s.Staleness(now); lag > maxLag {
 		return fmt.Errorf("it is %v behind", lag.Round(time.Second))

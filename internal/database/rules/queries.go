@@ -35,7 +35,7 @@ func (s State) Unready(cfg Config) string {
 	case s.Server.Unready.Any():
 		return s.Server.Unready.String()
 	case s.Recovery.RebuildOrdered:
-		return "an operator has ordered a copy that replaces its data"
+		return errAwaitsRebuild.Error()
 	case s.AsReplica.Topology.leavesOut(cfg.Self) && !leftOutOnPurpose:
 		return "it lacks transactions of the primary"
 	case s.Data.Assessment.Grade == Unproven && s.Server.Up:

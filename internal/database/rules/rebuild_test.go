@@ -191,6 +191,10 @@ func TestAwaitingRebuildCounts(t *testing.T) {
 		t.Errorf("it has to be the last candidate: %v, %q", n.Health(), n.Unready(Config{}))
 	}
 
+	if n.ReadHealth(n.now, time.Hour) == nil {
+		t.Error("clients read data that an operator distrusts")
+	}
+
 	t.Log("it starts its server again while there is no primary")
 	n.step(Polled{database.Status{SystemID: "s"}})
 	n.expect("HaltReplication", n.done(TaskDone{Token: 8, Topology: topologyOf(1, 3, 7, three)}))

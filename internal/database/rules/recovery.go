@@ -78,11 +78,17 @@ func (s *step) replaceData(from database.Source) {
 
 // logIsGone handles a Follow that has found the log deleted on the primary.
 func (s *step) logIsGone(err error) {
-	s.serverFailed(err)
 	if !errors.Is(err, database.ErrNeedsCopy) || s.env.Paused {
+		s.serverFailed(err)
+		s.Recovery.LogGoneFaults = nil
 		s.retryAfter(turnInterval)
 		return
 	}
+	if !s.Recovery.LogGoneFaults.Any() { // otherwise Why already says what the copy waits for
+		s.Wait.explainError(err)
+	}
+	s.Wait.ServerFailed = true
+	s.Recovery.LogGoneFaults = fault.Of(err)
 	s.Recovery.LogGoneOn = s.AsReplica.Topology.Timeline
 	s.retryNow()
 }
@@ -94,7 +100,8 @@ func (s *step) replaceOldState(from database.Source) {
 	case s.mustKeepData(s.AsReplica.Topology):
 		s.explainCopyWait("no group counts on the present data")
 	case s.now.Before(s.Stream.NextCopyAt):
-		s.explainCopyWait(s.Stream.NextCopyAt.Format(time.DateTime) + ", because the log was gone after its last copy, too")
+		next := s.Stream.NextCopyAt.Format(time.DateTime)
+		s.explainCopyWait(next + ", because the log was gone after its last copy, too")
 	default:
 		s.claimTurn(from)
 	}

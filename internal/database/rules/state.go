@@ -256,6 +256,8 @@ type RecoveryState struct {
 	// LogGoneOn is the timeline of a primary that has just been found to lack log which this host
 	// needs; 0: none has. It is good for one attempt to copy, so that the finding is never old.
 	LogGoneOn uint64
+	// LogGoneFaults are the faults of the latest such finding, for operators.
+	LogGoneFaults problem.Faults
 	// ReplacesOldState reports that the latest copy began for that reason.
 	ReplacesOldState bool
 	// SilenceSince is since when a copy has waited for hosts that do not respond, see silentHostWait.
