@@ -85,6 +85,21 @@ type Admittable interface {
 	StartAcknowledging(ctx context.Context, from Source) error
 }
 
+// Demotable is a Server whose status is Volatile. A kill loses what it has in memory, so the rules
+// demote it instead.
+type Demotable interface {
+	// Demote makes the server refuse writes at once. It runs beside other calls, as Kill does. See
+	// [ErrHung] and [ErrDisobeys].
+	Demote() error
+}
+
+// ErrHung means that a volatile server runs and serves nobody, and that no call but Kill ends it.
+// Poll, HaltReplication, Stop and Demote can return it. Stop and Demote disconnect the clients then.
+var ErrHung = errors.New("the server hangs")
+
+// ErrDisobeys means that a volatile server still serves clients after Stop or Demote.
+var ErrDisobeys = errors.New("the server does not obey, and may accept writes")
+
 // ErrCopyDoesNotStart means that a copy is complete, but the server does not start with it. Another
 // copy would end in the same way.
 var ErrCopyDoesNotStart = errors.New("the data were copied")

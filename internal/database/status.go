@@ -16,6 +16,12 @@ type Status struct {
 	TornTail uint64
 	// Volatile reports that the server can have older data after each start.
 	Volatile bool
+	// BestEffort names the setting, such as "appendonly no", because of which the promise does not
+	// cover this server; "": there is none. It is only for operators.
+	BestEffort string
+	// Loading reports that a volatile server reads a copy into its memory. It is neither Up nor Empty
+	// then, and may have the newest data afterwards.
+	Loading  bool
 	SystemID string // identifies the data
 	// ConnInfo is what other servers need to connect, such as port and password. Only drivers read it.
 	ConnInfo string

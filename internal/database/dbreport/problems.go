@@ -29,6 +29,7 @@ const (
 	rebuildHelps = "To replace its data by a copy from the primary, run on {host}: mrkmctl rebuild {alias}. {fate}"
 	moveHelps    = "If another host is ready to take over, mrkmctl move {alias} lets clients write again."
 	repairSoon   = "Repair it soon: it may stop clients now, or at the next restart or takeover."
+	notKilled    = "The daemon kills it only when another host is the primary."
 	repairInTime = "Repair it before the next takeover."
 )
 
@@ -122,6 +123,14 @@ var (
 		Code: "replica-late", Severity: problem.Info,
 		Title: "the replica of {alias} on {host} is late", Reason: "it needs at least {seconds} s to apply what it receives",
 		Remedy: "Look for a slow disk, a long query, a large transaction or a paused replay there. Until it has caught up, other hosts go first, and a takeover can wait for it.",
+	})
+	hangs = Define[problem.AliasDetail](problem.Row{
+		Code: "last-copy-hangs", Severity: problem.Critical, Journaled: true,
+		After:    3 * time.Second, // a takeover ends it
+		Explains: append([]problem.Code{unexamined.Code}, withoutData...),
+		Title:    "the server of {alias} on {host} hangs, and its memory may be the last complete copy",
+		Reason:   "{detail}",
+		Remedy:   notKilled + " To give up what it has not saved, kill it.", Besides: notKilled,
 	})
 	unexamined = Define[problem.AliasDetail](problem.Row{
 		Code: "unexamined", Severity: problem.Unknown,
@@ -229,6 +238,8 @@ func (h Host) roleProblems(alias string) List {
 	d := h.Summary
 	of, detail := problem.OfAlias{Alias: alias}, detailOf(alias)
 	switch {
+	case d.Hangs:
+		return List{hangs.With(detail(d.Why)).Because(d.Faults.Why)}
 	case d.Role == RoleUnusable:
 		return List{unusable.With(detail(d.Why)).Because(d.Faults.Why)}
 	case d.Role == RoleUnknown && d.Unread:

@@ -31,6 +31,9 @@ const (
 // Is reports whether the role is one of these.
 func (r Role) Is(some ...Role) bool { return slices.Contains(some, r) }
 
+// BestEffortRisk is what [Summary.BestEffort] means for operators.
+const BestEffortRisk = "if the servers that have a write restart, it may be lost"
+
 // CheckResult is the result of the health check that is configured beside a database.
 type CheckResult string
 
@@ -76,6 +79,10 @@ type Summary struct {
 	Starts bool `json:"starts,omitempty"`
 	// Down reports that the server does not run.
 	Down bool `json:"down,omitempty"`
+	// Hangs reports that the server hangs, and that the daemon has not killed it. Why has the reason.
+	Hangs bool `json:"hangs,omitempty"`
+	// BestEffort is the setting because of which the promise does not cover the server.
+	BestEffort string `json:"best_effort,omitempty"`
 	// Behind reports that the reason in Unready ends when the replica has caught up.
 	Behind bool `json:"behind,omitempty"`
 	// Unwritable reports that the disk of a primary accepts no writes.

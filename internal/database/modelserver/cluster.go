@@ -37,6 +37,10 @@ type Product struct {
 	Volatile bool
 	// UnsyncedAcks reports that a replica syncs only what it has applied, and acknowledges more.
 	UnsyncedAcks bool
+	// KeepsMemory is the built-in driver of Redis: no halt or stop ends a volatile server.
+	KeepsMemory bool
+	// BestEffort is what each server reports in [database.Status.BestEffort].
+	BestEffort string
 	// HidesRestore reports that a server does not recognise a restored backup.
 	HidesRestore bool
 }

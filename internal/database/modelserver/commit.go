@@ -100,7 +100,7 @@ func (c *Cluster) DeliverAck(primary, replica int) {
 // Confirm confirms the commits of a primary that enough replicas have acknowledged.
 func (c *Cluster) Confirm(host int) {
 	p := c.Servers[host]
-	if !p.IsWritable() {
+	if !p.IsWritable() || p.Hung {
 		return
 	}
 	p.updateGroup(c.World.Now())

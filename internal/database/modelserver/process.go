@@ -45,9 +45,10 @@ func (c *Cluster) LosePower(host int) {
 // StartAsReplica ends a primary, and starts a server that does not run.
 func (c *Cluster) StartAsReplica(host int) error {
 	s := c.Servers[host]
-	if s.Primary {
-		c.Kill(host)
+	if err := s.Refusal(); err != nil {
+		return err
 	}
+	c.endPrimary(host)
 	c.Start(host)
 	if !s.Up {
 		return ErrFailed
@@ -55,10 +56,22 @@ func (c *Cluster) StartAsReplica(host int) error {
 	return nil
 }
 
+// endPrimary makes a server refuse writes. It must not hang.
+func (c *Cluster) endPrimary(host int) {
+	switch {
+	case c.Product.KeepsMemory:
+		_ = c.Demote(host) // only a server that hangs fails
+	case c.Servers[host].Primary:
+		c.Kill(host)
+	}
+}
+
 // Kill ends a server at once.
 func (c *Cluster) Kill(host int) {
 	s := c.Servers[host]
 	s.Up = false
+	s.Hung = false
+	s.Loading = false
 	if c.Flaw != StartsAsPrimary {
 		s.Primary = false
 	}
@@ -84,5 +97,9 @@ func (c *Cluster) Stop(host int) {
 			c.Stream(replica)
 		}
 	}
-	c.Kill(host)
+	if c.Product.KeepsMemory {
+		c.endPrimary(host)
+	} else {
+		c.Kill(host)
+	}
 }

@@ -16,7 +16,7 @@ const maxBatch = 3
 // Stream lets a replica apply some entries, receive a few more, and send its acknowledgement.
 func (c *Cluster) Stream(host int) {
 	s := c.Servers[host]
-	if !s.Up || s.Primary || !s.hasData() {
+	if s.Primary || !s.canSend() {
 		return
 	}
 	c.apply(s)

@@ -67,6 +67,8 @@ type Disk struct {
 // Process is the state of the processes of a server.
 type Process struct {
 	Up, Primary bool
+	// A server that is Hung or Loading keeps its data, and serves nobody.
+	Hung, Loading bool
 	// Run changes with each start. HaltedRun is its value at the end of the last halt.
 	Run, HaltedRun int
 	// Applied is how much of its log a replica shows. After a start, that is less than it has.
@@ -103,4 +105,4 @@ func (s *Server) IsWritable() bool { return s.Up && s.Primary }
 func (s *Server) hasLogFor(replica *Server) bool { return replica.Log.Len >= s.Deleted }
 
 // canSend reports whether other servers can stream from this server.
-func (s *Server) canSend() bool { return s.Up && s.hasData() }
+func (s *Server) canSend() bool { return s.canServe() && s.hasData() }

@@ -18,6 +18,7 @@ func (c *Cluster) Poll(host int) database.Status {
 	status := database.Status{
 		History:          c.History(host, s.visibleOffset()),
 		Volatile:         c.Product.Volatile,
+		BestEffort:       c.Product.BestEffort,
 		Up:               s.Up,
 		Writable:         s.IsWritable(),
 		SyncGroup:        database.SyncGroup{Acks: -1},
@@ -43,6 +44,11 @@ func (c *Cluster) Poll(host int) database.Status {
 		status.SyncGroup = s.NextGroup
 		status.Replicas = c.replicasOf(host)
 		status.CopyDeadlock = c.isDeadlocked(host, status.Replicas)
+	}
+	if s.Loading {
+		status.Loading = true
+		status.Up = false
+		status.Streaming = false
 	}
 	s.wasDeadlocked = s.wasDeadlocked || status.CopyDeadlock
 	return status
@@ -80,7 +86,7 @@ func (c *Cluster) isStreaming(host int) bool {
 func (c *Cluster) replicasOf(primary int) (replicas []netip.Addr) {
 	p := c.Servers[primary]
 	for host, s := range c.Servers {
-		follows := int(s.Source) == primary && s.Up && !s.Primary && p.hasLogFor(s)
+		follows := int(s.Source) == primary && s.canServe() && !s.Primary && p.hasLogFor(s)
 		hasAcked := p.acked[host] > 0 && c.acknowledges(s, p)
 		if follows && hasAcked && c.World.Linked(primary, host) {
 			replicas = append(replicas, Addr(host))

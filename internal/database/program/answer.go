@@ -25,6 +25,10 @@ type Answer struct {
 	// NoWrites is why a primary refuses writes, even if another host would refuse them, too.
 	// Programs have no line for it, and use Fault.
 	NoWrites problem.Faults
+	// Loading and BestEffort mean the same as in [database.Status]. Programs have no lines for them.
+	// While the server loads, Missing is NoData.
+	Loading    bool
+	BestEffort string
 
 	// Server.observe sets these fields.
 	startedAt       time.Time // when the call began

@@ -44,6 +44,9 @@ type Builtin interface {
 	// KeepDiscarded saves the data of a halted server before a repair overwrites them, and returns
 	// where people find them.
 	KeepDiscarded(ctx context.Context, at database.Position) (file string, err error)
+	// Kill ends the process of the server. No other call does: they return [database.ErrHung] or
+	// [database.ErrDisobeys], and the rules decide.
+	Kill(ctx context.Context) error
 }
 
 // Down is an error that proves that the server serves no clients. After any other error of Status,

@@ -24,13 +24,14 @@ const busyGrace = time.Minute
 var errRestarted = errors.New("the server has started again since it was the primary, " +
 	"and accepts no further connection")
 
-// Poll returns the status of the server. A server that is known to be down is no error.
+// Poll returns the status of the server. A server that is known to be down, or that loads a copy, is
+// no error.
 func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 	s.pollsStarted.Add(1)
 	a, err := s.statusWithGrace(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil {
+	if err == nil && !a.Loading {
 		return s.toStatus(a), nil
 	}
 	_, isDown := errors.AsType[Down](err)
@@ -38,10 +39,12 @@ func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 		err = nil
 	}
 	return database.Status{
-		SystemID: s.baseline.systemID,
-		History:  s.baseline.history(),
-		Volatile: true,
-		Unready:  a.Unready,
+		SystemID:   s.baseline.systemID,
+		History:    s.baseline.history(),
+		Volatile:   true,
+		BestEffort: s.baseline.BestEffort,
+		Loading:    a.Loading,
+		Unready:    a.Unready,
 	}, err
 }
 
@@ -150,6 +153,7 @@ func (s *Server) toStatus(a Answer) database.Status {
 		SystemID:       cmp.Or(a.systemID, a.Missing),
 		Up:             true,
 		Volatile:       true,
+		BestEffort:     a.BestEffort,
 		Writable:       a.Primary && a.Missing != NoData && !a.restarted,
 		Empty:          a.Missing == NoData,
 		Source:         a.Source,

@@ -129,17 +129,34 @@ func (s *Server) countAcks(replicas []Replica, g database.SyncGroup, offset uint
 // Stop ends the primary after its replicas have received everything.
 func (s *Server) Stop(ctx context.Context) error { return s.demote(ctx, Planned) }
 
-// Kill ends the primary at once.
-func (s *Server) Kill() error {
+// Demote ends the primary at once.
+func (s *Server) Demote() error {
 	ctx, cancel := context.WithTimeout(context.Background(), killTimeout)
 	defer cancel()
 	return s.demote(ctx, Immediate)
 }
 
+// Kill ends the process of the server. A program has no call for that: it kills the server by
+// itself if a demotion needs that.
+func (s *Server) Kill() error {
+	b, ok := s.controller.(Builtin)
+	if !ok {
+		return s.Demote()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), killTimeout)
+	defer cancel()
+	return s.endPrimary(func() error { return b.Kill(ctx) })
+}
+
 func (s *Server) demote(ctx context.Context, mode DemoteMode) error {
+	return s.endPrimary(func() error { return s.controller.Demote(ctx, mode) })
+}
+
+// endPrimary makes a call after which the server is no primary.
+func (s *Server) endPrimary(call func() error) error {
 	end := s.demotions.begin()
 	defer end()
-	err := s.controller.Demote(ctx, mode)
+	err := call()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.primary.writableAt = time.Time{}

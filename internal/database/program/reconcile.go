@@ -27,7 +27,7 @@ func (s *Server) Reconcile(ctx context.Context) {
 
 // restoreTimeline stores the timeline of a primary again after a client has deleted it. The only
 // call for that is Promote, which makes any server a primary. So restoreTimeline checks the status
-// first, and kills the server if a demotion has overlapped the call.
+// first, and demotes the server if a demotion has overlapped the call.
 func (s *Server) restoreTimeline(ctx context.Context) error {
 	demoted := s.demotions.watch()
 	a, err := s.status(ctx)
@@ -43,7 +43,7 @@ func (s *Server) restoreTimeline(ctx context.Context) error {
 	}
 	err = s.controller.Promote(ctx, a.Timeline, replicas)
 	if demoted() { // Promote may have undone the demotion
-		err = errors.Join(err, s.Kill())
+		err = errors.Join(err, s.Demote())
 	}
 	return err
 }
@@ -59,7 +59,7 @@ func (s *Server) reportTask(task string, err error) {
 	s.problems.Report(err != nil, p)
 }
 
-// demotions counts the calls that end a primary: Halt, Stop and Kill. They run concurrently with
+// demotions counts the calls that end a primary: Halt, Stop, Demote and Kill. They run concurrently with
 // Reconcile, and never wait for it. begun exceeds ended exactly while such a call runs.
 type demotions struct{ begun, ended atomic.Uint64 }
 

@@ -45,6 +45,9 @@ type Server struct {
 	timelines timelineCache
 }
 
+// The runner finds Demote by a type assertion.
+var _ database.Demotable = (*Server)(nil)
+
 // replicaState lasts from one Halt to the next, which replaces it as a whole.
 type replicaState struct {
 	// halted is what Halt returned. Promote refuses a server that is no longer at this position.
@@ -57,7 +60,7 @@ type replicaState struct {
 type primaryState struct {
 	// syncGroup is the group of the last successful Promote or SetSyncGroup; no hosts: unknown.
 	syncGroup database.SyncGroup
-	// writableAt is when a poll last found the server writable. It is zero after Stop or Kill, and
+	// writableAt is when a poll last found the server writable. It is zero after a demotion, and
 	// after a poll that found the server not writable.
 	writableAt time.Time
 }

@@ -1,7 +1,9 @@
 package redis
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"os"
 	"path"
 	"strings"
@@ -38,8 +40,24 @@ func Serve(ctx context.Context, args []string) (string, error) {
 	config, call := cutConfig(args)
 	return program.Serve(ctx, func(o database.ServerOptions) program.Controller {
 		o.ConfigFile = config
-		return newController(o)
+		return commandController{newController(o)}
 	}, os.LookupEnv, call)
+}
+
+// commandController is the controller of [Command]. A daemon has no call with which it kills the
+// server of a program, so halt and demote do that, as docs/program.md demands.
+type commandController struct{ *controller }
+
+func (c commandController) Halt(ctx context.Context) (program.Answer, error) {
+	a, err := c.controller.Halt(ctx)
+	if err == errNoResponse {
+		err = cmp.Or(c.Kill(ctx), errors.New("the Redis server did not respond, and was killed"))
+	}
+	return a, err
+}
+
+func (c commandController) Demote(ctx context.Context, mode program.DemoteMode) error {
+	return c.demote(ctx, mode, func(s settings, _ error) error { return c.server.kill(s) })
 }
 
 // Configs returns the configurations of the servers that packages have set up on this host.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"murakumo/internal/database"
@@ -46,7 +47,7 @@ func TestEarlierDaemons(t *testing.T) {
 				t.Helper()
 				out, err := program.Serve(t.Context(), func(o database.ServerOptions) program.Controller {
 					o.ConfigFile = r.config
-					return newController(o)
+					return commandController{newController(o)}
 				}, func(name string) (string, bool) {
 					if name == "MURAKUMO_ADDRESS" {
 						return r.host, true
@@ -109,6 +110,10 @@ func TestEarlierDaemons(t *testing.T) {
 			second.wantKilled()
 			_, err := try(second, "status")
 			fails(t, err, "nothing responds")
+			first.signal(syscall.SIGSTOP)
+			_, err = try(first, "halt")
+			fails(t, err, "was killed")
+			first.wantKilled()
 			_, err = try(first, "promote")
 			fails(t, err, "unknown call")
 		})

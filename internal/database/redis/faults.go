@@ -27,6 +27,11 @@ var (
 
 // Why the daemon cannot control a server.
 var (
+	hangs = problem.DefineFault[serverProcess](problem.FaultRow{
+		Code: "redis-hangs", Title: "Redis does not respond",
+		Reason: "Redis does not respond, perhaps because of a long command",
+		Remedy: "Wait for it, or give up what it has not saved, and run there: kill -KILL {pid}",
+	})
 	scriptRuns = problem.DefineFault[problem.None](problem.FaultRow{
 		Code: "redis-script-runs", Title: "a script blocks Redis",
 		Reason: "Redis runs a script or function that takes long, and serves no client (BUSY)",
@@ -94,8 +99,9 @@ type (
 		File  string
 		Error error
 	}
-	fileWriter struct{ File, User, Writer string }
-	hostError  struct {
+	serverProcess struct{ PID int }
+	fileWriter    struct{ File, User, Writer string }
+	hostError     struct {
 		Primary netip.Addr
 		Error   error
 	}

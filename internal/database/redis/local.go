@@ -2,9 +2,11 @@ package redis
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
+
+	"murakumo/internal/database"
 )
 
 // localServer reaches the server on this host: over a connection, or as a process (process.go). It
@@ -42,19 +44,29 @@ func (l localServer) addresses(s settings) []netip.Addr {
 	return all
 }
 
-var errKilled = errors.New("the Redis server did not respond, and was killed")
+// errNoResponse is the error of a halt for which the server took more than responseTimeout.
+var errNoResponse = fmt.Errorf("%w: Redis does not respond", database.ErrHung)
 
-// followNobody halts the server. It kills a hung server, which then restarts as a replica.
+// followNobody halts the server.
 func (l localServer) followNobody(ctx context.Context, s settings) error {
 	limited, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	err := l.send(limited, s, append(command{"REPLICAOF"}, nobody...))
-	isHung := err != nil && limited.Err() != nil && ctx.Err() == nil
-	if !isHung {
-		return err
+	timedOut := err != nil && limited.Err() != nil && ctx.Err() == nil
+	switch {
+	case timedOut:
+		return errNoResponse
+	case isRefusal(err, runsScript):
+		return fmt.Errorf("%w: %w", database.ErrHung, err)
 	}
-	if err := l.kill(s); err != nil {
-		return err
+	return err
+}
+
+// followNobodyWhenFull halts a server that has refused that with err, because it has too many
+// clients. It disconnects them.
+func (l localServer) followNobodyWhenFull(ctx context.Context, s settings, err error) error {
+	if failed := l.disconnectClients(s); failed != nil {
+		return fmt.Errorf("%w, and they cannot be ended: %w", err, failed)
 	}
-	return errKilled
+	return l.followNobody(ctx, s)
 }

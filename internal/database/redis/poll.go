@@ -47,6 +47,7 @@ const (
 	replyKeyspace
 	replyMinReplicas // from here on, a refusal does not fail the poll
 	replyBind
+	replyFsync
 )
 
 // pollCommands change nothing. Between MULTI and DISCARD, the server only checks whether it would
@@ -61,6 +62,7 @@ var pollCommands = append([]command{
 	replyKeyspace:    {"INFO", "keyspace"},
 	replyMinReplicas: {"CONFIG", "GET", "min-replicas-to-write"},
 	replyBind:        {"CONFIG", "GET", "bind"},
+	replyFsync:       {"CONFIG", "GET", "appendfsync"},
 	{"MULTI"},
 	{"REPLICAOF", "127.0.0.1", "none"},
 	{"WAIT", "0", "0"},
@@ -99,6 +101,7 @@ func parsePoll(replies []reply) (serverState, error) {
 		refused:     firstForbidden(replies[replyMinReplicas:]),
 		unmet:       unmetRequirements(replies[len(replies)-len(requirements):]),
 	}
+	state.BestEffort = bestEffort(state.persistence, replies[replyFsync].text)
 	state.pid, _ = strconv.Atoi(firstField(replies[replyServer].text, "process_id"))
 	offset, err := state.parseReplication(replies)
 	if err != nil {
@@ -108,7 +111,8 @@ func parsePoll(replies []reply) (serverState, error) {
 		if !state.Source.IsValid() {
 			return serverState{}, errLoading
 		}
-		state.Missing = program.NoData // an incomplete copy counts as no data
+		state.Loading = true
+		state.Missing = program.NoData
 		return state, nil
 	}
 	state.parseKeys(replies)
@@ -130,6 +134,17 @@ func firstForbidden(replies []reply) error {
 func isLoading(replies []reply) bool {
 	return firstField(replies[replyPersistence].text, "loading") == "1" ||
 		isRefusal(replies[replyTimeline].err, loading)
+}
+
+// bestEffort returns the setting with which a power failure costs more than the last second, or "".
+func bestEffort(p persistence, fsync string) string {
+	switch {
+	case !p.appendOnly:
+		return "appendonly no"
+	case fsync == "no":
+		return "appendfsync no"
+	}
+	return ""
 }
 
 // parsePersistence reads the response to INFO persistence.

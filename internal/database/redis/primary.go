@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"murakumo/internal/database"
 	"murakumo/internal/database/program"
 )
 
@@ -67,9 +68,26 @@ func setMinReplicas(replicas int) []command {
 	return append(setManaged(requirements), configSet("min-replicas-to-write", strconv.Itoa(replicas)))
 }
 
-// Demote is part of [program.Controller]. It kills a server that does not obey, and it ends writes
-// even if it cannot write the configuration.
+// Demote is part of [program.Controller]. It cuts a server that does not obey off from its clients.
 func (c *controller) Demote(ctx context.Context, mode program.DemoteMode) error {
+	return c.demote(ctx, mode, func(s settings, err error) error {
+		if isRefusal(err, tooManyClients) {
+			err = c.server.followNobodyWhenFull(ctx, s, err)
+		}
+		switch {
+		case err == nil, ctx.Err() != nil:
+			return err
+		case errors.Is(err, database.ErrHung):
+			// It accepts no writes now, and the first poll that it answers leads to another demotion.
+			return errors.Join(err, c.server.disconnectClients(s))
+		}
+		return fmt.Errorf("%w: %w", database.ErrDisobeys, err)
+	})
+}
+
+// demote ends writes, even if it cannot write the configuration. It calls enforce with the error of
+// a server that is still a primary.
+func (c *controller) demote(ctx context.Context, mode program.DemoteMode, enforce func(settings, error) error) error {
 	s, configErr := c.config.ensureReplicaOf(ctx)
 	if s.port == 0 { // the configuration could not be read
 		return configErr
@@ -79,12 +97,25 @@ func (c *controller) Demote(ctx context.Context, mode program.DemoteMode) error 
 	}
 	err := c.server.followNobody(ctx, s)
 	switch {
-	case err == nil, err == errKilled, errors.Is(err, errNotListening), isRefusal(err, loading):
+	case err == nil, errors.Is(err, errNotListening), isRefusal(err, loading):
 		return configErr
 	case ctx.Err() != nil:
 		return err
 	}
-	return errors.Join(configErr, c.server.kill(s))
+	return errors.Join(configErr, enforce(s, err))
+}
+
+// Kill is part of [program.Builtin]. It ends the server even if it cannot write the configuration.
+func (c *controller) Kill(ctx context.Context) error {
+	s, configErr := c.config.ensureReplicaOf(ctx)
+	if s.port == 0 { // the configuration could not be read
+		return configErr
+	}
+	err := c.server.kill(s)
+	if err != nil && errors.Is(c.server.send(ctx, s), errNotListening) { // it has ended by itself
+		return configErr
+	}
+	return errors.Join(configErr, err)
 }
 
 // drain makes a last write, refuses all further writes, and waits until the replicas have it.

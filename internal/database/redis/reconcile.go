@@ -34,8 +34,8 @@ type updates struct {
 	commands      []command
 }
 
-// storeOffsetAfter is how many bytes clients write before the offset is stored again. Storing it
-// takes fewer bytes, so an idle server stays idle.
+// storeOffsetAfter is how many bytes clients write before the offset is stored again, without an
+// append-only file. Storing it takes fewer bytes, so an idle server stays idle.
 const storeOffsetAfter = 200
 
 // dueUpdates returns what is out of date, or nil. Nothing is due until the data are adopted.
@@ -45,8 +45,7 @@ func dueUpdates(s settings, state serverState, now time.Time) *updates {
 	}
 	due := updates{replicaOfLine: !s.startsAsReplica, commands: setManaged(state.unmet)}
 	if state.Primary && state.isStoredOffsetStale(now) {
-		store := command{"MSET", offsetKey, fmt.Sprint(state.Offset), timeKey, fmt.Sprint(now.Unix())}
-		due.commands = append(due.commands, store)
+		due.commands = append(due.commands, storeOffset(state.Offset, now))
 	}
 	if !due.replicaOfLine && due.commands == nil {
 		return nil
@@ -54,14 +53,21 @@ func dueUpdates(s settings, state serverState, now time.Time) *updates {
 	return &due
 }
 
+func storeOffset(offset uint64, at time.Time) command {
+	return command{"MSET", offsetKey, fmt.Sprint(offset), timeKey, fmt.Sprint(at.Unix())}
+}
+
 // isStoredOffsetStale reports whether a primary should store its offset and the time among the data
 // again. A server finds them there after a restart.
 func (state serverState) isStoredOffsetStale(now time.Time) bool {
 	interval := 10 * time.Second
+	growth := storeOffsetAfter
 	if state.persistence.appendOnly {
+		// After a power failure, one small write has to set its hosts apart from the hosts that lack it.
 		interval = time.Second
+		growth = len(storeOffset(state.storedOffset, now).encode()) + 1
 	}
-	hasGrown := state.Offset >= state.storedOffset+storeOffsetAfter
+	hasGrown := state.Offset >= state.storedOffset+uint64(growth)
 	isOld := now.Sub(state.LastWriteAt).Abs() >= interval
 	isForged := state.storedOffset > state.Offset // only a client stores a higher offset
 	return hasGrown && isOld || isForged

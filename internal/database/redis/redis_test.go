@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"murakumo/internal/database"
-	"murakumo/internal/database/program"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -112,8 +111,9 @@ func TestServers(t *testing.T) {
 		if held := second.do("INFO", "replication"); !strings.Contains(held, "state=online") {
 			t.Fatalf("Redis has given it up first:\n%s", held)
 		}
-		t.Log("what hangs is killed, and starts again as a replica of nobody")
-		ok(t, first.calls().Demote(t.Context(), program.Immediate))
+		t.Log("only Kill ends what hangs. It starts again as a replica of nobody")
+		first.wantHung()
+		ok(t, first.Kill())
 		first.wantKilled()
 		first.start()
 		_, err = first.Poll(t.Context()) // its setting is that of the file again
@@ -333,6 +333,8 @@ func TestFullOfClients(t *testing.T) {
 			t.Errorf("it was halted in run %s: %+v", run, s)
 		}
 		r.fill()
+		ok(t, r.Demote())
+		r.want("PONG", "PING")
 		ok(t, r.Kill())
 		r.wantKilled()
 		if s := r.poll(); s.Up {
@@ -473,6 +475,10 @@ func TestPassword(t *testing.T) {
 		r.want("OK", "SET", "a", "1")
 
 		t.Log("when the lease has ended, it accepts no writes in any case")
+		if err := r.Demote(); !errors.Is(err, database.ErrDisobeys) {
+			t.Errorf("the rules do not learn that it goes on: %v", err)
+		}
+		r.want("OK", "SET", "a", "1")
 		ok(t, r.Kill())
 		if r.do("SET", "a", "2") == "OK" {
 			t.Fatal("it goes on")
@@ -532,13 +538,13 @@ func TestLargeData(t *testing.T) {
 			copied <- err
 		}()
 		ok(t, needs.Poll(func() error {
-			if s, err := second.Poll(t.Context()); err != nil || !s.Up || s.Source != first.Self || !strings.Contains(second.do("INFO", "persistence"), "loading:1") {
+			if s, err := second.Poll(t.Context()); err != nil || !s.Loading {
 				return fmt.Errorf("it does not load the data: %+v, %w", s, err)
 			}
 			return nil
 		}))
-		if s := second.poll(); !s.Empty && s.Timeline != 1 {
-			t.Errorf("half a copy counts: %+v", s)
+		if s := second.poll(); s.Empty || s.Up && s.Timeline != 1 {
+			t.Errorf("half a copy counts, as data or as none: %+v", s)
 		}
 		ok(t, <-copied)
 	})
@@ -563,7 +569,7 @@ func TestReadOnlyConfiguration(t *testing.T) {
 		}
 
 		t.Log("writing ends all the same")
-		fails(t, r.Kill(), "cannot write "+r.config)
+		fails(t, r.Demote(), "cannot write "+r.config)
 		if s := r.poll(); !strings.HasPrefix(r.do("SET", "a", "1"), "READONLY") {
 			t.Errorf("%+v", s)
 		}
@@ -616,6 +622,7 @@ func TestLongScript(t *testing.T) {
 		if s, _ := r.Poll(t.Context()); !strings.Contains(s.Unready.String(), "SCRIPT KILL") || strings.Contains(s.Unready.String(), "password") {
 			t.Errorf("%+v", s)
 		}
+		r.wantHung()
 		ok(t, r.Kill())
 		r.wantKilled()
 	})

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"strconv"
 
@@ -19,11 +18,7 @@ func (c *controller) Halt(ctx context.Context) (program.Answer, error) {
 	}
 	err = c.server.followNobody(ctx, s)
 	if isRefusal(err, tooManyClients) {
-		// Disconnect the clients instead of killing the server: its memory can have the newest data.
-		if failed := c.server.disconnectClients(s); failed != nil {
-			return program.Answer{}, fmt.Errorf("%w, and they cannot be ended: %w", err, failed)
-		}
-		err = c.server.followNobody(ctx, s)
+		err = c.server.followNobodyWhenFull(ctx, s, err)
 	}
 	if err != nil {
 		return program.Answer{}, err

@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestManualHasTheRequirements(t *testing.T) {
@@ -83,4 +84,38 @@ func TestPollChangesNothing(t *testing.T) {
 	ok(t, err)
 	r.want("OK", "CONFIG", "SET", "replica-serve-stale-data", "no")
 	onlyReconcileChanges("a setting")
+}
+
+func TestBestEffort(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1)[0]
+		r.choose()
+		expect := func(want string) {
+			t.Helper()
+			if s := r.poll(); s.BestEffort != want || s.Unready.Any() {
+				t.Errorf("want %q and no fault: %+v", want, s)
+			}
+		}
+		expect("appendonly no")
+		r.want("OK", "CONFIG", "SET", "appendonly", "yes")
+		expect("")
+		r.want("OK", "CONFIG", "SET", "appendfsync", "no")
+		expect("appendfsync no")
+	})
+}
+
+// With an append-only file, each write of a client moves the stored offset, and storing it does not.
+func TestSmallestWriteIsStored(t *testing.T) {
+	const stored = 5000
+	at := time.Unix(1.8e9, 0)
+	state := serverState{storedOffset: stored, persistence: persistence{appendOnly: true}}
+	state.LastWriteAt = at
+	state.Offset = stored + uint64(len(storeOffset(stored, at).encode()))
+	if state.isStoredOffsetStale(at.Add(time.Hour)) {
+		t.Error("an idle server stores its offset again and again")
+	}
+	state.Offset += uint64(len(command{"DEL", "a"}.encode()))
+	if !state.isStoredOffsetStale(at.Add(time.Second)) {
+		t.Error("after a restart, a server that lacks the write would have the same offset")
+	}
 }

@@ -36,6 +36,15 @@ var (
 // command is the name of a command with its arguments.
 type command []string
 
+// encode returns the command as a client sends it, and as a primary passes it on.
+func (c command) encode() []byte {
+	out := fmt.Appendf(nil, "*%d\r\n", len(c))
+	for _, word := range c {
+		out = fmt.Appendf(out, "$%d\r\n%s\r\n", len(word), word)
+	}
+	return out
+}
+
 // reply is the response to a command.
 type reply struct {
 	text string // for an array, the text of its last element
@@ -209,10 +218,7 @@ func whyClosed(ctx context.Context, port uint16, hosts []netip.Addr) error {
 func (conn *session) query(commands ...command) ([]reply, error) {
 	var out []byte
 	for _, c := range commands {
-		out = fmt.Appendf(out, "*%d\r\n", len(c))
-		for _, word := range c {
-			out = fmt.Appendf(out, "$%d\r\n%s\r\n", len(word), word)
-		}
+		out = append(out, c.encode()...)
 	}
 	_, err := conn.socket.Write(out)
 	replies := make([]reply, len(commands))

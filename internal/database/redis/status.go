@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
 	"murakumo/internal/database/fault"
 	"murakumo/internal/database/program"
 )
@@ -58,6 +59,8 @@ func (c *controller) explainFailure(
 	ctx context.Context, s settings, begin time.Duration, err error,
 ) (a program.Answer, _ error) {
 	switch {
+	case errors.Is(ctx.Err(), context.DeadlineExceeded) && s.port != 0:
+		return a, c.explainHang(s)
 	case ctx.Err() != nil:
 		return a, err
 	case errors.Is(err, errNotListening), err == errClosed, err == errLoading:
@@ -71,6 +74,7 @@ func (c *controller) explainFailure(
 		return a, a.Busy.Err()
 	case isRefusal(err, runsScript):
 		a.Unready = scriptRuns.With(problem.None{})
+		return a, a.Unready.Wrap(database.ErrHung)
 	case isRefusal(err, wrongPassword, wrongPassword5, noLogin):
 		r, _ := errors.AsType[refusal](err)
 		a.Unready = fault.LoginRefused.With(fault.Login{
@@ -84,6 +88,16 @@ func (c *controller) explainFailure(
 		a.Unready = fault.Of(err)
 	}
 	return a, a.Unready.Err()
+}
+
+// explainHang returns the error for a server that has not responded to a poll.
+func (c *controller) explainHang(s settings) error {
+	p, err := c.server.process(s)
+	if err != nil {
+		return fmt.Errorf("%w, and cannot be killed: %w", errNoResponse, err)
+	}
+	defer p.Release()
+	return hangs.With(serverProcess{PID: p.Pid}).Wrap(database.ErrHung)
 }
 
 // probeWrite records why a primary refuses writes. The write never runs, and its offset is invalid

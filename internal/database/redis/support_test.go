@@ -2,6 +2,7 @@ package redis
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/program"
@@ -145,6 +147,24 @@ func (r *redis) wantKilled() {
 		return nil
 	}))
 	r.kill()
+}
+
+// wantHung expects that each call reports a hang, and leaves the process alive.
+func (r *redis) wantHung() {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)
+	defer cancel()
+	_, polled := r.Poll(ctx)
+	_, halted := r.HaltReplication(r.t.Context())
+	for _, err := range []error{polled, halted, r.Demote()} {
+		if !errors.Is(err, database.ErrHung) {
+			r.t.Errorf("got %v, want a hang", err)
+		}
+	}
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", r.process.Process.Pid))
+	if err != nil || strings.Contains(string(stat), ") Z ") {
+		r.t.Errorf("the driver has killed the server: %s, %v", stat, err)
+	}
 }
 
 func (r *redis) signal(s syscall.Signal) {

@@ -61,6 +61,9 @@
 //     was given up. This holds even if another rule fails. See [Watermark].
 //  24. Hands off in a pause. During a pause, no effect starts, stops or changes a server. Only a
 //     host whose server is still the primary of the topology gets the lease.
+//  25. Keep the last copy. A server with its data in memory is killed only if it hangs while another
+//     host is the primary and has its confirmed commits, or if it serves clients without the lease and
+//     does not obey. While it hangs or loads a copy, its host reports nothing, so a takeover waits.
 //
 // # Further principles
 //

@@ -39,6 +39,8 @@ type (
 	AnnouncePrimary struct{}
 	// Kill ends the server at once.
 	Kill struct{}
+	// Demote replaces Kill for a volatile server, which is [database.Demotable]. It ends with Demoted.
+	Demote struct{}
 	// Reconcile brings what the daemon owns in the server up to date.
 	Reconcile struct{}
 	// ProbeDisk writes something small to the disks of the primary. It ends with DiskProbed.

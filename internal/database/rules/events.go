@@ -21,6 +21,8 @@ type (
 	}
 	// DiskProbed is the result of ProbeDisk.
 	DiskProbed struct{ Err error }
+	// Demoted is the result of Demote.
+	Demoted struct{ Err error }
 )
 
 // Events from the duty, which owns the lease.

@@ -32,11 +32,14 @@ func (s *step) follow() {
 func (s *step) checkReplication() {
 	server := s.Server
 	switch {
+	case s.hangs():
+		s.readTopology()
+	case s.mayHang(), server.Loading: // a poll shows when that is over
 	case s.Recovery.RebuildOrdered, !s.hasData(), !s.hasOurData(), s.neverJoined():
 		s.readTopology()
 	case server.Writable && s.now.Sub(s.Process.GraceSince) < graceTime: // it may get the lease again
 	case server.Writable:
-		s.kill()
+		s.endWrites()
 		s.haltReplication()
 	case !server.Up, server.RestartReason != "" && server.Streaming:
 		s.haltReplication()
@@ -118,9 +121,12 @@ func (s *step) topologyRead(ev TaskDone) {
 	case s.neverJoinedFor(t):
 		s.awaitOperator(own.Why)
 	case s.Server.Writable:
-		// checkReplication kills the server, unless this host gets the lease again.
+		// checkReplication ends its writes, unless this host gets the lease again.
 	case !s.namesOtherPrimary(ev): // rule 9, follow the topology
 		s.explainWait("waits for a primary")
+	case s.hangs():
+		s.AsReplica = ReplicaState{Topology: t, Version: ev.Version}
+		s.queryPrimary(QueryingSuccessor)
 	case s.streamsFrom(t):
 		s.AsReplica = ReplicaState{Topology: t, Version: ev.Version}
 		s.Wait.Why = ""

@@ -14,15 +14,18 @@ func (s *step) haltAndReport(ev HaltRequested) {
 	if ev.SystemID == s.Data.SystemID {
 		s.recordLineage(ev.Lineage)
 	}
-	mayBeLoading := s.Server.Volatile && !s.Server.Up && s.Server.SystemID == ""
+	mayLoadSave := s.Server.Volatile && !s.Server.Up && s.Server.SystemID == ""
 	switch {
 	case ev.Token < s.Process.Fence: // rule 10, fencing
 		s.sendPosition(ev.Request, database.PositionReport{StaleToken: true})
 		return
 	case s.env.Paused: // rule 24, hands off in a pause
 		return
-	case mayBeLoading: // its snapshot may be the newest, so "empty" would be wrong. The request is repeated
+	case s.Server.Volatile && s.Task.Kind.isRecovery():
+		s.haltReplication() // the server may have received the whole copy. The next poll shows that
 		return
+	case mayLoadSave, s.Server.Loading, s.mayHang(): // it may have the newest data, so "empty" would be wrong
+		return // the request is repeated
 	case !s.hasDataOf(ev.SystemID): // rule 12, proven data only
 		s.sendPosition(ev.Request, database.PositionReport{Unproven: true})
 		return
@@ -60,6 +63,7 @@ func (s *step) haltReplication() { s.emit(HaltReplication{TaskID: s.startTask(Ha
 func (s *step) halted(ev TaskDone) {
 	requests := s.Process.PositionRequests
 	s.Process.PositionRequests = nil // after an error, the other hosts repeat them
+	s.countHang(ev.Err)
 	if ev.Err != nil {
 		s.haltFailed(ev.Err)
 		return

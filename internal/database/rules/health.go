@@ -33,6 +33,8 @@ func (s State) Health() error {
 		return s.Wait.errOr("a repair of the data was not completed")
 	case s.Server.Empty, s.rebuildsUnusableData(), hasOtherData:
 		return s.Server.NoCopy()
+	case s.Phase == Primary && s.hangs(): // no other host could take over, see leadWhileHanging
+		return nil
 	case !s.Server.Up:
 		return s.downError()
 	case s.WantsReplacement():
@@ -45,7 +47,7 @@ func (s State) Health() error {
 
 // outageError returns why the primary has failed.
 func (s State) outageError() error {
-	if s.Polls.Failures > 0 && !s.Server.Unready.Any() { // it hung, and the daemon ended it
+	if s.Polls.Failures > 0 && !s.Server.Unready.Any() { // it hung
 		return errNoResponse
 	}
 	return cmp.Or(s.Server.Unready.Err(), errors.New(s.Duty.Outage.Why)) // it may run, and refuse the daemon
@@ -54,6 +56,8 @@ func (s State) outageError() error {
 // downError returns why the server counts as down.
 func (s State) downError() error {
 	switch {
+	case s.Server.Loading:
+		return errors.New("the server loads a copy of the data")
 	case s.Wait.ServerFailed && s.Wait.Why != "":
 		return s.Wait.Err()
 	case s.Polls.Failures > 0:

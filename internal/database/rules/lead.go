@@ -41,6 +41,10 @@ func (s *step) lead() {
 		s.leadInPause()
 		return
 	}
+	if s.hangs() {
+		s.leadWhileHanging()
+		return
+	}
 	s.probeDisk()
 	fault := primaryFault(s.Server)
 	switch {

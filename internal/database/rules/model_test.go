@@ -108,14 +108,14 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 	m.products = productsOf(seed)
 	m.servers = modelserver.Cluster{
 		World: serverWorld{m}, Flaw: flaw,
-		Product: modelserver.Product{GTIDs: m.sets, Volatile: m.volatile, HidesRestore: seed >= withWatermarks, UnsyncedAcks: seed&withUnsyncedAcks != 0},
+		Product: modelserver.Product{GTIDs: m.sets, Volatile: m.volatile, KeepsMemory: m.hanging, HidesRestore: seed >= withWatermarks, UnsyncedAcks: seed&withUnsyncedAcks != 0},
 	}
 	for i := range n {
 		m.servers.Servers = append(m.servers.Servers, &m.hosts[i].Server)
 	}
 	m.fault = []int{3, 8, 30}[m.r.IntN(3)]
 	m.rule.Strict, m.unable = m.chance(2), nobody
-	if n > 2 && m.chance(4) && !m.sets { // a deadlock needs another promotion of the primary
+	if n > 2 && m.chance(4) && !m.sets && !m.hanging { // a deadlock or a kill can need this host
 		m.unable = m.r.IntN(n)
 	}
 	for kind := range faults { // so that some happen often together
@@ -238,6 +238,8 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 			m.deleteLog()
 		case seed&withCopies != 0 && m.chance(150):
 			m.orderRebuild(i)
+		case m.hanging && m.chance(60):
+			m.disturbMemory(i)
 		case m.pauses && m.chance(300):
 			m.pause()
 		case m.sets && m.chance(100):
@@ -304,7 +306,7 @@ func (m *model) settled() bool {
 		return false
 	}
 	p := &m.hosts[m.holder]
-	if !p.Up || !p.Primary || p.lease != m.lease || p.step.Phase != Primary || !p.step.AsPrimary.CommitTested || p.step.Task.Kind != NoTask || p.Confirmed < p.Log.Len {
+	if !p.canServe() || !p.Primary || p.lease != m.lease || p.step.Phase != Primary || !p.step.AsPrimary.CommitTested || p.step.Task.Kind != NoTask || p.Confirmed < p.Log.Len {
 		return false
 	}
 	if m.rule.Synchronous > 0 && (len(m.topology.SyncGroups) != 1 || !m.isGroup(m.topology.SyncGroups[0], m.holder)) {
@@ -315,7 +317,7 @@ func (m *model) settled() bool {
 		if i == m.holder || !h.Member {
 			continue
 		}
-		if !h.Up || h.Primary || h.Empty || h.RepairIncomplete || h.Filtered || int(h.Source) != m.holder || h.SourceTimeline != p.Log.Timeline() || h.Log.Len != p.Log.Len {
+		if !h.canServe() || h.Primary || h.Empty || h.RepairIncomplete || h.Filtered || int(h.Source) != m.holder || h.SourceTimeline != p.Log.Timeline() || h.Log.Len != p.Log.Len {
 			return false
 		}
 		if !slices.Equal(h.Log.Entries[:p.Log.Len], p.Log.Entries[:p.Log.Len]) {
@@ -388,7 +390,8 @@ func TestModel(t *testing.T) {
 		}
 	}
 	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withImages, n / 4}, {withWatermarks, n / 4}, {withPauses, n / 4}, {withSets, n / 8}, {withVolatile, n / 8},
-		{withPauses + withRestarts, n / 8}, {withSets + withRestarts, n / 8}, {withLag, n / 8}, {withSets + withLag, n / 8}, {withUnsyncedAcks, n / 8}, {withSets + withUnsyncedAcks, n / 8}} {
+		{withPauses + withRestarts, n / 8}, {withSets + withRestarts, n / 8}, {withLag, n / 8}, {withSets + withLag, n / 8}, {withUnsyncedAcks, n / 8}, {withSets + withUnsyncedAcks, n / 8},
+		{withVolatile + withHangs, n / 8}} {
 		if seed, what := play(t, uint64(kind.from)+skipped, uint64(kind.n), ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)
 		}

@@ -60,7 +60,10 @@ func (m *model) advance(i int, ev Event) {
 	defer m.checkOrders(i)
 	for _, e := range effects {
 		switch e := e.(type) {
+		case Demote:
+			m.demote(i)
 		case Kill:
+			m.expectSuccessor(i)
 			m.interrupt(i)
 			if m.calm || !m.chance(8) { // a process can hang, or the order is lost
 				m.servers.Kill(i)
@@ -182,7 +185,7 @@ func (m *model) errand(i int) {
 	case QueryServer:
 		j := modelserver.HostOf(e.Host)
 		p := &m.hosts[j]
-		if !m.linked(i, j) || p.state != running {
+		if !m.linked(i, j) || p.state != running || p.Hung {
 			h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: modelserver.ErrFailed})
 			return
 		}
@@ -203,6 +206,12 @@ func (m *model) daemon(i int) {
 		h.watermark, h.paused = h.step.Data.Watermark, m.paused
 	}
 	m.giveUpLostHosts(i)
+	if m.hanging {
+		m.noteSuccessors()
+	}
+	if m.hanging && m.calm {
+		m.endMemoryFaults(i)
+	}
 	if m.obedient {
 		m.followRules(i)
 	}
@@ -223,7 +232,7 @@ func (m *model) daemon(i int) {
 	case what == 3 && h.call != nil:
 		m.carryOut(i)
 	case what == 4:
-		m.advance(i, Polled{m.servers.Poll(i)})
+		m.advance(i, m.poll(i))
 	case what == 5:
 		m.advance(i, nil)
 		if m.calm && (h.step.Phase == NeedsOperator || (h.Filtered || h.Errant > 0 && h.step.Wait.ServerFailed) && !h.step.Recovery.RebuildOrdered) && m.holder != nobody && m.hosts[m.holder].step.AsPrimary.CommitTested && m.hosts[m.holder].step.Phase == Primary {
@@ -231,11 +240,11 @@ func (m *model) daemon(i int) {
 		}
 	}
 	h = &m.hosts[i]
-	if h.lease == 0 && m.arbiter(i) && !h.Empty && !h.RepairIncomplete && h.step.Phase == Replica && m.chance(8) && (!h.paused || h.Primary) && !h.step.rebuildsUnusableData() &&
+	if h.lease == 0 && h.Refusal() == nil && m.arbiter(i) && !h.Empty && !h.RepairIncomplete && h.step.Phase == Replica && m.chance(8) && (!h.paused || h.Primary) && !h.step.rebuildsUnusableData() &&
 		m.isLeaseFree() && m.mayTake(i) {
 		m.grantLease(i)
 		h.takes = true
-		m.advance(i, Polled{m.servers.Poll(i)})
+		m.advance(i, m.poll(i))
 		m.advance(i, m.activate(i))
 	}
 }

@@ -21,6 +21,8 @@ type simHost struct {
 	watermark Watermark        // what its daemon has stored
 	had       int              // the length of its log before it was set back
 
+	hadSuccessor bool // see noteSuccessors
+
 	// the daemon
 	state      daemonState
 	paused     bool
@@ -114,7 +116,7 @@ func (m *model) write(i int) {
 		limit = maxLog - 2
 	}
 	for range 1 + m.r.IntN(8)/7*9 { // sometimes a large transaction
-		if h.IsWritable() && h.Log.Len < limit {
+		if h.IsWritable() && !h.Hung && h.Log.Len < limit {
 			m.servers.Write(i)
 		}
 	}
@@ -171,6 +173,9 @@ func (m *model) carryOut(i int) {
 // callServer makes the call of a host once, and returns its task and its result.
 func (m *model) callServer(i int, fault callFault) (taskID uint64, err error) {
 	h := &m.hosts[i]
+	if taskID, err = m.refusedCall(i); err != nil {
+		return taskID, err
+	}
 	switch e := h.call.(type) {
 	case HaltReplication:
 		return e.TaskID, m.halt(i, fault)

@@ -20,10 +20,10 @@ const withLag = 1 << 30
 const withUnsyncedAcks = 1 << 26
 
 // products is what the seed has chosen.
-type products struct{ pauses, sets, volatile, restarts, lagging, obedient bool }
+type products struct{ pauses, sets, volatile, restarts, lagging, hanging, obedient bool }
 
 func productsOf(seed uint64) products {
-	return products{seed >= withPauses, seed>>32 == withSets>>32, seed>>32 == withVolatile>>32, seed&withRestarts != 0, seed&withLag != 0, seed&withObedientDuty != 0}
+	return products{seed >= withPauses, seed>>32 == withSets>>32, seed>>32 == withVolatile>>32, seed&withRestarts != 0, seed&withLag != 0, seed&withHangs != 0, seed&withObedientDuty != 0}
 }
 
 // writeOnReplica is what an administrator does by mistake.

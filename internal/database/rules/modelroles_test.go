@@ -37,7 +37,7 @@ func (m *model) leaveOut(i int) {
 	h := &m.hosts[i]
 	if m.partial[i] = !m.partial[i]; m.partial[i] && m.hides && h.isComplete() && h.Source != nobody && !h.step.Data.ReplicationHalted && h.lease == 0 && !m.isNeeded(i) {
 		h.Filtered = true
-		m.advance(i, Polled{m.servers.Poll(i)})
+		m.advance(i, m.poll(i))
 	}
 	able := m.confirmers(nobody)
 	for j := range m.n {

@@ -7,6 +7,7 @@ import "murakumo/internal/database"
 func (s *step) polled(status database.Status) {
 	s.applyStatus(status)
 	s.Polls.Failures = 0
+	s.Polls.Hangs = 0
 	s.advanceWatermark()
 }
 
@@ -16,6 +17,7 @@ func (s *step) pollFailed(ev PollFailed) {
 		s.Wait.explainError(ev.Err)
 	}
 	s.Polls.Failures++
+	s.countHang(ev.Err)
 	if s.Polls.Failures < maxFailedPolls {
 		return
 	}
@@ -28,6 +30,7 @@ func (s *step) pollFailed(ev PollFailed) {
 		dead.Up = false
 		dead.Writable = false
 		dead.Streaming = false
+		dead.Loading = false
 		dead.Replicas = nil
 		s.applyStatus(dead)
 	}

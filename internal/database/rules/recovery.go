@@ -125,6 +125,7 @@ func (s *step) repairData(from database.Source) {
 		s.Recovery.OldData = s.oldData(from)
 		s.Recovery.ComparedWith = from.Timeline
 		s.Server.RepairIncomplete = true
+		s.assumeLoading()
 		s.Data.ReplicationHalted = false
 		s.Wait.Why = ""
 		s.emit(Repair{TaskID: s.startTask(Repairing), Source: from})
@@ -134,10 +135,15 @@ func (s *step) repairData(from database.Source) {
 func (s *step) startCopy(from database.Source) {
 	from.Replaces = s.oldData(from)
 	s.Server.Empty = true
+	s.assumeLoading()
 	s.Data.ReplicationHalted = false
 	s.Wait.explain(s.Recovery.CopyError, s.Recovery.CopyFaults)
 	s.emit(Copy{TaskID: s.startTask(Copying), Source: from})
 }
+
+// assumeLoading records that a volatile server gets a copy. It loads the copy without the daemon, so
+// only a poll can show that it has none.
+func (s *step) assumeLoading() { s.Server.Loading = s.Server.Volatile }
 
 // rereadTopology reads a changed topology during a copy or a repair. These take hours, and the
 // primary can hang meanwhile without closing the connection.
@@ -171,6 +177,7 @@ func (s *step) recoveryEnded(task Task, ev TaskDone) {
 		s.Recovery = RecoveryState{}
 		s.Server.Empty = false
 		s.Server.RepairIncomplete = false
+		s.Server.Loading = false
 		s.halted(ev)
 		return
 	}

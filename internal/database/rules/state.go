@@ -99,6 +99,8 @@ type PollState struct {
 	HasStatus bool
 	// Failures counts the polls in a row that have failed.
 	Failures int
+	// Hangs counts the polls and halts in a row that have ended with [database.ErrHung].
+	Hangs int
 	// ServerWaitsForNoAcks reports that commits waited for no replica when the server last reported its
 	// sync group.
 	ServerWaitsForNoAcks bool
@@ -181,6 +183,7 @@ const (
 	ReadingLineage              // to see whether a newer topology knows the promotion of the local data
 	QueryingTarget              // for a streaming replica that catches up, or was admitted
 	ClaimingTurn                // to see whether another host is in the way of a copy
+	QueryingSuccessor           // to see whether a server that hangs may be killed
 	WritingTopology             // the arbiter stores Task.Topology
 	HaltingReplication          // the server stops receiving, and applies the rest
 	Fetching                    // the server gets missing transactions from another replica

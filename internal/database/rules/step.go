@@ -120,6 +120,8 @@ func (s *step) handle(ev Event) {
 	switch ev := ev.(type) {
 	case DiskProbed:
 		s.diskProbed(ev)
+	case Demoted:
+		s.demoted(ev.Err)
 	case Take:
 		s.take(ev)
 	case Leave:
@@ -187,6 +189,8 @@ func (s *step) continueAfter(task Task, ev TaskDone) {
 		}
 	case QueryingTarget:
 		s.targetQueried(ev)
+	case QueryingSuccessor:
+		s.successorQueried(ev)
 	case WritingTopology:
 		s.topologyWritten(task.Topology, ev.Err)
 	case HaltingReplication:

@@ -3,6 +3,8 @@ package rules
 import (
 	"errors"
 	"time"
+
+	"murakumo/internal/database"
 )
 
 // This file ends a takeover or the time as primary. Every way leads to becomeReplica.
@@ -58,12 +60,33 @@ func (s *step) stopped(err error) {
 	}
 	s.assumeServerDown()
 	s.becomeReplica(outcome)
-	if err != nil {
+	switch {
+	case errors.Is(err, database.ErrDisobeys):
+		s.kill()
+	case err != nil:
+		s.endWrites()
+	}
+}
+
+// endWrites makes the server refuse writes at once, unless an operator works on it. No promise
+// depends on that. A volatile server keeps running, because its memory can be the last copy.
+func (s *step) endWrites() {
+	switch {
+	case !s.Server.Volatile:
+		s.kill()
+	case !s.env.Paused:
+		s.emit(Demote{})
+	}
+}
+
+// demoted kills a server that goes on serving clients without the lease.
+func (s *step) demoted(err error) {
+	if errors.Is(err, database.ErrDisobeys) {
 		s.kill()
 	}
 }
 
-// kill ends the server, unless an operator works on it. No promise depends on the kill.
+// kill ends the server, unless an operator works on it.
 func (s *step) kill() {
 	if !s.env.Paused {
 		s.emit(Kill{})
@@ -77,12 +100,12 @@ func (s *step) assumeServerDown() {
 	s.Data.ReplicationHalted = false
 }
 
-// stepDown kills a server that may accept writes, and makes this host a replica.
+// stepDown ends the writes of a server that may accept some, and makes this host a replica.
 func (s *step) stepDown(outcome Outcome) {
 	isPrimary := s.Phase == Primary || s.Phase == Leaving
 	mayAcceptWrites := isPrimary || s.Server.Writable || s.Task.Kind == Promoting
 	if mayAcceptWrites && s.hasOurData() && !s.env.Paused {
-		s.emit(Kill{})
+		s.endWrites()
 		s.assumeServerDown()
 	}
 	s.becomeReplica(outcome)

@@ -28,6 +28,8 @@ func (s State) role() dbreport.Role {
 		return dbreport.RoleRepairing
 	case s.Server.Empty:
 		return dbreport.RoleEmpty
+	case s.Server.Loading:
+		return dbreport.RoleCopying
 	case s.Server.Streaming:
 		return dbreport.RoleReplica
 	}
@@ -47,6 +49,8 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		Synchronous: cfg.Synchronous,
 		Down:        !s.Server.Up,
 		Starts:      !s.Server.Up && s.Task.Kind == HaltingReplication && !s.Wait.ServerFailed,
+		Hangs:       s.hangs() && s.Polls.HasStatus && !s.Process.IdleInPause,
+		BestEffort:  s.Server.BestEffort,
 		Behind:      !s.Server.Unready.Any(),
 		CopyError:   s.Recovery.CopyError,
 		ClaimsCopy:  s.claimsTurn(),

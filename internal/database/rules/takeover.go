@@ -30,7 +30,7 @@ func (s *step) take(ev Take) {
 	case s.Phase == TakingOver && ev.Token == s.Lease.Token:
 		return // this takeover is under way
 	case s.Task.Kind == Promoting: // the promotion could take effect after the next HaltReplication
-		s.kill()
+		s.endWrites()
 		s.assumeServerDown()
 	}
 	s.Lease = LeaseState{Token: ev.Token, Topology: ev.Topology, CallerWaits: true}
@@ -304,7 +304,7 @@ func (s *step) writeFailed(t Topology, err error) {
 // promoted handles the result of Promote.
 func (s *step) promoted(err error) {
 	if err != nil {
-		s.kill()
+		s.endWrites()
 		s.assumeServerDown()
 		s.becomeReplica(Outcome{Err: fmt.Errorf("the server was not promoted: %w", err), Yield: true})
 		return

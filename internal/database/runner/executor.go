@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"sync"
 	"time"
@@ -101,7 +102,9 @@ func (e *executor) carryOut(effects []rules.Effect) {
 				e.OnWarning(x.Why)
 			}
 		case rules.Kill:
-			e.kill()
+			e.endWrites(func() { e.reportKill(e.Server.Kill()) })
+		case rules.Demote:
+			e.endWrites(e.demote)
 		case rules.Reconcile:
 			e.reconcile()
 		case rules.ProbeDisk:
@@ -223,24 +226,38 @@ func (e *executor) interrupt() <-chan struct{} {
 	return e.callEnded
 }
 
-// kill ends the server without waiting for the latest call, which may hang with the server.
-func (e *executor) kill() {
+// endWrites runs a kill or a demotion without waiting for the latest call, which may hang with the
+// server.
+func (e *executor) endWrites(end func()) {
 	previousEnded := e.interrupt()
 	ended := make(chan struct{})
 	e.callEnded = ended
 	e.poller.changes.add(ended)
 	e.running.Go(func() {
 		defer close(ended)
-		err := e.Server.Kill()
-		e.problems.Report(err != nil, dbreport.Unkillable.With(dbreport.Chore{Alias: e.Name, Error: err}))
-		if err != nil {
-			e.Log.Error("database: the server could not be killed",
-				"alias", e.Name, "error", err, "problem", dbreport.Unkillable.Code)
-		}
+		end()
 		if previousEnded != nil {
 			<-previousEnded
 		}
 	})
+}
+
+// demote leaves a server that hangs or disobeys to the rules. They can do nothing about other errors.
+func (e *executor) demote() {
+	err := e.Server.(database.Demotable).Demote()
+	if !errors.Is(err, database.ErrHung) && !errors.Is(err, database.ErrDisobeys) {
+		e.reportKill(err)
+	}
+	e.post(rules.Demoted{Err: err})
+}
+
+// reportKill raises or clears the problem of a server that may still accept writes.
+func (e *executor) reportKill(err error) {
+	e.problems.Report(err != nil, dbreport.Unkillable.With(dbreport.Chore{Alias: e.Name, Error: err}))
+	if err != nil {
+		e.Log.Error("database: the server could not be killed",
+			"alias", e.Name, "error", err, "problem", dbreport.Unkillable.Code)
+	}
 }
 
 // withTimeout returns a context that ends with Run, or after a timeout other than noTimeout.

@@ -63,6 +63,9 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 	if order == control.AcceptLoss && !step.Failed && !newest.IsZero() {
 		step.Text += hasUntil(newest)
 	}
+	if setting := before.Server.BestEffort; order == control.Adopt && !step.Failed && setting != "" {
+		step.Text += fmt.Sprintf(". With %s, the data are kept with best effort: %s", setting, dbreport.BestEffortRisk)
+	}
 	return []control.Step{step}, nil
 }
 

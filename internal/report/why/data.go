@@ -65,6 +65,18 @@ func (p *present) sayData() {
 		}
 	} else if n := p.primary(); n != nil {
 		p.sayCommits(n)
+		p.sayBestEffort()
+	}
+}
+
+// sayBestEffort names the hosts whose settings the promise does not cover.
+func (p *present) sayBestEffort() {
+	var hosts []string
+	for _, n := range p.databases(func(d *Database) bool { return d.BestEffort != "" }) {
+		hosts = append(hosts, fmt.Sprintf("%s (%s)", n.Label(), n.Database.BestEffort))
+	}
+	if hosts != nil {
+		p.say("The data are kept with best effort on %s: %s.", list(hosts), dbreport.BestEffortRisk)
 	}
 }
 

@@ -115,6 +115,36 @@ func (d *Database) DeleteLog(h *Host) {
 	s.Deleted = s.Log.Len
 }
 
+// KeepInMemory makes the servers behave as Redis does without an append-only file.
+func (d *Database) KeepInMemory() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.servers.Product = modelserver.Product{Volatile: true, KeepsMemory: true, BestEffort: "appendonly no"}
+}
+
+// Hang lets the server of a host hang until [Database.Resume], or until it is killed.
+func (d *Database) Hang(h *Host) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.servers.Servers[h.number()].Hung = true
+}
+
+// Load lets a replica receive a new copy, which it loads until [Database.Resume].
+func (d *Database) Load(h *Host) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.servers.BeginLoad(h.number())
+}
+
+// Resume ends [Database.Hang] and [Database.Load].
+func (d *Database) Resume(h *Host) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s := d.servers.Servers[h.number()]
+	s.Hung = false
+	s.Loading = false
+}
+
 // ChangeFaults changes what is wrong with the server of a host.
 func (d *Database) ChangeFaults(h *Host, change func(*ServerFaults)) {
 	d.mu.Lock()

@@ -46,7 +46,7 @@ func (c *client) write(servers *modelserver.Cluster, atAlias []netip.Addr) {
 	for _, addr := range atAlias {
 		host := modelserver.HostOf(addr)
 		s := servers.Servers[host]
-		if !s.IsWritable() || s.Log.Len >= modelserver.MaxLog-logReserve {
+		if !s.IsWritable() || s.Hung || s.Log.Len >= modelserver.MaxLog-logReserve {
 			continue
 		}
 		servers.Write(host)

@@ -80,6 +80,10 @@ func (d *driver) server() *modelserver.Server { return d.servers.Servers[d.host]
 func (d *driver) Poll(context.Context) (s database.Status, err error) {
 	err = d.do(func() error {
 		s = d.servers.Poll(d.host)
+		if d.server().Hung {
+			s = database.Status{SystemID: s.SystemID, History: s.History, Volatile: true}
+			return database.ErrHung
+		}
 		return nil
 	})
 	return s, err
@@ -141,6 +145,10 @@ func (d *driver) Kill() error {
 		d.servers.Kill(d.host)
 		return nil
 	})
+}
+
+func (d *driver) Demote() error {
+	return d.do(func() error { return d.servers.Demote(d.host) })
 }
 
 func (d *driver) Repair(ctx context.Context, from database.Source) (database.PositionReport, string, error) {

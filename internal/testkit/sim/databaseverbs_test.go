@@ -26,6 +26,7 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 			editDatabase(h, func(db *config.Database) { db.Strict = true })
 		}
 	}},
+	{"the data are in memory", func(s *databaseStory, _ arguments) { s.Database.KeepInMemory() }},
 
 	{"the daemons start", func(s *databaseStory, _ arguments) { s.Start() }},
 	{"wait TIME", func(_ *databaseStory, a arguments) { time.Sleep(a.time) }},
@@ -46,6 +47,9 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	}},
 
 	{"the server of HOST dies", func(s *databaseStory, a arguments) { s.Database.KillServer(a.hosts[0]) }},
+	{"the server of HOST hangs", func(s *databaseStory, a arguments) { s.Database.Hang(a.hosts[0]) }},
+	{"the server of HOST loads a copy", func(s *databaseStory, a arguments) { s.Database.Load(a.hosts[0]) }},
+	{"the server of HOST goes on", func(s *databaseStory, a arguments) { s.Database.Resume(a.hosts[0]) }},
 	{"the server of HOST lags", serverFault(func(f *sim.ServerFaults) { f.Lags = true })},
 	{"the server of HOST is disconnected", serverFault(func(f *sim.ServerFaults) { f.Disconnected = true })},
 	{"the server of HOST refuses promotions", serverFault(func(f *sim.ServerFaults) { f.RefusesPromotion = true })},
@@ -118,6 +122,9 @@ var databaseConditions = []phrase[func(*databaseStory, arguments) string]{
 	}},
 	{"the server of HOST is down", func(s *databaseStory, a arguments) string {
 		return unless(!s.Database.Server(a.hosts[0]).Up, "it runs")
+	}},
+	{"the server of HOST still hangs", func(s *databaseStory, a arguments) string {
+		return unless(s.Database.Server(a.hosts[0]).Hung, "it was killed")
 	}},
 	{"HOST follows HOST", func(s *databaseStory, a arguments) string { return s.follows(a.hosts[0], a.hosts[1]) }},
 	{"why on HOST has TEXT", func(s *databaseStory, a arguments) string {
