@@ -180,11 +180,9 @@ func (d *databases) endAll(t *testing.T, h *host) {
 // powerOff is endAll for a host that starts again later. A lossy disk drops what was not synced.
 func (d *databases) powerOff(t *testing.T, h *host) {
 	t.Helper()
+	d.notePowerFailure(h)
 	d.endAll(t, h)
 	d.effects.powerFailed = true
-	if d.volatile() {
-		d.effects.dataDestroyed = true
-	}
 	if disk := d.disks[h]; disk != nil {
 		disk.losePower(t)
 		newBootID(d.life, h.ns)

@@ -65,6 +65,7 @@ func (o *operator) attend(t *testing.T, d *databases) {
 		}
 		t.Fatalf("a rule has failed, and the second line keeps the rows:\n%s", text)
 	}
+	d.killLastCopy(t, text)
 	before := o.named
 	o.named = map[advice]time.Time{}
 	for _, m := range advices.FindAllStringSubmatch(text, -1) {

@@ -5,18 +5,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
 
-// redisData is Redis as a [dataServer]. It saves now and then, so each start goes back. Its queries are scripts.
+// redisData is Redis as a [dataServer]. Its queries are scripts. Without appendOnly, it saves now and
+// then, so each start goes back.
 type redisData struct {
-	dir  string
-	host *host
+	dir           string
+	host          *host
+	appendOnly    bool
+	powerFailures []time.Time // of its host
 }
 
 func newRedisData(t *testing.T, l *lab, number int) dataServer {
@@ -26,6 +32,14 @@ func newRedisData(t *testing.T, l *lab, number int) dataServer {
 	write(t, r.dir+"/redis.conf", fmt.Sprintf("port 6379\nbind 0.0.0.0\nrequirepass %s\ndir %s\nlogfile %s\nsave 20 1\nrepl-diskless-sync-delay 0\nhz 5\n",
 		redisPassword, r.folder(), r.logPath()), 0o600)
 	return r
+}
+
+// configure adds lines to redis.conf.
+func (r *redisData) configure(t *testing.T, lines ...string) {
+	t.Helper()
+	text, err := os.ReadFile(r.dir + "/redis.conf")
+	must(t, err)
+	write(t, r.dir+"/redis.conf", string(text)+strings.Join(lines, "\n")+"\n", 0o600)
 }
 
 func (r *redisData) block() string   { return fmt.Sprintf("redis: {config: %s/redis.conf}", r.dir) }
@@ -70,6 +84,9 @@ func (r *redisData) backUp(t *testing.T, to string) error {
 func (r *redisData) restore(t *testing.T, from string) {
 	t.Helper()
 	run(t, "cp", from+"/dump.rdb", r.folder())
+	if r.appendOnly { // Redis reads a save as an append-only file of an earlier version
+		run(t, "cp", from+"/dump.rdb", r.folder()+"/appendonly.aof")
+	}
 	r.startAsUnit(t, r.host.lab.life)
 }
 
@@ -128,9 +145,33 @@ func (d *databases) volatile() bool {
 	return is
 }
 
-// excuses reports whether the last fault may have cost confirmed rows. That needs new starts of the primary and of a replica,
-// which may have been the only ones with a row. And it needs a daemon that has said so, or an operator who has given the rows up.
-func (d *databases) excuses(t *testing.T) bool {
+// lastSecond is how far a power failure can set back a server with appendonly yes. Redis syncs each
+// second, and that takes time.
+const lastSecond = 2 * time.Second
+
+// isAppendOnly reports whether the servers are Redis with appendonly yes.
+func (d *databases) isAppendOnly() bool {
+	r, is := d.servers[0].(*redisData)
+	return is && r.appendOnly
+}
+
+// chooseAppendOnly gives Redis appendonly yes for two of three seeds.
+func (d *databases) chooseAppendOnly(t *testing.T, seed uint64) {
+	t.Helper()
+	for _, s := range d.servers {
+		if r, is := s.(*redisData); is && seed%3 != 2 {
+			r.appendOnly = true
+			r.configure(t, "appendonly yes")
+			d.syncDisks(t, r.host)
+		}
+	}
+}
+
+// excuses reports whether the last fault may have cost these confirmed rows. That needs new starts of
+// the primary and of a replica, which may have been the only ones with a row. And it needs a daemon
+// that has said so, or an operator who has given the rows up. With appendonly yes, it also needs a
+// power failure, and each row is from the last second of a server.
+func (d *databases) excuses(t *testing.T, missing []row) bool {
 	t.Helper()
 	o := d.operator
 	if o == nil || !d.volatile() {
@@ -140,10 +181,58 @@ func (d *databases) excuses(t *testing.T) bool {
 	primary, reported := false, o.gaveUp
 	for i, h := range d.data {
 		if d.servers[i].postmaster() != o.pids[i] {
-			started, primary = append(started, h.name), primary || h == o.primary
+			started = append(started, h.name)
+			primary = primary || h == o.primary
 		}
 		reported = reported || strings.Contains(strings.Join(h.lines(o.marks[i].log), ""), "writes may be lost")
 	}
 	d.note(t, "rows are missing. Servers that have started again: %v. The loss was reported: %t", started, reported)
+	if d.isAppendOnly() && !d.areOfLastSecond(t, missing) {
+		return false
+	}
 	return primary && len(started) > 1 && reported
+}
+
+// areOfLastSecond reports whether each row was confirmed just before a data host lost its power.
+func (d *databases) areOfLastSecond(t *testing.T, rows []row) bool {
+	t.Helper()
+	var oldest time.Duration
+	for _, r := range rows {
+		age := time.Duration(math.MaxInt64)
+		for _, s := range d.servers {
+			for _, at := range s.(*redisData).powerFailures {
+				age = min(age, at.Sub(r.at).Abs()) // a client can read its confirmation later
+			}
+		}
+		oldest = max(oldest, age)
+	}
+	d.note(t, "the oldest missing row is from %v before a power failure", oldest.Round(time.Millisecond))
+	return oldest <= lastSecond
+}
+
+// notePowerFailure records that a host loses its power now. Without appendonly yes, that destroys
+// the data of a Redis.
+func (d *databases) notePowerFailure(h *host) {
+	for _, s := range d.servers {
+		if r, is := s.(*redisData); is && r.host == h {
+			r.powerFailures = append(r.powerFailures, time.Now())
+			d.effects.dataDestroyed = d.effects.dataDestroyed || !r.appendOnly
+		}
+	}
+}
+
+// lastCopyHangs finds the process in the remedy for a server that the daemon does not kill.
+var lastCopyHangs = regexp.MustCompile(`(?s)may be the last complete copy.*?kill -KILL (\d+)`)
+
+// killLastCopy runs the command for a Redis that hangs for good, if the text of mrkmctl why has it.
+func (d *databases) killLastCopy(t *testing.T, why string) {
+	t.Helper()
+	found := lastCopyHangs.FindStringSubmatch(why)
+	for _, s := range d.servers {
+		if pid := s.postmaster(); found != nil && found[1] == strconv.Itoa(pid) {
+			d.note(t, "the operator reads:\n%s\nand runs: kill -KILL %d", why, pid)
+			kill([]int{pid}, syscall.SIGKILL)
+			d.countCommand("kill")
+		}
+	}
 }

@@ -109,7 +109,8 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 	awaitCPU()
 	d := newDatabases(t, seed, with, s.server, "")
 	d.kinds = s.kinds
-	d.note(t, "%v", with)
+	d.chooseAppendOnly(t, seed)
+	d.note(t, "%v%s", with, either(d.isAppendOnly(), ", appendonly yes"))
 	d.begin("the first start")
 	count, now := 0, "the first start"
 	defer func() { // not in Cleanup, which ends the daemons first

@@ -234,7 +234,7 @@ func (d *databases) missing(t *testing.T, h *host, since time.Time) int {
 	if len(missing) > 0 && d.operator != nil && d.observer.holder() != h { // it has lost the lease meanwhile
 		return d.missing(t, d.primary(t), since)
 	}
-	if len(missing) > 0 && d.excuses(t) {
+	if len(missing) > 0 && d.excuses(t, missing) {
 		t.Logf("%d rows are lost, as the manual says and the daemon has reported", len(missing))
 		d.writers.forget(missing)
 		d.excused += len(missing)

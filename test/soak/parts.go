@@ -29,7 +29,8 @@ var (
 	leaseTests    = words("TestExclusive TestExclusiveArbiter TestExclusiveCost TestExclusiveDatabase")
 	upgradeTests  = words("TestTwin TestTwinDifferences TestUpgrade TestUpgradeManyLeases")
 	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestPatroni TestBesidePatroni")
-	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestLongCopy TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
+	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestRedisLoadsCopy TestRedisSlowCommand
+		TestLongCopy TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
 		TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestStatusOfDatabase TestCloudPostgres`)
 	namedTests = slices.Concat(originalTests, failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults"))
 )
