@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -34,7 +35,18 @@ func decode(b []byte) (data stateData, later int, err error) {
 		}
 		delete(data.unknown, name)
 	}
+	if hasCarriedMarks(b) {
+		data.Marks = nil
+	}
 	return data, later, nil
+}
+
+// hasCarriedMarks reports whether the last run was of a release that does not know marks. It has kept
+// them in the file while the data changed, so they prove nothing. Such a release writes them behind
+// all fields that it knows, and every other release writes them before the peers.
+func hasCarriedMarks(file []byte) bool {
+	_, afterPeers, _ := bytes.Cut(file, []byte("\n  \"peers\":"))
+	return bytes.Contains(afterPeers, []byte("\n  \"marks\":"))
 }
 
 // encode returns the file, with the fields of later releases at its end.

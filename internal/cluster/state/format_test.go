@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"net/netip"
 	"os"
@@ -66,5 +67,31 @@ func TestLaterState(t *testing.T) {
 	}
 	if now["holds"] == nil || now["format"] != 1.0 || !strings.Contains(log, "later release") {
 		t.Errorf("what can be read was not: %v, log %q", now, log)
+	}
+}
+
+// A release without marks keeps them as unknown fields. They are outdated after its run.
+func TestCarriedMarksAreDropped(t *testing.T) {
+	self, mark := netip.MustParseAddr("127.0.9.1"), json.RawMessage(`{"run":"1"}`)
+	marks := map[string]json.RawMessage{"db": mark}
+	carried, _ := json.Marshal(marks)
+	for name, c := range map[string]struct {
+		written  stateData
+		wantMark bool
+	}{
+		"the last run has stored the mark":  {written: stateData{Marks: marks}, wantMark: true},
+		"the last run has carried it along": {written: stateData{unknown: map[string]json.RawMessage{"marks": carried}}},
+	} {
+		c.written.Owner = self
+		c.written.Databases = map[string]string{"db": "7"}
+		file, err := c.written.encode()
+		dir := t.TempDir()
+		if err = errors.Join(err, os.WriteFile(filepath.Join(dir, "state.json"), file, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		system, got := Open(dir, self, slog.New(slog.DiscardHandler)).Database("db")
+		if system != "7" || (got != nil) != c.wantMark {
+			t.Errorf("%s: the next run has the database %q with the mark %s", name, system, got)
+		}
 	}
 }

@@ -91,6 +91,7 @@ type stateData struct {
 	// Databases has the system identifiers of the databases that were seen last, by alias.
 	Databases map[string]string `json:"databases,omitempty"`
 	// Marks has what this host knows about the data of each of them. Earlier releases wrote none.
+	// The field has to stay before Peers, see hasCarriedMarks.
 	Marks map[string]json.RawMessage `json:"marks,omitempty"`
 	// Kept is what the run that wrote the file kept for the next one.
 	Kept *Kept `json:"kept,omitempty"`
