@@ -442,12 +442,18 @@ func (t *step) see(v Value, version Version) {
 		return
 	}
 	t.Value = v
-	if !t.Holding || bytes.Equal(v.Data, t.data) {
+	isWritten := t.data != nil && bytes.Equal(v.Data, t.data)
+	if !t.Holding || isWritten {
 		t.data = nil
 	}
 	if t.Holding && (v.Holder != t.ID || v.Released) {
 		t.Holding, t.Releasing = false, false
 		t.do(Kill{})
+	}
+	if isWritten && t.Valid(t.now) {
+		// Candidates learn of the version now. If they first saw it after this node has died, their
+		// wait for the lease would begin again.
+		t.ask()
 	}
 }
 

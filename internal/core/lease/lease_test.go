@@ -155,6 +155,30 @@ func TestDoubtfulData(t *testing.T) {
 	}
 }
 
+// A holder that dies after a write must not make the candidates wait longer.
+func TestWrittenVersionIsAnnounced(t *testing.T) {
+	p := newHolder(t, 0)
+	p.step(Write{[]byte("new")})
+	s, _ := effect[Swap](p)
+	p.step(Swapped{s, s.Old + 1})
+	if ask, _ := effect[Ask](p); ask.Version != s.Old+1 {
+		t.Errorf("the candidates hear of version %d, and the arbiter has %d", ask.Version, s.Old+1)
+	}
+}
+
+// Promises keep the lease while the arbiter does not store a write.
+func TestUnansweredWriteKeepsTheLease(t *testing.T) {
+	p := newHolder(t, 0)
+	p.step(Write{[]byte("new")})
+	for range 3 * modelLength / Interval {
+		p.wait(Interval)
+		p.want(true, 1, 2)
+		ask, _ := effect[Ask](p)
+		p.step(Promised{From: 2, Number: ask.Number})
+		p.left(modelLength)
+	}
+}
+
 func TestClocks(t *testing.T) {
 	p := newPlayer(t, 0)
 	p.now.Raw += time.Hour
