@@ -14,6 +14,9 @@ type Status struct {
 	History
 	// TornTail is the length of a partial record at the end of the log. A crash can remove it.
 	TornTail uint64
+	// WriteStamp changes when clients have written on a primary. It is "" if the offset shows that,
+	// because the log of an idle server does not grow.
+	WriteStamp string
 	// Volatile reports that the server can have older data after each start.
 	Volatile bool
 	// BestEffort names the setting, such as "appendonly no", because of which the promise does not

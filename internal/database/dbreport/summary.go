@@ -59,6 +59,9 @@ type Summary struct {
 	Foreign bool `json:"foreign,omitempty"`
 	// Missing are the hosts whose reports a takeover waits for. One of them is enough to go on.
 	Missing []netip.Addr `json:"missing,omitempty"`
+	// SetBack are the hosts whose data do not count in that takeover, because they are older than the
+	// position that the arbiter has stored for them.
+	SetBack []netip.Addr `json:"set_back,omitempty"`
 	// Newest is when the newest local transaction was committed. It is set only with Missing, and
 	// only if it is known.
 	Newest time.Time `json:"newest,omitzero"`

@@ -37,6 +37,7 @@ func TestProbeDisk(t *testing.T) {
 	if err := s.ProbeDisk(t.Context()); err != nil {
 		t.Errorf("a disk with space: %v", err)
 	}
+	expectWriteStamp(t, s)
 	large := filepath.Join(dir, "large")
 	if err := os.WriteFile(large, make([]byte, 40<<20), 0o600); err == nil {
 		t.Fatal("the disk is not full")
@@ -49,5 +50,29 @@ func TestProbeDisk(t *testing.T) {
 	}
 	if err := s.ProbeDisk(t.Context()); err != nil {
 		t.Errorf("a disk with space again: %v", err)
+	}
+}
+
+// expectWriteStamp fails unless the writes of clients change the stamp, and probes do not.
+func expectWriteStamp(t *testing.T, s *Server) {
+	t.Helper()
+	stamp := func() string {
+		status, err := s.Poll(t.Context())
+		if err != nil || status.WriteStamp == "" {
+			t.Fatalf("%+v: %v", status, err)
+		}
+		return status.WriteStamp
+	}
+	idle := stamp()
+	if err := s.ProbeDisk(t.Context()); err != nil || stamp() != idle {
+		t.Errorf("a probe changes the stamp from %s to %s: %v", idle, stamp(), err)
+	}
+	c, err := s.local.connect(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.close()
+	if _, err := c.row(t.Context(), "CREATE TABLE public.written AS SELECT 1; SELECT 1"); err != nil || stamp() == idle {
+		t.Errorf("a write leaves the stamp at %s: %v", idle, err)
 	}
 }

@@ -222,8 +222,9 @@ func (s *Server) ProbeDisk(ctx context.Context) error {
 	defer c.close()
 	file := filepath.Join(s.data.Path, "murakumo.touch")
 	defer s.data.Remove(file)
-	_, err = c.row(ctx, fmt.Sprintf(`SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'murakumo', '');
- COPY (SELECT repeat('0', 65536)) TO %s`, quote(file)))
+	probe := fmt.Sprintf(`SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'murakumo', '');
+ COPY (SELECT repeat('0', 65536)) TO %s`, quote(file))
+	s.status.writes.countProbe(func() { _, err = c.row(ctx, probe) })
 	return err
 }
 

@@ -8,7 +8,7 @@ import "net/netip"
 
 // countsAsReport reports whether a host is one of the hosts that a takeover needs (rule 3, enough
 // reports). Unproven acknowledgements do no harm if the last primary has reported, because it synced
-// each commit before it sent it.
+// each commit before it sent it. Nor does a replica that has fallen below the floor.
 func (s *step) countsAsReport(host netip.Addr) bool {
 	return s.hasIntactData(host) || s.hasAllItSynced(host) && s.hasLastPrimaryReported()
 }
@@ -30,5 +30,5 @@ func (s *step) hasLastPrimaryReported() bool {
 	if s.isDoubtful() { // it can be any data host, and the newest group lists them all
 		return t.newest().AwaitedHosts(s.hasAllItSynced) == nil
 	}
-	return s.hasAllItSynced(t.Primary)
+	return s.hasAllItSynced(t.Primary) && !s.isSetBack(t.Primary)
 }

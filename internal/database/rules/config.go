@@ -42,6 +42,9 @@ type Situation struct {
 	// LeaseVersion is the newest version of the lease that this host has heard of without asking
 	// the arbiter. Each new topology has a new version.
 	LeaseVersion uint64
+	// SettledTopology is the topology of that version. It is zero if it is not known, or if a
+	// takeover is under way.
+	SettledTopology Topology
 	// LeaseToken is the token of the lease that the duty holds now; 0: it holds none.
 	LeaseToken uint64
 	// ArbiterDown reports that the arbiter does not work, so no other host could get the lease now.

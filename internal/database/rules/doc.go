@@ -64,6 +64,9 @@
 //  25. Keep the last copy. A server with its data in memory is killed only if it hangs while another
 //     host is the primary and has its confirmed commits, or if it serves clients without the lease and
 //     does not obey. While it hangs or loads a copy, its host reports nothing, so a takeover waits.
+//  26. Stay above the floor. The primary keeps a confirmed position in the topology. No takeover goes
+//     below it, and a host that has fallen below it does not count, unless commits are given up.
+//     See [Floor].
 //
 // # Further principles
 //

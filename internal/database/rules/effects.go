@@ -79,6 +79,9 @@ type (
 		TaskID   uint64
 		Topology Topology
 	}
+	// StoreFloor is like WriteTopology, for a topology in which only the floor is new. It runs beside
+	// the task, and a later write replaces it.
+	StoreFloor WriteTopology
 	// QueryServer asks a host to describe its server as a Source.
 	QueryServer struct {
 		TaskID uint64

@@ -55,8 +55,13 @@ func (s *step) readTopology() { s.emit(ReadTopology{TaskID: s.startTask(ReadingT
 // needsPrimary reports whether a streaming replica has to query its primary.
 func (s *step) needsPrimary() bool { return s.needsCatchUpTarget() || s.isAdmitted() }
 
-// hasNewerLease reports whether the lease has changed since this host read the topology.
-func (s *step) hasNewerLease() bool { return s.env.LeaseVersion > s.AsReplica.Version }
+// hasNewerLease reports whether the lease has changed since this host read the topology. A new
+// floor does not count: it comes every few seconds, and each read costs the voters a write.
+func (s *step) hasNewerLease() bool {
+	heard := s.env.SettledTopology
+	isKnown := heard.SystemID != "" && heard.equalExceptFloor(s.AsReplica.Topology)
+	return s.env.LeaseVersion > s.AsReplica.Version && !isKnown
+}
 
 // pointsAt reports whether the server is set up to follow the promotion of a topology.
 func (s *step) pointsAt(t Topology) bool {

@@ -75,6 +75,7 @@ type model struct {
 	paused  bool
 	images  bool // new hosts have the data of an image
 	hides   bool // servers do not recognise a restored backup
+	floors  bool // see withFloors
 	made    []Promotion
 	failure string
 	log     func(string, ...any)
@@ -106,6 +107,7 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 	*m = model{pcg: pcg, r: r, log: log, flaw: flaw, n: n, rule: Config{Synchronous: synchronous}, now: time.Unix(1e9, 0)}
 	m.pcg.Seed(seed, 1)
 	m.products = productsOf(seed)
+	m.floors = seed&withFloors != 0
 	m.servers = modelserver.Cluster{
 		World: serverWorld{m}, Flaw: flaw,
 		Product: modelserver.Product{GTIDs: m.sets, Volatile: m.volatile, KeepsMemory: m.hanging, HidesRestore: seed >= withWatermarks, UnsyncedAcks: seed&withUnsyncedAcks != 0},
@@ -230,6 +232,10 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 			}
 		}
 		switch i, what := m.r.IntN(n), m.r.IntN(12); {
+		case m.floors && m.chance(20):
+			m.restoreSnapshot(i)
+		case m.floors && m.chance(150):
+			m.workUndisturbed()
 		case m.cast && m.chance(150):
 			m.leaveOut(i)
 		case m.restarts && m.hosts[i].state == running && m.chance(30):

@@ -28,6 +28,9 @@ func (m *model) advance(i int, ev Event) {
 	}
 	if m.arbiter(i) && (m.calm || !m.chance(3)) {
 		at.LeaseVersion = m.version
+		if m.floors && m.topology.Token == m.lease {
+			at.SettledTopology = m.topology
+		}
 	}
 	if m.obedient {
 		at.LeaseToken = h.lease
@@ -77,8 +80,12 @@ func (m *model) advance(i int, ev Event) {
 			if m.hides {
 				h.errands = append(h.errands, e)
 			}
-		case WriteTopology: // the runner ends the previous write first
-			h.errands = append(without(h.errands, func(e Effect) bool { _, is := e.(WriteTopology); return is }), e)
+		case WriteTopology:
+			h.startWrite(e)
+		case StoreFloor:
+			if m.floors {
+				h.startWrite(WriteTopology(e))
+			}
 		case HaltAndReport, SendPosition, AnnouncePrimary, ReadTopology, QueryServer, QueryReplica, QuerySummaries, ProbeDisk:
 			h.errands = append(h.errands, e)
 		default:
@@ -86,6 +93,12 @@ func (m *model) advance(i int, ev Event) {
 			h.call, h.marker = e, 0
 		}
 	}
+}
+
+// startWrite ends the previous write of a topology first, as the runner does.
+func (h *simHost) startWrite(e WriteTopology) {
+	isWrite := func(e Effect) bool { _, is := e.(WriteTopology); return is }
+	h.errands = append(without(h.errands, isWrite), e)
 }
 
 // isGone reports whether a host no longer has the data that it had.
@@ -118,6 +131,7 @@ func (m *model) store(n Topology) {
 		m.earlier = m.topology
 	}
 	m.topology, m.doubt = n, false
+	m.checkFloor()
 	m.version++
 }
 

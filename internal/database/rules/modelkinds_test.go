@@ -19,6 +19,10 @@ const withLag = 1 << 30
 // All disks return: the promise does not cover a lost disk together with a power failure.
 const withUnsyncedAcks = 1 << 26
 
+// withFloors is added to seeds from withWatermarks on: primaries store floors, and hosts are set back
+// as a whole.
+const withFloors = 1 << 24
+
 // products is what the seed has chosen.
 type products struct{ pauses, sets, volatile, restarts, lagging, hanging, obedient bool }
 
@@ -62,7 +66,7 @@ func (m *model) pause() { m.paused = !m.paused }
 func (m *model) expectHandsOff(i int, effects []Effect) {
 	for _, e := range effects {
 		switch e.(type) {
-		case HaltAndReport, SendPosition, SendProgress, AnnouncePrimary, Outcome, RetryDuty, Forgive, Retake, ReadTopology, WriteTopology, QueryServer, QueryReplica:
+		case HaltAndReport, SendPosition, SendProgress, AnnouncePrimary, Outcome, RetryDuty, Forgive, Retake, ReadTopology, WriteTopology, StoreFloor, QueryServer, QueryReplica:
 		default:
 			m.fail("host %d orders %T during a pause", i, e)
 		}

@@ -79,10 +79,10 @@ func (s *step) usableReport(host netip.Addr) (PositionReceived, bool) {
 // takeover (rule 12, proven data only).
 func (s *step) hasIntactData(host netip.Addr) bool {
 	if host == s.cfg.Self {
-		return s.assess().Grade == Intact
+		return s.assess().Grade == Intact && !s.isSetBack(host)
 	}
 	r, ok := s.usableReport(host)
-	return ok && !r.Unproven
+	return ok && !r.Unproven && !s.isSetBack(host)
 }
 
 // reportsToUse returns the reports that the promotion builds on. Unproven data are used only if
@@ -99,7 +99,8 @@ func (s *step) reportsToUse() (reports []PositionReceived) {
 
 // mayLoseCommits reports whether a confirmed commit may be missing from all reports so far.
 func (s *step) mayLoseCommits() bool {
-	return !s.hasAllCommits() && len(s.Lease.Topology.awaitedHosts(s.countsAsReport)) > 0
+	lacksReports := !s.hasAllCommits() && len(s.Lease.Topology.awaitedHosts(s.countsAsReport)) > 0
+	return lacksReports || s.isBelowFloor()
 }
 
 // hasAllCommits reports whether this host was the last primary, and its data still go as far as
@@ -111,7 +112,7 @@ func (s *step) hasAllCommits() bool {
 	if !wasLastPrimary || own.Timeline != last.Timeline || own.Offset < last.Offset {
 		return false
 	}
-	return s.assess().Grade == Intact
+	return s.hasIntactData(s.cfg.Self) && s.floor().isReachedBy(own.History)
 }
 
 // missingReports returns the hosts of which the takeover needs at least one more report. It returns
@@ -132,6 +133,9 @@ func (s *step) missingReports() []netip.Addr {
 		if len(missing) > 0 {
 			return missing
 		}
+	}
+	if s.isBelowFloor() && s.lostHosts() == nil { // rule 26, stay above the floor
+		return s.hostsThatMayReachFloor()
 	}
 	counts := func(p Peer) bool { return s.countsAsReport(p.Host) }
 	someDataCount := s.countsAsReport(s.cfg.Self) || slices.ContainsFunc(s.otherHosts(), counts)
@@ -190,8 +194,14 @@ func (s *step) explainMissingReports(own Assessment) {
 		missing = others
 		why = "waits for " + anyOf(others) + ", which may have transactions that no other host has"
 	}
-	if own.Grade != Intact {
+	s.Wait.SetBack = s.setBackHosts()
+	switch {
+	case own.Grade != Intact:
 		why = own.Why + "; " + why
+	case s.Takeover.IsSetBack:
+		why = "its data have gone back: the arbiter knows that this host had newer transactions; " + why
+	case s.isBelowFloor():
+		why = "its data lack transactions that the arbiter knows to be confirmed; " + why
 	}
 	s.Wait.Missing = missing
 	s.Wait.Why = why

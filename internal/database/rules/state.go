@@ -66,6 +66,9 @@ type Wait struct {
 	ServerFailed bool
 	// Missing are the hosts whose reports the latest takeover lacked. One of them is enough to go on.
 	Missing []netip.Addr
+	// SetBack are the hosts that had fallen below the floor in that takeover. It counts only while
+	// hosts are missing.
+	SetBack []netip.Addr
 	// RetryAt is the earliest time at which a replica or a primary starts its next task.
 	RetryAt time.Time
 }
@@ -213,6 +216,8 @@ type TakeoverState struct {
 	RequestedAt time.Time
 	// Reports has the latest response of each host.
 	Reports []PositionReceived
+	// IsSetBack reports that the local data had fallen below the floor when they halted.
+	IsSetBack bool
 }
 
 // PrimaryState lives from a promotion through the phases Primary and Leaving.
@@ -235,6 +240,7 @@ type PrimaryState struct {
 	// everything, see isNeededForTakeover. It is zero if no stop is wanted.
 	StopWantedSince time.Time
 	Disk            DiskState
+	Floor           FloorState
 }
 
 // silence is since when a replica has not streamed.

@@ -30,6 +30,7 @@ func (s *step) advance() {
 		s.takeOver()
 	case Primary:
 		s.lead()
+		s.raiseFloor()
 	case Replica:
 		s.follow()
 	case NeedsOperator:
@@ -164,6 +165,8 @@ func (s *step) taskDone(ev TaskDone) {
 	case s.Process.RereadID:
 		s.Process.RereadID = 0
 		s.topologyReread(ev)
+	case s.AsPrimary.Floor.StoreID:
+		s.floorStored(ev.Err)
 	case s.Task.ID:
 		task := s.Task
 		s.dropTask()

@@ -60,6 +60,9 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		Unread:      s.Polls.HasStatus && !adopted && !s.Data.NotAdopted,
 		Faults:      dbreport.SummaryFaults{Why: s.Wait.Faults(), CopyError: s.Recovery.CopyFaults},
 	}
+	if len(d.Missing) > 0 {
+		d.SetBack = s.Wait.SetBack
+	}
 	if d.Unready != "" {
 		d.Faults.Unready = s.Server.Unready
 	}

@@ -54,6 +54,7 @@ func (s *step) requireAllHosts(known []netip.Addr) {
 	t := &s.Lease.Topology
 	t.Primary = netip.Addr{}
 	t.Timeline = max(t.Timeline, s.Server.Timeline) + maxForgotten
+	t.Floor = Floor{} // an operator may have given up commits below it since
 	if s.cfg.Synchronous > 0 {
 		all := s.groupWith(s.otherHosts())
 		all.Acks = 0
@@ -103,7 +104,8 @@ func (s *step) canKeepRunningPrimary() bool {
 		return true
 	}
 	dataCount := s.Server.Restored || s.assess().Grade == Intact
-	return s.isValidPrimaryOf(s.Lease.Topology) && dataCount && !s.Orders.AcceptLoss
+	isComplete := dataCount && s.floor().isReachedBy(s.Data.History) // a snapshot can include the memory
+	return s.isValidPrimaryOf(s.Lease.Topology) && isComplete && !s.Orders.AcceptLoss
 }
 
 // keepRunningPrimary stores the present timeline of the server under the new token.
@@ -139,6 +141,7 @@ func (s *step) takeOver() {
 		return
 	}
 	s.haltOtherHosts()
+	s.noticeOwnSetBack()
 	own := s.assess()
 	switch {
 	case !s.isIdle():
@@ -207,7 +210,7 @@ func (s *step) storePromotion(reports []PositionReceived) {
 	t.Timeline = s.highestTimeline(reports) + 1 // rule 5, unique timelines
 	t.Lineage = Lineage{Promotions: []Promotion{{Timeline: t.Timeline, From: own.Position}}}
 	if mayLoseCommits || len(t.SyncGroups) == 0 || s.Orders.AcceptLoss {
-		t.Lineage.Loss = t.Timeline
+		t.Lineage.Loss = t.Timeline // which also ends the floor
 	}
 	t.SyncGroups = s.groupsAfterPromotion(reports)
 	s.writeTopology(t)
@@ -248,7 +251,11 @@ func (s *step) groupsAfterPromotion(reports []PositionReceived) []database.SyncG
 
 // writeTopology stores a topology, with the data hosts and the promotions that this host knows.
 func (s *step) writeTopology(t Topology) {
-	t.DataHosts = s.dataHosts()
+	hosts := s.dataHosts()
+	if !slices.Equal(hosts, t.DataHosts) {
+		t.Floor.Holders = 0 // its bits stand for the previous list
+	}
+	t.DataHosts = hosts
 	t.Lineage = s.Data.Watermark.Lineage.merge(t.Lineage).trimmed(s.Data.History)
 	s.emit(WriteTopology{TaskID: s.startTask(WritingTopology), Topology: t})
 	s.Task.Topology = t

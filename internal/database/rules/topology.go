@@ -2,6 +2,7 @@ package rules
 
 import (
 	"net/netip"
+	"reflect"
 	"slices"
 
 	"murakumo/internal/database"
@@ -24,6 +25,14 @@ type Topology struct {
 	SyncGroups []database.SyncGroup `json:"groups,omitempty"`
 	// Lineage has the latest promotions. Earlier releases store none.
 	Lineage Lineage `json:"lineage,omitzero"`
+	// Floor is how far commits were confirmed a few seconds ago. Earlier releases store none.
+	Floor Floor `json:"floor,omitzero"`
+}
+
+// equalExceptFloor reports whether two topologies differ at most in their floors.
+func (t Topology) equalExceptFloor(other Topology) bool {
+	t.Floor = other.Floor
+	return reflect.DeepEqual(t, other)
 }
 
 // newest returns the sync group that commits should wait for.

@@ -122,6 +122,8 @@ func (e *executor) carryOut(effects []rules.Effect) {
 			})
 		case rules.WriteTopology:
 			e.writeTopology(x)
+		case rules.StoreFloor:
+			e.writeTopology(rules.WriteTopology(x))
 		case rules.QueryServer:
 			e.request(x.TaskID, func(ctx context.Context, done *rules.TaskDone) {
 				done.Source, done.Err = e.Peers.QueryServer(ctx, x.Host)

@@ -17,8 +17,11 @@ func (f dbFacts) situation() rules.Situation {
 	view := f.Catalog.View()
 	var at rules.Situation
 	if lease := f.Leases.Get(f.name); lease != nil {
-		_, version := lease.Value()
+		value, version := lease.Value()
 		at.LeaseVersion = uint64(version)
+		if t, err := decodeTopology(value.Data); err == nil && t.Token == value.Token {
+			at.SettledTopology = t
+		}
 		at.LeaseToken = lease.Grant().Token
 		at.ArbiterDown = at.LeaseToken != 0 && !f.Leases.Arbiter.Works()
 	}

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"murakumo/internal/core/lease"
 	"murakumo/internal/database/rules"
 )
 
@@ -25,27 +26,38 @@ func (s topologyStore) Read(ctx context.Context) (t rules.Topology, token, versi
 
 // Write stores a topology, if this host still holds the lease with its token.
 func (s topologyStore) Write(ctx context.Context, t rules.Topology) error {
-	lease := s.Leases.Get(s.name)
-	if lease == nil {
+	held := s.Leases.Get(s.name)
+	if held == nil {
 		return errors.New("this host does not hold the lease")
 	}
-	if value, _ := lease.Value(); value.Token != t.Token { // this process stood still, and has the lease again
+	if value, _ := held.Value(); value.Token != t.Token { // this process stood still, and has the lease again
 		return errors.New("the topology belongs to an earlier lease")
 	}
-	data, err := json.Marshal(t)
+	data, err := encodeTopology(t)
 	if err != nil {
 		return err
 	}
-	return lease.Write(ctx, data)
+	return held.Write(ctx, data)
 }
 
 // cached returns the newest topology that this host has heard of without asking the arbiter.
 func (s topologyStore) cached() (t rules.Topology) {
-	if lease := s.Leases.Get(s.name); lease != nil {
-		value, _ := lease.Value()
+	if known := s.Leases.Get(s.name); known != nil {
+		value, _ := known.Value()
 		t, _ = decodeTopology(value.Data)
 	}
 	return t
+}
+
+// encodeTopology returns the value of the lease for a topology. The floor is left out if there is no
+// room for it: takeovers and sync groups must not depend on it.
+func encodeTopology(t rules.Topology) ([]byte, error) {
+	data, err := json.Marshal(t)
+	if len(data) <= lease.MaxData {
+		return data, err
+	}
+	t.Floor = rules.Floor{}
+	return json.Marshal(t)
 }
 
 // decodeTopology returns the topology in the value of a lease.

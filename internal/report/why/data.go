@@ -63,6 +63,9 @@ func (p *present) sayData() {
 		for _, c := range p.service.Select(func(c roster.Candidate) bool { return slices.Contains(n.Database.Missing, c.Address) }) {
 			p.say("%s: %s.", c.Label(), p.doing(c))
 		}
+		if setBack := n.Database.SetBack; len(setBack) > 0 {
+			p.say("The data of %s have gone back, as after a restored snapshot, and do not count.", list(p.names(setBack)))
+		}
 	} else if n := p.primary(); n != nil {
 		p.sayCommits(n)
 		p.sayBestEffort()

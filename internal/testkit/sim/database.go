@@ -152,6 +152,18 @@ func (d *Database) ChangeFaults(h *Host, change func(*ServerFaults)) {
 	change(&d.faults[h.number()])
 }
 
+// Snapshot saves the data of a host and the state of its daemon. It returns a function that sets
+// both back, while the host is off.
+func (d *Database) Snapshot(h *Host) (restore func()) {
+	disk, state := d.Server(h).Disk, h.readDisk()
+	return func() {
+		h.restore(state)
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.servers.Servers[h.number()].Disk = disk
+	}
+}
+
 // Server returns a copy of the server of a host.
 func (d *Database) Server(h *Host) modelserver.Server {
 	d.mu.Lock()

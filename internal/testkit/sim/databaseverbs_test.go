@@ -33,6 +33,8 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 
 	{"HOST dies", func(_ *databaseStory, a arguments) { a.hosts[0].Kill() }},
 	{"HOST starts", func(_ *databaseStory, a arguments) { a.hosts[0].Start() }},
+	{"HOST gets a snapshot", func(s *databaseStory, a arguments) { s.restore = s.Database.Snapshot(a.hosts[0]) }},
+	{"the snapshot is restored", func(s *databaseStory, _ arguments) { s.restore() }},
 	{"the daemon of HOST is killed", func(_ *databaseStory, a arguments) { a.hosts[0].KillDaemon() }},
 	{"the daemon of HOST stops", func(_ *databaseStory, a arguments) { a.hosts[0].Shutdown() }},
 	{"the daemon of HOST restarts", func(_ *databaseStory, a arguments) {
@@ -95,10 +97,13 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 
 // databaseConditions are what a story expects. Each returns what is wrong, or "".
 var databaseConditions = []phrase[func(*databaseStory, arguments) string]{
-	// These two are about transactions that the client has begun during the present line.
+	// These three are about transactions that the client has begun during the present line.
 	{"HOST confirms commits", func(s *databaseStory, a arguments) string {
 		got := s.Database.Confirmers(s.began)
 		return unless(slices.Contains(got, a.hosts[0].Addr), "commits are confirmed by %v", got)
+	}},
+	{"a commit is confirmed", func(s *databaseStory, _ arguments) string {
+		return unless(len(s.Database.Confirmers(s.began)) > 0, "none is")
 	}},
 	{"no commit is confirmed", func(s *databaseStory, _ arguments) string {
 		got := s.Database.Confirmers(s.began)

@@ -1,0 +1,203 @@
+package rules
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/database"
+)
+
+// This file keeps a confirmed position with the arbiter, and holds takeovers to it (rule 26, stay
+// above the floor). A snapshot of a whole host sets its watermark back together with its data, so
+// only a witness on other hosts can show that.
+
+// floorInterval is the least time between two floors, and the least age of their position.
+const floorInterval = 2 * time.Second
+
+// Floor is a confirmed position in the topology. Earlier releases drop it whenever they store a
+// topology, so it never outlives one of their promotions.
+//
+// It has no GTID set, which can outgrow the value of the lease. The offset is enough, because the
+// position is one that the primary had: data with all of its transactions have at least its offset.
+type Floor struct {
+	Position database.Position `json:"at"`
+	// Holders has a bit for each of Topology.DataHosts that is known to have reached the position.
+	Holders uint64 `json:"by,omitempty"`
+}
+
+// isReachedBy reports whether a history goes as far as the floor, or no longer remembers its
+// timeline. Every history reaches the zero floor.
+func (f Floor) isReachedBy(h database.History) bool {
+	remembersFrom := h.Timeline
+	if len(h.Forks) > 0 {
+		remembersFrom = h.Forks[0].Timeline
+	}
+	return f == Floor{} || f.Position.Timeline < remembersFrom || f.Position.ContinuedBy(h)
+}
+
+// holderBit returns the bit of a host in Floor.Holders, or 0 if it is no data host.
+func (t Topology) holderBit(host netip.Addr) uint64 {
+	if i := slices.Index(t.DataHosts, host); i >= 0 {
+		return 1 << i
+	}
+	return 0
+}
+
+// FloorState is how a primary raises the floor.
+type FloorState struct {
+	// Next is a position of this primary that becomes the floor when it is confirmed. It is zero
+	// while clients write nothing.
+	Next      database.History
+	SampledAt time.Time
+	// WriteStamp is that field of the status at SampledAt. StampChanged reports that the sample
+	// before had another one.
+	WriteStamp   string
+	StampChanged bool
+	// StoreID identifies the latest StoreFloor until it has succeeded; then it is 0.
+	StoreID uint64
+}
+
+// floor returns the floor of the lease, or zero if commits below it may have been given up.
+func (s *step) floor() Floor {
+	t := s.Lease.Topology
+	isGivenUp := t.Floor.Position.Timeline < s.Data.Watermark.Lineage.Loss
+	if isGivenUp || len(t.SyncGroups) == 0 {
+		return Floor{}
+	}
+	return t.Floor
+}
+
+// raiseFloor stores a new floor when one is due. That is no task, so nothing waits for it.
+func (s *step) raiseFloor() {
+	if !s.isFloorDue() {
+		return
+	}
+	state := &s.AsPrimary.Floor
+	if floor := s.nextFloor(); floor != s.floor() || state.StoreID != 0 {
+		s.Lease.Topology.Floor = floor // each later topology has it, whatever becomes of this write
+		state.StoreID = s.nextTaskID()
+		s.emit(StoreFloor{TaskID: state.StoreID, Topology: s.Lease.Topology})
+	}
+	s.sampleFloor()
+}
+
+// isFloorDue reports whether the sample is old enough and safe, and the arbiter is free to store it.
+func (s *step) isFloorDue() bool {
+	t, state := s.Lease.Topology, s.AsPrimary.Floor
+	switch {
+	case s.Phase != Primary, s.wantsToStop(), s.Task.Kind == WritingTopology, s.env.ArbiterDown:
+		return false
+	case len(t.SyncGroups) == 0, s.Server.Timeline != t.Timeline, t.Timeline < s.Data.Watermark.Lineage.Loss:
+		return false // nothing is promised, or the offsets of this timeline have started again
+	case s.now.Sub(state.SampledAt) < floorInterval:
+		return false
+	case state.Next.Timeline != 0 && t.hasGroupWithoutAcks() && !s.hasProbedDiskSince(state.SampledAt):
+		return false // no replica vouches for the sample, and a server can show what a hanging disk lacks
+	}
+	return s.Data.Watermark.Confirmed.Contains(state.Next)
+}
+
+// hasProbedDiskSince reports whether a probe that began after a time has succeeded.
+func (s *step) hasProbedDiskSince(since time.Time) bool {
+	disk := s.AsPrimary.Disk
+	return disk.ProbedAt.After(since) && !s.Process.ProbingDisk && disk.FailureScore == 0
+}
+
+// nextFloor returns the floor at the confirmed sample, with the hosts that are known to have it.
+func (s *step) nextFloor() Floor {
+	t, floor := s.Lease.Topology, s.floor()
+	if next := s.AsPrimary.Floor.Next.Position; next.Compare(floor.Position) > 0 {
+		floor = Floor{Position: next}
+	}
+	if floor == (Floor{}) {
+		return floor
+	}
+	floor.Holders |= t.holderBit(s.cfg.Self)
+	for _, p := range s.AsPrimary.Progress {
+		if floor.isReachedBy(p.History) {
+			floor.Holders |= t.holderBit(p.Host)
+		}
+	}
+	return floor
+}
+
+// sampleFloor chooses the position of the next floor. After the last write of a client it takes one
+// more sample, because the crash-safe position can trail that write.
+func (s *step) sampleFloor() {
+	state, stamp := &s.AsPrimary.Floor, s.Server.WriteStamp
+	stampChanged := stamp != state.WriteStamp
+	state.Next = database.History{}
+	if stamp == "" || stampChanged || state.StampChanged {
+		state.Next = s.Server.CrashSafe()
+	}
+	state.SampledAt = s.now
+	state.WriteStamp = stamp
+	state.StampChanged = stampChanged
+}
+
+// floorStored handles the result of StoreFloor. After an error, raiseFloor tries again.
+func (s *step) floorStored(err error) {
+	if err == nil {
+		s.AsPrimary.Floor.StoreID = 0
+	}
+}
+
+// hasFallenBelowFloor reports whether a host had reached the floor, and its halted server no longer
+// does. Any other host below the floor may only be behind.
+func (s *step) hasFallenBelowFloor(host netip.Addr, halted database.History) bool {
+	floor := s.floor()
+	return floor.Holders&s.Lease.Topology.holderBit(host) != 0 && !floor.isReachedBy(halted)
+}
+
+// noticeOwnSetBack records for the rest of the takeover that the local data have gone back. A fetch
+// can lift them above the floor, but does not bring back what only this host had acknowledged.
+func (s *step) noticeOwnSetBack() {
+	if s.Data.ReplicationHalted && s.hasFallenBelowFloor(s.cfg.Self, s.Data.HaltedAt.History) {
+		s.Takeover.IsSetBack = true
+	}
+}
+
+// isSetBack reports whether a host, which may be this host, has fallen below the floor.
+func (s *step) isSetBack(host netip.Addr) bool {
+	if host == s.cfg.Self {
+		return s.Takeover.IsSetBack
+	}
+	r, ok := s.usableReport(host)
+	return ok && s.hasFallenBelowFloor(host, r.History)
+}
+
+// isBelowFloor reports whether none of the data that count so far reach the floor.
+func (s *step) isBelowFloor() bool {
+	floor := s.floor()
+	reachesFloor := func(r PositionReceived) bool { return s.countsAsReport(r.Host) && floor.isReachedBy(r.History) }
+	own := PositionReceived{Host: s.cfg.Self, PositionReport: s.Data.HaltedAt}
+	return floor != Floor{} && !reachesFloor(own) && !slices.ContainsFunc(s.Takeover.Reports, reachesFloor)
+}
+
+// hostsThatMayReachFloor returns the hosts that a takeover below the floor waits for. If the data of
+// all other hosts count, only an operator can help, and it returns this host.
+func (s *step) hostsThatMayReachFloor() (hosts []netip.Addr) {
+	for _, p := range s.otherHosts() {
+		if !s.countsAsReport(p.Host) {
+			hosts = append(hosts, p.Host)
+		}
+	}
+	if hosts == nil {
+		return []netip.Addr{s.cfg.Self}
+	}
+	return hosts
+}
+
+// setBackHosts returns the hosts of this takeover that have fallen below the floor.
+func (s *step) setBackHosts() (hosts []netip.Addr) {
+	if s.Takeover.IsSetBack {
+		hosts = append(hosts, s.cfg.Self)
+	}
+	for _, p := range s.otherHosts() {
+		if s.isSetBack(p.Host) {
+			hosts = append(hosts, p.Host)
+		}
+	}
+	return hosts
+}

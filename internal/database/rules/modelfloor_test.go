@@ -1,0 +1,85 @@
+package rules
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"murakumo/internal/database/modelserver"
+	"murakumo/internal/testkit/needs"
+)
+
+// This file has the histories with floors, see withFloors.
+
+// workUndisturbed lets some seconds pass without a new fault, so that a primary can store a floor.
+func (m *model) workUndisturbed() {
+	usual := m.fault
+	m.fault = 1000
+	for range 1500 {
+		m.now = m.now.Add(4 * time.Millisecond)
+		i := m.r.IntN(m.n)
+		m.daemon(i)
+		m.servers.Stream(i)
+		m.servers.DeliverAck(m.r.IntN(m.n), i)
+	}
+	m.fault = usual
+}
+
+// restoreSnapshot sets a host back as a whole, with its watermark, to a time before the floor. The
+// primary often loses its power in the same moment. A newer snapshot is a limit of the promise.
+func (m *model) restoreSnapshot(i int) {
+	h, t := &m.hosts[i], m.topology
+	if !h.isComplete() || h.call != nil || h.Errant > 0 || m.isNeeded(i) || !m.staysHolder(i) {
+		return
+	}
+	length := 1 + m.r.IntN(h.Log.Len)
+	if t.Floor.isReachedBy(m.servers.History(i, length)) {
+		return
+	}
+	m.losePower(i)
+	h.had = h.Log.Len
+	h.Log.Len = length
+	h.watermark.Confirmed = m.servers.History(i, length)
+	h.step.Data.Watermark = h.watermark
+	m.logf("%d is set back as a whole to %d", i, length)
+	m.losePower(modelserver.HostOf(t.Primary))
+}
+
+// staysHolder reports whether the floor names a host, and no write that is under way can end that.
+func (m *model) staysHolder(i int) bool {
+	t := m.topology
+	isWrite := func(e Effect) bool { _, is := e.(WriteTopology); return is }
+	isWriting := func(h simHost) bool { return slices.ContainsFunc(h.errands, isWrite) }
+	isHolder := t.Floor.Holders&t.holderBit(modelserver.Addr(i)) != 0 && t.Floor.Position.Timeline >= t.Lineage.Loss
+	isSettled := t.Token == m.lease && m.late.version != m.version
+	return isHolder && isSettled && !slices.ContainsFunc(m.hosts[:m.n], isWriting)
+}
+
+// checkFloor fails if the stored floor would make a takeover wait that has enough reports: it has to
+// be on so many hosts of some sync group that one of them reports. Hosts with lost data never count.
+func (m *model) checkFloor() {
+	t := m.topology
+	if !m.floors || m.volatile || len(t.SyncGroups) == 0 || t.Floor.Position.Timeline < t.Lineage.Loss {
+		return
+	}
+	isBelow := func(host netip.Addr) bool {
+		i := modelserver.HostOf(host)
+		h := &m.hosts[i]
+		return h.isComplete() && !t.Floor.isReachedBy(m.servers.History(i, h.Log.Len))
+	}
+	if t.awaitedHosts(isBelow) == nil {
+		m.fail("the floor %+v is higher than what a takeover is sure to find", t.Floor)
+	}
+}
+
+func TestModelWithFloors(t *testing.T) {
+	n, skipped := uint64(cmp.Or(*histories, needs.Size(20, 150, 3000))), needs.Seed(t)-1
+	for _, kind := range []uint64{withWatermarks, withPauses + withLag, withSets, withVolatile,
+		withSets + withUnsyncedAcks, withPauses + withCopies, withPauses + withObedientDuty} {
+		if seed, what := play(t, kind+withFloors+skipped, n, ""); what != "" {
+			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)
+		}
+	}
+}
