@@ -29,6 +29,8 @@ type Answer struct {
 	// While the server loads, Missing is NoData.
 	Loading    bool
 	BestEffort string
+	// WriteStamp means the same as in [database.Status]. Programs have no line for it.
+	WriteStamp string
 
 	// Server.observe sets these fields.
 	startedAt       time.Time // when the call began

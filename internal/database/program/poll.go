@@ -166,6 +166,7 @@ func (s *Server) toStatus(a Answer) database.Status {
 	}
 	if a.Primary {
 		status.NoWrites = problem.FirstOf(a.NoWrites, a.Fault)
+		status.WriteStamp = a.WriteStamp
 	}
 	if a.Source == s.replica.source.Host { // the data may not have the new timeline yet
 		status.SourceTimeline = s.replica.source.Timeline

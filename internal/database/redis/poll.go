@@ -27,9 +27,10 @@ type serverState struct {
 // persistence is the state of the snapshots and of the append-only file.
 type persistence struct {
 	appendOnly bool
-	saving     bool // a snapshot or a rewrite of the append-only file runs in the background
-	saveFailed bool // the last snapshot has failed, or aofFailed
-	aofFailed  bool // the last write to the append-only file has failed
+	saving     bool   // a snapshot or a rewrite of the append-only file runs in the background
+	saveFailed bool   // the last snapshot has failed, or aofFailed
+	aofFailed  bool   // the last write to the append-only file has failed
+	changes    uint64 // of keys, since the last snapshot
 }
 
 // getPrefix returns the command that reads the beginning of a key, which is enough for the longest
@@ -150,7 +151,9 @@ func bestEffort(p persistence, fsync string) string {
 // parsePersistence reads the response to INFO persistence.
 func parsePersistence(info string) persistence {
 	aofFailed := firstField(info, "aof_last_write_status") == "err"
+	changes, _ := parseNumber(firstField(info, "rdb_changes_since_last_save"))
 	return persistence{
+		changes:    changes,
 		appendOnly: firstField(info, "aof_enabled") == "1",
 		saving: firstField(info, "rdb_bgsave_in_progress") == "1" ||
 			firstField(info, "aof_rewrite_in_progress") == "1",

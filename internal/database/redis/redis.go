@@ -29,6 +29,7 @@ type controller struct {
 	config  configFile
 	server  localServer
 	pending pendingWork
+	writes  writeStamp
 
 	vips        func() []netip.Addr // nil: there are none
 	synchronous bool                // the daemon owns min-replicas-to-write

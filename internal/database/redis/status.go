@@ -29,6 +29,7 @@ func (c *controller) Status(ctx context.Context) (program.Answer, error) {
 	case err == nil:
 		c.pending.due.Store(dueUpdates(s, state, time.Now()))
 		state.Unready = c.unreadyFaults(s, state)
+		state.WriteStamp = c.writes.after(state)
 		return state.Answer, nil
 	case isRefusal(err, noPrimary): // the server has started with a setting that blocks the poll
 		c.pending.due.Store(&updates{commands: setManaged(requirements)})
