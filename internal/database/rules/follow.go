@@ -130,8 +130,7 @@ func (s *step) topologyRead(ev TaskDone) {
 	case !s.namesOtherPrimary(ev): // rule 9, follow the topology
 		s.explainWait("waits for a primary")
 	case s.hangs():
-		s.AsReplica = ReplicaState{Topology: t, Version: ev.Version}
-		s.queryPrimary(QueryingSuccessor)
+		s.querySuccessor(ev)
 	case s.streamsFrom(t):
 		s.AsReplica = ReplicaState{Topology: t, Version: ev.Version}
 		s.Wait.Why = ""

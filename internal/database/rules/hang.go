@@ -42,13 +42,21 @@ func (s *step) leadWhileHanging() {
 	}
 }
 
-// successorQueried kills a server that still hangs, if the primary has its confirmed commits.
+// querySuccessor asks the primary that ReadTopology has found whether it has the data.
+func (s *step) querySuccessor(ev TaskDone) {
+	s.AsReplica = ReplicaState{Topology: ev.Topology, Version: ev.Version}
+	s.queryPrimary(QueryingSuccessor)
+}
+
+// successorQueried kills a server that still hangs, if the primary has its confirmed commits, or if
+// an operator has given them up and no takeover can need them.
 func (s *step) successorQueried(ev TaskDone) {
 	if !s.hangs() || !s.isExpectedPrimary(ev) {
 		return
 	}
 	s.recordPrimary(ev.Source)
-	if !s.wouldLoseCommits(ev.Source.History) {
+	isGivenUp := s.Recovery.RebuildOrdered && !s.mustKeepData(s.AsReplica.Topology)
+	if isGivenUp || !s.wouldLoseCommits(ev.Source.History) {
 		s.Polls.Hangs = 0
 		s.kill()
 	}

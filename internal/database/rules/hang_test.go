@@ -113,3 +113,42 @@ func TestCopyInMemoryIsNotReportedAsEmpty(t *testing.T) {
 		t.Errorf("when it has loaded: %q", effects)
 	}
 }
+
+func TestRebuildEndsHang(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		offset   uint64 // of the primary; 100 is confirmed
+		groups   []database.SyncGroup
+		isKilled bool
+	}{
+		{name: "the primary has everything", offset: 100, groups: []database.SyncGroup{three}, isKilled: true},
+		{name: "the order gives up confirmed commits", offset: 99, isKilled: true},
+		{name: "a sync group still counts on them", offset: 99, groups: []database.SyncGroup{three}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			n := newVolatileNode(t)
+			n.Data.Watermark.Confirmed = n.Server.History
+			n.Recovery.RebuildOrdered = true
+			n.hang()
+			n.step(TaskDone{TaskID: n.Task.ID, Token: 1, Topology: topologyOf(1, 3, 1, c.groups...)})
+			primary := database.Source{Host: addrOf(1), PositionReport: reportOf(3, c.offset), Writable: true}
+			effects := n.step(TaskDone{TaskID: n.Task.ID, Source: primary})
+			if strings.Contains(effects, "Kill") != c.isKilled {
+				t.Errorf("the effects are %q", effects)
+			}
+		})
+	}
+}
+
+func TestHangIsReportedAfterDaemonRestart(t *testing.T) {
+	n := newNode(t)
+	n.State = State{}
+	for range maxFailedPolls {
+		if effects := n.step(PollFailed{Err: database.ErrHung}); strings.Contains(effects, "Kill") {
+			t.Errorf("the effects are %q", effects)
+		}
+	}
+	if summary := n.Summary(Config{}); !summary.Hangs || summary.Why != database.ErrHung.Error() {
+		t.Errorf("the summary is %+v", summary)
+	}
+}

@@ -42,6 +42,8 @@ func (s *step) prepareRebuild(ev TaskDone) {
 	case !s.namesOtherPrimary(ev): // rule 9, follow the topology
 		s.explainWait("waits for a primary")
 		s.keepServerUp()
+	case s.hangs():
+		s.querySuccessor(ev)
 	case !s.Data.ReplicationHalted && s.mustHaltBeforeRebuild(ev.Topology):
 		s.haltReplication()
 	default:
@@ -53,7 +55,8 @@ func (s *step) prepareRebuild(ev TaskDone) {
 // keepServerUp starts the server of a host that finds no primary for its rebuild. The host may be
 // the only one that can take over.
 func (s *step) keepServerUp() {
-	if s.Recovery.RebuildOrdered && !s.Server.Up && s.hasDataOf(s.Data.SystemID) {
+	needsStart := !s.Server.Up && !s.mayHang()
+	if s.Recovery.RebuildOrdered && needsStart && s.hasDataOf(s.Data.SystemID) {
 		s.haltReplication()
 	}
 }

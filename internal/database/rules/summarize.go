@@ -49,7 +49,7 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		Synchronous: cfg.Synchronous,
 		Down:        !s.Server.Up,
 		Starts:      !s.Server.Up && s.Task.Kind == HaltingReplication && !s.Wait.ServerFailed,
-		Hangs:       s.hangs() && s.Polls.HasStatus && !s.Process.IdleInPause,
+		Hangs:       s.hangs() && !s.Process.IdleInPause,
 		BestEffort:  s.Server.BestEffort,
 		Behind:      !s.Server.Unready.Any(),
 		CopyError:   s.Recovery.CopyError,
