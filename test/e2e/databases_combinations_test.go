@@ -30,8 +30,8 @@ func TestCombinations(t *testing.T) {
 	}{
 		{"PostgreSQL", postgresServer, true, processFaults, logFaults, debianPostgres},
 		{"MariaDB", newMariaDB, true, nil, logFaults, debianMariaDB},
-		{"MySQL", newMySQL, true, nil, logFaults, nil},
-		{"Redis", newRedisData, false, nil, nil, nil}, // its promise does not cover a write that only the replica of a dead daemon has
+		{"MySQL", newMySQL, true, nil, logFaults, debianMySQL},
+		{"Redis", newRedisData, false, nil, nil, debianRedis}, // its promise does not cover a write that only the replica of a dead daemon has
 	} {
 		t.Run(product.name, func(t *testing.T) {
 			t.Parallel()
@@ -40,7 +40,7 @@ func TestCombinations(t *testing.T) {
 				s.lossyDisks = true
 				s.kinds = slices.Concat(s.kinds, powerFaults, fullDiskFaults, product.hard)
 			}
-			if *hard && product.rebooted != nil && strings.Contains(rebootKind, *only) {
+			if *hard && strings.Contains(rebootKind, *only) {
 				t.Run("reboots", func(t *testing.T) { s.playReboots(t, product.rebooted) })
 			}
 			s.play(t)

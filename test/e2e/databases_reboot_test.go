@@ -4,16 +4,18 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"murakumo/internal/testkit/needs"
 	"murakumo/test/e2e/container"
 )
 
 // The hosts of the random faults have no systemd, and what a reboot does depends on the order of
-// units. So reboots have a cluster of their own: two hosts with systemd and Debian's packages, and a witness.
+// units. So reboots have a cluster of their own: data hosts with systemd and Debian's packages.
 
 const (
 	rebootKind = "systemd reboots the primary"
@@ -28,18 +30,21 @@ const slowStop = `cd /etc/systemd/system; mkdir -p murakumo.service.d
 
 // debianServer is a server as Debian packages it. Its commands are for the shell of a host.
 type debianServer struct {
-	client    dataServer // only connects
-	block     string     // of the configuration
-	unit      string
-	configure string
-	create    string // the table and the user of the clients
-	rows      string // prints their numbers
+	client dataServer // only connects
+	block  string     // of the configuration
+	unit   string
+	// needsReplica: clients get no confirmation without a replica. So the third host has data, too, and is no witness.
+	needsReplica bool
+	programs     string // the package of conda-forge that takes the place of Debian's, or ""
+	configure    string
+	create       string // the table and the user of the clients
+	rows         string // prints their numbers
 }
 
 var debianPostgres = &debianServer{
 	client: &cluster{},
 	block:  "postgres: {data: /var/lib/postgresql/15/main}",
-	unit:   "postgresql",
+	unit:   "postgresql@15-main",
 	configure: `cd /etc/postgresql/15/main; echo 'host all all 10.0.0.0/24 trust' >>pg_hba.conf
 		printf "listen_addresses = '*'\nwal_log_hints = on\nshared_buffers = 16MB\n" >conf.d/test.conf`,
 	create: `runuser -u postgres -- psql -c 'CREATE TABLE numbers (n int PRIMARY KEY)'`,
@@ -56,15 +61,60 @@ var debianMariaDB = &debianServer{
 	rows:   `mariadb -NBe 'SELECT n FROM test.numbers'`,
 }
 
-// playReboots reboots each of two hosts while it has the primary. The daemon has to move the primary
+// Debian has no MySQL. Its unit here has a name that no distribution uses.
+var debianMySQL = &debianServer{
+	client:   &mysqlServer{},
+	block:    "mysql: {data: /var/lib/mysql, unit: orders@main}",
+	unit:     "orders@main",
+	programs: "mysql-server-8.4",
+	configure: `rm -r /usr/sbin/mariadbd /var/lib/mysql/* /etc/mysql/my.cnf; ln -sf /opt/server/bin/mysqld /usr/sbin/mysqld
+		printf '%s\n' '[mysqld]' basedir=/opt/server datadir=/var/lib/mysql socket=/run/mysqld/mysqld.sock log_bin=log mysqlx=0 \
+			gtid_mode=ON enforce_gtid_consistency=ON skip_name_resolve innodb_buffer_pool_size=16M innodb_redo_log_capacity=8M \
+			innodb_use_native_aio=0 '!includedir /etc/mysql/conf.d/' >/etc/mysql/my.cnf
+		printf '%s\n' '[Unit]' After=network.target '[Service]' User=mysql ExecStart=/usr/sbin/mysqld Restart=on-failure \
+			RestartPreventExitStatus=1 RestartForceExitStatus=16 Environment=MYSQLD_PARENT_PID=1 \
+			'[Install]' WantedBy=multi-user.target >/etc/systemd/system/orders@.service
+		mysqld --initialize-insecure --user=mysql`,
+	create: `mariadb -S /run/mysqld/mysqld.sock -e 'CREATE DATABASE test; CREATE TABLE test.numbers (n int PRIMARY KEY);
+		CREATE USER client; GRANT ALL ON test.* TO client'`,
+	rows: `mariadb -S /run/mysqld/mysqld.sock -NBe 'SELECT n FROM test.numbers'`,
+}
+
+var debianRedis = &debianServer{
+	client:       &redisData{},
+	block:        "redis: {config: /etc/redis/redis.conf}",
+	unit:         "redis-server",
+	needsReplica: true,
+	configure: `printf '%s\n' 'bind 0.0.0.0' 'requirepass ` + redisPassword + `' 'appendonly yes' 'repl-diskless-sync-delay 0' \
+		>>/etc/redis/redis.conf`,
+	create: `REDISCLI_AUTH=` + redisPassword + ` redis-cli -e SADD rows 0`,
+	rows:   `REDISCLI_AUTH=` + redisPassword + ` redis-cli -e SMEMBERS rows`,
+}
+
+// takeReboots takes the share of the reboots from the faults that are left: as much as another kind
+// has, and at least two.
+func (s *series) takeReboots() int {
+	kinds := 1
+	for _, f := range s.kinds {
+		if strings.Contains(f.name, *only) {
+			kinds++
+		}
+	}
+	share := s.left / kinds
+	s.left -= share
+	return max(share, 2)
+}
+
+// playReboots reboots the host of the primary, again and again. The daemon has to move the primary
 // before its server ends, no row may be lost, and the host has to follow again without a command.
 func (s *series) playReboots(t *testing.T, server *debianServer) {
 	var c tally
 	defer func() { s.sum.add(c) }() // no other cluster runs yet
 	l := newLab(t)
-	primary, replica := server.found(t, l)
+	cluster := server.found(t, l)
+	primary := cluster.hosts[0]
 	w := l.writeRows(t, server.client, nil)
-	for range 2 {
+	for range s.takeReboots() {
 		w.awaitCommit(t)
 		c.begin(rebootKind)
 		from := time.Now()
@@ -72,8 +122,9 @@ func (s *series) playReboots(t *testing.T, server *debianServer) {
 		ended := time.Now()
 		primary.plug(t)
 		primary.run(t, "systemctl", "enable", "--now", "murakumo")
-		primary, replica = replica, primary
-		toHealth := awaitRoles(t, primary, replica)
+		rebooted, back := primary, time.Now()
+		primary = cluster.awaitWhole(t)
+		toHealth := time.Since(back)
 		w.awaitCommit(t)
 
 		pause, _ := w.pause(from)
@@ -82,12 +133,12 @@ func (s *series) playReboots(t *testing.T, server *debianServer) {
 		s.over(rebootKind, pause)
 		c.countReturn(toCommit, toHealth)
 		c.countLost(lost)
-		c.note(t, "%s was rebooted: no commit for %v", replica.Name, pause)
+		c.note(t, "%s was rebooted: no commit for %v", rebooted.Name, pause)
 		var wrong []string
 		if lost > 0 {
 			wrong = append(wrong, fmt.Sprintf("LOST: %d rows", lost))
 		}
-		if strings.Contains(log, "the server has ended") {
+		if primary == rebooted || strings.Contains(log, "the server has ended") {
 			wrong = append(wrong, "UNPLANNED: the server ended before the daemon had moved the primary")
 		}
 		if pause > rebootPause {
@@ -101,18 +152,20 @@ func (s *series) playReboots(t *testing.T, server *debianServer) {
 	c.rows = len(w.rows())
 }
 
-// found starts the cluster, and returns when the replica follows.
-func (s *debianServer) found(t *testing.T, l *lab) (primary, replica *dataHost) {
+// systemdCluster is a cluster whose data hosts have systemd.
+type systemdCluster struct {
+	*debianServer
+	hosts []*dataHost
+}
+
+// found starts a cluster, and returns when all replicas follow its first host.
+func (s *debianServer) found(t *testing.T, l *lab) *systemdCluster {
 	t.Helper()
 	const file = `auth-key: a key for this test
 host: %s, %s
 initial-nodes: 10.0.0.11, 10.0.0.12
 arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13], lease: 2}
 `
-	witness := l.addHost(t, "server-03", "10.0.0.13", "master", binaries(t))
-	write(t, filepath.Join(witness.dir, "murakumo.yml"), fmt.Sprintf(file, witness.addr, witness.name)+
-		fmt.Sprintf("socket: %s\nworking-dir: %s\nlog-path: %s\n", witness.socket(), witness.dir, witness.logPath()), 0o600)
-	witness.startDaemon(t)
 	install := func(name, addr string) *dataHost {
 		h := &dataHost{&systemd{container.Start(t, name)}, l, addr}
 		h.plug(t)
@@ -121,19 +174,36 @@ arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13], lease: 2}
 		}
 		write(t, h.Path("/etc/murakumo.yml"), fmt.Sprintf(file, addr, name)+
 			fmt.Sprintf("log-path: /var/log/murakumo/log\nalias: {name: db, vip: %s/24, %s}\n", vip, s.block), 0o600)
+		if s.programs != "" {
+			run(t, "cp", "-a", filepath.Dir(needs.Conda(t, s.programs)), h.Path("/opt/server"))
+		}
 		h.shell(t, s.configure)
 		h.shell(t, "mkdir -p /var/log/murakumo; ln -s murakumo /usr/bin/murakumo-install-init-script; murakumo-install-init-script")
 		h.shell(t, slowStop)
 		h.run(t, "systemctl", "enable", "--now", s.unit, "murakumo")
 		return h
 	}
-	primary, replica = install("server-01", "10.0.0.11"), install("server-02", "10.0.0.12")
-	primary.shell(t, s.create)
+	c := &systemdCluster{debianServer: s, hosts: []*dataHost{install("server-01", "10.0.0.11"), install("server-02", "10.0.0.12")}}
+	if s.needsReplica {
+		c.hosts = append(c.hosts, install("server-03", "10.0.0.13"))
+	} else {
+		witness := l.addHost(t, "server-03", "10.0.0.13", "master", binaries(t))
+		write(t, filepath.Join(witness.dir, "murakumo.yml"), fmt.Sprintf(file, witness.addr, witness.name)+
+			fmt.Sprintf("socket: %s\nworking-dir: %s\nlog-path: %s\n", witness.socket(), witness.dir, witness.logPath()), 0o600)
+		witness.startDaemon(t)
+	}
+	primary := c.hosts[0]
+	primary.wait(t, "the server has the table", func() string {
+		out, err := primary.Command("sh", "-ec", "cd /; "+s.create).CombinedOutput()
+		return either(err != nil, fmt.Sprintf("%v: %s", err, out))
+	})
 	primary.wait(t, "the first host adopts its data", primary.mrkmctl("--adopt", "db"))
 	primary.wait(t, "the first host is the primary", func() string { return primary.is("primary") })
-	replica.wait(t, "the second host copies", replica.mrkmctl("--rebuild", "db"))
-	awaitRoles(t, primary, replica)
-	return primary, replica
+	for _, replica := range c.hosts[1:] {
+		replica.wait(t, replica.Name+" copies", replica.mrkmctl("--rebuild", "db"))
+	}
+	c.awaitWhole(t)
+	return c
 }
 
 // missing returns how many confirmed rows a host lacks.
@@ -151,16 +221,24 @@ func (s *debianServer) missing(t *testing.T, h *dataHost, w *writers) (lost int)
 	return lost
 }
 
-// awaitRoles waits until the replica can take over, and returns how long that took.
-func awaitRoles(t *testing.T, primary, replica *dataHost) time.Duration {
+// awaitWhole waits until all other hosts follow a primary and one of them can take over. It returns the primary.
+func (c *systemdCluster) awaitWhole(t *testing.T) (primary *dataHost) {
 	t.Helper()
-	return until(t, replica.Name+" follows "+primary.Name, 2*time.Minute, func() string {
-		if wrong := primary.is("primary") + replica.is("replica"); wrong != "" {
-			return wrong
+	until(t, "all replicas follow", 2*time.Minute, func() string {
+		i := slices.IndexFunc(c.hosts, func(h *dataHost) bool { return h.is("primary") == "" })
+		if i < 0 {
+			return "no host is the primary"
+		}
+		primary = c.hosts[i]
+		for _, h := range c.hosts {
+			if wrong := h.is("replica"); h != primary && wrong != "" {
+				return wrong
+			}
 		}
 		why, _ := primary.Command("mrkmctl", "--why", "db").CombinedOutput() // after an error, it lacks the sentence
 		return contains(string(why), "One host can be lost")
 	})
+	return primary
 }
 
 // shutDown lets systemd stop all units, and boots the host again. It returns what the daemon logged
