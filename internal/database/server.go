@@ -22,8 +22,9 @@ type Server interface {
 	// known without the server.
 	Poll(ctx context.Context) (Status, error)
 	// Reconcile updates what the daemon owns in the server, based on the last poll: its accounts, its
-	// marked lines in configuration files, its copies of slots. It never starts or stops the server,
-	// see [Status.RestartReason]. What fails is retried after the next poll.
+	// marked lines in configuration files, its copies of slots. It never stops the server, see
+	// [Status.RestartReason], and starts only one that HaltReplication would not start. What fails is
+	// retried after the next poll.
 	Reconcile(ctx context.Context)
 	// ProbeDisk writes something small to the disks of the primary, and waits for no replica. It
 	// takes as long as the disks do.

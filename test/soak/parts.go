@@ -31,7 +31,7 @@ var (
 	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestPatroni TestBesidePatroni")
 	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestRedisLoadsCopy TestRedisSlowCommand
 		TestLongCopy TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
-		TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestStatusOfDatabase TestCloudPostgres`)
+		TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestStatusOfDatabase TestCloudPostgres TestServerUnits`)
 	namedTests = slices.Concat(originalTests, failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults"))
 )
 

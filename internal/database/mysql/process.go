@@ -62,6 +62,20 @@ func (p *process) runID() string {
 // kill ends the server at once. A clean shutdown would confirm commits that still wait for a replica.
 func (p *process) kill() error { return p.dir.Kill(0) }
 
+// ensureRunning starts the server unless it runs, or systemd is about to start it.
+func (p *process) ensureRunning(ctx context.Context) error {
+	if _, running := p.find(); running {
+		return nil
+	}
+	if err := p.service().AwaitTurn(ctx); err != nil {
+		return err
+	}
+	if _, running := p.find(); running {
+		return nil
+	}
+	return p.start(ctx)
+}
+
 // start starts the server as a replica without a source.
 func (p *process) start(ctx context.Context) error {
 	if err := p.kill(); err != nil {

@@ -103,10 +103,8 @@ func (rp *replica) reuseOrKill(ctx context.Context, run string) (*session, error
 // startReadOnly starts the server unless it runs, and returns a connection once the server proves
 // read-only and has its binary log.
 func (rp *replica) startReadOnly(ctx context.Context) (*session, error) {
-	if _, running := rp.process.find(); !running {
-		if err := rp.process.start(ctx); err != nil {
-			return nil, err
-		}
+	if err := rp.process.ensureRunning(ctx); err != nil {
+		return nil, err
 	}
 	c, err := service.Connect(ctx, rp.process.service(), rp.connector.connectExclusive)
 	if err != nil {

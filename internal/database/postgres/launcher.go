@@ -23,7 +23,6 @@ type launcher struct {
 	process       *serverProcess
 	local         *localConnector
 	settings      *settingsEditor
-	unit          *systemdUnit
 	timelines     *timelineFiles
 	limits        *limitManager
 	slotInstaller *slotInstaller
@@ -43,7 +42,9 @@ func (la *launcher) start(ctx context.Context, primary string) error {
 	if err := la.process.kill(); err != nil { // a crashed server can have left processes
 		return err
 	}
-	la.unit.awaitSettled(ctx)
+	if err := la.service().AwaitTurn(ctx); err != nil {
+		return err
+	}
 	if _, running := la.process.postmaster(); running {
 		if datadir.Exists(la.data.standbySignal()) {
 			return nil
@@ -68,11 +69,13 @@ func (la *launcher) start(ctx context.Context, primary string) error {
 		la.opts.Log.Warn("database: subscribers may stop after a takeover by this host",
 			"alias", la.opts.Alias, "error", err, "problem", slotUncopied.Code)
 	}
-	err := la.service().Start(ctx, la.background)
+	if err := la.service().Start(ctx, la.background); err != nil {
+		return err
+	}
 	if service.HasSystemd() && la.install.hasUmbrellaUnit() {
 		la.background.Go(startUmbrellaUnit)
 	}
-	return err
+	return nil
 }
 
 // service describes how this host runs the server.

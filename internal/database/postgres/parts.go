@@ -73,7 +73,7 @@ func newConfigLayer(host hostLayer) configLayer {
 		local:     host.local,
 		validator: config.validator,
 	}
-	config.unit = &systemdUnit{install: host.install, data: host.data, process: host.process}
+	config.unit = &systemdUnit{install: host.install, data: host.data}
 	config.access = &accessRules{
 		opts:    host.opts,
 		install: host.install,
@@ -138,7 +138,6 @@ func newStartLayer(host hostLayer, config configLayer) startLayer {
 		process:       host.process,
 		local:         host.local,
 		settings:      config.settings,
-		unit:          config.unit,
 		timelines:     start.timelines,
 		limits:        start.limits,
 		slotInstaller: start.slotInstaller,

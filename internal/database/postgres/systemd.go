@@ -8,15 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
-
-	"murakumo/internal/database/service"
 )
 
 // systemdUnit is the server's systemd unit, with the daemon's drop-in.
 type systemdUnit struct {
 	install *installation
 	data    *dataDir
-	process *serverProcess
 }
 
 // unitDir is the directory of an administrator's drop-ins.
@@ -65,33 +62,15 @@ func (su *systemdUnit) installDropIn(ctx context.Context, dir string) error {
 	return nil
 }
 
-// unitTimeout is how long systemd may take until the server has a process, or until it has ended.
-const unitTimeout = 3 * time.Second
-
-// awaitSettled waits while systemd stops or starts the server, and returns as soon as a server
-// runs. An administrator or an upgrade can have ordered that, and their command would fail if
-// another command came between. Debian's unit can also wait for ever for a server that was killed,
-// so the wait has a timeout.
-func (su *systemdUnit) awaitSettled(ctx context.Context) {
-	if !service.HasSystemd() {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
-	defer cancel()
-	_ = service.Until(ctx, "systemd has ended its work", func() (bool, error) {
-		state, _ := exec.CommandContext(ctx, "systemctl", "show", "--property=ActiveState", "--value",
-			su.install.unit).Output()
-		_, running := su.process.postmaster()
-		return running || !strings.HasSuffix(strings.TrimSpace(string(state)), "activating"), nil // or deactivating
-	})
-}
+// umbrellaTimeout is how long systemd may take to accept the order of startUmbrellaUnit.
+const umbrellaTimeout = 3 * time.Second
 
 // startUmbrellaUnit starts Debian's postgresql.service, which runs no server and passes orders on
 // to all. Somebody who stops the server with it stops it, too, and systemctl reload postgresql
 // would fail from then on. Its requirements are the other servers of the host: they stay as they
 // are.
 func startUmbrellaUnit() {
-	ctx, cancel := context.WithTimeout(context.Background(), unitTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), umbrellaTimeout)
 	defer cancel()
 	// An error is harmless: the server runs without this unit.
 	_ = exec.CommandContext(ctx, "systemctl", "start", "--no-block", "--job-mode=ignore-requirements",

@@ -8,7 +8,7 @@ import (
 )
 
 // This file keeps up to date what the daemon owns: its line in the configuration, its settings and
-// its keys.
+// its keys. It also starts a server again whose unit has failed.
 
 // pendingWork is all that lasts from one call to the next. Status and Reconcile run concurrently,
 // and exchange it without a lock.
@@ -32,6 +32,7 @@ func (p *pendingWork) lastConfigErr() error {
 type updates struct {
 	replicaOfLine bool // the configuration lacks it, perhaps after CONFIG REWRITE
 	commands      []command
+	revive        bool // the server does not run
 }
 
 // storeOffsetAfter is how many bytes clients write before the offset is stored again, without an
@@ -79,6 +80,9 @@ func (c *controller) Reconcile(ctx context.Context) (wasDue bool) {
 	due := c.pending.due.Swap(nil)
 	if due == nil {
 		return false
+	}
+	if due.revive {
+		c.unit.revive(ctx)
 	}
 	if due.replicaOfLine {
 		_, err := c.config.ensureReplicaOf(ctx)

@@ -8,10 +8,12 @@ package redis
 
 import (
 	"net/netip"
+	"os"
 	"time"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/program"
+	"murakumo/internal/database/service"
 )
 
 // The daemon's keys in database 0. Hosts with other releases use the same names.
@@ -24,27 +26,37 @@ const (
 // responseTimeout is how long a server may take to respond before it counts as hung.
 const responseTimeout = 2 * time.Second
 
-// controller controls the server on this host. Only pending changes from call to call.
+// controller controls the server on this host. Only pending and unit change from call to call.
 type controller struct {
 	config  configFile
 	server  localServer
 	pending pendingWork
 	writes  writeStamp
+	unit    *serverUnit
 
 	vips        func() []netip.Addr // nil: there are none
 	synchronous bool                // the daemon owns min-replicas-to-write
+	// revives is set in a daemon that can start units. As a program, the driver knows of no pause.
+	revives bool
 }
 
 // Package program finds these methods by a type assertion, which would fail silently.
 var _ program.Builtin = (*controller)(nil)
 
 // New returns the server whose configuration file the options name.
-func New(o database.ServerOptions) *program.Server { return program.Over(o, newController(o)) }
+func New(o database.ServerOptions) *program.Server {
+	c := newController(o)
+	c.revives = service.HasSystemd() && os.Geteuid() == 0
+	return program.Over(o, c)
+}
 
 func newController(o database.ServerOptions) *controller {
+	config := newConfigFile(o.ConfigFile)
+	server := localServer{self: o.Self, configPath: o.ConfigFile}
 	return &controller{
-		config:      newConfigFile(o.ConfigFile),
-		server:      localServer{self: o.Self, configPath: o.ConfigFile},
+		config:      config,
+		server:      server,
+		unit:        &serverUnit{config: config, server: server, alias: o.Alias, log: o.Log},
 		vips:        o.VIPs,
 		synchronous: o.Synchronous > 0,
 	}

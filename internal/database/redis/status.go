@@ -33,6 +33,8 @@ func (c *controller) Status(ctx context.Context) (program.Answer, error) {
 		return state.Answer, nil
 	case isRefusal(err, noPrimary): // the server has started with a setting that blocks the poll
 		c.pending.due.Store(&updates{commands: setManaged(requirements)})
+	case errors.Is(err, errNotListening) && c.revives:
+		c.pending.due.Store(&updates{revive: true})
 	default:
 		c.pending.due.Store(nil)
 	}

@@ -110,11 +110,7 @@ func (s Service) Start(ctx context.Context, background *sync.WaitGroup) error {
 func (s Service) command(ctx context.Context) *exec.Cmd {
 	var cmd *exec.Cmd
 	if HasSystemd() {
-		// systemd refuses a unit that starts often, as during a repair; reset-failed clears that,
-		// and fails if the unit has never started. "start" would do nothing until systemd has
-		// noticed the end of the last server, or would wait for the restart delay of the unit.
-		_ = exec.CommandContext(ctx, "systemctl", "reset-failed", s.Unit).Run()
-		cmd = exec.CommandContext(ctx, "systemctl", "restart", s.Unit)
+		cmd = restartCommand(ctx, s.Unit)
 	} else {
 		cmd = s.Command(ctx)
 		cmd.Cancel = func() error { return cmd.Process.Kill() } // and not its children: the server is one of them

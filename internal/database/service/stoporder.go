@@ -31,12 +31,12 @@ IgnoreOnIsolate=yes
 const networkUnit = "network.target"
 
 // CanOrderStop reports whether this daemon is a service of systemd that may add units.
-func CanOrderStop() bool { return HasSystemd() && os.Geteuid() == 0 && UnitOf(os.Getpid()) != "" }
+func CanOrderStop() bool { return HasSystemd() && os.Geteuid() == 0 && ownUnit() != "" }
 
 // OrderStop makes the next shutdown stop this daemon before the unit of a server, and before the
 // network. It changes no existing unit, so systemd needs no reload.
 func OrderStop(ctx context.Context, unit string) error {
-	daemon := UnitOf(os.Getpid())
+	daemon := ownUnit()
 	found, err := showOne(ctx, "Id", unit)
 	if err != nil {
 		return err
@@ -49,12 +49,13 @@ func OrderStop(ctx context.Context, unit string) error {
 	if err != nil {
 		return err
 	}
+	target := stopOrderName(daemon, server)
 	// systemd would break the cycle by leaving out the stop of any unit in it.
 	if slices.Contains(later, server) || slices.Contains(later, networkUnit) {
+		_, _ = systemctl(ctx, "stop", "--job-mode=ignore-dependencies", "--", target) // it may not exist
 		return fmt.Errorf("%s starts after %s, and so stops first: remove that order, "+
 			"which can also be After=nss-lookup.target", server, daemon)
 	}
-	target := stopOrderName(daemon, server)
 	if err := writeUnit(target, fmt.Sprintf(stopOrderUnit, daemon, server)); err != nil {
 		return err
 	}

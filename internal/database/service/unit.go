@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path"
+	"regexp"
+	"strconv"
 	"strings"
 )
 
@@ -61,11 +62,18 @@ func showOne(ctx context.Context, names, unit string) (properties, error) {
 	return all[0], nil
 }
 
+// ownUnit returns the unit of this daemon, or "".
+func ownUnit() string { return UnitOf(os.Getpid()) }
+
 // UnitOf returns the system service that a process belongs to, or "".
 func UnitOf(pid int) string {
 	groups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // it may have ended
 	return unitInGroups(string(groups))
 }
+
+// serviceGroup matches the control group of a system service. With anything but slices above it, a
+// service belongs to the systemd of a user or of a container.
+var serviceGroup = regexp.MustCompile(`^(?:/[^/]+\.slice)*/([^/]+\.service)$`)
 
 // unitInGroups returns the system service in a list of control groups, see cgroups(7), or "".
 func unitInGroups(groups string) string {
@@ -75,11 +83,34 @@ func unitInGroups(groups string) string {
 		if controllers != "" && controllers != "name=systemd" {
 			continue
 		}
-		slice, unit := path.Split(group)
-		isNested := strings.Contains(slice, ".service/") || strings.Contains(slice, ".scope/") // another systemd has it
-		if strings.HasSuffix(unit, ".service") && !isNested {
-			return unit
+		if m := serviceGroup.FindStringSubmatch(group); m != nil {
+			return m[1]
 		}
 	}
 	return ""
+}
+
+// IsMainProcess reports whether a process is the one that a unit runs, and not one that the unit
+// has started on the side.
+func IsMainProcess(ctx context.Context, unit string, pid int) bool {
+	found, err := showOne(ctx, "MainPID", unit)
+	return err == nil && found["MainPID"] == strconv.Itoa(pid)
+}
+
+// FindUnits returns the services that systemd has loaded and whose start command matches.
+func FindUnits(ctx context.Context, matches func(command []string) bool) (units []string, err error) {
+	all, err := show(ctx, "ExecStart", "*.service")
+	for _, unit := range all {
+		if matches(startCommand(unit)) {
+			units = append(units, unit["Id"])
+		}
+	}
+	return units, err
+}
+
+// startCommand returns the words of a unit's first ExecStart.
+func startCommand(unit properties) []string {
+	_, rest, _ := strings.Cut(unit["ExecStart"], " argv[]=")
+	command, _, _ := strings.Cut(rest, " ; ")
+	return strings.Fields(command)
 }
