@@ -26,7 +26,7 @@ const (
 // responseTimeout is how long a server may take to respond before it counts as hung.
 const responseTimeout = 2 * time.Second
 
-// controller controls the server on this host. Only pending and unit change from call to call.
+// controller controls the server on this host. Only pending, writes and unit change.
 type controller struct {
 	config  configFile
 	server  localServer
