@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
 )
 
@@ -23,7 +24,15 @@ type ackRecord struct {
 	dir  *datadir.Dir
 
 	bootID string     // identifies the boot of the kernel; "": unknown
-	mu     sync.Mutex // held while the file is changed
+	mu     sync.Mutex // held while the file is changed; guards target
+	target catchUpTarget
+}
+
+// catchUpTarget is where the primary's binary log ended when a replica began to follow it without
+// acknowledging. A replica that has applied that much has all that it ever acknowledged.
+type catchUpTarget struct {
+	account string // of the replica, which names the promotion; "": there is no target
+	at      coordinates
 }
 
 // The file has the ID of the boot whose page cache has the relay log, or one of these words.
@@ -92,6 +101,7 @@ func (a *ackRecord) observe(ctx context.Context, c *session) (r replicaStatus, u
 func (a *ackRecord) begin(ctx context.Context, c *session) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.target = catchUpTarget{}
 	period, err := c.value(ctx, "SELECT @@global.sync_relay_log")
 	if err != nil {
 		return err
@@ -101,7 +111,10 @@ func (a *ackRecord) begin(ctx context.Context, c *session) error {
 
 // keepCurrent corrects the record of a replica that acknowledges commits. An earlier release has
 // written none, and an operator can switch sync_relay_log off in the running server.
-func (a *ackRecord) keepCurrent(ctx context.Context, c *session) error {
+//
+// A server can also start with semi-synchronous replication switched on. So unless the replica
+// streams, the record can only become weaker: it may be the evidence of a power failure.
+func (a *ackRecord) keepCurrent(ctx context.Context, c *session, st database.Status) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	row, err := c.row(ctx, "SELECT @@global.rpl_semi_sync_replica_enabled, @@global.sync_relay_log")
@@ -112,7 +125,32 @@ func (a *ackRecord) keepCurrent(ctx context.Context, c *session) error {
 	if recorded == a.bootID || recorded == relayLogSynced && syncs {
 		return nil
 	}
+	acknowledges := st.Streaming && !st.NeedsAdmission
+	if !acknowledges && recorded != relayLogSynced {
+		return nil
+	}
 	return a.write(ctx, c, choose(syncs, relayLogSynced, a.bootID))
+}
+
+// endAt makes endIfCaughtUp remove the record at a target.
+func (a *ackRecord) endAt(target catchUpTarget) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.target = target
+}
+
+// endIfCaughtUp removes the record of a replica that acknowledges nothing and has reached its target.
+func (a *ackRecord) endIfCaughtUp(ctx context.Context, c *session) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.target.account == "" || !datadir.Exists(a.file()) {
+		return nil
+	}
+	r, err := c.replicaStatus(ctx)
+	if err != nil || r["Source_User"] != a.target.account || r.applied().compare(a.target.at) < 0 {
+		return err
+	}
+	return a.remove()
 }
 
 // write stores a condition. First it syncs what MariaDB needs to find its relay log again: with an
@@ -160,6 +198,11 @@ func (a *ackRecord) markLost() error {
 func (a *ackRecord) end() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	return a.remove()
+}
+
+// remove deletes the file durably. The caller holds mu.
+func (a *ackRecord) remove() error {
 	if !datadir.Exists(a.file()) {
 		return nil
 	}

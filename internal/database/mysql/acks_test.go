@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"murakumo/internal/database"
 	"murakumo/internal/database/servertest"
 	"murakumo/internal/testkit/needs"
 )
@@ -169,6 +170,48 @@ func TestUnsyncedRelayLog(t *testing.T) {
 	p.replica.Take(1)
 	p.replica.Stop()
 	p.reboot()
+	p.halt(acksProven)
+}
+
+// TestEvidenceOfPowerFailure: a replica that has lost its power counts again when it has caught up,
+// and no sooner, whether or not it is to acknowledge commits.
+func TestEvidenceOfPowerFailure(t *testing.T) {
+	p := newPowerTest(t)
+	t.Log("the server starts with semi-synchronous replication, and is polled before it halts")
+	p.write(5)
+	p.acknowledge()
+	p.reboot()
+	p.cutRelayLog()
+	p.server.begin(t)
+	p.replica.Must("SET GLOBAL rpl_semi_sync_" + choose(isMariaDB(*program), "slave", "replica") + "_enabled = 1")
+	p.server.pollAndReconcile(t)
+	p.halt(acksUnproven)
+
+	t.Log("it follows without acknowledging, first short of the primary's position")
+	p.replica.Cut(1)
+	await(t, "the replica has left the sync group", func() bool {
+		primary, err := p.primary.Server.Poll(t.Context())
+		return err == nil && !parseConnInfo(primary.ConnInfo).admits(p.replica.Addr)
+	})
+	for _, isShort := range []bool{true, false} {
+		primary, err := p.primary.Server.Poll(t.Context())
+		p.check(err)
+		own, err := p.server.HaltReplication(t.Context())
+		p.check(err)
+		from := database.Source{Host: p.primary.Addr, PositionReport: primary.PositionReport()}
+		if isShort {
+			from.ConnInfo = strings.Replace(from.ConnInfo, ".00000", ".90000", 1)
+		}
+		p.check(p.server.Follow(t.Context(), own, from))
+		p.awaitRows()
+		p.check(needs.Poll(func() error {
+			p.server.pollAndReconcile(t)
+			if st, err := p.server.Poll(t.Context()); err != nil || st.UnprovenAcks != isShort {
+				return fmt.Errorf("short of %s: %v, unproven: %v, %v", from.ConnInfo, isShort, st.UnprovenAcks, err)
+			}
+			return nil
+		}))
+	}
 	p.halt(acksProven)
 }
 

@@ -52,6 +52,7 @@ func (s *Server) follow(ctx context.Context, own database.PositionReport, from d
 		return err
 	}
 	if !confirms {
+		s.acks.endAt(catchUpTarget{account: account, at: parseConnInfo(from.ConnInfo).log})
 		return s.replica.awaitStreaming(ctx, c, from)
 	}
 	return s.acknowledge(ctx, c, from)

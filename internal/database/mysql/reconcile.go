@@ -101,7 +101,7 @@ func (rc *reconciler) reconcilePrimary(ctx context.Context, c *session, st datab
 func (rc *reconciler) reconcileReplica(ctx context.Context, c *session, st database.Status) error {
 	err := rc.filters.persist()
 	if st.SourceTimeline != 0 {
-		err = errors.Join(err, rc.acks.keepCurrent(ctx, c))
+		err = errors.Join(err, rc.acks.keepCurrent(ctx, c, st), rc.acks.endIfCaughtUp(ctx, c))
 	}
 	// An earlier release may have written the option file, and the next start has to be right.
 	if st.SourceTimeline != 0 && rc.optionFileRun != st.RunID {
