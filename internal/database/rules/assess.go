@@ -69,6 +69,8 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 	case server.LostTransactions:
 		return stale("it has lost transactions that it had: " +
 			"somebody has changed its replication, or has set its disk back")
+	case w.IsSetBack:
+		return stale("its data have gone back: the arbiter knows that this host had newer transactions")
 	case w.SystemID != systemID:
 		return stale("this daemon has never seen its data as new as those of a primary")
 	case server.Writable && server.RunID != "" && server.RunID == w.RunID:

@@ -150,18 +150,19 @@ func (s *step) hasFallenBelowFloor(host netip.Addr, halted database.History) boo
 	return floor.Holders&s.Lease.Topology.holderBit(host) != 0 && !floor.isReachedBy(halted)
 }
 
-// noticeOwnSetBack records for the rest of the takeover that the local data have gone back. A fetch
-// can lift them above the floor, but does not bring back what only this host had acknowledged.
+// noticeOwnSetBack records that the local data have gone back, until they catch up with a primary. A
+// fetch can lift them above the floor, and end before it has what only this host had acknowledged.
 func (s *step) noticeOwnSetBack() {
 	if s.Data.ReplicationHalted && s.hasFallenBelowFloor(s.cfg.Self, s.Data.HaltedAt.History) {
-		s.Takeover.IsSetBack = true
+		s.Data.Watermark.IsSetBack = true
+		s.Data.CatchUp.Target = database.History{} // it can be as old as the data
 	}
 }
 
 // isSetBack reports whether a host, which may be this host, has fallen below the floor.
 func (s *step) isSetBack(host netip.Addr) bool {
 	if host == s.cfg.Self {
-		return s.Takeover.IsSetBack
+		return s.Data.Watermark.IsSetBack
 	}
 	r, ok := s.usableReport(host)
 	return ok && s.hasFallenBelowFloor(host, r.History)
@@ -191,7 +192,7 @@ func (s *step) hostsThatMayReachFloor() (hosts []netip.Addr) {
 
 // setBackHosts returns the hosts of this takeover that have fallen below the floor.
 func (s *step) setBackHosts() (hosts []netip.Addr) {
-	if s.Takeover.IsSetBack {
+	if s.isSetBack(s.cfg.Self) {
 		hosts = append(hosts, s.cfg.Self)
 	}
 	for _, p := range s.otherHosts() {

@@ -74,6 +74,22 @@ func TestSetBackReplicaDoesNotCount(t *testing.T) {
 	n.expect("Fetch", PositionReceived{Host: addrOf(1), Token: 7, PositionReport: reportOf(3, 110)})
 }
 
+// A fetch has lifted the data above the floor, and its source has died before it sent the rest.
+func TestSetBackOutlastsTheTakeover(t *testing.T) {
+	topology := flooredTopology(0, 1, 2)
+	n := takingWithFloor(t, Take{Topology: topology}, 150)
+	n.step(Take{Token: 8, Topology: topology})
+	n.Data.ReplicationHalted = false
+	n.step(nil)
+	n.step(n.done(TaskDone{Report: reportOf(3, 160)}))
+	n.step(PositionReceived{Host: addrOf(2), Token: 8, PositionReport: reportOf(3, 150)})
+	n.now = n.now.Add(explainAfter)
+	n.step(nil)
+	if n.Data.HaltedAt.Offset != 160 || !n.isIdle() || !slices.Contains(n.Wait.Missing, addrOf(1)) {
+		t.Fatalf("at %v: task %d, waits for %v", n.Data.HaltedAt.Position, n.Task.Kind, n.Wait.Missing)
+	}
+}
+
 // After a power failure, replicas count only with the last primary, whose data have to be whole.
 func TestSetBackPrimaryVouchesForNobody(t *testing.T) {
 	topology := flooredTopology(0, 1, 2)

@@ -79,7 +79,7 @@ func (s *step) usableReport(host netip.Addr) (PositionReceived, bool) {
 // takeover (rule 12, proven data only).
 func (s *step) hasIntactData(host netip.Addr) bool {
 	if host == s.cfg.Self {
-		return s.assess().Grade == Intact && !s.isSetBack(host)
+		return s.assess().Grade == Intact
 	}
 	r, ok := s.usableReport(host)
 	return ok && !r.Unproven && !s.isSetBack(host)
@@ -198,8 +198,6 @@ func (s *step) explainMissingReports(own Assessment) {
 	switch {
 	case own.Grade != Intact:
 		why = own.Why + "; " + why
-	case s.Takeover.IsSetBack:
-		why = "its data have gone back: the arbiter knows that this host had newer transactions; " + why
 	case s.isBelowFloor():
 		why = "its data lack transactions that the arbiter knows to be confirmed; " + why
 	}

@@ -216,8 +216,6 @@ type TakeoverState struct {
 	RequestedAt time.Time
 	// Reports has the latest response of each host.
 	Reports []PositionReceived
-	// IsSetBack reports that the local data had fallen below the floor when they halted.
-	IsSetBack bool
 }
 
 // PrimaryState lives from a promotion through the phases Primary and Leaving.

@@ -18,6 +18,9 @@ type Watermark struct {
 	RunID    string `json:"run,omitempty"`
 	// Confirmed is how far this host has had transactions that it knows to be confirmed.
 	Confirmed database.History `json:"confirmed,omitzero"`
+	// IsSetBack reports that a takeover has found the data below the floor, and that they have not
+	// caught up with a primary since.
+	IsSetBack bool `json:"set_back,omitempty"`
 	// Lineage and DataHosts come from the topologies that this host has seen. The arbiter can lose
 	// them.
 	Lineage   Lineage      `json:"lineage,omitzero"`
@@ -68,6 +71,7 @@ func (s *step) markIntact() {
 	w := &s.Data.Watermark
 	w.SystemID = s.Data.SystemID
 	w.RunID = s.Server.RunID
+	w.IsSetBack = false
 	if !s.Data.History.Contains(w.Confirmed) {
 		w.Confirmed = database.History{} // the primary lacks these commits, so nothing is left to protect
 	}
