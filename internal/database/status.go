@@ -102,6 +102,12 @@ type RestartReason string
 // It is zero if the server does not report that, or applies everything as it arrives.
 type Replay struct{ Received, Applied uint64 }
 
+// Applied returns how far a replica has applied its log.
+func (s Status) Applied() History {
+	s.Offset -= min(s.Unapplied, s.Offset)
+	return s.History
+}
+
 // CrashSafe returns how far the data will go after any crash.
 func (s Status) CrashSafe() History {
 	s.Offset -= min(s.TornTail, s.Offset)
@@ -180,6 +186,13 @@ type Source struct {
 	// Replaces is about the local data, and is set only in the argument of [Server.Copy]. No other
 	// host can send it.
 	Replaces OldData `json:"-"`
+}
+
+// LogEnd is how far the log of a primary went at its last poll. Replicas measure their lag with it.
+type LogEnd struct {
+	History
+	// Age is the time since that poll. It is no point in time, because the clocks of hosts differ.
+	Age time.Duration `json:"Age"`
 }
 
 // Applied returns how far the server has applied its log.

@@ -121,8 +121,8 @@ var (
 var (
 	lagging = Define[delay](problem.Row{
 		Code: "replica-late", Severity: problem.Info,
-		Title: "the replica of {alias} on {host} is late", Reason: "it needs at least {seconds} s to apply what it receives",
-		Remedy: "Look for a slow disk, a long query, a large transaction or a paused replay there. Until it has caught up, other hosts go first, and a takeover can wait for it.",
+		Title: "the replica of {alias} on {host} is late", Reason: "it is at least {seconds} s behind the primary",
+		Remedy: "Look for a slow network or disk, a long query, a large transaction or a paused replay there. Until it has caught up, other hosts go first, and a takeover can wait for it.",
 	})
 	hangs = Define[problem.AliasDetail](problem.Row{
 		Code: "last-copy-hangs", Severity: problem.Critical, Journaled: true,
@@ -289,7 +289,7 @@ func (d Summary) replicaProblems(alias string) (all List) {
 	refusal := problem.Refusal{Alias: alias, Detail: d.Why, Peer: d.Source}
 	all.Add(d.Role == RoleHalted, problem.Unfollowing.With(refusal).Because(d.Faults.Why))
 	all.Add(d.Unready != "" && d.Behind, problem.Behind.With(detail(d.Unready)))
-	all.Add(d.ApplyDelay > 0, lagging.With(delay{Alias: alias, Seconds: d.ApplyDelay}))
+	all.Add(d.LateBy > 0, lagging.With(delay{Alias: alias, Seconds: d.LateBy}))
 	all.Add(d.IsUnready(), problem.Unready.With(detail(d.Unready)).Because(d.Faults.Unready))
 	return all
 }

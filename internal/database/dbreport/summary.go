@@ -106,8 +106,8 @@ type Summary struct {
 	CopyError string `json:"copy_error,omitempty"`
 	// ClaimsCopy reports that the host is about to begin a copy that no operator has ordered.
 	ClaimsCopy bool `json:"claims_copy,omitempty"`
-	// ApplyDelay is how many seconds a lagging replica needs at least to apply what it receives.
-	ApplyDelay float64 `json:"late,omitempty"`
+	// LateBy is how many seconds a lagging replica is at least behind its primary.
+	LateBy float64 `json:"late,omitempty"`
 	// RestartDue is what takes effect only after a restart, such as a setting or a new binary.
 	RestartDue string `json:"restart_due,omitempty"`
 	// Source is the primary that a replica follows or tries to follow. Others are the other data hosts.

@@ -142,8 +142,8 @@ func (ss *semiSync) readCaughtUp(ctx context.Context, c *session, accounts []str
 		}
 		st.Replicas = append(st.Replicas, r.host)
 		account := syncAccount(r.host, r.timeline)
-		hasSwitched := slices.ContainsFunc(replicas, func(other connectedReplica) bool { return other.account == account })
-		if slices.Contains(accounts, account) && !hasSwitched {
+		usesAccount := func(other connectedReplica) bool { return other.account == account }
+		if slices.Contains(accounts, account) && !slices.ContainsFunc(replicas, usesAccount) {
 			st.Joining = append(st.Joining, r.host)
 		}
 	}

@@ -75,7 +75,9 @@ func TestAdmittedReplicaIsNotHalted(t *testing.T) {
 		n.expect("QueryServer", n.done(admitted))
 	}
 	query()
-	n.expect("", n.done(TaskDone{Source: database.Source{Host: addrOf(1), PositionReport: reportOf(4, 100), Writable: true}}))
+	promotedAgain := primary
+	promotedAgain.Timeline = 4
+	n.expect("", n.done(TaskDone{Source: promotedAgain}))
 	query()
 	n.expect("StartAcknowledging", n.done(TaskDone{Source: primary}))
 	n.expect("HaltReplication", HaltRequested{Request: 1, Token: 7, SystemID: "s"})

@@ -37,7 +37,7 @@ type Situation struct {
 	// rows (see [database.Status.Filtered]). If a host is still missing here, commits only wait for one host
 	// too many.
 	Asynchronous []netip.Addr
-	// Lagging are the replicas that need long to apply their log, see [State.ApplyDelay].
+	// Lagging are the replicas that need long to apply their log, see [State.LateBy].
 	Lagging []netip.Addr
 	// LeaseVersion is the newest version of the lease that this host has heard of without asking
 	// the arbiter. Each new topology has a new version.

@@ -77,7 +77,7 @@
 // A replica that would fail to take over reports that while everything works, see [database.Status.Unready].
 // Other hosts go first then. But if its data count, it may always try as the last candidate.
 //
-// Among the hosts that may take over, a lagging replica goes last, see [State.ApplyDelay]. Unless
+// Among the hosts that may take over, a lagging replica goes last, see [State.LateBy]. Unless
 // the product uses GTID sets, it also leaves the sync group while enough other replicas follow. A
 // planned move is prepared while the primary still serves, see Handover in package runner.
 //

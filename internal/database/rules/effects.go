@@ -33,6 +33,8 @@ type (
 		Host netip.Addr
 		database.History
 	}
+	// QueryLogEnd asks the primary how far its log goes. It ends with LogEndQueried.
+	QueryLogEnd struct{ Host netip.Addr }
 	// QueryReplica asks a replica how far it has applied the log. It can end with ReplicaQueried.
 	QueryReplica struct{ Host netip.Addr }
 	// AnnouncePrimary notifies the other hosts that there is a new primary.

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"net/netip"
+	"time"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
@@ -83,6 +84,15 @@ type (
 	ProgressReceived struct {
 		Host netip.Addr
 		database.History
+	}
+	// LogEndQueried is the end of QueryLogEnd.
+	LogEndQueried struct {
+		Host netip.Addr
+		// End is nil if the host has no primary, has an earlier release, or has not responded.
+		End *database.LogEnd
+		// Err reports that the host has not responded.
+		Err  error
+		Took time.Duration
 	}
 	// ReplicaQueried is the response to QueryReplica.
 	ReplicaQueried struct {

@@ -230,6 +230,7 @@ func (s *step) joined(err error) {
 	s.Server.Source = s.AsReplica.Topology.Primary
 	s.Server.SourceTimeline = s.AsReplica.Topology.Timeline
 	s.Server.Streaming = false
+	s.Polls.trail = s.Polls.trail.reconnected()
 	s.Wait.Missing = nil
 	s.retryAfter(connectTimeout) // a poll that shows it streaming ends the wait earlier
 }

@@ -7,14 +7,15 @@ import (
 	"murakumo/internal/database"
 )
 
-// This file measures the apply lag of a replica, with the local clock only. The lag ranks the hosts
-// that may take over, and can take a replica out of the sync group (membership.go).
+// This file decides whether a replica lags, with the local clock only. The lag ranks the hosts that
+// may take over, and can take a replica out of the sync group (membership.go).
 
 // LagThreshold is the delay from which a replica counts as lagging. Shorter delays come and go with
 // the load.
 const LagThreshold = 5 * time.Second
 
-// backlog times how long a replica needs to apply what it had received at one moment.
+// backlog times how long a replica needs to apply what it had received at one moment. Unlike a
+// trail, it needs no response of the primary.
 type backlog struct {
 	target uint64    // the offset that was received at that moment
 	since  time.Time // that moment; zero: everything is applied
@@ -39,15 +40,16 @@ func (b backlog) after(status database.Status, now time.Time) backlog {
 	return b
 }
 
-// ApplyDelay returns how long a lagging replica needs at least to apply what it receives. It
-// returns 0 below LagThreshold.
-func (s State) ApplyDelay() time.Duration {
-	if s.Phase != Replica || s.Polls.backlog.delay < LagThreshold {
+// LateBy returns how far a lagging replica is at least behind its primary. It returns 0 below
+// LagThreshold.
+func (s State) LateBy() time.Duration {
+	lag := max(s.Polls.backlog.delay, s.Polls.trail.provenLag())
+	if s.Phase != Replica || lag < LagThreshold {
 		return 0
 	}
-	return s.Polls.backlog.delay
+	return lag
 }
 
-// LagRank returns [State.ApplyDelay] as a rank that seldom changes: 1 from 5 s on, 2 from 10 s on,
+// LagRank returns [State.LateBy] as a rank that seldom changes: 1 from 5 s on, 2 from 10 s on,
 // 3 from 20 s on, and so on.
-func (s State) LagRank() uint8 { return uint8(bits.Len64(uint64(s.ApplyDelay() / LagThreshold))) }
+func (s State) LagRank() uint8 { return uint8(bits.Len64(uint64(s.LateBy() / LagThreshold))) }

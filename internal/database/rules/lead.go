@@ -22,6 +22,7 @@ func (s *step) becomePrimary(group database.SyncGroup) {
 	s.AsPrimary = PrimaryState{SyncGroup: group, SyncGroupSince: s.now, Disk: DiskState{ProbedAt: s.now}}
 	s.AsReplica = ReplicaState{Version: s.AsReplica.Version}
 	s.Takeover = TakeoverState{}
+	s.Polls.trail = trail{}
 
 	s.Data.ReplicationHalted = false
 	s.Data.LastPrimaryPosition = s.Server.Position

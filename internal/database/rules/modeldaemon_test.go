@@ -80,6 +80,7 @@ func (m *model) advance(i int, ev Event) {
 			if m.hides {
 				h.errands = append(h.errands, e)
 			}
+		case QueryLogEnd: // the model chooses the lagging hosts itself
 		case WriteTopology:
 			h.startWrite(e)
 		case StoreFloor:

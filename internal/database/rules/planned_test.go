@@ -11,8 +11,8 @@ import (
 	"murakumo/internal/database"
 )
 
-// TestApplyDelay: each second, a replica receives 100 more. It lags while it needs 5 s or more for that.
-func TestApplyDelay(t *testing.T) {
+// TestBacklog: each second, a replica receives 100 more. It lags while it needs 5 s or more for that.
+func TestBacklog(t *testing.T) {
 	n, r := newNode(t), database.Replay{}
 	seconds := func(count int, applies uint64, streams bool) (ranks string) {
 		for range count {

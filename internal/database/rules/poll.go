@@ -8,6 +8,8 @@ func (s *step) polled(status database.Status) {
 	s.applyStatus(status)
 	s.Polls.Failures = 0
 	s.Polls.Hangs = 0
+	s.Polls.PolledAt = s.now
+	s.trackTrail()
 	s.advanceWatermark()
 }
 

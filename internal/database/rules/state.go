@@ -109,8 +109,11 @@ type PollState struct {
 	ServerWaitsForNoAcks bool
 	// DeadlockSince is since when the server has reported [database.Status.CopyDeadlock].
 	DeadlockSince time.Time
+	// PolledAt is when the last poll succeeded.
+	PolledAt time.Time
 
 	backlog backlog
+	trail   trail
 }
 
 // DataState is what the host knows about the data of its server.

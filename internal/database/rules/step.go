@@ -135,6 +135,8 @@ func (s *step) handle(ev Event) {
 		s.positionReceived(ev)
 	case ProgressReceived:
 		s.progressReceived(ev)
+	case LogEndQueried:
+		s.logEndQueried(ev)
 	case ReplicaQueried:
 		s.replicaQueried(ev)
 	case CommitPointReceived:

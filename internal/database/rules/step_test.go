@@ -58,7 +58,7 @@ func (n *node) step(ev Event) string {
 	var words []string
 	for _, e := range effects {
 		switch e.(type) {
-		case SendProgress, Reconcile: // each poll can have them
+		case SendProgress, QueryLogEnd, Reconcile: // each poll can have them
 		default:
 			words = append(words, reflect.TypeOf(e).Name())
 		}

@@ -42,7 +42,15 @@ func (s StreamState) brokenFor(now time.Time) time.Duration {
 
 // Staleness returns how old the data of this host are. Without a primary to follow, they grow older.
 func (s State) Staleness(now time.Time) time.Duration {
-	return s.Server.AppliedCommitAge + s.Stream.brokenFor(now)
+	t := s.Polls.trail
+	lag := max(t.lagAt(s.Polls.PolledAt), s.Stream.brokenFor(now))
+	switch {
+	case t.currentAt.IsZero(): // the server's own figure is all that is known about earlier times
+		return max(lag, s.Server.AppliedCommitAge+s.Stream.brokenFor(now))
+	case t.hasGap:
+		return max(lag, now.Sub(t.currentAt))
+	}
+	return lag
 }
 
 // LastCommitAt returns when the newest transaction of this host was committed, or zero if that is

@@ -55,7 +55,7 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		CopyError:   s.Recovery.CopyError,
 		ClaimsCopy:  s.claimsTurn(),
 		Source:      s.AsReplica.Topology.Primary,
-		ApplyDelay:  s.ApplyDelay().Round(time.Second).Seconds(),
+		LateBy:      s.LateBy().Round(time.Second).Seconds(),
 		Timeline:    s.Data.History.Timeline,
 		Unread:      s.Polls.HasStatus && !adopted && !s.Data.NotAdopted,
 		Faults:      dbreport.SummaryFaults{Why: s.Wait.Faults(), CopyError: s.Recovery.CopyFaults},

@@ -95,6 +95,8 @@ func (e *executor) carryOut(effects []rules.Effect) {
 			}
 		case rules.SendProgress:
 			e.sendProgress(x)
+		case rules.QueryLogEnd:
+			e.queryLogEnd(x.Host)
 		case rules.QueryReplica:
 			e.queryReplica(x.Host)
 		case rules.Warn:
@@ -357,5 +359,14 @@ func (e *executor) queryReplica(host netip.Addr) {
 		if replica, err := e.Peers.QueryServer(ctx, host); err == nil {
 			e.post(rules.ReplicaQueried{Host: host, Applied: replica.Applied()})
 		}
+	})
+}
+
+// queryLogEnd asks the primary how far its log goes, and times the response.
+func (e *executor) queryLogEnd(host netip.Addr) {
+	e.spawn(requestTimeout, func(ctx context.Context) {
+		begin := time.Now()
+		end, err := e.Peers.QueryLogEnd(ctx, host)
+		e.post(rules.LogEndQueried{Host: host, End: end, Err: err, Took: time.Since(begin)})
 	})
 }

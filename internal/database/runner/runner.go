@@ -33,6 +33,8 @@ type Peers interface {
 	QueryServer(ctx context.Context, host netip.Addr) (database.Source, error)
 	// QuerySummary returns the summary of a host. It is zero if the host lacks the database.
 	QuerySummary(ctx context.Context, host netip.Addr) (dbreport.Summary, error)
+	// QueryLogEnd returns how far the log of a primary goes, or nil if the host does not report that.
+	QueryLogEnd(ctx context.Context, host netip.Addr) (*database.LogEnd, error)
 	// AnnouncePrimary notifies a host that there is a new primary.
 	AnnouncePrimary(ctx context.Context, host netip.Addr)
 	// SendProgress reports to the primary how far this replica is, and returns the commit point.

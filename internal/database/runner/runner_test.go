@@ -181,6 +181,8 @@ func (w *world) QuerySummary(context.Context, netip.Addr) (dbreport.Summary, err
 	return dbreport.Summary{}, nil
 }
 
+func (w *world) QueryLogEnd(context.Context, netip.Addr) (*database.LogEnd, error) { return nil, nil }
+
 func (w *world) AnnouncePrimary(context.Context, netip.Addr) {}
 
 func (w *world) SendProgress(_ context.Context, _ netip.Addr, own database.History) (database.History, error) {

@@ -199,7 +199,7 @@ func (h *Host) reach(a netip.Addr) (*Host, error) {
 	return nil, errCut
 }
 
-// HaltAndReport is part of [database.Peers], as are the four methods after it.
+// HaltAndReport is part of [database.Peers], as are the methods after it.
 func (h *Host) HaltAndReport(ctx context.Context, a rules.HaltAndReport) (database.PositionReport, error) {
 	o, err := h.reach(a.Host)
 	if err != nil {
@@ -226,6 +226,14 @@ func (h *Host) QuerySummary(_ context.Context, a netip.Addr) (dbreport.Summary, 
 		return dbreport.Summary{}, nil
 	}
 	return r.State().Summary(r.Config), nil
+}
+
+func (h *Host) QueryLogEnd(_ context.Context, a netip.Addr) (*database.LogEnd, error) {
+	o, err := h.reach(a)
+	if err != nil {
+		return nil, err
+	}
+	return o.driver().State().LogEnd(time.Now()), nil
 }
 
 func (h *Host) AnnouncePrimary(_ context.Context, a netip.Addr) {

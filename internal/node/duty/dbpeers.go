@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"time"
 
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/database"
@@ -92,6 +93,19 @@ func (p dbPeers) QuerySummary(ctx context.Context, host netip.Addr) (dbreport.Su
 		return db.Summary, err
 	}
 	return dbreport.Summary{}, err
+}
+
+// QueryLogEnd returns how far the log of a primary goes.
+func (p dbPeers) QueryLogEnd(ctx context.Context, primary netip.Addr) (*database.LogEnd, error) {
+	return logEndRequest.Ask(ctx, p.Peers, primary, p.name)
+}
+
+func (d *Duties) handleLogEnd(_ context.Context, _ netip.Addr, alias string) *database.LogEnd {
+	db := d.Database(alias)
+	if db == nil {
+		return nil
+	}
+	return db.runner.State().LogEnd(time.Now())
 }
 
 // AnnouncePrimary tells a host that the database has a new primary.

@@ -99,7 +99,7 @@ func (m *progressMeter) measureCatchUp(ctx context.Context) {
 		if !behind {
 			m.reset()
 		}
-		if !behind && s.Server.AppliedCommitAge < catchUpEvery && time.Since(asked) < examineEvery {
+		if !behind && s.Staleness(time.Now()) < catchUpEvery && time.Since(asked) < examineEvery {
 			continue
 		}
 		asking, cancel := context.WithTimeout(ctx, databaseTimeout)

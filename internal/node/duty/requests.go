@@ -18,6 +18,9 @@ var (
 	haltRequest = call.Declare[haltArgs, haltReply]("halt", call.Direct)
 	// sourceRequest returns the server of a host, and nil if the host cannot describe it.
 	sourceRequest = call.Declare[string, *database.Source]("source", call.Direct)
+	// logEndRequest returns how far the log of a primary goes, without asking its server. It returns
+	// nil if the host has no primary, or an earlier release.
+	logEndRequest = call.Declare[string, *database.LogEnd]("log-end", call.Direct)
 	// announceRequest tells a data host that the database has a new primary.
 	announceRequest = call.Declare[string, call.Nothing]("summon", call.Direct)
 	// progressRequest tells the primary how far a replica is. It returns what the primary knows to
@@ -45,6 +48,7 @@ var (
 func (d *Duties) HandleRequests() {
 	haltRequest.Handle(d.Peers, d.handleHalt)
 	sourceRequest.Handle(d.Peers, d.handleSource)
+	logEndRequest.Handle(d.Peers, d.handleLogEnd)
 	announceRequest.Handle(d.Peers, d.handleAnnounce)
 	progressRequest.Handle(d.Peers, d.handleProgress)
 	CheckpointRequest.Handle(d.Peers, d.handleCheckpoint)

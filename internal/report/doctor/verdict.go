@@ -52,7 +52,8 @@ func (a Assessment) Verdict() Verdict {
 func (a Assessment) verdictWithoutProblems() Verdict {
 	for _, f := range a.quiet {
 		if f.Code == problem.CatchingUp.Code {
-			return Verdict{Level: LevelInfo, Text: allWork(a.Services) + ", but " + f.Title, Next: "mrkmctl why " + f.Alias}
+			text := allWork(a.Services) + ", but " + f.Title
+			return Verdict{Level: LevelInfo, Text: text, Next: "mrkmctl why " + f.Alias}
 		}
 	}
 	return Verdict{Level: LevelOK, Text: allWork(a.Services)}
