@@ -85,3 +85,17 @@ func (r gtidRange) isCoveredBy(ranges []gtidRange) bool {
 	}
 	return next > r.last
 }
+
+// GTIDLookup is a parsed GTID set.
+type GTIDLookup struct{ ranges []gtidRange }
+
+// ParseGTIDLookup parses the GTID set of MySQL or MariaDB.
+func ParseGTIDLookup(set string) GTIDLookup {
+	ranges, _ := parseGTIDSet(set)
+	return GTIDLookup{ranges: ranges}
+}
+
+// Has reports whether the set has a transaction. stream is the domain in MariaDB, the tag in MySQL.
+func (l GTIDLookup) Has(server, stream string, number uint64) bool {
+	return gtidRange{server: server, stream: stream, first: number, last: number}.isCoveredBy(l.ranges)
+}

@@ -7,6 +7,8 @@ type OldData struct {
 	Kind OldDataKind `json:"Kind,omitempty"`
 	// Shared is the position up to which the primary has the transactions of these data.
 	Shared Position `json:"Shared,omitzero"`
+	// End is the position of data with an UnconfirmedTail.
+	End Position `json:"End,omitzero"`
 }
 
 // OldDataKind is why no confirmed transaction depends on data that the daemon replaces by itself.

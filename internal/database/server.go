@@ -140,6 +140,8 @@ type ServerOptions struct {
 	// OnCopyStart is called when a copy begins, with the directory that keeps the old data. It may be
 	// nil.
 	OnCopyStart func(dir string)
+	// OnOldCopyDeleted is told which old copy goes, and where its transactions are. It may be nil.
+	OnOldCopyDeleted func(what string)
 	// OnProgress receives the progress of a copy or a repair in bytes. It may be nil.
 	OnProgress func(done, total uint64)
 	// Workers let a copy outlive the daemon; nil: copies run in the daemon.

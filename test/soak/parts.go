@@ -30,7 +30,7 @@ var (
 	upgradeTests  = words("TestTwin TestTwinDifferences TestUpgrade TestUpgradeManyLeases")
 	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestReadsAvoidSlowLink TestPatroni TestBesidePatroni")
 	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestRedisLoadsCopy TestRedisSlowCommand
-		TestLongCopy TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
+		TestLongCopy TestOldCopies TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
 		TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestStatusOfDatabase TestCloudPostgres TestServerUnits`)
 	namedTests = slices.Concat(originalTests, failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults"))
 )

@@ -23,18 +23,23 @@ type Dir struct {
 	Programs []string
 	// IgnoresDotDirs reports that the server ignores a subdirectory whose name begins with a dot.
 	IgnoresDotDirs bool
-	// AsideDir is where MakeRoom has moved the earlier data; "": it has found none.
+	// AsideDir is where the last MakeRoom has moved the earlier data; "": it has found none.
 	AsideDir string
 	// StateDir is the daemon's state directory. It has the marker file of an incomplete repair.
 	StateDir string
 	// OnSetAside is called when MakeRoom has put earlier data aside. It may be nil.
 	OnSetAside func(folder string)
+	// OnDelete is told which old copy RotateOldCopies deletes, and where its transactions are. It may
+	// be nil.
+	OnDelete func(what string)
 	// WaitForDaemon implements AwaitDaemon in a worker; nil: this process is the daemon.
 	WaitForDaemon func() error
 	Log           *slog.Logger
 
 	placed bool          // this process has moved a copy into Path, and the copy does not count yet
 	uid    atomic.Uint32 // of the owner, for Owns, which runs concurrently with SetOwner; 0: unknown
+
+	forecast forecast
 }
 
 // SetOwner sets Owner when it has been found.

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"murakumo/internal/database"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -71,7 +72,7 @@ func TestCopy(t *testing.T) {
 	if err := errors.Join(os.MkdirAll(filepath.Join(disk, "old"), 0o700), os.Chmod(disk, 0o755), os.Symlink(disk, f.Path)); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.CheckSpaceForCopy(); err != nil {
+	if err := f.CheckSpaceForCopy(database.Source{}); err != nil {
 		t.Error(err)
 	}
 	copying := func(result error) {
@@ -119,11 +120,11 @@ func TestMountPoint(t *testing.T) {
 	if err := errors.Join(f.RemoveMarker(Copying), os.WriteFile(filepath.Join(f.Path, "old"), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if f.CheckSpaceForCopy() == nil || f.MakeRoom() == nil {
+	if f.CheckSpaceForCopy(database.Source{}) == nil || f.MakeRoom() == nil {
 		t.Error("a mount point was renamed")
 	}
 	f.IgnoresDotDirs = true
-	if err := errors.Join(f.CheckSpaceForCopy(), f.MakeRoom(), f.MakeRoom(), f.RemoveMarker(Copying)); err != nil {
+	if err := errors.Join(f.CheckSpaceForCopy(database.Source{}), f.MakeRoom(), f.MakeRoom(), f.RemoveMarker(Copying)); err != nil {
 		t.Error(err)
 	}
 	kept := f.AsideDirs()

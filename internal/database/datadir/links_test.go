@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"murakumo/internal/database"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -175,7 +176,7 @@ func TestKeepWhereRootHelps(t *testing.T) {
 
 	l = newLinked(t)
 	l.must(os.Chown(l.home, 1, 1), os.Chmod(l.home, 0o2775), os.Mkdir(l.f.Path+"/backup", 0o700), os.WriteFile(l.f.Path+"/backup/dump", nil, 0o600), l.f.Write(l.f.Path+"/old", ""))
-	l.must(l.f.CheckSpaceForCopy(), l.f.MakeRoom(), l.f.RemoveMarker(Copying))
+	l.must(l.f.CheckSpaceForCopy(database.Source{}), l.f.MakeRoom(), l.f.RemoveMarker(Copying))
 	if kept := l.f.AsideDirs(); len(kept) != 1 || !Exists(kept[0]+"/old") || !l.f.isOwn(l.f.Path) || Exists(l.f.Path+"/old") {
 		t.Errorf("kept: %v", kept)
 	}

@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -31,44 +30,6 @@ func (d *Dir) target() string {
 	return d.Path
 }
 
-// CheckSpaceForCopy returns why a copy cannot set the present data aside, or nil: a tenth of each disk has to
-// stay free. others are further directories with data.
-func (d *Dir) CheckSpaceForCopy(others ...string) error {
-	path := d.target()
-	if err := d.CheckMovable(); err != nil {
-		return err
-	}
-	used := map[uint64]uint64{} // by disk
-	for _, path := range append([]string{path}, others...) {
-		disk := addUsage(used, path)
-		if free, size := Space(path); free < used[disk]+size/10 {
-			const noRoom = "the disk of %s has no room for a second copy: %d of %d MB are free, and the data have %d MB"
-			return fmt.Errorf(noRoom, path, free>>20, size>>20, used[disk]>>20)
-		}
-	}
-	return nil
-}
-
-// addUsage adds the bytes that the data in a directory occupy to the entry of its device, and
-// returns that device. It skips earlier data and an unfinished copy.
-func addUsage(used map[uint64]uint64, dir string) (disk uint64) {
-	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
-		if err != nil { // the server deletes files meanwhile
-			return nil
-		}
-		if strings.HasPrefix(entry.Name(), asideInfix) || entry.Name() == unfinished {
-			return fs.SkipDir
-		}
-		if info, err := entry.Info(); err == nil {
-			file := info.Sys().(*syscall.Stat_t)
-			disk = cmp.Or(disk, uint64(file.Dev))
-			used[disk] += uint64(file.Blocks) * 512
-		}
-		return nil
-	})
-	return disk
-}
-
 // CheckMovable returns an error if the data cannot be set aside: their directory is a mount point, which
 // cannot be renamed, and the server tolerates no hidden directory in it.
 func (d *Dir) CheckMovable() error {
@@ -91,6 +52,7 @@ func IsMountPoint(path string) bool {
 // copy, and sets everything else aside.
 func (d *Dir) MakeRoom() error {
 	path := d.target()
+	d.AsideDir = ""
 	files, err := d.content()
 	if err := errors.Join(err, d.deleteUnfinished()); err != nil {
 		return err
@@ -183,17 +145,18 @@ func (d *Dir) setAside(path string, files []string) error {
 }
 
 // SetLogAside sets aside a log that is outside of the data directory, because the earlier data need it.
-// The names of its files are path with an extension.
-func (d *Dir) SetLogAside(path string) error {
+// The names of its files are path with an extension. It returns their new directory, or "" if there
+// are none.
+func (d *Dir) SetLogAside(path string) (aside string, err error) {
 	all, err := os.ReadDir(filepath.Dir(path))
 	name := filepath.Base(path)
 	all = slices.DeleteFunc(all, func(entry fs.DirEntry) bool {
 		return !strings.HasPrefix(entry.Name(), name+".") || strings.HasPrefix(entry.Name(), name+asideInfix)
 	})
 	if err != nil || len(all) == 0 {
-		return err
+		return "", err
 	}
-	aside := path + asideInfix + time.Now().Format("20060102-150405")
+	aside = path + asideInfix + time.Now().Format("20060102-150405")
 	err = d.Owner.Do(func() error {
 		err := os.Mkdir(aside, 0o700)
 		for _, entry := range all {
@@ -207,7 +170,7 @@ func (d *Dir) SetLogAside(path string) error {
 	if err == nil {
 		d.Log.Warn("database: the earlier log was kept; delete it when nobody needs it", "folder", aside)
 	}
-	return err
+	return aside, err
 }
 
 // Hidden returns the names of the subdirectories with earlier data. Each name becomes a line of a

@@ -17,7 +17,7 @@ import (
 //
 //   - The marker is a file. While it is there, the data do not count.
 //   - The copy writes to a subdirectory of its own, and a failed copy is moved back there. Nothing
-//     else is ever deleted.
+//     else of the present data is ever deleted.
 
 // Copying is the operation of WithMarker for a copy, which uses MakeRoom and InstallCopy.
 const Copying = "copying"

@@ -58,6 +58,10 @@ type Examination struct {
 	Size uint64 `json:"size"`
 	// Earlier are the directories with old data that copies have replaced.
 	Earlier []string `json:"earlier,omitempty"`
+	// NoRoom is why the disks have no room for the next copy, with the numbers.
+	NoRoom string `json:"no_room,omitempty"`
+	// CutCostsCopy reports that a primary which was cut off during a commit needs a copy.
+	CutCostsCopy bool `json:"cut_costs_copy,omitempty"`
 
 	// The daemon fills in the remaining fields.
 

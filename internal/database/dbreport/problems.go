@@ -142,6 +142,12 @@ var (
 		Title: "the database of {alias} on {host} refuses new clients", Reason: "{detail}",
 		Remedy: "Look for a client that does not close its connections. Otherwise raise max_connections, first on the replicas.",
 	})
+	noRoom = Define[lackOfRoom](problem.Row{
+		Code: "no-room-for-copy", Severity: problem.Info,
+		Title: "{host} has no room for the next copy of {alias}", Reason: "{detail}",
+		Remedy: "Free some space there, or enlarge the disk. " +
+			"Otherwise the host stays out when it needs a copy.{earlier}",
+	})
 	// Mistake is what is wrong with a running server.
 	Mistake = Define[problem.AliasDetail](problem.Row{
 		Code: "database-mistake", Severity: problem.Warning,
@@ -181,8 +187,9 @@ type (
 		Alias, Task string
 		Error       error
 	}
-	exclusion struct{ Alias, Detail, Fate string }
-	delay     struct {
+	lackOfRoom struct{ Alias, Detail, Earlier string }
+	exclusion  struct{ Alias, Detail, Fate string }
+	delay      struct {
 		Alias   string
 		Seconds float64
 	}
@@ -305,6 +312,7 @@ func (h Host) examinationProblems(alias string) (all List) {
 	all.Add(x.Crowded != "", crowded.With(detail(x.Crowded)))
 	all.Add(x.MistakeText != "" && !h.Summary.IsUnready(), Mistake.With(detail(x.MistakeText)).Because(x.Mistake))
 	all.Add(x.Free < min(x.Size/10, littleSpace), x.space(alias))
+	all.Add(x.NoRoom != "", x.room(alias))
 	return all
 }
 
@@ -318,12 +326,26 @@ const littleSpace = 20 << 30
 
 func (x Examination) space(alias string) problem.Problem {
 	space := problem.DataSpace{Alias: alias, Left: fmt.Sprintf("%.1f GB", float64(x.Free)/(1<<30))}
-	if len(x.Earlier) > 0 {
-		space.Earlier = " If nobody needs the data from before a copy or a repair, delete " + strings.Join(x.Earlier, ", ")
-	}
+	space.Earlier = x.adviseDeletion()
 	p := problem.LittleSpace.With(space)
 	if x.Free < x.Size/100 {
 		p.Severity = problem.Warning
 	}
 	return p
+}
+
+func (x Examination) room(alias string) problem.Problem {
+	p := noRoom.With(lackOfRoom{Alias: alias, Detail: x.NoRoom, Earlier: x.adviseDeletion()})
+	if x.CutCostsCopy {
+		p.Severity = problem.Warning
+	}
+	return p
+}
+
+// adviseDeletion returns a further sentence of a remedy that names the old data, or "".
+func (x Examination) adviseDeletion() string {
+	if len(x.Earlier) == 0 {
+		return ""
+	}
+	return " If nobody needs the data from before a copy or a repair, delete " + strings.Join(x.Earlier, ", ")
 }

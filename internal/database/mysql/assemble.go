@@ -19,6 +19,7 @@ func New(o Options) *Server {
 			IgnoresDotDirs: true,
 			StateDir:       o.StateDir,
 			OnSetAside:     o.OnCopyStart,
+			OnDelete:       o.OnOldCopyDeleted,
 			WaitForDaemon:  o.Attend,
 			Log:            o.Log,
 		},
@@ -213,6 +214,7 @@ func assembleOperations(s *Server) {
 		replica:    s.replica,
 	}
 	s.examiner = &examiner{
+		binlog:     s.binlog,
 		opts:       &s.Options,
 		dir:        s.dir,
 		install:    s.install,

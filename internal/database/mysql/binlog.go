@@ -30,7 +30,7 @@ func (b *binlog) namesFile() string { return filepath.Join(b.opts.DataDir, "mura
 
 // logSetting matches the lines of namesFile that go into the option file. The owner of the data can
 // write other lines there, and root's programs read the option file, too.
-var logSetting = regexp.MustCompile(`(?m)^(log_bin|relay_log) = .*\n`)
+var logSetting = regexp.MustCompile(`(?m)^(log_bin|relay_log) = (.*)\n`)
 
 // optionLines returns the lines of the option file that name the logs.
 func (b *binlog) optionLines() string {

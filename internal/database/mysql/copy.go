@@ -94,6 +94,7 @@ func (cp *copier) receive(ctx context.Context, from database.Source) (err error)
 		return err
 	}
 	log := cp.binlog.pathToKeep()
+	replaced := datadir.Replaced{Removed: cp.saveRemoved(from)}
 	if err := errors.Join(cp.dir.MakeRoom(), cp.optionFile.write()); err != nil {
 		return err
 	}
@@ -106,10 +107,15 @@ func (cp *copier) receive(ctx context.Context, from database.Source) (err error)
 		}
 	}()
 	if log != "" {
-		if err := cp.dir.SetLogAside(log); err != nil {
+		aside, err := cp.dir.SetLogAside(log)
+		if err != nil {
 			return fmt.Errorf("keep the binary log aside: %w", err)
 		}
+		if aside != "" {
+			replaced.Elsewhere = []string{aside}
+		}
 	}
+	cp.dir.RotateOldCopies(from, replaced)
 	cp.accounts.forgetBase()
 	copyData := choose(cp.install.maria, cp.copyMariaDB, cp.copyMySQL)
 	if err := copyData(ctx, from); err != nil {

@@ -20,6 +20,7 @@ type examiner struct {
 	opts       *Options
 	dir        *datadir.Dir
 	install    *installation
+	binlog     *binlog
 	barrier    *writeBarrier
 	optionFile *optionFile
 	process    *process
@@ -112,11 +113,12 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	}
 	version, _, _ := strings.Cut(row[0], "-")
 	x = dbreport.Examination{
-		Version:    version,
-		Primary:    writable,
-		Repairable: true,
-		Durable:    true,
-		Limits:     map[string]int{"max_allowed_packet": int(number(row[1]))},
+		Version:      version,
+		Primary:      writable,
+		Repairable:   true,
+		Durable:      true,
+		CutCostsCopy: true,
+		Limits:       map[string]int{"max_allowed_packet": int(number(row[1]))},
 	}
 	x.Mistake, err = ex.readiness.checkLogins(ctx, c)
 	if err != nil {
@@ -150,6 +152,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		x.Earlier = append(x.Earlier, (&datadir.Dir{Path: row[2]}).AsideDirs()...)
 		return nil
 	})
+	x.NoRoom = ex.dir.ForecastSpace(ex.binlog.externalFiles()...)
 	// MariaDB does not answer while commits wait, which is reported anyway.
 	short, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

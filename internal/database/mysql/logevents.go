@@ -26,6 +26,14 @@ const (
 	tableMapEvent = 19  // precedes changed rows
 	gtidEvent     = 162 // MariaDB: begins a transaction, and has its GTID
 	gtidListEvent = 163 // MariaDB: begins a file, and lists the GTIDs before it
+
+	rotateEvent          = 4
+	formatEvent          = 15  // begins a file, and describes its events
+	mySQLGTIDEvent       = 33  // MySQL: begins a transaction, and has its GTID
+	anonymousGTIDEvent   = 34  // MySQL: begins a transaction without a GTID
+	taggedGTIDEvent      = 42  // MySQL: begins a transaction whose GTID has a tag
+	checkpointEvent      = 161 // MariaDB: names the oldest file that crash recovery needs
+	startEncryptionEvent = 164 // MariaDB: the remaining events are encrypted
 )
 
 // readEvents calls do for each event of a log file, until do returns false. event has the start of

@@ -33,6 +33,14 @@ func (b *binlog) externalPath() string {
 	return ""
 }
 
+// externalFiles returns the files of a binary log outside the data directory.
+func (b *binlog) externalFiles() []string {
+	if log := b.externalPath(); log != "" {
+		return logFiles(b.install.owner, log)
+	}
+	return nil
+}
+
 // logIDFile returns the path of the file with the binary log's copy ID, or "" if the log is in the
 // data directory.
 func (b *binlog) logIDFile() string {

@@ -31,18 +31,16 @@ type copyPreflight struct {
 const stepTimeout = 10 * time.Second
 
 // canReplaceData returns everything on this host that keeps a copy from replacing the current data,
-// or nil.
-func (pf *copyPreflight) canReplaceData() error {
+// or nil. from is zero if the primary is unknown.
+func (pf *copyPreflight) canReplaceData(from database.Source) error {
 	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	defer cancel()
 	obstacles := pf.obstacles(ctx)
-	var others []string
 	removal := "empty " + pf.opts.DataDir
 	if log := pf.binlog.externalPath(); log != "" { // it is kept, too
-		others = logFiles(pf.install.owner, log) // only the log's own files
 		removal += fmt.Sprintf(", delete %s.*", log)
 	}
-	if err := pf.dir.CheckSpaceForCopy(others...); err != nil {
+	if err := pf.dir.CheckSpaceForCopy(from, pf.binlog.externalFiles()...); err != nil {
 		manual := fault.ManualCopy{Error: err, Unit: pf.process.unit(), Removal: removal}
 		obstacles = append(obstacles, fault.CannotKeepAside.With(manual)...)
 	}
@@ -89,7 +87,7 @@ func (pf *copyPreflight) obstacles(ctx context.Context) problem.Faults {
 // needsCopy returns what is wrong with the data as a [database.ErrNeedsCopy]. If no copy can replace
 // them now, it returns a plain error that also has the obstacles.
 func (pf *copyPreflight) needsCopy(ctx context.Context, from database.Source, wrong problem.Faults) error {
-	err := pf.canReplaceData()
+	err := pf.canReplaceData(from)
 	if err == nil {
 		err = pf.awaitDonor(ctx, from)
 	}

@@ -131,7 +131,7 @@ func (s *Server) Reach(ctx context.Context, peer database.Source) error {
 func (s *Server) LogInAgain() { s.connector.retryAll.Store(true) }
 
 // CanCopy returns everything that keeps a copy from replacing the current data, or nil.
-func (s *Server) CanCopy() error { return s.preflight.canReplaceData() }
+func (s *Server) CanCopy() error { return s.preflight.canReplaceData(database.Source{}) }
 
 // Discarded returns how many transactions repairs have removed since the daemon started.
 func (s *Server) Discarded() uint64 { return s.discarded.Load() }

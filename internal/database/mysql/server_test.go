@@ -360,6 +360,9 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	if extra, err := c.Hosts[1].SQL("SELECT count(*) FROM test.numbers WHERE n = 300"); err != nil || extra != "0" {
 		t.Errorf("the host has still a row that the primary lacks: %s, %v", extra, err)
 	}
+	if saved, _ := filepath.Glob(c.Hosts[1].Server.(testServer).DataDir + ".removed/*.binlog"); len(saved) != 1 { // the pattern is valid
+		t.Errorf("the removed row is saved in %v", saved)
+	}
 
 	t.Log("a planned switchover")
 	earlier := c.Hosts[2].Server.(testServer)

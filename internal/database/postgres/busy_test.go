@@ -118,8 +118,8 @@ func TestBusyServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	next := database.History{Position: database.Position{Timeline: r.Timeline + 2}, Forks: status.Forks} // as if another host took over now
-	if count, what := server(second).repairer.describeDiverged(t.Context(), status.History, next); count != 1 {
-		t.Errorf("this transaction of a client would be described as %q", what)
+	if removed := server(second).repairer.describeDiverged(t.Context(), status.History, next); removed.count != 1 || removed.countError != nil {
+		t.Errorf("this transaction of a client would be described as %+v", removed)
 	}
 	server(second).signalAll(t, "checkpointer", syscall.SIGCONT)
 }

@@ -165,12 +165,19 @@ func (cp *copier) makeRoom(
 		return nil, nil, err
 	}
 	outside = map[string]*datadir.Dir{}
+	var replaced datadir.Replaced
 	for link, path := range use {
 		f := cp.disks.externalDir(path)
 		if err := cp.disks.makeRoomAt(link, f); err != nil {
 			return nil, nil, err
 		}
 		outside[link] = f
+		if f.AsideDir != "" {
+			replaced.Elsewhere = append(replaced.Elsewhere, f.AsideDir)
+		}
+		if link != "pg_wal" && isSharedTablespace(f.AsideDir) {
+			from.Replaces = database.OldData{}
+		}
 		if link == "pg_wal" {
 			options = append(options, "--waldir="+f.Unfinished())
 		} else {
@@ -178,7 +185,17 @@ func (cp *copier) makeRoom(
 			options = append(options, "--tablespace-mapping="+escape(onPrimary[link])+"="+escape(f.Unfinished()))
 		}
 	}
+	// Data with transactions that the primary lacks stay: with synchronous_commit = local, a session
+	// has its commits confirmed without a replica.
+	cp.data.RotateOldCopies(from, replaced)
 	return outside, options, nil
+}
+
+// isSharedTablespace reports whether a directory has more than the subdirectory of this server.
+// Servers of other major versions can use the same tablespace directory.
+func isSharedTablespace(path string) bool {
+	entries, _ := os.ReadDir(path) // what cannot be read cannot be deleted
+	return len(entries) > 1
 }
 
 // expectFree returns why a directory cannot become a tablespace, or nil. Another server on this host

@@ -22,8 +22,9 @@ type copyPreflight struct {
 }
 
 // check returns everything that prevents a copy and what to do, or nil. After the copy has begun it
-// would be too late: the present data may be a healthy replica.
-func (cc *copyPreflight) check() error {
+// would be too late: the present data may be a healthy replica. from is zero if the primary is
+// unknown.
+func (cc *copyPreflight) check(from database.Source) error {
 	var obstacles []error
 	if !cc.copiesConfig() {
 		ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTimeout)
@@ -37,7 +38,7 @@ func (cc *copyPreflight) check() error {
 			obstacles = append(obstacles, err)
 		}
 	}
-	if err := cc.data.CheckSpaceForCopy(cc.disks.current().paths()...); err != nil {
+	if err := cc.data.CheckSpaceForCopy(from, cc.disks.current().paths()...); err != nil {
 		// An emptied directory has no links, see makeRoom. Without the plan, the WAL would go to
 		// the disk of the data.
 		_ = cc.disks.writePlan(cc.disks.current())
@@ -66,8 +67,8 @@ func (cc *copyPreflight) copiesConfig() bool { return cc.install.config == cc.da
 
 // needsCopy returns [database.ErrNeedsCopy] with a reason. If a copy would fail, or fill the disk,
 // it returns what a person has to do first instead.
-func (cc *copyPreflight) needsCopy(reason error) error {
-	if obstacle := cc.check(); obstacle != nil {
+func (cc *copyPreflight) needsCopy(from database.Source, reason error) error {
+	if obstacle := cc.check(from); obstacle != nil {
 		return fmt.Errorf("%v, because %w; %w", database.ErrNeedsCopy, reason, obstacle)
 	}
 	return fmt.Errorf("%w, because %w", database.ErrNeedsCopy, reason)

@@ -17,6 +17,7 @@ import (
 type examiner struct {
 	opts      *Options
 	data      *dataDir
+	disks     *diskLayout
 	local     *localConnector
 	validator *configValidator
 	settings  *settingsEditor
@@ -61,6 +62,8 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	}
 	x.Free, x.Size = datadir.Space(ex.data.Path, ex.data.walDir()) // the WAL can be on another disk
 	x.Earlier = append(ex.data.AsideDirs(), ex.data.Rewound()...)
+	x.NoRoom = ex.data.ForecastSpace(ex.disks.current().paths()...)
+	x.CutCostsCopy = !x.Repairable
 	x.Delay, err = time.ParseDuration(row[3] + "ms")
 	if err != nil {
 		return x, err

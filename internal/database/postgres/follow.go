@@ -59,7 +59,7 @@ func (fo *follower) follow(ctx context.Context, own database.PositionReport, fro
 	}
 	defer c.close()
 	if gone := fo.archive.fetchDeleted(ctx, c, own, from); gone.Any() {
-		return fmt.Errorf("%w: %w", database.ErrLogGone, fo.preflight.needsCopy(gone.Err()))
+		return fmt.Errorf("%w: %w", database.ErrLogGone, fo.preflight.needsCopy(from, gone.Err()))
 	}
 	if err := c.lockSettings(ctx); err != nil {
 		return err
@@ -114,7 +114,7 @@ func (fo *follower) expectUndamagedWAL(own database.PositionReport, from databas
 		if w.file(own.Offset) == file && beginsLater {
 			reason := fmt.Errorf("a crash has damaged their log: %s ends at %s, before its timeline begins",
 				file, lsn(own.Offset))
-			return fo.preflight.needsCopy(reason)
+			return fo.preflight.needsCopy(from, reason)
 		}
 	}
 	return nil

@@ -44,6 +44,7 @@ func newHostLayer(opts *Options) hostLayer {
 		Programs:      []string{"postgres", "pg_basebackup"},
 		StateDir:      opts.StateDir,
 		OnSetAside:    opts.OnCopyStart,
+		OnDelete:      opts.OnOldCopyDeleted,
 		WaitForDaemon: opts.Attend,
 		Log:           opts.Log,
 	}}
@@ -312,6 +313,7 @@ func newUpkeepLayer(host hostLayer, config configLayer, start startLayer, change
 	upkeep.examiner = &examiner{
 		opts:      host.opts,
 		data:      host.data,
+		disks:     start.disks,
 		local:     host.local,
 		validator: config.validator,
 		settings:  config.settings,

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/dbreport"
@@ -53,6 +54,14 @@ var (
 		Remedy: "Make a new base backup: a restore from an earlier one ends before this file. Or let {host} archive it as the primary: mrkmctl move {alias} {host}",
 	})
 )
+
+// uncounted lasts as long as the alert about discarded transactions.
+var uncounted = dbreport.Define[dbreport.Chore](problem.Row{
+	Code: "postgres-uncounted", Severity: problem.Warning, Lasts: time.Hour,
+	Title: "a repair has removed an unknown number of transactions of {alias} from {host}", Reason: "{error}",
+	Remedy: "If pg_waldump is missing there, install it: Red Hat has it in postgresql-contrib. " +
+		"mrkmctl why {alias} has the command that lists the transactions. This problem is shown for an hour.",
+})
 
 const dropSlot = "run on {host}: SELECT pg_drop_replication_slot('{slot}')"
 

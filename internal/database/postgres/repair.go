@@ -11,7 +11,9 @@ import (
 	"syscall"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // repairer removes the transactions that the primary lacks, with pg_rewind.
@@ -28,7 +30,10 @@ type repairer struct {
 	preflight  *copyPreflight
 	halter     *halter
 
-	discarded atomic.Uint64 // transactions that repairs have removed since the daemon started
+	// unreported is what a failed attempt may have removed. The next one no longer finds it.
+	unreported removal
+	discarded  atomic.Uint64 // transactions that repairs have removed since the daemon started
+	problems   problem.Set
 }
 
 // repairTimeout is how long a repair waits for this server to stop, and for a checkpoint of the
@@ -59,18 +64,21 @@ var permanentRewindError = regexp.MustCompile(`^pg_rewind: exit status 1: pg_rew
 func (rp *repairer) repair(
 	ctx context.Context, from database.Source,
 ) (r database.PositionReport, discarded string, err error) {
-	count := 0
+	var removed removal
 	own, err := rp.stopForRewind(ctx, from)
 	if err == nil {
-		count, discarded = rp.describeDiverged(ctx, own, from.History)
+		removed = rp.describeDiverged(ctx, own, from.History)
 		err = rp.awaitCheckpoint(ctx, from)
 	}
 	diverged := !isInHistory(own.Position, from.History) // otherwise an earlier attempt has removed them
 	if err == nil && diverged {
 		var read string
 		read, err = rp.saveDivergedWAL(own, from.History)
-		if discarded != "" && read != "" {
-			discarded += " (their WAL is kept: " + read + ")"
+		if removed.what != "" && read != "" {
+			removed.what += " (their WAL is kept: " + read + ")"
+		}
+		if err == nil {
+			rp.unreported = removed
 		}
 	}
 	if err == nil {
@@ -87,8 +95,20 @@ func (rp *repairer) repair(
 	if err != nil && !errors.Is(err, database.ErrNeedsCopy) {
 		return r, "", fmt.Errorf("remove the transactions that %v lacks: %w", from.Host, err)
 	}
-	rp.discarded.Add(uint64(count))
-	return r, discarded, err
+	return r, rp.report(), err
+}
+
+// report counts what the attempts of a repair have removed, and returns its description.
+func (rp *repairer) report() string {
+	removed := rp.unreported
+	rp.unreported = removal{}
+	rp.discarded.Add(uint64(removed.count))
+	if removed.countError != nil {
+		rp.opts.Log.Warn("database: the transactions that a repair removes cannot be counted",
+			"alias", rp.opts.Alias, "error", removed.countError, "problem", uncounted.Code)
+		rp.problems.Raise(uncounted.With(dbreport.Chore{Alias: rp.opts.Alias, Error: removed.countError}))
+	}
+	return removed.what
 }
 
 // stopForRewind stops the server so that pg_rewind can use its data, and returns their position and
@@ -112,7 +132,7 @@ func (rp *repairer) stopForRewind(ctx context.Context, from database.Source) (ow
 	c, err := start(starting)
 	if err != nil {
 		if rp.data.IsIncomplete(repairing) && ctx.Err() == nil { // nothing else can make these data consistent
-			err = rp.preflight.needsCopy(fmt.Errorf("the server does not start after a repair: %w", err))
+			err = rp.preflight.needsCopy(from, fmt.Errorf("the server does not start after a repair: %w", err))
 		}
 		return own, err
 	}
@@ -143,7 +163,7 @@ func (rp *repairer) inspectInterrupted(ctx context.Context, from database.Source
 	case rp.hasRewound():
 		// Another attempt would not see what it has to copy: that is in this host's WAL, which
 		// pg_rewind replaces, too.
-		return false, rp.preflight.needsCopy(errors.New("pg_rewind was interrupted"))
+		return false, rp.preflight.needsCopy(from, errors.New("pg_rewind was interrupted"))
 	default: // pg_rewind has failed before it wrote anything
 		return false, rp.data.RemoveMarker(rewinding)
 	}
@@ -204,7 +224,7 @@ func (rp *repairer) rewind(ctx context.Context, from database.Source) (database.
 	if err := rp.data.WithMarker(rewinding, func() error {
 		err := runWithProgress(cmd, rp.opts.ReportProgress)
 		if err != nil && permanentRewindError.MatchString(err.Error()) {
-			err = rp.preflight.needsCopy(fmt.Errorf("pg_rewind cannot repair them: %w", err))
+			err = rp.preflight.needsCopy(from, fmt.Errorf("pg_rewind cannot repair them: %w", err))
 		}
 		return err
 	}); err != nil {

@@ -2,16 +2,19 @@ package postgres
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/service"
 )
 
 // This file describes and keeps the transactions that a repair removes.
@@ -20,27 +23,41 @@ import (
 // prints their text, too: a minute for one of 300 MB.
 const messagesTimeout = 5 * time.Second
 
+// removal describes the transactions that a repair removes. It is zero if there are none.
+type removal struct {
+	// count is at least 1 if they cannot be counted, so that the metric shows the repair.
+	count int
+	what  string
+	// countError is why they cannot be counted, or nil.
+	countError error
+}
+
 // describeDiverged counts and describes the transactions of this host that a primary lacks.
-func (rp *repairer) describeDiverged(ctx context.Context, own, primary database.History) (count int, what string) {
+func (rp *repairer) describeDiverged(ctx context.Context, own, primary database.History) removal {
 	var times []string
+	var countError error
 	most := "" // the count can include the daemon's own commits
 	for _, from := range divergence(own, primary) {
 		began := time.Now()
-		transactions := rp.dumpWAL(ctx, "Transaction", from)
+		transactions, err := rp.dumpWAL(ctx, "Transaction", from)
+		countError = cmp.Or(countError, err)
 		limited, cancel := context.WithTimeout(ctx, 2*time.Since(began)+messagesTimeout)
-		times = append(times, commits(transactions, rp.dumpWAL(limited, "LogicalMessage", from))...)
-		if limited.Err() != nil {
+		messages, err := rp.dumpWAL(limited, "LogicalMessage", from)
+		cancel()
+		if err != nil {
 			most = "at most "
 		}
-		cancel()
+		times = append(times, commits(transactions, messages)...)
 	}
-	if len(times) == 0 {
-		return 0, ""
+	switch {
+	case countError != nil:
+		return removal{count: max(len(times), 1), what: "an unknown number of transactions", countError: countError}
+	case len(times) == 0:
+		return removal{}
+	case len(times) == 1:
+		return removal{count: 1, what: fmt.Sprintf("%s1 transaction, of %s", most, times[0])}
 	}
-	if len(times) == 1 {
-		return 1, fmt.Sprintf("%s1 transaction, of %s", most, times[0])
-	}
-	return len(times), fmt.Sprintf("%s%d transactions since %s", most, len(times), times[0])
+	return removal{count: len(times), what: fmt.Sprintf("%s%d transactions since %s", most, len(times), times[0])}
 }
 
 // divergence returns where this host's history left the primary's, and where each of its later
@@ -122,17 +139,29 @@ func isRecycled(file string, begin uint64) bool {
 	return err == nil && offset != begin
 }
 
+// endOfWAL matches the errors with which pg_waldump ends when it has read all records.
+var endOfWAL = regexp.MustCompile(
+	`(?m)^pg_waldump: (error|fatal): (error in WAL record at|could not find a valid record after) `)
+
 // dumpWAL returns what pg_waldump prints about one kind of records, without the ends of long lines.
-func (rp *repairer) dumpWAL(ctx context.Context, kind string, from database.Position) string {
+// After an error, that may not be all.
+func (rp *repairer) dumpWAL(ctx context.Context, kind string, from database.Position) (string, error) {
 	cmd := rp.install.command(ctx, "pg_waldump", "-p", rp.data.Path+"/pg_wal", "-t", fmt.Sprint(from.Timeline),
 		"--rmgr="+kind, "-s", lsn(from.Offset))
+	var log strings.Builder
+	cmd.Stderr = &log
 	out, err := cmd.StdoutPipe()
-	if err != nil || cmd.Start() != nil {
-		return ""
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return "", err
 	}
 	lines := truncateLines(out)
-	_ = cmd.Wait() // it ends with an error at the end of the WAL
-	return lines
+	if err := cmd.Wait(); err != nil && !endOfWAL.MatchString(log.String()) {
+		return lines, fmt.Errorf("pg_waldump: %w: %s", err, service.LastLine(log.String()))
+	}
+	return lines, nil
 }
 
 // truncateLines returns the first part of each line.

@@ -122,6 +122,41 @@ func TestRepeatedRepair(t *testing.T) {
 	}
 }
 
+// TestUncountedRepair: without a pg_waldump that works, a repair is reported all the same. So is one
+// whose first attempt has failed after it had removed the transactions.
+func TestUncountedRepair(t *testing.T) {
+	t.Parallel()
+	c, from, _ := newRepair(t)
+	server := c.Hosts[0].Server.(testServer)
+	own, err := server.repairer.stopForRewind(t.Context(), from)
+	if err != nil {
+		t.Fatal(err)
+	}
+	programs := server.install.programs
+	server.replace(t, "pg_waldump", "echo 'error while loading shared libraries' >&2; exit 127")
+	if removed := server.repairer.describeDiverged(t.Context(), own, from.History); removed.count == 0 {
+		t.Error("a pg_waldump that fails has found no transaction")
+	}
+
+	server.install.programs = programs
+	server.replace(t, "pg_rewind", `REAL/pg_rewind "$@"; exit 1`)
+	if err := os.Remove(server.install.programs + "/pg_waldump"); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := server.Repair(t.Context(), from); err == nil {
+		t.Fatal("pg_rewind has not failed")
+	}
+	server.install.programs = programs
+	_, discarded, err := server.Repair(t.Context(), from)
+	if err != nil || !strings.HasPrefix(discarded, "an unknown number of transactions") || server.Discarded() != 1 {
+		t.Fatalf("discarded: %q, counted as %d: %v", discarded, server.Discarded(), err)
+	}
+	expectKept(t, server, discarded)
+	if all := server.Problems(false); len(all) != 1 || all[0].Code != uncounted.Code {
+		t.Errorf("problems: %v", all)
+	}
+}
+
 // expectKept runs the command in the message about discarded transactions. It has to show the INSERT and its commit.
 func expectKept(t *testing.T, s testServer, discarded string) (dir string) {
 	t.Helper()

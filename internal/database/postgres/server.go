@@ -106,7 +106,7 @@ func (s *Server) Repair(
 
 // CanCopy returns everything that prevents a copy and what to do, or nil.
 func (s *Server) CanCopy() error {
-	return s.preflight.check()
+	return s.preflight.check(database.Source{})
 }
 
 // Reach returns why this host could not follow another server after its promotion, or nil.
@@ -228,12 +228,12 @@ func (s *Server) ProbeDisk(ctx context.Context) error {
 	return err
 }
 
-// Problems returns the chores that fail.
+// Problems returns the chores that fail, and a repair that could not count what it has removed.
 func (s *Server) Problems(primary bool) []problem.Problem {
 	if !primary {
-		return nil
+		return s.repairer.problems.Problems()
 	}
-	return s.roles.problems.Problems()
+	return append(s.repairer.problems.Problems(), s.roles.problems.Problems()...)
 }
 
 // Discarded returns how many transactions Repair has removed since the daemon started.

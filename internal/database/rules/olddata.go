@@ -34,7 +34,7 @@ func (s *step) compareOldData(from database.Source) database.OldData {
 	if !found || from.Timeline <= own.Timeline || !s.hasEveryConfirmed(from, shared.Timeline) {
 		return database.OldData{}
 	}
-	return database.OldData{Kind: database.UnconfirmedTail, Shared: shared}
+	return database.OldData{Kind: database.UnconfirmedTail, Shared: shared, End: own.Position}
 }
 
 // lastShared returns where a history and that of a later promotion part.

@@ -79,7 +79,7 @@ func TestOldDataMayGo(t *testing.T) {
 	}{
 		"commits that nobody confirmed": {
 			change: func(*replacement) {},
-			want:   database.OldData{Kind: database.UnconfirmedTail, Shared: at(90)},
+			want:   database.OldData{Kind: database.UnconfirmedTail, Shared: at(90), End: at(100)},
 		},
 		"a promotion that no replica has seen": {
 			change: func(r *replacement) {
@@ -88,7 +88,7 @@ func TestOldDataMayGo(t *testing.T) {
 				r.primary.Timeline = 5
 				r.topology.Lineage.Promotions = []Promotion{promotionOf(r.own.History), promotionOf(r.primary.History)}
 			},
-			want: database.OldData{Kind: database.UnconfirmedTail, Shared: at(80)},
+			want: database.OldData{Kind: database.UnconfirmedTail, Shared: at(80), End: reportOf(4, 81).Position},
 		},
 		"an earlier state, also without synchronous replicas": {
 			change: func(r *replacement) {

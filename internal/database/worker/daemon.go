@@ -166,6 +166,8 @@ func (w Workers) readReports(conn net.Conn) error {
 			w.forwardLog(r.Log)
 		case r.AsideDir != "" && w.OnCopyStart != nil:
 			w.OnCopyStart(r.AsideDir)
+		case r.Deleted != "" && w.OnOldCopyDeleted != nil:
+			w.OnOldCopyDeleted(r.Deleted)
 		case r.Progress != nil:
 			w.ReportProgress(r.Progress[0], r.Progress[1])
 		case r.Result != nil && *r.Result == "":

@@ -30,6 +30,7 @@ const (
 type report struct {
 	Log      json.RawMessage `json:"Log,omitempty"`
 	AsideDir string          `json:"Kept,omitempty"`     // where the earlier data were set aside
+	Deleted  string          `json:"Deleted,omitempty"`  // which old copy goes
 	Progress *[2]uint64      `json:"Progress,omitempty"` // bytes done, and in total
 	// Result is the last report: the error, or "" if the copy is complete.
 	Result *string `json:"Result,omitempty"`
@@ -110,6 +111,7 @@ func receive(first order, socket *os.File) error {
 	r.changed = sync.NewCond(&r.mu)
 	o := serverOptions(r.latestOrder, slog.New(slog.NewJSONHandler(r, nil)))
 	o.OnCopyStart = func(dir string) { r.send(report{AsideDir: dir}) }
+	o.OnOldCopyDeleted = func(what string) { r.send(report{Deleted: what}) }
 	o.OnProgress = r.setProgress
 	o.Attend = func() error {
 		r.awaitOrder()

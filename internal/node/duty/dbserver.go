@@ -43,6 +43,9 @@ func (x *Duty) newServer(cfg *config.Database, onProgress func(done, total uint6
 			why := "copies the data of the primary, and keeps the earlier ones in " + directory
 			x.Journal.Add(journal.Entry{Event: journal.Copying, Alias: x.name, Why: why})
 		},
+		OnOldCopyDeleted: func(what string) {
+			x.Journal.Add(journal.Entry{Event: journal.Copying, Alias: x.name, Why: what})
+		},
 		OnProgress: onProgress,
 	}
 	if x.NewServer != nil {

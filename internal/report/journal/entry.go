@@ -37,7 +37,7 @@ const (
 	Inactive  Event = "inactive"  // this node has released the duty
 	HookEnded Event = "hook"      // the hook for Status has ended
 	Attention Event = "attention" // an operator should act; Why has the reason
-	Copying   Event = "copying"   // this node replaces its data by those of the primary; Why has where the earlier ones are
+	Copying   Event = "copying"   // this node replaces its data by those of the primary; Why names an old copy
 
 	// What a node records so that a story needs no guess.
 	Waited      Event = "waited"      // no node served the alias, and this one waited for Cause, for Seconds until now

@@ -1,0 +1,112 @@
+package datadir
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"murakumo/internal/database"
+)
+
+// This file decides whether the disks have room for a copy beside the present data.
+
+// usage is the bytes that files occupy, by device.
+type usage map[uint64]uint64
+
+func (u usage) add(other usage) {
+	for disk, size := range other {
+		u[disk] += size
+	}
+}
+
+// CheckSpaceForCopy returns why a copy from a primary cannot set the present data aside, or nil: a
+// tenth of each disk has to stay free. The old copies that this copy deletes count as free; none do
+// if the primary is zero. others are further paths with data.
+func (d *Dir) CheckSpaceForCopy(primary database.Source, others ...string) error {
+	if err := d.CheckMovable(); err != nil {
+		return err
+	}
+	err := d.checkSpace(func(old oldCopy) bool { return old.isOn(primary) }, others)
+	if aside := d.AsideDirs(); err != nil && len(aside) > 0 {
+		return fmt.Errorf("%w. Old copies take room: %s", err, strings.Join(aside, ", "))
+	}
+	return err
+}
+
+// forecast is the last result of ForecastSpace.
+type forecast struct {
+	mu         sync.Mutex
+	text       string
+	validUntil time.Time
+}
+
+// forecastShare is how many times its own duration a forecast stays valid. Data can have millions
+// of files.
+const forecastShare = 100
+
+// ForecastSpace returns why the next copy would lack room, or "". others are further paths with data.
+func (d *Dir) ForecastSpace(others ...string) string {
+	d.forecast.mu.Lock()
+	defer d.forecast.mu.Unlock()
+	isHalfEmpty := func(path string) bool {
+		free, size := Space(path)
+		return free >= size-free+size/10
+	}
+	paths := append([]string{d.target()}, others...)
+	if !slices.ContainsFunc(paths, func(path string) bool { return !isHalfEmpty(path) }) {
+		return ""
+	}
+	if began := time.Now(); began.After(d.forecast.validUntil) {
+		d.forecast.text = ""
+		if err := d.checkSpace(func(oldCopy) bool { return true }, others); err != nil {
+			d.forecast.text = err.Error()
+		}
+		d.forecast.validUntil = began.Add(forecastShare * time.Since(began))
+	}
+	return d.forecast.text
+}
+
+// checkSpace compares the data with the free space and the old copies for which goes is true.
+func (d *Dir) checkSpace(goes func(oldCopy) bool, others []string) error {
+	freed := usage{}
+	for _, old := range d.readOldCopies() {
+		if used, err := d.checkOldCopy(old); err == nil && goes(old) {
+			freed.add(used)
+		}
+	}
+	used := usage{}
+	for _, path := range append([]string{d.target()}, others...) {
+		disk := addUsage(used, path)
+		if free, size := Space(path); free+freed[disk] < used[disk]+size/10 {
+			const noRoom = "the disk of %s has no room for a second copy: %d of %d MB are free, and the data have %d MB"
+			return fmt.Errorf(noRoom, path, free>>20, size>>20, used[disk]>>20)
+		}
+	}
+	return nil
+}
+
+// addUsage adds the bytes that the data in a directory occupy to the entry of its device, and
+// returns that device. It skips earlier data and an unfinished copy.
+func addUsage(used usage, dir string) (disk uint64) {
+	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
+		if err != nil { // the server deletes files meanwhile
+			return nil
+		}
+		if strings.HasPrefix(entry.Name(), asideInfix) || entry.Name() == unfinished {
+			return fs.SkipDir
+		}
+		if info, err := entry.Info(); err == nil {
+			file := info.Sys().(*syscall.Stat_t)
+			disk = cmp.Or(disk, uint64(file.Dev))
+			used[disk] += uint64(file.Blocks) * 512
+		}
+		return nil
+	})
+	return disk
+}
