@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"murakumo/internal/database"
 )
@@ -33,8 +34,9 @@ type oldCopy struct {
 
 // Replaced describes the data that MakeRoom has just set aside.
 type Replaced struct {
-	// Elsewhere are the directories on other disks that were set aside with them.
-	Elsewhere []string
+	// Tablespaces and Log are the directories on other disks that were set aside with them.
+	Tablespaces []string
+	Log         AsideLog
 	// Removed has the transactions that the primary lacks; zero: none were saved.
 	Removed SavedFile
 }
@@ -46,6 +48,8 @@ func (d *Dir) RotateOldCopies(from database.Source, replaced Replaced) {
 	isPartOfCopy := Exists(filepath.Join(d.AsideDir, copyMarker)) // an attempt has failed
 	if d.AsideDir != "" && !isPartOfCopy {
 		list = d.addOldCopy(list, from, replaced)
+	} else {
+		d.supersedeByName(list)
 	}
 	isOlder := func(old oldCopy) bool { return old.Superseded }
 	if !slices.ContainsFunc(list, isOlder) || d.AwaitDaemon() != nil { // only a daemon can write the journal
@@ -80,6 +84,29 @@ func (d *Dir) addOldCopy(list []oldCopy, from database.Source, replaced Replaced
 	return list
 }
 
+// supersedeByName marks the old copies after which whole data were set aside. An earlier attempt can
+// have ended between MakeRoom and RotateOldCopies, and this one needs the room.
+func (d *Dir) supersedeByName(list []oldCopy) {
+	var newest string
+	for _, dir := range d.AsideDirs() {
+		_, err := time.Parse(asideTimeLayout, asideTime(dir)) // a person or a deletion has changed other names
+		if err == nil && !Exists(filepath.Join(dir, copyMarker)) {
+			newest = max(newest, asideTime(dir))
+		}
+	}
+	for i, old := range list {
+		if len(old.Trees) > 0 && asideTime(old.Trees[0].Path) < newest {
+			list[i].Superseded = true
+		}
+	}
+}
+
+// asideTime returns the end of the name of a directory that was set aside, which says when.
+func asideTime(dir string) string {
+	parts := strings.Split(dir, asideInfix)
+	return parts[len(parts)-1]
+}
+
 // describeOldCopy returns the entry for the data that were just set aside, or why they have to stay.
 func (d *Dir) describeOldCopy(from database.Source, replaced Replaced) (oldCopy, error) {
 	kind := from.Replaces.Kind
@@ -91,12 +118,20 @@ func (d *Dir) describeOldCopy(from database.Source, replaced Replaced) (oldCopy,
 		return oldCopy{}, errors.New("they have transactions that the primary lacks")
 	}
 	old := oldCopy{SystemID: from.SystemID, Shared: from.Replaces.Shared, Removed: replaced.Removed}
-	for _, path := range append([]string{d.AsideDir}, replaced.Elsewhere...) {
+	paths := append([]string{d.AsideDir}, replaced.Tablespaces...)
+	hasLog := replaced.Log.path != ""
+	if hasLog {
+		paths = append(paths, replaced.Log.path)
+	}
+	for _, path := range paths {
 		found, _, err := d.scanTree(path)
 		if err != nil {
 			return oldCopy{}, err
 		}
 		old.Trees = append(old.Trees, found)
+	}
+	if hasLog { // a file that comes after this check changes the fingerprint
+		return old, d.expectOnlyLog(replaced.Log)
 	}
 	return old, nil
 }

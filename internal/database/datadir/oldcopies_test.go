@@ -127,7 +127,7 @@ func TestEarlierStateGoes(t *testing.T) {
 	c := newCopies(t)
 	log := c.home + "/log.before-1"
 	c.must(os.Mkdir(log, 0o700), c.f.Owner.Chown(log), c.f.Write(log+"/log.000001", "x"))
-	c.replace(database.OldData{Kind: database.EarlierState, Shared: unconfirmed.Shared}, Replaced{Elsewhere: []string{log}})
+	c.replace(database.OldData{Kind: database.EarlierState, Shared: unconfirmed.Shared}, Replaced{Log: BinaryLogIn(log, "log")})
 	newest := c.next()
 	if kept := c.f.AsideDirs(); !slices.Equal(kept, []string{newest}) || Exists(log) || len(c.deleted) != 1 {
 		t.Errorf("kept: %v; the journal has %q", kept, c.deleted)
@@ -165,7 +165,7 @@ func TestOldCopyStays(t *testing.T) {
 		"somebody has moved its log": func(c *copies) string {
 			log := c.home + "/log.before-1"
 			c.must(os.Mkdir(log, 0o700), c.f.Owner.Chown(log))
-			aside := c.replace(unconfirmed, Replaced{Removed: c.save(), Elsewhere: []string{log}})
+			aside := c.replace(unconfirmed, Replaced{Removed: c.save(), Log: BinaryLogIn(log, "log")})
 			c.must(os.Rename(log, c.home+"/mine"))
 			return aside
 		},
@@ -211,6 +211,78 @@ func TestNewestCopyStays(t *testing.T) {
 	}
 }
 
+// TestRetryMakesRoom: an attempt has ended between MakeRoom and RotateOldCopies.
+func TestRetryMakesRoom(t *testing.T) {
+	const future = "29990102-030405"
+	for _, row := range []struct {
+		name, time               string
+		isPartial, isLost, stays bool
+	}{
+		{name: "newer data were set aside", time: future},
+		{name: "they are a part of a copy", time: future, isPartial: true, stays: true},
+		{name: "the other data are older", time: "19990102-030405", stays: true},
+		{name: "a person has named them", time: future + "-mine", stays: true},
+		{name: "the primary has lost transactions since", time: future, isLost: true, stays: true},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			c := newCopies(t)
+			listed := c.replace(unconfirmed, Replaced{Removed: c.save()})
+			c.fill()
+			if !row.isPartial {
+				c.must(c.f.RemoveMarker(Copying))
+			}
+			other := c.f.Path + asideInfix + row.time
+			c.must(c.f.MakeRoom(), os.Rename(c.f.AsideDir, other))
+			if row.isLost {
+				c.primary.Forks = []database.Position{{Timeline: 1, Offset: 50}}
+			}
+			c.retry()
+			if Exists(listed+"/shop/rows") != row.stays || !Exists(other+"/shop/rows") {
+				t.Errorf("the retry leaves %v", c.f.AsideDirs())
+			}
+		})
+	}
+}
+
+// TestFilesBesideLogStay: an operator keeps files in the directory of a log on another disk.
+func TestFilesBesideLogStay(t *testing.T) {
+	const segment = "00000001000000000000000A"
+	ofServer := map[string][]string{
+		"binary log": {"bin.000012", "bin.000012.idx", "bin.index", "bin.state", "bin.murakumo", "bin.touch"},
+		"WAL": {
+			segment, segment + ".partial", segment + ".00000028.backup", "00000002.history", "xlogtemp.7",
+			"archive_status/" + segment + ".done", "archive_status/00000002.history.ready",
+			"summaries/" + segment + "0000000000000028.summary",
+		},
+	}
+	for log, ofOperator := range map[string][]string{
+		"binary log": {"", "bin.tar.gz", "bin.000012.bak", "bin.backup/bin.000001", "bin.2026/bin.000001"},
+		"WAL":        {"", segment + ".gz", "archive/" + segment, "backup/base.tar", "archive_status/notes"},
+	} {
+		for _, mine := range ofOperator {
+			t.Run(log+" "+mine, func(t *testing.T) {
+				c := newCopies(t)
+				dir := c.home + "/log.before-1"
+				for _, name := range append([]string{mine}, ofServer[log]...) {
+					if file := filepath.Join(dir, name); name != "" {
+						c.must(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, nil, 0o600))
+						c.must(c.f.Owner.Chown(dir), c.f.Owner.Chown(filepath.Dir(file)))
+					}
+				}
+				replaced := Replaced{Removed: c.save(), Log: WALIn(dir)}
+				if log == "binary log" {
+					replaced.Log = BinaryLogIn(dir, "bin")
+				}
+				older := c.replace(unconfirmed, replaced)
+				c.next()
+				if stays := mine != ""; Exists(older) != stays || Exists(filepath.Join(dir, mine)) != stays {
+					t.Errorf("kept: %v; the journal has %q", c.f.AsideDirs(), c.deleted)
+				}
+			})
+		}
+	}
+}
+
 func TestDeletionFollowsNoLink(t *testing.T) {
 	c := newCopies(t)
 	mine := c.home + "/mine"
@@ -233,7 +305,7 @@ func TestDeletionSurvivesCrash(t *testing.T) {
 		c := newCopies(t)
 		log := c.home + "/log.before-1"
 		c.must(os.Mkdir(log, 0o700), c.f.Owner.Chown(log), c.f.Write(log+"/log.000001", "x"))
-		older := c.replace(unconfirmed, Replaced{Removed: c.save(), Elsewhere: []string{log}})
+		older := c.replace(unconfirmed, Replaced{Removed: c.save(), Log: BinaryLogIn(log, "log")})
 		c.f.WaitForDaemon = func() error { return errors.New("not yet") }
 		newest := c.next()
 		c.f.WaitForDaemon = nil

@@ -19,8 +19,11 @@ import (
 
 // This file makes room for a copy of the data, and sets the present data aside.
 
-// asideInfix is in the names of directories with earlier data.
-const asideInfix = ".before-"
+// The name of a directory with earlier data ends with asideInfix and the time.
+const (
+	asideInfix      = ".before-"
+	asideTimeLayout = "20060102-150405"
+)
 
 // target returns Path with its links resolved. A copy beside a link could be on another disk.
 func (d *Dir) target() string {
@@ -122,7 +125,7 @@ func (d *Dir) AsideDirs() []string {
 // mount point. If the owner lacks the permission, root does it: the parent directory can belong to
 // another user, and root can own directories among the data.
 func (d *Dir) setAside(path string, files []string) error {
-	name := asideInfix + time.Now().Format("20060102-150405")
+	name := asideInfix + time.Now().Format(asideTimeLayout)
 	aside := path + name
 	move := func() error { return d.replace(path, filepath.Base(path)+name) }
 	if IsMountPoint(path) && d.IgnoresDotDirs {
@@ -156,7 +159,7 @@ func (d *Dir) SetLogAside(path string) (aside string, err error) {
 	if err != nil || len(all) == 0 {
 		return "", err
 	}
-	aside = path + asideInfix + time.Now().Format("20060102-150405")
+	aside = path + asideInfix + time.Now().Format(asideTimeLayout)
 	err = d.Owner.Do(func() error {
 		err := os.Mkdir(aside, 0o700)
 		for _, entry := range all {

@@ -111,9 +111,7 @@ func (cp *copier) receive(ctx context.Context, from database.Source) (err error)
 		if err != nil {
 			return fmt.Errorf("keep the binary log aside: %w", err)
 		}
-		if aside != "" {
-			replaced.Elsewhere = []string{aside}
-		}
+		replaced.Log = datadir.BinaryLogIn(aside, filepath.Base(log))
 	}
 	cp.dir.RotateOldCopies(from, replaced)
 	cp.accounts.forgetBase()

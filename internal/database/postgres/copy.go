@@ -172,8 +172,10 @@ func (cp *copier) makeRoom(
 			return nil, nil, err
 		}
 		outside[link] = f
-		if f.AsideDir != "" {
-			replaced.Elsewhere = append(replaced.Elsewhere, f.AsideDir)
+		if link == "pg_wal" {
+			replaced.Log = datadir.WALIn(f.AsideDir)
+		} else if f.AsideDir != "" {
+			replaced.Tablespaces = append(replaced.Tablespaces, f.AsideDir)
 		}
 		if link != "pg_wal" && isSharedTablespace(f.AsideDir) {
 			from.Replaces = database.OldData{}
