@@ -41,8 +41,11 @@
 //	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestCombinations -faults 300 -clusters 4 -timeout 3h
 //	env MURAKUMO_SOAK=true MURAKUMO_SEED=34 go test -v ./test/e2e -run TestCombinations/Redis -faults 20
 //
-// With -hard, its hosts have disks that lose unsynced writes, and there are power failures, reboots, snapshots and lost logs.
-// Some of those still fail, as docs/limits.md states, so no part of make soak has that flag.
+// With -hard, its hosts have disks that lose unsynced writes, and there are power failures, reboots, snapshots, full disks and lost
+// logs. make soak has that flag for all products but Redis, which can need a person after a power failure (docs/redis.md).
+//
+// TestRedisLoadsCopy and TestRedisSlowCommand guard the last copy of a Redis. TestServerUnits has servers that fail and stop under
+// systemd, TestOldCopies a MariaDB that is cut off again and again, and TestReadsAvoidSlowLink a replica that receives too little.
 //
 // TestPlannedWorkOnPostgres moves the primary beside late replicas and a slow checkpoint, and restarts the servers. In make soak,
 // the other products follow.

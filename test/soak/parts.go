@@ -145,10 +145,10 @@ var parts = []part{
 		downloads: [][]string{morePackages}, servers: mysql,
 		steps: []step{{packages: e2e, only: plannedTests, flags: words("-parallel 3")}},
 	},
-	faultsOf("postgresql", "PostgreSQL", "40"),
-	faultsOf("mariadb", "MariaDB", "40"),
-	faultsOf("mysql", "MySQL", "24", mysql...),
-	faultsOf("redis", "Redis", "40"),
+	faultsOf("postgresql", "PostgreSQL", words("-faults 40 -hard")),
+	faultsOf("mariadb", "MariaDB", words("-faults 40 -hard")),
+	faultsOf("mysql", "MySQL", words("-faults 24 -hard"), mysql...),
+	faultsOf("redis", "Redis", words("-faults 40")),
 	versionsOf("postgresql", words("13 14 15 16 17 18"), func(folder string) step {
 		return step{packages: words("./internal/database/postgres"), only: versionTests, flags: []string{"-programs", folder + "/bin"}}
 	}),
@@ -164,13 +164,13 @@ const databaseMutants = "^(database|mysql|program|redis)$"
 var versionTests = words("TestConfirm TestCrash TestNeeds TestSyncedSlots TestLimits TestLimitsOfCopy TestOverrides TestServers TestStuckShutdown TestStrangers TestWALIsGone")
 
 // faultsOf returns the part with the random faults of one product. Each run has other seeds, so several runs add up.
-func faultsOf(name, product, faults string, servers ...string) part {
+func faultsOf(name, product string, flags []string, servers ...string) part {
 	return part{
-		name: "faults-" + name, summary: faults + " random faults of " + product + " under writers, in clusters with random settings",
+		name: "faults-" + name, summary: "random faults of " + product + " under writers, in clusters with random settings",
 		servers: servers,
 		steps: []step{{
 			packages: e2e, only: words("TestCombinations"), subtests: "^" + product + "$",
-			flags: []string{"-v", "-faults", faults, "-clusters", "4", "-each", "10"},
+			flags: append(words("-v -clusters 4 -each 10"), flags...),
 		}},
 	}
 }
