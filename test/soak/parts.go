@@ -29,7 +29,7 @@ var (
 	leaseTests    = words("TestExclusive TestExclusiveArbiter TestExclusiveCost TestExclusiveDatabase")
 	upgradeTests  = words("TestTwin TestTwinDifferences TestUpgrade TestUpgradeManyLeases")
 	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestReadsAvoidSlowLink TestPatroni TestBesidePatroni")
-	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestRedisLoadsCopy TestRedisSlowCommand
+	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestRedisLoadsCopy TestRedisSlowCommand TestIdleDatabase
 		TestLongCopy TestOldCopies TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
 		TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestStatusOfDatabase TestCloudPostgres TestServerUnits`)
 	namedTests = slices.Concat(originalTests, failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults"))
