@@ -28,6 +28,8 @@ type oldCopy struct {
 	Shared   database.Position `json:"shared"`
 	// Removed has the transactions that the primary lacks. It is zero if there are none.
 	Removed SavedFile `json:"removed,omitzero"`
+	// AsideThen are all directories that were set aside when this entry was made, its own included.
+	AsideThen []string `json:"aside,omitempty"`
 	// Superseded reports that newer data were set aside since.
 	Superseded bool `json:"superseded,omitempty"`
 }
@@ -49,7 +51,7 @@ func (d *Dir) RotateOldCopies(from database.Source, replaced Replaced) {
 	if d.AsideDir != "" && !isPartOfCopy {
 		list = d.addOldCopy(list, from, replaced)
 	} else {
-		d.supersedeByName(list)
+		d.supersedeAfterRetry(list)
 	}
 	isOlder := func(old oldCopy) bool { return old.Superseded }
 	if !slices.ContainsFunc(list, isOlder) || d.AwaitDaemon() != nil { // only a daemon can write the journal
@@ -84,19 +86,19 @@ func (d *Dir) addOldCopy(list []oldCopy, from database.Source, replaced Replaced
 	return list
 }
 
-// supersedeByName marks the old copies after which whole data were set aside. An earlier attempt can
-// have ended between MakeRoom and RotateOldCopies, and this one needs the room.
-func (d *Dir) supersedeByName(list []oldCopy) {
-	var newest string
+// supersedeAfterRetry marks the old copies after which whole data were set aside. An earlier attempt
+// can have ended between MakeRoom and RotateOldCopies, and this one needs the room. The times in the
+// names prove no order, because a clock can go back.
+func (d *Dir) supersedeAfterRetry(list []oldCopy) {
 	for _, dir := range d.AsideDirs() {
 		_, err := time.Parse(asideTimeLayout, asideTime(dir)) // a person or a deletion has changed other names
-		if err == nil && !Exists(filepath.Join(dir, copyMarker)) {
-			newest = max(newest, asideTime(dir))
+		if err != nil || Exists(filepath.Join(dir, copyMarker)) {
+			continue
 		}
-	}
-	for i, old := range list {
-		if len(old.Trees) > 0 && asideTime(old.Trees[0].Path) < newest {
-			list[i].Superseded = true
+		for i, old := range list {
+			if len(old.AsideThen) > 0 && !slices.Contains(old.AsideThen, dir) {
+				list[i].Superseded = true
+			}
 		}
 	}
 }
@@ -118,6 +120,7 @@ func (d *Dir) describeOldCopy(from database.Source, replaced Replaced) (oldCopy,
 		return oldCopy{}, errors.New("they have transactions that the primary lacks")
 	}
 	old := oldCopy{SystemID: from.SystemID, Shared: from.Replaces.Shared, Removed: replaced.Removed}
+	old.AsideThen = d.AsideDirs()
 	paths := append([]string{d.AsideDir}, replaced.Tablespaces...)
 	hasLog := replaced.Log.path != ""
 	if hasLog {

@@ -220,7 +220,7 @@ func TestRetryMakesRoom(t *testing.T) {
 	}{
 		{name: "newer data were set aside", time: future},
 		{name: "they are a part of a copy", time: future, isPartial: true, stays: true},
-		{name: "the other data are older", time: "19990102-030405", stays: true},
+		{name: "the clock has gone back since", time: "19990102-030405"},
 		{name: "a person has named them", time: future + "-mine", stays: true},
 		{name: "the primary has lost transactions since", time: future, isLost: true, stays: true},
 	} {
@@ -241,6 +241,17 @@ func TestRetryMakesRoom(t *testing.T) {
 				t.Errorf("the retry leaves %v", c.f.AsideDirs())
 			}
 		})
+	}
+}
+
+// TestRetryKeepsNewestCopy: the clock has gone back, so the name of older data has a later time.
+func TestRetryKeepsNewestCopy(t *testing.T) {
+	c := newCopies(t)
+	c.must(os.Mkdir(c.f.Path+asideInfix+"29990102-030405", 0o700))
+	newest := c.replace(unconfirmed, Replaced{Removed: c.save()})
+	c.retry()
+	if !Exists(newest + "/shop/rows") {
+		t.Errorf("the retry leaves %v", c.f.AsideDirs())
 	}
 }
 
