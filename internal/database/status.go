@@ -65,6 +65,8 @@ type Status struct {
 	// NeedsAdmission reports that a streaming replica acknowledges nothing before
 	// [Admittable.StartAcknowledging].
 	NeedsAdmission bool
+	// CanAcknowledge reports that such a replica could begin at once, even if it is behind.
+	CanAcknowledge bool
 	// Silence is why the server receives nothing. It is nil if the server is streaming, or reports no
 	// reason.
 	Silence problem.Faults
@@ -180,6 +182,8 @@ type Source struct {
 	// Unapplied and AppliedCommitAge mean the same as in [Status]. Earlier releases send neither.
 	Unapplied        uint64        `json:"Unapplied,omitempty"`
 	AppliedCommitAge time.Duration `json:"Lag,omitempty"`
+	// CanAcknowledge means the same as in [Status]. Earlier releases do not send it.
+	CanAcknowledge bool `json:"CanAcknowledge,omitempty"`
 	// SyncReplicas are the replicas in the sync groups of a primary. A takeover waits for their
 	// reports.
 	SyncReplicas []netip.Addr `json:"Counted,omitempty"`

@@ -35,6 +35,20 @@ type catchUpTarget struct {
 	at      coordinates
 }
 
+// maxResent is how many bytes of the binary log a replica may have to receive again when it begins
+// to acknowledge. Commits wait for that.
+const maxResent = 16 << 20
+
+// allowsSwitch reports whether a replica can reconnect by coordinates without catching up further.
+// Its coordinates are right once it has passed the target. In a later file, they can be the start
+// of that file after a reconnect.
+func (t catchUpTarget) allowsSwitch(r replicaStatus) bool {
+	applied, received := r.applied(), r.received()
+	isInOneFile := applied.file == t.at.file && received.file == t.at.file
+	hasPassed := t.account == r["Source_User"] && isInOneFile && applied.at >= t.at.at
+	return hasPassed && received.at <= applied.at+maxResent
+}
+
 // The file has the ID of the boot whose page cache has the relay log, or one of these words.
 const (
 	relayLogSynced = "synced"
@@ -137,6 +151,13 @@ func (a *ackRecord) endAt(target catchUpTarget) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.target = target
+}
+
+// currentTarget returns the target of the last Follow. It is zero after a restart of the daemon.
+func (a *ackRecord) currentTarget() catchUpTarget {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.target
 }
 
 // endIfCaughtUp removes the record of a replica that acknowledges nothing and has reached its target.

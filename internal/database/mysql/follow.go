@@ -55,6 +55,9 @@ func (s *Server) follow(ctx context.Context, own database.PositionReport, from d
 		s.acks.endAt(catchUpTarget{account: account, at: parseConnInfo(from.ConnInfo).log})
 		return s.replica.awaitStreaming(ctx, c, from)
 	}
+	if err := s.replica.awaitCatchUp(ctx, c, from); err != nil {
+		return err
+	}
 	return s.acknowledge(ctx, c, from)
 }
 
@@ -78,15 +81,16 @@ func (s *Server) StartAcknowledging(ctx context.Context, from database.Source) e
 	if !now.NeedsAdmission || !followsPromotion || now.Filtered {
 		return errors.New("the server does not wait for its admission by this primary")
 	}
+	if !now.CanAcknowledge {
+		if err := s.replica.awaitCatchUp(ctx, c, from); err != nil {
+			return err
+		}
+	}
 	return s.acknowledge(ctx, c, from)
 }
 
-// acknowledge reconnects a replica that follows by GTID as a member of the sync group, once it has
-// caught up.
+// acknowledge reconnects a replica that has caught up by GTID as a member of the sync group.
 func (s *Server) acknowledge(ctx context.Context, c *session, from database.Source) error {
-	if err := s.replica.awaitCatchUp(ctx, c, from); err != nil {
-		return err
-	}
 	if err := s.replica.startAcknowledging(ctx, c, syncAccount(s.Self, from.Timeline)); err != nil {
 		return err
 	}

@@ -86,6 +86,7 @@ func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars 
 	// A replica that should acknowledge commits and does not yet needs another Follow.
 	st.Streaming = timeline != 0 && r.isRunning() && confirms != r.byGTID()
 	st.NeedsAdmission = st.Streaming && !confirms
+	st.CanAcknowledge = st.NeedsAdmission && sr.acks.currentTarget().allowsSwitch(r)
 	if confirms && r.hasDelay() {
 		st.RestartReason = delayedReplication
 	}

@@ -22,6 +22,8 @@ type newcomer struct {
 	target  database.History // a recent position of the primary
 	since   time.Time        // when the primary was there
 	keepsUp bool             // the replica has applied target
+	// canAcknowledge reports that the replica could acknowledge commits although it is behind.
+	canAcknowledge bool
 }
 
 // trackNewcomers asks each newcomer for its position, after a poll of the primary.
@@ -56,13 +58,16 @@ func (p PrimaryState) newcomer(host netip.Addr) (_ newcomer, isKnown bool) {
 	return newcomer{}, false
 }
 
-// replicaQueried records that a newcomer has applied its target.
+// replicaQueried records how far a newcomer is.
 func (s *step) replicaQueried(ev ReplicaQueried) {
 	n, isKnown := s.AsPrimary.newcomer(ev.Host)
-	if !isKnown || !ev.Applied.Contains(n.target) {
+	if !isKnown {
 		return
 	}
-	n.keepsUp = true
+	if ev.Applied.Contains(n.target) {
+		n.keepsUp = true
+	}
+	n.canAcknowledge = ev.CanAcknowledge
 	others := without(s.AsPrimary.Newcomers, func(other newcomer) bool { return other.host == n.host })
 	s.AsPrimary.Newcomers = append(others, n)
 }
@@ -71,6 +76,13 @@ func (s *step) replicaQueried(ev ReplicaQueried) {
 func (s *step) isCatchingUp(p Peer) bool {
 	n, _ := s.AsPrimary.newcomer(p.Host)
 	return !n.keepsUp && !s.Lease.Topology.newest().Has(p.Host)
+}
+
+// cannotAcknowledge reports whether a replica with GTID sets has to catch up further before it can
+// acknowledge anything.
+func (s *step) cannotAcknowledge(p Peer) bool {
+	n, _ := s.AsPrimary.newcomer(p.Host)
+	return s.isCatchingUp(p) && !n.canAcknowledge
 }
 
 // isAdmitted reports whether this replica is in the sync group, and acknowledges nothing yet.

@@ -28,12 +28,15 @@ func TestAdmission(t *testing.T) {
 		group  database.SyncGroup
 		gtids  bool
 		behind uint64
+		able   bool // it can acknowledge although it is behind
 		joins  bool
 	}{
 		{what: "it keeps up", group: pair, behind: 150, joins: true},
 		{what: "it keeps up, with GTIDs", group: solo, gtids: true, behind: 150, joins: true},
 		{what: "it is behind, and another replica confirms", group: pair, behind: 400},
 		{what: "it is behind, and would confirm nothing", group: solo, gtids: true, behind: 400},
+		{what: "it is behind, able, and needed", group: solo, gtids: true, behind: 400, able: true, joins: true},
+		{what: "it is behind, able, and not needed", group: pair, gtids: true, behind: 400, able: true},
 		{what: "it is behind, and the only one that can confirm", group: solo, behind: 400, joins: true},
 	} {
 		n := newNode(t)
@@ -45,7 +48,8 @@ func TestAdmission(t *testing.T) {
 			n.now = n.now.Add(time.Second)
 			h := afterTransactions(count, c.gtids)
 			n.step(Polled{database.Status{History: h, SystemID: "s", Up: true, Writable: true, Replicas: replicas}})
-			n.step(ReplicaQueried{Host: addrOf(2), Applied: afterTransactions(count-c.behind, c.gtids)})
+			applied := afterTransactions(count-c.behind, c.gtids)
+			n.step(ReplicaQueried{Host: addrOf(2), Applied: applied, CanAcknowledge: c.able})
 			for !n.isIdle() {
 				n.step(n.done(TaskDone{}))
 			}

@@ -98,6 +98,8 @@ type (
 	ReplicaQueried struct {
 		Host    netip.Addr
 		Applied database.History
+		// CanAcknowledge is [database.Status.CanAcknowledge].
+		CanAcknowledge bool
 	}
 	// CommitPointReceived is the primary's response to SendProgress: how far commits are confirmed.
 	CommitPointReceived struct{ database.History }

@@ -39,14 +39,15 @@ func (s *step) wantedSyncGroup() database.SyncGroup {
 // it has applied everything.
 //
 // With GTID sets, a lagging member stays. It would be halted to leave the group, and that
-// disconnects a client that holds a lock, such as a backup. A replica that catches up always stays
-// outside, because such a server acknowledges nothing before it has caught up.
+// disconnects a client that holds a lock, such as a backup. A replica that cannot acknowledge
+// yet stays outside even if it is needed, because commits would wait until it has caught up.
 func (s *step) withoutLagging(replicas []Peer) []Peer {
-	caughtUp := without(replicas, s.isCatchingUp)
+	prompt := without(replicas, s.isCatchingUp)
 	if s.Server.GTIDSet != "" {
-		return caughtUp
+		replicas = without(replicas, s.cannotAcknowledge)
+	} else {
+		prompt = without(prompt, func(p Peer) bool { return slices.Contains(s.env.Lagging, p.Host) })
 	}
-	prompt := without(caughtUp, func(p Peer) bool { return slices.Contains(s.env.Lagging, p.Host) })
 	streaming := without(prompt, func(p Peer) bool { return !s.isStreaming(p.Host) })
 	if len(streaming) < s.cfg.Synchronous {
 		return replicas

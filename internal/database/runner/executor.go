@@ -357,7 +357,7 @@ func (e *executor) sendProgress(x rules.SendProgress) {
 func (e *executor) queryReplica(host netip.Addr) {
 	e.spawn(requestTimeout, func(ctx context.Context) {
 		if replica, err := e.Peers.QueryServer(ctx, host); err == nil {
-			e.post(rules.ReplicaQueried{Host: host, Applied: replica.Applied()})
+			e.post(rules.ReplicaQueried{Host: host, Applied: replica.Applied(), CanAcknowledge: replica.CanAcknowledge})
 		}
 	})
 }

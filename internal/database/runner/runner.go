@@ -229,6 +229,7 @@ func (r *Runner) Source(ctx context.Context) (database.Source, error) {
 		LossTimeline:     watermark.Lineage.Loss,
 		Unapplied:        status.Unapplied,
 		AppliedCommitAge: status.AppliedCommitAge,
+		CanAcknowledge:   status.CanAcknowledge,
 	}
 	if status.NeverJoined {
 		source.Unproven = true // the server has no account for other hosts
