@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"errors"
 	"testing"
 
 	"murakumo/internal/testkit/needs"
@@ -20,11 +21,16 @@ func TestResetLog(t *testing.T) {
 	rows := one.Confirmed(0, 20)
 	c.Take(1)
 	c.AwaitSettled(1)
-	two.Stop()
 	two.Must("RESET MASTER")                                // the replica waits at a place that the new log does not have yet
 	_, _ = two.SQL("INSERT INTO test.numbers VALUES (100)") // a client writes at once, and waits for the replica
-	two.Start()
-	c.Take(1)
+	if err := needs.Poll(func() error {
+		if len(one.Server.(testServer).dir.AsideDirs()) == 0 {
+			return errors.New("the replica does not copy")
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
 	c.AwaitSettled(1)
 	rows = append(rows, two.Confirmed(200, 5)...)
 	if kept := one.Server.(testServer).dir.AsideDirs(); len(kept) != 1 {
