@@ -122,5 +122,7 @@ func newestLog(dirs ...string) (name string) {
 // canWrite returns why the server cannot write a binary log, or nil. Root does not try it: the
 // owner of the data chooses the path.
 func (b *binlog) canWrite(log string) error {
-	return b.install.owner.Do(func() error { return b.dir.CanWrite(log) })
+	// Not the log's own name: the temporary file for that would replace logIDFile.
+	probe := log + ".touch"
+	return b.install.owner.Do(func() error { return b.dir.CanWrite(probe) })
 }

@@ -47,6 +47,9 @@ func TestMissingDisk(t *testing.T) {
 	if kept := s.dir.AsideDirs(); len(kept) > 0 {
 		t.Fatalf("the upgrade has copied the data, and kept %v", kept)
 	}
+	if err := s.binlog.canWrite(s.binlog.externalPath()); err != nil || !datadir.Exists(s.binlog.logIDFile()) {
+		t.Fatalf("the log has no copy ID after a test of its directory: %v", err)
+	}
 	disk, other := s.DataDir+".disk", s.DataDir+".other"
 	reboot("the disk of the data is missing", func() error {
 		return errors.Join(os.Rename(s.DataDir, disk), os.Mkdir(s.DataDir, 0o700), s.dir.Owner.Chown(s.DataDir))
