@@ -388,7 +388,7 @@ func play(t *testing.T, from, n uint64, f flaw) (first uint64, failure string) {
 var chosen = []uint64{1908, 2200, 54565, withWatermarks + 2828, withWatermarks + 3812, withSets + 2, withSets + 9, withVolatile + 20, withVolatile + 1352}
 
 func TestModel(t *testing.T) {
-	n, skipped := cmp.Or(*histories, needs.Size(400, 5000, 40_000)), needs.Seed(t)-1
+	n, skipped := cmp.Or(*histories, needs.Size(400, 5000, 40_000)), skippedHistories(t)
 	for _, seed := range chosen {
 		size := sizes[seed%uint64(len(sizes))]
 		if what := newModel().run(seed, size[0], size[1]); what != "" {
@@ -406,7 +406,7 @@ func TestModel(t *testing.T) {
 
 // TestModelOfDuties plays histories in which the duties do only what the rules ask for.
 func TestModelOfDuties(t *testing.T) {
-	n, skipped := uint64(cmp.Or(*histories, needs.Size(400, 5000, 40_000))), needs.Seed(t)-1
+	n, skipped := uint64(cmp.Or(*histories, needs.Size(400, 5000, 40_000))), skippedHistories(t)
 	for _, kind := range []uint64{0, withRoles, withPauses, withSets, withVolatile} {
 		if seed, what := play(t, kind+withObedientDuty+skipped, n/4, ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)

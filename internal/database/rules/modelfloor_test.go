@@ -75,7 +75,7 @@ func (m *model) checkFloor() {
 }
 
 func TestModelWithFloors(t *testing.T) {
-	n, skipped := uint64(cmp.Or(*histories, needs.Size(20, 150, 3000))), needs.Seed(t)-1
+	n, skipped := uint64(cmp.Or(*histories, needs.Size(20, 150, 3000))), skippedHistories(t)
 	for _, kind := range []uint64{withWatermarks, withPauses + withLag, withSets, withVolatile,
 		withSets + withUnsyncedAcks, withPauses + withCopies, withPauses + withObedientDuty} {
 		if seed, what := play(t, kind+withFloors+skipped, n, ""); what != "" {

@@ -1,5 +1,11 @@
 package rules
 
+import (
+	"testing"
+
+	"murakumo/internal/testkit/needs"
+)
+
 // This file has what differs between the products. Without it, the servers of the model are PostgreSQL.
 
 // These are added to the seeds of histories, which also have all that withWatermarks has, pauses, and disks that are missing for a while.
@@ -22,6 +28,10 @@ const withUnsyncedAcks = 1 << 26
 // withFloors is added to seeds from withWatermarks on: primaries store floors, and hosts are set back
 // as a whole.
 const withFloors = 1 << 24
+
+// skippedHistories returns where a test begins in each kind of history. It stays below the lowest
+// bit that chooses a kind. Otherwise a random seed would add that kind to all histories of a run.
+func skippedHistories(t *testing.T) uint64 { return (needs.Seed(t) - 1) % (withFloors / 2) }
 
 // products is what the seed has chosen.
 type products struct{ pauses, sets, volatile, restarts, lagging, hanging, obedient bool }
