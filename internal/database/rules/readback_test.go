@@ -34,6 +34,25 @@ func TestDelayedSetSyncGroup(t *testing.T) {
 	n.expect("SetSyncGroup", n.done(TaskDone{}))
 }
 
+// Processes of a server can use the old sync group for a moment after it has accepted a new one. A
+// commit in that moment does not prove that the new group has everything (rule 8, keep the old group).
+func TestOldGroupStaysUntilSettled(t *testing.T) {
+	n := primaryOf(t)
+	n.poll()
+	n.now = n.now.Add(silenceTimeout)
+	n.poll()
+	n.expect("SetSyncGroup", n.done(TaskDone{}))
+	n.step(n.done(TaskDone{}))
+	n.Server.SyncGroup = n.AsPrimary.SyncGroup
+	if n.poll(); n.Task.Kind == SettlingSyncGroup {
+		t.Fatal("the old group is given up at once")
+	}
+	n.now = n.now.Add(SettleTime)
+	if n.poll(); n.Task.Kind != SettlingSyncGroup {
+		t.Errorf("the old group stays, and the task is %v", n.Task.Kind)
+	}
+}
+
 // Somebody changes whom commits wait for, or the server has started again.
 func TestReadBack(t *testing.T) {
 	for what, change := range map[string]func(s *database.Status){
