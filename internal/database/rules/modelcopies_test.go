@@ -45,6 +45,13 @@ func (m *model) orderRebuild(i int) {
 	}
 }
 
+// isAboutToCopy reports whether a host replaces its data as soon as the primary has responded. With
+// strict, it stays in the sync group meanwhile.
+func (m *model) isAboutToCopy(i int) bool {
+	recovery := m.hosts[i].step.Recovery
+	return recovery.RebuildOrdered || recovery.ReplacesOldState
+}
+
 // summaries returns what the hosts respond that a host reaches.
 func (m *model) summaries(i int, hosts []netip.Addr) map[netip.Addr]dbreport.Summary {
 	all := map[netip.Addr]dbreport.Summary{}

@@ -151,7 +151,7 @@ func (m *model) isNeeded(i int) bool {
 	for _, g := range m.topology.SyncGroups {
 		lost := 0
 		for j := range m.n {
-			if h := &m.hosts[j]; g.Has(modelserver.Addr(j)) && (j == i || !h.Member || h.Empty || h.Restored || h.NeverJoined || h.Filtered || h.Log.Len < h.had || m.rule.Strict && !h.isComplete()) { // see rule 17
+			if h := &m.hosts[j]; g.Has(modelserver.Addr(j)) && (j == i || !h.Member || h.Empty || h.Restored || h.NeverJoined || h.Filtered || h.Log.Len < h.had || m.rule.Strict && (!h.isComplete() || m.isAboutToCopy(j))) { // see rule 17
 				lost++
 			}
 		}
@@ -160,6 +160,16 @@ func (m *model) isNeeded(i int) bool {
 		}
 	}
 	return false
+}
+
+// hasDiverged reports whether a host has a transaction that a host on a later timeline lacks. With
+// GTID sets, the offsets do not show that.
+func (m *model) hasDiverged(i, later int) bool {
+	own, other := &m.hosts[i].Log, &m.hosts[later].Log
+	if !m.sets || other.Timeline() <= own.Timeline() {
+		return false
+	}
+	return !m.servers.History(later, other.Len).Contains(m.servers.History(i, own.Len))
 }
 
 // isComplete reports whether a host has usable data, and nothing is about to replace them.

@@ -74,15 +74,16 @@ func (m *model) asynchronousHosts(seenBy int) (hosts []int) {
 // needsOperator reports whether no host can take over by itself: the others are out, have no complete data, or transactions that were given up.
 func (m *model) needsOperator() bool {
 	newest := database.History{}
-	for _, h := range m.hosts[:m.n] {
+	newestHost := nobody
+	for i, h := range m.hosts[:m.n] {
 		if own := h.Log.History(h.Log.Len); h.isComplete() && own.Compare(newest.Position) > 0 {
-			newest = own
+			newest, newestHost = own, i
 		}
 	}
 	for i, h := range m.hosts[:m.n] {
 		mayTake := !m.reserved[i] && i != m.unable && h.step.Phase != NeedsOperator
 		counts := h.isComplete() && h.step.Data.Assessment.Grade == Intact
-		if mayTake && counts && h.Log.History(h.Log.Len).ContinuedBy(newest) {
+		if mayTake && counts && h.Log.History(h.Log.Len).ContinuedBy(newest) && !m.hasDiverged(i, newestHost) {
 			return false
 		}
 	}
