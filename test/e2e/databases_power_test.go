@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"testing"
@@ -66,6 +68,10 @@ func replicaIsSetBack(t *testing.T, d *databases, active int) func() {
 	d.powerOffTogether(t, d.data)
 	d.note(t, "%s is set back", h.name)
 	d.disks[h].setBack(t)
+	leaderSurvives := !slices.Contains(d.data, d.arbiters[1])
+	if leaderSurvives { // a voter that has gone back would stop, and ask an operator for this
+		must(t, os.RemoveAll(filepath.Join(h.dir, "lib/murakumo/arbiter.db")))
+	}
 	d.effects.dataDestroyed = true
 	return func() { d.bootWithLateHost(t, d.data, primary) }
 }
