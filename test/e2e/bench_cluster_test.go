@@ -2,10 +2,12 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -23,6 +25,7 @@ type benchCluster struct {
 	hosts   []*benchHost
 	primary *cluster // the server that has the virtual IP
 	writers *writers
+	rates   []float64 // transactions of pgbench per second, before each event
 }
 
 // newBenchCluster returns when the hosts are healthy, and the clients write.
@@ -77,7 +80,47 @@ func (c eagerClient) connect(ctx context.Context, ns, addr string) (dataClient, 
 		return nil, err
 	}
 	probe.Close()
-	return c.cluster.connect(ctx, ns, addr)
+	session, err := c.cluster.connect(ctx, ns, addr)
+	if err != nil {
+		return nil, err
+	}
+	return eagerSession{session}, nil
+}
+
+// eagerSession is given up after each error. A connection to a replica would hang when the virtual IP
+// leaves that host.
+type eagerSession struct{ dataClient }
+
+func (s eagerSession) insert(ctx context.Context, n int) error {
+	err := s.dataClient.insert(ctx, n)
+	if errors.Is(err, errReadOnly) {
+		return errors.New("the virtual IP is on a replica")
+	}
+	return err
+}
+
+// runUnderLoad lets pgbench work for a while, and fails if it has committed nothing.
+func (b *benchCluster) runUnderLoad(t *testing.T) {
+	t.Helper()
+	begin, before := time.Now(), b.countTransactions(t)
+	time.Sleep(*benchBetween)
+	committed := b.countTransactions(t) - before
+	if committed <= 0 {
+		t.Fatalf("pgbench has committed nothing for %v", *benchBetween)
+	}
+	b.rates = append(b.rates, float64(committed)/time.Since(begin).Seconds())
+}
+
+// countTransactions returns how many transactions of pgbench the primary has.
+func (b *benchCluster) countTransactions(t *testing.T) (count int) {
+	t.Helper()
+	until(t, "the primary counts the transactions of pgbench", benchLimit, func() string {
+		result := b.primary.query(t, "SELECT count(*) FROM pgbench_history")
+		var err error
+		count, err = strconv.Atoi(result)
+		return either(err != nil, result)
+	})
+	return count
 }
 
 // serverStart returns when a primary was started, and nothing on a replica.
@@ -127,12 +170,14 @@ func (b *benchCluster) shutDown(t *testing.T, primary *benchHost) {
 	})
 	primary.unplug()
 	primary.disk.sync(t)
+	primary.disk.losePower(t)
 }
 
 // cutPower takes the network first: the kernel would close the connections of the killed processes.
 func (b *benchCluster) cutPower(t *testing.T, primary *benchHost) {
 	run(t, "ip", "-n", primary.lab.bridge, "link", "set", "to-"+primary.Name, "nomaster")
 	primary.PowerOff()
+	primary.disk.losePower(t)
 	primary.unplug()
 }
 

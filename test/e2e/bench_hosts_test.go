@@ -106,11 +106,10 @@ func (h *benchHost) unplug() {
 	_ = in(h.lab.bridge, "ip", "link", "delete", "to-"+h.Name).Run() // the kernel may have removed it with the host
 }
 
-// boot starts a host that is off. Its disk has only what was synced. The units are not enabled,
-// because a container gets its disk and its network after systemd has started.
+// boot starts a host that is off. The units are not enabled, because a container gets its disk and
+// its network after systemd has started.
 func (h *benchHost) boot(t *testing.T) {
 	t.Helper()
-	h.disk.losePower(t)
 	h.Reboot(t)
 	h.mountDisk(t)
 	h.plug(t)

@@ -72,8 +72,7 @@ func TestBesidePatroni(t *testing.T) {
 
 // play causes all events in each round, and adds their results.
 func (b *benchCluster) play(t *testing.T, results benchResults) {
-	begin := time.Now()
-	time.Sleep(*benchBetween)
+	b.runUnderLoad(t)
 	for round := range *benchRounds {
 		for _, e := range benchEvents {
 			r := b.measure(t, e)
@@ -87,8 +86,8 @@ func (b *benchCluster) play(t *testing.T, results benchResults) {
 			}
 		}
 	}
-	t.Logf("%d rows were confirmed, and pgbench has committed %s transactions in %v", len(b.writers.rows()),
-		b.primary.query(t, "SELECT count(*) FROM pgbench_history"), time.Since(begin).Round(time.Second))
+	t.Logf("%d rows were confirmed. Transactions of pgbench per second between the events: %.0f",
+		len(b.writers.rows()), b.rates)
 }
 
 // measure causes an event, and returns when the hosts have been healthy for a while.
@@ -110,7 +109,7 @@ func (b *benchCluster) measure(t *testing.T, e benchEvent) (r benchResult) {
 	}
 	b.awaitHealth(t)
 	r.toHealth = time.Since(mended)
-	time.Sleep(*benchBetween) // commits can wait again while the replicas change
+	b.runUnderLoad(t) // commits can wait again while the replicas change
 	r.pause, _ = b.writers.pause(begin)
 	lost := b.writers.missing(t, b.primary, time.Time{})
 	b.writers.forget(lost)
