@@ -128,7 +128,10 @@ func TestJournalOnHangingDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log logtest.Log
 		d := &disk{path: filepath.Join(t.TempDir(), "journal"), hangs: make(chan struct{})}
-		defer close(d.hangs)
+		defer func() {
+			close(d.hangs)
+			synctest.Wait() // the write that hung ends before its directory is removed
+		}()
 		j, stop := d.run(t, &log)
 		begin := time.Now()
 		for i := range 1000 {
