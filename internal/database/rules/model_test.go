@@ -259,7 +259,7 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 		case what == 0:
 			m.write(i)
 		case what < 4:
-			m.servers.Stream(i)
+			m.stream(i)
 		case what == 4:
 			m.servers.DeliverAck(i, m.r.IntN(n))
 		default:
@@ -291,7 +291,7 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 			if i := m.r.IntN(n); !m.chance(4) {
 				m.daemon(i)
 			} else {
-				m.servers.Stream(i)
+				m.stream(i)
 				m.servers.DeliverAck(m.r.IntN(n), i)
 			}
 		}

@@ -21,7 +21,7 @@ func (m *model) workUndisturbed() {
 		m.now = m.now.Add(4 * time.Millisecond)
 		i := m.r.IntN(m.n)
 		m.daemon(i)
-		m.servers.Stream(i)
+		m.stream(i)
 		m.servers.DeliverAck(m.r.IntN(m.n), i)
 	}
 	m.fault = usual
@@ -40,11 +40,33 @@ func (m *model) restoreSnapshot(i int) {
 	}
 	m.losePower(i)
 	h.had = h.Log.Len
+	h.isSnapshot = true
 	h.Log.Len = length
 	h.watermark.Confirmed = m.servers.History(i, length)
 	h.step.Data.Watermark = h.watermark
 	m.logf("%d is set back as a whole to %d", i, length)
 	m.losePower(modelserver.HostOf(t.Primary))
+}
+
+// stream lets a replica receive some entries. One that passes the floor before its daemon has seen it
+// set back is as good as a snapshot that is newer than the floor. That is a limit of the promise, so
+// no fault interrupts it until it has caught up.
+func (m *model) stream(i int) {
+	const enoughForAnyLog = 1000
+	for range enoughForAnyLog {
+		m.servers.Stream(i)
+		if !m.hasPassedFloorUnnoticed(i) {
+			return
+		}
+	}
+}
+
+// hasPassedFloorUnnoticed reports whether a host lacks entries that it had before its snapshot was
+// restored, and neither the floor nor its own watermark shows that.
+func (m *model) hasPassedFloorUnnoticed(i int) bool {
+	h := &m.hosts[i]
+	isBehind := h.isSnapshot && h.Log.Len < h.had
+	return isBehind && !h.step.Data.Watermark.IsSetBack && m.topology.Floor.isReachedBy(m.servers.History(i, h.Log.Len))
 }
 
 // staysHolder reports whether the floor names a host, and no write that is under way can end that.

@@ -21,6 +21,7 @@ type simHost struct {
 	watermark Watermark        // what its daemon has stored
 	had       int              // the length of its log before it was set back
 
+	isSnapshot   bool // see restoreSnapshot
 	hadSuccessor bool // see noteSuccessors
 
 	// the daemon
