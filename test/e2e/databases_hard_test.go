@@ -13,9 +13,9 @@ import (
 
 var hard = flag.Bool("hard", false, "TestCombinations has disks that lose unsynced writes, more kinds of faults, and a stricter verdict")
 
-// primaryWithin is how long clients may wait when all hosts are back from a power failure: ten
-// seconds for the daemons, and ten for the recovery of a small server.
-const primaryWithin = 20 * time.Second
+// primaryWithin is how long clients may wait when all hosts are back from a power failure. It
+// includes the recovery of the server, which has few data here.
+const primaryWithin = 10 * time.Second
 
 // effects is what a fault has done to the hosts.
 type effects struct {

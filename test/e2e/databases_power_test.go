@@ -15,6 +15,7 @@ var powerFaults = []fault{
 	{name: "the site loses its power after many commits", do: powerFailsAfterCommits},
 	{name: "the site loses its power after a move", do: powerFailsAfterMove, fits: combination.hasStandby},
 	{name: "a replica is set back as a whole", do: replicaIsSetBack, fits: combination.hasStandby},
+	{name: "the primary is set back as a whole", do: primaryIsSetBack, fits: combination.hasStandby},
 }
 
 // logFaults need lossy disks and a [loggingServer].
@@ -57,23 +58,63 @@ func powerFailsAfterNewLog(t *testing.T, d *databases, active int) func() {
 // replicaIsSetBack ends all data hosts together, as with their hypervisor. One replica returns from a
 // snapshot of its data and its working-dir, and the primary returns last.
 func replicaIsSetBack(t *testing.T, d *databases, active int) func() {
-	const age = 10 * time.Second // a much newer snapshot goes unnoticed, as the manual says
 	h := d.anyReplica(active)
+	d.takeOldSnapshot(t, h)
+	primary := d.primary(t)
+	d.powerOffTogether(t, d.data)
+	d.setBack(t, h)
+	leaderSurvives := !slices.Contains(d.data, d.arbiters[1])
+	if leaderSurvives {
+		removeArbiterDatabase(t, h)
+	}
+	return func() { d.bootWithLateHost(t, d.data, primary) }
+}
+
+// primaryIsSetBack restores the snapshot of the primary while its replicas are suspended. So it is
+// back before any other host can take over.
+func primaryIsSetBack(t *testing.T, d *databases, active int) func() {
+	h := d.data[active]
+	d.takeOldSnapshot(t, h)
+	var suspended []int
+	for _, other := range d.data {
+		if other != h {
+			suspended = append(suspended, pidsIn(other.ns)...)
+		}
+	}
+	kill(pidsIn(h.ns), syscall.SIGSTOP)
+	kill(suspended, syscall.SIGSTOP)
+	d.powerOff(t, h)
+	d.setBack(t, h)
+	removeArbiterDatabase(t, h)
+	d.boot(t, h)
+	time.Sleep(time.Duration(d.random.IntN(5000)) * time.Millisecond)
+	return func() { kill(suspended, syscall.SIGCONT) }
+}
+
+// takeOldSnapshot saves the disk of a host, and returns when the snapshot is so old that the daemons
+// have to notice it.
+func (d *databases) takeOldSnapshot(t *testing.T, h *host) {
+	t.Helper()
+	const age = 10 * time.Second
 	kill(pidsIn(h.ns), syscall.SIGSTOP)
 	d.disks[h].snapshot(t)
 	kill(pidsIn(h.ns), syscall.SIGCONT)
 	d.healthy(t)
 	time.Sleep(age)
-	primary := d.primary(t)
-	d.powerOffTogether(t, d.data)
+}
+
+// setBack replaces the disk of a host that is off by its snapshot.
+func (d *databases) setBack(t *testing.T, h *host) {
+	t.Helper()
 	d.note(t, "%s is set back", h.name)
 	d.disks[h].setBack(t)
-	leaderSurvives := !slices.Contains(d.data, d.arbiters[1])
-	if leaderSurvives { // a voter that has gone back would stop, and ask an operator for this
-		must(t, os.RemoveAll(filepath.Join(h.dir, "lib/murakumo/arbiter.db")))
-	}
 	d.effects.dataDestroyed = true
-	return func() { d.bootWithLateHost(t, d.data, primary) }
+}
+
+// removeArbiterDatabase does what a voter that has gone back asks of an operator.
+func removeArbiterDatabase(t *testing.T, h *host) {
+	t.Helper()
+	must(t, os.RemoveAll(filepath.Join(h.dir, "lib/murakumo/arbiter.db")))
 }
 
 func logsAreGone(t *testing.T, d *databases, active int) func() {

@@ -18,7 +18,7 @@ import (
 // units. So reboots have a cluster of their own: data hosts with systemd and Debian's packages.
 
 const (
-	rebootKind = "systemd reboots the primary"
+	rebootKind = "systemd reboots"
 	// rebootPause is how long clients may wait: a reboot is a planned move.
 	rebootPause = time.Second
 )
@@ -105,8 +105,9 @@ func (s *series) takeReboots() int {
 	return max(share, 2)
 }
 
-// playReboots reboots the host of the primary, again and again. The daemon has to move the primary
-// before its server ends, no row may be lost, and the host has to follow again without a command.
+// playReboots reboots the host of the primary and that of a replica, in turns. The daemon has to move
+// the primary before its server ends, no row may be lost, and the host has to follow again without a
+// command.
 func (s *series) playReboots(t *testing.T, server *debianServer) {
 	var c tally
 	defer func() { s.sum.add(c) }() // no other cluster runs yet
@@ -114,15 +115,20 @@ func (s *series) playReboots(t *testing.T, server *debianServer) {
 	cluster := server.found(t, l)
 	primary := cluster.hosts[0]
 	w := l.writeRows(t, server.client, nil)
-	for range s.takeReboots() {
+	for turn := range s.takeReboots() {
+		rebooted, kind := primary, rebootKind+" the primary"
+		if turn%2 == 1 {
+			isReplica := func(h *dataHost) bool { return h != primary }
+			rebooted, kind = cluster.hosts[slices.IndexFunc(cluster.hosts, isReplica)], rebootKind+" a replica"
+		}
 		w.awaitCommit(t)
-		c.begin(rebootKind)
+		c.begin(kind)
 		from := time.Now()
-		log := primary.shutDown(t)
+		log := rebooted.shutDown(t)
 		ended := time.Now()
-		primary.plug(t)
-		primary.run(t, "systemctl", "enable", "--now", "murakumo")
-		rebooted, back := primary, time.Now()
+		rebooted.plug(t)
+		rebooted.run(t, "systemctl", "enable", "--now", "murakumo")
+		back := time.Now()
 		primary = cluster.awaitWhole(t)
 		toHealth := time.Since(back)
 		w.awaitCommit(t)
@@ -130,7 +136,7 @@ func (s *series) playReboots(t *testing.T, server *debianServer) {
 		pause, _ := w.pause(from)
 		toCommit, _ := w.pause(ended)
 		lost := server.missing(t, primary, w)
-		s.over(rebootKind, pause)
+		s.over(kind, pause)
 		c.countReturn(toCommit, toHealth)
 		c.countLost(lost)
 		c.note(t, "%s was rebooted: no commit for %v", rebooted.Name, pause)

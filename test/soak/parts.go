@@ -171,6 +171,9 @@ func faultsOf(name, product string, flags []string, servers ...string) part {
 		steps: []step{{
 			packages: e2e, only: words("TestCombinations"), subtests: "^" + product + "$",
 			flags: append(words("-v -clusters 4 -each 10"), flags...),
+		}, { // only a cluster that has the machine for itself is held to a time limit
+			packages: e2e, only: words("TestCombinations"), subtests: "^" + product + "$",
+			flags: words("-v -hard -clusters 1 -faults 4 -only power"),
 		}},
 	}
 }
