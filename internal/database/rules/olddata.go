@@ -59,7 +59,7 @@ func (s *step) knowsOwnData() bool {
 // on a timeline or later: commits waited for replicas, and no promotion since then has done without
 // the reports that it needed.
 func (s *step) hasEveryConfirmed(from database.Source, since uint64) bool {
-	commitsWaited := s.cfg.Synchronous > 0 && s.Data.ConfirmedAloneOn < since
+	commitsWaited := s.cfg.Synchronous > 0 && s.Data.Watermark.ConfirmedAloneOn < since
 	lossIsKnown := from.Timeline < since+maxForgotten // a recovered arbiter may have forgotten one
 	return commitsWaited && lossIsKnown && s.Data.Watermark.Lineage.Loss <= since
 }
@@ -69,8 +69,8 @@ func (s *step) trackLoneCommits(status database.Status) {
 	switch {
 	case !status.Writable:
 	case status.SyncGroup.Acks == 0:
-		s.Data.ConfirmedAloneOn = status.Timeline
+		s.Data.Watermark.ConfirmedAloneOn = status.Timeline
 	case status.SyncGroup.Acks > 0:
-		s.Data.ConfirmedAloneOn = 0
+		s.Data.Watermark.ConfirmedAloneOn = 0
 	}
 }

@@ -131,6 +131,12 @@ func TestOldDataStay(t *testing.T) {
 			alone.Writable = true
 			r.before = []Event{Polled{alone}}
 		},
+		"it has confirmed commits alone, under an earlier daemon": func(r *replacement) {
+			alone := r.own
+			alone.Writable = true
+			earlier, _ := Step(r.config, r.state, time.Unix(1e9, 0), Situation{}, Polled{alone})
+			r.state.Data.Watermark = earlier.Data.Watermark
+		},
 		"the daemon has never seen the data": func(r *replacement) { r.state.Data.Watermark = Watermark{} },
 		"its log was changed":                func(r *replacement) { r.own.LostTransactions = true },
 		"a client has written on the replica": func(r *replacement) {

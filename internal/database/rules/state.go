@@ -137,9 +137,6 @@ type DataState struct {
 	CatchUp CatchUp
 	// LastPrimaryPosition is how far the data went when this daemon last saw its server as primary.
 	LastPrimaryPosition database.Position
-	// ConfirmedAloneOn is the timeline of the server if its commits waited for no replica when this
-	// daemon last saw it as primary, otherwise 0.
-	ConfirmedAloneOn uint64
 	// HasOrphanedCommits reports that the primary lacks confirmed commits of this host, which needs an
 	// operator for that reason (rule 23, keep confirmed commits).
 	HasOrphanedCommits bool

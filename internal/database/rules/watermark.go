@@ -21,6 +21,9 @@ type Watermark struct {
 	// IsSetBack reports that a takeover has found the data below the floor, and that they have not
 	// caught up with a primary since.
 	IsSetBack bool `json:"set_back,omitempty"`
+	// ConfirmedAloneOn is the timeline of the server if its commits waited for no replica when a
+	// daemon last saw it as primary, otherwise 0.
+	ConfirmedAloneOn uint64 `json:"alone_on,omitempty"`
 	// Lineage and DataHosts come from the topologies that this host has seen. The arbiter can lose
 	// them.
 	Lineage   Lineage      `json:"lineage,omitzero"`
