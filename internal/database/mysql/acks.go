@@ -36,7 +36,8 @@ type catchUpTarget struct {
 }
 
 // maxResent is how many bytes of the binary log a replica may have to receive again when it begins
-// to acknowledge. Commits wait for that.
+// to acknowledge. Commits wait for that. What it has never received needs no limit here: a primary
+// lists a replica only after it has sent it the whole log, see readCaughtUp.
 const maxResent = 16 << 20
 
 // allowsSwitch reports whether a replica can reconnect by coordinates without catching up further.

@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -286,5 +287,31 @@ func TestStaleReplicationFiles(t *testing.T) {
 		}
 		p.halt(acksUnproven)
 		p.follow()
+	}
+}
+
+func TestAllowsSwitch(t *testing.T) {
+	target := catchUpTarget{account: "ours", at: coordinates{file: "log.2", at: 100}}
+	for _, c := range []struct {
+		what    string
+		changes replicaStatus
+		allows  bool
+	}{
+		{what: "it has passed the target", allows: true},
+		{what: "it has not applied the target", changes: replicaStatus{"Exec_Source_Log_Pos": "99"}},
+		{what: "it applies an earlier file", changes: replicaStatus{"Relay_Source_Log_File": "log.1"}},
+		{what: "it receives a later file", changes: replicaStatus{"Source_Log_File": "log.3"}},
+		{what: "it follows another promotion", changes: replicaStatus{"Source_User": "other"}},
+		{what: "it would receive too much again", changes: replicaStatus{"Read_Source_Log_Pos": "99000000"}},
+	} {
+		r := replicaStatus{
+			"Source_User":           "ours",
+			"Relay_Source_Log_File": "log.2", "Exec_Source_Log_Pos": "100",
+			"Source_Log_File": "log.2", "Read_Source_Log_Pos": "5000",
+		}
+		maps.Copy(r, c.changes)
+		if got := target.allowsSwitch(r); got != c.allows {
+			t.Errorf("%s: the switch is allowed: %v", c.what, got)
+		}
 	}
 }
