@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -30,6 +31,7 @@ func TestServerUnits(t *testing.T) {
 			t.Run("a stop with the daemon", u.stopBoth)
 			if server == debianRedis {
 				t.Run("a full disk", u.fillDisk)
+				t.Run("a damaged append-only file", u.damageAppendOnlyFile)
 				t.Run("a stop stays", u.stopForGood)
 			}
 			t.Run("a contrary order", u.orderAfterDaemon)
@@ -152,6 +154,32 @@ func (u serverUnit) fillDisk(t *testing.T) {
 	u.host.run(t, "kill", "-KILL", u.property(t, "MainPID"))
 	u.await(t, "ActiveState", "failed")
 	u.host.run(t, "rm", "/var/log/redis/filler")
+	u.awaitWhole(t)
+}
+
+// damageAppendOnlyFile leaves zeros at the end of the file, which need nobody. Then it puts other
+// bytes there, and runs the command that why names. The next daemon has never seen the server run.
+func (u serverUnit) damageAppendOnlyFile(t *testing.T) {
+	damage := func(tail string) {
+		u.host.shell(t, fmt.Sprintf(`systemctl stop murakumo %[1]s
+			printf '%[2]s' >>$(ls -v /var/lib/redis/appendonlydir/*.incr.aof | tail -1)
+			systemctl start %[1]s || true; systemctl start murakumo`, u.unit, tail))
+	}
+	damage(`\0\0\0`)
+	u.awaitWhole(t)
+	if wrong := contains(u.host.log(), "zeros were cut off"); wrong != "" {
+		t.Error(wrong)
+	}
+
+	damage(`\0\0\0more`)
+	const command = "redis-check-aof --fix /var/lib/redis/appendonlydir/appendonly.aof.manifest"
+	var why []byte
+	u.host.wait(t, "why names the command", func() string {
+		why, _ = u.hosts[0].Command("mrkmctl", "why", "db").CombinedOutput() // after an error, it lacks the command
+		return contains(string(why), command)
+	})
+	t.Logf("%s", why)
+	u.host.shell(t, "echo y | runuser -u redis -- "+command)
 	u.awaitWhole(t)
 }
 

@@ -42,7 +42,7 @@
 //	env MURAKUMO_SOAK=true MURAKUMO_SEED=34 go test -v ./test/e2e -run TestCombinations/Redis -faults 20
 //
 // With -hard, its hosts have disks that lose unsynced writes, and there are power failures, reboots, snapshots, full disks and lost
-// logs. make soak has that flag for all products but Redis, which can need a person after a power failure (docs/redis.md).
+// logs. make soak has that flag.
 //
 // TestRedisLoadsCopy and TestRedisSlowCommand guard the last copy of a Redis. TestServerUnits has servers that fail and stop under
 // systemd, TestOldCopies a MariaDB that is cut off again and again, and TestReadsAvoidSlowLink a replica that receives too little.

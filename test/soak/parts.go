@@ -148,7 +148,7 @@ var parts = []part{
 	faultsOf("postgresql", "PostgreSQL", words("-faults 40 -hard")),
 	faultsOf("mariadb", "MariaDB", words("-faults 40 -hard")),
 	faultsOf("mysql", "MySQL", words("-faults 24 -hard"), mysql...),
-	faultsOf("redis", "Redis", words("-faults 40")),
+	faultsOf("redis", "Redis", words("-faults 40 -hard")),
 	versionsOf("postgresql", words("13 14 15 16 17 18"), func(folder string) step {
 		return step{packages: words("./internal/database/postgres"), only: versionTests, flags: []string{"-programs", folder + "/bin"}}
 	}),

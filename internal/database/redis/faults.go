@@ -25,6 +25,26 @@ var (
 	})
 )
 
+// Why a server serves no clients.
+var (
+	notRunning = problem.DefineFault[serverLog](problem.FaultRow{
+		Code: "redis-not-running", Title: "Redis does not run",
+		Reason: "Redis does not run",
+		Remedy: "Start it with systemctl. If it does not start, {log} has the reason.",
+	})
+	readsData = problem.DefineFault[serverLog](problem.FaultRow{
+		Code: "redis-reads-data", Title: "Redis has started, and reads its data",
+		Reason: "Redis has started, and reads its data",
+		Remedy: "Wait for it. If it starts again and again, {log} has the reason.",
+	})
+	aofDamaged = problem.DefineFault[damagedFile](problem.FaultRow{
+		Code: "redis-aof-damaged", Title: "Redis refuses its append-only file",
+		Reason: "Redis does not start, because its append-only file is damaged",
+		Remedy: "Keep a copy of its files. To give up all writes after the damage, " +
+			"run there as the user of Redis: redis-check-aof --fix {file}",
+	})
+)
+
 // Why the daemon cannot control a server.
 var (
 	hangs = problem.DefineFault[serverProcess](problem.FaultRow{
@@ -100,6 +120,8 @@ type (
 		Error error
 	}
 	serverProcess struct{ PID int }
+	serverLog     struct{ Log string }
+	damagedFile   struct{ File string }
 	fileWriter    struct{ File, User, Writer string }
 	hostError     struct {
 		Primary netip.Addr

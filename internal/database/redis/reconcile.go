@@ -8,7 +8,7 @@ import (
 )
 
 // This file keeps up to date what the daemon owns: its line in the configuration, its settings and
-// its keys. It also starts a server again whose unit has failed.
+// its keys. It also looks after a server that is down.
 
 // pendingWork is all that lasts from one call to the next. Status and Reconcile run concurrently,
 // and exchange it without a lock.
@@ -32,7 +32,7 @@ func (p *pendingWork) lastConfigErr() error {
 type updates struct {
 	replicaOfLine bool // the configuration lacks it, perhaps after CONFIG REWRITE
 	commands      []command
-	revive        bool // the server does not run
+	down          downState
 }
 
 // storeOffsetAfter is how many bytes clients write before the offset is stored again, without an
@@ -81,7 +81,10 @@ func (c *controller) Reconcile(ctx context.Context) (wasDue bool) {
 	if due == nil {
 		return false
 	}
-	if due.revive {
+	if due.down != isUp {
+		c.down.examine(ctx, due.down)
+	}
+	if due.down == isStopped && c.revives {
 		c.unit.revive(ctx)
 	}
 	if due.replicaOfLine {

@@ -26,18 +26,20 @@ const (
 // responseTimeout is how long a server may take to respond before it counts as hung.
 const responseTimeout = 2 * time.Second
 
-// controller controls the server on this host. Only pending, writes and unit change.
+// controller controls the server on this host. Only pending, writes, unit and down change.
 type controller struct {
 	config  configFile
 	server  localServer
 	pending pendingWork
 	writes  writeStamp
 	unit    *serverUnit
+	down    *downServer
 
 	vips        func() []netip.Addr // nil: there are none
 	synchronous bool                // the daemon owns min-replicas-to-write
-	// revives is set in a daemon that can start units. As a program, the driver knows of no pause.
-	revives bool
+	// inDaemon is not set in a program, which knows of no pause, and so leaves a server down.
+	inDaemon bool
+	revives  bool // the daemon can start units
 }
 
 // Package program finds these methods by a type assertion, which would fail silently.
@@ -46,6 +48,7 @@ var _ program.Builtin = (*controller)(nil)
 // New returns the server whose configuration file the options name.
 func New(o database.ServerOptions) *program.Server {
 	c := newController(o)
+	c.inDaemon = true
 	c.revives = service.HasSystemd() && os.Geteuid() == 0
 	return program.Over(o, c)
 }
@@ -57,6 +60,7 @@ func newController(o database.ServerOptions) *controller {
 		config:      config,
 		server:      server,
 		unit:        &serverUnit{config: config, server: server, alias: o.Alias, log: o.Log},
+		down:        &downServer{config: config, alias: o.Alias, log: o.Log},
 		vips:        o.VIPs,
 		synchronous: o.Synchronous > 0,
 	}

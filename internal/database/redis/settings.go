@@ -27,6 +27,14 @@ type settings struct {
 	startsAsReplica    bool   // of nobody
 	writers            []user // all users other than root that can change these settings
 	includeErr         error  // why an included file was not read
+	logFile            string // "": the standard output
+	aof                appendOnlySettings
+}
+
+// defaultSettings are those of an empty configuration.
+var defaultSettings = settings{
+	port: 6379,
+	aof:  appendOnlySettings{loadsTruncated: true, subdir: "appendonlydir", name: "appendonly.aof"},
 }
 
 // replicaPassword returns the password with which a replica logs in at its primary.
@@ -44,7 +52,7 @@ type configParser struct {
 }
 
 func readSettings(path string) (settings, error) {
-	r := configParser{settings: settings{port: 6379}, bytesLeft: maxBytes, filesLeft: maxFiles, namesLeft: maxNames}
+	r := configParser{settings: defaultSettings, bytesLeft: maxBytes, filesLeft: maxFiles, namesLeft: maxNames}
 	if err := r.read(path, nil); err != nil {
 		return settings{}, fileUnreadable.With(fileError{File: path, Error: err}).Wrap(err)
 	}
@@ -107,6 +115,18 @@ func (r *configParser) apply(words []string, writers []user) {
 		r.userPassword = value
 	case "replicaof", "slaveof":
 		r.startsAsReplica = slices.Equal(words[1:], nobody)
+	case "logfile":
+		r.logFile = value
+	case "dir":
+		r.aof.dir = value
+	case "appendonly":
+		r.aof.enabled = strings.EqualFold(value, "yes")
+	case "aof-load-truncated":
+		r.aof.loadsTruncated = strings.EqualFold(value, "yes")
+	case "appenddirname":
+		r.aof.subdir = value
+	case "appendfilename":
+		r.aof.name = value
 	case "include":
 		r.include(value, writers)
 	}

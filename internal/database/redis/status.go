@@ -27,14 +27,17 @@ func (c *controller) Status(ctx context.Context) (program.Answer, error) {
 	}
 	switch {
 	case err == nil:
+		c.down.faults.Store(nil)
 		c.pending.due.Store(dueUpdates(s, state, time.Now()))
 		state.Unready = c.unreadyFaults(s, state)
 		state.WriteStamp = c.writes.after(state)
 		return state.Answer, nil
 	case isRefusal(err, noPrimary): // the server has started with a setting that blocks the poll
 		c.pending.due.Store(&updates{commands: setManaged(requirements)})
-	case errors.Is(err, errNotListening) && c.revives:
-		c.pending.due.Store(&updates{revive: true})
+	case errors.Is(err, errNotListening) && c.inDaemon:
+		c.pending.due.Store(&updates{down: isStopped})
+	case err == errLoading && c.inDaemon:
+		c.pending.due.Store(&updates{down: isStarting})
 	default:
 		c.pending.due.Store(nil)
 	}
@@ -67,6 +70,7 @@ func (c *controller) explainFailure(
 	case ctx.Err() != nil:
 		return a, err
 	case errors.Is(err, errNotListening), err == errClosed, err == errLoading:
+		a.Unready = c.down.lastFaults()
 		return a, program.Down{Err: err}
 	case isRefusal(err, tooManyClients):
 		a.Busy = fault.TooManyClients.With(fault.Limit{Product: "Redis", Setting: "maxclients"})

@@ -102,7 +102,8 @@ func (r *redis) asOwnUser() *redis {
 
 func (r *redis) isValkey() bool { return strings.HasSuffix(r.t.Name(), "/valkey") }
 
-func (r *redis) start() {
+// server returns the command that runs the server.
+func (r *redis) server() *exec.Cmd {
 	r.t.Helper()
 	server := needs.Program(r.t, "redis-server", "redis-server")
 	if r.isValkey() {
@@ -110,6 +111,12 @@ func (r *redis) start() {
 	}
 	process := needs.Server(server, r.config)
 	process.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: r.as}
+	return process
+}
+
+func (r *redis) start() {
+	r.t.Helper()
+	process := r.server()
 	ok(r.t, process.Start())
 	r.process = process
 	ok(r.t, needs.Poll(func() error {

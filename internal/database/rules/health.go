@@ -21,7 +21,7 @@ var (
 // Health returns why the database does not work on this host, or nil. The lag of a replica does not
 // count: otherwise all replicas would be unhealthy together with their primary.
 func (s State) Health() error {
-	hasOtherData := s.Data.SystemID != "" && !s.hasOurData()
+	hasOtherData := s.Data.SystemID != "" && !s.hasOurData() && !s.hasUnreadData()
 	switch {
 	case s.Duty.Outage.isActive():
 		return s.outageError()
@@ -45,6 +45,11 @@ func (s State) Health() error {
 	return nil
 }
 
+// hasUnreadData reports whether the data are unknown, because only a running server shows them.
+func (s State) hasUnreadData() bool {
+	return s.Server.Volatile && !s.Server.Up && s.Server.SystemID == ""
+}
+
 // outageError returns why the primary has failed.
 func (s State) outageError() error {
 	if s.Polls.Failures > 0 && !s.Server.Unready.Any() { // it hung
@@ -58,6 +63,8 @@ func (s State) downError() error {
 	switch {
 	case s.Server.Loading:
 		return errors.New("the server loads a copy of the data")
+	case s.Server.Volatile && s.Server.Unready.Any():
+		return s.Server.Unready.Err()
 	case s.Wait.ServerFailed && s.Wait.Why != "":
 		return s.Wait.Err()
 	case s.Polls.Failures > 0:

@@ -43,6 +43,16 @@ func TestHealth(t *testing.T) {
 	}
 }
 
+// Only a running server shows which data it keeps in memory. One that is down has not lost them.
+func TestHealthOfUnreadData(t *testing.T) {
+	s := State{Polls: PollState{HasStatus: true}, Data: DataState{SystemID: "7"}}
+	s.Server = database.Status{Volatile: true, Unready: fault.Of(errors.New("a file is damaged"))}
+	s.Wait = Wait{ServerFailed: true, Why: "nothing responds"}
+	if err := s.Health(); err == nil || err.Error() != "a file is damaged" {
+		t.Error(err)
+	}
+}
+
 func withOutage(s State, why string) State {
 	s.Duty.Outage = Outage{Since: time.Unix(1e9, 0), Why: why}
 	return s

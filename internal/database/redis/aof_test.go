@@ -1,0 +1,149 @@
+package redis
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"murakumo/internal/testkit/needs"
+)
+
+const (
+	firstPart = "appendonlydir/appendonly.aof.1.incr.aof"
+	lastPart  = "appendonlydir/appendonly.aof.2.incr.aof"
+	manifest  = "appendonlydir/appendonly.aof.manifest"
+	twoParts  = "file appendonly.aof.1.base.rdb seq 1 type b\nfile appendonly.aof.1.incr.aof seq 1 type i\n" +
+		"file appendonly.aof.2.incr.aof seq 2 type i startoffset 7\n"
+	someCommand = "*2\r\n$3\r\nDEL\r\n$1\r\nk\r\n"
+)
+
+func zeros(n int) string { return strings.Repeat("\x00", n) }
+
+// withFiles returns the settings of an adopted server with appendonly yes, further lines, and these
+// files in its directory.
+func withFiles(t *testing.T, lines string, files map[string]string) settings {
+	t.Helper()
+	dir := openDir(t)
+	ok(t, os.Mkdir(dir+"/appendonlydir", 0o755))
+	for name, text := range files {
+		ok(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	config := "dir " + dir + "\nappendonly yes\nreplicaof 127.0.0.1 0\n" + lines
+	ok(t, os.WriteFile(dir+"/redis.conf", []byte(config), 0o600))
+	s, err := readSettings(dir + "/redis.conf")
+	ok(t, err)
+	return s
+}
+
+func wantFile(t *testing.T, file, want string) {
+	t.Helper()
+	if got, err := os.ReadFile(file); err != nil || string(got) != want {
+		t.Errorf("%s has %d bytes, want %d: %.60q, %v", file, len(got), len(want), got, err)
+	}
+}
+
+func TestCutZeros(t *testing.T) {
+	const torn = someCommand + "*2\r\n$3\r\nDEL\r\n$4\r\n\xffk"
+	const snapshot = "REDIS0009\xfe\x00\xff"
+	for _, c := range []struct {
+		name, lines string
+		file, text  string
+		zeros       int // after the text
+		isCut       bool
+	}{
+		{name: "after a command", file: lastPart, text: someCommand, zeros: 1, isCut: true},
+		{name: "within a command", file: lastPart, text: torn, zeros: 200_000, isCut: true},
+		{name: "nothing else", file: lastPart, zeros: 100, isCut: true},
+		{name: "a gap", file: lastPart, text: someCommand + zeros(100) + someCommand, zeros: 9, isCut: true},
+		{name: "no zeros", file: lastPart, text: torn},
+		{name: "too many", file: lastPart, text: someCommand, zeros: maxZeros + 1},
+		{name: "an earlier part", file: firstPart, text: someCommand, zeros: 9},
+		{name: "a single file", file: "appendonly.aof", text: snapshot + zeros(8) + someCommand, zeros: 9, isCut: true},
+		{name: "no checksum", file: "appendonly.aof", text: snapshot, zeros: 8},
+		{name: "the end of a checksum", file: "appendonly.aof", text: snapshot + "1234567", zeros: 1},
+		{name: "another name", lines: "appendfilename a", file: "a", text: someCommand, zeros: 9, isCut: true},
+		{name: "not wanted", lines: "aof-load-truncated no", file: lastPart, text: someCommand, zeros: 9},
+		{name: "not in use", lines: "appendonly no", file: lastPart, text: someCommand, zeros: 9},
+		{name: "not adopted", lines: "replicaof no one", file: lastPart, text: someCommand, zeros: 9},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			files := map[string]string{}
+			if strings.HasPrefix(c.file, "appendonlydir/") {
+				files = map[string]string{manifest: twoParts, firstPart: someCommand, lastPart: someCommand}
+			}
+			want := c.text + zeros(c.zeros)
+			files[c.file] = want
+			s := withFiles(t, c.lines, files)
+			_, _, err := cutZeros(s, isStopped)
+			ok(t, err)
+			if c.isCut {
+				want = c.text
+			}
+			wantFile(t, filepath.Join(s.aof.dir, c.file), want)
+		})
+	}
+}
+
+// A server with another port, or a restore, may be in the middle of a write. A server that loads
+// the file is not.
+func TestCutZerosOfOpenFile(t *testing.T) {
+	s := withFiles(t, "", map[string]string{manifest: twoParts, lastPart: someCommand + zeros(9)})
+	file := filepath.Join(s.aof.dir, lastPart)
+	other, err := os.OpenFile(file, os.O_WRONLY|os.O_APPEND, 0)
+	ok(t, err)
+	defer other.Close()
+	_, _, err = cutZeros(s, isStopped)
+	fails(t, err, "another process")
+	wantFile(t, file, someCommand+zeros(9))
+	_, _, err = cutZeros(s, isStarting)
+	ok(t, err)
+	wantFile(t, file, someCommand)
+}
+
+// The user of the server can write the manifest, which names a file that only root can write.
+func TestCutsAsTheServer(t *testing.T) {
+	needs.Root(t)
+	s := withFiles(t, "", map[string]string{manifest: twoParts, lastPart: someCommand + zeros(9)})
+	ok(t, os.Chown(filepath.Join(s.aof.dir, manifest), serverUID, serverUID))
+	_, _, err := cutZeros(s, isStopped)
+	ok(t, err)
+	wantFile(t, filepath.Join(s.aof.dir, lastPart), someCommand+zeros(9))
+}
+
+// A server starts with all its writes after a power failure has left zeros. Other damage stays, and
+// the poll names the command that repairs it.
+func TestDamagedAppendOnlyFile(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := prepare(t, 1, "appendonly yes")[0].asOwnUser()
+		r.start()
+		r.choose()
+		r.want("OK", "SET", "kept", "1")
+		file := filepath.Join(r.dir, firstPart)
+		crash := func(tail string) {
+			r.kill()
+			text, err := os.ReadFile(file)
+			ok(t, errors.Join(err, os.WriteFile(file, append(text, tail...), 0o600)))
+			if out, err := r.server().CombinedOutput(); err == nil {
+				t.Fatalf("the server has accepted the file: %s", out)
+			}
+		}
+
+		crash("*3\r\n$3\r\nSET\r\n$4\r\nkept\r\n$4\r\n2" + zeros(100))
+		r.poll()
+		r.start()
+		r.want("1", "GET", "kept")
+		if s := r.poll(); !s.Up || s.Unready.Any() {
+			t.Errorf("%+v", s)
+		}
+
+		r.kill()
+		r.poll()
+		fails(t, r.poll().Unready.Err(), r.dir+"/log has the reason")
+
+		crash(zeros(100) + someCommand)
+		r.poll()
+		fails(t, r.poll().Unready.Err(), "redis-check-aof --fix "+filepath.Join(r.dir, manifest))
+	})
+}
