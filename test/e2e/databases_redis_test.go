@@ -61,6 +61,12 @@ func (r *redisData) postmaster() int {
 // startAsUnit starts the server again whenever it has ended, until the host loses its power.
 func (r *redisData) startAsUnit(t, life *testing.T) {
 	t.Helper()
+	parts, _ := filepath.Glob(r.folder() + "/appendonlydir/*.incr.aof") // the pattern is valid
+	for _, part := range parts {
+		if text, _ := os.ReadFile(part); strings.HasSuffix(string(text), "\x00") { // it may be gone
+			t.Logf("%s starts with zeros at the end of %s", r.host.name, filepath.Base(part))
+		}
+	}
 	start(t, life, "redis-server", os.DevNull, in(r.host.ns, "sh", "-c", `while :; do redis-server "$0"; sleep 0.1; done`, r.dir+"/redis.conf"))
 }
 
