@@ -41,6 +41,8 @@ type Builtin interface {
 	// Reconcile brings what the daemon owns in the server up to date, based on the last Status. It
 	// reports whether anything was due.
 	Reconcile(ctx context.Context) bool
+	// RequestAcks asks the replicas of a primary to report their offsets now. It does not wait for them.
+	RequestAcks(ctx context.Context)
 	// KeepDiscarded saves the data of a halted server before a repair overwrites them, and returns
 	// where people find them.
 	KeepDiscarded(ctx context.Context, at database.Position) (file string, err error)

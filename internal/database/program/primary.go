@@ -109,6 +109,9 @@ func (s *Server) TestCommit(ctx context.Context) error {
 		if s.countAcks(a.Replicas, g, first.Offset) >= g.Acks {
 			return nil
 		}
+		if b, ok := s.controller.(Builtin); ok && len(a.Replicas) > 0 {
+			b.RequestAcks(ctx)
+		}
 		if err := sleep(ctx); err != nil {
 			return err
 		}

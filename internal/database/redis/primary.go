@@ -68,6 +68,20 @@ func setMinReplicas(replicas int) []command {
 	return append(setManaged(requirements), configSet("min-replicas-to-write", strconv.Itoa(replicas)))
 }
 
+// RequestAcks is part of [program.Builtin]. By themselves, replicas report once a second, and a
+// takeover would wait for that. A primary asks them when a WAIT blocks, as this one always does. Its
+// reply would only come with the next timer of the server.
+func (c *controller) RequestAcks(ctx context.Context) {
+	s, err := c.config.read(ctx)
+	if err != nil {
+		return
+	}
+	_ = c.server.withSession(ctx, s, func(conn *session) error { // after an error, the replicas report later
+		_, err := conn.socket.Write(command{"WAIT", "1000", "1"}.encode())
+		return err
+	})
+}
+
 // Demote is part of [program.Controller]. It cuts a server that does not obey off from its clients.
 func (c *controller) Demote(ctx context.Context, mode program.DemoteMode) error {
 	return c.demote(ctx, mode, func(s settings, err error) error {
