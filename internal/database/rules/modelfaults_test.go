@@ -296,7 +296,11 @@ func (m *model) recoverArbiter(int) {
 		return // a repair may begin at once with what was found
 	}
 	for _, h := range m.hosts[:m.n] {
-		if own := h.Log.History(h.Log.Len); m.hides && (h.Member && !h.watermark.Lineage.has(own) || !reflect.DeepEqual(h.watermark.Lineage, h.step.Data.Watermark.Lineage)) {
+		own, known := h.Log.History(h.Log.Len), m.earlier.Lineage
+		if h.Member && own.Timeline <= known.Forgotten && !known.has(own) {
+			return // nobody could vouch for its data, and an operator would have to accept their loss
+		}
+		if m.hides && (h.Member && !h.watermark.Lineage.has(own) || !reflect.DeepEqual(h.watermark.Lineage, h.step.Data.Watermark.Lineage)) {
 			return // if nobody has stored a promotion, an operator has to choose its data
 		}
 	}
