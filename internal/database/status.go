@@ -81,6 +81,9 @@ type Status struct {
 	// CopyDeadlock reports that the commits of a primary wait for a host that is copying its data,
 	// while the copy waits for these commits.
 	CopyDeadlock bool
+	// IsFull reports that a primary lacks replicas for its commits, and that clients hold the
+	// connections which replicas need.
+	IsFull bool
 	// AppliedCommitAge is the age of the newest transaction that a replica has applied, if it has received newer
 	// ones.
 	AppliedCommitAge time.Duration
@@ -184,6 +187,9 @@ type Source struct {
 	AppliedCommitAge time.Duration `json:"Lag,omitempty"`
 	// CanAcknowledge means the same as in [Status]. Earlier releases do not send it.
 	CanAcknowledge bool `json:"CanAcknowledge,omitempty"`
+	// IsLockedOut reports that the host cannot follow or copy, because its primary has no free
+	// connection. Earlier releases do not send it.
+	IsLockedOut bool `json:"LockedOut,omitempty"`
 	// SyncReplicas are the replicas in the sync groups of a primary. A takeover waits for their
 	// reports.
 	SyncReplicas []netip.Addr `json:"Counted,omitempty"`

@@ -81,6 +81,11 @@ var (
 		Reason: "{error}",
 		Remedy: "Look into the log of the server on the primary, and correct the setting or the account that it names.",
 	})
+	PrimaryFull = problem.DefineFault[problem.Failure](problem.FaultRow{
+		Code: "primary-full", Title: "the server of the primary has no free connection for a replica",
+		Reason: "{error}",
+		Remedy: "Raise max_connections on the primary, or end clients there.",
+	})
 	LogGone = problem.DefineFault[problem.Failure](problem.FaultRow{
 		Code: "log-gone", Title: "the primary has deleted log that a replica needs",
 		Reason: "{error}",

@@ -126,10 +126,8 @@ func globalLockHolder(ctx context.Context, c *session, seconds int) (*dbreport.L
 // describeExhaustion returns how many connections are in use and which host has the most, if the
 // server refuses new clients. c is then the connection reserved for administrators.
 func (cl *clients) describeExhaustion(ctx context.Context, c *session) (string, error) {
-	used, err := c.value(ctx, "SHOW GLOBAL STATUS LIKE 'Threads_connected'")
-	limit, err2 := c.value(ctx, "SELECT @@global.max_connections")
-	n, most := number(used), number(limit)
-	if err := errors.Join(err, err2); err != nil || n <= most {
+	n, most, err := countConnections(ctx, c)
+	if err != nil || n <= most {
 		return "", err
 	}
 	_, rows, err := c.query(ctx,
@@ -141,6 +139,13 @@ func (cl *clients) describeExhaustion(ctx context.Context, c *session) (string, 
 		}
 	}
 	return fmt.Sprintf("%d of %d connections are in use, %s", n-1, most, busiestHost(hosts)), err
+}
+
+// countConnections returns how many connections are open, and how many clients may have.
+func countConnections(ctx context.Context, c *session) (used, limit uint64, err error) {
+	connected, err := c.value(ctx, "SHOW GLOBAL STATUS LIKE 'Threads_connected'")
+	allowed, err2 := c.value(ctx, "SELECT @@global.max_connections")
+	return number(connected), number(allowed), errors.Join(err, err2)
 }
 
 // busiestHost returns which host has most of the connections, and how many. The server writes the

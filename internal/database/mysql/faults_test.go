@@ -122,6 +122,7 @@ func TestReplicationFaults(t *testing.T) {
 		want        problem.Code
 	}{
 		{errno: "2003", text: "error connecting to master", want: fault.PrimaryUnreachable.Code},
+		{errno: "1040", text: "Too many connections", want: fault.PrimaryFull.Code},
 		{errno: "1045", text: "Access denied for user", want: fault.ReplicaRefused.Code},
 		{errno: "1236", text: "Could not find first log file name in binary log index file", want: fault.LogGone.Code},
 		{errno: "13117", text: "source and replica have equal MySQL server UUIDs", want: sameUUID.Code},

@@ -137,6 +137,8 @@ func diagnoseLogin(err error) error {
 	switch {
 	case isRefused(err):
 		return fault.ReplicaRefused.With(problem.Failure{Error: err}).AttachTo(err)
+	case isError(err, tooManyConnections):
+		return fault.PrimaryFull.With(problem.Failure{Error: err}).AttachTo(err)
 	case isDialError(err):
 		return fault.PrimaryUnreachable.With(problem.Failure{Error: err}).AttachTo(err)
 	}

@@ -155,6 +155,8 @@ func (rd *readiness) replicationFault(r replicaStatus) problem.Faults {
 		return fault.LogGone.With(failure)
 	case errno == cannotConnect, errno == connectionLost:
 		return fault.PrimaryUnreachable.With(failure)
+	case errno == tooManyConnections:
+		return fault.PrimaryFull.With(failure)
 	case errno == loginAborted, slices.Contains(loginRefusals, errno):
 		return fault.ReplicaRefused.With(failure)
 	}

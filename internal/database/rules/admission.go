@@ -58,8 +58,9 @@ func (p PrimaryState) newcomer(host netip.Addr) (_ newcomer, isKnown bool) {
 	return newcomer{}, false
 }
 
-// replicaQueried records how far a newcomer is.
+// replicaQueried records how far a newcomer is, or why a member is missing.
 func (s *step) replicaQueried(ev ReplicaQueried) {
+	s.noticeLockout(ev)
 	n, isKnown := s.AsPrimary.newcomer(ev.Host)
 	if !isKnown {
 		return

@@ -89,7 +89,7 @@ const (
 	maxStopDelay = 4 * time.Second
 	// silenceTimeout is how long a replica may be silent before it leaves the sync group.
 	silenceTimeout = 5 * time.Second
-	// deadlockTimeout is how long a copy and commits may wait for each other before the primary is
+	// deadlockTimeout is how long commits and a replica may wait for each other before the primary is
 	// killed. Without strict, commits go on after 8 s.
 	deadlockTimeout = 15 * time.Second
 	// maxSyncFailures is how often in a row a strict primary may fail to set its sync group while

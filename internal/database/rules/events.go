@@ -100,6 +100,8 @@ type (
 		Applied database.History
 		// CanAcknowledge is [database.Status.CanAcknowledge].
 		CanAcknowledge bool
+		// IsLockedOut is [database.Source.IsLockedOut].
+		IsLockedOut bool
 	}
 	// CommitPointReceived is the primary's response to SendProgress: how far commits are confirmed.
 	CommitPointReceived struct{ database.History }

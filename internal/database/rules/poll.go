@@ -102,4 +102,5 @@ func (s *step) applyPrimaryStatus(before database.Status) {
 	}
 	s.trackSilentReplicas()
 	s.trackNewcomers()
+	s.trackLockout()
 }

@@ -239,6 +239,7 @@ type PrimaryState struct {
 	StopWantedSince time.Time
 	Disk            DiskState
 	Floor           FloorState
+	Lockout         LockoutState
 }
 
 // silence is since when a replica has not streamed.

@@ -357,7 +357,12 @@ func (e *executor) sendProgress(x rules.SendProgress) {
 func (e *executor) queryReplica(host netip.Addr) {
 	e.spawn(requestTimeout, func(ctx context.Context) {
 		if replica, err := e.Peers.QueryServer(ctx, host); err == nil {
-			e.post(rules.ReplicaQueried{Host: host, Applied: replica.Applied(), CanAcknowledge: replica.CanAcknowledge})
+			e.post(rules.ReplicaQueried{
+				Host:           host,
+				Applied:        replica.Applied(),
+				CanAcknowledge: replica.CanAcknowledge,
+				IsLockedOut:    replica.IsLockedOut,
+			})
 		}
 	})
 }

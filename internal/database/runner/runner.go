@@ -230,6 +230,7 @@ func (r *Runner) Source(ctx context.Context) (database.Source, error) {
 		Unapplied:        status.Unapplied,
 		AppliedCommitAge: status.AppliedCommitAge,
 		CanAcknowledge:   status.CanAcknowledge,
+		IsLockedOut:      state.IsLockedOut(status),
 	}
 	if status.NeverJoined {
 		source.Unproven = true // the server has no account for other hosts

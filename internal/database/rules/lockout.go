@@ -1,0 +1,61 @@
+package rules
+
+import (
+	"errors"
+	"time"
+
+	"murakumo/internal/database"
+	"murakumo/internal/database/fault"
+)
+
+// This file ends a deadlock of strict. While commits wait for a replica, their clients use up the
+// connections of the primary. If the replica needs one of these connections, it can never return.
+// Only the end of the server releases the waiting commits without confirming them.
+
+var errLockout = errors.New(
+	"commits wait for a replica, and their clients hold all connections that it could use: " +
+		"the server is started again")
+
+// LockoutState is what a primary knows about that deadlock.
+type LockoutState struct {
+	// FullSince is since when the server has reported [database.Status.IsFull], or zero.
+	FullSince time.Time
+	// IsProven reports that a replica was still refused after deadlockTimeout.
+	IsProven bool
+}
+
+// trackLockout asks the missing replicas of a full primary whether it refuses them. A restart would
+// not help a replica that is away for another reason, and would end the connections of readers.
+func (s *step) trackLockout() {
+	lockout := &s.AsPrimary.Lockout
+	switch {
+	case !s.cfg.Strict || !s.Server.IsFull:
+		*lockout = LockoutState{}
+	case lockout.FullSince.IsZero():
+		lockout.FullSince = s.now
+	case s.hasBeenFullTooLong():
+		for _, missing := range s.AsPrimary.Silent {
+			s.emit(QueryReplica{Host: missing.host})
+		}
+	}
+}
+
+func (s *step) hasBeenFullTooLong() bool {
+	since := s.AsPrimary.Lockout.FullSince
+	return !since.IsZero() && s.now.Sub(since) >= deadlockTimeout
+}
+
+// noticeLockout records that a missing replica is locked out.
+func (s *step) noticeLockout(ev ReplicaQueried) {
+	_, isMissing := s.AsPrimary.silentSince(ev.Host)
+	if ev.IsLockedOut && isMissing && s.hasBeenFullTooLong() {
+		s.AsPrimary.Lockout.IsProven = true
+	}
+}
+
+// IsLockedOut reports whether this host, whose server has a status, cannot follow or copy because
+// its primary has no free connection.
+func (s State) IsLockedOut(server database.Status) bool {
+	cannotCopy := s.Task.Kind != Copying && fault.PrimaryFull.In(s.Recovery.CopyFaults)
+	return cannotCopy || fault.PrimaryFull.In(server.Silence)
+}
