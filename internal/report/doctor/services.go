@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"cmp"
-	"net/netip"
 	"slices"
 
 	"murakumo/internal/core/problem"
@@ -134,22 +133,6 @@ func worstFault(impacts []impact, has func(effect) bool) (worst *fault) {
 		}
 	}
 	return worst
-}
-
-// causeOfOutage returns the fault of the host that was active last, else a fault of another host
-// if each has one; nil: the cause is not known.
-func causeOfOutage(s roster.Service, impacts []impact) *fault {
-	on := func(hosts ...netip.Addr) *fault {
-		return worstFault(impacts, func(e effect) bool { return slices.Contains(hosts, e.host) })
-	}
-	active := s.Select(func(c roster.Candidate) bool { return c.Role == roster.Active })
-	if f := on(addresses(active)...); f != nil {
-		return f
-	}
-	if slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return on(c.Address) == nil }) {
-		return nil
-	}
-	return on(addresses(s.Candidates)...)
 }
 
 // lacksStandby reports whether a service that works should have a standby, and has none. While a
