@@ -64,7 +64,11 @@ func TestProblemsPage(t *testing.T) {
 				fmt.Fprintf(&page, "\n## %s\n\n%s\n\n| code | severity | what is wrong | what to do |\n| --- | --- | --- | --- |\n", kind, kinds[kind])
 			}
 			wrong := problem.Words{Title: row.Title, Reason: row.Reason}.Text()
-			fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", row.Code, row.Severity, cell(wrong), cell(row.Remedy))
+			severity := fmt.Sprint(row.Severity)
+			if row.OtherSeverity != "" {
+				severity += "; " + row.OtherSeverity
+			}
+			fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", row.Code, severity, cell(wrong), cell(row.Remedy))
 		}
 		page.WriteString(faultsHeading)
 		for _, row := range problem.FaultTable() {

@@ -66,7 +66,7 @@ var (
 
 // LittleSpace comes before the disk of a database is full.
 var LittleSpace = Define[DataSpace](Row{
-	Code: "little-space", Kind: KindDatabase, Severity: Info,
+	Code: "little-space", Kind: KindDatabase, Severity: Info, OtherSeverity: "warning below 1 % of the disk",
 	Title: "the disk of {alias} on {host} is almost full", Reason: "it has {left} left",
 	Remedy: "Free some space there: the server stops when the disk is full.{earlier}",
 })

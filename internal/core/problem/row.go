@@ -43,6 +43,8 @@ type Row struct {
 	// Reverse is the row that says the same of a path from its other end; "": there is none.
 	Reverse Code `json:"reverse,omitempty"`
 
+	// OtherSeverity is for the manual: the severity that the probe sets instead, and when.
+	OtherSeverity string `json:"-"`
 	// After is how long the fault has to last until it is a problem.
 	After time.Duration `json:"-"`
 	// Lasts is for faults whose end nobody sees, such as a dropped notice: the problem ends this

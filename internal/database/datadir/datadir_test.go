@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/testkit/needs"
 )
@@ -123,7 +124,13 @@ func TestMountPoint(t *testing.T) {
 	if f.CheckSpaceForCopy(database.Source{}) == nil || f.MakeRoom() == nil {
 		t.Error("a mount point was renamed")
 	}
+	if err := f.ForecastSpace(); !atMountPoint.In(problem.FaultsIn(err)) {
+		t.Errorf("the forecast does not name the mount point: %v", err)
+	}
 	f.IgnoresDotDirs = true
+	if err := f.ForecastSpace(); err != nil {
+		t.Errorf("the forecast is wrong: %v", err)
+	}
 	if err := errors.Join(f.CheckSpaceForCopy(database.Source{}), f.MakeRoom(), f.MakeRoom(), f.RemoveMarker(Copying)); err != nil {
 		t.Error(err)
 	}

@@ -33,6 +33,12 @@ var (
 		Reason: "keep the present data aside: {error}",
 		Remedy: "Move the content of the folder to another place.",
 	})
+	atMountPoint = problem.DefineFault[problem.Failure](problem.FaultRow{
+		Code: "data-at-mount-point", Title: "the data directory is a mount point, which a copy cannot rename",
+		Reason: "{error}",
+		Remedy: "Move the data into a directory below the mount point. " +
+			"Otherwise the host stays out when it needs a copy, until you empty its data directory.",
+	})
 	cannotCreateKept = problem.DefineFault[directoryError](problem.FaultRow{
 		Code: "kept-directory-denied", Title: "the directory for what a repair removes cannot be created",
 		Reason: "{error}",

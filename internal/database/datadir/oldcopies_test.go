@@ -91,7 +91,7 @@ func TestOldCopiesAreBounded(t *testing.T) {
 	for round := range 4 {
 		c.must(c.f.CheckSpaceForCopy(c.primary))
 		c.f.forecast.validUntil = time.Time{}
-		if lack := c.f.ForecastSpace(); lack != "" {
+		if lack := c.f.ForecastSpace(); lack != nil {
 			t.Errorf("the forecast is wrong: %s", lack)
 		}
 		saved = append(saved, c.save())
@@ -118,7 +118,7 @@ func TestOldCopiesAreBounded(t *testing.T) {
 	c.must(os.Rename(before, before+"-mine"))
 	c.f.forecast.validUntil = time.Time{}
 	err := c.f.CheckSpaceForCopy(c.primary)
-	if err == nil || !strings.Contains(err.Error(), before+"-mine") || c.f.ForecastSpace() == "" {
+	if err == nil || !strings.Contains(err.Error(), before+"-mine") || c.f.ForecastSpace() == nil {
 		t.Errorf("the next copy has room: %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 )
 
@@ -42,7 +43,7 @@ func (d *Dir) CheckSpaceForCopy(primary database.Source, others ...string) error
 // forecast is the last result of ForecastSpace.
 type forecast struct {
 	mu         sync.Mutex
-	text       string
+	lack       error
 	validUntil time.Time
 }
 
@@ -50,8 +51,12 @@ type forecast struct {
 // of files.
 const forecastShare = 100
 
-// ForecastSpace returns why the next copy would lack room, or "". others are further paths with data.
-func (d *Dir) ForecastSpace(others ...string) string {
+// ForecastSpace returns why the next copy would lack room for the present data, or nil. others are
+// further paths with data.
+func (d *Dir) ForecastSpace(others ...string) error {
+	if err := d.CheckMovable(); err != nil {
+		return atMountPoint.With(problem.Failure{Error: err}).Err()
+	}
 	d.forecast.mu.Lock()
 	defer d.forecast.mu.Unlock()
 	isHalfEmpty := func(path string) bool {
@@ -60,16 +65,13 @@ func (d *Dir) ForecastSpace(others ...string) string {
 	}
 	paths := append([]string{d.target()}, others...)
 	if !slices.ContainsFunc(paths, func(path string) bool { return !isHalfEmpty(path) }) {
-		return ""
+		return nil
 	}
 	if began := time.Now(); began.After(d.forecast.validUntil) {
-		d.forecast.text = ""
-		if err := d.checkSpace(func(oldCopy) bool { return true }, others); err != nil {
-			d.forecast.text = err.Error()
-		}
+		d.forecast.lack = d.checkSpace(func(oldCopy) bool { return true }, others)
 		d.forecast.validUntil = began.Add(forecastShare * time.Since(began))
 	}
-	return d.forecast.text
+	return d.forecast.lack
 }
 
 // checkSpace compares the data with the free space and the old copies for which goes is true.

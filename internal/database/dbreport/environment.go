@@ -17,7 +17,7 @@ import (
 
 var (
 	settingsDiffer = Define[problem.AliasDetail](problem.Row{
-		Code: "settings-differ", Severity: problem.Warning,
+		Code: "settings-differ", Severity: problem.Warning, OtherSeverity: "info with takes-over: false",
 		Title: "the replica of {alias} on {host} has other settings than the primary", Reason: "{detail}",
 		Remedy: "Use the same settings on all hosts, and reload or restart the servers. Otherwise the database behaves differently after a takeover.",
 	})

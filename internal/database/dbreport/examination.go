@@ -60,6 +60,8 @@ type Examination struct {
 	Earlier []string `json:"earlier,omitempty"`
 	// NoRoom is why the disks have no room for the next copy, with the numbers.
 	NoRoom string `json:"no_room,omitempty"`
+	// NoRoomFaults are the faults behind NoRoom, if more free space would not help.
+	NoRoomFaults problem.Faults `json:"no_room_faults,omitempty"`
 	// CutCostsCopy reports that a primary which was cut off during a commit needs a copy.
 	CutCostsCopy bool `json:"cut_costs_copy,omitempty"`
 
@@ -77,6 +79,14 @@ type Examination struct {
 	Unready string `json:"unready,omitempty"`
 	Waits   string `json:"waits,omitempty"`
 	Blocked bool   `json:"blocked,omitempty"`
+}
+
+// SetNoRoom records why the next copy would lack room, unless err is nil.
+func (x *Examination) SetNoRoom(err error) {
+	if err != nil {
+		x.NoRoom = err.Error()
+		x.NoRoomFaults = problem.FaultsIn(err)
+	}
 }
 
 // Examinations has one examination for each database of a host.

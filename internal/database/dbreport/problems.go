@@ -144,6 +144,8 @@ var (
 	})
 	noRoom = Define[lackOfRoom](problem.Row{
 		Code: "no-room-for-copy", Severity: problem.Info,
+		OtherSeverity: "warning with MariaDB, with MySQL, and where pg_rewind cannot work",
+
 		Title: "{host} has no room for the next copy of {alias}", Reason: "{detail}",
 		Remedy: "Free some space there, or enlarge the disk. " +
 			"Otherwise the host stays out when it needs a copy.{earlier}",
@@ -335,7 +337,7 @@ func (x Examination) space(alias string) problem.Problem {
 }
 
 func (x Examination) room(alias string) problem.Problem {
-	p := noRoom.With(lackOfRoom{Alias: alias, Detail: x.NoRoom, Earlier: x.adviseDeletion()})
+	p := noRoom.With(lackOfRoom{Alias: alias, Detail: x.NoRoom, Earlier: x.adviseDeletion()}).Because(x.NoRoomFaults)
 	if x.CutCostsCopy {
 		p.Severity = problem.Warning
 	}

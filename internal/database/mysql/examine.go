@@ -152,7 +152,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		x.Earlier = append(x.Earlier, (&datadir.Dir{Path: row[2]}).AsideDirs()...)
 		return nil
 	})
-	x.NoRoom = ex.dir.ForecastSpace(ex.binlog.externalFiles()...)
+	x.SetNoRoom(ex.dir.ForecastSpace(ex.binlog.externalFiles()...))
 	// MariaDB does not answer while commits wait, which is reported anyway.
 	short, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

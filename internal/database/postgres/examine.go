@@ -62,7 +62,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	}
 	x.Free, x.Size = datadir.Space(ex.data.Path, ex.data.walDir()) // the WAL can be on another disk
 	x.Earlier = append(ex.data.AsideDirs(), ex.data.Rewound()...)
-	x.NoRoom = ex.data.ForecastSpace(ex.disks.current().paths()...)
+	x.SetNoRoom(ex.data.ForecastSpace(ex.disks.current().paths()...))
 	x.CutCostsCopy = !x.Repairable
 	x.Delay, err = time.ParseDuration(row[3] + "ms")
 	if err != nil {
