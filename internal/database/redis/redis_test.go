@@ -3,6 +3,7 @@ package redis
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -623,6 +624,10 @@ func TestLongScript(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 		r.wantHung()
+		ok(t, c.SetReadDeadline(time.Now().Add(10*time.Second)))
+		if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Error("after the demotion, a client is still connected to the primary that hangs")
+		}
 		ok(t, r.Kill())
 		r.wantKilled()
 	})

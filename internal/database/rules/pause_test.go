@@ -3,6 +3,7 @@ package rules
 import (
 	"errors"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -23,6 +24,20 @@ func TestPausedReplica(t *testing.T) {
 	n.expect("Outcome", Take{Token: 9, Topology: topologyOf(1, 4, 7)})
 	n.at.Paused = false
 	n.expect("HaltReplication", nil)
+}
+
+// Reconcile starts a Redis whose unit has failed, and edits the settings of all servers.
+func TestPauseReconcilesNothing(t *testing.T) {
+	for _, poll := range []Event{Polled{database.Status{SystemID: "s"}}, PollFailed{Err: errors.New("refused")}} {
+		for _, paused := range []bool{false, true} {
+			n := newNode(t)
+			n.at.Paused = paused
+			_, effects := Step(Config{Self: addrOf(0)}, n.State, n.now, n.at, poll)
+			if reconciles := slices.Contains(effects, Effect(Reconcile{})); reconciles == paused {
+				t.Errorf("after %T, paused: %t, reconciles: %t", poll, paused, reconciles)
+			}
+		}
+	}
 }
 
 // The primary loses its lease, gets it again, and its daemon stops. Its server notices nothing of that.

@@ -9,14 +9,16 @@ import (
 	"testing"
 )
 
-// fakeSystemctl shows each unit as its file says, and records restarts. Like systemd, it lets a
-// restart replace the file stop-job, unless the job mode forbids that.
+// fakeSystemctl shows each unit as its file says, and records restarts and active units. Like
+// systemd, it lets a restart replace the file stop-job, unless the job mode forbids that.
 const fakeSystemctl = `#!/bin/sh
 cd "$(dirname "$0")"
 case "$*" in
 show*) shift 3; for unit; do echo "Id=$unit"; cat "$unit" 2>/dev/null; echo; done ;;
 restart*--job-mode=fail*) test ! -e stop-job && echo >>restarts ;;
 restart*) rm -f stop-job; echo >>restarts ;;
+start*) shift 3; test -e "$1" && touch "$1.active" ;;
+stop*) shift 3; rm -f "$1.active" ;;
 esac
 `
 

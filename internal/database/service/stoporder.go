@@ -36,7 +36,11 @@ func CanOrderStop() bool { return HasSystemd() && os.Geteuid() == 0 && ownUnit()
 // OrderStop makes the next shutdown stop this daemon before the unit of a server, and before the
 // network. It changes no existing unit, so systemd needs no reload.
 func OrderStop(ctx context.Context, unit string) error {
-	daemon := ownUnit()
+	return orderStop(ctx, ownUnit(), unit, runtimeUnits)
+}
+
+// orderStop is OrderStop for the unit of a daemon. It writes the target into unitDir.
+func orderStop(ctx context.Context, daemon, unit, unitDir string) error {
 	found, err := showOne(ctx, "Id", unit)
 	if err != nil {
 		return err
@@ -56,7 +60,7 @@ func OrderStop(ctx context.Context, unit string) error {
 		return fmt.Errorf("%s starts after %s, and so stops first: remove that order, "+
 			"which can also be After=nss-lookup.target", server, daemon)
 	}
-	if err := writeUnit(target, fmt.Sprintf(stopOrderUnit, daemon, server)); err != nil {
+	if err := writeUnit(filepath.Join(unitDir, target), fmt.Sprintf(stopOrderUnit, daemon, server)); err != nil {
 		return err
 	}
 	// In the usual mode, this start would wait for a server that starts, and hold up the next daemon.
@@ -69,10 +73,9 @@ func stopOrderName(daemon, server string) string {
 	return strings.NewReplacer(".service", "", "@", "-").Replace(daemon+"-before-"+server) + ".target"
 }
 
-// writeUnit writes a unit file that lasts until the next boot. It leaves a file with the same text
-// alone: systemd would ask for a reload.
-func writeUnit(name, text string) error {
-	file := filepath.Join(runtimeUnits, name)
+// writeUnit writes a unit file. It leaves a file with the same text alone: systemd would ask for a
+// reload.
+func writeUnit(file, text string) error {
 	if old, err := os.ReadFile(file); err == nil && string(old) == text {
 		return nil
 	}
