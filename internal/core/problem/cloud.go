@@ -22,12 +22,12 @@ var (
 		Remedy: "Look at the status page of the cloud, and at the way to its API. Addresses stay where they are: do not drain or stop an active host now.",
 	})
 	Undelivered = Define[CloudAddress](Row{
-		Code: "undelivered", Kind: KindService, Severity: Critical, After: 30 * time.Second,
+		Code: "undelivered", Kind: KindService, Severity: Critical, Clients: AllClients, After: 30 * time.Second,
 		Title: "the cloud does not deliver {address} to {host}, which is active for {alias}", Reason: "{detail}",
 		Remedy: "The host tries again, and gives the duty to a standby that can do better. To see what the cloud shows, run there: {program} where {address}",
 	})
 	LeftToSilent = Define[AliasDetail](Row{
-		Code: "left-to-silent", Kind: KindService, Severity: Critical, After: 15 * time.Second,
+		Code: "left-to-silent", Kind: KindService, Severity: Critical, Clients: SomeClients, After: 15 * time.Second,
 		Title: "{host} is active for {alias}, but a silent host may have taken over", Reason: "{detail}",
 		Remedy: "{host} takes nothing back until it hears all candidates. Repair the network, or start the silent host. " + takeByHand,
 	})

@@ -67,6 +67,15 @@ func (p Problem) Because(faults Faults) Problem {
 	return p
 }
 
+// Harm returns what the problem means for clients, also if an earlier release has sent it without that.
+func (p Problem) Harm() Harm {
+	if p.Clients != Harmless {
+		return p.Clients
+	}
+	row, _ := Lookup(p.Code)
+	return row.Clients
+}
+
 // At returns the problem of another host.
 func (p Problem) At(host netip.Addr) Problem {
 	p.Host = host

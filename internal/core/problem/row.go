@@ -36,6 +36,8 @@ type Row struct {
 	Besides string `json:"besides,omitempty"`
 	// Effect is what the problem means for its alias on its host; without an alias, for all.
 	Effect Effect `json:"effect,omitempty"`
+	// Clients is who gets nothing while the problem lasts. Package availability computes states from it.
+	Clients Harm `json:"clients,omitempty"`
 	// Explains has the problems that follow from this one on the same host, or on a path to it.
 	// They are left out while this one lasts.
 	Explains []Code `json:"explains,omitempty"`
@@ -83,6 +85,20 @@ const (
 	Stops                         // the host cannot serve the alias
 	Blocks                        // no host takes over
 	StopsLeases                   // no host takes over an exclusive alias
+)
+
+// Harm is what a problem means for clients. They are those of the listener that the argument Listener
+// names, else of its alias, else of all listeners of its host (with KindListener), else of its resolver.
+//
+// For an alias, it counts only while the host that has the problem, or one of its peers, serves the
+// alias. Without a host, it counts for all hosts.
+type Harm uint8
+
+// The harms. Their numbers travel between hosts.
+const (
+	Harmless    Harm = iota
+	SomeClients      // some get nothing, or may get nothing
+	AllClients       // none gets anything
 )
 
 // Spread is how the reports of several hosts become one problem. The zero value: they do not.

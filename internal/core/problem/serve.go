@@ -17,7 +17,7 @@ const (
 // DNS.
 var (
 	NoDNS = Define[Detail](Row{
-		Code: "no-dns", Kind: KindNoDNS, Severity: Warning,
+		Code: "no-dns", Kind: KindNoDNS, Severity: Warning, Clients: AllClients,
 		Title: "{host} serves no DNS", Reason: "{detail}",
 		Remedy: "Everything else works there. The daemon tries again every 5 s. If the host needs no DNS server, set port: 0.",
 	})
@@ -34,7 +34,7 @@ var (
 		Remedy: "Look at that server and the network to it, or correct resolver in the file.",
 	})
 	NoNames = Define[Upstreams](Row{
-		Code: "no-names", Kind: KindUpstream, Severity: Warning, Spread: Shared,
+		Code: "no-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared,
 		Title: "names outside the cluster do not resolve on {host}", Reason: "no response in time from {upstreams}{hint}",
 		Remedy: "Look at that server and the network to it, or correct resolver in the file. With a second server there, clients notice less.",
 	})
@@ -55,7 +55,7 @@ var (
 			"If its CA is new to {host}, install the CA there, then run: systemctl restart murakumo",
 	})
 	DNSOverload = Define[Detail](Row{
-		Code: "dns-overload", Kind: KindNoDNS, Severity: Warning, Lasts: time.Minute,
+		Code: "dns-overload", Kind: KindNoDNS, Severity: Warning, Clients: SomeClients, Lasts: time.Minute,
 		Title: "the DNS server of {host} turns clients away", Reason: "{detail}",
 		Remedy: "Look for a client that floods it, and for a slow upstream. The log there names clients: journalctl -u murakumo",
 	})
@@ -89,7 +89,7 @@ var (
 		Title: "the certificate of {host} for DNS over TLS expires soon", Reason: "it is valid until {until}", Remedy: renew,
 	})
 	CertificateExpired = Define[Certificate](Row{
-		Code: "certificate-expired", Kind: KindConfiguration, Severity: Critical,
+		Code: "certificate-expired", Kind: KindConfiguration, Severity: Critical, Clients: SomeClients,
 		Title: "the certificate of {host} for DNS over TLS has expired", Reason: "it was valid until {until}", Remedy: renew,
 	})
 )
@@ -97,12 +97,12 @@ var (
 // The load balancer.
 var (
 	UnknownBackends = Define[Aim](Row{
-		Code: "unknown-backends", Kind: KindConfiguration, Severity: Warning, Spread: Shared,
+		Code: "unknown-backends", Kind: KindConfiguration, Severity: Warning, Clients: AllClients, Spread: Shared,
 		Title: "the listener {listener} on {host} has no backend", Reason: "no host publishes {to}{hint}",
 		Remedy: "Correct to: in the file there, then run systemctl reload murakumo.",
 	})
 	NoBackend = Define[Listener](Row{
-		Code: "no-backend", Kind: KindListener, Severity: Critical, Spread: Shared, After: settling, Alert: "MurakumoNoBackend",
+		Code: "no-backend", Kind: KindListener, Severity: Critical, Clients: AllClients, Spread: Shared, After: settling, Alert: "MurakumoNoBackend",
 		Title: "the listener {listener} on {host} has no backend that works", Reason: "{detail}",
 		Remedy: "Repair the backends, or the firewall on the way to them. Of those with weight 0, give one a weight." + seeProxies,
 	})
@@ -117,30 +117,30 @@ var (
 		Remedy: "Correct the name in the file, or repair the resolver of that machine. The latest addresses stay in use.",
 	})
 	NotListening = Define[Listener](Row{
-		Code: "not-listening", Kind: KindListener, Severity: Warning, After: settling,
+		Code: "not-listening", Kind: KindListener, Severity: Warning, Clients: AllClients, After: settling,
 		Title: "the listener {listener} on {host} does not listen", Reason: "{detail}",
 		Remedy: "Clients that come to this host do not reach it, also after a takeover. " +
 			"Stop the program that has the port (ss -tulpn), or correct listen in the file. The daemon tries again every second.",
 	})
 	PortOfBackend = Define[Listener](Row{
-		Code: "port-of-backend", Kind: KindListener, Severity: Warning, After: settling,
+		Code: "port-of-backend", Kind: KindListener, Severity: Warning, Clients: AllClients, After: settling,
 		Title: "the listener {listener} on {host} leaves its port to a backend", Reason: "{detail}",
 		Remedy: "Clients that come to this host do not reach the listener. Use another port for the service or for the listener. " +
 			"Or let the service listen only at its own address. If it no longer runs on this host, set share-port: true.",
 	})
 	ListenerFull = Define[Listener](Row{
-		Code: "listener-full", Kind: KindListener, Severity: Critical, After: settling,
+		Code: "listener-full", Kind: KindListener, Severity: Critical, Clients: SomeClients, After: settling,
 		Title: "the listener {listener} on {host} takes no more clients", Reason: "{detail}",
 		Remedy: "Look for a slow backend, or for clients that leave connections open. Or raise max-conns, and reload." + seeProxies,
 	})
 	ListenerStarved = Define[Listener](Row{
-		Code: "listener-starved", Kind: KindListener, Severity: Critical, Lasts: 15 * time.Second,
+		Code: "listener-starved", Kind: KindListener, Severity: Critical, Clients: SomeClients, Lasts: 15 * time.Second,
 		Explains: []Code{NoBackend.Code, BackendOut.Code, BackendUnresolved.Code, NoTCP.Code, WorkingDir.Code, NoUpstream.Code, NoNames.Code, NoticesWait.Code},
 		Title:    "the listener {listener} on {host} is out of file descriptors or memory", Reason: "{detail}",
 		Remedy: "Raise LimitNOFILE in the unit of the daemon, or lower max-conns.",
 	})
 	NoBalancer = Define[Failure](Row{
-		Code: "no-balancer", Kind: KindListener, Severity: Critical,
+		Code: "no-balancer", Kind: KindListener, Severity: Critical, Clients: AllClients,
 		Title: "the load balancer does not run on {host}", Reason: "{error}", Remedy: restart,
 	})
 )

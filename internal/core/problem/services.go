@@ -67,7 +67,7 @@ var (
 		Remedy: "The service may still run there. Repair the hook, then run there: mrkmctl run-hook {alias}",
 	})
 	RoundActivateFailed = Define[AliasDetail](Row{
-		Code: "activate-failed", Kind: KindService, Severity: Critical, Journaled: true,
+		Code: "activate-failed", Kind: KindService, Severity: Critical, Clients: AllClients, Journaled: true,
 		Title: "{host} is active for {alias}, but its on-activate failed", Reason: "{detail}", Remedy: repairRoundHook,
 	})
 	RoundHookFailed = Define[AliasDetail](Row{
@@ -110,7 +110,7 @@ var (
 		Remedy: "Start that host. If it is lost, make sure that it is off, or two hosts are active. Then run on {host}: {command}",
 	})
 	VIPConflict = Define[Conflict](Row{
-		Code: "contested", Kind: KindContested, Severity: Warning,
+		Code: "contested", Kind: KindContested, Severity: Warning, Clients: SomeClients,
 		Title: "clients of {alias} on {host} may reach another machine, which has {address}, too", Reason: "its MAC address is {mac}",
 		Remedy: "Stop what holds the address there, such as keepalived. If that machine runs murakumo, open the gossip port between the hosts, UDP and TCP.",
 	})

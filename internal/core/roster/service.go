@@ -200,11 +200,6 @@ func (s Service) Candidate(host netip.Addr) (Candidate, bool) {
 	return Candidate{}, false
 }
 
-// IsDown reports whether no host that responds serves clients.
-func (s Service) IsDown() bool {
-	return len(s.Candidates) > 0 && !slices.ContainsFunc(s.Candidates, Candidate.Serves)
-}
-
 // HasDuty reports whether the service has a duty that moves between hosts.
 func (s Service) HasDuty() bool {
 	return slices.ContainsFunc(s.Candidates, func(c Candidate) bool { return c.Form != Each })

@@ -81,7 +81,7 @@ var (
 // Problems of a primary.
 var (
 	blocked = Define[problem.AliasDetail](problem.Row{
-		Code: "blocked", Severity: problem.Critical, After: 2 * time.Second, // replicas take a moment to follow a new primary
+		Code: "blocked", Severity: problem.Critical, Clients: problem.AllClients, After: 2 * time.Second, // replicas take a moment to follow a new primary
 		Title: "clients of {alias} cannot write on {host}", Reason: "{detail}",
 		Remedy: "Start or repair the replicas. To see what each host does: mrkmctl why {alias}",
 	})
@@ -91,12 +91,12 @@ var (
 		Remedy: "Start the other replicas, or lower synchronous.",
 	})
 	noWrites = Define[problem.AliasDetail](problem.Row{
-		Code: "refuses-writes", Severity: problem.Critical,
+		Code: "refuses-writes", Severity: problem.Critical, Clients: problem.AllClients,
 		Title: "the primary of {alias} on {host} refuses writes", Reason: "{detail}",
 		Remedy: problem.SeeServerLog + moveHelps, Besides: moveHelps,
 	})
 	unwritable = Define[problem.AliasDetail](problem.Row{
-		Code: "unwritable", Severity: problem.Critical,
+		Code: "unwritable", Severity: problem.Critical, Clients: problem.AllClients,
 		Title: "the disk of {alias} on {host} takes no writes", Reason: "the primary {detail}",
 		Remedy:  "Free some space there, or repair the disk.",
 		Besides: "If the fault lasts, a host that is ready takes over by itself.",
@@ -106,7 +106,7 @@ var (
 // Problems of the check that is configured beside a database.
 var (
 	PrimaryCheck = Define[problem.AliasDetail](problem.Row{
-		Code: "primary-check", Severity: problem.Critical,
+		Code: "primary-check", Severity: problem.Critical, Clients: problem.AllClients,
 		Title: "the check beside the primary of {alias} fails on {host}", Reason: "{detail}",
 		Remedy: "Repair what it tests on {host}. To try another host: mrkmctl move {alias}",
 	})
@@ -125,7 +125,7 @@ var (
 		Remedy: "Look for a slow network or disk, a long query, a large transaction or a paused replay there. Until it has caught up, other hosts go first, and a takeover can wait for it.",
 	})
 	hangs = Define[problem.AliasDetail](problem.Row{
-		Code: "last-copy-hangs", Severity: problem.Critical, Journaled: true,
+		Code: "last-copy-hangs", Severity: problem.Critical, Clients: problem.AllClients, Journaled: true,
 		After:    3 * time.Second, // a takeover ends it
 		Explains: append([]problem.Code{unexamined.Code}, withoutData...),
 		Title:    "the server of {alias} on {host} hangs, and its memory may be the last complete copy",
@@ -138,7 +138,7 @@ var (
 		Remedy: "Look into the log of the server there. To try again: mrkmctl doctor",
 	})
 	crowded = Define[problem.AliasDetail](problem.Row{
-		Code: "crowded", Severity: problem.Critical,
+		Code: "crowded", Severity: problem.Critical, Clients: problem.AllClients,
 		Title: "the database of {alias} on {host} refuses new clients", Reason: "{detail}",
 		Remedy: "Look for a client that does not close its connections. Otherwise raise max_connections, first on the replicas.",
 	})

@@ -62,6 +62,7 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	r.SetProblems(own)
 	r.Version, r.Settings, r.Foreign, r.Shared = c.Version(), settings(cfg), c.Gossip.Foreign(), c.Gossip.Shared()
 	c.Duties.Know(&r.Facts)
+	r.Resolver = cfg.DNS.Port != 0
 	if r.Hearing = c.hearing(); c.Listeners != nil {
 		r.Listeners = c.Listeners()
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/report/control"
@@ -103,9 +104,14 @@ func stateOf(ctx context.Context, n Node) state {
 	s.Omitted = max(0, len(a.Services)-maxServices)
 	for _, of := range a.Services[:len(a.Services)-s.Omitted] {
 		card := service{
-			Name: of.Name, Problem: [...]string{"", "no standby", "no host serves it"}[of.Condition], Down: of.Condition == doctor.Down,
+			Name: of.Name, Down: of.State == availability.Down,
 			Nodes: []node{}, Single: of.HasDuty(), Vital: a.Vital && of.IsExclusive(),
 			Level: a.ServiceLevel(of), Addresses: of.Addresses(), Exclusive: of.IsExclusive(),
+		}
+		if card.Down {
+			card.Problem = "no host serves it"
+		} else if of.Exposed {
+			card.Problem = "no standby"
 		}
 		if next, found := of.Next(); found && of.HasDuty() {
 			card.Next, card.Doubtful = next.Label(), next.Readiness != roster.Ready

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/why"
@@ -27,9 +28,11 @@ type Status struct {
 type ServiceStatus struct {
 	Name  string       `json:"name"`
 	Level doctor.Level `json:"level"`
-	// State is ok, down, "no standby", or problem for any other finding about it.
-	State     string       `json:"state"`
-	Addresses []netip.Addr `json:"addresses"`
+	// State is ok, down, unknown, "no standby", or problem for any other finding about it.
+	State string `json:"state"`
+	// Availability is what its clients get.
+	Availability availability.State `json:"availability"`
+	Addresses    []netip.Addr       `json:"addresses"`
 	// Active are the hosts that have it now, and Next is the one that would take over.
 	Active []string `json:"active"`
 	Next   string   `json:"next,omitempty"`
@@ -75,9 +78,7 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 	active := map[netip.Addr][]string{}
 	for _, of := range a.Services {
 		service := ServiceStatus{Name: of.Name, Level: a.ServiceLevel(of), Addresses: of.Addresses(), Active: []string{}, Hosts: []Part{}}
-		if service.State = stateAt(service.Level); of.Condition != doctor.Fine {
-			service.State = map[doctor.Condition]string{doctor.Exposed: "no standby", doctor.Down: "down"}[of.Condition]
-		}
+		service.State, service.Availability = serviceState(of, service.Level), of.State
 		if next, found := of.Standby(); found && of.HasDuty() {
 			service.Next = next.Label()
 		}
@@ -113,6 +114,16 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 	slices.SortStableFunc(s.Listeners, func(a, b ListenerStatus) int { return b.Level.Compare(a.Level) })
 	slices.SortStableFunc(s.Hosts, func(a, b HostStatus) int { return cmp.Or(b.Level.Compare(a.Level), cmp.Compare(a.Name, b.Name)) })
 	return s
+}
+
+func serviceState(s doctor.Service, level doctor.Level) string {
+	switch {
+	case s.State == availability.Down, s.State == availability.Unknown:
+		return s.State.String()
+	case s.Exposed && s.State == availability.Up:
+		return "no standby"
+	}
+	return stateAt(level)
 }
 
 func stateAt(level doctor.Level) string {

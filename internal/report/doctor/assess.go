@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
@@ -52,6 +53,8 @@ const (
 type Assessment struct {
 	Hosts    []roster.Host
 	Services []Service // those that need help first
+	// Subjects are the states of all services, listeners and resolvers, the worst first.
+	Subjects []Standing
 	// Vital reports that no other voter may be lost, or all exclusive aliases stop.
 	Vital bool
 	// Needed are the voters that work while Vital is set.
@@ -77,9 +80,11 @@ func Assess(c Cluster) Assessment {
 	}
 	if x.isOutside() { // it does not know what the others do
 		x.collect(x.own)
+		x.judgeSubjects()
 		x.explain()
 		a.findings, a.quiet = x.findings()
 		a.Services = x.services()
+		a.Subjects = x.subjects(a.findings)
 		return a
 	}
 	for _, h := range x.telling() {
@@ -93,10 +98,12 @@ func Assess(c Cluster) Assessment {
 	x.settings()
 	x.flapping()
 	x.ignoredNames()
+	x.judgeSubjects()
 	x.explain()
 	x.merge()
 	a.Services = x.services()
 	a.findings, a.quiet = x.findings()
+	a.Subjects = x.subjects(a.findings)
 	return a
 }
 
@@ -106,6 +113,9 @@ type search struct {
 	hosts map[netip.Addr]*Host
 	own   *Host
 	found []*fault
+	// isolated reports that the own host hears no other one.
+	isolated  bool
+	standings map[availability.Subject]availability.Standing
 }
 
 // fault is a problem of one host or several, with what follows from it.
@@ -127,15 +137,16 @@ type effect struct {
 	problem.Effect
 	host  netip.Addr
 	alias string
+	harms availability.Subject // whose clients notice it; zero: nobody's
 }
 
 func (x *search) add(all ...problem.Problem) {
 	for _, p := range all {
-		f := &fault{Problem: p, effects: []effect{{p.Effect, p.Host, p.Alias}}}
+		f := &fault{Problem: p, effects: []effect{{Effect: p.Effect, host: p.Host, alias: p.Alias}}}
 		if p.Only != nil {
 			f.effects, f.Explains = nil, nil
 			for _, alias := range p.Only {
-				f.effects = append(f.effects, effect{p.Effect, p.Host, alias})
+				f.effects = append(f.effects, effect{Effect: p.Effect, host: p.Host, alias: alias})
 			}
 		}
 		if p.Host.IsValid() {

@@ -42,6 +42,8 @@ type Facts struct {
 	Hearing map[netip.Addr]bool `json:"hearing,omitzero"`
 	// Listeners are those of the host's load balancer.
 	Listeners []Listener `json:"listeners,omitempty"`
+	// Resolver reports that the host is meant to serve DNS.
+	Resolver bool `json:"resolver,omitempty"`
 
 	Former
 }

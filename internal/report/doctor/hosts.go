@@ -88,13 +88,15 @@ func (x *search) alone(silent []*Host) {
 	isolation := problem.Isolation{Port: x.Port}
 	var effects []effect
 	for _, h := range silent {
-		isolation.Peers, effects = append(isolation.Peers, h.Address), append(effects, effect{problem.Stops, h.Address, ""})
+		isolation.Peers = append(isolation.Peers, h.Address)
+		effects = append(effects, effect{Effect: problem.Stops, host: h.Address})
 		if h.silentSince().After(isolation.Since) {
 			isolation.Since = h.silentSince()
 		}
 	}
 	x.add(problem.Alone.With(isolation).At(x.own.Address))
 	x.found[len(x.found)-1].effects = effects
+	x.isolated = true
 }
 
 // refusing returns the hosts that refuse the messages of one, because its auth-key differs.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
@@ -13,18 +14,10 @@ import (
 // Service is a service whose readiness has all problems in it, also those that no table shows.
 type Service struct {
 	roster.Service
-	Condition Condition
+	State availability.State
+	// Exposed reports that a host serves it, and no other host would take over.
+	Exposed bool
 }
-
-// Condition is how a service is doing.
-type Condition uint8
-
-// The conditions, the worst last.
-const (
-	Fine    Condition = iota
-	Exposed           // it works, and no other host would take over
-	Down              // no host that responds serves clients
-)
 
 // impact is a fault with one of its effects.
 type impact struct {
@@ -57,14 +50,16 @@ func (x *search) services() (all []Service) {
 		all = append(all, x.judge(lowered(s, impacts), impacts))
 	}
 	slices.SortStableFunc(all, func(a, b Service) int {
-		return cmp.Or(cmp.Compare(b.Condition, a.Condition), cmp.Compare(b.rank(), a.rank()))
+		return cmp.Or(b.State.Compare(a.State), cmp.Compare(b.rank(), a.rank()))
 	})
 	return all
 }
 
-// rank orders services of one condition: those with ignored hosts, then those whose duty can move.
+// rank orders services of one state: those without a standby, with ignored hosts, and whose duty can move.
 func (s Service) rank() int {
 	switch {
+	case s.Exposed:
+		return 3
 	case len(s.Ignored) > 0:
 		return 2
 	case s.HasDuty():
@@ -91,15 +86,16 @@ func lowered(s roster.Service, impacts []impact) roster.Service {
 	return s
 }
 
-// judge returns the condition of a service. If that is bad, the fault that causes it gets the
-// service. Without such a fault, the condition is a problem of its own.
+// judge returns a service with its state. If it lacks an active host or a standby, the fault that
+// causes that gets the service. Without such a fault, the lack is a problem of its own.
 func (x *search) judge(s roster.Service, impacts []impact) Service {
-	of := problem.OfAlias{Alias: s.Name}
+	of, standing := problem.OfAlias{Alias: s.Name}, x.standings[availability.OfService(s.Name)]
 	blocker := worstFault(impacts, func(e effect) bool { return e.Effect == problem.Blocks })
 	switch {
-	case s.IsDown():
+	case standing.Vacant:
 		starting := s.Select(func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Starting })
-		if f := cmp.Or(blocker, causeOfOutage(s, impacts)); f != nil {
+		f := cmp.Or(blocker, causeOfOutage(s, impacts))
+		if f != nil {
 			f.down = append(f.down, s.Name)
 			f.unheard = f.unheard || slices.ContainsFunc(s.Candidates, roster.Candidate.IsSilent)
 		} else if len(starting) > 0 {
@@ -107,9 +103,10 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 		} else {
 			x.add(problem.ServiceDown.With(of))
 		}
-		return Service{s, Down}
+		cmp.Or(f, x.found[len(x.found)-1]).harm(standing.Subject)
+		return Service{Service: s, State: standing.State}
 	case !lacksStandby(s, impacts), blocker != nil && blocker.Severity == problem.Quiet: // that passes in a moment
-		return Service{s, Fine}
+		return Service{Service: s, State: standing.State}
 	}
 	serving := addresses(s.Select(roster.Candidate.Serves))
 	f := cmp.Or(blocker, worstFault(impacts, func(e effect) bool { return e.host != serving[0] }))
@@ -122,7 +119,7 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 	default:
 		f.exposed = append(f.exposed, s.Name)
 	}
-	return Service{s, Exposed}
+	return Service{Service: s, State: standing.State, Exposed: true}
 }
 
 // worstFault returns the most severe fault with a certain effect, nil if there is none.

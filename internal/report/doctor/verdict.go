@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
@@ -38,7 +39,7 @@ func (a Assessment) Verdict() Verdict {
 	worst := a.findings[0]
 	v := Verdict{Level: Level(worst.Severity().String()), Text: worst.Title + others(a.findings), Next: "mrkmctl why"}
 	if v.Level == LevelInfo && len(a.Services) > 0 && !slices.ContainsFunc(a.findings, func(f Finding) bool { return f.Unknown }) &&
-		a.Services[0].Condition != Down {
+		a.Services[0].State == availability.Up {
 		v.Text = allWork(a.Services) + ", but " + v.Text
 	}
 	if _, published := a.Service(worst.Alias); published {
@@ -100,7 +101,18 @@ func (a Assessment) ServiceLevel(s Service) Level {
 	level := a.Level(func(f Finding) bool {
 		return f.Alias == s.Name || f.Unknown && slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return c.IsAlive() && f.IsOn(c.Address) })
 	})
-	return slices.MaxFunc([]Level{level, [...]Level{LevelOK, LevelWarning, LevelCritical}[s.Condition]}, Level.Compare)
+	return slices.MaxFunc([]Level{level, s.level()}, Level.Compare)
+}
+
+// level returns the level that a service has at least.
+func (s Service) level() Level {
+	switch {
+	case s.State == availability.Down, s.State == availability.Unknown: // no host that responds serves it
+		return LevelCritical
+	case s.State == availability.Degraded, s.Exposed:
+		return LevelWarning
+	}
+	return LevelOK
 }
 
 // IsOn reports whether a host has the problem, or is at its other end.

@@ -3,11 +3,12 @@ package doctor
 import (
 	"testing"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/roster"
 )
 
 func TestVerdict(t *testing.T) {
-	web, db := Service{Service: roster.Service{Name: "web"}}, Service{Service: roster.Service{Name: "db"}}
+	web, db := Service{Service: roster.Service{Name: "web"}, State: availability.Up}, Service{Service: roster.Service{Name: "db"}}
 	down, gone := Finding{Title: "no host serves web", Alias: "web", Down: true}, Finding{Title: "old was deleted", Alias: "old"}
 	unknown := Finding{Title: "h3 was not asked", Unknown: true}
 	for want, a := range map[Verdict]Assessment{

@@ -1,0 +1,96 @@
+package doctor
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/availability"
+)
+
+// This file lets package availability judge the cluster, and gives each state its findings.
+
+// Standing is the state of a service, a listener or a resolver.
+type Standing struct {
+	availability.Subject
+	HostName string // of a listener or a resolver
+	State    availability.State
+	Since    time.Time // zero: not known
+	// Causes are the findings because of which it is not up, the worst first.
+	Causes []Finding
+}
+
+// Standing returns the state of a subject. It is unknown if no host has told of the subject.
+func (a Assessment) Standing(subject availability.Subject) Standing {
+	if i := slices.IndexFunc(a.Subjects, func(s Standing) bool { return s.Subject == subject }); i >= 0 {
+		return a.Subjects[i]
+	}
+	return Standing{Subject: subject}
+}
+
+// judgeSubjects finds the state of each subject, while each problem is still a fault of its own.
+// The subjects that a fault harms are among its effects, so they pass to the fault that explains it.
+func (x *search) judgeSubjects() {
+	sight := availability.Sight{Services: x.Services, Isolated: x.isolated || x.isOutside()}
+	for _, h := range x.telling() {
+		sight.Local = append(sight.Local, h.subjects()...)
+	}
+	for _, f := range x.found {
+		sight.Problems = append(sight.Problems, f.Problem)
+	}
+	x.standings = map[availability.Subject]availability.Standing{}
+	for _, s := range availability.Judge(sight) {
+		x.standings[s.Subject] = s
+		for _, i := range s.Causes {
+			x.found[i].harm(s.Subject)
+		}
+	}
+}
+
+// harm notes that the fault is a cause of the state of a subject.
+func (f *fault) harm(subject availability.Subject) {
+	f.effects = append(f.effects, effect{host: f.Host, alias: f.Alias, harms: subject})
+}
+
+// subjects returns the listeners and the resolver of a host.
+func (h *Host) subjects() (all []availability.Subject) {
+	for _, l := range h.Facts.Listeners {
+		if subject := availability.OfListener(l.Name, h.Address); !slices.Contains(all, subject) { // TCP and UDP can share a name
+			all = append(all, subject)
+		}
+	}
+	if h.Facts.Resolver {
+		all = append(all, availability.OfResolver(h.Address))
+	}
+	return all
+}
+
+// subjects returns the standings with their findings, the worst first.
+func (x *search) subjects(findings []Finding) (all []Standing) {
+	causes := map[availability.Subject][]Finding{}
+	for _, f := range findings {
+		for _, subject := range f.Harms() {
+			causes[subject] = append(causes[subject], f)
+		}
+	}
+	for subject, s := range x.standings {
+		standing := Standing{Subject: subject, State: s.State, Since: s.Since, Causes: causes[subject]}
+		if subject.Host.IsValid() {
+			standing.HostName = x.name(subject.Host)
+		}
+		all = append(all, standing)
+	}
+	slices.SortFunc(all, func(a, b Standing) int { return cmp.Or(b.State.Compare(a.State), a.Subject.Compare(b.Subject)) })
+	return all
+}
+
+// Harms returns the subjects that are not up because of the finding.
+func (f Finding) Harms() (all []availability.Subject) {
+	for _, e := range f.effects {
+		if e.harms.Kind != "" {
+			all = append(all, e.harms)
+		}
+	}
+	slices.SortFunc(all, availability.Subject.Compare)
+	return slices.Compact(all)
+}
