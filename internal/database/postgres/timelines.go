@@ -111,12 +111,24 @@ func (tl *timelineFiles) filesAbove(timeline uint64, history database.History) (
 		n, _ := strconv.ParseUint(filepath.Base(file)[:8], 16, 32)
 		if info, err := os.Stat(file); err == nil && n > timeline {
 			files = append(files, file)
-			isOnTimeline := func(p database.Position) bool { return p.Timeline == n }
-			isKnown := n == history.Timeline || slices.ContainsFunc(history.Forks, isOnTimeline)
-			abandoned = abandoned || info.Size() > 0 && !isKnown
+			abandoned = abandoned || info.Size() > 0 && !tl.isPartOf(n, history)
 		}
 	}
 	return files, abandoned
+}
+
+// isPartOf reports whether the file of a timeline describes a timeline of history. Its number does
+// not prove that: a restored backup takes the next number, too, and a replica fetches that file.
+func (tl *timelineFiles) isPartOf(timeline uint64, history database.History) bool {
+	before := slices.IndexFunc(history.Forks, func(p database.Position) bool { return p.Timeline == timeline })
+	if timeline == history.Timeline {
+		before = len(history.Forks)
+	}
+	if before < 0 {
+		return false
+	}
+	forks, err := tl.forks(timeline)
+	return err == nil && slices.Equal(forks, history.Forks[:before])
 }
 
 // timelineAt returns the timeline of the segment whose last byte is at an offset. A segment in
