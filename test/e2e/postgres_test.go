@@ -256,8 +256,8 @@ func (d *databases) complete(t *testing.T) int {
 	last := d.primary(t)
 	missing := d.missing(t, last, time.Time{})
 	sum := d.servers[0].sum()
-	for _, h := range d.data {
-		wait(t, h.name+" has the same rows as "+last.name, 30*time.Second, func() string {
+	for _, h := range d.data { // after a full disk, MariaDB and MySQL pause for a minute
+		wait(t, h.name+" has the same rows as "+last.name, 90*time.Second, func() string {
 			if has, want := d.serverOf(h).query(t, sum), d.serverOf(last).query(t, sum); has != want {
 				return has + ", and the primary has " + want
 			}

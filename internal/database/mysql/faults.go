@@ -176,6 +176,11 @@ var (
 			"(error {number} after {position}, SHOW REPLICA STATUS there has more)",
 		Remedy: "To copy the data again, {advice}",
 	})
+	applyLacksRoom = problem.DefineFault[applyError](problem.FaultRow{
+		Code: "mysql-apply-lacks-room", Title: "a replica had no room for a transaction of the primary",
+		Reason: "a disk or a table was full when it applied what it has received (error {number} after {position})",
+		Remedy: "Free some space there, or raise the limit of that table. The replica then goes on by itself, which can take a minute.",
+	})
 	notLogged = problem.DefineFault[transactionRebuild](problem.FaultRow{
 		Code: "mysql-not-logged", Title: "the binary log of a replica lacks a transaction that it has applied",
 		Reason: "it has applied {transaction}, which its binary log lacks",

@@ -86,7 +86,11 @@ func verifyAlreadyApplied(ctx context.Context, c *session, r replicaStatus) erro
 // server's message, which contains the statement or the row: other hosts and the web page show this
 // fault.
 func cannotApply(r replicaStatus, rebuild string) problem.Faults {
-	return applyFails.With(applyError{Number: number(r["Last_SQL_Errno"]), Position: r.applied(), Advice: rebuild})
+	failure := applyError{Number: number(r["Last_SQL_Errno"]), Position: r.applied(), Advice: rebuild}
+	if failure.Number == diskFull || failure.Number == tableFull { // the data are intact
+		return applyLacksRoom.With(failure)
+	}
+	return applyFails.With(failure)
 }
 
 // verifyAppliedIsLogged returns an error if a MariaDB replica has applied transactions that are not

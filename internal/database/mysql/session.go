@@ -94,8 +94,10 @@ const (
 	tableDenied        = 1142
 	statementDenied    = 1227
 	noPassword         = 1698
+	diskFull           = 1021
 	noDatabase         = 1049
 	syntaxError        = 1064
+	tableFull          = 1114 // InnoDB says so about a full disk
 	noTable            = 1146
 	loginAborted       = 1184 // init_connect has failed
 	noReplicaState     = 1201 // the server could not load what it has stored about its replication
