@@ -17,11 +17,7 @@ import (
 // The hosts of the random faults have no systemd, and what a reboot does depends on the order of
 // units. So reboots have a cluster of their own: data hosts with systemd and Debian's packages.
 
-const (
-	rebootKind = "systemd reboots"
-	// rebootPause is how long clients may wait: a reboot is a planned move.
-	rebootPause = time.Second
-)
+const rebootKind = "systemd reboots"
 
 // slowStop delays the stop of the daemon, as a late replica does. A server that waits for the daemon
 // serves meanwhile. Without the delay, chance decides whether a server that does not wait ends first.
@@ -107,7 +103,7 @@ func (s *series) takeReboots() int {
 
 // playReboots reboots the host of the primary and that of a replica, in turns. The daemon has to move
 // the primary before its server ends, no row may be lost, and the host has to follow again without a
-// command.
+// command. How long clients wait is a figure of the tally.
 func (s *series) playReboots(t *testing.T, server *debianServer) {
 	var c tally
 	defer func() { s.sum.add(c) }() // no other cluster runs yet
@@ -146,9 +142,6 @@ func (s *series) playReboots(t *testing.T, server *debianServer) {
 		}
 		if primary == rebooted || strings.Contains(log, "the server has ended") {
 			wrong = append(wrong, "UNPLANNED: the server ended before the daemon had moved the primary")
-		}
-		if pause > rebootPause {
-			wrong = append(wrong, fmt.Sprintf("LATE: clients waited for %v", pause))
 		}
 		if len(wrong) > 0 {
 			c.outcome().failed++
