@@ -59,7 +59,7 @@ func TestOldCopies(t *testing.T) {
 			return ""
 		})
 		d.plugAgain(t, one)
-		one.waitLog(t, before, `"database: the earlier data were kept; delete them when nobody needs them"`, time.Minute)
+		one.waitLog(t, before, `"database: the earlier data were kept as an old copy"`, time.Minute)
 		whole()
 	}
 
@@ -82,7 +82,7 @@ func TestOldCopies(t *testing.T) {
 	rebuild := func() {
 		before := one.mark()
 		t.Log(one.mrkmctl(t, "rebuild", "db"))
-		one.waitLog(t, before, `"database: the earlier data were kept; delete them when nobody needs them"`, time.Minute)
+		one.waitLog(t, before, `"database: the earlier data were kept as an old copy"`, time.Minute)
 		whole()
 	}
 	rebuild()

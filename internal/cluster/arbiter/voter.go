@@ -413,7 +413,7 @@ func (v *voter) fault() string {
 	case v.replacesHost():
 		return "it is to become a voter: run mrkmctl replace-voter OLD," + v.self.String()
 	}
-	return "its database is new, and the leader has to make it a voter"
+	return "its arbiter.db is new, and the leader has to make it a voter"
 }
 
 func (v *voter) state() *VoterState {

@@ -140,7 +140,7 @@ func (d *Dir) setAside(path string, files []string) error {
 		return err
 	}
 	d.AsideDir = aside
-	d.Log.Warn("database: the earlier data were kept; delete them when nobody needs them", "folder", aside)
+	d.Log.Warn("database: the earlier data were kept as an old copy", "folder", aside)
 	if d.OnSetAside != nil {
 		d.OnSetAside(aside)
 	}

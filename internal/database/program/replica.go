@@ -111,7 +111,7 @@ func (s *Server) Fetch(
 	_ context.Context, _ database.PositionReport, from database.Source,
 ) (database.PositionReport, error) {
 	return database.PositionReport{}, fmt.Errorf(
-		"%v has newer data and goes first. If it has takes-over: false, run there: mrkmctl promote %s",
+		"%v has newer data and goes first. If it does not take over by itself, run there: mrkmctl promote %s",
 		from.Host, s.Alias)
 }
 
