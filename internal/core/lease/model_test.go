@@ -409,8 +409,8 @@ func (m *model) disturb() {
 			// The voter can have an old value, or one that was never stored. A host that a forgotten change removed from the
 			// candidates must not come back before the next change: no rule protects from that.
 			v, newest := append(m.stored[:], m.lonely)[m.IntN(5)], m.stored[0]
-			if v.number > 0 {
-				v.value.Candidates = slices.DeleteFunc(slices.Clone(v.value.Candidates), func(id ID) bool { return !slices.Contains(newest.value.Candidates, id) })
+			v.value.Candidates = slices.DeleteFunc(slices.Clone(v.value.Candidates), func(id ID) bool { return !slices.Contains(newest.value.Candidates, id) })
+			if len(v.value.Candidates) > 0 { // an empty list lets all hosts take the lease, and a recovery empties no list
 				v.number, v.value.Holder, v.value.Released, v.value.Token = newest.number+1000, 0, false, v.value.Token+1000
 				m.stored, m.lonely = [4]version{v, v, v, v}, v
 			}
