@@ -10,6 +10,8 @@ type Cluster struct {
 	Flaw    Flaw
 	// LastID is the ID of the newest transaction.
 	LastID uint16
+	// replacements counts how often the data of a host were replaced.
+	replacements uint16
 }
 
 // World is what surrounds the servers.

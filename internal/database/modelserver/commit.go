@@ -40,7 +40,7 @@ func (c *Cluster) Write(host int) { c.writeOn(host, c.Servers[host].Log.Timeline
 
 func (c *Cluster) writeOn(host int, timeline uint16) {
 	c.LastID++
-	c.Servers[host].Log.append(Entry{Timeline: timeline, ID: c.LastID, Writer: uint8(host + 1)})
+	c.Servers[host].Log.append(Entry{Timeline: timeline, ID: c.LastID, Writer: c.WriterOf(host)})
 }
 
 // CommitResult returns nil if a primary has confirmed its log up to an offset.

@@ -11,8 +11,8 @@ type Entry struct {
 	// ID identifies the transaction, for tests only: a server compares timelines and offsets.
 	// An entry with damaged content has the ID 0.
 	ID uint16
-	// Writer is the number of the host that wrote the transaction, plus 1.
-	Writer uint8
+	// Writer is the server that wrote the transaction, see [Cluster.WriterOf].
+	Writer uint16
 }
 
 // Log is the WAL or binary log of a server. An assignment copies it.

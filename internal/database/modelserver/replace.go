@@ -36,8 +36,9 @@ func (c *Cluster) BeginReplace(host int, from database.Source) {
 // FinishReplace replaces the rest of the data, and starts the server halted.
 func (c *Cluster) FinishReplace(host int, from database.Source) {
 	s, p := c.Servers[host], c.Servers[HostOf(from.Host)]
+	c.replacements++
 	s.Disk = Disk{
-		Log: p.Log, Source: Nobody,
+		Log: p.Log, Source: Nobody, replacement: c.replacements,
 		SourceTimeline: s.SourceTimeline, sourceBeforeHalt: s.sourceBeforeHalt, ruined: s.ruined,
 	}
 	c.Start(host)

@@ -52,6 +52,8 @@ type Disk struct {
 	Empty, RepairIncomplete, Restored, NeverJoined, Filtered, UnprovenAcks bool
 	// Errant counts the transactions that somebody has written on this replica.
 	Errant int
+	// replacement is the number of the copy or repair that has made these data, or 0.
+	replacement uint16
 	// Source is the host that the server streams from, or Nobody. SourceTimeline is the promotion
 	// that the server was told to follow.
 	Source         int8

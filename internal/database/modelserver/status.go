@@ -110,6 +110,15 @@ func (c *Cluster) isDeadlocked(primary int, replicas []netip.Addr) bool {
 	return confirming < p.NextGroup.Acks && c.World.IsCopySource(primary)
 }
 
+// WriterOf returns the name of a server in GTIDs. A copy gives it a new one, as MySQL gets a new
+// server_uuid, so that it does not reuse the GTIDs of the transactions that it has lost.
+func (c *Cluster) WriterOf(host int) uint16 {
+	if n := c.Servers[host].replacement; n > 0 {
+		return MaxHosts + n
+	}
+	return uint16(host + 1)
+}
+
 // History returns what a server reports about its log up to an offset.
 func (c *Cluster) History(host, offset int) database.History {
 	s := c.Servers[host]
@@ -117,8 +126,8 @@ func (c *Cluster) History(host, offset int) database.History {
 	if !c.Product.GTIDs || offset == 0 {
 		return history
 	}
-	self := host + 1 // as in Entry.Writer
-	var written [MaxHosts + 1]int
+	self := c.WriterOf(host)
+	written := make([]int, MaxHosts+int(c.replacements)+1)
 	for _, e := range s.Log.Entries[:offset] {
 		written[e.Writer]++
 	}
@@ -131,7 +140,7 @@ func (c *Cluster) History(host, offset int) database.History {
 	}
 	history.GTIDSet = strings.Join(set, ",")
 	history.Offset += uint64(s.Errant)
-	if int(s.Log.Entries[offset-1].Writer) != self {
+	if s.Log.Entries[offset-1].Writer != self {
 		history.OwnServerID = fmt.Sprint("s", self)
 	}
 	return history

@@ -43,7 +43,7 @@ func productsOf(seed uint64) products {
 // writeOnReplica is what an administrator does by mistake.
 func (m *model) writeOnReplica(i int) {
 	h := &m.hosts[i]
-	if h.Up && !h.Primary && h.isComplete() && h.Source != nobody && h.Errant == 0 && h.Log.Len > 0 && int(h.Log.Entries[h.Log.Len-1].Writer) != i+1 && h.Log.Timeline() == h.SourceTimeline {
+	if h.Up && !h.Primary && h.isComplete() && h.Source != nobody && h.Errant == 0 && h.Log.Len > 0 && h.Log.Entries[h.Log.Len-1].Writer != m.servers.WriterOf(i) && h.Log.Timeline() == h.SourceTimeline {
 		h.Errant = 1 + m.r.IntN(8)
 		m.logf("%d has %d transactions of its own", i, h.Errant)
 	}
