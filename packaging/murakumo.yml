@@ -41,6 +41,8 @@ alias:
 #    timeout: 2
 #    healthy: 2
 #    unhealthy: 2
+    # standbys test the virtual IP as clients do; that reports outages, and moves nothing
+#    client-check: mysql_check 'monitor'
     # programs that run when this host becomes active or inactive, with the arguments
     # `address name active` and `address name inactive`; verify runs regularly on the
     # active host, and if it fails, on-activate runs again

@@ -27,6 +27,8 @@ type Duty struct {
 	IgnoreNeighbours bool
 	// Cloud moves the VIPs where ARP does not.
 	Cloud Cloud
+	// ClientCheck is what other hosts run against the first VIP; nil: nothing.
+	ClientCheck *expr.Script
 	// Routes and Rules are on the active node, as long as it has the VIPs.
 	Routes []iproute.Route
 	Rules  []iproute.Rule
@@ -121,6 +123,8 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 	{"check", of(func(a *aliasEntry) **expr.Script { return &a.check.Script }, scriptText), "", AtReload,
 		"A [check](checks.md) of the service, such as `tcp_check 3306`. After a first failure, it is repeated in 0.2 s. Without it, the service counts as healthy. Beside a database, it tests [a pool](database-clients.md#a-pool-on-the-database-hosts)."},
 }, ruleKeys(func(a *aliasEntry) *failover.HealthRule { return &a.check.Rule }, "1", "2", func(*aliasEntry) bool { return false }, aCheck), []key[aliasEntry]{
+	{"client-check", of(func(a *aliasEntry) **expr.Script { return &a.duty.ClientCheck }, scriptText).with(need{"vip", "needs vip, the address at which other hosts test the service"}), "", AtReload,
+		"A check that up to three standbys run against the VIP every second, such as `http_get /`. It reports outages, and never causes a failover ([more](checks.md#client-checks))."},
 	{"on-activate", of(func(a *aliasEntry) *Command { return &a.duty.OnActivate }, commandLine), "", AtReload,
 		"Runs with the arguments `address name active` when this node becomes active, before it gets the VIP."},
 	{"on-inactivate", of(func(a *aliasEntry) *Command { return &a.duty.OnInactivate }, commandLine), "", AtReload,
@@ -209,6 +213,7 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 		}
 	}
 	l.checkHooks(given, &e.duty)
+	l.checkClientCheck(given["client-check"], &e.duty)
 }
 
 const vipForm = "an address with the length of its subnet, such as 10.0.0.100/24, and perhaps an interface"

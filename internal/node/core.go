@@ -29,6 +29,7 @@ import (
 	"murakumo/internal/host/route"
 	"murakumo/internal/host/vip"
 	"murakumo/internal/lib/wake"
+	"murakumo/internal/node/clientcheck"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/node/health"
 	"murakumo/internal/node/logging"
@@ -53,6 +54,8 @@ type Env struct {
 	LinkUp func() bool
 	// Probe makes the probe of a health check; nil: the real ones.
 	Probe func(config.HealthCheck) check.Probe
+	// ClientProbe runs a client check; nil: the real one.
+	ClientProbe clientcheck.Probe
 	// VIPs creates what holds the virtual IPs of this machine; nil: vip.New.
 	VIPs func(vip.Options) duty.VIPs
 	// Hook runs a hook; nil: real processes.
@@ -91,6 +94,8 @@ type Core struct {
 	hooks      *hook.Runner
 	notices    *notify.Notifier
 	health     *health.Checks
+	tester     *clientcheck.Tester
+	observer   *clientcheck.Observer
 	duties     *duty.Duties
 	leases     *exclusive.Leases
 	vips       duty.VIPs
@@ -210,6 +215,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 	duties.HandleRequests()
 	c.Commands.HandleRequests()
 	c.hooks, c.notices, c.gossip, c.leases, c.vips, c.duties, c.health = hooks, notices, members, leases, vips, duties, checks
+	c.addClientChecks(cfg, env.ClientProbe)
 	c.parts = c.allParts()
 	return c, nil
 }
@@ -254,6 +260,8 @@ func (c *Core) allParts() []part {
 		{in: serves, run: c.followMembers},
 		{in: serves, run: c.WatchProblems},
 		{in: looks, run: c.FollowChecks},
+		{in: looks, run: c.observer.Run, reload: always(c.observer.Apply), problems: c.observer.Problems},
+		{in: serves, run: c.tester.Run, reload: always(c.tester.Apply)},
 		{in: serves, run: c.WatchMachine, reload: always(func(*config.Config) { c.Changed.Set() })},
 		{in: serves, run: hook.ReapOrphans},
 		{in: acts, run: c.hooks.Run},

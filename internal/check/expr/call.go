@@ -100,7 +100,7 @@ func (s *Script) HasPassword() (found bool) {
 
 // At returns the call for a service at another address. It replaces 127.0.0.1, which is also the
 // default, in arguments of type Host and in those of programs. A check of 127.0.0.1 that names no port
-// gets that of the service.
+// gets that of the service, unless that is 0.
 func (c Call) At(service netip.AddrPort) Call {
 	host, here := service.Addr().String(), false
 	c.args, c.argv = slices.Clone(c.args), slices.Clone(c.argv)
@@ -115,7 +115,7 @@ func (c Call) At(service netip.AddrPort) Call {
 		}
 	}
 	for i, p := range c.sig.Params {
-		if here && p.isPort() && c.port == 0 {
+		if here && p.isPort() && c.port == 0 && service.Port() != 0 {
 			c.args[i] = int(service.Port())
 		}
 	}

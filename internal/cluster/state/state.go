@@ -106,6 +106,8 @@ type stateData struct {
 	// ClaimedPorts are the listeners, such as 10.0.0.100:80/tcp, whose backend on this host was seen
 	// listening at all addresses.
 	ClaimedPorts []string `json:"claimed_ports,omitempty"`
+	// ProvenChecks has by alias the fingerprint of the client check that is known to have succeeded.
+	ProvenChecks map[string]string `json:"proven_checks,omitempty"`
 
 	unknown map[string]json.RawMessage // fields of later releases
 }

@@ -67,6 +67,9 @@ func (s Service) Text() string {
 	if s.Check != "" {
 		text += "    " + line("check", s.Check)
 	}
+	if s.VIP != "" && config.SuitsClients(s.Check) {
+		text += "    " + line("client-check", s.Check)
+	}
 	switch s.Database {
 	case "":
 	case "redis":

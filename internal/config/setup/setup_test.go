@@ -81,3 +81,28 @@ func TestServiceInCloud(t *testing.T) {
 		t.Errorf("the file of the service is %q, and the next host runs %q", text, p.Join)
 	}
 }
+
+// Standbys get the check of a service only if it is harmless, and can succeed at the virtual IP.
+func TestClientCheck(t *testing.T) {
+	for check, want := range map[string]bool{
+		"http_get /":                             true,
+		"http_match '/alive', 'ok', 8080":        true,
+		"https_get '/', name='www.example.com'":  true,
+		"https_get '/'":                          false,
+		"http_get '/', method='OPTIONS'":         false,
+		"http_get '/', host='10.0.0.1'":          false,
+		"http_get '/' and file_check '/run/web'": false,
+		"tcp_check 3306":                         false,
+		"tcp_check 80":                           false,
+		"/usr/bin/curl 127.0.0.1":                false,
+		"":                                       false,
+	} {
+		text := Service{Name: "web", VIP: "10.0.0.100/24", Check: check}.Text()
+		if strings.Contains(text, line("client-check", check)) != want {
+			t.Errorf("%s: the file is:\n%s", check, text)
+		}
+	}
+	if text := (Service{Name: "web", Check: "http_get /"}).Text(); strings.Contains(text, "client-check") {
+		t.Errorf("without a virtual IP, the file is:\n%s", text)
+	}
+}

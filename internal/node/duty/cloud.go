@@ -160,6 +160,17 @@ func (d *Duties) handleCloud(ctx context.Context, _ netip.Addr, args CloudArgs) 
 	return &report
 }
 
+// IsDelivered reports whether the cloud of an alias, if it has one, delivers all addresses to this host.
+func (d *Duties) IsDelivered(alias string) bool {
+	x := d.single.Get(alias)
+	if x == nil {
+		return false
+	}
+	x.resources.mu.Lock()
+	defer x.resources.mu.Unlock()
+	return x.resources.isDelivered()
+}
+
 // TestClouds asks the clouds of all aliases now, and waits for the results for testPatience at most.
 func (d *Duties) TestClouds(ctx context.Context) {
 	var testing sync.WaitGroup

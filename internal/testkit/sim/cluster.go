@@ -59,6 +59,7 @@ type World struct {
 	// another reports that a machine outside of the cluster has the VIP.
 	another    bool
 	silent     bool // see SilenceNeighbours
+	clients    clientWays
 	vipHolders []vipHolder
 	vipExpiry  map[netip.Addr]*time.Timer // of hosts whose daemon ended
 	vipChanges []vipChange                // the oldest first
@@ -344,7 +345,8 @@ func (h *Host) boot() *process {
 				return nil
 			}
 		},
-		Program: func(ctx context.Context, command []string) (string, error) { return h.c.Cloud.run(ctx, h, p, command) },
+		ClientProbe: h.testAsClient,
+		Program:     func(ctx context.Context, command []string) (string, error) { return h.c.Cloud.run(ctx, h, p, command) },
 		Hook: func(ctx context.Context, started hook.Hook) error {
 			if started.Command[0] == CloudProgram {
 				_, err := h.c.Cloud.run(ctx, h, p, started.Command)

@@ -1,0 +1,59 @@
+package expr
+
+import (
+	"net/netip"
+	"slices"
+)
+
+// This file has what is known of a script that other hosts run against a service.
+
+// Elsewhere returns the name of the first check or program that tests none of these addresses, and
+// "" if all do. 127.0.0.1 counts as one of them, because [Call.At] replaces it.
+func (s *Script) Elsewhere(addresses []netip.Addr) (name string) {
+	isService := func(host string) bool {
+		a, _ := netip.ParseAddr(host)
+		return host == localhost || slices.Contains(addresses, a)
+	}
+	s.each(func(c Call) {
+		if name == "" && !slices.ContainsFunc(c.targets(), isService) {
+			name = c.Name
+		}
+	})
+	return name
+}
+
+// targets returns the host to which a check connects, or all arguments of a program. A check of a
+// file, a unit or a unix socket has none.
+func (c Call) targets() []string {
+	if c.argv != nil {
+		return c.argv[1:]
+	}
+	for i, p := range c.sig.Params {
+		if _, isPath := c.args[i].(string); isPath && p.Type == PortOrSocket {
+			return nil
+		}
+	}
+	if i := slices.IndexFunc(c.sig.Params, func(p Param) bool { return p.Type == Host }); i >= 0 {
+		return []string{c.Text(c.sig.Params[i].Name)}
+	}
+	return nil
+}
+
+// OnlyReadsHTTP reports whether the script only reads pages, in a way that works at any address.
+// A certificate for 127.0.0.1 is not valid at another address.
+func (s *Script) OnlyReadsHTTP() bool {
+	only := true
+	s.each(func(c Call) {
+		switch c.Name {
+		case "http_get", "http_match":
+			only = only && c.reads()
+		case "https_get":
+			only = only && c.reads() && (c.Bool("insecure") || c.Text("name") != "")
+		default:
+			only = false
+		}
+	})
+	return only
+}
+
+func (c Call) reads() bool { return c.Text("method") == "GET" || c.Text("method") == "HEAD" }

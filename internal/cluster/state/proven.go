@@ -1,0 +1,22 @@
+package state
+
+// ProvenCheck returns the fingerprint of the client check of an alias that is known to have succeeded, or "".
+func (s *File) ProvenCheck(alias string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.data.ProvenChecks[alias]
+}
+
+// NoteProvenCheck saves that fingerprint. It writes only if that is news.
+func (s *File) NoteProvenCheck(alias, fingerprint string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.data.ProvenChecks[alias] == fingerprint {
+		return
+	}
+	if s.data.ProvenChecks == nil {
+		s.data.ProvenChecks = map[string]string{}
+	}
+	s.data.ProvenChecks[alias] = fingerprint
+	s.save()
+}

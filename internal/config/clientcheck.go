@@ -1,0 +1,30 @@
+package config
+
+import (
+	"net/netip"
+
+	"murakumo/internal/check/expr"
+	"murakumo/internal/config/tree"
+)
+
+// checkClientCheck finds a client check that does not test the virtual IP, or that harms the service.
+func (l *loader) checkClientCheck(v tree.Value, d *Duty) {
+	if d.ClientCheck == nil || len(d.VIPs) == 0 {
+		return
+	}
+	var vips []netip.Addr
+	for _, vip := range d.VIPs {
+		vips = append(vips, vip.Prefix.Addr())
+	}
+	if name := d.ClientCheck.Elsewhere(vips); name != "" {
+		l.Problem(v.Place, v.Key, "%s does not connect to the virtual IP: use a check with a port and without a host, or give a program the argument %v", name, vips[0])
+		return
+	}
+	l.blockedByMySQL(v, d.ClientCheck, isLoopback) // it stands for the VIP; other hosts have had their warning
+}
+
+// SuitsClients reports whether the check of an alias is harmless and right as its client-check, too.
+func SuitsClients(check string) bool {
+	script, err := expr.Parse(check)
+	return err == nil && script.OnlyReadsHTTP() && script.Elsewhere(nil) == ""
+}

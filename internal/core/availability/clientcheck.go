@@ -1,0 +1,78 @@
+package availability
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/problem"
+)
+
+// This file judges the results of a client check: all testers fail, some, or the only one.
+
+// confirmingFailures is how many tests in a row have to fail on one host until any failure counts.
+// A single one can be a lost packet, or the last moment of a move.
+const confirmingFailures = 2
+
+// Test is the latest result of a client check on one host.
+type Test struct {
+	Tester netip.Addr
+	// Refusal is why the host does not test; "": it does.
+	Refusal string
+	// Proven reports that this check has succeeded once, on whichever host.
+	Proven bool
+	// Failures is how many tests in a row have failed, and Since when the first of them began.
+	Failures int
+	Since    time.Time
+	Error    string
+}
+
+func (t Test) counts() bool      { return t.Refusal == "" && t.Proven }
+func (t Test) isUnproven() bool  { return t.Refusal == "" && !t.Proven }
+func (t Test) fails() bool       { return t.Failures > 0 }
+func (t Test) isConfirmed() bool { return t.Failures >= confirmingFailures }
+
+// ClientCheck has the tests of a service at its virtual IP.
+type ClientCheck struct {
+	Alias   string
+	Address netip.Addr
+	Tests   []Test
+}
+
+// Problems returns what the tests show about the service, and about their own setup.
+func (c ClientCheck) Problems() (all []problem.Problem) {
+	counting := selectTests(c.Tests, Test.counts)
+	failing := selectTests(counting, Test.fails)
+	unproven := selectTests(c.Tests, Test.isUnproven)
+	// The failure of a single host can be its own fault.
+	allAgree := len(failing) == len(counting) && len(counting) > 1
+	switch {
+	case !slices.ContainsFunc(failing, Test.isConfirmed):
+	case allAgree:
+		all = append(all, problem.Unreached.With(c.arguments(slices.MaxFunc(failing, bySince), failing)))
+	default:
+		all = append(all, problem.PartlyUnreached.With(c.arguments(slices.MinFunc(failing, bySince), failing)))
+	}
+	if wrong := selectTests(unproven, Test.isConfirmed); len(wrong) > 0 {
+		all = append(all, problem.NeverReached.With(c.arguments(wrong[0], wrong)))
+	}
+	if allRefuse := len(c.Tests) > 0 && len(counting)+len(unproven) == 0; allRefuse {
+		all = append(all, problem.NoTester.With(c.arguments(Test{Error: c.Tests[0].Refusal}, c.Tests)))
+	}
+	return all
+}
+
+// arguments returns those of a problem of these tests. One of them supplies the error and the time.
+func (c ClientCheck) arguments(shown Test, tests []Test) problem.Tests {
+	a := problem.Tests{Alias: c.Alias, Address: c.Address, Detail: shown.Error, Since: shown.Since}
+	for _, t := range tests {
+		a.Peers = append(a.Peers, t.Tester)
+	}
+	return a
+}
+
+func bySince(a, b Test) int { return a.Since.Compare(b.Since) }
+
+func selectTests(all []Test, is func(Test) bool) []Test {
+	return slices.DeleteFunc(slices.Clone(all), func(t Test) bool { return !is(t) })
+}

@@ -1,0 +1,50 @@
+package availability
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestClientCheckProblems(t *testing.T) {
+	at := func(second int64) time.Time { return time.Unix(second, 0) }
+	var (
+		succeeds    = Test{Proven: true}
+		failsOnce   = Test{Proven: true, Failures: 1, Since: at(9)}
+		fails       = Test{Proven: true, Failures: 2, Since: at(8)}
+		failsLong   = Test{Proven: true, Failures: 9, Since: at(1)}
+		neverWorked = Test{Failures: 5, Since: at(5)}
+		refuses     = Test{Refusal: "it has the address", Proven: true}
+	)
+	for name, c := range map[string]struct {
+		tests []Test
+		want  string // the code, the testers and the second at which it began
+	}{
+		"nobody has replied":                   {nil, ""},
+		"all succeed":                          {[]Test{succeeds, succeeds}, ""},
+		"all fail once":                        {[]Test{failsOnce, failsOnce}, ""},
+		"down since the last one failed":       {[]Test{failsLong, fails}, "unreached [::1 ::2] 8"},
+		"one is a test ahead":                  {[]Test{fails, failsOnce}, "unreached [::1 ::2] 9"},
+		"degraded since the first one failed":  {[]Test{fails, succeeds, failsLong}, "partly-unreached [::1 ::3] 1"},
+		"the only tester fails":                {[]Test{fails}, "partly-unreached [::1] 8"},
+		"a refusal is no second tester":        {[]Test{refuses, fails}, "partly-unreached [::2] 8"},
+		"a refusal is no success":              {[]Test{refuses, fails, fails}, "unreached [::2 ::3] 8"},
+		"the check has never succeeded":        {[]Test{neverWorked, neverWorked}, "never-reached [::1 ::2] 5"},
+		"a wrong check is no second tester":    {[]Test{fails, neverWorked}, "partly-unreached [::1] 8, never-reached [::2] 5"},
+		"a wrong check beside one that worked": {[]Test{succeeds, neverWorked}, "never-reached [::2] 5"},
+		"all refuse":                           {[]Test{refuses, refuses}, "no-tester [::1 ::2] 0"},
+	} {
+		for i := range c.tests {
+			c.tests[i].Tester = netip.MustParseAddr(fmt.Sprint("::", i+1))
+		}
+		var got []string
+		for _, p := range (ClientCheck{Alias: "web", Tests: c.tests}).Problems() {
+			got = append(got, fmt.Sprintf("%s %v %d", p.Code, p.Peers, max(p.Since.Unix(), 0)))
+		}
+		if strings.Join(got, ", ") != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package problem
+
+import (
+	"net/netip"
+	"time"
+)
+
+// This file has what the key client-check finds. The active host has these problems. None has an
+// effect: the fault can be that of a tester, or of a network that all hosts share.
+
+var (
+	Unreached = Define[Tests](Row{
+		Code: "unreached", Kind: KindService, Severity: Critical, Clients: AllClients,
+		Title: "other hosts cannot reach {alias} on {host}", Reason: "{detail}",
+		Remedy: "Look at the firewall of {host}, at the route to {address}, and for another machine with that address. " +
+			"There is no automatic failover for this. To try another host: mrkmctl move {alias}",
+	})
+	PartlyUnreached = Define[Tests](Row{
+		Code: "partly-unreached", Kind: KindService, Severity: Warning, Clients: SomeClients,
+		Title: "{peers} cannot reach {alias}", Reason: "{detail}",
+		Remedy: "Try {address} from a client. If that fails too, look at the firewall of {host}, and for another machine with that address. " +
+			"Otherwise look at the firewall and the routes of {peers}.",
+	})
+	NeverReached = Define[Tests](Row{
+		Code: "never-reached", Kind: KindConfiguration, Severity: Info,
+		Title: "the client-check of {alias} has never succeeded", Reason: "{detail}",
+		Remedy: "Let the service listen at {address} and accept {peers}, or correct client-check in the file there. " +
+			"Until it succeeds once, its failures are no outage.",
+	})
+	NoTester = Define[Tests](Row{
+		Code: "no-tester", Kind: KindConfiguration, Severity: Info, After: time.Minute,
+		Title: "no host runs the client-check of {alias}", Reason: "{detail}",
+		Remedy: "A tester needs client-check in its own file, and must not have {address} itself, as on lo. " +
+			"Correct that on {peers}, or remove the key on {host}.",
+	})
+)
+
+// Tests are the client checks of an alias at its virtual IP. Peers have failed, or do not test.
+type Tests struct {
+	Alias, Detail string
+	Address       netip.Addr
+	Peers         []netip.Addr
+	Since         time.Time
+}

@@ -1,0 +1,72 @@
+package clientcheck
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"murakumo/internal/check"
+	"murakumo/internal/config"
+	"murakumo/internal/host/vip"
+)
+
+// A test has the timeout of the alias's check, within these bounds. A new test begins each second
+// even if earlier ones still wait, so the upper bound limits connections.
+const minTimeout, maxTimeout = 2 * time.Second, 10 * time.Second
+
+// clientCheck is the client check of one alias in the file of this host.
+type clientCheck struct {
+	duty    config.Duty
+	timeout time.Duration
+	// fingerprint is equal for checks that test the same in the same way, on all hosts.
+	fingerprint string
+}
+
+// address returns the virtual IP for which 127.0.0.1 stands.
+func (c clientCheck) address() netip.Addr { return c.duty.VIPs[0].Prefix.Addr() }
+
+// checksOf returns the client checks of a configuration by alias.
+func checksOf(cfg *config.Config) map[string]clientCheck {
+	timeouts := map[string]time.Duration{}
+	for _, h := range cfg.HealthChecks {
+		timeouts[h.Name] = h.Rule.Timeout
+	}
+	all := map[string]clientCheck{}
+	for _, d := range cfg.Duties {
+		if d.ClientCheck == nil {
+			continue
+		}
+		c := clientCheck{duty: d, timeout: min(max(timeouts[d.Name], minTimeout), maxTimeout)}
+		sum := sha256.Sum256([]byte(c.address().String() + " " + d.ClientCheck.String()))
+		c.fingerprint = fmt.Sprintf("%x", sum[:4])
+		all[d.Name] = c
+	}
+	return all
+}
+
+// Probe runs the client check of an alias once. Its error has [check.ErrUnknown] if this host cannot tell.
+type Probe func(ctx context.Context, d config.Duty) error
+
+// RealProbe returns the probe of this machine.
+func RealProbe(cfg func() *config.Config) Probe {
+	return func(ctx context.Context, d config.Duty) error {
+		for _, v := range d.VIPs {
+			if vip.IsLocal(v.Prefix.Addr()) {
+				return ownAddressError(v.Prefix.Addr())
+			}
+		}
+		at := netip.AddrPortFrom(d.VIPs[0].Prefix.Addr(), 0)
+		return check.CompileAt(d.ClientCheck, at, cfg().Environment()...)(ctx)
+	}
+}
+
+// ownAddressError is a virtual IP that this host has, too. A test would reach this host's own service.
+type ownAddressError netip.Addr
+
+func (e ownAddressError) Error() string {
+	return fmt.Sprintf("the standby has %v itself", netip.Addr(e))
+}
+
+func (ownAddressError) Unwrap() error { return check.ErrUnknown }

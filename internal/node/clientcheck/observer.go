@@ -1,0 +1,190 @@
+package clientcheck
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/netip"
+	"sync"
+	"time"
+
+	"murakumo/internal/cluster/call"
+	"murakumo/internal/cluster/state"
+	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/wake"
+)
+
+const (
+	// testInterval is the time between two tests. One poll begins a test, and the next one gets its result.
+	testInterval = time.Second
+	pollInterval = testInterval / 2
+	// pollTimeout is how long the replies to one round of polls may take.
+	pollTimeout = testInterval - pollInterval/4
+)
+
+// Options are what an observer needs.
+type Options struct {
+	View  func() *catalog.View
+	Peers *call.Peers
+	State *state.File
+	// Hears reports whether a host may hear this one.
+	Hears func(netip.Addr) bool
+	// IsDelivered reports whether the cloud of an alias, if there is one, delivers its addresses to this host.
+	IsDelivered func(alias string) bool
+	// Changed is set when a problem has begun or ended.
+	Changed wake.Signal
+}
+
+// Observer has other hosts test the services that this host serves.
+type Observer struct {
+	Options
+	applied wake.Signal
+
+	mu      sync.Mutex // guards what follows, and each watch
+	checks  map[string]clientCheck
+	watches map[string]*watch // of the aliases that this host serves
+}
+
+// NewObserver returns the observer of a host.
+func NewObserver(o Options) *Observer {
+	return &Observer{Options: o, applied: wake.New(), watches: map[string]*watch{}}
+}
+
+// Apply takes the client checks of a configuration.
+func (o *Observer) Apply(cfg *config.Config) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.checks = checksOf(cfg)
+	o.applied.Set()
+}
+
+// Problems returns what the testers have found. It ends at once when this host stops serving.
+func (o *Observer) Problems() (all []problem.Problem) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for alias, w := range o.watches {
+		if len(w.problems) > 0 && o.serves(roster.ServiceOf(o.View(), alias, nil)) {
+			all = append(all, w.problems...)
+		}
+	}
+	return all
+}
+
+// serves reports whether clients should get a service from this host, by all that the host knows.
+func (o *Observer) serves(s roster.Service) bool {
+	own, _ := s.Candidate(o.View().Self())
+	return own.Serves() && o.IsDelivered(s.Name)
+}
+
+// Run polls the testers until ctx is done. It has no timer while no alias has a client check.
+func (o *Observer) Run(ctx context.Context) error {
+	var tested time.Time
+	for {
+		now := time.Now()
+		begin := now.Sub(tested) >= pollTimeout
+		if begin {
+			tested = now
+		}
+		o.pollAll(ctx, o.plan(), begin)
+		var next <-chan time.Time
+		if o.judge() {
+			next = time.After(time.Until(now.Add(pollInterval)))
+		}
+		select {
+		case <-next:
+		case <-o.applied:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// plan begins and ends watches, and returns for each tester the series to ask for.
+func (o *Observer) plan() map[netip.Addr]map[string]uint16 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	plan, before := map[netip.Addr]map[string]uint16{}, o.watches
+	o.watches = map[string]*watch{}
+	for alias := range o.checks {
+		service := roster.ServiceOf(o.View(), alias, nil)
+		if !o.serves(service) {
+			continue
+		}
+		w := before[alias]
+		if w == nil {
+			w = newWatch(uint16(rand.Uint32()))
+		}
+		o.watches[alias] = w
+		for _, tester := range availability.Testers(service, o.Hears, w.refused) {
+			if plan[tester] == nil {
+				plan[tester] = map[string]uint16{}
+			}
+			plan[tester][alias] = w.series
+		}
+	}
+	for alias, w := range before {
+		if o.watches[alias] == nil && len(w.problems) > 0 {
+			o.Changed.Set()
+		}
+	}
+	return plan
+}
+
+// pollAll polls all testers at once. Each gets one request at a time.
+func (o *Observer) pollAll(ctx context.Context, plan map[netip.Addr]map[string]uint16, begin bool) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	var polling sync.WaitGroup
+	for tester, series := range plan {
+		polling.Go(func() {
+			for _, part := range (poll{Series: series, Begin: begin}).split() {
+				o.poll(ctx, tester, part)
+			}
+		})
+	}
+	polling.Wait()
+}
+
+// poll sends one request to a tester, and notes its reply.
+func (o *Observer) poll(ctx context.Context, tester netip.Addr, p poll) {
+	var results map[string]result
+	var err error
+	if o.Peers.ServesRequests(tester) {
+		results, err = pollRequest.Ask(ctx, o.Peers, tester, p)
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for alias := range p.Series {
+		switch w, now := o.watches[alias], time.Now(); {
+		case err != nil:
+			w.refused[tester] = now
+		case results == nil:
+			w.note(tester, result{Refusal: "the standby has an earlier release"}, now)
+		default:
+			w.note(tester, results[alias], now)
+		}
+	}
+}
+
+// judge updates the problems of all watches. It reports whether any alias has a client check.
+func (o *Observer) judge() (hasChecks bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for alias, w := range o.watches {
+		c, has := o.checks[alias]
+		if !has {
+			continue // a reload has just removed it
+		}
+		// After a move, this host is a tester. It has to know then that the check can succeed.
+		if w.proves(c.fingerprint) {
+			o.State.NoteProvenCheck(alias, c.fingerprint)
+		}
+		if w.judge(c, o.State.ProvenCheck(alias), time.Now()) {
+			o.Changed.Set()
+		}
+	}
+	return len(o.checks) > 0
+}

@@ -1,0 +1,169 @@
+package clientcheck
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"sync"
+	"time"
+
+	"murakumo/internal/check"
+	"murakumo/internal/cluster/call"
+	"murakumo/internal/cluster/state"
+	"murakumo/internal/config"
+	"murakumo/internal/lib/wake"
+)
+
+const (
+	// minGap is the shortest time between the beginnings of two tests, however many polls arrive.
+	minGap = testInterval / 2
+	// forgetAfter is the longest time between two polls of one series.
+	forgetAfter = 3 * testInterval
+)
+
+// Tester runs client checks for the active hosts that poll it. Without polls, it does nothing.
+type Tester struct {
+	probe Probe
+	state *state.File
+	due   wake.Signal // a series wants a test
+
+	mu     sync.Mutex // guards what follows, and each series
+	checks map[string]clientCheck
+	series map[string]*series
+}
+
+// series has the tests of one alias since an active host began to serve it.
+type series struct {
+	id     seriesID
+	polled time.Time
+	// wanted is when a poll last asked for a test, and isDue reports that this test has not begun.
+	wanted time.Time
+	isDue  bool
+
+	// latest is the beginning of the latest test that has ended, and err its result.
+	latest time.Time
+	err    error
+	// failures is how many tests in a row have failed, and failingSince when the first of them began.
+	failures     int
+	failingSince time.Time
+}
+
+// seriesID differs if earlier results say nothing about the present.
+type seriesID struct {
+	active      netip.Addr
+	number      uint16
+	fingerprint string
+}
+
+// NewTester returns the tester of a host, and lets it handle polls.
+func NewTester(probe Probe, file *state.File, peers *call.Peers) *Tester {
+	t := &Tester{probe: probe, state: file, due: wake.New(), series: map[string]*series{}}
+	pollRequest.Handle(peers, t.handlePoll)
+	return t
+}
+
+// Apply takes the client checks of a configuration.
+func (t *Tester) Apply(cfg *config.Config) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.checks = checksOf(cfg)
+	for alias, s := range t.series {
+		if t.checks[alias].fingerprint != s.id.fingerprint {
+			delete(t.series, alias)
+		}
+	}
+}
+
+func (t *Tester) handlePoll(_ context.Context, from netip.Addr, p poll) map[string]result {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	results, now := map[string]result{}, time.Now()
+	for alias, number := range p.Series {
+		c, has := t.checks[alias]
+		if !has {
+			results[alias] = result{Refusal: "the file of the standby lacks the key"}
+			continue
+		}
+		s, id := t.series[alias], seriesID{from, number, c.fingerprint}
+		if s == nil || s.id != id || now.Sub(s.polled) > forgetAfter {
+			s = &series{id: id}
+			t.series[alias] = s
+		}
+		s.polled = now
+		if p.Begin && now.Sub(s.wanted) >= minGap {
+			s.wanted, s.isDue = now, true
+			t.due.Set()
+		}
+		results[alias] = s.result(now, t.state.ProvenCheck(alias))
+	}
+	return results
+}
+
+// Run runs the tests that polls ask for, until ctx is done.
+func (t *Tester) Run(ctx context.Context) error {
+	var testing sync.WaitGroup
+	defer testing.Wait()
+	for {
+		select {
+		case <-t.due:
+		case <-ctx.Done():
+			return nil
+		}
+		t.mu.Lock()
+		for alias, s := range t.series {
+			if c := t.checks[alias]; s.isDue {
+				s.isDue = false
+				testing.Go(func() { t.test(ctx, c, s) })
+			}
+		}
+		t.mu.Unlock()
+	}
+}
+
+// test runs a check once, and adds the result to a series.
+func (t *Tester) test(ctx context.Context, c clientCheck, s *series) {
+	limited, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	began := time.Now()
+	err := t.probe(limited, c.duty)
+	if ctx.Err() != nil {
+		return // the daemon stops
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if isCurrent := t.series[c.duty.Name] == s; err == nil && isCurrent {
+		t.state.NoteProvenCheck(c.duty.Name, c.fingerprint)
+	}
+	s.add(began, err)
+}
+
+// add notes the result of a test. One that a later test has overtaken is out of date.
+func (s *series) add(began time.Time, err error) {
+	if began.Before(s.latest) {
+		return
+	}
+	s.latest, s.err = began, err
+	if err == nil || errors.Is(err, check.ErrUnknown) {
+		s.failures = 0
+		return
+	}
+	if s.failures == 0 {
+		s.failingSince = began
+	}
+	s.failures++
+}
+
+// result returns the reply about a series. proven is the fingerprint of the check that succeeded last.
+func (s *series) result(now time.Time, proven string) result {
+	switch {
+	case s.latest.IsZero():
+		return result{}
+	case errors.Is(s.err, check.ErrUnknown):
+		return result{Refusal: s.err.Error()}
+	}
+	r := result{Check: s.id.fingerprint, Proven: proven == s.id.fingerprint}
+	if s.err != nil {
+		r.Failures, r.FailingFor, r.Error = s.failures, now.Sub(s.failingSince), s.err.Error()
+	}
+	return r
+}

@@ -1,0 +1,91 @@
+package clientcheck
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+)
+
+// repliesCount is how long the reply of a tester counts, so that a lost packet changes no state.
+const repliesCount = 2 * testInterval
+
+// watch has the replies about one alias since this host began to serve it.
+type watch struct {
+	series  uint16 // see poll.Series
+	replies map[netip.Addr]reply
+	refused map[netip.Addr]time.Time // see [availability.Testers]
+	// problems are those of the latest judgement, which was at judged.
+	problems []problem.Problem
+	judged   time.Time
+}
+
+// reply is a result with the time at which it arrived.
+type reply struct {
+	result
+	at time.Time
+}
+
+func newWatch(series uint16) *watch {
+	return &watch{series: series, replies: map[netip.Addr]reply{}, refused: map[netip.Addr]time.Time{}}
+}
+
+// note takes the reply of a tester.
+func (w *watch) note(tester netip.Addr, r result, now time.Time) {
+	if r.Refusal != "" {
+		w.refused[tester] = now
+	} else {
+		delete(w.refused, tester)
+	}
+	if hasResult := r != (result{}); hasResult {
+		w.replies[tester] = reply{r, now}
+	}
+}
+
+// proves reports whether a tester knows that the check with a fingerprint has succeeded.
+func (w *watch) proves(fingerprint string) bool {
+	for _, r := range w.replies {
+		if r.Proven && r.Check == fingerprint {
+			return true
+		}
+	}
+	return false
+}
+
+// judge updates the problems, and reports whether one has begun or ended. proven is the
+// fingerprint of the check of which this host remembers a success.
+func (w *watch) judge(c clientCheck, proven string, now time.Time) (changed bool) {
+	maps.DeleteFunc(w.replies, func(_ netip.Addr, r reply) bool { return now.Sub(r.at) > repliesCount })
+	tested := availability.ClientCheck{Alias: c.duty.Name, Address: c.address()}
+	for _, tester := range slices.SortedFunc(maps.Keys(w.replies), netip.Addr.Compare) {
+		r := w.replies[tester]
+		tested.Tests = append(tested.Tests, availability.Test{
+			Tester: tester, Refusal: r.Refusal, Proven: r.Check == proven || w.proves(r.Check),
+			Failures: r.Failures, Since: r.at.Add(-r.FailingFor), Error: r.Error,
+		})
+	}
+	found := tested.Problems()
+	for i, p := range found {
+		found[i].Since = w.beginning(p)
+	}
+	changed = !slices.EqualFunc(found, w.problems, isSame)
+	w.problems, w.judged = found, now
+	return changed
+}
+
+// beginning returns since when a problem lasts. One that replaces another one does not reach back
+// into the time of that one.
+func (w *watch) beginning(p problem.Problem) time.Time {
+	if i := slices.IndexFunc(w.problems, func(known problem.Problem) bool { return isSame(known, p) }); i >= 0 {
+		return w.problems[i].Since
+	}
+	if len(w.problems) > 0 && p.Since.Before(w.judged) {
+		return w.judged
+	}
+	return p.Since
+}
+
+func isSame(a, b problem.Problem) bool { return a.Key() == b.Key() }

@@ -1,0 +1,28 @@
+package node
+
+import (
+	"net/netip"
+
+	"murakumo/internal/config"
+	"murakumo/internal/node/clientcheck"
+)
+
+// addClientChecks builds the parts that test services for other hosts, and that have those of this host tested.
+func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
+	if probe == nil {
+		probe = clientcheck.RealProbe(c.config)
+	}
+	c.tester = clientcheck.NewTester(probe, c.state, c.Peers)
+	c.observer = clientcheck.NewObserver(clientcheck.Options{
+		View: c.View, Peers: c.Peers, State: c.state,
+		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered,
+	})
+	c.tester.Apply(cfg)
+	c.observer.Apply(cfg)
+}
+
+// mayHearUs reports whether the heartbeats of this host arrive at another one, or whether that one expects none.
+func (c *Core) mayHearUs(host netip.Addr) bool {
+	life := c.gossip.Life(host)
+	return life.Far || life.HearsUs && c.gossip.Hears(host)
+}

@@ -1,0 +1,328 @@
+package sim_test
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/testkit/needs"
+	"murakumo/internal/testkit/sim"
+)
+
+// In these stories, standbys test the service at its virtual IP.
+
+const (
+	goodCheck = "tcp_check 80"
+	// noticed is how long it takes at most until tests that time out change the state.
+	noticed = 5 * time.Second
+	// recovered is how long it takes at most until the state is up again.
+	recovered = 1600 * time.Millisecond
+)
+
+func clientCheck(text string) func(*sim.Cluster) {
+	return func(c *sim.Cluster) {
+		for _, h := range c.Hosts {
+			h.SetClientCheck(text)
+		}
+	}
+}
+
+func reloadClientCheck(t *testing.T, c *sim.Cluster, text string) {
+	t.Helper()
+	clientCheck(text)(c)
+	for _, h := range c.Hosts {
+		if err := h.Reload(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// blockAt puts a firewall in front of a host, which only clients notice.
+func blockAt(c *sim.Cluster, blocked *sim.Host, way sim.Way) {
+	c.World.SetWays(func(_, holder *sim.Host) sim.Way {
+		if holder == blocked {
+			return way
+		}
+		return sim.Open
+	})
+}
+
+// setWayOf changes only the way from one tester.
+func setWayOf(c *sim.Cluster, tester *sim.Host, way sim.Way) {
+	c.World.SetWays(func(from, _ *sim.Host) sim.Way {
+		if from == tester {
+			return way
+		}
+		return sim.Open
+	})
+}
+
+// hasState returns "" if a host shows the service in a state, with findings that have these texts. Without
+// a text, there must be no finding.
+func hasState(t *testing.T, h *sim.Host, want availability.State, texts ...string) func() string {
+	return func() string {
+		a := h.Core().Assess(t.Context())
+		var found []string
+		for _, f := range a.All() {
+			found = append(found, f.Text)
+		}
+		all := strings.Join(found, "\n")
+		lacksText := slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(all, text) })
+		if got := a.Standing(availability.OfService(sim.Service)).State; got != want || lacksText || len(texts) == 0 && all != "" {
+			return fmt.Sprintf("the service is %v, with the findings %q", got, found)
+		}
+		return ""
+	}
+}
+
+// wantTesters checks that these hosts, and no others, test about once a second.
+func wantTesters(t *testing.T, c *sim.Cluster, testers ...int) {
+	t.Helper()
+	c.World.TakeTests()
+	time.Sleep(10 * time.Second)
+	tests := c.World.TakeTests()
+	for i, h := range c.Hosts {
+		isRight := tests[h] == 0
+		if slices.Contains(testers, i) {
+			isRight = tests[h] >= 9 && tests[h] <= 11
+		}
+		if !isRight {
+			t.Errorf("%v has tested %d times in 10 s, and the testers are the hosts %v", h.Addr, tests[h], testers)
+		}
+	}
+}
+
+// TestClientsBlocked: if all testers fail, the service is down. It stays where it is.
+func TestClientsBlocked(t *testing.T) {
+	for name, way := range map[string]sim.Way{"refused": sim.Refused, "dropped": sim.Dropped} {
+		t.Run(name, func(t *testing.T) {
+			oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+				active, begin := c.Hosts[0], time.Now()
+				isDown := hasState(t, active, availability.Down, "other hosts cannot reach mysql-server on server-01")
+				wantTesters(t, c, 1, 2)
+				blockAt(c, active, way)
+				c.Within(noticed, "down", isDown)
+				c.Holds(20*time.Second, "down", isDown)
+				wantTesters(t, c, 1, 2)
+				c.World.SetWays(nil)
+				c.Within(recovered, "up", hasState(t, active, availability.Up))
+				wantTimes(t, c, begin, 0, 0, 0)
+				return active
+			})
+		})
+	}
+}
+
+// TestTestersDisagree: one tester that fails beside one that succeeds proves no outage.
+func TestTestersDisagree(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		isDegraded := hasState(t, c.Hosts[2], availability.Degraded, "server-02 cannot reach mysql-server")
+		setWayOf(c, c.Hosts[1], sim.Dropped)
+		c.Within(noticed+time.Second, "degraded", isDegraded)
+		c.Holds(20*time.Second, "degraded", isDegraded)
+		c.World.SetWays(nil)
+		c.Within(recovered+time.Second, "up", hasState(t, c.Hosts[2], availability.Up))
+		return c.Hosts[0]
+	})
+}
+
+// TestOnlyTesterFails: a host that cannot test has no vote, and the one that remains proves no outage.
+func TestOnlyTesterFails(t *testing.T) {
+	for name, cannotTest := range map[string]func(*sim.Host){
+		"dead":            (*sim.Host).Kill,
+		"earlier release": func(h *sim.Host) { h.Core().Peers.Forget("client-check") },
+		"without the key": func(h *sim.Host) { h.SetClientCheck(""); _ = h.Reload() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+				synctest.Wait()
+				cannotTest(c.Hosts[2])
+				blockAt(c, c.Hosts[0], sim.Refused)
+				isDegraded := hasState(t, c.Hosts[0], availability.Degraded, "server-02 cannot reach mysql-server")
+				c.Within(2*noticed, "degraded", isDegraded)
+				c.Holds(15*time.Second, "degraded", isDegraded)
+				return c.Hosts[0]
+			})
+		})
+	}
+}
+
+// TestSingleFailure: one failed test changes nothing.
+func TestSingleFailure(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		blockAt(c, c.Hosts[0], sim.Refused)
+		time.AfterFunc(time.Second, func() { c.World.SetWays(nil) })
+		c.Holds(5*time.Second, "up", hasState(t, c.Hosts[0], availability.Up))
+		return c.Hosts[0]
+	})
+}
+
+// TestThreeTesters: of many standbys, three test. Others replace those that cannot.
+func TestThreeTesters(t *testing.T) {
+	needs.Long(t)
+	oneActiveOf(t, 7, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		wantTesters(t, c, 1, 2, 3)
+		synctest.Wait()
+		c.Hosts[1].Core().Peers.Forget("client-check")
+		setWayOf(c, c.Hosts[2], sim.Looped)
+		c.Hosts[3].Kill()
+		time.Sleep(5 * time.Second)
+		wantTesters(t, c, 4, 5, 6)
+		return c.Hosts[0]
+	})
+}
+
+// TestNoTester: the operator learns that the key has no effect.
+func TestNoTester(t *testing.T) {
+	oneActiveOf(t, 2, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		setWayOf(c, c.Hosts[1], sim.Looped)
+		c.Holds(55*time.Second, "up", hasState(t, c.Hosts[0], availability.Up))
+		c.Within(10*time.Second, "a problem", hasState(t, c.Hosts[0], availability.Up, "no host runs the client-check of mysql-server"))
+		reloadClientCheck(t, c, "")
+		c.Within(time.Second, "no problem", hasState(t, c.Hosts[0], availability.Up))
+		return c.Hosts[0]
+	})
+}
+
+// TestCheckNeverSucceeded: a wrong check is no outage, also if it replaces one that worked.
+func TestCheckNeverSucceeded(t *testing.T) {
+	oneActiveWith(t, clientCheck(sim.WrongCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active := c.Hosts[0]
+		isMistake := hasState(t, active, availability.Up, "the client-check of mysql-server has never succeeded: connection refused")
+		c.Holds(10*time.Second, "a mistake", isMistake)
+
+		reloadClientCheck(t, c, goodCheck)
+		c.Within(noticed, "no problem", hasState(t, active, availability.Up))
+
+		reloadClientCheck(t, c, sim.WrongCheck)
+		c.Holds(noticed, "no outage", func() string {
+			wantProblem(t, active, problem.Unreached.Row, 0)
+			return ""
+		})
+		c.Holds(5*time.Second, "a mistake", isMistake)
+
+		reloadClientCheck(t, c, "")
+		wantTesters(t, c)
+		return active
+	})
+}
+
+// TestCheckSucceededBeforeRestart: a firewall that comes with the reboot of all hosts is an outage.
+func TestCheckSucceededBeforeRestart(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		for _, h := range c.Hosts {
+			h.Kill()
+		}
+		time.Sleep(20 * time.Second)
+		blockAt(c, c.Hosts[0], sim.Refused)
+		for _, h := range c.Hosts {
+			h.Start()
+		}
+		c.Within(20*time.Second, "down", hasState(t, c.Hosts[0], availability.Down, "other hosts cannot reach"))
+		return c.Hosts[0]
+	})
+}
+
+// TestFormerActiveTests: a host that has never tested knows of the successes of its testers.
+func TestFormerActiveTests(t *testing.T) {
+	oneActiveOf(t, 2, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		next := c.Hosts[1]
+		next.Shutdown()
+		next.WipeDisk()
+		c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Refused })
+		next.Start()
+		time.Sleep(10 * time.Second)
+		if _, err := move(t, c, next); err != nil {
+			t.Fatal(err)
+		}
+		c.Within(noticed, "degraded", hasState(t, next, availability.Degraded, "server-01 cannot reach mysql-server"))
+		return next
+	})
+}
+
+// TestMovesRaiseNoAlarm: tests that fail while a service moves count for neither host.
+func TestMovesRaiseNoAlarm(t *testing.T) {
+	slowCloud := func(c *sim.Cluster) { c.InCloud(); c.Cloud.Set(sim.CloudFaults{Move: 4 * time.Second}) }
+	for name, change := range map[string]func(*sim.Cluster){"hook": attaches, "cloud": slowCloud} {
+		t.Run(name, func(t *testing.T) {
+			oneActiveWith(t, func(c *sim.Cluster) { change(c); clientCheck(goodCheck)(c) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				isQuiet := func(hosts ...*sim.Host) func() string {
+					return func() string {
+						for _, h := range hosts {
+							wantProblem(t, h, problem.Unreached.Row, 0)
+							wantProblem(t, h, problem.PartlyUnreached.Row, 0)
+						}
+						return ""
+					}
+				}
+				c.Hosts[0].Break()
+				c.Holds(15*time.Second, "a service fails", isQuiet(c.Hosts...))
+				c.Hosts[0].Mend()
+				time.Sleep(5 * time.Second)
+				c.Hosts[1].Kill()
+				c.Holds(15*time.Second, "a host dies", isQuiet(c.Hosts[0], c.Hosts[2]))
+				return c.Hosts[0]
+			})
+		})
+	}
+}
+
+// TestMoveEndsOutage: the failures at the old host do not count for the new one.
+func TestMoveEndsOutage(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		next := c.Hosts[1]
+		blockAt(c, c.Hosts[0], sim.Dropped)
+		time.Sleep(20 * time.Second)
+		if _, err := move(t, c, next); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second) // so long, a host shows the facts that it has
+		c.Holds(10*time.Second, "up", hasState(t, next, availability.Up))
+		wantTesters(t, c, 0, 2)
+		return next
+	})
+}
+
+// TestClientChecksOfManyServices: 200 services are each tested every second, with a few packets.
+func TestClientChecksOfManyServices(t *testing.T) {
+	needs.Long(t)
+	const services = 200
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 3)
+		defer c.Stop()
+		for _, h := range c.Hosts {
+			h.Edit(func(cfg *config.Config) {
+				alias := cfg.Aliases[0]
+				cfg.Aliases, cfg.HealthChecks, cfg.ActivityChecks = nil, nil, nil
+				for i := range services {
+					alias.Name = fmt.Sprintf("shop-%03d", i)
+					vip := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 0, 9, byte(i + 1)}), 16)
+					cfg.Aliases = append(cfg.Aliases, alias)
+					cfg.Duties = append(cfg.Duties, config.Duty{
+						Name: alias.Name, VIPs: []config.VIP{{Prefix: vip}}, FollowDuty: true, IgnoreNeighbours: true,
+						TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second,
+					})
+				}
+			})
+			h.SetClientCheck(goodCheck)
+			h.Start()
+		}
+		active := c.Hosts[0]
+		time.Sleep(15 * time.Second)
+		c.World.TakeTests()
+		before := c.Net.Sent(active.Addr).Packets
+		time.Sleep(5 * time.Second)
+		tests, packets := c.World.TakeTests()[c.Hosts[1]], c.Net.Sent(active.Addr).Packets-before
+		t.Logf("in 5 s, a tester ran %d tests, and the active host sent %d packets", tests, packets)
+		if tests != 5*services || packets > 200 {
+			t.Errorf("want %d tests, and 200 packets at most", 5*services)
+		}
+	})
+}
