@@ -3,6 +3,7 @@ package mysql
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"murakumo/internal/testkit/needs"
@@ -79,5 +80,15 @@ func TestEndOfRelayLog(t *testing.T) {
 	}
 	if got := s.must(t, "SELECT count(*) FROM test.numbers"); got != "202" {
 		t.Errorf("it has %s of 202 rows", got)
+	}
+}
+
+// A copy is the remedy for a replica that was written on, and not for one whose disk was full.
+func TestFullReplicaNeedsNoRebuild(t *testing.T) {
+	for errno, needsRebuild := range map[string]bool{"1021": false, "1114": false, "1062": true} {
+		advice := cannotApply(replicaStatus{"Last_SQL_Errno": errno}, "rebuild").Err().Error()
+		if strings.Contains(advice, "rebuild") != needsRebuild {
+			t.Errorf("after error %s, an operator reads: %s", errno, advice)
+		}
 	}
 }
