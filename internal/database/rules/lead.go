@@ -52,7 +52,7 @@ func (s *step) lead() {
 	case s.Server.CopyDeadlock && s.now.Sub(s.Polls.DeadlockSince) >= deadlockTimeout:
 		// Only the end of the server releases the waiting commits without confirming them.
 		s.stepDown(Outcome{Err: errCopyDeadlock})
-	case s.AsPrimary.Lockout.IsProven:
+	case s.restartEndsLockout():
 		s.stepDown(Outcome{Err: errLockout})
 	case s.isStopDue():
 		s.stop()

@@ -2,6 +2,8 @@ package rules
 
 import (
 	"errors"
+	"net/netip"
+	"slices"
 	"time"
 
 	"murakumo/internal/database"
@@ -20,8 +22,8 @@ var errLockout = errors.New(
 type LockoutState struct {
 	// FullSince is since when the server has reported [database.Status.IsFull], or zero.
 	FullSince time.Time
-	// IsProven reports that a replica was still refused after deadlockTimeout.
-	IsProven bool
+	// Refused are the missing replicas that were still refused after deadlockTimeout.
+	Refused []netip.Addr
 }
 
 // trackLockout asks the missing replicas of a full primary whether it refuses them. A restart would
@@ -48,14 +50,27 @@ func (s *step) hasBeenFullTooLong() bool {
 // noticeLockout records that a missing replica is locked out.
 func (s *step) noticeLockout(ev ReplicaQueried) {
 	_, isMissing := s.AsPrimary.silentSince(ev.Host)
+	lockout := &s.AsPrimary.Lockout
+	lockout.Refused = slices.DeleteFunc(slices.Clone(lockout.Refused), func(h netip.Addr) bool { return h == ev.Host })
 	if ev.IsLockedOut && isMissing && s.hasBeenFullTooLong() {
-		s.AsPrimary.Lockout.IsProven = true
+		lockout.Refused = append(lockout.Refused, ev.Host)
 	}
 }
 
-// IsLockedOut reports whether this host, whose server has a status, cannot follow or copy because
-// its primary has no free connection.
+// restartEndsLockout reports whether commits would go on if the refused replicas could connect.
+func (s *step) restartEndsLockout() bool {
+	refused := len(s.AsPrimary.Lockout.Refused)
+	if refused == 0 {
+		return false
+	}
+	following := len(s.Lease.Topology.newest().Without(s.cfg.Self)) - len(s.AsPrimary.Silent)
+	needed := s.AsPrimary.SyncGroup.Acks
+	return following < needed && following+refused >= needed
+}
+
+// IsLockedOut reports whether this host, whose server has a status, cannot follow, repair or copy
+// because its primary has no free connection.
 func (s State) IsLockedOut(server database.Status) bool {
-	cannotCopy := s.Task.Kind != Copying && fault.PrimaryFull.In(s.Recovery.CopyFaults)
-	return cannotCopy || fault.PrimaryFull.In(server.Silence)
+	cannotRecover := s.Recovery.WasLockedOut && !s.Task.Kind.isRecovery()
+	return cannotRecover || fault.PrimaryFull.In(server.Silence)
 }

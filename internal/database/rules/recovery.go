@@ -185,6 +185,7 @@ func (s *step) recoveryEnded(task Task, ev TaskDone) {
 		return
 	}
 	s.Wait.explainError(ev.Err)
+	s.Recovery.WasLockedOut = fault.PrimaryFull.In(fault.Of(ev.Err))
 	switch {
 	case errors.Is(ev.Err, database.ErrCopyDoesNotStart): // checkReplication retries the start, not the copy
 		s.Recovery = RecoveryState{}
@@ -225,6 +226,9 @@ func (s *step) copyFailed(took time.Duration, err error) {
 }
 
 func (s *step) repairFailed() {
+	if s.Recovery.WasLockedOut { // that is no fault of the data, and commits may wait for this host
+		return
+	}
 	s.Recovery.FailedRepairs++
 	if s.Recovery.FailedRepairs >= maxRepairs {
 		s.Phase = NeedsOperator

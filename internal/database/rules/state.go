@@ -282,6 +282,8 @@ type RecoveryState struct {
 	CopyError string
 	// CopyFaults are the faults that CopyError tells of.
 	CopyFaults problem.Faults
+	// WasLockedOut reports that the last copy or repair failed because the primary had no free connection.
+	WasLockedOut bool
 }
 
 // check returns the invariant that a state breaks, or nil. The model calls it after each step.
