@@ -59,10 +59,10 @@ hook inactive ok failover`; got != want {
 		h.Shutdown()
 		h.Start()
 		time.Sleep(time.Second)
-		if got, want := happened(h, begin), fmt.Sprintf(`commanded added or changed this alias: backup, TTL 30, weight 7
+		if got, want := happened(h, begin), fmt.Sprintf(`commanded added or changed this service: backup, TTL 30, weight 7
 reloaded
 lost %s
-stopped it released its duties
+stopped it released its services
 started`, other.Addr); got != want {
 			t.Errorf("the rest:\n%s\nwant:\n%s", got, want)
 		}

@@ -16,7 +16,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.alias }} is active on no node"
+          summary: "{{ $labels.alias }} is active on no host"
           description: "Run on any node: mrkmctl why {{ $labels.alias }}"
       # The last node stays active when its service fails, so this does not follow from the alert above.
       - alert: MurakumoNoHealthyNode
@@ -39,7 +39,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "no node could take over {{ $labels.alias }}"
+          summary: "no host could take over {{ $labels.alias }}"
           description: "If the active node dies now, the service is down. Run on any node: mrkmctl why {{ $labels.alias }}"
       - alert: MurakumoHookFailed
         expr: murakumo_alias_hook_failed == 1

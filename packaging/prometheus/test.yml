@@ -72,7 +72,7 @@ tests:
         exp_alerts:
           - exp_labels: {alias: mysql, severity: warning}
             exp_annotations:
-              summary: no node could take over mysql
+              summary: no host could take over mysql
               description: "If the active node dies now, the service is down. Run on any node: mrkmctl why mysql"
       - {eval_time: 7m, alertname: MurakumoNoActiveNode}
       - {eval_time: 5m, alertname: MurakumoNoHealthyNode}

@@ -61,7 +61,7 @@ func (murakumoTool) unready(t *testing.T, b *benchCluster, primary *benchHost) s
 	if wrong := want(b.primary.query(t, b.primary.confirming()), "2"); wrong != "" {
 		return "replicas that confirm commits: " + wrong
 	}
-	return contains(primary.try("mrkmctl why db"), "One host can be lost")
+	return contains(primary.try("mrkmctl why db"), "Synchronous standby: ")
 }
 
 func (murakumoTool) moveCommand(*benchHost) string { return "mrkmctl move db" }

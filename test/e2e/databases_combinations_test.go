@@ -125,6 +125,6 @@ func (d *databases) checkDoctor(t *testing.T) {
 	case d.confirmers(0) == 0:
 		until(t, "--doctor names the combination", settle, func() string { return contains(one.mrkmctl(t, "--doctor"), "no replica confirms commits") })
 	case !d.hasStandby(0): // that works, with mrkmctl promote
-		until(t, "--why names the combination", settle, func() string { return contains(one.mrkmctl(t, "--why", "db"), "no node could take over") })
+		until(t, "--why names the combination", settle, func() string { return contains(one.mrkmctl(t, "--why", "db"), "no host could take over") })
 	}
 }

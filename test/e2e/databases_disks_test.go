@@ -134,9 +134,9 @@ func (d *databases) awaitCopies(t *testing.T, active int) {
 		}
 		text := h.mrkmctl(t, "--why", "db")
 		if !d.hasStandby(slices.Index(d.data, h)) && !strings.Contains(text, "is needed for a moment") { // an operator has to promote a host then
-			return contains(text, "A commit waits for 1 of")
+			return contains(text, "ynchronous ")
 		}
-		return contains(text, "One host can be lost")
+		return contains(text, "Synchronous standby: ")
 	})
 }
 

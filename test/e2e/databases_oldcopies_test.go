@@ -93,7 +93,7 @@ func TestOldCopies(t *testing.T) {
 		t.Fatalf("old copies after rebuild: %v, and after the next cut: %v", ofOperator, all)
 	}
 	must(t, os.WriteFile(all[1]+"/keep", nil, 0o600))
-	t.Log(one.says(t, "Severe: … no room for the next copy of db … "+all[0]+", "+all[1], "doctor"))
+	t.Log(one.says(t, "Warning: … no room for the next copy of db … "+all[0]+", "+all[1], "doctor"))
 	d.writers.stop()
 	if missing := d.complete(t); missing > 0 {
 		t.Errorf("%d confirmed rows are missing", missing)

@@ -235,7 +235,7 @@ func (c *systemdCluster) awaitWhole(t *testing.T) (primary *dataHost) {
 			}
 		}
 		why, _ := primary.Command("mrkmctl", "--why", "db").CombinedOutput() // after an error, it lacks the sentence
-		return contains(string(why), "One host can be lost")
+		return contains(string(why), "Synchronous standby: ")
 	})
 	return primary
 }

@@ -59,7 +59,7 @@ var incidents = []incident{
 		name: "service fails everywhere", cause: func(t *testing.T, n *night) func() {
 			return all(n.serve(0, "web", nil), n.serve(1, "web", nil), n.serve(2, "web", nil))
 		}, alias: "web", down: "web",
-		page: "no host serves web: the check of web fails on server-0 … " + refused + " … mrkmctl check web", // it is active on server-01, if that finds out last
+		page: "web is DOWN: the check of web fails on server-0 … " + refused + " … mrkmctl check web", // it is active on server-01, if that finds out last
 		why:  "Repair the service on server-01 … Repair the service on server-02 … Repair the service on server-03",
 	},
 	{
@@ -105,18 +105,18 @@ var incidents = []incident{
 			heal := n.serve(0, "web", nil)
 			return func() { heal(); n.hosts[1].mrkmctl(t, "--unfreeze", "web") }
 		}, alias: "web", down: "web",
-		page: "no host serves web:  … web is frozen by root … run on any host: mrkmctl unfreeze web",
-		why:  "web does not work: server-01, which has the duty, is unhealthy … " + refused + " … mrkmctl unfreeze web",
+		page: "web is DOWN:  … web is frozen by root … run on any host: mrkmctl unfreeze web",
+		why:  "web does not work: server-01, which is active, is unhealthy … " + refused + " … mrkmctl unfreeze web",
 	},
 	{
 		name: "hook fails", cause: func(t *testing.T, n *night) func() { return n.hooks(t, "echo no license; exit 1") }, alias: "ledger", down: "ledger",
-		page:  "no host serves ledger … failed to take over ledger:  … exit status 1: no license … mrkmctl run-hook ledger",
+		page:  "ledger is DOWN … failed to take over ledger:  … exit status 1: no license … mrkmctl run-hook ledger",
 		why:   "failed to take over ledger … then run there: mrkmctl run-hook ledger … on-activate failed there … no license",
 		never: "arbiter does not let",
 	},
 	{
 		name: "hook hangs", cause: func(t *testing.T, n *night) func() { return n.hooks(t, "exec sleep 1000") }, alias: "ledger", down: "ledger",
-		page:  "no host serves ledger:  … failed to take over ledger: on-activate … mrkmctl run-hook ledger",
+		page:  "ledger is DOWN:  … failed to take over ledger: on-activate … mrkmctl run-hook ledger",
 		why:   "on-activate of ledger still runs on server-0 … : its on-activate has been running since",
 		never: "arbiter does not let",
 	},
@@ -148,8 +148,8 @@ var incidents = []incident{
 			}
 			return all(n.serve(0, "ledger", nil), func() { voters[0].startDaemon(t); voters[1].startDaemon(t) })
 		}, alias: "ledger", silent: "server-04 server-05", down: "ledger",
-		page: "most voters are missing, so no exclusive alias can move: server-04, server-05 … mrkmctl arbiter",
-		why:  "most voters are missing … server-04, server-05 … mrkmctl arbiter … Repair the service on server-01",
+		page: "no quorum (server-04 … , server-05 … mrkmctl arbiter",
+		why:  "no quorum (server-04 … , server-05 … mrkmctl arbiter … Repair the service on server-01",
 	},
 	{
 		name: "daemons stopped", soak: true, cause: func(t *testing.T, n *night) func() {
@@ -159,14 +159,14 @@ var incidents = []incident{
 			}
 			return func() { stopped[0].startDaemon(t); stopped[1].startDaemon(t) }
 		}, alias: "ledger", down: "ledger",
-		page: "no host serves ledger:  … the daemon was stopped on server-01 … Start it there: systemctl start murakumo",
+		page: "ledger is DOWN:  … the daemon was stopped on server-01 … Start it there: systemctl start murakumo",
 		why:  "server-01",
 	},
 	{
 		name: "partition", soak: true, cause: func(t *testing.T, n *night) func() { n.cut(t); return func() { n.lab.heal(t) } }, alias: "web",
 		silent: "server-01 server-02 server-04 server-05", down: "ledger",
-		page: "no other host responds … If these hosts reach each other, the fault is on server-03: look at its network",
-		why:  "web has been active on server-03 … no other host responds … If these hosts reach each other, the fault is on server-03",
+		page: "server-03 is isolated … If these hosts reach each other, the fault is on server-03: look at its network",
+		why:  "web has been active on server-03 … server-03 is isolated … If these hosts reach each other, the fault is on server-03",
 	},
 	{
 		name: "flapping", soak: true, cause: func(t *testing.T, n *night) func() { n.flap(t, "shop"); return func() {} }, alias: "shop",
@@ -233,12 +233,12 @@ func lacks(text, pattern string) (missing string) {
 }
 
 // accusation finds hosts that do not respond, and services that are down, in what people read.
-var accusation = regexp.MustCompile(`(server-\d+) +(?:is dead|does not respond|has not responded|(?:master|secondary|backup) +(?:has not responded|does not respond|was active, and))|(web|ledger|shop|db)(?: has been active on no node| is active on no node| is down)|no host (?:that responds )?serves (web|ledger|shop|db)`)
+var accusation = regexp.MustCompile(`(server-\d+) +(?:is dead|does not respond|has not responded|(?:(?:master|secondary|backup) +)?(?:has not responded|does not respond|was active, and))|(web|ledger|shop|db)(?: has been active on no host| is active on no host| is down| is DOWN)`)
 
 // lies returns what is said of hosts that respond, and of services that work.
 func (in *incident) lies(text string) (lies string) {
 	for _, found := range accusation.FindAllStringSubmatch(text, -1) {
-		if !slices.Contains(strings.Fields(in.silent+" "+in.down), found[1]+found[2]+found[3]) {
+		if !slices.Contains(strings.Fields(in.silent+" "+in.down), found[1]+found[2]) {
 			lies += fmt.Sprintf("not true: %s; ", found[0])
 		}
 	}
@@ -268,8 +268,8 @@ func TestNight(t *testing.T) {
 }
 
 // morning is what all hosts know of the whole night.
-const morning = "web was out for  …   Cause: the health check on server-01 failed: tcp_match 8080 …  root drained  …   Cause: the daemon on server-01 was killed, or the host lost power. … " +
-	"Can it happen again? Yes, until you know what ended server-01. … alias.web.check was changed on server-01, and then the health check there failed: … 127.0.0.1:8088"
+const morning = "web was down for  …   Cause: the health check on server-01 failed: tcp_match 8080 …  root drained  …   Cause: the daemon on server-01 was killed, or the host lost power. … " +
+	"It can recur until you know what ended server-01. … alias.web.check was changed on server-01, and then the health check there failed: … 127.0.0.1:8088"
 
 // pastEvent matches a line of "What happened", which was true at its time.
 var pastEvent = regexp.MustCompile(`(?m)^  \d\d:\d\d:\d\d\.\d .*$`)

@@ -33,27 +33,27 @@ func TestPage(t *testing.T) {
 	hold(t, "server-01 serves", 3*time.Second, func() string { return contains(one.mrkmctl(t, "status"), "web works") })
 	one.db.kill()
 	b.Shows(t, "the check of web fails on server-01", "connection refused", "Repair the service on server-01", "mrkmctl why web", "because the health check on server-01 failed",
-		"server-01 inactive server-02 active server-03 next", "web has been active on server-02 (10.0.0.12)", "web was out for ", "Cause: the health check on server-01 failed: ")
+		"server-01 inactive server-02 active server-03 next", "web has been active on server-02 (10.0.0.12)", "web was down for ", "Cause: the health check on server-01 failed: ")
 	// The picture can begin before the first takeover, so server-01 need not be the first in a lane.
 	b.Await(t, lanes, "Clients: ", " server-01, from ", "; out ", "; server-02", "server-01: ", "; check fails", "server-02: not active", "; active")
 	b.Run(t, "document.querySelector('.outage h2 a').click()")
-	b.Shows(t, "server-01, web releases the duty: unhealthy, server-02 can take over", "server-02, web active", "Copy as text")
+	b.Shows(t, "server-01, web released the service: unhealthy, server-02 can take over", "server-02, web active", "Copy as text")
 
 	b.Press(t, "2")
 	b.Shows(t, "server-01 10.0.0.11 alive", "just now", "server-01 heard heard server-02 heard heard server-03 heard heard")
 	b.Run(t, "document.querySelector('[data-measure]').click()")
 	b.Shows(t, "the round trips of its host, measured at ", " ms ")
 	l.cut(t)
-	b.Shows(t, "no other host responds, so web has no standby", "the fault is on server-03: look at its network", "server-01 10.0.0.11 dead", "server-02 not known not known server-03 silent silent")
+	b.Shows(t, "server-03 is isolated, so web has no standby", "the fault is on server-03: look at its network", "server-01 10.0.0.11 dead", "server-02 not known not known server-03 silent silent")
 	b.Run(t, "location.hash = 'web'")
-	b.Shows(t, "server-01 dead server-02 dead server-03 active", "If server-03 died now, no node could take over, as far as this host knows.")
+	b.Shows(t, "server-01 dead server-02 dead server-03 active", "If server-03 died now, no host could take over, as far as this host knows.")
 	one.startWeb(t)
 	l.heal(t)
 	b.Press(t, "2")
 	b.Shows(t, "server-01 10.0.0.11 alive", "server-02 10.0.0.12 alive")
 
 	for _, h := range all {
-		h.says(t, " did not hear each other: both were active for  … Can it happen again? … Yes, until you know why server-0", "--why", "web", "--since", "1h")
+		h.says(t, " did not hear each other: both were active for  … It can recur until you know why server-0", "--why", "web", "--since", "1h")
 	}
 
 	conf := filepath.Join(three.dir, "murakumo.yml")
@@ -118,7 +118,7 @@ alias:
 	b.Shows(t, "All 4 services work", "moved it from server-01 to server-03")
 	b.Await(t, widest, "true")
 	one.db.kill()
-	b.Shows(t, "the check of web fails on server-01", "web was out for ", "server-02 active server-03 next")
+	b.Shows(t, "the check of web fails on server-01", "web was down for ", "server-02 active server-03 next")
 	b.Await(t, widest, "true")
 	picture("failover", browser.Screen{Width: 1248, Height: 800, Scale: 2})
 	picture("phone", browser.Phone)

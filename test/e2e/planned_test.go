@@ -207,7 +207,7 @@ func (d *databases) restartAll(t *testing.T, line, query, want string) {
 	}
 	t.Log(primary.says(t, "(primary, restart due) … s, restart due)", "list", "db"))
 	// A host that was the primary a moment ago follows before it confirms commits. Until then, a restart is refused.
-	primary.says(t, "A commit waits for 1 of "+replicas[0].name+", "+replicas[1].name+".", "why", "db")
+	primary.says(t, " any 1 of "+replicas[0].name+", "+replicas[1].name+".", "why", "db")
 	primary.says(t, "moves from "+primary.name, "restart", "db", "--dry-run")
 	d.order(t, fmt.Sprintf("%s restarts .*%s restarts .*moves from %s .*%[3]s restarts", replicas[0].name, replicas[1].name, primary.name), "restart", "db", "--dry-run")
 	d.order(t, fmt.Sprintf("%s has restarted .*%s has restarted .*is active.*%s has restarted", replicas[0].name, replicas[1].name, primary.name), "restart", "db")

@@ -75,7 +75,7 @@ func (d *databases) pause(t *testing.T) {
 		}
 		return address(nil)()
 	})
-	says(two, "--why db", "No node can take over now", "mrkmctl resume db")
+	says(two, "--why db", "No host can take over now", "mrkmctl resume db")
 
 	says(two, "--resume db", "again on ", one.name, two.name)
 	d.healthy(t)

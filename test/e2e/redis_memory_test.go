@@ -34,7 +34,7 @@ func newRedisPair(t *testing.T, settings ...string) *databases {
 func (d *databases) healthyPair(t *testing.T) {
 	t.Helper()
 	until(t, "one host can be lost", 2*time.Minute, func() string {
-		return contains(d.data[0].mrkmctl(t, "--why", "db"), "One host can be lost")
+		return contains(d.data[0].mrkmctl(t, "--why", "db"), "Synchronous standby: ")
 	})
 }
 

@@ -33,23 +33,23 @@ func define(code, sentence string) Cause {
 
 // Why a node takes the duty, or prepares for it.
 var (
-	Free      = define("free", "no other node is active")
-	Released  = define("released", "{node} has released the duty")
+	Free      = define("free", "no other host is active")
+	Released  = define("released", "{node} has released the service")
 	Silent    = define("silent", "{node} was active and is silent")
-	Relieves  = define("relieves", "on-activate fails on {node}, which stays active until this node has done better")
-	Outranks  = define("outranks", "{node} is still active, and this node comes first")
+	Relieves  = define("relieves", "on-activate fails on {node}, which stays active until this host has done better")
+	Outranks  = define("outranks", "{node} is still active, and this host comes first")
 	Attempt   = define("attempt", "attempt {detail}")
 	Unset     = define("unset", "verify failed")
 	Repeated  = define("repeated", "an operator runs the hook again")
 	Meanwhile = define("meanwhile", "{node} was active meanwhile")
 	Started   = define("started", "the daemon has started")
 	Recovered = define("recovered", "the service works again, and may have started as an active one")
-	Returned  = define("returned", "the daemon has started; this node was active when the last one ended")
+	Returned  = define("returned", "the daemon has started; this host was active when the last one ended")
 )
 
 // Why a node releases the duty.
 var (
-	LeaseLost   = define("lease-lost", "the lease could not be renewed, so another node may take over")
+	LeaseLost   = define("lease-lost", "the lease could not be renewed, so another host may take over")
 	Excluded    = define("excluded", "{detail}")
 	Occupied    = define("occupied", "{detail}")
 	Late        = define("late", "taking over has not succeeded in time, {can}")
@@ -57,23 +57,23 @@ var (
 	Dying       = define("dying", "the service dies again and again here, {can}")
 	Unhealthy   = define("unhealthy", "unhealthy, {can}")
 	Unreachable = define("unreachable", "{detail}, {can}")
-	Superseded  = define("superseded", "{detail}, and another host asks for the virtual IPs")
-	Drained     = define("drained", "an operator takes this node out, {can}")
+	Superseded  = define("superseded", "{detail}") // and another host asks for the virtual IPs
+	Drained     = define("drained", "an operator drains this host, {can}")
 	Preempted   = define("preempted", "{node} has a better priority and has been healthy for {detail}")
 	Undelivered = define("undelivered", "the cloud does not move the address here, {can}")
-	Removed     = define("removed", "the alias is removed from this node")
+	Removed     = define("removed", "the service is removed from this host")
 	Stopping    = define("stopping", "the daemon stops")
 	Expelled    = define("expelled", "an operator has removed this host from the cluster")
 	Ailing      = define("ailing", "unhealthy") // with activity-check, whether or not another node can take over
 	Outranked   = define("outranked", "{node} is healthy and has a better priority")
-	Withdrawn   = define("withdrawn", "it has withdrawn the alias") // as other nodes see a daemon that stops
+	Withdrawn   = define("withdrawn", "it has withdrawn the service") // as other nodes see a daemon that stops
 
 	OlderForm = define("older-form", "{node} is active, too, by the older form of its file")
 	HasLease  = define("has-lease", "{node} has the lease")
-	Cut       = define("cut", "{node} took over, because it cannot reach this node")
-	Stalled   = define("stalled", "{node} took over while this node stood still or had no network")
-	Deaf      = define("deaf", "{node} is active and does not hear this node")
-	NoBetter  = define("no-better", "{node} is active, and this node cannot do better")
+	Cut       = define("cut", "{node} took over, because it cannot reach this host")
+	Stalled   = define("stalled", "{node} took over while this host stood still or had no network")
+	Deaf      = define("deaf", "{node} is active and does not hear this host")
+	NoBetter  = define("no-better", "{node} is active, and this host cannot do better")
 	Second    = define("second", "{node} is active, too, and comes first")
 )
 
@@ -84,17 +84,17 @@ var (
 	InactivateFailed = define("inactivate-failed", "on-inactivate failed: {detail}")
 	VIPFailed        = define("vip-failed", "{detail}")
 
-	Mixed           = define("mixed", "{node} describes this alias in the older form, activity-check: use the same form in both files")
-	MixedActive     = define("mixed-active", "{node} describes this alias in the older form, activity-check, so it takes over only if this node stops: use the same form in both files")
-	MixedExclusive  = define("mixed-exclusive", "no host can take over: exclusive differs between this node and {node}; write the same in both files")
-	Last            = define("last", "{detail}, but no other node can take over now: this one stays active")
-	Circling        = define("circling", "the duty moved away from this node and came back soon, so moving it does not help: it stays here for {detail} at least")
-	Half            = define("half", "clients reach this node by one family of addresses only: {detail}")
-	Refused         = define("refused", "the arbiter does not let this node become active, so other nodes go first; mrkmctl arbiter shows why")
-	Hindered        = define("hindered", "no node is active, but this one cannot take over: {detail}")
-	OccupiedForLong = define("occupied-for-long", "no node is active, but this one cannot take over: {detail}. If that host runs murakumo, open the port of gossip between the hosts, UDP and TCP. If not, stop what holds the address there, such as keepalived. If no machine has the address, the network answers for every one: write ignore-neighbours: true")
+	Mixed           = define("mixed", "{node} describes this service in the older form, activity-check: use the same form in both files")
+	MixedActive     = define("mixed-active", "{node} describes this service in the older form, activity-check, so it takes over only if this host stops: use the same form in both files")
+	MixedExclusive  = define("mixed-exclusive", "no host can take over: exclusive differs between this host and {node}; write the same in both files")
+	Last            = define("last", "{detail}, but no other host can take over now: this one stays active")
+	Circling        = define("circling", "the service moved away from this host and came back soon, so moving it does not help: it stays here for {detail} at least")
+	Half            = define("half", "clients reach this host by one family of addresses only: {detail}")
+	Refused         = define("refused", "the arbiter does not let this host become active, so other hosts go first; mrkmctl arbiter shows why")
+	Hindered        = define("hindered", "no host is active, but this one cannot take over: {detail}")
+	OccupiedForLong = define("occupied-for-long", "no host is active, but this one cannot take over: {detail}. If that host runs murakumo, open the port of gossip between the hosts, UDP and TCP. If not, stop what holds the address there, such as keepalived. If no machine has the address, the network answers for every one: write ignore-neighbours: true")
 	Displaced       = define("displaced", "the daemon stood still until its virtual IPs expired, and does not add them again: {detail}. If that host runs murakumo, open the port of gossip between the hosts, UDP and TCP. If not, stop what holds the address there. If no machine has the address, the network answers for every one: write ignore-neighbours: true")
-	Unheard         = define("unheard", "{node} has the virtual IP, but this node does not hear it: if murakumo runs there, open the port of gossip between the two, UDP and TCP")
+	Unheard         = define("unheard", "{node} has the virtual IP, but this host does not hear it: if murakumo runs there, open the port of gossip between the two, UDP and TCP")
 )
 
 // What a takeover waits for while no node serves the alias.

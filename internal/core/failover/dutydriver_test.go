@@ -119,7 +119,7 @@ func TestDutyDriver(t *testing.T) {
 		time.Sleep(3 * time.Second) // there is no other node
 		s.want(t, "at the start", "publish inactive barred, hook inactive, publish inactive, publish taking, hook active")
 		time.Sleep(time.Second)
-		s.want(t, "after the hook", "hold, publish active, notify active: no other node is active")
+		s.want(t, "after the hook", "hold, publish active, notify active: no other host is active")
 		if memory.Number != 9 || memory.Activated != 9 || !memory.Owes {
 			t.Errorf("remembered %+v", memory)
 		}

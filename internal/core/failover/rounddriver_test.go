@@ -79,7 +79,7 @@ func TestRoundDriver(t *testing.T) {
 		if len(got) != 1 || got[0].Status != "active" || got[0].Reason != ReasonFailover || got[0].Number != 42 || got[0].Kind != KindActivity {
 			t.Fatalf("after two rounds: %+v", got)
 		}
-		if !r.logged("activity condition changed: mysql-server: active") || !r.logged("no node of a better priority is active, 2 rounds in a row") {
+		if !r.logged("activity condition changed: mysql-server: active") || !r.logged("no host of a better priority is active, 2 rounds in a row") {
 			t.Errorf("the log does not say why: %s", r.log.String())
 		}
 		if err := d.Release(t.Context(), ReasonShutdown); err != nil {
@@ -88,7 +88,7 @@ func TestRoundDriver(t *testing.T) {
 		if got := r.acts(); len(got) != 2 || got[1].Status != "inactive" || got[1].Reason != ReasonShutdown {
 			t.Fatalf("after the release: %+v", got)
 		}
-		time.Sleep(time.Minute) // no other node is active, but a released driver stays inactive
+		time.Sleep(time.Minute) // no other host is active, but a released driver stays inactive
 		synctest.Wait()
 		if got := r.acts(); len(got) != 2 {
 			t.Fatalf("a round after the shutdown: %+v", got)
@@ -301,7 +301,7 @@ func TestStartWithADeadService(t *testing.T) {
 		}))
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if want := []string{"this node is unhealthy, 2 rounds in a row"}; !slices.Equal(r.why, want) {
+		if want := []string{"this host is unhealthy, 2 rounds in a row"}; !slices.Equal(r.why, want) {
 			t.Errorf("the reasons of %+v are %q, want %q", r.acts(), r.why, want)
 		}
 		stop()

@@ -232,7 +232,7 @@ func StepRounds(rule RoundRule, s RoundState, ev Event) (RoundState, []Effect) {
 	switch ev := ev.(type) {
 	case Release:
 		if r.Duty == catalog.DutyActive {
-			why := "an operator or a reload takes the alias off this node"
+			why := "an operator or a reload takes the service off this host"
 			if ev.Reason == ReasonShutdown {
 				why = "the daemon stops"
 			}
@@ -257,11 +257,11 @@ func StepRounds(rule RoundRule, s RoundState, ev Event) (RoundState, []Effect) {
 		if f.Priority == catalog.Master {
 			reason = ReasonReturn
 		}
-		r.change(catalog.DutyActive, reason, fmt.Sprintf("%s released the duty", r.Vacated))
+		r.change(catalog.DutyActive, reason, fmt.Sprintf("%s released the service", r.Vacated))
 	}
 	// Only if DNS leads here. Otherwise, the next rounds make this node inactive.
 	if r.Duty == catalog.DutyActive && r.Owed && f.ShouldBeActive() {
-		r.change(catalog.DutyActive, ReasonReassert, "another node was active meanwhile")
+		r.change(catalog.DutyActive, ReasonReassert, "another host was active meanwhile")
 	}
 	return r.RoundState, r.effects
 }
@@ -457,16 +457,16 @@ func reasonFor(from, to catalog.Duty, f Facts) Reason {
 
 // why returns in words what the rounds found.
 func why(rounds int, f Facts) string {
-	what := "this node is the master"
+	what := "this host is the master"
 	switch {
 	case f.Excluded != "":
 		what = f.Excluded
 	case !f.Active:
-		what = "this node is unhealthy"
+		what = "this host is unhealthy"
 	case f.Rival.IsValid():
 		what = fmt.Sprintf("%s is active and has a better priority", netip.Addr(f.Rival))
 	case f.Priority != catalog.Master:
-		what = "no node of a better priority is active"
+		what = "no host of a better priority is active"
 	}
 	return fmt.Sprintf("%s, %s", what, inARow(rounds, "round"))
 }

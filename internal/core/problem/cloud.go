@@ -24,7 +24,7 @@ var (
 	Undelivered = Define[CloudAddress](Row{
 		Code: "undelivered", Kind: KindService, Severity: Critical, Clients: AllClients, After: 30 * time.Second,
 		Title: "the cloud does not deliver {address} to {host}, which is active for {alias}", Reason: "{detail}",
-		Remedy: "The host tries again, and gives the duty to a standby that can do better. To see what the cloud shows, run there: {program} where {address}",
+		Remedy: "The host tries again, and hands over to a standby that can do better. To see what the cloud shows, run there: {program} where {address}",
 	})
 	LeftToSilent = Define[AliasDetail](Row{
 		Code: "left-to-silent", Kind: KindService, Severity: Critical, Clients: SomeClients, After: 15 * time.Second,

@@ -6,7 +6,7 @@ import (
 
 // This file has the rows about the smaller parts of a daemon.
 
-const restart = "Run there: systemctl restart murakumo. That moves no duty."
+const restart = "Run there: systemctl restart murakumo. That causes no failover."
 
 // The daemon itself.
 var (
@@ -89,7 +89,7 @@ var (
 	})
 	InitialNode = Define[Node](Row{
 		Code: "initial-node", Kind: KindConfiguration, Severity: Info, Spread: Shared, After: time.Minute,
-		Title: "{host} cannot join the initial node {node}", Reason: "{error}",
+		Title: "{host} cannot join {node} of initial-nodes", Reason: "{error}",
 		Remedy: "Start the daemon there, and open its gossip port, UDP and TCP. If that host is gone, remove it from initial-nodes.",
 	})
 	RecordsRefused = Define[OfPeer](Row{

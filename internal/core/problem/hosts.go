@@ -8,7 +8,7 @@ import (
 // This file has the rows about hosts that are missing from the cluster.
 
 const (
-	outsideUntil = " Until then, it is active for no alias."
+	outsideUntil = " Until then, it is active for no service."
 	forget       = " If the host is gone for good: mrkmctl delete-node {host}"
 	lookThere    = "Check that the host and its daemon run: systemctl status murakumo. If they do, run mrkmctl doctor there. " +
 		"A firewall may block port {port}, UDP or TCP, or the auth-key differs."
@@ -46,7 +46,7 @@ var (
 	})
 	AddressMissing = Define[Address](Row{
 		Code: "address-missing", Kind: KindOutside, Severity: Warning, Effect: Stops, Explains: ofOutside,
-		Title: "{host} takes over no alias", Reason: "its address {address} is not on its machine",
+		Title: "{host} takes over no service", Reason: "its address {address} is not on its machine",
 		Remedy: "Correct host in the file there, or the network of that machine: ip addr",
 	})
 	AddressConflict = Define[Conflict](Row{
@@ -92,13 +92,13 @@ var (
 	})
 	Alone = Define[Isolation](Row{
 		Code: "alone", Kind: KindDead, Severity: Warning, Explains: append([]Code{NoVoters.Code}, ofMissingHost...), Journaled: true,
-		Title: "no other host responds", Reason: "{host} misses {peers}",
+		Title: "{host} is isolated", Reason: "no response from {peers}",
 		Remedy: "If these hosts reach each other, the fault is on {host}: look at its network, its firewall (port {port}, UDP and TCP) and its auth-key.",
 	})
 	NoVoters = Define[OfPeers](Row{
 		Code: "no-voters", Kind: KindArbiter, Severity: Warning, Effect: StopsLeases, Spread: Shared,
-		Title: "most voters are missing, so no exclusive alias can move", Reason: "{peers}",
-		Remedy: "Start or repair one of them. If they are gone for good, mrkmctl arbiter has the next step.",
+		Title: "no quorum", Reason: "no vote from {peers}",
+		Remedy: "Exclusive services need most voters: start or repair one of them. If they are gone for good, mrkmctl arbiter has the next step.",
 	})
 	VoterAbsent = Define[OfPeers](Row{
 		Code: "voter-absent", Kind: KindArbiter, Severity: Info,
@@ -112,7 +112,7 @@ var (
 	})
 	FormerVoters = Define[Recovery](Row{
 		Code: "former-voters", Kind: KindArbiter, Severity: Warning, Effect: StopsLeases, Spread: Shared, Explains: []Code{NoVoters.Code, DataUnknown.Code, LeaseAwaits.Code, NoLease.Code},
-		Title: "the arbiter waits for voters that no file has, so no exclusive alias can move", Reason: "{former}",
+		Title: "the arbiter waits for voters that no file has, so no exclusive service can move", Reason: "{former}",
 		Remedy: "If these hosts have new addresses, or are gone for good, start all voters of the files, and run on {best}: mrkmctl recover-arbiter {former}",
 	})
 )

@@ -17,7 +17,7 @@ var (
 	DiskSlow = Define[Writes](Row{
 		Code: "slow-disk", Kind: KindDiskSlow, Severity: Info,
 		Title: "the disk of {directory} on {host} is slow", Reason: "writes take up to {longest}",
-		Remedy: slowRemedy + "If the disks of most voters are slow, no exclusive alias can move.",
+		Remedy: slowRemedy + "If the disks of most voters are slow, no exclusive service can move.",
 	})
 	DataDiskSlow = Define[Writes](Row{
 		Code: "slow-data-disk", Kind: KindDiskSlow, Severity: Warning, Explains: []Code{DiskSlow.Code},
@@ -32,7 +32,7 @@ var (
 	WorkingDir = Define[Detail](Row{
 		Code: "working-dir", Kind: KindDaemon, Severity: Info,
 		Title: "the working directory of {host} cannot be written", Reason: "{detail}",
-		Remedy: "Free some space, or repair the disk. Until then, a restart of the daemon moves the duties of this host.",
+		Remedy: "Free some space, or repair the disk. Until then, a restart of the daemon causes a failover of the services of this host.",
 	})
 )
 
@@ -46,7 +46,7 @@ var (
 	RestartDue = Define[Keys](Row{
 		Code: "restart-due", Kind: KindConfiguration, Severity: Info,
 		Title: "{host} still uses the earlier {keys}", Reason: "a reload does not change that",
-		Remedy: "Run there: systemctl restart murakumo. That moves no duty.",
+		Remedy: "Run there: systemctl restart murakumo. That causes no failover.",
 	})
 	UnsafeFile = Define[Detail](Row{
 		Code: "unsafe-file", Kind: KindConfiguration, Severity: Warning,

@@ -101,10 +101,10 @@ var (
 		Title: "the listener {listener} on {host} has no backend", Reason: "no host publishes {to}{hint}",
 		Remedy: "Correct to: in the file there, then run systemctl reload murakumo.",
 	})
-	NoBackend = Define[Listener](Row{
+	NoBackend = Define[Backends](Row{
 		Code: "no-backend", Kind: KindListener, Severity: Critical, Clients: AllClients, Spread: Shared, After: settling, Alert: "MurakumoNoBackend",
 		Title: "the listener {listener} on {host} has no backend that works", Reason: "{detail}",
-		Remedy: "Repair the backends, or the firewall on the way to them. Of those with weight 0, give one a weight." + seeProxies,
+		Remedy: "{repair}" + seeProxies,
 	})
 	BackendOut = Define[Backend](Row{
 		Code: "backend-out", Kind: KindListener, Severity: Info, Spread: Shared, After: 10 * time.Second,
@@ -177,6 +177,11 @@ type (
 	Listener struct {
 		Listener, To, Detail string
 		Address              netip.Addr
+	}
+	// Backends are all backends of a [Listener]. Repair is a sentence about the one to begin with.
+	Backends struct {
+		Listener, To, Detail, Repair string
+		Address                      netip.Addr
 	}
 	// Backend is one backend of a [Listener]. Peer is the address of the backend, which can be a host.
 	Backend struct {

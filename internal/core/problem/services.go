@@ -16,11 +16,11 @@ const (
 var (
 	ServiceDown = Define[OfAlias](Row{
 		Code: "service-down", Kind: KindService, Severity: Critical, Journaled: true, Alert: "MurakumoNoActiveNode",
-		Title: "no host serves {alias}", Remedy: seeWhy,
+		Title: "{alias} is DOWN", Remedy: seeWhy,
 	})
 	TakingOver = Define[OfAlias](Row{
 		Code: "taking-over", Kind: KindService, Severity: Critical, Journaled: true, Alert: "MurakumoNoActiveNode",
-		Title: "no host serves {alias}: {host} is taking over", Remedy: "Wait a moment. " + seeWhy,
+		Title: "{alias} is DOWN: {host} is taking over", Remedy: "Wait a moment. " + seeWhy,
 	})
 	NoStandby = Define[OfAlias](Row{
 		Code: "no-standby", Kind: KindService, Severity: Warning, Journaled: true, Alert: "MurakumoNoStandby",
@@ -39,7 +39,7 @@ var (
 	More = Define[Count](Row{
 		Code: "more", Kind: KindService, Severity: Info,
 		Title:  "{count} more problems are not listed",
-		Remedy: "Repair those that mrkmctl doctor lists, and the others appear. mrkmctl status has the hosts of every alias",
+		Remedy: "Repair those that mrkmctl doctor lists, and the others appear. mrkmctl status has the hosts of every service",
 	})
 )
 
@@ -127,7 +127,7 @@ var (
 	})
 	VIPInUse = Define[VIPOf](Row{
 		Code: "vip-in-use", Kind: KindConfiguration, Severity: Warning, Effect: Stops, Spread: Shared,
-		Title:  "the vip of {alias} on {host}, {vip}, is in use for the alias {owner}",
+		Title:  "the vip of {alias} on {host}, {vip}, is in use for the service {owner}",
 		Remedy: "Use one name for that address on all hosts.",
 	})
 )

@@ -37,7 +37,7 @@ var (
 		Code: "data-at-mount-point", Title: "the data directory is a mount point, which a copy cannot rename",
 		Reason: "{error}",
 		Remedy: "Move the data into a directory below the mount point. " +
-			"Otherwise the host stays out when it needs a copy, until you empty its data directory.",
+			"Otherwise the host cannot be a replica when it needs a copy, until you empty its data directory.",
 	})
 	cannotCreateKept = problem.DefineFault[directoryError](problem.FaultRow{
 		Code: "kept-directory-denied", Title: "the directory for what a repair removes cannot be created",

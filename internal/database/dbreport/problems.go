@@ -67,7 +67,7 @@ var (
 	})
 	out = Define[exclusion](problem.Row{
 		Code: "database-out", Severity: problem.Warning, Effect: problem.Stops, Explains: withoutData,
-		Title: "the database of {alias} on {host} is out", Reason: "{detail}",
+		Title: "the database of {alias} on {host} takes no part in replication", Reason: "{detail}",
 		Remedy: rebuildHelps, Besides: rebuildHelps,
 	})
 	// OrphanedCommits is the problem of a host that is out by rule 23, keep confirmed commits.
@@ -148,7 +148,7 @@ var (
 
 		Title: "{host} has no room for the next copy of {alias}", Reason: "{detail}",
 		Remedy: "Free some space there, or enlarge the disk. " +
-			"Otherwise the host stays out when it needs a copy.{earlier}",
+			"Otherwise the host cannot be a replica when it needs a copy.{earlier}",
 	})
 	// Mistake is what is wrong with a running server.
 	Mistake = Define[problem.AliasDetail](problem.Row{

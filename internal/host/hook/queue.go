@@ -10,7 +10,7 @@ import (
 var errStopped = errors.New("the daemon stopped before the hook had ended")
 
 // errKilled is the error of hooks that Kill ended.
-var errKilled = errors.New("killed because it took too long while another node could take over")
+var errKilled = errors.New("killed because it took too long while another host could take over")
 
 // queueKey identifies a hook queue.
 type queueKey struct {

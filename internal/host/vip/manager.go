@@ -259,6 +259,15 @@ func (m *Manager) Has(ip netip.Addr) bool {
 	})
 }
 
+// InterfaceOf returns the name of the interface that has an address, "" if none is known.
+func (m *Manager) InterfaceOf(ip netip.Addr) string {
+	all, _ := m.system.Addresses()
+	if i := slices.IndexFunc(all, func(a address) bool { return a.Addr() == ip.WithZone("") }); i >= 0 {
+		return m.system.LinkName(all[i].link)
+	}
+	return ""
+}
+
 // remove removes a virtual IP from an interface.
 func (m *Manager) remove(a address, link string) error {
 	if err := m.system.Remove(a); err != nil {

@@ -79,6 +79,7 @@ type VIPs interface {
 	Clean(vips []config.VIP) error
 	BeforeRestart()
 	Has(addr netip.Addr) bool
+	InterfaceOf(addr netip.Addr) string
 	LinkUp(duties []config.Duty) bool
 	Unreachable(vips []config.VIP) (why string, since time.Time)
 	Ask(alias string, vips []config.VIP)
@@ -108,10 +109,11 @@ type Duties struct {
 // shared is what all duties have in common.
 type shared struct {
 	Options
-	settled chan struct{} // closed settleTime after this node was admitted
-	tests   chan struct{} // has an element for each running test of a cloud
-	rest    failover.Rest
-	foreign atomic.Pointer[time.Time] // since when the address of this node is not on this machine; nil: it is
+	settled      chan struct{} // closed settleTime after this node was admitted
+	tests        chan struct{} // has an element for each running test of a cloud
+	rest         failover.Rest
+	foreign      atomic.Pointer[missingAddress] // nil while the address of this node is on this machine
+	ownInterface string                         // where that address was seen last; only findAddress uses it
 	// restarts reports that this daemon ends, and leaves its duties to the next one.
 	restarts atomic.Bool
 }
@@ -300,15 +302,32 @@ func (d *Duties) Run(ctx context.Context) error {
 	}
 }
 
+// missingAddress is the address of this node while it is not on this machine.
+type missingAddress struct {
+	address netip.Addr
+	from    string // the interface that had it; "": none did
+	since   time.Time
+}
+
+// String returns it as the obstacle of a takeover.
+func (m missingAddress) String() string {
+	if m.from == "" {
+		return m.address.String() + " is not on this machine"
+	}
+	return m.address.String() + " vanished from " + m.from
+}
+
 // findAddress finds out whether the address of this node is on this machine.
 func (d *Duties) findAddress() {
-	switch since := d.foreign.Load(); {
+	switch missing := d.foreign.Load(); {
 	case len(d.single.List()) == 0:
 	case d.VIPs.Has(d.Self):
+		if missing != nil || d.ownInterface == "" {
+			d.ownInterface = d.VIPs.InterfaceOf(d.Self)
+		}
 		d.foreign.Store(nil)
-	case since == nil:
-		now := time.Now()
-		d.foreign.Store(&now)
+	case missing == nil:
+		d.foreign.Store(&missingAddress{address: d.Self, from: d.ownInterface, since: time.Now()})
 		d.Log.Error("this host takes over no alias: its address is not on this machine", "address", d.Self, "hint", "correct host in the configuration, or the network of this machine",
 			"problem", problem.AddressMissing.Code)
 	}

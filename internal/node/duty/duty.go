@@ -219,9 +219,6 @@ func (x *Duty) note(e journal.Event, t failover.Transition, why cause.Cause) {
 	x.Journal.Add(entry)
 }
 
-// foreignAddress is the obstacle of a machine that has lost the address of this node.
-const foreignAddress = "its address is not on this machine; correct host in the configuration, or the network of this machine"
-
 // Describe is part of [failover.DutyShell].
 func (x *Duty) Describe(at *failover.Situation) {
 	x.describe(at)
@@ -264,15 +261,15 @@ func (x *Duty) describe(at *failover.Situation) (hold cause.Order) {
 		at.Offline = at.Offline || duty != catalog.DutyActive
 		refused = fmt.Sprintf("its auth-key differs from that of %v", peers[0])
 	}
-	if since := x.foreign.Load(); since != nil {
-		at.Offline, foreign = true, foreignAddress
+	if missing := x.foreign.Load(); missing != nil {
+		at.Offline, foreign = true, missing.String()
 		// Others cannot reach this node, and take over. Its virtual IP must not stay on the same network.
-		if others := slices.ContainsFunc(at.Others, func(c failover.Candidate) bool { return c.Alive && !c.Left }); others && time.Since(*since) >= cfg.TakeoverAfter/2 {
+		if others := slices.ContainsFunc(at.Others, func(c failover.Candidate) bool { return c.Alive && !c.Left }); others && time.Since(missing.since) >= cfg.TakeoverAfter/2 {
 			at.Excluded = cmp.Or(at.Excluded, foreign)
 		}
 	}
 	if !wake.IsClosed(x.Gossip.Admitted()) {
-		at.Offline, unknown = true, "no other node has sent its records yet; if there is none, this one may act 10 s after its start, or a minute after its network link came up if its gateway does not answer"
+		at.Offline, unknown = true, "no other host has sent its records yet; if there is none, this one may act 10 s after its start, or a minute after its network link came up if its gateway does not answer"
 	}
 	inUse, by := x.vipInUse()
 	if inUse != "" && by.Less(at.Self) {
@@ -344,7 +341,7 @@ func (x *Duty) vipOfHost() string {
 // nodes that are active with one virtual IP, that with the lower address stays active.
 func (x *Duty) vipInUse() (why string, by catalog.Owner) {
 	if e, is := x.otherAliasWithVIP(); is {
-		return fmt.Sprintf("%v holds %v for the alias %s: use one name for it on all hosts", e.Owner, e.Addr, e.Name), e.Owner
+		return fmt.Sprintf("%v holds %v for the service %s: use one name for it on all hosts", e.Owner, e.Addr, e.Name), e.Owner
 	}
 	return "", by
 }

@@ -34,7 +34,7 @@ func (c *Commands) AddRecords(ctx context.Context, specs []control.RecordSpec) (
 	}
 	for _, a := range aliases {
 		c.Log.Info("alias added or changed by an operator", "alias", a.Name, "ttl", a.TTL, "priority", a.Priority, "weight", a.Weight)
-		c.commanded(ctx, a.Name, "added or changed this alias: %s, TTL %d, weight %d", strings.ToLower(a.Priority.String()), a.TTL, a.Weight)
+		c.commanded(ctx, a.Name, "added or changed this service: %s, TTL %d, weight %d", strings.ToLower(a.Priority.String()), a.TTL, a.Weight)
 	}
 	return added, nil
 }
@@ -50,7 +50,7 @@ func (c *Commands) DeleteRecords(ctx context.Context, names []string) error {
 		}
 	}
 	for _, name := range names {
-		command := control.Commanded(ctx, name, "deleted this alias")
+		command := control.Commanded(ctx, name, "deleted this service")
 		command.Reason = journal.Delete
 		c.Journal.Add(command) // first, because it is the reason of what follows
 		c.Records.Withdraw(name)
@@ -99,7 +99,7 @@ func (c *Commands) AddNodes(ctx context.Context, hosts []string) error {
 			errs = append(errs, control.Errorf(control.Unavailable, "join %s: %w", h, err))
 			continue
 		}
-		c.commanded(ctx, "", "added the node %s", h)
+		c.commanded(ctx, "", "added the host %s", h)
 	}
 	return errors.Join(errs...)
 }
@@ -121,7 +121,7 @@ func (c *Commands) DeleteNodes(ctx context.Context, hosts []string) error {
 		if err := c.Gossip.Remove(o); err != nil {
 			return fmt.Errorf("remove %s: %w", o, err)
 		}
-		command := control.Commanded(ctx, "", "removed the node %s", c.label(o))
+		command := control.Commanded(ctx, "", "removed the host %s", c.label(o))
 		command.Reason, command.Target = journal.Remove, o
 		c.Journal.Add(command)
 	}
@@ -164,7 +164,7 @@ func (c *Commands) ClearDead(ctx context.Context) (int, error) {
 	n, err := c.Gossip.ForgetDead(ctx)
 	if err == nil {
 		c.Log.Info("dead nodes forgotten by order of an operator", "nodes", n)
-		c.commanded(ctx, "", "cleared the list of dead nodes, which had %d", n)
+		c.commanded(ctx, "", "cleared the list of dead hosts, which had %d", n)
 	}
 	return n, err
 }

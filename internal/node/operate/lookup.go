@@ -76,15 +76,15 @@ func (c *Commands) unknown(text string) error {
 	for m := range c.View().Members() {
 		hosts = append(hosts, c.label(m.Owner))
 	}
-	return control.Errorf(control.NotFound, "%s is no alias, host, address or listener of this cluster; %s", text, c.advice(text, hosts))
+	return control.Errorf(control.NotFound, "%s is no service, host, address or listener of this cluster; %s", text, c.advice(text, hosts))
 }
 
 // unknownAlias returns the error for a name that no node publishes as an alias.
 func (c *Commands) unknownAlias(name string) error {
 	if _, isHost := c.host(name, netip.Addr{}); isHost {
-		return control.Errorf(control.NotFound, "%s is a host, not an alias; mrkmctl why %[1]s shows its aliases", name)
+		return control.Errorf(control.NotFound, "%s is a host, not a service; mrkmctl why %[1]s shows its services", name)
 	}
-	return control.Errorf(control.NotFound, "no node has the alias %s; %s", name, c.advice(name, nil))
+	return control.Errorf(control.NotFound, "no host has the service %s; %s", name, c.advice(name, nil))
 }
 
 // advice returns the alias or the other name that somebody probably meant, or how to see all.

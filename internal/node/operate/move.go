@@ -57,7 +57,7 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 	r := heldForMove(o.Alias, user)
 	err = c.sendAll(ctx, others, r)
 	if err == nil {
-		r.Note, r.Target = "moved it from this node to "+c.label(target), target
+		r.Note, r.Target = "moved it from this host to "+c.label(target), target
 		err = c.sendAll(ctx, active, r)
 	}
 	if err != nil {
@@ -153,7 +153,7 @@ func (c *Commands) moveEnds(ctx context.Context, s roster.Service, to string) (f
 	switch next, publishes := s.Candidate(target); {
 	case target == from.Address:
 	case !target.IsValid():
-		return refuse("no other node can take over %s; mrkmctl why %[1]s says why", s.Name)
+		return refuse("no other host can take over %s; mrkmctl why %[1]s says why", s.Name)
 	case !publishes:
 		return refuse("%s does not have the alias %s", c.label(target), s.Name)
 	case next.Readiness != roster.Ready:

@@ -161,7 +161,7 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 		return c.drainNode(ctx, o, user, details)
 	case control.Undrain:
 		if !o.DryRun {
-			c.drained(ctx, o, cause.DrainOrder.End(), "ended the drain of this node")
+			c.drained(ctx, o, cause.DrainOrder.End(), "ended the drain of this host")
 			c.State.EndHold(cause.DrainOrder, o.Alias)
 			c.holdsChanged()
 		}
@@ -245,7 +245,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 			_ = c.sendAll(ctx, others, heldForMove(name, user)) // one that does not respond takes nothing over
 		}
 	}
-	c.drained(ctx, o, string(cause.DrainOrder), "drained this node"+details)
+	c.drained(ctx, o, string(cause.DrainOrder), "drained this host"+details)
 	c.State.SetHold(o.Alias, h)
 	c.holdsChanged()
 	for _, name := range h.Withdrawn {
@@ -260,7 +260,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 }
 
 func staysHere(alias string) control.Step {
-	return control.Step{Alias: alias, Text: "STAYS HERE: no other node can take over now. It moves as soon as one can", Failed: true}
+	return control.Step{Alias: alias, Text: "STAYS HERE: no other host can take over now. It moves as soon as one can", Failed: true}
 }
 
 // ownAliases returns one alias of this node, or all.
@@ -273,7 +273,7 @@ func (c *Commands) ownAliases(name string) ([]string, error) {
 	}
 	if len(names) == 0 && name != "" {
 		if _, isHost := c.host(name, netip.Addr{}); isHost {
-			return nil, control.Errorf(control.NotFound, "%s is a host, not an alias: run this command on %[1]s, without a name", name)
+			return nil, control.Errorf(control.NotFound, "%s is a host, not a service: run this command on %[1]s, without a name", name)
 		}
 		return nil, control.Errorf(control.NotFound, "no alias %s on this node", name)
 	}
@@ -339,7 +339,7 @@ func (c *Commands) freeze(ctx context.Context, o control.Order, user, details st
 	if o.Action == control.Unfreeze {
 		r.End, r.Note, text = true, "allowed automatic changes again", "automatic changes again on "
 	} else {
-		r.Seconds, r.Note, r.Hold.Why = o.Seconds, "froze the duties of this node"+details, "frozen by "+user+details
+		r.Seconds, r.Note, r.Hold.Why = o.Seconds, "froze the services of this host"+details, "frozen by "+user+details
 	}
 	text += strings.Join(names, ", ")
 	if len(earlier) > 0 {

@@ -114,7 +114,7 @@ func (c *Commands) pause(ctx context.Context, o control.Order, user, details str
 	if err := refusePause(o.Alias, nodes, c.works(ctx, o.Alias, nodes), c.isRemoved); err != nil {
 		return nil, control.Errorf(control.Conflict, "%s was not paused: %w", o.Alias, err)
 	}
-	r := holdArgs{Alias: o.Alias, User: user, Note: "paused the database on this node" + details, Hold: state.Hold{Kind: cause.PauseOrder, Why: "paused by " + user + details}}
+	r := holdArgs{Alias: o.Alias, User: user, Note: "paused the database on this host" + details, Hold: state.Hold{Kind: cause.PauseOrder, Why: "paused by " + user + details}}
 	done, err := c.sendEach(ctx, nodes, r, o.DryRun)
 	if err != nil {
 		return nil, control.Errorf(control.Unavailable, "%[1]s is NOT PAUSED on all hosts, only on %[2]s for certain. Touch no server: run this command again, or mrkmctl resume %[1]s\n%[3]w", o.Alias, done, err)

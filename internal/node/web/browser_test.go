@@ -193,11 +193,11 @@ func (b tab) outage(t *testing.T) {
 		{Time: at.Add(10 * time.Second), Event: journal.Lost, Peer: other, Unnoticed: 10},
 	}}}}
 	b.open(t, s.raise(), "#www%40"+at.UTC().Format(time.RFC3339))
-	b.Shows(t, "www was out for 4.0 s", "Cause: 10.0.0.134 was silent", "Without the journals of 10.0.0.134, 10.0.0.135")
+	b.Shows(t, "www was down for 4.0 s", "Cause: 10.0.0.134 was silent", "Without the journals of 10.0.0.134, 10.0.0.135")
 	b.Await(t, lanes, "Clients: 10.0.0.134, out 4.0 s, 10.0.0.133. 10.0.0.133: not active, takes over, active. 10.0.0.134: active, silent. 10.0.0.135: not known.")
 	b.Run(t, "addEventListener('copy', e => setTimeout(() => window.copied = e.defaultPrevented)); document.querySelector('.actions .copy').focus()")
 	b.Press(t, "Enter")
-	b.Await(t, "window.copied + document.activeElement.dataset.copy", "truewww was out for 4.0 s, ", "Cause: 10.0.0.134 was silent.", "/#www%40")
+	b.Await(t, "window.copied + document.activeElement.dataset.copy", "truewww was down for 4.0 s, ", "Cause: 10.0.0.134 was silent.", "/#www%40")
 	b.Press(t, "1")
 	b.Await(t, "document.querySelector('.bar .track').ariaLabel + document.querySelector('td.total').innerText", "10.0.0.134, from ", "; out 4.0 s, from ", "4.0 s")
 }

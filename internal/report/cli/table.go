@@ -124,7 +124,7 @@ var table = []group{
 			example: "accept-loss db",
 		}, {
 			word: "promote", args: "NAME [LOST]", takes: "json", run: promote,
-			summary: "make this host the primary, also if it never takes over",
+			summary: "promote this host, even with takes-over: false",
 			detail:  "LOST are the addresses of the hosts that are lost for good, with commas.",
 			example: "promote db 10.0.0.1,10.0.0.2",
 		},

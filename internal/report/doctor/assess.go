@@ -128,7 +128,7 @@ type fault struct {
 	absorbed problem.Faults
 	// down, exposed and held are the services that are down because of it, lack a standby, or stay where they are.
 	down, exposed, held []string
-	unheard             bool // a silent host may serve those that are down
+	unheard             bool // those only seem down, because the host that looks is isolated
 	vital               bool // it is about the last voter that can be spared
 }
 

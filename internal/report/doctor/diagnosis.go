@@ -3,7 +3,6 @@ package doctor
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
@@ -52,15 +51,16 @@ func (d Diagnosis) Text() string {
 	var parts []string
 	for _, part := range []struct {
 		title string
-		has   []problem.Severity
+		has   problem.Severity
 	}{
-		{"Severe:\n", []problem.Severity{problem.Critical, problem.Warning}},
-		{"Less urgent:\n", []problem.Severity{problem.Info}},
-		{"Not known:\n", []problem.Severity{problem.Unknown}},
+		{"Critical:\n", problem.Critical},
+		{"Warning:\n", problem.Warning},
+		{"Less urgent:\n", problem.Info},
+		{"Not known:\n", problem.Unknown},
 	} {
 		text := part.title
 		for _, f := range d.Findings {
-			if slices.Contains(part.has, f.Severity()) {
+			if f.Severity() == part.has {
 				text += fmt.Sprintf("  %s\n    %s\n", f.with(f.Text), f.Remedy)
 			}
 		}

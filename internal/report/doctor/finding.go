@@ -67,9 +67,11 @@ func (x *search) findings() (all, quiet []Finding) {
 	for _, f := range x.found {
 		before, after, severity := f.consequence()
 		severity = max(severity, f.Severity)
-		found := newFinding(f.Problem, f.Words(x.names(f.hosts), x.names(f.Peers)), severity)
+		found := newFinding(f.Problem, x.words(f), severity)
 		found.Title, found.Text = before+found.Title, before+found.Text
-		if after != "" && found.Reason != "" { // it is no part of the reason
+		if f.unheard {
+			found.Title, found.Text = found.Title+"; "+after, found.Text+"; "+after
+		} else if after != "" && found.Reason != "" { // it is no part of the reason
 			found.Title, found.Text = found.Title+", "+after, found.Text+"; "+after
 		} else if after != "" {
 			found.Title, found.Text = found.Title+", "+after, found.Text+", "+after
@@ -83,7 +85,7 @@ func (x *search) findings() (all, quiet []Finding) {
 			}
 		}
 		if f.vital {
-			found.Remedy = "Do this soon: if another voter was lost, all exclusive aliases would stop. " + found.Remedy
+			found.Remedy = "Do this soon: if another voter was lost, all exclusive services would stop. " + found.Remedy
 		}
 		if severity == problem.Quiet {
 			quiet = append(quiet, found)
@@ -99,10 +101,12 @@ func (x *search) findings() (all, quiet []Finding) {
 // the text of the fault, and a risk after it.
 func (f *fault) consequence() (before, after string, severity problem.Severity) {
 	switch {
-	case len(f.down) > 0 && f.unheard:
-		return "no host that responds serves " + some(f.down) + ": ", "", problem.Critical
-	case len(f.down) > 0:
-		return "no host serves " + some(f.down) + ": ", "", problem.Critical
+	case f.unheard:
+		return "", "the state of " + some(f.down) + " is unknown", problem.Critical
+	case len(f.down) == 1:
+		return f.down[0] + " is DOWN: ", "", problem.Critical
+	case len(f.down) > 1:
+		return some(f.down) + " are DOWN: ", "", problem.Critical
 	case len(f.exposed) == 1:
 		return "", "so " + f.exposed[0] + " has no standby", problem.Warning
 	case len(f.exposed) > 1:
@@ -111,6 +115,24 @@ func (f *fault) consequence() (before, after string, severity problem.Severity) 
 		return "", "so no other host takes over", problem.Warning
 	}
 	return "", "", 0
+}
+
+// words returns the texts of a fault. A lost quorum names the state of each missing voter.
+func (x *search) words(f *fault) problem.Words {
+	w := f.Words(x.names(f.hosts), x.names(f.Peers))
+	if f.Code != problem.NoVoters.Code {
+		return w
+	}
+	var voters []string
+	for _, v := range f.Peers {
+		state := "not voting"
+		if h := x.hosts[v]; h != nil && !h.IsAlive() {
+			state = h.Word()
+		}
+		voters = append(voters, x.name(v)+" "+state)
+	}
+	w.Title, w.Reason = w.Title+" ("+strings.Join(voters, ", ")+")", ""
+	return w
 }
 
 // some names a few services, and counts many.

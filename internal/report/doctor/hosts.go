@@ -185,7 +185,7 @@ func (x *search) orders() {
 			case cause.PauseOrder:
 				p = problem.Paused.With(o)
 			case cause.FreezeOrder: // it applies to all hosts
-				o.Subject, o.Argument = cmp.Or(hold.Alias, "every alias"), " "+cmp.Or(hold.Alias, "all")
+				o.Subject, o.Argument = cmp.Or(hold.Alias, "every service"), " "+cmp.Or(hold.Alias, "all")
 				p = problem.Frozen.With(o)
 			default:
 				p = problem.Drained.With(o)

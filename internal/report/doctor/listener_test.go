@@ -23,7 +23,7 @@ func TestAboutListeners(t *testing.T) {
 		{"127.0.0.1", "app", "", false},
 		{"10.0.0.101", "", "shop", false},
 	} {
-		f := NewFinding(problem.NoBackend.With(problem.Listener{Address: netip.MustParseAddr(c.listens), To: c.to}), "")
+		f := NewFinding(problem.NoBackend.With(problem.Backends{Address: netip.MustParseAddr(c.listens), To: c.to}), "")
 		f.Alias, f.hosts = c.vipOf, []netip.Addr{host}
 		if got := (Assessment{findings: []Finding{f}}).About(web, nil); (len(got) > 0) != c.concerns {
 			t.Errorf("%+v: %v", c, got)

@@ -97,7 +97,7 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 		f := cmp.Or(blocker, causeOfOutage(s, impacts))
 		if f != nil {
 			f.down = append(f.down, s.Name)
-			f.unheard = f.unheard || slices.ContainsFunc(s.Candidates, roster.Candidate.IsSilent)
+			f.unheard = f.unheard || standing.State == availability.Unknown
 		} else if len(starting) > 0 {
 			x.add(problem.TakingOver.With(of).At(starting[0].Address))
 		} else {

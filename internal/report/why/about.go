@@ -140,7 +140,7 @@ func (p *present) role(c roster.Candidate) string {
 	case c.Role == roster.Active:
 		return "active"
 	case c.Role == roster.Replaced:
-		return "was active; another node took over"
+		return "was active; another host took over"
 	case p.attempt(c) != "" || c.Role == roster.Starting:
 		return with("takes over now", p.attempt(c))
 	case p.releasing(c) != "" && !p.works(c):

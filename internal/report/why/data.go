@@ -83,14 +83,16 @@ func (p *present) sayBestEffort() {
 	}
 }
 
-var numbers = []string{"No host", "One host", "Two hosts", "Three hosts", "Four hosts"}
-
 // sayCommits explains what the commits of the primary wait for.
 func (p *present) sayCommits(n *Node) {
 	d, group, paused := n.Database, strings.Join(p.names(n.Database.SyncReplicas), ", "), n.Database.Paused != ""
 	confirming := len(selected(d.Confirming, func(a netip.Addr) bool { // the primary may not have noticed it yet
 		return p.nodes[a] == nil || !p.nodes[a].Database.isIncomplete()
 	}))
+	standbys := group
+	if d.Acks < len(d.SyncReplicas) {
+		standbys = fmt.Sprintf("any %d of %s", d.Acks, group)
+	}
 	switch {
 	case d.Synchronous == 0:
 		p.say("Commits wait for no replica (synchronous: 0): the newest ones are lost if %s is lost.", n.Label())
@@ -101,11 +103,11 @@ func (p *present) sayCommits(n *Node) {
 	case confirming < d.Acks:
 		p.say("COMMITS WAIT for %d of %s: only %d of them follow now.", d.Acks, group, confirming)
 	case d.Needed && !paused:
-		p.say("A commit waits for %d of %s. They do not have everything yet, so %s is needed for a moment.", d.Acks, group, n.Label())
-	case p.Assessment.Vital || paused || d.Acks >= len(numbers):
-		p.say("A commit waits for %d of %s.", d.Acks, group)
+		p.say("Commits are synchronous with %s. No replica has everything yet, so %s is needed for a moment.", standbys, n.Label())
+	case p.Assessment.Vital || paused:
+		p.say("Commits are synchronous with %s.", standbys)
 	default:
-		p.say("A commit waits for %d of %s. %s can be lost.", d.Acks, group, numbers[d.Acks])
+		p.say("Synchronous standby: %s.", standbys)
 	}
 	if d.Strict && d.Acks < d.Synchronous && !paused {
 		follow := fmt.Sprintf("%d replicas follow", d.Synchronous)

@@ -228,7 +228,7 @@ func (i *Incident) Text() string {
 		fmt.Fprintf(&b, "  Cause: %s.\n", strings.Join(i.Causes, ".\n         "))
 	}
 	if len(i.Again) > 0 {
-		fmt.Fprintf(&b, "  Can it happen again? %s.\n", strings.Join(i.Again, ".\n                       "))
+		fmt.Fprintf(&b, "  %s.\n", strings.Join(i.Again, ".\n  "))
 	}
 	layout := "15:04:05.0"
 	if len(i.Events) > 0 && i.Events[0].Time.Local().YearDay() != i.Events[len(i.Events)-1].Time.Local().YearDay() {

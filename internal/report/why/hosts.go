@@ -26,8 +26,9 @@ type trouble struct {
 	text, again string
 	events      []*Event
 	times       int
-	told        bool // an outage has it
-	replaced    bool // its problem went on with other faults
+	resolved    time.Time // when a host last recorded its end
+	told        bool      // an outage has it
+	replaced    bool      // its problem went on with other faults
 }
 
 // troubles returns them, the oldest first. One that follows from another is left out.
@@ -59,12 +60,30 @@ func (t *timeline) troubles() (all []*trouble) {
 		} else {
 			same.events = append(same.events, p.events...)
 		}
+		same.resolved = latest(same.resolved, p.resolved)
 		if same.span = same.join(p.span); p.Code != "" {
 			same.hosts, same.Peers = union(same.hosts, p.hosts), union(same.Peers, p.Peers)
 			same.text = same.Words(brief(t.names(same.hosts)), brief(t.names(same.Peers))).Text()
 		}
 	}
+	for _, p := range all {
+		p.again = t.outcome(p)
+	}
 	return all
+}
+
+// outcome returns whether a trouble is resolved, and otherwise what to do.
+func (t *timeline) outcome(p *trouble) string {
+	remedy := withoutStop(p.events[0].Entry.Remedy)
+	switch {
+	case p.resolved.Equal(p.to):
+		return "Resolved at " + t.clock(p.to)
+	case remedy == "", p.replaced:
+		return ""
+	case p.lasts():
+		return "Not resolved. " + remedy
+	}
+	return "The daemon ended before this was resolved. " + remedy
 }
 
 // troublesOf pairs the entries of each host. A trouble ends with its daemon at the latest.
@@ -74,9 +93,6 @@ func troublesOf(events []*Event) (all []*trouble) {
 		isEnded := func(p *trouble) bool { return isOpen(p) && p.events[0].Entry.Why == e.Entry.Why }
 		if e.is(journal.Trouble) {
 			p := &trouble{Problem: e.Entry.Problem(), span: span{e.Time, latest(e.Time, e.run.to)}, hosts: []netip.Addr{e.Node}, text: e.Text, events: []*Event{e}, times: 1}
-			if e.Entry.Remedy != "" {
-				p.again = "Yes, unless it was repaired. " + withoutStop(e.Entry.Remedy)
-			}
 			isReplaced := func(o *trouble) bool { return p.Faults.Any() && isOpen(o) && o.Key() == p.Key() }
 			if earlier := last(all, isReplaced); earlier != nil {
 				earlier.to = e.Time
@@ -85,7 +101,7 @@ func troublesOf(events []*Event) (all []*trouble) {
 			all = append(all, p)
 		} else if e.is(journal.Over) {
 			if p := last(all, isEnded); p != nil {
-				p.to, p.events = e.Time, append(p.events, e)
+				p.to, p.resolved, p.events = e.Time, e.Time, append(p.events, e)
 			}
 		}
 	}
@@ -212,7 +228,7 @@ func (t *timeline) absence(misses []*miss) *Incident {
 		in.Title = fmt.Sprintf("%s had no response from %s for %s", brief(t.names(others)), brief(t.names(missed)), lasted)
 	}
 	if !when.lasts() {
-		in.Again = []string{"Yes, until you know why. " + testPaths}
+		in.Again = []string{"It can recur until you know why. " + testPaths}
 	}
 	return in
 }

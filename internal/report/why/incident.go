@@ -266,11 +266,11 @@ func (in *Incident) title() string {
 	title := cmp.Or(in.Title, in.headline+" "+names)
 	switch {
 	case in.Out > 0 && in.Times > 1:
-		return fmt.Sprintf("%s %s out %d times, for %s in total", names, were, in.Times, out)
+		return fmt.Sprintf("%s %s down %d times, for %s in total", names, were, in.Times, out)
 	case in.Out > 0 && in.lasts():
-		return fmt.Sprintf("%s %s out", names, are)
+		return fmt.Sprintf("%s %s down", names, are)
 	case in.Out > 0:
-		return fmt.Sprintf("%s %s out for %s", names, were, out)
+		return fmt.Sprintf("%s %s down for %s", names, were, out)
 	case in.Times > 1:
 		return fmt.Sprintf("%s (%d times)", title, in.Times)
 	}

@@ -72,9 +72,9 @@ const (
 const (
 	killed     = "was killed, or the host lost power"
 	lookAtEnd  = "Its last messages are there: journalctl -u murakumo, and after a reboot journalctl -b -1 -e"
-	ordered    = "Only if somebody orders it again"
+	ordered    = "It recurs only if somebody does that again"
 	testPaths  = "To test the network: mrkmctl doctor"
-	repairHook = "Yes: taking over has not succeeded on {node} since then. Repair it, then run there: mrkmctl run-hook {alias}"
+	repairHook = "Not resolved: taking over has not succeeded on {node} since then. Repair it, then run there: mrkmctl run-hook {alias}"
 )
 
 // words has the sentence of each code, and whether it can happen again. A fault is not planned.
@@ -83,32 +83,32 @@ var words = map[Code]struct {
 	fault       bool
 }{
 	Unknown:        {"the cause is not known", "", false},
-	Free:           {"no other node was active", "", false},
-	CheckFailed:    {"the health check on {node} failed", "Yes: the service on {node} still does not work. To test it there: mrkmctl check {alias}", true},
-	CheckChanged:   {"{keys} was changed on {node}, and then the health check there failed", "Yes: the health check on {node} still fails. Correct {keys} there, or the service. To test it there: mrkmctl check {alias}", true},
-	LinkDown:       {"no client reached {node}", "Yes, until you know why. Look at the interface of {node}, its cable, and its port on the switch", true},
-	Diverted:       {"the cloud no longer delivered the address to {node}", "Yes, until you know who moved it. The audit log of the cloud may say it", true},
-	Silence:        {"{node} was silent", "Not known, because no journal says whether the host, its daemon or its network was down. Ask again when {node} is back", true},
-	Unheard:        {"the daemon on {node} ran on, but {other} did not hear it", "Yes, until you know why {other} did not hear {node}. " + testPaths, true},
-	Stalled:        {"the daemon on {node} stood still", "Yes, until you know what held it up, such as swapping or a paused machine. Its service may have gone on meanwhile", true},
-	Crashed:        {"the daemon on {node} " + killed, "Yes, until you know what ended {node}. " + lookAtEnd, true},
-	PowerLost:      {"{hosts} lost their power, or their daemons were killed", "Yes, until you know what ended them. The last messages of each: journalctl -b -1 -e", true},
+	Free:           {"no other host was active", "", false},
+	CheckFailed:    {"the health check on {node} failed", "Not resolved: the service on {node} still does not work. To test it there: mrkmctl check {alias}", true},
+	CheckChanged:   {"{keys} was changed on {node}, and then the health check there failed", "Not resolved: the health check on {node} still fails. Correct {keys} there, or the service. To test it there: mrkmctl check {alias}", true},
+	LinkDown:       {"no client reached {node}", "It can recur until you know why. Look at the interface of {node}, its cable, and its port on the switch", true},
+	Diverted:       {"the cloud no longer delivered the address to {node}", "It can recur until you know who moved it. The audit log of the cloud may say it", true},
+	Silence:        {"{node} was silent", "No journal says whether the host, its daemon or its network was down. Ask again when {node} is back", true},
+	Unheard:        {"the daemon on {node} ran on, but {other} did not hear it", "It can recur until you know why {other} did not hear {node}. " + testPaths, true},
+	Stalled:        {"the daemon on {node} stood still", "It can recur until you know what held it up, such as swapping or a paused machine. Its service may have gone on meanwhile", true},
+	Crashed:        {"the daemon on {node} " + killed, "It can recur until you know what ended {node}. " + lookAtEnd, true},
+	PowerLost:      {"{hosts} lost their power, or their daemons were killed", "It can recur until you know what ended them. The last messages of each: journalctl -b -1 -e", true},
 	Stopped:        {"the daemon on {node} was stopped", "", false},
 	HostRemoved:    {"{user} removed {node} from the cluster", ordered, false},
-	AliasRemoved:   {"{user} removed the alias from {node}", ordered, false},
-	Drained:        {"{user} took {node} out", ordered, false},
+	AliasRemoved:   {"{user} removed the service from {node}", ordered, false},
+	Drained:        {"{user} drained {node}", ordered, false},
 	Moved:          {"{user} moved it from {node} to {other}", ordered, false},
 	Preempted:      {"{other} was healthy again, and has a better priority", "", false},
-	Yielded:        {"{node} left the duty to {other}, which had taken it, too", "", false},
-	LeaseLost:      {"{node} could not renew its lease", "Yes, whenever the active host does not reach most voters. To see them: mrkmctl arbiter", true},
+	Yielded:        {"{node} left the service to {other}, which had taken it, too", "", false},
+	LeaseLost:      {"{node} could not renew its lease", "It recurs whenever the active host has no quorum. To see them: mrkmctl arbiter", true},
 	Excluded:       {"{node} was not allowed to stay active", "", false},
-	Dying:          {"the service on {node} died again and again", "Yes, until you know why. The log of the service on {node} may say it", true},
+	Dying:          {"the service on {node} died again and again", "It can recur until you know why. The log of the service on {node} may say it", true},
 	HookFailed:     {"on-activate failed on {node}", repairHook, true},
 	TakeoverFailed: {"taking over failed on {node}", repairHook, true},
-	WaitHook:       {"{node} waited {seconds} for on-inactivate on {other}", "Yes, as long as on-inactivate takes that long on {other}. hook-timeout limits the wait", false},
+	WaitHook:       {"{node} waited {seconds} for on-inactivate on {other}", "It recurs as long as on-inactivate takes that long on {other}. hook-timeout limits the wait", false},
 	SlowHook:       {"on-activate took {seconds} on {node}", "", false},
 	Delivery:       {"{node} was active, and the cloud took {seconds} more to deliver the address there", "", false},
-	BothActive:     {"{node} and {other} did not hear each other: both were active for {seconds}, and clients may have written on both", "Yes, until you know why {other} did not hear {node}. " + testPaths, false},
+	BothActive:     {"{node} and {other} did not hear each other: both were active for {seconds}, and clients may have written on both", "It can recur until you know why {other} did not hear {node}. " + testPaths, false},
 	Meanwhile:      {"meanwhile", "", false},
 }
 
@@ -157,17 +157,17 @@ func (s *story) again(r Reason) string {
 	switch r.Code {
 	case CheckFailed, CheckChanged:
 		if e := since(journal.Healthy, journal.Unhealthy); e != nil && e.is(journal.Healthy) {
-			return "Perhaps: the service on " + e.Name + " has worked since " + s.clock(e.Time) + ". Its own log may say why it failed"
+			return "Resolved at " + s.clock(e.Time) + ". The log of the service on " + e.Name + " may say why it failed"
 		}
 		if c, _ := s.service.Candidate(r.Node); !c.IsAlive() || c.Healthy || s.nodes[r.Node].Works {
-			return "Perhaps. The log of the service on " + s.name(r.Node) + " may say why it failed"
+			return "The log of the service on " + s.name(r.Node) + " may say why it failed"
 		}
 	case HookFailed, TakeoverFailed:
 		if e := since(journal.Active); e != nil && !e.isFailure() {
-			return "Taking over has succeeded on " + e.Name + " since then"
+			return "Resolved: taking over has succeeded on " + e.Name + " since then"
 		}
 		if c, _ := s.service.Candidate(r.Node); c.Form == roster.Rounds { // it has no --run-hook
-			return "Yes: on-activate has not succeeded on " + s.name(r.Node) + " since then. " + problem.RoundActivateFailed.Remedy
+			return "Not resolved: on-activate has not succeeded on " + s.name(r.Node) + " since then. " + problem.RoundActivateFailed.Remedy
 		}
 	}
 	return cmp.Or(r.again, s.fill(words[r.Code].again, r, s.alias))

@@ -38,7 +38,7 @@ const (
 
 // String returns the reason as the API has it, "" if the status of the node says it.
 func (m Missing) String() string {
-	return map[Missing]string{NoResponse: "no response", EarlierRelease: "it runs an earlier release", NotAsked: "too many nodes to ask"}[m]
+	return map[Missing]string{NoResponse: "no response", EarlierRelease: "it runs an earlier release", NotAsked: "too many hosts to ask"}[m]
 }
 
 // Report is what only the node itself knows.

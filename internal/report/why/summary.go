@@ -48,7 +48,7 @@ func (p *present) summarize() {
 		told = p.sayActive(active[0])
 		p.sayFuture(active[0])
 	default:
-		p.say("%s is active on %s at the same time: %s.", p.Alias, count(len(active), "node"), list(labels(active)))
+		p.say("%s is active on %s at the same time: %s.", p.Alias, count(len(active), "host"), list(labels(active)))
 	}
 	p.sayData()
 	p.sayLastOutage(outages, told)
@@ -61,11 +61,11 @@ func (p *present) summarize() {
 func (p *present) sayServed(active []roster.Candidate) {
 	switch {
 	case len(active) > 0:
-		p.say("%s is served by %s, of %s.", p.Alias, list(labels(active)), count(len(p.service.Candidates), "node"))
+		p.say("%s is served by %s, of %s.", p.Alias, list(labels(active)), count(len(p.service.Candidates), "host"))
 	case slices.ContainsFunc(p.service.Candidates, p.isSilent):
-		p.say("No node that responds serves %s.", p.Alias)
+		p.say("No host that responds serves %s.", p.Alias)
 	default:
-		p.say("No node serves %s.", p.Alias)
+		p.say("No host serves %s.", p.Alias)
 	}
 }
 
@@ -75,13 +75,13 @@ func (p *present) sayVacancy(outages []*outage) {
 	o := last(outages, func(o *outage) bool { return o.lasts() })
 	switch {
 	case len(silent) == 1:
-		p.say("This host hears of no node on which %s is active. %s may be active: it does not respond.", p.Alias, silent[0])
+		p.say("This host hears of no host on which %s is active. %s may be active: it does not respond.", p.Alias, silent[0])
 	case len(silent) > 1:
-		p.say("This host hears of no node on which %s is active. %s may be active: they do not respond.", p.Alias, strings.Join(silent, " or "))
+		p.say("This host hears of no host on which %s is active. %s may be active: they do not respond.", p.Alias, strings.Join(silent, " or "))
 	case o != nil && !o.unsure:
-		p.say("%s has been active on no node %s.", p.Alias, p.since(o.from))
+		p.say("%s has been active on no host %s.", p.Alias, p.since(o.from))
 	default:
-		p.say("%s is active on no node.", p.Alias)
+		p.say("%s is active on no host.", p.Alias)
 	}
 	switch {
 	case o == nil, silent != nil && (o.reasons[0].Code == Silence || o.reasons[0].Code == Unknown):
@@ -113,13 +113,13 @@ func (p *present) sayProspects() {
 	switch next, found := p.next(); {
 	case busy:
 	case !found && slices.ContainsFunc(p.service.Candidates, p.isSilent):
-		p.say("No node that responds can take over now.")
+		p.say("No host that responds can take over now.")
 	case !found:
-		p.say("No node can take over now.")
+		p.say("No host can take over now.")
 	case next.Readiness == roster.Ready:
 		p.say("%s is next to take over.", next.Label())
 	default:
-		p.say("%s tries again, because no other node can take over.", next.Label())
+		p.say("%s tries again, because no other host can take over.", next.Label())
 	}
 }
 
@@ -141,7 +141,7 @@ func (p *present) sayActive(c roster.Candidate) (told Reason) {
 	n, where := p.report(c), fmt.Sprintf("%s (%s)", c.Label(), c.Address)
 	t := last(p.tenures, func(t *tenure) bool { return t.node == c.Address && t.lasts() })
 	if !p.works(c) && n.CheckError != "" {
-		p.say("%s does not work: %s, which has the duty, is %s.", p.Alias, c.Label(), p.health(c))
+		p.say("%s does not work: %s, which is active, is %s.", p.Alias, c.Label(), p.health(c))
 	}
 	switch {
 	case p.isSilent(c) && c.Contact == roster.Deaf:
@@ -227,11 +227,11 @@ func (p *present) sayFuture(c roster.Candidate) {
 	}
 	switch next, found := p.next(); {
 	case p.takesMajority(c):
-		p.say("If %s died now, no node could take over: too few voters would work.", c.Label())
+		p.say("If %s died now, no host could take over: too few voters would work.", c.Label())
 	case !found && slices.ContainsFunc(p.service.Candidates, func(o roster.Candidate) bool { return o.Address != c.Address && p.isSilent(o) }):
-		p.say("If %s died now, no node could take over, as far as this host knows.", c.Label())
+		p.say("If %s died now, no host could take over, as far as this host knows.", c.Label())
 	case !found:
-		p.say("If %s died now, no node could take over.", c.Label())
+		p.say("If %s died now, no host could take over.", c.Label())
 	case next.Readiness == roster.Ready:
 		p.say("If %s died now, %s would take over%s.", c.Label(), next.Label(), after)
 	default:
@@ -264,13 +264,13 @@ func (p *present) sayReturn(c roster.Candidate) {
 		p.say("%s has a better priority: it takes over again as soon as it is healthy.", better.Label())
 	case n.Missing != 0: // only the active host knows its preempt
 	case n.Preempt > 0 && circling != nil && !circling.isTakeover():
-		p.say("%s has a better priority, but the duty moved in a circle: it stays on %s for %s at least.", better.Label(), c.Label(), circling.Entry.Cause.Detail)
+		p.say("%s has a better priority, but the service moved in a circle: it stays on %s for %s at least.", better.Label(), c.Label(), circling.Entry.Cause.Detail)
 	case n.Preempt > 0:
 		p.say("%s has a better priority: it takes over again after it has been healthy for %s.", better.Label(), spell(seconds(n.Preempt)))
 	case better.Readiness == roster.Ready:
-		p.say("%s has a better priority, but the duty does not return by itself. To move it: mrkmctl move %s %[1]s", better.Label(), p.Alias)
+		p.say("No automatic failback to %s (preempt is off). To move it: mrkmctl move %s %[1]s", better.Label(), p.Alias)
 	default:
-		p.say("%s has a better priority, but the duty does not return by itself when it can act again.", better.Label())
+		p.say("No automatic failback to %s (preempt is off).", better.Label())
 	}
 }
 
@@ -289,9 +289,9 @@ func (p *present) sayLastOutage(outages []*outage, told Reason) {
 			reasons = append(reasons, p.short(r))
 		}
 	}
-	text := fmt.Sprintf("%s%s was out for %s, until %s", before, p.Alias, exactly(o.length(p.now)), p.clock(o.to))
+	text := fmt.Sprintf("%s%s was down for %s, until %s", before, p.Alias, exactly(o.length(p.now)), p.clock(o.to))
 	if p.mayBeLonger(o) {
-		text = fmt.Sprintf("%s%s was out for at least %s, around %s", before, p.Alias, exactly(o.length(p.now)), p.clock(o.to))
+		text = fmt.Sprintf("%s%s was down for at least %s, around %s", before, p.Alias, exactly(o.length(p.now)), p.clock(o.to))
 	}
 	p.say("%s. All outages: mrkmctl why %s --since 7d", with(text, strings.Join(reasons, "; ")), p.Alias)
 }

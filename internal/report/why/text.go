@@ -23,15 +23,8 @@ func (a Answer) Text(now time.Time) string {
 		}
 	}
 	if len(a.Nodes) > 0 {
-		b.WriteString("\nNodes:\n")
-		name, role := 0, 0
-		for i := range a.Nodes {
-			name, role = max(name, len(a.Nodes[i].label())), max(role, len(a.Nodes[i].Priority))
-		}
-		for i := range a.Nodes {
-			n := &a.Nodes[i]
-			fmt.Fprintf(&b, "  %-*s  %-*s  %s\n", name, n.label(), role, n.Priority, n.Text)
-		}
+		b.WriteString("\nHosts:\n")
+		writeHosts(&b, a.Nodes)
 	}
 	if len(a.Events) > 0 {
 		b.WriteString("\nWhat happened:\n")
@@ -46,6 +39,22 @@ func (a Answer) Text(now time.Time) string {
 		writeIncidents(&b, a.Incidents, func(t time.Time) string { return stamp(now, t, false) })
 	}
 	return b.String()
+}
+
+// writeHosts writes a line for each host, in columns. Priorities only matter if they differ.
+func writeHosts(b *strings.Builder, hosts []About) {
+	name, priority, differ := 0, 0, false
+	for _, h := range hosts {
+		name, priority = max(name, len(h.label())), max(priority, len(h.Priority))
+		differ = differ || h.Priority != hosts[0].Priority
+	}
+	for _, h := range hosts {
+		fmt.Fprintf(b, "  %-*s  ", name, h.label())
+		if differ {
+			fmt.Fprintf(b, "%-*s  ", priority, h.Priority)
+		}
+		b.WriteString(h.Text + "\n")
+	}
 }
 
 // writeIncidents writes a line for each incident, with its first cause.

@@ -20,7 +20,7 @@ var ofPeers = map[journal.Event]string{
 
 // ofDuties has the events whose cause or error follows.
 var ofDuties = map[journal.Event]string{
-	journal.Healthy: "healthy", journal.Unhealthy: "unhealthy", journal.Taking: "takes over", journal.Inactive: "releases the duty",
+	journal.Healthy: "healthy", journal.Unhealthy: "unhealthy", journal.Taking: "takes over", journal.Inactive: "released the service",
 	journal.Unreachable: "no client reaches it", journal.Reachable: "clients can reach it again", journal.Delivered: "the cloud delivers the address here",
 	journal.Diverted: "the cloud no longer delivers the address here",
 }
@@ -29,8 +29,8 @@ var ofDuties = map[journal.Event]string{
 func (t *timeline) sentence(event *Event) string {
 	e := event.Entry
 	why := cmp.Or(e.Cause.Text(t.name(e.Cause.Node)), e.Why)
-	if e.Cause.Is(cause.Superseded) && e.Why != "" { // it names no host, and stands for more in journals of the first release
-		why = e.Why
+	if e.Event == journal.Inactive && e.Cause.Is(cause.Superseded) {
+		return with("released the VIP", why)
 	}
 	switch e.Event {
 	case journal.Started:
@@ -81,7 +81,7 @@ func startText(before *run) string {
 func activeText(e journal.Entry) string {
 	switch {
 	case e.Reason == "reassert":
-		return "confirms the duty, because another node was active meanwhile"
+		return "confirms that it is active, because another host was active meanwhile"
 	case e.Undelivered:
 		return "active; the cloud does not deliver the address here yet"
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"murakumo/internal/check"
@@ -364,6 +365,8 @@ type State struct {
 	Status string
 	Retry  time.Time
 	Why    string
+	// Refuses reports that nothing listens at its address.
+	Refuses bool
 }
 
 // State returns the state of one backend.
@@ -388,7 +391,7 @@ func (p *Pool) State(b *Backend) State {
 		return s
 	}
 	if b.why != nil {
-		s.Why = b.why.Error()
+		s.Why, s.Refuses = b.why.Error(), errors.Is(b.why, syscall.ECONNREFUSED)
 	}
 	return s
 }

@@ -3,6 +3,7 @@ package proxy
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"murakumo/internal/core/problem"
@@ -54,7 +55,7 @@ func (s *service) problems() []problem.Problem {
 // backendProblems returns the backends that get no clients, or one problem if no backend is left.
 func (s *service) backendProblems() (all []problem.Problem) {
 	cfg, works := s.cfg.Load(), false
-	var reasons []string
+	var reasons, repairs []string // a backend that has failed is repaired first
 	add := func(row problem.Typed[problem.Backend], b problem.Backend) {
 		b.Listener, b.Address, b.To = s.name, cfg.Listen.Addr(), cfg.To.Name
 		all, reasons = append(all, row.With(b)), append(reasons, b.Backend+": "+b.Detail)
@@ -63,16 +64,19 @@ func (s *service) backendProblems() (all []problem.Problem) {
 		switch state := s.pool.State(b); {
 		case state.Weight == 0: // it is out on purpose, and may be stopped
 			reasons = append(reasons, b.Addr.String()+": it has weight 0")
+			repairs = append(repairs, fmt.Sprintf("Give the backend %v a weight: it has weight 0.", b.Addr))
 		case state.Status == "up":
 			works = true
 		default:
 			add(problem.BackendOut, problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: state.Why})
+			repairs = slices.Insert(repairs, 0, repairOf(b, state))
 		}
 	}
 	s.mu.Lock()
 	for _, b := range cfg.Backends {
 		if why := s.unresolved[b.Host]; why != "" {
 			add(problem.BackendUnresolved, problem.Backend{Backend: b.HostPort(), Detail: why})
+			repairs = append(repairs, fmt.Sprintf("Correct the name of the backend %s: it does not resolve.", b.HostPort()))
 		}
 	}
 	s.mu.Unlock()
@@ -83,8 +87,19 @@ func (s *service) backendProblems() (all []problem.Problem) {
 		return nil // the first lookup after a reload runs
 	case len(reasons) == 0:
 		reasons = []string{"no host serves " + cfg.To.Name}
+		repairs = []string{fmt.Sprintf("Repair the service %s: it has no healthy host.", cfg.To.Name)}
 	case more > 0:
 		reasons = append(reasons[:maxReasons], fmt.Sprintf("and %d more", more))
 	}
-	return []problem.Problem{problem.NoBackend.With(s.about(strings.Join(reasons, "; ")))}
+	return []problem.Problem{problem.NoBackend.With(problem.Backends{
+		Listener: s.name, Address: cfg.Listen.Addr(), To: cfg.To.Name, Detail: strings.Join(reasons, "; "), Repair: repairs[0],
+	})}
+}
+
+// repairOf returns what to do about a backend that has failed.
+func repairOf(b *Backend, state State) string {
+	if state.Refuses {
+		return fmt.Sprintf("Start the backend %v: it refuses connections.", b.Addr)
+	}
+	return fmt.Sprintf("Repair the backend %v, or the firewall on the way to it.", b.Addr)
 }

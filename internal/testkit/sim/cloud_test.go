@@ -292,7 +292,7 @@ func TestCloudWhy(t *testing.T) {
 		c.Hosts[0].Kill()
 		time.Sleep(20 * time.Second)
 		answer, err := c.Hosts[2].Core().Why(t.Context(), sim.Service)
-		if text := fmt.Sprint(answer); err != nil || !strings.Contains(text, "The cloud has delivered the address there since") || !strings.Contains(text, "out for 15") {
+		if text := fmt.Sprint(answer); err != nil || !strings.Contains(text, "The cloud has delivered the address there since") || !strings.Contains(text, "down for 15") {
 			t.Errorf("%s, %v", text, err)
 		}
 		c.Hosts[0].Start()

@@ -48,7 +48,7 @@ func TestDamagedVoter(t *testing.T) {
 		voter.Start()
 		time.Sleep(5 * time.Second)
 		for _, h := range c.Hosts[:3] {
-			wantWords(t, whyText(t, h), "If server-01 died now, no node could take over: too few voters would work.", "!would take over",
+			wantWords(t, whyText(t, h), "If server-01 died now, no host could take over: too few voters would work.", "!would take over",
 				"Delete "+file+" there, then run: systemctl restart murakumo")
 			a, err := h.Core().Arbiter(t.Context())
 			if err != nil {
@@ -111,15 +111,15 @@ func TestRoundActivateFails(t *testing.T) {
 			t.Errorf("the hook is no critical problem: %+v", all)
 		}
 		const remedy, doubt = "then run there: systemctl reload murakumo", "no journal says whether a host served mysql-server"
-		wantWords(t, whyText(t, asked), "CLIENTS MAY NOT ARRIVE THERE: on-activate failed on server-02", "was out for at least", remedy, "!run-hook")
-		wantWords(t, history(), "was out for at least", doubt, remedy, "!run-hook")
+		wantWords(t, whyText(t, asked), "CLIENTS MAY NOT ARRIVE THERE: on-activate failed on server-02", "was down for at least", remedy, "!run-hook")
+		wantWords(t, history(), "was down for at least", doubt, remedy, "!run-hook")
 
 		c.Hosts[0].Mend()
 		time.Sleep(30 * time.Second)
 		if all := asked.Core().Problems(t.Context()); len(all) > 0 {
 			t.Errorf("the master is back: %+v", all)
 		}
-		wantWords(t, whyText(t, asked), "!MAY NOT ARRIVE", "was out for at least", "No journal proves that clients were served from")
+		wantWords(t, whyText(t, asked), "!MAY NOT ARRIVE", "was down for at least", "No journal proves that clients were served from")
 		wantWords(t, history(), "outages, at least", doubt, "!run-hook")
 	})
 }

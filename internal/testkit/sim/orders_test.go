@@ -133,7 +133,7 @@ func TestMove(t *testing.T) {
 		if got := order(t, c.Hosts[2], o); !strings.Contains(got, "would cause an outage") {
 			t.Errorf("to an unhealthy host: %s", got)
 		}
-		if got := order(t, c.Hosts[2], control.Order{Action: "move", Alias: "mysql-servr"}); got != "no node has the alias mysql-servr; did you mean mysql-server?" {
+		if got := order(t, c.Hosts[2], control.Order{Action: "move", Alias: "mysql-servr"}); got != "no host has the service mysql-servr; did you mean mysql-server?" {
 			t.Errorf("a typing error: %s", got)
 		}
 		c.Hosts[1].Mend()
@@ -274,7 +274,7 @@ func TestDoctor(t *testing.T) {
 		if err := c.Hosts[2].Reload(); err != nil {
 			t.Fatal(err)
 		}
-		if got, want := examine(), "Severe:\n  vip of "+sim.Service+" differs: "; !strings.Contains(got, want) {
+		if got, want := examine(), "Warning:\n  vip of "+sim.Service+" differs: "; !strings.Contains(got, want) {
 			t.Errorf("the hosts have different virtual IPs, want %q:\n%s", want, got)
 		}
 		return c.Hosts[0]

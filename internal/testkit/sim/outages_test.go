@@ -144,7 +144,7 @@ func (o *outages) ask(away *sim.Host) {
 			if away != nil {
 				o.did("asked without %s", away.Addr)
 			}
-			o.t.Fatalf("%s shows outages of %v, but the service was out for %v, -%v +%v:\n%s\n\n%s\n%s", h.Addr, shown, out, o.less, o.more, strings.Join(o.story, "\n"), past.Text(), o.journals())
+			o.t.Fatalf("%s shows outages of %v, but the service was down for %v, -%v +%v:\n%s\n\n%s\n%s", h.Addr, shown, out, o.less, o.more, strings.Join(o.story, "\n"), past.Text(), o.journals())
 		}
 	}
 }

@@ -115,7 +115,8 @@ func (a *addresses) LinkUp([]config.Duty) bool  { return true } // Env.LinkUp co
 func (a *addresses) BeforeRestart()             {}
 func (a *addresses) Contested() []vip.Contested { return nil }
 
-func (a *addresses) Problems() []problem.Problem { return nil }
+func (a *addresses) Problems() []problem.Problem   { return nil }
+func (a *addresses) InterfaceOf(netip.Addr) string { return "eth0" }
 func (a *addresses) Has(netip.Addr) bool {
 	a.host.mu.Lock()
 	defer a.host.mu.Unlock()

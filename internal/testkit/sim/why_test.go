@@ -19,7 +19,7 @@ import (
 // witnesses are those that notice first that a node is gone or back: any of the others.
 var witnesses = regexp.MustCompile(`server-0\d  (server-0\d (no longer )?responds)`)
 
-var clocks = regexp.MustCompile(`(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d(\.\d)?|out for [\d.]+ s`)
+var clocks = regexp.MustCompile(`(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d(\.\d)?|down for [\d.]+ s`)
 
 // wantWhy compares the explanation that a host gives, without its times.
 func wantWhy(t *testing.T, h *sim.Host, want string) {
@@ -43,21 +43,21 @@ func TestWhy(t *testing.T) {
 			wantWhy(t, h, `mysql-server has been active on server-02 (10.0.0.2) since T, for 1 minute.
 server-02 took over because the health check on server-01 failed: the service does not answer.
 If server-02 died now, server-03 would take over after 3 s.
-server-01 has a better priority, but the duty does not return by itself when it can act again.
+No automatic failback to server-01 (preempt is off).
 mysql-server was T, until T. All outages: mrkmctl why mysql-server --since 7d
 
 To do:
   the check of mysql-server fails on server-01: the service does not answer. Repair the service on server-01, or its check. To test it there: mrkmctl check mysql-server
 
-Nodes:
+Hosts:
   server-01  master     unhealthy since T: the service does not answer
   server-02  secondary  active
   server-03  backup     healthy, ready to take over
 
 What happened:
   T  server-01  unhealthy: the service does not answer
-  T  server-01  releases the duty: unhealthy, server-02 can take over
-  T  server-02  takes over: server-01 has released the duty
+  T  server-01  released the service: unhealthy, server-02 can take over
+  T  server-02  takes over: server-01 has released the service
   T  server-02  active
 `)
 		}
@@ -69,13 +69,13 @@ What happened:
 		wantWhy(t, c.Hosts[0], `mysql-server has been active on server-03 (10.0.0.3) since T, for 1 minute.
 server-03 took over because the daemon on server-02 was killed, or the host lost power.
 If server-03 died now, server-02 would take over after 3 s.
-server-02 has a better priority, but the duty does not return by itself. To move it: mrkmctl move mysql-server server-02
+No automatic failback to server-02 (preempt is off). To move it: mrkmctl move mysql-server server-02
 mysql-server was T, until T. All outages: mrkmctl why mysql-server --since 7d
 
 To do:
   the check of mysql-server fails on server-01: the service does not answer. Repair the service on server-01, or its check. To test it there: mrkmctl check mysql-server
 
-Nodes:
+Hosts:
   server-01  master     unhealthy since T: the service does not answer
   server-02  secondary  healthy, ready to take over
   server-03  backup     active
@@ -137,7 +137,7 @@ func TestOneDirectionBlocked(t *testing.T) {
 				t.Errorf("%s knows without measuring: %+v", h.Addr, got)
 			}
 			answer, err := h.Core().Why(t.Context(), sim.Service)
-			if text := answer.Text(time.Now()); err != nil || !strings.Contains(text, "server-01  releases the duty: server-02 is active and does not hear this node") || !strings.Contains(text, "server-02  active\n") {
+			if text := answer.Text(time.Now()); err != nil || !strings.Contains(text, "server-01  released the service: server-02 is active and does not hear this host") || !strings.Contains(text, "server-02  active\n") {
 				t.Errorf("%s explains: %v\n%s", h.Addr, err, text)
 			}
 		}
@@ -187,7 +187,7 @@ func TestDoctorOfServices(t *testing.T) {
 		want("the daemon was stopped on server-03, so mysql-server has no standby", fails)
 		c.Hosts[0].Break()
 		time.Sleep(5 * time.Second)
-		want("no host serves mysql-server: the check of mysql-server fails on server-01: the service does not answer", fails, "the daemon was stopped on server-03")
+		want("mysql-server is DOWN: the check of mysql-server fails on server-01: the service does not answer", fails, "the daemon was stopped on server-03")
 		c.Hosts[0].Mend()
 		return c.Hosts[0]
 	})
@@ -286,7 +286,7 @@ func TestWhyRemoved(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		answer, err := c.Hosts[2].Core().Why(t.Context(), sim.Service)
-		if text := answer.Text(time.Now()); err != nil || !strings.Contains(text, "server-02 took over because an operator removed the alias from server-01.") ||
+		if text := answer.Text(time.Now()); err != nil || !strings.Contains(text, "server-02 took over because an operator removed the service from server-01.") ||
 			!strings.Contains(text, "but mrkmctl delete has removed it there") {
 			t.Errorf("%v\n%s", err, text)
 		}

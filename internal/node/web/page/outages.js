@@ -25,7 +25,7 @@ const when = i => i.end ? moment(i.begin) : ['since ', moment(i.begin)];
 
 // asText is an incident for a ticket or a chat.
 function asText(i) {
-  return [`${i.title}, ${i.end ? '' : 'since '}${i.begin}`, ...i.causes.map(text => `Cause: ${text}.`), ...i.again.map(text => `Can it happen again? ${text}.`),
+  return [`${i.title}, ${i.end ? '' : 'since '}${i.begin}`, ...i.causes.map(text => `Cause: ${text}.`), ...i.again.map(text => `${text}.`),
     ...i.events.map(e => `${clock(e.time, true)} ${model.state.zone}  ${who(e)}: ${what(e)}`), new URL(link(i), location).href].join('\n');
 }
 
@@ -35,7 +35,7 @@ function story(i) {
   return h('div.story', causes(i), i.picture && picture(i),
     h('ol.events', i.events.map(e => h('li', moment(e.time, true), ' ', h('b', who(e)), ' ', h('span', what(e))))),
     i.omitted && h('p.quiet', `and ${count(i.omitted, 'more event')} like these`),
-    i.again.length > 0 && h('p', h('b', 'Can it happen again? '), i.again.join('. ') + '.'),
+    i.again.length > 0 && h('p', i.again.join('. ') + '.'),
     h('p.actions', copy(asText(i), 'Copy as text'), h('a', { href: link(i) }, 'Link to this'),
       i.end && i.end !== i.begin && h('span.quiet', 'Until ', moment(i.end))));
 }

@@ -86,6 +86,6 @@ export function table(services, listeners, whole = false) {
 export function overview() {
   const { services, listeners, omitted } = model.state;
   const found = [services.filter(s => matches([s.name, ...s.addresses, ...s.nodes.map(n => n.name)])), listeners.filter(l => matches(listenerNames(l)))];
-  if (found.flat().length === 0) return h('p.card.empty', model.search ? 'No service has this name, host or address.' : 'No host has an alias or a listener yet.');
+  if (found.flat().length === 0) return h('p.card.empty', model.search ? 'No service has this name, host or address.' : 'No host has a service or a listener yet.');
   return [table(...found), omitted > 0 && h('p.quiet', `And ${omitted} more, which you find in `, h('a', { href: '#/records' }, 'Records'))];
 }
