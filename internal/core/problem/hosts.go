@@ -105,6 +105,11 @@ var (
 		Title: "a voter is no host of the cluster", Reason: "{peers}",
 		Remedy: "If it is new, start its daemon. If it is gone for good, put another host in its place in voters, restart the daemons, and run: mrkmctl replace-voter OLD,NEW",
 	})
+	VoterMissing = Define[None](Row{
+		Code: "voter-missing", Kind: KindArbiter, Severity: Warning,
+		Title:  "the voter on {host} is missing",
+		Remedy: "Start its daemon, or repair the network to it. To see all voters: mrkmctl arbiter",
+	})
 	DataUnknown = Define[OfAlias](Row{
 		Code: "data-unknown", Kind: KindDatabase, Severity: Info, Effect: Stops, Spread: Shared, Explains: []Code{CheckFails.Code, OnlyCopy.Code}, Journaled: true,
 		Title:  "the arbiter has not told {host} which data of {alias} count",

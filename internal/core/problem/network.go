@@ -34,7 +34,7 @@ var (
 	Deaf = Define[PathFault](Row{
 		Code: "deaf", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "one-way", Explains: ofUDP,
 		Title:  "packets from {host} to {peers} do not arrive",
-		Remedy: "Allow port {port}, UDP and TCP, in the firewall of {host}, in that of the receiver, and on the way.",
+		Remedy: "Allow port {port}, UDP and TCP: inbound in the firewall of {peers}, outbound in the firewall of {host}, and on the way.",
 	})
 	Loss = Define[PathLoss](Row{
 		Code: "packet-loss", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "packet-loss", Explains: []Code{MTU.Code, NoTCP.Code},

@@ -1,5 +1,5 @@
 // Package roster is the cluster as operators see it: hosts, services, the role of each host, and
-// the host that takes over next. Commands and explanations compute with these types, and make
+// what happens if a host goes. Commands and explanations compute with these types, and make
 // words of them only for JSON and for people.
 package roster
 
@@ -21,6 +21,8 @@ type Host struct {
 	Status  catalog.Status
 	Since   time.Time
 	Contact Contact
+	// AllDrained reports that an operator has drained the whole host, as before a reboot.
+	AllDrained bool
 }
 
 // Contact is what heartbeats and questions show better than the table. The zero value is nothing.
@@ -70,6 +72,9 @@ func HostOf(v *catalog.View, address netip.Addr, contacts Contacts) Host {
 	}
 	if m.Set != nil {
 		h.Name = m.Set.HostName()
+		h.AllDrained = slices.ContainsFunc(v.Name(h.Name).Of(address), func(e catalog.Entry) bool {
+			return e.Priority == catalog.Origin && e.Drained
+		})
 	}
 	return h
 }

@@ -15,9 +15,13 @@ type Service struct {
 	Candidates []Candidate // by priority and address
 	// Ignored are living hosts that publish the name although it belongs to others.
 	Ignored []Host
-	// Blocked reports that no host takes over now, however ready it is. The table does not show
-	// that: package doctor sets it.
+
+	// The table does not show the rest: package doctor sets it.
+
+	// Blocked reports that no host takes over now, however ready it is.
 	Blocked bool
+	Quorum  Quorum // of an exclusive service
+	Data    Data   // of a replicated database
 }
 
 // Candidate is what one host does for a service. Of a host that is not alive, it is the last news.
@@ -33,6 +37,9 @@ type Candidate struct {
 	Addresses []netip.Addr // what DNS answers: its virtual IPs, or addresses of the host
 	// Turn is its place in the order in which hosts take over.
 	Turn int
+	// Broken reports that a fault keeps the host from serving, and not only an operator. Package
+	// doctor sets it.
+	Broken bool
 }
 
 // Form is how the file of a host describes an alias.
@@ -208,30 +215,6 @@ func (s Service) HasDuty() bool {
 // IsExclusive reports whether a host needs a lease to be active.
 func (s Service) IsExclusive() bool {
 	return slices.ContainsFunc(s.Candidates, func(c Candidate) bool { return c.Lease != 0 })
-}
-
-// Next returns the host that takes over if the active one dies now, and whether there is one. It
-// is Ready or Doubtful. With activity-check, it can be a second host that is active already.
-func (s Service) Next() (next Candidate, found bool) {
-	first := slices.IndexFunc(s.Candidates, Candidate.HasDuty)
-	for i, c := range s.Candidates {
-		busy := i == first || c.HasDuty() && c.Form != Rounds
-		if s.Blocked || busy || c.Readiness < Doubtful {
-			continue
-		}
-		if !found || cmp.Or(cmp.Compare(next.Readiness, c.Readiness), cmp.Compare(c.Turn, next.Turn)) < 0 {
-			next, found = c, true
-		}
-	}
-	return next, found
-}
-
-// Standby returns the next host if nothing speaks against it.
-func (s Service) Standby() (Candidate, bool) {
-	if next, found := s.Next(); found && next.Readiness == Ready {
-		return next, true
-	}
-	return Candidate{}, false
 }
 
 // Addresses returns the virtual IPs of the service, and the addresses of the hosts that serve it.

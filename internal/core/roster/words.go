@@ -1,6 +1,10 @@
 package roster
 
-import "murakumo/internal/core/catalog"
+import (
+	"strings"
+
+	"murakumo/internal/core/catalog"
+)
 
 // Word returns the state of a host as the terminal and the page show it: alive, stopped, dead,
 // silent, heard, unknown or removed.
@@ -35,4 +39,68 @@ func (c Candidate) Word() string {
 		return "not ready"
 	}
 	return c.Role.String()
+}
+
+// Word returns why a voter is missing.
+func (v Voter) Word() string {
+	switch {
+	case v.Status == catalog.Unknown && v.Name == "":
+		return "not in the cluster"
+	case !v.IsAlive():
+		return v.Host.Word()
+	case v.AllDrained:
+		return "drained"
+	}
+	return "not voting"
+}
+
+// MissingVoters returns the voters with the reason why each is missing: "srv1 dead, srv3 stopped".
+func MissingVoters(all []Voter) string {
+	var words []string
+	for _, v := range all {
+		words = append(words, v.Label()+" "+v.Word())
+	}
+	return strings.Join(words, ", ")
+}
+
+// Text returns what becomes of a service, as the end of a sentence that begins with its name.
+func (o Outlook) Text() string {
+	next, _ := o.Next()
+	switch {
+	case o.Outcome == NoQuorum && len(o.Missing) > 0:
+		return "would have no quorum (" + MissingVoters(o.Missing) + ")"
+	case o.Outcome == NoQuorum:
+		return "would have no quorum"
+	case o.Outcome == NoHost:
+		return "would have no working host"
+	case o.Outcome == OnlyCopy:
+		return "would have no host with all transactions"
+	case o.Outcome == Attempt:
+		return "would have only " + next.Label() + ", which is not ready"
+	case o.WritesWait:
+		return "would accept no writes (strict: too few replicas)"
+	case o.Outcome == Takeover:
+		return "would fail over to " + next.Label()
+	}
+	return "would stay up"
+}
+
+// Brief returns the outlook of a failover in the few words of a table.
+func (o Outlook) Brief() string {
+	next, _ := o.Next()
+	switch {
+	case o.Outcome == NoQuorum:
+		return "no quorum"
+	case o.Outcome == NoHost:
+		return "no host"
+	case o.Outcome == OnlyCopy:
+		return "only copy"
+	case o.Outcome == Attempt:
+		return "doubtful"
+	case o.WritesWait:
+		return "to " + next.Label() + ", no writes"
+	case o.Outcome == Takeover:
+		return "to " + next.Label()
+	}
+	return "not needed"
 }

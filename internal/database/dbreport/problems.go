@@ -120,7 +120,7 @@ var (
 // Problems of a server in any role.
 var (
 	lagging = Define[delay](problem.Row{
-		Code: "replica-late", Severity: problem.Info,
+		Code: "replica-late", Severity: problem.Info, Effect: problem.Doubts,
 		Title: "the replica of {alias} on {host} is late", Reason: "it is at least {seconds} s behind the primary",
 		Remedy: "Look for a slow network or disk, a long query, a large transaction or a paused replay there. Until it has caught up, other hosts go first, and a takeover can wait for it.",
 	})
@@ -283,7 +283,7 @@ func (h Host) roleProblems(alias string) List {
 func (d Summary) primaryProblems(alias string) (all List) {
 	detail := detailOf(alias)
 	replicas := problem.OfReplicas{Alias: alias, Peers: d.Others}
-	all.Add(d.isAlone() || d.Needed, problem.CatchingUp.With(replicas))
+	all.Add(d.IsOnlyCopy(), problem.CatchingUp.With(replicas))
 	all.Add(d.isAlone(), problem.OnlyCopy.With(replicas))
 	all.Add(d.Needed, problem.StaysNeeded.With(replicas))
 	all.Add(d.Blocked(), blocked.With(detail(d.Waits())))

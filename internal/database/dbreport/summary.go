@@ -131,6 +131,9 @@ func (d Summary) Blocked() bool { return len(d.Confirming) < d.Acks }
 // isAlone reports whether the commits of a primary should wait for replicas, and wait for none.
 func (d Summary) isAlone() bool { return d.Role == RolePrimary && d.Synchronous > 0 && d.Acks == 0 }
 
+// IsOnlyCopy reports whether a primary has transactions that no other host has, so that none can take over.
+func (d Summary) IsOnlyCopy() bool { return d.isAlone() || d.Role == RolePrimary && d.Needed }
+
 // isLax reports whether strict is not in effect yet, because too few replicas have followed.
 func (d Summary) isLax() bool { return d.Strict && d.Acks > 0 && d.Acks < d.Synchronous }
 

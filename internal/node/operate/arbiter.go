@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -9,11 +8,13 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"murakumo/internal/cluster/arbiter"
 	"murakumo/internal/cluster/exclusive"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/lease"
+	"murakumo/internal/core/roster"
 	"murakumo/internal/report/control"
 )
 
@@ -29,7 +30,15 @@ func (c *Commands) Arbiter(ctx context.Context) (control.Arbiter, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, exclusive.Patience)
 	defer cancel()
-	return describeArbiter(c.View(), c.Config().Arbiter.Voters, c.Leases.Arbiter.Status(ctx)), nil
+	var answers map[netip.Addr]arbiter.VoterState
+	var asking sync.WaitGroup
+	asking.Go(func() { answers = c.Leases.Arbiter.Status(ctx) })
+	services := map[string]roster.Service{}
+	for _, s := range c.Assess(ctx).Services {
+		services[s.Name] = s.Service
+	}
+	asking.Wait()
+	return describeArbiter(c.View(), services, c.Config().Arbiter.Voters, answers), nil
 }
 
 // recovery returns the voter that knows most and those that are lost, if most of them are. Otherwise lost is nil.
@@ -78,11 +87,12 @@ func areFormer(configured, lost []netip.Addr) bool {
 	return lost != nil && len(except(lost, configured)) == len(lost)
 }
 
-// describeArbiter combines the answers of the voters with the table.
-func describeArbiter(v *catalog.View, voters []netip.Addr, answers map[netip.Addr]arbiter.VoterState) control.Arbiter {
+// describeArbiter combines the answers of the voters with the table and the services.
+func describeArbiter(v *catalog.View, services map[string]roster.Service, voters []netip.Addr, answers map[netip.Addr]arbiter.VoterState) control.Arbiter {
 	a := control.Arbiter{Leases: []control.Lease{}, Advice: recoveryAdvice(voters, answers)}
 	newest := map[string]arbiter.Lease{}
-	working, missing, stopped := 0, []string{}, []string{}
+	var quorum roster.Quorum
+	var stopped []string
 	for _, at := range voters {
 		s, answered := answers[at]
 		voter := control.Voter{Address: at, Problem: s.Problem}
@@ -98,19 +108,16 @@ func describeArbiter(v *catalog.View, voters []netip.Addr, answers map[netip.Add
 			if voter.State = control.VoterVotes; s.Leader == at {
 				voter.State = control.VoterLeads
 			}
-			working++
 		}
-		if a.Voters = append(a.Voters, voter); !answered || !s.Votes() {
-			missing = append(missing, at.String())
-		}
+		a.Voters = append(a.Voters, voter)
+		quorum = append(quorum, roster.Voter{Host: roster.HostOf(v, at, nil), Votes: answered && s.Votes()})
 		for name, l := range s.Leases {
 			if l.Version >= newest[name].Version {
 				newest[name] = l
 			}
 		}
 	}
-	majority := working > len(voters)/2
-	if !majority && len(stopped) > 0 {
+	if !quorum.Holds() && len(stopped) > 0 {
 		a.Advice = strings.TrimSpace("The daemon was stopped on " + strings.Join(stopped, ", ") + ". To start it, run there: systemctl start murakumo\n" + a.Advice)
 	}
 	for n := range v.Names() {
@@ -119,61 +126,74 @@ func describeArbiter(v *catalog.View, voters []netip.Addr, answers map[netip.Add
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(newest)) {
-		l := describeLease(v, a.Voters, name, newest[name].Value)
-		if !majority {
-			l.Obstacle = fmt.Sprintf("%d of %d voters work, and most of them have to", working, len(voters))
-			if slices.ContainsFunc(exclusive.Candidates(v, name), func(e catalog.Entry) bool { return e.Owner == l.Holder && e.Duty == catalog.DutyInactive }) {
-				l.Holder = netip.Addr{} // its lease has ended
-			}
-		} else if votes := slices.Contains(voters, l.Holder) && !slices.Contains(missing, l.Holder.String()); votes && l.Obstacle == "" && working-1 <= len(voters)/2 {
-			l.Obstacle = fmt.Sprintf("too few voters would work. Bring %s back first", strings.Join(missing, " and "))
-		}
-		a.Leases = append(a.Leases, l)
+		s := services[name]
+		s.Name, s.Quorum = name, quorum
+		a.Leases = append(a.Leases, describeLease(v, s, a.Voters, newest[name].Value))
 	}
 	return a
 }
 
-// describeLease returns which node has the lease of an alias, and which ones could take it next, or why none can.
-func describeLease(v *catalog.View, voters []control.Voter, name string, l lease.Value) control.Lease {
-	out := control.Lease{Name: name, Token: l.Token, Next: []netip.Addr{}}
-	var next []catalog.Entry
+// describeLease returns which host has the lease of a service, and which hosts would take it next,
+// or why none would. The arbiter adds one fact to the roster: the hosts that it lists.
+func describeLease(v *catalog.View, s roster.Service, voters []control.Voter, l lease.Value) control.Lease {
+	out := control.Lease{Name: s.Name, Token: l.Token, Next: []netip.Addr{}}
 	unlisted := false // the arbiter does not list a healthy candidate
-	for _, e := range exclusive.Candidates(v, name) {
-		id := lease.ID(e.Candidate().Lease)
-		m, _ := v.Member(e.Owner)
-		alive := m.Status == catalog.Alive || e.Owner == v.Self()
-		switch {
+	s.Candidates = s.Select(func(c roster.Candidate) bool { return c.Lease != 0 && c.Status != catalog.Removed })
+	for i := range s.Candidates {
+		c := &s.Candidates[i]
+		hasJustDied := slices.ContainsFunc(voters, func(o control.Voter) bool {
+			return o.Address == c.Address && o.State == control.VoterSilent
+		})
+		switch id := lease.ID(c.Lease); {
 		case id == l.Holder && !l.Released:
-			out.Holder = e.Owner
-		case !alive || !e.Candidate().Healthy:
-		case slices.ContainsFunc(voters, func(o control.Voter) bool { return o.Address == e.Owner && o.State == control.VoterSilent }): // it has just died
-		case !l.IsFree() && !slices.Contains(l.Candidates, id):
-			unlisted = true
-		case e.Candidate().Failed:
-		default:
-			next = append(next, e)
+			isInactive := slices.ContainsFunc(exclusive.Candidates(v, s.Name), func(e catalog.Entry) bool {
+				return e.Owner == c.Address && e.Duty == catalog.DutyInactive
+			})
+			if s.Quorum.Holds() || !isInactive { // otherwise its lease has ended
+				out.Holder = c.Address
+			}
+		case hasJustDied:
+			c.Readiness = roster.Unable
+		case c.IsAlive() && c.Healthy && !l.IsFree() && !slices.Contains(l.Candidates, id):
+			c.Readiness, unlisted = roster.Unable, true
 		}
 	}
-	slices.SortFunc(next, func(a, b catalog.Entry) int {
-		return cmp.Or(cmp.Compare(a.Priority, b.Priority), a.Owner.Compare(b.Owner))
-	})
-	for _, e := range next {
-		out.Next = append(out.Next, e.Owner)
+	o := s.Without(out.Holder)
+	for _, c := range o.Successors {
+		if c.Readiness == roster.Ready {
+			out.Next = append(out.Next, c.Address)
+		}
 	}
-	out.Next = slices.Compact(out.Next) // an alias has a record for each virtual IP
-	_, working := exclusive.Listed(v, name, l, nil)
+	_, working := exclusive.Listed(v, s.Name, l, nil)
 	switch {
-	case len(next) > 0:
+	case len(out.Next) > 0:
+	case !s.Quorum.Holds():
+		voting := len(s.Quorum) - len(o.Missing)
+		out.Obstacle = fmt.Sprintf("%d of %d voters work, and most of them have to", voting, len(s.Quorum))
+	case o.Outcome == roster.NoQuorum:
+		out.Obstacle = "too few voters would work. Bring " + addressesOf(o.Missing) + " back first"
 	case unlisted && len(working) > 0 && l.Holder == 0: // nobody has taken it since a recovery
 		out.Obstacle = "the arbiter knows only hosts that do not take over. Repair one of them, or stop their daemons: then mrkmctl doctor has what to do"
 	case unlisted && len(working) > 0:
 		out.Obstacle = "the holder has not met the other candidates yet"
 	case unlisted:
 		out.Obstacle = "all hosts that may are down; mrkmctl doctor has what to do"
+	case o.Outcome == roster.OnlyCopy:
+		out.Obstacle = "no other host has all transactions"
+	case o.Outcome == roster.Attempt || s.Blocked:
+		out.Obstacle = "no other candidate is ready; mrkmctl why " + s.Name + " has the reason"
 	default:
 		out.Obstacle = "no other candidate is running and healthy"
 	}
 	return out
+}
+
+func addressesOf(voters []roster.Voter) string {
+	var all []string
+	for _, v := range voters {
+		all = append(all, v.Address.String())
+	}
+	return strings.Join(all, " and ")
 }
 
 // ReplaceVoter makes one host a voter in place of another one.

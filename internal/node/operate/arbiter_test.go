@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/cluster/arbiter"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/lease"
+	"murakumo/internal/core/roster"
 	"murakumo/internal/report/control"
 )
 
@@ -130,7 +131,8 @@ db: no host may act. Now no host can take over: all hosts that may are down; mrk
 db: no host may act. Now 10.0.0.1 can take over.
 `},
 	} {
-		if got := "\n" + control.ArbiterText(describeArbiter(c.view, voters, c.answers)); got != c.want {
+		services := map[string]roster.Service{"db": roster.ServiceOf(c.view, "db", nil)}
+		if got := "\n" + control.ArbiterText(describeArbiter(c.view, services, voters, c.answers)); got != c.want {
 			t.Errorf("%s:%s\nwant%s", c.name, got, c.want)
 		}
 	}

@@ -66,6 +66,8 @@ func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 			h.Untold = &problem.NotAsked
 		case a.received.IsZero() || a.asked.Sub(a.received) > factsCount:
 			h.Untold = &problem.NoReport
+		case a.missed > 0 && c.isDeaf(h.Address): // its facts are from before the fault
+			h.Untold = &problem.NoReport
 		default:
 			h.Facts = a.facts
 		}

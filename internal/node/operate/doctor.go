@@ -54,7 +54,10 @@ func (c *Commands) Doctor(ctx context.Context) (doctor.Diagnosis, error) {
 			h.Facts.Settings = settings(c.Config()) // all of them
 		}
 	}
-	return doctor.NewDiagnosis(doctor.Assess(cluster).Findings(), nodes), nil
+	a := doctor.Assess(cluster)
+	d := doctor.NewDiagnosis(a.Findings(), nodes)
+	d.Needed = a.Needing(c.View().Self())
+	return d, nil
 }
 
 // measureAll makes hosts measure. It returns their reports, and what is known of the machines of silent hosts.

@@ -21,13 +21,13 @@ func (c *Commands) Endings(ctx context.Context, hosts []string) (all []control.E
 		return nil
 	}
 	for _, s := range c.Assess(ctx).Services {
-		active, rest := s.Select(roster.Candidate.HasDuty), s.Service
-		rest.Candidates = s.Select(func(c roster.Candidate) bool { return !slices.Contains(leaving, c.Address) })
-		if len(active) == 0 || slices.ContainsFunc(rest.Candidates, roster.Candidate.HasDuty) {
+		active := s.Select(roster.Candidate.HasDuty)
+		stays := func(c roster.Candidate) bool { return !slices.Contains(leaving, c.Address) }
+		if len(active) == 0 || slices.ContainsFunc(active, stays) {
 			continue
 		}
 		e := control.Ending{Alias: s.Name, Host: active[0].Label()}
-		if next, found := rest.Next(); found {
+		if next, found := s.Without(leaving...).Next(); found {
 			e.Next = next.Label()
 		}
 		all = append(all, e)

@@ -158,7 +158,11 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 	}
 	switch o.Action {
 	case control.Drain:
-		return c.drainNode(ctx, o, user, details)
+		steps, err := c.drainNode(ctx, o, user, details)
+		if err == nil && o.Alias == "" {
+			steps = c.refuseStop(ctx, steps)
+		}
+		return steps, err
 	case control.Undrain:
 		if !o.DryRun {
 			c.drained(ctx, o, cause.DrainOrder.End(), "ended the drain of this host")

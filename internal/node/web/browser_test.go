@@ -153,7 +153,7 @@ func (b tab) greenOnlyIfKnown(t *testing.T) {
 	b.Press(t, "Enter")
 	b.Shows(t, problem.NoReport.Remedy)
 	s.raise(problem.TakeoverFailed.With(problem.AliasDetail{Alias: "www", Detail: "no license"}).At(other))
-	b.shows(t, "warning", "no license", "run-hook www", "mrkmctl why www", "10.0.0.134 would try to take over, and probably fail")
+	b.shows(t, "warning", "no license", "run-hook www", "mrkmctl why www", "would have only 10.0.0.134, which is not ready")
 }
 
 func (b tab) noFalsePromise(t *testing.T) {
@@ -174,7 +174,7 @@ func (b tab) noFalsePromise(t *testing.T) {
 	})
 	t.Run("the arbiter would lose its majority", func(t *testing.T) {
 		b.open(t, pair(t, 7).add(t, third, catalog.Dead).tell(facts{self: {Voters: []netip.Addr{self, other, third}}}), "")
-		lacks(t, b.shows(t, "warning", "if another voter was lost, this would stop everywhere"), "10.0.0.134 next")
+		lacks(t, b.shows(t, "warning", "it would have no quorum"), "10.0.0.134 next")
 	})
 }
 

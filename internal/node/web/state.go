@@ -66,8 +66,8 @@ type service struct {
 	// Next is the host that would take over, "" for none. Doubtful reports that it would probably fail.
 	Next     string `json:"next,omitempty"`
 	Doubtful bool   `json:"doubtful,omitempty"`
-	// Vital reports that too few voters would be left if another one was lost, so that no host could take over.
-	Vital bool `json:"vital,omitempty"`
+	// Failover is what becomes of it if its active host dies; nil: no single host has it.
+	Failover *doctor.Outlook `json:"failover,omitempty"`
 }
 
 // node is what a host does for a service.
@@ -105,7 +105,7 @@ func stateOf(ctx context.Context, n Node) state {
 	for _, of := range a.Services[:len(a.Services)-s.Omitted] {
 		card := service{
 			Name: of.Name, Down: of.State == availability.Down,
-			Nodes: []node{}, Single: of.HasDuty(), Vital: a.Vital && of.IsExclusive(),
+			Nodes: []node{}, Single: of.HasDuty(), Failover: of.IfActiveDies(),
 			Level: a.ServiceLevel(of), Addresses: of.Addresses(), Exclusive: of.IsExclusive(),
 		}
 		if card.Down {

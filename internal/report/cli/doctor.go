@@ -31,7 +31,7 @@ func examineCluster(c *call) error {
 	case down:
 		return errPrinted
 	}
-	return least.judge(found.Findings)
+	return least.judge(found)
 }
 
 // threshold is the least severity that counts. The zero value means that none does.
@@ -47,9 +47,12 @@ func parseThreshold(word string) (threshold, error) {
 }
 
 // judge returns an error unless the findings prove that no problem reaches the threshold.
-func (t threshold) judge(all []doctor.Finding) error {
-	switch {
+// A service that needs this host counts as a warning.
+func (t threshold) judge(d doctor.Diagnosis) error {
+	switch all := d.Findings; {
 	case t == 0:
+	case len(d.Needed) > 0 && problem.Severity(t) <= problem.Warning:
+		return errProblem
 	case slices.ContainsFunc(all, func(f doctor.Finding) bool { return f.Severity() >= problem.Severity(t) }):
 		return errProblem
 	case slices.ContainsFunc(all, func(f doctor.Finding) bool { return f.Unknown }):

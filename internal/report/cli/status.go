@@ -206,7 +206,7 @@ func some(names []string) string {
 }
 
 func services(all []control.ServiceStatus) sheet {
-	t := sheet{titles: []string{"SERVICE", "STATE", "ADDRESS", "ACTIVE", "OTHER HOSTS"}}
+	t := sheet{titles: []string{"SERVICE", "STATE", "ADDRESS", "ACTIVE", "FAILOVER", "OTHER HOSTS"}}
 	for _, s := range all {
 		address := ""
 		if len(s.Addresses) > 0 {
@@ -214,6 +214,10 @@ func services(all []control.ServiceStatus) sheet {
 		}
 		if len(s.Addresses) > 1 {
 			address += fmt.Sprintf(" +%d", len(s.Addresses)-1)
+		}
+		failover := ""
+		if s.Failover != nil {
+			failover = s.Failover.Brief
 		}
 		var active, unusual, standbys []string
 		for _, h := range s.Hosts {
@@ -228,7 +232,7 @@ func services(all []control.ServiceStatus) sheet {
 				unusual = append(unusual, text)
 			}
 		}
-		t.rows = append(t.rows, row{s.Level, []string{s.Name, s.State, address, some(active), some(append(unusual, standbys...))}})
+		t.rows = append(t.rows, row{s.Level, []string{s.Name, s.State, address, some(active), failover, some(append(unusual, standbys...))}})
 	}
 	return t
 }
@@ -266,6 +270,9 @@ func (v view) hosts(all []control.HostStatus) sheet {
 		if h.Own {
 			notes = append(notes, "this host")
 		}
+		if len(h.Needed) > 0 {
+			notes = append(notes, "do not stop it")
+		}
 		switch layout := time.TimeOnly; {
 		case !h.Since.IsZero():
 			if v.now.Sub(h.Since) > 12*time.Hour {
@@ -274,6 +281,8 @@ func (v view) hosts(all []control.HostStatus) sheet {
 			notes = append(notes, "since "+h.Since.Local().Format(layout))
 		case h.Level != doctor.LevelOK:
 			notes = append(notes, string(h.Level)+": mrkmctl why "+h.Name)
+		case len(h.Needed) > 0:
+			notes[len(notes)-1] += ": mrkmctl why " + h.Name
 		}
 		t.rows = append(t.rows, row{h.Level, []string{h.Name, h.State, h.Address.String(), some(h.Active), strings.Join(notes, ", ")}})
 	}

@@ -32,7 +32,7 @@ func large() control.Status {
 func TestLargeStatus(t *testing.T) {
 	show := func(screen terminal.Screen, live bool) string { return view{screen, time.Now(), live}.status(large()) }
 	pipe := show(terminal.Screen{}, false)
-	if !strings.Contains(pipe, "\ns999     ok     -        -       h7 (standby), h0 (standby), h1 (standby) and 97 more\n") || strings.Contains(pipe, "\x1b") {
+	if !strings.Contains(pipe, "\ns999     ok     -        -       -         h7 (standby), h0 (standby), h1 (standby) and 97 more\n") || strings.Contains(pipe, "\x1b") {
 		t.Errorf("a pipe gets all, and no escape sequence:\n%.1000s", pipe)
 	}
 	plain := show(terminal.Screen{Columns: 80, Lines: 24}, false)

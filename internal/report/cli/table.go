@@ -79,7 +79,7 @@ var table = []group{
 		}, {
 			word: string(control.Drain), args: "[NAME]", takes: "json dry-run for reason", like: "cordon maint maintenance disable", common: true, run: giveOrder,
 			summary: "take this host out, for one alias or for all",
-			detail:  "It gives up each duty as soon as another host can take over, and takes none. The exit status is 1 if a duty has to stay.",
+			detail:  "It gives up each duty as soon as another host can take over, and takes none. The exit status is 1 if a service has to stay, or, without a name, if a service needs this host.",
 			example: "drain --for 1h --reason 'kernel update' && reboot",
 		}, {
 			word: string(control.Undrain), args: "[NAME]", takes: "json dry-run", like: "uncordon enable", run: giveOrder,

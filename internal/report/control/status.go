@@ -37,6 +37,8 @@ type ServiceStatus struct {
 	Active []string `json:"active"`
 	Next   string   `json:"next,omitempty"`
 	Hosts  []Part   `json:"hosts"`
+	// Failover is what becomes of it if its active host dies; nil: no single host has it.
+	Failover *doctor.Outlook `json:"failover,omitempty"`
 }
 
 // Part is what a host does for a service.
@@ -69,6 +71,8 @@ type HostStatus struct {
 	Since time.Time `json:"since,omitzero"`
 	// Active are the services that it has now.
 	Active []string `json:"active"`
+	// Needed has the services that need the host that responds; see [doctor.Assessment.Needing].
+	Needed []doctor.Outlook `json:"needed,omitempty"`
 }
 
 // StatusOf returns the status of a cluster. databases are by host and alias.
@@ -79,6 +83,7 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 	for _, of := range a.Services {
 		service := ServiceStatus{Name: of.Name, Level: a.ServiceLevel(of), Addresses: of.Addresses(), Active: []string{}, Hosts: []Part{}}
 		service.State, service.Availability = serviceState(of, service.Level), of.State
+		service.Failover = of.IfActiveDies()
 		if next, found := of.Standby(); found && of.HasDuty() {
 			service.Next = next.Label()
 		}
@@ -101,10 +106,13 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 	for _, h := range a.Hosts {
 		host := HostStatus{Name: h.Label(), Address: h.Address, Own: h.Own, State: h.Word(), Active: append([]string{}, active[h.Address]...)}
 		host.Level = a.Level(func(f doctor.Finding) bool { return f.IsOn(h.Address) })
+		if h.Own {
+			host.Needed = a.Needing(h.Address)
+		}
 		switch own := parts[h.Address]; {
 		case !h.IsAlive() && h.Contact == 0:
 			host.Since = h.Since
-		case h.IsAlive() && own != nil && !slices.ContainsFunc(own, func(c roster.Candidate) bool { return !c.Drained }):
+		case h.IsAlive() && h.AllDrained, h.IsAlive() && own != nil && !slices.ContainsFunc(own, func(c roster.Candidate) bool { return !c.Drained }):
 			host.State = "drained"
 		}
 		slices.Sort(host.Active)

@@ -55,10 +55,6 @@ type Assessment struct {
 	Services []Service // those that need help first
 	// Subjects are the states of all services, listeners and resolvers, the worst first.
 	Subjects []Standing
-	// Vital reports that no other voter may be lost, or all exclusive aliases stop.
-	Vital bool
-	// Needed are the voters that work while Vital is set.
-	Needed []netip.Addr
 
 	members  map[netip.Addr]*Host
 	findings []Finding // the worst first
@@ -74,9 +70,13 @@ func Assess(c Cluster) Assessment {
 	a := Assessment{members: x.hosts}
 	for i := range c.Hosts {
 		h := &c.Hosts[i]
-		if x.hosts[h.Address], a.Hosts = h, append(a.Hosts, h.Host); h.Own {
+		if x.hosts[h.Address] = h; h.Own {
 			x.own = h
 		}
+	}
+	x.noteDrains()
+	for _, h := range c.Hosts {
+		a.Hosts = append(a.Hosts, h.Host)
 	}
 	if x.isOutside() { // it does not know what the others do
 		x.collect(x.own)
@@ -92,8 +92,9 @@ func Assess(c Cluster) Assessment {
 	}
 	x.add(c.Compared...)
 	x.missingHosts()
-	a.Needed = x.voters()
-	a.Vital = len(a.Needed) > 0
+	x.deafStandbys()
+	x.quorum = x.findQuorum()
+	x.missingVoters()
 	x.orders()
 	x.settings()
 	x.flapping()
@@ -110,9 +111,10 @@ func Assess(c Cluster) Assessment {
 // search is an assessment under way.
 type search struct {
 	Cluster
-	hosts map[netip.Addr]*Host
-	own   *Host
-	found []*fault
+	hosts  map[netip.Addr]*Host
+	own    *Host
+	found  []*fault
+	quorum roster.Quorum
 	// isolated reports that the own host hears no other one.
 	isolated  bool
 	standings map[availability.Subject]availability.Standing
@@ -129,7 +131,8 @@ type fault struct {
 	// down, exposed and held are the services that are down because of it, lack a standby, or stay where they are.
 	down, exposed, held []string
 	unheard             bool // those only seem down, because the host that looks is isolated
-	vital               bool // it is about the last voter that can be spared
+	// quorumless are the services whose failover would lack a quorum because of it.
+	quorumless []string
 }
 
 // effect is what a problem means for an alias on a host. An empty field stands for all.

@@ -13,6 +13,8 @@ import (
 type Diagnosis struct {
 	Findings []Finding `json:"findings"`
 	Nodes    []Node    `json:"nodes"`
+	// Needed has the services that need the host that asks; see [Assessment.Needing].
+	Needed []Outlook `json:"needed,omitempty"`
 }
 
 // Node is a host with its report, as the API shows it.
@@ -34,7 +36,7 @@ type Node struct {
 
 // NewDiagnosis returns a diagnosis whose lists are never null in JSON.
 func NewDiagnosis(findings []Finding, nodes []Node) Diagnosis {
-	d := Diagnosis{append([]Finding{}, findings...), append([]Node{}, nodes...)}
+	d := Diagnosis{Findings: append([]Finding{}, findings...), Nodes: append([]Node{}, nodes...)}
 	for i := range d.Nodes {
 		n := &d.Nodes[i]
 		n.Links, n.Heard = append([]Link{}, n.Links...), append([]netip.Addr{}, n.Heard...)
@@ -70,6 +72,9 @@ func (d Diagnosis) Text() string {
 	}
 	if len(d.Findings) == 0 {
 		parts = []string{"Nothing is wrong.\n"}
+	}
+	if len(d.Needed) > 0 {
+		parts = append(parts, "Do not stop this host. Without it:\n  "+strings.Join(Sentences(d.Needed), "\n  ")+"\n")
 	}
 	if len(d.Nodes) > 0 {
 		parts = append(parts, d.matrix())

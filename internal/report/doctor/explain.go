@@ -106,7 +106,7 @@ func (f *fault) join(other *fault) {
 	if !slices.Contains(f.hosts, other.Host) {
 		f.hosts = append(f.hosts, other.Host)
 	}
-	f.effects, f.vital = append(f.effects, other.effects...), f.vital || other.vital
+	f.effects = append(f.effects, other.effects...)
 	f.absorbCauses(other)
 	if f.Since.IsZero() || !other.Since.IsZero() && other.Since.Before(f.Since) {
 		f.Since = other.Since
@@ -151,7 +151,8 @@ type starKey struct {
 	centre netip.Addr
 }
 
-// starsOf returns the stars around both ends of each path, those of the reporting hosts first.
+// starsOf returns the stars around both ends of each path, those of the likelier end first. That is
+// the reporting host, but the receiver if packets do not arrive: most firewalls filter what comes in.
 func starsOf(paths []*fault) (all []*star) {
 	known := map[starKey]*star{}
 	add := func(key starKey, peer netip.Addr, f *fault) {
@@ -171,5 +172,13 @@ func starsOf(paths []*fault) (all []*star) {
 			add(starKey{f.Reverse, f.Peers[0]}, f.Host, f)
 		}
 	}
-	return all
+	var likelier, senders []*star
+	for _, s := range all {
+		if s.code == problem.Deaf.Code {
+			senders = append(senders, s)
+		} else {
+			likelier = append(likelier, s)
+		}
+	}
+	return append(likelier, senders...)
 }

@@ -84,9 +84,6 @@ func (x *search) findings() (all, quiet []Finding) {
 				found.Host = h.Label()
 			}
 		}
-		if f.vital {
-			found.Remedy = "Do this soon: if another voter was lost, all exclusive services would stop. " + found.Remedy
-		}
 		if severity == problem.Quiet {
 			quiet = append(quiet, found)
 		} else {
@@ -111,6 +108,8 @@ func (f *fault) consequence() (before, after string, severity problem.Severity) 
 		return "", "so " + f.exposed[0] + " has no standby", problem.Warning
 	case len(f.exposed) > 1:
 		return "", "so " + some(f.exposed) + " have no standby", problem.Warning
+	case len(f.quorumless) > 0:
+		return "", "so a failover of " + some(f.quorumless) + " would have no quorum", problem.Warning
 	case len(f.held) > 0:
 		return "", "so no other host takes over", problem.Warning
 	}

@@ -130,48 +130,6 @@ func (x *search) sharedAddresses() (copied map[netip.Addr]bool) {
 	return copied
 }
 
-// voters adds that most voters are missing, or those that no other problem can name. If one more
-// would be too many, it returns those that work.
-func (x *search) voters() (needed []netip.Addr) {
-	var missing, absent []netip.Addr
-	voters := x.own.Facts.Voters
-	for _, v := range voters {
-		switch h := x.hosts[v]; {
-		case h == nil && len(x.Hosts) == 1: // this host has not met the others yet
-		case h != nil && x.votes(h):
-			needed = append(needed, v)
-		case h == nil || h.Status == catalog.Removed:
-			missing, absent = append(missing, v), append(absent, v)
-		default:
-			missing = append(missing, v)
-		}
-	}
-	if len(missing) == 0 {
-		return nil
-	}
-	if 2*len(missing) >= len(voters) {
-		x.add(problem.NoVoters.With(problem.OfPeers{Peers: missing}).At(x.own.Address))
-		return nil
-	}
-	if len(absent) > 0 {
-		x.add(problem.VoterAbsent.With(problem.OfPeers{Peers: absent}).At(x.own.Address))
-	}
-	if 2*(len(missing)+1) < len(voters) {
-		return nil
-	}
-	for _, f := range x.found {
-		ofVoter := f.Code == problem.VoterFails.Code || f.Code == problem.VoterDamaged.Code
-		f.vital = f.Code == problem.VoterAbsent.Code || (ofVoter || f.Effect == problem.Stops && f.Alias == "") && slices.Contains(missing, f.Host)
-	}
-	return needed
-}
-
-// votes reports whether a host has proved that its voter works. That gossip hears it proves nothing.
-func (x *search) votes(h *Host) bool {
-	proved := h.Facts.Votes || slices.Contains(x.Voting, h.Address)
-	return proved && !h.IsSilent() && !h.IsGone()
-}
-
 // orders adds what operators have ordered, and may have forgotten.
 func (x *search) orders() {
 	for _, h := range x.telling() {

@@ -47,7 +47,7 @@ func (x *search) services() (all []Service) {
 		if leaseless != nil && s.IsExclusive() {
 			impacts = append(impacts, impact{leaseless, effect{Effect: problem.Blocks}})
 		}
-		all = append(all, x.judge(lowered(s, impacts), impacts))
+		all = append(all, x.judge(lowered(x.informed(s), impacts), impacts))
 	}
 	slices.SortStableFunc(all, func(a, b Service) int {
 		return cmp.Or(b.State.Compare(a.State), cmp.Compare(b.rank(), a.rank()))
@@ -105,6 +105,9 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 		}
 		cmp.Or(f, x.found[len(x.found)-1]).harm(standing.Subject)
 		return Service{Service: s, State: standing.State}
+	case s.Quorum.Holds() && s.Failover().Outcome == roster.NoQuorum:
+		x.blameVoters(s.Name)
+		return Service{Service: s, State: standing.State, Exposed: true}
 	case !lacksStandby(s, impacts), blocker != nil && blocker.Severity == problem.Quiet: // that passes in a moment
 		return Service{Service: s, State: standing.State}
 	}

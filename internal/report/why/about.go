@@ -184,7 +184,7 @@ func (p *present) readiness(c roster.Candidate) string {
 		return "may not become active: " + p.obstacle(n)
 	case doubt != "":
 		return "healthy, but " + doubt
-	case c.Readiness != roster.Ready || p.service.Blocked || p.hasOnlyCopy() || n.Database != nil && n.Database.Role == dbreport.RoleHalted:
+	case !p.isReady(c):
 		return "healthy"
 	}
 	return "healthy, ready to take over"

@@ -30,9 +30,6 @@ func (p *present) primary() *Node {
 	return nil
 }
 
-// hasOnlyCopy reports whether the primary has transactions that no other host has.
-func (p *present) hasOnlyCopy() bool { return p.databases((*Database).isOnlyCopy) != nil }
-
 // waiting returns the host that would take over if it had the data of others, of several the one with
 // the newest data; nil: none waits for that.
 func (p *present) waiting() *Node {
@@ -104,7 +101,7 @@ func (p *present) sayCommits(n *Node) {
 		p.say("COMMITS WAIT for %d of %s: only %d of them follow now.", d.Acks, group, confirming)
 	case d.Needed && !paused:
 		p.say("Commits are synchronous with %s. No replica has everything yet, so %s is needed for a moment.", standbys, n.Label())
-	case p.Assessment.Vital || paused:
+	case !p.service.Quorum.HasSpare() || paused:
 		p.say("Commits are synchronous with %s.", standbys)
 	default:
 		p.say("Synchronous standby: %s.", standbys)

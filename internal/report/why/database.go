@@ -49,8 +49,3 @@ func (d *Database) role() string {
 func (d *Database) isIncomplete() bool {
 	return d != nil && (d.Unread || d.Role.Is(dbreport.RoleNotAdopted, dbreport.RoleEmpty, dbreport.RoleCopying, dbreport.RoleRepairing, dbreport.RoleOut, dbreport.RoleUnusable))
 }
-
-// isOnlyCopy reports whether a primary has transactions that no other host has, so that none can take over.
-func (d *Database) isOnlyCopy() bool {
-	return d != nil && d.Role == dbreport.RolePrimary && (d.Synchronous > 0 && d.Acks == 0 || d.Needed)
-}

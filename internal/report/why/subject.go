@@ -118,6 +118,9 @@ func aboutHost(s Subject, a doctor.Assessment, now time.Time) []string {
 			all = append(all, fmt.Sprintf("It is a host of %s.", brief(services[role])))
 		}
 	}
+	if h.IsAlive() {
+		all = append(all, ifHostGoes(s.Host, a)...)
+	}
 	return all
 }
 

@@ -110,7 +110,7 @@ func (p *present) sayProspects() {
 			p.say("%s could not take over: %s.", c.Label(), p.doubt(c))
 		}
 	}
-	switch next, found := p.next(); {
+	switch next, found := p.failover().Next(); {
 	case busy:
 	case !found && slices.ContainsFunc(p.service.Candidates, p.isSilent):
 		p.say("No host that responds can take over now.")
@@ -121,19 +121,6 @@ func (p *present) sayProspects() {
 	default:
 		p.say("%s tries again, because no other host can take over.", next.Label())
 	}
-}
-
-// next returns the host that takes over if the active one dies now, and whether there is one.
-func (p *present) next() (roster.Candidate, bool) {
-	service := p.service
-	service.Candidates = service.Select(func(c roster.Candidate) bool { return c.HasDuty() || !p.isSilent(c) })
-	next, found := service.Next()
-	return next, found && p.service.HasDuty() && !p.hasOnlyCopy() && !slices.ContainsFunc(service.Candidates, p.takesMajority)
-}
-
-// takesMajority reports whether a host has the duty, and the arbiter would stop without its vote.
-func (p *present) takesMajority(c roster.Candidate) bool {
-	return c.HasDuty() && p.service.IsExclusive() && slices.Contains(p.Assessment.Needed, c.Address)
 }
 
 // sayActive explains the host that has the duty. It returns the reason that it has named.
@@ -218,25 +205,7 @@ func (p *present) sayFuture(c roster.Candidate) {
 	if c.Role != roster.Active {
 		return
 	}
-	after := ""
-	if n := p.report(c); n.TakeoverAfter > 0 {
-		after = fmt.Sprintf(" after %v s", n.TakeoverAfter)
-	}
-	if p.Assessment.Vital && p.service.IsExclusive() {
-		p.say("If another voter died now, %s would stop on all hosts. Bring the missing voters back first.", p.Alias)
-	}
-	switch next, found := p.next(); {
-	case p.takesMajority(c):
-		p.say("If %s died now, no host could take over: too few voters would work.", c.Label())
-	case !found && slices.ContainsFunc(p.service.Candidates, func(o roster.Candidate) bool { return o.Address != c.Address && p.isSilent(o) }):
-		p.say("If %s died now, no host could take over, as far as this host knows.", c.Label())
-	case !found:
-		p.say("If %s died now, no host could take over.", c.Label())
-	case next.Readiness == roster.Ready:
-		p.say("If %s died now, %s would take over%s.", c.Label(), next.Label(), after)
-	default:
-		p.say("If %s died now, %s would try to take over%s, although %s.", c.Label(), next.Label(), after, p.doubt(next))
-	}
+	p.sayFailover(c)
 	if p.isCloudSilent() {
 		p.say("But clients would not follow before the cloud responds again.")
 	}

@@ -78,7 +78,7 @@ func Explain(f Facts) Answer {
 			a.Active = append(a.Active, c.Address)
 		}
 	}
-	if next, found := p.next(); found && next.Readiness == roster.Ready {
+	if next, found := p.failover().Next(); found && service.HasDuty() && next.Readiness == roster.Ready {
 		a.Next = next.Address
 	}
 	p.summarize()

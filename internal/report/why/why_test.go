@@ -215,6 +215,10 @@ func (s *script) addNode(name string, address netip.Addr, priority, state string
 	if v.has("unhealthy") {
 		h.Facts.Problems = append(h.Facts.Problems, problem.CheckFails.With(problem.AliasDetail{Alias: s.Alias, Detail: v["unhealthy"]}))
 	}
+	if n.Database != nil {
+		s.service.Blocked = s.service.Blocked || len(n.Database.Missing) > 0
+		h.Facts.Standings = map[string]dbreport.Summary{s.Alias: n.Database.Summary}
+	}
 	if s.hosts, s.Nodes = append(s.hosts, h), append(s.Nodes, n); priority == "-" {
 		return
 	}

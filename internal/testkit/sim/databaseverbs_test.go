@@ -136,6 +136,10 @@ var databaseConditions = []phrase[func(*databaseStory, arguments) string]{
 		got := whyText(s.t, a.hosts[0])
 		return unless(strings.Contains(got, a.text), "it is:\n%s", got)
 	}},
+	{"status on HOST has TEXT", func(s *databaseStory, a arguments) string {
+		got := statusText(s.t, a.hosts[0])
+		return unless(strings.Contains(got, a.text), "it is:\n%s", got)
+	}},
 	{"the verdict on HOST has TEXT", func(s *databaseStory, a arguments) string {
 		got := a.hosts[0].Core().Assess(s.t.Context()).Verdict()
 		return unless(strings.Contains(got.Text, a.text), "it is %+v", got)

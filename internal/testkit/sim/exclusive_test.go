@@ -27,7 +27,7 @@ func TestExclusiveHostDies(t *testing.T) {
 		c.Within(5*time.Second, "the next host takes over", func() string { return c.Acts(c.Hosts[1]) })
 		wantTimes(t, c, start, 3600*time.Millisecond, 0, 1)
 		answer, err := c.Hosts[1].Core().Why(t.Context(), sim.Service)
-		if want := "If another voter died now, mysql-server would stop on all hosts."; err != nil || !strings.Contains(answer.Text(time.Now()), want) {
+		if want := "The quorum needs server-02 and server-03: keep them running"; err != nil || !strings.Contains(answer.Text(time.Now()), want) {
 			t.Errorf("%v, want %q in\n%s", err, want, answer.Text(time.Now()))
 		}
 		c.Hosts[0].Start()

@@ -48,7 +48,7 @@ func TestDamagedVoter(t *testing.T) {
 		voter.Start()
 		time.Sleep(5 * time.Second)
 		for _, h := range c.Hosts[:3] {
-			wantWords(t, whyText(t, h), "If server-01 died now, no host could take over: too few voters would work.", "!would take over",
+			wantWords(t, whyText(t, h), "If server-01 died now, no host could take over: mysql-server would have no quorum (server-03 not voting).", "!would take over",
 				"Delete "+file+" there, then run: systemctl restart murakumo")
 			a, err := h.Core().Arbiter(t.Context())
 			if err != nil {

@@ -30,7 +30,7 @@ function server(service, node, how) {
   const d = node.data, works = d?.role === 'primary' || d?.role === 'replica';
   const role = !d ? (kindOf(node.state) === 'idle' ? 'not known' : node.state) : d.role === 'replica' ? `replica, ${d.lag.toFixed(1)} s behind` : d.role;
   const notes = [
-    node.name === service.next && !service.doubtful && !service.vital && 'takes over next',
+    node.name === service.next && !service.doubtful && 'takes over next',
     d?.role === 'replica' && { follows: 'confirms no commits', broken: 'does not follow a primary now' }[how],
   ];
   const warnings = [d?.why, d?.unready && `not ready: ${d.unready}`, d?.paused, d?.restart_due && `restart due: ${d.restart_due}`];

@@ -22,7 +22,7 @@ const held = (service, node) => kindOf(node.state) === 'held' &&
 
 function chipOf(service, node) {
   if (node.unhealthy) return { name: node.name, kind: 'failed', state: 'active, but unhealthy' };
-  const order = held(service, node), isNext = node.name === service.next && node.state === 'standby' && !service.vital;
+  const order = held(service, node), isNext = node.name === service.next && node.state === 'standby';
   const state = isNext ? 'next' : node.state + (order ? ` since ${clock(order.since)}` : '');
   return { name: node.name, kind: kindOf(node.state), state, title: isNext ? `${node.name} would take over` : node.database };
 }
@@ -31,11 +31,7 @@ function chipOf(service, node) {
 function warnings(service) {
   const found = model.state.problems.filter(p => p.alias === service.name && p !== model.state.problems[0]).map(p => p.title);
   const all = [service.problem, ...found.slice(0, 2), ...(service.ignored || []).map(host => `${host} publishes this name, too, and is ignored`)];
-  if (service.single && !service.down) {
-    all.push(service.doubtful && `${service.next} would try to take over, and probably fail`,
-      service.next && service.vital && 'if another voter was lost, this would stop everywhere',
-      !service.next && !service.problem && 'no other host would take over');
-  }
+  if (service.failover && !service.failover.survives && !service.down) all.push(`if its active host died, it ${service.failover.text}`);
   return all.filter(Boolean);
 }
 

@@ -1,0 +1,168 @@
+package roster
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+)
+
+// This file answers "what if this host goes?", from voters, data and readiness. Every view and
+// every gate asks here.
+
+// Outlook is what becomes of a service when hosts go.
+type Outlook struct {
+	Outcome Outcome
+	// Successors are the hosts that would take over, the first one first. Each is Ready or Doubtful.
+	Successors []Candidate
+	// Missing are the voters that a lost quorum lacks, apart from the hosts that were asked about.
+	Missing []Voter
+	// WritesWait reports that a strict database keeps a primary, but too few replicas.
+	WritesWait bool
+}
+
+// Outcome is whether a service keeps an active host, and why not.
+type Outcome uint8
+
+// The outcomes.
+const (
+	NoHost    Outcome = iota // no other host would take over
+	NoQuorum                 // too few voters would be left
+	OnlyCopy                 // no other host has all transactions of the primary
+	Attempt                  // a host would try to take over, and probably fail
+	Takeover                 // a host that is ready would take over
+	Continues                // another host serves it already
+)
+
+// String returns the word of the API.
+func (o Outcome) String() string {
+	return [...]string{"no-host", "no-quorum", "only-copy", "attempt", "takeover", "continues"}[o]
+}
+
+// Data is what the primary of a replicated database demands of other hosts.
+type Data struct {
+	// OnlyCopy reports that it has transactions that no replica is known to have.
+	OnlyCopy bool
+	// StrictAcks is how many replicas have to confirm a commit, however many are left.
+	StrictAcks int
+}
+
+// Survives reports whether clients would be served, after a takeover at most.
+func (o Outlook) Survives() bool {
+	return (o.Outcome == Takeover || o.Outcome == Continues) && !o.WritesWait
+}
+
+// Next returns the first successor, and whether there is one.
+func (o Outlook) Next() (Candidate, bool) {
+	if len(o.Successors) == 0 {
+		return Candidate{}, false
+	}
+	return o.Successors[0], true
+}
+
+// Without returns what becomes of the service if these hosts go now.
+func (s Service) Without(lost ...netip.Addr) Outlook {
+	isLeft := func(c Candidate) bool { return !slices.Contains(lost, c.Address) }
+	rest := s.Select(isLeft)
+	o := Outlook{Successors: s.successors(rest)}
+	hasActive := slices.ContainsFunc(rest, func(c Candidate) bool { return c.HasDuty() && c.Healthy })
+	// Without a successor, more voters would not help.
+	needsQuorum := hasActive || len(o.Successors) > 0 || !s.Quorum.Holds()
+	switch {
+	case needsQuorum && !s.Quorum.Without(lost...).Holds():
+		return Outlook{Outcome: NoQuorum, Missing: s.Quorum.Missing()}
+	case hasActive:
+		o.Outcome = Continues
+	case s.Data.OnlyCopy:
+		return Outlook{Outcome: OnlyCopy}
+	case len(o.Successors) == 0:
+		return Outlook{Outcome: NoHost}
+	case o.Successors[0].Readiness == Ready:
+		o.Outcome = Takeover
+	default:
+		o.Outcome = Attempt
+	}
+	o.WritesWait = s.Data.lacksReplicas(rest)
+	return o
+}
+
+// successors returns those of some candidates that would take over, the first one first. With
+// activity-check, a host that is active already can be one.
+func (s Service) successors(some []Candidate) []Candidate {
+	if s.Blocked {
+		return nil
+	}
+	all := slices.DeleteFunc(slices.Clone(some), func(c Candidate) bool {
+		isBusy := c.HasDuty() && c.Form != Rounds
+		return isBusy || c.Readiness < Doubtful
+	})
+	slices.SortStableFunc(all, func(a, b Candidate) int {
+		return cmp.Or(cmp.Compare(b.Readiness, a.Readiness), cmp.Compare(a.Turn, b.Turn))
+	})
+	return all
+}
+
+// lacksReplicas reports whether strict commits would wait with only these hosts.
+func (d Data) lacksReplicas(hosts []Candidate) bool {
+	servers := 0
+	for _, c := range hosts {
+		if c.IsAlive() && !c.Broken && !c.Asynchronous {
+			servers++
+		}
+	}
+	replicas := servers - 1 // one is the primary
+	return d.StrictAcks > 0 && replicas < d.StrictAcks
+}
+
+// Failover returns what becomes of the service if its active host dies now. Without an active
+// host, it returns who takes over now.
+func (s Service) Failover() Outlook {
+	if active := s.Select(Candidate.HasDuty); len(active) > 0 {
+		return s.Without(active[0].Address)
+	}
+	return s.Without()
+}
+
+// Next returns the host that takes over if the active one dies now, and whether there is one.
+func (s Service) Next() (Candidate, bool) { return s.Failover().Next() }
+
+// Standby returns the next host if nothing speaks against it.
+func (s Service) Standby() (Candidate, bool) {
+	if next, found := s.Next(); found && next.Readiness == Ready {
+		return next, true
+	}
+	return Candidate{}, false
+}
+
+// Needs reports whether an operator would harm the service by stopping a host, and how. The drained
+// hosts count as gone, because they may reboot at any moment. A service that is meant to run only
+// on that host does not count: it could never be spared.
+func (s Service) Needs(host netip.Addr, drained []netip.Addr) (Outlook, bool) {
+	own, isCandidate := s.Candidate(host)
+	hasOthers := slices.ContainsFunc(s.Candidates, func(c Candidate) bool { return c.Address != host })
+	if !hasOthers {
+		return Outlook{}, false
+	}
+	others := slices.DeleteFunc(slices.Clone(drained), func(a netip.Addr) bool { return a == host })
+	s.Quorum = s.Quorum.Without(others...)
+	// Without a quorum, the active host goes on only while it hears all other candidates.
+	matters := s.Quorum.hasVoteOf(host) || isCandidate && own.IsAlive()
+	if matters && !s.Quorum.Without(host).Holds() {
+		return Outlook{Outcome: NoQuorum, Missing: s.Quorum.Missing()}, true
+	}
+	o := s.Without(append(others, host)...)
+	mayStandIn := func(c Candidate) bool { return c.Address != host && !c.Reserved }
+	switch {
+	case !isCandidate || !own.works():
+		return o, false
+	case o.WritesWait:
+		return o, !own.Asynchronous
+	}
+	return o, !o.Survives() && slices.ContainsFunc(s.Candidates, mayStandIn)
+}
+
+// works reports whether the host serves clients, or could. The table calls a host unhealthy that
+// is drained or never takes over.
+func (c Candidate) works() bool {
+	isHeldBack := c.IsAlive() && (c.Drained || c.Reserved)
+	return c.Serves() || c.Readiness >= Doubtful || isHeldBack && !c.Broken
+}

@@ -1,0 +1,147 @@
+package doctor
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"murakumo/internal/core/cause"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
+	"murakumo/internal/database/dbreport"
+)
+
+// This file gives package roster what no table shows, so that it can tell what happens if a host goes.
+
+// informed returns a service with its voters, its data, and the hosts that a fault keeps from serving.
+func (x *search) informed(s roster.Service) roster.Service {
+	if s.IsExclusive() {
+		s.Quorum = x.quorum
+	}
+	s.Candidates = slices.Clone(s.Candidates)
+	var standings []dbreport.Summary
+	for i, c := range s.Candidates {
+		var facts Facts
+		if h := x.hosts[c.Address]; h != nil && h.IsAlive() {
+			facts = h.Facts
+		}
+		s.Candidates[i].Broken = slices.ContainsFunc(facts.Problems, func(p problem.Problem) bool { return stops(p, s.Name) })
+		standings = append(standings, facts.Standings[s.Name])
+	}
+	at := slices.IndexFunc(standings, func(d dbreport.Summary) bool { return d.Role == dbreport.RolePrimary })
+	if at < 0 {
+		return s
+	}
+	primary := standings[at]
+	s.Data.OnlyCopy = primary.IsOnlyCopy()
+	if primary.Strict {
+		s.Data.StrictAcks = primary.Acks
+	}
+	// The problems of a replica take a while to count, and those of earlier releases lack the effect.
+	for i, d := range standings {
+		switch c := &s.Candidates[i]; {
+		case i == at:
+		case d.Down:
+			c.Readiness, c.Broken = roster.Unable, true
+		case d.LateBy > 0:
+			c.Readiness = min(c.Readiness, roster.Doubtful)
+		}
+	}
+	return s
+}
+
+// stops reports whether a problem keeps its host from serving an alias.
+func stops(p problem.Problem, alias string) bool {
+	if p.Effect != problem.Stops {
+		return false
+	}
+	if p.Only != nil {
+		return slices.Contains(p.Only, alias)
+	}
+	return p.Alias == alias || p.Alias == ""
+}
+
+// deafStandbys takes the readiness from hosts that receive nothing. They cannot be asked, and the
+// table has only what they believe.
+func (x *search) deafStandbys() {
+	for _, f := range x.found {
+		if f.Code != problem.Deaf.Code || len(f.Peers) != 1 {
+			continue
+		}
+		deaf := cmp.Or(x.hosts[f.Peers[0]], &Host{})
+		if deaf.Untold != &problem.NoReport {
+			continue
+		}
+		for _, s := range x.Services {
+			if c, publishes := s.Candidate(deaf.Address); publishes && !c.HasDuty() {
+				f.effects = append(f.effects, effect{Effect: problem.Stops, host: deaf.Address, alias: s.Name})
+			}
+		}
+	}
+}
+
+// noteDrains marks the hosts that are drained as a whole. Their facts can be newer than the table.
+func (x *search) noteDrains() {
+	for _, h := range x.telling() {
+		h.AllDrained = h.AllDrained || slices.ContainsFunc(h.Facts.Holds, func(hold Hold) bool {
+			return hold.Kind == cause.DrainOrder && hold.Alias == ""
+		})
+	}
+}
+
+// Outlook is a [roster.Outlook] of a service, as the API shows it.
+type Outlook struct {
+	Service string `json:"service"`
+	// Outcome is a [roster.Outcome].
+	Outcome  string `json:"outcome"`
+	Survives bool   `json:"survives"`
+	// Brief is for the cell of a table. Text is a sentence without its subject, the service.
+	Brief string `json:"brief"`
+	Text  string `json:"text"`
+}
+
+func newOutlook(service string, o roster.Outlook) Outlook {
+	return Outlook{Service: service, Outcome: o.Outcome.String(), Survives: o.Survives(), Brief: o.Brief(), Text: o.Text()}
+}
+
+// IfActiveDies returns what becomes of the service if its active host dies; nil: no single host has it.
+func (s Service) IfActiveDies() *Outlook {
+	if !s.HasDuty() || !slices.ContainsFunc(s.Candidates, roster.Candidate.HasDuty) {
+		return nil
+	}
+	return new(newOutlook(s.Name, s.Failover()))
+}
+
+// Needing returns the services that an operator would harm by stopping a host, by name. It is for
+// gates: the drained hosts count as gone. No finding does that, so it pages nobody.
+func (a Assessment) Needing(host netip.Addr) (all []Outlook) {
+	var drained []netip.Addr
+	for _, h := range a.Hosts {
+		if h.AllDrained {
+			drained = append(drained, h.Address)
+		}
+	}
+	for _, s := range a.Services {
+		if o, needs := s.Needs(host, drained); needs {
+			all = append(all, newOutlook(s.Name, o))
+		}
+	}
+	slices.SortFunc(all, func(a, b Outlook) int { return cmp.Compare(a.Service, b.Service) })
+	return all
+}
+
+// Sentences returns one sentence for all services with the same outlook, without a full stop.
+func Sentences(all []Outlook) (sentences []string) {
+	var texts []string
+	services := map[string][]string{}
+	for _, o := range all {
+		if services[o.Text] == nil {
+			texts = append(texts, o.Text)
+		}
+		services[o.Text] = append(services[o.Text], o.Service)
+	}
+	for _, text := range texts {
+		sentences = append(sentences, some(services[text])+" "+text)
+	}
+	return sentences
+}
