@@ -76,6 +76,7 @@ type Status struct {
 	// NoWrites is why a primary refuses the writes of clients. It is only for operators. A replica
 	// that would refuse writes is Unready.
 	NoWrites problem.Faults
+	Clients  Clients
 	// RestartReason is why a replica has to restart, or "". The next HaltReplication restarts it.
 	RestartReason RestartReason
 	// CopyDeadlock reports that the commits of a primary wait for a host that is copying its data,

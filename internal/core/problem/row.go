@@ -52,6 +52,9 @@ type Row struct {
 	// Lasts is for faults whose end nobody sees, such as a dropped notice: the problem ends this
 	// long after it was raised last.
 	Lasts time.Duration `json:"-"`
+	// Flickers is for faults that pause while their cause lasts, such as a limit that each leaving
+	// client lifts for a moment. Their first pause already makes them [Intermittent].
+	Flickers bool `json:"-"`
 	// Journaled reports that the journal has the fault as an event of its own, such as unhealthy.
 	Journaled bool `json:"-"`
 	// Alert is the Prometheus alert that has the problem. MurakumoProblem leaves it out while that

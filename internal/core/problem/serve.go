@@ -129,7 +129,7 @@ var (
 			"Or let the service listen only at its own address. If it no longer runs on this host, set share-port: true.",
 	})
 	ListenerFull = Define[Listener](Row{
-		Code: "listener-full", Kind: KindListener, Severity: Critical, Clients: SomeClients, After: settling,
+		Code: "listener-full", Kind: KindListener, Severity: Critical, Clients: SomeClients, After: settling, Flickers: true,
 		Title: "the listener {listener} on {host} takes no more clients", Reason: "{detail}",
 		Remedy: "Look for a slow backend, or for clients that leave connections open. Or raise max-conns, and reload." + seeProxies,
 	})

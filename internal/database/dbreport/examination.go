@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
 )
 
 // Examination is the result of a search for faults that do not show in normal operation. No failover
@@ -26,10 +27,6 @@ type Examination struct {
 	Overridden []string `json:"overridden,omitempty"`
 	// Mistake is what is wrong with a running server, mostly with its configuration.
 	Mistake problem.Faults `json:"mistake_faults,omitempty"`
-	// Crowded is why the server refuses new connections, with the numbers.
-	Crowded string `json:"crowded,omitempty"`
-	// Locked is a client's long-held lock on all tables, which blocks the writes of other clients.
-	Locked *Lock `json:"locked,omitempty"`
 	// Overrides are lines in a file of the daemon that hide a setting of the operator.
 	Overrides []Override `json:"overrides,omitempty"`
 	// Settings should be the same on all hosts.
@@ -67,6 +64,12 @@ type Examination struct {
 
 	// The daemon fills in the remaining fields.
 
+	// Crowded is why the server refuses new connections, with the numbers. Refusals says since when.
+	Crowded  string            `json:"crowded,omitempty"`
+	Refusals database.Hardship `json:"refusals,omitzero"`
+	// LockWaits are the clients that wait for a lock. Locked is set, too, if that is a lock on all tables.
+	LockWaits LockWaits `json:"lock_waits,omitzero"`
+	Locked    *Lock     `json:"locked,omitempty"`
 	// MistakeText is Mistake as a sentence. Earlier releases send and read only this.
 	MistakeText string `json:"mistake,omitempty"`
 	// ErrorFaults are the faults behind Error.
@@ -121,14 +124,6 @@ type Closed struct {
 	Primary bool       `json:"primary,omitempty"`
 	// Faults are those behind Error, if the driver knows them.
 	Faults problem.Faults `json:"faults,omitempty"`
-}
-
-// Lock is a lock of a client on all tables.
-type Lock struct {
-	Connection string `json:"connection"` // its number, for KILL
-	User       string `json:"user"`
-	Client     string `json:"client"`  // the host
-	Seconds    int    `json:"seconds"` // how long other clients have waited
 }
 
 // Slot is a replication slot.

@@ -137,11 +137,6 @@ var (
 		Title: "the database of {alias} on {host} could not be examined", Reason: "{detail}",
 		Remedy: "Look into the log of the server there. To try again: mrkmctl doctor",
 	})
-	crowded = Define[problem.AliasDetail](problem.Row{
-		Code: "crowded", Severity: problem.Critical, Clients: problem.AllClients,
-		Title: "the database of {alias} on {host} refuses new clients", Reason: "{detail}",
-		Remedy: "Look for a client that does not close its connections. Otherwise raise max_connections, first on the replicas.",
-	})
 	noRoom = Define[lackOfRoom](problem.Row{
 		Code: "no-room-for-copy", Severity: problem.Info,
 		OtherSeverity: "warning with MariaDB, with MySQL, and where pg_rewind cannot work",
@@ -234,7 +229,7 @@ func (l *List) Add(condition bool, p problem.Problem) {
 
 // Problems returns the problems that a host detects by itself.
 func Problems(alias string, h Host) []problem.Problem {
-	return slices.Concat(h.roleProblems(alias), h.examinationProblems(alias))
+	return slices.Concat(h.roleProblems(alias), h.Examined.clientProblems(alias), h.examinationProblems(alias))
 }
 
 // detailOf returns a function that makes the argument of most rows.
@@ -311,7 +306,6 @@ func (h Host) examinationProblems(alias string) (all List) {
 		all.Add(c.Primary, problem.Severed.With(refusal).Because(c.Faults))
 	}
 	all.Add(x.Error != "" && h.Summary.Role != RoleUnusable, unexamined.With(detail(x.Error)).Because(x.ErrorFaults))
-	all.Add(x.Crowded != "", crowded.With(detail(x.Crowded)))
 	all.Add(x.MistakeText != "" && !h.Summary.IsUnready(), Mistake.With(detail(x.MistakeText)).Because(x.Mistake))
 	all.Add(x.Free < min(x.Size/10, littleSpace), x.space(alias))
 	all.Add(x.NoRoom != "", x.room(alias))

@@ -29,8 +29,8 @@ func TestCrowded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if x, err := s.Examine(t.Context()); err != nil || x.Crowded != "" {
-		t.Errorf("there is room for another client, and got %q, %v", x.Crowded, err)
+	if st, err := s.Poll(t.Context()); err != nil || st.Clients.Full != "" {
+		t.Errorf("there is room for another client, and got %q, %v", st.Clients.Full, err)
 	}
 	if err := connect(); err != nil {
 		t.Fatal(err)
@@ -38,8 +38,8 @@ func TestCrowded(t *testing.T) {
 	if err := connect(); !isError(err, tooManyConnections) {
 		t.Fatalf("a client too many: %v", err)
 	}
-	if x, err := s.Examine(t.Context()); err != nil || x.Crowded != "12 of 12 connections are in use, 11 of them from the host itself" {
-		t.Errorf("got %q, %v", x.Crowded, err)
+	if st, err := s.Poll(t.Context()); err != nil || st.Clients.Full != "12 of 12 connections are in use, 11 of them from the host itself" {
+		t.Errorf("got %q, %v", st.Clients.Full, err)
 	}
 }
 

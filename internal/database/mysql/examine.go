@@ -21,11 +21,9 @@ type examiner struct {
 	dir        *datadir.Dir
 	install    *installation
 	binlog     *binlog
-	barrier    *writeBarrier
 	optionFile *optionFile
 	process    *process
 	connector  *connector
-	clients    *clients
 	accounts   *accounts
 	filters    *filters
 	readiness  *readiness
@@ -138,13 +136,6 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	x.Settings, err = ex.comparableSettings(ctx, c)
 	if err != nil {
 		return x, err
-	}
-	x.Crowded, err = ex.clients.describeExhaustion(ctx, c)
-	if err != nil {
-		return x, err
-	}
-	if writable && !ex.barrier.held.Load() { // the plugin that lists locks may be missing: see configure
-		x.Locked, _ = globalLockHolder(ctx, c, lockReportSeconds)
 	}
 	x.Free, x.Size = datadir.Space(ex.opts.DataDir, filepath.Dir(row[2]))
 	x.Earlier = ex.dir.AsideDirs()

@@ -331,3 +331,15 @@ type (
 		Error error
 	}
 )
+
+var holdsLock = problem.DefineFault[heldLock](problem.FaultRow{
+	Code: "mysql-lock-holder", Title: "a client of MariaDB or MySQL holds a lock for which others wait",
+	Reason: "connection {connection} of the user {user} on {client} holds a lock on {object}",
+	Remedy: "If its transaction may be rolled back, run on that server as an administrator: KILL {connection}",
+})
+
+// heldLock is a client with the table or rows that it has locked.
+type heldLock struct {
+	Connection           uint64
+	User, Client, Object string
+}

@@ -54,6 +54,7 @@ type (
 	lockHolder struct {
 		Alias, Connection, User, Client string
 		Seconds                         int
+		Since                           time.Time
 	}
 )
 
@@ -67,6 +68,7 @@ func Review(alias string, h dbreport.Host) []problem.Problem {
 			User:       l.User,
 			Client:     l.Client,
 			Seconds:    l.Seconds,
+			Since:      h.Examined.LockWaits.Since,
 		}))
 	}
 	for _, u := range h.Examined.Unsafe {

@@ -122,6 +122,11 @@ func (s *Server) Examine(ctx context.Context) (dbreport.Examination, error) {
 	return s.examiner.examine(ctx)
 }
 
+// FindHolder returns the client that holds the lock for which most clients wait.
+func (s *Server) FindHolder(ctx context.Context) (dbreport.Holder, error) {
+	return s.clients.findHolder(ctx)
+}
+
 // Reach returns why this host could not follow peer if peer became the primary, or nil.
 func (s *Server) Reach(ctx context.Context, peer database.Source) error {
 	return s.connector.reach(ctx, peer)

@@ -27,19 +27,12 @@ type examiner struct {
 
 const examineQuery = `SELECT split_part(current_setting('server_version'), ' ', 1), pg_is_in_recovery()::text, (` + rewindable + `)::text,
  (SELECT setting FROM pg_settings WHERE name = 'recovery_min_apply_delay'),
- coalesce((SELECT last_failed_wal FROM pg_stat_archiver WHERE last_failed_time > coalesce(last_archived_time, '-infinity')), ''), (` + crowdedQuery + `)`
+ coalesce((SELECT last_failed_wal FROM pg_stat_archiver WHERE last_failed_time > coalesce(last_archived_time, '-infinity')), '')`
 
 // accessQuery returns the access rules for remote clients, at most as many as fit into a message
 // between hosts.
 const accessQuery = `SELECT coalesce(string_agg(line, E'\n'), '') FROM (SELECT DISTINCT concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), address, netmask, auth_method) AS line
  FROM pg_hba_file_rules WHERE type <> 'local' AND user_name <> '{` + role + `}' AND auth_method <> 'reject' AND address NOT IN ('127.0.0.1', '::1', 'localhost') ORDER BY line LIMIT 100) AS lines`
-
-// crowdedQuery returns how many connections are in use and which client has the most, if only the
-// connections reserved for administrators are left.
-const crowdedQuery = `WITH clients AS MATERIALIZED (SELECT coalesce(host(client_addr), 'the host itself') AS client FROM pg_stat_activity WHERE backend_type = 'client backend'),
- most AS (SELECT concat(count(*), ' of them from ', client) AS text FROM clients GROUP BY client ORDER BY count(*) DESC LIMIT 1)
- SELECT CASE WHEN (SELECT count(*) FROM clients) >= current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int - coalesce(current_setting('reserved_connections', true), '0')::int
- THEN concat((SELECT count(*) FROM clients), ' of ', current_setting('max_connections'), ' connections are in use, ', (SELECT text FROM most)) ELSE '' END`
 
 // examine inspects the settings and the disks of a running server.
 func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err error) {
@@ -48,7 +41,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		return x, err
 	}
 	defer c.close()
-	row, err := c.values(ctx, 6, examineQuery)
+	row, err := c.values(ctx, 5, examineQuery)
 	if err != nil {
 		return x, err
 	}
@@ -58,7 +51,6 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		Repairable: row[2] == "true",
 		Durable:    true,
 		Archive:    row[4],
-		Crowded:    row[5],
 	}
 	x.Free, x.Size = datadir.Space(ex.data.Path, ex.data.walDir()) // the WAL can be on another disk
 	x.Earlier = append(ex.data.AsideDirs(), ex.data.Rewound()...)

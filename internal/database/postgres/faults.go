@@ -208,3 +208,23 @@ type (
 		Others []string
 	}
 )
+
+// Locks for which clients wait.
+var (
+	holdsLock = problem.DefineFault[lockHolder](problem.FaultRow{
+		Code: "postgres-lock-holder", Title: "a client of PostgreSQL holds a lock for which others wait",
+		Reason: "process {pid} of the user {user} on {client} holds a lock on {object}",
+		Remedy: "If its transaction may be rolled back, run in psql on that server: SELECT pg_terminate_backend({pid})",
+	})
+	preparedHoldsLock = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "postgres-prepared-lock", Title: "a prepared transaction holds a lock for which clients wait",
+		Reason: "a prepared transaction holds the lock",
+		Remedy: "Find it in pg_prepared_xacts, and end it with COMMIT PREPARED or ROLLBACK PREPARED.",
+	})
+)
+
+// lockHolder is a client with the table or row that it has locked.
+type lockHolder struct {
+	PID                  int
+	User, Client, Object string
+}

@@ -167,6 +167,7 @@ func (ob *runningObserver) observe(ctx context.Context, c *session, seen *pollRe
 	if err != nil {
 		return err
 	}
+	seen.Clients, _ = c.readClients(ctx) // its failure must not count against the server
 	ob.limits.forgetPrimary()
 	if seen.Writable && ob.roles.areCreated() {
 		ob.limits.recordPrimary()

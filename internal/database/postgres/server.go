@@ -135,6 +135,11 @@ func (s *Server) Examine(ctx context.Context) (dbreport.Examination, error) {
 	return s.examiner.examine(ctx)
 }
 
+// FindHolder returns the client that holds the lock for which most clients wait.
+func (s *Server) FindHolder(ctx context.Context) (dbreport.Holder, error) {
+	return s.local.findHolder(ctx)
+}
+
 // Copy replaces the data with a copy of a primary's data. Earlier data are kept aside. If the
 // server does not start with a complete copy, Copy returns [database.ErrCopyDoesNotStart].
 func (s *Server) Copy(ctx context.Context, from database.Source) (r database.PositionReport, err error) {

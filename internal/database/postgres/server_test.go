@@ -182,7 +182,7 @@ func examine(t *testing.T, c *servertest.Cluster) {
 	for i, h := range c.Hosts[:2] {
 		h.Must("SELECT pg_create_physical_replication_slot('left', true)")
 		x, err := h.Server.(testServer).Examine(t.Context())
-		if err != nil || x.Primary != (i == 0) || x.Durable || !x.Repairable || x.Limits["max_connections"] != 100 || x.Delay != 0 || x.Archive != "" || len(x.Unsafe) > 0 || x.Free == 0 || x.Version == "" || x.Crowded != "" {
+		if err != nil || x.Primary != (i == 0) || x.Durable || !x.Repairable || x.Limits["max_connections"] != 100 || x.Delay != 0 || x.Archive != "" || len(x.Unsafe) > 0 || x.Free == 0 || x.Version == "" {
 			t.Errorf("host %d: %+v, %v", i, x, err)
 		}
 		if i == 0 {
@@ -234,8 +234,8 @@ func expectCrowded(t *testing.T, h *servertest.Host) {
 			clients = append(clients, c)
 			return fmt.Errorf("%d clients are accepted", len(clients))
 		}
-		if x, err := s.Examine(t.Context()); !regexp.MustCompile(`^\d+ of 100 connections are in use, \d+ of them from 127\.0\.`).MatchString(x.Crowded) {
-			return fmt.Errorf("after %d clients, %v: %q, %v", len(clients), refusal, x.Crowded, err)
+		if st, err := s.Poll(t.Context()); !regexp.MustCompile(`^\d+ of 100 connections are in use, \d+ of them from 127\.0\.`).MatchString(st.Clients.Full) {
+			return fmt.Errorf("after %d clients, %v: %q, %v", len(clients), refusal, st.Clients.Full, err)
 		}
 		return nil
 	}); err != nil {

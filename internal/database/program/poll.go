@@ -88,7 +88,7 @@ func (s *Server) statusWithGrace(ctx context.Context) (Answer, error) {
 		return a, errRestarted
 	}
 	assumed := s.baseline
-	assumed.Unready = a.Busy
+	assumed.Busy = a.Busy
 	return assumed, nil
 }
 
@@ -167,6 +167,9 @@ func (s *Server) toStatus(a Answer) database.Status {
 	if a.Primary {
 		status.NoWrites = problem.FirstOf(a.NoWrites, a.Fault)
 		status.WriteStamp = a.WriteStamp
+	}
+	if a.Busy.Any() {
+		status.Clients.Full = a.Busy[0].Reason
 	}
 	if a.Source == s.replica.source.Host { // the data may not have the new timeline yet
 		status.SourceTimeline = s.replica.source.Timeline

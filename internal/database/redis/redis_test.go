@@ -324,8 +324,8 @@ func TestFullOfClients(t *testing.T) {
 				t.Fatalf("%+v", s)
 			}
 		}
-		if x, err := r.Examine(t.Context()); err != nil || !strings.Contains(x.Mistake.String(), "maxclients") {
-			t.Errorf("nobody hears of it: %+v, %v", x, err)
+		if s := r.poll(); s.Clients.Full == "" {
+			t.Errorf("nobody hears of it: %+v", s)
 		}
 		run := r.poll().RunID
 		_, err := r.HaltReplication(t.Context()) // its memory may have the newest data, so the connections end, and not the server

@@ -85,6 +85,7 @@ func (s *step) applyStatus(status database.Status) {
 	s.Server = status
 	s.Polls.HasStatus = true
 	s.Polls.backlog = s.Polls.backlog.after(status, s.now)
+	s.Polls.Congestion = s.Polls.Congestion.After(status, s.now)
 	if s.Phase == Primary {
 		s.applyPrimaryStatus(before)
 	}

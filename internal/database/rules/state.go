@@ -111,6 +111,8 @@ type PollState struct {
 	DeadlockSince time.Time
 	// PolledAt is when the last poll succeeded.
 	PolledAt time.Time
+	// Congestion is how the clients are doing. No rule depends on it.
+	Congestion database.Congestion
 
 	backlog backlog
 	trail   trail

@@ -23,6 +23,7 @@ type Database struct {
 	*dbBase
 	transitions *transitions
 	examiner    *examiner
+	locks       *lockWatcher
 	restarts    *restartWatcher
 	progress    *progressMeter
 	sideCheck   *sideChecker
@@ -41,10 +42,12 @@ type dbBase struct {
 
 // assembleDatabase returns a database with all its parts.
 func assembleDatabase(base *dbBase) *Database {
+	locks := &lockWatcher{dbBase: base}
 	return &Database{
 		dbBase:      base,
 		transitions: &transitions{dbBase: base},
-		examiner:    &examiner{dbBase: base},
+		examiner:    &examiner{dbBase: base, locks: locks},
+		locks:       locks,
 		restarts:    &restartWatcher{dbBase: base},
 		progress:    &progressMeter{dbBase: base},
 		sideCheck:   &sideChecker{dbBase: base},
@@ -92,6 +95,7 @@ func (db *Database) run(ctx context.Context) error {
 	var parts sync.WaitGroup
 	defer parts.Wait()
 	parts.Go(func() { db.examiner.run(ctx) })
+	parts.Go(func() { db.locks.run(ctx) })
 	parts.Go(func() { db.restarts.run(ctx) })
 	parts.Go(func() { db.progress.measureCatchUp(ctx) })
 	parts.Go(func() { db.sideCheck.run(ctx) })

@@ -33,6 +33,7 @@ const (
 // examiner examines the local server, and keeps what it has found.
 type examiner struct {
 	*dbBase
+	locks    *lockWatcher
 	examined atomic.Pointer[examination]     // the last one that worked
 	failed   atomic.Pointer[examination]     // the last one if it has failed, otherwise nil
 	refusal  atomic.Value                    // a string, see findRefusal
@@ -258,6 +259,9 @@ func (e *examiner) known() dbreport.Examination {
 		found.Unready = d.Unready
 		found.Waits = d.Waits()
 		found.Blocked = d.Blocked()
+		if !d.Blocked() { // otherwise waiting commits are why clients pile up
+			found.AddCongestion(s.Polls.Congestion, e.locks.holder())
+		}
 	}
 	if severed := e.severed.Load(); severed != nil && s.Phase == rules.Replica && !s.Server.Streaming {
 		found.Closed = []dbreport.Closed{*severed}

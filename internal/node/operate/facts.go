@@ -33,7 +33,11 @@ const (
 func (c *Commands) ownProblems() []problem.Problem {
 	c.raised.Replace(slices.Concat(c.Parts(), c.networkProblems(), c.diskProblems(), c.UnknownBackends(),
 		c.files.Problems(), c.measuredProblems(), c.voters.Problems()))
-	return c.raised.Problems()
+	all := c.raised.Problems()
+	words := func(p problem.Problem) problem.Words {
+		return p.Words(c.label(cmp.Or(p.Host, c.View().Self())), c.labels(p.Peers))
+	}
+	return append(all, c.recurrences.Update(all, time.Now(), words)...)
 }
 
 // CheckProblems returns the health checks that fail.

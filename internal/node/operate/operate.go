@@ -68,6 +68,7 @@ type Commands struct {
 
 	// raised has all problems of this host. The other sets keep what a look has found until the next one.
 	raised, full, files, voters, measured problem.Set
+	recurrences                           problem.Recurrences
 	measuredAt                            atomic.Pointer[time.Time]
 }
 

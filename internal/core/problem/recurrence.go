@@ -1,0 +1,106 @@
+package problem
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// This file remembers faults that come and go. A look between two of their visits would find all well.
+
+// Intermittent stands for such a fault until it has been quiet for a while. It harms no client and
+// stops no host: a service that works again is up at once.
+var Intermittent = Define[Recurrence](Row{
+	Code: "intermittent", Kind: KindService, Severity: Warning, Journaled: true,
+	Title: "intermittent fault: {fault}", Reason: "{last}",
+	Remedy: "This warning ends after a minute without the fault. If it returns: {remedy}",
+})
+
+// Recurrence has the words of a fault that keeps returning.
+type Recurrence struct {
+	Alias, Fault, Last, Remedy string
+	Since                      time.Time
+}
+
+const (
+	// quietTime is how long a fault has to stay away. The slowest looks are 20 s apart.
+	quietTime = time.Minute
+	// recurringVisits is how often a fault has to come until it counts as recurring.
+	recurringVisits = 3
+)
+
+// Recurrences remembers the problems of the latest looks. The zero value has seen none. Its methods
+// may be called at the same time.
+type Recurrences struct {
+	mu   sync.Mutex // guards seen
+	seen map[Key]visits
+}
+
+// visits are the times at which a fault was there, without a quiet time between them.
+type visits struct {
+	latest      Problem
+	first, last time.Time
+	count       int
+	present     bool // at the latest look
+}
+
+// Update takes the problems of one look, and returns an [Intermittent] for each fault that keeps
+// returning. words returns the texts of a problem.
+func (r *Recurrences) Update(all []Problem, now time.Time, words func(Problem) Words) (recurring []Problem) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.seen, func(_ Key, v visits) bool { return !v.present && now.Sub(v.last) >= quietTime })
+	next := map[Key]visits{}
+	for key, v := range r.seen {
+		v.present = false
+		next[key] = v
+	}
+	for _, p := range all {
+		if p.canRecur() && len(next) < maxRaised {
+			next[p.Key()] = r.seen[p.Key()].with(p, now)
+		}
+	}
+	r.seen = next
+	for _, key := range slices.Sorted(maps.Keys(next)) {
+		if v := next[key]; v.isRecurring() {
+			recurring = append(recurring, v.problem(words(v.latest), now))
+		}
+	}
+	return recurring
+}
+
+// canRecur reports whether a return of the fault is news. It is not if a person causes and ends it,
+// if the journal has each time, or if the row has a quiet time of its own.
+func (p Problem) canRecur() bool {
+	byPerson := slices.Contains([]Kind{KindConfiguration, KindSettings, KindHeld}, p.Kind)
+	return p.Severity >= Warning && !byPerson && !p.Journaled && p.Lasts == 0
+}
+
+// with returns the visits after a look that has found the problem.
+func (v visits) with(p Problem, now time.Time) visits {
+	if v.count == 0 {
+		v.first = now
+	}
+	if !v.present {
+		v.count++
+	}
+	v.latest = p
+	v.last = now
+	v.present = true
+	return v
+}
+
+func (v visits) isRecurring() bool {
+	hasPaused := v.count > 1 || !v.present
+	return v.count >= recurringVisits || v.latest.Flickers && hasPaused
+}
+
+func (v visits) problem(w Words, now time.Time) Problem {
+	last := "it is there now"
+	if !v.present {
+		last = "last seen " + format(now.Sub(v.last)) + " ago"
+	}
+	p := Intermittent.With(Recurrence{Alias: v.latest.Alias, Fault: w.Title, Last: last, Remedy: w.Remedy, Since: v.first})
+	return p.At(v.latest.Host)
+}

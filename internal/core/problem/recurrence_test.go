@@ -1,0 +1,39 @@
+package problem
+
+import (
+	"testing"
+	"time"
+)
+
+// TestRecurrences has a look every 20 s. x is a look that finds the fault, and i one after which it
+// counts as intermittent.
+func TestRecurrences(t *testing.T) {
+	noBackend := NoBackend.With(Listener{Listener: "web"})
+	for name, test := range map[string]struct {
+		fault       Problem
+		looks, want string
+	}{
+		"a fault that was repaired is over":     {noBackend, "xxx..x....", ".........."},
+		"the third time, it stays for a minute": {noBackend, "x.x.x.x....", "....iiiii.."},
+		"a quiet minute starts the count again": {noBackend, "x.x...x.x.", ".........."},
+		"a fault that flickers stays at once":   {ListenerFull.With(Listener{Listener: "web"}), "xx.x....", "..iiii.."},
+		"a person tries three times":            {FileMistakes.With(Failure{}), "x.x.x.", "......"},
+	} {
+		var r Recurrences
+		got := ""
+		for i, look := range test.looks {
+			var found []Problem
+			if look == 'x' {
+				found = append(found, test.fault)
+			}
+			all := r.Update(found, time.Unix(int64(20*i), 0), func(p Problem) Words { return p.Words("srv1", "") })
+			got += string(".i"[len(all)])
+			if len(all) > 0 && (all[0].Harm() != Harmless || all[0].Effect != 0) {
+				t.Errorf("%s: a fault that has paused still has an effect: %+v", name, all[0])
+			}
+		}
+		if got != test.want {
+			t.Errorf("%s: %s: got %s, want %s", name, test.looks, got, test.want)
+		}
+	}
+}

@@ -1,0 +1,135 @@
+package database
+
+import "time"
+
+// Clients is how the clients of a server are doing at a poll. It is only for operators: another
+// host would have the same clients, so it causes no takeover.
+type Clients struct {
+	// Full is why the server refuses new clients, with the numbers; "": it has room.
+	Full string
+	// Connected counts the clients, without the daemon and replicas; 0: the driver cannot count them.
+	Connected int
+	// Active are those that run a statement, or have just ended one.
+	Active int
+	// Waiting are those that wait for a lock, and LongestWait is for how long one has.
+	Waiting     int
+	LongestWait time.Duration
+}
+
+// mostWait reports whether most clients wait for a lock, not counting the client that holds it.
+func (c Clients) mostWait() bool { return c.Waiting > 0 && 2*c.Waiting >= c.Connected }
+
+// Limits of a congestion. Polls are about a second apart.
+const (
+	// threePolls is how long a state has to last until it is more than a busy moment.
+	threePolls = 1500 * time.Millisecond
+	// noticeableWait is too long for the ordinary contention of a busy server.
+	noticeableWait = time.Second
+	// longWait is too long for a single client. A backup holds its lock for a moment.
+	longWait = 10 * time.Second
+)
+
+// Congestion follows the clients of a server from poll to poll. The zero value has seen no poll.
+type Congestion struct {
+	Clients Clients // at the latest poll
+	// Refusal is why the server refuses new clients, unless a lock is the reason. It outlasts one
+	// poll with room: each client that gives up frees a connection for a moment.
+	Refusal string
+
+	polledAt, refusedAt time.Time
+	// One of these changes with each commit.
+	writeStamp string
+	offset     uint64
+
+	refusing streak
+	idle     streak // it refuses new clients, and no other client does anything
+	slow     streak // most clients wait noticeably for a lock
+	stuck    streak // they wait for a lock, and nothing is committed
+}
+
+// streak is since when each poll has found something; zero: the latest one has not.
+type streak struct{ since time.Time }
+
+func (s streak) after(found bool, now time.Time) streak {
+	switch {
+	case !found:
+		return streak{}
+	case s.since.IsZero():
+		return streak{now}
+	}
+	return s
+}
+
+func (s streak) lasts(now time.Time) bool { return !s.since.IsZero() && now.Sub(s.since) >= threePolls }
+
+// After returns the congestion after a poll.
+func (c Congestion) After(s Status, now time.Time) Congestion {
+	if !s.Up {
+		return Congestion{}
+	}
+	if c.hasCommitted(s) {
+		c.stuck = streak{}
+	}
+	clients, isFull := s.Clients, s.Clients.Full != ""
+	c.Clients = clients
+	c.polledAt = now
+	c.writeStamp = s.WriteStamp
+	c.offset = s.Offset
+	c.slow = c.slow.after(clients.mostWait() && clients.LongestWait >= noticeableWait, now)
+	c.stuck = c.stuck.after(clients.mostWait() || isFull && clients.Waiting > 0, now)
+	switch {
+	case clients.mostWait(), c.stuck.lasts(now):
+		c.Refusal = ""
+	case isFull:
+		c.Refusal = clients.Full
+		c.refusedAt = now
+	case now.Sub(c.refusedAt) >= threePolls:
+		c.Refusal = ""
+	}
+	c.refusing = c.refusing.after(c.Refusal != "", now)
+	c.idle = c.idle.after(c.Refusal != "" && clients.Connected > 0 && clients.Active == 0, now)
+	return c
+}
+
+func (c Congestion) hasCommitted(s Status) bool {
+	if s.WriteStamp != "" {
+		return s.WriteStamp != c.writeStamp
+	}
+	return s.Offset != c.offset
+}
+
+// Hardship is a time in which clients are not served. The zero value: all are.
+type Hardship struct {
+	Since time.Time `json:"since,omitzero"`
+	// Total reports that no client is served. Otherwise some may be.
+	Total bool `json:"total,omitempty"`
+}
+
+// Lasts reports whether clients are not served now.
+func (h Hardship) Lasts() bool { return !h.Since.IsZero() }
+
+// Refusals returns since when the server refuses new clients.
+func (c Congestion) Refusals() Hardship {
+	if c.idle.lasts(c.polledAt) {
+		return Hardship{Since: c.idle.since, Total: true}
+	}
+	return Hardship{Since: c.refusing.since}
+}
+
+// LockWaits returns since when clients wait for a lock for too long.
+func (c Congestion) LockWaits() Hardship {
+	waitsFillServer := c.Clients.mostWait() && c.Clients.Full != ""
+	switch {
+	case c.stuck.lasts(c.polledAt):
+		return Hardship{Since: c.stuck.since, Total: true}
+	case c.slow.lasts(c.polledAt), waitsFillServer, c.Clients.LongestWait >= longWait:
+		return Hardship{Since: c.polledAt.Add(-c.Clients.LongestWait)}
+	}
+	return Hardship{}
+}
+
+// SuspectsLock reports whether clients wait for a lock for too long, or will at the next poll.
+func (c Congestion) SuspectsLock() bool {
+	isStuckTwice := !c.stuck.since.IsZero() && c.stuck.since.Before(c.polledAt)
+	return isStuckTwice || c.LockWaits().Lasts()
+}

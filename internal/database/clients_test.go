@@ -1,0 +1,62 @@
+package database
+
+import (
+	"testing"
+	"time"
+)
+
+// TestCongestion has a poll each second. A letter is what clients get after a poll: . all is well,
+// l some wait for a lock, L all do, r new ones are refused, R nobody is served.
+func TestCongestion(t *testing.T) {
+	const full = "30 of 30 connections are in use"
+	var (
+		calm      = Clients{Connected: 20, Active: 5}
+		contended = Clients{Connected: 20, Active: 20, Waiting: 19, LongestWait: 20 * time.Millisecond}
+		queued    = Clients{Connected: 20, Active: 20, Waiting: 19, LongestWait: 2 * time.Second}
+		piledUp   = Clients{Full: full, Connected: 30, Active: 30, Waiting: 29, LongestWait: 2 * time.Second}
+		oneWaits  = Clients{Connected: 20, Active: 2, Waiting: 1, LongestWait: 3 * time.Second}
+		forgotten = Clients{Connected: 20, Active: 2, Waiting: 1, LongestWait: 10 * time.Second}
+		busy      = Clients{Full: full, Connected: 30, Active: 30}
+		leaked    = Clients{Full: full, Connected: 30}
+		uncounted = Clients{Full: full}
+	)
+	for name, test := range map[string]struct {
+		polls   []Clients
+		commits bool
+		want    string
+	}{
+		"a hot row is no fault":                  {[]Clients{contended, contended, contended, contended}, true, "...."},
+		"all wait, and nothing is committed":     {[]Clients{calm, contended, queued, queued, queued, calm}, false, "...LL."},
+		"most wait, and some commit":             {[]Clients{queued, queued, queued, calm}, true, "..l."},
+		"the lock is why the server is full":     {[]Clients{piledUp, piledUp, piledUp, queued, piledUp, calm}, false, "llLLL."},
+		"one client waits beside idle ones":      {[]Clients{oneWaits, oneWaits, oneWaits, forgotten, calm}, false, "...l."},
+		"a free connection does not end it":      {[]Clients{busy, calm, busy, calm, calm}, true, "rrrr."},
+		"idle clients have all connections":      {[]Clients{leaked, leaked, leaked, calm, calm}, false, "rrRr."},
+		"nobody knows what the others are doing": {[]Clients{uncounted, uncounted, uncounted}, false, "rrr"},
+	} {
+		var c Congestion
+		status, got := Status{Up: true}, ""
+		for i, clients := range test.polls {
+			status.Clients = clients
+			if test.commits {
+				status.Offset++
+			}
+			c = c.After(status, time.Unix(int64(1000+i), 0))
+			switch waits, refusals := c.LockWaits(), c.Refusals(); {
+			case refusals.Total:
+				got += "R"
+			case refusals.Lasts():
+				got += "r"
+			case waits.Total:
+				got += "L"
+			case waits.Lasts():
+				got += "l"
+			default:
+				got += "."
+			}
+		}
+		if got != test.want {
+			t.Errorf("%s: got %s, want %s", name, got, test.want)
+		}
+	}
+}

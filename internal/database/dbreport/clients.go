@@ -1,0 +1,115 @@
+package dbreport
+
+import (
+	"fmt"
+	"regexp"
+	"time"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
+)
+
+// This file has the problems of a server that works, and still serves no clients.
+
+var (
+	crowded = Define[problem.AliasDetail](problem.Row{
+		Code: "crowded", Severity: problem.Critical, Clients: problem.SomeClients, Flickers: true,
+		Title: "the database of {alias} on {host} refuses new clients", Reason: "{detail}",
+		Remedy: "Look for a client that does not close its connections. Otherwise raise max_connections, first on the replicas. Redis calls it maxclients.",
+	})
+	locked = Define[problem.AliasDetail](problem.Row{
+		Code: "database-locked", Severity: problem.Critical, Clients: problem.AllClients, Flickers: true,
+		Title: "a lock blocks the clients of {alias} on {host}", Reason: "{detail}",
+		Remedy: findHolder,
+	})
+	lockWaits = Define[problem.AliasDetail](problem.Row{
+		Code: "lock-waits", Severity: problem.Warning, Clients: problem.SomeClients,
+		Title: "a lock delays some clients of {alias} on {host}", Reason: "{detail}",
+		Remedy: findHolder,
+	})
+)
+
+const findHolder = "Look for a long transaction there, such as a migration or a backup, and end it if it may be ended."
+
+// LockWaits are the clients that wait for a lock for too long.
+type LockWaits struct {
+	database.Hardship
+	Waiting   int `json:"waiting"`
+	Connected int `json:"connected"`
+	// Full reports that the server refuses new clients, too.
+	Full bool `json:"full,omitempty"`
+	// Holder names the lock and the client that holds it, if the driver has found them.
+	Holder problem.Faults `json:"holder_faults,omitempty"`
+}
+
+// Holder is the client that other clients wait for. The zero value: it is not known.
+type Holder struct {
+	Faults problem.Faults
+	// AllTables is set instead of Faults if no table can be written.
+	AllTables *Lock
+}
+
+// Lock is a lock of a client on all tables.
+type Lock struct {
+	Connection string `json:"connection"` // its number, for KILL
+	User       string `json:"user"`
+	Client     string `json:"client"`  // the host
+	Seconds    int    `json:"seconds"` // how long other clients have waited
+}
+
+// AddCongestion adds what the polls of the server show about its clients.
+func (x *Examination) AddCongestion(c database.Congestion, holder Holder) {
+	x.Crowded = c.Refusal
+	x.Refusals = c.Refusals()
+	if waits := c.LockWaits(); waits.Lasts() {
+		x.Locked = holder.AllTables
+		x.LockWaits = LockWaits{
+			Hardship:  waits,
+			Waiting:   c.Clients.Waiting,
+			Connected: c.Clients.Connected,
+			Full:      c.Clients.Full != "",
+			Holder:    holder.Faults,
+		}
+	}
+}
+
+// clientProblems returns why clients are not served. The product has its own row for a lock on all
+// tables.
+func (x Examination) clientProblems(alias string) (all List) {
+	detail := func(text string, since time.Time) problem.AliasDetail {
+		return problem.AliasDetail{Alias: alias, Detail: text, Since: since}
+	}
+	refuses := crowded.With(detail(x.Crowded, x.Refusals.Since))
+	if x.Refusals.Total {
+		refuses.Clients = problem.AllClients
+	}
+	all.Add(x.Crowded != "", refuses)
+
+	waits, row := x.LockWaits, lockWaits
+	if waits.Total {
+		row = locked
+	}
+	all.Add(waits.Lasts() && x.Locked == nil, row.With(detail(waits.describe(), waits.Since)).Because(waits.Holder))
+	return all
+}
+
+func (w LockWaits) describe() string {
+	text := fmt.Sprintf("%d of %d connections wait", w.Waiting, w.Connected)
+	if w.Full {
+		text += ", and new ones are refused"
+	}
+	if w.Holder.Any() {
+		text += "; " + w.Holder.String()
+	}
+	return text
+}
+
+var plainName = regexp.MustCompile(`^[\w.:$-]{1,130}$`)
+
+// PlainName returns a name that clients have chosen if it may leave the host, otherwise a substitute.
+func PlainName(name string) string {
+	if plainName.MatchString(name) {
+		return name
+	}
+	return "(name not shown)"
+}

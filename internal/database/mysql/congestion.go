@@ -1,0 +1,190 @@
+package mysql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
+)
+
+// This file finds out whether clients are refused, or wait for a lock.
+
+// isClient is a condition about a row of the process list.
+const isClient = `id <> connection_id() AND command NOT LIKE 'Binlog Dump%'
+ AND user NOT IN ('system user', 'event_scheduler', 'unauthenticated user', '` + sharedAccount + `', '` + daemonAccount + `')`
+
+// waitsForTable is the state of a client that waits for a lock on a table, or on all tables.
+const waitsForTable = `state LIKE 'Waiting for % lock'`
+
+// mayWaitForRow is a slow statement in a state in which it reads or changes rows.
+const mayWaitForRow = `time >= 1 AND lower(state) IN ('update', 'updating', 'searching rows for update', 'statistics',
+ 'sending data', 'executing', 'creating sort index')`
+
+// readClients returns how the clients are doing. It reads no table of locks, so it is cheap enough
+// for each poll.
+func (c *session) readClients(ctx context.Context) (database.Clients, error) {
+	row, err := c.row(ctx, `SELECT count(*), sum(command <> 'Sleep' OR time < 1), sum(`+waitsForTable+`),
+ max(if(`+waitsForTable+`, time, 0)), sum(`+mayWaitForRow+`)
+ FROM information_schema.processlist WHERE `+isClient)
+	if err != nil {
+		return database.Clients{}, err
+	}
+	clients := database.Clients{
+		Connected:   int(number(row[0])),
+		Active:      int(number(row[1])),
+		Waiting:     int(number(row[2])),
+		LongestWait: time.Duration(number(row[3])) * time.Second,
+	}
+	if number(row[4]) > 0 {
+		if err := c.addRowWaits(ctx, &clients); err != nil {
+			return database.Clients{}, err
+		}
+	}
+	clients.Full, err = c.describeExhaustion(ctx)
+	return clients, err
+}
+
+// addRowWaits adds the clients that wait for a row, which only InnoDB knows.
+func (c *session) addRowWaits(ctx context.Context, clients *database.Clients) error {
+	row, err := c.row(ctx, `SELECT count(*), max(time) FROM information_schema.innodb_trx
+ JOIN information_schema.processlist ON id = trx_mysql_thread_id WHERE trx_state = 'LOCK WAIT' AND `+isClient)
+	if err != nil {
+		return err
+	}
+	clients.Waiting += int(number(row[0]))
+	clients.LongestWait = max(clients.LongestWait, time.Duration(number(row[1]))*time.Second)
+	return nil
+}
+
+// describeExhaustion returns how many connections are in use and which host has the most, if the
+// server refuses new clients.
+func (c *session) describeExhaustion(ctx context.Context) (string, error) {
+	used, limit, err := countConnections(ctx, c)
+	if err != nil || used < limit {
+		return "", err
+	}
+	_, rows, err := c.query(ctx, "SELECT host FROM information_schema.processlist WHERE "+isClient)
+	var hosts []string
+	for _, row := range rows {
+		hosts = append(hosts, row[0])
+	}
+	return fmt.Sprintf("%d of %d connections are in use, %s", min(used, limit), limit, busiestHost(hosts)), err
+}
+
+// countConnections returns how many connections are open, and how many clients may have.
+func countConnections(ctx context.Context, c *session) (used, limit uint64, err error) {
+	connected, err := c.value(ctx, "SHOW GLOBAL STATUS LIKE 'Threads_connected'")
+	allowed, err2 := c.value(ctx, "SELECT @@global.max_connections")
+	return number(connected), number(allowed), errors.Join(err, err2)
+}
+
+// busiestHost returns which host has most of the connections, and how many. The server writes the
+// port after the address, and no port for its own host.
+func busiestHost(connections []string) string {
+	count, most := map[string]int{}, ""
+	for _, host := range connections {
+		if i := strings.LastIndex(host, ":"); i >= 0 {
+			host = host[:i]
+		} else {
+			host = "the host itself"
+		}
+		count[host]++
+		if count[host] > count[most] {
+			most = host
+		}
+	}
+	return fmt.Sprintf("%d of them from %s", count[most], most)
+}
+
+// These queries select the connections that hold a lock for which clients wait, each with the table.
+// MariaDB does not report for which table a client waits. There, a lock counts if it keeps writers
+// out, or if a waiting ALTER TABLE has begun on the same table.
+const (
+	tableHoldersOfMariaDB = `SELECT l.thread_id AS has, l.table_name AS name FROM information_schema.metadata_lock_info l
+ JOIN information_schema.processlist w ON w.state = 'Waiting for table metadata lock'
+ WHERE l.table_name <> '' AND (l.lock_mode IN ('MDL_SHARED_READ_ONLY', 'MDL_SHARED_NO_WRITE', 'MDL_SHARED_NO_READ_WRITE', 'MDL_EXCLUSIVE')
+  OR (w.id, l.table_schema, l.table_name) IN (SELECT thread_id, table_schema, table_name FROM information_schema.metadata_lock_info
+   WHERE lock_mode = 'MDL_SHARED_UPGRADABLE'))`
+	tableHoldersOfMySQL = `SELECT t.processlist_id AS has, h.object_name AS name FROM performance_schema.metadata_locks w
+ JOIN performance_schema.metadata_locks h USING (object_type, object_schema, object_name)
+ JOIN performance_schema.threads t ON t.thread_id = h.owner_thread_id WHERE w.lock_status = 'PENDING' AND h.lock_status = 'GRANTED'`
+	rowHoldersOfMariaDB = `SELECT h.trx_mysql_thread_id AS has, '' AS name FROM information_schema.innodb_lock_waits l
+ JOIN information_schema.innodb_trx h ON h.trx_id = l.blocking_trx_id WHERE h.trx_state <> 'LOCK WAIT'`
+	rowHoldersOfMySQL = `SELECT h.trx_mysql_thread_id AS has, '' AS name FROM performance_schema.data_lock_waits l
+ JOIN information_schema.innodb_trx h ON h.trx_id = l.blocking_engine_transaction_id WHERE h.trx_state <> 'LOCK WAIT'`
+)
+
+// findHolder returns the client that other clients wait for. MariaDB needs a plugin for locks on
+// tables, which may be missing: see configure.
+func (cl *clients) findHolder(ctx context.Context) (dbreport.Holder, error) {
+	c, err := cl.connector.connect(ctx)
+	if err != nil {
+		return dbreport.Holder{}, err
+	}
+	defer c.close()
+	lock, failures := globalLockHolder(ctx, c)
+	if lock != nil {
+		return dbreport.Holder{AllTables: lock}, nil
+	}
+	for _, holders := range []template{
+		c.either(tableHoldersOfMariaDB, tableHoldersOfMySQL),
+		c.either(rowHoldersOfMariaDB, rowHoldersOfMySQL),
+	} {
+		holder, err := mainHolder(ctx, c, holders)
+		if holder.Faults.Any() {
+			return holder, nil
+		}
+		failures = errors.Join(failures, err)
+	}
+	return dbreport.Holder{}, failures
+}
+
+// mainHolder returns the holder that most clients wait for, and that waits for nothing itself.
+func mainHolder(ctx context.Context, c *session, holders template) (dbreport.Holder, error) {
+	_, rows, err := c.query(ctx, `SELECT id, user, host, name FROM (`+holders+`) l JOIN information_schema.processlist ON id = has
+ WHERE coalesce(state, '') NOT LIKE 'Waiting for %' AND `+isClient+` GROUP BY id, user, host, name ORDER BY count(*) DESC LIMIT 1`)
+	if err != nil || len(rows) == 0 {
+		return dbreport.Holder{}, err
+	}
+	row, object := rows[0], "rows"
+	if row[3] != "" {
+		object = "the table " + dbreport.PlainName(row[3])
+	}
+	return dbreport.Holder{Faults: holdsLock.With(heldLock{
+		Connection: number(row[0]),
+		User:       dbreport.PlainName(row[1]),
+		Client:     dbreport.PlainName(withoutPort(row[2])),
+		Object:     object,
+	})}, nil
+}
+
+// globalLockHolder returns the client that has locked all tables, if writes of other clients wait.
+func globalLockHolder(ctx context.Context, c *session) (*dbreport.Lock, error) {
+	locks := c.either(`SELECT thread_id AS id FROM information_schema.metadata_lock_info WHERE lock_mode IN ('MDL_BACKUP_FTWRL1', 'MDL_BACKUP_FTWRL2', 'MDL_BACKUP_WAIT_COMMIT')`,
+		`SELECT t.processlist_id AS id FROM performance_schema.metadata_locks l JOIN performance_schema.threads t ON t.thread_id = l.owner_thread_id
+ WHERE l.object_type IN ('GLOBAL', 'COMMIT') AND l.lock_type = 'SHARED' AND l.lock_status = 'GRANTED'`)
+	_, rows, err := c.query(ctx, `SELECT h.id, h.user, h.host, max(w.time) FROM (`+locks+`) l JOIN information_schema.processlist h ON h.id = l.id
+ JOIN information_schema.processlist w ON w.state IN ('Waiting for backup lock', 'Waiting for global read lock', 'Waiting for commit lock') AND w.id <> h.id
+ GROUP BY h.id, h.user, h.host`)
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	return &dbreport.Lock{
+		Connection: rows[0][0],
+		User:       rows[0][1],
+		Client:     withoutPort(rows[0][2]),
+		Seconds:    int(number(rows[0][3])),
+	}, nil
+}
+
+func withoutPort(client string) string {
+	if host, _, err := net.SplitHostPort(client); err == nil {
+		return host
+	}
+	return client
+}
