@@ -44,6 +44,7 @@ const (
 	Red    Style = "1;31"
 	Green  Style = "32"
 	Yellow Style = "33"
+	Cyan   Style = "36"
 )
 
 // Paint returns a text in a style, if the screen has colour. The text is made [Printable].

@@ -1,4 +1,4 @@
-// Package terminal makes text from other machines safe to print.
+// Package terminal makes text from other machines safe to print, and fits it to the screen.
 //
 //	fmt.Println(terminal.Printable(response))
 package terminal

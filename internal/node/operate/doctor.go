@@ -57,6 +57,9 @@ func (c *Commands) Doctor(ctx context.Context) (doctor.Diagnosis, error) {
 	a := doctor.Assess(cluster)
 	d := doctor.NewDiagnosis(a.Findings(), nodes)
 	d.Needed = a.Needing(c.View().Self())
+	if news := a.ClusterNews(); news != nil {
+		d.Headline = news.Headline(time.Now())
+	}
 	return d, nil
 }
 

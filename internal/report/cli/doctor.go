@@ -25,7 +25,7 @@ func examineCluster(c *call) error {
 	if down {
 		found, err = c.examineHost(err), nil
 	}
-	switch err := show(c, found, err, doctor.Diagnosis.Text); {
+	switch err := showProse(c, found, err, doctor.Diagnosis.Text); {
 	case err != nil:
 		return err
 	case down:

@@ -19,6 +19,7 @@ import (
 //   - "error: …" with status 1 is a failure. The line has what was tried, on what, and
 //     what to do if that is known.
 //   - Mistakes in a file begin with file:line:column, so that editors find them.
+//   - Only a terminal gets colours and wrapped lines.
 //   - Messages are in lower case, without a full stop and without colours.
 type output struct{ stdout, stderr io.Writer }
 

@@ -30,14 +30,14 @@ func printHistory(c *call) error {
 		}
 	}
 	if c.has("short") || c.args == nil {
-		return show(c, history, err, func(h why.History) string {
+		return showProse(c, history, err, func(h why.History) string {
 			if len(h.Incidents) == 0 {
 				return h.Short()
 			}
 			return fmt.Sprintf("%sIn full: mrkmctl why %s --since %q\n", h.Short(), cmp.Or(c.arg(0), "all"), since.Format("2006-01-02 15:04"))
 		})
 	}
-	return show(c, history, err, why.History.Text)
+	return showProse(c, history, err, why.History.Text)
 }
 
 // parseSince reads a time in the past: a time of day, how long ago it was, a date, or both. Without a zone, it is in that of now.

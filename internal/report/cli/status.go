@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -107,15 +108,11 @@ type row struct {
 }
 
 func (v view) status(s control.Status) string {
-	label := strings.ToUpper(string(s.Verdict.Level))
-	text := v.Paint(styles[s.Verdict.Level], label) + ": " + v.Paint(terminal.Bold, s.Verdict.Text) + "\n"
-	if s.Verdict.Next != "" {
-		text += v.Paint("", "What to do: "+s.Verdict.Next) + "\n"
-	}
+	text := v.verdict(s.Verdict)
 	sheets := slices.DeleteFunc([]sheet{services(s.Services), listeners(s.Listeners), v.hosts(s.Hosts)}, func(t sheet) bool { return t.rows == nil })
 	limit := shownRows
 	if v.live && v.IsTerminal() {
-		limit = fit(sheets, v.Lines-5-(len(label)+2+len(terminal.Printable(s.Verdict.Text)))/v.Columns) // the verdict, the last line and the cursor
+		limit = fit(sheets, v.Lines-3-v.height(text)) // without the last lines and the cursor
 	}
 	for _, t := range sheets {
 		if !v.IsTerminal() {
@@ -124,6 +121,37 @@ func (v view) status(s control.Status) string {
 		text += "\n" + v.sheet(t, limit)
 	}
 	return text
+}
+
+// verdict returns the first lines: the news, its causes, and what to do.
+func (v view) verdict(verdict doctor.Verdict) string {
+	headline := verdict.Headline(v.now)
+	if v.live && !v.IsTerminal() { // a pipe gets each change, and a second that passes is none
+		headline = verdict.Text
+	}
+	text := v.Wrap(styles[verdict.Level], strings.ToUpper(string(verdict.Level))+": "+headline) + "\n"
+	lines := verdict.Explanation()
+	switch {
+	case lines != nil:
+		lines = append(lines, "Details: "+verdict.Next)
+	case verdict.Next != "":
+		lines = []string{"What to do: " + verdict.Next}
+	}
+	for _, line := range lines {
+		text += v.Wrap("", line) + "\n"
+	}
+	return text
+}
+
+// colours matches what [terminal.Screen.Paint] adds to a text.
+var colours = regexp.MustCompile(`\x1b\[[\d;]+m`)
+
+// height returns how many lines of the screen a text takes. A word can be longer than a line.
+func (v view) height(text string) (lines int) {
+	for line := range strings.Lines(colours.ReplaceAllString(text, "")) {
+		lines += (utf8.RuneCountInString(line) + v.Columns - 1) / v.Columns
+	}
+	return lines
 }
 
 // fit returns how many rows each table may have on a number of lines, at least 2.

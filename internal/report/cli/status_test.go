@@ -15,7 +15,7 @@ import (
 
 // large returns a cluster of 100 hosts and 1,000 services, of which the first is down.
 func large() control.Status {
-	s := control.Status{Verdict: doctor.Verdict{Level: doctor.LevelCritical, Text: "no host serves s0: " + strings.Repeat("\x1b[2J", 20), Next: "mrkmctl why s0"}}
+	s := control.Status{Verdict: doctor.Verdict{Level: doctor.LevelCritical, Text: "s0 is DOWN: " + strings.Repeat("\x1b[2J", 20), Next: "mrkmctl why s0"}}
 	var hosts []control.Part
 	for i := range 100 {
 		name := fmt.Sprint("h", i)

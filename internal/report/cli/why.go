@@ -26,7 +26,7 @@ func explain(c *call) error {
 	if c.isDown(err) {
 		answer, err = c.explainFromFile(c.arg(0), err)
 	}
-	return show(c, answer, err, func(a why.Answer) string { return a.Text(time.Now()) })
+	return showProse(c, answer, err, func(a why.Answer) string { return a.Text(time.Now()) })
 }
 
 // isDown reports whether err means that the daemon does not respond.

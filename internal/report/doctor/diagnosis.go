@@ -11,6 +11,8 @@ import (
 
 // Diagnosis is the result of mrkmctl doctor: what is wrong, the worst first, and what was measured.
 type Diagnosis struct {
+	// Headline says what is down or degraded, and for how long; "": nothing is.
+	Headline string    `json:"headline,omitempty"`
 	Findings []Finding `json:"findings"`
 	Nodes    []Node    `json:"nodes"`
 	// Needed has the services that need the host that asks; see [Assessment.Needing].
@@ -51,6 +53,9 @@ func NewDiagnosis(findings []Finding, nodes []Node) Diagnosis {
 // Text returns the diagnosis for people: what is wrong, and then the time between each pair.
 func (d Diagnosis) Text() string {
 	var parts []string
+	if d.Headline != "" {
+		parts = append(parts, d.Headline+"\n")
+	}
 	for _, part := range []struct {
 		title string
 		has   problem.Severity

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -18,6 +19,8 @@ type Finding struct {
 	Reason string `json:"reason,omitempty"`
 	Text   string `json:"text"`
 	Remedy string `json:"remedy"`
+	// Cause is the text without what follows for services. Only a finding that harms clients has it.
+	Cause string `json:"cause,omitempty"`
 	// Down reports that clients notice it now, and Unknown that it only says what nobody could find out.
 	Down    bool `json:"down,omitempty"`
 	Unknown bool `json:"unknown,omitempty"`
@@ -49,6 +52,15 @@ func newFinding(p problem.Problem, w problem.Words, severity problem.Severity) F
 	}
 }
 
+// MarshalJSON adds the severity as a word.
+func (f Finding) MarshalJSON() ([]byte, error) {
+	type fields Finding
+	return json.Marshal(struct {
+		Severity string `json:"severity"`
+		fields
+	}{f.Severity().String(), fields(f)})
+}
+
 // Severity returns how urgent the finding is.
 func (f Finding) Severity() problem.Severity {
 	switch {
@@ -78,6 +90,9 @@ func (x *search) findings() (all, quiet []Finding) {
 		}
 		found.effects, found.hosts = f.effects, slices.Concat(f.hosts, f.Peers)
 		found.Faults = f.causes()
+		if found.Harms() != nil {
+			found.Cause = causeOf(f, x.words(f), x.names(f.hosts))
+		}
 		if len(f.hosts) == 1 {
 			found.Host = f.Host.String()
 			if h := x.hosts[f.Host]; h != nil {

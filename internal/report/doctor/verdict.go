@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
@@ -16,6 +17,11 @@ type Verdict struct {
 	Text  string `json:"text"`
 	// Next is the command that says what to do; "": nobody has to do anything.
 	Next string `json:"next,omitempty"`
+	// State is set while the text is about subjects that are down or degraded. They have been so
+	// since Since, if that is known, and because of Causes.
+	State  availability.State `json:"state,omitzero"`
+	Since  time.Time          `json:"since,omitzero"`
+	Causes []Finding          `json:"causes,omitempty"`
 }
 
 // Level is "ok", or the severity of the worst finding.
@@ -30,9 +36,12 @@ const (
 	LevelCritical Level = "critical"
 )
 
-// Verdict returns the worst problem, or what is not known. It says that the services work only if
-// all is known, and no problem is urgent.
+// Verdict returns what clients notice, else the worst problem, or what is not known. It says that
+// the services work only if all is known, and no problem is urgent.
 func (a Assessment) Verdict() Verdict {
+	if news := a.ClusterNews(); news != nil {
+		return *news
+	}
 	if len(a.findings) == 0 {
 		return a.verdictWithoutProblems()
 	}

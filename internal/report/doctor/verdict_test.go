@@ -9,20 +9,24 @@ import (
 
 func TestVerdict(t *testing.T) {
 	web, db := Service{Service: roster.Service{Name: "web"}, State: availability.Up}, Service{Service: roster.Service{Name: "db"}}
-	down, gone := Finding{Title: "no host serves web", Alias: "web", Down: true}, Finding{Title: "old was deleted", Alias: "old"}
+	down, gone := Finding{Title: "the certificate has expired", Alias: "web", Down: true}, Finding{Title: "old was deleted", Alias: "old"}
 	unknown := Finding{Title: "h3 was not asked", Unknown: true}
-	for want, a := range map[Verdict]Assessment{
+	type line struct {
+		level      Level
+		text, next string
+	}
+	for want, a := range map[line]Assessment{
 		{LevelOK, "No services yet", ""}:     {},
 		{LevelOK, "web works", ""}:           {Services: []Service{web}},
 		{LevelOK, "All 2 services work", ""}: {Services: []Service{db, web}},
 
-		{LevelUnknown, "h3 was not asked", "mrkmctl why"}:                            {Services: []Service{web}, findings: []Finding{unknown}},
-		{LevelInfo, "old was deleted", "mrkmctl why"}:                                {findings: []Finding{gone}},
-		{LevelInfo, "web works, but old was deleted", "mrkmctl why"}:                 {Services: []Service{web}, findings: []Finding{gone}},
-		{LevelInfo, "old was deleted", "mrkmctl why web"}:                            {Services: []Service{web}, findings: []Finding{{Title: gone.Title, Alias: "web"}, unknown}},
-		{LevelCritical, "no host serves web; and 1 more problem", "mrkmctl why web"}: {Services: []Service{web}, findings: []Finding{down, gone, unknown}},
+		{LevelUnknown, "h3 was not asked", "mrkmctl why"}:                                     {Services: []Service{web}, findings: []Finding{unknown}},
+		{LevelInfo, "old was deleted", "mrkmctl why"}:                                         {findings: []Finding{gone}},
+		{LevelInfo, "web works, but old was deleted", "mrkmctl why"}:                          {Services: []Service{web}, findings: []Finding{gone}},
+		{LevelInfo, "old was deleted", "mrkmctl why web"}:                                     {Services: []Service{web}, findings: []Finding{{Title: gone.Title, Alias: "web"}, unknown}},
+		{LevelCritical, "the certificate has expired; and 1 more problem", "mrkmctl why web"}: {Services: []Service{web}, findings: []Finding{down, gone, unknown}},
 	} {
-		if got := a.Verdict(); got != want {
+		if got := a.Verdict(); (line{got.Level, got.Text, got.Next}) != want {
 			t.Errorf("got %v, want %v", got, want)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/doctor"
@@ -50,13 +51,26 @@ func Overview(s Subject, a doctor.Assessment, h History, now time.Time) Answer {
 	case OfListener:
 		answer.Summary, isAbout = aboutListener(s.Name, a), func(f doctor.Finding) bool { return f.IsOfListener(s.Name) }
 	}
-	answer.Findings = a.Select(isAbout)
+	answer.News, answer.Findings = s.news(a), a.Select(isAbout)
 	answer.Problems = toDo(answer.Findings)
 	incidents := h.About(s).Incidents
 	for _, in := range incidents[max(0, len(incidents)-shownIncidents):] {
 		answer.Incidents = append(answer.Incidents, in.abridged())
 	}
 	return answer
+}
+
+// news returns the verdict about a subject that is not an alias, if clients notice a fault; else nil.
+func (s Subject) news(a doctor.Assessment) *doctor.Verdict {
+	switch s.Kind {
+	case OfCluster:
+		return a.ClusterNews()
+	case OfHost:
+		return a.News(func(of availability.Subject) bool { return of.Host == s.Host })
+	case OfListener:
+		return a.News(func(of availability.Subject) bool { return of.Kind == availability.Listener && of.Name == s.Name })
+	}
+	return nil
 }
 
 // toDo returns the text and the remedy of each finding.

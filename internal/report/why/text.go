@@ -3,6 +3,7 @@ package why
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -13,12 +14,12 @@ const shownEvents = 25
 // Text returns the explanation for people: the present, what to do, and then the past. now is the time at which it was made.
 func (a Answer) Text(now time.Time) string {
 	var b strings.Builder
-	for _, s := range a.Summary {
+	for _, s := range a.opening(now) {
 		b.WriteString(s + "\n")
 	}
-	if len(a.Problems) > 0 {
+	if problems := a.otherProblems(); len(problems) > 0 {
 		b.WriteString("\nTo do:\n")
-		for _, p := range a.Problems {
+		for _, p := range problems {
 			b.WriteString("  " + p + "\n")
 		}
 	}
@@ -39,6 +40,26 @@ func (a Answer) Text(now time.Time) string {
 		writeIncidents(&b, a.Incidents, func(t time.Time) string { return stamp(now, t, false) })
 	}
 	return b.String()
+}
+
+// opening returns the first lines: the news with its causes and what to do, and then the summary.
+func (a Answer) opening(now time.Time) []string {
+	if a.News == nil {
+		return a.Summary
+	}
+	news := append([]string{a.News.Headline(now)}, a.News.Explanation()...)
+	if a.Kind == OfCluster { // its summary is the verdict
+		return news
+	}
+	return slices.Concat(news, []string{""}, a.Summary)
+}
+
+// otherProblems returns the problems that the news does not have.
+func (a Answer) otherProblems() []string {
+	if a.News == nil {
+		return a.Problems
+	}
+	return toDo(slices.DeleteFunc(slices.Clone(a.Findings), a.News.Tells))
 }
 
 // writeHosts writes a line for each host, in columns. Priorities only matter if they differ.

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
@@ -41,6 +42,8 @@ type Answer struct {
 	// Active are the nodes that are active, Next the one that would take over from them.
 	Active []netip.Addr `json:"active"`
 	Next   netip.Addr   `json:"next,omitzero"`
+	// News is set while the subject, or a part of it, is down or degraded.
+	News *doctor.Verdict `json:"news,omitempty"`
 	// Summary has the most important sentences.
 	Summary []string `json:"summary"`
 	// Findings are what needs attention. Problems has the text and the remedy of each.
@@ -81,6 +84,7 @@ func Explain(f Facts) Answer {
 	if next, found := p.failover().Next(); found && service.HasDuty() && next.Readiness == roster.Ready {
 		a.Next = next.Address
 	}
+	a.News = f.Assessment.News(func(s availability.Subject) bool { return s == availability.OfService(f.Alias) })
 	p.summarize()
 	a.Summary = p.summary
 	return a

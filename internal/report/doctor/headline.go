@@ -1,0 +1,159 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+)
+
+// This file makes the verdict while clients notice a fault: the news, then its causes with their remedies.
+
+// maxCauses is how many causes a verdict has.
+const maxCauses = 3
+
+// News returns the verdict about those of some subjects that are down, or else degraded. It
+// returns nil if there is no such subject.
+func (a Assessment) News(isAbout func(availability.Subject) bool) *Verdict {
+	worst := a.worstSubjects(isAbout)
+	if worst == nil {
+		return nil
+	}
+	v := &Verdict{Level: LevelWarning, Text: a.newsText(worst), Next: "mrkmctl why", State: worst[0].State}
+	if v.State == availability.Down {
+		v.Level = LevelCritical
+	}
+	if names := namesOf(worst); len(names) == 1 && worst[0].Kind != availability.Resolver {
+		v.Next += " " + names[0]
+	}
+	v.Since = commonSince(worst)
+	harmed := map[availability.Subject]bool{}
+	for _, s := range worst {
+		harmed[s.Subject] = true
+	}
+	for _, f := range a.findings {
+		isCause := slices.ContainsFunc(f.effects, func(e effect) bool { return harmed[e.harms] })
+		if isCause && f.Cause != "" && len(v.Causes) < maxCauses {
+			v.Causes = append(v.Causes, f)
+		}
+	}
+	return v
+}
+
+// ClusterNews returns the news about all subjects. It is nil if there is none, or if a finding is more urgent.
+func (a Assessment) ClusterNews() *Verdict {
+	news := a.News(func(availability.Subject) bool { return true })
+	if news == nil || news.Level.Compare(a.Level(func(Finding) bool { return true })) < 0 {
+		return nil
+	}
+	return news
+}
+
+// worstSubjects returns the subjects that have the worst state, all of one kind: a listener
+// is often down only because its service is.
+func (a Assessment) worstSubjects(isAbout func(availability.Subject) bool) (worst []Standing) {
+	for _, s := range a.Subjects { // the worst first, and of one state the services first
+		isNews := s.State == availability.Down || s.State == availability.Degraded
+		isAlike := worst == nil || s.State == worst[0].State && s.Kind == worst[0].Kind
+		if isNews && isAlike && isAbout(s.Subject) {
+			worst = append(worst, s)
+		}
+	}
+	return worst
+}
+
+// namesOf returns the names of subjects, each once. The subjects are in the order of their names.
+func namesOf(all []Standing) (names []string) {
+	for _, s := range all {
+		names = append(names, s.Name)
+	}
+	return slices.Compact(names)
+}
+
+// commonSince returns since when all subjects have had their state; zero: that is not known.
+func commonSince(all []Standing) (since time.Time) {
+	for _, s := range all {
+		if s.Since.IsZero() {
+			return time.Time{}
+		}
+		if s.Since.After(since) {
+			since = s.Since
+		}
+	}
+	return since
+}
+
+// newsText names one or two subjects of a kind with their state, and counts more.
+func (a Assessment) newsText(all []Standing) string {
+	names, state := namesOf(all), all[0].State.String()
+	loud, where := state, all[0].HostName
+	if all[0].State == availability.Down {
+		loud = "DOWN"
+	}
+	if len(all) > 1 {
+		where = fmt.Sprintf("%d hosts", len(all))
+	}
+	switch kind := all[0].Kind; {
+	case kind == availability.Resolver:
+		return fmt.Sprintf("DNS on %s is %s", where, loud)
+	case kind == availability.Listener && len(names) == 1:
+		return fmt.Sprintf("The listener %s on %s is %s", names[0], where, loud)
+	case kind == availability.Listener:
+		return fmt.Sprintf("%d listeners are %s", len(names), state)
+	case len(names) == 1:
+		return fmt.Sprintf("%s is %s", names[0], loud)
+	case len(names) == 2:
+		return fmt.Sprintf("%s and %s are %s", names[0], names[1], loud)
+	case len(names) == len(a.Services):
+		return fmt.Sprintf("All %d services are %s", len(names), state)
+	}
+	return fmt.Sprintf("%d of %d services are %s", len(names), len(a.Services), state)
+}
+
+// Headline returns the text of the verdict, with how long its state has lasted.
+func (v Verdict) Headline(now time.Time) string {
+	if v.Since.IsZero() {
+		return v.Text
+	}
+	return v.Text + " for " + roughly(now.Sub(v.Since))
+}
+
+// roughly returns a duration in its largest unit.
+func roughly(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d < 2*time.Minute:
+		return fmt.Sprintf("%d s", max(d/time.Second, 1))
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%d min", d/time.Minute)
+	case d < 2*day:
+		return fmt.Sprintf("%d h", d/time.Hour)
+	}
+	return fmt.Sprintf("%d days", d/day)
+}
+
+// Explanation returns the lines below the headline: each cause, and what to do about it.
+func (v Verdict) Explanation() (lines []string) {
+	for _, f := range v.Causes {
+		lines = append(lines, "Cause: "+f.Cause, "What to do: "+f.Remedy)
+	}
+	return lines
+}
+
+// Tells reports whether a finding is among the causes, or only repeats the headline.
+func (v Verdict) Tells(f Finding) bool {
+	return f.Code == problem.ServiceDown.Code || slices.ContainsFunc(v.Causes, func(c Finding) bool { return c.Text == f.Text })
+}
+
+// causeOf returns the text of a fault for the line below a headline, which names what is down.
+func causeOf(f *fault, w problem.Words, host string) string {
+	switch f.Code {
+	case problem.ServiceDown.Code:
+		return "" // the cause is not known
+	case problem.TakingOver.Code:
+		return host + " is taking over " + f.Alias
+	}
+	return w.Text()
+}

@@ -1,0 +1,63 @@
+package doctor
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"murakumo/internal/core/problem"
+)
+
+// The verdict begins with what clients notice, counts it, and goes on with the cause.
+func TestHeadline(t *testing.T) {
+	var many []string
+	for i := range 200 {
+		many = append(many, fmt.Sprintf("service shop-%03d web-3:active", i))
+	}
+	const listener = `facts %s {"listeners": [{"name": "front"}], "resolver": true}`
+	for _, c := range []struct {
+		story []string
+		want  string
+	}{
+		{[]string{"service shop web-1:unhealthy", "raise web-1 check-fails alias=shop detail=refused"},
+			"critical|shop is DOWN|mrkmctl why shop|Cause: the check of shop fails on web-1: refused|What to do: Repair the service on web-1"},
+		{[]string{"stopped web-2", "dead db-1", "service db db-1:inactive db-2:standby web-3:standby", "exclusive db"},
+			"critical|db is DOWN|mrkmctl why db|Cause: "},
+		{[]string{"service shop web-1:standby web-2:starting"}, "critical|shop is DOWN|mrkmctl why shop|Cause: web-2 is taking over shop|"},
+		{append(many, "dead web-3"), "critical|200 of 203 services are down|mrkmctl why|Cause: web-3 is dead|What to do: "},
+		{[]string{"service db db-1:inactive", "service queue db-1:inactive"}, "critical|db and queue are DOWN|mrkmctl why"},
+		{[]string{"service db db-1:inactive", "service queue db-1:inactive", "service shop db-1:inactive"}, "critical|All 3 services are down|"},
+		{[]string{fmt.Sprintf(listener, "web-1"), fmt.Sprintf(listener, "web-2"), "raise web-1 no-backend listener=front", "raise web-2 no-backend listener=front"},
+			"critical|The listener front on 2 hosts is DOWN|mrkmctl why front|Cause: the listener front on web-1, web-2 has no backend"},
+		{[]string{"dead web-1 web-2 web-3 db-1"}, "critical|db-2 is isolated; the state of 3 services is unknown|mrkmctl why"},
+		{[]string{"dead web-2"}, "warning|web-2 is dead, so shop has no standby"},
+	} {
+		s := newStory(t)
+		for _, line := range c.story {
+			s.read(line)
+		}
+		s.outcome()
+		v := Assess(s.Cluster).Verdict()
+		if got := strings.Join(append([]string{string(v.Level), v.Text, v.Next}, v.Explanation()...), "|"); !strings.HasPrefix(got, c.want) {
+			t.Errorf("got  %s\nwant %s", got, c.want)
+		}
+	}
+}
+
+func TestHeadlineHasTheLength(t *testing.T) {
+	since := time.Date(2026, 3, 1, 3, 12, 5, 0, time.UTC)
+	for lasted, want := range map[time.Duration]string{-time.Second: "1 s", 38 * time.Second: "38 s", 5 * time.Minute: "5 min", 3 * time.Hour: "3 h", 72 * time.Hour: "3 days"} {
+		if got := (Verdict{Text: "web is DOWN", Since: since}).Headline(since.Add(lasted)); got != "web is DOWN for "+want {
+			t.Errorf("after %v: %s", lasted, got)
+		}
+	}
+}
+
+func TestSeverityInJSON(t *testing.T) {
+	text, err := json.Marshal(NewFinding(problem.Dead.With(problem.Silence{}), "web-1"))
+	if err != nil || !strings.HasPrefix(string(text), `{"severity":"warning","severe":true,"title":"web-1 is dead"`) {
+		t.Errorf("%s %v", text, err)
+	}
+}
