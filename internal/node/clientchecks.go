@@ -15,7 +15,7 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 	c.tester = clientcheck.NewTester(probe, c.state, c.Peers)
 	c.observer = clientcheck.NewObserver(clientcheck.Options{
 		View: c.View, Peers: c.Peers, State: c.state,
-		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered,
+		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered, Changed: c.Look,
 	})
 	c.tester.Apply(cfg)
 	c.observer.Apply(cfg)

@@ -186,13 +186,14 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 	if probes == nil {
 		probes = health.Probes(c.View, c.config)
 	}
-	addressChanged := wake.New()
+	addressChanged, look := wake.New(), wake.New()
 	hold := env.VIPs
 	if hold == nil {
 		hold = func(o vip.Options) duty.VIPs { return vip.New(o) }
 	}
 	vips := hold(vip.Options{
 		Self: self, Log: c.log, Changed: addressChanged.Set, Limit: leases.Lifetime, Answered: func(alias string) { c.duties.Wake(alias) },
+		Harmed:  look,
 		Virtual: func(a netip.Addr) bool { return c.config().HasVIP(a) },
 		Ignores: func(alias string) bool { return c.duties.IgnoresNeighbours(alias) },
 	})
@@ -200,7 +201,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		Self: self, Log: c.log, Catalog: c.cat, State: c.state, Records: c.records, Gossip: members, Peers: peers,
 		Hooks: hooks, Notices: notices, Journal: c.journal, VIPs: vips, Routes: route.New(c.log), Leases: leases,
 		Config: c.config, Program: env.Program, Probe: probes, Nearest: cmp.Or(env.Nearest, failover.Nearest), Changed: addressChanged, Act: c.act,
-		NewServer: env.NewServer,
+		NewServer: env.NewServer, Look: look,
 	})
 	checks := &health.Checks{Options: health.Options{
 		Log: c.log, Records: c.records, State: c.state, Probe: duties.WithDatabases(), Act: c.act, Starts: failover.NewStarts(),
@@ -209,7 +210,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 	duties.Apply(cfg)
 	c.Commands = &operate.Commands{Options: operate.Options{
 		Log: c.log, View: c.View, Config: c.config, State: c.state, Journal: c.journal, Records: c.records, Gossip: members, Peers: peers,
-		Health: checks, Duties: duties, Leases: leases, VIPs: vips, Excluded: c.excluded,
+		Health: checks, Duties: duties, Leases: leases, VIPs: vips, Excluded: c.excluded, Look: look,
 		Version: func() string { return c.version }, Parts: c.partProblems, TestDNS: c.testDNS, Changed: wake.New(), Simulated: env.Transport != nil,
 	}}
 	duties.HandleRequests()
@@ -259,6 +260,7 @@ func (c *Core) allParts() []part {
 		{in: serves, run: c.journal.Run, problems: c.journal.Problems},
 		{in: serves, run: c.followMembers},
 		{in: serves, run: c.WatchProblems},
+		{in: looks, run: c.WatchStates, reload: always(func(*config.Config) { c.Look.Set() })},
 		{in: looks, run: c.FollowChecks},
 		{in: looks, run: c.observer.Run, reload: always(c.observer.Apply), problems: c.observer.Problems},
 		{in: serves, run: c.tester.Run, reload: always(c.tester.Apply)},

@@ -46,6 +46,9 @@ func (c *Core) followMembers(ctx context.Context) error {
 		}
 		for was, is := range view.DiffNames(before) {
 			c.noteOthers(view, was, is)
+			if len(was.Of(view.Self()))+len(is.Of(view.Self())) > 0 {
+				c.Look.Set()
+			}
 			for _, e := range is.Strays() {
 				if k := (stray{e.Name, e.Owner}); !logged[k] && len(logged) < maxLoggedStrays {
 					logged[k] = true

@@ -73,7 +73,7 @@ func New(cfg *config.Config, env Env, version string) (*Node, error) {
 		}, nil, nil
 	}})
 	n.proxy = proxy.New(proxy.Options{
-		Log: env.Log, View: core.View, Probe: n.probeBackend, Complete: n.complete, Sockets: sockets, Connections: open,
+		Log: env.Log, View: core.View, Probe: n.probeBackend, Complete: n.complete, Sockets: sockets, Connections: open, Changed: core.Look,
 		ClaimedPorts: core.state.ClaimedPorts(), SaveClaimedPorts: core.state.SetClaimedPorts,
 	})
 	n.proxy.Apply(cfg.Proxies)

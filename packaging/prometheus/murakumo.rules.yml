@@ -11,6 +11,25 @@
 groups:
   - name: murakumo
     rules:
+      # One alert for all services, listeners or resolvers of a cluster, whatever the cause. A service that another host sees up is not down.
+      - alert: MurakumoOutage
+        expr: |
+          count by (cluster, kind) (
+            max by (cluster, kind, name) (murakumo_availability{state="down"})
+            unless on (cluster, kind, name) murakumo_availability{kind="service",state="up"}
+          )
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.kind }}s that are down: {{ $value }}"
+          description: "Run on any host: mrkmctl status"
+      - alert: MurakumoDegraded
+        expr: count by (cluster, kind) (max by (cluster, kind, name) (murakumo_availability{state="degraded"}))
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.kind }}s that are degraded: {{ $value }}"
+          description: "Some clients are not served, or may not be. Run on any host: mrkmctl status"
       - alert: MurakumoNoActiveNode
         expr: max by (cluster, alias) (murakumo_alias_active_nodes) == 0
         for: 30s

@@ -16,25 +16,27 @@ type Sight struct {
 	Local []Subject
 	// Problems have their hosts. One without a host is about all hosts of its alias.
 	Problems []problem.Problem
-	// Isolated reports that the host hears none of the others, which hardly fail all at once.
-	Isolated bool
+	// Hosts are all members. They matter only if a host of a service is silent.
+	Hosts []roster.Host
+	// Silent has the last heartbeats of hosts that have just fallen silent.
+	Silent map[netip.Addr]time.Time
 }
 
 // Standing is the state of a subject.
 type Standing struct {
 	Subject
 	State State
-	// Since is when its problems began; zero: that is not known.
+	// Since is when its problems began, or its active host fell silent; zero: that is not known.
 	Since time.Time
-	// Causes are the indexes of the problems that harm its clients. A service that no host serves has none.
+	// Causes are the indexes of the problems that harm its clients.
 	Causes []int
 	// Vacant reports that no host which responds serves the service.
 	Vacant bool
 }
 
-// Judge returns the state of each service, then that of each local subject, in the order of the sight.
+// Judge returns the state of each service, in the order of the sight, and then that of each listener and resolver.
 func Judge(sight Sight) []Standing {
-	j := judge{Sight: sight, harms: map[Subject][]int{}}
+	j := judge{Sight: sight, harms: map[Subject][]int{}, isolated: sight.isIsolated()}
 	for i, p := range sight.Problems {
 		for _, subject := range sight.harmedBy(p) {
 			j.harms[subject] = append(j.harms[subject], i)
@@ -44,31 +46,80 @@ func Judge(sight Sight) []Standing {
 	for _, s := range sight.Services {
 		all = append(all, j.service(s))
 	}
-	for _, subject := range sight.Local {
+	for _, subject := range j.localSubjects() {
 		all = append(all, j.local(subject))
 	}
 	return all
 }
 
+// localSubjects returns those of the sight, and those that only a problem names.
+func (j judge) localSubjects() []Subject {
+	all := slices.Clone(j.Local)
+	for subject := range j.harms {
+		if subject.Kind != Service {
+			all = append(all, subject)
+		}
+	}
+	slices.SortFunc(all, Subject.Compare)
+	return slices.Compact(all)
+}
+
+// Harmed returns the subject whose clients a problem can harm. A listener without a name stands for all of its host.
+func Harmed(p problem.Problem) Subject {
+	switch listener := p.Arguments["listener"]; {
+	case listener != "", p.Kind == problem.KindListener:
+		return OfListener(listener, p.Host)
+	case p.Alias != "":
+		return OfService(p.Alias)
+	}
+	return OfResolver(p.Host)
+}
+
 // harmedBy returns the subjects whose clients a problem can harm.
 func (s Sight) harmedBy(p problem.Problem) []Subject {
-	listener := p.Arguments["listener"]
-	switch {
-	case p.Harm() == problem.Harmless:
+	switch subject := Harmed(p); {
+	case p.Harm() == problem.Harmless, subject.Kind == Listener && s.isStandby(p.Host, p.Alias):
 		return nil
-	case listener != "":
-		return []Subject{OfListener(listener, p.Host)}
-	case p.Alias != "":
-		return []Subject{OfService(p.Alias)}
-	case p.Kind == problem.KindListener:
+	case subject.Name == "":
 		return slices.DeleteFunc(slices.Clone(s.Local), func(l Subject) bool { return l.Kind != Listener || l.Host != p.Host })
+	default:
+		return []Subject{subject}
 	}
-	return []Subject{OfResolver(p.Host)}
+}
+
+// isStandby reports whether a host is not active for an alias, so that no client comes to its virtual IPs there.
+func (s Sight) isStandby(host netip.Addr, alias string) bool {
+	i := slices.IndexFunc(s.Services, func(s roster.Service) bool { return s.Name == alias })
+	if i < 0 {
+		return alias != ""
+	}
+	c, _ := s.Services[i].Candidate(host)
+	return !c.HasDuty()
+}
+
+// isIsolated reports whether the host that looks hears no other one, and is probably to blame: the
+// others are several, or it has a problem that explains their silence.
+func (s Sight) isIsolated() bool {
+	var own netip.Addr
+	silent := 0
+	for _, h := range s.Hosts {
+		switch {
+		case h.Own:
+			own = h.Address
+		case h.IsSilent():
+			silent++
+		case !h.IsGone():
+			return false
+		}
+	}
+	explains := func(p problem.Problem) bool { return p.Host == own && slices.Contains(p.Explains, problem.Alone.Code) }
+	return silent > 1 || slices.ContainsFunc(s.Problems, explains)
 }
 
 type judge struct {
 	Sight
-	harms map[Subject][]int // indexes of Problems
+	harms    map[Subject][]int // indexes of Problems
+	isolated bool
 }
 
 // service is down if each host that serves it serves nobody, or if there is no such host.
@@ -77,10 +128,8 @@ func (j judge) service(s roster.Service) Standing {
 	switch {
 	case len(s.Candidates) == 0: // only hosts that may not publish it have the name
 		return Standing{Subject: subject, State: Up}
-	case len(serving) == 0 && j.Isolated && slices.ContainsFunc(s.Candidates, roster.Candidate.IsSilent):
-		return Standing{Subject: subject, State: Unknown, Vacant: true}
 	case len(serving) == 0:
-		return Standing{Subject: subject, State: Down, Vacant: true}
+		return j.vacant(s)
 	}
 	causes := slices.DeleteFunc(slices.Clone(j.harms[subject]), func(i int) bool {
 		return !slices.ContainsFunc(serving, func(c roster.Candidate) bool { return concerns(j.Problems[i], c.Address) })
@@ -89,6 +138,21 @@ func (j judge) service(s roster.Service) Standing {
 		return !slices.ContainsFunc(causes, func(i int) bool { return j.isTotal(i) && concerns(j.Problems[i], c.Address) })
 	}
 	return j.standing(subject, causes, slices.ContainsFunc(serving, servesSome))
+}
+
+// vacant returns the state of a service that no host which responds serves.
+func (j judge) vacant(s roster.Service) Standing {
+	subject := OfService(s.Name)
+	standing := Standing{Subject: subject, State: Down, Vacant: true, Causes: j.harms[subject]}
+	for _, c := range s.Select(roster.Candidate.IsSilent) {
+		if j.isolated {
+			standing.State = Unknown
+		}
+		if c.Role == roster.Active {
+			standing.Since = latest(standing.Since, j.Silent[c.Address])
+		}
+	}
+	return standing
 }
 
 // concerns reports whether a problem of a service is about the clients of a host.
@@ -101,7 +165,7 @@ func (j judge) local(subject Subject) Standing {
 	return j.standing(subject, causes, !slices.ContainsFunc(causes, j.isTotal))
 }
 
-func (j judge) isTotal(cause int) bool { return j.Problems[cause].Harm() == problem.AllClients }
+func (j judge) isTotal(cause int) bool { return After(j.Problems[cause].Harm()) == Down }
 
 // standing returns the state of a subject that a host offers. It dates from the first problem that is bad enough for it.
 func (j judge) standing(subject Subject, causes []int, servesSome bool) Standing {

@@ -8,6 +8,8 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+
+	"murakumo/internal/core/problem"
 )
 
 // State is what clients get. The zero value is Unknown.
@@ -23,8 +25,19 @@ const (
 
 var stateWords = []string{"unknown", "up", "degraded", "down"}
 
-// States returns all states.
-func States() []State { return []State{Up, Degraded, Down, Unknown} }
+// ParseState returns the state of a word. A word of a later release is Unknown.
+func ParseState(word string) State { return State(max(slices.Index(stateWords, word), 0)) }
+
+// After returns the state of a subject that only one host offers, after a harm there.
+func After(harm problem.Harm) State {
+	switch harm {
+	case problem.Harmless:
+		return Up
+	case problem.AllClients:
+		return Down
+	}
+	return Degraded
+}
 
 // String returns the word of the API, the journal and the metrics.
 func (s State) String() string { return stateWords[s] }
@@ -32,9 +45,9 @@ func (s State) String() string { return stateWords[s] }
 // MarshalText returns the word.
 func (s State) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// UnmarshalText reads the word. A word of a later release is Unknown.
+// UnmarshalText reads the word.
 func (s *State) UnmarshalText(text []byte) error {
-	*s = State(max(slices.Index(stateWords, string(text)), 0))
+	*s = ParseState(string(text))
 	return nil
 }
 

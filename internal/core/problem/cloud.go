@@ -22,7 +22,8 @@ var (
 		Remedy: "Look at the status page of the cloud, and at the way to its API. Addresses stay where they are: do not drain or stop an active host now.",
 	})
 	Undelivered = Define[CloudAddress](Row{
-		Code: "undelivered", Kind: KindService, Severity: Critical, Clients: AllClients, After: 30 * time.Second,
+		Code: "undelivered", Kind: KindService, Severity: Critical, Clients: AllClients,
+		After: settling, // for a move that is under way
 		Title: "the cloud does not deliver {address} to {host}, which is active for {alias}", Reason: "{detail}",
 		Remedy: "The host tries again, and hands over to a standby that can do better. To see what the cloud shows, run there: {program} where {address}",
 	})

@@ -102,7 +102,7 @@ var (
 		Remedy: "Correct to: in the file there, then run systemctl reload murakumo.",
 	})
 	NoBackend = Define[Backends](Row{
-		Code: "no-backend", Kind: KindListener, Severity: Critical, Clients: AllClients, Spread: Shared, After: settling, Alert: "MurakumoNoBackend",
+		Code: "no-backend", Kind: KindListener, Severity: Critical, Clients: AllClients, Spread: Shared, After: time.Second, Alert: "MurakumoNoBackend",
 		Title: "the listener {listener} on {host} has no backend that works", Reason: "{detail}",
 		Remedy: "{repair}" + seeProxies,
 	})
@@ -123,7 +123,7 @@ var (
 			"Stop the program that has the port (ss -tulpn), or correct listen in the file. The daemon tries again every second.",
 	})
 	PortOfBackend = Define[Listener](Row{
-		Code: "port-of-backend", Kind: KindListener, Severity: Warning, Clients: AllClients, After: settling,
+		Code: "port-of-backend", Kind: KindListener, Severity: Warning, Clients: SomeClients, After: settling,
 		Title: "the listener {listener} on {host} leaves its port to a backend", Reason: "{detail}",
 		Remedy: "Clients that come to this host do not reach the listener. Use another port for the service or for the listener. " +
 			"Or let the service listen only at its own address. If it no longer runs on this host, set share-port: true.",

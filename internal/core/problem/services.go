@@ -67,7 +67,7 @@ var (
 		Remedy: "The service may still run there. Repair the hook, then run there: mrkmctl run-hook {alias}",
 	})
 	RoundActivateFailed = Define[AliasDetail](Row{
-		Code: "activate-failed", Kind: KindService, Severity: Critical, Clients: AllClients, Journaled: true,
+		Code: "activate-failed", Kind: KindService, Severity: Critical, Clients: SomeClients, Journaled: true,
 		Title: "{host} is active for {alias}, but its on-activate failed", Reason: "{detail}", Remedy: repairRoundHook,
 	})
 	RoundHookFailed = Define[AliasDetail](Row{

@@ -79,6 +79,18 @@ func (s *Set) Replace(all []Problem) {
 	}
 }
 
+// MayHarm reports whether a problem that can harm clients has begun lately. It need not have lasted long enough yet.
+func (s *Set) MayHarm(lately time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.all {
+		if r.Clients != Harmless && time.Since(r.Since) < lately {
+			return true
+		}
+	}
+	return false
+}
+
 // Problems returns those that have lasted long enough, in the order of their keys.
 func (s *Set) Problems() (all []Problem) {
 	s.mu.Lock()

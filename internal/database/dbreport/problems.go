@@ -125,7 +125,7 @@ var (
 		Remedy: "Look for a slow network or disk, a long query, a large transaction or a paused replay there. Until it has caught up, other hosts go first, and a takeover can wait for it.",
 	})
 	hangs = Define[problem.AliasDetail](problem.Row{
-		Code: "last-copy-hangs", Severity: problem.Critical, Clients: problem.AllClients, Journaled: true,
+		Code: "last-copy-hangs", Severity: problem.Critical, Clients: problem.AllClients,
 		After:    3 * time.Second, // a takeover ends it
 		Explains: append([]problem.Code{unexamined.Code}, withoutData...),
 		Title:    "the server of {alias} on {host} hangs, and its memory may be the last complete copy",

@@ -61,6 +61,7 @@ func (m *Manager) contend(h *holding, from net.HardwareAddr, now time.Time) {
 		}
 		m.Log.Warn("another machine has a virtual IP of this host, too, so clients may reach that one: stop what holds it there, such as keepalived; this host keeps the address and has announced it again",
 			"alias", h.alias, "address", h.at.Addr(), "interface", m.system.LinkName(h.at.link), "link_address", from.String(), "problem", problem.VIPConflict.Code)
+		m.Harmed.Set()
 	}
 	m.wake.Set()
 }

@@ -60,6 +60,8 @@ type Options struct {
 	// manager holds, appeared or vanished, or an interface got or lost its link. It must return
 	// at once. It may be nil.
 	Changed func()
+	// Harmed is set when a virtual IP is found missing, or on another machine. It may be nil.
+	Harmed wake.Signal
 	// Limit returns the longest lifetime that the virtual IPs of an alias may have now, if there
 	// is a limit: those of an exclusive alias end before its lease. It may be nil.
 	Limit func(alias string) (longest time.Duration, limited bool)

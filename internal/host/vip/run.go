@@ -227,6 +227,7 @@ func (m *Manager) stepAddress(view func() *machineView, h *holding, now time.Tim
 		if err := m.add(view(), h, now); err != nil {
 			if err.Error() != known && !errors.Is(err, errLease) {
 				m.Log.Error("a virtual IP is missing; trying again", "alias", h.alias, "error", err, "problem", problem.VIPMissing.Code)
+				m.Harmed.Set()
 			}
 			return h.retry
 		}

@@ -245,6 +245,19 @@ func (x *Duty) logResource(r *resource, before cloud.State) {
 	}
 }
 
+// undeliveredProblem returns that the cloud does not deliver an address. Nobody has to wait for a move
+// that has failed. The caller holds mu.
+func (rs *resources) undeliveredProblem(address problem.CloudAddress, s cloud.State) problem.Problem {
+	p := problem.Undelivered.With(address)
+	if s.Failed.Count > 0 {
+		p.After = 0
+	}
+	if slices.ContainsFunc(rs.all, func(r *resource) bool { return r.isCloud() && r.state.IsDelivered() }) {
+		p.Clients = problem.SomeClients
+	}
+	return p
+}
+
 // problems returns what is wrong with the resources of an alias.
 func (rs *resources) problems(alias string) (all []problem.Problem) {
 	rs.mu.Lock()
@@ -270,7 +283,7 @@ func (rs *resources) problems(alias string) (all []problem.Problem) {
 		case r.isCloud() && !s.Gone.Since.IsZero():
 			address.Detail, address.Since = cmp.Or(s.Failed.Detail, s.Gone.Detail, "the move has not ended"), s.Gone.Since
 			address.Program = strings.TrimSpace(rs.of.Cloud.Command[0] + " " + rs.of.Cloud.Name) // arguments can be secret
-			all = append(all, problem.Undelivered.With(address))
+			all = append(all, rs.undeliveredProblem(address, s))
 		case s.Unready != "" && !s.Active:
 			all = append(all, problem.CloudUnready.With(address))
 		}

@@ -2,11 +2,14 @@ package duty
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/product"
 	"murakumo/internal/database/rules"
 	"murakumo/internal/database/runner"
@@ -78,7 +81,7 @@ func (x *Duty) newDatabase(cfg *config.Database) *Database {
 		Situation:      dbFacts{base}.situation,
 		OnOutcome:      db.transitions.finish,
 		OnDutyEffect:   db.carryOut,
-		OnStep:         (&dbPublisher{dbBase: base}).publish,
+		OnStep:         db.afterStep(),
 		OnDiscard:      dbAlerts{base}.discarded,
 		OnWarning:      dbAlerts{base}.possibleLoss,
 		SystemID:       systemID,
@@ -87,6 +90,31 @@ func (x *Duty) newDatabase(cfg *config.Database) *Database {
 		Log:            x.Log,
 	})
 	return db
+}
+
+// afterStep returns what publishes each step of the rules, and tells when the harm to clients changes.
+func (db *Database) afterStep() func(rules.State) {
+	publisher := &dbPublisher{dbBase: db.dbBase}
+	var before []problem.Code
+	return func(s rules.State) {
+		publisher.publish(s)
+		if harms := db.harms(); !slices.Equal(harms, before) {
+			before = harms
+			db.Look.Set()
+		}
+	}
+}
+
+// harms returns the codes of the problems that can harm clients. Unlike problems, it never waits for the arbiter.
+func (db *Database) harms() (codes []problem.Code) {
+	d := db.summary()
+	examined := product.Problems(db.name, dbreport.Host{Summary: d, Examined: db.examiner.known()})
+	for _, p := range slices.Concat(examined, db.server.Problems(d.Role == dbreport.RolePrimary), db.sideCheck.problems()) {
+		if p.Clients != problem.Harmless {
+			codes = append(codes, p.Code)
+		}
+	}
+	return codes
 }
 
 // run runs the database until ctx is done. The server keeps running.

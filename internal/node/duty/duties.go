@@ -61,6 +61,8 @@ type Options struct {
 	Nearest int // see failover.Near
 	// Changed is set when there are other duties, or other addresses or links on this machine.
 	Changed wake.Signal
+	// Look is set when a problem that harms clients may have begun or ended.
+	Look wake.Signal
 	// Act carries out a transition of an alias with an activity check.
 	Act func(t failover.Transition, why string, command config.Command)
 }

@@ -112,6 +112,9 @@ func (x *Duty) Follow(at cloud.Situation) (next time.Time) {
 		r.events = nil
 		x.step(r, at, nil)
 		x.logResource(r, before)
+		if r.state.Gone != before.Gone || r.state.Failed != before.Failed {
+			x.Look.Set()
+		}
 		if r.isCloud() && before.IsDelivered() && r.state.Gone.Count > 0 && !rs.undelivered {
 			rs.undelivered = true
 			x.Journal.Add(journal.Entry{Event: journal.Diverted, Alias: x.name, Error: r.state.Gone.Detail})

@@ -3,6 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
@@ -36,14 +37,30 @@ func (s sender) findings(all []doctor.Finding) {
 	}
 }
 
+// states sends the worst ones. Each host sends its own listeners and resolver.
+func (s sender) states(a doctor.Assessment) {
+	own, sent := a.Own(), 0
+	for _, standing := range a.Subjects {
+		if sent < maxLabels && (standing.Kind == availability.Service || standing.Host == own) {
+			s.gauge(states, 1, string(standing.Kind), standing.Name, standing.State.String())
+			sent++
+		}
+	}
+}
+
+// outageAlert counts the subjects that are down.
+const outageAlert = "MurakumoOutage"
+
 // alertOf returns the alert to which MurakumoProblem leaves a finding, "" for none. The alert of a
 // row does not cover the harm to a service, by which the severity of a finding rises.
 func alertOf(f doctor.Finding) string {
 	switch row, known := problem.Lookup(f.Code); {
 	case !known: // of a later release
-	case f.Severity() <= row.Severity:
+	case f.Severity() <= row.Severity && row.Alert != "":
 		return row.Alert
-	case f.Severity() == problem.Warning:
+	case f.Severity() == problem.Critical && len(f.Harms()) > 0:
+		return outageAlert
+	case f.Severity() == problem.Warning && row.Severity < problem.Warning:
 		return problem.NoStandby.Alert
 	}
 	return ""

@@ -177,6 +177,8 @@ var (
 	findings = metric("finding", "Always 1. Each problem with its code, and what is not known.", "problem", "severity", "host", "alias", "code", "alert")
 	faults   = metric("fault", "Always 1. Each precise cause of a finding.", "severity", "host", "alias", "code", "fault")
 
+	states = metric("availability", "Always 1. The state of each service, and of the listeners and the resolver of this host.", "kind", "name", "state")
+
 	healthy = metric("alias_healthy", "Whether the service behind an alias works on this node.", "alias")
 	active  = metric("alias_active", "Whether this node is active for an alias.", "alias")
 	hookBad = metric("alias_hook_failed", "Whether on-activate failed lately on this node, so that others are preferred.", "alias")
@@ -223,6 +225,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	s.gauge(buildInfo, 1, c.Version(), runtime.Version())
 	a := c.Assess(context.Background())
 	s.findings(a.All())
+	s.states(a)
 	c.collectMembers(s)
 	c.collectAliases(s, a)
 	c.collectSilences(s)

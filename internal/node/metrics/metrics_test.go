@@ -184,7 +184,7 @@ func TestBoundedSeries(t *testing.T) {
 		j.Add(journal.Entry{Event: journal.Healthy, Alias: r.Name})
 	}
 	text := scrape(t, m)
-	if n := strings.Count(text, "\nmurakumo_"); n > 13*maxLabels {
+	if n := strings.Count(text, "\nmurakumo_"); n > 14*maxLabels {
 		t.Errorf("%d series", n)
 	}
 	if !strings.Contains(text, `murakumo_transitions_total{alias="other",status="healthy"} 2000`) {

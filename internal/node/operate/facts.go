@@ -27,6 +27,8 @@ const (
 	takeoversIn = 15 * time.Minute
 	// maxProblems and maxSettings bound the facts of a host with many aliases. mrkmctl doctor compares all settings.
 	maxProblems, maxSettings = 100, 400
+	// maxHarms bounds the problems that harm clients, which come on top: without its problem, a subject seems to be up.
+	maxHarms = 500
 )
 
 // ownProblems returns what is wrong with this host. It waits for a disk for 0.1 s at most.
@@ -55,18 +57,33 @@ func (c *Commands) facts() doctor.Facts {
 	return r.Facts
 }
 
-func (c *Commands) addFacts(r *doctor.Report) {
-	cfg, own := c.Config(), c.ownProblems()
-	if len(own) > maxProblems {
-		slices.SortStableFunc(own, func(a, b problem.Problem) int {
-			return cmp.Or(cmp.Compare(b.Effect, a.Effect), cmp.Compare(b.Severity, a.Severity)) // readiness follows from the effects
-		})
-		own = append(own[:maxProblems], problem.More.With(problem.Count{Count: len(own) - maxProblems}))
+// told returns the problems for which the facts have room. States and readiness follow from harms and effects, so those go first.
+func told(own []problem.Problem) []problem.Problem {
+	harms := 0
+	for _, p := range own {
+		if p.Clients != problem.Harmless {
+			harms++
+		}
 	}
-	r.SetProblems(own)
+	room := maxProblems + min(harms, maxHarms)
+	if len(own) <= room {
+		return own
+	}
+	slices.SortStableFunc(own, func(a, b problem.Problem) int {
+		return cmp.Or(cmp.Compare(b.Clients, a.Clients), cmp.Compare(b.Effect, a.Effect), cmp.Compare(b.Severity, a.Severity))
+	})
+	return append(own[:room], problem.More.With(problem.Count{Count: len(own) - room}))
+}
+
+func (c *Commands) addFacts(r *doctor.Report) {
+	cfg := c.Config()
+	r.SetProblems(told(c.ownProblems()))
 	r.Version, r.Settings, r.Foreign, r.Shared = c.Version(), settings(cfg), c.Gossip.Foreign(), c.Gossip.Shared()
 	c.Duties.Know(&r.Facts)
-	r.Resolver = cfg.DNS.Port != 0
+	r.Resolver = c.servesDNS()
+	if lasting := c.lasting.Load(); lasting != nil {
+		r.Lasting = (*lasting)[:min(len(*lasting), maxHarms)]
+	}
 	if r.Hearing = c.hearing(); c.Listeners != nil {
 		r.Listeners = c.Listeners()
 	}

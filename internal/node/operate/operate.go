@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/cluster/gossip"
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
@@ -45,6 +46,8 @@ type Options struct {
 	Excluded wake.Signal
 	// Changed is set when there is another configuration, or a measurement finds a broken hook.
 	Changed wake.Signal
+	// Look is set when the state of a service, a listener or the resolver of this host may have changed.
+	Look    wake.Signal
 	Version func() string
 	// Parts returns the problems of all parts of this node.
 	Parts func() []problem.Problem
@@ -70,6 +73,8 @@ type Commands struct {
 	raised, full, files, voters, measured problem.Set
 	recurrences                           problem.Recurrences
 	measuredAt                            atomic.Pointer[time.Time]
+	// lasting has what was not up at the latest look of WatchStates.
+	lasting atomic.Pointer[[]availability.Period]
 }
 
 // callTimeout is how long this node waits for the reports of others.

@@ -38,6 +38,7 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
+		c.Look.Set()
 		if !c.Simulated {
 			c.writes.Test(slices.Collect(maps.Keys(c.durable())))
 		}
@@ -47,7 +48,7 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 		own := slices.DeleteFunc(c.ownProblems(), func(p problem.Problem) bool {
 			return cmp.Or(p.Host, self) != self || c.isAboutDead(ctx, p)
 		})
-		for _, e := range known.Update(own, time.Now(), func(p problem.Problem) problem.Words { return p.Words(c.label(self), c.labels(p.Peers)) }) {
+		for _, e := range known.Update(own, time.Now(), c.ownWords) {
 			c.Journal.Add(e)
 		}
 	}

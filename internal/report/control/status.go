@@ -55,6 +55,8 @@ type ListenerStatus struct {
 	Level  doctor.Level   `json:"level"`
 	State  string         `json:"state"` // ok, down or problem
 	Listen netip.AddrPort `json:"listen"`
+	// Availability is what its clients get.
+	Availability availability.State `json:"availability"`
 	// Up of its Backends get clients.
 	Backends int `json:"backends"`
 	Up       int `json:"up"`
@@ -98,8 +100,9 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 	for _, p := range proxies {
 		l := ListenerStatus{Name: p.Name, Listen: p.Listen, Backends: len(p.Backends), Up: p.Up()}
 		l.Level = a.Level(func(f doctor.Finding) bool { return f.IsOfListener(p.Name) })
-		if l.State = stateAt(l.Level); p.Error != "" || l.Up == 0 {
-			l.Level, l.State = doctor.LevelCritical, "down"
+		l.State, l.Availability = stateAt(l.Level), a.Standing(availability.OfListener(p.Name, a.Own())).State
+		if l.Availability == availability.Down {
+			l.State = l.Availability.String()
 		}
 		s.Listeners = append(s.Listeners, l)
 	}

@@ -111,12 +111,10 @@ func Assess(c Cluster) Assessment {
 // search is an assessment under way.
 type search struct {
 	Cluster
-	hosts  map[netip.Addr]*Host
-	own    *Host
-	found  []*fault
-	quorum roster.Quorum
-	// isolated reports that the own host hears no other one.
-	isolated  bool
+	hosts     map[netip.Addr]*Host
+	own       *Host
+	found     []*fault
+	quorum    roster.Quorum
 	standings map[availability.Subject]availability.Standing
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/dbreport"
@@ -44,6 +45,8 @@ type Facts struct {
 	Listeners []Listener `json:"listeners,omitempty"`
 	// Resolver reports that the host is meant to serve DNS.
 	Resolver bool `json:"resolver,omitempty"`
+	// Lasting has its own services, listeners and resolver that are not up, each since when.
+	Lasting []availability.Period `json:"lasting,omitempty"`
 
 	Former
 }

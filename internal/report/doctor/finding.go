@@ -78,7 +78,7 @@ func (f Finding) Severity() problem.Severity {
 func (x *search) findings() (all, quiet []Finding) {
 	for _, f := range x.found {
 		before, after, severity := f.consequence()
-		severity = max(severity, f.Severity)
+		severity = max(severity, x.severity(f))
 		found := newFinding(f.Problem, x.words(f), severity)
 		found.Title, found.Text = before+found.Title, before+found.Text
 		if f.unheard {

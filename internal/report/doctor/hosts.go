@@ -96,7 +96,6 @@ func (x *search) alone(silent []*Host) {
 	}
 	x.add(problem.Alone.With(isolation).At(x.own.Address))
 	x.found[len(x.found)-1].effects = effects
-	x.isolated = true
 }
 
 // refusing returns the hosts that refuse the messages of one, because its auth-key differs.

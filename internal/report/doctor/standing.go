@@ -2,10 +2,12 @@ package doctor
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
 )
 
 // This file lets package availability judge the cluster, and gives each state its findings.
@@ -28,10 +30,23 @@ func (a Assessment) Standing(subject availability.Subject) Standing {
 	return Standing{Subject: subject}
 }
 
+// Own returns the address of the host that looks.
+func (a Assessment) Own() netip.Addr {
+	for _, h := range a.Hosts {
+		if h.Own {
+			return h.Address
+		}
+	}
+	return netip.Addr{}
+}
+
 // judgeSubjects finds the state of each subject, while each problem is still a fault of its own.
 // The subjects that a fault harms are among its effects, so they pass to the fault that explains it.
 func (x *search) judgeSubjects() {
-	sight := availability.Sight{Services: x.Services, Isolated: x.isolated || x.isOutside()}
+	sight := availability.Sight{Services: x.Services}
+	for _, h := range x.Hosts {
+		sight.Hosts = append(sight.Hosts, h.Host)
+	}
 	for _, h := range x.telling() {
 		sight.Local = append(sight.Local, h.subjects()...)
 	}
@@ -45,6 +60,41 @@ func (x *search) judgeSubjects() {
 			x.found[i].harm(s.Subject)
 		}
 	}
+	x.dateSubjects()
+}
+
+// dateSubjects takes from the hosts that watch a subject since when it has its state.
+func (x *search) dateSubjects() {
+	dated := map[availability.Subject]bool{}
+	for _, h := range x.telling() {
+		for _, p := range h.Facts.Lasting {
+			s, judged := x.standings[p.Subject]
+			if judged && s.State == p.State && (!dated[p.Subject] || p.From.Before(s.Since)) {
+				s.Since = p.From
+				x.standings[p.Subject], dated[p.Subject] = s, true
+			}
+		}
+	}
+}
+
+// severity returns how urgent a fault is by what clients get. It is critical if a subject is down
+// because of it, or may be. A fault that would harm clients on another host is a warning at most.
+func (x *search) severity(f *fault) problem.Severity {
+	worst := availability.Up
+	for _, e := range f.effects {
+		if s, harms := x.standings[e.harms]; harms && s.State.Compare(worst) > 0 {
+			worst = s.State
+		}
+	}
+	switch {
+	case worst == availability.Down, worst == availability.Unknown:
+		return problem.Critical
+	case worst == availability.Degraded:
+		return max(f.Severity, problem.Warning)
+	case f.Harm() != problem.Harmless:
+		return min(f.Severity, problem.Warning)
+	}
+	return f.Severity
 }
 
 // harm notes that the fault is a cause of the state of a subject.
@@ -55,9 +105,7 @@ func (f *fault) harm(subject availability.Subject) {
 // subjects returns the listeners and the resolver of a host.
 func (h *Host) subjects() (all []availability.Subject) {
 	for _, l := range h.Facts.Listeners {
-		if subject := availability.OfListener(l.Name, h.Address); !slices.Contains(all, subject) { // TCP and UDP can share a name
-			all = append(all, subject)
-		}
+		all = append(all, availability.OfListener(l.Name, h.Address))
 	}
 	if h.Facts.Resolver {
 		all = append(all, availability.OfResolver(h.Address))

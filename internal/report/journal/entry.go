@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 )
@@ -54,6 +55,10 @@ const (
 	// What is wrong with the node or with an alias there for a while. The code of Cause is a row of package problem; see [Entry.Problem].
 	Trouble Event = "trouble"
 	Over    Event = "over"
+
+	// State says that the subjects of Kind with Names have got the state Status, or are [Withdrawn]. That was Unnoticed
+	// seconds ago. Cause, Why and Remedy are those of the problem that harms their clients.
+	State Event = "state"
 )
 
 // The kinds of commands that are no holds, and end a duty.
@@ -105,6 +110,12 @@ type Entry struct {
 	Peers     []netip.Addr      `json:"peers,omitempty"`
 	Arguments map[string]string `json:"arguments,omitempty"`
 	Faults    problem.Faults    `json:"faults,omitempty"`
+	// Kind and Names are the subjects of a State. Vacant reports that no host serves them. At is the alias at whose
+	// virtual IP listeners listen.
+	Kind   availability.Kind `json:"kind,omitempty"`
+	Names  []string          `json:"names,omitempty"`
+	Vacant bool              `json:"vacant,omitempty"`
+	At     string            `json:"at,omitempty"`
 	// Unnoticed is for how many seconds it had lasted at most: since the last good check, the last heartbeat of Peer or the node of Cause, or the loss
 	// of the network link of clients.
 	Unnoticed float64 `json:"unnoticed,omitempty"`
@@ -176,6 +187,8 @@ func clipText(text string) string {
 // topic returns the entries among which this one competes for space.
 func (e Entry) topic() string {
 	switch {
+	case e.Event == State:
+		return states
 	case e.Alias != "":
 		return e.Alias
 	case e.Peer.IsValid():
@@ -186,6 +199,7 @@ func (e Entry) topic() string {
 
 // The topics without an alias. No alias has such a name.
 const (
-	node  = ""
-	peers = " peers"
+	node   = ""
+	peers  = " peers"
+	states = " states"
 )

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/journal"
 )
@@ -15,6 +16,8 @@ type Chronicle struct {
 	Taken     map[string]Taken `json:"taken"`
 	Lanes     map[string]Lane  `json:"lanes"`
 	Incidents []Illustrated    `json:"incidents"` // the latest first
+	// Uptimes are by alias, and for the last 1m, 1h, 24h and 30d.
+	Uptimes map[string]map[string]availability.Uptime `json:"uptimes"`
 	// Missing are the nodes that did not send their journals.
 	Missing []string `json:"missing"`
 }
@@ -47,14 +50,10 @@ func Chart(p Past) Chronicle {
 			c.Taken[s.alias] = taken
 		}
 	}
-	for _, service := range p.Services { // an alias without a check or a duty is in no journal
-		if len(t.events[service.Name]) == 0 {
-			stories = append(stories, t.story(service.Name, service))
-		}
-	}
+	c.Uptimes = map[string]map[string]availability.Uptime{}
 	for _, s := range stories {
 		lane := s.clients().part(span{to: forever})
-		c.Lanes[s.alias] = lane[max(0, len(lane)-maxStretches):]
+		c.Lanes[s.alias], c.Uptimes[s.alias] = lane[max(0, len(lane)-maxStretches):], lane.uptimes(s.alias, p.Now)
 	}
 	for _, in := range slices.Backward(h.Incidents[max(0, len(h.Incidents)-chartedIncidents):]) {
 		shown := Illustrated{Incident: in.abridged()}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/roster"
 )
 
@@ -23,6 +24,12 @@ type History struct {
 	// Missing are the nodes that did not send their journals.
 	Missing   []string   `json:"missing"`
 	Incidents []Incident `json:"incidents"` // the oldest first
+	// Periods are the times in which a subject was down or degraded, the oldest first. An earlier release sends none.
+	Periods []availability.Period `json:"periods"`
+	// Uptimes are those of the subjects of which something is known.
+	Uptimes []Uptime `json:"uptimes"`
+	// Until is when the history was made.
+	Until time.Time `json:"until,omitzero"`
 }
 
 // Past is what is known of a time that has passed.
@@ -38,18 +45,21 @@ type Past struct {
 func Review(p Past) History {
 	t := newTimeline(p.Nodes, p.Now)
 	t.zoned = true
-	return t.review(p, t.stories(p))
+	stories := t.stories(p)
+	h := t.review(p, stories)
+	t.measure(&h, stories)
+	return h
 }
 
 func (t *timeline) review(p Past, stories []*story) History {
-	h := History{Alias: p.Alias, Since: p.Since, Missing: []string{}, Incidents: []Incident{}}
+	h := History{Alias: p.Alias, Since: p.Since, Until: p.Now, Missing: []string{}, Incidents: []Incident{}}
 	heard := selected(p.Nodes, func(n Node) bool { return n.Missing != Silent && n.Missing != NoResponse })
 	for _, in := range t.incidents(p, stories) {
 		if in.to.Before(p.Since) {
 			continue
 		}
 		done := t.finish(in)
-		if in.Out > 0 && in.lasts() && len(heard) == 1 && len(p.Nodes) > 1 {
+		if in.Out > 0 && in.Subjects == nil && in.lasts() && len(heard) == 1 && len(p.Nodes) > 1 {
 			done.Title += ", as far as " + heard[0].Label() + " knows, which hears no other host"
 		}
 		h.Incidents = append(h.Incidents, done)
@@ -86,48 +96,52 @@ func begins(nodes []Node) time.Time {
 	return latest(first, cut)
 }
 
-// aliases returns those of which the journals have entries.
-func (t *timeline) aliases() []string {
-	return selected(slices.Sorted(maps.Keys(t.events)), func(alias string) bool { return alias != "" })
-}
-
-// service returns an alias as of now, and whether a host still publishes it, as far as that is known.
-func (p Past) service(alias string) (s roster.Service, exists bool) {
-	if i := slices.IndexFunc(p.Services, func(s roster.Service) bool { return s.Name == alias }); i >= 0 {
-		return p.Services[i], true
-	}
-	return s, p.Services == nil
-}
-
-// stories returns the story of the alias, or those of all aliases of which the journals have entries.
+// stories returns the story of the alias, or those of all aliases that exist or are in a journal.
 func (t *timeline) stories(p Past) (all []*story) {
-	aliases := t.aliases()
+	services := map[string]roster.Service{}
+	for alias := range t.events {
+		services[alias] = roster.Service{}
+	}
+	for subject := range t.records {
+		if subject.Kind == availability.Service {
+			services[subject.Name] = roster.Service{}
+		}
+	}
+	for _, s := range p.Services {
+		services[s.Name] = s
+	}
+	delete(services, "")
+	aliases := slices.Sorted(maps.Keys(services))
 	if p.Alias != "" {
 		aliases = []string{p.Alias}
 	}
 	for _, alias := range aliases {
-		service, _ := p.service(alias)
-		all = append(all, t.story(alias, service))
+		s := &story{timeline: t, alias: alias, service: services[alias], known: p.Services != nil}
+		all = append(all, s.read())
 	}
 	return all
 }
 
-// incidents returns those of aliases and hosts, the oldest first.
+// incidents returns those of aliases, listeners, resolvers and hosts, the oldest first.
 func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 	troubles, has := t.troubles(), func(netip.Addr) bool { return true }
+	harms := t.localHarms(p.Alias)
 	for _, s := range stories {
-		_, exists := p.service(s.alias)
-		all = append(all, selected(s.incidents(troubles), func(in *Incident) bool { return exists || !in.lasts() })...)
+		all = append(all, selected(s.incidents(troubles), func(in *Incident) bool { return !s.isGone() || !in.lasts() })...)
+		if why := s.removedFromLast(); why != nil {
+			all = append(all, s.removalIncident(*why))
+		}
+		harms = append(harms, s.harms(availability.Degraded)...)
 		if p.Alias != "" {
 			has = s.involves
 		}
 	}
 	sortIncidents(all)
-	all = grouped(all)
+	all = append(grouped(all), t.harmIncidents(harms)...)
 	all = append(all, t.hostIncidents(troubles, stories, all, has)...)
 	for _, trouble := range troubles {
 		ofOther := p.Alias != "" && trouble.Alias != "" && trouble.Alias != p.Alias
-		if !trouble.told && !ofOther && slices.ContainsFunc(trouble.hosts, has) {
+		if !trouble.told && !t.isRecorded(trouble) && !ofOther && slices.ContainsFunc(trouble.hosts, has) {
 			all = append(all, troubleIncident(trouble, stories))
 		}
 	}
@@ -144,11 +158,11 @@ func (h History) Text() string {
 	return text
 }
 
-// Short returns the history with a line for each outage.
+// Short returns the history with a line for each incident that clients may have noticed.
 func (h History) Short() string {
 	var b strings.Builder
 	b.WriteString(h.heading())
-	outages := selected(h.Incidents, func(i Incident) bool { return i.Out > 0 || i.Unsure })
+	outages := selected(h.Incidents, func(i Incident) bool { return i.Out > 0 || i.Degraded > 0 || i.Unsure || i.Removed })
 	writeIncidents(&b, outages, func(t time.Time) string { return t.Local().Format(time.DateTime) })
 	if others := len(h.Incidents) - len(outages); others > 0 {
 		fmt.Fprintf(&b, "  and %s without an outage\n", count(others, "incident"))
@@ -156,42 +170,57 @@ func (h History) Short() string {
 	return b.String()
 }
 
-// total returns the number of outages, and how long they took. A time in which several single ones lasted counts once.
-func (h History) total() (times int, out time.Duration) {
-	outages := selected(h.Incidents, func(i Incident) bool { return i.Out > 0 })
-	slices.SortFunc(outages, func(a, b Incident) int { return a.Begin.Compare(b.Begin) })
-	var counted time.Time // until when
-	for _, i := range outages {
-		length := seconds(i.Out)
-		if end := i.Begin.Add(length); i.Times == 1 {
-			length = max(0, min(length, end.Sub(counted)))
-			if length > 0 {
-				counted = end
-			}
-		}
-		times, out = times+i.Times, out+length
+// periods returns those of the history. Of an earlier release, they are its outages.
+func (h History) periods() []availability.Period {
+	if h.Periods != nil {
+		return h.Periods
 	}
-	return times, out
+	var all []availability.Period
+	for _, i := range selected(h.Incidents, func(i Incident) bool { return i.Out > 0 }) {
+		all = append(all, availability.Period{State: availability.Down, From: i.Begin, To: i.Begin.Add(seconds(i.Out))})
+	}
+	return all
 }
 
-// heading returns the sum of the outages, and what is not known.
+// sum returns what clients have noticed. A time in which several subjects were down is one outage.
+func (h History) sum() string {
+	has := func(is func(Incident) bool) bool { return slices.ContainsFunc(h.Incidents, is) }
+	outages, down := availability.Total(h.periods(), availability.Down, h.Until)
+	_, degraded := availability.Total(h.periods(), availability.Degraded, h.Until)
+	var parts []string
+	switch {
+	case outages > 0 && has(func(i Incident) bool { return i.Unsure && i.Out > 0 }):
+		parts = append(parts, fmt.Sprintf("%s, at least %s in total", count(outages, "outage"), exactly(down)))
+	case outages > 0:
+		parts = append(parts, fmt.Sprintf("%s, %s in total", count(outages, "outage"), exactly(down)))
+	case has(func(i Incident) bool { return i.Unsure }):
+		parts = append(parts, "perhaps an outage: see below")
+	}
+	if degraded > 0 {
+		parts = append(parts, "degraded for "+exactly(degraded))
+	}
+	var removed []string
+	for _, i := range selected(h.Incidents, func(i Incident) bool { return i.Removed }) {
+		removed = append(removed, i.Aliases...)
+	}
+	if removed != nil {
+		parts = append(parts, "no host publishes "+brief(removed)+" any more")
+	}
+	switch {
+	case parts != nil:
+		return strings.Join(parts, "; ")
+	case len(h.Incidents) > 0:
+		return "no outage"
+	}
+	return "nothing happened"
+}
+
+// heading returns the sum of the outages, the uptime, and what is not known.
 func (h History) heading() string {
 	var b strings.Builder
 	date := func(t time.Time) string { return t.Local().Format("2006-01-02 15:04 MST") }
-	times, out := h.total()
-	fmt.Fprintf(&b, "%s since %s: ", cmp.Or(h.Alias, h.Name, "All services"), date(h.Since))
-	switch {
-	case len(h.Incidents) == 0:
-		b.WriteString("nothing happened.\n")
-	case times == 0 && slices.ContainsFunc(h.Incidents, func(i Incident) bool { return i.Unsure }):
-		b.WriteString("perhaps an outage: see below.\n")
-	case times == 0:
-		b.WriteString("no outage.\n")
-	case slices.ContainsFunc(h.Incidents, func(i Incident) bool { return i.Unsure && i.Out > 0 }):
-		fmt.Fprintf(&b, "%s, at least %s in total.\n", count(times, "outage"), exactly(out))
-	default:
-		fmt.Fprintf(&b, "%s, %s in total.\n", count(times, "outage"), exactly(out))
-	}
+	fmt.Fprintf(&b, "%s since %s: %s.\n", cmp.Or(h.Alias, h.Name, "All services"), date(h.Since), h.sum())
+	b.WriteString(h.uptimeLine())
 	if !h.Begins.IsZero() {
 		fmt.Fprintf(&b, "Not everything is known of the time before %s.\n", date(h.Begins))
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/terminal"
@@ -25,6 +26,12 @@ type Incident struct {
 	// Out is for how many seconds no node served the alias, of several the longest time. Times is how often it happened.
 	Out   float64 `json:"out"`
 	Times int     `json:"times"`
+	// Degraded is for how many seconds some clients were not served, or may not have been.
+	Degraded float64 `json:"degraded,omitempty"`
+	// Subjects are the listeners or resolvers that it is about, or the services that were degraded.
+	Subjects []availability.Subject `json:"subjects,omitempty"`
+	// Removed reports that the last host has given up the aliases.
+	Removed bool `json:"removed,omitempty"`
 	// Unsure reports that clients may have been out, or longer than Out, and no host knows.
 	Unsure bool `json:"unsure,omitempty"`
 	// Reasons are what began it, and then what made it worse. Causes has a sentence for each.
@@ -148,6 +155,9 @@ func (s *story) hinders(p *trouble, in *Incident) bool {
 	if p.Alias != "" && p.Alias != s.alias || !(span{p.from.Add(-lookInterval), p.to}).touches(in.span) {
 		return false
 	}
+	if p.Harm() == problem.AllClients && availability.Harmed(p.Problem) == availability.OfService(s.alias) {
+		return !slices.ContainsFunc(in.Reasons, func(r Reason) bool { return r.Code == Unserved })
+	}
 	switch p.Effect {
 	case problem.StopsLeases:
 		return s.service.IsExclusive() && (slices.Contains(p.hosts, in.node) || len(p.hosts) > 1)
@@ -265,6 +275,8 @@ func (in *Incident) title() string {
 	}
 	title := cmp.Or(in.Title, in.headline+" "+names)
 	switch {
+	case in.Subjects != nil:
+		return in.Title
 	case in.Out > 0 && in.Times > 1:
 		return fmt.Sprintf("%s %s down %d times, for %s in total", names, were, in.Times, out)
 	case in.Out > 0 && in.lasts():

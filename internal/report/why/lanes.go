@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
@@ -20,6 +21,7 @@ type State string
 const (
 	Served   State = "served"   // by Host; without one, by each healthy host
 	Out      State = "out"      // no host served clients
+	Degraded State = "degraded" // some clients were not served, or may not have been
 	Handover State = "handover" // between two hosts, too short for clients to notice
 	Split    State = "split"    // two hosts were active
 
@@ -105,7 +107,7 @@ func (s *story) clients() (l Lane) {
 			served.Host = s.name(t.node)
 		}
 		for _, by := range t.services(t.lapses) {
-			l.paint(s.recorded(t, by.span), served)
+			l.paint(s.recorded(t, by.span).within(span{s.stateGaps[t.node], forever}), served)
 		}
 	}
 	for i := 1; i+1 < len(l); i++ {
@@ -115,6 +117,9 @@ func (s *story) clients() (l Lane) {
 	}
 	for _, both := range s.overlaps() {
 		l.paint(span{both.Time, both.Time.Add(seconds(both.Seconds))}, Stretch{State: Split})
+	}
+	for _, r := range s.harms(availability.Degraded) {
+		l.paint(r.span, stretchOf(r.state))
 	}
 	for _, o := range slices.Concat(s.unproved(), s.outages()) {
 		if o.unsure {

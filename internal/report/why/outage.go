@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
@@ -64,13 +65,27 @@ func (o *outage) goesOnWith(next *outage, now time.Time) bool {
 }
 
 // outages returns them, the oldest first.
-func (s *story) outages() (all []*outage) {
+func (s *story) outages() []*outage {
+	all, horizon := s.gapsInService(), s.horizon()
+	for _, o := range all {
+		if !o.from.After(horizon) && o.to.After(horizon) { // it has lasted since then at least
+			o.from, o.reasons = horizon, []Reason{{Code: Unknown, Time: horizon}}
+		}
+	}
+	if o := last(all, (*outage).lasts); o != nil {
+		s.bringUpToDate(o)
+	}
+	return selected(all, func(o *outage) bool { return o.isNoticeable(s.now) && o.to.After(horizon) })
+}
+
+// gapsInService returns the times between those in which a host served clients, and the time after the last one.
+func (s *story) gapsInService() (all []*outage) {
 	var services []service
 	for _, t := range s.tenures {
 		services = append(services, t.services(t.lapses)...)
 	}
 	if len(services) == 0 {
-		return nil
+		return s.neverServed()
 	}
 	slices.SortStableFunc(services, func(a, b service) int { return a.from.Compare(b.from) })
 	before := services[0]
@@ -82,15 +97,31 @@ func (s *story) outages() (all []*outage) {
 			before = next
 		}
 	}
-	horizon, works := s.horizon(), slices.ContainsFunc(s.service.Candidates, roster.Candidate.Serves)
-	for _, o := range all {
-		if !o.from.After(horizon) && o.to.After(horizon) { // it has lasted since then at least
-			o.from, o.reasons = horizon, []Reason{{Code: Unknown, Time: horizon}}
-		}
+	return all
+}
+
+// neverServed returns the outage of an alias that no journal has in service, if a host finds it down.
+func (s *story) neverServed() []*outage {
+	r := s.lastingRecord(func(r *record) bool { return r.state == availability.Down })
+	if r == nil {
+		return nil
 	}
-	return selected(all, func(o *outage) bool {
-		return o.isNoticeable(s.now) && o.to.After(horizon) && !(o.lasts() && works && o.next == nil && !s.isUndelivered())
-	})
+	return []*outage{{span: r.span, reasons: []Reason{{Code: Unknown, Time: r.from}}}}
+}
+
+// bringUpToDate corrects an outage whose end no journal has. One that it ends at its beginning is none.
+func (s *story) bringUpToDate(o *outage) {
+	hasHost := slices.ContainsFunc(s.service.Candidates, roster.Candidate.Serves)
+	isHarmed := s.lastingRecord((*record).isHarm) != nil || s.isUndelivered()
+	isUnknown := s.lastingRecord(func(r *record) bool { return r.state == availability.Unknown && !r.withdrawn }) != nil
+	switch removal := s.removedFromLast(); {
+	case removal != nil && o.reasons[0].Code != AliasRemoved:
+		o.to = removal.Time
+	case s.isGone(), hasHost && !isHarmed && o.next == nil: // a journal that is missing has the rest
+		o.to = o.from
+	case isUnknown && len(s.runs) == 1: // the only host with a journal is isolated
+		o.unsure = true
+	}
 }
 
 // addOutage adds the gap between two services. If one host fails right after the other, that is one outage.

@@ -58,6 +58,9 @@ const (
 	Dying          Code = "service-died"
 	HookFailed     Code = "hook-failed"
 	TakeoverFailed Code = "takeover-failed"
+	// Detail has the problem of these two in words.
+	Unserved     Code = "unserved"
+	PartlyServed Code = "partly-served"
 )
 
 // What makes it worse.
@@ -105,6 +108,8 @@ var words = map[Code]struct {
 	Dying:          {"the service on {node} died again and again", "It can recur until you know why. The log of the service on {node} may say it", true},
 	HookFailed:     {"on-activate failed on {node}", repairHook, true},
 	TakeoverFailed: {"taking over failed on {node}", repairHook, true},
+	Unserved:       {text: "{node} served no clients", fault: true},
+	PartlyServed:   {text: "{node} may not have served all clients", fault: true},
 	WaitHook:       {"{node} waited {seconds} for on-inactivate on {other}", "It recurs as long as on-inactivate takes that long on {other}. hook-timeout limits the wait", false},
 	SlowHook:       {"on-activate took {seconds} on {node}", "", false},
 	Delivery:       {"{node} was active, and the cloud took {seconds} more to deliver the address there", "", false},

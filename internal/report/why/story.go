@@ -18,6 +18,7 @@ type story struct {
 	*timeline
 	alias   string
 	service roster.Service // as of now; without candidates if that is not known
+	known   bool           // the service is: without candidates, it is gone
 	events  []*Event       // of the alias and of hosts
 	tenures []*tenure      // in the order of their beginnings
 	// dutiless reports that each healthy host serves the alias. Before its first round, a host with
@@ -25,11 +26,16 @@ type story struct {
 	dutiless bool
 }
 
+// story returns that of an alias. Without candidates, nothing is known of its present.
 func (t *timeline) story(alias string, service roster.Service) *story {
-	s := &story{timeline: t, alias: alias, service: service}
-	s.events = append(s.hostEvents(), t.events[alias]...)
+	return (&story{timeline: t, alias: alias, service: service}).read()
+}
+
+// read finds the tenures of the story, with their lapses.
+func (s *story) read() *story {
+	s.events = append(s.hostEvents(), s.timeline.events[s.alias]...)
 	sortEvents(s.events)
-	s.dutiless = !service.HasDuty() && !slices.ContainsFunc(s.events, (*Event).isTakeover)
+	s.dutiless = !s.service.HasDuty() && !slices.ContainsFunc(s.events, (*Event).isTakeover)
 	for _, node := range s.narrators() {
 		s.replay(node)
 	}
@@ -39,6 +45,7 @@ func (t *timeline) story(alias string, service roster.Service) *story {
 		s.addSilence(t)
 		s.addStalls(t)
 	}
+	s.addHarms()
 	return s
 }
 
@@ -65,6 +72,9 @@ func (s *story) narrators() []netip.Addr {
 		if e.Entry.Alias != "" || slices.Contains(e.Entry.Resumed, s.alias) {
 			hosts[e.Node] = true
 		}
+	}
+	for _, r := range s.serviceRecords() {
+		hosts[r.event.Node] = true
 	}
 	return slices.SortedFunc(maps.Keys(hosts), netip.Addr.Compare)
 }

@@ -89,13 +89,34 @@ func (h History) About(s Subject) History {
 	}
 	h.Name = s.Name
 	h.Incidents = slices.DeleteFunc(slices.Clone(h.Incidents), func(in Incident) bool {
+		if slices.ContainsFunc(in.Subjects, s.includes) {
+			return false
+		}
 		if s.Kind == OfHost {
 			return in.node != s.Host && !slices.ContainsFunc(in.Events, func(e Event) bool { return e.Node == s.Host }) &&
 				!slices.ContainsFunc(in.Reasons, func(r Reason) bool { return r.Node == s.Host || slices.Contains(r.Hosts, s.Host) })
 		}
 		return !slices.Contains(in.Aliases, s.Name) && in.listener != s.Name
 	})
+	isTold := func(p availability.Period) bool { // the outage of a service is that of each host that had a part in it
+		return slices.ContainsFunc(h.Incidents, func(in Incident) bool {
+			return p.Kind == availability.Service && slices.Contains(in.Aliases, p.Name) && in.has(p.From)
+		})
+	}
+	h.Periods = slices.DeleteFunc(slices.Clone(h.Periods), func(p availability.Period) bool { return !s.includes(p.Subject) && !isTold(p) })
+	h.Uptimes = slices.DeleteFunc(slices.Clone(h.Uptimes), func(u Uptime) bool { return !s.includes(u.Subject) })
 	return h
+}
+
+// includes reports whether something that clients use is the subject, or is on it.
+func (s Subject) includes(used availability.Subject) bool {
+	switch s.Kind {
+	case OfHost:
+		return used.Host == s.Host
+	case OfListener:
+		return used.Kind == availability.Listener && used.Name == s.Name
+	}
+	return used == availability.OfService(s.Name)
 }
 
 // aboutHost returns the state of a host, and what it does for the services.

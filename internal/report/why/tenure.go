@@ -56,6 +56,7 @@ type replay struct {
 	node       netip.Addr
 	open       *tenure
 	hadDuty    bool
+	withdrawn  []*lapse               // the host did not have the alias
 	sick, down *lapse                 // the check fails; no client reaches the host
 	diverted   *lapse                 // the cloud delivers the address elsewhere
 	sickAt     time.Time              // when the host noted sick
@@ -68,7 +69,7 @@ type replay struct {
 
 // replay adds the tenures that the journal of a host has.
 func (s *story) replay(node netip.Addr) {
-	r := &replay{story: s, node: node}
+	r := &replay{story: s, node: node, withdrawn: s.withdrawals(node)}
 	r.host, _ = s.service.Candidate(node)
 	if r.servesAlways() {
 		r.begin(nil)
@@ -94,7 +95,9 @@ func (s *story) replay(node netip.Addr) {
 }
 
 // servesAlways reports whether the host serves the alias whenever its service works.
-func (r *replay) servesAlways() bool { return r.host.Address.IsValid() && r.dutiless }
+func (r *replay) servesAlways() bool {
+	return r.dutiless && (r.host.Address.IsValid() || len(r.withdrawn) > 0)
+}
 
 // begin opens a tenure. Without an event, it began before the journal does.
 func (r *replay) begin(e *Event) {
@@ -104,6 +107,9 @@ func (r *replay) begin(e *Event) {
 		t.from, t.number, t.took = forever, e.Entry.Transition, e
 	}
 	t.lapses = selected([]*lapse{r.sick, r.down}, func(l *lapse) bool { return l != nil })
+	if r.dutiless { // a duty ends with an entry of its own
+		t.lapses = append(t.lapses, r.withdrawn...)
+	}
 	r.open = t
 	r.hadDuty = true
 	r.orders = map[cause.Order]*Event{}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/journal"
@@ -92,16 +93,22 @@ type timeline struct {
 	runs   map[netip.Addr][]*run
 	gaps   map[netip.Addr]time.Time // before which the journal of a host lacks entries
 	misses []*miss
+	// records has the states of each subject, those of one host in order. Before its stateGaps, a host lacks some.
+	records   map[availability.Subject][]*record
+	stateGaps map[netip.Addr]time.Time
 }
 
 func newTimeline(nodes []Node, now time.Time) *timeline {
-	t := &timeline{now: now, nodes: map[netip.Addr]*Node{}, events: map[string][]*Event{}, runs: map[netip.Addr][]*run{}, gaps: map[netip.Addr]time.Time{}}
+	t := &timeline{
+		now: now, nodes: map[netip.Addr]*Node{}, events: map[string][]*Event{}, runs: map[netip.Addr][]*run{},
+		gaps: map[netip.Addr]time.Time{}, records: map[availability.Subject][]*record{}, stateGaps: map[netip.Addr]time.Time{},
+	}
 	for i := range nodes {
 		t.nodes[nodes[i].Address] = &nodes[i]
 	}
 	for i := range nodes {
 		if n := &nodes[i]; len(n.Journal) > 0 {
-			events := t.read(n)
+			events := t.readStates(t.read(n))
 			t.findMisses(events)
 			for _, e := range events {
 				t.events[e.Entry.Alias] = append(t.events[e.Entry.Alias], e)
@@ -119,7 +126,9 @@ func (t *timeline) read(n *Node) (events []*Event) {
 	r, sign := &run{span: span{to: forever}, back: forever}, time.Time{}
 	for i, entry := range translated(n) {
 		e := &Event{Time: entry.Time, Node: n.Address, Name: n.Label(), Entry: entry}
-		if entry.Cut {
+		if entry.Cut && e.is(journal.State) {
+			t.stateGaps[n.Address] = e.Time
+		} else if entry.Cut {
 			t.gaps[n.Address] = e.Time
 		}
 		switch {

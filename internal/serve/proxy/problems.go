@@ -52,6 +52,14 @@ func (s *service) problems() []problem.Problem {
 	return all
 }
 
+// hasBackend reports whether a backend gets clients.
+func (s *service) hasBackend() bool {
+	return slices.ContainsFunc(s.pool.Backends(), func(b *Backend) bool {
+		state := s.pool.State(b)
+		return state.Weight > 0 && state.Status == "up"
+	})
+}
+
 // backendProblems returns the backends that get no clients, or one problem if no backend is left.
 func (s *service) backendProblems() (all []problem.Problem) {
 	cfg, works := s.cfg.Load(), false

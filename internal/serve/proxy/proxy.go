@@ -39,6 +39,8 @@ type Options struct {
 	// got them last in the previous run. SaveClaimedPorts must not wait. Both may be nil.
 	ClaimedPorts     []string
 	SaveClaimedPorts func([]string)
+	// Changed is set when a listener fails to listen, loses its last backend, or has one again. It may be nil.
+	Changed wake.Signal
 	// resolveInterval is the time between lookups: the system's resolver returns no TTL.
 	resolveInterval time.Duration
 	// hostAddrs returns the addresses of this host; tests replace it.

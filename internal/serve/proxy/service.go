@@ -174,7 +174,11 @@ func (s *service) ready(ctx context.Context) bool {
 
 // notListening logs why the listener cannot listen, once for each reason.
 func (s *service) notListening(err error) {
-	switch before := s.bindError.Swap(&err); {
+	before := s.bindError.Swap(&err)
+	if before == nil {
+		s.opts.Changed.Set()
+	}
+	switch {
 	case before != nil && (*before).Error() == err.Error():
 	case errors.Is(err, errOwnBackend):
 		s.log.Warn("proxy does not listen: it leaves the port to a backend on this host", "error", err, "problem", problem.PortOfBackend.Code)

@@ -72,7 +72,8 @@ func (f *Forwarder) recordRejection(fl *flight, u *upstream, response string, no
 // Problems returns the upstreams that do not work, and whether too many queries wait. Like Stats,
 // it sends the tests that are due.
 func (f *Forwarder) Problems() []problem.Problem {
-	all, row := f.raised.Problems(), problem.NoNames
+	var all []problem.Problem
+	row := problem.NoNames
 	var silent problem.Upstreams
 	var failures []string
 	for _, u := range f.Stats(nil).Upstreams {
@@ -97,7 +98,10 @@ func (f *Forwarder) Problems() []problem.Problem {
 	if silent.Upstreams != nil {
 		all = append(all, row.With(silent))
 	}
-	return all
+	for i := range all {
+		all[i].Clients = row.Clients // without an upstream that works, each of them keeps names from resolving
+	}
+	return append(f.raised.Problems(), all...)
 }
 
 // isTLSError reports whether the upstream was reached, but has a wrong certificate or no TLS.

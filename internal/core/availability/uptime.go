@@ -1,0 +1,68 @@
+package availability
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+)
+
+// Period is a time in which a subject had one state.
+type Period struct {
+	Subject
+	State State     `json:"state"`
+	From  time.Time `json:"from"`
+	To    time.Time `json:"to,omitzero"` // zero: it lasts
+}
+
+// Uptime is for how many seconds of some time a subject had each state.
+type Uptime struct {
+	Subject
+	Up       float64 `json:"up"`
+	Degraded float64 `json:"degraded"`
+	Down     float64 `json:"down"`
+	Unknown  float64 `json:"unknown"`
+	// Percent is the share of the known time in which it was not down; nil: no time is known. It is
+	// rounded down, so only a subject that was never down has 100.
+	Percent *float64 `json:"percent"`
+}
+
+// UptimeOf sums the periods of a subject between two times. What no period covers is unknown.
+func UptimeOf(subject Subject, periods []Period, from, now time.Time) Uptime {
+	lengths := map[State]time.Duration{}
+	for _, p := range periods {
+		lengths[p.State] += max(0, cmp.Or(p.To, now).Sub(latest(p.From, from)))
+	}
+	known := lengths[Up] + lengths[Degraded] + lengths[Down]
+	u := Uptime{
+		Subject: subject, Up: lengths[Up].Seconds(), Degraded: lengths[Degraded].Seconds(), Down: lengths[Down].Seconds(),
+		Unknown: max(0, now.Sub(from)-known).Seconds(),
+	}
+	if known > 0 {
+		u.Percent = new(math.Floor(100_000*(1-u.Down/known.Seconds())) / 1000)
+	}
+	return u
+}
+
+// Total returns how often anything had a state, and for how long. Periods that overlap count once.
+func Total(periods []Period, state State, now time.Time) (times int, length time.Duration) {
+	var counted time.Time // until when
+	for _, p := range slices.SortedFunc(slices.Values(periods), func(a, b Period) int { return a.From.Compare(b.From) }) {
+		if p.State != state {
+			continue
+		}
+		if p.From.After(counted) {
+			times, counted = times+1, p.From
+		}
+		to := latest(counted, cmp.Or(p.To, now))
+		length, counted = length+to.Sub(counted), to
+	}
+	return times, length
+}
+
+func latest(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

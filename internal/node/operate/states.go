@@ -1,0 +1,109 @@
+package operate
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/wake"
+	"murakumo/internal/report/journal"
+)
+
+// This file notes in the journal whether clients get the services, listeners and resolver of this host.
+
+const (
+	// stateInterval is the shortest time between two looks. Changes that come meanwhile share an entry.
+	stateInterval = 400 * time.Millisecond
+	// closelyWatched is for how long a problem that can harm clients is looked at that often. Few parts
+	// tell when one ends.
+	closelyWatched = 10 * time.Minute
+	// justSilent is for how long a last heartbeat is the beginning of an outage that is found now.
+	justSilent = 30 * time.Second
+)
+
+// WatchStates notes each change of a state, until ctx is done. It has no timer while all is well:
+// parts set Options.Look, and so does WatchProblems at each of its own looks.
+func (c *Commands) WatchStates(ctx context.Context) error {
+	var states journal.States
+	complete := c.Gossip.Complete()
+	for {
+		select {
+		case <-time.After(stateInterval):
+		case <-ctx.Done():
+			return nil
+		}
+		for _, e := range states.Update(c.look()) {
+			c.Journal.Add(e)
+		}
+		c.lasting.Store(new(states.Lasting()))
+		if c.raised.MayHarm(closelyWatched) {
+			continue
+		}
+		select {
+		case <-c.Look:
+		case <-complete:
+			complete = nil
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// look judges what this host has, by the table and by its own problems. It asks no other host.
+func (c *Commands) look() journal.Look {
+	self := c.View().Self()
+	sight := availability.Sight{Services: c.ownServices(), Local: c.localSubjects(), Silent: map[netip.Addr]time.Time{}}
+	for _, p := range c.ownProblems() {
+		if !p.Host.IsValid() || p.Host == self {
+			sight.Problems = append(sight.Problems, p.At(self))
+		}
+	}
+	if slices.ContainsFunc(sight.Services, func(s roster.Service) bool { return slices.ContainsFunc(s.Candidates, roster.Candidate.IsSilent) }) {
+		sight.Hosts = roster.Hosts(c.View(), nil)
+	}
+	for _, h := range sight.Hosts {
+		if life := c.Gossip.Life(h.Address); h.IsSilent() && !life.Far && time.Since(life.Last) < justSilent {
+			sight.Silent[h.Address] = life.Last
+		}
+	}
+	return journal.Look{Time: time.Now(), Standings: availability.Judge(sight), Problems: sight.Problems, Words: c.ownWords}
+}
+
+// ownWords returns the texts of a problem of this host.
+func (c *Commands) ownWords(p problem.Problem) problem.Words {
+	return p.Words(c.label(c.View().Self()), c.labels(p.Peers))
+}
+
+// ownServices returns the aliases of the file that this host publishes; none while the table lacks other hosts.
+func (c *Commands) ownServices() (all []roster.Service) {
+	if !wake.IsClosed(c.Gossip.Complete()) {
+		return nil
+	}
+	view, listed := c.View(), map[string]bool{}
+	for _, alias := range c.Config().Aliases {
+		s := roster.ServiceOf(view, alias.Name, nil)
+		if _, publishes := s.Candidate(view.Self()); publishes && !listed[s.Name] {
+			all, listed[s.Name] = append(all, s), true
+		}
+	}
+	return all
+}
+
+// localSubjects returns the listeners and the resolver of this host.
+func (c *Commands) localSubjects() (all []availability.Subject) {
+	cfg, self := c.Config(), c.View().Self()
+	for _, p := range cfg.Proxies {
+		all = append(all, availability.OfListener(p.Name, self))
+	}
+	if c.servesDNS() {
+		all = append(all, availability.OfResolver(self))
+	}
+	return all
+}
+
+// servesDNS reports whether this host is meant to. A node without the parts that serve clients has no Listeners.
+func (c *Commands) servesDNS() bool { return c.Listeners != nil && c.Config().DNS.Port != 0 }

@@ -1,0 +1,171 @@
+package journal
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/cause"
+	"murakumo/internal/core/problem"
+)
+
+// Withdrawn is the status of a [State] entry about subjects that the host no longer has.
+const Withdrawn = "withdrawn"
+
+// Look is what a host finds at one time.
+type Look struct {
+	Time time.Time
+	// Standings are those of its own services, listeners and resolver. Their causes refer to Problems.
+	Standings []availability.Standing
+	Problems  []problem.Problem
+	// Words returns the texts of a problem.
+	Words func(problem.Problem) problem.Words
+}
+
+// States turns the looks of a host into the entries [State]. The zero value has had no look.
+type States struct {
+	latest map[availability.Subject]noted
+	known  map[problem.Key]bool // the problems of the latest look
+}
+
+// condition is what an entry says of its subjects. If a field changes, they get another entry.
+type condition struct {
+	state     availability.State
+	withdrawn bool
+	vacant    bool
+	code      problem.Code // of the worst cause
+	at        string       // see [Entry.At]
+}
+
+// noted is the latest condition of a subject.
+type noted struct {
+	condition
+	changed time.Time // when it got the condition
+	since   time.Time // when it got the state
+}
+
+// change is a subject that has got another condition.
+type change struct {
+	availability.Subject
+	noted
+	cause problem.Problem
+}
+
+// Update takes a look, and returns what the journal needs.
+func (s *States) Update(look Look) []Entry {
+	var changes []change
+	next := make(map[availability.Subject]noted, len(look.Standings))
+	for _, standing := range look.Standings {
+		c := changeTo(standing, look)
+		before, isOld := s.latest[c.Subject]
+		if isOld && before.condition == c.condition {
+			next[c.Subject] = before
+			continue
+		}
+		c.changed = s.date(standing, c.cause, look.Time)
+		if c.since = c.changed; isOld && before.state == c.state {
+			c.since = before.since
+		}
+		next[c.Subject] = c.noted
+		changes = append(changes, c)
+	}
+	for _, subject := range slices.SortedFunc(maps.Keys(s.latest), availability.Subject.Compare) {
+		if _, stays := next[subject]; !stays {
+			changes = append(changes, change{Subject: subject, noted: noted{condition: condition{withdrawn: true}, changed: look.Time}})
+		}
+	}
+	s.latest, s.known = next, map[problem.Key]bool{}
+	for _, p := range look.Problems {
+		s.known[p.Key()] = true
+	}
+	return entriesOf(changes, look)
+}
+
+// changeTo returns a standing as a change without a date.
+func changeTo(s availability.Standing, look Look) change {
+	c := change{Subject: s.Subject}
+	c.state, c.vacant = s.State, s.Vacant
+	for _, i := range s.Causes {
+		if p := look.Problems[i]; p.Harm() > c.cause.Clients {
+			c.cause = p
+			c.cause.Clients = p.Harm()
+		}
+	}
+	if c.code = c.cause.Code; s.Kind == availability.Listener {
+		c.at = c.cause.Alias
+	}
+	return c
+}
+
+// date returns when a subject got its condition. A problem that the look before has found did no
+// harm then, as on a standby, so the harm is not as old as the problem.
+func (s *States) date(standing availability.Standing, cause problem.Problem, now time.Time) time.Time {
+	if standing.Since.IsZero() || standing.Since.After(now) || s.known[cause.Key()] {
+		return now
+	}
+	return slices.MaxFunc([]time.Time{standing.Since, s.latest[standing.Subject].changed}, time.Time.Compare)
+}
+
+// manyChanges is how many changes of one look can each have the text of their own cause.
+const manyChanges = 10
+
+// entriesOf returns one entry for all changes that are alike, so that many do not flood the journal.
+func entriesOf(changes []change, look Look) (all []Entry) {
+	type likeness struct {
+		condition
+		kind    availability.Kind
+		seconds int // ago
+		cause   problem.Key
+	}
+	places := map[likeness]int{}
+	for _, c := range changes {
+		like := likeness{condition: c.condition, kind: c.Kind, seconds: int(look.Time.Sub(c.changed).Seconds())}
+		if len(changes) <= manyChanges {
+			like.cause = c.cause.Key()
+		}
+		if _, found := places[like]; !found {
+			places[like] = len(all)
+			all = append(all, c.entry(look))
+		}
+		e := &all[places[like]]
+		e.Names = append(e.Names, c.Name)
+	}
+	for i := range all {
+		if e := &all[i]; e.Why != "" && len(e.Names) > 1 {
+			e.Why = fmt.Sprintf("%s; and %d more like it", e.Why, len(e.Names)-1)
+		}
+	}
+	return all
+}
+
+// entry returns that of a change, without names.
+func (c change) entry(look Look) Entry {
+	e := Entry{
+		Time: look.Time, Event: State, Status: c.state.String(), Kind: c.Kind, Vacant: c.vacant, At: c.at,
+		Unnoticed: look.Time.Sub(c.changed).Round(time.Millisecond).Seconds(),
+	}
+	if c.withdrawn {
+		e.Status = Withdrawn
+	}
+	if c.code != "" {
+		words := look.Words(c.cause)
+		e.Cause, e.Why, e.Remedy = cause.Cause{Code: string(c.code)}, words.Text(), words.Remedy
+	}
+	return e
+}
+
+// Lasting returns the subjects that are not up, each with the time since when it has its state.
+func (s *States) Lasting() (all []availability.Period) {
+	for subject, n := range s.latest {
+		if n.state != availability.Up {
+			all = append(all, availability.Period{Subject: subject, State: n.state, From: n.since})
+		}
+	}
+	slices.SortFunc(all, func(a, b availability.Period) int {
+		return cmp.Or(b.State.Compare(a.State), a.Subject.Compare(b.Subject))
+	})
+	return all
+}

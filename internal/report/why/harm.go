@@ -1,0 +1,134 @@
+package why
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/availability"
+)
+
+// This file makes incidents of the harms that are no outage of a service: a service that was
+// degraded, and listeners and resolvers that were degraded or down.
+
+// localSubjects returns the listeners and resolvers of which a journal has a record.
+func (t *timeline) localSubjects() []availability.Subject {
+	all := slices.SortedFunc(maps.Keys(t.records), availability.Subject.Compare)
+	return selected(all, func(s availability.Subject) bool { return s.Kind != availability.Service })
+}
+
+// localHarms returns those of listeners and resolvers. With an alias, they are those of the listeners at its virtual IPs.
+func (t *timeline) localHarms(alias string) (all []*record) {
+	for _, subject := range t.localSubjects() {
+		for _, r := range t.records[subject] {
+			if r.isHarm() && (alias == "" || alias == r.event.Entry.At) {
+				all = append(all, r)
+			}
+		}
+	}
+	return all
+}
+
+// harmIncidents returns one incident for the harms with one cause that began together, or kept returning.
+func (t *timeline) harmIncidents(harms []*record) (all []*Incident) {
+	slices.SortStableFunc(harms, func(a, b *record) int { return a.from.Compare(b.from) })
+	var groups []*harmGroup
+	for _, r := range harms {
+		g := last(groups, r.belongsTo)
+		if g == nil {
+			g = &harmGroup{span: r.span, first: r, subjects: map[availability.Subject]bool{}}
+			groups = append(groups, g)
+		}
+		g.span, g.subjects[r.subject] = g.join(r.span), true
+		g.records, r.told = append(g.records, r), true
+	}
+	for _, g := range groups {
+		all = append(all, t.harmIncident(g))
+	}
+	return all
+}
+
+// harmGroup has the records of one incident.
+type harmGroup struct {
+	span
+	first    *record
+	records  []*record
+	subjects map[availability.Subject]bool
+}
+
+func (r *record) belongsTo(g *harmGroup) bool {
+	first, latestOne := g.first, g.records[len(g.records)-1]
+	if r.state != first.state || r.subject.Kind != first.subject.Kind || r.event.Entry.Cause != first.event.Entry.Cause {
+		return false
+	}
+	returns := g.subjects[r.subject] && r.from.Sub(g.to) < flapping
+	return returns || r.from.Sub(latestOne.from) < atOnce
+}
+
+func (t *timeline) harmIncident(g *harmGroup) *Incident {
+	in := &Incident{span: g.span, node: g.first.event.Node}
+	in.Subjects = slices.SortedFunc(maps.Keys(g.subjects), availability.Subject.Compare)
+	var periods []availability.Period
+	var lines []*Event
+	told := map[*Event]bool{}
+	for _, r := range g.records {
+		periods = append(periods, periodOf(r.subject, r.state, r.span))
+		if !told[r.event] {
+			told[r.event], lines = true, append(lines, r.line())
+			in.add(r.reason())
+		}
+	}
+	times, length := availability.Total(periods, g.first.state, t.now)
+	if in.Times = times; g.first.state == availability.Down {
+		in.Out = length.Seconds()
+	} else {
+		in.Degraded = length.Seconds()
+	}
+	if g.first.subject.Kind == availability.Service {
+		in.Aliases = namesOf(in.Subjects)
+	}
+	in.Title, in.Events = t.harmTitle(in, g.first.state, length), shown(lines)
+	return in
+}
+
+func (t *timeline) harmTitle(in *Incident, state availability.State, length time.Duration) string {
+	what, was, is := t.describe(in.Subjects), "was", "is"
+	if len(namesOf(in.Subjects)) > 1 {
+		was, is = "were", "are"
+	}
+	switch {
+	case in.Times > 1:
+		return fmt.Sprintf("%s %s %v %d times, for %s in total", what, was, state, in.Times, exactly(length))
+	case in.lasts():
+		return fmt.Sprintf("%s %s %v", what, is, state)
+	}
+	return fmt.Sprintf("%s %s %v for %s", what, was, state, exactly(length))
+}
+
+// describe returns subjects of one kind in words, such as "the listener web on srv1 and srv2".
+func (t *timeline) describe(subjects []availability.Subject) string {
+	var hosts []netip.Addr
+	for _, s := range subjects {
+		hosts = union(hosts, []netip.Addr{s.Host})
+	}
+	switch names := namesOf(subjects); {
+	case subjects[0].Kind == availability.Service:
+		return brief(names)
+	case subjects[0].Kind == availability.Resolver:
+		return "DNS on " + brief(t.names(hosts))
+	case len(names) > 1:
+		return fmt.Sprintf("the listeners %s on %s", brief(names), brief(t.names(hosts)))
+	default:
+		return fmt.Sprintf("the listener %s on %s", names[0], brief(t.names(hosts)))
+	}
+}
+
+// namesOf returns each name of sorted subjects once.
+func namesOf(subjects []availability.Subject) (names []string) {
+	for _, s := range subjects {
+		names = append(names, s.Name)
+	}
+	return slices.Compact(names)
+}

@@ -1,0 +1,70 @@
+package why
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/report/journal"
+)
+
+// This file finds when hosts gave up an alias, by a reload, a restart with another file, or a command.
+
+// withdrawals returns the times in which a host did not have the alias, after it had it.
+func (s *story) withdrawals(node netip.Addr) (all []*lapse) {
+	why := Reason{Code: AliasRemoved, Node: node}
+	own := selected(s.serviceRecords(), func(r *record) bool { return r.event.Node == node && r.event.is(journal.State) })
+	_, publishes := s.service.Candidate(node)
+	for i, r := range own {
+		isLast := i == len(own)-1
+		switch {
+		case r.withdrawn && isLast:
+			all = append(all, &lapse{span{r.from, forever}, why})
+		case r.withdrawn:
+			all = append(all, &lapse{span{r.from, own[i+1].from}, why})
+		case isLast && s.known && !publishes && r.event.run.back.Before(forever): // the next daemon started without it
+			all = append(all, &lapse{span{r.event.run.back, forever}, why})
+		}
+	}
+	return all
+}
+
+// removedFromLast returns how the last host gave up an alias that no host has now; nil: it is still
+// there, or no journal says how it went.
+func (s *story) removedFromLast() *Reason {
+	if !s.isGone() {
+		return nil
+	}
+	var all []Reason
+	for _, t := range s.tenures {
+		if t.end.Code == AliasRemoved {
+			all = append(all, t.end.at(t.to))
+		}
+	}
+	for _, node := range s.narrators() {
+		if l := last(s.withdrawals(node), (*lapse).lasts); l != nil {
+			all = append(all, l.why.at(l.from))
+		}
+	}
+	if all == nil {
+		return nil
+	}
+	return new(slices.MaxFunc(all, func(a, b Reason) int { return a.Time.Compare(b.Time) }))
+}
+
+// isGone reports whether no host publishes the alias any more.
+func (s *story) isGone() bool { return s.known && len(s.service.Candidates) == 0 }
+
+// removalIncident returns the end of an alias. Nobody knows whether clients still ask for it, so that is no outage.
+func (s *story) removalIncident(why Reason) *Incident {
+	in := s.newIncident(span{why.Time, why.Time}, why)
+	in.Removed, in.headline = true, "the last host, "+s.name(why.Node)+", no longer publishes"
+	in.Events = s.lines(in.widened(calm))
+	return in
+}
+
+// at returns the reason with its time.
+func (r Reason) at(t time.Time) Reason {
+	r.Time = t
+	return r
+}

@@ -1,0 +1,167 @@
+package why
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/terminal"
+	"murakumo/internal/report/journal"
+)
+
+// This file reads the states that hosts have recorded of their services, listeners and resolvers.
+
+// record is a time in which a host found a subject in one state. It ends with its daemon at the latest.
+type record struct {
+	span
+	subject   availability.Subject
+	state     availability.State
+	withdrawn bool   // the host no longer had the subject
+	event     *Event // that began it
+	told      bool   // an incident has it
+}
+
+// isHarm reports whether a host offered the subject, and a problem kept clients from getting it.
+func (r *record) isHarm() bool {
+	isBad := r.state == availability.Down || r.state == availability.Degraded
+	return isBad && !r.event.Entry.Vacant
+}
+
+// reason returns the problem of a harm.
+func (r *record) reason() Reason {
+	e := r.event.Entry
+	why := Reason{Code: Unserved, Time: r.from, Node: r.event.Node, Detail: e.Why}
+	if r.state == availability.Degraded {
+		why.Code = PartlyServed
+	}
+	if r.lasts() && e.Remedy != "" {
+		why.again = "Not resolved. " + withoutStop(e.Remedy)
+	}
+	return why
+}
+
+// readStates adds the records of one host, and returns its other events.
+func (t *timeline) readStates(events []*Event) (others []*Event) {
+	latestOf := map[availability.Subject]*record{}
+	recording := map[*run]bool{}
+	for _, e := range events {
+		if !e.is(journal.State) {
+			others = append(others, e)
+			continue
+		}
+		recording[e.run] = true
+		for _, r := range recordsOf(e) {
+			if before := latestOf[r.subject]; before != nil {
+				r.from = latest(r.from, before.from)
+				before.to = earliest(before.to, r.from)
+			}
+			latestOf[r.subject] = r
+			t.records[r.subject] = append(t.records[r.subject], r)
+		}
+	}
+	t.addEarlierHarms(selected(others, func(e *Event) bool { return !recording[e.run] }))
+	return others
+}
+
+// recordsOf returns a record for each subject of an entry.
+func recordsOf(e *Event) (all []*record) {
+	for _, name := range e.Entry.Names {
+		r := &record{
+			span:      span{e.began(), latest(e.Time, e.run.to)},
+			subject:   availability.Subject{Kind: e.Entry.Kind, Name: name},
+			state:     availability.ParseState(e.Entry.Status),
+			withdrawn: e.Entry.Status == journal.Withdrawn,
+			event:     e,
+		}
+		if r.subject.Kind != availability.Service {
+			r.subject.Host = e.Node
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+// addEarlierHarms adds records for the daemons of earlier releases, which noted only their problems.
+func (t *timeline) addEarlierHarms(events []*Event) {
+	for _, p := range troublesOf(events) {
+		subject := availability.Harmed(p.At(p.hosts[0]))
+		if p.Harm() == problem.Harmless || subject.Name == "" {
+			continue
+		}
+		r := &record{span: p.span, subject: subject, state: availability.After(p.Harm()), event: p.events[0]}
+		t.records[subject] = append(t.records[subject], r)
+	}
+}
+
+// isRecorded reports whether an incident has a trouble by the record of its harm, whose times are better.
+func (t *timeline) isRecorded(p *trouble) bool {
+	tells := func(r *record) bool {
+		return r.told && r.event.Entry.Cause.Code == string(p.Code) && r.touches(p.span)
+	}
+	return slices.ContainsFunc(p.hosts, func(host netip.Addr) bool {
+		return slices.ContainsFunc(t.records[availability.Harmed(p.At(host))], tells)
+	})
+}
+
+// line returns the event of a harm as people read it.
+func (r *record) line() *Event {
+	e := *r.event
+	e.Time, e.Text = r.from, terminal.Printable(with(r.state.String(), e.Entry.Why))
+	e.Entry.Names = nil // they can be hundreds
+	return &e
+}
+
+// serviceRecords returns those of the alias, of all hosts.
+func (s *story) serviceRecords() []*record { return s.records[availability.OfService(s.alias)] }
+
+// harms returns the times in which a host served the alias by its tenure, and has recorded this state.
+// A moment is none: a look comes later than the change of a tenure.
+func (s *story) harms(state availability.State) (all []*record) {
+	for _, r := range s.serviceRecords() {
+		if r.isHarm() && r.state == state && s.isDuringService(r) {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// lookDelay is by how much the end of a record can be late.
+const lookDelay = time.Second
+
+func (s *story) isDuringService(r *record) bool {
+	for _, t := range s.tenures {
+		if t.node != r.event.Node {
+			continue
+		}
+		for _, by := range t.services(t.lapses) {
+			if both := by.within(r.span); both.lasts() || both.length(s.now) >= lookDelay {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// addHarms notes that a host served nobody while it recorded that the alias was down. If its daemon
+// ended meanwhile, nothing says that clients were served before the next one began.
+func (s *story) addHarms() {
+	for _, r := range s.harms(availability.Down) {
+		l := &lapse{r.span, r.reason()}
+		r.told = true
+		if l.to.Equal(r.event.run.to) {
+			l.to = r.event.run.back
+		}
+		for _, t := range s.tenures {
+			if t.node == r.event.Node && t.touches(l.span) {
+				t.lapses = append(t.lapses, l)
+			}
+		}
+	}
+}
+
+// lastingRecord returns a record of the alias that is still in force, and of which something is true; nil: there is none.
+func (s *story) lastingRecord(is func(*record) bool) *record {
+	return last(s.serviceRecords(), func(r *record) bool { return r.lasts() && is(r) })
+}
