@@ -110,9 +110,7 @@ func (s *Server) followUntil(ctx context.Context, from database.Source, reached 
 func (s *Server) Fetch(
 	_ context.Context, _ database.PositionReport, from database.Source,
 ) (database.PositionReport, error) {
-	return database.PositionReport{}, fmt.Errorf(
-		"%v has newer data and goes first. If it does not take over by itself, run there: mrkmctl promote %s",
-		from.Host, s.Alias)
+	return database.PositionReport{}, fmt.Errorf("%v has newer data and goes first", from.Host)
 }
 
 // Repair discards the changes that a primary lacks, by a copy. It goes on if the changes cannot be

@@ -48,48 +48,79 @@ func (a appendOnlySettings) singleFile() string { return path.Join(a.dir, a.name
 // openLastPart opens the file to which the server appends. Earlier parts are never cut: the
 // commands after the gap would apply to other data than they were meant for.
 func openLastPart(s settings) (*os.File, error) {
-	manifest, writers, err := open(s.aof.manifest(), os.O_RDONLY, s.writers)
+	parts, writers, err := incrementParts(s)
 	if errors.Is(err, fs.ErrNotExist) {
-		f, _, err := open(s.aof.singleFile(), os.O_RDWR, s.writers)
-		return f, err
+		parts, writers, err = []string{s.aof.singleFile()}, s.writers, nil
 	}
 	if err != nil {
 		return nil, err
+	}
+	last := parts[len(parts)-1]
+	f, _, err := open(last, os.O_RDWR, writers)
+	return f, err
+}
+
+// incrementParts returns the files of commands that the manifest names, at least one, and who can
+// have chosen these names.
+func incrementParts(s settings) (parts []string, writers []user, err error) {
+	manifest, writers, err := open(s.aof.manifest(), os.O_RDONLY, s.writers)
+	if err != nil {
+		return nil, nil, err
 	}
 	defer manifest.Close()
 	text, err := io.ReadAll(io.LimitReader(manifest, maxManifest))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	name := lastIncrement(string(text))
-	if name == "" || path.Base(name) != name || len(text) == maxManifest {
-		return nil, errors.New("the manifest names no last part")
+	names := increments(string(text))
+	isNoName := func(name string) bool { return path.Base(name) != name }
+	if len(names) == 0 || slices.ContainsFunc(names, isNoName) || len(text) == maxManifest {
+		return nil, nil, errors.New("the manifest names no last part")
 	}
-	f, _, err := open(path.Join(s.aof.dir, s.aof.subdir, name), os.O_RDWR, writers)
-	return f, err
+	for _, name := range names {
+		parts = append(parts, path.Join(s.aof.dir, s.aof.subdir, name))
+	}
+	return parts, writers, nil
 }
 
-// lastIncrement returns the last file of commands in a manifest, or "". Each line has pairs of a
-// key and a value, such as: file appendonly.aof.1.incr.aof seq 1 type i
-func lastIncrement(manifest string) (name string) {
+// increments returns the files of commands in a manifest. Each line has pairs of a key and a value,
+// such as: file appendonly.aof.1.incr.aof seq 1 type i
+func increments(manifest string) (names []string) {
 	for line := range strings.Lines(manifest) {
 		fields := map[string]string{}
 		for pair := range slices.Chunk(split(strings.TrimSpace(line)), 2) {
 			fields[pair[0]] = pair[len(pair)-1]
 		}
 		if fields["type"] == "i" {
-			name = fields["file"]
+			names = append(names, fields["file"])
 		}
 	}
-	return name
+	return names
+}
+
+// mayRepair reports whether the data are adopted, and their settings allow a start after damage.
+func mayRepair(s settings) bool {
+	isAllowed := s.aof.enabled && s.aof.loadsTruncated && s.startsAsReplica
+	return isAllowed && path.IsAbs(s.aof.dir)
+}
+
+// excludeWriters makes sure that no process writes a file until it is closed. A server that loads
+// has the file open, and writes nothing. Any other process may be in the middle of a write. The
+// kernel grants a lease only if there is none, and lets none open the file meanwhile.
+func excludeWriters(f *os.File, state downState) error {
+	if state != isStarting {
+		if _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
+			return fmt.Errorf("another process may use it: %w", err)
+		}
+	}
+	return nil
 }
 
 // cutZeros removes the zeros at the end of the append-only file of a server that does not run, or
 // that is loading. It returns the file and their number. It leaves a file alone that it cannot find
 // or open: the log of the server then has the reason why it does not start.
 func cutZeros(s settings, state downState) (file string, zeros int64, err error) {
-	isAllowed := s.aof.enabled && s.aof.loadsTruncated && s.startsAsReplica
-	if !isAllowed || !path.IsAbs(s.aof.dir) {
+	if !mayRepair(s) {
 		return "", 0, nil
 	}
 	f, err := openLastPart(s)
@@ -100,12 +131,8 @@ func cutZeros(s settings, state downState) (file string, zeros int64, err error)
 	if _, zeros := findZeros(f); zeros == 0 {
 		return "", 0, nil
 	}
-	// A server that loads has the file open, and writes nothing. Any other process may be in the middle
-	// of a write. The kernel grants a lease only if there is none, and lets none open the file meanwhile.
-	if state != isStarting {
-		if _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
-			return f.Name(), 0, fmt.Errorf("another process may use it: %w", err)
-		}
+	if err := excludeWriters(f, state); err != nil {
+		return f.Name(), 0, err
 	}
 	begin, zeros := findZeros(f)
 	if zeros == 0 {

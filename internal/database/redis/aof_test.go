@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
@@ -86,6 +87,29 @@ func TestCutZeros(t *testing.T) {
 	}
 }
 
+func TestCloseGaps(t *testing.T) {
+	valueOfZeros := "*2\r\n$3\r\nDEL\r\n$3\r\n" + zeros(3) + "\r\n"
+	const torn = "*2\r\n$3\r\nDEL\r\n"
+	for _, c := range []struct{ name, text, want string }{
+		{"a gap", someCommand + zeros(4) + someCommand, someCommand + "#\n#\n" + someCommand},
+		{"an odd gap", zeros(3) + someCommand, "#\n*0" + someCommand[1:]},
+		{"after a value of zeros", valueOfZeros + zeros(2) + someCommand, valueOfZeros + "#\n" + someCommand},
+		{name: "within a command", text: torn + zeros(4) + someCommand},
+		{name: "before a part of a command", text: someCommand + zeros(4) + someCommand[1:]},
+		{name: "before a torn command", text: someCommand + zeros(4) + torn},
+		{name: "at the end", text: someCommand + zeros(4)},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := withFiles(t, "", map[string]string{manifest: twoParts, firstPart: c.text, lastPart: c.text})
+			_, err := new(gapCloser).closeGaps(s, isStopped)
+			ok(t, err)
+			for _, part := range []string{firstPart, lastPart} {
+				wantFile(t, filepath.Join(s.aof.dir, part), cmp.Or(c.want, c.text))
+			}
+		})
+	}
+}
+
 // A server with another port, or a restore, may be in the middle of a write. A server that loads
 // the file is not.
 func TestCutZerosOfOpenFile(t *testing.T) {
@@ -142,7 +166,14 @@ func TestDamagedAppendOnlyFile(t *testing.T) {
 		r.poll()
 		fails(t, r.poll().Unready.Err(), r.dir+"/log has the reason")
 
-		crash(zeros(100) + someCommand)
+		t.Log("a full disk has left gaps of an even and an odd size")
+		const count = "*2\r\n$4\r\nINCR\r\n$4\r\nkept\r\n"
+		crash(zeros(2000) + count + zeros(1) + count + zeros(3) + "#TS:1\r\n" + count)
+		r.poll()
+		r.start()
+		r.want("4", "GET", "kept")
+
+		crash(zeros(100) + someCommand[1:])
 		r.poll()
 		fails(t, r.poll().Unready.Err(), "redis-check-aof --fix "+filepath.Join(r.dir, manifest))
 	})

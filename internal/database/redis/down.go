@@ -13,8 +13,8 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// This file looks after a server that serves no clients: it removes what a power failure has left
-// in its way, and finds out what to tell an operator.
+// This file looks after a server that serves no clients: it removes what a power failure or a full disk
+// has left in its way, and finds out what to tell an operator.
 
 // downState is why a server serves no clients.
 type downState uint8
@@ -32,6 +32,7 @@ type downServer struct {
 	alias  string
 	log    *slog.Logger
 
+	gaps   gapCloser                      // only the examination that is under way uses it
 	busy   atomic.Bool                    // an examination is under way
 	faults atomic.Pointer[problem.Faults] // nil: there was none since the server has last responded
 }
@@ -44,7 +45,7 @@ func (d *downServer) lastFaults() problem.Faults {
 	return nil
 }
 
-// examine cuts zeros off the append-only file, and records why the server is down. It returns when
+// examine removes zeros from the append-only file, and records why the server is down. It returns when
 // ctx is done, even if the disk hangs.
 func (d *downServer) examine(ctx context.Context, state downState) {
 	s, err := d.config.read(ctx)
@@ -61,7 +62,7 @@ func (d *downServer) examine(ctx context.Context, state downState) {
 	}
 }
 
-// repair cuts zeros off the append-only file, and logs that.
+// repair removes zeros from the append-only file, and logs that.
 func (d *downServer) repair(s settings, state downState) {
 	file, zeros, err := cutZeros(s, state)
 	file = shownPath(file, "the append-only file")
@@ -70,6 +71,13 @@ func (d *downServer) repair(s settings, state downState) {
 	} else if zeros > 0 {
 		d.log.Warn("database: zeros were cut off the end of the append-only file, as a power failure leaves them",
 			"alias", d.alias, "file", file, "bytes", zeros)
+	}
+	gaps, err := d.gaps.closeGaps(s, state)
+	if err != nil {
+		d.log.Debug("database: cannot close a gap in the append-only file", "alias", d.alias, "error", err)
+	} else if gaps > 0 {
+		d.log.Warn("database: gaps of zeros in the append-only file were closed, as a full disk leaves them",
+			"alias", d.alias, "gaps", gaps)
 	}
 }
 
