@@ -48,8 +48,8 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	allAgree := len(failing) == len(counting) && len(counting) > 1
 	switch {
 	case !slices.ContainsFunc(failing, Test.isConfirmed):
-	case allAgree:
-		all = append(all, problem.Unreached.With(c.arguments(slices.MaxFunc(failing, bySince), failing)))
+	case allAgree: // the testers have no fault, so the problem names none
+		all = append(all, problem.Unreached.With(c.arguments(slices.MaxFunc(failing, bySince), nil)))
 	default:
 		all = append(all, problem.PartlyUnreached.With(c.arguments(slices.MinFunc(failing, bySince), failing)))
 	}

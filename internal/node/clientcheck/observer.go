@@ -102,11 +102,11 @@ func (o *Observer) Run(ctx context.Context) error {
 	}
 }
 
-// plan begins and ends watches, and returns for each tester the series to ask for.
-func (o *Observer) plan() map[netip.Addr]map[string]uint16 {
+// plan begins and ends watches, and returns for each tester what to ask.
+func (o *Observer) plan() map[netip.Addr]map[string]question {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	plan, before := map[netip.Addr]map[string]uint16{}, o.watches
+	plan, before := map[netip.Addr]map[string]question{}, o.watches
 	o.watches = map[string]*watch{}
 	for alias := range o.checks {
 		service := roster.ServiceOf(o.View(), alias, nil)
@@ -120,9 +120,9 @@ func (o *Observer) plan() map[netip.Addr]map[string]uint16 {
 		o.watches[alias] = w
 		for _, tester := range availability.Testers(service, o.Hears, w.refused) {
 			if plan[tester] == nil {
-				plan[tester] = map[string]uint16{}
+				plan[tester] = map[string]question{}
 			}
-			plan[tester][alias] = w.series
+			plan[tester][alias] = question{Series: w.series, Verdict: w.verdict(time.Now())}
 		}
 	}
 	for alias, w := range before {
@@ -134,13 +134,13 @@ func (o *Observer) plan() map[netip.Addr]map[string]uint16 {
 }
 
 // pollAll polls all testers at once. Each gets one request at a time.
-func (o *Observer) pollAll(ctx context.Context, plan map[netip.Addr]map[string]uint16, begin bool) {
+func (o *Observer) pollAll(ctx context.Context, plan map[netip.Addr]map[string]question, begin bool) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	var polling sync.WaitGroup
-	for tester, series := range plan {
+	for tester, questions := range plan {
 		polling.Go(func() {
-			for _, part := range (poll{Series: series, Begin: begin}).split() {
+			for _, part := range (poll{Aliases: questions, Begin: begin}).split() {
 				o.poll(ctx, tester, part)
 			}
 		})
@@ -157,7 +157,7 @@ func (o *Observer) poll(ctx context.Context, tester netip.Addr, p poll) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for alias := range p.Series {
+	for alias := range p.Aliases {
 		switch w, now := o.watches[alias], time.Now(); {
 		case err != nil:
 			w.refused[tester] = now

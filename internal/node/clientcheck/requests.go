@@ -1,9 +1,11 @@
 package clientcheck
 
 import (
+	"encoding/json"
 	"time"
 
 	"murakumo/internal/cluster/call"
+	"murakumo/internal/core/availability"
 	"murakumo/internal/lib/deflate"
 )
 
@@ -13,11 +15,22 @@ var pollRequest = call.Declare[poll, map[string]result]("client-check", call.Dir
 
 // poll asks for the client checks of some aliases. The checks themselves never travel.
 type poll struct {
-	// Series has a number for each alias. It changes whenever the sender begins to serve the alias,
-	// and earlier results no longer count then.
-	Series map[string]uint16 `json:"series"`
+	Aliases map[string]question `json:"aliases"`
 	// Begin asks for new tests, whose results a later poll gets.
 	Begin bool `json:"begin,omitempty"`
+}
+
+// question is the part of a poll about one alias.
+type question struct {
+	// Series changes whenever the sender begins to serve the alias. Earlier results no longer count then.
+	Series  uint16  `json:"n"`
+	Verdict verdict `json:"verdict,omitzero"`
+}
+
+// verdict is what the sender has concluded from all testers. The zero value is that clients are served.
+type verdict struct {
+	State availability.State `json:"state"`
+	For   time.Duration      `json:"for"`
 }
 
 // result is what a tester knows of one alias. The zero value means that no test has ended yet.
@@ -35,15 +48,17 @@ type result struct {
 
 // split divides a poll into polls that fit a packet each.
 func (p poll) split() (parts []poll) {
-	const room, perAlias = deflate.PacketSize - 100, len(`"":65535,`)
+	const room = deflate.PacketSize - 100 // for the name of the request, and its head
 	left := 0
-	for alias, series := range p.Series {
-		if left < len(alias)+perAlias {
-			parts = append(parts, poll{Series: map[string]uint16{}, Begin: p.Begin})
+	for alias, q := range p.Aliases {
+		encoded, _ := json.Marshal(q)
+		size := len(alias) + len(`"":,`) + len(encoded)
+		if left < size {
+			parts = append(parts, poll{Aliases: map[string]question{}, Begin: p.Begin})
 			left = room
 		}
-		parts[len(parts)-1].Series[alias] = series
-		left -= len(alias) + perAlias
+		parts[len(parts)-1].Aliases[alias] = q
+		left -= size
 	}
 	return parts
 }

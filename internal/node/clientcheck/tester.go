@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/config"
 	"murakumo/internal/lib/wake"
+	"murakumo/internal/report/journal"
 )
 
 const (
@@ -23,13 +24,14 @@ const (
 
 // Tester runs client checks for the active hosts that poll it. Without polls, it does nothing.
 type Tester struct {
-	probe Probe
-	state *state.File
-	due   wake.Signal // a series wants a test
+	probe  Probe
+	state  *state.File
+	polled wake.Signal // a poll has come
 
-	mu     sync.Mutex // guards what follows, and each series
-	checks map[string]clientCheck
-	series map[string]*series
+	mu      sync.Mutex // guards what follows, and each series
+	checks  map[string]clientCheck
+	series  map[string]*series
+	witness witness
 }
 
 // series has the tests of one alias since an active host began to serve it.
@@ -56,8 +58,9 @@ type seriesID struct {
 }
 
 // NewTester returns the tester of a host, and lets it handle polls.
-func NewTester(probe Probe, file *state.File, peers *call.Peers) *Tester {
-	t := &Tester{probe: probe, state: file, due: wake.New(), series: map[string]*series{}}
+func NewTester(probe Probe, file *state.File, notes *journal.Journal, peers *call.Peers) *Tester {
+	t := &Tester{probe: probe, state: file, polled: wake.New(), series: map[string]*series{}}
+	t.witness = witness{journal: notes, noted: map[string]notedVerdict{}}
 	pollRequest.Handle(peers, t.handlePoll)
 	return t
 }
@@ -78,13 +81,13 @@ func (t *Tester) handlePoll(_ context.Context, from netip.Addr, p poll) map[stri
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	results, now := map[string]result{}, time.Now()
-	for alias, number := range p.Series {
+	for alias, q := range p.Aliases {
 		c, has := t.checks[alias]
 		if !has {
 			results[alias] = result{Refusal: "the file of the standby lacks the key"}
 			continue
 		}
-		s, id := t.series[alias], seriesID{from, number, c.fingerprint}
+		s, id := t.series[alias], seriesID{from, q.Series, c.fingerprint}
 		if s == nil || s.id != id || now.Sub(s.polled) > forgetAfter {
 			s = &series{id: id}
 			t.series[alias] = s
@@ -92,10 +95,11 @@ func (t *Tester) handlePoll(_ context.Context, from netip.Addr, p poll) map[stri
 		s.polled = now
 		if p.Begin && now.Sub(s.wanted) >= minGap {
 			s.wanted, s.isDue = now, true
-			t.due.Set()
 		}
 		results[alias] = s.result(now, t.state.ProvenCheck(alias))
+		t.witness.hear(alias, from, q.Verdict, results[alias].Error, now)
 	}
+	t.polled.Set()
 	return results
 }
 
@@ -103,9 +107,11 @@ func (t *Tester) handlePoll(_ context.Context, from netip.Addr, p poll) map[stri
 func (t *Tester) Run(ctx context.Context) error {
 	var testing sync.WaitGroup
 	defer testing.Wait()
+	var expiry <-chan time.Time
 	for {
 		select {
-		case <-t.due:
+		case <-t.polled:
+		case <-expiry:
 		case <-ctx.Done():
 			return nil
 		}
@@ -115,6 +121,9 @@ func (t *Tester) Run(ctx context.Context) error {
 				s.isDue = false
 				testing.Go(func() { t.test(ctx, c, s) })
 			}
+		}
+		if expiry = nil; t.witness.expire(time.Now()) {
+			expiry = time.After(testInterval)
 		}
 		t.mu.Unlock()
 	}

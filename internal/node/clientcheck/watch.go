@@ -15,7 +15,7 @@ const repliesCount = 2 * testInterval
 
 // watch has the replies about one alias since this host began to serve it.
 type watch struct {
-	series  uint16 // see poll.Series
+	series  uint16 // see question.Series
 	replies map[netip.Addr]reply
 	refused map[netip.Addr]time.Time // see [availability.Testers]
 	// problems are those of the latest judgement, which was at judged.
@@ -86,6 +86,16 @@ func (w *watch) beginning(p problem.Problem) time.Time {
 		return w.judged
 	}
 	return p.Since
+}
+
+// verdict returns what the problems mean for clients.
+func (w *watch) verdict(now time.Time) verdict {
+	for _, p := range w.problems {
+		if p.Harm() != problem.Harmless {
+			return verdict{State: availability.After(p.Harm()), For: now.Sub(p.Since)}
+		}
+	}
+	return verdict{}
 }
 
 func isSame(a, b problem.Problem) bool { return a.Key() == b.Key() }

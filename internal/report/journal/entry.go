@@ -49,6 +49,10 @@ const (
 	// Peer became active for Alias or no longer is, healthy or unhealthy: Status is the event of its own journal, which may be lost with it.
 	Seen Event = "seen"
 
+	// Peer has concluded from client checks that Alias has the state Status, since Unnoticed seconds. Without a
+	// status, that is over. Error has what the test of this node found.
+	Tested Event = "tested"
+
 	// Found is the reason if Peer was active already when this node met it.
 	Found = "found"
 

@@ -119,7 +119,7 @@ func (s *story) serviceRecords() []*record { return s.records[availability.OfSer
 // harms returns the times in which a host served the alias by its tenure, and has recorded this state.
 // A moment is none: a look comes later than the change of a tenure.
 func (s *story) harms(state availability.State) (all []*record) {
-	for _, r := range s.serviceRecords() {
+	for _, r := range slices.Concat(s.serviceRecords(), s.tested) {
 		if r.isHarm() && r.state == state && s.isDuringService(r) {
 			all = append(all, r)
 		}

@@ -24,6 +24,8 @@ type story struct {
 	// dutiless reports that each healthy host serves the alias. Before its first round, a host with
 	// activity-check looks like that, too.
 	dutiless bool
+	// tested has what testers have recorded about hosts whose journals are missing.
+	tested []*record
 }
 
 // story returns that of an alias. Without candidates, nothing is known of its present.
@@ -45,6 +47,7 @@ func (s *story) read() *story {
 		s.addSilence(t)
 		s.addStalls(t)
 	}
+	s.tested = s.testedRecords()
 	s.addHarms()
 	return s
 }

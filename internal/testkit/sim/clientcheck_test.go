@@ -99,6 +99,26 @@ func wantTesters(t *testing.T, c *sim.Cluster, testers ...int) {
 	}
 }
 
+// wantPeriod checks that the history on a host has one time in which the service had a state, and returns its text.
+func wantPeriod(t *testing.T, h *sim.Host, state availability.State, from, to time.Time) string {
+	t.Helper()
+	const tolerance = 2 * time.Second
+	history, err := h.Core().History(t.Context(), sim.Service, from.Add(-tolerance))
+	if err != nil {
+		t.Fatal(err)
+	}
+	periods := slices.DeleteFunc(history.Periods, func(p availability.Period) bool { return p.State != state })
+	if len(periods) != 1 {
+		t.Fatalf("the service was %v in %+v:\n%s", state, periods, history.Text())
+	}
+	begin, end := periods[0].From.Sub(from), periods[0].To.Sub(to)
+	t.Logf("%v: the beginning is off by %v, the end by %v", state, begin, end)
+	if begin.Abs() > tolerance || end.Abs() > tolerance {
+		t.Errorf("that is more than %v:\n%s", tolerance, history.Text())
+	}
+	return history.Text()
+}
+
 // TestClientsBlocked: if all testers fail, the service is down. It stays where it is.
 func TestClientsBlocked(t *testing.T) {
 	for name, way := range map[string]sim.Way{"refused": sim.Refused, "dropped": sim.Dropped} {
@@ -108,11 +128,15 @@ func TestClientsBlocked(t *testing.T) {
 				isDown := hasState(t, active, availability.Down, "other hosts cannot reach mysql-server on server-01")
 				wantTesters(t, c, 1, 2)
 				blockAt(c, active, way)
+				blocked := time.Now()
 				c.Within(noticed, "down", isDown)
 				c.Holds(20*time.Second, "down", isDown)
 				wantTesters(t, c, 1, 2)
 				c.World.SetWays(nil)
+				opened := time.Now()
 				c.Within(recovered, "up", hasState(t, active, availability.Up))
+				time.Sleep(time.Second)
+				wantWords(t, wantPeriod(t, c.Hosts[2], availability.Down, blocked, opened), "other hosts cannot reach mysql-server on server-01", "!degraded")
 				wantTimes(t, c, begin, 0, 0, 0)
 				return active
 			})
@@ -125,11 +149,19 @@ func TestTestersDisagree(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		isDegraded := hasState(t, c.Hosts[2], availability.Degraded, "server-02 cannot reach mysql-server")
 		setWayOf(c, c.Hosts[1], sim.Dropped)
+		blocked := time.Now()
 		c.Within(noticed+time.Second, "degraded", isDegraded)
 		c.Holds(20*time.Second, "degraded", isDegraded)
 		c.World.SetWays(nil)
+		opened := time.Now()
 		c.Within(recovered+time.Second, "up", hasState(t, c.Hosts[2], availability.Up))
-		return c.Hosts[0]
+		time.Sleep(time.Second)
+		wantWords(t, wantPeriod(t, c.Hosts[2], availability.Degraded, blocked, opened), "server-02 cannot reach mysql-server")
+
+		c.Hosts[0].Kill() // the journal of the tester has that time, too
+		time.Sleep(20 * time.Second)
+		wantWords(t, wantPeriod(t, c.Hosts[2], availability.Degraded, blocked, opened), "server-02 cannot reach mysql-server")
+		return c.Hosts[1]
 	})
 }
 
@@ -194,7 +226,7 @@ func TestNoTester(t *testing.T) {
 // TestCheckNeverSucceeded: a wrong check is no outage, also if it replaces one that worked.
 func TestCheckNeverSucceeded(t *testing.T) {
 	oneActiveWith(t, clientCheck(sim.WrongCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
-		active := c.Hosts[0]
+		active, begin := c.Hosts[0], time.Now()
 		isMistake := hasState(t, active, availability.Up, "the client-check of mysql-server has never succeeded: connection refused")
 		c.Holds(10*time.Second, "a mistake", isMistake)
 
@@ -207,6 +239,9 @@ func TestCheckNeverSucceeded(t *testing.T) {
 			return ""
 		})
 		c.Holds(5*time.Second, "a mistake", isMistake)
+		if history, err := active.Core().History(t.Context(), sim.Service, begin); err != nil || len(history.Periods) > 0 {
+			t.Errorf("the history has %+v, %v", history.Periods, err)
+		}
 
 		reloadClientCheck(t, c, "")
 		wantTesters(t, c)
@@ -279,13 +314,34 @@ func TestMoveEndsOutage(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		next := c.Hosts[1]
 		blockAt(c, c.Hosts[0], sim.Dropped)
+		blocked := time.Now()
 		time.Sleep(20 * time.Second)
 		if _, err := move(t, c, next); err != nil {
 			t.Fatal(err)
 		}
+		moved := time.Now()
 		time.Sleep(time.Second) // so long, a host shows the facts that it has
 		c.Holds(10*time.Second, "up", hasState(t, next, availability.Up))
 		wantTesters(t, c, 0, 2)
+		wantPeriod(t, next, availability.Down, blocked, moved)
+		return next
+	})
+}
+
+// TestBlockedHostTurnedOff: the outage stays in the history although the journal of its host is gone.
+func TestBlockedHostTurnedOff(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		next := c.Hosts[1]
+		blockAt(c, c.Hosts[0], sim.Refused)
+		blocked := time.Now()
+		time.Sleep(30 * time.Second)
+		c.Hosts[0].Kill()
+		c.Within(noticed, "a takeover", func() string { return c.Acts(next) })
+		served := time.Now()
+		time.Sleep(20 * time.Second)
+		text := wantPeriod(t, next, availability.Down, blocked, served)
+		t.Log(text)
+		wantWords(t, text, "other hosts cannot reach mysql-server on server-01: connection refused")
 		return next
 	})
 }
@@ -323,6 +379,18 @@ func TestClientChecksOfManyServices(t *testing.T) {
 		t.Logf("in 5 s, a tester ran %d tests, and the active host sent %d packets", tests, packets)
 		if tests != 5*services || packets > 200 {
 			t.Errorf("want %d tests, and 200 packets at most", 5*services)
+		}
+
+		blockAt(c, active, sim.Dropped)
+		time.Sleep(noticed)
+		down := 0
+		for _, s := range c.Hosts[2].Core().Assess(t.Context()).Services {
+			if s.State == availability.Down {
+				down++
+			}
+		}
+		if down != services {
+			t.Errorf("%d of %d services are down", down, services)
 		}
 	})
 }

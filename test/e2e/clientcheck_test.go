@@ -1,0 +1,117 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/report/why"
+)
+
+// TestClientCheck: the check of the active host passes, and its clients get nothing. The standbys notice that, and
+// the service stays where it is.
+func TestClientCheck(t *testing.T) {
+	parallel(t)
+	l, all := clientCheckLab(t)
+	active, two, three := all[0], all[1], all[2]
+	client := l.plug(t, "client", "10.0.0.50")
+	firewall := func(rules string) { run(t, "ip", "netns", "exec", active.ns, "nft", rules) }
+
+	firewall("table ip wall { chain input { type filter hook input priority 0; iifname eth0 tcp dport " + vipPort + " drop; }; }")
+	blocked := time.Now()
+	if host := ask(t.Context(), client, net.JoinHostPort(vip, vipPort)); host != "" {
+		t.Fatalf("%s serves a client through the firewall", host)
+	}
+	two.says(t, "other hosts cannot reach web on server-01: … timed out", "why", "web")
+
+	// A standby with the address would test its own service. Without its vote, one tester is left.
+	run(t, "ip", "netns", "exec", three.ns, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore")
+	run(t, "ip", "-n", three.ns, "route", "add", "local", vip, "dev", "lo")
+	two.says(t, "server-02 cannot reach web", "why", "web")
+	run(t, "ip", "-n", three.ns, "route", "del", "local", vip, "dev", "lo")
+
+	firewall("flush ruleset")
+	opened := time.Now()
+	periods := three.endedPeriods(t, blocked)
+	first, last := periods[0], periods[len(periods)-1]
+	t.Logf("the history begins %v after the firewall, and ends %v after it: %+v", first.From.Sub(blocked), last.To.Sub(opened), periods)
+	for _, want := range []availability.State{availability.Down, availability.Degraded} {
+		if !slices.ContainsFunc(periods, func(p availability.Period) bool { return p.State == want }) {
+			t.Errorf("the history has no time in which web was %v", want)
+		}
+	}
+	if first.From.Before(blocked.Add(-2*time.Second)) || last.To.Before(opened.Add(-2*time.Second)) {
+		t.Error("the history has another time")
+	}
+	if !active.has(t, vip) {
+		t.Error("server-01 has released the service")
+	}
+}
+
+// TestClientCheckOfStolenAddress: another machine takes the address without a word, and its neighbours believe it.
+func TestClientCheckOfStolenAddress(t *testing.T) {
+	parallel(t)
+	l, all := clientCheckLab(t)
+	l.intruder = true
+	thief, stolen := l.plug(t, "thief", vip), time.Now()
+	const mac = "02:00:00:00:00:99"
+	run(t, "ip", "-n", thief, "link", "set", "eth0", "address", mac)
+	for _, h := range all[1:] {
+		run(t, "ip", "-n", h.ns, "neigh", "replace", vip, "lladdr", mac, "dev", "eth0", "nud", "permanent")
+	}
+	all[1].says(t, "other hosts cannot reach web on server-01: … connection refused", "why", "web")
+
+	run(t, "ip", "-n", thief, "addr", "flush", "dev", "eth0")
+	for _, h := range all[1:] {
+		run(t, "ip", "-n", h.ns, "neigh", "del", vip, "dev", "eth0")
+	}
+	isOutage := func(p availability.Period) bool { return p.State == availability.Down }
+	if periods := all[1].endedPeriods(t, stolen); !slices.ContainsFunc(periods, isOutage) {
+		t.Errorf("the history has no outage: %+v", periods)
+	}
+}
+
+// clientCheckLab returns three hosts whose client check has succeeded. The first one is active.
+func clientCheckLab(t *testing.T) (*lab, []*host) {
+	const check = "http_get '/', port=" + vipPort
+	l, all := vipLab(t, 3, "web", "check: "+check+"\n    client-check: "+check, "")
+	for _, h := range all {
+		h.startWeb(t)
+	}
+	for _, h := range all {
+		h.startDaemon(t)
+	}
+	all[0].tableShows(t, "Active")
+	for _, h := range all {
+		until(t, h.name+" remembers a success", settle, func() string {
+			state, _ := os.ReadFile(filepath.Join(h.dir, "lib", "murakumo", "state.json"))
+			return lacks(string(state), "proven_checks")
+		})
+	}
+	return l, all
+}
+
+// endedPeriods waits until web is up again, and returns the times in which it was not since some time.
+func (h *host) endedPeriods(t *testing.T, since time.Time) (periods []availability.Period) {
+	t.Helper()
+	wait(t, "the history has the end", settle, func() string {
+		var history why.History
+		out := h.mrkmctl(t, "why", "web", "--since", "1h", "--json")
+		if err := json.NewDecoder(strings.NewReader(out)).Decode(&history); err != nil {
+			return out
+		}
+		periods = slices.DeleteFunc(history.Periods, func(p availability.Period) bool { return !p.To.IsZero() && p.To.Before(since) })
+		if len(periods) == 0 || periods[len(periods)-1].To.IsZero() {
+			return fmt.Sprintf("the periods are %+v", periods)
+		}
+		return ""
+	})
+	return periods
+}
