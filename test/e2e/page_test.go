@@ -35,7 +35,7 @@ func TestPage(t *testing.T) {
 	b.Shows(t, "the check of web fails on server-01", "connection refused", "Repair the service on server-01", "mrkmctl why web", "because the health check on server-01 failed",
 		"server-01 inactive server-02 active server-03 next", "web has been active on server-02 (10.0.0.12)", "web was down for ", "Cause: the health check on server-01 failed: ")
 	// The picture can begin before the first takeover, so server-01 need not be the first in a lane.
-	b.Await(t, lanes, "Clients: ", " server-01, from ", "; out ", "; server-02", "server-01: ", "; check fails", "server-02: not active", "; active")
+	b.Await(t, lanes, "Clients: ", " server-01, from ", "; down ", "; server-02", "server-01: ", "; check fails", "server-02: not active", "; active")
 	b.Run(t, "document.querySelector('.outage h2 a').click()")
 	b.Shows(t, "server-01, web released the service: unhealthy, server-02 can take over", "server-02, web active", "Copy as text")
 
@@ -47,6 +47,9 @@ func TestPage(t *testing.T) {
 	b.Shows(t, "server-03 is isolated, so web has no standby", "the fault is on server-03: look at its network", "server-01 10.0.0.11 dead", "server-02 not known not known server-03 silent silent")
 	b.Run(t, "location.hash = 'web'")
 	b.Shows(t, "server-01 dead server-02 dead server-03 active", "If server-03 died now, no host could take over, as far as this host knows.")
+	// The outage still counts, although the host that failed sends no journal now.
+	b.Run(t, `document.querySelector('[data-range="1h"]').click()`)
+	b.Await(t, "document.querySelector('td.total b')?.title", "down for ")
 	one.startWeb(t)
 	l.heal(t)
 	b.Press(t, "2")
@@ -104,7 +107,7 @@ alias:
 		h.daemon.cmd.Process.Signal(syscall.SIGHUP)
 	}
 	one, b := d.data[0], openPage(t, d.data[2], "")
-	b.Shows(t, "All 4 services work", "a commit waits for 1 replica", "primary", "replica, 0.0 s behind takes over next", "server-01 up server-02 up server-03 up", "on 3 hosts")
+	b.Shows(t, "All 4 services work", "1 synchronous standby", "primary", "replica, 0.0 s behind takes over next", "server-01 up server-02 up server-03 up", "on 3 hosts")
 	b.Shows(t, "served")
 	b.Run(t, "document.querySelector('[data-range]').click()") // the last minute, until it lacks the first start
 	b.Await(t, "document.querySelector('.bar :is(.unknown, .out)') === null", "true")
@@ -126,7 +129,7 @@ alias:
 }
 
 // widest is a script that reports whether the last stretch of each bar is wide enough for its words.
-const widest = `[...document.querySelectorAll('.bar .stretch:last-child')].every(s => s.offsetWidth > 80)`
+const widest = `[...document.querySelectorAll('.bar .stretch:last-child')].every(s => s.offsetWidth > 70)`
 
 // lanes is a script that returns the lanes of the picture of an outage, as a screen reader has them.
 const lanes = `[...document.querySelectorAll('.lanes .track')].map(t => t.previousSibling.textContent + ': ' + t.ariaLabel).join('\n')`

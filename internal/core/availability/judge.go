@@ -18,6 +18,8 @@ type Sight struct {
 	Problems []problem.Problem
 	// Hosts are all members. They matter only if a host of a service is silent.
 	Hosts []roster.Host
+	// Outside reports that the own host takes no part in the cluster, so it does not know what the others serve.
+	Outside bool
 	// Silent has the last heartbeats of hosts that have just fallen silent.
 	Silent map[netip.Addr]time.Time
 }
@@ -144,6 +146,9 @@ func (j judge) service(s roster.Service) Standing {
 func (j judge) vacant(s roster.Service) Standing {
 	subject := OfService(s.Name)
 	standing := Standing{Subject: subject, State: Down, Vacant: true, Causes: j.harms[subject]}
+	if j.Outside {
+		standing.State = Unknown
+	}
 	for _, c := range s.Select(roster.Candidate.IsSilent) {
 		if j.isolated {
 			standing.State = Unknown

@@ -83,7 +83,7 @@ func (c *Commands) Chronicle(ctx context.Context) why.Chronicle {
 			sources += fmt.Sprintln(n.Address, uint8(n.Missing), held.next, held.sent)
 		}
 	}
-	if sources != j.sources || time.Since(j.chronicle.Made) >= chronicleKept {
+	if sources != j.sources || j.chronicle.HasOutage() || time.Since(j.chronicle.Made) >= chronicleKept {
 		services := append([]roster.Service{}, roster.Services(c.View(), nil)...)
 		j.sources, j.chronicle = sources, why.Chart(why.Past{Now: time.Now(), Nodes: nodes, Services: services})
 		j.took = time.Since(j.chronicle.Made)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
@@ -132,6 +133,8 @@ func TestBrowser(t *testing.T) {
 	t.Run("green only if known", b.greenOnlyIfKnown)
 	t.Run("no false promise", b.noFalsePromise)
 	t.Run("outage", b.outage)
+	t.Run("headline", b.headline)
+	t.Run("many are down", b.manyAreDown)
 	t.Run("database and listeners", b.databaseAndListeners)
 	t.Run("names stay text", b.namesStayText)
 	t.Run("large", b.large)
@@ -146,14 +149,16 @@ func (b tab) greenOnlyIfKnown(t *testing.T) {
 	s.raise()
 	b.shows(t, "ok", "www works", "10.0.0.133 active 10.0.0.134 next")
 	s.raise(problem.NoReport.With(problem.None{}).At(other))
-	b.shows(t, "unknown", "problems of 10.0.0.134 are not known", problem.NoReport.Remedy)
+	b.shows(t, "unknown", "Problems of 10.0.0.134 are not known", problem.NoReport.Remedy)
 	s.raise(problem.UnknownBackends.With(problem.Aim{Listener: "search"}), problem.NoReport.With(problem.None{}).At(other))
-	b.shows(t, "warning", "the listener search on 10.0.0.133 has no backend", problem.UnknownBackends.Remedy)
+	b.shows(t, "critical", "The listener search on 10.0.0.133 is DOWN", "has no backend", "Correct to: in the file there, then run systemctl reload murakumo")
 	b.Run(t, "document.querySelector('.problems summary').focus()")
 	b.Press(t, "Enter")
 	b.Shows(t, problem.NoReport.Remedy)
 	s.raise(problem.TakeoverFailed.With(problem.AliasDetail{Alias: "www", Detail: "no license"}).At(other))
-	b.shows(t, "warning", "no license", "run-hook www", "mrkmctl why www", "would have only 10.0.0.134, which is not ready")
+	b.shows(t, "warning", "no license", "run-hook www", "mrkmctl why www", "no failover")
+	b.Run(t, "location.hash = 'www'")
+	b.Shows(t, "would have only 10.0.0.134, which is not ready")
 }
 
 func (b tab) noFalsePromise(t *testing.T) {
@@ -170,11 +175,11 @@ func (b tab) noFalsePromise(t *testing.T) {
 	t.Run("the active host responds, and its service does not work", func(t *testing.T) {
 		s := newScene(t, catalog.Record{Name: "www", Duty: catalog.DutyActive}.WithCandidate(catalog.Candidate{Single: true}))
 		b.open(t, s.add(t, other, catalog.Dead, duty("www", catalog.DutyInactive, 0)).raise(), "")
-		b.shows(t, "critical", "10.0.0.133 active, but unhealthy")
+		b.shows(t, "critical", "www is DOWN", "10.0.0.133 unhealthy")
 	})
 	t.Run("the arbiter would lose its majority", func(t *testing.T) {
 		b.open(t, pair(t, 7).add(t, third, catalog.Dead).tell(facts{self: {Voters: []netip.Addr{self, other, third}}}), "")
-		lacks(t, b.shows(t, "warning", "it would have no quorum"), "10.0.0.134 next")
+		lacks(t, b.shows(t, "warning", "would have no quorum", "no failover"), "10.0.0.134 next")
 	})
 }
 
@@ -194,12 +199,61 @@ func (b tab) outage(t *testing.T) {
 	}}}}
 	b.open(t, s.raise(), "#www%40"+at.UTC().Format(time.RFC3339))
 	b.Shows(t, "www was down for 4.0 s", "Cause: 10.0.0.134 was silent", "Without the journals of 10.0.0.134, 10.0.0.135")
-	b.Await(t, lanes, "Clients: 10.0.0.134, out 4.0 s, 10.0.0.133. 10.0.0.133: not active, takes over, active. 10.0.0.134: active, silent. 10.0.0.135: not known.")
+	b.Await(t, lanes, "Clients: 10.0.0.134, down 4.0 s, 10.0.0.133. 10.0.0.133: not active, takes over, active. 10.0.0.134: active, silent. 10.0.0.135: unknown.")
 	b.Run(t, "addEventListener('copy', e => setTimeout(() => window.copied = e.defaultPrevented)); document.querySelector('.actions .copy').focus()")
 	b.Press(t, "Enter")
 	b.Await(t, "window.copied + document.activeElement.dataset.copy", "truewww was down for 4.0 s, ", "Cause: 10.0.0.134 was silent.", "/#www%40")
 	b.Press(t, "1")
-	b.Await(t, "document.querySelector('.bar .track').ariaLabel + document.querySelector('td.total').innerText", "10.0.0.134, from ", "; out 4.0 s, from ", "4.0 s")
+	b.Shows(t, "Last 1 min")
+	// The bar spans the time that is chosen, and the uptime only what is known of it.
+	b.Run(t, `document.querySelector('[data-range="1h"]').click()`)
+	b.Shows(t, "Last 1 h")
+	b.Await(t, "document.querySelector('.bar .track').ariaLabel", "unknown, from ", "10.0.0.134, from ", "; down 4.0 s, from ")
+	b.Await(t, "parseFloat(document.querySelector('.bar .stretch.unknown').style.width) > 95", "true")
+	b.Await(t, "document.querySelector('td.total').innerText + document.querySelector('td.total b')?.title", "96.", " %", "down for 4.0 s, unknown for 5")
+}
+
+// failing returns a record of a service that is active on its host, and does not work.
+func failing(name string) catalog.Record {
+	return catalog.Record{Name: name, Duty: catalog.DutyActive}.WithCandidate(catalog.Candidate{Single: true})
+}
+
+// The page begins with what is down, then the cause, then the command of the repair. The last
+// takeover is no cause of the outage, and does not stand beside it.
+func (b tab) headline(t *testing.T) {
+	s, at := newScene(t, failing("www")), time.Now().Add(-5*time.Minute)
+	s.journals = []why.Node{{Address: self, Report: why.Report{Journal: []journal.Entry{
+		{Time: at.Add(-time.Minute), Event: journal.Started, Records: true},
+		{Time: at.Add(-time.Minute), Event: journal.Active, Alias: "www", Transition: 1, Cause: cause.Free},
+		{Time: at, Event: journal.Unhealthy, Alias: "www", Error: "connection refused"},
+	}}}}
+	b.open(t, s.tell(facts{self: {
+		Problems: []problem.Problem{problem.CheckFails.With(problem.AliasDetail{Alias: "www", Detail: "connection refused", Since: at})},
+		Lasting:  []availability.Period{{Subject: availability.OfService("www"), State: availability.Down, From: at}},
+	}}), "#www")
+	b.shows(t, "critical", "www is DOWN for 5 min Cause: the check of www fails on 10.0.0.133: connection refused Repair the service on 10.0.0.133", "down 5 min")
+	b.Await(t, "document.querySelector('.remedy button.copy:has(code)').dataset.copy", "mrkmctl check www")
+	lacks(t, b.Await(t, "document.querySelector('.services').innerText", "Cause: the check of www fails", " %"), "took over")
+}
+
+// The headline counts, each service has one line, and the first screen of a phone has some of them.
+func (b tab) manyAreDown(t *testing.T) {
+	var working, lost []catalog.Record
+	for i := range 4 {
+		working = append(working, duty(fmt.Sprint("api-", i), catalog.DutyActive, 0))
+	}
+	for i := range 200 {
+		lost = append(lost, duty(fmt.Sprintf("shop-%03d", i), catalog.DutyActive, 0))
+	}
+	b.open(t, newScene(t, working...).add(t, other, catalog.Dead, lost...).add(t, third, catalog.Alive).raise(), "")
+	b.shows(t, "critical", "200 of 204 services are down Cause: 10.0.0.134 is dead", "200 down 0 degraded 4 up")
+	const rows = "[...document.querySelectorAll('.services tbody tr')]"
+	b.Await(t, rows+".every(row => row.offsetHeight < 48)", "true")
+	b.Screen(t, browser.Phone)
+	b.Await(t, rows+".filter(row => row.getBoundingClientRect().bottom <= innerHeight).length >= 5", "true")
+	b.Run(t, "document.querySelector('[data-filter=up]').click()")
+	b.Await(t, rows+".map(row => row.id).join() + '.'", "service-api-0,service-api-1,service-api-2,service-api-3.")
+	lacks(t, b.Shows(t), "shop-000")
 }
 
 func (b tab) databaseAndListeners(t *testing.T) {
@@ -219,8 +273,11 @@ func (b tab) databaseAndListeners(t *testing.T) {
 		other: {Listeners: front("up", ""), Version: "1.2.4", Hearing: map[netip.Addr]bool{self: true, third: false}},
 		third: {Listeners: front("failing", "no route to host")},
 	}), "")
-	b.Shows(t, "www postgres a commit waits for 1 replica 10.0.0.133 primary 10.0.0.134 replica, 0.2 s behind takes over next 10.0.0.135 replica, 12.3 s behind catch-up: 25 %, 58 s left confirms no commits restart due: max_connections",
-		"front listener 0.0.0.0:443 10.0.1.1:80 failing for 10.0.0.135 10.0.1.1:80: no route to host on 2 hosts · 4 connections")
+	b.Shows(t, "www postgres 1 synchronous standby 10.0.0.133 primary 10.0.0.134 replica, 0.2 s behind takes over next 10.0.0.135 replica, 12.3 s behind catch-up: 25 %, 58 s left confirms no commits restart due: max_connections",
+		"front listener 0.0.0.0:443 up 10.0.1.1:80 failing for 10.0.0.135 on 2 hosts · 4 connections")
+	lacks(t, b.Shows(t), "Network")
+	b.Run(t, "location.hash = 'front'")
+	b.Shows(t, "10.0.1.1:80: no route to host", "mrkmctl why front")
 	b.Press(t, "2")
 	b.Shows(t, "1.2.3 this host", "1.2.4", "10.0.0.133 heard not watched 10.0.0.134 heard silent 10.0.0.135 not known not known")
 }

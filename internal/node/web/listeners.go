@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/report/doctor"
 )
 
@@ -12,6 +13,7 @@ import (
 type listener struct {
 	Name     string       `json:"name"`
 	Level    doctor.Level `json:"level"`
+	standing              // on the host where it is worst
 	Network  string       `json:"network"`
 	To       string       `json:"to,omitempty"`
 	Sockets  []socket     `json:"sockets"`
@@ -53,6 +55,10 @@ func listenersOf(a doctor.Assessment) []listener {
 			if i < 0 {
 				level := a.Level(func(f doctor.Finding) bool { return f.IsOfListener(of.Name) })
 				i, all = len(all), append(all, listener{Name: of.Name, Level: level, Network: of.Network, To: of.To, Backends: []backend{}})
+				all[i].State = availability.Up
+			}
+			if s := a.Standing(availability.OfListener(of.Name, h.Address)); s.State.Compare(all[i].State) > 0 {
+				all[i].standing = standingOf(s)
 			}
 			all[i].add(a, h.Label(), of)
 		}

@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/why"
@@ -27,9 +28,11 @@ type state struct {
 	Now      time.Time        `json:"now"`
 	Verdict  doctor.Verdict   `json:"verdict"`
 	Problems []doctor.Finding `json:"problems"`
-	Services []service        `json:"services"`
-	Omitted  int              `json:"omitted"`
-	Hosts    []host           `json:"hosts"`
+	// Commands are those in the remedies of the problems.
+	Commands []string  `json:"commands,omitempty"`
+	Services []service `json:"services"`
+	Omitted  int       `json:"omitted"`
+	Hosts    []host    `json:"hosts"`
 	// Listeners are those of all hosts, and Proxies those of this one with all their counters.
 	Listeners []listener      `json:"listeners"`
 	Proxies   []control.Proxy `json:"proxies"`
@@ -55,6 +58,7 @@ type service struct {
 	Down    bool         `json:"down,omitempty"`
 	Nodes   []node       `json:"nodes"`
 	Level   doctor.Level `json:"level"`
+	standing
 	// Addresses are those at which clients reach it.
 	Addresses []netip.Addr `json:"addresses"`
 	Exclusive bool         `json:"exclusive,omitempty"`
@@ -68,6 +72,21 @@ type service struct {
 	Doubtful bool   `json:"doubtful,omitempty"`
 	// Failover is what becomes of it if its active host dies; nil: no single host has it.
 	Failover *doctor.Outlook `json:"failover,omitempty"`
+}
+
+// standing is what the clients of a service or a listener get, since when, and its first cause.
+type standing struct {
+	State availability.State `json:"state"`
+	Since time.Time          `json:"since,omitzero"`
+	Cause string             `json:"cause,omitempty"`
+}
+
+func standingOf(s doctor.Standing) standing {
+	shown := standing{State: s.State, Since: s.Since}
+	if len(s.Causes) > 0 {
+		shown.Cause = s.Causes[0].Cause
+	}
+	return shown
 }
 
 // node is what a host does for a service.
@@ -90,6 +109,11 @@ func stateOf(ctx context.Context, n Node) state {
 	asking.Wait()
 	s := state{Version: n.Version(), Problems: a.Findings(), Services: []service{}, Proxies: append([]control.Proxy{}, n.Proxies()...)}
 	s.Now, s.Verdict, s.Listeners = time.Now(), a.Verdict(), listenersOf(a)
+	var remedies []string
+	for _, f := range slices.Concat(s.Verdict.Causes, s.Problems) {
+		remedies = append(remedies, f.Remedy)
+	}
+	s.Commands = terminal.Commands(remedies...)
 	s.Zone, s.Offset = s.Now.Zone()
 	voters := a.Member(n.View().Self()).Facts.Voters
 	for _, h := range a.Hosts {
@@ -108,6 +132,7 @@ func stateOf(ctx context.Context, n Node) state {
 			Nodes: []node{}, Single: of.HasDuty(), Failover: of.IfActiveDies(),
 			Level: a.ServiceLevel(of), Addresses: of.Addresses(), Exclusive: of.IsExclusive(),
 		}
+		card.standing = standingOf(a.Standing(availability.OfService(of.Name)))
 		if card.Down {
 			card.Problem = "no host serves it"
 		} else if of.Exposed {

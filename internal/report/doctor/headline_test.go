@@ -32,6 +32,7 @@ func TestHeadline(t *testing.T) {
 		{[]string{fmt.Sprintf(listener, "web-1"), fmt.Sprintf(listener, "web-2"), "raise web-1 no-backend listener=front", "raise web-2 no-backend listener=front"},
 			"critical|The listener front on 2 hosts is DOWN|mrkmctl why front|Cause: the listener front on web-1, web-2 has no backend"},
 		{[]string{"dead web-1 web-2 web-3 db-1"}, "critical|db-2 is isolated; the state of 3 services is unknown|mrkmctl why"},
+		{[]string{"service shop db-2:inactive", "raise db-2 outside"}, "warning|this host is not in the cluster|"},
 		{[]string{"dead web-2"}, "warning|web-2 is dead, so shop has no standby"},
 	} {
 		s := newStory(t)

@@ -34,6 +34,8 @@ type Taken struct {
 type Illustrated struct {
 	Incident
 	Picture *Picture `json:"picture,omitempty"`
+	// Commands are those in the sentences of Again.
+	Commands []string `json:"commands,omitempty"`
 }
 
 // A chronicle has at most so many incidents, and so many stretches in a lane of clients.
@@ -56,13 +58,23 @@ func Chart(p Past) Chronicle {
 		c.Lanes[s.alias], c.Uptimes[s.alias] = lane[max(0, len(lane)-maxStretches):], lane.uptimes(s.alias, p.Now)
 	}
 	for _, in := range slices.Backward(h.Incidents[max(0, len(h.Incidents)-chartedIncidents):]) {
-		shown := Illustrated{Incident: in.abridged()}
+		shown := Illustrated{Incident: in.abridged(), Commands: terminal.Commands(in.Again...)}
 		if i := slices.IndexFunc(stories, func(s *story) bool { return len(in.Aliases) > 0 && s.alias == in.Aliases[0] }); i >= 0 {
 			shown.Picture = stories[i].picture(&in, stories[i].clients())
 		}
 		c.Incidents = append(c.Incidents, shown)
 	}
 	return c
+}
+
+// HasOutage reports whether a service is down now, so that its uptime falls by the second.
+func (c Chronicle) HasOutage() bool {
+	for _, lane := range c.Lanes {
+		if len(lane) > 0 && lane[len(lane)-1].State == Out {
+			return true
+		}
+	}
+	return false
 }
 
 // taken returns the takeover of the host that is active, and whether a journal has it.

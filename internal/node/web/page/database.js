@@ -9,8 +9,8 @@ import { card, icon, kindOf, count, serviceLink } from './parts.js';
 function commits(primary) {
   if (!primary) return 'no primary is known';
   const { need = 0, confirming = [] } = primary.data;
-  if (need === 0) return 'a commit waits for no replica';
-  return confirming.length < need ? `commits wait: ${confirming.length} of ${need} replicas follow` : `a commit waits for ${count(need, 'replica')}`;
+  if (need === 0) return 'no synchronous standby';
+  return confirming.length < need ? `commits wait: ${confirming.length} of ${need} replicas follow` : count(need, 'synchronous standby');
 }
 
 // link returns how a host follows the primary: confirms, follows or broken.

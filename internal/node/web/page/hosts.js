@@ -50,7 +50,7 @@ function cell(from, to) {
 }
 
 // grid shows which host hears which. Of many hosts, it has those that are missed most, and those that miss them.
-export function grid(hosts) {
+function grid(hosts) {
   const faults = new Map(hosts.map(host => [host.address, 0]));
   for (const from of hosts) {
     for (const [to, hears] of Object.entries(from.hearing || {})) if (!hears) for (const end of [from.address, to]) faults.set(end, faults.get(end) + 1);

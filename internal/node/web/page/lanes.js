@@ -10,14 +10,15 @@ const words = {
   'check-failed': 'check fails', 'check-changed': 'check fails', 'link-down': 'link down', diverted: 'address elsewhere', unheard: 'not heard',
   stalled: 'stood still', crashed: 'killed, or no power', 'power-lost': 'killed, or no power', stopped: 'daemon stopped', 'host-removed': 'removed',
   'alias-removed': 'removed', 'service-died': 'service died', 'hook-failed': 'hook failed', 'takeover-failed': 'takeover failed', unknown: 'does not serve',
-  'wait-hook': 'waits for a hook', 'wait-release': 'waits for the release', 'wait-order': 'held by an order', 'wait-health': 'waits for its service',
+  'wait-hook': 'waits for a hook', 'wait-release': 'waits for the release', 'wait-order': 'drained or frozen', 'wait-health': 'waits for its service',
   'wait-obstacle': 'waits', 'wait-kernel': 'waits for a sign of life', 'wait-neighbours': 'waits for the address', 'wait-lease': 'waits for the lease',
   'wait-rounds': 'waits for its rounds', 'wait-data': 'waits for data',
 };
-const states = { unknown: 'not known', idle: 'not active', starting: 'takes over', stopping: 'releases', split: 'two hosts active' };
+const states = { unknown: 'unknown', idle: 'not active', starting: 'takes over', stopping: 'releases', split: 'two hosts active' };
 
 function label(s) {
-  if (s.state === 'out') return `out ${length(s.end - s.begin)}`;
+  if (s.state === 'out') return `down ${length(s.end - s.begin)}`;
+  if (s.state === 'degraded') return `degraded ${length(s.end - s.begin)}`;
   return s.host || words[s.code] || s.code || states[s.state] || s.state;
 }
 
@@ -31,7 +32,7 @@ export function hue(name) {
 }
 
 // stretches returns those of a lane between two times, each with its begin and end.
-export function stretches(lane, from, to) {
+function stretches(lane, from, to) {
   const all = [{ begin: -Infinity }, ...(lane || []).map(s => ({ ...s, begin: Date.parse(s.from) }))];
   return all.map((s, i) => ({ ...s, state: s.state || 'unknown', begin: Math.max(s.begin, from), end: Math.min(all[i + 1]?.begin ?? to, to) }))
     .filter(s => s.end > s.begin);

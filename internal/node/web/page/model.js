@@ -8,7 +8,8 @@ export const model = {
   texts: new Map(), // plain texts of the host, by their path
   network: null, // the last measurement: {measured, links}, {error} or {running}
   search: '',
-  range: 24 * 3600e3, // of the bars, in milliseconds
+  filter: '', // the state whose rows are shown; '': all
+  range: '', // the time of the bars that the reader has chosen
   open: new Set(), // the ids of what the reader has opened
   copied: '', // the text that the reader has just copied
 };

@@ -3,7 +3,7 @@
 import { h } from './dom.js';
 import { model, matches, route } from './model.js';
 import { ago, clock, moment } from './time.js';
-import { card, copy, count, fold, icon } from './parts.js';
+import { card, copy, count, fold, icon, sentences } from './parts.js';
 import { picture } from './lanes.js';
 
 // The address of an incident has its subject and when it began. A link in a ticket works on every host.
@@ -35,7 +35,7 @@ function story(i) {
   return h('div.story', causes(i), i.picture && picture(i),
     h('ol.events', i.events.map(e => h('li', moment(e.time, true), ' ', h('b', who(e)), ' ', h('span', what(e))))),
     i.omitted && h('p.quiet', `and ${count(i.omitted, 'more event')} like these`),
-    i.again.length > 0 && h('p', i.again.join('. ') + '.'),
+    i.again.length > 0 && h('p.remedy', sentences(i.again.join('. ') + '.', i.commands)),
     h('p.actions', copy(asText(i), 'Copy as text'), h('a', { href: link(i) }, 'Link to this'),
       i.end && i.end !== i.begin && h('span.quiet', 'Until ', moment(i.end))));
 }

@@ -32,7 +32,8 @@ function copyText(text) {
 
 // actions has what a button does, by the name of its data attribute.
 const actions = {
-  open: id => model.open.add(id), close: id => model.open.delete(id), range: ms => { model.range = Number(ms); }, copy: copyText, measure,
+  open: id => model.open.add(id), close: id => model.open.delete(id), copy: copyText, measure,
+  range: key => { model.range = key; }, filter: state => { model.filter = state === 'all' ? '' : state; },
 };
 
 addEventListener('click', event => {

@@ -2,6 +2,7 @@
 
 import { h, svg } from './dom.js';
 import { model } from './model.js';
+import { lasted } from './time.js';
 
 const ring = 'M8 2.5a5.5 5.5 0 1 0 0 11a5.5 5.5 0 0 0 0-11';
 const disc = 'M8 .5a7.5 7.5 0 1 0 0 15a7.5 7.5 0 0 0 0-15';
@@ -29,10 +30,17 @@ export function icon(kind, label) {
     area && svg('path', { class: 'area', d: area }), line && svg('path', { class: 'line', d: line }));
 }
 
-export const levels = { critical: 'down', warning: 'at risk', info: 'needs attention', unknown: 'not known', ok: 'works' };
+export const levels = { critical: 'critical', warning: 'at risk', info: 'needs attention', unknown: 'not known', ok: 'works' };
 export const levelIcon = level => icon(level, levels[level]);
 export const byLevel = (a, b) => Object.keys(levels).indexOf(a.level) - Object.keys(levels).indexOf(b.level);
 export const levelOf = p => p.down ? 'critical' : p.severe ? 'warning' : p.unknown ? 'unknown' : 'info';
+
+// states are those of a service or a listener, the worst first.
+export const states = ['down', 'degraded', 'unknown', 'up'];
+
+// stateCell shows what clients get, and for how long. risk stands in place of "up".
+export const stateCell = ({ state, since }, risk, title) =>
+  h(`td.state.${risk ? 'risk' : state}`, { title }, risk || state, since && state !== 'up' && ` ${lasted(since)}`);
 
 // kinds has the icon for each state of a host or backend that is no fault.
 const kinds = {
@@ -63,6 +71,14 @@ export const card = (kind, title, aside, ...content) => h(`section.card.${kind}`
 export const copy = (text, ...label) => h('button.copy', { 'data-copy': text, title: 'Copy' },
   label, icon(model.copied === text ? 'heard' : 'copy', model.copied === text ? 'copied' : 'copy'));
 
+// sentences returns a text in which each of some commands is code, on a button that copies it.
+export function sentences(text, commands = []) {
+  const next = commands.filter(command => text.includes(command)).sort((a, b) => text.indexOf(a) - text.indexOf(b) || b.length - a.length)[0];
+  if (!next) return text;
+  const at = text.indexOf(next);
+  return [text.slice(0, at), copy(next, h('code', next)), sentences(text.slice(at + next.length), commands)];
+}
+
 // fold is a line that opens. The model has whether it is open, so that it stays so.
 export function fold(id, line, content, openAtFirst = false) {
   const key = (openAtFirst ? 'closed ' : '') + id, open = model.open.has(key) !== openAtFirst;
@@ -70,7 +86,7 @@ export function fold(id, line, content, openAtFirst = false) {
 }
 
 // shortened returns the first things of a list, and a button for the rest.
-export function shortened(id, all, most) {
+export function shortened(id, all, most, rest = `${all.length - most} more`) {
   if (all.length <= most || model.open.has(id)) return [all, null];
-  return [all.slice(0, most), h('button.more', { 'data-open': id }, `Show ${all.length - most} more`)];
+  return [all.slice(0, most), h('button.more', { 'data-open': id }, `Show ${rest}`)];
 }

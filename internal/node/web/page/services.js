@@ -1,19 +1,25 @@
-// The table of services and listeners.
+// The table of services and listeners: a line for each, or one service with all that is known of it.
 
 import { h } from './dom.js';
 import { model, matches } from './model.js';
 import { clock, length, now } from './time.js';
-import { chips, kindOf, levelIcon, byLevel, serviceLink, shortened } from './parts.js';
-import { stretches, track } from './lanes.js';
+import { chips, kindOf, levelIcon, byLevel, serviceLink, shortened, stateCell, states } from './parts.js';
+import { track } from './lanes.js';
 import { listenerRow, listenerNames } from './listeners.js';
 
 const firstRows = 40;
-const ranges = { '1 min': 60e3, '1 h': 3600e3, '24 h': 24 * 3600e3, '30 d': 30 * 24 * 3600e3 };
 
-// period returns the time that the bars show. It begins no earlier than the journals.
-function period() {
-  const to = now(), begins = Object.values(model.past?.lanes || {}).filter(lane => lane.length).map(lane => Date.parse(lane[0].from));
-  return [Math.max(to - model.range, Math.min(to - 1000, ...begins)), to];
+// ranges are the times that a bar can span. The chronicle has an uptime for each key.
+const ranges = {
+  '1m': { name: '1 min', ms: 60e3 }, '1h': { name: '1 h', ms: 3600e3 }, '24h': { name: '24 h', ms: 24 * 3600e3 }, '30d': { name: '30 d', ms: 30 * 24 * 3600e3 },
+};
+
+// range returns the key that the reader has chosen. Until then it is a day, or less if the journals would fill only a sliver of the bar.
+function range() {
+  if (model.range) return model.range;
+  const begins = Object.values(model.past?.lanes || {}).filter(lane => lane.length).map(lane => Date.parse(lane[0].from));
+  const known = now() - Math.min(now(), ...begins);
+  return ['1m', '1h'].find(key => known < 5 * ranges[key].ms) || '24h';
 }
 
 // held returns the order of an operator because of which a host does not take over.
@@ -21,61 +27,78 @@ const held = (service, node) => kindOf(node.state) === 'held' &&
   model.state.problems.find(p => p.problem === 'held' && p.since && (p.alias === service.name || p.host === node.name && !p.alias));
 
 function chipOf(service, node) {
-  if (node.unhealthy) return { name: node.name, kind: 'failed', state: 'active, but unhealthy' };
+  if (node.unhealthy) return { name: node.name, kind: 'failed', state: 'unhealthy', title: `${node.name} is active, but unhealthy` };
+  if (node.state === 'active' && service.state !== 'up') return { name: node.name, kind: service.state === 'down' ? 'failed' : 'doubtful', state: 'active' };
   const order = held(service, node), isNext = node.name === service.next && node.state === 'standby';
-  const state = isNext ? 'next' : node.state + (order ? ` since ${clock(order.since)}` : '');
-  return { name: node.name, kind: kindOf(node.state), state, title: isNext ? `${node.name} would take over` : node.database };
+  const title = isNext ? `${node.name} would take over` : order ? `${node.state} since ${clock(order.since)}` : node.database;
+  return { name: node.name, kind: kindOf(node.state), state: isNext ? 'next' : node.state, title };
 }
 
-// warnings returns what the hosts of a service do not show.
-function warnings(service) {
+const isAtRisk = service => service.state === 'up' && service.failover && !service.failover.survives;
+
+// notes returns what the line of a service has no room for: why it is not up, or else what threatens it.
+function notes(service) {
+  if (service.cause) return [`Cause: ${service.cause}`];
   const found = model.state.problems.filter(p => p.alias === service.name && p !== model.state.problems[0]).map(p => p.title);
-  const all = [service.problem, ...found.slice(0, 2), ...(service.ignored || []).map(host => `${host} publishes this name, too, and is ignored`)];
-  if (service.failover && !service.failover.survives && !service.down) all.push(`if its active host died, it ${service.failover.text}`);
-  return all.filter(Boolean);
+  const ignored = (service.ignored || []).map(host => `${host} publishes this name, too, and is ignored`);
+  return [...found.slice(0, 2), ...ignored, isAtRisk(service) && `if its active host died, it ${service.failover.text}`].filter(Boolean);
 }
 
-// history says since when the active host is active, and why.
-function history(service) {
+// takeover says when and why the active host took over. Beside an outage, that would read as its cause.
+function takeover(service) {
   const last = model.past?.taken[service.name];
-  return last && service.nodes.some(n => n.state === 'active' && n.name === last.node) && `since ${clock(last.time)}, because ${last.why}`;
+  const isActive = last && service.state === 'up' && service.nodes.some(n => n.state === 'active' && n.name === last.node);
+  return isActive && `${last.node} took over at ${clock(last.time)}, because ${last.why}`;
 }
 
-// downtime returns for how long clients were out, as far as that is known.
-function downtime(lane, from, to) {
-  const all = stretches(lane, from, to), out = all.reduce((sum, s) => sum + (s.state === 'out' ? s.end - s.begin : 0), 0);
-  if (out > 0) return h('b', length(out));
-  if (all.every(s => s.state === 'unknown')) return h('span.quiet', 'not known');
-  return h('span.quiet', all.slice(1).some(s => s.state === 'unknown') ? 'none known' : 'none');
+// uptime returns the share of the known time in which a service was not down.
+function uptime(u) {
+  if (typeof u?.percent !== 'number') return h('span.quiet', { title: 'No journal has this time' }, '–');
+  const times = ['down', 'degraded', 'unknown'].filter(state => u[state] >= 0.05).map(state => `${state} for ${length(u[state] * 1000)}`);
+  const title = `Until ${clock(model.past.made)}: ${times.join(', ') || 'always up'}`, digits = u.percent >= 99.9 ? 1000 : 10;
+  return h(u.down > 0 ? 'b' : 'span.quiet', { title }, `${Math.floor(u.percent * digits + 1e-6) / digits} %`);
 }
 
-function serviceRow(service, from, to, most) {
-  const lane = model.past?.lanes[service.name], [address, ...others] = service.addresses;
-  const tag = service.database || service.exclusive && 'exclusive';
+function serviceRow(service, key, whole) {
+  const [address, ...others] = service.addresses, tag = service.database || service.exclusive && 'exclusive';
+  const risk = service.state === 'up' && service.problem && 'no failover';
   return h(`tr.${service.level}`, { id: 'service-' + service.name },
-    h('th', { scope: 'row' }, h('div.title', levelIcon(service.level), serviceLink(service.name), tag && h('span.tag', tag)),
-      h('div.address', { title: service.addresses.join(', ') }, address || 'no address', others.length > 0 && ` +${others.length}`)),
-    h('td', chips(service.nodes.map(n => chipOf(service, n)), most), warnings(service).map(text => h('p.note.warn', text))),
-    h('td.bar', model.past && track(lane, from, to), history(service) && h('p.note', { title: history(service) }, history(service))),
-    h('td.total', { 'data-label': 'Out: ' }, model.past && downtime(lane, from, to)));
+    h('th', { scope: 'row' }, h('div.title', levelIcon(service.level), serviceLink(service.name), tag && h('span.tag', tag),
+      h('span.address', { title: service.addresses.join(', ') }, address, others.length > 0 && ` +${others.length}`))),
+    stateCell(service, risk, notes(service).join('\n')),
+    h('td.parts', chips(service.nodes.map(n => chipOf(service, n)), whole ? Infinity : 3), whole && notes(service).map(text => h('p.note.warn', text))),
+    h('td.bar', model.past && track(model.past.lanes[service.name], now() - ranges[key].ms, now()), whole && takeover(service) && h('p.note', takeover(service))),
+    h('td.total', model.past && uptime(model.past.uptimes[service.name]?.[key])));
 }
 
-// table shows services and listeners, the worst first. whole names all their hosts.
+// filters counts the rows of each state. A count is a button that shows only those rows.
+function filters(rows) {
+  const counts = states.map(state => [state, rows.filter(row => row.state === state).length]);
+  const button = (state, label) => h('button', { class: state, 'data-filter': state || 'all', 'aria-pressed': String(model.filter === state) }, label);
+  return h('span.switch.filters', { role: 'group', 'aria-label': 'Show only one state' }, button('', 'All'),
+    counts.filter(([state, n]) => n > 0 || state !== 'unknown' || model.filter === state).map(([state, n]) => button(state, [h(n > 0 ? 'b' : 'span', n), ` ${state}`])));
+}
+
+function rangeSwitch(chosen) {
+  return h('span.switch.ranges', { role: 'group', 'aria-label': 'Time of the bars and the uptime' },
+    Object.entries(ranges).map(([key, { name }]) => h('button', { 'data-range': key, 'aria-pressed': String(key === chosen) }, name)));
+}
+
+// table shows services and listeners, the worst first. whole adds all their hosts and notes.
 export function table(services, listeners, whole = false) {
-  const [from, to] = period(), most = whole ? Infinity : 4;
+  const key = range();
   const rows = [
-    ...services.map(s => ({ level: s.level, draw: () => serviceRow(s, from, to, most) })),
-    ...listeners.map(l => ({ level: l.level, draw: () => listenerRow(l, whole) })),
-  ].sort(byLevel);
-  const [shown, more] = shortened('services', rows, firstRows);
-  const buttons = Object.entries(ranges).map(([name, ms]) => h('button', { 'data-range': ms, 'aria-pressed': String(ms === model.range) }, name));
-  return h('section.card.services', { 'aria-label': 'Services' },
+    ...services.map(s => ({ level: s.level, state: s.state, draw: () => serviceRow(s, key, whole) })),
+    ...listeners.map(l => ({ level: l.level, state: l.state, draw: () => listenerRow(l, whole) })),
+  ].sort((a, b) => states.indexOf(a.state) - states.indexOf(b.state) || byLevel(a, b));
+  const chosen = rows.filter(row => whole || !model.filter || row.state === model.filter);
+  const [shown, more] = shortened('services', chosen, firstRows);
+  return h(whole ? 'section.card.services.whole' : 'section.card.services.lines', { 'aria-label': 'Services' },
+    h('div.split.tools', whole ? h('span') : filters(rows), rangeSwitch(key)),
     h('table',
-      h('thead', h('tr', h('th', 'Service'), h('th', 'Hosts'),
-        h('th', h('div.split', h('span', `Who was active since ${clock(from)}`), h('span.switch', { role: 'group', 'aria-label': 'Longest time shown' }, buttons))),
-        h('th.total', 'Out'))),
+      h('thead', h('tr', h('th', 'Service'), h('th', 'State'), h('th', 'Hosts'), h('th', `Last ${ranges[key].name}`), h('th.total', 'Uptime'))),
       h('tbody', shown.map(row => row.draw()))),
-    more);
+    chosen.length === 0 && h('p.empty', `Nothing is ${model.filter}.`), more);
 }
 
 // overview is the table of all that the reader searches for.

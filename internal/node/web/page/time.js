@@ -25,6 +25,12 @@ export function length(ms) {
   return s < 172800 ? `${Math.floor(s / 3600)} h` : `${Math.floor(s / 86400)} days`;
 }
 
+// lasted returns the time since then, in whole seconds as mrkmctl has it.
+export function lasted(since) {
+  const ms = now() - Date.parse(since);
+  return ms < 120e3 ? `${Math.max(1, Math.floor(ms / 1000))} s` : length(ms);
+}
+
 export function ago(at) {
   const ms = now() - Date.parse(at);
   return ms < 10000 ? 'just now' : length(ms) + ' ago';

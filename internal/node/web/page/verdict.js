@@ -3,10 +3,17 @@
 import { h } from './dom.js';
 import { model, isOutside } from './model.js';
 import { isLost } from './feed.js';
-import { clock, length, now } from './time.js';
-import { icon, levelIcon, levelOf, copy, count, fold, shortened } from './parts.js';
+import { clock, lasted, length, now } from './time.js';
+import { icon, levelIcon, levelOf, capital, copy, count, fold, sentences, shortened } from './parts.js';
 
-const since = p => p.since && h('span.since', `since ${clock(p.since)}, for ${length(now() - Date.parse(p.since))}`);
+const since = p => p.since && h('span.since', `since ${clock(p.since)}, for ${lasted(p.since)}`);
+const remedy = p => h('p.remedy', sentences(p.remedy, model.state.commands));
+
+// titled begins a text with a capital letter, unless it begins with a name.
+function titled(text) {
+  const { hosts, services } = model.state, [word] = text.match(/^[^\s,:;]*/);
+  return /^[a-z]+$/.test(word) && ![...hosts, ...services].some(({ name }) => name === word) ? capital(text) : text;
+}
 
 // elsewhere links to the pages of living hosts. A page that only its own host can open has no links.
 function elsewhere() {
@@ -27,11 +34,26 @@ function calm() {
 
 function problem(p) {
   return fold(`problem ${p.code} ${p.host} ${p.alias} ${p.title}`, [levelIcon(levelOf(p)), h('span', h('b', p.title), ' ', since(p))],
-    () => h('div', p.reason && h('p', p.reason), h('p.quiet', p.remedy)));
+    () => h('div', p.reason && h('p', p.reason), remedy(p)));
 }
 
 function headline(level, text, lines, next) {
   return h('div.headline', icon(level), h('div', h('h1', { role: 'status' }, text), lines), next && copy(next, h('code', next)));
+}
+
+// news is the top while clients notice a fault: what is down, then each cause with its remedy.
+function news(brief) {
+  const { verdict: { level, text, since, next, causes = [] }, problems } = model.state;
+  const others = problems.filter(p => p.code !== 'service-down' && !causes.some(cause => cause.text === p.text));
+  const [shown, more] = shortened('causes', causes, 2, count(causes.length - 2, 'more cause'));
+  const lines = shown.map(cause => h('div.cause', h('p', h('span.quiet', 'Cause: '), cause.cause), remedy(cause)));
+  return [level, headline(level, since ? `${text} for ${lasted(since)}` : text, lines, next), more, lesser(others, brief ? 0 : 2)];
+}
+
+// lesser lists the first problems of some, and offers the rest.
+function lesser(problems, most) {
+  const [shown, more] = shortened('problems', problems, most, count(problems.length - most, 'more problem'));
+  return [shown.length > 0 && h('ul.problems', shown.map(problem)), more];
 }
 
 // verdict returns the level of the page, and the content of its top. brief leaves out the lesser problems.
@@ -41,12 +63,12 @@ export function verdict(brief) {
     return ['lost', headline('unknown', 'No news', h('p', `This host ${silence}. `, elsewhere()))];
   }
   if (!model.state) return ['unknown', headline('unknown', 'Connecting …')];
+  if (model.state.verdict.state) return news(brief);
   const { verdict: { level, text, next }, problems: [worst, ...others] } = model.state;
   if (!worst) return [level, headline(level, text, h('p.quiet', calm()))];
-  const [shown, more] = shortened('problems', others, brief ? 0 : 4);
-  return [level, headline(level, text, [
+  return [level, headline(level, titled(text), [
     (worst.reason || worst.since) && h('p', worst.reason, ' ', since(worst)),
-    h('p.quiet', worst.remedy),
+    remedy(worst),
     isOutside() && h('p', 'This host does not know which services work, and what follows may be wrong. ', elsewhere()),
-  ], next), shown.length > 0 && h('ul.problems', shown.map(problem)), more];
+  ], next), lesser(others, brief ? 0 : 4)];
 }

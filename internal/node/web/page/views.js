@@ -8,7 +8,7 @@ import { overview, table } from './services.js';
 import { aliasOf } from './listeners.js';
 import { database } from './database.js';
 import { latest, list, outages } from './outages.js';
-import { grid, hosts } from './hosts.js';
+import { hosts } from './hosts.js';
 
 // printed shows what a command prints.
 function printed(kind, title, command) {
@@ -19,16 +19,16 @@ function printed(kind, title, command) {
 function services() {
   if (isOutside()) return hosts();
   if (model.search) return overview();
-  const { services, hosts: all } = model.state;
+  const { services } = model.state;
   const cards = [model.past && latest(model.past.incidents), ...services.filter(s => s.database).slice(0, 3).map(database)].filter(Boolean);
-  if (cards.length % 2 === 1 && all.length > 1 && all.length <= 5 || cards.length === 0 && all.length > 1) cards.push(grid(all));
   return h('div.overview', h('div', overview()), h('div.cards', cards));
 }
 
 function service() {
   const { name } = route(), found = !isOutside() && model.state.services.find(s => s.name === name);
-  const explanation = printed('why', 'Why', `mrkmctl why ${found ? name : ''}`.trim());
-  if (!found) return explanation;
+  const listener = model.state.listeners.find(l => l.name === name);
+  const explanation = printed('why', 'Why', `mrkmctl why ${found || listener ? name : ''}`.trim());
+  if (!found) return [listener && table([], [listener], true), explanation];
   const listeners = model.state.listeners.filter(l => aliasOf(l) === name);
   const incidents = (model.past?.incidents || []).filter(i => i.aliases.includes(name));
   return [table([found], listeners, true), h('div.cards', latest(incidents), found.database && database(found)), explanation,
