@@ -202,7 +202,7 @@ var incidents = []incident{
 			route("add")
 			return func() { route("del") }
 		}, alias: "web",
-		page:   "packets from server-01 to server-02, server-03 do not arrive … Allow port 10870, UDP and TCP, in the firewall of server-01",
+		page:   "packets from server-01 to server-02, server-03 do not arrive … outbound in the firewall of server-01",
 		doctor: "server-01 has no route to server-02, server-03 … Look there at the routes: ip route",
 		why:    "this host reaches it only through server-0",
 	},

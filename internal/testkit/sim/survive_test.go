@@ -122,8 +122,10 @@ func TestDrainsAtOnce(t *testing.T) {
 	exclusive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		var refusals [2]string
 		var draining sync.WaitGroup
-		for i, h := range c.Hosts[1:] {
+		for _, h := range c.Hosts[1:] {
 			statusText(t, h) // it keeps these facts for a second
+		}
+		for i, h := range c.Hosts[1:] {
 			draining.Go(func() { refusals[i] = drainRefusals(t, h) })
 		}
 		draining.Wait()

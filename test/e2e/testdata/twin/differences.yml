@@ -80,3 +80,11 @@
     command-lines:
       a$ murakumo --re 10.0.0.2 --version:
         exit status: "2"
+
+- reason: The exit status is the gate for a reboot, and that reboot stopped the service.
+  changelog: "`mrkmctl drain` without a name still drains, but ends with 1"
+  releases: [eae21e5, e652b9af, 99d0c34f, e880935e]
+  stories:
+    drain-of-the-last-host:
+      a$ mrkmctl --drain:
+        exit status: "0"
