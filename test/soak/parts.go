@@ -31,7 +31,7 @@ var (
 	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestReadsAvoidSlowLink TestPatroni TestBesidePatroni")
 	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestRedisLoadsCopy TestRedisSlowCommand TestIdleDatabase
 		TestLongCopy TestOldCopies TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
-		TestPostgresLocked TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestStatusOfDatabase TestCloudPostgres TestServerUnits`)
+		TestPostgresLocked TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestStatusOfDatabase TestCloudPostgres TestServerUnits TestServerEndings`)
 	namedTests = slices.Concat(originalTests, failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults"))
 )
 

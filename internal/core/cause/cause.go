@@ -97,6 +97,9 @@ var (
 	Unheard         = define("unheard", "{node} has the virtual IP, but this host does not hear it: if murakumo runs there, open the port of gossip between the two, UDP and TCP")
 )
 
+// LogGone is why a replica replaces its data by itself.
+var LogGone = define("log-gone", "needs a full copy, because the primary {node} has deleted logs that this replica had not received")
+
 // What a takeover waits for while no node serves the alias.
 var (
 	WaitRelease    = define("wait-release", "{node} to finish its release")

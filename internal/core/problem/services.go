@@ -51,6 +51,11 @@ var (
 		Title:    "the check of {alias} fails on {host}", Reason: "{detail}",
 		Remedy: "Repair the service on {host}, or its check. To test it there: mrkmctl check {alias}",
 	})
+	ReadsLag = Define[AliasDetail](Row{
+		Code: "reads-lag", Kind: KindDatabase, Severity: Info, Effect: Stops, Journaled: true, Alert: "MurakumoServiceUnhealthy",
+		Title: "the replica on {host} lags too much to serve {alias}", Reason: "{detail}",
+		Remedy: "It serves reads again when it has caught up. Look there for a slow network or disk, a long query or a paused replay.",
+	})
 	HasPrimary = Define[OfAlias](Row{
 		Code: "has-primary", Kind: KindService, Severity: Quiet, Effect: Stops, Spread: Shared, Journaled: true,
 		Title:  "the check of {alias} expects a replica, and finds a primary on {host}",
@@ -78,6 +83,11 @@ var (
 		Code: "hook-runs", Kind: KindService, Severity: Info, Effect: Blocks, After: 3 * time.Second, Journaled: true,
 		Title:  "{hook} of {alias} still runs on {host}",
 		Remedy: "Other hosts wait for it. Look there at what it waits for: systemctl status murakumo. It is killed after {limit}.",
+	})
+	HeldBack = Define[OfAlias](Row{
+		Code: "held-back", Kind: KindFlapping, Severity: Warning, Effect: Stops, Journaled: true,
+		Title: "{host} holds {alias} back for up to a minute", Reason: "it has moved back and forth, and that did not help",
+		Remedy: "To fail over now: mrkmctl move {alias}",
 	})
 	NoActivate = Define[Hook](Row{
 		Code: "no-activate", Kind: KindConfiguration, Severity: Warning, Effect: Doubts,

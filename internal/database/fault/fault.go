@@ -93,6 +93,12 @@ var (
 	})
 )
 
+// Lag is a replica whose data are too old for the clients that read there.
+var Lag = problem.DefineFault[Delay](problem.FaultRow{
+	Code: "over-max-lag", Title: "a replica is further behind than max-lag allows",
+	Reason: "it is {behind} behind, and max-lag is {limit}",
+})
+
 // Unforeseen is an error for which no driver has a row.
 var Unforeseen = problem.DefineFault[problem.Failure](problem.FaultRow{
 	Code: "unforeseen-error", Title: "an error of the server or the system for which Murakumo knows no remedy",
@@ -115,6 +121,8 @@ type (
 		Path      string
 		Megabytes uint64
 	}
+	// Delay is the lag of a replica, and its limit.
+	Delay struct{ Behind, Limit string }
 	// Mount is a mount point, and the file that lists it.
 	Mount struct{ Directory, File string }
 	// Denial is a path that a user cannot read, and the shell command that repairs that.

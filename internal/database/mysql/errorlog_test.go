@@ -118,7 +118,7 @@ func TestDoesNotStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s.install.maria { // MySQL names its log only when it runs
-		s.process.errorLog = "" // the daemon has restarted, too
+		s.process.errorLog.Store(nil) // the daemon has restarted, too
 	}
 	if _, err := s.HaltReplication(t.Context()); !doesNotStart.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "unknown variable 'no_such_setting=1'") {
 		t.Errorf("got %v", err)

@@ -2,7 +2,6 @@ package mysql
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -28,9 +27,10 @@ type process struct {
 	optionFile *optionFile
 
 	pid atomic.Int64 // where the server was last found
+	// errorLog is the file that the running server has reported; nil: it is off or unknown.
+	errorLog atomic.Pointer[string]
 
-	// Only calls that start or configure the server use these two. They have no lock.
-	errorLog  string // as the running server reported it; "" if it is off or unknown
+	// Only calls that start the server use it. It has no lock.
 	lastStart service.LogPosition
 }
 
@@ -94,7 +94,9 @@ func (p *process) start(ctx context.Context) error {
 // configure applies the settings of the option file to a server that was started before the file
 // was written.
 func (p *process) configure(ctx context.Context, c *session) error {
-	p.errorLog = cmp.Or(p.queryErrorLog(ctx, c), p.errorLog)
+	if file := p.queryErrorLog(ctx, c); file != "" {
+		p.errorLog.Store(&file)
+	}
 	type plugin struct{ name, library template }
 	plugins := []plugin{
 		{name: "rpl_semi_sync_source", library: "semisync_source.so"},
@@ -121,12 +123,11 @@ func (p *process) configure(ctx context.Context, c *session) error {
 
 // service describes the server as this host runs it.
 func (p *process) service() service.Service {
-	log := []string{p.errorLog}
-	if p.errorLog == "" { // this daemon has not seen it run
-		log = []string{p.startupLog()}
-		if p.install.errorLog != "" {
-			log = append(log, p.install.errorLog)
-		}
+	log := []string{p.startupLog()}
+	if reported := p.errorLog.Load(); reported != nil {
+		log = []string{*reported}
+	} else if p.install.errorLog != "" { // this daemon has not seen it run
+		log = append(log, p.install.errorLog)
 	}
 	return service.Service{
 		Name:      p.install.productName(),

@@ -105,6 +105,11 @@ func (s *Server) Wait(ctx context.Context) { service.Wait(ctx, s.process.find) }
 // SystemdUnit is part of [database.Supervised].
 func (s *Server) SystemdUnit(context.Context) string { return s.process.unit() }
 
+// MarkLog is part of [database.Traceable].
+func (s *Server) MarkLog(context.Context) func(context.Context) database.Ending {
+	return s.process.service().MarkLog(parseEnding)
+}
+
 // RestartDue returns why the server needs a restart, or "". It is part of [database.Restartable].
 func (s *Server) RestartDue(context.Context) (string, error) { return s.process.restartDue() }
 

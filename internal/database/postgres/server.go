@@ -92,6 +92,11 @@ func (s *Server) Stop(ctx context.Context) error {
 // SystemdUnit is part of [database.Supervised].
 func (s *Server) SystemdUnit(context.Context) string { return s.install.unit }
 
+// MarkLog is part of [database.Traceable].
+func (s *Server) MarkLog(context.Context) func(context.Context) database.Ending {
+	return s.launcher.service().MarkLog(parseEnding)
+}
+
 // Kill ends the server at once, with all of its processes.
 func (s *Server) Kill() error {
 	return s.process.kill()

@@ -38,6 +38,7 @@ const (
 // Builtin is what a controller in Go can do in addition. Programs have no calls for it.
 type Builtin interface {
 	database.Supervised
+	database.Traceable
 	// Reconcile brings what the daemon owns in the server up to date, based on the last Status. It
 	// reports whether anything was due.
 	Reconcile(ctx context.Context) bool

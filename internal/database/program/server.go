@@ -125,6 +125,14 @@ func (s *Server) SystemdUnit(ctx context.Context) string {
 	return ""
 }
 
+// MarkLog is part of [database.Traceable]. The log of a program's server is unknown.
+func (s *Server) MarkLog(ctx context.Context) func(context.Context) database.Ending {
+	if b, ok := s.controller.(Builtin); ok {
+		return b.MarkLog(ctx)
+	}
+	return func(context.Context) database.Ending { return database.Ending{} }
+}
+
 // Wait returns when ctx is done. It does not watch the process: the runner polls each second.
 func (s *Server) Wait(ctx context.Context) { <-ctx.Done() }
 

@@ -3,8 +3,9 @@ package rules
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"time"
+
+	"murakumo/internal/database/fault"
 )
 
 // This file decides the health of a host. The duty leaves an unhealthy host, and goes to none.
@@ -82,7 +83,7 @@ func (s State) ReadHealth(now time.Time, maxLag time.Duration) error {
 		return errAwaitsRebuild
 	}
 	if lag := s.Staleness(now); lag > maxLag {
-		return fmt.Errorf("it is %v behind", lag.Round(time.Second))
+		return fault.Lag.With(fault.Delay{Behind: lag.Round(time.Second).String(), Limit: maxLag.String()}).Err()
 	}
 	return nil
 }

@@ -5,6 +5,10 @@ import "murakumo/internal/database"
 // This file turns the polls of the local server into state.
 
 func (s *step) polled(status database.Status) {
+	hasEnded := !status.Up || status.RunID != s.Server.RunID
+	if s.Phase == Primary && s.Server.Up && hasEnded {
+		s.Process.PrimaryEndedAt = s.now
+	}
 	s.applyStatus(status)
 	s.Polls.Failures = 0
 	s.Polls.Hangs = 0

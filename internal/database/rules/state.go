@@ -85,6 +85,9 @@ type ProcessState struct {
 	IdleInPause bool
 	// AlertedTimeline identifies the primary of the last AlertOrphanedCommits.
 	AlertedTimeline uint64
+	// PrimaryEndedAt is when a poll last showed that the server had ended as the primary, without an
+	// order of the daemon. It is only for operators.
+	PrimaryEndedAt time.Time
 
 	// The remaining fields track calls that run beside the task, and can end in any phase.
 

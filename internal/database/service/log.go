@@ -45,7 +45,9 @@ func (s Service) Failure(fallback string) error {
 func (s *LogPosition) Find(unit string, find func(log []byte) string) string {
 	found := find(s.Read())
 	if found == "" && HasSystemd() { // the server has not begun its own log yet, or has none
-		found = find(journal(unit, s.at))
+		ctx, cancel := context.WithTimeout(context.Background(), journalTimeout)
+		defer cancel()
+		found = find(journal(ctx, unit, s.at))
 	}
 	return found
 }
@@ -105,14 +107,12 @@ func readFrom(file string, begin int64) []byte {
 	return text
 }
 
-// journalTimeout is how long the journal may take: another host can take over meanwhile.
+// journalTimeout is how long the journal may take after a start: another host can take over meanwhile.
 const journalTimeout = time.Second
 
 // journal returns the newest lines of a systemd unit since a time, none if the journal does not
-// answer soon.
-func journal(unit string, since time.Time) []byte {
-	ctx, cancel := context.WithTimeout(context.Background(), journalTimeout)
-	defer cancel()
+// answer before ctx is done.
+func journal(ctx context.Context, unit string, since time.Time) []byte {
 	found := make(chan []byte, 1)
 	go func() { // a program that waits for a disk does not end when it is killed
 		cmd := exec.CommandContext(ctx, "journalctl",

@@ -13,6 +13,7 @@ import (
 	"murakumo/internal/database/product"
 	"murakumo/internal/database/rules"
 	"murakumo/internal/database/runner"
+	"murakumo/internal/lib/wake"
 )
 
 // This file puts the parts of a database together. The files named db*.go have one part each.
@@ -31,6 +32,7 @@ type Database struct {
 	progress    *progressMeter
 	sideCheck   *sideChecker
 	stopOrder   *stopOrder
+	endings     *endingWatcher
 }
 
 // dbBase is what all parts of a database use. It does not change after newDatabase.
@@ -55,6 +57,7 @@ func assembleDatabase(base *dbBase) *Database {
 		progress:    &progressMeter{dbBase: base},
 		sideCheck:   &sideChecker{dbBase: base},
 		stopOrder:   &stopOrder{dbBase: base},
+		endings:     &endingWatcher{dbBase: base, changed: wake.New()},
 	}
 }
 
@@ -98,6 +101,7 @@ func (db *Database) afterStep() func(rules.State) {
 	var before []problem.Code
 	return func(s rules.State) {
 		publisher.publish(s)
+		db.endings.noteStep(s)
 		if harms := db.harms(); !slices.Equal(harms, before) {
 			before = harms
 			db.Look.Set()
@@ -128,6 +132,7 @@ func (db *Database) run(ctx context.Context) error {
 	parts.Go(func() { db.progress.measureCatchUp(ctx) })
 	parts.Go(func() { db.sideCheck.run(ctx) })
 	parts.Go(func() { db.stopOrder.run(ctx) })
+	parts.Go(func() { db.endings.run(ctx) })
 	defer db.transitions.close()
 	if db.duty.driver.Last == catalog.DutyActive { // the server did not notice the restart of the daemon
 		db.transitions.take(noTransition)

@@ -2,7 +2,9 @@ package duty
 
 import (
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/database/rules"
+	"murakumo/internal/report/journal"
 )
 
 // dbPublisher copies the state of a database into the records of this host. Its fields are what it
@@ -13,6 +15,8 @@ type dbPublisher struct {
 	isPrimary bool
 	filtered  bool
 	lagRank   uint8
+	// replacesOld reports that a copy is under way because the primary has deleted log.
+	replacesOld bool
 }
 
 func (p *dbPublisher) publish(s rules.State) {
@@ -22,6 +26,10 @@ func (p *dbPublisher) publish(s rules.State) {
 	if s.LagRank() != p.lagRank {
 		p.lagRank = s.LagRank()
 		p.duty.driver.Wake() // it publishes the rank
+	}
+	if s.Recovery.ReplacesOldState != p.replacesOld {
+		p.replacesOld = s.Recovery.ReplacesOldState
+		p.noteCopy(s)
 	}
 	if s.Server.Filtered != p.filtered {
 		p.filtered = s.Server.Filtered
@@ -37,5 +45,13 @@ func (p *dbPublisher) publishReads(s rules.State) {
 		p.hasReads = true
 		p.isPrimary = isPrimary
 		p.Records.SetReads(p.cfg.Read, isPrimary)
+	}
+}
+
+// noteCopy writes to the journal that a copy begins because the primary has deleted log.
+func (p *dbPublisher) noteCopy(s rules.State) {
+	if p.replacesOld {
+		why := cause.LogGone.By(s.AsReplica.Topology.Primary)
+		p.Journal.Add(journal.Entry{Event: journal.Copying, Alias: p.name, Why: why.String(), Cause: why})
 	}
 }

@@ -109,7 +109,7 @@ func (db *Database) problems() []problem.Problem {
 		all = append(all, dbreport.OldVoter.With(problem.OfReplicas{Alias: db.name, Peers: old}))
 	}
 	return slices.Concat(all, db.runner.Problems(), db.server.Problems(d.Role == dbreport.RolePrimary),
-		db.sideCheck.problems(), db.stopOrder.failure.Problems())
+		db.sideCheck.problems(), db.stopOrder.failure.Problems(), db.endings.problems())
 }
 
 // describe returns what operators see of this database.

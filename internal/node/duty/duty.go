@@ -35,6 +35,7 @@ type Duty struct {
 	raised  problem.Set
 	seen    atomic.Value                        // a network
 	failure atomic.Pointer[problem.AliasDetail] // of the latest attempt to take over that failed
+	isHeld  atomic.Bool                         // it keeps the duty although it fails, because moving it did not help
 	unready atomic.Bool                         // see Duties.SetUnready
 }
 
@@ -181,6 +182,7 @@ func (x *Duty) StopHook() {
 }
 
 func (x *Duty) Notify(t failover.Transition, why cause.Cause) {
+	x.isHeld.Store(false)
 	if why.Is(cause.Dying) {
 		x.noteFailure(why)
 	}
@@ -197,6 +199,7 @@ func (x *Duty) NotifyFailure(t failover.Transition, why cause.Cause) {
 }
 
 func (x *Duty) Warn(why cause.Cause) {
+	x.isHeld.Store(why.Is(cause.Circling))
 	x.Log.Warn("this alias needs attention", "alias", x.name, "why", why.String())
 	x.note(journal.Attention, failover.Transition{}, why)
 }

@@ -83,6 +83,9 @@ func (x *Duty) problems() []problem.Problem {
 		}
 		all = append(all, problem.HookRuns.With(hook))
 	}
+	if health, duty, _ := x.Records.Service(x.name); x.isHeld.Load() && health == failover.Unhealthy && duty == catalog.DutyActive {
+		all = append(all, problem.HeldBack.With(problem.OfAlias{Alias: x.name}))
+	}
 	if x.db != nil {
 		all = append(all, x.db.problems()...)
 	}

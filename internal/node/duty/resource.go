@@ -1,6 +1,7 @@
 package duty
 
 import (
+	"cmp"
 	"context"
 	"hash/fnv"
 	"net/netip"
@@ -26,6 +27,8 @@ type resource struct {
 	result  cloud.Event        // of the running call, once it has ended
 	cancel  context.CancelFunc // ends the running call
 	waiting []chan struct{}    // closed when no reading or test runs
+	// isDeclined reports that the journal has why the cloud does not move the address here.
+	isDeclined bool
 }
 
 func (r *resource) isCloud() bool { return r.address.IsValid() }
@@ -119,6 +122,7 @@ func (x *Duty) Follow(at cloud.Situation) (next time.Time) {
 			rs.undelivered = true
 			x.Journal.Add(journal.Entry{Event: journal.Diverted, Alias: x.name, Error: r.state.Gone.Detail})
 		}
+		x.noteDecline(r)
 		if running := r.state.Running; running != cloud.Where && running != cloud.Ready {
 			r.release()
 		}
@@ -134,6 +138,18 @@ func (x *Duty) Follow(at cloud.Situation) (next time.Time) {
 		x.Journal.Add(journal.Entry{Event: journal.Delivered, Alias: x.name})
 	}
 	return next
+}
+
+// noteDecline writes to the journal the first error of a cloud that has to move an address here.
+func (x *Duty) noteDecline(r *resource) {
+	why := cmp.Or(r.state.Failed.Detail, r.state.Blind.Detail)
+	switch {
+	case !r.isCloud() || !r.state.Active || r.state.IsDelivered():
+		r.isDeclined = false
+	case why != "" && !r.isDeclined && x.resources.undelivered:
+		r.isDeclined = true
+		x.Journal.Add(journal.Entry{Event: journal.Declined, Alias: x.name, Error: why})
+	}
 }
 
 // lacksRecords reports whether a host of an earlier run has not shown up. It may be a candidate.

@@ -8,6 +8,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/report/journal"
 )
 
@@ -24,7 +25,11 @@ func (c *Checks) Problems(cfg *config.Config, past func() []journal.Entry) (all 
 			all = append(all, problem.HasPrimary.With(problem.OfAlias{Alias: h.Name}))
 		default:
 			failure := problem.AliasDetail{Alias: h.Name, Detail: c.Failure(h.Name), Since: cmp.Or(c.Worked(h.Name), since()[h.Name])}
-			all = append(all, problem.CheckFails.With(failure).Because(c.Last(h.Name).Faults))
+			row, faults := problem.CheckFails, c.Last(h.Name).Faults
+			if fault.Lag.In(faults) {
+				row = problem.ReadsLag
+			}
+			all = append(all, row.With(failure).Because(faults))
 		}
 	}
 	return all

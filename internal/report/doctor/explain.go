@@ -71,8 +71,12 @@ func (f *fault) explains(other *fault) bool {
 // isNeeded reports whether a check fails because a problem stops an alias that it needs.
 func (x *search) isNeeded(cause, f *fault) bool {
 	needed, needs := x.Needs[f.Alias]
-	stopsIt := cause.Alias == needed && cause.Host == f.Host && cause.Effect == problem.Stops
-	return needs && stopsIt && f.Code == problem.CheckFails.Code
+	if !needs || cause.Alias != needed || cause.Host != f.Host {
+		return false
+	}
+	stopsIt := cause.Effect == problem.Stops
+	isCutOff := stopsIt || cause.Code == problem.Unfollowing.Code
+	return f.Code == problem.CheckFails.Code && stopsIt || f.Code == problem.ReadsLag.Code && isCutOff
 }
 
 // merge joins the reports of one fault: by one host or about one, by several hosts, and about paths.

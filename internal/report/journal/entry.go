@@ -41,10 +41,12 @@ const (
 	Copying   Event = "copying"   // this node replaces its data by those of the primary; Why names an old copy
 
 	// What a node records so that a story needs no guess.
-	Waited      Event = "waited"      // no node served the alias, and this one waited for Cause, for Seconds until now
-	Unreachable Event = "unreachable" // this node is active, and no client reaches it; Error has the reason
-	Reachable   Event = "reachable"   // that is over
-	Stalled     Event = "stalled"     // this node is active, and its daemon stood still for Seconds until now
+	Waited      Event = "waited"       // no node served the alias, and this one waited for Cause, for Seconds until now
+	Unreachable Event = "unreachable"  // this node is active, and no client reaches it; Error has the reason
+	Reachable   Event = "reachable"    // that is over
+	Stalled     Event = "stalled"      // this node is active, and its daemon stood still for Seconds until now
+	Declined    Event = "declined"     // this node is active, and the cloud has failed to move the address here; Error has why
+	ServerEnded Event = "server-ended" // the server of the primary has ended; it has the fields of a Trouble
 
 	// Peer became active for Alias or no longer is, healthy or unhealthy: Status is the event of its own journal, which may be lost with it.
 	Seen Event = "seen"

@@ -75,6 +75,13 @@ func troubleEntry(p problem.Problem, w problem.Words, now time.Time) Entry {
 	}
 }
 
+// ServerEnding returns the entry for the problem of a server that has ended.
+func ServerEnding(p problem.Problem) Entry {
+	e := troubleEntry(p, p.Words("this host", ""), p.Since)
+	e.Event = ServerEnded
+	return e
+}
+
 // Problem returns the problem of a Trouble. Its row is empty if this release does not know it.
 func (e Entry) Problem() problem.Problem {
 	row, _ := problem.Lookup(problem.Code(e.Cause.Code))

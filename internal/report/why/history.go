@@ -253,8 +253,9 @@ func (i *Incident) when() string {
 func (i *Incident) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, %s\n", i.Title, i.when())
+	once := newErrorOnce(nil, i.Events)
 	if len(i.Causes) > 0 {
-		fmt.Fprintf(&b, "  Cause: %s.\n", strings.Join(i.Causes, ".\n         "))
+		fmt.Fprintf(&b, "  Cause: %s.\n", strings.Join(once.lines(i.Causes), ".\n         "))
 	}
 	if len(i.Again) > 0 {
 		fmt.Fprintf(&b, "  %s.\n", strings.Join(i.Again, ".\n  "))
@@ -263,7 +264,7 @@ func (i *Incident) Text() string {
 	if len(i.Events) > 0 && i.Events[0].Time.Local().YearDay() != i.Events[len(i.Events)-1].Time.Local().YearDay() {
 		layout = "01-02 " + layout
 	}
-	writeEvents(&b, i.Events[:min(len(i.Events), shownEvents)], len(i.Aliases) > 1, func(t time.Time) string { return t.Local().Format(layout) })
+	writeEvents(&b, once.events(i.Events[:min(len(i.Events), shownEvents)]), len(i.Aliases) > 1, func(t time.Time) string { return t.Local().Format(layout) })
 	if more := i.Omitted + max(0, len(i.Events)-shownEvents); more > 0 {
 		fmt.Fprintf(&b, "  and %s like these\n", count(more, "more event"))
 	}

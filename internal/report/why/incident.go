@@ -48,6 +48,8 @@ type Incident struct {
 	kind     string     // equal for what happens for one reason
 	node     netip.Addr // where it began
 	listener string     // of a problem of the load balancer
+	// isStranded reports that no failover ended the outage in the usual time.
+	isStranded bool
 }
 
 const (
@@ -56,7 +58,7 @@ const (
 	// atOnce is the longest time between the beginnings of outages of several aliases for one reason.
 	atOnce = 5 * time.Second
 	// maxIncidents, maxReasons and maxEvents bound the answer.
-	maxIncidents, maxReasons, maxEvents = 200, 6, 100
+	maxIncidents, maxReasons, maxEvents = 200, 10, 100
 )
 
 func sortIncidents(all []*Incident) {
@@ -87,7 +89,8 @@ func (s *story) incidents(troubles []*trouble) (all []*Incident) {
 		}
 	}
 	for _, e := range s.timeline.events[s.alias] {
-		if e.matters() && near(e.Time, calm) == nil && near(e.Time.Add(time.Second), 0) == nil {
+		isTold := near(e.Time, calm) != nil || near(e.Time.Add(time.Second), 0) != nil
+		if e.matters() && !isTold {
 			in := s.newIncident(span{e.Time, e.Time})
 			in.Title, in.kind, in.node = fmt.Sprintf("%s on %s: %s", s.alias, e.Name, e.Text), fmt.Sprint(e.Entry.Event, e.Entry.Cause.Code, e.Node), e.Node
 			all = append(all, in)
@@ -101,13 +104,17 @@ func (s *story) incidents(troubles []*trouble) (all []*Incident) {
 // matters reports whether somebody may ask about an event of an alias, although no client noticed it.
 func (e *Event) matters() bool {
 	waits := isOneOf(e.Entry.Cause, cause.Hindered, cause.Refused)
-	return e.isFailure() || e.is(journal.Unhealthy) || e.is(journal.Attention) && !waits
+	lacksLog := e.Entry.Cause.Is(cause.LogGone)
+	return e.isFailure() || e.is(journal.Unhealthy, journal.ServerEnded) || lacksLog || e.is(journal.Attention) && !waits
 }
 
 func (s *story) newIncident(when span, reasons ...Reason) *Incident {
 	in := &Incident{Aliases: []string{s.alias}, Times: 1, span: when}
 	if s.because(in, reasons...); len(reasons) > 0 {
 		in.kind, in.node = string(reasons[0].Code), reasons[0].Node
+		if reasons[0].Code == ServerCrashed { // two crashes for different reasons are two incidents
+			in.kind += reasons[0].Detail
+		}
 	}
 	return in
 }
@@ -129,24 +136,48 @@ func (in *Incident) add(reasons ...Reason) {
 }
 
 func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
-	in := s.newIncident(o.span, slices.Concat(o.reasons, s.delays(o))...)
+	delays := s.detailed(o, s.delays(o))
+	in := s.newIncident(o.span, slices.Concat(o.reasons, delays, s.heldBack(o))...)
 	if o.unsure {
 		in.Unsure, in.kind, in.headline = true, "unsure", "no journal says whether a host served"
 		return in
 	}
 	in.Out, in.Unsure = o.length(s.now).Seconds(), s.mayBeLonger(o)
+	if in.isStranded = s.isStranded(o, delays); in.isStranded {
+		s.because(in, s.hindrances(o)...)
+	}
+	s.addTroubles(in, o, troubles)
+	for _, r := range in.Reasons {
+		if way := s.wayOut(r); way != "" && o.lasts() {
+			in.Again = append(in.Again, way)
+		}
+	}
+	return in
+}
+
+// addTroubles adds the problems that made an outage worse.
+func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 	for _, p := range troubles {
 		if !s.hinders(p, in) {
 			continue
 		}
+		p.told = true
 		// A host that is cut off misses the voters, and they give the lease to another one.
 		ownView := p.Effect == problem.StopsLeases && len(p.hosts) == 1 && o.next != nil && o.next.node != p.hosts[0]
-		repeats := in.Reasons[0].Code == LinkDown && p.Effect == problem.Stops
-		if p.told = true; !ownView && !repeats {
+		repeats := in.Reasons[0].Code == LinkDown && p.Effect == problem.Stops && slices.Contains(p.hosts, in.node)
+		switch {
+		case ownView, repeats:
+		case p.Code == problem.NoVoters.Code && nameVoters(in.Reasons, p):
+		case p.Code == problem.Undelivered.Code && in.hasReason(CloudDeclined):
+		default:
 			s.because(in, Reason{Code: Meanwhile, Time: p.from, Node: p.hosts[0], Detail: p.text, again: p.again})
 		}
 	}
-	return in
+}
+
+// hasReason reports whether the incident has a reason with a code.
+func (in *Incident) hasReason(code Code) bool {
+	return slices.ContainsFunc(in.Reasons, func(r Reason) bool { return r.Code == code })
 }
 
 // hinders reports whether a trouble lasted during an outage, and by its row keeps the alias from being
@@ -158,16 +189,20 @@ func (s *story) hinders(p *trouble, in *Incident) bool {
 	if p.Harm() == problem.AllClients && availability.Harmed(p.Problem) == availability.OfService(s.alias) {
 		return !slices.ContainsFunc(in.Reasons, func(r Reason) bool { return r.Code == Unserved })
 	}
-	switch p.Effect {
-	case problem.StopsLeases:
-		return s.service.IsExclusive() && (slices.Contains(p.hosts, in.node) || len(p.hosts) > 1)
-	case problem.Blocks:
-		return slices.ContainsFunc(p.hosts, s.involves)
+	onFailed, onAny := slices.Contains(p.hosts, in.node), slices.ContainsFunc(p.hosts, s.involves)
+	switch {
+	case p.Effect == problem.StopsLeases:
+		return s.service.IsExclusive() && (onAny || len(p.hosts) > 1)
+	case p.Effect == problem.Blocks:
+		return onAny
+	case p.Spread == problem.Path && p.Severity >= problem.Warning:
+		return onFailed || slices.Contains(p.Peers, in.node)
+	case p.Kind == problem.KindDiskFull:
+		return onFailed && (in.hasReason(CheckFailed) || in.hasReason(ServerCrashed))
+	case onFailed:
+		return p.Effect == problem.Stops
 	}
-	if p.Spread == problem.Path && p.Severity >= problem.Warning {
-		return slices.Contains(p.hosts, in.node) || slices.Contains(p.Peers, in.node)
-	}
-	return p.Effect == problem.Stops && slices.Contains(p.hosts, in.node)
+	return in.isStranded && onAny && p.Effect != 0
 }
 
 func (s *story) takeoverIncident(t *tenure, first bool) *Incident {

@@ -23,6 +23,8 @@ type Reason struct {
 	Hosts []netip.Addr `json:"hosts,omitempty"`
 	User  string       `json:"user,omitempty"`
 	Keys  []string     `json:"keys,omitempty"` // of the configuration
+	// Product is the database server that has ended, such as PostgreSQL.
+	Product string `json:"product,omitempty"`
 	// Seconds is how long a wait lasted, and Detail is an error or a note.
 	Seconds float64 `json:"seconds,omitempty"`
 	Detail  string  `json:"detail,omitempty"`
@@ -58,6 +60,8 @@ const (
 	Dying          Code = "service-died"
 	HookFailed     Code = "hook-failed"
 	TakeoverFailed Code = "takeover-failed"
+	ServerCrashed  Code = "server-crashed"
+	ServerShutDown Code = "server-shut-down"
 	// Detail has the problem of these two in words.
 	Unserved     Code = "unserved"
 	PartlyServed Code = "partly-served"
@@ -65,11 +69,16 @@ const (
 
 // What makes it worse.
 const (
-	WaitHook   Code = "wait-hook"
-	SlowHook   Code = "slow-hook"
-	Delivery   Code = "wait-cloud"
-	BothActive Code = "both-active"
-	Meanwhile  Code = "problem" // a row of package problem, which Detail has in words
+	WaitHook       Code = "wait-hook"
+	SlowHook       Code = "slow-hook"
+	Delivery       Code = "wait-cloud"
+	BothActive     Code = "both-active"
+	HeldBack       Code = "held-back"
+	StandbyStopped Code = "standby-stopped"
+	StandbyKilled  Code = "standby-killed"
+	StandbySilent  Code = "standby-silent"
+	CloudDeclined  Code = "cloud-declined"
+	Meanwhile      Code = "problem" // a row of package problem, which Detail has in words
 )
 
 const (
@@ -108,6 +117,15 @@ var words = map[Code]struct {
 	Dying:          {"the service on {node} died again and again", "It can recur until you know why. The log of the service on {node} may say it", true},
 	HookFailed:     {"on-activate failed on {node}", repairHook, true},
 	TakeoverFailed: {"taking over failed on {node}", repairHook, true},
+	ServerCrashed:  {"{product} crashed on {node}", "Not resolved: {product} still does not work on {node}. Its log has more", true},
+	ServerShutDown: {"{product} was shut down on {node}", "Before you work on a server, run: mrkmctl pause {alias}", true},
+	waitOrder:      {"no failover for {seconds}: {node} was {detail}", "", false},
+	waitHealth:     {"no failover for {seconds}: the health check on {node} failed, too", "", false},
+	HeldBack:       {"no failover for {seconds}: {node} held the service back, because it had moved back and forth", "", false},
+	StandbyStopped: {"no failover to {node}: its daemon was stopped", "", false},
+	StandbyKilled:  {"no failover to {node}: its daemon " + killed, "", false},
+	StandbySilent:  {"no failover to {node}: it did not respond", "", false},
+	CloudDeclined:  {"the cloud did not move the address to {node}", "", false},
 	Unserved:       {text: "{node} served no clients", fault: true},
 	PartlyServed:   {text: "{node} may not have served all clients", fault: true},
 	WaitHook:       {"{node} waited {seconds} for on-inactivate on {other}", "It recurs as long as on-inactivate takes that long on {other}. hook-timeout limits the wait", false},
@@ -125,6 +143,7 @@ func (t *timeline) fill(text string, r Reason, alias string) string {
 	}
 	return strings.NewReplacer(
 		"{node}", t.name(r.Node), "{other}", t.name(r.Other), "{hosts}", hosts, "{alias}", alias,
+		"{product}", r.Product, "{detail}", r.Detail,
 		"{user}", cmp.Or(r.User, "an operator"), "{keys}", strings.Join(r.Keys, ", "), "{seconds}", exactly(seconds(r.Seconds)),
 	).Replace(text)
 }
@@ -133,6 +152,8 @@ func (t *timeline) fill(text string, r Reason, alias string) string {
 func (t *timeline) short(r Reason) string {
 	w, known := words[r.Code]
 	switch {
+	case r.Code == waitLease && len(r.Hosts) > 0:
+		return t.fill("no failover for {seconds}: {node} had no quorum without {hosts}", r, "")
 	case !known:
 		what := cause.Cause{Code: string(r.Code), Detail: r.Detail}.Text(t.name(r.Other))
 		return t.fill("{node} waited {seconds} for ", r, "") + cmp.Or(what, string(r.Code))
@@ -146,7 +167,7 @@ func (t *timeline) short(r Reason) string {
 
 // long returns a reason in words.
 func (t *timeline) long(r Reason) string {
-	if _, known := words[r.Code]; !known {
+	if w, known := words[r.Code]; !known || strings.Contains(w.text, "{detail}") {
 		return t.short(r)
 	}
 	return with(t.short(r), r.Detail)
@@ -160,7 +181,7 @@ func (s *story) again(r Reason) string {
 		})
 	}
 	switch r.Code {
-	case CheckFailed, CheckChanged:
+	case CheckFailed, CheckChanged, ServerCrashed:
 		if e := since(journal.Healthy, journal.Unhealthy); e != nil && e.is(journal.Healthy) {
 			return "Resolved at " + s.clock(e.Time) + ". The log of the service on " + e.Name + " may say why it failed"
 		}
@@ -180,7 +201,8 @@ func (s *story) again(r Reason) string {
 
 // isLike reports whether two reasons differ only in their times and details.
 func (r Reason) isLike(o Reason) bool {
-	return r.Code == o.Code && r.Node == o.Node && r.Other == o.Other && r.User == o.User && (r.Code != Meanwhile || r.Detail == o.Detail)
+	detailCounts := r.Code == Meanwhile || r.Code == ServerCrashed
+	return r.Code == o.Code && r.Node == o.Node && r.Other == o.Other && r.User == o.User && (!detailCounts || r.Detail == o.Detail)
 }
 
 // checkSettings are the settings of an alias on which the result of its health check depends.

@@ -253,6 +253,9 @@ func (r *replay) noteHealth(e *Event) {
 		if why.Keys = r.changedCheck(e); why.Keys != nil {
 			why.Code = CheckChanged
 		}
+		if ending, found := r.endingBehind(e); found {
+			why = ending
+		}
 		finish(&r.sick, e.Time)
 		r.sick, r.sickAt, r.judged = r.lapse(e.began(), why), e.Time, true
 	case journal.Healthy:

@@ -14,18 +14,20 @@ const shownEvents = 25
 // Text returns the explanation for people: the present, what to do, and then the past. now is the time at which it was made.
 func (a Answer) Text(now time.Time) string {
 	var b strings.Builder
+	once := newErrorOnce(a.Findings, a.Events)
 	for _, s := range a.opening(now) {
-		b.WriteString(s + "\n")
+		b.WriteString(once.shorten(s) + "\n")
 	}
 	if problems := a.otherProblems(); len(problems) > 0 {
 		b.WriteString("\nTo do:\n")
 		for _, p := range problems {
+			once.note(p)
 			b.WriteString("  " + p + "\n")
 		}
 	}
 	if len(a.Nodes) > 0 {
 		b.WriteString("\nHosts:\n")
-		writeHosts(&b, a.Nodes)
+		writeHosts(&b, once.hosts(a.Nodes))
 	}
 	if len(a.Events) > 0 {
 		b.WriteString("\nWhat happened:\n")
@@ -33,7 +35,7 @@ func (a Answer) Text(now time.Time) string {
 		if left := len(a.Events) - len(events); left > 0 {
 			fmt.Fprintf(&b, "  (%d earlier events: --json shows them)\n", left)
 		}
-		writeEvents(&b, events, false, func(t time.Time) string { return stamp(now, t, true) })
+		writeEvents(&b, once.events(events), false, func(t time.Time) string { return stamp(now, t, true) })
 	}
 	if len(a.Incidents) > 0 {
 		fmt.Fprintf(&b, "\nLately (mrkmctl why %s --since 1d has more):\n", cmp.Or(a.Name, "all"))

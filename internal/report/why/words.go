@@ -22,6 +22,7 @@ var ofPeers = map[journal.Event]string{
 var ofDuties = map[journal.Event]string{
 	journal.Healthy: "healthy", journal.Unhealthy: "unhealthy", journal.Taking: "takes over", journal.Inactive: "released the service",
 	journal.Unreachable: "no client reaches it", journal.Reachable: "clients can reach it again", journal.Delivered: "the cloud delivers the address here",
+	journal.Declined: "the cloud does not move the address here",
 	journal.Diverted: "the cloud no longer delivers the address here",
 }
 
@@ -59,6 +60,8 @@ func (t *timeline) sentence(event *Event) string {
 		return "the daemon stood still for " + exactly(seconds(e.Seconds))
 	case journal.Attention, journal.Copying:
 		return why
+	case journal.ServerEnded:
+		return cmp.Or(e.Problem().Words(event.Name, "").Text(), e.Why)
 	case journal.Trouble:
 		return e.Why
 	case journal.Over:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/database"
 	"murakumo/internal/database/modelserver"
 	"murakumo/internal/lib/task"
 )
@@ -36,6 +37,10 @@ type ServerFaults struct {
 	RefusesPromotion bool
 	// CopiesSlowly: a copy or a repair does not end.
 	CopiesSlowly bool
+	// Ending is what the log says about the next end of the server.
+	Ending database.Ending
+	// LogHangs: nobody can read that log.
+	LogHangs bool
 }
 
 // WithDatabase makes the service a database on all hosts, after [Cluster.Exclusive]. The first

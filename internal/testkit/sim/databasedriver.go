@@ -199,6 +199,19 @@ func (d *driver) Wait(ctx context.Context) {
 	})
 }
 
+func (d *driver) MarkLog(context.Context) func(context.Context) database.Ending {
+	return func(ctx context.Context) (ending database.Ending) {
+		_ = d.call(ctx, func() error { // a daemon that was killed learns nothing
+			if d.db.faults[d.host].LogHangs {
+				return modelserver.ErrPending
+			}
+			ending = d.db.faults[d.host].Ending
+			return nil
+		})
+		return ending
+	}
+}
+
 // A fake server has no accounts, disks or settings that could be wrong.
 
 func (*driver) Reconcile(context.Context)       {}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/database"
 	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/sim"
 )
@@ -49,6 +50,12 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	}},
 
 	{"the server of HOST dies", func(s *databaseStory, a arguments) { s.Database.KillServer(a.hosts[0]) }},
+	{"the server of HOST crashes with TEXT", func(s *databaseStory, a arguments) {
+		crash := database.Ending{Kind: database.Crashed, Product: "PostgreSQL", Reason: a.text}
+		s.Database.ChangeFaults(a.hosts[0], func(f *sim.ServerFaults) { f.Ending = crash })
+		s.Database.KillServer(a.hosts[0])
+	}},
+	{"the log of HOST hangs", serverFault(func(f *sim.ServerFaults) { f.LogHangs = true })},
 	{"the server of HOST hangs", func(s *databaseStory, a arguments) { s.Database.Hang(a.hosts[0]) }},
 	{"the server of HOST loads a copy", func(s *databaseStory, a arguments) { s.Database.Load(a.hosts[0]) }},
 	{"the server of HOST goes on", func(s *databaseStory, a arguments) { s.Database.Resume(a.hosts[0]) }},
@@ -139,6 +146,10 @@ var databaseConditions = []phrase[func(*databaseStory, arguments) string]{
 	{"status on HOST has TEXT", func(s *databaseStory, a arguments) string {
 		got := statusText(s.t, a.hosts[0])
 		return unless(strings.Contains(got, a.text), "it is:\n%s", got)
+	}},
+	{"the history on HOST has TEXT", func(s *databaseStory, a arguments) string {
+		past, err := a.hosts[0].Core().History(s.t.Context(), sim.Service, time.Time{})
+		return unless(strings.Contains(past.Text(), a.text), "it is: %v\n%s", err, past.Text())
 	}},
 	{"the verdict on HOST has TEXT", func(s *databaseStory, a arguments) string {
 		got := a.hosts[0].Core().Assess(s.t.Context()).Verdict()

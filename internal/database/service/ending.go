@@ -1,0 +1,128 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"murakumo/internal/database"
+)
+
+// This file finds out why a server has ended. No text of a log leaves it: a line only chooses among
+// known words.
+
+// Trace is what a server has left since a moment at which it ran.
+type Trace struct {
+	Product string
+	Unit    string // "": it has none
+	Since   time.Time
+	Log     []byte // what it has written to its files since then
+	// Parse returns the first ending in a log of this product.
+	Parse func(log []byte) database.Ending
+}
+
+// Ending returns what the server has logged, or else what systemd has seen. A server that is killed
+// logs nothing, and one without a file logs to the journal.
+func (t Trace) Ending(ctx context.Context) database.Ending {
+	found := t.Parse(t.Log)
+	if found.Reason == "" && t.Unit != "" && HasSystemd() {
+		state, _ := showOne(ctx, "Result,ExecMainStatus", t.Unit) // first, because a start clears it
+		lines := journal(ctx, t.Unit, t.Since)
+		found = mostPrecise(found, t.Parse(lines), endingInJournal(lines), state.ending())
+	}
+	found.Product = t.Product
+	return found
+}
+
+// MarkLog implements [database.Traceable] for a server whose log files its owner reads.
+func (s Service) MarkLog(parse func(log []byte) database.Ending) func(context.Context) database.Ending {
+	mark := LogPositionNow(s.Owner, s.Log)
+	return func(ctx context.Context) database.Ending {
+		return Trace{Product: s.Name, Unit: s.Unit, Since: mark.at, Log: mark.Read(), Parse: parse}.Ending(ctx)
+	}
+}
+
+// mostPrecise returns the first ending that is known. A crash without a reason gets that of a later one.
+func mostPrecise(all ...database.Ending) (best database.Ending) {
+	for _, e := range all {
+		lacksReason := best.Kind == database.Crashed && best.Reason == ""
+		if best.Kind == 0 || lacksReason && e.Kind == database.Crashed {
+			best = e
+		}
+	}
+	return best
+}
+
+// Crash returns a crash with the first of the reasons that is known.
+func Crash(reasons ...string) database.Ending {
+	return database.Ending{Kind: database.Crashed, Reason: cmp.Or(reasons...)}
+}
+
+// systemErrors are the errors of the system because of which servers give up.
+var systemErrors = []syscall.Errno{
+	unix.ENOSPC, unix.EDQUOT, unix.EFBIG, unix.EROFS, unix.EIO, unix.ENOMEM, unix.EMFILE, unix.EACCES, unix.ENOENT,
+}
+
+// SystemError returns the error of the system that a line names, or "".
+func SystemError(line string) string {
+	line = strings.ToLower(line)
+	for _, err := range systemErrors {
+		if strings.Contains(line, err.Error()) {
+			return err.Error()
+		}
+	}
+	return ""
+}
+
+// Signal returns words for the number of a signal, or "" if no signal has that number.
+func Signal(number string) string {
+	n, _ := strconv.Atoi(number) // no signal has the number 0
+	name := unix.SignalName(syscall.Signal(n))
+	if name == "" {
+		return ""
+	}
+	return fmt.Sprintf("signal %d (%s)", n, name)
+}
+
+const outOfMemory = "the OOM killer ended it"
+
+// What systemd writes to the journal of a unit.
+var (
+	killedByKernel = regexp.MustCompile(`^\S+\.service: (A process of this unit has been killed by the OOM killer|Failed with result 'oom-kill')`)
+	mainExit       = regexp.MustCompile(`^\S+\.service: Main process exited, code=(killed|dumped|exited), status=(\d{1,3})/`)
+)
+
+// endingInJournal returns the first failure of a unit. Unlike its result, that outlasts a restart.
+func endingInJournal(lines []byte) (found database.Ending) {
+	for line := range strings.Lines(string(lines)) {
+		exit := mainExit.FindStringSubmatch(line)
+		switch {
+		case killedByKernel.MatchString(line): // it can follow the line with the signal
+			return Crash(outOfMemory)
+		case exit == nil, found.Kind != 0:
+		case exit[1] != "exited":
+			found = Crash(Signal(exit[2]))
+		case exit[2] != "0":
+			found = Crash("exit status " + exit[2])
+		}
+	}
+	return found
+}
+
+// ending returns the result of a unit. It is there also if a full disk has stopped the journal.
+func (p properties) ending() database.Ending {
+	switch p["Result"] {
+	case "oom-kill":
+		return Crash(outOfMemory)
+	case "signal", "core-dump":
+		return Crash(Signal(p["ExecMainStatus"]))
+	}
+	return database.Ending{}
+}

@@ -1,0 +1,178 @@
+package why
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/cause"
+	"murakumo/internal/report/journal"
+)
+
+// This file finds why the other hosts did not serve during an outage.
+
+// The waits that have a sentence of their own. A host records a wait only when it is over, so
+// hindrances finds them in the other entries of its journal, too.
+var (
+	waitOrder  = Code(cause.WaitOrder.Code)
+	waitHealth = Code(cause.WaitHealth.Code)
+	waitLease  = Code(cause.WaitLease.Code)
+)
+
+// isStranded reports whether no failover ended an outage in the usual time: it lasts, the failed
+// host has recovered, or the next host could not serve at first. Only then do the other hosts matter.
+func (s *story) isStranded(o *outage, delays []Reason) bool {
+	if o.reasons[0].Code == Unserved { // the host passed its check, so no other one was to take over
+		return false
+	}
+	if o.next == nil || o.next.node == o.reasons[0].Node || s.dutiless {
+		return true
+	}
+	cameBack := s.absenceOf(o.next.node, o, s.middle(o)) != ""
+	return cameBack || slices.ContainsFunc(delays, func(r Reason) bool {
+		return r.Code == waitOrder || r.Code == waitHealth || r.Code == Code(cause.WaitObstacle.Code)
+	})
+}
+
+// middle returns the moment at which the hosts are judged. At both ends of an outage, they change.
+func (s *story) middle(o *outage) time.Time { return o.from.Add(o.length(s.now) / 2) }
+
+// hindrances returns why each host that has not caused an outage did not serve.
+func (s *story) hindrances(o *outage) (all []Reason) {
+	at := s.middle(o)
+	for _, c := range s.service.Candidates {
+		hasFailed := func(r Reason) bool { return r.Node == c.Address || slices.Contains(r.Hosts, c.Address) }
+		if slices.ContainsFunc(o.reasons, hasFailed) {
+			continue
+		}
+		why := Reason{Time: o.from, Node: c.Address, Seconds: o.length(s.now).Seconds()}
+		add := func(code Code, detail string) {
+			why.Code, why.Detail = code, detail
+			all = append(all, why)
+		}
+		if absence := s.absenceOf(c.Address, o, at); absence != "" {
+			add(absence, "")
+			continue
+		}
+		if order := s.orderOn(c.Address, at); order != "" {
+			add(waitOrder, order)
+		}
+		if e := s.failedCheckOn(c.Address, at); e != nil {
+			add(waitHealth, e.Entry.Error)
+		}
+	}
+	return all
+}
+
+// heldBack returns that the failed host kept the service on purpose, if it did.
+func (s *story) heldBack(o *outage) []Reason {
+	e := last(during(s.events, o.span), func(e *Event) bool {
+		return e.is(journal.Attention) && e.Entry.Cause.Is(cause.Circling) && e.Node == o.reasons[0].Node
+	})
+	if e == nil {
+		return nil
+	}
+	return []Reason{{Code: HeldBack, Time: e.Time, Node: e.Node, Seconds: span{e.Time, o.to}.length(s.now).Seconds()}}
+}
+
+// lastOn returns the latest event up to a time that a host has recorded, and of which something is true.
+func (s *story) lastOn(host netip.Addr, at time.Time, is func(*Event) bool) *Event {
+	return last(during(s.events, span{to: at}), func(e *Event) bool { return e.Node == host && is(e) })
+}
+
+// absenceOf returns how a host was away at a time of an outage, or "". Its own journal counts
+// before what others have seen, and the failed host may have been cut off.
+func (s *story) absenceOf(host netip.Addr, o *outage, at time.Time) Code {
+	if run := last(s.runs[host], func(r *run) bool { return !r.from.After(at) }); run != nil {
+		switch {
+		case run.has(at):
+			return ""
+		case run.stop != nil:
+			return StandbyStopped
+		case s.crashTime(host, run).Before(at):
+			return StandbyKilled
+		}
+		return ""
+	}
+	news := last(during(s.events, span{to: at}), func(e *Event) bool {
+		return e.Entry.Peer == host && e.is(journal.Lost, journal.Left, journal.Joined, journal.Removed)
+	})
+	switch {
+	case news == nil:
+	case news.is(journal.Left):
+		return StandbyStopped
+	case news.is(journal.Lost) && news.Time.Before(o.from), news.is(journal.Lost) && news.Node != o.reasons[0].Node:
+		return StandbySilent
+	}
+	return ""
+}
+
+// orderOn returns the order that kept a host from taking over at a time, such as "drained by alice", or "".
+func (s *story) orderOn(host netip.Addr, at time.Time) string {
+	for _, order := range []struct {
+		kind cause.Order
+		word string
+	}{{cause.DrainOrder, "drained"}, {cause.FreezeOrder, "frozen"}, {cause.PauseOrder, "paused"}} {
+		e := s.lastOn(host, at, func(e *Event) bool {
+			kind := e.Entry.CommandKind()
+			return e.is(journal.Commanded) && e.Entry.Error == "" && (kind == order.kind || string(kind) == order.kind.End())
+		})
+		if e == nil || e.Entry.CommandKind() != order.kind {
+			continue
+		}
+		if hasExpired := e.Entry.Seconds > 0 && at.Sub(e.Time) >= seconds(e.Entry.Seconds); !hasExpired {
+			return order.word + " by " + cmp.Or(e.Entry.User, "an operator")
+		}
+	}
+	return ""
+}
+
+// failedCheckOn returns the failure of the check that lasted on a host at a time, or nil.
+func (s *story) failedCheckOn(host netip.Addr, at time.Time) *Event {
+	e := s.lastOn(host, at, func(e *Event) bool { return e.is(journal.Healthy, journal.Unhealthy) })
+	if e == nil || e.is(journal.Healthy) {
+		return nil
+	}
+	return e
+}
+
+// detailed returns the delays of an outage with what other entries say about them: the error of a
+// check that a host waited for, and the first error of the cloud.
+func (s *story) detailed(o *outage, delays []Reason) []Reason {
+	for i, r := range delays {
+		if e := s.failedCheckOn(r.Node, r.Time.Add(seconds(r.Seconds/2))); r.Code == waitHealth && e != nil {
+			delays[i].Detail = e.Entry.Error
+		}
+	}
+	for _, e := range during(s.events, o.span) {
+		if e.is(journal.Declined) {
+			delays = append(delays, Reason{Code: CloudDeclined, Time: e.Time, Node: e.Node, Detail: e.Entry.Error})
+		}
+	}
+	return delays
+}
+
+// nameVoters adds the missing voters to the waits for the lease of the hosts that lacked a quorum.
+// It reports whether there was such a wait.
+func nameVoters(reasons []Reason, noQuorum *trouble) (named bool) {
+	for i, r := range reasons {
+		if r.Code == waitLease && slices.Contains(noQuorum.hosts, r.Node) && len(noQuorum.Peers) > 0 {
+			reasons[i].Hosts, named = noQuorum.Peers, true
+		}
+	}
+	return named
+}
+
+// wayOut returns how to end an outage that lasts because of a reason, or "".
+func (s *story) wayOut(r Reason) string {
+	c, _ := s.service.Candidate(r.Node)
+	switch {
+	case r.Code == HeldBack:
+		return s.fill("To fail over now: mrkmctl move {alias}", r, s.alias)
+	case r.Code != waitOrder || s.failedCheckOn(r.Node, s.now) != nil:
+	case c.Drained:
+		return s.fill("To end the outage, run on {node}: mrkmctl undrain", r, s.alias)
+	}
+	return ""
+}
