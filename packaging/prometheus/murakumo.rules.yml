@@ -54,7 +54,9 @@ groups:
           summary: "{{ $labels.alias }} is active on {{ $value }} nodes at once"
           description: "They probably cannot reach each other. Run on any node: mrkmctl why {{ $labels.alias }}"
       - alert: MurakumoNoStandby
-        expr: max by (cluster, alias) (murakumo_alias_standby_nodes) == 0
+        expr: |
+          max by (cluster, alias) (murakumo_alias_standby_nodes) == 0
+          unless on (cluster, alias) murakumo_drain_explains{what="no-standby"}
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -68,7 +70,9 @@ groups:
           summary: "on-activate of {{ $labels.alias }} failed on {{ $labels.instance }}"
           description: "Repair it, then run on that node: mrkmctl run-hook {{ $labels.alias }}"
       - alert: MurakumoServiceUnhealthy
-        expr: murakumo_alias_healthy == 0
+        expr: |
+          murakumo_alias_healthy == 0
+          unless on (cluster, instance, alias) murakumo_drain_explains{what="unhealthy"}
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -101,15 +105,26 @@ groups:
         annotations:
           summary: "the duty of {{ $labels.alias }} moves again and again"
           description: "Its service fails on several hosts, or the hosts die. To see each time and its cause, run on any node: mrkmctl why {{ $labels.alias }} --since 1h"
+      # It leaves out a drained host, if the target has the address of that host, or begins with its name.
       - alert: MurakumoDown
-        expr: up{job="murakumo"} == 0
+        expr: |
+          up{job="murakumo"} == 0
+          unless on (cluster, instance) (
+            label_replace(up, "address", "$1", "instance", "\\[?(.+?)\\]?:\\d+")
+              and on (cluster, address) murakumo_drain_explains{what="away"}
+            or label_replace(up, "host", "$1", "instance", "([^.:]+).*")
+              and on (cluster, host) murakumo_drain_explains{what="away"}
+          )
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "murakumo on {{ $labels.instance }} does not respond"
           description: "The host, its daemon or the network is down."
       - alert: MurakumoNodeLost
-        expr: max by (cluster, status) (murakumo_members{status="dead"}) > 0
+        expr: |
+          max by (cluster, status) (murakumo_members{status="dead"}) > 0
+          unless max by (cluster, status) (murakumo_members{status="dead"})
+            <= count by (cluster, status) (max by (cluster, status, address) (murakumo_drain_explains{what="away"}))
         for: 5m
         labels: {severity: warning}
         annotations:

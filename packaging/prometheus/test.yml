@@ -142,3 +142,29 @@ tests:
           - {labels: '{cluster="noticed",alertname="MurakumoNodeLost",severity="warning"}', value: 1}
           - {labels: '{cluster="missed",alertname="MurakumoProblem",code="dead",severity="warning"}', value: 1}
           - {labels: '{cluster="mixed",alertname="MurakumoProblem",code="contested",severity="critical"}', value: 1}
+  # Planned work in the cluster "work": a deploy on b, and reboots of c and d. The cluster "fault" has the same without drains.
+  - interval: 15s
+    input_series:
+      - {series: 'murakumo_alias_healthy{cluster="work",alias="web",instance="b:9153"}', values: "0x60"}
+      - {series: 'murakumo_alias_standby_nodes{cluster="work",alias="web",instance="b:9153"}', values: "0x60"}
+      - {series: 'up{cluster="work",job="murakumo",instance="10.0.0.3:9153"}', values: "0x60"}
+      - {series: 'up{cluster="work",job="murakumo",instance="d.example.org:9153"}', values: "0x60"}
+      - {series: 'murakumo_members{cluster="work",status="dead",instance="b:9153"}', values: "2x60"}
+      - {series: 'murakumo_drain_explains{cluster="work",what="unhealthy",alias="web",host="b",instance="b:9153"}', values: "1x60"}
+      - {series: 'murakumo_drain_explains{cluster="work",what="no-standby",alias="web",host="b",instance="b:9153"}', values: "1x60"}
+      - {series: 'murakumo_drain_explains{cluster="work",what="away",host="c",address="10.0.0.3",status="dead",instance="b:9153"}', values: "1x60"}
+      - {series: 'murakumo_drain_explains{cluster="work",what="away",host="d",address="10.0.0.4",status="dead",instance="b:9153"}', values: "1x60"}
+      - {series: 'murakumo_alias_healthy{cluster="fault",alias="web",instance="b:9153"}', values: "0x60"}
+      - {series: 'murakumo_alias_standby_nodes{cluster="fault",alias="web",instance="b:9153"}', values: "0x60"}
+      - {series: 'up{cluster="fault",job="murakumo",instance="10.0.0.3:9153"}', values: "0x60"}
+      # Of two dead hosts, one is drained.
+      - {series: 'murakumo_members{cluster="fault",status="dead",instance="b:9153"}', values: "2x60"}
+      - {series: 'murakumo_drain_explains{cluster="fault",what="away",host="d",address="10.0.0.4",status="dead",instance="b:9153"}', values: "1x60"}
+    promql_expr_test:
+      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing",alertname!="MurakumoNoHealthyNode"})
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="MurakumoServiceUnhealthy",cluster="fault"}', value: 1}
+          - {labels: '{alertname="MurakumoNoStandby",cluster="fault"}', value: 1}
+          - {labels: '{alertname="MurakumoDown",cluster="fault"}', value: 1}
+          - {labels: '{alertname="MurakumoNodeLost",cluster="fault"}', value: 1}

@@ -36,9 +36,11 @@ func TestServerEndings(t *testing.T) {
 		"Redis":   {debianRedis, []ending{killed, faulted, stopped}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			parallel(t)
 			cluster := c.server.found(t, newLab(t))
 			for _, h := range cluster.hosts {
-				h.run(t, "systemctl", "log-target", "journal") // as on a real host
+				// As on a real host. systemd opens the journal with the next change of a unit.
+				h.shell(t, "systemctl log-target journal; systemd-run --wait true")
 			}
 			for _, e := range c.endings {
 				primary := cluster.awaitWhole(t)

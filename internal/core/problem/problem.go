@@ -15,6 +15,8 @@ type Problem struct {
 	// Host has the problem. A part leaves it empty for its own host.
 	Host  netip.Addr `json:"host,omitzero"`
 	Alias string     `json:"alias,omitempty"`
+	// Also are further aliases that have the same problem; see [Fold].
+	Also []string `json:"also,omitempty"`
 	// Only limits the effect of a problem without an alias to these aliases.
 	Only      []string          `json:"only,omitempty"`
 	Peers     []netip.Addr      `json:"peers,omitempty"`

@@ -148,6 +148,10 @@ var (
 		Code: "drained", Kind: KindHeld, Severity: Info, Effect: Stops, Journaled: true, Alert: "MurakumoForgotten",
 		Title: "{subject} is {why}", Remedy: "To end that, run on {host}: mrkmctl undrain{argument}",
 	})
+	DrainedAway = Define[Away](Row{
+		Code: "drained-away", Kind: KindHeld, Severity: Info, Journaled: true, Alert: "MurakumoForgotten",
+		Title: "{host} is drained and away ({state})", Remedy: "When the work is done, start that host, and run there: mrkmctl undrain",
+	})
 	Frozen = Define[Order](Row{
 		Code: "frozen", Kind: KindHeld, Severity: Info, Effect: Stops, Spread: Shared, Journaled: true, Alert: "MurakumoForgotten",
 		Title: "{subject} is {why}", Remedy: "To end that, run on any host: mrkmctl unfreeze{argument}",
@@ -194,6 +198,11 @@ type (
 	Order struct {
 		Alias, Subject, Why, Argument string
 		Since                         time.Time
+	}
+	// Away is the state of a host that is not alive, such as stopped.
+	Away struct {
+		State string
+		Since time.Time
 	}
 	// Deletion is an alias that an operator has deleted, with the argument of mrkmctl add that adds it.
 	Deletion struct{ Alias, Record string }

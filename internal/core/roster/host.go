@@ -72,8 +72,9 @@ func HostOf(v *catalog.View, address netip.Addr, contacts Contacts) Host {
 	}
 	if m.Set != nil {
 		h.Name = m.Set.HostName()
-		h.AllDrained = slices.ContainsFunc(v.Name(h.Name).Of(address), func(e catalog.Entry) bool {
-			return e.Priority == catalog.Origin && e.Drained
+		name := v.Name(h.Name) // the records of a host that is away are hidden
+		h.AllDrained = slices.ContainsFunc(slices.Concat(name.Of(address), name.Hidden()), func(e catalog.Entry) bool {
+			return e.Owner == address && e.Priority == catalog.Origin && e.Drained
 		})
 	}
 	return h

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -19,7 +20,9 @@ func TestJournal(t *testing.T) {
 			t.Fatal(err)
 		}
 		begin := time.Now()
-		if got := string(journal("mariadb", time.Unix(1700000000, 5))); got != c.want {
+		ctx, cancel := context.WithTimeout(t.Context(), journalTimeout)
+		defer cancel()
+		if got := string(journal(ctx, "mariadb", time.Unix(1700000000, 5))); got != c.want {
 			t.Errorf("%s: got %q", c.program, got)
 		}
 		if took := time.Since(begin); took >= time.Minute {

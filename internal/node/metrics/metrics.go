@@ -226,6 +226,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	a := c.Assess(context.Background())
 	s.findings(a.All())
 	s.states(a)
+	s.excuses(a)
 	c.collectMembers(s)
 	c.collectAliases(s, a)
 	c.collectSilences(s)

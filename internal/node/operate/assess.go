@@ -44,7 +44,7 @@ func (c *Commands) Problems(ctx context.Context) []doctor.Finding { return c.Ass
 // cluster returns what this host knows of all hosts.
 func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 	v, contacts := c.View(), c.contacts(others)
-	cluster := doctor.Cluster{Services: roster.Services(v, contacts), Port: c.Config().Gossip.Port}
+	cluster := doctor.Cluster{Services: roster.Services(v, contacts), Port: c.Config().Gossip.Port, Now: time.Now()}
 	cluster.Voting, _ = c.others.voting.Load().([]netip.Addr)
 	members := roster.Hosts(v, contacts)
 	for _, member := range members {

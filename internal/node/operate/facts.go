@@ -72,7 +72,11 @@ func told(own []problem.Problem) []problem.Problem {
 	slices.SortStableFunc(own, func(a, b problem.Problem) int {
 		return cmp.Or(cmp.Compare(b.Clients, a.Clients), cmp.Compare(b.Effect, a.Effect), cmp.Compare(b.Severity, a.Severity))
 	})
-	return append(own[:room], problem.More.With(problem.Count{Count: len(own) - room}))
+	kept, omitted := problem.Fold(own, room)
+	if omitted > 0 {
+		kept = append(kept, problem.More.With(problem.Count{Count: omitted}))
+	}
+	return kept
 }
 
 func (c *Commands) addFacts(r *doctor.Report) {

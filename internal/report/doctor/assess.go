@@ -26,6 +26,7 @@ type Cluster struct {
 	Port  uint16 // of gossip
 	// Voting are the voters that have just answered that they vote; see also [Facts.Votes].
 	Voting []netip.Addr
+	Now    time.Time
 }
 
 // Host is a member with what it has told. The facts of a host that is not alive do not count.
@@ -55,7 +56,10 @@ type Assessment struct {
 	Services []Service // those that need help first
 	// Subjects are the states of all services, listeners and resolvers, the worst first.
 	Subjects []Standing
+	// Excuses are what drains explain.
+	Excuses []Excuse
 
+	listed   []Finding // the findings, with one for the equal faults of several services
 	members  map[netip.Addr]*Host
 	findings []Finding // the worst first
 	quiet    []Finding // see problem.Quiet
@@ -82,7 +86,8 @@ func Assess(c Cluster) Assessment {
 		x.collect(x.own)
 		x.judgeSubjects()
 		x.explain()
-		a.findings, a.quiet = x.findings()
+		a.findings, a.quiet = x.findings(x.found)
+		a.listed, _ = x.findings(mergeAlike(x.found))
 		a.Services = x.services()
 		a.Subjects = x.subjects(a.findings)
 		return a
@@ -103,7 +108,9 @@ func Assess(c Cluster) Assessment {
 	x.explain()
 	x.merge()
 	a.Services = x.services()
-	a.findings, a.quiet = x.findings()
+	a.Excuses = x.excuseDrains(a.Services)
+	a.findings, a.quiet = x.findings(x.found)
+	a.listed, _ = x.findings(mergeAlike(x.found))
 	a.Subjects = x.subjects(a.findings)
 	return a
 }
@@ -131,6 +138,12 @@ type fault struct {
 	unheard             bool // those only seem down, because the host that looks is isolated
 	// quorumless are the services whose failover would lack a quorum because of it.
 	quorumless []string
+	// prolonged are the services that are down for another cause, and stay down because of it.
+	prolonged  []string
+	endsOutage bool // its remedy does
+	isPlanned  bool // it is a drain that nobody has forgotten
+	// aliases are the services of a fault that stands for the equal faults of several.
+	aliases []string
 }
 
 // effect is what a problem means for an alias on a host. An empty field stands for all.
@@ -160,7 +173,7 @@ func (x *search) add(all ...problem.Problem) {
 // collect adds the problems that a host has raised.
 func (x *search) collect(h *Host) {
 	for _, p := range h.Facts.Problems {
-		x.add(p.At(cmp.Or(p.Host, h.Address)))
+		x.add(p.At(cmp.Or(p.Host, h.Address)).Unfold()...)
 	}
 }
 

@@ -16,7 +16,7 @@ func TestFindingKeepsExplainedFaults(t *testing.T) {
 	x := search{found: []*fault{{Problem: unready.At(host)}, {Problem: full.At(host)}}}
 	x.explain()
 	x.merge()
-	all, _ := x.findings()
+	all, _ := x.findings(x.found)
 	if len(all) != 1 || all[0].Code != full.Code || !slices.Equal(all[0].Faults.Codes(), unready.Faults.Codes()) {
 		t.Errorf("got %+v", all)
 	}

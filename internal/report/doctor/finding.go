@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -34,9 +33,14 @@ type Finding struct {
 	Faults problem.Faults `json:"faults,omitempty"`
 	// Since is when it began; zero: nobody knows.
 	Since time.Time `json:"since,omitzero"`
+	// Aliases are the services that have the same fault, if there are several. Alias is the first one.
+	Aliases []string `json:"aliases,omitempty"`
+	// EndsOutage reports that its remedy ends an outage at once.
+	EndsOutage bool `json:"ends_outage,omitempty"`
 
-	effects []effect
-	hosts   []netip.Addr // that have it, or are at the other end
+	isSecondary bool // it has not begun an outage, and only keeps a host from ending it
+	effects     []effect
+	hosts       []netip.Addr // that have it, or are at the other end
 }
 
 // NewFinding returns the problem of a host that is asked without a cluster.
@@ -74,39 +78,49 @@ func (f Finding) Severity() problem.Severity {
 	return problem.Info
 }
 
-// findings returns the faults in words, the worst first, and apart from them those that harm nothing.
-func (x *search) findings() (all, quiet []Finding) {
-	for _, f := range x.found {
-		before, after, severity := f.consequence()
-		severity = max(severity, x.severity(f))
-		found := newFinding(f.Problem, x.words(f), severity)
-		found.Title, found.Text = before+found.Title, before+found.Text
-		if f.unheard {
-			found.Title, found.Text = found.Title+"; "+after, found.Text+"; "+after
-		} else if after != "" && found.Reason != "" { // it is no part of the reason
-			found.Title, found.Text = found.Title+", "+after, found.Text+"; "+after
-		} else if after != "" {
-			found.Title, found.Text = found.Title+", "+after, found.Text+", "+after
-		}
-		found.effects, found.hosts = f.effects, slices.Concat(f.hosts, f.Peers)
-		found.Faults = f.causes()
-		if found.Harms() != nil {
-			found.Cause = causeOf(f, x.words(f), x.names(f.hosts))
-		}
-		if len(f.hosts) == 1 {
-			found.Host = f.Host.String()
-			if h := x.hosts[f.Host]; h != nil {
-				found.Host = h.Label()
-			}
-		}
-		if severity == problem.Quiet {
+// findings returns faults in words, the most urgent first, and apart from them those that harm nothing.
+func (x *search) findings(faults []*fault) (all, quiet []Finding) {
+	for _, f := range faults {
+		if found, severity := x.finding(f); severity == problem.Quiet {
 			quiet = append(quiet, found)
 		} else {
 			all = append(all, found)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(b.Severity(), a.Severity()) })
+	slices.SortStableFunc(all, compareUrgency)
 	return all, quiet
+}
+
+// finding returns a fault in words, and its severity with what follows from it.
+func (x *search) finding(f *fault) (Finding, problem.Severity) {
+	before, after, severity := f.consequence()
+	severity = max(severity, x.severity(f))
+	found := newFinding(f.Problem, x.words(f), severity)
+	found.Title, found.Text = before+found.Title, before+found.Text
+	if f.unheard {
+		found.Title, found.Text = found.Title+"; "+after, found.Text+"; "+after
+	} else if after != "" && found.Reason != "" { // it is no part of the reason
+		found.Title, found.Text = found.Title+", "+after, found.Text+"; "+after
+	} else if after != "" {
+		found.Title, found.Text = found.Title+", "+after, found.Text+", "+after
+	}
+	found.effects, found.hosts = f.effects, slices.Concat(f.hosts, f.Peers)
+	found.Faults = f.causes()
+	if found.Harms() != nil {
+		found.Cause = causeOf(f, x.words(f), x.names(f.hosts))
+	}
+	found.EndsOutage = f.endsOutage
+	found.isSecondary = len(f.prolonged) > 0 && len(f.down) == 0
+	if len(f.aliases) > 1 {
+		found.Aliases = f.aliases
+	}
+	if len(f.hosts) == 1 {
+		found.Host = f.Host.String()
+		if h := x.hosts[f.Host]; h != nil {
+			found.Host = h.Label()
+		}
+	}
+	return found, severity
 }
 
 // consequence returns what a fault does to services, and how severe that is. An outage comes before
@@ -119,10 +133,14 @@ func (f *fault) consequence() (before, after string, severity problem.Severity) 
 		return f.down[0] + " is DOWN: ", "", problem.Critical
 	case len(f.down) > 1:
 		return some(f.down) + " are DOWN: ", "", problem.Critical
+	case len(f.prolonged) == 1:
+		return f.prolonged[0] + " stays down: ", "", problem.Critical
+	case len(f.prolonged) > 1:
+		return some(f.prolonged) + " stay down: ", "", problem.Critical
 	case len(f.exposed) == 1:
-		return "", "so " + f.exposed[0] + " has no standby", problem.Warning
+		return "", "so " + f.exposed[0] + " has no standby", f.severityOfExposure()
 	case len(f.exposed) > 1:
-		return "", "so " + some(f.exposed) + " have no standby", problem.Warning
+		return "", "so " + some(f.exposed) + " have no standby", f.severityOfExposure()
 	case len(f.quorumless) > 0:
 		return "", "so a failover of " + some(f.quorumless) + " would have no quorum", problem.Warning
 	case len(f.held) > 0:
@@ -133,7 +151,7 @@ func (f *fault) consequence() (before, after string, severity problem.Severity) 
 
 // words returns the texts of a fault. A lost quorum names the state of each missing voter.
 func (x *search) words(f *fault) problem.Words {
-	w := f.Words(x.names(f.hosts), x.names(f.Peers))
+	w := f.wordsOfAll(x.names(f.hosts), x.names(f.Peers))
 	if f.Code != problem.NoVoters.Code {
 		return w
 	}
@@ -174,15 +192,16 @@ func (x *search) names(hosts []netip.Addr) string {
 // maxFindings is how many findings a list has at most.
 const maxFindings = 50
 
-// Findings returns what is wrong with the cluster, the worst first; nothing if nobody has to do anything.
-func (a Assessment) Findings() []Finding { return bounded(a.findings) }
+// Findings returns what is wrong with the cluster, the most urgent first; nothing if nobody has to do
+// anything. Equal faults of several services are one finding.
+func (a Assessment) Findings() []Finding { return bounded(a.listed) }
 
-// All returns the findings without a bound.
+// All returns the findings without a bound, and one for each service.
 func (a Assessment) All() []Finding { return a.findings }
 
 // Select returns the findings that are about something.
 func (a Assessment) Select(isAbout func(Finding) bool) []Finding {
-	return bounded(slices.DeleteFunc(slices.Clone(a.findings), func(f Finding) bool { return !isAbout(f) }))
+	return bounded(slices.DeleteFunc(slices.Clone(a.listed), func(f Finding) bool { return !isAbout(f) }))
 }
 
 // About returns the findings that concern a service: its own, those of its hosts, and those of the

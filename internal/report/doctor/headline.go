@@ -12,7 +12,7 @@ import (
 // This file makes the verdict while clients notice a fault: the news, then its causes with their remedies.
 
 // maxCauses is how many causes a verdict has.
-const maxCauses = 3
+const maxCauses = 5
 
 // News returns the verdict about those of some subjects that are down, or else degraded. It
 // returns nil if there is no such subject.
@@ -33,7 +33,11 @@ func (a Assessment) News(isAbout func(availability.Subject) bool) *Verdict {
 	for _, s := range worst {
 		harmed[s.Subject] = true
 	}
-	for _, f := range a.findings {
+	findings := a.listed
+	if len(worst) == 1 { // the equal faults of other services are no news about it
+		findings = a.findings
+	}
+	for _, f := range findings {
 		isCause := slices.ContainsFunc(f.effects, func(e effect) bool { return harmed[e.harms] })
 		if isCause && f.Cause != "" && len(v.Causes) < maxCauses {
 			v.Causes = append(v.Causes, f)

@@ -1,19 +1,24 @@
 package doctor
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
 
-// This file finds the reasons of an outage.
+// This file finds the reasons of an outage: why the active host failed, and why no other one serves.
 
 // causeOfOutage returns the fault of the host that was active last, else a fault of another host
 // if each has one; nil: the cause is not known.
 func causeOfOutage(s roster.Service, impacts []impact) *fault {
+	failures := slices.DeleteFunc(slices.Clone(impacts), func(i impact) bool { return waysOut[i.Code] != "" })
 	on := func(hosts ...netip.Addr) *fault {
-		return worstFault(impacts, func(e effect) bool { return slices.Contains(hosts, e.host) })
+		isThere := func(e effect) bool { return slices.Contains(hosts, e.host) }
+		return cmp.Or(worstFault(failures, isThere), worstFault(impacts, isThere))
 	}
 	active := s.Select(func(c roster.Candidate) bool { return c.Role == roster.Active })
 	if f := on(addresses(active)...); f != nil {
@@ -23,4 +28,97 @@ func causeOfOutage(s roster.Service, impacts []impact) *fault {
 		return nil
 	}
 	return on(addresses(s.Candidates)...)
+}
+
+// waysOut has the faults that one command ends, with their remedies in an outage that they prolong.
+var waysOut = map[problem.Code]string{
+	problem.Drained.Code:  "To end the outage, run on {host}: mrkmctl undrain{argument}",
+	problem.Frozen.Code:   "To end the outage, run on any host: mrkmctl unfreeze{argument}",
+	problem.HeldBack.Code: "To end the outage now: mrkmctl move {alias}",
+}
+
+// noteReasons makes each fault a reason of an outage that keeps a host from ending it.
+func (x *search) noteReasons(s Service, impacts []impact) {
+	if s.State != availability.Down || !x.awaitsFailover(s) {
+		return
+	}
+	subject := availability.OfService(s.Name)
+	for _, f := range slices.Concat(faultsOf(impacts), x.faultsOfVoters(s)) {
+		if !f.harms(subject) {
+			f.harm(subject)
+			f.prolonged = append(f.prolonged, s.Name)
+		}
+		if waysOut[f.Code] != "" && isOnlyObstacle(f, s, impacts) {
+			f.endsOutage = true
+			f.Remedy = waysOut[f.Code]
+		}
+	}
+}
+
+// awaitsFailover reports whether another host would end an outage if it could. None would while the
+// active host passes its check, unless a cloud does not deliver its address. And none has to while
+// a takeover is under way.
+func (x *search) awaitsFailover(s Service) bool {
+	isTakingOver := func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Starting && !c.Failed }
+	if !slices.ContainsFunc(s.Candidates, roster.Candidate.Serves) {
+		return !slices.ContainsFunc(s.Candidates, isTakingOver)
+	}
+	return slices.ContainsFunc(x.found, func(f *fault) bool { return f.Code == problem.Undelivered.Code && f.Alias == s.Name })
+}
+
+func faultsOf(impacts []impact) (all []*fault) {
+	for _, i := range impacts {
+		all = append(all, i.fault)
+	}
+	return all
+}
+
+// faultsOfVoters returns why voters are missing, if a service has no quorum.
+func (x *search) faultsOfVoters(s Service) (all []*fault) {
+	if s.Quorum.Holds() {
+		return nil
+	}
+	for _, v := range s.Quorum.Missing() {
+		if at := slices.IndexFunc(x.found, func(f *fault) bool { return f.silences(v.Address) }); at >= 0 {
+			all = append(all, x.found[at])
+		}
+	}
+	return all
+}
+
+// isOnlyObstacle reports whether some host would serve without a fault.
+func isOnlyObstacle(f *fault, s Service, impacts []impact) bool {
+	if s.Blocked {
+		return false
+	}
+	return slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool {
+		stops := func(i impact) bool { return i.effect.host == c.Address && i.effect.Effect == problem.Stops }
+		stopsToo := func(i impact) bool { return stops(i) && i.fault != f }
+		isHeld := f.Code == problem.HeldBack.Code || slices.ContainsFunc(impacts, stops)
+		return c.IsAlive() && !c.HasDuty() && !c.Reserved && isHeld && !slices.ContainsFunc(impacts, stopsToo)
+	})
+}
+
+// harms reports whether the fault is a cause of the state of a subject.
+func (f *fault) harms(subject availability.Subject) bool {
+	return slices.ContainsFunc(f.effects, func(e effect) bool { return e.harms == subject })
+}
+
+// compareUrgency orders findings: the worst first, and among those what would end an outage, then
+// its cause, then its other reasons.
+func compareUrgency(a, b Finding) int {
+	return cmp.Or(cmp.Compare(b.Severity(), a.Severity()), compareTrueFirst(a.EndsOutage, b.EndsOutage), compareCauseFirst(a, b))
+}
+
+// compareCauseFirst orders what has begun an outage before what only prolongs it.
+func compareCauseFirst(a, b Finding) int { return compareTrueFirst(b.isSecondary, a.isSecondary) }
+
+func compareTrueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
 }

@@ -17,6 +17,8 @@ type Service struct {
 	State availability.State
 	// Exposed reports that a host serves it, and no other host would take over.
 	Exposed bool
+	// Planned reports that a drain is why it is exposed.
+	Planned bool
 }
 
 // impact is a fault with one of its effects.
@@ -47,7 +49,9 @@ func (x *search) services() (all []Service) {
 		if leaseless != nil && s.IsExclusive() {
 			impacts = append(impacts, impact{leaseless, effect{Effect: problem.Blocks}})
 		}
-		all = append(all, x.judge(lowered(x.informed(s), impacts), impacts))
+		judged := x.judge(lowered(x.informed(s), impacts), impacts)
+		x.noteReasons(judged, impacts)
+		all = append(all, judged)
 	}
 	slices.SortStableFunc(all, func(a, b Service) int {
 		return cmp.Or(b.State.Compare(a.State), cmp.Compare(b.rank(), a.rank()))

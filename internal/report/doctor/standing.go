@@ -18,7 +18,7 @@ type Standing struct {
 	HostName string // of a listener or a resolver
 	State    availability.State
 	Since    time.Time // zero: not known
-	// Causes are the findings because of which it is not up, the worst first.
+	// Causes are the findings because of which it is not up: what has begun that, then what prolongs it.
 	Causes []Finding
 }
 
@@ -123,6 +123,7 @@ func (x *search) subjects(findings []Finding) (all []Standing) {
 	}
 	for subject, s := range x.standings {
 		standing := Standing{Subject: subject, State: s.State, Since: s.Since, Causes: causes[subject]}
+		slices.SortStableFunc(standing.Causes, compareCauseFirst)
 		if subject.Host.IsValid() {
 			standing.HostName = x.name(subject.Host)
 		}

@@ -25,6 +25,7 @@ import (
 //	service NAME HOST:STATE …     in place of the usual one; STATE is a role, unhealthy, drained or frozen. Before it, rounds-: activity-check
 //	exclusive NAME …
 //	dead|stopped|removed|silent|deaf HOST …
+//	drained HOST …                its last records say so
 //	untold HOST …                 it was not asked
 //	own HOST                      it looks
 //	raise HOST CODE key=value…    a problem; peer is a name
@@ -53,7 +54,7 @@ type story struct {
 }
 
 func newStory(t *testing.T) *story {
-	s := &story{Cluster{Port: 10870}, t}
+	s := &story{Cluster{Port: 10870, Now: time.Date(2026, 3, 1, 3, 30, 0, 0, time.UTC)}, t}
 	for i, name := range []string{"web-1", "web-2", "web-3", "db-1", "db-2"} {
 		h := roster.Host{Address: netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), Name: name, Status: catalog.Alive, Own: name == "db-2"}
 		s.Hosts = append(s.Hosts, Host{Host: h})
@@ -108,6 +109,8 @@ func (s *story) read(line string) {
 		each(func(h *Host) { h.Contact, h.Untold = roster.Deaf, &problem.NoReport })
 	case "untold":
 		each(func(h *Host) { h.Untold = &problem.NotAsked })
+	case "drained":
+		each(func(h *Host) { h.AllDrained = true })
 	case "own":
 		s.host("db-2").Own, s.host(words[1]).Own = false, true
 	case "raise":
@@ -182,6 +185,9 @@ func (s *story) outcome() (text string) {
 	a := Assess(s.Cluster)
 	for _, f := range a.Findings() {
 		text += fmt.Sprintf("> %-8v  %s\n", f.Severity(), f.Text)
+		if f.EndsOutage {
+			text += fmt.Sprintf("> %-8v  %s\n", "", f.Remedy)
+		}
 	}
 	for _, service := range a.Services {
 		if next, found := service.Next(); found && next.Readiness == roster.Doubtful {
@@ -224,6 +230,7 @@ func TestLongListsAreBounded(t *testing.T) {
 	s := newStory(t)
 	for i := range 1000 {
 		s.service(fmt.Sprint("s", i), []string{"web-1:inactive"})
+		s.read(fmt.Sprintf("raise web-1 check-fails alias=s%d detail=port-%[1]d", i))
 	}
 	all := Assess(s.Cluster).Findings()
 	if last := all[len(all)-1]; len(all) != maxFindings || last.Code != problem.More.Code || !last.Down {

@@ -45,8 +45,8 @@ func (a Assessment) Verdict() Verdict {
 	if len(a.findings) == 0 {
 		return a.verdictWithoutProblems()
 	}
-	worst := a.findings[0]
-	v := Verdict{Level: Level(worst.Severity().String()), Text: worst.Title + others(a.findings), Next: "mrkmctl why"}
+	worst := a.listed[0]
+	v := Verdict{Level: Level(worst.Severity().String()), Text: worst.Title + others(a.listed), Next: "mrkmctl why"}
 	if v.Level == LevelInfo && len(a.Services) > 0 && !slices.ContainsFunc(a.findings, func(f Finding) bool { return f.Unknown }) &&
 		a.Services[0].State == availability.Up {
 		v.Text = allWork(a.Services) + ", but " + v.Text
@@ -118,8 +118,10 @@ func (s Service) level() Level {
 	switch {
 	case s.State == availability.Down, s.State == availability.Unknown: // no host that responds serves it
 		return LevelCritical
-	case s.State == availability.Degraded, s.Exposed:
+	case s.State == availability.Degraded, s.Exposed && !s.Planned:
 		return LevelWarning
+	case s.Exposed:
+		return LevelInfo
 	}
 	return LevelOK
 }

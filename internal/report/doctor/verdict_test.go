@@ -26,6 +26,7 @@ func TestVerdict(t *testing.T) {
 		{LevelInfo, "old was deleted", "mrkmctl why web"}:                                     {Services: []Service{web}, findings: []Finding{{Title: gone.Title, Alias: "web"}, unknown}},
 		{LevelCritical, "the certificate has expired; and 1 more problem", "mrkmctl why web"}: {Services: []Service{web}, findings: []Finding{down, gone, unknown}},
 	} {
+		a.listed = a.findings
 		if got := a.Verdict(); (line{got.Level, got.Text, got.Next}) != want {
 			t.Errorf("got %v, want %v", got, want)
 		}

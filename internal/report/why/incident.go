@@ -163,7 +163,8 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 		}
 		p.told = true
 		// A host that is cut off misses the voters, and they give the lease to another one.
-		ownView := p.Effect == problem.StopsLeases && len(p.hosts) == 1 && o.next != nil && o.next.node != p.hosts[0]
+		otherTookOver := o.next != nil && o.next.node != p.hosts[0] && !in.isStranded
+		ownView := p.Effect == problem.StopsLeases && len(p.hosts) == 1 && otherTookOver
 		repeats := in.Reasons[0].Code == LinkDown && p.Effect == problem.Stops && slices.Contains(p.hosts, in.node)
 		switch {
 		case ownView, repeats:

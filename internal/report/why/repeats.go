@@ -4,8 +4,10 @@ import (
 	"slices"
 	"strings"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/doctor"
+	"murakumo/internal/report/journal"
 )
 
 // sameError stands for the error that a text has had last.
@@ -17,14 +19,18 @@ type errorOnce struct {
 	last  string
 }
 
-// newErrorOnce returns one that knows the errors of findings and events.
+// newErrorOnce returns one that knows the errors of checks, hooks and clouds.
 func newErrorOnce(findings []doctor.Finding, events []Event) *errorOnce {
 	var all []string
 	for _, f := range findings {
-		all = append(all, terminal.Printable(f.Arguments["detail"]))
+		if f.Code == problem.CheckFails.Code {
+			all = append(all, terminal.Printable(f.Arguments["detail"]))
+		}
 	}
 	for _, e := range events {
-		all = append(all, terminal.Printable(e.Entry.Error))
+		if e.is(journal.Unhealthy, journal.HookEnded, journal.Declined) {
+			all = append(all, terminal.Printable(e.Entry.Error))
+		}
 	}
 	all = selected(all, func(text string) bool { return len(text) > 2*len(sameError) })
 	slices.SortStableFunc(all, func(a, b string) int { return len(b) - len(a) })

@@ -111,6 +111,8 @@ func (c *Cloud) run(ctx context.Context, h *Host, p *process, command []string) 
 		return place + "\n", nil
 	case verb == "check":
 		return "murakumo-verify: " + place + "\n", exitStatus(1)
+	case verb == "take" && denied:
+		return "", fmt.Errorf("%w: the token is read-only", exitStatus(1))
 	case verb == "plain", denied, slices.Contains(f.Full, h.Addr):
 		return "", exitStatus(1)
 	}

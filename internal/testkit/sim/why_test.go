@@ -187,7 +187,8 @@ func TestDoctorOfServices(t *testing.T) {
 		want("the daemon was stopped on server-03, so mysql-server has no standby", fails)
 		c.Hosts[0].Break()
 		time.Sleep(5 * time.Second)
-		want("mysql-server is DOWN: the check of mysql-server fails on server-01: the service does not answer", fails, "the daemon was stopped on server-03")
+		want("mysql-server is DOWN: the check of mysql-server fails on server-01: the service does not answer",
+			"mysql-server stays down: "+fails, "mysql-server stays down: the daemon was stopped on server-03")
 		c.Hosts[0].Mend()
 		return c.Hosts[0]
 	})

@@ -1,0 +1,76 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"murakumo/internal/core/problem"
+)
+
+// This file makes one line of the faults that differ only in their service.
+
+// mergeAlike returns the faults with one for all that have the same code, hosts and detail. It
+// changes none of them: the view of one service and the metrics need each.
+func mergeAlike(faults []*fault) (all []*fault) {
+	first := map[string]*fault{}
+	for _, f := range faults {
+		if f.Alias == "" {
+			all = append(all, f)
+			continue
+		}
+		key := f.likeness()
+		merged := first[key]
+		if merged == nil {
+			merged = &fault{Problem: f.Problem, hosts: f.hosts, endsOutage: f.endsOutage, isPlanned: f.isPlanned, unheard: f.unheard}
+			first[key] = merged
+			all = append(all, merged)
+		}
+		merged.addAlike(f)
+	}
+	return all
+}
+
+// likeness is equal for faults that differ only in their service, and do the same to it.
+func (f *fault) likeness() string {
+	does := []bool{len(f.down) > 0, len(f.prolonged) > 0, len(f.exposed) > 0, len(f.held) > 0, f.harmsAny(), f.endsOutage, f.unheard}
+	return fmt.Sprintf("%q %v %v", f.Likeness(), f.hosts, does)
+}
+
+func (f *fault) harmsAny() bool {
+	return slices.ContainsFunc(f.effects, func(e effect) bool { return e.harms.Kind != "" })
+}
+
+// addAlike adds the same fault of another service.
+func (f *fault) addAlike(other *fault) {
+	f.aliases = append(f.aliases, other.Alias)
+	f.effects = append(f.effects, other.effects...)
+	f.down = append(f.down, other.down...)
+	f.prolonged = append(f.prolonged, other.prolonged...)
+	f.exposed = append(f.exposed, other.exposed...)
+	f.held = append(f.held, other.held...)
+	f.quorumless = append(f.quorumless, other.quorumless...)
+	f.absorbCauses(other)
+	if other.Since.Before(f.Since) && !other.Since.IsZero() {
+		f.Since = other.Since
+	}
+}
+
+// wordsOfAll returns the texts of a fault with all its services. A command names the first one.
+func (f *fault) wordsOfAll(host, peers string) problem.Words {
+	w := f.Words(host, peers)
+	if len(f.aliases) < 2 {
+		return w
+	}
+	all := f.Problem
+	all.Alias = some(f.aliases)
+	if strings.HasPrefix(f.Title, "{alias}") { // the verb is singular
+		all.Alias = "each of " + all.Alias
+	}
+	counted := all.Words(host, peers)
+	if counted.Title == w.Title { // it names no service
+		counted.Title += " (" + all.Alias + ")"
+	}
+	w.Title, w.Reason = counted.Title, counted.Reason
+	return w
+}
