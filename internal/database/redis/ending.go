@@ -25,7 +25,10 @@ func (c *controller) MarkLog(ctx context.Context) func(context.Context) database
 		if service.HasSystemd() {
 			trace.Unit = c.unit.find(ctx)
 		}
-		trace.Log, _ = readLog(ctx, s, size)
+		trace.Log = func() []byte {
+			text, _ := readLog(ctx, s, size)
+			return text
+		}
 		return trace.Ending(ctx)
 	}
 }

@@ -23,17 +23,29 @@ type Trace struct {
 	Product string
 	Unit    string // "": it has none
 	Since   time.Time
-	Log     []byte // what it has written to its files since then
+	// Log returns what it has written to its files since then.
+	Log func() []byte
 	// Parse returns the first ending in a log of this product.
 	Parse func(log []byte) database.Ending
 }
 
+// lastLinesWithin is how long the server and systemd get to write their last lines.
+const lastLinesWithin = 200 * time.Millisecond
+
 // Ending returns what the server has logged, or else what systemd has seen. A server that is killed
 // logs nothing, and one without a file logs to the journal.
 func (t Trace) Ending(ctx context.Context) database.Ending {
-	found := t.Parse(t.Log)
-	if found.Reason == "" && t.Unit != "" && HasSystemd() {
-		state, _ := showOne(ctx, "Result,ExecMainStatus", t.Unit) // first, because a start clears it
+	hasUnit := t.Unit != "" && HasSystemd()
+	var state properties
+	if hasUnit { // at once, because the next start clears it. After an error, it is empty
+		state, _ = showOne(ctx, "Result,ExecMainCode,ExecMainStatus", t.Unit)
+	}
+	select {
+	case <-time.After(lastLinesWithin):
+	case <-ctx.Done():
+	}
+	found := t.Parse(t.Log())
+	if found.Reason == "" && hasUnit {
 		lines := journal(ctx, t.Unit, t.Since)
 		found = mostPrecise(found, t.Parse(lines), endingInJournal(lines), state.ending())
 	}
@@ -45,7 +57,7 @@ func (t Trace) Ending(ctx context.Context) database.Ending {
 func (s Service) MarkLog(parse func(log []byte) database.Ending) func(context.Context) database.Ending {
 	mark := LogPositionNow(s.Owner, s.Log)
 	return func(ctx context.Context) database.Ending {
-		return Trace{Product: s.Name, Unit: s.Unit, Since: mark.at, Log: mark.Read(), Parse: parse}.Ending(ctx)
+		return Trace{Product: s.Name, Unit: s.Unit, Since: mark.at, Log: mark.Read, Parse: parse}.Ending(ctx)
 	}
 }
 
@@ -116,12 +128,18 @@ func endingInJournal(lines []byte) (found database.Ending) {
 	return found
 }
 
-// ending returns the result of a unit. It is there also if a full disk has stopped the journal.
+// The values of ExecMainCode for a process that a signal has ended, see waitid(2).
+const codeKilled, codeDumped = "2", "3"
+
+// ending returns how the main process of a unit has ended. The journal lacks that if its disk is
+// full, and if the unit ignores failures, as Debian's unit of PostgreSQL does.
 func (p properties) ending() database.Ending {
-	switch p["Result"] {
-	case "oom-kill":
+	switch code := p["ExecMainCode"]; {
+	case p["Result"] == "oom-kill":
 		return Crash(outOfMemory)
-	case "signal", "core-dump":
+	case code == codeKilled && p["ExecMainStatus"] == strconv.Itoa(int(unix.SIGTERM)): // with which systemd stops a unit
+		return database.Ending{Kind: database.ShutDown}
+	case code == codeKilled, code == codeDumped:
 		return Crash(Signal(p["ExecMainStatus"]))
 	}
 	return database.Ending{}

@@ -18,8 +18,6 @@ import (
 const (
 	// markEvery is the time between two marks in the log of a primary.
 	markEvery = 5 * time.Second
-	// endingSettles is how long the server and systemd get to write their last lines.
-	endingSettles = 200 * time.Millisecond
 	// traceTimeout limits a mark, and the search for the reason.
 	traceTimeout = 5 * time.Second
 )
@@ -86,11 +84,6 @@ func mark(ctx context.Context, server database.Traceable) explainer {
 // explain records why the server has ended at a time, if anything says it.
 func (w *endingWatcher) explain(ctx context.Context, since explainer, at time.Time) {
 	if since == nil {
-		return
-	}
-	select {
-	case <-time.After(endingSettles):
-	case <-ctx.Done():
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, traceTimeout)
