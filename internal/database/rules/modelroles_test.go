@@ -71,7 +71,8 @@ func (m *model) asynchronousHosts(seenBy int) (hosts []int) {
 	return hosts
 }
 
-// needsOperator reports whether no host can take over by itself: the others are out, have no complete data, or transactions that were given up.
+// needsOperator reports whether no host can take over by itself: the others are out, have no complete data, or transactions that were given up,
+// or the log that they would fetch is gone.
 func (m *model) needsOperator() bool {
 	newest := database.History{}
 	newestHost := nobody
@@ -83,7 +84,8 @@ func (m *model) needsOperator() bool {
 	for i, h := range m.hosts[:m.n] {
 		mayTake := !m.reserved[i] && i != m.unable && h.step.Phase != NeedsOperator
 		counts := h.isComplete() && h.step.Data.Assessment.Grade == Intact
-		if mayTake && counts && h.Log.History(h.Log.Len).ContinuedBy(newest) && !m.hasDiverged(i, newestHost) {
+		canFetch := newestHost != nobody && h.Log.Len >= m.hosts[newestHost].Deleted
+		if mayTake && counts && canFetch && h.Log.History(h.Log.Len).ContinuedBy(newest) && !m.hasDiverged(i, newestHost) {
 			return false
 		}
 	}
