@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"murakumo/internal/testkit/needs"
@@ -176,5 +177,43 @@ func TestDamagedAppendOnlyFile(t *testing.T) {
 		crash(zeros(100) + someCommand[1:])
 		r.poll()
 		fails(t, r.poll().Unready.Err(), "redis-check-aof --fix "+filepath.Join(r.dir, manifest))
+	})
+}
+
+// The disk fills twice in the middle of a write. Afterwards the server starts with all its writes.
+func TestDiskFillsTwice(t *testing.T) {
+	needs.Root(t)
+	both(t, func(t *testing.T) {
+		r := prepare(t, 1, "appendonly yes")[0]
+		disk := filepath.Join(r.dir, "disk")
+		r.append("dir " + disk)
+		ok(t, errors.Join(os.Mkdir(disk, 0o755), syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=1m")))
+		t.Cleanup(func() { ok(t, syscall.Unmount(disk, syscall.MNT_DETACH)) })
+		r.start()
+		r.choose()
+		await := func(field string) {
+			t.Helper()
+			ok(t, needs.Poll(func() error {
+				info := r.do("INFO", "persistence")
+				if r.poll(); !strings.Contains(info, field) {
+					return errors.New("the server does not report " + field)
+				}
+				return nil
+			}))
+		}
+		value, filler := strings.Repeat("v", 10_000), filepath.Join(disk, "filler")
+		for _, key := range []string{"first", "second"} {
+			fails(t, os.WriteFile(filler, make([]byte, 1<<20), 0o600), "no space left")
+			r.want("OK", "SET", key, value)
+			await("aof_last_write_status:err")
+			ok(t, os.Remove(filler))
+			await("aof_last_write_status:ok")
+			await("aof_rewrite_in_progress:0")
+		}
+		r.kill()
+		r.poll()
+		r.start()
+		r.want(value, "GET", "first")
+		r.want(value, "GET", "second")
 	})
 }

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -18,6 +19,9 @@ type pendingWork struct {
 	// configErr is the result of the last attempt of Reconcile to write the configuration; nil:
 	// there was none. Status reports it while the line is missing.
 	configErr atomic.Pointer[error]
+	// aofFailed is set by a Status that sees a write to the append-only file fail, and cleared when
+	// Reconcile has asked for a rewrite.
+	aofFailed atomic.Bool
 }
 
 // lastConfigErr returns why Reconcile could not write the configuration, or nil.
@@ -28,10 +32,26 @@ func (p *pendingWork) lastConfigErr() error {
 	return nil
 }
 
+// withRewrite adds a rewrite of the append-only file to what is due, once the server can write that
+// file again. It can have a gap, see [gap]. Redis then knows a wrong size of it, so that the next
+// full disk would destroy a command.
+func (p *pendingWork) withRewrite(due *updates, state serverState) *updates {
+	if state.persistence.aofFailed {
+		p.aofFailed.Store(true)
+	}
+	canRewrite := state.persistence.appendOnly && !state.persistence.aofFailed && !state.persistence.saving
+	if p.aofFailed.Load() && canRewrite && state.Missing == "" {
+		due = cmp.Or(due, &updates{})
+		due.rewrite = true
+	}
+	return due
+}
+
 // updates are what a poll has found to be out of date.
 type updates struct {
 	replicaOfLine bool // the configuration lacks it, perhaps after CONFIG REWRITE
 	commands      []command
+	rewrite       bool // of the append-only file
 	down          downState
 }
 
@@ -91,8 +111,13 @@ func (c *controller) Reconcile(ctx context.Context) (wasDue bool) {
 		_, err := c.config.ensureReplicaOf(ctx)
 		c.pending.configErr.Store(&err)
 	}
-	if s, err := c.config.read(ctx); err == nil && due.commands != nil {
+	s, err := c.config.read(ctx)
+	if err == nil && due.commands != nil {
 		_ = c.server.send(ctx, s, due.commands...)
+	}
+	if err == nil && due.rewrite {
+		c.pending.aofFailed.Store(false)
+		_ = c.server.send(ctx, s, command{"BGREWRITEAOF"})
 	}
 	return true
 }

@@ -28,7 +28,7 @@ func (c *controller) Status(ctx context.Context) (program.Answer, error) {
 	switch {
 	case err == nil:
 		c.down.faults.Store(nil)
-		c.pending.due.Store(dueUpdates(s, state, time.Now()))
+		c.pending.due.Store(c.pending.withRewrite(dueUpdates(s, state, time.Now()), state))
 		state.Unready = c.unreadyFaults(s, state)
 		state.WriteStamp = c.writes.after(state)
 		return state.Answer, nil
