@@ -105,13 +105,13 @@ var incidents = []incident{
 			heal := n.serve(0, "web", nil)
 			return func() { heal(); n.hosts[1].mrkmctl(t, "--unfreeze", "web") }
 		}, alias: "web", down: "web",
-		page: "web is DOWN:  … web is frozen by root … run on any host: mrkmctl unfreeze web",
-		why:  "web does not work: server-01, which is active, is unhealthy … " + refused + " … mrkmctl unfreeze web",
+		page: "web is frozen by root … run on any host: mrkmctl unfreeze web … the check of web fails on server-01",
+		why:  "web is DOWN … mrkmctl unfreeze web … " + refused + " … web does not work: server-01, which is active, is unhealthy",
 	},
 	{
 		name: "hook fails", cause: func(t *testing.T, n *night) func() { return n.hooks(t, "echo no license; exit 1") }, alias: "ledger", down: "ledger",
 		page:  "ledger is DOWN … failed to take over ledger:  … exit status 1: no license … mrkmctl run-hook ledger",
-		why:   "failed to take over ledger … then run there: mrkmctl run-hook ledger … on-activate failed there … no license",
+		why:   "failed to take over ledger … no license … then run there: mrkmctl run-hook ledger … on-activate failed there",
 		never: "arbiter does not let",
 	},
 	{

@@ -27,6 +27,11 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 			editDatabase(h, func(db *config.Database) { db.Strict = true })
 		}
 	}},
+	{"clients read at the replicas", func(s *databaseStory, _ arguments) {
+		for _, h := range s.Hosts {
+			editDatabase(h, func(db *config.Database) { db.Read, db.MaxLag = "db-read", 3*time.Second })
+		}
+	}},
 	{"the data are in memory", func(s *databaseStory, _ arguments) { s.Database.KeepInMemory() }},
 
 	{"the daemons start", func(s *databaseStory, _ arguments) { s.Start() }},
