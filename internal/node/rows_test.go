@@ -26,7 +26,7 @@ var kinds = map[problem.Kind]string{
 	problem.KindDead:          "A host does not respond.",
 	problem.KindDiskFull:      "A disk has no space left.",
 	problem.KindDiskSlow:      "Writes to a disk take over 0.5 s, and a database or leases wait for them.",
-	problem.KindFlapping:      "An alias left a host three times in 15 minutes, and that may go on.",
+	problem.KindFlapping:      "A service left a host three times in 15 minutes, and that may go on.",
 	problem.KindHeld:          "An [order](commands.md#taking-a-host-out) of an operator. An order with an end is a problem only if it harms a service.",
 	problem.KindIgnored:       "A host publishes a name that belongs to other hosts.",
 	problem.KindListener:      "A listener of the [load balancer](load-balancer.md).",
