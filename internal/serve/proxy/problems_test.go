@@ -3,6 +3,7 @@ package proxy
 import (
 	"errors"
 	"log/slog"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -28,6 +29,10 @@ func TestListenerProblems(t *testing.T) {
 		problemtest.Want(t, s.problems, "backend-out the listener itself")
 		s.pool.SetHealth(b[1], errors.New("status 503"))
 		problemtest.Want(t, s.problems, "no-backend status 503")
+		s.pool.SetHealth(b[1], syscall.ECONNREFUSED)
+		if got, want := s.problems()[0].Words("", "").Remedy, "Start the backend "+b[1].Addr.String()+": it refuses connections."; !strings.HasPrefix(got, want) {
+			t.Errorf("the remedy is %q, want %q", got, want)
+		}
 		s.pool.Update(endpoints(1, 1)[1:])
 		s.pool.SetHealth(b[1], nil)
 		problemtest.Want(t, s.problems)

@@ -198,6 +198,9 @@ func TestDutyLosesAddress(t *testing.T) {
 				back()
 				time.Sleep(20 * time.Second)
 				wantTimes(t, c, start, 2*time.Second, 0, moves)
+				if moves > 0 {
+					wantWords(t, whyText(t, c.Hosts[1]), "10.0.0.1 vanished from eth0")
+				}
 				return c.Hosts[end]
 			})
 		})
