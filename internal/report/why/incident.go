@@ -111,7 +111,7 @@ func (e *Event) matters() bool {
 func (s *story) newIncident(when span, reasons ...Reason) *Incident {
 	in := &Incident{Aliases: []string{s.alias}, Times: 1, span: when}
 	if s.because(in, reasons...); len(reasons) > 0 {
-		in.kind, in.node = string(reasons[0].Code), reasons[0].Node
+		in.kind, in.node = string(reasons[0].Code)+reasons[0].problem, reasons[0].Node
 		if reasons[0].Code == ServerCrashed { // two crashes for different reasons are two incidents
 			in.kind += reasons[0].Detail
 		}

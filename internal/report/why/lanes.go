@@ -96,6 +96,7 @@ func (s *story) recorded(t *tenure, when span) span {
 			break
 		}
 	}
+	since = earliest(since, s.recordedSince(t.node))
 	return when.within(span{latest(since, s.gaps[t.node]), forever})
 }
 

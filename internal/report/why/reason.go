@@ -29,7 +29,8 @@ type Reason struct {
 	Seconds float64 `json:"seconds,omitempty"`
 	Detail  string  `json:"detail,omitempty"`
 
-	again string // whether it can happen again
+	problem string // the code of the row that Detail has in words
+	again   string // whether it can happen again
 }
 
 // Code is the kind of a reason. What a takeover waited for has the code of package cause, such as wait-lease.
@@ -201,6 +202,9 @@ func (s *story) again(r Reason) string {
 
 // isLike reports whether two reasons differ only in their times and details.
 func (r Reason) isLike(o Reason) bool {
+	if r.problem != o.problem {
+		return false
+	}
 	detailCounts := r.Code == Meanwhile || r.Code == ServerCrashed
 	return r.Code == o.Code && r.Node == o.Node && r.Other == o.Other && r.User == o.User && (!detailCounts || r.Detail == o.Detail)
 }

@@ -4,8 +4,6 @@ import (
 	"net/netip"
 	"slices"
 	"time"
-
-	"murakumo/internal/report/journal"
 )
 
 // This file finds when hosts gave up an alias, by a reload, a restart with another file, or a command.
@@ -13,20 +11,32 @@ import (
 // withdrawals returns the times in which a host did not have the alias, after it had it.
 func (s *story) withdrawals(node netip.Addr) (all []*lapse) {
 	why := Reason{Code: AliasRemoved, Node: node}
-	own := selected(s.serviceRecords(), func(r *record) bool { return r.event.Node == node && r.event.is(journal.State) })
-	_, publishes := s.service.Candidate(node)
+	own := s.recordsOn(node)
 	for i, r := range own {
-		isLast := i == len(own)-1
-		switch {
-		case r.withdrawn && isLast:
-			all = append(all, &lapse{span{r.from, forever}, why})
-		case r.withdrawn:
-			all = append(all, &lapse{span{r.from, own[i+1].from}, why})
-		case isLast && s.known && !publishes && r.event.run.back.Before(forever): // the next daemon started without it
-			all = append(all, &lapse{span{r.event.run.back, forever}, why})
+		back := forever
+		if i+1 < len(own) {
+			back = own[i+1].from
+		}
+		if r.withdrawn {
+			all = append(all, &lapse{span{r.from, back}, why})
+		} else if s.startedWithout(r, back) {
+			all = append(all, &lapse{span{r.event.run.back, back}, why})
 		}
 	}
 	return all
+}
+
+// startedWithout reports whether the daemon after that of a record lacked the alias, of which the
+// host has its next record at a later time.
+func (s *story) startedWithout(r *record, later time.Time) bool {
+	next := last(s.runs[r.event.Node], func(next *run) bool { return next.previous == r.event.run })
+	if next == nil {
+		return false
+	}
+	if _, publishes := s.service.Candidate(r.event.Node); later.Equal(forever) {
+		return s.known && !publishes
+	}
+	return next.listsServices() && next.firstServices.Before(later.Add(-lookDelay))
 }
 
 // removedFromLast returns how the last host gave up an alias that no host has now; nil: it is still

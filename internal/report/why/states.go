@@ -32,7 +32,7 @@ func (r *record) isHarm() bool {
 // reason returns the problem of a harm.
 func (r *record) reason() Reason {
 	e := r.event.Entry
-	why := Reason{Code: Unserved, Time: r.from, Node: r.event.Node, Detail: e.Why}
+	why := Reason{Code: Unserved, Time: r.from, Node: r.event.Node, Detail: e.Why, problem: e.Cause.Code}
 	if r.state == availability.Degraded {
 		why.Code = PartlyServed
 	}
@@ -45,13 +45,15 @@ func (r *record) reason() Reason {
 // readStates adds the records of one host, and returns its other events.
 func (t *timeline) readStates(events []*Event) (others []*Event) {
 	latestOf := map[availability.Subject]*record{}
-	recording := map[*run]bool{}
 	for _, e := range events {
 		if !e.is(journal.State) {
 			others = append(others, e)
 			continue
 		}
-		recording[e.run] = true
+		e.run.hasStates = true
+		if e.Entry.Kind == availability.Service && e.run.firstServices.IsZero() {
+			e.run.firstServices = e.Time
+		}
 		for _, r := range recordsOf(e) {
 			if before := latestOf[r.subject]; before != nil {
 				r.from = latest(r.from, before.from)
@@ -61,8 +63,13 @@ func (t *timeline) readStates(events []*Event) (others []*Event) {
 			t.records[r.subject] = append(t.records[r.subject], r)
 		}
 	}
-	t.addEarlierHarms(selected(others, func(e *Event) bool { return !recording[e.run] }))
+	t.addEarlierHarms(selected(others, func(e *Event) bool { return !e.run.hasStates }))
 	return others
+}
+
+// listsServices reports whether a daemon has recorded the services with which it started. It waits for the table first.
+func (r *run) listsServices() bool {
+	return !r.firstServices.IsZero() && r.firstServices.Sub(r.from) < time.Minute
 }
 
 // recordsOf returns a record for each subject of an entry.
@@ -115,6 +122,21 @@ func (r *record) line() *Event {
 
 // serviceRecords returns those of the alias, of all hosts.
 func (s *story) serviceRecords() []*record { return s.records[availability.OfService(s.alias)] }
+
+// recordsOn returns the states that a host has recorded of the alias, the oldest first.
+func (s *story) recordsOn(node netip.Addr) []*record {
+	return selected(s.serviceRecords(), func(r *record) bool { return r.event.Node == node && r.event.is(journal.State) })
+}
+
+// recordedSince returns since when each daemon of a host has recorded whether it has the alias; forever: one has not.
+func (s *story) recordedSince(node netip.Addr) time.Time {
+	own := s.recordsOn(node)
+	lacksStates := func(r *run) bool { return !r.listsServices() && r.from.After(own[0].from) }
+	if len(own) == 0 || slices.ContainsFunc(s.runs[node], lacksStates) {
+		return forever
+	}
+	return own[0].from
+}
 
 // harms returns the times in which a host served the alias by its tenure, and has recorded this state.
 // A moment is none: a look comes later than the change of a tenure.

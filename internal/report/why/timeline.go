@@ -65,8 +65,11 @@ type run struct {
 	previous *run
 	stop     *Event // nil: it runs, or has crashed
 	crashed  bool
-	signed   bool      // its journal had signs of life, as those of the first release did not
-	back     time.Time // when the next one started
+	signed   bool // its journal had signs of life, as those of the first release did not
+	// firstServices is when it first recorded states of services; zero: it has not.
+	firstServices time.Time
+	hasStates     bool      // it has recorded states, as earlier releases did not
+	back          time.Time // when the next one started
 }
 
 // down returns from when to when a daemon that crashed may not have run.

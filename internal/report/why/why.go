@@ -1,12 +1,14 @@
 // Package why explains which node is active for an alias, what happened, and what would happen next.
 // It reads no clock and sends no request.
 //
-// The present is a view of [doctor.Assessment]. The past comes from the journals, in three steps:
+// The present is a view of [doctor.Assessment]. The past comes from the journals, in these steps:
 //
-//	timeline.go                      all entries in one order, with the runs of each daemon
-//	tenure.go, seen.go, story.go     who had the duty when, joined by the references that hosts recorded
-//	outage.go, incident.go, hosts.go incidents, with coded reasons
-//	lanes.go, chronicle.go           the same for the pictures of the page
+//	timeline.go, states.go           all entries in one order, with the runs of each daemon and the states that it recorded
+//	tenure.go, seen.go, story.go     who was active when, joined by the references that hosts recorded
+//	outage.go, removal.go, harm.go   when clients were not served
+//	incident.go, hosts.go            incidents, with coded reasons
+//	lanes.go, uptime.go              what clients got at each time, and the sums of that
+//	history.go, chronicle.go         all of it for mrkmctl why --since, and for the page
 //
 // Sentences are made last, in reason.go and words.go. What no host has recorded is "not known".
 package why

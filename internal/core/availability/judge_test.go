@@ -1,0 +1,81 @@
+package availability
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
+)
+
+func TestJudge(t *testing.T) {
+	a, b, c := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.0.0.3")
+	own := roster.Host{Address: a, Own: true, Status: catalog.Alive}
+	alive := func(at netip.Addr) roster.Host { return roster.Host{Address: at, Status: catalog.Alive} }
+	dead := func(at netip.Addr) roster.Host { return roster.Host{Address: at, Status: catalog.Dead} }
+	as := func(h roster.Host, role roster.Role) roster.Candidate {
+		return roster.Candidate{Host: h, Role: role, Candidate: catalog.Candidate{Healthy: true}}
+	}
+	web := func(all ...roster.Candidate) []roster.Service { return []roster.Service{{Name: "web", Candidates: all}} }
+	pair := web(as(own, roster.Active), as(alive(b), roster.Standby))
+	both := web(as(own, roster.Active), as(alive(b), roster.Active))
+	orphan := web(as(own, roster.Standby), as(dead(b), roster.Active))
+	missing := problem.VIPMissing.With(problem.AliasDetail{Alias: "web"})
+	earlier := missing
+	earlier.Clients = problem.Harmless
+	deaf := problem.NotListening.With(problem.Listener{Listener: "front"})
+	deafAtVIP := deaf
+	deafAtVIP.Alias = "web"
+	service := OfService("web")
+	for name, story := range map[string]struct {
+		sight   Sight
+		subject Subject
+		want    State
+	}{
+		"served":                   {Sight{Services: pair}, service, Up},
+		"harm on the active host":  {Sight{Services: pair, Problems: []problem.Problem{missing.At(a)}}, service, Down},
+		"of an earlier release":    {Sight{Services: pair, Problems: []problem.Problem{earlier.At(a)}}, service, Down},
+		"harm on the standby":      {Sight{Services: pair, Problems: []problem.Problem{missing.At(b)}}, service, Up},
+		"harm on one of two":       {Sight{Services: both, Problems: []problem.Problem{missing.At(b)}}, service, Degraded},
+		"the active host is dead":  {Sight{Services: orphan, Hosts: []roster.Host{own, dead(b), alive(c)}}, service, Down},
+		"the only other is dead":   {Sight{Services: orphan, Hosts: []roster.Host{own, dead(b)}}, service, Down},
+		"isolated":                 {Sight{Services: orphan, Hosts: []roster.Host{own, dead(b), dead(c)}}, service, Unknown},
+		"listener":                 {Sight{Problems: []problem.Problem{deaf.At(b)}}, OfListener("front", b), Down},
+		"listener of another host": {Sight{Local: []Subject{OfListener("front", a)}, Problems: []problem.Problem{deaf.At(b)}}, OfListener("front", a), Up},
+		"listener at the VIP":      {Sight{Services: pair, Problems: []problem.Problem{deafAtVIP.At(a)}}, OfListener("front", a), Down},
+		"listener of a standby": {
+			Sight{Services: pair, Local: []Subject{OfListener("front", b)}, Problems: []problem.Problem{deafAtVIP.At(b)}}, OfListener("front", b), Up,
+		},
+		"no balancer": {
+			Sight{Local: []Subject{OfListener("front", a)}, Problems: []problem.Problem{problem.NoBalancer.With(problem.Failure{}).At(a)}}, OfListener("front", a), Down,
+		},
+		"no upstream": {Sight{Problems: []problem.Problem{problem.NoNames.With(problem.Upstreams{}).At(a)}}, OfResolver(a), Degraded},
+	} {
+		states := map[Subject]State{}
+		for _, s := range Judge(story.sight) {
+			states[s.Subject] = s.State
+		}
+		if got, judged := states[story.subject]; !judged || got != story.want {
+			t.Errorf("%s: %v, want %v", name, states, story.want)
+		}
+	}
+}
+
+// Time that no period covers is neither up nor down, and the shortest outage keeps the uptime below 100.
+func TestUptime(t *testing.T) {
+	at := func(seconds int64) time.Time { return time.Unix(seconds, 0) }
+	web := OfService("web")
+	periods := []Period{{web, Up, at(0), at(160)}, {web, Down, at(160), at(170)}, {web, Degraded, at(270), time.Time{}}}
+	if u := UptimeOf(web, periods, at(100), at(300)); u.Up != 60 || u.Down != 10 || u.Degraded != 30 || u.Unknown != 100 || *u.Percent != 90 {
+		t.Errorf("%+v, %v %%", u, *u.Percent)
+	}
+	if u := UptimeOf(web, nil, at(100), at(300)); u.Percent != nil || u.Unknown != 200 {
+		t.Errorf("without periods: %+v", u)
+	}
+	periods = []Period{{web, Down, at(0), at(1)}, {web, Up, at(1), time.Time{}}}
+	if u := UptimeOf(web, periods, at(0), at(100_000_000)); *u.Percent != 99.999 {
+		t.Errorf("a second in three years: %v %%", *u.Percent)
+	}
+}

@@ -1,0 +1,196 @@
+package sim_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
+	"murakumo/internal/report/doctor"
+	"murakumo/internal/report/journal"
+	"murakumo/internal/report/why"
+	"murakumo/internal/testkit/sim"
+)
+
+// These tests compare the state of a service, and its history, with what has happened.
+
+func standingOn(t *testing.T, h *sim.Host) doctor.Standing {
+	return h.Core().Assess(t.Context()).Standing(availability.OfService(sim.Service))
+}
+
+// findsState returns "" if a host finds the service in a state.
+func findsState(t *testing.T, h *sim.Host, want availability.State) func() string {
+	return func() string {
+		got := standingOn(t, h)
+		return unless(got.State == want, "it is %v on %s: %+v", got.State, h.Addr, got.Causes)
+	}
+}
+
+func historyOn(t *testing.T, h *sim.Host, name string, since time.Time) why.History {
+	t.Helper()
+	history, err := h.Core().History(t.Context(), name, since)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return history
+}
+
+// wantOutage checks that a history has one outage, from one time to another, to a second.
+func wantOutage(t *testing.T, history why.History, from, to time.Time) {
+	t.Helper()
+	isNear := func(a, b time.Time) bool { return a.Sub(b).Abs() <= time.Second }
+	if all := history.Periods; len(all) != 1 || all[0].State != availability.Down || !isNear(all[0].From, from) || !isNear(all[0].To, to) {
+		t.Errorf("the periods are %+v, and it was down from %v to %v:\n%s", all, from, to, history.Text())
+	}
+}
+
+// TestRefusedMoveIsDown: the service is down as soon as the cloud has refused, and up as soon as it delivers.
+func TestRefusedMoveIsDown(t *testing.T) {
+	oneActiveWith(t, (*sim.Cluster).InCloud, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		died, next, third := time.Now(), c.Hosts[1], c.Hosts[2]
+		c.Cloud.Set(sim.CloudFaults{Down: true})
+		c.Hosts[0].Kill()
+		time.Sleep(5 * time.Second)
+		c.Holds(20*time.Second, "it is down", findsState(t, third, availability.Down))
+		if since := standingOn(t, third).Since; since.Sub(died).Abs() > 4*time.Second {
+			t.Errorf("it is down since %v, and the host died at %v", since, died)
+		}
+		c.Cloud.Set(sim.CloudFaults{})
+		c.Within(35*time.Second, "the address follows", moved(c, 0, 1))
+		delivered := time.Now()
+		c.Within(2*time.Second, "it is up", findsState(t, third, availability.Up))
+		time.Sleep(time.Second) // until the next look
+		wantOutage(t, historyOn(t, third, sim.Service, died), died, delivered)
+		return next
+	})
+}
+
+// TestIsolatedHostDoesNotKnow: the others go on, and the host that has lost them does not claim an outage.
+func TestIsolatedHostDoesNotKnow(t *testing.T) {
+	oneActiveWith(t, (*sim.Cluster).Exclusive, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		begin, alone := time.Now(), c.Hosts[2]
+		heal := isolate(c, alone)
+		time.Sleep(30 * time.Second)
+		c.Holds(time.Second, "it does not know", findsState(t, alone, availability.Unknown))
+		c.Holds(time.Second, "the others do", findsState(t, c.Hosts[1], availability.Up))
+		history := historyOn(t, alone, sim.Service, begin)
+		if u := history.Uptimes; len(history.Periods) > 0 || len(u) > 0 && u[0].Up > 1 {
+			t.Errorf("%+v\n%s", u, history.Text())
+		}
+		heal()
+		time.Sleep(20 * time.Second)
+		if history = historyOn(t, alone, sim.Service, begin); len(history.Periods) > 0 || history.Uptimes[0].Unknown > 0 {
+			t.Errorf("with all journals: %+v\n%s", history.Uptimes, history.Text())
+		}
+		return c.Hosts[0]
+	})
+}
+
+// TestRemovedFromLastHost: the history has the removal, with or without one active host, and after a
+// reload or a restart. When the service is back, the time between was an outage.
+func TestRemovedFromLastHost(t *testing.T) {
+	reload := func(h *sim.Host) {
+		if err := h.Reload(); err != nil {
+			panic(err)
+		}
+	}
+	restart := func(h *sim.Host) {
+		h.Pause()
+		h.Start()
+	}
+	for name, story := range map[string]struct {
+		hasDuty bool
+		apply   func(*sim.Host)
+	}{
+		"one active host": {hasDuty: true, apply: reload},
+		"each host":       {apply: reload},
+		"restart":         {apply: restart},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := sim.NewCluster(t, 2)
+				defer c.Stop()
+				publish := func(is bool) {
+					for _, h := range slices.Backward(c.Hosts) {
+						h.Edit(func(cfg *config.Config) { withAliases(cfg, is, story.hasDuty) })
+						if h.Running() {
+							story.apply(h)
+						}
+					}
+				}
+				publish(true)
+				c.Start()
+				time.Sleep(time.Minute)
+				removed := time.Now()
+				publish(false)
+				time.Sleep(time.Minute)
+				for _, name := range []string{"api", ""} {
+					wantWords(t, historyOn(t, c.Hosts[1], name, removed.Add(-time.Second)).Short(), ": no host publishes api any more.", "the last host, server-0")
+				}
+				back := time.Now()
+				publish(true)
+				time.Sleep(time.Minute)
+				wantOutage(t, historyOn(t, c.Hosts[1], "api", removed.Add(-time.Second)), removed, back)
+			})
+		})
+	}
+}
+
+// withAliases gives a file the alias other, and api if it is wanted. Neither has a check.
+func withAliases(cfg *config.Config, hasAPI, hasDuty bool) {
+	alias := cfg.Aliases[0]
+	alias.Name = "other"
+	cfg.Aliases, cfg.HealthChecks, cfg.ActivityChecks, cfg.Duties = []config.Alias{alias}, nil, nil, nil
+	if alias.Name = "api"; hasAPI {
+		cfg.Aliases = append(cfg.Aliases, alias)
+	}
+	if hasAPI && hasDuty {
+		cfg.Duties = []config.Duty{plainDuty("api")}
+	}
+}
+
+func plainDuty(name string) config.Duty {
+	return config.Duty{Name: name, TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, IgnoreNeighbours: true}
+}
+
+// TestManyServicesDown: 200 services that are down together are one outage, and a few entries of the journal.
+func TestManyServicesDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 2)
+		defer c.Stop()
+		for _, h := range c.Hosts {
+			h.Edit(func(cfg *config.Config) {
+				alias, check := cfg.Aliases[0], cfg.HealthChecks[0]
+				cfg.Aliases, cfg.HealthChecks, cfg.ActivityChecks = nil, nil, nil
+				for i := range 200 {
+					alias.Name = fmt.Sprint("shop-", i)
+					check.Name = alias.Name
+					cfg.Aliases, cfg.HealthChecks = append(cfg.Aliases, alias), append(cfg.HealthChecks, check)
+				}
+			})
+		}
+		c.Start()
+		time.Sleep(15 * time.Second)
+		begin, h := time.Now(), c.Hosts[0]
+		for range 2 {
+			c.Hosts[0].Break()
+			c.Hosts[1].Break()
+			time.Sleep(10 * time.Second)
+			c.Hosts[0].Mend()
+			c.Hosts[1].Mend()
+			time.Sleep(10 * time.Second)
+		}
+		history := historyOn(t, h, "", begin)
+		if text := history.Short(); !strings.Contains(text, ": 2 outages, 2") || len(history.Periods) != 400 {
+			t.Errorf("%d periods:\n%s", len(history.Periods), text)
+		}
+		states := slices.DeleteFunc(h.Journal(), func(e journal.Entry) bool { return e.Event != journal.State || e.Time.Before(begin) })
+		if len(states) < 4 || len(states) > 20 {
+			t.Errorf("four changes of all services are %d entries", len(states))
+		}
+	})
+}
