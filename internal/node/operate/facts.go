@@ -61,7 +61,7 @@ func (c *Commands) facts() doctor.Facts {
 func told(own []problem.Problem) []problem.Problem {
 	harms := 0
 	for _, p := range own {
-		if p.Clients != problem.Harmless {
+		if harmsClients(p) {
 			harms++
 		}
 	}

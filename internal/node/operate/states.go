@@ -26,7 +26,7 @@ const (
 )
 
 // WatchStates notes each change of a state, until ctx is done. It has no timer while all is well:
-// parts set Options.Look, and so does WatchProblems at each of its own looks.
+// parts set Options.Look, and so does WatchProblems for what no part has signalled.
 func (c *Commands) WatchStates(ctx context.Context) error {
 	var states journal.States
 	complete := c.Gossip.Complete()
@@ -52,6 +52,15 @@ func (c *Commands) WatchStates(ctx context.Context) error {
 		}
 	}
 }
+
+// needsLook reports whether a state can be other than up, given the problems of this host.
+func (c *Commands) needsLook(own []problem.Problem) bool {
+	lasting := c.lasting.Load()
+	wasAllUp := lasting == nil || len(*lasting) == 0
+	return !wasAllUp || c.raised.MayHarm(closelyWatched) || slices.ContainsFunc(own, harmsClients)
+}
+
+func harmsClients(p problem.Problem) bool { return p.Clients != problem.Harmless }
 
 // look judges what this host has, by the table and by its own problems. It asks no other host.
 func (c *Commands) look() journal.Look {

@@ -38,14 +38,16 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		c.Look.Set()
 		if !c.Simulated {
 			c.writes.Test(slices.Collect(maps.Keys(c.durable())))
 		}
 		c.reportDuplicate(ctx)
 		c.voters.Replace(c.voterProblems(ctx))
-		self := c.View().Self()
-		own := slices.DeleteFunc(c.ownProblems(), func(p problem.Problem) bool {
+		self, found := c.View().Self(), c.ownProblems()
+		if c.needsLook(found) {
+			c.Look.Set()
+		}
+		own := slices.DeleteFunc(found, func(p problem.Problem) bool {
 			return cmp.Or(p.Host, self) != self || c.isAboutDead(ctx, p)
 		})
 		for _, e := range known.Update(own, time.Now(), c.ownWords) {
