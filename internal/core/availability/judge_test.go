@@ -18,7 +18,9 @@ func TestJudge(t *testing.T) {
 	as := func(h roster.Host, role roster.Role) roster.Candidate {
 		return roster.Candidate{Host: h, Role: role, Candidate: catalog.Candidate{Healthy: true}}
 	}
-	web := func(all ...roster.Candidate) []roster.Service { return []roster.Service{{Name: "web", Candidates: all}} }
+	web := func(all ...roster.Candidate) []roster.Service {
+		return []roster.Service{{Name: "web", Candidates: all}}
+	}
 	pair := web(as(own, roster.Active), as(alive(b), roster.Standby))
 	both := web(as(own, roster.Active), as(alive(b), roster.Active))
 	orphan := web(as(own, roster.Standby), as(dead(b), roster.Active))

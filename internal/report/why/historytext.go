@@ -1,0 +1,135 @@
+package why
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/core/availability"
+)
+
+// This file writes a history for people.
+
+// Text returns the history for people, as a report that others can read, too.
+func (h History) Text() string {
+	text := h.heading()
+	for _, i := range h.Incidents {
+		text += "\n" + i.Text()
+	}
+	return text
+}
+
+// Short returns the history with a line for each incident that clients may have noticed.
+func (h History) Short() string {
+	var b strings.Builder
+	b.WriteString(h.heading())
+	outages := selected(h.Incidents, func(i Incident) bool { return i.Out > 0 || i.Degraded > 0 || i.Unsure || i.Removed })
+	writeIncidents(&b, outages, func(t time.Time) string { return t.Local().Format(time.DateTime) })
+	if others := len(h.Incidents) - len(outages); others > 0 {
+		fmt.Fprintf(&b, "  and %s without an outage\n", count(others, "incident"))
+	}
+	return b.String()
+}
+
+// periods returns those of the history. Of an earlier release, they are its outages.
+func (h History) periods() []availability.Period {
+	if h.Periods != nil {
+		return h.Periods
+	}
+	var all []availability.Period
+	for _, i := range selected(h.Incidents, func(i Incident) bool { return i.Out > 0 }) {
+		all = append(all, availability.Period{State: availability.Down, From: i.Begin, To: i.Begin.Add(seconds(i.Out))})
+	}
+	return all
+}
+
+// sum returns what clients have noticed. A time in which several subjects were down is one outage.
+func (h History) sum() string {
+	has := func(is func(Incident) bool) bool { return slices.ContainsFunc(h.Incidents, is) }
+	outages, down := availability.Total(h.periods(), availability.Down, h.Until)
+	_, degraded := availability.Total(h.periods(), availability.Degraded, h.Until)
+	var parts []string
+	switch {
+	case outages > 0 && has(func(i Incident) bool { return i.Unsure && i.Out > 0 }):
+		parts = append(parts, fmt.Sprintf("%s, at least %s in total", count(outages, "outage"), exactly(down)))
+	case outages > 0:
+		parts = append(parts, fmt.Sprintf("%s, %s in total", count(outages, "outage"), exactly(down)))
+	case has(func(i Incident) bool { return i.Unsure }):
+		parts = append(parts, "perhaps an outage: see below")
+	}
+	if degraded > 0 {
+		parts = append(parts, "degraded for "+exactly(degraded))
+	}
+	var removed []string
+	for _, i := range selected(h.Incidents, func(i Incident) bool { return i.Removed }) {
+		removed = append(removed, i.Aliases...)
+	}
+	if removed != nil {
+		parts = append(parts, "no host publishes "+brief(removed)+" any more")
+	}
+	switch {
+	case parts != nil:
+		return strings.Join(parts, "; ")
+	case len(h.Incidents) > 0:
+		return "no outage"
+	}
+	return "nothing happened"
+}
+
+// heading returns the sum of the outages, the uptime, and what is not known.
+func (h History) heading() string {
+	var b strings.Builder
+	date := func(t time.Time) string { return t.Local().Format("2006-01-02 15:04 MST") }
+	fmt.Fprintf(&b, "%s since %s: %s.\n", cmp.Or(h.Alias, h.Name, "All services"), date(h.Since), h.sum())
+	b.WriteString(h.uptimeLine())
+	if !h.Begins.IsZero() {
+		fmt.Fprintf(&b, "Not everything is known of the time before %s.\n", date(h.Begins))
+	}
+	if len(h.Missing) > 0 {
+		fmt.Fprintf(&b, "Without the journals of %s, which did not send them.\n", strings.Join(h.Missing, ", "))
+	}
+	return b.String()
+}
+
+// when returns the time of an incident, with date and zone.
+func (i *Incident) when() string {
+	from, to := i.Begin.Local(), i.End.Local()
+	text := from.Format("2006-01-02 15:04:05")
+	switch {
+	case i.End.IsZero():
+		text = "since " + text + from.Format(" MST")
+		if i.Out > 0 {
+			text += ", for " + exactly(seconds(i.Out))
+		}
+		return text
+	case to.Sub(from) < time.Second && from.Second() == to.Second():
+		return text + from.Format(" MST")
+	case from.YearDay() != to.YearDay():
+		return text + " to " + to.Format("2006-01-02 15:04:05 MST")
+	}
+	return text + " to " + to.Format("15:04:05 MST")
+}
+
+// Text returns the incident for people.
+func (i *Incident) Text() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s, %s\n", i.Title, i.when())
+	once := newErrorOnce(nil, i.Events)
+	if len(i.Causes) > 0 {
+		fmt.Fprintf(&b, "  Cause: %s.\n", strings.Join(once.lines(i.Causes), ".\n         "))
+	}
+	if len(i.Again) > 0 {
+		fmt.Fprintf(&b, "  %s.\n", strings.Join(i.Again, ".\n  "))
+	}
+	layout := "15:04:05.0"
+	if len(i.Events) > 0 && i.Events[0].Time.Local().YearDay() != i.Events[len(i.Events)-1].Time.Local().YearDay() {
+		layout = "01-02 " + layout
+	}
+	writeEvents(&b, once.events(i.Events[:min(len(i.Events), shownEvents)]), len(i.Aliases) > 1, func(t time.Time) string { return t.Local().Format(layout) })
+	if more := i.Omitted + max(0, len(i.Events)-shownEvents); more > 0 {
+		fmt.Fprintf(&b, "  and %s like these\n", count(more, "more event"))
+	}
+	return b.String()
+}
