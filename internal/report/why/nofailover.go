@@ -29,8 +29,8 @@ func (s *story) isStranded(o *outage, delays []Reason) bool {
 	if o.next == nil || o.next.node == o.reasons[0].Node || s.dutiless {
 		return true
 	}
-	cameBack := s.absenceOf(o.next.node, o, s.middle(o)) != ""
-	return cameBack || slices.ContainsFunc(delays, func(r Reason) bool {
+	absence, _ := s.absenceOf(o.next.node, o, s.middle(o))
+	return absence != "" || slices.ContainsFunc(delays, func(r Reason) bool {
 		return r.Code == waitOrder || r.Code == waitHealth || r.Code == Code(cause.WaitObstacle.Code)
 	})
 }
@@ -46,20 +46,19 @@ func (s *story) hindrances(o *outage) (all []Reason) {
 		if slices.ContainsFunc(o.reasons, hasFailed) {
 			continue
 		}
-		why := Reason{Time: o.from, Node: c.Address, Seconds: o.length(s.now).Seconds()}
-		add := func(code Code, detail string) {
-			why.Code, why.Detail = code, detail
-			all = append(all, why)
+		add := func(code Code, when span, detail string) {
+			when = when.within(o.span)
+			all = append(all, Reason{Code: code, Time: when.from, Node: c.Address, Seconds: when.length(s.now).Seconds(), Detail: detail})
 		}
-		if absence := s.absenceOf(c.Address, o, at); absence != "" {
-			add(absence, "")
+		if absence, since := s.absenceOf(c.Address, o, at); absence != "" {
+			all = append(all, Reason{Code: absence, Time: latest(since, o.from), Node: c.Address})
 			continue
 		}
-		if order := s.orderOn(c.Address, at); order != "" {
-			add(waitOrder, order)
+		if order, when := s.orderOn(c.Address, at); order != "" {
+			add(waitOrder, when, order)
 		}
 		if e := s.failedCheckOn(c.Address, at); e != nil {
-			add(waitHealth, e.Entry.Error)
+			add(waitHealth, span{e.Time, s.nextOn(c.Address, at, isHealth)}, e.Entry.Error)
 		}
 	}
 	return all
@@ -81,19 +80,28 @@ func (s *story) lastOn(host netip.Addr, at time.Time, is func(*Event) bool) *Eve
 	return last(during(s.events, span{to: at}), func(e *Event) bool { return e.Node == host && is(e) })
 }
 
-// absenceOf returns how a host was away at a time of an outage, or "". Its own journal counts
-// before what others have seen, and the failed host may have been cut off.
-func (s *story) absenceOf(host netip.Addr, o *outage, at time.Time) Code {
+// nextOn returns when a host has recorded the next event after a time of which something is true, or forever.
+func (s *story) nextOn(host netip.Addr, at time.Time, is func(*Event) bool) time.Time {
+	for _, e := range during(s.events, span{at.Add(1), forever}) {
+		if e.Node == host && is(e) {
+			return e.Time
+		}
+	}
+	return forever
+}
+
+// absenceOf returns how a host was away at a time of an outage, or "", and since when. Its own
+// journal counts before what others have seen, and the failed host may have been cut off.
+func (s *story) absenceOf(host netip.Addr, o *outage, at time.Time) (_ Code, since time.Time) {
 	if run := last(s.runs[host], func(r *run) bool { return !r.from.After(at) }); run != nil {
 		switch {
 		case run.has(at):
-			return ""
 		case run.stop != nil:
-			return StandbyStopped
+			return StandbyStopped, run.to
 		case s.crashTime(host, run).Before(at):
-			return StandbyKilled
+			return StandbyKilled, s.crashTime(host, run)
 		}
-		return ""
+		return "", since
 	}
 	news := last(during(s.events, span{to: at}), func(e *Event) bool {
 		return e.Entry.Peer == host && e.is(journal.Lost, journal.Left, journal.Joined, journal.Removed)
@@ -101,36 +109,44 @@ func (s *story) absenceOf(host netip.Addr, o *outage, at time.Time) Code {
 	switch {
 	case news == nil:
 	case news.is(journal.Left):
-		return StandbyStopped
-	case news.is(journal.Lost) && news.Time.Before(o.from), news.is(journal.Lost) && news.Node != o.reasons[0].Node:
-		return StandbySilent
+		return StandbyStopped, news.Time
+	case news.is(journal.Lost) && (news.Time.Before(o.from) || news.Node != o.reasons[0].Node):
+		return StandbySilent, news.Time
 	}
-	return ""
+	return "", since
 }
 
-// orderOn returns the order that kept a host from taking over at a time, such as "drained by alice", or "".
-func (s *story) orderOn(host netip.Addr, at time.Time) string {
+// orderOn returns the order that kept a host from taking over at a time, such as "drained by alice",
+// or "", and how long it lasted.
+func (s *story) orderOn(host netip.Addr, at time.Time) (_ string, lasted span) {
 	for _, order := range []struct {
 		kind cause.Order
 		word string
 	}{{cause.DrainOrder, "drained"}, {cause.FreezeOrder, "frozen"}, {cause.PauseOrder, "paused"}} {
-		e := s.lastOn(host, at, func(e *Event) bool {
+		isCommand := func(e *Event) bool {
 			kind := e.Entry.CommandKind()
 			return e.is(journal.Commanded) && e.Entry.Error == "" && (kind == order.kind || string(kind) == order.kind.End())
-		})
+		}
+		e := s.lastOn(host, at, isCommand)
 		if e == nil || e.Entry.CommandKind() != order.kind {
 			continue
 		}
-		if hasExpired := e.Entry.Seconds > 0 && at.Sub(e.Time) >= seconds(e.Entry.Seconds); !hasExpired {
-			return order.word + " by " + cmp.Or(e.Entry.User, "an operator")
+		lasted = span{e.Time, s.nextOn(host, at, isCommand)}
+		if e.Entry.Seconds > 0 {
+			lasted.to = earliest(lasted.to, e.Time.Add(seconds(e.Entry.Seconds)))
+		}
+		if lasted.has(at) {
+			return order.word + " by " + cmp.Or(e.Entry.User, "an operator"), lasted
 		}
 	}
-	return ""
+	return "", span{}
 }
+
+func isHealth(e *Event) bool { return e.is(journal.Healthy, journal.Unhealthy) }
 
 // failedCheckOn returns the failure of the check that lasted on a host at a time, or nil.
 func (s *story) failedCheckOn(host netip.Addr, at time.Time) *Event {
-	e := s.lastOn(host, at, func(e *Event) bool { return e.is(journal.Healthy, journal.Unhealthy) })
+	e := s.lastOn(host, at, isHealth)
 	if e == nil || e.is(journal.Healthy) {
 		return nil
 	}

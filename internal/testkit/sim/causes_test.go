@@ -29,7 +29,7 @@ func TestCauses(t *testing.T) {
 		{"a daemon stands still", withVIP, (*trial).daemonStalls, []why.Code{why.Stalled, "wait-neighbours"}},
 		{"the power fails", withVIP, (*trial).powerFails, []why.Code{why.PowerLost}},
 		{"a host is removed", withVIP, (*trial).hostRemoved, []why.Code{why.HostRemoved}},
-		{"a freeze is forgotten", withVIP, (*trial).freeze, []why.Code{why.CheckFailed, "wait-order"}},
+		{"a freeze is forgotten", withVIP, (*trial).freeze, []why.Code{why.CheckFailed, "wait-order", "wait-order"}},
 		{"a host is drained", withRounds, (*trial).drain, []why.Code{why.Drained}},
 	} {
 		t.Run(c.name+", "+c.form.String(), func(t *testing.T) {

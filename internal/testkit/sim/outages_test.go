@@ -160,6 +160,12 @@ func (o *outages) isTrue(r why.Reason, away *sim.Host) bool {
 		}
 	case why.Free, why.Preempted, why.Meanwhile, "wait-lease", "wait-neighbours", "wait-rounds", "wait-release", "wait-obstacle":
 		return true // they follow from any fault, and blame none
+	case why.StandbyStopped:
+		r.Code = why.Stopped
+	case why.StandbyKilled, why.StandbySilent:
+		return slices.ContainsFunc([]why.Code{why.Crashed, why.PowerLost, why.Unheard, why.LinkDown, why.Stalled}, func(code why.Code) bool {
+			return o.isTrue(why.Reason{Code: code, Node: r.Node, Time: r.Time}, nil)
+		})
 	case why.WaitHook:
 		host = r.Other
 	case why.PowerLost: // "or their daemons were killed": true if each of these hosts crashed then
@@ -462,7 +468,7 @@ func (x *trial) hostRemoved() {
 
 func (x *trial) drain() {
 	x.says("the host is drained")
-	defer x.inject(x.h, why.Drained)()
+	defer x.inject(x.h, why.Drained, "wait-order")()
 	x.less += time.Second / 2
 	x.order(control.Order{Action: "drain"})
 	time.Sleep(x.lasts)
