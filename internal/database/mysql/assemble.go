@@ -141,6 +141,7 @@ func assembleMonitoring(s *Server) {
 		semiSync:   s.semiSync,
 		readiness:  s.readiness,
 	}
+	s.counting = &countingSession{connector: s.connector}
 	s.poller = &poller{
 		opts:      &s.Options,
 		dir:       s.dir,
@@ -153,6 +154,7 @@ func assembleMonitoring(s *Server) {
 		filters:   s.filters,
 		readiness: s.readiness,
 		status:    s.status,
+		counter:   &counter{tasks: s.tasks, count: s.counting.count},
 	}
 	s.reconciler = &reconciler{
 		opts:            &s.Options,

@@ -1,9 +1,13 @@
 package mysql
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"testing"
+
+	"murakumo/internal/testkit/needs"
 )
 
 // TestCrowded: people hear why new clients are refused. The daemon itself still gets in.
@@ -14,9 +18,6 @@ func TestCrowded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := s.Poll(t.Context()); err != nil { // has a connection, too
-		t.Fatal(err)
-	}
 	connect := func() error {
 		app, err := s.connector.dial(t.Context(), "unix", s.install.socket, "app", "Secret-1", (&net.Dialer{}).DialContext)
 		if err == nil {
@@ -24,22 +25,39 @@ func TestCrowded(t *testing.T) {
 		}
 		return err
 	}
-	for range 10 {
+	await := func(connected int, full string) {
+		t.Helper()
+		if err := needs.Poll(func() error {
+			st, err := s.Poll(t.Context())
+			if c := st.Clients; err != nil || c.Connected != connected || !regexp.MustCompile(full).MatchString(c.Full) {
+				return fmt.Errorf("got %+v, %v", c, err)
+			}
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range 9 { // the poll and the count have a connection, too
 		if err := connect(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if st, err := s.Poll(t.Context()); err != nil || st.Clients.Full != "" {
-		t.Errorf("there is room for another client, and got %q, %v", st.Clients.Full, err)
-	}
+	await(9, "^$")
 	if err := connect(); err != nil {
 		t.Fatal(err)
 	}
 	if err := connect(); !isError(err, tooManyConnections) {
 		t.Fatalf("a client too many: %v", err)
 	}
-	if st, err := s.Poll(t.Context()); err != nil || st.Clients.Full != "12 of 12 connections are in use, 11 of them from the host itself" {
-		t.Errorf("got %q, %v", st.Clients.Full, err)
+	await(10, `^12 of 12 connections are in use, \d+ of them from the host itself$`)
+
+	late := &countingSession{connector: s.connector} // as after a restart of the daemon
+	defer late.close()
+	if clients, err := late.count(t.Context(), ""); err != nil || clients.Full == "" {
+		t.Errorf("a count that comes too late for a connection: got %+v, %v", clients, err)
+	}
+	if _, err := s.SQL(t.Context(), "SELECT 1"); err != nil {
+		t.Errorf("the daemon no longer gets in: %v", err)
 	}
 }
 

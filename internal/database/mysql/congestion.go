@@ -25,12 +25,64 @@ const waitsForTable = `state LIKE 'Waiting for % lock'`
 const mayWaitForRow = `time >= 1 AND lower(state) IN ('update', 'updating', 'searching rows for update', 'statistics',
  'sending data', 'executing', 'creating sort index')`
 
-// readClients returns how the clients are doing. It reads no table of locks, so it is cheap enough
-// for each poll.
-func (c *session) readClients(ctx context.Context) (database.Clients, error) {
+// countingSession counts the clients on a connection that it keeps open, so that it can count those
+// of a full server, too. It is not safe for concurrent use.
+type countingSession struct {
+	connector *connector
+	conn      *session // nil if there is none
+}
+
+// errNoRoom means that the server has no connection to spare.
+var errNoRoom = errors.New("all connections are in use")
+
+// count returns how the clients are doing. Without a connection, it only knows that the server is full.
+func (cs *countingSession) count(ctx context.Context, pollID string) (clients database.Clients, err error) {
+	if cs.conn == nil {
+		err = cs.open(ctx)
+	}
+	if err == nil {
+		clients, err = cs.conn.readClients(ctx, pollID)
+	}
+	if err != nil {
+		cs.close()
+	}
+	if errors.Is(err, errNoRoom) || isError(err, tooManyConnections) {
+		return database.Clients{Full: errNoRoom.Error()}, nil
+	}
+	return clients, err
+}
+
+// open logs in. It fails if that has taken the last connection for an administrator, which the poll
+// and other calls need.
+func (cs *countingSession) open(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	if cs.conn, err = cs.connector.login(ctx); err != nil {
+		return err
+	}
+	used, limit, err := countConnections(ctx, cs.conn)
+	if err == nil && used > limit {
+		return errNoRoom
+	}
+	return err
+}
+
+// openTimeout is how long open may hold that connection. A poll has more time.
+const openTimeout = 500 * time.Millisecond
+
+func (cs *countingSession) close() {
+	if cs.conn != nil {
+		cs.conn.close()
+		cs.conn = nil
+	}
+}
+
+// readClients returns how the clients are doing. Before the data are adopted, the poll has the
+// account of a client.
+func (c *session) readClients(ctx context.Context, pollID string) (database.Clients, error) {
 	row, err := c.row(ctx, `SELECT count(*), sum(command <> 'Sleep' OR time < 1), sum(`+waitsForTable+`),
  max(if(`+waitsForTable+`, time, 0)), sum(`+mayWaitForRow+`)
- FROM information_schema.processlist WHERE `+isClient)
+ FROM information_schema.processlist WHERE id <> ? AND `+isClient, number(pollID))
 	if err != nil {
 		return database.Clients{}, err
 	}

@@ -25,6 +25,7 @@ type poller struct {
 	filters   *filters
 	readiness *readiness
 	status    *statusReader
+	counter   *counter
 
 	mu             sync.Mutex             // held during a poll and during withLastPoll; guards the fields below
 	conn           *session               // nil if there is none
@@ -98,6 +99,7 @@ func (p *poller) queryServer(ctx context.Context, st database.Status) (database.
 		answer := st
 		err = p.status.read(ctx, p.conn, &answer)
 		if err == nil {
+			answer.Clients = p.counter.latest(p.conn.id)
 			if p.connector.crowded.Swap(false) {
 				p.closeConn() // it can be the last connection for an administrator, which other calls need
 			}

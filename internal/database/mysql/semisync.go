@@ -113,7 +113,13 @@ func (ss *semiSync) readPrimaryStatus(ctx context.Context, c *session, vars vari
 		return err
 	}
 	ss.barrier.wanted.Store(st.CopyDeadlock)
-	st.IsFull = len(st.Replicas) < st.SyncGroup.Acks && st.Clients.Full != ""
+	if len(st.Replicas) < st.SyncGroup.Acks {
+		used, limit, err := countConnections(ctx, c)
+		if err != nil {
+			return err
+		}
+		st.IsFull = used >= limit
+	}
 	at, err := c.endOfLog(ctx)
 	if err != nil && !errors.Is(err, errNoLog) { // data that are not adopted may have no log, see Ready
 		return err

@@ -49,6 +49,7 @@ type Server struct {
 	// Polling and reconciling.
 	readiness  *readiness
 	status     *statusReader
+	counting   *countingSession
 	poller     *poller
 	reconciler *reconciler
 
@@ -74,10 +75,11 @@ type tasks struct {
 	cancel context.CancelFunc
 }
 
-// Close ends the background tasks, and closes the polling connection. The server keeps running.
+// Close ends the background tasks, and closes the connections. The server keeps running.
 func (s *Server) Close() {
 	s.tasks.cancel()
 	s.tasks.group.Wait()
+	s.counting.close()
 	s.poller.close()
 }
 

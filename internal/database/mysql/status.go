@@ -55,7 +55,6 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 	if err != nil {
 		return err
 	}
-	st.Clients, _ = c.readClients(ctx) // its failure must not count against the server
 	if st.Writable {
 		st.NoWrites = sr.optionFile.violations(vars, forWrites)
 		return sr.semiSync.readPrimaryStatus(ctx, c, vars, st)

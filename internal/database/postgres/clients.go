@@ -16,8 +16,8 @@ import (
 // CONCURRENTLY for older transactions.
 const waitsForLock = `(wait_event_type = 'Lock' AND wait_event NOT IN ('advisory', 'virtualxid'))`
 
-// clientsQuery reads no lock table, so it is cheap enough for each poll. reserved counts the
-// connections that only administrators get.
+// clientsQuery is part of each poll, so it must read nothing that can be slower than the status:
+// that reads pg_stat_activity, too. reserved counts the connections that only administrators get.
 const clientsQuery = `WITH clients AS MATERIALIZED (SELECT coalesce(host(client_addr), 'the host itself') AS client,
   state = 'active' OR state_change > now() - interval '1 s' AS active, ` + waitsForLock + ` AS waits, state_change
   FROM pg_stat_activity WHERE backend_type = 'client backend')
