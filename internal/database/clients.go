@@ -16,8 +16,12 @@ type Clients struct {
 	LongestWait time.Duration
 }
 
-// mostWait reports whether most clients wait for a lock, not counting the client that holds it.
-func (c Clients) mostWait() bool { return c.Waiting > 0 && 2*c.Waiting >= c.Connected }
+// severalClients are more than a migration or a nightly job on a quiet server.
+const severalClients = 3
+
+// mostWait reports whether several clients wait for a lock, and are at least half of the active
+// ones. The idle connections of a pool say nothing.
+func (c Clients) mostWait() bool { return c.Waiting >= severalClients && 2*c.Waiting >= c.Active }
 
 // Limits of a congestion. Polls are about a second apart.
 const (

@@ -16,6 +16,8 @@ func TestCongestion(t *testing.T) {
 		piledUp   = Clients{Full: full, Connected: 30, Active: 30, Waiting: 29, LongestWait: 2 * time.Second}
 		oneWaits  = Clients{Connected: 20, Active: 2, Waiting: 1, LongestWait: 3 * time.Second}
 		forgotten = Clients{Connected: 20, Active: 2, Waiting: 1, LongestWait: 10 * time.Second}
+		migration = Clients{Connected: 2, Active: 2, Waiting: 1, LongestWait: 3 * time.Second}
+		workers   = Clients{Connected: 100, Active: 21, Waiting: 20, LongestWait: 3 * time.Second}
 		busy      = Clients{Full: full, Connected: 30, Active: 30}
 		leaked    = Clients{Full: full, Connected: 30}
 		uncounted = Clients{Full: full}
@@ -30,6 +32,8 @@ func TestCongestion(t *testing.T) {
 		"most wait, and some commit":             {[]Clients{queued, queued, queued, calm}, true, "..l."},
 		"the lock is why the server is full":     {[]Clients{piledUp, piledUp, piledUp, queued, piledUp, calm}, false, "llLLL."},
 		"one client waits beside idle ones":      {[]Clients{oneWaits, oneWaits, oneWaits, forgotten, calm}, false, "...l."},
+		"a migration waits for a backup":         {[]Clients{migration, migration, migration, migration}, false, "...."},
+		"the workers of a large pool wait":       {[]Clients{workers, workers, workers, calm}, false, "..L."},
 		"a free connection does not end it":      {[]Clients{busy, calm, busy, calm, calm}, true, "rrrr."},
 		"idle clients have all connections":      {[]Clients{leaked, leaked, leaked, calm, calm}, false, "rrRr."},
 		"nobody knows what the others are doing": {[]Clients{uncounted, uncounted, uncounted}, false, "rrr"},
