@@ -11,7 +11,8 @@ type Clients struct {
 	Connected int
 	// Active are those that run a statement, or have just ended one.
 	Active int
-	// Waiting are those that wait for a lock, and LongestWait is for how long one has.
+	// Waiting are those that wait for a lock. LongestWait is the age of the oldest of their
+	// statements, which may have worked for most of that time.
 	Waiting     int
 	LongestWait time.Duration
 }
@@ -48,7 +49,9 @@ type Congestion struct {
 	refusing streak
 	idle     streak // it refuses new clients, and no other client does anything
 	slow     streak // most clients wait noticeably for a lock
-	stuck    streak // they wait for a lock, and nothing is committed
+	overdue  streak // a statement that is older than longWait waits for a lock
+	piledUp  streak // most clients wait for a lock, and new ones are refused
+	stuck    streak // clients wait for a lock, and nothing is committed
 }
 
 // streak is since when each poll has found something; zero: the latest one has not.
@@ -80,6 +83,8 @@ func (c Congestion) After(s Status, now time.Time) Congestion {
 	c.writeStamp = s.WriteStamp
 	c.offset = s.Offset
 	c.slow = c.slow.after(clients.mostWait() && clients.LongestWait >= noticeableWait, now)
+	c.overdue = c.overdue.after(clients.LongestWait >= longWait, now)
+	c.piledUp = c.piledUp.after(clients.mostWait() && isFull, now)
 	c.stuck = c.stuck.after(clients.mostWait() || isFull && clients.Waiting > 0, now)
 	switch {
 	case clients.mostWait(), c.stuck.lasts(now):
@@ -120,16 +125,17 @@ func (c Congestion) Refusals() Hardship {
 	return Hardship{Since: c.refusing.since}
 }
 
-// LockWaits returns since when clients wait for a lock for too long.
+// LockWaits returns since which poll clients wait for a lock for too long.
 func (c Congestion) LockWaits() Hardship {
-	waitsFillServer := c.Clients.mostWait() && c.Clients.Full != ""
 	switch {
 	case c.stuck.lasts(c.polledAt):
 		return Hardship{Since: c.stuck.since, Total: true}
-	case c.slow.lasts(c.polledAt), waitsFillServer, c.Clients.LongestWait >= longWait:
-		return Hardship{Since: c.polledAt.Add(-c.Clients.LongestWait)}
+	case c.slow.lasts(c.polledAt):
+		return Hardship{Since: c.slow.since}
+	case c.overdue.lasts(c.polledAt):
+		return Hardship{Since: c.overdue.since}
 	}
-	return Hardship{}
+	return Hardship{Since: c.piledUp.since} // a refusal needs no second poll
 }
 
 // SuspectsLock reports whether clients wait for a lock for too long, or will at the next poll.

@@ -31,7 +31,8 @@ func TestCongestion(t *testing.T) {
 		"all wait, and nothing is committed":     {[]Clients{calm, contended, queued, queued, queued, calm}, false, "...LL."},
 		"most wait, and some commit":             {[]Clients{queued, queued, queued, calm}, true, "..l."},
 		"the lock is why the server is full":     {[]Clients{piledUp, piledUp, piledUp, queued, piledUp, calm}, false, "llLLL."},
-		"one client waits beside idle ones":      {[]Clients{oneWaits, oneWaits, oneWaits, forgotten, calm}, false, "...l."},
+		"one client waits beside idle ones":      {[]Clients{oneWaits, oneWaits, forgotten, forgotten, forgotten, calm}, false, "....l."},
+		"an old statement waits for a moment":    {[]Clients{calm, forgotten, calm, forgotten}, true, "...."},
 		"a migration waits for a backup":         {[]Clients{migration, migration, migration, migration}, false, "...."},
 		"the workers of a large pool wait":       {[]Clients{workers, workers, workers, calm}, false, "..L."},
 		"a free connection does not end it":      {[]Clients{busy, calm, busy, calm, calm}, true, "rrrr."},
@@ -61,6 +62,26 @@ func TestCongestion(t *testing.T) {
 		}
 		if got != test.want {
 			t.Errorf("%s: got %s, want %s", name, got, test.want)
+		}
+	}
+}
+
+// TestLockWaitsBegin: the age of a statement is not the time for which it has waited.
+func TestLockWaitsBegin(t *testing.T) {
+	for _, clients := range []Clients{
+		{Connected: 20, Active: 2, Waiting: 1, LongestWait: time.Hour},
+		{Connected: 20, Active: 20, Waiting: 19, LongestWait: time.Hour},
+		{Full: "no room", Connected: 20, Active: 20, Waiting: 19, LongestWait: 900 * time.Millisecond},
+	} {
+		var c Congestion
+		firstPoll := time.Unix(10000, 0)
+		for i := range 4 {
+			status := Status{Up: true, Clients: clients}
+			status.Offset = uint64(i + 1)
+			c = c.After(status, firstPoll.Add(time.Duration(i)*time.Second))
+		}
+		if got := c.LockWaits(); got != (Hardship{Since: firstPoll}) {
+			t.Errorf("%+v: got %+v, want some waiting since %v", clients, got, firstPoll)
 		}
 	}
 }

@@ -13,8 +13,8 @@ import (
 // This file finds out whether clients are refused, or wait for a lock.
 
 // waitsForLock leaves out the waits that clients ask for: advisory locks, and the wait of CREATE INDEX
-// CONCURRENTLY for older transactions.
-const waitsForLock = `(wait_event_type = 'Lock' AND wait_event NOT IN ('advisory', 'virtualxid'))`
+// CONCURRENTLY for older transactions. The lock for extending a table is the server's own.
+const waitsForLock = `(wait_event_type = 'Lock' AND wait_event NOT IN ('advisory', 'virtualxid', 'extend'))`
 
 // clientsQuery is part of each poll, so it must read nothing that can be slower than the status:
 // that reads pg_stat_activity, too. reserved counts the connections that only administrators get.
