@@ -3,7 +3,7 @@ package dbreport
 import (
 	"fmt"
 	"regexp"
-	"time"
+	"slices"
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
@@ -73,23 +73,39 @@ func (x *Examination) AddCongestion(c database.Congestion, holder Holder) {
 	}
 }
 
-// clientProblems returns why clients are not served. The product has its own row for a lock on all
-// tables.
-func (x Examination) clientProblems(alias string) (all List) {
-	detail := func(text string, since time.Time) problem.AliasDetail {
-		return problem.AliasDetail{Alias: alias, Detail: text, Since: since}
+// clientProblems returns why clients are not served, for each service that sends them to this host.
+// Readers come to a primary that has no replica. A lock there may block only writers.
+func (h Host) clientProblems(alias string) List {
+	x, d := h.Examined, h.Summary
+	all := slices.Concat(x.refusalProblems(alias), x.lockProblems(alias))
+	switch {
+	case d.Read == "":
+		return all
+	case d.Role == RoleReplica:
+		return slices.Concat(all, x.refusalProblems(d.Read), x.lockProblems(d.Read))
+	case len(d.Confirming) == 0:
+		return slices.Concat(all, x.refusalProblems(d.Read))
 	}
-	refuses := crowded.With(detail(x.Crowded, x.Refusals.Since))
+	return all
+}
+
+func (x Examination) refusalProblems(alias string) (all List) {
+	refuses := crowded.With(problem.AliasDetail{Alias: alias, Detail: x.Crowded, Since: x.Refusals.Since})
 	if x.Refusals.Total {
 		refuses.Clients = problem.AllClients
 	}
 	all.Add(x.Crowded != "", refuses)
+	return all
+}
 
+// lockProblems leaves a lock on all tables to the product, which has its own row for it.
+func (x Examination) lockProblems(alias string) (all List) {
 	waits, row := x.LockWaits, lockWaits
 	if waits.Total {
 		row = locked
 	}
-	all.Add(waits.Lasts() && x.Locked == nil, row.With(detail(waits.describe(), waits.Since)).Because(waits.Holder))
+	detail := problem.AliasDetail{Alias: alias, Detail: waits.describe(), Since: waits.Since}
+	all.Add(waits.Lasts() && x.Locked == nil, row.With(detail).Because(waits.Holder))
 	return all
 }
 

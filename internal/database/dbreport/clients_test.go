@@ -1,6 +1,47 @@
 package dbreport
 
-import "testing"
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/roster"
+	"murakumo/internal/database"
+)
+
+// TestReadersAreNotServed: the state of the service for reads, while one host serves it.
+func TestReadersAreNotServed(t *testing.T) {
+	var (
+		all     = database.Hardship{Since: time.Unix(1000, 0), Total: true}
+		refuses = Examination{Crowded: "30 of 30 connections are in use", Refusals: all}
+		blocks  = Examination{LockWaits: LockWaits{Hardship: all}}
+		replica = Summary{Role: RoleReplica, Read: "db-read"}
+		alone   = Summary{Role: RolePrimary, Read: "db-read"}
+	)
+	for name, test := range map[string]struct {
+		host Host
+		want availability.State
+	}{
+		"the replica works":                {Host{Summary: replica}, availability.Up},
+		"the replica refuses everybody":    {Host{Summary: replica, Examined: refuses}, availability.Down},
+		"a lock blocks the replica":        {Host{Summary: replica, Examined: blocks}, availability.Down},
+		"a lone primary refuses everybody": {Host{Summary: alone, Examined: refuses}, availability.Down},
+		"a lock may block only writers":    {Host{Summary: alone, Examined: blocks}, availability.Up},
+	} {
+		host := roster.Host{Address: netip.MustParseAddr("10.0.0.2"), Status: catalog.Alive}
+		serving := roster.Candidate{Host: host, Role: roster.Active}
+		serving.Healthy = true
+		sight := availability.Sight{Services: []roster.Service{{Name: "db-read", Candidates: []roster.Candidate{serving}}}}
+		for _, p := range Problems("db", test.host) {
+			sight.Problems = append(sight.Problems, p.At(host.Address))
+		}
+		if got := availability.Judge(sight)[0].State; got != test.want {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
+		}
+	}
+}
 
 // TestPlainName: the owner of a table cannot put advice or secrets of its own into a problem.
 func TestPlainName(t *testing.T) {

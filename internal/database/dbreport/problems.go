@@ -229,7 +229,7 @@ func (l *List) Add(condition bool, p problem.Problem) {
 
 // Problems returns the problems that a host detects by itself.
 func Problems(alias string, h Host) []problem.Problem {
-	return slices.Concat(h.roleProblems(alias), h.Examined.clientProblems(alias), h.examinationProblems(alias))
+	return slices.Concat(h.roleProblems(alias), h.clientProblems(alias), h.examinationProblems(alias))
 }
 
 // detailOf returns a function that makes the argument of most rows.
