@@ -169,7 +169,7 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 			c.State.EndHold(cause.DrainOrder, o.Alias)
 			c.holdsChanged()
 		}
-		return []control.Step{{Alias: o.Alias, Text: "this node may become active again; the duties stay where they are"}}, nil
+		return []control.Step{{Alias: o.Alias, Text: "this host may become active again; the services stay where they are"}}, nil
 	case control.Move:
 		return c.move(ctx, o, user, time.Now())
 	case control.Restart:
@@ -212,12 +212,12 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 		next, hasNext := s.Standby()
 		switch single := me.Form == roster.Single; {
 		case !single && !served && (!hasNext || next.Own):
-			say("stays as it is: no other node serves it")
+			say("stays as it is: no other host serves it")
 		case !single:
 			h.Withdrawn = append(h.Withdrawn, name)
-			say("this node gets no more clients")
+			say("this host gets no more clients")
 		case !me.HasDuty():
-			say("this node does not take it over")
+			say("this host does not take it over")
 		case !hasNext:
 			steps = append(steps, staysHere(name))
 		case o.DryRun:
@@ -279,7 +279,7 @@ func (c *Commands) ownAliases(name string) ([]string, error) {
 		if _, isHost := c.host(name, netip.Addr{}); isHost {
 			return nil, control.Errorf(control.NotFound, "%s is a host, not a service: run this command on %[1]s, without a name", name)
 		}
-		return nil, control.Errorf(control.NotFound, "no alias %s on this node", name)
+		return nil, control.Errorf(control.NotFound, "no service %s on this host", name)
 	}
 	slices.Sort(names)
 	return names, nil

@@ -84,7 +84,7 @@ var table = []group{
 		}, {
 			word: string(control.Undrain), args: "[NAME]", takes: "json dry-run", like: "uncordon enable", run: giveOrder,
 			summary: "end a drain",
-			detail:  "The duties stay where they are.",
+			detail:  "The services stay where they are.",
 			example: "undrain",
 		}, {
 			word: string(control.Freeze), args: "NAME", takes: "json dry-run for reason", like: "pin lock", run: giveOrder,
