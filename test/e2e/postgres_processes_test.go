@@ -30,7 +30,7 @@ var processFaults = []fault{
 	}, true, nil},
 	{"a tool spoils the configuration of all hosts, and the server is killed", func(t *testing.T, d *databases, active int) func() {
 		until(t, "the replicas have everything", time.Minute, func() string { // the server that is killed does not start again
-			return contains(d.data[active].mrkmctl(t, "--why", "db"), " can be lost.")
+			return contains(d.data[active].mrkmctl(t, "--why", "db"), "Synchronous standby: ")
 		})
 		var heal []func()
 		line := 0 // the same on all hosts. A report can still be about the last mistake, in the line before
