@@ -44,6 +44,8 @@ type Data struct {
 	OnlyCopy bool
 	// StrictAcks is how many replicas have to confirm a commit, however many are left.
 	StrictAcks int
+	// Confirming are the replicas that confirm its commits now.
+	Confirming []netip.Addr
 }
 
 // Survives reports whether clients would be served, after a takeover at most.
@@ -81,7 +83,7 @@ func (s Service) Without(lost ...netip.Addr) Outlook {
 	default:
 		o.Outcome = Attempt
 	}
-	o.WritesWait = s.Data.lacksReplicas(rest)
+	o.WritesWait = s.Data.lacksReplicas(o.replicas(rest))
 	return o
 }
 
@@ -101,16 +103,29 @@ func (s Service) successors(some []Candidate) []Candidate {
 	return all
 }
 
-// lacksReplicas reports whether strict commits would wait with only these hosts.
-func (d Data) lacksReplicas(hosts []Candidate) bool {
-	servers := 0
-	for _, c := range hosts {
-		if c.IsAlive() && !c.Broken && !c.Asynchronous {
-			servers++
+// replicas returns the hosts that are left, without the one that would be the primary.
+func (o Outlook) replicas(rest []Candidate) []Candidate {
+	next, _ := o.Next()
+	return slices.DeleteFunc(slices.Clone(rest), func(c Candidate) bool {
+		takesOver := o.Outcome != Continues && c.Address == next.Address
+		return takesOver || c.HasDuty()
+	})
+}
+
+// lacksReplicas reports whether strict commits would wait with only these replicas. One that runs,
+// and confirms nothing now, does not count.
+func (d Data) lacksReplicas(replicas []Candidate) bool {
+	confirming := 0
+	for _, c := range replicas {
+		if d.isConfirmedBy(c) && !c.Broken {
+			confirming++
 		}
 	}
-	replicas := servers - 1 // one is the primary
-	return d.StrictAcks > 0 && replicas < d.StrictAcks
+	return confirming < d.StrictAcks
+}
+
+func (d Data) isConfirmedBy(c Candidate) bool {
+	return c.IsAlive() && slices.Contains(d.Confirming, c.Address)
 }
 
 // Failover returns what becomes of the service if its active host dies now. Without an active
@@ -152,6 +167,8 @@ func (s Service) Needs(host netip.Addr, drained []netip.Addr) (Outlook, bool) {
 	o := s.Without(append(others, host)...)
 	mayStandIn := func(c Candidate) bool { return c.Address != host && !c.Reserved }
 	switch {
+	case o.WritesWait && s.Data.isConfirmedBy(own): // also if it could not take over
+		return o, true
 	case !isCandidate || !own.works():
 		return o, false
 	case o.WritesWait:

@@ -18,6 +18,7 @@ func cluster(t *testing.T, hosts string) (s Service, drained []netip.Addr) {
 		h := Host{Address: address(i + 1), Name: "h" + strconv.Itoa(i+1), Status: catalog.Alive}
 		c := Candidate{Form: Single, Turn: i}
 		isCandidate, isVoter := false, false
+		follows := true
 		for word := range strings.SplitSeq(words, "+") {
 			switch word {
 			case "active":
@@ -45,6 +46,10 @@ func cluster(t *testing.T, hosts string) (s Service, drained []netip.Addr) {
 				s.Data.OnlyCopy = true
 			case "strict":
 				s.Data.StrictAcks = 1
+			case "unfollowing":
+				c.Failed, follows = true, false
+			case "unhealthy":
+				isCandidate = true
 			case "other":
 			default:
 				t.Fatalf("what is %q?", word)
@@ -54,6 +59,9 @@ func cluster(t *testing.T, hosts string) (s Service, drained []netip.Addr) {
 		c.Readiness = c.TableReadiness()
 		if isCandidate {
 			s.Candidates = append(s.Candidates, c)
+		}
+		if isCandidate && follows && c.Role != Active {
+			s.Data.Confirming = append(s.Data.Confirming, h.Address)
 		}
 		if isVoter {
 			s.Quorum = append(s.Quorum, Voter{Host: h, Votes: h.IsAlive()})
@@ -111,6 +119,9 @@ func TestNeeds(t *testing.T) {
 		"active+each broken+each":                          "would have no working host",
 		"active+each active+each+drained":                  "would have no working host",
 		"standby active+strict":                            "would accept no writes (strict: too few replicas)",
+		"standby active+strict standby+unfollowing":        "would accept no writes (strict: too few replicas)",
+		"standby+unfollowing active+strict standby":        may,
+		"unhealthy active+strict":                          "would accept no writes (strict: too few replicas)",
 		"standby active+strict standby":                    may,
 		"standby active+strict standby+drained":            "would accept no writes (strict: too few replicas)",
 	} {

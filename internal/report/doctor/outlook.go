@@ -35,7 +35,7 @@ func (x *search) informed(s roster.Service) roster.Service {
 	primary := standings[at]
 	s.Data.OnlyCopy = primary.IsOnlyCopy()
 	if primary.Strict {
-		s.Data.StrictAcks = primary.Acks
+		s.Data.StrictAcks, s.Data.Confirming = primary.Acks, primary.Confirming
 	}
 	// The problems of a replica take a while to count, and those of earlier releases lack the effect.
 	for i, d := range standings {

@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -88,6 +89,14 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"on HOST: pause", aliasOrder("pause")},
 	{"on HOST: resume", aliasOrder("resume")},
 	{"on HOST: drain", aliasOrder("drain")},
+	{"on HOST: drain before a reboot", func(s *databaseStory, a arguments) {
+		s.reply = cmp.Or(drainRefusals(s.t, a.hosts[0]), "it may reboot")
+	}},
+	{"on HOST: undrain all", func(s *databaseStory, a arguments) {
+		s.command(func(ctx context.Context) ([]control.Step, error) {
+			return a.hosts[0].Core().Order(ctx, control.Order{Action: control.Undrain})
+		})
+	}},
 	{"on HOST: undrain", aliasOrder("undrain")},
 	{"the reply has TEXT", func(s *databaseStory, a arguments) {
 		if !strings.Contains(s.reply, a.text) {
