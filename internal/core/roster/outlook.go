@@ -66,7 +66,7 @@ func (s Service) Without(lost ...netip.Addr) Outlook {
 	isLeft := func(c Candidate) bool { return !slices.Contains(lost, c.Address) }
 	rest := s.Select(isLeft)
 	o := Outlook{Successors: s.successors(rest)}
-	hasActive := slices.ContainsFunc(rest, func(c Candidate) bool { return c.HasDuty() && c.Healthy })
+	hasActive := slices.ContainsFunc(rest, func(c Candidate) bool { return c.HasDuty() && c.Healthy && !c.ServesNobody })
 	// Without a successor, more voters would not help.
 	needsQuorum := hasActive || len(o.Successors) > 0 || !s.Quorum.Holds()
 	switch {
@@ -94,7 +94,7 @@ func (s Service) successors(some []Candidate) []Candidate {
 		return nil
 	}
 	all := slices.DeleteFunc(slices.Clone(some), func(c Candidate) bool {
-		isBusy := c.HasDuty() && c.Form != Rounds
+		isBusy := c.HasDuty() && (c.Form != Rounds || c.ServesNobody)
 		return isBusy || c.Readiness < Doubtful
 	})
 	slices.SortStableFunc(all, func(a, b Candidate) int {

@@ -48,6 +48,8 @@ func cluster(t *testing.T, hosts string) (s Service, drained []netip.Addr) {
 				s.Data.StrictAcks = 1
 			case "unfollowing":
 				c.Failed, follows = true, false
+			case "unreached":
+				c.ServesNobody = true
 			case "unhealthy":
 				isCandidate = true
 			case "other":
@@ -115,6 +117,9 @@ func TestNeeds(t *testing.T) {
 		"standby+drained active+drained":                   "would have no working host",
 		"standby+drained broken":                           "would have no working host",
 		"broken+drained broken":                            may,
+		"standby active+unreached":                         "would have no working host",
+		"standby active+unreached standby":                 may,
+		"active+each active+each+unreached":                "would have no working host",
 		"active+each active+each":                          may,
 		"active+each broken+each":                          "would have no working host",
 		"active+each active+each+drained":                  "would have no working host",

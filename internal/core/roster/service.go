@@ -40,6 +40,9 @@ type Candidate struct {
 	// Broken reports that a fault keeps the host from serving, and not only an operator. Package
 	// doctor sets it.
 	Broken bool
+	// ServesNobody reports that a fault keeps all clients from the host, although the table may call
+	// it healthy. Package doctor sets it.
+	ServesNobody bool
 }
 
 // Form is how the file of a host describes an alias.

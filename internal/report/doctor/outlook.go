@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
@@ -19,6 +20,11 @@ func (x *search) informed(s roster.Service) roster.Service {
 		s.Quorum = x.quorum
 	}
 	s.Candidates = slices.Clone(s.Candidates)
+	subject := availability.OfService(s.Name)
+	isDown := x.standings[subject].State == availability.Down
+	losesAllClients := func(p problem.Problem) bool {
+		return p.Harm() == problem.AllClients && availability.Harmed(p) == subject
+	}
 	var standings []dbreport.Summary
 	for i, c := range s.Candidates {
 		var facts Facts
@@ -26,6 +32,7 @@ func (x *search) informed(s roster.Service) roster.Service {
 			facts = h.Facts
 		}
 		s.Candidates[i].Broken = slices.ContainsFunc(facts.Problems, func(p problem.Problem) bool { return stops(p, s.Name) })
+		s.Candidates[i].ServesNobody = c.Serves() && (isDown || slices.ContainsFunc(facts.Problems, losesAllClients))
 		standings = append(standings, facts.Standings[s.Name])
 	}
 	at := slices.IndexFunc(standings, func(d dbreport.Summary) bool { return d.Role == dbreport.RolePrimary })

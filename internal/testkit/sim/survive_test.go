@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/cli"
 	"murakumo/internal/report/control"
@@ -150,6 +151,22 @@ func TestFirewallOnStandby(t *testing.T) {
 		}
 		heal()
 		time.Sleep(20 * time.Second)
+		return active
+	})
+}
+
+// TestDrainWhileDown: clients do not reach the active host, so the standby is the last working one.
+func TestDrainWhileDown(t *testing.T) {
+	oneActiveOf(t, 3, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active := c.Hosts[0]
+		time.Sleep(10 * time.Second)
+		if got := drainRefusals(t, c.Hosts[2]); got != "" {
+			t.Fatalf("the service is up: %s", got)
+		}
+		blockAt(c, active, sim.Dropped)
+		c.Within(2*noticed, "the service is down", hasState(t, active, availability.Down, "cannot reach"))
+		wantWords(t, drainRefusals(t, c.Hosts[1]), "would have no working host")
+		blockAt(c, active, sim.Open)
 		return active
 	})
 }
