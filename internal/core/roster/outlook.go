@@ -148,16 +148,16 @@ func (s Service) Standby() (Candidate, bool) {
 	return Candidate{}, false
 }
 
-// Needs reports whether an operator would harm the service by stopping a host, and how. The drained
-// hosts count as gone, because they may reboot at any moment. A service that is meant to run only
-// on that host does not count: it could never be spared.
-func (s Service) Needs(host netip.Addr, drained []netip.Addr) (Outlook, bool) {
+// Needs reports whether an operator would harm the service by stopping a host, and how. Some hosts
+// count as gone, such as drained ones, which may reboot at any moment. A service that is meant to
+// run only on that host does not count: it could never be spared.
+func (s Service) Needs(host netip.Addr, gone []netip.Addr) (Outlook, bool) {
 	own, isCandidate := s.Candidate(host)
 	hasOthers := slices.ContainsFunc(s.Candidates, func(c Candidate) bool { return c.Address != host })
 	if !hasOthers {
 		return Outlook{}, false
 	}
-	others := slices.DeleteFunc(slices.Clone(drained), func(a netip.Addr) bool { return a == host })
+	others := slices.DeleteFunc(slices.Clone(gone), func(a netip.Addr) bool { return a == host })
 	s.Quorum = s.Quorum.Without(others...)
 	// Without a quorum, the active host goes on only while it hears all other candidates.
 	matters := s.Quorum.hasVoteOf(host) || isCandidate && own.IsAlive()

@@ -53,6 +53,7 @@ func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 		if received := others[h.Address].received; received.After(h.Heard) {
 			h.Heard = received
 		}
+		h.Unanswered = others[h.Address].missed > 0
 		switch a, asked := others[h.Address]; {
 		case h.Status == catalog.Removed:
 			continue

@@ -3,22 +3,65 @@ package operate
 import (
 	"context"
 	"slices"
+	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/doctor"
 )
+
+// A drain asks again after gatePause until gateTime is over: a request can get lost, and replicas
+// need a moment to follow the primary that the drain has made.
+const gateTime, gatePause = 3 * time.Second, 500 * time.Millisecond
 
 // refuseStop adds a failed step for each service that needs this host, so that `drain && reboot`
 // ends here. Call it after the drain is stored: of two hosts that are drained at the same time,
 // at least one then sees the drain of the other.
 func (c *Commands) refuseStop(ctx context.Context, steps []control.Step) []control.Step {
-	c.others.forget()
-	for _, o := range c.Assess(ctx).Needing(c.View().Self()) {
-		saysSo := o.Outcome == roster.NoHost.String() && slices.Contains(steps, staysHere(o.Service))
-		if !saysSo {
-			text := "DO NOT STOP THIS HOST: without it, " + o.Service + " " + o.Text
-			steps = append(steps, control.Step{Alias: o.Service, Text: text, Failed: true})
+	begin := time.Now()
+	failsAnyway := slices.ContainsFunc(steps, func(s control.Step) bool { return s.Failed })
+	for {
+		refusals := refusalsOf(c.assessSince(ctx, begin), steps)
+		if len(refusals) == 0 || failsAnyway || time.Since(begin) >= gateTime {
+			return append(steps, refusals...)
+		}
+		select {
+		case <-time.After(gatePause):
+		case <-ctx.Done():
+			return append(steps, refusals...)
 		}
 	}
-	return steps
+}
+
+// assessSince asks the other hosts again. A host whose facts are older than begin has not answered,
+// also if its turn did not come.
+func (c *Commands) assessSince(ctx context.Context, begin time.Time) doctor.Assessment {
+	c.others.forget()
+	others := c.others.get(ctx, c)
+	cluster := c.cluster(others)
+	for i, h := range cluster.Hosts {
+		facts, wasAsked := others[h.Address]
+		if h.Untold == &problem.NotAsked || wasAsked && facts.received.Before(begin) {
+			cluster.Hosts[i].Unanswered = true
+		}
+	}
+	return doctor.Assess(cluster)
+}
+
+// refusalsOf returns why the own host must not stop, apart from what the steps of its drain say already.
+func refusalsOf(a doctor.Assessment, steps []control.Step) (refusals []control.Step) {
+	const refusal = "DO NOT STOP THIS HOST: "
+	for _, h := range a.Unasked(a.Own()) {
+		text := refusal + "could not ask " + h.Label() + " what its services need. Run this command again when it responds"
+		refusals = append(refusals, control.Step{Text: text, Failed: true})
+	}
+	for _, o := range a.Needing(a.Own()) {
+		saysSo := o.Outcome == roster.NoHost.String() && slices.Contains(steps, staysHere(o.Service))
+		if !saysSo {
+			text := refusal + "without it, " + o.Service + " " + o.Text
+			refusals = append(refusals, control.Step{Alias: o.Service, Text: text, Failed: true})
+		}
+	}
+	return refusals
 }

@@ -35,6 +35,8 @@ type Host struct {
 	Facts Facts
 	// Untold is why the facts of a living host are missing; nil: they are there.
 	Untold *problem.Typed[problem.None]
+	// Unanswered reports that the host has not answered the latest request, so its facts may be outdated.
+	Unanswered bool
 	// Heard is when its last heartbeat or answer came; zero: none came to this daemon.
 	Heard time.Time
 	// Machine is what a test of a silent host's machine found.

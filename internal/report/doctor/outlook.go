@@ -120,20 +120,38 @@ func (s Service) IfActiveDies() *Outlook {
 }
 
 // Needing returns the services that an operator would harm by stopping a host, by name. It is for
-// gates: the drained hosts count as gone. No finding does that, so it pages nobody.
+// gates: hosts that are drained or have not answered count as gone. No finding does that, so it pages nobody.
 func (a Assessment) Needing(host netip.Addr) (all []Outlook) {
-	var drained []netip.Addr
+	var gone []netip.Addr
 	for _, h := range a.Hosts {
-		if h.AllDrained {
-			drained = append(drained, h.Address)
+		if h.AllDrained || a.Member(h.Address).Unanswered {
+			gone = append(gone, h.Address)
 		}
 	}
 	for _, s := range a.Services {
-		if o, needs := s.Needs(host, drained); needs {
+		if o, needs := s.Needs(host, gone); needs {
 			all = append(all, newOutlook(s.Name, o))
 		}
 	}
 	slices.SortFunc(all, func(a, b Outlook) int { return cmp.Compare(a.Service, b.Service) })
+	return all
+}
+
+// Unasked returns the active hosts of a host's services that have not answered. Only the active
+// host knows what its service needs, such as replicas, so no gate may pass without it.
+func (a Assessment) Unasked(host netip.Addr) (all []roster.Host) {
+	for _, s := range a.Services {
+		if _, isCandidate := s.Candidate(host); !isCandidate {
+			continue
+		}
+		for _, c := range s.Candidates {
+			isActive := c.Form == roster.Single && c.Role == roster.Active && !c.IsGone()
+			isMute := c.IsSilent() || a.Member(c.Address).Unanswered
+			if isActive && isMute && !slices.Contains(all, c.Host) {
+				all = append(all, c.Host)
+			}
+		}
+	}
 	return all
 }
 

@@ -170,3 +170,30 @@ func TestDrainWhileDown(t *testing.T) {
 		return active
 	})
 }
+
+// TestDrainJustAfterDeath: a voter has died, and the table does not show it yet. Its last report counts for nothing.
+func TestDrainJustAfterDeath(t *testing.T) {
+	oneActiveWith(t, withWitness, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		standby, witness := c.Hosts[1], c.Hosts[2]
+		statusText(t, standby)
+		witness.Kill()
+		wantWords(t, drainRefusals(t, standby), "would have no quorum (server-03 ")
+		return c.Hosts[0]
+	})
+}
+
+// TestDrainWithoutReportOfActiveHost: only the active host knows what its service needs, so a third host is no proof.
+func TestDrainWithoutReportOfActiveHost(t *testing.T) {
+	oneActiveOf(t, 3, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active, standby := c.Hosts[0], c.Hosts[2]
+		statusText(t, standby)
+		c.Net.SetDelay(300*time.Millisecond, 300*time.Millisecond)
+		wantWords(t, drainRefusals(t, standby), "could not ask server-01")
+		c.Net.SetDelay(time.Millisecond, time.Millisecond)
+		time.Sleep(5 * time.Second)
+		if got := drainRefusals(t, standby); got != "" {
+			t.Errorf("all hosts respond again: %s", got)
+		}
+		return active
+	})
+}
