@@ -197,3 +197,20 @@ func TestDrainWithoutReportOfActiveHost(t *testing.T) {
 		return active
 	})
 }
+
+// TestDrainedVoterStops: a drain explains that a host is away, but not that a failover would have no quorum.
+func TestDrainedVoterStops(t *testing.T) {
+	oneActiveWith(t, withWitness, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		witness := c.Hosts[2]
+		if got := drainRefusals(t, witness); got != "" {
+			t.Fatalf("the drain: %s", got)
+		}
+		time.Sleep(2 * time.Second)
+		witness.Shutdown()
+		time.Sleep(20 * time.Second)
+		for _, h := range c.Hosts[:2] {
+			wantWords(t, statusText(t, h), "WARNING: ", "so a failover of mysql-server would have no quorum")
+		}
+		return c.Hosts[0]
+	})
+}
