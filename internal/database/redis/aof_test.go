@@ -98,6 +98,7 @@ func TestCloseGaps(t *testing.T) {
 		{name: "within a command", text: torn + zeros(4) + someCommand},
 		{name: "before a part of a command", text: someCommand + zeros(4) + someCommand[1:]},
 		{name: "before a torn command", text: someCommand + zeros(4) + torn},
+		{name: "before the end of a value", text: someCommand + zeros(4) + "#ffffff\r\n" + someCommand},
 		{name: "at the end", text: someCommand + zeros(4)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -187,7 +188,7 @@ func TestDiskFillsTwice(t *testing.T) {
 		r := prepare(t, 1, "appendonly yes")[0]
 		disk := filepath.Join(r.dir, "disk")
 		r.append("dir " + disk)
-		ok(t, errors.Join(os.Mkdir(disk, 0o755), syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=1m")))
+		ok(t, errors.Join(os.Mkdir(disk, 0o755), syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=8m")))
 		t.Cleanup(func() { ok(t, syscall.Unmount(disk, syscall.MNT_DETACH)) })
 		r.start()
 		r.choose()
@@ -203,11 +204,17 @@ func TestDiskFillsTwice(t *testing.T) {
 		}
 		value, filler := strings.Repeat("v", 10_000), filepath.Join(disk, "filler")
 		for _, key := range []string{"first", "second"} {
-			fails(t, os.WriteFile(filler, make([]byte, 1<<20), 0o600), "no space left")
+			fails(t, os.WriteFile(filler, make([]byte, 8<<20), 0o600), "no space left")
 			r.want("OK", "SET", key, value)
 			await("aof_last_write_status:err")
-			ok(t, os.Remove(filler))
+			rewrites := firstField(r.do("INFO", "persistence"), "aof_rewrites")
+			ok(t, os.Truncate(filler, 7<<20))
 			await("aof_last_write_status:ok")
+			if firstField(r.do("INFO", "persistence"), "aof_rewrites") != rewrites {
+				t.Error("a rewrite has begun on a disk with too little room")
+			}
+			ok(t, os.Remove(filler))
+			r.poll()
 			await("aof_rewrite_in_progress:0")
 		}
 		r.kill()

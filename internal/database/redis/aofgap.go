@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"regexp"
 	"strconv"
 	"time"
 )
@@ -112,6 +113,9 @@ func findGaps(f io.ReaderAt) (gaps []gap) {
 	}
 }
 
+// annotation matches the lines of Redis with the time, and those of [gap.filler].
+var annotation = regexp.MustCompile(`^(##?TS:\d+\r|#)\n$`)
+
 var errNoCommand = errors.New("no command")
 
 // commandReader passes over the commands of an append-only file.
@@ -139,7 +143,7 @@ func (r *commandReader) skipZeros() (zeros int64, next byte) {
 // skipCommand passes over a command or an annotation.
 func (r *commandReader) skipCommand() error {
 	line, err := r.line()
-	if err != nil || line[0] == '#' {
+	if err != nil || line[0] == '#' && annotation.Match(line) {
 		return err
 	}
 	arguments, err := countAfter('*', line)

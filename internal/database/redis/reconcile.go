@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // This file keeps up to date what the daemon owns: its line in the configuration, its settings and
@@ -116,8 +119,29 @@ func (c *controller) Reconcile(ctx context.Context) (wasDue bool) {
 		_ = c.server.send(ctx, s, due.commands...)
 	}
 	if err == nil && due.rewrite {
-		c.pending.aofFailed.Store(false)
-		_ = c.server.send(ctx, s, command{"BGREWRITEAOF"})
+		_ = c.server.withSession(ctx, s, func(conn *session) error { return c.rewriteIfRoom(ctx, s, conn) })
 	}
 	return true
+}
+
+// rewriteIfRoom begins a rewrite of the append-only file, unless that could fill the disk again.
+func (c *controller) rewriteIfRoom(ctx context.Context, s settings, conn *session) error {
+	replies, err := conn.query(command{"INFO", "memory"}, command{"INFO", "persistence"})
+	if err != nil || !path.IsAbs(s.aof.dir) {
+		return err
+	}
+	free, err := abandonable(ctx, func() (uint64, error) {
+		var disk unix.Statfs_t
+		err := unix.Statfs(s.aof.dir, &disk)
+		return disk.Bavail * uint64(disk.Bsize), err
+	})
+	used, _ := parseNumber(firstField(replies[0].text, "used_memory"))
+	hasRoom := used > 0 && free/2 > used
+	lastHasFailed := firstField(replies[1].text, "aof_last_bgrewrite_status") == "err"
+	if err != nil || !hasRoom || lastHasFailed {
+		return err
+	}
+	c.pending.aofFailed.Store(false)
+	c.down.log.Info("database: rewriting the append-only file, which a full disk can have damaged", "alias", c.down.alias)
+	return conn.run(command{"BGREWRITEAOF"})
 }
