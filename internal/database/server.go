@@ -188,3 +188,11 @@ func Secret(key, purpose string) []byte {
 	h.Write([]byte(purpose))
 	return h.Sum(nil)
 }
+
+// AliasLog returns the log for a part that does not know its alias.
+func (o ServerOptions) AliasLog() *slog.Logger {
+	if o.Log == nil {
+		return slog.New(slog.DiscardHandler)
+	}
+	return o.Log.With("alias", o.Alias)
+}

@@ -21,7 +21,7 @@ func New(o Options) *Server {
 			OnSetAside:     o.OnCopyStart,
 			OnDelete:       o.OnOldCopyDeleted,
 			WaitForDaemon:  o.Attend,
-			Log:            o.Log.With("alias", o.Alias),
+			Log:            o.AliasLog(),
 		},
 		install:         &installation{},
 		tasks:           &tasks{ctx: ctx, cancel: cancel},

@@ -109,7 +109,7 @@ func (dl *diskLayout) externalDir(path string) *datadir.Dir {
 		UntrustedPath: true,
 		Owner:         dl.data.Owner,
 		StateDir:      dl.opts.StateDir,
-		Log:           dl.opts.Log.With("alias", dl.opts.Alias),
+		Log:           dl.opts.AliasLog(),
 	}
 }
 

@@ -46,7 +46,7 @@ func newHostLayer(opts *Options) hostLayer {
 		OnSetAside:    opts.OnCopyStart,
 		OnDelete:      opts.OnOldCopyDeleted,
 		WaitForDaemon: opts.Attend,
-		Log:           opts.Log.With("alias", opts.Alias),
+		Log:           opts.AliasLog(),
 	}}
 	host.poll = &pollState{}
 	host.control = &controlFile{install: host.install, data: host.data, poll: host.poll}
