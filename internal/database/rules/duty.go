@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"slices"
 	"time"
 
 	"murakumo/internal/core/cause"
@@ -23,6 +24,8 @@ type DutyState struct {
 	Outage Outage
 	// TakeoverFailed reports that the duty holds a failed takeover against this host.
 	TakeoverFailed bool
+	// MissedHost reports that a takeover of a volatile server has waited while a data host was away.
+	MissedHost bool
 	// RetakenToken is the latest token for which Retake was emitted.
 	RetakenToken uint64
 }
@@ -81,6 +84,7 @@ func (s *step) takeFailed(ev TakeFailed) {
 func (s *step) conclude() {
 	s.retryAfterOutage()
 	s.forgiveIfRepaired()
+	s.forgiveIfHostsAreBack()
 	s.endNeedlessOrders()
 	s.trackStream()
 	s.retakeIfLeaseIsNew()
@@ -100,6 +104,7 @@ func (s *step) recordOutcome(outcome Outcome) {
 	s.Duty.Waiting = Transition{}
 	switch {
 	case waiting.ID != 0 && outcome.Err == nil:
+		s.Duty.MissedHost = s.Duty.MissedHost && !waiting.Activates
 		s.endServedOrders()
 	case waiting.ID != 0:
 		s.Duty.TakeoverFailed = waiting.Activates
@@ -123,6 +128,20 @@ func (s *step) forgiveIfRepaired() {
 		s.Duty.TakeoverFailed = false
 		s.emit(Forgive{})
 	}
+}
+
+// forgiveIfHostsAreBack gives a host that has waited in vain another attempt, once all data hosts are
+// back. Its volatile data may be the newest. No other host can fetch them, so each would fail in turn.
+func (s *step) forgiveIfHostsAreBack() {
+	if s.Duty.TakeoverFailed && s.Duty.MissedHost && s.Phase != TakingOver && !s.isHostAway() {
+		s.Duty.TakeoverFailed = false
+		s.Duty.MissedHost = false
+		s.emit(Forgive{})
+	}
+}
+
+func (s *step) isHostAway() bool {
+	return slices.ContainsFunc(s.otherHosts(), func(p Peer) bool { return !p.Alive })
 }
 
 // retakeIfLeaseIsNew handles a daemon that stood still, lost the lease, and got another one before

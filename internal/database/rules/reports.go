@@ -177,6 +177,9 @@ func (s *step) isLastResort() bool {
 
 // awaitMissingReports explains the wait to operators, and ends it at reportTimeout.
 func (s *step) awaitMissingReports(own Assessment) {
+	if s.Server.Volatile && s.isHostAway() {
+		s.Duty.MissedHost = true
+	}
 	waited := s.now.Sub(s.Takeover.StartedAt)
 	if waited >= explainAfter {
 		s.explainMissingReports(own)
