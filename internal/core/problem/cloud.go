@@ -14,7 +14,7 @@ var (
 	CloudUnready = Define[CloudAddress](Row{
 		Code: "cloud-unready", Kind: KindConfiguration, Severity: Warning, Effect: Doubts,
 		Title: "{host} could not take {address} of {alias} in the cloud", Reason: "{detail}",
-		Remedy: "Repair that; mrkmctl doctor tests it at once. Until then, other hosts go first, and mrkmctl move refuses this one.",
+		Remedy: "Repair that; mrkmctl doctor tests it at once. Until then, other hosts go first, and a move to this host is refused.",
 	})
 	CloudSilent = Define[CloudFailure](Row{
 		Code: "cloud-silent", Kind: KindService, Severity: Warning, Spread: Shared,

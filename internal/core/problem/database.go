@@ -33,7 +33,7 @@ const SeeServerLog = "The log of the database server there may say more. "
 
 const (
 	clientsToo    = "Clients may not get in either."
-	othersGoFirst = "Until it is repaired, other hosts go first, and mrkmctl move refuses this one."
+	othersGoFirst = "Until it is repaired, other hosts go first, and a move to this host is refused."
 )
 
 // Replicas.

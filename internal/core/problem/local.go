@@ -14,7 +14,7 @@ var (
 	HostRemoved = Define[None](Row{
 		Code: "host-removed", Kind: KindStopped, Severity: Warning,
 		Title: "{host} was removed from the cluster with mrkmctl delete-node", Reason: "its daemon has ended",
-		Remedy: "To add it again, run mrkmctl add-node with its address on another host. Then run here: systemctl start murakumo",
+		Remedy: "To add it again, run on another host: mrkmctl add-node ADDRESS. Then run here: systemctl start murakumo",
 	})
 	FileMistakes = Define[Failure](Row{
 		Code: "file-mistakes", Kind: KindConfiguration, Severity: Warning,

@@ -34,7 +34,7 @@ var (
 	NameIgnored = Define[OfAlias](Row{
 		Code: "name-ignored", Kind: KindIgnored, Severity: Info, Spread: Shared, Alert: "MurakumoNameOfOthers",
 		Title:  "the name {alias} belongs to other hosts, so its records on {host} are ignored",
-		Remedy: "Remove it from alias or static in the file there. If mrkmctl add added it, run there: mrkmctl delete {alias}",
+		Remedy: "Remove it from alias or static in the file there. If an operator added it at run time, run there: mrkmctl delete {alias}",
 	})
 	More = Define[Count](Row{
 		Code: "more", Kind: KindService, Severity: Info,
@@ -92,7 +92,7 @@ var (
 	NoActivate = Define[Hook](Row{
 		Code: "no-activate", Kind: KindConfiguration, Severity: Warning, Effect: Doubts,
 		Title: "on-activate of {alias} cannot run on {host}", Reason: "{detail}",
-		Remedy: "Repair that program. Until then, other hosts go first, and mrkmctl move refuses this one.",
+		Remedy: "Repair that program. Until then, other hosts go first, and a move to this host is refused.",
 	})
 	NoProgram = Define[Hook](Row{
 		Code: "no-program", Kind: KindConfiguration, Severity: Warning,

@@ -11,8 +11,11 @@ import (
 
 func TestCommands(t *testing.T) {
 	for text, want := range map[string][]string{
-		"Start it there: systemctl start murakumo. If it does not start, systemctl status murakumo shows why.": {"systemctl start murakumo", "systemctl status murakumo"},
+		"Start it there: systemctl start murakumo. If it does not start, systemctl status murakumo shows why.":     {"systemctl start murakumo", "systemctl status murakumo"},
+		"As an administrator, run there: SET SESSION sql_log_bin = 0; GRANT ALL ON *.* TO m@localhost; then wait.": {"SET SESSION sql_log_bin = 0; GRANT ALL ON *.* TO m@localhost"},
 
+		"Run there: SELECT pg_drop_replication_slot('a. b').":              {"SELECT pg_drop_replication_slot('a. b')"},
+		"End it with SCRIPT KILL or FUNCTION KILL":                         nil,
 		"Run on web-1: mrkmctl recover-arbiter 10.0.0.1,10.0.0.2":          {"mrkmctl recover-arbiter 10.0.0.1,10.0.0.2"},
 		"To see it, run there: /usr/bin/cloud where 10.0.0.5":              {"/usr/bin/cloud where 10.0.0.5"},
 		"If they do, run mrkmctl doctor there. Or: mrkmctl move web on-2":  {"mrkmctl doctor", "mrkmctl move web on-2"},
