@@ -18,6 +18,8 @@ type Sight struct {
 	Problems []problem.Problem
 	// Hosts are all members. They matter only if a host of a service is silent.
 	Hosts []roster.Host
+	// Untold has the hosts whose problems are not known.
+	Untold map[netip.Addr]bool
 	// Outside reports that the own host takes no part in the cluster, so it does not know what the others serve.
 	Outside bool
 	// Silent has the last heartbeats of hosts that have just fallen silent.
@@ -125,6 +127,7 @@ type judge struct {
 }
 
 // service is down if each host that serves it serves nobody, or if there is no such host.
+// It is up only if one of them has told its problems.
 func (j judge) service(s roster.Service) Standing {
 	subject, serving := OfService(s.Name), s.Select(roster.Candidate.Serves)
 	switch {
@@ -136,6 +139,10 @@ func (j judge) service(s roster.Service) Standing {
 	causes := slices.DeleteFunc(slices.Clone(j.harms[subject]), func(i int) bool {
 		return !slices.ContainsFunc(serving, func(c roster.Candidate) bool { return concerns(j.Problems[i], c.Address) })
 	})
+	hasTold := func(c roster.Candidate) bool { return !j.Untold[c.Address] }
+	if len(causes) == 0 && !slices.ContainsFunc(serving, hasTold) {
+		return Standing{Subject: subject, State: Unknown}
+	}
 	servesSome := func(c roster.Candidate) bool {
 		return !slices.ContainsFunc(causes, func(i int) bool { return j.isTotal(i) && concerns(j.Problems[i], c.Address) })
 	}

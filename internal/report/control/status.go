@@ -129,9 +129,9 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 
 func serviceState(s doctor.Service, level doctor.Level) string {
 	switch {
-	case s.State == availability.Down, s.State == availability.Unknown:
+	case s.State == availability.Down, s.Vacant:
 		return s.State.String()
-	case s.Exposed && s.State == availability.Up:
+	case s.Exposed && s.State != availability.Degraded:
 		return "no standby"
 	}
 	return stateAt(level)

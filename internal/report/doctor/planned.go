@@ -95,8 +95,8 @@ func (x *search) absorbPlanned(drain *fault) (all []Excuse) {
 // host, and that other hosts serve.
 func (x *search) isCheckOfDrained(f, drain *fault) bool {
 	isDrained := drain.Alias == "" || drain.Alias == f.Alias
-	state := x.standings[availability.OfService(f.Alias)].State
-	isServed := state == availability.Up || state == availability.Degraded
+	s, isJudged := x.standings[availability.OfService(f.Alias)]
+	isServed := isJudged && !s.Vacant && s.State != availability.Down
 	return f.Code == problem.CheckFails.Code && isDrained && isServed
 }
 

@@ -15,6 +15,8 @@ import (
 type Service struct {
 	roster.Service
 	State availability.State
+	// Vacant reports that no host which responds serves it.
+	Vacant bool
 	// Exposed reports that a host serves it, and no other host would take over.
 	Exposed bool
 	// Planned reports that a drain is why it is exposed.
@@ -108,7 +110,7 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 			x.add(problem.ServiceDown.With(of))
 		}
 		cmp.Or(f, x.found[len(x.found)-1]).harm(standing.Subject)
-		return Service{Service: s, State: standing.State}
+		return Service{Service: s, State: standing.State, Vacant: true}
 	case s.Quorum.Holds() && s.Failover().Outcome == roster.NoQuorum:
 		x.blameVoters(s.Name)
 		return Service{Service: s, State: standing.State, Exposed: true}

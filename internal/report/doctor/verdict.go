@@ -116,7 +116,7 @@ func (a Assessment) ServiceLevel(s Service) Level {
 // level returns the level that a service has at least.
 func (s Service) level() Level {
 	switch {
-	case s.State == availability.Down, s.State == availability.Unknown: // no host that responds serves it
+	case s.State == availability.Down, s.Vacant:
 		return LevelCritical
 	case s.State == availability.Degraded, s.Exposed && !s.Planned:
 		return LevelWarning
