@@ -142,6 +142,25 @@ tests:
           - {labels: '{cluster="noticed",alertname="MurakumoNodeLost",severity="warning"}', value: 1}
           - {labels: '{cluster="missed",alertname="MurakumoProblem",code="dead",severity="warning"}', value: 1}
           - {labels: '{cluster="mixed",alertname="MurakumoProblem",code="contested",severity="critical"}', value: 1}
+  # A second outage has an alert of its own. A service that one host sees up is not down; a host that does not know has no say.
+  - interval: 15s
+    input_series:
+      - {series: 'murakumo_availability{cluster="two",kind="service",name="test",state="down",instance="a"}', values: "1x60"}
+      - {series: 'murakumo_availability{cluster="two",kind="service",name="db",state="down",instance="a"}', values: "_x8 1x50"}
+      - {series: 'murakumo_availability{cluster="two",kind="service",name="test",state="unknown",instance="b"}', values: "1x60"}
+      - {series: 'murakumo_finding{cluster="two",code="unwritable",problem="database",severity="critical",host="a",alias="db",instance="a"}', values: "_x8 1x50"}
+      - {series: 'murakumo_availability{cluster="cut",kind="service",name="db",state="down",instance="a"}', values: "1x60"}
+      - {series: 'murakumo_availability{cluster="cut",kind="service",name="db",state="up",instance="b"}', values: "1x60"}
+      - {series: 'murakumo_availability{cluster="partly",kind="resolver",name="dns",state="degraded",instance="a"}', values: "1x60"}
+      - {series: 'murakumo_availability{cluster="partly",kind="resolver",name="dns",state="up",instance="b"}', values: "1x60"}
+      - {series: 'murakumo_availability{cluster="briefly",kind="service",name="db",state="degraded",instance="a"}', values: "_x24 1x4"}
+    promql_expr_test:
+      - expr: count by (cluster, alertname, kind, code) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{cluster="two",alertname="MurakumoOutage",kind="service"}', value: 1}
+          - {labels: '{cluster="two",alertname="MurakumoProblem",code="unwritable"}', value: 1}
+          - {labels: '{cluster="partly",alertname="MurakumoDegraded",kind="resolver"}', value: 1}
   # Planned work in the cluster "work": a deploy on b, and reboots of c and d. The cluster "fault" has the same without drains.
   - interval: 15s
     input_series:

@@ -48,19 +48,14 @@ func (s sender) states(a doctor.Assessment) {
 	}
 }
 
-// outageAlert counts the subjects that are down.
-const outageAlert = "MurakumoOutage"
-
 // alertOf returns the alert to which MurakumoProblem leaves a finding, "" for none. The alert of a
 // row does not cover the harm to a service, by which the severity of a finding rises.
 func alertOf(f doctor.Finding) string {
 	switch row, known := problem.Lookup(f.Code); {
 	case !known: // of a later release
-	case f.Severity() <= row.Severity && row.Alert != "":
+	case f.Severity() <= row.Severity:
 		return row.Alert
-	case f.Severity() == problem.Critical && len(f.Harms()) > 0:
-		return outageAlert
-	case f.Severity() == problem.Warning && row.Severity < problem.Warning:
+	case f.Severity() == problem.Warning:
 		return problem.NoStandby.Alert
 	}
 	return ""

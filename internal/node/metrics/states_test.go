@@ -44,3 +44,12 @@ func TestServiceOfUntoldHostIsUnknown(t *testing.T) {
 		}
 	}
 }
+
+// MurakumoOutage counts all that is down, so it can be firing for another service already.
+func TestOutageHasAlertOfItsOwn(t *testing.T) {
+	missing := problem.VIPMissing.With(problem.AliasDetail{Alias: "web"})
+	text := scrapeStandby(t, doctor.Host{Facts: doctor.Facts{Problems: []problem.Problem{missing}}})
+	if !strings.Contains(text, `murakumo_finding{alert="",alias="web",code="vip-missing"`) {
+		t.Errorf("MurakumoProblem leaves the finding to another alert:\n%s", text)
+	}
+}
