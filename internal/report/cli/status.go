@@ -260,7 +260,7 @@ func services(all []control.ServiceStatus) sheet {
 				unusual = append(unusual, text)
 			}
 		}
-		t.rows = append(t.rows, row{s.Level, []string{s.Name, s.State, address, some(active), failover, some(append(unusual, standbys...))}})
+		t.rows = append(t.rows, row{s.Level, []string{s.Name, s.Word(), address, some(active), failover, some(append(unusual, standbys...))}})
 	}
 	return t
 }

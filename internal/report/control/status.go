@@ -32,13 +32,23 @@ type ServiceStatus struct {
 	State string `json:"state"`
 	// Availability is what its clients get.
 	Availability availability.State `json:"availability"`
-	Addresses    []netip.Addr       `json:"addresses"`
+	// Isolated reports that it may only seem down, because the host that responds does not hear the others.
+	Isolated  bool         `json:"isolated,omitempty"`
+	Addresses []netip.Addr `json:"addresses"`
 	// Active are the hosts that have it now, and Next is the one that would take over.
 	Active []string `json:"active"`
 	Next   string   `json:"next,omitempty"`
 	Hosts  []Part   `json:"hosts"`
 	// Failover is what becomes of it if its active host dies; nil: no single host has it.
 	Failover *doctor.Outlook `json:"failover,omitempty"`
+}
+
+// Word returns its state for people.
+func (s ServiceStatus) Word() string {
+	if s.Isolated {
+		return s.Availability.String()
+	}
+	return s.State
 }
 
 // Part is what a host does for a service.
@@ -85,6 +95,7 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 	for _, of := range a.Services {
 		service := ServiceStatus{Name: of.Name, Level: a.ServiceLevel(of), Addresses: of.Addresses(), Active: []string{}, Hosts: []Part{}}
 		service.State, service.Availability = serviceState(of, service.Level), of.State
+		service.Isolated = of.Vacant && of.State == availability.Unknown
 		service.Failover = of.IfActiveDies()
 		if next, found := of.Standby(); found && of.HasDuty() {
 			service.Next = next.Label()
@@ -130,7 +141,7 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 func serviceState(s doctor.Service, level doctor.Level) string {
 	switch {
 	case s.State == availability.Down, s.Vacant:
-		return s.State.String()
+		return availability.Down.String()
 	case s.Exposed && s.State != availability.Degraded:
 		return "no standby"
 	}

@@ -10,6 +10,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
+	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/report/why"
@@ -77,6 +78,10 @@ func TestIsolatedHostDoesNotKnow(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		c.Holds(time.Second, "it does not know", findsState(t, alone, availability.Unknown))
 		c.Holds(time.Second, "the others do", findsState(t, c.Hosts[1], availability.Up))
+		s := control.StatusOf(alone.Core().Assess(t.Context()), nil, nil).Services[0]
+		if s.State != "down" || s.Availability != availability.Unknown || s.Word() != "unknown" {
+			t.Errorf("programs read the state of earlier releases, and people the new word: %+v", s)
+		}
 		history := historyOn(t, alone, sim.Service, begin)
 		if u := history.Uptimes; len(history.Periods) > 0 || len(u) > 0 && u[0].Up > 1 {
 			t.Errorf("%+v\n%s", u, history.Text())
