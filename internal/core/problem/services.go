@@ -51,11 +51,6 @@ var (
 		Title:    "the check of {alias} fails on {host}", Reason: "{detail}",
 		Remedy: "Repair the service on {host}, or its check. To test it there: mrkmctl check {alias}",
 	})
-	ReadsLag = Define[AliasDetail](Row{
-		Code: "reads-lag", Kind: KindDatabase, Severity: Info, Effect: Stops, Journaled: true, Alert: "MurakumoServiceUnhealthy",
-		Title: "the replica on {host} lags too much to serve {alias}", Reason: "{detail}",
-		Remedy: "It serves reads again when it has caught up. Look there for a slow network or disk, a long query or a paused replay.",
-	})
 	HasPrimary = Define[OfAlias](Row{
 		Code: "has-primary", Kind: KindService, Severity: Quiet, Effect: Stops, Spread: Shared, Journaled: true,
 		Title:  "the check of {alias} expects a replica, and finds a primary on {host}",
@@ -207,3 +202,11 @@ type (
 	// Deletion is an alias that an operator has deleted, with the argument of mrkmctl add that adds it.
 	Deletion struct{ Alias, Record string }
 )
+
+// ReadsLag returns [CheckFails] in the words for a replica beyond max-lag, whose check needs no repair.
+func ReadsLag(of AliasDetail) Problem {
+	p := CheckFails.With(of)
+	p.Title = "the replica on {host} lags too much to serve {alias}"
+	p.Remedy = "It serves reads again when it has caught up. Look there for a slow network or disk, a long query or a paused replay."
+	return p
+}

@@ -25,11 +25,11 @@ func (c *Checks) Problems(cfg *config.Config, past func() []journal.Entry) (all 
 			all = append(all, problem.HasPrimary.With(problem.OfAlias{Alias: h.Name}))
 		default:
 			failure := problem.AliasDetail{Alias: h.Name, Detail: c.Failure(h.Name), Since: cmp.Or(c.Worked(h.Name), since()[h.Name])}
-			row, faults := problem.CheckFails, c.Last(h.Name).Faults
+			p, faults := problem.CheckFails.With(failure), c.Last(h.Name).Faults
 			if fault.Lag.In(faults) {
-				row = problem.ReadsLag
+				p = problem.ReadsLag(failure)
 			}
-			all = append(all, row.With(failure).Because(faults))
+			all = append(all, p.Because(faults))
 		}
 	}
 	return all

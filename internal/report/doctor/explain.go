@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"murakumo/internal/core/problem"
+	dbfault "murakumo/internal/database/fault"
 )
 
 // This file makes one problem of many. The fields of their rows say how they relate.
@@ -75,8 +76,8 @@ func (x *search) isNeeded(cause, f *fault) bool {
 		return false
 	}
 	stopsIt := cause.Effect == problem.Stops
-	isCutOff := stopsIt || cause.Code == problem.Unfollowing.Code
-	return f.Code == problem.CheckFails.Code && stopsIt || f.Code == problem.ReadsLag.Code && isCutOff
+	delaysIt := cause.Code == problem.Unfollowing.Code && dbfault.Lag.In(f.Faults)
+	return f.Code == problem.CheckFails.Code && (stopsIt || delaysIt)
 }
 
 // merge joins the reports of one fault: by one host or about one, by several hosts, and about paths.

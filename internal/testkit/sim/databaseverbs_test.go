@@ -173,6 +173,13 @@ var databaseConditions = []phrase[func(*databaseStory, arguments) string]{
 		got := a.hosts[0].Core().Assess(s.t.Context()).Verdict()
 		return unless(strings.Contains(got.Text, a.text), "it is %+v", got)
 	}},
+	{"a finding on HOST has the codes TEXT", func(s *databaseStory, a arguments) string {
+		var got []string
+		for _, f := range a.hosts[0].Core().Problems(s.t.Context()) {
+			got = append(got, fmt.Sprint(f.Code, f.Faults.Codes()))
+		}
+		return unless(slices.Contains(got, a.text), "they are %q", got)
+	}},
 	// These two are about the log since the last verb.
 	{"HOST logs TEXT", func(s *databaseStory, a arguments) string {
 		return unless(len(a.hosts[0].Logged(s.acted, a.text)) > 0, "it does not")
