@@ -127,6 +127,9 @@ type Entry struct {
 	Unnoticed float64 `json:"unnoticed,omitempty"`
 	// Cut reports that there were earlier entries about the same alias or about nodes, for which there was no room.
 	Cut bool `json:"cut,omitempty"`
+	// Gap reports, of a State, that there were earlier ones for which there was no room. The state of each subject is
+	// then known only from its first entry on. Earlier releases would take Cut for a gap in the story of each alias.
+	Gap bool `json:"gap,omitempty"`
 	// Signs reports, of a start, that the time of the file shows until when this daemon was alive.
 	Signs bool `json:"signs,omitempty"`
 }

@@ -7,7 +7,7 @@
 //
 // Memory and file are bounded. When there is no room, the alias with the most entries loses its
 // older half. So a service that fails every few seconds does not displace the last failover of
-// another one.
+// another one. All states share their room, and each subject keeps the state that was in force at the gap.
 package journal
 
 import (
@@ -28,6 +28,7 @@ import (
 	"syscall"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/wake"
 )
@@ -79,6 +80,13 @@ type Journal struct {
 type line struct {
 	number int64
 	text   []byte
+	// kind and names are the subjects of a [State].
+	kind  availability.Kind
+	names []string
+}
+
+func lineOf(number int64, text []byte, e Entry) line {
+	return line{number: number, text: text, kind: e.Kind, names: e.Names}
 }
 
 // New returns an empty journal. Run reads the entries of earlier runs.
@@ -103,7 +111,7 @@ func (j *Journal) Add(e Entry) {
 	text = append(text, '\n')
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.keep(e.topic(), line{j.next, text})
+	j.keep(e.topic(), lineOf(j.next, text, e))
 	j.next++
 	for f := range j.followers {
 		(*f)(e)
@@ -140,35 +148,6 @@ func (j *Journal) keep(topic string, l line) {
 		_, size := shorten(j.topics)
 		j.bytes -= size
 	}
-}
-
-// cut is what a line begins with if there were earlier ones. See Entry.
-const cut = `{"cut":true,`
-
-func (l line) afterGap() line { return line{l.number, append([]byte(cut), l.text[1:]...)} }
-
-// shorten removes the older half of the topic with the most lines, and marks the next line. It returns how many lines and
-// bytes there are less.
-func shorten(topics map[string][]line) (count, size int) {
-	most, largest := 0, ""
-	for name, lines := range topics {
-		if len(lines) > most {
-			most, largest = len(lines), name
-		}
-	}
-	lines := topics[largest]
-	drop := (len(lines) + 1) / 2
-	for _, l := range lines[:drop] {
-		size += len(l.text)
-	}
-	if drop == len(lines) {
-		delete(topics, largest)
-		return drop, size
-	}
-	rest := slices.Clone(lines[drop:])
-	rest[0] = rest[0].afterGap()
-	topics[largest] = rest
-	return drop, size - len(cut) + 1
 }
 
 // Past returns the entries about an alias and about nodes, the oldest first; without an alias, all. There are n at most, and if there
@@ -232,7 +211,7 @@ func (j *Journal) Recent(n int) []Entry {
 	recent := inOrder(all)[max(0, len(all)-n):]
 	older := slices.DeleteFunc(takeovers, func(l line) bool { return l.number >= recent[0].number })
 	if len(older)+len(recent) < total {
-		recent[0] = recent[0].afterGap()
+		recent[0] = recent[0].marked(cut)
 	}
 	return decode(append(inOrder(older), recent...))
 }
@@ -349,7 +328,7 @@ func (j *Journal) load() (size int) {
 	signs := false
 	for i, text := range lines {
 		if e, _, err := parse(text); err == nil {
-			earlier.keep(e.topic(), line{int64(i - len(lines)), text})
+			earlier.keep(e.topic(), lineOf(int64(i-len(lines)), text, e))
 			if last = e; e.Event == Started {
 				signs = e.Signs
 			}
@@ -359,7 +338,7 @@ func (j *Journal) load() (size int) {
 	if e := (Entry{Time: seen.UTC().Truncate(time.Millisecond), Event: Alive}); last.Event != "" && last.Event != Stopped && (signs || seen.Sub(last.Time) > AliveEvery/2) {
 		if text, err := json.Marshal(stored{format, e}); err == nil {
 			text = append(text, '\n')
-			earlier.keep(e.topic(), line{-1, text}) // after all others: the last line is empty or incomplete
+			earlier.keep(e.topic(), lineOf(-1, text, e)) // after all others: the last line is empty or incomplete
 			j.pending = append(slices.Clone(text), j.pending...)
 		}
 	}

@@ -85,7 +85,7 @@ func begins(nodes []Node) time.Time {
 			first = n.Journal[0].Time
 		}
 		for _, e := range n.Journal {
-			if e.Cut {
+			if e.Cut || e.Gap {
 				cut = latest(cut, e.Time)
 			}
 		}

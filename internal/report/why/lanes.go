@@ -103,12 +103,12 @@ func (s *story) recorded(t *tenure, when span) span {
 // clients returns the lane of the clients.
 func (s *story) clients() (l Lane) {
 	for _, t := range s.tenures {
-		served := Stretch{State: Served}
+		served, known := Stretch{State: Served}, s.withStates(t.node)
 		if !s.dutiless {
 			served.Host = s.name(t.node)
 		}
 		for _, by := range t.services(t.lapses) {
-			l.paint(s.recorded(t, by.span).within(span{s.stateGaps[t.node], forever}), served)
+			l.paint(s.recorded(t, by.span).within(known), served)
 		}
 	}
 	for i := 1; i+1 < len(l); i++ {

@@ -138,6 +138,18 @@ func (s *story) recordedSince(node netip.Addr) time.Time {
 	return own[0].from
 }
 
+// withStates returns the time for which the journal of a host has lost no state of the alias.
+func (s *story) withStates(node netip.Addr) span {
+	switch own := s.recordsOn(node); {
+	case !s.lacksStates[node]:
+		return span{to: forever}
+	case len(own) == 0:
+		return span{}
+	default:
+		return span{own[0].from, forever}
+	}
+}
+
 // harms returns the times in which a host served the alias by its tenure, and has recorded this state.
 // A moment is none: a look comes later than the change of a tenure.
 func (s *story) harms(state availability.State) (all []*record) {

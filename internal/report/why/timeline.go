@@ -96,15 +96,15 @@ type timeline struct {
 	runs   map[netip.Addr][]*run
 	gaps   map[netip.Addr]time.Time // before which the journal of a host lacks entries
 	misses []*miss
-	// records has the states of each subject, those of one host in order. Before its stateGaps, a host lacks some.
-	records   map[availability.Subject][]*record
-	stateGaps map[netip.Addr]time.Time
+	// records has the states of each subject, those of one host in order.
+	records     map[availability.Subject][]*record
+	lacksStates map[netip.Addr]bool // the hosts that have had no room for all
 }
 
 func newTimeline(nodes []Node, now time.Time) *timeline {
 	t := &timeline{
 		now: now, nodes: map[netip.Addr]*Node{}, events: map[string][]*Event{}, runs: map[netip.Addr][]*run{},
-		gaps: map[netip.Addr]time.Time{}, records: map[availability.Subject][]*record{}, stateGaps: map[netip.Addr]time.Time{},
+		gaps: map[netip.Addr]time.Time{}, records: map[availability.Subject][]*record{}, lacksStates: map[netip.Addr]bool{},
 	}
 	for i := range nodes {
 		t.nodes[nodes[i].Address] = &nodes[i]
@@ -129,10 +129,11 @@ func (t *timeline) read(n *Node) (events []*Event) {
 	r, sign := &run{span: span{to: forever}, back: forever}, time.Time{}
 	for i, entry := range translated(n) {
 		e := &Event{Time: entry.Time, Node: n.Address, Name: n.Label(), Entry: entry}
-		if entry.Cut && e.is(journal.State) {
-			t.stateGaps[n.Address] = e.Time
-		} else if entry.Cut {
+		if entry.Cut {
 			t.gaps[n.Address] = e.Time
+		}
+		if entry.Gap || entry.Cut && e.is(journal.State) { // an earlier release cuts states with the entries of its host
+			t.lacksStates[n.Address] = true
 		}
 		switch {
 		case e.is(journal.Alive):

@@ -1,0 +1,95 @@
+package why
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/cause"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
+	"murakumo/internal/report/journal"
+)
+
+// diary is the journal of a host whose daemon started at second 0, and is active for db since then. It is second 1000.
+type diary struct{ *journal.Journal }
+
+var diarist = netip.MustParseAddr("10.0.0.1")
+
+func second(n int) time.Time { return time.Unix(1_800_000_000+int64(n), 0).UTC() }
+
+func newDiary() diary {
+	d := diary{journal.New(journal.Options{})}
+	d.Add(journal.Entry{Time: second(0), Event: journal.Started})
+	d.Add(journal.Entry{Time: second(0), Event: journal.Active, Alias: "db", Transition: 1, Cause: cause.Free})
+	d.note(0, availability.Service, "up", "db")
+	d.note(0, availability.Listener, "up", "stable", "flapping")
+	d.note(0, availability.Resolver, "up", "dns")
+	return d
+}
+
+func (d diary) note(at int, kind availability.Kind, status string, names ...string) {
+	d.Add(journal.Entry{Time: second(at), Event: journal.State, Kind: kind, Status: status, Names: names})
+}
+
+// history returns that of the 100 entries which the host sends.
+func (d diary) history() History {
+	host := roster.Host{Address: diarist, Name: "srv1", Status: catalog.Alive}
+	active := roster.Candidate{Host: host, Role: roster.Active, Form: roster.Single, Candidate: catalog.Candidate{Healthy: true}}
+	n := Node{Address: diarist, Name: "srv1"}
+	n.Journal = d.Past("", 100)
+	db := roster.Service{Name: "db", Candidates: []roster.Candidate{active}}
+	return Review(Past{Now: second(1000), Since: second(0), Nodes: []Node{n}, Services: []roster.Service{db}})
+}
+
+type upDownUnknown [3]float64
+
+func wantUptime(t *testing.T, h History, name string, want upDownUnknown) {
+	t.Helper()
+	got := upDownUnknown{2: h.Until.Sub(h.Since).Seconds()}
+	if i := slices.IndexFunc(h.Uptimes, func(u Uptime) bool { return u.Name == name }); i >= 0 {
+		got = upDownUnknown{h.Uptimes[i].Up, h.Uptimes[i].Down, h.Uptimes[i].Unknown}
+	}
+	if got != want {
+		t.Errorf("%s was up, down and unknown for %v s, want %v:\n%s", name, got, want, h.Text())
+	}
+}
+
+func TestOutageOutlastsFlappingListener(t *testing.T) {
+	d := newDiary()
+	d.note(100, availability.Service, "down", "db")
+	for at := 200; at < 800; at += 2 {
+		d.note(at, availability.Listener, "down", "flapping")
+		d.note(at+1, availability.Listener, "up", "flapping")
+	}
+	wantUptime(t, d.history(), "db", upDownUnknown{0, 900, 100})
+	wantUptime(t, d.history(), "stable", upDownUnknown{1000, 0, 0})
+}
+
+// With too many subjects, even the present state of one can be lost.
+func TestLostStateIsNotUp(t *testing.T) {
+	d := newDiary()
+	d.note(100, availability.Service, "down", "db")
+	for at := 200; at < 800; at++ {
+		d.note(at, availability.Listener, "up", second(at).String())
+	}
+	wantUptime(t, d.history(), "db", upDownUnknown{0, 0, 1000})
+}
+
+func TestHistoryOfResolver(t *testing.T) {
+	d := newDiary()
+	d.Add(journal.Entry{
+		Time: second(100), Event: journal.State, Kind: availability.Resolver, Status: "down", Names: []string{"dns"},
+		Cause: cause.Cause{Code: string(problem.NoDNS.Code)}, Why: "the port is in use",
+	})
+	d.note(130, availability.Resolver, "up", "dns")
+	h := d.history()
+	wantUptime(t, h, "dns", upDownUnknown{970, 30, 0})
+	if !strings.Contains(h.Text(), "DNS on srv1 was down for 30 s") {
+		t.Errorf("it is:\n%s", h.Text())
+	}
+}
