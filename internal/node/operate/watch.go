@@ -22,6 +22,8 @@ import (
 const (
 	// lookInterval is the time between two looks for the journal. What is over sooner is not noted.
 	lookInterval = 5 * time.Second
+	// standstill is by how much a look is late if the daemon has stood still.
+	standstill = 2 * time.Second
 	// filesInterval is the time between two looks at files and hooks. While a takeover would fail
 	// because of one, it is repairInterval: that keeps the duty from moving here.
 	filesInterval, repairInterval = 3 * lookInterval, time.Second
@@ -33,10 +35,14 @@ const (
 func (c *Commands) WatchProblems(ctx context.Context) error {
 	known := journal.Troubles{}
 	for {
+		slept := time.Now()
 		select {
 		case <-time.After(lookInterval):
 		case <-ctx.Done():
 			return nil
+		}
+		if e, late := unseen(slept, time.Now()); late {
+			c.Journal.Add(e)
 		}
 		if !c.Simulated {
 			c.writes.Test(slices.Collect(maps.Keys(c.durable())))
@@ -54,6 +60,13 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 			c.Journal.Add(e)
 		}
 	}
+}
+
+// unseen returns the entry for the time between two looks, and whether the daemon has stood still in it.
+// Only the wall clock has the time in which a machine was suspended.
+func unseen(slept, woke time.Time) (e journal.Entry, late bool) {
+	lasted := max(woke.Sub(slept), woke.Round(0).Sub(slept.Round(0)))
+	return journal.Entry{Time: woke, Event: journal.Unseen, Seconds: lasted.Seconds()}, lasted > lookInterval+standstill
 }
 
 // WatchMachine looks at the files and programs of this host, until ctx is done. It also repeats a

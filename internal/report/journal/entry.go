@@ -21,6 +21,7 @@ const (
 	Started   Event = "started"   // the daemon started; Why has its version, and Resumed the duties that it continues
 	Stopped   Event = "stopped"   // it ended cleanly; Why has what became of its duties, and Reason is removed after mrkmctl delete-node
 	Alive     Event = "alive"     // the last sign of life of a daemon that did not end cleanly
+	Unseen    Event = "unseen"    // it stood still, so nobody has watched its states for Seconds until now
 	Reloaded  Event = "reloaded"  // it read its configuration again; Keys has the changes, or Error the reason why there are none
 	Commanded Event = "commanded" // User gave a command; Why has what it changed, or what it tried and Error why that failed
 

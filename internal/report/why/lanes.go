@@ -39,6 +39,8 @@ type Stretch struct {
 	State State     `json:"state,omitempty"`
 	Code  Code      `json:"code,omitempty"` // why it is out, fails or waits
 	Host  string    `json:"host,omitempty"`
+	// Assumed reports that a host had the service, and that nobody has recorded what its clients got. It is no uptime.
+	Assumed bool `json:"assumed,omitempty"`
 }
 
 // Lane has stretches, the oldest first. The time before the first one is not known.
@@ -103,13 +105,10 @@ func (s *story) recorded(t *tenure, when span) span {
 // clients returns the lane of the clients.
 func (s *story) clients() (l Lane) {
 	for _, t := range s.tenures {
-		served, known := Stretch{State: Served}, s.withStates(t.node)
-		if !s.dutiless {
-			served.Host = s.name(t.node)
-		}
-		for _, by := range t.services(t.lapses) {
-			l.paint(s.recorded(t, by.span).within(known), served)
-		}
+		s.paintService(&l, t, t.lapses, Stretch{State: Served, Assumed: true})
+	}
+	for _, t := range s.tenures {
+		s.paintService(&l, t, slices.Concat(t.lapses, s.unwatched(t)), Stretch{State: Served})
 	}
 	for i := 1; i+1 < len(l); i++ {
 		if l[i].State == "" && l[i+1].From.Sub(l[i].From) < noticeable {
@@ -131,6 +130,25 @@ func (s *story) clients() (l Lane) {
 	}
 	l.paint(span{to: s.horizon()}, Stretch{})
 	return l
+}
+
+// paintService paints a tenure without some lapses.
+func (s *story) paintService(l *Lane, t *tenure, lapses []*lapse, served Stretch) {
+	if !s.dutiless {
+		served.Host = s.name(t.node)
+	}
+	known := s.withStates(t.node)
+	for _, by := range t.services(lapses) {
+		l.paint(s.recorded(t, by.span).within(known), served)
+	}
+}
+
+// unwatched returns the times of which no journal says what the clients of a tenure got.
+func (s *story) unwatched(t *tenure) (all []*lapse) {
+	for _, still := range s.standstills[t.node] {
+		all = append(all, &lapse{span: still})
+	}
+	return all
 }
 
 // host returns the lane of a host.

@@ -89,13 +89,14 @@ type miss struct {
 
 // timeline has all that the journals record.
 type timeline struct {
-	now    time.Time
-	zoned  bool // times in sentences have their zone, because somebody reads them elsewhere
-	nodes  map[netip.Addr]*Node
-	events map[string][]*Event // by alias, the oldest first; "" has those of hosts
-	runs   map[netip.Addr][]*run
-	gaps   map[netip.Addr]time.Time // before which the journal of a host lacks entries
-	misses []*miss
+	now         time.Time
+	zoned       bool // times in sentences have their zone, because somebody reads them elsewhere
+	nodes       map[netip.Addr]*Node
+	events      map[string][]*Event // by alias, the oldest first; "" has those of hosts
+	runs        map[netip.Addr][]*run
+	gaps        map[netip.Addr]time.Time // before which the journal of a host lacks entries
+	misses      []*miss
+	standstills map[netip.Addr][]span // in which the daemon of a host did not watch its states
 	// records has the states of each subject, those of one host in order.
 	records     map[availability.Subject][]*record
 	lacksStates map[netip.Addr]bool // the hosts that have had no room for all
@@ -105,6 +106,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 	t := &timeline{
 		now: now, nodes: map[netip.Addr]*Node{}, events: map[string][]*Event{}, runs: map[netip.Addr][]*run{},
 		gaps: map[netip.Addr]time.Time{}, records: map[availability.Subject][]*record{}, lacksStates: map[netip.Addr]bool{},
+		standstills: map[netip.Addr][]span{},
 	}
 	for i := range nodes {
 		t.nodes[nodes[i].Address] = &nodes[i]
@@ -138,6 +140,9 @@ func (t *timeline) read(n *Node) (events []*Event) {
 		switch {
 		case e.is(journal.Alive):
 			sign, r.signed = latest(sign, e.Time), true
+			continue
+		case e.is(journal.Unseen):
+			t.standstills[n.Address] = append(t.standstills[n.Address], e.lasted())
 			continue
 		case e.is(journal.Stopped):
 			r.stop, r.to = e, e.Time

@@ -18,8 +18,11 @@ type Uptime struct {
 }
 
 // availability returns the state of a subject whose clients experience this.
-func (s State) availability() availability.State {
-	switch s {
+func (s Stretch) availability() availability.State {
+	if s.Assumed {
+		return availability.Unknown
+	}
+	switch s.State {
 	case Served, Handover, Split:
 		return availability.Up
 	case Degraded:
@@ -47,6 +50,12 @@ func stretchOf(state availability.State) Stretch {
 func (t *timeline) localClients(subject availability.Subject) (l Lane) {
 	for _, r := range t.records[subject] {
 		l.paint(r.span, stretchOf(r.state))
+		if r.state != availability.Up {
+			continue
+		}
+		for _, still := range t.standstills[subject.Host] {
+			l.paint(still.within(r.span), Stretch{})
+		}
 	}
 	return l
 }
@@ -54,8 +63,8 @@ func (t *timeline) localClients(subject availability.Subject) (l Lane) {
 // periods returns the times in which the clients of a lane had one known state.
 func (l Lane) periods(subject availability.Subject) (all []availability.Period) {
 	for i := 0; i < len(l); {
-		state, when := l[i].State.availability(), span{l[i].From, forever}
-		for i < len(l) && l[i].State.availability() == state {
+		state, when := l[i].availability(), span{l[i].From, forever}
+		for i < len(l) && l[i].availability() == state {
 			i++
 		}
 		if i < len(l) {

@@ -93,3 +93,13 @@ func TestHistoryOfResolver(t *testing.T) {
 		t.Errorf("it is:\n%s", h.Text())
 	}
 }
+
+func TestStandstillIsNotUp(t *testing.T) {
+	d := newDiary()
+	d.note(100, availability.Listener, "down", "flapping")
+	d.Add(journal.Entry{Time: second(260), Event: journal.Unseen, Seconds: 60})
+	for _, name := range []string{"db", "stable", "dns"} {
+		wantUptime(t, d.history(), name, upDownUnknown{940, 0, 60})
+	}
+	wantUptime(t, d.history(), "flapping", upDownUnknown{100, 900, 0})
+}
