@@ -145,6 +145,9 @@ func (s *story) paintService(l *Lane, t *tenure, lapses []*lapse, served Stretch
 
 // unwatched returns the times of which no journal says what the clients of a tenure got.
 func (s *story) unwatched(t *tenure) (all []*lapse) {
+	if t.seen { // only its host records harms
+		return []*lapse{{span: span{to: forever}}}
+	}
 	for _, still := range s.standstills[t.node] {
 		all = append(all, &lapse{span: still})
 	}

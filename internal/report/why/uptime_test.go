@@ -103,3 +103,14 @@ func TestStandstillIsNotUp(t *testing.T) {
 	}
 	wantUptime(t, d.history(), "flapping", upDownUnknown{100, 900, 0})
 }
+
+// Only the journal of the active host has what its clients got.
+func TestMissingJournalIsNotUp(t *testing.T) {
+	d := diary{journal.New(journal.Options{})}
+	d.Add(journal.Entry{Time: second(0), Event: journal.Started})
+	other := netip.MustParseAddr("10.0.0.2")
+	d.Add(journal.Entry{Time: second(0), Event: journal.Seen, Alias: "db", Peer: other, Status: "active", Transition: 1})
+	d.Add(journal.Entry{Time: second(600), Event: journal.Seen, Alias: "db", Peer: other, Status: "inactive", Transition: 1})
+	d.Add(journal.Entry{Time: second(610), Event: journal.Active, Alias: "db", Transition: 2, Cause: cause.Free})
+	wantUptime(t, d.history(), "db", upDownUnknown{390, 10, 600})
+}
