@@ -8,7 +8,7 @@ import (
 // TestRecurrences has a look every 20 s. x is a look that finds the fault, and i one after which it
 // counts as intermittent.
 func TestRecurrences(t *testing.T) {
-	noBackend := NoBackend.With(Listener{Listener: "web"})
+	noBackend := NoBackend.With(Backends{Listener: "web"})
 	for name, test := range map[string]struct {
 		fault       Problem
 		looks, want string
