@@ -34,6 +34,9 @@ const rulesFile = "../../packaging/prometheus/murakumo.rules.yml"
 // noted is how long a host needs to note a problem in its journal: two looks.
 const noted = 11 * time.Second
 
+// quiet is how long a fault that returns stays a problem.
+const quiet = time.Minute + noted
+
 // TestEveryRowInEveryOutput raises one row after the other on the only standby of a service. The
 // active host shows it in all outputs, and in none after it is cleared. A quiet row appears,
 // because it costs the service its standby. One that blocks takeovers appears only in an outage.
@@ -54,6 +57,13 @@ func TestEveryRowInEveryOutput(t *testing.T) {
 			row, begin := p.Row, time.Now()
 			p.Since = begin.Add(-row.After)
 			words := p.Words("server-02", "server-03")
+			switch row.Code {
+			case problem.Deaf.Code: // of a single path, the receiver gets the blame
+				p.Peers = []netip.Addr{active.Addr, third.Addr}
+				words = p.Words("server-02", "server-01, server-03")
+			case problem.NoVoters.Code: // the outputs add the state of each voter
+				words.Reason = ""
+			}
 			needsOutage := row.Severity == problem.Quiet && row.Effect == problem.Blocks
 			if needsOutage {
 				active.Break()
@@ -69,6 +79,9 @@ func TestEveryRowInEveryOutput(t *testing.T) {
 				t.Errorf("%s has lost its severity: %+v", row.Code, found)
 			}
 			standby.Core().Raised().Clear(p)
+			if p.Flickers || len(p.Faults) > 0 {
+				time.Sleep(quiet)
+			}
 			if needsOutage {
 				active.Mend()
 				standby.Mend()

@@ -71,7 +71,7 @@ proxy:
 		t.Fatal(err)
 	}
 	n.dns.TestUpstreams(t.Context())
-	await("critical no-backend web", "warning unknown-backends", "warning upstream-rejects")
+	await("critical no-backend web", "critical unknown-backends", "warning upstream-rejects")
 
 	l, err := net.Listen("tcp", "127.0.0.1:"+backend)
 	if err != nil {
@@ -79,7 +79,7 @@ proxy:
 	}
 	defer l.Close()
 	repaired.Store(true)
-	await("warning unknown-backends")
+	await("critical unknown-backends")
 
 	late, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -93,5 +93,5 @@ proxy:
 	if err := os.Remove(cfg.Socket); err != nil {
 		t.Fatal(err)
 	}
-	await("warning part-failed", "warning unknown-backends")
+	await("critical unknown-backends", "warning part-failed")
 }
