@@ -55,6 +55,9 @@ var corrected = map[string]bool{
 	// Debian 13 warned about the folder. /lib is a link to /usr/lib, so the file has both names.
 	"file /lib/systemd/system/murakumo.service": true,
 
+	// no-backend begins after 1 s, so all three hosts have it by then. A finding of several hosts has no host.
+	"api GET /v1/doctor.findings[].host = server-1": true,
+
 	// e652b9af had these by mistake. The releases before and after it agree, and only one value can be right.
 	"api GET /v1/proxies.proxies[q].backends[127.0.0.1:$SERVICE].status = sick":                                          true,
 	"api GET /v1/why/db.problems = <nil>":                                                                                true,
