@@ -43,8 +43,9 @@ type Congestion struct {
 
 	polledAt, refusedAt time.Time
 	// One of these changes with each commit.
-	writeStamp string
-	offset     uint64
+	writeStamp  string
+	offset      uint64
+	pendingAcks string
 
 	refusing streak
 	idle     streak // it refuses new clients, and no other client does anything
@@ -52,6 +53,8 @@ type Congestion struct {
 	overdue  streak // a statement that is older than longWait waits for a lock
 	piledUp  streak // most clients wait for a lock, and new ones are refused
 	stuck    streak // clients wait for a lock, and nothing is committed
+
+	unacknowledged streak // commits wait, and no replica has acknowledged one since the poll before
 }
 
 // streak is since when each poll has found something; zero: the latest one has not.
@@ -79,6 +82,8 @@ func (c Congestion) After(s Status, now time.Time) Congestion {
 	}
 	clients, isFull := s.Clients, s.Clients.Full != ""
 	c.Clients = clients
+	c.unacknowledged = c.unacknowledged.after(s.PendingAcks != "" && s.PendingAcks == c.pendingAcks, c.polledAt)
+	c.pendingAcks = s.PendingAcks
 	c.polledAt = now
 	c.writeStamp = s.WriteStamp
 	c.offset = s.Offset
@@ -143,3 +148,7 @@ func (c Congestion) SuspectsLock() bool {
 	isStuckTwice := !c.stuck.since.IsZero() && c.stuck.since.Before(c.polledAt)
 	return isStuckTwice || c.LockWaits().Lasts()
 }
+
+// CommitsWaitSince returns since when no replica has acknowledged the commits that wait, or zero. A
+// replica that hangs is still connected.
+func (c Congestion) CommitsWaitSince() time.Time { return c.unacknowledged.since }

@@ -85,3 +85,17 @@ func TestLockWaitsBegin(t *testing.T) {
 		}
 	}
 }
+
+// TestCommitsWait: a busy primary always has commits that wait, but never the same ones.
+func TestCommitsWait(t *testing.T) {
+	var c Congestion
+	for second, poll := range []struct {
+		pending   string
+		wantSince int64
+	}{{"", 0}, {"", 0}, {"7", 0}, {"9", 0}, {"9", 3}, {"9", 3}, {"12", 0}} {
+		c = c.After(Status{Up: true, PendingAcks: poll.pending}, time.Unix(int64(second), 0))
+		if got := c.CommitsWaitSince(); max(got.Unix(), 0) != poll.wantSince {
+			t.Errorf("second %d: got %v, want second %d", second, got, poll.wantSince)
+		}
+	}
+}

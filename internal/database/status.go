@@ -77,6 +77,9 @@ type Status struct {
 	// that would refuse writes is Unready.
 	NoWrites problem.Faults
 	Clients  Clients
+	// PendingAcks is set while commits of a primary wait for replicas, and changes with each
+	// acknowledgement. It is only for operators.
+	PendingAcks string
 	// RestartReason is why a replica has to restart, or "". The next HaltReplication restarts it.
 	RestartReason RestartReason
 	// CopyDeadlock reports that the commits of a primary wait for a host that is copying its data,

@@ -84,11 +84,24 @@ func (s Sight) harmedBy(p problem.Problem) []Subject {
 	switch subject := Harmed(p); {
 	case p.Harm() == problem.Harmless, subject.Kind == Listener && s.isStandby(p.Host, p.Alias):
 		return nil
+	case p.Code == problem.LinkDown.Code:
+		return s.atAddress(p.Host)
 	case subject.Name == "":
 		return slices.DeleteFunc(slices.Clone(s.Local), func(l Subject) bool { return l.Kind != Listener || l.Host != p.Host })
 	default:
 		return []Subject{subject}
 	}
+}
+
+// atAddress returns the listeners and the resolver of a host, and the services whose names lead to its address.
+func (s Sight) atAddress(host netip.Addr) []Subject {
+	all := slices.DeleteFunc(slices.Clone(s.Local), func(l Subject) bool { return l.Host != host })
+	for _, service := range s.Services {
+		if slices.Contains(service.Addresses(), host) {
+			all = append(all, OfService(service.Name))
+		}
+	}
+	return all
 }
 
 // isStandby reports whether a host is not active for an alias, so that no client comes to its virtual IPs there.

@@ -30,6 +30,8 @@ func TestJudge(t *testing.T) {
 	deaf := problem.NotListening.With(problem.Listener{Listener: "front"})
 	deafAtVIP := deaf
 	deafAtVIP.Alias = "web"
+	unplugged := problem.LinkDown.With(problem.Link{})
+	unplugged.Clients = problem.SomeClients
 	service := OfService("web")
 	for name, story := range map[string]struct {
 		sight   Sight
@@ -49,6 +51,9 @@ func TestJudge(t *testing.T) {
 		"listener":                  {Sight{Problems: []problem.Problem{deaf.At(b)}}, OfListener("front", b), Down},
 		"listener of another host":  {Sight{Local: []Subject{OfListener("front", a)}, Problems: []problem.Problem{deaf.At(b)}}, OfListener("front", a), Up},
 		"listener at the VIP":       {Sight{Services: pair, Problems: []problem.Problem{deafAtVIP.At(a)}}, OfListener("front", a), Down},
+		"listener without a link": {
+			Sight{Local: []Subject{OfListener("front", a)}, Problems: []problem.Problem{unplugged.At(a)}}, OfListener("front", a), Degraded,
+		},
 		"listener of a standby": {
 			Sight{Services: pair, Local: []Subject{OfListener("front", b)}, Problems: []problem.Problem{deafAtVIP.At(b)}}, OfListener("front", b), Up,
 		},

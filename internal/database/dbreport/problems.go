@@ -85,6 +85,12 @@ var (
 		Title: "clients of {alias} cannot write on {host}", Reason: "{detail}",
 		Remedy: "Start or repair the replicas. To see what each host does: mrkmctl why {alias}",
 	})
+	// The clients of a server that is only slow, or refuses only the daemon, may be served.
+	silent = Define[problem.AliasDetail](problem.Row{
+		Code: "primary-silent", Severity: problem.Warning, Clients: problem.SomeClients, After: 3 * time.Second,
+		Title:  "the primary of {alias} on {host} does not answer the daemon",
+		Remedy: "Look at the load and the disks of {host}, and into the log of the server. If it stays silent, a host that is ready takes over by itself.",
+	})
 	lax = Define[problem.AliasDetail](problem.Row{
 		Code: "not-strict", Severity: problem.Warning, After: problem.OnlyCopy.After,
 		Title: "commits of {alias} on {host} wait for too few replicas", Reason: "{detail}",
@@ -281,11 +287,19 @@ func (d Summary) primaryProblems(alias string) (all List) {
 	all.Add(d.IsOnlyCopy(), problem.CatchingUp.With(replicas))
 	all.Add(d.isAlone(), problem.OnlyCopy.With(replicas))
 	all.Add(d.Needed, problem.StaysNeeded.With(replicas))
-	all.Add(d.Blocked(), blocked.With(detail(d.Waits())))
+	all.Add(d.CommitsWait(), blocked.With(problem.AliasDetail{Alias: alias, Detail: d.whyCommitsWait(), Since: d.CommitsWaitSince}))
+	all.Add(!d.SilentSince.IsZero(), silent.With(problem.AliasDetail{Alias: alias, Since: d.SilentSince}))
 	all.Add(d.isLax() && !d.Blocked(), lax.With(detail(d.Waits())))
 	all.Add(d.NoWrites != "", noWrites.With(detail(d.NoWrites)).Because(d.Faults.NoWrites))
 	all.Add(d.Unwritable && d.NoWrites == "", unwritable.With(detail(d.Why)).Because(d.Faults.Why))
 	return all
+}
+
+func (d Summary) whyCommitsWait() string {
+	if d.Blocked() {
+		return d.Waits()
+	}
+	return "commits wait: no replica acknowledges them"
 }
 
 func (d Summary) replicaProblems(alias string) (all List) {

@@ -90,6 +90,10 @@ type Summary struct {
 	Behind bool `json:"behind,omitempty"`
 	// Unwritable reports that the disk of a primary accepts no writes.
 	Unwritable bool `json:"unwritable,omitempty"`
+	// CommitsWaitSince is since when no replica has acknowledged the commits that wait on a primary.
+	CommitsWaitSince time.Time `json:"commits_wait_since,omitzero"`
+	// SilentSince is the last poll that the server of a primary has answered, if a later one has failed.
+	SilentSince time.Time `json:"silent_since,omitzero"`
 	// NoWrites is why a primary refuses the writes of clients, and what to do.
 	NoWrites string `json:"no_writes,omitempty"`
 	// Read is the alias for reading clients; "": there is none.
@@ -127,6 +131,9 @@ type SummaryFaults struct {
 
 // Blocked reports whether commits wait now, and with them the clients that write.
 func (d Summary) Blocked() bool { return len(d.Confirming) < d.Acks }
+
+// CommitsWait is like Blocked, and also counts a replica that is connected and acknowledges nothing.
+func (d Summary) CommitsWait() bool { return d.Blocked() || !d.CommitsWaitSince.IsZero() }
 
 // isAlone reports whether the commits of a primary should wait for replicas, and wait for none.
 func (d Summary) isAlone() bool { return d.Role == RolePrimary && d.Synchronous > 0 && d.Acks == 0 }

@@ -113,6 +113,15 @@ func (c *session) addRowWaits(ctx context.Context, clients *database.Clients) er
 	return nil
 }
 
+// pendingAcks returns [database.Status.PendingAcks].
+func pendingAcks(ctx context.Context, c *session) string {
+	if waiting, _ := hasWaitingCommits(ctx, c); !waiting {
+		return ""
+	}
+	acknowledged, _ := semiSyncStatus(ctx, c, "yes_tx")
+	return acknowledged
+}
+
 // describeExhaustion returns how many connections are in use and which host has the most, if the
 // server refuses new clients.
 func (c *session) describeExhaustion(ctx context.Context) (string, error) {

@@ -4,8 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"slices"
+	"strings"
 	"sync"
 	"time"
+
+	"murakumo/internal/database"
 )
 
 // This file decides which connections of a primary are replicas that follow it.
@@ -63,4 +67,29 @@ func (tr *senderTracker) replicas(column string, timeline uint64, now time.Time)
 		}
 	}
 	return hosts, nil
+}
+
+// pendingAcks returns [database.Status.PendingAcks], from the value of sendersColumn: how far the
+// members of the group have acknowledged, unless enough of them have acknowledged everything.
+func pendingAcks(column string, group database.SyncGroup) string {
+	var senders []walSender
+	if json.Unmarshal([]byte(column), &senders) != nil {
+		return ""
+	}
+	var positions []string
+	complete := 0
+	for _, sender := range senders {
+		switch host, _, _ := parseReplicaName(sender.Name); {
+		case !group.Has(host):
+		case sender.Waits:
+			positions = append(positions, sender.Flushed)
+		default:
+			complete++
+		}
+	}
+	if complete >= group.Acks {
+		return ""
+	}
+	slices.Sort(positions)
+	return strings.Join(positions, " ")
 }

@@ -91,6 +91,10 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	d.Needed = d.Acks > 0 && s.Lease.Topology.hasGroupWithoutAcks()
 	d.NoWrites = s.Server.NoWrites.String()
 	d.Faults.NoWrites = s.Server.NoWrites
+	d.CommitsWaitSince = s.Polls.Congestion.CommitsWaitSince()
+	if s.Polls.Failures > 0 {
+		d.SilentSince = s.Polls.PolledAt
+	}
 	d.Unwritable = s.isUnwritable()
 	if d.Unwritable && d.Why == "" { // it is too early for a takeover
 		d.Why = "cannot write: " + oneLine(s.AsPrimary.Disk.Fault.String())

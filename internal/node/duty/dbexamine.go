@@ -259,7 +259,7 @@ func (e *examiner) known() dbreport.Examination {
 		found.Unready = d.Unready
 		found.Waits = d.Waits()
 		found.Blocked = d.Blocked()
-		if !d.Blocked() { // otherwise waiting commits are why clients pile up
+		if !d.CommitsWait() { // otherwise waiting commits are why clients pile up
 			found.AddCongestion(s.Polls.Congestion, e.locks.holder())
 		}
 	}

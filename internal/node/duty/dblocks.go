@@ -40,7 +40,7 @@ func (w *lockWatcher) run(ctx context.Context) {
 			return
 		}
 		switch s := w.runner.State(); {
-		case !s.Polls.Congestion.SuspectsLock(), s.Summary(w.runner.Config).Blocked():
+		case !s.Polls.Congestion.SuspectsLock(), s.Summary(w.runner.Config).CommitsWait():
 			w.found.Store(nil)
 		case w.found.Load() == nil, time.Since(searchedAt) >= holderEvery:
 			w.search(ctx, server)

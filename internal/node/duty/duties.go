@@ -361,7 +361,7 @@ func (d *Duties) applyRounds(cfg config.ActivityCheck) {
 		Name: cfg.Name, Addr: d.Self, Rule: cfg.Rule, Catalog: d.Catalog,
 		Memory: d.State.Duty(cfg.Name), Resume: resume,
 		Remember: func(m failover.Memory) { d.State.NoteDuty(cfg.Name, m) },
-		Ready:    ready, Excluded: d.Gossip.Excluded, Witness: &witness{alias: cfg.Name, journal: d.Journal},
+		Ready:    ready, Excluded: d.Gossip.Excluded, Witness: &witness{alias: cfg.Name, journal: d.Journal, look: d.Look},
 		Publish: func(s failover.Standing, begun bool) { d.Records.SetDuty(cfg.Name, s, begun) },
 		Shell: failover.Shell{Log: d.Log, Act: func(t failover.Transition, why string) {
 			command := r.cfg.Load().OnInactivate

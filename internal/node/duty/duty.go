@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -82,7 +83,7 @@ func (d *Duties) newDuty(cfg config.Duty) *Duty {
 			}
 		},
 		ProbeKernel: d.Gossip.ProbeKernel,
-		Witness:     &witness{alias: cfg.Name, journal: d.Journal},
+		Witness:     &witness{alias: cfg.Name, journal: d.Journal, look: d.Look},
 		Memory:      d.State.Duty(cfg.Name), Last: last, Leased: d.Leases.IsKept(cfg.Name),
 		Remember: func(m failover.Memory) { d.State.NoteDuty(cfg.Name, m) },
 	})
@@ -208,6 +209,7 @@ func (x *Duty) note(e journal.Event, t failover.Transition, why cause.Cause) {
 	entry := journal.Entry{Event: e, Alias: x.name, Why: why.String(), Cause: why, Reason: string(t.Reason), Transition: t.Number}
 	if last := x.Gossip.Life(why.Node).Last; why.Is(cause.Silent) && !last.IsZero() {
 		entry.Unnoticed = time.Since(last).Seconds()
+		entry.Isolated = x.lostAllWith(why.Node)
 	}
 	if _, since := x.VIPs.Unreachable(x.cfg.Load().VIPs); e == journal.Inactive && !since.IsZero() && (why.Is(cause.Unreachable) || why.Is(cause.Superseded)) {
 		entry.Unnoticed = time.Since(since).Seconds()
@@ -220,6 +222,23 @@ func (x *Duty) note(e journal.Event, t failover.Transition, why cause.Cause) {
 		x.resources.claim(true)
 	}
 	x.Journal.Add(entry)
+}
+
+// lostAllWith reports whether the heartbeats of all other hosts ended together with those of a silent
+// one, and there are such hosts. Then the fault is probably with this host.
+func (x *Duty) lostAllWith(silent netip.Addr) (lost bool) {
+	ended := x.Gossip.Life(silent)
+	for m := range x.Catalog.View().Members() {
+		life := x.Gossip.Life(m.Owner)
+		switch later := life.Last.Sub(ended.Last); {
+		case m.Owner == x.Self, m.Owner == silent, life.Far, later < -2*life.Every:
+		case later > 2*ended.Every:
+			return false
+		default:
+			lost = true
+		}
+	}
+	return lost
 }
 
 // Describe is part of [failover.DutyShell].

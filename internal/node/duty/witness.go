@@ -8,6 +8,7 @@ import (
 
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
+	"murakumo/internal/lib/wake"
 	"murakumo/internal/report/journal"
 )
 
@@ -18,6 +19,7 @@ const shortestWait = time.Second
 type witness struct {
 	alias   string
 	journal *journal.Journal
+	look    wake.Signal // see Options.Look
 
 	mu          sync.Mutex // guards all below
 	awaits      cause.Cause
@@ -45,6 +47,9 @@ func (w *witness) Reach(why string, since time.Time) {
 		w.journal.Add(journal.Entry{Event: journal.Unreachable, Alias: w.alias, Error: why, Unnoticed: time.Since(since).Seconds()})
 	case why == "" && was:
 		w.journal.Add(journal.Entry{Event: journal.Reachable, Alias: w.alias})
+	}
+	if w.unreachable != (why != "") {
+		w.look.Set()
 	}
 	w.unreachable = why != ""
 }

@@ -128,7 +128,9 @@ func (c *Commands) networkProblems() []problem.Problem {
 	}
 	if !c.Simulated {
 		if link := machine.LinkProblem(v.Self()); link != "" {
-			all = append(all, problem.LinkDown.With(problem.Link{Link: link}))
+			down := problem.LinkDown.With(problem.Link{Link: link})
+			down.Clients = problem.SomeClients // it is the link of the host's own address. Local clients are served
+			all = append(all, down)
 		}
 	}
 	for m := range v.Members() {

@@ -99,6 +99,8 @@ type Entry struct {
 	Undelivered bool `json:"undelivered,omitempty"`
 	// Hooked reports, of Active, that on-activate runs afterwards, and that clients arrive when it has ended.
 	Hooked bool `json:"hooked,omitempty"`
+	// Isolated reports, of a takeover from a silent host, that all other hosts fell silent at the same time.
+	Isolated bool `json:"isolated,omitempty"`
 	// Order is the kind of the command because of which this node released the duty.
 	Order cause.Order `json:"order,omitempty"`
 	// Target is the host that a command is about, and Note the reason that the operator gave.

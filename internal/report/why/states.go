@@ -154,7 +154,7 @@ func (s *story) withStates(node netip.Addr) span {
 // A moment is none: a look comes later than the change of a tenure.
 func (s *story) harms(state availability.State) (all []*record) {
 	for _, r := range slices.Concat(s.serviceRecords(), s.tested) {
-		if r.isHarm() && r.state == state && s.isDuringService(r) {
+		if r.state == state && s.isDuringService(r) {
 			all = append(all, r)
 		}
 	}
@@ -182,7 +182,10 @@ func (s *story) isDuringService(r *record) bool {
 // ended meanwhile, nothing says that clients were served before the next one began.
 func (s *story) addHarms() {
 	for _, r := range s.harms(availability.Down) {
-		l := &lapse{r.span, r.reason()}
+		if !r.isHarm() && s.hasLinkLapse(r) { // its virtual IPs return before its records do
+			continue
+		}
+		l := &lapse{r.span, s.reasonOf(r)}
 		r.told = true
 		if l.to.Equal(r.event.run.to) {
 			l.to = r.event.run.back
@@ -193,6 +196,30 @@ func (s *story) addHarms() {
 			}
 		}
 	}
+}
+
+// hasLinkLapse reports whether the host of a record has noted that no client reached it then.
+func (s *story) hasLinkLapse(r *record) bool {
+	isLink := func(l *lapse) bool { return l.why.Code == LinkDown && l.touches(r.span) }
+	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {
+		return t.node == r.event.Node && slices.ContainsFunc(t.lapses, isLink)
+	})
+}
+
+// reasonOf returns why a host with the service served nobody. A host that has withdrawn its records, as
+// without a link, notes no problem then, but has noted one just before.
+func (s *story) reasonOf(r *record) Reason {
+	if r.isHarm() {
+		return r.reason()
+	}
+	why := Reason{Code: Unknown, Time: r.from, Node: r.event.Node}
+	precedes := func(other *record) bool {
+		return other.isHarm() && other.event.Node == why.Node && other.to.Equal(r.from)
+	}
+	if before := last(s.serviceRecords(), precedes); before != nil {
+		why.Code, why.Detail = Unserved, before.event.Entry.Why
+	}
+	return why
 }
 
 // lastingRecord returns a record of the alias that is still in force, and of which something is true; nil: there is none.

@@ -175,6 +175,9 @@ func (s *story) addSilence(t *tenure) {
 		return
 	}
 	l := &lapse{span{t.took.began(), earliest(t.from, t.to)}, s.silence(t, before)}
+	if l.why.Code == Unheard && !slices.ContainsFunc(ofSilent, byThird) && s.wasIsolatedAlone(t.took) {
+		return
+	}
 	for _, m := range ofSilent {
 		l.to = latest(l.to, m.to)
 	}
@@ -182,6 +185,23 @@ func (s *story) addSilence(t *tenure) {
 		l.to = t.to
 	}
 	before.lapses = append(before.lapses, l)
+}
+
+// wasIsolatedAlone reports whether a host took over while it heard no other one, and the other hosts
+// missed only that host. Gossip notes no silence that is so short.
+func (s *story) wasIsolatedAlone(took *Event) bool {
+	if !took.Entry.Isolated {
+		return false
+	}
+	missedAnother := func(e *Event) bool {
+		return e.Node != took.Node && e.Entry.Cause.Is(cause.Silent) && e.Entry.Cause.Node != took.Node
+	}
+	for _, events := range s.timeline.events {
+		if slices.ContainsFunc(during(events, span{took.began(), took.Time.Add(together)}), missedAnother) {
+			return false
+		}
+	}
+	return true
 }
 
 // onlyNewMissedThird reports whether the new host missed a third one without a journal, from the
@@ -199,10 +219,12 @@ func (s *story) onlyNewMissedThird(t, silent *tenure) bool {
 }
 
 // addStalls notes that a host served nobody while it stood still, if another host was seen to take
-// over meanwhile. It stands in for addSilence, which needs the journal of that other host.
+// over meanwhile, or if its lease ended. It stands in for addSilence, which needs the journal of another host.
 func (s *story) addStalls(t *tenure) {
 	for _, stall := range t.stalls {
-		if slices.ContainsFunc(s.tenures, func(next *tenure) bool { return next.seen && !next.found && stall.has(next.from) }) {
+		lostLease := t.end.Code == LeaseLost && stall.widened(time.Second).has(t.to)
+		tookOver := func(next *tenure) bool { return next.seen && !next.found && stall.has(next.from) }
+		if lostLease || slices.ContainsFunc(s.tenures, tookOver) {
 			t.lapses = append(t.lapses, &lapse{stall, Reason{Code: Stalled, Node: t.node}})
 		}
 	}
