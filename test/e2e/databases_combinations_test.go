@@ -12,7 +12,8 @@ import (
 )
 
 // TestCombinations is TestPostgres for each product, in clusters with random combinations of settings and of kinds of faults.
-// No confirmed row is lost, and each wait ends by itself or names the command that ends it.
+// No confirmed row is lost, and each wait ends by itself or names the command that ends it. mrkmctl status and why --since
+// say what the clients got: see package judge.
 //
 // With -hard, a power failure drops what was not synced, and the faults of powerFaults and logFaults and reboots by systemd are added.
 // Then the test also fails if a fault that destroys no data needs a command, or, with one cluster, if the primary is late.

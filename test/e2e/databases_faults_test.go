@@ -175,6 +175,9 @@ func (d *databases) endAll(t *testing.T, h *host) {
 		kill(pids, syscall.SIGKILL)
 		time.Sleep(50 * time.Millisecond)
 	}
+	if !slices.ContainsFunc(d.hosts, func(h *host) bool { return h.daemon.alive() }) {
+		d.allOffAt = time.Now()
+	}
 }
 
 // powerOff is endAll for a host that starts again later. A lossy disk drops what was not synced.

@@ -8,16 +8,20 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"murakumo/test/e2e/judge"
 )
 
 // tally is what has happened to clusters.
 type tally struct {
-	rows     int
-	excused  int                 // rows that were lost within the limits of Redis
-	copies   int                 // how often a host kept its old data aside and copied others
-	outcomes map[string]*outcome // by kind of fault
-	kind     string              // of the present fault
-	story    []string            // of one cluster
+	rows         int
+	excused      int                 // rows that were lost within the limits of Redis
+	copies       int                 // how often a host kept its old data aside and copied others
+	outcomes     map[string]*outcome // by kind of fault
+	reports      judge.Ruling
+	wrongReports int      // faults after which a report was wrong, although the machine did not stand still
+	kind         string   // of the present fault
+	story        []string // of one cluster
 }
 
 // outcome is what all faults of one kind have cost.
@@ -69,6 +73,8 @@ func (c *tally) add(other tally) {
 	c.rows += other.rows
 	c.excused += other.excused
 	c.copies += other.copies
+	c.wrongReports += other.wrongReports
+	c.reports.Add(other.reports)
 	for kind, o := range other.outcomes {
 		c.outcomeOf(kind).add(o)
 	}

@@ -81,6 +81,9 @@ func (s *series) play(t *testing.T) {
 	}
 	running.Wait()
 	t.Log(s.report())
+	if n := s.sum.wrongReports; n > 0 { // that does no damage, so the clusters went on
+		t.Errorf("after %d faults, status or why --since did not say what the clients got: see WRONG REPORT above", n)
+	}
 }
 
 // next takes one of the faults that are left, and reports whether there was one.
@@ -132,7 +135,9 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 	d.writeRows(t)
 	d.healthy(t)
 	d.copies, *started = 0, true
+	var watch reportWatch
 	if s.combined {
+		watch = d.watchReports(t)
 		d.operator = &operator{}
 		d.checkDoctor(t)
 	}
@@ -184,6 +189,9 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 		d.note(t, "no commit for %.2f s, healthy after %.1f s, %s -> %s", pause.Seconds(), took.Seconds(), before.name, after.name)
 		if d.countLost(d.missing(t, after, healthy)); t.Failed() {
 			return
+		}
+		if s.combined {
+			d.judgeReports(t, watch, from)
 		}
 		if !d.volatile() { // Redis can go back to a save of any age
 			healthy = from.Add(-time.Second)
@@ -275,5 +283,8 @@ func (s *series) report() string {
 	fmt.Fprintf(&out, "%s\n%d faults in %d combinations, %d confirmed rows, %d of them lost, %d more within documented limits and reported, %d times the data of a host were replaced\n",
 		strings.Join(s.ends, "\n"), len(all), len(s.seen), s.sum.rows, s.sum.total().lost, s.sum.excused, s.sum.copies)
 	out.WriteString(s.sum.reportKinds())
+	if s.combined {
+		fmt.Fprintf(&out, "\n%v", s.sum.reports)
+	}
 	return out.String()
 }

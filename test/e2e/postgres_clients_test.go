@@ -14,9 +14,10 @@ import (
 
 // writers are clients that write numbers all the time. No number is used twice.
 type writers struct {
-	stop func()
-	shun atomic.Value // an address to which they do not write
-	calm atomic.Bool  // they write only a few rows in a second
+	stop  func()
+	shun  atomic.Value // an address to which they do not write
+	calm  atomic.Bool  // they write only a few rows in a second
+	atVIP requestLog
 
 	mu        sync.Mutex // guards what follows
 	last      int        // number
@@ -41,6 +42,9 @@ type dataClient interface {
 
 // errReadOnly is returned by a server that accepts no writes. Its connection can be used again, which saves half of the CPU time of a test.
 var errReadOnly = errors.New("read-only")
+
+// errUnconfirmed means that a Redis has accepted a write, and no replica has it. The client was served.
+var errUnconfirmed = errors.New("WAIT has counted no replica")
 
 // writeRows starts a client of the virtual IP, and one on each host that uses the address of that host. The latter writes
 // while the host is cut off.
@@ -71,6 +75,7 @@ func (w *writers) write(ctx context.Context, server dataServer, ns, addr string,
 		w.last++
 		n := w.last
 		w.mu.Unlock()
+		began := time.Now()
 		trying, cancel := context.WithTimeout(ctx, time.Second)
 		var err error
 		if c == nil {
@@ -82,6 +87,9 @@ func (w *writers) write(ctx context.Context, server dataServer, ns, addr string,
 			err = c.insert(trying, n)
 		}
 		cancel()
+		if addr == vip {
+			w.atVIP.add(began, err == nil || errors.Is(err, errUnconfirmed))
+		}
 		if err != nil && c != nil && !errors.Is(err, errReadOnly) {
 			c.close()
 			c = nil

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -49,7 +50,7 @@ func TestPostgresLocked(t *testing.T) {
 			contains(onlooker.mrkmctl(t, "doctor"), remedy)
 	})
 	t.Logf("noticed after %.1f s", time.Since(locked).Seconds())
-	advice := strings.Join(strings.Fields(onlooker.mrkmctl(t, "doctor")), " ")
+	advice := onlooker.mrkmctl(t, "doctor")
 	if !strings.Contains(advice, "on 10.0.0.50 holds a lock on the table numbers") || strings.Contains(advice, "raise max_connections") {
 		t.Errorf("the advice is: %s", advice)
 	}
@@ -60,13 +61,19 @@ func TestPostgresLocked(t *testing.T) {
 		time.Sleep(300 * time.Millisecond)
 	}
 
+	released := time.Now()
 	_, err = admin.Exec(t.Context(), remedy).ReadAll()
 	must(t, err)
 	wait(t, "the service is up, and the fault is remembered", 5*time.Second, func() string {
 		verdict := onlooker.mrkmctl(t, "status")
 		return either(!strings.HasPrefix(verdict, "WARNING"), verdict) + contains(onlooker.mrkmctl(t, "doctor"), "intermittent fault")
 	})
-	t.Log(advice, "\n", onlooker.mrkmctl(t, "why", "db", "--since", "1h"))
+	wait(t, "the history has the outage", 5*time.Second, func() string {
+		down := askReports(t, onlooker, &statusWatch{}, locked).caseOf(availability.OfService("db")).Down
+		const slack = 3 * time.Second // most clients have to wait first
+		isRight := len(down) == 1 && down[0].From.Sub(locked).Abs() < slack && down[0].To.Sub(released).Abs() < slack
+		return either(!isRight, fmt.Sprintf("got %v for a lock from %v to %v", down, locked, released))
+	})
 }
 
 // insertOnce is a client that connects for one row, and gives up after a time.

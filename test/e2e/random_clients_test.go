@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -13,6 +14,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"murakumo/internal/core/availability"
 )
 
 // probeTimeout is the patience of a client on an idle machine. A lost SYN is not repeated within it.
@@ -39,6 +42,8 @@ type clientProbe struct {
 	client, alias, way string
 	ask                func(context.Context) (string, error)
 	want               func(active *mixedHost) string // the right answer; nil: any
+	// logs has the requests for each subject that the probe is a witness of.
+	logs map[availability.Subject]*requestLog
 
 	mu      sync.Mutex // guards what follows
 	answer  string     // the latest; "": it failed
@@ -54,7 +59,11 @@ func (c *mixedCluster) startClients(t *testing.T) {
 	must(t, inNetwork(c.clients[1].ns, func() error {
 		return os.WriteFile("/proc/sys/net/ipv4/neigh/eth0/base_reachable_time_ms", []byte("1200000"), 0)
 	}))
-	add := func(p *clientProbe, pause time.Duration) {
+	add := func(p *clientProbe, pause time.Duration, subjects ...availability.Subject) {
+		p.logs = map[availability.Subject]*requestLog{}
+		for _, s := range subjects {
+			p.logs[s] = &requestLog{}
+		}
 		c.probes = append(c.probes, p)
 		repeatEvery(t, pause, func() { p.try(t.Context()) })
 	}
@@ -63,7 +72,7 @@ func (c *mixedCluster) startClients(t *testing.T) {
 		for _, a := range mixedAliases {
 			if a.address != "" {
 				ask := func(ctx context.Context) (string, error) { return client.fetch(ctx, a.address+":"+mixedBackendPort) }
-				add(&clientProbe{client: client.name, alias: a.name, way: "address", ask: ask, want: itsName}, 250*time.Millisecond)
+				add(&clientProbe{client: client.name, alias: a.name, way: "address", ask: ask, want: itsName}, 250*time.Millisecond, availability.OfService(a.name))
 			}
 		}
 	}
@@ -72,17 +81,18 @@ func (c *mixedCluster) startClients(t *testing.T) {
 		everyHost = append(everyHost, h.addr)
 	}
 	for i, h := range c.hosts {
-		client := c.clients[i%len(c.clients)]
-		byName := func(alias string, want func(*mixedHost) string) {
+		client, at := c.clients[i%len(c.clients)], netip.MustParseAddr(h.addr)
+		byName := func(alias string, want func(*mixedHost) string, subjects ...availability.Subject) {
 			ask := func(ctx context.Context) (string, error) { return client.resolve(ctx, h, alias) }
-			add(&clientProbe{client: client.name, alias: alias, way: "DNS of " + h.name, ask: ask, want: want}, 500*time.Millisecond)
+			add(&clientProbe{client: client.name, alias: alias, way: "DNS of " + h.name, ask: ask, want: want}, 500*time.Millisecond, subjects...)
 		}
 		byListener := func(alias, port string, want func(*mixedHost) string) {
 			ask := func(ctx context.Context) (string, error) { return client.fetch(ctx, h.addr+":"+port) }
-			add(&clientProbe{client: client.name, alias: alias, way: "listener of " + h.name, ask: ask, want: want}, 500*time.Millisecond)
+			add(&clientProbe{client: client.name, alias: alias, way: "listener of " + h.name, ask: ask, want: want}, 500*time.Millisecond,
+				availability.OfListener("to-"+alias, at), availability.OfService(alias)) // it follows the name
 		}
 		byName(soloAlias, func(active *mixedHost) string { return active.addr })
-		byName("www", func(*mixedHost) string { return strings.Join(everyHost, " ") })
+		byName("www", func(*mixedHost) string { return strings.Join(everyHost, " ") }, availability.OfResolver(at))
 		byListener(soloAlias, soloListenerPort, itsName)
 		byListener("www", wwwListenerPort, nil)
 	}
@@ -136,6 +146,10 @@ func (c *mixedClient) resolve(ctx context.Context, h *mixedHost, name string) (s
 func (p *clientProbe) try(ctx context.Context) {
 	began := time.Now()
 	answer, err := p.ask(ctx)
+	for subject, log := range p.logs {
+		hasResponded := subject.Kind == availability.Resolver && errors.Is(err, errNoAddress)
+		log.add(began, err == nil || hasResponded)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.answer = answer

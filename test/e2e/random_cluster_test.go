@@ -49,6 +49,7 @@ type mixedCluster struct {
 	probes  []*clientProbe
 	kernels *addressWatch
 	stalls  *stallWatch
+	status  *statusWatch
 }
 
 // mixedHost is one of its hosts. Only one fault at a time changes it.
@@ -77,6 +78,7 @@ func newMixedCluster(t *testing.T) *mixedCluster {
 	for _, h := range c.hosts {
 		h.startDaemon(t)
 	}
+	c.status = watchStatus(t, c.lab.hosts)
 	return c
 }
 
@@ -97,8 +99,12 @@ func (h *mixedHost) editionName(edition int) string {
 // editionListener returns the address of the listener that comes with the present edition of the file.
 func (h *mixedHost) editionListener() string { return fmt.Sprintf("%s:%d", h.addr, 7100+h.edition%100) }
 
+func (h *mixedHost) checkInterval() time.Duration {
+	return []time.Duration{time.Second, time.Second / 2, 2 * time.Second}[h.edition%3]
+}
+
 func (h *mixedHost) writeFile(t *testing.T) {
-	check := fmt.Sprintf("check: tcp_check %s, interval: %v", mixedBackendPort, []float64{1, 0.5, 2}[h.edition%3])
+	check := fmt.Sprintf("check: tcp_check %s, interval: %v", mixedBackendPort, h.checkInterval().Seconds())
 	text := fmt.Sprintf(`auth-key: a key for this test
 host: %[1]s, %[2]s
 initial-nodes: 10.0.0.11, 10.0.0.12
@@ -126,6 +132,7 @@ alias:
 			either(a.candidates[0] != h.number, ", priority: backup") +
 			either(a.exclusive, ", exclusive: true") +
 			either(a.checked, ", "+check) +
+			either(a.address != "", ", client-check: tcp_check "+mixedBackendPort) +
 			either(a.hooked, ", on-activate: "+h.hookPath()+", on-inactivate: "+h.hookPath()) + "}\n"
 	}
 	write(t, filepath.Join(h.dir, "murakumo.yml"), text, 0o600)

@@ -31,6 +31,10 @@ type mishapKind struct {
 	cause       func(t *testing.T, c *mixedCluster, m *mishap) // returns when the fault is over
 	reach       mishapReach
 	silent      bool // its host does not vote or promise meanwhile
+	stopsDaemon bool // the daemon of its host, or of all, does not run meanwhile
+	stopsHost   bool // nor do its addresses stay
+	doubtful    bool // the daemons see it, and cannot prove that it stops all clients
+	deafens     bool // its host receives nothing, and goes on sending
 	network     bool // hosts that run do not hear each other, so both can have a plain address
 	alone       bool // it needs the daemons of other hosts, so its round has no other fault
 	takesClient bool // a round has only one such fault: a second one could bring the host back before its client
@@ -41,24 +45,24 @@ func (k mishapKind) clashesWith(m *mishap) bool {
 }
 
 var mishapKinds = []mishapKind{
-	{name: "host loses power", cause: losePower, reach: reachesHost, silent: true},
-	{name: "all hosts lose power", cause: loseAllPower, reach: reachesAllHosts, network: true, alone: true},
-	{name: "daemon is killed", cause: killAndStart, reach: reachesHost, silent: true},
-	{name: "daemon is stopped", cause: stopAndStart, reach: reachesHost, silent: true},
+	{name: "host loses power", cause: losePower, stopsDaemon: true, stopsHost: true, reach: reachesHost, silent: true},
+	{name: "all hosts lose power", cause: loseAllPower, stopsDaemon: true, stopsHost: true, reach: reachesAllHosts, network: true, alone: true},
+	{name: "daemon is killed", cause: killAndStart, stopsDaemon: true, reach: reachesHost, silent: true},
+	{name: "daemon is stopped", cause: stopAndStart, stopsDaemon: true, stopsHost: true, reach: reachesHost, silent: true},
 	{name: "daemon restarts", cause: restartInPlace, silent: true},
-	{name: "daemon freezes", cause: freezeDaemon, reach: reachesHost, silent: true},
-	{name: "daemon starves", cause: starveDaemon, reach: reachesHost, silent: true},
+	{name: "daemon freezes", cause: freezeDaemon, stopsDaemon: true, reach: reachesHost, silent: true},
+	{name: "daemon starves", cause: starveDaemon, stopsDaemon: true, reach: reachesHost, silent: true},
 	{name: "network cuts a host off", cause: cutHostOff, reach: reachesHost, silent: true, network: true},
 	{name: "network cuts a host off with a client", cause: cutOffWithClient, reach: reachesHost, silent: true, network: true, takesClient: true},
 	{name: "network cuts a client off while an alias moves", cause: moveBehindClient, reach: reachesHostAndAlias, network: true, alone: true},
 	{name: "network splits in halves with a client in each", cause: splitInHalves, reach: reachesAllHosts, silent: true, network: true, takesClient: true},
 	{name: "network loses one direction between two hosts", cause: loseOneDirection, reach: reachesBothHosts, silent: true, network: true},
-	{name: "network drops all packets to a host", cause: dropIncoming, reach: reachesHost, silent: true, network: true},
+	{name: "network drops all packets to a host", cause: dropIncoming, deafens: true, reach: reachesHost, silent: true, network: true},
 	{name: "network drops all packets from a host", cause: dropOutgoing, reach: reachesHost, silent: true, network: true},
-	{name: "link is down", cause: takeLinkDown, reach: reachesHost, silent: true, network: true},
-	{name: "link flaps", cause: flapLink, reach: reachesHost, silent: true, network: true},
-	{name: "link is down on all hosts", cause: takeAllLinksDown, reach: reachesAllHosts, silent: true, network: true},
-	{name: "backend dies", cause: closeBackend, reach: reachesHost},
+	{name: "link is down", cause: takeLinkDown, doubtful: true, reach: reachesHost, silent: true, network: true},
+	{name: "link flaps", cause: flapLink, doubtful: true, reach: reachesHost, silent: true, network: true},
+	{name: "link is down on all hosts", cause: takeAllLinksDown, doubtful: true, reach: reachesAllHosts, silent: true, network: true},
+	{name: "backend dies", cause: closeBackend, doubtful: true, reach: reachesHost},
 	{name: "hook fails", cause: breakHook, reach: reachesHostAndAlias},
 	{name: "operator reloads a new file", cause: reloadNewEdition},
 	{name: "operator removes an alias and adds it again", cause: unlistAlias, reach: reachesHost},

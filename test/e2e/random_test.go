@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"murakumo/internal/testkit/needs"
+	"murakumo/test/e2e/judge"
 )
 
 var (
@@ -33,7 +34,7 @@ const (
 )
 
 // TestRandomFaults has four hosts with plain and exclusive addresses, names, listeners and hooks. In each round, up to three
-// faults overlap. Clients, the kernels and the records of the hooks are the judges; no daemon is asked for its opinion.
+// faults overlap. Clients, the kernels and the records of the hooks are the witnesses.
 //
 // These rules always count:
 //   - Two hosts never have an exclusive address.
@@ -45,6 +46,7 @@ const (
 //   - No address leaves a host without a fault that explains it.
 //   - While the network is whole, no host adds an address that another one has.
 //   - Of two hosts that have an address, one keeps it.
+//   - mrkmctl status and why --since say what the clients got: see package judge.
 //
 // A seed repeats the faults, but not what the daemons do in each millisecond.
 func TestRandomFaults(t *testing.T) {
@@ -134,6 +136,7 @@ func (c *mixedCluster) playRound(t *testing.T, mishaps []*mishap, rest time.Dura
 		r.unhealed = c.awaitSpread(t)
 	}
 	r.changes, r.outages, r.stall = c.kernels.takeChanges(), c.outagesSince(r.began), c.stalls.take()
+	r.reports = c.judgeReports(askReports(t, mishaps[0].other.host, c.status, r.began), mishaps)
 	return r
 }
 
@@ -175,6 +178,7 @@ type randomTally struct {
 	faults          map[string]int
 	outages, stalls int
 	broken, excused int
+	reports         judge.Ruling
 }
 
 func (s *randomTally) addTime(d time.Duration) {
@@ -189,6 +193,7 @@ func (s *randomTally) addRound(r *randomRound, broken, excused int) {
 	s.healing = append(s.healing, r.healing())
 	s.outages += len(r.outages)
 	s.broken += broken
+	s.reports.Add(r.reports)
 	s.excused += excused
 	if r.stall >= harmfulStall {
 		s.stalls++
@@ -210,7 +215,7 @@ func (s *randomTally) String() string {
 	}
 	times := slices.Sorted(slices.Values(s.healing))
 	return fmt.Sprintf("%.1f cluster-minutes, %d rounds, %d faults, %d outages of clients: %d violations, and %d that do not count; "+
-		"the machine stood still in %d rounds\ntime to heal: median %.1f s, 90 %% within %.1f s, longest %.1f s%s",
+		"the machine stood still in %d rounds\ntime to heal: median %.1f s, 90 %% within %.1f s, longest %.1f s%s\n%v",
 		s.played.Minutes(), len(times), all, s.outages, s.broken, s.excused, s.stalls,
-		times[len(times)/2].Seconds(), times[len(times)*9/10].Seconds(), times[len(times)-1].Seconds(), &kinds)
+		times[len(times)/2].Seconds(), times[len(times)*9/10].Seconds(), times[len(times)-1].Seconds(), &kinds, s.reports)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"murakumo/internal/testkit/needs"
+	"murakumo/test/e2e/judge"
 )
 
 const (
@@ -27,6 +28,7 @@ type randomRound struct {
 	unhealed                   string // what stayed wrong
 	changes                    []addressChange
 	outages                    []clientOutage
+	reports                    judge.Ruling
 	stall                      time.Duration // the longest standstill of this machine
 }
 
@@ -77,6 +79,9 @@ func (r *randomRound) brokenTimes() (broken []string) {
 			broken = append(broken, "an outage without a fault: "+o.String())
 			break // the story has the others
 		}
+	}
+	for _, wrong := range r.reports.Wrong {
+		broken = append(broken, wrong.String())
 	}
 	return broken
 }

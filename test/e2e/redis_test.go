@@ -262,7 +262,11 @@ func (c *redisClient) insert(_ context.Context, n int) error {
 	if err := c.ask(fmt.Sprintf("SADD rows %d", n), ":1"); err != nil {
 		return err
 	}
-	return c.ask("WAIT 1 500", ":1", ":2")
+	err := c.ask("WAIT 1 500", ":1", ":2")
+	if err != nil && strings.TrimSpace(err.Error()) == ":0" {
+		return errUnconfirmed
+	}
+	return err
 }
 
 // ask sends a command, and fails if the answer is none of those.

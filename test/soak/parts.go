@@ -108,7 +108,7 @@ var parts = []part{
 	},
 	{
 		name: "random", summary: "overlapping random faults of four clusters without a database, for 8 minutes, with clients as the judge",
-		steps: []step{{packages: e2e, only: words("TestRandomFaults"), flags: words("-v -clusters 4 -minutes 8")}},
+		steps: []step{{packages: words("./test/e2e/judge")}, {packages: e2e, only: words("TestRandomFaults"), flags: words("-v -clusters 4 -minutes 8")}},
 	},
 	{
 		name: "hosts", summary: "all other tests with real hosts and no database, with strict time limits; a night of incidents under the race detector",

@@ -1,0 +1,247 @@
+// Package judge compares what daemons report with what their clients got. It is for the tests with
+// random faults, and reads no clock.
+//
+//   - Each outage of over 2 s is in the history, right to two check intervals at each end.
+//   - The history has no outage while clients were served.
+//   - No status is green during an outage, apart from the time to notice it.
+//
+// An outage is a time in which no client was served. What no living daemon could know needs an [Excuse].
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// shortest is the length up to which an outage need not be reported. Clients can miss a shorter one, too.
+const shortest = 2 * time.Second
+
+// moment is how long a service can return between two outages that the history tells as one.
+const moment = time.Second
+
+// unnoticedStandstill is for how long a daemon can stand still without noticing it. The manual states that.
+const unnoticedStandstill = 7 * time.Second
+
+// Case is what is known of one service, listener or resolver during some time.
+type Case struct {
+	Subject string
+	During  Span
+	// Interval is that of its check. Notice is how long a status may stay green.
+	Interval, Notice time.Duration
+	// Clients has the requests of each client, in their order.
+	Clients [][]Request
+	// Down and Degraded are from the history. Unknown is for how long it does not know the state.
+	Down, Degraded []Span
+	Unknown        time.Duration
+	// Behind are the outages of the service to which a listener leads. They tell those of the listener, too.
+	Behind []Span
+	// Greens are the requests for the status that found all well.
+	Greens     []Green
+	BlindSpots []BlindSpot
+}
+
+// Request is one request of a client.
+type Request struct {
+	Span
+	Served bool
+}
+
+// Green is a request for the status, and the host that has answered it.
+type Green struct {
+	Span
+	Host string
+}
+
+// BlindSpot is a time in which the daemons cannot know what clients get.
+type BlindSpot struct {
+	Span
+	Excuse Excuse
+}
+
+// Excuse is why they cannot.
+type Excuse string
+
+// The excuses.
+const (
+	// SomeServed needs no blind spot. It counts the outages of one client beside another one that was served.
+	SomeServed Excuse = "another client was served"
+	// NoDaemon allows the history to say unknown, and still not up.
+	NoDaemon Excuse = "its daemon did not run"
+	// CutOff is for a host whose clients are beyond a broken network, or beside it there.
+	CutOff Excuse = "the network was broken"
+	// Deaf is for the seconds in which a host still sends heartbeats, and hears nothing of its testers.
+	Deaf Excuse = "a host received nothing, and was still heard"
+	// Doubt allows the history to say degraded, and still not up.
+	Doubt Excuse = "told as degraded, because nothing proves that all clients failed"
+)
+
+// Mistake is a kind of wrong report.
+type Mistake string
+
+// The mistakes.
+const (
+	Denied    Mistake = "denied outage"
+	TooShort  Mistake = "outage told too short"
+	Invented  Mistake = "invented outage"
+	TooLong   Mistake = "outage told too long"
+	StayGreen Mistake = "green status"
+)
+
+// Finding is a wrong report.
+type Finding struct {
+	Mistake Mistake
+	Text    string
+}
+
+func (f Finding) String() string { return string(f.Mistake) + ": " + f.Text }
+
+// Rule returns the ruling on a case.
+func Rule(c Case) Ruling {
+	r := Ruling{Excused: map[Excuse]int{}}
+	outages := c.whenAll(surelyUnserved)
+	for _, outage := range outages {
+		if outage.length() > shortest {
+			r.Seen++
+			c.judgeHistory(outage, &r)
+			c.judgeStatus(outage, &r)
+		}
+	}
+	for _, requests := range c.Clients {
+		for _, own := range surelyUnserved(requests).within(c.During) {
+			isShared := slices.ContainsFunc(outages.within(own), func(s Span) bool { return s.length() > shortest })
+			if own.length() > shortest && !isShared {
+				r.Seen++
+				r.Excused[SomeServed]++
+			}
+		}
+	}
+	for _, told := range spans(c.Down).within(c.During) {
+		r.Told++
+		c.judgeTold(told, &r)
+	}
+	return r
+}
+
+func (c Case) tolerance() time.Duration { return 2 * c.Interval }
+
+// whenAll returns the times that a function finds for each client.
+func (c Case) whenAll(find func([]Request) spans) spans {
+	all := spans{c.During}
+	for _, requests := range c.Clients {
+		all = all.within(find(requests)...)
+	}
+	return all
+}
+
+// surelyUnserved returns the times from the first to the last of failed requests in a row.
+func surelyUnserved(requests []Request) (all spans) {
+	for i, r := range requests {
+		switch {
+		case r.Served:
+		case i == 0 || requests[i-1].Served:
+			all = append(all, Span{r.From, r.From})
+		default:
+			all[len(all)-1].To = r.From
+		}
+	}
+	return all
+}
+
+// perhapsUnserved returns all times but those from the first to the last of served requests in a row,
+// if that is more than a moment.
+func (c Case) perhapsUnserved(requests []Request) spans {
+	var served spans
+	for i, r := range requests {
+		switch {
+		case !r.Served:
+		case i == 0 || !requests[i-1].Served:
+			served = append(served, Span{r.To, r.To.Add(time.Millisecond)})
+		default:
+			served[len(served)-1].To = r.To
+		}
+	}
+	served = slices.DeleteFunc(served, func(s Span) bool { return s.length() < moment })
+	return spans{c.During}.without(served...)
+}
+
+// judgeHistory judges how the history tells an outage.
+func (c Case) judgeHistory(outage Span, r *Ruling) {
+	told := spans(slices.Concat(c.Down, c.Behind)).widened(c.tolerance()).within(outage)
+	untold := spans{outage}.without(told...)
+	if len(untold) == 0 {
+		r.Right++
+		return
+	}
+	if excuse, found := c.excuseUntold(untold); found {
+		r.Excused[excuse]++
+		return
+	}
+	mistake := TooShort
+	if len(told) == 0 {
+		mistake = Denied
+	}
+	r.add(mistake, "%s served no client from %v; the history has down %v, degraded %v, unknown for %.1f s",
+		c.Subject, outage, c.Down, c.Degraded, c.Unknown.Seconds())
+}
+
+// excuseUntold returns an excuse if blind spots cover what the history lacks of an outage.
+func (c Case) excuseUntold(untold spans) (excuse Excuse, found bool) {
+	for _, b := range c.BlindSpots {
+		covered := spans{b.widened(c.tolerance())}
+		switch b.Excuse {
+		case Doubt:
+			covered = covered.within(spans(c.Degraded).widened(c.tolerance())...)
+		case NoDaemon:
+			if away := untold.within(b.Span).total(); away > unnoticedStandstill && c.Unknown < away-2*c.tolerance() {
+				continue
+			}
+		}
+		if len(untold.within(covered...)) > 0 {
+			excuse = b.Excuse
+			untold = untold.without(covered...)
+		}
+	}
+	return excuse, len(untold) == 0
+}
+
+// judgeStatus finds the first green status during an outage.
+func (c Case) judgeStatus(outage Span, r *Ruling) {
+	for _, green := range c.Greens {
+		isDuring := green.From.After(outage.From.Add(c.Notice)) && green.To.Before(outage.To)
+		isBlind := slices.ContainsFunc(c.BlindSpots, func(b BlindSpot) bool {
+			return b.Excuse == CutOff && len(spans{green.Span}.within(b.widened(c.Notice))) > 0
+		})
+		if isDuring && !isBlind {
+			r.add(StayGreen, "%s served no client from %v, and %s found all well from %v", c.Subject, outage, green.Host, green.Span)
+			return
+		}
+	}
+}
+
+// judgeTold judges an outage of the history.
+func (c Case) judgeTold(told Span, r *Ruling) {
+	possible := c.whenAll(c.perhapsUnserved)
+	mistake, served := TooLong, spans{told.widened(-c.tolerance())}.without(possible...)
+	if told.length() > shortest && len(possible.within(told.widened(c.tolerance()))) == 0 {
+		mistake, served = Invented, spans{told}
+	}
+	if served = served.within(c.During); len(served) == 0 {
+		return
+	}
+	unexcused := served
+	for _, b := range c.BlindSpots {
+		if b.Excuse == Doubt {
+			continue
+		}
+		if unexcused = unexcused.without(b.widened(c.tolerance())); len(unexcused) == 0 {
+			r.ToldBlind++
+			return
+		}
+	}
+	r.add(mistake, "the history has %s down from %v, and clients were served in %v", c.Subject, told, served)
+}
+
+func (r *Ruling) add(m Mistake, format string, arguments ...any) {
+	r.Wrong = append(r.Wrong, Finding{m, fmt.Sprintf(format, arguments...)})
+}

@@ -1,0 +1,68 @@
+package judge
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func seconds(from, to int) Span { return Span{time.Unix(int64(from), 0), time.Unix(int64(to), 0)} }
+
+// client returns a request for each second of a minute. Those from one second to another fail.
+func client(failsFrom, failsTo int) (all []Request) {
+	for s := range 60 {
+		at := time.Unix(int64(s), 0)
+		all = append(all, Request{Span{at, at.Add(time.Millisecond)}, s < failsFrom || s > failsTo})
+	}
+	return all
+}
+
+// TestRule: without other clients, one client is not served from second 20 to second 40.
+func TestRule(t *testing.T) {
+	outage, served := []Span{seconds(20, 40)}, [][]Request{client(-1, -1)}
+	blind := func(excuse Excuse, from, to int) []BlindSpot { return []BlindSpot{{seconds(from, to), excuse}} }
+	for name, test := range map[string]struct {
+		Case
+		want string
+	}{
+		"right":                      {Case{Down: outage}, ""},
+		"two intervals are right":    {Case{Down: []Span{seconds(22, 42)}}, ""},
+		"told by the service behind": {Case{Behind: outage}, ""},
+		"denied":                     {Case{}, "denied outage"},
+		"three seconds count":        {Case{Clients: [][]Request{client(20, 23)}}, "denied outage"},
+		"two seconds do not":         {Case{Clients: [][]Request{client(20, 22)}}, ""},
+		"begins late":                {Case{Down: []Span{seconds(23, 40)}}, "outage told too short"},
+		"has a hole":                 {Case{Down: []Span{seconds(20, 25), seconds(35, 40)}}, "outage told too short"},
+		"ends late":                  {Case{Down: []Span{seconds(20, 45)}}, "outage told too long"},
+		"invented":                   {Case{Clients: served, Down: []Span{seconds(20, 23)}}, "invented outage"},
+		"too short for a client":     {Case{Clients: served, Down: []Span{seconds(20, 21)}}, ""},
+		"green":                      {Case{Down: outage, Greens: []Green{{Span: seconds(30, 31)}}}, "green status"},
+		"green before the notice":    {Case{Down: outage, Greens: []Green{{Span: seconds(24, 25)}, {Span: seconds(39, 41)}}}, ""},
+		"one of two clients":         {Case{Clients: [][]Request{client(20, 40), client(-1, -1)}}, string(SomeServed)},
+		"down beside one of two":     {Case{Clients: [][]Request{client(20, 40), client(-1, -1)}, Down: outage}, "invented outage, " + string(SomeServed)},
+		"blind":                      {Case{BlindSpots: blind(CutOff, 20, 40)}, string(CutOff)},
+		"blind for a part":           {Case{BlindSpots: blind(CutOff, 20, 30)}, "denied outage"},
+		"unknown without a daemon":   {Case{BlindSpots: blind(NoDaemon, 20, 40), Unknown: 19 * time.Second}, string(NoDaemon)},
+		"up without a daemon":        {Case{BlindSpots: blind(NoDaemon, 20, 40)}, "denied outage"},
+		"degraded in doubt":          {Case{BlindSpots: blind(Doubt, 20, 40), Degraded: outage}, string(Doubt)},
+		"up in doubt":                {Case{BlindSpots: blind(Doubt, 20, 40)}, "denied outage"},
+		"degraded is not down":       {Case{Degraded: outage}, "denied outage"},
+	} {
+		c := test.Case
+		c.During, c.Interval, c.Notice = seconds(0, 59), time.Second, 5*time.Second
+		if c.Clients == nil {
+			c.Clients = [][]Request{client(20, 40)}
+		}
+		r := Rule(c)
+		var got []string
+		for _, f := range r.Wrong {
+			got = append(got, string(f.Mistake))
+		}
+		for excuse := range r.Excused {
+			got = append(got, string(excuse))
+		}
+		if got := strings.Join(got, ", "); got != test.want {
+			t.Errorf("%s: got %q, want %q: %v", name, got, test.want, r.Wrong)
+		}
+	}
+}

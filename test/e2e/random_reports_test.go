@@ -1,0 +1,87 @@
+package e2e
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/report/journal"
+	"murakumo/test/e2e/judge"
+)
+
+// This file brings the reports of TestRandomFaults before the judge.
+
+// noticeWithin is how long a status may stay green: two failed checks, or 3 s without a heartbeat,
+// and the age of what other hosts have told.
+const noticeWithin = 6 * time.Second
+
+// judgeReports returns the ruling on each service, listener and resolver.
+func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap) (sum judge.Ruling) {
+	var subjects []availability.Subject
+	clients := map[availability.Subject][][]judge.Request{}
+	for _, p := range c.probes {
+		for subject, log := range p.logs {
+			if clients[subject] == nil {
+				subjects = append(subjects, subject)
+			}
+			clients[subject] = append(clients[subject], log.since(told.during.From))
+		}
+	}
+	slices.SortFunc(subjects, availability.Subject.Compare)
+	for _, subject := range subjects {
+		trial := told.caseOf(subject)
+		trial.Clients = clients[subject]
+		trial.Interval = c.longestInterval()
+		trial.Notice = noticeWithin
+		if to, isListener := strings.CutPrefix(subject.Name, "to-"); isListener {
+			trial.Behind = told.caseOf(availability.OfService(to)).Down
+		}
+		for _, m := range mishaps {
+			trial.BlindSpots = append(trial.BlindSpots, m.blindSpots(subject)...)
+		}
+		sum.Add(judge.Rule(trial))
+	}
+	return sum
+}
+
+// longestInterval returns that of the checks of all hosts. Client checks run each second.
+func (c *mixedCluster) longestInterval() time.Duration {
+	longest := time.Second
+	for _, h := range c.hosts {
+		longest = max(longest, h.checkInterval())
+	}
+	return longest
+}
+
+// blindSpots returns when and why the daemons cannot know the state of a subject during a fault.
+func (m *mishap) blindSpots(subject availability.Subject) (all []judge.BlindSpot) {
+	add := func(applies bool, excuse judge.Excuse) {
+		if applies {
+			all = append(all, judge.BlindSpot{Span: judge.Span{From: m.began, To: m.ended}, Excuse: excuse})
+		}
+	}
+	isService := subject.Kind == availability.Service
+	isOnHost := subject.Host == netip.MustParseAddr(m.host.addr) || !isService && m.reach == reachesAllHosts
+	// Client checks are alone in seeing a backend that has no check, and a link leaves local clients served.
+	add(m.doubtful && (isService || isOnHost), judge.Doubt)
+	// The kernel keeps the addresses of a daemon for a while, and the backend goes on.
+	add(m.stopsDaemon && (isOnHost || isService && !m.stopsHost), judge.NoDaemon)
+	// No daemon knows on which side of a partition the clients are, or which way their packets take.
+	isAtOtherEnd := m.reach == reachesBothHosts && subject.Host == netip.MustParseAddr(m.other.addr)
+	hasLostOneBackend := subject.Name == "to-www" && m.network // a client can get that one several times
+	add(m.besideClient != nil || m.network && !m.doubtful && isOnHost || isAtOtherEnd || hasLostOneBackend, judge.CutOff)
+
+	addAt := func(applies bool, from time.Time, length time.Duration, excuse judge.Excuse) {
+		if applies {
+			all = append(all, judge.BlindSpot{Span: judge.Span{From: from, To: from.Add(length)}, Excuse: excuse})
+		}
+	}
+	addAt(m.deafens, m.began, min(m.lasts, noticeWithin), judge.Deaf)
+	// With its link back, a host serves at once, and offers its names when it hears the others.
+	addAt(m.network && m.doubtful, m.ended, time.Second, judge.CutOff)
+	// Without a survivor, the outage begins with the last sign of life in a journal.
+	addAt(m.stopsHost && m.reach == reachesAllHosts, m.began.Add(-journal.AliveEvery), journal.AliveEvery, judge.NoDaemon)
+	return all
+}
