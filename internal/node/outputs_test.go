@@ -57,12 +57,13 @@ func TestEveryRowInEveryOutput(t *testing.T) {
 			row, begin := p.Row, time.Now()
 			p.Since = begin.Add(-row.After)
 			words := p.Words("server-02", "server-03")
-			switch row.Code {
-			case problem.Deaf.Code: // of a single path, the receiver gets the blame
+			if row.Code == problem.Deaf.Code { // of a single path, the receiver gets the blame
 				p.Peers = []netip.Addr{active.Addr, third.Addr}
 				words = p.Words("server-02", "server-01, server-03")
-			case problem.NoVoters.Code: // the outputs add the state of each voter
-				words.Reason = ""
+			}
+			shown := words
+			if row.Code == problem.NoVoters.Code { // the outputs add the state of each voter
+				shown.Reason = ""
 			}
 			needsOutage := row.Severity == problem.Quiet && row.Effect == problem.Blocks
 			if needsOutage {
@@ -72,7 +73,7 @@ func TestEveryRowInEveryOutput(t *testing.T) {
 			standby.Core().Raised().Raise(p)
 			time.Sleep(noted)
 			standby.Core().Raised().Raise(p) // some end by themselves
-			v.expect(p, words, true)
+			v.expect(p, shown, true)
 			if found := active.Core().Problems(t.Context()); len(found) > 0 && found[0].Severe {
 				urgent[row.Code] = v.get(v.web, "/metrics")
 			} else if row.Severity >= problem.Warning {
@@ -88,7 +89,7 @@ func TestEveryRowInEveryOutput(t *testing.T) {
 				c.Within(time.Minute, "the service is back", func() string { return c.Settled(active) })
 			}
 			time.Sleep(noted / 2)
-			v.expect(p, words, false)
+			v.expect(p, shown, false)
 			if !row.Journaled {
 				v.expectStory(standby, p, words, begin)
 			}
