@@ -144,7 +144,7 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	}
 	in.Out, in.Unsure = o.length(s.now).Seconds(), s.mayBeLonger(o)
 	if in.isStranded = s.isStranded(o, delays); in.isStranded {
-		s.because(in, s.hindrances(o)...)
+		s.addHindrances(in, o)
 	}
 	s.addTroubles(in, o, troubles)
 	for _, r := range in.Reasons {

@@ -38,6 +38,17 @@ func (s *story) isStranded(o *outage, delays []Reason) bool {
 // middle returns the moment at which the hosts are judged. At both ends of an outage, they change.
 func (s *story) middle(o *outage) time.Time { return o.from.Add(o.length(s.now) / 2) }
 
+// addHindrances adds them to an incident. A host notes a wait only since it has heard of the failure,
+// so the wait gets the time of its hindrance, which is measured in the same way for each host.
+func (s *story) addHindrances(in *Incident, o *outage) {
+	for _, h := range s.hindrances(o) {
+		if i := slices.IndexFunc(in.Reasons, h.isLike); i >= 0 && h.Seconds > in.Reasons[i].Seconds {
+			in.Reasons[i].Time, in.Reasons[i].Seconds = h.Time, h.Seconds
+		}
+		s.because(in, h)
+	}
+}
+
 // hindrances returns why each host that has not caused an outage did not serve.
 func (s *story) hindrances(o *outage) (all []Reason) {
 	at := s.middle(o)
