@@ -138,11 +138,14 @@ func (in *Incident) add(reasons ...Reason) {
 func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	delays := s.detailed(o, s.delays(o))
 	in := s.newIncident(o.span, slices.Concat(o.reasons, delays, s.heldBack(o))...)
+	for _, part := range o.unseen {
+		in.Again = append(in.Again, s.unseenText(part))
+	}
 	if o.unsure {
 		in.Unsure, in.kind, in.headline = true, "unsure", "no journal says whether a host served"
 		return in
 	}
-	in.Out, in.Unsure = o.length(s.now).Seconds(), s.mayBeLonger(o)
+	in.Out, in.Unsure = o.certain(s.now).Seconds(), s.mayBeLonger(o)
 	if in.isStranded = s.isStranded(o, delays); in.isStranded {
 		s.addHindrances(in, o)
 	}

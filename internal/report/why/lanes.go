@@ -127,6 +127,9 @@ func (s *story) clients() (l Lane) {
 		} else {
 			l.paint(o.span, Stretch{State: Out, Code: o.reasons[0].Code})
 		}
+		for _, part := range o.unseen {
+			l.paint(part.span, Stretch{})
+		}
 	}
 	l.paint(span{to: s.horizon()}, Stretch{})
 	return l

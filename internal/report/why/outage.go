@@ -46,6 +46,7 @@ type outage struct {
 	reasons []Reason // what ended the service of the last host, and of those that failed at once after it
 	next    *tenure  // which ended it; nil: it lasts
 	unsure  bool     // a host may have served unseen
+	unseen  []*lapse // the parts in which that is so
 }
 
 // noticeable is longer than a planned move takes.
@@ -71,6 +72,8 @@ func (s *story) outages() []*outage {
 		if !o.from.After(horizon) && o.to.After(horizon) { // it has lasted since then at least
 			o.from, o.reasons = horizon, []Reason{{Code: Unknown, Time: horizon}}
 		}
+		o.unseen = s.unseenParts(o)
+		o.unsure = o.unsure || o.unseen != nil && o.certain(s.now) <= 0
 	}
 	if o := last(all, (*outage).lasts); o != nil {
 		s.bringUpToDate(o)

@@ -212,9 +212,9 @@ func (s *story) unproved() (all []*outage) {
 	return all
 }
 
-// mayBeLonger reports whether nothing proves that clients were served just before or after an outage.
+// mayBeLonger reports whether nothing proves that clients were served just before or after what is certain of an outage.
 func (s *story) mayBeLonger(o *outage) bool {
-	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {
+	return len(o.unseen) > 0 || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
 		return slices.ContainsFunc(t.doubts, func(d *lapse) bool { return o.touches(d.within(t.span)) })
 	})
 }

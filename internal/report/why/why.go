@@ -6,6 +6,7 @@
 //	timeline.go, states.go           all entries in one order, with the runs of each daemon and the states that it recorded
 //	tenure.go, seen.go, story.go     who was active when, joined by the references that hosts recorded
 //	outage.go, removal.go, harm.go   when clients were not served
+//	unseen.go                        which parts of that nobody knows
 //	incident.go, hosts.go            incidents, with coded reasons
 //	lanes.go, uptime.go              what clients got at each time, and the sums of that
 //	history.go, chronicle.go         all of it for mrkmctl why --since, and for the page

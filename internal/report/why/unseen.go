@@ -1,0 +1,83 @@
+package why
+
+import (
+	"fmt"
+	"time"
+
+	"murakumo/internal/core/cause"
+	"murakumo/internal/report/journal"
+)
+
+// This file finds the parts of an outage in which only a daemon may have been away, and not its
+// service. Clients still came to its host then, and nobody saw what they got.
+
+// lastAnswer is how old the last answer for a virtual IP is at least when a host stops waiting for that address.
+const lastAnswer = 100 * time.Millisecond
+
+// keptAtMost is how long after the last heartbeat a host can find that the kernel keeps the virtual IPs of a daemon.
+const keptAtMost = restartKeeps + 2*time.Second
+
+// isOfDaemon reports whether a reason says only that a daemon no longer worked.
+func (r Reason) isOfDaemon() bool { return r.Code == Crashed || r.Code == Stalled || r.Code == Silence }
+
+// unseenParts returns those of an outage, each with the reason that began it.
+func (s *story) unseenParts(o *outage) (all []*lapse) {
+	for i, r := range o.reasons {
+		part := span{r.Time, o.to}
+		if i+1 < len(o.reasons) {
+			part.to = o.reasons[i+1].Time
+		}
+		if s.dutiless {
+			part.to = s.nameKeptUntil(r, part)
+		} else {
+			part.to = s.addressKeptUntil(part)
+		}
+		if r.isOfDaemon() && part.to.After(part.from) {
+			all = append(all, &lapse{part, r})
+		}
+	}
+	return all
+}
+
+// addressKeptUntil returns until when a silent host answered for the virtual IP, as the next host has found.
+func (s *story) addressKeptUntil(silent span) time.Time {
+	isWait := func(e *Event) bool { return e.is(journal.Waited) && e.Entry.Cause.Is(cause.WaitNeighbours) }
+	possible := silent.within(span{silent.from, silent.from.Add(keptAtMost)})
+	if wait := last(during(s.events, possible), isWait); wait != nil {
+		return wait.Time.Add(-lastAnswer)
+	}
+	return silent.from
+}
+
+// nameKeptUntil returns until when other hosts answered with the address of a silent one: until it counted as dead.
+func (s *story) nameKeptUntil(r Reason, silent span) time.Time {
+	for _, e := range during(s.events, silent) {
+		if e.is(journal.Lost) && e.Entry.Peer == r.Node {
+			return e.Time
+		}
+	}
+	for host := range s.runs {
+		if host != r.Node && s.ran(host, silent) {
+			return earliest(silent.to, silent.from.Add(calm))
+		}
+	}
+	return silent.from
+}
+
+// certain returns for how long no host has served during an outage, as far as that is known.
+func (o *outage) certain(now time.Time) time.Duration {
+	length := o.length(now)
+	for _, part := range o.unseen {
+		length -= part.length(now)
+	}
+	return length
+}
+
+// unseenText says why a part of an outage does not count.
+func (s *story) unseenText(part *lapse) string {
+	text := "For %s of this time, %s still had the virtual IP, and may have served clients"
+	if s.dutiless {
+		text = "For %s of this time, DNS still had the address of %s, which may have served clients"
+	}
+	return fmt.Sprintf(text, exactly(part.length(s.now)), s.name(part.why.Node))
+}
