@@ -218,16 +218,28 @@ func (s *story) onlyNewMissedThird(t, silent *tenure) bool {
 	})
 }
 
-// addStalls notes that a host served nobody while it stood still, if another host was seen to take
-// over meanwhile, or if its lease ended. It stands in for addSilence, which needs the journal of another host.
+// addStalls notes that a host served nobody while it stood still: if its lease ended, if another host was
+// seen to take over, or from when its kernel removed the virtual IPs. addSilence needs the journal of another host.
 func (s *story) addStalls(t *tenure) {
+	why := Reason{Code: Stalled, Node: t.node}
 	for _, stall := range t.stalls {
-		lostLease := t.end.Code == LeaseLost && stall.widened(time.Second).has(t.to)
 		tookOver := func(next *tenure) bool { return next.seen && !next.found && stall.has(next.from) }
-		if lostLease || slices.ContainsFunc(s.tenures, tookOver) {
-			t.lapses = append(t.lapses, &lapse{stall, Reason{Code: Stalled, Node: t.node}})
+		switch {
+		case t.end.Code == LeaseLost && stall.widened(time.Second).has(t.to): // no quorum was missing
+			t.end = why
+			t.lapses = append(t.lapses, &lapse{span{stall.from, forever}, why})
+		case slices.ContainsFunc(s.tenures, tookOver):
+			t.lapses = append(t.lapses, &lapse{stall, why})
+		case s.hasVirtualIP(t.node) && stall.length(s.now) > restartKeeps:
+			t.lapses = append(t.lapses, &lapse{span{stall.from.Add(restartKeeps), stall.to}, why})
 		}
 	}
+}
+
+// hasVirtualIP reports whether a host publishes the alias with one now.
+func (s *story) hasVirtualIP(host netip.Addr) bool {
+	c, _ := s.service.Candidate(host)
+	return c.Form == roster.Single && slices.ContainsFunc(c.Addresses, func(a netip.Addr) bool { return a != host })
 }
 
 // How long a host can be silent without a record of another one: with heartbeats and the default

@@ -233,6 +233,7 @@ func (s *script) addNode(name string, address netip.Addr, priority, state string
 	if c.Failed = c.Role == roster.Failed || c.Refused || c.Unready; v.has("exclusive") {
 		c.Lease = 1
 	}
+	c.Addresses = v.addresses("vip")
 	c.Readiness = c.TableReadiness()
 	s.service.Candidates = append(s.service.Candidates, c)
 }
