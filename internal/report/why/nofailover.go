@@ -129,28 +129,36 @@ func (s *story) absenceOf(host netip.Addr, o *outage, at time.Time) (_ Code, sin
 
 // orderOn returns the order that kept a host from taking over at a time, such as "drained by alice",
 // or "", and how long it lasted.
-func (s *story) orderOn(host netip.Addr, at time.Time) (_ string, lasted span) {
+func (s *story) orderOn(host netip.Addr, at time.Time) (string, span) {
 	for _, order := range []struct {
 		kind cause.Order
 		word string
 	}{{cause.DrainOrder, "drained"}, {cause.FreezeOrder, "frozen"}, {cause.PauseOrder, "paused"}} {
-		isCommand := func(e *Event) bool {
-			kind := e.Entry.CommandKind()
-			return e.is(journal.Commanded) && e.Entry.Error == "" && (kind == order.kind || string(kind) == order.kind.End())
-		}
-		e := s.lastOn(host, at, isCommand)
-		if e == nil || e.Entry.CommandKind() != order.kind {
-			continue
-		}
-		lasted = span{e.Time, s.nextOn(host, at, isCommand)}
-		if e.Entry.Seconds > 0 {
-			lasted.to = earliest(lasted.to, e.Time.Add(seconds(e.Entry.Seconds)))
-		}
-		if lasted.has(at) {
+		if e, lasted := s.commandOn(host, at, order.kind); e != nil {
 			return order.word + " by " + cmp.Or(e.Entry.User, "an operator"), lasted
 		}
 	}
 	return "", span{}
+}
+
+// commandOn returns the command of a kind that was in force on a host at a time, or nil, and how long it lasted.
+func (s *story) commandOn(host netip.Addr, at time.Time, order cause.Order) (_ *Event, lasted span) {
+	isCommand := func(e *Event) bool {
+		kind := e.Entry.CommandKind()
+		return e.is(journal.Commanded) && e.Entry.Error == "" && (kind == order || string(kind) == order.End())
+	}
+	e := s.lastOn(host, at, isCommand)
+	if e == nil || e.Entry.CommandKind() != order {
+		return nil, span{}
+	}
+	lasted = span{e.Time, s.nextOn(host, at, isCommand)}
+	if e.Entry.Seconds > 0 {
+		lasted.to = earliest(lasted.to, e.Time.Add(seconds(e.Entry.Seconds)))
+	}
+	if !lasted.has(at) {
+		return nil, span{}
+	}
+	return e, lasted
 }
 
 func isHealth(e *Event) bool { return e.is(journal.Healthy, journal.Unhealthy) }

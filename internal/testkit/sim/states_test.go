@@ -199,3 +199,34 @@ func TestManyServicesDown(t *testing.T) {
 		}
 	})
 }
+
+// TestNameOfDrainedHost: a name is down if one of its hosts is drained and the other one fails, and the history has both reasons.
+func TestNameOfDrainedHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 2)
+		defer c.Stop()
+		for _, h := range c.Hosts {
+			h.Edit(func(cfg *config.Config) { cfg.ActivityChecks = nil })
+		}
+		c.Start()
+		time.Sleep(time.Minute)
+		begin, drained, failing := time.Now(), c.Hosts[0], c.Hosts[1]
+		order := func(o control.Order) {
+			if _, err := drained.Core().Order(t.Context(), o); err != nil {
+				t.Fatal(err)
+			}
+		}
+		order(control.Order{Action: control.Drain, Alias: sim.Service})
+		time.Sleep(5 * time.Second)
+		failed := time.Now()
+		failing.Break()
+		time.Sleep(10 * time.Second)
+		wantWords(t, historyOn(t, failing, sim.Service, begin).Text(), "is down", "run on server-01: mrkmctl undrain")
+		ended := time.Now()
+		order(control.Order{Action: control.Undrain, Alias: sim.Service})
+		time.Sleep(10 * time.Second)
+		history := historyOn(t, failing, sim.Service, begin)
+		wantOutage(t, history, failed, ended)
+		wantWords(t, history.Text(), "Cause: the health check on server-02 failed", "server-01 was drained", "!not known")
+	})
+}
