@@ -60,7 +60,7 @@ func CompileAt(s *expr.Script, service netip.AddrPort, env ...string) Probe {
 			if argv := c.Program(); argv != nil {
 				return runProgram(ctx, argv, env, new(outputHead))
 			}
-			return redact(c.Secrets(), newProbe[c.Name](c)(ctx))
+			return redact(c.Secrets(), runNotingAnswer(ctx, newProbe[c.Name](c)))
 		}))
 	}
 }

@@ -32,7 +32,7 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 		conn.Close()
 		return nil, err
 	}
-	return conn, nil
+	return withAnswerFlag(ctx, conn), nil
 }
 
 type insteadOf struct{}

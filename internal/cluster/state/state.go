@@ -108,6 +108,8 @@ type stateData struct {
 	ClaimedPorts []string `json:"claimed_ports,omitempty"`
 	// ProvenChecks has by alias the fingerprint of the client check that is known to have succeeded.
 	ProvenChecks map[string]string `json:"proven_checks,omitempty"`
+	// FailedChecks has by alias the state that its client check has shown last, unless that was up.
+	FailedChecks map[string]string `json:"failed_checks,omitempty"`
 
 	unknown map[string]json.RawMessage // fields of later releases
 }

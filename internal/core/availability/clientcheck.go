@@ -25,11 +25,14 @@ type Test struct {
 	Failures int
 	Since    time.Time
 	Error    string
+	// Answered reports that the error is about what a server has sent.
+	Answered bool
 }
 
 func (t Test) counts() bool      { return t.Refusal == "" && t.Proven }
 func (t Test) isUnproven() bool  { return t.Refusal == "" && !t.Proven }
 func (t Test) fails() bool       { return t.Failures > 0 }
+func (t Test) succeeds() bool    { return !t.fails() }
 func (t Test) isConfirmed() bool { return t.Failures >= confirmingFailures }
 
 // ClientCheck has the tests of a service at its virtual IP.
@@ -37,6 +40,8 @@ type ClientCheck struct {
 	Alias   string
 	Address netip.Addr
 	Tests   []Test
+	// Before is the state by earlier tests, also those at another host. Only a success ends it.
+	Before State
 }
 
 // Problems returns what the tests show about the service, and about their own setup.
@@ -44,14 +49,19 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	counting := selectTests(c.Tests, Test.counts)
 	failing := selectTests(counting, Test.fails)
 	unproven := selectTests(c.Tests, Test.isUnproven)
-	// The failure of a single host can be its own fault.
-	allAgree := len(failing) == len(counting) && len(counting) > 1
+	// The failure of a single host can be its own fault, so it begins no outage.
+	allAgree := len(failing) == len(counting) && (len(counting) > 1 || c.Before == Down)
+	isConfirmed := slices.ContainsFunc(failing, Test.isConfirmed)
+	hasFailed := c.Before == Down || c.Before == Degraded
 	switch {
-	case !slices.ContainsFunc(failing, Test.isConfirmed):
-	case allAgree: // the testers have no fault, so the problem names none
-		all = append(all, problem.Unreached.With(c.arguments(slices.MaxFunc(failing, bySince), nil)))
-	default:
-		all = append(all, problem.PartlyUnreached.With(c.arguments(slices.MinFunc(failing, bySince), failing)))
+	case isConfirmed && allAgree: // the testers have no fault, so the problem names none
+		shown := slices.MaxFunc(failing, bySince)
+		all = append(all, problem.Unreached.With(c.arguments(shown, nil)).Because(shown.faults()))
+	case isConfirmed:
+		shown := slices.MinFunc(failing, bySince)
+		all = append(all, problem.PartlyUnreached.With(c.arguments(shown, failing)).Because(shown.faults()))
+	case hasFailed && !slices.ContainsFunc(counting, Test.succeeds):
+		all = append(all, c.stillUnreached())
 	}
 	if wrong := selectTests(unproven, Test.isConfirmed); len(wrong) > 0 {
 		all = append(all, problem.NeverReached.With(c.arguments(wrong[0], wrong)))
@@ -60,6 +70,22 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 		all = append(all, problem.NoTester.With(c.arguments(Test{Error: c.Tests[0].Refusal}, c.Tests)))
 	}
 	return all
+}
+
+func (c ClientCheck) stillUnreached() problem.Problem {
+	p := problem.StillUnreached.With(c.arguments(Test{}, nil))
+	if c.Before == Down {
+		p.Clients = problem.AllClients
+	}
+	return p
+}
+
+// faults returns what is known of the cause of a failure.
+func (t Test) faults() problem.Faults {
+	if t.Answered {
+		return problem.AnswersWithError.With(problem.None{})
+	}
+	return nil
 }
 
 // arguments returns those of a problem of these tests. One of them supplies the error and the time.

@@ -21,6 +21,12 @@ var (
 		Remedy: "Try {address} from a client. If that fails too, look at the firewall of {host}, and for another machine with that address. " +
 			"Otherwise look at the firewall and the routes of {peers}.",
 	})
+	// StillUnreached has the harm of the problem before it.
+	StillUnreached = Define[Tests](Row{
+		Code: "still-unreached", Kind: KindService, Severity: Warning, Clients: SomeClients,
+		Title:  "the client-check of {alias} has not succeeded since it failed",
+		Remedy: "Wait a few seconds for the next tests.",
+	})
 	NeverReached = Define[Tests](Row{
 		Code: "never-reached", Kind: KindConfiguration, Severity: Info,
 		Title: "the client-check of {alias} has never succeeded", Reason: "{detail}",
@@ -34,6 +40,13 @@ var (
 			"Correct that on {peers}, or remove the key on {host}.",
 	})
 )
+
+// AnswersWithError is why a client check fails although the network works.
+var AnswersWithError = DefineFault[None](FaultRow{
+	Code: "answers-with-error", Title: "a server answers a client check, but not as expected",
+	Reason: "a server answers at the address",
+	Remedy: "Correct what the answer names, in the service or in client-check. If it is not from this service, look for another machine with the address.",
+})
 
 // Tests are the client checks of an alias at its virtual IP. Peers have failed, or do not test.
 type Tests struct {

@@ -58,7 +58,7 @@ func RealProbe(cfg func() *config.Config) Probe {
 			}
 		}
 		at := netip.AddrPortFrom(d.VIPs[0].Prefix.Addr(), 0)
-		return check.CompileAt(d.ClientCheck, at, cfg().Environment()...)(ctx)
+		return check.CompileAt(d.ClientCheck, at, cfg().Environment()...)(check.NotingAnswers(ctx))
 	}
 }
 

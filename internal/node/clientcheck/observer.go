@@ -2,7 +2,6 @@ package clientcheck
 
 import (
 	"context"
-	"math/rand/v2"
 	"net/netip"
 	"sync"
 	"time"
@@ -46,6 +45,7 @@ type Observer struct {
 	mu      sync.Mutex // guards what follows, and each watch
 	checks  map[string]clientCheck
 	watches map[string]*watch // of the aliases that this host serves
+	planned time.Time         // when watches last began and ended
 }
 
 // NewObserver returns the observer of a host.
@@ -57,6 +57,9 @@ func NewObserver(o Options) *Observer {
 func (o *Observer) Apply(cfg *config.Config) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if len(o.checks) == 0 { // Run has had no timer
+		o.planned = time.Now()
+	}
 	o.checks = checksOf(cfg)
 	o.applied.Set()
 }
@@ -65,8 +68,12 @@ func (o *Observer) Apply(cfg *config.Config) {
 func (o *Observer) Problems() (all []problem.Problem) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for alias, w := range o.watches {
-		if len(w.problems) > 0 && o.serves(roster.ServiceOf(o.View(), alias, nil)) {
+	for alias, c := range o.checks {
+		w := o.watches[alias]
+		if w == nil && o.State.FailedCheck(alias) != "" { // the remembered verdict holds before the next plan, too
+			w = newWatch(c, recall(o.State, c), o.planned)
+		}
+		if w != nil && len(w.problems) > 0 && o.serves(roster.ServiceOf(o.View(), alias, nil)) {
 			all = append(all, w.problems...)
 		}
 	}
@@ -84,11 +91,12 @@ func (o *Observer) Run(ctx context.Context) error {
 	var tested time.Time
 	for {
 		now := time.Now()
-		begin := now.Sub(tested) >= pollTimeout
+		plan, isUrgent := o.plan()
+		begin := isUrgent || now.Sub(tested) >= pollTimeout
 		if begin {
 			tested = now
 		}
-		o.pollAll(ctx, o.plan(), begin)
+		o.pollAll(ctx, plan, begin)
 		var next <-chan time.Time
 		if o.judge() {
 			next = time.After(time.Until(now.Add(pollInterval)))
@@ -102,20 +110,22 @@ func (o *Observer) Run(ctx context.Context) error {
 	}
 }
 
-// plan begins and ends watches, and returns for each tester what to ask.
-func (o *Observer) plan() map[netip.Addr]map[string]question {
+// plan begins and ends watches, and returns for each tester what to ask. Tests are urgent if a
+// watch begins with a verdict that only they can end.
+func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	plan, before := map[netip.Addr]map[string]question{}, o.watches
 	o.watches = map[string]*watch{}
-	for alias := range o.checks {
+	for alias, c := range o.checks {
 		service := roster.ServiceOf(o.View(), alias, nil)
 		if !o.serves(service) {
 			continue
 		}
 		w := before[alias]
 		if w == nil {
-			w = newWatch(uint16(rand.Uint32()))
+			w = newWatch(c, recall(o.State, c), o.planned)
+			isUrgent = isUrgent || len(w.problems) > 0
 		}
 		o.watches[alias] = w
 		for _, tester := range availability.Testers(service, o.Hears, w.refused) {
@@ -130,7 +140,11 @@ func (o *Observer) plan() map[netip.Addr]map[string]question {
 			o.Changed.Set()
 		}
 	}
-	return plan
+	o.planned = time.Now()
+	if isUrgent {
+		o.Changed.Set()
+	}
+	return plan, isUrgent
 }
 
 // pollAll polls all testers at once. Each gets one request at a time.
@@ -182,9 +196,10 @@ func (o *Observer) judge() (hasChecks bool) {
 		if w.proves(c.fingerprint) {
 			o.State.NoteProvenCheck(alias, c.fingerprint)
 		}
-		if w.judge(c, o.State.ProvenCheck(alias), time.Now()) {
+		if w.judge(c, recall(o.State, c), time.Now()) {
 			o.Changed.Set()
 		}
+		remember(o.State, alias, w.verdict(time.Now()))
 	}
 	return len(o.checks) > 0
 }

@@ -44,6 +44,8 @@ type result struct {
 	Failures   int           `json:"failures,omitempty"`
 	FailingFor time.Duration `json:"failing_for,omitempty"`
 	Error      string        `json:"error,omitempty"`
+	// Answered reports that the server has answered the latest test that failed.
+	Answered bool `json:"answered,omitempty"`
 }
 
 // split divides a poll into polls that fit a packet each.

@@ -97,6 +97,7 @@ func (t *Tester) handlePoll(_ context.Context, from netip.Addr, p poll) map[stri
 			s.wanted, s.isDue = now, true
 		}
 		results[alias] = s.result(now, t.state.ProvenCheck(alias))
+		remember(t.state, alias, q.Verdict)
 		t.witness.hear(alias, from, q.Verdict, results[alias].Error, now)
 	}
 	t.polled.Set()
@@ -173,6 +174,7 @@ func (s *series) result(now time.Time, proven string) result {
 	r := result{Check: s.id.fingerprint, Proven: proven == s.id.fingerprint}
 	if s.err != nil {
 		r.Failures, r.FailingFor, r.Error = s.failures, now.Sub(s.failingSince), s.err.Error()
+		r.Answered = check.IsAnswered(s.err)
 	}
 	return r
 }

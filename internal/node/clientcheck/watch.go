@@ -2,6 +2,7 @@ package clientcheck
 
 import (
 	"maps"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"time"
@@ -13,6 +14,9 @@ import (
 // repliesCount is how long the reply of a tester counts, so that a lost packet changes no state.
 const repliesCount = 2 * testInterval
 
+// verdictOutlasts is how long a verdict holds without a test that confirms it, beyond the timeout of a test.
+const verdictOutlasts = 4 * testInterval
+
 // watch has the replies about one alias since this host began to serve it.
 type watch struct {
 	series  uint16 // see question.Series
@@ -21,6 +25,8 @@ type watch struct {
 	// problems are those of the latest judgement, which was at judged.
 	problems []problem.Problem
 	judged   time.Time
+	// confirmed is when tests last had a verdict of their own, or the watch began.
+	confirmed time.Time
 }
 
 // reply is a result with the time at which it arrived.
@@ -29,8 +35,14 @@ type reply struct {
 	at time.Time
 }
 
-func newWatch(series uint16) *watch {
-	return &watch{series: series, replies: map[netip.Addr]reply{}, refused: map[netip.Addr]time.Time{}}
+// newWatch returns a watch with the verdict that the host remembers. The host has not served before since.
+func newWatch(c clientCheck, m memory, since time.Time) *watch {
+	w := &watch{
+		series: uint16(rand.Uint32()), replies: map[netip.Addr]reply{}, refused: map[netip.Addr]time.Time{},
+		judged: since, confirmed: since,
+	}
+	w.judge(c, m, since)
+	return w
 }
 
 // note takes the reply of a tester.
@@ -55,21 +67,26 @@ func (w *watch) proves(fingerprint string) bool {
 	return false
 }
 
-// judge updates the problems, and reports whether one has begun or ended. proven is the
-// fingerprint of the check of which this host remembers a success.
-func (w *watch) judge(c clientCheck, proven string, now time.Time) (changed bool) {
+// judge updates the problems, and reports whether one has begun or ended.
+func (w *watch) judge(c clientCheck, m memory, now time.Time) (changed bool) {
 	maps.DeleteFunc(w.replies, func(_ netip.Addr, r reply) bool { return now.Sub(r.at) > repliesCount })
 	tested := availability.ClientCheck{Alias: c.duty.Name, Address: c.address()}
+	if now.Sub(w.confirmed) < c.timeout+verdictOutlasts {
+		tested.Before = m.state
+	}
 	for _, tester := range slices.SortedFunc(maps.Keys(w.replies), netip.Addr.Compare) {
 		r := w.replies[tester]
 		tested.Tests = append(tested.Tests, availability.Test{
-			Tester: tester, Refusal: r.Refusal, Proven: r.Check == proven || w.proves(r.Check),
-			Failures: r.Failures, Since: r.at.Add(-r.FailingFor), Error: r.Error,
+			Tester: tester, Refusal: r.Refusal, Proven: r.Check == m.proven || w.proves(r.Check),
+			Failures: r.Failures, Since: r.at.Add(-r.FailingFor), Error: r.Error, Answered: r.Answered,
 		})
 	}
 	found := tested.Problems()
 	for i, p := range found {
 		found[i].Since = w.beginning(p)
+		if p.Harm() != problem.Harmless && p.Code != problem.StillUnreached.Code {
+			w.confirmed = now
+		}
 	}
 	changed = !slices.EqualFunc(found, w.problems, isSame)
 	w.problems, w.judged = found, now
@@ -82,7 +99,8 @@ func (w *watch) beginning(p problem.Problem) time.Time {
 	if i := slices.IndexFunc(w.problems, func(known problem.Problem) bool { return isSame(known, p) }); i >= 0 {
 		return w.problems[i].Since
 	}
-	if len(w.problems) > 0 && p.Since.Before(w.judged) {
+	isRemembered := p.Code == problem.StillUnreached.Code
+	if isRemembered || len(w.problems) > 0 && p.Since.Before(w.judged) {
 		return w.judged
 	}
 	return p.Since

@@ -320,11 +320,75 @@ func TestMoveEndsOutage(t *testing.T) {
 			t.Fatal(err)
 		}
 		moved := time.Now()
-		time.Sleep(time.Second) // so long, a host shows the facts that it has
+		c.Within(recovered+time.Second, "up", hasState(t, next, availability.Up)) // for a second, a host shows the facts that it has
 		c.Holds(10*time.Second, "up", hasState(t, next, availability.Up))
 		wantTesters(t, c, 0, 2)
 		wantPeriod(t, next, availability.Down, blocked, moved)
 		return next
+	})
+}
+
+// TestDownUntilATestSucceeds: neither a move nor a restart ends an outage that they do not cure.
+func TestDownUntilATestSucceeds(t *testing.T) {
+	restart := func(i int) func(*testing.T, *sim.Cluster) *sim.Host {
+		return func(_ *testing.T, c *sim.Cluster) *sim.Host {
+			c.Hosts[i].Kill()
+			c.Hosts[i].Start()
+			return c.Hosts[0]
+		}
+	}
+	for name, change := range map[string]func(*testing.T, *sim.Cluster) (active *sim.Host){
+		"the active host restarts": restart(0),
+		"a tester restarts":        restart(1),
+		"a move": func(t *testing.T, c *sim.Cluster) *sim.Host {
+			if _, err := move(t, c, c.Hosts[1]); err != nil {
+				t.Fatal(err)
+			}
+			return c.Hosts[1]
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+				c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Dropped })
+				blocked := time.Now()
+				time.Sleep(10 * time.Second)
+				active := change(t, c)
+				c.Holds(15*time.Second, "not up", func() string {
+					a := active.Core().Assess(t.Context())
+					if a.Standing(availability.OfService(sim.Service)).State == availability.Up {
+						return a.Verdict().Text
+					}
+					return ""
+				})
+				c.World.SetWays(nil)
+				opened := time.Now()
+				time.Sleep(noticed)
+				wantWords(t, wantPeriod(t, active, availability.Down, blocked, opened), "timed out", "!degraded")
+				return active
+			})
+		})
+	}
+}
+
+// TestOutageWithoutTesters: an outage that nobody can confirm any more does not last for ever.
+func TestOutageWithoutTesters(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		blockAt(c, c.Hosts[0], sim.Refused)
+		time.Sleep(noticed)
+		c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Looped })
+		c.Within(2*noticed, "up", hasState(t, c.Hosts[0], availability.Up))
+		return c.Hosts[0]
+	})
+}
+
+// TestServerAnswersWithError: the advice is not about the network if the server has answered.
+func TestServerAnswersWithError(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		blockAt(c, c.Hosts[0], sim.Rejected)
+		time.Sleep(noticed)
+		lines := c.Hosts[2].Core().Assess(t.Context()).Verdict().Explanation()
+		wantWords(t, strings.Join(lines, "\n"), "access denied", "Correct what the answer names", "!firewall", "!mrkmctl move")
+		return c.Hosts[0]
 	})
 }
 

@@ -21,10 +21,11 @@ type Way uint8
 
 // The ways.
 const (
-	Open    Way = iota
-	Refused     // by a firewall, or by another machine with the address
-	Dropped     // by a firewall
-	Looped      // the host has the address itself
+	Open     Way = iota
+	Refused      // by a firewall, or by another machine with the address
+	Dropped      // by a firewall
+	Looped       // the host has the address itself
+	Rejected     // the server answers with an error
 )
 
 // clientWays has the ways to the virtual IPs, and counts the tests on them.
@@ -76,6 +77,8 @@ func (h *Host) testAsClient(ctx context.Context, d config.Duty) error {
 		switch {
 		case way == Looped:
 			return fmt.Errorf("the standby has the address itself: %w", check.ErrUnknown)
+		case way == Rejected:
+			return check.Answered(errors.New("access denied"))
 		case way == Dropped, holder == nil:
 		case way == Refused, !holder.Works(), d.ClientCheck.String() == WrongCheck:
 			return errors.New("connection refused")

@@ -1,0 +1,65 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+)
+
+// This file tells a server that answers with an error from one that cannot be reached, for all protocols alike.
+
+// answeredError is the failure of a check to which a server has sent something.
+type answeredError struct{ error }
+
+func (e answeredError) Unwrap() error { return e.error }
+
+// Answered marks the error of a check whose server has sent something.
+func Answered(err error) error { return answeredError{err} }
+
+// IsAnswered reports whether an error has that mark. Those of programs never have it.
+func IsAnswered(err error) bool { return errors.As(err, new(answeredError)) }
+
+type (
+	notesAnswers struct{}
+	answerFlag   struct{}
+)
+
+// NotingAnswers returns a context in which probes mark their errors for [IsAnswered].
+func NotingAnswers(ctx context.Context) context.Context {
+	return context.WithValue(ctx, notesAnswers{}, true)
+}
+
+// runNotingAnswer runs the probe of one check, and marks its error if ctx asks for that.
+func runNotingAnswer(ctx context.Context, probe Probe) error {
+	if ctx.Value(notesAnswers{}) == nil {
+		return probe(ctx)
+	}
+	var answered atomic.Bool
+	err := probe(context.WithValue(ctx, answerFlag{}, &answered))
+	if err != nil && answered.Load() {
+		return Answered(err)
+	}
+	return err
+}
+
+// withAnswerFlag returns a connection that sets the flag in ctx, if there is one.
+func withAnswerFlag(ctx context.Context, conn net.Conn) net.Conn {
+	if answered, has := ctx.Value(answerFlag{}).(*atomic.Bool); has {
+		return flaggingConn{conn, answered}
+	}
+	return conn
+}
+
+type flaggingConn struct {
+	net.Conn
+	answered *atomic.Bool
+}
+
+func (c flaggingConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.answered.Store(true)
+	}
+	return n, err
+}

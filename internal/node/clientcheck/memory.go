@@ -1,0 +1,35 @@
+package clientcheck
+
+import (
+	"murakumo/internal/cluster/state"
+	"murakumo/internal/core/availability"
+)
+
+// This file keeps the latest verdict on the active host and on its testers, one of which is usually
+// the next active host. So neither a restart nor a move ends an outage, but only a test.
+
+// memory is what a host knows of earlier tests of an alias.
+type memory struct {
+	// proven is the fingerprint of the check that is known to have succeeded.
+	proven string
+	// state is that of the latest verdict.
+	state availability.State
+}
+
+// recall returns the memory of a check. One that has never succeeded has no verdict.
+func recall(file *state.File, c clientCheck) memory {
+	m := memory{proven: file.ProvenCheck(c.duty.Name)}
+	if m.proven == c.fingerprint {
+		m.state = availability.ParseState(file.FailedCheck(c.duty.Name))
+	}
+	return m
+}
+
+// remember saves a verdict.
+func remember(file *state.File, alias string, v verdict) {
+	word := ""
+	if v != (verdict{}) {
+		word = v.State.String()
+	}
+	file.NoteFailedCheck(alias, word)
+}
