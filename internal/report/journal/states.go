@@ -37,6 +37,7 @@ type condition struct {
 	withdrawn bool
 	vacant    bool
 	code      problem.Code // of the worst cause
+	peers     string       // of that cause
 	at        string       // see [Entry.At]
 }
 
@@ -94,6 +95,7 @@ func changeTo(s availability.Standing, look Look) change {
 			c.cause.Clients = p.Harm()
 		}
 	}
+	c.peers = fmt.Sprint(c.cause.Peers)
 	if c.code = c.cause.Code; s.Kind == availability.Listener {
 		c.at = c.cause.Alias
 	}
@@ -153,6 +155,7 @@ func (c change) entry(look Look) Entry {
 	if c.code != "" {
 		words := look.Words(c.cause)
 		e.Cause, e.Why, e.Remedy = cause.Cause{Code: string(c.code)}, words.Text(), words.Remedy
+		e.Peers = c.cause.Peers
 	}
 	return e
 }

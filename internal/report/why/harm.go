@@ -36,7 +36,7 @@ func (t *timeline) harmIncidents(harms []*record) (all []*Incident) {
 	slices.SortStableFunc(harms, func(a, b *record) int { return a.from.Compare(b.from) })
 	var groups []*harmGroup
 	for _, r := range harms {
-		g := last(groups, r.belongsTo)
+		g := last(groups, func(g *harmGroup) bool { return r.belongsTo(g) && !t.leavesOut(g.span, r.span) })
 		if g == nil {
 			g = &harmGroup{span: r.span, first: r, subjects: map[availability.Subject]bool{}}
 			groups = append(groups, g)
@@ -63,8 +63,11 @@ func (r *record) belongsTo(g *harmGroup) bool {
 	if r.state != first.state || r.subject.Kind != first.subject.Kind || r.event.Entry.Cause != first.event.Entry.Cause {
 		return false
 	}
-	returns := g.subjects[r.subject] && r.from.Sub(g.to) < flapping
-	return returns || r.from.Sub(latestOne.from) < atOnce
+	if before := last(g.records, func(o *record) bool { return o.subject == r.subject }); before != nil {
+		blamesSame := slices.Equal(before.event.Entry.Peers, r.event.Entry.Peers)
+		return blamesSame && r.from.Sub(g.to) < flapping
+	}
+	return r.from.Sub(latestOne.from) < atOnce
 }
 
 func (t *timeline) harmIncident(g *harmGroup) *Incident {

@@ -41,7 +41,7 @@ type Past struct {
 // Review returns what the journals have about a time.
 func Review(p Past) History {
 	t := newTimeline(p.Nodes, p.Now)
-	t.zoned = true
+	t.zoned, t.asked = true, p.Since
 	stories := t.stories(p)
 	h := t.review(p, stories)
 	t.measure(&h, stories)
@@ -75,6 +75,12 @@ func (t *timeline) review(p Past, stories []*story) History {
 		h.Begins = time.Time{}
 	}
 	return h
+}
+
+// leavesOut reports whether the history has only the later one of two times. They are no one incident
+// then: its sum and its cause would be those of a time that nobody has asked about.
+func (t *timeline) leavesOut(earlier, later span) bool {
+	return earlier.to.Before(t.asked) && !later.to.Before(t.asked)
 }
 
 // begins returns since when the journals lack nothing.

@@ -98,7 +98,7 @@ func (s *story) incidents(troubles []*trouble) (all []*Incident) {
 	}
 	sortIncidents(all)
 	s.addEvents(all)
-	return withRepeats(all)
+	return s.withRepeats(all)
 }
 
 // matters reports whether somebody may ask about an event of an alias, although no client noticed it.
@@ -236,9 +236,9 @@ func (s *story) addEvents(all []*Incident) {
 }
 
 // withRepeats joins the incidents that followed each other soon, for the same reason.
-func withRepeats(incidents []*Incident) (all []*Incident) {
+func (t *timeline) withRepeats(incidents []*Incident) (all []*Incident) {
 	for _, next := range incidents {
-		if len(all) == 0 || !all[len(all)-1].isRepeatedBy(next) {
+		if len(all) == 0 || !all[len(all)-1].isRepeatedBy(next) || t.leavesOut(all[len(all)-1].span, next.span) {
 			all = append(all, next)
 			continue
 		}

@@ -44,5 +44,6 @@ func (s *story) asEventOfActive(tested *Event) *Event {
 	e := *tested
 	e.Node, e.Name = active, s.name(active)
 	e.Entry.Cause, e.Entry.Why = cause.Cause{Code: string(row.Code)}, words.Text()
+	e.Entry.Peers = []netip.Addr{tested.Node}
 	return &e
 }

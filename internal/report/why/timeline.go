@@ -90,7 +90,8 @@ type miss struct {
 // timeline has all that the journals record.
 type timeline struct {
 	now         time.Time
-	zoned       bool // times in sentences have their zone, because somebody reads them elsewhere
+	asked       time.Time // since when a history is wanted
+	zoned       bool      // times in sentences have their zone, because somebody reads them elsewhere
 	nodes       map[netip.Addr]*Node
 	events      map[string][]*Event // by alias, the oldest first; "" has those of hosts
 	runs        map[netip.Addr][]*run

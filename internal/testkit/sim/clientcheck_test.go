@@ -165,6 +165,39 @@ func TestTestersDisagree(t *testing.T) {
 	})
 }
 
+// TestRepeatsKeepTheirCauses: an incident has neither the host of another one, nor what was over before the time in question.
+func TestRepeatsKeepTheirCauses(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		lasts := func(fault func()) (began time.Time) {
+			began = time.Now()
+			fault()
+			time.Sleep(noticed)
+			c.World.SetWays(nil)
+			time.Sleep(noticed)
+			return began
+		}
+		textSince := func(since time.Time) string {
+			history, err := c.Hosts[0].Core().History(t.Context(), sim.Service, since)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return history.Text()
+		}
+		first := lasts(func() { setWayOf(c, c.Hosts[2], sim.Refused) })
+		lasts(func() { setWayOf(c, c.Hosts[1], sim.Refused) })
+		wantWords(t, textSince(first), "all clients: server-03 cannot reach", "all clients: server-02 cannot reach", "!2 times")
+
+		for _, fault := range []func(){
+			func() { setWayOf(c, c.Hosts[1], sim.Refused) },
+			func() { blockAt(c, c.Hosts[0], sim.Refused) },
+		} {
+			lasts(fault)
+			wantWords(t, textSince(lasts(fault)), "cannot reach", "! times, for")
+		}
+		return c.Hosts[0]
+	})
+}
+
 // TestOnlyTesterFails: a host that cannot test has no vote, and the one that remains proves no outage.
 func TestOnlyTesterFails(t *testing.T) {
 	for name, cannotTest := range map[string]func(*sim.Host){
