@@ -58,7 +58,7 @@ var (
 	Unhealthy   = define("unhealthy", "unhealthy, {can}")
 	Unreachable = define("unreachable", "{detail}, {can}")
 	Superseded  = define("superseded", "{detail}") // and another host asks for the virtual IPs
-	Drained     = define("drained", "an operator drains this host, {can}")
+	Drained     = define("drained", "an operator sends it away, {can}")
 	Preempted   = define("preempted", "{node} has a better priority and has been healthy for {detail}")
 	Undelivered = define("undelivered", "the cloud does not move the address here, {can}")
 	Removed     = define("removed", "the service is removed from this host")

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -343,7 +344,7 @@ func (c *Commands) freeze(ctx context.Context, o control.Order, user, details st
 	if o.Action == control.Unfreeze {
 		r.End, r.Note, text = true, "allowed automatic changes again", "automatic changes again on "
 	} else {
-		r.Seconds, r.Note, r.Hold.Why = o.Seconds, "froze the services of this host"+details, "frozen by "+user+details
+		r.Seconds, r.Note, r.Hold.Why = o.Seconds, "froze "+cmp.Or(o.Alias, "all services")+details, "frozen by "+user+details
 	}
 	text += strings.Join(names, ", ")
 	if len(earlier) > 0 {
