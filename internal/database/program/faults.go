@@ -15,6 +15,14 @@ var (
 	})
 )
 
+var acksOverruled = problem.DefineFault[replicaCount](problem.FaultRow{
+	Code: "replicas-overruled", Title: "something keeps raising the number of replicas that writes need",
+	Reason: "something keeps setting the server to need {replicas} replicas for a write",
+	Remedy: "Stop what sets that, such as a configuration tool. The daemon owns this setting: with Redis, it is min-replicas-to-write.",
+})
+
+type replicaCount struct{ Replicas int }
+
 // printed is the rest of a line after its first word.
 type printed struct{ Text string }
 

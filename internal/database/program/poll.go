@@ -32,6 +32,9 @@ func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil && !a.Loading {
+		if s.Synchronous > 0 { // otherwise the operator owns that setting
+			s.overruled = s.overruled.after(a, s.primary.syncGroup.Acks, time.Now())
+		}
 		return s.toStatus(a), nil
 	}
 	_, isDown := errors.AsType[Down](err)
@@ -165,7 +168,7 @@ func (s *Server) toStatus(a Answer) database.Status {
 		Unready:        a.Unready,
 	}
 	if a.Primary {
-		status.NoWrites = problem.FirstOf(a.NoWrites, a.Fault)
+		status.NoWrites = problem.FirstOf(a.NoWrites, a.Fault, s.overruled.faults())
 		status.WriteStamp = a.WriteStamp
 	}
 	if a.Busy.Any() {

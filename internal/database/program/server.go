@@ -43,6 +43,7 @@ type Server struct {
 	replica   replicaState
 	primary   primaryState
 	timelines timelineCache
+	overruled overruling
 }
 
 // The runner finds Demote by a type assertion.
