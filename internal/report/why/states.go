@@ -187,6 +187,9 @@ func (s *story) addHarms() {
 			continue
 		}
 		l := &lapse{r.span, s.reasonOf(r)}
+		if l.why.Code == Unknown && !s.dutiless { // an active host that meets others is barred for a moment, and serves
+			continue
+		}
 		if drain := s.drainBehind(r); drain != nil {
 			l.from, l.why = drain.Time, Reason{Code: Drained, Node: drain.Node, User: drain.Entry.User, Detail: drain.Entry.Note}
 		}

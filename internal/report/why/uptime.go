@@ -136,6 +136,10 @@ func (h History) uptimeLine() string {
 		return ""
 	}
 	lowest := slices.MinFunc(known, func(a, b Uptime) int { return cmp.Compare(*a.Percent, *b.Percent) })
+	isUnsure := slices.ContainsFunc(h.Incidents, func(i Incident) bool { return i.Unsure })
+	if isUnsure && *lowest.Percent == 100 && seconds(lowest.Unknown) < time.Second {
+		return "" // it would deny what may have been an outage
+	}
 	text := fmt.Sprintf("Uptime: %v %%", *lowest.Percent)
 	if len(known) > 1 {
 		text = fmt.Sprintf("Lowest uptime: %v %% (%s)", *lowest.Percent, lowest.Label)
