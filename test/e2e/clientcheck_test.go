@@ -24,18 +24,18 @@ func TestClientCheck(t *testing.T) {
 	client := l.plug(t, "client", "10.0.0.50")
 	firewall := func(rules string) { run(t, "ip", "netns", "exec", active.ns, "nft", rules) }
 
+	// A standby with the address would test its own service. Without its vote, one tester is left,
+	// which begins no outage.
+	run(t, "ip", "netns", "exec", three.ns, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore")
+	run(t, "ip", "-n", three.ns, "route", "add", "local", vip, "dev", "lo")
 	firewall("table ip wall { chain input { type filter hook input priority 0; iifname eth0 tcp dport " + vipPort + " drop; }; }")
 	blocked := time.Now()
 	if host := ask(t.Context(), client, net.JoinHostPort(vip, vipPort)); host != "" {
 		t.Fatalf("%s serves a client through the firewall", host)
 	}
-	two.says(t, "other hosts cannot reach web on server-01: … timed out", "why", "web")
-
-	// A standby with the address would test its own service. Without its vote, one tester is left.
-	run(t, "ip", "netns", "exec", three.ns, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore")
-	run(t, "ip", "-n", three.ns, "route", "add", "local", vip, "dev", "lo")
 	two.says(t, "server-02 cannot reach web", "why", "web")
 	run(t, "ip", "-n", three.ns, "route", "del", "local", vip, "dev", "lo")
+	two.says(t, "other hosts cannot reach web on server-01: … timed out", "why", "web")
 
 	firewall("flush ruleset")
 	opened := time.Now()
