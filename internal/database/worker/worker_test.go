@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -94,7 +95,30 @@ func (h host) begin(restarts bool) int {
 	if worker, err := os.FindProcess(int(pid.Load())); err == nil {
 		h.Cleanup(func() { _ = worker.Kill() })
 	}
+	if restarts {
+		h.awaitOrphan(int(pid.Load()))
+	}
 	return int(pid.Load())
+}
+
+// awaitOrphan waits until a worker has noticed the end of its daemon. Then its only socket is the listener.
+func (h host) awaitOrphan(pid int) {
+	h.Helper()
+	if err := needs.Poll(func() error {
+		descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // the pattern is valid
+		sockets := 0
+		for _, descriptor := range descriptors {
+			if target, _ := os.Readlink(descriptor); strings.HasPrefix(target, "socket:") {
+				sockets++
+			}
+		}
+		if sockets != 1 {
+			return fmt.Errorf("the worker has %d sockets", sockets)
+		}
+		return nil
+	}); err != nil {
+		h.Fatal(err)
+	}
 }
 
 // endTransfer returns when the worker has everything.
