@@ -150,7 +150,8 @@ func (u serverUnit) stopBoth(t *testing.T) {
 
 // fillDisk fills the disk of the log of Redis, which then cannot start.
 func (u serverUnit) fillDisk(t *testing.T) {
-	u.host.shell(t, `mount -t tmpfs -o size=1m,nr_inodes=2,mode=777 tmpfs /var/log/redis; touch /var/log/redis/filler`)
+	u.host.shell(t, `mount -t tmpfs -o size=1m,nr_inodes=2,mode=750 tmpfs /var/log/redis
+		chown redis:redis /var/log/redis; touch /var/log/redis/filler`)
 	u.host.run(t, "kill", "-KILL", u.property(t, "MainPID"))
 	u.await(t, "ActiveState", "failed")
 	u.host.run(t, "rm", "/var/log/redis/filler")
