@@ -20,7 +20,7 @@ var (
 	faults        = flag.Int("faults", 0, "how many faults TestPostgres and TestMariaDB cause, and TestCombinations for each product")
 	clusters      = flag.Int("clusters", 1, "how many clusters have these faults, side by side")
 	each          = flag.Int("each", 20, "after how many faults TestCombinations replaces a cluster by one with another combination")
-	failOnReports = flag.Bool("reports", false, "a wrong report fails TestCombinations; otherwise it is printed and counted")
+	failOnReports = flag.Bool("reports", false, "a wrong report fails TestCombinations and TestRandomFaults; otherwise it is only counted")
 	only          = flag.String("only", "", "part of the names of the faults that they have")
 )
 

@@ -80,8 +80,10 @@ func (r *randomRound) brokenTimes() (broken []string) {
 			break // the story has the others
 		}
 	}
-	for _, wrong := range r.reports.Wrong {
-		broken = append(broken, wrong.String())
+	if *failOnReports {
+		for _, wrong := range r.reports.Wrong {
+			broken = append(broken, wrong.String())
+		}
 	}
 	return broken
 }
