@@ -202,8 +202,11 @@ func TestDiskFillsTwice(t *testing.T) {
 				return nil
 			}))
 		}
+		r.do("BGREWRITEAOF") // only a file that a rewrite has begun gets gaps
+		await("aof_rewrite_in_progress:0")
 		value, filler := strings.Repeat("v", 10_000), filepath.Join(disk, "filler")
 		for _, key := range []string{"first", "second"} {
+			r.want("OK", "SET", "small", "1") // so that a part of the next write fits into the last block
 			fails(t, os.WriteFile(filler, make([]byte, 8<<20), 0o600), "no space left")
 			r.want("OK", "SET", key, value)
 			await("aof_last_write_status:err")
