@@ -13,11 +13,13 @@ import (
 	"murakumo/internal/cluster/exclusive"
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/config"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/database"
 	"murakumo/internal/database/product"
 	"murakumo/internal/database/rules"
 	"murakumo/internal/database/runner"
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/journal"
 )
 
 // unreadyServer has a restored backup, and other hosts could not follow it.
@@ -79,4 +81,31 @@ func TestAdoptWithoutVoter(t *testing.T) {
 			}
 		})
 	}
+}
+
+// restartableServer is a server that runs.
+type restartableServer struct{ unreadyServer }
+
+func (*restartableServer) Poll(context.Context) (database.Status, error) {
+	return database.Status{SystemID: "7", Up: true, RunID: "now"}, nil
+}
+
+// The journal of a replica has the order to restart once, with the host that gave it.
+func TestRestartIsRecorded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		self, sender, log := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.4"), slog.New(slog.DiscardHandler)
+		r := bareDatabase()
+		r.server, r.Catalog, r.Journal = &restartableServer{}, catalog.New(catalog.Options{Self: self}), journal.New(journal.Options{Log: log})
+		r.runner = runner.NewRunner(runner.RunnerOptions{Server: r.server, Topologies: topologyStore{r.dbBase}, Log: log, Situation: func() rules.Situation { return rules.Situation{} }})
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go func() { _ = r.runner.Run(ctx) }()
+		synctest.Wait()
+		for _, run := range []string{"before", "now", "now"} {
+			r.restarts.record(sender, RestartArgs{Alias: "db", Run: run, User: "alice"})
+		}
+		if all := r.Journal.Entries("db"); len(all) != 1 || all[0].User != "alice" || all[0].From != sender {
+			t.Errorf("the journal has %+v", all)
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/rules"
+	"murakumo/internal/report/journal"
 )
 
 // This file has the part of one host in planned work: the checkpoint before a move, and a restart.
@@ -20,6 +21,8 @@ const dueEvery = 5 * time.Second
 type restartWatcher struct {
 	*dbBase
 	due atomic.Pointer[due]
+	// recorded is the run of the server whose restart the journal has.
+	recorded atomic.Value
 }
 
 // due is what waits for the end of one run of the server.
@@ -70,6 +73,7 @@ func (d *Duties) handleRestart(ctx context.Context, from netip.Addr, args Restar
 	_, restartable := db.server.(database.Restartable)
 	if restartable && args.Run != "" {
 		db.Log.Info("database: restarting the replica", "alias", db.name, "reason", db.restarts.restartDue(), "user", args.User, "peer", from)
+		db.restarts.record(from, args)
 		db.runner.Restart(args.Run)
 		return &dbreport.Member{}
 	}
@@ -89,6 +93,16 @@ func (d *Duties) handleRestart(ctx context.Context, from netip.Addr, args Restar
 		m.Lowered = server.Lowered(ctx)
 	}
 	return &m
+}
+
+// record notes the order to restart the server in the journal. The sender repeats its request until
+// the server has restarted, so only the first one for the present run counts.
+func (w *restartWatcher) record(from netip.Addr, args RestartArgs) {
+	if args.Run != w.runner.State().Server.RunID || w.recorded.Swap(args.Run) == args.Run {
+		return
+	}
+	e := journal.Entry{Event: journal.Commanded, Alias: w.name, User: args.User, Why: "ordered a restart of the server on this host"}
+	w.Journal.Add(e.GivenOn(from, w.Catalog.View().Self()))
 }
 
 // lowerer is a server with limits that only a restart of the primary can lower.

@@ -92,10 +92,7 @@ func (c *Commands) holdEntry(from netip.Addr, r holdArgs) journal.Entry {
 	if r.End {
 		e.Reason = r.Hold.Kind.End()
 	}
-	if from != c.View().Self() {
-		e.From = from
-	}
-	return e
+	return e.GivenOn(from, c.View().Self())
 }
 
 // endAfter returns the end of a hold that lasts for some seconds, zero if it lasts until an operator ends it.

@@ -137,6 +137,14 @@ type Entry struct {
 	Signs bool `json:"signs,omitempty"`
 }
 
+// GivenOn returns the entry of a command that a request from a host has brought to the host self.
+func (e Entry) GivenOn(host, self netip.Addr) Entry {
+	if host != self {
+		e.From = host
+	}
+	return e
+}
+
 // format is the format of a line in the file. A line without a format has format 1. New fields and events need no new
 // format. Raise it if a field gets another meaning: earlier releases then keep the line in the file, but do not show it.
 const format = 1

@@ -21,8 +21,10 @@ type Reason struct {
 	Node  netip.Addr   `json:"node,omitzero"`
 	Other netip.Addr   `json:"other,omitzero"`
 	Hosts []netip.Addr `json:"hosts,omitempty"`
-	User  string       `json:"user,omitempty"`
 	Keys  []string     `json:"keys,omitempty"` // of the configuration
+	// User gave the command. From is the host on which that happened, unless it is Node.
+	User string     `json:"user,omitempty"`
+	From netip.Addr `json:"from,omitzero"`
 	// Product is the database server that has ended, such as PostgreSQL.
 	Product string `json:"product,omitempty"`
 	// Seconds is how long a wait lasted, and Detail is an error or a note.
@@ -145,7 +147,7 @@ func (t *timeline) fill(text string, r Reason, alias string) string {
 	return strings.NewReplacer(
 		"{node}", t.name(r.Node), "{other}", t.name(r.Other), "{hosts}", hosts, "{alias}", alias,
 		"{product}", r.Product, "{detail}", r.Detail,
-		"{user}", cmp.Or(r.User, "an operator"), "{keys}", strings.Join(r.Keys, ", "), "{seconds}", exactly(seconds(r.Seconds)),
+		"{user}", t.operator(r.User, r.From), "{keys}", strings.Join(r.Keys, ", "), "{seconds}", exactly(seconds(r.Seconds)),
 	).Replace(text)
 }
 
@@ -206,7 +208,7 @@ func (r Reason) isLike(o Reason) bool {
 		return false
 	}
 	detailCounts := r.Code == Meanwhile || r.Code == ServerCrashed
-	return r.Code == o.Code && r.Node == o.Node && r.Other == o.Other && r.User == o.User && (!detailCounts || r.Detail == o.Detail)
+	return r.Code == o.Code && r.Node == o.Node && r.Other == o.Other && r.User == o.User && r.From == o.From && (!detailCounts || r.Detail == o.Detail)
 }
 
 // checkSettings are the settings of an alias on which the result of its health check depends.

@@ -300,7 +300,7 @@ func (t *timeline) removal(node netip.Addr, at time.Time) Reason {
 	why := Reason{Code: HostRemoved, Node: node}
 	isCommand := func(e *Event) bool { return e.Entry.Reason == journal.Remove && e.Entry.Target == node }
 	if e := last(during(t.events[""], span{at, at}.widened(together)), isCommand); e != nil {
-		why.User = e.Entry.User
+		why.User, why.From = e.Entry.User, e.Node
 	}
 	return why
 }

@@ -356,7 +356,8 @@ var releases = map[string]Code{
 func (r *replay) order(code Code, kind cause.Order) Reason {
 	why := Reason{Code: code, Node: r.node}
 	if e := r.orders[kind]; e != nil && kind != "" {
-		why.User, why.Other, why.Detail = e.Entry.User, cmp.Or(e.Entry.Target, r.addressOf(e.Entry.MovedTo())), e.Entry.Note
+		why.User, why.From = e.Entry.User, e.Entry.From
+		why.Other, why.Detail = cmp.Or(e.Entry.Target, r.addressOf(e.Entry.MovedTo())), e.Entry.Note
 	}
 	return why
 }

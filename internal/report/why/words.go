@@ -3,6 +3,7 @@ package why
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -44,7 +45,7 @@ func (t *timeline) sentence(event *Event) string {
 		}
 		return reloadText(keysOf(e.Keys, ""))
 	case journal.Commanded:
-		return with(cmp.Or(e.User, "an operator")+" "+e.Why, e.Error)
+		return with(t.operator(e.User, e.From)+" "+e.Why, e.Error)
 	case journal.Joined, journal.Lost, journal.Left, journal.Removed:
 		return t.name(e.Peer) + ofPeers[e.Event]
 	case journal.Seen:
@@ -71,6 +72,15 @@ func (t *timeline) sentence(event *Event) string {
 		return with(what, cmp.Or(e.Error, why))
 	}
 	return ""
+}
+
+// operator returns the user who gave a command, with the host on which that happened, if it is known.
+func (t *timeline) operator(user string, from netip.Addr) string {
+	user = cmp.Or(user, "an operator")
+	if from.IsValid() {
+		return user + " on " + t.name(from)
+	}
+	return user
 }
 
 // startText returns the words for a start. before is the run that came before it, or nil.

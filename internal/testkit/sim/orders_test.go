@@ -303,3 +303,30 @@ func TestMoveToAHostWhoseHookHangs(t *testing.T) {
 		return end
 	})
 }
+
+// TestOrdersNameTheirHost: why says on which host an operator gave an order, also after that host has died.
+func TestOrdersNameTheirHost(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		start := time.Now()
+		order(t, c.Hosts[2], control.Order{Action: "move", Alias: sim.Service, To: "server-02"})
+		order(t, c.Hosts[2], control.Order{Action: "freeze", Alias: sim.Service, Reason: "audit"})
+		order(t, c.Hosts[1], control.Order{Action: "unfreeze", Alias: sim.Service})
+		c.Hosts[2].Kill()
+		time.Sleep(20 * time.Second)
+		h, err := c.Hosts[0].Core().History(t.Context(), sim.Service, start)
+		for _, want := range []string{
+			"Cause: an operator on server-03 moved it from server-01 to server-02",
+			"server-01  an operator on server-03 moved it from this host to server-02",
+			"server-02  an operator on server-03 froze mysql-server: audit",
+			"server-01  an operator on server-02 allowed automatic changes again",
+			"server-02  an operator allowed automatic changes again",
+		} {
+			if err != nil || !strings.Contains(h.Text(), want) {
+				t.Errorf("%v; want %q in\n%s", err, want, h.Text())
+			}
+		}
+		c.Hosts[2].Start()
+		time.Sleep(10 * time.Second)
+		return c.Hosts[1]
+	})
+}
