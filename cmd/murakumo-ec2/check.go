@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,7 +127,7 @@ func describeHolding(h ec2.Holding) string {
 	case ec2.Free:
 		return "no host has it"
 	case ec2.Coming:
-		return h.String() + " is being attached"
+		return cmp.Or(h.Progress, h.String()+" is being attached")
 	case ec2.Going:
 		return h.String() + " is ending"
 	}

@@ -42,6 +42,7 @@ func TestMain(m *testing.M) {
 //	hang INSTANCE                    makes it release interfaces by force only
 //	clock DURATION                   sets the fake's clock ahead
 //	slow DURATION                    delays every request to the API
+//	remap DURATION                   delays the arrival of reassigned addresses
 //	lose ACTION                      loses the next response to this action
 //	throttle ACTION N                refuses the next N requests
 //	metadata on|off|hop-limit        switches the metadata service
@@ -104,6 +105,13 @@ func TestScripts(t *testing.T) {
 			"metadata": func(ts *testscript.TestScript, _ bool, args []string) {
 				s := fixtureOf(ts)
 				s.o.HopLimit, s.o.MetadataOff = args[0] == "hop-limit", args[0] == "off"
+				s.f.Set(s.o)
+			},
+			"remap": func(ts *testscript.TestScript, _ bool, args []string) {
+				s := fixtureOf(ts)
+				delay, err := time.ParseDuration(args[0])
+				ts.Check(err)
+				s.o.RemapDelay = delay
 				s.f.Set(s.o)
 			},
 			"holder": func(ts *testscript.TestScript, _ bool, args []string) {
@@ -253,6 +261,8 @@ func setup(env *testscript.Env) error {
 		"AWS_SHARED_CREDENTIALS_FILE": filepath.Join(env.WorkDir, "credentials"), "URL": api.URL,
 		// The race detector otherwise sleeps for a second at each exit.
 		"GORACE": "atexit_sleep_ms=0",
+		// The program has to be broken, too, when test/mutants runs a script.
+		"MURAKUMO_MUTANT": os.Getenv("MURAKUMO_MUTANT"),
 	} {
 		env.Setenv(k, v)
 	}

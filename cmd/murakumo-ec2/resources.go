@@ -180,12 +180,16 @@ type assignPrivateIP struct {
 }
 
 func (assignPrivateIP) Help() string {
-	return `Unassigns the address from the interface that has it, and assigns it to ours. EC2 refuses the second of two hosts. The address must be configured on this host as well (ip addr add). An Elastic IP that is associated with it loses its association.
+	return `Moves the address from the interface that has it to ours. The address must be configured on this host as well (ip addr add).
+
+An IPv4 address moves in one request, with its Elastic IP. Without -n and -i, the command waits until the metadata of this instance lists the address. EC2 has no lock for that: of two hosts the last one keeps it. So each host reads again a second later, and the other host ends with exit status 4. --detach-on-inactive does not release an address with an Elastic IP.
+
+An IPv6 address is unassigned and then assigned. EC2 refuses the second of two hosts.
 
     $ murakumo-ec2 assign-private-ip --ip 10.0.0.200
-    10.0.0.200: assigned to eni-1, unassigned from eni-0 of i-0, in 1.0s
+    10.0.0.200: assigned to eni-1, unassigned from eni-0 of i-0, in 1.5s
 
-Permissions: ec2:DescribeNetworkInterfaces, ec2:AssignPrivateIpAddresses, ec2:UnassignPrivateIpAddresses; for IPv6 ec2:AssignIpv6Addresses, ec2:UnassignIpv6Addresses.
+Permissions: ec2:DescribeNetworkInterfaces, ec2:AssignPrivateIpAddresses; for --detach-on-inactive ec2:UnassignPrivateIpAddresses; for IPv6 ec2:AssignIpv6Addresses, ec2:UnassignIpv6Addresses.
 ` + hookHelp
 }
 

@@ -40,6 +40,12 @@ var stories = []struct {
 	{name: "obstacles", tell: obstacles},
 	{name: "another host is faster", tell: anotherHostIsFaster},
 	{name: "requests", tell: requests},
+	{name: "Elastic IP moves along", tell: elasticIPMovesAlong, only: "aws-private"},
+	{name: "slow remapping", tell: takesDespite(cloudtest.Faults{Delay: 4 * time.Second, Remap: true}), only: "aws-private"},
+	{name: "endless remapping", tell: endlessRemapping, only: "aws-private"},
+	{name: "policy", tell: policy, only: "aws"},
+	{name: "no way to the API", tell: noWayToAPI, only: "aws-elastic"},
+	{name: "input first", tell: inputFirst},
 	{name: "token file", tell: tokenFile, only: "hetzner"},
 	{name: "token file", tell: tokenFile, only: "digitalocean"},
 	{name: "failed action", tell: takesDespite(cloudtest.Faults{FailActions: 1}), only: "hetzner"},
@@ -185,7 +191,7 @@ var remedies = map[cloudtest.Obstacle]string{
 	cloudtest.OtherSubnet:  "an address of one subnet|use an Elastic IP",
 	cloudtest.OtherNetwork: "attach the server to that network|create-route",
 	cloudtest.OtherAccount: "write a token of its",
-	cloudtest.OtherAddress: "only one: (disassociate|unassign) it",
+	cloudtest.OtherAddress: "only one.* Another service may use .*: give each",
 	cloudtest.SourceCheck:  "--no-source-dest-check",
 	cloudtest.MainAddress:  "choose an",
 	cloudtest.Blocked:      "contact its support",
@@ -197,7 +203,7 @@ var remedies = map[cloudtest.Obstacle]string{
 func obstacles(outer *site) {
 	for _, o := range outer.fake.Obstacles() {
 		outer.Run(string(o), func(t *testing.T) {
-			s := newSite(t, cloudtest.Config{Kind: outer.fake.Kind})
+			s := newSite(t, cloudtest.Config{Kind: outer.fake.Kind, Address: outer.fake.Address})
 			s.fake.Give(0)
 			s.fake.Obstruct(1, o)
 			s.changesNothing(func() {
@@ -227,13 +233,82 @@ func requests(s *site) {
 	}
 	const wheresPerHour, readiesPerHour = 360, 12
 	here, away, ready := count(0, "where", "here"), count(1, "where", "elsewhere"), count(1, "ready", "ok")
+	family := map[bool]string{true: "IPv4", false: "IPv6"}[s.fake.Address.Is4()]
 	row := fmt.Sprintf("| %s | %d | %d | %d | %d | %d |\n", map[cloudtest.Kind]string{
-		cloudtest.AWSPrivate: "AWS, secondary address", cloudtest.AWSElastic: "AWS, Elastic IP", cloudtest.AWSRoute: "AWS, routes in two tables",
+		cloudtest.AWSPrivate: "AWS, secondary " + family + " address", cloudtest.AWSElastic: "AWS, Elastic IP", cloudtest.AWSRoute: "AWS, routes in two tables",
 		cloudtest.HetznerFloating: "Hetzner, floating IP", cloudtest.HetznerAlias: "Hetzner, alias address", cloudtest.DigitalOcean: "DigitalOcean",
 	}[s.fake.Kind], here, away, ready, here*wheresPerHour, ready*readiesPerHour)
 	if doc, err := os.ReadFile("../../docs/clouds.md"); err != nil || !strings.Contains(string(doc), row) {
 		s.Errorf("docs/clouds.md lacks the row %s%v", row, err)
 	}
+}
+
+// elasticIPMovesAlong: the Elastic IP on a secondary address follows it, and the address is never free.
+func elasticIPMovesAlong(s *site) {
+	for _, to := range []int{1, 0} {
+		before := len(s.fake.Requests())
+		s.take(to)
+		if holder := s.fake.HolderOf(cloudtest.ElasticIP); holder != to {
+			s.Fatalf("machine %d has the Elastic IP, want %d", holder, to)
+		}
+		if n := len(slices.DeleteFunc(s.fake.Requests()[before:], func(r cloudtest.Request) bool { return !r.Change })); n != 1 {
+			s.Errorf("the move took %d changes", n)
+		}
+	}
+}
+
+// endlessRemapping: the API shows the address here, and it does not arrive. A second take sees that, too.
+func endlessRemapping(s *site) {
+	s.fake.Set(cloudtest.Faults{Delay: time.Hour, Remap: true})
+	s.commands[1] = append(s.commands[1], "--timeout", "2s")
+	s.want(1, "take", "failed")
+	s.want(1, "take", "failed")
+	s.wantHolder(0)
+}
+
+// policy: the policy of docs/clouds.md is enough, and so is the policy that earlier releases asked for.
+func policy(s *site) {
+	doc, err := os.ReadFile("../../docs/clouds.md")
+	if err != nil {
+		s.Fatal(err)
+	}
+	present := []string{}
+	for _, m := range regexp.MustCompile(`"ec2:(\w+)"`).FindAllSubmatch(doc, -1) {
+		present = append(present, string(m[1]))
+	}
+	earlier := strings.Fields(`DescribeAddresses DescribeInstances DescribeNetworkInterfaces DescribeRouteTables
+		AssignPrivateIpAddresses UnassignPrivateIpAddresses AssignIpv6Addresses UnassignIpv6Addresses
+		AssociateAddress DisassociateAddress ReplaceRoute`)
+	for i, actions := range [][]string{present, earlier} {
+		s.fake.Allow(actions)
+		s.want(i+1, "ready", "ok")
+		s.want(i+1, "where", "elsewhere")
+		s.take(i + 1)
+	}
+	s.fake.Allow([]string{})
+	s.want(0, "ready", "unready", "need the permission")
+}
+
+// noWayToAPI: the Elastic IP is the only public address, so only its holder reaches the API. A standby
+// cannot tell that from an outage, and names what it may lack.
+func noWayToAPI(s *site) {
+	s.fake.Set(cloudtest.Faults{NoNAT: true})
+	s.want(0, "ready", "ok")
+	s.want(1, "ready", "unknown", "has no public IPv4 address", "NAT gateway")
+	s.want(1, "where", "unknown", "NAT gateway")
+}
+
+// inputFirst is a limit in docs/cloud.md. If a cloud checks the input before the permission, only a dry
+// run shows that the permission is missing. The move then fails, and the address stays where it is.
+func inputFirst(s *site) {
+	s.fake.Set(cloudtest.Faults{ReadOnly: true, InputFirst: true})
+	if hasDryRun := s.fake.Kind == cloudtest.AWSElastic || s.fake.Kind == cloudtest.AWSRoute; hasDryRun {
+		s.want(1, "ready", "unready", "permission")
+	} else {
+		s.want(1, "ready", "ok")
+	}
+	s.want(1, "take", "failed", "permission")
+	s.wantHolder(0)
 }
 
 func tokenFile(s *site) {

@@ -190,9 +190,13 @@ func TestSuite(t *testing.T) {
 				g.run(t, story.name, func(t *testing.T) { tell(t, cloudtest.Config{Kind: kind}, story.tell) })
 			}
 			if addr, ok := ipv6Addresses[kind]; ok {
-				g.run(t, "IPv6", func(t *testing.T) {
-					tell(t, cloudtest.Config{Kind: kind, Address: netip.MustParseAddr(addr)}, backAndForth)
-				})
+				c := cloudtest.Config{Kind: kind, Address: netip.MustParseAddr(addr)}
+				g.run(t, "IPv6", func(t *testing.T) { tell(t, c, backAndForth) })
+				if kind == cloudtest.AWSPrivate { // other actions move it than an IPv4 address
+					for name, story := range map[string]func(*site){"obstacles": obstacles, "requests": requests, "policy": policy} {
+						g.run(t, "IPv6 "+name, func(t *testing.T) { tell(t, c, story) })
+					}
+				}
 			}
 		})
 	}

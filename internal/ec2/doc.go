@@ -40,9 +40,9 @@
 //	           │                          │
 //	   A2, ours: taken          A2, not ours, not A1: lost (exit status 4)
 //
-// The holding of a private address has no ID, so the ID of the interface stands for it. If a
+// The holding of an IPv6 address has no ID, so the ID of the interface stands for it. If a
 // holding ends and begins again on the same interface, that goes unnoticed.
 //
-// A route has no lock. EC2 replaces it without a condition, and the last host wins. Each host reads
-// again a second later to see whether another host has replaced the route.
+// A route and an IPv4 address have no lock. EC2 moves them in one request without a condition, and
+// the last host wins. Each host reads again a second later to see whether another host has taken them.
 package ec2

@@ -54,7 +54,7 @@ func (d Driver) Where(ctx context.Context, addr netip.Addr) (at driver.Location,
 	}
 	v, err := s.survey(ctx, own, addr)
 	if err != nil {
-		return at, err
+		return at, withWayOut(err, own)
 	}
 	at = driver.At(driver.Here, "on %s", v.to.ID)
 	for _, c := range v.away() {
@@ -73,12 +73,15 @@ func (d Driver) Take(ctx context.Context, addr netip.Addr) (err error) {
 		return err
 	}
 	away := v.away()
-	if v.subnet.IsValid() && len(away) > 0 {
+	if v.subnet.IsValid() && addr.Is6() && len(away) > 0 {
 		// Move has no dry run for it, and would unassign an address that it may not assign.
 		err := v.probe(ctx, v.reserved().Take(""))
 		if effectOf(err) == Denied {
 			return err
 		}
+	}
+	if v.claims[0].Phase == Coming {
+		away = v.claims // an earlier reassignment has not arrived yet
 	}
 	errs := make([]error, len(away))
 	var wg sync.WaitGroup
@@ -111,7 +114,7 @@ func (d Driver) Ready(ctx context.Context, addr netip.Addr) (err error) {
 		if err := test(ctx, r.Take(c.ID)); err != nil {
 			return err
 		}
-		if c.ID != "" && !v.routed {
+		if c.ID != "" && !r.Kind().Unlocked {
 			if err := test(ctx, r.Release(c.ID, false)); err != nil {
 				return err
 			}
@@ -138,13 +141,13 @@ func (d Driver) prepare(ctx context.Context, addr netip.Addr, attempts int) (*su
 	}
 	v, err := s.survey(ctx, own, addr)
 	if err != nil {
-		return nil, err
+		return nil, withWayOut(err, own)
 	}
 	described, err := s.Destination(ctx, v.to.ID, "")
 	if err != nil {
 		return nil, err
 	}
-	*v.to = *described // the resources refer to it
+	v.to.Addresses, v.to.Forwards, v.to.VPC = described.Addresses, described.Forwards, described.VPC
 	if v.routed && !v.to.Forwards {
 		return nil, driver.Unreadyf("%s has its source/destination check on, and would drop the packets for %s: aws ec2 modify-network-interface-attribute --network-interface-id %[1]s --no-source-dest-check", v.to.ID, addr)
 	}
@@ -154,7 +157,7 @@ func (d Driver) prepare(ctx context.Context, addr netip.Addr, attempts int) (*su
 		}
 	}
 	if other := v.otherElasticIP(); other != "" {
-		return nil, driver.Unreadyf("the primary address of %s has the Elastic IP %s, and can have only one: disassociate it", v.to.ID, other)
+		return nil, driver.Unreadyf("the primary address of %s has the Elastic IP %s, and can have only one. Another service may use %[2]s: give each Elastic IP its own hosts, or associate %s with a secondary address and make that the virtual IP", v.to.ID, other, addr)
 	}
 	return v, nil
 }
@@ -169,7 +172,7 @@ func (s *Session) survey(ctx context.Context, own []ownInterface, addr netip.Add
 		}
 	}
 	var err error
-	v.to = &Destination{ID: n.id}
+	v.to = &Destination{ID: n.id, metadata: s.Metadata, metadataPath: n.path}
 	if v.subnet.IsValid() {
 		if v.to.Subnet, err = s.Metadata.Get(ctx, n.path+"subnet-id"); err != nil {
 			return nil, err
@@ -293,6 +296,16 @@ func (v *survey) probe(ctx context.Context, call Call) error {
 		return nil
 	}
 	return err
+}
+
+// withWayOut adds the likely cause if EC2 has not responded to an instance without a public address.
+// It is no proof, so the host does not count as unready.
+func withWayOut(err error, own []ownInterface) error {
+	_, isSilent := errors.AsType[*SendError](err)
+	if !isSilent || slices.ContainsFunc(own, func(n ownInterface) bool { return n.isPublic }) {
+		return err
+	}
+	return fmt.Errorf("%w; this instance has no public IPv4 address: check that it has a NAT gateway or a VPC endpoint for EC2", err)
 }
 
 // classify marks the errors that the daemon treats specially.

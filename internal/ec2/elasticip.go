@@ -16,6 +16,10 @@ type Destination struct {
 	// Forwards is false while EC2 drops packets that are not addressed to the
 	// interface itself (source/destination check).
 	Forwards bool
+
+	// Only for an interface that is known to be on this instance:
+	metadata     *Metadata
+	metadataPath string // with the last slash
 }
 
 // A DestinationAddress is a private address of an interface and the Elastic IP that is associated
@@ -27,10 +31,11 @@ type DestinationAddress struct{ Private, ElasticIP string }
 func (s *Session) Destination(ctx context.Context, id, instance string) (*Destination, error) {
 	var item *Node
 	var err error
+	isLocal := id == "" && instance == ""
 	if id == "" && instance != "" {
 		item, err = s.EC2.primaryInterface(ctx, instance)
 	} else {
-		if id == "" {
+		if isLocal {
 			if id, err = s.Metadata.PrimaryInterface(ctx); err != nil {
 				return nil, fmt.Errorf("cannot find this host's interface (-n names it): %w", err)
 			}
@@ -43,6 +48,9 @@ func (s *Session) Destination(ctx context.Context, id, instance string) (*Destin
 	d := &Destination{
 		ID: item.Str("networkInterfaceId"), Subnet: item.Str("subnetId"), VPC: item.Str("vpcId"),
 		Forwards: item.Str("sourceDestCheck") == "false",
+	}
+	if isLocal {
+		d.metadata, d.metadataPath = s.Metadata, interfacesFolder+item.Str("macAddress")+"/"
 	}
 	for _, a := range item.Items("privateIpAddressesSet") {
 		at := len(d.Addresses)
@@ -117,7 +125,7 @@ func (e *elasticIP) Check(context.Context, *Client) error {
 		return fmt.Errorf("%s has no address %s", e.to.ID, e.address)
 	}
 	if other := e.to.Addresses[i].ElasticIP; other != "" && other != e.public {
-		return fmt.Errorf("%s of %s has the public address %s: disassociate that, or choose another with --private-ip", e.address, e.to.ID, other)
+		return fmt.Errorf("%s of %s has the Elastic IP %s, which another service may use: choose another private address with --private-ip", e.address, e.to.ID, other)
 	}
 	return nil
 }

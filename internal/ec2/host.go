@@ -9,23 +9,26 @@ import (
 	"strings"
 )
 
+// interfacesFolder has the metadata of this instance's interfaces, by their MAC addresses.
+const interfacesFolder = "network/interfaces/macs/"
+
 // An ownInterface is an interface of this instance, as the metadata service describes it.
 type ownInterface struct {
 	id        string
 	path      string         // of its metadata, with the last slash
 	subnets   []netip.Prefix // in the family of the address that was asked for
 	addresses []netip.Addr   // private and public
+	isPublic  bool           // it has a public IPv4 address
 }
 
-// ownInterfaces returns the interfaces of this instance, the primary one first. It reads only the
-// address family of addr.
+// ownInterfaces returns the interfaces of this instance, the primary one first. It reads the subnets
+// and private addresses only in the address family of addr.
 func (m *Metadata) ownInterfaces(ctx context.Context, addr netip.Addr) ([]ownInterface, error) {
-	const folder = "network/interfaces/macs/"
 	primary, err := m.Get(ctx, "mac")
 	if err != nil {
 		return nil, err
 	}
-	listed, err := m.Get(ctx, folder)
+	listed, err := m.Get(ctx, interfacesFolder)
 	if err != nil {
 		return nil, err
 	}
@@ -35,27 +38,28 @@ func (m *Metadata) ownInterfaces(ctx context.Context, addr netip.Addr) ([]ownInt
 			macs = append(macs, mac)
 		}
 	}
-	subnets, addresses := "subnet-ipv4-cidr-block", []string{"local-ipv4s", "public-ipv4s"}
+	subnets, addresses := "subnet-ipv4-cidr-block", "local-ipv4s"
 	if addr.Is6() {
-		subnets, addresses = "subnet-ipv6-cidr-blocks", []string{"ipv6s"}
+		subnets, addresses = "subnet-ipv6-cidr-blocks", "ipv6s"
 	}
 	all := make([]ownInterface, len(macs))
 	for i, mac := range macs {
 		n := &all[i]
-		n.path = folder + mac + "/"
+		n.path = interfacesFolder + mac + "/"
 		if n.id, err = m.Get(ctx, n.path+"interface-id"); err != nil {
 			return nil, err
 		}
 		if n.subnets, err = metadataList(ctx, m, n.path+subnets, netip.ParsePrefix); err != nil {
 			return nil, err
 		}
-		for _, name := range addresses {
-			found, err := metadataList(ctx, m, n.path+name, netip.ParseAddr)
-			if err != nil {
-				return nil, err
-			}
-			n.addresses = append(n.addresses, found...)
+		if n.addresses, err = metadataList(ctx, m, n.path+addresses, netip.ParseAddr); err != nil {
+			return nil, err
 		}
+		public, err := metadataList(ctx, m, n.path+"public-ipv4s", netip.ParseAddr)
+		if err != nil {
+			return nil, err
+		}
+		n.addresses, n.isPublic = append(n.addresses, public...), len(public) > 0
 	}
 	return all, nil
 }

@@ -130,24 +130,6 @@ var raceCases = []raceCase{
 			}
 			return ""
 		}},
-	{"private address", "DescribeNetworkInterfaces",
-		func(t *testing.T, f *ec2test.Fake, host string) ec2.Resource {
-			return ec2.NewPrivateIP(netip.MustParseAddr("10.0.0.200"), destination(t, f, "eni-"+host))
-		},
-		func(w ec2test.World) (string, string) {
-			for _, n := range w.Interfaces {
-				if slices.Contains(n.Addresses, "10.0.0.200") {
-					return strings.TrimPrefix(n.ID, "eni-"), n.ID
-				}
-			}
-			return "", ""
-		},
-		func(e ec2test.Entry) string {
-			if e.Action == "UnassignPrivateIpAddresses" && e.Code == "" {
-				return e.Params["NetworkInterfaceId"]
-			}
-			return ""
-		}},
 	{"IPv6 address", "DescribeNetworkInterfaces",
 		func(t *testing.T, f *ec2test.Fake, host string) ec2.Resource {
 			return ec2.NewPrivateIP(netip.MustParseAddr("2001:db8::200"), destination(t, f, "eni-"+host))
@@ -211,7 +193,6 @@ func TestRace(t *testing.T) {
 func race(t *testing.T, c raceCase, seed uint64) (forced, lost int) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	w := world()
-	w.Interfaces[0].Addresses = append(w.Interfaces[0].Addresses, "10.0.0.200")
 	w.Interfaces[0].IPv6 = []string{"2001:db8::200"}
 	w.Instances[0].Hung = r.IntN(4) == 0 // then only force helps
 	o := ec2test.Options{
@@ -271,25 +252,40 @@ func race(t *testing.T, c raceCase, seed uint64) (forced, lost int) {
 	return forced, lost
 }
 
-// A route has no lock. Two hosts replace it at the same time, and the last one keeps it. The other one
-// notices, unless requests are delayed.
-func TestRouteRace(t *testing.T) {
+// A route and an IPv4 address have no lock. Two hosts take one at the same time, and the last one keeps it.
+// The other one notices, unless requests are delayed.
+func TestUnlockedRace(t *testing.T) {
+	t.Run("route", func(t *testing.T) {
+		unlockedRace(t, "DescribeRouteTables",
+			func(to *ec2.Destination) ec2.Resource {
+				return ec2.NewRoute("rtb-1", netip.MustParsePrefix("10.9.0.0/24"), to)
+			},
+			func(w ec2test.World) string { return w.RouteTables[0].Routes[1].Interface })
+	})
+	t.Run("IPv4 address", func(t *testing.T) {
+		unlockedRace(t, "DescribeNetworkInterfaces",
+			func(to *ec2.Destination) ec2.Resource { return ec2.NewPrivateIP(secondary, to) },
+			func(w ec2test.World) string { return w.Addresses[0].Interface }) // its Elastic IP is never lost
+	})
+}
+
+func unlockedRace(t *testing.T, reads string, resource func(*ec2.Destination) ec2.Resource, holder func(ec2test.World) string) {
 	lost, first, rounds := 0, needs.Seed(t), rounds()
 	for seed := first; seed < first+uint64(rounds); seed++ {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
 			o := ec2test.Options{Lag: time.Duration(r.IntN(500)+1) * time.Millisecond}
-			f := ec2test.New(world(), o)
+			f := ec2test.New(worldWithSecondary(), o)
 			b := newBarrier(2)
 			hosts := []string{"new", "third"}
 			resources := map[string]*synchronized{}
 			for _, h := range hosts {
-				resources[h] = &synchronized{Resource: ec2.NewRoute("rtb-1", netip.MustParsePrefix("10.9.0.0/24"), destination(t, f, "eni-"+h)), b: b}
+				resources[h] = &synchronized{Resource: resource(destination(t, f, "eni-"+h)), b: b}
 			}
 			hasFaults := seed%2 == 1
 			o.Fault = func(ec2test.Request) ec2test.Fault { return ec2test.Fault{} }
 			if hasFaults {
-				o.Fault = randomFaults(r, "DescribeRouteTables")
+				o.Fault = randomFaults(r, reads)
 			}
 			f.Set(o)
 			reports := make([]ec2.Report, 2)
@@ -299,8 +295,10 @@ func TestRouteRace(t *testing.T) {
 			}
 			wg.Wait()
 			time.Sleep(20 * time.Second)
-			w := f.World()
-			owner := strings.TrimPrefix(w.RouteTables[0].Routes[1].Interface, "eni-")
+			owner := strings.TrimPrefix(holder(f.World()), "eni-")
+			if !slices.Contains(hosts, owner) {
+				t.Errorf("round %d: %q has it", seed, owner)
+			}
 			for i, rep := range reports {
 				switch {
 				case rep.Outcome == ec2.Taken && (hosts[i] == owner || hasFaults):

@@ -36,6 +36,7 @@ type Resource interface {
 // A Kind is what all resources of one type have in common.
 type Kind struct {
 	Taken, Released, Preposition string // for sentences: attached, detached, to
+	Vacant                       string // for sentences, if not "it was free"
 	ReadAction                   string // the action that Read uses
 	// Forcible resources can be taken from their owner by force.
 	Forcible bool
@@ -61,7 +62,7 @@ type Report struct {
 // String returns a line for the operator, without Err.
 func (r Report) String() string { return r.line }
 
-// confirmAfter is longer than another host needs to replace a route that it has read.
+// confirmAfter is longer than another host needs to take an unlocked resource that it has read.
 const confirmAfter = time.Second
 
 // Move takes the resource, or releases it if the rules say so, within the deadline of
@@ -183,16 +184,15 @@ func (r Report) sentence(k Kind) string {
 	case Taken:
 		from := fmt.Sprintf("%s%s from %s", k.Released, force, r.Previous)
 		if r.Previous.ID == "" {
-			from = "it was free"
-			if k.Unlocked {
-				from = "there was none"
-			}
+			from = cmp.Or(k.Vacant, "it was free")
 		}
 		text = fmt.Sprintf("%s%s, %s, in %s", place, holding, from, duration)
 	case Released:
 		text = fmt.Sprintf("%s%s from %s, in %s", k.Released, force, r.Target, duration)
 	case NotOurs:
 		text += ", nothing to release"
+	case NothingToDo:
+		text = "still " + place + ": " + r.Previous.ReleaseHarm
 	case Lost:
 		text = "lost to another host"
 	}

@@ -67,9 +67,9 @@ func TestNetworkCards(t *testing.T) {
 func TestNoDryRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := world()
-		w.Interfaces[0].Addresses = append(w.Interfaces[0].Addresses, "10.0.0.200")
-		f := ec2test.New(w, ec2test.Options{NoDryRun: []string{"AssignPrivateIpAddresses"}})
-		r := ec2.NewPrivateIP(netip.MustParseAddr("10.0.0.200"), destination(t, f, "eni-new"))
+		w.Interfaces[0].IPv6 = []string{"2001:db8::200"}
+		f := ec2test.New(w, ec2test.Options{NoDryRun: []string{"AssignIpv6Addresses"}})
+		r := ec2.NewPrivateIP(netip.MustParseAddr("2001:db8::200"), destination(t, f, "eni-new"))
 		var got []string
 		for _, p := range client(f, "AKIANEW").Permissions(t.Context(), r, "") {
 			if p.Err != nil {
@@ -79,7 +79,7 @@ func TestNoDryRun(t *testing.T) {
 				got = append(got, p.Name+": "+p.Untested)
 			}
 		}
-		if want := []string{"ec2:AssignPrivateIpAddresses: EC2 has no dry run for it"}; !slices.Equal(got, want) {
+		if want := []string{"ec2:AssignIpv6Addresses: EC2 has no dry run for it"}; !slices.Equal(got, want) {
 			t.Errorf("not tested: %q, want %q", got, want)
 		}
 		moves(t, f, r)

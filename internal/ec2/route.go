@@ -20,7 +20,7 @@ func NewRoute(table string, prefix netip.Prefix, to *Destination) Resource {
 }
 
 func (r *route) Kind() Kind {
-	return Kind{Taken: "routed", Released: "taken", Preposition: "to", ReadAction: "DescribeRouteTables", Unlocked: true}
+	return Kind{Taken: "routed", Released: "taken", Preposition: "to", ReadAction: "DescribeRouteTables", Vacant: "there was none", Unlocked: true}
 }
 func (r *route) Name() string     { return r.prefix.String() + " in " + r.table }
 func (r *route) Target() string   { return r.to.ID }

@@ -1,6 +1,7 @@
 package ec2
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -29,6 +30,10 @@ type Holding struct {
 	Phase     Phase
 	Since     time.Time // zero if unknown
 	Immovable string    // why it cannot be taken from its owner, "" if it can
+	// ReleaseHarm is what a release would destroy and a take preserves, "" if nothing.
+	ReleaseHarm string
+	// Progress says how far a holding is that is Coming, "" for an attachment.
+	Progress string
 }
 
 // String returns the ID with the owner.
@@ -124,7 +129,7 @@ const (
 	Released    Outcome = "let go" // scripts may compare it
 	NotOurs     Outcome = "not ours"
 	Failed      Outcome = "failed"
-	NothingToDo Outcome = "nothing to do" // for a hook with a status that takes nothing
+	NothingToDo Outcome = "nothing to do" // for a hook with a status that takes nothing, or whose release would do harm
 )
 
 const (
@@ -140,6 +145,8 @@ const (
 	// maxRefused is the number of refusals of a free resource after which the
 	// target is checked.
 	maxRefused = 3
+	// maxReadingAge is the age of the oldest reading that is expected.
+	maxReadingAge = 10 * time.Second
 )
 
 // A Takeover is the state of taking a resource, or of releasing it. With its Rules
@@ -234,6 +241,8 @@ func (t Takeover) precondition() (End, bool) {
 		return End{Lost, fmt.Errorf("expected %s, found %s", Holding{ID: *t.Expect}, h)}, false
 	case h.Immovable != "":
 		return End{Failed, errors.New(h.Immovable)}, false
+	case t.Release && h.ReleaseHarm != "":
+		return End{Outcome: NothingToDo}, false
 	}
 	return End{}, true
 }
@@ -241,9 +250,14 @@ func (t Takeover) precondition() (End, bool) {
 // take decides after a reading or a check while the resource is being taken.
 func (t Takeover) take(now time.Time) (Takeover, Action) {
 	h := t.Last
-	isFirst := h.Phase != Free && h.ID == t.First.ID
-	if h.Phase == Free || isFirst {
+	// Long after the resource was ours, its first owner is a rival like any other.
+	isTakenBack := !t.oursSince.IsZero() && now.Sub(t.oursSince) > maxReadingAge
+	isFirst := h.Phase != Free && h.ID == t.First.ID && !isTakenBack
+	if h.Phase == Free || isFirst || h.Ours {
 		t.foreignReads = 0
+	}
+	if t.Unlocked && h.Ours && t.oursSince.IsZero() {
+		t.oursSince = now
 	}
 	switch {
 	case h.Ours && h.Phase == Held:
@@ -267,8 +281,11 @@ func (t Takeover) take(now time.Time) (Takeover, Action) {
 	// Another host has it, or this reading is old. Two readings in a row have to
 	// show the same. A holding that began before the first one must have ended
 	// already, unless EC2's clocks differ. So it takes six readings.
+	// It also takes six without a lock, where our request may have come after the other host's.
 	enough := 2
-	if !h.Since.IsZero() && h.Since.Before(t.First.Since) {
+	beganEarlier := !h.Since.IsZero() && h.Since.Before(t.First.Since)
+	mayBeLast := t.Unlocked && (t.taken || t.takeUnsure)
+	if beganEarlier || mayBeLast {
 		enough = 6
 	}
 	if t.foreignReads++; t.foreignReads < enough {
@@ -292,9 +309,6 @@ func (t Takeover) confirm(now time.Time) (Takeover, Action) {
 	case !t.takeSent:
 		return t, End{Outcome: AlreadyOurs}
 	case !t.Unlocked:
-	case t.oursSince.IsZero():
-		t.oursSince = now
-		return t, Read{t.Confirm}
 	case now.Sub(t.oursSince) < t.Confirm:
 		return t, Read{max(t.Confirm-now.Sub(t.oursSince), minReadPause)}
 	}
@@ -393,7 +407,7 @@ func (t Takeover) withProgress(err error) error {
 	case !t.hasRead:
 		return err
 	case h.Ours && h.Phase == Coming:
-		progress = "it is still being attached as " + h.ID
+		progress = cmp.Or(h.Progress, "it is still being attached as "+h.ID)
 	case t.taken:
 		progress = "it was taken" + as(t.takenID) + ", but EC2 does not show that yet"
 	case t.takeUnsure:

@@ -60,11 +60,20 @@ func TestAWSPrivateIP(t *testing.T) {
 	assign := &ec2.AssignPrivateIpAddressesInput{NetworkInterfaceId: new("eni-1"), PrivateIpAddresses: addresses}
 	_, err = c.AssignPrivateIpAddresses(ctx, assign)
 	equal(t, "an address of another interface", codeOf(err), "InvalidIPAddress.InUse")
-	_, err = c.UnassignPrivateIpAddresses(ctx, &ec2.UnassignPrivateIpAddressesInput{NetworkInterfaceId: from.NetworkInterfaceId, PrivateIpAddresses: addresses})
+	_, err = c.AssignPrivateIpAddresses(ctx, &ec2.AssignPrivateIpAddressesInput{NetworkInterfaceId: new("eni-2"), PrivateIpAddresses: addresses, AllowReassignment: new(true)})
+	check(t, err)
+	equal(t, "holder after a reassignment", f.Holder(), 2)
+	found, err = c.DescribeNetworkInterfaces(ctx, &ec2.DescribeNetworkInterfacesInput{NetworkInterfaceIds: []string{"eni-2"}})
+	check(t, err)
+	moved := found.NetworkInterfaces[0].PrivateIpAddresses[2]
+	equal(t, "the Elastic IP has moved along", aws.ToString(moved.Association.PublicIp), cloudtest.ElasticIP.String())
+
+	_, err = c.UnassignPrivateIpAddresses(ctx, &ec2.UnassignPrivateIpAddressesInput{NetworkInterfaceId: new("eni-2"), PrivateIpAddresses: addresses})
 	check(t, err)
 	_, err = c.AssignPrivateIpAddresses(ctx, assign)
 	check(t, err)
 	equal(t, "holder after assign", f.Holder(), 1)
+	equal(t, "holder of the Elastic IP after unassign", f.HolderOf(cloudtest.ElasticIP), cloudtest.Nobody)
 
 	f.Set(cloudtest.Faults{Throttle: 1})
 	_, err = c.AssignPrivateIpAddresses(ctx, assign)
@@ -79,6 +88,20 @@ func TestAWSIPv6(t *testing.T) {
 	_, err = c.AssignIpv6Addresses(ctx, &ec2.AssignIpv6AddressesInput{NetworkInterfaceId: new("eni-1"), Ipv6Addresses: addresses})
 	check(t, err)
 	equal(t, "holder", f.Holder(), 1)
+
+	f.Obstruct(1, cloudtest.MainAddress)
+	found, err := c.DescribeNetworkInterfaces(ctx, &ec2.DescribeNetworkInterfacesInput{Filters: []types.Filter{filter("ipv6-addresses.ipv6-address", addresses[0])}})
+	check(t, err)
+	equal(t, "primary address", aws.ToBool(found.NetworkInterfaces[0].Ipv6Addresses[0].IsPrimaryIpv6), true)
+	_, err = c.UnassignIpv6Addresses(ctx, &ec2.UnassignIpv6AddressesInput{NetworkInterfaceId: new("eni-0"), Ipv6Addresses: addresses})
+	equal(t, "unassign a primary address", codeOf(err), "InvalidParameterValue")
+}
+
+// The driver moves an IPv6 address in two calls only because EC2 cannot reassign one.
+func TestAWSReassignsNoIPv6(t *testing.T) {
+	if _, ok := reflect.TypeFor[ec2.AssignIpv6AddressesInput]().FieldByName("AllowReassignment"); ok {
+		t.Error("AssignIpv6Addresses has AllowReassignment now: use it in the driver and in the fake")
+	}
 }
 
 // The driver tests these permissions in another way only because the actions have no dry run.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"murakumo/internal/ec2/ec2test"
 )
@@ -20,6 +21,9 @@ const (
 	AccessKey = "AKIAFAKE"
 	Region    = "ap-northeast-1"
 )
+
+// ElasticIP is associated with the IPv4 address of AWSPrivate when [Fake.Give] gives that to a machine.
+var ElasticIP = netip.MustParseAddr("203.0.113.8")
 
 // aws puts the fake of package ec2test behind the interface. Machine N is i-N with eni-N.
 type aws struct {
@@ -62,6 +66,8 @@ func newAWS(f *Fake) cloud {
 		})
 	}
 	switch f.Kind {
+	case AWSPrivate:
+		w.Addresses = append(w.Addresses, ec2test.Address{Allocation: "eipalloc-1", Public: ElasticIP.String()})
 	case AWSElastic:
 		w.Addresses = append(w.Addresses, ec2test.Address{Allocation: "eipalloc-1", Public: f.Address.String()})
 	case AWSRoute:
@@ -90,13 +96,30 @@ func (a *aws) isRead(_ *http.Request, body []byte) bool {
 	return bytes.Contains(body, []byte("Action=Describe"))
 }
 
+func (a *aws) isInvalid(_ *http.Request, body []byte) bool {
+	form, _ := url.ParseQuery(string(body))
+	return form.Get("PrivateIpAddress.1") == a.host(0).String() || strings.HasSuffix(form.Get("Ipv6Addresses.1"), "::")
+}
+
+// isPublic reports whether the primary address of a machine has an Elastic IP. Only a default subnet
+// assigns public addresses by itself (Guide using-instance-addressing.html).
+func (a *aws) isPublic(machine int) bool {
+	return slices.ContainsFunc(a.ec2.World().Addresses, func(e ec2test.Address) bool { return e.Private == a.Machines[machine].String() })
+}
+
+func (a *aws) allow(actions []string) { a.ec2.Change(func(w *ec2test.World) { w.Allowed = actions }) }
+
 func (a *aws) serveMetadata(w http.ResponseWriter, r *http.Request, machine int) {
 	a.ec2.Metadata(func(*http.Request) string { return "i-" + strconv.Itoa(machine) }).ServeHTTP(w, r)
 }
 
 func (a *aws) serveAPI(w http.ResponseWriter, r *http.Request, body []byte) {
+	var remap time.Duration
+	if a.faults.Remap {
+		remap = a.faults.Delay
+	}
 	serve := func(w http.ResponseWriter) {
-		a.ec2.Set(ec2test.Options{PageSize: a.faults.PageSize, NoDryRun: []string{
+		a.ec2.Set(ec2test.Options{PageSize: a.faults.PageSize, RemapDelay: remap, NoDryRun: []string{
 			"AssignPrivateIpAddresses", "UnassignPrivateIpAddresses", "AssignIpv6Addresses", "UnassignIpv6Addresses",
 		}})
 		r := *r
@@ -109,6 +132,11 @@ func (a *aws) serveAPI(w http.ResponseWriter, r *http.Request, body []byte) {
 	delivers := assigns || action == "AssociateAddress" || action == "ReplaceRoute"
 	if a.faults.Delay == 0 || !delivers || form.Has("DryRun") {
 		serve(w)
+		return
+	}
+	if a.faults.Remap {
+		serve(w)
+		a.later(func() {}) // reports the new holder
 		return
 	}
 	// EC2 responds at once, and readings show the change later.
@@ -132,10 +160,14 @@ func (a *aws) refuse(w http.ResponseWriter, why refusal) {
 // holder returns Nobody while the clients' two routes differ.
 func (a *aws) holder(addr netip.Addr) int {
 	w, id := a.ec2.World(), ""
-	switch a.Kind {
+	kind := a.Kind
+	if addr == ElasticIP {
+		kind = AWSElastic
+	}
+	switch kind {
 	case AWSPrivate:
 		for _, n := range w.Interfaces {
-			if slices.Contains(n.Addresses, addr.String()) || slices.Contains(n.IPv6, addr.String()) {
+			if slices.Contains(w.Delivered(&n), addr.String()) || slices.Contains(n.IPv6, addr.String()) {
 				id = n.ID
 			}
 		}
@@ -171,6 +203,12 @@ func clientRoutes(w *ec2test.World, addr netip.Addr) (all []*ec2test.Route) {
 func (a *aws) give(machine int) { a.ec2.Change(func(w *ec2test.World) { a.move(w, machine) }) }
 
 func (a *aws) move(w *ec2test.World, machine int) {
+	associate := func(private netip.Addr) {
+		e := &w.Addresses[1]
+		if *e = (ec2test.Address{Allocation: e.Allocation, Public: e.Public}); machine != Nobody {
+			e.Association, e.Interface, e.Private = "eipassoc-by-hand-"+strconv.Itoa(machine), eni(machine), private.String()
+		}
+	}
 	switch a.Kind {
 	case AWSPrivate:
 		for i := range w.Interfaces {
@@ -182,11 +220,11 @@ func (a *aws) move(w *ec2test.World, machine int) {
 				*list = append(*list, a.Address.String())
 			}
 		}
-	case AWSElastic:
-		e := &w.Addresses[1]
-		if *e = (ec2test.Address{Allocation: e.Allocation, Public: e.Public}); machine != Nobody {
-			e.Association, e.Interface, e.Private = "eipassoc-by-hand-"+strconv.Itoa(machine), eni(machine), a.Machines[machine].String()
+		if a.Address.Is4() {
+			associate(a.Address)
 		}
+	case AWSElastic:
+		associate(a.Machines[max(machine, 0)])
 	case AWSRoute:
 		for _, r := range clientRoutes(w, a.Address) {
 			r.Interface = eni(machine)
@@ -215,15 +253,18 @@ func (a *aws) obstacles() map[Obstacle]func(int) {
 	deny := func(actions ...string) func(int) {
 		return change(func(w *ec2test.World, _ int) { w.Denied = actions })
 	}
-	return map[Kind]map[Obstacle]func(int){
+	all := map[Kind]map[Obstacle]func(int){
 		AWSPrivate: {
 			OtherSubnet: change(func(w *ec2test.World, machine int) { w.Interfaces[machine].Subnet = "subnet-2" }),
 			MainAddress: change(func(w *ec2test.World, _ int) {
 				a.move(w, Nobody)
-				w.Interfaces[0].Addresses[0] = a.Address.String()
+				if n := &w.Interfaces[0]; a.Address.Is6() {
+					n.IPv6, n.PrimaryIPv6 = []string{a.Address.String()}, true
+				} else {
+					n.Addresses[0] = a.Address.String()
+				}
 			}),
-			NoAssign:   deny("AssignPrivateIpAddresses", "AssignIpv6Addresses"),
-			NoUnassign: deny("UnassignPrivateIpAddresses", "UnassignIpv6Addresses"),
+			NoAssign: deny("AssignPrivateIpAddresses", "AssignIpv6Addresses"),
 		},
 		AWSElastic: {
 			OtherAddress: change(func(w *ec2test.World, machine int) {
@@ -238,4 +279,8 @@ func (a *aws) obstacles() map[Obstacle]func(int) {
 			NoAssign:     deny("ReplaceRoute"),
 		},
 	}[a.Kind]
+	if a.Kind == AWSPrivate && a.Address.Is6() { // an IPv4 address is reassigned
+		all[NoUnassign] = deny("UnassignIpv6Addresses")
+	}
+	return all
 }

@@ -44,6 +44,10 @@ func (d *digitalOcean) environment(url, tokenFile string) []string {
 
 func (d *digitalOcean) isRead(r *http.Request, _ []byte) bool { return r.Method == http.MethodGet }
 
+func (d *digitalOcean) isInvalid(_ *http.Request, body []byte) bool {
+	return !strings.Contains(string(body), "assign")
+}
+
 func (d *digitalOcean) serveMetadata(w http.ResponseWriter, r *http.Request, machine int) {
 	self := d.droplets[machine]
 	texts := map[string]string{"id": strconv.Itoa(self.id), "region": self.region, "reserved_ip/ipv4/active": strconv.FormatBool(self.reserved.IsValid())}

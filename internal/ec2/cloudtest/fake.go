@@ -94,6 +94,15 @@ type Faults struct {
 	// GiveInstead is a machine that gets the address just before the first attempt of each change,
 	// which is then refused as locked.
 	GiveInstead *int
+	// InputFirst makes the cloud check the input of a request before ReadOnly. No reference says
+	// which comes first.
+	InputFirst bool
+
+	// Only for AWS:
+	Remap bool // the API shows a reassignment at once. The packets and the metadata follow after Delay
+	// NoNAT leaves only machines with a public address a way to the API. The fake closes the
+	// connections of the other machines, where a real network drops their packets.
+	NoNAT bool
 
 	// Only for Hetzner Cloud:
 	FailActions int  // so many further actions are accepted, and then fail
@@ -122,6 +131,7 @@ type cloud interface {
 	serveMetadata(w http.ResponseWriter, r *http.Request, machine int)
 	refuse(w http.ResponseWriter, why refusal)
 	isRead(r *http.Request, body []byte) bool
+	isInvalid(r *http.Request, body []byte) bool // it knows only the requests that test a permission
 	environment(url, tokenFile string) []string
 
 	holder(addr netip.Addr) int
@@ -247,6 +257,9 @@ const (
 	NoUnassign   Obstacle = "may not unassign"
 )
 
+// Allow gives the machines of AWS a policy with only these actions, such as DescribeInstances.
+func (f *Fake) Allow(actions []string) { f.locked(func() { f.cloud.(*aws).allow(actions) }) }
+
 // Obstacles returns those that this kind has.
 func (f *Fake) Obstacles() []Obstacle { return slices.Sorted(maps.Keys(f.cloud.obstacles())) }
 
@@ -265,9 +278,12 @@ func (f *Fake) Handler(machine int) http.Handler {
 		}
 		response, lost := httptest.NewRecorder(), false
 		f.locked(func() {
-			if strings.HasPrefix(r.URL.Path, "/latest/") || strings.Contains(r.URL.Path, "/metadata") {
+			switch {
+			case strings.HasPrefix(r.URL.Path, "/latest/") || strings.Contains(r.URL.Path, "/metadata"):
 				f.cloud.serveMetadata(response, r, machine)
-			} else {
+			case f.faults.NoNAT && !f.cloud.(*aws).isPublic(machine):
+				lost = true
+			default:
 				lost = f.serveAPI(response, r, body)
 			}
 		})
@@ -284,7 +300,11 @@ func (f *Fake) Handler(machine int) http.Handler {
 func (f *Fake) serveAPI(w *httptest.ResponseRecorder, r *http.Request, body []byte) (lost bool) {
 	isRead := f.cloud.isRead(r, body)
 	duringChange := f.pending > 0 && !(isRead && strings.Contains(r.URL.Path, "/actions"))
-	if why := f.refusalOf(isRead, r.URL.Path+string(body)); why != 0 {
+	why := f.refusalOf(isRead, r.URL.Path+string(body))
+	if why == readOnly && f.faults.InputFirst && f.cloud.isInvalid(r, body) {
+		why = 0
+	}
+	if why != 0 {
 		f.cloud.refuse(w, why)
 	} else {
 		f.cloud.serveAPI(w, r, body)

@@ -78,6 +78,10 @@ func (h *hetzner) machine(n int) *hetznerServer { return h.servers[1+n] }
 
 func (h *hetzner) isRead(r *http.Request, _ []byte) bool { return r.Method == http.MethodGet }
 
+func (h *hetzner) isInvalid(r *http.Request, _ []byte) bool {
+	return strings.HasSuffix(r.URL.Path, "/floating_ips")
+}
+
 func (h *hetzner) serveMetadata(w http.ResponseWriter, r *http.Request, machine int) {
 	s, networks := h.machine(machine), "[]\n"
 	if s.network != 0 {

@@ -52,6 +52,7 @@ func (f *Fake) carryOut(key string, p map[string]string) ([]element, *failure) {
 	full := f.throttled()
 	noDryRun := slices.Contains(f.opts.NoDryRun, p["Action"])
 	denied := slices.Contains(f.now.Denied, p["Action"]) || slices.Contains(f.now.DeniedTo[key], p["Action"])
+	denied = denied || f.now.Allowed != nil && !slices.Contains(f.now.Allowed, p["Action"])
 	f.mu.Unlock()
 	if full {
 		return nil, &failure{http.StatusServiceUnavailable, "RequestLimitExceeded", "Request limit exceeded."}

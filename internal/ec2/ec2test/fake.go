@@ -20,6 +20,8 @@ import (
 type Options struct {
 	// How long attaching and detaching take. Jitter is the maximum of a random part.
 	AttachDelay, DetachDelay, Jitter time.Duration
+	// RemapDelay is how long a reassigned address takes to arrive, see [World.Delivered].
+	RemapDelay time.Duration
 	// Lag is the maximum age of a reading. Later readings can show an older state than
 	// earlier ones (API query-api-troubleshooting.html, eventual consistency).
 	Lag time.Duration

@@ -33,7 +33,7 @@ func world() ec2test.World {
 			{ID: "eni-used", Subnet: "s", VPC: "vpc-1", Zone: "a", Addresses: []string{"10.0.0.3"}, Attachment: &ec2test.Attachment{ID: "eni-attach-3", Instance: "i-2", Index: 1}},
 			{ID: "eni-hung", Subnet: "s", VPC: "vpc-1", Zone: "a", Addresses: []string{"10.0.0.4"}, Attachment: &ec2test.Attachment{ID: "eni-attach-4", Instance: "i-hung", Index: 1}},
 			{ID: "eni-free", Subnet: "s", VPC: "vpc-1", Zone: "a", Addresses: []string{"10.0.0.5"}},
-			{ID: "eni-free2", Subnet: "s", VPC: "vpc-1", Zone: "a", Addresses: []string{"10.0.0.6"}},
+			{ID: "eni-free2", Subnet: "s", VPC: "vpc-1", Zone: "a", Addresses: []string{"10.0.0.6"}, IPv6: []string{"2001:db8::6", "2001:db8::7"}, PrimaryIPv6: true},
 		},
 		Addresses: []ec2test.Address{
 			{Allocation: "eipalloc-1", Public: "203.0.113.1", Association: "eipassoc-1", Interface: "eni-2", Private: "10.0.0.2"},
@@ -113,6 +113,8 @@ func TestRules(t *testing.T) {
 		{"AssignIpv6Addresses NetworkInterfaceId=eni-1 Ipv6Addresses.1=2001:db8::9", "InvalidIPAddress.InUse"},
 		{"AssignIpv6Addresses NetworkInterfaceId=eni-1 Ipv6Addresses.1=2001:db8::8", ""},
 		{"UnassignIpv6Addresses NetworkInterfaceId=eni-1 Ipv6Addresses.1=2001:db8::9", "InvalidParameterValue"},
+		{"UnassignIpv6Addresses NetworkInterfaceId=eni-free2 Ipv6Addresses.1=2001:db8::6", "InvalidParameterValue"},
+		{"UnassignIpv6Addresses NetworkInterfaceId=eni-free2 Ipv6Addresses.1=2001:db8::7", ""},
 		{"CreateRoute RouteTableId=rtb-1 NetworkInterfaceId=eni-1 DestinationCidrBlock=10.9.0.0/24", "RouteAlreadyExists"},
 		{"CreateRoute RouteTableId=rtb-1 NetworkInterfaceId=eni-1 DestinationCidrBlock=10.8.0.0/24", ""},
 		{"CreateRoute RouteTableId=rtb-1 NetworkInterfaceId=eni-1 DestinationCidrBlock=10.8.0.1/24", "InvalidParameterValue"},

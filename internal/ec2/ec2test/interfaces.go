@@ -155,8 +155,8 @@ func (w *World) describeInterface(n *Interface) element {
 		}
 		addrs = append(addrs, el("item", one...))
 	}
-	for _, a := range n.IPv6 {
-		ip6 = append(ip6, el("item", leaf("ipv6Address", a), leaf("isPrimaryIpv6", "false")))
+	for i, a := range n.IPv6 { // API API_NetworkInterfaceIpv6Address.html
+		ip6 = append(ip6, el("item", leaf("ipv6Address", a), leaf("isPrimaryIpv6", boolean(i == 0 && n.PrimaryIPv6))))
 	}
 	e := el("item", leaf("networkInterfaceId", n.ID), leaf("subnetId", n.Subnet), leaf("vpcId", n.VPC), leaf("availabilityZone", n.Zone),
 		leaf("description", n.Managed), leaf("ownerId", "111122223333"), leaf("requesterManaged", boolean(n.Managed != "")), leaf("status", n.status()),
@@ -179,7 +179,9 @@ func first(list []string) string {
 }
 
 // assignPrivateIPAddresses (API API_AssignPrivateIpAddresses.html).
-// With AllowReassignment an address is taken from its owner. The default is false.
+// With AllowReassignment an address is taken from its owner, with its Elastic IP. The default is false.
+// The remapping is asynchronous, and the metadata shows when it is complete. That the API shows it
+// at once is a guess.
 func assignPrivateIPAddresses(f *Fake, w *World, p map[string]string) ([]element, *failure) {
 	n, bad := interfaceFor(w, p, "PrivateIpAddress")
 	if bad != nil {
@@ -209,6 +211,13 @@ func assignPrivateIPAddresses(f *Fake, w *World, p map[string]string) ([]element
 	for _, a := range addrs {
 		if o := w.interfaceWith(n.Subnet, a); o != nil && o.ID != n.ID {
 			o.Addresses = slices.DeleteFunc(o.Addresses, func(x string) bool { return x == a })
+			if e := w.associated(o.ID, a); e != nil {
+				e.Interface = n.ID
+			}
+			if f.opts.RemapDelay > 0 {
+				// The newest remap comes first, so that the oldest one decides where the packets go.
+				w.remaps = slices.Insert(w.remaps, 0, remap{a, o.ID, time.Now().Add(f.opts.RemapDelay)})
+			}
 		}
 		if !slices.Contains(n.Addresses, a) {
 			n.Addresses = append(n.Addresses, a)
@@ -323,7 +332,8 @@ func assignIPv6Addresses(f *Fake, w *World, p map[string]string) ([]element, *fa
 	return []element{leaf("networkInterfaceId", n.ID), el("assignedIpv6Addresses", set...)}, nil
 }
 
-// unassignIPv6Addresses (API API_UnassignIpv6Addresses.html).
+// unassignIPv6Addresses (API API_UnassignIpv6Addresses.html). A primary address stays until the instance
+// ends or the interface is detached (API API_NetworkInterfaceIpv6Address.html). The code is a guess.
 func unassignIPv6Addresses(f *Fake, w *World, p map[string]string) ([]element, *failure) {
 	n, bad := interfaceFor(w, p, "Ipv6Addresses")
 	if bad != nil {
@@ -333,6 +343,9 @@ func unassignIPv6Addresses(f *Fake, w *World, p map[string]string) ([]element, *
 	for _, a := range addrs {
 		if !slices.Contains(n.IPv6, a) {
 			return nil, fail("InvalidParameterValue", "Some of %v are not assigned to interface %s", addrs, n.ID)
+		}
+		if n.PrimaryIPv6 && n.IPv6[0] == a {
+			return nil, fail("InvalidParameterValue", "The primary IPv6 address %s of %s cannot be unassigned", a, n.ID)
 		}
 	}
 	n.IPv6 = slices.DeleteFunc(n.IPv6, func(x string) bool { return slices.Contains(addrs, x) })

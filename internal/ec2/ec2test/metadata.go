@@ -126,7 +126,7 @@ func (f *Fake) metadata(instance, path string) (string, bool) {
 func (w *World) interfaceMetadata(n *Interface) map[string][]string {
 	all := map[string][]string{
 		"interface-id": {n.ID}, "subnet-id": {n.Subnet}, "vpc-id": {n.VPC},
-		"local-ipv4s": n.Addresses, "ipv6s": n.IPv6, "public-ipv4s": {n.Public},
+		"local-ipv4s": w.Delivered(n), "ipv6s": n.IPv6, "public-ipv4s": {n.Public},
 		"subnet-ipv4-cidr-block": {w.Subnets[n.Subnet]}, "subnet-ipv6-cidr-blocks": {w.Subnets6[n.Subnet]},
 	}
 	for _, a := range w.Addresses {

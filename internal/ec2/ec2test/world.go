@@ -11,6 +11,7 @@ import (
 type World struct {
 	Region      string
 	Keys        map[string]string   // access key id to secret
+	Allowed     []string            // the actions of the policy; nil means all
 	Denied      []string            // actions without permission
 	DeniedTo    map[string][]string // access key id to actions without permission
 	Subnets     map[string]string   // id to IPv4 prefix; other subnets accept any address
@@ -21,6 +22,8 @@ type World struct {
 	Addresses   []Address
 	RouteTables []RouteTable
 	Tags        map[string]map[string]string // resource id to its tags
+
+	remaps []remap
 }
 
 // An Instance of the world.
@@ -50,6 +53,7 @@ type Interface struct {
 	Addresses                  []string // IPv4, the primary one first
 	Public                     string   // the public address that EC2 assigned to the primary one
 	IPv6                       []string
+	PrimaryIPv6                bool   // the first one of IPv6 is a primary address
 	Managed                    string // the AWS service that it belongs to
 	NoSourceDestCheck          bool
 	Attachment                 *Attachment
@@ -73,6 +77,24 @@ type Attachment struct {
 type Address struct {
 	Allocation, Public              string
 	Association, Interface, Private string
+}
+
+// A remap is a reassignment that is not complete. The API shows the address at its new interface,
+// while the packets and the metadata are still at the old one.
+type remap struct {
+	address, from string
+	until         time.Time
+}
+
+// Delivered returns the private IPv4 addresses for which an interface gets packets. Its metadata lists them.
+func (w *World) Delivered(n *Interface) []string {
+	all := slices.Clone(n.Addresses)
+	for _, r := range w.remaps {
+		if all = slices.DeleteFunc(all, func(a string) bool { return a == r.address }); r.from == n.ID {
+			all = append(all, r.address)
+		}
+	}
+	return all
 }
 
 // A RouteTable of the world.
@@ -106,7 +128,7 @@ func (w *World) clone() *World {
 			n.Attachment = &a
 		}
 	}
-	c.Addresses = slices.Clone(w.Addresses)
+	c.Addresses, c.remaps = slices.Clone(w.Addresses), slices.Clone(w.remaps)
 	c.RouteTables = slices.Clone(w.RouteTables)
 	for i := range c.RouteTables {
 		c.RouteTables[i].Routes = slices.Clone(c.RouteTables[i].Routes)
@@ -167,8 +189,9 @@ type Change struct {
 }
 
 // settle ends what was attaching or detaching until now (API API_NetworkInterfaceAttachment: attaching,
-// attached, detaching, detached).
+// attached, detaching, detached), and the remaps that are complete.
 func (w *World) settle(now time.Time) (changes []Change) {
+	w.remaps = slices.DeleteFunc(w.remaps, func(r remap) bool { return !now.Before(r.until) })
 	for i := range w.Interfaces {
 		n := &w.Interfaces[i]
 		a := n.Attachment
