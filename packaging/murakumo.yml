@@ -89,6 +89,8 @@ alias:
       # on a host for reports or in another town: it never takes over by itself, and no commit waits for it
 #      takes-over: false
 #      confirms: false
+      # a secret that only the data hosts have, or the path of its file; without it, each host with the auth-key can copy the data
+#      key: /etc/murakumo-db.key
       # systemd unit, if it is not the one of the distribution
 #      unit: postgresql@17-main
 

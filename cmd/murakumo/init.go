@@ -17,19 +17,20 @@ import (
 
 // initCommand are the flags of `murakumo init`. The flags of the daemon are settings for the file.
 type initCommand struct {
-	Join     string     `placeholder:"HOSTS" help:"hosts of the cluster to join; the key of the cluster is read from standard input, unless its file exists"`
-	Service  string     `placeholder:"NAME" help:"a service; with --vip, one host at a time is active for it"`
-	VIP      string     `name:"vip" placeholder:"ADDRESS/LENGTH" help:"the virtual IP that the active host holds, such as 10.0.0.100/24"`
-	Cloud    string     `placeholder:"CLOUD" help:"the cloud that moves the virtual IP: aws, hetzner, or the full path of a program"`
-	Check    string     `placeholder:"CHECK" help:"how to find out whether the service works, such as 'tcp_check 5432'"`
-	Postgres dataFolder `help:"the service is the PostgreSQL server of this host, and its data are replicated; --postgres=PATH names the data folder if there are several"`
-	MySQL    dataFolder `name:"mysql" help:"the same for MariaDB and MySQL"`
-	Redis    dataFolder `help:"the same for Redis and Valkey; --redis=PATH names the configuration file of the server"`
-	Program  string     `placeholder:"COMMAND" help:"the same for other servers, with the program that controls the server"`
-	Voters   string     `placeholder:"HOSTS" help:"addresses of three or five hosts that decide together which one may write to a database"`
-	From     string     `placeholder:"PATH" help:"a keepalived.conf to translate; keepalived itself is not changed"`
-	Peers    string     `placeholder:"HOSTS" help:"with --from, the other hosts, if the file does not name them"`
-	Force    bool       `help:"replace an existing configuration, with --service also the service of an earlier init, and keep the earlier files with the ending .old"`
+	Join        string     `placeholder:"HOSTS" help:"hosts of the cluster to join; the key of the cluster is read from standard input, unless its file exists"`
+	Service     string     `placeholder:"NAME" help:"a service; with --vip, one host at a time is active for it"`
+	VIP         string     `name:"vip" placeholder:"ADDRESS/LENGTH" help:"the virtual IP that the active host holds, such as 10.0.0.100/24"`
+	Cloud       string     `placeholder:"CLOUD" help:"the cloud that moves the virtual IP: aws, hetzner, or the full path of a program"`
+	Check       string     `placeholder:"CHECK" help:"how to find out whether the service works, such as 'tcp_check 5432'"`
+	Postgres    dataFolder `help:"the service is the PostgreSQL server of this host, and its data are replicated; --postgres=PATH names the data folder if there are several"`
+	MySQL       dataFolder `name:"mysql" help:"the same for MariaDB and MySQL"`
+	Redis       dataFolder `help:"the same for Redis and Valkey; --redis=PATH names the configuration file of the server"`
+	Program     string     `placeholder:"COMMAND" help:"the same for other servers, with the program that controls the server"`
+	DatabaseKey bool       `help:"give the database its own key, so that hosts without it cannot copy the data; with --join, it is read from standard input, unless its file exists"`
+	Voters      string     `placeholder:"HOSTS" help:"addresses of three or five hosts that decide together which one may write to a database"`
+	From        string     `placeholder:"PATH" help:"a keepalived.conf to translate; keepalived itself is not changed"`
+	Peers       string     `placeholder:"HOSTS" help:"with --from, the other hosts, if the file does not name them"`
+	Force       bool       `help:"replace an existing configuration, with --service also the service of an earlier init, and keep the earlier files with the ending .old"`
 }
 
 // Help is the rest of the help text.
@@ -62,8 +63,12 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	if err != nil {
 		return err
 	}
+	own, err := c.databaseKey(&h, std)
+	if err != nil {
+		return err
+	}
 	plan := setup.Decide(h)
-	cfg, err := check(h, plan, key, config.Options{})
+	cfg, err := check(h, plan, key, config.Options{Secrets: own.secrets()})
 	if err != nil {
 		return err
 	}
@@ -90,6 +95,9 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	for _, w := range cfg.Warnings {
 		fmt.Fprintf(std.out, "warning        %s\n", w)
 	}
+	if err := own.save(std); err != nil {
+		return err
+	}
 	if err := save(path, key, source, plan, cfg, std); err != nil {
 		return err
 	}
@@ -114,6 +122,7 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	}
 	fmt.Fprintf(std.out, "\n%s\n\n  %s\n\nIt asks for the key, which is in %s here.\n", next, plan.Join, key.Path)
 	if h.Service.Database != "" {
+		own.explain(std)
 		fmt.Fprintf(std.out, databaseSteps, h.Service.Name)
 	}
 	return nil
@@ -141,6 +150,9 @@ func (c *commandLine) checkInit(ctx context.Context, path string) error {
 	}
 	if c.Init.Cloud != "" && c.Init.VIP == "" {
 		return errors.New("--vip is missing: --cloud needs the address that the cloud moves")
+	}
+	if c.Init.DatabaseKey && kind == "" {
+		return errors.New("--database-key belongs to a database: add --postgres, --mysql, --redis or --program")
 	}
 	if kind != "" && c.Init.Check != "" {
 		return fmt.Errorf("--check has no meaning with --%s: Murakumo looks at the server by itself", kind)
@@ -173,6 +185,9 @@ func (c initCommand) addition(path string) string {
 	s := setup.Service{Name: c.Service, VIP: c.VIP, Cloud: c.Cloud, Check: c.Check}
 	if kind, data := c.database(); kind != "" {
 		s.Database, s.Data = kind, cmp.Or(data, "PATH")
+	}
+	if c.DatabaseKey {
+		s.Key = setup.DatabaseKeyFile(path, c.Service)
 	}
 	return fmt.Sprintf("To add %s, write this to %s, and run systemctl reload murakumo:\n\n%s", c.Service, setup.ServiceFile(path, c.Service), strings.TrimSuffix(s.Text(), "\n"))
 }

@@ -37,23 +37,35 @@ func clusterKey(h setup.Host, std stdio) (key setup.File, source string, err err
 		return key, keyExists, err
 	}
 	if h.Join == "" {
-		random := make([]byte, 16)
-		rand.Read(random)
-		key.Text = hex.EncodeToString(random) + "\n"
+		key.Text = newSecret()
 		return key, "created ", nil
 	}
+	if key.Text = askSecret(std, "key of the cluster", key.Path, h.Join); key.Text == "" {
+		return key, "", fmt.Errorf("the key of the cluster is missing: copy %s from %s, or write the key to standard input", key.Path, h.Join)
+	}
+	return key, "saved in ", nil
+}
+
+// newSecret returns the text of a new key file.
+func newSecret() string {
+	random := make([]byte, 16)
+	rand.Read(random)
+	return hex.EncodeToString(random) + "\n"
+}
+
+// askSecret reads the text of a key file that another host has. It returns "" if there is none.
+func askSecret(std stdio, what, path, host string) string {
 	if terminal.Is(std.in) {
-		fmt.Fprintf(std.out, "key of the cluster (from %s on %s): ", key.Path, h.Join)
+		fmt.Fprintf(std.out, "%s (from %s on %s): ", what, path, host)
 	}
 	text, err := terminal.ReadLine(std.in, true)
 	if terminal.Is(std.in) {
 		fmt.Fprintln(std.out)
 	}
 	if err != nil || text == "" {
-		return key, "", fmt.Errorf("the key of the cluster is missing: copy %s from %s, or write the key to standard input", key.Path, h.Join)
+		return ""
 	}
-	key.Text = text + "\n"
-	return key, "saved in ", nil
+	return text + "\n"
 }
 
 // check reports mistakes in the files before they are written, together with the other parts of the configuration.
@@ -130,8 +142,10 @@ func flagOf(key string) string {
 		return "--mysql"
 	case "alias.redis.config":
 		return "--redis"
-	case "alias.program":
+	case "alias.program", "alias.program.command":
 		return "--program"
+	case "alias.postgres.key", "alias.mysql.key", "alias.redis.key", "alias.program.key":
+		return "--database-key"
 	}
 	return "--" + strings.TrimPrefix(key, "alias.")
 }

@@ -29,6 +29,8 @@ type Database struct {
 	MaxLag time.Duration
 	// TakesOver reports that this host becomes the primary by itself, Confirms that commits wait for it.
 	TakesOver, Confirms bool
+	// Keys are the secrets that only its data hosts have, the current one first; none: the auth-key counts.
+	Keys []DatabaseKey
 }
 
 // Family returns the kind as other hosts get it. Redis counts as a program: from that, each release knows that a copy deletes the
@@ -80,6 +82,9 @@ func replicaKeys(synchronous string) []key[Database] {
 			"With `false`, this host never becomes the primary by itself, only with `mrkmctl promote`. Hosts can differ. Not for Redis or a program."},
 		{"confirms", of(func(d *Database) *bool { return &d.Confirms }, boolean), "true", AtStart,
 			"With `false`, no commit waits for this host, for example because it is far away. Hosts can differ."},
+		{"key", databaseKeys, "", AtReload,
+			"A [secret that only the data hosts have](database-key.md). Without it, each host with the `auth-key` can copy the data. " +
+				"A value that begins with `/` is the path of a file that contains it. In a sequence, the passwords follow from the first one, and the word `auth-key` stands for that key."},
 	}
 }
 

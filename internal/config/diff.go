@@ -22,7 +22,7 @@ func WhileRunning(now, next *Config) *Config {
 	c.Duties = slices.Clone(c.Duties)
 	for i, d := range c.Duties {
 		if was := now.Duty(d.Name); was != nil {
-			c.Duties[i].Exclusive, c.Duties[i].Database = was.Exclusive, was.Database // leases begin and end with the daemon
+			c.Duties[i].Exclusive, c.Duties[i].Database = was.Exclusive, was.Database.withKeysOf(d.Database) // leases begin and end with the daemon
 		}
 	}
 	return &c
@@ -106,6 +106,10 @@ func (c *Config) leaves() []leaf {
 				all = append(all, leaf{path, text, text})
 				for _, f := range printKeys(dutyKeys, c.entry(a)).Fields {
 					all = leavesOf(all, tree.Join(path, f.Key.Text), f.Value)
+				}
+				if d := c.Duty(a.Name); d != nil && d.Database != nil && len(d.Database.Keys) > 0 {
+					key := d.Database.keyLeaf(path)
+					all[slices.IndexFunc(all, func(l leaf) bool { return l.path == key.path })] = key
 				}
 			}
 		case "notification":

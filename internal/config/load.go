@@ -142,6 +142,8 @@ type loader struct {
 	checkAt    []checkPlace
 	// aliasKey is the key of the aliases: alias or aliases.
 	aliasKey string
+
+	databaseSecrets []placedSecret // for checkDatabaseKeys
 }
 
 func newLoader(opts Options) *loader {

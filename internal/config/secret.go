@@ -124,6 +124,13 @@ func (c *Config) FileSecrets() map[string]string {
 	for i, path := range c.KeyFiles {
 		all[path] = c.AuthKeys[i]
 	}
+	for _, d := range c.Duties {
+		if d.Database != nil {
+			for _, k := range d.Database.Keys {
+				all[k.File] = k.Secret
+			}
+		}
+	}
 	if c.Notification != nil {
 		for _, w := range c.Notification.Webhooks {
 			all[w.SecretFile] = w.Secret
@@ -161,6 +168,8 @@ func (l *loader) file(v tree.Value, path string) ([]byte, fs.FileInfo, bool) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && v.Key == "auth-key":
 		l.unusable(v, "%s: %s: copy it from another host of the cluster, or begin one with a new secret, such as that of `openssl rand -hex 16`", path, err)
+	case errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(v.Key, "alias.") && strings.HasSuffix(v.Key, ".key"):
+		l.unusable(v, "%s: %s: copy it from a data host of this database, or begin with a new secret, such as that of `openssl rand -hex 16`", path, err)
 	case err != nil:
 		l.unusable(v, "%s: %s", path, err)
 	}

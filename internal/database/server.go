@@ -126,8 +126,8 @@ type ServerOptions struct {
 	Synchronous int
 	// Unit is the systemd unit of the server; "": the distribution's unit for the data directory.
 	Unit string
-	// Keys returns the current secrets of the cluster. During a key rotation, their order can differ
-	// between hosts. A reload changes them, so call Keys for each use.
+	// Keys returns the current secrets of the database, or else of the cluster. During a key rotation,
+	// their order can differ between hosts. A reload changes them, so call Keys for each use.
 	Keys func() []string
 	// VIPs returns the virtual IPs at which clients connect to the primary; nil: there are none.
 	VIPs func() []netip.Addr
@@ -181,7 +181,7 @@ func (o ServerOptions) RebuildAdvice() string {
 	return fmt.Sprintf("run on %v: mrkmctl rebuild %s", o.Self, o.Alias)
 }
 
-// Secret derives the secret for a purpose from a key of the cluster. A purpose must never change,
+// Secret derives the secret for a purpose from one of [ServerOptions.Keys]. A purpose must never change,
 // or the servers of different releases refuse each other.
 func Secret(key, purpose string) []byte {
 	h := hmac.New(sha256.New, []byte(key))

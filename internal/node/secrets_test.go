@@ -39,6 +39,7 @@ working-dir: DIR
 log-path: DIR/log
 log-level: debug
 static: DIR/hosts
+arbiter: {voters: [127.0.0.3, 127.0.0.4, 127.0.0.5]}
 notification:
   host: 127.0.0.1
   port: ECHO
@@ -58,6 +59,7 @@ alias:
   - {name: logins, interval: 0.1, check: "mysql_check 'a', 'SECRET-mysql', CLOSED or postgres_check 'a', 'SECRET-postgres', CLOSED
       or redis_check ECHO, '127.0.0.1', 'SECRET-redis' or smtp_check '127.0.0.1', CLOSED, 'a', 'a', 'SECRET-smtp'"}
   - {name: program, check: DIR/fails SECRET-argument, interval: 0.1}
+  - {name: db, postgres: {data: DIR/data, key: [SECRET-key-of-the-database, DIR/db-key]}}
   - {name: hook, on-activate: DIR/fails SECRET-hook, on-inactivate: /bin/true SECRET-hook, takeover-after: 1}
 `
 
@@ -101,6 +103,7 @@ func plant(t *testing.T, name, address, file string, words ...string) *planted {
 	p.page = "http://" + address + ":" + port
 	p.fill = strings.NewReplacer(append(words, "DIR", p.dir, "NAME", name, "ADDRESS", address, "PAGE", port, "FRONT", needs.FreePort(address))...)
 	p.write("key", "SECRET-key-in-a-file", 0o600)
+	p.write("db-key", "SECRET-key-of-the-database-in-a-file", 0o600)
 	p.write("hosts", "10.0.0.9 printer\n10.0.0.10 "+hostile+"\nroot:STRAY-hash:1\n", 0o600)
 	p.write("fails", "#!/bin/sh\ncat >&2 <<'END'\n"+hostile+"\nEND\nexit 1\n", 0o700)
 	p.write("murakumo.yml", file, 0o600)
@@ -147,7 +150,7 @@ func (p *planted) get(path string) (string, error) {
 func (p *planted) shown() map[string]string {
 	all, ctx := map[string]string{}, p.t.Context()
 	paths := []string{"/metrics", "/table", "/timeline", "/doctor", "/network", "/why"}
-	for _, alias := range []string{"get", "match", "tcp", "logins", "program", "hook"} {
+	for _, alias := range []string{"get", "match", "tcp", "logins", "program", "hook", "db"} {
 		paths = append(paths, "/why?alias="+alias)
 	}
 	for _, path := range paths {
@@ -246,7 +249,7 @@ func TestPlanted(t *testing.T) {
 	for name, p := range map[string]*planted{"own": own, "peer": peer} {
 		p.stop()
 		err := filepath.WalkDir(p.dir, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || !d.Type().IsRegular() || strings.Contains(" murakumo.yml key hosts fails ", " "+d.Name()+" ") {
+			if err != nil || !d.Type().IsRegular() || strings.Contains(" murakumo.yml key db-key hosts fails ", " "+d.Name()+" ") {
 				return err
 			}
 			if info, err := d.Info(); err != nil || info.Mode()&0o007 != 0 {

@@ -28,7 +28,7 @@ var (
 	failoverTests = words("TestCloud TestRouted TestNoFalseFailover TestPowerReturns")
 	leaseTests    = words("TestExclusive TestExclusiveArbiter TestExclusiveCost TestExclusiveDatabase")
 	upgradeTests  = words("TestTwin TestTwinDifferences TestUpgrade TestUpgradeManyLeases")
-	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestReadsAvoidSlowLink TestPatroni TestBesidePatroni")
+	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestReadsAvoidSlowLink TestDatabaseKey TestPatroni TestBesidePatroni")
 	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestRedisLoadsCopy TestRedisSlowCommand TestIdleDatabase
 		TestLongCopy TestOldCopies TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
 		TestPostgresLocked TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestStatusOfDatabase TestCloudPostgres TestServerUnits TestServerEndings`)
@@ -141,7 +141,7 @@ var parts = []part{
 		steps: []step{{packages: e2e, only: databaseTests, flags: words("-parallel 4")}},
 	},
 	{
-		name: "planned-work", summary: "moves and restarts of databases under a writer; from Patroni and back, and moves beside it",
+		name: "planned-work", summary: "moves, restarts and new keys of databases under a writer; from Patroni and back, and moves beside it",
 		downloads: [][]string{morePackages}, servers: mysql,
 		steps: []step{{packages: e2e, only: plannedTests, flags: words("-parallel 3")}},
 	},

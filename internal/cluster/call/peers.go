@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/lib/proof"
 )
 
 // Peers carries the requests of this host to other hosts, and passes theirs to the handlers.
@@ -16,13 +17,14 @@ type Peers struct {
 	*Calls
 	view     func() *catalog.View
 	handlers map[string]handler // by the name of the request; not changed after Run begins
-	heard    sync.Map           // when the last request came from each address
+	keys     Keys
+	heard    sync.Map // when the last request came from each address
 }
 
 // handler is a [Handler] that takes and returns JSON.
 type handler struct {
 	route Route
-	serve func(ctx context.Context, from netip.Addr, args json.RawMessage) json.RawMessage
+	serve func(ctx context.Context, from netip.Addr, m message) []byte
 }
 
 // message is a request as it travels: a JSON object with a field that has the name of the request,
@@ -32,6 +34,8 @@ type message struct {
 	args json.RawMessage
 	// sender is the host for which a relay sends the request. It is invalid in all other messages.
 	sender netip.Addr
+	// seal is zero unless the request is guarded, and the caller has a key for it.
+	seal seal
 }
 
 // senderField is the name of message.sender in JSON.
@@ -42,7 +46,7 @@ var null = json.RawMessage("null")
 
 // NewPeers returns the peers of a daemon. See [New] for send.
 func NewPeers(send func(to netip.Addr, b []byte), view func() *catalog.View) *Peers {
-	p := &Peers{view: view, handlers: map[string]handler{}}
+	p := &Peers{view: view, handlers: map[string]handler{}, keys: func(string) map[string]proof.Keyring { return nil }}
 	p.Calls = New(send, func(ctx context.Context, source netip.Addr, request []byte) []byte {
 		p.heard.Store(source, time.Now())
 		return p.dispatch(ctx, source, request)
@@ -96,9 +100,9 @@ func (p *Peers) dispatch(ctx context.Context, source netip.Addr, request []byte)
 	}
 	h := p.handlers[m.name]
 	if h.route == Relayable && m.sender.IsValid() {
-		return h.serve(ctx, m.sender, m.args)
+		return h.serve(ctx, m.sender, m)
 	}
-	return h.serve(ctx, source, m.args)
+	return h.serve(ctx, source, m)
 }
 
 // parse decodes a request. known is false if it is malformed, or if this host has no handler for it.
@@ -107,9 +111,11 @@ func (p *Peers) parse(request []byte) (m message, known bool) {
 	_ = json.Unmarshal(request, &fields) // malformed JSON has no fields
 	var sender netip.Addr
 	_ = json.Unmarshal(fields[senderField], &sender) // only a relay adds it
+	var proved seal
+	_ = json.Unmarshal(fields[sealField], &proved) // most requests have none
 	for name, args := range fields {
 		if _, handled := p.handlers[name]; handled {
-			return message{name: name, args: args, sender: sender}, true
+			return message{name: name, args: args, sender: sender, seal: proved}, true
 		}
 	}
 	return message{}, false
@@ -119,6 +125,9 @@ func (m message) encode() []byte {
 	fields := map[string]json.RawMessage{m.name: m.args}
 	if m.sender.IsValid() {
 		fields[senderField] = encode(m.sender)
+	}
+	if m.seal.Proof != nil {
+		fields[sealField] = encode(m.seal)
 	}
 	return encode(fields)
 }

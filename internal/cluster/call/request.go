@@ -18,6 +18,7 @@ import (
 type Request[Args, Reply any] struct {
 	name  string
 	route Route
+	about func(Args) string // nil unless it is guarded, see [DeclareGuarded]
 }
 
 // Route is the way that a request may take.
@@ -63,6 +64,7 @@ func (*Nothing) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, new(boo
 type Declaration struct {
 	Name        string
 	Route       Route
+	Guarded     bool
 	Args, Reply reflect.Type
 }
 
@@ -73,7 +75,7 @@ var declarations []Declaration
 // never changes. Declare panics if the name is in use.
 func Declare[Args, Reply any](name string, route Route) Request[Args, Reply] {
 	isDeclared := slices.ContainsFunc(declarations, func(d Declaration) bool { return d.Name == name })
-	if isDeclared || name == senderField {
+	if isDeclared || name == senderField || name == sealField {
 		panic("the name of the request " + name + " is in use")
 	}
 	declarations = append(declarations, Declaration{
@@ -91,12 +93,16 @@ func Declarations() []Declaration {
 
 // Handle sets the handler of the request on this host. Call it before [Calls.Run].
 func (r Request[Args, Reply]) Handle(p *Peers, handle Handler[Args, Reply]) {
-	serve := func(ctx context.Context, from netip.Addr, encoded json.RawMessage) json.RawMessage {
+	serve := func(ctx context.Context, from netip.Addr, m message) []byte {
 		var args Args
-		if json.Unmarshal(encoded, &args) != nil {
+		if json.Unmarshal(m.args, &args) != nil {
 			return null
 		}
-		return encode(handle(ctx, from, args))
+		reply := func() json.RawMessage { return encode(handle(ctx, from, args)) }
+		if r.about == nil {
+			return reply()
+		}
+		return p.guard(m, r.about(args), reply)
 	}
 	p.handlers[r.name] = handler{route: r.route, serve: serve}
 }
@@ -104,7 +110,21 @@ func (r Request[Args, Reply]) Handle(p *Peers, handle Handler[Args, Reply]) {
 // Ask sends the request to a host, and waits for the reply until ctx is done. If the host is this
 // one, Ask calls the handler.
 func (r Request[Args, Reply]) Ask(ctx context.Context, p *Peers, to netip.Addr, args Args) (Reply, error) {
-	return r.decode(p.exchange(ctx, to, r.message(args).encode()))
+	m := r.message(args)
+	if r.about == nil {
+		return r.decode(p.exchange(ctx, to, m.encode()))
+	}
+	alias := r.about(args)
+	keys := p.keys(alias)
+	m = m.sealed(keys, to)
+	reply, err := p.exchange(ctx, to, m.encode())
+	if err != nil {
+		return r.decode(nil, err)
+	}
+	if alias == "" { // the receiver may have none of these databases
+		keys = nil
+	}
+	return r.decode(m.openReply(keys, to, reply))
 }
 
 // AskAll sends the request to several hosts at once. It returns the replies by host, when all have

@@ -53,6 +53,8 @@ type Service struct {
 	// file of Redis, or the program that controls the server. Chosen reports that an operator named it: the next host finds its own one otherwise.
 	Database, Data string
 	Chosen         bool
+	// Key is the file with the key of the database; "": it has none of its own.
+	Key string
 }
 
 // Text returns the file of the service.
@@ -75,9 +77,15 @@ func (s Service) Text() string {
 	case "redis":
 		text += "    redis:\n      " + line("config", s.Data)
 	case "program":
-		text += "    " + line("program", s.Data)
+		if s.Key == "" {
+			return text + "    " + line("program", s.Data)
+		}
+		text += "    program:\n      " + line("command", s.Data)
 	default:
 		text += "    " + s.Database + ":\n      " + line("data", s.Data)
+	}
+	if s.Key != "" {
+		text += "      " + line("key", s.Key)
 	}
 	return text
 }
@@ -250,6 +258,11 @@ func voters(h Host, separator string) string {
 // KeyFile returns the path of the file with the cluster's key that belongs to a configuration.
 func KeyFile(path string) string { return strings.TrimSuffix(path, filepath.Ext(path)) + ".key" }
 
+// DatabaseKeyFile returns the path of the file with the key of a database.
+func DatabaseKeyFile(path, service string) string {
+	return strings.TrimSuffix(KeyFile(path), ".key") + "-" + strings.ReplaceAll(service, "/", "-") + ".key"
+}
+
 // ServiceFile returns the path of the file for a service that belongs to a configuration.
 func ServiceFile(path, service string) string {
 	return filepath.Join(config.Folder(path), strings.ReplaceAll(service, "/", "-")+".yml") // the check of the file refuses such a name
@@ -334,6 +347,9 @@ func join(h Host, given map[string]string) string {
 			words = append(words, "--"+s.Database+"="+s.Data)
 		case s.Database != "":
 			words = append(words, "--"+s.Database)
+		}
+		if s.Key != "" {
+			words = append(words, "--database-key")
 		}
 	}
 	if h.Voters != nil {

@@ -69,8 +69,12 @@ func (c *Catalog) View() *View { return c.view.Load() }
 
 // publish makes the next view with the new states of some members. The caller holds mu.
 func (c *Catalog) publish(updates ...memberUpdate) *View {
+	return c.publishFrom(*c.view.Load(), updates...)
+}
+
+// publishFrom is publish for a changed copy of the current view.
+func (c *Catalog) publishFrom(next View, updates ...memberUpdate) *View {
 	old := c.view.Load()
-	next := *old
 	next.serial = c.serial(old.serial)
 	next.superseded = make(chan struct{})
 	for _, u := range updates {

@@ -63,6 +63,8 @@ import (
 //	  bool   paused     = 25;        // see Candidate.Paused
 //	  bool   alone      = 26;        // see Candidate.Alone
 //	  uint32 late       = 27;        // see Candidate.LagRank; at most 255, and only with failed and unready
+//	  bytes  proof      = 28;        // see Claim.Proof
+//	  bool   required   = 29;        // see Claim.Required
 //	}
 //
 //	message Key {
@@ -159,6 +161,10 @@ func appendRecord(b []byte, r *Record) []byte {
 	b = wire.AppendUint(b, 25, protowire.EncodeBool(s.candidate.Paused))
 	b = wire.AppendUint(b, 26, protowire.EncodeBool(s.candidate.Alone))
 	b = wire.AppendUint(b, 27, uint64(s.candidate.LagRank))
+	if s.claim.Proof != "" {
+		b = wire.AppendBytes(b, 28, s.claim.Proof)
+	}
+	b = wire.AppendUint(b, 29, protowire.EncodeBool(s.claim.Required))
 	return append(b, s.unknown...)
 }
 
@@ -310,6 +316,13 @@ func decodeRecord(b []byte) (Record, error) {
 				err = errors.New("late: expected failed and unready with it")
 			}
 			c.LagRank, c.Failed, c.Unready = uint8(v), false, false
+		case 28:
+			var b []byte
+			b, err = f.Data(maxProof)
+			extras.claim.Proof = string(b)
+		case 29:
+			_, err = f.Uint(1)
+			extras.claim.Required = true
 		default:
 			unknown = append(unknown, f.Raw...)
 		}

@@ -139,7 +139,7 @@ func (v *View) replaceMember(o Owner, is *Member) {
 		v.replaceMember(o, nil)
 		was = nil
 	}
-	if v.names.Len() == 0 && is.visible() {
+	if v.names.Len() == 0 && is.visible() && len(v.keys) == 0 {
 		v.buildIndexes(o, is.records())
 		v.members = v.members.Set(is)
 		return
@@ -149,6 +149,7 @@ func (v *View) replaceMember(o Owner, is *Member) {
 		changes = append(changes, itemChange{was, is})
 		return true
 	})
+	changes = v.withoutUnproven(changes)
 	slices.SortFunc(changes, func(a, b itemChange) int { return compareItems(a.item(), b.item()) })
 	b := new(hamt.Batch)
 	for len(changes) > 0 {

@@ -132,6 +132,7 @@ type recordExtras struct {
 	text      Text
 	target    string
 	candidate Candidate
+	claim     Claim
 	// unknown is the encoded fields of a later protocol, which are passed on unchanged.
 	unknown string
 }

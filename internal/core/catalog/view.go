@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/catalog/hamt"
+	"murakumo/internal/lib/proof"
 )
 
 // Status is the state of a node as this node sees it.
@@ -93,6 +94,9 @@ type View struct {
 	addresses hamt.Map[netip.Addr, *address]
 	parents   hamt.Map[string, *parent]
 	wildcards int // how many of the names are wildcards
+
+	keys     map[string]proof.Keyring // that this node requires, by alias
+	unproven []*item                  // see Unproven
 
 	superseded chan struct{}
 }

@@ -191,6 +191,25 @@ func adminAdvice(maria bool, statements string) string {
 // replicationPassword returns the replication password of the current cluster key.
 func (cn *connector) replicationPassword() secret { return replicationPassword(cn.opts.Keys()[0]) }
 
+// passwordTimeout is how long another server may take to accept or refuse the passwords.
+const passwordTimeout = time.Second
+
+// passwordFor returns the replication password that another server expects. While a key is changed,
+// its host can be one step ahead or behind.
+func (cn *connector) passwordFor(ctx context.Context, peer database.Source) secret {
+	keys := cn.opts.Keys()
+	if len(keys) > 1 {
+		ctx, cancel := context.WithTimeout(ctx, passwordTimeout)
+		defer cancel()
+		for _, key := range keys {
+			if _, err := cn.peerVersion(ctx, peer, replicationPassword(key)); err == nil {
+				return replicationPassword(key)
+			}
+		}
+	}
+	return replicationPassword(keys[0])
+}
+
 // daemonLogin returns the credentials of daemonAccount for a cluster key.
 func (cn *connector) daemonLogin(key string) credentials {
 	return credentials{name: daemonAccount, password: localPassword(key), as: cn.install.owner}

@@ -43,7 +43,7 @@ func (cp *copier) copyMySQL(ctx context.Context, from database.Source) error {
 	stop := cp.measureClone(ctx)
 	err = service.Until(ctx, "the primary has sent its data to another host", func() (bool, error) {
 		const clone template = "CLONE INSTANCE FROM ?@?:? IDENTIFIED BY ?"
-		err := c.run(ctx, clone.with(sharedAccount, from.Host.String(), number(port), cp.connector.replicationPassword()))
+		err := c.run(ctx, clone.with(sharedAccount, from.Host.String(), number(port), cp.connector.passwordFor(ctx, from)))
 		if isError(err, donorError) && strings.Contains(err.Error(), "Too many concurrent clone operations") {
 			return false, nil
 		}

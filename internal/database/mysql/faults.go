@@ -249,9 +249,9 @@ var (
 		Remedy: "Check that Murakumo runs on {donor}, and that no firewall closes that port.",
 	})
 	otherKey = problem.DefineFault[problem.None](problem.FaultRow{
-		Code: "mysql-other-key", Title: "the two hosts of a copy have no auth-key in common",
-		Reason: "the other host has another auth-key",
-		Remedy: "Give all hosts the same auth-key.",
+		Code: "mysql-other-key", Title: "the two hosts of a copy have no key in common",
+		Reason: "the other host has another key",
+		Remedy: "Give all data hosts the same key of the database, or if it has none, the same auth-key.",
 	})
 	copyInterrupted = problem.DefineFault[donorFailure](problem.FaultRow{
 		Code: "mysql-copy-interrupted", Title: "the primary's stream of data has ended early",

@@ -115,7 +115,7 @@ func (pf *copyPreflight) canReceive(ctx context.Context, from database.Source) e
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if !pf.install.maria {
-		there, err := pf.connector.peerVersion(ctx, from, pf.connector.replicationPassword()) // as the copy does
+		there, err := pf.connector.peerVersion(ctx, from, pf.connector.passwordFor(ctx, from)) // as the copy does
 		if err != nil {
 			return diagnoseLogin(err)
 		}

@@ -198,11 +198,11 @@ func (rp *replica) removeDelay(ctx context.Context, c *session, r replicaStatus)
 
 // changeSource returns the statement that sets the source. The source's certificate is not
 // verified, so operators need not create one for each host.
-func (rp *replica) changeSource(from database.Source, account string) statement {
+func (rp *replica) changeSource(ctx context.Context, from database.Source, account string) statement {
 	const change template = "CHANGE REPLICATION SOURCE TO SOURCE_HOST = ?, SOURCE_PORT = ?, SOURCE_USER = ?, SOURCE_PASSWORD = ?, SOURCE_CONNECT_RETRY = 1, " +
 		"SOURCE_HEARTBEAT_PERIOD = 1, SOURCE_AUTO_POSITION = 1, GET_SOURCE_PUBLIC_KEY = 1, SOURCE_SSL = ?, SOURCE_SSL_VERIFY_SERVER_CERT = 0"
 	info := parseConnInfo(from.ConnInfo)
-	return change.with(from.Host.String(), number(info.port), account, rp.connector.replicationPassword(), info.tls)
+	return change.with(from.Host.String(), number(info.port), account, rp.connector.passwordFor(ctx, from), info.tls)
 }
 
 // verifyUnchanged returns an error if the server has changed since it was halted at own.
@@ -236,7 +236,7 @@ func (rp *replica) startByGTID(ctx context.Context, c *session, from database.So
 	if err := c.exec(ctx, statements...); err != nil {
 		return err
 	}
-	return c.run(ctx, rp.changeSource(from, account), statement{template: "START REPLICA"})
+	return c.run(ctx, rp.changeSource(ctx, from, account), statement{template: "START REPLICA"})
 }
 
 // awaitCatchUp waits until the server has applied the source's binary log up to the coordinates

@@ -31,9 +31,14 @@ func ReadLine(in io.Reader, secret bool) (string, error) {
 			defer unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, before)
 		}
 	}
-	line, err := bufio.NewReader(in).ReadString('\n')
+	line, err := bufio.NewReader(byteByByte{in}).ReadString('\n')
 	if err == io.EOF && line != "" {
 		err = nil
 	}
 	return strings.TrimSpace(line), err
 }
+
+// byteByByte keeps a buffer from taking the next line out of a pipe.
+type byteByByte struct{ io.Reader }
+
+func (r byteByByte) Read(b []byte) (int, error) { return r.Reader.Read(b[:min(len(b), 1)]) }

@@ -26,7 +26,7 @@ func (x *Duty) newServer(cfg *config.Database, onProgress func(done, total uint6
 		Synchronous: cfg.Synchronous,
 		StateDir:    filepath.Dir(x.State.Path),
 		Log:         x.Log,
-		Keys:        func() []string { return x.Config().AuthKeys },
+		Keys:        func() []string { return x.cfg.Load().PasswordKeys(x.Config().AuthKeys) },
 		OtherHosts:  func() []netip.Addr { return exclusive.Others(x.Catalog.View(), x.name) },
 		VIPs: func() (all []netip.Addr) {
 			for _, v := range x.cfg.Load().VIPs {

@@ -302,7 +302,7 @@ func (x *Duty) describe(at *failover.Situation) (hold cause.Order) {
 	}
 	unready, blind := x.resources.doubts()
 	at.Unready, at.Blind = at.Unready || unready || x.unready.Load(), blind
-	at.Obstacle = cmp.Or(refused, foreign, at.Unreachable, unknown, x.vipOfHost(), inUse, data)
+	at.Obstacle = cmp.Or(refused, foreign, at.Unreachable, unknown, x.vipOfHost(), inUse, x.keyObstacle(), data)
 	if at.Obstacle == neverTakesOver {
 		hold = why.HoldReserved
 	}

@@ -64,6 +64,7 @@ func (x *Duty) network() network {
 func (x *Duty) problems() []problem.Problem {
 	all, cfg, view := x.raised.Problems(), x.cfg.Load(), x.Catalog.View()
 	all = append(all, x.resources.problems(x.name)...)
+	all = append(all, x.keyProblems()...)
 	if e, is := x.hostWithVIP(); is {
 		all = append(all, problem.VIPIsHost.With(problem.VIPOf{Alias: x.name, VIP: e.Addr, Owner: e.Name}))
 	}

@@ -15,24 +15,24 @@ import (
 
 var (
 	// haltRequest makes a data host stop receiving, and report its position.
-	haltRequest = call.Declare[haltArgs, haltReply]("halt", call.Direct)
+	haltRequest = call.DeclareGuarded[haltArgs, haltReply]("halt", func(a haltArgs) string { return a.Alias })
 	// sourceRequest returns the server of a host, and nil if the host cannot describe it.
-	sourceRequest = call.Declare[string, *database.Source]("source", call.Direct)
+	sourceRequest = call.DeclareGuarded[string, *database.Source]("source", call.Alias)
 	// logEndRequest returns how far the log of a primary goes, without asking its server. It returns
 	// nil if the host has no primary, or an earlier release.
-	logEndRequest = call.Declare[string, *database.LogEnd]("log-end", call.Direct)
+	logEndRequest = call.DeclareGuarded[string, *database.LogEnd]("log-end", call.Alias)
 	// announceRequest tells a data host that the database has a new primary.
-	announceRequest = call.Declare[string, call.Nothing]("summon", call.Direct)
+	announceRequest = call.DeclareGuarded[string, call.Nothing]("summon", call.Alias)
 	// progressRequest tells the primary how far a replica is. It returns what the primary knows to
 	// be confirmed, and nil if the host lacks the database.
-	progressRequest = call.Declare[progressArgs, *database.History]("tell", call.Direct)
+	progressRequest = call.DeclareGuarded[progressArgs, *database.History]("tell", func(a progressArgs) string { return a.Alias })
 
 	// CheckpointRequest makes the primary write a checkpoint. It returns how long that took, and 0
 	// if there was none.
-	CheckpointRequest = call.Declare[CheckpointArgs, time.Duration]("checkpoint", call.Direct)
+	CheckpointRequest = call.DeclareGuarded[CheckpointArgs, time.Duration]("checkpoint", func(a CheckpointArgs) string { return a.Alias })
 	// RestartRequest returns what waits for a restart of a server, and nil if that is not known. It
 	// can also restart a replica.
-	RestartRequest = call.Declare[RestartArgs, *dbreport.Member]("restart", call.Direct)
+	RestartRequest = call.DeclareGuarded[RestartArgs, *dbreport.Member]("restart", func(a RestartArgs) string { return a.Alias })
 	// DatabasesRequest returns the databases of a host by alias.
 	DatabasesRequest = call.Declare[call.Nothing, map[string]*why.Database]("databases", call.Relayable)
 
@@ -46,6 +46,7 @@ var (
 
 // HandleRequests sets the handlers of these requests.
 func (d *Duties) HandleRequests() {
+	d.Peers.SetKeys(d.keyrings)
 	haltRequest.Handle(d.Peers, d.handleHalt)
 	sourceRequest.Handle(d.Peers, d.handleSource)
 	logEndRequest.Handle(d.Peers, d.handleLogEnd)

@@ -258,10 +258,13 @@ func (c *Commands) RecoverArbiter(ctx context.Context, lost []netip.Addr) error 
 // ReleaseLease lets every node take the lease of an alias, because all that could are off. lost are those of them that are in the table. No
 // node takes it before the end of a lease that may still be valid.
 func (c *Commands) ReleaseLease(ctx context.Context, alias string, lost []netip.Addr) error {
+	alias = c.bare(alias)
+	if err := c.refuseWithoutKey(alias); err != nil {
+		return err
+	}
 	if c.Leases.Arbiter == nil {
 		return errNoArbiter
 	}
-	alias = c.bare(alias)
 	v, version, err := c.readLease(ctx, alias)
 	if err != nil {
 		return err

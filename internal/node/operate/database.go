@@ -33,6 +33,9 @@ const primaryPatience = 12 * time.Second
 // OrderDatabase carries out an order of an operator about the data of this host, and returns what follows from it.
 func (c *Commands) OrderDatabase(ctx context.Context, alias string, order control.DatabaseOrder) ([]control.Step, error) {
 	alias = c.bare(alias)
+	if err := c.refuseWithoutKey(alias); err != nil {
+		return nil, err
+	}
 	db := c.Duties.Database(alias)
 	if db == nil {
 		return nil, control.Errorf(control.NotFound, "no alias %s with a database on this node", alias)
@@ -86,6 +89,9 @@ func (c *Commands) primaryLabel(alias, otherwise string) string {
 // is lost. Otherwise an operator has to name all hosts that do not answer: one that still works would accept writes, too.
 func (c *Commands) Promote(ctx context.Context, alias string, lost []netip.Addr) ([]control.Step, error) {
 	alias = c.bare(alias)
+	if err := c.refuseWithoutKey(alias); err != nil {
+		return nil, err
+	}
 	db := c.Duties.Database(alias)
 	if db == nil {
 		return nil, control.Errorf(control.NotFound, "no alias %s with a database on this node", alias)

@@ -54,6 +54,7 @@ func (c *Commands) Doctor(ctx context.Context) (doctor.Diagnosis, error) {
 			h.Facts.Settings = settings(c.Config()) // all of them
 		}
 	}
+	cluster.Compared = append(cluster.Compared, openDatabases(c.View(), cluster)...)
 	a := doctor.Assess(cluster)
 	d := doctor.NewDiagnosis(a.Findings(), nodes)
 	d.Needed = a.Needing(c.View().Self())

@@ -112,6 +112,9 @@ func (c *Commands) DeleteNodes(ctx context.Context, hosts []string) error {
 		if err != nil {
 			return err
 		}
+		if err := c.refuseRemoval(o); err != nil {
+			return err
+		}
 		owners = append(owners, o)
 	}
 	if slices.Contains(owners, c.View().Self()) {

@@ -74,6 +74,7 @@ func (c *Commands) handleHold(_ context.Context, from netip.Addr, r holdArgs) st
 		c.State.EndHold(r.Hold.Kind, r.Alias)
 	} else {
 		r.Hold.Until = endAfter(r.Seconds)
+		r.Hold.Withdrawn = nil // only a drain on this host names other aliases
 		c.State.SetHold(r.Alias, r.Hold)
 	}
 	c.holdsChanged()
@@ -143,6 +144,9 @@ func (c *Commands) sendAll(ctx context.Context, nodes []roster.Host, r holdArgs)
 // Order is `mrkmctl drain`, `freeze`, `pause`, `move`, `restart` and their ends.
 func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, error) {
 	o.Alias = c.bare(o.Alias)
+	if err := c.refuseOrder(o); err != nil {
+		return nil, err
+	}
 	user := control.User(ctx)
 	if user == "" {
 		user = "an operator"

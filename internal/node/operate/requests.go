@@ -42,7 +42,7 @@ var (
 	// nonceRequest returns a nonce for one holdRequest.
 	nonceRequest = call.Declare[call.Nothing, string]("nonce", call.Direct)
 	// holdRequest begins or ends a hold on a host. It returns "", or why the host refuses.
-	holdRequest = call.Declare[holdArgs, string]("hold", call.Direct)
+	holdRequest = call.DeclareGuarded[holdArgs, string]("hold", func(a holdArgs) string { return a.Alias })
 	// workRequest returns what a host does to its database server, and nil if its release cannot pause.
 	workRequest = call.Declare[string, *work]("pause", call.Direct)
 	// lossRequest returns why the database server of a host would not start again after a planned

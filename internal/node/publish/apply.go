@@ -66,6 +66,7 @@ func (r *Records) Apply(next *config.Config, names *static.Names, kept state.Kep
 		}
 		unlogged = r.refreshStatic(own)
 	})
+	r.cat.SetKeys(next.Keyrings())
 	return gone, nil
 }
 

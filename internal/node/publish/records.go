@@ -99,7 +99,7 @@ func (r *Records) withState(rec catalog.Record, c nameState) catalog.Record {
 	published := !c.leaving && !r.closing
 	rec.Active = published && c.healthy() && (!r.orders.Withdrawn[rec.Name] || c.duty != nil)
 	rec.Drained = r.orders.Drained.Has(rec.Name)
-	rec = rec.WithCandidate(catalog.Candidate{Undecided: c.activityCheck != nil && c.standing.Duty == catalog.DutyUndefined})
+	rec = rec.WithClaim(catalog.Claim{}).WithCandidate(catalog.Candidate{Undecided: c.activityCheck != nil && c.standing.Duty == catalog.DutyUndefined})
 	if d := c.duty; d != nil {
 		candidate := catalog.Candidate{
 			Single: true, Healthy: rec.Active && !c.standing.Barred, Failed: c.standing.Failed || c.standing.Unready, Refused: c.standing.Failed && c.standing.Refused,
@@ -114,6 +114,7 @@ func (r *Records) withState(rec catalog.Record, c nameState) catalog.Record {
 		}
 		if db := d.Database; db != nil {
 			candidate.Reserved, candidate.Asynchronous = !db.TakesOver, !db.Confirms || c.partial
+			rec = rec.WithClaim(catalog.NewClaim(d.Keyring(), r.cat.View().Self()))
 		}
 		rec = rec.WithCandidate(candidate)
 		switch {

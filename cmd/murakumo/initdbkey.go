@@ -1,0 +1,94 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"murakumo/internal/config"
+	"murakumo/internal/config/setup"
+	"murakumo/internal/lib/textfile"
+)
+
+// ownKey is the key of the database that init sets up. The zero value is none.
+type ownKey struct {
+	file   setup.File
+	source string // as that of clusterKey
+}
+
+// databaseKey returns the key of the database, and adds its file to the service. A database that has a key
+// keeps it, also without the flag.
+func (c *commandLine) databaseKey(h *setup.Host, std stdio) (ownKey, error) {
+	path, err := presentKeyFile(h.Config, h.Service)
+	if path == "" && c.Init.DatabaseKey {
+		path = setup.DatabaseKeyFile(h.Config, h.Service.Name)
+	}
+	if err != nil || path == "" {
+		return ownKey{}, err
+	}
+	h.Service.Key = path
+	key := ownKey{file: setup.File{Path: path, Mode: 0o600}}
+	text, _, err := textfile.Read(path, config.MaxSize)
+	switch {
+	case !errors.Is(err, fs.ErrNotExist):
+		key.file.Text, key.source = string(text), keyExists
+		return key, err
+	case c.Init.Join == "":
+		key.file.Text, key.source = newSecret(), "created "
+		return key, nil
+	}
+	key.file.Text, key.source = askSecret(std, "key of the database", path, "a data host"), "saved in "
+	if key.file.Text == "" {
+		return key, fmt.Errorf("the key of the database is missing: copy %[1]s from a data host, or write the key to standard input, after that of the cluster. "+
+			"On its first data host, create the file: (umask 077; openssl rand -hex 16 > %[1]s)", path)
+	}
+	return key, nil
+}
+
+// presentKeyFile returns the key file that a database has in the configuration at path, or "".
+func presentKeyFile(path string, s setup.Service) (string, error) {
+	now, err := config.Load(path, config.Options{})
+	if err != nil || s.Database == "" {
+		return "", nil // there is nothing to keep
+	}
+	d := now.Duty(s.Name)
+	switch {
+	case d == nil || d.Database == nil || len(d.Database.Keys) == 0:
+		return "", nil
+	case len(d.Database.Keys) > 1 || d.Database.Keys[0].File == "":
+		return "", fmt.Errorf("nothing was changed, because init would replace the key of %s: first let key be the path of one file", s.Name)
+	}
+	return d.Database.Keys[0].File, nil
+}
+
+// secrets returns the key for the check of the configuration, before its file exists.
+func (k ownKey) secrets() map[string]string {
+	if k.source == "" || k.source == keyExists {
+		return nil
+	}
+	return map[string]string{k.file.Path: strings.TrimSpace(k.file.Text)}
+}
+
+// save writes the file of the key, unless it exists.
+func (k ownKey) save(std stdio) error {
+	if k.source == "" {
+		return nil
+	}
+	if k.source != keyExists {
+		if err := write(k.file); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintf(std.out, "database key   %s%s\n", k.source, k.file.Path)
+	return nil
+}
+
+// explain tells where the key is, or offers one.
+func (k ownKey) explain(std stdio) {
+	if k.source == "" {
+		fmt.Fprintln(std.out, "Each host with that key can copy the database. To prevent that in a new database, run init on each data host with --force --database-key.")
+		return
+	}
+	fmt.Fprintf(std.out, "Then it asks for the key of the database, which is in %s here. Give that only to data hosts.\n", k.file.Path)
+}

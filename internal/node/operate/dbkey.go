@@ -1,0 +1,93 @@
+package operate
+
+import (
+	"net/netip"
+	"slices"
+
+	"murakumo/internal/cluster/exclusive"
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
+	"murakumo/internal/report/control"
+	"murakumo/internal/report/doctor"
+)
+
+// This file refuses commands about a database whose key this host lacks. The data hosts would refuse
+// the requests, but here a command has changed nothing yet, and can say where to run it.
+
+// refuseWithoutKey returns the error for a command about an alias whose key this host lacks, or nil.
+func (c *Commands) refuseWithoutKey(alias string) error {
+	hosts := c.Duties.KeyHolders(alias)
+	if hosts == nil {
+		return nil
+	}
+	return control.Errorf(control.Conflict, "this host lacks the key of %s, so nothing was changed. Run this command on one of its data hosts: %s", alias, c.labels(hosts))
+}
+
+// refuseOrder is refuseWithoutKey for an order.
+func (c *Commands) refuseOrder(o control.Order) error {
+	_, isPausedHere := c.State.Pause(o.Alias)
+	switch {
+	case o.Action == control.Drain, o.Action == control.Undrain: // they change only this host
+		return nil
+	case o.Action == control.Resume && isPausedHere: // it had the database once, and only it can end its own pause
+		return nil
+	case o.Alias != "":
+		return c.refuseWithoutKey(o.Alias)
+	}
+	for _, s := range roster.Services(c.View(), nil) {
+		if hosts := c.Duties.KeyHolders(s.Name); hosts != nil {
+			return control.Errorf(control.Conflict, "this host lacks the key of %s, so nothing was changed. "+
+				"Name each service, or run this command on a host with the keys of all databases. That of %[1]s is on %s", s.Name, c.labels(hosts))
+		}
+	}
+	return nil
+}
+
+// refuseRemoval returns the error for the removal of a data host whose key this host lacks, or nil.
+// Once all hosts with that key are gone, every host may remove them.
+func (c *Commands) refuseRemoval(host netip.Addr) error {
+	isAlive := func(h netip.Addr) bool { return roster.HostOf(c.View(), h, nil).IsAlive() }
+	m, _ := c.View().Member(host)
+	if m.Set == nil {
+		return nil
+	}
+	for r := range m.Set.Records() {
+		if r.Claim().Required {
+			if hosts := c.Duties.KeyHolders(r.Name); slices.Contains(hosts, host) && slices.ContainsFunc(hosts, isAlive) {
+				return c.refuseWithoutKey(r.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// openDatabases returns the databases that hosts could read although they are neither data hosts nor
+// voters.
+func openDatabases(v *catalog.View, cluster doctor.Cluster) (all []problem.Problem) {
+	var voters []netip.Addr
+	isDatabase := map[string]bool{}
+	for _, h := range cluster.Hosts {
+		voters = append(voters, h.Facts.Voters...)
+		for alias := range h.Facts.Standings {
+			isDatabase[alias] = true
+		}
+	}
+	for _, s := range cluster.Services {
+		candidates := exclusive.Candidates(v, s.Name)
+		hasKey := slices.ContainsFunc(candidates, func(e catalog.Entry) bool { return e.Claim().Required })
+		if !isDatabase[s.Name] || hasKey {
+			continue
+		}
+		var others []netip.Addr
+		for _, h := range cluster.Hosts {
+			if _, isCandidate := s.Candidate(h.Address); h.IsAlive() && !isCandidate && !slices.Contains(voters, h.Address) {
+				others = append(others, h.Address)
+			}
+		}
+		if others != nil {
+			all = append(all, problem.NoOwnKey.With(problem.Bystanders{Alias: s.Name, Count: len(others)}))
+		}
+	}
+	return all
+}
