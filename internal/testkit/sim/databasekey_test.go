@@ -234,7 +234,15 @@ func TestNoLeaseWithoutKey(t *testing.T) {
 			s.t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
+		for _, h := range s.data[1:] { // so that no replica is faster
+			order(s.t, h, control.Order{Action: control.Drain, Alias: sim.Service})
+		}
 		s.data[0].Shutdown()
+		time.Sleep(10 * time.Second)
+		if s.web.Core().Leases.Token(sim.Service) != 0 {
+			s.t.Fatal("the web server has the lease")
+		}
+		order(s.t, s.data[1], control.Order{Action: control.Undrain, Alias: sim.Service})
 		time.Sleep(10 * time.Second)
 		s.expectWrites(s.data[1])
 	})
