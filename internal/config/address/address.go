@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"murakumo/internal/config/tree"
@@ -67,4 +68,14 @@ func ParsePrefix(text string) (netip.Prefix, error) {
 		return p, fmt.Errorf("%v has bits beyond its length", p)
 	}
 	return p, nil
+}
+
+// OfClient returns the address of a client as a list of the configuration has it. Link-local clients
+// come with a zone, and no prefix contains such an address. Dual-stack sockets report mapped addresses.
+func OfClient(client netip.Addr) netip.Addr { return client.Unmap().WithZone("") }
+
+// Admits reports whether a list of the configuration, such as allow-http, has a client.
+func Admits(list []netip.Prefix, client netip.Addr) bool {
+	client = OfClient(client)
+	return slices.ContainsFunc(list, func(p netip.Prefix) bool { return p.Contains(client) })
 }

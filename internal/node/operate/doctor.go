@@ -33,6 +33,24 @@ const (
 // Doctor is `mrkmctl doctor`: all hosts measure at the same time. What they find is among their
 // problems from then on, so it is in the other outputs, too.
 func (c *Commands) Doctor(ctx context.Context) (doctor.Diagnosis, error) {
+	return c.diagnose(ctx, func(ctx context.Context, via, host netip.Addr) (*doctor.Report, error) {
+		report, err := measureRequest.AskVia(ctx, c.Peers, via, host, call.Nothing{})
+		return &report, err
+	}), nil
+}
+
+// Survey is Doctor for readers without a login. No host asks a cloud for it, because clouds limit
+// requests, and a failover needs them. The diagnosis has what the hosts last heard from their clouds.
+func (c *Commands) Survey(ctx context.Context) (doctor.Diagnosis, error) {
+	return c.diagnose(ctx, func(ctx context.Context, via, host netip.Addr) (*doctor.Report, error) {
+		return surveyRequest.AskVia(ctx, c.Peers, via, host, call.Nothing{})
+	}), nil
+}
+
+// measurement makes a host measure, through a relay if via is valid. It returns nil if the release of the host cannot.
+type measurement func(ctx context.Context, via, host netip.Addr) (*doctor.Report, error)
+
+func (c *Commands) diagnose(ctx context.Context, request measurement) doctor.Diagnosis {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
 	told := maps.Clone(c.others.get(ctx, c))
@@ -40,7 +58,7 @@ func (c *Commands) Doctor(ctx context.Context) (doctor.Diagnosis, error) {
 	if !slices.ContainsFunc(hosts, func(h roster.Host) bool { return h.Own }) {
 		hosts = append(hosts, roster.HostOf(c.View(), c.View().Self(), nil))
 	}
-	nodes, machines := c.measureAll(ctx, hosts)
+	nodes, machines := c.measureAll(ctx, request, hosts)
 	for i := range nodes {
 		if n := &nodes[i]; !n.Silent { // a host with a broken network may take too long, and then its facts are those from before
 			told[n.Address] = c.factsOf(ctx, n.Address, &n.Report)
@@ -61,11 +79,11 @@ func (c *Commands) Doctor(ctx context.Context) (doctor.Diagnosis, error) {
 	if news := a.ClusterNews(); news != nil {
 		d.Headline = news.Headline(time.Now())
 	}
-	return d, nil
+	return d
 }
 
 // measureAll makes hosts measure. It returns their reports, and what is known of the machines of silent hosts.
-func (c *Commands) measureAll(ctx context.Context, hosts []roster.Host) ([]doctor.Node, map[netip.Addr]doctor.Machine) {
+func (c *Commands) measureAll(ctx context.Context, request measurement, hosts []roster.Host) ([]doctor.Node, map[netip.Addr]doctor.Machine) {
 	nodes := make([]doctor.Node, len(hosts))
 	for i, h := range hosts {
 		earlier := !h.Own && !c.Peers.ServesRequests(h.Address)
@@ -104,10 +122,10 @@ func (c *Commands) measureAll(ctx context.Context, hosts []roster.Host) ([]docto
 	forAll(func(i int, n *doctor.Node) {
 		if n.Ahead = clocks[i].Seconds(); n.Silent {
 			found[i] = c.testMachine(ctx, n.Address)
+		} else if report, err := request(ctx, ways[i], n.Address); report != nil && err == nil {
+			n.Report = *report
 		} else {
-			report, err := measureRequest.AskVia(ctx, c.Peers, ways[i], n.Address, call.Nothing{})
-			n.Report = report
-			n.Silent = err != nil
+			n.Silent, n.Earlier = true, err == nil
 		}
 	})
 	machines := map[netip.Addr]doctor.Machine{}
@@ -129,28 +147,34 @@ func (c *Commands) testMachine(ctx context.Context, host netip.Addr) doctor.Mach
 	return 0
 }
 
-func (c *Commands) handleMeasure(ctx context.Context, _ netip.Addr, _ call.Nothing) doctor.Report {
-	const withClouds = true // an operator has asked
-	return c.measure(ctx, time.Now().Add(-callTimeout/4), withClouds)
+// justNow returns since when a packet counts for a measurement that all hosts begin together.
+func justNow() time.Time { return time.Now().Add(-callTimeout / 4) }
+
+// dryRun tests the hooks that call EC2. What it finds replaces what the last dry run found.
+func (c *Commands) dryRun(ctx context.Context) {
+	if c.Simulated {
+		return
+	}
+	begin := time.Now()
+	if found := machine.DryRuns(ctx, c.Config()); ctx.Err() == nil { // otherwise nothing was proved
+		c.dryRuns.Replace(found)
+	}
+	c.dryRunAt.Store(&begin)
 }
 
 // measure tests the ways to all other hosts, and this machine. What it finds replaces what the last
-// measurement found. A host counts as heard if a packet came from it since a time. Clouds limit
-// requests, so only an operator makes it ask them.
-func (c *Commands) measure(ctx context.Context, since time.Time, clouds bool) doctor.Report {
+// measurement found. A host counts as heard if a packet came from it since a time. It asks no cloud,
+// unless one of the further tests does, which run meanwhile.
+func (c *Commands) measure(ctx context.Context, since time.Time, further ...func(context.Context)) *doctor.Report {
 	begin, cfg, directory := time.Now(), c.Config(), filepath.Dir(c.State.Path)
 	var r doctor.Report
 	var examined dbreport.Examinations
-	var dryRuns []problem.Problem
 	var measuring sync.WaitGroup
 	measuring.Go(func() {
 		if c.examineFiles() {
 			c.Changed.Set() // so that WatchMachine notices the repair at once
 		}
 	})
-	if !c.Simulated {
-		measuring.Go(func() { dryRuns = machine.DryRuns(ctx, cfg) })
-	}
 	measuring.Go(func() {
 		var err error
 		if r.Disk, err = machine.WriteTime(directory, c.State.Replace); err != nil {
@@ -159,8 +183,8 @@ func (c *Commands) measure(ctx context.Context, since time.Time, clouds bool) do
 	})
 	measuring.Go(func() { examined = c.Duties.Examine(ctx) })
 	measuring.Go(func() { c.TestDNS(ctx) })
-	if clouds {
-		measuring.Go(func() { c.Duties.TestClouds(ctx) })
+	for _, test := range further {
+		measuring.Go(func() { test(ctx) })
 	}
 	others := slices.DeleteFunc(c.present(), func(h roster.Host) bool { return h.Own || !c.Peers.ServesRequests(h.Address) })
 	r.Links = make([]doctor.Link, len(others))
@@ -175,12 +199,12 @@ func (c *Commands) measure(ctx context.Context, since time.Time, clouds bool) do
 	}
 	r.Heard = c.Peers.Heard(since)
 	if ctx.Err() == nil { // otherwise nothing was proved
-		c.measured.Replace(append(r.Measured(cfg.Gossip.Port, directory), dryRuns...))
+		c.measured.Replace(r.Measured(cfg.Gossip.Port, directory))
 	}
 	c.measuredAt.Store(&begin)
 	c.addFacts(&r)
 	r.Databases = examined
-	return r
+	return &r
 }
 
 // measuredProblems returns what the last measurement has found, and forgets the paths to hosts that

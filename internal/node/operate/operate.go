@@ -70,9 +70,9 @@ type Commands struct {
 	duplicates sync.Map
 
 	// raised has all problems of this host. The other sets keep what a look has found until the next one.
-	raised, full, files, voters, measured problem.Set
-	recurrences                           problem.Recurrences
-	measuredAt                            atomic.Pointer[time.Time]
+	raised, full, files, voters, measured, dryRuns problem.Set
+	recurrences                                    problem.Recurrences
+	measuredAt, dryRunAt                           atomic.Pointer[time.Time]
 	// lasting has what was not up at the latest look of WatchStates.
 	lasting atomic.Pointer[[]availability.Period]
 }

@@ -31,8 +31,10 @@ var (
 	pingRequest = call.Declare[string, call.Nothing]("ping", call.Direct)
 	// clockRequest returns the time of the host.
 	clockRequest = call.Declare[call.Nothing, time.Time]("clock", call.Relayable)
-	// measureRequest makes a host test its machine, and the ways to all other hosts.
+	// measureRequest makes a host test its machine, its clouds, and the ways to all other hosts.
 	measureRequest = call.Declare[call.Nothing, doctor.Report]("measure", call.Relayable)
+	// surveyRequest is measureRequest without the clouds. It returns nil if the release lacks it.
+	surveyRequest = call.Declare[call.Nothing, *doctor.Report]("survey", call.Relayable)
 	// duplicateRequest reports that another machine has the address of the sender, too.
 	duplicateRequest = call.Declare[duplicateArgs, call.Nothing]("taken", call.Direct)
 )
@@ -69,7 +71,12 @@ func (c *Commands) HandleRequests() {
 	clockRequest.Handle(c.Peers, func(context.Context, netip.Addr, call.Nothing) time.Time {
 		return time.Now()
 	})
-	measureRequest.Handle(c.Peers, c.handleMeasure)
+	measureRequest.Handle(c.Peers, func(ctx context.Context, _ netip.Addr, _ call.Nothing) doctor.Report {
+		return *c.measure(ctx, justNow(), c.Duties.TestClouds, c.dryRun)
+	})
+	surveyRequest.Handle(c.Peers, func(ctx context.Context, _ netip.Addr, _ call.Nothing) *doctor.Report {
+		return c.measure(ctx, justNow())
+	})
 	duplicateRequest.Handle(c.Peers, c.handleDuplicate)
 	duty.FactsRequest.Handle(c.Peers, func(context.Context, netip.Addr, call.Nothing) doctor.Facts {
 		return c.facts()

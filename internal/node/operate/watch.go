@@ -77,17 +77,23 @@ func (c *Commands) WatchMachine(ctx context.Context) error {
 		if c.examineFiles() {
 			interval = repairInterval
 		}
-		if at := c.measuredAt.Load(); at != nil && time.Since(*at) >= measureInterval && len(c.measured.Problems()) > 0 {
-			limited, cancel := context.WithTimeout(ctx, measureTimeout)
-			c.measure(limited, *at, false)
-			cancel()
-		}
+		repeat(ctx, &c.measured, c.measuredAt.Load(), func(ctx context.Context, last time.Time) { c.measure(ctx, last) })
+		repeat(ctx, &c.dryRuns, c.dryRunAt.Load(), func(ctx context.Context, _ time.Time) { c.dryRun(ctx) })
 		select {
 		case <-time.After(interval):
 		case <-c.Changed:
 		case <-ctx.Done():
 			return nil
 		}
+	}
+}
+
+// repeat runs a test again if its last run has found something, and is measureInterval ago.
+func repeat(ctx context.Context, found *problem.Set, last *time.Time, test func(ctx context.Context, last time.Time)) {
+	if last != nil && time.Since(*last) >= measureInterval && len(found.Problems()) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, measureTimeout)
+		defer cancel()
+		test(ctx, *last)
 	}
 }
 

@@ -10,10 +10,8 @@ import (
 )
 
 const (
-	// maxConns protects the descriptors that DNS and hooks need.
-	maxConns = 128
 	// Browsers and scrapers keep at most maxIdle connections open, and have at most maxRequests
-	// requests under way. The rest of maxConns is left for the probes of load balancers.
+	// requests under way. So they alone never reach maxConns.
 	maxIdle, maxRequests = 32, 48
 	// finishWithin is how long a server that stops waits for the requests of accepted connections.
 	// The next daemon starts only afterwards.

@@ -33,7 +33,8 @@ type Node interface {
 	Chronicle(ctx context.Context) why.Chronicle
 	// Databases takes half a second at most.
 	Databases(ctx context.Context) map[netip.Addr]map[string]*why.Database
-	Doctor(ctx context.Context) (doctor.Diagnosis, error)
+	// Survey makes all hosts measure, and asks no cloud.
+	Survey(ctx context.Context) (doctor.Diagnosis, error)
 }
 
 const (
@@ -195,7 +196,7 @@ func (p *pages) why(w http.ResponseWriter, r *http.Request) {
 // measure makes all hosts measure, unless they have just done so.
 func (p *pages) measure(ctx context.Context) diagnosis {
 	return p.diagnosis.get(diagnosisKept, func() diagnosis {
-		found, err := p.node.Doctor(context.WithoutCancel(ctx))
+		found, err := p.node.Survey(context.WithoutCancel(ctx))
 		if err != nil {
 			return diagnosis{Error: err.Error()}
 		}
@@ -203,7 +204,7 @@ func (p *pages) measure(ctx context.Context) diagnosis {
 	})
 }
 
-// doctor sends what mrkmctl doctor prints.
+// doctor sends what mrkmctl doctor prints, with the last results of clouds.
 func (p *pages) doctor(w http.ResponseWriter, r *http.Request) {
 	d := p.measure(r.Context())
 	sendText(w, cmp.Or(d.Error, "Measured at "+d.Measured.Format("15:04:05")+". "+d.Text()))

@@ -56,7 +56,7 @@ func (fakeNode) Chronicle(context.Context) why.Chronicle {
 	entries := []journal.Entry{{Time: time.Now(), Event: journal.Attention, Alias: "db", Why: reason}}
 	return why.Chart(why.Past{Now: time.Now(), Nodes: []why.Node{{Address: self, Report: why.Report{Journal: entries}}}})
 }
-func (fakeNode) Doctor(context.Context) (doctor.Diagnosis, error) {
+func (fakeNode) Survey(context.Context) (doctor.Diagnosis, error) {
 	return doctor.Diagnosis{Findings: []doctor.Finding{{Text: reason}}}, nil
 }
 

@@ -3,7 +3,6 @@ package web
 import (
 	"bufio"
 	"context"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -13,8 +12,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"golang.org/x/net/netutil"
 
 	"murakumo/internal/core/catalog"
 )
@@ -119,7 +116,7 @@ func newProbed(t *testing.T, metrics http.HandlerFunc) *probed {
 	p.listener.closed, p.listener.close = context.WithCancel(context.Background())
 	ctx, stop := context.WithCancel(t.Context())
 	p.stop = stop
-	go func() { p.ended <- p.serve(ctx, netutil.LimitListener(p.listener, maxConns)); close(p.ended) }()
+	go func() { p.ended <- p.serve(ctx, p.listener); close(p.ended) }()
 	t.Cleanup(func() { <-p.ended })
 	return p
 }
@@ -185,26 +182,6 @@ func TestStatusWaitsForTheTable(t *testing.T) {
 		time.AfterFunc(time.Second, func() { close(p.complete) })
 		if exchange(t, p.dial(t), probe); time.Since(begin) != time.Second {
 			t.Errorf("the response came after %v", time.Since(begin))
-		}
-	})
-}
-
-// Neither idle browsers nor scrapes that hang take the connections of probes.
-func TestProbesAreNotStarved(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newProbed(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-		close(p.complete)
-		begin := time.Now()
-		for _, path := range []string{"/style.css", "/metrics"} {
-			for range maxConns {
-				c := p.dial(t)
-				fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n", path)
-				go io.Copy(io.Discard, c)
-				synctest.Wait()
-			}
-		}
-		if got := exchange(t, p.dial(t), probe).StatusCode; got != 200 || time.Since(begin) > 0 {
-			t.Errorf("%d after %v", got, time.Since(begin))
 		}
 	})
 }

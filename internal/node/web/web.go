@@ -11,13 +11,12 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
-	"golang.org/x/net/netutil"
 	"golang.org/x/sync/errgroup"
 
+	"murakumo/internal/config/address"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/handover"
 )
@@ -65,7 +64,7 @@ func (s *Server) Run(ctx context.Context) error {
 			g := &gate{Listener: l, server: s, ctx: ctx}
 			g.refused.SetLimit(maxRefused)
 			defer g.refused.Wait()
-			return s.serve(ctx, netutil.LimitListener(g, maxConns))
+			return s.serve(ctx, g)
 		}
 		if !logged && ctx.Err() == nil {
 			s.Log.Error("cannot serve metrics and the page; retrying", "address", s.Address, "error", err, "hint", "another program may have this port: choose another http-address",
@@ -94,7 +93,7 @@ func (g *gate) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		from := c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
+		from := c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr()
 		if g.server.allows(from) {
 			return c, nil
 		}
@@ -119,12 +118,13 @@ func refuse(c net.Conn, client netip.Addr) {
 }
 
 func refusal(client netip.Addr) string {
-	return "allow-http on this host does not have your address, " + client.String()
+	return "allow-http on this host does not have your address, " + address.OfClient(client).String()
 }
 
 // serve serves until ctx is done, and then responds on the connections that it has accepted. After
 // a handover, later ones wait in the kernel for the next daemon.
 func (s *Server) serve(ctx context.Context, l net.Listener) error {
+	l = newRoom(l)
 	open := newConnections()
 	srv := &http.Server{
 		BaseContext: func(net.Listener) context.Context { return ctx }, // ends the streams of pages
@@ -156,7 +156,7 @@ func (s *Server) Handler() http.Handler {
 func (s *Server) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// A reload may have changed allow-http since the gate accepted the connection.
-		if from, err := netip.ParseAddrPort(r.RemoteAddr); err == nil && !s.allows(from.Addr().Unmap()) {
+		if from, err := netip.ParseAddrPort(r.RemoteAddr); err == nil && !s.allows(from.Addr()) {
 			http.Error(w, refusal(from.Addr()), http.StatusForbidden)
 			return
 		}
@@ -193,5 +193,5 @@ func (s *Server) isOwnName(host string) bool {
 
 func (s *Server) allows(client netip.Addr) bool {
 	allowed := s.Allow()
-	return allowed == nil || slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Contains(client) })
+	return allowed == nil || address.Admits(allowed, client)
 }

@@ -161,8 +161,14 @@ func TestForeignPages(t *testing.T) {
 
 // TestAllow: others than those in allow-http read nothing, not even metrics.
 func TestAllow(t *testing.T) {
-	h := newServer().Handler()
-	for from, want := range map[string]int{"192.0.2.7:1234": 200, "[::ffff:192.0.2.7]:1234": 200, "192.0.3.7:1234": 403, "[2001:db8::1]:1234": 403} {
+	s := newServer()
+	allowed := append(s.Allow(), netip.MustParsePrefix("fe80::1234:5678:9abc/128")) // the probes of Azure
+	s.Allow = func() []netip.Prefix { return allowed }
+	h := s.Handler()
+	for from, want := range map[string]int{
+		"192.0.2.7:1234": 200, "[::ffff:192.0.2.7]:1234": 200, "192.0.3.7:1234": 403, "[2001:db8::1]:1234": 403,
+		"[fe80::1234:5678:9abc%eth0]:1234": 200, "[fe80::1%eth0]:1234": 403,
+	} {
 		r := httptest.NewRequest("GET", "/metrics", nil)
 		r.Host, r.RemoteAddr = "server-01", from
 		w := httptest.NewRecorder()

@@ -3,13 +3,13 @@ package dns
 import (
 	"math"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/miekg/dns"
 
 	"murakumo/internal/config"
+	"murakumo/internal/config/address"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/serve/dns/wire"
 )
@@ -117,20 +117,13 @@ func (r *Rules) MayRecurse(client netip.Addr) bool {
 	if allowed == nil {
 		allowed = homePrefixes
 	}
-	return contain(allowed, client)
+	return address.Admits(allowed, client)
 }
 
 // MayQuery reports whether a client gets answers at all.
 func (r *Rules) MayQuery(client netip.Addr) bool {
-	return r.AllowQuery == nil || contain(r.AllowQuery, client)
+	return r.AllowQuery == nil || address.Admits(r.AllowQuery, client)
 }
 
 // MayTransfer reports whether a client may copy the zone.
-func (r *Rules) MayTransfer(client netip.Addr) bool { return contain(r.AllowTransfer, client) }
-
-func contain(prefixes []netip.Prefix, client netip.Addr) bool {
-	// A prefix contains no address with a zone, which link-local clients have. Dual-stack sockets may report mapped
-	// addresses.
-	client = client.Unmap().WithZone("")
-	return slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Contains(client) })
-}
+func (r *Rules) MayTransfer(client netip.Addr) bool { return address.Admits(r.AllowTransfer, client) }

@@ -3,11 +3,11 @@ package proxy
 import (
 	"log/slog"
 	"net/netip"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/config/address"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/loglimit"
 	"murakumo/internal/lib/wake"
@@ -120,5 +120,5 @@ func (l *listener) backendAttr(b *Backend) slog.Attr {
 
 // expectsHeader reports whether a client has to begin with a PROXY header.
 func expectsHeader(c *config.Proxy, client netip.Addr) bool {
-	return slices.ContainsFunc(c.AcceptProxyFrom, func(p netip.Prefix) bool { return p.Contains(client) })
+	return address.Admits(c.AcceptProxyFrom, client)
 }

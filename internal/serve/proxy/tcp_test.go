@@ -393,3 +393,11 @@ func TestTier(t *testing.T) {
 		}
 	}
 }
+
+// A link-local client comes with a zone, which accept-proxy-from cannot have.
+func TestHeaderOfLinkLocalClient(t *testing.T) {
+	c := &config.Proxy{AcceptProxyFrom: []netip.Prefix{netip.MustParsePrefix("fe80::1/128")}}
+	if !expectsHeader(c, netip.MustParseAddr("fe80::1%eth0")) || expectsHeader(c, netip.MustParseAddr("fe80::2%eth0")) {
+		t.Error("only fe80::1 sends a header")
+	}
+}
