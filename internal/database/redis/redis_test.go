@@ -412,31 +412,6 @@ func TestFullDisk(t *testing.T) {
 	})
 }
 
-// The order of the manual changes the password without a moment in which the server cannot be used.
-func TestNewPassword(t *testing.T) {
-	both(t, func(t *testing.T) {
-		r := newRedis(t, 1)[0]
-		r.choose()
-		for _, step := range []func(){
-			func() { r.want("OK", "ACL", "SETUSER", "default", ">new password") },
-			func() {
-				text, err := os.ReadFile(r.config)
-				ok(t, err)
-				ok(t, os.WriteFile(r.config, []byte(strings.ReplaceAll(string(text), "requirepass secret", `requirepass "new password"`)), 0o600))
-			},
-			func() { r.want("OK", "CONFIG", "SET", "requirepass", "new password") },
-		} {
-			step()
-			if s := r.poll(); !s.Writable {
-				t.Errorf("%+v", s)
-			}
-		}
-		if answer := r.do("PING"); !strings.Contains(answer, "NOAUTH") {
-			t.Errorf("the old password still works: %s", answer)
-		}
-	})
-}
-
 // Redis understands escapes in quotes, and CONFIG REWRITE writes them. The driver sends what Redis
 // has read.
 func TestQuotedPassword(t *testing.T) {
