@@ -11,6 +11,7 @@ import (
 	"murakumo/internal/config/schema"
 	"murakumo/internal/config/tree"
 	"murakumo/internal/lib/program"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/lib/textfile"
 )
 
@@ -113,7 +114,7 @@ func (l *loader) listSecrets(files []part) {
 		}
 		l.cfg.SecretFiles = append(l.cfg.SecretFiles, f.src.Name)
 		if f.mode&0o004 != 0 {
-			l.Warning(f.src.Start(), "", "contains a secret and is readable by others (mode %04o): chmod o-r %s", f.mode, f.src.Name)
+			l.Warning(f.src.Start(), "", "contains a secret and is readable by others (mode %04o): chmod o-r %s", f.mode, shell.Word(f.src.Name))
 		}
 	}
 }
@@ -188,14 +189,15 @@ func (l *loader) unusable(v tree.Value, format string, args ...any) {
 // warnAccess adds a key file to SecretFiles, and warns if other users can read or replace it.
 func (l *loader) warnAccess(v tree.Value, path string, info fs.FileInfo) {
 	l.cfg.SecretFiles = append(l.cfg.SecretFiles, path)
+	rules := l.programs(v.Place, v.Key)
 	switch perm := info.Mode().Perm(); {
 	case perm&0o006 == 0o004:
-		l.Warning(v.Place, v.Key, "%s is readable by others (mode %04o): chmod o-r %s", path, perm, path)
+		l.Warning(v.Place, v.Key, "%s is readable by others (mode %04o)%s", path, perm, rules.Repair("chmod o-r", path))
 	case perm&0o006 == 0o006:
-		l.Warning(v.Place, v.Key, "%s is readable and writable by others (mode %04o), who could also replace the secret: chmod 600 %s", path, perm, path)
+		l.Warning(v.Place, v.Key, "%s is readable and writable by others (mode %04o), who could also replace the secret%s", path, perm, rules.Repair("chmod 600", path))
 		return
 	}
-	if unsafe, ok := errors.AsType[*program.UnsafeError](l.programs(v.Place, v.Key).CheckFile(path)); ok {
+	if unsafe, ok := errors.AsType[*program.UnsafeError](rules.CheckFile(path)); ok {
 		l.Warning(v.Place, v.Key, "%s", unsafe)
 	}
 }

@@ -173,14 +173,14 @@ func (u serverUnit) damageAppendOnlyFile(t *testing.T) {
 	}
 
 	damage(`\0\0\0more`)
-	const command = "redis-check-aof --fix /var/lib/redis/appendonlydir/appendonly.aof.manifest"
+	const command, file = "redis-check-aof --fix ", "/var/lib/redis/appendonlydir/appendonly.aof.manifest"
 	var why []byte
 	u.host.wait(t, "why names the command", func() string {
 		why, _ = u.hosts[0].Command("mrkmctl", "why", "db").CombinedOutput() // after an error, it lacks the command
-		return contains(string(why), command)
+		return contains(string(why), command+"FILE") + contains(string(why), file)
 	})
 	t.Logf("%s", why)
-	u.host.shell(t, "echo y | runuser -u redis -- "+command)
+	u.host.shell(t, "echo y | runuser -u redis -- "+command+file)
 	u.awaitWhole(t)
 }
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -41,21 +40,17 @@ var processFaults = []fault{
 			if err != nil {
 				t.Fatal(err)
 			}
-			spoiled, command := string(text)+"statment_timeout = 60s\n", ""
+			spoiled := string(text) + "statment_timeout = 60s\n"
 			write(t, file, spoiled, 0o644)
 			line = strings.Count(spoiled, "\n")
-			until(t, "--doctor has the command for "+d.data[i].name, time.Minute, func() string {
-				out := d.data[active].mrkmctl(t, "--doctor")
-				if command = regexp.MustCompile(fmt.Sprintf(`sed -i \S+ '%ds\S+ %s`, line, regexp.QuoteMeta(file))).FindString(out); command == "" {
-					return out
-				}
-				return ""
+			until(t, "--doctor names the line of "+d.data[i].name, time.Minute, func() string {
+				return contains(strings.Join(strings.Fields(d.data[active].mrkmctl(t, "--doctor")), " "), fmt.Sprintf("line %d of %s is wrong", line, file))
 			})
 			heal = append(heal, func() {
 				if now, err := os.ReadFile(file); err != nil || string(now) != spoiled {
 					t.Errorf("the daemon has changed %s: %v\n%s", file, err, now)
 				}
-				run(t, "sh", "-ec", command)
+				run(t, "sed", "-i", "s/^statment_timeout/#&/", file)
 			})
 		}
 		if pid := d.servers[active].postmaster(); pid != 0 {

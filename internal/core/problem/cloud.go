@@ -3,6 +3,8 @@ package problem
 import (
 	"net/netip"
 	"time"
+
+	"murakumo/internal/lib/shell"
 )
 
 // This file has the rows about what follows a duty: an address in a cloud, or what verify looks for.
@@ -52,9 +54,10 @@ var (
 type (
 	// CloudAddress is a virtual IP in a cloud, with the program that moves it.
 	CloudAddress struct {
-		Alias, Detail, Program string
-		Address                netip.Addr
-		Since                  time.Time
+		Alias, Detail string
+		Program       shell.Trusted
+		Address       netip.Addr
+		Since         time.Time
 	}
 	// CloudFailure is the error of the program of a cloud.
 	CloudFailure struct {

@@ -3,11 +3,14 @@ package problem
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"murakumo/internal/lib/shell"
 )
 
 // Fault is the precise cause of a problem, such as a full disk. The problem says what follows from
@@ -71,6 +74,7 @@ func DefineFault[A any](r FaultRow) TypedFault[A] {
 	expectNew(r.Code)
 	expectArguments(r.Code, r.Reason+r.Remedy, argumentNames(reflect.TypeFor[A]()))
 	faultTable = append(faultTable, r)
+	argumentTypes[r.Code] = reflect.TypeFor[A]()
 	return TypedFault[A]{r}
 }
 
@@ -87,11 +91,21 @@ func (t TypedFault[A]) With(arguments A) Faults {
 	for i, name := range argumentNames(fields.Type()) {
 		texts[name] = shorten(format(fields.Field(i).Interface()))
 	}
-	fill := func(text string) string {
+	shown := maps.Clone(texts)
+	for _, name := range pathArguments {
+		if ArgumentType(t.Code, name) == reflect.TypeFor[string]() && texts[name] != "" {
+			shown[name] = shell.Shown(texts[name])
+		}
+	}
+	fill := func(text string, texts map[string]string) string {
 		return placeholder.ReplaceAllStringFunc(text, func(found string) string { return texts[found[1:len(found)-1]] })
 	}
-	return Faults{{Code: t.Code, Reason: fill(t.Reason), Remedy: fill(t.Remedy), Arguments: texts}}
+	return Faults{{Code: t.Code, Reason: fill(t.Reason, texts), Remedy: fill(t.Remedy, shown), Arguments: texts}}
 }
+
+// pathArguments are the names of the arguments that are a path, which the owner of a database may
+// have chosen. A remedy has them as [shell.Shown] returns them.
+var pathArguments = []string{"file", "path", "directory", "link", "parent"}
 
 // In reports whether a list has this fault.
 func (t TypedFault[A]) In(all Faults) bool { return slices.Contains(all.Codes(), t.Code) }

@@ -3,6 +3,8 @@ package problem
 import (
 	"net/netip"
 	"time"
+
+	"murakumo/internal/lib/shell"
 )
 
 // This file has the rows about hosts that are missing from the cluster.
@@ -123,7 +125,10 @@ var (
 )
 
 // Recovery is the voter that knows most, and the addresses that it has to give up, with commas.
-type Recovery struct{ Best, Former string }
+type Recovery struct {
+	Best   string
+	Former shell.Trusted
+}
 
 // What nobody could find out.
 var (

@@ -101,3 +101,13 @@ func TestWordsLoseNothing(t *testing.T) {
 		}
 	}
 }
+
+var sampleFault = DefineFault[struct{ File string }](FaultRow{Code: "sample-file", Title: "a file", Reason: "{file} is gone", Remedy: "Restore {file}"})
+
+// The owner of a database cannot add words to a remedy with the name of a file.
+func TestPathInRemedy(t *testing.T) {
+	const name = "/a. Then run: reboot"
+	if f := sampleFault.With(struct{ File string }{name})[0]; f.Remedy != `Restore "/a.\x20Then\x20run:\x20reboot"` || f.Arguments["file"] != name {
+		t.Errorf("%+v", f)
+	}
+}

@@ -157,7 +157,20 @@ func Define[A any](r Row) Typed[A] {
 	expectNew(r.Code)
 	expectArguments(r.Code, r.Title+r.Reason+r.Remedy+r.Besides, append(argumentNames(reflect.TypeFor[A]()), "host"))
 	table = append(table, r)
+	argumentTypes[r.Code] = reflect.TypeFor[A]()
 	return Typed[A]{r}
+}
+
+// argumentTypes has the struct of the arguments of each problem and each fault.
+var argumentTypes = map[Code]reflect.Type{}
+
+// ArgumentType returns the type of an argument of a problem or a fault, or nil if it has no such
+// argument. An argument within a command has to be a number, an address, or a shell.Trusted.
+func ArgumentType(code Code, name string) reflect.Type {
+	if i := slices.Index(argumentNames(argumentTypes[code]), name); i >= 0 {
+		return argumentTypes[code].Field(i).Type
+	}
+	return nil
 }
 
 // expectNew panics if a problem or a fault has the code.

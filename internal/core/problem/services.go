@@ -3,6 +3,8 @@ package problem
 import (
 	"net/netip"
 	"time"
+
+	"murakumo/internal/lib/shell"
 )
 
 // This file has the rows about aliases and their duties.
@@ -181,8 +183,9 @@ type (
 	}
 	// Awaited names the hosts of which one has to return, and the command that gives them up.
 	Awaited struct {
-		Alias, Awaited, Command string
-		Peers                   []netip.Addr
+		Alias, Awaited string
+		Command        shell.Trusted
+		Peers          []netip.Addr
 	}
 	// VIPOf is a virtual IP that belongs to a host or to another alias.
 	VIPOf struct {
@@ -191,8 +194,9 @@ type (
 	}
 	// Order is a drain, freeze or pause. Why says who ordered it, and Argument is the alias after a space, or "".
 	Order struct {
-		Alias, Subject, Why, Argument string
-		Since                         time.Time
+		Alias, Subject, Why string
+		Argument            shell.Trusted
+		Since               time.Time
 	}
 	// Away is the state of a host that is not alive, such as stopped.
 	Away struct {
@@ -200,7 +204,10 @@ type (
 		Since time.Time
 	}
 	// Deletion is an alias that an operator has deleted, with the argument of mrkmctl add that adds it.
-	Deletion struct{ Alias, Record string }
+	Deletion struct {
+		Alias  string
+		Record shell.Trusted
+	}
 )
 
 // ReadsLag returns [CheckFails] in the words for a replica beyond max-lag, whose check needs no repair.

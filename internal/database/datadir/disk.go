@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"murakumo/internal/database/fault"
+	"murakumo/internal/lib/shell"
 )
 
 // This file detects that the disk of a data directory is not mounted. The mount point then looks
@@ -40,7 +41,7 @@ func (d *Dir) missingDisk() (dir string, err error) {
 	for _, file := range append(units, fstab) {
 		text, _ := os.ReadFile(file) // it need not exist
 		if dir := findMissing(path, mountPoints(string(text)), string(mounted)); dir != "" {
-			return dir, fault.DiskMissing.With(fault.Mount{Directory: dir, File: file}).Err()
+			return dir, fault.DiskMissing.With(fault.Mount{Directory: shell.Word(dir), File: file}).Err()
 		}
 	}
 	return "", nil

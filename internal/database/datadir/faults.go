@@ -12,7 +12,7 @@ var (
 	foreignLink = problem.DefineFault[ownership](problem.FaultRow{
 		Code: "data-foreign-link", Title: "a link of another user leads to the data directory",
 		Reason: "{path} leads to data of {user} by a link of user {other}",
-		Remedy: "If that is right, run chown -h root {link}",
+		Remedy: "If that is right, make root the owner of the link {link}",
 	})
 	missingInForeign = problem.DefineFault[ownership](problem.FaultRow{
 		Code: "data-directory-missing", Title: "the data directory is missing in a directory of another user",
@@ -22,7 +22,7 @@ var (
 	cannotCreate = problem.DefineFault[directoryError](problem.FaultRow{
 		Code: "data-directory-denied", Title: "the data directory cannot be created",
 		Reason: "{error}",
-		Remedy: "If the data belong there, run install -d -m 700 -o {user} {path}",
+		Remedy: "If the data belong there, create a directory of {user} with the mode 700 at {path}",
 	})
 )
 
@@ -42,7 +42,7 @@ var (
 	cannotCreateKept = problem.DefineFault[directoryError](problem.FaultRow{
 		Code: "kept-directory-denied", Title: "the directory for what a repair removes cannot be created",
 		Reason: "{error}",
-		Remedy: "Run install -d -m 700 -o {user} {path}",
+		Remedy: "If that is beside the data, create a directory of {user} with the mode 700 at {path}",
 	})
 	cannotKeep = problem.DefineFault[directoryError](problem.FaultRow{
 		Code: "files-not-kept", Title: "the files that a repair removes cannot be kept",

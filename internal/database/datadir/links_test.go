@@ -104,8 +104,8 @@ func TestOwnerOf(t *testing.T) {
 	for path, want := range map[string]string{
 		l.f.Path: "nobody", l.home + "/to-own": "nobody", l.home + "/missing": "nobody", l.root + "/missing/data": "nobody", l.root + "/loop": "nobody",
 		other: "daemon", l.root + "/to-other": "daemon",
-		l.home + "/to-other": "chown -h root " + l.home + "/to-other", l.root + "/through": "chown -h root " + l.home + "/to-other",
-		l.home + "/above/empty": "chown -h root " + l.home + "/above",
+		l.home + "/to-other": "the owner of the link " + l.home + "/to-other", l.root + "/through": "the owner of the link " + l.home + "/to-other",
+		l.home + "/above/empty": "the owner of the link " + l.home + "/above",
 		other + "/missing":      "create it, and chown it to the user of the server",
 	} {
 		o, err := OwnerOf(path, "nobody")

@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -22,6 +21,5 @@ func (o Owner) ExpectLostAndFound(disk string) error {
 	if !o.has(disk) || !o.isDenied(found, os.O_RDONLY|syscall.O_DIRECTORY) {
 		return nil
 	}
-	command := fmt.Sprintf("chown -R %s %s", o.Name, ShellWord(found))
-	return fault.LostAndFound.With(fault.Denial{User: o.Name, Path: found, Command: command}).Err()
+	return fault.LostAndFound.With(fault.Denial{User: o.Name, Path: found}).Err()
 }

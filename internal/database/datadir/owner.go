@@ -130,7 +130,7 @@ func (o Owner) Do(do func() error) error {
 // lists all that has to be changed.
 func expectOnlyRoot(dir string) error {
 	var all []string
-	err := program.Rules{Refuse: func(_ program.Risk, why string) bool {
+	err := program.Rules{ForeignPath: true, Refuse: func(_ program.Risk, why string) bool {
 		all = append(all, why)
 		return false
 	}}.CheckFile(dir)

@@ -63,9 +63,12 @@ func TestOnlyRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = nobody.In(inner, func() error { return os.WriteFile(filepath.Join(inner, "x"), nil, 0o600) })
-	for _, want := range []string{"permission denied for nobody", "chmod g-w " + above + ";", "chmod g-w " + inner} {
+	for _, want := range []string{"permission denied for nobody", above + " is writable by its group", inner + " is writable by its group"} {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q is missing in %v", want, err)
 		}
+	}
+	if strings.Contains(fmt.Sprint(err), "chmod") { // the owner of the data can choose the path
+		t.Errorf("a command: %v", err)
 	}
 }

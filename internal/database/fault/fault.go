@@ -4,6 +4,7 @@ package fault
 
 import (
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/shell"
 )
 
 // Disks and files.
@@ -30,7 +31,7 @@ var (
 	Permission = problem.DefineFault[Denial](problem.FaultRow{
 		Code: "wrong-permissions", Title: "the user of the server may not read a file",
 		Reason: "{user} may not read {path}",
-		Remedy: "Run {command}",
+		Remedy: LetRead,
 	})
 	CannotKeepAside = problem.DefineFault[ManualCopy](problem.FaultRow{
 		Code: "cannot-keep-aside", Title: "a copy cannot keep the present data aside",
@@ -41,7 +42,7 @@ var (
 	LostAndFound = problem.DefineFault[Denial](problem.FaultRow{
 		Code: "lost-and-found", Title: "the user of the server may not read lost+found among the data",
 		Reason: "{user} cannot read {path}, so no host can copy the data or follow after a repair",
-		Remedy: "Run {command}",
+		Remedy: "Make {user} the owner of that directory and of all in it.",
 	})
 )
 
@@ -124,18 +125,27 @@ type (
 	// Delay is the lag of a replica, and its limit.
 	Delay struct{ Behind, Limit string }
 	// Mount is a mount point, and the file that lists it.
-	Mount struct{ Directory, File string }
-	// Denial is a path that a user cannot read, and the shell command that repairs that.
-	Denial struct{ User, Path, Command string }
+	Mount struct {
+		Directory shell.Trusted
+		File      string
+	}
+	// Denial is a path that a user cannot use.
+	Denial struct{ User, Path string }
 	// ManualCopy is why the data cannot be kept aside. Unit is the server's systemd unit, and Removal
 	// is how an operator removes the data, such as "empty /var/lib/mysql".
 	ManualCopy struct {
-		Error         error
-		Unit, Removal string
+		Error   error
+		Unit    shell.Trusted
+		Removal string
 	}
 	// Setting is a setting with a wrong value. Effect is what follows from that value. File is where
 	// the wanted value belongs, and Apply what brings it into effect, such as "reload PostgreSQL".
-	Setting struct{ Name, Value, Wanted, File, Effect, Apply string }
+	Setting struct {
+		Name, Value, Wanted, Effect, Apply string
+		File                               Place
+	}
+	// Place is a file as [shell.Shown] returns it, or words such as "the configuration".
+	Place string
 	// Line is a line that the server rejects with Error. Effect and Apply are as in [Setting].
 	Line struct{ File, Line, Error, Effect, Apply string }
 	// Login is the refusal of a server, and how this product admits the daemon.
@@ -143,3 +153,6 @@ type (
 	// Limit names the setting that limits the connections of a product.
 	Limit struct{ Product, Setting string }
 )
+
+// LetRead is the remedy for a [Denial]. The user can make any path appear in it.
+const LetRead = "Check that this is a part of the database, because a link or a setting of {user} can lead anywhere. Then let {user} read it."

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database/fault"
 )
 
 // This file has the faults of MariaDB and MySQL. Package fault has the faults that products share.
@@ -35,7 +36,7 @@ var (
 		Code: "mysql-unreadable-options", Title: "the user of the server may not read its option files",
 		Reason: "{user} may not read {paths} any more, so {product} would not start again with its configuration, " +
 			"and no other host can copy the data",
-		Remedy: "Run chmod o+rX {paths}",
+		Remedy: fault.LetRead,
 	})
 	unwritableOptions = problem.DefineFault[fileError](problem.FaultRow{
 		Code: "mysql-unwritable-options", Title: "the daemon cannot write its option file",
@@ -133,7 +134,7 @@ var (
 	unwritableLog = problem.DefineFault[logDir](problem.FaultRow{
 		Code: "mysql-binlog-unwritable", Title: "the server cannot write to the directory of its binary log",
 		Reason: "{product} cannot write its binary log in {directory} ({error})",
-		Remedy: "Mount its disk, or run chown {user} there.",
+		Remedy: "Mount its disk, or make {user} the owner of that directory.",
 	})
 	olderCopy = problem.DefineFault[copyIDFiles](problem.FaultRow{
 		Code: "mysql-older-copy", Title: "the data belong to an earlier copy than the binary log",

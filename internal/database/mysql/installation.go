@@ -18,6 +18,7 @@ import (
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
+	"murakumo/internal/lib/shell"
 )
 
 // installation is where the server has its program and its configuration. It does not change once
@@ -182,7 +183,7 @@ func (inst installation) checkReadable() problem.Faults {
 	return unreadableOptions.With(deniedPaths{
 		Product: inst.productName(),
 		User:    inst.owner.Name,
-		Paths:   strings.Join(found, " "),
+		Paths:   shell.List(found, ", "),
 	})
 }
 
@@ -194,7 +195,10 @@ func (inst installation) unwritableFault(err error) problem.Faults {
 // wrongSetting returns the fault that the running server has a wrong value. It adds the option file
 // that sets this value.
 func (inst installation) wrongSetting(s fault.Setting) problem.Faults {
-	s.File = cmp.Or(inst.setting(s.Name, s.Value).File, "its configuration")
+	s.File = "its configuration"
+	if file := inst.setting(s.Name, s.Value).File; file != "" {
+		s.File = fault.Place(shell.Shown(file))
+	}
 	return fault.WrongSetting.With(s)
 }
 

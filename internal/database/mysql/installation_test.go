@@ -34,7 +34,7 @@ func TestClosedOptions(t *testing.T) {
 		t.Helper()
 		flaw, err := s.readiness.check(t.Context())
 		x, err2 := s.Examine(t.Context())
-		if err := errors.Join(err, err2); err != nil || !strings.HasSuffix(flaw.String(), want) || !strings.HasSuffix(x.Mistake.String(), want) || want == "" && flaw.String()+x.Mistake.String() != "" {
+		if err := errors.Join(err, err2); err != nil || !strings.Contains(flaw.String(), want) || !strings.Contains(x.Mistake.String(), want) || want == "" && flaw.String()+x.Mistake.String() != "" {
 			t.Errorf("%s: a replica says %q, and a primary %q: %v", what, flaw, x.Mistake.String(), err)
 		}
 	}
@@ -46,9 +46,9 @@ func TestClosedOptions(t *testing.T) {
 	if err := os.Chmod(filepath.Join(dir, "size.cnf"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	expect("a file is closed", "chmod o+rX "+filepath.Join(dir, "size.cnf"))
+	expect("a file is closed", "may not read "+filepath.Join(dir, "size.cnf")+" any more")
 	if err := errors.Join(os.Chown(dir, 0, 1), os.Chmod(dir, 0o750)); err != nil {
 		t.Fatal(err)
 	}
-	expect("the folder is closed", "chmod o+rX "+dir)
+	expect("the folder is closed", "may not read "+dir+" any more")
 }

@@ -11,6 +11,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/lib/shell"
 )
 
 // This file recognises data whose binary log belongs to another copy. Data and log can each have a
@@ -102,7 +103,7 @@ func (b *binlog) verifyPairing() error {
 	if err != nil || others == nil {
 		return err
 	}
-	return olderCopy.With(copyIDFiles{Files: strings.Join(others, " and ")}).Err()
+	return olderCopy.With(copyIDFiles{Files: shell.List(others, " and ")}).Err()
 }
 
 // checkPresent returns a fault if the data had an external binary log that is now missing.

@@ -15,6 +15,7 @@ import (
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
+	"murakumo/internal/lib/shell"
 )
 
 // copyPreflight finds out what would stop a copy, while the current data are still there.
@@ -36,12 +37,12 @@ func (pf *copyPreflight) canReplaceData(from database.Source) error {
 	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	defer cancel()
 	obstacles := pf.obstacles(ctx)
-	removal := "empty " + pf.opts.DataDir
+	removal := "empty " + shell.Shown(pf.opts.DataDir)
 	if log := pf.binlog.externalPath(); log != "" { // it is kept, too
-		removal += fmt.Sprintf(", delete %s.*", log)
+		removal += fmt.Sprintf(", delete %s.*", shell.Shown(log))
 	}
 	if err := pf.dir.CheckSpaceForCopy(from, pf.binlog.externalFiles()...); err != nil {
-		manual := fault.ManualCopy{Error: err, Unit: pf.process.unit(), Removal: removal}
+		manual := fault.ManualCopy{Error: err, Unit: shell.Word(pf.process.unit()), Removal: removal}
 		obstacles = append(obstacles, fault.CannotKeepAside.With(manual)...)
 	}
 	return obstacles.Err()

@@ -27,7 +27,7 @@ func TestRebuildRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := s.CanCopy()
-	for _, want := range []string{"chmod o+rX " + options, "chmod g-w " + options} {
+	for _, want := range []string{"may not read " + options + " any more", options + " is writable by its group"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("--rebuild does not name all reasons at once: %v, want %q", err, want)
 		}

@@ -35,7 +35,7 @@ func (cp *copier) saveRemoved(from database.Source) datadir.SavedFile {
 	}
 	tool := choose(cp.install.maria, "mariadb-binlog", "mysqlbinlog")
 	cp.opts.Log.Info("database: the transactions that a copy removes were saved",
-		"alias", cp.opts.Alias, "command", tool+" -v "+datadir.ShellWord(saved.Path))
+		"alias", cp.opts.Alias, "file", saved.Path, "command", tool+" -v FILE")
 	return saved
 }
 

@@ -142,8 +142,7 @@ func (ar *accessRules) writeRules(ctx context.Context, write writeFunc) (changed
 	return changed || mapped, nil
 }
 
-// permissionError explains that the owner of the data cannot change the files in a directory, with
-// the commands that fix it.
+// permissionError explains that the owner of the data cannot change the files in a directory.
 func (ar *accessRules) permissionError(path string) error {
 	for _, file := range []string{"pg_hba.conf", "pg_ident.conf"} {
 		// A parent directory can be the cause.
@@ -151,11 +150,7 @@ func (ar *accessRules) permissionError(path string) error {
 			return closed.Err()
 		}
 	}
-	command := fmt.Sprintf("chown -R %s %s", ar.data.Owner.Name, path)
-	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o700 != 0o700 {
-		command += " && chmod -R u+rwX " + path
-	}
-	return accessDirUnwritable.With(fault.Denial{User: ar.data.Owner.Name, Path: path, Command: command}).Err()
+	return accessDirUnwritable.With(fault.Denial{User: ar.data.Owner.Name, Path: path}).Err()
 }
 
 // putBlock puts a block of lines at the start of a configuration file, and removes the block of an

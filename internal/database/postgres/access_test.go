@@ -73,7 +73,7 @@ func TestNewHost(t *testing.T) {
 	}
 	look(false)
 	st, err := s.Poll(t.Context())
-	if err != nil || !strings.Contains(st.Unready.String(), "admit the daemon and the other data hosts: run chown") {
+	if err != nil || !strings.Contains(st.Unready.String(), "admit the daemon and the other data hosts: let postgres write") {
 		t.Errorf("a takeover would fail, and nobody hears of it: %+v, %v", st, err)
 	}
 	expectCodes(t, st.Unready, "postgres-hba-unwritable")

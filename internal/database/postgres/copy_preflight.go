@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strings"
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
+	"murakumo/internal/lib/shell"
 )
 
 // copyPreflight finds what would make a copy fail, before any data are touched.
@@ -57,7 +57,10 @@ func (cc *copyPreflight) check(from database.Source) error {
 // all the same.
 func (cc *copyPreflight) withManualCopy(err error) error {
 	dirs := append([]string{cc.data.Path}, cc.disks.current().paths()...)
-	manual := fault.ManualCopy{Error: err, Unit: cc.install.unit, Removal: "empty " + strings.Join(dirs, ", ")}
+	manual := fault.ManualCopy{Error: err, Removal: "empty " + shell.List(dirs, ", ")}
+	if cc.install.unit != "" {
+		manual.Unit = shell.Word(cc.install.unit)
+	}
 	return fault.CannotKeepAside.With(manual).Err()
 }
 

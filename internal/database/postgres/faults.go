@@ -17,7 +17,7 @@ var (
 	invalidLastLines = problem.DefineFault[unendedFile](problem.FaultRow{
 		Code: "postgres-invalid-last-line", Title: "PostgreSQL does not accept the end of a configuration file",
 		Reason: "one of the last two lines of {file} is wrong ({error}), so " + mistakeEffect,
-		Remedy: "Correct it and reload PostgreSQL. To learn which one, end the last line: run {command}",
+		Remedy: "Correct it and reload PostgreSQL. To learn which one, add a line end to the file.",
 	})
 	invalidConfig = problem.DefineFault[serverMessage](problem.FaultRow{
 		Code: "postgres-invalid-configuration", Title: "PostgreSQL does not accept its configuration, and names no line",
@@ -27,7 +27,7 @@ var (
 	configDenied = problem.DefineFault[fault.Denial](problem.FaultRow{
 		Code: "postgres-configuration-permissions", Title: "PostgreSQL may not read a part of its configuration",
 		Reason: mistakeEffect + ", because {user} may not read {path}",
-		Remedy: "Run {command}",
+		Remedy: fault.LetRead,
 	})
 	settingsIgnored = problem.DefineFault[problem.None](problem.FaultRow{
 		Code: "postgres-settings-ignored", Title: "PostgreSQL does not use settings that the daemon has written",
@@ -58,10 +58,10 @@ var (
 		Reason: "PostgreSQL does not start again, because the certificate {certificate} does not match the key {key}",
 		Remedy: "Install both of one pair, and reload PostgreSQL.",
 	})
-	tlsKeyOpen = problem.DefineFault[repairCommand](problem.FaultRow{
+	tlsKeyOpen = problem.DefineFault[fileMode](problem.FaultRow{
 		Code: "postgres-tls-key-permissions", Title: "other users can read the TLS key",
 		Reason: "PostgreSQL does not start again, because others can use its TLS key",
-		Remedy: "Run {command}",
+		Remedy: "Check that {file} is the key, and give it the mode {mode}.",
 	})
 )
 
@@ -80,7 +80,7 @@ var (
 	accessDirUnwritable = problem.DefineFault[fault.Denial](problem.FaultRow{
 		Code: "postgres-hba-unwritable", Title: "the daemon cannot write its lines into pg_hba.conf",
 		Reason: "{user} cannot change the files in {path}, which have to admit the daemon and the other data hosts",
-		Remedy: "Run {command}",
+		Remedy: "Let {user} write to that directory and its files.",
 	})
 	accessFileElsewhere = problem.DefineFault[movedFile](problem.FaultRow{
 		Code: "postgres-hba-elsewhere", Title: "hba_file or ident_file names a file that the daemon cannot replace",
@@ -178,10 +178,10 @@ var (
 // The arguments of these rows.
 type (
 	serverMessage struct{ Error string }
-	repairCommand struct{ Command string }
+	fileMode      struct{ File, Mode string }
 	rebuildAdvice struct{ Advice string }
 	startFailure  struct{ Error, Logs string }
-	unendedFile   struct{ File, Error, Command string }
+	unendedFile   struct{ File, Error string }
 	keyPair       struct{ Certificate, Key string }
 	dataPath      struct{ Path string }
 	dataVersion   struct{ Path, Version string }

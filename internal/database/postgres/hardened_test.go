@@ -168,7 +168,7 @@ func TestProof(t *testing.T) {
 	}
 	for _, c := range []struct{ file, line, want string }{
 		{conf, "ssl = on\nssl_cert_file = key\nssl_key_file = '" + missing + "'", `PostgreSQL does not start again, because TLS needs a file: could not open file "` + missing},
-		{conf, "ssl = on\nssl_cert_file = key\nssl_key_file = key", "PostgreSQL does not start again, because others can use its TLS key: run chmod 600 " + key},
+		{conf, "ssl = on\nssl_cert_file = key\nssl_key_file = key", "PostgreSQL does not start again, because others can use its TLS key: check that " + key + " is the key, and give it the mode 600"},
 		{conf, "shared_buffers = 17MB", ""}, // it waits for a restart
 		{conf, "statment_timeout = 60s", "line N of " + conf + " is wrong (statment_timeout: unrecognized configuration parameter)"},
 		{conf, "work_mem = 4XB", "line N of " + conf + " is wrong (work_mem: setting could not be applied)"},

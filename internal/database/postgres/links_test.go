@@ -81,7 +81,7 @@ func TestLinkedDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, path := range []string{empty, missing} {
-		if err := s.disks.makeRoomAt("pg_wal", s.disks.externalDir(path)); err == nil || !strings.HasSuffix(err.Error(), "run install -d -m 700 -o nobody "+path) {
+		if err := s.disks.makeRoomAt("pg_wal", s.disks.externalDir(path)); err == nil || !strings.HasSuffix(err.Error(), "of nobody with the mode 700 at "+path) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}

@@ -31,7 +31,7 @@ var (
 	hidden = dbreport.Define[hiddenValue](problem.Row{
 		Code: "postgres-hidden", Severity: problem.Info, Spread: problem.Shared,
 		Title: "the database of {alias} on {host} ignores {setting}", Reason: "postgresql.auto.conf has {value}, from ALTER SYSTEM or from an earlier release of murakumo",
-		Remedy: "Run there: ALTER SYSTEM RESET {name}, and reload PostgreSQL. If {value} is right, remove the ignored line instead.",
+		Remedy: "Remove {name} from postgresql.auto.conf there, with ALTER SYSTEM, and reload PostgreSQL. If {value} is right, remove the ignored line instead.",
 	})
 	noRewind = dbreport.Define[problem.OfAlias](problem.Row{
 		Code: "postgres-no-rewind", Severity: problem.Info, Spread: problem.Shared,
@@ -63,7 +63,8 @@ var uncounted = dbreport.Define[dbreport.Chore](problem.Row{
 		"mrkmctl why {alias} has the command that lists the transactions. This problem is shown for an hour.",
 })
 
-const dropSlot = "run on {host}: SELECT pg_drop_replication_slot('{slot}')"
+// dropSlot lacks the name of the slot, which a client has chosen.
+const dropSlot = "drop the slot on {host} by its name: SELECT pg_drop_replication_slot('NAME')"
 
 // Replication slots.
 var (

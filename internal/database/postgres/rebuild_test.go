@@ -32,7 +32,7 @@ func TestRebuild(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = s.CanCopy()
-	for _, want := range []string{"run chown -R postgres " + s.install.config, " of " + access + " is wrong"} {
+	for _, want := range []string{"postgres cannot change the files in " + s.install.config, " of " + access + " is wrong"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("it names not all that is to do at once: %v, want %q", err, want)
 		}

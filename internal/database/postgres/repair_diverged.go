@@ -15,6 +15,7 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/service"
+	"murakumo/internal/lib/shell"
 )
 
 // This file describes and keeps the transactions that a repair removes.
@@ -101,9 +102,9 @@ func (rp *repairer) saveDivergedWAL(own, primary database.History) (read string,
 	if err != nil {
 		return "", fmt.Errorf("nothing was removed, because their WAL cannot be kept: %w", err)
 	}
-	read = fmt.Sprintf("pg_waldump -p %s -t %d -s %s", kept, fork.Timeline, lsn(fork.Offset))
-	rp.opts.Log.Info("database: the WAL that a repair removes was kept", "alias", rp.opts.Alias, "command", read)
-	return read, nil
+	command := fmt.Sprintf("pg_waldump -t %d -s %s", fork.Timeline, lsn(fork.Offset))
+	rp.opts.Log.Info("database: the WAL that a repair removes was kept", "alias", rp.opts.Alias, "directory", kept, "command", command)
+	return fmt.Sprintf("%s in %s, as the user %s", command, shell.Shown(kept), rp.data.Owner.Name), nil
 }
 
 // walFilesSince returns the history files in a directory, and the WAL files of all timelines that

@@ -86,7 +86,7 @@ func TestRepeatedRepair(t *testing.T) {
 	if err := os.Mkdir(all, 0o700); err != nil { // of root
 		t.Fatal(err)
 	}
-	if _, _, err := server.Repair(t.Context(), from); err == nil || !strings.HasSuffix(err.Error(), "run install -d -m 700 -o postgres "+all) || server.data.IsIncomplete(repairing) {
+	if _, _, err := server.Repair(t.Context(), from); err == nil || !strings.HasSuffix(err.Error(), "of postgres with the mode 700 at "+all) || server.data.IsIncomplete(repairing) {
 		t.Fatalf("a repair ends with: %v", err)
 	}
 	if err := server.data.Owner.Chown(all); err != nil {
@@ -161,15 +161,19 @@ func TestUncountedRepair(t *testing.T) {
 func expectKept(t *testing.T, s testServer, discarded string) (dir string) {
 	t.Helper()
 	_, command, _ := strings.Cut(strings.TrimSuffix(discarded, ")"), "their WAL is kept: ")
+	command, place, _ := strings.Cut(command, " in ")
+	dir, _, _ = strings.Cut(place, ", ")
 	words := strings.Fields(command)
-	if len(words) < 3 {
+	if len(words) < 3 || strings.Contains(command, dir) {
 		t.Fatalf("discarded: %s", discarded)
 	}
-	out, _ := s.install.command(t.Context(), words[0], words[1:]...).CombinedOutput() // it ends with an error at the end of the log
+	list := s.install.command(t.Context(), words[0], words[1:]...)
+	list.Dir = dir
+	out, _ := list.CombinedOutput() // it ends with an error at the end of the log
 	if _, after, _ := strings.Cut(string(out), "desc: INSERT"); !strings.Contains(after, "desc: COMMIT") {
 		t.Errorf("%s:\n%s", command, out)
 	}
-	return words[2]
+	return dir
 }
 
 // TestInterruptedRepair: pg_rewind replaces the log of this host, too. If it is interrupted, another attempt would not know what to copy.

@@ -132,7 +132,7 @@ func (r requirement) action() string {
 
 // where returns where the value belongs: a poll does not ask which file has it. A setting that only
 // one host has is reported as a difference, so removing it can be the better remedy.
-func (r requirement) where() string {
+func (r requirement) where() fault.Place {
 	if r.isDefault {
 		return "the configuration, or remove it if no other host sets it"
 	}

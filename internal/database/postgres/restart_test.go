@@ -30,7 +30,7 @@ func TestExpectStart(t *testing.T) {
 		{conf, "shared_preload_libraries = 'plpgsql,\tplpgsql'\n", 0o600, ""},
 		{access, "local all all scram-sha256\n", 0o600, " of " + access + " is wrong"},
 		{access, "", 0o000, "may not read " + access},
-		{conf, "ssl = on\nssl_cert_file = key\nssl_key_file = key\n", 0o600, "chmod 600 " + key},
+		{conf, "ssl = on\nssl_cert_file = key\nssl_key_file = key\n", 0o600, key + " is the key, and give it the mode 600"},
 	} {
 		text, err := os.ReadFile(c.file)
 		if err = errors.Join(err, os.WriteFile(c.file, append(slices.Clip(text), c.line...), 0o600), os.Chmod(c.file, c.mode)); err != nil {

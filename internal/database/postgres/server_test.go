@@ -204,7 +204,7 @@ func examine(t *testing.T, c *servertest.Cluster) {
 		}); err != nil {
 			t.Error(err)
 		}
-		h.Must("SELECT pg_drop_replication_slot('left')::text") // the command of --doctor
+		h.Must("SELECT pg_drop_replication_slot('left')::text") // the remedy of --doctor
 		if x, err := server.Examine(t.Context()); err != nil || len(x.Slots) != 1 {
 			t.Errorf("host %d keeps the slots %+v: %v", i, x.Slots, err)
 		}

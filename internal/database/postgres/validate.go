@@ -11,13 +11,12 @@ import (
 	"syscall"
 
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/fault"
 )
 
 // This file finds mistakes that PostgreSQL only writes into the server log when it reloads its
 // configuration. The server continues with its old settings, and fails at its next start. The files
-// belong to the operator: the daemon names the mistake and the command, and changes nothing.
+// belong to the operator: the daemon names the file and the mistake, and changes nothing.
 
 // configValidator finds mistakes in the configuration of a running server. It changes nothing.
 type configValidator struct {
@@ -94,8 +93,7 @@ func (cv *configValidator) wrongSetting(ctx context.Context, c *session) (proble
 	isBeforeUnendedLine := !bytes.HasSuffix(text, []byte("\n")) && line == bytes.Count(text, []byte("\n"))
 	if why == "syntax error" && isBeforeUnendedLine {
 		// PostgreSQL has the same number for this line and the next one.
-		endLine := "echo >>" + datadir.ShellWord(file)
-		return invalidLastLines.With(unendedFile{File: file, Error: why, Command: endLine}), nil
+		return invalidLastLines.With(unendedFile{File: file, Error: why}), nil
 	}
 	if name != "" {
 		why = name + ": " + why
@@ -103,10 +101,8 @@ func (cv *configValidator) wrongSetting(ctx context.Context, c *session) (proble
 	if line == 0 {
 		return invalidConfig.With(serverMessage{Error: why}), nil
 	}
-	// With the name, the command changes no other setting if the lines have moved since.
-	comment := datadir.ShellWord(fmt.Sprintf(`%ds/^\s*%s/#&/`, line, name))
 	wrong := wrongLineAt(file, row[1], why)
-	wrong.Apply += ", or make it a comment: run sed -i --follow-symlinks " + comment + " " + datadir.ShellWord(file)
+	wrong.Apply += ", or make it a comment"
 	return fault.InvalidFile.With(wrong), nil
 }
 
@@ -184,8 +180,7 @@ func (cv *configValidator) keyTooOpen(file string) problem.Faults {
 		allowed = 0o740
 	}
 	if mode := info.Mode().Perm(); mode&^allowed != 0 {
-		chmod := fmt.Sprintf("chmod %o %s", mode&allowed, datadir.ShellWord(file))
-		return tlsKeyOpen.With(repairCommand{Command: chmod})
+		return tlsKeyOpen.With(fileMode{File: file, Mode: fmt.Sprintf("%o", mode&allowed)})
 	}
 	return nil
 }

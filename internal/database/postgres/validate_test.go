@@ -11,6 +11,8 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/lib/shell"
+	"murakumo/internal/lib/terminal"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -26,18 +28,25 @@ func (s testServer) shell(t *testing.T, commands string) string {
 	return string(out)
 }
 
-// repair runs the command with which a problem ends.
-func (s testServer) repair(t *testing.T, text string) {
+// repair does what an operator does who reads a fault, which has no command to paste.
+func (s testServer) repair(t *testing.T, found problem.Faults) {
 	t.Helper()
-	_, command, ok := strings.Cut(text, " run ")
-	if !ok {
-		t.Fatalf("the problem has no command: %q", text)
+	f := found[0]
+	if commands := terminal.Commands(f.Remedy); commands != nil || strings.Contains(f.Remedy, "/") {
+		t.Errorf("the remedy has a command or a path: %s", f.Remedy)
 	}
-	s.shell(t, command)
+	switch file, path := string(shell.Word(f.Arguments["file"])), string(shell.Word(f.Arguments["path"])); f.Code {
+	case invalidLastLines.Code:
+		s.shell(t, "echo >>"+file)
+	case configDenied.Code:
+		s.shell(t, "chown postgres "+path+"; chmod u+rwX "+path)
+	default:
+		s.shell(t, "sed -i --follow-symlinks '"+f.Arguments["line"]+"s/^/#/' "+file)
+	}
 }
 
 // TestMistakes: an operator or a tool spoils the configuration of a server that runs. The daemon changes none of the files, and does not stop
-// the server. It names the mistake, and its command repairs it.
+// the server. It names the file and the mistake.
 func TestMistakes(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
@@ -62,14 +71,14 @@ func TestMistakes(t *testing.T) {
 		{"a name that a shell would run", `echo '<<<<' >"conf.d/it's; exit 1.conf"`, "invalid-configuration", []string{"exit 1.conf is wrong (syntax error)"}, false, ""},
 		{"a missing file", "rm own.conf", "invalid-configuration", []string{`is wrong (could not open file "` + s.install.config + "/own.conf"}, false, ""},
 		{"a missing folder", `echo "include_dir 'gone'" >>postgresql.conf`, "invalid-configuration", []string{"is wrong (could not open directory"}, false, ""},
-		{"a closed file in a folder of root", "chmod 600 conf.d/site.conf", "postgres-configuration-permissions", []string{"site.conf: run chgrp postgres "}, false, ""},
+		{"a closed file in a folder of root", "chmod 600 conf.d/site.conf", "postgres-configuration-permissions", []string{"site.conf: check that"}, false, ""},
 		{"a closed included folder", "chmod 700 conf.d", "postgres-configuration-permissions", []string{"may not read " + s.install.config + "/conf.d: "}, false, ""},
-		{"a closed file behind a link", "chown root: managed", "postgres-configuration-permissions", []string{"managed: run chown postgres "}, false, "managed: run chown"},
-		{"a closed folder with a closed file", "chown root: . managed", "postgres-configuration-permissions", []string{"may not read " + s.install.config + ": ", "managed: run chgrp"}, false, "managed: run chgrp"},
-		{"a closed pg_hba.conf", "chown root: pg_hba.conf", "postgres-configuration-permissions", []string{"pg_hba.conf: run chown"}, true, ""},
-		{"a closed pg_ident.conf", "chmod 0 pg_ident.conf", "postgres-configuration-permissions", []string{"pg_ident.conf: run chown"}, true, ""},
+		{"a closed file behind a link", "chown root: managed", "postgres-configuration-permissions", []string{"managed: check that"}, false, "managed: check that"},
+		{"a closed folder with a closed file", "chown root: . managed", "postgres-configuration-permissions", []string{"may not read " + s.install.config + ": ", "managed: check that"}, false, "managed: check that"},
+		{"a closed pg_hba.conf", "chown root: pg_hba.conf", "postgres-configuration-permissions", []string{"pg_hba.conf: check that"}, true, ""},
+		{"a closed pg_ident.conf", "chmod 0 pg_ident.conf", "postgres-configuration-permissions", []string{"pg_ident.conf: check that"}, true, ""},
 		{"a wrong line in the file of ALTER SYSTEM", "echo 'work_mem = 7 MB' >>../data/postgresql.auto.conf", "invalid-configuration", []string{"auto.conf is wrong (syntax error)"}, false, ""},
-		{"a closed file of ALTER SYSTEM", "chown root: ../data/postgresql.auto.conf", "postgres-configuration-permissions", []string{"auto.conf: run chown"}, false, "auto.conf: run chown"},
+		{"a closed file of ALTER SYSTEM", "chown root: ../data/postgresql.auto.conf", "postgres-configuration-permissions", []string{"auto.conf: check that"}, false, "auto.conf: check that"},
 	} {
 		t.Log(c.name)
 		for _, statement := range []string{"ALTER SYSTEM SET wal_retrieve_retry_interval = '2s'", "SELECT pg_reload_conf()::text"} { // so HaltReplication has to change it
@@ -102,7 +111,7 @@ func TestMistakes(t *testing.T) {
 			if c.stopped != "" && want == c.want[len(c.want)-1] {
 				s.expectNoStart(t, c.stopped, files)
 			}
-			s.repair(t, x.Mistake.String())
+			s.repair(t, x.Mistake)
 		}
 		_, err := s.HaltReplication(t.Context())
 		row, err2 := s.SQL(t.Context(), "SHOW work_mem")
@@ -149,7 +158,7 @@ func TestClosedAutoConf(t *testing.T) {
 			}
 		}
 		err := s.SetSyncGroup(t.Context(), 1, g)
-		if st, _ := s.Poll(t.Context()); !st.Writable || (st.SyncGroup.Acks == 0) != reloaded || err == nil || !strings.Contains(err.Error(), "run chown postgres "+s.data.autoConf()) {
+		if st, _ := s.Poll(t.Context()); !st.Writable || (st.SyncGroup.Acks == 0) != reloaded || err == nil || !strings.Contains(err.Error(), "postgres may not read "+s.data.autoConf()) {
 			t.Errorf("reloaded: %t, commits wait for %v: %v", reloaded, st.SyncGroup, err)
 		}
 	}
@@ -198,7 +207,7 @@ func TestPendingSettings(t *testing.T) {
 	}
 }
 
-// TestNewDisk: the data directory is a mount point, and only root can read its lost+found. The daemon leaves it so, and its command lets other hosts copy the data.
+// TestNewDisk: the data directory is a mount point, and only root can read its lost+found. The daemon leaves it so, and its remedy lets other hosts copy the data.
 func TestNewDisk(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
@@ -213,7 +222,7 @@ func TestNewDisk(t *testing.T) {
 	if owner := s.shell(t, "stat -c %U ../data/lost+found"); owner != "root\n" {
 		t.Errorf("it belongs to %s", owner)
 	}
-	s.repair(t, x.Mistake.String())
+	s.shell(t, "chown -R postgres "+string(shell.Word(flaw[0].Arguments["path"])))
 	p, _ := s.process.postmaster()
 	_, err = s.install.run(t.Context(), "pg_basebackup", "-D", filepath.Join(s.install.config, "copy"), "-c", "fast", "-X", "none", "-N", "-h", p.sockets, "-p", p.port)
 	if err := errors.Join(err, s.Ready(t.Context())); err != nil {

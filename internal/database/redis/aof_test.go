@@ -177,7 +177,7 @@ func TestDamagedAppendOnlyFile(t *testing.T) {
 
 		crash(zeros(100) + someCommand[1:])
 		r.poll()
-		fails(t, r.poll().Unready.Err(), "redis-check-aof --fix "+filepath.Join(r.dir, manifest))
+		fails(t, r.poll().Unready.Err(), "repair "+filepath.Join(r.dir, manifest)+" there as the user of Redis")
 	})
 }
 

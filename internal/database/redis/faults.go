@@ -41,7 +41,7 @@ var (
 		Code: "redis-aof-damaged", Title: "Redis refuses its append-only file",
 		Reason: "Redis does not start, because its append-only file is damaged",
 		Remedy: "Keep a copy of its files. To give up all writes after the damage, " +
-			"run there as the user of Redis: redis-check-aof --fix {file}",
+			"repair {file} there as the user of Redis, not as root: redis-check-aof --fix FILE",
 	})
 )
 

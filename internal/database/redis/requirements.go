@@ -7,6 +7,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/fault"
+	"murakumo/internal/lib/shell"
 )
 
 // This file lists the settings that the guarantees about data depend on. Each poll reads them back.
@@ -89,7 +90,7 @@ func wrongSetting(unmet []requirement, configPath string) problem.Faults {
 	}
 	r := unmet[i]
 	return fault.WrongSetting.With(fault.Setting{
-		Name: r.name, Value: r.found, Wanted: r.value, File: configPath, Effect: r.reason,
+		Name: r.name, Value: r.found, Wanted: r.value, File: fault.Place(shell.Shown(configPath)), Effect: r.reason,
 		Apply: fmt.Sprintf("run: redis-cli CONFIG SET %s %s", r.name, r.value),
 	})
 }

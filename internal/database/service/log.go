@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/lib/shell"
 )
 
 // This file finds out why a server does not start. systemctl only points to the logs.
@@ -55,12 +56,12 @@ func (s *LogPosition) Find(unit string, find func(log []byte) string) string {
 // logs returns where an operator finds out why the server does not run.
 func (s Service) logs() string {
 	if !HasSystemd() {
-		return strings.Join(s.Log(), " and ")
+		return shell.List(s.Log(), " and ")
 	}
-	sources := []string{"journalctl -u " + s.Unit}
+	sources := []string{"journalctl -u " + string(shell.Word(s.Unit))}
 	for _, file := range s.Log() {
 		if fileSize(file) > 0 {
-			sources = append(sources, file)
+			sources = append(sources, shell.Shown(file))
 		}
 	}
 	return strings.Join(sources, " and ")

@@ -24,7 +24,7 @@ func unsafeFiles(cfg *config.Config) (problems []string) {
 			problems = append(problems, err.Error())
 		}
 		if info, err := os.Stat(path); err == nil && slices.Contains(cfg.SecretFiles, path) && info.Mode().Perm()&0o004 != 0 {
-			problems = append(problems, fmt.Sprintf("%s has a secret and is readable by others (mode %04o): chmod o-r %[1]s", path, info.Mode().Perm()))
+			problems = append(problems, fmt.Sprintf("%s has a secret and is readable by others (mode %04o)%s", path, info.Mode().Perm(), program.Rules{}.Repair("chmod o-r", path)))
 		}
 	}
 	for _, path := range []string{cfg.Log.Path, filepath.Join(cfg.WorkingDir, "lib", "murakumo")} {

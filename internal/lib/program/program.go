@@ -22,6 +22,8 @@ import (
 	"path"
 	"strings"
 	"syscall"
+
+	"murakumo/internal/lib/shell"
 )
 
 // Path is the PATH of programs that the daemon runs, and where it searches for them. It is
@@ -56,6 +58,8 @@ type Rules struct {
 	// Refuse decides about risks that may be acceptable. It returns whether to return an
 	// UnsafeError. By default OtherOwner is refused and GroupFolder is not.
 	Refuse func(r Risk, why string) bool
+	// ForeignPath reports that another user may have chosen the path. Errors then have no command.
+	ForeignPath bool
 }
 
 // Risk is a reason to refuse a program that may be acceptable. It depends on the user of the
@@ -105,19 +109,19 @@ func (r Rules) Check(file string) error {
 	case !info.Mode().IsRegular():
 		return fmt.Errorf("%q is not a regular file, expected a program", file)
 	case perm&0o111 == 0:
-		return fmt.Errorf("%q is not executable (mode %04o): chmod +x %s", file, perm, file)
+		return fmt.Errorf("%q is not executable (mode %04o)%s", file, perm, r.Repair("chmod +x", file))
 	}
-	if err := checkMode(file, info); err != nil {
+	if err := r.checkMode(file, info); err != nil {
 		return err
 	}
 	return r.checkOwner(file, file, info)
 }
 
 // checkMode returns an error if the mode of a program lets other users change it.
-func checkMode(file string, info fs.FileInfo) error {
+func (r Rules) checkMode(file string, info fs.FileInfo) error {
 	perm := info.Mode().Perm()
 	unsafe := func(users string) error {
-		return &UnsafeError{file, fmt.Sprintf("is writable by %s (mode %04o), who could run anything through it: chmod go-w %s", users, perm, file)}
+		return &UnsafeError{file, fmt.Sprintf("is writable by %s (mode %04o), who could run anything through it%s", users, perm, r.Repair("chmod go-w", file))}
 	}
 	switch {
 	case perm&0o002 != 0:
@@ -138,18 +142,18 @@ func (r Rules) CheckFile(file string) error {
 		return err
 	}
 	perm := info.Mode().Perm()
-	unsafe := func(users, change string) error {
-		return &UnsafeError{file, fmt.Sprintf("is writable by %s (mode %04o), so another user could change what the daemon does: chmod %s %s", users, perm, change, file)}
+	unsafe := func(users string, command shell.Trusted) error {
+		return &UnsafeError{file, fmt.Sprintf("is writable by %s (mode %04o), so another user could change what the daemon does%s", users, perm, r.Repair(command, file))}
 	}
 	gid := groupID(info)
 	switch {
 	case perm&0o002 != 0:
-		return unsafe("others", "o-w")
+		return unsafe("others", "chmod o-w")
 	case !hasTrustedOwner(info):
 		// Before the group: which one is trusted also depends on the user of the daemon.
 		return r.checkOwner(file, file, info)
 	case perm&0o020 != 0 && gid != 0 && int(gid) != os.Getegid():
-		return unsafe(fmt.Sprintf("group %d", gid), "g-w")
+		return unsafe(fmt.Sprintf("group %d", gid), "chmod g-w")
 	}
 	return nil
 }
@@ -249,15 +253,15 @@ func (r Rules) walk(file string) (fs.FileInfo, error) {
 // is set, they cannot.
 func (r Rules) checkFolder(file, dir string, info fs.FileInfo) error {
 	perm := info.Mode().Perm()
-	writable := func(users, change string) string {
-		return fmt.Sprintf("the folder %s is writable by %s (mode %04o), who could put something else in its place: chmod %s %s", dir, users, perm, change, dir)
+	writable := func(users string, command shell.Trusted) string {
+		return fmt.Sprintf("the folder %s is writable by %s (mode %04o), who could put something else in its place%s", shell.Shown(dir), users, perm, r.Repair(command, dir))
 	}
 	switch sticky := info.Mode()&fs.ModeSticky != 0; {
 	case sticky:
 	case perm&0o002 != 0:
-		return &UnsafeError{file, writable("others", "o-w")}
+		return &UnsafeError{file, writable("others", "chmod o-w")}
 	case perm&0o020 != 0 && groupID(info) != 0:
-		if why := writable("its group", "g-w"); r.Refuse(GroupFolder, why) {
+		if why := writable("its group", "chmod g-w"); r.Refuse(GroupFolder, why) {
 			return &UnsafeError{file, why}
 		}
 	}
@@ -271,9 +275,9 @@ func (r Rules) checkOwner(file, part string, info fs.FileInfo) error {
 		return nil
 	}
 	uid := userID(info)
-	why := fmt.Sprintf("belongs to user %d, who could change it: chown root %s", uid, part)
+	why := fmt.Sprintf("belongs to user %d, who could change it%s", uid, r.Repair("chown root", part))
 	if part != file {
-		why = fmt.Sprintf("%s belongs to user %d, who could put something else in its place: chown -h root %s", part, uid, part)
+		why = fmt.Sprintf("%s belongs to user %d, who could put something else in its place%s", shell.Shown(part), uid, r.Repair("chown -h root", part))
 	}
 	if r.Refuse(OtherOwner, why) {
 		return &UnsafeError{file, why}

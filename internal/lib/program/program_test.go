@@ -124,7 +124,7 @@ func TestFind(t *testing.T) {
 		{"theirs", "", true, `"/usr/bin/theirs" belongs to user 7, who could change it: chown root /usr/bin/theirs`},
 		{"/tmp/theirs", "", true, "belongs to user 7"},
 		{"/tmp/link", "", true, `"/tmp/link" belongs to user 7`},
-		{"/tmp/folder/tool", "", true, `"/tmp/folder/tool": /tmp/folder belongs to user 7, who could put something else in its place: chown -h root /tmp/folder`},
+		{"/tmp/folder/tool", "", true, `"/tmp/folder/tool": /tmp/folder belongs to user 7, who could put something else in its place`},
 		{"/srv/open/deep/tool", "", true, `"/srv/open/deep/tool": the folder /srv/open is writable by others (mode 0757), who could put something else in its place: chmod o-w /srv/open`},
 		{"/srv/open/deep/../deep/tool", "", true, "the folder /srv/open is writable by others"},
 		{"/srv/link", "", true, "the folder /srv/open is writable by others"},
@@ -168,7 +168,7 @@ func TestCheckFile(t *testing.T) {
 		"/etc/group":     fmt.Sprintf("is writable by group %d (mode 0660), so another user could change what the daemon does: chmod g-w /etc/group", gid+7),
 		"/etc/everybody": "is writable by others (mode 0666), so another user could change what the daemon does: chmod o-w /etc/everybody",
 		"/etc/theirs":    "belongs to user 7, who could change it: chown root /etc/theirs",
-		"/etc/link":      "belongs to user 7, who could change it: chown root /etc/link",
+		"/etc/link":      "belongs to user 7, who could change it", // chown would change its target
 		"/srv/open/file": "the folder /srv/open is writable by others (mode 0757), who could put something else in its place: chmod o-w /srv/open",
 		"/etc/none":      "no such file or directory",
 	} {

@@ -71,7 +71,7 @@ func (r Rules) CheckCommand(command []string) error {
 		}
 		line, _, _ := bytes.Cut(head, []byte("\n"))
 		if expected && slices.Contains(shells, name) && bytes.HasSuffix(line, []byte("\r")) {
-			return windowsError(arg, "which the shell takes for a part of the commands")
+			return r.windowsError(arg, "which the shell takes for a part of the commands")
 		}
 		expected = false
 	}
@@ -84,14 +84,14 @@ func (r Rules) checkScript(file string) error {
 	if err != nil {
 		return err
 	}
-	if err := checkMode(file, info); err != nil {
+	if err := r.checkMode(file, info); err != nil {
 		return err
 	}
 	return r.checkOwner(file, file, info)
 }
 
-func windowsError(file, effect string) error {
-	return fmt.Errorf(`%q has the line ends of Windows, %s: sed -i 's/\r$//' %s`, file, effect, file)
+func (r Rules) windowsError(file, effect string) error {
+	return fmt.Errorf("%q has the line ends of Windows, %s%s", file, effect, r.Repair(`sed -i 's/\r$//'`, file))
 }
 
 // checkStart returns an error if the kernel cannot start a program. depth is how many interpreters may be scripts
@@ -120,7 +120,7 @@ func (r Rules) checkStart(file string, depth int) error {
 	case interpreter == "":
 		return fmt.Errorf("%q has a first line #! without an interpreter", file)
 	case windows && (arg == "" || name == "env" || slices.Contains(shells, name)): // others ignore it
-		return windowsError(file, "so its interpreter does not start")
+		return r.windowsError(file, "so its interpreter does not start")
 	case !path.IsAbs(interpreter) || depth == 0:
 		return nil
 	}

@@ -17,6 +17,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/host/hook"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/lib/terminal"
 )
 
@@ -282,7 +283,7 @@ func (rs *resources) problems(alias string) (all []problem.Problem) {
 			all = append(all, problem.VerifyFails.With(of(s.Gone)))
 		case r.isCloud() && !s.Gone.Since.IsZero():
 			address.Detail, address.Since = cmp.Or(s.Failed.Detail, s.Gone.Detail, "the move has not ended"), s.Gone.Since
-			address.Program = strings.TrimSpace(rs.of.Cloud.Command[0] + " " + rs.of.Cloud.Name) // arguments can be secret
+			address.Program = shell.Trusted(strings.TrimSpace(string(shell.Word(rs.of.Cloud.Command[0])) + " " + rs.of.Cloud.Name)) // arguments can be secret
 			all = append(all, rs.undeliveredProblem(address, s))
 		case s.Unready != "" && !s.Active:
 			all = append(all, problem.CloudUnready.With(address))

@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/host/hook"
+	"murakumo/internal/lib/shell"
 )
 
 // This file has what keeps this host from taking or keeping a duty.
@@ -115,7 +116,7 @@ func (x *Duty) awaits(hosts []netip.Addr) problem.Problem {
 	}
 	return problem.LeaseAwaits.With(problem.Awaited{
 		Alias: x.name, Peers: hosts, Awaited: cmp.Or(strings.Join(names, " or "), "a host that nobody knows any more"),
-		Command: strings.TrimSpace(fmt.Sprintf("mrkmctl %s %s %s", command, x.name, strings.Join(addresses, ","))),
+		Command: shell.Trusted(strings.TrimSpace(fmt.Sprintf("mrkmctl %s %s %s", command, x.name, strings.Join(addresses, ",")))),
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/host/machine"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/report/journal"
 )
 
@@ -180,7 +181,7 @@ func (c *Commands) voterProblems(ctx context.Context) []problem.Problem {
 	defer cancel()
 	voters, answers := c.Config().Arbiter.Voters, c.Leases.Arbiter.BriefStatus(ctx)
 	if best, lost := recovery(voters, answers); areFormer(voters, lost) {
-		return []problem.Problem{problem.FormerVoters.With(problem.Recovery{Best: c.label(best), Former: commas(lost)})}
+		return []problem.Problem{problem.FormerVoters.With(problem.Recovery{Best: c.label(best), Former: shell.Word(commas(lost))})}
 	}
 	missing := slices.DeleteFunc(slices.Clone(voters), func(v netip.Addr) bool { s, answered := answers[v]; return answered && s.Votes() })
 	if 2*len(missing) < len(voters) {

@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/report/control"
 )
 
@@ -105,7 +106,7 @@ func (r *Records) Problems() (all []problem.Problem) {
 	for _, a := range r.cfg.Published() {
 		if len(r.own(a.Name)) == 0 {
 			record := fmt.Sprintf("%s,%d,%s,%d", a.Name, a.TTL, strings.ToLower(a.Priority.String()), a.Weight)
-			all = append(all, problem.Deleted.With(problem.Deletion{Alias: a.Name, Record: record}))
+			all = append(all, problem.Deleted.With(problem.Deletion{Alias: a.Name, Record: shell.Word(record)}))
 		}
 	}
 	return all

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"murakumo/internal/lib/program"
 	"murakumo/internal/lib/wake"
 )
 
@@ -119,7 +120,7 @@ func checkDir(path string, uid, mode uint32) error {
 		return fmt.Errorf("%s belongs to user %d, who could replace the socket; choose a folder that belongs to root or to the user of the daemon", path, uid)
 	}
 	if mode&unix.S_IWOTH != 0 && mode&unix.S_ISVTX == 0 {
-		return fmt.Errorf("every user can write to %s and replace the socket; run chmod o-w %[1]s or choose another folder", path)
+		return fmt.Errorf("every user can write to %s and replace the socket; choose another folder, or close it%s", path, program.Rules{}.Repair("chmod o-w", path))
 	}
 	return nil
 }

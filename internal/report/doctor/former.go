@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/shell"
 )
 
 // Earlier releases know no table of problems: they have a field for each. This file translates in
@@ -166,7 +167,7 @@ func (r *Report) Translate(port uint16) {
 	}
 	for _, record := range r.Deleted {
 		alias, _, _ := strings.Cut(record, ",") // as mrkmctl add takes it
-		add(problem.Deleted.With(problem.Deletion{Alias: alias, Record: record}))
+		add(problem.Deleted.With(problem.Deletion{Alias: alias, Record: shell.Word(record)}))
 	}
 	for _, l := range r.Aimless {
 		add(problem.UnknownBackends.With(problem.Aim{Listener: l.Name, To: l.To}))

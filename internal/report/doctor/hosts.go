@@ -11,6 +11,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/shell"
 )
 
 // This file finds the hosts that are missing, which cannot raise that themselves.
@@ -135,14 +136,14 @@ func (x *search) orders() {
 		for _, hold := range h.Facts.Holds {
 			o := problem.Order{Alias: hold.Alias, Subject: h.Label(), Why: hold.Why, Since: hold.Since}
 			if hold.Alias != "" {
-				o.Subject, o.Argument = hold.Alias+" on "+h.Label(), " "+hold.Alias
+				o.Subject, o.Argument = hold.Alias+" on "+h.Label(), " "+shell.Word(hold.Alias)
 			}
 			var p problem.Problem
 			switch hold.Kind {
 			case cause.PauseOrder:
 				p = problem.Paused.With(o)
 			case cause.FreezeOrder: // it applies to all hosts
-				o.Subject, o.Argument = cmp.Or(hold.Alias, "every service"), " "+cmp.Or(hold.Alias, "all")
+				o.Subject, o.Argument = cmp.Or(hold.Alias, "every service"), " "+shell.Word(cmp.Or(hold.Alias, "all"))
 				p = problem.Frozen.With(o)
 			default:
 				p = problem.Drained.With(o)
