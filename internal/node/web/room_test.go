@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -61,16 +62,16 @@ func TestProbesAreNotStarved(t *testing.T) {
 		"send half a request":  {"GET /active/www HTT", all},
 		"send half a body":     {"GET /active/www HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\nhalf", all},
 		"stay after a request": {fmt.Sprintf(get, "/style.css"), all},
-		"stop reading":         {fmt.Sprintf(get, "/metrics?large"), little},
+		"stop reading":         {fmt.Sprintf(get, "/metrics?size=65000"), little},
+		"leave the last bytes": {fmt.Sprintf(get, "/metrics?size=6000"), little}, // the handler has returned
 		"wait for a scrape":    {fmt.Sprintf(get, "/metrics"), all},
 	} {
 		for _, addresses := range []int{1, 200} {
 			t.Run(fmt.Sprint(addresses, " clients ", what), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					large := make([]byte, 64<<10)
 					p := newProbed(t, func(w http.ResponseWriter, r *http.Request) {
-						if r.URL.RawQuery == "large" {
-							w.Write(large)
+						if size, err := strconv.Atoi(r.FormValue("size")); err == nil {
+							w.Write(make([]byte, size))
 						} else {
 							<-t.Context().Done()
 						}
