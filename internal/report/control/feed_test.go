@@ -56,6 +56,7 @@ func TestSlowWatcher(t *testing.T) {
 			if e := <-quick; e.Transition.Number != i {
 				t.Fatalf("the other client got %v, want %d", e, i)
 			}
+			synctest.Wait() // the handler of the slow client takes all that it can, so there is one gap
 		}
 		next, missed := uint64(0), 0
 		for missed == 0 {
