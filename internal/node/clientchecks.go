@@ -16,6 +16,7 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 	c.observer = clientcheck.NewObserver(clientcheck.Options{
 		View: c.View, Peers: c.Peers, State: c.state,
 		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered, Changed: c.Look,
+		IsFailing: c.records.IsFailing, SetReached: c.records.SetReached,
 	})
 	c.tester.Apply(cfg)
 	c.observer.Apply(cfg)

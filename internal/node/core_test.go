@@ -103,7 +103,7 @@ func TestRefusedCommands(t *testing.T) {
 			{"an unknown name", core.DeleteRecords(ctx, []string{"nobody"}), control.NotFound, "no alias nobody"},
 			{"a known and an unknown name", core.DeleteRecords(ctx, []string{sim.Service, "nobody"}), control.NotFound, "no alias nobody"},
 			{"an unknown node", core.DeleteNodes(ctx, []string{"10.9.9.9"}), control.NotFound, "no node 10.9.9.9"},
-			{"an unknown host name", core.DeleteNodes(ctx, []string{"server-77"}), control.NotFound, "no node is named server-77"},
+			{"an unknown host name", core.DeleteNodes(ctx, []string{"server-77"}), control.NotFound, "no host is named server-77"},
 		} {
 			if x.err == nil || control.KindOf(x.err) != x.kind || !strings.Contains(x.err.Error(), x.text) {
 				t.Errorf("%s: %v (kind %v)", x.what, x.err, control.KindOf(x.err))

@@ -125,7 +125,7 @@ func isActive(r catalog.Record) bool { return r.Duty == catalog.DutyActive && !r
 // canServe reports whether a node publishes that its service works.
 func canServe(r catalog.Record) bool {
 	if c := r.Candidate(); c.Single {
-		return c.Healthy
+		return c.Healthy || c.Serving
 	}
 	return r.Active
 }

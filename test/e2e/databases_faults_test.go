@@ -175,7 +175,7 @@ func (d *databases) endAll(t *testing.T, h *host) {
 		kill(pids, syscall.SIGKILL)
 		time.Sleep(50 * time.Millisecond)
 	}
-	if !slices.ContainsFunc(d.hosts, func(h *host) bool { return h.daemon.alive() }) {
+	if !slices.ContainsFunc(d.data, func(h *host) bool { return h.daemon.alive() }) {
 		d.allOffAt = time.Now()
 	}
 }

@@ -17,11 +17,10 @@ import (
 )
 
 var (
-	faults        = flag.Int("faults", 0, "how many faults TestPostgres and TestMariaDB cause, and TestCombinations for each product")
-	clusters      = flag.Int("clusters", 1, "how many clusters have these faults, side by side")
-	each          = flag.Int("each", 20, "after how many faults TestCombinations replaces a cluster by one with another combination")
-	failOnReports = flag.Bool("reports", false, "a wrong report fails TestCombinations and TestRandomFaults; otherwise it is only counted")
-	only          = flag.String("only", "", "part of the names of the faults that they have")
+	faults   = flag.Int("faults", 0, "how many faults TestPostgres and TestMariaDB cause, and TestCombinations for each product")
+	clusters = flag.Int("clusters", 1, "how many clusters have these faults, side by side")
+	each     = flag.Int("each", 20, "after how many faults TestCombinations replaces a cluster by one with another combination")
+	only     = flag.String("only", "", "part of the names of the faults that they have")
 )
 
 // series is a number of faults for several clusters side by side. Each has its own network, folders and seed.
@@ -82,7 +81,7 @@ func (s *series) play(t *testing.T) {
 	}
 	running.Wait()
 	t.Log(s.report())
-	if n := s.sum.wrongReports; n > 0 && *failOnReports { // that does no damage, so the clusters went on
+	if n := s.sum.wrongReports; n > 0 { // that does no damage, so the clusters went on
 		t.Errorf("after %d faults, status or why --since did not say what the clients got: see WRONG REPORT above", n)
 	}
 }

@@ -44,9 +44,8 @@
 // With -hard, its hosts have disks that lose unsynced writes, and there are power failures, reboots, snapshots, full disks and lost
 // logs. make soak has that flag.
 //
-// Package judge compares status and why --since with what the clients got. Some reports are still wrong, see docs/limits.md.
-// So TestRandomFaults and TestCombinations count them, and fail for them only with -reports. TestPostgresLocked has clients that
-// wait for a lock.
+// Package judge compares status and why --since with what the clients got, in TestRandomFaults and TestCombinations.
+// TestPostgresLocked has clients that wait for a lock.
 //
 // TestRedisLoadsCopy and TestRedisSlowCommand guard the last copy of a Redis. TestServerUnits has servers that fail and stop under
 // systemd, TestOldCopies a MariaDB that is cut off again and again, and TestReadsAvoidSlowLink a replica that receives too little.

@@ -65,7 +65,7 @@ type databases struct {
 	// disks has the disk of each host if the combination has lossy disks.
 	disks   map[*host]*lossyDisk
 	effects effects // of the present fault
-	// allOffAt is when the last host that still ran was last switched off.
+	// allOffAt is when the last data host that still ran was last switched off.
 	allOffAt time.Time
 	tally
 }

@@ -91,8 +91,15 @@ func (c *mixedCluster) startClients(t *testing.T) {
 			add(&clientProbe{client: client.name, alias: alias, way: "listener of " + h.name, ask: ask, want: want}, 500*time.Millisecond,
 				availability.OfListener("to-"+alias, at), availability.OfService(alias)) // it follows the name
 		}
+		byNameAndPort := func(alias string, want func(*mixedHost) string) {
+			ask := func(ctx context.Context) (string, error) { return client.fetchByName(ctx, h, alias) }
+			add(&clientProbe{client: client.name, alias: alias, way: "name from " + h.name, ask: ask, want: want}, 500*time.Millisecond,
+				availability.OfService(alias))
+		}
 		byName(soloAlias, func(active *mixedHost) string { return active.addr })
 		byName("www", func(*mixedHost) string { return strings.Join(everyHost, " ") }, availability.OfResolver(at))
+		byNameAndPort(soloAlias, itsName)
+		byNameAndPort("www", nil)
 		byListener(soloAlias, soloListenerPort, itsName)
 		byListener("www", wwwListenerPort, nil)
 	}
@@ -113,6 +120,17 @@ func (c *mixedClient) fetch(ctx context.Context, address string) (string, error)
 		return "", err
 	}
 	return string(name), nil
+}
+
+// fetchByName asks a host for a name, and tries each of its addresses.
+func (c *mixedClient) fetchByName(ctx context.Context, resolver *mixedHost, name string) (answer string, err error) {
+	addresses, err := c.resolve(ctx, resolver, name)
+	for address := range strings.FieldsSeq(addresses) {
+		if answer, err = c.fetch(ctx, address+":"+mixedBackendPort); err == nil {
+			break
+		}
+	}
+	return answer, err
 }
 
 var errNoAddress = errors.New("the response has no address")

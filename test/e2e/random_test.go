@@ -46,7 +46,7 @@ const (
 //   - No address leaves a host without a fault that explains it.
 //   - While the network is whole, no host adds an address that another one has.
 //   - Of two hosts that have an address, one keeps it.
-//   - mrkmctl status and why --since say what the clients got: see package judge. That counts only with -reports.
+//   - mrkmctl status and why --since say what the clients got: see package judge.
 //
 // A seed repeats the faults, but not what the daemons do in each millisecond.
 func TestRandomFaults(t *testing.T) {

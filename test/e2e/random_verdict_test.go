@@ -80,10 +80,8 @@ func (r *randomRound) brokenTimes() (broken []string) {
 			break // the story has the others
 		}
 	}
-	if *failOnReports {
-		for _, wrong := range r.reports.Wrong {
-			broken = append(broken, wrong.String())
-		}
+	for _, wrong := range r.reports.Wrong {
+		broken = append(broken, wrong.String())
 	}
 	return broken
 }

@@ -72,6 +72,16 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	return all
 }
 
+// Contradiction returns the problem of a host whose own check fails, if all tests succeed there. Tests
+// that fail add nothing to what its own check says.
+func (c ClientCheck) Contradiction() []problem.Problem {
+	counting := selectTests(c.Tests, Test.counts)
+	if len(counting) == 0 || slices.ContainsFunc(counting, Test.fails) {
+		return nil
+	}
+	return []problem.Problem{problem.ReachedAnyway.With(c.arguments(Test{}, counting))}
+}
+
 func (c ClientCheck) stillUnreached() problem.Problem {
 	p := problem.StillUnreached.With(c.arguments(Test{}, nil))
 	if c.Before == Down {

@@ -65,6 +65,7 @@ import (
 //	  uint32 late       = 27;        // see Candidate.LagRank; at most 255, and only with failed and unready
 //	  bytes  proof      = 28;        // see Claim.Proof
 //	  bool   required   = 29;        // see Claim.Required
+//	  bool   serving    = 30;        // see Candidate.Serving
 //	}
 //
 //	message Key {
@@ -165,6 +166,7 @@ func appendRecord(b []byte, r *Record) []byte {
 		b = wire.AppendBytes(b, 28, s.claim.Proof)
 	}
 	b = wire.AppendUint(b, 29, protowire.EncodeBool(s.claim.Required))
+	b = wire.AppendUint(b, 30, protowire.EncodeBool(s.candidate.Serving))
 	return append(b, s.unknown...)
 }
 
@@ -323,6 +325,9 @@ func decodeRecord(b []byte) (Record, error) {
 		case 29:
 			_, err = f.Uint(1)
 			extras.claim.Required = true
+		case 30:
+			_, err = f.Uint(1)
+			extras.candidate.Serving = true
 		default:
 			unknown = append(unknown, f.Raw...)
 		}

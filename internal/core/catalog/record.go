@@ -176,6 +176,10 @@ type Candidate struct {
 	Reserved, Asynchronous bool
 	// Undecided reports that the first round of an activity-check has not decided about Duty yet.
 	Undecided bool
+	// Serving reports that the node has the duty and serves clients, although Healthy is false. Either it
+	// has just met other nodes again, and gives way if one of them is active, too. Or its check fails, and
+	// its client check succeeds. No decision reads it.
+	Serving bool
 }
 
 // HookFailed reports that on-activate failed there lately.

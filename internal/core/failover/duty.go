@@ -147,7 +147,7 @@ func StepDuty(rule DutyRule, s DutyState, now time.Time, at Situation, ev DutyEv
 	d.probe()
 	d.probeKernel()
 	d.Awaits, d.Predecessor = d.awaited(), d.predecessor()
-	if d.Barred, d.Alone = d.isBarred(), d.isAlone(); d.Standing != d.last {
+	if d.updateStanding(); d.Standing != d.last {
 		d.publish()
 	}
 	d.describeResource()
@@ -170,9 +170,16 @@ func (d *dutyStep) do(do Do, why cause.Cause) {
 }
 
 func (d *dutyStep) publish() {
-	d.Barred, d.Alone = d.isBarred(), d.isAlone()
+	d.updateStanding()
 	d.last = d.Standing
 	d.effects = append(d.effects, DutyEffect{Do: Publish, Standing: d.Standing})
+}
+
+// updateStanding sets the parts of the standing that follow from the rest of the state.
+func (d *dutyStep) updateStanding() {
+	d.Barred = d.isBarred()
+	d.Alone = d.isAlone()
+	d.Serving = d.hasDuty() && d.Returning && !d.Stopped && d.at.Unreachable == ""
 }
 
 // isBarred reports whether other nodes are to treat this one as unhealthy, because it could not take the duty or should not have it.

@@ -394,6 +394,9 @@ func standing(s Standing) string {
 	if s.Barred {
 		text += " barred"
 	}
+	if s.Serving {
+		text += " serving"
+	}
 	return text
 }
 

@@ -112,6 +112,7 @@ type Standing struct {
 	LagRank uint8
 	Alone   bool // it has the duty, and no other node has responded since its start; see Candidate
 	Barred  bool // other nodes do not count on this one, whatever its health; see isBarred
+	Serving bool // it is barred only because it is returning, so clients are served
 }
 
 // Memory is what the next run needs to know about the duty of an alias.

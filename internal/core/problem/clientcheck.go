@@ -12,13 +12,13 @@ var (
 	Unreached = Define[Tests](Row{
 		Code: "unreached", Kind: KindService, Severity: Critical, Clients: AllClients,
 		Title: "other hosts cannot reach {alias} on {host}", Reason: "{detail}",
-		Remedy: "Look at the firewall of {host}, at the route to {address}, and for another machine with that address. " +
+		Remedy: "Look at the firewall of {host}, whether the service listens at {address}, at the route there, and for another machine with that address. " +
 			"There is no automatic failover for this. To try another host: mrkmctl move {alias}",
 	})
 	PartlyUnreached = Define[Tests](Row{
 		Code: "partly-unreached", Kind: KindService, Severity: Warning, Clients: SomeClients,
 		Title: "{peers} cannot reach {alias}", Reason: "{detail}",
-		Remedy: "Try {address} from a client. If that fails too, look at the firewall of {host}, and for another machine with that address. " +
+		Remedy: "Try {address} from a client. If that fails too, look at the firewall of {host}, whether the service listens at that address, and for another machine with it. " +
 			"Otherwise look at the firewall and the routes of {peers}.",
 	})
 	// StillUnreached has the harm of the problem before it.
@@ -26,6 +26,13 @@ var (
 		Code: "still-unreached", Kind: KindService, Severity: Warning, Clients: SomeClients,
 		Title:  "the client-check of {alias} has not succeeded since it failed",
 		Remedy: "Wait a few seconds for the next tests.",
+	})
+	// ReachedAnyway makes the active host publish that it serves. The two checks can differ in depth, so some requests may fail.
+	ReachedAnyway = Define[Tests](Row{
+		Code: "reached-anyway", Kind: KindService, Severity: Warning, Clients: SomeClients,
+		Title:  "the check of {alias} fails on {host}, but its client-check succeeds",
+		Reason: "{peers} can reach {address}",
+		Remedy: "Find out which of the two checks is right, and correct the service or the other check. To test it there: mrkmctl check {alias}",
 	})
 	NeverReached = Define[Tests](Row{
 		Code: "never-reached", Kind: KindConfiguration, Severity: Info,
@@ -48,7 +55,7 @@ var AnswersWithError = DefineFault[None](FaultRow{
 	Remedy: "Correct what the answer names, in the service or in client-check. If it is not from this service, look for another machine with the address.",
 })
 
-// Tests are the client checks of an alias at its virtual IP. Peers have failed, or do not test.
+// Tests are the client checks of an alias at its virtual IP. Peers have that result, or do not test.
 type Tests struct {
 	Alias, Detail string
 	Address       netip.Addr

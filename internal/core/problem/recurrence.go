@@ -53,8 +53,10 @@ func (r *Recurrences) Update(all []Problem, now time.Time, words func(Problem) W
 	maps.DeleteFunc(r.seen, func(_ Key, v visits) bool { return !v.present && now.Sub(v.last) >= quietTime })
 	next := map[Key]visits{}
 	for key, v := range r.seen {
-		v.present = false
-		next[key] = v
+		if !slices.ContainsFunc(all, v.latest.goesOnAs) {
+			v.present = false
+			next[key] = v
+		}
 	}
 	for _, p := range all {
 		if p.canRecur() && len(next) < maxRaised {
@@ -75,6 +77,11 @@ func (r *Recurrences) Update(all []Problem, now time.Time, words func(Problem) W
 func (p Problem) canRecur() bool {
 	byPerson := slices.Contains([]Kind{KindConfiguration, KindSettings, KindHeld}, p.Kind)
 	return p.Severity >= Warning && !byPerson && !p.Journaled && p.Lasts == 0
+}
+
+// goesOnAs reports whether another problem is a more precise account of the same fault. That is no pause.
+func (p Problem) goesOnAs(other Problem) bool {
+	return other.Alias != "" && other.Alias == p.Alias && other.Harm() >= p.Harm() && p.Flickers && slices.Contains(other.Explains, p.Code)
 }
 
 // with returns the visits after a look that has found the problem.

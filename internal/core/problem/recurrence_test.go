@@ -37,3 +37,15 @@ func TestRecurrences(t *testing.T) {
 		}
 	}
 }
+
+// TestPreciseAccountIsNoPause: the daemon finds the cause of a fault a moment after the fault, and reports another row.
+func TestPreciseAccountIsNoPause(t *testing.T) {
+	vague := Problem{Row: Row{Code: "vague", Severity: Critical, Flickers: true}, Alias: "db"}
+	precise := Problem{Row: Row{Code: "precise", Severity: Critical, Explains: []Code{"vague"}}, Alias: "db"}
+	var r Recurrences
+	for i, found := range [][]Problem{{vague}, {precise}, {precise}, nil} {
+		if all := r.Update(found, time.Unix(int64(i), 0), func(Problem) Words { return Words{} }); len(all) > 0 {
+			t.Errorf("look %d: %+v", i, all)
+		}
+	}
+}

@@ -28,6 +28,11 @@ var (
 		Remedy: "Write allow-recursion in the file there, with all networks whose clients may do so, and reload. Include {subnet} only if " +
 			"no strangers are in it. With that key, refusals are intended, and no problem.",
 	})
+	LockedOut = Define[Neighbour](Row{
+		Code: "locked-out", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, Lasts: 15 * time.Second,
+		Title: "since a change of allow-query, {host} refuses clients in its own subnet", Reason: "{client} in {subnet} still asks",
+		Remedy: "Correct allow-query in the file there, and reload. If that was intended, give these clients another DNS server, or restart the daemon to end this warning.",
+	})
 	NoUpstream = Define[Upstreams](Row{
 		Code: "no-upstream", Kind: KindUpstream, Severity: Info, Spread: Shared, Alert: "MurakumoUpstreamDown",
 		Title: "no response in time from the DNS server {upstreams} on {host}", Reason: "{errors}",
@@ -37,6 +42,11 @@ var (
 		Code: "no-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared,
 		Title: "names outside the cluster do not resolve on {host}", Reason: "no response in time from {upstreams}{hint}",
 		Remedy: "Look at that server and the network to it, or correct resolver in the file. With a second server there, clients notice less.",
+	})
+	NoNamesBelow = Define[Suffix](Row{
+		Code: "no-names-below", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared,
+		Title: "{names} do not resolve on {host}", Reason: "none of their DNS servers works: {upstreams}",
+		Remedy: "Look at these servers and the network to them, or correct resolver in the file.",
 	})
 	UpstreamRejects = Define[Upstream](Row{
 		Code: "upstream-rejects", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown",
@@ -158,7 +168,12 @@ type (
 		Upstreams    []string
 		Errors, Hint string
 	}
-	// UpstreamFailure is one of them, and why a query failed.
+	// Suffix describes the names that have their own Upstreams.
+	Suffix struct {
+		Names     string
+		Upstreams []string
+	}
+	// UpstreamFailure is an upstream, and why a query failed.
 	UpstreamFailure struct {
 		Upstream string
 		Error    error

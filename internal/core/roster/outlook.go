@@ -66,7 +66,7 @@ func (s Service) Without(lost ...netip.Addr) Outlook {
 	isLeft := func(c Candidate) bool { return !slices.Contains(lost, c.Address) }
 	rest := s.Select(isLeft)
 	o := Outlook{Successors: s.successors(rest)}
-	hasActive := slices.ContainsFunc(rest, func(c Candidate) bool { return c.HasDuty() && c.Healthy && !c.ServesNobody })
+	hasActive := slices.ContainsFunc(rest, func(c Candidate) bool { return c.HasDuty() && (c.Healthy || c.Serving) && !c.ServesNobody })
 	// Without a successor, more voters would not help.
 	needsQuorum := hasActive || len(o.Successors) > 0 || !s.Quorum.Holds()
 	switch {

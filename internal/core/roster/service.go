@@ -195,7 +195,7 @@ func RoleOf(r catalog.Record) Role {
 func (c Candidate) HasDuty() bool { return c.IsAlive() && (c.Role == Active || c.Role == Starting) }
 
 // Serves reports whether clients get the service from the host.
-func (c Candidate) Serves() bool { return c.IsAlive() && c.Role == Active && c.Healthy }
+func (c Candidate) Serves() bool { return c.IsAlive() && c.Role == Active && (c.Healthy || c.Serving) }
 
 // Select returns the candidates of which something is true.
 func (s Service) Select(is func(Candidate) bool) []Candidate {

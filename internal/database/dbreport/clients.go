@@ -29,6 +29,9 @@ var (
 	})
 )
 
+// LockCodes are those of the rows above. A product that knows more about a lock has a row that explains them.
+var LockCodes = []problem.Code{locked.Code, lockWaits.Code}
+
 const findHolder = "Look for a long transaction there, such as a migration or a backup, and end it if it may be ended."
 
 // LockWaits are the clients that wait for a lock for too long.

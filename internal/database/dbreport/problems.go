@@ -210,6 +210,8 @@ type Host struct {
 	Overwrites bool
 	// Reserved reports that the host never takes over by itself.
 	Reserved bool
+	// Serves reports that the host still publishes that clients are served there.
+	Serves bool
 
 	Summary  Summary
 	Examined Examination
@@ -235,7 +237,13 @@ func (l *List) Add(condition bool, p problem.Problem) {
 
 // Problems returns the problems that a host detects by itself.
 func Problems(alias string, h Host) []problem.Problem {
-	return slices.Concat(h.roleProblems(alias), h.clientProblems(alias), h.examinationProblems(alias))
+	return slices.Concat(h.roleProblems(alias), h.lostPrimary(alias), h.clientProblems(alias), h.examinationProblems(alias))
+}
+
+// lostPrimary continues the problem of a primary that the rules have given up, until its host has published that.
+func (h Host) lostPrimary(alias string) (all List) {
+	all.Add(h.Serves && h.Summary.Role.Is(RoleHalted, RoleStopping), silent.With(problem.AliasDetail{Alias: alias}))
+	return all
 }
 
 // detailOf returns a function that makes the argument of most rows.

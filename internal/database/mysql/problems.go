@@ -35,7 +35,7 @@ var (
 		Remedy: "Remove it from your file: docs/mysql.md has the reason. If it is event_scheduler, turn that on with SET GLOBAL on the primary.",
 	})
 	tablesLocked = dbreport.Define[lockHolder](problem.Row{
-		Code: "mysql-locked", Severity: problem.Critical, Clients: problem.AllClients,
+		Code: "mysql-locked", Severity: problem.Critical, Clients: problem.AllClients, Explains: dbreport.LockCodes,
 		Title:  "no client can write to the database of {alias} on {host}",
 		Reason: "connection {connection} of the user {user} on {client} has locked all tables, for {seconds} s at least",
 		Remedy: "It may be a backup that still runs. If it was forgotten, run there as an administrator: KILL {connection}",

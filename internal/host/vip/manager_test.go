@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/testkit/logtest"
 	"murakumo/internal/testkit/problemtest"
@@ -551,6 +552,26 @@ func TestFailures(t *testing.T) {
 			t.Error("a virtual IP that failed is not tried again")
 		}
 		problemtest.Want(t, m.Problems)
+	})
+}
+
+// TestSomeAddressesMissing: clients of the other virtual IP are served.
+func TestSomeAddressesMissing(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *Manager, _ *machine, _ *logtest.Log) {
+		run(t, m)
+		misplaced := virtual("10.0.0.101/24 eth7")
+		for want, vips := range map[problem.Harm][]config.VIP{
+			problem.AllClients:  {misplaced},
+			problem.SomeClients: {misplaced, db[0]},
+		} {
+			if err := m.Hold("db", vips); err == nil {
+				t.Fatal("Hold hides a failure")
+			}
+			time.Sleep(10 * time.Second)
+			if all := m.Problems(); len(all) != 1 || all[0].Harm() != want {
+				t.Errorf("%v: the problems are %+v", vips, all)
+			}
+		}
 	})
 }
 

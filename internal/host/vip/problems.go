@@ -18,10 +18,18 @@ func (m *Manager) Problems() (all []problem.Problem) {
 	if m.needsNeighbours() {
 		noARP = m.deaf
 	}
+	hasAddress := map[string]bool{} // by alias
+	for _, h := range m.held {
+		hasAddress[h.alias] = hasAddress[h.alias] || h.at.link != 0
+	}
 	for _, ip := range slices.SortedFunc(maps.Keys(m.held), netip.Addr.Compare) {
 		h := m.held[ip]
 		if h.at.link == 0 && h.failure != "" {
-			all = append(all, problem.VIPMissing.With(problem.AliasDetail{Alias: h.alias, Detail: h.failure}))
+			missing := problem.VIPMissing.With(problem.AliasDetail{Alias: h.alias, Detail: h.failure})
+			if hasAddress[h.alias] {
+				missing.Clients = problem.SomeClients
+			}
+			all = append(all, missing)
 		}
 		noARP = cmp.Or(noARP, h.unannounced)
 	}

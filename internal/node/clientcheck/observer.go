@@ -33,6 +33,10 @@ type Options struct {
 	Hears func(netip.Addr) bool
 	// IsDelivered reports whether the cloud of an alias, if there is one, delivers its addresses to this host.
 	IsDelivered func(alias string) bool
+	// IsFailing reports whether the health check of an alias fails on this host. SetReached publishes
+	// whether the testers get the service here nevertheless.
+	IsFailing  func(alias string) bool
+	SetReached func(alias string, reached bool)
 	// Changed is set when a problem has begun or ended.
 	Changed wake.Signal
 }
@@ -44,7 +48,7 @@ type Observer struct {
 
 	mu      sync.Mutex // guards what follows, and each watch
 	checks  map[string]clientCheck
-	watches map[string]*watch // of the aliases that this host serves
+	watches map[string]*watch // of the aliases that this host serves, or would serve if their checks passed
 	planned time.Time         // when watches last began and ended
 }
 
@@ -71,19 +75,34 @@ func (o *Observer) Problems() (all []problem.Problem) {
 	for alias, c := range o.checks {
 		w := o.watches[alias]
 		if w == nil && o.State.FailedCheck(alias) != "" { // the remembered verdict holds before the next plan, too
-			w = newWatch(c, recall(o.State, c), o.planned)
+			w = newWatch(c, working, recall(o.State, c), o.planned)
 		}
-		if w != nil && len(w.problems) > 0 && o.serves(roster.ServiceOf(o.View(), alias, nil)) {
+		if w != nil && len(w.problems) > 0 && o.expectation(roster.ServiceOf(o.View(), alias, nil)) == w.expected {
 			all = append(all, w.problems...)
 		}
 	}
 	return all
 }
 
-// serves reports whether clients should get a service from this host, by all that the host knows.
-func (o *Observer) serves(s roster.Service) bool {
-	own, _ := s.Candidate(o.View().Self())
-	return own.Serves() && o.IsDelivered(s.Name)
+// expectation is what clients should get from this host, by all that the host knows.
+type expectation uint8
+
+const (
+	elsewhere expectation = iota // they do not arrive here
+	working
+	failing // they arrive, and the health check fails
+)
+
+func (o *Observer) expectation(s roster.Service) expectation {
+	switch own, _ := s.Candidate(o.View().Self()); {
+	case own.Role != roster.Active || !o.IsDelivered(s.Name):
+		return elsewhere
+	case o.IsFailing(s.Name):
+		return failing
+	case own.Serves():
+		return working
+	}
+	return elsewhere
 }
 
 // Run polls the testers until ctx is done. It has no timer while no alias has a client check.
@@ -119,12 +138,13 @@ func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent boo
 	o.watches = map[string]*watch{}
 	for alias, c := range o.checks {
 		service := roster.ServiceOf(o.View(), alias, nil)
-		if !o.serves(service) {
+		expected := o.expectation(service)
+		if expected == elsewhere {
 			continue
 		}
 		w := before[alias]
-		if w == nil {
-			w = newWatch(c, recall(o.State, c), o.planned)
+		if w == nil || w.expected != expected {
+			w = newWatch(c, expected, recall(o.State, c), o.planned)
 			isUrgent = isUrgent || len(w.problems) > 0
 		}
 		o.watches[alias] = w
@@ -136,8 +156,8 @@ func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent boo
 		}
 	}
 	for alias, w := range before {
-		if o.watches[alias] == nil && len(w.problems) > 0 {
-			o.Changed.Set()
+		if o.watches[alias] != w && len(w.problems) > 0 {
+			o.announce(alias, w.expected, false)
 		}
 	}
 	o.planned = time.Now()
@@ -197,9 +217,19 @@ func (o *Observer) judge() (hasChecks bool) {
 			o.State.NoteProvenCheck(alias, c.fingerprint)
 		}
 		if w.judge(c, recall(o.State, c), time.Now()) {
-			o.Changed.Set()
+			o.announce(alias, w.expected, len(w.problems) > 0)
 		}
-		remember(o.State, alias, w.verdict(time.Now()))
+		if w.expected == working || len(w.problems) > 0 { // otherwise the verdict of earlier tests stays
+			remember(o.State, alias, w.verdict(time.Now()))
+		}
 	}
 	return len(o.checks) > 0
+}
+
+// announce tells other parts that the problems of a watch have changed.
+func (o *Observer) announce(alias string, expected expectation, hasProblems bool) {
+	if expected == failing {
+		o.SetReached(alias, hasProblems)
+	}
+	o.Changed.Set()
 }

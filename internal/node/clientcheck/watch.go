@@ -17,16 +17,23 @@ const repliesCount = 2 * testInterval
 // verdictOutlasts is how long a verdict holds without a test that confirms it, beyond the timeout of a test.
 const verdictOutlasts = 4 * testInterval
 
-// watch has the replies about one alias since this host began to serve it.
+// contradictsAfter is how long tests have to succeed at a host whose own check fails. After a repair,
+// they often succeed a moment before that check does.
+const contradictsAfter = 3 * testInterval
+
+// watch has the replies about one alias since this host began to serve it, or its check began to fail.
 type watch struct {
-	series  uint16 // see question.Series
-	replies map[netip.Addr]reply
-	refused map[netip.Addr]time.Time // see [availability.Testers]
+	expected expectation
+	series   uint16 // see question.Series
+	replies  map[netip.Addr]reply
+	refused  map[netip.Addr]time.Time // see [availability.Testers]
 	// problems are those of the latest judgement, which was at judged.
 	problems []problem.Problem
 	judged   time.Time
 	// confirmed is when tests last had a verdict of their own, or the watch began.
 	confirmed time.Time
+	// failed is when a test last failed as expected, or the watch began.
+	failed time.Time
 }
 
 // reply is a result with the time at which it arrived.
@@ -36,10 +43,10 @@ type reply struct {
 }
 
 // newWatch returns a watch with the verdict that the host remembers. The host has not served before since.
-func newWatch(c clientCheck, m memory, since time.Time) *watch {
+func newWatch(c clientCheck, expected expectation, m memory, since time.Time) *watch {
 	w := &watch{
 		series: uint16(rand.Uint32()), replies: map[netip.Addr]reply{}, refused: map[netip.Addr]time.Time{},
-		judged: since, confirmed: since,
+		expected: expected, judged: since, confirmed: since, failed: since,
 	}
 	w.judge(c, m, since)
 	return w
@@ -81,6 +88,19 @@ func (w *watch) judge(c clientCheck, m memory, now time.Time) (changed bool) {
 			Failures: r.Failures, Since: r.at.Add(-r.FailingFor), Error: r.Error, Answered: r.Answered,
 		})
 	}
+	var found []problem.Problem
+	if w.expected == failing {
+		found = w.contradiction(tested, now)
+	} else {
+		found = w.failures(tested, now)
+	}
+	changed = !slices.EqualFunc(found, w.problems, isSame)
+	w.problems, w.judged = found, now
+	return changed
+}
+
+// failures returns the problems of a service that should work.
+func (w *watch) failures(tested availability.ClientCheck, now time.Time) []problem.Problem {
 	found := tested.Problems()
 	for i, p := range found {
 		found[i].Since = w.beginning(p)
@@ -88,9 +108,21 @@ func (w *watch) judge(c clientCheck, m memory, now time.Time) (changed bool) {
 			w.confirmed = now
 		}
 	}
-	changed = !slices.EqualFunc(found, w.problems, isSame)
-	w.problems, w.judged = found, now
-	return changed
+	return found
+}
+
+// contradiction returns the problem of a service that should fail, and has not for a while.
+func (w *watch) contradiction(tested availability.ClientCheck, now time.Time) []problem.Problem {
+	found := tested.Contradiction()
+	isAwaited := len(tested.Tests) == 0 && now.Sub(w.confirmed) < repliesCount // the first result
+	if len(found) == 0 && !isAwaited {
+		w.failed = now
+	}
+	if len(found) == 0 || now.Sub(w.failed) < contradictsAfter {
+		return nil
+	}
+	found[0].Since = w.failed
+	return found
 }
 
 // beginning returns since when a problem lasts. One that replaces another one does not reach back
@@ -106,10 +138,10 @@ func (w *watch) beginning(p problem.Problem) time.Time {
 	return p.Since
 }
 
-// verdict returns what the problems mean for clients.
+// verdict returns what failed tests mean for clients.
 func (w *watch) verdict(now time.Time) verdict {
 	for _, p := range w.problems {
-		if p.Harm() != problem.Harmless {
+		if p.Harm() != problem.Harmless && w.expected == working {
 			return verdict{State: availability.After(p.Harm()), For: now.Sub(p.Since)}
 		}
 	}

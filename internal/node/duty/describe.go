@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/product"
 	"murakumo/internal/report/doctor"
@@ -104,7 +105,8 @@ func (db *Database) summary() dbreport.Summary {
 // problems returns what this host sees itself.
 func (db *Database) problems() []problem.Problem {
 	d := db.summary()
-	all := product.Problems(db.name, dbreport.Host{Summary: d, Examined: db.examiner.known()})
+	own, _ := roster.ServiceOf(db.Catalog.View(), db.name, nil).Candidate(db.Self)
+	all := product.Problems(db.name, dbreport.Host{Summary: d, Examined: db.examiner.known(), Serves: own.Serves()})
 	if old := db.Leases.Arbiter.DropData(); len(old) > 0 {
 		all = append(all, dbreport.OldVoter.With(problem.OfReplicas{Alias: db.name, Peers: old}))
 	}

@@ -78,7 +78,9 @@ func (x *Duty) problems() []problem.Problem {
 	if hosts := x.Leases.Awaits(x.name); hosts != nil {
 		all = append(all, x.awaits(hosts))
 	}
-	if status, since := x.Hooks.Running(failover.KindActivity, x.name); status != "" && cfg.HookStyle != config.StyleKeepalived {
+	status, since := x.Hooks.Running(failover.KindActivity, x.name)
+	hookRuns := status != "" && cfg.HookStyle != config.StyleKeepalived
+	if hookRuns {
 		hook := problem.Hook{Alias: x.name, Hook: "on-inactivate", Since: since, Limit: x.Config().HookTimeoutOf(cfg)}
 		if status == catalog.DutyActive.String() {
 			hook.Hook = "on-activate"
@@ -95,6 +97,7 @@ func (x *Duty) problems() []problem.Problem {
 		switch c := own[0].Candidate(); {
 		case c.Refused:
 			all = append(all, problem.NoLease.With(problem.OfAlias{Alias: x.name}))
+		case hookRuns && x.failure.Load() == nil: // the hook is late, and may still succeed
 		case c.HookFailed():
 			failure := cmp.Or(x.failure.Load(), &problem.AliasDetail{Alias: x.name})
 			all = append(all, problem.TakeoverFailed.With(*failure))

@@ -38,7 +38,7 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 	}
 	db := c.Duties.Database(alias)
 	if db == nil {
-		return nil, control.Errorf(control.NotFound, "no alias %s with a database on this node", alias)
+		return nil, control.Errorf(control.NotFound, "this host has no database %s", alias)
 	}
 	if err := c.refusePaused(alias); err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func (c *Commands) Promote(ctx context.Context, alias string, lost []netip.Addr)
 	}
 	db := c.Duties.Database(alias)
 	if db == nil {
-		return nil, control.Errorf(control.NotFound, "no alias %s with a database on this node", alias)
+		return nil, control.Errorf(control.NotFound, "this host has no database %s", alias)
 	}
 	if err := c.refusePaused(alias); err != nil {
 		return nil, err

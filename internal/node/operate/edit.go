@@ -118,7 +118,7 @@ func (c *Commands) DeleteNodes(ctx context.Context, hosts []string) error {
 		owners = append(owners, o)
 	}
 	if slices.Contains(owners, c.View().Self()) {
-		return control.Errorf(control.Conflict, "%s is this node itself: stop the daemon, or run the command on another node", c.View().Self())
+		return control.Errorf(control.Conflict, "%s is this host itself: stop the daemon, or run the command on another host", c.View().Self())
 	}
 	for _, o := range owners {
 		if err := c.Gossip.Remove(o); err != nil {
@@ -139,7 +139,7 @@ func (c *Commands) member(host string) (netip.Addr, error) {
 		if _, ok := v.Member(a); ok {
 			return a, nil
 		}
-		return a, control.Errorf(control.NotFound, "no node %s is known here; mrkmctl list shows the addresses", host)
+		return a, control.Errorf(control.NotFound, "no host %s is known here; mrkmctl list shows the addresses", host)
 	}
 	for _, e := range v.Name(host).Answers() {
 		if e.Priority == catalog.Origin && e.Active { // of two hosts with one name, the one that takes part in the cluster
@@ -159,7 +159,7 @@ func (c *Commands) member(host string) (netip.Addr, error) {
 			}
 		}
 	}
-	return netip.Addr{}, control.Errorf(control.NotFound, "no node is named %s; mrkmctl list shows the names", host)
+	return netip.Addr{}, control.Errorf(control.NotFound, "no host is named %s; mrkmctl list shows the names", host)
 }
 
 // ClearDead is `mrkmctl clear-dead-list`.

@@ -88,6 +88,9 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	if lasting := c.lasting.Load(); lasting != nil {
 		r.Lasting = (*lasting)[:min(len(*lasting), maxHarms)]
 	}
+	if ended := c.ended.Load(); ended != nil {
+		r.Ended = (*ended)[:min(len(*ended), maxHarms)]
+	}
 	if r.Hearing = c.hearing(); c.Listeners != nil {
 		r.Listeners = c.Listeners()
 	}

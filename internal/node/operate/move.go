@@ -112,7 +112,7 @@ func (c *Commands) confirmCloud(ctx context.Context, alias string, host catalog.
 			doubt = " (" + r.Doubt + ")"
 		}
 		if began = began || r != nil && !r.Released; began && r != nil && r.Released {
-			return control.Step{Alias: alias, Text: "NOT MOVED, because the cloud did not move the address" + doubt + ". " + c.label(host) + " has given the duty up: mrkmctl why " + alias, Failed: true}
+			return control.Step{Alias: alias, Text: "NOT MOVED, because the cloud did not move the address" + doubt + ". " + c.label(host) + " has given the service up: mrkmctl why " + alias, Failed: true}
 		}
 		select {
 		case <-time.After(cloudPoll):
@@ -138,11 +138,11 @@ func (c *Commands) moveEnds(ctx context.Context, s roster.Service, to string) (f
 		return from, target, err
 	}
 	if s.Candidates[0].Form != roster.Single {
-		return refuse("%s has no duty that can be moved: its files describe no single active node (vip, on-activate or dns: active)", s.Name)
+		return refuse("%s cannot be moved: its files describe no single active host (vip, on-activate or dns: active)", s.Name)
 	}
 	active := s.Select(roster.Candidate.HasDuty)
 	if len(active) != 1 {
-		return refuse("%s is active on %d nodes now; mrkmctl why %[1]s", s.Name, len(active))
+		return refuse("%s is active on %d hosts now; mrkmctl why %[1]s", s.Name, len(active))
 	}
 	next, _ := s.Standby()
 	if from, target = active[0].Host, next.Address; to != "" {
@@ -155,7 +155,7 @@ func (c *Commands) moveEnds(ctx context.Context, s roster.Service, to string) (f
 	case !target.IsValid():
 		return refuse("no other host can take over %s; mrkmctl why %[1]s says why", s.Name)
 	case !publishes:
-		return refuse("%s does not have the alias %s", c.label(target), s.Name)
+		return refuse("%s does not have the service %s", c.label(target), s.Name)
 	case next.Readiness != roster.Ready:
 		return refuse("%s cannot take over %s now, so this would cause an outage: %s", next.Label(), s.Name, c.hindrance(ctx, s.Name, next))
 	}

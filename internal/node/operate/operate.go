@@ -75,6 +75,7 @@ type Commands struct {
 	measuredAt, dryRunAt                           atomic.Pointer[time.Time]
 	// lasting has what was not up at the latest look of WatchStates.
 	lasting atomic.Pointer[[]availability.Period]
+	ended   atomic.Pointer[[]availability.Period] // see [journal.States.Ended]
 }
 
 // callTimeout is how long this node waits for the reports of others.

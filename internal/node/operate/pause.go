@@ -78,7 +78,7 @@ func refusePause(alias string, nodes []roster.Candidate, works map[netip.Addr]*w
 		w, answered := works[n.Address]
 		switch {
 		case n.Lease == 0, w != nil && !w.Database:
-			return fmt.Errorf("it has no database on %s. To keep a duty where it is: mrkmctl freeze %s", n.Label(), alias)
+			return fmt.Errorf("it has no database on %s. To keep the service where it is: mrkmctl freeze %s", n.Label(), alias)
 		case !answered:
 			return fmt.Errorf(away, n.Label(), n.Address)
 		case w == nil:
@@ -202,7 +202,7 @@ func (c *Commands) stillTended(ctx context.Context, alias string) (steps []contr
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if (alias == "" || alias == name) && all[name] != nil && all[name].Paused == "" {
-			steps = append(steps, control.Step{Alias: name, Text: "that is about the duty only: the daemons still start, stop and repair its servers. To work on these: mrkmctl pause " + name})
+			steps = append(steps, control.Step{Alias: name, Text: "that is only about which host is active: the daemons still start, stop and repair its servers. To work on these: mrkmctl pause " + name})
 		}
 	}
 	return steps

@@ -39,6 +39,7 @@ func (c *Commands) WatchStates(ctx context.Context) error {
 		for _, e := range states.Update(c.look()) {
 			c.Journal.Add(e)
 		}
+		c.ended.Store(new(states.Ended()))
 		c.lasting.Store(new(states.Lasting()))
 		if c.raised.MayHarm(closelyWatched) {
 			continue

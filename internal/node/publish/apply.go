@@ -141,6 +141,7 @@ type nameState struct {
 	health   failover.Health
 	reads    catalog.Priority // of an alias for the replicas of a database; 0: it is another one
 	partial  bool             // the data of this node lack rows
+	reached  bool             // its client check succeeds while its health check fails
 	standing failover.Standing
 	acted    uint64
 	leaving  bool // being removed

@@ -105,6 +105,7 @@ func (r *Records) withState(rec catalog.Record, c nameState) catalog.Record {
 			Single: true, Healthy: rec.Active && !c.standing.Barred, Failed: c.standing.Failed || c.standing.Unready, Refused: c.standing.Failed && c.standing.Refused,
 			Unready: c.standing.Unready && !c.standing.Failed,
 			Frozen:  r.orders.Frozen.Has(rec.Name), Paused: r.orders.Paused[rec.Name], Alone: c.standing.Alone,
+			Serving: rec.Active && c.standing.Serving || !rec.Active && published && c.reached,
 		}
 		if !candidate.Failed {
 			candidate.LagRank = c.standing.LagRank
@@ -207,6 +208,11 @@ func (r *Records) SetReads(name string, primary bool) {
 // SetPartial publishes whether the data of this node lack rows of a database. Commits wait for other nodes then.
 func (r *Records) SetPartial(name string, partial bool) {
 	r.change(name, func(c *nameState) { c.partial = partial })
+}
+
+// SetReached publishes whether other nodes get the service of a name here, although its health check fails.
+func (r *Records) SetReached(name string, reached bool) {
+	r.change(name, func(c *nameState) { c.reached = reached })
 }
 
 // SetDuty publishes the decision of an activity check. begun reports that a hook follows.

@@ -39,7 +39,7 @@ var table = []group{
 		}, {
 			word: "why", args: "[NAME]", takes: "json since short", like: "explain describe history log logs outages incidents problems", common: true, run: explain,
 			summary: "explain what is wrong, what to do, and what happened",
-			detail:  "NAME is an alias, a host, an address or a listener. Without it, you get what matters now. With --since, the NAME all has every outage in full.",
+			detail:  "NAME is a service, a host, an address or a listener. Without it, you get what matters now. With --since, the NAME all has every outage in full.",
 			example: "why web\nwhy 10.0.0.100\nwhy --since yesterday",
 		}, {
 			word: "doctor", takes: "json fail-on", like: "diagnose netcheck ping", common: true, run: examineCluster,
@@ -57,7 +57,7 @@ var table = []group{
 			example: "proxies",
 		}, {
 			word: "arbiter", takes: "json", like: "voters leases quorum", run: showArbiter,
-			summary: "show the voters, and the leases of exclusive aliases",
+			summary: "show the voters, and the leases of exclusive services",
 			example: "arbiter",
 		}, {
 			word: "watch", takes: "json", like: "events monitor tail", run: watchEvents,
@@ -68,7 +68,7 @@ var table = []group{
 	{"planned work", []command{
 		{
 			word: string(control.Move), args: "NAME [HOST]", takes: "json dry-run for reason", like: "failover switchover switch failback takeover", common: true, run: giveOrder,
-			summary: "move a duty to another host",
+			summary: "move a service to another host",
 			detail:  "Without HOST, the next host takes it. If that host cannot take over, nothing changes. For a database, --for is how long to wait for a replica.",
 			example: "move web web-2",
 		}, {
@@ -78,8 +78,8 @@ var table = []group{
 			example: "restart db",
 		}, {
 			word: string(control.Drain), args: "[NAME]", takes: "json dry-run for reason", like: "cordon maint maintenance disable", common: true, run: giveOrder,
-			summary: "take this host out, for one alias or for all",
-			detail:  "It gives up each duty as soon as another host can take over, and takes none. The exit status is 1 if a service has to stay, or, without a name, if a service needs this host.",
+			summary: "take this host out, for one service or for all",
+			detail:  "It gives up each service as soon as another host can take over, and takes none. The exit status is 1 if a service has to stay, or, without a name, if a service needs this host.",
 			example: "drain --for 1h --reason 'kernel update' && reboot",
 		}, {
 			word: string(control.Undrain), args: "[NAME]", takes: "json dry-run", like: "uncordon enable", run: giveOrder,
@@ -88,8 +88,8 @@ var table = []group{
 			example: "undrain",
 		}, {
 			word: string(control.Freeze), args: "NAME", takes: "json dry-run for reason", like: "pin lock", run: giveOrder,
-			summary: "keep a duty where it is, whatever happens",
-			detail:  "The NAME all means every duty.",
+			summary: "keep a service where it is, whatever happens",
+			detail:  "The NAME all means every service.",
 			example: "freeze web --for 30m",
 		}, {
 			word: string(control.Unfreeze), args: "NAME", takes: "json dry-run", like: "thaw unpin unlock", run: giveOrder,
@@ -185,7 +185,7 @@ var table = []group{
 		}, {
 			word: "release-lease", args: "NAME [LOST]", run: func(c *call) error { return c.client.ReleaseLease(c.ctx, c.arg(0), c.arg(1)) },
 			summary: "let other hosts be active when all that could are off",
-			detail:  "NAME is an exclusive alias. LOST are the addresses of those hosts, with commas.",
+			detail:  "NAME is an exclusive service. LOST are the addresses of those hosts, with commas.",
 			example: "release-lease db 10.0.0.1",
 		},
 	}},

@@ -45,7 +45,7 @@ type ServiceStatus struct {
 
 // Word returns its state for people.
 func (s ServiceStatus) Word() string {
-	if s.Isolated {
+	if s.Isolated || s.Availability == availability.Degraded {
 		return s.Availability.String()
 	}
 	return s.State
@@ -142,7 +142,7 @@ func serviceState(s doctor.Service, level doctor.Level) string {
 	switch {
 	case s.State == availability.Down, s.Vacant:
 		return availability.Down.String()
-	case s.Exposed && s.State != availability.Degraded:
+	case s.Exposed:
 		return "no standby"
 	}
 	return stateAt(level)

@@ -47,6 +47,8 @@ type Facts struct {
 	Resolver bool `json:"resolver,omitempty"`
 	// Lasting has its own services, listeners and resolver that are not up, each since when.
 	Lasting []availability.Period `json:"lasting,omitempty"`
+	// Ended has for some services the latest outage that only this host saw. It may go on at another host.
+	Ended []availability.Period `json:"ended,omitempty"`
 
 	Former
 }

@@ -46,12 +46,18 @@ func (a Assessment) News(isAbout func(availability.Subject) bool) *Verdict {
 	return v
 }
 
-// ClusterNews returns the news about all subjects. It is nil if there is none, or if a finding is more urgent.
+// ClusterNews returns the news about all subjects. It is nil if there is none, or if a finding about
+// something else is more urgent.
 func (a Assessment) ClusterNews() *Verdict {
 	news := a.News(func(availability.Subject) bool { return true })
-	if news == nil || news.Level.Compare(a.Level(func(Finding) bool { return true })) < 0 {
+	worst := a.Level(func(Finding) bool { return true })
+	if news == nil || news.Level.Compare(worst) >= 0 {
+		return news
+	}
+	if len(news.Causes) == 0 || Level(news.Causes[0].Severity().String()) != worst {
 		return nil
 	}
+	news.Level = worst
 	return news
 }
 

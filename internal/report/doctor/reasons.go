@@ -34,6 +34,7 @@ func causeOfOutage(s roster.Service, impacts []impact) *fault {
 var waysOut = map[problem.Code]string{
 	problem.Drained.Code:  "To end the outage, run on {host}: mrkmctl undrain{argument}",
 	problem.Frozen.Code:   "To end the outage, run on any host: mrkmctl unfreeze{argument}",
+	problem.Paused.Code:   "To end the outage, if nobody works on the servers: mrkmctl resume {alias}",
 	problem.HeldBack.Code: "To end the outage now: mrkmctl move {alias}",
 }
 

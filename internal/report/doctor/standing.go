@@ -76,6 +76,26 @@ func (x *search) dateSubjects() {
 			}
 		}
 	}
+	x.extendOutages()
+}
+
+// handOver is the longest time between the parts of one outage on two hosts.
+const handOver = 2 * time.Second
+
+// extendOutages dates an outage from its beginning on an earlier active host.
+func (x *search) extendOutages() {
+	var ended []availability.Period
+	for _, h := range x.telling() {
+		ended = append(ended, h.Facts.Ended...)
+	}
+	slices.SortFunc(ended, func(a, b availability.Period) int { return b.From.Compare(a.From) })
+	for _, p := range ended {
+		s := x.standings[p.Subject]
+		if s.State == availability.Down && p.From.Before(s.Since) && s.Since.Sub(p.To) <= handOver {
+			s.Since = p.From
+			x.standings[p.Subject] = s
+		}
+	}
 }
 
 // severity returns how urgent a fault is by what clients get. It is critical if a subject is down

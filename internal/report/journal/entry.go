@@ -110,6 +110,8 @@ type Entry struct {
 	From netip.Addr `json:"from,omitzero"`
 	// Keys are those of the configuration that a reload changed.
 	Keys []string `json:"keys,omitempty"`
+	// Dropped has by alias the virtual IPs that a reload took from it.
+	Dropped map[string][]netip.Addr `json:"dropped,omitempty"`
 	// Resumed are the aliases for which a daemon that starts is still active. Records reports that it
 	// would list them: earlier releases did not.
 	Records bool     `json:"records,omitempty"`

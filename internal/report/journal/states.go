@@ -29,6 +29,8 @@ type Look struct {
 type States struct {
 	latest map[availability.Subject]noted
 	known  map[problem.Key]bool // the problems of the latest look
+	// ended has the latest outage of each service that a problem of this host has caused.
+	ended map[availability.Subject]availability.Period
 }
 
 // condition is what an entry says of its subjects. If a field changes, they get another entry.
@@ -46,6 +48,7 @@ type noted struct {
 	condition
 	changed time.Time // when it got the condition
 	since   time.Time // when it got the state
+	harmed  bool      // a problem of this host has caused that state, at least for a while
 }
 
 // change is a subject that has got another condition.
@@ -67,14 +70,18 @@ func (s *States) Update(look Look) []Entry {
 			continue
 		}
 		c.changed = s.date(standing, c.cause, look.Time)
-		if c.since = c.changed; isOld && before.state == c.state {
-			c.since = before.since
+		c.since, c.harmed = c.changed, c.code != ""
+		if isOld && before.state == c.state {
+			c.since, c.harmed = before.since, c.harmed || before.harmed
+		} else {
+			s.noteEnd(c.Subject, before, c.changed)
 		}
 		next[c.Subject] = c.noted
 		changes = append(changes, c)
 	}
 	for _, subject := range slices.SortedFunc(maps.Keys(s.latest), availability.Subject.Compare) {
 		if _, stays := next[subject]; !stays {
+			delete(s.ended, subject)
 			changes = append(changes, change{Subject: subject, noted: noted{condition: condition{withdrawn: true}, changed: look.Time}})
 		}
 	}
@@ -83,6 +90,24 @@ func (s *States) Update(look Look) []Entry {
 		s.known[p.Key()] = true
 	}
 	return entriesOf(changes, look)
+}
+
+// noteEnd takes the state of a subject that has ended.
+func (s *States) noteEnd(subject availability.Subject, n noted, at time.Time) {
+	if subject.Kind != availability.Service || n.state != availability.Down || !n.harmed {
+		return
+	}
+	if s.ended == nil {
+		s.ended = map[availability.Subject]availability.Period{}
+	}
+	s.ended[subject] = availability.Period{Subject: subject, State: n.state, From: n.since, To: at}
+}
+
+// Ended returns for each service the latest outage that a problem of this host has caused, the latest first.
+func (s *States) Ended() []availability.Period {
+	return slices.SortedFunc(maps.Values(s.ended), func(a, b availability.Period) int {
+		return cmp.Or(b.To.Compare(a.To), a.Subject.Compare(b.Subject))
+	})
 }
 
 // changeTo returns a standing as a change without a date.

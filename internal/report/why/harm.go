@@ -83,6 +83,10 @@ func (t *timeline) harmIncident(g *harmGroup) *Incident {
 			in.add(r.reason())
 		}
 	}
+	if reload, why := t.changeBefore(g.first); reload != nil {
+		lines = slices.Insert(lines, 0, reload)
+		in.add(why)
+	}
 	times, length := availability.Total(periods, g.first.state, t.now)
 	if in.Times = times; g.first.state == availability.Down {
 		in.Out = length.Seconds()

@@ -134,7 +134,8 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 		if why := s.removedFromLast(); why != nil {
 			all = append(all, s.removalIncident(*why))
 		}
-		harms = append(harms, s.harms(availability.Degraded)...)
+		all = append(all, s.droppedAddresses()...)
+		harms = append(harms, s.degradations()...)
 		if p.Alias != "" {
 			has = s.involves
 		}

@@ -44,6 +44,7 @@ const (
 	Free           Code = "free"
 	CheckFailed    Code = "check-failed"
 	CheckChanged   Code = "check-changed"
+	Changed        Code = "changed"
 	LinkDown       Code = "link-down"
 	Diverted       Code = "diverted"
 	Silence        Code = "silent"
@@ -101,6 +102,7 @@ var words = map[Code]struct {
 	Free:           {"no other host was active", "", false},
 	CheckFailed:    {"the health check on {node} failed", "Not resolved: the service on {node} still does not work. To test it there: mrkmctl check {alias}", true},
 	CheckChanged:   {"{keys} was changed on {node}, and then the health check there failed", "Not resolved: the health check on {node} still fails. Correct {keys} there, or the service. To test it there: mrkmctl check {alias}", true},
+	Changed:        {"{keys} had just been changed on {node}", "", false},
 	LinkDown:       {"no client reached {node}", "It can recur until you know why. Look at the interface of {node}, its cable, and its port on the switch", true},
 	Diverted:       {"the cloud no longer delivered the address to {node}", "It can recur until you know who moved it. The audit log of the cloud may say it", true},
 	Silence:        {"{node} was silent", "No journal says whether the host, its daemon or its network was down. Ask again when {node} is back", true},

@@ -30,6 +30,8 @@ func (r *record) isHarm() bool {
 	return isBad && !r.event.Entry.Vacant
 }
 
+func (r *record) hasCause(code problem.Code) bool { return r.event.Entry.Cause.Code == string(code) }
+
 // reason returns the problem of a harm.
 func (r *record) reason() Reason {
 	e := r.event.Entry
@@ -106,7 +108,7 @@ func (t *timeline) addEarlierHarms(events []*Event) {
 // isRecorded reports whether an incident has a trouble by the record of its harm, whose times are better.
 func (t *timeline) isRecorded(p *trouble) bool {
 	tells := func(r *record) bool {
-		return r.told && r.event.Entry.Cause.Code == string(p.Code) && r.touches(p.span)
+		return r.told && r.hasCause(p.Code) && r.touches(p.span)
 	}
 	return slices.ContainsFunc(p.hosts, func(host netip.Addr) bool {
 		return slices.ContainsFunc(t.records[availability.Harmed(p.At(host))], tells)
@@ -155,8 +157,26 @@ func (s *story) withStates(node netip.Addr) span {
 // A moment is none: a look comes later than the change of a tenure.
 func (s *story) harms(state availability.State) (all []*record) {
 	for _, r := range slices.Concat(s.serviceRecords(), s.tested) {
-		if r.state == state && s.isDuringService(r) {
+		if r.state == state && s.isDuringService(r) && !s.wasOnlyFeared(r) {
 			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// degradations returns the times in which the alias was degraded. Each ends when an outage begins.
+func (s *story) degradations() (all []*record) {
+	outages := selected(s.outages(), func(o *outage) bool { return !o.unsure })
+	for _, r := range s.harms(availability.Degraded) {
+		r.told = true
+		part := *r
+		for _, o := range outages {
+			if o.widened(lookDelay).has(r.to) {
+				part.to = earliest(part.to, o.from)
+			}
+		}
+		if part.to.Equal(r.to) || part.length(s.now) >= noticeable {
+			all = append(all, &part)
 		}
 	}
 	return all
@@ -187,7 +207,7 @@ func (s *story) addHarms() {
 			continue
 		}
 		l := &lapse{r.span, s.reasonOf(r)}
-		if l.why.Code == Unknown && !s.dutiless { // an active host that meets others is barred for a moment, and serves
+		if l.why.Code == Unknown && !s.dutiless { // an active host of an earlier release that meets others seems unhealthy, and serves
 			continue
 		}
 		if drain := s.drainBehind(r); drain != nil {

@@ -48,6 +48,7 @@ func (s *story) read() *story {
 		s.addStalls(t)
 	}
 	s.tested = s.testedRecords()
+	s.excuseChecks()
 	s.addHarms()
 	return s
 }

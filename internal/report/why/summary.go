@@ -127,7 +127,7 @@ func (p *present) sayProspects() {
 func (p *present) sayActive(c roster.Candidate) (told Reason) {
 	n, where := p.report(c), fmt.Sprintf("%s (%s)", c.Label(), c.Address)
 	t := last(p.tenures, func(t *tenure) bool { return t.node == c.Address && t.lasts() })
-	if !p.works(c) && n.CheckError != "" {
+	if !p.works(c) && !c.Serves() && n.CheckError != "" {
 		p.say("%s does not work: %s, which is active, is %s.", p.Alias, c.Label(), p.health(c))
 	}
 	switch {

@@ -2,6 +2,8 @@ package why
 
 import (
 	"net/netip"
+	"slices"
+	"time"
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
@@ -9,9 +11,10 @@ import (
 	"murakumo/internal/report/journal"
 )
 
-// This file has what client checks have found at hosts whose journals are missing, as their testers have recorded it.
+// This file has what client checks add to a story.
 
-// testedRecords returns those records. Each ends with its tenure at the latest.
+// testedRecords returns what they have found at hosts whose journals are missing, as their testers have
+// recorded it. Each record ends with its tenure at the latest.
 func (s *story) testedRecords() (all []*record) {
 	latestOf := map[netip.Addr]*record{} // by tester
 	for _, e := range selected(s.events, func(e *Event) bool { return e.is(journal.Tested) }) {
@@ -46,4 +49,52 @@ func (s *story) asEventOfActive(tested *Event) *Event {
 	e.Entry.Cause, e.Entry.Why = cause.Cause{Code: string(row.Code)}, words.Text()
 	e.Entry.Peers = []netip.Addr{tested.Node}
 	return &e
+}
+
+// firstTest is how long after a failed health check the result of a client check can arrive.
+const firstTest = 2 * time.Second
+
+// excuseChecks ends the lapses of a failed health check for the times in which testers got the service.
+func (s *story) excuseChecks() {
+	for _, r := range s.serviceRecords() {
+		if !r.hasCause(problem.ReachedAnyway.Code) {
+			continue
+		}
+		reached := r.span
+		isNotice := func(e *Event) bool { return e.Node == r.event.Node && e.is(journal.Unhealthy) }
+		if e := last(during(s.events, span{r.from, r.from}.widened(firstTest)), isNotice); e != nil { // no test has failed
+			reached.from = earliest(reached.from, e.began())
+		}
+		reached.to = reached.to.Add(lookDelay)
+		for _, t := range selected(s.tenures, func(t *tenure) bool { return t.node == r.event.Node }) {
+			t.lapses = withoutFailedChecks(t.lapses, reached)
+		}
+	}
+}
+
+// withoutFailedChecks returns lapses without the parts of those of health checks that lie in a time.
+func withoutFailedChecks(lapses []*lapse, when span) (rest []*lapse) {
+	for _, l := range lapses {
+		if l.why.Code != CheckFailed && l.why.Code != CheckChanged || !l.touches(when) {
+			rest = append(rest, l)
+			continue
+		}
+		for _, part := range []span{{l.from, when.from}, {when.to, l.to}} {
+			if part.to.After(part.from) {
+				rest = append(rest, &lapse{part, l.why})
+			}
+		}
+	}
+	return rest
+}
+
+// wasOnlyFeared reports whether a host has recorded a harm by the tests at an earlier host or daemon,
+// and the first test of its own has succeeded.
+func (s *story) wasOnlyFeared(r *record) bool {
+	if !r.hasCause(problem.StillUnreached.Code) {
+		return false
+	}
+	return slices.ContainsFunc(s.recordsOn(r.event.Node), func(next *record) bool {
+		return next.state == availability.Up && next.from.Equal(r.to)
+	})
 }

@@ -491,3 +491,52 @@ func TestClientChecksOfManyServices(t *testing.T) {
 		}
 	})
 }
+
+// TestWrongHealthCheck: while the health check fails on all hosts and the testers are served, there is no
+// outage. It begins when they are not.
+func TestWrongHealthCheck(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active, standby := c.Hosts[0], c.Hosts[2]
+		c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Served })
+		c.Hosts[1].Break()
+		standby.Break()
+		time.Sleep(time.Minute)
+		broken := time.Now()
+		active.Break()
+		isDegraded := hasState(t, standby, availability.Degraded, "but its client-check succeeds")
+		c.Within(time.Minute, "degraded", isDegraded)
+		c.Holds(20*time.Second, "degraded", isDegraded)
+		wantWords(t, historyOn(t, standby, sim.Service, broken).Text(), "is degraded", "!down", "!outage")
+
+		c.World.SetWays(nil)
+		failed := time.Now()
+		c.Within(noticed, "down", findsState(t, standby, availability.Down))
+		c.Holds(20*time.Second, "down", findsState(t, standby, availability.Down))
+		for _, h := range c.Hosts {
+			h.Mend()
+		}
+		c.Within(time.Minute, "up", findsState(t, standby, availability.Up))
+		time.Sleep(time.Second)
+		periods := slices.DeleteFunc(historyOn(t, standby, sim.Service, broken).Periods, func(p availability.Period) bool { return p.State != availability.Down })
+		if len(periods) != 1 || periods[0].From.Sub(failed).Abs() > 3*time.Second {
+			t.Errorf("the testers have failed since %v, and the outages are %+v", failed, periods)
+		}
+		return active
+	})
+}
+
+// TestMoveEndsFirewall: the history does not blame the next host, whose first test succeeds.
+func TestMoveEndsFirewall(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		blockAt(c, c.Hosts[0], sim.Refused)
+		blocked := time.Now()
+		time.Sleep(10 * time.Second)
+		if _, err := move(t, c, c.Hosts[1]); err != nil {
+			t.Fatal(err)
+		}
+		ended := time.Now()
+		time.Sleep(5 * time.Second)
+		wantWords(t, wantPeriod(t, c.Hosts[2], availability.Down, blocked, ended), "server-01 served no clients", "!server-02 served no clients")
+		return c.Hosts[1]
+	})
+}

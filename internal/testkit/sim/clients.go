@@ -26,6 +26,7 @@ const (
 	Dropped      // by a firewall
 	Looped       // the host has the address itself
 	Rejected     // the server answers with an error
+	Served       // the service works, whatever the health check of its host says
 )
 
 // clientWays has the ways to the virtual IPs, and counts the tests on them.
@@ -80,6 +81,8 @@ func (h *Host) testAsClient(ctx context.Context, d config.Duty) error {
 		case way == Rejected:
 			return check.Answered(errors.New("access denied"))
 		case way == Dropped, holder == nil:
+		case way == Served:
+			return nil
 		case way == Refused, !holder.Works(), d.ClientCheck.String() == WrongCheck:
 			return errors.New("connection refused")
 		default:

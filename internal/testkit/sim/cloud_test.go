@@ -189,7 +189,7 @@ func TestCloudMove(t *testing.T) {
 		}
 		c.Within(15*time.Second, "it finishes", moved(c, 0, 1, 2))
 		c.Cloud.Set(sim.CloudFaults{Full: []netip.Addr{c.Hosts[1].Addr}})
-		if steps, err = move(t, c, c.Hosts[1]); err != nil || len(steps) != 2 || !strings.Contains(steps[1].Text, "has given the duty up") {
+		if steps, err = move(t, c, c.Hosts[1]); err != nil || len(steps) != 2 || !strings.Contains(steps[1].Text, "has given the service up") {
 			t.Errorf("a move that the cloud refuses: %+v, %v", steps, err)
 		}
 		c.Within(15*time.Second, "another host has the address", moved(c, 0, 1, 2, 0))

@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -70,6 +71,45 @@ func TestRefusedMoveIsDown(t *testing.T) {
 	})
 }
 
+// TestOutageOutlastsTakeover: its length counts from when the first host stopped serving.
+func TestOutageOutlastsTakeover(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Refused })
+		blocked := time.Now()
+		time.Sleep(20 * time.Second)
+		if _, err := move(t, c, c.Hosts[1]); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		if s := standingOn(t, c.Hosts[2]); s.State != availability.Down || s.Since.Sub(blocked).Abs() > 2*time.Second {
+			t.Errorf("it is %v since %v, and clients have failed since %v", s.State, s.Since, blocked)
+		}
+		c.World.SetWays(nil)
+		return c.Hosts[1]
+	})
+}
+
+// TestDroppedAddress: no host can tell whether clients still use it, so the history has the reload.
+func TestDroppedAddress(t *testing.T) {
+	oneActiveWith(t, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		begin, vips := time.Now(), c.Hosts[0].File().Duties[0].VIPs
+		second := config.VIP{Prefix: netip.PrefixFrom(vips[0].Prefix.Addr().Next(), vips[0].Prefix.Bits())}
+		reload := func(all ...config.VIP) string {
+			for _, h := range c.Hosts {
+				h.Edit(func(cfg *config.Config) { cfg.Duties[0].VIPs = all })
+				if err := h.Reload(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(5 * time.Second)
+			return historyOn(t, c.Hosts[1], sim.Service, begin).Short()
+		}
+		wantWords(t, reload(vips[0], second), "!outage")
+		wantWords(t, reload(vips[0]), "perhaps an outage", "no longer has the address "+second.Prefix.Addr().String(), "vip had just been changed on server-01")
+		return c.Hosts[0]
+	})
+}
+
 // TestIsolatedHostDoesNotKnow: the others go on, and the host that has lost them does not claim an outage.
 func TestIsolatedHostDoesNotKnow(t *testing.T) {
 	oneActiveWith(t, (*sim.Cluster).Exclusive, func(t *testing.T, c *sim.Cluster) *sim.Host {
@@ -92,6 +132,26 @@ func TestIsolatedHostDoesNotKnow(t *testing.T) {
 			t.Errorf("with all journals: %+v\n%s", history.Uptimes, history.Text())
 		}
 		return c.Hosts[0]
+	})
+}
+
+// TestMeetingOthersIsNoOutage: a host that was active alone would give way to a rival for a while
+// after it has met other hosts. It serves clients meanwhile.
+func TestMeetingOthersIsNoOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 2)
+		c.OneActive()
+		defer c.Stop()
+		first := c.Hosts[0]
+		first.Start()
+		c.Within(time.Minute, "it is active alone", func() string { return c.Acts(first) })
+		time.Sleep(5 * time.Second)
+		met := time.Now()
+		c.Hosts[1].Start()
+		c.Holds(10*time.Second, "it is up", findsState(t, first, availability.Up))
+		if history := historyOn(t, c.Hosts[1], sim.Service, met); len(history.Periods) > 0 {
+			t.Errorf("%+v\n%s", history.Periods, history.Text())
+		}
 	})
 }
 

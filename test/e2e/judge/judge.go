@@ -149,13 +149,13 @@ func surelyUnserved(requests []Request) (all spans) {
 }
 
 // perhapsUnserved returns all times but those from the first to the last of served requests in a row,
-// if that is more than a moment.
+// if that is more than a moment. A slow request begins another row: it may have waited for the service.
 func (c Case) perhapsUnserved(requests []Request) spans {
 	var served spans
 	for i, r := range requests {
 		switch {
 		case !r.Served:
-		case i == 0 || !requests[i-1].Served:
+		case i == 0 || !requests[i-1].Served || r.length() > moment:
 			served = append(served, Span{r.To, r.To.Add(time.Millisecond)})
 		default:
 			served[len(served)-1].To = r.To

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,12 @@ func client(failsFrom, failsTo int) (all []Request) {
 		all = append(all, Request{Span{at, at.Add(time.Millisecond)}, s < failsFrom || s > failsTo})
 	}
 	return all
+}
+
+// waiting returns the requests of a client that is always served, and once only after some seconds.
+func waiting(from, to int) []Request {
+	all := client(-1, -1)
+	return slices.Concat(all[:from], []Request{{seconds(from, to), true}}, all[to+1:])
 }
 
 // TestRule: without other clients, one client is not served from second 20 to second 40.
@@ -35,6 +42,7 @@ func TestRule(t *testing.T) {
 		"has a hole":                 {Case{Down: []Span{seconds(20, 25), seconds(35, 40)}}, "outage told too short"},
 		"ends late":                  {Case{Down: []Span{seconds(20, 45)}}, "outage told too long"},
 		"invented":                   {Case{Clients: served, Down: []Span{seconds(20, 23)}}, "invented outage"},
+		"a client waits through it":  {Case{Clients: [][]Request{waiting(20, 23)}, Down: []Span{seconds(20, 23)}}, ""},
 		"too short for a client":     {Case{Clients: served, Down: []Span{seconds(20, 21)}}, ""},
 		"green":                      {Case{Down: outage, Greens: []Green{{Span: seconds(30, 31)}}}, "green status"},
 		"green before the notice":    {Case{Down: outage, Greens: []Green{{Span: seconds(24, 25)}, {Span: seconds(39, 41)}}}, ""},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -102,6 +103,35 @@ func (f *Forwarder) Problems() []problem.Problem {
 		all[i].Clients = row.Clients // without an upstream that works, each of them keeps names from resolving
 	}
 	return append(f.raised.Problems(), all...)
+}
+
+// Unresolved returns a problem for each suffix of which no upstream works, while those of another
+// suffix do. If none works at all, [Forwarder.Problems] says so.
+func (f *Forwarder) Unresolved(r *Routes) (all []problem.Problem) {
+	groups := r.all()
+	if len(groups) < 2 {
+		return nil
+	}
+	isUp := map[string]bool{}
+	for _, u := range f.Stats(nil).Upstreams {
+		isUp[u.Upstream] = u.Up
+	}
+	for _, g := range groups {
+		suffix := problem.Suffix{Names: "names below " + g.suffix}
+		if g.suffix == "" {
+			suffix.Names = "most names outside the cluster"
+		}
+		for _, u := range g.upstreams {
+			suffix.Upstreams = append(suffix.Upstreams, u.String())
+		}
+		if !slices.ContainsFunc(suffix.Upstreams, func(u string) bool { return isUp[u] }) {
+			all = append(all, problem.NoNamesBelow.With(suffix))
+		}
+	}
+	if len(all) == len(groups) {
+		return nil
+	}
+	return all
 }
 
 // isTLSError reports whether the upstream was reached, but has a wrong certificate or no TLS.

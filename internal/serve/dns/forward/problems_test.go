@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -8,6 +9,8 @@ import (
 
 	"github.com/miekg/dns"
 
+	"murakumo/internal/core/problem"
+	"murakumo/internal/serve/dns/dnstest"
 	"murakumo/internal/testkit/problemtest"
 )
 
@@ -100,5 +103,22 @@ func TestProblemHasTheError(t *testing.T) {
 		if all := h.Problems(); len(all) != 1 || all[0].Arguments["errors"] != "" {
 			t.Errorf("after a timeout: %v", all)
 		}
+	})
+}
+
+// TestSuffixWithoutUpstream: an upstream that works for other names does not help.
+func TestSuffixWithoutUpstream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, false, responds(dns.RcodeSuccess), refuses)
+		resolvers := dnstest.Resolvers(netip.MustParseAddrPort("10.0.0.1:53"), netip.MustParseAddrPort("10.0.0.2:53"))
+		resolvers[1].Suffix = "ad.example"
+		h.routes = h.Route(resolvers, false, h.routes)
+		unresolved := func() []problem.Problem { return h.Unresolved(h.routes) }
+		h.ask("example.org.")
+		h.ask("www.ad.example.")
+		problemtest.Want(t, unresolved, "no-names-below names below ad.example")
+		h.change(2, responds(dns.RcodeSuccess))
+		h.look()
+		problemtest.Want(t, unresolved)
 	})
 }

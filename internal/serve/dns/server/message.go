@@ -123,6 +123,7 @@ func (s *Server) handle(raw, buf []byte, from netip.AddrPort, tcp bool) result {
 	}
 	switch {
 	case !p.rules.MayQuery(from.Addr()):
+		s.noteLockout(p, from.Addr())
 		return respond(dns.RcodeRefused, errNotAllowed)
 	case sig != nil:
 		return result{response: q.refuseKey(buf, sig)}

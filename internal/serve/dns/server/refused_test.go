@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/serve/dns/dnstest"
+	"murakumo/internal/testkit/problemtest"
 )
 
 // TestRefusals: clients in a subnet of the host stay refused, and are one problem for an hour.
@@ -61,5 +62,35 @@ func TestRefusals(t *testing.T) {
 		s.Change(cfg, "")
 		ask("192.0.2.9", "example.org.", dns.RcodeRefused)
 		want("with allow-recursion", "")
+	})
+}
+
+// TestLockouts: only neighbours that were served before a reload are a problem, and only while they ask.
+func TestLockouts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		view := dnstest.Table(t, dnstest.House)
+		allowing := func(prefix string) config.DNS {
+			return config.DNS{MaxIPNum: 8, AllowQuery: []netip.Prefix{netip.MustParsePrefix(prefix)}}
+		}
+		s := New(Config{Log: quiet(), DNS: allowing("10.0.0.0/25")}, func() *catalog.View { return view })
+		s.own.read = func() ([]net.Addr, error) {
+			return []net.Addr{&net.IPNet{IP: net.IP{10, 0, 0, 1}, Mask: net.CIDRMask(24, 32)}}, nil
+		}
+		ask := func(client string) {
+			time.Sleep(time.Second)
+			s.handle(dnstest.Pack(t, dnstest.Question("web.", dns.TypeA)), nil, netip.AddrPortFrom(netip.MustParseAddr(client), 5353), false)
+		}
+		ask("10.0.0.200")
+		problemtest.Want(t, s.Problems)
+		s.Change(allowing("10.9.0.0/25"), "")
+		ask("10.0.0.200")
+		problemtest.Want(t, s.Problems)
+		ask("10.0.0.9")
+		problemtest.Want(t, s.Problems, "locked-out 10.0.0.9 in 10.0.0.0/24")
+		time.Sleep(time.Minute)
+		problemtest.Want(t, s.Problems)
+		ask("10.0.0.9")
+		s.Change(allowing("10.0.0.0/25"), "")
+		problemtest.Want(t, s.Problems)
 	})
 }

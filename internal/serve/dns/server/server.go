@@ -69,6 +69,7 @@ type Server struct {
 	lastGood          local.LastGood
 	sources           sourceLog
 	refusals          refusals
+	lockouts          lockouts
 	own               ownAddresses
 	idle, slow, drain time.Duration  // tcpIdle, tcpWrite and drainTimeout, except in tests
 	wg                sync.WaitGroup // counts all goroutines of Run
@@ -84,7 +85,8 @@ type Server struct {
 // policy is the part of the configuration that can change while the server runs.
 type policy struct {
 	rules      *local.Rules
-	identifier string // rules.Identifier()
+	earlier    *local.Rules // the latest ones with another allow-query; nil: there were none
+	identifier string       // rules.Identifier()
 	routes     *forward.Routes
 	limiter    *limiter // nil: no limit
 	own        *ownAddresses
@@ -122,6 +124,9 @@ func (s *Server) Change(cfg config.DNS, host string) {
 	next := &policy{
 		own: &s.own, rules: rules, identifier: rules.Identifier(), superseded: make(chan struct{}),
 		routes: s.forwarder.Route(cfg.Resolvers, cfg.Cache, before.routes),
+	}
+	if next.earlier = before.earlier; before.rules != nil && !slices.Equal(before.rules.AllowQuery, cfg.AllowQuery) {
+		next.earlier = before.rules
 	}
 	if next.limiter = before.limiter; cfg.RateLimit == 0 {
 		next.limiter = nil
@@ -215,8 +220,9 @@ func (s *Server) Close() error {
 
 // Problems returns what is wrong with the server, its upstreams and its secondary servers.
 func (s *Server) Problems() []problem.Problem {
-	rules := s.policy.Load().rules
-	all := slices.Concat(s.forwarder.Problems(), s.raised.Problems(), s.transfers.Problems(rules), s.refusalProblems())
+	p := s.policy.Load()
+	rules := p.rules
+	all := slices.Concat(s.forwarder.Problems(), s.forwarder.Unresolved(p.routes), s.lockouts.problems(p), s.raised.Problems(), s.transfers.Problems(rules), s.refusalProblems())
 	for _, rule := range rules.Balancing {
 		if len(rule.Sources) > 0 && !local.HasActiveSource(s.view(), rule.Sources) {
 			all = append(all, problem.NoSources.With(problem.Sources{Sources: rule.Sources}))

@@ -1,0 +1,63 @@
+package why
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/report/journal"
+)
+
+// This file finds the reloads that clients have noticed, or may have.
+
+// changeBefore returns the reload that has changed the settings of a subject just before a harm to it; nil: there is none.
+func (t *timeline) changeBefore(r *record) (*Event, Reason) {
+	concerns := func(key string) bool { return isKeyOf(key, r.subject) }
+	isChange := func(e *Event) bool {
+		return e.Node == r.event.Node && e.is(journal.Reloaded) && slices.ContainsFunc(e.Entry.Keys, concerns)
+	}
+	e := last(during(t.events[""], span{r.from.Add(-calm), r.from.Add(lookDelay)}), isChange)
+	if e == nil {
+		return nil, Reason{}
+	}
+	return e, Reason{Code: Changed, Time: e.Time, Node: e.Node, Keys: keysOf(selected(e.Entry.Keys, concerns), "")}
+}
+
+// isKeyOf reports whether a key of the configuration is a setting of a subject.
+func isKeyOf(key string, subject availability.Subject) bool {
+	switch subject.Kind {
+	case availability.Service:
+		return isBelow(key, "alias."+subject.Name)
+	case availability.Listener:
+		return isBelow(key, "proxy."+subject.Name)
+	}
+	return isBelow(key, "resolver") || isBelow(key, "allow-query")
+}
+
+// droppedAddresses returns an incident for each reload that has taken virtual IPs from the active host.
+// The service works as it is configured then, and no host knows whether clients still use these addresses.
+func (s *story) droppedAddresses() (all []*Incident) {
+	for _, e := range s.events {
+		dropped := e.Entry.Dropped[s.alias]
+		wasActive := func(t *tenure) bool { return t.node == e.Node && t.has(e.Time.Add(-time.Second)) }
+		if len(dropped) == 0 || !slices.ContainsFunc(s.tenures, wasActive) {
+			continue
+		}
+		in := s.newIncident(span{e.Time, e.Time}, Reason{Code: Changed, Time: e.Time, Node: e.Node, Keys: []string{"alias." + s.alias + ".vip"}})
+		in.Title = fmt.Sprintf("%s no longer has the address %s", s.alias, addressList(dropped))
+		in.Unsure, in.Again = true, []string{"Clients that still used that address were not served"}
+		in.Events = s.lines(in.widened(calm))
+		all = append(all, in)
+	}
+	return all
+}
+
+func addressList(all []netip.Addr) string {
+	var texts []string
+	for _, a := range all {
+		texts = append(texts, a.String())
+	}
+	return brief(texts)
+}
