@@ -40,8 +40,11 @@ type Standing struct {
 
 // Judge returns the state of each service, in the order of the sight, and then that of each listener and resolver.
 func Judge(sight Sight) []Standing {
-	j := judge{Sight: sight, harms: map[Subject][]int{}, isolated: sight.isIsolated()}
+	j := judge{Sight: sight, harms: map[Subject][]int{}, isolated: sight.isIsolated(), unplugged: map[netip.Addr]bool{}}
 	for i, p := range sight.Problems {
+		if p.Code == problem.LinkDown.Code && p.Harm() != problem.Harmless {
+			j.unplugged[p.Host] = true
+		}
 		for _, subject := range sight.harmedBy(p) {
 			j.harms[subject] = append(j.harms[subject], i)
 		}
@@ -137,6 +140,8 @@ type judge struct {
 	Sight
 	harms    map[Subject][]int // indexes of Problems
 	isolated bool
+	// unplugged has the hosts whose own addresses have no link.
+	unplugged map[netip.Addr]bool
 }
 
 // service is down if each host that serves it serves nobody, or if there is no such host.
@@ -166,7 +171,7 @@ func (j judge) service(s roster.Service) Standing {
 func (j judge) vacant(s roster.Service) Standing {
 	subject := OfService(s.Name)
 	standing := Standing{Subject: subject, State: Down, Vacant: true, Causes: j.harms[subject]}
-	if j.Outside {
+	if j.Outside || j.isUnplugged(s) {
 		standing.State = Unknown
 	}
 	for _, c := range s.Select(roster.Candidate.IsSilent) {
@@ -178,6 +183,14 @@ func (j judge) vacant(s roster.Service) Standing {
 		}
 	}
 	return standing
+}
+
+// isUnplugged reports whether the host that looks has lost the link of its own address, so that it cannot
+// know whether another host has taken a service over.
+func (j judge) isUnplugged(s roster.Service) bool {
+	own := s.Select(func(c roster.Candidate) bool { return c.Own })
+	others := s.Select(func(c roster.Candidate) bool { return !c.Own && !c.IsGone() })
+	return len(own) > 0 && len(others) > 0 && j.unplugged[own[0].Address]
 }
 
 // concerns reports whether a problem of a service is about the clients of a host.

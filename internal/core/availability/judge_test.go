@@ -38,9 +38,12 @@ func TestJudge(t *testing.T) {
 		subject Subject
 		want    State
 	}{
-		"served":                    {Sight{Services: pair}, service, Up},
-		"harm on the active host":   {Sight{Services: pair, Problems: []problem.Problem{missing.At(a)}}, service, Down},
-		"of an earlier release":     {Sight{Services: pair, Problems: []problem.Problem{earlier.At(a)}}, service, Down},
+		"served":                  {Sight{Services: pair}, service, Up},
+		"harm on the active host": {Sight{Services: pair, Problems: []problem.Problem{missing.At(a)}}, service, Down},
+		"of an earlier release":   {Sight{Services: pair, Problems: []problem.Problem{earlier.At(a)}}, service, Down},
+		"unplugged, before it misses a host": {
+			Sight{Services: web(as(own, roster.Inactive), as(alive(b), roster.Standby)), Problems: []problem.Problem{unplugged.At(a)}}, service, Unknown,
+		},
 		"harm on the standby":       {Sight{Services: pair, Problems: []problem.Problem{missing.At(b)}}, service, Up},
 		"harm on one of two":        {Sight{Services: both, Problems: []problem.Problem{missing.At(b)}}, service, Degraded},
 		"the active host is untold": {Sight{Services: pair, Untold: map[netip.Addr]bool{a: true}}, service, Unknown},

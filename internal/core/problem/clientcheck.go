@@ -19,7 +19,7 @@ var (
 		Code: "partly-unreached", Kind: KindService, Severity: Warning, Clients: SomeClients,
 		Title: "{peers} cannot reach {alias}", Reason: "{detail}",
 		Remedy: "Try {address} from a client. If that fails too, look at the firewall of {host}, whether the service listens at that address, and for another machine with it. " +
-			"Otherwise look at the firewall and the routes of {peers}.",
+			"Otherwise look for a rule on {host} against {peers}, and at their firewalls and routes. To try another host: mrkmctl move {alias}",
 	})
 	// StillUnreached has the harm of the problem before it.
 	StillUnreached = Define[Tests](Row{

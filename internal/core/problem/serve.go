@@ -28,10 +28,10 @@ var (
 		Remedy: "Write allow-recursion in the file there, with all networks whose clients may do so, and reload. Include {subnet} only if " +
 			"no strangers are in it. With that key, refusals are intended, and no problem.",
 	})
-	LockedOut = Define[Neighbour](Row{
+	LockedOut = Define[Lockout](Row{
 		Code: "locked-out", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, Lasts: 15 * time.Second,
-		Title: "since a change of allow-query, {host} refuses clients in its own subnet", Reason: "{client} in {subnet} still asks",
-		Remedy: "Correct allow-query in the file there, and reload. If that was intended, give these clients another DNS server, or restart the daemon to end this warning.",
+		Title: "since a change of {key}, {host} refuses clients in its own subnet", Reason: "{client} in {subnet} still asks",
+		Remedy: "Correct {key} in the file there, and reload. If that was intended, give these clients another DNS server, or restart the daemon to end this warning.",
 	})
 	NoUpstream = Define[Upstreams](Row{
 		Code: "no-upstream", Kind: KindUpstream, Severity: Info, Spread: Shared, Alert: "MurakumoUpstreamDown",
@@ -149,6 +149,11 @@ var (
 		Title:    "the listener {listener} on {host} is out of file descriptors or memory", Reason: "{detail}",
 		Remedy: "Raise LimitNOFILE in the unit of the daemon, or lower max-conns.",
 	})
+	NoProxyHeader = Define[Listener](Row{
+		Code: "no-proxy-header", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: 15 * time.Second,
+		Title: "the listener {listener} on {host} resets clients that send no PROXY header", Reason: "{detail}",
+		Remedy: "Let accept-proxy-from have only the load balancers in front, and let those send the header. Then reload.",
+	})
 	NoBalancer = Define[Failure](Row{
 		Code: "no-balancer", Kind: KindListener, Severity: Critical, Clients: AllClients,
 		Title: "the load balancer does not run on {host}", Reason: "{error}", Remedy: restart,
@@ -159,6 +164,12 @@ var (
 type (
 	// Neighbour is a client, and the subnet that it shares with the host.
 	Neighbour struct {
+		Client netip.Addr
+		Subnet netip.Prefix
+	}
+	// Lockout is such a client, and the key that no longer allows it.
+	Lockout struct {
+		Key    string
 		Client netip.Addr
 		Subnet netip.Prefix
 	}

@@ -199,7 +199,11 @@ func (c *Commands) measure(ctx context.Context, since time.Time, further ...func
 	}
 	r.Heard = c.Peers.Heard(since)
 	if ctx.Err() == nil { // otherwise nothing was proved
-		c.measured.Replace(r.Measured(cfg.Gossip.Port, directory))
+		found := r.Measured(cfg.Gossip.Port, directory)
+		if !c.Simulated && machine.LinkProblem(c.View().Self()) != "" { // that says nothing about paths, and would outlast the repair
+			found = slices.DeleteFunc(found, func(p problem.Problem) bool { return p.Spread == problem.Path })
+		}
+		c.measured.Replace(found)
 	}
 	c.measuredAt.Store(&begin)
 	c.addFacts(&r)

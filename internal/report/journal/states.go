@@ -69,6 +69,9 @@ func (s *States) Update(look Look) []Entry {
 			next[c.Subject] = before
 			continue
 		}
+		if failed, found := s.newFailure(standing, look); found {
+			standing.Since = failed
+		}
 		c.changed = s.date(standing, c.cause, look.Time)
 		c.since, c.harmed = c.changed, c.code != ""
 		if isOld && before.state == c.state {
@@ -125,6 +128,19 @@ func changeTo(s availability.Standing, look Look) change {
 		c.at = c.cause.Alias
 	}
 	return c
+}
+
+// newFailure returns when the check of a service succeeded last, if its failure has just left the service without a host.
+func (s *States) newFailure(standing availability.Standing, look Look) (since time.Time, found bool) {
+	if !standing.Vacant || !standing.Since.IsZero() || s.latest[standing.Subject].state != availability.Up {
+		return since, false
+	}
+	for _, p := range look.Problems {
+		if p.Code == problem.CheckFails.Code && p.Alias == standing.Name && !s.known[p.Key()] {
+			return p.Since, true
+		}
+	}
+	return since, false
 }
 
 // date returns when a subject got its condition. A problem that the look before has found did no

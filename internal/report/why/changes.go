@@ -33,7 +33,7 @@ func isKeyOf(key string, subject availability.Subject) bool {
 	case availability.Listener:
 		return isBelow(key, "proxy."+subject.Name)
 	}
-	return isBelow(key, "resolver") || isBelow(key, "allow-query")
+	return isBelow(key, "resolver") || isBelow(key, "allow-query") || isBelow(key, "allow-recursion")
 }
 
 // droppedAddresses returns an incident for each reload that has taken virtual IPs from the active host.

@@ -108,7 +108,8 @@ func (l *loop) expire() {
 		for c := a.opening.late(l.now, cfg.ConnectTimeout); c != nil; c = a.opening.late(l.now, cfg.ConnectTimeout) {
 			if c.state == readingHeader {
 				a.rejected.Add(1)
-				l.reset(c) // no PROXY header arrived in time
+				a.badHeader(c.from, os.ErrDeadlineExceeded)
+				l.reset(c)
 				continue
 			}
 			l.dropBackend(c, os.NewSyscallError("connect", syscall.Errno(unix.ETIMEDOUT)))

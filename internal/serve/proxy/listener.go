@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"sync/atomic"
@@ -38,6 +39,7 @@ type listener struct {
 
 	noBackendLog, noDescriptorLog, badHeaderLog loglimit.Limit
 	raised                                      problem.Set
+	headerless                                  atomic.Pointer[netip.Addr] // the latest client without a valid PROXY header
 }
 
 func newListener(c config.Proxy, log *slog.Logger) *listener {
@@ -94,6 +96,8 @@ func (l *listener) noBackend(client netip.AddrPort, tried int) {
 // badHeader logs that a client did not begin with a valid PROXY header.
 func (l *listener) badHeader(client netip.AddrPort, err error) {
 	if l.badHeaderLog.Allow() {
+		l.headerless.Store(new(client.Addr()))
+		l.raised.Raise(problem.NoProxyHeader.With(l.about(fmt.Sprintf("%v is in accept-proxy-from", client.Addr()))))
 		l.log.Warn("proxy client was reset: no valid PROXY header", "client", client, "error", err, "suppressed", l.badHeaderLog.Suppressed())
 	}
 }

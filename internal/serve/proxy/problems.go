@@ -34,6 +34,9 @@ func (l *listener) about(detail string) problem.Listener {
 }
 
 func (s *service) problems() []problem.Problem {
+	if client := s.headerless.Load(); client != nil && !expectsHeader(s.cfg.Load(), *client) {
+		s.raised.Clear(problem.NoProxyHeader.With(s.about("")))
+	}
 	all := s.raised.Problems()
 	if why := s.bindError.Load(); why != nil {
 		row := problem.NotListening

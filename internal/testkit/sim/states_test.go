@@ -89,6 +89,26 @@ func TestOutageOutlastsTakeover(t *testing.T) {
 	})
 }
 
+// TestOutageBeginsWithLastGoodCheck: the headline counts as the history does.
+func TestOutageBeginsWithLastGoodCheck(t *testing.T) {
+	oneActiveWith(t, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[1].Break()
+		c.Hosts[2].Break()
+		time.Sleep(time.Minute)
+		broken := time.Now()
+		c.Hosts[0].Break()
+		time.Sleep(time.Minute)
+		since, periods := standingOn(t, c.Hosts[2]).Since, historyOn(t, c.Hosts[2], sim.Service, broken).Periods
+		if len(periods) != 1 || since.Sub(periods[0].From).Abs() > 100*time.Millisecond {
+			t.Errorf("it is down since %v, and the history has %+v", since, periods)
+		}
+		for _, h := range c.Hosts {
+			h.Mend()
+		}
+		return c.Hosts[0]
+	})
+}
+
 // TestDroppedAddress: no host can tell whether clients still use it, so the history has the reload.
 func TestDroppedAddress(t *testing.T) {
 	oneActiveWith(t, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {

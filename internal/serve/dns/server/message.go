@@ -123,7 +123,7 @@ func (s *Server) handle(raw, buf []byte, from netip.AddrPort, tcp bool) result {
 	}
 	switch {
 	case !p.rules.MayQuery(from.Addr()):
-		s.noteLockout(p, from.Addr())
+		s.noteLockout(p, from.Addr(), toQuery)
 		return respond(dns.RcodeRefused, errNotAllowed)
 	case sig != nil:
 		return result{response: q.refuseKey(buf, sig)}
@@ -155,6 +155,7 @@ func (s *Server) handle(raw, buf []byte, from netip.AddrPort, tcp bool) result {
 	if q.Error = answer.Reason; answer.Rcode == dns.RcodeRefused {
 		if q.Error = refusal(q, up); q.Error == errNoRecursion {
 			s.noteRefusal(p, from.Addr())
+			s.noteLockout(p, from.Addr(), toRecurse)
 		}
 	}
 	return result{table: true, response: q.pack(buf, &dns.Msg{

@@ -78,7 +78,9 @@ func TestLockouts(t *testing.T) {
 		}
 		ask := func(client string) {
 			time.Sleep(time.Second)
-			s.handle(dnstest.Pack(t, dnstest.Question("web.", dns.TypeA)), nil, netip.AddrPortFrom(netip.MustParseAddr(client), 5353), false)
+			query := dnstest.Question("example.org.", dns.TypeA)
+			query.RecursionDesired = true
+			s.handle(dnstest.Pack(t, query), nil, netip.AddrPortFrom(netip.MustParseAddr(client), 5353), false)
 		}
 		ask("10.0.0.200")
 		problemtest.Want(t, s.Problems)
@@ -90,7 +92,14 @@ func TestLockouts(t *testing.T) {
 		time.Sleep(time.Minute)
 		problemtest.Want(t, s.Problems)
 		ask("10.0.0.9")
-		s.Change(allowing("10.0.0.0/25"), "")
+		cfg := allowing("10.0.0.0/25")
+		s.Change(cfg, "")
 		problemtest.Want(t, s.Problems)
+
+		cfg.Resolvers = dnstest.Resolvers(netip.AddrPortFrom(dnstest.Loopback, 1))
+		cfg.AllowRecursion = []netip.Prefix{netip.MustParsePrefix("10.9.0.0/25")}
+		s.Change(cfg, "")
+		ask("10.0.0.9")
+		problemtest.Want(t, s.Problems, "locked-out allow-recursion")
 	})
 }

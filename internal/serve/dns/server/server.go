@@ -85,7 +85,7 @@ type Server struct {
 // policy is the part of the configuration that can change while the server runs.
 type policy struct {
 	rules      *local.Rules
-	earlier    *local.Rules // the latest ones with another allow-query; nil: there were none
+	earlier    *local.Rules // the latest ones that admitted other clients; nil: there were none
 	identifier string       // rules.Identifier()
 	routes     *forward.Routes
 	limiter    *limiter // nil: no limit
@@ -125,7 +125,7 @@ func (s *Server) Change(cfg config.DNS, host string) {
 		own: &s.own, rules: rules, identifier: rules.Identifier(), superseded: make(chan struct{}),
 		routes: s.forwarder.Route(cfg.Resolvers, cfg.Cache, before.routes),
 	}
-	if next.earlier = before.earlier; before.rules != nil && !slices.Equal(before.rules.AllowQuery, cfg.AllowQuery) {
+	if next.earlier = before.earlier; before.rules != nil && !admitSame(before.rules, rules) {
 		next.earlier = before.rules
 	}
 	if next.limiter = before.limiter; cfg.RateLimit == 0 {
