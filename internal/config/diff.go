@@ -109,7 +109,9 @@ func (c *Config) leaves() []leaf {
 				}
 				if d := c.Duty(a.Name); d != nil && d.Database != nil && len(d.Database.Keys) > 0 {
 					key := d.Database.keyLeaf(path)
-					all[slices.IndexFunc(all, func(l leaf) bool { return l.path == key.path })] = key
+					if i := slices.IndexFunc(all, func(l leaf) bool { return l.path == key.path }); i >= 0 {
+						all[i] = key
+					}
 				}
 			}
 		case "notification":

@@ -102,7 +102,7 @@ func TestRefusedCommands(t *testing.T) {
 			{"the name of the host", core.DeleteRecords(ctx, []string{"server-01"}), control.Conflict, "original host name cannot be deleted"},
 			{"an unknown name", core.DeleteRecords(ctx, []string{"nobody"}), control.NotFound, "no alias nobody"},
 			{"a known and an unknown name", core.DeleteRecords(ctx, []string{sim.Service, "nobody"}), control.NotFound, "no alias nobody"},
-			{"an unknown node", core.DeleteNodes(ctx, []string{"10.9.9.9"}), control.NotFound, "no node 10.9.9.9"},
+			{"an unknown node", core.DeleteNodes(ctx, []string{"10.9.9.9"}), control.NotFound, "no host 10.9.9.9"},
 			{"an unknown host name", core.DeleteNodes(ctx, []string{"server-77"}), control.NotFound, "no host is named server-77"},
 		} {
 			if x.err == nil || control.KindOf(x.err) != x.kind || !strings.Contains(x.err.Error(), x.text) {

@@ -18,8 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"murakumo/internal/config"
-	"murakumo/internal/core/problem"
 	"murakumo/internal/core/failover"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/testkit/logtest"
 	"murakumo/internal/testkit/problemtest"
 )
