@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 
 	"murakumo/internal/config"
@@ -49,8 +50,15 @@ func (c *commandLine) databaseKey(h *setup.Host, std stdio) (ownKey, error) {
 // presentKeyFile returns the key file that a database has in the configuration at path, or "".
 func presentKeyFile(path string, s setup.Service) (string, error) {
 	now, err := config.Load(path, config.Options{})
-	if err != nil || s.Database == "" {
-		return "", nil // there is nothing to keep
+	if s.Database == "" {
+		return "", nil
+	}
+	if err != nil { // a configuration with a mistake does not say, but the file that init writes does
+		file := setup.DatabaseKeyFile(path, s.Name)
+		if _, err := os.Stat(file); err != nil {
+			return "", nil
+		}
+		return file, nil
 	}
 	d := now.Duty(s.Name)
 	switch {

@@ -63,6 +63,12 @@ func TestInitDatabaseKey(t *testing.T) {
 	if again, _, err := initDatabase(first, initCommand{}, ""); err != nil || again != key {
 		t.Errorf("--force without the flag: %+v, %v", again, err)
 	}
+	if err := os.WriteFile(first, []byte("a mistake: ["), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if again, _, err := initDatabase(first, initCommand{}, ""); err != nil || again != key {
+		t.Errorf("--force for a configuration with a mistake: %+v, %v", again, err)
+	}
 
 	const ofCluster = "the secret of the cluster\n"
 	joins := initCommand{DatabaseKey: true, Join: "10.0.0.2"}

@@ -40,10 +40,10 @@ type Standing struct {
 
 // Judge returns the state of each service, in the order of the sight, and then that of each listener and resolver.
 func Judge(sight Sight) []Standing {
-	j := judge{Sight: sight, harms: map[Subject][]int{}, isolated: sight.isIsolated(), unplugged: map[netip.Addr]bool{}}
+	j := judge{Sight: sight, harms: map[Subject][]int{}, isolated: sight.isIsolated(), blinding: map[netip.Addr][]problem.Problem{}}
 	for i, p := range sight.Problems {
-		if p.Code == problem.LinkDown.Code && p.Harm() != problem.Harmless {
-			j.unplugged[p.Host] = true
+		if blinds(p) {
+			j.blinding[p.Host] = append(j.blinding[p.Host], p)
 		}
 		for _, subject := range sight.harmedBy(p) {
 			j.harms[subject] = append(j.harms[subject], i)
@@ -140,8 +140,7 @@ type judge struct {
 	Sight
 	harms    map[Subject][]int // indexes of Problems
 	isolated bool
-	// unplugged has the hosts whose own addresses have no link.
-	unplugged map[netip.Addr]bool
+	blinding map[netip.Addr][]problem.Problem // by host; see blinds
 }
 
 // service is down if each host that serves it serves nobody, or if there is no such host.
@@ -171,7 +170,7 @@ func (j judge) service(s roster.Service) Standing {
 func (j judge) vacant(s roster.Service) Standing {
 	subject := OfService(s.Name)
 	standing := Standing{Subject: subject, State: Down, Vacant: true, Causes: j.harms[subject]}
-	if j.Outside || j.isUnplugged(s) {
+	if j.Outside || j.isBlind(s) {
 		standing.State = Unknown
 	}
 	for _, c := range s.Select(roster.Candidate.IsSilent) {
@@ -185,12 +184,25 @@ func (j judge) vacant(s roster.Service) Standing {
 	return standing
 }
 
-// isUnplugged reports whether the host that looks has lost the link of its own address, so that it cannot
-// know whether another host has taken a service over.
-func (j judge) isUnplugged(s roster.Service) bool {
+// isBlind reports whether the host that looks cannot know if another one serves: it has lost the link
+// of its own address, or lacks the key of the database and so ignores the data hosts.
+func (j judge) isBlind(s roster.Service) bool {
 	own := s.Select(func(c roster.Candidate) bool { return c.Own })
-	others := s.Select(func(c roster.Candidate) bool { return !c.Own && !c.IsGone() })
-	return len(own) > 0 && len(others) > 0 && j.unplugged[own[0].Address]
+	if len(own) == 0 {
+		return false
+	}
+	hasOthers := slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return !c.Own && !c.IsGone() })
+	return slices.ContainsFunc(j.blinding[own[0].Address], func(p problem.Problem) bool {
+		if p.Code == problem.KeyLacking.Code {
+			return p.Alias == s.Name
+		}
+		return hasOthers
+	})
+}
+
+// blinds reports whether a problem can keep its host from seeing the other hosts of a service.
+func blinds(p problem.Problem) bool {
+	return p.Code == problem.KeyLacking.Code || p.Code == problem.LinkDown.Code && p.Harm() != problem.Harmless
 }
 
 // concerns reports whether a problem of a service is about the clients of a host.

@@ -46,11 +46,22 @@ func (x *Duty) keyHolders() []netip.Addr {
 	if others == nil || x.db == nil {
 		return others
 	}
-	primary := topologyStore{x.db.dbBase}.cached().Primary
-	if slices.Contains(others, primary) || !primary.IsValid() && !keys.Required {
+	topology := topologyStore{x.db.dbBase}.cached()
+	if slices.Contains(others, topology.Primary) || !keys.Required && x.lacksPrimary(topology, others) {
 		return others
 	}
 	return nil
+}
+
+// lacksPrimary reports whether no primary can show which key counts, so that these hosts do: there
+// was none yet, or it was removed and one of them is a data host.
+func (x *Duty) lacksPrimary(t rules.Topology, withKey []netip.Addr) bool {
+	if !t.Primary.IsValid() {
+		return true
+	}
+	m, _ := x.Catalog.View().Member(t.Primary)
+	isRemoved := t.Primary != x.Self && (m.Set == nil || m.Status == catalog.Removed)
+	return isRemoved && slices.ContainsFunc(withKey, func(h netip.Addr) bool { return slices.Contains(t.DataHosts, h) })
 }
 
 // withOtherKey returns the candidates of an alias that do not work with a host that has these keys.

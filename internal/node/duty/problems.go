@@ -63,6 +63,9 @@ func (x *Duty) network() network {
 }
 
 func (x *Duty) problems() []problem.Problem {
+	if x.keyHolders() != nil { // it does not see the data hosts, so it would draw wrong conclusions
+		return x.keyProblems()
+	}
 	all, cfg, view := x.raised.Problems(), x.cfg.Load(), x.Catalog.View()
 	all = append(all, x.resources.problems(x.name)...)
 	all = append(all, x.keyProblems()...)

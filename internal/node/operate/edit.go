@@ -164,6 +164,14 @@ func (c *Commands) member(host string) (netip.Addr, error) {
 
 // ClearDead is `mrkmctl clear-dead-list`.
 func (c *Commands) ClearDead(ctx context.Context) (int, error) {
+	for m := range c.View().Members() {
+		if m.Status == catalog.Alive || m.Status == catalog.Unknown {
+			continue
+		}
+		if err := c.refuseRemoval(m.Owner); err != nil {
+			return 0, err
+		}
+	}
 	n, err := c.Gossip.ForgetDead(ctx)
 	if err == nil {
 		c.Log.Info("dead nodes forgotten by order of an operator", "nodes", n)

@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/cluster/call"
 	leases "murakumo/internal/cluster/exclusive"
 	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
@@ -218,6 +219,47 @@ func TestDataHostLosesKey(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		if slices.Contains(s.Database.Confirmers(begin), s.web.Addr) || s.web.Core().Leases.Token(sim.Service) != 0 {
 			s.t.Error("the web server has taken over")
+		}
+	})
+}
+
+// A replica that has missed a step names that as its fault. It reports no outage, and advises no takeover.
+func TestReplicaWithOtherKey(t *testing.T) {
+	withWebServer(t, []string{firstKey}, func(s keyStory) {
+		s.reload(s.data[1], secondKey)
+		time.Sleep(15 * time.Second)
+		for _, h := range s.data[:2] {
+			text := s.findings(h)
+			if !strings.Contains(text, "server-02 lacks the key") || strings.Contains(text, string(problem.LeaseAwaits.Code)) || strings.Contains(text, "DOWN") {
+				s.t.Errorf("%v shows:\n%s", h.Addr, text)
+			}
+			if state := standingOn(s.t, h).State; state == availability.Down {
+				s.t.Errorf("for %v, the database is %v", h.Addr, state)
+			}
+		}
+	})
+}
+
+// The refusals outlast the primary: a former data host can neither forget it, nor take its place when it is removed.
+func TestKeyOutlastsPrimary(t *testing.T) {
+	withWebServer(t, []string{firstKey}, func(s keyStory) {
+		ctx, web := s.t.Context(), s.web.Core()
+		s.addAlias()
+		for _, h := range s.data[1:] { // so that none takes over
+			order(s.t, h, control.Order{Action: control.Drain, Alias: sim.Service})
+		}
+		s.data[0].Kill()
+		time.Sleep(30 * time.Second)
+		_, clearErr := web.ClearDead(ctx)
+		if err := s.data[1].Core().DeleteNodes(ctx, []string{"server-01"}); err != nil {
+			s.t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		_, promoteErr := web.Promote(ctx, sim.Service, nil)
+		for command, err := range map[string]error{"clear-dead-list": clearErr, "promote": promoteErr} {
+			if !strings.Contains(fmt.Sprint(err), "this host lacks the key of "+sim.Service) {
+				s.t.Errorf("%s: %v", command, err)
+			}
 		}
 	})
 }
