@@ -73,10 +73,13 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 }
 
 // Contradiction returns the problem of a host whose own check fails, if all tests succeed there. Tests
-// that fail add nothing to what its own check says.
-func (c ClientCheck) Contradiction() []problem.Problem {
-	counting := selectTests(c.Tests, Test.counts)
-	if len(counting) == 0 || slices.ContainsFunc(counting, Test.fails) {
+// that fail add nothing to what its own check says. A single failure does not end a problem that stands.
+func (c ClientCheck) Contradiction(stands bool) []problem.Problem {
+	counting, refutes := selectTests(c.Tests, Test.counts), Test.fails
+	if stands {
+		refutes = Test.isConfirmed
+	}
+	if len(counting) == 0 || slices.ContainsFunc(counting, refutes) {
 		return nil
 	}
 	return []problem.Problem{problem.ReachedAnyway.With(c.arguments(Test{}, counting))}

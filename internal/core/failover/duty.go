@@ -179,8 +179,11 @@ func (d *dutyStep) publish() {
 func (d *dutyStep) updateStanding() {
 	d.Barred = d.isBarred()
 	d.Alone = d.isAlone()
-	d.Serving = d.hasDuty() && d.Returning && !d.Stopped && d.at.Unreachable == ""
+	d.Serving = d.hasDuty() && d.Returning && d.isReachable()
 }
+
+// isReachable reports whether this node runs on, and knows of nothing that keeps clients or other nodes away.
+func (d *dutyStep) isReachable() bool { return !d.Stopped && !d.at.Offline && d.at.Unreachable == "" }
 
 // isBarred reports whether other nodes are to treat this one as unhealthy, because it could not take the duty or should not have it.
 func (d *dutyStep) isBarred() bool {

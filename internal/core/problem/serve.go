@@ -26,7 +26,7 @@ var (
 		Code: "recursion-refused", Kind: KindConfiguration, Severity: Info, Spread: Shared, Lasts: time.Hour,
 		Title: "clients in a subnet of {host} cannot resolve names outside the cluster", Reason: "{client} was refused, because {subnet} is not private",
 		Remedy: "Write allow-recursion in the file there, with all networks whose clients may do so, and reload. Include {subnet} only if " +
-			"no strangers are in it. With that key, refusals are intended, and no problem.",
+			"no strangers are in it. With that key, refusing other clients is intended.",
 	})
 	LockedOut = Define[Lockout](Row{
 		Code: "locked-out", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, Lasts: 15 * time.Second,

@@ -66,7 +66,7 @@ func (s Service) Without(lost ...netip.Addr) Outlook {
 	isLeft := func(c Candidate) bool { return !slices.Contains(lost, c.Address) }
 	rest := s.Select(isLeft)
 	o := Outlook{Successors: s.successors(rest)}
-	hasActive := slices.ContainsFunc(rest, func(c Candidate) bool { return c.HasDuty() && (c.Healthy || c.Serving) && !c.ServesNobody })
+	hasActive := slices.ContainsFunc(rest, func(c Candidate) bool { return c.HasDuty() && c.Healthy && !c.ServesNobody })
 	// Without a successor, more voters would not help.
 	needsQuorum := hasActive || len(o.Successors) > 0 || !s.Quorum.Holds()
 	switch {
@@ -181,5 +181,5 @@ func (s Service) Needs(host netip.Addr, gone []netip.Addr) (Outlook, bool) {
 // is drained or never takes over.
 func (c Candidate) works() bool {
 	isHeldBack := c.IsAlive() && (c.Drained || c.Reserved)
-	return c.Serves() || c.Readiness >= Doubtful || isHeldBack && !c.Broken
+	return c.Serves() && c.Healthy || c.Readiness >= Doubtful || isHeldBack && !c.Broken
 }

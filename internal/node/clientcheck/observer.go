@@ -148,11 +148,15 @@ func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent boo
 			isUrgent = isUrgent || len(w.problems) > 0
 		}
 		o.watches[alias] = w
+		q := question{Series: w.series, Verdict: w.verdict(time.Now())}
+		if w.keepsVerdict() {
+			q.Verdict = verdict{State: recall(o.State, c).state}
+		}
 		for _, tester := range availability.Testers(service, o.Hears, w.refused) {
 			if plan[tester] == nil {
 				plan[tester] = map[string]question{}
 			}
-			plan[tester][alias] = question{Series: w.series, Verdict: w.verdict(time.Now())}
+			plan[tester][alias] = q
 		}
 	}
 	for alias, w := range before {
@@ -219,7 +223,7 @@ func (o *Observer) judge() (hasChecks bool) {
 		if w.judge(c, recall(o.State, c), time.Now()) {
 			o.announce(alias, w.expected, len(w.problems) > 0)
 		}
-		if w.expected == working || len(w.problems) > 0 { // otherwise the verdict of earlier tests stays
+		if !w.keepsVerdict() {
 			remember(o.State, alias, w.verdict(time.Now()))
 		}
 	}

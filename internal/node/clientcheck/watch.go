@@ -113,7 +113,7 @@ func (w *watch) failures(tested availability.ClientCheck, now time.Time) []probl
 
 // contradiction returns the problem of a service that should fail, and has not for a while.
 func (w *watch) contradiction(tested availability.ClientCheck, now time.Time) []problem.Problem {
-	found := tested.Contradiction()
+	found := tested.Contradiction(len(w.problems) > 0)
 	isAwaited := len(tested.Tests) == 0 && now.Sub(w.confirmed) < repliesCount // the first result
 	if len(found) == 0 && !isAwaited {
 		w.failed = now
@@ -137,6 +137,9 @@ func (w *watch) beginning(p problem.Problem) time.Time {
 	}
 	return p.Since
 }
+
+// keepsVerdict reports whether the verdict of earlier tests stays, because these fail as expected.
+func (w *watch) keepsVerdict() bool { return w.expected == failing && len(w.problems) == 0 }
 
 // verdict returns what failed tests mean for clients.
 func (w *watch) verdict(now time.Time) verdict {

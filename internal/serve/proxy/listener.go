@@ -40,12 +40,13 @@ type listener struct {
 	noBackendLog, noDescriptorLog, badHeaderLog loglimit.Limit
 	raised                                      problem.Set
 	headerless                                  atomic.Pointer[netip.Addr] // the latest client without a valid PROXY header
+	firstSenders                                []netip.Prefix             // accept-proxy-from before any reload
 }
 
 func newListener(c config.Proxy, log *slog.Logger) *listener {
 	l := &listener{
 		name: c.Name, pool: NewPool(c.Algorithm), log: log.With("listener", c.Name),
-		ejected: wake.New(), drained: wake.New(),
+		ejected: wake.New(), drained: wake.New(), firstSenders: c.AcceptProxyFrom,
 	}
 	l.cfg.Store(&c)
 	return l
@@ -96,8 +97,10 @@ func (l *listener) noBackend(client netip.AddrPort, tried int) {
 // badHeader logs that a client did not begin with a valid PROXY header.
 func (l *listener) badHeader(client netip.AddrPort, err error) {
 	if l.badHeaderLog.Allow() {
-		l.headerless.Store(new(client.Addr()))
-		l.raised.Raise(problem.NoProxyHeader.With(l.about(fmt.Sprintf("%v is in accept-proxy-from", client.Addr()))))
+		if !address.Admits(l.firstSenders, client.Addr()) { // otherwise it is a monitor or a scanner, as likely as not
+			l.headerless.Store(new(client.Addr()))
+			l.raised.Raise(problem.NoProxyHeader.With(l.about(fmt.Sprintf("a reload has added %v to accept-proxy-from", client.Addr()))))
+		}
 		l.log.Warn("proxy client was reset: no valid PROXY header", "client", client, "error", err, "suppressed", l.badHeaderLog.Suppressed())
 	}
 }

@@ -497,7 +497,8 @@ func TestClientChecksOfManyServices(t *testing.T) {
 func TestWrongHealthCheck(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		active, standby := c.Hosts[0], c.Hosts[2]
-		c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Served })
+		served := func(_, _ *sim.Host) sim.Way { return sim.Served }
+		c.World.SetWays(served)
 		c.Hosts[1].Break()
 		standby.Break()
 		time.Sleep(time.Minute)
@@ -505,6 +506,8 @@ func TestWrongHealthCheck(t *testing.T) {
 		active.Break()
 		isDegraded := hasState(t, standby, availability.Degraded, "but its client-check succeeds")
 		c.Within(time.Minute, "degraded", isDegraded)
+		c.World.SetWays(nil)
+		time.AfterFunc(time.Second, func() { c.World.SetWays(served) }) // one lost test changes nothing
 		c.Holds(20*time.Second, "degraded", isDegraded)
 		wantWords(t, historyOn(t, standby, sim.Service, broken).Text(), "is degraded", "!down", "!outage")
 
@@ -518,7 +521,7 @@ func TestWrongHealthCheck(t *testing.T) {
 		c.Within(time.Minute, "up", findsState(t, standby, availability.Up))
 		time.Sleep(time.Second)
 		periods := slices.DeleteFunc(historyOn(t, standby, sim.Service, broken).Periods, func(p availability.Period) bool { return p.State != availability.Down })
-		if len(periods) != 1 || periods[0].From.Sub(failed).Abs() > 3*time.Second {
+		if len(periods) != 1 || periods[0].From.Sub(failed).Abs() > 4*time.Second {
 			t.Errorf("the testers have failed since %v, and the outages are %+v", failed, periods)
 		}
 		return active

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -20,12 +21,21 @@ type lockouts struct {
 // permission is a key of the configuration that admits clients.
 type permission struct {
 	key    string
+	list   func(*local.Rules) []netip.Prefix
 	admits func(*local.Rules, netip.Addr) bool
 }
 
 var (
-	toQuery   = permission{"allow-query", (*local.Rules).MayQuery}
-	toRecurse = permission{"allow-recursion", (*local.Rules).MayRecurse}
+	toQuery = permission{
+		key:    "allow-query",
+		list:   func(r *local.Rules) []netip.Prefix { return r.AllowQuery },
+		admits: (*local.Rules).MayQuery,
+	}
+	toRecurse = permission{
+		key:    "allow-recursion",
+		list:   func(r *local.Rules) []netip.Prefix { return r.AllowRecursion },
+		admits: func(r *local.Rules, client netip.Addr) bool { return r.MayQuery(client) && r.MayRecurse(client) },
+	}
 )
 
 type lockout struct {
@@ -36,7 +46,7 @@ type lockout struct {
 // noteLockout takes a client that was refused for lack of a permission.
 func (s *Server) noteLockout(p *policy, client netip.Addr, lacks permission) {
 	client = client.Unmap()
-	if p.earlier == nil || !client.IsPrivate() || !lacks.admits(p.earlier, client) {
+	if earlier := p.earlier[lacks.key]; earlier == nil || !client.IsPrivate() || !lacks.admits(earlier, client) {
 		return
 	}
 	if subnet, near := s.own.subnetOf(client); near && s.lockouts.limit.Allow() {
@@ -53,7 +63,14 @@ func (l *lockouts) problems(p *policy) []problem.Problem {
 	return l.raised.Problems()
 }
 
-// admitSame reports whether two rules admit the same clients.
-func admitSame(a, b *local.Rules) bool {
-	return slices.Equal(a.AllowQuery, b.AllowQuery) && slices.Equal(a.AllowRecursion, b.AllowRecursion)
+// earlierRules returns what follows a policy in policy.earlier.
+func earlierRules(before *policy, next *local.Rules) map[string]*local.Rules {
+	earlier := map[string]*local.Rules{}
+	maps.Copy(earlier, before.earlier)
+	for _, p := range []permission{toQuery, toRecurse} {
+		if before.rules != nil && !slices.Equal(p.list(before.rules), p.list(next)) {
+			earlier[p.key] = before.rules
+		}
+	}
+	return earlier
 }

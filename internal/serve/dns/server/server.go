@@ -85,8 +85,8 @@ type Server struct {
 // policy is the part of the configuration that can change while the server runs.
 type policy struct {
 	rules      *local.Rules
-	earlier    *local.Rules // the latest ones that admitted other clients; nil: there were none
-	identifier string       // rules.Identifier()
+	earlier    map[string]*local.Rules // for each key that admits clients, the latest rules with another value
+	identifier string                  // rules.Identifier()
 	routes     *forward.Routes
 	limiter    *limiter // nil: no limit
 	own        *ownAddresses
@@ -125,9 +125,7 @@ func (s *Server) Change(cfg config.DNS, host string) {
 		own: &s.own, rules: rules, identifier: rules.Identifier(), superseded: make(chan struct{}),
 		routes: s.forwarder.Route(cfg.Resolvers, cfg.Cache, before.routes),
 	}
-	if next.earlier = before.earlier; before.rules != nil && !admitSame(before.rules, rules) {
-		next.earlier = before.rules
-	}
+	next.earlier = earlierRules(before, rules)
 	if next.limiter = before.limiter; cfg.RateLimit == 0 {
 		next.limiter = nil
 	} else if l := before.limiter; l == nil || l.rate != cfg.RateLimit || l.slip != cfg.RateSlip {
