@@ -132,7 +132,9 @@ func changeTo(s availability.Standing, look Look) change {
 
 // newFailure returns when the check of a service succeeded last, if its failure has just left the service without a host.
 func (s *States) newFailure(standing availability.Standing, look Look) (since time.Time, found bool) {
-	if !standing.Vacant || !standing.Since.IsZero() || s.latest[standing.Subject].state != availability.Up {
+	before := s.latest[standing.Subject].state
+	wasServed := before == availability.Up || before == availability.Degraded
+	if !standing.Vacant || !standing.Since.IsZero() || !wasServed {
 		return since, false
 	}
 	for _, p := range look.Problems {
