@@ -116,6 +116,7 @@ type shared struct {
 	rest         failover.Rest
 	foreign      atomic.Pointer[missingAddress] // nil while the address of this node is on this machine
 	ownInterface string                         // where that address was seen last; only findAddress uses it
+	finding      sync.Mutex                     // guards ownInterface: Decide and Run both look at their start
 	// restarts reports that this daemon ends, and leaves its duties to the next one.
 	restarts atomic.Bool
 }
@@ -321,6 +322,8 @@ func (m missingAddress) String() string {
 
 // findAddress finds out whether the address of this node is on this machine.
 func (d *Duties) findAddress() {
+	d.finding.Lock()
+	defer d.finding.Unlock()
 	switch missing := d.foreign.Load(); {
 	case len(d.single.List()) == 0:
 	case d.VIPs.Has(d.Self):
