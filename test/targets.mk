@@ -15,8 +15,9 @@ TESTENV = env PATH="$$($(GO) env GOROOT)/bin:$$PATH" CGO_ENABLED=0 GOFLAGS='-tri
 RAPID_SEED = $(if $(MURAKUMO_SOAK),0,1)
 
 # go test with a short report. -count=1, because the cache of results does not know the machine.
-GOTEST   = $(TESTENV) go run ./test/gotest -vet=off -count=1 -timeout $(if $(MURAKUMO_SOAK),3h,15m)
-RACETEST = $(TESTENV) CGO_ENABLED=1 go run -race ./test/gotest -vet=off -count=1 -timeout $(if $(MURAKUMO_SOAK),3h,15m) -race
+# The time limit is for the simulation, which needs 4 minutes of CPU time, and gets only what the servers leave.
+GOTEST   = $(TESTENV) go run ./test/gotest -vet=off -count=1 -timeout $(if $(MURAKUMO_SOAK),3h,30m)
+RACETEST = $(TESTENV) CGO_ENABLED=1 go run -race ./test/gotest -vet=off -count=1 -timeout $(if $(MURAKUMO_SOAK),3h,30m) -race
 UNITS    = $$($(GO) list ./... | grep -v -e /test/e2e -e /test/mutants)
 
 .PHONY: format
