@@ -133,7 +133,7 @@ var (
 	hangs = Define[problem.AliasDetail](problem.Row{
 		Code: "last-copy-hangs", Severity: problem.Critical, Clients: problem.AllClients,
 		After:    3 * time.Second, // a takeover ends it
-		Explains: append([]problem.Code{unexamined.Code}, withoutData...),
+		Explains: append([]problem.Code{unexamined.Code, silent.Code}, withoutData...),
 		Title:    "the server of {alias} on {host} hangs, and its memory may be the last complete copy",
 		Reason:   "{detail}",
 		Remedy:   notKilled + " To give up what it has not saved, kill it.", Besides: notKilled,
@@ -242,7 +242,9 @@ func Problems(alias string, h Host) []problem.Problem {
 
 // lostPrimary continues the problem of a primary that the rules have given up, until its host has published that.
 func (h Host) lostPrimary(alias string) (all List) {
-	all.Add(h.Serves && h.Summary.Role.Is(RoleHalted, RoleStopping), silent.With(problem.AliasDetail{Alias: alias}))
+	d := h.Summary
+	isGivenUp := d.Hangs || d.Down || d.Role.Is(RoleHalted, RoleStopping)
+	all.Add(h.Serves && isGivenUp, silent.With(problem.AliasDetail{Alias: alias}))
 	return all
 }
 
