@@ -175,7 +175,8 @@ func (d *databases) endAll(t *testing.T, h *host) {
 		kill(pids, syscall.SIGKILL)
 		time.Sleep(50 * time.Millisecond)
 	}
-	if !slices.ContainsFunc(d.data, func(h *host) bool { return h.daemon.alive() }) {
+	runs := func(h *host) bool { return h.daemon.alive() && len(pidsIn(h.ns)) > 0 } // the end of a process is noted late
+	if !slices.ContainsFunc(d.data, runs) {
 		d.allOffAt = time.Now()
 	}
 }
