@@ -15,6 +15,7 @@ import (
 
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
+	"murakumo/internal/host/systemd"
 )
 
 // process finds, starts and stops the server's process.
@@ -174,7 +175,7 @@ func (p *process) unit() string {
 
 // stopUnit stops systemd from restarting the server.
 func (p *process) stopUnit(ctx context.Context) error {
-	if !service.HasSystemd() {
+	if !systemd.Runs() {
 		return nil
 	}
 	_, err := service.Output(exec.CommandContext(ctx, "systemctl", "stop", p.unit()))

@@ -13,7 +13,7 @@ import (
 
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/fault"
-	"murakumo/internal/database/service"
+	"murakumo/internal/host/systemd"
 )
 
 // accessRules maintains the daemon's lines in pg_hba.conf and pg_ident.conf, and installs the
@@ -47,7 +47,7 @@ func (ar *accessRules) claim(ctx context.Context) (changed bool, err error) {
 	ar.mu.Lock()
 	defer ar.mu.Unlock()
 	ar.claimed.Store(true)
-	if service.HasSystemd() {
+	if systemd.Runs() {
 		if err := ar.unit.installDropIn(ctx, unitDir); err != nil {
 			return false, fmt.Errorf("make PostgreSQL start as a replica: %w", err)
 		}

@@ -16,6 +16,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
+	"murakumo/internal/host/systemd"
 )
 
 // installation is what belongs to a data directory: programs, configuration, systemd unit and
@@ -47,7 +48,7 @@ func (boundedFS) ReadFile(name string) ([]byte, error) { return datadir.Read("/"
 // configuration names, or "".
 func findInstallation(data, unit string) (installation, error) {
 	h, err := locate(hostFS, dataDirOf, data, unit)
-	if err == nil && h.unit == "" && service.HasSystemd() {
+	if err == nil && h.unit == "" && systemd.Runs() {
 		err = noUnit.With(dataPath{Path: data}).Err()
 		if others := DataDirs(); len(others) > 0 {
 			err = otherDataDirs.With(dataChoice{Path: data, Others: others}).Err()

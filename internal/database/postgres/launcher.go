@@ -13,6 +13,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
+	"murakumo/internal/host/systemd"
 )
 
 // launcher starts the server, always as a replica.
@@ -77,7 +78,7 @@ func (la *launcher) start(ctx context.Context, primary string) error {
 	if err := la.service().Start(ctx, la.background); err != nil {
 		return err
 	}
-	if service.HasSystemd() && la.install.hasUmbrellaUnit() {
+	if systemd.Runs() && la.install.hasUmbrellaUnit() {
 		la.background.Go(startUmbrellaUnit)
 	}
 	return nil

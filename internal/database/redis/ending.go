@@ -11,6 +11,7 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/service"
+	"murakumo/internal/host/systemd"
 )
 
 // This file reads from the log why the server has ended. A line only chooses among known words.
@@ -22,7 +23,7 @@ func (c *controller) MarkLog(ctx context.Context) func(context.Context) database
 	_, size := readLog(ctx, s, 0)
 	return func(ctx context.Context) database.Ending {
 		trace := service.Trace{Product: productName(c.config.path), Since: since, Parse: parseEnding}
-		if service.HasSystemd() {
+		if systemd.Runs() {
 			trace.Unit = c.unit.find(ctx)
 		}
 		trace.Log = func() []byte {

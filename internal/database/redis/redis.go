@@ -13,7 +13,7 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/program"
-	"murakumo/internal/database/service"
+	"murakumo/internal/host/systemd"
 )
 
 // The daemon's keys in database 0. Hosts with other releases use the same names.
@@ -49,7 +49,7 @@ var _ program.Builtin = (*controller)(nil)
 func New(o database.ServerOptions) *program.Server {
 	c := newController(o)
 	c.inDaemon = true
-	c.revives = service.HasSystemd() && os.Geteuid() == 0
+	c.revives = systemd.Runs() && os.Geteuid() == 0
 	return program.Over(o, c)
 }
 

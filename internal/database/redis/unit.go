@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/database/service"
+	"murakumo/internal/host/systemd"
 )
 
 // serverUnit finds the systemd unit of the server, and starts it again after it has failed.
@@ -44,8 +45,8 @@ func (u *serverUnit) ofProcess(ctx context.Context) string {
 		return ""
 	}
 	defer p.Release()
-	unit := service.UnitOf(p.Pid)
-	if unit != "" && service.IsMainProcess(ctx, unit, p.Pid) { // otherwise its start may do anything
+	unit := systemd.UnitOf(p.Pid)
+	if unit != "" && systemd.IsMainProcess(ctx, unit, p.Pid) { // otherwise its start may do anything
 		u.name.Store(&unit)
 	}
 	return unit
@@ -79,7 +80,7 @@ func (u *serverUnit) find(ctx context.Context) string {
 	if known := u.name.Load(); known != nil {
 		return *known
 	}
-	units, err := service.FindUnits(ctx, func(command []string) bool { return startsServer(command, u.config.path) })
+	units, err := systemd.FindUnits(ctx, func(command []string) bool { return startsServer(command, u.config.path) })
 	if err != nil {
 		return ""
 	}

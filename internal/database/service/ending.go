@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"murakumo/internal/database"
+	"murakumo/internal/host/systemd"
 )
 
 // This file finds out why a server has ended. No text of a log leaves it: a line only chooses among
@@ -35,10 +36,10 @@ const lastLinesWithin = 200 * time.Millisecond
 // Ending returns what the server has logged, or else what systemd has seen. A server that is killed
 // logs nothing, and one without a file logs to the journal.
 func (t Trace) Ending(ctx context.Context) database.Ending {
-	hasUnit := t.Unit != "" && HasSystemd()
-	var state properties
+	hasUnit := t.Unit != "" && systemd.Runs()
+	var state systemd.Properties
 	if hasUnit { // at once, because the next start clears it. After an error, it is empty
-		state, _ = showOne(ctx, "Result,ExecMainCode,ExecMainStatus", t.Unit)
+		state, _ = systemd.ReadOne(ctx, "Result,ExecMainCode,ExecMainStatus", t.Unit)
 	}
 	select {
 	case <-time.After(lastLinesWithin):
@@ -47,7 +48,7 @@ func (t Trace) Ending(ctx context.Context) database.Ending {
 	found := t.Parse(t.Log())
 	if found.Reason == "" && hasUnit {
 		lines := journal(ctx, t.Unit, t.Since)
-		found = mostPrecise(found, t.Parse(lines), endingInJournal(lines), state.ending())
+		found = mostPrecise(found, t.Parse(lines), endingInJournal(lines), endingOfUnit(state))
 	}
 	found.Product = t.Product
 	return found
@@ -131,9 +132,9 @@ func endingInJournal(lines []byte) (found database.Ending) {
 // The values of ExecMainCode for a process that a signal has ended, see waitid(2).
 const codeKilled, codeDumped = "2", "3"
 
-// ending returns how the main process of a unit has ended. The journal lacks that if its disk is
+// endingOfUnit returns how the main process of a unit has ended. The journal lacks that if its disk is
 // full, and if the unit ignores failures, as Debian's unit of PostgreSQL does.
-func (p properties) ending() database.Ending {
+func endingOfUnit(p systemd.Properties) database.Ending {
 	switch code := p["ExecMainCode"]; {
 	case p["Result"] == "oom-kill":
 		return Crash(outOfMemory)

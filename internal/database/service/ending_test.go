@@ -25,7 +25,7 @@ func TestEndingInJournal(t *testing.T) {
 
 // TestMostPrecise: systemd adds the signal to a crash, and does not turn a shutdown into one.
 func TestMostPrecise(t *testing.T) {
-	killed, shutDown := properties{"ExecMainCode": "2", "ExecMainStatus": "9"}.ending(), database.Ending{Kind: database.ShutDown}
+	killed, shutDown := endingOfUnit(map[string]string{"ExecMainCode": "2", "ExecMainStatus": "9"}), database.Ending{Kind: database.ShutDown}
 	if got := mostPrecise(Crash(), shutDown, killed); got != Crash("signal 9 (SIGKILL)") {
 		t.Errorf("a crash without a reason: %+v", got)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/host/systemd"
 	"murakumo/internal/lib/shell"
 )
 
@@ -45,7 +46,7 @@ func (s Service) Failure(fallback string) error {
 // unit.
 func (s *LogPosition) Find(unit string, find func(log []byte) string) string {
 	found := find(s.Read())
-	if found == "" && HasSystemd() { // the server has not begun its own log yet, or has none
+	if found == "" && systemd.Runs() { // the server has not begun its own log yet, or has none
 		ctx, cancel := context.WithTimeout(context.Background(), journalTimeout)
 		defer cancel()
 		found = find(journal(ctx, unit, s.at))
@@ -55,7 +56,7 @@ func (s *LogPosition) Find(unit string, find func(log []byte) string) string {
 
 // logs returns where an operator finds out why the server does not run.
 func (s Service) logs() string {
-	if !HasSystemd() {
+	if !systemd.Runs() {
 		return shell.List(s.Log(), " and ")
 	}
 	sources := []string{"journalctl -u " + string(shell.Word(s.Unit))}

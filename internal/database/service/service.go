@@ -17,6 +17,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/host/systemd"
 )
 
 // Service is a server as this host runs it.
@@ -109,7 +110,7 @@ func (s Service) Start(ctx context.Context, background *sync.WaitGroup) error {
 
 func (s Service) command(ctx context.Context) *exec.Cmd {
 	var cmd *exec.Cmd
-	if HasSystemd() {
+	if systemd.Runs() {
 		cmd = restartCommand(ctx, s.Unit)
 	} else {
 		cmd = s.Command(ctx)

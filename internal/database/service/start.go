@@ -5,6 +5,8 @@ import (
 	"errors"
 	"os/exec"
 	"time"
+
+	"murakumo/internal/host/systemd"
 )
 
 // This file starts the unit of a server. systemd and operators also start and stop that unit, and
@@ -17,7 +19,7 @@ import (
 // last server, or would wait for the restart delay of the unit. In the usual job mode, the command
 // would cancel a stop that is under way.
 func restartCommand(ctx context.Context, unit string, flags ...string) *exec.Cmd {
-	_, _ = systemctl(ctx, "reset-failed", "--", unit)
+	_, _ = systemd.Systemctl(ctx, "reset-failed", "--", unit)
 	args := append([]string{"restart", "--job-mode=fail"}, flags...)
 	return exec.CommandContext(ctx, "systemctl", append(args, unit)...)
 }
@@ -27,29 +29,29 @@ var errDaemonStops = errors.New("the daemon stops, and starts no server any more
 
 // stateBeforeStart returns the state of a unit, or errDaemonStops. daemon is the unit of the daemon,
 // or "".
-func stateBeforeStart(ctx context.Context, unit, daemon string) (properties, error) {
+func stateBeforeStart(ctx context.Context, unit, daemon string) (systemd.Properties, error) {
 	const names = "ActiveState,Job,InactiveExitTimestampMonotonic"
 	if daemon == "" {
-		return showOne(ctx, names, unit)
+		return systemd.ReadOne(ctx, names, unit)
 	}
 	// In this order, a stop of both units that has ended for the server shows for the daemon.
-	both, err := show(ctx, names, unit, daemon)
+	both, err := systemd.Read(ctx, names, unit, daemon)
 	switch {
 	case err != nil:
 		return nil, err
 	case len(both) != 2:
 		return nil, errors.New("systemd does not know the unit " + unit)
-	case both[1].isStopping():
+	case isStopping(both[1]):
 		return nil, errDaemonStops
 	}
 	return both[0], nil
 }
 
-func (p properties) isStopping() bool { return p["ActiveState"] == "deactivating" }
+func isStopping(p systemd.Properties) bool { return p["ActiveState"] == "deactivating" }
 
 // isBusy reports whether systemd is about to start or stop a unit, or does so. The delay before an
 // automatic restart does not count.
-func (p properties) isBusy() bool { return p["Job"] != "" || p.isStopping() }
+func isBusy(p systemd.Properties) bool { return p["Job"] != "" || isStopping(p) }
 
 // busyTimeout is how long systemd may take until a server has a process, or until it has ended.
 const busyTimeout = 3 * time.Second
@@ -58,15 +60,15 @@ const busyTimeout = 3 * time.Second
 // soon as a server runs. Debian's unit of PostgreSQL can wait for ever for a server that was killed,
 // so the wait has a timeout. After an error, the server must not be started.
 func (s Service) AwaitTurn(ctx context.Context) error {
-	if !HasSystemd() {
+	if !systemd.Runs() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, busyTimeout)
 	defer cancel()
 	err := Until(ctx, "systemd has ended its work", func() (bool, error) {
-		state, err := stateBeforeStart(ctx, s.Unit, ownUnit())
+		state, err := stateBeforeStart(ctx, s.Unit, systemd.OwnUnit())
 		_, running := s.Process()
-		return running || !state.isBusy(), err
+		return running || !isBusy(state), err
 	})
 	if errors.Is(err, errDaemonStops) {
 		return errDaemonStops
@@ -86,14 +88,14 @@ type Reviver struct {
 // Revive orders the start of a unit that has failed, and reports whether it has. It does not wait
 // for the server.
 func (r *Reviver) Revive(ctx context.Context, unit string) (ordered bool, err error) {
-	state, err := stateBeforeStart(ctx, unit, ownUnit())
+	state, err := stateBeforeStart(ctx, unit, systemd.OwnUnit())
 	if err != nil {
 		return false, err
 	}
 	lastStart := state["InactiveExitTimestampMonotonic"]
 	isPending := state["ActiveState"] == "inactive" && lastStart == r.pendingSince
 	hasFailed := state["ActiveState"] == "failed" || isPending
-	if !hasFailed || state.isBusy() {
+	if !hasFailed || isBusy(state) {
 		return false, nil
 	}
 	r.pendingSince = lastStart

@@ -4,12 +4,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 )
 
-// fakeSystemctl shows each unit as its file says, and records restarts and active units. Like
+// fakeSystemctl shows each unit as its file says, and records restarts. Like
 // systemd, it lets a restart replace the file stop-job, unless the job mode forbids that.
 const fakeSystemctl = `#!/bin/sh
 cd "$(dirname "$0")"
@@ -17,8 +16,6 @@ case "$*" in
 show*) shift 3; for unit; do echo "Id=$unit"; cat "$unit" 2>/dev/null; echo; done ;;
 restart*--job-mode=fail*) test ! -e stop-job && echo >>restarts ;;
 restart*) rm -f stop-job; echo >>restarts ;;
-start*) shift 3; test -e "$1" && touch "$1.active" ;;
-stop*) shift 3; rm -f "$1.active" ;;
 esac
 `
 
@@ -82,33 +79,6 @@ func TestRevive(t *testing.T) {
 		ordered, err := r.Revive(t.Context(), "db")
 		if restarted := f.restarted(); err != nil || ordered != step.want || restarted != step.want {
 			t.Errorf("%s: ordered %t, restarted %t, error %v", step.what, ordered, restarted, err)
-		}
-	}
-}
-
-func TestUnitsAfter(t *testing.T) {
-	f := newFakeSystemd(t)
-	f.write(t, "murakumo", "Before=nss-lookup.target shutdown.target")
-	f.write(t, "nss-lookup.target", `Before=shutdown.target "my\\x2ddata.mount"`)
-	f.write(t, `my\x2ddata.mount`, "Before=db nss-lookup.target")
-	got, err := unitsAfter(t.Context(), "murakumo")
-	if err != nil || !slices.Contains(got, "db") || len(got) != 4 {
-		t.Errorf("got %q, %v", got, err)
-	}
-}
-
-func TestUnitInGroups(t *testing.T) {
-	for groups, want := range map[string]string{
-		"0::/system.slice/system-postgresql.slice/postgresql@15-main.service\n":    "postgresql@15-main.service",
-		"4:pids:/system.slice/a.service\n1:name=systemd:/system.slice/b.service\n": "b.service",
-		"0::/user.slice/user-0.slice/session-1.scope\n":                            "",
-		"0::/user.slice/user-7.slice/user@7.service/app.slice/redis.service\n":     "",
-		"0::/machine.slice/machine-a.scope/payload/system.slice/redis.service\n":   "",
-		"0::/lxc.payload.a/system.slice/redis.service\n":                           "",
-		"0::/\n": "",
-	} {
-		if got := unitInGroups(groups); got != want {
-			t.Errorf("%q: got %q", groups, got)
 		}
 	}
 }

@@ -30,7 +30,7 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/product"
-	"murakumo/internal/database/service"
+	"murakumo/internal/host/systemd"
 )
 
 // The arguments that make the program a worker.
@@ -131,7 +131,7 @@ func start(work string, o order, socket *os.File) (cmd *exec.Cmd, err error) {
 	}
 	plain := []string{fmt.Sprintf("/proc/%d/exe", os.Getpid()), work, o.Alias} // an upgrade may have replaced the file
 	attempts := [][]string{plain}
-	if service.HasSystemd() {
+	if systemd.Runs() {
 		description := "--description=Murakumo copies the data of " + o.Alias
 		inScope := append([]string{"systemd-run", "--scope", "--quiet", "--collect", description}, plain...)
 		attempts = [][]string{inScope, plain}

@@ -7,7 +7,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
-	"murakumo/internal/database/service"
+	"murakumo/internal/host/systemd"
 )
 
 // This file makes a shutdown of the host a planned move.
@@ -32,7 +32,7 @@ type stopOrder struct {
 // run orders the stop for each run of the server, until ctx is done.
 func (o *stopOrder) run(ctx context.Context) {
 	server, ok := o.server.(database.Supervised)
-	if !ok || !service.CanOrderStop() {
+	if !ok || !systemd.CanOrderStop() {
 		return
 	}
 	for {
@@ -65,7 +65,7 @@ func (o *stopOrder) order(ctx context.Context, server database.Supervised) error
 	if unit == "" || unit == o.orderedUnit {
 		return nil
 	}
-	if err := service.OrderStop(ctx, unit); err != nil {
+	if err := systemd.OrderStop(ctx, unit); err != nil {
 		return err
 	}
 	o.orderedUnit = unit

@@ -1,7 +1,8 @@
-package service
+package systemd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,8 +10,8 @@ import (
 	"strings"
 )
 
-// This file makes systemd stop the daemon before the server when the host shuts down. The daemon
-// can then move a primary in the planned way.
+// This file makes systemd stop the daemon before a server when the host shuts down. The daemon
+// can then move a primary, or a service with units, in the planned way.
 //
 // An order between the two units would hold for starts, too. A daemon would then wait for a server
 // that recovers, and a start of the server would wait for a daemon that stops. So a target stands
@@ -31,17 +32,39 @@ IgnoreOnIsolate=yes
 const networkUnit = "network.target"
 
 // CanOrderStop reports whether this daemon is a service of systemd that may add units.
-func CanOrderStop() bool { return HasSystemd() && os.Geteuid() == 0 && ownUnit() != "" }
+func CanOrderStop() bool { return Runs() && os.Geteuid() == 0 && OwnUnit() != "" }
 
 // OrderStop makes the next shutdown stop this daemon before the unit of a server, and before the
 // network. It changes no existing unit, so systemd needs no reload.
 func OrderStop(ctx context.Context, unit string) error {
-	return orderStop(ctx, ownUnit(), unit, runtimeUnits)
+	return orderStop(ctx, OwnUnit(), unit, runtimeUnits)
+}
+
+// OrderStop is the function of that name, but without an error where nothing can be ordered. A unit
+// that starts after the daemon stops before it, and the daemon then moves its service.
+func (Client) OrderStop(ctx context.Context, name string) error {
+	unit, ok := fullName(name)
+	if !ok || !CanOrderStop() {
+		return nil
+	}
+	err := OrderStop(ctx, unit)
+	if _, ok := errors.AsType[stopsFirstError](err); ok {
+		return nil
+	}
+	return err
+}
+
+// stopsFirstError means that the order of a server and the daemon is the other way round.
+type stopsFirstError struct{ server, daemon string }
+
+func (e stopsFirstError) Error() string {
+	return fmt.Sprintf("%s starts after %s, and so stops first: remove that order, "+
+		"which can also be After=nss-lookup.target", e.server, e.daemon)
 }
 
 // orderStop is OrderStop for the unit of a daemon. It writes the target into unitDir.
 func orderStop(ctx context.Context, daemon, unit, unitDir string) error {
-	found, err := showOne(ctx, "Id", unit)
+	found, err := ReadOne(ctx, "Id", unit)
 	if err != nil {
 		return err
 	}
@@ -56,15 +79,14 @@ func orderStop(ctx context.Context, daemon, unit, unitDir string) error {
 	target := stopOrderName(daemon, server)
 	// systemd would break the cycle by leaving out the stop of any unit in it.
 	if slices.Contains(later, server) || slices.Contains(later, networkUnit) {
-		_, _ = systemctl(ctx, "stop", "--job-mode=ignore-dependencies", "--", target) // it may not exist
-		return fmt.Errorf("%s starts after %s, and so stops first: remove that order, "+
-			"which can also be After=nss-lookup.target", server, daemon)
+		_, _ = Systemctl(ctx, "stop", "--job-mode=ignore-dependencies", "--", target) // it may not exist
+		return stopsFirstError{server, daemon}
 	}
 	if err := writeUnit(filepath.Join(unitDir, target), fmt.Sprintf(stopOrderUnit, daemon, server)); err != nil {
 		return err
 	}
 	// In the usual mode, this start would wait for a server that starts, and hold up the next daemon.
-	_, err = systemctl(ctx, "start", "--job-mode=ignore-dependencies", "--", target)
+	_, err = Systemctl(ctx, "start", "--job-mode=ignore-dependencies", "--", target)
 	return err
 }
 
@@ -88,15 +110,13 @@ func writeUnit(file, text string) error {
 // unitsAfter returns all units that start after a unit, directly or by way of others.
 func unitsAfter(ctx context.Context, unit string) (all []string, err error) {
 	for next := []string{unit}; len(next) > 0; {
-		units, err := show(ctx, "Before", next...)
+		units, err := Read(ctx, "Before", next...)
 		if err != nil {
 			return nil, err
 		}
 		known := len(all)
 		for _, u := range units {
-			for later := range strings.FieldsSeq(u["Before"]) {
-				// systemctl prints a name with a backslash as a word of the shell.
-				later = strings.ReplaceAll(strings.Trim(later, `"`), `\\`, `\`)
+			for _, later := range u.units("Before") {
 				if !slices.Contains(all, later) {
 					all = append(all, later)
 				}

@@ -1,7 +1,10 @@
-package service
+// Package systemd starts, stops and watches the units of this host, with systemctl.
+package systemd
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,8 +15,8 @@ import (
 
 // This file asks systemd about its units.
 
-// HasSystemd reports whether systemd starts the servers of this host.
-func HasSystemd() bool {
+// Runs reports whether systemd starts the services of this host.
+func Runs() bool {
 	_, err := os.Stat(runtimeUnits)
 	return err == nil
 }
@@ -21,38 +24,57 @@ func HasSystemd() bool {
 // runtimeUnits is the directory of the units that last until the next boot. It is in memory.
 const runtimeUnits = "/run/systemd/system"
 
-// systemctl runs a command of systemctl, and returns its output.
-func systemctl(ctx context.Context, args ...string) (string, error) {
-	return Output(exec.CommandContext(ctx, "systemctl", args...))
+// Systemctl runs a command of systemctl, and returns its output. An error has systemctl's own words.
+func Systemctl(ctx context.Context, args ...string) (string, error) {
+	out, err := exec.CommandContext(ctx, "systemctl", args...).Output()
+	if err == nil {
+		return string(out), nil
+	}
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(exit.Stderr) > 0 {
+		first, _, _ := strings.Cut(string(exit.Stderr), "\n") // the rest is advice
+		return "", errors.New("systemctl: " + printable(first))
+	}
+	return "", fmt.Errorf("systemctl: %w", cmp.Or(ctx.Err(), err))
 }
 
-// properties are some properties of a unit, by their names in org.freedesktop.systemd1(5).
-type properties map[string]string
+// Properties are some properties of a unit, by their names in org.freedesktop.systemd1(5).
+type Properties map[string]string
 
-// show returns properties of units. names is a list with commas. A unit can be a pattern.
-func show(ctx context.Context, names string, units ...string) ([]properties, error) {
-	out, err := systemctl(ctx, append([]string{"show", "--property=Id," + names, "--"}, units...)...)
-	return parseProperties(out), err
-}
-
-// parseProperties reads the output of systemctl show, which has an empty line between two units.
-func parseProperties(out string) (all []properties) {
-	for block := range strings.SplitSeq(out, "\n\n") {
-		unit := properties{}
-		for line := range strings.Lines(block) {
-			name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-			unit[name] = strings.TrimSpace(unit[name] + " " + value) // a list can have several lines
-		}
-		if unit["Id"] != "" {
-			all = append(all, unit)
+// units returns the units that some properties list.
+func (p Properties) units(names ...string) (all []string) {
+	for _, name := range names {
+		for unit := range strings.FieldsSeq(p[name]) {
+			// systemctl prints a name with a backslash as a word of the shell.
+			all = append(all, strings.ReplaceAll(strings.Trim(unit, `"`), `\\`, `\`))
 		}
 	}
 	return all
 }
 
-// showOne returns properties of one unit. Its property Id is its full name, and no alias.
-func showOne(ctx context.Context, names, unit string) (properties, error) {
-	all, err := show(ctx, names, unit)
+// Read returns properties of units. names is a list with commas. A unit can be a pattern.
+func Read(ctx context.Context, names string, units ...string) ([]Properties, error) {
+	out, err := Systemctl(ctx, append([]string{"show", "--property=Id," + names, "--"}, units...)...)
+	return parseProperties(out), err
+}
+
+// parseProperties reads the output of systemctl show, which has an empty line between two units.
+func parseProperties(out string) (all []Properties) {
+	unit := Properties{}
+	for block := range strings.SplitSeq(out, "\n\n") {
+		for line := range strings.Lines(block) {
+			name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+			unit[name] = strings.TrimSpace(unit[name] + " " + value) // a list can have several lines
+		}
+		if unit["Id"] != "" { // otherwise the empty line is part of a command, and those come before Id
+			all, unit = append(all, unit), Properties{}
+		}
+	}
+	return all
+}
+
+// ReadOne returns properties of one unit. Its property Id is its full name, and no alias.
+func ReadOne(ctx context.Context, names, unit string) (Properties, error) {
+	all, err := Read(ctx, names, unit)
 	if err != nil {
 		return nil, err
 	}
@@ -62,8 +84,8 @@ func showOne(ctx context.Context, names, unit string) (properties, error) {
 	return all[0], nil
 }
 
-// ownUnit returns the unit of this daemon, or "".
-func ownUnit() string { return UnitOf(os.Getpid()) }
+// OwnUnit returns the unit of this daemon, or "".
+func OwnUnit() string { return UnitOf(os.Getpid()) }
 
 // UnitOf returns the system service that a process belongs to, or "".
 func UnitOf(pid int) string {
@@ -93,13 +115,13 @@ func unitInGroups(groups string) string {
 // IsMainProcess reports whether a process is the one that a unit runs, and not one that the unit
 // has started on the side.
 func IsMainProcess(ctx context.Context, unit string, pid int) bool {
-	found, err := showOne(ctx, "MainPID", unit)
+	found, err := ReadOne(ctx, "MainPID", unit)
 	return err == nil && found["MainPID"] == strconv.Itoa(pid)
 }
 
 // FindUnits returns the services that systemd has loaded and whose start command matches.
 func FindUnits(ctx context.Context, matches func(command []string) bool) (units []string, err error) {
-	all, err := show(ctx, "ExecStart", "*.service")
+	all, err := Read(ctx, "ExecStart", "*.service")
 	for _, unit := range all {
 		if matches(startCommand(unit)) {
 			units = append(units, unit["Id"])
@@ -109,7 +131,7 @@ func FindUnits(ctx context.Context, matches func(command []string) bool) (units 
 }
 
 // startCommand returns the words of a unit's first ExecStart.
-func startCommand(unit properties) []string {
+func startCommand(unit Properties) []string {
 	_, rest, _ := strings.Cut(unit["ExecStart"], " argv[]=")
 	command, _, _ := strings.Cut(rest, " ; ")
 	return strings.Fields(command)

@@ -1,0 +1,151 @@
+package systemd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"strings"
+	"time"
+
+	"murakumo/internal/lib/terminal"
+)
+
+// This file says why a unit does not run. Its texts are only shown, and decide nothing.
+
+// reason returns why a unit does not run.
+func (s status) reason() string {
+	p := s.Properties
+	switch state := s.state(); {
+	case s.unknown != "":
+		return s.unknown
+	case state == Changing && p["ActiveState"] == "activating":
+		return "it is starting"
+	case state == Changing && p.isDown():
+		return "its job waits for other units"
+	case state == Changing && p["ActiveState"] == "deactivating" && p["Job"] == "": // it has ended by itself
+		return cmp.Or(p.failure(), "it is stopping")
+	case state == Changing:
+		return "it is stopping"
+	case s.leftover != "":
+		return strings.TrimPrefix(p.failure()+", and "+s.leftover, ", and ")
+	case state == Unclean && p["Result"] == "timeout":
+		return "its stop took longer than TimeoutStopSec=" + p["TimeoutStopUSec"]
+	case state == Unclean:
+		return cmp.Or(p.failedCommand("ExecStop", "ExecStopPost"), "its stop has failed")
+	case p.failure() != "":
+		return p.failure()
+	case p.is(".mount"):
+		return "it is not mounted"
+	case p.awaitsRestart():
+		return "its main process " + ending(waitCodes[p["ExecMainCode"]], p["ExecMainStatus"])
+	}
+	return "it was stopped"
+}
+
+// failure returns how a unit has failed, or which of its checks has kept it from starting, or "".
+func (p Properties) failure() string {
+	switch result := p["Result"]; {
+	case p["ConditionResult"] == "no" && p.time("ConditionTimestampMonotonic") > 0, result == "exec-condition":
+		return "a condition of its start is not met"
+	case p["AssertResult"] == "no" && p.time("AssertTimestampMonotonic") > 0:
+		return "an assertion of its start has failed"
+	case result == "success", result == "":
+		return ""
+	case result == "timeout" && !p.is(".service"):
+		return "it took longer than TimeoutSec=" + p["TimeoutUSec"]
+	case result == "timeout" && p.wasActive():
+		return "it took longer than TimeoutStopSec or RuntimeMaxSec allows"
+	case result == "timeout":
+		return "its start took longer than TimeoutStartSec=" + p["TimeoutStartUSec"]
+	case results[result] != "":
+		return results[result]
+	case p.is(".mount"):
+		return cmp.Or(p.failedCommand("ExecMount", "ExecUnmount"), "mount has failed")
+	default:
+		return cmp.Or(p.failedCommand("ExecStartPre"), p.failedMain(), p.failedCommand("ExecStart", "ExecStartPost", "ExecStop", "ExecStopPost"),
+			"it has failed with the result "+printable(result))
+	}
+}
+
+// results has the results of a unit that need no details.
+var results = map[string]string{
+	"oom-kill":        "the OOM killer ended it",
+	"watchdog":        "it has missed its WatchdogSec",
+	"start-limit-hit": "it was started more often than StartLimitBurst allows",
+	"resources":       "systemd could not prepare its process, for example without its EnvironmentFile",
+	"protocol":        "it has ended without reporting that it is ready",
+}
+
+// waitCodes has the words for the values of ExecMainCode, see waitid(2).
+var waitCodes = map[string]string{"1": "exited", "2": "killed", "3": "dumped"}
+
+// failedMain returns how the main process has failed, or "". systemd ends it with SIGTERM after a
+// failure of another command.
+func (p Properties) failedMain() string {
+	code, status := waitCodes[p["ExecMainCode"]], p["ExecMainStatus"]
+	if code == "" || status == "0" || code == "killed" && status == "15" {
+		return ""
+	}
+	if p["Type"] == "oneshot" {
+		return "ExecStart " + ending(code, status)
+	}
+	return "its main process " + ending(code, status)
+}
+
+// commandFailure matches the end of a command in a property such as ExecStop, if it has failed.
+var commandFailure = regexp.MustCompile(`ignore_errors=no ; [^{}]* ; code=(exited|killed|dumped) ; status=([1-9]\d*)`)
+
+// failedCommand returns how the first command of some properties has failed, or "".
+func (p Properties) failedCommand(names ...string) string {
+	for _, name := range names {
+		if m := commandFailure.FindStringSubmatch(p[name]); m != nil {
+			program := map[string]string{"ExecMount": "mount", "ExecUnmount": "umount"}[name]
+			return cmp.Or(program, name) + " " + ending(m[1], m[2])
+		}
+	}
+	return ""
+}
+
+func ending(code, status string) string {
+	if code == "exited" {
+		return "exited with status " + status
+	}
+	return "was killed by signal " + status
+}
+
+// journalTimeout is how long an error waits for the journal, whose disk may hang.
+const journalTimeout = 500 * time.Millisecond
+
+// withLastLine adds to a reason the last line that the processes of a unit have logged since a time.
+func withLastLine(ctx context.Context, reason, unit string, since time.Time) string {
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	found := make(chan string, 1)
+	go func() { // a program that waits for a disk does not end when it is killed
+		out, _ := exec.CommandContext(ctx, "journalctl", "--quiet", "--lines=1", "--output=cat",
+			fmt.Sprintf("--since=@%d.%06d", since.Unix(), since.Nanosecond()/1000), "_SYSTEMD_UNIT="+unit).Output()
+		found <- printable(string(out))
+	}()
+	select {
+	case line := <-found:
+		if line != "" {
+			return reason + "; its last log line: " + line
+		}
+	case <-ctx.Done():
+	}
+	return reason
+}
+
+// maxText is how many bytes of a text of others are kept. Reasons are sent to other hosts.
+const maxText = 200
+
+// printable returns a text of others as one short line.
+func printable(text string) string {
+	text = terminal.Printable(strings.Join(strings.Fields(text), " "))
+	if len(text) > maxText {
+		return strings.ToValidUTF8(text[:maxText], "") + "..."
+	}
+	return text
+}

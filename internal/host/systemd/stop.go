@@ -1,0 +1,86 @@
+package systemd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// This file stops units.
+//
+// While the host shuts down, the stop job of a unit waits for the end of the daemon. Only a job that
+// ignores the dependencies runs then, and a shutdown can begin at any time. So each job does that,
+// and Stop follows the dependencies itself.
+
+// Stop stops a unit, and returns nil only if that is proved. A unit that is missing is stopped. As
+// with systemctl, units that need it stop, too. An error lacks the unit's name.
+func (Client) Stop(ctx context.Context, name string) error {
+	return stopWithDependents(ctx, name, map[string]bool{OwnUnit(): true})
+}
+
+// stopWithDependents stops a unit, and those that need it and are not in seen, each in its order.
+// The stop of its parts (PartOf=) has to be proved, too: Debian's postgresql.service is nothing else.
+func stopWithDependents(ctx context.Context, name string, seen map[string]bool) error {
+	s, err := lookPatiently(ctx, name)
+	if err != nil || s.unknown != "" {
+		return err
+	}
+	seen[s.Properties["Id"]] = true
+	var partErr error
+	stopDependents := func(startsLater bool) {
+		for _, other := range s.units("RequiredBy", "BoundBy", "ConsistsOf") {
+			// A mount of fstab is required by local-fs.target.
+			if seen[other] || slices.Contains(bootTargets, other) || slices.Contains(s.units("Before"), other) != startsLater {
+				continue
+			}
+			err := stopWithDependents(ctx, other, seen)
+			if err != nil && partErr == nil && slices.Contains(s.units("ConsistsOf"), other) {
+				partErr = fmt.Errorf("its part %s: %w", printable(other), err)
+			}
+		}
+	}
+	stopDependents(true)
+	err = stop(ctx, s.Properties["Id"])
+	stopDependents(false)
+	return cmp.Or(err, partErr)
+}
+
+// leftoverLimit is how long processes may take to end that systemd does not wait for, as with
+// KillMode=process.
+const leftoverLimit = 2 * time.Second
+
+// stop stops one unit.
+func stop(ctx context.Context, unit string) error {
+	begun := time.Now()
+	s, err := lookPatiently(ctx, unit)
+	if err != nil {
+		return err
+	}
+	if !s.isAtRest() {
+		if err := enqueue(ctx, status.isAtRest, "stop", "ignore-dependencies", unit); err != nil {
+			return err
+		}
+		if s, err = await(ctx, unit, func(s status) bool { return s.state() != Changing }); err != nil {
+			return err
+		}
+	}
+	if s.leftover != "" {
+		since := time.Now()
+		if s, err = await(ctx, unit, func(s status) bool { return s.leftover == "" || time.Since(since) > leftoverLimit }); err != nil {
+			return err
+		}
+	}
+	switch {
+	case s.isAtRest() && s.state() == Stopped:
+		return nil
+	case s.isAtRest():
+		return errors.New(withLastLine(ctx, s.reason(), unit, begun))
+	case s.is(".mount"):
+		reason := cmp.Or(s.failedCommand("ExecUnmount"), s.failure(), "it was mounted again")
+		return errors.New(withLastLine(ctx, "it is still mounted: "+reason, unit, begun))
+	}
+	return errors.New("it was started again during its stop")
+}

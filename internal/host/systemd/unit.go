@@ -1,0 +1,208 @@
+package systemd
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// This file derives the state of a unit from its properties.
+
+// State says whether a unit runs.
+type State uint8
+
+const (
+	// Stopped is proved to have left nothing. It may wait for the delay of Restart=.
+	Stopped State = iota
+	// Running is active, or reloads.
+	Running
+	// Changing has a job, or systemd starts or stops it now.
+	Changing
+	// Unclean is not active, but its stop is not proved.
+	Unclean
+)
+
+func (s State) String() string { return [...]string{"stopped", "running", "changing", "unclean"}[s] }
+
+// Unit is what systemd knows about a unit. Its texts are printable, and read well after "NAME: ".
+type Unit struct {
+	Name      string // as it was asked for
+	State     State
+	Reason    string        // why it does not run
+	Missing   string        // why it cannot be started here; "": it can
+	Enabled   bool          // it starts at boot
+	Restarts  int           // how often systemd has restarted it
+	StopLimit time.Duration // how long a whole stop can take by its own time limits; at most an hour
+}
+
+// unitProperties are the properties that this package reads of each unit.
+const unitProperties = "LoadState,LoadError,ActiveState,SubState,Job,Result,UnitFileState,NRestarts," +
+	"Type,RemainAfterExit,CollectMode,LazyUnmount,RefuseManualStart,RefuseManualStop,ControlGroup," +
+	"ExecMainCode,ExecMainStatus,ExecStartPre,ExecStart,ExecStartPost,ExecStop,ExecStopPost,ExecMount,ExecUnmount," +
+	"TimeoutStartUSec,TimeoutStopUSec,TimeoutUSec," +
+	"ConditionResult,ConditionTimestampMonotonic,AssertResult,AssertTimestampMonotonic," +
+	"InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic," +
+	"Requires,Requisite,BindsTo,WantedBy,RequiredBy,BoundBy,ConsistsOf,Before"
+
+// unitName matches the name of a unit with its suffix, see systemd.unit(5). A template is none.
+var unitName = regexp.MustCompile(`^[\w:.\\-]+(@[\w:.\\@-]+)?\.[a-z]+$`)
+
+var suffixes = []string{".service", ".mount", ".socket", ".target", ".timer", ".path", ".swap", ".automount", ".device", ".slice", ".scope"}
+
+// fullName returns a name with its suffix, and whether systemd accepts it. systemctl would take other
+// texts for patterns, paths or numbers of jobs.
+func fullName(name string) (full string, ok bool) {
+	if !slices.Contains(suffixes, path.Ext(name)) {
+		name += ".service"
+	}
+	return name, len(name) < 256 && unitName.MatchString(name)
+}
+
+// status is one look at a unit.
+type status struct {
+	Properties
+	// unknown says why systemd was not asked. Such a unit cannot run.
+	unknown string
+	// leftover says what is left in the control group of a unit that is not active. "": nothing.
+	leftover string
+}
+
+func (s status) unit(name string) Unit {
+	p := s.Properties
+	u := Unit{Name: name, State: s.state(), Missing: s.missing(), Enabled: p.isEnabled(), Restarts: p.number("NRestarts"), StopLimit: p.stopLimit()}
+	if u.State != Running {
+		u.Reason = s.reason()
+	}
+	return u
+}
+
+func (s status) state() State {
+	p := s.Properties
+	switch active := p["ActiveState"]; {
+	case s.unknown != "":
+		return Stopped
+	case active == "reloading", active == "refreshing", active == "active" && p["Job"] == "":
+		return Running
+	case p["Job"] != "", !p.isDown():
+		return Changing
+	case s.leftover != "", p.hasFailedToStop():
+		return Unclean
+	}
+	return Stopped
+}
+
+// isDown reports whether a unit is inactive, has failed, or waits for the delay of Restart=.
+func (p Properties) isDown() bool {
+	return p["ActiveState"] == "inactive" || p["ActiveState"] == "failed" || p.awaitsRestart()
+}
+
+func (p Properties) awaitsRestart() bool { return strings.Contains(p["SubState"], "auto-restart") }
+
+// isAtRest reports whether a unit is down, and systemd will leave it so.
+func (s status) isAtRest() bool {
+	return s.unknown != "" || s.isDown() && !s.awaitsRestart() && s.Properties["Job"] == ""
+}
+
+// hasFailedToStop reports whether the commands have failed that undo the start of a service without a
+// main process. Such a service can fail in no other way once it is active. systemd forgets the results
+// of the commands at a reload, but keeps the times.
+func (p Properties) hasFailedToStop() bool {
+	hasFailed := p["Result"] != "success" && p["Result"] != "start-limit-hit"
+	return hasFailed && p.wasActive() && p["RemainAfterExit"] == "yes" && (p["Type"] == "oneshot" || p["ExecMainStatus"] == "0")
+}
+
+// wasActive reports whether the last start of a unit has succeeded.
+func (p Properties) wasActive() bool {
+	since := p.time("ActiveEnterTimestampMonotonic")
+	return since > 0 && since >= p.time("InactiveExitTimestampMonotonic")
+}
+
+// missing returns why a unit cannot be started, or could not be watched and stopped with a proof.
+func (s status) missing() string {
+	p := s.Properties
+	switch {
+	case s.unknown != "":
+		return s.unknown
+	case p["LoadState"] == "not-found":
+		return "systemd has no such unit"
+	case p["LoadState"] == "masked":
+		return "it is masked"
+	case p["LoadState"] == "bad-setting":
+		return "its unit file has a bad setting"
+	case p["LoadState"] != "loaded":
+		return "systemd cannot load it: " + printable(p["LoadError"])
+	case p.is(".target"):
+		return "it is a target, which neither waits for its units nor fails with them: list those units"
+	case p["RefuseManualStart"] == "yes":
+		return "it has RefuseManualStart=yes"
+	case p["RefuseManualStop"] == "yes":
+		return "it has RefuseManualStop=yes"
+	case p["Type"] == "oneshot" && p["RemainAfterExit"] != "yes":
+		return "it is a oneshot without RemainAfterExit=yes, so it never counts as running"
+	case p["RemainAfterExit"] == "yes" && p["CollectMode"] == "inactive-or-failed":
+		return "it has CollectMode=inactive-or-failed, which hides a failed stop"
+	case p["LazyUnmount"] == "yes":
+		return "it has LazyUnmount=yes, which hides a file system that is still in use"
+	}
+	return ""
+}
+
+// bootTargets are the targets that each boot starts.
+var bootTargets = []string{
+	"default.target", "graphical.target", "multi-user.target", "basic.target", "sysinit.target",
+	"local-fs.target", "remote-fs.target", "swap.target", "sockets.target", "timers.target", "paths.target",
+}
+
+func (p Properties) isEnabled() bool {
+	return p["UnitFileState"] == "enabled" ||
+		slices.ContainsFunc(p.units("WantedBy", "RequiredBy"), func(unit string) bool { return slices.Contains(bootTargets, unit) })
+}
+
+const maxStopLimit = time.Hour
+
+// stopLimit adds up the time limits of a stop. Each command has the whole limit, and so have SIGTERM
+// and SIGKILL, which a service gets before and after ExecStopPost.
+func (p Properties) stopLimit() time.Duration {
+	limit, steps := p["TimeoutUSec"], 3
+	if p.is(".service") {
+		limit, steps = p["TimeoutStopUSec"], 4+strings.Count(p["ExecStop"]+p["ExecStopPost"], "{ path=")
+	}
+	if limit == "" { // a timer or a path stops at once
+		return 0
+	}
+	// Days and "infinity" are no durations of Go. 0 means no limit, too.
+	each, err := time.ParseDuration(strings.NewReplacer("min", "m", " ", "").Replace(limit))
+	if err != nil || each == 0 {
+		return maxStopLimit
+	}
+	return min(time.Duration(steps)*each, maxStopLimit)
+}
+
+func (p Properties) is(suffix string) bool { return path.Ext(p["Id"]) == suffix }
+
+// number returns a property that is a number, or 0.
+func (p Properties) number(name string) int {
+	n, _ := strconv.Atoi(p[name])
+	return n
+}
+
+// time returns a property with the microseconds since the boot, or 0.
+func (p Properties) time(name string) uint64 {
+	n, _ := strconv.ParseUint(p[name], 10, 64)
+	return n
+}
+
+// processesLeft returns words for the processes of a unit that is down.
+func processesLeft(pids []string) string {
+	switch len(pids) {
+	case 0:
+		return ""
+	case 1:
+		return "its process " + pids[0] + " still runs"
+	}
+	return fmt.Sprintf("%d of its processes still run, such as %s", len(pids), pids[0])
+}
