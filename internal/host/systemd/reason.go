@@ -64,7 +64,7 @@ func (p Properties) failure() string {
 	case p.is(".mount"):
 		return cmp.Or(p.failedCommand("ExecMount", "ExecUnmount"), "mount has failed")
 	default:
-		return cmp.Or(p.failedCommand("ExecStartPre"), p.failedMain(), p.failedCommand("ExecStart", "ExecStartPost", "ExecStop", "ExecStopPost"),
+		return cmp.Or(p.failedCommand("ExecStartPre"), p.failedMain(), p.failedCommand("ExecStartPost", "ExecStart", "ExecStop", "ExecStopPost"),
 			"it has failed with the result "+printable(result))
 	}
 }
