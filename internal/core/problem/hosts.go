@@ -109,8 +109,8 @@ var (
 	})
 	VoterMissing = Define[None](Row{
 		Code: "voter-missing", Kind: KindArbiter, Severity: Warning,
-		Title:  "the voter on {host} is missing",
-		Remedy: "Start its daemon, or repair the network to it. To see all voters: mrkmctl arbiter",
+		Title:  "no vote comes from {host}",
+		Remedy: "If it is new in voters, it waits for mrkmctl replace-voter OLD,NEW. Otherwise look at its daemon and the network to it. To see all voters: mrkmctl arbiter",
 	})
 	DataUnknown = Define[OfAlias](Row{
 		Code: "data-unknown", Kind: KindDatabase, Severity: Info, Effect: Stops, Spread: Shared, Explains: []Code{CheckFails.Code, OnlyCopy.Code}, Journaled: true,

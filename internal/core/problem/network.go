@@ -29,7 +29,7 @@ var (
 	Unheard = Define[PathFault](Row{
 		Code: "one-way", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "deaf", Explains: ofUDP,
 		Title:  "packets from {peers} to {host} do not arrive",
-		Remedy: "Allow port {port}, UDP and TCP, in the firewall of {host} and on the way.",
+		Remedy: "Allow port {port}, UDP and TCP, in the firewall of {host} and on the way, and outbound on {peers}.",
 	})
 	Deaf = Define[PathFault](Row{
 		Code: "deaf", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "one-way", Explains: ofUDP,
@@ -49,7 +49,7 @@ var (
 	NoTCP = Define[PathFault](Row{
 		Code: "no-tcp", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "no-tcp",
 		Title: "TCP connections between {host} and {peers} fail", Reason: "{detail}",
-		Remedy: "Allow port {port}, TCP, in the firewall of {host} and on the way.",
+		Remedy: "Allow port {port}, TCP, in the firewalls of {host} and {peers}, and on the way.",
 	})
 	Clock = Define[Offset](Row{
 		Code: "clock", Kind: KindSettings, Severity: Info, Spread: Path, Reverse: "clock",

@@ -218,6 +218,25 @@ func (c *Commands) measuredProblems() []problem.Problem {
 	})
 }
 
+// retestCuts forgets that no packets pass to or from a host as soon as it responds. The next
+// measurement is up to 45 s away.
+func (c *Commands) retestCuts(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	for _, p := range c.measured.Problems() {
+		if p.Code != problem.Unheard.Code && p.Code != problem.Deaf.Code {
+			continue
+		}
+		asking.Go(func() {
+			if _, err := pingRequest.Ask(ctx, c.Peers, p.Peers[0], "."); err == nil {
+				c.measured.Clear(p)
+			}
+		})
+	}
+}
+
 func (c *Commands) measureLink(ctx context.Context, to netip.Addr) doctor.Link {
 	ping := pinger(func(size int) bool {
 		ctx, cancel := context.WithTimeout(ctx, pingTimeout)

@@ -73,7 +73,8 @@ func (c *Commands) host(name string, address netip.Addr) (why.Subject, bool) {
 
 // unknown returns the error for a text that [Commands.lookup] does not know.
 func (c *Commands) unknown(ctx context.Context, text string) error {
-	for _, f := range c.Problems(ctx) {
+	a := c.Assess(ctx)
+	for _, f := range a.Findings() {
 		if f.Code == problem.Deleted.Code && f.Alias == c.bare(catalog.LowerName(text)) {
 			return control.Errorf(control.NotFound, "no host serves %s: %s. %s", f.Alias, f.Text, f.Remedy)
 		}
@@ -82,7 +83,11 @@ func (c *Commands) unknown(ctx context.Context, text string) error {
 	for m := range c.View().Members() {
 		hosts = append(hosts, c.label(m.Owner))
 	}
-	return control.Errorf(control.NotFound, "%s is no service, host, address or listener of this cluster; %s", text, c.advice(text, hosts))
+	advice := c.advice(text, hosts)
+	if away := a.Away(); away != nil {
+		advice += fmt.Sprintf(" (the listeners of %s are not known now)", strings.Join(away[:min(len(away), 3)], ", "))
+	}
+	return control.Errorf(control.NotFound, "%s is no service, host, address or listener of this cluster; %s", text, advice)
 }
 
 // unknownAlias returns the error for a name that no node publishes as an alias.

@@ -49,6 +49,7 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 			c.writes.Test(slices.Collect(maps.Keys(c.durable())))
 		}
 		c.reportDuplicate(ctx)
+		c.retestCuts(ctx)
 		c.voters.Replace(c.voterProblems(ctx))
 		self, found := c.View().Self(), c.ownProblems()
 		if c.needsLook(found) {
@@ -57,7 +58,8 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 		own := slices.DeleteFunc(found, func(p problem.Problem) bool {
 			return cmp.Or(p.Host, self) != self || c.isAboutDead(ctx, p)
 		})
-		for _, e := range known.Update(own, time.Now(), c.ownWords) {
+		later := journal.LaterErrors(own, func() []journal.Entry { return c.Journal.Recent(maxRecent) })
+		for _, e := range append(known.Update(own, time.Now(), c.ownWords), later...) {
 			c.Journal.Add(e)
 		}
 	}
@@ -67,7 +69,11 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 // Only the wall clock has the time in which a machine was suspended.
 func unseen(slept, woke time.Time) (e journal.Entry, late bool) {
 	lasted := max(woke.Sub(slept), woke.Round(0).Sub(slept.Round(0)))
-	return journal.Entry{Time: woke, Event: journal.Unseen, Seconds: lasted.Seconds()}, lasted > lookInterval+standstill
+	e = journal.Entry{Time: woke, Event: journal.Unseen, Seconds: lasted.Seconds()}
+	if woke.Sub(slept) <= lookInterval+standstill {
+		e.Reason = journal.WallClock
+	}
+	return e, lasted > lookInterval+standstill
 }
 
 // WatchMachine looks at the files and programs of this host, until ctx is done. It also repeats a

@@ -309,6 +309,9 @@ func (v view) hosts(all []control.HostStatus) sheet {
 				layout = time.DateTime
 			}
 			notes = append(notes, "since "+h.Since.Local().Format(layout))
+			if h.OrEarlier {
+				notes[len(notes)-1] += " or earlier"
+			}
 		case h.Level != doctor.LevelOK:
 			notes = append(notes, string(h.Level)+": mrkmctl why "+h.Name)
 		case len(h.Needed) > 0:

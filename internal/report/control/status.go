@@ -81,6 +81,8 @@ type HostStatus struct {
 	// State is that of [roster.Host.Word], or drained. Since is when a host that is not alive got it.
 	State string    `json:"state"`
 	Since time.Time `json:"since,omitzero"`
+	// OrEarlier reports that Since is only when the host was declared dead.
+	OrEarlier bool `json:"or_earlier,omitempty"`
 	// Active are the services that it has now.
 	Active []string `json:"active"`
 	// Needed has the services that need the host that responds; see [doctor.Assessment.Needing].
@@ -125,7 +127,7 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 		}
 		switch own := parts[h.Address]; {
 		case !h.IsAlive() && h.Contact == 0:
-			host.Since = a.Member(h.Address).AwaySince()
+			host.Since, host.OrEarlier = a.Member(h.Address).AwaySince(), a.Member(h.Address).IsDatedLate()
 		case h.IsAlive() && h.AllDrained, h.IsAlive() && own != nil && !slices.ContainsFunc(own, func(c roster.Candidate) bool { return !c.Drained }):
 			host.State = "drained"
 		}

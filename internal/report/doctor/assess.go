@@ -109,6 +109,7 @@ func Assess(c Cluster) Assessment {
 	x.settings()
 	x.flapping()
 	x.ignoredNames()
+	x.deletedEverywhere()
 	x.judgeSubjects()
 	x.explain()
 	x.merge()
@@ -146,6 +147,7 @@ type fault struct {
 	// prolonged are the services that are down for another cause, and stay down because of it.
 	prolonged  []string
 	endsOutage bool // its remedy does
+	endsName   bool // it has left its alias without a host
 	isPlanned  bool // it is a drain that nobody has forgotten
 	// aliases are the services of a fault that stands for the equal faults of several.
 	aliases []string

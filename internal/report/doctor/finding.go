@@ -33,6 +33,8 @@ type Finding struct {
 	Faults problem.Faults `json:"faults,omitempty"`
 	// Since is when it began; zero: nobody knows.
 	Since time.Time `json:"since,omitzero"`
+	// OrEarlier reports that Since is only when it was noticed.
+	OrEarlier bool `json:"or_earlier,omitempty"`
 	// Aliases are the services that have the same fault, if there are several. Alias is the first one.
 	Aliases []string `json:"aliases,omitempty"`
 	// EndsOutage reports that its remedy ends an outage at once.
@@ -106,6 +108,9 @@ func (x *search) finding(f *fault) (Finding, problem.Severity) {
 	}
 	found.effects, found.hosts = f.effects, slices.Concat(f.hosts, f.Peers)
 	found.Faults = f.causes()
+	found.OrEarlier = f.Kind == problem.KindDead && slices.ContainsFunc(found.hosts, func(a netip.Addr) bool {
+		return x.hosts[a] != nil && x.hosts[a].IsDatedLate()
+	})
 	if found.Harms() != nil {
 		found.Cause = causeOf(f, x.words(f), x.names(f.hosts))
 	}
@@ -143,6 +148,8 @@ func (f *fault) consequence() (before, after string, severity problem.Severity) 
 		return "", "so " + some(f.exposed) + " have no standby", f.severityOfExposure()
 	case len(f.quorumless) > 0:
 		return "", "so a failover of " + some(f.quorumless) + " would have no quorum", problem.Warning
+	case f.endsName:
+		return "", "so clients get no address", problem.Warning
 	case len(f.held) > 0:
 		return "", "so no other host takes over", problem.Warning
 	}
@@ -272,7 +279,11 @@ func (f Finding) with(text string) string {
 	if f.Since.IsZero() {
 		return text
 	}
-	return text + " (since " + f.Since.Local().Format(time.DateTime) + ")"
+	since := f.Since.Local().Format(time.DateTime)
+	if f.OrEarlier {
+		since += " or earlier"
+	}
+	return text + " (since " + since + ")"
 }
 
 // Summary returns the line of mrkmctl list: the worst problem and the number of others. Without a

@@ -14,6 +14,9 @@ import (
 // maxCauses is how many causes a verdict has.
 const maxCauses = 5
 
+// staggered is by how much the beginnings of several subjects differ if the verdict has both.
+const staggered = 5 * time.Second
+
 // News returns the verdict about those of some subjects that are down, or else degraded. It
 // returns nil if there is no such subject.
 func (a Assessment) News(isAbout func(availability.Subject) bool) *Verdict {
@@ -29,6 +32,10 @@ func (a Assessment) News(isAbout func(availability.Subject) bool) *Verdict {
 		v.Next += " " + names[0]
 	}
 	v.Since = commonSince(worst)
+	first := slices.MinFunc(worst, func(a, b Standing) int { return a.Since.Compare(b.Since) })
+	if v.Since.Sub(first.Since) > staggered {
+		v.First = first.Since
+	}
 	harmed := map[availability.Subject]bool{}
 	for _, s := range worst {
 		harmed[s.Subject] = true
@@ -127,7 +134,11 @@ func (v Verdict) Headline(now time.Time) string {
 	if v.Since.IsZero() {
 		return v.Text
 	}
-	return v.Text + " for " + roughly(now.Sub(v.Since))
+	text := v.Text + " for " + roughly(now.Sub(v.Since))
+	if !v.First.IsZero() && roughly(now.Sub(v.First)) != roughly(now.Sub(v.Since)) {
+		text += ", the first for " + roughly(now.Sub(v.First))
+	}
+	return text
 }
 
 // roughly returns a duration in its largest unit.

@@ -33,6 +33,7 @@ func TestHeadline(t *testing.T) {
 			"critical|The listener front on 2 hosts is DOWN|mrkmctl why front|Cause: the listener front on web-1, web-2 has no backend"},
 		{[]string{"dead web-1 web-2 web-3 db-1"}, "critical|db-2 is isolated; the state of 3 services is unknown|mrkmctl why"},
 		{[]string{"service shop db-2:inactive", "raise db-2 outside"}, "warning|this host is not in the cluster|"},
+		{[]string{`facts db-2 {"standings": {"db": {"role": "halted"}}}`}, "info|All 3 services work, but the replica of db on db-2 follows no primary yet"},
 		{[]string{"dead web-2"}, "warning|web-2 is dead, so shop has no standby"},
 	} {
 		s := newStory(t)
@@ -53,6 +54,33 @@ func TestHeadlineHasTheLength(t *testing.T) {
 		if got := (Verdict{Text: "web is DOWN", Since: since}).Headline(since.Add(lasted)); got != "web is DOWN for "+want {
 			t.Errorf("after %v: %s", lasted, got)
 		}
+	}
+}
+
+func TestHeadlineHasTheFirstBeginning(t *testing.T) {
+	s := newStory(t)
+	for host, since := range map[string]string{"web-1": "03:29:00", "web-2": "03:29:58"} {
+		s.read(fmt.Sprintf(`facts %s {"resolver": true, "lasting": [{"kind": "resolver", "name": "dns", "host": "%v", "state": "degraded", "from": "2026-03-01T%sZ"}]}`,
+			host, s.host(host).Address, since))
+		s.read("raise " + host + " no-names")
+	}
+	s.outcome()
+	if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != "DNS on 2 hosts is degraded for 2 s, the first for 60 s" {
+		t.Error(got)
+	}
+}
+
+// Without heartbeats, nobody knows the last response of a dead host.
+func TestDeadSinceIsABound(t *testing.T) {
+	s := newStory(t)
+	s.read("dead web-3")
+	s.outcome()
+	if got := Summary(Assess(s.Cluster).Findings()); !strings.Contains(got, ":05 or earlier)") {
+		t.Error(got)
+	}
+	s.host("web-3").Watched, s.host("web-3").Heard = true, s.Now
+	if got := Summary(Assess(s.Cluster).Findings()); !strings.Contains(got, ":00)") {
+		t.Error(got)
 	}
 }
 

@@ -88,6 +88,27 @@ func (h Host) AwaySince() time.Time {
 	return cmp.Or(h.LastResponse(), h.Since)
 }
 
+// IsDatedLate reports whether AwaySince is only when the host was declared dead.
+func (h Host) IsDatedLate() bool { return h.Status == catalog.Dead && h.LastResponse().IsZero() }
+
+// Away returns the names of the hosts whose listeners and problems are not known.
+func (a Assessment) Away() (names []string) {
+	for _, h := range a.Hosts {
+		if !h.IsAlive() || a.Member(h.Address).Untold != nil {
+			names = append(names, h.Label())
+		}
+	}
+	return names
+}
+
+// deletedEverywhere notes the deletions that have left a name without a host.
+func (x *search) deletedEverywhere() {
+	for _, f := range x.found {
+		isPublished := func(s roster.Service) bool { return s.Name == f.Alias && len(s.Candidates) > 0 }
+		f.endsName = f.Code == problem.Deleted.Code && !slices.ContainsFunc(x.Services, isPublished)
+	}
+}
+
 // ownExplains reports whether the host that looks has a problem from which another one follows.
 func (x *search) ownExplains(code problem.Code) bool {
 	return slices.ContainsFunc(x.own.Facts.Problems, func(p problem.Problem) bool { return slices.Contains(p.Explains, code) })

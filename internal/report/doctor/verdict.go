@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/database/dbreport"
 )
 
 // Verdict is the state of a cluster in one line. The terminal and the page begin with it.
@@ -22,6 +23,8 @@ type Verdict struct {
 	State  availability.State `json:"state,omitzero"`
 	Since  time.Time          `json:"since,omitzero"`
 	Causes []Finding          `json:"causes,omitempty"`
+	// First is since when the first of several subjects has had the state, if that is much earlier.
+	First time.Time `json:"first,omitzero"`
 }
 
 // Level is "ok", or the severity of the worst finding.
@@ -57,13 +60,21 @@ func (a Assessment) Verdict() Verdict {
 	return v
 }
 
-// verdictWithoutProblems is ok, unless only the primary of a database has its newest commits. That
-// usually ends in a moment, but until then the loss of one host loses them.
+// verdictWithoutProblems is ok, unless only the primary of a database has its newest commits, or a
+// replica follows no primary. That usually ends in a moment, so it is no problem yet.
 func (a Assessment) verdictWithoutProblems() Verdict {
 	for _, f := range a.quiet {
 		if f.Code == problem.CatchingUp.Code {
 			text := allWork(a.Services) + ", but " + f.Title
 			return Verdict{Level: LevelInfo, Text: text, Next: "mrkmctl why " + f.Alias}
+		}
+	}
+	for _, s := range a.Services {
+		for _, c := range s.Select(func(c roster.Candidate) bool { return c.IsAlive() && !c.Paused }) {
+			if a.Member(c.Address).Facts.Standings[s.Name].Role == dbreport.RoleHalted {
+				text := fmt.Sprintf("%s, but the replica of %s on %s follows no primary yet", allWork(a.Services), s.Name, c.Label())
+				return Verdict{Level: LevelInfo, Text: text, Next: "mrkmctl why " + s.Name}
+			}
 		}
 	}
 	return Verdict{Level: LevelOK, Text: allWork(a.Services)}

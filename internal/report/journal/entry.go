@@ -52,6 +52,9 @@ const (
 	Declined    Event = "declined"     // this node is active, and the cloud has failed to move the address here; Error has why
 	ServerEnded Event = "server-ended" // the server of the primary has ended; it has the fields of a Trouble
 
+	// The check has failed since its entry Unhealthy, and now with another Error. Each failure has one such entry at most.
+	StillUnhealthy Event = "still-unhealthy"
+
 	// Peer became active for Alias or no longer is, healthy or unhealthy: Status is the event of its own journal, which may be lost with it.
 	Seen Event = "seen"
 
@@ -61,6 +64,9 @@ const (
 
 	// Found is the reason if Peer was active already when this node met it.
 	Found = "found"
+
+	// WallClock is the reason of Unseen if only that clock has the time: the machine was suspended, or the clock was set.
+	WallClock = "wall-clock"
 
 	// What is wrong with the node or with an alias there for a while. The code of Cause is a row of package problem; see [Entry.Problem].
 	Trouble Event = "trouble"

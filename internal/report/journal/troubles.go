@@ -3,7 +3,9 @@ package journal
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
+	"unicode"
 
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
@@ -80,6 +82,41 @@ func ServerEnding(p problem.Problem) Entry {
 	e := troubleEntry(p, p.Words("this host", ""), p.Since)
 	e.Event = ServerEnded
 	return e
+}
+
+// LaterErrors returns the entries [StillUnhealthy] for the problems of a look. The first error is often
+// only a timeout, and a later one has the cause. recent returns the latest entries.
+func LaterErrors(all []problem.Problem, recent func() []Entry) (entries []Entry) {
+	var latest map[string]Entry
+	for _, p := range all {
+		if p.Code != problem.CheckFails.Code {
+			continue
+		}
+		if latest == nil {
+			latest = latestHealth(recent())
+		}
+		first, now := latest[p.Alias], clipText(p.Arguments["detail"])
+		if first.Event == Unhealthy && now != "" && withoutNumbers(now) != withoutNumbers(first.Error) {
+			entries = append(entries, Entry{Event: StillUnhealthy, Alias: p.Alias, Error: now})
+		}
+	}
+	return entries
+}
+
+// latestHealth returns by alias the latest entry about its check.
+func latestHealth(entries []Entry) map[string]Entry {
+	latest := map[string]Entry{}
+	for _, e := range entries {
+		if e.Event == Healthy || e.Event == Unhealthy || e.Event == StillUnhealthy {
+			latest[e.Alias] = e
+		}
+	}
+	return latest
+}
+
+// withoutNumbers returns an error without ports and durations, which differ each time.
+func withoutNumbers(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
 }
 
 // Problem returns the problem of a Trouble. Its row is empty if this release does not know it.

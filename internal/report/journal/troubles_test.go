@@ -47,3 +47,21 @@ func TestTroubleWithOtherFault(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestLaterErrors(t *testing.T) {
+	j := New(Options{})
+	j.Add(Entry{Event: Unhealthy, Alias: "db", Error: "no response after 1001 ms"})
+	for _, c := range []struct {
+		found string
+		want  int
+	}{{"no response after 998 ms", 0}, {"permission denied", 1}, {"a third error", 0}} {
+		fails := problem.CheckFails.With(problem.AliasDetail{Alias: "db", Detail: c.found})
+		entries := LaterErrors([]problem.Problem{fails}, func() []Entry { return j.Recent(10) })
+		if len(entries) != c.want {
+			t.Errorf("%s: %+v", c.found, entries)
+		}
+		for _, e := range entries {
+			j.Add(e)
+		}
+	}
+}

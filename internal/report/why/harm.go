@@ -90,8 +90,13 @@ func (t *timeline) harmIncident(g *harmGroup) *Incident {
 	times, length := availability.Total(periods, g.first.state, t.now)
 	if in.Times = times; g.first.state == availability.Down {
 		in.Out = length.Seconds()
+		in.Unsure = t.followsDegradation(g.first.subject, g.first.event.Node, g.from) || g.records[len(g.records)-1].endsWithDaemon()
 	} else {
 		in.Degraded = length.Seconds()
+	}
+	if quiet := g.first.event.Entry.Problem().Lasts; quiet > 0 {
+		in.AtMost = true
+		in.Again = append(in.Again, fmt.Sprintf("This problem counts until no client has met it for %s", exactly(quiet)))
 	}
 	if g.first.subject.Kind == availability.Service {
 		in.Aliases = namesOf(in.Subjects)
@@ -105,13 +110,14 @@ func (t *timeline) harmTitle(in *Incident, state availability.State, length time
 	if len(namesOf(in.Subjects)) > 1 {
 		was, is = "were", "are"
 	}
+	lasted := bounded(length, in.Unsure, in.AtMost)
 	switch {
 	case in.Times > 1:
-		return fmt.Sprintf("%s %s %v %d times, for %s in total", what, was, state, in.Times, exactly(length))
+		return fmt.Sprintf("%s %s %v %d times, for %s in total", what, was, state, in.Times, lasted)
 	case in.lasts():
 		return fmt.Sprintf("%s %s %v", what, is, state)
 	}
-	return fmt.Sprintf("%s %s %v for %s", what, was, state, exactly(length))
+	return fmt.Sprintf("%s %s %v for %s", what, was, state, lasted)
 }
 
 // describe returns subjects of one kind in words, such as "the listener web on srv1 and srv2".

@@ -143,6 +143,9 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 	sortIncidents(all)
 	all = append(grouped(all), t.harmIncidents(harms)...)
 	all = append(all, t.hostIncidents(troubles, stories, all, has)...)
+	if p.Alias == "" {
+		all = append(all, t.haltIncidents()...)
+	}
 	for _, trouble := range troubles {
 		ofOther := p.Alias != "" && trouble.Alias != "" && trouble.Alias != p.Alias
 		if !trouble.told && !t.isRecorded(trouble) && !ofOther && slices.ContainsFunc(trouble.hosts, has) {

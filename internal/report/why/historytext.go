@@ -25,7 +25,7 @@ func (h History) Text() string {
 func (h History) Short() string {
 	var b strings.Builder
 	b.WriteString(h.heading())
-	outages := selected(h.Incidents, func(i Incident) bool { return i.Out > 0 || i.Degraded > 0 || i.Unsure || i.Removed })
+	outages := selected(h.Incidents, func(i Incident) bool { return i.Out+i.Degraded+i.Halted > 0 || i.Unsure || i.Removed })
 	writeIncidents(&b, outages, func(t time.Time) string { return t.Local().Format(time.DateTime) })
 	if others := len(h.Incidents) - len(outages); others > 0 {
 		fmt.Fprintf(&b, "  and %s without an outage\n", count(others, "incident"))
@@ -53,14 +53,21 @@ func (h History) sum() string {
 	var parts []string
 	switch {
 	case outages > 0:
-		mayBeLonger := has(func(i Incident) bool { return i.Unsure && i.Out > 0 })
-		mayBeShorter := has(func(i Incident) bool { return i.AtMost })
+		mayBeLonger := has(func(i Incident) bool { return i.Unsure })
+		mayBeShorter := has(func(i Incident) bool { return i.AtMost && i.Out > 0 })
 		parts = append(parts, fmt.Sprintf("%s, %s in total", count(outages, "outage"), bounded(down, mayBeLonger, mayBeShorter)))
 	case has(func(i Incident) bool { return i.Unsure }):
 		parts = append(parts, "perhaps an outage: see below")
 	}
 	if degraded > 0 {
-		parts = append(parts, "degraded for "+exactly(degraded))
+		mayBeShorter := has(func(i Incident) bool { return i.AtMost && i.Degraded > 0 })
+		parts = append(parts, "degraded for "+bounded(degraded, false, mayBeShorter))
+	}
+	switch halts := selected(h.Incidents, func(i Incident) bool { return i.Halted > 0 }); {
+	case len(halts) == 1:
+		parts = append(parts, halts[0].Title)
+	case len(halts) > 1:
+		parts = append(parts, fmt.Sprintf("a listener or DNS did not answer %d times", len(halts)))
 	}
 	var removed []string
 	for _, i := range selected(h.Incidents, func(i Incident) bool { return i.Removed }) {
@@ -72,6 +79,8 @@ func (h History) sum() string {
 	switch {
 	case parts != nil:
 		return strings.Join(parts, "; ")
+	case len(h.Missing) > 0: // only its own host records what the clients of a subject got
+		return "no outage is known"
 	case len(h.Incidents) > 0:
 		return "no outage"
 	}

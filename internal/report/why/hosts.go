@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/journal"
 )
@@ -68,36 +67,9 @@ func (t *timeline) troubles() (all []*trouble) {
 		}
 	}
 	for _, p := range all {
-		p.again = t.outcome(p)
-		if worse := last(raised, p.turnsInto); worse != nil {
-			p.again = "At " + t.clock(p.to) + " it became worse: " + worse.text
-			p.events = selected(p.events, func(e *Event) bool { return !e.is(journal.Over) || !e.Time.Equal(p.to) })
-		}
+		t.conclude(p, raised)
 	}
 	return all
-}
-
-// turnsInto reports whether a trouble ended as a like one began that harms more of the same clients.
-func (p *trouble) turnsInto(o *trouble) bool {
-	if !p.resolved.Equal(p.to) || o.Harm() <= p.Harm() || o.Kind != p.Kind || !slices.Contains(p.hosts, o.hosts[0]) {
-		return false
-	}
-	follows := o.from.Sub(p.to).Abs() <= lookInterval+time.Second && o.to.After(p.to)
-	return follows && availability.Harmed(o.Problem) == availability.Harmed(p.Problem)
-}
-
-// outcome returns whether a trouble is resolved, and otherwise what to do.
-func (t *timeline) outcome(p *trouble) string {
-	remedy := withoutStop(p.events[0].Entry.Remedy)
-	switch {
-	case p.resolved.Equal(p.to):
-		return "Resolved at " + t.clock(p.to)
-	case remedy == "", p.replaced:
-		return ""
-	case p.lasts():
-		return "Not resolved. " + remedy
-	}
-	return "The daemon ended before this was resolved. Only if mrkmctl doctor still shows it: " + remedy
 }
 
 // troublesOf pairs the entries of each host. A trouble ends with its daemon at the latest.
@@ -154,7 +126,7 @@ func union(a, b []netip.Addr) []netip.Addr {
 }
 
 // troubleIncident returns a trouble as an incident. If it keeps packets from a host that served an
-// alias, only its clients know whether they were out.
+// alias, or that host from testing its service, only the clients know whether they were out.
 func troubleIncident(p *trouble, stories []*story) *Incident {
 	sortEvents(p.events)
 	in := &Incident{Title: p.text, Times: p.times, Events: shown(p.events), span: p.span, listener: p.Arguments["listener"]}
@@ -164,7 +136,9 @@ func troubleIncident(p *trouble, stories []*story) *Incident {
 	if p.again != "" {
 		in.Again = []string{p.again}
 	}
-	in.Unsure = p.Severity >= problem.Warning && slices.ContainsFunc(p.Peers, func(peer netip.Addr) bool { return served(stories, p.Alias, peer, p.from) })
+	serves := func(host netip.Addr) bool { return served(stories, p.Alias, host, p.from) }
+	isUntested := p.Severity == problem.Unknown && p.Alias != "" && slices.ContainsFunc(p.hosts, serves)
+	in.Unsure = isUntested || p.Severity >= problem.Warning && slices.ContainsFunc(p.Peers, serves)
 	return in
 }
 
@@ -189,7 +163,10 @@ func (t *timeline) crashes() (all []*Incident) {
 			in.span = in.join(down)
 			continue
 		}
-		all = append(all, &Incident{Title: t.short(why), Again: []string{t.fill(words[why.Code].again, why, "")}, Times: 1, span: down, kind: string(why.Code), node: why.Node})
+		all = append(all, &Incident{
+			Title: t.short(why), Again: []string{t.fill(words[why.Code].again, why, "")}, Times: 1,
+			span: down, kind: string(why.Code), node: why.Node, absent: []netip.Addr{e.Node},
+		})
 	}
 	return all
 }
@@ -232,7 +209,7 @@ func (t *timeline) absence(misses []*miss) *Incident {
 	for _, a := range missed {
 		others = union(others, by[a])
 	}
-	in := &Incident{Times: 1, span: when, node: missed[0]}
+	in := &Incident{Times: 1, span: when, node: missed[0], absent: missed}
 	switch lasted := exactly(when.length(t.now)); {
 	case when.lasts():
 		in.Title = "no response from " + brief(t.names(missed))
@@ -258,6 +235,7 @@ func (t *timeline) hostIncidents(troubles []*trouble, stories []*story, known []
 		if told || in.node.IsValid() && !has(in.node) {
 			continue
 		}
+		t.addDoubts(in, stories)
 		in.Events = shown(selected(during(t.events[""], in.widened(calm)), func(e *Event) bool {
 			return !in.node.IsValid() || e.Node == in.node || e.Entry.Peer == in.node
 		}))

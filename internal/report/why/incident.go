@@ -28,13 +28,15 @@ type Incident struct {
 	Times int     `json:"times"`
 	// Degraded is for how many seconds some clients were not served, or may not have been.
 	Degraded float64 `json:"degraded,omitempty"`
+	// Halted is for how many seconds the daemon of the subjects did not run, or stood still.
+	Halted float64 `json:"halted,omitempty"`
 	// Subjects are the listeners or resolvers that it is about, or the services that were degraded.
 	Subjects []availability.Subject `json:"subjects,omitempty"`
 	// Removed reports that the last host has given up the aliases.
 	Removed bool `json:"removed,omitempty"`
 	// Unsure reports that clients may have been out, or longer than Out, and no host knows.
 	Unsure bool `json:"unsure,omitempty"`
-	// AtMost reports that the outage may have begun after Begin, which is a last sign of life.
+	// AtMost reports that it may have been shorter: Begin is only a last sign of life, or End the end of a quiet time.
 	AtMost bool `json:"at_most,omitempty"`
 	// Reasons are what began it, and then what made it worse. Causes has a sentence for each.
 	Reasons []Reason `json:"reasons"`
@@ -50,6 +52,8 @@ type Incident struct {
 	kind     string     // equal for what happens for one reason
 	node     netip.Addr // where it began
 	listener string     // of a problem of the load balancer
+	// absent are the hosts that crashed or were missed, in an incident of hosts.
+	absent []netip.Addr
 	// isStranded reports that no failover ended the outage in the usual time.
 	isStranded bool
 }
@@ -142,6 +146,9 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	in := s.newIncident(o.span, slices.Concat(o.reasons, delays, s.heldBack(o))...)
 	for _, part := range o.unseen {
 		in.Again = append(in.Again, s.unseenText(part))
+	}
+	if e := s.laterError(o.reasons[0]); e != nil {
+		in.Again = append(in.Again, fmt.Sprintf("At %s, the health check on %s found: %s", s.clock(e.Time), e.Name, withoutStop(e.Entry.Error)))
 	}
 	if o.unsure {
 		in.Unsure, in.kind, in.headline = true, "unsure", "no journal says whether a host served"

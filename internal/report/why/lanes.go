@@ -152,7 +152,7 @@ func (s *story) unwatched(t *tenure) (all []*lapse) {
 		return []*lapse{{span: span{to: forever}}}
 	}
 	for _, still := range s.standstills[t.node] {
-		all = append(all, &lapse{span: still})
+		all = append(all, &lapse{span: still.span})
 	}
 	return all
 }

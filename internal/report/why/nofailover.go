@@ -53,8 +53,7 @@ func (s *story) addHindrances(in *Incident, o *outage) {
 func (s *story) hindrances(o *outage) (all []Reason) {
 	at := s.middle(o)
 	for _, c := range s.service.Candidates {
-		hasFailed := func(r Reason) bool { return r.Node == c.Address || slices.Contains(r.Hosts, c.Address) }
-		if slices.ContainsFunc(o.reasons, hasFailed) {
+		if o.isCausedBy(c.Address) {
 			continue
 		}
 		add := func(code Code, when span, detail string) {
@@ -73,6 +72,10 @@ func (s *story) hindrances(o *outage) (all []Reason) {
 		}
 	}
 	return all
+}
+
+func (o *outage) isCausedBy(host netip.Addr) bool {
+	return slices.ContainsFunc(o.reasons, func(r Reason) bool { return r.Node == host || slices.Contains(r.Hosts, host) })
 }
 
 // heldBack returns that the failed host kept the service on purpose, if it did.
@@ -175,13 +178,28 @@ func (s *story) failedCheckOn(host netip.Addr, at time.Time) *Event {
 	return e
 }
 
+// laterError returns what a failed check has found after its first error, or nil.
+func (s *story) laterError(r Reason) *Event {
+	if r.Code != CheckFailed {
+		return nil
+	}
+	failed := s.nextOn(r.Node, r.Time.Add(-1), func(e *Event) bool { return e.is(journal.Unhealthy) })
+	failing := span{failed, s.nextOn(r.Node, failed, isHealth)}
+	return last(during(s.events, failing), func(e *Event) bool { return e.Node == r.Node && e.is(journal.StillUnhealthy) })
+}
+
 // detailed returns the delays of an outage with what other entries say about them: the error of a
 // check that a host waited for, and the first error of the cloud.
 func (s *story) detailed(o *outage, delays []Reason) []Reason {
 	for i, r := range delays {
-		if e := s.failedCheckOn(r.Node, r.Time.Add(seconds(r.Seconds/2))); r.Code == waitHealth && e != nil {
+		if r.Code != waitHealth {
+			continue
+		}
+		e := s.failedCheckOn(r.Node, r.Time.Add(seconds(r.Seconds/2)))
+		if e != nil {
 			delays[i].Detail = e.Entry.Error
 		}
+		delays[i].isRecovery = e == nil || o.isCausedBy(r.Node)
 	}
 	for _, e := range during(s.events, o.span) {
 		if e.is(journal.Declined) {

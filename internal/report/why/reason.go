@@ -33,6 +33,9 @@ type Reason struct {
 
 	problem string // the code of the row that Detail has in words
 	again   string // whether it can happen again
+	// isRecovery reports, of a wait for health, that it is no further failure: the host has caused
+	// the outage, or its check had no result yet.
+	isRecovery bool
 }
 
 // Code is the kind of a reason. What a takeover waited for has the code of package cause, such as wait-lease.
@@ -163,6 +166,8 @@ func (t *timeline) short(r Reason) string {
 	switch {
 	case r.Code == waitLease && len(r.Hosts) > 0:
 		return t.fill("no failover for {seconds}: {node} had no quorum without {hosts}", r, "")
+	case r.isRecovery:
+		return t.fill("{node} waited {seconds} for its health check to pass", r, "")
 	case !known:
 		what := cause.Cause{Code: string(r.Code), Detail: r.Detail}.Text(t.name(r.Other))
 		return t.fill("{node} waited {seconds} for ", r, "") + cmp.Or(what, string(r.Code))
@@ -201,6 +206,10 @@ func (s *story) again(r Reason) string {
 		}
 		if c, _ := s.service.Candidate(r.Node); !c.IsAlive() || c.Healthy || s.nodes[r.Node].Works {
 			return "The log of the service on " + s.name(r.Node) + " may say why it failed"
+		}
+	case ServerShutDown:
+		if pause, _ := s.commandOn(r.Node, r.Time, cause.PauseOrder); pause != nil {
+			return ""
 		}
 	case HookFailed, TakeoverFailed:
 		if e := since(journal.Active); e != nil && !e.isFailure() {

@@ -30,6 +30,9 @@ func (r *record) isHarm() bool {
 	return isBad && !r.event.Entry.Vacant
 }
 
+// endsWithDaemon reports whether nobody has seen the state end.
+func (r *record) endsWithDaemon() bool { return !r.lasts() && !r.to.Before(r.event.run.to) }
+
 func (r *record) hasCause(code problem.Code) bool { return r.event.Entry.Cause.Code == string(code) }
 
 // reason returns the problem of a harm.
@@ -180,6 +183,15 @@ func (s *story) degradations() (all []*record) {
 		}
 	}
 	return all
+}
+
+// followsDegradation reports whether a host had found a subject degraded until it was down. No client
+// may have been served then either.
+func (t *timeline) followsDegradation(subject availability.Subject, host netip.Addr, down time.Time) bool {
+	return slices.ContainsFunc(t.records[subject], func(r *record) bool {
+		isAdjacent := r.from.Before(down.Add(-lookDelay)) && r.to.After(down.Add(-lookDelay))
+		return isAdjacent && r.state == availability.Degraded && r.event.Node == host
+	})
 }
 
 // lookDelay is by how much the end of a record can be late.

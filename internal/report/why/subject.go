@@ -133,6 +133,9 @@ func aboutHost(s Subject, a doctor.Assessment, now time.Time) []string {
 		state += ", with version " + h.Facts.Version
 	case !h.IsAlive() && h.Contact == 0 && !h.Since.IsZero():
 		state = fmt.Sprintf("has been %s since %s", h.Word(), stamp(now, h.AwaySince(), false))
+		if h.IsDatedLate() {
+			state += " or earlier"
+		}
 	}
 	all := []string{fmt.Sprintf("%s (%v) %s.", s.Name, s.Host, state)}
 	var roles []string
@@ -197,6 +200,9 @@ func aboutListener(name string, a doctor.Assessment) (all []string) {
 	}
 	for _, state := range states {
 		all = append(all, terminal.Printable(fmt.Sprintf("On %s, the listener %s %s.", brief(hosts[state]), name, state)))
+	}
+	if away := a.Away(); away != nil {
+		all = append(all, terminal.Printable(fmt.Sprintf("It may be on %s, too, from where no report has come.", brief(away))))
 	}
 	return all
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
@@ -216,7 +217,13 @@ func (s *story) unproved() (all []*outage) {
 
 // mayBeLonger reports whether nothing proves that clients were served just before or after what is certain of an outage.
 func (s *story) mayBeLonger(o *outage) bool {
-	return len(o.unseen) > 0 || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
+	first := o.reasons[0]
+	// A host that is cut off notices only the end of its lease. The next one has recorded its last heartbeat.
+	lacksBeginning := first.Code == LeaseLost && o.next != nil && o.next.seen
+	if len(o.unseen) > 0 || lacksBeginning || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
+		return true
+	}
+	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {
 		return slices.ContainsFunc(t.doubts, func(d *lapse) bool { return o.touches(d.within(t.span)) })
 	})
 }

@@ -87,6 +87,12 @@ type miss struct {
 	heard    bool // the heartbeats of the node still came
 }
 
+// standstill is a time in which a daemon did not watch its states.
+type standstill struct {
+	span
+	mayBeClock bool // perhaps only the clock was set
+}
+
 // timeline has all that the journals record.
 type timeline struct {
 	now         time.Time
@@ -97,7 +103,7 @@ type timeline struct {
 	runs        map[netip.Addr][]*run
 	gaps        map[netip.Addr]time.Time // before which the journal of a host lacks entries
 	misses      []*miss
-	standstills map[netip.Addr][]span // in which the daemon of a host did not watch its states
+	standstills map[netip.Addr][]standstill
 	// records has the states of each subject, those of one host in order.
 	records     map[availability.Subject][]*record
 	lacksStates map[netip.Addr]bool // the hosts that have had no room for all
@@ -107,7 +113,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 	t := &timeline{
 		now: now, nodes: map[netip.Addr]*Node{}, events: map[string][]*Event{}, runs: map[netip.Addr][]*run{},
 		gaps: map[netip.Addr]time.Time{}, records: map[availability.Subject][]*record{}, lacksStates: map[netip.Addr]bool{},
-		standstills: map[netip.Addr][]span{},
+		standstills: map[netip.Addr][]standstill{},
 	}
 	for i := range nodes {
 		t.nodes[nodes[i].Address] = &nodes[i]
@@ -143,7 +149,7 @@ func (t *timeline) read(n *Node) (events []*Event) {
 			sign, r.signed = latest(sign, e.Time), true
 			continue
 		case e.is(journal.Unseen):
-			t.standstills[n.Address] = append(t.standstills[n.Address], e.lasted())
+			t.standstills[n.Address] = append(t.standstills[n.Address], standstill{e.lasted(), entry.Reason == journal.WallClock})
 			continue
 		case e.is(journal.Stopped):
 			r.stop, r.to = e, e.Time

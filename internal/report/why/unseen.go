@@ -2,6 +2,8 @@ package why
 
 import (
 	"fmt"
+	"net/netip"
+	"slices"
 	"time"
 
 	"murakumo/internal/core/cause"
@@ -62,6 +64,38 @@ func (s *story) nameKeptUntil(r Reason, silent span) time.Time {
 		}
 	}
 	return silent.from
+}
+
+// addDoubts notes in an incident of hosts that clients still came to an absent one. Its own journal
+// can say that it served them, but a host does not notice that it is cut off.
+func (t *timeline) addDoubts(in *Incident, stories []*story) {
+	for _, host := range in.absent {
+		var aliases []string
+		for _, s := range selected(stories, func(s *story) bool { return s.ledClientsTo(host, in.span) }) {
+			aliases = append(aliases, s.alias)
+		}
+		if aliases != nil {
+			in.Unsure = true
+			in.Again = append(in.Again, fmt.Sprintf("Clients of %s that were led to %s meanwhile may not have been served", brief(aliases), t.name(host)))
+		}
+	}
+}
+
+// ledClientsTo reports whether a host served the alias when it became absent, and no other one took
+// its clients. A name keeps the address of a silent host for a while.
+func (s *story) ledClientsTo(host netip.Addr, absent span) bool {
+	serves := func(t *tenure) bool {
+		return t.node == host && slices.ContainsFunc(t.services(t.lapses), func(by service) bool { return by.has(absent.from) })
+	}
+	if !slices.ContainsFunc(s.tenures, serves) {
+		return false
+	}
+	hasOthers := slices.ContainsFunc(s.tenures, func(t *tenure) bool { return t.node != host && t.touches(absent) })
+	if !s.dutiless || !hasOthers {
+		return !hasOthers
+	}
+	drain, _ := s.commandOn(host, absent.from, cause.DrainOrder)
+	return drain == nil && absent.from.Add(calm).After(s.asked)
 }
 
 // certain returns for how long no host has served during an outage, as far as that is known.

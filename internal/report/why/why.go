@@ -6,8 +6,8 @@
 //	timeline.go, states.go           all entries in one order, with the runs of each daemon and the states that it recorded
 //	tenure.go, seen.go, story.go     who was active when, joined by the references that hosts recorded
 //	outage.go, removal.go, harm.go   when clients were not served
-//	unseen.go                        which parts of that nobody knows
-//	incident.go, hosts.go            incidents, with coded reasons
+//	unseen.go, halts.go              which parts of that nobody knows, and when no daemon ran
+//	incident.go, hosts.go, ended.go  incidents, with coded reasons, and how problems ended
 //	lanes.go, uptime.go              what clients got at each time, and the sums of that
 //	history.go, chronicle.go         all of it for mrkmctl why --since, and for the page
 //

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
@@ -282,9 +283,11 @@ func (s *script) entry(n *Node, at time.Time, event journal.Event, v values) jou
 		e.Target = s.node(v["target"]).Address
 	}
 	switch event {
-	case journal.Started, journal.Stopped, journal.Alive, journal.Reloaded, journal.Lost, journal.Joined, journal.Left, journal.Removed:
+	case journal.State:
+		e.Alias, e.Kind, e.Names = "", availability.Kind(v["kind"]), strings.Fields(v["names"])
+	case journal.Started, journal.Stopped, journal.Alive, journal.Unseen, journal.Reloaded, journal.Lost, journal.Joined, journal.Left, journal.Removed:
 		e.Alias, e.Records = "", event == journal.Started && !s.earlier
-	case journal.Trouble, journal.Over:
+	case journal.Trouble, journal.Over, journal.ServerEnded:
 		if e.Alias, e.Peers = v["alias"], v.addresses("peers"); v.has("problem") { // most are about the node
 			e.Cause.Code, e.Arguments = v["problem"], v
 			w := e.Problem().Words(n.Name, list(newTimeline(s.Nodes, at).names(e.Peers)))

@@ -65,6 +65,25 @@ func TestMuteHost(t *testing.T) {
 	})
 }
 
+// TestRepairedCutIsNoProblem: what mrkmctl doctor has measured does not outlast the repair.
+func TestRepairedCutIsNoProblem(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		mute := c.Hosts[1]
+		heal := c.Net.Cut(sim.Mute(mute.Addr))
+		d, err := mute.Core().Doctor(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantWords(t, d.Text(), "do not arrive")
+		heal()
+		time.Sleep(12 * time.Second)
+		if found := mute.Core().Problems(t.Context()); len(found) > 0 {
+			t.Errorf("%s finds: %+v", mute.Addr, found)
+		}
+		return c.Hosts[0]
+	})
+}
+
 // TestSilentHostTakesNothingOver: as soon as a standby is silent for as long as others wait, all that a host says agrees: it does not take over.
 func TestSilentHostTakesNothingOver(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {

@@ -71,6 +71,9 @@ func TestWhyDeletedEverywhere(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		_, err := c.Hosts[0].Core().Why(t.Context(), sim.Service)
 		wantWords(t, fmt.Sprint(err), "mrkmctl delete has removed it", "mrkmctl add")
+		if v := c.Hosts[0].Core().Assess(t.Context()).Verdict(); v.Level != "warning" || !strings.Contains(v.Text, "so clients get no address") {
+			t.Errorf("the verdict is %+v", v)
+		}
 	})
 }
 

@@ -6,7 +6,8 @@ import { isLost } from './feed.js';
 import { clock, lasted, length, now } from './time.js';
 import { icon, levelIcon, levelOf, capital, copy, count, fold, sentences, shortened } from './parts.js';
 
-const since = p => p.since && h('span.since', `since ${clock(p.since)}, for ${lasted(p.since)}`);
+const since = p => p.since && h('span.since',
+  p.or_earlier ? `since ${clock(p.since)} or earlier` : `since ${clock(p.since)}, for ${lasted(p.since)}`);
 const remedy = p => h('p.remedy', sentences(p.remedy, model.state.commands));
 
 // titled begins a text with a capital letter, unless it begins with a name.

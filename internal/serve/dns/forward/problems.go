@@ -97,7 +97,11 @@ func (f *Forwarder) Problems() []problem.Problem {
 		silent.Hint = " (" + silent.Errors + ")"
 	}
 	if silent.Upstreams != nil {
-		all = append(all, row.With(silent))
+		p := row.With(silent)
+		if len(failures) == len(silent.Upstreams) { // none of them is just slow
+			p.Reason = "{errors}"
+		}
+		all = append(all, p)
 	}
 	for i := range all {
 		all[i].Clients = row.Clients // without an upstream that works, each of them keeps names from resolving

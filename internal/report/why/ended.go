@@ -1,0 +1,82 @@
+package why
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/report/journal"
+)
+
+// This file says how a trouble has ended. A host also stops to see a problem if it becomes another
+// one, if the service leaves, or if the other end is away. None of that is a repair.
+
+// conclude notes in a trouble whether it is resolved, and otherwise what to do. raised are all troubles.
+func (t *timeline) conclude(p *trouble, raised []*trouble) {
+	remedy := withoutStop(p.events[0].Entry.Remedy)
+	switch {
+	case p.resolved.Equal(p.to):
+		p.again = t.sequel(p, raised)
+		if p.again == "" {
+			p.again = "Resolved at " + t.clock(p.to)
+		} else {
+			p.events = selected(p.events, func(e *Event) bool { return !e.is(journal.Over) || !e.Time.Equal(p.to) })
+		}
+	case remedy == "", p.replaced:
+	case p.lasts():
+		p.again = "Not resolved. " + remedy
+	default:
+		p.again = "The daemon ended before this was resolved. Only if mrkmctl doctor still shows it: " + remedy
+	}
+}
+
+// sequel returns what has ended a trouble, or may have, if that is no repair; else "".
+func (t *timeline) sequel(p *trouble, raised []*trouble) string {
+	at := t.clock(p.to)
+	isWorse := func(o *trouble) bool { return p.turnsInto(o) && o.Harm() > p.Harm() }
+	if worse := last(raised, isWorse); worse != nil {
+		return "At " + at + " it became worse: " + worse.text
+	}
+	if next := last(raised, p.turnsInto); next != nil {
+		return "It ended at " + at + ", and another problem began: " + next.text
+	}
+	isThere := func(peer netip.Addr) bool { return !t.wasAway(peer, p.hosts, p.to) }
+	if len(p.Peers) > 0 && !slices.ContainsFunc(p.Peers, isThere) {
+		return "It was no longer seen at " + at + ", but nothing came from " + brief(t.names(p.Peers)) + " then"
+	}
+	if p.Alias == "" {
+		return ""
+	}
+	own := selected(during(t.events[p.Alias], span{to: p.to}), func(e *Event) bool { return slices.Contains(p.hosts, e.Node) })
+	if e := last(own, isHealth); e != nil && e.is(journal.Unhealthy) {
+		return with("It was no longer seen at "+at+", but the health check on "+e.Name+" failed then", e.Entry.Error)
+	}
+	isRelease := func(e *Event) bool { return e.is(journal.Inactive) && p.endsAround(e.Time) }
+	if e := last(own, isRelease); e != nil {
+		return "It was no longer seen at " + at + ", but " + e.Name + " had just released the service"
+	}
+	return ""
+}
+
+// endsAround reports whether the look that has ended a trouble is the first one before or after a time.
+func (p *trouble) endsAround(at time.Time) bool {
+	return at.Sub(p.to).Abs() <= lookInterval+time.Second
+}
+
+// turnsInto reports whether a trouble ended as another one of the same kind began about the same thing.
+func (p *trouble) turnsInto(o *trouble) bool {
+	if o.Kind != p.Kind || !slices.Contains(p.hosts, o.hosts[0]) {
+		return false
+	}
+	return p.endsAround(o.from) && o.to.After(p.to) && availability.Harmed(o.Problem) == availability.Harmed(p.Problem)
+}
+
+// wasAway reports whether one of some hosts missed a peer at a time, or had its goodbye.
+func (t *timeline) wasAway(peer netip.Addr, by []netip.Addr, at time.Time) bool {
+	isMissed := func(m *miss) bool { return slices.Contains(by, m.by) && m.to.After(at) }
+	news := last(during(t.events[""], span{to: at}), func(e *Event) bool {
+		return e.Entry.Peer == peer && slices.Contains(by, e.Node) && e.is(journal.Left, journal.Joined, journal.Removed)
+	})
+	return slices.ContainsFunc(t.missesOf(peer, span{at, at}), isMissed) || news != nil && !news.is(journal.Joined)
+}

@@ -1,0 +1,118 @@
+package why
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/core/availability"
+)
+
+// This file finds the times in which listeners and resolvers did not run, because their daemon did
+// not. No journal says whether clients came to that host meanwhile, so they are not in the uptime.
+
+// quickRestart is how long clients wait for the next daemon without noticing it.
+const quickRestart = 2 * time.Second
+
+// halt is a time in which a daemon did not work.
+type halt struct {
+	span
+	why Reason
+	// The span can be longer than the halt was, or shorter.
+	mayBeShorter, mayBeLonger bool
+}
+
+// halts returns those of a host whose journal is here, in no order.
+func (t *timeline) halts(host netip.Addr) (all []halt) {
+	for _, still := range t.standstills[host] { // each begins with the look before it
+		if !still.mayBeClock || t.missesOf(host, still.span) != nil {
+			all = append(all, t.narrowed(halt{span: still.span, why: Reason{Code: Stalled, Node: host}, mayBeShorter: true}, host))
+		}
+	}
+	for _, r := range t.runs[host] {
+		away := span{r.to, r.back}
+		switch {
+		case away.lasts():
+		case r.crashed:
+			all = append(all, t.narrowed(halt{span: away, why: t.crash(host, r), mayBeShorter: true}, host))
+		case away.length(t.now) > quickRestart:
+			all = append(all, halt{span: away, why: t.stopped(host, r)})
+		}
+	}
+	return all
+}
+
+// narrowed returns a halt from when other hosts missed its host. Without heartbeats, they estimate that.
+func (t *timeline) narrowed(h halt, host netip.Addr) halt {
+	from := forever
+	for _, m := range t.missesOf(host, h.span) {
+		from = earliest(from, m.from)
+	}
+	if h.has(from) {
+		h.from, h.mayBeLonger = from, true
+	}
+	return h
+}
+
+// haltIncidents returns an incident for each halt of a daemon with listeners or a resolver. Hosts
+// that halted together have one.
+func (t *timeline) haltIncidents() (all []*Incident) {
+	subjectsOn := map[netip.Addr][]availability.Subject{}
+	for _, s := range t.localSubjects() {
+		subjectsOn[s.Host] = append(subjectsOn[s.Host], s)
+	}
+	joined := map[*Incident]halt{}
+	for _, host := range slices.SortedFunc(maps.Keys(subjectsOn), netip.Addr.Compare) {
+		for _, h := range t.halts(host) {
+			subjects := selected(subjectsOn[host], func(s availability.Subject) bool { return t.wasOffered(s, h.span) })
+			if subjects == nil {
+				continue
+			}
+			in := last(all, func(in *Incident) bool { return in.node != host && joined[in].isLike(h) })
+			if in == nil {
+				in = &Incident{Times: 1, node: host}
+				all, joined[in] = append(all, in), h
+			} else {
+				joined[in] = joined[in].with(h)
+			}
+			in.Subjects = append(in.Subjects, subjects...)
+			in.add(h.why.at(h.from))
+		}
+	}
+	for _, in := range all {
+		t.describeHalt(in, joined[in])
+	}
+	return all
+}
+
+// wasOffered reports whether the daemon that halted had a subject.
+func (t *timeline) wasOffered(subject availability.Subject, halted span) bool {
+	r := last(t.records[subject], func(r *record) bool { return r.from.Before(halted.to) })
+	return r != nil && !r.withdrawn && (r.event.run.has(halted.from) || r.event.run.back.Equal(halted.to))
+}
+
+func (h halt) isLike(o halt) bool {
+	return h.why.Code == o.why.Code && h.touches(o.span) && h.from.Sub(o.from).Abs() < calm && h.to.Sub(o.to).Abs() < calm
+}
+
+// with returns the halt of two hosts. It is longer than that of each.
+func (h halt) with(o halt) halt {
+	return halt{span: h.join(o.span), why: h.why, mayBeShorter: true, mayBeLonger: h.mayBeLonger || o.mayBeLonger}
+}
+
+func (t *timeline) describeHalt(in *Incident, h halt) {
+	slices.SortFunc(in.Subjects, availability.Subject.Compare)
+	var what []string
+	for _, kind := range []availability.Kind{availability.Listener, availability.Resolver} {
+		if subjects := selected(in.Subjects, func(s availability.Subject) bool { return s.Kind == kind }); subjects != nil {
+			what = append(what, t.describe(subjects))
+		}
+	}
+	length := h.length(t.now)
+	in.span, in.Halted = h.span, length.Seconds()
+	in.Title = fmt.Sprintf("%s did not answer for %s", strings.Join(what, " and "), bounded(length, h.mayBeLonger, h.mayBeShorter))
+	in.Again = []string{"Clients that came there meanwhile had to wait, or failed. No journal says whether any came"}
+}
