@@ -54,6 +54,8 @@ type Row struct {
 	// Lasts is for faults whose end nobody sees, such as a dropped notice: the problem ends this
 	// long after it was raised last.
 	Lasts time.Duration `json:"-"`
+	// NoticedLate is for faults that harm clients for seconds before anything shows them. Their length is a lower bound.
+	NoticedLate bool `json:"-"`
 	// Flickers is for faults that pause while their cause lasts, such as a limit that each leaving
 	// client lifts for a moment. Their first pause already makes them [Intermittent].
 	Flickers bool `json:"-"`

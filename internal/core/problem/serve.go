@@ -50,27 +50,27 @@ var (
 		Remedy: "Look at that server and the network to it, or correct resolver in the file.",
 	})
 	NoNames = Define[Upstreams](Row{
-		Code: "no-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared,
+		Code: "no-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
 		Title: "names outside the cluster do not resolve on {host}", Reason: "no response in time from {upstreams}{hint}",
 		Remedy: "Look at that server and the network to it, or correct resolver in the file. With a second server there, clients notice less.",
 	})
 	NoNamesBelow = Define[Suffix](Row{
-		Code: "no-names-below", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared,
+		Code: "no-names-below", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
 		Title: "{names} do not resolve on {host}", Reason: "none of their DNS servers works: {upstreams}",
 		Remedy: "Look at these servers and the network to them, or correct resolver in the file.",
 	})
 	UpstreamRejects = Define[Upstream](Row{
-		Code: "upstream-rejects", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown",
+		Code: "upstream-rejects", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,
 		Title: "the DNS server {upstream} resolves no name for {host}", Reason: "it answers each query with {response}",
 		Remedy: "Allow recursion for {host} on that server, and check that it reaches its own upstreams. Or correct resolver in the file.",
 	})
 	UpstreamLoop = Define[Upstream](Row{
-		Code: "upstream-loop", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown",
+		Code: "upstream-loop", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,
 		Title: "the DNS server {upstream} resolves no name for {host}", Reason: "it sends the queries back, which is a forwarding loop",
 		Remedy: "Correct where that server forwards to, or remove it from resolver in the file.",
 	})
 	UpstreamTLS = Define[UpstreamFailure](Row{
-		Code: "upstream-tls", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown",
+		Code: "upstream-tls", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,
 		Title: "{host} has no TLS connection to the DNS server {upstream}", Reason: "{error}",
 		Remedy: "Repair the certificate of that server, or correct its port and name under resolver in the file. " +
 			"If its CA is new to {host}, install the CA there, then run: systemctl restart murakumo",
@@ -151,7 +151,7 @@ var (
 			"Or let the service listen only at its own address. If it no longer runs on this host, set share-port: true.",
 	})
 	ListenerFull = Define[Listener](Row{
-		Code: "listener-full", Kind: KindListener, Severity: Critical, Clients: SomeClients, After: settling, Flickers: true,
+		Code: "listener-full", Kind: KindListener, Severity: Critical, Clients: SomeClients, After: settling, Flickers: true, NoticedLate: true,
 		Title: "the listener {listener} on {host} takes no more clients", Reason: "{detail}",
 		Remedy: "Look for a slow backend, or for clients that leave connections open. Or raise the limit: max-conns needs a reload, LimitNOFILE a restart." + seeProxies,
 	})

@@ -101,10 +101,11 @@ var (
 		Title: "the primary of {alias} on {host} refuses writes", Reason: "{detail}",
 		Remedy: problem.SeeServerLog + moveHelps, Besides: moveHelps,
 	})
+	// The test goes through the server, so only its fault can say that the disk is the cause.
 	unwritable = Define[problem.AliasDetail](problem.Row{
-		Code: "unwritable", Severity: problem.Critical, Clients: problem.AllClients,
-		Title: "the disk of {alias} on {host} takes no writes", Reason: "the primary {detail}",
-		Remedy:  "Free some space there, or repair the disk.",
+		Code: "unwritable", Severity: problem.Critical, Clients: problem.AllClients, NoticedLate: true,
+		Title: "test writes to the database of {alias} on {host} fail", Reason: "the primary {detail}",
+		Remedy:  "Look there at the free space and the disks, and into the log of the server.",
 		Besides: "If the fault lasts, a host that is ready takes over by itself.",
 	})
 )

@@ -20,8 +20,8 @@ var (
 		Remedy: "Free some space there, or repair the disk.",
 	})
 	DiskHangs = problem.DefineFault[problem.None](problem.FaultRow{
-		Code: "data-disk-hangs", Title: "a write to a disk of the database does not end",
-		Reason: "its disk does not respond",
+		Code: "data-disk-hangs", Title: "a test write to the database does not end",
+		Reason: "its disk or the server hangs",
 	})
 	DiskMissing = problem.DefineFault[Mount](problem.FaultRow{
 		Code: "data-disk-missing", Title: "the disk of the data is not mounted",

@@ -94,9 +94,11 @@ func (t *timeline) harmIncident(g *harmGroup) *Incident {
 	} else {
 		in.Degraded = length.Seconds()
 	}
-	if quiet := g.first.event.Entry.Problem().Lasts; quiet > 0 {
+	row := g.first.event.Entry.Problem().Row
+	in.Unsure = in.Unsure || row.NoticedLate
+	if row.Lasts > 0 {
 		in.AtMost = true
-		in.Again = append(in.Again, fmt.Sprintf("This problem counts until no client has met it for %s", exactly(quiet)))
+		in.Again = append(in.Again, fmt.Sprintf("This problem counts until no client has met it for %s", exactly(row.Lasts)))
 	}
 	if g.first.subject.Kind == availability.Service {
 		in.Aliases = namesOf(in.Subjects)

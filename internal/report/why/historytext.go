@@ -50,18 +50,19 @@ func (h History) sum() string {
 	has := func(is func(Incident) bool) bool { return slices.ContainsFunc(h.Incidents, is) }
 	outages, down := availability.Total(h.periods(), availability.Down, h.Until)
 	_, degraded := availability.Total(h.periods(), availability.Degraded, h.Until)
+	mayBeLonger := has(func(i Incident) bool { return i.Unsure && i.Degraded == 0 })
 	var parts []string
 	switch {
 	case outages > 0:
-		mayBeLonger := has(func(i Incident) bool { return i.Unsure })
 		mayBeShorter := has(func(i Incident) bool { return i.AtMost && i.Out > 0 })
 		parts = append(parts, fmt.Sprintf("%s, %s in total", count(outages, "outage"), bounded(down, mayBeLonger, mayBeShorter)))
-	case has(func(i Incident) bool { return i.Unsure }):
+	case mayBeLonger:
 		parts = append(parts, "perhaps an outage: see below")
 	}
 	if degraded > 0 {
-		mayBeShorter := has(func(i Incident) bool { return i.AtMost && i.Degraded > 0 })
-		parts = append(parts, "degraded for "+bounded(degraded, false, mayBeShorter))
+		atLeast := has(func(i Incident) bool { return i.Unsure && i.Degraded > 0 })
+		atMost := has(func(i Incident) bool { return i.AtMost && i.Degraded > 0 })
+		parts = append(parts, "degraded for "+bounded(degraded, atLeast, atMost))
 	}
 	switch halts := selected(h.Incidents, func(i Incident) bool { return i.Halted > 0 }); {
 	case len(halts) == 1:

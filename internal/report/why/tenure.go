@@ -8,6 +8,7 @@ import (
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
 )
@@ -220,7 +221,8 @@ func (s *story) mayBeLonger(o *outage) bool {
 	first := o.reasons[0]
 	// A host that is cut off notices only the end of its lease. The next one has recorded its last heartbeat.
 	lacksBeginning := first.Code == LeaseLost && o.next != nil && o.next.seen
-	if len(o.unseen) > 0 || lacksBeginning || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
+	row, _ := problem.Lookup(problem.Code(first.problem))
+	if len(o.unseen) > 0 || lacksBeginning || row.NoticedLate || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
 		return true
 	}
 	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {

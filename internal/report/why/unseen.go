@@ -70,9 +70,15 @@ func (s *story) nameKeptUntil(r Reason, silent span) time.Time {
 // can say that it served them, but a host does not notice that it is cut off.
 func (t *timeline) addDoubts(in *Incident, stories []*story) {
 	for _, host := range in.absent {
-		var aliases []string
+		var aliases, hostless []string
 		for _, s := range selected(stories, func(s *story) bool { return s.ledClientsTo(host, in.span) }) {
-			aliases = append(aliases, s.alias)
+			if aliases = append(aliases, s.alias); s.dutiless && !s.hasOtherHost(host, in.span) {
+				hostless = append(hostless, s.alias)
+			}
+		}
+		isLoss := func(e *Event) bool { return e.is(journal.Lost) && e.Entry.Peer == host }
+		if lost := last(during(t.events[""], in.span), isLoss); lost != nil && hostless != nil {
+			in.Again = append(in.Again, fmt.Sprintf("From %s on, DNS on %s had no address for %s", t.clock(lost.Time), lost.Name, brief(hostless)))
 		}
 		if aliases != nil {
 			in.Unsure = true
@@ -90,12 +96,16 @@ func (s *story) ledClientsTo(host netip.Addr, absent span) bool {
 	if !slices.ContainsFunc(s.tenures, serves) {
 		return false
 	}
-	hasOthers := slices.ContainsFunc(s.tenures, func(t *tenure) bool { return t.node != host && t.touches(absent) })
-	if !s.dutiless || !hasOthers {
+	if hasOthers := s.hasOtherHost(host, absent); !s.dutiless || !hasOthers {
 		return !hasOthers
 	}
 	drain, _ := s.commandOn(host, absent.from, cause.DrainOrder)
 	return drain == nil && absent.from.Add(calm).After(s.asked)
+}
+
+// hasOtherHost reports whether any other host had the alias in a span.
+func (s *story) hasOtherHost(host netip.Addr, when span) bool {
+	return slices.ContainsFunc(s.tenures, func(t *tenure) bool { return t.node != host && t.touches(when) })
 }
 
 // certain returns for how long no host has served during an outage, as far as that is known.
