@@ -29,8 +29,16 @@
 //     others wait as in rule 1.
 //  9. Restart. A planned restart hands the state to the next process, see [State.Handover].
 //     After a crash a node knows nothing and waits like any other.
+//  10. Fence. A holder with a watchdog stores a longer length: the lease, and the time until its
+//     reset ([FenceOf]). All others wait for the stored length, whatever their release or their
+//     file. The holder's own lease is no longer for that.
+//  11. Feeding. A node arms its watchdog before it starts units, and then makes sure that it still
+//     has the lease. It feeds the watchdog only with a valid lease, and disarms it only when the
+//     units are stopped; see [Tend].
+//  12. A failed stop. While units may run, a node does not write "released". It only stops to renew.
 //
 // The rules are safe if clock rates differ by less than 2 % and no virtual machine is stopped
 // from outside. model_test.go tests them with lost, late and repeated messages, stale reads,
-// pauses, cuts in one direction, crashes, restarts and replaced hosts.
+// pauses, cuts in one direction, crashes, restarts and replaced hosts. fence_model_test.go adds
+// units, stops that hang or fail, and watchdogs.
 package lease

@@ -34,11 +34,13 @@ type Driver struct {
 	endedAt *Instant  // when it has ended; nil: it has not
 	grant   Grant     // as of the last call of Changed
 
-	mu     sync.Mutex // guards all below
-	wish   Wish
-	stored chan struct{} // not nil: a Write waits; closed when a newer value is known, or the lease has ended
-	state  State         // only the keeper changes it
-	ended  bool
+	mu   sync.Mutex // guards all below
+	wish Wish
+	// turns counts the changes of wish.UnitsMayRun, and heard is that number as state has it.
+	turns, heard int
+	stored       chan struct{} // not nil: a Write waits; closed when a newer value is known, or the lease has ended
+	state        State         // only the keeper changes it
+	ended        bool
 }
 
 // Grant is what the lease allows.
@@ -58,6 +60,9 @@ func (d *Driver) Want(w Wish, released bool) {
 	defer d.mu.Unlock()
 	if w.differs(d.wish) {
 		d.keeper.post(func() { d.keeper.tick(d) })
+	}
+	if w.UnitsMayRun != d.wish.UnitsMayRun {
+		d.turns++
 	}
 	if d.wish = w; released && d.state.Holding {
 		d.receive(Released{})
@@ -98,6 +103,14 @@ func (d *Driver) Grant() Grant {
 		return Grant{}
 	}
 	return grantOf(d.state, d.keeper.Now())
+}
+
+// MayFeed reports whether the lease lets this node feed a watchdog, see [State.MayFeed]. It does not
+// while an earlier wish can still release the lease.
+func (d *Driver) MayFeed(timeout time.Duration) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return !d.ended && d.heard == d.turns && d.state.MayFeed(d.keeper.Now(), timeout)
 }
 
 // MaxData is the length of the data that a lease can have.

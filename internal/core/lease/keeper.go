@@ -176,11 +176,14 @@ func (k *Keeper) plan(d *Driver, at time.Time) {
 
 func (k *Keeper) tick(d *Driver) {
 	d.mu.Lock()
-	wish := d.wish
+	wish, turns := d.wish, d.turns
 	d.mu.Unlock()
 	wish.Active = wish.Active && !d.isEnding()
 	d.due = k.beat(Interval)
 	k.step(d, Tick{wish})
+	d.mu.Lock()
+	d.heard = turns
+	d.mu.Unlock()
 }
 
 // step passes an event to the rules, and notes what is to be sent. It reports whether they give a promise.
@@ -234,6 +237,10 @@ func (k *Keeper) log(d *Driver, e Effect) {
 	case Kill:
 		if d.state.Young {
 			k.Log.Warn("lease: the arbiter is too slow; trying again", "alias", d.alias)
+			return
+		}
+		if d.state.Wish.Fence > 0 {
+			k.Log.Error("lease: it has ended before the units were stopped; other hosts wait for the watchdog", "alias", d.alias)
 			return
 		}
 		k.Log.Error("lease: it has ended before this host released everything; another one may be active already", "alias", d.alias,

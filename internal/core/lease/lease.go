@@ -2,6 +2,7 @@ package lease
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -17,8 +18,11 @@ type Value struct {
 	Holder ID `json:"Holder"`
 	// Token rises with each change of holder.
 	Token uint64 `json:"Token"`
-	// Length is how long the lease is valid without renewal.
+	// Length is how long others wait after a renewal. It includes Fence.
 	Length time.Duration `json:"Length"`
+	// Fence is the part of Length that is for the watchdog of the holder. Only reports read it:
+	// a voter of an earlier release drops it.
+	Fence time.Duration `json:"Fence,omitempty"`
 	// Candidates are the nodes that may take the lease after a silence, ascending, with the
 	// holder.
 	Candidates []ID `json:"Candidates"`
@@ -43,7 +47,7 @@ func (v Value) IsFree() bool { return v.Released || v.isUnclaimed() && len(v.Can
 // Free returns the value that lets every node take the lease after a silence. It is for an operator, when all
 // candidates are gone for good.
 func (v Value) Free() Value {
-	return Value{Token: v.Token, Length: v.Length, Data: v.Data, Doubtful: v.Doubtful}
+	return Value{Token: v.Token, Length: v.Length, Fence: v.Fence, Data: v.Data, Doubtful: v.Doubtful}
 }
 
 // mayTake reports whether a node may take the lease after a silence.
@@ -110,14 +114,22 @@ type Wish struct {
 	Partial bool
 	// Length is the configured length of the lease.
 	Length time.Duration
+	// Fence is how much longer others have to wait for this node, see [FenceOf]; 0: it has no watchdog.
+	Fence time.Duration
+	// UnitsMayRun reports that this node has no proof that its units are stopped.
+	UnitsMayRun bool
 	// Above is the highest transition number that is known of the alias. The token of a new
 	// lease is above it.
 	Above uint64
 }
 
 func (w Wish) differs(from Wish) bool {
-	return w.Active != from.Active || w.Partial != from.Partial || w.Length != from.Length || !slices.Equal(w.Candidates, from.Candidates)
+	return w.Active != from.Active || w.Partial != from.Partial || w.UnitsMayRun != from.UnitsMayRun ||
+		w.storedLength() != from.storedLength() || !slices.Equal(w.Candidates, from.Candidates)
 }
+
+// storedLength returns the length that the arbiter is to store.
+func (w Wish) storedLength() time.Duration { return w.Length + w.Fence }
 
 // State is what a node knows of one lease. New and Resume return the first one.
 type State struct {
@@ -171,8 +183,11 @@ type ask struct {
 	promised []ID
 }
 
-// length returns the length of the lease that every other node knows of.
-func (s *State) length() time.Duration {
+// length returns how long the lease is valid after a renewal.
+func (s *State) length() time.Duration { return min(s.storedLength(), s.Wish.Length) }
+
+// storedLength returns the length of the lease that every other node knows of.
+func (s *State) storedLength() time.Duration {
 	l := s.Value.Length
 	for _, o := range s.open {
 		l = min(l, o.Length)
@@ -201,7 +216,7 @@ func (s *State) holder() ID {
 }
 
 // owesRelease reports whether the arbiter names this node as the holder, although it holds nothing.
-func (s *State) owesRelease() bool { return !s.Holding && s.holder() == s.ID }
+func (s *State) owesRelease() bool { return !s.Holding && s.holder() == s.ID && !s.Wish.UnitsMayRun }
 
 // AddressLifetime returns the lifetime to give to a virtual IP now, in whole seconds, so that the
 // kernel removes it before the lease ends; 0 if it has to be removed.
@@ -217,11 +232,19 @@ type Handover struct {
 	Value     Value
 	Version   Version
 	Open      []openSwap
+	// Length, Fence and UnitsMayRun are those of the wish. Earlier releases hand over none of them.
+	Length      time.Duration `json:",omitempty"`
+	Fence       time.Duration `json:",omitempty"`
+	UnitsMayRun bool          `json:",omitempty"`
 }
 
 // Handover returns false if there is no lease to continue.
 func (s *State) Handover(now Instant, boot string) (Handover, bool) {
-	return Handover{boot, s.ValidFrom, s.Value, s.Version, s.open}, s.Valid(now) && !s.Releasing && !s.Young
+	h := Handover{
+		Boot: boot, ValidFrom: s.ValidFrom, Value: s.Value, Version: s.Version, Open: s.open,
+		Length: s.Wish.Length, Fence: s.Wish.Fence, UnitsMayRun: s.Wish.UnitsMayRun,
+	}
+	return h, s.Valid(now) && !s.Releasing && !s.Young
 }
 
 // Resume returns the state to start with after a planned restart.
@@ -232,7 +255,9 @@ func Resume(id ID, random uint64, now Instant, boot string, h Handover) State {
 	}
 	s.Known, s.Value, s.Version, s.WaitingSince = true, h.Value, h.Version, now
 	s.Holding, s.ValidFrom, s.renewed, s.open = true, h.ValidFrom, now, h.Open
-	s.Wish = Wish{Active: true, Candidates: h.Value.Candidates, Length: h.Value.Length} // until there is another one
+	s.Wish = Wish{ // until there is another one
+		Active: true, Candidates: h.Value.Candidates, Length: cmp.Or(h.Length, h.Value.Length), Fence: h.Fence, UnitsMayRun: h.UnitsMayRun,
+	}
 	return s
 }
 
@@ -265,7 +290,7 @@ type (
 		From   ID
 		Number uint64
 	}
-	// Released reports that virtual IPs, connections and hooks are released.
+	// Released reports that virtual IPs, connections and hooks are released. A stop of units may have failed.
 	Released struct{}
 	// Write stores other data with the lease, if this node holds it.
 	Write struct{ Data []byte }
@@ -408,7 +433,7 @@ func (t *step) tick() {
 		next.Data, next.Doubtful = t.data, false
 	}
 	if !t.Releasing {
-		next.Length, next.Candidates = t.Wish.Length, t.candidates()
+		next.Length, next.Fence, next.Candidates = t.Wish.storedLength(), t.Wish.Fence, t.candidates()
 	}
 	if t.now.longest(t.renewed) > writeAfter || len(t.open) > 0 || t.data != nil ||
 		next.Length != t.Value.Length || !slices.Equal(next.Candidates, t.Value.Candidates) {
@@ -465,14 +490,14 @@ func (t *step) take() {
 	vacant := t.Value.Released || t.Value.Holder == t.ID
 	length := t.Value.Length
 	if t.Value.isUnclaimed() { // it may be older than the last change of the length
-		length = max(length, t.Wish.Length)
+		length = max(length, t.Wish.storedLength())
 	}
 	expired := t.Value.mayTake(t.ID) && t.now.shortest(t.WaitingSince) >= patience(length)
 	if vacant || expired {
 		t.tried = t.now
 		t.swap(Value{
-			Holder: t.ID, Token: max(t.Value.Token, t.Wish.Above) + 1, Length: t.Wish.Length, Candidates: t.candidates(),
-			Data: t.Value.Data, Doubtful: t.Value.Doubtful,
+			Holder: t.ID, Token: max(t.Value.Token, t.Wish.Above) + 1, Candidates: t.candidates(),
+			Length: t.Wish.storedLength(), Fence: t.Wish.Fence, Data: t.Value.Data, Doubtful: t.Value.Doubtful,
 		})
 	}
 }
@@ -520,8 +545,11 @@ func (t *step) extend(from Instant) {
 	}
 }
 
-// writeReleased writes that this node holds the lease no more.
+// writeReleased writes that this node holds the lease no more, unless its units may still run.
 func (t *step) writeReleased() {
+	if t.Wish.UnitsMayRun {
+		return
+	}
 	if t.Version == 0 || t.Value.Holder != t.ID || t.Value.Released {
 		return
 	}

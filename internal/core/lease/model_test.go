@@ -16,7 +16,7 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-var modelRuns = flag.Int("runs", 0, "how many random runs TestModel makes, if not as usual; with -runs 1 -v each event is printed")
+var modelRuns = flag.Int("runs", 0, "how many random runs each model makes, if not as usual; with -runs 1 -v each event is printed")
 
 // The model: hosts share one arbiter, whose value changes only by compare-and-swap. Messages are lost, late,
 // repeated and reordered. Links are cut in one direction. Reads are old. Processes are paused, crash,
@@ -35,10 +35,22 @@ const (
 
 // TestModel plays random runs of the rules. Equal seeds give equal runs.
 func TestModel(t *testing.T) {
+	total := playRuns(t, playRun)
+	t.Logf("%d takeovers; longest time without an active host after trouble %v, after its death %v, after an operator's order %v",
+		total.takes, total.gaps[0], total.gaps[1], total.gaps[2])
+	// One length for the old lease by a clock that is 8 % slow, and a few exchanges with the arbiter.
+	for _, gap := range total.gaps {
+		if limit := patience(modelLength)*100/92 + 4*Interval; gap > limit {
+			t.Errorf("no node was active for %v, longer than %v", gap, limit)
+		}
+	}
+}
+
+// playRuns plays runs on all processors. It returns their sums, and the longest gaps.
+func playRuns(t *testing.T, play func(seed uint64, logLine func(string, ...any)) runResult) (total runResult) {
 	var next sync.Mutex
 	seed, runs := needs.Seed(t), cmp.Or(*modelRuns, needs.Size(100, 500, 10_000))
 	end := seed + uint64(runs)
-	var total runResult
 	var all sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		all.Go(func() {
@@ -54,12 +66,13 @@ func TestModel(t *testing.T) {
 				if runs == 1 {
 					logLine = t.Logf
 				}
-				r := playRun(n, logLine)
+				r := play(n, logLine)
 				if r.violation != "" {
-					t.Errorf("seed %d: %s (MURAKUMO_SEED=%d go test ./internal/core/lease -run TestModel -v -runs 1)", n, r.violation, n)
+					t.Errorf("seed %d: %s (MURAKUMO_SEED=%d go test ./internal/core/lease -run %s -v -runs 1)", n, r.violation, n, t.Name())
 				}
 				next.Lock()
 				total.takes += r.takes
+				total.resets += r.resets
 				for i, gap := range r.gaps {
 					total.gaps[i] = max(total.gaps[i], gap)
 				}
@@ -68,14 +81,7 @@ func TestModel(t *testing.T) {
 		})
 	}
 	all.Wait()
-	t.Logf("%d runs, %d takeovers; longest time without an active host after trouble %v, after its death %v, after an operator's order %v",
-		runs, total.takes, total.gaps[0], total.gaps[1], total.gaps[2])
-	// One length for the old lease by a clock that is 8 % slow, and a few exchanges with the arbiter.
-	for _, gap := range total.gaps {
-		if limit := patience(modelLength)*100/92 + 4*Interval; gap > limit {
-			t.Errorf("no node was active for %v, longer than %v", gap, limit)
-		}
-	}
+	return total
 }
 
 type version struct {
@@ -100,6 +106,7 @@ type host struct {
 	partial                bool          // since its start it has not learnt of all
 	saved                  *Handover
 	state                  State
+	fence                  // only in TestFenceModel
 }
 
 type scheduled struct {
@@ -125,6 +132,8 @@ type model struct {
 	takes        int
 	token        uint64
 	holder       ID
+	fenced       bool // most hosts have units and a watchdog
+	resets       int
 }
 
 func (m *model) logf(format string, args ...any) {
@@ -179,6 +188,9 @@ func (m *model) check() {
 			if a != b && m.acts(a) && (m.acts(b) || m.now < b.addressUntil) && m.violation == "" {
 				m.violation = fmt.Sprintf("at %v host %d is active; host %d: active %v, has the address %v", m.now, a.id, b.id, m.acts(b), m.now < b.addressUntil)
 				m.logf("VIOLATION %s", m.violation)
+			}
+			if a != b && a.running && (b.running || m.acts(b)) && m.violation == "" {
+				m.violation = fmt.Sprintf("at %v the units of host %d run, and host %d has taken over", m.now, a.id, b.id)
 			}
 		}
 	}
@@ -247,6 +259,7 @@ func (m *model) carryOut(h *host, effect Effect) {
 			}
 			copy(m.stored[1:], m.stored[:])
 			m.stored[0] = version{e.Old + 1, e.Value}
+			m.stored[0].value.Fence = 0 // as a voter of an earlier release
 			m.logf("arbiter: version %d of host %d", e.Old+1, h.id)
 			m.send(h.fromArbiter, h, run, func() {
 				m.step(h, Swapped{e, e.Old + 1})
@@ -272,8 +285,13 @@ func (m *model) carryOut(h *host, effect Effect) {
 		}
 		m.takes, m.token, m.holder = m.takes+1, e.Token, h.id
 		m.check()
+		m.startUnits(h)
 	case Release:
 		m.logf("host %d starts to release", h.id)
+		if h.timeout > 0 {
+			m.stopUnits(h)
+			return
+		}
 		lasts := m.upTo(ReleaseTime * 9 / 10)
 		if m.chance(4) {
 			lasts = m.upTo(2 * modelLength) // a slow hook; it is killed if the lease ends first
@@ -288,6 +306,7 @@ func (m *model) carryOut(h *host, effect Effect) {
 		})
 	case Kill:
 		h.addressUntil = m.now
+		m.stopUnits(h)
 	}
 }
 
@@ -298,14 +317,23 @@ func (m *model) tick(h *host) {
 	if m.calm || m.chance(8) {
 		h.candidates, h.partial = m.candidates, false
 	}
-	if life := h.state.AddressLifetime(m.clock(h)); life > 0 && !h.state.Releasing {
+	if life := h.state.AddressLifetime(m.clock(h)); life > 0 && !h.state.Releasing && !h.stopping {
 		// The kernel counts whole seconds and is up to 0.36 s late.
 		h.addressUntil = max(h.addressUntil, m.now+life+m.upTo(360*time.Millisecond))
 	}
-	m.step(h, Tick{Wish{Active: m.now >= h.standAside, Candidates: h.candidates, Partial: h.partial, Length: modelLength}})
+	m.wish(h)
 	if m.chance(20) {
 		m.step(h, Write{fmt.Appendf(nil, "%d of %d", m.IntN(1000), h.id)})
 	}
+	m.tend(h)
+}
+
+func (m *model) wish(h *host) {
+	w := Wish{Active: m.now >= h.standAside && !h.stopping, Candidates: h.candidates, Partial: h.partial, Length: modelLength}
+	if h.timeout > 0 {
+		w.Fence, w.UnitsMayRun = FenceOf(h.timeout), h.mayRun
+	}
+	m.step(h, Tick{w})
 }
 
 func (m *model) start(h *host) {
@@ -320,6 +348,7 @@ func (m *model) start(h *host) {
 		h.addressUntil = m.now // what a crash left is removed
 	}
 	m.check()
+	m.inherit(h)
 	m.tick(h)
 }
 
@@ -335,7 +364,9 @@ func (m *model) stop(h *host, planned, reboot bool, down time.Duration) {
 	}
 	if reboot {
 		h.boot, h.booted, h.addressUntil = h.boot+1, m.now, m.now
+		h.fence = fence{timeout: h.timeout}
 	}
+	m.closeWatchdog(h)
 	run := h.run + 1
 	h.run, h.up = run, false
 	m.after(down, func() {
@@ -351,6 +382,9 @@ func (m *model) join(h *host) {
 	*h = host{
 		index: h.index, id: m.ids, run: h.run, booted: m.now - m.upTo(50*time.Second), toArbiter: true, fromArbiter: true,
 		rawRate: 0.99 + 0.02*m.Float64(), bootRate: 0.92 + 0.16*m.Float64(),
+	}
+	if m.fenced && !m.chance(6) {
+		h.timeout = 2*time.Second + m.upTo(longestTimeout-2*time.Second)
 	}
 	m.setCandidate(h.id, true)
 	m.start(h)
@@ -410,6 +444,9 @@ func (m *model) disturb() {
 			// candidates must not come back before the next change: no rule protects from that.
 			v, newest := append(m.stored[:], m.lonely)[m.IntN(5)], m.stored[0]
 			v.value.Candidates = slices.DeleteFunc(slices.Clone(v.value.Candidates), func(id ID) bool { return !slices.Contains(newest.value.Candidates, id) })
+			if m.fenced { // nor from a longer watchdog of the holder that the voter has forgotten
+				v.value.Length = modelLength + FenceOf(longestTimeout)
+			}
 			if len(v.value.Candidates) > 0 { // an empty list lets all hosts take the lease, and a recovery empties no list
 				v.number, v.value.Holder, v.value.Released, v.value.Token = newest.number+1000, 0, false, v.value.Token+1000
 				m.stored, m.lonely = [4]version{v, v, v, v}, v
@@ -444,6 +481,9 @@ func (m *model) disturb() {
 		}},
 	}
 	trouble := troubles[m.IntN(len(troubles))]
+	if m.fenced && m.chance(8) {
+		trouble.name, trouble.do = "the daemon freezes, and is killed later", func() { m.freezeAndKill(h) }
+	}
 	m.logf("trouble: %s; host %d, second host %d", trouble.name, h.id, o.id)
 	trouble.do()
 }
@@ -451,20 +491,25 @@ func (m *model) disturb() {
 type runResult struct {
 	violation string
 	takes     int
+	resets    int
 	// gaps are the times without an active host after the trouble, the holder's death and an
 	// operator's order.
 	gaps [3]time.Duration
 }
 
-func playRun(seed uint64, logLine func(string, ...any)) (r runResult) {
-	m := &model{Rand: rand.New(rand.NewPCG(seed, 1)), logLine: logLine, arbiterWorks: true}
+func newModel(seed uint64, logLine func(string, ...any)) *model {
+	return &model{Rand: rand.New(rand.NewPCG(seed, 1)), logLine: logLine, arbiterWorks: true}
+}
+
+// playTrouble starts the hosts, disturbs them for a while, and then makes all calm.
+func (m *model) playTrouble(lasts time.Duration) {
 	for i := range m.hosts {
 		h := &host{index: i}
 		m.hosts[i] = h
-		m.after(m.upTo(time.Duration(i/3)*troubleTime), func() { m.join(h) })
+		m.after(m.upTo(time.Duration(i/3)*lasts), func() { m.join(h) })
 	}
 	m.after(3*time.Second, m.disturb)
-	m.play(troubleTime)
+	m.play(lasts)
 
 	m.calm = true
 	for _, h := range m.hosts {
@@ -486,7 +531,11 @@ func playRun(seed uint64, logLine func(string, ...any)) (r runResult) {
 		// All nodes that may take the lease are gone for ever: only an operator can help.
 		v.number, v.value = v.number+1, v.value.Free()
 	}
+}
 
+func playRun(seed uint64, logLine func(string, ...any)) (r runResult) {
+	m := newModel(seed, logLine)
+	m.playTrouble(troubleTime)
 	gap := func(i int) {
 		for m.active() == nil && r.gaps[i] < 30*time.Second && m.violation == "" {
 			m.play(2 * time.Millisecond)

@@ -1,0 +1,54 @@
+package lease
+
+import "time"
+
+// This file has rules 10 to 12: a watchdog resets a holder that cannot stop its units.
+
+// resetMargin is for a feeding that is under way, and for a watchdog that is a little late.
+const resetMargin = time.Second
+
+// FenceOf returns how long a host with this watchdog can still run after its last feeding.
+//
+// The timeout counts twice. Linux feeds an armed watchdog once more when its device is closed, and
+// that can happen just before the reset: systemd or an operator kills a daemon that is frozen.
+func FenceOf(timeout time.Duration) time.Duration { return 2*timeout + resetMargin }
+
+// MayFeed reports whether this node may feed a watchdog with this timeout: it holds the lease, it
+// will not write a release, and all others wait for the reset.
+func (s *State) MayFeed(now Instant, timeout time.Duration) bool {
+	othersWait := s.storedLength() - now.longest(s.ValidFrom)
+	return s.Valid(now) && s.Wish.UnitsMayRun && othersWait >= FenceOf(timeout)
+}
+
+// Cover is what the watchdog of a host has to know about one alias whose units may run.
+type Cover struct {
+	// Armed reports that the watchdog was armed for these units. They start only after that.
+	Armed bool
+	// MayFeed is the result of [State.MayFeed].
+	MayFeed bool
+}
+
+// Care is what a host does with its watchdog.
+type Care uint8
+
+// The cares.
+const (
+	Disarm Care = iota // stop it, if this host has armed it
+	Feed               // open it, and feed it
+	Starve             // close it, and leave it armed. Do not open it: that feeds it, too
+)
+
+// Tend returns what to do with the watchdog. A host has one for all its aliases, so one alias
+// without a lease is enough for a reset.
+func Tend(all []Cover) Care {
+	care := Disarm
+	for _, c := range all {
+		if c.Armed && !c.MayFeed {
+			return Starve
+		}
+		if c.MayFeed {
+			care = Feed
+		}
+	}
+	return care
+}

@@ -1,0 +1,228 @@
+package lease
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+)
+
+// This file adds units and watchdogs to the model. The watchdogs have different timeouts, and behave as in
+// Linux: opening and closing the device feed them. A stop of units can hang or fail, and goes on without
+// the daemon. A daemon can freeze at any place, also between its look at the lease and the feeding.
+// Some hosts have no watchdog and no units, as with an earlier release.
+//
+// A violation is an instant at which the units of a host run while another host has taken over. When all is
+// calm, neither an outage of the arbiter nor a restart of the daemon touches the units or resets a host.
+//
+// Not in the model: watchdogs that do not reset their host.
+const longestTimeout = 10 * time.Second
+
+func TestFenceModel(t *testing.T) {
+	total := playRuns(t, playFencedRun)
+	t.Logf("%d takeovers, %d resets; longest time without an active host after its death %v, after an operator's order %v",
+		total.takes, total.resets, total.gaps[1], total.gaps[2])
+	if limit := patience(modelLength+FenceOf(longestTimeout))*100/92 + 4*Interval; total.gaps[1] > limit {
+		t.Errorf("after a death, no host was active for %v, longer than %v", total.gaps[1], limit)
+	}
+	if total.gaps[2] >= modelLength {
+		t.Errorf("after a clean release, no host was active for %v", total.gaps[2])
+	}
+}
+
+// fence is what a host has for its units. A reboot leaves only the timeout.
+type fence struct {
+	timeout time.Duration // of its watchdog; 0: it has none
+	resetAt time.Duration // 0: the watchdog is not armed
+	open    bool          // the daemon has the device open
+	running bool          // the units do
+	starts  int           // counts their starts
+
+	// What the daemon knows.
+	mayRun             bool
+	guarded, armed     bool // see Cover
+	starting, stopping bool
+}
+
+// feed feeds the watchdog of a host, and arms it.
+func (m *model) feed(h *host) {
+	at := m.now + h.timeout + m.upTo(h.timeout/50)
+	h.resetAt = at
+	m.after(at-m.now, func() {
+		if h.resetAt != at {
+			return
+		}
+		m.logf("RESET of host %d", h.id)
+		m.resets++
+		h.up, h.pausedUntil, h.saved = true, 0, nil // also if its daemon had ended
+		m.stop(h, false, true, m.upTo(10*time.Second))
+	})
+}
+
+func (m *model) closeWatchdog(h *host) {
+	if h.open {
+		h.open = false
+		m.feed(h)
+	}
+}
+
+// tend does with the watchdog what the rules say.
+func (m *model) tend(h *host) {
+	var all []Cover
+	if h.guarded {
+		all = []Cover{{Armed: h.armed, MayFeed: h.state.MayFeed(m.clock(h), h.timeout)}}
+	}
+	switch Tend(all) {
+	case Disarm:
+		h.open, h.resetAt = false, 0
+	case Starve:
+		m.closeWatchdog(h)
+	case Feed:
+		if m.calm || !m.chance(100) {
+			m.feedAndStart(h)
+			return
+		}
+		m.logf("host %d freezes just before it feeds", h.id)
+		h.pausedUntil = m.now + m.upTo(4*h.timeout)
+		m.in(h, h.run, func() {
+			m.feedAndStart(h)
+			m.tend(h)
+		})
+	}
+}
+
+// feedAndStart feeds the watchdog, and starts the units if they wait for that.
+func (m *model) feedAndStart(h *host) {
+	h.open, h.armed = true, h.guarded
+	m.feed(h)
+	if h.starting && h.state.MayFeed(m.clock(h), h.timeout) {
+		m.logf("host %d starts its units", h.id)
+		h.starting, h.running = false, true
+		h.starts++
+		m.check()
+	}
+}
+
+// startUnits makes the units start as soon as the watchdog is armed.
+func (m *model) startUnits(h *host) {
+	if h.timeout > 0 && !h.stopping {
+		h.mayRun, h.guarded, h.starting = true, true, true
+	}
+}
+
+// stopUnits stops the units. It tries again after a failure.
+func (m *model) stopUnits(h *host) {
+	if h.timeout == 0 || h.stopping {
+		return
+	}
+	h.addressUntil, h.starting, h.stopping = m.now, false, true
+	run, lasts, fails := h.run, m.upTo(ReleaseTime*9/10), false
+	if !m.calm && h.running && m.chance(3) {
+		lasts, fails = m.upTo([]time.Duration{time.Second, h.timeout, 30 * time.Second}[m.IntN(3)]), m.chance(2)
+	}
+	m.after(lasts, func() {
+		if h.run == run && !fails { // a later daemon has to stop them again
+			h.running = false
+		}
+		m.in(h, run, func() { m.stopEnded(h, fails) })
+	})
+}
+
+func (m *model) stopEnded(h *host, failed bool) {
+	m.logf("host %d: the stop has ended, failed: %v", h.id, failed)
+	if !failed {
+		h.mayRun, h.guarded, h.armed = false, false, false
+		m.tend(h)
+	}
+	m.wish(h)
+	m.step(h, Released{})
+	if h.stopping = false; failed {
+		run := h.run
+		m.after(time.Second, func() {
+			m.in(h, run, func() {
+				if !h.state.Holding { // otherwise it has taken the lease again
+					m.stopUnits(h)
+				}
+			})
+		})
+	}
+}
+
+// inherit makes a new daemon take over the watchdog. Without a lease, it stops the units.
+func (m *model) inherit(h *host) {
+	if h.timeout == 0 {
+		return
+	}
+	h.mayRun, h.guarded, h.armed = true, h.resetAt != 0, h.resetAt != 0
+	h.starting, h.stopping = false, false
+	if !h.state.Holding {
+		m.stopUnits(h)
+	} else if !h.running {
+		m.startUnits(h)
+	}
+}
+
+// freezeAndKill freezes a daemon. Its end closes the watchdog, and the next daemon comes late.
+func (m *model) freezeAndKill(h *host) {
+	run, frozen := h.run, m.upTo(h.timeout)
+	h.pausedUntil = max(h.pausedUntil, m.now+frozen+time.Millisecond)
+	m.after(frozen, func() {
+		if h.run == run && !m.calm {
+			m.stop(h, false, false, m.upTo(2*longestTimeout))
+		}
+	})
+}
+
+// awaitActive returns how long it takes until a host is active.
+func (m *model) awaitActive() (waited time.Duration) {
+	for ; m.active() == nil && m.violation == ""; waited += 10 * time.Millisecond {
+		if waited > 2*time.Minute {
+			m.violation = "no host becomes active"
+		}
+		m.play(10 * time.Millisecond)
+	}
+	return waited
+}
+
+func playFencedRun(seed uint64, logLine func(string, ...any)) (r runResult) {
+	m := newModel(seed, logLine)
+	m.fenced = true
+	m.playTrouble(2 * troubleTime)
+	m.play(time.Minute) // the last stops and resets end
+	m.awaitActive()
+	m.play(modelLength)
+	if r.violation = m.violation; r.violation != "" {
+		return r
+	}
+
+	m.logf("OUTAGE of the arbiter alone, with a planned restart of the holder")
+	holder, resets := m.active(), m.resets
+	starts := holder.starts
+	m.arbiterWorks = false
+	m.play(longestTimeout)
+	m.stop(holder, true, false, 500*time.Millisecond)
+	m.play(2 * longestTimeout)
+	if m.violation == "" && (m.active() != holder || holder.starts != starts || holder.running != (holder.timeout > 0)) {
+		m.violation = "an outage of the arbiter or a restart has touched the units"
+	}
+	m.arbiterWorks = true
+	m.play(2 * modelLength)
+
+	m.logf("ORDER to move")
+	m.order()
+	m.play(ReleaseTime)
+	r.gaps[2] = m.awaitActive()
+	m.play(2 * longestTimeout)
+	if m.violation == "" && m.resets != resets {
+		m.violation = fmt.Sprintf("%d resets while all was calm", m.resets-resets)
+	}
+	if idle := func(h *host) bool { return !h.running && h.resetAt != 0 }; m.violation == "" && slices.ContainsFunc(m.hosts[:], idle) {
+		m.violation = "the watchdog of a standby is armed"
+	}
+
+	m.logf("DEATH of the holder")
+	m.stop(m.active(), false, true, time.Hour)
+	r.gaps[1] = m.awaitActive()
+	r.violation, r.takes, r.resets = m.violation, m.takes, m.resets
+	return r
+}
