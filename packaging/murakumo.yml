@@ -82,6 +82,14 @@ alias:
 #    vip: 10.0.0.109/24
 #    follow: http_get '/primary', [200], 8008
 
+  # A service with a disk: these units of systemd start in order on the active host only.
+#  - name: files
+#    vip: 10.0.0.110/24
+#    exclusive: true
+#    units: [drbd-promote@r0, srv.mount, nfs-server]
+    # the watchdog resets a host that has lost the lease and cannot stop them
+#    fence: watchdog
+
   # As with keepalived: the host with the highest rank is active, and a hook runs for each state.
 #  - name: gateway
 #    vip: 10.0.0.110/24

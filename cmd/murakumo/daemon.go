@@ -202,7 +202,7 @@ func (s *service) waitForStop(ctx, ended context.Context) {
 				s.log.Warn("cannot hand over to the next daemon; proxied connections have until drain-timeout to end", "error", err)
 			}
 		}
-		s.systemd.Stopping(time.Duration(s.stopTimeout.Load()))
+		s.systemd.Stopping(time.Duration(s.stopTimeout.Load()) + s.node.UnitsStopLimit())
 	}
 }
 

@@ -134,6 +134,7 @@ func (l *loader) finish(file tree.Place) {
 	l.checkChecks(c)
 	l.checkDuties(c)
 	l.checkExclusive(c)
+	l.checkSharedUnits(c)
 	l.checkDatabaseKeys(c)
 	l.checkPorts(c)
 	l.checkDNSPort(c, file)

@@ -23,6 +23,7 @@ func WhileRunning(now, next *Config) *Config {
 	for i, d := range c.Duties {
 		if was := now.Duty(d.Name); was != nil {
 			c.Duties[i].Exclusive, c.Duties[i].Database = was.Exclusive, was.Database.reloaded(d.Database) // leases begin and end with the daemon
+			c.Duties[i].Fence = was.Fence
 		}
 	}
 	return &c

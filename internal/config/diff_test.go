@@ -151,6 +151,9 @@ func TestEveryDifference(t *testing.T) {
 		}) {
 			continue // nor has a rank check these
 		}
+		if slices.ContainsFunc(next.Duties, func(d Duty) bool { return d.Fence && d.Units == nil }) {
+			continue // a fence needs units
+		}
 		changes := Diff(now, &next)
 		if len(changes) == 0 {
 			for f, v := range reflect.ValueOf(next).Fields() {

@@ -32,6 +32,10 @@ type Duty struct {
 	// Routes and Rules are on the active node, as long as it has the VIPs.
 	Routes []iproute.Route
 	Rules  []iproute.Rule
+	// Units are started in order on the active node, before OnActivate. They are stopped in reverse, before OnInactivate.
+	Units []string
+	// Fence reports that the watchdog resets this node if it loses the lease while the units may run.
+	Fence bool
 	// OnActivate and OnInactivate run when this node becomes active or inactive.
 	OnActivate, OnInactivate Command
 	// With StyleVRRP, OnFault and OnShutdown run in place of OnInactivate when the service fails, or the daemon stops.
@@ -141,6 +145,10 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 		"The active node gives up the duty whenever its check fails or its link is down, also if no node can take over, or if moving has not helped. A freeze overrides it."},
 	{"client-check", of(func(a *aliasEntry) **expr.Script { return &a.duty.ClientCheck }, scriptText).with(need{"vip", "needs vip, the address at which other hosts test the service"}), "", AtReload,
 		"A check that up to three standbys run against the VIP every second, such as `http_get /`. It reports outages, and never causes a failover ([more](checks.md#client-checks))."},
+	{"units", of(func(a *aliasEntry) *[]string { return &a.duty.Units }, unitList), "", AtReload,
+		"Units of systemd that run only on the active node. They start in this order, stop in reverse, and are watched ([more](units.md))."},
+	{"fence", of(func(a *aliasEntry) *bool { return &a.duty.Fence }, choice([]string{"watchdog", "none"}, true, false)).unless(func(a *aliasEntry) bool { return !a.duty.Fence }).with(need{"units", "needs units, which the fence keeps from running on two hosts"}), "none", AtStart,
+		"With `exclusive`: the watchdog **resets a host** that has lost the lease and cannot stop its units. The next host waits for that ([more](units.md#the-fence))."},
 	{"on-activate", of(func(a *aliasEntry) *Command { return &a.duty.OnActivate }, commandLine), "", AtReload,
 		"Runs with the arguments `address name active` when this node becomes active, before it gets the VIP."},
 	{"on-inactivate", of(func(a *aliasEntry) *Command { return &a.duty.OnInactivate }, commandLine), "", AtReload,
@@ -168,7 +176,7 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 	{"exclusive", of(func(a *aliasEntry) *bool { return &a.duty.Exclusive }, boolean).unless(func(a *aliasEntry) bool { return !a.duty.Exclusive }), "false", AtStart,
 		"Two nodes are never active at once, also in a partition. It needs `arbiter`."},
 	{"dns", of(func(a *aliasEntry) *bool { return &a.duty.FollowDuty }, choice([]string{"active", "healthy"}, true, false)).unless((*aliasEntry).hasNoDuty), "", AtReload,
-		"Which nodes DNS answers and proxies connect to: only the `active` one, after its `on-activate` succeeded, or each `healthy` one. The default is `active` with `vip`, otherwise `healthy`."},
+		"Which nodes DNS answers and proxies connect to: only the `active` one, after its `on-activate` succeeded, or each `healthy` one. The default is `active` with `vip` or `units`, otherwise `healthy`."},
 })
 
 // Duty returns the duty of an alias, nil if it has none.
@@ -186,6 +194,11 @@ func (c *Config) HasVIP(a netip.Addr) bool {
 	return slices.ContainsFunc(c.Duties, func(d Duty) bool {
 		return slices.ContainsFunc(d.VIPs, func(v VIP) bool { return v.Prefix.Addr() == a })
 	})
+}
+
+// HasFence reports whether an alias has a fence.
+func (c *Config) HasFence() bool {
+	return slices.ContainsFunc(c.Duties, func(d Duty) bool { return d.Fence })
 }
 
 func (a *aliasEntry) hasNoDuty() bool { return a.duty.Name == "" }
@@ -222,14 +235,14 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 	}
 	dns, ok := given["dns"]
 	healthy := ok && strings.EqualFold(strings.TrimSpace(dns.Text), "healthy") // and no mistake
-	hasDuty := has("vip") || has("on-activate") || has("on-inactivate") || e.duty.FollowDuty || e.duty.Exclusive
+	hasDuty := has("vip") || has("units") || has("on-activate") || has("on-inactivate") || e.duty.FollowDuty || e.duty.Exclusive
 	if hasDuty {
 		l.fitToCloud(given, &e.duty)
 		e.duty.Name = e.Name
 		if healthy && has("vip") {
 			l.Problem(dns.Place, dns.Key, "DNS answers the VIP, which only the active node has: remove the key, or give the hosts' own addresses another alias")
 		}
-		e.duty.FollowDuty = e.duty.FollowDuty || has("vip") || e.duty.Exclusive && !healthy
+		e.duty.FollowDuty = e.duty.FollowDuty || has("vip") || (e.duty.Exclusive || has("units")) && !healthy
 		c.Duties = append(c.Duties, e.duty)
 	} else if healthy {
 		l.Problem(dns.KeyAt, dns.Key, "%s", aDuty.without)
@@ -242,6 +255,7 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 		}
 	}
 	l.checkHooks(given, &e.duty)
+	l.checkUnits(given, &e.duty)
 	l.checkRanks(given, &e.duty)
 	l.checkClientCheck(given["client-check"], &e.duty)
 }

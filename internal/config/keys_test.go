@@ -154,6 +154,8 @@ var keyCases = map[string]struct {
 	"alias.preempt":        {"1m", "Duties[0].Preempt = 1m0s", "0", "1…86400", "always"},
 	"alias.takeover-after": {"0.2", "Duties[0].TakeoverAfter = 200ms", "0.19", "0.2…300", "soon"},
 	"alias.exclusive":      {"true", "Duties[0].Exclusive = true", "", "", "maybe"},
+	"alias.units":          {"[srv.mount, nfs-server]", `Duties[0].Units[1] = "nfs-server"`, "nfs.target", "only groups other units", "{a: b}"},
+	"alias.fence":          {"watchdog", "Duties[0].Fence = true", "", "", "reboot"},
 	"alias.dns":            {"Active", "Duties[0].FollowDuty = true", "", "", "master"},
 	"alias.weight":         {"1", "Aliases[0].Weight = 1", "0", "1…65535", "heavy"},
 }
@@ -181,11 +183,13 @@ func fileWith(key, value string) string {
 			entry += ", check: tcp_check 80"
 		case "verify", "preempt", "takeover-after", "rank":
 			entry += ", on-activate: attach_if"
+		case "fence":
+			entry += ", units: nfs-server, exclusive: true"
 		case "routes", "rules":
 			entry += ", vip: 10.0.0.100/24"
 		}
 		sets["alias"] = fmt.Sprintf("[%s, %s: %s}]", entry, inner, value)
-		if inner == "exclusive" {
+		if inner == "exclusive" || inner == "fence" {
 			sets["arbiter"] = "{voters: [10.0.0.1, 10.0.0.2, 10.0.0.3]}"
 		}
 	case block == "balancing":

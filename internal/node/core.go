@@ -27,7 +27,9 @@ import (
 	"murakumo/internal/host/hook"
 	"murakumo/internal/host/notify"
 	"murakumo/internal/host/route"
+	"murakumo/internal/host/systemd"
 	"murakumo/internal/host/vip"
+	"murakumo/internal/host/watchdog"
 	"murakumo/internal/lib/wake"
 	"murakumo/internal/node/clientcheck"
 	"murakumo/internal/node/duty"
@@ -62,6 +64,9 @@ type Env struct {
 	Hook hook.Executor
 	// Program runs verify and the program of a cloud; nil: real processes.
 	Program duty.Program
+	// Systemd operates units, and Watchdog resets this machine; nil: the real ones.
+	Systemd  duty.Systemd
+	Watchdog duty.Watchdog
 	// NewServer makes the server of a database; nil: the driver of its product.
 	NewServer duty.ServerFactory
 	// WriteFile replaces the state file; nil: on the real disk, durably. Only starting and stopping wait
@@ -202,7 +207,9 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		Hooks: hooks, Notices: notices, Journal: c.journal, VIPs: vips, Routes: route.New(c.log), Leases: leases,
 		Config: c.config, Program: env.Program, Probe: probes, Nearest: cmp.Or(env.Nearest, failover.Nearest), Changed: addressChanged, Act: c.act,
 		NewServer: env.NewServer, Look: look, HoldsChanged: c.excluded,
+		Systemd: cmp.Or[duty.Systemd](env.Systemd, systemd.Client{}), Watchdog: cmp.Or[duty.Watchdog](env.Watchdog, watchdog.First()),
 	})
+	duties.InheritFence(cfg, kept.Fenced)
 	checks := &health.Checks{Options: health.Options{
 		Log: c.log, Records: c.records, State: c.state, Probe: duties.WithDatabases(), Act: c.act, Starts: failover.NewStarts(),
 	}}
@@ -267,6 +274,7 @@ func (c *Core) allParts() []part {
 		{in: serves, run: c.WatchMachine, reload: always(func(*config.Config) { c.Changed.Set() })},
 		{in: serves, run: hook.ReapOrphans},
 		{in: acts, run: c.hooks.Run},
+		{in: acts, run: c.duties.RunFence},
 		{in: acts, run: c.onStart},
 		{in: remembers, run: c.rememberPeers, problems: c.state.Problems},
 	}

@@ -156,15 +156,19 @@ func (c *Core) keep() {
 	c.waitForHooks() // of what they decided last
 	k := c.records.Resumable()
 	exclusive := c.leases.Names()
+	k.Fenced = c.duties.LeaveFence()
 	k.AddLeases(exclusive, c.leases.End())
 	c.state.Keep(k)
 	c.gossip.SkipGoodbye()
 }
 
+// UnitsStopLimit returns how much longer a stop may take because of units.
+func (c *Core) UnitsStopLimit() time.Duration { return c.duties.UnitsStopLimit() }
+
 // waitForHooks waits until no hook runs any more, as long as they may take.
 func (c *Core) waitForHooks() {
 	// A hook may be running already when the release queues another one. The margin is for killing, and for a database that stops first.
-	ctx, cancel := context.WithTimeout(c.groups[acts].ctx, 2*c.config().LongestHook()+15*time.Second)
+	ctx, cancel := context.WithTimeout(c.groups[acts].ctx, 2*c.config().LongestHook()+c.UnitsStopLimit()+15*time.Second)
 	defer cancel()
 	if err := c.hooks.Drain(ctx); err != nil {
 		c.log.Error("stopping although hooks are still running", "error", err)

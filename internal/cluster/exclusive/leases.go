@@ -241,10 +241,38 @@ func Others(v *catalog.View, name string) (all []catalog.Owner) {
 	return all
 }
 
-// Want asks for the lease of an alias, or releases it. released reports that nothing runs any more that needs it.
-func (l *Leases) Want(name string, wanted, released bool) {
+// Need is what a duty needs of its lease; see [lease.Wish].
+type Need struct {
+	Wanted bool
+	// Released reports that no hook runs any more that needs it.
+	Released    bool
+	UnitsMayRun bool
+	Fence       time.Duration
+}
+
+// Want asks for the lease of an alias, or releases it.
+func (l *Leases) Want(name string, n Need) {
 	if k := l.Get(name); k != nil {
-		k.Want(l.wish(name, wanted), released)
+		w := l.wish(name, n.Wanted)
+		w.UnitsMayRun, w.Fence = n.UnitsMayRun, n.Fence
+		k.Want(w, n.Released)
+	}
+}
+
+// Fence returns how much longer than its own lease this node waits for the present holder of an alias. own is the
+// fence of this node: it counts, too, if the arbiter does not know the holder.
+func (l *Leases) Fence(name string, own time.Duration) time.Duration {
+	k := l.Get(name)
+	if k == nil {
+		return 0
+	}
+	switch v, _ := k.Value(); {
+	case v.Holder == 0:
+		return max(own, v.Fence)
+	case v.Released:
+		return 0
+	default:
+		return v.Fence
 	}
 }
 

@@ -111,6 +111,14 @@ var (
 	ChosenUnable  = define("chosen-unable", "follow passes on {node}, which cannot take over")
 )
 
+// With the keys units and fence.
+var (
+	UnitDied     = define("unit-died", "a unit has ended: {detail}")
+	UnitDies     = define("unit-dies", "a unit has ended three times: {detail}")
+	StopFailed   = define("stop-failed", "stopping the units failed: {detail}")
+	WaitWatchdog = define("wait-watchdog", "the watchdog of {node} to reset that host")
+)
+
 // LogGone is why a replica replaces its data by itself.
 var LogGone = define("log-gone", "needs a full copy, because the primary {node} has deleted logs that this replica had not received")
 

@@ -28,6 +28,8 @@ type DutyRule struct {
 	ReleasesUnhealthy bool
 	// Service reports that the hooks start and stop a service that binds the VIPs; see dutyservice.go.
 	Service bool
+	// Units reports that units of systemd start before on-activate, and stop before on-inactivate; see dutyunits.go.
+	Units bool
 	// MovesAlways reports that each failure moves the duty, however often it has come back: only another node can go on.
 	MovesAlways bool
 	// Follows reports that another tool chooses the node, and that the check only shows its choice; see dutychoice.go.
@@ -430,7 +432,7 @@ func (d *dutyStep) takeOrWait() {
 		d.WantedSince = time.Time{}
 	case d.WantedSince.IsZero():
 		d.WantedSince = d.now
-	case !d.Failed && d.rule.Patience > 0 && d.now.Sub(d.WantedSince) >= d.rule.Patience:
+	case !d.Failed && d.rule.Patience > 0 && d.now.Sub(d.WantedSince) >= d.leasePatience():
 		d.Failed, d.FailedAt, d.Refused = true, d.now, true
 		problem = cause.Refused
 	}
@@ -535,6 +537,8 @@ func (d *dutyStep) isFree(waits bool) (why cause.Cause, free bool) {
 // obstacle returns why this node cannot take the duty although it is free, "" if it can.
 func (d *dutyStep) obstacle() string {
 	switch {
+	case d.isRunning() && d.rule.Units:
+		return "its units are still stopping"
 	case d.isRunning():
 		return "its on-inactivate still runs"
 	case !d.at.Healthy:

@@ -44,9 +44,7 @@ func (d *dutyStep) event(ev DutyEvent) {
 			d.becomeReleasing(ev.Reason, why)
 		}
 	case VerifyFailed:
-		if d.Phase == Active && !d.isRunning() && d.RetryAt.IsZero() && !d.givesUp() {
-			d.run(d.Duty, ReasonReassert, cause.Unset)
-		}
+		d.repair(cause.Unset)
 	case Repeat:
 		d.forgive()
 		if d.hasDuty() || d.owes() && !d.isRunning() { // on a standby that works, on-inactivate could stop a replica
@@ -59,7 +57,21 @@ func (d *dutyStep) event(ev DutyEvent) {
 		}
 	default:
 		d.resourceEvent(ev)
+		d.unitEvent(ev)
 	}
+}
+
+// repair runs on-activate again because what it set up is gone, unless that is under way or has not helped.
+func (d *dutyStep) repair(why cause.Cause) {
+	if d.Phase == Active && !d.isRunning() && d.RetryAt.IsZero() && !d.givesUp(why.Detail) {
+		d.run(d.Duty, ReasonReassert, why)
+	}
+}
+
+// findsVIPsOccupied reports whether another machine has the VIPs that this node is about to add. A node that stood still
+// hears of this one, and releases them, and what the neighbours have answered can be older.
+func (d *dutyStep) findsVIPsOccupied() bool {
+	return d.Phase == Taking && d.at.Probe.Holder != "" && !d.hears(d.latest())
 }
 
 // hookEnded takes the result of the hook of the phase.
@@ -85,10 +97,11 @@ func (d *dutyStep) hookEnded(ev HookEnded) {
 		if ev.Yield {
 			d.Failures = max(d.Failures, maxFailures)
 		}
+	case ev.Err != nil && ev.Early && d.rule.Units:
+		d.fail(cause.StopFailed.With(ev.Err.Error()))
 	case ev.Err != nil:
 		d.fail(cause.InactivateFailed.With(ev.Err.Error()))
-	case d.Phase == Taking && d.at.Probe.Holder != "" && !d.hears(d.latest()):
-		// A node that stood still hears of this one, and releases the VIPs. What the neighbours have answered can be older.
+	case d.findsVIPsOccupied():
 		d.becomeReleasing(ReasonConflict, cause.Occupied.With(d.at.Probe.Holder))
 	case d.hasDuty():
 		d.do(HoldVIPs, cause.Cause{})
@@ -176,7 +189,7 @@ func (d *dutyStep) becomeReleasing(reason Reason, why cause.Cause) {
 	if d.Lingers = d.mayLinger(); !d.Lingers {
 		d.do(DropVIPs, cause.Cause{})
 	}
-	if d.Failed && !d.rule.Service || d.rule.HooksFollow {
+	if d.Failed && !d.rule.runsService() || d.rule.HooksFollow {
 		// Its hooks hang or fail, or nothing has to wait for them.
 		d.Acted = d.Number
 		d.publish()
@@ -236,10 +249,10 @@ func (d *dutyStep) cover() {
 }
 
 // hasFailed reports whether another node is to try. An attempt that runs gets its whole time, however long earlier ones
-// took.
+// took. Units have their own time limits.
 func (d *dutyStep) hasFailed() bool {
 	if d.isRunning() {
-		return d.now.Sub(d.RunningSince) >= d.rule.ActivateTimeout
+		return !d.rule.Units && d.now.Sub(d.RunningSince) >= d.rule.ActivateTimeout
 	}
 	return !d.RetryAt.IsZero() && (d.Failures >= maxFailures || !d.Began.IsZero() && d.now.Sub(d.Began) >= d.rule.ActivateTimeout)
 }

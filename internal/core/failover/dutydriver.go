@@ -124,6 +124,14 @@ func (d *DutyDriver) Failed(number uint64, err error, yield bool) {
 // Reassert makes an active node run on-activate again, because what that set up is gone. It does not block.
 func (d *DutyDriver) Reassert() { d.post(dutyPost{event: VerifyFailed{}}) }
 
+// UnitDied makes an active node start its units again, because one has ended. It does not block.
+func (d *DutyDriver) UnitDied(detail string) { d.post(dutyPost{event: UnitDied{detail}}) }
+
+// Prepared reports that all units but the last one run. It returns when the VIPs were added, or may not be.
+func (d *DutyDriver) Prepared(ctx context.Context, number uint64) error {
+	return d.postAndWait(ctx, Prepared{number})
+}
+
 // Verified reports that verify has succeeded. It does not block.
 func (d *DutyDriver) Verified() { d.post(dutyPost{event: Verified{}}) }
 

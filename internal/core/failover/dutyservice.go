@@ -45,8 +45,9 @@ func (d *dutyStep) dropLingering(hookEnded bool) {
 }
 
 // givesUp counts a death of the service, and releases the duty if starting it again has not helped.
-func (d *dutyStep) givesUp() bool {
-	if !d.rule.Service {
+// detail is what has died, if that is known.
+func (d *dutyStep) givesUp(detail string) bool {
+	if !d.rule.runsService() {
 		return false
 	}
 	copy(d.Deaths[1:], d.Deaths[:])
@@ -58,6 +59,6 @@ func (d *dutyStep) givesUp() bool {
 		return false
 	}
 	d.Failed, d.FailedAt, d.Refused = true, d.now, false
-	d.becomeReleasing(ReasonFailover, cause.Dying.By(next.Owner))
+	d.becomeReleasing(ReasonFailover, cause.Dying.By(next.Owner).With(detail))
 	return true
 }

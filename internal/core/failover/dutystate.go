@@ -90,6 +90,8 @@ type leaseView struct {
 	Holder catalog.Owner
 	// Stuck reports that no other node could get the lease now, because the arbiter does not work.
 	Stuck bool
+	// Fence is how much longer than a lease this node has to wait for the watchdog of the holder.
+	Fence time.Duration
 }
 
 // Phase is what a node does about the duty of an alias; see the drawing of the package. After [Memory.Begin], only the functions

@@ -60,6 +60,8 @@ func (d *dutyStep) awaited() cause.Cause {
 		return cause.WaitHealth
 	case d.at.Obstacle != "":
 		return cause.WaitObstacle.With(d.at.Obstacle)
+	case d.awaitsWatchdog():
+		return cause.WaitWatchdog.By(d.at.Holder)
 	case d.Wanted:
 		return cause.WaitLease
 	case !d.OccupiedSince.IsZero():

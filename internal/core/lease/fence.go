@@ -13,6 +13,11 @@ const resetMargin = time.Second
 // that can happen just before the reset: systemd or an operator kills a daemon that is frozen.
 func FenceOf(timeout time.Duration) time.Duration { return 2*timeout + resetMargin }
 
+// FencedWait returns how long others wait for a silent holder with a fence, in whole seconds.
+func FencedWait(length, fence time.Duration) time.Duration {
+	return patience(length + fence).Round(time.Second)
+}
+
 // MayFeed reports whether this node may feed a watchdog with this timeout: it holds the lease, it
 // will not write a release, and all others wait for the reset.
 func (s *State) MayFeed(now Instant, timeout time.Duration) bool {

@@ -489,7 +489,10 @@ func (t *step) take() {
 	}
 	vacant := t.Value.Released || t.Value.Holder == t.ID
 	length := t.Value.Length
-	if t.Value.isUnclaimed() { // it may be older than the last change of the length
+	switch {
+	case length == 0: // it was never stored, so no node has armed a watchdog for it
+		length = t.Wish.Length
+	case t.Value.isUnclaimed(): // it may be older than the last change of the length
 		length = max(length, t.Wish.storedLength())
 	}
 	expired := t.Value.mayTake(t.ID) && t.now.shortest(t.WaitingSince) >= patience(length)

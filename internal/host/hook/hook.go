@@ -19,6 +19,8 @@ type Hook struct {
 	// has been released since.
 	Command []string
 	Plain   bool
+	// Before has to succeed before the command runs; nil: nothing has. Timeout does not limit it, but Kill ends it.
+	Before func(context.Context) error
 	// Timeout is how long the hook may run.
 	Timeout time.Duration
 	// Env are further environment variables.

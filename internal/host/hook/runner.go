@@ -186,6 +186,12 @@ func (r *Runner) Run(ctx context.Context) error {
 
 // execute runs one hook to its end.
 func (r *Runner) execute(ctx context.Context, h Hook) Result {
+	if h.Before != nil {
+		if err := h.Before(ctx); err != nil {
+			h.Command = nil // it has not run
+			return Result{Hook: h, Outcome: Failed, Err: err}
+		}
+	}
 	if len(h.Command) == 0 {
 		return Result{Hook: h, Outcome: OK}
 	}

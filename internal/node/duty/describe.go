@@ -12,7 +12,9 @@ import (
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/cluster/exclusive"
 	"murakumo/internal/config"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/failover"
+	"murakumo/internal/core/lease"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database/dbreport"
@@ -32,10 +34,21 @@ func (d *Duties) Report(alias string, r *why.Report) {
 	if x == nil {
 		return
 	}
+	if unit, since := x.units.activity(); unit != "" {
+		r.Hook, r.Unit, r.UnitSince = "", unit, since
+	}
 	var at failover.Situation
 	r.Hold = x.describe(&at)
 	cfg := x.cfg.Load()
 	r.Works, r.Unreachable, r.TakeoverAfter, r.Preempt = at.Healthy, at.Unreachable, cfg.TakeoverAfter.Seconds(), cfg.Preempt.Seconds()
+	if fence := x.ownFence(); fence > 0 {
+		r.LeaseWait = lease.FencedWait(d.Leases.Length, fence).Seconds()
+	} else if cfg.Exclusive {
+		r.LeaseWait = d.Leases.Length.Seconds()
+	}
+	if awaits := x.takeover.awaited(); awaits.Is(cause.WaitWatchdog) {
+		r.AwaitsWatchdog = awaits.Node
+	}
 	for _, v := range d.VIPs.Contested() {
 		if v.Alias == alias {
 			r.Contested = append(r.Contested, why.Contested{Address: v.Address, LinkAddress: v.LinkAddress})

@@ -4,6 +4,7 @@ package duty
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -54,6 +55,9 @@ type Options struct {
 	Leases  *exclusive.Leases
 	Config  func() *config.Config
 	Program Program // runs verify and the program of a cloud; nil: real processes
+	Systemd Systemd
+	// Watchdog is used only for an alias with a fence.
+	Watchdog Watchdog
 	// NewServer makes the server of a database; nil: the driver of its product.
 	NewServer ServerFactory
 	// Probe makes the probe of a check with a script or a program.
@@ -109,6 +113,8 @@ type Duties struct {
 	shared
 	single task.Group[*Duty]
 	rounds task.Group[*round] // of the older form
+	// orphans has the units of aliases that had a fence before the restart, and have no lease now.
+	orphans map[string][]string
 }
 
 // shared is what all duties have in common.
@@ -120,6 +126,8 @@ type shared struct {
 	foreign      atomic.Pointer[missingAddress] // nil while the address of this node is on this machine
 	ownInterface string                         // where that address was seen last; only findAddress uses it
 	finding      sync.Mutex                     // guards ownInterface: Decide and Run both look at their start
+	fence        *fence
+	wakeAll      func() // see Duties.WakeAll
 	// restarts reports that this daemon ends, and leaves its duties to the next one.
 	restarts atomic.Bool
 }
@@ -131,6 +139,7 @@ func (d *Duties) BeforeRestart() { d.restarts.Store(true) }
 func New(o Options) *Duties {
 	d := &Duties{shared: shared{Options: o, settled: make(chan struct{}), tests: make(chan struct{}, maxTests)}}
 	d.rest.Calm = func(within time.Duration) bool { return d.Gossip.HearsAll(within) && len(d.Gossip.Refusing()) == 0 }
+	d.fence, d.wakeAll = newFence(&d.shared), d.WakeAll
 	return d
 }
 
@@ -148,6 +157,7 @@ func (d *Duties) Apply(cfg *config.Config) {
 		}
 		d.Changed.Set()
 	}
+	d.fence.changed.Set()
 }
 
 // EndUnused ends the duties that no alias has any more, and removes their virtual IPs. No hook runs.
@@ -255,6 +265,10 @@ func (d *Duties) Repeat(ctx context.Context, name string) error {
 func (d *Duties) HookEnded(r hook.Result) {
 	h := r.Hook
 	if x := d.single.Get(h.Name); x != nil {
+		if _, ofUnits := errors.AsType[unitError](r.Err); ofUnits {
+			x.driver.Failed(h.Number, r.Err, false)
+			return
+		}
 		x.noteHook(r)
 		x.driver.HookEnded(h.Number, r.Err)
 		return

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"murakumo/internal/cluster/exclusive"
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
@@ -32,13 +33,15 @@ type Duty struct {
 
 	resources resources
 	ranks     ranks
+	units     *units
 
-	data    witness // of the wait for the data of other hosts
-	raised  problem.Set
-	seen    atomic.Value                        // a network
-	failure atomic.Pointer[problem.AliasDetail] // of the latest attempt to take over that failed
-	isHeld  atomic.Bool                         // it keeps the duty although it fails, because moving it did not help
-	unready atomic.Bool                         // see Duties.SetUnready
+	takeover *witness // of the driver
+	data     witness  // of the wait for the data of other hosts
+	raised   problem.Set
+	seen     atomic.Value                        // a network
+	failure  atomic.Pointer[problem.AliasDetail] // of the latest attempt to take over that failed
+	isHeld   atomic.Bool                         // it keeps the duty although it fails, because moving it did not help
+	unready  atomic.Bool                         // see Duties.SetUnready
 }
 
 // arbiterPatience is how long the arbiter may take to give a free lease to a node.
@@ -61,7 +64,7 @@ func (d *shared) ruleOf(cfg *config.Duty) failover.DutyRule {
 		Relief:          len(cfg.Verify) > 0 && len(cfg.OnInactivate) == 0 && !cfg.Exclusive,
 		MovesAlways:     cfg.Database != nil, // a primary that failed does not continue in place
 		ActivateTimeout: cfg.ActivateTimeout, HooksFollow: cfg.HookStyle.Follows(),
-		Service: cfg.HookStyle == config.StyleService, Follows: cfg.Follows,
+		Service: cfg.HookStyle == config.StyleService, Units: len(cfg.Units) > 0, Follows: cfg.Follows,
 		States: cfg.HookStyle == config.StyleVRRP, ReleasesUnhealthy: cfg.ReleaseUnhealthy,
 	}
 }
@@ -73,6 +76,8 @@ func (d *Duties) newDuty(cfg config.Duty) *Duty {
 	x, rule := &Duty{shared: &d.shared, name: cfg.Name, data: witness{alias: cfg.Name, journal: d.Journal}}, d.ruleOf(&cfg)
 	x.cfg.Store(&cfg)
 	x.ranks.reloaded = wake.New()
+	x.units = x.newUnits(last)
+	x.takeover = &witness{alias: cfg.Name, journal: d.Journal, look: d.Look}
 	if cfg.Exclusive {
 		d.Leases.Add(cfg.Name, last == catalog.DutyActive)
 	}
@@ -86,7 +91,7 @@ func (d *Duties) newDuty(cfg config.Duty) *Duty {
 			}
 		},
 		ProbeKernel: d.Gossip.ProbeKernel,
-		Witness:     &witness{alias: cfg.Name, journal: d.Journal, look: d.Look},
+		Witness:     x.takeover,
 		Memory:      d.State.Duty(cfg.Name), Last: last, Leased: d.Leases.IsKept(cfg.Name),
 		Remember: func(m failover.Memory) { d.State.NoteDuty(cfg.Name, m) },
 	})
@@ -102,6 +107,7 @@ func (x *Duty) change(cfg config.Duty) {
 	rule := x.ruleOf(&cfg)
 	x.cfg.Store(&cfg)
 	x.ranks.reloaded.Set()
+	x.units.look.Set()
 	x.driver.Change(rule) // earlier failures of its hooks no longer count: the hook itself may have been repaired
 }
 
@@ -110,6 +116,7 @@ func (x *Duty) Run(ctx context.Context) error {
 	x.resources.ctx = ctx
 	defer x.resources.calls.Wait()
 	defer task.Start(ctx, x.runRankChecks).End()
+	defer task.Start(ctx, x.units.watch).End()
 	if x.db != nil {
 		db := task.Start(ctx, x.db.run)
 		defer db.End()
@@ -127,17 +134,28 @@ func (x *Duty) warn(message string, err error) {
 	}
 }
 
-func (x *Duty) Lease(wanted, released bool) { x.Leases.Want(x.name, wanted, released) }
+func (x *Duty) Lease(wanted, released bool) {
+	x.Leases.Want(x.name, exclusive.Need{Wanted: wanted, Released: released, UnitsMayRun: x.units.unproven(), Fence: x.ownFence()})
+}
+
+// ownFence returns how much longer than the lease other hosts have to wait for this one.
+func (x *Duty) ownFence() (wait time.Duration) {
+	if x.cfg.Load().Fence {
+		wait, _ = x.fence.wait()
+	}
+	return wait
+}
 
 func (x *Duty) Publish(s failover.Standing) { x.Records.SetStanding(x.name, s) }
 
 // HoldVIPs adds the virtual IPs. If one is the address of a host since a reload, the earlier ones stay.
-func (x *Duty) HoldVIPs() error {
+func (x *Duty) HoldVIPs() (err error) {
+	defer func() { x.units.noteVIPs(err) }()
 	if why := x.vipOfHost(); why != "" {
 		return errors.New(why)
 	}
 	cfg := x.cfg.Load()
-	err := x.VIPs.Hold(x.name, cfg.VIPs)
+	err = x.VIPs.Hold(x.name, cfg.VIPs)
 	x.Routes.Hold(x.name, cfg.Routes, cfg.Rules)
 	return err
 }
@@ -184,7 +202,7 @@ func (x *Duty) enqueue(t failover.Transition) {
 func (x *Duty) enqueueCommand(t failover.Transition, command config.Command) {
 	cfg := x.cfg.Load()
 	x.Hooks.Enqueue(hook.Hook{
-		Transition: t, Command: command, Plain: cfg.HookStyle != config.StyleMurakumo,
+		Transition: t, Before: x.units.work(t), Command: command, Plain: cfg.HookStyle != config.StyleMurakumo,
 		Timeout: x.Config().HookTimeoutOf(cfg), Env: slices.Concat(x.Config().Environment(), x.Leases.Env(x.name), x.rankEnv()),
 	})
 }
@@ -198,7 +216,9 @@ func (x *Duty) StopHook() {
 
 func (x *Duty) Notify(t failover.Transition, why cause.Cause) {
 	x.isHeld.Store(false)
-	if why.Is(cause.Dying) {
+	if why.Is(cause.Dying) && why.Detail != "" {
+		x.noteFailure(cause.UnitDies.With(why.Detail))
+	} else if why.Is(cause.Dying) {
 		x.noteFailure(why)
 	}
 	x.note(journal.Event(t.Status), t, why)
@@ -282,6 +302,7 @@ func (x *Duty) describe(at *failover.Situation) (hold cause.Order) {
 	at.Complete = at.Complete && wake.IsClosed(x.settled)
 	at.Excluded, at.Token = x.Gossip.Excluded(), x.Leases.Token(x.name)
 	at.Holder, at.Stuck = x.Leases.Holder(x.name), at.Token != 0 && !x.Leases.Arbiter.Works()
+	at.Fence = x.Leases.Fence(x.name, x.ownFence())
 	at.Unreachable, at.UnreachableSince = x.VIPs.Unreachable(cfg.VIPs)
 	at.Expired = x.VIPs.Expired(x.name)
 	if asksNeighbours(cfg) {
@@ -316,7 +337,7 @@ func (x *Duty) describe(at *failover.Situation) (hold cause.Order) {
 	}
 	unready, blind := x.resources.doubts()
 	at.Unready, at.Blind = at.Unready || unready || x.unready.Load(), blind
-	at.Obstacle = cmp.Or(refused, foreign, at.Unreachable, unknown, x.vipOfHost(), inUse, x.keyObstacle(), x.rankObstacle(), data)
+	at.Obstacle = cmp.Or(refused, foreign, at.Unreachable, unknown, x.vipOfHost(), inUse, x.keyObstacle(), x.rankObstacle(), x.units.obstacle(), data)
 	if at.Obstacle == neverTakesOver {
 		hold = why.HoldReserved
 	}

@@ -11,6 +11,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/failover"
+	"murakumo/internal/core/lease"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/host/hook"
@@ -71,6 +72,11 @@ func (x *Duty) problems() []problem.Problem {
 	all = append(all, x.keyProblems()...)
 	all = append(all, x.choiceProblems()...)
 	all = append(all, x.rankProblems()...)
+	all = append(all, x.units.problems()...)
+	if awaits := x.takeover.awaited(); awaits.Is(cause.WaitWatchdog) {
+		wait := lease.FencedWait(x.Leases.Length, x.Leases.Fence(x.name, 0))
+		all = append(all, problem.AwaitsWatchdog.With(problem.Fenced{Alias: x.name, Peer: awaits.Node, Wait: wait}))
+	}
 	if e, is := x.hostWithVIP(); is {
 		all = append(all, problem.VIPIsHost.With(problem.VIPOf{Alias: x.name, VIP: e.Addr, Owner: e.Name}))
 	}
@@ -85,7 +91,7 @@ func (x *Duty) problems() []problem.Problem {
 	}
 	status, since := x.Hooks.Running(failover.KindActivity, x.name)
 	hookRuns := status != "" && !cfg.HookStyle.Follows()
-	if hookRuns {
+	if hookRuns && !x.units.isWorking() {
 		hook := problem.Hook{Alias: x.name, Hook: "on-inactivate", Since: since, Limit: x.Config().HookTimeoutOf(cfg)}
 		if status == catalog.DutyActive.String() {
 			hook.Hook = "on-activate"

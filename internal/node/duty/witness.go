@@ -39,6 +39,13 @@ func (w *witness) Awaits(what cause.Cause) {
 	w.awaits, w.since = what, time.Now()
 }
 
+// awaited returns what the latest call of Awaits has noted.
+func (w *witness) awaited() cause.Cause {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.awaits
+}
+
 func (w *witness) Reach(why string, since time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

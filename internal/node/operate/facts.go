@@ -204,6 +204,9 @@ func settings(cfg *config.Config) map[string]string {
 		all[doctor.Form.Of(d.Name)] = "alias"
 		all[doctor.TakeoverAfter.Of(d.Name)] = d.TakeoverAfter.String()
 		all[doctor.Exclusive.Of(d.Name)] = strconv.FormatBool(d.Exclusive)
+		if len(d.Units) > 0 { // their names may differ between distributions
+			all[doctor.Fence.Of(d.Name)] = map[bool]string{true: "watchdog"}[d.Fence]
+		}
 		var vips []string
 		for _, v := range d.VIPs { // interfaces may differ
 			vips = append(vips, v.Prefix.String())

@@ -20,6 +20,7 @@ const (
 	Form          Setting = "form"
 	TakeoverAfter Setting = "takeover-after"
 	Exclusive     Setting = "exclusive"
+	Fence         Setting = "fence"
 	VIP           Setting = "vip"
 	Cloud         Setting = "cloud"
 	AliasOfVIP    Setting = "alias"
@@ -61,6 +62,7 @@ func (x *search) settings() {
 			break
 		}
 		differs(problem.ExclusiveDiffers, Exclusive.Of(s.Name), s.Name)
+		differs(problem.FenceDiffers, Fence.Of(s.Name), s.Name)
 		differs(problem.DutyDiffers, Form.Of(s.Name), s.Name)
 		differs(problem.DutyDiffers, VIP.Of(s.Name), s.Name)
 		differs(problem.DutyDiffers, Cloud.Of(s.Name), s.Name)

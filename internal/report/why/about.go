@@ -239,6 +239,8 @@ func (p *present) doubt(c roster.Candidate) string {
 func (p *present) attempt(c roster.Candidate) string {
 	switch n := p.report(c); {
 	case c.Role != roster.Starting && c.Role != roster.Failed:
+	case n.Unit != "":
+		return "its unit " + n.Unit + " has been starting " + p.since(n.UnitSince)
 	case n.Hook == "active":
 		return "its on-activate has been running " + p.since(n.HookSince)
 	case n == p.waiting():
@@ -252,6 +254,8 @@ func (p *present) attempt(c roster.Candidate) string {
 // releasing returns what a host does that has not finished its release; "": it has.
 func (p *present) releasing(c roster.Candidate) string {
 	switch n := p.report(c); {
+	case n.Unit != "" && c.Role == roster.Stopping:
+		return "its unit " + n.Unit + " has been stopping " + p.since(n.UnitSince)
 	case n.Hook == "inactive":
 		return "its on-inactivate has been running " + p.since(n.HookSince)
 	case c.Role == roster.Stopping:

@@ -36,7 +36,7 @@ func (p *present) isReady(c roster.Candidate) bool {
 func (p *present) sayFailover(active roster.Candidate) {
 	after := ""
 	if n := p.report(active); n.TakeoverAfter > 0 {
-		after = fmt.Sprintf(" after %v s", n.TakeoverAfter)
+		after = fmt.Sprintf(" after %v s", max(n.TakeoverAfter, n.LeaseWait))
 	}
 	isUnheard := func(c roster.Candidate) bool { return c.Address != active.Address && p.isSilent(c) }
 	o := p.failover()

@@ -67,10 +67,17 @@ type Report struct {
 	// Seconds of takeover-after and preempt.
 	TakeoverAfter float64 `json:"takeover_after,omitempty"`
 	Preempt       float64 `json:"preempt,omitempty"`
+	// LeaseWait is how many seconds other hosts wait for the lease of this one, with its fence.
+	LeaseWait float64 `json:"lease_wait,omitempty"`
+	// AwaitsWatchdog is the host whose reset this one waits for before it takes over.
+	AwaitsWatchdog netip.Addr `json:"awaits_watchdog,omitzero"`
 	// Hook is the status for which a hook of the alias runs now, active or inactive, since HookSince;
 	// "": none runs.
 	Hook      string    `json:"hook,omitempty"`
 	HookSince time.Time `json:"hook_since,omitzero"`
+	// Unit is the unit of the alias that is started or stopped now, since UnitSince; "": none is.
+	Unit      string    `json:"unit,omitempty"`
+	UnitSince time.Time `json:"unit_since,omitzero"`
 	// Database is nil if the alias has no replicated one.
 	Database *Database `json:"database,omitempty"`
 
@@ -90,6 +97,9 @@ type Contested struct {
 // now. If it is behind, and its journal goes back in time somewhere, it was set back there, such as by
 // a boot with another time: what is older is right.
 func (r *Report) Correct(ahead time.Duration) {
+	if !r.UnitSince.IsZero() {
+		r.UnitSince = r.UnitSince.Add(-ahead)
+	}
 	if !r.HookSince.IsZero() {
 		r.HookSince = r.HookSince.Add(-ahead)
 	}

@@ -2,6 +2,7 @@ package why
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -104,6 +105,9 @@ func (p *present) sayProspects() {
 			p.say("The takeover waits for %s: %s.", c.Label(), p.releasing(c))
 			busy = true
 		case !p.works(c):
+		case p.report(c).AwaitsWatchdog.IsValid():
+			p.say("%s takes over when the watchdog of %s has had its time.", c.Label(), p.names([]netip.Addr{p.report(c).AwaitsWatchdog})[0])
+			busy = true
 		case c.Refused || p.report(c).Awaits != nil:
 			p.say("%s is to take over, but %s.", c.Label(), p.doubt(c))
 		case c.HookFailed():

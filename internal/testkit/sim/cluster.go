@@ -45,6 +45,7 @@ type Cluster struct {
 	t       *testing.T
 	started time.Time
 	seed    []string // initial nodes of every host
+	story   unitStory
 }
 
 // World is what hooks act on: one address that is on one host at a time, like the network interface of a cloud. All
@@ -149,6 +150,7 @@ type Host struct {
 	stalled                time.Time // until when its daemon stands still
 	expired                time.Time // the end of the last standstill in which the kernel removed the VIP
 	steps                  int       // see Steps
+	machine                machine
 }
 
 // process is one run of the daemon.
@@ -318,6 +320,8 @@ func (h *Host) boot() *process {
 		Journal:   h.journal,
 		Transport: p.endpoint,
 		NewServer: h.serverFactory(p),
+		Systemd:   fakeSystemd{h, p},
+		Watchdog:  &fakeWatchdog{host: h, process: p},
 		LinkUp: func() bool {
 			h.mu.Lock()
 			defer h.mu.Unlock()
@@ -387,6 +391,7 @@ func (h *Host) boot() *process {
 func (h *Host) Kill() {
 	h.kill(func() {
 		h.c.World.setVIP(h.Addr, netip.Addr{})
+		h.powerOff()
 		if h.c.Database != nil {
 			h.c.Database.KillServer(h)
 		}
@@ -395,7 +400,7 @@ func (h *Host) Kill() {
 
 // KillDaemon crashes only the daemon. The kernel removes the VIP of an exclusive alias before the lease ends, and any other after
 // 5 s.
-func (h *Host) KillDaemon() { h.kill(func() {}) }
+func (h *Host) KillDaemon() { h.kill(h.closeWatchdog) }
 
 // kill calls lost as soon as the daemon can do nothing any more. Its goroutines end later.
 func (h *Host) kill(lost func()) {

@@ -1,0 +1,101 @@
+package config
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"murakumo/internal/config/tree"
+)
+
+// This file reads the keys units and fence.
+
+// maxUnits limits the units of one alias.
+const maxUnits = 32
+
+// unitName matches the characters of systemd.unit(5). So a name is no pattern and no path.
+var unitName = regexp.MustCompile(`^[A-Za-z0-9:_.\\-]+(@[A-Za-z0-9:_.@\\-]+)?$`)
+
+var unitTypes = []string{".service", ".mount", ".socket", ".timer", ".path", ".swap", ".automount"}
+
+var unitList = listing("names of units, one or several", "the name of a unit of systemd, or several", func(_ *loader, text string) (string, error) {
+	return text, CheckUnit(text)
+}, tree.Text).also(func(l *loader, v tree.Value, read *[]string) {
+	if len(*read) > maxUnits {
+		l.Problem(v.Place, v.Key, "has %d units, and %d are allowed", len(*read), maxUnits)
+	}
+}).also(notBlank[string]("the name of a unit of systemd, or several"))
+
+// CheckUnit returns why a name cannot be in the key units, or nil.
+func CheckUnit(name string) error {
+	switch kind := path.Ext(name); {
+	case strings.HasPrefix(name, "/"):
+		return fmt.Errorf("%s is a path: `systemd-escape --path --suffix=mount` prints the name of its unit", tree.Quote(name))
+	case strings.Contains(name, "@.") || strings.HasSuffix(name, "@"):
+		return fmt.Errorf("%s is a template: write its instance after the @", tree.Quote(name))
+	case !unitName.MatchString(name) || len(name) > 255:
+		return fmt.Errorf("expected the name of a unit of systemd, such as nginx or srv.mount, found %s", tree.Quote(name))
+	case kind == ".target" || kind == ".slice":
+		return fmt.Errorf("%s only groups other units, and its state does not show whether they run: list those units", tree.Quote(name))
+	case kind == ".device" || kind == ".scope":
+		return fmt.Errorf("systemd cannot start %s: list a service or a mount", tree.Quote(name))
+	case fullUnitName(name) == "murakumo.service":
+		return fmt.Errorf("%s is this daemon: list the units of the service", tree.Quote(name))
+	}
+	return nil
+}
+
+// fullUnitName returns a name with its type. A name without one is a service.
+func fullUnitName(name string) string {
+	if slices.Contains(unitTypes, path.Ext(name)) {
+		return name
+	}
+	return name + ".service"
+}
+
+// checkUnits finds keys of an alias that contradict its units or its fence.
+func (l *loader) checkUnits(given map[string]tree.Value, d *Duty) {
+	if v, ok := given["fence"]; ok && d.Fence && !d.Exclusive {
+		l.Problem(v.Place, v.Key, "needs exclusive: true, because the lease decides when a host has to stop")
+	}
+	v, ok := given["units"]
+	if !ok {
+		return
+	}
+	if d.Database != nil {
+		l.Problem(v.KeyAt, v.Key, "cannot be used with a database, whose server runs on all its hosts: remove it")
+	}
+	if follow, ok := given["follow"]; ok {
+		l.Problem(follow.KeyAt, follow.Key, "cannot be used with units, which run only on the active host: remove one of them")
+	}
+	if verify, ok := given["verify"]; ok {
+		l.Problem(verify.KeyAt, verify.Key, "cannot be used with units, which the daemon watches by itself: remove it")
+	}
+	if style, ok := given["hook-style"]; ok && d.HookStyle != StyleMurakumo && d.HookStyle != StylePlain {
+		l.Problem(style.Place, style.Key, "cannot be used with units, which have their own order: use plain, or remove it")
+	}
+}
+
+// checkSharedUnits finds units that two aliases would start and stop, and a fence that a stop of the
+// daemon would set off.
+func (l *loader) checkSharedUnits(c *Config) {
+	owner := map[string]string{}
+	for i, a := range c.Aliases {
+		v := l.aliasAt[i].Get("units")
+		if v == nil {
+			continue
+		}
+		d := c.entry(a).duty
+		for _, unit := range d.Units {
+			if other, taken := owner[fullUnitName(unit)]; taken {
+				l.Problem(v.Place, "alias.units", "%s is a unit of %s already: a unit can follow one service only", unit, other)
+			}
+			owner[fullUnitName(unit)] = a.Name
+		}
+		if fence := l.aliasAt[i].Get("fence"); fence != nil && d.Fence && c.OnStop == Keep {
+			l.Problem(fence.Place, "alias.fence", "cannot be used with on-stop: keep, because each stop of the daemon would reset this host: remove one of them")
+		}
+	}
+}

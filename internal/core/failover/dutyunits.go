@@ -1,0 +1,44 @@
+package failover
+
+import (
+	"time"
+
+	"murakumo/internal/core/cause"
+)
+
+// This file has the rules of [DutyRule.Units]. To the other rules, starting the units is a part of
+// on-activate, and stopping them is a part of on-inactivate.
+//
+// The VIPs come before the last unit starts, which may bind them. They leave before the first unit
+// stops. So clients get no errors from a service that is half stopped: they repeat their requests
+// until the next node answers.
+
+type (
+	// Prepared reports that all units but the last one run, for the transition Number.
+	Prepared struct{ Number uint64 }
+	// UnitDied reports that a unit of the active node has ended, and why.
+	UnitDied struct{ Detail string }
+)
+
+// unitEvent takes the events of this file.
+func (d *dutyStep) unitEvent(ev DutyEvent) {
+	switch ev := ev.(type) {
+	case Prepared:
+		if d.hasDuty() && ev.Number == d.Number && !d.findsVIPsOccupied() {
+			d.do(HoldVIPs, cause.Cause{})
+		}
+	case UnitDied:
+		d.repair(cause.UnitDied.With(ev.Detail))
+	}
+}
+
+// runsService reports whether the hooks start and stop a service that must not run on two nodes.
+func (r DutyRule) runsService() bool { return r.Service || r.Units }
+
+// leasePatience returns how long this node wants the lease in vain before it lets others go first.
+func (d *dutyStep) leasePatience() time.Duration { return d.rule.Patience + d.at.Fence + d.at.Fence/20 }
+
+// awaitsWatchdog reports whether the lease that this node wants has to outlast the watchdog of another node.
+func (d *dutyStep) awaitsWatchdog() bool {
+	return d.Wanted && d.at.Fence > 0 && d.at.Holder.IsValid() && d.at.Holder != d.at.Self
+}

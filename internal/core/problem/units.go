@@ -1,0 +1,101 @@
+package problem
+
+import (
+	"net/netip"
+	"time"
+
+	"murakumo/internal/lib/shell"
+)
+
+// This file has the rows about units and the fence.
+
+const seeUnit = "Look there: systemctl status {name}"
+
+// What the units of a service do.
+var (
+	UnitStarting = Define[Unit](Row{
+		Code: "unit-starting", Kind: KindService, Severity: Info, Effect: Blocks, Journaled: true,
+		Title:  "the unit {unit} of {alias} is starting on {host}",
+		Remedy: "Wait for it: it has as long as its own time limit allows. " + seeUnit,
+	})
+	UnitStopping = Define[Unit](Row{
+		Code: "unit-stopping", Kind: KindService, Severity: Info, Effect: Blocks, After: time.Second, Journaled: true,
+		Title:  "the unit {unit} of {alias} is stopping on {host}",
+		Remedy: "Other hosts wait for it, as long as its own time limit allows. " + seeUnit,
+	})
+	UnitDown = Define[Unit](Row{
+		Code: "unit-down", Kind: KindService, Severity: Critical, Clients: AllClients,
+		Title: "the unit {unit} of {alias} does not run on {host}", Reason: "{detail}",
+		Remedy: "It is started again, and the service moves if that does not help. " + seeUnit,
+	})
+	UnitStopFails = Define[Unit](Row{
+		Code: "unit-stop-fails", Kind: KindService, Severity: Warning, Journaled: true, Explains: []Code{UnitOnStandby.Code},
+		Title: "the unit {unit} of {alias} did not stop on {host}", Reason: "{detail}",
+		Remedy: "It may still run there, and the stop is tried again. If you have stopped it by hand, run there: systemctl reset-failed {name}",
+	})
+)
+
+// What is wrong with units while all works.
+var (
+	UnitEnabled = Define[Unit](Row{
+		Code: "unit-enabled", Kind: KindConfiguration, Severity: Warning, Spread: Shared,
+		Title: "the unit {unit} of {alias} starts at boot on {host}", Reason: "then it would run beside the active host",
+		Remedy: "For a mount in /etc/fstab, add the option noauto. Otherwise run there: systemctl disable {name}",
+	})
+	UnitMissing = Define[Unit](Row{
+		Code: "unit-missing", Kind: KindConfiguration, Severity: Warning, Effect: Stops,
+		Title: "the unit {unit} of {alias} cannot start on {host}", Reason: "{detail}",
+		Remedy: "Install or repair it there, or correct its name in the file. " + seeUnit,
+	})
+	UnitOnStandby = Define[Unit](Row{
+		Code: "unit-on-standby", Kind: KindService, Severity: Warning,
+		Title: "the unit {unit} of {alias} runs on {host}, which is not active", Reason: "Murakumo has not started it, and no fence covers it",
+		Remedy: "Run there: systemctl stop {name}",
+	})
+	UnitsUnknown = Define[AliasDetail](Row{
+		Code: "units-unknown", Kind: KindService, Severity: Warning, Effect: Doubts, After: 5 * time.Second,
+		Title: "{host} cannot ask systemd about the units of {alias}", Reason: "{detail}",
+		Remedy: "Until it can, nobody knows whether they run. Look there: systemctl is-system-running",
+	})
+)
+
+// The fence.
+var (
+	NoWatchdog = Define[AliasDetail](Row{
+		Code: "no-watchdog", Kind: KindConfiguration, Severity: Warning, Effect: Stops,
+		Title: "{host} has no watchdog for the fence of {alias}", Reason: "{detail}",
+		Remedy: "This host does not take over without one. Load the driver of its watchdog, or softdog, without nowayout. No other program may use it.",
+	})
+	ResetComing = Define[AliasDetail](Row{
+		Code: "reset-coming", Kind: KindService, Severity: Critical,
+		Title: "the watchdog is about to reset {host}", Reason: "it has no lease for {alias}, and the units are not stopped",
+		Remedy: "If they stop in time, there is no reset. Otherwise another host takes over after it.",
+	})
+	AwaitsWatchdog = Define[Fenced](Row{
+		Code: "awaits-watchdog", Kind: KindService, Severity: Info, Effect: Blocks, Journaled: true,
+		Title:  "{host} waits for the watchdog of {peers} before it starts {alias}",
+		Reason: "the units may still run there",
+		Remedy: "Wait: this ends {wait} after the last renewal of the lease. A shorter timeout of the watchdog shortens it.",
+	})
+	FenceDiffers = Define[Difference](Row{
+		Code: "fence-differs", Kind: KindSettings, Severity: Warning,
+		Title: "{setting} differs", Reason: "{values}",
+		Remedy: "Use the same on all hosts. Until then, the units can run on two hosts.",
+	})
+)
+
+// The arguments of these rows.
+type (
+	// Unit is a unit of systemd. Name is the same as an argument of a command.
+	Unit struct {
+		Alias, Unit, Detail string
+		Name                shell.Trusted
+		Since               time.Time
+	}
+	// Fenced is the holder of a lease that has to be reset, and how long others wait for that.
+	Fenced struct {
+		Alias string
+		Peer  netip.Addr
+		Wait  time.Duration
+	}
+)

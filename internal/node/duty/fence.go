@@ -1,0 +1,309 @@
+package duty
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"murakumo/internal/core/lease"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/host/watchdog"
+	"murakumo/internal/lib/wake"
+)
+
+// This file is the shell of lease.Tend: it looks after the one watchdog of this host for all aliases
+// with a fence.
+
+// Watchdog resets this machine; see watchdog.Device.
+type Watchdog interface {
+	Examine() (watchdog.Status, error)
+	Feed() error
+	Starve()
+	Disarm() error
+}
+
+const (
+	// idleWatchdogEvery is the time between two looks at a watchdog that is not armed.
+	idleWatchdogEvery = 2 * time.Second
+	// armEvery is the time between two attempts while units wait for the watchdog.
+	armEvery = 20 * time.Millisecond
+	// armPatience is how long they wait. The arbiter may have to store a longer lease first.
+	armPatience = 5 * time.Second
+)
+
+var errForeignWatchdog = errors.New("another program has armed its watchdog, such as systemd with RuntimeWatchdogSec")
+
+// fence feeds the watchdog while the aliases whose units may run have their leases.
+type fence struct {
+	*shared
+	changed wake.Signal
+
+	mu sync.Mutex // guards what follows. The device is used without it, so no failover waits for it
+	// guarded has the aliases whose units may run, and whether the watchdog was armed for them.
+	guarded map[string]bool
+	// ours reports that this daemon or an earlier one has armed the watchdog.
+	ours     bool
+	timeout  time.Duration        // the latest that the device has reported
+	unusable error                // why units cannot start; nil: they can
+	failed   error                // of the latest Feed or Disarm
+	starving map[string]time.Time // since when an alias has kept the watchdog from being fed
+	leaving  bool                 // the next daemon goes on
+	tended   chan struct{}        // closed after the round that begins next
+}
+
+func newFence(s *shared) *fence {
+	return &fence{
+		shared: s, changed: wake.New(), guarded: map[string]bool{}, tended: make(chan struct{}),
+		unusable: errors.New("its watchdog has not been examined yet"),
+	}
+}
+
+// inherit takes over a watchdog that an earlier daemon may have left armed for some aliases. Call it before run.
+func (f *fence) inherit(aliases []string, armedByUs bool) {
+	f.ours = armedByUs
+	f.examine()
+	for _, alias := range aliases {
+		f.guarded[alias] = f.ours
+	}
+}
+
+// run tends the watchdog until ctx is done. It leaves an armed one armed.
+func (f *fence) run(ctx context.Context) error {
+	defer f.Watchdog.Starve()
+	for {
+		f.mu.Lock()
+		tended := f.tended
+		f.tended = make(chan struct{})
+		needed := f.ours || len(f.guarded) > 0 || f.Config().HasFence()
+		f.mu.Unlock()
+		var next <-chan time.Time
+		if needed {
+			f.examine()
+			next = time.After(f.tend())
+		}
+		close(tended)
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-f.changed:
+		case <-next:
+		}
+	}
+}
+
+// examine notes whether the watchdog can be used, and its timeout.
+func (f *fence) examine() {
+	status, err := f.Watchdog.Examine()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err == nil {
+		f.timeout, f.ours = status.Timeout, f.ours && status.Armed
+	} else if f.timeout == 0 { // it was never usable
+		f.ours = false
+	}
+	if err == nil && status.Armed && !f.ours {
+		err = errForeignWatchdog
+	}
+	if fmt.Sprint(err) != fmt.Sprint(f.unusable) {
+		defer f.wakeAll()
+	}
+	f.unusable = err
+}
+
+// tend feeds, starves or disarms the watchdog. It returns the time until the next round.
+func (f *fence) tend() time.Duration {
+	care, fed := f.decide()
+	var err error
+	switch care {
+	case lease.Feed:
+		err = f.Watchdog.Feed()
+	case lease.Starve:
+		f.Watchdog.Starve()
+	case lease.Disarm:
+		if f.isOurs() {
+			err = f.disarm()
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err != nil && fmt.Sprint(err) != fmt.Sprint(f.failed) {
+		f.Log.Error("fence: could not use the watchdog", "error", err, "problem", problem.NoWatchdog.Code)
+	}
+	f.failed = err
+	for _, alias := range fed {
+		if armed, is := f.guarded[alias]; is && !armed && err == nil {
+			f.guarded[alias] = true
+			f.Log.Info("fence: the watchdog is armed", "alias", alias, "timeout", f.timeout)
+		}
+	}
+	if len(f.guarded) == 0 && !f.ours {
+		return idleWatchdogEvery
+	}
+	return lease.Interval
+}
+
+// decide returns what to do with the watchdog, and the aliases that a feeding is for.
+func (f *fence) decide() (care lease.Care, fed []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var all []lease.Cover
+	starving := map[string]time.Time{}
+	for alias, armed := range f.guarded {
+		c := lease.Cover{Armed: armed, MayFeed: (f.ours || f.unusable == nil) && f.mayFeed(alias)}
+		all = append(all, c)
+		if c.MayFeed {
+			fed = append(fed, alias)
+		} else if armed && !f.leaving {
+			starving[alias] = f.noteStarving(alias)
+		}
+	}
+	f.starving = starving
+	if care = lease.Tend(all); care != lease.Feed {
+		return care, nil
+	}
+	f.ours = true // also after an error, it may be armed
+	return care, fed
+}
+
+// mayFeed reports whether the lease of an alias allows a feeding. The caller holds mu.
+func (f *fence) mayFeed(alias string) bool {
+	l := f.Leases.Get(alias)
+	return l != nil && l.MayFeed(f.timeout)
+}
+
+// noteStarving returns since when an alias has starved the watchdog, and logs when that begins. The caller holds mu.
+func (f *fence) noteStarving(alias string) time.Time {
+	since, known := f.starving[alias]
+	if !known {
+		since = time.Now()
+		f.Log.Error("fence: no lease, so the watchdog is not fed; it resets this host unless the units stop first",
+			"alias", alias, "timeout", f.timeout, "problem", problem.ResetComing.Code)
+		f.Look.Set()
+	}
+	return since
+}
+
+func (f *fence) isOurs() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.ours
+}
+
+// disarm stops the watchdog. The next look at sysfs shows whether that has worked.
+func (f *fence) disarm() error {
+	err := f.Watchdog.Disarm()
+	if errors.Is(err, watchdog.ErrBusy) { // so it was not an earlier daemon that armed it
+		f.mu.Lock()
+		f.ours = false
+		f.mu.Unlock()
+	}
+	f.examine()
+	if f.isOurs() {
+		return errors.Join(errors.New("it could not be disarmed, and may reset this host"), err)
+	}
+	if err == nil {
+		f.Log.Info("fence: the watchdog is disarmed")
+	}
+	return nil
+}
+
+// round changes something, and returns when the watchdog has been tended after that.
+func (f *fence) round(ctx context.Context, change func()) error {
+	f.mu.Lock()
+	change()
+	tended := f.tended
+	f.mu.Unlock()
+	f.changed.Set()
+	select {
+	case <-tended:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// arm returns nil when the units of an alias may start: the watchdog is armed, and after that this
+// host still had the lease.
+func (f *fence) arm(ctx context.Context, alias string) error {
+	for until := time.Now().Add(armPatience); ; {
+		if err := f.round(ctx, func() { f.guarded[alias] = f.guarded[alias] && f.ours }); err != nil {
+			return err
+		}
+		why := f.whyNotArmed(alias)
+		if why == nil {
+			return nil
+		}
+		if !time.Now().Before(until) {
+			return fmt.Errorf("the watchdog is not armed: %w", why)
+		}
+		select {
+		case <-time.After(armEvery):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func (f *fence) whyNotArmed(alias string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case f.failed != nil:
+		return f.failed
+	case len(f.starving) > 0:
+		return fmt.Errorf("this host has no lease for %s", slices.Min(slices.Collect(maps.Keys(f.starving))))
+	case f.guarded[alias] && f.mayFeed(alias):
+		return nil
+	case f.unusable != nil:
+		return f.unusable
+	}
+	return errors.New("the arbiter has not stored its timeout with the lease")
+}
+
+// release ends the fence of an alias whose units are stopped. It returns when the watchdog is
+// disarmed, unless another alias needs it.
+func (f *fence) release(ctx context.Context, alias string) {
+	_ = f.round(ctx, func() { delete(f.guarded, alias) }) // the daemon ends, and run with it
+}
+
+// leave returns the aliases for which the watchdog stays armed until the next daemon feeds it.
+func (f *fence) leave() (aliases []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.leaving = true
+	for alias, armed := range f.guarded {
+		if armed {
+			aliases = append(aliases, alias)
+		}
+	}
+	return aliases
+}
+
+// wait returns how much longer than the lease others have to wait for this host, and why its units
+// cannot start.
+func (f *fence) wait() (_ time.Duration, unusable error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.timeout == 0 {
+		return 0, f.unusable
+	}
+	return lease.FenceOf(f.timeout), f.unusable
+}
+
+// problems returns what is wrong with the fence of an alias.
+func (f *fence) problems(alias string) (all []problem.Problem) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err := cmp.Or(f.unusable, f.failed); err != nil {
+		all = append(all, problem.NoWatchdog.With(problem.AliasDetail{Alias: alias, Detail: err.Error()}))
+	}
+	if since, starves := f.starving[alias]; starves {
+		all = append(all, problem.ResetComing.With(problem.AliasDetail{Alias: alias, Since: since}))
+	}
+	return all
+}

@@ -1,0 +1,247 @@
+package duty
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/failover"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/host/systemd"
+	"murakumo/internal/lib/shell"
+	"murakumo/internal/lib/wake"
+)
+
+// This file starts and stops the units of a duty. That runs in the hook queue, before the hook.
+
+// Systemd operates the units of this machine; see systemd.Client.
+type Systemd interface {
+	Show(ctx context.Context, names ...string) ([]systemd.Unit, error)
+	Start(ctx context.Context, name string) error
+	Stop(ctx context.Context, name string) error
+	OrderStop(ctx context.Context, name string) error
+}
+
+// units are those of one duty. A duty without the key has none.
+type units struct {
+	*Duty
+	look wake.Signal // makes the watcher look now
+
+	mu sync.Mutex // guards what follows
+	// mayRun reports that no stop has succeeded since the last start, or since the daemon began.
+	mayRun bool
+	// shouldRun reports that a start has succeeded, and no stop was ordered since.
+	shouldRun bool
+	// orders counts the starts and stops that were ordered, and works those that have begun or ended.
+	orders, works int
+	working       bool
+	// tenure ends all starts when a stop is ordered; nil: none was ordered since the last stop.
+	tenure    context.Context
+	endTenure context.CancelFunc
+
+	vipsErr error            // of the latest attempt to add the VIPs
+	busy    *problem.Problem // the unit that is started or stopped now
+	down    *problem.Unit    // the first unit that should run, and does not
+	stuck   *problem.Unit    // the unit whose stop has failed
+	sight
+}
+
+// unitError is a failure of a start or a stop of units.
+type unitError struct {
+	unit string // "": it is about no single one
+	err  error
+}
+
+func (e unitError) Error() string {
+	if e.unit == "" {
+		return e.err.Error()
+	}
+	return e.unit + ": " + e.err.Error()
+}
+
+func (e unitError) Unwrap() error { return e.err }
+
+// newUnits returns the units of a duty that the last daemon has left in this state.
+func (x *Duty) newUnits(last catalog.Duty) *units {
+	wasStandby := last == catalog.DutyInactive && !x.State.Duty(x.name).IsOwing()
+	return &units{Duty: x, look: wake.New(), mayRun: !wasStandby, shouldRun: last == catalog.DutyActive}
+}
+
+// work returns what has to succeed before the hook of a transition, nil for nothing. A later
+// transition does not wait for a start.
+func (u *units) work(t failover.Transition) func(context.Context) error {
+	names, starts := u.cfg.Load().Units, t.Status == catalog.DutyActive.String()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.orders++
+	order := u.orders
+	if !starts {
+		u.shouldRun, u.down = false, nil
+		if u.tenure != nil {
+			u.endTenure()
+			u.tenure = nil
+		}
+	}
+	if len(names) == 0 && !u.cfg.Load().Fence {
+		u.mayRun, u.shouldRun = starts, starts // a reload can add units
+		return nil
+	}
+	if !starts {
+		return u.counted(func(ctx context.Context) error { return u.stop(ctx, order, names) })
+	}
+	u.mayRun = true
+	if u.tenure == nil {
+		u.tenure, u.endTenure = context.WithCancel(context.Background())
+	}
+	tenure := u.tenure
+	return u.counted(func(ctx context.Context) error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(tenure, cancel)()
+		return u.start(ctx, order, t.Number, names)
+	})
+}
+
+// counted makes the watcher ignore what it sees during some work, and look after it.
+func (u *units) counted(work func(context.Context) error) func(context.Context) error {
+	mark := func(working bool) {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		u.works, u.working, u.busy = u.works+1, working, nil
+	}
+	return func(ctx context.Context) error {
+		mark(true)
+		defer u.Look.Set()
+		defer u.look.Set()
+		defer mark(false)
+		return work(ctx)
+	}
+}
+
+// start makes all units run, in their order. A unit never runs on without those before it: if an
+// earlier one has died, the later ones are stopped first.
+func (u *units) start(ctx context.Context, order int, transition uint64, names []string) error {
+	if u.cfg.Load().Fence {
+		if err := u.fence.arm(ctx, u.name); err != nil {
+			return unitError{err: err}
+		}
+	}
+	seen, err := u.Systemd.Show(ctx, names...)
+	if err != nil {
+		return unitError{err: err}
+	}
+	running := 0
+	for running < len(seen) && seen[running].State == systemd.Running {
+		running++
+	}
+	for i := len(seen) - 1; i > running; i-- {
+		if seen[i].State == systemd.Stopped {
+			continue
+		}
+		if err := u.change(ctx, problem.UnitStopping, u.Systemd.Stop, names[i]); err != nil {
+			return err
+		}
+	}
+	for i := running; i < len(names); i++ {
+		if i == len(names)-1 {
+			if err := u.addVIPs(ctx, transition); err != nil {
+				return unitError{err: err}
+			}
+		}
+		if err := u.change(ctx, problem.UnitStarting, u.Systemd.Start, names[i]); err != nil {
+			return err
+		}
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.shouldRun, u.down, u.stuck = u.shouldRun || order == u.orders, nil, nil
+	u.restarts = nil // the watcher counts from here
+	return nil
+}
+
+var errNoVIPs = errors.New("this host may not add the virtual IPs, so the last unit does not start")
+
+// addVIPs makes the driver add the virtual IPs, which the last unit may bind.
+func (u *units) addVIPs(ctx context.Context, transition uint64) error {
+	u.noteVIPs(errNoVIPs)
+	if err := u.driver.Prepared(ctx, transition); err != nil {
+		return err
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if _, isHalf := errors.AsType[failover.HalfHeld](u.vipsErr); isHalf {
+		return nil // the rules decide when the units run
+	}
+	return u.vipsErr
+}
+
+func (u *units) noteVIPs(err error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.vipsErr = err
+}
+
+// stop stops all units, the last one first. After a failure, the earlier ones stay: the later one may still need them.
+func (u *units) stop(ctx context.Context, order int, names []string) error {
+	for _, name := range slices.Backward(names) {
+		if err := u.change(ctx, problem.UnitStopping, u.Systemd.Stop, name); err != nil {
+			u.mu.Lock()
+			defer u.mu.Unlock()
+			u.stuck = new(u.about(name, errors.Unwrap(err).Error(), time.Time{}))
+			return err
+		}
+	}
+	if u.cfg.Load().Fence {
+		u.fence.release(ctx, u.name)
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.mayRun, u.stuck = order != u.orders, nil
+	return nil
+}
+
+// change starts or stops one unit. Meanwhile, operators see that as a row.
+func (u *units) change(ctx context.Context, row problem.Typed[problem.Unit], do func(context.Context, string) error, name string) error {
+	if err := ctx.Err(); err != nil {
+		return unitError{name, err}
+	}
+	began := time.Now()
+	u.mu.Lock()
+	u.busy = new(row.With(u.about(name, "", began)))
+	u.mu.Unlock()
+	err := do(ctx, name)
+	attrs := []any{"alias", u.name, "unit", name, "duration", time.Since(began)}
+	switch starts := row.Code == problem.UnitStarting.Code; {
+	case err != nil && ctx.Err() != nil:
+		err = fmt.Errorf("the daemon has given up waiting for it: %w", context.Cause(ctx))
+	case err != nil && starts:
+		u.Log.Error("a unit did not start", append(attrs, "error", err, "problem", problem.TakeoverFailed.Code)...)
+	case err != nil:
+		u.Log.Error("a unit did not stop", append(attrs, "error", err, "problem", problem.UnitStopFails.Code)...)
+	case starts:
+		u.Log.Info("unit started", attrs...)
+	default:
+		u.Log.Info("unit stopped", attrs...)
+	}
+	if err != nil {
+		return unitError{name, err}
+	}
+	return nil
+}
+
+// about returns the arguments of a row about a unit.
+func (u *units) about(unit, detail string, since time.Time) problem.Unit {
+	return problem.Unit{Alias: u.name, Unit: unit, Name: shell.Word(unit), Detail: detail, Since: since}
+}
+
+// unproven reports whether the duty has units, and no proof that they are stopped.
+func (u *units) unproven() bool {
+	cfg := u.cfg.Load()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.mayRun && (len(cfg.Units) > 0 || cfg.Fence)
+}

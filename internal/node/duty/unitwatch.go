@@ -1,0 +1,244 @@
+package duty
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/cause"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/host/systemd"
+	"murakumo/internal/report/journal"
+)
+
+// This file watches the units of a duty, and reports what is wrong with them.
+
+const (
+	// watchEvery is the time between two looks of the active host. A standby is in no hurry.
+	watchEvery        = time.Second
+	standbyWatchEvery = 3 * time.Second
+	// showPatience is how long systemd may take to answer. It does not during a daemon-reload.
+	showPatience = 20 * time.Second
+)
+
+// sight is what the watcher has seen last.
+type sight struct {
+	shown []systemd.Unit
+	// shownAfter is the number of works before that look.
+	shownAfter int
+	// restarts has how often systemd had restarted each unit then; nil: that is not known.
+	restarts map[string]int
+	blind    *problem.AliasDetail // why systemd could not be asked; nil: it could
+}
+
+// watch watches the units until ctx is done.
+func (u *units) watch(ctx context.Context) error {
+	ordered := map[string]bool{}
+	for {
+		var next <-chan time.Time
+		if names := u.cfg.Load().Units; len(names) > 0 {
+			next = time.After(u.examine(ctx, names))
+			u.orderStops(ctx, ordered)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-u.look:
+		case <-next:
+		}
+	}
+}
+
+// examine asks systemd, and tells the driver of a unit that has died. It returns the time until the next look.
+func (u *units) examine(ctx context.Context, names []string) time.Duration {
+	u.mu.Lock()
+	works, obstacle := u.works, u.missing()
+	u.mu.Unlock()
+	asking, cancel := context.WithTimeout(ctx, showPatience)
+	seen, err := u.Systemd.Show(asking, names...)
+	cancel()
+
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch {
+	case ctx.Err() != nil:
+	case err != nil && u.blind == nil:
+		u.blind = &problem.AliasDetail{Alias: u.name, Detail: err.Error(), Since: time.Now()}
+		u.Log.Warn("could not ask systemd about the units; nothing is changed", "alias", u.name, "error", err, "problem", problem.UnitsUnknown.Code)
+	case err == nil:
+		u.shown, u.shownAfter, u.blind = seen, works, nil
+		if u.shouldRun && u.isSeenAtRest() {
+			u.judge()
+		}
+	}
+	if u.missing() != obstacle {
+		u.driver.Wake()
+	}
+	if u.mayRun {
+		return watchEvery
+	}
+	return standbyWatchEvery
+}
+
+// isSeenAtRest reports whether the daemon has neither started nor stopped a unit since before the latest look. The caller holds mu.
+func (u *units) isSeenAtRest() bool { return !u.working && u.shownAfter == u.works }
+
+// judge finds the first unit that does not run, or that systemd has restarted since the last look. A unit with a
+// job is not dead: an operator restarts it, for example. The caller holds mu.
+func (u *units) judge() {
+	before, was := u.restarts, u.down
+	u.restarts, u.down = map[string]int{}, nil
+	for _, unit := range u.shown {
+		u.restarts[unit.Name] = unit.Restarts
+	}
+	for _, unit := range u.shown {
+		restarts, known := before[unit.Name]
+		reason := cmp.Or(unit.Reason, "it does not run")
+		switch {
+		case unit.State == systemd.Changing:
+			reason = "systemd is starting or stopping it"
+		case unit.State != systemd.Running:
+		case known && unit.Restarts > restarts:
+			reason = "it has ended, and systemd has restarted it"
+		default:
+			continue
+		}
+		if u.down = new(u.about(unit.Name, reason, time.Now())); was != nil {
+			u.down.Since = was.Since
+		}
+		if unit.State != systemd.Changing {
+			u.died(unit.Name+": "+reason, was == nil || was.Detail != reason)
+		}
+		break
+	}
+	if (u.down == nil) != (was == nil) {
+		u.Look.Set()
+	}
+}
+
+// died tells the driver of a unit that has ended. That repeats until it runs again, and only news goes into log and journal.
+func (u *units) died(detail string, isNews bool) {
+	if why := cause.UnitDied.With(detail); isNews {
+		u.Log.Warn("a unit has ended; starting it again", "alias", u.name, "why", why.String(), "problem", problem.UnitDown.Code)
+		u.Journal.Add(journal.Entry{Event: journal.Attention, Alias: u.name, Why: why.String(), Cause: why})
+	}
+	u.driver.UnitDied(detail)
+}
+
+// orderStops makes a shutdown of the host stop the daemon before the units. Then they stop in their order, and after the VIPs have left.
+func (u *units) orderStops(ctx context.Context, ordered map[string]bool) {
+	u.mu.Lock()
+	seen := u.shown
+	u.mu.Unlock()
+	for _, unit := range seen {
+		if ordered[unit.Name] || unit.State != systemd.Running {
+			continue
+		}
+		ordered[unit.Name] = true
+		asking, cancel := context.WithTimeout(ctx, showPatience)
+		if err := u.Systemd.OrderStop(asking, unit.Name); err != nil && ctx.Err() == nil {
+			u.Log.Warn("a shutdown of this host may stop a unit before the daemon does", "alias", u.name, "unit", unit.Name, "error", err)
+		}
+		cancel()
+	}
+}
+
+// present returns the units that were seen, without those that a reload has removed. The caller holds mu.
+func (u *units) present() []systemd.Unit {
+	names := u.cfg.Load().Units
+	return slices.DeleteFunc(slices.Clone(u.shown), func(unit systemd.Unit) bool { return !slices.Contains(names, unit.Name) })
+}
+
+// missing returns which unit cannot start here, "" if none is known. The caller holds mu.
+func (u *units) missing() string {
+	for _, unit := range u.present() {
+		if unit.Missing != "" {
+			return "the unit " + unit.Name + " cannot start: " + unit.Missing
+		}
+	}
+	return ""
+}
+
+// obstacle returns why this host cannot start the units, "" if it can.
+func (u *units) obstacle() string {
+	if u.cfg.Load().Fence {
+		if _, unusable := u.fence.wait(); unusable != nil {
+			return "it has no watchdog: " + unusable.Error()
+		}
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.missing()
+}
+
+func (u *units) isWorking() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.working
+}
+
+// activity returns the unit that is started or stopped now, and since when; "": none is.
+func (u *units) activity() (unit string, since time.Time) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.busy == nil {
+		return "", since
+	}
+	return u.busy.Arguments["unit"], u.busy.Since
+}
+
+// stopLimit returns how long a stop of all units may take.
+func (u *units) stopLimit() (limit time.Duration) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, unit := range u.present() {
+		limit += unit.StopLimit
+	}
+	return limit
+}
+
+// UnitsStopLimit returns how long a daemon that stops may have to wait for units.
+func (d *Duties) UnitsStopLimit() (limit time.Duration) {
+	for _, x := range d.single.List() {
+		limit = max(limit, x.units.stopLimit())
+	}
+	return limit
+}
+
+func (u *units) problems() (all []problem.Problem) {
+	cfg := u.cfg.Load()
+	if cfg.Fence {
+		all = u.fence.problems(u.name)
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(cfg.Units) == 0 {
+		return all
+	}
+	if u.busy != nil {
+		all = append(all, *u.busy)
+	}
+	if u.down != nil {
+		all = append(all, problem.UnitDown.With(*u.down))
+	}
+	if u.stuck != nil {
+		all = append(all, problem.UnitStopFails.With(*u.stuck))
+	}
+	if u.blind != nil {
+		all = append(all, problem.UnitsUnknown.With(*u.blind))
+	}
+	for _, unit := range u.present() {
+		about := u.about(unit.Name, unit.Missing, time.Time{})
+		if unit.Missing != "" {
+			all = append(all, problem.UnitMissing.With(about))
+		}
+		if unit.Enabled {
+			all = append(all, problem.UnitEnabled.With(about))
+		}
+		if !u.mayRun && u.isSeenAtRest() && (unit.State == systemd.Running || unit.State == systemd.Changing) {
+			all = append(all, problem.UnitOnStandby.With(about))
+		}
+	}
+	return all
+}
