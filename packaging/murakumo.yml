@@ -84,9 +84,9 @@ alias:
 
   # A service with a disk: these units of systemd start in order on the active host only.
 #  - name: files
-#    vip: 10.0.0.110/24
+#    vip: 10.0.0.108/24
 #    exclusive: true
-#    units: [drbd-promote@r0, srv.mount, nfs-server]
+#    units: [drbd-primary, srv.mount, nfs-server]
     # the watchdog resets a host that has lost the lease and cannot stop them
 #    fence: watchdog
 

@@ -167,7 +167,7 @@ func TestEveryDifference(t *testing.T) {
 			top, _, _ := strings.Cut(c.Key, ".")
 			i := slices.IndexFunc(topKeys, func(k key[Config]) bool { return k.name == top })
 			ofDatabase := slices.ContainsFunc(DatabaseKinds, func(kind string) bool { return strings.Contains(c.Key, "."+kind+".") })
-			if want := topKeys[i].takes == AtStart; atStart != want && !ofDatabase && top != "host" && !strings.HasSuffix(c.Key, ".exclusive") {
+			if want := topKeys[i].takes == AtStart; atStart != want && !ofDatabase && top != "host" && !strings.HasSuffix(c.Key, ".exclusive") && !strings.HasSuffix(c.Key, ".fence") {
 				t.Errorf("%s: takes effect at a start: %v, want %v", c.Key, atStart, want)
 			}
 		}
