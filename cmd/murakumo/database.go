@@ -43,7 +43,7 @@ func (c *initCommand) database() (key, data string) {
 
 // service returns the service that the flags describe. has is the database that this host has under that name, nil for none.
 func (c *initCommand) service(has *config.Database) (s setup.Service, err error) {
-	s = setup.Service{Name: c.Service, VIP: c.VIP, Cloud: c.Cloud, Check: c.Check, Follow: c.Follow}
+	s = setup.Service{Name: c.Service, VIP: c.VIP, Cloud: c.Cloud, Check: c.Check, Follow: c.Follow, Units: c.units(), Fence: c.Fence != ""}
 	s.Database, s.Data = c.database()
 	switch s.Chosen = s.Data != ""; {
 	case s.Database == "" || s.Chosen:

@@ -23,12 +23,14 @@ type initCommand struct {
 	Cloud       string     `placeholder:"CLOUD" help:"the cloud that moves the virtual IP: aws, hetzner, or the full path of a program"`
 	Check       string     `placeholder:"CHECK" help:"how to find out whether the service works, such as 'tcp_check 5432'"`
 	Follow      string     `placeholder:"CHECK" help:"in place of --check: a check that passes only on the primary of another tool, such as Patroni; the service follows that host"`
+	Unit        []string   `placeholder:"NAME" sep:"none" help:"a unit of systemd that runs only on the active host; repeat the flag or use commas for several, in the order of their start"`
+	Fence       string     `placeholder:"watchdog" help:"with --unit: the units never run on two hosts, because the watchdog resets a host that cannot stop them; it needs voters"`
 	Postgres    dataFolder `help:"the service is the PostgreSQL server of this host, and its data are replicated; --postgres=PATH names the data folder if there are several"`
 	MySQL       dataFolder `name:"mysql" help:"the same for MariaDB and MySQL"`
 	Redis       dataFolder `help:"the same for Redis and Valkey; --redis=PATH names the configuration file of the server"`
 	Program     string     `placeholder:"COMMAND" help:"the same for other servers, with the program that controls the server"`
 	DatabaseKey bool       `help:"give the database its own key, so that hosts without it cannot copy the data; with --join, it is read from standard input, unless its file exists"`
-	Voters      string     `placeholder:"HOSTS" help:"addresses of three or five hosts that decide together which one may write to a database; with --join, those of the cluster by default"`
+	Voters      string     `placeholder:"HOSTS" help:"addresses of three or five hosts that decide together which one may write to a database, or run units with --fence; with --join, those of the cluster by default"`
 	From        string     `placeholder:"PATH" help:"a keepalived.conf to translate; keepalived itself is not changed"`
 	Peers       string     `placeholder:"HOSTS" help:"with --from, the other hosts, if the file does not name them"`
 	Force       bool       `help:"replace an existing configuration, with --service also the only service of an earlier init, and keep the earlier files with the ending .old"`
@@ -132,7 +134,7 @@ func (c *commandLine) checkInit(ctx context.Context, path string) error {
 		return errors.New("--peers belongs to --from: other hosts join with --join")
 	}
 	kind, _ := c.Init.database()
-	if c.Init.Service == "" && (c.Init.VIP != "" || c.Init.Check != "" || c.Init.Follow != "" || kind != "") {
+	if c.Init.Service == "" && (c.Init.VIP != "" || c.Init.Check != "" || c.Init.Follow != "" || c.Init.Unit != nil || kind != "") {
 		return errors.New("--service is missing: the service needs a name")
 	}
 	if c.Init.Cloud != "" && c.Init.VIP == "" {
@@ -149,6 +151,9 @@ func (c *commandLine) checkInit(ctx context.Context, path string) error {
 	}
 	if c.Init.Follow != "" && kind != "" {
 		return fmt.Errorf("--follow and --%s would let two tools choose the primary: use --follow while the other tool runs", kind)
+	}
+	if err := c.Init.checkUnitFlags(ctx); err != nil {
+		return err
 	}
 	for _, f := range c.settings {
 		switch {

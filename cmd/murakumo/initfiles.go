@@ -137,6 +137,8 @@ func flagOf(key string) string {
 		return "--join"
 	case "alias.name":
 		return "--service"
+	case "alias.units":
+		return "--unit"
 	case "arbiter.voters":
 		return "--voters"
 	case "alias.postgres.data":

@@ -35,10 +35,10 @@ type chosenVoters struct {
 	from, warning string
 }
 
-// errNoVoters is returned for a database without voters.
-var errNoVoters = errors.New("--voters is missing: the addresses of three hosts that decide together which one may write, such as --voters 10.0.0.1,10.0.0.2,10.0.0.3; one of them can be without a database")
+// errNoVoters is returned for a database or a fence without voters.
+var errNoVoters = errors.New("--voters is missing: the addresses of three hosts that decide together which one is active, such as --voters 10.0.0.1,10.0.0.2,10.0.0.3; one of them can be without the service")
 
-// choose returns the voters. needed reports that the host has a database.
+// choose returns the voters. needed reports that the host has a database or a fence.
 func (s voterSources) choose(needed bool) (v chosenVoters, err error) {
 	switch {
 	case s.flag != nil && s.files != nil && !sameHosts(s.flag, s.files):
@@ -99,11 +99,11 @@ func (c *commandLine) findVoters(ctx context.Context, h setup.Host, s voterSourc
 			s.earlier = !named
 		}
 	}
-	v, err = s.choose(h.Service.Database != "")
+	v, err = s.choose(h.Service.Database != "" || h.Service.Fence)
 	if !errors.Is(err, errNoVoters) || !terminal.Is(std.in) {
 		return v, err
 	}
-	fmt.Fprintf(std.out, "Three hosts decide together which one may write. One of them can be without a database.\naddresses of the two others, besides %v: ", h.Address)
+	fmt.Fprintf(std.out, "Three hosts decide together which one is active. One of them can be without the service.\naddresses of the two others, besides %v: ", h.Address)
 	text, err := terminal.ReadLine(std.in, false)
 	if err != nil {
 		return v, fmt.Errorf("read the addresses: %w", err)

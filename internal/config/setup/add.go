@@ -85,6 +85,12 @@ func flagsOf(c *config.Config, name string) map[string]string {
 	if d.Cloud.IsSet() {
 		all["--cloud"] = d.Cloud.String()
 	}
+	if len(d.Units) > 0 {
+		all["--unit"] = strings.Join(d.Units, ",")
+	}
+	if d.Fence {
+		all["--fence"] = ""
+	}
 	if db := d.Database; db != nil {
 		all["--"+db.Kind] = db.Data + db.Config
 		if db.Kind == "program" {

@@ -66,6 +66,7 @@ func TestContradictions(t *testing.T) {
 		"vip: 10.0.0.101/24, postgres: {data: /other}":   "--postgres --vip",
 		"mysql: {data: /data}":                           "--mysql",
 		"postgres: {data: /data, key: 0123456789abcdeg}": "--database-key",
+		"units: [a], exclusive: true, fence: watchdog":   "--fence --unit",
 		"check: tcp_check 80":                            "--check",
 	} {
 		got := Contradictions(now, parse(t, threeVoters+"alias: [{name: db, "+asked+"}]\n"))

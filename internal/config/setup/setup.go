@@ -51,6 +51,9 @@ type Host struct {
 // Service is a service with one active host, or the zero value.
 type Service struct {
 	Name, VIP, Cloud, Check, Follow string
+	// Units run only on the active host. Fence reports that the watchdog makes sure of that.
+	Units []string
+	Fence bool
 	// Database is the key of a replicated database in the file, such as postgres; "": none. Data is the data folder, the configuration
 	// file of Redis, or the program that controls the server. Chosen reports that an operator named it: the next host finds its own one otherwise.
 	Database, Data string
@@ -73,6 +76,15 @@ func (s Service) Text() string {
 	}
 	if s.Follow != "" {
 		text += "    " + line("follow", s.Follow)
+	}
+	if s.Units != nil {
+		units := tree.Map([]string{"units"}, func(key string) (string, *tree.Node) { return key, tree.List(s.Units, tree.Text) })
+		for line := range strings.Lines(tree.Encode(units, false)) {
+			text += "    " + line
+		}
+	}
+	if s.Fence {
+		text += "    exclusive: true\n    fence: watchdog\n"
 	}
 	if s.VIP != "" && config.SuitsClients(s.Check) {
 		text += "    " + line("client-check", s.Check)
@@ -383,6 +395,12 @@ func join(h Host, given map[string]string) string {
 		}
 		if s.Follow != "" {
 			words = append(words, "--follow", s.Follow)
+		}
+		if s.Units != nil {
+			words = append(words, "--unit", strings.Join(s.Units, ","))
+		}
+		if s.Fence {
+			words = append(words, "--fence", "watchdog")
 		}
 		switch {
 		case s.Chosen:

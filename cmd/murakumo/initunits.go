@@ -1,0 +1,65 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"murakumo/internal/check/expr"
+	"murakumo/internal/config"
+	"murakumo/internal/host/systemd"
+)
+
+// This file checks the flags --unit and --fence.
+
+// units returns the names of --unit, in their order.
+func (c *initCommand) units() []string {
+	if c.Unit == nil {
+		return nil
+	}
+	return splitList(strings.Join(c.Unit, ","))
+}
+
+// checkUnitFlags returns an error if other flags contradict the units, or this host cannot start them.
+func (c *initCommand) checkUnitFlags(ctx context.Context) error {
+	names := c.units()
+	switch kind, _ := c.database(); {
+	case c.Fence != "" && c.Fence != "watchdog":
+		return fmt.Errorf("--fence: expected watchdog, found %q", c.Fence)
+	case c.Fence != "" && c.Unit == nil:
+		return errors.New("--unit is missing: --fence keeps units from running on two hosts")
+	case c.Unit == nil:
+		return nil
+	case len(names) == 0:
+		return errors.New("--unit: expected the name of a unit of systemd, such as nginx or srv.mount")
+	case kind != "":
+		return fmt.Errorf("--unit has no meaning with --%s: the server of a database runs on all its hosts", kind)
+	case c.Follow != "":
+		return errors.New("--unit has no meaning with --follow: the server of another tool runs on all its hosts")
+	case connectsToThisHost(c.Check):
+		return errors.New("--check has to pass before a host starts the units, so it cannot test them: remove it, because Murakumo watches them. " +
+			"If it tests another server that the units need, add the key check to the file afterwards")
+	}
+	for _, name := range names {
+		if err := config.CheckUnit(name); err != nil {
+			return fmt.Errorf("--unit: %w", err)
+		}
+	}
+	units, err := systemd.Client{}.Show(ctx, names...)
+	if err != nil {
+		return fmt.Errorf("nothing was changed, because the units are not known: %w", err)
+	}
+	for _, u := range units {
+		if u.Missing != "" {
+			return fmt.Errorf("nothing was changed, because the unit %s cannot start here: %s", u.Name, u.Missing)
+		}
+	}
+	return nil
+}
+
+// connectsToThisHost reports whether a check only tests servers of this host, as the check of a service usually does.
+func connectsToThisHost(check string) bool {
+	script, err := expr.Parse(check)
+	return check != "" && err == nil && script.Elsewhere(nil) == ""
+}
