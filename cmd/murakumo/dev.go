@@ -245,20 +245,25 @@ func (child *devChild) hasEnded() bool {
 	}
 }
 
-// waitUntilReady waits until the first node has nothing to report, and returns its status. If that
-// takes too long, the error says what is missing.
+// waitUntilReady waits until the first node has nothing to report and is active for web, and returns
+// its status. If that takes too long, the error says what is missing.
 func (c *devCluster) waitUntilReady(ctx context.Context) (status control.Status, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
+	first, client := devNodes[0].Name, control.NewClient(c.socket(0))
 	for {
-		latest, err := control.NewClient(c.socket(0)).Status(ctx)
+		latest, err := client.Status(ctx)
 		if err == nil {
 			status = latest
 		}
 		if isComplete(status) {
-			return status, nil
+			if isActive(status, "web", first) {
+				return status, nil
+			}
+			// On a busy machine another node can be healthy first, and web has no failback.
+			_, err = client.Order(ctx, control.Order{Action: control.Move, Alias: "web", To: first})
 		}
 		select {
 		case <-tick.C:
@@ -268,9 +273,16 @@ func (c *devCluster) waitUntilReady(ctx context.Context) (status control.Status,
 			}
 			var text strings.Builder
 			_ = cli.WriteStatus(&text, status) // a builder takes everything
-			return status, fmt.Errorf("after 30 s the cluster is not ready (%v). The first node shows:\n%s\nits log:\n%s", err, &text, c.tail(devNodes[0].Name+".log"))
+			return status, fmt.Errorf("after 30 s the cluster is not ready (%v). The first node shows:\n%s\nits log:\n%s", err, &text, c.tail(first+".log"))
 		}
 	}
+}
+
+// isActive reports whether a service is active on this host only.
+func isActive(s control.Status, service, host string) bool {
+	return slices.ContainsFunc(s.Services, func(of control.ServiceStatus) bool {
+		return of.Name == service && slices.Equal(of.Active, []string{host})
+	})
 }
 
 // isComplete reports whether a node knows of no problem, and each service works on all hosts.
