@@ -3,22 +3,16 @@ package config
 import (
 	"fmt"
 	"path"
-	"regexp"
-	"slices"
 	"strings"
 
 	"murakumo/internal/config/tree"
+	"murakumo/internal/lib/unitname"
 )
 
 // This file reads the keys units and fence.
 
 // maxUnits limits the units of one alias.
 const maxUnits = 32
-
-// unitName matches the characters of systemd.unit(5). So a name is no pattern and no path.
-var unitName = regexp.MustCompile(`^[A-Za-z0-9:_.\\-]+(@[A-Za-z0-9:_.@\\-]+)?$`)
-
-var unitTypes = []string{".service", ".mount", ".socket", ".timer", ".path", ".swap", ".automount"}
 
 var unitList = listing("names of units, one or several", "the name of a unit of systemd, or several", func(_ *loader, text string) (string, error) {
 	return text, CheckUnit(text)
@@ -30,29 +24,22 @@ var unitList = listing("names of units, one or several", "the name of a unit of 
 
 // CheckUnit returns why a name cannot be in the key units, or nil.
 func CheckUnit(name string) error {
-	switch kind := path.Ext(name); {
+	full, ok := unitname.Full(name)
+	switch kind := path.Ext(full); {
 	case strings.HasPrefix(name, "/"):
 		return fmt.Errorf("%s is a path: `systemd-escape --path --suffix=mount` prints the name of its unit", tree.Quote(name))
 	case strings.Contains(name, "@.") || strings.HasSuffix(name, "@"):
 		return fmt.Errorf("%s is a template: write its instance after the @", tree.Quote(name))
-	case !unitName.MatchString(name) || len(name) > 255:
+	case !ok:
 		return fmt.Errorf("expected the name of a unit of systemd, such as nginx or srv.mount, found %s", tree.Quote(name))
 	case kind == ".target" || kind == ".slice":
 		return fmt.Errorf("%s only groups other units, and its state does not show whether they run: list those units", tree.Quote(name))
 	case kind == ".device" || kind == ".scope":
 		return fmt.Errorf("systemd cannot start %s: list a service or a mount", tree.Quote(name))
-	case fullUnitName(name) == "murakumo.service":
+	case full == "murakumo.service":
 		return fmt.Errorf("%s is this daemon: list the units of the service", tree.Quote(name))
 	}
 	return nil
-}
-
-// fullUnitName returns a name with its type. A name without one is a service.
-func fullUnitName(name string) string {
-	if slices.Contains(unitTypes, path.Ext(name)) {
-		return name
-	}
-	return name + ".service"
 }
 
 // checkUnits finds keys of an alias that contradict its units or its fence.
@@ -89,10 +76,11 @@ func (l *loader) checkSharedUnits(c *Config) {
 		}
 		d := c.entry(a).duty
 		for _, unit := range d.Units {
-			if other, taken := owner[fullUnitName(unit)]; taken {
+			full, _ := unitname.Full(unit)
+			if other, taken := owner[full]; taken {
 				l.Problem(v.Place, "alias.units", "%s is a unit of %s already: a unit can follow one service only", unit, other)
 			}
-			owner[fullUnitName(unit)] = a.Name
+			owner[full] = a.Name
 		}
 		if fence := l.aliasAt[i].Get("fence"); fence != nil && d.Fence && c.OnStop == Keep {
 			l.Problem(fence.Place, "alias.fence", "cannot be used with on-stop: keep, because each stop of the daemon would reset this host: remove one of them")

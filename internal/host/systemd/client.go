@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"murakumo/internal/lib/unitname"
 )
 
 // This file looks at units. Start and Stop only hand a job to systemd, and then look until it is over.
@@ -36,7 +38,7 @@ func look(ctx context.Context, names ...string) ([]status, error) {
 	all := make([]status, len(names))
 	var asked []string
 	for i, name := range names {
-		switch unit, ok := fullName(name); {
+		switch unit, ok := unitname.Full(name); {
 		case !ok:
 			all[i].unknown = "that is no name of a unit"
 		case !Runs():
@@ -59,7 +61,7 @@ func look(ctx context.Context, names ...string) ([]status, error) {
 		if all[i].unknown != "" {
 			continue
 		}
-		unit, _ := fullName(name)
+		unit, _ := unitname.Full(name)
 		all[i].Properties = found[slices.Index(asked, unit)]
 		if all[i].isDown() {
 			all[i].leftover = leftover(hierarchies, all[i].Properties["ControlGroup"])

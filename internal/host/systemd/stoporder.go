@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"murakumo/internal/lib/unitname"
 )
 
 // This file makes systemd stop the daemon before a server when the host shuts down. The daemon
@@ -43,7 +45,7 @@ func OrderStop(ctx context.Context, unit string) error {
 // OrderStop is the function of that name, but without an error where nothing can be ordered. A unit
 // that starts after the daemon stops before it, and the daemon then moves its service.
 func (Client) OrderStop(ctx context.Context, name string) error {
-	unit, ok := fullName(name)
+	unit, ok := unitname.Full(name)
 	if !ok || !CanOrderStop() {
 		return nil
 	}

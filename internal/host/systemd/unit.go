@@ -3,7 +3,6 @@ package systemd
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,20 +46,6 @@ const unitProperties = "LoadState,LoadError,ActiveState,SubState,Job,Result,Unit
 	"ConditionResult,ConditionTimestampMonotonic,AssertResult,AssertTimestampMonotonic," +
 	"InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic," +
 	"Requires,Requisite,BindsTo,WantedBy,RequiredBy,BoundBy,ConsistsOf,Before"
-
-// unitName matches the name of a unit with its suffix, see systemd.unit(5). A template is none.
-var unitName = regexp.MustCompile(`^[\w:.\\-]+(@[\w:.\\@-]+)?\.[a-z]+$`)
-
-var suffixes = []string{".service", ".mount", ".socket", ".target", ".timer", ".path", ".swap", ".automount", ".device", ".slice", ".scope"}
-
-// fullName returns a name with its suffix, and whether systemd accepts it. systemctl would take other
-// texts for patterns, paths or numbers of jobs.
-func fullName(name string) (full string, ok bool) {
-	if !slices.Contains(suffixes, path.Ext(name)) {
-		name += ".service"
-	}
-	return name, len(name) < 256 && unitName.MatchString(name)
-}
 
 // status is one look at a unit.
 type status struct {

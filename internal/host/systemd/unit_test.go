@@ -91,18 +91,6 @@ func TestStopLimit(t *testing.T) {
 	}
 }
 
-func TestFullName(t *testing.T) {
-	for name, want := range map[string]string{
-		"nfs-server": "nfs-server.service", "php8.2-fpm": "php8.2-fpm.service", "drbd-promote@r0": "drbd-promote@r0.service",
-		`srv-my\x2ddata.mount`: `srv-my\x2ddata.mount`, "-.mount": "-.mount",
-		"": "", "a*": "", "a b": "", "/srv": "", "a@": "", "a\n": "", strings.Repeat("a", 250): "",
-	} {
-		if got, ok := fullName(name); ok != (want != "") || ok && got != want {
-			t.Errorf("%q: %q, %t", name, got, ok)
-		}
-	}
-}
-
 func TestEmptyLineInCommand(t *testing.T) {
 	all := parseProperties("Type=oneshot\nExecStop={ argv[]=sh -c a\n\nb }\nId=a.service\n\nType=simple\nId=b.service\n")
 	if len(all) != 2 || all[0]["Type"] != "oneshot" || all[1]["Type"] != "simple" {
