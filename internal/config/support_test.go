@@ -22,6 +22,7 @@ var update = flag.Bool("update", false, "write the present results to testdata; 
 var programs = fstest.MapFS{
 	"usr/local/sbin/attach_if":    {Mode: 0o755},
 	"usr/local/sbin/mydb":         {Mode: 0o755},
+	"usr/local/sbin/app":          {Mode: 0o755},
 	"usr/local/sbin/detach_if":    {Mode: 0o755},
 	"usr/local/sbin/notify":       {Mode: 0o755},
 	"usr/local/sbin/promote":      {Mode: 0o755},

@@ -5,7 +5,4 @@ port: 0                         # no DNS
 alias:
   - name: app
     vip: 10.0.0.100/24
-    hook-style: service         # first the address, then the service
-    on-activate: systemctl restart nginx
-    on-inactivate: systemctl stop nginx
-    verify: systemctl is-active nginx
+    units: [nginx]              # the last unit starts after the address is there
