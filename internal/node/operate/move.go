@@ -80,17 +80,18 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 	if err != nil {
 		return nil, fmt.Errorf("nothing was moved: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, moveTime)
-	defer cancel()
-	steps := []control.Step{c.confirm(ctx, o.Alias, target, begin)}
+	steps := []control.Step{c.awaitMove(ctx, o.Alias, user, from.Address, target, slices.Concat(others, active), begin)}
 	if inCloud && !steps[0].Failed {
 		release() // the new host may fail while the cloud moves
+		ctx, cancel := context.WithTimeout(ctx, moveTime)
+		defer cancel()
 		steps = append(steps, c.confirmCloud(ctx, o.Alias, target, begin))
 	}
 	if !steps[0].Failed {
 		steps = append(steps, warnings...)
 	}
-	return steps, nil
+	release()
+	return append(steps, c.unstopped(ctx, o.Alias, from.Address)...), nil
 }
 
 // objection returns why a host that is ready should not get a duty, and whether a cloud moves its address.

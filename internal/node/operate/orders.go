@@ -26,7 +26,7 @@ import (
 // an exclusive alias after a lease at most.
 const idleTime = 4 * time.Second
 
-// moveTime bounds a planned move. Afterwards every node may take over again.
+// moveTime bounds a planned move, apart from the time of its units. Afterwards every node may take over again.
 const moveTime = 30 * time.Second
 
 // holdArgs make a node hold an alias, or end that.
@@ -274,6 +274,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 	}
 	for i, name := range moving {
 		steps[i] = c.confirm(ctx, name, catalog.Owner{}, begin)
+		steps = append(steps, c.unstopped(ctx, name, c.View().Self())...)
 	}
 	return steps, nil
 }
@@ -316,7 +317,7 @@ func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owne
 			case n.Refused && n.Address == wanted:
 				return control.Step{Alias: name, Text: "NOT MOVED, because the arbiter does not let " + n.Label() + " become active: mrkmctl arbiter", Failed: true}
 			case n.Role == roster.Failed && n.Address == wanted:
-				return control.Step{Alias: name, Text: "NOT MOVED, because on-activate fails on " + n.Label() + ". Another host takes over again: mrkmctl why " + name, Failed: true}
+				return control.Step{Alias: name, Text: "NOT MOVED, because " + c.takeoverFailure(name) + " on " + n.Label() + ". Another host takes over again: mrkmctl why " + name, Failed: true}
 			case n.Role == roster.Active && (n.Address == wanted || !wanted.IsValid() && !n.Own):
 				return control.Step{Alias: name, Text: fmt.Sprintf("%s is active, %.1f s after the command", n.Label(), time.Since(begin).Seconds())}
 			case n.Role == roster.Starting, n.Role == roster.Stopping:

@@ -134,6 +134,19 @@ func TestUnitsSlowStart(t *testing.T) {
 	})
 }
 
+// TestUnitsSlowMove: the command waits for units, and keeps the host that would come first from taking over.
+func TestUnitsSlowMove(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[0].EditUnit("mount", func(u *sim.Unit) { u.StopTakes = 70 * time.Second })
+		c.Hosts[2].EditUnit("disk", func(u *sim.Unit) { u.StartTakes = 70 * time.Second })
+		if steps, err := move(t, c, c.Hosts[2]); err != nil || len(steps) != 1 || !strings.HasPrefix(steps[0].Text, "server-03 is active") {
+			t.Errorf("the move: %v, %v", steps, err)
+		}
+		wantStory(t, c, stops(1), starts(3))
+		return c.Hosts[2]
+	})
+}
+
 // TestUnitDies: it is started again in place, with the units after it. The third death moves the service.
 func TestUnitDies(t *testing.T) {
 	withUnits(t, true, func(t *testing.T, c *sim.Cluster) *sim.Host {

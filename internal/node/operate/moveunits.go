@@ -1,0 +1,74 @@
+package operate
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"murakumo/internal/config"
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
+	"murakumo/internal/report/control"
+)
+
+// This file has what units add to a move: they take their own time, and their stop can fail.
+
+// awaitMove is confirm for moveTime. That time begins again, and so do the holds, while a unit stops or starts.
+func (c *Commands) awaitMove(ctx context.Context, alias, user string, from, to catalog.Owner, held []roster.Host, begin time.Time) control.Step {
+	for end := time.Now().Add(moveTime); ; {
+		round, cancel := context.WithTimeout(ctx, min(moveTime/3, time.Until(end)))
+		step := c.confirm(round, alias, to, begin)
+		isOpen := step.Failed && round.Err() != nil
+		cancel()
+		if !isOpen || ctx.Err() != nil || !time.Now().Before(end) {
+			return step
+		}
+		busy := c.problemText(ctx, alias, from, problem.UnitStopping.Code)
+		if busy == "" {
+			busy = c.problemText(ctx, alias, to, problem.UnitStarting.Code)
+		}
+		if busy != "" {
+			control.Tell(ctx, control.Step{Alias: alias, Text: busy})
+			end = time.Now().Add(moveTime)
+			_ = c.sendAll(ctx, held, heldForMove(alias, user)) // one that does not respond takes nothing over
+		}
+	}
+}
+
+// unstopped returns a failed step if a unit did not stop on the host that has released an alias.
+func (c *Commands) unstopped(ctx context.Context, alias string, host catalog.Owner) []control.Step {
+	text := c.problemText(ctx, alias, host, problem.UnitStopFails.Code)
+	if text == "" {
+		return nil
+	}
+	return []control.Step{{Alias: alias, Text: "NOT STOPPED: " + text, Failed: true}}
+}
+
+// problemText returns the words of a problem that a host has now, "" if it has none or does not respond.
+func (c *Commands) problemText(ctx context.Context, alias string, host catalog.Owner, code problem.Code) string {
+	var all []problem.Problem
+	if host == c.View().Self() {
+		all = c.facts().Problems
+	} else {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		all = c.askFacts(ctx, host, hostFacts{}).facts.Problems
+	}
+	for _, folded := range all {
+		for _, p := range folded.Unfold() {
+			if p.Code == code && p.Alias == alias {
+				return p.Words(c.label(host), "").Text()
+			}
+		}
+	}
+	return ""
+}
+
+// takeoverFailure returns what has failed on a host that could not take over an alias.
+func (c *Commands) takeoverFailure(alias string) string {
+	if slices.ContainsFunc(c.Config().Duties, func(d config.Duty) bool { return d.Name == alias && len(d.Units) > 0 }) {
+		return "the start of the service fails"
+	}
+	return "on-activate fails"
+}
