@@ -30,6 +30,22 @@ After=%[2]s ` + networkUnit + `
 IgnoreOnIsolate=yes
 `
 
+// stopEarlyUnit is for a unit that starts after the daemon, as by After=nss-lookup.target. The target
+// would make a cycle then. So this service, which stops before the unit, stops the daemon out of turn.
+// The daemon's own time limit ends that. The arguments are those of the target.
+const stopEarlyUnit = `# Murakumo writes this file after each boot.
+[Unit]
+Description=At shutdown, %[1]s stops before %[2]s
+After=%[2]s ` + networkUnit + `
+IgnoreOnIsolate=yes
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStop=/bin/sh -c 'test "$$(systemctl is-system-running)" != stopping || exec systemctl stop --job-mode=ignore-dependencies %[1]s'
+TimeoutStopSec=infinity
+`
+
 // networkUnit stops before the network goes down.
 const networkUnit = "network.target"
 
@@ -42,18 +58,20 @@ func OrderStop(ctx context.Context, unit string) error {
 	return orderStop(ctx, OwnUnit(), unit, runtimeUnits)
 }
 
-// OrderStop is the function of that name, but without an error where nothing can be ordered. A unit
-// that starts after the daemon stops before it, and the daemon then moves its service.
+// OrderStop is the function of that name, but without an error where nothing can be ordered. It
+// also works for a unit that starts after the daemon.
 func (Client) OrderStop(ctx context.Context, name string) error {
 	unit, ok := unitname.Full(name)
 	if !ok || !CanOrderStop() {
 		return nil
 	}
 	err := OrderStop(ctx, unit)
-	if _, ok := errors.AsType[stopsFirstError](err); ok {
-		return nil
+	first, ok := errors.AsType[stopsFirstError](err)
+	if !ok {
+		return err
 	}
-	return err
+	service := strings.TrimSuffix(stopOrderName(first.daemon, first.server), ".target") + ".service"
+	return startOwnUnit(ctx, runtimeUnits, service, fmt.Sprintf(stopEarlyUnit, first.daemon, first.server))
 }
 
 // stopsFirstError means that the order of a server and the daemon is the other way round.
@@ -84,11 +102,16 @@ func orderStop(ctx context.Context, daemon, unit, unitDir string) error {
 		_, _ = Systemctl(ctx, "stop", "--job-mode=ignore-dependencies", "--", target) // it may not exist
 		return stopsFirstError{server, daemon}
 	}
-	if err := writeUnit(filepath.Join(unitDir, target), fmt.Sprintf(stopOrderUnit, daemon, server)); err != nil {
+	return startOwnUnit(ctx, unitDir, target, fmt.Sprintf(stopOrderUnit, daemon, server))
+}
+
+// startOwnUnit writes a unit, and starts it.
+func startOwnUnit(ctx context.Context, unitDir, name, text string) error {
+	if err := writeUnit(filepath.Join(unitDir, name), text); err != nil {
 		return err
 	}
 	// In the usual mode, this start would wait for a server that starts, and hold up the next daemon.
-	_, err = Systemctl(ctx, "start", "--job-mode=ignore-dependencies", "--", target)
+	_, err := Systemctl(ctx, "start", "--job-mode=ignore-dependencies", "--", name)
 	return err
 }
 
