@@ -98,6 +98,29 @@ func TestNothingIsSilent(t *testing.T) {
 	}
 }
 
+// A subtest that is named after its seed exists only in a run that begins with the same seed.
+func TestSeedIsRepeated(t *testing.T) {
+	r := newReport(io.Discard, nil, true)
+	r.soak = true
+	for _, e := range []event{
+		{Action: "output", Test: "TestA", Output: "    a_test.go:7: MURAKUMO_SEED=306 repeats these random numbers\n"},
+		{Action: "output", Test: "TestA/seed_330", Output: "    a_test.go:9: alone: MURAKUMO_SEED=330 go test -runs 1\n"},
+		{Action: "fail", Test: "TestA/seed_330"},
+		{Action: "fail", Test: "TestA"},
+		{Action: "fail", Test: "TestB"},
+	} {
+		e.Package = "murakumo/a"
+		r.handle(e)
+	}
+	want := `failed: test/sandbox/run env MURAKUMO_SOAK=true MURAKUMO_SEED=306 go test -count=1 -v ./a -run '^TestA$/^seed_330$'
+failed: test/sandbox/run env MURAKUMO_SOAK=true go test -count=1 -v ./a -run '^TestB$'
+0 passed, 2 failed
+`
+	if got := r.end().String(); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
 func TestPatternWithoutSubtests(t *testing.T) {
 	for _, ran := range [][]string{{"TestA"}, {"TestA", "TestA/valkey"}} {
 		r := newReport(io.Discard, []string{"./a", "-run", "TestA/^valkey$"}, true)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,9 @@ import (
 
 // slow is the time from which a test that passes has a line of its own.
 const slow = 10 * time.Second
+
+// seedSetting matches what [needs.Seed] logs.
+var seedSetting = regexp.MustCompile(`MURAKUMO_SEED=\d+`)
 
 // event is a line of go test -json, see go doc test2json.
 type event struct {
@@ -36,6 +40,7 @@ type report struct {
 	output  map[string]*bytes.Buffer
 	running map[string][]string // the tests of each package that have not ended
 	reasons map[test]string     // the last line of each running test: of one that skips, the reason
+	seeds   map[string]string   // the first seedSetting of each test and its subtests, with the keys of output
 	failed  []test
 	// choosesSubtests reports that -run has a pattern for subtests. go test passes if it matches none.
 	choosesSubtests, sawSubtest bool
@@ -48,7 +53,7 @@ func newReport(out io.Writer, args []string, sandbox bool) *report {
 	return &report{
 		out: out, flags: flagsForOne(args), sandbox: sandbox, verbose: slices.Contains(args, "-v"),
 		output: map[string]*bytes.Buffer{}, running: map[string][]string{}, reasons: map[test]string{},
-		choosesSubtests: choosesSubtests(args),
+		seeds: map[string]string{}, choosesSubtests: choosesSubtests(args),
 	}
 }
 
@@ -113,6 +118,9 @@ func (r *report) handle(e event) {
 			r.output[key] = &bytes.Buffer{}
 		}
 		r.output[key].WriteString(e.Output)
+		if seed := seedSetting.FindString(e.Output); seed != "" && r.seeds[key] == "" {
+			r.seeds[key] = seed
+		}
 		line := strings.TrimSpace(e.Output)
 		if !strings.HasPrefix(line, "--- ") {
 			r.reasons[test{e.Package, e.Test}] = line
@@ -221,11 +229,8 @@ func (r *report) end() result {
 		if r.sandbox {
 			args = append(args, "test/sandbox/run")
 		}
-		if r.soak {
-			args = append(args, "env", "MURAKUMO_SOAK=true")
-		}
-		if slices.Contains(r.flags, "-race") {
-			args = append(args, "env", "CGO_ENABLED=1")
+		if env := r.environment(f); env != nil {
+			args = slices.Concat(args, []string{"env"}, env)
 		}
 		args = slices.Concat(args, []string{"go", "test", "-count=1", "-v", "./" + short(f.pkg)})
 		for _, flag := range r.flags {
@@ -240,6 +245,21 @@ func (r *report) end() result {
 		end.Failed = append(end.Failed, strings.Join(args, " "))
 	}
 	return end
+}
+
+// environment returns the variables that repeat a test.
+func (r *report) environment(t test) (env []string) {
+	if r.soak {
+		env = append(env, "MURAKUMO_SOAK=true")
+	}
+	top, _, _ := strings.Cut(t.name, "/")
+	if seed := r.seeds[t.pkg+" "+top]; seed != "" {
+		env = append(env, seed)
+	}
+	if slices.Contains(r.flags, "-race") {
+		env = append(env, "CGO_ENABLED=1")
+	}
+	return env
 }
 
 // short returns the folder of one of our packages.
