@@ -147,7 +147,7 @@ func TestConfirmedDataAreKept(t *testing.T) {
 		if c.want == "Repair" {
 			continue
 		}
-		n.now = n.now.Add(repairRetryDelay)
+		n.now = n.now.Add(maxRepairDelay)
 		if n.expect("", nil); n.Phase != NeedsOperator || !strings.Contains(n.Wait.Why, "mrkmctl rebuild db") {
 			t.Errorf("it is %v: %s", n.State, n.Wait.Why)
 		}

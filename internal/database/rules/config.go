@@ -107,9 +107,10 @@ const (
 	// the lease. The daemon may have crashed, and gets the lease again if no other host has taken it.
 	graceTime = 5 * time.Second
 	// maxRepairs is how often in a row a repair may fail before an operator is needed. The host still
-	// tries again after repairRetryDelay, or with another primary.
-	maxRepairs       = 3
-	repairRetryDelay = 5 * time.Minute
+	// tries again after a delay from minRepairDelay to maxRepairDelay, or with another primary.
+	maxRepairs     = 3
+	minRepairDelay = 5 * time.Second
+	maxRepairDelay = 5 * time.Minute
 	// copyBackoff is how many times as long as a useless copy has taken the next one waits.
 	copyBackoff = 4
 )

@@ -52,13 +52,32 @@ func TestRepairIsTriedAgain(t *testing.T) {
 	if n.expect("", nil); n.Phase != NeedsOperator {
 		t.Fatalf("after %d failures: %v", maxRepairs, n.Phase)
 	}
-	n.now = n.now.Add(repairRetryDelay)
+	n.now = n.now.Add(minRepairDelay)
 	n.step(nil)
 	if fail(); n.Phase != NeedsOperator {
 		t.Errorf("after another failure: %v", n.Phase)
 	}
 	if n.step(PrimaryAnnounced{}); n.Phase != Replica {
 		t.Error("there is another primary, and it stays out")
+	}
+}
+
+// A short fault costs a short wait. Repairs that fail for long, or late, do not keep the primary busy.
+func TestRepairsBackOff(t *testing.T) {
+	for _, c := range []struct{ age, took, want time.Duration }{
+		{2 * time.Second, 0, 5 * time.Second},
+		{time.Minute, time.Second, 30 * time.Second},
+		{time.Minute, 30 * time.Second, 2 * time.Minute},
+		{time.Hour, 0, 5 * time.Minute},
+	} {
+		s := step{now: time.Unix(1e9, 0)}
+		for range maxRepairs {
+			s.now = s.now.Add(c.age / (maxRepairs - 1))
+			s.recoveryEnded(Task{Kind: Repairing, StartedAt: s.now.Add(-c.took)}, TaskDone{Err: errors.New("no connection")})
+		}
+		if got := s.Wait.RetryAt.Sub(s.now); got != c.want {
+			t.Errorf("%+v: it waits for %v", c, got)
+		}
 	}
 }
 

@@ -173,9 +173,10 @@ func (s *step) topologyReread(ev TaskDone) {
 
 // recoveryEnded handles the result of Repair or Copy.
 func (s *step) recoveryEnded(task Task, ev TaskDone) {
+	took := s.now.Sub(task.StartedAt)
 	if ev.Err == nil {
 		if s.Recovery.ReplacesOldState { // a primary that keeps too little log must not send copies all the time
-			s.Stream.NextCopyAt = s.now.Add(max(copyBackoff*s.now.Sub(task.StartedAt), time.Minute))
+			s.Stream.NextCopyAt = s.now.Add(max(copyBackoff*took, time.Minute))
 		}
 		s.Recovery = RecoveryState{}
 		s.Data.Watermark.IsSuperseded = false
@@ -200,11 +201,11 @@ func (s *step) recoveryEnded(task Task, ev TaskDone) {
 		s.Recovery.NeedsCopy = false
 		s.Server.Empty = false
 		s.Server.RepairIncomplete = true
-		s.repairFailed()
+		s.repairFailed(took)
 	case s.Server.Empty:
-		s.copyFailed(s.now.Sub(task.StartedAt), ev.Err)
+		s.copyFailed(took, ev.Err)
 	default:
-		s.repairFailed()
+		s.repairFailed(took)
 	}
 }
 
@@ -227,14 +228,20 @@ func (s *step) copyFailed(took time.Duration, err error) {
 	s.Recovery.CopyFaults = fault.Of(err)
 }
 
-func (s *step) repairFailed() {
+// repairFailed schedules the next repair. The cause may be a cut of the network, and commits may wait
+// for this host. So the delay grows with the age of the fault, and with the cost of an attempt.
+func (s *step) repairFailed(took time.Duration) {
 	if s.Recovery.WasLockedOut { // that is no fault of the data, and commits may wait for this host
 		return
+	}
+	if s.Recovery.FailedRepairs == 0 {
+		s.Recovery.FailingSince = s.now
 	}
 	s.Recovery.FailedRepairs++
 	if s.Recovery.FailedRepairs >= maxRepairs {
 		s.Phase = NeedsOperator
-		s.retryAfter(repairRetryDelay)
+		age := s.now.Sub(s.Recovery.FailingSince)
+		s.retryAfter(min(max(minRepairDelay, age/2, copyBackoff*took), maxRepairDelay))
 	}
 }
 

@@ -285,8 +285,9 @@ type RecoveryState struct {
 	// timeline of the primary at that time.
 	OldData      database.OldData
 	ComparedWith uint64
-	// FailedRepairs counts the repairs in a row that have failed.
+	// FailedRepairs counts the repairs in a row that have failed. The first of them ended at FailingSince.
 	FailedRepairs int
+	FailingSince  time.Time
 	// CopyError is why the last copy failed. Operators read it while the next copy runs.
 	CopyError string
 	// CopyFaults are the faults that CopyError tells of.
