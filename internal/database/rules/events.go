@@ -125,7 +125,8 @@ type (
 	// YieldOrdered makes a paused host stop its primary or halt its replica, before a replacement.
 	YieldOrdered struct{}
 	// ReplacementOrdered lets this host take over once, with its data in place of those of the database.
-	ReplacementOrdered struct{}
+	// Above is the highest timeline of the other hosts that have responded to the command.
+	ReplacementOrdered struct{ Above uint64 }
 	// ReplacementCanceled withdraws ReplacementOrdered, unless the takeover has begun.
 	ReplacementCanceled struct{}
 	// Restart orders a replica to restart its server, if the server still has this RunID.

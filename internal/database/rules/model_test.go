@@ -78,6 +78,8 @@ type model struct {
 	floors bool // see withFloors
 	// The last replacement of the data, see withReplacements.
 	replaces   bool
+	twins      bool   // see withTwins
+	unseenFrom uint64 // the lowest timeline that is above all that some order was told of
 	replacedAt uint16
 	replacer   int
 	made       []Promotion
@@ -112,6 +114,7 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 	m.pcg.Seed(seed, 1)
 	m.products = productsOf(seed)
 	m.replaces = seed&withReplacements != 0
+	m.twins = seed>>32 == withTwins>>32
 	m.floors = seed&withFloors != 0
 	m.servers = modelserver.Cluster{
 		World: serverWorld{m}, Flaw: flaw,
@@ -395,14 +398,19 @@ func play(t *testing.T, from, n uint64, f flaw) (first uint64, failure string) {
 // survives otherwise, or takes long. After a change of the model, break the rule and search with -histories 600000.
 var chosen = []uint64{1908, 2200, 54565, withWatermarks + 2828, withWatermarks + 3812, withSets + 2, withSets + 9, withVolatile + 20, withVolatile + 1352}
 
-func TestModel(t *testing.T) {
-	n, skipped := cmp.Or(*histories, needs.Size(400, 5000, 40_000)), skippedHistories(t)
-	for _, seed := range chosen {
+func playChosen(t *testing.T, seeds []uint64) {
+	t.Helper()
+	for _, seed := range seeds {
 		size := sizes[seed%uint64(len(sizes))]
 		if what := newModel().run(seed, size[0], size[1]); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)
 		}
 	}
+}
+
+func TestModel(t *testing.T) {
+	n, skipped := cmp.Or(*histories, needs.Size(400, 5000, 40_000)), skippedHistories(t)
+	playChosen(t, chosen)
 	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withImages, n / 4}, {withWatermarks, n / 4}, {withPauses, n / 4}, {withSets, n / 8}, {withVolatile, n / 8},
 		{withPauses + withRestarts, n / 8}, {withSets + withRestarts, n / 8}, {withLag, n / 8}, {withSets + withLag, n / 8}, {withUnsyncedAcks, n / 8}, {withSets + withUnsyncedAcks, n / 8},
 		{withVolatile + withHangs, n / 8}} {

@@ -193,10 +193,16 @@ func (m *model) loseDisk(i int) {
 	h.Empty, h.Restored, h.Log = false, true, m.truth
 	h.Log.Len = min(1+int(m.servers.LastID)%7, m.truth.Len)
 	h.Log.Add(h.Log.Timeline()+1+m.servers.LastID%2, 5000+m.servers.LastID)
-	if m.hides && (h.Log.Len > m.truth.Len || slices.Contains(m.made, promotionOf(h.Log.History(h.Log.Len)))) { // no position tells it from a real promotion
+	if m.hides && m.passesForPromotion(&h.Log) {
 		h.Empty, h.Restored, h.Log = true, false, modelserver.Log{}
 	}
 	m.logf("%d has a restored backup", i)
+}
+
+// passesForPromotion reports whether no position tells a restored backup from a promotion that was
+// made, or that a takeover can make. docs/limits.md has that limit.
+func (m *model) passesForPromotion(backup *modelserver.Log) bool {
+	return backup.Len > m.truth.Len || slices.Contains(m.made, promotionOf(backup.History(backup.Len)))
 }
 
 // withWatermarks is added to the seeds of histories in which no server recognises bad data. Watermarks are stored late, and have what is confirmed.

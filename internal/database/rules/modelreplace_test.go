@@ -2,6 +2,8 @@ package rules
 
 import (
 	"cmp"
+	"math"
+	"slices"
 	"testing"
 
 	"murakumo/internal/database/modelserver"
@@ -14,9 +16,16 @@ import (
 // withReplacements is added to seeds from withPauses on.
 const withReplacements = 1 << 28
 
+// withTwins is withPauses, and the operator also tries the backup on a second host.
+const withTwins = 8 << 32
+
+// chosenReplacements is like chosen. In the first history, the command misses a host with the same backup.
+var chosenReplacements = []uint64{withPauses + withReplacements + withObedientDuty + 1560380}
+
 func TestModelOfReplacements(t *testing.T) {
+	playChosen(t, chosenReplacements)
 	n := uint64(cmp.Or(*histories, needs.Size(100, 200, 5000)))
-	for _, kind := range []uint64{withPauses, withSets, withVolatile, withPauses + withObedientDuty} {
+	for _, kind := range []uint64{withPauses, withTwins, withSets, withVolatile, withPauses + withObedientDuty} {
 		if seed, what := play(t, kind+withReplacements+skippedHistories(t), n, ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)
 		}
@@ -37,21 +46,45 @@ func (m *model) restoreAndReplace(i int) {
 	h.watermark.IsSetBack = true // the manual has a pause here, and these hosts may not have heard of it
 	h.step.Data.Watermark = h.watermark
 	m.logf("%d has a backup up to %d", i, h.Log.Len)
+	if m.twins {
+		m.tryBackup((i+1+m.r.IntN(m.n-1))%m.n, h.Log)
+	}
 	m.orderReplacement(i)
+}
+
+// tryBackup restores a backup on a host, and promotes its server by hand.
+func (m *model) tryBackup(i int, backup modelserver.Log) {
+	h := &m.hosts[i]
+	backup.Add(backup.Timeline()+1, 5000+m.servers.LastID)
+	isStored := slices.Contains(m.topology.Lineage.Promotions, promotionOf(backup.History(backup.Len)))
+	isChosen := i == m.replacer && h.Log.Timeline() < m.replacedAt // see repeatReplacement
+	if !h.isComplete() || h.call != nil || m.isNeeded(i) || isChosen || isStored || m.passesForPromotion(&backup) {
+		return
+	}
+	m.losePower(i)
+	h.Log, h.Restored, h.Source = backup, true, nobody
+	h.state = running
+	m.servers.Start(i)
+	h.Applied = h.Log.Len
+	m.advance(i, m.poll(i))
+	m.logf("%d has the same backup, on timeline %d", i, backup.Timeline())
 }
 
 func (m *model) orderReplacement(i int) {
 	m.paused = !m.calm
+	var order ReplacementOrdered
 	for j := range m.n {
 		if h := &m.hosts[j]; h.Member && h.state == running && m.linked(i, j) {
 			h.paused = m.paused
 			if j != i {
 				h.inbox = append(h.inbox, YieldOrdered{})
+				order.Above = max(order.Above, h.step.Data.History.Timeline)
 			}
 		}
 	}
+	m.unseenFrom = min(cmp.Or(m.unseenFrom, math.MaxUint64), order.Above+1)
 	m.advance(i, m.poll(i))
-	m.advance(i, ReplacementOrdered{})
+	m.advance(i, order)
 	if !m.calm && m.chance(2) {
 		m.workUndisturbed()
 	}
@@ -75,6 +108,7 @@ func (m *model) noteReplacement(t Topology) {
 	m.replacedAt = uint16(t.Lineage.Replaced)
 	m.replacer = modelserver.HostOf(t.Primary)
 	m.truth = modelserver.Log{}
+	m.removeUnseenTwins(t.Lineage.Promotions[0])
 	for j := range m.n {
 		h := &m.hosts[j]
 		knowsDatabase := h.watermark.SystemID != "" && h.step.Data.Watermark.SystemID != ""
@@ -82,6 +116,20 @@ func (m *model) noteReplacement(t Topology) {
 	}
 	m.hosts[m.replacer].had = 0
 	m.logf("%d replaces the data, with timeline %d", m.replacer, m.replacedAt)
+}
+
+// removeUnseenTwins empties the hosts whose restored backup has the number and the position of a
+// replacement, if a command could not know of that timeline. That is a limit, see passesForPromotion.
+func (m *model) removeUnseenTwins(p Promotion) {
+	for j := range m.n {
+		h := &m.hosts[j]
+		if p.Timeline >= m.unseenFrom && h.Restored && promotionOf(h.Log.History(h.Log.Len)) == p {
+			state := h.state
+			*h = emptyHost(h.Run + 1)
+			h.state, h.step.Data.SystemID = state, "s"
+			m.logf("%d has lost its disk", j)
+		}
+	}
 }
 
 // expectReplacedStayAway fails if replaced data become those of a primary, or are not kept aside.

@@ -24,6 +24,8 @@ type OrderState struct {
 	// HasHaltedToYield reports that the order to yield has called HaltReplication.
 	ReplaceUntil, YieldUntil time.Time
 	HasHaltedToYield         bool
+	// ReplaceAbove is [ReplacementOrdered.Above].
+	ReplaceAbove uint64
 }
 
 // PromotionOrder lets a host take over once, even if it is reserved or behind. It ends with the

@@ -81,11 +81,11 @@ func (s *step) yield() {
 	}
 }
 
-func (s *step) orderReplacement() {
+func (s *step) orderReplacement(ev ReplacementOrdered) {
 	if s.RefuseReplacement() != NoRefusal {
 		return
 	}
-	s.Orders = OrderState{ReplaceUntil: s.now.Add(orderTimeout)}
+	s.Orders = OrderState{ReplaceUntil: s.now.Add(orderTimeout), ReplaceAbove: ev.Above}
 	s.Phase = Replica
 	s.Wait = Wait{}
 	s.Recovery = RecoveryState{}
@@ -109,9 +109,11 @@ func (s *step) replaceDatabase() {
 
 // storeReplacement writes a topology that knows no earlier promotion. Its timeline is above all
 // earlier ones even if the data have another identifier, so that the old data can be chosen again.
+// It is also above those of the other hosts (rule 5, unique timelines). One of them may have been
+// promoted by hand from the same backup, and with the same number, its data would pass for the new ones.
 func (s *step) storeReplacement() {
 	own := s.Data.HaltedAt
-	timeline := max(s.highestTimeline(nil), s.Data.Watermark.Lineage.newest()) + 1
+	timeline := max(s.highestTimeline(nil), s.Data.Watermark.Lineage.newest(), s.Orders.ReplaceAbove) + 1
 	s.Lease.Topology.SyncGroups = []database.SyncGroup{s.soloGroup()}
 	s.writeTopology(Topology{
 		SystemID:   own.SystemID,

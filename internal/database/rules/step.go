@@ -168,7 +168,7 @@ func (s *step) handle(ev Event) {
 	case YieldOrdered:
 		s.orderYield()
 	case ReplacementOrdered:
-		s.orderReplacement()
+		s.orderReplacement(ev)
 	case ReplacementCanceled:
 		if s.Phase != TakingOver {
 			s.Orders.ReplaceUntil = time.Time{}

@@ -52,8 +52,8 @@ func (o Orders) Yield() {
 }
 
 // Replace lets this host take over with its data in place of those of the database. It does not
-// wait for that.
-func (o Orders) Replace(ctx context.Context) error {
+// wait for that. above is [rules.ReplacementOrdered.Above].
+func (o Orders) Replace(ctx context.Context, above uint64) error {
 	s := o.runner.State()
 	if err := o.explain(s.RefuseReplacement(), s); err != nil {
 		return err
@@ -63,7 +63,7 @@ func (o Orders) Replace(ctx context.Context) error {
 			return control.Errorf(control.Conflict, "%w", err)
 		}
 	}
-	o.pass(ctx, "replaced the data of all hosts by those of this host", rules.ReplacementOrdered{})
+	o.pass(ctx, "replaced the data of all hosts by those of this host", rules.ReplacementOrdered{Above: above})
 	return nil
 }
 

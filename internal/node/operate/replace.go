@@ -91,7 +91,7 @@ func (c *Commands) carryOutReplacement(ctx context.Context, plan replacementPlan
 			}
 		}
 	}
-	if err := db.Orders().Replace(ctx); err != nil {
+	if err := db.Orders().Replace(ctx, plan.highestTimeline()); err != nil {
 		return err
 	}
 	defer db.Orders().CancelReplacement()

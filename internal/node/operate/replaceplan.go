@@ -32,6 +32,7 @@ type hostData struct {
 	Empty         bool      `json:"empty,omitempty"`
 	AcceptsWrites bool      `json:"accepts_writes,omitempty"`
 	NewestCommit  time.Time `json:"newest_commit,omitzero"`
+	Timeline      uint64    `json:"timeline,omitempty"`
 	// Yields reports that the host is still stopping or halting its server.
 	Yields bool `json:"yields,omitempty"`
 	// Obstacle is why it could not keep its data aside and copy the offer.
@@ -53,6 +54,7 @@ func (c *Commands) handleData(ctx context.Context, _ netip.Addr, r dataArgs) *ho
 	data.Empty = s.Server.Empty
 	data.AcceptsWrites = s.MayAcceptWrites()
 	data.NewestCommit = s.LastCommitAt()
+	data.Timeline = s.Data.History.Timeline
 	data.Yields = s.IsYielding()
 	return &data
 }
@@ -79,6 +81,16 @@ func (p replacementPlan) digest() string {
 		}
 	}
 	return text
+}
+
+// highestTimeline returns the highest timeline of the other data hosts that respond.
+func (p replacementPlan) highestTimeline() (highest uint64) {
+	for _, h := range p.others {
+		if h.data != nil {
+			highest = max(highest, h.data.Timeline)
+		}
+	}
+	return highest
 }
 
 // responding returns the data hosts that respond, beginning with this one.

@@ -136,6 +136,14 @@ func (d *Database) RestoreBackup(h *Host) {
 	d.servers.Start(h.number())
 }
 
+// PromoteByHand lets a server begin its next timeline, as an operator would. Its commits wait.
+func (d *Database) PromoteByHand(h *Host) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	next := uint64(d.servers.Servers[h.number()].Log.Timeline()) + 1
+	return d.servers.Promote(h.number(), next, database.SyncGroup{Acks: 1})
+}
+
 // DeleteLog makes the server of a host delete the log that it has now.
 func (d *Database) DeleteLog(h *Host) {
 	d.mu.Lock()

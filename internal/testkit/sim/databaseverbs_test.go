@@ -76,6 +76,11 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	}},
 	{"the server of HOST is started", func(s *databaseStory, a arguments) { s.Database.StartServer(a.hosts[0]) }},
 	{"a backup is restored on HOST", func(s *databaseStory, a arguments) { s.Database.RestoreBackup(a.hosts[0]) }},
+	{"the server of HOST is promoted by hand", func(s *databaseStory, a arguments) {
+		if err := s.Database.PromoteByHand(a.hosts[0]); err != nil {
+			s.t.Fatalf("%s: %v", s.place, err)
+		}
+	}},
 	{"the disk of HOST has no room for a copy", serverFault(func(f *sim.ServerFaults) { f.LacksRoom = true })},
 	{"the log of HOST hangs", serverFault(func(f *sim.ServerFaults) { f.LogHangs = true })},
 	{"the server of HOST hangs", func(s *databaseStory, a arguments) { s.Database.Hang(a.hosts[0]) }},
