@@ -106,14 +106,17 @@ func leftover(hierarchies []string, group string) string {
 const (
 	// silenceLimit is how long systemd may refuse to answer, as it does during a daemon-reexec.
 	silenceLimit = 30 * time.Second
-	// The time between two looks grows with the wait, so a slow unit costs few processes.
+	// The time between two looks grows with the wait, so a slow unit costs few processes. On a slow
+	// host, it is as long as the last look at least, so that the unit and the daemon get the CPU, too.
 	minPollInterval, maxPollInterval = 5 * time.Millisecond, 250 * time.Millisecond
+	maxRest                          = 2 * time.Second
 )
 
 // await looks at a unit until its status meets a condition.
 func await(ctx context.Context, name string, condition func(status) bool) (status, error) {
 	begun := time.Now()
 	for answered := begun; ; {
+		asked := time.Now()
 		all, err := look(ctx, name)
 		switch {
 		case err == nil && condition(all[0]):
@@ -124,7 +127,7 @@ func await(ctx context.Context, name string, condition func(status) bool) (statu
 			return status{}, err
 		}
 		select {
-		case <-time.After(min(minPollInterval+time.Since(begun)/4, maxPollInterval)):
+		case <-time.After(max(min(minPollInterval+time.Since(begun)/4, maxPollInterval), min(time.Since(asked), maxRest))):
 		case <-ctx.Done():
 			if err == nil {
 				return status{}, fmt.Errorf("%s: %w", all[0].reason(), ctx.Err())

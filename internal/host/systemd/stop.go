@@ -42,8 +42,12 @@ func stopWithDependents(ctx context.Context, name string, seen map[string]bool) 
 			}
 		}
 	}
+	known := len(seen)
 	stopDependents(true)
-	err = stop(ctx, s.Properties["Id"])
+	// Most dependents are stopped by now, and have none of their own. For them, one look is the proof.
+	if isCurrent := len(seen) == known; !isCurrent || !s.isAtRest() || s.state() != Stopped {
+		err = stop(ctx, s.Properties["Id"])
+	}
 	stopDependents(false)
 	return cmp.Or(err, partErr)
 }

@@ -62,6 +62,14 @@ func TestDaemonStopsFirst(t *testing.T) {
 	}
 }
 
+func TestSystemctlDoesNotNotify(t *testing.T) {
+	newFakeSystemd(t).write(t, "systemctl", "#!/bin/sh", `printf %s "$NOTIFY_SOCKET"`)
+	t.Setenv("NOTIFY_SOCKET", "/of/the/daemon")
+	if out, err := Systemctl(t.Context(), "show"); out != "" || err != nil {
+		t.Errorf("systemctl has the socket %q: %v", out, err)
+	}
+}
+
 func TestUnitsAfter(t *testing.T) {
 	f := newFakeSystemd(t)
 	f.write(t, "murakumo", "Before=nss-lookup.target shutdown.target")

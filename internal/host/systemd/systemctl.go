@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -26,7 +27,10 @@ const runtimeUnits = "/run/systemd/system"
 
 // Systemctl runs a command of systemctl, and returns its output. An error has systemctl's own words.
 func Systemctl(ctx context.Context, args ...string) (string, error) {
-	out, err := exec.CommandContext(ctx, "systemctl", args...).Output()
+	cmd := exec.CommandContext(ctx, "systemctl", args...)
+	// systemctl would report its result to the daemon's socket, and systemd would log a warning for that.
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "NOTIFY_SOCKET=") })
+	out, err := cmd.Output()
 	if err == nil {
 		return string(out), nil
 	}

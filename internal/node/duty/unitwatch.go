@@ -18,8 +18,13 @@ const (
 	// watchEvery is the time between two looks of the active host. A standby is in no hurry.
 	watchEvery        = time.Second
 	standbyWatchEvery = 3 * time.Second
+	// A look costs systemd and systemctl CPU time, which a slow host needs to renew its lease. So the
+	// watcher rests several times as long as a look has taken, up to a limit.
+	restFactor, maxRest = 4, 5 * time.Second
 	// showPatience is how long systemd may take to answer. It does not during a daemon-reload.
 	showPatience = 20 * time.Second
+	// orderAgainAfter is the time between two attempts to order the stop of a unit. One costs a dozen processes.
+	orderAgainAfter = time.Minute
 )
 
 // sight is what the watcher has seen last.
@@ -34,12 +39,12 @@ type sight struct {
 
 // watch watches the units until ctx is done.
 func (u *units) watch(ctx context.Context) error {
-	ordered := map[string]bool{}
+	orders := map[string]orderAttempt{}
 	for {
 		var next <-chan time.Time
 		if names := u.cfg.Load().Units; len(names) > 0 {
 			next = time.After(u.examine(ctx, names))
-			u.orderStops(ctx, ordered)
+			u.orderStops(ctx, orders)
 		}
 		select {
 		case <-ctx.Done():
@@ -55,9 +60,11 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 	u.mu.Lock()
 	works, obstacle := u.works, u.missing()
 	u.mu.Unlock()
+	began := time.Now()
 	asking, cancel := context.WithTimeout(ctx, showPatience)
 	seen, err := u.Systemd.Show(asking, names...)
 	cancel()
+	rest := min(restFactor*time.Since(began), maxRest)
 
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -76,9 +83,9 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 		u.driver.Wake()
 	}
 	if u.mayRun {
-		return watchEvery
+		return max(watchEvery, rest)
 	}
-	return standbyWatchEvery
+	return max(standbyWatchEvery, rest)
 }
 
 // isSeenAtRest reports whether the daemon has neither started nor stopped a unit since before the latest look. The caller holds mu.
@@ -126,21 +133,30 @@ func (u *units) died(detail string, isNews bool) {
 	u.driver.UnitDied(detail)
 }
 
+// orderAttempt is the latest attempt to order the stop of a unit; zero: there was none.
+type orderAttempt struct {
+	done bool
+	at   time.Time
+}
+
 // orderStops makes a shutdown of the host stop the daemon before the units. Then they stop in their order, and after the VIPs have left.
-func (u *units) orderStops(ctx context.Context, ordered map[string]bool) {
+// The first attempt comes during a takeover, when a slow host can be too busy for it.
+func (u *units) orderStops(ctx context.Context, orders map[string]orderAttempt) {
 	u.mu.Lock()
 	seen := u.shown
 	u.mu.Unlock()
 	for _, unit := range seen {
-		if ordered[unit.Name] || unit.State != systemd.Running {
+		last := orders[unit.Name]
+		if last.done || time.Since(last.at) < orderAgainAfter || unit.State != systemd.Running {
 			continue
 		}
-		ordered[unit.Name] = true
 		asking, cancel := context.WithTimeout(ctx, showPatience)
-		if err := u.Systemd.OrderStop(asking, unit.Name); err != nil && ctx.Err() == nil {
+		err := u.Systemd.OrderStop(asking, unit.Name)
+		cancel()
+		orders[unit.Name] = orderAttempt{done: err == nil, at: time.Now()}
+		if err != nil && ctx.Err() == nil && last.at.IsZero() {
 			u.Log.Warn("a shutdown of this host may stop a unit before the daemon does", "alias", u.name, "unit", unit.Name, "error", err)
 		}
-		cancel()
 	}
 }
 

@@ -39,6 +39,11 @@ type Unit struct {
 	systemd.Unit
 	StartTakes, StopTakes time.Duration
 	StartFails, StopFails string // the reason; "": it succeeds
+	// ShowTakes is what it adds to each look of the daemon, and Shown counts the looks.
+	ShowTakes time.Duration
+	Shown     int
+	// OrderFails is how often its stop cannot be ordered, and Ordered counts the attempts that have succeeded.
+	OrderFails, Ordered int
 }
 
 // Watchdog is a fake watchdog. A test can change it with [Host.EditWatchdog].
@@ -164,12 +169,23 @@ type fakeSystemd struct {
 	process *process
 }
 
-func (s fakeSystemd) Show(_ context.Context, names ...string) (all []systemd.Unit, _ error) {
+func (s fakeSystemd) Show(ctx context.Context, names ...string) (all []systemd.Unit, _ error) {
 	if err := s.host.awaitTurn(s.process); err != nil {
 		return nil, err
 	}
+	var takes time.Duration
 	for _, name := range names {
-		s.host.EditUnit(name, func(u *Unit) { all = append(all, u.Unit) })
+		s.host.EditUnit(name, func(u *Unit) {
+			all, takes = append(all, u.Unit), takes+u.ShowTakes
+			u.Shown++
+		})
+	}
+	if takes > 0 {
+		select {
+		case <-time.After(takes):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
 	return all, nil
 }
@@ -182,7 +198,17 @@ func (s fakeSystemd) Stop(ctx context.Context, name string) error {
 	return s.job(ctx, name, "stops", systemd.Stopped, func(u Unit) (time.Duration, string) { return u.StopTakes, u.StopFails })
 }
 
-func (fakeSystemd) OrderStop(context.Context, string) error { return nil }
+func (s fakeSystemd) OrderStop(_ context.Context, name string) (err error) {
+	s.host.EditUnit(name, func(u *Unit) {
+		if u.OrderFails > 0 {
+			u.OrderFails--
+			err = context.DeadlineExceeded
+			return
+		}
+		u.Ordered++
+	})
+	return err
+}
 
 // job brings a unit into a state. If the caller does not wait for that, the unit stays between two states.
 func (s fakeSystemd) job(ctx context.Context, name, verb string, to systemd.State, course func(Unit) (time.Duration, string)) error {
