@@ -1,4 +1,4 @@
-// Package manual finds the command lines in the documents, so that tests can give them to the parsers.
+// Package manual finds the command lines in the documents, so that tests can give them to the parsers, or run them.
 package manual
 
 import (

@@ -1,12 +1,13 @@
 package guides
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
+
+	"murakumo/internal/testkit/manual"
 )
 
 // This file runs the commands of a page.
@@ -40,7 +41,7 @@ func (s *site) run(page, heading string) (steps []step) {
 	s.t.Helper()
 	text, err := os.ReadFile(filepath.Join(top, page))
 	s.must(err)
-	commands := commandsOf(string(text), heading)
+	commands := manual.CommandsOf(string(text), heading)
 	if commands == nil {
 		s.t.Fatalf("%s has no commands below the heading %q", page, heading)
 	}
@@ -53,14 +54,14 @@ func (s *site) run(page, heading string) (steps []step) {
 	}
 	for _, c := range commands {
 		for text, act := range s.hooks {
-			if strings.Contains(c.text, text) {
+			if strings.Contains(c.Text, text) {
 				delete(s.hooks, text)
 				act()
 			}
 		}
 		replacer := strings.NewReplacer(s.replacements...)
-		c.text, c.output = replacer.Replace(c.text), replacer.Replace(c.output)
-		for _, h := range s.hostsOf(c.prompt, findPrimary) {
+		c.Text, c.Output = replacer.Replace(c.Text), replacer.Replace(c.Output)
+		for _, h := range s.hostsOf(c.Prompt, findPrimary) {
 			steps = append(steps, h.follow(page, c))
 		}
 	}
@@ -103,31 +104,22 @@ set -a
 `
 
 // follow runs a command of a page, and fails the test if the page is wrong about its result.
-func (h *host) follow(page string, c command) step {
+func (h *host) follow(page string, c manual.Command) step {
 	s := h.site
 	s.t.Helper()
 	var out string
 	attempt := func() (err error) {
-		out, err = h.try(session + c.text)
-		switch {
-		case c.has("fails") && err == nil:
-			err = errors.New("it has succeeded")
-		case c.has("fails"):
-			err = nil
-		}
-		if err == nil && !shows(c.output, out) {
-			err = errors.New("it prints something else")
-		}
-		if err != nil {
-			return fmt.Errorf("%s:%d: %s# %s: %w\n%s\nThe page shows:\n%s", page, c.line, h.Name, c.text, err, out, c.output)
+		out, err = h.try(session + c.Text)
+		if err := c.Compare(out, err); err != nil {
+			return fmt.Errorf("%s:%d: %s# %s: %w\n%s\nThe page shows:\n%s", page, c.Line, h.Name, c.Text, err, out, c.Output)
 		}
 		return nil
 	}
-	if c.has("repeat") {
+	if c.Has("repeat") {
 		s.poll(attempt)
 	} else {
 		s.must(attempt())
 	}
-	s.t.Logf("%5.1f s  %s# %s\n%s", time.Since(s.begin).Seconds(), h.Name, c.text, out)
-	return step{h, c.text, out}
+	s.t.Logf("%5.1f s  %s# %s\n%s", time.Since(s.begin).Seconds(), h.Name, c.Text, out)
+	return step{h, c.Text, out}
 }

@@ -1,20 +1,19 @@
-package guides
+package manual
 
 import (
-	"reflect"
+	"errors"
 	"regexp"
 	"strings"
-	"testing"
 )
 
-// This file reads the commands of a page, and compares outputs. doc.go has the rules.
+// This file reads the commands of a guide, and compares outputs. test/e2e/guides/doc.go has the rules.
 
-// command is a command of a page.
-type command struct {
-	line   int    // in the page
-	prompt string // without # or $
-	text   string
-	output string // what the page shows
+// Command is a command of a guide.
+type Command struct {
+	Line   int    // in the page
+	Prompt string // without # or $
+	Text   string
+	Output string // what the page shows
 }
 
 var (
@@ -25,14 +24,27 @@ var (
 	remark       = regexp.MustCompile(`(?m) # (repeat|fails)\b`)
 )
 
-// has reports whether a comment of the command begins with a word.
-func (c command) has(word string) bool {
-	found := remark.FindStringSubmatch(c.text)
+// Has reports whether a comment of the command begins with a word.
+func (c Command) Has(word string) bool {
+	found := remark.FindStringSubmatch(c.Text)
 	return found != nil && found[1] == word
 }
 
-// commandsOf returns the commands below a heading, up to the next heading of the same or a higher level.
-func commandsOf(page, heading string) (all []command) {
+// Compare returns an error if the page is wrong about what the command has printed, or about how it has ended.
+func (c Command) Compare(output string, ended error) error {
+	switch {
+	case c.Has("fails") && ended == nil:
+		return errors.New("it has succeeded")
+	case !c.Has("fails") && ended != nil:
+		return ended
+	case !shows(c.Output, output):
+		return errors.New("it prints something else")
+	}
+	return nil
+}
+
+// CommandsOf returns the commands below a heading, up to the next heading of the same or a higher level.
+func CommandsOf(page, heading string) (all []Command) {
 	var (
 		lines    = strings.Split(page, "\n")
 		level    int // of the heading, while the line is below it
@@ -57,14 +69,14 @@ func commandsOf(page, heading string) (all []command) {
 		case level == 0:
 		case start != nil && (fenced || len(start[1]) >= 4):
 			indent, inOutput = start[1], true
-			c := command{line: i + 1, prompt: start[2], text: start[3]}
-			for !isComplete(c.text) && i+1 < len(lines) {
+			c := Command{Line: i + 1, Prompt: start[2], Text: start[3]}
+			for !isComplete(c.Text) && i+1 < len(lines) {
 				i++
-				c.text += "\n" + strings.TrimPrefix(lines[i], indent)
+				c.Text += "\n" + strings.TrimPrefix(lines[i], indent)
 			}
 			all = append(all, c)
 		case inOutput && (line == "" || strings.HasPrefix(line, indent)):
-			all[len(all)-1].output += strings.TrimPrefix(line, indent) + "\n"
+			all[len(all)-1].Output += strings.TrimPrefix(line, indent) + "\n"
 		default:
 			inOutput = false
 		}
@@ -113,67 +125,3 @@ func shows(shown, real string) bool {
 
 // squeeze removes blanks and line breaks.
 func squeeze(text string) string { return strings.Join(strings.Fields(text), "") }
-
-func TestCommandsOf(t *testing.T) {
-	page := strings.ReplaceAll(`# Page
-    server-01# too early
-## Steps
-1. Text, with each# in it.
-
-       each# cat >file <<'END'
-       # no heading
-       client$ no command
-       END
-       server-02# one |
-           two   # repeat until it prints:
-       first
-
-       second
-
-2. More text.
-### Below
-'''text
-client$ three \
-  four
-# output
-'''
-text
-## Next
-    server-01# too late
-`, "'''", "```")
-	want := []command{
-		{6, "each", "cat >file <<'END'\n# no heading\nclient$ no command\nEND", ""},
-		{10, "server-02", "one |\n    two   # repeat until it prints:", "first\n\nsecond\n\n"},
-		{19, "client", "three \\\n  four", "# output\n"},
-	}
-	got := commandsOf(page, "Steps")
-	if !reflect.DeepEqual(got, want) {
-		t.Fatalf("got  %#v\nwant %#v", got, want)
-	}
-	if got[0].has("repeat") || !got[1].has("repeat") || got[1].has("fails") {
-		t.Error("the comments are misread")
-	}
-}
-
-func TestShows(t *testing.T) {
-	for _, c := range []struct {
-		shown, real string
-		want        bool
-	}{
-		{"", "anything", true},
-		{"a  b\n…\nz", "a b\nc\nd\nz\n", true},
-		{"a", "a\nb", false},
-		{"down for 1.2 s, until 09:50:37", "down for 1 min 3 s, until 23:01:02", true},
-		{"for 3 seconds.", "for 1 second.", true},
-		{"main.before-20260301-120000", "main.before-20270101-000001", true},
-		{"server-01 is the primary", "server-02 is the primary", false},
-		{"at 10.0.0.1", "at 10.0.0.2", false},
-		{"count\n 3\n", "count\n 2\n", false},
-		{"in_progress:0", "in_progress:1", false},
-		{"OK: db works", "WARNING: db works", false},
-	} {
-		if got := shows(c.shown, c.real); got != c.want {
-			t.Errorf("shows(%q, %q) = %v", c.shown, c.real, got)
-		}
-	}
-}
