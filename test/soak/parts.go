@@ -173,6 +173,11 @@ var parts = []part{
 		downloads: [][]string{morePackages},
 		steps:     []step{{packages: e2e, only: followTests, flags: words("-parallel 2")}},
 	},
+	{
+		name: "guests", summary: "NFS on DRBD in virtual machines with watchdogs: the guide, and a client that writes through faults",
+		downloads: [][]string{words("test/sandbox/guest")},
+		steps:     []step{{packages: words("./test/e2e/guests"), flags: words("-v")}},
+	},
 	faultsOf("postgresql", "PostgreSQL", words("-faults 40 -hard")),
 	faultsOf("mariadb", "MariaDB", words("-faults 40 -hard")),
 	faultsOf("mysql", "MySQL", words("-faults 24 -hard"), mysql...),
