@@ -209,7 +209,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		NewServer: env.NewServer, Look: look, HoldsChanged: c.excluded,
 		Systemd: cmp.Or[duty.Systemd](env.Systemd, systemd.Client{}), Watchdog: cmp.Or[duty.Watchdog](env.Watchdog, watchdog.First()),
 	})
-	duties.InheritFence(cfg, kept.Fenced)
+	duties.InheritUnits(cfg, !kept.At.IsZero())
 	checks := &health.Checks{Options: health.Options{
 		Log: c.log, Records: c.records, State: c.state, Probe: duties.WithDatabases(), Act: c.act, Starts: failover.NewStarts(),
 	}}

@@ -122,6 +122,9 @@ func (c *Core) Run(ctx context.Context, serve func(context.Context) error) error
 		}
 		c.duties.ReleaseAll(c.groups[acts].ctx, failover.ReasonShutdown)
 		c.waitForHooks()
+		if c.duties.AwaitStops() {
+			c.waitForHooks() // that follow a later attempt
+		}
 	}
 	_ = c.end(looks, decides)
 	c.leases.End()
@@ -156,7 +159,7 @@ func (c *Core) keep() {
 	c.waitForHooks() // of what they decided last
 	k := c.records.Resumable()
 	exclusive := c.leases.Names()
-	k.Fenced = c.duties.LeaveFence()
+	c.duties.LeaveFence()
 	k.AddLeases(exclusive, c.leases.End())
 	c.state.Keep(k)
 	c.gossip.SkipGoodbye()

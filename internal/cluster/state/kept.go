@@ -22,8 +22,6 @@ type Kept struct {
 	Duty   map[string]bool `json:"duty,omitempty"`
 	// Leases are those of exclusive aliases that this run still held.
 	Leases map[string]lease.Handover `json:"leases,omitempty"`
-	// Fenced has the units for which the watchdog is armed, by alias.
-	Fenced map[string][]string `json:"fenced,omitempty"`
 }
 
 // HealthOf returns the health that the last run left, or HealthUnknown.

@@ -20,7 +20,7 @@ type Value struct {
 	Token uint64 `json:"Token"`
 	// Length is how long others wait after a renewal. It includes Fence.
 	Length time.Duration `json:"Length"`
-	// Fence is the part of Length that is for the watchdog of the holder. Only reports read it:
+	// Fence is the part of Length that is for the watchdog of the holder. No rule of safety reads it:
 	// a voter of an earlier release drops it.
 	Fence time.Duration `json:"Fence,omitempty"`
 	// Candidates are the nodes that may take the lease after a silence, ascending, with the

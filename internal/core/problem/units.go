@@ -66,6 +66,11 @@ var (
 		Title: "{host} has no watchdog for the fence of {alias}", Reason: "{detail}",
 		Remedy: "This host does not take over without one. Load the driver of its watchdog, or softdog, without nowayout. No other program may use it.",
 	})
+	Unfenced = Define[AliasDetail](Row{
+		Code: "unfenced", Kind: KindConfiguration, Severity: Critical,
+		Title: "the units of {alias} run on {host} without their fence", Reason: "{detail}",
+		Remedy: "If this host fails, they can run on two. Repair its watchdog, or run: mrkmctl move {alias}",
+	})
 	ResetComing = Define[AliasDetail](Row{
 		Code: "reset-coming", Kind: KindService, Severity: Critical,
 		Title: "the watchdog is about to reset {host}", Reason: "it has no lease for {alias}, and the units are not stopped",

@@ -111,10 +111,9 @@ const settleTime = 500 * time.Millisecond
 // none waits for another.
 type Duties struct {
 	shared
-	single task.Group[*Duty]
-	rounds task.Group[*round] // of the older form
-	// orphans has the units of aliases that had a fence before the restart, and have no lease now.
-	orphans map[string][]string
+	single  task.Group[*Duty]
+	rounds  task.Group[*round] // of the older form
+	orphans task.Group[*orphans]
 }
 
 // shared is what all duties have in common.
@@ -153,6 +152,7 @@ func (d *Duties) Apply(cfg *config.Config) {
 		if x := d.single.Get(next.Name); x != nil {
 			x.change(next)
 		} else {
+			d.orphans.End(next.Name) // the new duty begins with their stop
 			d.single.Add(next.Name, d.newDuty(next))
 		}
 		d.Changed.Set()
@@ -160,7 +160,7 @@ func (d *Duties) Apply(cfg *config.Config) {
 	d.fence.changed.Set()
 }
 
-// EndUnused ends the duties that no alias has any more, and removes their virtual IPs. No hook runs.
+// EndUnused ends the duties that no alias has any more, and removes their virtual IPs and units. No hook runs.
 func (d *Duties) EndUnused() {
 	for name := range d.rounds.List() {
 		if _, decided, _ := d.Records.Checks(name); !decided {
@@ -173,6 +173,7 @@ func (d *Duties) EndUnused() {
 			x.DropVIPs()
 			d.VIPs.Ask(name, nil)
 			d.Leases.Remove(name)
+			d.stopOrphans(name)
 			d.Changed.Set()
 		}
 	}

@@ -63,12 +63,13 @@ func newFence(s *shared) *fence {
 	}
 }
 
-// inherit takes over a watchdog that an earlier daemon may have left armed for some aliases. Call it before run.
-func (f *fence) inherit(aliases []string, armedByUs bool) {
+// inherit guards aliases whose units may run. An earlier daemon may have armed the watchdog for them. Call it before run.
+func (f *fence) inherit(armedFor map[string]bool, armedByUs bool) {
 	f.ours = armedByUs
 	f.examine()
-	for _, alias := range aliases {
-		f.guarded[alias] = f.ours
+	for alias, armed := range armedFor {
+		f.guarded[alias] = armed && f.ours
+		f.State.NoteFenced(alias, armed && f.ours)
 	}
 }
 
@@ -138,6 +139,7 @@ func (f *fence) tend() time.Duration {
 	for _, alias := range fed {
 		if armed, is := f.guarded[alias]; is && !armed && err == nil {
 			f.guarded[alias] = true
+			f.State.NoteFenced(alias, true)
 			f.Log.Info("fence: the watchdog is armed", "alias", alias, "timeout", f.timeout)
 		}
 	}
@@ -268,20 +270,19 @@ func (f *fence) whyNotArmed(alias string) error {
 // release ends the fence of an alias whose units are stopped. It returns when the watchdog is
 // disarmed, unless another alias needs it.
 func (f *fence) release(ctx context.Context, alias string) {
-	_ = f.round(ctx, func() { delete(f.guarded, alias) }) // the daemon ends, and run with it
+	f.mu.Lock()
+	_, guards := f.guarded[alias]
+	f.mu.Unlock()
+	if guards {
+		_ = f.round(ctx, func() { delete(f.guarded, alias) }) // the daemon ends, and run with it
+	}
 }
 
-// leave returns the aliases for which the watchdog stays armed until the next daemon feeds it.
-func (f *fence) leave() (aliases []string) {
+// leave notes that the watchdog stays armed until the next daemon feeds it.
+func (f *fence) leave() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.leaving = true
-	for alias, armed := range f.guarded {
-		if armed {
-			aliases = append(aliases, alias)
-		}
-	}
-	return aliases
 }
 
 // wait returns how much longer than the lease others have to wait for this host, and why its units
@@ -295,15 +296,27 @@ func (f *fence) wait() (_ time.Duration, unusable error) {
 	return lease.FenceOf(f.timeout), f.unusable
 }
 
-// problems returns what is wrong with the fence of an alias.
-func (f *fence) problems(alias string) (all []problem.Problem) {
+// problems returns what is wrong with the fence of an alias. active reports that its units are meant to run here.
+func (f *fence) problems(alias string, active bool) []problem.Problem {
+	all := f.resetComing(alias)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := cmp.Or(f.unusable, f.failed); err != nil {
-		all = append(all, problem.NoWatchdog.With(problem.AliasDetail{Alias: alias, Detail: err.Error()}))
+	err, row := cmp.Or(f.unusable, f.failed), problem.NoWatchdog
+	if err == nil {
+		return all
 	}
+	if active && !(f.guarded[alias] && f.ours) {
+		row = problem.Unfenced
+	}
+	return append(all, row.With(problem.AliasDetail{Alias: alias, Detail: err.Error()}))
+}
+
+// resetComing returns that problem if an alias keeps the watchdog from being fed.
+func (f *fence) resetComing(alias string) []problem.Problem {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	if since, starves := f.starving[alias]; starves {
-		all = append(all, problem.ResetComing.With(problem.AliasDetail{Alias: alias, Since: since}))
+		return []problem.Problem{problem.ResetComing.With(problem.AliasDetail{Alias: alias, Since: since})}
 	}
-	return all
+	return nil
 }

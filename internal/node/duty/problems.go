@@ -34,6 +34,9 @@ func (d *Duties) Problems() (all []problem.Problem) {
 			all = append(all, problem.VIPConflict.With(conflict))
 		}
 	}
+	for _, o := range d.orphans.List() {
+		all = append(all, o.problems()...)
+	}
 	duties, unreachable := d.single.List(), map[string][]string{} // aliases by the link that they lack
 	for name, x := range duties {
 		all = append(all, x.problems()...)

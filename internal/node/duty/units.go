@@ -67,7 +67,7 @@ func (e unitError) Unwrap() error { return e.err }
 
 // newUnits returns the units of a duty that the last daemon has left in this state.
 func (x *Duty) newUnits(last catalog.Duty) *units {
-	wasStandby := last == catalog.DutyInactive && !x.State.Duty(x.name).IsOwing()
+	wasStandby := last == catalog.DutyInactive && !x.State.Duty(x.name).IsOwing() && x.State.Started(x.name).Units == nil
 	return &units{Duty: x, look: wake.New(), mayRun: !wasStandby, shouldRun: last == catalog.DutyActive}
 }
 
@@ -86,7 +86,7 @@ func (u *units) work(t failover.Transition) func(context.Context) error {
 			u.tenure = nil
 		}
 	}
-	if len(names) == 0 && !u.cfg.Load().Fence {
+	if len(names) == 0 && u.State.Started(u.name).Units == nil {
 		u.mayRun, u.shouldRun = starts, starts // a reload can add units
 		return nil
 	}
@@ -125,6 +125,7 @@ func (u *units) counted(work func(context.Context) error) func(context.Context) 
 // start makes all units run, in their order. A unit never runs on without those before it: if an
 // earlier one has died, the later ones are stopped first.
 func (u *units) start(ctx context.Context, order int, transition uint64, names []string) error {
+	u.State.NoteStarted(u.name, names)
 	if u.cfg.Load().Fence {
 		if err := u.fence.arm(ctx, u.name); err != nil {
 			return unitError{err: err}
@@ -185,9 +186,10 @@ func (u *units) noteVIPs(err error) {
 	u.vipsErr = err
 }
 
-// stop stops all units, the last one first. After a failure, the earlier ones stay: the later one may still need them.
+// stop stops all units, the last one first, also those that the file has lost since their start.
+// After a failure, the earlier ones stay: the later one may still need them.
 func (u *units) stop(ctx context.Context, order int, names []string) error {
-	for _, name := range slices.Backward(names) {
+	for _, name := range slices.Backward(u.State.Started(u.name).With(names)) {
 		if err := u.change(ctx, problem.UnitStopping, u.Systemd.Stop, name); err != nil {
 			u.mu.Lock()
 			defer u.mu.Unlock()
@@ -195,9 +197,7 @@ func (u *units) stop(ctx context.Context, order int, names []string) error {
 			return err
 		}
 	}
-	if u.cfg.Load().Fence {
-		u.fence.release(ctx, u.name)
-	}
+	u.noteStopped(ctx, u.name)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.mayRun, u.stuck = order != u.orders, nil
@@ -243,5 +243,12 @@ func (u *units) unproven() bool {
 	cfg := u.cfg.Load()
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.mayRun && (len(cfg.Units) > 0 || cfg.Fence)
+	return u.mayRun && (len(cfg.Units) > 0 || u.State.Started(u.name).Units != nil)
+}
+
+// isStuck reports whether the latest stop has failed.
+func (u *units) isStuck() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.stuck != nil
 }

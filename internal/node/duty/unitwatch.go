@@ -76,6 +76,7 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 	case err == nil:
 		u.shown, u.shownAfter, u.blind = seen, works, nil
 		if u.shouldRun && u.isSeenAtRest() {
+			u.State.NoteStarted(u.name, names) // one that a reload has added may have run before
 			u.judge()
 		}
 	}
@@ -224,24 +225,21 @@ func (d *Duties) UnitsStopLimit() (limit time.Duration) {
 
 func (u *units) problems() (all []problem.Problem) {
 	cfg := u.cfg.Load()
-	if cfg.Fence {
-		all = u.fence.problems(u.name)
-	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if len(cfg.Units) == 0 {
-		return all
+	if cfg.Fence {
+		all = u.fence.problems(u.name, u.shouldRun)
 	}
 	if u.busy != nil {
 		all = append(all, *u.busy)
 	}
-	if u.down != nil {
+	if u.down != nil && len(cfg.Units) > 0 {
 		all = append(all, problem.UnitDown.With(*u.down))
 	}
 	if u.stuck != nil {
 		all = append(all, problem.UnitStopFails.With(*u.stuck))
 	}
-	if u.blind != nil {
+	if u.blind != nil && len(cfg.Units) > 0 {
 		all = append(all, problem.UnitsUnknown.With(*u.blind))
 	}
 	for _, unit := range u.present() {

@@ -54,7 +54,10 @@ func (a *addresses) Offer(alias string, offered bool) {
 }
 
 // Neighbours returns what they know.
-func (a *addresses) Neighbours(string, []config.VIP) failover.Probe {
+func (a *addresses) Neighbours(_ string, vips []config.VIP) failover.Probe {
+	if len(vips) == 0 {
+		return failover.Probe{}
+	}
 	asked := a.asked.Load()
 	wanted := asked != nil && time.Since(*asked) < time.Second
 	s := &a.asking

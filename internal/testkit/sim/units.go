@@ -195,7 +195,11 @@ func (s fakeSystemd) Start(ctx context.Context, name string) error {
 }
 
 func (s fakeSystemd) Stop(ctx context.Context, name string) error {
-	return s.job(ctx, name, "stops", systemd.Stopped, func(u Unit) (time.Duration, string) { return u.StopTakes, u.StopFails })
+	err := s.job(ctx, name, "stops", systemd.Stopped, func(u Unit) (time.Duration, string) { return u.StopTakes, u.StopFails })
+	if errors.Is(err, errDaemonDead) {
+		return nil // its goroutines would try again, and a kill waits for them
+	}
+	return err
 }
 
 func (s fakeSystemd) OrderStop(_ context.Context, name string) (err error) {

@@ -382,18 +382,3 @@ func TestFenceComesAndGoes(t *testing.T) {
 		return c.Hosts[0]
 	})
 }
-
-// TestFenceOfRemovedService: a restart with a file that lacks the service stops its units, and resets nothing.
-func TestFenceOfRemovedService(t *testing.T) {
-	withUnits(t, true, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		c.Hosts[0].Pause()
-		c.Hosts[0].Edit(withoutService)
-		c.Hosts[0].Start()
-		time.Sleep(time.Minute)
-		if got := c.Hosts[0].RunningUnits(); got != nil {
-			t.Errorf("%v still run", got)
-		}
-		wantResets(t, c, 0, 0, 0)
-		return c.Hosts[1]
-	})
-}

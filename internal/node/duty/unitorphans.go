@@ -1,0 +1,99 @@
+package duty
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"murakumo/internal/core/lease"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/shell"
+)
+
+// This file stops units after their duty has ended, because the file has changed or the daemon stops.
+
+const (
+	// stopAgainAfter is the time between two attempts to stop orphans.
+	stopAgainAfter = time.Second
+	// stopPatience is how long a daemon that ends tries again after a failed stop, unless its watchdog takes longer.
+	stopPatience = 10 * time.Second
+)
+
+// orphans are the started units of an alias that has no duty any more. It has no lease either, so a
+// watchdog that is armed for them starves until they are stopped.
+type orphans struct {
+	*shared
+	alias   string
+	stuck   atomic.Pointer[problem.Unit] // the unit whose stop has failed
+	stopped atomic.Bool
+}
+
+// stopOrphans begins to stop the units of an alias without a duty, if any may run.
+func (d *Duties) stopOrphans(alias string) {
+	if d.State.Started(alias).Units != nil {
+		d.orphans.Add(alias, &orphans{shared: &d.shared, alias: alias})
+	}
+}
+
+// Run stops the units, the last one first, and tries until that has worked.
+func (o *orphans) Run(ctx context.Context) error {
+	names := o.State.Started(o.alias).Units
+	o.Log.Warn("stopping units that the file no longer has", "alias", o.alias, "units", names)
+	for _, name := range slices.Backward(names) {
+		for err := o.Systemd.Stop(ctx, name); err != nil; err = o.Systemd.Stop(ctx, name) {
+			if ctx.Err() == nil && o.stuck.Swap(&problem.Unit{Alias: o.alias, Unit: name, Name: shell.Word(name), Detail: err.Error()}) == nil {
+				o.Log.Error("a unit did not stop", "alias", o.alias, "unit", name, "error", err, "problem", problem.UnitStopFails.Code)
+			}
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-time.After(stopAgainAfter):
+			}
+		}
+		o.stuck.Store(nil)
+	}
+	o.noteStopped(ctx, o.alias)
+	o.stopped.Store(true)
+	return nil
+}
+
+func (o *orphans) problems() []problem.Problem {
+	if unit := o.stuck.Load(); unit != nil {
+		return append(o.fence.resetComing(o.alias), problem.UnitStopFails.With(*unit))
+	}
+	return o.fence.resetComing(o.alias)
+}
+
+// noteStopped ends the fence of an alias whose units are all stopped, and then forgets them.
+func (d *shared) noteStopped(ctx context.Context, alias string) {
+	d.fence.release(ctx, alias)
+	d.State.NoteStopped(alias)
+}
+
+// AwaitStops gives units whose stop has failed some more attempts before the daemon ends. A mount can be busy
+// for a moment, and that must not reset the host. It reports whether one of them has worked.
+func (d *Duties) AwaitStops() (worked bool) {
+	fence, _ := d.fence.wait()
+	for until := time.Now().Add(max(stopPatience, fence)); d.triesToStop(); worked = true {
+		if !time.Now().Before(until) {
+			return false
+		}
+		time.Sleep(lease.Interval)
+	}
+	return worked
+}
+
+func (d *Duties) triesToStop() bool {
+	for _, o := range d.orphans.List() {
+		if !o.stopped.Load() {
+			return true
+		}
+	}
+	for _, x := range d.single.List() {
+		if x.units.isStuck() {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,134 @@
+package sim_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"murakumo/internal/config"
+	"murakumo/internal/host/systemd"
+	"murakumo/internal/testkit/sim"
+)
+
+// This file has the stories in which the file changes while units run.
+
+// rereads are the ways in which a daemon comes to another file.
+var rereads = map[string]func(*testing.T, *sim.Host){
+	"reload": func(t *testing.T, h *sim.Host) {
+		if err := h.Reload(); err != nil {
+			t.Fatal(err)
+		}
+	},
+	"restart": func(_ *testing.T, h *sim.Host) { h.Pause(); h.Start() },
+	"crash":   func(_ *testing.T, h *sim.Host) { h.KillDaemon(); time.Sleep(2 * time.Second); h.Start() },
+}
+
+// busyFor makes the stops of the mount fail for some time.
+func busyFor(h *sim.Host, d time.Duration) {
+	h.EditUnit("mount", func(u *sim.Unit) { u.StopFails = "target is busy" })
+	time.AfterFunc(d, func() { h.EditUnit("mount", func(u *sim.Unit) { u.StopFails = "" }) })
+}
+
+// TestFenceOfRemovedUnit: units that have left the list stop with the others, before the next host starts its own.
+func TestFenceOfRemovedUnit(t *testing.T) {
+	for way, reread := range rereads {
+		for _, left := range [][]string{sim.Units[1:], nil} {
+			t.Run(way, func(t *testing.T) {
+				withUnits(t, true, func(t *testing.T, c *sim.Cluster) *sim.Host {
+					c.Hosts[0].Edit(func(cfg *config.Config) { cfg.Duties[0].Units, cfg.Duties[0].Fence = left, left != nil })
+					reread(t, c.Hosts[0])
+					time.Sleep(5 * time.Second)
+					c.Hosts[0].Shutdown()
+					time.Sleep(30 * time.Second)
+					wantResets(t, c, 0, 0, 0)
+					return c.Hosts[1]
+				})
+			})
+		}
+	}
+}
+
+// TestFenceOfRemovedService: a file that lacks the service, or only its duty, stops the units, and resets nothing.
+func TestFenceOfRemovedService(t *testing.T) {
+	for way, reread := range rereads {
+		for _, edit := range []func(*config.Config){withoutService, func(cfg *config.Config) { cfg.Duties = nil }} {
+			t.Run(way, func(t *testing.T) {
+				withUnits(t, true, func(t *testing.T, c *sim.Cluster) *sim.Host {
+					busyFor(c.Hosts[0], 3*time.Second)
+					c.Hosts[0].Edit(edit)
+					reread(t, c.Hosts[0])
+					time.Sleep(time.Minute)
+					if got := c.Hosts[0].RunningUnits(); got != nil {
+						t.Errorf("%v still run", got)
+					}
+					wantResets(t, c, 0, 0, 0)
+					c.Hosts[0].Shutdown() // others wait for an alias without a duty
+					return c.Hosts[1]
+				})
+			})
+		}
+	}
+}
+
+// TestFenceOfTwoServices: the units of a removed service do not stop. Its host is reset, although it has the lease of another one.
+func TestFenceOfTwoServices(t *testing.T) {
+	for way, reread := range rereads {
+		t.Run(way, func(t *testing.T) {
+			withUnits(t, true, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				h := c.Hosts[0]
+				h.Edit(func(cfg *config.Config) {
+					alias, duty := cfg.Aliases[0], cfg.Duties[0]
+					alias.Name, duty.Name, duty.VIPs, duty.Units = "second", "second", nil, []string{"other"}
+					cfg.Aliases, cfg.Duties = append(slices.Clone(cfg.Aliases), alias), append(slices.Clone(cfg.Duties), duty)
+				})
+				rereads["reload"](t, h)
+				time.Sleep(30 * time.Second)
+				h.EditUnit("other", func(u *sim.Unit) {
+					if u.State != systemd.Running {
+						t.Error("the second service has not started")
+					}
+				})
+				busyFor(h, 30*time.Second)
+				h.Edit(func(cfg *config.Config) {
+					cfg.Aliases, cfg.Duties, cfg.HealthChecks = cfg.Aliases[len(cfg.Aliases)-1:], cfg.Duties[1:], nil
+				})
+				reread(t, h)
+				time.Sleep(time.Minute)
+				wantResets(t, c, 1, 0, 0)
+				return c.Hosts[1]
+			})
+		})
+	}
+}
+
+// TestFenceStopFailsOnce: a mount is busy for a moment while the daemon stops.
+func TestFenceStopFailsOnce(t *testing.T) {
+	withUnits(t, true, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		start := time.Now()
+		busyFor(c.Hosts[0], time.Second/2)
+		c.Hosts[0].Shutdown()
+		wantTakeover(t, c, start, time.Second/2, 4*time.Second)
+		time.Sleep(30 * time.Second)
+		wantResets(t, c, 0, 0, 0)
+		return c.Hosts[1]
+	})
+}
+
+// TestFenceAddedWithoutWatchdog: the active host goes on, and says that nothing fences it.
+func TestFenceAddedWithoutWatchdog(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[0].EditWatchdog(func(w *sim.Watchdog) { w.Foreign = true })
+		for _, h := range slices.Backward(c.Hosts) {
+			h.Edit(func(cfg *config.Config) { cfg.Duties[0].Fence = true })
+			rereads["restart"](t, h)
+			time.Sleep(5 * time.Second)
+		}
+		wantStory(t, c)
+		wantInWhy(t, c.Hosts[1], "run on server-01 without their fence", "another program has armed")
+		if opened := c.Hosts[0].Watchdog().Opened; opened != 0 {
+			t.Errorf("the watchdog of another program was opened %d times", opened)
+		}
+		c.Hosts[0].Shutdown()
+		return c.Hosts[1]
+	})
+}
