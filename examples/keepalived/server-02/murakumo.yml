@@ -12,7 +12,7 @@ alias:
     rank: 100
     preempt: 3   # this host takes over from one with a lower rank
     check: /usr/bin/pgrep nginx
-    timeout: 1
+    timeout: 10
     healthy: 1
     confirm-after: 1
     release-unhealthy: true   # also if no host can take over

@@ -99,6 +99,9 @@ func TestInstallFromKeepalived(t *testing.T) {
 	}
 	if got, want := holders(), []string{"server-01", "", "server-02", "", "server-01"}; !slices.Equal(got, want) {
 		t.Errorf("the hosts with the address were %q, want %q", got, want)
+		for _, h := range []*container.Host{s.a, s.b} {
+			s.sh(h, "journalctl --no-pager --output short-precise --unit keepalived --unit murakumo")
+		}
 	}
 
 	s.sh(s.b, "sed -i 's|check: .*|check: /etc/keepalived/check|' /etc/murakumo.yml && systemctl reload murakumo")
