@@ -7,6 +7,8 @@ import "time"
 type Clients struct {
 	// Full is why the server refuses new clients, with the numbers; "": it has room.
 	Full string
+	// NearlyFull reports that a further session of the daemon could take the last connection of a client.
+	NearlyFull bool
 	// Connected counts the clients, without the daemon and replicas; 0: the driver cannot count them.
 	Connected int
 	// Active are those that run a statement, or have just ended one.

@@ -22,6 +22,13 @@ var (
 		Title: "the database of {alias} on {host} shuts down, and refuses new clients", Reason: "{detail}",
 		Remedy: "The daemon completes the shutdown, and a host takes over. In a pause it does not: end the open sessions, or run: mrkmctl resume {alias}",
 	})
+	refusesLogins = Define[problem.AliasDetail](problem.Row{
+		Code: "refuses-logins", Severity: problem.Critical, Clients: problem.AllClients, NoticedLate: true,
+		Explains: []problem.Code{unexamined.Code},
+		Title:    "the database of {alias} on {host} refuses each new session", Reason: "{detail}",
+		Remedy: "Open sessions may still work. " + problem.SeeServerLog + "The daemon starts no failover for this. " +
+			"Repair the server, or restart it. If it is the primary, try another host: mrkmctl move {alias}",
+	})
 	locked = Define[problem.AliasDetail](problem.Row{
 		Code: "database-locked", Severity: problem.Critical, Clients: problem.AllClients, Flickers: true,
 		Title: "a lock blocks the clients of {alias} on {host}", Reason: "{detail}",
@@ -93,6 +100,26 @@ func (h Host) clientProblems(alias string) List {
 		return slices.Concat(all, x.refusalProblems(d.Read), x.lockProblems(d.Read))
 	case len(d.Confirming) == 0:
 		return slices.Concat(all, x.refusalProblems(d.Read))
+	}
+	return all
+}
+
+// ServedAliases returns the services that send clients to this host, given the name of the database.
+func (d Summary) ServedAliases(alias string) (all []string) {
+	if d.Role == RolePrimary {
+		all = append(all, alias)
+	}
+	hasReaders := d.Role == RoleReplica || d.Role == RolePrimary && len(d.Confirming) == 0
+	if d.Read != "" && hasReaders {
+		all = append(all, d.Read)
+	}
+	return all
+}
+
+// LoginProblems returns the problems of a server that refuses each new session.
+func (d Summary) LoginProblems(alias string, refused database.Logins) (all List) {
+	for _, served := range d.ServedAliases(alias) {
+		all = append(all, refusesLogins.With(problem.AliasDetail{Alias: served, Detail: refused.Refusal, Since: refused.Since}))
 	}
 	return all
 }

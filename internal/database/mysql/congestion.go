@@ -97,7 +97,11 @@ func (c *session) readClients(ctx context.Context, pollID string) (database.Clie
 			return database.Clients{}, err
 		}
 	}
-	clients.Full, err = c.describeExhaustion(ctx)
+	used, limit, err := countConnections(ctx, c)
+	clients.NearlyFull = used+database.SpareConnections > limit
+	if err == nil && used >= limit {
+		clients.Full, err = c.describeExhaustion(ctx, limit)
+	}
 	return clients, err
 }
 
@@ -122,19 +126,14 @@ func pendingAcks(ctx context.Context, c *session) string {
 	return acknowledged
 }
 
-// describeExhaustion returns how many connections are in use and which host has the most, if the
-// server refuses new clients.
-func (c *session) describeExhaustion(ctx context.Context) (string, error) {
-	used, limit, err := countConnections(ctx, c)
-	if err != nil || used < limit {
-		return "", err
-	}
+// describeExhaustion returns how many connections of a full server are in use, and which host has the most.
+func (c *session) describeExhaustion(ctx context.Context, limit uint64) (string, error) {
 	_, rows, err := c.query(ctx, "SELECT host FROM information_schema.processlist WHERE "+isClient)
 	var hosts []string
 	for _, row := range rows {
 		hosts = append(hosts, row[0])
 	}
-	return fmt.Sprintf("%d of %d connections are in use, %s", min(used, limit), limit, busiestHost(hosts)), err
+	return fmt.Sprintf("%d of %d connections are in use, %s", limit, limit, busiestHost(hosts)), err
 }
 
 // countConnections returns how many connections are open, and how many clients may have.

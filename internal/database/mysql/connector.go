@@ -37,6 +37,8 @@ type connector struct {
 	lastDenial         atomic.Pointer[denial] // nil if a login has succeeded since
 	retryAll           atomic.Bool            // the next login ignores lastDenial
 	lastLocalStatement statementCache         // shared by all sessions
+
+	lastLogin atomic.Pointer[credentials] // the account of the latest login that has succeeded, or nil
 }
 
 var errStopped = errors.New("the server does not run")
@@ -133,6 +135,7 @@ func (cn *connector) login(ctx context.Context) (*session, error) {
 		if err == nil {
 			cn.register(ctx, c, login)
 			cn.lastDenial.Store(nil)
+			cn.lastLogin.Store(&login)
 			return c, nil
 		}
 		if last != nil && !adopted && ctx.Err() != nil { // the server delays the login already

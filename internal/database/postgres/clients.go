@@ -44,6 +44,7 @@ func (c *session) readClients(ctx context.Context) (database.Clients, error) {
 		Active:      counts.Active,
 		Waiting:     counts.Waiting,
 		LongestWait: time.Duration(max(0, counts.Seconds) * float64(time.Second)),
+		NearlyFull:  counts.Connected+database.SpareConnections > counts.Limit-counts.Reserved,
 	}
 	if counts.Connected >= counts.Limit-counts.Reserved {
 		clients.Full = fmt.Sprintf("%d of %d connections are in use, %s", counts.Connected, counts.Limit, counts.Busiest)

@@ -82,12 +82,12 @@ func open(ctx context.Context, cfg *pgconn.Config, use purpose) (c *session, err
 	case forFollowing:
 		cfg.RuntimeParams["replication"] = "true"
 	}
+	cfg.MaxProtocolMessageBodyLen = maxRow // also during the login, see isForkFailure
 	cfg.OnNotice = func(*pgconn.PgConn, *pgconn.Notice) { c.warned = true }
 	c.conn, err = pgconn.ConnectConfig(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
-	c.conn.Frontend().SetMaxBodyLen(maxRow)
 	if use != forFollowing {
 		err = c.resetForeignSettings(ctx)
 	}

@@ -28,6 +28,7 @@ type Database struct {
 	transitions *transitions
 	examiner    *examiner
 	locks       *lockWatcher
+	logins      *loginWatcher
 	restarts    *restartWatcher
 	progress    *progressMeter
 	sideCheck   *sideChecker
@@ -53,6 +54,7 @@ func assembleDatabase(base *dbBase) *Database {
 		transitions: &transitions{dbBase: base},
 		examiner:    &examiner{dbBase: base, locks: locks, comparer: &comparer{dbBase: base}},
 		locks:       locks,
+		logins:      &loginWatcher{dbBase: base},
 		restarts:    &restartWatcher{dbBase: base},
 		progress:    &progressMeter{dbBase: base},
 		sideCheck:   &sideChecker{dbBase: base},
@@ -113,7 +115,7 @@ func (db *Database) afterStep() func(rules.State) {
 func (db *Database) harms() (codes []problem.Code) {
 	d := db.summary()
 	examined := product.Problems(db.name, dbreport.Host{Summary: d, Examined: db.examiner.known()})
-	for _, p := range slices.Concat(examined, db.server.Problems(d.Role == dbreport.RolePrimary), db.sideCheck.problems()) {
+	for _, p := range slices.Concat(examined, db.server.Problems(d.Role == dbreport.RolePrimary), db.sideCheck.problems(), db.logins.problems(d)) {
 		if p.Clients != problem.Harmless {
 			codes = append(codes, p.Code)
 		}
@@ -128,6 +130,7 @@ func (db *Database) run(ctx context.Context) error {
 	defer parts.Wait()
 	parts.Go(func() { db.examiner.run(ctx) })
 	parts.Go(func() { db.locks.run(ctx) })
+	parts.Go(func() { db.logins.run(ctx) })
 	parts.Go(func() { db.restarts.run(ctx) })
 	parts.Go(func() { db.progress.measureCatchUp(ctx) })
 	parts.Go(func() { db.sideCheck.run(ctx) })

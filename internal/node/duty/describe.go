@@ -124,7 +124,7 @@ func (db *Database) problems() []problem.Problem {
 		all = append(all, dbreport.OldVoter.With(problem.OfReplicas{Alias: db.name, Peers: old}))
 	}
 	return slices.Concat(all, db.runner.Problems(), db.server.Problems(d.Role == dbreport.RolePrimary),
-		db.sideCheck.problems(), db.stopOrder.failure.Problems(), db.endings.problems())
+		db.sideCheck.problems(), db.logins.problems(d), db.stopOrder.failure.Problems(), db.endings.problems())
 }
 
 // describe returns what operators see of this database.

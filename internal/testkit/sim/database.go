@@ -45,6 +45,8 @@ type ServerFaults struct {
 	LogHangs bool
 	// RefusesClients: its access rules lack the line for the application.
 	RefusesClients bool
+	// Login is the result of a new session. Open ones work.
+	Login error
 	// LacksLibrary: its host lacks a library that the data need.
 	LacksLibrary bool
 }

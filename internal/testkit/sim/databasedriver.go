@@ -228,6 +228,10 @@ func (d *driver) Examine(context.Context) (x dbreport.Examination, err error) {
 	return x, err
 }
 
+func (d *driver) TestLogin(context.Context) (isLogged bool, err error) {
+	return false, d.do(func() error { return d.db.faults[d.host].Login })
+}
+
 func (*driver) Offer(context.Context) (database.Offer, error) { return database.Offer{}, nil }
 
 func (d *driver) CanYield(context.Context, database.Offer) error {

@@ -90,6 +90,10 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"the server of HOST is disconnected", serverFault(func(f *sim.ServerFaults) { f.Disconnected = true })},
 	{"the server of HOST refuses promotions", serverFault(func(f *sim.ServerFaults) { f.RefusesPromotion = true })},
 	{"the server of HOST refuses clients", serverFault(func(f *sim.ServerFaults) { f.RefusesClients = true })},
+	{"the server of HOST has no time for new sessions", serverFault(func(f *sim.ServerFaults) { f.Login = context.DeadlineExceeded })},
+	{"the server of HOST refuses new sessions with TEXT", func(s *databaseStory, a arguments) {
+		serverFault(func(f *sim.ServerFaults) { f.Login = database.Refusal{Words: a.text} })(s, a)
+	}},
 	{"the server of HOST lacks a library", serverFault(func(f *sim.ServerFaults) { f.LacksLibrary = true })},
 	{"the server of HOST copies slowly", serverFault(func(f *sim.ServerFaults) { *f = sim.ServerFaults{CopiesSlowly: true} })},
 	{"the server of HOST deletes its log", func(s *databaseStory, a arguments) { s.Database.DeleteLog(a.hosts[0]) }},
