@@ -12,6 +12,8 @@ const (
 	seeProxies = " To see all backends, run on {host}: mrkmctl proxies"
 	// settling is longer than the gap of a planned move, a restart or a reload.
 	settling = 3 * time.Second
+	// lastDrop is how long a dropped packet is a problem. The daemon looks for problems every 5 s.
+	lastDrop = 10 * time.Second
 )
 
 // DNS.
@@ -79,6 +81,12 @@ var (
 		Code: "dns-overload", Kind: KindNoDNS, Severity: Warning, Clients: SomeClients, Lasts: time.Minute,
 		Title: "the DNS server of {host} turns clients away", Reason: "{detail}",
 		Remedy: "Look for a client that floods it, and for a slow upstream. The log there names clients: journalctl -u murakumo",
+	})
+	RateLimited = Define[Excess](Row{
+		Code: "rate-limited", Kind: KindNoDNS, Severity: Warning, Clients: SomeClients, Lasts: lastDrop,
+		Title: "the DNS server of {host} drops responses above rate-limit", Reason: "the network of {client} asks for the same more than {limit} times a second",
+		Remedy: "If these are your clients, raise rate-limit in the file there, and reload. " +
+			"If the address is forged, the limit does its job: close the port to strangers if you can.",
 	})
 	NoSources = Define[Sources](Row{
 		Code: "no-sources", Kind: KindConfiguration, Severity: Info, Spread: Shared, After: time.Minute,
@@ -155,6 +163,11 @@ var (
 		Title: "the listener {listener} on {host} takes no more clients", Reason: "{detail}",
 		Remedy: "Look for a slow backend, or for clients that leave connections open. Or raise the limit: max-conns needs a reload, LimitNOFILE a restart." + seeProxies,
 	})
+	SessionsCut = Define[Listener](Row{
+		Code: "sessions-cut", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: lastDrop,
+		Title: "the listener {listener} on {host} ends UDP sessions before their first reply", Reason: "{detail}",
+		Remedy: "Look for a slow backend, or for a flood. Or raise the limit: max-conns needs a reload, LimitNOFILE a restart." + seeProxies,
+	})
 	ListenerStarved = Define[Listener](Row{
 		Code: "listener-starved", Kind: KindListener, Severity: Critical, Clients: SomeClients, Lasts: 15 * time.Second,
 		Explains: []Code{NoBackend.Code, BackendOut.Code, BackendUnresolved.Code, NoTCP.Code, WorkingDir.Code, NoUpstream.Code, NoNames.Code, NoticesWait.Code},
@@ -178,6 +191,11 @@ type (
 	Neighbour struct {
 		Client netip.Addr
 		Subnet netip.Prefix
+	}
+	// Excess is a client above a limit.
+	Excess struct {
+		Client netip.Addr
+		Limit  int
 	}
 	// CheckedPort is the DNS port, and the alias whose check connects to it. The problem is not one of that alias.
 	CheckedPort struct {

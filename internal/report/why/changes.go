@@ -33,7 +33,8 @@ func isKeyOf(key string, subject availability.Subject) bool {
 	case availability.Listener:
 		return isBelow(key, "proxy."+subject.Name)
 	}
-	return isBelow(key, "resolver") || isBelow(key, "allow-query") || isBelow(key, "allow-recursion")
+	isKey := func(parent string) bool { return isBelow(key, parent) }
+	return slices.ContainsFunc([]string{"resolver", "allow-query", "allow-recursion", "rate-limit", "rate-limit-slip"}, isKey)
 }
 
 // droppedAddresses returns an incident for each reload that has taken virtual IPs from the active host.

@@ -12,9 +12,10 @@ import (
 func (p *Pool) NoteCheck(b *Backend, began time.Time, failed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if b.suspect = failed; failed {
+	if failed {
 		b.noteFailure(began)
 	}
+	b.suspect = failed
 	b.forgetIfRecovered()
 }
 
@@ -26,21 +27,31 @@ func (p *Pool) OutSince() time.Time {
 	return p.outSince
 }
 
+// trialTime is how long a readmitted backend has to get no error until it counts as working. Some
+// protocols have no replies that could prove it sooner.
+const trialTime = 3 * time.Second
+
+// isOnTrial reports whether b gets clients again, and nothing shows yet that it works.
+func (b *Backend) isOnTrial() bool {
+	return !b.readmittedAt.IsZero() && time.Since(b.readmittedAt) < trialTime
+}
+
 func (b *Backend) noteFailure(began time.Time) {
+	b.forgetIfRecovered() // a trial may have ended
 	if b.failingSince.IsZero() {
 		b.failingSince = began
 	}
 }
 
 func (b *Backend) forgetIfRecovered() {
-	if !b.suspect && !b.unhealthy && !b.ejected {
+	if !b.suspect && !b.unhealthy && !b.ejected && !b.isOnTrial() {
 		b.failingSince = time.Time{}
 	}
 }
 
 // hasUp reports whether a backend can serve clients. Callers hold mu.
 func (p *Pool) hasUp() bool {
-	return slices.ContainsFunc(p.backends, func(b *Backend) bool { return b.mayServe() && !b.ejected })
+	return slices.ContainsFunc(p.backends, func(b *Backend) bool { return b.mayServe() && !b.ejected && !b.isOnTrial() })
 }
 
 // forgetRecovered clears the times of what works again. Callers hold mu.

@@ -83,3 +83,35 @@ func TestOutageAfterAReload(t *testing.T) {
 		}
 	})
 }
+
+// TestTrialIsNoRecovery: the backend of a UDP listener gets clients again without a probe. The outage goes on, with
+// its beginning, until a reply comes, or no error for a while.
+func TestTrialIsNoRecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(config.Proxy{Name: "dns", UDP: true, MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+		s.pool.Update(endpoints(1))
+		s.populate()
+		b, start := s.pool.Backends()[0], time.Now()
+		fail := func() { s.failed(b, time.Now(), errors.New("refused")) }
+		readmit := func() { s.pool.Readmit(b) }
+		wait := func() {}
+		for i, step := range []struct {
+			do   func()
+			want string // the beginning of the outage; steps are a second apart
+		}{
+			{fail, "0s"}, {readmit, "0s"}, {fail, "0s"}, {readmit, "0s"}, {func() { s.answered(b, time.Now()) }, ""},
+			{fail, "5s"}, {readmit, "5s"}, {wait, "5s"}, {wait, "5s"}, {wait, ""},
+			{fail, "10s"},
+		} {
+			step.do()
+			got := ""
+			if all := s.problems(); len(all) > 0 {
+				got = all[0].Since.Sub(start).String()
+			}
+			if got != step.want {
+				t.Errorf("at %d s: down since %q, want %q", i, got, step.want)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}

@@ -68,6 +68,7 @@ type Backend struct {
 
 	suspect      bool      // its latest check has failed
 	failingSince time.Time // see [State]
+	readmittedAt time.Time // zero once it has answered; see isOnTrial
 }
 
 // Pool decides which backend a connection gets. Its methods may be called from
@@ -111,6 +112,7 @@ func (p *Pool) Update(endpoints []Endpoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	defer p.arrange()
+	p.forgetRecovered() // a trial may have ended
 	next := make([]*Backend, 0, len(endpoints))
 	for _, t := range endpoints {
 		if slices.ContainsFunc(next, func(b *Backend) bool { return b.Addr == t.Addr }) {
@@ -276,7 +278,9 @@ func (p *Pool) Succeeded(b *Backend, began time.Time) (changed bool) {
 	b.latest = began
 	changed = b.ejected
 	b.ejected, b.tries, b.failure = false, 0, nil
-	if first := !b.checked && !b.proven; changed || first {
+	wasReadmitted := !b.readmittedAt.IsZero()
+	b.readmittedAt = time.Time{}
+	if first := !b.checked && !b.proven; changed || first || wasReadmitted {
 		b.proven = b.proven || first
 		p.arrange()
 	}
@@ -292,6 +296,7 @@ func (p *Pool) Readmit(b *Backend) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	b.ejected = false
+	b.readmittedAt = time.Now()
 	p.arrange()
 }
 
@@ -379,15 +384,19 @@ type State struct {
 	Why    string
 	// Refuses reports that nothing listens at its address.
 	Refuses bool
+	// OnTrial reports that it is up only to find out whether it works again.
+	OnTrial bool
 	// FailingSince is when the first check or connection began that failed since it last worked, or zero.
 	FailingSince time.Time
+
+	failure error // the error that Why has in words
 }
 
 // State returns the state of one backend.
 func (p *Pool) State(b *Backend) State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Status: "up", FailingSince: b.failingSince}
+	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Status: "up", FailingSince: b.failingSince, OnTrial: b.isOnTrial()}
 	switch {
 	case b.gone:
 		s.Status = "gone"
@@ -406,6 +415,10 @@ func (p *Pool) State(b *Backend) State {
 	}
 	if b.why != nil {
 		s.Why, s.Refuses = b.why.Error(), errors.Is(b.why, syscall.ECONNREFUSED)
+		s.failure = b.why
+	}
+	if single, ok := b.why.(unconfirmed); ok {
+		s.failure = single.error
 	}
 	return s
 }

@@ -80,26 +80,28 @@ func (s *service) hasBackend() bool {
 func (s *service) backendProblems() (all []problem.Problem) {
 	cfg, works := s.cfg.Load(), false
 	var reasons, repairs []string // a backend that has failed is repaired first
-	add := func(row problem.Typed[problem.Backend], b problem.Backend) {
+	var failure error             // of that backend
+	add := func(row problem.Typed[problem.Backend], b problem.Backend, err error) {
 		b.Listener, b.Address, b.To = s.name, cfg.Listen.Addr(), cfg.To.Name
-		all, reasons = append(all, row.With(b)), append(reasons, b.Backend+": "+b.Detail)
+		all, reasons = append(all, row.With(b).AfterConnect(err)), append(reasons, b.Backend+": "+b.Detail)
 	}
 	for _, b := range s.pool.Backends() {
 		switch state := s.pool.State(b); {
 		case state.Weight == 0: // it is out on purpose, and may be stopped
 			reasons = append(reasons, b.Addr.String()+": it has weight 0")
 			repairs = append(repairs, fmt.Sprintf("Give the backend %v a weight: it has weight 0.", b.Addr))
-		case state.Status == "up":
+		case state.Status == "up" && !state.OnTrial:
 			works = true
 		default:
-			add(problem.BackendOut, problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: state.Why, Since: state.FailingSince})
+			add(problem.BackendOut, problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: state.Why, Since: state.FailingSince}, state.failure)
+			failure = state.failure
 			repairs = slices.Insert(repairs, 0, repairOf(b, state))
 		}
 	}
 	s.mu.Lock()
 	for _, b := range cfg.Backends {
 		if why := s.unresolved[b.Host]; why != "" {
-			add(problem.BackendUnresolved, problem.Backend{Backend: b.HostPort(), Detail: why})
+			add(problem.BackendUnresolved, problem.Backend{Backend: b.HostPort(), Detail: why}, nil)
 			repairs = append(repairs, fmt.Sprintf("Correct the name of the backend %s: it does not resolve.", b.HostPort()))
 		}
 	}
@@ -118,7 +120,7 @@ func (s *service) backendProblems() (all []problem.Problem) {
 	return slices.Insert(all, 0, problem.NoBackend.With(problem.Backends{
 		Listener: s.name, Address: cfg.Listen.Addr(), To: cfg.To.Name, Detail: strings.Join(reasons, "; "), Repair: repairs[0],
 		Since: s.pool.OutSince(),
-	}))
+	}).AfterConnect(failure))
 }
 
 // repairOf returns what to do about a backend that has failed.

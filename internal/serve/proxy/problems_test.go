@@ -3,6 +3,8 @@ package proxy
 import (
 	"errors"
 	"log/slog"
+	"net"
+	"net/netip"
 	"strings"
 	"syscall"
 	"testing"
@@ -33,6 +35,16 @@ func TestListenerProblems(t *testing.T) {
 		if got, want := s.problems()[0].Words("", "").Remedy, "Start the backend "+b[1].Addr.String()+": it refuses connections."; !strings.HasPrefix(got, want) {
 			t.Errorf("the remedy is %q, want %q", got, want)
 		}
+		for err, want := range map[error]string{
+			syscall.EADDRNOTAVAIL:            "Look at srv1 itself: it has no free local port",
+			unconfirmed{syscall.ENETUNREACH}: "Look at srv1 itself: it has no route",
+			syscall.EHOSTUNREACH:             "Repair the backend",
+		} {
+			s.pool.SetHealth(b[1], err)
+			if got := s.problems()[0].Words("srv1", "").Remedy; !strings.HasPrefix(got, want) {
+				t.Errorf("%v: the remedy is %q, want %q", err, got, want)
+			}
+		}
 		s.pool.Update(endpoints(1, 1)[1:])
 		s.pool.SetHealth(b[1], nil)
 		problemtest.Want(t, s.problems)
@@ -49,6 +61,32 @@ func TestListenerProblems(t *testing.T) {
 		time.Sleep(problem.ListenerStarved.Lasts)
 		problemtest.Want(t, s.problems)
 	})
+}
+
+// TestSessionsCut: a full UDP listener ends its idlest session. That is a problem only if the client waits for a reply.
+func TestSessionsCut(t *testing.T) {
+	for _, c := range []struct {
+		age      time.Duration
+		received int64 // from the backend, in all sessions
+		hasReply bool
+		want     []string
+	}{
+		{received: 1, want: []string{"sessions-cut max-conns"}},
+		{received: 1, hasReply: true},
+		{received: 1, age: time.Minute},
+		{received: 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &sessions{service: newService(config.Proxy{Name: "dns", UDP: true, MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)}
+			ses := &session{backend: new(Backend), conn: new(net.UDPConn), began: time.Now().Add(-c.age)}
+			ses.backend.Received.Store(c.received)
+			ses.hasReply.Store(c.hasReply)
+			s.byClient = map[netip.AddrPort]*session{ses.client: ses}
+			s.byUse.add(ses)
+			s.makeRoom()
+			problemtest.Want(t, s.raised.Problems, c.want...)
+		})
+	}
 }
 
 func TestCannotStart(t *testing.T) {

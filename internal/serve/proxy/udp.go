@@ -8,9 +8,11 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/loglimit"
 	"murakumo/internal/lib/netio"
 )
@@ -25,6 +27,7 @@ type sessions struct {
 	*service
 	conn    *net.UDPConn
 	fullLog loglimit.Limit
+	cutting loglimit.Limit // of the problem of sessions that end too early
 
 	mu       sync.Mutex // guards byClient
 	byClient map[netip.AddrPort]*session
@@ -40,6 +43,18 @@ type session struct {
 	// source is the control message that replies from the address that the client
 	// used; nil: the system chooses.
 	source []byte
+
+	began    time.Time
+	hasReply atomic.Bool
+}
+
+// replyTime is how long a client may still wait for the first reply of a session.
+const replyTime = 2 * time.Second
+
+// awaitsReply reports whether the client loses something if the session ends now. Some protocols, such
+// as syslog, have no replies.
+func (ses *session) awaitsReply() bool {
+	return !ses.hasReply.Load() && ses.backend.Received.Load() > 0 && time.Since(ses.began) < replyTime
 }
 
 // runUDP serves datagrams until ctx is done, or a backend on this host needs the port.
@@ -136,11 +151,20 @@ func (s *sessions) end(ses *session) {
 // queries come from a new port, and leave a session that nobody needs. Callers hold mu.
 func (s *sessions) makeRoom() {
 	for limit := s.cfg.Load().MaxConns; len(s.byClient) >= limit; {
-		s.end(s.byUse.idlest())
+		s.endIdlest("it has reached max-conns")
 		if s.fullLog.Allow() {
 			s.log.Info("proxy ends the sessions that were idle longest: max-conns sessions are open", "max-conns", limit, "suppressed", s.fullLog.Suppressed())
 		}
 	}
+}
+
+// endIdlest ends the session that was idle longest, because of a limit. Callers hold mu.
+func (s *sessions) endIdlest(why string) {
+	ses := s.byUse.idlest()
+	if ses.awaitsReply() && s.cutting.Allow() {
+		s.raised.Raise(problem.SessionsCut.With(s.about(why)))
+	}
+	s.end(ses)
 }
 
 func (s *sessions) idle() time.Duration {
@@ -170,7 +194,7 @@ func (s *sessions) of(client netip.AddrPort, control []byte, replying *sync.Wait
 		s.makeRoom()
 		conn, err := dialUDP(b)
 		if errors.Is(err, errReserve) && len(s.byClient) > 0 {
-			s.end(s.byUse.idlest())
+			s.endIdlest("it has reached LimitNOFILE")
 			conn, err = dialUDP(b)
 		}
 		if err != nil {
@@ -186,7 +210,7 @@ func (s *sessions) of(client netip.AddrPort, control []byte, replying *sync.Wait
 		b.Total.Add(1)
 		s.open.Add(1)
 		s.total.Add(1)
-		ses := &session{client: client, backend: b, conn: conn, source: slices.Clone(netio.ReplySource(control))}
+		ses := &session{client: client, backend: b, conn: conn, source: slices.Clone(netio.ReplySource(control)), began: time.Now()}
 		s.byClient[client] = ses
 		s.byUse.add(ses)
 		replying.Go(func() { s.reply(ses) })
@@ -240,6 +264,7 @@ func (s *sessions) replies(ses *session) error {
 			if failure = err; err != nil {
 				return true
 			}
+			ses.hasReply.Store(true)
 			ses.backend.Received.Add(int64(n))
 			s.conn.WriteMsgUDPAddrPort(buf[:n], ses.source, ses.client) // UDP promises nothing
 			return true

@@ -77,6 +77,7 @@ func (f *Forwarder) Problems() []problem.Problem {
 	row := problem.NoNames
 	var silent problem.Upstreams
 	var failures []string
+	var lastFailure error
 	for _, u := range f.Stats(nil).Upstreams {
 		switch about := (problem.Upstream{Upstream: u.Upstream, Response: u.rejects}); {
 		case u.Up:
@@ -90,6 +91,7 @@ func (f *Forwarder) Problems() []problem.Problem {
 		default:
 			if silent.Upstreams = append(silent.Upstreams, u.Upstream); u.failure != nil {
 				failures = append(failures, fmt.Sprintf("%s: %v", u.Upstream, u.failure))
+				lastFailure = u.failure
 			}
 		}
 	}
@@ -99,6 +101,7 @@ func (f *Forwarder) Problems() []problem.Problem {
 	if silent.Upstreams != nil {
 		p := row.With(silent)
 		if len(failures) == len(silent.Upstreams) { // none of them is just slow
+			p = p.AfterConnect(lastFailure)
 			p.Reason = "{errors}"
 		}
 		all = append(all, p)

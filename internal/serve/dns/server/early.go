@@ -7,6 +7,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/serve/dns/forward"
 )
 
@@ -42,6 +43,9 @@ func (w *worker) respondEarly(raw []byte, from netip.AddrPort, source []byte) []
 	}
 	if s.early.Add(1) > maxEarly {
 		s.early.Add(-1)
+		if s.overfull.Allow() {
+			s.raised.Raise(problem.DNSOverload.With(problem.Detail{Detail: "too many queries waited for the records of other hosts after the start"}))
+		}
 		return nil
 	}
 	raw, source = bytes.Clone(raw), bytes.Clone(source)

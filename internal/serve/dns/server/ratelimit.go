@@ -10,6 +10,8 @@ import (
 
 	"github.com/miekg/dns"
 
+	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/loglimit"
 	"murakumo/internal/serve/dns/wire"
 )
 
@@ -29,6 +31,10 @@ type limiter struct {
 	seed       maphash.Seed
 	locks      [limiterLocks]sync.Mutex
 	sets       [limiterSets][limiterWays]account
+
+	// raised has the problem of dropped responses, which ends with the limit. raising spares its lock in a flood.
+	raised  problem.Set
+	raising loglimit.Limit
 }
 
 // account is how often a network may still get a response.
@@ -175,6 +181,9 @@ func (s *Server) limit(l *limiter, response []byte, client netip.Addr, hasCookie
 	case truncate:
 		return truncated(response)
 	case drop:
+		if l.raising.Allow() {
+			l.raised.Raise(problem.RateLimited.With(problem.Excess{Client: client.Unmap(), Limit: l.rate}))
+		}
 		return nil
 	}
 	return response

@@ -11,9 +11,11 @@ import (
 	"github.com/miekg/dns"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/serve/dns/dnstest"
 	"murakumo/internal/testkit/logtest"
 	"murakumo/internal/testkit/needs"
+	"murakumo/internal/testkit/problemtest"
 )
 
 // responseTo returns the response to a query over UDP before the rate limit.
@@ -209,4 +211,30 @@ func TestHasCookie(t *testing.T) {
 			t.Errorf("in %x", raw)
 		}
 	}
+}
+
+// TestDropsAreAProblem: it names the key, and ends when the drops or the limit do. A client with a truncated response retries, and is served.
+func TestDropsAreAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, Config{DNS: config.DNS{Domain: dnstest.Domain}})
+		floodWith := func(rate, slip int) {
+			rules := s.policy.Load().rules.DNS
+			rules.RateLimit, rules.RateSlip = rate, slip
+			s.Change(rules, "")
+			for range 10 {
+				s.limit(s.policy.Load().limiter, responseTo(t, s, "web.", dns.TypeA), netip.MustParseAddr("192.0.2.1"), false)
+			}
+		}
+		const dropped = "rate-limited above rate-limit: the network of 192.0.2.1 asks for the same more than 3 times a second"
+		floodWith(3, 1)
+		problemtest.Want(t, s.Problems)
+		floodWith(3, 2)
+		problemtest.Want(t, s.Problems, dropped)
+		time.Sleep(problem.RateLimited.Lasts)
+		problemtest.Want(t, s.Problems)
+		floodWith(3, 2)
+		problemtest.Want(t, s.Problems, dropped)
+		floodWith(10, 2)
+		problemtest.Want(t, s.Problems)
+	})
 }

@@ -221,6 +221,9 @@ func (s *Server) Problems() []problem.Problem {
 	p := s.policy.Load()
 	rules := p.rules
 	all := slices.Concat(s.forwarder.Problems(), s.forwarder.Unresolved(p.routes), s.lockouts.problems(p), s.raised.Problems(), s.transfers.Problems(rules), s.refusalProblems())
+	if p.limiter != nil {
+		all = append(all, p.limiter.raised.Problems()...)
+	}
 	for _, rule := range rules.Balancing {
 		if len(rule.Sources) > 0 && !local.HasActiveSource(s.view(), rule.Sources) {
 			all = append(all, problem.NoSources.With(problem.Sources{Sources: rule.Sources}))
