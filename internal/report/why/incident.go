@@ -156,6 +156,9 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	}
 	in.Out, in.Unsure = o.certain(s.now).Seconds(), s.mayBeLonger(o)
 	in.AtMost = o.atMost
+	if o.reasons[0].Code == Unheard {
+		in.Again = append(in.Again, "The outage is counted from the last heartbeat. If the network was slow or lossy before that, clients failed earlier")
+	}
 	if in.isStranded = s.isStranded(o, delays); in.isStranded {
 		s.addHindrances(in, o)
 	}

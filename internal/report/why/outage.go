@@ -19,6 +19,35 @@ type service struct {
 	span
 	by  *tenure
 	end Reason
+	// lapses are those that followed each other from its end on. The first one has that end.
+	lapses []*lapse
+}
+
+// moment is too short for a lapse to explain an outage that outlasts it.
+const moment = time.Second
+
+// reasonsUntil returns why the host served nobody from the end of a service until a time. Each reason
+// stands only for as long as its lapse has lasted. One that was over in a moment, while another lapse
+// went on, is a coincidence: the events have it.
+func (by service) reasonsUntil(end time.Time) []Reason {
+	first := by.end
+	first.Time = by.to
+	all := []Reason{first}
+	end = earliest(end, by.by.to)
+	for i := 1; i < len(by.lapses); i++ {
+		explained, l := by.lapses[i-1].to, by.lapses[i]
+		if earliest(l.to, end).Sub(explained) < moment {
+			continue
+		}
+		why := l.why
+		if why.Time = explained; explained.Sub(by.to) < moment {
+			why.Time, all = by.to, nil
+		}
+		if !slices.ContainsFunc(all, why.isLike) {
+			all = append(all, why)
+		}
+	}
+	return all
 }
 
 // services returns the tenure without some of its lapses.
@@ -30,12 +59,14 @@ func (t *tenure) services(lapses []*lapse) (all []service) {
 			continue
 		}
 		if !l.from.Before(from) || from.Equal(t.from) {
-			all = append(all, service{span{from, latest(from, l.from)}, t, l.why})
+			all = append(all, service{span{from, latest(from, l.from)}, t, l.why, nil})
 		}
+		ended := &all[len(all)-1]
+		ended.lapses = append(ended.lapses, l)
 		from = l.to
 	}
 	if from.Before(t.to) || from.Equal(t.from) && !from.Equal(forever) {
-		all = append(all, service{span{from, latest(from, t.to)}, t, t.ending()})
+		all = append(all, service{span{from, latest(from, t.to)}, t, t.ending(), nil})
 	}
 	return all
 }
@@ -46,7 +77,7 @@ type outage struct {
 	reasons []Reason // what ended the service of the last host, and of those that failed at once after it
 	next    *tenure  // which ended it; nil: it lasts
 	unsure  bool     // a host may have served unseen
-	atMost  bool     // it may have begun later
+	atMost  bool     // it may have begun later, or ended earlier
 	unseen  []*lapse // the parts in which that is so
 }
 
@@ -131,17 +162,21 @@ func (s *story) bringUpToDate(o *outage) {
 
 // addOutage adds the gap between two services. If one host fails right after the other, that is one outage.
 func (s *story) addOutage(all []*outage, before, next service) []*outage {
-	why := before.end
-	why.Time = before.to
-	o := &outage{span: span{before.to, next.from}, reasons: []Reason{why}, next: next.by}
+	o := &outage{span: span{before.to, next.from}, reasons: before.reasonsUntil(earliest(next.from, s.now)), next: next.by}
 	o.unsure = before.by.unwatched && before.to.Equal(before.by.to) || next.by != nil && next.by.found && next.from.Equal(next.by.from)
-	o.atMost = before.by.mayEndLater && before.to.Equal(before.by.to)
+	o.atMost = before.by.mayEndLater && before.to.Equal(before.by.to) || before.endsForOneLook(next)
 	if n := len(all) - 1; n >= 0 && o.from.Sub(all[n].to) < time.Second && all[n].goesOnWith(o, s.now) {
-		o.from, o.reasons = all[n].from, append(all[n].reasons, why)
+		o.from, o.reasons = all[n].from, append(all[n].reasons, o.reasons...)
 		o.atMost = all[n].atMost
 		all = all[:n]
 	}
 	return append(all, o)
+}
+
+// endsForOneLook reports whether the host went on after it had once found that no client could reach it.
+// Its next look can be a second later, so a change of its network that took an instant seems that long.
+func (by service) endsForOneLook(next service) bool {
+	return by.end.Code == LinkDown && len(by.lapses) == 1 && next.by == by.by && next.from.Sub(by.to) < 2*lookDelay
 }
 
 // isUndelivered reports whether a host is active, and clients do not arrive there yet.

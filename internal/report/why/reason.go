@@ -198,11 +198,11 @@ func (s *story) again(r Reason) string {
 	case CheckFailed, CheckChanged, ServerCrashed:
 		if e := since(journal.Healthy, journal.Unhealthy); e != nil && e.is(journal.Healthy) {
 			isRecovery := func(e *Event) bool { return e.Node == r.Node && e.is(journal.Healthy) }
-			when := s.clock(e.Time)
+			resolved := "Resolved at " + s.clock(e.Time)
 			if first := selected(during(s.events, span{r.Time, forever}), isRecovery)[0]; first != e {
-				when = s.clock(first.Time) + ", and after later failures at " + when
+				resolved = "The check passed again at " + s.clock(first.Time) + ", and failed later. " + resolved
 			}
-			return "Resolved at " + when + ". The log of the service on " + e.Name + " may say why it failed"
+			return resolved + ". The log of the service on " + e.Name + " may say why it failed"
 		}
 		if c, _ := s.service.Candidate(r.Node); !c.IsAlive() || c.Healthy || s.nodes[r.Node].Works {
 			return "The log of the service on " + s.name(r.Node) + " may say why it failed"

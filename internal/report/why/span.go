@@ -15,6 +15,12 @@ func (s span) lasts() bool          { return !s.to.Before(forever) }
 func (s span) has(t time.Time) bool { return !t.Before(s.from) && !t.After(s.to) }
 func (s span) touches(o span) bool  { return !s.from.After(o.to) && !o.from.After(s.to) }
 
+// isMostlyIn reports whether another span has at least half of this one. A cause has to: less is a coincidence.
+func (s span) isMostlyIn(o span) bool {
+	both := s.within(o)
+	return s.touches(o) && both.to.Sub(both.from) >= s.to.Sub(s.from)/2
+}
+
 // within returns the part of the span that lies in another one. Its length is negative if there is none.
 func (s span) within(o span) span { return span{latest(s.from, o.from), earliest(s.to, o.to)} }
 

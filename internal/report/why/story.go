@@ -143,12 +143,14 @@ func (s *story) silence(t, before *tenure) Reason {
 	if before == nil || before.seen {
 		return Reason{Code: Silence, Node: node}
 	}
-	explains := func(l *lapse) bool { return (l.why.Code == LinkDown || l.why.Code == Stopped) && l.touches(silent) }
+	explains := func(l *lapse) bool {
+		return (l.why.Code == LinkDown || l.why.Code == Stopped) && silent.isMostlyIn(l.span)
+	}
 	if l := last(before.lapses, explains); l != nil {
 		return l.why
 	}
 	switch {
-	case slices.ContainsFunc(before.stalls, silent.touches):
+	case slices.ContainsFunc(before.stalls, silent.isMostlyIn):
 		return Reason{Code: Stalled, Node: node}
 	case s.ran(node, silent):
 		return Reason{Code: Unheard, Node: node, Other: t.node}
