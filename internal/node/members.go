@@ -47,6 +47,7 @@ func (c *Core) followMembers(ctx context.Context) error {
 		for was, is := range view.DiffNames(before) {
 			c.noteOthers(view, was, is)
 			if len(was.Of(view.Self()))+len(is.Of(view.Self())) > 0 {
+				c.noteStarts(view, was, is)
 				c.Look.Set()
 			}
 			for _, e := range is.Strays() {
@@ -59,6 +60,16 @@ func (c *Core) followMembers(ctx context.Context) error {
 			}
 		}
 		before = view
+	}
+}
+
+// noteStarts tells which hosts have begun to serve a name.
+func (c *Core) noteStarts(v *catalog.View, was, is *catalog.Name) {
+	serves := func(e catalog.Entry) bool { return isActive(e.Record) && canServe(e.Record) }
+	for _, e := range is.Entries() {
+		if serves(e) && !slices.ContainsFunc(was.Of(e.Owner), serves) {
+			c.NoteStart(is.Name(), e.Owner == v.Self())
+		}
 	}
 }
 

@@ -79,14 +79,18 @@ func TestJudge(t *testing.T) {
 func TestUptime(t *testing.T) {
 	at := func(seconds int64) time.Time { return time.Unix(seconds, 0) }
 	web := OfService("web")
-	periods := []Period{{web, Up, at(0), at(160)}, {web, Down, at(160), at(170)}, {web, Degraded, at(270), time.Time{}}}
+	periods := []Period{
+		{Subject: web, State: Up, From: at(0), To: at(160)},
+		{Subject: web, State: Down, From: at(160), To: at(170)},
+		{Subject: web, State: Degraded, From: at(270)},
+	}
 	if u := UptimeOf(web, periods, at(100), at(300)); u.Up != 60 || u.Down != 10 || u.Degraded != 30 || u.Unknown != 100 || *u.Percent != 90 {
 		t.Errorf("%+v, %v %%", u, *u.Percent)
 	}
 	if u := UptimeOf(web, nil, at(100), at(300)); u.Percent != nil || u.Unknown != 200 {
 		t.Errorf("without periods: %+v", u)
 	}
-	periods = []Period{{web, Down, at(0), at(1)}, {web, Up, at(1), time.Time{}}}
+	periods = []Period{{Subject: web, State: Down, From: at(0), To: at(1)}, {Subject: web, State: Up, From: at(1)}}
 	if u := UptimeOf(web, periods, at(0), at(100_000_000)); *u.Percent != 99.999 {
 		t.Errorf("a second in three years: %v %%", *u.Percent)
 	}

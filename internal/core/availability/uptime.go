@@ -13,6 +13,9 @@ type Period struct {
 	State State     `json:"state"`
 	From  time.Time `json:"from"`
 	To    time.Time `json:"to,omitzero"` // zero: it lasts
+	// AfterService reports that the host which tells this served clients until From. So the outage is not older,
+	// whatever other hosts have seen.
+	AfterService bool `json:"after_service,omitempty"`
 }
 
 // Uptime is for how many seconds of some time a subject had each state.

@@ -85,9 +85,8 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	r.Version, r.Settings, r.Foreign, r.Shared = c.Version(), settings(cfg), c.Gossip.Foreign(), c.Gossip.Shared()
 	c.Duties.Know(&r.Facts)
 	r.Resolver = c.servesDNS()
-	if lasting := c.lasting.Load(); lasting != nil {
-		r.Lasting = (*lasting)[:min(len(*lasting), maxHarms)]
-	}
+	lasting := c.stillLasting()
+	r.Lasting = lasting[:min(len(lasting), maxHarms)]
 	if ended := c.ended.Load(); ended != nil {
 		r.Ended = (*ended)[:min(len(*ended), maxHarms)]
 	}

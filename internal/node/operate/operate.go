@@ -76,6 +76,8 @@ type Commands struct {
 	// lasting has what was not up at the latest look of WatchStates.
 	lasting atomic.Pointer[[]availability.Period]
 	ended   atomic.Pointer[[]availability.Period] // see [journal.States.Ended]
+	// starts has a *start for each service that a host has begun to serve since that look.
+	starts sync.Map
 }
 
 // callTimeout is how long this node waits for the reports of others.

@@ -36,11 +36,15 @@ func (c *Commands) WatchStates(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		for _, e := range states.Update(c.look()) {
+		starts := c.unseenStarts()
+		for _, e := range states.Update(c.look(starts)) {
 			c.Journal.Add(e)
 		}
 		c.ended.Store(new(states.Ended()))
 		c.lasting.Store(new(states.Lasting()))
+		for name, seen := range starts {
+			c.starts.CompareAndDelete(name, seen)
+		}
 		if c.raised.MayHarm(closelyWatched) {
 			continue
 		}
@@ -54,6 +58,32 @@ func (c *Commands) WatchStates(ctx context.Context) error {
 	}
 }
 
+// start is the beginning of a host's service.
+type start struct{ isOwn bool }
+
+// NoteStart tells the next look that a host has begun to serve a service of this host. That can be over by then.
+func (c *Commands) NoteStart(name string, isOwn bool) { c.starts.Store(name, &start{isOwn}) }
+
+// unseenStarts returns those since the latest look, by their services.
+func (c *Commands) unseenStarts() map[string]*start {
+	all := map[string]*start{}
+	for name, s := range c.starts.Range {
+		all[name.(string)] = s.(*start)
+	}
+	return all
+}
+
+// stillLasting returns what was not up at the latest look, without the services that have got a host since then.
+func (c *Commands) stillLasting() []availability.Period {
+	starts, lasting := c.unseenStarts(), c.lasting.Load()
+	if lasting == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(*lasting), func(p availability.Period) bool {
+		return p.Kind == availability.Service && starts[p.Name] != nil
+	})
+}
+
 // needsLook reports whether a state can be other than up, given the problems of this host.
 func (c *Commands) needsLook(own []problem.Problem) bool {
 	lasting := c.lasting.Load()
@@ -64,7 +94,7 @@ func (c *Commands) needsLook(own []problem.Problem) bool {
 func harmsClients(p problem.Problem) bool { return p.Clients != problem.Harmless }
 
 // look judges what this host has, by the table and by its own problems. It asks no other host.
-func (c *Commands) look() journal.Look {
+func (c *Commands) look(starts map[string]*start) journal.Look {
 	self := c.View().Self()
 	sight := availability.Sight{Services: c.ownServices(), Local: c.localSubjects(), Silent: map[netip.Addr]time.Time{}}
 	for _, p := range c.ownProblems() {
@@ -80,7 +110,14 @@ func (c *Commands) look() journal.Look {
 			sight.Silent[h.Address] = life.Last
 		}
 	}
-	return journal.Look{Time: time.Now(), Standings: availability.Judge(sight), Problems: sight.Problems, Words: c.ownWords}
+	look := journal.Look{Time: time.Now(), Standings: availability.Judge(sight), Problems: sight.Problems, Words: c.ownWords}
+	look.Started, look.ServedHere = map[string]bool{}, map[string]bool{}
+	for _, s := range sight.Services {
+		own, _ := s.Candidate(self)
+		start := starts[s.Name]
+		look.Started[s.Name], look.ServedHere[s.Name] = start != nil, own.Serves() || start != nil && start.isOwn
+	}
+	return look
 }
 
 // ownWords returns the texts of a problem of this host.

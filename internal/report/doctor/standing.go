@@ -77,6 +77,19 @@ func (x *search) dateSubjects() {
 		}
 	}
 	x.extendOutages()
+	x.shortenOutages()
+}
+
+// shortenOutages lets no outage begin before a host has last served clients. Other hosts can miss a short service.
+func (x *search) shortenOutages() {
+	for _, h := range x.telling() {
+		for _, p := range h.Facts.Lasting {
+			if s := x.standings[p.Subject]; p.AfterService && s.State == availability.Down && p.From.After(s.Since) {
+				s.Since = p.From
+				x.standings[p.Subject] = s
+			}
+		}
+	}
 }
 
 // handOver is the longest time between the parts of one outage on two hosts.

@@ -21,6 +21,9 @@ type Look struct {
 	// Standings are those of its own services, listeners and resolver. Their causes refer to Problems.
 	Standings []availability.Standing
 	Problems  []problem.Problem
+	// Started has the services that a host has begun to serve since the look before. It may have stopped again.
+	// ServedHere has those that this host serves, or has begun to.
+	Started, ServedHere map[string]bool
 	// Words returns the texts of a problem.
 	Words func(problem.Problem) problem.Words
 }
@@ -29,6 +32,8 @@ type Look struct {
 type States struct {
 	latest map[availability.Subject]noted
 	known  map[problem.Key]bool // the problems of the latest look
+	// servedHere is that of the latest look.
+	servedHere map[string]bool
 	// ended has the latest outage of each service that a problem of this host has caused.
 	ended map[availability.Subject]availability.Period
 }
@@ -49,6 +54,13 @@ type noted struct {
 	changed time.Time // when it got the condition
 	since   time.Time // when it got the state
 	harmed  bool      // a problem of this host has caused that state, at least for a while
+	// afterService: see [availability.Period].
+	afterService bool
+}
+
+func (c condition) isVacancy() bool { return c.vacant && c.state == availability.Down }
+func (c condition) isServed() bool {
+	return c.state == availability.Up || c.state == availability.Degraded
 }
 
 // change is a subject that has got another condition.
@@ -65,6 +77,10 @@ func (s *States) Update(look Look) []Entry {
 	for _, standing := range look.Standings {
 		c := changeTo(standing, look)
 		before, isOld := s.latest[c.Subject]
+		if before.isVacancy() && c.isVacancy() && look.Started[c.Name] { // no look has seen that service
+			s.noteEnd(c.Subject, before, look.Time)
+			before.since, before.harmed, before.afterService = look.Time, c.code != "", look.ServedHere[c.Name]
+		}
 		if isOld && before.condition == c.condition {
 			next[c.Subject] = before
 			continue
@@ -75,8 +91,10 @@ func (s *States) Update(look Look) []Entry {
 		c.changed = s.date(standing, c.cause, look.Time)
 		c.since, c.harmed = c.changed, c.code != ""
 		if isOld && before.state == c.state {
-			c.since, c.harmed = before.since, c.harmed || before.harmed
+			c.since, c.harmed, c.afterService = before.since, c.harmed || before.harmed, before.afterService
 		} else {
+			wasHere := s.servedHere[c.Name] || look.ServedHere[c.Name]
+			c.afterService = c.isVacancy() && wasHere && before.isServed() && c.changed.After(before.changed)
 			s.noteEnd(c.Subject, before, c.changed)
 		}
 		next[c.Subject] = c.noted
@@ -88,7 +106,7 @@ func (s *States) Update(look Look) []Entry {
 			changes = append(changes, change{Subject: subject, noted: noted{condition: condition{withdrawn: true}, changed: look.Time}})
 		}
 	}
-	s.latest, s.known = next, map[problem.Key]bool{}
+	s.latest, s.known, s.servedHere = next, map[problem.Key]bool{}, look.ServedHere
 	for _, p := range look.Problems {
 		s.known[p.Key()] = true
 	}
@@ -132,9 +150,7 @@ func changeTo(s availability.Standing, look Look) change {
 
 // newFailure returns when the check of a service succeeded last, if its failure has just left the service without a host.
 func (s *States) newFailure(standing availability.Standing, look Look) (since time.Time, found bool) {
-	before := s.latest[standing.Subject].state
-	wasServed := before == availability.Up || before == availability.Degraded
-	if !standing.Vacant || !standing.Since.IsZero() || !wasServed {
+	if !standing.Vacant || !standing.Since.IsZero() || !s.latest[standing.Subject].isServed() {
 		return since, false
 	}
 	for _, p := range look.Problems {
@@ -207,7 +223,7 @@ func (c change) entry(look Look) Entry {
 func (s *States) Lasting() (all []availability.Period) {
 	for subject, n := range s.latest {
 		if n.state != availability.Up {
-			all = append(all, availability.Period{Subject: subject, State: n.state, From: n.since})
+			all = append(all, availability.Period{Subject: subject, State: n.state, From: n.since, AfterService: n.afterService})
 		}
 	}
 	slices.SortFunc(all, func(a, b availability.Period) int {

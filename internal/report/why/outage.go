@@ -142,7 +142,7 @@ func (s *story) neverServed() []*outage {
 	if r == nil {
 		return nil
 	}
-	return []*outage{{span: r.span, reasons: []Reason{{Code: Unknown, Time: r.from}}}}
+	return []*outage{{span: r.span, reasons: []Reason{{Code: Unknown, Time: r.from, isNeverServed: true}}}}
 }
 
 // bringUpToDate corrects an outage whose end no journal has. One that it ends at its beginning is none.

@@ -36,6 +36,8 @@ type Reason struct {
 	// isRecovery reports, of a wait for health, that it is no further failure: the host has caused
 	// the outage, or its check had no result yet.
 	isRecovery bool
+	// isNeverServed reports, of an unknown cause, that no journal has a service that could have ended.
+	isNeverServed bool
 }
 
 // Code is the kind of a reason. What a takeover waited for has the code of package cause, such as wait-lease.
@@ -168,6 +170,8 @@ func (t *timeline) short(r Reason) string {
 		return t.fill("no failover for {seconds}: {node} had no quorum without {hosts}", r, "")
 	case r.isRecovery:
 		return t.fill("{node} waited {seconds} for its health check to pass", r, "")
+	case r.isNeverServed:
+		return "as far as the journals go, no host has served it yet"
 	case !known:
 		what := cause.Cause{Code: string(r.Code), Detail: r.Detail}.Text(t.name(r.Other))
 		return t.fill("{node} waited {seconds} for ", r, "") + cmp.Or(what, string(r.Code))

@@ -5,12 +5,14 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/roster"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
@@ -106,6 +108,86 @@ func TestOutageBeginsWithLastGoodCheck(t *testing.T) {
 			h.Mend()
 		}
 		return c.Hosts[0]
+	})
+}
+
+// TestShortServiceEndsOutage: a service has started at last, and is moved at once. The move is an outage of its
+// own, even if the service fell between two looks, or a host has not heard of it.
+func TestShortServiceEndsOutage(t *testing.T) {
+	for name, story := range map[string]struct {
+		served   time.Duration
+		isMissed bool
+	}{
+		"between two looks": {served: 20 * time.Millisecond},
+		"for two looks":     {served: 900 * time.Millisecond},
+		"missed by a host":  {served: 20 * time.Millisecond, isMissed: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const startTakes = 15 * time.Second
+				c := sim.NewCluster(t, 3)
+				defer c.Stop()
+				c.OneActive()
+				c.WithUnits(false)
+				for _, h := range c.Hosts {
+					h.EditUnit("server", func(u *sim.Unit) { u.StartTakes = startTakes })
+					h.Start()
+				}
+				time.Sleep(startTakes)
+				heal := func() {}
+				if story.isMissed {
+					heal = isolate(c, c.Hosts[2])
+				}
+				awaitService(t, c.Hosts[0])
+				time.Sleep(story.served)
+				moved := time.Now()
+				var moving sync.WaitGroup
+				defer moving.Wait()
+				moving.Go(func() { _, _ = move(t, c, c.Hosts[1]) })
+				time.Sleep(150 * time.Millisecond)
+				if s := standingOn(t, c.Hosts[1]); !story.isMissed && !s.Since.IsZero() && moved.Sub(s.Since) > time.Second {
+					t.Errorf("before the next look, it is %v since %v, and the move began at %v", s.State, s.Since, moved)
+				}
+				heal()
+				time.Sleep(3 * time.Second)
+				for _, h := range c.Hosts {
+					if s := standingOn(t, h); s.State != availability.Down || s.Since.Sub(moved).Abs() > 3*time.Second {
+						t.Errorf("on %v, it is %v since %v, and the move began at %v", h.Addr, s.State, s.Since, moved)
+					}
+				}
+			})
+		})
+	}
+}
+
+// awaitService returns within 5 ms after a host finds the service served.
+func awaitService(t *testing.T, h *sim.Host) {
+	t.Helper()
+	for begin := time.Now(); time.Since(begin) < time.Minute; time.Sleep(5 * time.Millisecond) {
+		if slices.ContainsFunc(roster.ServiceOf(h.View(), sim.Service, nil).Candidates, roster.Candidate.Serves) {
+			return
+		}
+	}
+	t.Fatal("no host serves it")
+}
+
+// TestNeverServed: no host has ever had the service, so none has served it last.
+func TestNeverServed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 2)
+		defer c.Stop()
+		c.OneActive()
+		for _, h := range c.Hosts {
+			h.Break()
+			h.Start()
+		}
+		time.Sleep(20 * time.Second)
+		answer, err := c.Hosts[1].Core().Why(t.Context(), sim.Service)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantWords(t, answer.Text(time.Now()), "active on no host", "!served last", "!not known")
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, time.Now().Add(-time.Hour)).Text(), "no host has served it yet", "!cause is not known")
 	})
 }
 
