@@ -27,6 +27,7 @@ import (
 	"murakumo/internal/host/hook"
 	"murakumo/internal/host/notify"
 	"murakumo/internal/host/route"
+	"murakumo/internal/host/started"
 	"murakumo/internal/host/systemd"
 	"murakumo/internal/host/vip"
 	"murakumo/internal/host/watchdog"
@@ -67,6 +68,8 @@ type Env struct {
 	// Systemd operates units, and Watchdog resets this machine; nil: the real ones.
 	Systemd  duty.Systemd
 	Watchdog duty.Watchdog
+	// Started keeps the list of started units; nil: a file in /run.
+	Started started.Store
 	// NewServer makes the server of a database; nil: the driver of its product.
 	NewServer duty.ServerFactory
 	// WriteFile replaces the state file; nil: on the real disk, durably. Only starting and stopping wait
@@ -208,8 +211,9 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		Config: c.config, Program: env.Program, Probe: probes, Nearest: cmp.Or(env.Nearest, failover.Nearest), Changed: addressChanged, Act: c.act,
 		NewServer: env.NewServer, Look: look, HoldsChanged: c.excluded,
 		Systemd: cmp.Or[duty.Systemd](env.Systemd, systemd.Client{}), Watchdog: cmp.Or[duty.Watchdog](env.Watchdog, watchdog.First()),
+		Started: started.Open(cmp.Or[started.Store](env.Started, started.FileOf(filepath.Dir(c.state.Path))), c.log),
 	})
-	duties.InheritUnits(cfg, !kept.At.IsZero())
+	duties.InheritUnits(cfg)
 	checks := &health.Checks{Options: health.Options{
 		Log: c.log, Records: c.records, State: c.state, Probe: duties.WithDatabases(), Act: c.act, Starts: failover.NewStarts(),
 	}}

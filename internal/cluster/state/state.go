@@ -112,8 +112,6 @@ type stateData struct {
 	ProvenChecks map[string]string `json:"proven_checks,omitempty"`
 	// FailedChecks has by alias the state that its client check has shown last, unless that was up.
 	FailedChecks map[string]string `json:"failed_checks,omitempty"`
-	// Started has the units that may run, by alias.
-	Started map[string]Started `json:"started,omitempty"`
 
 	unknown map[string]json.RawMessage // fields of later releases
 }
@@ -150,7 +148,6 @@ func Open(dir string, owner netip.Addr, log *slog.Logger) *File {
 			s.data.Duty[name] = m
 		}
 	}
-	s.data.forgetEarlierBoots()
 	s.data.Owner, s.data.Running = owner, true
 	return s
 }

@@ -30,6 +30,7 @@ import (
 	"murakumo/internal/host/hook"
 	"murakumo/internal/host/notify"
 	"murakumo/internal/host/route"
+	"murakumo/internal/host/started"
 	"murakumo/internal/host/vip"
 	"murakumo/internal/lib/task"
 	"murakumo/internal/lib/wake"
@@ -56,6 +57,7 @@ type Options struct {
 	Config  func() *config.Config
 	Program Program // runs verify and the program of a cloud; nil: real processes
 	Systemd Systemd
+	Started *started.List
 	// Watchdog is used only for an alias with a fence.
 	Watchdog Watchdog
 	// NewServer makes the server of a database; nil: the driver of its product.
@@ -173,7 +175,7 @@ func (d *Duties) EndUnused() {
 			x.DropVIPs()
 			d.VIPs.Ask(name, nil)
 			d.Leases.Remove(name)
-			d.stopOrphans(name)
+			d.stopOrphans(name, x.units.abandon())
 			d.Changed.Set()
 		}
 	}

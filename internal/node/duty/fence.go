@@ -69,7 +69,7 @@ func (f *fence) inherit(armedFor map[string]bool, armedByUs bool) {
 	f.examine()
 	for alias, armed := range armedFor {
 		f.guarded[alias] = armed && f.ours
-		f.State.NoteFenced(alias, armed && f.ours)
+		_ = f.Started.SetFenced(alias, armed && f.ours) // the next daemon would come here again
 	}
 }
 
@@ -122,7 +122,7 @@ func (f *fence) tend() time.Duration {
 	var err error
 	switch care {
 	case lease.Feed:
-		err = f.Watchdog.Feed()
+		err = f.feed(fed)
 	case lease.Starve:
 		f.Watchdog.Starve()
 	case lease.Disarm:
@@ -139,7 +139,6 @@ func (f *fence) tend() time.Duration {
 	for _, alias := range fed {
 		if armed, is := f.guarded[alias]; is && !armed && err == nil {
 			f.guarded[alias] = true
-			f.State.NoteFenced(alias, true)
 			f.Log.Info("fence: the watchdog is armed", "alias", alias, "timeout", f.timeout)
 		}
 	}
@@ -147,6 +146,15 @@ func (f *fence) tend() time.Duration {
 		return idleWatchdogEvery
 	}
 	return lease.Interval
+}
+
+// feed feeds the watchdog for aliases. It notes them first: however this daemon ends, the next one has to
+// know that the watchdog is its own, and which units it guards.
+func (f *fence) feed(aliases []string) (err error) {
+	for _, alias := range aliases {
+		err = cmp.Or(err, f.Started.SetFenced(alias, true))
+	}
+	return cmp.Or(f.Watchdog.Feed(), err)
 }
 
 // decide returns what to do with the watchdog, and the aliases that a feeding is for.

@@ -17,31 +17,28 @@ func (d *Duties) RunFence(ctx context.Context) error {
 	return d.fence.run(ctx)
 }
 
-// InheritUnits takes over the units and the watchdog of the last daemon. resumed reports that it has ended for a
-// restart, so that the state has all that it did. Call it before the first Apply.
-func (d *Duties) InheritUnits(cfg *config.Config, resumed bool) {
-	armed := map[string]bool{} // has the aliases to guard
+// InheritUnits takes over the units and the watchdog of the last daemon. Call it before the first Apply.
+func (d *Duties) InheritUnits(cfg *config.Config) {
 	for _, duty := range cfg.Duties {
 		if duty.Fence && d.State.Duty(duty.Name).IsOwing() {
-			// A crash can come before the state is on the disk.
-			armed[duty.Name] = !resumed && d.State.Started(duty.Name).Units == nil
-			d.State.NoteStarted(duty.Name, duty.Units)
+			d.Started.Add(duty.Name, duty.Units) // hooks of the last file may have started them
 		}
 	}
+	armed := map[string]bool{} // has the aliases to guard
 	ours := false
-	for _, alias := range d.State.AliasesWithUnits() {
-		duty, fenced := cfg.Duty(alias), d.State.Started(alias).Fenced || armed[alias]
+	for _, alias := range d.Started.Aliases() {
+		duty, fenced := cfg.Duty(alias), d.Started.Of(alias).Fenced
 		ours = ours || fenced
 		switch {
 		case duty == nil:
 			if fenced {
 				armed[alias] = true // without a lease, so the watchdog starves until the units are stopped
 			}
-			d.stopOrphans(alias)
+			d.stopOrphans(alias, nil)
 		case duty.Fence:
 			armed[alias] = fenced
 		default:
-			d.State.NoteFenced(alias, false)
+			_ = d.Started.SetFenced(alias, false) // the next daemon would come here again
 		}
 	}
 	if ours || cfg.HasFence() {

@@ -25,20 +25,28 @@ const (
 type orphans struct {
 	*shared
 	alias   string
+	after   <-chan struct{}              // the end of a start of the duty; nil: none runs
 	stuck   atomic.Pointer[problem.Unit] // the unit whose stop has failed
 	stopped atomic.Bool
 }
 
 // stopOrphans begins to stop the units of an alias without a duty, if any may run.
-func (d *Duties) stopOrphans(alias string) {
-	if d.State.Started(alias).Units != nil {
-		d.orphans.Add(alias, &orphans{shared: &d.shared, alias: alias})
+func (d *Duties) stopOrphans(alias string, after <-chan struct{}) {
+	if after != nil || d.Started.Has(alias) {
+		d.orphans.Add(alias, &orphans{shared: &d.shared, alias: alias, after: after})
 	}
 }
 
 // Run stops the units, the last one first, and tries until that has worked.
 func (o *orphans) Run(ctx context.Context) error {
-	names := o.State.Started(o.alias).Units
+	if o.after != nil {
+		select {
+		case <-o.after:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	names := o.Started.Of(o.alias).Names
 	o.Log.Warn("stopping units that the file no longer has", "alias", o.alias, "units", names)
 	for _, name := range slices.Backward(names) {
 		for err := o.Systemd.Stop(ctx, name); err != nil; err = o.Systemd.Stop(ctx, name) {
@@ -68,7 +76,7 @@ func (o *orphans) problems() []problem.Problem {
 // noteStopped ends the fence of an alias whose units are all stopped, and then forgets them.
 func (d *shared) noteStopped(ctx context.Context, alias string) {
 	d.fence.release(ctx, alias)
-	d.State.NoteStopped(alias)
+	d.Started.Remove(alias)
 }
 
 // AwaitStops gives units whose stop has failed some more attempts before the daemon ends. A mount can be busy

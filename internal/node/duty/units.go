@@ -42,6 +42,8 @@ type units struct {
 	// tenure ends all starts when a stop is ordered; nil: none was ordered since the last stop.
 	tenure    context.Context
 	endTenure context.CancelFunc
+	// startEnded is closed when the start that runs now has ended; nil: none runs.
+	startEnded chan struct{}
 
 	vipsErr error            // of the latest attempt to add the VIPs
 	busy    *problem.Problem // the unit that is started or stopped now
@@ -67,7 +69,7 @@ func (e unitError) Unwrap() error { return e.err }
 
 // newUnits returns the units of a duty that the last daemon has left in this state.
 func (x *Duty) newUnits(last catalog.Duty) *units {
-	wasStandby := last == catalog.DutyInactive && !x.State.Duty(x.name).IsOwing() && x.State.Started(x.name).Units == nil
+	wasStandby := last == catalog.DutyInactive && !x.State.Duty(x.name).IsOwing() && !x.Started.Has(x.name)
 	return &units{Duty: x, look: wake.New(), mayRun: !wasStandby, shouldRun: last == catalog.DutyActive}
 }
 
@@ -80,13 +82,9 @@ func (u *units) work(t failover.Transition) func(context.Context) error {
 	u.orders++
 	order := u.orders
 	if !starts {
-		u.shouldRun, u.down = false, nil
-		if u.tenure != nil {
-			u.endTenure()
-			u.tenure = nil
-		}
+		u.endStarts()
 	}
-	if len(names) == 0 && u.State.Started(u.name).Units == nil {
+	if len(names) == 0 && !u.Started.Has(u.name) {
 		u.mayRun, u.shouldRun = starts, starts // a reload can add units
 		return nil
 	}
@@ -99,11 +97,45 @@ func (u *units) work(t failover.Transition) func(context.Context) error {
 	}
 	tenure := u.tenure
 	return u.counted(func(ctx context.Context) error {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		defer context.AfterFunc(tenure, cancel)()
-		return u.start(ctx, order, t.Number, names)
+		return u.during(ctx, tenure, func(ctx context.Context) error { return u.start(ctx, order, t.Number, names) })
 	})
+}
+
+// during runs a start, as long as its tenure lasts.
+func (u *units) during(ctx, tenure context.Context, start func(context.Context) error) error {
+	ended := make(chan struct{})
+	note := func(running chan struct{}) {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		u.startEnded = running
+	}
+	note(ended)
+	defer close(ended)
+	defer note(nil)
+	if err := tenure.Err(); err != nil {
+		return unitError{err: err}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(tenure, cancel)()
+	return start(ctx)
+}
+
+// endStarts ends the start that runs, and those that wait. The caller holds mu.
+func (u *units) endStarts() {
+	u.shouldRun, u.down = false, nil
+	if u.tenure != nil {
+		u.endTenure()
+		u.tenure = nil
+	}
+}
+
+// abandon is for a duty that has ended. No unit starts when the channel is closed, or if it is nil.
+func (u *units) abandon() <-chan struct{} {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.endStarts()
+	return u.startEnded
 }
 
 // counted makes the watcher ignore what it sees during some work, and look after it.
@@ -125,7 +157,7 @@ func (u *units) counted(work func(context.Context) error) func(context.Context) 
 // start makes all units run, in their order. A unit never runs on without those before it: if an
 // earlier one has died, the later ones are stopped first.
 func (u *units) start(ctx context.Context, order int, transition uint64, names []string) error {
-	u.State.NoteStarted(u.name, names)
+	u.Started.Add(u.name, names)
 	if u.cfg.Load().Fence {
 		if err := u.fence.arm(ctx, u.name); err != nil {
 			return unitError{err: err}
@@ -189,7 +221,7 @@ func (u *units) noteVIPs(err error) {
 // stop stops all units, the last one first, also those that the file has lost since their start.
 // After a failure, the earlier ones stay: the later one may still need them.
 func (u *units) stop(ctx context.Context, order int, names []string) error {
-	for _, name := range slices.Backward(u.State.Started(u.name).With(names)) {
+	for _, name := range slices.Backward(u.Started.Of(u.name).With(names)) {
 		if err := u.change(ctx, problem.UnitStopping, u.Systemd.Stop, name); err != nil {
 			u.mu.Lock()
 			defer u.mu.Unlock()
@@ -243,7 +275,7 @@ func (u *units) unproven() bool {
 	cfg := u.cfg.Load()
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.mayRun && (len(cfg.Units) > 0 || u.State.Started(u.name).Units != nil)
+	return u.mayRun && (len(cfg.Units) > 0 || u.Started.Has(u.name))
 }
 
 // isStuck reports whether the latest stop has failed.

@@ -76,7 +76,7 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 	case err == nil:
 		u.shown, u.shownAfter, u.blind = seen, works, nil
 		if u.shouldRun && u.isSeenAtRest() {
-			u.State.NoteStarted(u.name, names) // one that a reload has added may have run before
+			u.Started.Add(u.name, names) // one that a reload has added may have run before
 			u.judge()
 		}
 	}

@@ -80,6 +80,7 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 	if err != nil {
 		return nil, fmt.Errorf("nothing was moved: %w", err)
 	}
+	unstopped := c.watchStop(ctx, o.Alias, from.Address)
 	steps := []control.Step{c.awaitMove(ctx, o.Alias, user, from.Address, target, slices.Concat(others, active), begin)}
 	if inCloud && !steps[0].Failed {
 		release() // the new host may fail while the cloud moves
@@ -91,7 +92,7 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 		steps = append(steps, warnings...)
 	}
 	release()
-	return append(steps, c.unstopped(ctx, o.Alias, from.Address)...), nil
+	return append(steps, unstopped()...), nil
 }
 
 // objection returns why a host that is ready should not get a duty, and whether a cloud moves its address.

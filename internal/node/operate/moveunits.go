@@ -24,9 +24,9 @@ func (c *Commands) awaitMove(ctx context.Context, alias, user string, from, to c
 		if !isOpen || ctx.Err() != nil || !time.Now().Before(end) {
 			return step
 		}
-		busy := c.problemText(ctx, alias, from, problem.UnitStopping.Code)
+		busy, _ := c.problemText(ctx, alias, from, problem.UnitStopping.Code)
 		if busy == "" {
-			busy = c.problemText(ctx, alias, to, problem.UnitStarting.Code)
+			busy, _ = c.problemText(ctx, alias, to, problem.UnitStarting.Code)
 		}
 		if busy != "" {
 			control.Tell(ctx, control.Step{Alias: alias, Text: busy})
@@ -36,33 +36,67 @@ func (c *Commands) awaitMove(ctx context.Context, alias, user string, from, to c
 	}
 }
 
-// unstopped returns a failed step if a unit did not stop on the host that has released an alias.
-func (c *Commands) unstopped(ctx context.Context, alias string, host catalog.Owner) []control.Step {
-	text := c.problemText(ctx, alias, host, problem.UnitStopFails.Code)
-	if text == "" {
+// watchStop is unstopped for a host that may be gone when the move has ended: with a fence, a failed stop
+// resets it. So it is asked all along. The caller has to call the result.
+func (c *Commands) watchStop(ctx context.Context, alias string, host catalog.Owner) (unstopped func() []control.Step) {
+	moved, failure := make(chan struct{}), make(chan string)
+	go func() {
+		last := ""
+		for asks := true; asks; {
+			select {
+			case <-moved:
+				asks = false
+			case <-time.After(time.Second):
+			}
+			if text, responds := c.problemText(ctx, alias, host, problem.UnitStopFails.Code); responds {
+				last = text
+			} else if last != "" {
+				break // after a reset, it knows nothing of that
+			}
+		}
+		failure <- last
+	}()
+	return func() []control.Step {
+		close(moved)
+		return notStopped(alias, <-failure)
+	}
+}
+
+// unstopped returns a failed step if a unit did not stop on this host, which has released an alias.
+func (c *Commands) unstopped(ctx context.Context, alias string) []control.Step {
+	text, _ := c.problemText(ctx, alias, c.View().Self(), problem.UnitStopFails.Code)
+	return notStopped(alias, text)
+}
+
+func notStopped(alias, why string) []control.Step {
+	if why == "" {
 		return nil
 	}
-	return []control.Step{{Alias: alias, Text: "NOT STOPPED: " + text, Failed: true}}
+	return []control.Step{{Alias: alias, Text: "NOT STOPPED: " + why, Failed: true}}
 }
 
 // problemText returns the words of a problem that a host has now, "" if it has none or does not respond.
-func (c *Commands) problemText(ctx context.Context, alias string, host catalog.Owner, code problem.Code) string {
+func (c *Commands) problemText(ctx context.Context, alias string, host catalog.Owner, code problem.Code) (_ string, responds bool) {
 	var all []problem.Problem
 	if host == c.View().Self() {
 		all = c.facts().Problems
 	} else {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		all = c.askFacts(ctx, host, hostFacts{}).facts.Problems
+		answer := c.askFacts(ctx, host, hostFacts{})
+		if answer.missed > 0 {
+			return "", false
+		}
+		all = answer.facts.Problems
 	}
 	for _, folded := range all {
 		for _, p := range folded.Unfold() {
 			if p.Code == code && p.Alias == alias {
-				return p.Words(c.label(host), "").Text()
+				return p.Words(c.label(host), "").Text(), true
 			}
 		}
 	}
-	return ""
+	return "", true
 }
 
 // takeoverFailure returns what has failed on a host that could not take over an alias.

@@ -274,7 +274,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 	}
 	for i, name := range moving {
 		steps[i] = c.confirm(ctx, name, catalog.Owner{}, begin)
-		steps = append(steps, c.unstopped(ctx, name, c.View().Self())...)
+		steps = append(steps, c.unstopped(ctx, name)...)
 	}
 	return steps, nil
 }

@@ -322,6 +322,7 @@ func (h *Host) boot() *process {
 		NewServer: h.serverFactory(p),
 		Systemd:   fakeSystemd{h, p},
 		Watchdog:  &fakeWatchdog{host: h, process: p},
+		Started:   fakeStore{h, p},
 		LinkUp: func() bool {
 			h.mu.Lock()
 			defer h.mu.Unlock()

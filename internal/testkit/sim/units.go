@@ -65,6 +65,7 @@ func (w Watchdog) IsArmed() bool { return w.timer != nil }
 type machine struct {
 	units    map[string]*Unit
 	watchdog Watchdog
+	started  []byte // the list of started units
 }
 
 func (m *machine) unit(name string) *Unit {
@@ -141,7 +142,7 @@ func (h *Host) tell(verb, unit string) {
 	h.c.story.mu.Lock()
 	defer h.c.story.mu.Unlock()
 	h.c.story.lines = append(h.c.story.lines, line)
-	if overlaps && verb == "starts" {
+	if overlaps && verb == "starts" && slices.Contains(Units, unit) {
 		h.c.story.overlaps = append(h.c.story.overlaps, time.Now().Format("15:04:05.000 ")+line)
 	}
 }
@@ -246,6 +247,27 @@ func (s fakeSystemd) job(ctx context.Context, name, verb string, to systemd.Stat
 	return nil
 }
 
+// fakeStore is a file in memory, which a power failure removes.
+type fakeStore struct {
+	host    *Host
+	process *process
+}
+
+func (s fakeStore) Read() ([]byte, error) {
+	s.host.mu.Lock()
+	defer s.host.mu.Unlock()
+	return s.host.machine.started, nil
+}
+
+func (s fakeStore) Write(data []byte) error {
+	s.host.mu.Lock()
+	defer s.host.mu.Unlock()
+	if s.process.died.Load() == nil {
+		s.host.machine.started = data
+	}
+	return nil
+}
+
 type fakeWatchdog struct {
 	host    *Host
 	process *process
@@ -321,6 +343,7 @@ func (h *Host) closeWatchdog() {
 func (h *Host) powerOff() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.machine.started = nil
 	for _, u := range h.machine.units {
 		u.State = systemd.Stopped
 	}

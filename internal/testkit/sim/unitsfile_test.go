@@ -29,6 +29,22 @@ func busyFor(h *sim.Host, d time.Duration) {
 	time.AfterFunc(d, func() { h.EditUnit("mount", func(u *sim.Unit) { u.StopFails = "" }) })
 }
 
+// addSecondService gives a host another service with a fence, which no other host has.
+func addSecondService(t *testing.T, h *sim.Host) {
+	h.Edit(func(cfg *config.Config) {
+		alias, duty := cfg.Aliases[0], cfg.Duties[0]
+		alias.Name, duty.Name, duty.VIPs, duty.Units = "second", "second", nil, []string{"other"}
+		cfg.Aliases, cfg.Duties = append(slices.Clone(cfg.Aliases), alias), append(slices.Clone(cfg.Duties), duty)
+	})
+	rereads["reload"](t, h)
+	time.Sleep(30 * time.Second)
+	h.EditUnit("other", func(u *sim.Unit) {
+		if u.State != systemd.Running {
+			t.Error("the second service has not started")
+		}
+	})
+}
+
 // TestFenceOfRemovedUnit: units that have left the list stop with the others, before the next host starts its own.
 func TestFenceOfRemovedUnit(t *testing.T) {
 	for way, reread := range rereads {
@@ -70,24 +86,28 @@ func TestFenceOfRemovedService(t *testing.T) {
 	}
 }
 
+// TestFenceOfServiceRemovedInStart: a reload removes the duty while its first unit starts. The later ones do not start.
+func TestFenceOfServiceRemovedInStart(t *testing.T) {
+	withUnits(t, true, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		h := c.Hosts[1]
+		h.EditUnit("disk", func(u *sim.Unit) { u.StartTakes = 5 * time.Second })
+		beginTakeover(c, h)
+		h.Edit(func(cfg *config.Config) { cfg.Duties = nil })
+		rereads["reload"](t, h)
+		time.Sleep(time.Minute)
+		h.Shutdown()
+		wantResets(t, c, 0, 0, 0)
+		return c.Hosts[2]
+	})
+}
+
 // TestFenceOfTwoServices: the units of a removed service do not stop. Its host is reset, although it has the lease of another one.
 func TestFenceOfTwoServices(t *testing.T) {
 	for way, reread := range rereads {
 		t.Run(way, func(t *testing.T) {
 			withUnits(t, true, func(t *testing.T, c *sim.Cluster) *sim.Host {
 				h := c.Hosts[0]
-				h.Edit(func(cfg *config.Config) {
-					alias, duty := cfg.Aliases[0], cfg.Duties[0]
-					alias.Name, duty.Name, duty.VIPs, duty.Units = "second", "second", nil, []string{"other"}
-					cfg.Aliases, cfg.Duties = append(slices.Clone(cfg.Aliases), alias), append(slices.Clone(cfg.Duties), duty)
-				})
-				rereads["reload"](t, h)
-				time.Sleep(30 * time.Second)
-				h.EditUnit("other", func(u *sim.Unit) {
-					if u.State != systemd.Running {
-						t.Error("the second service has not started")
-					}
-				})
+				addSecondService(t, h)
 				busyFor(h, 30*time.Second)
 				h.Edit(func(cfg *config.Config) {
 					cfg.Aliases, cfg.Duties, cfg.HealthChecks = cfg.Aliases[len(cfg.Aliases)-1:], cfg.Duties[1:], nil

@@ -1,0 +1,129 @@
+// Package started remembers which units may run on this machine. The next daemon cannot take them from
+// the file of the operator, which may have changed.
+//
+// A change is stored before its method returns, so a crash loses none. That waits for no disk: the list
+// is in /run, where it ends with the boot, as the units do.
+package started
+
+import (
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+)
+
+// Units are those of an alias that were started, and are not proved to be stopped.
+type Units struct {
+	// Names are in the order of their start.
+	Names []string `json:"units"`
+	// Fenced reports that the watchdog may be armed for them.
+	Fenced bool `json:"fenced,omitempty"`
+}
+
+// With returns the started units and these. A new one comes after the one that it follows in names.
+func (u Units) With(names []string) []string {
+	all, next := slices.Clone(u.Names), 0
+	for _, name := range names {
+		if i := slices.Index(all, name); i >= 0 {
+			next = max(next, i+1)
+			continue
+		}
+		all, next = slices.Insert(all, next, name), next+1
+	}
+	return all
+}
+
+// Store keeps data until this machine stops. Read returns nil if there are none.
+type Store interface {
+	Read() ([]byte, error)
+	Write([]byte) error
+}
+
+// List has the started units of all aliases.
+type List struct {
+	store Store
+	log   *slog.Logger
+
+	mu      sync.Mutex // guards what follows
+	all     map[string]Units
+	failure error // of the latest write
+}
+
+// Open returns the list that an earlier daemon has left in this boot, or an empty one.
+func Open(store Store, log *slog.Logger) *List {
+	l := &List{store: store, log: log}
+	data, err := store.Read()
+	if data != nil && err == nil {
+		err = json.Unmarshal(data, &l.all)
+	}
+	if err != nil {
+		log.Error("cannot read which units the last daemon has started; stop those by hand that the file no longer has", "error", err)
+	}
+	if l.all == nil {
+		l.all = map[string]Units{}
+	}
+	return l
+}
+
+// Of returns the started units of an alias.
+func (l *List) Of(alias string) Units {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.all[alias]
+}
+
+// Has reports whether an alias has started units.
+func (l *List) Has(alias string) bool { return l.Of(alias).Names != nil }
+
+// Aliases returns those that have started units.
+func (l *List) Aliases() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Sorted(maps.Keys(l.all))
+}
+
+// Add adds units to those of an alias.
+func (l *List) Add(alias string, names []string) {
+	_ = l.change(alias, func(u *Units) { u.Names = u.With(names) }) // only a fence depends on it
+}
+
+// SetFenced notes whether the watchdog may be armed for the units of an alias. After an error, the
+// next daemon may not know of them.
+func (l *List) SetFenced(alias string, fenced bool) error {
+	return l.change(alias, func(u *Units) { u.Fenced = fenced })
+}
+
+// Remove notes that all units of an alias are stopped.
+func (l *List) Remove(alias string) {
+	_ = l.change(alias, func(u *Units) { u.Names = nil }) // the next daemon would stop them again
+}
+
+// change edits the units of an alias. It writes the list if that is news, or if the last write has failed.
+func (l *List) change(alias string, edit func(*Units)) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	was := l.all[alias]
+	now := was
+	edit(&now)
+	if l.all[alias] = now; len(now.Names) == 0 {
+		now = Units{}
+		delete(l.all, alias)
+	}
+	if len(now.Names) == len(was.Names) && now.Fenced == was.Fenced && l.failure == nil {
+		return nil
+	}
+	data, err := json.Marshal(l.all)
+	if err == nil {
+		err = l.store.Write(data)
+	}
+	if err != nil {
+		if l.failure == nil {
+			l.log.Error("cannot note which units are started, so the next daemon knows only those in its file", "error", err)
+		}
+		err = fmt.Errorf("cannot note which units are started: %w", err)
+	}
+	l.failure = err
+	return err
+}
