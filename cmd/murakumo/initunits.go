@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/check/expr"
 	"murakumo/internal/config"
 	"murakumo/internal/host/systemd"
+	"murakumo/internal/host/watchdog"
 )
 
 // This file checks the flags --unit and --fence.
@@ -54,6 +55,12 @@ func (c *initCommand) checkUnitFlags(ctx context.Context) error {
 		if u.Missing != "" {
 			return fmt.Errorf("nothing was changed, because the unit %s cannot start here: %s", u.Name, u.Missing)
 		}
+	}
+	if c.Fence == "" {
+		return nil
+	}
+	if _, err := watchdog.First().Examine(); err != nil {
+		return fmt.Errorf("nothing was changed, because this host has no watchdog for --fence: %w. Load the driver of its watchdog, or softdog, without nowayout", err)
 	}
 	return nil
 }

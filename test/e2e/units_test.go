@@ -326,6 +326,7 @@ func (l *unitLab) breakUnit(t *testing.T) {
 // lackWatchdog adds a service with a fence to hosts that have no watchdog.
 func (l *unitLab) lackWatchdog(t *testing.T) {
 	h := l.standby
+	h.prints(t, "! murakumo init --service mail --unit spool --fence watchdog 2>&1", "nothing was changed, because this host has no watchdog")
 	h.shell(t, `mkdir -p /etc/murakumo.d; echo 'alias: {name: mail, exclusive: true, units: spool, fence: watchdog}' >/etc/murakumo.d/mail.yml
 		systemctl restart murakumo`)
 	l.active.prints(t, "mrkmctl status", h.Name+" has no watchdog for the fence of mail")

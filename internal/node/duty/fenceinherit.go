@@ -20,7 +20,7 @@ func (d *Duties) RunFence(ctx context.Context) error {
 // InheritUnits takes over the units and the watchdog of the last daemon. Call it before the first Apply.
 func (d *Duties) InheritUnits(cfg *config.Config) {
 	for _, duty := range cfg.Duties {
-		if duty.Fence && d.State.Duty(duty.Name).IsOwing() {
+		if duty.Fence && d.State.Duty(duty.Name).IsOwing() && !d.Started.Has(duty.Name) {
 			d.Started.Add(duty.Name, duty.Units) // hooks of the last file may have started them
 		}
 	}

@@ -76,8 +76,7 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 	case err == nil:
 		u.shown, u.shownAfter, u.blind = seen, works, nil
 		if u.shouldRun && u.isSeenAtRest() {
-			u.Started.Add(u.name, names) // one that a reload has added may have run before
-			u.judge()
+			u.judge(u.expected())
 		}
 	}
 	if u.missing() != obstacle {
@@ -92,15 +91,29 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 // isSeenAtRest reports whether the daemon has neither started nor stopped a unit since before the latest look. The caller holds mu.
 func (u *units) isSeenAtRest() bool { return !u.working && u.shownAfter == u.works }
 
+// expected returns the units that have to run. A mistake in a new file must not stop a service that works: as
+// long as one of its units cannot start, only those count that have run. The caller holds mu.
+func (u *units) expected() []systemd.Unit {
+	if u.missing() == "" {
+		return u.shown
+	}
+	started := u.Started.Of(u.name).Names
+	return slices.DeleteFunc(slices.Clone(u.shown), func(unit systemd.Unit) bool {
+		return unit.State == systemd.Stopped && !slices.Contains(started, unit.Name)
+	})
+}
+
 // judge finds the first unit that does not run, or that systemd has restarted since the last look. A unit with a
 // job is not dead: an operator restarts it, for example. The caller holds mu.
-func (u *units) judge() {
+func (u *units) judge(expected []systemd.Unit) {
 	before, was := u.restarts, u.down
 	u.restarts, u.down = map[string]int{}, nil
-	for _, unit := range u.shown {
-		u.restarts[unit.Name] = unit.Restarts
+	var names []string
+	for _, unit := range expected {
+		u.restarts[unit.Name], names = unit.Restarts, append(names, unit.Name)
 	}
-	for _, unit := range u.shown {
+	u.Started.Add(u.name, names) // one that a reload has added may have run before
+	for _, unit := range expected {
 		restarts, known := before[unit.Name]
 		reason := cmp.Or(unit.Reason, "it does not run")
 		switch {

@@ -204,6 +204,7 @@ func settings(cfg *config.Config) map[string]string {
 		all[doctor.TakeoverAfter.Of(d.Name)] = d.TakeoverAfter.String()
 		all[doctor.Exclusive.Of(d.Name)] = strconv.FormatBool(d.Exclusive)
 		if len(d.Units) > 0 { // their names may differ between distributions
+			all[doctor.Units.Of(d.Name)] = strconv.Itoa(len(d.Units))
 			all[doctor.Fence.Of(d.Name)] = map[bool]string{true: "watchdog"}[d.Fence]
 		}
 		var vips []string

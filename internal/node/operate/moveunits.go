@@ -2,14 +2,15 @@ package operate
 
 import (
 	"context"
-	"slices"
 	"time"
 
-	"murakumo/internal/config"
+	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/node/duty"
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/doctor"
 )
 
 // This file has what units add to a move: they take their own time, and their stop can fail.
@@ -77,32 +78,32 @@ func notStopped(alias, why string) []control.Step {
 
 // problemText returns the words of a problem that a host has now, "" if it has none or does not respond.
 func (c *Commands) problemText(ctx context.Context, alias string, host catalog.Owner, code problem.Code) (_ string, responds bool) {
-	var all []problem.Problem
-	if host == c.View().Self() {
-		all = c.facts().Problems
-	} else {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		defer cancel()
-		answer := c.askFacts(ctx, host, hostFacts{})
-		if answer.missed > 0 {
-			return "", false
-		}
-		all = answer.facts.Problems
-	}
-	for _, folded := range all {
+	facts, responds := c.factsNow(ctx, host)
+	for _, folded := range facts.Problems {
 		for _, p := range folded.Unfold() {
 			if p.Code == code && p.Alias == alias {
 				return p.Words(c.label(host), "").Text(), true
 			}
 		}
 	}
-	return "", true
+	return "", responds
 }
 
 // takeoverFailure returns what has failed on a host that could not take over an alias.
-func (c *Commands) takeoverFailure(alias string) string {
-	if slices.ContainsFunc(c.Config().Duties, func(d config.Duty) bool { return d.Name == alias && len(d.Units) > 0 }) {
+func (c *Commands) takeoverFailure(ctx context.Context, alias string, host catalog.Owner) string {
+	if facts, _ := c.factsNow(ctx, host); facts.Settings[doctor.Units.Of(alias)] != "" {
 		return "the start of the service fails"
 	}
 	return "on-activate fails"
+}
+
+// factsNow asks a host, which can be this one.
+func (c *Commands) factsNow(ctx context.Context, host catalog.Owner) (_ doctor.Facts, responds bool) {
+	if host == c.View().Self() {
+		return c.facts(), true
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	facts, _, err := duty.FactsRequest.Reach(ctx, c.Peers, host, call.Nothing{})
+	return facts, err == nil
 }

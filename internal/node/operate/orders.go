@@ -317,7 +317,7 @@ func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owne
 			case n.Refused && n.Address == wanted:
 				return control.Step{Alias: name, Text: "NOT MOVED, because the arbiter does not let " + n.Label() + " become active: mrkmctl arbiter", Failed: true}
 			case n.Role == roster.Failed && n.Address == wanted:
-				return control.Step{Alias: name, Text: "NOT MOVED, because " + c.takeoverFailure(name) + " on " + n.Label() + ". Another host takes over again: mrkmctl why " + name, Failed: true}
+				return control.Step{Alias: name, Text: "NOT MOVED, because " + c.takeoverFailure(ctx, name, n.Address) + " on " + n.Label() + ". Another host takes over again: mrkmctl why " + name, Failed: true}
 			case n.Role == roster.Active && (n.Address == wanted || !wanted.IsValid() && !n.Own):
 				return control.Step{Alias: name, Text: fmt.Sprintf("%s is active, %.1f s after the command", n.Label(), time.Since(begin).Seconds())}
 			case n.Role == roster.Starting, n.Role == roster.Stopping:

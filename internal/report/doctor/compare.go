@@ -21,6 +21,7 @@ const (
 	TakeoverAfter Setting = "takeover-after"
 	Exclusive     Setting = "exclusive"
 	Fence         Setting = "fence"
+	Units         Setting = "the number of units"
 	VIP           Setting = "vip"
 	Cloud         Setting = "cloud"
 	AliasOfVIP    Setting = "alias"
@@ -46,6 +47,17 @@ func (x *search) settings() {
 			note(h, key, value)
 		}
 	}
+	for _, s := range x.Services {
+		key := Units.Of(s.Name)
+		if hosts[key] == nil {
+			continue
+		}
+		for _, h := range x.telling() { // one without units says nothing of them
+			if h.Facts.Settings[Form.Of(s.Name)] != "" && h.Facts.Settings[key] == "" {
+				note(h, key, "")
+			}
+		}
+	}
 	maps.DeleteFunc(hosts, func(_ string, values map[string][]string) bool { return len(values) < 2 })
 	differs := func(row problem.Typed[problem.Difference], key, alias string) {
 		var values []string
@@ -66,6 +78,7 @@ func (x *search) settings() {
 		differs(problem.DutyDiffers, Form.Of(s.Name), s.Name)
 		differs(problem.DutyDiffers, VIP.Of(s.Name), s.Name)
 		differs(problem.DutyDiffers, Cloud.Of(s.Name), s.Name)
+		differs(problem.Differs, Units.Of(s.Name), s.Name)
 		differs(problem.Differs, TakeoverAfter.Of(s.Name), s.Name)
 		for _, c := range s.Candidates {
 			for _, a := range c.Addresses {

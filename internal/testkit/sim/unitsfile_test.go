@@ -64,6 +64,42 @@ func TestFenceOfRemovedUnit(t *testing.T) {
 	}
 }
 
+// TestUnitsWithTypo: a new file that names a missing unit leaves the service alone. When that is corrected, the unit starts in its place.
+func TestUnitsWithTypo(t *testing.T) {
+	for _, way := range []string{"reload", "restart"} {
+		t.Run(way, func(t *testing.T) {
+			withUnits(t, true, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				h := c.Hosts[0]
+				h.EditUnit("typo", func(u *sim.Unit) { u.Missing, u.StartFails = "it is not installed", "it is not installed" })
+				h.Edit(func(cfg *config.Config) { cfg.Duties[0].Units = []string{"disk", "new", "typo", "mount", "server"} })
+				rereads[way](t, h)
+				time.Sleep(time.Minute)
+				wantStory(t, c)
+				wantInWhy(t, c.Hosts[1], "has been active on server-01", "the unit typo of "+sim.Service+" cannot start on server-01")
+
+				h.Edit(func(cfg *config.Config) { cfg.Duties[0].Units = []string{"disk", "mount", "new", "server"} })
+				rereads[way](t, h)
+				time.Sleep(10 * time.Second)
+				wantStory(t, c, "1 stops server at the VIP, 1 starts new at the VIP, 1 starts server at the VIP")
+				return h
+			})
+		})
+	}
+}
+
+// TestUnitsDiffer: a standby that would start fewer units, or none, is a problem while all works.
+func TestUnitsDiffer(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		for i, units := range [][]string{sim.Units[2:], nil} {
+			c.Hosts[i+1].Edit(func(cfg *config.Config) { cfg.Duties[0].Units = units })
+			rereads["reload"](t, c.Hosts[i+1])
+		}
+		time.Sleep(30 * time.Second)
+		wantInWhy(t, c.Hosts[0], "the number of units of "+sim.Service+" differs: 1 on server-02; 3 on server-01; none on server-03")
+		return c.Hosts[0]
+	})
+}
+
 // TestFenceOfRemovedService: a file that lacks the service, or only its duty, stops the units, and resets nothing.
 func TestFenceOfRemovedService(t *testing.T) {
 	for way, reread := range rereads {
