@@ -21,22 +21,26 @@ func Answered(err error) error { return answeredError{err} }
 func IsAnswered(err error) bool { return errors.As(err, new(answeredError)) }
 
 type (
-	notesAnswers struct{}
-	answerFlag   struct{}
+	isTester   struct{}
+	answerFlag struct{}
 )
 
-// NotingAnswers returns a context in which probes mark their errors for [IsAnswered].
-func NotingAnswers(ctx context.Context) context.Context {
-	return context.WithValue(ctx, notesAnswers{}, true)
+// AsTester returns a context in which probes stand for a client: whatever refuses them is a failure, and only
+// a fault of this host has [ErrUnknown]. They mark their errors for [IsAnswered].
+func AsTester(ctx context.Context) context.Context {
+	return context.WithValue(ctx, isTester{}, true)
 }
 
-// runNotingAnswer runs the probe of one check, and marks its error if ctx asks for that.
-func runNotingAnswer(ctx context.Context, probe Probe) error {
-	if ctx.Value(notesAnswers{}) == nil {
+// runOne runs the probe of one check, as a tester if ctx asks for that.
+func runOne(ctx context.Context, probe Probe) error {
+	if ctx.Value(isTester{}) == nil {
 		return probe(ctx)
 	}
 	var answered atomic.Bool
 	err := probe(context.WithValue(ctx, answerFlag{}, &answered))
+	if errors.Is(err, errFull) {
+		return Answered(errors.New(err.Error()))
+	}
 	if err != nil && answered.Load() {
 		return Answered(err)
 	}

@@ -19,7 +19,7 @@ func TestIsAnswered(t *testing.T) {
 		fmt.Sprintf("http_get '/', [200], %d", shut):                         false,
 		fmt.Sprintf("http_get('/', [404], %d) && tcp_check(%d)", open, shut): false,
 	} {
-		if err := compile(t, script)(NotingAnswers(t.Context())); err == nil || IsAnswered(err) != want {
+		if err := compile(t, script)(AsTester(t.Context())); err == nil || IsAnswered(err) != want {
 			t.Errorf("%s: got %v, want an error for which IsAnswered is %v", script, err, want)
 		}
 	}

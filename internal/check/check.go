@@ -30,8 +30,14 @@ import (
 // ErrUnknown is in the error of a probe that cannot tell whether the service works.
 var ErrUnknown = expr.ErrUnknown
 
-// cannotTell marks an error as one that does not show whether the service works.
+// cannotTell marks a fault of this host that keeps a check from asking the service.
 func cannotTell(err error) error { return rewordedError{err.Error(), ErrUnknown} }
+
+// errFull is in the refusal of a server that has no room for another client.
+var errFull = fmt.Errorf("the server is full: %w", ErrUnknown)
+
+// serverFull marks such a refusal. The server lives, so a health check cannot tell. For a client, it is a failure: see [AsTester].
+func serverFull(err error) error { return rewordedError{err.Error(), errFull} }
 
 // A Probe runs a check once. It returns nil for success, and an error with [ErrUnknown] if it cannot tell. An error for failure
 // says what was tried, on which address, and what the response was, but contains
@@ -60,7 +66,7 @@ func CompileAt(s *expr.Script, service netip.AddrPort, env ...string) Probe {
 			if argv := c.Program(); argv != nil {
 				return runProgram(ctx, argv, env, new(outputHead))
 			}
-			return redact(c.Secrets(), runNotingAnswer(ctx, newProbe[c.Name](c)))
+			return redact(c.Secrets(), runOne(ctx, newProbe[c.Name](c)))
 		}))
 	}
 }

@@ -89,6 +89,15 @@ func cannotSay(t testing.TB, p Probe, parts ...string) {
 	}
 }
 
+// findsFull expects the refusal of a full server: a health check cannot tell, and a client has failed.
+func findsFull(t testing.TB, p Probe, parts ...string) {
+	t.Helper()
+	cannotSay(t, p, parts...)
+	if err := p(AsTester(t.Context())); errors.Is(err, ErrUnknown) || !IsAnswered(err) {
+		t.Errorf("for a client, this is no refusal: %v", err)
+	}
+}
+
 // timesOut expects a probe to return at its deadline, whatever it waits for.
 func timesOut(t testing.TB, p Probe) {
 	t.Helper()

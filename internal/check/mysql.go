@@ -86,7 +86,7 @@ func mysqlProbe(c expr.Call, db string, f func(context.Context, driver.Conn, *pa
 		default:
 			refused, _ := errors.AsType[*mysql.MySQLError](err)
 			if err = errors.New(shorten(err.Error())); refused != nil && slices.Contains(mysqlFull, refused.Number) {
-				err = cannotTell(err)
+				err = serverFull(err)
 			}
 		}
 		return validator.tlsErr, fmt.Errorf("mysql at %s: %w", address, err)

@@ -95,7 +95,7 @@ func TestMariaDB(t *testing.T) {
 	cfg.User, cfg.Passwd = "few", "hunter2"
 	cfg.DialFunc = func(context.Context, string, string) (net.Conn, error) { return held, nil }
 	err = mysqlLogin(t.Context(), cfg, func(context.Context, driver.Conn) error {
-		cannotSay(t, m.check(t, "mysql_check 'few', 'hunter2', SERVER"), "Error 1226 (42000): User 'few' has exceeded the 'max_user_connections' resource")
+		findsFull(t, m.check(t, "mysql_check 'few', 'hunter2', SERVER"), "Error 1226 (42000): User 'few' has exceeded the 'max_user_connections' resource")
 		return nil
 	})
 	if err != nil {
@@ -319,6 +319,9 @@ func TestMySQLResponses(t *testing.T) {
 			fails(t, p, c.want, "mysql at 127.0.0.1:"+itoa(port)+": ")
 			if err := p(t.Context()); err == nil || strings.Contains(err.Error(), "hunter2") || errors.Is(err, ErrUnknown) != (c.name == "full") {
 				t.Errorf("%v", err)
+			}
+			if c.name == "full" {
+				findsFull(t, p)
 			}
 		})
 	}

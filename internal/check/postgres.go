@@ -185,7 +185,7 @@ func postgresError(err error) error {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		err = errors.New(shorten(e.Error()))
 		if e.Code == "53300" { // too_many_connections
-			return cannotTell(err)
+			return serverFull(err)
 		}
 		return err
 	}

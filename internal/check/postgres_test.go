@@ -68,7 +68,7 @@ func TestPostgres(t *testing.T) {
 		}
 	}
 
-	cannotSay(t, p.check(t, "postgres_check 'nobody', nil, SERVER"), `FATAL: too many connections for role "nobody" (SQLSTATE 53300)`)
+	findsFull(t, p.check(t, "postgres_check 'nobody', nil, SERVER"), `FATAL: too many connections for role "nobody" (SQLSTATE 53300)`)
 
 	t.Run("roles", func(t *testing.T) { postgresRoles(t, p, replica) })
 

@@ -165,7 +165,7 @@ func (c *redisClient) readReply() (string, error) {
 	case '-':
 		err := errors.New(shorten(text))
 		if text == "ERR max number of clients reached" {
-			return "", cannotTell(err)
+			return "", serverFull(err)
 		}
 		return "", err
 	case '$':

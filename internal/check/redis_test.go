@@ -66,7 +66,7 @@ func TestRedis(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cannotSay(t, check("redis_check OPEN"), "ERR max number of clients reached")
+	findsFull(t, check("redis_check OPEN"), "ERR max number of clients reached")
 	held.Close()
 
 	p := check("redis_check MASTER, 'hunter2', 'master'")

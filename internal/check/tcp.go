@@ -53,7 +53,7 @@ func refusingGreeting(ctx context.Context, conn net.Conn) error {
 	code := binary.LittleEndian.Uint16(packet[5:])
 	err = fmt.Errorf("the server at %v refuses clients: error %d: %s", conn.RemoteAddr(), code, shorten(string(packet[head:n])))
 	if code == tooManyConnections {
-		return cannotTell(err)
+		return serverFull(err)
 	}
 	return err
 }

@@ -39,7 +39,7 @@ func newPair(t *testing.T) *databases {
 func (l *lab) startPool(t *testing.T, ns, settings string) *process {
 	t.Helper()
 	file := filepath.Join(l.dir, ns+".ini")
-	write(t, file+".users", `"postgres" ""`+"\n", 0o644)
+	write(t, file+".users", `"postgres" ""`+"\n"+`"app" ""`+"\n", 0o644)
 	write(t, file, settings+"\nlisten_addr = *\nunix_socket_dir =\nauth_type = trust\nauth_file = "+file+".users\n", 0o644)
 	return start(t, l.life, "pgbouncer", file+".log", in(ns, "/usr/sbin/pgbouncer", "-u", "postgres", file))
 }
@@ -163,4 +163,57 @@ func TestPoolBesideDatabase(t *testing.T) {
 	d.powerOff(t, one)
 	wait(t, "the other host takes over", settle, isPrimary(two))
 	d.missing(t, two, time.Time{})
+}
+
+// TestFullForClients: the client check of the manual finds a full pool, and one at the server a role without
+// a free connection. The health checks pass, and nothing moves.
+func TestFullForClients(t *testing.T) {
+	needs.OnlySoak(t)
+	parallel(t)
+	d := newPair(t)
+	defer d.keepFailed(t)
+	one, two := d.data[0], d.data[1]
+	d.servers[0].query(t, "CREATE ROLE app LOGIN")
+	reload := func(old, next string) {
+		for _, h := range d.data {
+			h.edit(t, old, next)
+			kill([]int{h.daemon.cmd.Process.Pid}, syscall.SIGHUP)
+		}
+	}
+	proven := func(other string) (fingerprint string) {
+		until(t, "the client check succeeds", settle, func() string {
+			state, _ := os.ReadFile(filepath.Join(two.dir, "lib", "murakumo", "state.json"))
+			_, rest, _ := strings.Cut(string(state), "proven_checks")
+			if fingerprint, _, _ = strings.Cut(rest, "}"); fingerprint == other {
+				return string(state)
+			}
+			return ""
+		})
+		return fingerprint
+	}
+	for _, h := range d.data {
+		d.startPool(t, h.ns, "[databases]\n* = host="+h.addr+"\n[pgbouncer]\npool_mode = transaction\nmax_client_conn = 3")
+	}
+	key, check, _ := strings.Cut(clientSettings(t, "client-check"), ": ")
+	reload("name: db,", fmt.Sprintf("name: db, %s, %s: %q,", clientSettings(t, "check"), key, check))
+	first := proven("")
+
+	var idle []*process
+	for i := range 3 {
+		idle = append(idle, start(t, t, "idle", filepath.Join(d.dir, fmt.Sprint("idle", i, ".log")), in(two.ns, "sh", "-c",
+			`until psql -XqU app -h "$0" -p 6432 postgres -c 'SELECT pg_sleep(600)'; do sleep 0.1; done`, vip)))
+	}
+	t.Log(one.says(t, two.name+" cannot reach db … max_client_conn", "status"))
+	for _, p := range idle {
+		p.kill()
+	}
+
+	reload(", 6432", "")
+	proven(first)
+	d.servers[0].query(t, "ALTER ROLE app CONNECTION LIMIT 0")
+	t.Log(one.says(t, two.name+` cannot reach db … too many connections for role "app"`, "status"))
+	one.says(t, "degraded for … max_client_conn … too many connections", "why", "db", "--since", "1h")
+	if d.observer.holder() != one {
+		t.Error("the primary has moved")
+	}
 }

@@ -12,13 +12,13 @@ var (
 	Unreached = Define[Tests](Row{
 		Code: "unreached", Kind: KindService, Severity: Critical, Clients: AllClients,
 		Title: "other hosts cannot reach {alias} on {host}", Reason: "{detail}",
-		Remedy: "Look at the firewall of {host}, whether the service listens at {address}, at the route there, and for another machine with that address. " +
+		Remedy: "Look whether the service hangs or does not listen at {address}, at the firewall of {host}, at the route there, and for another machine with that address. " +
 			"There is no automatic failover for this. To try another host: mrkmctl move {alias}",
 	})
 	PartlyUnreached = Define[Tests](Row{
 		Code: "partly-unreached", Kind: KindService, Severity: Warning, Clients: SomeClients,
 		Title: "{peers} cannot reach {alias}", Reason: "{detail}",
-		Remedy: "Try {address} from a client. If that fails too, look at the firewall of {host}, whether the service listens at that address, and for another machine with it. " +
+		Remedy: "Try {address} from a client. If that fails too, look whether the service hangs or does not listen there, at the firewall of {host}, and for another machine with that address. " +
 			"Otherwise look for a rule on {host} against {peers}, and at their firewalls and routes. To try another host: mrkmctl move {alias}",
 	})
 	// StillUnreached has the harm of the problem before it.
@@ -43,7 +43,7 @@ var (
 	NoTester = Define[Tests](Row{
 		Code: "no-tester", Kind: KindConfiguration, Severity: Info, After: time.Minute,
 		Title: "no host runs the client-check of {alias}", Reason: "{detail}",
-		Remedy: "A tester needs client-check in its own file, and must not have {address} itself, as on lo. " +
+		Remedy: "A tester needs client-check in its own file, and what that reads, such as a certificate. It must not have {address} itself, as on lo. " +
 			"Correct that on {peers}, or remove the key on {host}.",
 	})
 )

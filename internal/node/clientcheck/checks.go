@@ -46,7 +46,7 @@ func checksOf(cfg *config.Config) map[string]clientCheck {
 	return all
 }
 
-// Probe runs the client check of an alias once. Its error has [check.ErrUnknown] if this host cannot tell.
+// Probe runs the client check of an alias once. Its error has [check.ErrUnknown] only if this host cannot run it.
 type Probe func(ctx context.Context, d config.Duty) error
 
 // RealProbe returns the probe of this machine.
@@ -58,7 +58,7 @@ func RealProbe(cfg func() *config.Config) Probe {
 			}
 		}
 		at := netip.AddrPortFrom(d.VIPs[0].Prefix.Addr(), 0)
-		return check.CompileAt(d.ClientCheck, at, cfg().Environment()...)(check.NotingAnswers(ctx))
+		return check.CompileAt(d.ClientCheck, at, cfg().Environment()...)(check.AsTester(ctx))
 	}
 }
 

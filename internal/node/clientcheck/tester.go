@@ -174,7 +174,7 @@ func (s *series) result(now time.Time, proven string) result {
 	r := result{Check: s.id.fingerprint, Proven: proven == s.id.fingerprint}
 	if s.err != nil {
 		r.Failures, r.FailingFor, r.Error = s.failures, now.Sub(s.failingSince), s.err.Error()
-		r.Answered = check.IsAnswered(s.err)
+		r.Answered = check.IsAnswered(s.err) && !errors.Is(s.err, context.DeadlineExceeded) // the beginning of an answer names nothing
 	}
 	return r
 }

@@ -425,6 +425,22 @@ func TestServerAnswersWithError(t *testing.T) {
 	})
 }
 
+// TestAnswerNeverEnds: a timeout has no answer to correct, even if some bytes have come.
+func TestAnswerNeverEnds(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		advice := func() string {
+			time.Sleep(noticed + time.Second)
+			return strings.Join(c.Hosts[2].Core().Assess(t.Context()).Verdict().Explanation(), "\n")
+		}
+		blockAt(c, c.Hosts[0], sim.Stalled)
+		wantWords(t, advice(), "whether the service hangs", "mrkmctl move", "!Correct what the answer names")
+		setWayOf(c, c.Hosts[1], sim.Stalled)
+		advice()
+		wantInWhy(t, c.Hosts[2], "server-02 cannot reach", "whether the service hangs", "To try another host: mrkmctl move")
+		return c.Hosts[0]
+	})
+}
+
 // TestBlockedHostTurnedOff: the outage stays in the history although the journal of its host is gone.
 func TestBlockedHostTurnedOff(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {

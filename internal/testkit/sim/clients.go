@@ -26,6 +26,7 @@ const (
 	Dropped      // by a firewall
 	Looped       // the host has the address itself
 	Rejected     // the server answers with an error
+	Stalled      // the server begins to answer, and the rest never comes
 	Served       // the service works, whatever the health check of its host says
 )
 
@@ -80,6 +81,9 @@ func (h *Host) testAsClient(ctx context.Context, d config.Duty) error {
 			return fmt.Errorf("the standby has the address itself: %w", check.ErrUnknown)
 		case way == Rejected:
 			return check.Answered(errors.New("access denied"))
+		case way == Stalled:
+			<-ctx.Done()
+			return check.Answered(fmt.Errorf("reading the response: %w", ctx.Err()))
 		case way == Dropped, holder == nil:
 		case way == Served:
 			return nil
