@@ -36,7 +36,7 @@ type Incident struct {
 	Removed bool `json:"removed,omitempty"`
 	// Unsure reports that clients may have been out, or longer than Out, and no host knows.
 	Unsure bool `json:"unsure,omitempty"`
-	// AtMost reports that it may have been shorter: Begin is only a last sign of life, or End the end of a quiet time.
+	// AtMost reports that it may have been shorter: Begin is only a last sign of life or a last good check, or End the end of a quiet time.
 	AtMost bool `json:"at_most,omitempty"`
 	// Reasons are what began it, and then what made it worse. Causes has a sentence for each.
 	Reasons []Reason `json:"reasons"`
@@ -282,6 +282,7 @@ func grouped(all []*Incident) (groups []*Incident) {
 			continue
 		}
 		g.Aliases, g.Out, g.Omitted, g.to = append(g.Aliases, in.Aliases...), max(g.Out, in.Out), g.Omitted+in.Omitted, latest(g.to, in.to)
+		g.AtMost = g.AtMost || in.AtMost
 		g.Events = append(g.Events, selected(in.Events, func(e Event) bool { return e.Entry.Alias != "" })...)
 		slices.SortStableFunc(g.Events, func(a, b Event) int { return a.Time.Compare(b.Time) })
 	}

@@ -38,6 +38,8 @@ type Reason struct {
 	isRecovery bool
 	// isNeverServed reports, of an unknown cause, that no journal has a service that could have ended.
 	isNeverServed bool
+	// isSampled reports that checks date it: it began after the last one that succeeded, and ended before the next.
+	isSampled bool
 }
 
 // Code is the kind of a reason. What a takeover waited for has the code of package cause, such as wait-lease.

@@ -114,7 +114,7 @@ func shows(shown, real string) bool {
 		literal(shown[done:at[0]])
 		done = at[1]
 		if at[4] >= 0 {
-			pattern.WriteString(`(?:` + amount + `[a-z]+?)+`)
+			pattern.WriteString(`(?:upto)?(?:` + amount + `[a-z]+?)+`) // whether it is a bound depends on who noticed first
 		} else {
 			pattern.WriteString(amount)
 		}

@@ -56,6 +56,8 @@ func TestShows(t *testing.T) {
 		{"a  b\n…\nz", "a b\nc\nd\nz\n", true},
 		{"a", "a\nb", false},
 		{"down for 1.2 s, until 09:50:37", "down for 1 min 3 s, until 23:01:02", true},
+		{"down for 1.2 s", "down for up to 2.0 s", true},
+		{"down for up to 1.2 s", "down for 2.0 s", false},
 		{"for 3 seconds.", "for 1 second.", true},
 		{"main.before-20260301-120000", "main.before-20270101-000001", true},
 		{"server-01 is the primary", "server-02 is the primary", false},

@@ -111,8 +111,8 @@ func TestRoundActivateFails(t *testing.T) {
 			t.Errorf("the hook is no critical problem: %+v", all)
 		}
 		const remedy, doubt = "then run there: systemctl reload murakumo", "no journal says whether a host served mysql-server"
-		wantWords(t, whyText(t, asked), "CLIENTS MAY NOT ARRIVE THERE: on-activate failed on server-02", "was down for at least", remedy, "!run-hook")
-		wantWords(t, history(), "was down for at least", doubt, remedy, "!run-hook")
+		wantWords(t, whyText(t, asked), "CLIENTS MAY NOT ARRIVE THERE: on-activate failed on server-02", "was down for about", remedy, "!run-hook")
+		wantWords(t, history(), "was down for about", doubt, remedy, "!run-hook")
 
 		c.Hosts[0].Mend()
 		time.Sleep(30 * time.Second)
@@ -120,6 +120,6 @@ func TestRoundActivateFails(t *testing.T) {
 			t.Errorf("the master is back: %+v", all)
 		}
 		wantWords(t, whyText(t, asked), "!MAY NOT ARRIVE", "was down for at least", "No journal proves that clients were served from")
-		wantWords(t, history(), "outages, at least", doubt, "!run-hook")
+		wantWords(t, history(), "outages, about", doubt, "!run-hook")
 	})
 }

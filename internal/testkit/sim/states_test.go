@@ -352,7 +352,7 @@ func TestManyServicesDown(t *testing.T) {
 			time.Sleep(10 * time.Second)
 		}
 		history := historyOn(t, h, "", begin)
-		if text := history.Short(); !strings.Contains(text, ": 2 outages, 2") || len(history.Periods) != 400 {
+		if text := history.Short(); !strings.Contains(text, ": 2 outages, up to 2") || len(history.Periods) != 400 {
 			t.Errorf("%d periods:\n%s", len(history.Periods), text)
 		}
 		states := slices.DeleteFunc(h.Journal(), func(e journal.Entry) bool { return e.Event != journal.State || e.Time.Before(begin) })

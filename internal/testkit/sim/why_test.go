@@ -20,7 +20,7 @@ import (
 // witnesses are those that notice first that a node is gone or back: any of the others.
 var witnesses = regexp.MustCompile(`server-0\d  (server-0\d (no longer )?responds)`)
 
-var clocks = regexp.MustCompile(`(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d(\.\d)?|down for [\d.]+ s`)
+var clocks = regexp.MustCompile(`(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d(\.\d)?|down for (up to )?[\d.]+ s`)
 
 // wantWhy compares the explanation that a host gives, without its times.
 func wantWhy(t *testing.T, h *sim.Host, want string) {
