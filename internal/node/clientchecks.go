@@ -2,8 +2,10 @@ package node
 
 import (
 	"net/netip"
+	"slices"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/node/clientcheck"
 )
 
@@ -20,6 +22,13 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 	})
 	c.tester.Apply(cfg)
 	c.observer.Apply(cfg)
+}
+
+// dutyProblems returns those of the duties, without the doubts that a client check has ended.
+func (c *Core) dutyProblems() []problem.Problem {
+	return slices.DeleteFunc(c.duties.Problems(), func(p problem.Problem) bool {
+		return p.Code == problem.UnitKeepsDying.Code && c.observer.Succeeds(p.Alias)
+	})
 }
 
 // mayHearUs reports whether the heartbeats of this host arrive at another one, or whether that one expects none.

@@ -264,7 +264,7 @@ func (c *Core) allParts() []part {
 		{in: serves, run: c.gossip.Run, reload: c.reloadGossip, problems: c.gossip.Problems},
 		{in: serves, run: c.statics.Follow, reload: c.statics.Reload, problems: c.statics.Problems},
 		{in: looks, run: c.health.Run, reload: always(func(next *config.Config) { c.health.Apply(next, state.Kept{}) }), problems: c.CheckProblems},
-		{in: decides, run: c.duties.Decide, reload: always(c.duties.Apply), problems: c.duties.Problems},
+		{in: decides, run: c.duties.Decide, reload: always(c.duties.Apply), problems: c.dutyProblems},
 		{in: serves, run: c.FollowHolds, reload: always(func(*config.Config) { c.excluded.Set() })},
 		{in: serves, run: c.duties.Run},
 		{in: serves, run: c.Peers.Run},

@@ -28,6 +28,12 @@ var (
 		Title: "the unit {unit} of {alias} does not run on {host}", Reason: "{detail}",
 		Remedy: "It is started again, and the service moves if that does not help. " + seeUnit,
 	})
+	// UnitKeepsDying follows UnitDown in a crash loop. It is left out while a client check succeeds.
+	UnitKeepsDying = Define[Unit](Row{
+		Code: "unit-keeps-dying", Kind: KindService, Severity: Warning, Clients: SomeClients, Journaled: true,
+		Title: "the unit {unit} of {alias} keeps dying on {host}", Reason: "it runs again, but not yet for longer than the last time",
+		Remedy: "This ends when it does, or when a client-check succeeds. " + seeUnit,
+	})
 	UnitStopFails = Define[Unit](Row{
 		Code: "unit-stop-fails", Kind: KindService, Severity: Warning, Journaled: true, Explains: []Code{UnitOnStandby.Code},
 		Title: "the unit {unit} of {alias} did not stop on {host}", Reason: "{detail}",

@@ -84,6 +84,20 @@ func (o *Observer) Problems() (all []problem.Problem) {
 	return all
 }
 
+// Succeeds reports whether a tester gets the service of an alias from this host.
+func (o *Observer) Succeeds(alias string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if w := o.watches[alias]; w != nil {
+		for _, r := range w.replies {
+			if r.Refusal == "" && r.Failures == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // expectation is what clients should get from this host, by all that the host knows.
 type expectation uint8
 

@@ -49,6 +49,7 @@ type units struct {
 	busy    *problem.Problem // the unit that is started or stopped now
 	down    *problem.Unit    // the first unit that should run, and does not
 	stuck   *problem.Unit    // the unit whose stop has failed
+	lives   lives
 	sight
 }
 
@@ -123,7 +124,7 @@ func (u *units) during(ctx, tenure context.Context, start func(context.Context) 
 
 // endStarts ends the start that runs, and those that wait. The caller holds mu.
 func (u *units) endStarts() {
-	u.shouldRun, u.down = false, nil
+	u.shouldRun, u.down, u.lives = false, nil, lives{}
 	if u.tenure != nil {
 		u.endTenure()
 		u.tenure = nil
@@ -193,6 +194,7 @@ func (u *units) start(ctx context.Context, order int, transition uint64, names [
 	defer u.mu.Unlock()
 	u.shouldRun, u.down, u.stuck = u.shouldRun || order == u.orders, nil, nil
 	u.restarts = nil // the watcher counts from here
+	u.lives.started(time.Now())
 	return nil
 }
 

@@ -76,7 +76,7 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 	case err == nil:
 		u.shown, u.shownAfter, u.blind = seen, works, nil
 		if u.shouldRun && u.isSeenAtRest() {
-			u.judge(u.expected())
+			u.judge(u.expected(), began)
 		}
 	}
 	if u.missing() != obstacle {
@@ -105,8 +105,8 @@ func (u *units) expected() []systemd.Unit {
 
 // judge finds the first unit that does not run, or that systemd has restarted since the last look. A unit with a
 // job is not dead: an operator restarts it, for example. The caller holds mu.
-func (u *units) judge(expected []systemd.Unit) {
-	before, was := u.restarts, u.down
+func (u *units) judge(expected []systemd.Unit, asked time.Time) {
+	before, was, reported := u.restarts, u.down, u.harm()
 	u.restarts, u.down = map[string]int{}, nil
 	var names []string
 	for _, unit := range expected {
@@ -129,13 +129,32 @@ func (u *units) judge(expected []systemd.Unit) {
 			u.down.Since = was.Since
 		}
 		if unit.State != systemd.Changing {
+			if isAdded := before != nil && !known; !isAdded { // by a reload: it has not run yet
+				u.lives.died(*u.down, asked)
+			}
 			u.died(unit.Name+": "+reason, was == nil || was.Detail != reason)
 		}
 		break
 	}
-	if (u.down == nil) != (was == nil) {
+	if u.down == nil {
+		u.lives.running(asked)
+	}
+	if u.harm().Code != reported.Code {
 		u.Look.Set()
 	}
+}
+
+// harm returns why clients may get nothing from the units; zero: they work. The caller holds mu.
+func (u *units) harm() problem.Problem {
+	switch {
+	case u.lives.isDown():
+		return problem.UnitDown.With(u.lives.death)
+	case u.down != nil:
+		return problem.UnitDown.With(*u.down)
+	case u.lives.isLooping():
+		return problem.UnitKeepsDying.With(u.about(u.lives.death.Unit, "", time.Time{}))
+	}
+	return problem.Problem{}
 }
 
 // died tells the driver of a unit that has ended. That repeats until it runs again, and only news goes into log and journal.
@@ -246,8 +265,8 @@ func (u *units) problems() (all []problem.Problem) {
 	if u.busy != nil {
 		all = append(all, *u.busy)
 	}
-	if u.down != nil && len(cfg.Units) > 0 {
-		all = append(all, problem.UnitDown.With(*u.down))
+	if harm := u.harm(); harm.Code != "" && len(cfg.Units) > 0 {
+		all = append(all, harm)
 	}
 	if u.stuck != nil {
 		all = append(all, problem.UnitStopFails.With(*u.stuck))

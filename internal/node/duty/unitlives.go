@@ -1,0 +1,60 @@
+package duty
+
+import (
+	"time"
+
+	"murakumo/internal/core/problem"
+)
+
+// This file decides when units that have died count as working again. A start that has succeeded is no
+// proof: for most units, systemd reports that as soon as the process exists. Only reports depend on it.
+
+const (
+	// shortLife is how soon after its start a unit dies in a crash loop.
+	shortLife = 30 * time.Second
+	// loopDeaths is how many short lives in a row are such a loop.
+	loopDeaths = 2
+)
+
+// lives is what the watcher has seen of the units since this host became active.
+type lives struct {
+	began time.Time     // when they were started; zero: one has died since, or they have not been seen yet
+	age   time.Duration // that they had when they were last seen running
+
+	death    problem.Unit  // the latest one, with the beginning of its outage; zero: there was none
+	lastLife time.Duration // that it has ended
+	short    int           // lives in a row
+}
+
+func (l *lives) started(now time.Time) { l.began, l.age = now, 0 }
+
+// running takes a look that has found all units running.
+func (l *lives) running(at time.Time) {
+	if l.began.IsZero() {
+		l.began = at
+	}
+	l.age = at.Sub(l.began)
+}
+
+// died takes a look that has found a dead unit. If no look has seen it last, the outage is as old as its start.
+func (l *lives) died(death problem.Unit, at time.Time) {
+	switch {
+	case l.isDown():
+		death.Since = l.death.Since
+	case !l.began.IsZero() && l.age < watchEvery:
+		death.Since = l.began
+	}
+	if !l.began.IsZero() {
+		l.lastLife, l.short = at.Sub(l.began), l.short+1
+	}
+	if l.lastLife >= shortLife {
+		l.short = 0
+	}
+	l.death, l.began, l.age = death, time.Time{}, 0
+}
+
+// isDown reports whether a unit has died, and has not lasted from one look to the next since.
+func (l *lives) isDown() bool { return l.death.Unit != "" && l.age < watchEvery }
+
+// isLooping reports whether the units keep dying, and have not clearly outlived their last life.
+func (l *lives) isLooping() bool { return l.short >= loopDeaths && l.age < l.lastLife*3/2 }

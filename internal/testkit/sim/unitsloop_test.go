@@ -1,0 +1,135 @@
+package sim_test
+
+import (
+	"testing"
+	"time"
+
+	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
+	"murakumo/internal/host/systemd"
+	"murakumo/internal/testkit/sim"
+)
+
+// In these stories, a unit dies soon after each start, and no other host can take over.
+
+func withoutStandbys(c *sim.Cluster) {
+	for _, h := range c.Hosts[1:] {
+		h.EditUnit("mount", func(u *sim.Unit) { u.Missing = "it is not installed" })
+	}
+	time.Sleep(5 * time.Second)
+}
+
+func stateOn(t *testing.T, h *sim.Host) availability.State {
+	return h.Core().Assess(t.Context()).Standing(availability.OfService(sim.Service)).State
+}
+
+// crashLoop kills the last unit of a host, and again whenever it has run for some time. It returns how
+// often the host has shown each state since the third death.
+func crashLoop(t *testing.T, h *sim.Host, life time.Duration, deaths int) map[availability.State]int {
+	const step = 100 * time.Millisecond
+	shown := map[availability.State]int{}
+	h.EditUnit("server", kill)
+	for died, age := 1, time.Duration(0); died < deaths; {
+		time.Sleep(step)
+		h.EditUnit("server", func(u *sim.Unit) {
+			if u.State == systemd.Running {
+				age += step
+			}
+			if age >= life {
+				kill(u)
+				died, age = died+1, 0
+			}
+		})
+		if died >= 3 {
+			shown[stateOn(t, h)]++
+		}
+	}
+	return shown
+}
+
+func becomesUp(t *testing.T, c *sim.Cluster, limit time.Duration) {
+	t.Helper()
+	c.Within(limit, "up", func() string {
+		if state := stateOn(t, c.Hosts[0]); state != availability.Up {
+			return state.String()
+		}
+		return ""
+	})
+}
+
+func historySince(t *testing.T, h *sim.Host, since time.Time) string {
+	t.Helper()
+	history, err := h.Core().History(t.Context(), sim.Service, since)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return history.Text()
+}
+
+// TestUnitDiesAtEachStart: that is one outage, however often a start succeeds.
+func TestUnitDiesAtEachStart(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		withoutStandbys(c)
+		began := time.Now()
+		if shown := crashLoop(t, c.Hosts[0], 300*time.Millisecond, 30); len(shown) != 1 || shown[availability.Down] == 0 {
+			t.Errorf("the states were %v", shown)
+		}
+		if v := c.Hosts[2].Core().Assess(t.Context()).Verdict(); v.Text != "mysql-server is DOWN" || v.Since.Sub(began).Abs() > 2*time.Second {
+			t.Errorf("the verdict is %q, since %v after the first death", v.Text, v.Since.Sub(began))
+		}
+		wantWords(t, historySince(t, c.Hosts[2], began), "1 outage", "Not resolved", "!Resolved at")
+		ended := time.Now().Add(time.Second) // at the next start
+		becomesUp(t, c, 4*time.Second)
+		time.Sleep(2 * time.Second)
+		text := wantPeriod(t, c.Hosts[2], availability.Down, began, ended)
+		wantWords(t, text, "1 outage", "the unit server of mysql-server does not run on server-01")
+		return c.Hosts[0]
+	})
+}
+
+// TestUnitDiesSomeSecondsAfterEachStart: nobody knows whether it serves in between, so that time is not up.
+func TestUnitDiesSomeSecondsAfterEachStart(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		withoutStandbys(c)
+		began := time.Now()
+		crashLoop(t, c.Hosts[0], 6*time.Second, 3)
+		time.Sleep(3 * time.Second)
+		wantInWhy(t, c.Hosts[2], "the unit server of mysql-server keeps dying on server-01")
+		if shown := crashLoop(t, c.Hosts[0], 6*time.Second, 6); shown[availability.Up] > 0 {
+			t.Errorf("the states were %v", shown)
+		}
+		becomesUp(t, c, 13*time.Second)
+		text := historySince(t, c.Hosts[2], began)
+		wantWords(t, text, "times, for at least", "was degraded")
+		return c.Hosts[0]
+	})
+}
+
+// TestUnitWorksAgainForTesters: a client check that succeeds is the proof that a crash loop lacks.
+func TestUnitWorksAgainForTesters(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		reloadClientCheck(t, c, goodCheck)
+		withoutStandbys(c)
+		crashLoop(t, c.Hosts[0], 10*time.Second, 4)
+		time.Sleep(2500 * time.Millisecond)
+		if state := stateOn(t, c.Hosts[0]); state != availability.Up {
+			t.Errorf("the service is %v:\n%s", state, whyText(t, c.Hosts[0]))
+		}
+		return c.Hosts[0]
+	})
+}
+
+// TestAddedUnitHasNotDied: its first start is no outage.
+func TestAddedUnitHasNotDied(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		time.Sleep(5 * time.Second)
+		began := time.Now()
+		c.Hosts[0].Edit(func(cfg *config.Config) { cfg.Duties[0].Units = []string{"disk", "mount", "server", "exporter"} })
+		if err := c.Hosts[0].Reload(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		wantWords(t, historySince(t, c.Hosts[0], began), "!was down")
+		return c.Hosts[0]
+	})
+}
