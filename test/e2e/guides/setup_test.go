@@ -40,9 +40,7 @@ func TestSetUp(t *testing.T) {
 			s.write()
 			s.run(p.page, "Test a failover")
 			s.finish()
-			s.replace(" db", " "+p.service)
-			s.replace("db:", p.service+":")
-			s.run("docs/databases.md", "Pause")
+			s.host("server-01").sh("mrkmctl pause " + p.service + " && mrkmctl resume " + p.service)
 			s.leave()
 		})
 	}
