@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/testkit/needs"
 )
 
 // TestComparedSettings: other hosts get the settings of the option files as the server has them, and no value that can be a secret.
@@ -38,6 +39,9 @@ func TestComparedSettings(t *testing.T) {
 
 // TestLoginPlugins: a server that has the account of a client and lacks its plugin says so.
 func TestLoginPlugins(t *testing.T) {
+	if !isMariaDB(*program) {
+		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does") // MySQL has no ed25519
+	}
 	s, _ := newAlone(t, func() []netip.Addr { return nil })
 	examine := func() dbreport.Examination {
 		t.Helper()

@@ -87,7 +87,7 @@ func TestFaultsHaveOwnCodes(t *testing.T) {
 // TestCopyOntoFullDisk: the stream breaks, too, but the remedy is on this host.
 func TestCopyOntoFullDisk(t *testing.T) {
 	if !isMariaDB(*program) {
-		t.Skip(needs.LeftOut + "MySQL has no stream of its own")
+		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does") // MySQL has no stream of its own
 	}
 	c := newCluster(t, 2, 1)
 	c.Hosts[1].Stop()
