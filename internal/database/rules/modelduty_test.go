@@ -214,7 +214,9 @@ func (m *model) giveUpLostHosts(i int) {
 		data := m.hosts[modelserver.HostOf(host)].step.Data
 		return data.Assessment.Grade == Unproven && data.Assessment.Usable && data.ReplicationHalted
 	}
-	mayReport := func(host netip.Addr) bool { return !slices.Contains(lost, host) && !isUnproved(host) }
+	mayReport := func(host netip.Addr) bool {
+		return !slices.Contains(lost, host) && !isUnproved(host) && !m.isBackAtBackup(modelserver.HostOf(host))
+	}
 	// With lost hosts, commits wait for no replica although the rule is strict.
 	acceptsLoss := m.rule.Strict || m.servers.LastID%2 == 0 || slices.ContainsFunc(missing, isUnproved)
 	switch {

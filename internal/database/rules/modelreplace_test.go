@@ -19,8 +19,11 @@ const withReplacements = 1 << 28
 // withTwins is withPauses, and the operator also tries the backup on a second host.
 const withTwins = 8 << 32
 
-// chosenReplacements is like chosen. In the first history, the command misses a host with the same backup.
-var chosenReplacements = []uint64{withPauses + withReplacements + withObedientDuty + 1560380}
+// chosenReplacements is like chosen.
+var chosenReplacements = []uint64{
+	withPauses + withReplacements + withObedientDuty + 1560380, // the command misses a host with the same backup
+	withVolatile + withReplacements + 3498497,                  // the only server with the new data starts with the backup again
+}
 
 func TestModelOfReplacements(t *testing.T) {
 	playChosen(t, chosenReplacements)
@@ -98,6 +101,12 @@ func (m *model) repeatReplacement() {
 		m.servers.Start(i)
 		m.orderReplacement(i)
 	}
+}
+
+// isBackAtBackup reports whether a host has replaced the data, and its volatile server has then
+// started with a save from before that. It no longer has anything to report.
+func (m *model) isBackAtBackup(i int) bool {
+	return m.volatile && i == m.replacer && m.hosts[i].Log.Timeline() < m.replacedAt
 }
 
 // noteReplacement gives up the earlier data when the arbiter stores a replacement.
