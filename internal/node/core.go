@@ -154,6 +154,9 @@ func (c *Core) publish(cfg *config.Config, env Env) (kept state.Kept, id lease.I
 	}
 	c.records = publish.New(c.cat, c.log, uint64(id), c.state.Duty)
 	c.statics = static.New(cfg, c.log, c.records.SetStatic)
+	c.statics.OnLoss = func(l static.Loss) {
+		c.journal.Add(journal.Entry{Event: journal.Unpublished, Note: l.Source, Why: l.String()})
+	}
 	if _, err = c.records.Apply(cfg, c.statics.Names(), kept); err != nil {
 		err = fmt.Errorf("this node's own records: %w", err)
 	}

@@ -61,7 +61,9 @@ func New(cfg *config.Config, env Env, version string) (*Node, error) {
 	sockets, httpSocket, open := env.Previous.takeOver(env.Log)
 	httpSocket.Retain(func(_, address string) bool { return address == cfg.HTTP.String() })
 	n := &Node{Core: core, socket: socket, checkSocket: wake.New(), reloaded: wake.New(), sockets: sockets, complete: make(chan struct{})}
-	n.dns = server.New(server.Config{DNS: cfg.DNS, Host: cfg.Host.Name, Log: env.Log, Sockets: sockets, Complete: n.complete}, core.View)
+	n.dns = server.New(server.Config{
+		DNS: cfg.DNS, Host: cfg.Host.Name, Log: env.Log, Sockets: sockets, Complete: n.complete, Unresolved: core.statics.NoteUnresolved,
+	}, core.View)
 	core.testUpstreams = n.dns.TestUpstreams
 	core.parts = append(core.parts, part{in: serves, run: n.watchSocket, problems: n.socketProblems})
 	core.parts = append(core.parts, part{problems: n.dnsProblems}, part{problems: n.proxyProblems}, part{reload: func(now, next *config.Config) (commit, undo func(), err error) {

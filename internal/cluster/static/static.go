@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"murakumo/internal/config"
@@ -26,11 +27,15 @@ const filesInterval = time.Second
 // Files reads the hosts files of the configuration again when they change, and publishes their
 // names.
 type Files struct {
+	// OnLoss is told of each source that has lost names. It may be set before Follow, and must not block.
+	OnLoss func(Loss)
+
 	log     *slog.Logger
 	publish func(*Names)
 	// filesChanged is set when the configuration names other files.
 	filesChanged wake.Signal
-	raised       problem.Set // apart from mu, which is held while a file is read
+	raised       problem.Set               // apart from mu, which is held while a file is read
+	lost         atomic.Pointer[lostNames] // nil: none
 
 	mu    sync.Mutex // guards what follows, and orders it with what is published
 	cfg   *config.Config
@@ -81,7 +86,7 @@ func (t *Names) All() iter.Seq[Name] {
 	return func(yield func(Name) bool) {
 		for _, l := range t.Lines {
 			for _, name := range l.Names {
-				if !yield(Name{catalog.Key{Name: name, Addr: l.Addr}, "static", 0}) {
+				if !yield(Name{catalog.Key{Name: name, Addr: l.Addr}, ownLines, 0}) {
 					return
 				}
 			}
@@ -169,9 +174,10 @@ func (s *Files) Names() *Names {
 // so that everything changes together.
 func (s *Files) Reload(_, next *config.Config) (commit, undo func(), err error) {
 	s.mu.Lock()
-	cfg, files := s.cfg, s.files
+	cfg, files, before := s.cfg, s.files, s.Names()
 	s.use(next)
 	return func() {
+			s.noteLosses(before, s.Names())
 			s.mu.Unlock()
 			s.filesChanged.Set()
 		}, func() {
@@ -228,12 +234,13 @@ func (s *Files) hasFiles() bool {
 func (s *Files) checkFiles() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	changed := false
+	before, changed := s.Names(), false
 	for i := range s.files {
 		changed = s.files[i].check(s.cfg, s.log) || changed
 	}
 	if changed {
 		s.publish(s.Names())
+		s.noteLosses(before, s.Names())
 	}
 }
 

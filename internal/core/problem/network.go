@@ -17,9 +17,15 @@ var ofUDP = []Code{NoReport.Code, NoLease.Code, VIPOccupied.Code, Loss.Code, MTU
 var (
 	LinkDown = Define[Link](Row{
 		Code: "cut-off", Kind: KindUnreachable, Severity: Warning, Effect: Stops,
-		Explains: append([]Code{NoUpstream.Code, NoNames.Code, VIPMissing.Code, RouteMissing.Code, NoticesWait.Code, SecondaryDeaf.Code}, ofOutside...),
+		Explains: append([]Code{NoUpstream.Code, NoNames.Code, QueriesFail.Code, DefaultRouteLost.Code, VIPMissing.Code, RouteMissing.Code, NoticesWait.Code, SecondaryDeaf.Code}, ofOutside...),
 		Title:    "{host}: {link}",
 		Remedy:   "Look there at the cable, its port on the switch, and the interface with its netmask: ip addr",
+	})
+	DefaultRouteLost = Define[LostRoute](Row{
+		Code: "default-route-lost", Kind: KindService, Severity: Warning, Clients: SomeClients, After: settling, NoticedLate: true,
+		Title: "{host} has lost its default route for {family}", Reason: "clients of {alias} that it reached by that route get no response",
+		Remedy: "Restore the route there: ip route. No failover follows from this; if another host has its route, move {alias} there. " +
+			"If you have removed the route on purpose, restart the daemon to end this warning.",
 	})
 	NoRoute = Define[PathFault](Row{
 		Code: "no-route", Kind: KindUnreachable, Severity: Warning, Spread: Path, Explains: append([]Code{Alone.Code, NoReport.Code}, ofPaths...),
@@ -62,6 +68,8 @@ var (
 type (
 	// Link says which network link of a host is down.
 	Link struct{ Link string }
+	// LostRoute is an alias, and the family of its virtual IPs that have no default route: IPv4 or IPv6.
+	LostRoute struct{ Alias, Family string }
 	// PathFault is a fault on the way to the gossip port of another host.
 	PathFault struct {
 		Peer   netip.Addr

@@ -61,6 +61,18 @@ var (
 		Title: "{names} do not resolve on {host}", Reason: "none of their DNS servers works: {upstreams}",
 		Remedy: "Look at these servers and the network to them, or correct resolver in the file.",
 	})
+	QueriesFail = Define[FailedQueries](Row{
+		Code: "queries-fail", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
+		Title:  "some DNS queries fail on {host}, because {upstreams} answers only at times",
+		Reason: "{failed} of the last {forwarded} forwarded queries got an error",
+		Remedy: "Look at the load of that server, and for packet loss or a rate limit on the way to it. With another server under resolver in the file, clients notice less.",
+	})
+	NamesLost = Define[LostNames](Row{
+		Code: "names-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared,
+		Title: "clients ask {host} for names that {source} no longer has", Reason: "it has lost {lost} of {had} names, such as {name}",
+		Remedy: "Restore the names there. The daemon reads a hosts file again by itself; its own file needs a reload. " +
+			"If that was intended, correct these clients. This warning ends a day after the change, or with a restart of the daemon.",
+	})
 	UpstreamRejects = Define[Upstream](Row{
 		Code: "upstream-rejects", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,
 		Title: "the DNS server {upstream} resolves no name for {host}", Reason: "it answers each query with {response}",
@@ -132,7 +144,7 @@ var (
 	})
 	NoBackend = Define[Backends](Row{
 		Code: "no-backend", Kind: KindListener, Severity: Critical, Clients: AllClients, Spread: Shared, After: time.Second, Alert: "MurakumoNoBackend",
-		Explains: []Code{BackendOut.Code, BackendUnresolved.Code}, OwnListener: true,
+		Explains: []Code{BackendOut.Code, BackendUnresolved.Code, ClientsReset.Code}, OwnListener: true,
 		Title: "the listener {listener} on {host} has no backend that works", Reason: "{detail}",
 		Remedy: "{repair}" + seeProxies,
 	})
@@ -162,6 +174,11 @@ var (
 		Code: "listener-full", Kind: KindListener, Severity: Critical, Clients: SomeClients, After: settling, Flickers: true, NoticedLate: true,
 		Title: "the listener {listener} on {host} takes no more clients", Reason: "{detail}",
 		Remedy: "Look for a slow backend, or for clients that leave connections open. Or raise the limit: max-conns needs a reload, LimitNOFILE a restart." + seeProxies,
+	})
+	ClientsReset = Define[Listener](Row{
+		Code: "clients-reset", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: lastDrop, NoticedLate: true,
+		Title: "the listener {listener} on {host} resets some of its clients", Reason: "its backends accept connections only at times",
+		Remedy: "Look at the load of the backends, and for packet loss or a limit on the way to them." + seeProxies,
 	})
 	SessionsCut = Define[Listener](Row{
 		Code: "sessions-cut", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: lastDrop,
@@ -223,6 +240,16 @@ type (
 	Suffix struct {
 		Names     string
 		Upstreams []string
+	}
+	// FailedQueries counts the recent queries of clients for which Upstreams were asked.
+	FailedQueries struct {
+		Upstreams         []string
+		Failed, Forwarded int
+	}
+	// LostNames counts the static names of a Source. A client has asked for Name last.
+	LostNames struct {
+		Source, Name string
+		Lost, Had    int
 	}
 	// UpstreamFailure is an upstream, and why a query failed.
 	UpstreamFailure struct {

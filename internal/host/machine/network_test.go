@@ -9,6 +9,36 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
+// TestDefaultRoutes: only a route that was there can be lost, and each family has its own.
+func TestDefaultRoutes(t *testing.T) {
+	if !needs.OwnNetwork(t) {
+		return
+	}
+	var routes DefaultRoutes
+	for _, step := range []struct{ commands, cut string }{
+		{"link add eth0 type veth peer name cable; link set eth0 up; link set cable up; addr add 10.0.0.1/24 dev eth0; addr add fd00::1/64 dev eth0 nodad", ""},
+		{"route add default via 10.0.0.9; route add default via fd00::9", ""},
+		{"route del default", "10.0.0.1"},
+		{"route add blackhole default; -6 route del default", "10.0.0.1fd00::1"},
+		{"route replace default via 10.0.0.8", "fd00::1"},
+	} {
+		for command := range strings.SplitSeq(step.commands, "; ") {
+			if out, err := needs.Command("ip", strings.Fields(command)...).CombinedOutput(); err != nil {
+				t.Fatalf("ip %s: %v: %s", command, err, out)
+			}
+		}
+		cut, isCut := "", routes.Look()
+		for _, own := range []string{"10.0.0.1", "fd00::1", "127.0.0.1"} {
+			if isCut != nil && isCut(netip.MustParseAddr(own)) {
+				cut += own
+			}
+		}
+		if cut != step.cut {
+			t.Errorf("after %q: %q, want %q", step.commands, cut, step.cut)
+		}
+	}
+}
+
 // TestBrokenNetwork: an interface without a carrier, one that is down, and a missing route, in a process with a network of its own.
 func TestBrokenNetwork(t *testing.T) {
 	if !needs.OwnNetwork(t) {

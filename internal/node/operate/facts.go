@@ -134,6 +134,7 @@ func (c *Commands) networkProblems() []problem.Problem {
 			down.Clients = problem.SomeClients // it is the link of the host's own address. Local clients are served
 			all = append(all, down)
 		}
+		all = append(all, c.lostRoutes()...)
 	}
 	for m := range v.Members() {
 		switch life := c.Gossip.Life(m.Owner); {

@@ -73,6 +73,7 @@ type Commands struct {
 	raised, full, files, voters, measured, dryRuns problem.Set
 	recurrences                                    problem.Recurrences
 	measuredAt, dryRunAt                           atomic.Pointer[time.Time]
+	defaultRoutes                                  machine.DefaultRoutes
 	// lasting has what was not up at the latest look of WatchStates.
 	lasting atomic.Pointer[[]availability.Period]
 	ended   atomic.Pointer[[]availability.Period] // see [journal.States.Ended]

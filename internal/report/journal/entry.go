@@ -25,6 +25,9 @@ const (
 	Reloaded  Event = "reloaded"  // it read its configuration again; Keys has the changes, or Error the reason why there are none
 	Commanded Event = "commanded" // User gave a command; Why has what it changed, or what it tried and Error why that failed
 
+	// Unpublished says that a source of static names has lost some. Note is the source, and Why has the names.
+	Unpublished Event = "unpublished"
+
 	Joined  Event = "joined"  // Peer is alive
 	Lost    Event = "lost"    // Peer no longer responds
 	Left    Event = "left"    // Peer said goodbye
@@ -220,6 +223,8 @@ func (e Entry) topic() string {
 	switch {
 	case e.Event == State:
 		return states
+	case e.Event == Unpublished:
+		return statics
 	case e.Alias != "":
 		return e.Alias
 	case e.Peer.IsValid():
@@ -230,7 +235,8 @@ func (e Entry) topic() string {
 
 // The topics without an alias. No alias has such a name.
 const (
-	node   = ""
-	peers  = " peers"
-	states = " states"
+	node    = ""
+	peers   = " peers"
+	states  = " states"
+	statics = " static"
 )

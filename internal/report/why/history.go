@@ -145,6 +145,7 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 	all = append(all, t.hostIncidents(troubles, stories, all, has)...)
 	if p.Alias == "" {
 		all = append(all, t.haltIncidents()...)
+		all = append(all, t.lostNames()...)
 	}
 	for _, trouble := range troubles {
 		ofOther := p.Alias != "" && trouble.Alias != "" && trouble.Alias != p.Alias

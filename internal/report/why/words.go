@@ -60,7 +60,7 @@ func (t *timeline) sentence(event *Event) string {
 		return hookText(e)
 	case journal.Stalled:
 		return "the daemon stood still for " + exactly(seconds(e.Seconds))
-	case journal.Attention, journal.Copying:
+	case journal.Attention, journal.Copying, journal.Unpublished:
 		return why
 	case journal.ServerEnded:
 		return cmp.Or(e.Problem().Words(event.Name, "").Text(), e.Why)

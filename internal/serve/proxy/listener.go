@@ -40,6 +40,7 @@ type listener struct {
 
 	noBackendLog, noDescriptorLog, badHeaderLog loglimit.Limit
 	raised                                      problem.Set
+	relapses                                    relapses
 	headerless                                  atomic.Pointer[netip.Addr] // the latest client without a valid PROXY header
 	firstSenders                                []netip.Prefix             // accept-proxy-from before any reload
 }
@@ -66,6 +67,7 @@ func (l *listener) ended() {
 
 // connected records that a backend accepted a connection.
 func (l *listener) connected(b *Backend, began time.Time) {
+	l.relapses.served()
 	b.Total.Add(1)
 	b.ConnectNs.Add(int64(time.Since(began)))
 	l.answered(b, began)
@@ -90,6 +92,9 @@ func (l *listener) failed(b *Backend, began time.Time, err error) {
 func (l *listener) noBackend(client netip.AddrPort, tried int) {
 	l.rejected.Add(1)
 	if l.noBackendLog.Allow() {
+		if l.relapses.rejected(time.Now()) {
+			l.raised.Raise(problem.ClientsReset.With(l.about("")))
+		}
 		l.log.Error("proxy client was reset: no backend accepts connections", "client", client, "tried", tried, "suppressed", l.noBackendLog.Suppressed(),
 			"problem", problem.NoBackend.Code)
 	}

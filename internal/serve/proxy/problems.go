@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/netio"
 	"murakumo/internal/lib/wake"
@@ -85,6 +86,7 @@ func (s *service) backendProblems() (all []problem.Problem) {
 		b.Listener, b.Address, b.To = s.name, cfg.Listen.Addr(), cfg.To.Name
 		all, reasons = append(all, row.With(b).AfterConnect(err)), append(reasons, b.Backend+": "+b.Detail)
 	}
+	unresolved := s.unresolvedBackends(cfg)
 	for _, b := range s.pool.Backends() {
 		switch state := s.pool.State(b); {
 		case state.Weight == 0: // it is out on purpose, and may be stopped
@@ -93,19 +95,22 @@ func (s *service) backendProblems() (all []problem.Problem) {
 		case state.Status == "up" && !state.OnTrial:
 			works = true
 		default:
-			add(problem.BackendOut, problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: state.Why, Since: state.FailingSince}, state.failure)
+			why, repair := state.Why, repairOf(b, state)
+			if lookup := unresolved[state.Name]; lookup != "" { // the address can be out of date
+				why = fmt.Sprintf("it is the last known address of %s (%s): %s", state.Name, lookup, why)
+				repair = fmt.Sprintf("Correct the name of the backend %s, or its DNS record: it no longer resolves, and its last address %v fails.", state.Name, b.Addr)
+			}
+			add(problem.BackendOut, problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: why, Since: state.FailingSince}, state.failure)
 			failure = state.failure
-			repairs = slices.Insert(repairs, 0, repairOf(b, state))
+			repairs = slices.Insert(repairs, 0, repair)
 		}
 	}
-	s.mu.Lock()
 	for _, b := range cfg.Backends {
-		if why := s.unresolved[b.Host]; why != "" {
+		if why := unresolved[b.HostPort()]; why != "" {
 			add(problem.BackendUnresolved, problem.Backend{Backend: b.HostPort(), Detail: why}, nil)
 			repairs = append(repairs, fmt.Sprintf("Correct the name of the backend %s: it does not resolve.", b.HostPort()))
 		}
 	}
-	s.mu.Unlock()
 	switch more := len(reasons) - maxReasons; {
 	case works:
 		return all
@@ -121,6 +126,19 @@ func (s *service) backendProblems() (all []problem.Problem) {
 		Listener: s.name, Address: cfg.Listen.Addr(), To: cfg.To.Name, Detail: strings.Join(reasons, "; "), Repair: repairs[0],
 		Since: s.pool.OutSince(),
 	}).AfterConnect(failure))
+}
+
+// unresolvedBackends returns by the name of a backend why its latest lookup has failed.
+func (s *service) unresolvedBackends(cfg *config.Proxy) map[string]string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := map[string]string{}
+	for _, b := range cfg.Backends {
+		if why := s.unresolved[b.Host]; why != "" {
+			all[b.HostPort()] = why
+		}
+	}
+	return all
 }
 
 // repairOf returns what to do about a backend that has failed.

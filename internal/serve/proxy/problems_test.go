@@ -98,3 +98,47 @@ func TestCannotStart(t *testing.T) {
 	}
 	problemtest.Want(t, p.Problems, "no-balancer too many open files")
 }
+
+// TestNameOfBackendIsGone: the last address of a name that no longer resolves is not to blame.
+func TestNameOfBackendIsGone(t *testing.T) {
+	c := config.Proxy{Name: "web", MaxConns: 1, Backends: []config.ProxyBackend{{Host: "w1.example.org", Port: 8000}}}
+	s := newService(c, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+	s.populate()
+	s.pool.Update([]Endpoint{{Addr: netip.MustParseAddrPort("10.0.0.20:8000"), Name: c.Backends[0].HostPort(), Weight: 1, Checked: true}})
+	s.pool.SetHealth(s.pool.Backends()[0], errors.New("timed out"))
+	s.recordLookup("w1.example.org", errors.New("no such host"))
+	words := s.problems()[0].Words("srv1", "")
+	if !strings.HasPrefix(words.Remedy, "Correct the name of the backend w1.example.org:8000, or its DNS record") ||
+		!strings.HasPrefix(words.Reason, "10.0.0.20:8000: it is the last known address of w1.example.org:8000 (no such host)") {
+		t.Errorf("%+v", words)
+	}
+	s.recordLookup("w1.example.org", nil)
+	if remedy := s.problems()[0].Words("srv1", "").Remedy; !strings.HasPrefix(remedy, "Repair the backend 10.0.0.20:8000") {
+		t.Errorf("with a name that resolves: %s", remedy)
+	}
+}
+
+// TestSomeClientsAreReset: that is a problem although a backend counts as up. One outage leaves no such problem.
+func TestSomeClientsAreReset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+		s.populate()
+		s.pool.Update(endpoints(1))
+		clients := func(pattern string) {
+			for _, c := range pattern {
+				if c == 'x' {
+					s.noBackend(netip.AddrPort{}, 1)
+				} else {
+					s.connected(s.pool.Backends()[0], time.Now())
+				}
+				time.Sleep(time.Second / 2)
+			}
+		}
+		clients("..xxxxxxxxxxxxxxxx.")
+		problemtest.Want(t, s.problems)
+		clients("x.x.x.x.x.")
+		problemtest.Want(t, s.problems, "clients-reset the listener web on HOST resets some of its clients")
+		clients("....................")
+		problemtest.Want(t, s.problems)
+	})
+}

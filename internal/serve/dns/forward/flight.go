@@ -18,6 +18,7 @@ const (
 // flight is one query on its way to the upstreams, with all clients that wait for the response. The forwarder's lock
 // guards it. Its memory is reused; each use has its own generation.
 type flight struct {
+	control    *control // gets the result; nil: it is no control query
 	key        queryKey
 	hash       uint64
 	generation uint32

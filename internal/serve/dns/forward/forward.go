@@ -110,6 +110,7 @@ type upstream struct {
 	lowerCaseUntil, withoutEDNSUntil int64
 	lastKnownQuery                   int64 // when probeKnownQuery queried it last; 0: never
 	logLimit                         loglimit.Limit
+	controls                         controls
 }
 
 // New returns a forwarder. spawn starts a goroutine; the caller waits for these after Run.
@@ -239,6 +240,7 @@ func (f *Forwarder) enqueue(q *Query, now int64, o *outbox) *wire.ExtendedError 
 		}
 	}
 	if len(fl.order) == 0 {
+		f.recordOutcome(g, 1, q.stale == nil, now, o)
 		f.endFlight(fl)
 		if g.allLoop() {
 			return errLoop
@@ -369,6 +371,10 @@ func (f *Forwarder) fail(fl *flight, reason *wire.ExtendedError, now int64, o *o
 			f.probeLoop(u, fl.group, now, o)
 		}
 	}
+	if fl.control != nil {
+		fl.control.result = controlFailed
+	}
+	f.recordOutcome(fl.group, len(fl.clients), !d.stale, now, o)
 	d.clients = f.endFlight(fl)
 	o.deliveries = append(o.deliveries, d)
 }
@@ -502,6 +508,11 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 		f.endFlight(fl)
 		return true
 	}
+	if fl.control != nil {
+		fl.control.result = resultOfControl(o.response.rcode)
+		f.endFlight(fl)
+		return true
+	}
 	if o.response.isReferral() {
 		fl.referred = true
 		f.recordRejection(fl, u, "a referral", now, o)
@@ -524,6 +535,7 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 		key := fl.key.forCache()
 		fl.cache.put(&key, fl.group, &o.response, now)
 	}
+	f.recordOutcome(fl.group, len(fl.clients), false, now, o)
 	spare := o.clients[:0]
 	o.clients = f.endFlight(fl)
 	fl.clients = spare

@@ -159,6 +159,7 @@ type group struct {
 	// hedgeTokens limit how often a second upstream is queried while the first may still respond. Each query adds
 	// hedgeShare of a token.
 	hedgeTokens float64
+	outcomes    outcomes
 }
 
 const (

@@ -40,6 +40,9 @@ type Config struct {
 	// Complete is closed when the table has the records of other nodes, and at the latest when Run's context ends. Until
 	// then, queries for names of the table wait. nil: it is complete.
 	Complete <-chan struct{}
+	// Unresolved gets each question, in wire form and with the rest of its response, that got NXDOMAIN, SERVFAIL or REFUSED.
+	// It must not block, allocate or keep the bytes. It may be nil.
+	Unresolved func(question []byte)
 }
 
 // Server is the DNS server of a node. Create it with New, then call Listen, then Run.
@@ -220,7 +223,8 @@ func (s *Server) Close() error {
 func (s *Server) Problems() []problem.Problem {
 	p := s.policy.Load()
 	rules := p.rules
-	all := slices.Concat(s.forwarder.Problems(), s.forwarder.Unresolved(p.routes), s.lockouts.problems(p), s.raised.Problems(), s.transfers.Problems(rules), s.refusalProblems())
+	all := slices.Concat(s.forwarder.Problems(), s.forwarder.Unresolved(p.routes), s.forwarder.Failing(p.routes),
+		s.lockouts.problems(p), s.raised.Problems(), s.transfers.Problems(rules), s.refusalProblems())
 	if p.limiter != nil {
 		all = append(all, p.limiter.raised.Problems()...)
 	}

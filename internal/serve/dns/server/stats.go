@@ -29,7 +29,8 @@ func (p protocol) String() string { return [...]string{"udp", "tcp", "tls"}[p] }
 type counters struct {
 	responses [protocols][len(countedTypes)][results]atomic.Uint64
 	// durations are those of responses without an upstream.
-	durations histogram.Histogram
+	durations  histogram.Histogram
+	unresolved func(question []byte) // see Config
 }
 
 // countedTypes are the types of questions that are counted by themselves. The first stands for all others.
@@ -65,7 +66,11 @@ func (r resultKind) String() string {
 }
 
 func (c *counters) count(p protocol, response []byte) {
-	c.responses[p][typeOf(response)][resultOf(response)].Add(1)
+	result := resultOf(response)
+	c.responses[p][typeOf(response)][result].Add(1)
+	if noName <= result && result <= refused && c.unresolved != nil {
+		c.unresolved(response[wire.HeaderSize:])
+	}
 }
 
 func typeOf(response []byte) uint8 {
@@ -103,7 +108,7 @@ func resultOf(response []byte) resultKind {
 func (s *Server) newCounters() *counters {
 	s.countersMu.Lock()
 	defer s.countersMu.Unlock()
-	c := new(counters)
+	c := &counters{unresolved: s.cfg.Unresolved}
 	s.counters = append(s.counters, c)
 	return c
 }

@@ -1,0 +1,189 @@
+package static
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"murakumo/internal/config/hosts"
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/problem"
+)
+
+// This file notices the names that a source no longer has, and the clients that still ask for them.
+// Their addresses are not kept: the file of the operator decides.
+
+const (
+	// ownLines is the source of the names that stand in the configuration itself.
+	ownLines = "static"
+	// rememberFor is how long after a loss it is a problem that clients ask for its names.
+	rememberFor = 24 * time.Hour
+	// missedFor is how long one such query is a problem. Clients remember that a name does not exist.
+	missedFor = time.Minute
+	// maxExamples is how many names the text of a loss has.
+	maxExamples = 3
+	// maxName is the longest name in bytes (RFC 1035 §2.3.4).
+	maxName = 255
+)
+
+// Loss is what one change took from a source. Names that have moved to another source do not count.
+type Loss struct {
+	Source string
+	Names  []string
+	Had    int
+}
+
+// String returns the loss for people.
+func (l Loss) String() string {
+	names := strings.Join(l.Names[:min(len(l.Names), maxExamples)], ", ")
+	if more := len(l.Names) - maxExamples; more > 0 {
+		names += fmt.Sprintf(" and %d more", more)
+	}
+	return fmt.Sprintf("%s has lost %d of %d names: %s", l.Source, len(l.Names), l.Had, names)
+}
+
+// losses returns the sources that have lost names, in their order.
+func losses(before, after *Names) (all []Loss) {
+	sameNames := func(a, b hosts.Line) bool { return slices.Equal(a.Names, b.Names) }
+	if slices.Equal(before.Files, after.Files) && slices.EqualFunc(before.Lines, after.Lines, sameNames) {
+		return nil
+	}
+	stays := make(map[string]bool, after.Len())
+	for n := range after.All() {
+		stays[n.Name] = true
+	}
+	counted := make(map[string]bool, before.Len())
+	for n := range before.All() {
+		if counted[n.Name] {
+			continue
+		}
+		counted[n.Name] = true
+		source := n.path
+		if source == ownLines {
+			source = "the key static"
+		}
+		if len(all) == 0 || all[len(all)-1].Source != source {
+			all = append(all, Loss{Source: source})
+		}
+		l := &all[len(all)-1]
+		l.Had++
+		if !stays[n.Name] {
+			l.Names = append(l.Names, n.Name)
+		}
+	}
+	return slices.DeleteFunc(all, func(l Loss) bool { return l.Names == nil })
+}
+
+// lostNames are those of the large losses. The DNS server reads them without a lock, so they are replaced as a whole.
+type lostNames struct {
+	suffix string // the domain after a dot
+	losses []*largeLoss
+	names  map[string]lostName
+}
+
+// lostName is one of the names of a loss.
+type lostName struct {
+	loss  *largeLoss
+	index int32
+}
+
+// largeLoss is the loss of more than half of the names of a source.
+type largeLoss struct {
+	Loss
+	at time.Time
+	// asked is how long after the loss a client asked last, and askedFor the index of that name. 0: none has asked.
+	asked    atomic.Int64
+	askedFor atomic.Int32
+}
+
+// noteLosses tells what a change has taken away, and remembers the large losses. Callers hold mu.
+func (s *Files) noteLosses(before, after *Names) {
+	next := &lostNames{suffix: "." + s.cfg.Domain, names: map[string]lostName{}}
+	if earlier := s.lost.Load(); earlier != nil {
+		next.names = maps.Clone(earlier.names)
+		for n := range after.All() {
+			delete(next.names, n.Name)
+		}
+		maps.DeleteFunc(next.names, func(_ string, n lostName) bool { return time.Since(n.loss.at) >= rememberFor })
+	}
+	for _, l := range losses(before, after) {
+		if s.OnLoss != nil {
+			s.OnLoss(l)
+		}
+		if 2*len(l.Names) <= l.Had {
+			continue
+		}
+		large := &largeLoss{Loss: l, at: time.Now()}
+		for i, name := range l.Names {
+			next.names[name] = lostName{large, int32(i)}
+		}
+	}
+	for _, n := range next.names {
+		if !slices.Contains(next.losses, n.loss) {
+			next.losses = append(next.losses, n.loss)
+		}
+	}
+	if next.losses == nil {
+		next = nil
+	}
+	s.lost.Store(next)
+}
+
+// NoteUnresolved takes a question in wire form for which a client got an error. It neither blocks nor allocates.
+func (s *Files) NoteUnresolved(question []byte) {
+	if lost := s.lost.Load(); lost != nil {
+		lost.note(question)
+	}
+}
+
+func (l *lostNames) note(question []byte) {
+	var buf [maxName]byte
+	name := textOf(question, &buf)
+	if bare := len(name) - len(l.suffix); bare > 0 && string(name[bare:]) == l.suffix {
+		name = name[:bare]
+	}
+	if n, isLost := l.names[string(name)]; isLost {
+		n.loss.askedFor.Store(n.index)
+		n.loss.asked.Store(max(1, int64(time.Since(n.loss.at))))
+	}
+}
+
+// textOf returns the name of a question in lower case and without the final dot; nil if it is malformed.
+func textOf(question []byte, buf *[maxName]byte) []byte {
+	end := 0
+	for end < min(len(question), maxName) && question[end] != 0 {
+		end += 1 + int(question[end])
+	}
+	if end == 0 || end >= min(len(question), maxName) {
+		return nil
+	}
+	for i, c := range question[:end] {
+		if 'A' <= c && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		buf[i] = c
+	}
+	for at := 0; at < end; at += 1 + int(question[at]) {
+		buf[at] = '.'
+	}
+	return buf[1:end]
+}
+
+// Missed returns the large losses for whose names clients ask in vain. A name that the table has again does not count.
+func (s *Files) Missed(table *catalog.View) (all []problem.Problem) {
+	lost := s.lost.Load()
+	if lost == nil {
+		return nil
+	}
+	for _, l := range lost.losses {
+		asked, age, name := time.Duration(l.asked.Load()), time.Since(l.at), l.Names[l.askedFor.Load()]
+		isMissed := asked > 0 && age-asked < missedFor && age < rememberFor
+		if isMissed && table.Name(name) == nil {
+			all = append(all, problem.NamesLost.With(problem.LostNames{Source: l.Source, Name: name, Lost: len(l.Names), Had: l.Had}))
+		}
+	}
+	return all
+}

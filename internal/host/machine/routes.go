@@ -1,0 +1,57 @@
+package machine
+
+import (
+	"errors"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/vishvananda/netlink"
+)
+
+// DefaultRoutes remembers for which families this machine has had a default route. The zero value has seen none.
+// Its methods may be called at the same time. They only ask the kernel, and send nothing.
+type DefaultRoutes struct{ had4, had6 atomic.Bool }
+
+// No network has these addresses (RFC 5737, RFC 3849), so only a default route leads there.
+var beyond4, beyond6 = netip.MustParseAddr("198.51.100.1"), netip.MustParseAddr("2001:db8:ffff::1")
+
+// noRoute has what the kernel returns without a route, and for the routes unreachable, prohibit and blackhole.
+var noRoute = []error{syscall.ENETUNREACH, syscall.EHOSTUNREACH, syscall.EACCES, syscall.EINVAL}
+
+// Look looks at the routes. It returns nil if no default route is lost. Otherwise it returns a function that reports
+// whether an address of this machine is without one because of that: a rule can give an address its own.
+func (d *DefaultRoutes) Look() (isCut func(own netip.Addr) bool) {
+	lost4, lost6 := hasLost(&d.had4, beyond4), hasLost(&d.had6, beyond6)
+	if !lost4 && !lost6 {
+		return nil
+	}
+	return func(own netip.Addr) bool {
+		if !own.IsGlobalUnicast() {
+			return false
+		}
+		if own.Is4() {
+			return lost4 && isNoRoute(lookUpRoute(own, beyond4))
+		}
+		return lost6 && isNoRoute(lookUpRoute(own, beyond6))
+	}
+}
+
+// hasLost reports whether the route to an address is gone, and notes in had if it is there.
+func hasLost(had *atomic.Bool, to netip.Addr) bool {
+	err := lookUpRoute(netip.Addr{}, to)
+	if err == nil {
+		had.Store(true)
+	}
+	return had.Load() && isNoRoute(err)
+}
+
+func lookUpRoute(from, to netip.Addr) error {
+	_, err := netlink.RouteGetWithOptions(to.AsSlice(), &netlink.RouteGetOptions{SrcAddr: from.AsSlice()})
+	return err
+}
+
+func isNoRoute(err error) bool {
+	return slices.ContainsFunc(noRoute, func(e error) bool { return errors.Is(err, e) })
+}

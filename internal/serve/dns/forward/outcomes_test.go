@@ -1,0 +1,119 @@
+package forward
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/testkit/problemtest"
+)
+
+// atTimes behaves badly for some percent of the queries, and answers the others.
+func atTimes(percent int, bad behavior) behavior {
+	var mu sync.Mutex
+	random := rand.New(rand.NewPCG(1, 2))
+	return func(q *dns.Msg, respond func(*dns.Msg)) error {
+		mu.Lock()
+		isBad := random.IntN(100) < percent
+		mu.Unlock()
+		if isBad {
+			return bad(q, respond)
+		}
+		return responds(dns.RcodeSuccess)(q, respond)
+	}
+}
+
+// forSuffix behaves badly for the names with a suffix, and as the other behavior for the rest.
+func forSuffix(suffix string, bad, other behavior) behavior {
+	return func(q *dns.Msg, respond func(*dns.Msg)) error {
+		if strings.HasSuffix(strings.ToLower(q.Question[0].Name), suffix) {
+			return bad(q, respond)
+		}
+		return other(q, respond)
+	}
+}
+
+func (h *harness) failing() []problem.Problem { return h.Failing(h.routes) }
+
+// busy asks for ten new names a second, in turn below these domains. It returns the problems of each second that has some.
+func (h *harness) busy(seconds int, domains ...string) (found []problem.Problem) {
+	for range seconds {
+		for i := range 10 {
+			h.start(fmt.Sprintf("n%d.%s", time.Now().UnixMilli(), domains[i%len(domains)]))
+			time.Sleep(100 * time.Millisecond)
+		}
+		found = append(found, h.failing()...)
+	}
+	return found
+}
+
+// TestUpstreamAnswersAtTimes: it is never down for long, but many clients get errors.
+func TestUpstreamAnswersAtTimes(t *testing.T) {
+	for name, bad := range map[string]behavior{"loss": atTimes(70, silent), "errors": atTimes(50, responds(dns.RcodeServerFailure))} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := newHarness(t, true, responds(dns.RcodeSuccess))
+				h.busy(30, "example.org.")
+				h.change(1, bad)
+				found := h.busy(90, "example.org.")
+				t.Logf("a problem in %d of 90 s", len(found))
+				if len(found) < 45 {
+					t.Fatalf("a problem in only %d of 90 s", len(found))
+				}
+				const want = "some DNS queries fail on srv1, because 10.0.0.1:53 answers only at times: "
+				if p := found[0]; !strings.HasPrefix(p.Words("srv1", "").Text(), want) || p.Harm() != problem.SomeClients {
+					t.Errorf("%s, with the harm %d", p.Words("srv1", "").Text(), p.Harm())
+				}
+				h.change(1, responds(dns.RcodeSuccess))
+				h.busy(10, "example.org.")
+				problemtest.Want(t, h.failing)
+			})
+		})
+	}
+}
+
+// TestErrorsThatAreNoProblem: the upstreams are not to blame for the errors, or another upstream helps.
+func TestErrorsThatAreNoProblem(t *testing.T) {
+	works, fails := responds(dns.RcodeSuccess), responds(dns.RcodeServerFailure)
+	onlyClients := func(root behavior) behavior { return forSuffix(".broken.", fails, forSuffix(".org.", works, root)) }
+	for name, upstreams := range map[string][]behavior{
+		"a domain with errors":     {forSuffix(".broken.", fails, works)},
+		"a silent domain":          {forSuffix(".broken.", silent, works)},
+		"a domain that flickers":   {forSuffix(".broken.", atTimes(50, fails), works)},
+		"the root is refused":      {onlyClients(responds(dns.RcodeRefused))},
+		"the root has errors":      {onlyClients(fails)},
+		"a second upstream helps":  {forSuffix(".broken.", fails, atTimes(50, fails)), onlyClients(works)},
+		"a second upstream is off": {onlyClients(works), silent},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := newHarness(t, true, upstreams...)
+				if found := h.busy(60, "example.org.", "example.broken."); found != nil {
+					t.Error(found[0].Words("srv1", "").Text())
+				}
+			})
+		})
+	}
+}
+
+// TestOneOutageIsOverAtOnce: errors that are still counted do not keep the resolver degraded.
+func TestOneOutageIsOverAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, true, responds(dns.RcodeSuccess))
+		before := h.busy(5, "example.org.")
+		h.change(1, silent)
+		during := h.busy(10, "example.org.")
+		h.change(1, responds(dns.RcodeSuccess))
+		if found := slices.Concat(before, during, h.busy(10, "example.org.")); found != nil {
+			t.Error(found[0].Words("srv1", "").Text())
+		}
+	})
+}
