@@ -36,7 +36,7 @@ func TestRefusedLogins(t *testing.T) {
 	}
 }
 
-// TestLoggedLogins: the test tells whether it leaves lines in the log of the server.
+// TestLoggedLogins: the driver reports whether its test login leaves lines in the log of the server.
 func TestLoggedLogins(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)

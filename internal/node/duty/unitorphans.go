@@ -79,7 +79,7 @@ func (d *shared) noteStopped(ctx context.Context, alias string) {
 	d.Started.Remove(alias)
 }
 
-// AwaitStops gives units whose stop has failed some more attempts before the daemon ends. A mount can be busy
+// AwaitStops retries failed stops of units before the daemon ends. A mount can be busy
 // for a moment, and that must not reset the host. It reports whether one of them has worked.
 func (d *Duties) AwaitStops() (worked bool) {
 	fence, _ := d.fence.wait()

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/problem"
@@ -49,7 +50,7 @@ type units struct {
 	busy    *problem.Problem // the unit that is started or stopped now
 	down    *problem.Unit    // the first unit that should run, and does not
 	stuck   *problem.Unit    // the unit whose stop has failed
-	lives   lives
+	lives   availability.Lives
 	sight
 }
 
@@ -124,7 +125,7 @@ func (u *units) during(ctx, tenure context.Context, start func(context.Context) 
 
 // endStarts ends the start that runs, and those that wait. The caller holds mu.
 func (u *units) endStarts() {
-	u.shouldRun, u.down, u.lives = false, nil, lives{}
+	u.shouldRun, u.down, u.lives = false, nil, availability.Lives{}
 	if u.tenure != nil {
 		u.endTenure()
 		u.tenure = nil
@@ -194,7 +195,7 @@ func (u *units) start(ctx context.Context, order int, transition uint64, names [
 	defer u.mu.Unlock()
 	u.shouldRun, u.down, u.stuck = u.shouldRun || order == u.orders, nil, nil
 	u.restarts = nil // the watcher counts from here
-	u.lives.started(time.Now())
+	u.lives.Started(time.Now())
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/host/systemd"
@@ -15,8 +16,7 @@ import (
 // This file watches the units of a duty, and reports what is wrong with them.
 
 const (
-	// watchEvery is the time between two looks of the active host. A standby is in no hurry.
-	watchEvery        = time.Second
+	// standbyWatchEvery is the time between two looks of a standby, which is in no hurry.
 	standbyWatchEvery = 3 * time.Second
 	// A look costs systemd and systemctl CPU time, which a slow host needs to renew its lease. So the
 	// watcher rests several times as long as a look has taken, up to a limit.
@@ -83,7 +83,7 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 		u.driver.Wake()
 	}
 	if u.mayRun {
-		return max(watchEvery, rest)
+		return max(availability.UnitLookEvery, rest)
 	}
 	return max(standbyWatchEvery, rest)
 }
@@ -130,14 +130,14 @@ func (u *units) judge(expected []systemd.Unit, asked time.Time) {
 		}
 		if unit.State != systemd.Changing {
 			if isAdded := before != nil && !known; !isAdded { // by a reload: it has not run yet
-				u.lives.died(*u.down, asked)
+				u.lives.Died(*u.down, asked)
 			}
 			u.died(unit.Name+": "+reason, was == nil || was.Detail != reason)
 		}
 		break
 	}
 	if u.down == nil {
-		u.lives.running(asked)
+		u.lives.Running(asked)
 	}
 	if u.harm().Code != reported.Code {
 		u.Look.Set()
@@ -147,12 +147,12 @@ func (u *units) judge(expected []systemd.Unit, asked time.Time) {
 // harm returns why clients may get nothing from the units; zero: they work. The caller holds mu.
 func (u *units) harm() problem.Problem {
 	switch {
-	case u.lives.isDown():
-		return problem.UnitDown.With(u.lives.death)
+	case u.lives.IsDown():
+		return problem.UnitDown.With(u.lives.Death())
 	case u.down != nil:
 		return problem.UnitDown.With(*u.down)
-	case u.lives.isLooping():
-		return problem.UnitKeepsDying.With(u.about(u.lives.death.Unit, "", time.Time{}))
+	case u.lives.IsLooping():
+		return problem.UnitKeepsDying.With(u.about(u.lives.Death().Unit, "", time.Time{}))
 	}
 	return problem.Problem{}
 }

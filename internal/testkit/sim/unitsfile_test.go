@@ -29,7 +29,7 @@ func busyFor(h *sim.Host, d time.Duration) {
 	time.AfterFunc(d, func() { h.EditUnit("mount", func(u *sim.Unit) { u.StopFails = "" }) })
 }
 
-// addSecondService gives a host another service with a fence, which no other host has.
+// addSecondService adds a second fenced service, on this host only.
 func addSecondService(t *testing.T, h *sim.Host) {
 	h.Edit(func(cfg *config.Config) {
 		alias, duty := cfg.Aliases[0], cfg.Duties[0]

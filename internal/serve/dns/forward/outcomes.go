@@ -14,7 +14,7 @@ import (
 //
 // Errors for clients do not show who is to blame, because their names may be broken. So while clients
 // get errors, the upstreams get control queries for the SOA of their zone, which no client has chosen.
-// It is a problem if these fail, too, and again after they have worked.
+// An upstream is unreliable if these queries alternate between success and failure.
 
 const (
 	// outcomeWindow is the age of the oldest outcome or control query that counts.

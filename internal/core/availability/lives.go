@@ -1,4 +1,4 @@
-package duty
+package availability
 
 import (
 	"time"
@@ -10,14 +10,16 @@ import (
 // proof: for most units, systemd reports that as soon as the process exists. Only reports depend on it.
 
 const (
+	// UnitLookEvery is how often the active host asks systemd for its units.
+	UnitLookEvery = time.Second
 	// shortLife is how soon after its start a unit dies in a crash loop.
 	shortLife = 30 * time.Second
 	// loopDeaths is how many short lives in a row are such a loop.
 	loopDeaths = 2
 )
 
-// lives is what the watcher has seen of the units since this host became active.
-type lives struct {
+// Lives is what a host has seen of its units since it became active.
+type Lives struct {
 	began time.Time     // when they were started; zero: one has died since, or they have not been seen yet
 	age   time.Duration // that they had when they were last seen running
 
@@ -26,22 +28,26 @@ type lives struct {
 	short    int           // lives in a row
 }
 
-func (l *lives) started(now time.Time) { l.began, l.age = now, 0 }
+// Death returns the latest one.
+func (l *Lives) Death() problem.Unit { return l.death }
 
-// running takes a look that has found all units running.
-func (l *lives) running(at time.Time) {
+// Started notes that the units were started.
+func (l *Lives) Started(now time.Time) { l.began, l.age = now, 0 }
+
+// Running takes a look that has found all units running.
+func (l *Lives) Running(at time.Time) {
 	if l.began.IsZero() {
 		l.began = at
 	}
 	l.age = at.Sub(l.began)
 }
 
-// died takes a look that has found a dead unit. If no look has seen it last, the outage is as old as its start.
-func (l *lives) died(death problem.Unit, at time.Time) {
+// Died takes a look that has found a dead unit. If no look has seen it last, the outage is as old as its start.
+func (l *Lives) Died(death problem.Unit, at time.Time) {
 	switch {
-	case l.isDown():
+	case l.IsDown():
 		death.Since = l.death.Since
-	case !l.began.IsZero() && l.age < watchEvery:
+	case !l.began.IsZero() && l.age < UnitLookEvery:
 		death.Since = l.began
 	}
 	if !l.began.IsZero() {
@@ -53,8 +59,8 @@ func (l *lives) died(death problem.Unit, at time.Time) {
 	l.death, l.began, l.age = death, time.Time{}, 0
 }
 
-// isDown reports whether a unit has died, and has not lasted from one look to the next since.
-func (l *lives) isDown() bool { return l.death.Unit != "" && l.age < watchEvery }
+// IsDown reports whether a unit has died, and has not lasted from one look to the next since.
+func (l *Lives) IsDown() bool { return l.death.Unit != "" && l.age < UnitLookEvery }
 
-// isLooping reports whether the units keep dying, and have not clearly outlived their last life.
-func (l *lives) isLooping() bool { return l.short >= loopDeaths && l.age < l.lastLife*3/2 }
+// IsLooping reports whether the units keep dying, and have not clearly outlived their last life.
+func (l *Lives) IsLooping() bool { return l.short >= loopDeaths && l.age < l.lastLife*3/2 }
