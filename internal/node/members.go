@@ -63,6 +63,11 @@ func (c *Core) followMembers(ctx context.Context) error {
 	}
 }
 
+// noteReplaced records the last heartbeat of a daemon. If its host is back before anybody misses it, nothing else dates a crash.
+func (c *Core) noteReplaced(host catalog.Owner, last time.Time) {
+	c.journal.Add(journal.Entry{Event: journal.Replaced, Peer: host, Unnoticed: time.Since(last).Seconds()})
+}
+
 // noteStarts tells which hosts have begun to serve a name.
 func (c *Core) noteStarts(v *catalog.View, was, is *catalog.Name) {
 	serves := func(e catalog.Entry) bool { return isActive(e.Record) && canServe(e.Record) }

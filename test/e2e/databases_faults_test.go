@@ -3,6 +3,8 @@ package e2e
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -53,6 +55,7 @@ var databaseFaults = []fault{
 		return func() { kill(d.servers[active].processes(), syscall.SIGCONT) }
 	}, true, nil},
 	{"the host is cut off", func(t *testing.T, d *databases, active int) func() {
+		noteNow(&d.effects.cutAt, d.data[active])
 		d.unplug(t, d.data[active])
 		return func() { d.plugAgain(t, d.data[active]) }
 	}, true, nil},
@@ -175,10 +178,18 @@ func (d *databases) endAll(t *testing.T, h *host) {
 		kill(pids, syscall.SIGKILL)
 		time.Sleep(50 * time.Millisecond)
 	}
-	runs := func(h *host) bool { return h.daemon.alive() && len(pidsIn(h.ns)) > 0 } // the end of a process is noted late
+	runs := func(h *host) bool { // the end of a process is noted late
+		return h.daemon.alive() && len(pidsIn(h.ns)) > 0 && !isSuspended(h.daemon.cmd.Process.Pid)
+	}
 	if !slices.ContainsFunc(d.data, runs) {
 		d.allOffAt = time.Now()
 	}
+}
+
+// isSuspended reports whether a signal has stopped a process.
+func isSuspended(pid int) bool {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	return strings.Contains(string(status), "\nState:\tT")
 }
 
 // powerOff is endAll for a host that starts again later. A lossy disk drops what was not synced.

@@ -23,6 +23,9 @@ var fullDiskFaults = []fault{
 // Some of these faults end before the daemon gives up on the disk of a primary, and some after it.
 func (d *databases) fillDisks(t *testing.T, hosts ...*host) (empty func()) {
 	t.Helper()
+	for _, h := range hosts {
+		noteNow(&d.effects.filledAt, h)
+	}
 	for end := time.Now().Add(time.Duration(2+d.random.IntN(14)) * time.Second); time.Now().Before(end); {
 		for _, h := range hosts {
 			d.disks[h].fill(t) // again and again: servers free blocks when they delete old logs

@@ -21,6 +21,16 @@ const primaryWithin = 10 * time.Second
 type effects struct {
 	powerFailed   bool
 	dataDestroyed bool // a disk was lost or set back, or the memory of a Redis. A person may have to decide
+	// filledAt is when the disk of a host began to fill, and cutAt when a host was cut off.
+	filledAt, cutAt map[*host]time.Time
+}
+
+// noteNow notes the present time for a host.
+func noteNow(times *map[*host]time.Time, h *host) {
+	if *times == nil {
+		*times = map[*host]time.Time{}
+	}
+	(*times)[h] = time.Now()
 }
 
 // installDisks gives each host a lossy disk for the state of its daemon, and for the data and logs of
@@ -65,7 +75,7 @@ func (d *databases) judgeReturn(t *testing.T, ended time.Time, toHealth time.Dur
 	t.Helper()
 	toCommit, _ := d.writers.pause(ended)
 	d.countReturn(toCommit, toHealth)
-	onlyPowerFailed := d.effects == effects{powerFailed: true}
+	onlyPowerFailed := d.effects.powerFailed && !d.effects.dataDestroyed
 	if d.lossyDisks && onlyPowerFailed && toCommit > primaryWithin {
 		d.late(t, fmt.Sprintf("LATE: all hosts were back, and no commit was confirmed for %v", toCommit))
 	}

@@ -20,7 +20,8 @@ func (d *databases) watchReports(t *testing.T) reportWatch {
 
 // judgeReports judges what the daemons have said since the beginning of a fault. The client of the
 // virtual IP is the witness. A wrong report does not count if the machine stood still.
-func (d *databases) judgeReports(t *testing.T, w reportWatch, since time.Time) {
+// before and after are the primaries before and after the fault.
+func (d *databases) judgeReports(t *testing.T, w reportWatch, since time.Time, before, after *host) {
 	t.Helper()
 	asked := d.hosts[d.random.IntN(len(d.hosts))]
 	told := askReports(t, asked, w.status, since)
@@ -28,11 +29,7 @@ func (d *databases) judgeReports(t *testing.T, w reportWatch, since time.Time) {
 	trial.Clients = [][]judge.Request{d.writers.atVIP.since(since)}
 	trial.Interval = time.Second // of the polls of the server
 	trial.Notice = noticeWithin
-	// A server that does not answer the daemon may still serve some clients.
-	trial.BlindSpots = []judge.BlindSpot{{Span: told.during, Excuse: judge.Doubt}}
-	if d.allOffAt.After(since) { // without a survivor, the outage begins with the last sign of life in a journal
-		trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: judge.Span{From: since, To: d.allOffAt}, Excuse: judge.NoDaemon})
-	}
+	trial.BlindSpots = d.blindSpots(told.during, before, after)
 	ruling, stall := judge.Rule(trial), w.stalls.take()
 	d.reports.Add(ruling)
 	if len(ruling.Wrong) == 0 {
@@ -43,4 +40,25 @@ func (d *databases) judgeReports(t *testing.T, w reportWatch, since time.Time) {
 	if stall < harmfulStall {
 		d.wrongReports++
 	}
+}
+
+// How long a primary goes without a test write, and how long its lease lasts.
+const probeEvery, leaseLasts = 5 * time.Second, 3 * time.Second
+
+// blindSpots returns the times of a fault in which no daemon can know what clients get. docs/limits.md states each.
+func (d *databases) blindSpots(during judge.Span, before, after *host) (all []judge.BlindSpot) {
+	add := func(from, to time.Time, excuse judge.Excuse) {
+		all = append(all, judge.BlindSpot{Span: judge.Span{From: from, To: to}, Excuse: excuse})
+	}
+	add(during.From, during.To, judge.Doubt) // a server that does not answer the daemon may still serve some clients
+	if d.allOffAt.After(during.From) {       // without a survivor, the outage begins with the last sign of life in a journal
+		add(during.From, d.allOffAt, judge.NoDaemon)
+	}
+	if at, filled := d.effects.filledAt[before]; filled {
+		add(at, at.Add(probeEvery), judge.Unprobed)
+	}
+	if at, cut := d.effects.cutAt[before]; cut && after == before {
+		add(at, at.Add(leaseLasts), judge.Leased)
+	}
+	return all
 }

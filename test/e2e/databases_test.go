@@ -191,7 +191,7 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 			return
 		}
 		if s.combined {
-			d.judgeReports(t, watch, from)
+			d.judgeReports(t, watch, from, before, after)
 		}
 		if !d.volatile() { // Redis can go back to a save of any age
 			healthy = from.Add(-time.Second)

@@ -221,6 +221,9 @@ func (g *Gossip) receiveHeartbeat(b []byte, from net.Addr) {
 	}
 	g.compareProcesses(h.hears, now)
 	g.heartbeats.measure(h, g.peers.aliveSince(h.from), now)
+	if sent, found := g.heartbeats.replaced(h); found && g.cfg.OnReplaced != nil {
+		g.cfg.OnReplaced(h.from, sent)
+	}
 	changed := g.heartbeats.receive(h, now)
 	if m, _ := g.cat.View().Member(h.from); m.Set == nil || h.set.revision().Newer(m.Set.Revision()) || !g.peers.alive(h.from) {
 		g.direct.follow(h.set)

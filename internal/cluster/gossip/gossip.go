@@ -70,6 +70,9 @@ type Config struct {
 	// OnLife, if not nil, is called when a node is heard again after a silence, or
 	// when Life.HearsUs has changed. It must return at once.
 	OnLife func(catalog.Owner)
+	// OnReplaced, if not nil, is called when another process of a node is heard, with the time at which the one
+	// before sent the last heartbeat that arrived. It must return at once.
+	OnReplaced func(node catalog.Owner, last time.Time)
 	// OnSilent, if not nil, is called before each heartbeat to a node that is not heard, or that does
 	// not hear this one. It must return at once.
 	OnSilent func(catalog.Owner)

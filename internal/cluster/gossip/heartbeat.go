@@ -126,7 +126,8 @@ type run struct {
 	number      uint64 // of its latest heartbeat
 	version     uint64 // of the record set in its first heartbeat, and in the first one after a silence
 	first, last time.Time
-	started     time.Time // by our clock
+	started     time.Time     // by our clock
+	age         time.Duration // in its latest heartbeat
 }
 
 // overlapFor is how long two processes must be heard at one address until they count as two
@@ -304,6 +305,19 @@ func (h *heartbeats) patience(o catalog.Owner) time.Duration {
 	return time.Second
 }
 
+// replaced returns when the process before that of a heartbeat sent its last one, if this is the first one of
+// a new process. The time is by the age of that process: a packet can wait long for a receiver that stands still.
+func (h *heartbeats) replaced(b heartbeat) (sent time.Time, found bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	p := h.heard[b.from]
+	if p == nil || len(p.runs) == 0 || slices.ContainsFunc(p.runs, func(r run) bool { return r.id == b.process.id }) {
+		return time.Time{}, false
+	}
+	before := slices.MaxFunc(p.runs, func(a, b run) int { return a.last.Compare(b.last) })
+	return before.started.Add(before.age), true
+}
+
 // receive handles a heartbeat. It reports whether the node is heard again after a silence, has
 // begun or ceased to hear this one, or has decided.
 func (h *heartbeats) receive(b heartbeat, now time.Time) (changed bool) {
@@ -331,7 +345,7 @@ func (h *heartbeats) receive(b heartbeat, now time.Time) (changed bool) {
 	if returns {
 		r.version = b.set.revision().Version
 	}
-	r.number, r.last = b.number, now
+	r.number, r.last, r.age = b.number, now, b.process.age
 	if started := now.Add(-b.process.age); r.started.IsZero() || started.Before(r.started) {
 		r.started = started // the estimate of the fastest packet is the best
 	}

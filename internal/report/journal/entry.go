@@ -33,6 +33,9 @@ const (
 	Left    Event = "left"    // Peer said goodbye
 	Removed Event = "removed" // an operator removed Peer from the cluster
 
+	// Replaced says that Peer has another daemon. The one before sent its last heartbeat Unnoticed seconds ago.
+	Replaced Event = "replaced"
+
 	Healthy   Event = "healthy"   // the service works
 	Unhealthy Event = "unhealthy" // it does not; Error has what the check found
 	Taking    Event = "taking"    // this node takes the duty, and its hook runs first

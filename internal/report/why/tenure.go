@@ -219,15 +219,30 @@ func (s *story) unproved() (all []*outage) {
 // mayBeLonger reports whether nothing proves that clients were served just before or after what is certain of an outage.
 func (s *story) mayBeLonger(o *outage) bool {
 	first := o.reasons[0]
-	// A host that is cut off notices only the end of its lease. The next one has recorded its last heartbeat.
-	lacksBeginning := first.Code == LeaseLost && o.next != nil && o.next.seen
 	row, _ := problem.Lookup(problem.Code(first.problem))
-	if len(o.unseen) > 0 || lacksBeginning || row.NoticedLate || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
+	if len(o.unseen) > 0 || s.mayFollowCut(o) || row.NoticedLate || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
 		return true
 	}
 	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {
 		return slices.ContainsFunc(t.doubts, func(d *lapse) bool { return o.touches(d.within(t.span)) })
 	})
+}
+
+// mayFollowCut reports whether a host may have been cut off before an outage. It notices only the end of its
+// lease. A host that takes over records the last heartbeat, and a daemon that was away explains a lost lease, too.
+func (s *story) mayFollowCut(o *outage) bool {
+	switch {
+	case o.reasons[0].Code != LeaseLost, o.next == nil:
+		return false
+	case o.next.seen:
+		return true
+	}
+	for host := range s.runs {
+		if !s.ran(host, span{o.from, o.from}) {
+			return false
+		}
+	}
+	return !o.next.followsSilence()
 }
 
 // restart ends the tenure of the daemon before, unless this one continues it.

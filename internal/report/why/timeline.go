@@ -103,6 +103,7 @@ type timeline struct {
 	runs        map[netip.Addr][]*run
 	gaps        map[netip.Addr]time.Time // before which the journal of a host lacks entries
 	misses      []*miss
+	lastHeard   map[netip.Addr][]time.Time // the last heartbeats of the earlier daemons of a host
 	standstills map[netip.Addr][]standstill
 	// records has the states of each subject, those of one host in order.
 	records     map[availability.Subject][]*record
@@ -113,7 +114,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 	t := &timeline{
 		now: now, nodes: map[netip.Addr]*Node{}, events: map[string][]*Event{}, runs: map[netip.Addr][]*run{},
 		gaps: map[netip.Addr]time.Time{}, records: map[availability.Subject][]*record{}, lacksStates: map[netip.Addr]bool{},
-		standstills: map[netip.Addr][]standstill{},
+		standstills: map[netip.Addr][]standstill{}, lastHeard: map[netip.Addr][]time.Time{},
 	}
 	for i := range nodes {
 		t.nodes[nodes[i].Address] = &nodes[i]
@@ -147,6 +148,9 @@ func (t *timeline) read(n *Node) (events []*Event) {
 		switch {
 		case e.is(journal.Alive):
 			sign, r.signed = latest(sign, e.Time), true
+			continue
+		case e.is(journal.Replaced):
+			t.lastHeard[entry.Peer] = append(t.lastHeard[entry.Peer], e.began())
 			continue
 		case e.is(journal.Unseen):
 			t.standstills[n.Address] = append(t.standstills[n.Address], standstill{e.lasted(), entry.Reason == journal.WallClock})

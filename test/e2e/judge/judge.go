@@ -72,6 +72,10 @@ const (
 	CutOff Excuse = "the network was broken"
 	// Deaf is for the seconds in which a host still sends heartbeats, and hears nothing of its testers.
 	Deaf Excuse = "a host received nothing, and was still heard"
+	// Unprobed is for the seconds between a full disk and the next test write.
+	Unprobed Excuse = "no test write had failed yet"
+	// Leased is for the seconds in which a host that is cut off still has its lease, if it is back before a takeover.
+	Leased Excuse = "a cut-off host still had its lease, and no other one took over"
 	// Doubt allows the history to say degraded, and still not up.
 	Doubt Excuse = "told as degraded, because nothing proves that all clients failed"
 )
