@@ -56,13 +56,16 @@ const (
 type health struct {
 	// mean and deviation are of the response time, computed as in RFC 6298 §2; 0: there was no response.
 	mean, deviation time.Duration
-	last            time.Duration // response time
+	// last is the response time of the newest query that was answered, and lastSent when that was sent.
+	last     time.Duration
+	lastSent int64
 	// silentSince is when the first query after the last response was sent, 0 for none. unanswered counts these
 	// queries.
 	silentSince  int64
 	unanswered   int
 	lastResponse int64
 	down         bool  // failed, and logged
+	overdue      bool  // it has failed, and each response since was late
 	failure      error // of the last query; nil: it got a response, or timed out
 	lastProbe    int64 // when it was queried only to check it
 	// pause is how long it is not queried while all are down, and pausedUntil the end of that.
@@ -86,7 +89,10 @@ func (h *health) recordQuery(now int64) {
 func (h *health) recordResponse(sent, now int64) (recovered bool) {
 	h.responses++
 	took := time.Duration(now - sent)
-	h.last = took
+	if sent >= h.lastSent { // otherwise a later query has overtaken it, and says more about the present
+		h.last, h.lastSent = took, sent
+		h.overdue = took > lateTime && (h.overdue || h.hasFailed(now))
+	}
 	if h.mean == 0 {
 		h.mean, h.deviation = max(took, 1), took/2
 	} else {
@@ -119,18 +125,24 @@ func (h *health) expectedTime() time.Duration {
 	return min(max(h.mean+4*h.deviation, minExpected), maxExpected)
 }
 
+// silence returns for how long queries have had no response.
+func (h *health) silence(now int64) time.Duration {
+	if h.silentSince == 0 {
+		return 0
+	}
+	return time.Duration(now - h.silentSince)
+}
+
+func (h *health) hasFailed(now int64) bool { return h.down || h.silence(now) >= attemptTime }
+
 // condition returns the condition of the upstream. fastest is the least expected time in its group.
 func (h *health) condition(fastest time.Duration, now int64) condition {
-	silence := time.Duration(0)
-	if h.silentSince != 0 {
-		silence = time.Duration(now - h.silentSince)
-	}
 	switch {
 	case h.loopUntil > now:
 		return looping
-	case h.down || silence >= attemptTime:
+	case h.hasFailed(now):
 		return failed
-	case h.unanswered >= suspectQueries && silence > max(suspectTime, 3*h.expectedTime()):
+	case h.unanswered >= suspectQueries && h.silence(now) > max(suspectTime, 3*h.expectedTime()):
 		return suspect
 	case h.expectedTime() > slowTime && h.expectedTime() > slowFactor*fastest && h.mean != 0:
 		return slow
@@ -139,7 +151,7 @@ func (h *health) condition(fastest time.Duration, now int64) condition {
 }
 
 // isLate reports whether clients wait for too long. One response in time ends that: without clients, the next one comes a minute later.
-func (h *health) isLate() bool { return min(h.mean, h.last) > lateTime }
+func (h *health) isLate() bool { return h.overdue || min(h.mean, h.last) > lateTime }
 
 // startRetry reports whether the upstream may be queried although all of its group are down. If so, the next pause
 // begins.

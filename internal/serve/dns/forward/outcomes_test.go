@@ -117,3 +117,28 @@ func TestOneOutageIsOverAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// TestSlowUpstreamIsOneProblem: the first late responses of an upstream are no recovery, and the last ones no relapse.
+func TestSlowUpstreamIsOneProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, true, responds(dns.RcodeSuccess))
+		h.busy(5, "example.org.")
+		h.change(1, after(3900*time.Millisecond, responds(dns.RcodeSuccess)))
+		h.busy(3, "example.org.")
+		for i := range 100 {
+			if len(h.Problems()) == 0 {
+				t.Fatalf("no problem after %d more queries", i)
+			}
+			h.start(fmt.Sprintf("n%d.example.org.", i))
+			time.Sleep(100 * time.Millisecond)
+		}
+		h.change(1, responds(dns.RcodeSuccess))
+		for i := range 100 {
+			h.start(fmt.Sprintf("m%d.example.org.", i))
+			time.Sleep(100 * time.Millisecond)
+			if i >= 10 && len(h.Problems()) > 0 {
+				t.Fatalf("it has been fast for %d queries: %v", i, h.Problems())
+			}
+		}
+	})
+}
