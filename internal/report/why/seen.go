@@ -2,6 +2,7 @@ package why
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"murakumo/internal/core/cause"
@@ -45,10 +46,27 @@ func (s *story) watchOthers() {
 			w.to, w.end, w.unwatched = s.nodes[node].Journal[0].Time, Reason{Code: Unknown, Node: node}, true
 		}
 	}
+	for _, t := range selected(s.tenures, func(t *tenure) bool { return t.seen && t.end.Code == Unknown }) {
+		s.endWithLostDaemon(t)
+	}
 	for _, c := range s.service.Candidates {
 		if s.dutiless && !s.hasJournal(c.Address, s.now) {
 			s.assumeServing(c)
 		}
+	}
+}
+
+// endWithLostDaemon ends a tenure with the last heartbeat of its daemon, if the host came back without its journal.
+func (s *story) endWithLostDaemon(t *tenure) {
+	if len(s.runs[t.node]) == 0 {
+		return
+	}
+	first := s.nodes[t.node].Journal[0]
+	if first.Event != journal.Started || slices.Contains(first.Resumed, s.alias) {
+		return
+	}
+	if last := s.lastHeartbeat(t.node, first.Time); t.has(last) {
+		t.to, t.end, t.unwatched = last, Reason{Code: Silence, Node: t.node}, false
 	}
 }
 

@@ -279,9 +279,7 @@ func (s *story) dateCrash(node netip.Addr, r *run) (at time.Time, isBound bool) 
 		witnessed = witnessed || e.Node != node && e.run.has(down.from) && e.run.has(down.to)
 	}
 	_, sign := s.allCrashed(r)
-	for _, last := range selected(s.lastHeard[node], down.has) {
-		sign = latest(sign, last)
-	}
+	sign = latest(sign, s.lastHeartbeat(node, r.back))
 	isBound = heard.IsZero() && r.signed
 	switch {
 	case !heard.IsZero():

@@ -103,7 +103,7 @@ type timeline struct {
 	runs        map[netip.Addr][]*run
 	gaps        map[netip.Addr]time.Time // before which the journal of a host lacks entries
 	misses      []*miss
-	lastHeard   map[netip.Addr][]time.Time // the last heartbeats of the earlier daemons of a host
+	changeovers map[netip.Addr][]span // from the last heartbeat of a daemon to the first one of the next
 	standstills map[netip.Addr][]standstill
 	// records has the states of each subject, those of one host in order.
 	records     map[availability.Subject][]*record
@@ -114,7 +114,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 	t := &timeline{
 		now: now, nodes: map[netip.Addr]*Node{}, events: map[string][]*Event{}, runs: map[netip.Addr][]*run{},
 		gaps: map[netip.Addr]time.Time{}, records: map[availability.Subject][]*record{}, lacksStates: map[netip.Addr]bool{},
-		standstills: map[netip.Addr][]standstill{}, lastHeard: map[netip.Addr][]time.Time{},
+		standstills: map[netip.Addr][]standstill{}, changeovers: map[netip.Addr][]span{},
 	}
 	for i := range nodes {
 		t.nodes[nodes[i].Address] = &nodes[i]
@@ -150,7 +150,7 @@ func (t *timeline) read(n *Node) (events []*Event) {
 			sign, r.signed = latest(sign, e.Time), true
 			continue
 		case e.is(journal.Replaced):
-			t.lastHeard[entry.Peer] = append(t.lastHeard[entry.Peer], e.began())
+			t.changeovers[entry.Peer] = append(t.changeovers[entry.Peer], span{e.began(), e.Time})
 			continue
 		case e.is(journal.Unseen):
 			t.standstills[n.Address] = append(t.standstills[n.Address], standstill{e.lasted(), entry.Reason == journal.WallClock})
@@ -261,6 +261,16 @@ func (t *timeline) isWhole(host netip.Addr, since time.Time) bool { return !sinc
 // missesOf returns the times in which others missed a host, as far as they touch a span.
 func (t *timeline) missesOf(host netip.Addr, s span) []*miss {
 	return selected(t.misses, func(m *miss) bool { return m.node == host && m.touches(s) })
+}
+
+// lastHeartbeat returns that of the daemon before the one that started at a time; zero: no host has recorded it.
+func (t *timeline) lastHeartbeat(host netip.Addr, start time.Time) (at time.Time) {
+	for _, c := range t.changeovers[host] {
+		if c.from.Before(start) && start.Before(c.to.Add(time.Second)) {
+			at = latest(at, c.from)
+		}
+	}
+	return at
 }
 
 // allCrashed returns the hosts with a journal if there are several, and all crashed together with

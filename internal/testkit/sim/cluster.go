@@ -441,6 +441,7 @@ func (h *Host) Shutdown() {
 
 // WipeDisk deletes the state folder. The host must not be running.
 func (h *Host) WipeDisk() {
+	h.journal = journal.New(journal.Options{})
 	if err := os.RemoveAll(filepath.Join(h.dir, "lib")); err != nil {
 		h.c.t.Fatal(err)
 	}

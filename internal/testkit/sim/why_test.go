@@ -55,23 +55,28 @@ func TestLastResponse(t *testing.T) {
 
 // TestCrashBeforeQuickReturn: the active host is back before any other one misses it. Its outage begins with the crash all the same.
 func TestCrashBeforeQuickReturn(t *testing.T) {
-	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		since := time.Now()
-		time.Sleep(2*journal.AliveEvery - time.Second - since.Sub(c.Hosts[0].Journal()[0].Time)%journal.AliveEvery) // long after a sign of life
-		killed := time.Now()
-		c.Hosts[0].Kill()
-		time.Sleep(300 * time.Millisecond)
-		c.Hosts[0].Start()
-		time.Sleep(time.Minute)
-		history, err := c.Hosts[1].Core().History(t.Context(), sim.Service, since)
-		if err != nil || len(history.Periods) != 1 {
-			t.Fatalf("got %+v, %v; want one outage", history.Periods, err)
-		}
-		if early := killed.Sub(history.Periods[0].From); early < 0 || early > time.Second/2 {
-			t.Errorf("the outage begins %v before the crash", early)
-		}
-		return c.Hosts[0]
-	})
+	for name, meanwhile := range map[string]func(*sim.Host){"with its disk": func(*sim.Host) {}, "with an empty disk": (*sim.Host).WipeDisk} {
+		t.Run(name, func(t *testing.T) {
+			oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				since, active := time.Now(), c.Hosts[0]
+				time.Sleep(2*journal.AliveEvery - time.Second - since.Sub(active.Journal()[0].Time)%journal.AliveEvery) // long after a sign of life
+				killed := time.Now()
+				active.Kill()
+				meanwhile(active)
+				time.Sleep(time.Second)
+				active.Start()
+				time.Sleep(time.Minute)
+				history, err := c.Hosts[1].Core().History(t.Context(), sim.Service, since)
+				if err != nil || len(history.Periods) != 1 {
+					t.Fatalf("got %+v, %v; want one outage", history.Periods, err)
+				}
+				if early := killed.Sub(history.Periods[0].From); early < 0 || early > time.Second/2 {
+					t.Errorf("the outage begins %v before the crash", early)
+				}
+				return active
+			})
+		})
+	}
 }
 
 // TestWhyDeletedEverywhere: the service is in the files, and in no table.
