@@ -27,6 +27,9 @@ type Test struct {
 	Error    string
 	// Answered reports that the error is about what a server has sent.
 	Answered bool
+	// Glitches is the count of its [Glitches], and GlitchError their error.
+	Glitches    int
+	GlitchError string
 }
 
 func (t Test) counts() bool      { return t.Refusal == "" && t.Proven }
@@ -63,6 +66,7 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	case hasFailed && !slices.ContainsFunc(counting, Test.succeeds):
 		all = append(all, c.stillUnreached())
 	}
+	all = append(all, c.glitches(counting)...)
 	if wrong := selectTests(unproven, Test.isConfirmed); len(wrong) > 0 {
 		all = append(all, problem.NeverReached.With(c.arguments(wrong[0], wrong)))
 	}

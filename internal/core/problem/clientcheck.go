@@ -21,6 +21,13 @@ var (
 		Remedy: "Try {address} from a client. If that fails too, look whether the service hangs or does not listen there, at the firewall of {host}, and for another machine with that address. " +
 			"Otherwise look for a rule on {host} against {peers}, and at their firewalls and routes. To try another host: mrkmctl move {alias}",
 	})
+	// FailsAtTimes leaves the state alone, as Intermittent does: it outlasts the fault.
+	FailsAtTimes = Define[Tests](Row{
+		Code: "fails-at-times", Kind: KindService, Severity: Warning,
+		Title: "the client-check of {alias} fails now and then, and so may clients", Reason: "{detail}",
+		Remedy: "Look for that error in the log of the service on {host}, at its load, and for packet loss on the way to {address}. " +
+			"This warning ends at most 30 s after the last failure.",
+	})
 	// StillUnreached has the harm of the problem before it.
 	StillUnreached = Define[Tests](Row{
 		Code: "still-unreached", Kind: KindService, Severity: Warning, Clients: SomeClients,

@@ -67,6 +67,12 @@ var (
 		Reason: "{failed} of the last {forwarded} forwarded queries got an error",
 		Remedy: "Look at the load of that server, and for packet loss or a rate limit on the way to it. With another server under resolver in the file, clients notice less.",
 	})
+	UpstreamNoTCP = Define[Upstream](Row{
+		Code: "upstream-no-tcp", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
+		Title:  "names with large answers do not resolve on {host}",
+		Reason: "{upstream} responds over UDP, but not over TCP",
+		Remedy: "Allow TCP to that address and port, on that server and on the way to it.",
+	})
 	NamesLost = Define[LostNames](Row{
 		Code: "names-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared,
 		Title: "clients ask {host} for names that {source} no longer has", Reason: "it has lost {lost} of {had} names, such as {name}",

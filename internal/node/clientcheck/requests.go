@@ -46,6 +46,9 @@ type result struct {
 	Error      string        `json:"error,omitempty"`
 	// Answered reports that the server has answered the latest test that failed.
 	Answered bool `json:"answered,omitempty"`
+	// Glitches counts the recent tests that failed between two that succeeded. GlitchError is that of the latest one.
+	Glitches    int    `json:"glitches,omitempty"`
+	GlitchError string `json:"glitch_error,omitempty"`
 }
 
 // split divides a poll into polls that fit a packet each.

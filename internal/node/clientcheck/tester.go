@@ -11,6 +11,7 @@ import (
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
 	"murakumo/internal/lib/wake"
 	"murakumo/internal/report/journal"
 )
@@ -48,6 +49,9 @@ type series struct {
 	// failures is how many tests in a row have failed, and failingSince when the first of them began.
 	failures     int
 	failingSince time.Time
+	// hasSucceeded reports that a test of this series has. The glitches include those at earlier active hosts.
+	hasSucceeded bool
+	glitches     availability.Glitches
 }
 
 // seriesID differs if earlier results say nothing about the present.
@@ -89,7 +93,7 @@ func (t *Tester) handlePoll(_ context.Context, from netip.Addr, p poll) map[stri
 		}
 		s, id := t.series[alias], seriesID{from, q.Series, c.fingerprint}
 		if s == nil || s.id != id || now.Sub(s.polled) > forgetAfter {
-			s = &series{id: id}
+			s = s.next(id)
 			t.series[alias] = s
 		}
 		s.polled = now
@@ -147,12 +151,23 @@ func (t *Tester) test(ctx context.Context, c clientCheck, s *series) {
 	s.add(began, err)
 }
 
+// next returns the series that follows this one, which may be nil.
+func (s *series) next(id seriesID) *series {
+	if s == nil {
+		return &series{id: id}
+	}
+	return &series{id: id, glitches: s.glitches}
+}
+
 // add notes the result of a test. One that a later test has overtaken is out of date.
 func (s *series) add(began time.Time, err error) {
 	if began.Before(s.latest) {
 		return
 	}
-	s.latest, s.err = began, err
+	if err == nil && s.failures == 1 && s.hasSucceeded {
+		s.glitches.Add(s.latest, s.err.Error())
+	}
+	s.latest, s.err, s.hasSucceeded = began, err, s.hasSucceeded || err == nil
 	if err == nil || errors.Is(err, check.ErrUnknown) {
 		s.failures = 0
 		return
@@ -172,6 +187,9 @@ func (s *series) result(now time.Time, proven string) result {
 		return result{Refusal: s.err.Error()}
 	}
 	r := result{Check: s.id.fingerprint, Proven: proven == s.id.fingerprint}
+	if r.Glitches = s.glitches.Count(now); r.Glitches > 0 {
+		r.GlitchError = s.glitches.Error
+	}
 	if s.err != nil {
 		r.Failures, r.FailingFor, r.Error = s.failures, now.Sub(s.failingSince), s.err.Error()
 		r.Answered = check.IsAnswered(s.err) && !errors.Is(s.err, context.DeadlineExceeded) // the beginning of an answer names nothing

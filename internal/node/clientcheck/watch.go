@@ -86,6 +86,7 @@ func (w *watch) judge(c clientCheck, m memory, now time.Time) (changed bool) {
 		tested.Tests = append(tested.Tests, availability.Test{
 			Tester: tester, Refusal: r.Refusal, Proven: r.Check == m.proven || w.proves(r.Check),
 			Failures: r.Failures, Since: r.at.Add(-r.FailingFor), Error: r.Error, Answered: r.Answered,
+			Glitches: r.Glitches, GlitchError: r.GlitchError,
 		})
 	}
 	var found []problem.Problem
@@ -132,7 +133,8 @@ func (w *watch) beginning(p problem.Problem) time.Time {
 		return w.problems[i].Since
 	}
 	isRemembered := p.Code == problem.StillUnreached.Code
-	if isRemembered || len(w.problems) > 0 && p.Since.Before(w.judged) {
+	replaces := slices.ContainsFunc(w.problems, func(known problem.Problem) bool { return known.Code != problem.FailsAtTimes.Code })
+	if isRemembered || replaces && p.Since.Before(w.judged) {
 		return w.judged
 	}
 	return p.Since

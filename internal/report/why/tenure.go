@@ -220,7 +220,7 @@ func (s *story) unproved() (all []*outage) {
 func (s *story) mayBeLonger(o *outage) bool {
 	first := o.reasons[0]
 	row, _ := problem.Lookup(problem.Code(first.problem))
-	if len(o.unseen) > 0 || s.mayFollowCut(o) || row.NoticedLate || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
+	if len(o.unseen) > 0 || s.mayFollowCut(o) || s.endsInIsolation(o) || row.NoticedLate || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
 		return true
 	}
 	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {
@@ -243,6 +243,18 @@ func (s *story) mayFollowCut(o *outage) bool {
 		}
 	}
 	return !o.next.followsSilence()
+}
+
+// endsInIsolation reports whether the host that ended an outage heard none of several others then. Clients may not have reached it either.
+func (s *story) endsInIsolation(o *outage) bool {
+	if o.next == nil {
+		return false
+	}
+	missed := map[netip.Addr]bool{}
+	for _, m := range selected(s.misses, func(m *miss) bool { return m.by == o.next.node && !m.heard && m.has(o.to) }) {
+		missed[m.node] = true
+	}
+	return len(missed) > 1 && len(missed) >= len(s.nodes)-1
 }
 
 // restart ends the tenure of the daemon before, unless this one continues it.

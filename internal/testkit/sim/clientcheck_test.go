@@ -559,3 +559,27 @@ func TestMoveEndsFirewall(t *testing.T) {
 		return c.Hosts[1]
 	})
 }
+
+// TestSomeRequestsFail: no two tests in a row fail, so the service is never down. It is not green either. One hiccup is.
+func TestSomeRequestsFail(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active := c.Hosts[0]
+		isGreen := hasState(t, active, availability.Up)
+		warns := hasState(t, active, availability.Up, "the client-check of mysql-server fails now and then, and so may clients: access denied")
+		hiccup := func() {
+			blockAt(c, active, sim.Rejected)
+			time.Sleep(time.Second)
+			c.World.SetWays(nil)
+			time.Sleep(3 * time.Second)
+		}
+		hiccup()
+		c.Holds(5*time.Second, "one hiccup is no problem", isGreen)
+		for range 10 {
+			if hiccup(); warns() != "" {
+				t.Fatal(warns())
+			}
+		}
+		c.Within(31*time.Second, "the warning ends", isGreen)
+		return active
+	})
+}

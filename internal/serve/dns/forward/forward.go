@@ -111,6 +111,7 @@ type upstream struct {
 	lastKnownQuery                   int64 // when probeKnownQuery queried it last; 0: never
 	logLimit                         loglimit.Limit
 	controls                         controls
+	streamFailures                   streamFailures
 }
 
 // New returns a forwarder. spawn starts a goroutine; the caller waits for these after Run.
@@ -374,6 +375,9 @@ func (f *Forwarder) fail(fl *flight, reason *wire.ExtendedError, now int64, o *o
 	if fl.control != nil {
 		fl.control.result = controlFailed
 	}
+	if !d.stale {
+		fl.recordStreamFailures(now)
+	}
 	f.recordOutcome(fl.group, len(fl.clients), !d.stale, now, o)
 	d.clients = f.endFlight(fl)
 	o.deliveries = append(o.deliveries, d)
@@ -490,6 +494,9 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 		return false
 	}
 	f.recordResponse(u, sent, now, o)
+	if a.stream {
+		u.streamFailures = streamFailures{}
+	}
 	refused := !o.response.edns && (o.response.rcode == dns.RcodeFormatError || o.response.rcode == dns.RcodeNotImplemented)
 	switch {
 	case refused && fl.key.bits()&bitEDNS != 0 && !a.withoutEDNS && u.withoutEDNSUntil <= now:

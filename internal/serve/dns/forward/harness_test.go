@@ -80,6 +80,7 @@ type harness struct {
 	routes    *Routes
 	logged    logtest.Log
 	wg        sync.WaitGroup
+	overTCP   behavior   // of all upstreams; nil: as over UDP
 	mu        sync.Mutex // guards what follows
 	behaviors map[string]behavior
 	seen      []string // the upstreams that were queried
@@ -122,6 +123,9 @@ func (h *harness) sent(p *outgoing) error {
 	h.seen = append(h.seen, strings.TrimSuffix(p.to.String(), ":53")[len("10.0.0."):])
 	b := h.behaviors[p.to.String()]
 	h.mu.Unlock()
+	if p.stream && h.overTCP != nil {
+		b = h.overTCP
+	}
 	to, ref, at := p.to, p.attemptRef, p.at
 	return b(&m, func(r *dns.Msg) {
 		raw, err := r.Pack()

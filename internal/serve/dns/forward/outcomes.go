@@ -151,12 +151,13 @@ func (g *group) unreliable(now int64) (all []string) {
 	return all
 }
 
-// Failing returns a problem for each suffix whose clients get errors because its upstreams answer only at times.
+// Failing returns a problem for each suffix whose clients get errors because its upstreams answer only at times, or not over TCP.
 func (f *Forwarder) Failing(r *Routes) (all []problem.Problem) {
 	now := f.now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, g := range r.all() {
+		all = append(all, g.withoutTCP(now)...)
 		recent := g.outcomes.recent(now)
 		if !recent.hasManyFailures() || now-g.outcomes.lastFailure >= int64(clientsQuiet) {
 			continue

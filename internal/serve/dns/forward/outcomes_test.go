@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -141,4 +142,30 @@ func TestSlowUpstreamIsOneProblem(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestUpstreamWithoutTCP: its answers for some names are too large for UDP, and a firewall refuses TCP.
+func TestUpstreamWithoutTCP(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var overTCP atomic.Value
+		overTCP.Store(behavior(refuses))
+		h := newHarness(t, true, forSuffix("large.org.", truncates, responds(dns.RcodeSuccess)))
+		h.overTCP = func(q *dns.Msg, respond func(*dns.Msg)) error { return overTCP.Load().(behavior)(q, respond) }
+		found := h.busy(5, "example.org.", "large.org.")
+		const want = "names with large answers do not resolve on srv1: 10.0.0.1:53 responds over UDP, but not over TCP"
+		if len(found) != 5 || found[0].Words("srv1", "").Text() != want {
+			t.Fatalf("got %v, want in each second: %s", found, want)
+		}
+		overTCP.Store(responds(dns.RcodeSuccess))
+		if found := h.busy(2, "example.org.", "large.org."); len(found) > 0 {
+			t.Errorf("after the repair: %v", found)
+		}
+	})
+}
+
+func truncates(q *dns.Msg, respond func(*dns.Msg)) error {
+	m := new(dns.Msg).SetReply(q)
+	m.Truncated = true
+	respond(m)
+	return nil
 }

@@ -1,0 +1,44 @@
+package availability
+
+import (
+	"slices"
+	"time"
+
+	"murakumo/internal/core/problem"
+)
+
+// This file finds a service that fails a share of its requests. Its tests seldom fail twice in a row, so it is hardly ever down or degraded.
+
+// glitchWindow is how long a glitch counts.
+const glitchWindow = 30 * time.Second
+
+// Glitches are the recent tests of one host that failed between two that succeeded.
+type Glitches struct {
+	times []time.Time
+	// Error is that of the latest one.
+	Error string
+}
+
+// Add notes a glitch.
+func (g *Glitches) Add(at time.Time, failure string) {
+	g.times, g.Error = append(g.recent(at), at), failure
+}
+
+// Count returns how many still count.
+func (g *Glitches) Count(now time.Time) int { return len(g.recent(now)) }
+
+func (g *Glitches) recent(now time.Time) []time.Time {
+	return slices.DeleteFunc(slices.Clone(g.times), func(at time.Time) bool { return now.Sub(at) >= glitchWindow })
+}
+
+// glitches returns a problem if the tests have more of them than one hiccup of the service and one lost packet explain.
+func (c ClientCheck) glitches(tests []Test) []problem.Problem {
+	count, failure := 0, ""
+	for _, t := range selectTests(tests, func(t Test) bool { return t.Glitches > 0 }) {
+		count, failure = count+t.Glitches, t.GlitchError
+	}
+	if count <= len(tests)+1 {
+		return nil
+	}
+	return []problem.Problem{problem.FailsAtTimes.With(c.arguments(Test{Error: failure}, nil))}
+}
