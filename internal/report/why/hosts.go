@@ -157,6 +157,7 @@ func (t *timeline) crashes() (all []*Incident) {
 			continue
 		}
 		why, down := t.crash(e.Node, r), r.down()
+		down.from = latest(down.from, t.lastHeartbeat(e.Node, r.back))
 		if in := last(all, func(in *Incident) bool {
 			return why.Code == PowerLost && in.kind == string(PowerLost) && in.touches(down)
 		}); in != nil {

@@ -21,6 +21,7 @@ type record struct {
 	state     availability.State
 	withdrawn bool   // the host no longer had the subject
 	event     *Event // that began it
+	followed  bool   // its daemon recorded the next state
 	told      bool   // an incident has it
 }
 
@@ -31,7 +32,9 @@ func (r *record) isHarm() bool {
 }
 
 // endsWithDaemon reports whether nobody has seen the state end.
-func (r *record) endsWithDaemon() bool { return !r.lasts() && !r.to.Before(r.event.run.to) }
+func (r *record) endsWithDaemon() bool {
+	return !r.lasts() && !r.followed && !r.to.Before(r.event.run.to)
+}
 
 func (r *record) hasCause(code problem.Code) bool { return r.event.Entry.Cause.Code == string(code) }
 
@@ -63,7 +66,7 @@ func (t *timeline) readStates(events []*Event) (others []*Event) {
 		for _, r := range recordsOf(e) {
 			if before := latestOf[r.subject]; before != nil {
 				r.from = latest(r.from, before.from)
-				before.to = earliest(before.to, r.from)
+				before.to, before.followed = earliest(before.to, r.from), before.event.run == e.run
 			}
 			latestOf[r.subject] = r
 			t.records[r.subject] = append(t.records[r.subject], r)
@@ -226,7 +229,7 @@ func (s *story) addHarms() {
 			l.from, l.why = drain.Time, Reason{Code: Drained, Node: drain.Node, User: drain.Entry.User, Detail: drain.Entry.Note}
 		}
 		r.told = true
-		if l.to.Equal(r.event.run.to) {
+		if l.to.Equal(r.event.run.to) && !r.followed {
 			l.to = r.event.run.back
 		}
 		for _, t := range s.tenures {

@@ -114,3 +114,22 @@ func TestMissingJournalIsNotUp(t *testing.T) {
 	d.Add(journal.Entry{Time: second(610), Event: journal.Active, Alias: "db", Transition: 2, Cause: cause.Free})
 	wantUptime(t, d.history(), "db", upDownUnknown{390, 10, 600})
 }
+
+// The problem of a degradation can be as old as the outage before it, as when a queue drains after a lock.
+func TestOutageBeforeDegradation(t *testing.T) {
+	d, states := newDiary(), new(journal.States)
+	look := func(at int, state availability.State, row problem.Typed[problem.Tests]) {
+		for _, e := range states.Update(journal.Look{
+			Time:      second(at),
+			Standings: []availability.Standing{{Subject: availability.OfService("db"), State: state, Since: second(100), Causes: []int{0}}},
+			Problems:  []problem.Problem{row.With(problem.Tests{Alias: "db"})},
+			Words:     func(p problem.Problem) problem.Words { return p.Words("srv1", "") },
+		}) {
+			d.Add(e)
+		}
+	}
+	look(102, availability.Down, problem.Unreached)
+	look(126, availability.Degraded, problem.PartlyUnreached)
+	d.note(128, availability.Service, "up", "db")
+	wantUptime(t, d.history(), "db", upDownUnknown{972, 26, 0})
+}
