@@ -80,9 +80,10 @@ type Status struct {
 	// "". It still answers on those that it has, and may wait for their end for ever.
 	ShutsDown string
 	Clients   Clients
-	// PendingAcks is set while commits of a primary wait for replicas, and changes with each
-	// acknowledgement. It is only for operators.
+	// PendingAcks is set while commits of a primary wait, and changes with each one that is confirmed.
+	// They wait for replicas, unless Stall names something else. Both are only for operators.
 	PendingAcks string
+	Stall       problem.Faults
 	// RestartReason is why a replica has to restart, or "". The next HaltReplication restarts it.
 	RestartReason RestartReason
 	// CopyDeadlock reports that the commits of a primary wait for a host that is copying its data,

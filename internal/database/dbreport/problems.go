@@ -85,6 +85,11 @@ var (
 		Title: "clients of {alias} cannot write on {host}", Reason: "{detail}",
 		Remedy: "Start or repair the replicas. To see what each host does: mrkmctl why {alias}",
 	})
+	unconfirmed = Define[problem.OfAlias](problem.Row{
+		Code: "primary-starts", Severity: problem.Critical, Clients: problem.AllClients,
+		Title: "clients of {alias} cannot write on {host} yet", Reason: "its server becomes the primary again, and has confirmed no commit so far",
+		Remedy: "Wait a moment. To see what each host does: mrkmctl why {alias}",
+	})
 	// The clients of a server that is only slow, or refuses only the daemon, may be served.
 	silent = Define[problem.AliasDetail](problem.Row{
 		Code: "primary-silent", Severity: problem.Warning, Clients: problem.SomeClients, After: 3 * time.Second,
@@ -241,12 +246,39 @@ func Problems(alias string, h Host) []problem.Problem {
 	return slices.Concat(h.roleProblems(alias), h.lostPrimary(alias), h.clientProblems(alias), h.examinationProblems(alias))
 }
 
-// lostPrimary continues the problem of a primary that the rules have given up, until its host has published that.
-func (h Host) lostPrimary(alias string) (all List) {
+// lostPrimary returns the problem of a host that publishes that it serves, and has no working primary.
+func (h Host) lostPrimary(alias string) List {
+	switch d := h.Summary; {
+	case !h.Serves, h.isStillBlocked():
+	case d.Unconfirmed:
+		return List{unconfirmed.With(problem.OfAlias{Alias: alias})}
+	case d.Hangs, d.Down, d.Role.Is(RoleHalted, RoleStopping): // given up, which the host has not published yet
+		return List{silent.With(problem.AliasDetail{Alias: alias})}
+	}
+	return nil
+}
+
+// isStillBlocked reports whether clients come to a primary on which commits have waited since its promotion.
+func (h Host) isStillBlocked() bool {
+	return h.Serves && h.Summary.Unconfirmed && h.Summary.CommitsWait()
+}
+
+// blockedProblem returns the problem of a primary whose commits wait. Its delay never interrupts an outage.
+func (h Host) blockedProblem(alias string) problem.Problem {
 	d := h.Summary
-	isGivenUp := d.Hangs || d.Down || d.Role.Is(RoleHalted, RoleStopping)
-	all.Add(h.Serves && isGivenUp, silent.With(problem.AliasDetail{Alias: alias}))
-	return all
+	var p problem.Problem
+	switch {
+	case d.Blocked(): // the replicas can have been missing long before a client tried to commit
+		p = blocked.With(problem.AliasDetail{Alias: alias, Detail: d.Waits()})
+	case d.Stall.Any():
+		p = blocked.With(problem.AliasDetail{Alias: alias, Detail: d.Stall.String(), Since: d.CommitsWaitSince}).Because(d.Stall)
+	default:
+		p = blocked.With(problem.AliasDetail{Alias: alias, Detail: "commits wait: no replica acknowledges them", Since: d.CommitsWaitSince})
+	}
+	if h.isStillBlocked() {
+		p.After = 0
+	}
+	return p
 }
 
 // detailOf returns a function that makes the argument of most rows.
@@ -287,32 +319,25 @@ func (h Host) roleProblems(alias string) List {
 	case d.ShutsDown != "":
 		return List{shutsDown.With(problem.AliasDetail{Alias: alias, Detail: d.ShutsDown, Since: d.ShutsDownSince})}
 	case d.Role == RolePrimary:
-		return d.primaryProblems(alias)
+		return h.primaryProblems(alias)
 	case d.Role.Is(RoleReplica, RoleHalted) && !d.Down: // the check of the alias reports a server that is down
 		return d.replicaProblems(alias)
 	}
 	return nil
 }
 
-func (d Summary) primaryProblems(alias string) (all List) {
-	detail := detailOf(alias)
+func (h Host) primaryProblems(alias string) (all List) {
+	d, detail := h.Summary, detailOf(alias)
 	replicas := problem.OfReplicas{Alias: alias, Peers: d.Others}
 	all.Add(d.IsOnlyCopy(), problem.CatchingUp.With(replicas))
 	all.Add(d.isAlone(), problem.OnlyCopy.With(replicas))
 	all.Add(d.Needed, problem.StaysNeeded.With(replicas))
-	all.Add(d.CommitsWait(), blocked.With(problem.AliasDetail{Alias: alias, Detail: d.whyCommitsWait(), Since: d.CommitsWaitSince}))
+	all.Add(d.CommitsWait(), h.blockedProblem(alias))
 	all.Add(!d.SilentSince.IsZero(), silent.With(problem.AliasDetail{Alias: alias, Since: d.SilentSince}))
 	all.Add(d.isLax() && !d.Blocked(), lax.With(detail(d.Waits())))
 	all.Add(d.NoWrites != "", noWrites.With(detail(d.NoWrites)).Because(d.Faults.NoWrites))
 	all.Add(d.Unwritable && d.NoWrites == "", unwritable.With(detail(d.Why)).Because(d.Faults.Why))
 	return all
-}
-
-func (d Summary) whyCommitsWait() string {
-	if d.Blocked() {
-		return d.Waits()
-	}
-	return "commits wait: no replica acknowledges them"
 }
 
 func (d Summary) replicaProblems(alias string) (all List) {

@@ -92,6 +92,11 @@ type Summary struct {
 	Unwritable bool `json:"unwritable,omitempty"`
 	// CommitsWaitSince is since when no replica has acknowledged the commits that wait on a primary.
 	CommitsWaitSince time.Time `json:"commits_wait_since,omitzero"`
+	// Stall is what these commits wait for, if not for replicas. It stays on this host.
+	Stall problem.Faults `json:"-"`
+	// Unconfirmed reports that the server accepts no writes, or has confirmed no commit since its
+	// promotion. It stays on this host.
+	Unconfirmed bool `json:"-"`
 	// SilentSince is the last poll that the server of a primary has answered, if a later one has failed.
 	SilentSince time.Time `json:"silent_since,omitzero"`
 	// ShutsDown has the words with which a primary that shuts down refuses new clients, since ShutsDownSince.

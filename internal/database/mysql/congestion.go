@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
 )
@@ -117,13 +118,25 @@ func (c *session) addRowWaits(ctx context.Context, clients *database.Clients) er
 	return nil
 }
 
-// pendingAcks returns [database.Status.PendingAcks].
-func pendingAcks(ctx context.Context, c *session) string {
-	if waiting, _ := hasWaitingCommits(ctx, c); !waiting {
-		return ""
+// readPendingCommits sets [database.Status.PendingAcks] and Stall. st must have its position.
+func readPendingCommits(ctx context.Context, c *session, st *database.Status) {
+	if waitsForSpace(ctx, c) {
+		st.PendingAcks = fmt.Sprint("offset ", st.Offset) // it moves on if the write holds up no commit
+		st.Stall = sleepsAfterFullDisk.With(problem.None{})
+	} else if waiting, _ := hasWaitingCommits(ctx, c); waiting {
+		st.PendingAcks, _ = semiSyncStatus(ctx, c, "yes_tx")
 	}
-	acknowledged, _ := semiSyncStatus(ctx, c, "yes_tx")
-	return acknowledged
+}
+
+// waitsForSpace reports whether a write of MariaDB has found a disk full. It sleeps for 60 s then, also
+// if the disk has room again. In a write to the binary log, all commits wait for it, while polls and
+// probes of the disk succeed.
+func waitsForSpace(ctx context.Context, c *session) bool {
+	if !c.maria {
+		return false
+	}
+	_, rows, _ := c.query(ctx, "SELECT id FROM information_schema.processlist WHERE state = 'Waiting for someone to free space'")
+	return len(rows) > 0
 }
 
 // describeExhaustion returns how many connections of a full server are in use, and which host has the most.

@@ -57,7 +57,7 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 	}
 	if st.Writable {
 		st.NoWrites = sr.optionFile.violations(vars, forWrites)
-		st.PendingAcks = pendingAcks(ctx, c)
+		readPendingCommits(ctx, c, st)
 		return sr.semiSync.readPrimaryStatus(ctx, c, vars, st)
 	}
 	return sr.readReplicaStatus(ctx, c, vars, st)

@@ -203,6 +203,9 @@ func (s *step) commitTested(kind TaskKind, err error) {
 		return
 	}
 	s.AsPrimary.CommitTested = true
+	if err == nil {
+		s.AsPrimary.UnconfirmedSince = time.Time{}
+	}
 	if isFirst && s.Lease.CallerWaits {
 		s.reportSuccess()
 	}

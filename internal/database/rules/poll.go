@@ -109,4 +109,5 @@ func (s *step) applyPrimaryStatus(before database.Status) {
 	s.trackNewcomers()
 	s.trackLockout()
 	s.trackShutdown()
+	s.trackUnconfirmed()
 }

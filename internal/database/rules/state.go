@@ -231,8 +231,11 @@ type PrimaryState struct {
 	// SyncFailures counts the calls of SetSyncGroup in a row that failed while commits waited for
 	// no replica.
 	SyncFailures int
-	// CommitTested reports that a first commit was confirmed since the promotion.
+	// CommitTested reports that a first commit was confirmed since the promotion, or waits because of strict.
 	CommitTested bool
+	// UnconfirmedSince is the time of the promotion until commits are confirmed, and then zero. It is
+	// only for reports.
+	UnconfirmedSince time.Time
 	// Silent are the replicas of the newest sync group that do not stream.
 	Silent []silence
 	// Newcomers are the streaming replicas that wait for their admission to that group.

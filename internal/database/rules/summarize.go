@@ -58,6 +58,7 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		LateBy:      s.LateBy().Round(time.Second).Seconds(),
 		Timeline:    s.Data.History.Timeline,
 		Unread:      s.Polls.HasStatus && !adopted && !s.Data.NotAdopted,
+		Unconfirmed: s.isUnconfirmed(),
 		Faults:      dbreport.SummaryFaults{Why: s.Wait.Faults(), CopyError: s.Recovery.CopyFaults},
 	}
 	d.ShutsDown, d.ShutsDownSince = oneLine(s.AsPrimary.Shutdown.Refusal), s.AsPrimary.Shutdown.Since
@@ -93,6 +94,7 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	d.NoWrites = s.Server.NoWrites.String()
 	d.Faults.NoWrites = s.Server.NoWrites
 	d.CommitsWaitSince = s.Polls.Congestion.CommitsWaitSince()
+	d.Stall = s.Server.Stall
 	if s.Polls.Failures > 0 {
 		d.SilentSince = s.Polls.PolledAt
 	}

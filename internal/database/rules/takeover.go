@@ -336,4 +336,5 @@ func (s *step) promoted(err error) {
 	s.Server.Writable = true
 	s.Server.Replicas = nil
 	s.becomePrimary(s.Lease.Topology.newest())
+	s.AsPrimary.UnconfirmedSince = s.now
 }

@@ -117,8 +117,8 @@ func (db *Database) summary() dbreport.Summary {
 
 // problems returns what this host sees itself.
 func (db *Database) problems() []problem.Problem {
-	d := db.summary()
 	own, _ := roster.ServiceOf(db.Catalog.View(), db.name, nil).Candidate(db.Self)
+	d := db.summary() // second, so it is never from before the takeover that own shows
 	all := product.Problems(db.name, dbreport.Host{Summary: d, Examined: db.examiner.known(), Serves: own.Serves()})
 	if old := db.Leases.Arbiter.DropData(); len(old) > 0 {
 		all = append(all, dbreport.OldVoter.With(problem.OfReplicas{Alias: db.name, Peers: old}))

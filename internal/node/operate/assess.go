@@ -3,6 +3,7 @@ package operate
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -34,6 +35,7 @@ const (
 
 // Assess returns what is wrong with the cluster, and what that means for its services. It asks the
 // other hosts, for half a second at most, and not more often than every second, however many people look.
+// Only a host that has begun to serve is asked again at once.
 func (c *Commands) Assess(ctx context.Context) doctor.Assessment {
 	return doctor.Assess(c.cluster(c.others.get(ctx, c)))
 }
@@ -116,6 +118,7 @@ type factsCache struct {
 	mu   sync.Mutex // held while this host asks, so that all callers wait for the same replies
 	at   time.Time
 	last map[catalog.Owner]hostFacts
+	view *catalog.View // the table before the latest requests
 	// voting has the addresses of the voters that have proved to work, as for mrkmctl arbiter.
 	voting atomic.Value
 }
@@ -157,12 +160,55 @@ func (x *factsCache) forget() {
 func (x *factsCache) get(ctx context.Context, c *Commands) map[catalog.Owner]hostFacts {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if time.Since(x.at) < factsKept {
-		return x.last
-	}
 	// The replies are for all callers. A caller that gives up must not make hosts look silent.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), factsTimeout)
+	ctx = context.WithoutCancel(ctx)
+	if time.Since(x.at) >= factsKept {
+		x.askAll(ctx, c)
+	}
+	x.askStarters(ctx, c)
+	return x.last
+}
+
+// askStarters asks the hosts that have begun to serve since the latest requests. Their earlier facts
+// lack what keeps their clients from being served, so the service would seem to be up.
+func (x *factsCache) askStarters(ctx context.Context, c *Commands) {
+	before := x.view
+	x.view = c.View()
+	hosts := slices.DeleteFunc(starters(before, x.view), func(h catalog.Owner) bool { return x.last[h].received.IsZero() })
+	if len(hosts) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
+	next := maps.Clone(x.last) // earlier callers still read the old map
+	var mu sync.Mutex          // guards next
+	askInTurns(ctx, hosts, func(h catalog.Owner) {
+		a := c.askFacts(ctx, h, x.last[h])
+		mu.Lock()
+		defer mu.Unlock()
+		next[h] = a
+	})
+	x.last = next
+}
+
+// starters returns the hosts that serve a service now, and did not in an earlier table.
+func starters(before, now *catalog.View) []catalog.Owner {
+	found := map[catalog.Owner]bool{}
+	for _, name := range now.DiffNames(before) {
+		earlier := roster.ServiceOf(before, name.Name(), nil)
+		for _, c := range roster.ServiceOf(now, name.Name(), nil).Select(roster.Candidate.Serves) {
+			if was, _ := earlier.Candidate(c.Address); !was.Serves() {
+				found[c.Address] = true
+			}
+		}
+	}
+	return slices.Collect(maps.Keys(found))
+}
+
+func (x *factsCache) askAll(ctx context.Context, c *Commands) {
+	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
+	defer cancel()
+	x.view = c.View()
 	next := map[catalog.Owner]hostFacts{}
 	var mu sync.Mutex // guards next
 	var asking sync.WaitGroup
@@ -185,7 +231,6 @@ func (x *factsCache) get(ctx context.Context, c *Commands) map[catalog.Owner]hos
 	}
 	asking.Wait()
 	x.at, x.last = time.Now(), next
-	return next
 }
 
 // askFacts asks a host for its facts. Without a reply, it returns the earlier facts, and counts the miss.

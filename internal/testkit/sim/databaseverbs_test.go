@@ -221,6 +221,10 @@ var databaseConditions = []phrase[func(*databaseStory, arguments) string]{
 		got := a.hosts[0].Core().Assess(s.t.Context()).Verdict()
 		return unless(strings.Contains(got.Text, a.text), "it is %+v", got)
 	}},
+	{"the verdict on HOST lacks TEXT", func(s *databaseStory, a arguments) string {
+		got := a.hosts[0].Core().Assess(s.t.Context()).Verdict()
+		return unless(!strings.Contains(got.Text, a.text), "it is %+v", got)
+	}},
 	{"a finding on HOST has the codes TEXT", func(s *databaseStory, a arguments) string {
 		var got []string
 		for _, f := range a.hosts[0].Core().Problems(s.t.Context()) {

@@ -1,0 +1,75 @@
+package rules
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/dbreport"
+)
+
+// wantOutage fails unless a host that has kept the duty reports at once that no client is served, or does not.
+func (n *node) wantOutage(want bool, when string) {
+	n.Helper()
+	all := dbreport.Problems("db", dbreport.Host{Summary: n.Summary(Config{Self: addrOf(0), Synchronous: 1}), Serves: true})
+	isOutage := func(p problem.Problem) bool { return p.Harm() == problem.AllClients && p.After == 0 }
+	if slices.ContainsFunc(all, isOutage) != want {
+		n.Errorf("%s, the problems are %v", when, all)
+	}
+}
+
+// promotedAgain returns a host whose first test commit is under way.
+func promotedAgain(t *testing.T) *node {
+	n := newNode(t)
+	n.wantOutage(true, "while the server is a replica")
+	n = taking(t, three)
+	n.strict = true
+	n.wantOutage(true, "during the takeover")
+	n.step(PositionReceived{Host: addrOf(1), Token: 7, PositionReport: reportOf(3, 100)})
+	n.expect("WriteTopology", PositionReceived{Host: addrOf(2), Token: 7, PositionReport: reportOf(3, 100)})
+	n.expect("Promote", n.done(TaskDone{}))
+	n.expect("AnnouncePrimary TestCommit", n.done(TaskDone{}))
+	n.wantOutage(true, "after the promotion")
+	return n
+}
+
+func TestFirstCommitEndsTheOutage(t *testing.T) {
+	n := promotedAgain(t)
+	n.poll(addrOf(1), addrOf(2))
+	n.wantOutage(true, "while replicas follow and the first commit waits")
+	n.step(n.done(TaskDone{}))
+	n.wantOutage(false, "after the first commit")
+}
+
+func TestReplicaEndsTheOutageOfStrict(t *testing.T) {
+	n := promotedAgain(t)
+	n.now = n.now.Add(TestCommitTimeout)
+	n.step(n.done(TaskDone{Err: context.DeadlineExceeded}))
+	n.poll()
+	n.wantOutage(true, "without a replica")
+	n.poll(addrOf(1))
+	n.wantOutage(false, "with a replica")
+}
+
+func TestNewDaemonIsNoOutage(t *testing.T) {
+	n := newNode(t)
+	n.poll(addrOf(1), addrOf(2))
+	n.wantOutage(false, "without the lease")
+	n.step(Take{Token: 7, Topology: topologyOf(0, 3, 6, three)})
+	n.wantOutage(false, "during the takeover")
+	n.step(n.done(TaskDone{}))
+	if n.Phase != Primary {
+		t.Fatalf("it is %v", n.State)
+	}
+	n.wantOutage(false, "before the first test commit")
+}
+
+// A later beginning would hide the problem for its delay.
+func TestFirstClientDoesNotRestartTheOutage(t *testing.T) {
+	d := dbreport.Summary{Role: dbreport.RolePrimary, Acks: 1, CommitsWaitSince: time.Unix(1e9, 0)}
+	if all := dbreport.Problems("db", dbreport.Host{Summary: d}); len(all) != 1 || !all[0].Since.IsZero() {
+		t.Errorf("the problems are %v", all)
+	}
+}
