@@ -122,7 +122,7 @@ func (r *report) handle(e event) {
 			r.seeds[key] = seed
 		}
 		line := strings.TrimSpace(e.Output)
-		if !strings.HasPrefix(line, "--- ") {
+		if !strings.HasPrefix(line, "--- ") && !isReasonToSkip(r.reasons[test{e.Package, e.Test}]) { // a cleanup may log after it
 			r.reasons[test{e.Package, e.Test}] = line
 		}
 		if strings.HasPrefix(line, needs.LimitReached) {
@@ -178,6 +178,11 @@ func (r *report) fail(pkg, name string) {
 	if !slices.ContainsFunc(r.failed, func(f test) bool { return f.pkg == pkg && strings.HasPrefix(f.name+"/", name+"/") }) {
 		r.failed = append(r.failed, test{pkg, name})
 	}
+}
+
+// isReasonToSkip reports whether a line is one of those that package needs has for it.
+func isReasonToSkip(line string) bool {
+	return strings.Contains(line, needs.LeftOut) || strings.HasSuffix(line, needs.ForSoak)
 }
 
 // skip notes why a test did not run.

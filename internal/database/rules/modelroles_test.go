@@ -35,7 +35,8 @@ func (m *model) castRoles() {
 // leaveOut lets the server of a host begin to leave out rows, so that it may not confirm, or no longer.
 func (m *model) leaveOut(i int) {
 	h := &m.hosts[i]
-	if m.partial[i] = !m.partial[i]; m.partial[i] && m.hides && h.isComplete() && h.Source != nobody && !h.step.Data.ReplicationHalted && h.lease == 0 && !m.isNeeded(i) {
+	hasFilters := m.hides && !m.volatile // only MariaDB and MySQL have
+	if m.partial[i] = !m.partial[i]; m.partial[i] && hasFilters && h.isComplete() && h.Source != nobody && !h.step.Data.ReplicationHalted && h.lease == 0 && !m.isNeeded(i) {
 		h.Filtered = true
 		m.advance(i, m.poll(i))
 	}
