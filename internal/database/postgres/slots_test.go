@@ -168,11 +168,14 @@ func TestSyncedSlots(t *testing.T) {
 	rows = append(rows, two.Confirmed(100, 10)...)
 	expectSubscribed(t, subscriber, rows)
 	c.AwaitSettled(1)
-	place, err := two.SQL("SELECT pg_current_wal_lsn()::text")
-	if err != nil {
-		t.Fatal(err)
+	var place string
+	for _, first := range []int{150, 160} { // it gets a copy, which then follows. One that is lost before that is replaced only after ten minutes
+		if place, err = two.SQL("SELECT pg_current_wal_lsn()::text"); err != nil {
+			t.Fatal(err)
+		}
+		rows = append(rows, two.Confirmed(first, 10)...)
+		slot(one, "NOT synced AND confirmed_flush_lsn > '"+place+"'")
 	}
-	rows = append(rows, two.Confirmed(150, 10)...)
 	one.Must("SELECT pg_drop_replication_slot('read')::text") // so that it needs a copy of the copy
 	slot(one, "NOT synced AND confirmed_flush_lsn > '"+place+"'")
 	c.AwaitSettled(1) // otherwise it can miss the end of the log, and a repair would replace the slot of the other host
