@@ -101,8 +101,10 @@ func New(t *testing.T, n, synchronous int, server func(Location) Server) *Cluste
 			Hosts: h.peerAddresses,
 		})
 		t.Cleanup(func() {
-			if h.Stop != nil {
-				h.Stop()
+			for _, other := range c.Hosts { // each of them can still poll this server
+				if other.Stop != nil {
+					other.Stop()
+				}
 			}
 			h.Server.Close()
 			if err := h.Server.Kill(); err != nil {
