@@ -162,7 +162,7 @@ func (s *story) withStates(node netip.Addr) span {
 // harms returns the times in which a host served the alias by its tenure, and has recorded this state.
 // A moment is none: a look comes later than the change of a tenure.
 func (s *story) harms(state availability.State) (all []*record) {
-	for _, r := range slices.Concat(s.serviceRecords(), s.tested) {
+	for _, r := range slices.Concat(s.serviceRecords(), s.witnessed) {
 		if r.state == state && s.isDuringService(r) && !s.wasOnlyFeared(r) {
 			all = append(all, r)
 		}
@@ -217,7 +217,9 @@ func (s *story) isDuringService(r *record) bool {
 // addHarms notes that a host served nobody while it recorded that the alias was down. If its daemon
 // ended meanwhile, nothing says that clients were served before the next one began.
 func (s *story) addHarms() {
-	for _, r := range s.harms(availability.Down) {
+	// A host without its link does not know whether others serve. It knows that it does not.
+	withdrawn := selected(s.harms(availability.Unknown), func(r *record) bool { return r.event.Entry.Vacant })
+	for _, r := range append(s.harms(availability.Down), withdrawn...) {
 		if !r.isHarm() && s.hasLinkLapse(r) { // its virtual IPs return before its records do
 			continue
 		}

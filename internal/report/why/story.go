@@ -24,8 +24,8 @@ type story struct {
 	// dutiless reports that each healthy host serves the alias. Before its first round, a host with
 	// activity-check looks like that, too.
 	dutiless bool
-	// tested has what testers have recorded about hosts whose journals are missing.
-	tested []*record
+	// witnessed has the states of active hosts that only others have recorded.
+	witnessed []*record
 }
 
 // story returns that of an alias. Without candidates, nothing is known of its present.
@@ -47,7 +47,7 @@ func (s *story) read() *story {
 		s.addSilence(t)
 		s.addStalls(t)
 	}
-	s.tested = s.testedRecords()
+	s.witnessed = append(s.testedRecords(), s.deafRecords()...)
 	s.excuseChecks()
 	s.addHarms()
 	return s

@@ -273,10 +273,10 @@ func TestFirewallBeforeActiveHost(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := sim.NewCluster(t, 3)
 				c.OneActive()
-				want := "perhaps an outage: see below.\n\npackets from server-02 and server-03 to server-01 do not arrive, "
+				want, incidents := "perhaps an outage: see below; degraded for 60 s.", 2 // that time, and the fault of the network
 				if exclusive {
 					c.Exclusive()
-					want = "meanwhile: packets from server-02 and server-03 to server-01 do not arrive."
+					want, incidents = "meanwhile: packets from server-02 and server-03 to server-01 do not arrive.", 1
 				}
 				c.Start()
 				defer c.Stop()
@@ -288,7 +288,7 @@ func TestFirewallBeforeActiveHost(t *testing.T) {
 				time.Sleep(30 * time.Second)
 				for _, h := range c.Hosts {
 					past, err := h.Core().History(t.Context(), sim.Service, begin)
-					if text := past.Text(); err != nil || len(past.Incidents) != 1 || !strings.Contains(text, want) {
+					if text := past.Text(); err != nil || len(past.Incidents) != incidents || !strings.Contains(text, want) {
 						t.Errorf("%s: %v\n%s", h.Addr, err, text)
 					}
 				}
