@@ -126,8 +126,20 @@ type run struct {
 	number      uint64 // of its latest heartbeat
 	version     uint64 // of the record set in its first heartbeat, and in the first one after a silence
 	first, last time.Time
-	started     time.Time     // by our clock
-	age         time.Duration // in its latest heartbeat
+	started     time.Time // by our clock
+	// age is that in its latest heartbeat, and sent when that was sent, by our clock.
+	age  time.Duration
+	sent time.Time
+}
+
+// noteSent estimates when a heartbeat was sent. A packet can wait long for a receiver that stands still, so the
+// estimate follows the age of the sender. It may gain a tenth on that, because the clock of the sender can lose time.
+func (r *run) noteSent(age time.Duration, now time.Time) {
+	byAge := r.sent.Add((age - r.age) * 11 / 10)
+	if r.sent.IsZero() || byAge.After(now) {
+		byAge = now
+	}
+	r.sent, r.age = byAge, age
 }
 
 // overlapFor is how long two processes must be heard at one address until they count as two
@@ -306,7 +318,7 @@ func (h *heartbeats) patience(o catalog.Owner) time.Duration {
 }
 
 // replaced returns when the process before that of a heartbeat sent its last one, if this is the first one of
-// a new process. The time is by the age of that process: a packet can wait long for a receiver that stands still.
+// a new process.
 func (h *heartbeats) replaced(b heartbeat) (sent time.Time, found bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -315,7 +327,7 @@ func (h *heartbeats) replaced(b heartbeat) (sent time.Time, found bool) {
 		return time.Time{}, false
 	}
 	before := slices.MaxFunc(p.runs, func(a, b run) int { return a.last.Compare(b.last) })
-	return before.started.Add(before.age), true
+	return before.sent, true
 }
 
 // receive handles a heartbeat. It reports whether the node is heard again after a silence, has
@@ -345,7 +357,8 @@ func (h *heartbeats) receive(b heartbeat, now time.Time) (changed bool) {
 	if returns {
 		r.version = b.set.revision().Version
 	}
-	r.number, r.last, r.age = b.number, now, b.process.age
+	r.number, r.last = b.number, now
+	r.noteSent(b.process.age, now)
 	if started := now.Add(-b.process.age); r.started.IsZero() || started.Before(r.started) {
 		r.started = started // the estimate of the fastest packet is the best
 	}

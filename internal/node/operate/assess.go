@@ -35,7 +35,7 @@ const (
 
 // Assess returns what is wrong with the cluster, and what that means for its services. It asks the
 // other hosts, for half a second at most, and not more often than every second, however many people look.
-// Only a host that has begun to serve is asked again at once.
+// Only a host that has begun to serve is asked again at once, which can take as long again.
 func (c *Commands) Assess(ctx context.Context) doctor.Assessment {
 	return doctor.Assess(c.cluster(c.others.get(ctx, c)))
 }

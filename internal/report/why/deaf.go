@@ -1,7 +1,6 @@
 package why
 
 import (
-	"net/netip"
 	"slices"
 
 	"murakumo/internal/core/availability"
@@ -16,17 +15,24 @@ import (
 func (s *story) deafRecords() (all []*record) {
 	isDeaf := func(e *Event) bool { return e.Entry.Cause.Code == string(problem.Deaf.Code) }
 	reports := troublesOf(selected(s.events, isDeaf))
+	needed := min(2, max(len(s.nodes)-1, 1))
 	for _, t := range s.tenures {
 		about := selected(reports, func(p *trouble) bool { return slices.Contains(p.Peers, t.node) && p.touches(t.span) })
 		slices.SortStableFunc(about, func(a, b *trouble) int { return a.from.Compare(b.from) })
-		for len(about) > 0 {
-			first, when, witnesses := about[0], about[0].span, map[netip.Addr]bool{}
-			for len(about) > 0 && about[0].touches(first.span) {
-				when.to, witnesses[about[0].hosts[0]] = earliest(when.to, about[0].to), true
-				about = about[1:]
+		var open []*trouble // those that last, the one that ends last first
+		var told *record
+		for _, p := range about {
+			open = append(selected(open, func(o *trouble) bool { return o.to.After(p.from) }), p)
+			slices.SortStableFunc(open, func(a, b *trouble) int { return b.to.Compare(a.to) })
+			if len(open) < needed {
+				continue
 			}
-			if len(witnesses) >= min(2, len(s.nodes)-1) {
-				all = append(all, s.deafRecord(t, when.within(t.span), *first.events[0]))
+			when := span{p.from, open[needed-1].to}.within(t.span)
+			if told != nil && told.touches(when) {
+				told.span = told.join(when)
+			} else if when.to.After(when.from) {
+				told = s.deafRecord(t, when, *p.events[0])
+				all = append(all, told)
 			}
 		}
 	}

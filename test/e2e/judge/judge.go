@@ -235,7 +235,7 @@ func (c Case) judgeTold(told Span, r *Ruling) {
 	}
 	unexcused := served
 	for _, b := range c.BlindSpots {
-		if b.Excuse == Doubt {
+		if b.Excuse == Doubt || b.Excuse == Unprobed || b.Excuse == Leased { // they excuse only what is told late
 			continue
 		}
 		if unexcused = unexcused.without(b.widened(c.tolerance())); len(unexcused) == 0 {

@@ -169,3 +169,19 @@ func truncates(q *dns.Msg, respond func(*dns.Msg)) error {
 	respond(m)
 	return nil
 }
+
+// TestOneSlowName: the servers of one name are slow, and nobody asks for another one.
+func TestOneSlowName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		works := responds(dns.RcodeSuccess)
+		h := newHarness(t, true, forSuffix("slow.org.", after(2500*time.Millisecond, works), works))
+		h.busy(1, "example.org.")
+		h.start("slow.org.")
+		time.Sleep(2 * time.Second)
+		for i := range 100 {
+			if time.Sleep(100 * time.Millisecond); len(h.Problems()) > 0 {
+				t.Fatalf("look %d: %v", i, h.Problems())
+			}
+		}
+	})
+}
