@@ -279,7 +279,9 @@ func (s *story) dateCrash(node netip.Addr, r *run) (at time.Time, isBound bool) 
 		witnessed = witnessed || e.Node != node && e.run.has(down.from) && e.run.has(down.to)
 	}
 	_, sign := s.allCrashed(r)
-	sign = latest(sign, s.lastHeartbeat(node, r.back))
+	if heard.IsZero() { // a host that was missed may have lost the duty then, and the end of its journal later
+		sign = latest(sign, s.lastHeartbeat(node, r.back))
+	}
 	isBound = heard.IsZero() && r.signed
 	switch {
 	case !heard.IsZero():
