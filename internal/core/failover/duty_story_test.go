@@ -52,6 +52,7 @@ import (
 //	start [after active|standby]       the daemon starts, and continues a run that was active or a standby
 //	crash                              it was killed, and starts again
 //	incomplete, complete               whether the records of all reachable nodes are known
+//	unmet                              no other node is known
 //	offline, online                    whether messages of other nodes can arrive
 //	alone                              no other node has responded for ten seconds
 //	hook ok|failed                     the running hook ends
@@ -238,9 +239,8 @@ func (p *dutyPlayer) command(w []string) {
 		p.begin(memory.Begin(last))
 	case "crash":
 		p.begin(p.state.memory().Begin(catalog.DutyUndefined))
-	case "incomplete", "complete":
-		p.at.Complete = w[0] == "complete"
-		p.at.Missing = !p.at.Complete
+	case "incomplete", "complete", "unmet":
+		p.at.Complete, p.at.Missing = w[0] == "complete", w[0] == "incomplete"
 	case "offline", "online", "alone":
 		p.at.Offline, p.at.Alone = w[0] == "offline", w[0] == "alone"
 		p.at.Missing = p.at.Missing && !p.at.Alone

@@ -27,9 +27,11 @@ func (d *dutyStep) sinceExpiry() time.Duration {
 	return max(listened, overdue)
 }
 
-// knowsAll reports whether all candidates have answered since the standstill.
+// knowsAll reports whether all candidates have answered since the standstill. A node that has met
+// no other one cannot know that there is none.
 func (d *dutyStep) knowsAll() bool {
-	return !d.at.Missing && !slices.ContainsFunc(d.at.Others, func(c Candidate) bool {
+	hasMetOthers := d.at.Complete || len(d.at.Others) > 0
+	return hasMetOthers && !d.at.Missing && !slices.ContainsFunc(d.at.Others, func(c Candidate) bool {
 		return !c.Left && (!c.Current || d.isLate(c))
 	})
 }
