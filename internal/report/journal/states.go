@@ -163,13 +163,14 @@ func (s *States) newFailure(standing availability.Standing, look Look) (since ti
 
 // date returns when a subject got its condition. A problem that the look before has found did no
 // harm then, as on a standby, so the harm is not as old as the problem. The end of an outage never
-// reaches back: it would erase what a look has seen.
+// reaches back: it would erase what a look has seen. Only a vacancy can be disproved, by client checks.
 func (s *States) date(standing availability.Standing, cause problem.Problem, now time.Time) time.Time {
-	endsOutage := s.latest[standing.Subject].state == availability.Down && standing.State == availability.Degraded
+	before := s.latest[standing.Subject]
+	endsOutage := before.state == availability.Down && !before.vacant && standing.State == availability.Degraded
 	if standing.Since.IsZero() || standing.Since.After(now) || s.known[cause.Key()] || endsOutage {
 		return now
 	}
-	return slices.MaxFunc([]time.Time{standing.Since, s.latest[standing.Subject].changed}, time.Time.Compare)
+	return slices.MaxFunc([]time.Time{standing.Since, before.changed}, time.Time.Compare)
 }
 
 // manyChanges is how many changes of one look can each have the text of their own cause.
