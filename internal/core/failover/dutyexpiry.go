@@ -27,8 +27,8 @@ func (d *dutyStep) sinceExpiry() time.Duration {
 	return max(listened, overdue)
 }
 
-// knowsAll reports whether all candidates have answered since the standstill. A node that has met
-// no other one cannot know that there is none.
+// knowsAll reports whether all candidates have answered since the standstill. It is false for a node
+// without known peers: a firewall may hide them.
 func (d *dutyStep) knowsAll() bool {
 	hasMetOthers := d.at.Complete || len(d.at.Others) > 0
 	return hasMetOthers && !d.at.Missing && !slices.ContainsFunc(d.at.Others, func(c Candidate) bool {
