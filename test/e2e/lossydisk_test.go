@@ -65,10 +65,13 @@ func (k *lossyDisk) fill(t *testing.T) {
 	}
 }
 
-// empty frees what fill has taken.
+// empty frees what fill has taken. A removal would not: a process that another test is starting can
+// still have the file open. ext4 hands the blocks out again only after a commit of its journal.
 func (k *lossyDisk) empty(t *testing.T) {
 	t.Helper()
-	must(t, os.Remove(k.ballast()))
+	ballast, err := os.OpenFile(k.ballast(), os.O_WRONLY|os.O_TRUNC, 0)
+	must(t, err)
+	must(t, errors.Join(ballast.Sync(), ballast.Close(), os.Remove(k.ballast())))
 }
 
 // sync writes everything to the disk, as the kernel does after half a minute.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"net"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/testkit/logtest"
+	"murakumo/internal/testkit/needs"
 )
 
 const accountPassword = "an onion of 24 letters"
@@ -109,9 +111,13 @@ func TestPostfix(t *testing.T) {
 			}
 			delivered++
 			p.mails(t, delivered)
-			log := readFile(t, filepath.Join(p.dir, "log"))[logged:]
-			if !strings.Contains(log, tc.log) {
-				t.Errorf("the server's log has no %q:\n%s", tc.log, log)
+			if err := needs.Poll(func() error { // a process of its own writes the log
+				if log := readFile(t, filepath.Join(p.dir, "log"))[logged:]; !strings.Contains(log, tc.log) {
+					return fmt.Errorf("the server's log has no %q:\n%s", tc.log, log)
+				}
+				return nil
+			}); err != nil {
+				t.Error(err)
 			}
 		})
 	}
