@@ -279,7 +279,8 @@ func (s *story) dateCrash(node netip.Addr, r *run) (at time.Time, isBound bool) 
 		witnessed = witnessed || e.Node != node && e.run.has(down.from) && e.run.has(down.to)
 	}
 	_, sign := s.allCrashed(r)
-	if heard.IsZero() { // a host that was missed may have lost the duty then, and the end of its journal later
+	// A host that was missed from then on may have lost the duty, and the end of its journal later.
+	if wasMissed := heard.After(r.to.Add(-unnoticed)); !wasMissed {
 		sign = latest(sign, s.lastHeartbeat(node, r.back))
 	}
 	isBound = heard.IsZero() && r.signed
