@@ -20,18 +20,20 @@ func (d *dutyStep) hasExpired() bool { return d.hasDuty() && !d.at.Expired.IsZer
 // recordsWithin, gaps no longer count: a daemon that is always late must not keep the service down.
 func (d *dutyStep) sinceExpiry() time.Duration {
 	passed := d.now.Sub(d.at.Expired)
-	if d.at.Offline { // then Listening is always now
+	if d.at.Offline || !d.hasMetOthers() { // no answer can come. Offline, Listening is always now
 		return passed
 	}
 	listened, overdue := min(passed, d.now.Sub(d.Listening)), passed-recordsWithin
 	return max(listened, overdue)
 }
 
+// hasMetOthers reports whether this node knows another one.
+func (d *dutyStep) hasMetOthers() bool { return d.at.Complete || d.at.Missing || len(d.at.Others) > 0 }
+
 // knowsAll reports whether all candidates have answered since the standstill. It is false for a node
 // without known peers: a firewall may hide them.
 func (d *dutyStep) knowsAll() bool {
-	hasMetOthers := d.at.Complete || len(d.at.Others) > 0
-	return hasMetOthers && !d.at.Missing && !slices.ContainsFunc(d.at.Others, func(c Candidate) bool {
+	return d.hasMetOthers() && !d.at.Missing && !slices.ContainsFunc(d.at.Others, func(c Candidate) bool {
 		return !c.Left && (!c.Current || d.isLate(c))
 	})
 }

@@ -59,7 +59,7 @@ var (
 	})
 )
 
-var ofOutside = append([]Code{Silent.Code, Dead.Code, DeadMachine.Code, DeadDaemon.Code, Alone.Code, NoVoters.Code, NoRoute.Code, InitialNode.Code, RecordsLate.Code}, ofMissingHost...)
+var ofOutside = append([]Code{JustStarted.Code, Silent.Code, Dead.Code, DeadMachine.Code, DeadDaemon.Code, Alone.Code, NoVoters.Code, NoRoute.Code, InitialNode.Code, RecordsLate.Code}, ofMissingHost...)
 
 // Hosts that do not respond.
 var (
@@ -136,6 +136,11 @@ var (
 		Code: "not-asked", Kind: KindUnknown, Severity: Unknown, Spread: Shared,
 		Title: "problems of {host} are not known", Reason: "the cluster has too many hosts to ask all",
 		Remedy: "Run the command there, or look at the metrics of all hosts.",
+	})
+	JustStarted = Define[None](Row{
+		Code: "just-started", Kind: KindUnknown, Severity: Unknown, Spread: Shared,
+		Title: "the other hosts are not known", Reason: "{host} has had no answer from them since its start",
+		Remedy: "Try again in a few seconds.",
 	})
 	NoReport = Define[None](Row{
 		Code: "no-report", Kind: KindUnknown, Severity: Unknown, Spread: Shared,

@@ -460,10 +460,16 @@ func TestStandstill(t *testing.T) {
 		run(t, m)
 		time.Sleep(time.Minute)
 		want(false, "a minute after a standstill")
+		if all := m.Problems(); len(all) != 1 || all[0].Code != problem.VIPMissing.Code {
+			t.Errorf("clients have no address, and the problems are %v", all)
+		}
 		m.Restore("db", first)
 		want(false, "after a decision from before the second standstill")
 		m.Restore("db", m.Expired("db"))
 		want(true, "after Restore")
+		if all := m.Problems(); len(all) > 0 {
+			t.Errorf("after Restore, the problems are %v", all)
+		}
 	})
 }
 

@@ -24,8 +24,8 @@ func (m *Manager) Problems() (all []problem.Problem) {
 	}
 	for _, ip := range slices.SortedFunc(maps.Keys(m.held), netip.Addr.Compare) {
 		h := m.held[ip]
-		if h.at.link == 0 && h.failure != "" {
-			missing := problem.VIPMissing.With(problem.AliasDetail{Alias: h.alias, Detail: h.failure})
+		if why := m.whyMissing(h); h.at.link == 0 && why != "" {
+			missing := problem.VIPMissing.With(problem.AliasDetail{Alias: h.alias, Detail: why})
 			if hasAddress[h.alias] {
 				missing.Clients = problem.SomeClients
 			}
@@ -40,6 +40,14 @@ func (m *Manager) Problems() (all []problem.Problem) {
 		all = append(all, problem.VIPStays.With(problem.Address{Address: ip}))
 	}
 	return all
+}
+
+// whyMissing returns what keeps a virtual IP from this machine, or "".
+func (m *Manager) whyMissing(h *holding) string {
+	if _, hasExpired := m.expired[h.alias]; hasExpired {
+		return "it expired while the daemon stood still, and returns if no other machine has it"
+	}
+	return h.failure
 }
 
 // needsNeighbours reports whether the manager holds an address or asks for one. Loopback addresses need neither.

@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/wake"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/report/doctor"
 )
@@ -48,6 +49,7 @@ func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 	v, contacts := c.View(), c.contacts(others)
 	cluster := doctor.Cluster{Services: roster.Services(v, contacts), Port: c.Config().Gossip.Port, Now: time.Now()}
 	cluster.Voting, _ = c.others.voting.Load().([]netip.Addr)
+	cluster.JustStarted = !wake.IsClosed(c.Gossip.Admitted())
 	members := roster.Hosts(v, contacts)
 	for _, member := range members {
 		h := doctor.Host{Host: member}

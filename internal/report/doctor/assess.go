@@ -24,6 +24,8 @@ type Cluster struct {
 	// Needs has the aliases that work on a host only while another alias works there.
 	Needs map[string]string
 	Port  uint16 // of gossip
+	// JustStarted reports that this host waits for the first answer of another one, so Hosts and Services lack theirs.
+	JustStarted bool
 	// Voting are the voters that have just answered that they vote; see also [Facts.Votes].
 	Voting []netip.Addr
 	Now    time.Time

@@ -21,6 +21,9 @@ const atOnce = time.Minute
 
 // missingHosts adds a problem for each host that has not told its own.
 func (x *search) missingHosts() {
+	if x.JustStarted {
+		x.add(problem.JustStarted.With(problem.None{}).At(x.own.Address))
+	}
 	copied := x.sharedAddresses()
 	var silent []*Host
 	others := 0

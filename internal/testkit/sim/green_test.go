@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/doctor"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -121,5 +122,27 @@ func TestRoundActivateFails(t *testing.T) {
 		}
 		wantWords(t, whyText(t, asked), "!MAY NOT ARRIVE", "was down for at least", "No journal proves that clients were served from")
 		wantWords(t, history(), "outages, about", doubt, "!run-hook")
+	})
+}
+
+// TestFirstHostAfterPowerFailure: a host without services knows none before another host has answered.
+// It must not conclude that all is well.
+func TestFirstHostAfterPowerFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, services := fleet(t, 4, 1)
+		c.Start()
+		defer c.Stop()
+		c.Within(time.Minute, "the service runs", func() string { return services[0].isActiveOnce(c) })
+		time.Sleep(time.Minute)
+		for _, h := range c.Hosts {
+			h.Kill()
+		}
+		first := c.Hosts[3]
+		first.Start()
+		for since := time.Now(); time.Since(since) < time.Minute; time.Sleep(250 * time.Millisecond) {
+			if v := first.Core().Assess(t.Context()).Verdict(); v.Level == doctor.LevelOK {
+				t.Fatalf("after %v, the verdict is %q", time.Since(since), v.Text)
+			}
+		}
 	})
 }
