@@ -33,7 +33,8 @@ var devNodes = []struct{ Addr, Name, Priority, Cron string }{
 }
 
 // devConfig is the configuration of each node. Nodes know the other addresses only from
-// initial-nodes, and learn everything else by gossip.
+// initial-nodes, and learn everything else by gossip. The checks are patient: a killed service
+// refuses at once, and one that a busy machine delays must not move in the middle of the tour.
 var devConfig = template.Must(template.New("").Parse(`---
 address: {{.Addr}}
 port: {{.DNS}}
@@ -53,7 +54,7 @@ alias:
     priority: {{.Priority}}
     check: http_get '/', [200], {{.Web}}, '{{.Addr}}'
     interval: 0.5
-    timeout: 0.5
+    timeout: 3
     dns: active
 {{- if .Shell}}
     on-activate: [/bin/sh, {{.Dir}}/hook.sh]
@@ -68,7 +69,7 @@ alias:
     ttl: 5
     check: http_get '/', [200], {{.Web}}, '{{.Addr}}'
     interval: 0.5
-    timeout: 0.5
+    timeout: 3
 proxy:
   front:
     listen: {{.Addr}}:{{.Front}}
