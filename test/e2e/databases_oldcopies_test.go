@@ -63,6 +63,7 @@ func TestOldCopies(t *testing.T) {
 		whole()
 	}
 
+	var removed string // the last row of the earlier old copy
 	for row := -1; row >= -3; row-- {
 		cut(row)
 		usage, _ := needs.Command("sh", "-c", `du -sm "$0"*; df -m "$0"`, server.folder()).Output()
@@ -73,9 +74,13 @@ func TestOldCopies(t *testing.T) {
 		if text := one.mrkmctl(t, "doctor"); strings.Contains(text, "no room") {
 			t.Errorf("doctor warns without a reason:\n%s", text)
 		}
-		if row < -1 {
-			expectSavedRow(t, one.mrkmctl(t, "why", "db"), row+1)
+		if removed != "" {
+			expectSavedRow(t, one.mrkmctl(t, "why", "db"), removed)
 		}
+		// The row of the cut may have waited behind one of the writers, and never have reached the log.
+		logs, _ := filepath.Glob(oldCopies()[0] + "/log.[0-9]*") // the pattern is valid
+		rows := insertedRows(t, logs...)
+		removed = rows[len(rows)-1]
 	}
 
 	t.Log("what an operator has replaced stays, and takes the room of the next copy")
@@ -103,17 +108,31 @@ func TestOldCopies(t *testing.T) {
 var savedTransactions = regexp.MustCompile(`deletes the old copy \S+: the transactions that the primary lacks are in (\S+)`)
 
 // expectSavedRow reads the file that the answer of mrkmctl why names for a deleted old copy.
-func expectSavedRow(t *testing.T, why string, row int) {
+func expectSavedRow(t *testing.T, why, row string) {
 	t.Helper()
 	entry := savedTransactions.FindStringSubmatch(why)
 	if entry == nil {
 		t.Fatalf("why names no deletion:\n%s", why)
 	}
 	t.Log(entry[0])
-	rows, err := needs.Command("mariadb-binlog", "--no-defaults", "-v", "--verify-binlog-checksum", entry[1]).CombinedOutput()
-	if err != nil || !regexp.MustCompile(fmt.Sprintf(`(VALUES \(|@1=)%d\b`, row)).Match(rows) {
-		t.Errorf("%s lacks the row %d: %v\n%s", entry[1], row, err, rows)
+	if rows := insertedRows(t, entry[1]); !slices.Contains(rows, row) {
+		t.Errorf("%s has the rows %v, and lacks %s", entry[1], rows, row)
 	}
+}
+
+var insertedRow = regexp.MustCompile(`(?:INSERT INTO numbers VALUES \(|@1=)(-?\d+)`)
+
+// insertedRows returns the numbers that binary logs insert, at least one.
+func insertedRows(t *testing.T, logs ...string) (rows []string) {
+	t.Helper()
+	text, err := needs.Command("mariadb-binlog", append([]string{"--no-defaults", "-v", "--verify-binlog-checksum"}, logs...)...).CombinedOutput()
+	for _, match := range insertedRow.FindAllSubmatch(text, -1) {
+		rows = append(rows, string(match[1]))
+	}
+	if err != nil || len(rows) == 0 {
+		t.Fatalf("no rows in %v: %v\n%s", logs, err, text)
+	}
+	return rows
 }
 
 // onSmallDisk gives each server a disk of 400 MB.

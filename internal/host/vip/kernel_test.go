@@ -303,7 +303,10 @@ func TestWatchManyAddresses(t *testing.T) {
 
 // TestWatchLinks: the manager learns at once that the cable of an interface is pulled, and that it is back.
 func TestWatchLinks(t *testing.T) {
-	inNamespace(t, func(t *testing.T, _, neighbour netlink.Link) {
+	inNamespace(t, func(t *testing.T, eth0, neighbour netlink.Link) {
+		// The kernel reports links with a delay, and says nothing of a change that was undone meanwhile.
+		waitForLink(t, eth0, true)
+		waitForLink(t, neighbour, true)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		linked, ended := make(chan struct{}, 100), make(chan error)
@@ -331,23 +334,24 @@ func TestWatchLinks(t *testing.T) {
 
 func TestHasLink(t *testing.T) {
 	inNamespace(t, func(t *testing.T, eth0, neighbour netlink.Link) {
-		want := func(up bool) {
-			t.Helper()
-			if err := needs.Poll(func() error {
-				if got := new(kernel).HasLink(eth0.Attrs().Index); got != up {
-					return fmt.Errorf("HasLink = %v", got)
-				}
-				return nil
-			}); err != nil {
-				t.Error(err)
-			}
-		}
-		want(true)
+		waitForLink(t, eth0, true)
 		if err := netlink.LinkSetDown(neighbour); err != nil {
 			t.Fatal(err)
 		}
-		want(false)
+		waitForLink(t, eth0, false)
 	})
+}
+
+func waitForLink(t *testing.T, link netlink.Link, up bool) {
+	t.Helper()
+	if err := needs.Poll(func() error {
+		if got := new(kernel).HasLink(link.Attrs().Index); got != up {
+			return fmt.Errorf("HasLink(%s) = %v", link.Attrs().Name, got)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // TestExpiry: a frozen daemon does not refresh its address, so the kernel removes it.

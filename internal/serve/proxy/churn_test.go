@@ -22,8 +22,8 @@ func TestNothingIsLeftOfLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	idle, many := needs.Size(100, 500, 5000), needs.Size(500, 5000, 50_000)
-	if most := (int(limit.Cur) - 500) / 4; idle > most {
-		// Client, proxy (two) and backend are in this process.
+	if most := (int(limit.Cur)*3/4 - 200) / 4; idle > most {
+		// Client, proxy (two) and backend are in this process, and up to a quarter is the daemon's reserve.
 		t.Logf("only %d descriptors are allowed here: %d idle connections", limit.Cur, most)
 		idle = most
 	}
