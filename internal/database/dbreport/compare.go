@@ -202,9 +202,6 @@ func (hosts Hosts) waitingTakeover(alias string) (all List) {
 	})}
 }
 
-// noticedWithin is how long it can take until a failed host counts as dead.
-const noticedWithin = 30 * time.Second
-
 // describeLoss explains what is lost if a host takes over without the missing hosts. newest is the
 // time of its newest transaction.
 func describeLoss(newest time.Time, missing Hosts) string {
@@ -213,10 +210,8 @@ func describeLoss(newest time.Time, missing Hosts) string {
 	}
 	last := slices.MaxFunc(missing, func(a, b Host) int { return a.Died.Compare(b.Died) })
 	when := ""
-	if gap := last.Died.Sub(newest); gap > noticedWithin {
-		when = fmt.Sprintf(", %v before %s was lost", gap.Round(time.Second), last.Name)
-	} else if gap > 0 {
-		when = ", when " + last.Name + " was lost"
+	if gap := last.Died.Sub(newest); gap > 0 { // a host counts as dead some seconds after its end
+		when = fmt.Sprintf(", up to %v before %s was lost", max(gap.Round(time.Second), time.Second), last.Name)
 	}
 	return fmt.Sprintf("The newest transaction there is from %s%s. Later ones are lost then.", newest.Local().Format(time.DateTime), when)
 }

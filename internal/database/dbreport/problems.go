@@ -336,8 +336,16 @@ func (h Host) primaryProblems(alias string) (all List) {
 	all.Add(!d.SilentSince.IsZero(), silent.With(problem.AliasDetail{Alias: alias, Since: d.SilentSince}))
 	all.Add(d.isLax() && !d.Blocked(), lax.With(detail(d.Waits())))
 	all.Add(d.NoWrites != "", noWrites.With(detail(d.NoWrites)).Because(d.Faults.NoWrites))
-	all.Add(d.Unwritable && d.NoWrites == "", unwritable.With(detail(d.Why)).Because(d.Faults.Why))
+	all.Add(d.Unwritable && d.NoWrites == "", d.unwritableProblem(alias))
 	return all
+}
+
+func (d Summary) unwritableProblem(alias string) problem.Problem {
+	p := unwritable.With(detailOf(alias)(d.Why)).Because(d.Faults.Why)
+	if d.NoSession { // clients come another way than the daemon, and may be served
+		p.Clients = problem.SomeClients
+	}
+	return p
 }
 
 func (d Summary) replicaProblems(alias string) (all List) {

@@ -90,6 +90,8 @@ type Summary struct {
 	Behind bool `json:"behind,omitempty"`
 	// Unwritable reports that the disk of a primary accepts no writes.
 	Unwritable bool `json:"unwritable,omitempty"`
+	// NoSession reports that this is only assumed, because the test writes do not reach the server.
+	NoSession bool `json:"no_session,omitempty"`
 	// CommitsWaitSince is since when no replica has acknowledged the commits that wait on a primary.
 	CommitsWaitSince time.Time `json:"commits_wait_since,omitzero"`
 	// Stall is what these commits wait for, if not for replicas. It stays on this host.

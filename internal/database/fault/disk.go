@@ -6,6 +6,14 @@ import (
 	"murakumo/internal/core/problem"
 )
 
+// NoSession is the error of a probe that did not reach the server. It says nothing of the disk, or of other clients.
+type NoSession struct{ error }
+
+// WithoutSession marks the error of a connection that a probe could not open.
+func WithoutSession(err error) error { return NoSession{err} }
+
+func (e NoSession) Unwrap() error { return e.error }
+
 var diskFailure = regexp.MustCompile(
 	`(?i)no space left on device|disk quota exceeded|read-only file system|input/output error`)
 

@@ -92,6 +92,8 @@ func (lc *localConnector) login(ctx context.Context, p postmaster, name, databas
 	c, err := open(ctx, cfg, use)
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 		err = refused // the wrapping error names the placeholder host above
+	} else if failed, ok := errors.AsType[*net.OpError](err); ok && isDialFailure(failed) {
+		err = failed
 	}
 	if err == nil && !c.isSuperuser() {
 		c.close()
@@ -102,4 +104,10 @@ func (lc *localConnector) login(ctx context.Context, p postmaster, name, databas
 	}
 	c.server = p.pid
 	return c, nil
+}
+
+// isDialFailure reports whether the socket of the server could not be opened.
+func isDialFailure(err error) bool {
+	failed, ok := errors.AsType[*net.OpError](err)
+	return ok && failed.Op == "dial"
 }

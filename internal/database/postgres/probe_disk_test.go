@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"errors"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"murakumo/internal/database/fault"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -50,6 +52,14 @@ func TestProbeDisk(t *testing.T) {
 	}
 	if err := s.ProbeDisk(t.Context()); err != nil {
 		t.Errorf("a disk with space again: %v", err)
+	}
+	server, _ := s.process.postmaster()
+	if err := os.Remove(server.socket()); err != nil {
+		t.Fatal(err)
+	}
+	err := s.ProbeDisk(t.Context())
+	if _, ok := errors.AsType[fault.NoSession](err); !ok || strings.Contains(err.Error(), "nowhere") {
+		t.Errorf("without the socket: %v", err)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
 
@@ -227,6 +228,8 @@ func (s *Server) ProbeDisk(ctx context.Context) error {
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 		s.Log.Debug("database: the server answers, and accepts no further connection", "error", refused)
 		return nil
+	} else if isDialFailure(err) {
+		return fault.WithoutSession(err)
 	} else if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -22,6 +23,8 @@ type DiskState struct {
 	WantsReplacement bool
 	// Errors counts the probes in a row that returned an error. It is only for reports.
 	Errors int
+	// NoSession reports that the latest of them did not reach the server.
+	NoSession bool
 }
 
 const (
@@ -68,11 +71,12 @@ func (s *step) diskProbed(ev DiskProbed) {
 	disk := &s.AsPrimary.Disk
 	if ev.Err == nil {
 		disk.FailureScore = 0
-		disk.Errors = 0
+		disk.Errors, disk.NoSession = 0, false
 	} else if s.Phase == Primary {
 		disk.FailureScore += errorScore
 		disk.Fault = fault.Of(fault.DiagnoseWrite(ev.Err))
 		disk.Errors++
+		_, disk.NoSession = errors.AsType[fault.NoSession](ev.Err)
 	}
 }
 

@@ -145,3 +145,19 @@ func TestFullDiskHasFault(t *testing.T) {
 		t.Errorf("got %+v", all)
 	}
 }
+
+// Clients do not use the socket of the daemon. If only that is gone, nothing says that they fail.
+func TestProbeWithoutSession(t *testing.T) {
+	for want, err := range map[problem.Harm]error{
+		problem.SomeClients: fault.WithoutSession(errors.New("dial unix: no such file or directory")),
+		problem.AllClients:  errors.New("permission denied"),
+	} {
+		n := primaryOf(t)
+		n.step(DiskProbed{Err: err})
+		n.step(DiskProbed{Err: err})
+		all := dbreport.Problems("db", dbreport.Host{Summary: n.Summary(Config{})})
+		if i := slices.IndexFunc(all, func(p problem.Problem) bool { return p.Code == "unwritable" }); i < 0 || all[i].Clients != want {
+			t.Errorf("%v: got %+v", err, all)
+		}
+	}
+}
