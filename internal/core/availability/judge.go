@@ -12,7 +12,7 @@ import (
 // Sight is what one host sees of a cluster.
 type Sight struct {
 	Services []roster.Service
-	// Local are the listeners and resolvers of the hosts that have told their problems.
+	// Local are the listeners, resolvers and checked static names of the hosts that have told their problems.
 	Local []Subject
 	// Problems have their hosts. One without a host is about all hosts of its alias.
 	Problems []problem.Problem
@@ -32,6 +32,8 @@ type Standing struct {
 	State State
 	// Since is when its problems began, or its active host fell silent; zero: that is not known.
 	Since time.Time
+	// OrEarlier reports that no host knows the state before Since. Package doctor sets it.
+	OrEarlier bool
 	// Causes are the indexes of the problems that harm its clients.
 	Causes []int
 	// Vacant reports that no host which responds serves the service.
@@ -61,7 +63,7 @@ func Judge(sight Sight) []Standing {
 
 // localSubjects returns those of the sight, and those that only a problem names.
 func (j judge) localSubjects() []Subject {
-	all := slices.Clone(j.Local)
+	all := slices.DeleteFunc(slices.Clone(j.Local), j.isAlias)
 	for subject := range j.harms {
 		if subject.Kind != Service {
 			all = append(all, subject)
@@ -69,6 +71,11 @@ func (j judge) localSubjects() []Subject {
 	}
 	slices.SortFunc(all, Subject.Compare)
 	return slices.Compact(all)
+}
+
+// isAlias reports whether a subject is among the services of the sight. A static name can be both.
+func (j judge) isAlias(subject Subject) bool {
+	return subject.Kind == Service && slices.ContainsFunc(j.Services, func(s roster.Service) bool { return s.Name == subject.Name })
 }
 
 // Harmed returns the subject whose clients a problem can harm. A listener without a name stands for all of its host.

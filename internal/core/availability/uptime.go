@@ -16,6 +16,8 @@ type Period struct {
 	// AfterService reports that the host which tells this served clients until From. So the outage is not older,
 	// whatever other hosts have seen.
 	AfterService bool `json:"after_service,omitempty"`
+	// OrEarlier reports that the host which tells this did not know the state before From.
+	OrEarlier bool `json:"or_earlier,omitempty"`
 }
 
 // Uptime is for how many seconds of some time a subject had each state.

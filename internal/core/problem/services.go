@@ -210,6 +210,16 @@ type (
 	}
 )
 
+// OfStaticName returns [CheckFails] in the words for a static name, whose machine is another one.
+func OfStaticName(p Problem, hasOtherAddress bool) Problem {
+	p.Title = "DNS on all hosts leaves out an address of the static name {alias}, because its check fails on {host}"
+	p.Remedy = "Repair the machine of {alias}, the way to it from {host}, or the check. To test it there: mrkmctl check {alias}"
+	if !hasOtherAddress {
+		p.Clients = AllClients
+	}
+	return p
+}
+
 // ReadsLag returns [CheckFails] in the words for a replica beyond max-lag, whose check needs no repair.
 func ReadsLag(of AliasDetail) Problem {
 	p := CheckFails.With(of)

@@ -44,7 +44,8 @@ func (c *Commands) ownProblems() []problem.Problem {
 
 // CheckProblems returns the health checks that fail.
 func (c *Commands) CheckProblems() []problem.Problem {
-	return c.Health.Problems(c.Config(), func() []journal.Entry { return c.Journal.Recent(maxRecent) })
+	past := func() []journal.Entry { return c.Journal.Recent(maxRecent) }
+	return c.withStaticHarms(c.Health.Problems(c.Config(), past))
 }
 
 // facts returns all that this host knows of itself without measuring.
@@ -84,7 +85,7 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	r.SetProblems(told(c.ownProblems()))
 	r.Version, r.Settings, r.Foreign, r.Shared = c.Version(), settings(cfg), c.Gossip.Foreign(), c.Gossip.Shared()
 	c.Duties.Know(&r.Facts)
-	r.Resolver = c.servesDNS()
+	r.Resolver, r.Statics = c.servesDNS(), c.checkedStatics()
 	lasting := c.stillLasting()
 	r.Lasting = lasting[:min(len(lasting), maxHarms)]
 	if ended := c.ended.Load(); ended != nil {

@@ -111,6 +111,7 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 		}
 	}
 	look := journal.Look{Time: time.Now(), Standings: availability.Judge(sight), Problems: sight.Problems, Words: c.ownWords}
+	look.Statics = c.checkedStatics()
 	look.Started, look.ServedHere = map[string]bool{}, map[string]bool{}
 	for _, s := range sight.Services {
 		own, _ := s.Candidate(self)
@@ -140,11 +141,14 @@ func (c *Commands) ownServices() (all []roster.Service) {
 	return all
 }
 
-// localSubjects returns the listeners and the resolver of this host.
+// localSubjects returns the listeners, the checked static names and the resolver of this host.
 func (c *Commands) localSubjects() (all []availability.Subject) {
 	cfg, self := c.Config(), c.View().Self()
 	for _, p := range cfg.Proxies {
 		all = append(all, availability.OfListener(p.Name, self))
+	}
+	for _, name := range c.checkedStatics() {
+		all = append(all, availability.OfService(name))
 	}
 	if c.servesDNS() {
 		all = append(all, availability.OfResolver(self))

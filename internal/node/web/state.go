@@ -79,10 +79,12 @@ type standing struct {
 	State availability.State `json:"state"`
 	Since time.Time          `json:"since,omitzero"`
 	Cause string             `json:"cause,omitempty"`
+	// OrEarlier reports that no running daemon knows the state before Since.
+	OrEarlier bool `json:"or_earlier,omitempty"`
 }
 
 func standingOf(s doctor.Standing) standing {
-	shown := standing{State: s.State, Since: s.Since}
+	shown := standing{State: s.State, Since: s.Since, OrEarlier: s.OrEarlier}
 	if len(s.Causes) > 0 {
 		shown.Cause = s.Causes[0].Cause
 	}

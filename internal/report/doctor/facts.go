@@ -45,6 +45,8 @@ type Facts struct {
 	Listeners []Listener `json:"listeners,omitempty"`
 	// Resolver reports that the host is meant to serve DNS.
 	Resolver bool `json:"resolver,omitempty"`
+	// Statics are the static names that it checks.
+	Statics []string `json:"statics,omitempty"`
 	// Lasting has its own services, listeners and resolver that are not up, each since when.
 	Lasting []availability.Period `json:"lasting,omitempty"`
 	// Ended has for some services the latest outage that only this host saw. It may go on at another host.

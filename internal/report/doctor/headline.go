@@ -32,6 +32,7 @@ func (a Assessment) News(isAbout func(availability.Subject) bool) *Verdict {
 		v.Next += " " + names[0]
 	}
 	v.Since = commonSince(worst)
+	v.OrEarlier = slices.ContainsFunc(worst, func(s Standing) bool { return s.OrEarlier && s.Since.Equal(v.Since) })
 	first := slices.MinFunc(worst, func(a, b Standing) int { return a.Since.Compare(b.Since) })
 	if v.Since.Sub(first.Since) > staggered {
 		v.First = first.Since
@@ -134,7 +135,11 @@ func (v Verdict) Headline(now time.Time) string {
 	if v.Since.IsZero() {
 		return v.Text
 	}
-	text := v.Text + " for " + roughly(now.Sub(v.Since))
+	text := v.Text + " for "
+	if v.OrEarlier {
+		text += "at least "
+	}
+	text += roughly(now.Sub(v.Since))
 	if !v.First.IsZero() && roughly(now.Sub(v.First)) != roughly(now.Sub(v.Since)) {
 		text += ", the first for " + roughly(now.Sub(v.First))
 	}

@@ -18,6 +18,8 @@ type Standing struct {
 	HostName string // of a listener or a resolver
 	State    availability.State
 	Since    time.Time // zero: not known
+	// OrEarlier reports that no host knows the state before Since.
+	OrEarlier bool
 	// Causes are the findings because of which it is not up: what has begun that, then what prolongs it.
 	Causes []Finding
 }
@@ -71,7 +73,7 @@ func (x *search) dateSubjects() {
 		for _, p := range h.Facts.Lasting {
 			s, judged := x.standings[p.Subject]
 			if judged && s.State == p.State && (!dated[p.Subject] || p.From.Before(s.Since)) {
-				s.Since = p.From
+				s.Since, s.OrEarlier = p.From, p.OrEarlier
 				x.standings[p.Subject], dated[p.Subject] = s, true
 			}
 		}
@@ -85,7 +87,7 @@ func (x *search) shortenOutages() {
 	for _, h := range x.telling() {
 		for _, p := range h.Facts.Lasting {
 			if s := x.standings[p.Subject]; p.AfterService && s.State == availability.Down && p.From.After(s.Since) {
-				s.Since = p.From
+				s.Since, s.OrEarlier = p.From, p.OrEarlier
 				x.standings[p.Subject] = s
 			}
 		}
@@ -105,7 +107,7 @@ func (x *search) extendOutages() {
 	for _, p := range ended {
 		s := x.standings[p.Subject]
 		if s.State == availability.Down && p.From.Before(s.Since) && s.Since.Sub(p.To) <= handOver {
-			s.Since = p.From
+			s.Since, s.OrEarlier = p.From, p.OrEarlier
 			x.standings[p.Subject] = s
 		}
 	}
@@ -136,10 +138,13 @@ func (f *fault) harm(subject availability.Subject) {
 	f.effects = append(f.effects, effect{host: f.Host, alias: f.Alias, harms: subject})
 }
 
-// subjects returns the listeners and the resolver of a host.
+// subjects returns the listeners, the checked static names and the resolver of a host.
 func (h *Host) subjects() (all []availability.Subject) {
 	for _, l := range h.Facts.Listeners {
 		all = append(all, availability.OfListener(l.Name, h.Address))
+	}
+	for _, name := range h.Facts.Statics {
+		all = append(all, availability.OfService(name))
 	}
 	if h.Facts.Resolver {
 		all = append(all, availability.OfResolver(h.Address))
@@ -156,7 +161,7 @@ func (x *search) subjects(findings []Finding) (all []Standing) {
 		}
 	}
 	for subject, s := range x.standings {
-		standing := Standing{Subject: subject, State: s.State, Since: s.Since, Causes: causes[subject]}
+		standing := Standing{Subject: subject, State: s.State, Since: s.Since, OrEarlier: s.OrEarlier, Causes: causes[subject]}
 		slices.SortStableFunc(standing.Causes, compareCauseFirst)
 		if subject.Host.IsValid() {
 			standing.HostName = x.name(subject.Host)

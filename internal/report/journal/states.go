@@ -24,6 +24,8 @@ type Look struct {
 	// Started has the services that a host has begun to serve since the look before. It may have stopped again.
 	// ServedHere has those that this host serves, or has begun to.
 	Started, ServedHere map[string]bool
+	// Statics are the services among the standings that are static names.
+	Statics []string
 	// Words returns the texts of a problem.
 	Words func(problem.Problem) problem.Words
 }
@@ -43,6 +45,7 @@ type condition struct {
 	state     availability.State
 	withdrawn bool
 	vacant    bool
+	static    bool
 	code      problem.Code // of the worst cause
 	peers     string       // of that cause
 	at        string       // see [Entry.At]
@@ -54,8 +57,8 @@ type noted struct {
 	changed time.Time // when it got the condition
 	since   time.Time // when it got the state
 	harmed  bool      // a problem of this host has caused that state, at least for a while
-	// afterService: see [availability.Period].
-	afterService bool
+	// afterService, orEarlier: see [availability.Period].
+	afterService, orEarlier bool
 }
 
 func (c condition) isVacancy() bool { return c.vacant && c.state == availability.Down }
@@ -80,6 +83,7 @@ func (s *States) Update(look Look) []Entry {
 		if before.isVacancy() && c.isVacancy() && look.Started[c.Name] { // no look has seen that service
 			s.noteEnd(c.Subject, before, look.Time)
 			before.since, before.harmed, before.afterService = look.Time, c.code != "", look.ServedHere[c.Name]
+			before.orEarlier = false
 		}
 		if isOld && before.condition == c.condition {
 			next[c.Subject] = before
@@ -92,7 +96,9 @@ func (s *States) Update(look Look) []Entry {
 		c.since, c.harmed = c.changed, c.code != ""
 		if isOld && before.state == c.state {
 			c.since, c.harmed, c.afterService = before.since, c.harmed || before.harmed, before.afterService
+			c.orEarlier = before.orEarlier
 		} else {
+			c.orEarlier = !isOld || before.state == availability.Unknown
 			wasHere := s.servedHere[c.Name] || look.ServedHere[c.Name]
 			c.afterService = c.isVacancy() && wasHere && before.isServed() && c.changed.After(before.changed)
 			s.noteEnd(c.Subject, before, c.changed)
@@ -103,7 +109,8 @@ func (s *States) Update(look Look) []Entry {
 	for _, subject := range slices.SortedFunc(maps.Keys(s.latest), availability.Subject.Compare) {
 		if _, stays := next[subject]; !stays {
 			delete(s.ended, subject)
-			changes = append(changes, change{Subject: subject, noted: noted{condition: condition{withdrawn: true}, changed: look.Time}})
+			gone := condition{withdrawn: true, static: s.latest[subject].static}
+			changes = append(changes, change{Subject: subject, noted: noted{condition: gone, changed: look.Time}})
 		}
 	}
 	s.latest, s.known, s.servedHere = next, map[problem.Key]bool{}, look.ServedHere
@@ -121,7 +128,7 @@ func (s *States) noteEnd(subject availability.Subject, n noted, at time.Time) {
 	if s.ended == nil {
 		s.ended = map[availability.Subject]availability.Period{}
 	}
-	s.ended[subject] = availability.Period{Subject: subject, State: n.state, From: n.since, To: at}
+	s.ended[subject] = availability.Period{Subject: subject, State: n.state, From: n.since, To: at, OrEarlier: n.orEarlier}
 }
 
 // Ended returns for each service the latest outage that a problem of this host has caused, the latest first.
@@ -135,6 +142,7 @@ func (s *States) Ended() []availability.Period {
 func changeTo(s availability.Standing, look Look) change {
 	c := change{Subject: s.Subject}
 	c.state, c.vacant = s.State, s.Vacant
+	c.static = s.Kind == availability.Service && slices.Contains(look.Statics, s.Name)
 	for _, i := range s.Causes {
 		if p := look.Problems[i]; p.Harm() > c.cause.Clients {
 			c.cause = p
@@ -208,7 +216,7 @@ func entriesOf(changes []change, look Look) (all []Entry) {
 // entry returns that of a change, without names.
 func (c change) entry(look Look) Entry {
 	e := Entry{
-		Time: look.Time, Event: State, Status: c.state.String(), Kind: c.Kind, Vacant: c.vacant, At: c.at,
+		Time: look.Time, Event: State, Status: c.state.String(), Kind: c.Kind, Vacant: c.vacant, At: c.at, Static: c.static,
 		Unnoticed: look.Time.Sub(c.changed).Round(time.Millisecond).Seconds(),
 	}
 	if c.withdrawn {
@@ -226,7 +234,7 @@ func (c change) entry(look Look) Entry {
 func (s *States) Lasting() (all []availability.Period) {
 	for subject, n := range s.latest {
 		if n.state != availability.Up {
-			all = append(all, availability.Period{Subject: subject, State: n.state, From: n.since, AfterService: n.afterService})
+			all = append(all, availability.Period{Subject: subject, State: n.state, From: n.since, AfterService: n.afterService, OrEarlier: n.orEarlier})
 		}
 	}
 	slices.SortFunc(all, func(a, b availability.Period) int {

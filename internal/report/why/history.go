@@ -130,6 +130,10 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 	troubles, has := t.troubles(), func(netip.Addr) bool { return true }
 	harms := t.localHarms(p.Alias)
 	for _, s := range stories {
+		if s.isStatic() {
+			harms = append(harms, s.staticHarms()...)
+			continue
+		}
 		all = append(all, selected(s.incidents(troubles), func(in *Incident) bool { return !s.isGone() || !in.lasts() })...)
 		if why := s.removedFromLast(); why != nil {
 			all = append(all, s.removalIncident(*why))

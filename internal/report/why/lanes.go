@@ -104,6 +104,9 @@ func (s *story) recorded(t *tenure, when span) span {
 
 // clients returns the lane of the clients.
 func (s *story) clients() (l Lane) {
+	if s.isStatic() {
+		return s.staticClients()
+	}
 	for _, t := range s.tenures {
 		s.paintService(&l, t, t.lapses, Stretch{State: Served, Assumed: true})
 	}

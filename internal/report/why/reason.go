@@ -75,9 +75,10 @@ const (
 	TakeoverFailed Code = "takeover-failed"
 	ServerCrashed  Code = "server-crashed"
 	ServerShutDown Code = "server-shut-down"
-	// Detail has the problem of these two in words.
+	// Detail has the problem of these three in words.
 	Unserved     Code = "unserved"
 	PartlyServed Code = "partly-served"
+	Withheld     Code = "withheld" // an address of a static name
 )
 
 // What makes it worse.
@@ -144,6 +145,7 @@ var words = map[Code]struct {
 	CloudDeclined:  {"the cloud did not move the address to {node}", "", false},
 	Unserved:       {text: "{node} served no clients", fault: true},
 	PartlyServed:   {text: "{node} may not have served all clients", fault: true},
+	Withheld:       {text: "{detail}", fault: true},
 	WaitHook:       {"{node} waited {seconds} for on-inactivate on {other}", "It recurs as long as on-inactivate takes that long on {other}. hook-timeout limits the wait", false},
 	SlowHook:       {"on-activate took {seconds} on {node}", "", false},
 	Delivery:       {"{node} was active, and the cloud took {seconds} more to deliver the address there", "", false},
@@ -221,7 +223,11 @@ func (s *story) again(r Reason) string {
 		if e := since(journal.Active); e != nil && !e.isFailure() {
 			return "Resolved: taking over has succeeded on " + e.Name + " since then"
 		}
-		if c, _ := s.service.Candidate(r.Node); c.Form == roster.Rounds { // it has no --run-hook
+		c, _ := s.service.Candidate(r.Node)
+		if r.Code == TakeoverFailed && c.IsAlive() && c.Role == roster.Standby {
+			return s.name(r.Node) + " is a standby again, and has not taken over since then"
+		}
+		if c.Form == roster.Rounds { // it has no --run-hook
 			return "Not resolved: on-activate has not succeeded on " + s.name(r.Node) + " since then. " + problem.RoundActivateFailed.Remedy
 		}
 	}

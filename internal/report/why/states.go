@@ -42,7 +42,9 @@ func (r *record) hasCause(code problem.Code) bool { return r.event.Entry.Cause.C
 func (r *record) reason() Reason {
 	e := r.event.Entry
 	why := Reason{Code: Unserved, Time: r.from, Node: r.event.Node, Detail: e.Why, problem: e.Cause.Code}
-	if r.state == availability.Degraded {
+	if e.Static {
+		why.Code = Withheld
+	} else if r.state == availability.Degraded {
 		why.Code = PartlyServed
 	}
 	if r.lasts() && e.Remedy != "" {

@@ -37,6 +37,9 @@ func (t *timeline) story(alias string, service roster.Service) *story {
 func (s *story) read() *story {
 	s.events = append(s.hostEvents(), s.timeline.events[s.alias]...)
 	sortEvents(s.events)
+	if s.isStatic() {
+		return s
+	}
 	s.dutiless = !s.service.HasDuty() && !slices.ContainsFunc(s.events, (*Event).isTakeover)
 	for _, node := range s.narrators() {
 		s.replay(node)

@@ -67,6 +67,8 @@ func (s Subject) news(a doctor.Assessment) *doctor.Verdict {
 		return a.ClusterNews()
 	case OfHost:
 		return a.News(func(of availability.Subject) bool { return of.Host == s.Host })
+	case OfStatic:
+		return a.News(s.includes)
 	case OfListener:
 		return a.News(func(of availability.Subject) bool { return of.Kind == availability.Listener && of.Name == s.Name })
 	}

@@ -146,3 +146,27 @@ func TestFirstHostAfterPowerFailure(t *testing.T) {
 		}
 	})
 }
+
+// TestOutageOlderThanDaemons: all hosts boot, and the service does not start. No daemon has seen the outage begin.
+func TestOutageOlderThanDaemons(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, services := fleet(t, 3, 1)
+		c.Start()
+		defer c.Stop()
+		c.Within(time.Minute, "the service runs", func() string { return services[0].isActiveOnce(c) })
+		headlineAfter := func(change func(*sim.Host)) string {
+			for _, h := range c.Hosts {
+				change(h)
+			}
+			time.Sleep(time.Minute)
+			return c.Hosts[0].Core().Assess(t.Context()).Verdict().Headline(time.Now())
+		}
+		if headline := headlineAfter((*sim.Host).Break); !strings.Contains(headline, "DOWN for ") || strings.Contains(headline, "at least") {
+			t.Errorf("the daemons have seen it begin, and say %q", headline)
+		}
+		for _, h := range c.Hosts {
+			h.Kill()
+		}
+		wantWords(t, headlineAfter((*sim.Host).Start), "DOWN for at least ")
+	})
+}

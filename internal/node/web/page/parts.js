@@ -39,8 +39,8 @@ export const levelOf = p => p.down ? 'critical' : p.severe ? 'warning' : p.unkno
 export const states = ['down', 'degraded', 'unknown', 'up'];
 
 // stateCell shows what clients get, and for how long. risk stands in place of "up".
-export const stateCell = ({ state, since }, risk, title) =>
-  h(`td.state.${risk ? 'risk' : state}`, { title }, risk || state, since && state !== 'up' && ` ${lasted(since)}`);
+export const stateCell = ({ state, since, or_earlier: orEarlier }, risk, title) =>
+  h(`td.state.${risk ? 'risk' : state}`, { title }, risk || state, since && state !== 'up' && ` ${orEarlier ? '≥ ' : ''}${lasted(since)}`);
 
 // kinds has the icon for each state of a host or backend that is no fault.
 const kinds = {
