@@ -97,6 +97,7 @@ func (m *model) checkFloor() {
 }
 
 func TestModelWithFloors(t *testing.T) {
+	playChosen(t, []uint64{withWatermarks + withFloors + 3845218}) // many failed promotions must not push out that of the replica's data
 	n, skipped := uint64(cmp.Or(*histories, needs.Size(20, 150, 3000))), skippedHistories(t)
 	for _, kind := range []uint64{withWatermarks, withPauses + withLag, withSets, withVolatile,
 		withSets + withUnsyncedAcks, withPauses + withCopies, withPauses + withObedientDuty} {
