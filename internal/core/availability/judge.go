@@ -63,7 +63,11 @@ func Judge(sight Sight) []Standing {
 
 // localSubjects returns those of the sight, and those that only a problem names.
 func (j judge) localSubjects() []Subject {
-	all := slices.DeleteFunc(slices.Clone(j.Local), j.isAlias)
+	aliases := map[Subject]bool{} // a host can still call a name static that has become one
+	for _, s := range j.Services {
+		aliases[OfService(s.Name)] = true
+	}
+	all := slices.DeleteFunc(slices.Clone(j.Local), func(s Subject) bool { return aliases[s] })
 	for subject := range j.harms {
 		if subject.Kind != Service {
 			all = append(all, subject)
@@ -71,11 +75,6 @@ func (j judge) localSubjects() []Subject {
 	}
 	slices.SortFunc(all, Subject.Compare)
 	return slices.Compact(all)
-}
-
-// isAlias reports whether a subject is among the services of the sight. A static name can be both.
-func (j judge) isAlias(subject Subject) bool {
-	return subject.Kind == Service && slices.ContainsFunc(j.Services, func(s roster.Service) bool { return s.Name == subject.Name })
 }
 
 // Harmed returns the subject whose clients a problem can harm. A listener without a name stands for all of its host.

@@ -49,7 +49,7 @@ func (s *step) probeDisk() {
 		disk.ProbedAt = s.now
 		if s.Process.ProbingDisk {
 			disk.FailureScore++
-			disk.Fault = fault.DiskHangs.With(problem.None{})
+			disk.Fault, disk.NoSession = fault.DiskHangs.With(problem.None{}), false
 		} else {
 			s.Process.ProbingDisk = true
 			s.emit(ProbeDisk{})

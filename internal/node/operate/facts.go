@@ -85,7 +85,8 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	r.SetProblems(told(c.ownProblems()))
 	r.Version, r.Settings, r.Foreign, r.Shared = c.Version(), settings(cfg), c.Gossip.Foreign(), c.Gossip.Shared()
 	c.Duties.Know(&r.Facts)
-	r.Resolver, r.Statics = c.servesDNS(), c.checkedStatics()
+	statics := c.checkedStatics()
+	r.Resolver, r.Statics = c.servesDNS(), statics[:min(len(statics), maxHarms)]
 	lasting := c.stillLasting()
 	r.Lasting = lasting[:min(len(lasting), maxHarms)]
 	if ended := c.ended.Load(); ended != nil {

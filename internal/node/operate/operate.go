@@ -77,6 +77,9 @@ type Commands struct {
 	// lasting has what was not up at the latest look of WatchStates.
 	lasting atomic.Pointer[[]availability.Period]
 	ended   atomic.Pointer[[]availability.Period] // see [journal.States.Ended]
+	// statics has the static names of that look, and firstLook is when WatchStates began.
+	statics   atomic.Pointer[[]string]
+	firstLook atomic.Pointer[time.Time]
 	// starts has a *start for each service that a host has begun to serve since that look.
 	starts sync.Map
 }

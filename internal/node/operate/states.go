@@ -30,6 +30,7 @@ const (
 func (c *Commands) WatchStates(ctx context.Context) error {
 	var states journal.States
 	complete := c.Gossip.Complete()
+	c.firstLook.Store(new(time.Now()))
 	for {
 		select {
 		case <-time.After(stateInterval):
@@ -37,9 +38,11 @@ func (c *Commands) WatchStates(ctx context.Context) error {
 			return nil
 		}
 		starts := c.unseenStarts()
-		for _, e := range states.Update(c.look(starts)) {
+		look := c.look(starts)
+		for _, e := range states.Update(look) {
 			c.Journal.Add(e)
 		}
+		c.statics.Store(&look.Statics)
 		c.ended.Store(new(states.Ended()))
 		c.lasting.Store(new(states.Lasting()))
 		for name, seen := range starts {
@@ -88,6 +91,9 @@ func (c *Commands) stillLasting() []availability.Period {
 func (c *Commands) needsLook(own []problem.Problem) bool {
 	lasting := c.lasting.Load()
 	wasAllUp := lasting == nil || len(*lasting) == 0
+	if before := c.statics.Load(); before != nil && !slices.Equal(*before, c.checkedStatics()) {
+		return true
+	}
 	return !wasAllUp || c.raised.MayHarm(closelyWatched) || slices.ContainsFunc(own, harmsClients)
 }
 

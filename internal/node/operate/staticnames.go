@@ -10,30 +10,40 @@ import (
 // This file gives a state to the static names that have a health check. For clients they are services,
 // although no host serves them: a check that fails on any host takes the address from DNS on all.
 
-// checkedStatics returns the static names that this host checks.
+// checkedStatics returns the static names of which this host knows the state, sorted. If only the check of
+// another host takes a name from DNS, that host has to tell: it knows why, and since when.
 func (c *Commands) checkedStatics() (names []string) {
 	view := c.View()
-	isStatic := func(e catalog.Entry) bool { return e.Static }
 	for _, h := range c.Config().HealthChecks {
 		name := view.Name(h.Name)
-		if slices.ContainsFunc(name.Of(view.Self()), isStatic) {
+		own := name.Of(view.Self())
+		if isStatic(name, view.Self()) && (hasAddress(name) || !slices.ContainsFunc(own, isActiveEntry)) {
 			names = append(names, h.Name)
 		}
 	}
+	slices.Sort(names)
 	return names
 }
 
+// isStatic reports whether a host publishes a name, and all that do so have it as a static one.
+func isStatic(name *catalog.Name, self catalog.Owner) bool {
+	return len(name.Of(self)) > 0 && !slices.ContainsFunc(name.Entries(), func(e catalog.Entry) bool { return !e.Static })
+}
+
+func hasAddress(name *catalog.Name) bool { return slices.ContainsFunc(name.Answers(), isActiveEntry) }
+
+func isActiveEntry(e catalog.Entry) bool { return e.Active }
+
 // withStaticHarms puts the failed checks of static names in their own words, with what clients lose.
 func (c *Commands) withStaticHarms(all []problem.Problem) []problem.Problem {
-	if len(all) == 0 {
-		return nil
-	}
-	statics := c.checkedStatics()
-	isActive := func(e catalog.Entry) bool { return e.Active }
+	view := c.View()
 	for i, p := range all {
-		if p.Code == problem.CheckFails.Code && slices.Contains(statics, p.Alias) {
-			hasOtherAddress := slices.ContainsFunc(c.View().Name(p.Alias).Answers(), isActive)
-			all[i] = problem.OfStaticName(p, hasOtherAddress)
+		if name := view.Name(p.Alias); p.Code == problem.CheckFails.Code && isStatic(name, view.Self()) {
+			all[i] = problem.OfStaticName(p, hasAddress(name))
+			// Other hosts kept the name in DNS while this daemon did not run.
+			if began := c.firstLook.Load(); began != nil && p.Since.Before(*began) {
+				all[i].Since = *began
+			}
 		}
 	}
 	return all

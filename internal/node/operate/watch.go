@@ -25,6 +25,9 @@ const (
 	lookInterval = 5 * time.Second
 	// standstill is by how much a look is late if the daemon has stood still.
 	standstill = 2 * time.Second
+	// starvedStep is how often a daemon tests that it runs, after a standstill. One that starves gets a
+	// moment now and then, which is enough for a punctual look, and not for its clients.
+	starvedStep = 250 * time.Millisecond
 	// filesInterval is the time between two looks at files and hooks. While a takeover would fail
 	// because of one, it is repairInterval: that keeps the duty from moving here.
 	filesInterval, repairInterval = 3 * lookInterval, time.Second
@@ -34,15 +37,21 @@ const (
 
 // WatchProblems notes in the journal when a problem of this host begins and ends, until ctx is done.
 func (c *Commands) WatchProblems(ctx context.Context) error {
-	known := journal.Troubles{}
+	known, stoodStill := journal.Troubles{}, false
 	for {
-		slept := time.Now()
-		select {
-		case <-time.After(lookInterval):
-		case <-ctx.Done():
+		slept, step := time.Now(), lookInterval
+		if stoodStill {
+			step = starvedStep
+		}
+		lastLate := sleepInSteps(ctx, lookInterval, step)
+		if ctx.Err() != nil {
 			return nil
 		}
-		if e, late := unseen(slept, time.Now()); late {
+		e, late := unseen(slept, time.Now())
+		if !late && stoodStill && !lastLate.IsZero() {
+			e, late = journal.Entry{Time: lastLate, Event: journal.Unseen, Seconds: lastLate.Sub(slept).Seconds()}, true
+		}
+		if stoodStill = late; late {
 			c.Journal.Add(e)
 		}
 		if !c.Simulated {
@@ -63,6 +72,22 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 			c.Journal.Add(e)
 		}
 	}
+}
+
+// sleepInSteps sleeps for a time, or until ctx is done. It returns when a step last took twice its time; zero: none did.
+func sleepInSteps(ctx context.Context, length, step time.Duration) (lastLate time.Time) {
+	for end := time.Now().Add(length); time.Now().Before(end); {
+		began := time.Now()
+		select {
+		case <-time.After(min(step, time.Until(end))):
+		case <-ctx.Done():
+			return lastLate
+		}
+		if time.Since(began) > 2*step {
+			lastLate = time.Now()
+		}
+	}
+	return lastLate
 }
 
 // unseen returns the entry for the time between two looks, and whether the daemon has stood still in it.

@@ -124,10 +124,17 @@ func (a Assessment) newsText(all []Standing) string {
 		return fmt.Sprintf("%s is %s", names[0], loud)
 	case len(names) == 2:
 		return fmt.Sprintf("%s and %s are %s", names[0], names[1], loud)
-	case len(names) == len(a.Services):
+	}
+	services := 0 // with the static names that have a state
+	for _, s := range a.Subjects {
+		if s.Kind == availability.Service {
+			services++
+		}
+	}
+	if len(names) == services {
 		return fmt.Sprintf("All %d services are %s", len(names), state)
 	}
-	return fmt.Sprintf("%d of %d services are %s", len(names), len(a.Services), state)
+	return fmt.Sprintf("%d of %d services are %s", len(names), services, state)
 }
 
 // Headline returns the text of the verdict, with how long its state has lasted.

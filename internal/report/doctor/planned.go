@@ -97,6 +97,9 @@ func (x *search) isCheckOfDrained(f, drain *fault) bool {
 	isDrained := drain.Alias == "" || drain.Alias == f.Alias
 	s, isJudged := x.standings[availability.OfService(f.Alias)]
 	isServed := isJudged && !s.Vacant && s.State != availability.Down
+	if slices.ContainsFunc(x.telling(), func(h *Host) bool { return h.Address == f.Host && slices.Contains(h.Facts.Statics, f.Alias) }) {
+		return false // a drain does not touch a static name
+	}
 	return f.Code == problem.CheckFails.Code && isDrained && isServed
 }
 

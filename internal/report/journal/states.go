@@ -24,7 +24,7 @@ type Look struct {
 	// Started has the services that a host has begun to serve since the look before. It may have stopped again.
 	// ServedHere has those that this host serves, or has begun to.
 	Started, ServedHere map[string]bool
-	// Statics are the services among the standings that are static names.
+	// Statics are the services among the standings that are static names, sorted.
 	Statics []string
 	// Words returns the texts of a problem.
 	Words func(problem.Problem) problem.Words
@@ -142,7 +142,9 @@ func (s *States) Ended() []availability.Period {
 func changeTo(s availability.Standing, look Look) change {
 	c := change{Subject: s.Subject}
 	c.state, c.vacant = s.State, s.Vacant
-	c.static = s.Kind == availability.Service && slices.Contains(look.Statics, s.Name)
+	if s.Kind == availability.Service {
+		_, c.static = slices.BinarySearch(look.Statics, s.Name)
+	}
 	for _, i := range s.Causes {
 		if p := look.Problems[i]; p.Harm() > c.cause.Clients {
 			c.cause = p

@@ -130,16 +130,12 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 	troubles, has := t.troubles(), func(netip.Addr) bool { return true }
 	harms := t.localHarms(p.Alias)
 	for _, s := range stories {
-		if s.isStatic() {
-			harms = append(harms, s.staticHarms()...)
-			continue
-		}
 		all = append(all, selected(s.incidents(troubles), func(in *Incident) bool { return !s.isGone() || !in.lasts() })...)
 		if why := s.removedFromLast(); why != nil {
 			all = append(all, s.removalIncident(*why))
 		}
 		all = append(all, s.droppedAddresses()...)
-		harms = append(harms, s.degradations()...)
+		harms = append(append(harms, s.degradations()...), s.staticHarms()...)
 		if p.Alias != "" {
 			has = s.involves
 		}

@@ -96,7 +96,7 @@ func (s *story) incidents(troubles []*trouble) (all []*Incident) {
 	}
 	for _, e := range s.timeline.events[s.alias] {
 		isTold := near(e.Time, calm) != nil || near(e.Time.Add(time.Second), 0) != nil
-		if e.matters() && !isTold {
+		if e.matters() && !isTold && !s.isInStaticHarm(e.Time) {
 			in := s.newIncident(span{e.Time, e.Time})
 			in.Title, in.kind, in.node = fmt.Sprintf("%s on %s: %s", s.alias, e.Name, e.Text), fmt.Sprint(e.Entry.Event, e.Entry.Cause.Code, e.Node), e.Node
 			all = append(all, in)

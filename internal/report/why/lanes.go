@@ -104,9 +104,6 @@ func (s *story) recorded(t *tenure, when span) span {
 
 // clients returns the lane of the clients.
 func (s *story) clients() (l Lane) {
-	if s.isStatic() {
-		return s.staticClients()
-	}
 	for _, t := range s.tenures {
 		s.paintService(&l, t, t.lapses, Stretch{State: Served, Assumed: true})
 	}
@@ -134,6 +131,7 @@ func (s *story) clients() (l Lane) {
 			l.paint(part.span, Stretch{})
 		}
 	}
+	s.paintStatic(&l)
 	l.paint(span{to: s.horizon()}, Stretch{})
 	return l
 }

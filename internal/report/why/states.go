@@ -132,7 +132,7 @@ func (r *record) line() *Event {
 }
 
 // serviceRecords returns those of the alias, of all hosts.
-func (s *story) serviceRecords() []*record { return s.records[availability.OfService(s.alias)] }
+func (s *story) serviceRecords() []*record { return s.ofAlias }
 
 // recordsOn returns the states that a host has recorded of the alias, the oldest first.
 func (s *story) recordsOn(node netip.Addr) []*record {

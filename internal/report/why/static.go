@@ -2,6 +2,7 @@ package why
 
 import (
 	"slices"
+	"time"
 
 	"murakumo/internal/core/availability"
 )
@@ -9,22 +10,27 @@ import (
 // This file tells of the static names that have a health check. No host serves them, so they have no
 // tenures. A check that fails on any host takes the address from DNS on all: the worst record counts.
 
-func (s *story) isStatic() bool {
-	all := s.serviceRecords()
-	return len(all) > 0 && !slices.ContainsFunc(all, func(r *record) bool { return !r.event.Entry.Static })
+// staticRecords returns those of the times in which the name of the story was a static one.
+func (s *story) staticRecords() []*record {
+	return selected(s.records[availability.OfService(s.alias)], func(r *record) bool { return r.event.Entry.Static })
 }
 
 // staticHarms returns the times in which a check kept an address of the name from clients.
-func (s *story) staticHarms() []*record { return selected(s.serviceRecords(), (*record).isHarm) }
+func (s *story) staticHarms() []*record { return selected(s.staticRecords(), (*record).isHarm) }
 
-// staticClients returns the lane of the clients of the name.
-func (s *story) staticClients() (l Lane) {
+// isInStaticHarm reports whether one of them has a time.
+func (s *story) isInStaticHarm(at time.Time) bool {
+	return slices.ContainsFunc(s.staticHarms(), func(r *record) bool { return r.widened(lookDelay).has(at) })
+}
+
+// paintStatic paints what the clients of the static name got.
+func (s *story) paintStatic(l *Lane) {
+	records := s.staticRecords()
 	for _, state := range []availability.State{availability.Up, availability.Degraded, availability.Down} {
-		for _, r := range s.serviceRecords() {
+		for _, r := range records {
 			if r.state == state {
 				l.paint(r.span, stretchOf(state))
 			}
 		}
 	}
-	return l
 }

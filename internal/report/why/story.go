@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
@@ -24,6 +25,8 @@ type story struct {
 	// dutiless reports that each healthy host serves the alias. Before its first round, a host with
 	// activity-check looks like that, too.
 	dutiless bool
+	// ofAlias has the records of all hosts, without those of a static name.
+	ofAlias []*record
 	// witnessed has the states of active hosts that only others have recorded.
 	witnessed []*record
 }
@@ -37,9 +40,7 @@ func (t *timeline) story(alias string, service roster.Service) *story {
 func (s *story) read() *story {
 	s.events = append(s.hostEvents(), s.timeline.events[s.alias]...)
 	sortEvents(s.events)
-	if s.isStatic() {
-		return s
-	}
+	s.ofAlias = selected(s.records[availability.OfService(s.alias)], func(r *record) bool { return !r.event.Entry.Static })
 	s.dutiless = !s.service.HasDuty() && !slices.ContainsFunc(s.events, (*Event).isTakeover)
 	for _, node := range s.narrators() {
 		s.replay(node)
@@ -49,6 +50,9 @@ func (s *story) read() *story {
 	for _, t := range s.tenures {
 		s.addSilence(t)
 		s.addStalls(t)
+	}
+	for _, t := range s.tenures {
+		s.addCutBeforeLoss(t)
 	}
 	s.witnessed = append(s.testedRecords(), s.deafRecords()...)
 	s.excuseChecks()
@@ -345,4 +349,23 @@ func (s *story) lines(of span) []Event {
 		all = append(all, e)
 	}
 	return shown(all)
+}
+
+// addCutBeforeLoss notes that a host which lost its lease served nobody since others heard it last. If it is
+// back before they take this service over, only the takeover of another service has that time.
+func (s *story) addCutBeforeLoss(t *tenure) {
+	if t.end.Code != LeaseLost || slices.ContainsFunc(t.lapses, func(l *lapse) bool { return l.has(t.to) }) {
+		return
+	}
+	from := t.to
+	for _, events := range s.timeline.events {
+		for _, e := range during(events, span{t.to, t.to.Add(calm)}) {
+			if e.isTakeover() && e.Entry.Cause.Is(cause.Silent) && e.Entry.Cause.Node == t.node && !e.Entry.Isolated {
+				from = earliest(from, e.began())
+			}
+		}
+	}
+	if from.Before(t.to) {
+		t.lapses = append(t.lapses, &lapse{span{from, forever}, t.end})
+	}
 }

@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"fmt"
 	"net/netip"
 	"testing"
 	"testing/synctest"
@@ -10,19 +11,62 @@ import (
 	"murakumo/internal/config/hosts"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/report/doctor"
+	"murakumo/internal/testkit/sim"
 )
+
+// withStaticName lets all hosts check the static name nas, each at the address that a function returns.
+func withStaticName(c *sim.Cluster, address func(host int) string) {
+	rule := failover.HealthRule{Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 2}
+	for i, h := range c.Hosts {
+		h.Edit(func(cfg *config.Config) {
+			cfg.Static.Hosts = []hosts.Line{{Addr: netip.MustParseAddr(address(i)), Names: []string{"nas"}}}
+			cfg.HealthChecks = []config.HealthCheck{{Name: "nas", Command: config.Command{"check"}, Rule: rule}}
+		})
+	}
+}
+
+// TestStaticNameKeepsAnAddress: clients get the address of another host. That is no outage.
+func TestStaticNameKeepsAnAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := fleet(t, 3, 0)
+		withStaticName(c, func(host int) string { return fmt.Sprintf("10.0.9.%d", host+1) })
+		c.Start()
+		defer c.Stop()
+		time.Sleep(time.Minute)
+		since := time.Now()
+		c.Hosts[2].Break()
+		time.Sleep(20 * time.Second)
+		if verdict := c.Hosts[0].Core().Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelInfo {
+			t.Errorf("the verdict is %v: %q", verdict.Level, verdict.Text)
+		}
+		wantWords(t, historyOn(t, c.Hosts[0], "nas", since).Text(), "no outage")
+	})
+}
+
+// TestStaticNameWithoutItsJournal: the hosts whose checks pass do not call a name up that DNS lacks.
+func TestStaticNameWithoutItsJournal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := fleet(t, 3, 0)
+		withStaticName(c, func(int) string { return "10.0.9.9" })
+		c.Start()
+		defer c.Stop()
+		time.Sleep(time.Minute)
+		since := time.Now()
+		c.Hosts[2].Break()
+		time.Sleep(time.Minute)
+		c.Hosts[2].Kill()
+		time.Sleep(time.Minute)
+		if uptimes := historyOn(t, c.Hosts[0], "nas", since).Uptimes; len(uptimes) != 1 || uptimes[0].Unknown < 50 {
+			t.Errorf("the uptime is %+v", uptimes)
+		}
+	})
+}
 
 // TestStaticNameIsDown: the check of a static name fails on one host, so no host returns its address.
 func TestStaticNameIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := fleet(t, 3, 0)
-		rule := failover.HealthRule{Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 2}
-		for _, h := range c.Hosts {
-			h.Edit(func(cfg *config.Config) {
-				cfg.Static.Hosts = []hosts.Line{{Addr: netip.MustParseAddr("10.0.9.9"), Names: []string{"nas"}}}
-				cfg.HealthChecks = []config.HealthCheck{{Name: "nas", Command: config.Command{"check"}, Rule: rule}}
-			})
-		}
+		withStaticName(c, func(int) string { return "10.0.9.9" })
 		c.Start()
 		defer c.Stop()
 		time.Sleep(time.Minute)
