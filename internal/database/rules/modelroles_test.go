@@ -36,6 +36,9 @@ func (m *model) castRoles() {
 func (m *model) leaveOut(i int) {
 	h := &m.hosts[i]
 	hasFilters := m.hides && !m.volatile // only MariaDB and MySQL have
+	if slices.ContainsFunc(m.hosts[:m.n], func(o simHost) bool { return o.Member && int(o.Source) == i }) {
+		hasFilters = false // a replica that still follows this host would inherit the gaps. That is a limit
+	}
 	if m.partial[i] = !m.partial[i]; m.partial[i] && hasFilters && h.isComplete() && h.Source != nobody && !h.step.Data.ReplicationHalted && h.lease == 0 && !m.isNeeded(i) {
 		h.Filtered = true
 		m.advance(i, m.poll(i))
