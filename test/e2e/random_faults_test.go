@@ -27,17 +27,18 @@ const (
 
 // mishapKind is a kind of fault of TestRandomFaults.
 type mishapKind struct {
-	name        string
-	cause       func(t *testing.T, c *mixedCluster, m *mishap) // returns when the fault is over
-	reach       mishapReach
-	silent      bool // its host does not vote or promise meanwhile
-	stopsDaemon bool // the daemon of its host, or of all, does not run meanwhile
-	stopsHost   bool // nor do its addresses stay
-	doubtful    bool // the daemons see it, and cannot prove that it stops all clients
-	deafens     bool // its host receives nothing, and goes on sending
-	network     bool // hosts that run do not hear each other, so both can have a plain address
-	alone       bool // it needs the daemons of other hosts, so its round has no other fault
-	takesClient bool // a round has only one such fault: a second one could bring the host back before its client
+	name         string
+	cause        func(t *testing.T, c *mixedCluster, m *mishap) // returns when the fault is over
+	reach        mishapReach
+	silent       bool // its host does not vote or promise meanwhile
+	stopsDaemon  bool // the daemon of its host, or of all, does not run meanwhile
+	holdsAliases bool // no host takes over meanwhile
+	stopsHost    bool // nor do its addresses stay
+	doubtful     bool // the daemons see it, and cannot prove that it stops all clients
+	deafens      bool // its host receives nothing, and goes on sending
+	network      bool // hosts that run do not hear each other, so both can have a plain address
+	alone        bool // it needs the daemons of other hosts, so its round has no other fault
+	takesClient  bool // a round has only one such fault: a second one could bring the host back before its client
 }
 
 func (k mishapKind) clashesWith(m *mishap) bool {
@@ -69,7 +70,7 @@ var mishapKinds = []mishapKind{
 	{name: "operator deletes the addresses", cause: deleteAddresses, reach: reachesHost},
 	{name: "operator drains a host", cause: drainHost, reach: reachesHost},
 	{name: "operator moves an alias", cause: moveAlias, reach: reachesAlias},
-	{name: "operator freezes all aliases", cause: freezeAliases},
+	{name: "operator freezes all aliases", cause: freezeAliases, holdsAliases: true},
 }
 
 // mishap is one fault of a round. Each kind uses the parts that it needs.

@@ -40,10 +40,25 @@ func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap) (sum judge.
 		}
 		for _, m := range mishaps {
 			trial.BlindSpots = append(trial.BlindSpots, m.blindSpots(subject)...)
+			if subject.Kind == availability.Service && m.isShortCutWithoutTaker(mishaps) {
+				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: judge.Span{From: m.began, To: m.ended}, Excuse: judge.NoTaker})
+			}
 		}
 		sum.Add(judge.Rule(trial))
 	}
 	return sum
+}
+
+// foundDead is how long gossip takes to find a host dead.
+const foundDead = 12 * time.Second
+
+// isShortCutWithoutTaker reports whether only a takeover would have recorded a cut, and another fault could prevent
+// that. The manual states this limit.
+func (m *mishap) isShortCutWithoutTaker(all []*mishap) bool {
+	prevents := func(o *mishap) bool {
+		return (o.stopsDaemon || o.holdsAliases) && o.began.Before(m.ended) && o.ended.After(m.began)
+	}
+	return m.network && !m.doubtful && m.ended.Sub(m.began) < foundDead && slices.ContainsFunc(all, prevents)
 }
 
 // longestInterval returns that of the checks of all hosts. Client checks run each second.

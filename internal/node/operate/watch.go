@@ -27,7 +27,7 @@ const (
 	standstill = 2 * time.Second
 	// starvedStep is how often a daemon tests that it runs, after a standstill. One that starves gets a
 	// moment now and then, which is enough for a punctual look, and not for its clients.
-	starvedStep = 250 * time.Millisecond
+	starvedStep, maxStarving = 125 * time.Millisecond, time.Minute
 	// filesInterval is the time between two looks at files and hooks. While a takeover would fail
 	// because of one, it is repairInterval: that keeps the duty from moving here.
 	filesInterval, repairInterval = 3 * lookInterval, time.Second
@@ -37,22 +37,19 @@ const (
 
 // WatchProblems notes in the journal when a problem of this host begins and ends, until ctx is done.
 func (c *Commands) WatchProblems(ctx context.Context) error {
-	known, stoodStill := journal.Troubles{}, false
+	known := journal.Troubles{}
 	for {
-		slept, step := time.Now(), lookInterval
-		if stoodStill {
-			step = starvedStep
-		}
-		lastLate := sleepInSteps(ctx, lookInterval, step)
-		if ctx.Err() != nil {
+		slept := time.Now()
+		select {
+		case <-time.After(lookInterval):
+		case <-ctx.Done():
 			return nil
 		}
-		e, late := unseen(slept, time.Now())
-		if !late && stoodStill && !lastLate.IsZero() {
-			e, late = journal.Entry{Time: lastLate, Event: journal.Unseen, Seconds: lastLate.Sub(slept).Seconds()}, true
-		}
-		if stoodStill = late; late {
+		if e, late := unseen(slept, time.Now()); late {
 			c.Journal.Add(e)
+			if until := starvesUntil(ctx); !until.IsZero() {
+				c.Journal.Add(journal.Entry{Time: until, Event: journal.Unseen, Seconds: until.Sub(e.Time).Seconds()})
+			}
 		}
 		if !c.Simulated {
 			c.writes.Test(slices.Collect(maps.Keys(c.durable())))
@@ -74,18 +71,21 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 	}
 }
 
-// sleepInSteps sleeps for a time, or until ctx is done. It returns when a step last took twice its time; zero: none did.
-func sleepInSteps(ctx context.Context, length, step time.Duration) (lastLate time.Time) {
-	for end := time.Now().Add(length); time.Now().Before(end); {
-		began := time.Now()
+// starvesUntil waits until the daemon has run without a break for a second, or maxStarving at most. It
+// returns when it was last late; zero: it never was.
+func starvesUntil(ctx context.Context) (lastLate time.Time) {
+	began := time.Now()
+	for woke := began; time.Since(cmp.Or(lastLate, began)) < time.Second && time.Since(began) < maxStarving; {
 		select {
-		case <-time.After(min(step, time.Until(end))):
+		case <-time.After(starvedStep):
 		case <-ctx.Done():
 			return lastLate
 		}
-		if time.Since(began) > 2*step {
-			lastLate = time.Now()
+		now := time.Now()
+		if now.Sub(woke) > 2*starvedStep {
+			lastLate = now
 		}
+		woke = now
 	}
 	return lastLate
 }

@@ -76,6 +76,8 @@ const (
 	Unprobed Excuse = "no test write had failed yet"
 	// Leased is for the seconds in which a host that is cut off still has its lease, if it is back before a takeover.
 	Leased Excuse = "a cut-off host still had its lease, and no other one took over"
+	// NoTaker is for a host that is cut off while no other one may take over, until gossip finds it dead.
+	NoTaker Excuse = "a cut-off host was back before any other one could take over"
 	// Doubt allows the history to say degraded, and still not up.
 	Doubt Excuse = "told as degraded, because nothing proves that all clients failed"
 )
@@ -235,7 +237,7 @@ func (c Case) judgeTold(told Span, r *Ruling) {
 	}
 	unexcused := served
 	for _, b := range c.BlindSpots {
-		if b.Excuse == Doubt || b.Excuse == Unprobed || b.Excuse == Leased { // they excuse only what is told late
+		if b.Excuse == Doubt || b.Excuse == Unprobed || b.Excuse == Leased || b.Excuse == NoTaker { // they excuse only what is told late
 			continue
 		}
 		if unexcused = unexcused.without(b.widened(c.tolerance())); len(unexcused) == 0 {
