@@ -111,3 +111,22 @@ func TestDefaultRouteLost(t *testing.T) {
 	ip("route add default via 10.0.0.9 table 7; rule add from 10.0.0.100 table 7")
 	awaitText(t, web, "!"+remedy)
 }
+
+// TestListenerAwaitsVirtualIP: a host that is not active lacks the address, and that is no mistake. Any other missing address is one.
+func TestListenerAwaitsVirtualIP(t *testing.T) {
+	needs.Long(t)
+	if !needs.OwnNetwork(t) {
+		return
+	}
+	if out, err := needs.Command("sh", "-ec", "ip link set lo up; ip addr add 10.0.0.1/32 dev lo").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	n := runWith(t, `host: 10.0.0.1, server-01
+alias: [{name: web, vip: 10.0.0.100/24, check: tcp_check 9}]
+proxy:
+  front: {listen: "10.0.0.100:8080", backends: "127.0.0.1:80"}
+  typo: {listen: "10.0.0.101:8080", backends: "127.0.0.1:80"}
+`)
+	awaitText(t, func() string { return fmt.Sprint(n.proxy.Problems()) }, "10.0.0.100:8080: bind", "10.0.0.101:8080: bind")
+	awaitText(t, func() string { return fmt.Sprint(n.proxyProblems()) }, "!10.0.0.100:8080: bind", "10.0.0.101:8080: bind")
+}

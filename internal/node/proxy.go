@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
+	"murakumo/internal/serve/proxy"
 )
 
 // Proxies is `mrkmctl proxies`.
@@ -69,6 +70,9 @@ func (n *Node) proxyProblems() (all []problem.Problem) {
 		}
 		if i := slices.IndexFunc(cfg.Proxies, func(c config.Proxy) bool { return c.Name == name }); i >= 0 {
 			p.Alias = aliasOfVIP(cfg, cfg.Proxies[i].Listen.Addr())
+		}
+		if p.Alias != "" && proxy.AwaitsAddress(p) {
+			continue // as on each standby. On the active host, the missing virtual IP is the problem
 		}
 		all = append(all, p)
 	}

@@ -56,6 +56,8 @@ type Row struct {
 	Lasts time.Duration `json:"-"`
 	// NoticedLate is for faults that harm clients for seconds before anything shows them. Their length is a lower bound.
 	NoticedLate bool `json:"-"`
+	// EndsLate is for faults whose end shows only seconds later. Their length is an upper bound.
+	EndsLate bool `json:"-"`
 	// Flickers is for faults that pause while their cause lasts, such as a limit that each leaving
 	// client lifts for a moment. Their first pause already makes them [Intermittent].
 	Flickers bool `json:"-"`

@@ -117,7 +117,7 @@ var (
 		Remedy: "Start that host. If it is lost, make sure that it is off, or two hosts are active. Then run on {host}: {command}",
 	})
 	VIPConflict = Define[Conflict](Row{
-		Code: "contested", Kind: KindContested, Severity: Warning, Clients: SomeClients,
+		Code: "contested", Kind: KindContested, Severity: Warning, Clients: SomeClients, EndsLate: true,
 		Title: "clients of {alias} on {host} may reach another machine, which has {address}, too", Reason: "its MAC address is {mac}",
 		Remedy: "Stop what holds the address there, such as keepalived. If that machine runs murakumo, open the gossip port between the hosts, UDP and TCP.",
 	})

@@ -95,7 +95,7 @@ func (t *timeline) harmIncident(g *harmGroup) *Incident {
 		in.Degraded = length.Seconds()
 	}
 	row := g.first.event.Entry.Problem().Row
-	in.Unsure = in.Unsure || row.NoticedLate
+	in.Unsure, in.AtMost = in.Unsure || row.NoticedLate, in.AtMost || row.EndsLate
 	if row.Lasts > 0 {
 		in.AtMost = true
 		in.Again = append(in.Again, fmt.Sprintf("This problem counts until no client has met it for %s", exactly(row.Lasts)))

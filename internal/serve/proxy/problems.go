@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
@@ -54,6 +55,11 @@ func (s *service) problems() []problem.Problem {
 		all = append(all, s.backendProblems()...)
 	}
 	return all
+}
+
+// AwaitsAddress reports whether a problem only says that this host lacks the address of a listener.
+func AwaitsAddress(p problem.Problem) bool {
+	return p.Code == problem.NotListening.Code && strings.HasSuffix(p.Arguments["detail"], syscall.EADDRNOTAVAIL.Error())
 }
 
 // whyFull returns the limit at which the listener takes no more clients, or "".

@@ -241,7 +241,7 @@ func (f *Forwarder) enqueue(q *Query, now int64, o *outbox) *wire.ExtendedError 
 		}
 	}
 	if len(fl.order) == 0 {
-		f.recordOutcome(g, 1, q.stale == nil, now, o)
+		f.recordOutcome(g, &fl.key, 1, q.stale == nil, now, o)
 		f.endFlight(fl)
 		if g.allLoop() {
 			return errLoop
@@ -378,7 +378,7 @@ func (f *Forwarder) fail(fl *flight, reason *wire.ExtendedError, now int64, o *o
 	if !d.stale {
 		fl.recordStreamFailures(now)
 	}
-	f.recordOutcome(fl.group, len(fl.clients), !d.stale, now, o)
+	f.recordOutcome(fl.group, &fl.key, len(fl.clients), !d.stale, now, o)
 	d.clients = f.endFlight(fl)
 	o.deliveries = append(o.deliveries, d)
 }
@@ -542,7 +542,7 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 		key := fl.key.forCache()
 		fl.cache.put(&key, fl.group, &o.response, now)
 	}
-	f.recordOutcome(fl.group, len(fl.clients), false, now, o)
+	f.recordOutcome(fl.group, &fl.key, len(fl.clients), false, now, o)
 	spare := o.clients[:0]
 	o.clients = f.endFlight(fl)
 	fl.clients = spare

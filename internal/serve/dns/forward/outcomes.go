@@ -1,7 +1,9 @@
 package forward
 
 import (
+	"hash/crc32"
 	"hash/maphash"
+	"math/bits"
 	"time"
 
 	"github.com/miekg/dns"
@@ -15,6 +17,8 @@ import (
 // Errors for clients do not show who is to blame, because their names may be broken. So while clients
 // get errors, the upstreams get control queries for the SOA of their zone, which no client has chosen.
 // An upstream is unreliable if these queries alternate between success and failure.
+//
+// An upstream that has lost its own way out passes them from its cache. Then most queries fail, in many domains.
 
 const (
 	// outcomeWindow is the age of the oldest outcome or control query that counts.
@@ -25,6 +29,8 @@ const (
 	controlInterval = 500 * time.Millisecond
 	// minRelapses is how often a control query has to fail after one that has worked. A single outage has one relapse.
 	minRelapses = 2
+	// minDomains is in how many domains queries have to fail, if the control queries work.
+	minDomains = 5
 	// The problem ends when no client has failed for clientsQuiet, or no control query for controlsQuiet.
 	clientsQuiet, controlsQuiet = 5 * time.Second, 15 * time.Second
 )
@@ -36,7 +42,10 @@ type outcomes struct {
 	lastFailure       int64
 }
 
-type tally struct{ forwarded, failed int }
+type tally struct {
+	forwarded, failed int
+	domains           uint64 // of the failed queries: each has one of the bits
+}
 
 // recent returns the sum of both halves, after it has dropped those that are too old.
 func (c *outcomes) recent(now int64) tally {
@@ -46,15 +55,32 @@ func (c *outcomes) recent(now int64) tally {
 	case half > c.half:
 		c.half, c.previous, c.present = half, tally{}, tally{}
 	}
-	return tally{c.present.forwarded + c.previous.forwarded, c.present.failed + c.previous.failed}
+	return tally{c.present.forwarded + c.previous.forwarded, c.present.failed + c.previous.failed, c.present.domains | c.previous.domains}
 }
 
 func (t tally) hasManyFailures() bool {
 	return t.failed >= minFailures && t.failed*failureShare >= t.forwarded
 }
 
+func (t tally) failsInManyDomains() bool {
+	return 2*t.failed > t.forwarded && bits.OnesCount64(t.domains) >= minDomains
+}
+
+// domainBit returns a bit for the last two labels of a name in wire form. It is 0 for reverse names,
+// and for those with one label: many of them fail everywhere.
+func domainBit(name []byte) uint64 {
+	domain, top := -1, 0
+	for next := 1 + int(name[0]); next < len(name) && name[next] != 0; next += 1 + int(name[next]) {
+		domain, top = top, next
+	}
+	if domain < 0 || string(name[top:]) == "\x04arpa\x00" {
+		return 0
+	}
+	return 1 << (crc32.ChecksumIEEE(name[domain:]) % 64)
+}
+
 // recordOutcome counts clients that get a response or an error, and sends the control queries that are due.
-func (f *Forwarder) recordOutcome(g *group, clients int, failed bool, now int64, o *outbox) {
+func (f *Forwarder) recordOutcome(g *group, key *queryKey, clients int, failed bool, now int64, o *outbox) {
 	if clients == 0 {
 		return
 	}
@@ -62,6 +88,7 @@ func (f *Forwarder) recordOutcome(g *group, clients int, failed bool, now int64,
 	g.outcomes.present.forwarded += clients
 	if failed {
 		g.outcomes.present.failed += clients
+		g.outcomes.present.domains |= domainBit(key.name())
 		g.outcomes.lastFailure = now
 	}
 	isMixed := before.hasManyFailures() && before.failed < before.forwarded // an upstream that is down gets no more queries
@@ -151,7 +178,17 @@ func (g *group) unreliable(now int64) (all []string) {
 	return all
 }
 
-// Failing returns a problem for each suffix whose clients get errors because its upstreams answer only at times, or not over TCP.
+// responding returns the upstreams of which no other problem tells.
+func (g *group) responding() (all []string) {
+	for _, u := range g.upstreams {
+		if !u.health.down && u.doubts.verdict == "" && !u.doubts.looped {
+			all = append(all, u.String())
+		}
+	}
+	return all
+}
+
+// Failing returns a problem for each suffix whose clients get errors although its upstreams respond.
 func (f *Forwarder) Failing(r *Routes) (all []problem.Problem) {
 	now := f.now()
 	f.mu.Lock()
@@ -164,6 +201,8 @@ func (f *Forwarder) Failing(r *Routes) (all []problem.Problem) {
 		}
 		if upstreams := g.unreliable(now); upstreams != nil {
 			all = append(all, problem.QueriesFail.With(problem.FailedQueries{Upstreams: upstreams, Failed: recent.failed, Forwarded: recent.forwarded}))
+		} else if upstreams := g.responding(); upstreams != nil && recent.failsInManyDomains() {
+			all = append(all, problem.DomainsFail.With(problem.FailedQueries{Upstreams: upstreams, Failed: recent.failed, Forwarded: recent.forwarded}))
 		}
 	}
 	return all

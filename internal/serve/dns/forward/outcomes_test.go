@@ -185,3 +185,25 @@ func TestOneSlowName(t *testing.T) {
 		}
 	})
 }
+
+// TestUpstreamWithOnlyItsCache: it passes each control query, and resolves no new name.
+func TestUpstreamWithOnlyItsCache(t *testing.T) {
+	domains := strings.Fields("a.com. b.com. c.com. d.com. e.com. f.com. g.com. h.com. cached.org.")
+	for name, bad := range map[string]behavior{"errors": responds(dns.RcodeServerFailure), "silence": silent} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				works := responds(dns.RcodeSuccess)
+				h := newHarness(t, true, works)
+				h.busy(30, domains...)
+				h.change(1, forSuffix(".com.", bad, works))
+				found := h.busy(60, domains...)
+				if len(found) < 35 || found[0].Code != problem.DomainsFail.Code {
+					t.Fatalf("%d problems in 60 s: %v", len(found), found)
+				}
+				h.change(1, works)
+				h.busy(12, domains...)
+				problemtest.Want(t, h.failing)
+			})
+		})
+	}
+}
