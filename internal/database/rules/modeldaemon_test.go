@@ -2,6 +2,7 @@ package rules
 
 import (
 	"slices"
+	"strings"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/modelserver"
@@ -255,7 +256,9 @@ func (m *model) daemon(i int) {
 		m.advance(i, m.poll(i))
 	case what == 5:
 		m.advance(i, nil)
-		if m.calm && (h.step.Phase == NeedsOperator || (h.Filtered || h.Errant > 0 && h.step.Wait.ServerFailed) && !h.step.Recovery.RebuildOrdered) && m.holder != nobody && m.hosts[m.holder].step.AsPrimary.CommitTested && m.hosts[m.holder].step.Phase == Primary {
+		// No lineage tells a backup from the data before a replacement. If it cannot follow, it says so.
+		cannotFollow := h.Errant > 0 && h.step.Wait.ServerFailed || h.Restored && h.Log.Timeline() < m.replacedAt && strings.HasPrefix(h.step.Wait.Why, "receives nothing")
+		if m.calm && (h.step.Phase == NeedsOperator || (h.Filtered || cannotFollow) && !h.step.Recovery.RebuildOrdered) && m.holder != nobody && m.hosts[m.holder].step.AsPrimary.CommitTested && m.hosts[m.holder].step.Phase == Primary {
 			m.advance(i, Rebuild{})
 		}
 	}

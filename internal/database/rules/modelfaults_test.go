@@ -283,6 +283,9 @@ func (m *model) forget(i int) {
 			m.hosts[i].met[j] = false
 		}
 	}
+	if m.cast { // the primary drops such a host from the topology, and the others may not confirm
+		m.countConfirmers()
+	}
 }
 
 // missesHosts reports whether a data host has not stored the present data hosts yet.

@@ -97,7 +97,11 @@ func (m *model) checkFloor() {
 }
 
 func TestModelWithFloors(t *testing.T) {
-	playChosen(t, []uint64{withWatermarks + withFloors + 3845218}) // many failed promotions must not push out that of the replica's data
+	playChosen(t, []uint64{
+		withWatermarks + withFloors + 3845218, // many failed promotions must not push out that of the replica's data
+		21526389412,                           // a filter on the former primary, which a replica without its daemon still follows
+		22573503609,                           // the only host that may confirm was removed from the table
+	})
 	n, skipped := uint64(cmp.Or(*histories, needs.Size(20, 150, 3000))), skippedHistories(t)
 	for _, kind := range []uint64{withWatermarks, withPauses + withLag, withSets, withVolatile,
 		withSets + withUnsyncedAcks, withPauses + withCopies, withPauses + withObedientDuty} {

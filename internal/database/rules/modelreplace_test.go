@@ -24,6 +24,7 @@ var chosenReplacements = []uint64{
 	withPauses + withReplacements + withObedientDuty + 1560380, // the command misses a host with the same backup
 	withVolatile + withReplacements + 3498497,                  // the only server with the new data starts with the backup again
 	withVolatile + withReplacements + 3848934,                  // the same, and a host that never joined has the lease
+	21751422050, // a backup from before the replacement has a timeline that the new data have, too
 }
 
 func TestModelOfReplacements(t *testing.T) {

@@ -43,6 +43,11 @@ func (m *model) leaveOut(i int) {
 		h.Filtered = true
 		m.advance(i, m.poll(i))
 	}
+	m.countConfirmers()
+}
+
+// countConfirmers lowers always to the replicas that can confirm now.
+func (m *model) countConfirmers() {
 	able := m.confirmers(nobody)
 	for j := range m.n {
 		mayConfirm := m.hosts[j].Member && !m.async[j] && !m.partial[j]
