@@ -40,7 +40,7 @@ func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap) (sum judge.
 		}
 		for _, m := range mishaps {
 			trial.BlindSpots = append(trial.BlindSpots, m.blindSpots(subject)...)
-			if subject.Kind == availability.Service && m.isShortCutWithoutTaker(mishaps) {
+			if subject.Kind == availability.Service && m.isShortCutWithoutTaker(subject.Name, mishaps) {
 				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: judge.Span{From: m.began, To: m.ended}, Excuse: judge.NoTaker})
 			}
 		}
@@ -54,9 +54,10 @@ const foundDead = 12 * time.Second
 
 // isShortCutWithoutTaker reports whether only a takeover would have recorded a cut, and another fault could prevent
 // that. The manual states this limit.
-func (m *mishap) isShortCutWithoutTaker(all []*mishap) bool {
+func (m *mishap) isShortCutWithoutTaker(alias string, all []*mishap) bool {
+	hasOneStandby := strings.HasSuffix(alias, "pair")
 	prevents := func(o *mishap) bool {
-		return (o.stopsDaemon || o.holdsAliases) && o.began.Before(m.ended) && o.ended.After(m.began)
+		return (o.stopsDaemon && hasOneStandby || o.holdsAliases) && o.began.Before(m.ended) && o.ended.After(m.began)
 	}
 	return m.network && !m.doubtful && m.ended.Sub(m.began) < foundDead && slices.ContainsFunc(all, prevents)
 }

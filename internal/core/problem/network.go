@@ -17,7 +17,7 @@ var ofUDP = []Code{NoReport.Code, NoLease.Code, VIPOccupied.Code, Loss.Code, MTU
 var (
 	LinkDown = Define[Link](Row{
 		Code: "cut-off", Kind: KindUnreachable, Severity: Warning, Effect: Stops,
-		Explains: append([]Code{NoUpstream.Code, NoNames.Code, QueriesFail.Code, DefaultRouteLost.Code, VIPMissing.Code, RouteMissing.Code, NoticesWait.Code, SecondaryDeaf.Code}, ofOutside...),
+		Explains: append([]Code{NoUpstream.Code, NoNames.Code, QueriesFail.Code, DomainsFail.Code, DefaultRouteLost.Code, VIPMissing.Code, RouteMissing.Code, NoticesWait.Code, SecondaryDeaf.Code}, ofOutside...),
 		Title:    "{host}: {link}",
 		Remedy:   "Look there at the cable, its port on the switch, and the interface with its netmask: ip addr",
 	})

@@ -69,7 +69,8 @@
 //     below it, and a host that has fallen below it does not count, unless commits are given up.
 //     See [Floor].
 //  27. Replaced data never return. Once an operator has replaced the data of the database, no earlier
-//     data count, and each host keeps its own aside when it copies. See replacement.go.
+//     data count, and each host keeps its own aside when it copies. Only an operator who accepts a
+//     loss on a host that never followed chooses its data all the same. See replacement.go.
 //
 // # Further principles
 //

@@ -225,7 +225,7 @@ func (m *model) giveUpLostHosts(i int) {
 			m.promoteHost(i, lost)
 		}
 	case h.step.Orders.AcceptLoss, slices.ContainsFunc(missing, mayReport):
-	case i != m.replacer && h.Log.Timeline() < m.replacedAt: // the manual names the host of the restore
+	case i != m.replacer && h.Log.Timeline() < m.replacedAt && !h.mustKeepAside: // the manual names the host of the restore
 	case h.step.RefuseAcceptLoss() == NoRefusal:
 		h.duty.acceptsLoss = true
 		m.advance(i, LossAccepted{})

@@ -102,7 +102,8 @@ func harmsClients(p problem.Problem) bool { return p.Clients != problem.Harmless
 // look judges what this host has, by the table and by its own problems. It asks no other host.
 func (c *Commands) look(starts map[string]*start) journal.Look {
 	self := c.View().Self()
-	sight := availability.Sight{Services: c.ownServices(), Local: c.localSubjects(), Silent: map[netip.Addr]time.Time{}}
+	statics := c.checkedStatics()
+	sight := availability.Sight{Services: c.ownServices(), Local: c.localSubjects(statics), Silent: map[netip.Addr]time.Time{}}
 	for _, p := range c.ownProblems() {
 		if !p.Host.IsValid() || p.Host == self {
 			sight.Problems = append(sight.Problems, p.At(self))
@@ -117,7 +118,7 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 		}
 	}
 	look := journal.Look{Time: time.Now(), Standings: availability.Judge(sight), Problems: sight.Problems, Words: c.ownWords}
-	look.Statics = c.checkedStatics()
+	look.Statics = statics
 	look.Started, look.ServedHere = map[string]bool{}, map[string]bool{}
 	for _, s := range sight.Services {
 		own, _ := s.Candidate(self)
@@ -148,12 +149,12 @@ func (c *Commands) ownServices() (all []roster.Service) {
 }
 
 // localSubjects returns the listeners, the checked static names and the resolver of this host.
-func (c *Commands) localSubjects() (all []availability.Subject) {
+func (c *Commands) localSubjects(statics []string) (all []availability.Subject) {
 	cfg, self := c.Config(), c.View().Self()
 	for _, p := range cfg.Proxies {
 		all = append(all, availability.OfListener(p.Name, self))
 	}
-	for _, name := range c.checkedStatics() {
+	for _, name := range statics {
 		all = append(all, availability.OfService(name))
 	}
 	if c.servesDNS() {

@@ -4,6 +4,7 @@ import (
 	"hash/crc32"
 	"hash/maphash"
 	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/miekg/dns"
@@ -88,7 +89,11 @@ func (f *Forwarder) recordOutcome(g *group, key *queryKey, clients int, failed b
 	g.outcomes.present.forwarded += clients
 	if failed {
 		g.outcomes.present.failed += clients
-		g.outcomes.present.domains |= domainBit(key.name())
+		if slices.ContainsFunc(g.upstreams, (*upstream).seemsToWork) {
+			g.outcomes.present.domains |= domainBit(key.name())
+		} else { // an outage says nothing of domains
+			g.outcomes.present.domains, g.outcomes.previous.domains = 0, 0
+		}
 		g.outcomes.lastFailure = now
 	}
 	isMixed := before.hasManyFailures() && before.failed < before.forwarded // an upstream that is down gets no more queries
@@ -178,10 +183,14 @@ func (g *group) unreliable(now int64) (all []string) {
 	return all
 }
 
+func (u *upstream) seemsToWork() bool {
+	return !u.health.down && u.doubts.verdict == "" && !u.doubts.looped
+}
+
 // responding returns the upstreams of which no other problem tells.
 func (g *group) responding() (all []string) {
 	for _, u := range g.upstreams {
-		if !u.health.down && u.doubts.verdict == "" && !u.doubts.looped {
+		if u.seemsToWork() {
 			all = append(all, u.String())
 		}
 	}

@@ -105,15 +105,17 @@ func TestErrorsThatAreNoProblem(t *testing.T) {
 	}
 }
 
+var manyDomains = strings.Fields("a.com. b.com. c.com. d.com. e.com. f.com. g.com. h.com. cached.org.")
+
 // TestOneOutageIsOverAtOnce: errors that are still counted do not keep the resolver degraded.
 func TestOneOutageIsOverAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHarness(t, true, responds(dns.RcodeSuccess))
-		before := h.busy(5, "example.org.")
+		before := h.busy(5, manyDomains...)
 		h.change(1, silent)
-		during := h.busy(10, "example.org.")
+		during := h.busy(10, manyDomains...)
 		h.change(1, responds(dns.RcodeSuccess))
-		if found := slices.Concat(before, during, h.busy(10, "example.org.")); found != nil {
+		if found := slices.Concat(before, during, h.busy(10, manyDomains...)); found != nil {
 			t.Error(found[0].Words("srv1", "").Text())
 		}
 	})
@@ -188,20 +190,19 @@ func TestOneSlowName(t *testing.T) {
 
 // TestUpstreamWithOnlyItsCache: it passes each control query, and resolves no new name.
 func TestUpstreamWithOnlyItsCache(t *testing.T) {
-	domains := strings.Fields("a.com. b.com. c.com. d.com. e.com. f.com. g.com. h.com. cached.org.")
 	for name, bad := range map[string]behavior{"errors": responds(dns.RcodeServerFailure), "silence": silent} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				works := responds(dns.RcodeSuccess)
 				h := newHarness(t, true, works)
-				h.busy(30, domains...)
+				h.busy(30, manyDomains...)
 				h.change(1, forSuffix(".com.", bad, works))
-				found := h.busy(60, domains...)
+				found := h.busy(60, manyDomains...)
 				if len(found) < 35 || found[0].Code != problem.DomainsFail.Code {
 					t.Fatalf("%d problems in 60 s: %v", len(found), found)
 				}
 				h.change(1, works)
-				h.busy(12, domains...)
+				h.busy(12, manyDomains...)
 				problemtest.Want(t, h.failing)
 			})
 		})
