@@ -206,7 +206,7 @@ func (m *model) giveUpLostHosts(i int) {
 	var lost []netip.Addr
 	needsAll := m.doubt || m.topology.SystemID == "" // also a host that was right to begin its repair (rule 19)
 	for j := range m.n {
-		if o := &m.hosts[j]; o.isGone() || j != i && o.Log.Timeline() < m.replacedAt || o.RepairIncomplete && (m.rule.Strict || needsAll) {
+		if o := &m.hosts[j]; o.isGone() || j != i && (o.Log.Timeline() < m.replacedAt || m.isForgotten(j, h.step.Data.Watermark.Lineage)) || o.RepairIncomplete && (m.rule.Strict || needsAll) {
 			lost = append(lost, modelserver.Addr(j))
 		}
 	}
@@ -230,6 +230,13 @@ func (m *model) giveUpLostHosts(i int) {
 		h.duty.acceptsLoss = true
 		m.advance(i, LossAccepted{})
 	}
+}
+
+// isForgotten reports whether so many promotions have followed that of a host that nobody can vouch for its data.
+func (m *model) isForgotten(i int, known Lineage) bool {
+	h := &m.hosts[i]
+	own := h.Log.History(h.Log.Len)
+	return h.isComplete() && len(known.Promotions) == maxPromotions && own.Timeline <= known.Forgotten && !known.has(own)
 }
 
 // checkOrders fails if an order has outlived the takeover for which it was given.

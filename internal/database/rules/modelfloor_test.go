@@ -101,6 +101,7 @@ func TestModelWithFloors(t *testing.T) {
 		withWatermarks + withFloors + 3845218, // many failed promotions must not push out that of the replica's data
 		21526389412,                           // a filter on the former primary, which a replica without its daemon still follows
 		22573503609,                           // the only host that may confirm was removed from the table
+		22567632036,                           // a host is two promotions behind, and many more have failed
 	})
 	n, skipped := uint64(cmp.Or(*histories, needs.Size(20, 150, 3000))), skippedHistories(t)
 	for _, kind := range []uint64{withWatermarks, withPauses + withLag, withSets, withVolatile,
