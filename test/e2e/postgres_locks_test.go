@@ -49,7 +49,8 @@ func TestPostgresLocked(t *testing.T) {
 		return contains(onlooker.mrkmctl(t, "status"), "a lock blocks the clients of db on server-01") +
 			contains(onlooker.mrkmctl(t, "doctor"), remedy)
 	})
-	t.Logf("noticed after %.1f s", time.Since(locked).Seconds())
+	noticed := time.Now()
+	t.Logf("noticed after %.1f s", noticed.Sub(locked).Seconds())
 	advice := onlooker.mrkmctl(t, "doctor")
 	if !strings.Contains(advice, "on 10.0.0.50 holds a lock on the table numbers") || strings.Contains(advice, "raise max_connections") {
 		t.Errorf("the advice is: %s", advice)
@@ -70,10 +71,12 @@ func TestPostgresLocked(t *testing.T) {
 	})
 	wait(t, "the history has the outage", 5*time.Second, func() string {
 		down := askReports(t, onlooker, &statusWatch{}, locked).caseOf(availability.OfService("db")).Down
-		const slack = 3 * time.Second // most clients have to wait first
-		isRight := len(down) == 1 && down[0].From.Sub(locked).Abs() < slack && down[0].To.Sub(released).Abs() < slack
+		// Most clients have to wait first, and these give up and begin again. So the length is a lower bound.
+		const slack = 3 * time.Second
+		isRight := len(down) == 1 && down[0].From.After(locked.Add(-time.Second)) && down[0].From.Before(noticed.Add(-time.Second)) && down[0].To.Sub(released).Abs() < slack
 		return either(!isRight, fmt.Sprintf("got %v for a lock from %v to %v", down, locked, released))
 	})
+	onlooker.says(t, "db was down for at least", "why", "db", "--since", "1h")
 }
 
 // insertOnce is a client that connects for one row, and gives up after a time.

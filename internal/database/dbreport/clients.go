@@ -30,7 +30,7 @@ var (
 			"Repair the server, or restart it. If it is the primary, try another host: mrkmctl move {alias}",
 	})
 	locked = Define[problem.AliasDetail](problem.Row{
-		Code: "database-locked", Severity: problem.Critical, Clients: problem.AllClients, Flickers: true,
+		Code: "database-locked", Severity: problem.Critical, Clients: problem.AllClients, Flickers: true, NoticedLate: true,
 		Title: "a lock blocks the clients of {alias} on {host}", Reason: "{detail}",
 		Remedy: findHolder,
 	})
