@@ -179,7 +179,7 @@ func (h *simHost) isComplete() bool {
 }
 
 func (m *model) loseDisk(i int) {
-	if !m.hosts[i].Member || m.isNeeded(i) {
+	if !m.hosts[i].Member || m.isNeeded(i) || m.replacesLate(i) {
 		return
 	}
 	m.hosts[i] = emptyHost(m.hosts[i].Run + 1)

@@ -25,6 +25,7 @@ var chosenReplacements = []uint64{
 	withVolatile + withReplacements + 3498497,                  // the only server with the new data starts with the backup again
 	withVolatile + withReplacements + 3848934,                  // the same, and a host that never joined has the lease
 	21751422050, // a backup from before the replacement has a timeline that the new data have, too
+	30337464955, // a disk would be lost while its replacement is being stored
 }
 
 func TestModelOfReplacements(t *testing.T) {
@@ -103,6 +104,13 @@ func (m *model) repeatReplacement() {
 		m.servers.Start(i)
 		m.orderReplacement(i)
 	}
+}
+
+// replacesLate reports whether a replacement by a host is still on its way to the arbiter. That host has
+// the only copy of the new data, although no stored group says so yet.
+func (m *model) replacesLate(i int) bool {
+	t := m.late.topology
+	return t.Lineage.Replaced > uint64(m.replacedAt) && m.version == m.late.version && modelserver.HostOf(t.Primary) == i
 }
 
 // isBackAtBackup reports whether a host has replaced the data, and its volatile server has then
