@@ -8,8 +8,9 @@ import (
 // This file has the rows about DNS and the load balancer.
 
 const (
-	renew      = "Renew {file}. The daemon reads it again by itself."
-	seeProxies = " To see all backends, run on {host}: mrkmctl proxies"
+	renew        = "Renew {file}. The daemon reads it again by itself."
+	correctCNAME = "Correct cname in the file there, then run systemctl reload murakumo."
+	seeProxies   = " To see all backends, run on {host}: mrkmctl proxies"
 	// settling is longer than the gap of a planned move, a restart or a reload.
 	settling = 3 * time.Second
 	// lastDrop is how long a dropped packet is a problem. The daemon looks for problems every 5 s.
@@ -97,7 +98,7 @@ var (
 	})
 	UpstreamTLS = Define[UpstreamFailure](Row{
 		Code: "upstream-tls", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,
-		Title: "{host} has no TLS connection to the DNS server {upstream}", Reason: "{error}",
+		Title: "no TLS connection from {host} to the DNS server {upstream}", Reason: "{error}",
 		Remedy: "Repair the certificate of that server, or correct its port and name under resolver in the file. " +
 			"If its CA is new to {host}, install the CA there, then run: systemctl restart murakumo",
 	})
@@ -147,8 +148,34 @@ var (
 	})
 )
 
+// Aliases with a cname.
+var (
+	UnknownTarget = Define[CNAME](Row{
+		Code: "unknown-cname", Kind: KindConfiguration, Severity: Warning, Clients: AllClients, Spread: Shared, NoticedLate: true,
+		Title: "the cname of {alias} on {host} leads to no address", Reason: "no host publishes {target}{hint}", Remedy: correctCNAME,
+	})
+	ForwardedTarget = Define[CNAME](Row{
+		Code: "forwarded-cname", Kind: KindConfiguration, Severity: Info, Spread: Shared,
+		Title: "the cname of {alias} on {host} works only if the upstream DNS server knows {target}", Reason: "no host publishes that name{hint}",
+		Remedy: "If it is mistyped, clients get no address. " + correctCNAME,
+	})
+	TargetInCircle = Define[CNAME](Row{
+		Code: "endless-cname", Kind: KindConfiguration, Severity: Warning, Clients: AllClients, Spread: Shared, NoticedLate: true,
+		Title: "the cname of {alias} on {host} leads to no address", Reason: "from {target} on, one cname follows the other without an end", Remedy: correctCNAME,
+	})
+	TargetDown = Define[CNAME](Row{
+		Code: "cname-down", Kind: KindService, Severity: Warning, Clients: AllClients, Spread: Shared, NoticedLate: true,
+		Title: "the cname of {alias} on {host} leads to {target}, which has no healthy host", Remedy: "To see why: mrkmctl why {target}",
+	})
+)
+
 // The load balancer.
 var (
+	ListenerLacking = Define[LackedListener](Row{
+		Code: "listener-lacking", Kind: KindSettings, Severity: Warning, Spread: Shared,
+		Title: "{alias} has no {network} listener at {listen} on {host}", Reason: "{owner} has the listener {name} there",
+		Remedy: "While the virtual IP is there, its clients are refused, unless another program has that port. Add the listener to the file there, and reload.",
+	})
 	UnknownBackends = Define[Aim](Row{
 		Code: "unknown-backends", Kind: KindConfiguration, Severity: Warning, Clients: AllClients, Spread: Shared,
 		Title: "the listener {listener} on {host} has no backend", Reason: "no host publishes {to}{hint}",
@@ -270,7 +297,11 @@ type (
 	}
 	// Aim is the name to which a listener leads. Meant is a similar name or "", and Hint suggests it.
 	Aim struct{ Listener, To, Meant, Hint string }
-	// Upstream is one of them, and what it answers, such as REFUSED.
+	// CNAME is an alias that stands for the name Target. Hint suggests a similar name, or is "".
+	CNAME struct{ Alias, Target, Hint string }
+	// LackedListener is the listener Name, which the host Owner has at a virtual IP of an alias.
+	LackedListener struct{ Alias, Name, Network, Listen, Owner string }
+	// Upstream is one DNS server for names outside the cluster, and what it answers, such as REFUSED.
 	Upstream struct{ Upstream, Response string }
 	// Sources are those of a rule of balancing.
 	Sources struct{ Sources []string }

@@ -52,8 +52,11 @@ func TestNeeds(t *testing.T) {
 	}
 	sorts := func(x dbreport.Examination) bool { return err != nil || x.Collations["de"] != "" }
 	var x dbreport.Examination
+	lacks := func(need string) bool {
+		return x.Lacks([]dbreport.Examination{{Has: map[string]bool{need: true}}}) != ""
+	}
 	for range 20 { // on a busy machine, one examination does not reach all databases
-		if x = s.examined(t); sorts(x) && x.Lacks([]dbreport.Examination{{Has: map[string]bool{"the locale xx_XX.UTF-8": true}}}) != "" {
+		if x = s.examined(t); sorts(x) && lacks("the library gone") && lacks("the locale xx_XX.UTF-8") {
 			break
 		}
 	}

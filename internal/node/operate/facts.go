@@ -33,7 +33,7 @@ const (
 
 // ownProblems returns what is wrong with this host. It waits for a disk for 0.1 s at most.
 func (c *Commands) ownProblems() []problem.Problem {
-	c.raised.Replace(slices.Concat(c.Parts(), c.networkProblems(), c.diskProblems(), c.UnknownBackends(),
+	c.raised.Replace(slices.Concat(c.Parts(), c.networkProblems(), c.diskProblems(), c.UnknownBackends(), c.cnameProblems(),
 		c.files.Problems(), c.measuredProblems(), c.dryRuns.Problems(), c.voters.Problems()))
 	all := c.raised.Problems()
 	words := func(p problem.Problem) problem.Words {
@@ -165,31 +165,6 @@ func lossOf(e journal.Entry, now time.Time) (l doctor.Loss, counts bool) {
 		l.Fault = doctor.Unhealthy
 	}
 	return l, e.Event == journal.Inactive && slices.ContainsFunc(failures, e.Cause.Is) && now.Sub(e.Time) < takeoversIn
-}
-
-// UnknownBackends returns the listeners that lead to a name which is not in the table.
-func (c *Commands) UnknownBackends() (all []problem.Problem) {
-	select {
-	case <-c.Gossip.Complete():
-	default:
-		return nil // the table lacks names
-	}
-	v := c.View()
-	for o := range c.Gossip.Hosts() {
-		if m, _ := v.Member(o); m.Set == nil {
-			return nil // it may publish the name, and has not come back after a power cut
-		}
-	}
-	for _, p := range c.Config().Proxies {
-		if name := v.Name(p.To.Name); p.To.Name != "" && len(name.Entries())+len(name.Hidden()) == 0 {
-			aim := problem.Aim{Listener: p.Name, To: p.To.Name}
-			if meant := similar(v, p.To.Name); meant != "" {
-				aim.Meant, aim.Hint = meant, "; did you mean "+meant+"?"
-			}
-			all = append(all, problem.UnknownBackends.With(aim))
-		}
-	}
-	return all
 }
 
 // settings returns those that should be the same on all nodes.

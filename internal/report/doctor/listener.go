@@ -1,6 +1,13 @@
 package doctor
 
-import "net/netip"
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
+)
 
 // Listener is a listener of the load balancer, as its host tells the others.
 type Listener struct {
@@ -23,4 +30,51 @@ type Backend struct {
 	Status  string         `json:"status"`
 	Error   string         `json:"error,omitempty"`
 	Open    int64          `json:"open,omitempty"`
+}
+
+// isAt reports whether the listener gets the clients of another one, whose address is a virtual IP.
+func (l Listener) isAt(other Listener) bool {
+	hasAddress := l.Listen.Addr() == other.Listen.Addr() || l.Listen.Addr().IsUnspecified()
+	return hasAddress && l.Listen.Port() == other.Listen.Port() && l.Network == other.Network
+}
+
+// lackingListeners adds the hosts of a service that lack a listener which another one has at its virtual IP.
+func (x *search) lackingListeners() {
+	servicesAt := map[netip.Addr]roster.Service{}
+	for _, s := range x.Services {
+		for _, c := range s.Select(func(c roster.Candidate) bool { return c.Form == roster.Single }) {
+			for _, a := range c.Addresses {
+				if a != c.Address {
+					servicesAt[a] = s
+				}
+			}
+		}
+	}
+	type place struct {
+		network string
+		netip.AddrPort
+	}
+	compared := map[place]bool{}
+	for _, h := range x.telling() {
+		for _, l := range h.Facts.Listeners {
+			if s, isAtVIP := servicesAt[l.Listen.Addr()]; isAtVIP && !compared[place{l.Network, l.Listen}] {
+				compared[place{l.Network, l.Listen}] = true
+				x.compareListener(s, h, l)
+			}
+		}
+	}
+}
+
+// compareListener adds the hosts of a service that lack a listener of one of them. A host of another release may not tell its listeners.
+func (x *search) compareListener(s roster.Service, owner *Host, l Listener) {
+	for _, c := range s.Candidates {
+		h := x.hosts[c.Address]
+		if h == nil || !h.IsAlive() || h.Untold != nil || h.Facts.Version != owner.Facts.Version {
+			continue
+		}
+		if !slices.ContainsFunc(h.Facts.Listeners, func(own Listener) bool { return own.isAt(l) }) {
+			lack := problem.LackedListener{Alias: s.Name, Name: l.Name, Network: strings.ToUpper(l.Network), Listen: l.Listen.String(), Owner: owner.Label()}
+			x.add(problem.ListenerLacking.With(lack).At(h.Address))
+		}
+	}
 }

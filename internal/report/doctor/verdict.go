@@ -79,6 +79,10 @@ func (a Assessment) verdictWithoutProblems() Verdict {
 			}
 		}
 	}
+	isListener := func(s Standing) bool { return s.Kind == availability.Listener }
+	if len(a.Services) == 0 && slices.ContainsFunc(a.Subjects, isListener) {
+		return Verdict{Level: LevelOK, Text: "All listeners work"}
+	}
 	return Verdict{Level: LevelOK, Text: allWork(a.Services)}
 }
 

@@ -37,7 +37,7 @@ func (t *timeline) halts(host netip.Addr) (all []halt) {
 		switch {
 		case away.lasts():
 		case r.crashed:
-			all = append(all, t.narrowed(halt{span: away, why: t.crash(host, r), mayBeShorter: true}, host))
+			all = append(all, t.widened(t.narrowed(halt{span: away, why: t.crash(host, r), mayBeShorter: true}, host), host))
 		case away.length(t.now) > quickRestart:
 			all = append(all, halt{span: away, why: t.stopped(host, r)})
 		}
@@ -53,6 +53,21 @@ func (t *timeline) narrowed(h halt, host netip.Addr) halt {
 	}
 	if h.has(from) {
 		h.from, h.mayBeLonger = from, true
+	}
+	return h
+}
+
+// widened returns the halt of a crash from when other hosts missed its host, if that was earlier. A daemon
+// that stood still can give a last sign of life, and be killed before it has recorded the standstill.
+func (t *timeline) widened(h halt, host netip.Addr) halt {
+	missed := selected(t.missesOf(host, span{h.from, h.from}), func(m *miss) bool { return !m.heard })
+	if missed == nil {
+		return h
+	}
+	from := slices.MaxFunc(missed, func(a, b *miss) int { return a.from.Compare(b.from) }).from
+	isRecorded := slices.ContainsFunc(t.standstills[host], func(still standstill) bool { return still.touches(span{from, h.from}) })
+	if !isRecorded {
+		h.from = from
 	}
 	return h
 }

@@ -224,6 +224,9 @@ func (s *story) again(r Reason) string {
 			return "Resolved: taking over has succeeded on " + e.Name + " since then"
 		}
 		c, _ := s.service.Candidate(r.Node)
+		if r.Code == TakeoverFailed && c.Serves() && s.lastingRecord((*record).isHarm) == nil { // it was repaired in place
+			return "Resolved: " + s.name(r.Node) + " serves it now"
+		}
 		if r.Code == TakeoverFailed && c.IsAlive() && c.Role == roster.Standby {
 			return s.name(r.Node) + " is a standby again, and has not taken over since then"
 		}
