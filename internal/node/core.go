@@ -247,7 +247,7 @@ func (c *Core) newGossip(cfg *config.Config, env Env, peers *call.Peers) (*gossi
 		Self: self, Gossip: cfg.Gossip, Keys: cfg.AuthKeys, Voters: cmp.Or(cfg.Arbiter, new(config.Arbiter)).Voters,
 		Peers: cfg.InitialNodes, Known: c.state.Peers(), Hosts: c.state.Hosts(), Removals: c.state.Removals(),
 		MaxRecords: cfg.MaxRecords, Transport: env.Transport, LinkUp: linkUp, Booted: booted, PortOpen: open, Log: c.log,
-		OnRemoved: c.removed.Set, OnSilent: silent, OnReplaced: c.noteReplaced,
+		OnRemoved: c.removed.Set, OnSilent: silent, OnReplaced: c.noteReplaced, OnMissed: c.noteMissed,
 		OnLife: func(catalog.Owner) { c.duties.WakeAll() }, OnExcluded: func() { c.duties.WakeAll(); c.excluded.Set() },
 		OnMessage: func(from catalog.Owner, b []byte) {
 			if !peers.Receive(from, b) {

@@ -68,6 +68,11 @@ func (c *Core) noteReplaced(host catalog.Owner, last time.Time) {
 	c.journal.Add(journal.Entry{Event: journal.Replaced, Peer: host, Unnoticed: time.Since(last).Seconds()})
 }
 
+// noteMissed records a silence of a host. Those of several hosts show later which one was cut off.
+func (c *Core) noteMissed(host catalog.Owner, silence time.Duration) {
+	c.journal.Add(journal.Entry{Event: journal.Missed, Peer: host, Seconds: silence.Seconds()})
+}
+
 // noteStarts tells which hosts have begun to serve a name.
 func (c *Core) noteStarts(v *catalog.View, was, is *catalog.Name) {
 	serves := func(e catalog.Entry) bool { return isActive(e.Record) && canServe(e.Record) }

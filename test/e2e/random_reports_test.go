@@ -40,8 +40,15 @@ func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap) (sum judge.
 		}
 		for _, m := range mishaps {
 			trial.BlindSpots = append(trial.BlindSpots, m.blindSpots(subject)...)
-			if subject.Kind == availability.Service && m.isShortCutWithoutTaker(subject.Name, mishaps) {
-				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: judge.Span{From: m.began, To: m.ended}, Excuse: judge.NoTaker})
+			if subject.Kind != availability.Service {
+				continue
+			}
+			lasted := judge.Span{From: m.began, To: m.ended}
+			if m.isShortCutDuringFreeze(mishaps) {
+				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: lasted, Excuse: judge.NoTaker})
+			}
+			if m.lacksStandby(subject.Name, mishaps) {
+				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: lasted, Excuse: judge.NoStandby})
 			}
 		}
 		sum.Add(judge.Rule(trial))
@@ -52,14 +59,28 @@ func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap) (sum judge.
 // foundDead is how long gossip takes to find a host dead.
 const foundDead = 12 * time.Second
 
-// isShortCutWithoutTaker reports whether only a takeover would have recorded a cut, and another fault could prevent
+func (m *mishap) overlaps(o *mishap) bool { return o.began.Before(m.ended) && o.ended.After(m.began) }
+
+// isShortCutDuringFreeze reports whether only a takeover would have recorded a cut, and a freeze could prevent
 // that. The manual states this limit.
-func (m *mishap) isShortCutWithoutTaker(alias string, all []*mishap) bool {
-	hasOneStandby := strings.HasSuffix(alias, "pair")
-	prevents := func(o *mishap) bool {
-		return (o.stopsDaemon && hasOneStandby || o.holdsAliases) && o.began.Before(m.ended) && o.ended.After(m.began)
-	}
+func (m *mishap) isShortCutDuringFreeze(all []*mishap) bool {
+	prevents := func(o *mishap) bool { return o.holdsAliases && o.overlaps(m) }
 	return m.network && !m.doubtful && m.ended.Sub(m.began) < foundDead && slices.ContainsFunc(all, prevents)
+}
+
+// lacksStandby reports whether only a standby could see a fault on a host of an alias, and other faults have silenced
+// all of them. The manual states this limit.
+func (m *mishap) lacksStandby(alias string, all []*mishap) bool {
+	i := slices.IndexFunc(mixedAliases, func(a mixedAlias) bool { return a.name == alias })
+	if i < 0 || !slices.Contains(mixedAliases[i].candidates, m.host.number) {
+		return false
+	}
+	isShortCut := m.network && !m.doubtful && m.ended.Sub(m.began) < foundDead
+	isUncheckedBackend := m.doubtful && !m.network && !mixedAliases[i].checked
+	couldSee := func(number int) bool {
+		return !slices.ContainsFunc(all, func(o *mishap) bool { return o.host.number == number && (o == m || o.silent && o.overlaps(m)) })
+	}
+	return (isShortCut || isUncheckedBackend) && !slices.ContainsFunc(mixedAliases[i].candidates, couldSee)
 }
 
 // longestInterval returns that of the checks of all hosts. Client checks run each second.

@@ -220,7 +220,9 @@ func (g *Gossip) receiveHeartbeat(b []byte, from net.Addr) {
 		return
 	}
 	g.compareProcesses(h.hears, now)
-	g.heartbeats.measure(h, g.peers.aliveSince(h.from), now)
+	if silence := g.heartbeats.measure(h, g.peers.aliveSince(h.from), now); silence >= max(longSilence, 3*h.every) && g.cfg.OnMissed != nil {
+		g.cfg.OnMissed(h.from, silence)
+	}
 	if sent, found := g.heartbeats.replaced(h); found && g.cfg.OnReplaced != nil {
 		g.cfg.OnReplaced(h.from, sent)
 	}

@@ -12,6 +12,9 @@ import (
 // silenceDays is for how many whole days a silence is remembered. A week includes weekly backups.
 const silenceDays = 7
 
+// longSilence is the shortest one that Config.OnMissed gets.
+const longSilence = 2 * time.Second
+
 // silences has the longest silence of a peer for each of the last days, counted from the start of
 // this process.
 type silences [silenceDays + 1]struct {
@@ -48,22 +51,24 @@ func (r *receiver) stalledUntil(now time.Time) time.Duration {
 	return r.stalled
 }
 
-// measure notes the silence that a heartbeat ends. Call it before receive. alive is since when the
-// sender is a member without a break; zero: it is no member.
-func (h *heartbeats) measure(b heartbeat, alive, now time.Time) {
+// measure notes and returns the silence that a heartbeat ends; 0: it does not count. Call it before receive.
+// alive is since when the sender is a member without a break; zero: it is no member.
+func (h *heartbeats) measure(b heartbeat, alive, now time.Time) (silence time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r, p := h.to[b.from], h.heard[b.from]
 	if r == nil || r.since.IsZero() || p == nil {
-		return
+		return 0
 	}
 	before := r.measured
 	r.measured.process, r.measured.at, r.measured.stalled = b.process.id, now, r.stalledUntil(now)
 	restarted := before.process != b.process.id
 	wasDead := alive.IsZero() || alive.After(before.at)
 	if !restarted && !wasDead && !r.since.After(before.at) {
-		p.silences.add(h.day(now), now.Sub(before.at)-(r.measured.stalled-before.stalled))
+		silence = now.Sub(before.at) - (r.measured.stalled - before.stalled)
+		p.silences.add(h.day(now), silence)
 	}
+	return silence
 }
 
 // longestSilences returns the longest silence of each node that this one asks for heartbeats.

@@ -35,6 +35,8 @@ const (
 
 	// Replaced says that Peer has another daemon. The one before sent its last heartbeat Unnoticed seconds ago.
 	Replaced Event = "replaced"
+	// Missed says that no heartbeat came from Peer for Seconds until now. It was not found dead meanwhile.
+	Missed Event = "missed"
 
 	Healthy   Event = "healthy"   // the service works
 	Unhealthy Event = "unhealthy" // it does not; Error has what the check found

@@ -52,7 +52,7 @@ func (s *story) read() *story {
 		s.addStalls(t)
 	}
 	for _, t := range s.tenures {
-		s.addCutBeforeLoss(t)
+		s.addCutBeforeEnd(t)
 	}
 	s.witnessed = append(s.testedRecords(), s.deafRecords()...)
 	s.excuseChecks()
@@ -180,7 +180,13 @@ func (s *story) addSilence(t *tenure) {
 	if s.onlyNewMissedThird(t, before) {
 		ofNew = append(ofNew, selected(s.missesOf(t.node, at), func(m *miss) bool { return m.by == before.node })...)
 	}
-	if len(ofNew) > 0 && !slices.ContainsFunc(ofSilent, byThird) {
+	if slices.ContainsFunc(ofSilent, byThird) {
+		ofNew = nil
+	}
+	if ofNew == nil && s.ran(before.node, at) && s.missedByThird(before.node, t.node, t.took.Time) == nil {
+		ofNew = s.missedByThird(t.node, before.node, t.took.Time)
+	}
+	if ofNew != nil {
 		t.lapses = append(t.lapses, &lapse{ofNew[0].span, Reason{Code: Silence, Node: t.node}})
 		return
 	}
@@ -198,7 +204,7 @@ func (s *story) addSilence(t *tenure) {
 }
 
 // wasIsolatedAlone reports whether a host took over while it heard no other one, and the other hosts
-// missed only that host. Gossip notes no silence that is so short.
+// missed only that host. It needs no journal of a third candidate.
 func (s *story) wasIsolatedAlone(took *Event) bool {
 	if !took.Entry.Isolated {
 		return false
@@ -349,23 +355,4 @@ func (s *story) lines(of span) []Event {
 		all = append(all, e)
 	}
 	return shown(all)
-}
-
-// addCutBeforeLoss notes that a host which lost its lease served nobody since others heard it last. If it is
-// back before they take this service over, only the takeover of another service has that time.
-func (s *story) addCutBeforeLoss(t *tenure) {
-	if t.end.Code != LeaseLost || slices.ContainsFunc(t.lapses, func(l *lapse) bool { return l.has(t.to) }) {
-		return
-	}
-	from := t.to
-	for _, events := range s.timeline.events {
-		for _, e := range during(events, span{t.to, t.to.Add(calm)}) {
-			if e.isTakeover() && e.Entry.Cause.Is(cause.Silent) && e.Entry.Cause.Node == t.node && !e.Entry.Isolated {
-				from = earliest(from, e.began())
-			}
-		}
-	}
-	if from.Before(t.to) {
-		t.lapses = append(t.lapses, &lapse{span{from, forever}, t.end})
-	}
 }

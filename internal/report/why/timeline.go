@@ -95,16 +95,18 @@ type standstill struct {
 
 // timeline has all that the journals record.
 type timeline struct {
-	now         time.Time
-	asked       time.Time // since when a history is wanted
-	zoned       bool      // times in sentences have their zone, because somebody reads them elsewhere
-	nodes       map[netip.Addr]*Node
-	events      map[string][]*Event // by alias, the oldest first; "" has those of hosts
-	runs        map[netip.Addr][]*run
-	gaps        map[netip.Addr]time.Time // before which the journal of a host lacks entries
-	misses      []*miss
-	changeovers map[netip.Addr][]span // from the last heartbeat of a daemon to the first one of the next
-	standstills map[netip.Addr][]standstill
+	now    time.Time
+	asked  time.Time // since when a history is wanted
+	zoned  bool      // times in sentences have their zone, because somebody reads them elsewhere
+	nodes  map[netip.Addr]*Node
+	events map[string][]*Event // by alias, the oldest first; "" has those of hosts
+	runs   map[netip.Addr][]*run
+	gaps   map[netip.Addr]time.Time // before which the journal of a host lacks entries
+	misses []*miss
+	// shortSilences ended before gossip found a host dead.
+	shortSilences []*miss
+	changeovers   map[netip.Addr][]span // from the last heartbeat of a daemon to the first one of the next
+	standstills   map[netip.Addr][]standstill
 	// records has the states of each subject, those of one host in order.
 	records     map[availability.Subject][]*record
 	lacksStates map[netip.Addr]bool // the hosts that have had no room for all
@@ -151,6 +153,9 @@ func (t *timeline) read(n *Node) (events []*Event) {
 			continue
 		case e.is(journal.Replaced):
 			t.changeovers[entry.Peer] = append(t.changeovers[entry.Peer], span{e.began(), e.Time})
+			continue
+		case e.is(journal.Missed):
+			t.shortSilences = append(t.shortSilences, &miss{span: e.lasted(), by: n.Address, node: entry.Peer})
 			continue
 		case e.is(journal.Unseen):
 			t.standstills[n.Address] = append(t.standstills[n.Address], standstill{e.lasted(), entry.Reason == journal.WallClock})

@@ -78,6 +78,8 @@ const (
 	Leased Excuse = "a cut-off host still had its lease, and no other one took over"
 	// NoTaker is for a host that is cut off while no other one may take over, until gossip finds it dead.
 	NoTaker Excuse = "a cut-off host was back before any other one could take over"
+	// NoStandby is for a fault that only a standby can see, while each of them has a fault of its own.
+	NoStandby Excuse = "all standbys were away or cut off, too"
 	// Doubt allows the history to say degraded, and still not up.
 	Doubt Excuse = "told as degraded, because nothing proves that all clients failed"
 )
@@ -237,7 +239,7 @@ func (c Case) judgeTold(told Span, r *Ruling) {
 	}
 	unexcused := served
 	for _, b := range c.BlindSpots {
-		if b.Excuse == Doubt || b.Excuse == Unprobed || b.Excuse == Leased || b.Excuse == NoTaker { // they excuse only what is told late
+		if slices.Contains([]Excuse{Doubt, Unprobed, Leased, NoTaker, NoStandby}, b.Excuse) { // they excuse only what is told late
 			continue
 		}
 		if unexcused = unexcused.without(b.widened(c.tolerance())); len(unexcused) == 0 {
