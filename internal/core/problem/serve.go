@@ -165,7 +165,7 @@ var (
 	})
 	TargetDown = Define[CNAME](Row{
 		Code: "cname-down", Kind: KindService, Severity: Warning, Clients: AllClients, Spread: Shared, NoticedLate: true,
-		Title: "the cname of {alias} on {host} leads to {target}, which has no healthy host", Remedy: "To see why: mrkmctl why {target}",
+		Title: "the cname of {alias} on {host} leads to {target}, which has no healthy host", Remedy: "Repair {target}. To see why it is down: mrkmctl why",
 	})
 )
 
