@@ -75,12 +75,16 @@ func (m *mishap) lacksStandby(alias string, all []*mishap) bool {
 	if i < 0 || !slices.Contains(mixedAliases[i].candidates, m.host.number) {
 		return false
 	}
-	isShortCut := m.network && !m.doubtful && m.ended.Sub(m.began) < foundDead
+	isCut := m.network && !m.doubtful
 	isUncheckedBackend := m.doubtful && !m.network && !mixedAliases[i].checked
-	couldSee := func(number int) bool {
-		return !slices.ContainsFunc(all, func(o *mishap) bool { return o.host.number == number && (o == m || o.silent && o.overlaps(m)) })
+	blinds := func(o *mishap) bool { // a standby that is back in time takes over from a host that is still cut off
+		isBackInTime := isCut && m.ended.Sub(m.began) >= foundDead && m.ended.Sub(o.ended) > noticeWithin
+		return o == m || o.silent && o.overlaps(m) && !isBackInTime
 	}
-	return (isShortCut || isUncheckedBackend) && !slices.ContainsFunc(mixedAliases[i].candidates, couldSee)
+	couldSee := func(number int) bool {
+		return !slices.ContainsFunc(all, func(o *mishap) bool { return o.host.number == number && blinds(o) })
+	}
+	return (isCut || isUncheckedBackend) && !slices.ContainsFunc(mixedAliases[i].candidates, couldSee)
 }
 
 // longestInterval returns that of the checks of all hosts. Client checks run each second.

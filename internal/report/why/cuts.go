@@ -1,6 +1,7 @@
 package why
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -12,34 +13,51 @@ import (
 
 // silencesOf returns the times in which others got no heartbeats from a host, as far as they touch a span.
 func (t *timeline) silencesOf(host netip.Addr, when span) []*miss {
-	return selected(slices.Concat(t.misses, t.shortSilences), func(m *miss) bool { return m.node == host && !m.heard && m.touches(when) })
+	return selected(t.silences[host], func(m *miss) bool { return m.touches(when) })
 }
 
-// missedByThird returns the silences of a host at other candidates, if these heard its rival then.
+// missedByThird returns the silences of a host at others that heard its rival then. Only a candidate would
+// have noticed a short silence of both.
 func (s *story) missedByThird(host, rival netip.Addr, at time.Time) []*miss {
 	ofRival := s.silencesOf(rival, span{at, at})
 	return selected(s.silencesOf(host, span{at, at}), func(m *miss) bool {
 		missesBoth := slices.ContainsFunc(ofRival, func(o *miss) bool { return o.by == m.by })
-		return m.by != rival && s.involves(m.by) && !missesBoth
+		return m.by != rival && (!m.isShort || s.involves(m.by)) && !missesBoth
 	})
 }
 
-// agreedSilence returns the longest silence of a host at two others that heard each other, if it touches a span; else nil.
-func (t *timeline) agreedSilence(host netip.Addr, when span) (longest *miss) {
+// cuts returns the silences of a host at two others that heard each other, as far as they touch a span.
+func (t *timeline) cuts(host netip.Addr, when span) (agreed []*miss) {
 	all := t.silencesOf(host, when)
-	for i, a := range all {
-		for _, b := range all[:i] {
+	slices.SortStableFunc(all, func(a, b *miss) int { return a.from.Compare(b.from) })
+	var open []*miss
+	for _, b := range all {
+		open = selected(open, func(a *miss) bool { return a.to.After(b.from) })
+		agrees := func(a *miss) bool {
 			both := a.within(b.span)
-			if a.by == b.by || t.missedThroughout(a.by, b.by, both) || t.missedThroughout(b.by, a.by, both) {
-				continue
-			}
-			if longest == nil || both.from.Before(longest.from) {
-				longest = &miss{span: both, by: a.by, node: host}
-			}
+			return a.by != b.by && !t.missedThroughout(a.by, b.by, both) && !t.missedThroughout(b.by, a.by, both)
 		}
+		if a := last(open, agrees); a != nil {
+			agreed = append(agreed, &miss{span: a.within(b.span), by: b.by, node: host})
+		}
+		open = append(open[max(0, len(open)-maxWitnesses):], b)
 	}
-	return longest
+	return agreed
 }
+
+// shortCuts returns the short silences of hosts that were cut off.
+func (t *timeline) shortCuts() (all []*miss) {
+	for _, host := range slices.SortedFunc(maps.Keys(t.silences), netip.Addr.Compare) {
+		cuts := t.cuts(host, span{to: forever})
+		all = append(all, selected(t.silences[host], func(m *miss) bool {
+			return m.isShort && slices.ContainsFunc(cuts, func(cut *miss) bool { return m.isMostlyIn(cut.span) })
+		})...)
+	}
+	return all
+}
+
+// maxWitnesses bounds the pairs that are compared. In a large cluster, hundreds miss the same host.
+const maxWitnesses = 4
 
 // missedThroughout reports whether one host got no heartbeat from another in a span. Both of its ends are right to a heartbeat.
 func (t *timeline) missedThroughout(by, host netip.Addr, when span) bool {
@@ -60,10 +78,10 @@ func (s *story) addCutBeforeEnd(t *tenure) {
 	if t.end.Code == LeaseLost {
 		from = s.silentBeforeOtherTakeover(t)
 	}
-	if cut := s.agreedSilence(t.node, span{t.to.Add(-heardLately), t.to}); cut != nil {
-		from = earliest(from, cut.from)
+	if cuts := s.cuts(t.node, span{t.to.Add(-heardLately), t.to}); cuts != nil {
+		from = earliest(from, cuts[0].from)
 		if t.end.Code == Yielded {
-			why = Reason{Code: Unheard, Node: t.node, Other: cut.by}
+			why = Reason{Code: Unheard, Node: t.node, Other: cuts[0].by}
 		}
 	}
 	if from.Before(t.to) {

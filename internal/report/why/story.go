@@ -175,21 +175,16 @@ func (s *story) addSilence(t *tenure) {
 		return
 	}
 	at := span{t.took.Time, t.took.Time}
-	byThird := func(m *miss) bool { return m.by != t.node && m.by != before.node && !m.heard }
-	ofNew, ofSilent := selected(s.missesOf(t.node, at), byThird), s.missesOf(before.node, at)
+	ofNew := s.missedByThird(t.node, before.node, t.took.Time)
 	if s.onlyNewMissedThird(t, before) {
 		ofNew = append(ofNew, selected(s.missesOf(t.node, at), func(m *miss) bool { return m.by == before.node })...)
 	}
-	if slices.ContainsFunc(ofSilent, byThird) {
-		ofNew = nil
-	}
-	if ofNew == nil && s.ran(before.node, at) && s.missedByThird(before.node, t.node, t.took.Time) == nil {
-		ofNew = s.missedByThird(t.node, before.node, t.took.Time)
-	}
-	if ofNew != nil {
+	if ofNew != nil && s.missedByThird(before.node, t.node, t.took.Time) == nil {
 		t.lapses = append(t.lapses, &lapse{ofNew[0].span, Reason{Code: Silence, Node: t.node}})
 		return
 	}
+	ofSilent := s.missesOf(before.node, at)
+	byThird := func(m *miss) bool { return m.by != t.node && m.by != before.node && !m.heard }
 	l := &lapse{span{t.took.began(), earliest(t.from, t.to)}, s.silence(t, before)}
 	if l.why.Code == Unheard && !slices.ContainsFunc(ofSilent, byThird) && s.wasIsolatedAlone(t.took) {
 		return

@@ -85,6 +85,7 @@ type miss struct {
 	span
 	by, node netip.Addr
 	heard    bool // the heartbeats of the node still came
+	isShort  bool // it ended before gossip found the node dead
 }
 
 // standstill is a time in which a daemon did not watch its states.
@@ -103,10 +104,10 @@ type timeline struct {
 	runs   map[netip.Addr][]*run
 	gaps   map[netip.Addr]time.Time // before which the journal of a host lacks entries
 	misses []*miss
-	// shortSilences ended before gossip found a host dead.
-	shortSilences []*miss
-	changeovers   map[netip.Addr][]span // from the last heartbeat of a daemon to the first one of the next
-	standstills   map[netip.Addr][]standstill
+	// silences has by host the misses in which no heartbeats came from it, also the short ones.
+	silences    map[netip.Addr][]*miss
+	changeovers map[netip.Addr][]span // from the last heartbeat of a daemon to the first one of the next
+	standstills map[netip.Addr][]standstill
 	// records has the states of each subject, those of one host in order.
 	records     map[availability.Subject][]*record
 	lacksStates map[netip.Addr]bool // the hosts that have had no room for all
@@ -116,7 +117,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 	t := &timeline{
 		now: now, nodes: map[netip.Addr]*Node{}, events: map[string][]*Event{}, runs: map[netip.Addr][]*run{},
 		gaps: map[netip.Addr]time.Time{}, records: map[availability.Subject][]*record{}, lacksStates: map[netip.Addr]bool{},
-		standstills: map[netip.Addr][]standstill{}, changeovers: map[netip.Addr][]span{},
+		standstills: map[netip.Addr][]standstill{}, changeovers: map[netip.Addr][]span{}, silences: map[netip.Addr][]*miss{},
 	}
 	for i := range nodes {
 		t.nodes[nodes[i].Address] = &nodes[i]
@@ -155,7 +156,7 @@ func (t *timeline) read(n *Node) (events []*Event) {
 			t.changeovers[entry.Peer] = append(t.changeovers[entry.Peer], span{e.began(), e.Time})
 			continue
 		case e.is(journal.Missed):
-			t.shortSilences = append(t.shortSilences, &miss{span: e.lasted(), by: n.Address, node: entry.Peer})
+			t.silences[entry.Peer] = append(t.silences[entry.Peer], &miss{span: e.lasted(), by: n.Address, node: entry.Peer, isShort: true})
 			continue
 		case e.is(journal.Unseen):
 			t.standstills[n.Address] = append(t.standstills[n.Address], standstill{e.lasted(), entry.Reason == journal.WallClock})
@@ -185,8 +186,11 @@ func (t *timeline) findMisses(events []*Event) {
 	for _, e := range events {
 		switch peer := e.Entry.Peer; {
 		case e.is(journal.Lost):
-			open[peer] = &miss{span{e.began(), e.run.to}, e.Node, peer, e.wasHeard()}
+			open[peer] = &miss{span: span{e.began(), e.run.to}, by: e.Node, node: peer, heard: e.wasHeard()}
 			t.misses = append(t.misses, open[peer])
+			if !e.wasHeard() {
+				t.silences[peer] = append(t.silences[peer], open[peer])
+			}
 		case e.is(journal.Joined, journal.Removed) && open[peer] != nil:
 			open[peer].to = earliest(open[peer].to, e.Time)
 			delete(open, peer)
