@@ -73,7 +73,7 @@ type Config struct {
 	// OnReplaced, if not nil, is called when another process of a node is heard, with the time at which the one
 	// before sent the last heartbeat that arrived. It must return at once.
 	OnReplaced func(node catalog.Owner, last time.Time)
-	// OnMissed, if not nil, is called at the end of a silence of two seconds or more, unless the node has
+	// OnMissed, if not nil, is called at the end of a silence of at least two seconds and three heartbeats, unless the node has
 	// restarted or was dead. It must return at once.
 	OnMissed func(node catalog.Owner, silence time.Duration)
 	// OnSilent, if not nil, is called before each heartbeat to a node that is not heard, or that does

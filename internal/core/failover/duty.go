@@ -540,7 +540,7 @@ func (d *dutyStep) obstacle() string {
 	case d.isRunning() && d.rule.Units:
 		return "its units are still stopping"
 	case d.isRunning():
-		return "its on-inactivate still runs"
+		return "it is still releasing the service"
 	case !d.at.Healthy:
 		return "its service is unhealthy"
 	}

@@ -164,7 +164,7 @@ var (
 		Title: "the cname of {alias} on {host} leads to no address", Reason: "from {target} on, one cname follows the other without an end", Remedy: correctCNAME,
 	})
 	TargetDown = Define[CNAME](Row{
-		Code: "cname-down", Kind: KindService, Severity: Warning, Clients: AllClients, Spread: Shared, NoticedLate: true,
+		Code: "cname-down", Kind: KindService, Severity: Warning, Clients: AllClients, Spread: Shared, After: settling, NoticedLate: true,
 		Title: "the cname of {alias} on {host} leads to {target}, which has no healthy host", Remedy: "Repair {target}. To see why it is down: mrkmctl why",
 	})
 )
@@ -298,7 +298,11 @@ type (
 	// Aim is the name to which a listener leads. Meant is a similar name or "", and Hint suggests it.
 	Aim struct{ Listener, To, Meant, Hint string }
 	// CNAME is an alias that stands for the name Target. Hint suggests a similar name, or is "".
-	CNAME struct{ Alias, Target, Hint string }
+	// Peers are all hosts of the alias, because their clients get this cname, too.
+	CNAME struct {
+		Alias, Target, Hint string
+		Peers               []netip.Addr
+	}
 	// LackedListener is the listener Name, which the host Owner has at a virtual IP of an alias.
 	LackedListener struct{ Alias, Name, Network, Listen, Owner string }
 	// Upstream is one DNS server for names outside the cluster, and what it answers, such as REFUSED.

@@ -232,6 +232,8 @@ func (e Entry) topic() string {
 		return states
 	case e.Event == Unpublished:
 		return statics
+	case e.Event == Missed:
+		return silences
 	case e.Alias != "":
 		return e.Alias
 	case e.Peer.IsValid():
@@ -242,8 +244,9 @@ func (e Entry) topic() string {
 
 // The topics without an alias. No alias has such a name.
 const (
-	node    = ""
-	peers   = " peers"
-	states  = " states"
-	statics = " static"
+	node     = ""
+	peers    = " peers"
+	states   = " states"
+	statics  = " static"
+	silences = " silences"
 )

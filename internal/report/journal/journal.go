@@ -181,7 +181,7 @@ func latest(topics map[string][]line, n int) []Entry {
 
 // isAbout reports whether the entries of a topic belong to the story of an alias; "" is every one.
 func isAbout(topic, alias string) bool {
-	return alias == "" || topic == alias || topic == node || topic == peers || topic == states
+	return alias == "" || topic == alias || topic == node || topic == peers || topic == states || topic == silences
 }
 
 // Entries returns the entries about an alias and those about nodes, the oldest first. Without an
@@ -190,13 +190,14 @@ func (j *Journal) Entries(alias string) []Entry {
 	return decode(j.lines(func(topic string) bool { return isAbout(topic, alias) }))
 }
 
-// Recent returns the latest n entries other than [State], the oldest first. Before them comes the latest takeover of each other alias: a page
+// Recent returns the latest n entries other than [State] and [Missed], the oldest first. Before them comes the latest takeover of each other alias: a page
 // shows since when a host is active, however much happened elsewhere. The entry after that gap is Cut.
 func (j *Journal) Recent(n int) []Entry {
 	j.mu.Lock()
 	topics := j.about("")
 	j.mu.Unlock() // each scrape of another host leads here, and Add does not wait for the search
 	delete(topics, states)
+	delete(topics, silences)
 	var all, takeovers []line
 	total := 0
 	for _, lines := range topics {

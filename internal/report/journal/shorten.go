@@ -36,7 +36,7 @@ func shorten(topics map[string][]line) (count, size int) {
 	case largest == states:
 		rest[0] = rest[0].marked(gap)
 		rest = append(inForce(lines[:half], half/2), rest...)
-	case largest == statics: // a hosts file that changes all day leaves no gap in the story of anything else
+	case largest == statics, largest == silences: // a hosts file that changes all day, or a bad link, leaves no gap in the story of anything else
 	default:
 		rest[0] = rest[0].marked(cut)
 	}

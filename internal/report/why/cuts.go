@@ -27,18 +27,38 @@ func (s *story) missedByThird(host, rival netip.Addr, at time.Time) []*miss {
 }
 
 // cuts returns the silences of a host at two others that heard each other, as far as they touch a span.
-func (t *timeline) cuts(host netip.Addr, when span) (agreed []*miss) {
-	all := t.silencesOf(host, when)
+func (t *timeline) cuts(host netip.Addr, when span) []*miss {
+	return selected(t.agreed[host], func(m *miss) bool { return m.touches(when) })
+}
+
+// findCuts notes those of all hosts.
+func (t *timeline) findCuts() {
+	paths := map[path][]*miss{}
+	for _, all := range t.silences {
+		for _, m := range all {
+			paths[path{m.by, m.node}] = append(paths[path{m.by, m.node}], m)
+		}
+	}
+	for host, all := range t.silences {
+		t.agreed[host] = agreedOf(all, paths)
+	}
+}
+
+// path is a host that listens, and one that it should hear.
+type path struct{ by, node netip.Addr }
+
+// agreedOf returns the times in which two of the silences of one host agree. paths has all silences.
+func agreedOf(all []*miss, paths map[path][]*miss) (agreed []*miss) {
 	slices.SortStableFunc(all, func(a, b *miss) int { return a.from.Compare(b.from) })
 	var open []*miss
 	for _, b := range all {
 		open = selected(open, func(a *miss) bool { return a.to.After(b.from) })
 		agrees := func(a *miss) bool {
 			both := a.within(b.span)
-			return a.by != b.by && !t.missedThroughout(a.by, b.by, both) && !t.missedThroughout(b.by, a.by, both)
+			return a.by != b.by && !spansAll(paths[path{a.by, b.by}], both) && !spansAll(paths[path{b.by, a.by}], both)
 		}
 		if a := last(open, agrees); a != nil {
-			agreed = append(agreed, &miss{span: a.within(b.span), by: b.by, node: host})
+			agreed = append(agreed, &miss{span: a.within(b.span), by: b.by, node: b.node})
 		}
 		open = append(open[max(0, len(open)-maxWitnesses):], b)
 	}
@@ -48,9 +68,8 @@ func (t *timeline) cuts(host netip.Addr, when span) (agreed []*miss) {
 // shortCuts returns the short silences of hosts that were cut off.
 func (t *timeline) shortCuts() (all []*miss) {
 	for _, host := range slices.SortedFunc(maps.Keys(t.silences), netip.Addr.Compare) {
-		cuts := t.cuts(host, span{to: forever})
 		all = append(all, selected(t.silences[host], func(m *miss) bool {
-			return m.isShort && slices.ContainsFunc(cuts, func(cut *miss) bool { return m.isMostlyIn(cut.span) })
+			return m.isShort && slices.ContainsFunc(t.agreed[host], func(cut *miss) bool { return m.isMostlyIn(cut.span) })
 		})...)
 	}
 	return all
@@ -59,11 +78,11 @@ func (t *timeline) shortCuts() (all []*miss) {
 // maxWitnesses bounds the pairs that are compared. In a large cluster, hundreds miss the same host.
 const maxWitnesses = 4
 
-// missedThroughout reports whether one host got no heartbeat from another in a span. Both of its ends are right to a heartbeat.
-func (t *timeline) missedThroughout(by, host netip.Addr, when span) bool {
-	return slices.ContainsFunc(t.silencesOf(host, when), func(m *miss) bool {
+// spansAll reports whether one of some silences has all of a span. Its ends are right to a few heartbeats.
+func spansAll(silences []*miss, when span) bool {
+	return slices.ContainsFunc(silences, func(m *miss) bool {
 		around := m.widened(heardLately)
-		return m.by == by && around.has(when.from) && around.has(when.to)
+		return around.has(when.from) && around.has(when.to)
 	})
 }
 

@@ -60,11 +60,15 @@ func (t *timeline) narrowed(h halt, host netip.Addr) halt {
 // widened returns the halt of a crash from when other hosts missed its host, if that was earlier. A daemon
 // that stood still can give a last sign of life, and be killed before it has recorded the standstill.
 func (t *timeline) widened(h halt, host netip.Addr) halt {
-	missed := selected(t.missesOf(host, span{h.from, h.from}), func(m *miss) bool { return !m.heard })
+	isMutual := func(m *miss) bool { // then the daemon ran, and the network was cut
+		return slices.ContainsFunc(t.missesOf(m.by, span{m.from, h.from}), func(o *miss) bool { return o.by == host })
+	}
+	missed := selected(t.missesOf(host, span{h.from, h.from}), func(m *miss) bool { return !m.heard && !isMutual(m) })
 	if missed == nil {
 		return h
 	}
 	from := slices.MaxFunc(missed, func(a, b *miss) int { return a.from.Compare(b.from) }).from
+	from = earliest(h.from, latest(from, t.lastHeartbeat(host, h.to)))
 	isRecorded := slices.ContainsFunc(t.standstills[host], func(still standstill) bool { return still.touches(span{from, h.from}) })
 	if !isRecorded {
 		h.from = from

@@ -104,10 +104,10 @@ type timeline struct {
 	runs   map[netip.Addr][]*run
 	gaps   map[netip.Addr]time.Time // before which the journal of a host lacks entries
 	misses []*miss
-	// silences has by host the misses in which no heartbeats came from it, also the short ones.
-	silences    map[netip.Addr][]*miss
-	changeovers map[netip.Addr][]span // from the last heartbeat of a daemon to the first one of the next
-	standstills map[netip.Addr][]standstill
+	// silences has by host the misses in which no heartbeats came from it, also the short ones. See cuts for agreed.
+	silences, agreed map[netip.Addr][]*miss
+	changeovers      map[netip.Addr][]span // from the last heartbeat of a daemon to the first one of the next
+	standstills      map[netip.Addr][]standstill
 	// records has the states of each subject, those of one host in order.
 	records     map[availability.Subject][]*record
 	lacksStates map[netip.Addr]bool // the hosts that have had no room for all
@@ -117,7 +117,8 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 	t := &timeline{
 		now: now, nodes: map[netip.Addr]*Node{}, events: map[string][]*Event{}, runs: map[netip.Addr][]*run{},
 		gaps: map[netip.Addr]time.Time{}, records: map[availability.Subject][]*record{}, lacksStates: map[netip.Addr]bool{},
-		standstills: map[netip.Addr][]standstill{}, changeovers: map[netip.Addr][]span{}, silences: map[netip.Addr][]*miss{},
+		standstills: map[netip.Addr][]standstill{}, changeovers: map[netip.Addr][]span{},
+		silences: map[netip.Addr][]*miss{}, agreed: map[netip.Addr][]*miss{},
 	}
 	for i := range nodes {
 		t.nodes[nodes[i].Address] = &nodes[i]
@@ -134,6 +135,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 	for _, events := range t.events {
 		sortEvents(events)
 	}
+	t.findCuts()
 	return t
 }
 

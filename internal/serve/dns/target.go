@@ -17,6 +17,15 @@ const (
 	InCircle
 )
 
+// TargetOf returns the CNAME that clients get for a name of the table, in the form of a record; "": they get none.
+func (r *Rules) TargetOf(v *catalog.View, name string) string {
+	es, priorities, _ := r.entries(v, v.Name(name))
+	if e := cnameEntry(es, priorities); e != nil {
+		return e.Target()
+	}
+	return ""
+}
+
 // LeadOf returns where a CNAME leads whose target is a name of the table. It asks as a client does.
 func (r *Rules) LeadOf(v *catalog.View, target string) Lead {
 	q := dns.Question{Name: r.FullName(target), Qtype: dns.TypeA, Qclass: dns.ClassINET}

@@ -42,6 +42,22 @@ func TestCNAMEWithoutAddress(t *testing.T) {
 			},
 			doctor.LevelInfo, "works only if the upstream DNS server knows gren",
 		},
+		"mistyped, and an address goes first": {
+			func(t *testing.T, ofShop, ofGreen *sim.Host) {
+				reload(t, ofGreen, func(cfg *config.Config) { cfg.Aliases = []config.Alias{cname("green", ""), cname("shop", "")} })
+				reload(t, ofShop, mistype)
+			},
+			doctor.LevelOK, "!cname",
+		},
+		"mistyped on two hosts": {
+			func(t *testing.T, ofShop, ofGreen *sim.Host) {
+				reload(t, ofGreen, func(cfg *config.Config) {
+					cfg.Aliases = []config.Alias{cname("green", ""), cname("shop", "gren")}
+				})
+				reload(t, ofShop, mistype)
+			},
+			doctor.LevelCritical, "no host publishes gren",
+		},
 		"target fails": {
 			func(_ *testing.T, _, ofGreen *sim.Host) { ofGreen.Break() },
 			doctor.LevelCritical, "leads to green, which has no healthy host",
@@ -56,6 +72,9 @@ func TestCNAMEWithoutAddress(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, _ := fleet(t, 3, 0)
+				for _, h := range c.Hosts {
+					h.Edit(func(cfg *config.Config) { cfg.DNS.Port = 53 })
+				}
 				ofShop, ofGreen, asked := c.Hosts[0], c.Hosts[1], c.Hosts[2]
 				ofShop.Edit(func(cfg *config.Config) {
 					cfg.Aliases = []config.Alias{cname("shop", "green"), cname("far", "example.org.")}

@@ -154,3 +154,18 @@ func TestForgedSource(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+// TestErrorWithoutQuestion: some errors come as a bare header. An answer never counts without its question.
+func TestErrorWithoutQuestion(t *testing.T) {
+	q := question("example.org.")
+	p := newPending(attemptRef{}, dnstest.Pack(t, q), 0)
+	for rcode, want := range map[int]match{
+		dns.RcodeFormatError: matching, dns.RcodeNotImplemented: matching, dns.RcodeRefused: matching,
+		dns.RcodeSuccess: foreign, dns.RcodeNameError: foreign,
+	} {
+		header := dnstest.Pack(t, &dns.Msg{MsgHdr: dns.MsgHdr{Id: q.Id, Response: true, Rcode: rcode}})
+		if got := p.compare(p.addQuestion(header)); got != want {
+			t.Errorf("%s: %v, want %v", dns.RcodeToString[rcode], got, want)
+		}
+	}
+}

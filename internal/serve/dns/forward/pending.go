@@ -64,11 +64,12 @@ func (p *pending) compare(raw []byte) match {
 }
 
 // addQuestion returns a response with its question if that is missing. A server that cannot parse a query, such as an
-// old one without EDNS, may return an error that is only a header. This proves less than a complete response, but an
-// attacker gains nothing from a forged error.
+// old one without EDNS, may return an error that is only a header. So does unbound when it refuses a client. This proves
+// less than a complete response, but an attacker gains nothing from a forged error.
 func (p *pending) addQuestion(raw []byte) []byte {
 	rcode := raw[3] & 0xF
-	if len(raw) != wire.HeaderSize || raw[5] != 0 || rcode != dns.RcodeFormatError && rcode != dns.RcodeNotImplemented {
+	isEarlyError := rcode == dns.RcodeFormatError || rcode == dns.RcodeNotImplemented || rcode == dns.RcodeRefused
+	if len(raw) != wire.HeaderSize || raw[5] != 0 || !isEarlyError {
 		return raw
 	}
 	raw = append(raw[:wire.HeaderSize:wire.HeaderSize], p.question[:p.length]...)
