@@ -45,7 +45,12 @@ func (d *DutyDriver) testify(rule DutyRule, before, next DutyState, at Situation
 // serves the alias or takes it over, and in the silence that takeover-after allows.
 func (d *dutyStep) awaited() cause.Cause {
 	_, served := d.find(d.serves)
-	if served || d.hasDuty() || d.Stopped || !d.at.Present || d.at.Offline {
+	switch {
+	case served, d.hasDuty(), d.Stopped, !d.at.Present:
+		return cause.Cause{}
+	case d.at.Offline && d.Awaits.Is(cause.WaitObstacle) && d.Awaits.Detail == d.at.Obstacle:
+		return d.Awaits // the obstacle can be what has taken it offline
+	case d.at.Offline:
 		return cause.Cause{}
 	}
 	releasing, releases := d.find(func(c Candidate) bool { return c.busy() && !c.claims() && !c.Stale && d.hears(c) })
