@@ -43,7 +43,11 @@ type Standing struct {
 // Judge returns the state of each service, in the order of the sight, and then that of each listener and resolver.
 func Judge(sight Sight) []Standing {
 	j := judge{Sight: sight, harms: map[Subject][]int{}, isolated: sight.isIsolated(), blinding: map[netip.Addr][]problem.Problem{}}
+	j.failing = map[check]bool{}
 	for i, p := range sight.Problems {
+		if p.Code == problem.CheckFails.Code {
+			j.failing[check{p.Alias, p.Host}] = true
+		}
 		if blinds(p) {
 			j.blinding[p.Host] = append(j.blinding[p.Host], p)
 		}
@@ -147,10 +151,17 @@ type judge struct {
 	harms    map[Subject][]int // indexes of Problems
 	isolated bool
 	blinding map[netip.Addr][]problem.Problem // by host; see blinds
+	failing  map[check]bool
+}
+
+// check is the health check of an alias on a host.
+type check struct {
+	alias string
+	host  netip.Addr
 }
 
 // service is down if each host that serves it serves nobody, or if there is no such host.
-// It is up only if one of them has told its problems.
+// It is up only if one of them has told its problems, and these agree with the table.
 func (j judge) service(s roster.Service) Standing {
 	subject, serving := OfService(s.Name), s.Select(roster.Candidate.Serves)
 	switch {
@@ -162,7 +173,10 @@ func (j judge) service(s roster.Service) Standing {
 	causes := slices.DeleteFunc(slices.Clone(j.harms[subject]), func(i int) bool {
 		return !slices.ContainsFunc(serving, func(c roster.Candidate) bool { return concerns(j.Problems[i], c.Address) })
 	})
-	hasTold := func(c roster.Candidate) bool { return !j.Untold[c.Address] }
+	hasTold := func(c roster.Candidate) bool {
+		isOutdated := c.Healthy && !c.Own && j.failing[check{s.Name, c.Address}] // its records come later than its problems
+		return !j.Untold[c.Address] && !isOutdated
+	}
 	if len(causes) == 0 && !slices.ContainsFunc(serving, hasTold) {
 		return Standing{Subject: subject, State: Unknown}
 	}
