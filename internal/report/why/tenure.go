@@ -86,10 +86,13 @@ func (s *story) replay(node netip.Addr) {
 			r.noteDetail(e)
 		}
 	}
-	if !r.hadDuty && r.host.Role == roster.Active { // since before the journal begins
-		r.begin(nil)
-	}
 	run := s.runs[node][len(s.runs[node])-1]
+	if !r.hadDuty && r.host.Role == roster.Active { // since before the journal begins, but not before a daemon that has resumed nothing
+		r.begin(nil)
+		if run.previous != nil {
+			r.open.from = run.from
+		}
+	}
 	if run.stop != nil {
 		r.close(run.to, s.stopped(node, run))
 	}
@@ -366,7 +369,7 @@ func (r *replay) release(e *Event) Reason {
 		return r.order(Drained, order)
 	case c.Is(cause.Removed):
 		return r.order(AliasRemoved, journal.Delete)
-	case c.Is(cause.Stopping):
+	case c.Is(cause.Stopping), c.Is(cause.Second) && r.wasRemoved(e): // the next host can hear of a removal first
 		return r.stopped(r.node, e.run)
 	case isOneOf(c, cause.Unhealthy, cause.Ailing) && r.sick != nil:
 		return r.sick.why
@@ -386,6 +389,15 @@ func (r *replay) release(e *Event) Reason {
 		why.Code, why.Detail = releases[c.Code], c.Detail
 	}
 	return why
+}
+
+// wasRemoved reports whether an operator had just removed the host of an event.
+func (r *replay) wasRemoved(e *Event) bool {
+	if stop := e.run.stop; stop == nil || stop.Entry.Reason != string(journal.Removed) {
+		return false
+	}
+	isRemoval := func(o *Event) bool { return o.is(journal.Removed) && o.Entry.Peer == e.Node }
+	return slices.ContainsFunc(during(r.events, span{e.Time, e.Time}.widened(moment)), isRemoval)
 }
 
 // releases has the causes of a release that need no other record.
