@@ -270,7 +270,7 @@ func (s *story) hasLinkLapse(r *record) bool {
 }
 
 // reasonOf returns why a host with the service served nobody. A host that has withdrawn its records, as
-// without a link, notes no problem then, but has noted one just before.
+// without a link, names no cause then, but has noted one at about that time.
 func (s *story) reasonOf(r *record) Reason {
 	if r.isHarm() {
 		return r.reason()
@@ -279,8 +279,13 @@ func (s *story) reasonOf(r *record) Reason {
 	precedes := func(other *record) bool {
 		return other.isHarm() && other.event.Node == why.Node && other.to.Equal(r.from)
 	}
+	isUnplugged := func(e *Event) bool {
+		return e.Node == why.Node && e.is(journal.Trouble) && e.Entry.Cause.Code == string(problem.LinkDown.Code)
+	}
 	if before := last(s.serviceRecords(), precedes); before != nil {
 		why.Code, why.Detail = Unserved, before.event.Entry.Why
+	} else if e := last(during(s.events, span{r.from, r.from}.widened(lookInterval)), isUnplugged); e != nil {
+		why.Code, why.Detail = Unserved, e.Entry.Why
 	}
 	return why
 }
