@@ -25,9 +25,10 @@ import (
 // TestConfirmations: two hosts, and what happens between them without their daemons.
 func TestConfirmations(t *testing.T) {
 	c := newCluster(t, 2, 1)
+	one, two := c.Hosts[0], c.Hosts[1]
+	one.RestartStrict() // or it confirms commits alone, if the first step takes some seconds
 	c.Take(0)
 	c.AwaitSettled(0)
-	one, two := c.Hosts[0], c.Hosts[1]
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	two.Stop()
 

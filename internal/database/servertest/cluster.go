@@ -131,8 +131,18 @@ func (h *Host) peerAddresses() (all []netip.Addr) {
 func (c *Cluster) SetStrict() { c.config.Strict = true }
 
 // Start starts the runner of a host.
-func (h *Host) Start() {
+func (h *Host) Start() { h.startWith(h.config) }
+
+// RestartStrict restarts the runner of a host. Until its next start, commits on this host wait if
+// too few replicas are there.
+func (h *Host) RestartStrict() {
 	config := h.config
+	config.Strict = true
+	h.Stop()
+	h.startWith(config)
+}
+
+func (h *Host) startWith(config rules.Config) {
 	config.Self = h.Addr
 	var watermark rules.Watermark
 	if h.Runner != nil {
