@@ -44,7 +44,7 @@ const maxToldBackends = 256
 // backends, each listener keeps its share, and those that fail go first.
 func (n *Node) listeners() (all []doctor.Listener) {
 	proxies := n.Proxies()
-	for _, p := range proxies[:min(len(proxies), maxToldBackends)] {
+	for _, p := range proxies[:min(len(proxies), doctor.MaxListeners)] {
 		l := doctor.Listener{Name: p.Name, Network: p.Network, Listen: p.Listen, To: p.To, Error: p.Error, Open: p.Open}
 		if l.Omitted = max(0, len(p.Backends)-max(1, maxToldBackends/len(proxies))); l.Omitted > 0 {
 			up := slices.DeleteFunc(slices.Clone(p.Backends), func(b control.ProxyBackend) bool { return !b.IsUp() })

@@ -35,6 +35,7 @@ type Candidate struct {
 	Readiness Readiness
 	Drained   bool
 	Addresses []netip.Addr // what DNS answers: its virtual IPs, or addresses of the host
+	CNAME     string       // what DNS answers instead
 	// Turn is its place in the order in which hosts take over.
 	Turn int
 	// Broken reports that a fault keeps the host from serving, and not only an operator. Package
@@ -135,7 +136,7 @@ func serviceOf(v *catalog.View, name *catalog.Name, hostOf func(netip.Addr) Host
 func candidateOf(h Host, name *catalog.Name, e catalog.Entry) Candidate {
 	c := Candidate{
 		Host: h, Candidate: e.Candidate(), Priority: e.Priority, Drained: e.Drained, Addresses: []netip.Addr{e.Addr},
-		Form: FormOf(e.Record), Role: RoleOf(e.Record),
+		CNAME: e.Target(), Form: FormOf(e.Record), Role: RoleOf(e.Record),
 	}
 	if c.Form != Single {
 		c.Healthy = e.Active
@@ -222,10 +223,19 @@ func (s Service) IsExclusive() bool {
 
 // Addresses returns the virtual IPs of the service, and the addresses of the hosts that serve it.
 func (s Service) Addresses() []netip.Addr {
+	return s.addresses(func(c Candidate, a netip.Addr) bool { return c.Serves() || c.isVirtualIP(a) })
+}
+
+// VirtualIPs returns those that any of its hosts publishes.
+func (s Service) VirtualIPs() []netip.Addr { return s.addresses(Candidate.isVirtualIP) }
+
+func (c Candidate) isVirtualIP(a netip.Addr) bool { return c.Form == Single && a != c.Address }
+
+func (s Service) addresses(counts func(Candidate, netip.Addr) bool) []netip.Addr {
 	all := []netip.Addr{}
 	for _, c := range s.Candidates {
 		for _, a := range c.Addresses {
-			if (c.Serves() || c.Form == Single && a != c.Address) && !slices.Contains(all, a) {
+			if counts(c, a) && !slices.Contains(all, a) {
 				all = append(all, a)
 			}
 		}

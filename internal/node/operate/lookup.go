@@ -100,16 +100,15 @@ func (c *Commands) unknownAlias(name string) error {
 
 // advice returns the alias or the other name that somebody probably meant, or how to see all.
 func (c *Commands) advice(name string, others []string) string {
-	if meant := similar(c.View(), c.bare(name), others...); meant != "" {
+	if meant := suggest.Nearest(c.bare(name), slices.Concat(others, serviceNames(c.View()))); meant != "" {
 		return "did you mean " + meant + "?"
 	}
 	return "mrkmctl status shows all names"
 }
 
-// similar returns the alias or the other name that is nearest to a name, "" if none is near.
-func similar(v *catalog.View, name string, others ...string) string {
+func serviceNames(v *catalog.View) (all []string) {
 	for _, s := range roster.Services(v, nil) {
-		others = append(others, s.Name)
+		all = append(all, s.Name)
 	}
-	return suggest.Nearest(name, others)
+	return all
 }

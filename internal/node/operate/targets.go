@@ -3,11 +3,11 @@ package operate
 import (
 	"slices"
 	"strings"
+	"sync"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/core/roster"
 	"murakumo/internal/lib/suggest"
 	"murakumo/internal/lib/wake"
 	"murakumo/internal/serve/dns"
@@ -15,76 +15,79 @@ import (
 
 // This file finds the listeners and cnames of this host that lead clients nowhere.
 
-// hasAllNames reports whether a name that the table lacks is published by no host.
-func (c *Commands) hasAllNames(v *catalog.View) bool {
-	if !wake.IsClosed(c.Gossip.Complete()) {
-		return false
-	}
+// UnknownBackends returns the listeners that lead to a name which is not in the table.
+func (c *Commands) UnknownBackends() []problem.Problem { return c.targets().ofListeners() }
+
+// targets returns those of the file in the current table.
+func (c *Commands) targets() targets {
+	v, known := c.View(), allNames
 	for o := range c.Gossip.Hosts() {
-		if m, _ := v.Member(o); m.Set == nil {
-			return false // it has not come back after a power cut
+		if m, _ := v.Member(o); m.Set == nil { // it has not come back after a power cut
+			known = namesOfPresentHosts
 		}
 	}
-	return true
+	if !wake.IsClosed(c.Gossip.Complete()) {
+		known = someNames
+	}
+	return newTargets(c.Config(), v, known)
 }
 
-// UnknownBackends returns the listeners that lead to a name which is not in the table.
-func (c *Commands) UnknownBackends() (all []problem.Problem) {
-	v := c.View()
-	if !c.hasAllNames(v) {
+// knowledge is which names of the cluster a table has.
+type knowledge uint8
+
+const (
+	someNames knowledge = iota
+	namesOfPresentHosts
+	allNames
+)
+
+// targets judges where the listeners and cnames of a file lead.
+type targets struct {
+	cfg      *config.Config
+	view     *catalog.View
+	known    knowledge
+	services func() []string // their names; only an unknown name needs them
+}
+
+func newTargets(cfg *config.Config, v *catalog.View, known knowledge) targets {
+	return targets{cfg: cfg, view: v, known: known, services: sync.OnceValue(func() []string { return serviceNames(v) })}
+}
+
+// ofListeners returns the listeners that lead to a name which no host publishes.
+func (t targets) ofListeners() (all []problem.Problem) {
+	if t.known != allNames {
 		return nil
 	}
-	hints := hints{view: v}
-	for _, p := range c.Config().Proxies {
-		if name := v.Name(p.To.Name); p.To.Name != "" && len(name.Entries())+len(name.Hidden()) == 0 {
+	for _, p := range t.cfg.Proxies {
+		if name := t.view.Name(p.To.Name); p.To.Name != "" && len(name.Entries())+len(name.Hidden()) == 0 {
 			aim := problem.Aim{Listener: p.Name, To: p.To.Name}
-			aim.Meant, aim.Hint = hints.of(p.To.Name)
+			aim.Meant, aim.Hint = t.hint(p.To.Name)
 			all = append(all, problem.UnknownBackends.With(aim))
 		}
 	}
 	return all
 }
 
-// hints suggests names of the table for unknown ones. It lists the names when it first needs them.
-type hints struct {
-	view  *catalog.View
-	names []string
-}
-
-// of returns a similar name, and the words that suggest it.
-func (h *hints) of(unknown string) (meant, hint string) {
-	if h.names == nil {
-		for _, s := range roster.Services(h.view, nil) {
-			h.names = append(h.names, s.Name)
-		}
-	}
-	if meant = suggest.Nearest(unknown, h.names); meant == "" {
-		return "", ""
-	}
-	return meant, "; did you mean " + meant + "?"
-}
-
-// cnameProblems returns the aliases whose clients get the cname of this host, and no address from the table.
-func (c *Commands) cnameProblems() (all []problem.Problem) {
-	v, cfg := c.View(), c.Config()
-	if !wake.IsClosed(c.Gossip.Complete()) {
+// ofCNAMEs returns the aliases whose clients get the cname of this host, and no address from the table.
+func (t targets) ofCNAMEs() (all []problem.Problem) {
+	if t.known == someNames {
 		return nil
 	}
-	rules, hints, hasAllNames := &dns.Rules{DNS: cfg.DNS}, hints{view: v}, c.hasAllNames(v)
+	rules := &dns.Rules{DNS: t.cfg.DNS}
 	rules.Names = config.Filter{} // other hosts may answer for what this one leaves out
-	mayForward := cfg.DNS.Port == 0 || !cfg.DomainOwned && len(cfg.Resolvers) > 0
-	for _, a := range cfg.Aliases {
-		if a.Target == "" || strings.HasSuffix(a.Target, ".") || rules.TargetOf(v, a.Name) != a.Target {
+	mayForward := t.cfg.DNS.Port == 0 || !t.cfg.DomainOwned && len(t.cfg.Resolvers) > 0
+	for _, a := range t.cfg.Aliases {
+		if a.Target == "" || strings.HasSuffix(a.Target, ".") || rules.TargetOf(t.view, a.Name) != a.Target {
 			continue
 		}
-		cname := problem.CNAME{Alias: a.Name, Target: a.Target, Peers: ownersOf(v.Name(a.Name))}
-		switch lead := rules.LeadOf(v, a.Target); {
+		cname := problem.CNAME{Alias: a.Name, Target: a.Target, Peers: ownersOf(t.view.Name(a.Name))}
+		switch lead := rules.LeadOf(t.view, a.Target); {
 		case lead == dns.ToNoHealthy:
 			all = append(all, problem.TargetDown.With(cname))
 		case lead == dns.InCircle:
 			all = append(all, problem.TargetInCircle.With(cname))
-		case lead == dns.ToNothing && hasAllNames:
-			_, cname.Hint = hints.of(a.Target)
+		case lead == dns.ToNothing && t.known == allNames:
+			_, cname.Hint = t.hint(a.Target)
 			if !mayForward {
 				all = append(all, problem.UnknownTarget.With(cname))
 			} else if cname.Hint != "" {
@@ -93,6 +96,14 @@ func (c *Commands) cnameProblems() (all []problem.Problem) {
 		}
 	}
 	return all
+}
+
+// hint returns a service with a similar name, and the words that suggest it.
+func (t targets) hint(unknown string) (meant, words string) {
+	if meant = suggest.Nearest(unknown, t.services()); meant == "" {
+		return "", ""
+	}
+	return meant, "; did you mean " + meant + "?"
 }
 
 func ownersOf(name *catalog.Name) (all []catalog.Owner) {

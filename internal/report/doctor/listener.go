@@ -9,6 +9,9 @@ import (
 	"murakumo/internal/core/roster"
 )
 
+// MaxListeners is how many listeners a host tells the others at most.
+const MaxListeners = 256
+
 // Listener is a listener of the load balancer, as its host tells the others.
 type Listener struct {
 	Name    string         `json:"name"`
@@ -34,7 +37,8 @@ type Backend struct {
 
 // isAt reports whether the listener gets the clients of another one, whose address is a virtual IP.
 func (l Listener) isAt(other Listener) bool {
-	hasAddress := l.Listen.Addr() == other.Listen.Addr() || l.Listen.Addr().IsUnspecified()
+	own, vip := l.Listen.Addr(), other.Listen.Addr()
+	hasAddress := own == vip || own == netip.IPv6Unspecified() || own == netip.IPv4Unspecified() && vip.Is4()
 	return hasAddress && l.Listen.Port() == other.Listen.Port() && l.Network == other.Network
 }
 
@@ -42,12 +46,8 @@ func (l Listener) isAt(other Listener) bool {
 func (x *search) lackingListeners() {
 	servicesAt := map[netip.Addr]roster.Service{}
 	for _, s := range x.Services {
-		for _, c := range s.Select(func(c roster.Candidate) bool { return c.Form == roster.Single }) {
-			for _, a := range c.Addresses {
-				if a != c.Address {
-					servicesAt[a] = s
-				}
-			}
+		for _, vip := range s.VirtualIPs() {
+			servicesAt[vip] = s
 		}
 	}
 	type place struct {
@@ -65,11 +65,11 @@ func (x *search) lackingListeners() {
 	}
 }
 
-// compareListener adds the hosts of a service that lack a listener of one of them. A host of another release may not tell its listeners.
+// compareListener adds the hosts of a service that lack a listener of one of them.
 func (x *search) compareListener(s roster.Service, owner *Host, l Listener) {
 	for _, c := range s.Candidates {
 		h := x.hosts[c.Address]
-		if h == nil || !h.IsAlive() || h.Untold != nil || h.Facts.Version != owner.Facts.Version {
+		if h == nil || !h.tellsAllListeners(owner.Facts.Version) {
 			continue
 		}
 		if !slices.ContainsFunc(h.Facts.Listeners, func(own Listener) bool { return own.isAt(l) }) {
@@ -77,4 +77,9 @@ func (x *search) compareListener(s roster.Service, owner *Host, l Listener) {
 			x.add(problem.ListenerLacking.With(lack).At(h.Address))
 		}
 	}
+}
+
+// tellsAllListeners reports whether a host is known to have no others. One with another release may tell none.
+func (h *Host) tellsAllListeners(release string) bool {
+	return h.IsAlive() && h.Untold == nil && h.Facts.Version == release && len(h.Facts.Listeners) < MaxListeners
 }

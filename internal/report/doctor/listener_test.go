@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
@@ -37,6 +38,35 @@ func TestProblemOfOtherAliases(t *testing.T) {
 		a := Assessment{findings: []Finding{{effects: []effect{{alias: alias}}}}}
 		if got := a.About(Service{Service: roster.Service{Name: "web"}}, nil); len(got) != want {
 			t.Errorf("%q: %v", alias, got)
+		}
+	}
+}
+
+func TestListenerIsAt(t *testing.T) {
+	for _, c := range []struct {
+		own, vip string
+		want     bool
+	}{
+		{"10.0.0.100:80", "10.0.0.100:80", true},
+		{"10.0.0.100:81", "10.0.0.100:80", false},
+		{"0.0.0.0:80", "10.0.0.100:80", true},
+		{"0.0.0.0:80", "[2001:db8::100]:80", false},
+		{"[::]:80", "10.0.0.100:80", true},
+		{"[::]:80", "[2001:db8::100]:80", true},
+	} {
+		own, other := Listener{Listen: netip.MustParseAddrPort(c.own)}, Listener{Listen: netip.MustParseAddrPort(c.vip)}
+		if own.isAt(other) != c.want {
+			t.Errorf("%+v", c)
+		}
+	}
+}
+
+// TestCutListOfListeners: a listener that a host has left out of its facts is not lacking.
+func TestCutListOfListeners(t *testing.T) {
+	for n, want := range map[int]bool{MaxListeners - 1: true, MaxListeners: false} {
+		h := Host{Host: roster.Host{Status: catalog.Alive}, Facts: Facts{Listeners: make([]Listener, n)}}
+		if got := h.tellsAllListeners(""); got != want {
+			t.Errorf("with %d listeners: %t", n, got)
 		}
 	}
 }

@@ -134,6 +134,8 @@ func (p *present) absent(c roster.Candidate) string {
 func (p *present) role(c roster.Candidate) string {
 	n := p.report(c)
 	switch {
+	case c.Role == roster.Active && c.Form == roster.Each && c.CNAME != "":
+		return "publishes the cname " + c.CNAME
 	case c.Role == roster.Active && c.Form == roster.Each:
 		return "healthy, gets clients"
 	case c.Role == roster.Active && n.Unreachable != "":

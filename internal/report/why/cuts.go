@@ -10,6 +10,10 @@ import (
 )
 
 // This file finds out which host was cut off. A host that hears nobody cannot tell, so it takes two that agree.
+//
+// The journals of two witnesses prove it: see cuts, which also has the silence of a host that has crashed. After a
+// takeover, the silent host and the new one each blame the other, and a third host decides: by its journal
+// (missedByThird), or, if that is missing, by which of the two has missed it (onlyNewMissedThird, wasIsolatedAlone).
 
 // silencesOf returns the times in which others got no heartbeats from a host, as far as they touch a span.
 func (t *timeline) silencesOf(host netip.Addr, when span) []*miss {
@@ -23,6 +27,37 @@ func (s *story) missedByThird(host, rival netip.Addr, at time.Time) []*miss {
 	return selected(s.silencesOf(host, span{at, at}), func(m *miss) bool {
 		missesBoth := slices.ContainsFunc(ofRival, func(o *miss) bool { return o.by == m.by })
 		return m.by != rival && (!m.isShort || s.involves(m.by)) && !missesBoth
+	})
+}
+
+// wasIsolatedAlone reports whether a host took over while it heard no other one, and the other hosts
+// missed only that host. It needs no journal of a third candidate.
+func (s *story) wasIsolatedAlone(took *Event) bool {
+	if !took.Entry.Isolated {
+		return false
+	}
+	missedAnother := func(e *Event) bool {
+		return e.Node != took.Node && e.Entry.Cause.Is(cause.Silent) && e.Entry.Cause.Node != took.Node
+	}
+	for _, events := range s.timeline.events {
+		if slices.ContainsFunc(during(events, span{took.began(), took.Time.Add(together)}), missedAnother) {
+			return false
+		}
+	}
+	return true
+}
+
+// onlyNewMissedThird reports whether the new host missed a third one without a journal, from the
+// beginning of the silence, while the silent host ran on and did not miss it.
+func (s *story) onlyNewMissedThird(t, silent *tenure) bool {
+	return slices.ContainsFunc(s.misses, func(m *miss) bool {
+		ofThird := m.by == t.node && !m.heard && m.node != silent.node && !s.hasJournal(m.node, m.from)
+		if !ofThird || !m.has(t.took.Time) || m.from.Sub(t.took.began()).Abs() > calm {
+			return false
+		}
+		noticing := span{m.from, m.from.Add(calm)}
+		bySilent := func(o *miss) bool { return o.by == silent.node }
+		return s.ran(silent.node, noticing) && !slices.ContainsFunc(s.missesOf(m.node, noticing), bySilent)
 	})
 }
 

@@ -198,37 +198,6 @@ func (s *story) addSilence(t *tenure) {
 	before.lapses = append(before.lapses, l)
 }
 
-// wasIsolatedAlone reports whether a host took over while it heard no other one, and the other hosts
-// missed only that host. It needs no journal of a third candidate.
-func (s *story) wasIsolatedAlone(took *Event) bool {
-	if !took.Entry.Isolated {
-		return false
-	}
-	missedAnother := func(e *Event) bool {
-		return e.Node != took.Node && e.Entry.Cause.Is(cause.Silent) && e.Entry.Cause.Node != took.Node
-	}
-	for _, events := range s.timeline.events {
-		if slices.ContainsFunc(during(events, span{took.began(), took.Time.Add(together)}), missedAnother) {
-			return false
-		}
-	}
-	return true
-}
-
-// onlyNewMissedThird reports whether the new host missed a third one without a journal, from the
-// beginning of the silence, while the silent host ran on and did not miss it.
-func (s *story) onlyNewMissedThird(t, silent *tenure) bool {
-	return slices.ContainsFunc(s.misses, func(m *miss) bool {
-		ofThird := m.by == t.node && !m.heard && m.node != silent.node && !s.hasJournal(m.node, m.from)
-		if !ofThird || !m.has(t.took.Time) || m.from.Sub(t.took.began()).Abs() > calm {
-			return false
-		}
-		noticing := span{m.from, m.from.Add(calm)}
-		bySilent := func(o *miss) bool { return o.by == silent.node }
-		return s.ran(silent.node, noticing) && !slices.ContainsFunc(s.missesOf(m.node, noticing), bySilent)
-	})
-}
-
 // addStalls notes that a host served nobody while it stood still: if its lease ended, if another host was
 // seen to take over, or from when its kernel removed the virtual IPs. addSilence needs the journal of another host.
 func (s *story) addStalls(t *tenure) {

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"murakumo/internal/core/availability"
@@ -193,7 +194,7 @@ func aboutListener(name string, a doctor.Assessment) (all []string) {
 			if l.Name != name {
 				continue
 			}
-			state := listenerState(l)
+			state := listenerState(l, awaitedService(a, h.Address, l))
 			if hosts[state] == nil {
 				states = append(states, state)
 			}
@@ -209,8 +210,22 @@ func aboutListener(name string, a doctor.Assessment) (all []string) {
 	return all
 }
 
-func listenerState(l doctor.Listener) string {
-	if l.Error != "" {
+// awaitedService returns the service at whose virtual IP a listener is, if its host is not active; else "".
+func awaitedService(a doctor.Assessment, host netip.Addr, l doctor.Listener) string {
+	for _, s := range a.Services {
+		if c, ok := s.Candidate(host); ok && !c.HasDuty() && slices.Contains(s.VirtualIPs(), l.Listen.Addr()) {
+			return s.Name
+		}
+	}
+	return ""
+}
+
+// listenerState returns what a listener does. awaited is the service whose virtual IP it lacks, or "".
+func listenerState(l doctor.Listener, awaited string) string {
+	switch {
+	case awaited != "" && (l.Error == "" || strings.HasSuffix(l.Error, syscall.EADDRNOTAVAIL.Error())):
+		return fmt.Sprintf("waits for %v, the virtual IP of %s", l.Listen.Addr(), awaited)
+	case l.Error != "":
 		return "does not listen: " + l.Error
 	}
 	var out []string

@@ -47,7 +47,7 @@ func TestCNAMEWithoutAddress(t *testing.T) {
 				reload(t, ofGreen, func(cfg *config.Config) { cfg.Aliases = []config.Alias{cname("green", ""), cname("shop", "")} })
 				reload(t, ofShop, mistype)
 			},
-			doctor.LevelOK, "!cname",
+			doctor.LevelOK, "!leads to",
 		},
 		"mistyped on two hosts": {
 			func(t *testing.T, ofShop, ofGreen *sim.Host) {
@@ -101,7 +101,7 @@ func TestCNAMEWithoutAddress(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				wantWords(t, answer.Text(time.Now()), story.words)
+				wantWords(t, answer.Text(time.Now()), story.words, "publishes the cname gre")
 				if story.level == doctor.LevelCritical {
 					wantWords(t, historyOn(t, asked, "shop", since).Text(), "1 outage, at least", story.words)
 				}
