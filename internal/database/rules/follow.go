@@ -101,22 +101,31 @@ func (s *step) awaitOperator(why string) {
 	s.Wait.Why = why
 }
 
+// explainUselessTopology reports whether ReadTopology has brought nothing to follow, and says why.
+func (s *step) explainUselessTopology(ev TaskDone) (isUseless bool) {
+	switch {
+	case ev.Err != nil:
+		s.explainWait(fmt.Sprintf("cannot read from the arbiter whom to follow: %v", ev.Err))
+	case s.Data.NotAdopted:
+		s.Wait.Why = "nobody has chosen the data of this database yet"
+	case s.predatesReplacement(ev.Topology) && !s.Recovery.RebuildIsExplicit:
+		s.Wait.Why = fmt.Sprintf("the arbiter has forgotten that an operator replaced the data. If no host takes over, "+
+			"run mrkmctl adopt %s --replace on the host with the right data", s.cfg.Alias)
+	default:
+		return false
+	}
+	return true
+}
+
 // topologyRead continues with the newest topology (rule 14, fresh topology).
 func (s *step) topologyRead(ev TaskDone) {
 	t := ev.Topology
 	s.Data.NotAdopted = ev.Err == nil && t.SystemID == ""
-	switch {
-	case ev.Err != nil:
-		s.explainWait(fmt.Sprintf("cannot read from the arbiter whom to follow: %v", ev.Err))
+	if s.explainUselessTopology(ev) {
+		s.keepServerUp()
 		return
-	case s.Data.NotAdopted:
-		s.Wait.Why = "nobody has chosen the data of this database yet"
-		return
-	case s.predatesReplacement(t) && !s.Recovery.RebuildIsExplicit:
-		s.Wait.Why = fmt.Sprintf("the arbiter has forgotten that an operator replaced the data. If no host takes over, "+
-			"run mrkmctl adopt %s --replace on the host with the right data", s.cfg.Alias)
-		return
-	case s.predatesReplacement(t): // an operator wants the data that the arbiter names
+	}
+	if s.predatesReplacement(t) { // an operator wants the data that the arbiter names
 		s.Data.Watermark = Watermark{}
 	}
 	s.Data.SystemID = t.SystemID

@@ -234,6 +234,22 @@ func TestRebuildOfDataThatDoNotCount(t *testing.T) {
 	}
 }
 
+// A host that finds no primary to copy from may be the only one that can take over. So it starts its server.
+func TestRebuildWithoutPrimary(t *testing.T) {
+	for name, read := range map[string]TaskDone{
+		"a takeover is under way":        {Token: 8, Topology: topologyOf(1, 3, 7, three)},
+		"the arbiter does not respond":   {Err: errors.New("no quorum")},
+		"the arbiter has lost its state": {Token: 8},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNode(t)
+			n.step(Rebuild{})
+			n.step(Polled{database.Status{SystemID: "s"}})
+			n.expect("HaltReplication", n.done(read))
+		})
+	}
+}
+
 // Of two orders about a restored backup, the later one holds.
 func TestAdoptionEndsRebuild(t *testing.T) {
 	n := newNode(t)
