@@ -82,6 +82,9 @@ func (cl *clients) disconnect(ctx context.Context, which template) {
 	defer c.close()
 	_, rows, _ := c.query(ctx, "SELECT id FROM information_schema.processlist WHERE command NOT LIKE 'Binlog Dump%' "+
 		"AND user NOT IN ('system user', 'event_scheduler') "+which)
+	if cl.connector.awaitLogins(ctx) != nil {
+		return
+	}
 	for _, row := range rows {
 		if !cl.connector.isOwn(row[0]) {
 			c.kill(ctx, row[0])

@@ -1,10 +1,12 @@
 package mysql
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/netip"
 	"regexp"
+	"sync"
 	"testing"
 
 	"murakumo/internal/testkit/needs"
@@ -70,6 +72,31 @@ func TestBusiestHost(t *testing.T) {
 	} {
 		if got := busiestHost(hosts); got != want {
 			t.Errorf("%v: got %q, want %q", hosts, got, want)
+		}
+	}
+}
+
+// TestDisconnectSparesLogins: a planned stop disconnects the clients while it opens sessions of its own. If it
+// hit one of these, the stop would fail, and the server would be killed.
+func TestDisconnectSparesLogins(t *testing.T) {
+	s, _ := newAlone(t, nil)
+	ctx, stop := context.WithCancel(t.Context())
+	var disconnecting sync.WaitGroup
+	defer disconnecting.Wait()
+	defer stop()
+	disconnecting.Go(func() {
+		for ctx.Err() == nil {
+			s.clients.disconnect(ctx, "")
+		}
+	})
+	for range 200 {
+		c, err := s.connector.connect(ctx)
+		if err == nil {
+			_, err = c.row(ctx, "SELECT 1")
+			c.close()
+		}
+		if err != nil {
+			t.Fatal(err)
 		}
 	}
 }

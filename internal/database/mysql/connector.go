@@ -33,6 +33,7 @@ type connector struct {
 	process  *process
 
 	ownSessions        sync.Map               // the IDs of the daemon's open connections
+	logins             sync.Map               // for each login that is under way, the channel that its end closes
 	crowded            atomic.Bool            // a login has found all connections in use; the poller clears it
 	lastDenial         atomic.Pointer[denial] // nil if a login has succeeded since
 	retryAll           atomic.Bool            // the next login ignores lastDenial
@@ -110,6 +111,7 @@ func (cn *connector) login(ctx context.Context) (*session, error) {
 	if _, running := cn.process.find(); !running {
 		return nil, errStopped
 	}
+	defer cn.beginLogin()()
 	candidates := []credentials{{name: "root"}, {name: cn.install.owner.Name, as: cn.install.owner}}
 	adopted := cn.identity.isAdopted() || cn.dir.IsIncomplete(datadir.Copying)
 	last := cn.lastDenial.Load()
@@ -166,7 +168,30 @@ func (cn *connector) register(ctx context.Context, c *session, login credentials
 	c.closed = func() { cn.ownSessions.Delete(c.id) }
 }
 
-// isOwn reports whether a connection ID belongs to this daemon.
+// beginLogin makes awaitLogins wait until end is called.
+func (cn *connector) beginLogin() (end func()) {
+	ended := make(chan struct{})
+	cn.logins.Store(ended, true)
+	return func() {
+		cn.logins.Delete(ended)
+		close(ended)
+	}
+}
+
+// awaitLogins waits for the logins that are under way. Afterwards, isOwn knows all connections that the
+// server has listed before.
+func (cn *connector) awaitLogins(ctx context.Context) error {
+	for ended := range cn.logins.Range {
+		select {
+		case <-ended.(chan struct{}):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// isOwn reports whether a connection ID belongs to this daemon. See awaitLogins for a new one.
 func (cn *connector) isOwn(id string) bool {
 	_, ok := cn.ownSessions.Load(id)
 	return ok

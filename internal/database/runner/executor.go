@@ -170,7 +170,7 @@ func (e *executor) startServerTask(effect rules.Effect) {
 			return server.(database.Admittable).StartAcknowledging(ctx, x.Source)
 		}))
 	case rules.Stop:
-		e.change(x.TaskID, stopTimeout, withoutReport(server.Stop))
+		e.change(x.TaskID, stopTimeout, withoutReport(e.stop))
 	case rules.Shutdown:
 		e.change(x.TaskID, shutdownTimeout, withoutReport(server.(database.Restartable).Shutdown))
 	case rules.Copy:
@@ -244,6 +244,15 @@ func (e *executor) endWrites(end func()) {
 			<-previousEnded
 		}
 	})
+}
+
+// stop stops the primary in the planned way. The rules keep no record of why that fails.
+func (e *executor) stop(ctx context.Context) error {
+	err := e.Server.Stop(ctx)
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		e.Log.Warn("database: the planned stop has failed, so writes are ended by force", "alias", e.Name, "error", err)
+	}
+	return err
 }
 
 // demote leaves a server that hangs or disobeys to the rules. They can do nothing about other errors.
