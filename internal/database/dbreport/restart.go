@@ -90,8 +90,14 @@ func (all Members) Cost(m Member) string {
 	case p.Lowered != nil:
 		const text = "%s is lower than on the primary %s, which has to restart first. mrkmctl doctor has the steps"
 		return fmt.Sprintf(text, strings.Join(p.Lowered, ", "), p.Name)
-	case slices.Contains(p.Confirming, m.Host) && len(p.Confirming) <= p.Acks:
+	case all.CommitsNeed(m):
 		return fmt.Sprintf("commits would wait while %s restarts, because no other replica can confirm them", m.Name)
 	}
 	return ""
+}
+
+// CommitsNeed reports whether too few other replicas confirm commits.
+func (all Members) CommitsNeed(m Member) bool {
+	p, _ := all.primary()
+	return slices.Contains(p.Confirming, m.Host) && len(p.Confirming) <= p.Acks
 }

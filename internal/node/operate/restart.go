@@ -184,6 +184,8 @@ func (c *Commands) awaitRestart(ctx context.Context, alias string, m dbreport.Me
 				c.awaitReady(ctx, alias, m.Host, failingFor)
 			}
 			return all, nil
+		case all.CommitsNeed(all[i]): // they did not when the restarts began, so another replica is catching up
+			waits = all.Cost(all[i])
 		default:
 			if fault = all.Cost(all[i]); fault == "" {
 				c.askRestart(ctx, m.Host, duty.RestartArgs{Alias: alias, Run: m.Run, User: user})

@@ -49,6 +49,11 @@ type ServerFaults struct {
 	Login error
 	// LacksLibrary: its host lacks a library that the data need.
 	LacksLibrary bool
+	// NeedsRestart: it has a new setting. After the restart, it lags for CatchUpTakes.
+	NeedsRestart bool
+	CatchUpTakes time.Duration
+
+	lagsUntil time.Time
 }
 
 // WithDatabase makes the service a database on all hosts, after [Cluster.Exclusive]. The first
@@ -94,7 +99,7 @@ func (d *Database) tick() {
 	defer d.mu.Unlock()
 	d.client.write(&d.servers, atAlias)
 	for host, s := range d.servers.Servers {
-		if !d.faults[host].Lags {
+		if f := d.faults[host]; !f.Lags && !time.Now().Before(f.lagsUntil) {
 			d.servers.Stream(host)
 		}
 		if s.Source != modelserver.Nobody {

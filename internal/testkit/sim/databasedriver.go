@@ -148,6 +148,32 @@ func (d *driver) Kill() error {
 	})
 }
 
+func (d *driver) RestartDue(context.Context) (what string, err error) {
+	err = d.do(func() error {
+		if d.db.faults[d.host].NeedsRestart {
+			what = "a new setting"
+		}
+		return nil
+	})
+	return what, err
+}
+
+// shutdownTakes is longer than a primary waits for a silent member of its sync group.
+const shutdownTakes = 7 * time.Second
+
+func (d *driver) Shutdown(ctx context.Context) error {
+	end := time.Now().Add(shutdownTakes)
+	return d.call(ctx, func() error {
+		d.servers.Kill(d.host)
+		if time.Now().Before(end) {
+			return modelserver.ErrPending
+		}
+		f := &d.db.faults[d.host]
+		f.NeedsRestart, f.lagsUntil = false, end.Add(f.CatchUpTakes)
+		return nil
+	})
+}
+
 func (d *driver) Demote() error {
 	return d.do(func() error { return d.servers.Demote(d.host) })
 }

@@ -87,6 +87,9 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"the server of HOST loads a copy", func(s *databaseStory, a arguments) { s.Database.Load(a.hosts[0]) }},
 	{"the server of HOST goes on", func(s *databaseStory, a arguments) { s.Database.Resume(a.hosts[0]) }},
 	{"the server of HOST lags", serverFault(func(f *sim.ServerFaults) { f.Lags = true })},
+	{"the server of HOST needs a restart, and TIME to catch up", func(s *databaseStory, a arguments) {
+		s.Database.ChangeFaults(a.hosts[0], func(f *sim.ServerFaults) { f.NeedsRestart, f.CatchUpTakes = true, a.time })
+	}},
 	{"the server of HOST is disconnected", serverFault(func(f *sim.ServerFaults) { f.Disconnected = true })},
 	{"the server of HOST refuses promotions", serverFault(func(f *sim.ServerFaults) { f.RefusesPromotion = true })},
 	{"the server of HOST refuses clients", serverFault(func(f *sim.ServerFaults) { f.RefusesClients = true })},
@@ -117,6 +120,7 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"on HOST: move to HOST", aliasOrder("move")},
 	{"on HOST: move", aliasOrder("move")},
 	{"on HOST: move to HOST with TEXT", aliasOrder("move")},
+	{"on HOST: restart", aliasOrder(control.Restart)},
 	{"on HOST: replace", aliasOrder(control.Replace)},
 	{"on HOST: preview the replacement", func(s *databaseStory, a arguments) {
 		s.command(func(ctx context.Context) ([]control.Step, error) {
