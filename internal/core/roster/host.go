@@ -79,3 +79,14 @@ func HostOf(v *catalog.View, address netip.Addr, contacts Contacts) Host {
 	}
 	return h
 }
+
+// addressesOf returns those that a host publishes under its name.
+func addressesOf(v *catalog.View, h Host) (all []netip.Addr) {
+	name := v.Name(h.Name)
+	for _, e := range slices.Concat(name.Of(h.Address), name.Hidden()) { // the records of a host that is away are hidden
+		if e.Owner == h.Address && e.Priority == catalog.Origin {
+			all = append(all, e.Addr)
+		}
+	}
+	return all
+}

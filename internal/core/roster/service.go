@@ -36,6 +36,8 @@ type Candidate struct {
 	Drained   bool
 	Addresses []netip.Addr // what DNS answers: its virtual IPs, or addresses of the host
 	CNAME     string       // what DNS answers instead
+	// OwnAddresses are all that the host has under its own name.
+	OwnAddresses []netip.Addr
 	// Turn is its place in the order in which hosts take over.
 	Turn int
 	// Broken reports that a fault keeps the host from serving, and not only an operator. Package
@@ -123,7 +125,7 @@ func serviceOf(v *catalog.View, name *catalog.Name, hostOf func(netip.Addr) Host
 			s.Candidates[last].Addresses = append(s.Candidates[last].Addresses, e.Addr)
 		default:
 			c := candidateOf(hostOf(e.Owner), name, e)
-			c.Turn = turns[e.Owner]
+			c.Turn, c.OwnAddresses = turns[e.Owner], addressesOf(v, c.Host)
 			s.Candidates = append(s.Candidates, c)
 		}
 	}
@@ -229,7 +231,9 @@ func (s Service) Addresses() []netip.Addr {
 // VirtualIPs returns those that any of its hosts publishes.
 func (s Service) VirtualIPs() []netip.Addr { return s.addresses(Candidate.isVirtualIP) }
 
-func (c Candidate) isVirtualIP(a netip.Addr) bool { return c.Form == Single && a != c.Address }
+func (c Candidate) isVirtualIP(a netip.Addr) bool {
+	return c.Form == Single && a != c.Address && !slices.Contains(c.OwnAddresses, a)
+}
 
 func (s Service) addresses(counts func(Candidate, netip.Addr) bool) []netip.Addr {
 	all := []netip.Addr{}

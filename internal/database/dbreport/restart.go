@@ -90,14 +90,29 @@ func (all Members) Cost(m Member) string {
 	case p.Lowered != nil:
 		const text = "%s is lower than on the primary %s, which has to restart first. mrkmctl doctor has the steps"
 		return fmt.Sprintf(text, strings.Join(p.Lowered, ", "), p.Name)
-	case all.CommitsNeed(m):
+	case all.commitsNeed(m):
 		return fmt.Sprintf("commits would wait while %s restarts, because no other replica can confirm them", m.Name)
 	}
 	return ""
 }
 
-// CommitsNeed reports whether too few other replicas confirm commits.
-func (all Members) CommitsNeed(m Member) bool {
+// CatchingUp returns a replica for which the restart of next should wait, and whether there is one: it follows,
+// and confirms no commits yet, although it did so or was the primary when the restarts began.
+func (all Members) CatchingUp(next Member, atFirst Members) (Member, bool) {
+	p, _ := all.primary()
+	first, _ := atFirst.primary()
+	i := slices.IndexFunc(all, func(m Member) bool {
+		isExpected := m.Host == first.Host || slices.Contains(first.Confirming, m.Host)
+		return isExpected && m.Role == RoleReplica && !slices.Contains(p.Confirming, m.Host)
+	})
+	if i < 0 || !all.commitsNeed(next) {
+		return Member{}, false
+	}
+	return all[i], true
+}
+
+// commitsNeed reports whether too few other replicas confirm commits.
+func (all Members) commitsNeed(m Member) bool {
 	p, _ := all.primary()
 	return slices.Contains(p.Confirming, m.Host) && len(p.Confirming) <= p.Acks
 }

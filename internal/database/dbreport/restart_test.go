@@ -33,3 +33,32 @@ func TestRestartCostsNothing(t *testing.T) {
 		t.Errorf("a replica has not come back: %q", got)
 	}
 }
+
+func TestCatchingUp(t *testing.T) {
+	// members has the primary db0, and replicas up to a number, of which some confirm commits.
+	members := func(last int, confirming ...int) (all Members) {
+		for i := range last + 1 {
+			all = append(all, Member{Host: hostNumber(i), Name: fmt.Sprint("db", i), Summary: Summary{Role: RoleReplica}})
+		}
+		all[0].Role, all[0].Acks = RolePrimary, 1
+		for _, i := range confirming {
+			all[0].Confirming = append(all[0].Confirming, hostNumber(i))
+		}
+		return all
+	}
+	for name, c := range map[string]struct {
+		atFirst, now Members
+		want         string // for which the restart of db1 waits
+	}{
+		"one is late":                {members(2, 1, 2), members(2, 1), "db2"},
+		"it is back":                 {members(2, 1, 2), members(2, 1, 2), ""},
+		"commits do not need it":     {members(3, 1, 2, 3), members(3, 1, 3), ""},
+		"its host has died":          {members(2, 1, 2), members(1, 1), ""},
+		"it has never confirmed any": {members(2, 1), members(2, 1), ""},
+		"there is no other":          {members(1, 1), members(1, 1), ""},
+	} {
+		if late, found := c.now.CatchingUp(c.now[1], c.atFirst); late.Name != c.want || found != (c.want != "") {
+			t.Errorf("%s: it waits for %q, %t", name, late.Name, found)
+		}
+	}
+}

@@ -178,8 +178,8 @@ func (cn *connector) beginLogin() (end func()) {
 	}
 }
 
-// awaitLogins waits for the logins that are under way. Afterwards, isOwn knows all connections that the
-// server has listed before.
+// awaitLogins waits for the logins that are under way. Afterwards, isOwn knows all sessions of connect and
+// testLogin that the server has listed before.
 func (cn *connector) awaitLogins(ctx context.Context) error {
 	for ended := range cn.logins.Range {
 		select {

@@ -28,6 +28,7 @@ func (cn *connector) testLogin(ctx context.Context) (isLogged bool, err error) {
 	if login == nil {
 		return false, errNoAccount
 	}
+	defer cn.beginLogin()()
 	c, err := cn.dialLocal(ctx, *login)
 	if isRefused(err) {
 		cn.lastLogin.CompareAndSwap(login, nil)

@@ -103,14 +103,18 @@ func (s *step) awaitOperator(why string) {
 
 // explainUselessTopology reports whether ReadTopology has brought nothing to follow, and says why.
 func (s *step) explainUselessTopology(ev TaskDone) (isUseless bool) {
+	explain := func(why string) { s.Wait.Why = why }
+	if s.Recovery.RebuildOrdered { // the start by keepServerUp may have failed
+		explain = s.explainWait
+	}
 	switch {
 	case ev.Err != nil:
 		s.explainWait(fmt.Sprintf("cannot read from the arbiter whom to follow: %v", ev.Err))
 	case s.Data.NotAdopted:
-		s.Wait.Why = "nobody has chosen the data of this database yet"
+		explain("nobody has chosen the data of this database yet")
 	case s.predatesReplacement(ev.Topology) && !s.Recovery.RebuildIsExplicit:
-		s.Wait.Why = fmt.Sprintf("the arbiter has forgotten that an operator replaced the data. If no host takes over, "+
-			"run mrkmctl adopt %s --replace on the host with the right data", s.cfg.Alias)
+		explain(fmt.Sprintf("the arbiter has forgotten that an operator replaced the data. If no host takes over, "+
+			"run mrkmctl adopt %s --replace on the host with the right data", s.cfg.Alias))
 	default:
 		return false
 	}

@@ -246,6 +246,19 @@ func TestRebuildWithoutPrimary(t *testing.T) {
 			n.step(Rebuild{})
 			n.step(Polled{database.Status{SystemID: "s"}})
 			n.expect("HaltReplication", n.done(read))
+
+			n.step(n.done(TaskDone{Err: errors.New("the disk is full")}))
+			n.now = n.now.Add(followInterval)
+			n.expect("ReadTopology", nil)
+			if n.step(n.done(read)); !strings.Contains(n.Wait.Why, "the disk is full") {
+				t.Errorf("the server does not start, and the host says %q", n.Wait.Why)
+			}
+		})
+		t.Run(name+", and the data are a backup", func(t *testing.T) {
+			n := newNode(t)
+			n.step(Rebuild{})
+			n.step(Polled{database.Status{SystemID: "s", Restored: true}})
+			n.expect("", n.done(read))
 		})
 	}
 }

@@ -19,8 +19,8 @@ import (
 // command that was interrupted can be given again.
 
 const (
-	// restartTime is how long one server may take until it follows again, and failingFor how long
-	// a fault may last meanwhile.
+	// restartTime is how long one server may take until it follows again, and then to catch up. failingFor is
+	// how long a fault may last meanwhile.
 	restartTime, failingFor = 10 * time.Minute, 15 * time.Second
 	// restartPoll is the time between two requests to the hosts, and memberTimeout the limit of one.
 	restartPoll, memberTimeout = 500 * time.Millisecond, 4 * time.Second
@@ -51,6 +51,7 @@ func (c *Commands) restart(ctx context.Context, o control.Order, user string) (s
 	}
 	c.commanded(ctx, o.Alias, "ordered a restart of the servers")
 	var restarted []netip.Addr
+	atFirst := all
 	for moved := false; err == nil && len(all.Due()) > 0; {
 		m := all.Due()[0]
 		switch isPrimary := m.Role == dbreport.RolePrimary; {
@@ -64,6 +65,7 @@ func (c *Commands) restart(ctx context.Context, o control.Order, user string) (s
 				return steps, nil
 			}
 		default:
+			c.awaitCatchUp(ctx, o.Alias, m, atFirst)
 			control.Tell(ctx, control.Step{Alias: o.Alias, Text: "restarts " + m.Name})
 			restarted = append(restarted, m.Host)
 		}
@@ -89,6 +91,27 @@ func (c *Commands) awaitNewcomers(ctx context.Context, alias string) {
 	for ctx.Err() == nil {
 		if all, _ := c.members(ctx, alias); !all.HasNewcomer() {
 			return
+		}
+		select {
+		case <-time.After(restartPoll):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// awaitCatchUp gives a replica that has restarted the time to confirm commits again, if the restart of next needs that.
+func (c *Commands) awaitCatchUp(ctx context.Context, alias string, next dbreport.Member, atFirst dbreport.Members) {
+	ctx, cancel := context.WithTimeout(ctx, restartTime)
+	defer cancel()
+	for told := ""; ctx.Err() == nil; {
+		all, _ := c.members(ctx, alias)
+		late, found := all.CatchingUp(next, atFirst)
+		if !found {
+			return
+		}
+		if late.Name != told {
+			told = late.Name
+			control.Tell(ctx, control.Step{Alias: alias, Text: "waits until " + late.Name + " confirms commits again"})
 		}
 		select {
 		case <-time.After(restartPoll):
@@ -184,8 +207,6 @@ func (c *Commands) awaitRestart(ctx context.Context, alias string, m dbreport.Me
 				c.awaitReady(ctx, alias, m.Host, failingFor)
 			}
 			return all, nil
-		case all.CommitsNeed(all[i]): // they did not when the restarts began, so another replica is catching up
-			waits = all.Cost(all[i])
 		default:
 			if fault = all.Cost(all[i]); fault == "" {
 				c.askRestart(ctx, m.Host, duty.RestartArgs{Alias: alias, Run: m.Run, User: user})

@@ -182,8 +182,10 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 		otherTookOver := o.next != nil && o.next.node != p.hosts[0] && !in.isStranded
 		ownView := p.Effect == problem.StopsLeases && len(p.hosts) == 1 && otherTookOver
 		repeats := in.Reasons[0].Code == LinkDown && p.Effect == problem.Stops && slices.Contains(p.hosts, in.node)
-		switch {
+		switch same := slices.IndexFunc(in.Reasons, func(r Reason) bool { return r.Detail == p.text }); {
 		case ownView, repeats:
+		case same >= 0:
+			in.Reasons[same].again = cmp.Or(in.Reasons[same].again, p.again)
 		case p.Code == problem.NoVoters.Code && nameVoters(in.Reasons, p):
 		case p.Code == problem.Undelivered.Code && in.hasReason(CloudDeclined):
 		default:

@@ -155,6 +155,11 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 			s.t.Fatalf("%s: it is %q", s.place, s.reply)
 		}
 	}},
+	{"the reply took TIME at least", func(s *databaseStory, a arguments) {
+		if s.replyTook < a.time {
+			s.t.Fatalf("%s: it took %v", s.place, s.replyTook)
+		}
+	}},
 	{"the reply came within TIME", func(s *databaseStory, a arguments) {
 		if s.replyTook > a.time {
 			s.t.Fatalf("%s: it took %v", s.place, s.replyTook)
