@@ -60,6 +60,9 @@ func CompileAt(s *expr.Script, service netip.AddrPort, env ...string) Probe {
 	}
 	return func(ctx context.Context) error {
 		return forLog(s.Eval(ctx, func(ctx context.Context, c expr.Call) error {
+			if begins, ok := ctx.Value(beforeEach{}).(func()); ok {
+				begins()
+			}
 			if service.IsValid() {
 				c = c.At(service)
 			}
@@ -69,6 +72,13 @@ func CompileAt(s *expr.Script, service netip.AddrPort, env ...string) Probe {
 			return redact(c.Secrets(), runOne(ctx, newProbe[c.Name](c)))
 		}))
 	}
+}
+
+type beforeEach struct{}
+
+// BeforeEach returns a context in which a script calls begins before each of its checks.
+func BeforeEach(ctx context.Context, begins func()) context.Context {
+	return context.WithValue(ctx, beforeEach{}, begins)
 }
 
 // forLog makes the text of an error fit for logs, mails and terminals: one line

@@ -166,7 +166,7 @@ func (j judge) service(s roster.Service) Standing {
 	subject, serving := OfService(s.Name), s.Select(roster.Candidate.Serves)
 	switch {
 	case len(s.Candidates) == 0: // only hosts that may not publish it have the name
-		return Standing{Subject: subject, State: Up}
+		return j.local(subject)
 	case len(serving) == 0:
 		return j.vacant(s)
 	}

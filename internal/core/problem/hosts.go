@@ -29,7 +29,7 @@ var (
 	KeyRefused = Define[Detail](Row{
 		Code: "key-refused", Kind: KindOutside, Severity: Warning, Effect: Stops, Explains: ofOutside,
 		Title: "{host} is not in the cluster", Reason: "{detail}",
-		Remedy: "Then run there: systemctl reload murakumo." + outsideUntil,
+		Remedy: "When the keys are the same, run there: systemctl reload murakumo." + outsideUntil,
 	})
 	OtherKey = Define[OfPeers](Row{
 		Code: "other-key", Kind: KindOutside, Severity: Warning, Effect: Stops, Explains: ofMissingHost,

@@ -38,6 +38,12 @@ var (
 		Title:  "the name {alias} belongs to other hosts, so its records on {host} are ignored",
 		Remedy: "Remove it from alias or static in the file there. If an operator added it at run time, run there: mrkmctl delete {alias}",
 	})
+	NameTaken = Define[OfNamesake](Row{
+		Code: "name-taken", Kind: KindIgnored, Severity: Critical, Clients: AllClients, Spread: Shared, Explains: []Code{NameIgnored.Code},
+		Title:  "the host {namesake} has taken the name of the service {alias}",
+		Reason: "the name of a host leads to that host, so clients get its address",
+		Remedy: "Give that host another name, with host: in its file, and restart its daemon. If it is meant to have the name, remove the service from the file on {host}.",
+	})
 	More = Define[Count](Row{
 		Code: "more", Kind: KindService, Severity: Info,
 		Title:  "{count} more problems are not listed",
@@ -226,4 +232,10 @@ func ReadsLag(of AliasDetail) Problem {
 	p.Title = "the replica on {host} lags too much to serve {alias}"
 	p.Remedy = "It serves reads again when it has caught up. Look there for a slow network or disk, a long query or a paused replay."
 	return p
+}
+
+// OfNamesake is the argument of a problem about a host that has the name of a service.
+type OfNamesake struct {
+	Alias    string
+	Namesake netip.Addr
 }

@@ -49,7 +49,7 @@ var (
 		Remedy: "For a mount in /etc/fstab, add the option noauto. Otherwise run there: systemctl disable {name}",
 	})
 	UnitMissing = Define[Unit](Row{
-		Code: "unit-missing", Kind: KindConfiguration, Severity: Warning, Effect: Stops,
+		Code: "unit-missing", Kind: KindConfiguration, Severity: Warning, Effect: Stops, Explains: []Code{UnitDown.Code},
 		Title: "the unit {unit} of {alias} cannot start on {host}", Reason: "{detail}",
 		Remedy: "Install or repair it there, or correct its name in the file. " + seeUnit,
 	})

@@ -130,6 +130,7 @@ func Probes(view func() *catalog.View, cfg func() *config.Config) func(config.He
 				return check.Compile(h.Script, env...)(ctx)
 			}
 			var last atomic.Pointer[netip.AddrPort]
+			ctx = check.BeforeEach(ctx, func() { last.Store(nil) }) // the port of a check that has passed explains nothing
 			here := onThisHost(d.VIPs, vip.IsLocal, ports.Listens)
 			err := check.Compile(h.Script, env...)(check.Instead(ctx, func(to netip.AddrPort) netip.AddrPort {
 				to = here(to)

@@ -1,10 +1,14 @@
 package health
 
 import (
+	"errors"
+	"fmt"
+	"net"
 	"net/netip"
 	"testing"
 	"time"
 
+	"murakumo/internal/check/expr"
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 )
@@ -58,6 +62,31 @@ func TestOnThisHost(t *testing.T) {
 	} {
 		if got := here(netip.MustParseAddrPort(to)); got.String() != want {
 			t.Errorf("%s: %v, want %s", to, got, want)
+		}
+	}
+}
+
+// TestFailureHasItsOwnPort: the program at a port is named only if the check of that port has failed.
+func TestFailureHasItsOwnPort(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	port := l.Addr().(*net.TCPAddr).Port
+	cfg := &config.Config{Duties: []config.Duty{{Name: "web"}}}
+	probes := Probes(catalog.New(catalog.Options{Self: netip.MustParseAddr("10.0.0.1")}).View, func() *config.Config { return cfg })
+	for text, want := range map[string]bool{
+		fmt.Sprintf("not tcp_check %d", port):                           true,
+		fmt.Sprintf("tcp_check(%d) and file_check('/not/there')", port): false,
+	} {
+		script, err := expr.Parse(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = probes(config.HealthCheck{Name: "web", Script: script})(t.Context())
+		if _, hasPort := errors.AsType[failedAt](err); err == nil || hasPort != want {
+			t.Errorf("%s: %v, with a port: %t", text, err, hasPort)
 		}
 	}
 }

@@ -36,6 +36,8 @@ func (c *Checks) probe(h *healthCheck, cfg config.HealthCheck) check.Probe {
 		}
 		if failed := (failedAt{}); errors.As(err, &failed) {
 			h.at.Store(&failed.at)
+		} else {
+			h.at.Store(nil)
 		}
 		result := resultOf(cfg.Name, begin, took, err)
 		// An application that reports a failure has worked until now.

@@ -25,7 +25,7 @@ func (c *Commands) lookup(ctx context.Context, text string) (why.Subject, bool) 
 		address, _ := netip.ParseAddr(text)
 		at = netip.AddrPortFrom(address, 0)
 	}
-	if len(c.service(name).Candidates) > 0 {
+	if s := c.service(name); len(s.Candidates) > 0 || len(s.Ignored) > 0 && c.isTaken(ctx, name) {
 		return why.Subject{Kind: why.OfAlias, Name: name}, true
 	}
 	if text == "" || text == "all" {

@@ -66,6 +66,7 @@ type Commands struct {
 	others   factsCache
 	journals journals
 	writes   machine.Writes
+	names    namesakes
 	// duplicates has the latest report of each node whose address another machine has, too.
 	duplicates sync.Map
 

@@ -141,7 +141,9 @@ func (c *Commands) ownServices() (all []roster.Service) {
 	view, listed := c.View(), map[string]bool{}
 	for _, alias := range c.Config().Aliases {
 		s := roster.ServiceOf(view, alias.Name, nil)
-		if _, publishes := s.Candidate(view.Self()); publishes && !listed[s.Name] {
+		_, publishes := s.Candidate(view.Self())
+		isTaken := len(s.Candidates) == 0 && len(s.Ignored) > 0 && c.names.wasServed(s.Name)
+		if (publishes || isTaken) && !listed[s.Name] {
 			all, listed[s.Name] = append(all, s), true
 		}
 	}

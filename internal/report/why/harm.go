@@ -96,6 +96,7 @@ func (t *timeline) harmIncident(g *harmGroup) *Incident {
 	}
 	row := g.first.event.Entry.Problem().Row
 	in.Unsure, in.AtMost = in.Unsure || row.NoticedLate, in.AtMost || row.EndsLate
+	in.AtMost = in.AtMost || g.first.event.Entry.Static // it begins with the last good check
 	if row.Lasts > 0 {
 		in.AtMost = true
 		in.Again = append(in.Again, fmt.Sprintf("This problem counts until no client has met it for %s", exactly(row.Lasts)))

@@ -184,8 +184,13 @@ func (s *story) laterError(r Reason) *Event {
 		return nil
 	}
 	failed := s.nextOn(r.Node, r.Time.Add(-1), func(e *Event) bool { return e.is(journal.Unhealthy) })
-	failing := span{failed, s.nextOn(r.Node, failed, isHealth)}
-	return last(during(s.events, failing), func(e *Event) bool { return e.Node == r.Node && e.is(journal.StillUnhealthy) })
+	return s.errorAfter(r.Node, failed)
+}
+
+// errorAfter returns what a check that failed at a time has found later in that failure, or nil.
+func (s *story) errorAfter(host netip.Addr, failed time.Time) *Event {
+	failing := span{failed, s.nextOn(host, failed, isHealth)}
+	return last(during(s.events, failing), func(e *Event) bool { return e.Node == host && e.is(journal.StillUnhealthy) })
 }
 
 // detailed returns the delays of an outage with what other entries say about them: the error of a
@@ -197,7 +202,7 @@ func (s *story) detailed(o *outage, delays []Reason) []Reason {
 		}
 		e := s.failedCheckOn(r.Node, r.Time.Add(seconds(r.Seconds/2)))
 		if e != nil {
-			delays[i].Detail = e.Entry.Error
+			delays[i].Detail = cmp.Or(s.errorAfter(e.Node, e.Time), e).Entry.Error
 		}
 		delays[i].isRecovery = e == nil || o.isCausedBy(r.Node)
 	}

@@ -63,7 +63,9 @@ func (s *story) removedFromLast() *Reason {
 }
 
 // isGone reports whether no host publishes the alias any more.
-func (s *story) isGone() bool { return s.known && len(s.service.Candidates) == 0 }
+func (s *story) isGone() bool {
+	return s.known && len(s.service.Candidates)+len(s.service.Ignored) == 0
+}
 
 // removalIncident returns the end of an alias. Nobody knows whether clients still ask for it, so that is no outage.
 func (s *story) removalIncident(why Reason) *Incident {

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
@@ -80,7 +81,7 @@ func (p *present) sayVacancy(outages []*outage) {
 	case len(silent) > 1:
 		p.say("This host hears of no host on which %s is active. %s may be active: they do not respond.", p.Alias, strings.Join(silent, " or "))
 	case o != nil && !o.unsure:
-		p.say("%s has been active on no host %s.", p.Alias, p.since(o.from))
+		p.say("%s has been active on no host %s.", p.Alias, p.since(p.vacantSince(o)))
 	default:
 		p.say("%s is active on no host.", p.Alias)
 	}
@@ -89,9 +90,22 @@ func (p *present) sayVacancy(outages []*outage) {
 	case o.reasons[0].Code == Unknown && !o.reasons[0].Node.IsValid(): // no journal has a host that served it
 	case silent != nil:
 		p.say("As far as this host knows, %s was served last at %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
+	case o.reasons[0].isSampled:
+		p.say("%s was last known to work at %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
 	default:
 		p.say("%s was served last at %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
 	}
+}
+
+// vacantSince returns when the last host released the service. Its outage can begin before that.
+func (p *present) vacantSince(o *outage) time.Time {
+	since := o.from
+	for _, t := range p.tenures {
+		if hasFailed := t.took != nil && t.active == nil; !t.lasts() && !hasFailed {
+			since = latest(since, t.to)
+		}
+	}
+	return since
 }
 
 // sayProspects explains who takes over a duty that no host has, and what that waits for.

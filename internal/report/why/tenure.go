@@ -103,7 +103,8 @@ func (s *story) replay(node netip.Addr) {
 
 // servesAlways reports whether the host serves the alias whenever its service works.
 func (r *replay) servesAlways() bool {
-	return r.dutiless && (r.host.Address.IsValid() || len(r.withdrawn) > 0)
+	lostName := slices.ContainsFunc(r.service.Ignored, func(h roster.Host) bool { return h.Address == r.node })
+	return r.dutiless && (r.host.Address.IsValid() || len(r.withdrawn) > 0 || lostName)
 }
 
 // begin opens a tenure. Without an event, it began before the journal does.

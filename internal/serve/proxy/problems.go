@@ -114,7 +114,7 @@ func (s *service) backendProblems() (all []problem.Problem) {
 	for _, b := range cfg.Backends {
 		if why := unresolved[b.HostPort()]; why != "" {
 			add(problem.BackendUnresolved, problem.Backend{Backend: b.HostPort(), Detail: why}, nil)
-			repairs = append(repairs, fmt.Sprintf("Correct the name of the backend %s: it does not resolve.", b.HostPort()))
+			repairs = append(repairs, fmt.Sprintf("Correct the name of the backend %s, or repair the DNS server that this host asks: it does not resolve.", b.HostPort()))
 		}
 	}
 	switch more := len(reasons) - maxReasons; {
@@ -150,7 +150,7 @@ func (s *service) unresolvedBackends(cfg *config.Proxy) map[string]string {
 // repairOf returns what to do about a backend that has failed.
 func repairOf(b *Backend, state State) string {
 	if state.Refuses {
-		return fmt.Sprintf("Start the backend %v: it refuses connections.", b.Addr)
+		return fmt.Sprintf("Start the backend %v: it refuses connections. If it runs, look for a firewall that rejects them.", b.Addr)
 	}
 	return fmt.Sprintf("Repair the backend %v, or the firewall on the way to it.", b.Addr)
 }

@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/doctor"
 	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
@@ -130,5 +131,50 @@ func TestOrdinaryNameBesideActivityCheck(t *testing.T) {
 		c.Within(20*time.Second, "DNS does not lead to a host without the service", ignored)
 		c.Holds(time.Minute, "and stays so", ignored)
 		synctest.Wait()
+	})
+}
+
+// TestHostTakesNameOfService: the name of a host leads to that host, so a service with that name loses its clients.
+// A service that is added under the name of a host never had any.
+func TestHostTakesNameOfService(t *testing.T) {
+	named := func(name string) func(*config.Config) {
+		return func(cfg *config.Config) {
+			cfg.Aliases = []config.Alias{{Name: name, TTL: 60, Weight: 100, Priority: catalog.Master}}
+		}
+	}
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := fleet(t, 4, 0)
+		asked, newcomer := c.Hosts[2], c.Hosts[3]
+		c.Hosts[0].Edit(named("api"))
+		c.Hosts[1].Edit(named("api"))
+		asked.Edit(named("server-01"))
+		c.Start()
+		defer c.Stop()
+		time.Sleep(time.Minute)
+		if verdict := asked.Core().Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelInfo {
+			t.Errorf("before, the verdict is %v: %q", verdict.Level, verdict.Text)
+		}
+		rename := func(name string) {
+			newcomer.Shutdown()
+			newcomer.Edit(func(cfg *config.Config) { cfg.Host.Name = name })
+			newcomer.Start()
+			time.Sleep(20 * time.Second)
+		}
+
+		since := time.Now()
+		rename("api")
+		const cause = "the host 10.0.0.4 has taken the name of the service api"
+		if verdict := asked.Core().Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelCritical {
+			t.Errorf("the verdict is %v: %q", verdict.Level, verdict.Text)
+		}
+		answer, err := asked.Core().Why(t.Context(), "api")
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantWords(t, answer.Text(time.Now()), "api is DOWN", cause, "!mrkmctl delete", "!operator removed")
+		wantWords(t, historyOn(t, asked, "api", since).Text(), "api is down", "served no clients: "+cause, "!no host has served")
+
+		rename("server-04")
+		wantWords(t, historyOn(t, asked, "api", since).Text(), "1 outage", cause, "!operator removed")
 	})
 }

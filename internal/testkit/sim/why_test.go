@@ -306,7 +306,7 @@ func TestWrongKeyIsKnown(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(30 * time.Second)
-		for h, remedy := range map[*sim.Host]string{other: "Give it the auth-key of server-02, then run there: systemctl reload murakumo", stranger: "Then run there: systemctl reload murakumo. Until then,"} {
+		for h, remedy := range map[*sim.Host]string{other: "Give it the auth-key of server-02, then run there: systemctl reload murakumo", stranger: "When the keys are the same, run there: systemctl reload murakumo. Until then,"} {
 			found, err := h.Core().Doctor(t.Context())
 			if text := found.Text(); err != nil || !strings.Contains(text, " is not in the cluster: its auth-key differs from that of ") || !strings.Contains(text, remedy) {
 				t.Errorf("%s finds: %v\n%s", h.Addr, err, text)

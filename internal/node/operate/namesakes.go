@@ -1,0 +1,61 @@
+package operate
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"murakumo/internal/config"
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/wake"
+	"murakumo/internal/report/doctor"
+)
+
+// takenNames returns the services of this host whose name another host has taken.
+func (c *Commands) takenNames() []problem.Problem {
+	if !wake.IsClosed(c.Gossip.Complete()) {
+		return nil
+	}
+	return c.names.problems(c.Config().Aliases, c.View())
+}
+
+// isTaken reports whether any host has that problem with a name.
+func (c *Commands) isTaken(ctx context.Context, name string) bool {
+	return len(c.Assess(ctx).Select(func(f doctor.Finding) bool { return f.Code == problem.NameTaken.Code && f.Alias == name })) > 0
+}
+
+// namesakes finds the services of this host whose name another host has taken. The records alone do not show
+// that: a service that was added under the name of a host looks the same, and harms nobody.
+type namesakes struct {
+	mu sync.Mutex
+	// served has the names of the file that this daemon has published while no host had them.
+	served map[string]bool
+}
+
+// problems notes which names are free, and returns those that no longer are. The table has to be complete.
+func (n *namesakes) problems(aliases []config.Alias, v *catalog.View) (all []problem.Problem) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	before := n.served
+	n.served = map[string]bool{}
+	isOfHost := func(e catalog.Entry) bool { return e.Priority == catalog.Origin }
+	for _, a := range aliases {
+		name := v.Name(a.Name)
+		if a.Priority != catalog.Master || len(name.Of(v.Self())) == 0 { // another priority may stand in for a host
+			continue
+		}
+		host := slices.IndexFunc(name.Entries(), isOfHost)
+		n.served[a.Name] = before[a.Name] || host < 0 && !slices.ContainsFunc(name.Hidden(), isOfHost)
+		if n.served[a.Name] && host >= 0 {
+			all = append(all, problem.NameTaken.With(problem.OfNamesake{Alias: a.Name, Namesake: name.Entries()[host].Owner}))
+		}
+	}
+	return all
+}
+
+func (n *namesakes) wasServed(name string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.served[name]
+}
