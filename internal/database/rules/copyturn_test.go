@@ -2,6 +2,7 @@ package rules
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -30,6 +31,7 @@ func responses(all ...dbreport.Role) TaskDone {
 type returning struct {
 	*node
 	topology  Topology
+	own       database.PositionReport
 	primary   database.Source
 	followErr error
 	others    TaskDone
@@ -39,6 +41,7 @@ func newReturning(t *testing.T) *returning {
 	r := &returning{
 		node:      newNode(t),
 		topology:  topologyOf(1, 3, 7),
+		own:       reportOf(3, 100),
 		primary:   primaryAt(3, 300),
 		followErr: errGoneWithRoom,
 		others:    responses(dbreport.RolePrimary, dbreport.RoleReplica),
@@ -55,7 +58,7 @@ func (r *returning) reaches(kind TaskKind, within time.Duration) bool {
 		case ReadingTopology:
 			r.step(r.done(TaskDone{Token: r.topology.Token, Topology: r.topology}))
 		case HaltingReplication:
-			r.step(r.done(TaskDone{Report: reportOf(3, 100)}))
+			r.step(r.done(TaskDone{Report: r.own}))
 		case QueryingPrimary:
 			r.step(r.done(TaskDone{Source: r.primary}))
 		case Joining:
@@ -210,5 +213,25 @@ func TestLogGoneAndCopyFails(t *testing.T) {
 	if r.Wait.Why != "a tablespace is in use" || r.Data.Assessment.Grade != Intact {
 		t.Errorf("%s, %+v", r.Wait.Why, r.Data.Assessment)
 	}
+	r.expectCopy()
+}
+
+// TestReusedGTIDs: a primary that has deleted its log begins to count again. When it passes a replica that has seen
+// that, the replica copies. It would skip transactions if it followed.
+func TestReusedGTIDs(t *testing.T) {
+	withSet := func(offset uint64) database.Source {
+		s := primaryAt(3, offset)
+		s.GTIDSet = fmt.Sprintf("0-1-%d", offset)
+		return s
+	}
+	r := newReturning(t)
+	r.own, r.primary, r.topology = withSet(100).PositionReport, withSet(2), topologyOf(1, 3, 7, three)
+	r.expectNoCopy(3 * time.Second) // a group counts on it
+
+	r.primary, r.followErr = withSet(300), nil
+	if r.reaches(Joining, 3*time.Second) {
+		t.Fatal("it follows")
+	}
+	r.topology = topologyOf(1, 3, 7)
 	r.expectCopy()
 }
