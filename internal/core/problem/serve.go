@@ -53,7 +53,7 @@ var (
 		Remedy: "Look at that server and the network to it, or correct resolver in the file.",
 	})
 	NoNames = Define[Upstreams](Row{
-		Code: "no-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
+		Code: "no-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title: "names outside the cluster do not resolve on {host}", Reason: "no response in time from {upstreams}{hint}",
 		Remedy: "Look at that server and the network to it, or correct resolver in the file. With a second server there, clients notice less.",
 	})
@@ -201,7 +201,7 @@ var (
 		Code: "not-listening", Kind: KindListener, Severity: Warning, Clients: AllClients, After: settling,
 		Title: "the listener {listener} on {host} does not listen", Reason: "{detail}",
 		Remedy: "Clients that come to this host do not reach it, also after a takeover. " +
-			"Stop the program that has the port (ss -tulpn), or correct listen in the file. The daemon tries again every second.",
+			"Stop a program that has the port (ss -tulpn), or correct listen in the file. A port below 1024 needs CAP_NET_BIND_SERVICE. The daemon tries again every second.",
 	})
 	PortOfBackend = Define[Listener](Row{
 		Code: "port-of-backend", Kind: KindListener, Severity: Warning, Clients: SomeClients, After: settling,

@@ -26,7 +26,7 @@ var (
 		Code: "refuses-logins", Severity: problem.Critical, Clients: problem.AllClients, NoticedLate: true,
 		Explains: []problem.Code{unexamined.Code},
 		Title:    "the database of {alias} on {host} refuses each new session", Reason: "{detail}",
-		Remedy: "Open sessions may still work. " + problem.SeeServerLog + "The daemon starts no failover for this. " +
+		Remedy: "Open sessions may still work. " + problem.SeeServerLog + "The daemon starts a failover only if its test writes fail, too. " +
 			"Repair the server, or restart it. If it is the primary, try another host: mrkmctl move {alias}",
 	})
 	locked = Define[problem.AliasDetail](problem.Row{

@@ -125,7 +125,7 @@ func union(a, b []netip.Addr) []netip.Addr {
 	return slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(a, b)), netip.Addr.Compare))
 }
 
-// troubleIncident returns a trouble as an incident. If it keeps packets from a host that served an
+// troubleIncident returns a trouble as an incident. If it keeps packets from or in a host that served an
 // alias, or that host from testing its service, only the clients know whether they were out.
 func troubleIncident(p *trouble, stories []*story) *Incident {
 	sortEvents(p.events)
@@ -138,7 +138,9 @@ func troubleIncident(p *trouble, stories []*story) *Incident {
 	}
 	serves := func(host netip.Addr) bool { return served(stories, p.Alias, host, p.from) }
 	isUntested := p.Severity == problem.Unknown && p.Alias != "" && slices.ContainsFunc(p.hosts, serves)
-	in.Unsure = isUntested || p.Severity >= problem.Warning && slices.ContainsFunc(p.Peers, serves)
+	wasCutOff := func(host netip.Addr) bool { return serves(host) && stories[0].cuts(host, p.span) != nil }
+	isMute := p.Spread == problem.Path && slices.ContainsFunc(p.hosts, wasCutOff)
+	in.Unsure = isUntested || isMute || p.Severity >= problem.Warning && slices.ContainsFunc(p.Peers, serves)
 	return in
 }
 

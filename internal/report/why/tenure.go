@@ -276,6 +276,9 @@ func (r *replay) restart(e *Event) {
 		r.open.lastSign, r.open.mayEndLater = before.to, isBound
 		r.close(at, r.crash(r.node, before))
 	case !continues || before.crashed:
+		if r.open != nil && !r.dutiless { // it has not released the service, so the kernel has kept the virtual IPs for a while
+			r.open.mayEndLater = true
+		}
 		r.close(before.to, r.stopped(r.node, before))
 	case e.Time.Sub(before.to) > restartKeeps:
 		r.lapse(before.to, r.stopped(r.node, before)).to = e.Time

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
@@ -92,6 +93,7 @@ func (s *service) backendProblems() (all []problem.Problem) {
 		b.Listener, b.Address, b.To = s.name, cfg.Listen.Addr(), cfg.To.Name
 		all, reasons = append(all, row.With(b).AfterConnect(err)), append(reasons, b.Backend+": "+b.Detail)
 	}
+	var latestFailure time.Time
 	unresolved := s.unresolvedBackends(cfg)
 	for _, b := range s.pool.Backends() {
 		switch state := s.pool.State(b); {
@@ -108,7 +110,9 @@ func (s *service) backendProblems() (all []problem.Problem) {
 			}
 			add(problem.BackendOut, problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: why, Since: state.FailingSince}, state.failure)
 			failure = state.failure
-			repairs = slices.Insert(repairs, 0, repair)
+			if !state.FailingSince.Before(latestFailure) { // that one has served last
+				repairs, latestFailure = slices.Insert(repairs, 0, repair), state.FailingSince
+			}
 		}
 	}
 	for _, b := range cfg.Backends {
