@@ -58,19 +58,10 @@ func (c *session) lacksOwnTransactions(ctx context.Context, source database.Sour
 	return slices.ContainsFunc(there, isLost), errors.Join(err, err2, err3)
 }
 
-// errantFaults returns the faults of a replica with transactions that its primary lacks. Mostly, a client has written them there.
+// errantFaults returns the faults of a replica on which a client has written.
 func (c *session) errantFaults(ctx context.Context, primary netip.Addr, extra string) problem.Faults {
-	if !c.mayHaveWritten(ctx, extra) {
-		return diverged.With(extraSet{Primary: primary, Transactions: extra})
-	}
 	written := errant.With(errantSet{Primary: primary, Transactions: extra, Advice: c.rebuildAdvice})
 	return slices.Concat(written, c.maintenanceHint(ctx, extra))
-}
-
-// mayHaveWritten reports whether this server is the origin of some of these transactions, or that is not known.
-func (c *session) mayHaveWritten(ctx context.Context, transactions string) bool {
-	self, err := c.value(ctx, c.either("SELECT concat('-', @@global.server_id, '-')", "SELECT @@global.server_uuid"))
-	return err != nil || strings.Contains(transactions, self)
 }
 
 // maintenance matches statements that change no row and have an unlogged form. Only the matched

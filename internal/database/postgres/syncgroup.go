@@ -143,14 +143,16 @@ func (c *session) awaitCommitMode(ctx context.Context, wait bool) error {
 		if err == nil {
 			_, err = c.row(ctx, "DO $$ BEGIN PERFORM pg_logical_emit_message(true, 'murakumo', ''); COMMIT; END $$")
 		}
+		if err == nil && c.warned == wait { // the limit can cancel this statement, too
+			if _, err = c.row(ctx, "RESET client_min_messages; RESET log_min_messages; RESET statement_timeout"); err == nil {
+				return nil
+			}
+		}
 		switch {
 		case c.conn.IsClosed():
 			return fmt.Errorf("find out whether commits wait for replicas: %w", err)
 		case err != nil:
-			limit = min(2*limit, 1000) // the disk may be slow
-		case c.warned == wait:
-			_, err = c.row(ctx, "RESET client_min_messages; RESET log_min_messages; RESET statement_timeout")
-			return err
+			limit = min(2*limit, 1000) // the disk or the machine may be slow
 		}
 		select {
 		case <-ctx.Done():
