@@ -204,6 +204,9 @@ type Source struct {
 	// Replaces is about the local data, and is set only in the argument of [Server.Copy]. No other
 	// host can send it.
 	Replaces OldData `json:"-"`
+	// ReusesGTIDs reports that this primary has gone back behind the local data, so equal GTIDs prove nothing.
+	// It is for [Server.Repair], and no other host can send it.
+	ReusesGTIDs bool `json:"-"`
 }
 
 // LogEnd is how far the log of a primary went at its last poll. Replicas measure their lag with it.

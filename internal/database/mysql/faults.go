@@ -201,7 +201,7 @@ var (
 	errant = problem.DefineFault[errantSet](problem.FaultRow{
 		Code: "mysql-errant-transactions", Title: "somebody has written on a replica",
 		Reason: "it has transactions that {primary} lacks: {transactions}. " +
-			"Somebody has written on this replica, so it cannot begin to follow any more",
+			"Somebody has written on this replica, or has reset the log of the primary, so it cannot begin to follow any more",
 		Remedy: "Save what you need, and {advice}",
 	})
 	maintenanceLogged = problem.DefineFault[maintenanceStatement](problem.FaultRow{

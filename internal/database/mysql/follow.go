@@ -139,7 +139,7 @@ func (s *Server) Repair(
 		return r, "", err
 	}
 	extra, err := c.extraTransactions(ctx, gtidSetOf(from))
-	if err != nil || extra == "" && r.ContinuedBy(from.History) {
+	if err != nil || extra == "" && r.ContinuedBy(from.History) && !from.ReusesGTIDs {
 		return r, "", err
 	}
 	extra = cmp.Or(extra, fmt.Sprintf("%d of timeline %d", r.Offset, r.Timeline))

@@ -49,7 +49,7 @@ func TestResetLogGrowsAgain(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	one, two := c.Hosts[0], c.Hosts[1]
 	if !one.Server.(testServer).install.maria {
-		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does") // it refuses a replica that is ahead
+		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does") // its statement and its errors differ
 	}
 	c.Take(0)
 	c.AwaitSettled(0)

@@ -93,7 +93,11 @@ func (s *step) assess() Assessment {
 	server := s.Server
 	server.History = s.Data.History
 	server.NeverJoined = s.neverJoined() && (s.Lease.Token == 0 || s.neverJoinedFor(s.Lease.Topology))
-	return Assess(server, s.Data.SystemID, s.Data.Watermark, s.cfg.Synchronous)
+	a := Assess(server, s.Data.SystemID, s.Data.Watermark, s.cfg.Synchronous)
+	if a.Usable && s.Recovery.ReusedGTIDs == reusedSinceLeftOut {
+		return Assessment{Grade: Unproven, Why: "the primary has reset its log, and has given its GTIDs to other transactions"}
+	}
+	return a
 }
 
 // hasData reports whether this host has data with which it may halt, report and follow.

@@ -2,7 +2,6 @@ package rules
 
 import (
 	"errors"
-	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -213,25 +212,5 @@ func TestLogGoneAndCopyFails(t *testing.T) {
 	if r.Wait.Why != "a tablespace is in use" || r.Data.Assessment.Grade != Intact {
 		t.Errorf("%s, %+v", r.Wait.Why, r.Data.Assessment)
 	}
-	r.expectCopy()
-}
-
-// TestReusedGTIDs: a primary that has deleted its log begins to count again. When it passes a replica that has seen
-// that, the replica copies. It would skip transactions if it followed.
-func TestReusedGTIDs(t *testing.T) {
-	withSet := func(offset uint64) database.Source {
-		s := primaryAt(3, offset)
-		s.GTIDSet = fmt.Sprintf("0-1-%d", offset)
-		return s
-	}
-	r := newReturning(t)
-	r.own, r.primary, r.topology = withSet(100).PositionReport, withSet(2), topologyOf(1, 3, 7, three)
-	r.expectNoCopy(3 * time.Second) // a group counts on it
-
-	r.primary, r.followErr = withSet(300), nil
-	if r.reaches(Joining, 3*time.Second) {
-		t.Fatal("it follows")
-	}
-	r.topology = topologyOf(1, 3, 7)
 	r.expectCopy()
 }

@@ -218,7 +218,8 @@ func (s *step) primaryQueried(ev TaskDone) {
 
 	own := s.Data.HaltedAt
 	s.noteReusedGTIDs(own.History, from.History)
-	isIntact := !s.Server.RepairIncomplete && !s.Recovery.NeedsCopy
+	from.ReusesGTIDs = s.Recovery.ReusedGTIDs != notReused
+	isIntact := !s.Server.RepairIncomplete && !s.Recovery.NeedsCopy && !from.ReusesGTIDs
 	isContinued := isIntact && own.ContinuedBy(from.History) && from.Contains(own.History)
 	isLogGone := s.Recovery.LogGoneOn == from.Timeline
 	s.Recovery.LogGoneOn = 0
@@ -233,17 +234,6 @@ func (s *step) primaryQueried(ev TaskDone) {
 		s.emit(Follow{TaskID: s.startTask(Joining), Own: own, Source: from})
 	default:
 		s.repairData(from)
-	}
-}
-
-// noteReusedGTIDs asks for a copy if the primary has gone back behind this host, and seems to continue its data
-// again. A repair would find nothing to remove, and following would skip the primary's new transactions.
-func (s *step) noteReusedGTIDs(own, primary database.History) {
-	switch {
-	case own.GTIDSet != "" && own.Timeline == primary.Timeline && own.Offset > primary.Offset:
-		s.Recovery.WasAheadOfPrimary = true
-	case s.Recovery.WasAheadOfPrimary && own.ContinuedBy(primary) && primary.Contains(own):
-		s.Recovery.NeedsCopy = true
 	}
 }
 

@@ -284,9 +284,8 @@ type RecoveryState struct {
 	SilenceSince time.Time
 	// NeedsCopy reports that a repair cannot help, see [database.ErrNeedsCopy].
 	NeedsCopy bool
-	// WasAheadOfPrimary reports that the primary of this host's timeline has had fewer transactions than this
-	// host, as after RESET MASTER. It gives their GTIDs to other transactions, so no later comparison proves anything.
-	WasAheadOfPrimary bool
+	// ReusedGTIDs is whether the primary was found behind this host.
+	ReusedGTIDs reuse
 	// OldData is what was proven about the data before their repair began, and ComparedWith the
 	// timeline of the primary at that time.
 	OldData      database.OldData

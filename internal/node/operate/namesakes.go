@@ -5,19 +5,14 @@ import (
 	"slices"
 	"sync"
 
-	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/lib/wake"
 	"murakumo/internal/report/doctor"
 )
 
 // takenNames returns the services of this host whose name another host has taken.
 func (c *Commands) takenNames() []problem.Problem {
-	if !wake.IsClosed(c.Gossip.Complete()) {
-		return nil
-	}
-	return c.names.problems(c.Config().Aliases, c.View())
+	return c.names.problems(c.targets())
 }
 
 // isTaken reports whether any host has that problem with a name.
@@ -33,22 +28,26 @@ type namesakes struct {
 	served map[string]bool
 }
 
-// problems notes which names are free, and returns those that no longer are. The table has to be complete.
-func (n *namesakes) problems(aliases []config.Alias, v *catalog.View) (all []problem.Problem) {
+// problems notes which names are free, and returns those that no longer are.
+func (n *namesakes) problems(t targets) (all []problem.Problem) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	before := n.served
 	n.served = map[string]bool{}
 	isOfHost := func(e catalog.Entry) bool { return e.Priority == catalog.Origin }
-	for _, a := range aliases {
-		name := v.Name(a.Name)
-		if a.Priority != catalog.Master || len(name.Of(v.Self())) == 0 { // another priority may stand in for a host
+	for _, a := range t.cfg.Aliases {
+		name := t.view.Name(a.Name)
+		if a.Priority != catalog.Master || len(name.Of(t.view.Self())) == 0 { // another priority may stand in for a host
 			continue
 		}
 		host := slices.IndexFunc(name.Entries(), isOfHost)
-		n.served[a.Name] = before[a.Name] || host < 0 && !slices.ContainsFunc(name.Hidden(), isOfHost)
-		if n.served[a.Name] && host >= 0 {
-			all = append(all, problem.NameTaken.With(problem.OfNamesake{Alias: a.Name, Namesake: name.Entries()[host].Owner}))
+		isFree := t.known == allNames && host < 0 && !slices.ContainsFunc(name.Hidden(), isOfHost)
+		if n.served[a.Name] = before[a.Name] || isFree; n.served[a.Name] && host >= 0 {
+			p := problem.NameTaken.With(problem.OfNamesake{Alias: a.Name, Namesake: name.Entries()[host].Owner})
+			if d := t.cfg.Duty(a.Name); d != nil && len(d.VIPs) > 0 { // clients of those addresses are still served
+				p.Clients = problem.SomeClients
+			}
+			all = append(all, p)
 		}
 	}
 	return all

@@ -109,9 +109,8 @@ func (s *service) backendProblems() (all []problem.Problem) {
 				repair = fmt.Sprintf("Correct the name of the backend %s, or its DNS record: it no longer resolves, and its last address %v fails.", state.Name, b.Addr)
 			}
 			add(problem.BackendOut, problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: why, Since: state.FailingSince}, state.failure)
-			failure = state.failure
 			if !state.FailingSince.Before(latestFailure) { // that one has served last
-				repairs, latestFailure = slices.Insert(repairs, 0, repair), state.FailingSince
+				repairs, failure, latestFailure = slices.Insert(repairs, 0, repair), state.failure, state.FailingSince
 			}
 		}
 	}

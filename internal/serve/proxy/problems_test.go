@@ -142,3 +142,23 @@ func TestSomeClientsAreReset(t *testing.T) {
 		problemtest.Want(t, s.problems)
 	})
 }
+
+// TestRemedyNamesLastBackend: the backend that has served last is the one to repair, and not one that has been dead for long.
+func TestRemedyNamesLastBackend(t *testing.T) {
+	for last := range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+			s.populate()
+			s.pool.Update(endpoints(1, 1))
+			b := s.pool.Backends()
+			for _, failing := range []*Backend{b[1-last], b[last]} {
+				time.Sleep(time.Hour)
+				s.pool.NoteCheck(failing, time.Now(), true)
+				s.pool.SetHealth(failing, syscall.ECONNREFUSED)
+			}
+			if got := s.problems()[0].Words("", "").Remedy; !strings.HasPrefix(got, "Start the backend "+b[last].Addr.String()) {
+				t.Errorf("%v has failed last, and the remedy is %q", b[last].Addr, got)
+			}
+		})
+	}
+}

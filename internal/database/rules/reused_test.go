@@ -1,0 +1,53 @@
+package rules
+
+import (
+	"testing"
+	"time"
+
+	"murakumo/internal/database"
+)
+
+func primaryWithSet(offset uint64, set string) database.Source {
+	s := primaryAt(3, offset)
+	s.GTIDSet = set
+	return s
+}
+
+// TestReusedGTIDs: a primary that has deleted its log begins to count again, and passes a replica that has seen that.
+func TestReusedGTIDs(t *testing.T) {
+	r := newReturning(t)
+	r.own, r.primary = primaryWithSet(100, "0-1-100").PositionReport, primaryWithSet(2, "0-1-2")
+	r.topology, r.followErr = topologyOf(1, 3, 7, three), nil
+	r.expectNoCopy(3 * time.Second)
+	if !r.Data.Assessment.Usable {
+		t.Error("commits wait for this host, and it could not take over")
+	}
+
+	r.primary = primaryWithSet(300, "0-1-300")
+	if r.reaches(Joining, 3*time.Second) {
+		t.Fatal("it follows")
+	}
+
+	r.topology = topologyOf(1, 3, 7)
+	if !r.reaches(Repairing, 3*time.Second) || r.Recovery.OldData != (database.OldData{}) {
+		t.Fatalf("no repair begins, or it takes the data for an earlier state: %+v", r.Recovery)
+	}
+	r.step(r.done(TaskDone{Err: database.ErrNeedsCopy}))
+	r.step(Polled{database.Status{SystemID: "s", Up: true, History: r.own.History}})
+	if r.Data.Assessment.Usable {
+		t.Error("it waits for its copy, and its data count")
+	}
+	r.expectCopy()
+}
+
+// TestErrantTransactionIsNoReuse: the driver refuses to follow then, and an operator decides.
+func TestErrantTransactionIsNoReuse(t *testing.T) {
+	r := newReturning(t)
+	r.own, r.primary = primaryWithSet(101, "a:1-100,b:1").PositionReport, primaryWithSet(100, "a:1-100")
+	r.own.OwnServerID, r.topology, r.followErr = "b", topologyOf(1, 3, 7, three), nil
+	r.expectNoCopy(3 * time.Second)
+	r.primary = primaryWithSet(102, "a:1-102")
+	if !r.reaches(Joining, 3*time.Second) {
+		t.Errorf("it does not try to follow: %s", r.Wait.Why)
+	}
+}
