@@ -1,9 +1,12 @@
 package node
 
 import (
+	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
+	"syscall"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
@@ -76,7 +79,30 @@ func (n *Node) proxyProblems() (all []problem.Problem) {
 		}
 		all = append(all, p)
 	}
+	return append(all, lostAddresses(cfg, n.Proxies(), lacksAddress)...)
+}
+
+// lostAddresses returns the listeners whose address has left this host. Their sockets stay open, so nothing
+// else shows that. A virtual IP has problems of its own.
+func lostAddresses(cfg *config.Config, listeners []control.Proxy, lacks func(netip.Addr) bool) (all []problem.Problem) {
+	for _, l := range listeners {
+		if at := l.Listen.Addr(); l.Error == "" && aliasOfVIP(cfg, at) == "" && lacks(at) {
+			all = append(all, problem.ListenAddressLost.With(problem.Listener{Listener: l.Name, Address: at}))
+		}
+	}
 	return all
+}
+
+// lacksAddress reports whether a daemon that starts now could not listen at an address. With ip_nonlocal_bind, it always can.
+func lacksAddress(at netip.Addr) bool {
+	if !at.IsValid() || at.IsUnspecified() || at.IsLoopback() {
+		return false
+	}
+	c, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(at, 0)))
+	if err == nil {
+		c.Close()
+	}
+	return errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
 // aliasOfVIP returns the alias that has an address as a virtual IP, "" if there is none.

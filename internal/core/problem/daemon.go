@@ -69,7 +69,7 @@ var (
 		Remedy: "Give the daemon CAP_NET_RAW. Until then, clients follow a takeover late, and address conflicts go unnoticed.",
 	})
 	RouteMissing = Define[Route](Row{
-		Code: "route-missing", Kind: KindService, Severity: Warning, After: settling,
+		Code: "route-missing", Kind: KindService, Severity: Warning, Clients: SomeClients, After: settling,
 		Title: "a route or rule of {alias} is missing on {host} ({entry})", Reason: "{detail}",
 		Remedy: "Correct it in the file, or repair the network of that machine. The daemon tries again.",
 	})
@@ -110,7 +110,7 @@ var (
 	HostsUnread = Define[File](Row{
 		Code: "hosts-unread", Kind: KindConfiguration, Severity: Info, Spread: Shared, After: 10 * time.Second,
 		Title: "{host} cannot read the hosts file {path}", Reason: "{detail}",
-		Remedy: "Repair the file, or remove it from static. Its latest names stay until the daemon stops.",
+		Remedy: "Repair the file, or remove it from static. Names that this daemon has read from it stay until it stops. If it has started without the file, it has none.",
 	})
 	HostsMistakes = Define[Mistakes](Row{
 		Code: "hosts-mistakes", Kind: KindConfiguration, Severity: Warning, Spread: Shared,

@@ -203,6 +203,11 @@ var (
 		Remedy: "Clients that come to this host do not reach it, also after a takeover. " +
 			"Stop a program that has the port (ss -tulpn), or correct listen in the file. A port below 1024 needs CAP_NET_BIND_SERVICE. The daemon tries again every second.",
 	})
+	ListenAddressLost = Define[Listener](Row{
+		Code: "listen-address-lost", Kind: KindListener, Severity: Warning, Clients: AllClients, After: settling, NoticedLate: true,
+		Title: "the listener {listener} on {host} gets no clients", Reason: "that host no longer has the address {address}",
+		Remedy: "Give the host that address again, or correct listen in the file. If another program moves the address between hosts, listen at 0.0.0.0.",
+	})
 	PortOfBackend = Define[Listener](Row{
 		Code: "port-of-backend", Kind: KindListener, Severity: Warning, Clients: SomeClients, After: settling,
 		Title: "the listener {listener} on {host} leaves its port to a backend", Reason: "{detail}",

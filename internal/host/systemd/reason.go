@@ -108,9 +108,18 @@ func (p Properties) failedCommand(names ...string) string {
 	return ""
 }
 
+// failedSteps has the usual statuses with which systemd ends a process before its program runs.
+var failedSteps = map[string]string{
+	"200": " (systemd: see WorkingDirectory=)",
+	"203": " (systemd: the program cannot be run)",
+	"216": " (systemd: see Group=)",
+	"217": " (systemd: see User=)",
+	"226": " (systemd: a path of its sandbox is missing)",
+}
+
 func ending(code, status string) string {
 	if code == "exited" {
-		return "exited with status " + status
+		return "exited with status " + status + failedSteps[status]
 	}
 	return "was killed by signal " + status
 }

@@ -38,6 +38,7 @@ const (
 // WatchProblems notes in the journal when a problem of this host begins and ends, until ctx is done.
 func (c *Commands) WatchProblems(ctx context.Context) error {
 	known := journal.Troubles{}
+	var checkErrors journal.CheckErrors
 	for {
 		slept := time.Now()
 		select {
@@ -64,7 +65,7 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 		own := slices.DeleteFunc(found, func(p problem.Problem) bool {
 			return cmp.Or(p.Host, self) != self || c.isAboutDead(ctx, p)
 		})
-		later := journal.LaterErrors(own, func() []journal.Entry { return c.Journal.Recent(maxRecent) })
+		later := checkErrors.Update(own, func() []journal.Entry { return c.Journal.Recent(maxRecent) })
 		for _, e := range append(known.Update(own, time.Now(), c.ownWords), later...) {
 			c.Journal.Add(e)
 		}

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 
@@ -84,30 +85,40 @@ func ServerEnding(p problem.Problem) Entry {
 	return e
 }
 
-// LaterErrors returns the entries [StillUnhealthy] for the problems of a look. The first error is often
-// only a timeout, and a later one has the cause. recent returns the latest entries.
-func LaterErrors(all []problem.Problem, recent func() []Entry) (entries []Entry) {
-	var latest map[string]Entry
+// CheckErrors finds the errors of checks that no entry [Unhealthy] has. Its zero value is ready.
+type CheckErrors struct {
+	failing map[string]bool // at the look before
+}
+
+// Update returns the entries [StillUnhealthy] for the problems of a look. The first error is often only a
+// timeout, and a later one has the cause. A check that has never passed has no first entry at all. recent
+// returns the latest entries.
+func (c *CheckErrors) Update(all []problem.Problem, recent func() []Entry) (entries []Entry) {
+	before := c.failing
+	c.failing = map[string]bool{}
+	latest := sync.OnceValue(func() map[string]Entry { return latestHealth(recent()) })
 	for _, p := range all {
 		if p.Code != problem.CheckFails.Code {
 			continue
 		}
-		if latest == nil {
-			latest = latestHealth(recent())
-		}
-		first, now := latest[p.Alias], clipText(p.Arguments["detail"])
-		if first.Event == Unhealthy && now != "" && withoutNumbers(now) != withoutNumbers(first.Error) {
+		c.failing[p.Alias] = true
+		first, now := latest()[p.Alias], clipText(p.Arguments["detail"])
+		hasChanged := first.Event == Unhealthy && withoutNumbers(now) != withoutNumbers(first.Error)
+		if neverPassed := first.Event == "" && !before[p.Alias]; now != "" && (hasChanged || neverPassed) {
 			entries = append(entries, Entry{Event: StillUnhealthy, Alias: p.Alias, Error: now})
 		}
 	}
 	return entries
 }
 
-// latestHealth returns by alias the latest entry about its check.
+// latestHealth returns by alias the latest entry of this daemon about its check.
 func latestHealth(entries []Entry) map[string]Entry {
 	latest := map[string]Entry{}
 	for _, e := range entries {
-		if e.Event == Healthy || e.Event == Unhealthy || e.Event == StillUnhealthy {
+		switch e.Event {
+		case Started:
+			clear(latest)
+		case Healthy, Unhealthy, StillUnhealthy:
 			latest[e.Alias] = e
 		}
 	}

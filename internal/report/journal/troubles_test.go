@@ -50,18 +50,31 @@ func TestTroubleWithOtherFault(t *testing.T) {
 
 func TestLaterErrors(t *testing.T) {
 	j := New(Options{})
+	var errs CheckErrors
 	j.Add(Entry{Event: Unhealthy, Alias: "db", Error: "no response after 1001 ms"})
 	for _, c := range []struct {
 		found string
 		want  int
 	}{{"no response after 998 ms", 0}, {"permission denied", 1}, {"a third error", 0}} {
 		fails := problem.CheckFails.With(problem.AliasDetail{Alias: "db", Detail: c.found})
-		entries := LaterErrors([]problem.Problem{fails}, func() []Entry { return j.Recent(10) })
+		entries := errs.Update([]problem.Problem{fails}, func() []Entry { return j.Recent(10) })
 		if len(entries) != c.want {
 			t.Errorf("%s: %+v", c.found, entries)
 		}
 		for _, e := range entries {
 			j.Add(e)
+		}
+	}
+}
+
+// TestFirstError: a check that fails from the start gets one entry, also if the latest entries no longer have it.
+func TestFirstError(t *testing.T) {
+	var errs CheckErrors
+	fails := []problem.Problem{problem.CheckFails.With(problem.AliasDetail{Alias: "db", Detail: "connection refused"})}
+	recent := func() []Entry { return []Entry{{Event: Healthy, Alias: "db"}, {Event: Started}} }
+	for look, want := range []int{1, 0, 0} {
+		if entries := errs.Update(fails, recent); len(entries) != want {
+			t.Errorf("look %d: %+v", look, entries)
 		}
 	}
 }

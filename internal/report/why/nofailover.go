@@ -171,7 +171,10 @@ func isHealth(e *Event) bool { return e.is(journal.Healthy, journal.Unhealthy) }
 
 // failedCheckOn returns the failure of the check that lasted on a host at a time, or nil.
 func (s *story) failedCheckOn(host netip.Addr, at time.Time) *Event {
-	e := s.lastOn(host, at, isHealth)
+	ofDaemon := func(kinds ...journal.Event) *Event { // the first result of the next one has no entry if it passes
+		return s.lastOn(host, at, func(e *Event) bool { return e.is(kinds...) && (e.run.has(at) || e.run.back.After(at)) })
+	}
+	e := cmp.Or(ofDaemon(journal.Healthy, journal.Unhealthy), ofDaemon(journal.StillUnhealthy))
 	if e == nil || e.is(journal.Healthy) {
 		return nil
 	}

@@ -193,8 +193,8 @@ func (s *story) horizon() (at time.Time) {
 	return at
 }
 
-// slowHook is how long on-activate takes if it is a reason of its own.
-const slowHook = 2 * time.Second
+// How long on-activate, and a whole takeover, take if they are a reason of their own.
+const slowHook, slowTakeover = 2 * time.Second, 5 * time.Second
 
 // delays returns what made an outage long: what the next host waited for, attempts that failed, and
 // a cloud. If no host took over, it is what kept the others from doing so.
@@ -213,6 +213,13 @@ func (s *story) delays(o *outage) (all []Reason) {
 			all = append(all, Reason{Code: SlowHook, Time: waited.from, Node: e.Node, Seconds: e.Entry.Seconds})
 		case e.is(journal.Waited) && waited.length(s.now) >= time.Second && (takers[e.Node] || !anyTaker):
 			all = append(all, s.wait(e, waited))
+		}
+	}
+	if t := o.next; t != nil && t.took != nil && t.active != nil && t.from.Equal(o.to) { // as by units, or a promotion
+		taking := span{t.took.Time, t.active.Time}.within(o.span)
+		isExplained := slices.ContainsFunc(all, func(r Reason) bool { return r.Node == t.node && taking.has(r.Time) })
+		if taking.length(s.now) >= slowTakeover && !isExplained {
+			all = append(all, Reason{Code: SlowTakeover, Time: taking.from, Node: t.node, Seconds: taking.length(s.now).Seconds()})
 		}
 	}
 	if t := o.next; t != nil && t.delivered != nil && t.from.Equal(o.to) {
