@@ -1,6 +1,10 @@
 package rules
 
-import "murakumo/internal/database"
+import (
+	"slices"
+
+	"murakumo/internal/database"
+)
 
 // This file is about a primary that has gone back on its own timeline, as after RESET MASTER. It gives the GTIDs
 // that its replicas have to other transactions. When it passes a replica again, that one seems to be only behind,
@@ -23,7 +27,14 @@ func (s *step) noteReusedGTIDs(own, primary database.History) {
 	if isAhead {
 		s.Recovery.ReusedGTIDs = max(s.Recovery.ReusedGTIDs, reusedWhileCounted)
 	}
-	if s.Recovery.ReusedGTIDs != notReused && !s.AsReplica.Topology.CountsOn(s.cfg.Self) {
+}
+
+// trackLeftOut notes in any phase that the primary confirms commits without this host, whichever topology shows that.
+// If commits wait for no replica at all, old data are as good as any.
+func (s *step) trackLeftOut() {
+	leavesOut := func(t Topology) bool { return t.leavesOut(s.cfg.Self) }
+	if s.Recovery.ReusedGTIDs == reusedWhileCounted && s.cfg.Synchronous > 0 &&
+		slices.ContainsFunc([]Topology{s.AsReplica.Topology, s.env.SettledTopology, s.Lease.Topology}, leavesOut) {
 		s.Recovery.ReusedGTIDs = reusedSinceLeftOut
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"murakumo/internal/database"
 )
 
+var withoutThisHost = database.SyncGroup{Hosts: three.Hosts[1:], Acks: 1}
+
 func primaryWithSet(offset uint64, set string) database.Source {
 	s := primaryAt(3, offset)
 	s.GTIDSet = set
@@ -28,7 +30,7 @@ func TestReusedGTIDs(t *testing.T) {
 		t.Fatal("it follows")
 	}
 
-	r.topology = topologyOf(1, 3, 7)
+	r.topology = topologyOf(1, 3, 7, withoutThisHost)
 	if !r.reaches(Repairing, 3*time.Second) || r.Recovery.OldData != (database.OldData{}) {
 		t.Fatalf("no repair begins, or it takes the data for an earlier state: %+v", r.Recovery)
 	}
@@ -38,6 +40,23 @@ func TestReusedGTIDs(t *testing.T) {
 		t.Error("it waits for its copy, and its data count")
 	}
 	r.expectCopy()
+}
+
+// TestLeftOutWithoutQuery: the replica need not reach its primary again to learn that it no longer has all commits.
+func TestLeftOutWithoutQuery(t *testing.T) {
+	left := topologyOf(1, 3, 7, withoutThisHost)
+	for name, learn := range map[string]func(*returning){
+		"from gossip":    func(r *returning) { r.at.SettledTopology = left; r.step(nil) },
+		"with the lease": func(r *returning) { r.step(Take{Token: 8, Topology: left}) },
+	} {
+		r := newReturning(t)
+		r.own, r.primary = primaryWithSet(100, "0-1-100").PositionReport, primaryWithSet(2, "0-1-2")
+		r.topology = topologyOf(1, 3, 7, three)
+		r.expectNoCopy(3 * time.Second)
+		if learn(r); r.Data.Assessment.Usable {
+			t.Errorf("%s: its data still count", name)
+		}
+	}
 }
 
 // TestErrantTransactionIsNoReuse: the driver refuses to follow then, and an operator decides.

@@ -28,6 +28,7 @@ func Step(cfg Config, state State, now time.Time, env Situation, ev Event) (Stat
 func (s *step) advance() {
 	s.listenForReplacement()
 	s.trackSupersession()
+	s.trackLeftOut()
 	switch {
 	case s.IsYielding():
 		s.yield()

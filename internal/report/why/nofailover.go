@@ -192,7 +192,7 @@ func (s *story) laterError(r Reason) *Event {
 
 // errorAfter returns what a check that failed at a time has found later in that failure, or nil.
 func (s *story) errorAfter(host netip.Addr, failed time.Time) *Event {
-	failing := span{failed, s.nextOn(host, failed, isHealth)}
+	failing := span{failed, s.nextOn(host, failed, func(e *Event) bool { return isHealth(e) || e.is(journal.Started) })}
 	return last(during(s.events, failing), func(e *Event) bool { return e.Node == host && e.is(journal.StillUnhealthy) })
 }
 

@@ -209,6 +209,9 @@ func (s *story) again(r Reason) string {
 		if e := since(journal.Healthy, journal.Unhealthy); e != nil && e.is(journal.Healthy) {
 			isRecovery := func(e *Event) bool { return e.Node == r.Node && e.is(journal.Healthy) }
 			resolved := "Resolved at " + s.clock(e.Time)
+			if e.run.from.After(r.Time) { // the first result of a daemon has no entry if it passes
+				resolved += " at the latest"
+			}
 			if first := selected(during(s.events, span{r.Time, forever}), isRecovery)[0]; first != e {
 				resolved = "The check passed again at " + s.clock(first.Time) + ", and failed later. " + resolved
 			}
