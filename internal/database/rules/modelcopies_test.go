@@ -19,7 +19,10 @@ const withCopies = 1 << 25
 // TestModelOfCopies: all hosts follow in the end, although no operator helps with deleted log, and
 // although a primary can die after a rebuild was ordered.
 func TestModelOfCopies(t *testing.T) {
-	playChosen(t, []uint64{21508902589}) // both servers are down and to be rebuilt, and the arbiter has lost its state
+	playChosen(t, []uint64{
+		21508902589, // both servers are down and to be rebuilt, and the arbiter has lost its state
+		25803872682, // a pause begins and ends while a host that is to be rebuilt queries its primary
+	})
 	n, skipped := uint64(cmp.Or(*histories, needs.Size(400, 5000, 40_000))), skippedHistories(t)
 	for _, kind := range []uint64{0, withImages, withPauses, withSets} {
 		if seed, what := play(t, kind+withCopies+skipped, n/8, ""); what != "" {

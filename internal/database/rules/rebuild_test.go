@@ -72,6 +72,23 @@ func TestRebuildWaits(t *testing.T) {
 	n.expect("Copy", n.done(primary))
 }
 
+// A short pause does not end that wait, although the host then no longer knows that its server is halted.
+func TestRebuildWaitsAcrossPause(t *testing.T) {
+	n := newNode(t)
+	counted := TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, three)}
+	n.expect("ReadTopology", Rebuild{})
+	n.expect("HaltReplication", n.done(counted))
+	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
+	n.expect("QueryServer", n.done(counted))
+	answer := n.done(TaskDone{Source: primaryAt(3, 300)})
+	n.at.Paused = true
+	n.step(nil)
+	n.at.Paused = false
+	if n.step(answer); n.Task.Kind == Copying {
+		t.Error("it gives up data that a takeover may need")
+	}
+}
+
 // While a copy is repeated, people read why the last one failed. One that fails after an hour again and again does not burden the primary all the time. An
 // operator who has found the reason need not wait.
 func TestFailedCopy(t *testing.T) {

@@ -102,7 +102,7 @@ func (s *step) trackPause() {
 	s.Data.ReplicationHalted = false
 	s.Recovery.NeedsCopy = false
 	s.Recovery.LogGoneOn = 0
-	if s.claimsTurn() {
+	if s.claimsTurn() || s.Task.Kind == QueryingPrimary { // both rely on a halted server, also if they end after the pause
 		s.dropTask()
 	}
 }
