@@ -93,7 +93,7 @@ func lostAddresses(cfg *config.Config, listeners []control.Proxy, lacks func(net
 	return all
 }
 
-// lacksAddress reports whether a daemon that starts now could not listen at an address. With ip_nonlocal_bind, it always can.
+// lacksAddress reports whether the kernel refuses to bind an address. With ip_nonlocal_bind, it never does.
 func lacksAddress(at netip.Addr) bool {
 	if !at.IsValid() || at.IsUnspecified() || at.IsLoopback() {
 		return false

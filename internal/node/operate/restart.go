@@ -99,7 +99,7 @@ func (c *Commands) awaitNewcomers(ctx context.Context, alias string) {
 	}
 }
 
-// awaitCatchUp gives a replica that has restarted the time to confirm commits again, if the restart of next needs that.
+// awaitCatchUp waits until a restarted replica confirms commits again, if commits would otherwise wait while next restarts.
 func (c *Commands) awaitCatchUp(ctx context.Context, alias string, next dbreport.Member, atFirst dbreport.Members) {
 	ctx, cancel := context.WithTimeout(ctx, restartTime)
 	defer cancel()

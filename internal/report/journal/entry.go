@@ -60,7 +60,7 @@ const (
 	Declined    Event = "declined"     // this node is active, and the cloud has failed to move the address here; Error has why
 	ServerEnded Event = "server-ended" // the server of the primary has ended; it has the fields of a Trouble
 
-	// The check has failed since its entry Unhealthy, and now with another Error, or since it began. Each failure has one such entry at most.
+	// The check fails with another Error than its entry Unhealthy has, or has never passed. Each failure has one such entry at most.
 	StillUnhealthy Event = "still-unhealthy"
 
 	// Peer became active for Alias or no longer is, healthy or unhealthy: Status is the event of its own journal, which may be lost with it.

@@ -125,8 +125,8 @@ func union(a, b []netip.Addr) []netip.Addr {
 	return slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(a, b)), netip.Addr.Compare))
 }
 
-// troubleIncident returns a trouble as an incident. If it keeps packets from or in a host that served an
-// alias, or that host from testing its service, only the clients know whether they were out.
+// troubleIncident returns a trouble as an incident. If it blocks packets to or from a host that served an
+// alias, or keeps that host from testing its service, only the clients know whether they were out.
 func troubleIncident(p *trouble, stories []*story) *Incident {
 	sortEvents(p.events)
 	in := &Incident{Title: p.text, Times: p.times, Events: shown(p.events), span: p.span, listener: p.Arguments["listener"]}
