@@ -143,6 +143,7 @@ func StepDuty(rule DutyRule, s DutyState, now time.Time, at Situation, ev DutyEv
 	}
 	d.agreeOnRanks()
 	d.listen()
+	d.noteThaw()
 	if d.Began.IsZero() && (d.Phase == Starting || d.Phase == Releasing) {
 		d.prepare()
 	}
@@ -520,7 +521,7 @@ func (d *dutyStep) isFree(waits bool) (why cause.Cause, free bool) {
 			if c.claims() && d.now.Sub(c.Heartbeat) < 2*d.patience(c) && c.Activated > lost.Activated {
 				lost = c
 			}
-		case c.busy(), c.Healthy && c.before(self) && !d.cannotLease(c):
+		case c.busy(), c.Healthy && c.before(self) && !d.cannotLease(c), d.mayThawFirst(c):
 			return why, false
 		case waits && cmp.Or(c.compareMerit(self), c.Owner.Compare(self.Owner)) < 0:
 			return why, false // its first check may still run

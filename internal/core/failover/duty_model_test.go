@@ -68,6 +68,7 @@ type modelNode struct {
 	// admitted is when it acts alone if it has heard nobody; zero: it does not wait.
 	admitted time.Time
 	barred   bool
+	frozen   bool
 	// Its heartbeats then arrive before its new record: until lagsUntil, they have the old one.
 	old       Candidate
 	lagsUntil time.Time
@@ -154,6 +155,9 @@ func (n *modelNode) step(f *fleet, ev DutyEvent) {
 	if len(n.known) == 0 && !n.admitted.IsZero() {
 		at.Offline, at.Alone = f.now.Before(n.admitted), !f.now.Before(n.admitted)
 	}
+	if n.frozen {
+		at.Frozen, at.Obstacle = true, "frozen"
+	}
 	held := false
 	var effects []DutyEffect
 	n.state, effects = checkedStep(f.t, f.rule, n.state, f.now, at, ev)
@@ -165,7 +169,7 @@ func (n *modelNode) step(f *fleet, ev DutyEvent) {
 				f.moves++
 			}
 			n.Duty, n.Number, n.Activated, n.Acted, n.Released, n.Failed = s.Duty, s.Number, s.Activated, s.Acted, s.Released, s.Failed
-			n.Alone, n.barred = s.Alone, s.Barred && !n.admitted.IsZero()
+			n.Alone, n.barred = s.Alone, s.Barred && (n.frozen || !n.admitted.IsZero())
 			f.send(n)
 		case HoldVIPs:
 			n.vip, held = n.expired.IsZero(), true
@@ -471,6 +475,30 @@ func TestDutyHandsOverInOrder(t *testing.T) {
 		}
 		if f.longest > 0 {
 			t.Fatalf("two nodes had the VIP for %v\n%s", f.longest, strings.Join(f.log, "\n"))
+		}
+	})
+}
+
+// TestDutyThawsInOrder: the active node leaves during a freeze, and some standbys fail. When the freeze ends, one node takes over.
+func TestDutyThawsInOrder(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		f := newFleet(t, rapid.Uint64().Draw(t, "seed"), rapid.IntRange(3, 5).Draw(t, "nodes"), DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second})
+		f.run(10 * time.Second)
+		for i, n := range f.nodes {
+			n.frozen, n.absorbed = true, true
+			n.Healthy = i == len(f.nodes)-1 || rapid.Bool().Draw(t, "healthy")
+		}
+		f.run(time.Second)
+		f.nodes[0].step(f, Leave{ReasonManual})
+		f.run(5 * time.Second)
+		f.moves = 0
+		for _, n := range rapid.Permutation(f.nodes).Draw(t, "order") {
+			n.frozen, n.absorbed = false, true
+			f.run(time.Duration(rapid.IntRange(0, 3).Draw(t, "delay")) * tick)
+		}
+		f.run(2 * time.Second)
+		if wrong := f.settled(); wrong != "" || f.moves != 1 {
+			t.Fatalf("%d takeovers, %s\n%s", f.moves, wrong, strings.Join(f.log, "\n"))
 		}
 	})
 }

@@ -219,6 +219,8 @@ type hearing struct {
 	WasAlone  bool
 	Met       time.Time
 	Started   time.Time // of the first step
+	WasFrozen bool
+	Thawed    time.Time // when the last freeze ended; zero: there was none
 	// Highest is the highest transition number of others. An alias that was removed from its node can return with it.
 	Highest uint64
 	// Deaf has the candidates that do not hear us, and since when.
