@@ -79,12 +79,14 @@ func (p Problem) Harm() Harm {
 	return row.Clients
 }
 
-// CanExplain reports whether another problem can follow from this one, by its code, alias and
-// listener. The caller compares their hosts.
+// CanExplain reports whether another problem can follow from this one, by its code, alias, listener
+// and unit. The caller compares their hosts.
 func (p Problem) CanExplain(other Problem) bool {
 	otherAlias := p.Alias != "" && p.Alias != other.Alias
 	otherListener := p.OwnListener && p.Arguments["listener"] != other.Arguments["listener"]
-	return !otherAlias && !otherListener && slices.Contains(p.Explains, other.Code)
+	unit, itsUnit := p.Arguments["unit"], other.Arguments["unit"]
+	otherUnit := unit != "" && itsUnit != "" && unit != itsUnit
+	return !otherAlias && !otherListener && !otherUnit && slices.Contains(p.Explains, other.Code)
 }
 
 // At returns the problem of another host.

@@ -62,6 +62,41 @@ func TestSet(t *testing.T) {
 	})
 }
 
+// TestDelayInterruptsNoHarm: the daemon ends a primary whose commits have waited, and "does not answer" has a delay.
+func TestDelayInterruptsNoHarm(t *testing.T) {
+	harm := func(code Code, alias string, after time.Duration) Problem {
+		return Problem{Row: Row{Code: code, Clients: AllClients, After: after}, Alias: alias}
+	}
+	synctest.Test(t, func(t *testing.T) {
+		var s Set
+		for i, step := range []struct {
+			raised []Problem
+			want   int
+		}{
+			{[]Problem{harm("first", "db", time.Minute)}, 0},
+			{[]Problem{harm("second", "db", time.Minute)}, 0}, // the first one never counted
+			{[]Problem{harm("blocked", "db", 0)}, 1},
+			{[]Problem{harm("silent", "db", time.Minute), harm("silent", "other", time.Minute)}, 1},
+			{[]Problem{harm("silent", "db", time.Minute)}, 1},
+			{nil, 0},
+			{[]Problem{harm("silent", "db", time.Minute)}, 0},
+		} {
+			if s.Replace(step.raised); len(s.Problems()) != step.want {
+				t.Errorf("step %d: got %v, want %d", i+1, s.Problems(), step.want)
+			}
+		}
+	})
+}
+
+func TestUnitExplainsOnlyItself(t *testing.T) {
+	masked := UnitMissing.With(Unit{Alias: "web", Unit: "app"})
+	for unit, want := range map[string]bool{"app": true, "mount": false} {
+		if got := masked.CanExplain(UnitDown.With(Unit{Alias: "web", Unit: unit})); got != want {
+			t.Errorf("the masked unit app explains that %s does not run: %v", unit, got)
+		}
+	}
+}
+
 func TestDefineRefusesUnknownArguments(t *testing.T) {
 	defer func() {
 		if recover() == nil {

@@ -17,6 +17,8 @@ type Set struct {
 type raised struct {
 	Problem
 	at time.Time // the latest time
+	// continues reports that it has followed another problem of the same clients, so it counts without its delay.
+	continues bool
 }
 
 // maxRaised bounds a set. Strangers can choose some arguments, such as the address of a client.
@@ -45,10 +47,22 @@ func (s *Set) raise(p Problem, before map[Key]raised) {
 	if s.all == nil {
 		s.all = map[Key]raised{}
 	}
-	s.all[key] = raised{p, now}
+	s.all[key] = raised{Problem: p, at: now, continues: old.continues && !old.isOver(now)}
 }
 
 func (r raised) isOver(now time.Time) bool { return r.Lasts > 0 && now.Sub(r.at) >= r.Lasts }
+
+func (r raised) counts(now time.Time) bool {
+	return r.After == 0 || r.continues || now.Sub(r.Since) >= r.After
+}
+
+// clients are those of a service, of a listener or of the resolver.
+type clients struct {
+	kind            Kind
+	alias, listener string
+}
+
+func (r raised) clients() clients { return clients{r.Kind, r.Alias, r.Arguments["listener"]} }
 
 // Clear removes a problem. Only its alias and the arguments in its title count.
 func (s *Set) Clear(p Problem) {
@@ -77,6 +91,24 @@ func (s *Set) Replace(all []Problem) {
 	for _, p := range all {
 		s.raise(p, before)
 	}
+	s.continueHarms(before)
+}
+
+// continueHarms lets the problems count at once that harm the clients of one which has just ended. A delay is for a fault
+// that may pass unnoticed: it must not let all seem well between two faults.
+func (s *Set) continueHarms(before map[Key]raised) {
+	now, harmed := time.Now(), map[clients]bool{}
+	for key, r := range before {
+		if _, lasts := s.all[key]; !lasts && r.Clients != Harmless && r.counts(now) {
+			harmed[r.clients()] = true
+		}
+	}
+	for key, r := range s.all {
+		if r.Clients != Harmless && harmed[r.clients()] {
+			r.continues = true
+			s.all[key] = r
+		}
+	}
 }
 
 // MayHarm reports whether a problem that can harm clients has begun lately. It need not have lasted long enough yet.
@@ -98,7 +130,7 @@ func (s *Set) Problems() (all []Problem) {
 	now := time.Now()
 	maps.DeleteFunc(s.all, func(_ Key, r raised) bool { return r.isOver(now) })
 	for _, key := range slices.Sorted(maps.Keys(s.all)) {
-		if r := s.all[key]; r.After == 0 || now.Sub(r.Since) >= r.After {
+		if r := s.all[key]; r.counts(now) {
 			all = append(all, r.Problem)
 		}
 	}
