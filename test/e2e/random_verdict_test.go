@@ -90,16 +90,24 @@ func (r *randomRound) brokenTimes() (broken []string) {
 // candidate beside it waits for the next regular announcement.
 func (r *randomRound) healLimit() time.Duration {
 	for _, m := range r.mishaps {
-		if len(m.besideClient) > 0 && slices.ContainsFunc(r.changes, m.hidesFromClient) {
+		hides := func(c addressChange) bool { return m.hidesFromClient(c, r.mishaps) }
+		if len(m.besideClient) > 0 && slices.ContainsFunc(r.changes, hides) {
 			return healWithin + announcedEvery
 		}
 	}
 	return healWithin
 }
 
-func (m *mishap) hidesFromClient(c addressChange) bool {
-	isCandidate := func(h *mixedHost) bool { return slices.Contains(c.alias.candidates, h.number) }
-	return c.added && c.at.After(m.began) && c.at.Before(m.ended) && !slices.ContainsFunc(m.besideClient, isCandidate)
+// hidesFromClient reports whether a takeover happened while the client had no candidate beside it. A host that another fault
+// has plugged out comes back on the other side.
+func (m *mishap) hidesFromClient(c addressChange, all []*mishap) bool {
+	isWitness := func(h *mixedHost) bool {
+		hasMoved := func(o *mishap) bool {
+			return o != m && o.network && o.host == h && o.overlaps(m) && o.began.Before(c.at)
+		}
+		return slices.Contains(c.alias.candidates, h.number) && !slices.ContainsFunc(all, hasMoved)
+	}
+	return c.added && c.at.After(m.began) && c.at.Before(m.ended) && !slices.ContainsFunc(m.besideClient, isWitness)
 }
 
 // isResting reports whether the round had healed at a time.

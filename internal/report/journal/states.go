@@ -56,7 +56,9 @@ type noted struct {
 	condition
 	changed time.Time // when it got the condition
 	since   time.Time // when it got the state
-	harmed  bool      // a problem of this host has caused that state, at least for a while
+	// backTo is how far an outage that follows it can reach back: see [States.date].
+	backTo time.Time
+	harmed bool // a problem of this host has caused that state, at least for a while
 	// afterService, orEarlier: see [availability.Period].
 	afterService, orEarlier bool
 }
@@ -93,7 +95,10 @@ func (s *States) Update(look Look) []Entry {
 			standing.Since = failed
 		}
 		c.changed = s.date(standing, c.cause, look.Time)
-		c.since, c.harmed = c.changed, c.code != ""
+		c.since, c.harmed, c.backTo = c.changed, c.code != "", c.changed
+		if c.state == availability.Degraded && before.isServed() {
+			c.backTo = before.backTo
+		}
 		if isOld && before.state == c.state {
 			c.since, c.harmed, c.afterService = before.since, c.harmed || before.harmed, before.afterService
 			c.orEarlier = before.orEarlier
@@ -174,13 +179,18 @@ func (s *States) newFailure(standing availability.Standing, look Look) (since ti
 // date returns when a subject got its condition. A problem that the look before has found did no
 // harm then, as on a standby, so the harm is not as old as the problem. The end of an outage never
 // reaches back: it would erase what a look has seen. Only a vacancy can be disproved, by client checks.
+// Its beginning can lie before a degraded time, which says only that clients may have been served.
 func (s *States) date(standing availability.Standing, cause problem.Problem, now time.Time) time.Time {
 	before := s.latest[standing.Subject]
 	endsOutage := before.state == availability.Down && !before.vacant && standing.State == availability.Degraded
 	if standing.Since.IsZero() || standing.Since.After(now) || s.known[cause.Key()] || endsOutage {
 		return now
 	}
-	return slices.MaxFunc([]time.Time{standing.Since, before.changed}, time.Time.Compare)
+	first := before.changed
+	if standing.State == availability.Down {
+		first = before.backTo
+	}
+	return slices.MaxFunc([]time.Time{standing.Since, first}, time.Time.Compare)
 }
 
 // manyChanges is how many changes of one look can each have the text of their own cause.

@@ -28,7 +28,8 @@ type record struct {
 // isHarm reports whether a host offered the subject, and a problem kept clients from getting it.
 func (r *record) isHarm() bool {
 	isBad := r.state == availability.Down || r.state == availability.Degraded
-	return isBad && !r.event.Entry.Vacant
+	isOverruled := r.followed && r.to.Equal(r.from) // see [record.follow]
+	return isBad && !r.event.Entry.Vacant && !isOverruled
 }
 
 // endsWithDaemon reports whether nobody has seen the state end.
@@ -55,7 +56,7 @@ func (r *record) reason() Reason {
 
 // readStates adds the records of one host, and returns its other events.
 func (t *timeline) readStates(events []*Event) (others []*Event) {
-	latestOf := map[availability.Subject]*record{}
+	own := map[availability.Subject][]*record{}
 	for _, e := range events {
 		if !e.is(journal.State) {
 			others = append(others, e)
@@ -66,16 +67,27 @@ func (t *timeline) readStates(events []*Event) (others []*Event) {
 			e.run.firstServices = e.Time
 		}
 		for _, r := range recordsOf(e) {
-			if before := latestOf[r.subject]; before != nil {
-				r.from = latest(r.from, before.from)
-				before.to, before.followed = earliest(before.to, r.from), before.event.run == e.run
-			}
-			latestOf[r.subject] = r
+			r.follow(own[r.subject])
+			own[r.subject] = append(own[r.subject], r)
 			t.records[r.subject] = append(t.records[r.subject], r)
 		}
 	}
 	t.addEarlierHarms(selected(others, func(e *Event) bool { return !e.run.hasStates }))
 	return others
+}
+
+// follow ends the earlier records of the same host and subject. An outage can reach back across degraded times, and leaves them empty.
+func (r *record) follow(earlier []*record) {
+	for _, before := range slices.Backward(earlier) {
+		before.followed = before.followed || before.event.run == r.event.run
+		if r.state == availability.Down && before.state == availability.Degraded && r.from.Before(before.from) {
+			before.to = before.from
+			continue
+		}
+		r.from = latest(r.from, before.from)
+		before.to = earliest(before.to, r.from)
+		return
+	}
 }
 
 // listsServices reports whether a daemon has recorded the services with which it started. It waits for the table first.

@@ -236,7 +236,11 @@ func (s *story) crashTime(node netip.Addr, r *run) time.Time {
 // run for seconds more.
 func (s *story) dateCrash(node netip.Addr, r *run) (at time.Time, isBound bool) {
 	down, heard := span{r.to, r.back}, time.Time{}
-	for _, m := range s.missesOf(node, down) {
+	misses := s.missesOf(node, down)
+	if byCandidates := selected(misses, func(m *miss) bool { return s.involves(m.by) }); byCandidates != nil {
+		misses = byCandidates // other hosts get no heartbeats, and only estimate when the silence began
+	}
+	for _, m := range misses {
 		heard = latest(heard, m.from)
 	}
 	witnessed, bound := false, r.back.Add(-unnoticed)

@@ -10,7 +10,7 @@ import (
 	"murakumo/internal/report/journal"
 )
 
-// This file finds the parts of an outage in which only a daemon may have been away, and not its
+// This file finds the parts of an outage in which only a daemon, or one path to it, may have been away, and not its
 // service. Clients still came to its host then, and nobody saw what they got.
 
 // lastAnswer is how old the last answer for a virtual IP is at least when a host stops waiting for that address.
@@ -29,16 +29,36 @@ func (s *story) unseenParts(o *outage) (all []*lapse) {
 		if i+1 < len(o.reasons) {
 			part.to = o.reasons[i+1].Time
 		}
-		if s.dutiless {
+		switch {
+		case r.Code == Unheard:
+			part.to = s.reachedOthersUntil(r, part)
+		case !r.isOfDaemon():
+			continue
+		case s.dutiless:
 			part.to = s.nameKeptUntil(r, part)
-		} else {
+		default:
 			part.to = s.addressKeptUntil(part)
 		}
-		if r.isOfDaemon() && part.to.After(part.from) {
+		if part.to.After(part.from) {
 			all = append(all, &lapse{part, r})
 		}
 	}
 	return all
+}
+
+// reachedOthersUntil returns until when a host may have served although another one did not hear it. A third one got the news of its
+// release well before that silence ended, and no two hosts agree on it: only one path was broken.
+func (s *story) reachedOthersUntil(r Reason, silent span) time.Time {
+	missed := last(s.silencesOf(r.Node, silent), func(m *miss) bool { return m.by == r.Other })
+	if missed == nil || s.cuts(r.Node, silent) != nil {
+		return silent.from
+	}
+	for _, e := range during(s.events, span{silent.from, earliest(silent.to.Add(unnoticed), missed.to.Add(-heardLately))}) {
+		if e.is(journal.Seen) && e.Entry.Peer == r.Node && e.Node != r.Other && e.Entry.Status == string(journal.Inactive) {
+			return earliest(e.Time, silent.to)
+		}
+	}
+	return silent.from
 }
 
 // addressKeptUntil returns until when a silent host answered for the virtual IP, as the next host has found.
@@ -120,7 +140,9 @@ func (o *outage) certain(now time.Time) time.Duration {
 // unseenText says why a part of an outage does not count.
 func (s *story) unseenText(part *lapse) string {
 	text := "For %s of this time, %s still had the virtual IP, and may have served clients"
-	if s.dutiless {
+	if part.why.Code == Unheard {
+		text = "For %s of this time, %s still reached other hosts, and may have served clients"
+	} else if s.dutiless {
 		text = "For %s of this time, DNS still had the address of %s, which may have served clients"
 	}
 	return fmt.Sprintf(text, exactly(part.length(s.now)), s.name(part.why.Node))

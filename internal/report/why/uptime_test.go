@@ -118,18 +118,32 @@ func TestMissingJournalIsNotUp(t *testing.T) {
 // The problem of a degradation can be as old as the outage before it, as when a queue drains after a lock.
 func TestOutageBeforeDegradation(t *testing.T) {
 	d, states := newDiary(), new(journal.States)
-	look := func(at int, state availability.State, row problem.Typed[problem.Tests]) {
-		for _, e := range states.Update(journal.Look{
-			Time:      second(at),
-			Standings: []availability.Standing{{Subject: availability.OfService("db"), State: state, Since: second(100), Causes: []int{0}}},
-			Problems:  []problem.Problem{row.With(problem.Tests{Alias: "db"})},
-			Words:     func(p problem.Problem) problem.Words { return p.Words("srv1", "") },
-		}) {
-			d.Add(e)
-		}
-	}
-	look(102, availability.Down, problem.Unreached)
-	look(126, availability.Degraded, problem.PartlyUnreached)
+	d.look(states, 102, 100, availability.Down, problem.Unreached)
+	d.look(states, 126, 100, availability.Degraded, problem.PartlyUnreached)
 	d.note(128, availability.Service, "up", "db")
 	wantUptime(t, d.history(), "db", upDownUnknown{972, 26, 0})
+}
+
+// An outage that is found late can have begun before a degradation that was found at once, but not before an earlier outage.
+func TestOutageFoundAfterDegradation(t *testing.T) {
+	d, states := newDiary(), new(journal.States)
+	d.look(states, 90, 90, availability.Up, problem.NoTester)
+	d.look(states, 104, 104, availability.Degraded, problem.PartlyUnreached)
+	d.look(states, 106, 100, availability.Down, problem.Unreached)
+	d.look(states, 110, 110, availability.Degraded, problem.PartlyUnreached)
+	d.look(states, 120, 95, availability.Down, problem.Unreached)
+	d.note(130, availability.Service, "up", "db")
+	wantUptime(t, d.history(), "db", upDownUnknown{970, 30, 0})
+}
+
+// look notes what a daemon finds at a time: db has had a state since another time, with a problem.
+func (d diary) look(states *journal.States, at, since int, state availability.State, row problem.Typed[problem.Tests]) {
+	for _, e := range states.Update(journal.Look{
+		Time:      second(at),
+		Standings: []availability.Standing{{Subject: availability.OfService("db"), State: state, Since: second(since), Causes: []int{0}}},
+		Problems:  []problem.Problem{row.With(problem.Tests{Alias: "db"})},
+		Words:     func(p problem.Problem) problem.Words { return p.Words("srv1", "") },
+	}) {
+		d.Add(e)
+	}
 }
