@@ -72,21 +72,23 @@ func HostOf(v *catalog.View, address netip.Addr, contacts Contacts) Host {
 	}
 	if m.Set != nil {
 		h.Name = m.Set.HostName()
-		name := v.Name(h.Name) // the records of a host that is away are hidden
-		h.AllDrained = slices.ContainsFunc(slices.Concat(name.Of(address), name.Hidden()), func(e catalog.Entry) bool {
-			return e.Owner == address && e.Priority == catalog.Origin && e.Drained
-		})
+		h.AllDrained = slices.ContainsFunc(originsOf(v, h), func(e catalog.Entry) bool { return e.Drained })
 	}
 	return h
 }
 
 // addressesOf returns those that a host publishes under its name.
 func addressesOf(v *catalog.View, h Host) (all []netip.Addr) {
-	name := v.Name(h.Name)
-	for _, e := range slices.Concat(name.Of(h.Address), name.Hidden()) { // the records of a host that is away are hidden
-		if e.Owner == h.Address && e.Priority == catalog.Origin {
-			all = append(all, e.Addr)
-		}
+	for _, e := range originsOf(v, h) {
+		all = append(all, e.Addr)
 	}
 	return all
+}
+
+// originsOf returns the records of the name of a host. Those of a host that is away are hidden.
+func originsOf(v *catalog.View, h Host) []catalog.Entry {
+	name := v.Name(h.Name)
+	return slices.DeleteFunc(slices.Concat(name.Of(h.Address), name.Hidden()), func(e catalog.Entry) bool {
+		return e.Owner != h.Address || e.Priority != catalog.Origin
+	})
 }

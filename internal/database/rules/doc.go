@@ -71,6 +71,8 @@
 //  27. Replaced data never return. Once an operator has replaced the data of the database, no earlier
 //     data count, and each host keeps its own aside when it copies. Only an operator who accepts a
 //     loss on a host that never followed chooses its data all the same. See replacement.go.
+//  28. Reused GTIDs need a copy. A replica that has seen its primary go back on its own timeline
+//     trusts no later comparison with it. See reused.go.
 //
 // # Further principles
 //

@@ -6,9 +6,9 @@ import (
 	"murakumo/internal/database"
 )
 
-// This file is about a primary that has gone back on its own timeline, as after RESET MASTER. It gives the GTIDs
-// that its replicas have to other transactions. When it passes a replica again, that one seems to be only behind,
-// and would skip them. So a replica that has seen it trusts no later comparison, until it has copied.
+// This file has rule 28, reused GTIDs need a copy. A primary that has gone back on its own timeline, as after
+// RESET MASTER, gives the GTIDs that its replicas have to other transactions. When it passes a replica again,
+// that one seems to be only behind, and would skip them.
 
 // reuse is what a replica knows about that. It does not survive the daemon.
 type reuse uint8

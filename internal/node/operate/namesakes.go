@@ -10,11 +10,6 @@ import (
 	"murakumo/internal/report/doctor"
 )
 
-// takenNames returns the services of this host whose name another host has taken.
-func (c *Commands) takenNames() []problem.Problem {
-	return c.names.problems(c.targets())
-}
-
 // isTaken reports whether any host has that problem with a name.
 func (c *Commands) isTaken(ctx context.Context, name string) bool {
 	return len(c.Assess(ctx).Select(func(f doctor.Finding) bool { return f.Code == problem.NameTaken.Code && f.Alias == name })) > 0
