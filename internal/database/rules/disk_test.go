@@ -97,7 +97,7 @@ func TestHangingDisk(t *testing.T) {
 func TestServerThatDoesNotAnswer(t *testing.T) {
 	n := primaryOf(t)
 	writable := n.Server
-	unseen := PollFailed{database.Status{SystemID: "s"}, errors.New("timeout")}
+	unseen := PollFailed{Status: database.Status{SystemID: "s"}, Err: errors.New("timeout")}
 	for range maxFailedPolls - 1 {
 		n.expect("", unseen)
 	}

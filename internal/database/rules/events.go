@@ -19,6 +19,8 @@ type (
 	PollFailed struct {
 		database.Status
 		Err error
+		// InTime reports that the poll has failed before its timeout, so the server does not hang.
+		InTime bool
 	}
 	// DiskProbed is the result of ProbeDisk.
 	DiskProbed struct{ Err error }

@@ -55,8 +55,8 @@ func (s State) hasUnreadData() bool {
 
 // outageError returns why the primary has failed.
 func (s State) outageError() error {
-	if s.Polls.Failures > 0 && !s.Server.Unready.Any() { // it hung
-		return errNoResponse
+	if s.Polls.Failures > 0 && !s.Server.Unready.Any() {
+		return s.pollError()
 	}
 	return cmp.Or(s.Server.Unready.Err(), errors.New(s.Duty.Outage.Why)) // it may run, and refuse the daemon
 }
@@ -71,9 +71,17 @@ func (s State) downError() error {
 	case s.Wait.ServerFailed && s.Wait.Why != "":
 		return s.Wait.Err()
 	case s.Polls.Failures > 0:
-		return errNoResponse
+		return s.pollError()
 	}
 	return errors.New("the server does not run")
+}
+
+// pollError returns why the polls fail.
+func (s State) pollError() error {
+	if s.Polls.Error == "" {
+		return errNoResponse
+	}
+	return errors.New("the daemon could not query the server: " + s.Polls.Error)
 }
 
 // ReadHealth returns why clients of the alias for replicas should not read on this host, or nil.

@@ -27,6 +27,12 @@ func TestHealth(t *testing.T) {
 	if err := busy.Health(); !errors.Is(err, ErrMayBeBusy) { // otherwise a report of an outage would begin when the daemon gives up
 		t.Errorf("a server that may hang: %v", err)
 	}
+	for said, want := range map[string]string{"": "the server did not answer", "no log": "the daemon could not query the server: no log"} {
+		busy.Polls.Error = said
+		if err := withOutage(busy, "the server has ended").Health(); err.Error() != want {
+			t.Errorf("got %q, want %q", err, want)
+		}
+	}
 	down.Wait.ServerFailed, down.Wait.Why = true, "WRONGPASS" // it may run, and people read what it says
 	if err := down.Health(); err.Error() != down.Wait.Why {
 		t.Error(err)

@@ -1,6 +1,10 @@
 package rules
 
-import "murakumo/internal/database"
+import (
+	"errors"
+
+	"murakumo/internal/database"
+)
 
 // This file turns the polls of the local server into state.
 
@@ -10,7 +14,7 @@ func (s *step) polled(status database.Status) {
 		s.Process.PrimaryEndedAt = s.now
 	}
 	s.applyStatus(status)
-	s.Polls.Failures = 0
+	s.Polls.Failures, s.Polls.Error = 0, ""
 	s.Polls.Hangs = 0
 	s.Polls.PolledAt = s.now
 	s.trackTrail()
@@ -23,6 +27,9 @@ func (s *step) pollFailed(ev PollFailed) {
 		s.Wait.explainError(ev.Err)
 	}
 	s.Polls.Failures++
+	if s.Polls.Error = ""; ev.InTime && !errors.Is(ev.Err, database.ErrHung) {
+		s.Polls.Error = oneLine(ev.Err.Error())
+	}
 	s.countHang(ev.Err)
 	if s.Polls.Failures < maxFailedPolls {
 		return

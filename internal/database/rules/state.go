@@ -105,6 +105,8 @@ type PollState struct {
 	HasStatus bool
 	// Failures counts the polls in a row that have failed.
 	Failures int
+	// Error is that of the last one, if it has failed in time.
+	Error string
 	// Hangs counts the polls and halts in a row that have ended with [database.ErrHung].
 	Hangs int
 	// ServerWaitsForNoAcks reports that commits waited for no replica when the server last reported its

@@ -57,6 +57,7 @@ type pollEnded struct {
 	changes, groupChanges int
 	status                database.Status
 	err                   error
+	inTime                bool
 }
 
 // poll starts a poll, or requests one if the connection is busy.
@@ -71,6 +72,8 @@ func (e *executor) poll() {
 	result := pollEnded{changes: p.changes.snapshot(), groupChanges: p.groupChanges.snapshot()}
 	e.spawn(pollTimeout, func(ctx context.Context) {
 		result.status, result.err = e.Server.Poll(ctx)
+		deadline, _ := ctx.Deadline() // that of a socket can fire before the context ends
+		result.inTime = time.Now().Before(deadline)
 		e.post(result)
 	})
 }
@@ -82,7 +85,7 @@ func (e *executor) pollEnded(ev pollEnded) (_ rules.Event, isCurrent bool) {
 	isCurrent = ev.changes == p.changes.started
 	if ev.err != nil {
 		e.Log.Debug("database: cannot look at the server", "alias", e.Name, "error", ev.err)
-		return rules.PollFailed{Status: ev.status, Err: ev.err}, isCurrent
+		return rules.PollFailed{Status: ev.status, Err: ev.err, InTime: ev.inTime}, isCurrent
 	}
 	if ev.groupChanges != p.groupChanges.started {
 		ev.status.SyncGroup = database.UnknownSyncGroup
