@@ -2,7 +2,6 @@ package node
 
 import (
 	"net/netip"
-	"slices"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
@@ -24,11 +23,19 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 	c.observer.Apply(cfg)
 }
 
-// dutyProblems returns those of the duties, without the doubts that a client check has ended.
-func (c *Core) dutyProblems() []problem.Problem {
-	return slices.DeleteFunc(c.duties.Problems(), func(p problem.Problem) bool {
-		return p.Code == problem.UnitKeepsDying.Code && c.observer.Succeeds(p.Alias)
-	})
+// dutyProblems returns those of the duties. A client check that succeeds ends the doubt about a unit that runs
+// again, and proves that not all clients need one that does not run.
+func (c *Core) dutyProblems() (all []problem.Problem) {
+	for _, p := range c.duties.Problems() {
+		switch {
+		case p.Code == problem.UnitKeepsDying.Code && c.observer.Succeeds(p.Alias):
+			continue
+		case p.Code == problem.UnitDown.Code && c.observer.Succeeds(p.Alias):
+			p.Clients = problem.SomeClients
+		}
+		all = append(all, p)
+	}
+	return all
 }
 
 // mayHearUs reports whether the heartbeats of this host arrive at another one, or whether that one expects none.

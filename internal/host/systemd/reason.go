@@ -41,7 +41,7 @@ func (s status) reason() string {
 	case p.awaitsRestart():
 		return "its main process " + ending(waitCodes[p["ExecMainCode"]], p["ExecMainStatus"])
 	}
-	return "it was stopped"
+	return "it was stopped, or its program has ended with status 0" // systemd keeps nothing that tells them apart
 }
 
 // failure returns how a unit has failed, or which of its checks has kept it from starting, or "".

@@ -119,6 +119,22 @@ func TestUnitWorksAgainForTesters(t *testing.T) {
 	})
 }
 
+// TestUnitThatTestersDoNotNeed: a unit dies at each start, as a background worker can, and the client check still succeeds.
+func TestUnitThatTestersDoNotNeed(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		reloadClientCheck(t, c, goodCheck)
+		withoutStandbys(c)
+		began := time.Now()
+		if shown := crashLoop(t, c.Hosts[0], 300*time.Millisecond, 30); len(shown) != 1 || shown[availability.Degraded] == 0 {
+			t.Errorf("the states were %v", shown)
+		}
+		becomesUp(t, c, 4*time.Second)
+		time.Sleep(2 * time.Second)
+		wantWords(t, historySince(t, c.Hosts[2], began), "was degraded", "the unit server of mysql-server does not run on server-01", "!was down")
+		return c.Hosts[0]
+	})
+}
+
 // TestAddedUnitHasNotDied: its first start is no outage.
 func TestAddedUnitHasNotDied(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
