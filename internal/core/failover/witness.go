@@ -41,8 +41,11 @@ func (d *DutyDriver) testify(rule DutyRule, before, next DutyState, at Situation
 	}
 }
 
+// longSilence is a takeover-after that is a reason of its own for the length of an outage.
+const longSilence = 10 * time.Second
+
 // awaited returns what a takeover by this node waits for. That is nothing while another node
-// serves the alias or takes it over, and in the silence that takeover-after allows.
+// serves the alias or takes it over, and in the silence that a short takeover-after allows.
 func (d *dutyStep) awaited() cause.Cause {
 	_, served := d.find(d.serves)
 	switch {
@@ -73,6 +76,9 @@ func (d *dutyStep) awaited() cause.Cause {
 		return cause.WaitNeighbours
 	case d.KernelWait.Node.IsValid():
 		return cause.WaitKernel.By(d.KernelWait.Node)
+	}
+	if silent, found := d.silentOne(); found && d.isLate(silent) && !d.isGone(silent) && d.patience(silent) >= longSilence {
+		return cause.WaitSilence.By(silent.Owner)
 	}
 	return cause.Cause{}
 }

@@ -93,7 +93,8 @@ func (c *Commands) contacts(others map[catalog.Owner]hostFacts) roster.Contacts 
 		for _, other := range others {
 			heard = heard || other.missed == 0 && other.facts.Hears(m.Owner)
 		}
-		switch late := !life.Far && !life.Last.IsZero() && !c.Gossip.Hears(m.Owner); {
+		isUnheard := !c.Gossip.Hears(m.Owner) || time.Since(life.Last) > unheardAfter // takeover-after can be longer
+		switch late := !life.Far && !life.Last.IsZero() && isUnheard; {
 		case m.Owner == c.View().Self():
 		case heard && m.Status == catalog.Dead:
 			contacts[m.Owner] = roster.Deaf

@@ -90,14 +90,20 @@ func (s *story) nameKeptUntil(r Reason, silent span) time.Time {
 // can say that it served them, but a host does not notice that it is cut off.
 func (t *timeline) addDoubts(in *Incident, stories []*story) {
 	for _, host := range in.absent {
-		var aliases, hostless []string
+		var aliases, hostless, shared []string
 		for _, s := range selected(stories, func(s *story) bool { return s.ledClientsTo(host, in.span) }) {
 			if aliases = append(aliases, s.alias); s.dutiless && !s.hasOtherHost(host, in.span) {
 				hostless = append(hostless, s.alias)
+			} else if s.dutiless {
+				shared = append(shared, s.alias)
 			}
 		}
 		isLoss := func(e *Event) bool { return e.is(journal.Lost) && e.Entry.Peer == host }
-		if lost := last(during(t.events[""], in.span), isLoss); lost != nil && hostless != nil {
+		lost := last(during(t.events[""], in.span), isLoss)
+		if lost != nil && shared != nil {
+			in.Again = append(in.Again, fmt.Sprintf("Until %s, DNS on %s still had the address of %s for %s", t.clock(lost.Time), lost.Name, t.name(host), brief(shared)))
+		}
+		if lost != nil && hostless != nil {
 			in.Again = append(in.Again, fmt.Sprintf("From %s on, DNS on %s had no address for %s", t.clock(lost.Time), lost.Name, brief(hostless)))
 		}
 		if aliases != nil {

@@ -12,6 +12,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/testkit/needs"
@@ -180,6 +181,31 @@ func TestDutyRestart(t *testing.T) {
 			return c.Hosts[0]
 		})
 	}
+}
+
+// TestLongTakeoverAfter: the reports blame no firewall for a dead host, and say why the outage was so long.
+func TestLongTakeoverAfter(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		for _, h := range c.Hosts {
+			h.Edit(func(cfg *config.Config) { cfg.Duties[0].TakeoverAfter = 25 * time.Second })
+			if err := h.Reload(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Minute)
+		began := time.Now()
+		c.Hosts[0].Kill()
+		for range 30 {
+			time.Sleep(time.Second)
+			for _, f := range c.Hosts[1].Core().Problems(t.Context()) {
+				if f.Code == problem.Unheard.Code {
+					t.Errorf("after %v: %v", time.Since(began), f.Code)
+				}
+			}
+		}
+		wantWords(t, historySince(t, c.Hosts[1], began.Add(-5*time.Second)), "was down for 25 s", "server-02 waited 25 s for a heartbeat of server-01, as long as takeover-after says")
+		return c.Hosts[1]
+	})
 }
 
 // TestDutyShorterTakeover: takeover-after is shortened on one host after the other, and nothing moves. Heartbeats of the
