@@ -187,6 +187,12 @@ var (
 		Title: "the listener {listener} on {host} has no backend that works", Reason: "{detail}",
 		Remedy: "{repair}" + seeProxies,
 	})
+	OnlyBackups = Define[Backends](Row{
+		Code: "only-backups", Kind: KindListener, Severity: Warning, Clients: SomeClients, Spread: Shared, After: settling,
+		Explains: []Code{BackendOut.Code, BackendUnresolved.Code}, OwnListener: true,
+		Title: "the listener {listener} on {host} sends all clients to a backup", Reason: "{detail}",
+		Remedy: "{repair}" + seeProxies,
+	})
 	BackendOut = Define[Backend](Row{
 		Code: "backend-out", Kind: KindListener, Severity: Info, Spread: Shared, After: 10 * time.Second,
 		Title: "the backend {backend} of the listener {listener} on {host} gets no clients", Reason: "{detail}",

@@ -756,6 +756,9 @@ func TestOneFamily(t *testing.T) {
 		if why, _ := m.Unreachable(both); why != "" {
 			t.Errorf("it does not take over: %s", why)
 		}
+		if why := m.LackingFamily(both); !strings.Contains(why, "2001:db8::100") || m.LackingFamily(both[:1]) != "" {
+			t.Errorf("what it lacks: %q", why)
+		}
 		for _, vips := range [][]config.VIP{both[1:], {both[0], virtual("10.9.9.9/24")}} {
 			if why, _ := m.Unreachable(vips); why == "" {
 				t.Errorf("clients reach %v", vips)

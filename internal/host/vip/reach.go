@@ -33,6 +33,20 @@ func (m *Manager) Unreachable(vips []config.VIP) (why string, since time.Time) {
 	return "", time.Time{}
 }
 
+// LackingFamily returns why this machine can have only those of some virtual IPs that are of one family; "": it is not so.
+func (m *Manager) LackingFamily(vips []config.VIP) string {
+	for _, v := range vips {
+		if !slices.ContainsFunc(vips, func(o config.VIP) bool { return !sameFamily(o, v) }) {
+			return ""
+		}
+		if view := m.view.present(); view.isOfMissingFamily(v, vips) {
+			why, _ := view.problem(v)
+			return why
+		}
+	}
+	return ""
+}
+
 // isOfMissingFamily reports whether this machine has no place for any virtual IP of this family, and one that works for the other family.
 func (view *machineView) isOfMissingFamily(v config.VIP, of []config.VIP) bool {
 	others := false

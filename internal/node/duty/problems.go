@@ -86,6 +86,11 @@ func (x *Duty) problems() []problem.Problem {
 	if e, is := x.otherAliasWithVIP(); is {
 		all = append(all, problem.VIPInUse.With(problem.VIPOf{Alias: x.name, VIP: e.Addr, Owner: e.Name}))
 	}
+	if _, duty, _ := x.Records.Service(x.name); duty != catalog.DutyActive { // on the active host, the address is missing
+		if why := x.VIPs.LackingFamily(cfg.VIPs); why != "" {
+			all = append(all, problem.FamilyLacking.With(problem.AliasDetail{Alias: x.name, Detail: why}))
+		}
+	}
 	if holder := x.network().holder; holder != "" {
 		all = append(all, problem.VIPOccupied.With(problem.AliasDetail{Alias: x.name, Detail: holder}))
 	}

@@ -35,7 +35,7 @@ var waysOut = map[problem.Code]string{
 	problem.Drained.Code:  "To end the outage, run on {host}: mrkmctl undrain{argument}",
 	problem.Frozen.Code:   "To end the outage, run on any host: mrkmctl unfreeze{argument}",
 	problem.Paused.Code:   "To end the outage, if nobody works on the servers: mrkmctl resume {alias}",
-	problem.HeldBack.Code: "To end the outage now: mrkmctl move {alias}",
+	problem.HeldBack.Code: "If the service works on another host by now, this ends the outage: mrkmctl move {alias}",
 }
 
 // noteReasons makes each fault a reason of an outage that keeps a host from ending it.

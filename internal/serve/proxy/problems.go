@@ -83,10 +83,10 @@ func (s *service) hasBackend() bool {
 	})
 }
 
-// backendProblems returns the backends that get no clients, and one more problem if no backend is left.
-// That one explains the others. They go on meanwhile, so none seems to be over.
+// backendProblems returns the backends that get no clients, and one more problem if no backend is left, or only
+// a backup. That one explains the others. They go on meanwhile, so none seems to be over.
 func (s *service) backendProblems() (all []problem.Problem) {
-	cfg, works := s.cfg.Load(), false
+	cfg, works, backupWorks := s.cfg.Load(), false, false
 	var reasons, repairs []string // a backend that has failed is repaired first
 	var failure error             // of that backend
 	add := func(row problem.Typed[problem.Backend], b problem.Backend, err error) {
@@ -101,7 +101,7 @@ func (s *service) backendProblems() (all []problem.Problem) {
 			reasons = append(reasons, b.Addr.String()+": it has weight 0")
 			repairs = append(repairs, fmt.Sprintf("Give the backend %v a weight: it has weight 0.", b.Addr))
 		case state.Status == "up" && !state.OnTrial:
-			works = true
+			works, backupWorks = works || !state.Backup, backupWorks || state.Backup
 		default:
 			why, repair := state.Why, repairOf(b, state)
 			if lookup := unresolved[state.Name]; lookup != "" { // the address can be out of date
@@ -121,7 +121,7 @@ func (s *service) backendProblems() (all []problem.Problem) {
 		}
 	}
 	switch more := len(reasons) - maxReasons; {
-	case works:
+	case works, backupWorks && len(all) == 0: // the others are out on purpose
 		return all
 	case len(reasons) == 0 && cfg.To.Name == "":
 		return nil // the first lookup after a reload runs
@@ -131,9 +131,12 @@ func (s *service) backendProblems() (all []problem.Problem) {
 	case more > 0:
 		reasons = append(reasons[:maxReasons], fmt.Sprintf("and %d more", more))
 	}
-	return slices.Insert(all, 0, problem.NoBackend.With(problem.Backends{
-		Listener: s.name, Address: cfg.Listen.Addr(), To: cfg.To.Name, Detail: strings.Join(reasons, "; "), Repair: repairs[0],
-		Since: s.pool.OutSince(),
+	row, since := problem.NoBackend, s.pool.OutSince()
+	if backupWorks {
+		row, since = problem.OnlyBackups, latestFailure
+	}
+	return slices.Insert(all, 0, row.With(problem.Backends{
+		Listener: s.name, Address: cfg.Listen.Addr(), To: cfg.To.Name, Detail: strings.Join(reasons, "; "), Repair: repairs[0], Since: since,
 	}).AfterConnect(failure))
 }
 

@@ -63,6 +63,23 @@ func TestListenerProblems(t *testing.T) {
 	})
 }
 
+// TestOnlyBackups: a backup may be a page that only apologises, so it is news when it gets all clients.
+func TestOnlyBackups(t *testing.T) {
+	s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+	s.populate()
+	withBackup := func(weight int) {
+		all := endpoints(weight, 1)
+		all[1].Backup = 1
+		s.pool.Update(all)
+	}
+	withBackup(1)
+	problemtest.Want(t, s.problems)
+	s.pool.SetHealth(s.pool.Backends()[0], errors.New("stopped"))
+	problemtest.Want(t, s.problems, "only-backups stopped", "backend-out stopped")
+	withBackup(0) // on purpose
+	problemtest.Want(t, s.problems)
+}
+
 // TestSessionsCut: a full UDP listener ends its idlest session. That is a problem only if the client waits for a reply.
 func TestSessionsCut(t *testing.T) {
 	for _, c := range []struct {

@@ -142,6 +142,9 @@ func (a *addresses) Has(netip.Addr) bool {
 	return !a.host.Foreign
 }
 
+// LackingFamily reports that the host can have all addresses.
+func (a *addresses) LackingFamily([]config.VIP) string { return "" }
+
 // Unreachable reports that the host's link is down, or only that of the VIP.
 func (a *addresses) Unreachable([]config.VIP) (why string, since time.Time) {
 	a.host.mu.Lock()
