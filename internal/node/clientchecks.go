@@ -2,6 +2,8 @@ package node
 
 import (
 	"net/netip"
+	"slices"
+	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
@@ -32,6 +34,8 @@ func (c *Core) dutyProblems() (all []problem.Problem) {
 			continue
 		case p.Code == problem.UnitDown.Code && c.observer.Succeeds(p.Alias):
 			p.Clients = problem.SomeClients
+		case p.Code == problem.UnitDown.Code: // the outage is not older than the last success
+			p.Since = slices.MaxFunc([]time.Time{p.Since, c.observer.FailingSince(p.Alias)}, time.Time.Compare)
 		}
 		all = append(all, p)
 	}

@@ -128,7 +128,7 @@ var (
 	WaitOrder      = define("wait-order", "the end of an order: {detail}")
 	WaitHealth     = define("wait-health", "its own service to become healthy")
 	WaitObstacle   = define("wait-obstacle", "the end of an obstacle: {detail}")
-	WaitSilence    = define("wait-silence", "a heartbeat of {node}, as long as takeover-after says")
+	WaitSilence    = define("wait-silence", "the rest of takeover-after, which is {detail} from the last heartbeat of {node}")
 	WaitKernel     = define("wait-kernel", "the daemon on {node}, whose host still accepted connections")
 	WaitNeighbours = define("wait-neighbours", "the virtual IP to be free on the network")
 	WaitLease      = define("wait-lease", "the lease")

@@ -220,7 +220,9 @@ type hearing struct {
 	Met       time.Time
 	Started   time.Time // of the first step
 	WasFrozen bool
-	Thawed    time.Time // when the last freeze ended; zero: there was none
+	// Thawed is when the last freeze ended, zero if there was none, and ActiveAtThaw who had the duty then.
+	Thawed       time.Time
+	ActiveAtThaw catalog.Owner
 	// Highest is the highest transition number of others. An alias that was removed from its node can return with it.
 	Highest uint64
 	// Deaf has the candidates that do not hear us, and since when.

@@ -78,7 +78,7 @@ func (d *dutyStep) awaited() cause.Cause {
 		return cause.WaitKernel.By(d.KernelWait.Node)
 	}
 	if silent, found := d.silentOne(); found && d.isLate(silent) && !d.isGone(silent) && d.patience(silent) >= longSilence {
-		return cause.WaitSilence.By(silent.Owner)
+		return cause.WaitSilence.By(silent.Owner).With(max(d.rule.TakeoverAfter, silent.TakeoverAfter).String())
 	}
 	return cause.Cause{}
 }

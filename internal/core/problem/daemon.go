@@ -59,7 +59,7 @@ var (
 		Remedy: "Look there at the interface: ip addr. The daemon tries again. To let another host serve: mrkmctl move {alias}",
 	})
 	FamilyLacking = Define[AliasDetail](Row{
-		Code: "family-lacking", Kind: KindConfiguration, Severity: Warning, Effect: Doubts, After: settling,
+		Code: "family-lacking", Kind: KindConfiguration, Severity: Warning, After: settling,
 		Title: "{host} would serve {alias} only by IPv4, or only by IPv6", Reason: "{detail}",
 		Remedy: "Look there at the addresses of the interface, and at disable_ipv6: ip addr. That host still takes over, with the other addresses.",
 	})

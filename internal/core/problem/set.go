@@ -57,12 +57,9 @@ func (r raised) counts(now time.Time) bool {
 }
 
 // clients are those of a service, of a listener or of the resolver.
-type clients struct {
-	kind            Kind
-	alias, listener string
-}
+type clients struct{ alias, listener string }
 
-func (r raised) clients() clients { return clients{r.Kind, r.Alias, r.Arguments["listener"]} }
+func (r raised) clients() clients { return clients{r.Alias, r.Arguments["listener"]} }
 
 // Clear removes a problem. Only its alias and the arguments in its title count.
 func (s *Set) Clear(p Problem) {

@@ -27,12 +27,6 @@ func TestHealth(t *testing.T) {
 	if err := busy.Health(); !errors.Is(err, ErrMayBeBusy) { // otherwise a report of an outage would begin when the daemon gives up
 		t.Errorf("a server that may hang: %v", err)
 	}
-	for said, want := range map[string]string{"": "the server did not answer", "no log": "the daemon could not query the server: no log"} {
-		busy.Polls.Error = said
-		if err := withOutage(busy, "the server has ended").Health(); err.Error() != want {
-			t.Errorf("got %q, want %q", err, want)
-		}
-	}
 	down.Wait.ServerFailed, down.Wait.Why = true, "WRONGPASS" // it may run, and people read what it says
 	if err := down.Health(); err.Error() != down.Wait.Why {
 		t.Error(err)
@@ -62,4 +56,20 @@ func TestHealthOfUnreadData(t *testing.T) {
 func withOutage(s State, why string) State {
 	s.Duty.Outage = Outage{Since: time.Unix(1e9, 0), Why: why}
 	return s
+}
+
+// A server that refuses the queries of the daemon is not called silent.
+func TestHealthAfterFailedPolls(t *testing.T) {
+	for want, failed := range map[string]PollFailed{
+		"the daemon could not query the server: no log": {Err: errors.New("no log"), InTime: true},
+		"the server did not answer":                     {Err: errors.New("i/o timeout")},
+	} {
+		n := primaryOf(t)
+		for range maxFailedPolls {
+			n.step(failed)
+		}
+		if err := n.Health(); err == nil || err.Error() != want {
+			t.Errorf("got %q, want %q", err, want)
+		}
+	}
 }

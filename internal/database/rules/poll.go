@@ -27,7 +27,8 @@ func (s *step) pollFailed(ev PollFailed) {
 		s.Wait.explainError(ev.Err)
 	}
 	s.Polls.Failures++
-	if s.Polls.Error = ""; ev.InTime && !errors.Is(ev.Err, database.ErrHung) {
+	s.Polls.Error = ""
+	if ev.InTime && !errors.Is(ev.Err, database.ErrHung) {
 		s.Polls.Error = oneLine(ev.Err.Error())
 	}
 	s.countHang(ev.Err)

@@ -33,13 +33,14 @@ func (m *Manager) Unreachable(vips []config.VIP) (why string, since time.Time) {
 	return "", time.Time{}
 }
 
-// LackingFamily returns why this machine can have only those of some virtual IPs that are of one family; "": it is not so.
+// LackingFamily returns why this machine could add only the virtual IPs of IPv4, or only those of IPv6; "": that is not so.
 func (m *Manager) LackingFamily(vips []config.VIP) string {
+	if !slices.ContainsFunc(vips, func(v config.VIP) bool { return !sameFamily(v, vips[0]) }) {
+		return ""
+	}
+	view := m.view.present()
 	for _, v := range vips {
-		if !slices.ContainsFunc(vips, func(o config.VIP) bool { return !sameFamily(o, v) }) {
-			return ""
-		}
-		if view := m.view.present(); view.isOfMissingFamily(v, vips) {
+		if view.isOfMissingFamily(v, vips) {
 			why, _ := view.problem(v)
 			return why
 		}

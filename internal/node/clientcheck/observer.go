@@ -98,6 +98,20 @@ func (o *Observer) Succeeds(alias string) bool {
 	return false
 }
 
+// FailingSince returns since when no tester gets the service of an alias from this host; zero: none says so.
+func (o *Observer) FailingSince(alias string) (since time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if w := o.watches[alias]; w != nil {
+		for _, r := range w.replies {
+			if began := r.at.Add(-r.FailingFor); r.Failures > 0 && began.After(since) {
+				since = began
+			}
+		}
+	}
+	return since
+}
+
 // expectation is what clients should get from this host, by all that the host knows.
 type expectation uint8
 

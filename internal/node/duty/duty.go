@@ -308,7 +308,7 @@ func (x *Duty) describe(at *failover.Situation) (hold cause.Order) {
 	if asksNeighbours(cfg) {
 		at.Probe = x.VIPs.Neighbours(x.name, cfg.VIPs)
 	}
-	if seen := (network{at.Unreachable, at.Probe.Holder}); seen != x.network() {
+	if seen := (network{at.Unreachable, x.VIPs.LackingFamily(cfg.VIPs), at.Probe.Holder}); seen != x.network() {
 		x.seen.Store(seen)
 	}
 

@@ -57,9 +57,9 @@ func (d *Duties) Problems() (all []problem.Problem) {
 	return all
 }
 
-// network is what the latest step of a duty knew of its virtual IPs: why clients do not reach them,
-// and which machine has them. To ask the kernel again would take a lock that a failover needs.
-type network struct{ link, holder string }
+// network is what the latest step of a duty knew of its virtual IPs: why clients do not reach them, or those of
+// one family, and which machine has them. To ask the kernel again would take a lock that a failover needs.
+type network struct{ link, family, holder string }
 
 func (x *Duty) network() network {
 	n, _ := x.seen.Load().(network)
@@ -86,10 +86,9 @@ func (x *Duty) problems() []problem.Problem {
 	if e, is := x.otherAliasWithVIP(); is {
 		all = append(all, problem.VIPInUse.With(problem.VIPOf{Alias: x.name, VIP: e.Addr, Owner: e.Name}))
 	}
-	if _, duty, _ := x.Records.Service(x.name); duty != catalog.DutyActive { // on the active host, the address is missing
-		if why := x.VIPs.LackingFamily(cfg.VIPs); why != "" {
-			all = append(all, problem.FamilyLacking.With(problem.AliasDetail{Alias: x.name, Detail: why}))
-		}
+	health, duty, _ := x.Records.Service(x.name)
+	if why := x.network().family; why != "" && duty != catalog.DutyActive { // on the active host, the address is missing
+		all = append(all, problem.FamilyLacking.With(problem.AliasDetail{Alias: x.name, Detail: why}))
 	}
 	if holder := x.network().holder; holder != "" {
 		all = append(all, problem.VIPOccupied.With(problem.AliasDetail{Alias: x.name, Detail: holder}))
@@ -106,7 +105,7 @@ func (x *Duty) problems() []problem.Problem {
 		}
 		all = append(all, problem.HookRuns.With(hook))
 	}
-	if health, duty, _ := x.Records.Service(x.name); x.isHeld.Load() && health == failover.Unhealthy && duty == catalog.DutyActive {
+	if x.isHeld.Load() && health == failover.Unhealthy && duty == catalog.DutyActive {
 		all = append(all, problem.HeldBack.With(problem.OfAlias{Alias: x.name}))
 	}
 	if x.db != nil {

@@ -33,7 +33,7 @@ type Look struct {
 // States turns the looks of a host into the entries [State]. The zero value has had no look.
 type States struct {
 	latest map[availability.Subject]noted
-	known  map[problem.Key]bool // the problems of the latest look
+	known  map[problem.Key]time.Time // the problems of the latest look, with their beginnings
 	// servedHere is that of the latest look.
 	servedHere map[string]bool
 	// ended has the latest outage of each service that a problem of this host has caused.
@@ -118,9 +118,9 @@ func (s *States) Update(look Look) []Entry {
 			changes = append(changes, change{Subject: subject, noted: noted{condition: gone, changed: look.Time}})
 		}
 	}
-	s.latest, s.known, s.servedHere = next, map[problem.Key]bool{}, look.ServedHere
+	s.latest, s.known, s.servedHere = next, map[problem.Key]time.Time{}, look.ServedHere
 	for _, p := range look.Problems {
-		s.known[p.Key()] = true
+		s.known[p.Key()] = p.Since
 	}
 	return entriesOf(changes, look)
 }
@@ -169,7 +169,7 @@ func (s *States) newFailure(standing availability.Standing, look Look) (since ti
 		return since, false
 	}
 	for _, p := range look.Problems {
-		if p.Code == problem.CheckFails.Code && p.Alias == standing.Name && !s.known[p.Key()] {
+		if _, isKnown := s.known[p.Key()]; p.Code == problem.CheckFails.Code && p.Alias == standing.Name && !isKnown {
 			return p.Since, true
 		}
 	}
@@ -183,7 +183,9 @@ func (s *States) newFailure(standing availability.Standing, look Look) (since ti
 func (s *States) date(standing availability.Standing, cause problem.Problem, now time.Time) time.Time {
 	before := s.latest[standing.Subject]
 	endsOutage := before.state == availability.Down && !before.vacant && standing.State == availability.Degraded
-	if standing.Since.IsZero() || standing.Since.After(now) || s.known[cause.Key()] || endsOutage {
+	began, isKnown := s.known[cause.Key()]
+	isOld := isKnown && !cause.Since.After(began) // one that has become worse can have a later beginning
+	if standing.Since.IsZero() || standing.Since.After(now) || isOld || endsOutage {
 		return now
 	}
 	first := before.changed

@@ -205,11 +205,8 @@ func (s *story) delays(o *outage) (all []Reason) {
 	}
 	anyTaker := o.next != nil && takers[o.next.node] && o.next.node != o.reasons[0].Node
 	for _, e := range during(s.timeline.events[s.alias], span{o.from, o.to.Add(together)}) {
-		waited := e.lasted()
-		if e.Entry.Cause.Is(cause.WaitSilence) { // a host notes that wait when half of it is over
-			waited.from = waited.from.Add(-waited.length(s.now))
-		}
-		switch waited = waited.within(o.span); {
+		waited := e.lasted().within(o.span)
+		switch {
 		case e.isFailure() && o.has(e.Time):
 			all = append(all, failureOf(e))
 		case e.is(journal.HookEnded) && e.Entry.Status == "active" && waited.length(s.now) >= slowHook:

@@ -134,6 +134,9 @@ func TestOutageFoundAfterDegradation(t *testing.T) {
 	d.look(states, 120, 95, availability.Down, problem.Unreached)
 	d.note(130, availability.Service, "up", "db")
 	wantUptime(t, d.history(), "db", upDownUnknown{970, 30, 0})
+	if all := d.Entries(""); all[len(all)-2].Unnoticed != 10 {
+		t.Errorf("the second outage does not begin with the end of the first one: %+v", all[len(all)-2])
+	}
 }
 
 // look notes what a daemon finds at a time: db has had a state since another time, with a problem.

@@ -94,6 +94,7 @@ func (s *service) backendProblems() (all []problem.Problem) {
 		all, reasons = append(all, row.With(b).AfterConnect(err)), append(reasons, b.Backend+": "+b.Detail)
 	}
 	var latestFailure time.Time
+	var failedOthers []time.Time // since when those that are no backups fail
 	unresolved := s.unresolvedBackends(cfg)
 	for _, b := range s.pool.Backends() {
 		switch state := s.pool.State(b); {
@@ -101,7 +102,7 @@ func (s *service) backendProblems() (all []problem.Problem) {
 			reasons = append(reasons, b.Addr.String()+": it has weight 0")
 			repairs = append(repairs, fmt.Sprintf("Give the backend %v a weight: it has weight 0.", b.Addr))
 		case state.Status == "up" && !state.OnTrial:
-			works, backupWorks = works || !state.Backup, backupWorks || state.Backup
+			works, backupWorks = works || !state.Backup, backupWorks || state.Backup && state.Eligible
 		default:
 			why, repair := state.Why, repairOf(b, state)
 			if lookup := unresolved[state.Name]; lookup != "" { // the address can be out of date
@@ -109,6 +110,9 @@ func (s *service) backendProblems() (all []problem.Problem) {
 				repair = fmt.Sprintf("Correct the name of the backend %s, or its DNS record: it no longer resolves, and its last address %v fails.", state.Name, b.Addr)
 			}
 			add(problem.BackendOut, problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: why, Since: state.FailingSince}, state.failure)
+			if !state.Backup {
+				failedOthers = append(failedOthers, state.FailingSince)
+			}
 			if !state.FailingSince.Before(latestFailure) { // that one has served last
 				repairs, failure, latestFailure = slices.Insert(repairs, 0, repair), state.failure, state.FailingSince
 			}
@@ -116,12 +120,15 @@ func (s *service) backendProblems() (all []problem.Problem) {
 	}
 	for _, b := range cfg.Backends {
 		if why := unresolved[b.HostPort()]; why != "" {
+			if !b.Backup {
+				failedOthers = append(failedOthers, time.Time{})
+			}
 			add(problem.BackendUnresolved, problem.Backend{Backend: b.HostPort(), Detail: why}, nil)
 			repairs = append(repairs, fmt.Sprintf("Correct the name of the backend %s, or repair the DNS server that this host asks: it does not resolve.", b.HostPort()))
 		}
 	}
 	switch more := len(reasons) - maxReasons; {
-	case works, backupWorks && len(all) == 0: // the others are out on purpose
+	case works, backupWorks && failedOthers == nil: // they are out on purpose
 		return all
 	case len(reasons) == 0 && cfg.To.Name == "":
 		return nil // the first lookup after a reload runs
@@ -133,7 +140,7 @@ func (s *service) backendProblems() (all []problem.Problem) {
 	}
 	row, since := problem.NoBackend, s.pool.OutSince()
 	if backupWorks {
-		row, since = problem.OnlyBackups, latestFailure
+		row, since = problem.OnlyBackups, slices.MaxFunc(failedOthers, time.Time.Compare)
 	}
 	return slices.Insert(all, 0, row.With(problem.Backends{
 		Listener: s.name, Address: cfg.Listen.Addr(), To: cfg.To.Name, Detail: strings.Join(reasons, "; "), Repair: repairs[0], Since: since,

@@ -78,6 +78,15 @@ func TestOnlyBackups(t *testing.T) {
 	problemtest.Want(t, s.problems, "only-backups stopped", "backend-out stopped")
 	withBackup(0) // on purpose
 	problemtest.Want(t, s.problems)
+
+	// A backend that passes its check keeps the backup out, also while it refuses all clients.
+	all := endpoints(1, 1)
+	all[0].Checked, all[1].Backup = true, 1
+	s.pool.Update(all)
+	first := s.pool.Backends()[0]
+	s.pool.SetHealth(first, nil)
+	s.pool.Failed(first, time.Now(), time.Now(), syscall.ECONNREFUSED)
+	problemtest.Want(t, s.problems, "no-backend refused", "backend-out refused")
 }
 
 // TestSessionsCut: a full UDP listener ends its idlest session. That is a problem only if the client waits for a reply.

@@ -133,6 +133,7 @@ type Host struct {
 	journal *journal.Journal
 	// hearQuestion is set while the daemon offers its VIP to a host that asks for it.
 	hearQuestion atomic.Pointer[func()]
+	lacksIPv6    atomic.Bool
 
 	mu     sync.Mutex    // guards all below
 	broken bool          // its health check fails

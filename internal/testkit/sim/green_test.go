@@ -37,6 +37,19 @@ func whyText(t *testing.T, h *sim.Host) string {
 	return answer.Text(time.Now())
 }
 
+// TestStandbyWithoutIPv6: that is a warning before the failover, and changes no order.
+func TestStandbyWithoutIPv6(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[1].SwitchOffIPv6()
+		if err := c.Hosts[1].Reload(); err != nil { // a real host wakes its duties when an address changes
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		wantWords(t, whyText(t, c.Hosts[2]), "server-02 would serve mysql-server only by IPv4, or only by IPv6", "server-02 would take over")
+		return c.Hosts[0]
+	})
+}
+
 // TestDamagedVoter: --why and --arbiter agree that no host could take over, and the remedy works.
 func TestDamagedVoter(t *testing.T) {
 	exclusive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {

@@ -135,6 +135,24 @@ func TestUnitThatTestersDoNotNeed(t *testing.T) {
 	})
 }
 
+// TestUnitThatTestersNeedLater: the outage begins when the client check fails, not with the death of the unit, nor when that is noticed.
+func TestUnitThatTestersNeedLater(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		reloadClientCheck(t, c, goodCheck)
+		withoutStandbys(c)
+		crashLoop(t, c.Hosts[0], 300*time.Millisecond, 15)
+		blockAt(c, c.Hosts[0], sim.Dropped)
+		began := time.Now()
+		crashLoop(t, c.Hosts[0], 300*time.Millisecond, 15)
+		blockAt(c, nil, sim.Dropped)
+		ended := time.Now()
+		becomesUp(t, c, 6*time.Second)
+		time.Sleep(2 * time.Second)
+		wantWords(t, wantPeriod(t, c.Hosts[2], availability.Down, began, ended), "1 outage")
+		return c.Hosts[0]
+	})
+}
+
 // TestAddedUnitHasNotDied: its first start is no outage.
 func TestAddedUnitHasNotDied(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {

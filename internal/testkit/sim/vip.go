@@ -142,8 +142,16 @@ func (a *addresses) Has(netip.Addr) bool {
 	return !a.host.Foreign
 }
 
-// LackingFamily reports that the host can have all addresses.
-func (a *addresses) LackingFamily([]config.VIP) string { return "" }
+// SwitchOffIPv6 makes the host report that it lacks that family. Its addresses work as before.
+func (h *Host) SwitchOffIPv6() { h.lacksIPv6.Store(true) }
+
+// LackingFamily reports that IPv6 is switched off.
+func (a *addresses) LackingFamily([]config.VIP) string {
+	if a.host.lacksIPv6.Load() {
+		return "IPv6 is switched off"
+	}
+	return ""
+}
 
 // Unreachable reports that the host's link is down, or only that of the VIP.
 func (a *addresses) Unreachable([]config.VIP) (why string, since time.Time) {
