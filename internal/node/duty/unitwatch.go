@@ -3,6 +3,7 @@ package duty
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -59,6 +60,7 @@ func (u *units) watch(ctx context.Context) error {
 func (u *units) examine(ctx context.Context, names []string) time.Duration {
 	u.mu.Lock()
 	works, obstacle := u.works, u.missing()
+	names = slices.Concat(names, u.displaced())
 	u.mu.Unlock()
 	began := time.Now()
 	asking, cancel := context.WithTimeout(ctx, showPatience)
@@ -91,11 +93,19 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 // isSeenAtRest reports whether the daemon has neither started nor stopped a unit since before the latest look. The caller holds mu.
 func (u *units) isSeenAtRest() bool { return !u.working && u.shownAfter == u.works }
 
+// displaced returns the units that had to run at the latest look, and that the file no longer has. The caller holds mu.
+func (u *units) displaced() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(u.restarts)), u.isListed)
+}
+
+func (u *units) isListed(unit string) bool { return slices.Contains(u.cfg.Load().Units, unit) }
+
 // expected returns the units that have to run. A mistake in a new file must not stop a service that works: as
-// long as one of its units cannot start, only those count that have run. The caller holds mu.
+// long as one of its units cannot start, only those count that have run, also one that a typo has displaced.
+// The caller holds mu.
 func (u *units) expected() []systemd.Unit {
 	if u.missing() == "" {
-		return u.shown
+		return u.present()
 	}
 	started := u.Started.Of(u.name).Names
 	return slices.DeleteFunc(slices.Clone(u.shown), func(unit systemd.Unit) bool {
@@ -128,7 +138,7 @@ func (u *units) judge(expected []systemd.Unit, asked time.Time) {
 		if u.down = new(u.about(unit.Name, reason, time.Now())); was != nil {
 			u.down.Since = was.Since
 		}
-		if unit.State != systemd.Changing {
+		if unit.State != systemd.Changing && u.isListed(unit.Name) { // a start would fail at the typo
 			if isAdded := before != nil && !known; !isAdded { // by a reload: it has not run yet
 				u.lives.Died(*u.down, asked)
 			}
@@ -150,7 +160,11 @@ func (u *units) harm() problem.Problem {
 	case u.lives.IsDown():
 		return problem.UnitDown.With(u.lives.Death())
 	case u.down != nil:
-		return problem.UnitDown.With(*u.down)
+		down := problem.UnitDown.With(*u.down)
+		if !u.isListed(u.down.Unit) {
+			down.Remedy = "It is not started again, because the file no longer has it. Correct units there, then run systemctl reload murakumo."
+		}
+		return down
 	case u.lives.IsLooping():
 		return problem.UnitKeepsDying.With(u.about(u.lives.Death().Unit, "", time.Time{}))
 	}
@@ -195,8 +209,7 @@ func (u *units) orderStops(ctx context.Context, orders map[string]orderAttempt) 
 
 // present returns the units that were seen, without those that a reload has removed. The caller holds mu.
 func (u *units) present() []systemd.Unit {
-	names := u.cfg.Load().Units
-	return slices.DeleteFunc(slices.Clone(u.shown), func(unit systemd.Unit) bool { return !slices.Contains(names, unit.Name) })
+	return slices.DeleteFunc(slices.Clone(u.shown), func(unit systemd.Unit) bool { return !u.isListed(unit.Name) })
 }
 
 // missing returns which unit cannot start here, "" if none is known. The caller holds mu.

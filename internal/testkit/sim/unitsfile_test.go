@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
 	"murakumo/internal/host/systemd"
 	"murakumo/internal/testkit/sim"
 )
@@ -85,6 +86,29 @@ func TestUnitsWithTypo(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestUnitDiesAfterTypo: a new file has a typo in the place of a unit, which dies then. That is an outage, and the repair invents no death.
+func TestUnitDiesAfterTypo(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		h := c.Hosts[0]
+		reload := func(last string) {
+			h.Edit(func(cfg *config.Config) { cfg.Duties[0].Units = []string{"disk", "mount", last} })
+			rereads["reload"](t, h)
+			time.Sleep(10 * time.Second)
+		}
+		h.EditUnit("sever", func(u *sim.Unit) { u.Missing, u.StartFails = "it is not installed", "it is not installed" })
+		time.Sleep(5 * time.Second)
+		reload("sever")
+		h.EditUnit("server", kill)
+		began := time.Now()
+		time.Sleep(20 * time.Second)
+		wantInWhy(t, c.Hosts[1], "is DOWN", "the unit server of "+sim.Service+" does not run on server-01", "the file no longer has it")
+		ended := time.Now()
+		reload("server")
+		wantWords(t, wantPeriod(t, c.Hosts[1], availability.Down, began, ended), "1 outage", "!a unit has ended: sever")
+		return h
+	})
 }
 
 // TestUnitsDiffer: a standby that would start fewer units, or none, is a problem while all works.
