@@ -98,16 +98,18 @@ func (r *randomRound) healLimit() time.Duration {
 	return healWithin
 }
 
-// hidesFromClient reports whether a takeover happened while the client had no candidate beside it. A host that another fault
-// has plugged out comes back on the other side.
+// hidesFromClient reports whether a takeover happened while one side had a client and no candidate. A host that another fault
+// has plugged out comes back on the side of the other client.
 func (m *mishap) hidesFromClient(c addressChange, all []*mishap) bool {
-	isWitness := func(h *mixedHost) bool {
+	isBeside := func(candidate int) bool {
 		hasMoved := func(o *mishap) bool {
-			return o != m && o.network && o.host == h && o.overlaps(m) && o.began.Before(c.at)
+			return o != m && o.network && o.host.number == candidate && o.overlaps(m) && o.began.Before(c.at)
 		}
-		return slices.Contains(c.alias.candidates, h.number) && !slices.ContainsFunc(all, hasMoved)
+		return slices.ContainsFunc(m.besideClient, func(h *mixedHost) bool { return h.number == candidate }) && !slices.ContainsFunc(all, hasMoved)
 	}
-	return c.added && c.at.After(m.began) && c.at.Before(m.ended) && !slices.ContainsFunc(m.besideClient, isWitness)
+	elsewhere := slices.DeleteFunc(slices.Clone(c.alias.candidates), isBeside)
+	areOnOneSide := len(elsewhere) == 0 || len(elsewhere) == len(c.alias.candidates)
+	return c.added && c.at.After(m.began) && c.at.Before(m.ended) && areOnOneSide
 }
 
 // isResting reports whether the round had healed at a time.
