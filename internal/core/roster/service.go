@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"time"
 
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/failover"
@@ -34,8 +35,9 @@ type Candidate struct {
 	Role      Role
 	Readiness Readiness
 	Drained   bool
-	Addresses []netip.Addr // what DNS answers: its virtual IPs, or addresses of the host
-	CNAME     string       // what DNS answers instead
+	Addresses []netip.Addr  // what DNS answers: its virtual IPs, or addresses of the host
+	CNAME     string        // what DNS answers instead
+	TTL       time.Duration // of that answer
 	// OwnAddresses are all that the host has under its own name.
 	OwnAddresses []netip.Addr
 	// Turn is its place in the order in which hosts take over.
@@ -138,7 +140,7 @@ func serviceOf(v *catalog.View, name *catalog.Name, hostOf func(netip.Addr) Host
 func candidateOf(h Host, name *catalog.Name, e catalog.Entry) Candidate {
 	c := Candidate{
 		Host: h, Candidate: e.Candidate(), Priority: e.Priority, Drained: e.Drained, Addresses: []netip.Addr{e.Addr},
-		CNAME: e.Target(), Form: FormOf(e.Record), Role: RoleOf(e.Record),
+		CNAME: e.Target(), TTL: time.Duration(e.TTL) * time.Second, Form: FormOf(e.Record), Role: RoleOf(e.Record),
 	}
 	if c.Form != Single {
 		c.Healthy = e.Active

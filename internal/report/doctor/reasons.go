@@ -45,6 +45,9 @@ func (x *search) noteReasons(s Service, impacts []impact) {
 	}
 	subject := availability.OfService(s.Name)
 	for _, f := range slices.Concat(faultsOf(impacts), x.faultsOfVoters(s)) {
+		if isDrainOfActive(f, s) {
+			continue
+		}
 		if !f.harms(subject) {
 			f.harm(subject)
 			f.prolonged = append(f.prolonged, s.Name)
@@ -54,6 +57,12 @@ func (x *search) noteReasons(s Service, impacts []impact) {
 			f.Remedy = waysOut[f.Code]
 		}
 	}
+}
+
+// isDrainOfActive reports whether a fault is a drain that keeps no host from serving: its host has stayed active.
+func isDrainOfActive(f *fault, s Service) bool {
+	c, _ := s.Candidate(f.Host)
+	return f.Code == problem.Drained.Code && c.HasDuty()
 }
 
 // awaitsFailover reports whether another host would end an outage if it could. None would while the

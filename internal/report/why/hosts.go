@@ -235,7 +235,10 @@ func (t *timeline) hostIncidents(troubles []*trouble, stories []*story, known []
 			return about && slices.Contains([]Code{Crashed, PowerLost, Silence, Unheard, Stalled, LinkDown}, r.Code)
 		}
 		told := slices.ContainsFunc(known, func(o *Incident) bool { return o.widened(calm).has(in.from) && slices.ContainsFunc(o.Reasons, tells) })
-		if told || in.node.IsValid() && !has(in.node) {
+		for _, host := range in.absent {
+			t.addHiddenNames(in, host, stories)
+		}
+		if told || in.node.IsValid() && !has(in.node) && !in.Unsure {
 			continue
 		}
 		t.addDoubts(in, stories)

@@ -156,6 +156,9 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	}
 	in.Out, in.Unsure = o.certain(s.now).Seconds(), s.mayBeLonger(o)
 	in.AtMost = o.atMost
+	if ttl := s.cachedFor(o); ttl > 0 {
+		in.Again = append(in.Again, fmt.Sprintf("Clients that had cached the address of %s may have failed for up to %s more, its ttl", s.name(o.reasons[0].Node), exactly(ttl)))
+	}
 	if o.reasons[0].Code == Unheard {
 		in.Again = append(in.Again, "The outage is counted from the last heartbeat. If the network was slow or lossy before that, clients failed earlier")
 	}

@@ -224,7 +224,7 @@ func (s *story) unproved() (all []*outage) {
 func (s *story) mayBeLonger(o *outage) bool {
 	first := o.reasons[0]
 	row, _ := problem.Lookup(problem.Code(first.problem))
-	if len(o.unseen) > 0 || s.mayFollowCut(o) || s.endsInIsolation(o) || row.NoticedLate || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
+	if len(o.unseen) > 0 || s.cachedFor(o) > 0 || s.mayFollowCut(o) || s.endsInIsolation(o) || row.NoticedLate || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
 		return true
 	}
 	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/report/journal"
 )
@@ -113,6 +114,41 @@ func (t *timeline) addDoubts(in *Incident, stories []*story) {
 	}
 }
 
+// addHiddenNames notes that the DNS server of a host that was cut off lacked the services of the others.
+func (t *timeline) addHiddenNames(in *Incident, host netip.Addr, stories []*story) {
+	if !slices.ContainsFunc(t.records[availability.OfResolver(host)], func(r *record) bool { return !r.withdrawn && r.touches(in.span) }) {
+		return
+	}
+	lost := map[netip.Addr]time.Time{} // hosts that ran on
+	for _, e := range during(t.events[""], in.span) {
+		if e.Node == host && e.is(journal.Lost) && t.ran(e.Entry.Peer, span{e.Time, e.Time}) {
+			lost[e.Entry.Peer] = e.Time
+		}
+	}
+	var hidden []string
+	since := forever
+	for _, s := range stories {
+		if at, isHidden := s.hiddenAt(lost, in.span); isHidden {
+			hidden, since = append(hidden, s.alias), earliest(since, at)
+		}
+	}
+	if hidden != nil {
+		in.Unsure = true
+		in.Again = append(in.Again, fmt.Sprintf("From %s on, clients that asked the DNS of %s may have got no address for %s", t.clock(since), t.name(host), brief(hidden)))
+	}
+}
+
+// hiddenAt returns when the last of the hosts was lost that had the alias in a span, if all were.
+func (s *story) hiddenAt(lost map[netip.Addr]time.Time, when span) (at time.Time, all bool) {
+	for _, t := range selected(s.tenures, func(t *tenure) bool { return t.touches(when) }) {
+		if lost[t.node].IsZero() {
+			return at, false
+		}
+		at = latest(at, lost[t.node])
+	}
+	return at, !at.IsZero()
+}
+
 // ledClientsTo reports whether a host served the alias when it became absent, and no other one took
 // its clients. A name keeps the address of a silent host for a while.
 func (s *story) ledClientsTo(host netip.Addr, absent span) bool {
@@ -132,6 +168,15 @@ func (s *story) ledClientsTo(host netip.Addr, absent span) bool {
 // hasOtherHost reports whether any other host had the alias in a span.
 func (s *story) hasOtherHost(host netip.Addr, when span) bool {
 	return slices.ContainsFunc(s.tenures, func(t *tenure) bool { return t.node != host && t.touches(when) })
+}
+
+// cachedFor returns for how long after an outage clients can still have gone to the host that failed: DNS had led them to its own address.
+func (s *story) cachedFor(o *outage) time.Duration {
+	failed, _ := s.service.Candidate(o.reasons[0].Node)
+	if o.next == nil || o.next.node == failed.Address || !slices.Contains(failed.Addresses, failed.Address) {
+		return 0
+	}
+	return failed.TTL
 }
 
 // certain returns for how long no host has served during an outage, as far as that is known.

@@ -236,6 +236,9 @@ func (s *script) addNode(name string, address netip.Addr, priority, state string
 		c.Lease = 1
 	}
 	c.Addresses = v.addresses("vip")
+	if v.has("ttl") {
+		c.Addresses, c.TTL = []netip.Addr{c.Address}, seconds(v.number("ttl"))
+	}
 	c.Readiness = c.TableReadiness()
 	s.service.Candidates = append(s.service.Candidates, c)
 }
