@@ -125,7 +125,7 @@ var (
 	VIPConflict = Define[Conflict](Row{
 		Code: "contested", Kind: KindContested, Severity: Warning, Clients: SomeClients, EndsLate: true,
 		Title: "clients of {alias} on {host} may reach another machine, which has {address}, too", Reason: "its MAC address is {mac}",
-		Remedy: "Stop what holds the address there, such as keepalived. If that machine runs murakumo, open the gossip port between the hosts, UDP and TCP.",
+		Remedy: "Stop what holds the address there, such as keepalived, or remove one that was added by hand. If that machine runs murakumo, open the gossip port between the hosts, UDP and TCP.",
 	})
 	VIPOccupied = Define[AliasDetail](Row{
 		Code: "vip-occupied", Kind: KindContested, Severity: Warning, Effect: Stops, After: 5 * time.Second, Journaled: true,

@@ -79,6 +79,28 @@ func (x *search) compareListener(s roster.Service, owner *Host, l Listener) {
 	}
 }
 
+// offerMoves adds a remedy to the listeners at a virtual IP that have no backend, if the standbys have one.
+func (x *search) offerMoves(s roster.Service) {
+	for _, f := range x.found {
+		if active, _ := s.Candidate(f.Host); f.Code != problem.NoBackend.Code || f.Alias != s.Name || !active.HasDuty() {
+			continue
+		}
+		standbys := s.Select(func(c roster.Candidate) bool { return c.Role == roster.Standby && c.Readiness == roster.Ready })
+		lacks := func(c roster.Candidate) bool { return !x.hosts[c.Address].hasBackend(f.Arguments["listener"]) }
+		if len(standbys) > 0 && !s.Blocked && !slices.ContainsFunc(standbys, lacks) {
+			const offer = "The standbys have a backend. To let one serve: mrkmctl move {alias}"
+			f.Remedy, f.Besides, f.endsOutage = offer+". "+f.Remedy, offer, true
+		}
+	}
+}
+
+// hasBackend reports whether a host has told that a backend of a listener is up.
+func (h *Host) hasBackend(listener string) bool {
+	return h != nil && h.Untold == nil && slices.ContainsFunc(h.Facts.Listeners, func(l Listener) bool {
+		return l.Name == listener && slices.ContainsFunc(l.Backends, func(b Backend) bool { return b.Status == "up" })
+	})
+}
+
 // tellsAllListeners reports whether a host is known to have no others. One with another release may tell none.
 func (h *Host) tellsAllListeners(release string) bool {
 	return h.IsAlive() && h.Untold == nil && h.Facts.Version == release && len(h.Facts.Listeners) < MaxListeners
