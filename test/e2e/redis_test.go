@@ -98,6 +98,13 @@ func TestRedis(t *testing.T) {
 		return ""
 	})
 
+	redisCLI(t, all[0], "CONFIG", "SET", "bind", "127.0.0.1 "+all[0].addr)
+	wait(t, "a primary that lets no client in is down", 20*time.Second, func() string {
+		return contains(all[1].mrkmctl(t, "--why", "cache"), "clients cannot connect to the database of cache")
+	})
+	redisCLI(t, all[0], "CONFIG", "SET", "bind", "0.0.0.0")
+	replicas()
+
 	w := l.writeRows(t, servers[0], all)
 	for i, fault := range []struct {
 		name string

@@ -21,6 +21,8 @@ type Fault struct {
 	Reason    string            `json:"reason"`
 	Remedy    string            `json:"remedy,omitempty"`
 	Arguments map[string]string `json:"arguments,omitempty"`
+	// Clients is what the fault means for them if a primary has it, if its driver can prove that. It stays on this host.
+	Clients Harm `json:"-"`
 }
 
 // Faults is what a driver reports: nothing, one fault, or several. A list is never changed after it

@@ -163,6 +163,12 @@ var (
 		Title: "the database of {alias} on {host} needs repair", Reason: "{detail}",
 		Remedy: problem.SeeServerLog + repairSoon, Besides: repairSoon,
 	})
+	shutOut = Define[problem.AliasDetail](problem.Row{
+		Code: "clients-shut-out", Severity: problem.Critical, Clients: problem.AllClients,
+		Explains: []problem.Code{Mistake.Code},
+		Title:    "clients cannot connect to the database of {alias} on {host}", Reason: "{detail}",
+		Remedy: "Correct the settings of the server there, and restart it.",
+	})
 	// Undone is a chore of the daemon that keeps failing.
 	Undone = Define[Chore](problem.Row{
 		Code: "database-chore", Severity: problem.Warning,
@@ -337,6 +343,11 @@ func (h Host) primaryProblems(alias string) (all List) {
 	all.Add(d.isLax() && !d.Blocked(), lax.With(detail(d.Waits())))
 	all.Add(d.NoWrites != "", noWrites.With(detail(d.NoWrites)).Because(d.Faults.NoWrites))
 	all.Add(d.Unwritable && d.NoWrites == "", d.unwritableProblem(alias))
+	if d.ShutsOut.Any() {
+		p := shutOut.With(detail(d.ShutsOut.String())).Because(d.ShutsOut)
+		p.Clients = d.ShutsOut[0].Clients
+		all = append(all, p)
+	}
 	return all
 }
 

@@ -186,15 +186,20 @@ func (c *controller) wrongBind(bind []string) problem.Faults {
 	if c.vips != nil {
 		vips = c.vips()
 	}
-	i := slices.IndexFunc(vips, func(vip netip.Addr) bool { return !listensAt(bind, vip) })
-	if i < 0 {
+	unbound := slices.DeleteFunc(slices.Clone(vips), func(vip netip.Addr) bool { return listensAt(bind, vip) })
+	if len(unbound) == 0 {
 		return nil
 	}
 	wildcard := "0.0.0.0"
 	if slices.ContainsFunc(vips, netip.Addr.Is6) {
 		wildcard += " ::"
 	}
-	return vipNotBound.With(binding{VIP: vips[i], Wanted: wildcard, File: c.config.path})
+	found := vipNotBound.With(binding{VIP: unbound[0], Wanted: wildcard, File: c.config.path})
+	found[0].Clients = problem.SomeClients
+	if len(unbound) == len(vips) {
+		found[0].Clients = problem.AllClients
+	}
+	return found
 }
 
 // listensAt reports whether clients can connect at a virtual IP. Redis skips an address that its

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/dbreport"
 )
 
@@ -95,6 +96,9 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	d.Faults.NoWrites = s.Server.NoWrites
 	d.CommitsWaitSince = s.Polls.Congestion.CommitsWaitSince()
 	d.Stall = s.Server.Stall
+	if found := s.Server.Unready; found.Any() && found[0].Clients != problem.Harmless {
+		d.ShutsOut = found
+	}
 	if s.Polls.Failures > 0 {
 		d.SilentSince = s.Polls.PolledAt
 	}
