@@ -19,7 +19,7 @@ func (t *timeline) conclude(p *trouble, raised []*trouble) {
 	case p.resolved.Equal(p.to):
 		p.again = t.sequel(p, raised)
 		if p.again == "" {
-			p.again = "Resolved at " + t.clock(p.to)
+			p.again, p.isRepaired = "Resolved at "+t.clock(p.to), true
 		} else {
 			p.events = selected(p.events, func(e *Event) bool { return !e.is(journal.Over) || !e.Time.Equal(p.to) })
 		}

@@ -27,6 +27,7 @@ type trouble struct {
 	events      []*Event
 	times       int
 	resolved    time.Time // when a host last recorded its end
+	isRepaired  bool      // no other problem has followed that end
 	told        bool      // an outage has it
 	replaced    bool      // its problem went on with other faults
 }

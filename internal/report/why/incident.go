@@ -192,7 +192,11 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 		case p.Code == problem.NoVoters.Code && nameVoters(in.Reasons, p):
 		case p.Code == problem.Undelivered.Code && in.hasReason(CloudDeclined):
 		default:
-			s.because(in, Reason{Code: Meanwhile, Time: p.from, Node: p.hosts[0], Detail: p.text, again: p.again})
+			why := Reason{Code: Meanwhile, Time: p.from, Node: p.hosts[0], Detail: p.text, again: p.again}
+			if p.isRepaired { // the cause of the outage may not be
+				why.again = fmt.Sprintf("What %s had meanwhile was resolved at %s", brief(s.names(p.hosts)), s.clock(p.to))
+			}
+			s.because(in, why)
 		}
 	}
 }

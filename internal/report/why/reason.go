@@ -127,7 +127,7 @@ var words = map[Code]struct {
 	AliasRemoved:   {"{user} removed the service from {node}", ordered, false},
 	Drained:        {"{user} drained {node}", ordered, false},
 	Moved:          {"{user} moved it from {node} to {other}", ordered, false},
-	Preempted:      {"{other} was healthy again, and has a better priority", "", false},
+	Preempted:      {"{other} could serve again, and has a better priority", "", false},
 	LowerRank:      {"{other} had a higher rank than {node}", "", false},
 	Yielded:        {"{node} left the service to {other}, which had taken it, too", "", false},
 	LeaseLost:      {"{node} could not renew its lease", "It recurs whenever the active host has no quorum. To see them: mrkmctl arbiter", true},
