@@ -31,7 +31,7 @@ func (n *Node) Proxies() []control.Proxy {
 		}
 		for _, b := range s.Backends {
 			p.Backends = append(p.Backends, control.ProxyBackend{
-				Address: b.Addr, Name: b.Name, Weight: b.Weight, Backup: b.Backup, Status: b.Status, Retry: b.Retry, Error: b.Why,
+				Address: b.Addr, Name: b.Name, Weight: b.Weight, Backup: b.Backup, Proven: b.Proven, Status: b.Status, Retry: b.Retry, Error: b.Why,
 				Open: b.Active, Total: b.Total, Failures: b.Failures, Sent: b.Sent, Received: b.Received, Connect: b.Connect.Seconds(),
 			})
 		}
@@ -54,7 +54,10 @@ func (n *Node) listeners() (all []doctor.Listener) {
 			p.Backends = append(slices.DeleteFunc(p.Backends, control.ProxyBackend.IsUp), up...)
 		}
 		for _, b := range p.Backends[:len(p.Backends)-l.Omitted] {
-			l.Backends = append(l.Backends, doctor.Backend{Address: b.Address, Name: b.Name, Backup: b.Backup, Status: b.Status, Error: b.Error, Open: b.Open})
+			l.Backends = append(l.Backends, doctor.Backend{
+				Address: b.Address, Name: b.Name, Backup: b.Backup, Status: b.Status, Error: b.Error, Open: b.Open,
+				Ready: b.IsUp() && b.Proven && b.Weight > 0,
+			})
 		}
 		all = append(all, l)
 	}

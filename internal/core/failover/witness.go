@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -78,7 +79,7 @@ func (d *dutyStep) awaited() cause.Cause {
 		return cause.WaitKernel.By(d.KernelWait.Node)
 	}
 	if silent, found := d.silentOne(); found && d.isLate(silent) && !d.isGone(silent) && d.patience(silent) >= longSilence {
-		return cause.WaitSilence.By(silent.Owner).With(max(d.rule.TakeoverAfter, silent.TakeoverAfter).String())
+		return cause.WaitSilence.By(silent.Owner).With(fmt.Sprintf("%g s", max(d.rule.TakeoverAfter, silent.TakeoverAfter).Seconds()))
 	}
 	return cause.Cause{}
 }

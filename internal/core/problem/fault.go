@@ -21,7 +21,7 @@ type Fault struct {
 	Reason    string            `json:"reason"`
 	Remedy    string            `json:"remedy,omitempty"`
 	Arguments map[string]string `json:"arguments,omitempty"`
-	// Clients is what the fault means for them if a primary has it, if its driver can prove that. It stays on this host.
+	// Clients is the harm that a primary with this fault is proved to do. It stays on this host.
 	Clients Harm `json:"-"`
 }
 

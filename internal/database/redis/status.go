@@ -195,11 +195,19 @@ func (c *controller) wrongBind(bind []string) problem.Faults {
 		wildcard += " ::"
 	}
 	found := vipNotBound.With(binding{VIP: unbound[0], Wanted: wildcard, File: c.config.path})
-	found[0].Clients = problem.SomeClients
-	if len(unbound) == len(vips) {
+	// A server that got an address by name while its host had it does listen there.
+	switch closed := slices.DeleteFunc(unbound, func(vip netip.Addr) bool { return names(bind, vip) }); len(closed) {
+	case 0:
+	case len(vips):
 		found[0].Clients = problem.AllClients
+	default:
+		found[0].Clients = problem.SomeClients
 	}
 	return found
+}
+
+func names(bind []string, vip netip.Addr) bool {
+	return slices.ContainsFunc(bind, func(word string) bool { return parseAddress(strings.TrimPrefix(word, "-")) == vip })
 }
 
 // listensAt reports whether clients can connect at a virtual IP. Redis skips an address that its

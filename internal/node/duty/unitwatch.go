@@ -60,11 +60,11 @@ func (u *units) watch(ctx context.Context) error {
 func (u *units) examine(ctx context.Context, names []string) time.Duration {
 	u.mu.Lock()
 	works, obstacle := u.works, u.missing()
-	names = slices.Concat(names, u.displaced())
+	displaced := u.displaced()
 	u.mu.Unlock()
 	began := time.Now()
 	asking, cancel := context.WithTimeout(ctx, showPatience)
-	seen, err := u.Systemd.Show(asking, names...)
+	seen, err := u.Systemd.Show(asking, slices.Concat(names, displaced)...)
 	cancel()
 	rest := min(restFactor*time.Since(began), maxRest)
 
@@ -77,7 +77,7 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 		u.Log.Warn("could not ask systemd about the units; nothing is changed", "alias", u.name, "error", err, "problem", problem.UnitsUnknown.Code)
 	case err == nil:
 		u.shown, u.shownAfter, u.blind = seen, works, nil
-		if u.shouldRun && u.isSeenAtRest() {
+		if isCurrent := slices.Equal(names, u.cfg.Load().Units); isCurrent && u.shouldRun && u.isSeenAtRest() {
 			u.judge(u.expected(), began)
 		}
 	}
@@ -162,7 +162,7 @@ func (u *units) harm() problem.Problem {
 	case u.down != nil:
 		down := problem.UnitDown.With(*u.down)
 		if !u.isListed(u.down.Unit) {
-			down.Remedy = "It is not started again, because the file no longer has it. Correct units there, then run systemctl reload murakumo."
+			down.Remedy = "Murakumo does not start it, because the file no longer has it. Correct units there, then run systemctl reload murakumo."
 		}
 		return down
 	case u.lives.IsLooping():

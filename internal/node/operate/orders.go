@@ -223,7 +223,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 			say("stays as it is: no other host serves it")
 		case !single:
 			h.Withdrawn = append(h.Withdrawn, name)
-			say("this host gets no more clients, except for up to %v those that have cached its address", me.TTL)
+			say("this host gets no more clients; those that have cached its address can come for %.0f s more", me.TTL.Seconds())
 		case me.Follows && me.HasDuty():
 			steps = append(steps, control.Step{Alias: name, Text: "STAYS HERE: it follows the primary of another tool. Switch over with that tool, and run this command again", Failed: true})
 		case me.Follows:

@@ -53,7 +53,6 @@ func (x *search) services() (all []Service) {
 		}
 		judged := x.judge(lowered(x.informed(s), impacts), impacts)
 		x.noteReasons(judged, impacts)
-		x.offerMoves(judged.Service)
 		all = append(all, judged)
 	}
 	slices.SortStableFunc(all, func(a, b Service) int {

@@ -56,6 +56,7 @@ type Incident struct {
 	absent []netip.Addr
 	// isStranded reports that no failover ended the outage in the usual time.
 	isStranded bool
+	cachedFor  time.Duration // see [story.cachedFor]
 }
 
 const (
@@ -156,8 +157,8 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	}
 	in.Out, in.Unsure = o.certain(s.now).Seconds(), s.mayBeLonger(o)
 	in.AtMost = o.atMost
-	if ttl := s.cachedFor(o); ttl > 0 {
-		in.Again = append(in.Again, fmt.Sprintf("Clients that had cached the address of %s may have failed for up to %s more, its ttl", s.name(o.reasons[0].Node), exactly(ttl)))
+	if in.cachedFor = s.cachedFor(o); in.cachedFor > 0 {
+		in.Again = append(in.Again, fmt.Sprintf("Clients that had cached the address of %s may have failed for up to %s more, its ttl", s.name(o.reasons[0].Node), exactly(in.cachedFor)))
 	}
 	if o.reasons[0].Code == Unheard {
 		in.Again = append(in.Again, "The outage is counted from the last heartbeat. If the network was slow or lossy before that, clients failed earlier")
@@ -304,7 +305,8 @@ func (in *Incident) isShared(g *Incident) bool {
 	if in.from.Sub(g.from) >= atOnce || math.Abs(in.Out-g.Out) >= atOnce.Seconds() || slices.Contains(g.Aliases, in.Aliases[0]) {
 		return false
 	}
-	return len(in.Reasons) > 0 && slices.EqualFunc(g.Reasons, in.Reasons, same) && g.Out > 0 == (in.Out > 0) && g.headline == in.headline
+	return len(in.Reasons) > 0 && slices.EqualFunc(g.Reasons, in.Reasons, same) && g.Out > 0 == (in.Out > 0) && g.headline == in.headline &&
+		g.cachedFor == in.cachedFor
 }
 
 // finish writes the sentences of an incident, and bounds its events.

@@ -125,6 +125,9 @@ func (t *timeline) addHiddenNames(in *Incident, host netip.Addr, stories []*stor
 			lost[e.Entry.Peer] = e.Time
 		}
 	}
+	if len(lost) == 0 {
+		return
+	}
 	var hidden []string
 	since := forever
 	for _, s := range stories {

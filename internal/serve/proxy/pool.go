@@ -378,6 +378,8 @@ type State struct {
 	Backup bool
 	// Eligible reports that it may get clients now. A backup may not while another backend counts as working.
 	Eligible bool
+	// Proven reports that its check has passed, see [Pool.HasPassed].
+	Proven bool
 	// Status is up, failing (connections to it failed; unused until Retry),
 	// unhealthy (its check fails, or it is full and another one has room), skipped
 	// (it is the listener itself) or gone (removed, but it still has connections).
@@ -398,7 +400,7 @@ type State struct {
 func (p *Pool) State(b *Backend) State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Eligible: b.eligible, Status: "up", FailingSince: b.failingSince, OnTrial: b.isOnTrial()}
+	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Eligible: b.eligible, Proven: b.proven, Status: "up", FailingSince: b.failingSince, OnTrial: b.isOnTrial()}
 	switch {
 	case b.gone:
 		s.Status = "gone"

@@ -96,13 +96,15 @@ func (s *service) backendProblems() (all []problem.Problem) {
 	var latestFailure time.Time
 	var failedOthers []time.Time // since when those that are no backups fail
 	unresolved := s.unresolvedBackends(cfg)
+	// The trial of a backend keeps the backups out for a moment.
+	isTrying := slices.ContainsFunc(s.pool.Backends(), func(b *Backend) bool { return s.pool.State(b).OnTrial })
 	for _, b := range s.pool.Backends() {
 		switch state := s.pool.State(b); {
 		case state.Weight == 0: // it is out on purpose, and may be stopped
 			reasons = append(reasons, b.Addr.String()+": it has weight 0")
 			repairs = append(repairs, fmt.Sprintf("Give the backend %v a weight: it has weight 0.", b.Addr))
 		case state.Status == "up" && !state.OnTrial:
-			works, backupWorks = works || !state.Backup, backupWorks || state.Backup && state.Eligible
+			works, backupWorks = works || !state.Backup, backupWorks || state.Backup && (state.Eligible || isTrying)
 		default:
 			why, repair := state.Why, repairOf(b, state)
 			if lookup := unresolved[state.Name]; lookup != "" { // the address can be out of date

@@ -79,6 +79,12 @@ func TestOnlyBackups(t *testing.T) {
 	withBackup(0) // on purpose
 	problemtest.Want(t, s.problems)
 
+	withBackup(1)
+	s.pool.SetHealth(s.pool.Backends()[0], nil)
+	s.pool.Failed(s.pool.Backends()[0], time.Now(), time.Now(), syscall.ECONNREFUSED)
+	s.pool.Readmit(s.pool.Backends()[0]) // as for UDP
+	problemtest.Want(t, s.problems, "only-backups refused", "backend-out refused")
+
 	// A backend that passes its check keeps the backup out, also while it refuses all clients.
 	all := endpoints(1, 1)
 	all[0].Checked, all[1].Backup = true, 1

@@ -203,7 +203,7 @@ func TestLongTakeoverAfter(t *testing.T) {
 				}
 			}
 		}
-		wantWords(t, historySince(t, c.Hosts[1], began.Add(-5*time.Second)), "was down for 25 s", "for the rest of takeover-after, which is 25s from the last heartbeat of server-01")
+		wantWords(t, historySince(t, c.Hosts[1], began.Add(-5*time.Second)), "was down for 25 s", "for the rest of takeover-after, which is 25 s from the last heartbeat of server-01")
 		return c.Hosts[1]
 	})
 }

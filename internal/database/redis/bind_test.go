@@ -1,0 +1,29 @@
+package redis
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"murakumo/internal/core/problem"
+)
+
+// Only an address that bind lacks proves that clients of a primary fail.
+func TestHarmOfBind(t *testing.T) {
+	c := &controller{vips: func() []netip.Addr {
+		return []netip.Addr{netip.MustParseAddr("10.0.0.100"), netip.MustParseAddr("fd00::100")}
+	}}
+	for bind, want := range map[string]problem.Harm{
+		"127.0.0.1":             problem.AllClients,
+		"0.0.0.0":               problem.SomeClients,
+		"10.0.0.100 -fd00::100": problem.Harmless,
+	} {
+		got := problem.Harmless
+		if found := c.wrongBind(strings.Fields(bind)); found.Any() {
+			got = found[0].Clients
+		}
+		if got != want {
+			t.Errorf("bind %s: the harm is %d, want %d", bind, got, want)
+		}
+	}
+}
