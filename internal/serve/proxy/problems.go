@@ -96,8 +96,8 @@ func (s *service) backendProblems() (all []problem.Problem) {
 	var latestFailure time.Time
 	var failedOthers []time.Time // since when those that are no backups fail
 	unresolved := s.unresolvedBackends(cfg)
-	// The trial of a backend keeps the backups out for a moment.
-	isTrying := slices.ContainsFunc(s.pool.Backends(), func(b *Backend) bool { return s.pool.State(b).OnTrial })
+	// The trial of a backend without a check keeps the backups out, but only for a moment.
+	isTrying := slices.ContainsFunc(s.pool.Backends(), func(b *Backend) bool { return s.pool.State(b).OnTrial && !s.pool.HasPassed(b) })
 	for _, b := range s.pool.Backends() {
 		switch state := s.pool.State(b); {
 		case state.Weight == 0: // it is out on purpose, and may be stopped
