@@ -86,6 +86,8 @@ func refusePause(alias string, nodes []roster.Candidate, works map[netip.Addr]*w
 			return fmt.Errorf(away, n.Label(), n.Address)
 		case w == nil:
 			return fmt.Errorf("%s has an earlier release, which would go on changing its server: upgrade it first", n.Label())
+		case w.Long == longTakeover:
+			return fmt.Errorf("%s is under way on %s. Try again when that has ended: mrkmctl why %s. If it cannot succeed, add --force", w.Long, n.Label(), alias)
 		case w.Long != "":
 			return fmt.Errorf("%s is under way on %s. Try again when that has ended: mrkmctl why %s", w.Long, n.Label(), alias)
 		}
