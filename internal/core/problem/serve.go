@@ -55,7 +55,7 @@ var (
 	NoNames = Define[Upstreams](Row{
 		Code: "no-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title: "names outside the cluster do not resolve on {host}", Reason: "no response in time from {upstreams}{hint}",
-		Remedy: "Look at that server and the network to it, or correct resolver in the file. With a second server there, clients notice less.",
+		Remedy: "Look at that server and the network to it, or correct resolver in the file. With one more server there, clients notice less.",
 	})
 	NoNamesBelow = Define[Suffix](Row{
 		Code: "no-names-below", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,

@@ -32,6 +32,7 @@ type Look struct {
 
 // States turns the looks of a host into the entries [State]. The zero value has had no look.
 type States struct {
+	first  time.Time // of all looks
 	latest map[availability.Subject]noted
 	known  map[problem.Key]time.Time // the problems of the latest look, with their beginnings
 	// servedHere is that of the latest look.
@@ -39,6 +40,9 @@ type States struct {
 	// ended has the latest outage of each service that a problem of this host has caused.
 	ended map[availability.Subject]availability.Period
 }
+
+// firstMoments is how long a daemon can need for its first attempt at something that was broken before its start.
+const firstMoments = 2 * time.Second
 
 // condition is what an entry says of its subjects. If a field changes, they get another entry.
 type condition struct {
@@ -77,6 +81,9 @@ type change struct {
 
 // Update takes a look, and returns what the journal needs.
 func (s *States) Update(look Look) []Entry {
+	if s.first.IsZero() {
+		s.first = look.Time
+	}
 	var changes []change
 	next := make(map[availability.Subject]noted, len(look.Standings))
 	for _, standing := range look.Standings {
@@ -103,7 +110,7 @@ func (s *States) Update(look Look) []Entry {
 			c.since, c.harmed, c.afterService = before.since, c.harmed || before.harmed, before.afterService
 			c.orEarlier = before.orEarlier
 		} else {
-			c.orEarlier = !isOld || before.state == availability.Unknown
+			c.orEarlier = !isOld || before.state == availability.Unknown || c.changed.Sub(s.first) < firstMoments
 			wasHere := s.servedHere[c.Name] || look.ServedHere[c.Name]
 			c.afterService = c.isVacancy() && wasHere && before.isServed() && c.changed.After(before.changed)
 			s.noteEnd(c.Subject, before, c.changed)

@@ -84,7 +84,7 @@ func (s *story) sawActive(w *watch, e *Event) *watch {
 	same := w != nil && w.number == e.Entry.Transition
 	switch {
 	case same && !w.released:
-		w.to, w.unwatched, w.watchers[e.Node] = forever, false, e.run
+		w.to, w.unwatched, w.mayEndLater, w.watchers[e.Node] = forever, false, false, e.run
 		return w
 	case same && e.Time.Sub(w.to) < calm: // late news
 		return w
@@ -145,6 +145,7 @@ func (w *watch) loseCrashed(now time.Time) {
 	for watcher, r := range w.watchers {
 		if down := r.down(); r.crashed && (down.from.Before(now) || down.to.Equal(now)) {
 			w.lose(watcher, down.from, Reason{Code: Unknown, Node: w.node}, false)
+			w.mayEndLater = w.mayEndLater || w.to.Equal(down.from) // only the watcher's last sign of life dates it
 		}
 	}
 }

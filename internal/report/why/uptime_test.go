@@ -139,6 +139,18 @@ func TestOutageFoundAfterDegradation(t *testing.T) {
 	}
 }
 
+// A daemon that starts finds all well until its first connections have failed. It does not know how old that outage is.
+func TestOutageFoundAfterStart(t *testing.T) {
+	for since, want := range map[int]bool{100: true, 110: false} {
+		d, states := newDiary(), new(journal.States)
+		d.look(states, 100, 100, availability.Up, problem.NoTester)
+		d.look(states, since+3, since, availability.Down, problem.Unreached)
+		if got := states.Lasting()[0].OrEarlier; got != want {
+			t.Errorf("an outage from second %d on may be older: %v", since, got)
+		}
+	}
+}
+
 // look notes what a daemon finds at a time: db has had a state since another time, with a problem.
 func (d diary) look(states *journal.States, at, since int, state availability.State, row problem.Typed[problem.Tests]) {
 	for _, e := range states.Update(journal.Look{
