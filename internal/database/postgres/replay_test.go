@@ -138,7 +138,9 @@ func TestPositionAfterRestart(t *testing.T) {
 	}
 	save := func() {
 		t.Helper()
-		if out, err := needs.Command("sh", "-c", "cp "+primary.DataDir+"/pg_wal/0000* "+archive+" && chmod 644 "+archive+"/*").CombinedOutput(); err != nil {
+		// A checkpoint can remove an old file meanwhile.
+		const script = `for f in "$1"/pg_wal/0000*; do cp "$f" "$2" || ! test -e "$f" || exit; done; chmod 644 "$2"/*`
+		if out, err := needs.Command("sh", "-c", script, "sh", primary.DataDir, archive).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
