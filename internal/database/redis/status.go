@@ -196,7 +196,7 @@ func (c *controller) wrongBind(bind []string) problem.Faults {
 	}
 	found := vipNotBound.With(binding{VIP: unbound[0], Wanted: wildcard, File: c.config.path})
 	// A server that got an address by name while its host had it does listen there.
-	switch closed := slices.DeleteFunc(unbound, func(vip netip.Addr) bool { return names(bind, vip) }); len(closed) {
+	switch closed := slices.DeleteFunc(unbound, func(vip netip.Addr) bool { return isNamedIn(bind, vip) }); len(closed) {
 	case 0:
 	case len(vips):
 		found[0].Clients = problem.AllClients
@@ -206,7 +206,7 @@ func (c *controller) wrongBind(bind []string) problem.Faults {
 	return found
 }
 
-func names(bind []string, vip netip.Addr) bool {
+func isNamedIn(bind []string, vip netip.Addr) bool {
 	return slices.ContainsFunc(bind, func(word string) bool { return parseAddress(strings.TrimPrefix(word, "-")) == vip })
 }
 

@@ -25,7 +25,7 @@ type Listener struct {
 	Omitted  int       `json:"omitted,omitempty"`
 }
 
-// Backend is a backend of a listener. Its fields are those of mrkmctl proxies.
+// Backend is a backend of a listener. Most of its fields are those of mrkmctl proxies.
 type Backend struct {
 	Address netip.AddrPort `json:"address"`
 	Name    string         `json:"name,omitempty"`
@@ -33,7 +33,7 @@ type Backend struct {
 	Status  string         `json:"status"`
 	Error   string         `json:"error,omitempty"`
 	Open    int64          `json:"open,omitempty"`
-	// Ready reports that its check has passed, and that it would get clients. mrkmctl proxies lacks that.
+	// Ready reports that its check has passed, and that it would get clients.
 	Ready bool `json:"ready,omitempty"`
 }
 

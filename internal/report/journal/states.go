@@ -41,9 +41,6 @@ type States struct {
 	ended map[availability.Subject]availability.Period
 }
 
-// firstMoments is how long a daemon can need for its first attempt at something that was broken before its start.
-const firstMoments = 2 * time.Second
-
 // condition is what an entry says of its subjects. If a field changes, they get another entry.
 type condition struct {
 	state     availability.State
@@ -110,7 +107,8 @@ func (s *States) Update(look Look) []Entry {
 			c.since, c.harmed, c.afterService = before.since, c.harmed || before.harmed, before.afterService
 			c.orEarlier = before.orEarlier
 		} else {
-			c.orEarlier = !isOld || before.state == availability.Unknown || c.changed.Sub(s.first) < firstMoments
+			// The first look finds all well with what the daemon is still trying for the first time.
+			c.orEarlier = !isOld || before.state == availability.Unknown || !c.changed.After(s.first)
 			wasHere := s.servedHere[c.Name] || look.ServedHere[c.Name]
 			c.afterService = c.isVacancy() && wasHere && before.isServed() && c.changed.After(before.changed)
 			s.noteEnd(c.Subject, before, c.changed)

@@ -173,10 +173,10 @@ func (s *story) hasOtherHost(host netip.Addr, when span) bool {
 	return slices.ContainsFunc(s.tenures, func(t *tenure) bool { return t.node != host && t.touches(when) })
 }
 
-// cachedFor returns for how long after an outage clients can still have gone to the host that failed: DNS had led them to its own address.
+// cachedFor returns for how long after a takeover clients can still have gone to the host that failed: DNS had led them to its own address.
 func (s *story) cachedFor(o *outage) time.Duration {
 	failed, _ := s.service.Candidate(o.reasons[0].Node)
-	if o.next == nil || o.next.node == failed.Address || !slices.Contains(failed.Addresses, failed.Address) {
+	if s.dutiless || o.next == nil || o.next.node == failed.Address || !slices.Contains(failed.Addresses, failed.Address) {
 		return 0
 	}
 	return failed.TTL
