@@ -62,7 +62,7 @@ func runTests(results string) (result, error) {
 func summary(results string) (result, error) {
 	r, err := readResults(results)
 	if err == nil {
-		fmt.Print(r, r.lastLine(needs.InSandbox()))
+		fmt.Print(r.Messages, r, r.lastLine(needs.InSandbox()))
 	}
 	return r, err
 }

@@ -151,7 +151,9 @@ func (r *report) handle(e event) {
 			return
 		}
 		if e.Action == "fail" {
-			fmt.Fprintf(r.out, "FAIL  %s %s  %v\n%s", name, e.Test, elapsed, r.text(key))
+			output := r.text(key)
+			fmt.Fprintf(r.out, "FAIL  %s %s  %v\n%s", name, e.Test, elapsed, output)
+			r.result.Messages += lastMessages(e.Test, output)
 		} else if r.verbose {
 			fmt.Fprint(r.out, r.text(key))
 		} else if elapsed >= slow {

@@ -14,6 +14,7 @@ import (
 type result struct {
 	Passed     int
 	Failed     []string // the commands that repeat them
+	Messages   string   // the last messages of the failed tests
 	LeftOut    []string // what this machine lacks, once for each test
 	ForSoak    int      // tests that only make soak runs
 	ForSandbox int      // tests that need root or a server
@@ -65,7 +66,7 @@ func readResults(file string) (sum result, err error) {
 			return sum, fmt.Errorf("%s: %w", file, err)
 		}
 		sum = result{
-			sum.Passed + r.Passed, append(sum.Failed, r.Failed...), append(sum.LeftOut, r.LeftOut...),
+			sum.Passed + r.Passed, append(sum.Failed, r.Failed...), sum.Messages + r.Messages, append(sum.LeftOut, r.LeftOut...),
 			sum.ForSoak + r.ForSoak, sum.ForSandbox + r.ForSandbox,
 		}
 	}
