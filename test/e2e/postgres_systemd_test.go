@@ -95,27 +95,46 @@ arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13], lease: 2}
 		return string(out)
 	})
 	replica.upgrade(t)
+	replica.wait(t, "the new program runs", replica.program)
 	h, _ := primary()
 	if h == replica {
 		t.Error("the upgrade of the replica has moved the primary")
 	}
-	begin := time.Now()
-	h.upgrade(t)
-	after, other := primary()
-	if h == after {
-		t.Error("no other host took over while the primary was upgraded")
+
+	// failOver harms the server of the primary, and returns that host once the other one has taken over. On a busy machine, a
+	// check of the replica can fail just then. The primary is right to go on in that case, so only make soak has no second try.
+	failOver := func(what string, harm func(*dataHost)) *dataHost {
+		t.Helper()
+		for try := 1; ; try++ {
+			h, other := primary()
+			h.wait(t, "the other host could take over", h.says(other.Name+" would take over", "why", "db"))
+			begin, timeline := time.Now(), h.timeline()
+			harm(h)
+			h.wait(t, "a server is promoted", func() string {
+				if max(h.timeline(), other.timeline()) > timeline {
+					return ""
+				}
+				return "none is beyond timeline " + timeline
+			})
+			if after, _ := primary(); after == other {
+				pause, _ := w.pause(begin)
+				t.Logf("%s: no write was confirmed for %v", what, pause)
+				return h
+			}
+			if t.Logf("%s, and no other host took over", what); try == 3 || needs.Soak() {
+				t.FailNow()
+			}
+		}
 	}
-	pause, _ := w.pause(begin)
-	t.Logf("the server of the primary was upgraded: no write was confirmed for %v", pause)
+	h = failOver("the server of the primary was upgraded", func(h *dataHost) { h.upgrade(t) })
+	h.wait(t, "the new program runs", h.program)
+	failOver("a process of the primary crashed", func(h *dataHost) {
+		h.run(t, "su", "postgres", "-c", `cd / && kill -KILL "$(psql -Atc "SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'")"`)
+	})
 
-	begin = time.Now()
-	after.run(t, "su", "postgres", "-c", `cd / && kill -KILL "$(psql -Atc "SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'")"`)
-	other.wait(t, "the other host takes over", func() string { return other.is("primary") })
-	after, _ = primary()
-	pause, _ = w.pause(begin)
-	t.Logf("a process of the primary crashed: no write was confirmed for %v", pause)
-
-	begin = time.Now()
+	after, other := primary()
+	after.wait(t, "the other host could take over", after.says(other.Name+" would take over", "why", "db"))
+	begin := time.Now()
 	after.run(t, "systemctl", "disable", "murakumo")
 	after.Reboot(t)
 	after.wait(t, "without the daemon, the server starts as a replica", func() string {
@@ -125,7 +144,7 @@ arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13], lease: 2}
 	after.plug(t)
 	after.run(t, "systemctl", "start", "murakumo")
 	h, _ = primary()
-	pause, _ = w.pause(begin)
+	pause, _ := w.pause(begin)
 	t.Logf("the primary lost its power: no write was confirmed for %v", pause)
 
 	w.stop()
@@ -144,9 +163,14 @@ arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13], lease: 2}
 func (h *dataHost) upgrade(t *testing.T) {
 	t.Helper()
 	h.run(t, "systemctl", "stop", "postgresql@15-*")
-	h.wait(t, "the daemon starts the server again", func() string { return h.program() })
+	h.wait(t, "the daemon starts the server again", h.program)
 	h.run(t, "sh", "-ec", "cd /usr/lib/postgresql/15/bin; cp postgres next; mv next postgres; systemctl start postgresql")
-	h.wait(t, "the new program runs", func() string { return h.program() })
+}
+
+// timeline returns the timeline of a server that accepts writes, in eight hexadecimal digits, or "".
+func (h *dataHost) timeline() string {
+	out, _ := h.Command("su", "postgres", "-c", "psql -Atc 'SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)'").Output()
+	return strings.TrimSpace(string(out))
 }
 
 // program reports that the server does not run with the present program.
@@ -179,6 +203,17 @@ func (h *dataHost) mrkmctl(args ...string) func() string {
 			return string(out)
 		}
 		return ""
+	}
+}
+
+// says returns a condition that holds when the output of mrkmctl has a text.
+func (h *dataHost) says(text string, args ...string) func() string {
+	return func() string {
+		out, _ := h.Command(append([]string{"mrkmctl"}, args...)...).CombinedOutput()
+		if strings.Contains(string(out), text) {
+			return ""
+		}
+		return "no " + text + " in: " + string(out)
 	}
 }
 
