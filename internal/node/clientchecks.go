@@ -2,10 +2,9 @@ package node
 
 import (
 	"net/netip"
-	"slices"
-	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/node/clientcheck"
 )
@@ -25,21 +24,9 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 	c.observer.Apply(cfg)
 }
 
-// dutyProblems returns those of the duties. A client check that succeeds ends the doubt about a unit that runs
-// again, and proves that not all clients need one that does not run.
-func (c *Core) dutyProblems() (all []problem.Problem) {
-	for _, p := range c.duties.Problems() {
-		switch {
-		case p.Code == problem.UnitKeepsDying.Code && c.observer.Succeeds(p.Alias):
-			continue
-		case p.Code == problem.UnitDown.Code && c.observer.Succeeds(p.Alias):
-			p.Clients = problem.SomeClients
-		case p.Code == problem.UnitDown.Code: // the outage is not older than the last success
-			p.Since = slices.MaxFunc([]time.Time{p.Since, c.observer.FailingSince(p.Alias)}, time.Time.Compare)
-		}
-		all = append(all, p)
-	}
-	return all
+// dutyProblems returns those of the duties, in the light of their client checks.
+func (c *Core) dutyProblems() []problem.Problem {
+	return availability.WeighUnits(c.duties.Problems(), c.observer.Reach)
 }
 
 // mayHearUs reports whether the heartbeats of this host arrive at another one, or whether that one expects none.

@@ -84,32 +84,19 @@ func (o *Observer) Problems() (all []problem.Problem) {
 	return all
 }
 
-// Succeeds reports whether a tester gets the service of an alias from this host.
-func (o *Observer) Succeeds(alias string) bool {
+// Reach returns what the testers of an alias get from this host.
+func (o *Observer) Reach(alias string) (reach availability.Reach) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if w := o.watches[alias]; w != nil {
 		for _, r := range w.replies {
-			if r.Refusal == "" && r.Failures == 0 {
-				return true
+			reach.Succeeds = reach.Succeeds || r.Refusal == "" && r.Failures == 0
+			if began := r.at.Add(-r.FailingFor); r.Failures > 0 && began.After(reach.FailingSince) {
+				reach.FailingSince = began
 			}
 		}
 	}
-	return false
-}
-
-// FailingSince returns since when no tester gets the service of an alias from this host; zero: none says so.
-func (o *Observer) FailingSince(alias string) (since time.Time) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if w := o.watches[alias]; w != nil {
-		for _, r := range w.replies {
-			if began := r.at.Add(-r.FailingFor); r.Failures > 0 && began.After(since) {
-				since = began
-			}
-		}
-	}
-	return since
+	return reach
 }
 
 // expectation is what clients should get from this host, by all that the host knows.

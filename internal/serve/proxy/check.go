@@ -99,7 +99,7 @@ func (s *service) check(ctx context.Context, b *Backend, cfg *config.Proxy) {
 	})
 	aimed = check.AsClient(aimed, s.client(cfg))
 	// After a reload, one failure is still not enough.
-	known, healthy, against := s.pool.HasPassed(b), true, 0
+	known, healthy, against := s.pool.State(b).Proven, true, 0
 	failures := 0 // in a row
 	for {
 		began := time.Now()

@@ -103,7 +103,7 @@ func TestOneFailureAfterReload(t *testing.T) {
 		h.proxy.mu.Lock()
 		defer h.proxy.mu.Unlock()
 		pool := h.proxy.services[c.Name].pool
-		return pool.HasPassed(pool.Backends()[0])
+		return pool.State(pool.Backends()[0]).Proven
 	})
 	c.CheckInterval = time.Millisecond
 	h.apply(c)

@@ -319,13 +319,6 @@ func (p *Pool) SetHealth(b *Backend, why error) (changed bool) {
 	return changed
 }
 
-// HasPassed reports whether b is healthy by the results of a check, and not for lack of them.
-func (p *Pool) HasPassed(b *Backend) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return b.proven
-}
-
 // SetFull records why b's check cannot tell whether it works, or nil if it can. It reports whether b
 // was in use and is full now.
 func (p *Pool) SetFull(b *Backend, why error) (began bool) {
@@ -378,7 +371,7 @@ type State struct {
 	Backup bool
 	// Eligible reports that it may get clients now. A backup may not while another backend counts as working.
 	Eligible bool
-	// Proven reports that its check has passed, see [Pool.HasPassed].
+	// Proven reports that it is healthy by the results of a check, and not for lack of them.
 	Proven bool
 	// Status is up, failing (connections to it failed; unused until Retry),
 	// unhealthy (its check fails, or it is full and another one has room), skipped

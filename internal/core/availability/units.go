@@ -1,0 +1,36 @@
+package availability
+
+import (
+	"time"
+
+	"murakumo/internal/core/problem"
+)
+
+// Reach is what the testers of a service get from its active host. The zero value: there is no tester.
+type Reach struct {
+	// Succeeds reports that one of them gets the service.
+	Succeeds bool
+	// FailingSince is when the last of them began to fail, or zero.
+	FailingSince time.Time
+}
+
+// WeighUnits returns the problems of a host, with what client checks show about those of its units. A
+// success ends the doubt about a unit that runs again, and proves that not all clients need one that does not run.
+func WeighUnits(problems []problem.Problem, reachOf func(alias string) Reach) (all []problem.Problem) {
+	for _, p := range problems {
+		switch p.Code {
+		case problem.UnitKeepsDying.Code:
+			if reachOf(p.Alias).Succeeds {
+				continue
+			}
+		case problem.UnitDown.Code:
+			if reach := reachOf(p.Alias); reach.Succeeds {
+				p.Clients = problem.SomeClients
+			} else {
+				p.Since = latest(p.Since, reach.FailingSince) // the outage is not older than the last success
+			}
+		}
+		all = append(all, p)
+	}
+	return all
+}

@@ -1,0 +1,168 @@
+package proxy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/config"
+	"murakumo/internal/core/problem"
+)
+
+// This file finds the problems of the backends of a listener.
+
+// maxReasons is how many backends the reason of a problem names.
+const maxReasons = 3
+
+// backendProblems returns the backends that get no clients, and one more problem if no backend is left, or only
+// a backup. That one explains the others. They go on meanwhile, so none seems to be over.
+func (s *service) backendProblems() []problem.Problem {
+	v := survey{cfg: s.cfg.Load()}
+	unresolved := s.unresolvedBackends(v.cfg)
+	for _, b := range s.pool.Backends() {
+		state := s.pool.State(b)
+		v.addBackend(b, state, unresolved[state.Name])
+	}
+	for _, b := range v.cfg.Backends {
+		if why := unresolved[b.HostPort()]; why != "" {
+			v.addUnresolved(b, why)
+		}
+	}
+	return v.problems(s.pool.OutSince())
+}
+
+// survey collects what one look at the backends of a listener finds.
+type survey struct {
+	cfg *config.Proxy
+	// working are the states of the backends that are known to work.
+	working []State
+	// isTrying reports that a backend without a check is on trial. That keeps the backups out, but only for a moment.
+	isTrying bool
+	// absent are the backends that get no clients.
+	absent []absence
+}
+
+// absence is why a backend gets no clients.
+type absence struct {
+	cause          absenceCause
+	reason, repair string
+	isBackup       bool
+	since          time.Time
+	failure        error
+	problem        problem.Problem // none for a backend without weight
+}
+
+type absenceCause uint8
+
+const (
+	withoutWeight absenceCause = iota // it is out on purpose, and may be stopped
+	failsChecks                       // or connections
+	doesNotResolve
+)
+
+// addBackend adds a backend that has an address. lookup is why its name no longer resolves, or "".
+func (v *survey) addBackend(b *Backend, state State, lookup string) {
+	v.isTrying = v.isTrying || state.OnTrial && !state.Proven
+	switch {
+	case state.Weight == 0:
+		v.absent = append(v.absent, absence{
+			cause: withoutWeight, reason: b.Addr.String() + ": it has weight 0",
+			repair: fmt.Sprintf("Give the backend %v a weight: it has weight 0.", b.Addr),
+		})
+	case state.Status == "up" && !state.OnTrial:
+		v.working = append(v.working, state)
+	default:
+		why, repair := state.Why, repairOf(b, state)
+		if lookup != "" { // the address can be out of date
+			why = fmt.Sprintf("it is the last known address of %s (%s): %s", state.Name, lookup, why)
+			repair = fmt.Sprintf("Correct the name of the backend %s, or its DNS record: it no longer resolves, and its last address %v fails.", state.Name, b.Addr)
+		}
+		v.addFault(problem.BackendOut,
+			problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: why, Since: state.FailingSince},
+			absence{cause: failsChecks, repair: repair, isBackup: state.Backup, failure: state.failure})
+	}
+}
+
+func (v *survey) addUnresolved(b config.ProxyBackend, why string) {
+	v.addFault(problem.BackendUnresolved, problem.Backend{Backend: b.HostPort(), Detail: why}, absence{
+		cause: doesNotResolve, isBackup: b.Backup,
+		repair: fmt.Sprintf("Correct the name of the backend %s, or repair the DNS server that this host asks: it does not resolve.", b.HostPort()),
+	})
+}
+
+// addFault adds an absence that is a problem of its own.
+func (v *survey) addFault(row problem.Typed[problem.Backend], b problem.Backend, a absence) {
+	b.Listener, b.Address, b.To = v.cfg.Name, v.cfg.Listen.Addr(), v.cfg.To.Name
+	a.reason, a.since, a.problem = b.Backend+": "+b.Detail, b.Since, row.With(b).AfterConnect(a.failure)
+	v.absent = append(v.absent, a)
+}
+
+// problems returns what the survey has found. outSince is when the listener lost its last backend.
+func (v *survey) problems(outSince time.Time) (all []problem.Problem) {
+	var mainFailures []time.Time // since when the backends fail that are no backups
+	for _, a := range v.absent {
+		if a.cause == withoutWeight {
+			continue
+		}
+		all = append(all, a.problem)
+		if !a.isBackup {
+			mainFailures = append(mainFailures, a.since)
+		}
+	}
+	mainWorks := slices.ContainsFunc(v.working, func(s State) bool { return !s.Backup })
+	backupServes := slices.ContainsFunc(v.working, func(s State) bool { return s.Backup && (s.Eligible || v.isTrying) })
+	switch {
+	case mainWorks, backupServes && mainFailures == nil: // the others are out on purpose
+		return all
+	case backupServes:
+		return slices.Insert(all, 0, v.overall(problem.OnlyBackups, slices.MaxFunc(mainFailures, time.Time.Compare)))
+	case len(v.absent) == 0 && v.cfg.To.Name == "":
+		return nil // the first lookup after a reload runs
+	}
+	return slices.Insert(all, 0, v.overall(problem.NoBackend, outSince))
+}
+
+// overall returns a problem of the whole listener.
+func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) problem.Problem {
+	to := v.cfg.To.Name
+	absent := v.absent
+	if len(absent) == 0 {
+		absent = []absence{{reason: "no host serves " + to, repair: fmt.Sprintf("Repair the service %s: it has no healthy host.", to)}}
+	}
+	var reasons []string
+	first := absent[0] // to repair: the one that has failed last, and so has served last
+	for _, a := range absent {
+		reasons = append(reasons, a.reason)
+		if a.cause == failsChecks && (first.cause != failsChecks || !a.since.Before(first.since)) {
+			first = a
+		}
+	}
+	if more := len(reasons) - maxReasons; more > 0 {
+		reasons = append(reasons[:maxReasons], fmt.Sprintf("and %d more", more))
+	}
+	return row.With(problem.Backends{
+		Listener: v.cfg.Name, Address: v.cfg.Listen.Addr(), To: to, Detail: strings.Join(reasons, "; "), Repair: first.repair, Since: since,
+	}).AfterConnect(first.failure)
+}
+
+// unresolvedBackends returns by the name of a backend why its latest lookup has failed.
+func (s *service) unresolvedBackends(cfg *config.Proxy) map[string]string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := map[string]string{}
+	for _, b := range cfg.Backends {
+		if why := s.unresolved[b.Host]; why != "" {
+			all[b.HostPort()] = why
+		}
+	}
+	return all
+}
+
+// repairOf returns what to do about a backend that has failed.
+func repairOf(b *Backend, state State) string {
+	if state.Refuses {
+		return fmt.Sprintf("Start the backend %v: it refuses connections. If it runs, look for a firewall that rejects them.", b.Addr)
+	}
+	return fmt.Sprintf("Repair the backend %v, or the firewall on the way to it.", b.Addr)
+}
