@@ -171,7 +171,7 @@ func (c *Commands) describeReplacement(plan replacementPlan) []control.Step {
 		case h.data == nil:
 			text = silentHostText + ". When it returns, it " + text
 		case h.data.AcceptsWrites:
-			text = "STILL ACCEPTS WRITES, which are given up, too. It stops first, " + text
+			text = "CAN STILL ACCEPT WRITES, which are given up, too. It stops first, " + text
 		case h.data.Empty:
 			text = "has no data, and copies"
 		case !h.data.NewestCommit.IsZero():

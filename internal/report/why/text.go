@@ -84,7 +84,10 @@ func writeHosts(b *strings.Builder, hosts []About) {
 func writeIncidents(b *strings.Builder, all []Incident, clock func(time.Time) string) {
 	for _, in := range all {
 		fmt.Fprintf(b, "  %s  %s", clock(in.Begin), in.Title)
-		if len(in.Causes) > 0 {
+		switch {
+		case len(in.Causes) > 1 && in.Times > 1:
+			b.WriteString(": the first time, " + in.Causes[0])
+		case len(in.Causes) > 0:
 			b.WriteString(": " + in.Causes[0])
 		}
 		b.WriteString("\n")

@@ -148,7 +148,7 @@ func (s *site) restoreAgainWithoutHost(restore func()) {
 		absent.powerOff()
 		s.host("server-02").await("mrkmctl status | grep 'server-03 .*dead'")
 	})
-	s.replace(name+": server-01 STILL ACCEPTS WRITES, which are given up, too. It stops first, keeps its data aside, and copies", "…")
+	s.replace(name+": server-01 CAN STILL ACCEPT WRITES, which are given up, too. It stops first, keeps its data aside, and copies", "…")
 	s.replace(name+": server-03 ", name+": server-03 does not answer…")
 	s.replace(name+": server-03 has the transactions until 2026-03-01 12:20:41. It keeps", name+": server-03 does not answer… keeps")
 	s.replace(name+": server-01 accepts no more writes\n", "")
