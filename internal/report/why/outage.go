@@ -203,7 +203,8 @@ func (s *story) delays(o *outage) (all []Reason) {
 	for _, t := range s.tenures {
 		takers[t.node] = takers[t.node] || t.took != nil && o.has(t.took.Time)
 	}
-	anyTaker := o.next != nil && takers[o.next.node] && o.next.node != o.reasons[0].Node
+	isSeenTaking := o.next != nil && o.next.seen && !o.next.found // its own journal is missing
+	anyTaker := o.next != nil && (takers[o.next.node] || isSeenTaking) && o.next.node != o.reasons[0].Node
 	for _, e := range during(s.timeline.events[s.alias], span{o.from, o.to.Add(together)}) {
 		waited := e.lasted().within(o.span)
 		switch {

@@ -1,10 +1,12 @@
 package why
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
 
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
@@ -76,6 +78,12 @@ func (s *story) assumeServing(c roster.Candidate) {
 	if !c.IsAlive() && !c.Since.IsZero() {
 		t.to = c.Since
 	}
+	switch {
+	case c.IsSilent():
+		t.end.Code = Silence
+	case c.Status == catalog.Left:
+		t.end.Code = Stopped
+	}
 	s.tenures = append(s.tenures, t)
 }
 
@@ -142,7 +150,9 @@ func (s *story) seenRelease(e *Event) Reason {
 
 // loseCrashed drops the watchers that had crashed by a time, also those that start again much later.
 func (w *watch) loseCrashed(now time.Time) {
-	for watcher, r := range w.watchers {
+	byLastSign := func(a, b netip.Addr) int { return w.watchers[a].down().from.Compare(w.watchers[b].down().from) }
+	for _, watcher := range slices.SortedFunc(maps.Keys(w.watchers), byLastSign) {
+		r := w.watchers[watcher]
 		if down := r.down(); r.crashed && (down.from.Before(now) || down.to.Equal(now)) {
 			w.lose(watcher, down.from, Reason{Code: Unknown, Node: w.node}, false)
 			w.mayEndLater = w.mayEndLater || w.to.Equal(down.from) // only the watcher's last sign of life dates it
