@@ -63,7 +63,7 @@ func runProgram(ctx context.Context, argv, env []string, out *outputHead) error 
 	// Before each run: its permissions may have changed since the configuration
 	// was read.
 	if err := program.Check(argv[0]); err != nil {
-		return fmt.Errorf("refuse to run %w", err)
+		return cannotRun{fmt.Errorf("refuse to run %w", err)}
 	}
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("not started: %w", err)
@@ -75,7 +75,7 @@ func runProgram(ctx context.Context, argv, env []string, out *outputHead) error 
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.WaitDelay = outputGrace
 	if err := cmd.Start(); err != nil {
-		return program.StartError(argv[0], err)
+		return cannotRun{program.StartError(argv[0], err)}
 	}
 	// When ctx ends, os/exec kills only the program. Kill the rest of its group
 	// before Wait: afterwards the kernel may give the group's number to others.
@@ -87,11 +87,27 @@ func runProgram(ctx context.Context, argv, env []string, out *outputHead) error 
 		return nil // exit status 0, maybe with the output still open
 	case ctx.Err() != nil:
 		err = fmt.Errorf("killed: %w", ctx.Err())
+	case cmd.ProcessState.ExitCode() == notExecutable, cmd.ProcessState.ExitCode() == notFound:
+		err = cannotRun{err}
 	}
 	if line := out.firstLine(); line != "" {
 		return fmt.Errorf("%w: %s", err, line)
 	}
 	return err
+}
+
+// The exit statuses with which a shell says that it could not run a command.
+const notExecutable, notFound = 126, 127
+
+type cannotRun struct{ error }
+
+func (e cannotRun) Unwrap() error { return e.error }
+
+// CannotRun reports whether a check has failed because its program, or one that this calls, could not
+// be started. That says nothing about the service.
+func CannotRun(err error) bool {
+	_, is := errors.AsType[cannotRun](err)
+	return is
 }
 
 // awaitExit returns when the process has ended. The process stays a zombie until

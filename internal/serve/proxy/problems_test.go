@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"murakumo/internal/check"
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/testkit/problemtest"
@@ -192,5 +193,19 @@ func TestRemedyNamesLastBackend(t *testing.T) {
 				t.Errorf("%v has failed last, and the remedy is %q", b[last].Addr, got)
 			}
 		})
+	}
+}
+
+// TestCheckCannotRun: the remedy does not send the operator to backends that may work.
+func TestCheckCannotRun(t *testing.T) {
+	for script, want := range map[string]string{"no-such-program": "Repair the check", "exit 1": "Repair the backend"} {
+		s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+		s.populate()
+		s.pool.Update(endpoints(1))
+		_, err := check.Output(t.Context(), []string{"/bin/sh", "-c", script}, nil)
+		s.pool.SetHealth(s.pool.Backends()[0], err)
+		if got := s.problems()[0].Words("a", "").Remedy; !strings.HasPrefix(got, want) {
+			t.Errorf("%s: the remedy is %q", script, got)
+		}
 	}
 }

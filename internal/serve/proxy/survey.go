@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/check"
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
 )
@@ -161,7 +162,10 @@ func (s *service) unresolvedBackends(cfg *config.Proxy) map[string]string {
 
 // repairOf returns what to do about a backend that has failed.
 func repairOf(b *Backend, state State) string {
-	if state.Refuses {
+	switch {
+	case check.CannotRun(state.failure):
+		return "Repair the check of this listener: a program that it needs cannot run. The backends may work."
+	case state.Refuses:
 		return fmt.Sprintf("Start the backend %v: it refuses connections. If it runs, look for a firewall that rejects them.", b.Addr)
 	}
 	return fmt.Sprintf("Repair the backend %v, or the firewall on the way to it.", b.Addr)
