@@ -3,6 +3,7 @@ package state
 import (
 	"iter"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -20,6 +21,8 @@ type Hold struct {
 	Why   string    `json:"why"` // such as "drained by alice until 11:00: kernel update"
 	// Withdrawn are the aliases without one active node that this node does not publish as active.
 	Withdrawn []string `json:"withdrawn,omitempty"`
+	// Target is the host to which a move leads, if that is known. A move is too short to store it.
+	Target netip.Addr `json:"-"`
 }
 
 func (h Hold) isOver(now time.Time) bool { return !h.Until.IsZero() && !now.Before(h.Until) }
@@ -54,13 +57,20 @@ func (s *File) Hold(alias string) (h Hold, held bool) {
 
 // Holds returns the drains, freezes and pauses of now, each with its alias, "" for all.
 func (s *File) Holds() iter.Seq2[string, Hold] {
+	return s.holdsOf(cause.DrainOrder, cause.FreezeOrder, cause.PauseOrder)
+}
+
+// Moves returns the holds of the moves of now, each with its alias.
+func (s *File) Moves() iter.Seq2[string, Hold] { return s.holdsOf(cause.MoveOrder) }
+
+func (s *File) holdsOf(kinds ...cause.Order) iter.Seq2[string, Hold] {
 	s.mu.Lock()
 	all := s.data.Holds // never changed, only replaced
 	s.mu.Unlock()
 	return func(yield func(string, Hold) bool) {
 		for _, k := range slices.Sorted(maps.Keys(all)) {
 			_, alias, _ := strings.Cut(k, " ")
-			if h := all[k]; h.Kind != cause.MoveOrder && !h.isOver(time.Now()) && !yield(alias, h) {
+			if h := all[k]; slices.Contains(kinds, h.Kind) && !h.isOver(time.Now()) && !yield(alias, h) {
 				return
 			}
 		}

@@ -45,6 +45,8 @@ type Candidate struct {
 	// Broken reports that a fault keeps the host from serving, and not only an operator. Package
 	// doctor sets it.
 	Broken bool
+	// HeldBack reports that the host leaves the service to another one during a move. Package doctor sets it.
+	HeldBack bool
 	// ServesNobody reports that a fault keeps all clients from the host, although the table may call
 	// it healthy. Package doctor sets it.
 	ServesNobody bool

@@ -31,6 +31,8 @@ func (c Candidate) Word() string {
 		return "paused"
 	case c.Drained:
 		return "drained"
+	case c.HeldBack && !c.Broken:
+		return "held back"
 	case c.Reserved && c.Role == Inactive:
 		return "never takes over"
 	case c.Frozen:

@@ -102,6 +102,9 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	for alias, h := range c.State.Holds() {
 		r.Holds = append(r.Holds, doctor.Hold{Kind: h.Kind, Alias: alias, Since: h.Since, Until: h.Until, Why: h.Why})
 	}
+	for alias := range c.State.Moves() {
+		r.HeldBack = append(r.HeldBack, alias)
+	}
 	for _, e := range c.Journal.Recent(maxRecent) {
 		if l, counts := lossOf(e, time.Now()); counts {
 			r.Lost = append(r.Lost, l)

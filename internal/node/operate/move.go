@@ -71,10 +71,10 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 	others, active := bystanders(s, from.Address, target), []roster.Host{from}
 	release := sync.OnceFunc(func() { c.endMove(ctx, o.Alias, slices.Concat(others, active)) })
 	defer release()
-	r := heldForMove(o.Alias, user)
+	r := heldForMove(o.Alias, user, target)
 	err = c.sendAll(ctx, others, r)
 	if err == nil {
-		r.Note, r.Target = "moved it from this host to "+c.label(target), target
+		r.Note = "moved it from this host to " + c.label(target)
 		err = c.sendAll(ctx, active, r)
 	}
 	if err != nil {
@@ -113,8 +113,11 @@ func bystanders(s roster.Service, from, to catalog.Owner) []roster.Host {
 }
 
 // heldForMove returns the request that keeps a host from having a duty while that moves.
-func heldForMove(alias, user string) holdArgs {
-	return holdArgs{Alias: alias, Seconds: moveTime.Seconds(), User: user, Hold: state.Hold{Kind: cause.MoveOrder, Why: "held back while " + user + " moves it"}}
+func heldForMove(alias, user string, target catalog.Owner) holdArgs {
+	return holdArgs{
+		Alias: alias, Seconds: moveTime.Seconds(), User: user, Target: target,
+		Hold: state.Hold{Kind: cause.MoveOrder, Why: "held back while " + user + " moves it"},
+	}
 }
 
 // endMove lets hosts have a duty again, even after a failure, or when the operator has given up.

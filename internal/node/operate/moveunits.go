@@ -32,7 +32,7 @@ func (c *Commands) awaitMove(ctx context.Context, alias, user string, from, to c
 		if busy != "" {
 			control.Tell(ctx, control.Step{Alias: alias, Text: busy})
 			end = time.Now().Add(moveTime)
-			_ = c.sendAll(ctx, held, heldForMove(alias, user)) // one that does not respond takes nothing over
+			_ = c.sendAll(ctx, held, heldForMove(alias, user, to)) // one that does not respond takes nothing over
 		}
 	}
 }

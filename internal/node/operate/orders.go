@@ -39,7 +39,7 @@ type holdArgs struct {
 	Hold    state.Hold `json:"hold"` // without Until: clocks differ
 	User    string     `json:"user,omitempty"`
 	Note    string     `json:"note,omitempty"` // for the journal
-	// Target is the host to which a move leads. It is for the journal, too.
+	// Target is the host to which a move leads.
 	Target netip.Addr `json:"target,omitzero"`
 }
 
@@ -73,7 +73,7 @@ func (c *Commands) handleHold(_ context.Context, from netip.Addr, r holdArgs) st
 	if r.End {
 		c.State.EndHold(r.Hold.Kind, r.Alias)
 	} else {
-		r.Hold.Until = endAfter(r.Seconds)
+		r.Hold.Until, r.Hold.Target = endAfter(r.Seconds), r.Target
 		r.Hold.Withdrawn = nil // only a drain on this host names other aliases
 		c.State.SetHold(r.Alias, r.Hold)
 	}
@@ -261,7 +261,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 		if to != next.Address { // a later replica would go first
 			others := bystanders(s, self, to)
 			defer c.endMove(ctx, name, others)
-			_ = c.sendAll(ctx, others, heldForMove(name, user)) // one that does not respond takes nothing over
+			_ = c.sendAll(ctx, others, heldForMove(name, user, to)) // one that does not respond takes nothing over
 		}
 	}
 	c.drained(ctx, o, string(cause.DrainOrder), "drained this host"+details)
@@ -302,7 +302,7 @@ func (c *Commands) ownAliases(name string) ([]string, error) {
 }
 
 // confirm waits until a wanted node is active for an alias, and returns which one is. Without one, it waits for any other
-// than this. If on-activate fails on the wanted node, it returns at once, so that the others may act again.
+// than this. If the wanted node is lost, or on-activate fails there, it returns at once, so that the others may act again.
 func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owner, begin time.Time) control.Step {
 	changing := time.Now() // when a node was taking over or releasing the duty last
 	notYet := control.Step{Alias: name, Text: "NOT MOVED yet: mrkmctl why " + name, Failed: true}
@@ -327,9 +327,16 @@ func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owne
 		if idle {
 			return notYet
 		}
+		interval := idleTime
+		if wanted.IsValid() {
+			if why := c.lostTarget(name, wanted); why != "" {
+				return control.Step{Alias: name, Text: "NOT MOVED, because " + c.label(wanted) + " " + why + ". The other hosts may serve again: mrkmctl why " + name, Failed: true}
+			}
+			interval = targetInterval
+		}
 		select {
 		case <-view.Superseded():
-		case <-time.After(idleTime):
+		case <-time.After(interval):
 		case <-ctx.Done():
 			return notYet
 		}
@@ -438,10 +445,13 @@ func hasNamesake(v *catalog.View, host string) bool {
 	})
 }
 
-// FollowHolds withdraws aliases, and publishes them again afterwards, until ctx is done.
+// FollowHolds withdraws aliases, publishes them again afterwards, and watches the targets of moves, until ctx is done.
 func (c *Commands) FollowHolds(ctx context.Context) error {
 	for {
 		until := c.withdraw()
+		if c.endLostMoves() {
+			until = time.Now().Add(targetInterval)
+		}
 		var over <-chan time.Time
 		if !until.IsZero() {
 			over = time.After(time.Until(until))

@@ -24,6 +24,8 @@ type Facts struct {
 	Shared map[netip.Addr]netip.Addr `json:"shared,omitempty"`
 	// Holds are the orders of operators that keep duties where they are.
 	Holds []Hold `json:"holds,omitempty"`
+	// HeldBack are the aliases that the host leaves to another one while they move.
+	HeldBack []string `json:"held_back,omitempty"`
 	// Lost are the duties that left this host in the last quarter of an hour because something failed.
 	Lost []Loss `json:"lost,omitempty"`
 	// Voters are the hosts that store the leases of exclusive aliases.

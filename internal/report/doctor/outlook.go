@@ -32,6 +32,7 @@ func (x *search) informed(s roster.Service) roster.Service {
 			facts = h.Facts
 		}
 		s.Candidates[i].Broken = slices.ContainsFunc(facts.Problems, func(p problem.Problem) bool { return stops(p, s.Name) })
+		s.Candidates[i].HeldBack = slices.Contains(facts.HeldBack, s.Name)
 		s.Candidates[i].ServesNobody = c.Serves() && (isDown || slices.ContainsFunc(facts.Problems, losesAllClients))
 		standings = append(standings, facts.Standings[s.Name])
 	}

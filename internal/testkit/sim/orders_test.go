@@ -304,6 +304,48 @@ func TestMoveToAHostWhoseHookHangs(t *testing.T) {
 	})
 }
 
+// TestMoveLosesItsTarget: the outage is as short as that of any failover, also if the command has run on the lost host.
+func TestMoveLosesItsTarget(t *testing.T) {
+	for name, story := range map[string]struct {
+		commandOn int
+		lose      func(*sim.Host)
+		reply     string
+	}{
+		"it dies":                  {2, (*sim.Host).Kill, "NOT MOVED, because server-02 does not respond"},
+		"it dies with the command": {1, (*sim.Host).Kill, ""},
+		"it is shut down":          {0, (*sim.Host).Shutdown, "NOT MOVED, because server-02 can no longer take over"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				c.Hosts[0].EditUnit("mount", func(u *sim.Unit) { u.StopTakes = 3 * time.Second })
+				start, reply := time.Now(), make(chan string, 1)
+				go func() {
+					reply <- order(t, c.Hosts[story.commandOn], control.Order{Action: "move", Alias: sim.Service, To: "server-02"})
+				}()
+				time.Sleep(time.Second)
+				if got := statusText(t, c.Hosts[2]); !strings.Contains(got, "server-03 (held back)") {
+					t.Errorf("status during the move:\n%s", got)
+				}
+				story.lose(c.Hosts[1])
+				end := c.Hosts[2]
+				c.Within(time.Minute, "another host is active", func() string {
+					if c.Acts(c.Hosts[0]) == "" {
+						end = c.Hosts[0]
+					}
+					return c.Acts(end)
+				})
+				if none, _, _ := c.World.VIPTimes(start); none > 5*time.Second {
+					t.Errorf("no host had the VIP for %v", none)
+				}
+				if got := <-reply; !strings.HasPrefix(got, story.reply) {
+					t.Errorf("move: %s", got)
+				}
+				return end
+			})
+		})
+	}
+}
+
 // TestOrdersNameTheirHost: why says on which host an operator gave an order, also after that host has died.
 func TestOrdersNameTheirHost(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
