@@ -89,12 +89,14 @@ func (c *Commands) contacts(others map[catalog.Owner]hostFacts) roster.Contacts 
 	contacts := roster.Contacts{}
 	for m := range c.View().Members() {
 		a, life := others[m.Owner], c.Gossip.Life(m.Owner)
-		heard := c.isDeaf(m.Owner)
+		heard, lateElsewhere := c.isDeaf(m.Owner), false // this host may expect no heartbeats from it
 		for _, other := range others {
+			hears, expects := other.facts.Hearing[m.Owner]
 			heard = heard || other.missed == 0 && other.facts.Hears(m.Owner)
+			lateElsewhere = lateElsewhere || other.missed == 0 && expects && !hears
 		}
 		isUnheard := !c.Gossip.Hears(m.Owner) || time.Since(life.Last) > unheardAfter // takeover-after can be longer
-		switch late := !life.Far && !life.Last.IsZero() && isUnheard; {
+		switch late := !life.Far && !life.Last.IsZero() && isUnheard || life.Far && lateElsewhere; {
 		case m.Owner == c.View().Self():
 		case heard && m.Status == catalog.Dead:
 			contacts[m.Owner] = roster.Deaf

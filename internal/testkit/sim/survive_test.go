@@ -182,6 +182,18 @@ func TestDrainJustAfterDeath(t *testing.T) {
 	})
 }
 
+// TestWitnessLearnsOfSilence: a host without the service expects no heartbeats, so it takes the word of one that does.
+func TestWitnessLearnsOfSilence(t *testing.T) {
+	oneActiveWith(t, func(c *sim.Cluster) { c.WithUnits(false); withWitness(c) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[1].EditUnit("mount", func(u *sim.Unit) { u.StartTakes = 10 * time.Second })
+		c.Hosts[0].Kill()
+		time.Sleep(4 * time.Second)
+		wantWords(t, statusText(t, c.Hosts[2]), "is DOWN", "server-01 (silent)")
+		time.Sleep(20 * time.Second)
+		return c.Hosts[1]
+	})
+}
+
 // TestDrainWithoutReportOfActiveHost: only the active host knows what its service needs, so a third host is no proof.
 func TestDrainWithoutReportOfActiveHost(t *testing.T) {
 	oneActiveOf(t, 3, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
