@@ -82,6 +82,7 @@ type Forwarder struct {
 	waiting   int
 	running   bool
 	closed    bool
+	noneWorks bool  // no upstream was up in the latest Stats
 	wakeAt    int64 // when the timer of Run expires; 0: it is not set
 	upstreams map[config.Resolver]*upstream
 	probes    map[string]*flight // queries that search for loops, by name

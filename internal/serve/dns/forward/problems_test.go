@@ -51,6 +51,24 @@ func TestRejectsEverything(t *testing.T) {
 	}
 }
 
+// TestSuccessorHasToRespond: a reload that replaces a dead upstream by another dead one repairs nothing.
+func TestSuccessorHasToRespond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		silent := func(*dns.Msg, func(*dns.Msg)) error { return nil }
+		h := newHarness(t, false, silent)
+		h.ask("example.org.")
+		h.look()
+		problemtest.Want(t, h.Problems, "no-names 10.0.0.1")
+
+		h.change(2, silent)
+		h.Route(dnstest.Resolvers(netip.MustParseAddrPort("10.0.0.2:53")), false, h.routes)
+		problemtest.Want(t, h.Problems, "no-names 10.0.0.2")
+		h.change(2, responds(dns.RcodeSuccess))
+		h.look()
+		problemtest.Want(t, h.Problems)
+	})
+}
+
 // TestBrokenNamesAreNoProblem: clients ask only for names that fail. One of them worked earlier.
 func TestBrokenNamesAreNoProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -57,7 +57,8 @@ func (f *Forwarder) Stats(r *Routes) Stats {
 			one.loops = true
 		} else if c < failed && !h.isLate() {
 			one.loops, one.rejects = u.doubts.looped, u.doubts.verdict
-			one.Up = !one.loops && one.rejects == ""
+			// An upstream that is to end an outage has to respond first.
+			one.Up = !one.loops && one.rejects == "" && (h.responses > 0 || !f.noneWorks)
 		}
 		s.Upstreams = append(s.Upstreams, one)
 		proved, interval := max(h.lastResponse, u.lastKnownQuery), idleInterval
@@ -70,6 +71,7 @@ func (f *Forwarder) Stats(r *Routes) Stats {
 			f.test(u, now, o)
 		}
 	}
+	f.noneWorks = s.Upstreams != nil && !slices.ContainsFunc(s.Upstreams, func(u UpstreamStats) bool { return u.Up })
 	f.mu.Unlock()
 	slices.SortFunc(s.Upstreams, func(a, b UpstreamStats) int { return cmp.Compare(a.Upstream, b.Upstream) })
 	if r == nil || r.cache == nil {
