@@ -59,7 +59,9 @@ type noted struct {
 	since   time.Time // when it got the state
 	// backTo is how far an outage that follows it can reach back: see [States.date].
 	backTo time.Time
-	harmed bool // a problem of this host has caused that state, at least for a while
+	// interrupted is the outage that a degraded time has followed.
+	interrupted availability.Period
+	harmed      bool // a problem of this host has caused that state, at least for a while
 	// afterService, orEarlier: see [availability.Period].
 	afterService, orEarlier bool
 }
@@ -105,13 +107,14 @@ func (s *States) Update(look Look) []Entry {
 		}
 		if isOld && before.state == c.state {
 			c.since, c.harmed, c.afterService = before.since, c.harmed || before.harmed, before.afterService
-			c.orEarlier = before.orEarlier
+			c.orEarlier, c.interrupted = before.orEarlier, before.interrupted
 		} else {
 			// The first look finds all well with what the daemon is still trying for the first time.
 			c.orEarlier = !isOld || before.state == availability.Unknown || !c.changed.After(s.first)
 			wasHere := s.servedHere[c.Name] || look.ServedHere[c.Name]
 			c.afterService = c.isVacancy() && wasHere && before.isServed() && c.changed.After(before.changed)
 			s.noteEnd(c.Subject, before, c.changed)
+			c.bridge(before)
 		}
 		next[c.Subject] = c.noted
 		changes = append(changes, c)
@@ -128,6 +131,16 @@ func (s *States) Update(look Look) []Entry {
 		s.known[p.Key()] = p.Since
 	}
 	return entriesOf(changes, look)
+}
+
+// bridge lets an outage go on if it was degraded only for a moment, as while a backup was tried in vain.
+func (n *noted) bridge(before noted) {
+	switch outage := before.interrupted; {
+	case before.state == availability.Down && n.state == availability.Degraded:
+		n.interrupted = availability.Period{From: before.since, To: n.changed, OrEarlier: before.orEarlier}
+	case n.state == availability.Down && !n.afterService && n.changed.Sub(outage.To) < time.Second:
+		n.since, n.orEarlier = outage.From, outage.OrEarlier
+	}
 }
 
 // noteEnd takes the state of a subject that has ended.

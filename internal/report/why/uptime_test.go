@@ -139,6 +139,20 @@ func TestOutageFoundAfterDegradation(t *testing.T) {
 	}
 }
 
+// "DOWN for" agrees with the history: a moment in which clients may have been served does not begin the count again.
+func TestOutageOutlastsDegradedMoment(t *testing.T) {
+	for downAgain, want := range map[int]int{110: 100, 115: 115} {
+		d, states := newDiary(), new(journal.States)
+		d.look(states, 90, 90, availability.Up, problem.NoTester)
+		d.look(states, 100, 100, availability.Down, problem.Unreached)
+		d.look(states, 110, 110, availability.Degraded, problem.PartlyUnreached)
+		d.look(states, 116, downAgain, availability.Down, problem.Unreached)
+		if got := states.Lasting()[0].From; !got.Equal(second(want)) {
+			t.Errorf("down again from second %d on: the outage dates from %v", downAgain, got)
+		}
+	}
+}
+
 // A daemon that starts finds all well until its first connections have failed. It does not know how old that outage is.
 func TestOutageFoundAfterStart(t *testing.T) {
 	for since, want := range map[int]bool{100: true, 110: false} {

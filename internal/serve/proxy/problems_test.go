@@ -93,7 +93,7 @@ func TestOnlyBackups(t *testing.T) {
 	first := s.pool.Backends()[0]
 	s.pool.SetHealth(first, nil)
 	s.pool.Failed(first, time.Now(), time.Now(), syscall.ECONNREFUSED)
-	problemtest.Want(t, s.problems, "no-backend refused", "backend-out refused")
+	problemtest.Want(t, s.problems, "no-backend backup", "backend-out refused")
 }
 
 // TestSessionsCut: a full UDP listener ends its idlest session. That is a problem only if the client waits for a reply.

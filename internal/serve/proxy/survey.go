@@ -38,6 +38,8 @@ type survey struct {
 	cfg *config.Proxy
 	// working are the states of the backends that are known to work.
 	working []State
+	// waiting has a reason for each of those that is a backup and gets no clients.
+	waiting []string
 	// isTrying reports that a backend without a check is on trial. That keeps the backups out, but only for a moment.
 	isTrying bool
 	// absent are the backends that get no clients.
@@ -72,7 +74,9 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 			repair: fmt.Sprintf("Give the backend %v a weight: it has weight 0.", b.Addr),
 		})
 	case state.Status == "up" && !state.OnTrial:
-		v.working = append(v.working, state)
+		if v.working = append(v.working, state); state.Backup && !state.Eligible {
+			v.waiting = append(v.waiting, b.Addr.String()+": it is a backup, and waits until the checks of the others fail")
+		}
 	default:
 		why, repair := state.Why, repairOf(b, state)
 		if lookup != "" { // the address can be out of date
@@ -138,6 +142,9 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 		if a.cause == failsChecks && (first.cause != failsChecks || !a.since.Before(first.since)) {
 			first = a
 		}
+	}
+	if row.Code == problem.NoBackend.Code {
+		reasons = append(reasons, v.waiting...)
 	}
 	if more := len(reasons) - maxReasons; more > 0 {
 		reasons = append(reasons[:maxReasons], fmt.Sprintf("and %d more", more))
