@@ -355,6 +355,7 @@ func (d Summary) unwritableProblem(alias string) problem.Problem {
 	p := unwritable.With(detailOf(alias)(d.Why)).Because(d.Faults.Why)
 	if d.NoSession { // clients come another way than the daemon, and may be served
 		p.Clients = problem.SomeClients
+		p.Remedy = "Clients that use TCP may still be served. Find out what has deleted or closed the socket of the server; a restart creates it again. " + p.Besides
 	}
 	return p
 }

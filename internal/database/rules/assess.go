@@ -77,10 +77,10 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 		return stale("this daemon has never seen its data as new as those of a primary")
 	case server.Writable && server.RunID != "" && server.RunID == w.RunID:
 		return intact // it has been the primary without a break
+	case server.Volatile && w.RunID != "" && server.RunID != w.RunID: // its position can be older than its data
+		return stale("its server has started again, and has only what it had saved")
 	case !server.Contains(w.Confirmed):
 		return stale("its data have gone back: they lack confirmed transactions that this host had")
-	case server.Volatile && w.RunID != "" && server.RunID != w.RunID:
-		return stale("its server has started again, and has only what it had saved")
 	case server.UnprovenAcks: // last, because all other reasons weigh more
 		const why = "it may have lost commits that it had acknowledged and not synced, as in a power failure"
 		return Assessment{Grade: Unproven, Why: why, Usable: true, OnlyAcksUnproven: true}

@@ -27,6 +27,14 @@ type DiskState struct {
 	NoSession bool
 }
 
+// finding returns what failed probes show of a primary, as the end of a sentence about it.
+func (d DiskState) finding() string {
+	if d.NoSession {
+		return "cannot be tested"
+	}
+	return "cannot write"
+}
+
 const (
 	probeInterval      = 5 * time.Second
 	probeRetryInterval = time.Second // after a failure
@@ -60,9 +68,9 @@ func (s *step) probeDisk() {
 	case disk.FailureScore < maxFailureScore:
 		s.Wait.Why = ""
 	case disk.WantsReplacement:
-		s.Wait.explain("cannot write, so another host should take over: "+disk.Fault.String(), disk.Fault)
+		s.Wait.explain(disk.finding()+", so another host should take over: "+disk.Fault.String(), disk.Fault)
 	default:
-		s.Wait.explain("cannot write, and goes on because no other host could take over: "+disk.Fault.String(), disk.Fault)
+		s.Wait.explain(disk.finding()+", and goes on because no other host could take over: "+disk.Fault.String(), disk.Fault)
 	}
 }
 

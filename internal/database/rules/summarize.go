@@ -105,7 +105,7 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	d.Unwritable = s.isUnwritable()
 	d.NoSession = d.Unwritable && s.AsPrimary.Disk.NoSession
 	if d.Unwritable && d.Why == "" { // it is too early for a takeover
-		d.Why = "cannot write: " + oneLine(s.AsPrimary.Disk.Fault.String())
+		d.Why = s.AsPrimary.Disk.finding() + ": " + oneLine(s.AsPrimary.Disk.Fault.String())
 		d.Faults.Why = s.AsPrimary.Disk.Fault
 	}
 	for _, host := range group.Without(cfg.Self) {
