@@ -21,7 +21,7 @@ type Hold struct {
 	Why   string    `json:"why"` // such as "drained by alice until 11:00: kernel update"
 	// Withdrawn are the aliases without one active node that this node does not publish as active.
 	Withdrawn []string `json:"withdrawn,omitempty"`
-	// Target is the host to which a move leads, if that is known. A move is too short to store it.
+	// Target is the host to which a move leads, if that is known. It is not stored, so a restart of the daemon forgets it.
 	Target netip.Addr `json:"-"`
 }
 

@@ -32,7 +32,7 @@ func (c Candidate) Word() string {
 	case c.Drained:
 		return "drained"
 	case c.HeldBack && !c.Broken:
-		return "held back"
+		return "held for move"
 	case c.Reserved && c.Role == Inactive:
 		return "never takes over"
 	case c.Frozen:

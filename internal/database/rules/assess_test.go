@@ -180,3 +180,12 @@ func TestLineageHasRoom(t *testing.T) {
 		t.Errorf("%+v", l)
 	}
 }
+
+// The position of a Redis that has started again can be older than its data, so it proves no loss.
+func TestRestartIsNoLoss(t *testing.T) {
+	watermark := Watermark{SystemID: "s", RunID: "1", Confirmed: historyOf(3, 90)}
+	server := database.Status{History: historyOf(3, 80), SystemID: "s", Up: true, Volatile: true, RunID: "2"}
+	if a := Assess(server, "s", watermark, 1); a.Grade != Unproven || a.Why != "its server has started again, and has only what it had saved" {
+		t.Errorf("got %+v", a)
+	}
+}

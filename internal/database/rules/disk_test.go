@@ -159,5 +159,8 @@ func TestProbeWithoutSession(t *testing.T) {
 		if i := slices.IndexFunc(all, func(p problem.Problem) bool { return p.Code == "unwritable" }); i < 0 || all[i].Clients != want {
 			t.Errorf("%v: got %+v", err, all)
 		}
+		if why := n.Summary(Config{}).Why; strings.Contains(why, "cannot write") != (want == problem.AllClients) {
+			t.Errorf("%v: the primary %s", err, why)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package duty
 
 import (
+	"slices"
 	"time"
 
 	"murakumo/internal/cluster/exclusive"
@@ -49,7 +50,7 @@ func (f dbFacts) candidacy() (c rules.Candidacy, pauseReason string) {
 	pause, paused := f.State.Pause(f.name)
 	return rules.Candidacy{
 		Topology:  topologyStore(f).cached(),
-		Rivals:    rivals(f.Catalog.View(), f.name),
+		Rivals:    contenders(f.Catalog.View(), f.name),
 		OldVoters: f.Leases.Arbiter.DropData(),
 		Paused:    paused,
 	}, pause.Why
@@ -61,6 +62,22 @@ func isSilent(l gossip.Life, now time.Time, lifetime time.Duration) bool {
 	sendsHeartbeats := !l.Far && l.Every > 0
 	silence := now.Sub(l.Last)
 	return sendsHeartbeats && silence >= 4*l.Every && silence < 2*lifetime
+}
+
+// contenders returns the rivals that may get a head start. After a planned release, those that cannot take over get
+// none: a move holds back all hosts but its target.
+func contenders(v *catalog.View, name string) []rules.Peer {
+	all, entries := rivals(v, name), exclusive.Candidates(v, name)
+	latest := catalog.Entry{}
+	for _, e := range entries {
+		if e.Transition > latest.Transition {
+			latest = e
+		}
+	}
+	return slices.DeleteFunc(all, func(p rules.Peer) bool {
+		isBarred := func(e catalog.Entry) bool { return e.Owner == p.Host && !e.Candidate().Healthy }
+		return latest.Released && slices.ContainsFunc(entries, isBarred)
+	})
 }
 
 // rivals returns the other hosts that take over a database by themselves.

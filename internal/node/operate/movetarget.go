@@ -1,7 +1,9 @@
 package operate
 
 import (
+	"context"
 	"net/netip"
+	"slices"
 	"time"
 
 	"murakumo/internal/core/cause"
@@ -13,41 +15,66 @@ import (
 const (
 	// targetInterval is the time between two looks at the target of a move.
 	targetInterval = 200 * time.Millisecond
-	// targetGrace is how long a host that is held back trusts the command. The latest records of the target may be on their way.
+	// targetGrace is how long a target may be unable to take over while no host has the service.
 	targetGrace = time.Second
 )
 
-// lostTarget returns why a move can no longer lead to a host, or "".
-func (c *Commands) lostTarget(alias string, target netip.Addr) string {
-	contacts := roster.Contacts{}
-	if life := c.Gossip.Life(target); !life.Far && !life.Last.IsZero() && !c.Gossip.Hears(target) {
-		contacts[target] = roster.Silent
-	}
-	switch host, publishes := roster.ServiceOf(c.View(), alias, contacts).Candidate(target); {
-	case host.HasDuty():
-	case publishes && host.IsSilent():
+// targetWatch follows the target of one move.
+type targetWatch struct {
+	alias       string
+	target      netip.Addr
+	unableSince time.Time // zero: it was able at the latest look
+}
+
+// whyLost looks at the target of a move. It returns why the move can no longer lead there, or "". While another
+// host still has the service or releases it, the holds cost nothing, and the target has time to return.
+func (c *Commands) whyLost(ctx context.Context, w *targetWatch) string {
+	s := c.service(w.alias)
+	target, _ := s.Candidate(w.target)
+	isVacant := !slices.ContainsFunc(s.Candidates, func(host roster.Candidate) bool {
+		return host.Address != w.target && (host.HasDuty() || host.IsAlive() && host.Role == roster.Stopping)
+	})
+	isUnable := !target.HasDuty() && (target.Readiness == roster.Unable || target.Role == roster.Failed)
+	switch {
+	case isVacant && !target.IsGone() && c.isMute(ctx, target.Host):
 		return "does not respond"
-	case !publishes, host.Readiness == roster.Unable && host.Role != roster.Failed: // confirm names a failure
+	case !isVacant, !isUnable:
+		w.unableSince = time.Time{}
+	case w.unableSince.IsZero():
+		w.unableSince = time.Now()
+	case time.Since(w.unableSince) >= targetGrace:
 		return "can no longer take over"
 	}
 	return ""
 }
 
-// endLostMoves ends the holds of this host whose target is lost. The host that has given the command would
-// do that, too, but it can be that target. It reports whether a move goes on.
-func (c *Commands) endLostMoves() (goesOn bool) {
+// isMute reports whether this host misses another one, and gets no response through others either.
+func (c *Commands) isMute(ctx context.Context, host roster.Host) bool {
+	life := c.Gossip.Life(host.Address)
+	isMissed := host.IsSilent() || !life.Far && !life.Last.IsZero() && !c.Gossip.Hears(host.Address)
+	return isMissed && !c.responds(ctx, host.Address, factsTimeout) && ctx.Err() == nil
+}
+
+// endLostMoves ends the holds of this host whose target is lost. The host that has given the command would do that,
+// too, but it can be that target. It takes the watches of its last call by alias, and returns those that go on.
+func (c *Commands) endLostMoves(ctx context.Context, before map[string]*targetWatch) map[string]*targetWatch {
+	watches := map[string]*targetWatch{}
 	for alias, h := range c.State.Moves() {
-		why := ""
-		if h.Target.IsValid() && time.Since(h.Since) >= targetGrace {
-			why = c.lostTarget(alias, h.Target)
+		if !h.Target.IsValid() {
+			continue
 		}
+		w := before[alias]
+		if w == nil || w.target != h.Target {
+			w = &targetWatch{alias: alias, target: h.Target}
+		}
+		why := c.whyLost(ctx, w)
 		if why == "" {
-			goesOn = true
+			watches[alias] = w
 			continue
 		}
 		c.Log.Info("giving up a move", "alias", alias, "peer", h.Target, "why", "its target "+why)
 		c.State.EndHold(cause.MoveOrder, alias)
 		c.Duties.WakeAll()
 	}
-	return goesOn
+	return watches
 }

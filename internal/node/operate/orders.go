@@ -305,6 +305,7 @@ func (c *Commands) ownAliases(name string) ([]string, error) {
 // than this. If the wanted node is lost, or on-activate fails there, it returns at once, so that the others may act again.
 func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owner, begin time.Time) control.Step {
 	changing := time.Now() // when a node was taking over or releasing the duty last
+	watch := &targetWatch{alias: name, target: wanted}
 	notYet := control.Step{Alias: name, Text: "NOT MOVED yet: mrkmctl why " + name, Failed: true}
 	for {
 		view := c.View()
@@ -329,7 +330,8 @@ func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owne
 		}
 		interval := idleTime
 		if wanted.IsValid() {
-			if why := c.lostTarget(name, wanted); why != "" {
+			if why := c.whyLost(ctx, watch); why != "" {
+				_ = c.failed(ctx, name, "move it to "+c.label(wanted), errors.New("that host "+why))
 				return control.Step{Alias: name, Text: "NOT MOVED, because " + c.label(wanted) + " " + why + ". The other hosts may serve again: mrkmctl why " + name, Failed: true}
 			}
 			interval = targetInterval
@@ -447,9 +449,10 @@ func hasNamesake(v *catalog.View, host string) bool {
 
 // FollowHolds withdraws aliases, publishes them again afterwards, and watches the targets of moves, until ctx is done.
 func (c *Commands) FollowHolds(ctx context.Context) error {
+	var watches map[string]*targetWatch
 	for {
 		until := c.withdraw()
-		if c.endLostMoves() {
+		if watches = c.endLostMoves(ctx, watches); len(watches) > 0 {
 			until = time.Now().Add(targetInterval)
 		}
 		var over <-chan time.Time

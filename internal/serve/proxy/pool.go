@@ -371,8 +371,8 @@ type State struct {
 	Backup bool
 	// Eligible reports that it may get clients now. A backup may not while another backend counts as working.
 	Eligible bool
-	// Proven reports that it is healthy by the results of a check, and not for lack of them.
-	Proven bool
+	// Checked reports that it has a check. Proven reports that this has passed, or without one, that a client was served.
+	Checked, Proven bool
 	// Status is up, failing (connections to it failed; unused until Retry),
 	// unhealthy (its check fails, or it is full and another one has room), skipped
 	// (it is the listener itself) or gone (removed, but it still has connections).
@@ -393,7 +393,7 @@ type State struct {
 func (p *Pool) State(b *Backend) State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Eligible: b.eligible, Proven: b.proven, Status: "up", FailingSince: b.failingSince, OnTrial: b.isOnTrial()}
+	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Eligible: b.eligible, Checked: b.checked, Proven: b.proven, Status: "up", FailingSince: b.failingSince, OnTrial: b.isOnTrial()}
 	switch {
 	case b.gone:
 		s.Status = "gone"

@@ -82,6 +82,7 @@ func TestOnlyBackups(t *testing.T) {
 
 	withBackup(1)
 	s.pool.SetHealth(s.pool.Backends()[0], nil)
+	s.pool.Succeeded(s.pool.Backends()[0], time.Now())
 	s.pool.Failed(s.pool.Backends()[0], time.Now(), time.Now(), syscall.ECONNREFUSED)
 	s.pool.Readmit(s.pool.Backends()[0]) // as for UDP
 	problemtest.Want(t, s.problems, "only-backups refused", "backend-out refused")
@@ -93,7 +94,8 @@ func TestOnlyBackups(t *testing.T) {
 	first := s.pool.Backends()[0]
 	s.pool.SetHealth(first, nil)
 	s.pool.Failed(first, time.Now(), time.Now(), syscall.ECONNREFUSED)
-	problemtest.Want(t, s.problems, "no-backend backup", "backend-out refused")
+	problemtest.Want(t, s.problems, "no-backend refused", "backend-out refused")
+	problemtest.Want(t, s.problems, "no-backend waits", "backend-out refused")
 }
 
 // TestSessionsCut: a full UDP listener ends its idlest session. That is a problem only if the client waits for a reply.

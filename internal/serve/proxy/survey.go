@@ -66,7 +66,7 @@ const (
 
 // addBackend adds a backend that has an address. lookup is why its name no longer resolves, or "".
 func (v *survey) addBackend(b *Backend, state State, lookup string) {
-	v.isTrying = v.isTrying || state.OnTrial && !state.Proven
+	v.isTrying = v.isTrying || state.OnTrial && !state.Checked
 	switch {
 	case state.Weight == 0:
 		v.absent = append(v.absent, absence{

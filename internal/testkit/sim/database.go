@@ -18,6 +18,9 @@ const replicationTick = 20 * time.Millisecond
 // Database is the fake servers of all hosts, and a client of them. A server outlives its daemon,
 // and ends with its host. Replication obeys the cuts of the network.
 type Database struct {
+	// StopLingers is how long a server needs to end after it has left its replicas. Set it before the daemons start.
+	StopLingers time.Duration
+
 	cluster *Cluster
 	ticking task.Task
 

@@ -135,10 +135,15 @@ func (d *driver) TestCommit(ctx context.Context) error {
 }
 
 func (d *driver) Stop(ctx context.Context) error {
-	return d.call(ctx, func() error {
+	err := d.call(ctx, func() error {
 		d.servers.Stop(d.host)
 		return nil
 	})
+	select {
+	case <-time.After(d.db.StopLingers):
+	case <-ctx.Done():
+	}
+	return err
 }
 
 func (d *driver) Kill() error {

@@ -23,6 +23,10 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"HOST never takes over", func(s *databaseStory, a arguments) {
 		editDatabase(a.hosts[0], func(db *config.Database) { db.TakesOver = false })
 	}},
+	{"HOST confirms nothing", func(s *databaseStory, a arguments) {
+		editDatabase(a.hosts[0], func(db *config.Database) { db.Confirms = false })
+	}},
+	{"a server needs TIME to stop", func(s *databaseStory, a arguments) { s.Database.StopLingers = a.time }},
 	{"commits are strict", func(s *databaseStory, _ arguments) {
 		for _, h := range s.Hosts {
 			editDatabase(h, func(db *config.Database) { db.Strict = true })

@@ -323,7 +323,7 @@ func TestMoveLosesItsTarget(t *testing.T) {
 					reply <- order(t, c.Hosts[story.commandOn], control.Order{Action: "move", Alias: sim.Service, To: "server-02"})
 				}()
 				time.Sleep(time.Second)
-				if got := statusText(t, c.Hosts[2]); !strings.Contains(got, "server-03 (held back)") {
+				if got := statusText(t, c.Hosts[2]); !strings.Contains(got, "server-03 (held for move)") {
 					t.Errorf("status during the move:\n%s", got)
 				}
 				story.lose(c.Hosts[1])
@@ -341,6 +341,38 @@ func TestMoveLosesItsTarget(t *testing.T) {
 					t.Errorf("move: %s", got)
 				}
 				return end
+			})
+		})
+	}
+}
+
+// TestMoveOutlastsBlip: a target that is unfit only while the old host still stops, or that one host does not hear, gets the service.
+func TestMoveOutlastsBlip(t *testing.T) {
+	for name, blip := range map[string]func(c *sim.Cluster){
+		"its daemon is stopped for a while": func(c *sim.Cluster) {
+			c.Hosts[2].Shutdown()
+			time.Sleep(3 * time.Second)
+			c.Hosts[2].Start()
+		},
+		"one path is cut": func(c *sim.Cluster) {
+			heal := c.Net.Cut(sim.Partition([]netip.Addr{c.Hosts[1].Addr}, []netip.Addr{c.Hosts[2].Addr}))
+			time.AfterFunc(30*time.Second, heal)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				c.Hosts[0].EditUnit("mount", func(u *sim.Unit) { u.StopTakes = 20 * time.Second })
+				c.Hosts[2].EditUnit("mount", func(u *sim.Unit) { u.StartTakes = 3 * time.Second })
+				reply := make(chan string, 1)
+				go func() {
+					reply <- order(t, c.Hosts[1], control.Order{Action: "move", Alias: sim.Service, To: "server-03"})
+				}()
+				time.Sleep(time.Second)
+				blip(c)
+				if got := <-reply; !strings.HasPrefix(got, "server-03 is active") {
+					t.Errorf("move: %s", got)
+				}
+				return c.Hosts[2]
 			})
 		})
 	}

@@ -45,7 +45,7 @@ export const stateCell = ({ state, since, or_earlier: orEarlier }, risk, title) 
 // kinds has the icon for each state of a host or backend that is no fault.
 const kinds = {
   active: 'active', alive: 'active', up: 'active', standby: 'idle', 'never takes over': 'idle', skipped: 'idle', starting: 'moving', stopping: 'moving',
-  stopped: 'held', drained: 'held', frozen: 'held', paused: 'held', 'not ready': 'doubtful', heard: 'doubtful', unknown: 'doubtful',
+  stopped: 'held', drained: 'held', frozen: 'held', paused: 'held', 'held for move': 'held', 'not ready': 'doubtful', heard: 'doubtful', unknown: 'doubtful',
 };
 export const kindOf = state => kinds[state] || 'failed';
 
