@@ -49,11 +49,23 @@ func runOne(ctx context.Context, probe Probe) error {
 
 // withAnswerFlag returns a connection that sets the flag in ctx, if there is one.
 func withAnswerFlag(ctx context.Context, conn net.Conn) net.Conn {
-	if answered, has := ctx.Value(answerFlag{}).(*atomic.Bool); has {
-		return flaggingConn{conn, answered}
+	answered, has := ctx.Value(answerFlag{}).(*atomic.Bool)
+	if !has {
+		return conn
 	}
-	return conn
+	if udp, isUDP := conn.(*net.UDPConn); isUDP {
+		return flaggingUDP{udp, answered}
+	}
+	return flaggingConn{conn, answered}
 }
+
+// flaggingUDP stays a [net.PacketConn]. By that, the library for DNS knows how to frame a message.
+type flaggingUDP struct {
+	*net.UDPConn
+	answered *atomic.Bool
+}
+
+func (c flaggingUDP) Read(p []byte) (int, error) { return flaggingConn{c.UDPConn, c.answered}.Read(p) }
 
 type flaggingConn struct {
 	net.Conn

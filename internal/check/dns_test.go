@@ -1,6 +1,7 @@
 package check
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -90,6 +91,10 @@ func TestDNSAgainstUnbound(t *testing.T) {
 	// The same query, written in bytes.
 	raw := `udp_match 5353, "\x00\x07\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00\x03www\x04test\x00\x00\x01\x00\x01", '(?s)^\x00\x07.*\n\x00\x00\x01$', '` + host + "'"
 	succeeds(t, compile(t, raw))
+
+	for _, text := range []string{"dns_check 'www.test'" + at, "dns_check 'many.test'" + at, raw} { // as client checks
+		succeeds(t, func(ctx context.Context) error { return compile(t, text)(AsTester(ctx)) })
+	}
 
 	freeze(t, cmd)
 	timesOut(t, compile(t, "dns_check 'www.test'"+at))
