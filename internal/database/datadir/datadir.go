@@ -57,23 +57,11 @@ func Exists(path string) bool {
 // Write atomically replaces a file of the server.
 func (d *Dir) Write(file, text string) error {
 	owner := func() (uid, gid int) { return d.Owner.UID, d.Owner.GID }
-	return d.replaceFile(file, text, 0o600, owner)
+	return d.replaceFile(file, text, 0o600, owner, func() error { return nil })
 }
 
-// WriteMode atomically replaces a file that other users may use, too. If root writes the file, it
-// keeps its owner.
-func (d *Dir) WriteMode(file, text string, mode os.FileMode) error {
-	return d.replaceFile(file, text, mode, func() (uid, gid int) {
-		info, err := os.Lstat(file)
-		if err != nil || !info.Mode().IsRegular() || os.Geteuid() != 0 {
-			return d.Owner.UID, d.Owner.GID
-		}
-		owner := info.Sys().(*syscall.Stat_t)
-		return int(owner.Uid), int(owner.Gid)
-	})
-}
-
-func (d *Dir) replaceFile(file, text string, mode os.FileMode, owner func() (uid, gid int)) error {
+// replaceFile writes a new file, and puts it in place unless object returns an error at the last moment.
+func (d *Dir) replaceFile(file, text string, mode os.FileMode, owner func() (uid, gid int), object func() error) error {
 	return d.Owner.In(filepath.Dir(file), func() error {
 		temp := file + ".murakumo"
 		_ = os.Remove(temp) // a daemon that was killed has left it
@@ -86,6 +74,10 @@ func (d *Dir) replaceFile(file, text string, mode os.FileMode, owner func() (uid
 		err = errors.Join(err, w.Chown(uid, gid), w.Chmod(mode), fsync(w), w.Close())
 		if err != nil {
 			return fmt.Errorf("write %s: %w", file, err)
+		}
+		if err := object(); err != nil {
+			_ = os.Remove(temp) // otherwise the next call does
+			return err
 		}
 		if err := os.Rename(temp, file); err != nil {
 			return err

@@ -152,7 +152,7 @@ func TestLinksOfPeople(t *testing.T) {
 
 	for _, folder := range []string{l.root, l.home} {
 		file := folder + "/pg_hba.conf"
-		l.must(os.WriteFile(l.root+"/managed", []byte("local"), 0o644), os.Symlink(l.root+"/managed", file), l.f.WriteMode(file, "host", 0o640))
+		l.must(os.WriteFile(l.root+"/managed", []byte("local"), 0o644), os.Symlink(l.root+"/managed", file), l.f.Edit(file, "local", "host", 0o640))
 		managed, err := os.ReadFile(l.root + "/managed")
 		info, err2 := os.Lstat(file)
 		if l.must(err, err2); string(managed) != "local" || info.Mode() != 0o640 || !l.f.isOwn(file) {

@@ -52,8 +52,8 @@ func (ar *accessRules) claim(ctx context.Context) (changed bool, err error) {
 			return false, fmt.Errorf("make PostgreSQL start as a replica: %w", err)
 		}
 	}
-	return ar.writeRules(ctx, func(file, text string, mode os.FileMode) error {
-		err := ar.data.WriteMode(file, text, mode)
+	return ar.writeRules(ctx, func(file, old, text string, mode os.FileMode) error {
+		err := ar.data.Edit(file, old, text, mode)
 		if err == nil {
 			ar.opts.Log.Info("database: wrote the lines of the daemon into a file; a tool that manages it should keep them",
 				"alias", ar.opts.Alias, "file", file)
@@ -100,8 +100,8 @@ func (ar *accessRules) paths(ctx context.Context) accessFiles {
 
 var errAccessRules = errors.New("admit the daemon and the other data hosts")
 
-// writeFunc writes a file, or only checks that it could.
-type writeFunc func(file, text string, mode os.FileMode) error
+// writeFunc is [datadir.Dir.Edit], or only checks that it could write.
+type writeFunc func(file, old, text string, mode os.FileMode) error
 
 // writeRules writes the lines for the daemon and the other data hosts, if they are not there yet.
 func (ar *accessRules) writeRules(ctx context.Context, write writeFunc) (changed bool, err error) {
@@ -176,7 +176,12 @@ func (ar *accessRules) putBlock(file, begins, lines string, write writeFunc) (ch
 	if next == string(old) {
 		return false, nil
 	}
-	return true, write(ar.writeTarget(file), next, mode)
+	err = write(ar.writeTarget(file), string(old), next, mode)
+	if errors.Is(err, datadir.ErrBusy) { // the next poll tries again
+		ar.opts.Log.Info("database: the lines of the daemon have to wait", "alias", ar.opts.Alias, "file", file, "why", err)
+		return false, nil
+	}
+	return true, err
 }
 
 // pathToTrust returns the path that only root may control before root uses a file: the file's

@@ -107,7 +107,7 @@ func TestManagedFiles(t *testing.T) {
 		if err = errors.Join(err, os.WriteFile(file, []byte("local all all peer\n"), mode)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.access.putBlock(file, hbaBlockStart, "", s.data.WriteMode); err != nil {
+		if _, err := s.access.putBlock(file, hbaBlockStart, "", s.data.Edit); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 		for _, path := range []string{file, at(c.managed)} {
@@ -138,11 +138,11 @@ func TestSharedAccess(t *testing.T) {
 	if err := errors.Join(os.WriteFile(file, []byte(earlier), 0o600), s.SetSyncGroup(t.Context(), 1, database.SyncGroup{})); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := other.access.writeRules(t.Context(), other.data.WriteMode); err != nil {
+	if _, err := other.access.writeRules(t.Context(), other.data.Edit); err != nil {
 		t.Fatal(err)
 	}
 	for _, server := range []*Server{s.Server, other} {
-		if changed, err := server.access.writeRules(t.Context(), server.data.WriteMode); changed || err != nil {
+		if changed, err := server.access.writeRules(t.Context(), server.data.Edit); changed || err != nil {
 			t.Errorf("%s changes the file at each look: %v", server.Alias, err)
 		}
 	}

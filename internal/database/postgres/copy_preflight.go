@@ -29,7 +29,7 @@ func (cc *copyPreflight) check(from database.Source) error {
 	if !cc.copiesConfig() {
 		ctx, cancel := context.WithTimeout(context.Background(), service.ConnectTimeout)
 		defer cancel()
-		checkOnly := func(file, _ string, _ os.FileMode) error { return cc.data.CanWrite(file) }
+		checkOnly := func(file, _, _ string, _ os.FileMode) error { return cc.data.CanWrite(file) }
 		if _, err := cc.access.writeRules(ctx, checkOnly); err != nil {
 			obstacles = append(obstacles, err)
 		}

@@ -57,7 +57,7 @@ func TestLinks(t *testing.T) {
 		"a chosen backup":             func() error { return s.backup.choose(2) },
 		"the settings for a start":    func() error { return s.halter.launcher.configureAsReplica("") },
 		"pg_hba.conf": func() error {
-			_, err := s.access.putBlock(s.DataDir+"/pg_hba.conf", hbaBlockStart, "", s.data.WriteMode)
+			_, err := s.access.putBlock(s.DataDir+"/pg_hba.conf", hbaBlockStart, "", s.data.Edit)
 			return err
 		},
 	} {
