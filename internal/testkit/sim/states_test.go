@@ -392,3 +392,20 @@ func TestNameOfDrainedHost(t *testing.T) {
 		wantWords(t, history.Text(), "Cause: the health check on server-02 failed", "server-01 was drained", "!not known")
 	})
 }
+
+// TestRecoveringHostNeedsNoRepair: nobody is sent to repair a service that only collects its good checks.
+func TestRecoveringHostNeedsNoRepair(t *testing.T) {
+	isWary := func(c *sim.Cluster) {
+		c.Hosts[1].Edit(func(cfg *config.Config) { cfg.HealthChecks[0].Rule.Rise = 20 })
+	}
+	oneActiveWith(t, isWary, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[1].Break()
+		time.Sleep(10 * time.Second)
+		wantInWhy(t, c.Hosts[0], "Repair the service on server-02")
+		c.Hosts[1].Mend()
+		time.Sleep(10 * time.Second)
+		wantInWhy(t, c.Hosts[0], "It has to pass 20 times in a row")
+		time.Sleep(15 * time.Second)
+		return c.Hosts[0]
+	})
+}
