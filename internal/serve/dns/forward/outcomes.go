@@ -41,6 +41,7 @@ type outcomes struct {
 	half              int64 // the number of the present half
 	present, previous tally
 	lastFailure       int64
+	outageFailsUntil  int64 // until then, queries can fail that came during the latest outage
 }
 
 type tally struct {
@@ -89,10 +90,11 @@ func (f *Forwarder) recordOutcome(g *group, key *queryKey, clients int, failed b
 	g.outcomes.present.forwarded += clients
 	if failed {
 		g.outcomes.present.failed += clients
-		if slices.ContainsFunc(g.upstreams, (*upstream).seemsToWork) {
-			g.outcomes.present.domains |= domainBit(key.name())
-		} else { // an outage says nothing of domains
+		if !slices.ContainsFunc(g.upstreams, (*upstream).seemsToWork) { // an outage says nothing of domains
 			g.outcomes.present.domains, g.outcomes.previous.domains = 0, 0
+			g.outcomes.outageFailsUntil = now + int64(totalTime)
+		} else if now >= g.outcomes.outageFailsUntil {
+			g.outcomes.present.domains |= domainBit(key.name())
 		}
 		g.outcomes.lastFailure = now
 	}

@@ -121,6 +121,24 @@ func TestOneOutageIsOverAtOnce(t *testing.T) {
 	})
 }
 
+// TestQueriesOfAnOutageFailLate: those that still wait when an upstream returns say nothing of their domains.
+func TestQueriesOfAnOutageFailLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, true, responds(dns.RcodeServerFailure), responds(dns.RcodeSuccess))
+		h.busy(5, manyDomains...)
+		h.look()
+		h.change(2, silent)
+		for range 4 {
+			h.busy(4, manyDomains...)
+			h.Problems()
+		}
+		h.change(2, responds(dns.RcodeSuccess))
+		if found := h.busy(10, manyDomains...); found != nil {
+			t.Error(found[0].Words("srv1", "").Text())
+		}
+	})
+}
+
 // TestSlowUpstreamIsOneProblem: the first late responses of an upstream are no recovery, and the last ones no relapse.
 func TestSlowUpstreamIsOneProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
