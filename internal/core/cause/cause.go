@@ -89,7 +89,7 @@ var (
 
 	Mixed           = define("mixed", "{node} describes this service in the older form, activity-check: use the same form in both files")
 	MixedActive     = define("mixed-active", "{node} describes this service in the older form, activity-check, so it takes over only if this host stops: use the same form in both files")
-	MixedExclusive  = define("mixed-exclusive", "no host can take over: exclusive differs between this host and {node}; write the same in both files")
+	MixedExclusive  = define("mixed-exclusive", "no host can take over while both run: exclusive differs between this host and {node}; write the same in both files")
 	Last            = define("last", "{detail}, but no other host can take over now: this one stays active")
 	Circling        = define("circling", "the service moved away from this host and came back soon, so moving it does not help: it stays here for {detail} at least")
 	Half            = define("half", "clients reach this host by one family of addresses only: {detail}")

@@ -27,7 +27,7 @@ const (
 	copiesSoon   = "The host copies the data as soon as there is a primary."
 	triesAgain   = "The host tries again by itself."
 	rebuildHelps = "To replace its data by a copy from the primary, run on {host}: mrkmctl rebuild {alias}. {fate}"
-	moveHelps    = "If another host is ready to take over, clients can write again after mrkmctl move {alias}."
+	moveHelps    = "If another host is ready to take over, and lacks that fault or limit, clients can write again after mrkmctl move {alias}."
 	repairSoon   = "Repair it soon: it may stop clients now, or at the next restart or takeover."
 	notKilled    = "The daemon kills it only when another host is the primary."
 	repairInTime = "Repair it before the next takeover."
