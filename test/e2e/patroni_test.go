@@ -231,7 +231,17 @@ func TestPatroni(t *testing.T) {
 	})
 	hosts[0].wait(t, "the last leader follows", func() string { return want(hosts[0].psql("SELECT status FROM pg_stat_wal_receiver"), "streaming") })
 	w.goOn(t, "a switchover by Patroni", begin)
-	hosts[slices.IndexFunc(hosts, func(h *dataHost) bool { return h.psql("SELECT pg_is_in_recovery()") == "f" })].expectRows(t, w)
+	leader.wait(t, "a server says that it is the primary", func() (answers string) {
+		for _, leader = range hosts {
+			answer := leader.psql("SELECT pg_is_in_recovery()")
+			if answer == "f" {
+				return ""
+			}
+			answers += leader.Name + ": " + answer + "\n"
+		}
+		return answers
+	})
+	leader.expectRows(t, w)
 	for _, h := range hosts {
 		h.sh(t, "test /var/lib/postgresql/15/main/PG_VERSION -ef /var/lib/postgresql/first")
 	}
