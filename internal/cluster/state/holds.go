@@ -90,6 +90,15 @@ func (s *File) EndHold(kind cause.Order, alias string) {
 	})
 }
 
+// EndMove ends the hold of a move, unless it leads to another target.
+func (s *File) EndMove(alias string, target netip.Addr) {
+	s.changeHolds(func(holds map[string]Hold) {
+		if key := holdKey(cause.MoveOrder, alias); holds[key].Target == target {
+			delete(holds, key)
+		}
+	})
+}
+
 func (s *File) changeHolds(change func(holds map[string]Hold)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

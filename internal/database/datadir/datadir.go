@@ -57,11 +57,11 @@ func Exists(path string) bool {
 // Write atomically replaces a file of the server.
 func (d *Dir) Write(file, text string) error {
 	owner := func() (uid, gid int) { return d.Owner.UID, d.Owner.GID }
-	return d.replaceFile(file, text, 0o600, owner, func() error { return nil })
+	return d.replaceFile(file, text, 0o600, owner, func(string) error { return nil })
 }
 
 // replaceFile writes a new file, and puts it in place unless object returns an error at the last moment.
-func (d *Dir) replaceFile(file, text string, mode os.FileMode, owner func() (uid, gid int), object func() error) error {
+func (d *Dir) replaceFile(file, text string, mode os.FileMode, owner func() (uid, gid int), object func(temp string) error) error {
 	return d.Owner.In(filepath.Dir(file), func() error {
 		temp := file + ".murakumo"
 		_ = os.Remove(temp) // a daemon that was killed has left it
@@ -75,7 +75,7 @@ func (d *Dir) replaceFile(file, text string, mode os.FileMode, owner func() (uid
 		if err != nil {
 			return fmt.Errorf("write %s: %w", file, err)
 		}
-		if err := object(); err != nil {
+		if err := object(temp); err != nil {
 			_ = os.Remove(temp) // otherwise the next call does
 			return err
 		}

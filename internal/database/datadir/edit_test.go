@@ -18,6 +18,9 @@ func TestEditLosesNothing(t *testing.T) {
 	if err := d.Edit(file, "", "ours\n", 0o600); !errors.Is(err, ErrBusy) {
 		t.Errorf("while the file is open: %v", err)
 	}
+	if !isBeingWritten(file, "/no/leases") {
+		t.Error("without leases, a file that was just emptied counts as complete")
+	}
 	if _, err := shell.WriteString("theirs\n"); errors.Join(err, shell.Close()) != nil {
 		t.Fatal(err)
 	}

@@ -176,12 +176,7 @@ func (ar *accessRules) putBlock(file, begins, lines string, write writeFunc) (ch
 	if next == string(old) {
 		return false, nil
 	}
-	err = write(ar.writeTarget(file), string(old), next, mode)
-	if errors.Is(err, datadir.ErrBusy) { // the next poll tries again
-		ar.opts.Log.Info("database: the lines of the daemon have to wait", "alias", ar.opts.Alias, "file", file, "why", err)
-		return false, nil
-	}
-	return true, err
+	return true, write(ar.writeTarget(file), string(old), next, mode)
 }
 
 // pathToTrust returns the path that only root may control before root uses a file: the file's

@@ -36,7 +36,8 @@ func (c *Checks) Problems(cfg *config.Config, past func() []journal.Entry) (all 
 			failure := problem.AliasDetail{Alias: h.Name, Detail: c.Failure(h.Name), Since: cmp.Or(c.Worked(h.Name), since()[h.Name])}
 			p, faults := problem.CheckFails.With(failure), c.Last(h.Name).Faults
 			if c.Last(h.Name).Result == "good" && h.Rule.Rise > 1 {
-				p.Remedy = fmt.Sprintf("Wait: it has just passed again. It has to pass %d times in a row, as the key healthy says.", h.Rule.Rise)
+				p.Remedy = fmt.Sprintf("It has just passed again, and has to pass %d times in a row, as the key healthy says. "+
+					"If it fails in between, repair the service on {host}.", h.Rule.Rise)
 			}
 			if fault.Lag.In(faults) {
 				p = problem.ReadsLag(failure)

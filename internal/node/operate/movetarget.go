@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 )
 
@@ -15,7 +14,7 @@ import (
 const (
 	// targetInterval is the time between two looks at the target of a move.
 	targetInterval = 200 * time.Millisecond
-	// targetGrace is how long a target may be unable to take over while no host has the service.
+	// targetGrace is how long a target may be unable to take over.
 	targetGrace = time.Second
 )
 
@@ -27,18 +26,18 @@ type targetWatch struct {
 }
 
 // whyLost looks at the target of a move. It returns why the move can no longer lead there, or "". While another
-// host still has the service or releases it, the holds cost nothing, and the target has time to return.
+// host releases the service, the holds cost nothing, and the target has time to return.
 func (c *Commands) whyLost(ctx context.Context, w *targetWatch) string {
 	s := c.service(w.alias)
 	target, _ := s.Candidate(w.target)
-	isVacant := !slices.ContainsFunc(s.Candidates, func(host roster.Candidate) bool {
-		return host.Address != w.target && (host.HasDuty() || host.IsAlive() && host.Role == roster.Stopping)
+	hasTime := slices.ContainsFunc(s.Candidates, func(host roster.Candidate) bool {
+		return host.Address != w.target && host.IsAlive() && host.Role == roster.Stopping
 	})
 	isUnable := !target.HasDuty() && (target.Readiness == roster.Unable || target.Role == roster.Failed)
 	switch {
-	case isVacant && !target.IsGone() && c.isMute(ctx, target.Host):
+	case !hasTime && !target.IsGone() && c.isMute(ctx, target.Host):
 		return "does not respond"
-	case !isVacant, !isUnable:
+	case hasTime, !isUnable:
 		w.unableSince = time.Time{}
 	case w.unableSince.IsZero():
 		w.unableSince = time.Now()
@@ -73,7 +72,7 @@ func (c *Commands) endLostMoves(ctx context.Context, before map[string]*targetWa
 			continue
 		}
 		c.Log.Info("giving up a move", "alias", alias, "peer", h.Target, "why", "its target "+why)
-		c.State.EndHold(cause.MoveOrder, alias)
+		c.State.EndMove(alias, h.Target) // the look takes time, so another move may have begun
 		c.Duties.WakeAll()
 	}
 	return watches
