@@ -73,6 +73,9 @@ func TestCrashBeforeQuickReturn(t *testing.T) {
 				if early := killed.Sub(history.Periods[0].From); early < 0 || early > time.Second/2 {
 					t.Errorf("the outage begins %v before the crash", early)
 				}
+				if c.Acts(c.Hosts[1]) == "" { // it can hear that the other one is a standby before that one is ready
+					return c.Hosts[1]
+				}
 				return active
 			})
 		})
