@@ -21,8 +21,8 @@ type Hold struct {
 	Why   string    `json:"why"` // such as "drained by alice until 11:00: kernel update"
 	// Withdrawn are the aliases without one active node that this node does not publish as active.
 	Withdrawn []string `json:"withdrawn,omitempty"`
-	// Target is the host to which a move leads, if that is known. It is not stored, so a restart of the daemon forgets it.
-	Target netip.Addr `json:"-"`
+	// Target is the host to which a move leads, if that is known.
+	Target netip.Addr `json:"target,omitzero"`
 }
 
 func (h Hold) isOver(now time.Time) bool { return !h.Until.IsZero() && !now.Before(h.Until) }

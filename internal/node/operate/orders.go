@@ -36,7 +36,7 @@ type holdArgs struct {
 	Alias   string     `json:"alias"`
 	End     bool       `json:"end,omitempty"`
 	Seconds float64    `json:"seconds,omitempty"`
-	Hold    state.Hold `json:"hold"` // without Until: clocks differ
+	Hold    state.Hold `json:"hold"` // without Until, because clocks differ, and without Target
 	User    string     `json:"user,omitempty"`
 	Note    string     `json:"note,omitempty"` // for the journal
 	// Target is the host to which a move leads.

@@ -346,6 +346,23 @@ func TestMoveLosesItsTarget(t *testing.T) {
 	}
 }
 
+// TestMoveTargetOutlivesRestart: a daemon that restarts during a move still ends its hold when the target is lost.
+func TestMoveTargetOutlivesRestart(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		source, target, other := c.Hosts[0], c.Hosts[1], c.Hosts[2]
+		source.EditUnit("mount", func(u *sim.Unit) { u.StopTakes = 3 * time.Second })
+		go order(t, target, control.Order{Action: "move", Alias: sim.Service, To: "server-02"})
+		time.Sleep(time.Second)
+		other.Shutdown()
+		other.Start()
+		time.Sleep(time.Second)
+		target.Kill()
+		source.Break()
+		c.Within(10*time.Second, "the last working host is active", func() string { return c.Acts(other) })
+		return other
+	})
+}
+
 // TestMoveOutlastsBlip: a target that is unfit only while the old host still stops, or that one host does not hear, gets the service.
 func TestMoveOutlastsBlip(t *testing.T) {
 	for name, blip := range map[string]func(c *sim.Cluster){
