@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
@@ -181,5 +182,24 @@ func TestOutageOlderThanDaemons(t *testing.T) {
 			h.Kill()
 		}
 		wantWords(t, headlineAfter((*sim.Host).Start), "DOWN for at least ")
+	})
+}
+
+// TestStatusAfterStandstill: heartbeats that have waited to be read do not prove that the active host still lives.
+func TestStatusAfterStandstill(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active, asked := c.Hosts[0], c.Hosts[2]
+		c.Hosts[1].Break()
+		time.Sleep(10 * time.Second)
+		asked.Core().Assess(t.Context())
+		time.AfterFunc(2*time.Second, func() { time.AfterFunc(20*time.Second, active.Unplug()) })
+		asked.Stall(6 * time.Second)
+		time.Sleep(100 * time.Millisecond)
+		if asked.Core().Assess(t.Context()).Standing(availability.OfService(sim.Service)).State == availability.Up {
+			t.Error("the service is up, 4 s after its host was cut off")
+		}
+		time.Sleep(30 * time.Second)
+		c.Hosts[1].Mend()
+		return c.Hosts[2]
 	})
 }
