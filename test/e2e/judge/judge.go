@@ -23,6 +23,9 @@ const moment = time.Second
 // unnoticedStandstill is for how long a daemon can stand still without noticing it. The manual states that.
 const unnoticedStandstill = 7 * time.Second
 
+// connectTimeout is for how long a listener tries a backend. The manual states that it misses a shorter cut.
+const connectTimeout = 3 * time.Second
+
 // Case is what is known of one service, listener or resolver during some time.
 type Case struct {
 	Subject string
@@ -80,6 +83,8 @@ const (
 	NoTaker Excuse = "a cut-off host was back before any other one could take over"
 	// NoStandby is for a fault that only a standby can see, while each of them has a fault of its own.
 	NoStandby Excuse = "all standbys were away or cut off, too"
+	// Connecting is for an outage of a listener that is over before its connection to the backend has timed out.
+	Connecting Excuse = "a listener was still connecting to its backend"
 	// Doubt allows the history to say degraded, and still not up.
 	Doubt Excuse = "told as degraded, because nothing proves that all clients failed"
 )
@@ -181,7 +186,7 @@ func (c Case) judgeHistory(outage Span, r *Ruling) {
 		r.Right++
 		return
 	}
-	if excuse, found := c.excuseUntold(untold); found {
+	if excuse, found := c.excuseUntold(outage, untold); found {
 		r.Excused[excuse]++
 		return
 	}
@@ -194,12 +199,16 @@ func (c Case) judgeHistory(outage Span, r *Ruling) {
 }
 
 // excuseUntold returns an excuse if blind spots cover what the history lacks of an outage.
-func (c Case) excuseUntold(untold spans) (excuse Excuse, found bool) {
+func (c Case) excuseUntold(outage Span, untold spans) (excuse Excuse, found bool) {
 	for _, b := range c.BlindSpots {
 		covered := spans{b.widened(c.tolerance())}
 		switch b.Excuse {
 		case Doubt:
 			covered = covered.within(spans(c.Degraded).widened(c.tolerance())...)
+		case Connecting:
+			if outage.length() > connectTimeout {
+				continue
+			}
 		case NoDaemon:
 			if away := untold.within(b.Span).total(); away > unnoticedStandstill && c.Unknown < away-2*c.tolerance() {
 				continue
@@ -239,7 +248,7 @@ func (c Case) judgeTold(told Span, r *Ruling) {
 	}
 	unexcused := served
 	for _, b := range c.BlindSpots {
-		if slices.Contains([]Excuse{Doubt, Unprobed, Leased, NoTaker, NoStandby}, b.Excuse) { // they excuse only what is told late
+		if slices.Contains([]Excuse{Doubt, Unprobed, Leased, NoTaker, NoStandby, Connecting}, b.Excuse) { // they excuse only what is told late
 			continue
 		}
 		if unexcused = unexcused.without(b.widened(c.tolerance())); len(unexcused) == 0 {
