@@ -82,7 +82,6 @@ type Forwarder struct {
 	waiting   int
 	running   bool
 	closed    bool
-	noneWorks bool  // no upstream was up in the latest Stats
 	wakeAt    int64 // when the timer of Run expires; 0: it is not set
 	upstreams map[config.Resolver]*upstream
 	probes    map[string]*flight // queries that search for loops, by name
@@ -103,6 +102,7 @@ type upstream struct {
 	home            *group    // one of the groups that it belongs to
 	answered        queryKey  // the last query that it answered; empty: none
 	hasAnswered     bool      // answered is not only the query that test has chosen
+	mustRespond     bool      // it came while no upstream of its suffix was up, so it is not up before its first response
 	udp             *pool     // nil: only over TLS
 	stream          *stream
 	sessions        tls.ClientSessionCache // for resumption

@@ -135,7 +135,12 @@ func TestSuffixWithoutUpstream(t *testing.T) {
 		h.ask("example.org.")
 		h.ask("www.ad.example.")
 		problemtest.Want(t, unresolved, "no-names-below names below ad.example")
-		h.change(2, responds(dns.RcodeSuccess))
+		h.change(3, func(*dns.Msg, func(*dns.Msg)) error { return nil })
+		successors := dnstest.Resolvers(netip.MustParseAddrPort("10.0.0.1:53"), netip.MustParseAddrPort("10.0.0.3:53"))
+		successors[1].Suffix = "ad.example"
+		h.routes = h.Route(successors, false, h.routes)
+		problemtest.Want(t, unresolved, "no-names-below names below ad.example") // a mistyped successor repairs nothing
+		h.change(3, responds(dns.RcodeSuccess))
 		h.look()
 		problemtest.Want(t, unresolved)
 	})

@@ -78,6 +78,7 @@ func (f *Forwarder) Route(resolvers []config.Resolver, cached bool, before *Rout
 	upstreams := map[config.Resolver]*upstream{}
 	lists := map[string][]*upstream{}
 	var suffixes []string
+	old := before.all()
 	for _, r := range resolvers {
 		suffix := r.Suffix
 		r.Suffix = "" // an upstream may have several
@@ -85,6 +86,7 @@ func (f *Forwarder) Route(resolvers []config.Resolver, cached bool, before *Rout
 		if u == nil {
 			if u = upstreams[r]; u == nil {
 				u = f.newUpstream(r)
+				u.mustRespond = slices.ContainsFunc(old, func(g *group) bool { return g.suffix == suffix && g.isDown(f.now()) })
 			}
 		}
 		upstreams[r] = u
@@ -99,7 +101,6 @@ func (f *Forwarder) Route(resolvers []config.Resolver, cached bool, before *Rout
 		}
 	}
 	f.upstreams = upstreams
-	old := before.all()
 	for _, suffix := range suffixes {
 		g := &group{suffix: suffix, upstreams: lists[suffix], hedgeTokens: maxHedgeTokens}
 		i := slices.IndexFunc(old, func(o *group) bool {

@@ -41,6 +41,23 @@ type UpstreamStats struct {
 	failure error  // see health.failure
 }
 
+func (u *upstream) stats(now int64) UpstreamStats {
+	h := &u.health
+	s := UpstreamStats{Upstream: u.String(), Queries: h.queries, Responses: h.responses, Failures: h.failures, Mean: h.mean, failure: h.failure}
+	if c := h.condition(maxExpected, now); c == looping {
+		s.loops = true
+	} else if c < failed && !h.isLate() {
+		s.loops, s.rejects = u.doubts.looped, u.doubts.verdict
+		s.Up = !s.loops && s.rejects == "" && (h.responses > 0 || !u.mustRespond)
+	}
+	return s
+}
+
+// isDown reports whether no upstream of a suffix is up.
+func (g *group) isDown(now int64) bool {
+	return !slices.ContainsFunc(g.upstreams, func(u *upstream) bool { return u.stats(now).Up })
+}
+
 // Stats returns the present counters. r are the present routes. It also queries upstreams that have been silent: without clients, nothing
 // else shows that one is dead, or responds again.
 func (f *Forwarder) Stats(r *Routes) Stats {
@@ -51,17 +68,9 @@ func (f *Forwarder) Stats(r *Routes) Stats {
 	f.mu.Lock()
 	s.Waiting = f.waiting
 	for _, u := range f.upstreams {
-		h := &u.health
-		one := UpstreamStats{Upstream: u.String(), Queries: h.queries, Responses: h.responses, Failures: h.failures, Mean: h.mean, failure: h.failure}
-		if c := h.condition(maxExpected, now); c == looping {
-			one.loops = true
-		} else if c < failed && !h.isLate() {
-			one.loops, one.rejects = u.doubts.looped, u.doubts.verdict
-			// An upstream that is to end an outage has to respond first.
-			one.Up = !one.loops && one.rejects == "" && (h.responses > 0 || !f.noneWorks)
-		}
+		one := u.stats(now)
 		s.Upstreams = append(s.Upstreams, one)
-		proved, interval := max(h.lastResponse, u.lastKnownQuery), idleInterval
+		proved, interval := max(u.health.lastResponse, u.lastKnownQuery), idleInterval
 		if u.doubts.rejected { // errors prove nothing
 			proved, interval = u.lastKnownQuery, downInterval
 		} else if !one.Up {
@@ -71,7 +80,6 @@ func (f *Forwarder) Stats(r *Routes) Stats {
 			f.test(u, now, o)
 		}
 	}
-	f.noneWorks = s.Upstreams != nil && !slices.ContainsFunc(s.Upstreams, func(u UpstreamStats) bool { return u.Up })
 	f.mu.Unlock()
 	slices.SortFunc(s.Upstreams, func(a, b UpstreamStats) int { return cmp.Compare(a.Upstream, b.Upstream) })
 	if r == nil || r.cache == nil {
