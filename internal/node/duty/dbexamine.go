@@ -66,23 +66,27 @@ func (db *Database) ExpectStart(ctx context.Context) error {
 
 // run examines the database until ctx is done. During a takeover, and while the server starts or gets its data, it does not.
 func (e *examiner) run(ctx context.Context) {
-	hasFailed := false
+	hasFailed, schedule := false, examSchedule{last: time.Now()}
 	for {
 		select {
-		case <-time.After(examineEvery):
-			e.severed.Store(e.findSevered(ctx))
-			// While commits wait, MariaDB answers some questions later, and each of them would keep a connection until then.
-			s := e.runner.State()
-			if s.Server.Streaming || s.Phase == rules.Primary && !s.Summary(e.runner.Config).Blocked() {
-				err := e.examine(ctx)
-				if err != nil && hasFailed { // the server may have been busy once
-					e.recordFailure(s, err)
-				}
-				hasFailed = err != nil
-			}
+		case <-time.After(reexamineEvery):
 		case <-ctx.Done():
 			return
 		}
+		if !schedule.isDue(e.warnings(), time.Now()) {
+			continue
+		}
+		e.severed.Store(e.findSevered(ctx))
+		// While commits wait, MariaDB answers some questions later, and each of them would keep a connection until then.
+		s := e.runner.State()
+		if s.Server.Streaming || s.Phase == rules.Primary && !s.Summary(e.runner.Config).Blocked() {
+			err := e.examine(ctx)
+			if err != nil && hasFailed { // the server may have been busy once
+				e.recordFailure(s, err)
+			}
+			hasFailed = err != nil
+		}
+		schedule.last = time.Now()
 	}
 }
 

@@ -1,0 +1,39 @@
+package duty
+
+import (
+	"testing"
+	"time"
+
+	"murakumo/internal/core/problem"
+)
+
+// TestExamSchedule counts the examinations of one minute after another.
+func TestExamSchedule(t *testing.T) {
+	now := time.Unix(0, 0)
+	s := examSchedule{last: now}
+	for _, step := range []struct {
+		what     string
+		warnings []problem.Code
+		minutes  int
+		want     int // in the last minute
+	}{
+		{"all is well", nil, 1, 3},
+		{"a new warning", []problem.Code{"a"}, 1, 30},
+		{"nobody repairs it", []problem.Code{"a"}, 11, 3},
+		{"another warning", []problem.Code{"a", "b"}, 1, 30},
+		{"repaired", nil, 1, 3},
+	} {
+		got := 0
+		for range step.minutes {
+			got = 0
+			for range time.Minute / reexamineEvery {
+				if now = now.Add(reexamineEvery); s.isDue(step.warnings, now) {
+					got, s.last = got+1, now
+				}
+			}
+		}
+		if got != step.want {
+			t.Errorf("%s: %d examinations in a minute, want %d", step.what, got, step.want)
+		}
+	}
+}
