@@ -166,7 +166,7 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 	{"verify", of(func(a *aliasEntry) *Command { return &a.duty.Verify }, commandLine).with(need{"on-activate", "needs on-activate, which runs again when it fails"}), "", AtReload,
 		"Runs regularly on the active node. When it fails, `on-activate` runs again ([more](hooks.md#verify))."},
 	{"preempt", ofDuty(func(d *Duty) *time.Duration { return &d.Preempt }, duration(time.Second, 24*time.Hour)), "", AtReload,
-		"A node with a better priority takes the duty back after it has been healthy for this long. Without it, the active node stays active as long as it is healthy."},
+		"A node with a better priority takes the duty back after it has been healthy for this long. Write it on all hosts: the file of the active one counts. Without it, the active node stays active as long as it is healthy."},
 	{"rank", ofDuty(func(d *Duty) *int { return &d.Rank }, integer(1, 255)), "", AtReload,
 		"Orders the nodes of one priority, the highest first, if all of them have it. Then `preempt` of the better node counts ([more](failover.md#ranks))."},
 	{"rank-checks", of(func(a *aliasEntry) *[]RankCheck { return &a.duty.RankChecks }, rankChecks).with(need{"rank", "needs rank, the number that these checks change"}), "", AtReload,

@@ -56,7 +56,7 @@ var (
 	VIPMissing = Define[AliasDetail](Row{
 		Code: "vip-missing", Kind: KindService, Severity: Critical, Clients: AllClients, After: settling, Explains: []Code{RouteMissing.Code},
 		Title: "a virtual IP of {alias} is missing on {host}", Reason: "{detail}",
-		Remedy: "Look there at the interface: ip addr. The daemon tries again. To let another host serve: mrkmctl move {alias}",
+		Remedy: "Look there at the interface: ip addr. The daemon tries again." + TryMove,
 	})
 	FamilyLacking = Define[AliasDetail](Row{
 		Code: "family-lacking", Kind: KindConfiguration, Severity: Warning, After: settling,

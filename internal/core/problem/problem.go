@@ -89,6 +89,15 @@ func (p Problem) CanExplain(other Problem) bool {
 	return !otherAlias && !otherListener && !otherUnit && slices.Contains(p.Explains, other.Code)
 }
 
+// TryMove ends the remedy of a problem that another host may not have. It stays only if a move is possible.
+const TryMove = " To try another host: mrkmctl move {alias}"
+
+// WithoutMove returns the problem without [TryMove].
+func (p Problem) WithoutMove() Problem {
+	p.Remedy = strings.TrimSuffix(p.Remedy, TryMove)
+	return p
+}
+
 // At returns the problem of another host.
 func (p Problem) At(host netip.Addr) Problem {
 	p.Host = host

@@ -104,7 +104,7 @@ func (v visits) isRecurring() bool {
 }
 
 func (v visits) problem(w Words, now time.Time) Problem {
-	last := "it is there now"
+	last := "it is happening now"
 	if !v.present {
 		last = "last seen " + format(now.Sub(v.last)) + " ago"
 	}

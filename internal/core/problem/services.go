@@ -85,7 +85,7 @@ var (
 	HookRuns = Define[Hook](Row{
 		Code: "hook-runs", Kind: KindService, Severity: Info, Effect: Blocks, After: 3 * time.Second, Journaled: true,
 		Title:  "{hook} of {alias} still runs on {host}",
-		Remedy: "Other hosts wait for it. Look there at what it waits for: systemctl status murakumo. It is killed after {limit}.",
+		Remedy: "Other hosts wait for it. Look there at what it waits for: systemctl status murakumo. It is killed after {limit}{sooner}.",
 	})
 	HeldBack = Define[OfAlias](Row{
 		Code: "held-back", Kind: KindFlapping, Severity: Warning, Effect: Stops, Journaled: true,
@@ -185,6 +185,7 @@ type (
 	Hook struct {
 		Alias, Hook, Detail string
 		Limit               time.Duration
+		Sooner              string // when a shorter limit holds
 		Since               time.Time
 	}
 	// Awaited names the hosts of which one has to return, and the command that gives them up.

@@ -11,6 +11,12 @@ import (
 
 const seeUnit = "Look there: systemctl status {name}"
 
+// The remedies of [UnitDown] for a unit that the daemon does not start.
+const (
+	DisplacedUnitRemedy = "Murakumo does not start it, because the file no longer has it. Correct units there, then run systemctl reload murakumo."
+	BusyUnitRemedy      = "There is no automatic failover while systemd has that job. Look there at what it waits for: systemctl list-jobs." + TryMove
+)
+
 // What the units of a service do.
 var (
 	UnitStarting = Define[Unit](Row{
@@ -24,7 +30,7 @@ var (
 		Remedy: "Other hosts wait for it, as long as its own time limit allows. " + seeUnit,
 	})
 	UnitDown = Define[Unit](Row{
-		Code: "unit-down", Kind: KindService, Severity: Critical, Clients: AllClients,
+		Code: "unit-down", Kind: KindService, Severity: Critical, Clients: AllClients, NoticedLate: true, EndsLate: true,
 		Title: "the unit {unit} of {alias} does not run on {host}", Reason: "{detail}",
 		Remedy: "It is started again, and the service moves if that does not help. " + seeUnit,
 	})
@@ -75,7 +81,7 @@ var (
 	Unfenced = Define[AliasDetail](Row{
 		Code: "unfenced", Kind: KindConfiguration, Severity: Critical,
 		Title: "the units of {alias} run on {host} without their fence", Reason: "{detail}",
-		Remedy: "If this host fails, they can run on two. Repair its watchdog, or run: mrkmctl move {alias}",
+		Remedy: "If this host fails, they can run on two. Repair its watchdog." + TryMove,
 	})
 	ResetComing = Define[AliasDetail](Row{
 		Code: "reset-coming", Kind: KindService, Severity: Critical,

@@ -120,7 +120,7 @@ var (
 	PrimaryCheck = Define[problem.AliasDetail](problem.Row{
 		Code: "primary-check", Severity: problem.Critical, Clients: problem.AllClients,
 		Title: "the check beside the primary of {alias} fails on {host}", Reason: "{detail}",
-		Remedy: "Repair what it tests on {host}. To try another host: mrkmctl move {alias}",
+		Remedy: "Repair what it tests on {host}." + problem.TryMove,
 	})
 	ReplicaCheck = Define[problem.AliasDetail](problem.Row{
 		Code: "replica-check", Severity: problem.Info,

@@ -102,6 +102,9 @@ func (x *Duty) problems() []problem.Problem {
 		hook := problem.Hook{Alias: x.name, Hook: "on-inactivate", Since: since, Limit: x.Config().HookTimeoutOf(cfg)}
 		if status == catalog.DutyActive.String() {
 			hook.Hook = "on-activate"
+			if cfg.ActivateTimeout < hook.Limit {
+				hook.Sooner = fmt.Sprintf(", or after %.1f s if another host can take over", cfg.ActivateTimeout.Seconds())
+			}
 		}
 		all = append(all, problem.HookRuns.With(hook))
 	}

@@ -28,6 +28,9 @@ const (
 	orderAgainAfter = time.Minute
 )
 
+// hasJob is why a unit does not run that has not died.
+const hasJob = "systemd is starting or stopping it"
+
 // sight is what the watcher has seen last.
 type sight struct {
 	shown []systemd.Unit
@@ -128,7 +131,7 @@ func (u *units) judge(expected []systemd.Unit, asked time.Time) {
 		reason := cmp.Or(unit.Reason, "it does not run")
 		switch {
 		case unit.State == systemd.Changing:
-			reason = "systemd is starting or stopping it"
+			reason = hasJob
 		case unit.State != systemd.Running:
 		case known && unit.Restarts > restarts:
 			reason = "it has ended, and systemd has restarted it"
@@ -161,8 +164,11 @@ func (u *units) harm() problem.Problem {
 		return problem.UnitDown.With(u.lives.Death())
 	case u.down != nil:
 		down := problem.UnitDown.With(*u.down)
-		if !u.isListed(u.down.Unit) {
-			down.Remedy = "Murakumo does not start it, because the file no longer has it. Correct units there, then run systemctl reload murakumo."
+		switch {
+		case !u.isListed(u.down.Unit):
+			down.Remedy = problem.DisplacedUnitRemedy
+		case u.down.Detail == hasJob:
+			down.Remedy = problem.BusyUnitRemedy
 		}
 		return down
 	case u.lives.IsLooping():

@@ -128,9 +128,9 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 	return look
 }
 
-// ownWords returns the texts of a problem of this host.
+// ownWords returns the texts of a problem of this host, for the journal. Nobody knows whether a move is possible when they are read.
 func (c *Commands) ownWords(p problem.Problem) problem.Words {
-	return p.Words(c.label(c.View().Self()), c.labels(p.Peers))
+	return p.WithoutMove().Words(c.label(c.View().Self()), c.labels(p.Peers))
 }
 
 // ownServices returns the aliases of the file that this host publishes; none while the table lacks other hosts.

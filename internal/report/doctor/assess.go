@@ -117,7 +117,7 @@ func Assess(c Cluster) Assessment {
 	x.explain()
 	x.merge()
 	a.Services = x.services()
-	x.offerMoves(a.Services)
+	x.adviseMoves(a.Services)
 	a.Excuses = x.excuseDrains(a.Services)
 	a.findings, a.quiet = x.findings(x.found)
 	a.listed, _ = x.findings(mergeAlike(x.found))

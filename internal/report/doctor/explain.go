@@ -110,6 +110,11 @@ func (f *fault) join(other *fault) {
 	if !slices.Contains(f.hosts, other.Host) {
 		f.hosts = append(f.hosts, other.Host)
 	}
+	f.absorb(other)
+}
+
+// absorb takes the effects and causes of another report of the same fault, and the earlier time.
+func (f *fault) absorb(other *fault) {
 	f.effects = append(f.effects, other.effects...)
 	f.absorbCauses(other)
 	if f.Since.IsZero() || !other.Since.IsZero() && other.Since.Before(f.Since) {
@@ -134,8 +139,7 @@ func stars(paths []*fault) (all []*fault) {
 		f.Host, f.hosts, f.Peers = best.centre, []netip.Addr{best.centre}, best.peers
 		slices.SortFunc(f.Peers, netip.Addr.Compare)
 		for _, path := range best.paths {
-			f.effects = append(f.effects, path.effects...)
-			f.absorbCauses(path)
+			f.absorb(path)
 		}
 		all = append(all, f)
 		paths = slices.DeleteFunc(paths, func(f *fault) bool { return slices.Contains(best.paths, f) })

@@ -279,11 +279,14 @@ func (f Finding) with(text string) string {
 	if f.Since.IsZero() {
 		return text
 	}
-	since := f.Since.Local().Format(time.DateTime)
-	if f.OrEarlier {
-		since += " or earlier"
+	at := f.Since.Local().Format(time.DateTime)
+	switch {
+	case f.OrEarlier:
+		return text + " (since " + at + " or earlier)"
+	case f.Kind == problem.KindDead: // its last heartbeat dates it
+		return text + " (since " + at + ")"
 	}
-	return text + " (since " + since + ")"
+	return text + " (noticed " + at + ")"
 }
 
 // Summary returns the line of mrkmctl list: the worst problem and the number of others. Without a

@@ -81,28 +81,6 @@ func (x *search) compareListener(s roster.Service, owner *Host, l Listener) {
 	}
 }
 
-// offerMoves adds a remedy to the listeners at a virtual IP that have no backend, if the standbys have one.
-func (x *search) offerMoves(services []Service) {
-	for _, f := range x.found {
-		if f.Code != problem.NoBackend.Code || f.Alias == "" {
-			continue
-		}
-		i := slices.IndexFunc(services, func(s Service) bool { return s.Name == f.Alias })
-		if i >= 0 && x.movingHelps(services[i].Service, f) {
-			const offer = "The standbys have a backend. To let one serve: mrkmctl move {alias}"
-			f.Remedy, f.Besides, f.endsOutage = offer+". "+f.Remedy, offer, true
-		}
-	}
-}
-
-// movingHelps reports whether a service can leave the host of a listener's fault, and each standby has a backend for that listener.
-func (x *search) movingHelps(s roster.Service, f *fault) bool {
-	active, _ := s.Candidate(f.Host)
-	standbys := s.Select(func(c roster.Candidate) bool { return c.Role == roster.Standby && c.Readiness == roster.Ready })
-	lacks := func(c roster.Candidate) bool { return !x.hosts[c.Address].hasBackend(f.Arguments["listener"]) }
-	return active.HasDuty() && !s.Blocked && !s.Follows() && len(standbys) > 0 && !slices.ContainsFunc(standbys, lacks)
-}
-
 // hasBackend reports whether a host has told that a backend of a listener is ready.
 func (h *Host) hasBackend(listener string) bool {
 	return h != nil && h.Untold == nil && slices.ContainsFunc(h.Facts.Listeners, func(l Listener) bool {

@@ -125,7 +125,11 @@ func (i *Incident) when() string {
 // Text returns the incident for people.
 func (i *Incident) Text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s, %s\n", i.Title, i.when())
+	when := i.when()
+	if i.Noticed {
+		when = "noticed " + when
+	}
+	fmt.Fprintf(&b, "%s, %s\n", i.Title, when)
 	once := newErrorOnce(nil, i.Events)
 	if len(i.Causes) > 0 {
 		fmt.Fprintf(&b, "  Cause: %s.\n", strings.Join(once.lines(i.Causes), ".\n         "))

@@ -130,7 +130,7 @@ func union(a, b []netip.Addr) []netip.Addr {
 // alias, or keeps that host from testing its service, only the clients know whether they were out.
 func troubleIncident(p *trouble, stories []*story) *Incident {
 	sortEvents(p.events)
-	in := &Incident{Title: p.text, Times: p.times, Events: shown(p.events), span: p.span, listener: p.Arguments["listener"]}
+	in := &Incident{Title: p.text, Times: p.times, Noticed: true, Events: shown(p.events), span: p.span, listener: p.Arguments["listener"]}
 	if p.Alias != "" {
 		in.Aliases = []string{p.Alias}
 	}

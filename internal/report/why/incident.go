@@ -38,6 +38,8 @@ type Incident struct {
 	Unsure bool `json:"unsure,omitempty"`
 	// AtMost reports that it may have been shorter: Begin is only a last sign of life or a last good check, or End the end of a quiet time.
 	AtMost bool `json:"at_most,omitempty"`
+	// Noticed reports that Begin and End are only when hosts have noticed a problem, and its end.
+	Noticed bool `json:"noticed,omitempty"`
 	// Reasons are what began it, and then what made it worse. Causes has a sentence for each.
 	Reasons []Reason `json:"reasons"`
 	Causes  []string `json:"causes"`

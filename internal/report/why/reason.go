@@ -276,3 +276,9 @@ func keysOf(keys []string, alias string) (all []string) {
 }
 
 func isBelow(key, parent string) bool { return key == parent || strings.HasPrefix(key, parent+".") }
+
+// row returns that of the problem behind the reason. It is empty if there is none.
+func (r Reason) row() problem.Row {
+	row, _ := problem.Lookup(problem.Code(r.problem))
+	return row
+}

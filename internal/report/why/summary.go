@@ -260,9 +260,9 @@ func (p *present) sayReturn(c roster.Candidate) {
 	case n.Preempt > 0:
 		p.say("%s has a better priority: it takes over again after it has been healthy for %s.", better.Label(), spell(seconds(n.Preempt)))
 	case better.Readiness == roster.Ready:
-		p.say("No automatic failback to %s (preempt is off). To move it: mrkmctl move %s %[1]s", better.Label(), p.Alias)
+		p.say("No automatic failback to %s (preempt is off on %s). To move it: mrkmctl move %s %[1]s", better.Label(), c.Label(), p.Alias)
 	default:
-		p.say("No automatic failback to %s (preempt is off).", better.Label())
+		p.say("No automatic failback to %s (preempt is off on %s).", better.Label(), c.Label())
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
-	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
 )
@@ -223,8 +222,7 @@ func (s *story) unproved() (all []*outage) {
 // mayBeLonger reports whether nothing proves that clients were served just before or after what is certain of an outage.
 func (s *story) mayBeLonger(o *outage) bool {
 	first := o.reasons[0]
-	row, _ := problem.Lookup(problem.Code(first.problem))
-	if len(o.unseen) > 0 || s.cachedFor(o) > 0 || s.mayFollowCut(o) || s.endsInIsolation(o) || row.NoticedLate || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
+	if len(o.unseen) > 0 || s.cachedFor(o) > 0 || s.mayFollowCut(o) || s.endsInIsolation(o) || first.row().NoticedLate || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
 		return true
 	}
 	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {

@@ -425,6 +425,24 @@ func TestServerAnswersWithError(t *testing.T) {
 	})
 }
 
+// TestNoMoveWithoutStandby: no remedy advises a move that would be refused.
+func TestNoMoveWithoutStandby(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		advice := func() string {
+			time.Sleep(10 * time.Second)
+			return strings.Join(c.Hosts[2].Core().Assess(t.Context()).Verdict().Explanation(), "\n")
+		}
+		blockAt(c, c.Hosts[0], sim.Refused)
+		c.Hosts[1].Break()
+		wantWords(t, advice(), "other hosts cannot reach", "mrkmctl move")
+		c.Hosts[2].Break()
+		wantWords(t, advice(), "other hosts cannot reach", "!mrkmctl move")
+		c.Hosts[1].Mend()
+		c.Hosts[2].Mend()
+		return c.Hosts[0]
+	})
+}
+
 // TestAnswerNeverEnds: a timeout has no answer to correct, even if some bytes have come.
 func TestAnswerNeverEnds(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {

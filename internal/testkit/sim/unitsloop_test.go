@@ -100,7 +100,7 @@ func TestUnitDiesSomeSecondsAfterEachStart(t *testing.T) {
 		}
 		becomesUp(t, c, 13*time.Second)
 		text := historySince(t, c.Hosts[2], began)
-		wantWords(t, text, "times, for at least", "was degraded")
+		wantWords(t, text, "times, for about", "was degraded")
 		return c.Hosts[0]
 	})
 }

@@ -116,7 +116,7 @@ func TestWhy(t *testing.T) {
 			wantWhy(t, h, `mysql-server has been active on server-02 (10.0.0.2) since T, for 1 minute.
 server-02 took over because the health check on server-01 failed: the service does not answer.
 If server-02 died now, server-03 would take over after 3 s.
-No automatic failback to server-01 (preempt is off).
+No automatic failback to server-01 (preempt is off on server-02).
 mysql-server was T, until T. All outages: mrkmctl why mysql-server --since 7d
 
 To do:
@@ -142,7 +142,7 @@ What happened:
 		wantWhy(t, c.Hosts[0], `mysql-server has been active on server-03 (10.0.0.3) since T, for 1 minute.
 server-03 took over because the daemon on server-02 was killed, or the host lost power.
 If server-03 died now, server-02 would take over after 3 s.
-No automatic failback to server-02 (preempt is off). To move it: mrkmctl move mysql-server server-02
+No automatic failback to server-02 (preempt is off on server-03). To move it: mrkmctl move mysql-server server-02
 mysql-server was T, until T. All outages: mrkmctl why mysql-server --since 7d
 
 To do:
