@@ -50,13 +50,17 @@ func (h History) sum() string {
 	has := func(is func(Incident) bool) bool { return slices.ContainsFunc(h.Incidents, is) }
 	outages, down := availability.Total(h.periods(), availability.Down, h.Until)
 	_, degraded := availability.Total(h.periods(), availability.Degraded, h.Until)
-	mayBeLonger := has(func(i Incident) bool { return i.Unsure && i.Degraded == 0 })
+	mayBeLonger := has(func(i Incident) bool { return i.Unsure && i.Out > 0 })
+	mayBeMore := has(func(i Incident) bool { return i.Unsure && i.Out+i.Degraded == 0 })
 	var parts []string
 	switch {
 	case outages > 0:
 		mayBeShorter := has(func(i Incident) bool { return i.AtMost && i.Out > 0 })
 		parts = append(parts, fmt.Sprintf("%s, %s in total", count(outages, "outage"), bounded(down, mayBeLonger, mayBeShorter)))
-	case mayBeLonger:
+		if mayBeMore {
+			parts = append(parts, "perhaps more: see below")
+		}
+	case mayBeLonger, mayBeMore:
 		parts = append(parts, "perhaps an outage: see below")
 	}
 	if degraded > 0 {
@@ -108,10 +112,12 @@ func (i *Incident) when() string {
 	from, to := i.Begin.Local(), i.End.Local()
 	text := from.Format("2006-01-02 15:04:05")
 	switch {
+	case i.End.IsZero() && i.Times > 1:
+		return "first at " + text + from.Format(" MST")
 	case i.End.IsZero():
 		text = "since " + text + from.Format(" MST")
 		if i.Out > 0 {
-			text += ", for " + bounded(seconds(i.Out), false, i.AtMost)
+			text += ", for " + bounded(seconds(i.Out), i.Unsure, i.AtMost)
 		}
 		return text
 	case to.Sub(from) < time.Second && from.Second() == to.Second():

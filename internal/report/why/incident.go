@@ -225,7 +225,8 @@ func (s *story) hinders(p *trouble, in *Incident) bool {
 	case p.Effect == problem.Blocks:
 		return onAny
 	case p.Spread == problem.Path && p.Severity >= problem.Warning:
-		return onFailed || slices.Contains(p.Peers, in.node)
+		isCoincidence := in.hasReason(CheckFailed) && len(in.Reasons) == 1 && !in.isStranded // the failover did not wait for it
+		return !isCoincidence && (onFailed || slices.Contains(p.Peers, in.node))
 	case p.Kind == problem.KindDiskFull:
 		return onFailed && (in.hasReason(CheckFailed) || in.hasReason(ServerCrashed))
 	case onFailed:
@@ -293,8 +294,9 @@ func grouped(all []*Incident) (groups []*Incident) {
 			groups = append(groups, in)
 			continue
 		}
+		g.AtMost = g.AtMost || in.AtMost || math.Abs(in.Out-g.Out) >= noticeable.Seconds() // it has the longest time
+		g.Unsure = g.Unsure || in.Unsure
 		g.Aliases, g.Out, g.Omitted, g.to = append(g.Aliases, in.Aliases...), max(g.Out, in.Out), g.Omitted+in.Omitted, latest(g.to, in.to)
-		g.AtMost = g.AtMost || in.AtMost
 		g.Events = append(g.Events, selected(in.Events, func(e Event) bool { return e.Entry.Alias != "" })...)
 		slices.SortStableFunc(g.Events, func(a, b Event) int { return a.Time.Compare(b.Time) })
 	}
@@ -308,7 +310,7 @@ func (in *Incident) isShared(g *Incident) bool {
 		return false
 	}
 	return len(in.Reasons) > 0 && slices.EqualFunc(g.Reasons, in.Reasons, same) && g.Out > 0 == (in.Out > 0) && g.headline == in.headline &&
-		g.cachedFor == in.cachedFor
+		g.cachedFor == in.cachedFor && g.Times == in.Times
 }
 
 // finish writes the sentences of an incident, and bounds its events.
@@ -354,6 +356,8 @@ func (in *Incident) title() string {
 	switch {
 	case in.Subjects != nil:
 		return in.Title
+	case in.Out > 0 && in.Times > 1 && in.lasts():
+		return fmt.Sprintf("%s %s down again: %d times, for %s in total", names, are, in.Times, out)
 	case in.Out > 0 && in.Times > 1:
 		return fmt.Sprintf("%s %s down %d times, for %s in total", names, were, in.Times, out)
 	case in.Out > 0 && in.lasts():

@@ -53,7 +53,7 @@ func (s *story) addHindrances(in *Incident, o *outage) {
 func (s *story) hindrances(o *outage) (all []Reason) {
 	at := s.middle(o)
 	for _, c := range s.service.Candidates {
-		if o.isCausedBy(c.Address) {
+		if o.isCausedBy(c.Address) || c.Reserved {
 			continue
 		}
 		add := func(code Code, when span, detail string) {
@@ -86,7 +86,11 @@ func (s *story) heldBack(o *outage) []Reason {
 	if e == nil {
 		return nil
 	}
-	return []Reason{{Code: HeldBack, Time: e.Time, Node: e.Node, Seconds: span{e.Time, o.to}.length(s.now).Seconds()}}
+	held := span{e.Time, o.to}.length(s.now)
+	if longest, err := time.ParseDuration(e.Entry.Cause.Detail); err == nil {
+		held = min(held, longest)
+	}
+	return []Reason{{Code: HeldBack, Time: e.Time, Node: e.Node, Seconds: held.Seconds()}}
 }
 
 // lastOn returns the latest event up to a time that a host has recorded, and of which something is true.
@@ -231,12 +235,14 @@ func nameVoters(reasons []Reason, noQuorum *trouble) (named bool) {
 // wayOut returns how to end an outage that lasts because of a reason, or "".
 func (s *story) wayOut(r Reason) string {
 	c, _ := s.service.Candidate(r.Node)
-	switch {
-	case r.Code == HeldBack:
+	switch _, hasStandby := s.service.Standby(); {
+	case r.Code == HeldBack && hasStandby:
 		return s.fill("To fail over now: mrkmctl move {alias}", r, s.alias)
 	case r.Code != waitOrder || s.failedCheckOn(r.Node, s.now) != nil:
-	case c.Drained:
-		return s.fill("To end the outage, run on {node}: mrkmctl undrain", r, s.alias)
+	case c.IsAlive() && c.AllDrained:
+		return s.fill("To end that drain, run on {node}: mrkmctl undrain", r, s.alias)
+	case c.IsAlive() && c.Drained:
+		return s.fill("To end that drain, run on {node}: mrkmctl undrain {alias}", r, s.alias)
 	}
 	return ""
 }

@@ -30,6 +30,8 @@ func (p *present) sayRanks(active roster.Candidate) bool {
 	p.say("The ranks are: %s.", strings.Join(ranks, ", "))
 	switch {
 	case len(all) == 0 || order(all[0], active) >= 0:
+	case isBarred(all[0]):
+		p.say("%s has a higher rank, but %s.", all[0].Label(), barredWords(all[0]))
 	case all[0].Preempt > 0:
 		p.say("%s takes over after it has been healthy with a higher rank for %s.", all[0].Label(), spell(all[0].Preempt))
 	default:

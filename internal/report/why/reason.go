@@ -117,7 +117,7 @@ var words = map[Code]struct {
 	Changed:        {"{keys} had just been changed on {node}", "", false},
 	LinkDown:       {"no client reached {node}", "It can recur until you know why. Look at the interface of {node}, its cable, and its port on the switch", true},
 	Diverted:       {"the cloud no longer delivered the address to {node}", "It can recur until you know who moved it. The audit log of the cloud may say it", true},
-	Silence:        {"{node} was silent", "No journal says whether the host, its daemon or its network was down. Ask again when {node} is back", true},
+	Silence:        {"{node} was silent", "No journal says whether the host, its daemon or its network was down", true},
 	Unheard:        {"the daemon on {node} ran on, but {other} did not hear it", "It can recur until you know why {other} did not hear {node}. " + testPaths, true},
 	Stalled:        {"the daemon on {node} stood still", "It can recur until you know what held it up, such as swapping or a paused machine. Its service may have gone on meanwhile", true},
 	Crashed:        {"the daemon on {node} " + killed, "It can recur until you know what ended {node}. " + lookAtEnd, true},
@@ -127,18 +127,18 @@ var words = map[Code]struct {
 	AliasRemoved:   {"{user} removed the service from {node}", ordered, false},
 	Drained:        {"{user} drained {node}", ordered, false},
 	Moved:          {"{user} moved it from {node} to {other}", ordered, false},
-	Preempted:      {"{other} could serve again, and has a better priority", "", false},
+	Preempted:      {"{other} was healthy, and has a better priority", "", false},
 	LowerRank:      {"{other} had a higher rank than {node}", "", false},
 	Yielded:        {"{node} left the service to {other}, which had taken it, too", "", false},
-	LeaseLost:      {"{node} could not renew its lease", "It recurs whenever the active host has no quorum. To see them: mrkmctl arbiter", true},
+	LeaseLost:      {"{node} could not renew its lease", "It can recur when the active host has no quorum. To see the voters: mrkmctl arbiter", true},
 	Excluded:       {"{node} was not allowed to stay active", "", false},
 	Dying:          {"the service on {node} died again and again", "It can recur until you know why. The log of the service on {node} may say it", true},
 	HookFailed:     {"on-activate failed on {node}", repairHook, true},
 	TakeoverFailed: {"taking over failed on {node}", repairHook, true},
 	ServerCrashed:  {"{product} crashed on {node}", "Not resolved: {product} still does not work on {node}. Its log has more", true},
 	ServerShutDown: {"{product} was shut down on {node}", "Before you work on a server, run: mrkmctl pause {alias}", true},
-	waitOrder:      {"no failover for {seconds}: {node} was {detail}", "", false},
-	waitHealth:     {"no failover for {seconds}: the health check on {node} failed, too", "", false},
+	waitOrder:      {"no failover to {node} for {seconds}: it was {detail}", "", false},
+	waitHealth:     {"no failover to {node} for {seconds}: its health check failed, too", "", false},
 	HeldBack:       {"no failover for {seconds}: {node} held the service back, because it had moved back and forth", "", false},
 	StandbyStopped: {"no failover to {node}: its daemon was stopped", "", false},
 	StandbyKilled:  {"no failover to {node}: its daemon " + killed, "", false},
@@ -151,7 +151,7 @@ var words = map[Code]struct {
 	SlowHook:       {"on-activate took {seconds} on {node}", "", false},
 	SlowTakeover:   {"taking over took {seconds} on {node}", "The log of the daemon there has its steps, such as the start of each unit", false},
 	Delivery:       {"{node} was active, and the cloud took {seconds} more to deliver the address there", "", false},
-	BothActive:     {"{node} and {other} did not hear each other: both were active for {seconds}, and clients may have written on both", "It can recur until you know why {other} did not hear {node}. " + testPaths, false},
+	BothActive:     {"{node} and {other} were both active for {seconds}, and clients may have written on both", "It can recur until you know why {other} did not hear {node}. " + testPaths, false},
 	Meanwhile:      {"meanwhile", "", false},
 }
 
@@ -220,6 +220,13 @@ func (s *story) again(r Reason) string {
 		if c, _ := s.service.Candidate(r.Node); !c.IsAlive() || c.Healthy || s.nodes[r.Node].Works {
 			return "The log of the service on " + s.name(r.Node) + " may say why it failed"
 		}
+		if e := s.firstAfter(r, func(e *Event) bool { return e.is(journal.Healthy) }); e != nil {
+			return "The check passed again at " + s.clock(e.Time) + ", and fails again now"
+		}
+	case Silence:
+		if n := s.nodes[r.Node]; n != nil && (n.Missing == Silent || n.Missing == NoResponse) {
+			return words[Silence].again + ". Ask again when " + s.name(r.Node) + " is back"
+		}
 	case ServerShutDown:
 		if pause, _ := s.commandOn(r.Node, r.Time, cause.PauseOrder); pause != nil {
 			return ""
@@ -228,11 +235,17 @@ func (s *story) again(r Reason) string {
 		if e := since(journal.Active); e != nil && !e.isFailure() {
 			return "Resolved: taking over has succeeded on " + e.Name + " since then"
 		}
-		c, _ := s.service.Candidate(r.Node)
+		if e := s.firstAfter(r, func(e *Event) bool { return e.is(journal.Active) && !e.isFailure() }); e != nil {
+			return "Taking over succeeded on " + e.Name + " at " + s.clock(e.Time) + ", and has failed again since then"
+		}
+		c, isCandidate := s.service.Candidate(r.Node)
+		if !isCandidate {
+			return ""
+		}
 		if r.Code == TakeoverFailed && c.Serves() && s.lastingRecord((*record).isHarm) == nil { // it was repaired in place
 			return "Resolved: " + s.name(r.Node) + " serves it now"
 		}
-		if r.Code == TakeoverFailed && c.IsAlive() && c.Role == roster.Standby {
+		if c.Form != roster.Rounds && c.IsAlive() && c.Role == roster.Standby {
 			return s.name(r.Node) + " is a standby again, and has not taken over since then"
 		}
 		if c.Form == roster.Rounds { // it has no --run-hook
@@ -240,6 +253,11 @@ func (s *story) again(r Reason) string {
 		}
 	}
 	return cmp.Or(r.again, s.fill(words[r.Code].again, r, s.alias))
+}
+
+// firstAfter returns the first event of a reason's host after it, of which something is true; nil: there is none.
+func (s *story) firstAfter(r Reason, is func(*Event) bool) *Event {
+	return s.lastOn(r.Node, s.nextOn(r.Node, r.Time, is), func(e *Event) bool { return e.Time.After(r.Time) && is(e) })
 }
 
 // isLike reports whether two reasons differ only in their times and details.

@@ -117,8 +117,9 @@ func (p *present) sayProspects() {
 			p.say("%s is taking over: %s.", c.Label(), p.attempt(c))
 			busy = true
 		case c.Role == roster.Stopping:
-			p.say("The takeover waits for %s: %s.", c.Label(), p.releasing(c))
-			busy = true
+			p.say("Any takeover waits for %s: %s.", c.Label(), p.releasing(c))
+			_, hasNext := p.failover().Next()
+			busy = busy || hasNext
 		case !p.works(c):
 		case p.report(c).AwaitsWatchdog.IsValid():
 			p.say("%s takes over when the watchdog of %s has had its time.", c.Label(), p.names([]netip.Addr{p.report(c).AwaitsWatchdog})[0])
@@ -139,8 +140,10 @@ func (p *present) sayProspects() {
 		p.say("No host can take over now.")
 	case next.Readiness == roster.Ready:
 		p.say("%s is next to take over.", next.Label())
+	case next.HookFailed():
+		p.say("No host is ready. Those that have failed keep trying.")
 	default:
-		p.say("%s tries again, because no other host can take over.", next.Label())
+		p.say("No host is ready. %s would be next, but %s.", next.Label(), p.doubt(next))
 	}
 }
 
@@ -217,7 +220,7 @@ func (p *present) sayOverlaps(t *tenure) {
 	if other == t.node {
 		other = both.Other
 	}
-	p.say("%s was active, too, from %s to %s, because they did not hear each other. Clients may have written on both.",
+	p.say("%s was active, too, from %s to %s. Clients may have written on both.",
 		p.name(other), p.clock(both.Time), p.clock(both.Time.Add(seconds(both.Seconds))))
 }
 
@@ -252,11 +255,13 @@ func (p *present) sayReturn(c roster.Candidate) {
 		return e.Node == c.Address && (e.isTakeover() || e.Entry.Cause.Is(cause.Circling))
 	})
 	switch n := p.report(c); {
+	case isBarred(better):
+		p.say("%s has a better priority, but %s.", better.Label(), barredWords(better))
 	case c.Form == roster.Rounds:
 		p.say("%s has a better priority: it takes over again as soon as it is healthy.", better.Label())
 	case n.Missing != 0: // only the active host knows its preempt
 	case n.Preempt > 0 && circling != nil && !circling.isTakeover():
-		p.say("%s has a better priority, but the service moved in a circle: it stays on %s for %s at least.", better.Label(), c.Label(), circling.Entry.Cause.Detail)
+		p.say("%s has a better priority, but the service moved in a circle: it does not leave %s by itself until %s after its takeover.", better.Label(), c.Label(), circling.Entry.Cause.Detail)
 	case n.Preempt > 0:
 		p.say("%s has a better priority: it takes over again after it has been healthy for %s.", better.Label(), spell(seconds(n.Preempt)))
 	case better.Readiness == roster.Ready:
@@ -286,4 +291,17 @@ func (p *present) sayLastOutage(outages []*outage, told Reason) {
 		text = fmt.Sprintf("%s%s was down for %s, around %s", before, p.Alias, bounded(o.certain(p.now), true, o.atMost), p.clock(o.to))
 	}
 	p.say("%s. All outages: mrkmctl why %s --since 7d", with(text, strings.Join(reasons, "; ")), p.Alias)
+}
+
+// isBarred reports whether an order or its file keeps a host from taking the duty back, however healthy it is.
+func isBarred(c roster.Candidate) bool { return c.Drained || c.Frozen || c.Reserved }
+
+func barredWords(c roster.Candidate) string {
+	switch {
+	case c.Drained:
+		return "it is drained"
+	case c.Reserved:
+		return "it never takes over by itself"
+	}
+	return "it is frozen"
 }

@@ -235,7 +235,7 @@ func (s *script) addNode(name string, address netip.Addr, priority, state string
 	if c.Failed = c.Role == roster.Failed || c.Refused || c.Unready; v.has("exclusive") {
 		c.Lease = 1
 	}
-	c.Addresses = v.addresses("vip")
+	c.Addresses, c.Drained = v.addresses("vip"), v["hold"] == "drain"
 	if v.has("ttl") {
 		c.Addresses, c.TTL = []netip.Addr{c.Address}, seconds(v.number("ttl"))
 	}
