@@ -16,10 +16,10 @@ var (
 	CloudUnready = Define[CloudAddress](Row{
 		Code: "cloud-unready", Kind: KindConfiguration, Severity: Warning, Effect: Doubts,
 		Title: "{host} could not take {address} of {alias} in the cloud", Reason: "{detail}",
-		Remedy: "Repair that; mrkmctl doctor tests it at once. Until then, other hosts go first, and a move to this host is refused.",
+		Remedy: "Repair that; mrkmctl doctor tests it at once. Until then, any host that is ready goes first, and a move to this host is refused.",
 	})
 	CloudSilent = Define[CloudFailure](Row{
-		Code: "cloud-silent", Kind: KindService, Severity: Warning, Spread: Shared,
+		Code: "cloud-silent", Kind: KindService, Severity: Warning, Spread: Shared, Lingers: 2 * time.Minute,
 		Title: "{host} cannot ask the cloud, so no failover is possible there", Reason: "{detail}",
 		Remedy: "Look at the status page of the cloud, and at the way to its API. Addresses stay where they are: do not drain or stop an active host now.",
 	})
@@ -32,7 +32,7 @@ var (
 	LeftToSilent = Define[AliasDetail](Row{
 		Code: "left-to-silent", Kind: KindService, Severity: Critical, Clients: SomeClients, After: 15 * time.Second,
 		Title: "{host} is active for {alias}, but a silent host may have taken over", Reason: "{detail}",
-		Remedy: "{host} takes nothing back until it hears all candidates. Repair the network, or start the silent host. " + takeByHand,
+		Remedy: "{host} takes nothing from another machine until it hears all candidates. Repair the network, or start the silent host. " + takeByHand,
 	})
 )
 

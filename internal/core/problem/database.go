@@ -33,7 +33,7 @@ const SeeServerLog = "The log of the database server there may say more. "
 
 const (
 	clientsToo    = "Clients may not get in either."
-	othersGoFirst = "Until it is repaired, other hosts go first, and a move to this host is refused."
+	othersGoFirst = "Until it is repaired, any host that is ready goes first, and a move to this host is refused."
 )
 
 // Replicas.
@@ -54,7 +54,7 @@ var (
 	Behind = Define[AliasDetail](Row{
 		Code: "replica-behind", Kind: KindDatabase, Severity: Info, Effect: Doubts, Explains: []Code{OnlyCopy.Code},
 		Title: "the replica of {alias} on {host} has not caught up", Reason: "{detail}",
-		Remedy: "Wait until it has everything from the primary. Until then, other hosts go first.",
+		Remedy: "Wait until it has everything from the primary. Until then, any host that is ready goes first.",
 	})
 	Unready = Define[AliasDetail](Row{
 		Code: "database-unready", Kind: KindDatabase, Severity: Warning, Effect: Doubts, Explains: []Code{Unfollowing.Code},
@@ -68,7 +68,7 @@ var (
 var LittleSpace = Define[DataSpace](Row{
 	Code: "little-space", Kind: KindDatabase, Severity: Info, OtherSeverity: "warning below 1 % of the disk",
 	Title: "the disk of {alias} on {host} is almost full", Reason: "it has {left} left",
-	Remedy: "Free some space there: the server stops when the disk is full.{earlier}",
+	Remedy: "Free some space there: the server cannot write when the disk is full.{earlier}",
 })
 
 // The arguments of these rows.

@@ -15,14 +15,14 @@ var (
 		Remedy: "Free some space there. A database that cannot write may still pass its check.",
 	})
 	DiskSlow = Define[Writes](Row{
-		Code: "slow-disk", Kind: KindDiskSlow, Severity: Info,
+		Code: "slow-disk", Kind: KindDiskSlow, Severity: Info, Lingers: 30 * time.Second,
 		Title: "the disk of {directory} on {host} is slow", Reason: "writes take up to {longest}",
 		Remedy: slowRemedy + "If the disks of most voters are slow, no exclusive service can move.",
 	})
 	DataDiskSlow = Define[Writes](Row{
-		Code: "slow-data-disk", Kind: KindDiskSlow, Severity: Warning, Explains: []Code{DiskSlow.Code},
-		Title: "a disk of {host} is slow, and {alias} waits for it", Reason: "writes to {directory} take up to {longest}",
-		Remedy: slowRemedy + "If {host} has the primary, another host serves clients faster: mrkmctl move {alias}",
+		Code: "slow-data-disk", Kind: KindDiskSlow, Severity: Warning, Explains: []Code{DiskSlow.Code}, Lingers: 30 * time.Second,
+		Title: "a disk of {alias} on {host} is slow", Reason: "writes to {directory} take up to {longest}",
+		Remedy: slowRemedy + "Commits may wait for it." + TryMove,
 	})
 	DiskHangs = Define[None](Row{
 		Code: "disk-hangs", Kind: KindDiskSlow, Severity: Warning, After: 9 * time.Second,
@@ -41,7 +41,7 @@ var (
 	FileRefused = Define[Detail](Row{
 		Code: "file-refused", Kind: KindConfiguration, Severity: Warning,
 		Title: "{host} keeps its previous configuration", Reason: "{detail}",
-		Remedy: "Correct the file there, then run systemctl reload murakumo. Otherwise the daemon does not start after a reboot.",
+		Remedy: "Unless that asks for a restart, correct the file there, then run systemctl reload murakumo. With a mistake in it, the daemon does not start after a reboot.",
 	})
 	RestartDue = Define[Keys](Row{
 		Code: "restart-due", Kind: KindConfiguration, Severity: Info,
@@ -49,7 +49,7 @@ var (
 		Remedy: "Run there: systemctl restart murakumo. That causes no failover.",
 	})
 	UnsafeFile = Define[Detail](Row{
-		Code: "unsafe-file", Kind: KindConfiguration, Severity: Warning,
+		Code: "unsafe-file", Kind: KindConfiguration, Severity: Warning, Lingers: 15 * time.Second,
 		Title:  "{host}: {detail}",
 		Remedy: "Correct it: secrets, and what the daemon runs or writes, depend on this file.",
 	})
@@ -60,7 +60,7 @@ var (
 	DutyDiffers = Define[Difference](Row{
 		Code: "duty-differs", Kind: KindSettings, Severity: Warning,
 		Title: "{setting} differs", Reason: "{values}",
-		Remedy: "Use the same on all hosts. Until then, two hosts can have one virtual IP, or no host takes over.",
+		Remedy: "Use the same on all hosts. Until then, a failover can change the addresses of the service, fail, or give one address to two hosts.",
 	})
 	ExclusiveDiffers = Define[Difference](Row{
 		Code: "exclusive-differs", Kind: KindSettings, Severity: Warning, Effect: Blocks,

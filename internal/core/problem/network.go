@@ -43,17 +43,17 @@ var (
 		Remedy: "Allow port {port}, UDP and TCP: inbound in the firewall of {peers}, outbound in the firewall of {host}, and on the way.",
 	})
 	Loss = Define[PathLoss](Row{
-		Code: "packet-loss", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "packet-loss", Explains: []Code{MTU.Code, NoTCP.Code},
+		Code: "packet-loss", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "packet-loss", Explains: []Code{MTU.Code, NoTCP.Code}, Lingers: remeasured,
 		Title: "packets between {host} and {peers} get lost", Reason: "{lost} of {sent} had no response",
 		Remedy: "Look at the cable, the NIC and the switch port of {host}, then at the network between them.",
 	})
 	MTU = Define[PathFault](Row{
-		Code: "mtu", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "mtu",
+		Code: "mtu", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "mtu", Lingers: remeasured,
 		Title:  "large packets between {host} and {peers} get lost, small ones arrive",
 		Remedy: "Correct the MTU of {host}, of its switch port, or of a tunnel on the way.",
 	})
 	NoTCP = Define[PathFault](Row{
-		Code: "no-tcp", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "no-tcp",
+		Code: "no-tcp", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "no-tcp", Lingers: remeasured,
 		Title: "TCP connections between {host} and {peers} fail", Reason: "{detail}",
 		Remedy: "Allow port {port}, TCP, in the firewalls of {host} and {peers}, and on the way.",
 	})

@@ -146,3 +146,11 @@ func TestPathInRemedy(t *testing.T) {
 		t.Errorf("%+v", f)
 	}
 }
+
+// TestLingeringRemedy: it says how late the problem can end, and the advice to move can still be taken out.
+func TestLingeringRemedy(t *testing.T) {
+	p := Problem{Row: Row{Remedy: Row{Remedy: "Repair it." + TryMove, Lingers: 30 * time.Second}.remedyWithEnd()}}
+	if got, want := p.WithoutMove().Remedy, "Repair it. This report can outlast its cause by 30 s."; got != want || p.Remedy != want+TryMove {
+		t.Errorf("got %q, and %q without a move", p.Remedy, got)
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -54,6 +55,8 @@ type Row struct {
 	// Lasts is for faults whose end nobody sees, such as a dropped notice: the problem ends this
 	// long after it was raised last.
 	Lasts time.Duration `json:"-"`
+	// Lingers is for faults that are looked at seldom: the problem can end this long after the fault. The remedy says so, also for Lasts.
+	Lingers time.Duration `json:"-"`
 	// NoticedLate is for faults that harm clients for seconds before anything shows them. Their length is a lower bound.
 	NoticedLate bool `json:"-"`
 	// EndsLate is for faults whose end shows only seconds later. Their length is an upper bound.
@@ -162,9 +165,28 @@ func Define[A any](r Row) Typed[A] {
 	}
 	expectNew(r.Code)
 	expectArguments(r.Code, r.Title+r.Reason+r.Remedy+r.Besides, append(argumentNames(reflect.TypeFor[A]()), "host"))
+	r.Remedy = r.remedyWithEnd()
 	table = append(table, r)
 	argumentTypes[r.Code] = reflect.TypeFor[A]()
 	return Typed[A]{r}
+}
+
+// remedyWithEnd returns the remedy, and for how long the problem can outlast it. Otherwise a repair seems to have failed.
+func (r Row) remedyWithEnd() string {
+	late := max(r.Lasts, r.Lingers)
+	if late == 0 {
+		return r.Remedy
+	}
+	length := fmt.Sprintf("%.0f s", late.Seconds())
+	if late > time.Minute {
+		length = fmt.Sprintf("%.0f minutes", late.Minutes())
+	}
+	remedy, mayMove := strings.CutSuffix(r.Remedy, TryMove)
+	remedy = joinSentences([]string{remedy, "This report can outlast its cause by " + length + "."})
+	if mayMove {
+		return remedy + TryMove
+	}
+	return remedy
 }
 
 // argumentTypes has the struct of the arguments of each problem and each fault.

@@ -8,7 +8,7 @@ import (
 // This file has the rows about DNS and the load balancer.
 
 const (
-	renew        = "Renew {file}. The daemon reads it again by itself."
+	renew        = "Renew {file}. The daemon reads it again within 30 s."
 	correctCNAME = "Correct cname in the file there, then run systemctl reload murakumo."
 	seeProxies   = " To see all backends, run on {host}: mrkmctl proxies"
 	// settling is longer than the gap of a planned move, a restart or a reload.
@@ -22,7 +22,7 @@ var (
 	NoDNS = Define[Detail](Row{
 		Code: "no-dns", Kind: KindNoDNS, Severity: Warning, Clients: AllClients,
 		Title: "{host} serves no DNS", Reason: "{detail}",
-		Remedy: "Everything else works there. The daemon tries again every 5 s. If the host needs no DNS server, set port: 0.",
+		Remedy: "Everything else works there. The daemon tries again every 5 s. If the host needs no DNS server, set port: 0, and restart the daemon.",
 	})
 	DNSPortLeft = Define[LeftPort](Row{
 		Code: "dns-port-left", Kind: KindNoDNS, Severity: Warning, Clients: AllClients,
@@ -75,7 +75,7 @@ var (
 		Remedy: "Check that this server reaches its own upstreams: it may answer only from its cache. Or a client asks for many broken names.",
 	})
 	UpstreamNoTCP = Define[Upstream](Row{
-		Code: "upstream-no-tcp", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
+		Code: "upstream-no-tcp", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, Lingers: time.Minute,
 		Title:  "names with large answers do not resolve on {host}",
 		Reason: "{upstream} responds over UDP, but not over TCP",
 		Remedy: "Allow TCP to that address and port, on that server and on the way to it.",

@@ -14,6 +14,9 @@ const (
 	repairRoundHook = "With activity-check, it is not tried again. Do its work by hand, repair it, then run there: systemctl reload murakumo"
 )
 
+// remeasured is how long it takes until a host repeats a measurement of mrkmctl doctor that has found something.
+const remeasured = 45 * time.Second
+
 // What is wrong with a service as a whole, if no problem of a host explains it.
 var (
 	ServiceDown = Define[OfAlias](Row{
@@ -31,7 +34,7 @@ var (
 	Flapping = Define[Moves](Row{
 		Code: "flapping", Kind: KindFlapping, Severity: Warning, Journaled: true, Alert: "MurakumoFlapping",
 		Title: "{alias} moves again and again", Reason: "{fault} on {peers}, {times} times in 15 minutes",
-		Remedy: "Look there for the cause, or at what these hosts share. To see each time: mrkmctl why {alias} --since 1h",
+		Remedy: "Look there for the cause, or at what these hosts share. This ends when it has stayed for 2 minutes, and for longer than before. To see each time: mrkmctl why {alias} --since 1h",
 	})
 	NameIgnored = Define[OfAlias](Row{
 		Code: "name-ignored", Kind: KindIgnored, Severity: Info, Spread: Shared, Alert: "MurakumoNameOfOthers",
@@ -95,20 +98,20 @@ var (
 	NoActivate = Define[Hook](Row{
 		Code: "no-activate", Kind: KindConfiguration, Severity: Warning, Effect: Doubts,
 		Title: "on-activate of {alias} cannot run on {host}", Reason: "{detail}",
-		Remedy: "Repair that program. Until then, other hosts go first, and a move to this host is refused.",
+		Remedy: "Repair that program. Until then, any host that is ready goes first, and a move to this host is refused.",
 	})
 	NoProgram = Define[Hook](Row{
-		Code: "no-program", Kind: KindConfiguration, Severity: Warning,
+		Code: "no-program", Kind: KindConfiguration, Severity: Warning, Lingers: 15 * time.Second,
 		Title: "{hook} of {alias} on {host} needs repair", Reason: "{detail}",
 		Remedy: "Repair that program before it is needed.",
 	})
 	StopsKeepalived = Define[Hook](Row{
-		Code: "stops-keepalived", Kind: KindConfiguration, Severity: Warning,
+		Code: "stops-keepalived", Kind: KindConfiguration, Severity: Warning, Lingers: 15 * time.Second,
 		Title: "{hook} of {alias} on {host} stops keepalived, which moves no address of Murakumo", Reason: "{detail}",
 		Remedy: "Remove that command. A check has to fail in its place, as with exit 1: then another host takes over.",
 	})
 	DryRunFails = Define[Hook](Row{
-		Code: "dry-run-fails", Kind: KindConfiguration, Severity: Warning,
+		Code: "dry-run-fails", Kind: KindConfiguration, Severity: Warning, Lingers: remeasured,
 		Title: "a dry run of on-activate of {alias} failed on {host}", Reason: "{detail}",
 		Remedy: "If EC2 refused it, correct the hook or the permissions of that host before it has to take over. With the key cloud, such a host goes last.",
 	})

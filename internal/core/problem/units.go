@@ -14,7 +14,7 @@ const seeUnit = "Look there: systemctl status {name}"
 // The remedies of [UnitDown] for a unit that the daemon does not start.
 const (
 	DisplacedUnitRemedy = "Murakumo does not start it, because the file no longer has it. Correct units there, then run systemctl reload murakumo."
-	BusyUnitRemedy      = "There is no automatic failover while systemd has that job. Look there at what it waits for: systemctl list-jobs." + TryMove
+	BusyUnitRemedy      = "There is no automatic failover while systemd has that job. Run there: systemctl list-jobs. Repair what it waits for." + TryMove
 )
 
 // What the units of a service do.
@@ -32,7 +32,7 @@ var (
 	UnitDown = Define[Unit](Row{
 		Code: "unit-down", Kind: KindService, Severity: Critical, Clients: AllClients, NoticedLate: true, EndsLate: true,
 		Title: "the unit {unit} of {alias} does not run on {host}", Reason: "{detail}",
-		Remedy: "It is started again, and the service moves if that does not help. " + seeUnit,
+		Remedy: "It is started again. If it keeps failing and a standby is ready, the service moves. " + seeUnit,
 	})
 	// UnitKeepsDying follows UnitDown in a crash loop. It is left out while a client check succeeds.
 	UnitKeepsDying = Define[Unit](Row{
@@ -41,7 +41,7 @@ var (
 		Remedy: "This ends when it does, or when a client-check succeeds. " + seeUnit,
 	})
 	UnitStopFails = Define[Unit](Row{
-		Code: "unit-stop-fails", Kind: KindService, Severity: Warning, Journaled: true, Explains: []Code{UnitOnStandby.Code},
+		Code: "unit-stop-fails", Kind: KindService, Severity: Warning, Journaled: true, Explains: []Code{UnitOnStandby.Code}, Lingers: 30 * time.Second,
 		Title: "the unit {unit} of {alias} did not stop on {host}", Reason: "{detail}",
 		Remedy: "It may still run there, and the stop is tried again. If you have stopped it by hand, run there: systemctl reset-failed {name}",
 	})
@@ -86,7 +86,7 @@ var (
 	ResetComing = Define[AliasDetail](Row{
 		Code: "reset-coming", Kind: KindService, Severity: Critical,
 		Title: "the watchdog is about to reset {host}", Reason: "it has no lease for {alias}, and the units are not stopped",
-		Remedy: "If they stop in time, there is no reset. Otherwise another host takes over after it.",
+		Remedy: "If they stop in time, there is no reset. Otherwise a standby can take over after it, if the voters have a quorum.",
 	})
 	AwaitsWatchdog = Define[Fenced](Row{
 		Code: "awaits-watchdog", Kind: KindService, Severity: Info, Effect: Blocks, Journaled: true,

@@ -2,6 +2,7 @@ package dbreport
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,6 +52,26 @@ func TestPlainName(t *testing.T) {
 	} {
 		if got := PlainName(name); (got == name) != isShown {
 			t.Errorf("%q: got %q", name, got)
+		}
+	}
+}
+
+// TestRemedyFitsState: a remedy promises only what the daemon does in that state.
+func TestRemedyFitsState(t *testing.T) {
+	unwritable := Summary{Role: RolePrimary, Unwritable: true, Why: "cannot write"}
+	for name, test := range map[string]struct {
+		host  Host
+		words string
+		want  bool
+	}{
+		"test writes fail":              {Host{Summary: unwritable}, "before the pause", false},
+		"they failed before a pause":    {Host{Summary: unwritable, Paused: true}, "before the pause", true},
+		"a host has other data":         {Host{Summary: Summary{Role: RoleOut}}, "again within", false},
+		"repairs of a host have failed": {Host{Summary: Summary{Role: RoleOut, RepairsAgain: true}}, "again within", true},
+	} {
+		remedy := Problems("db", test.host)[0].Words("db-1", "").Remedy
+		if strings.Contains(remedy, test.words) != test.want {
+			t.Errorf("%s: %s", name, remedy)
 		}
 	}
 }

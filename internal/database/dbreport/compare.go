@@ -64,7 +64,7 @@ var (
 	versionsDiffer = Define[problem.AliasDetail](problem.Row{
 		Code: "versions-differ", Severity: problem.Info,
 		Title: "the servers of {alias} have different versions", Reason: "{detail}",
-		Remedy: "Upgrade the replicas first. Then run mrkmctl move {alias}, and upgrade the last host.",
+		Remedy: "Upgrade the replicas that have the older version. If the primary has it, too, then run mrkmctl move {alias}, and upgrade that host.",
 	})
 )
 

@@ -25,7 +25,7 @@ var (
 	hostLacks = Define[problem.AliasDetail](problem.Row{
 		Code: "host-lacks", Severity: problem.Warning,
 		Title: "{host} lacks what the data of {alias} need", Reason: "{detail}",
-		Remedy: "Install that on {host}, and restart the server there after a new locale. Until then, other hosts go first.",
+		Remedy: "Install that on {host}, and restart the server there after a new locale. Until then, any host that is ready goes first.",
 	})
 	sortsDiffer = Define[problem.AliasDetail](problem.Row{
 		Code: "collations-differ", Severity: problem.Warning,

@@ -24,8 +24,9 @@ var withoutData = []problem.Code{problem.CheckFails.Code, problem.OnlyCopy.Code}
 
 // The advice that holds whichever fault has caused a problem.
 const (
-	copiesSoon   = "The host copies the data as soon as there is a primary."
-	triesAgain   = "The host tries again by itself."
+	copiesSoon   = "The host copies the data as soon as there is a primary, unless the database is paused."
+	triesAgain   = "The host tries again by itself, unless the database is paused."
+	repairsAgain = "The host tries to repair its data again within 5 minutes. "
 	rebuildHelps = "To replace its data by a copy from the primary, run on {host}: mrkmctl rebuild {alias}. {fate}"
 	moveHelps    = "If another host is ready to take over, and lacks that fault or limit, clients can write again after mrkmctl move {alias}."
 	repairSoon   = "Repair it soon: it may stop clients now, or at the next restart or takeover."
@@ -62,7 +63,7 @@ var (
 	})
 	copyFails = Define[problem.AliasDetail](problem.Row{
 		Code: "copy-fails", Severity: problem.Warning, Effect: problem.Stops, Explains: withoutData,
-		Title: "{host} cannot copy the data of {alias}", Reason: "{detail}",
+		Title: "the last copy of the data of {alias} to {host} has failed", Reason: "{detail}",
 		Remedy: problem.SeeServerLog + triesAgain, Besides: triesAgain,
 	})
 	out = Define[exclusion](problem.Row{
@@ -83,7 +84,7 @@ var (
 	blocked = Define[problem.AliasDetail](problem.Row{
 		Code: "blocked", Severity: problem.Critical, Clients: problem.AllClients, After: 2 * time.Second, // replicas take a moment to follow a new primary
 		Title: "clients of {alias} cannot write on {host}", Reason: "{detail}",
-		Remedy: "Start or repair the replicas. To see what each host does: mrkmctl why {alias}",
+		Remedy: "Commits go on when enough replicas follow: start or repair those that do not recover by themselves. To see what each host does: mrkmctl why {alias}",
 	})
 	unconfirmed = Define[problem.OfAlias](problem.Row{
 		Code: "primary-starts", Severity: problem.Critical, Clients: problem.AllClients,
@@ -134,7 +135,7 @@ var (
 	lagging = Define[delay](problem.Row{
 		Code: "replica-late", Severity: problem.Info, Effect: problem.Doubts,
 		Title: "the replica of {alias} on {host} is late", Reason: "it is at least {seconds} s behind the primary",
-		Remedy: "Look for a slow network or disk, a long query, a large transaction or a paused replay there. Until it has caught up, other hosts go first, and a takeover can wait for it.",
+		Remedy: "Look for a slow network or disk, a long query, a large transaction or a paused replay there. Until it has caught up, any host that is ready goes first, and a takeover can wait for it.",
 	})
 	hangs = Define[problem.AliasDetail](problem.Row{
 		Code: "last-copy-hangs", Severity: problem.Critical, Clients: problem.AllClients,
@@ -224,6 +225,8 @@ type Host struct {
 	Reserved bool
 	// Serves reports that the host still publishes that clients are served there.
 	Serves bool
+	// Paused reports that an operator has paused the database there.
+	Paused bool
 
 	Summary  Summary
 	Examined Examination
@@ -307,6 +310,9 @@ func (h Host) roleProblems(alias string) List {
 		return List{notAdopted.With(of)}
 	case d.Role == RoleOut:
 		all := List{out.With(exclusion{Alias: alias, Detail: d.Why, Fate: h.copyConsequence()}).Because(d.Faults.Why)}
+		if d.RepairsAgain {
+			all[0].Remedy, all[0].Besides = repairsAgain+rebuildHelps, repairsAgain+rebuildHelps
+		}
 		orphaned := h.Examined.OrphanedCommits
 		all.Add(orphaned != "", OrphanedCommits.With(detail(orphaned)))
 		return all
@@ -342,7 +348,7 @@ func (h Host) primaryProblems(alias string) (all List) {
 	all.Add(!d.SilentSince.IsZero(), silent.With(problem.AliasDetail{Alias: alias, Since: d.SilentSince}))
 	all.Add(d.isLax() && !d.Blocked(), lax.With(detail(d.Waits())))
 	all.Add(d.NoWrites != "", noWrites.With(detail(d.NoWrites)).Because(d.Faults.NoWrites))
-	all.Add(d.Unwritable && d.NoWrites == "", d.unwritableProblem(alias))
+	all.Add(d.Unwritable && d.NoWrites == "", h.unwritableProblem(alias))
 	if d.ShutsOut.Any() {
 		p := shutOut.With(detail(d.ShutsOut.String())).Because(d.ShutsOut)
 		p.Clients = d.ShutsOut[0].Clients
@@ -351,9 +357,14 @@ func (h Host) primaryProblems(alias string) (all List) {
 	return all
 }
 
-func (d Summary) unwritableProblem(alias string) problem.Problem {
+func (h Host) unwritableProblem(alias string) problem.Problem {
+	d := h.Summary
 	p := unwritable.With(detailOf(alias)(d.Why)).Because(d.Faults.Why)
-	if d.NoSession { // clients come another way than the daemon, and may be served
+	switch {
+	case h.Paused:
+		p.Clients, p.Faults = problem.SomeClients, nil
+		p.Remedy = "That was before the pause, during which the daemon makes no test write. When you have repaired it, run: mrkmctl resume {alias}"
+	case d.NoSession: // clients come another way than the daemon, and may be served
 		p.Clients = problem.SomeClients
 		p.Remedy = "Clients that use TCP may still be served. Find out what has deleted or closed the socket of the server; a restart creates it again. " + p.Besides
 	}

@@ -92,6 +92,8 @@ type Summary struct {
 	Unwritable bool `json:"unwritable,omitempty"`
 	// NoSession reports that this is only assumed, because the test writes do not reach the server.
 	NoSession bool `json:"no_session,omitempty"`
+	// RepairsAgain reports that a host is out because repairs have failed, and will try another one. It stays on this host.
+	RepairsAgain bool `json:"-"`
 	// ShutsOut is why clients cannot connect to a primary. It stays on this host.
 	ShutsOut problem.Faults `json:"-"`
 	// CommitsWaitSince is since when no replica has acknowledged the commits that wait on a primary.

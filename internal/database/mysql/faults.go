@@ -181,7 +181,7 @@ var (
 		Code: "mysql-cannot-apply", Title: "a replica cannot apply a transaction of the primary",
 		Reason: "it cannot apply what it has received, perhaps because somebody has written on this host " +
 			"(error {number} after {position}, SHOW REPLICA STATUS there has more)",
-		Remedy: "To copy the data again, {advice}",
+		Remedy: "If that error is about a lock or a disk, remove its cause. Otherwise, to copy the data again, {advice}",
 	})
 	applyLacksRoom = problem.DefineFault[applyError](problem.FaultRow{
 		Code: "mysql-apply-lacks-room", Title: "a replica had no room for a transaction of the primary",

@@ -44,7 +44,7 @@ var (
 	eventsStopped = dbreport.Define[dbreport.Chore](problem.Row{
 		Code: "mysql-events", Severity: problem.Warning, Lasts: time.Hour,
 		Title: "scheduled events of {alias} were not enabled when {host} took over", Reason: "{error}",
-		Remedy: "Enable them there with ALTER EVENT, and run SET GLOBAL event_scheduler = ON. This problem is shown for an hour.",
+		Remedy: "Enable them there with ALTER EVENT, and run SET GLOBAL event_scheduler = ON.",
 	})
 )
 

@@ -27,7 +27,7 @@ type examiner struct {
 
 const examineQuery = `SELECT split_part(current_setting('server_version'), ' ', 1), pg_is_in_recovery()::text, (` + rewindable + `)::text,
  (SELECT setting FROM pg_settings WHERE name = 'recovery_min_apply_delay'),
- coalesce((SELECT last_failed_wal FROM pg_stat_archiver WHERE last_failed_time > coalesce(last_archived_time, '-infinity')), '')`
+ coalesce((SELECT last_failed_wal FROM pg_stat_archiver WHERE current_setting('archive_mode') <> 'off' AND last_failed_time > coalesce(last_archived_time, '-infinity')), '')`
 
 // accessQuery returns the access rules for remote clients, at most as many as fit into a message
 // between hosts.

@@ -48,10 +48,10 @@ var (
 	accessRefuses = dbreport.Define[problem.AliasDetail](problem.Row{
 		Code: "postgres-refuses", Severity: problem.Warning, Effect: problem.Doubts,
 		Title: "pg_hba.conf of {alias} on {host} would refuse clients after a takeover", Reason: "the primary has {detail}",
-		Remedy: "Use the same pg_hba.conf on all hosts, and reload PostgreSQL. Until then, other hosts go first, and a move to {host} needs --force.",
+		Remedy: "Use the same pg_hba.conf on all hosts, and reload PostgreSQL. Until then, any host that is ready goes first, and a move to {host} needs --force.",
 	})
 	archiveFails = dbreport.Define[problem.AliasDetail](problem.Row{
-		Code: "postgres-archive", Severity: problem.Warning,
+		Code: "postgres-archive", Severity: problem.Warning, Lingers: 2 * time.Minute,
 		Title: "archive_command of {alias} on {host} fails", Reason: "{detail} is not archived, and WAL fills the disk",
 		Remedy: "Look into the log of the server. If the archive has that file from another database, move it away. If another host takes over first, make a new base backup.",
 	})

@@ -40,7 +40,7 @@ var requirements = []requirement{
 		value:   "'*'",
 		accepts: func(v string) bool { return strings.Contains(v, "0.0.0.0") },
 		guard:   byRestart,
-		reason:  "other hosts and clients of the virtual IP cannot connect",
+		reason:  "other hosts or clients of the virtual IP may not get in",
 	},
 	{
 		name:      "wal_level",

@@ -16,7 +16,7 @@ var (
 	saveFails = problem.DefineFault[writeRefusal](problem.FaultRow{
 		Code: "redis-cannot-save", Title: "the last save of Redis has failed",
 		Reason: "Redis cannot save its data, and {refuses} (MISCONF)",
-		Remedy: "Correct what its log names, and run redis-cli BGSAVE",
+		Remedy: "Correct what its log names. If it still refuses writes then, run redis-cli BGSAVE",
 	})
 	tooFewReplicas = problem.DefineFault[problem.None](problem.FaultRow{
 		Code: "redis-too-few-replicas", Title: "a primary of Redis waits for replicas that are missing",
@@ -55,7 +55,7 @@ var (
 	scriptRuns = problem.DefineFault[problem.None](problem.FaultRow{
 		Code: "redis-script-runs", Title: "a script blocks Redis",
 		Reason: "Redis runs a script or function that takes long, and serves no client (BUSY)",
-		Remedy: "End it with SCRIPT KILL or FUNCTION KILL",
+		Remedy: "End it with SCRIPT KILL or FUNCTION KILL. If it has written, Redis refuses that: wait, or give up what is not saved with SHUTDOWN NOSAVE",
 	})
 	commandRefused = problem.DefineFault[fileError](problem.FaultRow{
 		Code: "redis-command-refused", Title: "Redis refuses a command that the daemon needs",
@@ -78,8 +78,8 @@ var (
 	})
 	primarySilent = problem.DefineFault[hostError](problem.FaultRow{
 		Code: "redis-primary-silent", Title: "the primary of Redis does not admit a replica",
-		Reason: "the Redis server on {primary} does not respond to this host ({error})",
-		Remedy: "Look at bind, protected-mode and requirepass there.",
+		Reason: "this host cannot use the Redis server on {primary} ({error})",
+		Remedy: "Correct what that error names. If it is about the connection or the login, look at the firewall, bind, protected-mode and requirepass there.",
 	})
 )
 

@@ -63,6 +63,7 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		Faults:      dbreport.SummaryFaults{Why: s.Wait.Faults(), CopyError: s.Recovery.CopyFaults},
 	}
 	d.ShutsDown, d.ShutsDownSince = oneLine(s.AsPrimary.Shutdown.Refusal), s.AsPrimary.Shutdown.Since
+	d.RepairsAgain = s.Phase == NeedsOperator && s.Recovery.FailedRepairs > 0 && !s.Data.HasOrphanedCommits
 	if len(d.Missing) > 0 {
 		d.SetBack = s.Wait.SetBack
 	}

@@ -36,7 +36,7 @@ var statfs = syscall.Statfs // tests replace it
 func FullDisks(folders ...string) (full []problem.Problem, known bool) {
 	return unlessHanging(strings.Join(folders, "\n"), fullPatience, func() []problem.Problem {
 		mounts, _ := os.ReadFile("/proc/self/mountinfo") // without it, only these folders count
-		return fullDisks(append(diskMounts(string(mounts)), folders...), statfs)
+		return fullDisks(diskMounts(string(mounts)), folders, statfs)
 	})
 }
 
@@ -73,24 +73,45 @@ func diskMounts(mountinfo string) (folders []string) {
 	return folders
 }
 
-// fullDisks returns which of these folders are on a file system without space. Two folders of one file system count once.
-func fullDisks(folders []string, statfs func(string, *syscall.Statfs_t) error) (full []problem.Problem) {
-	seen := map[syscall.Fsid]bool{}
+// fullDisks returns which mounts and folders are on a file system without space. Each file system counts once. One without
+// any of the folders explains no problem of a database or a voter.
+func fullDisks(mounts, folders []string, statfs func(string, *syscall.Statfs_t) error) (full []problem.Problem) {
+	hasFolder := map[syscall.Fsid]bool{}
 	for _, folder := range folders {
+		var s syscall.Statfs_t
+		if statfs(folder, &s) == nil {
+			hasFolder[s.Fsid] = true
+		}
+	}
+	seen := map[syscall.Fsid]bool{}
+	for _, folder := range slices.Concat(mounts, folders) {
 		var s syscall.Statfs_t
 		if statfs(folder, &s) != nil || s.Blocks == 0 || seen[s.Fsid] {
 			continue
 		}
 		seen[s.Fsid] = true
-		free := s.Bavail * uint64(s.Bsize)
-		switch {
-		case free < fullBytes && s.Bavail < s.Blocks/fullPart:
-			full = append(full, problem.DiskFull.With(problem.Space{Directory: cmp.Or(folder, "/"), Left: fmt.Sprintf("%d MB", free>>20)}))
-		case s.Files > 0 && s.Ffree == 0:
-			full = append(full, problem.DiskFull.With(problem.Space{Directory: folder, Left: "no inodes"}))
+		left := lackOfSpace(&s)
+		if left == "" {
+			continue
 		}
+		p := problem.DiskFull.With(problem.Space{Directory: cmp.Or(folder, "/"), Left: left})
+		if !hasFolder[s.Fsid] {
+			p.Explains = []problem.Code{problem.LogFails.Code}
+		}
+		full = append(full, p)
 	}
 	return full
+}
+
+// lackOfSpace returns what is left of a file system that is full, otherwise "".
+func lackOfSpace(s *syscall.Statfs_t) string {
+	switch free := s.Bavail * uint64(s.Bsize); {
+	case free < fullBytes && s.Bavail < s.Blocks/fullPart:
+		return fmt.Sprintf("%d MB", free>>20)
+	case s.Files > 0 && s.Ffree == 0:
+		return "no inodes"
+	}
+	return ""
 }
 
 // WriteTime writes a small file into a folder, and returns how long that takes. It does not wait for a disk that hangs.

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"murakumo/internal/core/problem"
 )
 
 // TestFullDisks: of a machine with a full disk for its database, only that one is named, and once. The others are small,
@@ -32,7 +34,7 @@ func TestFullDisks(t *testing.T) {
 		"/mail":            {Blocks: 1000, Bavail: 900, Files: 10, Fsid: syscall.Fsid{X__val: [2]int32{4}}},
 		"/var/lib/my sql/": {Blocks: 1 << 20, Bavail: 1000, Fsid: syscall.Fsid{X__val: [2]int32{2}}}, // the state folder
 	}
-	got := fullDisks(append(folders, "/var/lib/my sql/"), func(path string, s *syscall.Statfs_t) error {
+	got := fullDisks(folders, []string{"/var/lib/my sql/"}, func(path string, s *syscall.Statfs_t) error {
 		found, ok := disks[path]
 		if !ok {
 			return syscall.ENOENT
@@ -44,6 +46,9 @@ func TestFullDisks(t *testing.T) {
 	var texts []string
 	for _, p := range got {
 		texts = append(texts, p.Arguments["directory"]+": "+p.Arguments["left"])
+		if explains := slices.Contains(p.Explains, problem.Unfollowing.Code); explains == (p.Arguments["directory"] == "/mail") {
+			t.Errorf("%s explains a replica that does not follow: %v", p.Arguments["directory"], explains)
+		}
 	}
 	if want := []string{"/mail: no inodes", "/var/lib/my sql: 3 MB"}; !slices.Equal(texts, want) {
 		t.Errorf("%q, want %q", texts, want)

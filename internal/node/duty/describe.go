@@ -119,7 +119,7 @@ func (db *Database) summary() dbreport.Summary {
 func (db *Database) problems() []problem.Problem {
 	own, _ := roster.ServiceOf(db.Catalog.View(), db.name, nil).Candidate(db.Self)
 	d := db.summary() // second, so it is never from before the takeover that own shows
-	all := product.Problems(db.name, dbreport.Host{Summary: d, Examined: db.examiner.known(), Serves: own.Serves()})
+	all := product.Problems(db.name, dbreport.Host{Summary: d, Examined: db.examiner.known(), Serves: own.Serves(), Paused: own.Paused})
 	if old := db.Leases.Arbiter.DropData(); len(old) > 0 {
 		all = append(all, dbreport.OldVoter.With(problem.OfReplicas{Alias: db.name, Peers: old}))
 	}

@@ -226,7 +226,7 @@ func (c *Commands) retestCuts(ctx context.Context) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	for _, p := range c.measured.Problems() {
-		if p.Code != problem.Unheard.Code && p.Code != problem.Deaf.Code {
+		if p.Code != problem.Unheard.Code && p.Code != problem.Deaf.Code && p.Code != problem.NoRoute.Code {
 			continue
 		}
 		asking.Go(func() {

@@ -38,7 +38,7 @@ func (c *Commands) ownProblems() []problem.Problem {
 		c.files.Problems(), c.measuredProblems(), c.dryRuns.Problems(), c.voters.Problems()))
 	all := c.raised.Problems()
 	words := func(p problem.Problem) problem.Words {
-		return p.Words(c.label(cmp.Or(p.Host, c.View().Self())), c.labels(p.Peers))
+		return p.WithoutMove().Words(c.label(cmp.Or(p.Host, c.View().Self())), c.labels(p.Peers))
 	}
 	return append(all, c.recurrences.Update(all, time.Now(), words)...)
 }

@@ -45,7 +45,8 @@ func (x *search) missingHosts() {
 		}
 		others++
 	}
-	if len(silent) > 0 && len(silent) == others && (others > 1 || x.ownExplains(problem.Alone.Code)) {
+	answers := func(h *Host) bool { return h.Machine == Refuses } // so the network works
+	if len(silent) > 0 && len(silent) == others && !slices.ContainsFunc(silent, answers) && (others > 1 || x.ownExplains(problem.Alone.Code)) {
 		x.alone(silent)
 		return
 	}

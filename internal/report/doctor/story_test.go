@@ -27,6 +27,7 @@ import (
 //	exclusive NAME …
 //	dead|stopped|removed|silent|deaf HOST …
 //	drained HOST …                its last records say so
+//	refuses HOST …                its machine refuses connections to the gossip port
 //	untold HOST …                 it was not asked
 //	own HOST                      it looks
 //	raise HOST CODE key=value…    a problem; peer is a name
@@ -108,6 +109,8 @@ func (s *story) read(line string) {
 		each(func(h *Host) { h.Contact = roster.Silent })
 	case "deaf":
 		each(func(h *Host) { h.Contact, h.Untold = roster.Deaf, &problem.NoReport })
+	case "refuses":
+		each(func(h *Host) { h.Machine = Refuses })
 	case "untold":
 		each(func(h *Host) { h.Untold = &problem.NotAsked })
 	case "drained":
