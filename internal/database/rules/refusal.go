@@ -13,7 +13,7 @@ const (
 	RefusedNoData                // there is nothing to adopt
 	RefusedNoResponse            // the server has not responded yet
 	RefusedUnusable              // the server runs, and the daemon cannot use it
-	RefusedStopped               // the daemon starts no server whose data nobody has adopted
+	RefusedStopped               // the server does not run; the daemon starts none whose data nobody has adopted
 	RefusedNotAdopted            // no adopted data are known
 	RefusedPrimary               // this host has the lease
 	RefusedIncomplete            // this host has no complete copy
@@ -84,6 +84,8 @@ func (s State) RefuseAcceptLoss() Refusal {
 		return RefusedIncomplete
 	case len(s.Wait.Missing) == 0:
 		return RefusedNothingToLose
+	case !s.Server.Up: // the order would take effect only after a repair, when the missing data may be within reach
+		return RefusedStopped
 	}
 	return NoRefusal
 }

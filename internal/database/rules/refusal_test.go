@@ -51,6 +51,10 @@ func TestLossNeedsWaitingTakeover(t *testing.T) {
 	if got := n.RefuseAcceptLoss(); got != NoRefusal {
 		t.Errorf("while it waits for %v: %d", n.Wait.Missing, got)
 	}
+	n.Server.Up = false
+	if got, missing := n.RefuseAcceptLoss(), n.Summary(Config{}).Missing; got != RefusedStopped || missing != nil {
+		t.Errorf("after the end of its server: %d, and it tells that it waits for %v", got, missing)
+	}
 }
 
 func TestPrimaryIsNotRebuilt(t *testing.T) {

@@ -64,6 +64,9 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 	}
 	d.ShutsDown, d.ShutsDownSince = oneLine(s.AsPrimary.Shutdown.Refusal), s.AsPrimary.Shutdown.Since
 	d.RepairsAgain = s.Phase == NeedsOperator && s.Recovery.FailedRepairs > 0 && !s.Data.HasOrphanedCommits
+	if !s.Server.Up { // it waits for its own server first
+		d.Missing = nil
+	}
 	if len(d.Missing) > 0 {
 		d.SetBack = s.Wait.SetBack
 	}

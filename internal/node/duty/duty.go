@@ -282,8 +282,8 @@ func (x *Duty) Describe(at *failover.Situation) {
 		return
 	}
 	var awaits cause.Cause
-	if missing := x.db.runner.State().Wait.Missing; len(missing) > 0 {
-		awaits = cause.WaitData.By(missing[0])
+	if s := x.db.runner.State(); s.Server.Up && len(s.Wait.Missing) > 0 {
+		awaits = cause.WaitData.By(s.Wait.Missing[0])
 	}
 	x.data.Awaits(awaits)
 }
