@@ -420,3 +420,13 @@ func (l *loader) checkNetwork(at tree.Place, key string, vip VIP, networks map[s
 		l.Warning(at, key, "the subnet of %v is at %s, not at %s, so clients there may not reach it", vip.Prefix.Addr(), inSubnet[0], vip.Interface)
 	}
 }
+
+// AliasOfVIP returns the alias that has an address as a virtual IP, "" if there is none.
+func (c *Config) AliasOfVIP(addr netip.Addr) string {
+	for _, d := range c.Duties {
+		if slices.ContainsFunc(d.VIPs, func(v VIP) bool { return v.Prefix.Addr() == addr }) {
+			return d.Name
+		}
+	}
+	return ""
+}

@@ -31,7 +31,7 @@ func (n *Node) Proxies() []control.Proxy {
 		}
 		for _, b := range s.Backends {
 			p.Backends = append(p.Backends, control.ProxyBackend{
-				Address: b.Addr, Name: b.Name, Weight: b.Weight, Backup: b.Backup, Proven: b.Proven, Status: b.Status, Retry: b.Retry, Error: b.Why,
+				Address: b.Addr, Name: b.Name, Weight: b.Weight, Backup: b.Backup, Proven: b.Checked && b.Proven, Status: b.Status, Retry: b.Retry, Error: b.Why,
 				Open: b.Active, Total: b.Total, Failures: b.Failures, Sent: b.Sent, Received: b.Received, Connect: b.Connect.Seconds(),
 			})
 		}
@@ -75,7 +75,7 @@ func (n *Node) proxyProblems() (all []problem.Problem) {
 			continue // the other problem says more
 		}
 		if i := slices.IndexFunc(cfg.Proxies, func(c config.Proxy) bool { return c.Name == name }); i >= 0 {
-			p.Alias = aliasOfVIP(cfg, cfg.Proxies[i].Listen.Addr())
+			p.Alias = cfg.AliasOfVIP(cfg.Proxies[i].Listen.Addr())
 		}
 		if p.Alias != "" && proxy.AwaitsAddress(p) {
 			continue // as on each standby. On the active host, the missing virtual IP is the problem
@@ -89,7 +89,7 @@ func (n *Node) proxyProblems() (all []problem.Problem) {
 // else shows that. A virtual IP has problems of its own.
 func lostAddresses(cfg *config.Config, listeners []control.Proxy, lacks func(netip.Addr) bool) (all []problem.Problem) {
 	for _, l := range listeners {
-		if at := l.Listen.Addr(); l.Error == "" && aliasOfVIP(cfg, at) == "" && lacks(at) {
+		if at := l.Listen.Addr(); l.Error == "" && cfg.AliasOfVIP(at) == "" && lacks(at) {
 			all = append(all, problem.ListenAddressLost.With(problem.Listener{Listener: l.Name, Address: at}))
 		}
 	}
@@ -106,14 +106,4 @@ func lacksAddress(at netip.Addr) bool {
 		c.Close()
 	}
 	return errors.Is(err, syscall.EADDRNOTAVAIL)
-}
-
-// aliasOfVIP returns the alias that has an address as a virtual IP, "" if there is none.
-func aliasOfVIP(cfg *config.Config, addr netip.Addr) string {
-	for _, d := range cfg.Duties {
-		if slices.ContainsFunc(d.VIPs, func(v config.VIP) bool { return v.Prefix.Addr() == addr }) {
-			return d.Name
-		}
-	}
-	return ""
 }

@@ -62,7 +62,9 @@ func (t targets) ofListeners() (all []problem.Problem) {
 		if name := t.view.Name(p.To.Name); p.To.Name != "" && len(name.Entries())+len(name.Hidden()) == 0 {
 			aim := problem.Aim{Listener: p.Name, To: p.To.Name}
 			aim.Meant, aim.Hint = t.hint(p.To.Name)
-			all = append(all, problem.UnknownBackends.With(aim))
+			unknown := problem.UnknownBackends.With(aim)
+			unknown.Alias = t.cfg.AliasOfVIP(p.Listen.Addr())
+			all = append(all, unknown)
 		}
 	}
 	return all

@@ -33,7 +33,8 @@ const trialTime = 3 * time.Second
 
 // isOnTrial reports whether b gets clients again, and nothing shows yet that it works.
 func (b *Backend) isOnTrial() bool {
-	return !b.readmittedAt.IsZero() && time.Since(b.readmittedAt) < trialTime
+	awaitsCheck := b.checked && b.why == errUntried
+	return awaitsCheck || !b.readmittedAt.IsZero() && time.Since(b.readmittedAt) < trialTime
 }
 
 func (b *Backend) noteFailure(began time.Time) {

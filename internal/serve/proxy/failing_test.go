@@ -15,6 +15,7 @@ import (
 
 	"murakumo/internal/check/expr"
 	"murakumo/internal/config"
+	"murakumo/internal/core/problem"
 )
 
 // TestSinceWhenBackendsFail: checks begin every 5 s, and those of a broken backend take 4 s. A problem dates from the first one that
@@ -114,4 +115,52 @@ func TestTrialIsNoRecovery(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 	})
+}
+
+// TestNewAddressIsNoRecovery: the name of a failed backend gets another address. The outage goes on until its check passes.
+func TestNewAddressIsNoRecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, began := NewPool(0), time.Now()
+		named := func(address string) []Endpoint {
+			return []Endpoint{{Addr: netip.MustParseAddrPort(address), Weight: 1, Checked: true, Name: "app:80"}}
+		}
+		p.Update(named("10.0.0.1:80"))
+		p.NoteCheck(p.Backends()[0], began, true)
+		p.SetHealth(p.Backends()[0], errors.New("refused"))
+		time.Sleep(time.Minute)
+		p.Update(named("10.0.0.2:80"))
+		time.Sleep(2 * trialTime)
+		if p.Update(named("10.0.0.2:80")); !p.OutSince().Equal(began) {
+			t.Errorf("before the first check, the outage is from %v", p.OutSince())
+		}
+		if p.SetHealth(p.Backends()[0], nil); !p.OutSince().IsZero() {
+			t.Error("the outage goes on after a good check")
+		}
+	})
+}
+
+// TestHealthyAgainEndsPause: a backend that was away for long is probed as soon as its check passes.
+func TestHealthyAgainEndsPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, failure := NewPool(0), errors.New("refused")
+		p.Update(endpoints(1))
+		b := p.Backends()[0]
+		p.SetHealth(b, failure)
+		for range 10 {
+			time.Sleep(lastEjection)
+			p.Failed(b, time.Now(), time.Now(), failure)
+		}
+		p.SetHealth(b, nil)
+		if due, next := p.Probes(time.Now()); len(due) != 1 {
+			t.Errorf("the next probe is in %v", time.Until(next))
+		}
+	})
+}
+
+// TestLookupBeforeListening: a listener has no socket until the names of its backends were looked up.
+func TestLookupBeforeListening(t *testing.T) {
+	s := newService(config.Proxy{Name: "front", MaxConns: 1, Backends: []config.ProxyBackend{{Host: "app", Port: 80}}}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+	if all := s.problems(); len(all) != 1 || all[0].Code != problem.NoBackend.Code {
+		t.Errorf("got %v", all)
+	}
 }

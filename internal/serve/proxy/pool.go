@@ -99,6 +99,8 @@ const (
 	lastEjection  = time.Minute
 )
 
+var errUntried = errors.New("this address is new, and has not answered yet")
+
 // SetAlgorithm changes how the pool chooses.
 func (p *Pool) SetAlgorithm(a config.ProxyAlgorithm) {
 	p.mu.Lock()
@@ -113,6 +115,7 @@ func (p *Pool) Update(endpoints []Endpoint) {
 	defer p.mu.Unlock()
 	defer p.arrange()
 	p.forgetRecovered() // a trial may have ended
+	isOut := len(p.backends) > 0 && !p.hasUp()
 	next := make([]*Backend, 0, len(endpoints))
 	for _, t := range endpoints {
 		if slices.ContainsFunc(next, func(b *Backend) bool { return b.Addr == t.Addr }) {
@@ -123,6 +126,8 @@ func (p *Pool) Update(endpoints []Endpoint) {
 		b := &Backend{Addr: t.Addr}
 		if i >= 0 {
 			b = p.backends[i]
+		} else if isOut && t.Name != "" { // another address of a name ends no outage before it has answered
+			b.readmittedAt, b.why = time.Now(), errUntried
 		}
 		if i >= 0 && b.weight != t.Weight {
 			p.changedAt = time.Now()
@@ -309,6 +314,12 @@ func (p *Pool) SetHealth(b *Backend, why error) (changed bool) {
 	changed = b.unhealthy != (why != nil)
 	_, single := why.(unconfirmed)
 	failed := why != nil && !errors.Is(why, check.ErrUnknown) && (!single || b.failed)
+	if why == nil && b.why == errUntried {
+		b.readmittedAt, b.why = time.Time{}, nil
+	}
+	if why == nil && changed && b.ejected { // it need not wait for the end of its pause
+		b.retry, b.tries = time.Now(), 0
+	}
 	if changed || failed != b.failed || !b.proven {
 		b.unhealthy, b.failed, b.proven = why != nil, failed, why == nil && b.checked
 		p.arrange()

@@ -49,6 +49,10 @@ func (s *service) problems() []problem.Problem {
 	}
 	if wake.IsClosed(s.populated) {
 		all = append(all, s.backendProblems()...)
+	} else if cfg := s.cfg.Load(); len(cfg.Backends) > 0 { // it has no socket until then
+		all = append(all, problem.NoBackend.With(problem.Backends{
+			Listener: s.name, Address: cfg.Listen.Addr(), Detail: "the first lookup of their names has not ended", Repair: "Look at the DNS server that this host asks.",
+		}))
 	}
 	return all
 }

@@ -24,7 +24,7 @@ func TestListenerProblems(t *testing.T) {
 		s := newService(c, Options{Log: slog.New(slog.DiscardHandler)}, nil)
 		problemtest.Want(t, s.problems) // the table is not complete yet
 		s.populate()
-		problemtest.Want(t, s.problems, "no-backend no host serves app")
+		problemtest.Want(t, s.problems, "no-backend no healthy address of app")
 		s.pool.Update(endpoints(1, 1))
 		problemtest.Want(t, s.problems)
 		b := s.pool.Backends()

@@ -79,6 +79,9 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 		}
 	default:
 		why, repair := state.Why, repairOf(b, state)
+		if state.Status == "failing" && !state.Checked {
+			repair += " It is tried again within a minute."
+		}
 		if lookup != "" { // the address can be out of date
 			why = fmt.Sprintf("it is the last known address of %s (%s): %s", state.Name, lookup, why)
 			repair = fmt.Sprintf("Correct the name of the backend %s, or its DNS record: it no longer resolves, and its last address %v fails.", state.Name, b.Addr)
@@ -133,7 +136,7 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 	to := v.cfg.To.Name
 	absent := v.absent
 	if len(absent) == 0 {
-		absent = []absence{{reason: "no host serves " + to, repair: fmt.Sprintf("Repair the service %s: it has no healthy host.", to)}}
+		absent = []absence{{reason: "this host knows no healthy address of " + to, repair: fmt.Sprintf("Find out why %s has none. A listener does not follow a cname.", to)}}
 	}
 	var reasons []string
 	first := absent[0] // to repair: the one that has failed last, and so has served last
@@ -149,9 +152,11 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 	if more := len(reasons) - maxReasons; more > 0 {
 		reasons = append(reasons[:maxReasons], fmt.Sprintf("and %d more", more))
 	}
-	return row.With(problem.Backends{
+	p := row.With(problem.Backends{
 		Listener: v.cfg.Name, Address: v.cfg.Listen.Addr(), To: to, Detail: strings.Join(reasons, "; "), Repair: first.repair, Since: since,
 	}).AfterConnect(first.failure)
+	p.NoticedLate = len(v.absent) == 0 // the hosts of the service have failed some checks before they left
+	return p
 }
 
 // unresolvedBackends returns by the name of a backend why its latest lookup has failed.

@@ -78,6 +78,7 @@ func (f *Forwarder) Problems() []problem.Problem {
 	var silent problem.Upstreams
 	var failures []string
 	var lastFailure error
+	anyLate := false
 	for _, u := range f.Stats(nil).Upstreams {
 		switch about := (problem.Upstream{Upstream: u.Upstream, Response: u.rejects}); {
 		case u.Up:
@@ -89,6 +90,7 @@ func (f *Forwarder) Problems() []problem.Problem {
 		case isTLSError(u.failure):
 			all = append(all, problem.UpstreamTLS.With(problem.UpstreamFailure{Upstream: u.Upstream, Error: u.failure}))
 		default:
+			anyLate = anyLate || u.isLate
 			if silent.Upstreams = append(silent.Upstreams, u.Upstream); u.failure != nil {
 				failures = append(failures, fmt.Sprintf("%s: %v", u.Upstream, u.failure))
 				lastFailure = u.failure
@@ -100,6 +102,9 @@ func (f *Forwarder) Problems() []problem.Problem {
 	}
 	if silent.Upstreams != nil {
 		p := row.With(silent)
+		if anyLate && p.Code == problem.NoNames.Code {
+			p.Title = "names outside the cluster resolve slowly or not at all on {host}"
+		}
 		if len(failures) == len(silent.Upstreams) { // none of them is just slow
 			p = p.AfterConnect(lastFailure)
 			p.Reason = "{errors}"

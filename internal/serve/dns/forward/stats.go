@@ -37,6 +37,7 @@ type UpstreamStats struct {
 
 	// Why it is not up.
 	loops   bool
+	isLate  bool
 	rejects string // see doubts.verdict
 	failure error  // see health.failure
 }
@@ -46,7 +47,7 @@ func (u *upstream) stats(now int64) UpstreamStats {
 	s := UpstreamStats{Upstream: u.String(), Queries: h.queries, Responses: h.responses, Failures: h.failures, Mean: h.mean, failure: h.failure}
 	if c := h.condition(maxExpected, now); c == looping {
 		s.loops = true
-	} else if c < failed && !h.isLate() {
+	} else if s.isLate = c < failed && h.isLate(); c < failed && !s.isLate {
 		s.loops, s.rejects = u.doubts.looped, u.doubts.verdict
 		s.Up = !s.loops && s.rejects == "" && (h.responses > 0 || !u.mustRespond)
 	}

@@ -71,8 +71,10 @@ func (s *Server) serveTCP(ctx context.Context, l *net.TCPListener, secure bool) 
 			conns = s.refused
 		}
 		c, full := conns.add(conn, from.Addr())
-		if full && conns == s.conns && s.overfull.Allow() {
+		if c == nil && conns == s.conns {
 			s.raised.Raise(problem.DNSOverload.With(problem.Detail{Detail: "too many TCP connections are open"}))
+		}
+		if full && conns == s.conns && s.overfull.Allow() {
 			s.log.Warn("too many TCP connections; closing those that have been idle for longest",
 				"max", s.conns.most, "max_per_client", s.conns.share, "client", from.Addr(), "accepted", c != nil, "problem", problem.DNSOverload.Code)
 		}
