@@ -59,7 +59,7 @@ var (
 var AnswersWithError = DefineFault[None](FaultRow{
 	Code: "answers-with-error", Title: "a server answers a client check, but not as expected",
 	Reason: "a server answers at the address",
-	Remedy: "Correct what the answer names, in the service or in client-check. If it is not from this service, look for another machine with the address.",
+	Remedy: "Correct what the answer names, in the service or in client-check. If it is not from this service, look for another program at that port, or another machine with the address.",
 })
 
 // Tests are the client checks of an alias at its virtual IP. Peers have that result, or do not test.

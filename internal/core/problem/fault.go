@@ -102,7 +102,11 @@ func (t TypedFault[A]) With(arguments A) Faults {
 	fill := func(text string, texts map[string]string) string {
 		return placeholder.ReplaceAllStringFunc(text, func(found string) string { return texts[found[1:len(found)-1]] })
 	}
-	return Faults{{Code: t.Code, Reason: fill(t.Reason, texts), Remedy: fill(t.Remedy, shown), Arguments: texts}}
+	reason := fill(t.Reason, texts)
+	if strings.HasSuffix(t.Reason, "{error}") { // it is a clause, and programs end their errors with a period
+		reason = strings.TrimSuffix(reason, ".")
+	}
+	return Faults{{Code: t.Code, Reason: reason, Remedy: fill(t.Remedy, shown), Arguments: texts}}
 }
 
 // pathArguments are the names of the arguments that are a path, which the owner of a database may

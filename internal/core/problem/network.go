@@ -13,6 +13,9 @@ var ofPaths = []Code{Unheard.Code, Deaf.Code, Loss.Code, MTU.Code, NoTCP.Code}
 // ofUDP follows from packets that do not arrive.
 var ofUDP = []Code{NoReport.Code, NoLease.Code, VIPOccupied.Code, Loss.Code, MTU.Code, NoTCP.Code}
 
+// OfBackends follows from a [LinkDown] of the host's own address. That of another interface does not explain it.
+var OfBackends = []Code{NoBackend.Code, OnlyBackups.Code, BackendOut.Code, BackendUnresolved.Code, NoNamesBelow.Code}
+
 // The rows.
 var (
 	LinkDown = Define[Link](Row{

@@ -109,5 +109,8 @@ func (v visits) problem(w Words, now time.Time) Problem {
 		last = "last seen " + format(now.Sub(v.last)) + " ago"
 	}
 	p := Intermittent.With(Recurrence{Alias: v.latest.Alias, Fault: w.Title, Last: last, Remedy: w.Remedy, Since: v.first})
+	if v.count == 1 {
+		p.Title = "recent fault: {fault}"
+	}
 	return p.At(v.latest.Host)
 }

@@ -165,7 +165,7 @@ var (
 	})
 	TargetDown = Define[CNAME](Row{
 		Code: "cname-down", Kind: KindService, Severity: Warning, Clients: AllClients, Spread: Shared, After: settling, NoticedLate: true,
-		Title: "the cname of {alias} on {host} leads to {target}, which has no healthy host", Remedy: "Repair {target}. To see why it is down: mrkmctl why",
+		Title: "the cname of {alias} on {host} leads to {target}, for which it knows no healthy host", Remedy: "Find out why {target} has none: mrkmctl why",
 	})
 )
 
@@ -196,12 +196,12 @@ var (
 	BackendOut = Define[Backend](Row{
 		Code: "backend-out", Kind: KindListener, Severity: Info, Spread: Shared, After: 10 * time.Second,
 		Title: "the backend {backend} of the listener {listener} on {host} gets no clients", Reason: "{detail}",
-		Remedy: "Other backends serve them. Repair this one, or remove it from the file." + seeProxies,
+		Remedy: "Other backends serve them. Repair this one, or remove it from the listener or its service." + seeProxies,
 	})
 	BackendUnresolved = Define[Backend](Row{
 		Code: "backend-unresolved", Kind: KindListener, Severity: Info, Spread: Shared, After: 15 * time.Second,
 		Title: "the backend {backend} of the listener {listener} does not resolve on {host}", Reason: "{detail}",
-		Remedy: "Correct the name in the file, or repair the resolver of that machine. The latest addresses stay in use.",
+		Remedy: "Correct the name in the file, or repair the resolver of that machine. If it has resolved before, those addresses stay in use.",
 	})
 	NotListening = Define[Listener](Row{
 		Code: "not-listening", Kind: KindListener, Severity: Warning, Clients: AllClients, After: settling,

@@ -25,7 +25,7 @@ var (
 	})
 	TakingOver = Define[OfAlias](Row{
 		Code: "taking-over", Kind: KindService, Severity: Critical, Journaled: true, Alert: "MurakumoNoActiveNode",
-		Title: "{alias} is DOWN: {host} is taking over", Remedy: "Wait a moment. " + seeWhy,
+		Title: "{alias} is DOWN: {host} is taking over", Remedy: "Wait a moment: it can need several attempts. " + seeWhy,
 	})
 	NoStandby = Define[OfAlias](Row{
 		Code: "no-standby", Kind: KindService, Severity: Warning, Journaled: true, Alert: "MurakumoNoStandby",
@@ -53,6 +53,10 @@ var (
 		Remedy: "Repair those that mrkmctl doctor lists, and the others appear. mrkmctl status has the hosts of every service",
 	})
 )
+
+// DatabaseTakeoverRemedy is that of [TakeoverFailed] for a database, which can fail because of other hosts.
+const DatabaseTakeoverRemedy = "If that is a fault of this host, and is still there, repair it. While no host serves, the daemon tries again every 30 s. " +
+	"To try at once, run there: mrkmctl run-hook {alias}"
 
 // What keeps one host from serving an alias.
 var (

@@ -67,7 +67,7 @@ var (
 	UnitsUnknown = Define[AliasDetail](Row{
 		Code: "units-unknown", Kind: KindService, Severity: Warning, Effect: Doubts, After: 5 * time.Second,
 		Title: "{host} cannot ask systemd about the units of {alias}", Reason: "{detail}",
-		Remedy: "Until it can, nobody knows whether they run. Look there: systemctl is-system-running",
+		Remedy: "Until it can, nobody knows whether they run, and they can be neither started nor stopped there. Look there: systemctl is-system-running",
 	})
 )
 

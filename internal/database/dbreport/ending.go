@@ -17,7 +17,7 @@ var (
 	ServerShutDown = Define[ending](problem.Row{
 		Code: "server-shut-down", Severity: problem.Warning, Effect: problem.Stops, Explains: withoutData, Journaled: true,
 		Title:  "{product} was shut down on {host}",
-		Remedy: "Start the server if it stays down. Before you work on a server, run: mrkmctl pause {alias}",
+		Remedy: "Start the server if it stays down; if that fails, its log says why. Before you work on a server, run: mrkmctl pause {alias}",
 	})
 )
 

@@ -347,7 +347,7 @@ func (h Host) primaryProblems(alias string) (all List) {
 	all.Add(d.CommitsWait(), h.blockedProblem(alias))
 	all.Add(!d.SilentSince.IsZero(), silent.With(problem.AliasDetail{Alias: alias, Since: d.SilentSince}))
 	all.Add(d.isLax() && !d.Blocked(), lax.With(detail(d.Waits())))
-	all.Add(d.NoWrites != "", noWrites.With(detail(d.NoWrites)).Because(d.Faults.NoWrites))
+	all.Add(d.NoWrites != "", d.noWritesProblem(alias))
 	all.Add(d.Unwritable && d.NoWrites == "", h.unwritableProblem(alias))
 	if d.ShutsOut.Any() {
 		p := shutOut.With(detail(d.ShutsOut.String())).Because(d.ShutsOut)
@@ -355,6 +355,15 @@ func (h Host) primaryProblems(alias string) (all List) {
 		all = append(all, p)
 	}
 	return all
+}
+
+// noWritesProblem harms all clients, unless its fault knows better.
+func (d Summary) noWritesProblem(alias string) problem.Problem {
+	p := noWrites.With(detailOf(alias)(d.NoWrites)).Because(d.Faults.NoWrites)
+	if p.Faults.Any() && p.Faults[0].Clients != problem.Harmless {
+		p.Clients = p.Faults[0].Clients
+	}
+	return p
 }
 
 func (h Host) unwritableProblem(alias string) problem.Problem {

@@ -13,6 +13,11 @@ var (
 		Reason: "Redis {refuses}, because its memory is full",
 		Remedy: "Raise maxmemory, or delete keys.",
 	})
+	userMayNotWrite = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "redis-user-may-not-write", Title: "the ACL of Redis forbids writes to the user of the daemon",
+		Reason: "the user of the daemon may not write (NOPERM), nor may clients that share it",
+		Remedy: "Give that user +@all and all keys again, on all hosts. ACL LOG shows what Redis has refused.",
+	})
 	saveFails = problem.DefineFault[writeRefusal](problem.FaultRow{
 		Code: "redis-cannot-save", Title: "the last save of Redis has failed",
 		Reason: "Redis cannot save its data, and {refuses} (MISCONF)",
@@ -30,7 +35,7 @@ var (
 	notRunning = problem.DefineFault[serverLog](problem.FaultRow{
 		Code: "redis-not-running", Title: "Redis does not run",
 		Reason: "Redis does not run",
-		Remedy: "Start it with systemctl. If it does not start, {log} has the reason.",
+		Remedy: "Start it with systemctl. If it does not start, see systemctl status of its unit, and {log}.",
 	})
 	readsData = problem.DefineFault[serverLog](problem.FaultRow{
 		Code: "redis-reads-data", Title: "Redis has started, and reads its data",

@@ -483,6 +483,22 @@ func TestForbiddenCommands(t *testing.T) {
 	})
 }
 
+func TestUserMayNotWrite(t *testing.T) {
+	both(t, func(t *testing.T) {
+		r := newRedis(t, 1)[0]
+		r.choose()
+		_, err := r.HaltReplication(t.Context())
+		ok(t, err)
+		ok(t, r.Promote(t.Context(), 2, database.SyncGroup{}))
+		for _, rule := range []string{"-@write", "+@write"} {
+			r.want("OK", "ACL", "SETUSER", "default", rule)
+			if s := r.poll(); userMayNotWrite.In(s.NoWrites) != (rule == "-@write") {
+				t.Errorf("with %s: %+v", rule, s)
+			}
+		}
+	})
+}
+
 // Some people forbid CONFIG. The server cannot be used then, and they read why.
 func TestWithoutConfig(t *testing.T) {
 	both(t, func(t *testing.T) {

@@ -111,7 +111,7 @@ func (c *controller) explainHang(s settings) error {
 // anyway.
 func (c *controller) probeWrite(conn *session, state *serverState) error {
 	replies, err := conn.query(command{"MULTI"}, command{"SETRANGE", offsetKey, "-1", ""}, command{"DISCARD"})
-	for _, r := range replies {
+	for i, r := range replies {
 		switch {
 		case isRefusal(r.err, outOfMemory):
 			state.NoWrites = memoryFull.With(refusesNow)
@@ -121,6 +121,9 @@ func (c *controller) probeWrite(conn *session, state *serverState) error {
 			state.Fault = state.NoWrites
 		case isRefusal(r.err, noReplicas) && !c.synchronous: // otherwise the sync group shows that replicas are missing
 			state.NoWrites = tooFewReplicas.With(problem.None{})
+		case isRefusal(r.err, noPermission) && i == 1:
+			state.NoWrites = userMayNotWrite.With(problem.None{})
+			state.NoWrites[0].Clients = problem.SomeClients // others may have users of their own
 		}
 	}
 	return err

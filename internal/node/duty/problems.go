@@ -121,7 +121,11 @@ func (x *Duty) problems() []problem.Problem {
 		case hookRuns && x.failure.Load() == nil: // the hook is late, and may still succeed
 		case c.HookFailed():
 			failure := cmp.Or(x.failure.Load(), &problem.AliasDetail{Alias: x.name})
-			all = append(all, problem.TakeoverFailed.With(*failure))
+			failed := problem.TakeoverFailed.With(*failure)
+			if x.db != nil {
+				failed.Remedy = problem.DatabaseTakeoverRemedy
+			}
+			all = append(all, failed)
 		}
 	}
 	return all

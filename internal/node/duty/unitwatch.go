@@ -39,6 +39,7 @@ type sight struct {
 	// restarts has how often systemd had restarted each unit then; nil: that is not known.
 	restarts map[string]int
 	blind    *problem.AliasDetail // why systemd could not be asked; nil: it could
+	asking   time.Time            // when the look began that is under way; zero: none is
 }
 
 // watch watches the units until ctx is done.
@@ -63,9 +64,9 @@ func (u *units) watch(ctx context.Context) error {
 func (u *units) examine(ctx context.Context, names []string) time.Duration {
 	u.mu.Lock()
 	works, obstacle := u.works, u.missing()
-	displaced := u.displaced()
+	displaced, began := u.displaced(), time.Now()
+	u.asking = began
 	u.mu.Unlock()
-	began := time.Now()
 	asking, cancel := context.WithTimeout(ctx, showPatience)
 	seen, err := u.Systemd.Show(asking, slices.Concat(names, displaced)...)
 	cancel()
@@ -73,10 +74,11 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	u.asking = time.Time{}
 	switch {
 	case ctx.Err() != nil:
 	case err != nil && u.blind == nil:
-		u.blind = &problem.AliasDetail{Alias: u.name, Detail: err.Error(), Since: time.Now()}
+		u.blind = &problem.AliasDetail{Alias: u.name, Detail: err.Error(), Since: began}
 		u.Log.Warn("could not ask systemd about the units; nothing is changed", "alias", u.name, "error", err, "problem", problem.UnitsUnknown.Code)
 	case err == nil:
 		u.shown, u.shownAfter, u.blind = seen, works, nil
@@ -138,14 +140,15 @@ func (u *units) judge(expected []systemd.Unit, asked time.Time) {
 		default:
 			continue
 		}
-		if u.down = new(u.about(unit.Name, reason, time.Now())); was != nil {
+		if u.down = new(u.about(unit.Name, reason, asked)); was != nil {
 			u.down.Since = was.Since
 		}
 		if unit.State != systemd.Changing && u.isListed(unit.Name) { // a start would fail at the typo
-			if isAdded := before != nil && !known; !isAdded { // by a reload: it has not run yet
+			isAdded := before != nil && !known // by a reload: it has not run yet
+			if !isAdded {
 				u.lives.Died(*u.down, asked)
 			}
-			u.died(unit.Name+": "+reason, was == nil || was.Detail != reason)
+			u.died(unit.Name+": "+reason, !isAdded && (was == nil || was.Detail != reason))
 		}
 		break
 	}
@@ -292,6 +295,8 @@ func (u *units) problems() (all []problem.Problem) {
 	}
 	if u.blind != nil && len(cfg.Units) > 0 {
 		all = append(all, problem.UnitsUnknown.With(*u.blind))
+	} else if !u.asking.IsZero() && time.Since(u.asking) >= problem.UnitsUnknown.After {
+		all = append(all, problem.UnitsUnknown.With(problem.AliasDetail{Alias: u.name, Detail: "it does not answer", Since: u.asking}))
 	}
 	for _, unit := range u.present() {
 		about := u.about(unit.Name, unit.Missing, time.Time{})

@@ -138,6 +138,7 @@ func (c *Commands) networkProblems() []problem.Problem {
 		if link := machine.LinkProblem(v.Self()); link != "" {
 			down := problem.LinkDown.With(problem.Link{Link: link})
 			down.Clients = problem.SomeClients // it is the link of the host's own address. Local clients are served
+			down.Explains = slices.Concat(down.Explains, problem.OfBackends)
 			all = append(all, down)
 		}
 		all = append(all, c.lostRoutes()...)

@@ -120,8 +120,15 @@ func compareUrgency(a, b Finding) int {
 	return cmp.Or(cmp.Compare(b.Severity(), a.Severity()), compareTrueFirst(a.EndsOutage, b.EndsOutage), compareCauseFirst(a, b))
 }
 
-// compareCauseFirst orders what has begun an outage before what only prolongs it.
-func compareCauseFirst(a, b Finding) int { return compareTrueFirst(b.isSecondary, a.isSecondary) }
+// compareCauseFirst orders what has begun an outage before what only prolongs it, and a cause before what clients see of it.
+func compareCauseFirst(a, b Finding) int {
+	return cmp.Or(compareTrueFirst(b.isSecondary, a.isSecondary), compareTrueFirst(b.isSymptom(), a.isSymptom()))
+}
+
+// isSymptom reports whether a finding only says that client checks fail.
+func (f Finding) isSymptom() bool {
+	return slices.Contains([]problem.Code{problem.Unreached.Code, problem.PartlyUnreached.Code, problem.StillUnreached.Code}, f.Code)
+}
 
 func compareTrueFirst(a, b bool) int {
 	switch {

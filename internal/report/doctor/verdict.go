@@ -83,6 +83,10 @@ func (a Assessment) verdictWithoutProblems() Verdict {
 	if len(a.Services) == 0 && slices.ContainsFunc(a.Subjects, isListener) {
 		return Verdict{Level: LevelOK, Text: "All listeners work"}
 	}
+	isStatic := func(s Standing) bool { return s.Kind == availability.Service }
+	if len(a.Services) == 0 && slices.ContainsFunc(a.Subjects, isStatic) {
+		return Verdict{Level: LevelOK, Text: "All checked names work"}
+	}
 	return Verdict{Level: LevelOK, Text: allWork(a.Services)}
 }
 

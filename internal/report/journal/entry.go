@@ -146,6 +146,8 @@ type Entry struct {
 	At     string            `json:"at,omitempty"`
 	// Static reports that these services are static names, which the host only checks.
 	Static bool `json:"static,omitempty"`
+	// Late reports that clients may have had this State for an unknown time before it was noticed.
+	Late bool `json:"late,omitempty"`
 	// Unnoticed is for how many seconds it had lasted at most: since the last good check, the last heartbeat of Peer or the node of Cause, or the loss
 	// of the network link of clients.
 	Unnoticed float64 `json:"unnoticed,omitempty"`

@@ -38,7 +38,8 @@ type States struct {
 	// servedHere is that of the latest look.
 	servedHere map[string]bool
 	// ended has the latest outage of each service that a problem of this host has caused.
-	ended map[availability.Subject]availability.Period
+	ended    map[availability.Subject]availability.Period
+	tookOver map[availability.Subject]time.Time
 }
 
 // condition is what an entry says of its subjects. If a field changes, they get another entry.
@@ -87,6 +88,7 @@ func (s *States) Update(look Look) []Entry {
 	next := make(map[availability.Subject]noted, len(look.Standings))
 	for _, standing := range look.Standings {
 		c := changeTo(standing, look)
+		s.noteTakeover(c.Subject, look)
 		before, isOld := s.latest[c.Subject]
 		if before.isVacancy() && c.isVacancy() && look.Started[c.Name] { // no look has seen that service
 			s.noteEnd(c.Subject, before, look.Time)
@@ -111,6 +113,7 @@ func (s *States) Update(look Look) []Entry {
 		} else {
 			// The first look finds all well with what the daemon is still trying for the first time.
 			c.orEarlier = !isOld || before.state == availability.Unknown || !c.changed.After(s.first)
+			c.orEarlier = c.orEarlier || c.cause.NoticedLate && !c.cause.EndsLate || s.followsTakeover(c)
 			wasHere := s.servedHere[c.Name] || look.ServedHere[c.Name]
 			c.afterService = c.isVacancy() && wasHere && before.isServed() && c.changed.After(before.changed)
 			s.noteEnd(c.Subject, before, c.changed)
@@ -122,6 +125,7 @@ func (s *States) Update(look Look) []Entry {
 	for _, subject := range slices.SortedFunc(maps.Keys(s.latest), availability.Subject.Compare) {
 		if _, stays := next[subject]; !stays {
 			delete(s.ended, subject)
+			delete(s.tookOver, subject)
 			gone := condition{withdrawn: true, static: s.latest[subject].static}
 			changes = append(changes, change{Subject: subject, noted: noted{condition: gone, changed: look.Time}})
 		}
@@ -141,6 +145,23 @@ func (n *noted) bridge(before noted) {
 	case n.state == availability.Down && !n.afterService && n.changed.Sub(outage.To) < time.Second:
 		n.since, n.orEarlier = outage.From, outage.OrEarlier
 	}
+}
+
+// noteTakeover keeps when a host has last begun to serve a service.
+func (s *States) noteTakeover(subject availability.Subject, look Look) {
+	if subject.Kind != availability.Service || !look.Started[subject.Name] {
+		return
+	}
+	if s.tookOver == nil {
+		s.tookOver = map[availability.Subject]time.Time{}
+	}
+	s.tookOver[subject] = look.Time
+}
+
+// followsTakeover reports whether a harm is as old as the service of its host. The outage before that takeover may go on with it.
+func (s *States) followsTakeover(c change) bool {
+	at, known := s.tookOver[c.Subject]
+	return known && c.state == availability.Down && !c.vacant && c.changed.Sub(at) < time.Second
 }
 
 // noteEnd takes the state of a subject that has ended.
@@ -174,10 +195,16 @@ func changeTo(s availability.Standing, look Look) change {
 			c.cause.Clients = p.Harm()
 		}
 	}
-	c.peers = fmt.Sprint(c.cause.Peers)
-	if c.code = c.cause.Code; s.Kind == availability.Listener {
+	if s.Kind == availability.Listener {
 		c.at = c.cause.Alias
 	}
+	for _, i := range s.Causes { // without a link, backends and upstreams are not to blame
+		if p := look.Problems[i]; p.Code == problem.LinkDown.Code && p.CanExplain(c.cause) {
+			p.Clients = c.cause.Clients
+			c.cause = p
+		}
+	}
+	c.code, c.peers = c.cause.Code, fmt.Sprint(c.cause.Peers)
 	return c
 }
 
@@ -257,7 +284,7 @@ func (c change) entry(look Look) Entry {
 	if c.code != "" {
 		words := look.Words(c.cause)
 		e.Cause, e.Why, e.Remedy = cause.Cause{Code: string(c.code)}, words.Text(), words.Remedy
-		e.Peers = c.cause.Peers
+		e.Peers, e.Late = c.cause.Peers, c.cause.NoticedLate
 	}
 	return e
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/report/journal"
 )
 
@@ -55,6 +56,9 @@ func (t *timeline) sequel(p *trouble, raised []*trouble) string {
 	isRelease := func(e *Event) bool { return e.is(journal.Inactive) && p.endsAround(e.Time) }
 	if e := last(own, isRelease); e != nil {
 		return "It was no longer seen at " + at + ", but " + e.Name + " had just released the service"
+	}
+	if e := last(own, func(e *Event) bool { return e.isTakeover() && p.endsAround(e.Time) }); e != nil && p.Code == problem.Unready.Code {
+		return "It was no longer seen at " + at + ", but " + e.Name + " had just taken over"
 	}
 	return ""
 }

@@ -230,7 +230,7 @@ func (s *story) hinders(p *trouble, in *Incident) bool {
 	case p.Kind == problem.KindDiskFull:
 		return onFailed && (in.hasReason(CheckFailed) || in.hasReason(ServerCrashed))
 	case onFailed:
-		return p.Effect == problem.Stops
+		return p.Effect == problem.Stops && (in.isStranded || words[in.Reasons[0].Code].fault) // a planned move has another cause
 	}
 	return in.isStranded && onAny && p.Effect != 0
 }

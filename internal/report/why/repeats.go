@@ -32,7 +32,7 @@ func newErrorOnce(findings []doctor.Finding, events []Event) *errorOnce {
 			all = append(all, terminal.Printable(e.Entry.Error))
 		}
 	}
-	all = selected(all, func(text string) bool { return len(text) > 2*len(sameError) })
+	all = selected(all, func(text string) bool { return text != "" })
 	slices.SortStableFunc(all, func(a, b string) int { return len(b) - len(a) })
 	return &errorOnce{known: all}
 }
@@ -40,7 +40,7 @@ func newErrorOnce(findings []doctor.Finding, events []Event) *errorOnce {
 // shorten returns the next line without the error of the lines before.
 func (o *errorOnce) shorten(line string) string {
 	before := o.last
-	if found := o.note(line); found != "" && found == before {
+	if found := o.note(line); found == before && len(found) > 2*len(sameError) {
 		return strings.Replace(line, found, sameError, 1)
 	}
 	return line

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
@@ -81,8 +82,16 @@ func (s *story) assumeServing(c roster.Candidate) {
 	switch {
 	case c.IsSilent():
 		t.end.Code = Silence
+		for _, m := range s.missesOf(c.Address, span{c.Since, c.Since}) {
+			t.to = earliest(t.to, m.from)
+		}
 	case c.Status == catalog.Left:
 		t.end.Code = Stopped
+	}
+	for _, r := range s.serviceRecords() { // another host has seen that nobody served
+		if r.state == availability.Down && r.event.Entry.Vacant && r.from.Before(t.to) {
+			t.lapses = append(t.lapses, &lapse{r.span, Reason{Code: Unknown, Node: c.Address}})
+		}
 	}
 	s.tenures = append(s.tenures, t)
 }

@@ -195,6 +195,9 @@ func (s *story) addSilence(t *tenure) {
 	if t.end.Code == Yielded && t.end.Other == before.node {
 		l.to = t.to
 	}
+	if n := s.nodes[before.node]; before.seen && before.lasts() && t.lasts() && n != nil && n.Missing == NoResponse {
+		l.to = forever // it is still silent, and nobody has declared it dead yet
+	}
 	before.lapses = append(before.lapses, l)
 }
 

@@ -118,8 +118,7 @@ func (p *present) sayProspects() {
 			busy = true
 		case c.Role == roster.Stopping:
 			p.say("Any takeover waits for %s: %s.", c.Label(), p.releasing(c))
-			_, hasNext := p.failover().Next()
-			busy = busy || hasNext
+			busy = true
 		case !p.works(c):
 		case p.report(c).AwaitsWatchdog.IsValid():
 			p.say("%s takes over when the watchdog of %s has had its time.", c.Label(), p.names([]netip.Addr{p.report(c).AwaitsWatchdog})[0])

@@ -72,7 +72,7 @@ func TestHangingHookIsNamed(t *testing.T) {
 		for _, h := range o.Hosts {
 			answer, err := h.Core().Why(t.Context(), sim.Service)
 			text := answer.Text(time.Now())
-			if err != nil || !strings.Contains(text, "\nThe takeover waits for server-01: its on-inactivate has been running since ") ||
+			if err != nil || !strings.Contains(text, "\nAny takeover waits for server-01: its on-inactivate has been running since ") ||
 				!strings.Contains(text, "on-inactivate of mysql-server still runs on server-01") {
 				t.Errorf("%s: %v\n%s", h.Addr, err, text)
 			}

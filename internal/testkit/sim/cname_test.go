@@ -60,7 +60,7 @@ func TestCNAMEWithoutAddress(t *testing.T) {
 		},
 		"target fails": {
 			func(_ *testing.T, _, ofGreen *sim.Host) { ofGreen.Break() },
-			doctor.LevelCritical, "leads to green, which has no healthy host",
+			doctor.LevelCritical, "leads to green, for which it knows no healthy host",
 		},
 		"circle": {
 			func(t *testing.T, _, ofGreen *sim.Host) {

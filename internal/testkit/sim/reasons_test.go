@@ -45,12 +45,12 @@ func TestDrainedStandbyInOutage(t *testing.T) {
 		c.Hosts[0].Break()
 		time.Sleep(20 * time.Second)
 		wantWayOut(t, c.Hosts[2], "run on server-02: mrkmctl undrain", 3)
-		reasons := []string{"Cause: the health check on server-01 failed", "s: server-02 was drained by ", "s: the health check on server-03 failed, too"}
-		wantWords(t, pastText(t, standby, begin), append(reasons, "To end the outage, run on server-02: mrkmctl undrain")...)
+		reasons := []string{"Cause: the health check on server-01 failed", "no failover to server-02 for ", "s: it was drained by ", "no failover to server-03 for ", "s: its health check failed, too"}
+		wantWords(t, pastText(t, standby, begin), append(reasons, "To end that drain, run on server-02: mrkmctl undrain")...)
 
 		order(t, standby, control.Order{Action: "undrain"})
 		c.Within(5*time.Second, "undrain ends the outage", func() string { return c.Acts(standby) })
-		wantWords(t, pastText(t, standby, begin), append(reasons, "disk swap", "!To end the outage")...)
+		wantWords(t, pastText(t, standby, begin), append(reasons, "disk swap", "!To end that drain")...)
 		c.Hosts[0].Mend()
 		c.Hosts[2].Mend()
 		return standby

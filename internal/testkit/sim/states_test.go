@@ -389,7 +389,7 @@ func TestNameOfDrainedHost(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		history := historyOn(t, failing, sim.Service, begin)
 		wantOutage(t, history, failed, ended)
-		wantWords(t, history.Text(), "Cause: the health check on server-02 failed", "server-01 was drained", "!not known")
+		wantWords(t, history.Text(), "Cause: the health check on server-02 failed", "no failover to server-01 for ", "it was drained", "!not known")
 	})
 }
 

@@ -42,6 +42,8 @@ type Unit struct {
 	// ShowTakes is what it adds to each look of the daemon, and Shown counts the looks.
 	ShowTakes time.Duration
 	Shown     int
+	// ShowHangsUntil is when systemd answers again, as after a daemon-reload.
+	ShowHangsUntil time.Time
 	// OrderFails is how often its stop cannot be ordered, and Ordered counts the attempts that have succeeded.
 	OrderFails, Ordered int
 }
@@ -174,6 +176,11 @@ func (s fakeSystemd) Show(ctx context.Context, names ...string) (all []systemd.U
 	if err := s.host.awaitTurn(s.process); err != nil {
 		return nil, err
 	}
+	var until time.Time
+	s.host.EditUnit(names[0], func(u *Unit) { until = u.ShowHangsUntil })
+	if err := wait(ctx, time.Until(until)); err != nil {
+		return nil, err
+	}
 	var takes time.Duration
 	for _, name := range names {
 		s.host.EditUnit(name, func(u *Unit) {
@@ -181,14 +188,22 @@ func (s fakeSystemd) Show(ctx context.Context, names ...string) (all []systemd.U
 			u.Shown++
 		})
 	}
-	if takes > 0 {
-		select {
-		case <-time.After(takes):
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+	if err := wait(ctx, takes); err != nil {
+		return nil, err
 	}
 	return all, nil
+}
+
+func wait(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return nil
+	}
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 func (s fakeSystemd) Start(ctx context.Context, name string) error {

@@ -167,3 +167,34 @@ func TestAddedUnitHasNotDied(t *testing.T) {
 		return c.Hosts[0]
 	})
 }
+
+// TestUnitDiesWhileSystemdHangs: the reports name the hang, and the outage does not begin only when systemd answers again.
+func TestUnitDiesWhileSystemdHangs(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		began := time.Now()
+		c.Hosts[0].EditUnit("disk", func(u *sim.Unit) { u.ShowHangsUntil = began.Add(18 * time.Second) })
+		time.Sleep(2 * time.Second)
+		c.Hosts[0].EditUnit("server", kill)
+		time.Sleep(8 * time.Second)
+		wantInWhy(t, c.Hosts[2], "server-01 cannot ask systemd about the units of mysql-server: it does not answer")
+		time.Sleep(20 * time.Second)
+		wantWords(t, historySince(t, c.Hosts[2], began), "1 outage, about 1", "!about 1.")
+		return c.Hosts[0]
+	})
+}
+
+// TestUnitDiesAtOnceAfterFailover: the outage has begun before the takeover, and has not ended with it.
+func TestUnitDiesAtOnceAfterFailover(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		next := c.Hosts[1]
+		c.Hosts[2].EditUnit("mount", func(u *sim.Unit) { u.Missing = "it is not installed" })
+		time.Sleep(5 * time.Second)
+		began := time.Now()
+		c.Hosts[0].Kill()
+		c.Within(time.Minute, "the units have started", func() string { return runsOn(c, next) })
+		crashLoop(t, next, 200*time.Millisecond, 5)
+		wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), "DOWN for at least")
+		wantWords(t, historySince(t, next, began), "1 outage", "mysql-server is down", "!mysql-server was down")
+		return next
+	})
+}
