@@ -22,7 +22,7 @@ import (
 // This file finds out while everything works what would show after a takeover only.
 
 const (
-	// examineEvery is the time between two examinations of a database. Operators who ask do not wait for the next one.
+	// examineEvery is the longest time between two examinations of a database: see examSchedule. Operators who ask do not wait for the next one.
 	examineEvery = 20 * time.Second
 	// examineTimeout is how long an examination may take, and reachTimeout an attempt to log in on another host.
 	examineTimeout, reachTimeout = 4 * time.Second, time.Second
@@ -66,7 +66,7 @@ func (db *Database) ExpectStart(ctx context.Context) error {
 
 // run examines the database until ctx is done. During a takeover, and while the server starts or gets its data, it does not.
 func (e *examiner) run(ctx context.Context) {
-	hasFailed, schedule := false, examSchedule{last: time.Now()}
+	schedule := examSchedule{last: time.Now(), seen: map[problem.Code]span{}}
 	for {
 		select {
 		case <-time.After(reexamineEvery):
@@ -81,10 +81,10 @@ func (e *examiner) run(ctx context.Context) {
 		s := e.runner.State()
 		if s.Server.Streaming || s.Phase == rules.Primary && !s.Summary(e.runner.Config).Blocked() {
 			err := e.examine(ctx)
-			if err != nil && hasFailed { // the server may have been busy once
+			if err != nil && schedule.hasFailed { // the server may have been busy once
 				e.recordFailure(s, err)
 			}
-			hasFailed = err != nil
+			schedule.hasFailed = err != nil
 		}
 		schedule.last = time.Now()
 	}
@@ -208,6 +208,8 @@ func (e *examiner) canFollow(ctx context.Context, h netip.Addr) (err error) {
 	return err
 }
 
+var errNoResponse = errors.New("no response from the port of its server")
+
 func (e *examiner) reach(ctx context.Context, server reacher, there database.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
@@ -215,7 +217,7 @@ func (e *examiner) reach(ctx context.Context, server reacher, there database.Sou
 	netErr, isNetErr := errors.AsType[net.Error](err)
 	timedOut := ctx.Err() != nil || isNetErr && netErr.Timeout()
 	if err != nil && timedOut {
-		return errors.New("no response from the port of its server")
+		return errNoResponse
 	}
 	return err
 }

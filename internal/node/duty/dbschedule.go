@@ -11,21 +11,30 @@ import (
 
 // This file decides when a database is examined. Somebody may be repairing what was found lately, and wants to see that it has worked.
 
-// reexamineEvery is the time between two examinations, for reexamineFor after their warnings have changed.
+// reexamineEvery is the time between two examinations, for reexamineFor after a warning was first seen.
 const reexamineEvery, reexamineFor = 2 * time.Second, 10 * time.Minute
 
 // examSchedule knows when the next examination is due.
 type examSchedule struct {
-	last     time.Time // the end of the latest one
-	warnings []problem.Code
-	changed  time.Time // when the warnings did
+	last      time.Time // the end of the latest one
+	hasFailed bool      // so the server may be busy
+	seen      map[problem.Code]span
 }
 
+// span is from when until when a warning was seen, without a pause of reexamineFor.
+type span struct{ first, last time.Time }
+
 func (s *examSchedule) isDue(warnings []problem.Code, now time.Time) bool {
-	if !slices.Equal(warnings, s.warnings) {
-		s.warnings, s.changed = warnings, now
+	hasNew := false
+	for _, code := range warnings {
+		seen := s.seen[code]
+		if now.Sub(seen.last) >= reexamineFor {
+			seen.first = now
+		}
+		s.seen[code] = span{seen.first, now}
+		hasNew = hasNew || now.Sub(seen.first) < reexamineFor
 	}
-	return now.Sub(s.last) >= examineEvery || warnings != nil && now.Sub(s.changed) < reexamineFor
+	return now.Sub(s.last) >= examineEvery || hasNew && !s.hasFailed
 }
 
 // warnings returns the codes of those that only an examination ends. A server that is merely busy has none.
@@ -41,7 +50,8 @@ func (e *examiner) warnings() (codes []problem.Code) {
 			codes = append(codes, p.Code)
 		}
 	}
-	if found.Closed != nil || e.comparer.objection() != "" {
+	refuses := func(c dbreport.Closed) bool { return c.Error != errNoResponse.Error() }
+	if slices.ContainsFunc(found.Closed, refuses) || e.comparer.objection() != "" {
 		codes = append(codes, problem.Unready.Code)
 	}
 	return codes

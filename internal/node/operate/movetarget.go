@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/wake"
 )
 
 // This file gives up a move whose target is lost. All other hosts are held back for it, so nobody would serve.
@@ -28,6 +29,9 @@ type targetWatch struct {
 // whyLost looks at the target of a move. It returns why the move can no longer lead there, or "". While another
 // host releases the service, the holds cost nothing, and the target has time to return.
 func (c *Commands) whyLost(ctx context.Context, w *targetWatch) string {
+	if !wake.IsClosed(c.Gossip.Complete()) { // after a restart, the table may still lack the target
+		return ""
+	}
 	s := c.service(w.alias)
 	target, _ := s.Candidate(w.target)
 	hasTime := slices.ContainsFunc(s.Candidates, func(host roster.Candidate) bool {

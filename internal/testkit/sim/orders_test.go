@@ -363,6 +363,26 @@ func TestMoveTargetOutlivesRestart(t *testing.T) {
 	})
 }
 
+// TestHeldDaemonJoinsLate: a target that a restarted daemon has not met yet is not lost.
+func TestHeldDaemonJoinsLate(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		source, held, target := c.Hosts[0], c.Hosts[1], c.Hosts[2]
+		source.EditUnit("mount", func(u *sim.Unit) { u.StopTakes = 20 * time.Second })
+		time.AfterFunc(time.Second, func() {
+			held.Shutdown()
+			c.Net.Pause(held.Addr, 3*time.Second)
+			held.Start()
+		})
+		if got := order(t, source, control.Order{Action: "move", Alias: sim.Service, To: "server-03"}); !strings.HasPrefix(got, "server-03 is active") {
+			t.Errorf("move: %s", got)
+		}
+		if held.Logged(time.Time{}, "giving up a move") != nil {
+			t.Error("the restarted daemon has ended its hold")
+		}
+		return target
+	})
+}
+
 // TestMoveOutlastsBlip: a target that is unfit only while the old host still stops, or that one host does not hear, gets the service.
 func TestMoveOutlastsBlip(t *testing.T) {
 	for name, blip := range map[string]func(c *sim.Cluster){
