@@ -26,6 +26,7 @@ var withoutData = []problem.Code{problem.CheckFails.Code, problem.OnlyCopy.Code}
 const (
 	copiesSoon   = "The host copies the data as soon as there is a primary, unless the database is paused."
 	triesAgain   = "The host tries again by itself, unless the database is paused."
+	beforePause  = "That was before the pause, during which the daemon makes no test write. When you have repaired it, run: mrkmctl resume {alias}"
 	repairsAgain = "The host tries to repair its data again within 5 minutes. "
 	rebuildHelps = "To replace its data by a copy from the primary, run on {host}: mrkmctl rebuild {alias}. {fate}"
 	moveHelps    = "If another host is ready to take over, and lacks that fault or limit, clients can write again after mrkmctl move {alias}."
@@ -371,8 +372,7 @@ func (h Host) unwritableProblem(alias string) problem.Problem {
 	p := unwritable.With(detailOf(alias)(d.Why)).Because(d.Faults.Why)
 	switch {
 	case h.Paused:
-		p.Clients, p.Faults = problem.SomeClients, nil
-		p.Remedy = "That was before the pause, during which the daemon makes no test write. When you have repaired it, run: mrkmctl resume {alias}"
+		p.Clients, p.Remedy, p.Besides = problem.SomeClients, beforePause, beforePause // nobody knows whether it was repaired
 	case d.NoSession: // clients come another way than the daemon, and may be served
 		p.Clients = problem.SomeClients
 		p.Remedy = "Clients that use TCP may still be served. Find out what has deleted or closed the socket of the server; a restart creates it again. " + p.Besides

@@ -20,7 +20,7 @@ const isClient = `id <> connection_id() AND command NOT LIKE 'Binlog Dump%'
  AND user NOT IN ('system user', 'event_scheduler', 'unauthenticated user', '` + sharedAccount + `', '` + daemonAccount + `')`
 
 // waitsForTable is the state of a client that waits for a lock on a table, or on all tables.
-const waitsForTable = `state LIKE 'Waiting for % lock'`
+const waitsForTable = `(state LIKE 'Waiting for % lock' OR state = 'Waiting for table flush')`
 
 // mayWaitForRow is a slow statement in a state in which it reads or changes rows.
 const mayWaitForRow = `time >= 1 AND lower(state) IN ('update', 'updating', 'searching rows for update', 'statistics',

@@ -52,7 +52,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		Durable:    true,
 		Archive:    row[4],
 	}
-	x.Free, x.Size = datadir.Space(ex.data.Path, ex.data.walDir()) // the WAL can be on another disk
+	x.Free, x.Size = datadir.Space(append(ex.disks.current().paths(), ex.data.Path, ex.data.walDir())...) // WAL and tablespaces can be on other disks
 	x.Earlier = append(ex.data.AsideDirs(), ex.data.Rewound()...)
 	x.SetNoRoom(ex.data.ForecastSpace(ex.disks.current().paths()...))
 	x.CutCostsCopy = !x.Repairable

@@ -24,7 +24,8 @@ const stuckAfter = 2 * time.Second
 
 // sendersColumn returns the WAL senders that have caught up, as JSON.
 const sendersColumn = `coalesce((SELECT json_agg(json_build_object('pid', pid, 'name', application_name,
- 'flushed', flush_lsn::text, 'waits', flush_lsn IS DISTINCT FROM sent_lsn))::text
+ 'flushed', flush_lsn::text, 'waits', flush_lsn IS DISTINCT FROM sent_lsn,
+ 'applied', replay_lsn::text, 'unapplied', replay_lsn IS DISTINCT FROM sent_lsn))::text
  FROM pg_stat_replication WHERE state = 'streaming'), '[]')`
 
 // walSender is a row of sendersColumn.
@@ -70,15 +71,23 @@ func (tr *senderTracker) replicas(column string, timeline uint64, now time.Time)
 }
 
 // pendingAcks returns [database.Status.PendingAcks], from the value of sendersColumn: how far the
-// members of the group have acknowledged, unless enough of them have acknowledged everything.
-func pendingAcks(column string, group database.SyncGroup) string {
-	var senders []walSender
+// members of the group have acknowledged, unless enough of them have acknowledged everything. With
+// remote_apply, only what they have applied counts.
+func pendingAcks(column string, group database.SyncGroup, synchronousCommit string) string {
+	var senders []struct {
+		walSender
+		Applied   string `json:"applied"`
+		Unapplied bool   `json:"unapplied"`
+	}
 	if json.Unmarshal([]byte(column), &senders) != nil {
 		return ""
 	}
 	var positions []string
 	complete := 0
 	for _, sender := range senders {
+		if synchronousCommit == "remote_apply" {
+			sender.Flushed, sender.Waits = sender.Applied, sender.Unapplied
+		}
 		switch host, _, _ := parseReplicaName(sender.Name); {
 		case !group.Has(host):
 		case sender.Waits:

@@ -3,6 +3,7 @@ package postgres
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"strconv"
 	"syscall"
 	"testing"
@@ -68,4 +69,15 @@ func TestDeadConnectionJoinsNoGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.AwaitSettled(0)
+}
+
+// TestRemoteApply: commits wait for a replica that has stored them, and does not apply them.
+func TestRemoteApply(t *testing.T) {
+	const column = `[{"name": "10.0.0.2/1", "flushed": "0/20", "waits": false, "applied": "0/10", "unapplied": true}]`
+	group := parseStandbyNames(netip.MustParseAddr("10.0.0.1"), 1, `ANY 1 ("10.0.0.2/1")`)
+	for setting, want := range map[string]string{"on": "", "remote_apply": "0/10"} {
+		if got := pendingAcks(column, group, setting); got != want {
+			t.Errorf("with %s: %q, want %q", setting, got, want)
+		}
+	}
 }

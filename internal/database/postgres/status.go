@@ -71,7 +71,7 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 	if st.Writable {
 		st.WriteStamp = sr.writes.after(row[11], probes)
 		st.SyncGroup = parseStandbyNames(sr.opts.Self, st.Timeline, has["synchronous_standby_names"])
-		st.PendingAcks = pendingAcks(row[4], st.SyncGroup)
+		st.PendingAcks = pendingAcks(row[4], st.SyncGroup, has["synchronous_commit"])
 	}
 	st.Replicas, err = sr.senders.replicas(row[4], st.Timeline, time.Now())
 	return has, err

@@ -166,7 +166,7 @@ func TestDamagedAppendOnlyFile(t *testing.T) {
 
 		r.kill()
 		r.poll()
-		fails(t, r.poll().Unready.Err(), r.dir+"/log has the reason")
+		fails(t, r.poll().Unready.Err(), "its unit, and "+r.dir+"/log")
 
 		t.Log("a full disk has left gaps of an even and an odd size")
 		const count = "*2\r\n$4\r\nINCR\r\n$4\r\nkept\r\n"

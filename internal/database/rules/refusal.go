@@ -13,7 +13,7 @@ const (
 	RefusedNoData                // there is nothing to adopt
 	RefusedNoResponse            // the server has not responded yet
 	RefusedUnusable              // the server runs, and the daemon cannot use it
-	RefusedStopped               // the server does not run; the daemon starts none whose data nobody has adopted
+	RefusedStopped               // the server does not run
 	RefusedNotAdopted            // no adopted data are known
 	RefusedPrimary               // this host has the lease
 	RefusedIncomplete            // this host has no complete copy
