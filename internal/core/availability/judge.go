@@ -32,7 +32,7 @@ type Standing struct {
 	State State
 	// Since is when its problems began, or its active host fell silent; zero: that is not known.
 	Since time.Time
-	// OrEarlier reports that no host knows the state before Since. Package doctor sets it.
+	// OrEarlier reports that the state may have begun before Since. Package doctor sets it.
 	OrEarlier bool
 	// Causes are the indexes of the problems that harm its clients.
 	Causes []int

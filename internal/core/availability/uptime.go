@@ -16,7 +16,7 @@ type Period struct {
 	// AfterService reports that the host which tells this served clients until From. So the outage is not older,
 	// whatever other hosts have seen.
 	AfterService bool `json:"after_service,omitempty"`
-	// OrEarlier reports that the host which tells this did not know the state before From.
+	// OrEarlier reports that the state may have begun before From, as far as the host knows which tells this.
 	OrEarlier bool `json:"or_earlier,omitempty"`
 }
 

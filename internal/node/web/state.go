@@ -79,7 +79,7 @@ type standing struct {
 	State availability.State `json:"state"`
 	Since time.Time          `json:"since,omitzero"`
 	Cause string             `json:"cause,omitempty"`
-	// OrEarlier reports that no running daemon knows the state before Since.
+	// OrEarlier reports that the state may have begun before Since.
 	OrEarlier bool `json:"or_earlier,omitempty"`
 }
 

@@ -18,7 +18,7 @@ type Standing struct {
 	HostName string // of a listener or a resolver
 	State    availability.State
 	Since    time.Time // zero: not known
-	// OrEarlier reports that no host knows the state before Since.
+	// OrEarlier reports that the state may have begun before Since.
 	OrEarlier bool
 	// Causes are the findings because of which it is not up: what has begun that, then what prolongs it.
 	Causes []Finding

@@ -23,7 +23,7 @@ type Verdict struct {
 	State  availability.State `json:"state,omitzero"`
 	Since  time.Time          `json:"since,omitzero"`
 	Causes []Finding          `json:"causes,omitempty"`
-	// OrEarlier reports that no running daemon knows the state before Since.
+	// OrEarlier reports that the state may have begun before Since.
 	OrEarlier bool `json:"or_earlier,omitempty"`
 	// First is since when the first of several subjects has had the state, if that is much earlier.
 	First time.Time `json:"first,omitzero"`

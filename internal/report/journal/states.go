@@ -38,7 +38,8 @@ type States struct {
 	// servedHere is that of the latest look.
 	servedHere map[string]bool
 	// ended has the latest outage of each service that a problem of this host has caused.
-	ended    map[availability.Subject]availability.Period
+	ended map[availability.Subject]availability.Period
+	// tookOver has when a host has last begun to serve each service.
 	tookOver map[availability.Subject]time.Time
 }
 
@@ -99,6 +100,9 @@ func (s *States) Update(look Look) []Entry {
 			next[c.Subject] = before
 			continue
 		}
+		if standing.Vacant && s.tookOver[c.Subject].Sub(standing.Since) > 2*time.Second { // a host has served since that heartbeat
+			standing.Since = time.Time{}
+		}
 		if failed, found := s.newFailure(standing, look); found {
 			standing.Since = failed
 		}
@@ -113,7 +117,7 @@ func (s *States) Update(look Look) []Entry {
 		} else {
 			// The first look finds all well with what the daemon is still trying for the first time.
 			c.orEarlier = !isOld || before.state == availability.Unknown || !c.changed.After(s.first)
-			c.orEarlier = c.orEarlier || c.cause.NoticedLate && !c.cause.EndsLate || s.followsTakeover(c)
+			c.orEarlier = c.orEarlier || s.mayBeOlder(c, before)
 			wasHere := s.servedHere[c.Name] || look.ServedHere[c.Name]
 			c.afterService = c.isVacancy() && wasHere && before.isServed() && c.changed.After(before.changed)
 			s.noteEnd(c.Subject, before, c.changed)
@@ -158,10 +162,16 @@ func (s *States) noteTakeover(subject availability.Subject, look Look) {
 	s.tookOver[subject] = look.Time
 }
 
-// followsTakeover reports whether a harm is as old as the service of its host. The outage before that takeover may go on with it.
-func (s *States) followsTakeover(c change) bool {
-	at, known := s.tookOver[c.Subject]
-	return known && c.state == availability.Down && !c.vacant && c.changed.Sub(at) < time.Second
+// mayBeOlder reports whether clients may have had a new state before this host knew of it. That is so if its problem
+// is noticed late, or if an outage follows a degraded time, or a takeover that may have helped nobody.
+func (s *States) mayBeOlder(c change, before noted) bool {
+	if c.cause.NoticedLate && !c.cause.EndsLate {
+		return true
+	}
+	tookOver, known := s.tookOver[c.Subject]
+	followsTakeover := known && c.changed.Sub(tookOver) < time.Second
+	followsDoubt := before.state == availability.Degraded && c.changed.Sub(before.since) > time.Second
+	return c.state == availability.Down && (followsTakeover || followsDoubt)
 }
 
 // noteEnd takes the state of a subject that has ended.

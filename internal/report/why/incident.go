@@ -225,12 +225,13 @@ func (s *story) hinders(p *trouble, in *Incident) bool {
 	case p.Effect == problem.Blocks:
 		return onAny
 	case p.Spread == problem.Path && p.Severity >= problem.Warning:
-		isCoincidence := in.hasReason(CheckFailed) && len(in.Reasons) == 1 && !in.isStranded // the failover did not wait for it
+		isCoincidence := in.hasReason(CheckFailed) && !in.isStranded && !slices.ContainsFunc(in.Reasons[1:], Reason.isDelay) // the failover did not wait for it
 		return !isCoincidence && (onFailed || slices.Contains(p.Peers, in.node))
 	case p.Kind == problem.KindDiskFull:
 		return onFailed && (in.hasReason(CheckFailed) || in.hasReason(ServerCrashed))
 	case onFailed:
-		return p.Effect == problem.Stops && (in.isStranded || words[in.Reasons[0].Code].fault) // a planned move has another cause
+		isPlanned := slices.Contains([]Code{Drained, Moved, Preempted}, in.Reasons[0].Code)
+		return p.Effect == problem.Stops && (in.isStranded || !isPlanned)
 	}
 	return in.isStranded && onAny && p.Effect != 0
 }

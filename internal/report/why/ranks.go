@@ -28,6 +28,9 @@ func (p *present) sayRanks(active roster.Candidate) bool {
 		ranks = append(ranks, fmt.Sprintf("%s %d", c.Label(), c.Rank))
 	}
 	p.say("The ranks are: %s.", strings.Join(ranks, ", "))
+	if i := slices.IndexFunc(all, func(c roster.Candidate) bool { return !isBarred(c) && order(c, active) < 0 }); i > 0 {
+		all = all[i:]
+	}
 	switch {
 	case len(all) == 0 || order(all[0], active) >= 0:
 	case isBarred(all[0]):

@@ -300,3 +300,6 @@ func (r Reason) row() problem.Row {
 	row, _ := problem.Lookup(problem.Code(r.problem))
 	return row
 }
+
+// isDelay reports whether a reason has a length: something was waited for.
+func (r Reason) isDelay() bool { return r.Seconds > 0 }

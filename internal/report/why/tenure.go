@@ -222,7 +222,7 @@ func (s *story) unproved() (all []*outage) {
 // mayBeLonger reports whether nothing proves that clients were served just before or after what is certain of an outage.
 func (s *story) mayBeLonger(o *outage) bool {
 	first := o.reasons[0]
-	if len(o.unseen) > 0 || s.cachedFor(o) > 0 || s.mayFollowCut(o) || s.endsInIsolation(o) || first.row().NoticedLate || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
+	if len(o.unseen) > 0 || first.Code == Unknown && !o.atMost || s.cachedFor(o) > 0 || s.mayFollowCut(o) || s.endsInIsolation(o) || first.row().NoticedLate || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
 		return true
 	}
 	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {
@@ -262,9 +262,10 @@ func (s *story) endsInIsolation(o *outage) bool {
 // restart ends the tenure of the daemon before, unless this one continues it.
 func (r *replay) restart(e *Event) {
 	continues := r.servesAlways() || slices.Contains(e.Entry.Resumed, r.alias)
-	finish(&r.sick, e.Time)
 	finish(&r.down, e.Time)
-	r.judged = false
+	if r.judged = r.sick != nil && slices.Contains(e.Entry.Resumed, r.alias); !r.judged { // health is resumed with the duty
+		finish(&r.sick, e.Time)
+	}
 	switch before := e.run.previous; {
 	case before == nil && r.open != nil:
 		r.open.from = e.Time

@@ -115,7 +115,7 @@ func (p *Pool) Update(endpoints []Endpoint) {
 	defer p.mu.Unlock()
 	defer p.arrange()
 	p.forgetRecovered() // a trial may have ended
-	isOut := len(p.backends) > 0 && !p.hasUp()
+	isOut := !p.outSince.IsZero()
 	next := make([]*Backend, 0, len(endpoints))
 	for _, t := range endpoints {
 		if slices.ContainsFunc(next, func(b *Backend) bool { return b.Addr == t.Addr }) {
@@ -421,7 +421,7 @@ func (p *Pool) State(b *Backend) State {
 		}
 		return s
 	}
-	if b.why != nil {
+	if b.why != nil && (b.why != errUntried || s.OnTrial) {
 		s.Why, s.Refuses = b.why.Error(), errors.Is(b.why, syscall.ECONNREFUSED)
 		s.failure = b.why
 	}

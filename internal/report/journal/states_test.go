@@ -1,0 +1,61 @@
+package journal
+
+import (
+	"testing"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+)
+
+// lookAt returns a look at one subject, at a second. Its state has begun at another second, because of these problems.
+func lookAt(second int, s availability.Standing, since int, causes ...problem.Problem) Look {
+	for i := range causes {
+		s.Causes = append(s.Causes, i)
+	}
+	s.Since = time.Unix(int64(since), 0)
+	words := func(p problem.Problem) problem.Words { return p.Words("a", "") }
+	return Look{Time: time.Unix(int64(second), 0), Standings: []availability.Standing{s}, Problems: causes, Words: words}
+}
+
+// TestBeginningOfOutage: web is up at second 1, then something happens, and it has no host at second 30.
+func TestBeginningOfOutage(t *testing.T) {
+	web := func(state availability.State) availability.Standing {
+		return availability.Standing{Subject: availability.OfService("web"), State: state, Vacant: state == availability.Down}
+	}
+	takeoverAt := func(second int) Look {
+		look := lookAt(second, web(availability.Up), 0)
+		look.Started = map[string]bool{"web": true}
+		return look
+	}
+	for name, test := range map[string]struct {
+		between   Look
+		heard     int // the last heartbeat of a silent host that was active
+		from      int64
+		orEarlier bool
+	}{
+		"nothing":                          {lookAt(20, web(availability.Up), 0), 27, 27, false},
+		"a host has served since then":     {takeoverAt(13), 10, 30, false},
+		"the takeover may not have helped": {takeoverAt(27), 27, 27, true},
+		"it was degraded":                  {lookAt(20, web(availability.Degraded), 20), 27, 27, true},
+	} {
+		var s States
+		s.Update(lookAt(1, web(availability.Up), 0))
+		s.Update(test.between)
+		s.Update(lookAt(30, web(availability.Down), test.heard))
+		if got := s.Lasting()[0]; got.From.Unix() != test.from || got.OrEarlier != test.orEarlier {
+			t.Errorf("%s: down since second %d, or earlier: %v", name, got.From.Unix(), got.OrEarlier)
+		}
+	}
+}
+
+// TestListenerWithoutLink: its backends are not to blame.
+func TestListenerWithoutLink(t *testing.T) {
+	link := problem.LinkDown.With(problem.Link{Link: "eth0 has no carrier"})
+	link.Clients, link.Explains = problem.SomeClients, problem.OfBackends
+	front := availability.Standing{Subject: availability.Subject{Kind: availability.Listener, Name: "front"}, State: availability.Down}
+	entries := new(States).Update(lookAt(1, front, 1, problem.NoBackend.With(problem.Backends{Listener: "front"}), link))
+	if len(entries) != 1 || entries[0].Why != "a: eth0 has no carrier" || entries[0].Status != "down" {
+		t.Errorf("got %+v", entries)
+	}
+}
