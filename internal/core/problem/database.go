@@ -14,7 +14,7 @@ var (
 	CatchingUp = Define[OfReplicas](Row{
 		Code: "catching-up", Kind: KindDatabase, Severity: Quiet, Effect: Blocks, Journaled: true,
 		Title:  "no replica of {alias} has all transactions of {host} yet",
-		Remedy: "Wait a moment. " + seeWhy,
+		Remedy: "If this lasts, look into the log of the database server there. " + seeWhy,
 	})
 	StaysNeeded = Define[OfReplicas](Row{
 		Code: "stays-needed", Kind: KindDatabase, Severity: Warning, Effect: Blocks, After: time.Minute, Explains: []Code{CatchingUp.Code},

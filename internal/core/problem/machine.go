@@ -64,7 +64,7 @@ var (
 	})
 	ExclusiveDiffers = Define[Difference](Row{
 		Code: "exclusive-differs", Kind: KindSettings, Severity: Warning, Effect: Blocks,
-		Title: "{setting} differs", Reason: "{values}", Remedy: "Use the same on all hosts. Until then, no host takes over.",
+		Title: "{setting} differs", Reason: "{values}", Remedy: "Use the same on all hosts. Until then, no host takes over while both run.",
 	})
 )
 

@@ -27,7 +27,7 @@ var (
 	UnitStopping = Define[Unit](Row{
 		Code: "unit-stopping", Kind: KindService, Severity: Info, Effect: Blocks, After: time.Second, Journaled: true,
 		Title:  "the unit {unit} of {alias} is stopping on {host}",
-		Remedy: "Other hosts wait for it, as long as its own time limit allows. " + seeUnit,
+		Remedy: "If no other host is active yet, they wait for it, as long as its own time limit allows. " + seeUnit,
 	})
 	UnitDown = Define[Unit](Row{
 		Code: "unit-down", Kind: KindService, Severity: Critical, Clients: AllClients, NoticedLate: true, EndsLate: true,

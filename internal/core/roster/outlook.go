@@ -18,6 +18,8 @@ type Outlook struct {
 	Missing []Voter
 	// WritesWait reports that a strict database keeps a primary, but too few replicas.
 	WritesWait bool
+	// Uncounted reports that another host serves now, and is only not counted on: see [Service.Needs].
+	Uncounted bool
 }
 
 // Outcome is whether a service keeps an active host, and why not.
@@ -168,6 +170,7 @@ func (s Service) Needs(host netip.Addr, gone []netip.Addr) (Outlook, bool) {
 		return Outlook{Outcome: NoQuorum, Missing: s.Quorum.Missing()}, true
 	}
 	o := s.Without(append(others, host)...)
+	o.Uncounted = o.Outcome == NoHost && s.Without(host).Outcome == Continues
 	mayStandIn := func(c Candidate) bool { return c.Address != host && !c.Reserved }
 	switch {
 	case o.WritesWait && s.Data.isConfirmedBy(own): // also if it could not take over

@@ -73,6 +73,8 @@ func (o Outlook) Text() string {
 		return "would have no quorum (" + MissingVoters(o.Missing) + ")"
 	case o.Outcome == NoQuorum:
 		return "would have no quorum"
+	case o.Uncounted:
+		return "would have only hosts that are drained or have not answered"
 	case o.Outcome == NoHost:
 		return "would have no working host"
 	case o.Outcome == OnlyCopy:

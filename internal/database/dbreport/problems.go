@@ -60,7 +60,7 @@ var (
 	starting = Define[problem.OfAlias](problem.Row{
 		Code: "replica-starts", Severity: problem.Info, Effect: problem.Stops, Explains: withoutData, Journaled: true,
 		Title:  "the replica of {alias} on {host} starts",
-		Remedy: "Wait. After a crash, the log of the database server shows how far it is.",
+		Remedy: "If this lasts, see in the log of the database server how far it is. PostgreSQL never gets further with hot_standby = off.",
 	})
 	copyFails = Define[problem.AliasDetail](problem.Row{
 		Code: "copy-fails", Severity: problem.Warning, Effect: problem.Stops, Explains: withoutData,
@@ -90,7 +90,7 @@ var (
 	unconfirmed = Define[problem.OfAlias](problem.Row{
 		Code: "primary-starts", Severity: problem.Critical, Clients: problem.AllClients,
 		Title: "clients of {alias} cannot write on {host} yet", Reason: "its server becomes the primary again, and has confirmed no commit so far",
-		Remedy: "Wait a moment. To see what each host does: mrkmctl why {alias}",
+		Remedy: "If this lasts, start or repair the replicas: a commit may need one. To see what each host does: mrkmctl why {alias}",
 	})
 	// The clients of a server that is only slow, or refuses only the daemon, may be served.
 	silent = Define[problem.AliasDetail](problem.Row{

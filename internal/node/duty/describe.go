@@ -34,8 +34,8 @@ func (d *Duties) Report(alias string, r *why.Report) {
 	if x == nil {
 		return
 	}
-	if unit, since := x.units.activity(); unit != "" {
-		r.Hook, r.Unit, r.UnitSince = "", unit, since
+	if work := x.units.activity(); work != nil {
+		r.Hook, r.Unit, r.UnitSince, r.UnitStops = "", work.Arguments["unit"], work.Since, work.Code == problem.UnitStopping.Code
 	}
 	var at failover.Situation
 	r.Hold = x.describe(&at)

@@ -249,14 +249,11 @@ func (u *units) isWorking() bool {
 	return u.working
 }
 
-// activity returns the unit that is started or stopped now, and since when; "": none is.
-func (u *units) activity() (unit string, since time.Time) {
+// activity returns the start or the stop of a unit that is under way, or nil.
+func (u *units) activity() *problem.Problem {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.busy == nil {
-		return "", since
-	}
-	return u.busy.Arguments["unit"], u.busy.Since
+	return u.busy
 }
 
 // stopLimit returns how long a stop of all units may take.

@@ -36,7 +36,13 @@ func (c *Commands) ownProblems() []problem.Problem {
 	targets := c.targets()
 	c.raised.Replace(slices.Concat(c.Parts(), c.networkProblems(), c.diskProblems(), targets.ofListeners(), targets.ofCNAMEs(), c.names.problems(targets),
 		c.files.Problems(), c.measuredProblems(), c.dryRuns.Problems(), c.voters.Problems()))
-	all := c.raised.Problems()
+	all, duties := c.raised.Problems(), c.Config().Duties
+	for i, p := range all {
+		preempts := func(d config.Duty) bool { return d.Preempt > 0 && d.Name == p.Alias }
+		if strings.HasSuffix(p.Remedy, problem.TryMove) && slices.ContainsFunc(duties, preempts) {
+			all[i] = p.UnderPreempt()
+		}
+	}
 	words := func(p problem.Problem) problem.Words {
 		return p.WithoutMove().Words(c.label(cmp.Or(p.Host, c.View().Self())), c.labels(p.Peers))
 	}

@@ -153,7 +153,7 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 	}
 	details := "" // such as " until 11:00: kernel update"
 	if o.Seconds > 0 {
-		details = " until " + endAfter(o.Seconds).Format("15:04")
+		details = " until " + endInWords(o.Seconds)
 	}
 	if o.Reason != "" {
 		details += ": " + o.Reason
@@ -466,4 +466,16 @@ func (c *Commands) FollowHolds(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// endInWords returns the end of an order. A short one needs its second, and a long one its day.
+func endInWords(seconds float64) string {
+	layout := "15:04"
+	switch lasts := time.Duration(seconds * float64(time.Second)); {
+	case lasts < 10*time.Minute:
+		layout = time.TimeOnly
+	case lasts >= 24*time.Hour:
+		layout = "2006-01-02 15:04"
+	}
+	return endAfter(seconds).Format(layout)
 }

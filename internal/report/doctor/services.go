@@ -80,6 +80,8 @@ func lowered(s roster.Service, impacts []impact) roster.Service {
 	for _, i := range impacts {
 		at := slices.IndexFunc(s.Candidates, func(c roster.Candidate) bool { return c.Address == i.effect.host })
 		switch {
+		case i.effect.Effect == problem.Blocks && i.isWork() && slices.ContainsFunc(s.Candidates, roster.Candidate.HasDuty):
+			// The work of the active host ends with its life, and that of an earlier one has held nothing up.
 		case i.effect.Effect == problem.Blocks:
 			s.Blocked = true
 		case at < 0 || s.Candidates[at].Readiness == roster.NotKnown:
@@ -90,6 +92,11 @@ func lowered(s roster.Service, impacts []impact) roster.Service {
 		}
 	}
 	return s
+}
+
+// isWork reports whether a fault is only a hook or a unit that takes time.
+func (f *fault) isWork() bool {
+	return slices.Contains([]problem.Code{problem.HookRuns.Code, problem.UnitStarting.Code, problem.UnitStopping.Code}, f.Code)
 }
 
 // judge returns a service with its state. If it lacks an active host or a standby, the fault that

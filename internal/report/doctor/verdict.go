@@ -93,7 +93,7 @@ func (a Assessment) verdictWithoutProblems() Verdict {
 func allWork(services []Service) string {
 	switch len(services) {
 	case 0:
-		return "No services yet"
+		return "No services"
 	case 1:
 		return services[0].Name + " works"
 	}

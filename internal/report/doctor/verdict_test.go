@@ -16,7 +16,7 @@ func TestVerdict(t *testing.T) {
 		text, next string
 	}
 	for want, a := range map[line]Assessment{
-		{LevelOK, "No services yet", ""}:     {},
+		{LevelOK, "No services", ""}:         {},
 		{LevelOK, "All listeners work", ""}:  {Subjects: []Standing{{Subject: availability.Subject{Kind: availability.Listener}, State: availability.Up}}},
 		{LevelOK, "web works", ""}:           {Services: []Service{web}},
 		{LevelOK, "All 2 services work", ""}: {Services: []Service{db, web}},

@@ -169,6 +169,8 @@ func (p *present) health(c roster.Candidate) string {
 	switch {
 	case c.Follows && (n.CheckError != "" || n.Missing != 0):
 		return p.choice(c)
+	case e != nil && e.is(journal.Unhealthy) && n.Missing == 0 && n.CheckError == "":
+		return "unhealthy since " + p.clock(e.Time) + ", when its check found: " + e.Entry.Error
 	case e != nil && e.is(journal.Unhealthy):
 		return with("unhealthy since "+p.clock(e.Time), cmp.Or(n.CheckError, e.Entry.Error))
 	case n.CheckError != "":
@@ -240,7 +242,7 @@ func (p *present) doubt(c roster.Candidate) string {
 // attempt returns what a host waits for that takes over now; "": nothing is known.
 func (p *present) attempt(c roster.Candidate) string {
 	switch n := p.report(c); {
-	case c.Role != roster.Starting && c.Role != roster.Failed:
+	case c.Role != roster.Starting && c.Role != roster.Failed, n.UnitStops:
 	case n.Unit != "":
 		return "its unit " + n.Unit + " has been starting " + p.since(n.UnitSince)
 	case n.Hook == "active":
@@ -256,7 +258,7 @@ func (p *present) attempt(c roster.Candidate) string {
 // releasing returns what a host does that has not finished its release; "": it has.
 func (p *present) releasing(c roster.Candidate) string {
 	switch n := p.report(c); {
-	case n.Unit != "" && c.Role == roster.Stopping:
+	case n.Unit != "" && (n.UnitStops || c.Role == roster.Stopping):
 		return "its unit " + n.Unit + " has been stopping " + p.since(n.UnitSince)
 	case n.Hook == "inactive":
 		return "its on-inactivate has been running " + p.since(n.HookSince)

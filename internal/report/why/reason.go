@@ -158,7 +158,7 @@ var words = map[Code]struct {
 // fill returns a text of the table with the data of a reason.
 func (t *timeline) fill(text string, r Reason, alias string) string {
 	hosts := brief(t.names(r.Hosts))
-	if len(r.Hosts) == len(t.nodes) {
+	if len(r.Hosts) == len(t.nodes) && r.Code != waitLease {
 		hosts = "all hosts"
 	}
 	return strings.NewReplacer(
@@ -173,7 +173,7 @@ func (t *timeline) short(r Reason) string {
 	w, known := words[r.Code]
 	switch {
 	case r.Code == waitLease && len(r.Hosts) > 0:
-		return t.fill("no failover for {seconds}: {node} had no quorum without {hosts}", r, "")
+		return t.fill("no failover for {seconds}: {node} had no quorum, and no vote from {hosts}", r, "")
 	case r.isRecovery:
 		return t.fill("{node} waited {seconds} for its health check to pass", r, "")
 	case r.isNeverServed:

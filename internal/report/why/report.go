@@ -78,6 +78,8 @@ type Report struct {
 	// Unit is the unit of the alias that is started or stopped now, since UnitSince; "": none is.
 	Unit      string    `json:"unit,omitempty"`
 	UnitSince time.Time `json:"unit_since,omitzero"`
+	// UnitStops reports that the unit is being stopped. A host that has failed tries that again.
+	UnitStops bool `json:"unit_stops,omitempty"`
 	// Database is nil if the alias has no replicated one.
 	Database *Database `json:"database,omitempty"`
 

@@ -108,6 +108,10 @@ func (t *tenure) followsSilence() bool { return t.took != nil && t.took.Entry.Ca
 // whyTaken returns why a host took over.
 func (s *story) whyTaken(t *tenure) Reason {
 	if t.took == nil {
+		gaveWay := func(o *tenure) bool { return !o.seen && o.end.Other == t.node && t.from.Sub(o.to).Abs() < together }
+		if before := last(s.tenures, gaveWay); before != nil && !t.found {
+			return before.end
+		}
 		return Reason{Code: Unknown, Node: t.node}
 	}
 	c, before := t.took.Entry.Cause, s.follows(t)

@@ -187,7 +187,7 @@ func (p *present) sayReach(c roster.Candidate, t *tenure) {
 	n := p.report(c)
 	if n.Unreachable != "" {
 		p.say("NO CLIENT REACHES IT THERE: %s.", n.Unreachable)
-		if !p.service.IsExclusive() {
+		if !p.service.IsExclusive() && slices.ContainsFunc(p.service.Candidates, p.isSilent) {
 			p.say("Another host may be active, too.")
 		}
 	}

@@ -443,6 +443,22 @@ func TestNoMoveWithoutStandby(t *testing.T) {
 	})
 }
 
+// TestDrainInPlaceOfMove: preempt would undo a move.
+func TestDrainInPlaceOfMove(t *testing.T) {
+	preempt := func(c *sim.Cluster) {
+		clientCheck(goodCheck)(c)
+		for _, h := range c.Hosts {
+			h.Edit(func(cfg *config.Config) { cfg.Duties[0].Preempt = 3 * time.Second })
+		}
+	}
+	oneActiveWith(t, preempt, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		blockAt(c, c.Hosts[0], sim.Refused)
+		time.Sleep(noticed)
+		wantInWhy(t, c.Hosts[2], "To try another host, run on server-01: mrkmctl drain mysql-server")
+		return c.Hosts[0]
+	})
+}
+
 // TestAnswerNeverEnds: a timeout has no answer to correct, even if some bytes have come.
 func TestAnswerNeverEnds(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {

@@ -198,3 +198,31 @@ func TestUnitDiesAtOnceAfterFailover(t *testing.T) {
 		return next
 	})
 }
+
+// TestSlowRestartKeepsStandby: a unit that starts again on the active host would not hold up a failover.
+func TestSlowRestartKeepsStandby(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[0].EditUnit("server", func(u *sim.Unit) { kill(u); u.StartTakes = 15 * time.Second })
+		time.Sleep(5 * time.Second)
+		wantInWhy(t, c.Hosts[2], "is starting on server-01", "If server-01 died now, server-02 would take over")
+		return c.Hosts[0]
+	})
+}
+
+// TestStopIsNoStart: a host that has failed, and tries again to stop its units, does not take over.
+func TestStopIsNoStart(t *testing.T) {
+	oneActiveWith(t, func(c *sim.Cluster) { c.Exclusive(); c.WithUnits(false) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		failed := c.Hosts[0]
+		failed.EditUnit("mount", func(u *sim.Unit) { u.StopTakes, u.StopFails = 2*time.Second, "it is busy" })
+		crashLoop(t, failed, 200*time.Millisecond, 3)
+		c.Within(time.Minute, "a standby has taken over", func() string { return c.Acts(c.Hosts[1]) })
+		told := ""
+		for range 20 {
+			time.Sleep(time.Second)
+			told += whyText(t, c.Hosts[2])
+		}
+		wantWords(t, told, "the unit mount of mysql-server is stopping on server-01", "!its unit mount has been starting")
+		failed.EditUnit("mount", func(u *sim.Unit) { u.StopFails = "" })
+		return c.Hosts[1]
+	})
+}
