@@ -54,7 +54,7 @@ var (
 	Behind = Define[AliasDetail](Row{
 		Code: "replica-behind", Kind: KindDatabase, Severity: Info, Effect: Doubts, Explains: []Code{OnlyCopy.Code},
 		Title: "the replica of {alias} on {host} has not caught up", Reason: "{detail}",
-		Remedy: "Wait until it has everything from the primary. Until then, any host that is ready goes first.",
+		Remedy: "It needs a primary that runs, and time to get everything from it. Until then, any host that is ready goes first.",
 	})
 	Unready = Define[AliasDetail](Row{
 		Code: "database-unready", Kind: KindDatabase, Severity: Warning, Effect: Doubts, Explains: []Code{Unfollowing.Code},

@@ -149,7 +149,7 @@ func TestPathInRemedy(t *testing.T) {
 
 // TestLingeringRemedy: it says how late the problem can end, and the advice to move can still be taken out.
 func TestLingeringRemedy(t *testing.T) {
-	p := Problem{Row: Row{Remedy: Row{Remedy: "Repair it." + TryMove, Lingers: 30 * time.Second}.remedyWithEnd()}}
+	p := Problem{Row: Row{Remedy: Row{Lingers: 30 * time.Second}.withEnd("Repair it." + TryMove)}}
 	if got, want := p.WithoutMove().Remedy, "Repair it. This report can outlast its cause by 30 s."; got != want || p.Remedy != want+TryMove {
 		t.Errorf("got %q, and %q without a move", p.Remedy, got)
 	}

@@ -165,23 +165,23 @@ func Define[A any](r Row) Typed[A] {
 	}
 	expectNew(r.Code)
 	expectArguments(r.Code, r.Title+r.Reason+r.Remedy+r.Besides, append(argumentNames(reflect.TypeFor[A]()), "host"))
-	r.Remedy = r.remedyWithEnd()
+	r.Remedy, r.Besides = r.withEnd(r.Remedy), r.withEnd(r.Besides)
 	table = append(table, r)
 	argumentTypes[r.Code] = reflect.TypeFor[A]()
 	return Typed[A]{r}
 }
 
-// remedyWithEnd returns the remedy, and for how long the problem can outlast it. Otherwise a repair seems to have failed.
-func (r Row) remedyWithEnd() string {
+// withEnd returns a remedy, and for how long the problem can outlast it. Otherwise a repair seems to have failed.
+func (r Row) withEnd(remedy string) string {
 	late := max(r.Lasts, r.Lingers)
 	if late == 0 {
-		return r.Remedy
+		return remedy
 	}
 	length := fmt.Sprintf("%.0f s", late.Seconds())
 	if late > time.Minute {
 		length = fmt.Sprintf("%.0f minutes", late.Minutes())
 	}
-	remedy, mayMove := strings.CutSuffix(r.Remedy, TryMove)
+	remedy, mayMove := strings.CutSuffix(remedy, TryMove)
 	remedy = joinSentences([]string{remedy, "This report can outlast its cause by " + length + "."})
 	if mayMove {
 		return remedy + TryMove

@@ -22,7 +22,7 @@ var (
 	UnitStarting = Define[Unit](Row{
 		Code: "unit-starting", Kind: KindService, Severity: Info, Effect: Blocks, Journaled: true,
 		Title:  "the unit {unit} of {alias} is starting on {host}",
-		Remedy: "Wait for it. Its own time limit begins only after the jobs that it waits for, which systemctl list-jobs shows. " + seeUnit,
+		Remedy: "If this lasts or keeps returning, find out why. Its own time limit begins only after the jobs that it waits for, which systemctl list-jobs shows. " + seeUnit,
 	})
 	UnitStopping = Define[Unit](Row{
 		Code: "unit-stopping", Kind: KindService, Severity: Info, Effect: Blocks, After: time.Second, Journaled: true,

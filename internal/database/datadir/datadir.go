@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"syscall"
+
+	"murakumo/internal/database"
 )
 
 // Dir is a data directory. It need not exist.
@@ -141,7 +143,9 @@ func (d *Dir) Sync(file string) error {
 func (d *Dir) SyncNames() error { return d.Owner.Do(func() error { return syncNames(d.Path) }) }
 
 // Space returns the free bytes and the size of the fullest file system that holds one of the paths.
+// That is the one with the least room, measured by [database.LittleSpace].
 func Space(paths ...string) (free, size uint64) {
+	room := func(free, size uint64) float64 { return float64(free) / float64(database.LittleSpace(size)) }
 	for _, p := range paths {
 		var fs syscall.Statfs_t
 		if syscall.Statfs(p, &fs) != nil || fs.Blocks == 0 {
@@ -149,7 +153,7 @@ func Space(paths ...string) (free, size uint64) {
 		}
 		available := fs.Bavail * uint64(fs.Bsize)
 		total := fs.Blocks * uint64(fs.Bsize)
-		if size == 0 || float64(available)/float64(total) < float64(free)/float64(size) {
+		if size == 0 || room(available, total) < room(free, size) {
 			free, size = available, total
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
 )
 
 // This file has the problems that a host detects by itself, with any product. compare.go has the
@@ -400,7 +401,7 @@ func (h Host) examinationProblems(alias string) (all List) {
 	all.Add(x.Error != "" && h.Summary.Role != RoleUnusable, unexamined.With(detail(x.Error)).Because(x.ErrorFaults))
 	all.Add(x.MistakeText != "" && !h.Summary.IsUnready(), Mistake.With(detail(x.MistakeText)).Because(x.Mistake))
 	all.Add(x.FailsClients != "", failsClients.With(detail(x.FailsClients)))
-	all.Add(x.Free < min(x.Size/10, littleSpace), x.space(alias))
+	all.Add(x.Free < database.LittleSpace(x.Size), x.space(alias))
 	all.Add(x.NoRoom != "", x.room(alias))
 	return all
 }
@@ -408,10 +409,6 @@ func (h Host) examinationProblems(alias string) (all List) {
 // IsUnready reports whether a replica has a fault that keeps it from taking over. Its examination
 // mostly finds that fault too.
 func (d Summary) IsUnready() bool { return d.Unready != "" && !d.Behind }
-
-// littleSpace is the free space below which a disk is reported. For a small disk, the limit is a
-// tenth of its size.
-const littleSpace = 20 << 30
 
 func (x Examination) space(alias string) problem.Problem {
 	space := problem.DataSpace{Alias: alias, Left: fmt.Sprintf("%.1f GB", float64(x.Free)/(1<<30))}

@@ -96,7 +96,7 @@ func fullDisks(mounts, folders []string, statfs func(string, *syscall.Statfs_t) 
 		}
 		p := problem.DiskFull.With(problem.Space{Directory: cmp.Or(folder, "/"), Left: left})
 		if !hasFolder[s.Fsid] {
-			p.Explains = []problem.Code{problem.LogFails.Code, problem.LittleSpace.Code} // it can have the log of a database
+			p.Explains = []problem.Code{problem.LogFails.Code}
 		}
 		full = append(full, p)
 	}

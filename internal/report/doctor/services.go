@@ -77,11 +77,12 @@ func (s Service) rank() int {
 // lowered returns a service with the readiness that its problems leave.
 func lowered(s roster.Service, impacts []impact) roster.Service {
 	s.Candidates = slices.Clone(s.Candidates)
+	hasActive := slices.ContainsFunc(s.Candidates, roster.Candidate.HasDuty)
 	for _, i := range impacts {
 		at := slices.IndexFunc(s.Candidates, func(c roster.Candidate) bool { return c.Address == i.effect.host })
 		switch {
-		case i.effect.Effect == problem.Blocks && i.isWork() && slices.ContainsFunc(s.Candidates, roster.Candidate.HasDuty):
-			// The work of the active host ends with its life, and that of an earlier one has held nothing up.
+		case i.effect.Effect == problem.Blocks && i.isWork() && hasActive && at >= 0 && s.Candidates[at].Role != roster.Stopping:
+			// Others wait only for a release. The work of the active host ends with its life.
 		case i.effect.Effect == problem.Blocks:
 			s.Blocked = true
 		case at < 0 || s.Candidates[at].Readiness == roster.NotKnown:

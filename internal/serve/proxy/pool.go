@@ -115,7 +115,7 @@ func (p *Pool) Update(endpoints []Endpoint) {
 	defer p.mu.Unlock()
 	defer p.arrange()
 	p.forgetRecovered() // a trial may have ended
-	isOut := !p.outSince.IsZero()
+	isOut := !p.hasUp() && slices.ContainsFunc(p.backends, func(b *Backend) bool { return b.ejected || b.unhealthy || b.isOnTrial() })
 	next := make([]*Backend, 0, len(endpoints))
 	for _, t := range endpoints {
 		if slices.ContainsFunc(next, func(b *Backend) bool { return b.Addr == t.Addr }) {
