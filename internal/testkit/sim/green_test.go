@@ -168,6 +168,7 @@ func TestOutageOlderThanDaemons(t *testing.T) {
 		c.Start()
 		defer c.Stop()
 		c.Within(time.Minute, "the service runs", func() string { return services[0].isActiveOnce(c) })
+		time.Sleep(5 * time.Second) // an outage right after a takeover can be older than that
 		headlineAfter := func(change func(*sim.Host)) string {
 			for _, h := range c.Hosts {
 				change(h)
