@@ -351,7 +351,9 @@ func TestMoveTargetOutlivesRestart(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		source, target, other := c.Hosts[0], c.Hosts[1], c.Hosts[2]
 		source.EditUnit("mount", func(u *sim.Unit) { u.StopTakes = 3 * time.Second })
-		go order(t, target, control.Order{Action: "move", Alias: sim.Service, To: "server-02"})
+		reply := make(chan string, 1)
+		go func() { reply <- order(t, target, control.Order{Action: "move", Alias: sim.Service, To: "server-02"}) }()
+		defer func() { <-reply }()
 		time.Sleep(time.Second)
 		other.Shutdown()
 		other.Start()
