@@ -35,7 +35,9 @@ func (d *Duties) Report(alias string, r *why.Report) {
 		return
 	}
 	if work := x.units.activity(); work != nil {
-		r.Hook, r.Unit, r.UnitSince, r.UnitStops = "", work.Arguments["unit"], work.Since, work.Code == problem.UnitStopping.Code
+		r.Hook = ""
+		r.Unit, r.UnitSince = work.Arguments["unit"], work.Since
+		r.UnitStops = work.Code == problem.UnitStopping.Code
 	}
 	var at failover.Situation
 	r.Hold = x.describe(&at)
