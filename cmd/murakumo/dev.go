@@ -213,9 +213,10 @@ func (c *devCluster) spawn(child *devChild) error {
 	defer log.Close()
 	cmd := exec.Command(child.args[0], child.args[1:]...)
 	cmd.Stdout, cmd.Stderr = log, log
-	// In its own process group, the child does not get the Ctrl-C that stops dev, and dev
-	// can stop all nodes cleanly. If dev is killed, the kernel sends SIGTERM.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
+	// In its own session, the child does not get the Ctrl-C that stops dev, and dev can stop all nodes
+	// cleanly. It also has its own share of a busy machine: Linux divides the CPUs among sessions first.
+	// If dev is killed, the kernel sends SIGTERM.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGTERM}
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", child.title, err)
 	}
