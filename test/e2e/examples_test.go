@@ -33,7 +33,7 @@ func TestExamples(t *testing.T) {
 		"dnsmasq":    nil,
 		"ec2":        (*example).cloud,
 		"gateway":    (*example).internet,
-		"mariadb":    nil,
+		"mariadb":    (*example).earlyRestart,
 		"postgresql": (*example).olderPostgres,
 		"redis":      nil,
 		"service":    nil,
@@ -51,6 +51,9 @@ func TestExamples(t *testing.T) {
 				x.follow(t)
 				if name == "dnsmasq" {
 					x.withoutPortKey(t)
+				}
+				if name == "mariadb" {
+					x.copiedUndisturbed(t)
 				}
 				if name == "mariadb" || name == "postgresql" {
 					if out := x.hosts["server-02"].try("mrkmctl doctor"); regexp.MustCompile("other settings|lacks what|ignores").MatchString(out) || !strings.Contains(out, "server-02") {
@@ -109,7 +112,7 @@ func newExample(t *testing.T, folder string) *example {
 	t.Cleanup(func() {
 		if t.Failed() || *dump {
 			for _, h := range x.hosts {
-				out, _ := h.Command("sh", "-c", "mrkmctl -L; journalctl --no-pager -n 100").CombinedOutput()
+				out, _ := h.Command("sh", "-c", "mrkmctl doctor; mrkmctl -L; journalctl --no-pager -n 100").CombinedOutput()
 				t.Logf("%s:\n%s", h.Name, out)
 			}
 		}
@@ -188,6 +191,21 @@ func (x *example) withoutPortKey(t *testing.T) {
 		out, _ := in(x.lab.bridge, "dig", "+short", "+time=1", "nas.home.arpa", "@"+vip).CombinedOutput()
 		return contains(string(out), "10.0.0.21")
 	})
+}
+
+// earlyRestart lets systemd restart the killed server of server-02 so soon that even a small copy is still under way.
+func (x *example) earlyRestart(t *testing.T) {
+	x.hosts["server-02"].sh(t, `mkdir -p /etc/systemd/system/mariadb.service.d
+		printf '[Service]\nRestartSec=1\n' >/etc/systemd/system/mariadb.service.d/early.conf
+		systemctl daemon-reload`)
+}
+
+// copiedUndisturbed checks that no server has started in the empty data directory of server-02.
+func (x *example) copiedUndisturbed(t *testing.T) {
+	log := x.hosts["server-02"].try("journalctl --no-pager -u mariadb")
+	if strings.Contains(log, "A new tablespace will be created") || !strings.Contains(log, "ready for connections") {
+		t.Errorf("a server has started during the copy:\n%s", log)
+	}
 }
 
 // olderPostgres puts the files where the version of the hosts has them.

@@ -98,6 +98,23 @@ func TestCopy(t *testing.T) {
 	}
 }
 
+// TestServerStartedDuringCopy: it has created files of its own, and must not meet those of the copy.
+func TestServerStartedDuringCopy(t *testing.T) {
+	f := &Dir{Path: t.TempDir(), StateDir: t.TempDir(), Programs: []string{"sleep"}, Owner: Owner{UID: os.Getuid(), GID: os.Getgid()}}
+	server := needs.Server("sleep", "60")
+	server.Dir = f.Path
+	if err := errors.Join(f.MakeRoom(), server.Start()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = server.Process.Kill(), server.Wait() })
+	if len(f.Processes()) != 1 {
+		t.Fatal("the server does not run")
+	}
+	if err := f.InstallCopy(); err != nil || len(f.Processes()) > 0 {
+		t.Errorf("%v; the processes %v run on the copy", err, f.Processes())
+	}
+}
+
 // TestMountPoint: it cannot be renamed, so its data move into a hidden directory, if the server
 // permits that.
 func TestMountPoint(t *testing.T) {

@@ -73,9 +73,12 @@ func (d *Dir) deleteUnfinished() error {
 }
 
 // InstallCopy moves what a copy has written into the data directory, where a server can start with it. It
-// does not count yet.
+// does not count yet. A server that somebody has started meanwhile is killed: it has other files open.
 func (d *Dir) InstallCopy() error {
 	if err := d.AwaitDaemon(); err != nil {
+		return err
+	}
+	if err := d.Kill(0); err != nil {
 		return err
 	}
 	d.placed = true

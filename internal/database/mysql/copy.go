@@ -93,7 +93,7 @@ func (cp *copier) receive(ctx context.Context, from database.Source) (err error)
 	if err := cp.preflight.canBegin(ctx, from); err != nil {
 		return err
 	}
-	if err := cp.process.kill(); err != nil {
+	if err := cp.process.keepStopped(ctx); err != nil {
 		return err
 	}
 	log := cp.binlog.pathToKeep()
@@ -103,10 +103,8 @@ func (cp *copier) receive(ctx context.Context, from database.Source) (err error)
 	}
 	defer func() {
 		if err != nil && datadir.Exists(filepath.Join(cp.opts.DataDir, "mysql")) && cp.dir.IsIncomplete(datadir.Copying) {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
-			defer cancel()
 			// Otherwise the next copy keeps the files of another start aside.
-			_ = errors.Join(cp.process.kill(), cp.process.stopUnit(ctx))
+			_ = cp.process.keepStopped(context.WithoutCancel(ctx))
 		}
 	}()
 	if log != "" {

@@ -173,12 +173,23 @@ func (p *process) unit() string {
 	return "mysql"
 }
 
-// stopUnit stops systemd from restarting the server.
+// keepStopped kills the server, and keeps systemd from restarting it. A server that starts in an
+// empty data directory creates a tablespace there, and would use it with the tables of a copy.
+func (p *process) keepStopped(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	if err := p.kill(); err != nil {
+		return err
+	}
+	return p.stopUnit(ctx)
+}
+
+// stopUnit stops the unit of the server. Units that require it keep running.
 func (p *process) stopUnit(ctx context.Context) error {
 	if !systemd.Runs() {
 		return nil
 	}
-	_, err := service.Output(exec.CommandContext(ctx, "systemctl", "stop", p.unit()))
+	_, err := service.Output(exec.CommandContext(ctx, "systemctl", "stop", "--job-mode=ignore-requirements", p.unit()))
 	return err
 }
 
