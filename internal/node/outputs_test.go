@@ -173,7 +173,7 @@ func (v *viewer) expect(p problem.Problem, w problem.Words, there bool) {
 	if err != nil {
 		v.t.Fatal(err)
 	}
-	whole, asJSON := []string{w.Text(), strings.TrimSuffix(w.Remedy, " To try another host: mrkmctl move "+p.Alias)}, []string{fmt.Sprintf("%q", p.Code), `"remedy":`}
+	whole, asJSON := []string{w.Text(), w.Remedy}, []string{fmt.Sprintf("%q", p.Code), `"remedy":`}
 	series := []string{fmt.Sprintf("code=%q", p.Code)}
 	for _, fault := range p.Faults {
 		asJSON = append(asJSON, fmt.Sprintf("%q", fault.Code))

@@ -56,6 +56,12 @@ func TestProblemsPage(t *testing.T) {
 	golden.Files(t, "../../docs/problems.md", func(_ *testing.T, text string) string {
 		introduction, _, _ := strings.Cut(text, "\n## ")
 		cell := strings.NewReplacer("|", `\|`, "<", `\<`, "*", `\*`, "[", `\[`, "\n", " ").Replace
+		remedy := func(row problem.Row) string {
+			if row.TryMove {
+				return row.Remedy + " Or try another host."
+			}
+			return row.Remedy
+		}
 		var page strings.Builder
 		var kind problem.Kind
 		for _, row := range problem.Table() {
@@ -68,7 +74,14 @@ func TestProblemsPage(t *testing.T) {
 			if row.OtherSeverity != "" {
 				severity += "; " + row.OtherSeverity
 			}
-			fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", row.Code, severity, cell(wrong), cell(row.Remedy))
+			fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", row.Code, severity, cell(wrong), cell(remedy(row)))
+			for _, v := range row.Variants() {
+				condition := "if " + v.If
+				if v.Title != row.Title {
+					condition += ": " + v.Title
+				}
+				fmt.Fprintf(&page, "| | | %s | %s |\n", cell(condition), cell(remedy(v.Row)))
+			}
 		}
 		page.WriteString(faultsHeading)
 		for _, row := range problem.FaultTable() {

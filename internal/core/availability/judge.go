@@ -38,6 +38,8 @@ type Standing struct {
 	Causes []int
 	// Vacant reports that no host which responds serves the service.
 	Vacant bool
+	// Idle are the hosts of a name that serve nobody: DNS leads to them in vain, or it leaves them out as backups meanwhile.
+	Idle []netip.Addr
 }
 
 // Judge returns the state of each service, in the order of the sight, and then that of each listener and resolver.
@@ -163,7 +165,8 @@ type check struct {
 // service is down if each host that serves it serves nobody, or if there is no such host.
 // It is up only if one of them has told its problems, and these agree with the table.
 func (j judge) service(s roster.Service) Standing {
-	subject, serving := OfService(s.Name), s.Select(roster.Candidate.Serves)
+	subject := OfService(s.Name)
+	serving := s.Select(func(c roster.Candidate) bool { return c.Serves() && !s.IsSpare(c) })
 	switch {
 	case len(s.Candidates) == 0: // only hosts that may not publish it have the name
 		return j.local(subject)
@@ -183,7 +186,13 @@ func (j judge) service(s roster.Service) Standing {
 	servesSome := func(c roster.Candidate) bool {
 		return !slices.ContainsFunc(causes, func(i int) bool { return j.isTotal(i) && concerns(j.Problems[i], c.Address) })
 	}
-	return j.standing(subject, causes, slices.ContainsFunc(serving, servesSome))
+	standing := j.standing(subject, causes, slices.ContainsFunc(serving, servesSome))
+	if !s.HasDuty() && slices.ContainsFunc(causes, j.isTotal) {
+		for _, c := range s.Select(func(c roster.Candidate) bool { return s.IsSpare(c) || !servesSome(c) }) {
+			standing.Idle = append(standing.Idle, c.Address)
+		}
+	}
+	return standing
 }
 
 // vacant returns the state of a service that no host which responds serves.

@@ -61,7 +61,9 @@ func (d *dutyStep) awaited() cause.Cause {
 	switch {
 	case releases:
 		return cause.WaitRelease.By(releasing.Owner).After(releasing.Number)
-	case d.at.Obstacle != "" && (d.at.Frozen || d.at.Drained):
+	case d.Phase == Releasing && d.isRunning():
+		return cause.WaitRelease.By(d.at.Self).After(d.Number)
+	case d.at.Obstacle != "" && (d.at.Frozen || d.at.Drained || d.at.Paused):
 		return cause.WaitOrder.With(d.at.Obstacle)
 	case d.isPassedOver():
 		return cause.WaitChoice

@@ -13,13 +13,15 @@ var (
 		Code: "unreached", Kind: KindService, Severity: Critical, Clients: AllClients,
 		Title: "other hosts cannot reach {alias} on {host}", Reason: "{detail}",
 		Remedy: "Look whether the service hangs or does not listen at {address}, at the firewall of {host}, at the route there, and for another machine with that address. " +
-			"There is no automatic failover for this." + TryMove,
+			"There is no automatic failover for this.",
+		TryMove: true,
 	})
 	PartlyUnreached = Define[Tests](Row{
 		Code: "partly-unreached", Kind: KindService, Severity: Warning, Clients: SomeClients,
 		Title: "{peers} cannot reach {alias}", Reason: "{detail}",
 		Remedy: "Try {address} from a client. If that fails too, look whether the service hangs or does not listen there, at the firewall of {host}, and for another machine with that address. " +
-			"Otherwise look for a rule on {host} against {peers}, and at their firewalls and routes." + TryMove,
+			"Otherwise look for a rule on {host} against {peers}, and at their firewalls and routes.",
+		TryMove: true,
 	})
 	// FailsAtTimes leaves the state alone, as Intermittent does: it outlasts the fault.
 	FailsAtTimes = Define[Tests](Row{

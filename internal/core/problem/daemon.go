@@ -56,7 +56,8 @@ var (
 	VIPMissing = Define[AliasDetail](Row{
 		Code: "vip-missing", Kind: KindService, Severity: Critical, Clients: AllClients, After: settling, Explains: []Code{RouteMissing.Code},
 		Title: "a virtual IP of {alias} is missing on {host}", Reason: "{detail}",
-		Remedy: "Look there at the interface: ip addr. The daemon tries again." + TryMove,
+		Remedy:  "Look there at the interface: ip addr. The daemon tries again.",
+		TryMove: true,
 	})
 	FamilyLacking = Define[AliasDetail](Row{
 		Code: "family-lacking", Kind: KindConfiguration, Severity: Warning, After: settling,

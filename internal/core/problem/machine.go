@@ -22,7 +22,8 @@ var (
 	DataDiskSlow = Define[Writes](Row{
 		Code: "slow-data-disk", Kind: KindDiskSlow, Severity: Warning, Explains: []Code{DiskSlow.Code}, Lingers: 30 * time.Second,
 		Title: "a disk of {alias} on {host} is slow", Reason: "writes to {directory} take up to {longest}",
-		Remedy: slowRemedy + "Commits may wait for it." + TryMove,
+		Remedy:  slowRemedy + "Commits may wait for it.",
+		TryMove: true,
 	})
 	DiskHangs = Define[None](Row{
 		Code: "disk-hangs", Kind: KindDiskSlow, Severity: Warning, After: 9 * time.Second,

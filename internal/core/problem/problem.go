@@ -89,26 +89,6 @@ func (p Problem) CanExplain(other Problem) bool {
 	return !otherAlias && !otherListener && !otherUnit && slices.Contains(p.Explains, other.Code)
 }
 
-// TryMove ends the remedy of a problem that another host may not have. It stays only if a move is possible.
-const TryMove = " To try another host: mrkmctl move {alias}"
-
-// tryDrain stands for [TryMove] where preempt can undo a move.
-const tryDrain = " To try another host, run on {host}: mrkmctl drain {alias}"
-
-// WithoutMove returns the problem without that advice.
-func (p Problem) WithoutMove() Problem {
-	p.Remedy = strings.TrimSuffix(strings.TrimSuffix(p.Remedy, TryMove), tryDrain)
-	return p
-}
-
-// UnderPreempt returns the problem of a service that would return to its host after a move.
-func (p Problem) UnderPreempt() Problem {
-	if remedy, advises := strings.CutSuffix(p.Remedy, TryMove); advises {
-		p.Remedy = remedy + tryDrain
-	}
-	return p
-}
-
 // At returns the problem of another host.
 func (p Problem) At(host netip.Addr) Problem {
 	p.Host = host

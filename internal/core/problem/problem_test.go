@@ -147,10 +147,11 @@ func TestPathInRemedy(t *testing.T) {
 	}
 }
 
-// TestLingeringRemedy: it says how late the problem can end, and the advice to move can still be taken out.
+// TestLingeringRemedy: it says how late the problem can end, also in a variant.
 func TestLingeringRemedy(t *testing.T) {
-	p := Problem{Row: Row{Remedy: Row{Lingers: 30 * time.Second}.withEnd("Repair it." + TryMove)}}
-	if got, want := p.WithoutMove().Remedy, "Repair it. This report can outlast its cause by 30 s."; got != want || p.Remedy != want+TryMove {
-		t.Errorf("got %q, and %q without a move", p.Remedy, got)
+	row := Typed[None]{Row{Code: "sample", Title: "it is slow", Lingers: 30 * time.Second}}
+	p := row.If("it is cold", Row{Remedy: "Repair it."}).With(None{})
+	if want := "Repair it. This report can outlast its cause by 30 s."; p.Remedy != want || p.Title != row.Title {
+		t.Errorf("got %q: %q", p.Title, p.Remedy)
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -35,6 +34,8 @@ type Row struct {
 	Remedy string `json:"remedy"`
 	// Besides is what people read after the remedy of a [Fault], which replaces Remedy.
 	Besides string `json:"besides,omitempty"`
+	// TryMove reports that another host may not have the problem. Package doctor adds that advice where a move can help.
+	TryMove bool `json:"try_move,omitempty"`
 	// Effect is what the problem means for its alias on its host; without an alias, for all.
 	Effect Effect `json:"effect,omitempty"`
 	// Clients is who gets nothing while the problem lasts. Package availability computes states from it.
@@ -181,12 +182,7 @@ func (r Row) withEnd(remedy string) string {
 	if late > time.Minute {
 		length = fmt.Sprintf("%.0f minutes", late.Minutes())
 	}
-	remedy, mayMove := strings.CutSuffix(remedy, TryMove)
-	remedy = joinSentences([]string{remedy, "This report can outlast its cause by " + length + "."})
-	if mayMove {
-		return remedy + TryMove
-	}
-	return remedy
+	return joinSentences([]string{remedy, "This report can outlast its cause by " + length + "."})
 }
 
 // argumentTypes has the struct of the arguments of each problem and each fault.

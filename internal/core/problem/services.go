@@ -54,10 +54,6 @@ var (
 	})
 )
 
-// DatabaseTakeoverRemedy is that of [TakeoverFailed] for a database, which can fail because of other hosts.
-const DatabaseTakeoverRemedy = "If that is a fault of this host, and is still there, repair it. While no host serves, the daemon tries again every 30 s. " +
-	"To try at once, run there: mrkmctl run-hook {alias}"
-
 // What keeps one host from serving an alias.
 var (
 	CheckFails = Define[AliasDetail](Row{
@@ -65,6 +61,17 @@ var (
 		Explains: []Code{OnlyCopy.Code, Unfollowing.Code},
 		Title:    "the check of {alias} fails on {host}", Reason: "{detail}",
 		Remedy: "Repair the service on {host}, or its check. To test it there: mrkmctl check {alias}",
+	})
+	CheckRecovers = CheckFails.If("the check has just passed again", Row{
+		Remedy: "It has just passed again, and has to pass as often in a row as the key healthy says. If it fails in between, repair the service on {host}.",
+	})
+	StaticFails = CheckFails.If("the name is static", Row{
+		Title:  "DNS on all hosts leaves out an address of the static name {alias}, because its check fails on {host}",
+		Remedy: "Repair the machine of {alias}, the way to it from {host}, or the check. To test it there: mrkmctl check {alias}",
+	})
+	ReadsLag = CheckFails.If("a replica is beyond max-lag", Row{
+		Title:  "the replica on {host} lags too much to serve {alias}",
+		Remedy: "It serves reads again when it has caught up. Look there for a slow network or disk, a long query or a paused replay.",
 	})
 	HasPrimary = Define[OfAlias](Row{
 		Code: "has-primary", Kind: KindService, Severity: Quiet, Effect: Stops, Spread: Shared, Journaled: true,
@@ -75,6 +82,14 @@ var (
 		Code: "takeover-failed", Kind: KindService, Severity: Warning, Effect: Doubts, Journaled: true, Alert: "MurakumoHookFailed",
 		Title: "{host} failed to take over {alias}", Reason: "{detail}",
 		Remedy: "Repair that, then run there: mrkmctl run-hook {alias}",
+	})
+	PromotionFailed = TakeoverFailed.If("the service is a database", Row{
+		Remedy: "If that is a fault of this host, and is still there, repair it. While no host serves, the daemon tries again every 30 s. " +
+			"To try at once, run there: mrkmctl run-hook {alias}",
+	})
+	FailedInService = TakeoverFailed.If("the host was active already", Row{
+		Title:  "{alias} has failed on {host}",
+		Remedy: TakeoverFailed.Remedy,
 	})
 	InactivateFails = Define[AliasDetail](Row{
 		Code: "inactivate-fails", Kind: KindService, Severity: Warning, Journaled: true,
@@ -224,23 +239,15 @@ type (
 	}
 )
 
-// OfStaticName returns [CheckFails] in the words for a static name, whose machine is another one.
-func OfStaticName(p Problem, hasOtherAddress bool) Problem {
-	p.Title = "DNS on all hosts leaves out an address of the static name {alias}, because its check fails on {host}"
-	p.Remedy = "Repair the machine of {alias}, the way to it from {host}, or the check. To test it there: mrkmctl check {alias}"
-	if !hasOtherAddress {
-		p.Clients = AllClients
-	}
-	return p
-}
+const prolongs = "it prolongs an outage"
 
-// ReadsLag returns [CheckFails] in the words for a replica beyond max-lag, whose check needs no repair.
-func ReadsLag(of AliasDetail) Problem {
-	p := CheckFails.With(of)
-	p.Title = "the replica on {host} lags too much to serve {alias}"
-	p.Remedy = "It serves reads again when it has caught up. Look there for a slow network or disk, a long query or a paused replay."
-	return p
-}
+// The faults that one command ends.
+var (
+	DrainProlongs  = Drained.If(prolongs, Row{Remedy: "To end the outage, run on {host}: mrkmctl undrain{argument}"})
+	FreezeProlongs = Frozen.If(prolongs, Row{Remedy: "To end the outage, run on any host: mrkmctl unfreeze{argument}"})
+	PauseProlongs  = Paused.If(prolongs, Row{Remedy: "To end the outage, if nobody works on the servers: mrkmctl resume {alias}"})
+	HoldProlongs   = HeldBack.If(prolongs, Row{Remedy: "If the service works on another host by now, this ends the outage: mrkmctl move {alias}"})
+)
 
 // OfNamesake is the argument of a problem about a host that has the name of a service.
 type OfNamesake struct {

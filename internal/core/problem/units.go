@@ -11,12 +11,6 @@ import (
 
 const seeUnit = "Look there: systemctl status {name}"
 
-// The remedies of [UnitDown] for a unit that the daemon does not start.
-const (
-	DisplacedUnitRemedy = "Murakumo does not start it, because the file no longer has it. Correct units there, then run systemctl reload murakumo."
-	BusyUnitRemedy      = "There is no automatic failover while systemd has that job. Run there: systemctl list-jobs. Repair what it waits for." + TryMove
-)
-
 // What the units of a service do.
 var (
 	UnitStarting = Define[Unit](Row{
@@ -33,6 +27,16 @@ var (
 		Code: "unit-down", Kind: KindService, Severity: Critical, Clients: AllClients, NoticedLate: true, EndsLate: true,
 		Title: "the unit {unit} of {alias} does not run on {host}", Reason: "{detail}",
 		Remedy: "It is started again. If it keeps failing and a standby is ready, the service moves. " + seeUnit,
+	})
+	UnitDisplaced = UnitDown.If("the file no longer has the unit", Row{
+		Remedy: "Murakumo does not start it, because the file no longer has it. Correct units there, then run systemctl reload murakumo.",
+	})
+	UnitAdded = UnitDown.If("a reload has added the unit", Row{
+		Remedy: "Wait for its start. If that fails and a standby is ready, the service moves. " + seeUnit,
+	})
+	UnitBusy = UnitDown.If("systemd has a job for the unit", Row{
+		Remedy:  "There is no automatic failover while systemd has that job. Run there: systemctl list-jobs. Repair what it waits for.",
+		TryMove: true,
 	})
 	// UnitKeepsDying follows UnitDown in a crash loop. It is left out while a client check succeeds.
 	UnitKeepsDying = Define[Unit](Row{
@@ -81,7 +85,8 @@ var (
 	Unfenced = Define[AliasDetail](Row{
 		Code: "unfenced", Kind: KindConfiguration, Severity: Critical,
 		Title: "the units of {alias} run on {host} without their fence", Reason: "{detail}",
-		Remedy: "If this host fails, they can run on two. Repair its watchdog." + TryMove,
+		Remedy:  "If this host fails, they can run on two. Repair its watchdog.",
+		TryMove: true,
 	})
 	ResetComing = Define[AliasDetail](Row{
 		Code: "reset-coming", Kind: KindService, Severity: Critical,

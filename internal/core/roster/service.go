@@ -204,6 +204,12 @@ func (c Candidate) HasDuty() bool { return c.IsAlive() && (c.Role == Active || c
 // Serves reports whether clients get the service from the host.
 func (c Candidate) Serves() bool { return c.IsAlive() && c.Role == Active && (c.Healthy || c.Serving) }
 
+// IsSpare reports whether DNS leaves out a host that could serve: it is a backup, and a better host is healthy.
+func (s Service) IsSpare(c Candidate) bool {
+	isBetter := func(o Candidate) bool { return o.Priority < catalog.Backup && o.Serves() }
+	return c.Form == Each && c.Priority == catalog.Backup && c.Serves() && slices.ContainsFunc(s.Candidates, isBetter)
+}
+
 // Select returns the candidates of which something is true.
 func (s Service) Select(is func(Candidate) bool) []Candidate {
 	return slices.DeleteFunc(slices.Clone(s.Candidates), func(c Candidate) bool { return !is(c) })

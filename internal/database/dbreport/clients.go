@@ -27,7 +27,8 @@ var (
 		Explains: []problem.Code{unexamined.Code},
 		Title:    "the database of {alias} on {host} refuses each new session", Reason: "{detail}",
 		Remedy: "Open sessions may still work. " + problem.SeeServerLog + "The daemon starts a failover only if its test writes fail, too. " +
-			"Repair the server, or restart it." + problem.TryMove,
+			"Repair the server, or restart it.",
+		TryMove: true,
 	})
 	locked = Define[problem.AliasDetail](problem.Row{
 		Code: "database-locked", Severity: problem.Critical, Clients: problem.AllClients, Flickers: true, NoticedLate: true,

@@ -28,7 +28,7 @@ const (
 	copiesSoon   = "The host copies the data as soon as there is a primary, unless the database is paused."
 	triesAgain   = "The host tries again by itself, unless the database is paused."
 	beforePause  = "That was before the pause, during which the daemon makes no test write. When you have repaired it, run: mrkmctl resume {alias}"
-	repairsAgain = "The host tries to repair its data again within 5 minutes. "
+	repairsAgain = "The host tries to repair its data again within 5 minutes. " + rebuildHelps
 	rebuildHelps = "To replace its data by a copy from the primary, run on {host}: mrkmctl rebuild {alias}. {fate}"
 	moveHelps    = "If another host is ready to take over, and lacks that fault or limit, clients can write again after mrkmctl move {alias}."
 	repairSoon   = "Repair it soon: it may stop clients now, or at the next restart or takeover."
@@ -73,6 +73,7 @@ var (
 		Title: "the database of {alias} on {host} takes no part in replication", Reason: "{detail}",
 		Remedy: rebuildHelps, Besides: rebuildHelps,
 	})
+	outForNow = out.If("a repair has failed", problem.Row{Remedy: repairsAgain, Besides: repairsAgain})
 	// OrphanedCommits is the problem of a host that is out by rule 23, keep confirmed commits.
 	OrphanedCommits = Define[problem.AliasDetail](problem.Row{
 		Code: "keeps-confirmed", Severity: problem.Warning, Effect: problem.Stops, Explains: []problem.Code{out.Code},
@@ -116,6 +117,12 @@ var (
 		Remedy:  "Look there at the free space and the disks, and into the log of the server.",
 		Besides: "If the fault lasts, a host that is ready takes over by itself.",
 	})
+	unwritableBeforePause = unwritable.If("the database is paused", problem.Row{Remedy: beforePause, Besides: beforePause})
+	withoutSocket         = unwritable.If("the daemon gets no session", problem.Row{
+		Remedy: "Clients that use TCP may still be served. Find out what has deleted or closed the socket of the server; a restart creates it again. " +
+			unwritable.Besides,
+		Besides: unwritable.Besides,
+	})
 )
 
 // Problems of the check that is configured beside a database.
@@ -123,7 +130,8 @@ var (
 	PrimaryCheck = Define[problem.AliasDetail](problem.Row{
 		Code: "primary-check", Severity: problem.Critical, Clients: problem.AllClients,
 		Title: "the check beside the primary of {alias} fails on {host}", Reason: "{detail}",
-		Remedy: "Repair what it tests on {host}." + problem.TryMove,
+		Remedy:  "Repair what it tests on {host}.",
+		TryMove: true,
 	})
 	ReplicaCheck = Define[problem.AliasDetail](problem.Row{
 		Code: "replica-check", Severity: problem.Info,
@@ -313,7 +321,7 @@ func (h Host) roleProblems(alias string) List {
 	case d.Role == RoleOut:
 		all := List{out.With(exclusion{Alias: alias, Detail: d.Why, Fate: h.copyConsequence()}).Because(d.Faults.Why)}
 		if d.RepairsAgain {
-			all[0].Remedy, all[0].Besides = repairsAgain+rebuildHelps, repairsAgain+rebuildHelps
+			all[0] = all[0].As(outForNow.Row)
 		}
 		orphaned := h.Examined.OrphanedCommits
 		all.Add(orphaned != "", OrphanedCommits.With(detail(orphaned)))
@@ -372,11 +380,12 @@ func (h Host) unwritableProblem(alias string) problem.Problem {
 	d := h.Summary
 	p := unwritable.With(detailOf(alias)(d.Why)).Because(d.Faults.Why)
 	switch {
-	case h.Paused:
-		p.Clients, p.Remedy, p.Besides = problem.SomeClients, beforePause, beforePause // nobody knows whether it was repaired
-	case d.NoSession: // clients come another way than the daemon, and may be served
+	case h.Paused: // nobody knows whether it was repaired
+		p = p.As(unwritableBeforePause.Row)
 		p.Clients = problem.SomeClients
-		p.Remedy = "Clients that use TCP may still be served. Find out what has deleted or closed the socket of the server; a restart creates it again. " + p.Besides
+	case d.NoSession: // clients come another way than the daemon, and may be served
+		p = p.As(withoutSocket.Row)
+		p.Clients = problem.SomeClients
 	}
 	return p
 }

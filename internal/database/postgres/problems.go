@@ -67,7 +67,7 @@ var uncounted = dbreport.Define[dbreport.Chore](problem.Row{
 	Code: "postgres-uncounted", Severity: problem.Warning, Lasts: time.Hour,
 	Title: "a repair has removed an unknown number of transactions of {alias} from {host}", Reason: "{error}",
 	Remedy: "If pg_waldump is missing there, install it: Red Hat has it in postgresql-contrib. " +
-		"mrkmctl why {alias} has the command that lists the transactions. This problem is shown for an hour.",
+		"mrkmctl why {alias} has the command that lists the transactions.",
 })
 
 // dropSlot lacks the name of the slot, which a client has chosen.

@@ -32,6 +32,7 @@ func (db *Database) describeCandidate(at *failover.Situation) (obstacle string) 
 	}
 	switch s.Obstacle(cfg, time.Now(), candidacy) {
 	case rules.ObstaclePaused:
+		at.Paused = true
 		return pauseReason
 	case rules.ObstacleNotAdopted:
 		return explainNotAdopted(db.name, s)

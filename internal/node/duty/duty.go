@@ -38,10 +38,10 @@ type Duty struct {
 	takeover *witness // of the driver
 	data     witness  // of the wait for the data of other hosts
 	raised   problem.Set
-	seen     atomic.Value                        // a network
-	failure  atomic.Pointer[problem.AliasDetail] // of the latest attempt to take over that failed
-	isHeld   atomic.Bool                         // it keeps the duty although it fails, because moving it did not help
-	unready  atomic.Bool                         // see Duties.SetUnready
+	seen     atomic.Value                    // a network
+	failure  atomic.Pointer[problem.Problem] // of the latest attempt to take over that failed
+	isHeld   atomic.Bool                     // it keeps the duty although it fails, because moving it did not help
+	unready  atomic.Bool                     // see Duties.SetUnready
 }
 
 // arbiterPatience is how long the arbiter may take to give a free lease to a node.

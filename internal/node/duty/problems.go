@@ -120,12 +120,7 @@ func (x *Duty) problems() []problem.Problem {
 			all = append(all, problem.NoLease.With(problem.OfAlias{Alias: x.name}))
 		case hookRuns && x.failure.Load() == nil: // the hook is late, and may still succeed
 		case c.HookFailed():
-			failure := cmp.Or(x.failure.Load(), &problem.AliasDetail{Alias: x.name})
-			failed := problem.TakeoverFailed.With(*failure)
-			if x.db != nil {
-				failed.Remedy = problem.DatabaseTakeoverRemedy
-			}
-			all = append(all, failed)
+			all = append(all, *cmp.Or(x.failure.Load(), new(x.takeoverRow().With(problem.AliasDetail{Alias: x.name}))))
 		}
 	}
 	return all
@@ -148,9 +143,21 @@ func (x *Duty) awaits(hosts []netip.Addr) problem.Problem {
 	})
 }
 
-// noteFailure keeps why the latest attempt to take over failed.
+// takeoverRow returns the row for an attempt to take over that has failed. That of a database can fail because of other hosts.
+func (x *Duty) takeoverRow() problem.Typed[problem.AliasDetail] {
+	if x.db != nil {
+		return problem.PromotionFailed
+	}
+	return problem.TakeoverFailed
+}
+
+// noteFailure keeps why this host has failed last.
 func (x *Duty) noteFailure(why cause.Cause) {
-	x.failure.Store(&problem.AliasDetail{Alias: x.name, Detail: why.String(), Since: time.Now()})
+	row := x.takeoverRow()
+	if why.Is(cause.Dying) || why.Is(cause.UnitDies) {
+		row = problem.FailedInService
+	}
+	x.failure.Store(new(row.With(problem.AliasDetail{Alias: x.name, Detail: why.String(), Since: time.Now()})))
 }
 
 // noteHook keeps the failure of a hook, or forgets it.

@@ -46,10 +46,11 @@ type units struct {
 	// startEnded is closed when the start that runs now has ended; nil: none runs.
 	startEnded chan struct{}
 
-	vipsErr error            // of the latest attempt to add the VIPs
-	busy    *problem.Problem // the unit that is started or stopped now
-	down    *problem.Unit    // the first unit that should run, and does not
-	stuck   *problem.Unit    // the unit whose stop has failed
+	vipsErr error                       // of the latest attempt to add the VIPs
+	busy    *problem.Problem            // the unit that is started or stopped now
+	down    *problem.Unit               // the first unit that should run, and does not
+	downRow problem.Typed[problem.Unit] // has the words for that
+	stuck   *problem.Unit               // the unit whose stop has failed
 	lives   availability.Lives
 	sight
 }

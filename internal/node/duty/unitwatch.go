@@ -28,9 +28,6 @@ const (
 	orderAgainAfter = time.Minute
 )
 
-// hasJob is why a unit does not run that has not died.
-const hasJob = "systemd is starting or stopping it"
-
 // sight is what the watcher has seen last.
 type sight struct {
 	shown []systemd.Unit
@@ -130,10 +127,13 @@ func (u *units) judge(expected []systemd.Unit, asked time.Time) {
 	u.Started.Add(u.name, names) // one that a reload has added may have run before
 	for _, unit := range expected {
 		restarts, known := before[unit.Name]
-		reason := cmp.Or(unit.Reason, "it does not run")
+		isAdded := before != nil && !known // by a reload: it has not run yet
+		row, reason := problem.UnitDown, cmp.Or(unit.Reason, "it does not run")
 		switch {
 		case unit.State == systemd.Changing:
-			reason = hasJob
+			row, reason = problem.UnitBusy, "systemd is starting or stopping it"
+		case unit.State != systemd.Running && isAdded:
+			row, reason = problem.UnitAdded, "a reload has added it, and the units after it are stopped until it runs"
 		case unit.State != systemd.Running:
 		case known && unit.Restarts > restarts:
 			reason = "it has ended, and systemd has restarted it"
@@ -143,8 +143,8 @@ func (u *units) judge(expected []systemd.Unit, asked time.Time) {
 		if u.down = new(u.about(unit.Name, reason, asked)); was != nil {
 			u.down.Since = was.Since
 		}
+		u.downRow = row
 		if unit.State != systemd.Changing && u.isListed(unit.Name) { // a start would fail at the typo
-			isAdded := before != nil && !known // by a reload: it has not run yet
 			if !isAdded {
 				u.lives.Died(*u.down, asked)
 			}
@@ -165,15 +165,10 @@ func (u *units) harm() problem.Problem {
 	switch {
 	case u.lives.IsDown():
 		return problem.UnitDown.With(u.lives.Death())
+	case u.down != nil && !u.isListed(u.down.Unit):
+		return problem.UnitDisplaced.With(*u.down)
 	case u.down != nil:
-		down := problem.UnitDown.With(*u.down)
-		switch {
-		case !u.isListed(u.down.Unit):
-			down.Remedy = problem.DisplacedUnitRemedy
-		case u.down.Detail == hasJob:
-			down.Remedy = problem.BusyUnitRemedy
-		}
-		return down
+		return u.downRow.With(*u.down)
 	case u.lives.IsLooping():
 		return problem.UnitKeepsDying.With(u.about(u.lives.Death().Unit, "", time.Time{}))
 	}

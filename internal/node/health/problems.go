@@ -2,7 +2,6 @@ package health
 
 import (
 	"cmp"
-	"fmt"
 	"sync"
 	"time"
 
@@ -34,15 +33,13 @@ func (c *Checks) Problems(cfg *config.Config, past func() []journal.Entry) (all 
 			all = append(all, problem.HasPrimary.With(problem.OfAlias{Alias: h.Name}))
 		default:
 			failure := problem.AliasDetail{Alias: h.Name, Detail: c.Failure(h.Name), Since: cmp.Or(c.Worked(h.Name), since()[h.Name])}
-			p, faults := problem.CheckFails.With(failure), c.Last(h.Name).Faults
-			if c.Last(h.Name).Result == "good" && h.Rule.Rise > 1 {
-				p.Remedy = fmt.Sprintf("It has just passed again, and has to pass %d times in a row, as the key healthy says. "+
-					"If it fails in between, repair the service on {host}.", h.Rule.Rise)
+			row, last := problem.CheckFails, c.Last(h.Name)
+			if fault.Lag.In(last.Faults) {
+				row = problem.ReadsLag
+			} else if last.Result == "good" && h.Rule.Rise > 1 {
+				row = problem.CheckRecovers
 			}
-			if fault.Lag.In(faults) {
-				p = problem.ReadsLag(failure)
-			}
-			all = append(all, p.Because(faults))
+			all = append(all, row.With(failure).Because(last.Faults))
 		}
 	}
 	return all

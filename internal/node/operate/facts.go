@@ -36,15 +36,9 @@ func (c *Commands) ownProblems() []problem.Problem {
 	targets := c.targets()
 	c.raised.Replace(slices.Concat(c.Parts(), c.networkProblems(), c.diskProblems(), targets.ofListeners(), targets.ofCNAMEs(), c.names.problems(targets),
 		c.files.Problems(), c.measuredProblems(), c.dryRuns.Problems(), c.voters.Problems()))
-	all, duties := c.raised.Problems(), c.Config().Duties
-	for i, p := range all {
-		preempts := func(d config.Duty) bool { return d.Preempt > 0 && d.Name == p.Alias }
-		if strings.HasSuffix(p.Remedy, problem.TryMove) && slices.ContainsFunc(duties, preempts) {
-			all[i] = p.UnderPreempt()
-		}
-	}
+	all := c.raised.Problems()
 	words := func(p problem.Problem) problem.Words {
-		return p.WithoutMove().Words(c.label(cmp.Or(p.Host, c.View().Self())), c.labels(p.Peers))
+		return p.Words(c.label(cmp.Or(p.Host, c.View().Self())), c.labels(p.Peers))
 	}
 	return append(all, c.recurrences.Update(all, time.Now(), words)...)
 }
@@ -104,6 +98,11 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	}
 	if cfg.Arbiter != nil {
 		r.Voters, r.Votes = cfg.Arbiter.Voters, c.Leases.Arbiter != nil && c.Leases.Arbiter.Votes()
+	}
+	for _, d := range cfg.Duties {
+		if d.Preempt > 0 && len(r.Preempting) < maxHarms {
+			r.Preempting = append(r.Preempting, d.Name)
+		}
 	}
 	for alias, h := range c.State.Holds() {
 		r.Holds = append(r.Holds, doctor.Hold{Kind: h.Kind, Alias: alias, Since: h.Since, Until: h.Until, Why: h.Why})

@@ -136,18 +136,18 @@ func (c *Commands) lastSign(h roster.Host) time.Time {
 	return h.Since.Add(-c.Config().Gossip.NodeLifetime)
 }
 
-// ownWords returns the texts of a problem of this host, for the journal. Nobody knows whether a move is possible when they are read.
+// ownWords returns the texts of a problem of this host, for the journal.
 func (c *Commands) ownWords(p problem.Problem) problem.Words {
-	return p.WithoutMove().Words(c.label(c.View().Self()), c.labels(p.Peers))
+	return p.Words(c.label(c.View().Self()), c.labels(p.Peers))
 }
 
-// ownServices returns the aliases of the file that this host publishes; none while the table lacks other hosts.
+// ownServices returns the aliases that this host publishes by its file; none while the table lacks other hosts.
 func (c *Commands) ownServices() (all []roster.Service) {
 	if !wake.IsClosed(c.Gossip.Complete()) {
 		return nil
 	}
 	view, listed := c.View(), map[string]bool{}
-	for _, alias := range c.Config().Aliases {
+	for _, alias := range c.Config().Published() {
 		s := roster.ServiceOf(view, alias.Name, nil)
 		_, publishes := s.Candidate(view.Self())
 		isTaken := len(s.Candidates) == 0 && len(s.Ignored) > 0 && c.names.wasServed(s.Name)

@@ -39,7 +39,10 @@ func (c *Commands) withStaticHarms(all []problem.Problem) []problem.Problem {
 	view := c.View()
 	for i, p := range all {
 		if name := view.Name(p.Alias); p.Code == problem.CheckFails.Code && isStatic(name, view.Self()) {
-			all[i] = problem.OfStaticName(p, hasAddress(name))
+			all[i] = p.As(problem.StaticFails.Row)
+			if !hasAddress(name) {
+				all[i].Clients = problem.AllClients
+			}
 			// Other hosts kept the name in DNS while this daemon did not run.
 			if began := c.firstLook.Load(); began != nil && p.Since.Before(*began) {
 				all[i].Since = *began

@@ -23,6 +23,7 @@ const (
 // report returns what only this node knows about an alias.
 func (c *Commands) report(alias string) why.Report {
 	r := why.Report{Now: time.Now(), CheckError: c.Health.Failure(alias), Foreign: c.Gossip.Foreign()}
+	r.Unchecked = c.Health.Get(alias) == nil
 	if !c.Simulated {
 		r.Links = machine.LinkAddresses()
 		r.Cut = machine.LinkProblem(c.View().Self())

@@ -26,6 +26,8 @@ type Facts struct {
 	Holds []Hold `json:"holds,omitempty"`
 	// HeldBack are the aliases that the host leaves to another one while they move.
 	HeldBack []string `json:"held_back,omitempty"`
+	// Preempting are the aliases that have preempt there, which would undo a move.
+	Preempting []string `json:"preempting,omitempty"`
 	// Lost are the duties that left this host in the last quarter of an hour because something failed.
 	Lost []Loss `json:"lost,omitempty"`
 	// Voters are the hosts that store the leases of exclusive aliases.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
@@ -77,6 +78,21 @@ func (x *search) compareListener(s roster.Service, owner *Host, l Listener) {
 		if !slices.ContainsFunc(h.Facts.Listeners, func(own Listener) bool { return own.isAt(l) }) {
 			lack := problem.LackedListener{Alias: s.Name, Name: l.Name, Network: strings.ToUpper(l.Network), Listen: l.Listen.String(), Owner: owner.Label()}
 			x.add(problem.ListenerLacking.With(lack).At(h.Address))
+		}
+	}
+}
+
+var serviceIsDown = problem.NoBackend.If("its service is down", problem.Row{
+	Remedy: "It leads to {to}, which is down. Repair that first: mrkmctl why {to}",
+})
+
+// referListeners sends the reader from a listener without a backend to its service, if that is down.
+func (x *search) referListeners() {
+	for _, f := range x.found {
+		to := f.Arguments["to"]
+		isOwn := to == f.Alias // the service at whose address it listens can be down because of the listener
+		if f.Code == problem.NoBackend.Code && !isOwn && x.standings[availability.OfService(to)].State == availability.Down {
+			f.Problem = f.As(serviceIsDown.Row)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 
 	"murakumo/internal/core/catalog"
@@ -67,6 +68,24 @@ func TestCutListOfListeners(t *testing.T) {
 		h := Host{Host: roster.Host{Status: catalog.Alive}, Facts: Facts{Listeners: make([]Listener, n)}}
 		if got := h.tellsAllListeners(""); got != want {
 			t.Errorf("with %d listeners: %t", n, got)
+		}
+	}
+}
+
+// TestListenerBeforeOutage: the remedy is that of the service, unless the listener can be why that is down.
+func TestListenerBeforeOutage(t *testing.T) {
+	host := roster.Host{Address: netip.MustParseAddr("10.0.0.1"), Own: true, Status: catalog.Alive}
+	db := roster.Service{Name: "db", Candidates: []roster.Candidate{{Host: host}}}
+	for _, c := range []struct {
+		to, vipOf string
+		refers    bool
+	}{{"db", "", true}, {"web", "", false}, {"db", "db", false}} {
+		p := problem.NoBackend.With(problem.Backends{Listener: "front", To: c.to, Repair: "Repair the backend."})
+		p.Alias = c.vipOf
+		a := Assess(Cluster{Hosts: []Host{{Host: host, Facts: Facts{Problems: []problem.Problem{p}}}}, Services: []roster.Service{db}})
+		found := a.Select(func(f Finding) bool { return f.Code == p.Code })
+		if len(found) != 1 || strings.Contains(found[0].Remedy, "mrkmctl why db") != c.refers {
+			t.Errorf("%+v: %+v", c, found)
 		}
 	}
 }

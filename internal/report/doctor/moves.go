@@ -1,17 +1,19 @@
 package doctor
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
 
 // This file decides which remedies advise a move.
 
-// adviseMoves takes that advice out of the remedies of services that cannot move. It adds it to
-// the listeners at a virtual IP that have no backend, if the standbys have one.
+// adviseMoves adds that advice to the remedies of services that can move: if the row has TryMove, and
+// for a listener at a virtual IP that has no backend, if the standbys have one.
 func (x *search) adviseMoves(services []Service) {
 	byName := map[string]roster.Service{}
 	for _, s := range services {
@@ -22,12 +24,32 @@ func (x *search) adviseMoves(services []Service) {
 		lacksBackend := func(c roster.Candidate) bool { return !x.hosts[c.Address].hasBackend(f.Arguments["listener"]) }
 		switch {
 		case len(standbys) == 0:
-			f.Problem = f.WithoutMove()
+		case f.TryMove:
+			f.Remedy += " " + x.moveAdvice(f)
 		case f.Code == problem.NoBackend.Code && !slices.ContainsFunc(standbys, lacksBackend):
 			const offer = "The standbys have a backend. To let one serve: mrkmctl move {alias}"
 			f.Remedy, f.Besides, f.endsOutage = offer+". "+f.Remedy, offer, true
 		}
 	}
+}
+
+// moveAdvice returns how to try another host, or that this has not helped.
+func (x *search) moveAdvice(f *fault) string {
+	switch {
+	case x.hasFollowed(f):
+		return "This outage began on another host, so look first at what the hosts have in common."
+	case slices.Contains(cmp.Or(x.hosts[f.Host], &Host{}).Facts.Preempting, f.Alias):
+		return "To try another host, run on {host}: mrkmctl drain {alias}"
+	}
+	return "To try another host: mrkmctl move {alias}"
+}
+
+// hasFollowed reports whether another host has served nobody during the present outage of a fault's service.
+func (x *search) hasFollowed(f *fault) bool {
+	now := x.standings[availability.OfService(f.Alias)]
+	isPart := func(p availability.Period) bool { return p.Subject == now.Subject && p.To.After(now.Since) }
+	hadPart := func(h *Host) bool { return h.Address != f.Host && slices.ContainsFunc(h.Facts.Ended, isPart) }
+	return now.State == availability.Down && !now.Since.IsZero() && slices.ContainsFunc(x.telling(), hadPart)
 }
 
 // moveTargets returns the standbys to which an operator could move a service away from a host.

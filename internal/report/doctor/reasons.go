@@ -15,7 +15,7 @@ import (
 // causeOfOutage returns the fault of the host that was active last, else a fault of another host
 // if each has one; nil: the cause is not known.
 func causeOfOutage(s roster.Service, impacts []impact) *fault {
-	failures := slices.DeleteFunc(slices.Clone(impacts), func(i impact) bool { return waysOut[i.Code] != "" })
+	failures := slices.DeleteFunc(slices.Clone(impacts), func(i impact) bool { return waysOut[i.Code] != nil })
 	on := func(hosts ...netip.Addr) *fault {
 		isThere := func(e effect) bool { return slices.Contains(hosts, e.host) }
 		return cmp.Or(worstFault(failures, isThere), worstFault(impacts, isThere))
@@ -31,11 +31,11 @@ func causeOfOutage(s roster.Service, impacts []impact) *fault {
 }
 
 // waysOut has the faults that one command ends, with their remedies in an outage that they prolong.
-var waysOut = map[problem.Code]string{
-	problem.Drained.Code:  "To end the outage, run on {host}: mrkmctl undrain{argument}",
-	problem.Frozen.Code:   "To end the outage, run on any host: mrkmctl unfreeze{argument}",
-	problem.Paused.Code:   "To end the outage, if nobody works on the servers: mrkmctl resume {alias}",
-	problem.HeldBack.Code: "If the service works on another host by now, this ends the outage: mrkmctl move {alias}",
+var waysOut = map[problem.Code]*problem.Row{
+	problem.Drained.Code:  &problem.DrainProlongs.Row,
+	problem.Frozen.Code:   &problem.FreezeProlongs.Row,
+	problem.Paused.Code:   &problem.PauseProlongs.Row,
+	problem.HeldBack.Code: &problem.HoldProlongs.Row,
 }
 
 // noteReasons makes each fault a reason of an outage that keeps a host from ending it.
@@ -52,9 +52,9 @@ func (x *search) noteReasons(s Service, impacts []impact) {
 			f.harm(subject)
 			f.prolonged = append(f.prolonged, s.Name)
 		}
-		if waysOut[f.Code] != "" && isOnlyObstacle(f, s, impacts) {
+		if waysOut[f.Code] != nil && isOnlyObstacle(f, s, impacts) {
 			f.endsOutage = true
-			f.Remedy = waysOut[f.Code]
+			f.Remedy = waysOut[f.Code].Remedy
 		}
 	}
 }

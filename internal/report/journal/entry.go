@@ -146,6 +146,8 @@ type Entry struct {
 	At     string            `json:"at,omitempty"`
 	// Static reports that these services are static names, which the host only checks.
 	Static bool `json:"static,omitempty"`
+	// Idle are the hosts of these names that serve nobody; see [availability.Standing].
+	Idle []netip.Addr `json:"idle,omitempty"`
 	// Late reports that clients may have had this State for an unknown time before it was noticed.
 	Late bool `json:"late,omitempty"`
 	// Unnoticed is for how many seconds it had lasted at most: since the last good check, the last heartbeat of Peer or the node of Cause, or the loss

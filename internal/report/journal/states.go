@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -52,6 +53,7 @@ type condition struct {
 	code      problem.Code // of the worst cause
 	peers     string       // of that cause
 	at        string       // see [Entry.At]
+	idle      string       // see [Entry.Idle]
 }
 
 // noted is the latest condition of a subject.
@@ -77,7 +79,8 @@ func (c condition) isServed() bool {
 type change struct {
 	availability.Subject
 	noted
-	cause problem.Problem
+	cause     problem.Problem
+	idleHosts []netip.Addr
 }
 
 // Update takes a look, and returns what the journal needs.
@@ -196,6 +199,9 @@ func (s *States) Ended() []availability.Period {
 func changeTo(s availability.Standing, look Look) change {
 	c := change{Subject: s.Subject}
 	c.state, c.vacant = s.State, s.Vacant
+	if c.idleHosts = s.Idle; s.Idle != nil {
+		c.idle = fmt.Sprint(s.Idle)
+	}
 	if s.Kind == availability.Service {
 		_, c.static = slices.BinarySearch(look.Statics, s.Name)
 	}
@@ -294,7 +300,7 @@ func (c change) entry(look Look) Entry {
 	if c.code != "" {
 		words := look.Words(c.cause)
 		e.Cause, e.Why, e.Remedy = cause.Cause{Code: string(c.code)}, words.Text(), words.Remedy
-		e.Peers, e.Late = c.cause.Peers, c.cause.NoticedLate
+		e.Peers, e.Late, e.Idle = c.cause.Peers, c.cause.NoticedLate, c.idleHosts
 	}
 	return e
 }

@@ -137,7 +137,7 @@ func (p *present) role(c roster.Candidate) string {
 	case c.Role == roster.Active && c.Form == roster.Each && c.CNAME != "":
 		return "publishes the cname " + c.CNAME
 	case c.Role == roster.Active && c.Form == roster.Each:
-		return "healthy, gets clients"
+		return p.share(c)
 	case c.Role == roster.Active && n.Unreachable != "":
 		return "active, but no client reaches it: " + n.Unreachable
 	case c.Role == roster.Active && !p.works(c):
@@ -158,6 +158,18 @@ func (p *present) role(c roster.Candidate) string {
 		return p.health(c)
 	}
 	return p.readiness(c)
+}
+
+// share returns what a host does for an alias that each healthy host serves.
+func (p *present) share(c roster.Candidate) string {
+	health := "healthy"
+	if p.report(c).Unchecked {
+		health = "has no health check"
+	}
+	if p.service.IsSpare(c) {
+		return health + ", gets clients only when the better hosts have left DNS"
+	}
+	return health + ", gets clients"
 }
 
 // health returns what is known of a service that is not known to work.
@@ -226,7 +238,7 @@ func (p *present) doubt(c roster.Candidate) string {
 	case c.HookFailed() && failure != nil && failure.isFailure():
 		return with("taking over failed there at "+p.clock(failure.Time), failure.Entry.Cause.Detail)
 	case c.HookFailed():
-		return "taking over failed there"
+		return "it has failed there"
 	case n.Database != nil && n.Database.Unready != "":
 		return "a takeover would probably fail: " + n.Database.Unready
 	case c.Readiness == roster.Ready:

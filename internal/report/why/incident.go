@@ -169,12 +169,24 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 		s.addHindrances(in, o)
 	}
 	s.addTroubles(in, o, troubles)
-	for _, r := range in.Reasons {
-		if way := s.wayOut(r); way != "" && o.lasts() {
+	if o.lasts() {
+		s.referToPresent(in)
+	}
+	return in
+}
+
+// referToPresent replaces what the reasons of an outage say about their ends. While it lasts, none of them is the end
+// of it, and a remedy in a journal is as old as its entry.
+func (s *story) referToPresent(in *Incident) {
+	for i, r := range in.Reasons {
+		if r.Code != Silence { // that sentence says what is not known
+			in.Reasons[i].again = ""
+		}
+		if way := s.wayOut(r); way != "" {
 			in.Again = append(in.Again, way)
 		}
 	}
-	return in
+	in.Again = append(in.Again, "Not resolved. For what to do now: mrkmctl why "+s.alias)
 }
 
 // addTroubles adds the problems that made an outage worse.

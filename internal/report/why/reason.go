@@ -174,6 +174,8 @@ func (t *timeline) short(r Reason) string {
 	switch {
 	case r.Code == waitLease && len(r.Hosts) > 0:
 		return t.fill("no failover for {seconds}: {node} had no quorum, and no vote from {hosts}", r, "")
+	case r.Node == r.Other && (r.Code == WaitHook || r.Code == Code(cause.WaitRelease.Code)):
+		return t.fill("releasing the service took {seconds} on {node}", r, "")
 	case r.isRecovery:
 		return t.fill("{node} waited {seconds} for its health check to pass", r, "")
 	case r.isNeverServed:

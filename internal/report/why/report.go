@@ -47,6 +47,8 @@ type Report struct {
 	Journal []journal.Entry `json:"journal"`
 	// Works reports whether the service works, for an alias with one active node.
 	Works bool `json:"works"`
+	// Unchecked reports that the node has no health check for the alias.
+	Unchecked bool `json:"unchecked,omitempty"`
 	// CheckError is what the health check found last, Obstacle why the node may not become active.
 	CheckError string `json:"check_error,omitempty"`
 	Obstacle   string `json:"obstacle,omitempty"`

@@ -216,7 +216,7 @@ const lookDelay = time.Second
 
 func (s *story) isDuringService(r *record) bool {
 	for _, t := range s.tenures {
-		if t.node != r.event.Node {
+		if t.node != r.event.Node && r.event.Entry.Idle == nil { // with those, the record is about the other hosts, too
 			continue
 		}
 		for _, by := range t.services(t.lapses) {
@@ -251,6 +251,19 @@ func (s *story) addHarms() {
 		for _, t := range s.tenures {
 			if t.node == r.event.Node && t.touches(l.span) {
 				t.lapses = append(t.lapses, l)
+			}
+		}
+	}
+}
+
+// addIdleHosts notes which hosts of a name served nobody. Each knows only its own faults, so an outage shows only in the sum.
+func (s *story) addIdleHosts() {
+	for _, r := range selected(s.serviceRecords(), (*record).isHarm) {
+		why := r.reason()
+		why.Code = Unserved
+		for _, t := range s.tenures {
+			if slices.Contains(r.event.Entry.Idle, t.node) && t.touches(r.span) {
+				t.lapses = append(t.lapses, &lapse{r.span, why})
 			}
 		}
 	}

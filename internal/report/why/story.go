@@ -57,6 +57,7 @@ func (s *story) read() *story {
 	s.witnessed = append(s.testedRecords(), s.deafRecords()...)
 	s.excuseChecks()
 	s.addHarms()
+	s.addIdleHosts()
 	return s
 }
 

@@ -37,7 +37,7 @@ func (p *present) summarize() {
 		active = responding // the table may not show yet that another host has taken over
 	}
 	if !p.service.HasDuty() {
-		p.sayServed(active)
+		p.sayServed(slices.DeleteFunc(active, p.service.IsSpare))
 		return
 	}
 	outages, told := p.outages(), Reason{}
@@ -254,7 +254,7 @@ func (p *present) sayReturn(c roster.Candidate) {
 		return e.Node == c.Address && (e.isTakeover() || e.Entry.Cause.Is(cause.Circling))
 	})
 	switch n := p.report(c); {
-	case isBarred(better):
+	case barredWords(better) != "":
 		p.say("%s has a better priority, but %s.", better.Label(), barredWords(better))
 	case c.Form == roster.Rounds:
 		p.say("%s has a better priority: it takes over again as soon as it is healthy.", better.Label())
@@ -292,15 +292,17 @@ func (p *present) sayLastOutage(outages []*outage, told Reason) {
 	p.say("%s. All outages: mrkmctl why %s --since 7d", with(text, strings.Join(reasons, "; ")), p.Alias)
 }
 
-// isBarred reports whether an order or its file keeps a host from taking the duty back, however healthy it is.
-func isBarred(c roster.Candidate) bool { return c.Drained || c.Frozen || c.Reserved }
+func isBarred(c roster.Candidate) bool { return barredWords(c) != "" }
 
+// barredWords returns the order or the setting that keeps a host from taking the duty back, however healthy it is, or "".
 func barredWords(c roster.Candidate) string {
 	switch {
 	case c.Drained:
 		return "it is drained"
 	case c.Reserved:
 		return "it never takes over by itself"
+	case c.Frozen:
+		return "it is frozen"
 	}
-	return "it is frozen"
+	return ""
 }

@@ -226,9 +226,13 @@ var databaseConditions = []phrase[func(*databaseStory, arguments) string]{
 		got := statusText(s.t, a.hosts[0])
 		return unless(strings.Contains(got, a.text), "it is:\n%s", got)
 	}},
-	{"the history on HOST has TEXT", func(s *databaseStory, a arguments) string {
-		past, err := a.hosts[0].Core().History(s.t.Context(), sim.Service, time.Time{})
-		return unless(strings.Contains(past.Text(), a.text), "it is: %v\n%s", err, past.Text())
+	{"the history of reads on HOST has TEXT", func(s *databaseStory, a arguments) string {
+		got := historyOn(s.t, a.hosts[0], "db-read", time.Now().Add(-time.Hour)).Text()
+		return unless(strings.Contains(got, a.text), "it is:\n%s", got)
+	}},
+	{"why the reads on HOST has TEXT", func(s *databaseStory, a arguments) string {
+		answer, err := a.hosts[0].Core().Why(s.t.Context(), "db-read")
+		return unless(strings.Contains(answer.Text(time.Now()), a.text), "it is: %v\n%s", err, answer.Text(time.Now()))
 	}},
 	{"the verdict on HOST has TEXT", func(s *databaseStory, a arguments) string {
 		got := a.hosts[0].Core().Assess(s.t.Context()).Verdict()

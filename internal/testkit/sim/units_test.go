@@ -158,7 +158,7 @@ func TestUnitDies(t *testing.T) {
 		c.Hosts[0].EditUnit("server", kill)
 		time.Sleep(5 * time.Second)
 		wantStory(t, c, "1 stops mount, 1 stops disk", starts(2))
-		wantInWhy(t, c.Hosts[1], "server: its main process was killed by signal 9")
+		wantInWhy(t, c.Hosts[1], "server: its main process was killed by signal 9", "mysql-server has failed on server-01")
 		wantResets(t, c, 0, 0, 0)
 		return c.Hosts[1]
 	})
