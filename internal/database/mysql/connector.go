@@ -358,8 +358,20 @@ func (cn *connector) reach(ctx context.Context, peer database.Source) (err error
 	return err
 }
 
+// verifyPort returns an error if the server of another host has no port. With --skip-networking, a
+// server reports the port 0.
+func (cn *connector) verifyPort(host netip.Addr, port string) error {
+	if port == "0" {
+		return skipsNetworking.With(productAddress{Product: cn.install.productName(), Address: host}).Err()
+	}
+	return nil
+}
+
 // dialPeer logs in on another host with sharedAccount.
 func (cn *connector) dialPeer(ctx context.Context, host netip.Addr, port string, password secret) (*session, error) {
+	if err := cn.verifyPort(host, port); err != nil {
+		return nil, err
+	}
 	return cn.dial(ctx, "tcp", net.JoinHostPort(host.String(), port), sharedAccount, password, (&net.Dialer{}).DialContext)
 }
 

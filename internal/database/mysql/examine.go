@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -40,6 +41,9 @@ func (ex *examiner) ready(ctx context.Context) error {
 		return err
 	}
 	defer c.close()
+	if skipped, err := c.checkGrantTables(ctx); err != nil || skipped.Any() {
+		return cmp.Or(err, skipped.Err())
+	}
 	row, err := c.row(ctx, "SELECT @@global.log_bin, @@global.skip_networking, @@global.bind_address")
 	if err != nil {
 		return err
@@ -118,6 +122,10 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		CutCostsCopy: true,
 		Limits:       map[string]int{"max_allowed_packet": int(number(row[1]))},
 	}
+	skipped, err := ex.readiness.checkSkipOptions(ctx, c)
+	if err != nil {
+		return x, err
+	}
 	x.Mistake, err = ex.readiness.checkLogins(ctx, c)
 	if err != nil {
 		return x, err
@@ -127,6 +135,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		return x, err
 	}
 	x.Mistake = problem.FirstOf(
+		skipped,
 		x.Mistake,
 		ex.install.checkReadable(),
 		ex.optionFile.violations(vars, byRestart, atOnce),

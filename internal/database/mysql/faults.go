@@ -97,6 +97,16 @@ var (
 		Reason: "its account {account} lacks privileges ({evidence})",
 		Remedy: "Grant them again: {how}",
 	})
+	skipsGrants = problem.DefineFault[ofProduct](problem.FaultRow{
+		Code: "mysql-skip-grant-tables", Title: "the server runs with --skip-grant-tables",
+		Reason: "{product} runs with --skip-grant-tables, so it checks no password, and cannot create the accounts of replicas",
+		Remedy: "Take that option out of its command line or its option files, and restart {product}.",
+	})
+	skipsNetworking = problem.DefineFault[productAddress](problem.FaultRow{
+		Code: "mysql-skip-networking", Title: "the server runs with --skip-networking",
+		Reason: "{product} on {address} runs with --skip-networking, so no client and no replica can connect over TCP",
+		Remedy: "Take that option out of its command line or its option files, and restart {product} there.",
+	})
 	noCertificate = problem.DefineFault[ofProduct](problem.FaultRow{
 		Code: "mysql-no-certificate", Title: "the server requires TLS, and has no certificate",
 		Reason: "it has no certificate, and with require_secure_transport = ON no client gets in",
@@ -294,7 +304,11 @@ type (
 		Product, Socket, User string
 		UID                   uint32
 	}
-	missingGrant struct{ Account, Evidence, How string }
+	missingGrant   struct{ Account, Evidence, How string }
+	productAddress struct {
+		Product string
+		Address netip.Addr
+	}
 
 	logName    struct{ Product, Log, File string }
 	logRebuild struct{ Log, Advice string }

@@ -31,6 +31,10 @@ func (rd *readiness) check(ctx context.Context) (problem.Faults, error) {
 		return nil, err
 	}
 	defer c.close()
+	// First, because a server without grant tables lists no privileges.
+	if skipped, err := rd.checkSkipOptions(ctx, c); err != nil || skipped.Any() {
+		return skipped, err
+	}
 	if c.login.name == daemonAccount {
 		if full, err := c.row(ctx,
 			"SELECT count(*) "+fromPrivileges+c.adminPrivileges()); err == nil && full[0] != "2" {
@@ -70,6 +74,21 @@ func (rd *readiness) checkOff(name, value string) problem.Faults {
 		Effect: "it cannot write",
 		Apply:  "restart " + rd.install.productName(),
 	})
+}
+
+// checkSkipOptions returns a fault for --skip-grant-tables and for --skip-networking.
+// Administrators start a server with them to reset a password.
+func (rd *readiness) checkSkipOptions(ctx context.Context, c *session) (problem.Faults, error) {
+	all, err := c.checkGrantTables(ctx)
+	if err != nil || all.Any() && !c.maria { // in MySQL, the first option implies the second
+		return all, err
+	}
+	skips, err := c.value(ctx, "SELECT @@global.skip_networking")
+	if err != nil || isOff(skips) {
+		return all, err
+	}
+	server := productAddress{Product: rd.install.productName(), Address: rd.opts.Self}
+	return append(all, skipsNetworking.With(server)...), nil
 }
 
 // checkLogins returns a fault if the server accepts neither clients nor replicas.

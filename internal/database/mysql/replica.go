@@ -229,6 +229,9 @@ func (rp *replica) startByGTID(ctx context.Context, c *session, from database.So
 		rp.received.markRolledBack()
 		return errRolledBack
 	}
+	if err := rp.connector.verifyPort(from.Host, parseConnInfo(from.ConnInfo).port); err != nil {
+		return err
+	}
 	statements := []template{"STOP REPLICA", "SET GLOBAL rpl_semi_sync_replica_enabled = 0"}
 	if c.maria {
 		statements = append(statements, "SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos")

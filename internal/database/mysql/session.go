@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/go-sql-driver/mysql"
 
@@ -35,13 +36,32 @@ func (c *session) close() {
 	_ = c.db.Close()
 }
 
-// explain adds the remedy to an error of daemonAccount if an administrator has revoked its
-// privileges.
+// explain adds the remedy to an error if the server runs without its accounts, or an administrator
+// has revoked the privileges of daemonAccount.
 func (c *session) explain(err error) error {
+	// The number is the same for other options, such as --read-only.
+	if isError(err, optionPrevents) && strings.Contains(err.Error(), "--skip-grant-tables") {
+		return skipsGrants.With(ofProduct{Product: choose(c.maria, "MariaDB", "MySQL")}).Wrap(err)
+	}
 	if c.login.name == daemonAccount && isError(err, databaseDenied, tableDenied, statementDenied) {
 		return c.privilegesFault(err.Error()).Wrap(err)
 	}
 	return err
+}
+
+// checkGrantTables returns a fault if the server runs with --skip-grant-tables. MySQL has no
+// variable for that, but both servers then refuse SHOW GRANTS.
+func (c *session) checkGrantTables(ctx context.Context) (problem.Faults, error) {
+	// SHOW GRANTS can wait behind an account change, so a session that has its account omits it.
+	user, err := c.value(ctx, "SELECT current_user()")
+	if err != nil || strings.HasPrefix(user, c.login.name+"@") {
+		return nil, err
+	}
+	_, _, err = c.query(ctx, "SHOW GRANTS")
+	if found := problem.FaultsIn(err); skipsGrants.In(found) {
+		return found, nil
+	}
+	return nil, err
 }
 
 // privilegesFault returns the fault that daemonAccount lacks privileges.
@@ -101,6 +121,7 @@ const (
 	noTable            = 1146
 	loginAborted       = 1184 // init_connect has failed
 	noReplicaState     = 1201 // the server could not load what it has stored about its replication
+	optionPrevents     = 1290 // an option of the server forbids the statement
 	relayLogInit       = 1380 // the position in the relay log is wrong
 	noBinaryLog        = 1381
 	accountFailed      = 1396

@@ -1,0 +1,76 @@
+package mysql
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
+	"murakumo/internal/testkit/needs"
+)
+
+// TestSkipOptions: an administrator has restarted the server as the guides for a lost password advise.
+func TestSkipOptions(t *testing.T) {
+	s, options := newAlone(t, func() []netip.Addr { return nil })
+	if err := s.SetSyncGroup(t.Context(), 1, database.SyncGroup{}); err != nil {
+		t.Fatal(err)
+	}
+	restart := func(lines string, want ...problem.Code) database.Status {
+		t.Helper()
+		own := filepath.Join(filepath.Dir(options), "conf.d", "own.cnf")
+		if err := os.WriteFile(own, []byte("[mysqld]\n"+lines), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		kill(t, s)
+		s.begin(t)
+		if got, err := s.readiness.check(t.Context()); err != nil || !slices.Equal(got.Codes(), want) {
+			t.Errorf("with %q, it is not ready because of %q, want %v: %v", lines, got.String(), want, err)
+		}
+		if x, err := s.Examine(t.Context()); err != nil || !slices.Equal(x.Mistake.Codes(), want) {
+			t.Errorf("with %q, the examination finds %q, want %v: %v", lines, x.Mistake.String(), want, err)
+		}
+		st, err := s.Poll(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return st
+	}
+
+	both := []problem.Code{skipsGrants.Code, skipsNetworking.Code}
+	restart("skip-grant-tables\nskip-networking\n", choose(s.install.maria, both, both[:1])...)
+	if _, err := s.HaltReplication(t.Context()); !skipsGrants.In(problem.FaultsIn(err)) {
+		t.Errorf("the halt returns %v", err)
+	}
+	if err := s.Ready(t.Context()); !skipsGrants.In(problem.FaultsIn(err)) {
+		t.Errorf("--adopt says %v", err)
+	}
+
+	t.Log("no other host dials the port 0")
+	st := restart("skip-networking\n", skipsNetworking.Code)
+	peer := database.Source{Host: s.Self, PositionReport: st.PositionReport()}
+	if err := s.Reach(t.Context(), peer); !skipsNetworking.In(problem.FaultsIn(err)) {
+		t.Errorf("the test of the port returns %v", err)
+	}
+	own, err := s.HaltReplication(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Fetch(t.Context(), own, peer); !skipsNetworking.In(problem.FaultsIn(err)) {
+		t.Errorf("a replica of that server returns %v", err)
+	}
+
+	t.Log("the remedy")
+	restart("")
+	if err := needs.Poll(func() error {
+		if st, err := s.Poll(t.Context()); err != nil || st.Unready.Any() {
+			return fmt.Errorf("it is not ready because of %q: %v", st.Unready.String(), err)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+}
