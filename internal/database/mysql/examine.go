@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/lib/shell"
 )
 
 // examiner inspects a running server for operators: before --adopt, and for the list of problems.
@@ -159,6 +161,11 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	unsafe, err := ex.unsafeSettings(short, c, vars, writable)
 	x.AddUnsafe(unsafe...)
 	if err == nil {
+		var foreign problem.Faults
+		foreign, err = foreignSources(short, c, writable)
+		x.Mistake = slices.Concat(x.Mistake, foreign) // a migration can last, and must hide no other fault
+	}
+	if err == nil {
 		x.Has = loginPlugins(short, c)
 	}
 	if short.Err() != nil {
@@ -192,6 +199,32 @@ func (ex *examiner) errantTransactions(ctx context.Context, c *session) problem.
 		return nil
 	}
 	return c.errantFaults(ctx, primary, extra)
+}
+
+// foreignSources returns a fault for each running channel that the daemon has not set up. The daemon
+// uses only the default channel of a replica. It leaves the other channels running, because an
+// operator may be migrating data.
+func foreignSources(ctx context.Context, c *session, writable bool) (all problem.Faults, err error) {
+	channels, err := c.channels(ctx)
+	for _, r := range channels {
+		name := r["Channel_Name"]
+		isOurs := name == "" && !writable
+		if isOurs || r.isStopped() {
+			continue
+		}
+		found := foreignChannel{
+			Source:     net.JoinHostPort(dbreport.PlainName(r["Source_Host"]), r["Source_Port"]),
+			Statements: "STOP REPLICA; RESET REPLICA ALL",
+		}
+		if name != "" { // no command has a name that a client has chosen
+			found.Source += " through the channel NAME = " + dbreport.PlainName(name)
+			found.Statements = choose[shell.Trusted](c.maria,
+				"STOP REPLICA 'NAME'; RESET REPLICA 'NAME' ALL",
+				"STOP REPLICA FOR CHANNEL 'NAME'; RESET REPLICA ALL FOR CHANNEL 'NAME'")
+		}
+		all = append(all, foreignSource.With(found)...)
+	}
+	return all, err
 }
 
 // unsafeSettings returns the unsafe settings that only the operator can change. A replica reports

@@ -6,6 +6,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/fault"
+	"murakumo/internal/lib/shell"
 )
 
 // This file has the faults of MariaDB and MySQL. Package fault has the faults that products share.
@@ -214,6 +215,12 @@ var (
 			"Somebody has written on this replica, or has reset the log of the primary, so it cannot begin to follow any more",
 		Remedy: "Save what you need, and {advice}",
 	})
+	foreignSource = problem.DefineFault[foreignChannel](problem.FaultRow{
+		Code: "mysql-foreign-source", Title: "somebody has made the server replicate from a server outside the cluster",
+		Reason: "somebody has made it replicate from {source}, so it takes the writes of that server, " +
+			"and that source does not follow a failover",
+		Remedy: "End that now, or if it is a migration, before the next move. Run there: {statements}",
+	})
 	maintenanceLogged = problem.DefineFault[maintenanceStatement](problem.FaultRow{
 		Code: "mysql-maintenance-logged", Title: "a statement such as FLUSH or ANALYZE was logged on a replica",
 		Reason: "the last statement that this server has logged itself is {verb} {object}, at {time}. " +
@@ -342,6 +349,10 @@ type (
 	errantSet struct {
 		Primary              netip.Addr
 		Transactions, Advice string
+	}
+	foreignChannel struct {
+		Source     string
+		Statements shell.Trusted
 	}
 	maintenanceStatement struct{ Verb, Object, Time, Tool string }
 

@@ -11,16 +11,38 @@ type replicaStatus map[string]string
 
 // replicaStatus returns the replication state, or nil if the server has no source.
 func (c *session) replicaStatus(ctx context.Context) (replicaStatus, error) {
-	names, all, err := c.query(ctx, "SHOW REPLICA STATUS")
+	all, err := c.replicaRows(ctx, "SHOW REPLICA STATUS")
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
-	r := replicaStatus{}
-	modern := strings.NewReplacer("Slave", "Replica", "Master", "Source")
-	for i, name := range names {
-		r[modern.Replace(name)] = all[0][i]
+	return all[0], nil
+}
+
+// channels returns the state of each replication channel. MariaDB calls them connections.
+func (c *session) channels(ctx context.Context) ([]replicaStatus, error) {
+	return c.replicaRows(ctx, c.either("SHOW ALL REPLICAS STATUS", "SHOW REPLICA STATUS"))
+}
+
+// replicaRows returns the rows of a query for the replication state.
+func (c *session) replicaRows(ctx context.Context, query template) (all []replicaStatus, err error) {
+	names, rows, err := c.query(ctx, query)
+	if err != nil {
+		return nil, err
 	}
-	return r, nil
+	modern := strings.NewReplacer("Slave", "Replica", "Master", "Source", "Connection_name", "Channel_Name")
+	for _, row := range rows {
+		r := replicaStatus{}
+		for i, name := range names {
+			r[modern.Replace(name)] = row[i]
+		}
+		all = append(all, r)
+	}
+	return all, nil
+}
+
+// isStopped reports whether the replica neither connects, receives nor applies.
+func (r replicaStatus) isStopped() bool {
+	return r["Replica_IO_Running"] == "No" && r["Replica_SQL_Running"] == "No"
 }
 
 // isReceiving reports whether the source sends transactions. A source can refuse to do so after it
