@@ -1,9 +1,12 @@
 package proxy
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"strings"
 	"syscall"
@@ -12,6 +15,7 @@ import (
 	"time"
 
 	"murakumo/internal/check"
+	"murakumo/internal/check/expr"
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/testkit/problemtest"
@@ -208,6 +212,28 @@ func TestCheckCannotRun(t *testing.T) {
 		s.pool.SetHealth(s.pool.Backends()[0], err)
 		if got := s.problems()[0].Words("a", "").Remedy; !strings.HasPrefix(got, want) {
 			t.Errorf("%s: the remedy is %q", script, got)
+		}
+	}
+}
+
+// TestCheckMayBeWrong: if a backend rejects the check, the remedy names the check, and no firewall.
+func TestCheckMayBeWrong(t *testing.T) {
+	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }))
+	defer backend.Close()
+	script, err := expr.Parse("http_get '/health', headers=['X-Token: old']")
+	if err != nil {
+		t.Fatal(err)
+	}
+	probe := check.CompileAt(script, netip.MustParseAddrPort(backend.Listener.Addr().String()))
+	expired, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	for ctx, want := range map[context.Context]string{t.Context(): "or correct the check", expired: "or the firewall"} {
+		s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+		s.populate()
+		s.pool.Update(endpoints(1))
+		s.pool.SetHealth(s.pool.Backends()[0], probe(ctx))
+		if got := s.problems()[0].Words("a", ""); !strings.Contains(got.Remedy, want) {
+			t.Errorf("%s: the remedy is %q", got.Reason, got.Remedy)
 		}
 	}
 }

@@ -1,9 +1,13 @@
 package proxy
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"murakumo/internal/check"
@@ -179,6 +183,16 @@ func repairOf(b *Backend, state State) string {
 		return "Repair the check of this listener: a program that it needs cannot run. The backends may work."
 	case state.Refuses:
 		return fmt.Sprintf("Start the backend %v: it refuses connections. If it runs, look for a firewall that rejects them.", b.Addr)
+	case state.Status == "unhealthy" && checkMayBeWrong(state.failure):
+		return fmt.Sprintf("Repair the backend %v, or correct the check of this listener and reload: "+
+			"a wrong path, password or token also fails on a backend that works.", b.Addr)
 	}
 	return fmt.Sprintf("Repair the backend %v, or the firewall on the way to it.", b.Addr)
+}
+
+// checkMayBeWrong reports whether a check has failed for another reason than the network, a timeout or a full backend.
+func checkMayBeWrong(err error) bool {
+	_, isSystemError := errors.AsType[syscall.Errno](err)
+	isTimeout := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+	return err != nil && !isSystemError && !isTimeout && !errors.Is(err, check.ErrUnknown)
 }
