@@ -69,13 +69,13 @@ var (
 		Remedy: "Look at the load of that server, and for packet loss or a rate limit on the way to it. With another server under resolver in the file, clients notice less.",
 	})
 	DomainsFail = Define[FailedQueries](Row{
-		Code: "domains-fail", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
+		Code: "domains-fail", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title:  "DNS queries for many domains fail on {host}, although {upstreams} responds",
 		Reason: "{failed} of the last {forwarded} forwarded queries got an error",
 		Remedy: "Check that this server reaches its own upstreams: it may answer only from its cache. Or a client asks for many broken names.",
 	})
 	UpstreamNoTCP = Define[Upstream](Row{
-		Code: "upstream-no-tcp", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, Lingers: time.Minute,
+		Code: "upstream-no-tcp", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title:  "names with large answers do not resolve on {host}",
 		Reason: "{upstream} responds over UDP, but not over TCP",
 		Remedy: "Allow TCP to that address and port, on that server and on the way to it.",

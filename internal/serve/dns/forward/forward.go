@@ -242,7 +242,7 @@ func (f *Forwarder) enqueue(q *Query, now int64, o *outbox) *wire.ExtendedError 
 		}
 	}
 	if len(fl.order) == 0 {
-		f.recordOutcome(g, &fl.key, 1, q.stale == nil, now, o)
+		f.recordOutcome(fl, 1, fl.outcomeWithoutAnswer(), now, o)
 		f.endFlight(fl)
 		if g.allLoop() {
 			return errLoop
@@ -376,10 +376,7 @@ func (f *Forwarder) fail(fl *flight, reason *wire.ExtendedError, now int64, o *o
 	if fl.control != nil {
 		fl.control.result = controlFailed
 	}
-	if !d.stale {
-		fl.recordStreamFailures(now)
-	}
-	f.recordOutcome(fl.group, &fl.key, len(fl.clients), !d.stale, now, o)
+	f.recordOutcome(fl, len(fl.clients), fl.outcomeWithoutAnswer(), now, o)
 	d.clients = f.endFlight(fl)
 	o.deliveries = append(o.deliveries, d)
 }
@@ -496,7 +493,7 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 	}
 	f.recordResponse(u, sent, now, o)
 	if a.stream {
-		u.streamFailures = streamFailures{}
+		u.streamFailures.end(now)
 	}
 	refused := !o.response.edns && (o.response.rcode == dns.RcodeFormatError || o.response.rcode == dns.RcodeNotImplemented)
 	switch {
@@ -538,12 +535,13 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 		return true
 	}
 	u.answered.n, u.hasAnswered, u.doubts = copy(u.answered.b[:], fl.key.bytes()), true, doubts{}
+	u.streamFailures.recordAnswer(&fl.key, now)
 	if fl.cache != nil {
 		// Before the flight ends: otherwise a client could come in between and the query would be sent again.
 		key := fl.key.forCache()
 		fl.cache.put(&key, fl.group, &o.response, now)
 	}
-	f.recordOutcome(fl.group, &fl.key, len(fl.clients), false, now, o)
+	f.recordOutcome(fl, len(fl.clients), gotAnswer, now, o)
 	spare := o.clients[:0]
 	o.clients = f.endFlight(fl)
 	fl.clients = spare

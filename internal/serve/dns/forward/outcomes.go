@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"hash/crc32"
 	"hash/maphash"
 	"math/bits"
@@ -20,6 +21,7 @@ import (
 // An upstream is unreliable if these queries alternate between success and failure.
 //
 // An upstream that has lost its own way out passes them from its cache. Then most queries fail, in many domains.
+// Failures in a row are also judged alone, so earlier successes do not delay the problem.
 
 const (
 	// outcomeWindow is the age of the oldest outcome or control query that counts.
@@ -42,11 +44,61 @@ type outcomes struct {
 	present, previous tally
 	lastFailure       int64
 	outageFailsUntil  int64 // until then, queries can fail that came during the latest outage
+	lastSuccess       int64
+	failedBits        byte   // of the latest query that has failed
+	streak            streak // the failures since lastSuccess
+	domainsFailSince  int64  // 0: the latest look has not found that problem
+}
+
+// streak counts queries that have failed in a row.
+type streak struct {
+	tally
+	since int64 // when the first one began
+}
+
+func (s *streak) add(t tally, start int64) {
+	if s.failed == 0 || start < s.since {
+		s.since = start
+	}
+	s.tally = s.plus(t)
+}
+
+// isProblem reports whether the failures are more than a burst of broken names.
+func (s *streak) isProblem(now int64) bool {
+	return s.failsInManyDomains() && now-s.since >= int64(attemptTime)
+}
+
+// outcome is what the upstreams did with a query.
+type outcome uint8
+
+const (
+	gotAnswer    outcome = iota // or the clients got a stale response
+	gotError                    // such as SERVFAIL
+	gotNothing                  // no response in time
+	gotTruncated                // and no response over TCP
+)
+
+// outcomeWithoutAnswer returns the outcome of a flight that no upstream has answered usefully.
+func (fl *flight) outcomeWithoutAnswer() outcome {
+	switch {
+	case fl.stale != nil:
+		return gotAnswer
+	case fl.unhelpful != nil || fl.referred:
+		return gotError
+	case slices.ContainsFunc(fl.attempts, attempt.needsTCP):
+		return gotTruncated
+	}
+	return gotNothing
 }
 
 type tally struct {
 	forwarded, failed int
+	unanswered        int    // of the failed queries
 	domains           uint64 // of the failed queries: each has one of the bits
+}
+
+func (t tally) plus(u tally) tally {
+	return tally{t.forwarded + u.forwarded, t.failed + u.failed, t.unanswered + u.unanswered, t.domains | u.domains}
 }
 
 // recent returns the sum of both halves, after it has dropped those that are too old.
@@ -57,7 +109,7 @@ func (c *outcomes) recent(now int64) tally {
 	case half > c.half:
 		c.half, c.previous, c.present = half, tally{}, tally{}
 	}
-	return tally{c.present.forwarded + c.previous.forwarded, c.present.failed + c.previous.failed, c.present.domains | c.previous.domains}
+	return c.present.plus(c.previous)
 }
 
 func (t tally) hasManyFailures() bool {
@@ -81,22 +133,57 @@ func domainBit(name []byte) uint64 {
 	return 1 << (crc32.ChecksumIEEE(name[domain:]) % 64)
 }
 
+// tallyOf returns the tally of a flight that fails.
+func (c *outcomes) tallyOf(fl *flight, clients int, got outcome, now int64) tally {
+	t := tally{forwarded: clients, failed: clients}
+	if got == gotNothing {
+		t.unanswered = clients
+	}
+	if now >= c.outageFailsUntil {
+		t.domains = domainBit(fl.key.name())
+	}
+	return t
+}
+
+// recordFailure counts the clients of a flight that get an error.
+func (g *group) recordFailure(fl *flight, clients int, got outcome, now int64) {
+	c := &g.outcomes
+	if g.hasOutage(now) { // an outage says nothing of domains
+		c.present.domains, c.previous.domains, c.streak = 0, 0, streak{}
+		c.outageFailsUntil = now + int64(totalTime)
+	}
+	t := c.tallyOf(fl, clients, got, now)
+	c.present = c.present.plus(t)
+	if c.streak = c.recentStreak(now); fl.start >= c.lastSuccess {
+		c.streak.add(t, fl.start)
+	}
+	c.lastFailure, c.failedBits = now, fl.key.bits()
+}
+
+// recentStreak returns the streak, unless its latest failure is too old.
+func (c *outcomes) recentStreak(now int64) streak {
+	if now-c.lastFailure >= int64(clientsQuiet) {
+		return streak{}
+	}
+	return c.streak
+}
+
 // recordOutcome counts clients that get a response or an error, and sends the control queries that are due.
-func (f *Forwarder) recordOutcome(g *group, key *queryKey, clients int, failed bool, now int64, o *outbox) {
+func (f *Forwarder) recordOutcome(fl *flight, clients int, got outcome, now int64, o *outbox) {
 	if clients == 0 {
 		return
 	}
+	g := fl.group
 	before := g.outcomes.recent(now)
-	g.outcomes.present.forwarded += clients
-	if failed {
-		g.outcomes.present.failed += clients
-		if !slices.ContainsFunc(g.upstreams, (*upstream).seemsToWork) { // an outage says nothing of domains
-			g.outcomes.present.domains, g.outcomes.previous.domains = 0, 0
-			g.outcomes.outageFailsUntil = now + int64(totalTime)
-		} else if now >= g.outcomes.outageFailsUntil {
-			g.outcomes.present.domains |= domainBit(key.name())
-		}
-		g.outcomes.lastFailure = now
+	switch got {
+	case gotAnswer:
+		g.outcomes.present.forwarded += clients
+		g.outcomes.lastSuccess, g.outcomes.streak = now, streak{}
+	case gotTruncated: // it has its own problem, and says nothing of domains or of packet loss
+		fl.recordStreamFailures(now)
+		return
+	default:
+		g.recordFailure(fl, clients, got, now)
 	}
 	isMixed := before.hasManyFailures() && before.failed < before.forwarded // an upstream that is down gets no more queries
 	if isMixed && !f.closed {
@@ -143,6 +230,7 @@ func (f *Forwarder) sendControl(u *upstream, g *group, now int64, o *outbox) {
 	c.latest = (c.latest + 1) % len(c.ring)
 	c.ring[c.latest] = control{sent: now}
 	if key := u.zoneQuery(); key.n > 0 {
+		key.setQuestion(dns.TypeSOA, g.outcomes.failedBits&bitEDNS) // a firewall may drop only queries with EDNS
 		fl := f.newFlight(&key, maphash.Bytes(f.seed, key.bytes()), g, nil, now, 0)
 		fl.order, fl.control = append(fl.order, u), &c.ring[c.latest]
 		f.advance(fl, now, o)
@@ -189,10 +277,22 @@ func (u *upstream) seemsToWork() bool {
 	return !u.health.down && u.doubts.verdict == "" && !u.doubts.looped
 }
 
-// responding returns the upstreams of which no other problem tells.
-func (g *group) responding() (all []string) {
+// mayWork is also true for an upstream that has just timed out: it may still pass its test.
+func (u *upstream) mayWork(now int64) bool {
+	h := &u.health
+	justTimedOut := h.down && h.failure == nil && h.silence(now) < attemptTime+minPause
+	return u.seemsToWork() || justTimedOut
+}
+
+func (g *group) hasOutage(now int64) bool {
+	return !slices.ContainsFunc(g.upstreams, func(u *upstream) bool { return u.mayWork(now) })
+}
+
+// responding returns the upstreams of which no other problem tells. A problem that lasts does not
+// pause while an upstream is tested.
+func (g *group) responding(problemLasts bool, now int64) (all []string) {
 	for _, u := range g.upstreams {
-		if u.seemsToWork() {
+		if u.seemsToWork() || problemLasts && u.mayWork(now) {
 			all = append(all, u.String())
 		}
 	}
@@ -200,21 +300,70 @@ func (g *group) responding() (all []string) {
 }
 
 // Failing returns a problem for each suffix whose clients get errors although its upstreams respond.
+// It sends the tests that are due.
 func (f *Forwarder) Failing(r *Routes) (all []problem.Problem) {
 	now := f.now()
+	o := f.outboxes.Get().(*outbox)
+	defer f.flush(o)
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	overdue := f.overdue(now)
 	for _, g := range r.all() {
-		all = append(all, g.withoutTCP(now)...)
-		recent := g.outcomes.recent(now)
-		if !recent.hasManyFailures() || now-g.outcomes.lastFailure >= int64(clientsQuiet) {
-			continue
-		}
-		if upstreams := g.unreliable(now); upstreams != nil {
-			all = append(all, problem.QueriesFail.With(problem.FailedQueries{Upstreams: upstreams, Failed: recent.failed, Forwarded: recent.forwarded}))
-		} else if upstreams := g.responding(); upstreams != nil && recent.failsInManyDomains() {
-			all = append(all, problem.DomainsFail.With(problem.FailedQueries{Upstreams: upstreams, Failed: recent.failed, Forwarded: recent.forwarded}))
+		all = append(all, f.withoutTCP(g, overdue[g], now, o)...)
+		all = append(all, f.failedQueries(g, overdue[g], now)...)
+	}
+	return all
+}
+
+// overdue returns the flights whose clients have waited for attemptTime. They count before they fail at totalTime.
+func (f *Forwarder) overdue(now int64) map[*group][]*flight {
+	all := map[*group][]*flight{}
+	for fl := f.oldest; fl != nil && now-fl.start >= int64(attemptTime); fl = fl.newer {
+		if len(fl.clients) > 0 {
+			all[fl.group] = append(all[fl.group], fl)
 		}
 	}
 	return all
+}
+
+// failedQueries returns the problem of a group whose upstreams answer only at times, or for few domains.
+func (f *Forwarder) failedQueries(g *group, overdue []*flight, now int64) []problem.Problem {
+	c := &g.outcomes
+	since := c.domainsFailSince
+	c.domainsFailSince = 0
+	recent, inARow := c.recent(now), c.recentStreak(now)
+	for _, fl := range overdue {
+		if got := fl.outcomeWithoutAnswer(); got != gotTruncated && fl.start >= c.lastSuccess {
+			inARow.add(c.tallyOf(fl, len(fl.clients), got, now), fl.start)
+		}
+	}
+	manyFail := recent.hasManyFailures() && now-c.lastFailure < int64(clientsQuiet)
+	if upstreams := g.unreliable(now); manyFail && upstreams != nil {
+		return []problem.Problem{problem.QueriesFail.With(problem.FailedQueries{Upstreams: upstreams, Failed: recent.failed, Forwarded: recent.forwarded})}
+	}
+	upstreams := g.responding(since != 0, now)
+	switch {
+	case upstreams == nil:
+		return nil
+	case inARow.isProblem(now):
+		recent, c.domainsFailSince = inARow.tally, cmp.Or(since, inARow.since)
+	case manyFail && recent.failsInManyDomains():
+		c.domainsFailSince = cmp.Or(since, now)
+	default:
+		return nil
+	}
+	p := domainsFail(upstreams, recent)
+	p.Since = f.epoch.Add(time.Duration(c.domainsFailSince))
+	return []problem.Problem{p}
+}
+
+// domainsFail returns that problem, with the words for what most of the failed queries got.
+func domainsFail(upstreams []string, t tally) problem.Problem {
+	if 2*t.unanswered <= t.failed {
+		return problem.DomainsFail.With(problem.FailedQueries{Upstreams: upstreams, Failed: t.failed, Forwarded: t.forwarded})
+	}
+	p := problem.DomainsFail.With(problem.FailedQueries{Upstreams: upstreams, Failed: t.unanswered, Forwarded: t.forwarded})
+	p.Reason = "{failed} of the last {forwarded} forwarded queries got no response in time"
+	p.Remedy = "Look for a firewall that drops some queries, such as those with EDNS: ask that server with dig, and with dig +noedns. " + p.Remedy
+	return p
 }

@@ -226,3 +226,110 @@ func TestUpstreamWithOnlyItsCache(t *testing.T) {
 		})
 	}
 }
+
+// dropsEDNS is a firewall that drops the queries with EDNS.
+func dropsEDNS(q *dns.Msg, respond func(*dns.Msg)) error {
+	if q.IsEdns0() != nil {
+		return nil
+	}
+	return responds(dns.RcodeSuccess)(q, respond)
+}
+
+// watch is busy with many domains, and returns all problems of each second.
+func (h *harness) watch(seconds int) (found [][]problem.Problem) {
+	for range seconds {
+		failing := h.busy(1, manyDomains...)
+		synctest.Wait()
+		found = append(found, append(h.Problems(), failing...))
+	}
+	return found
+}
+
+// wantFromThirdSecond expects one problem with a text in each second of a fault, from the third one on.
+func (h *harness) wantFromThirdSecond(seconds int, text string) (first problem.Problem) {
+	h.t.Helper()
+	found := h.watch(seconds)[2:]
+	for i, all := range found {
+		if len(all) != 1 || !strings.Contains(all[0].Words("srv1", "").Text(), text) {
+			h.t.Fatalf("after %d s: got %v, want: %s", i+3, all, text)
+		}
+	}
+	return found[0][0]
+}
+
+// TestControlQueriesHaveEDNS: queries of another form do not hide that no client gets a response.
+func TestControlQueriesHaveEDNS(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, true, responds(dns.RcodeSuccess))
+		h.watch(20)
+		h.change(1, dropsEDNS)
+		h.wantFromThirdSecond(40, "do not resolve on srv1: no response in time from 10.0.0.1:53")
+	})
+}
+
+// TestFailuresInARow: earlier successes do not delay the problem, and its words follow from what the queries got.
+func TestFailuresInARow(t *testing.T) {
+	onlyKnown := func(bad behavior) behavior {
+		return forSuffix(".com.", bad, forSuffix("cached.org.", bad, responds(dns.RcodeSuccess)))
+	}
+	for name, c := range map[string]struct {
+		bad            behavior
+		reason, remedy string
+	}{
+		"errors":  {onlyKnown(responds(dns.RcodeServerFailure)), "queries got an error", "Check that this server"},
+		"silence": {onlyKnown(silent), "queries got no response in time", "its own upstreams"},
+		"no EDNS": {dropsEDNS, "queries got no response in time", "EDNS"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := newHarness(t, true, responds(dns.RcodeSuccess))
+				h.watch(20)
+				q := newQuery("known.org.", false, h.routes) // the tests repeat this query, and pass
+				q.key.setQuestion(dns.TypeA, 0)
+				<-h.forward(q)
+				time.Sleep(50 * time.Millisecond)
+				began := time.Now()
+				h.change(1, c.bad)
+				p := h.wantFromThirdSecond(40, c.reason)
+				if p.Code != problem.DomainsFail.Code || !p.Since.Equal(began) || !strings.Contains(p.Words("srv1", "").Remedy, c.remedy) {
+					t.Errorf("the fault began at %v: %+v", began, p)
+				}
+				h.change(1, responds(dns.RcodeSuccess))
+				h.watch(10)
+				problemtest.Want(t, h.failing)
+			})
+		})
+	}
+}
+
+// TestBurstOfBrokenNames: some failures between two successes are no problem.
+func TestBurstOfBrokenNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, true, forSuffix(".com.", responds(dns.RcodeServerFailure), responds(dns.RcodeSuccess)))
+		if found := slices.Concat(h.busy(10, "example.org."), h.busy(1, manyDomains[:8]...), h.busy(10, "example.org.")); found != nil {
+			t.Error(found)
+		}
+	})
+}
+
+// TestEverythingTruncated: the lack of TCP is the only problem. It ends when the answers fit into UDP again.
+func TestEverythingTruncated(t *testing.T) {
+	for name, overTCP := range map[string]behavior{"dropped": silent, "refused": refuses} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := newHarness(t, true, responds(dns.RcodeSuccess))
+				h.overTCP = overTCP
+				h.watch(5)
+				began := time.Now()
+				h.change(1, truncates)
+				if p := h.wantFromThirdSecond(30, "but not over TCP"); !p.Since.Equal(began) {
+					t.Errorf("since %v, want %v", p.Since, began)
+				}
+				h.change(1, responds(dns.RcodeSuccess))
+				if found := slices.Concat(h.watch(10)[3:]...); len(found) > 0 {
+					t.Errorf("after the repair: %v", found)
+				}
+			})
+		})
+	}
+}
