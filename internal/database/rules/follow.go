@@ -251,6 +251,7 @@ func (s *step) joined(err error) {
 	if s.Recovery.LogGoneFaults.Any() { // the log is there after all, such as on another primary
 		s.Recovery = RecoveryState{}
 	}
+	s.Recovery.Begun = nil
 	s.Server.Source = s.AsReplica.Topology.Primary
 	s.Server.SourceTimeline = s.AsReplica.Topology.Timeline
 	s.Server.Streaming = false

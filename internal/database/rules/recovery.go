@@ -125,6 +125,7 @@ func (s *step) repairData(from database.Source) {
 	case s.Recovery.NeedsCopy:
 		s.claimTurn(from)
 	default:
+		s.noteRecovery("begins to repair its data: " + s.repairReason())
 		s.Recovery.OldData = s.oldData(from)
 		s.Recovery.ComparedWith = from.Timeline
 		s.Server.RepairIncomplete = true
@@ -136,6 +137,9 @@ func (s *step) repairData(from database.Source) {
 }
 
 func (s *step) startCopy(from database.Source) {
+	if why := s.copyReason(); why != "" {
+		s.noteRecovery("begins to copy the data of the primary: " + why)
+	}
 	from.Replaces = s.oldData(from)
 	s.Server.Empty = true
 	s.assumeLoading()

@@ -301,6 +301,9 @@ type RecoveryState struct {
 	CopyFaults problem.Faults
 	// WasLockedOut reports that the last copy or repair failed because the primary had no free connection.
 	WasLockedOut bool
+	// Begun describes the copies and repairs that have begun, with their reasons. It has each text once,
+	// so that retries do not fill the journal. It is only for operators.
+	Begun []string
 }
 
 // check returns the invariant that a state breaks, or nil. The model calls it after each step.

@@ -18,6 +18,7 @@ type dbPublisher struct {
 	lagRank   uint8
 	// replacesOld reports that a copy is under way because the primary has deleted log.
 	replacesOld bool
+	recoveries  int // how many of rules.RecoveryState.Begun the journal has
 }
 
 func (p *dbPublisher) publish(s rules.State) {
@@ -38,6 +39,7 @@ func (p *dbPublisher) publish(s rules.State) {
 		p.replacesOld = s.Recovery.ReplacesOldState
 		p.noteCopy(s)
 	}
+	p.noteRecoveries(s.Recovery.Begun)
 	if s.Server.Filtered != p.filtered {
 		p.filtered = s.Server.Filtered
 		p.Records.SetPartial(p.name, p.filtered)
@@ -61,4 +63,12 @@ func (p *dbPublisher) noteCopy(s rules.State) {
 		why := cause.LogGone.By(s.AsReplica.Topology.Primary)
 		p.Journal.Add(journal.Entry{Event: journal.Copying, Alias: p.name, Why: why.String(), Cause: why})
 	}
+}
+
+// noteRecoveries writes the other copies and repairs to the journal as they begin.
+func (p *dbPublisher) noteRecoveries(begun []string) {
+	for _, what := range begun[min(p.recoveries, len(begun)):] {
+		p.Journal.Add(journal.Entry{Event: journal.Copying, Alias: p.name, Why: what})
+	}
+	p.recoveries = len(begun)
 }

@@ -146,6 +146,14 @@ func (d *Database) RestoreBackup(h *Host) {
 	d.servers.Start(h.number())
 }
 
+// DeleteData ends the server of a host, and empties its data directory.
+func (d *Database) DeleteData(h *Host) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.servers.Kill(h.number())
+	d.servers.Servers[h.number()].Disk = modelserver.Disk{Empty: true, Source: modelserver.Nobody}
+}
+
 // PromoteByHand lets a server begin its next timeline, as an operator would. Its commits wait.
 func (d *Database) PromoteByHand(h *Host) error {
 	d.mu.Lock()

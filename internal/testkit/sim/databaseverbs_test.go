@@ -79,6 +79,7 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 		s.Database.KillServer(a.hosts[0])
 	}},
 	{"the server of HOST is started", func(s *databaseStory, a arguments) { s.Database.StartServer(a.hosts[0]) }},
+	{"the data of HOST are deleted", func(s *databaseStory, a arguments) { s.Database.DeleteData(a.hosts[0]) }},
 	{"a backup is restored on HOST", func(s *databaseStory, a arguments) { s.Database.RestoreBackup(a.hosts[0]) }},
 	{"the server of HOST is promoted by hand", func(s *databaseStory, a arguments) {
 		if err := s.Database.PromoteByHand(a.hosts[0]); err != nil {

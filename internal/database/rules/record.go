@@ -1,0 +1,43 @@
+package rules
+
+import "slices"
+
+// This file keeps what operators read later in the journal. No rule depends on it.
+
+// noteRecovery records that a copy or a repair begins, unless it only repeats an attempt.
+func (s *step) noteRecovery(what string) {
+	if !slices.Contains(s.Recovery.Begun, what) {
+		s.Recovery.Begun = append(slices.Clip(s.Recovery.Begun), what)
+	}
+}
+
+// copyReason returns why the copy begins that startCopy is about to start. It returns "" if the primary
+// has deleted log: the journal gets that reason from ReplacesOldState.
+func (s *step) copyReason() string {
+	switch {
+	case s.Recovery.RebuildIsExplicit:
+		return "an operator has ordered it"
+	case s.Recovery.RebuildOrdered:
+		return "an operator has replaced the data of the database"
+	case s.Recovery.ReplacesOldState:
+		return ""
+	case s.Recovery.NeedsCopy:
+		return "its own data cannot follow the primary, and no repair helps"
+	case len(s.Recovery.Begun) > 0:
+		return "the attempt before was not completed"
+	case s.Data.Watermark.SystemID == s.Data.SystemID:
+		return "this host had the data, and no longer has a complete copy"
+	}
+	return "this host has no complete copy"
+}
+
+// repairReason returns why the repair begins that repairData is about to start.
+func (s *step) repairReason() string {
+	switch {
+	case s.Server.RepairIncomplete:
+		return "the repair before was not completed"
+	case s.Recovery.ReusedGTIDs != notReused:
+		return "the primary was behind this host, and may give its GTIDs to other transactions"
+	}
+	return "the primary does not continue their history"
+}
