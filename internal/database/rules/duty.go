@@ -41,6 +41,8 @@ type Transition struct {
 type Outage struct {
 	Since time.Time
 	Why   string
+	// WorkedAt is when the primary last proved to work. It is zero if a takeover has failed instead.
+	WorkedAt time.Time
 }
 
 func (o Outage) isActive() bool { return !o.Since.IsZero() }
@@ -109,7 +111,7 @@ func (s *step) recordOutcome(outcome Outcome) {
 	case waiting.ID != 0:
 		s.Duty.TakeoverFailed = waiting.Activates
 	case outcome.Err != nil:
-		s.Duty.Outage = Outage{Since: s.now, Why: outcome.Err.Error()}
+		s.Duty.Outage = Outage{Since: s.now, Why: outcome.Err.Error(), WorkedAt: s.Process.LastGoodPrimary.At}
 	}
 }
 

@@ -21,6 +21,7 @@ var errCopyDeadlock = errors.New(
 func (s *step) becomePrimary(group database.SyncGroup) {
 	s.Phase = Primary
 	s.AsPrimary = PrimaryState{SyncGroup: group, SyncGroupSince: s.now, Disk: DiskState{ProbedAt: s.now}}
+	s.sightPrimary()
 	s.AsReplica = ReplicaState{Version: s.AsReplica.Version}
 	s.Takeover = TakeoverState{}
 	s.Orders.ReplaceUntil = time.Time{}
@@ -49,7 +50,7 @@ func (s *step) lead() {
 		return
 	}
 	s.probeDisk()
-	fault := primaryFault(s.Server)
+	fault := s.primaryFault()
 	switch {
 	case s.Server.CopyDeadlock && s.now.Sub(s.Polls.DeadlockSince) >= deadlockTimeout:
 		// Only the end of the server releases the waiting commits without confirming them.
@@ -74,7 +75,7 @@ func (s *step) lead() {
 func (s *step) leadInPause() {
 	s.AsPrimary.Disk.WantsReplacement = false
 	s.Wait.Why = ""
-	fault := primaryFault(s.Server)
+	fault := s.primaryFault()
 	switch {
 	case s.wantsToStop():
 		s.stepDown(Outcome{})
@@ -88,12 +89,15 @@ func (s *step) leadInPause() {
 	}
 }
 
-// primaryFault returns why a server is no primary, or nil if it is one.
-func primaryFault(server database.Status) error {
+// primaryFault returns why the server is no primary, or nil if it is one.
+func (s *step) primaryFault() error {
+	server := s.Server
 	switch {
 	case !server.Up: // if Unready is set, the server may be running and refuse the daemon
 		return cmp.Or(server.Unready.Err(), errors.New("the server has ended"))
-	case !server.Writable: // it has restarted as a replica, or somebody has made it read-only
+	case !server.Writable && s.isAnotherRun():
+		return errors.New("the server has ended, and was restarted")
+	case !server.Writable: // somebody has made it read-only, or it has restarted and has no RunID
 		return errors.New("the server no longer accepts writes")
 	}
 	return nil

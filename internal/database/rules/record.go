@@ -1,6 +1,9 @@
 package rules
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // This file keeps what operators read later in the journal. No rule depends on it.
 
@@ -40,4 +43,24 @@ func (s *step) repairReason() string {
 		return "the primary was behind this host, and may give its GTIDs to other transactions"
 	}
 	return "the primary does not continue their history"
+}
+
+// sightPrimary records that the server accepts writes as the primary now.
+func (s *step) sightPrimary() {
+	s.Process.LastGoodPrimary = Sighting{At: s.now, RunID: s.Server.RunID}
+}
+
+// isAnotherRun reports whether the server is known to have restarted since it last accepted writes.
+func (s *step) isAnotherRun() bool {
+	before, now := s.Process.LastGoodPrimary.RunID, s.Server.RunID
+	return before != "" && now != "" && before != now
+}
+
+// PrimaryWorkedAt returns when the server last proved to work, if it is the primary or has just failed
+// as the primary. Otherwise it returns zero. Health can be good for longer: it is as old as the last poll.
+func (s State) PrimaryWorkedAt() time.Time {
+	if s.Phase == Primary {
+		return s.Process.LastGoodPrimary.At
+	}
+	return s.Duty.Outage.WorkedAt
 }

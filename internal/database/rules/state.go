@@ -88,6 +88,8 @@ type ProcessState struct {
 	// PrimaryEndedAt is when a poll last showed that the server had ended as the primary, without an
 	// order of the daemon. It is only for operators.
 	PrimaryEndedAt time.Time
+	// LastGoodPrimary is the latest sign that the server accepted writes as the primary. The next takeover clears it.
+	LastGoodPrimary Sighting
 
 	// The remaining fields track calls that run beside the task, and can end in any phase.
 
@@ -251,6 +253,12 @@ type PrimaryState struct {
 	Floor           FloorState
 	Lockout         LockoutState
 	Shutdown        ShutdownState
+}
+
+// Sighting is when a poll or a promotion has shown a server, and the RunID that it had. It is only for operators.
+type Sighting struct {
+	At    time.Time
+	RunID string
 }
 
 // silence is since when a replica has not streamed.

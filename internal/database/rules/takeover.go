@@ -84,6 +84,7 @@ func (s *step) beginTakeover() {
 	s.Phase = TakingOver
 	s.Takeover = TakeoverState{StartedAt: s.now, RequestedAt: s.now.Add(-retryInterval)}
 	s.AsPrimary = PrimaryState{}
+	s.Process.LastGoodPrimary = Sighting{}
 	s.Wait.Why = ""
 	s.dropTask()
 	switch {

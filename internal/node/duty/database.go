@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"murakumo/internal/config"
@@ -34,6 +35,8 @@ type Database struct {
 	sideCheck   *sideChecker
 	stopOrder   *stopOrder
 	endings     *endingWatcher
+	// workedAt is [rules.State.PrimaryWorkedAt] of the state that the latest health check has judged.
+	workedAt atomic.Pointer[time.Time]
 }
 
 // dbBase is what all parts of a database use. It does not change after newDatabase.

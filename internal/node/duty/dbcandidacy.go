@@ -64,7 +64,9 @@ func (d *Duties) WithDatabases() func(config.HealthCheck) check.Probe {
 		}
 		return func(ctx context.Context) error {
 			if db := d.Database(h.Name); db != nil {
-				return asCheckResult(db.awaitFirstPoll(ctx).Health())
+				s := db.awaitFirstPoll(ctx)
+				db.workedAt.Store(new(s.PrimaryWorkedAt()))
+				return asCheckResult(s.Health())
 			}
 			for _, db := range d.databases() {
 				if db.cfg.Read == h.Name {
@@ -75,6 +77,17 @@ func (d *Duties) WithDatabases() func(config.HealthCheck) check.Probe {
 			return errors.New("the database is being removed")
 		}
 	}
+}
+
+// Worked returns when a service whose check fails was last known to work. checked is the time of the last good
+// check. The check of a database only reads the last poll, so a primary can have failed before that time.
+func (d *Duties) Worked(alias string, checked time.Time) time.Time {
+	if db := d.Database(alias); db != nil {
+		if polled := db.workedAt.Load(); polled != nil && !polled.IsZero() && polled.Before(checked) {
+			return *polled
+		}
+	}
+	return checked
 }
 
 // awaitFirstPoll returns the state once polls have shown if the server can be used. Until then, the

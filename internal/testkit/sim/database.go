@@ -135,6 +135,14 @@ func (d *Database) StartServer(h *Host) {
 	d.servers.Start(h.number())
 }
 
+// RestartServer ends the server of a host and starts it again, before a daemon can look at it.
+func (d *Database) RestartServer(h *Host) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.servers.Kill(h.number())
+	d.servers.Start(h.number())
+}
+
 // RestoreBackup starts the server of a host with the first transactions of its log only.
 func (d *Database) RestoreBackup(h *Host) {
 	d.mu.Lock()
