@@ -57,7 +57,10 @@ func (s *step) sendPosition(request uint64, report database.PositionReport) {
 
 // haltReplication stops replication (rule 1, halt before reporting), also across restarts of the server
 // (rule 2, stay halted).
-func (s *step) haltReplication() { s.emit(HaltReplication{TaskID: s.startTask(HaltingReplication)}) }
+func (s *step) haltReplication() {
+	s.noteUndonePromotion()
+	s.emit(HaltReplication{TaskID: s.startTask(HaltingReplication)})
+}
 
 // halted handles the result of a task that leaves the server halted.
 func (s *step) halted(ev TaskDone) {

@@ -17,9 +17,7 @@ func (s *step) polled(status database.Status) {
 	s.Polls.Failures, s.Polls.Error = 0, ""
 	s.Polls.Hangs = 0
 	s.Polls.PolledAt = s.now
-	if s.Phase == Primary && status.Up && status.Writable {
-		s.sightPrimary()
-	}
+	s.trackRole()
 	s.trackTrail()
 	s.advanceWatermark()
 }

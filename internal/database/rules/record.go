@@ -64,3 +64,22 @@ func (s State) PrimaryWorkedAt() time.Time {
 	}
 	return s.Duty.Outage.WorkedAt
 }
+
+// trackRole records what a poll has shown of the role of the server.
+func (s *step) trackRole() {
+	switch {
+	case !s.Server.Up:
+	case s.Phase == Primary && s.Server.Writable:
+		s.sightPrimary()
+	case s.Lease.Token == 0 && !s.Server.Writable:
+		s.Process.WasReplica = true
+	}
+}
+
+// noteUndonePromotion counts a halt that ends the writes of a server which the daemon had left as a replica.
+func (s *step) noteUndonePromotion() {
+	if s.Server.Writable && s.Process.WasReplica {
+		s.Process.WasReplica = false
+		s.Process.UndonePromotions++
+	}
+}

@@ -90,6 +90,10 @@ type ProcessState struct {
 	PrimaryEndedAt time.Time
 	// LastGoodPrimary is the latest sign that the server accepted writes as the primary. The next takeover clears it.
 	LastGoodPrimary Sighting
+	// WasReplica reports that a poll has shown the server as a replica, and that this host has neither begun a takeover
+	// nor undone a promotion since. UndonePromotions counts the latter. Both are only for operators.
+	WasReplica       bool
+	UndonePromotions uint64
 
 	// The remaining fields track calls that run beside the task, and can end in any phase.
 

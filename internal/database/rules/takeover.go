@@ -85,6 +85,7 @@ func (s *step) beginTakeover() {
 	s.Takeover = TakeoverState{StartedAt: s.now, RequestedAt: s.now.Add(-retryInterval)}
 	s.AsPrimary = PrimaryState{}
 	s.Process.LastGoodPrimary = Sighting{}
+	s.Process.WasReplica = false
 	s.Wait.Why = ""
 	s.dropTask()
 	switch {

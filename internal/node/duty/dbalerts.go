@@ -28,6 +28,13 @@ func (a dbAlerts) orphanedCommits(why string) {
 	a.send(why)
 }
 
+// undonePromotion records that a replica accepted writes. It does not notify: discarded does, if clients have written there.
+func (a dbAlerts) undonePromotion() {
+	a.Log.Warn("database: a replica accepts writes, and is made a replica again; find out what has promoted it", "alias", a.name)
+	const why = "its replica accepted writes, although the daemon had not promoted it. The daemon makes it a replica again"
+	a.Journal.Add(journal.Entry{Event: journal.Attention, Alias: a.name, Why: why})
+}
+
 // send writes to the journal, and notifies.
 func (a dbAlerts) send(why string) {
 	a.Journal.Add(journal.Entry{Event: journal.Attention, Alias: a.name, Why: why})

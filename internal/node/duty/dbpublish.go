@@ -17,8 +17,9 @@ type dbPublisher struct {
 	hasLease  bool
 	lagRank   uint8
 	// replacesOld reports that a copy is under way because the primary has deleted log.
-	replacesOld bool
-	recoveries  int // how many of rules.RecoveryState.Begun the journal has
+	replacesOld      bool
+	recoveries       int // how many of rules.RecoveryState.Begun the journal has
+	undonePromotions uint64
 }
 
 func (p *dbPublisher) publish(s rules.State) {
@@ -40,6 +41,10 @@ func (p *dbPublisher) publish(s rules.State) {
 		p.noteCopy(s)
 	}
 	p.noteRecoveries(s.Recovery.Begun)
+	if s.Process.UndonePromotions != p.undonePromotions {
+		p.undonePromotions = s.Process.UndonePromotions
+		dbAlerts{p.dbBase}.undonePromotion()
+	}
 	if s.Server.Filtered != p.filtered {
 		p.filtered = s.Server.Filtered
 		p.Records.SetPartial(p.name, p.filtered)

@@ -170,6 +170,13 @@ func (d *Database) PromoteByHand(h *Host) error {
 	return d.servers.Promote(h.number(), next, database.SyncGroup{Acks: 1})
 }
 
+// MakeWritable lets a replica accept writes on its present timeline.
+func (d *Database) MakeWritable(h *Host) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.servers.Servers[h.number()].Primary = true
+}
+
 // DeleteLog makes the server of a host delete the log that it has now.
 func (d *Database) DeleteLog(h *Host) {
 	d.mu.Lock()

@@ -74,7 +74,7 @@ func (c *client) collect(host int, s *modelserver.Server) {
 // have it: that server was replaced, and only does not know it yet.
 func (c *client) judge(servers *modelserver.Cluster) {
 	for host, s := range servers.Servers {
-		if !s.IsWritable() {
+		if !s.IsWritable() || s.Source != modelserver.Nobody { // a promotion ends the source, unlike MakeWritable
 			continue
 		}
 		c.confirmed = slices.DeleteFunc(c.confirmed, func(w commit) bool {

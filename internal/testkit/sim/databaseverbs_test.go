@@ -86,6 +86,7 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 			s.t.Fatalf("%s: %v", s.place, err)
 		}
 	}},
+	{"the server of HOST is made writable", func(s *databaseStory, a arguments) { s.Database.MakeWritable(a.hosts[0]) }},
 	{"the disk of HOST has no room for a copy", serverFault(func(f *sim.ServerFaults) { f.LacksRoom = true })},
 	{"the log of HOST hangs", serverFault(func(f *sim.ServerFaults) { f.LogHangs = true })},
 	{"the server of HOST hangs", func(s *databaseStory, a arguments) { s.Database.Hang(a.hosts[0]) }},
