@@ -131,6 +131,8 @@ type Closed struct {
 	Primary bool       `json:"primary,omitempty"`
 	// Faults are those behind Error, if the driver knows them.
 	Faults problem.Faults `json:"faults,omitempty"`
+	// TimedOut reports that the server has not responded, so it may only be busy. Only the host that has tried knows it.
+	TimedOut bool `json:"-"`
 }
 
 // Slot is a replication slot.

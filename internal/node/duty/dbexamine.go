@@ -160,7 +160,7 @@ func (e *examiner) findClosed(ctx context.Context) (all []dbreport.Closed) {
 	asking.Wait()
 	for i, err := range results {
 		if err != nil {
-			all = append(all, dbreport.Closed{Host: hosts[i].Host, Error: err.Error(), Faults: problem.FaultsIn(err)})
+			all = append(all, closedBy(hosts[i].Host, err))
 		}
 	}
 	return all
@@ -175,9 +175,16 @@ func (e *examiner) findSevered(ctx context.Context) *dbreport.Closed {
 		return nil
 	}
 	if err := e.canFollow(ctx, primary); err != nil {
-		return &dbreport.Closed{Host: primary, Error: err.Error(), Faults: problem.FaultsIn(err), Primary: true}
+		closed := closedBy(primary, err)
+		closed.Primary = true
+		return &closed
 	}
 	return nil
+}
+
+// closedBy describes a host that this host cannot follow because of an error.
+func closedBy(host netip.Addr, err error) dbreport.Closed {
+	return dbreport.Closed{Host: host, Error: err.Error(), Faults: problem.FaultsIn(err), TimedOut: errors.Is(err, errNoResponse)}
 }
 
 // CanFollow returns why this host could not follow another host if that became the primary. It

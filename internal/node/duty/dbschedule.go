@@ -50,7 +50,7 @@ func (e *examiner) warnings() (codes []problem.Code) {
 			codes = append(codes, p.Code)
 		}
 	}
-	refuses := func(c dbreport.Closed) bool { return c.Error != errNoResponse.Error() }
+	refuses := func(c dbreport.Closed) bool { return !c.TimedOut }
 	if slices.ContainsFunc(found.Closed, refuses) || e.comparer.objection() != "" {
 		codes = append(codes, problem.Unready.Code)
 	}
