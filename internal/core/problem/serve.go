@@ -74,6 +74,10 @@ var (
 		Reason: "{failed} of the last {forwarded} forwarded queries got an error",
 		Remedy: "Check that this server reaches its own upstreams: it may answer only from its cache. Or a client asks for many broken names.",
 	})
+	DomainsTimeOut = DomainsFail.If("most of them time out", Row{
+		Reason: "{failed} of the last {forwarded} forwarded queries got no response in time",
+		Remedy: "Look for a firewall that drops some queries, such as those with EDNS: ask that server with dig, and with dig +noedns. " + DomainsFail.Remedy,
+	})
 	UpstreamNoTCP = Define[Upstream](Row{
 		Code: "upstream-no-tcp", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title:  "names with large answers do not resolve on {host}",

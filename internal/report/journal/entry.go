@@ -47,7 +47,7 @@ const (
 	Inactive  Event = "inactive"  // this node has released the duty
 	HookEnded Event = "hook"      // the hook for Status has ended
 	Attention Event = "attention" // an operator should act; Why has the reason
-	Copying   Event = "copying"   // this node replaces its data by those of the primary; Why names an old copy
+	Copying   Event = "copying"   // this node repairs its data, or replaces them by those of the primary; Why has the reason, or an old copy
 
 	Chosen    Event = "chosen"     // follow passes
 	NotChosen Event = "not-chosen" // it no longer does; Error has what it found

@@ -175,6 +175,7 @@ func (d *Database) MakeWritable(h *Host) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.servers.Servers[h.number()].Primary = true
+	d.client.unpromoted = map[int]bool{h.number(): true}
 }
 
 // DeleteLog makes the server of a host delete the log that it has now.

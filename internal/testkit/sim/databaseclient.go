@@ -23,6 +23,8 @@ type client struct {
 	waiting   []commit // for their confirmations
 	confirmed []commit // the oldest first
 	lost      []string // one line for each confirmed commit that a primary lacked
+	// unpromoted are the replicas that a story has made writable. They are no primaries until that has ended.
+	unpromoted map[int]bool
 }
 
 // commit is a transaction of the client.
@@ -74,7 +76,10 @@ func (c *client) collect(host int, s *modelserver.Server) {
 // have it: that server was replaced, and only does not know it yet.
 func (c *client) judge(servers *modelserver.Cluster) {
 	for host, s := range servers.Servers {
-		if !s.IsWritable() || s.Source != modelserver.Nobody { // a promotion ends the source, unlike MakeWritable
+		if !s.IsWritable() {
+			delete(c.unpromoted, host)
+		}
+		if !s.IsWritable() || c.unpromoted[host] {
 			continue
 		}
 		c.confirmed = slices.DeleteFunc(c.confirmed, func(w commit) bool {

@@ -362,8 +362,5 @@ func domainsFail(upstreams []string, t tally) problem.Problem {
 	if 2*t.unanswered <= t.failed {
 		return problem.DomainsFail.With(problem.FailedQueries{Upstreams: upstreams, Failed: t.failed, Forwarded: t.forwarded})
 	}
-	p := problem.DomainsFail.With(problem.FailedQueries{Upstreams: upstreams, Failed: t.unanswered, Forwarded: t.forwarded})
-	p.Reason = "{failed} of the last {forwarded} forwarded queries got no response in time"
-	p.Remedy = "Look for a firewall that drops some queries, such as those with EDNS: ask that server with dig, and with dig +noedns. " + p.Remedy
-	return p
+	return problem.DomainsTimeOut.With(problem.FailedQueries{Upstreams: upstreams, Failed: t.unanswered, Forwarded: t.forwarded})
 }
