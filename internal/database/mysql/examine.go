@@ -162,7 +162,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	x.AddUnsafe(unsafe...)
 	if err == nil {
 		var foreign problem.Faults
-		foreign, err = foreignSources(short, c, writable)
+		foreign, err = foreignSources(short, c, writable && ex.connector.identity.isAdopted())
 		x.Mistake = slices.Concat(x.Mistake, foreign) // a migration can last, and must hide no other fault
 	}
 	if err == nil {
@@ -202,13 +202,14 @@ func (ex *examiner) errantTransactions(ctx context.Context, c *session) problem.
 }
 
 // foreignSources returns a fault for each running channel that the daemon has not set up. The daemon
-// uses only the default channel of a replica. It leaves the other channels running, because an
-// operator may be migrating data.
-func foreignSources(ctx context.Context, c *session, writable bool) (all problem.Faults, err error) {
+// uses only the default channel of a replica, and before adopt that is the operator's. It leaves the
+// other channels running, because an operator may be migrating data.
+func foreignSources(ctx context.Context, c *session, isPrimary bool) (all problem.Faults, err error) {
 	channels, err := c.channels(ctx)
 	for _, r := range channels {
 		name := r["Channel_Name"]
-		isOurs := name == "" && !writable
+		_, timeline, _ := parseAccount(r["Source_User"]) // somebody can make a replica writable
+		isOurs := name == "" && (!isPrimary || timeline != 0)
 		if isOurs || r.isStopped() {
 			continue
 		}

@@ -35,6 +35,14 @@ func TestForeignSource(t *testing.T) {
 	}
 	expect(one, false)
 	expect(two, false)
+	ofReplica, err := two.Server.(testServer).connector.connect(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ofReplica.close()
+	if found, err := foreignSources(t.Context(), ofReplica, true); err != nil || found.Any() {
+		t.Errorf("the daemon's own channel on a replica that accepts writes: %v, %v", found, err)
+	}
 
 	for _, x := range []struct {
 		host    *servertest.Host

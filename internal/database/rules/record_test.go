@@ -21,3 +21,18 @@ func TestRetriesAreRecordedOnce(t *testing.T) {
 		t.Errorf("recorded %q, want the first copy and one retry", got)
 	}
 }
+
+// The daemon's own promotion is not one that somebody else has made.
+func TestOwnPromotionIsNotUndone(t *testing.T) {
+	for takesOver, want := range map[bool]uint64{false: 1, true: 0} {
+		s := step{}
+		s.Process.WasReplica = true
+		if takesOver {
+			s.beginTakeover()
+		}
+		s.Server.Writable = true
+		if s.haltReplication(); s.Process.UndonePromotions != want {
+			t.Errorf("after a takeover: %v, undone promotions: %d", takesOver, s.Process.UndonePromotions)
+		}
+	}
+}

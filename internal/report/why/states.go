@@ -184,20 +184,28 @@ func (s *story) harms(state availability.State) (all []*record) {
 	return all
 }
 
-// degradations returns the times in which the alias was degraded. Each ends when an outage begins.
+// degradations returns the times in which the alias was degraded. An outage is no part of them.
 func (s *story) degradations() (all []*record) {
 	outages := selected(s.outages(), func(o *outage) bool { return !o.unsure })
 	for _, r := range s.harms(availability.Degraded) {
 		r.told = true
-		part := *r
-		for _, o := range outages {
-			if o.widened(lookDelay).has(r.to) {
-				part.to = earliest(part.to, o.from)
+		add := func(when span) {
+			if part := *r; when == r.span || when.length(s.now) >= noticeable {
+				part.span = when
+				all = append(all, &part)
 			}
 		}
-		if part.to.Equal(r.to) || part.length(s.now) >= noticeable {
-			all = append(all, &part)
+		rest := r.span
+		for _, o := range outages {
+			switch {
+			case o.widened(lookDelay).has(r.to):
+				rest.to = earliest(rest.to, o.from)
+			case r.event.Entry.Idle != nil && o.touches(rest): // its host has not seen that outage
+				add(span{rest.from, o.from})
+				rest.from = o.to
+			}
 		}
+		add(rest)
 	}
 	return all
 }

@@ -404,7 +404,7 @@ func TestRecoveringHostNeedsNoRepair(t *testing.T) {
 		wantInWhy(t, c.Hosts[0], "Repair the service on server-02")
 		c.Hosts[1].Mend()
 		time.Sleep(10 * time.Second)
-		wantInWhy(t, c.Hosts[0], "has to pass 20 times in a row")
+		wantInWhy(t, c.Hosts[0], "has to pass as often in a row")
 		time.Sleep(15 * time.Second)
 		return c.Hosts[0]
 	})

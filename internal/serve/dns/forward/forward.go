@@ -328,6 +328,10 @@ func (f *Forwarder) advance(fl *flight, now int64, o *outbox) {
 			if a.malformed {
 				err = errOnlyMalformed
 			}
+			if a.needsTCP() { // it is not down: it has responded over UDP
+				f.logFailure(fl, a.to, err, o)
+				return
+			}
 			f.timedOut(fl, a.to, a.sent, err, now, o)
 		})
 		if over {
@@ -460,7 +464,7 @@ func (f *Forwarder) attemptFailed(u *upstream, ref attemptRef, sent int64, err e
 	}
 	a := &fl.attempts[ref.index]
 	a.done = true
-	if !a.stream || u.udp == nil {
+	if !a.needsTCP() {
 		u.health.failure = err
 		f.recordFailure(fl, u, sent, err, now, o)
 	} else {

@@ -53,19 +53,19 @@ type outcomes struct {
 // streak counts queries that have failed in a row.
 type streak struct {
 	tally
-	since int64 // when the first one began
+	since, until int64 // when the first one began, and when the latest one failed
 }
 
-func (s *streak) add(t tally, start int64) {
+func (s *streak) add(t tally, start, now int64) {
 	if s.failed == 0 || start < s.since {
 		s.since = start
 	}
-	s.tally = s.plus(t)
+	s.tally, s.until = s.plus(t), now
 }
 
 // isProblem reports whether the failures are more than a burst of broken names.
-func (s *streak) isProblem(now int64) bool {
-	return s.failsInManyDomains() && now-s.since >= int64(attemptTime)
+func (s *streak) isProblem() bool {
+	return s.failsInManyDomains() && s.until-s.since >= int64(attemptTime)
 }
 
 // outcome is what the upstreams did with a query.
@@ -155,7 +155,7 @@ func (g *group) recordFailure(fl *flight, clients int, got outcome, now int64) {
 	t := c.tallyOf(fl, clients, got, now)
 	c.present = c.present.plus(t)
 	if c.streak = c.recentStreak(now); fl.start >= c.lastSuccess {
-		c.streak.add(t, fl.start)
+		c.streak.add(t, fl.start, now)
 	}
 	c.lastFailure, c.failedBits = now, fl.key.bits()
 }
@@ -288,6 +288,10 @@ func (g *group) hasOutage(now int64) bool {
 	return !slices.ContainsFunc(g.upstreams, func(u *upstream) bool { return u.mayWork(now) })
 }
 
+func (g *group) hasRespondedSince(at int64) bool {
+	return slices.ContainsFunc(g.upstreams, func(u *upstream) bool { return u.health.lastResponse > at })
+}
+
 // responding returns the upstreams of which no other problem tells. A problem that lasts does not
 // pause while an upstream is tested.
 func (g *group) responding(problemLasts bool, now int64) (all []string) {
@@ -334,7 +338,7 @@ func (f *Forwarder) failedQueries(g *group, overdue []*flight, now int64) []prob
 	recent, inARow := c.recent(now), c.recentStreak(now)
 	for _, fl := range overdue {
 		if got := fl.outcomeWithoutAnswer(); got != gotTruncated && fl.start >= c.lastSuccess {
-			inARow.add(c.tallyOf(fl, len(fl.clients), got, now), fl.start)
+			inARow.add(c.tallyOf(fl, len(fl.clients), got, now), fl.start, now)
 		}
 	}
 	manyFail := recent.hasManyFailures() && now-c.lastFailure < int64(clientsQuiet)
@@ -345,7 +349,7 @@ func (f *Forwarder) failedQueries(g *group, overdue []*flight, now int64) []prob
 	switch {
 	case upstreams == nil:
 		return nil
-	case inARow.isProblem(now):
+	case inARow.isProblem() && g.hasRespondedSince(inARow.since): // otherwise the upstreams are about to count as down
 		recent, c.domainsFailSince = inARow.tally, cmp.Or(since, inARow.since)
 	case manyFail && recent.failsInManyDomains():
 		c.domainsFailSince = cmp.Or(since, now)

@@ -309,6 +309,25 @@ func TestBurstOfBrokenNames(t *testing.T) {
 		if found := slices.Concat(h.busy(10, "example.org."), h.busy(1, manyDomains[:8]...), h.busy(10, "example.org.")); found != nil {
 			t.Error(found)
 		}
+		h.busy(1, manyDomains[:8]...)
+		time.Sleep(3 * time.Second)
+		if found := h.failing(); found != nil {
+			t.Errorf("after a burst and a quiet time: %v", found)
+		}
+	})
+}
+
+// TestNoTCPOnQuietHost: the tests of TCP do not make the upstream count as down.
+func TestNoTCPOnQuietHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, true, truncates)
+		h.overTCP = silent
+		h.watch(1)
+		for range 200 {
+			time.Sleep(100 * time.Millisecond)
+			h.failing()
+		}
+		h.logged.Want(t, 0, "upstream responds again")
 	})
 }
 
