@@ -57,6 +57,9 @@ var (
 	})
 )
 
+// OfClientChecks are the problems that only say that client checks fail.
+var OfClientChecks = []Code{Unreached.Code, PartlyUnreached.Code, StillUnreached.Code}
+
 // AnswersWithError is why a client check fails although the network works.
 var AnswersWithError = DefineFault[None](FaultRow{
 	Code: "answers-with-error", Title: "a server answers a client check, but not as expected",

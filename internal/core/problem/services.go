@@ -39,7 +39,7 @@ var (
 	NameIgnored = Define[OfAlias](Row{
 		Code: "name-ignored", Kind: KindIgnored, Severity: Info, Spread: Shared, Alert: "MurakumoNameOfOthers",
 		Title:  "the name {alias} belongs to other hosts, so its records on {host} are ignored",
-		Remedy: "Remove it from alias or static in the file there. If an operator added it at run time, run there: mrkmctl delete {alias}",
+		Remedy: "If that host is meant to serve it, describe it there as on the others. Otherwise remove it from alias or static in the file there. If an operator added it at run time, run there: mrkmctl delete {alias}",
 	})
 	NameTaken = Define[OfNamesake](Row{
 		Code: "name-taken", Kind: KindIgnored, Severity: Critical, Clients: AllClients, Spread: Shared, Explains: []Code{NameIgnored.Code},
@@ -243,9 +243,9 @@ const prolongs = "it prolongs an outage"
 
 // The faults that one command ends.
 var (
-	DrainProlongs  = Drained.If(prolongs, Row{Remedy: "To end the outage, run on {host}: mrkmctl undrain{argument}"})
-	FreezeProlongs = Frozen.If(prolongs, Row{Remedy: "To end the outage, run on any host: mrkmctl unfreeze{argument}"})
-	PauseProlongs  = Paused.If(prolongs, Row{Remedy: "To end the outage, if nobody works on the servers: mrkmctl resume {alias}"})
+	DrainProlongs  = Drained.If(prolongs, Row{Remedy: "This can end the outage. Run on {host}: mrkmctl undrain{argument}"})
+	FreezeProlongs = Frozen.If(prolongs, Row{Remedy: "This can end the outage. Run on any host: mrkmctl unfreeze{argument}"})
+	PauseProlongs  = Paused.If(prolongs, Row{Remedy: "This can end the outage, if nobody works on the servers: mrkmctl resume {alias}"})
 	HoldProlongs   = HeldBack.If(prolongs, Row{Remedy: "If the service works on another host by now, this ends the outage: mrkmctl move {alias}"})
 )
 

@@ -25,7 +25,8 @@ var (
 	})
 	UnitDown = Define[Unit](Row{
 		Code: "unit-down", Kind: KindService, Severity: Critical, Clients: AllClients, NoticedLate: true, EndsLate: true,
-		Title: "the unit {unit} of {alias} does not run on {host}", Reason: "{detail}",
+		Explains: OfClientChecks,
+		Title:    "the unit {unit} of {alias} does not run on {host}", Reason: "{detail}",
 		Remedy: "It is started again. If it keeps failing and a standby is ready, the service moves. " + seeUnit,
 	})
 	UnitDisplaced = UnitDown.If("the file no longer has the unit", Row{

@@ -67,11 +67,12 @@ func isDrainOfActive(f *fault, s Service) bool {
 
 // awaitsFailover reports whether another host would end an outage if it could. None would while the
 // active host passes its check, unless a cloud does not deliver its address. And none has to while
-// a takeover is under way.
+// a takeover is under way, unless one has failed before it.
 func (x *search) awaitsFailover(s Service) bool {
 	isTakingOver := func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Starting && !c.Failed }
 	if !slices.ContainsFunc(s.Candidates, roster.Candidate.Serves) {
-		return !slices.ContainsFunc(s.Candidates, isTakingOver)
+		hasFailed := func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Failed }
+		return !slices.ContainsFunc(s.Candidates, isTakingOver) || slices.ContainsFunc(s.Candidates, hasFailed)
 	}
 	return slices.ContainsFunc(x.found, func(f *fault) bool { return f.Code == problem.Undelivered.Code && f.Alias == s.Name })
 }
@@ -127,7 +128,7 @@ func compareCauseFirst(a, b Finding) int {
 
 // isSymptom reports whether a finding only says that client checks fail.
 func (f Finding) isSymptom() bool {
-	return slices.Contains([]problem.Code{problem.Unreached.Code, problem.PartlyUnreached.Code, problem.StillUnreached.Code}, f.Code)
+	return slices.Contains(problem.OfClientChecks, f.Code)
 }
 
 func compareTrueFirst(a, b bool) int {

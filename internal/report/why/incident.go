@@ -192,6 +192,9 @@ func (s *story) referToPresent(in *Incident) {
 // addTroubles adds the problems that made an outage worse.
 func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 	for _, p := range troubles {
+		if p.Alias == s.alias && p.touches(o.span) && slices.Contains(problem.OfClientChecks, p.Code) {
+			p.told = true // it is what testers saw of this outage
+		}
 		if !s.hinders(p, in) {
 			continue
 		}

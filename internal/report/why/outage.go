@@ -153,6 +153,7 @@ func (s *story) bringUpToDate(o *outage) {
 	switch removal := s.removedFromLast(); {
 	case removal != nil && o.reasons[0].Code != AliasRemoved:
 		o.to = removal.Time
+		o.reasons = selected(o.reasons, func(r Reason) bool { return r.Code != AliasRemoved }) // that has ended it
 	case s.isGone(), hasHost && !isHarmed && o.next == nil: // a journal that is missing has the rest
 		o.to = o.from
 	case isUnknown && len(s.runs) == 1: // the only host with a journal is isolated

@@ -319,6 +319,8 @@ func (s *story) reasonOf(r *record) Reason {
 		why.Code, why.Detail = Unserved, before.event.Entry.Why
 	} else if e := last(during(s.events, span{r.from, r.from}.widened(lookInterval)), isUnplugged); e != nil {
 		why.Code, why.Detail = Unserved, e.Entry.Why
+	} else if e := s.failedCheckOn(why.Node, earliest(r.to, s.now)); e != nil { // one that has never passed changes no health
+		why.Code, why.Detail = CheckFailed, e.Entry.Error
 	}
 	return why
 }

@@ -80,7 +80,7 @@ func (s Subject) news(a doctor.Assessment) *doctor.Verdict {
 func toDo(findings []doctor.Finding) []string {
 	all := []string{}
 	for _, f := range findings {
-		all = append(all, terminal.Printable(f.Text+". "+f.Remedy))
+		all = append(all, terminal.Printable(withoutStop(f.Text)+". "+f.Remedy))
 	}
 	return all
 }

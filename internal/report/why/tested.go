@@ -89,12 +89,15 @@ func withoutFailedChecks(lapses []*lapse, when span) (rest []*lapse) {
 }
 
 // wasOnlyFeared reports whether a host has recorded a harm by the tests at an earlier host or daemon,
-// and the first test of its own has succeeded.
+// or by those during an outage that has just ended, and the first test after that has succeeded.
 func (s *story) wasOnlyFeared(r *record) bool {
-	if !r.hasCause(problem.StillUnreached.Code) {
+	own := s.recordsOn(r.event.Node)
+	endsAtIt := func(before *record) bool { return before.state == availability.Down && before.to.Equal(r.from) }
+	isEcho := r.hasCause(problem.PartlyUnreached.Code) && r.length(s.now) < firstTest && slices.ContainsFunc(own, endsAtIt)
+	if !isEcho && !r.hasCause(problem.StillUnreached.Code) {
 		return false
 	}
-	return slices.ContainsFunc(s.recordsOn(r.event.Node), func(next *record) bool {
+	return slices.ContainsFunc(own, func(next *record) bool {
 		return next.state == availability.Up && next.from.Equal(r.to)
 	})
 }

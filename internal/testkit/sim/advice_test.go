@@ -3,9 +3,11 @@ package sim_test
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
 	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/sim"
 )
@@ -49,6 +51,56 @@ func TestAddedUnitHasNotEnded(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		wantWords(t, whyText(t, h), "DOWN", "a reload has added it", "!It is started again")
 		time.Sleep(20 * time.Second)
+		return h
+	})
+}
+
+// TestNameThatNeverWorked: its check is the cause of the outage, and its removal the end.
+func TestNameThatNeverWorked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 1)
+		defer c.Stop()
+		h := c.Hosts[0]
+		whole := *h.File()
+		publish := func(is bool) {
+			h.Edit(func(cfg *config.Config) {
+				if withAliases(cfg, false, false); is {
+					cfg.Aliases, cfg.HealthChecks = append(cfg.Aliases, whole.Aliases[0]), whole.HealthChecks
+				}
+			})
+		}
+		h.Break()
+		publish(false)
+		h.Start()
+		began := time.Now()
+		for _, is := range []bool{true, false} {
+			time.Sleep(30 * time.Second)
+			publish(is)
+			rereads["reload"](t, h)
+		}
+		time.Sleep(10 * time.Second)
+		wantWords(t, historyOn(t, h, sim.Service, began).Text(), "Cause: the health check on server-01 failed: the service does not answer", "!.\n         an operator removed")
+	})
+}
+
+// TestOneOutageOfAUnit: what its only tester has seen is no incident of its own, and neither is the wait for the next test.
+func TestOneOutageOfAUnit(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		h := c.Hosts[0]
+		for _, with := range c.Hosts[:2] {
+			with.SetClientCheck(goodCheck)
+			rereads["reload"](t, with)
+		}
+		time.Sleep(time.Minute)
+		began := time.Now()
+		blockAt(c, h, sim.Refused)
+		h.EditUnit("server", func(u *sim.Unit) { kill(u); u.StartTakes = 20 * time.Second })
+		time.Sleep(10 * time.Second)
+		c.Within(time.Minute, "the outage ends", func() string { return unless(stateOn(t, h) != availability.Down, "it lasts") })
+		time.Sleep(500 * time.Millisecond)
+		blockAt(c, nil, sim.Refused)
+		time.Sleep(20 * time.Second)
+		wantWords(t, historyOn(t, h, sim.Service, began).Short(), "1 outage", "!degraded", "!without an outage")
 		return h
 	})
 }
