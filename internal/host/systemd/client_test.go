@@ -29,7 +29,7 @@ var unitFiles = map[string]string{
 	"pre.service":          sleeps + "ExecStartPre=/bin/sh -c 'exit 3'",
 	"post.service":         sleeps + "ExecStartPost=/bin/false",
 	"exits.service":        oneshot + "ExecStart=/bin/sh -c 'exit 7'\nExecStop=/bin/false",
-	"talks.service":        oneshot + "ExecStart=/bin/sh -c 'echo no disk; exit 1'",
+	"talks.service":        oneshot + "ExecStart=/bin/sh -c 'echo starting; echo no disk; exit 1'",
 	"late.service":         "Type=notify\nTimeoutStartSec=200ms\n" + sleeps,
 	"loops.service":        "Type=notify\nTimeoutStartSec=200ms\nRestart=always\nRestartSec=0\n" + sleeps + "[Unit]\nStartLimitIntervalSec=0",
 	"needs.service":        sleeps + "[Unit]\nRequires=pre.service\nAfter=pre.service",
@@ -114,7 +114,7 @@ func TestRealSystemd(t *testing.T) {
 	})
 	t.Run("the last line of the log", func(t *testing.T) {
 		gives(t, needs.Poll(func() error { // a busy journal is not waited for
-			if err := c.Start(t.Context(), "talks"); fmt.Sprint(err) != "ExecStart exited with status 1; its last log line: no disk" {
+			if err := c.Start(t.Context(), "talks"); fmt.Sprint(err) != "ExecStart exited with status 1; its last line in the journal: no disk" {
 				return fmt.Errorf("the start: %v", err)
 			}
 			return nil

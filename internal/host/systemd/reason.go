@@ -128,19 +128,22 @@ func ending(code, status string) string {
 const journalTimeout = 500 * time.Millisecond
 
 // withLastLine adds to a reason the last line that the processes of a unit have logged since a time.
+// A busy journal can lack the very last ones, so the sentence names the journal.
 func withLastLine(ctx context.Context, reason, unit string, since time.Time) string {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	found := make(chan string, 1)
 	go func() { // a program that waits for a disk does not end when it is killed
-		out, _ := exec.CommandContext(ctx, "journalctl", "--quiet", "--lines=1", "--output=cat",
+		// Without --reverse, systemd 252 prints the first entry since that time.
+		out, _ := exec.CommandContext(ctx, "journalctl", "--quiet", "--reverse", "--lines=1", "--output=cat",
 			fmt.Sprintf("--since=@%d.%06d", since.Unix(), since.Nanosecond()/1000), "_SYSTEMD_UNIT="+unit).Output()
-		found <- printable(string(out))
+		entry := strings.TrimSpace(string(out)) // it can have several lines
+		found <- printable(entry[strings.LastIndexByte(entry, '\n')+1:])
 	}()
 	select {
 	case line := <-found:
 		if line != "" {
-			return reason + "; its last log line: " + line
+			return reason + "; its last line in the journal: " + line
 		}
 	case <-ctx.Done():
 	}
