@@ -202,6 +202,9 @@ var (
 		Title: "the backend {backend} of the listener {listener} on {host} gets no clients", Reason: "{detail}",
 		Remedy: "Other backends serve them. Repair this one, or remove it from the listener or its service." + seeProxies,
 	})
+	BackendRecovers = BackendOut.If("its check has just passed again", Row{
+		Remedy: "Wait for its next check: if that passes, the backend is healthy again. If it fails, repair the backend." + seeProxies,
+	})
 	BackendUnresolved = Define[Backend](Row{
 		Code: "backend-unresolved", Kind: KindListener, Severity: Info, Spread: Shared, After: 15 * time.Second,
 		Title: "the backend {backend} of the listener {listener} does not resolve on {host}", Reason: "{detail}",

@@ -136,7 +136,9 @@ func (s *service) check(ctx context.Context, b *Backend, cfg *config.Proxy) {
 		case healthy && s.pool.SetHealth(b, nil):
 			s.log.Info("proxy backend is healthy again", s.backendAttr(b))
 			s.ejected.Set() // it may be due for a probe now
-		case !healthy && err != nil && s.pool.SetHealth(b, why):
+		case !healthy && err == nil:
+			s.pool.SetRecovering(b)
+		case !healthy && s.pool.SetHealth(b, why):
 			s.log.Warn("proxy backend is unhealthy and gets no connections", s.backendAttr(b), "error", err, "problem", problem.BackendOut.Code)
 		}
 		select {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -104,6 +105,50 @@ func TestFullBackends(t *testing.T) {
 		}
 		if warned := log.Lines("cannot tell"); len(warned) != 3 || !strings.Contains(warned[0], "too many clients") {
 			t.Errorf("want a warning each time that a backend in use became full: %q", warned)
+		}
+	})
+}
+
+// TestRecoveringBackend: after one of the two checks that bring a backend back, its last failure is no longer the reason.
+func TestRecoveringBackend(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var passes atomic.Bool // the first backend
+		backends := endpoints(1, 1)
+		cfg := config.Proxy{Name: "web", MaxConns: 1, Check: new(expr.Script), CheckInterval: time.Second, CheckTimeout: time.Second}
+		s := newService(cfg, Options{Log: new(logtest.Log).Logger(), Probe: func(_ *expr.Script, at netip.AddrPort) func(context.Context) error {
+			return func(context.Context) error {
+				if at == backends[0].Addr && passes.Load() {
+					return nil
+				}
+				return syscall.ECONNREFUSED
+			}
+		}}, nil)
+		s.populate()
+		s.pool.Update(backends)
+		s.checkBackends(t.Context(), &cfg)
+		time.Sleep(3 * time.Second / 2)
+		first, second := backends[0].Addr.String(), backends[1].Addr.String()
+		for i, pass := range []bool{false, true, false, true} {
+			passes.Store(pass)
+			time.Sleep(time.Second)
+			reason, remedy := first+": connection refused; ", "Start the backend "+second
+			if pass {
+				reason, remedy = first+": it has passed its check again", "Wait for the next check of the backend "+first
+			}
+			got := s.problems()[0].Words("srv1", "")
+			if !strings.HasPrefix(got.Reason, reason) || !strings.HasPrefix(got.Remedy, remedy) || !strings.Contains(got.Remedy, "Start the backend "+second) {
+				t.Errorf("check %d: %+v", i, got)
+			}
+			if own := s.problems()[1].Words("srv1", ""); strings.HasPrefix(own.Remedy, "Wait for its next check") != pass {
+				t.Errorf("check %d: %+v", i, own)
+			}
+			if !s.pool.MustLeave(s.pool.Backends()[0], &config.Proxy{Cut: true}) {
+				t.Errorf("check %d: the backend keeps its clients", i)
+			}
+		}
+		time.Sleep(time.Second)
+		if state := s.pool.State(s.pool.Backends()[0]); state.Status != "up" || state.Why != "" {
+			t.Errorf("after two checks: %+v", state)
 		}
 	})
 }

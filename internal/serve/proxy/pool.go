@@ -101,6 +101,8 @@ const (
 
 var errUntried = errors.New("this address is new, and has not answered yet")
 
+var errRecovering = errors.New("it has passed its check again, and waits for the next check")
+
 // SetAlgorithm changes how the pool chooses.
 func (p *Pool) SetAlgorithm(a config.ProxyAlgorithm) {
 	p.mu.Lock()
@@ -328,6 +330,14 @@ func (p *Pool) SetHealth(b *Backend, why error) (changed bool) {
 		b.why = b.failure
 	}
 	return changed
+}
+
+// SetRecovering records that an unhealthy backend has passed a check, but not yet enough of them.
+// That changes only the reason: its last failure is out of date.
+func (p *Pool) SetRecovering(b *Backend) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	b.why = errRecovering
 }
 
 // SetFull records why b's check cannot tell whether it works, or nil if it can. It reports whether b

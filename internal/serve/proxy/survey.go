@@ -66,6 +66,7 @@ const (
 	withoutWeight absenceCause = iota // it is out on purpose, and may be stopped
 	failsChecks                       // or connections
 	doesNotResolve
+	recovers // it has passed one check
 )
 
 // addBackend adds a backend that has an address. lookup is why its name no longer resolves, or "".
@@ -81,6 +82,13 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 		if v.working = append(v.working, state); state.Backup && !state.Eligible {
 			v.waiting = append(v.waiting, b.Addr.String()+": it is a backup, and waits until the checks of the others fail")
 		}
+	case state.failure == errRecovering:
+		v.addFault(problem.BackendRecovers,
+			problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: state.Why, Since: state.FailingSince},
+			absence{
+				cause: recovers, isBackup: state.Backup,
+				repair: fmt.Sprintf("Wait for the next check of the backend %v: if it passes, the backend is healthy again. If it fails, repair the backend.", b.Addr),
+			})
 	default:
 		why, repair := state.Why, repairOf(b, state)
 		if state.Status == "failing" && !state.Checked {
@@ -150,6 +158,10 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 			first = a
 		}
 	}
+	repair := first.repair
+	if i := slices.IndexFunc(absent, func(a absence) bool { return a.cause == recovers }); i >= 0 && first.cause != recovers {
+		repair = absent[i].repair + " " + repair
+	}
 	if row.Code == problem.NoBackend.Code {
 		reasons = append(reasons, v.waiting...)
 	}
@@ -157,7 +169,7 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 		reasons = append(reasons[:maxReasons], fmt.Sprintf("and %d more", more))
 	}
 	p := row.With(problem.Backends{
-		Listener: v.cfg.Name, Address: v.cfg.Listen.Addr(), To: to, Detail: strings.Join(reasons, "; "), Repair: first.repair, Since: since,
+		Listener: v.cfg.Name, Address: v.cfg.Listen.Addr(), To: to, Detail: strings.Join(reasons, "; "), Repair: repair, Since: since,
 	}).AfterConnect(first.failure)
 	p.NoticedLate = len(v.absent) == 0 // the hosts of the service have failed some checks before they left
 	return p
