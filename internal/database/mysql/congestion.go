@@ -22,7 +22,8 @@ const isClient = `id <> connection_id() AND command NOT LIKE 'Binlog Dump%'
 // waitsForTable is the state of a client that waits for a lock on a table, or on all tables.
 const waitsForTable = `(state LIKE 'Waiting for % lock' OR state = 'Waiting for table flush')`
 
-// mayWaitForRow is a slow statement in a state in which it reads or changes rows.
+// mayWaitForRow is a slow statement in a state in which it reads or changes rows. Shorter waits do
+// not count: healthy clients that take turns with SELECT FOR UPDATE always wait, and may write nothing.
 const mayWaitForRow = `time >= 1 AND lower(state) IN ('update', 'updating', 'searching rows for update', 'statistics',
  'sending data', 'executing', 'creating sort index')`
 
@@ -214,7 +215,26 @@ func (cl *clients) findHolder(ctx context.Context) (dbreport.Holder, error) {
 		}
 		failures = errors.Join(failures, err)
 	}
-	return dbreport.Holder{}, failures
+	holder, err := preparedHolder(ctx, c)
+	if holder.Faults.Any() {
+		return holder, nil
+	}
+	return dbreport.Holder{}, errors.Join(failures, err)
+}
+
+// preparedHolder returns a holder if clients wait for a transaction without a connection, and the
+// server has prepared XA transactions. After a crash, a transaction that is rolled back has no
+// connection either. The names of XA transactions come from clients, and stay on the server.
+func preparedHolder(ctx context.Context, c *session) (dbreport.Holder, error) {
+	waits, err := c.value(ctx, `SELECT count(*) FROM (`+c.either(rowHoldersOfMariaDB, rowHoldersOfMySQL)+`) l WHERE has = 0`)
+	if err != nil || number(waits) == 0 {
+		return dbreport.Holder{}, err
+	}
+	_, prepared, err := c.query(ctx, "XA RECOVER")
+	if err != nil || len(prepared) == 0 {
+		return dbreport.Holder{}, err
+	}
+	return dbreport.Holder{Faults: preparedHoldsLock.With(problem.None{})}, nil
 }
 
 // mainHolder returns the holder that most clients wait for, and that waits for nothing itself.

@@ -370,6 +370,13 @@ var holdsLock = problem.DefineFault[heldLock](problem.FaultRow{
 	Remedy: "If its transaction may be rolled back, run on that server as an administrator: KILL {connection}",
 })
 
+var preparedHoldsLock = problem.DefineFault[problem.None](problem.FaultRow{
+	Code: "mysql-prepared-lock", Title: "clients of MariaDB or MySQL wait for a transaction without a connection, such as a prepared XA transaction",
+	Reason: "a transaction without a connection holds a lock on rows, and XA RECOVER lists at least one prepared XA transaction",
+	Remedy: "Run XA RECOVER on that server as an administrator. Let the transaction manager end what it lists, or use XA COMMIT or XA ROLLBACK as the manager has decided. " +
+		"A prepared transaction keeps its locks after a restart or a failover.",
+})
+
 // heldLock is a client with the table or rows that it has locked.
 type heldLock struct {
 	Connection           uint64

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"strings"
 	"testing"
 
 	"murakumo/internal/testkit/needs"
@@ -70,6 +71,33 @@ func TestLocked(t *testing.T) {
 		if err := <-writing; err != nil {
 			t.Error(err)
 		}
+	}
+
+	// A prepared XA transaction keeps its locks when its connection ends.
+	holder, waiter := s.connectApp(t), s.connectApp(t)
+	if err := holder.exec(t.Context(), "XA START 'tm1'", write, "XA END 'tm1'", "XA PREPARE 'tm1'"); err != nil {
+		t.Fatal(err)
+	}
+	holder.close()
+	if found, err := s.FindHolder(t.Context()); err != nil || found.Faults.Any() {
+		t.Errorf("nobody waits for the XA transaction: %+v, %v", found, err)
+	}
+	writing := make(chan error, 1)
+	go func() { writing <- waiter.exec(t.Context(), write) }()
+	if err := needs.Poll(func() error {
+		// InnoDB renews its list of transactions only after 0.1 s without a reader. The poll leaves it alone at first.
+		if st, err := s.Poll(t.Context()); st.Clients.Waiting != 1 {
+			return fmt.Errorf("the poll counts %+v, %v", st.Clients, err)
+		}
+		if found, err := s.FindHolder(t.Context()); !strings.Contains(found.Faults.String(), "XA RECOVER lists") {
+			return fmt.Errorf("got %+v, %v; want the XA transaction", found, err)
+		}
+		return nil
+	}); err != nil {
+		t.Error(err)
+	}
+	if err := errors.Join(admin.exec(t.Context(), "XA ROLLBACK 'tm1'"), <-writing); err != nil {
+		t.Error(err)
 	}
 }
 
