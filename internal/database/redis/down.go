@@ -94,7 +94,7 @@ func explainDown(s settings, state downState) problem.Faults {
 	if _, err := os.Lstat(file); err != nil {
 		file = s.aof.singleFile()
 	}
-	return aofDamaged.With(damagedFile{File: shownPath(file, "FILE")})
+	return aofDamaged.With(namedFile{File: shownPath(file, "FILE")})
 }
 
 // aofRefusals are in the last line that Redis logs when it refuses a damaged append-only file.

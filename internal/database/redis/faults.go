@@ -42,7 +42,12 @@ var (
 		Reason: "Redis has started, and reads its data",
 		Remedy: "Wait for it. If it starts again and again, {log} has the reason.",
 	})
-	aofDamaged = problem.DefineFault[damagedFile](problem.FaultRow{
+	portTaken = problem.DefineFault[namedFile](problem.FaultRow{
+		Code: "redis-port-taken", Title: "another Redis has the port of the server",
+		Reason: "another Redis has the port of the server: it was not started with {file}, and lacks the data",
+		Remedy: "End that process, which ss -ltnp shows, and start the server with systemctl.",
+	})
+	aofDamaged = problem.DefineFault[namedFile](problem.FaultRow{
 		Code: "redis-aof-damaged", Title: "Redis refuses its append-only file",
 		Reason: "Redis does not start, because its append-only file is damaged",
 		Remedy: "Keep a copy of its files. To give up all writes after the damage, " +
@@ -126,7 +131,7 @@ type (
 	}
 	serverProcess struct{ PID int }
 	serverLog     struct{ Log string }
-	damagedFile   struct{ File string }
+	namedFile     struct{ File string }
 	fileWriter    struct{ File, User, Writer string }
 	hostError     struct {
 		Primary netip.Addr

@@ -17,6 +17,7 @@ import (
 type serverState struct {
 	program.Answer
 	pid          int      // as the server reports it
+	configFile   string   // as the server reports it; "": it was started without one
 	storedOffset uint64   // the value of offsetKey
 	bind         []string // of the running server
 	persistence  persistence
@@ -104,6 +105,7 @@ func parsePoll(replies []reply) (serverState, error) {
 	}
 	state.BestEffort = bestEffort(state.persistence, replies[replyFsync].text)
 	state.pid, _ = strconv.Atoi(firstField(replies[replyServer].text, "process_id"))
+	state.configFile = firstField(replies[replyServer].text, "config_file")
 	offset, err := state.parseReplication(replies)
 	if err != nil {
 		return serverState{}, err

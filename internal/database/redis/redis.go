@@ -26,12 +26,13 @@ const (
 // responseTimeout is how long a server may take to respond before it counts as hung.
 const responseTimeout = 2 * time.Second
 
-// controller controls the server on this host. Only pending, writes, unit and down change.
+// controller controls the server on this host. Only pending, writes, port, unit and down change.
 type controller struct {
 	config  configFile
 	server  localServer
 	pending pendingWork
 	writes  writeStamp
+	port    portWatch
 	unit    *serverUnit
 	down    *downServer
 
@@ -59,6 +60,7 @@ func newController(o database.ServerOptions) *controller {
 	return &controller{
 		config:      config,
 		server:      server,
+		port:        portWatch{configPath: o.ConfigFile},
 		unit:        &serverUnit{config: config, server: server, alias: o.Alias, log: o.Log},
 		down:        &downServer{config: config, alias: o.Alias, log: o.Log},
 		vips:        o.VIPs,

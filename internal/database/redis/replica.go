@@ -12,6 +12,9 @@ import (
 
 // Halt is part of [program.Controller].
 func (c *controller) Halt(ctx context.Context) (program.Answer, error) {
+	if err := c.port.err(); err != nil {
+		return program.Answer{}, err
+	}
 	s, err := c.config.ensureReplicaOf(ctx)
 	if err != nil {
 		return program.Answer{}, err
@@ -44,6 +47,9 @@ func (c *controller) haltedPosition(ctx context.Context, s settings) (program.An
 
 // Follow is part of [program.Controller].
 func (c *controller) Follow(ctx context.Context, primary netip.Addr) error {
+	if err := c.port.err(); err != nil {
+		return err
+	}
 	s, err := c.config.read(ctx)
 	if err != nil {
 		return err

@@ -25,6 +25,11 @@ func (c *controller) Status(ctx context.Context) (program.Answer, error) {
 	if err == nil {
 		state, err = c.pollAndProbe(ctx, s)
 	}
+	c.port.record(state)
+	if err := c.port.err(); err != nil {
+		c.pending.due.Store(nil)
+		return program.Answer{Facts: program.Facts{Unready: problem.FaultsIn(err)}}, program.Down{Err: err}
+	}
 	switch {
 	case err == nil:
 		c.down.faults.Store(nil)
