@@ -24,6 +24,7 @@ type accessRules struct {
 	data    *dataDir
 	process *serverProcess
 	unit    *systemdUnit
+	local   *localConnector
 
 	mu          sync.Mutex                  // held throughout claim
 	claimed     atomic.Bool                 // this daemon has begun to manage the server, and never stops
@@ -106,8 +107,12 @@ type writeFunc func(file, old, text string, mode os.FileMode) error
 // writeRules writes the lines for the daemon and the other data hosts, if they are not there yet.
 func (ar *accessRules) writeRules(ctx context.Context, write writeFunc) (changed bool, err error) {
 	rules := fmt.Sprintf("local all %s peer map=%s\n", localRole, role)
+	databases := []string{"replication", usualDatabase} // pg_rewind needs a database
+	if ar.local.usesStandIn() {
+		databases = append(databases, templateDatabase)
+	}
 	for _, h := range ar.opts.OtherHosts() {
-		for _, database := range []string{"replication", "postgres"} { // pg_rewind needs the database postgres
+		for _, database := range databases {
 			rules += fmt.Sprintf("host %s %s %v/%d scram-sha-256\n", database, role, h, h.BitLen())
 		}
 	}

@@ -21,13 +21,17 @@ type localConnector struct {
 	// prefersLocalRole reports that the daemon logs in as localRole first, because the server has
 	// refused the owner of the data directory.
 	prefersLocalRole atomic.Bool
+	// standIn is the database of new sessions while the server lacks usualDatabase, or nil.
+	standIn atomic.Pointer[string]
+	// spare is the database that could stand in, as of the last poll. It is nil or "" if none is known.
+	spare atomic.Pointer[string]
 }
 
 // connect connects through the Unix socket, where peer authentication identifies the owner of the
 // data directory. It logs in as the superuser with the owner's name, which every new server has, or
 // as localRole.
 func (lc *localConnector) connect(ctx context.Context) (*session, error) {
-	return lc.connectTo(ctx, "postgres", forControl)
+	return lc.connectFor(ctx, forControl)
 }
 
 // withSession calls do with a new session, and closes it. That also releases the settings lock.
@@ -63,7 +67,7 @@ func (lc *localConnector) connectTo(ctx context.Context, database string, use pu
 		slices.Reverse(names)
 	}
 	c, err := lc.login(ctx, p, names[0], database, use)
-	if err == nil || isRecovering(err) || ctx.Err() != nil {
+	if err == nil || isRecovering(err) || lacksDatabase(err) || ctx.Err() != nil {
 		return c, err
 	}
 	c, err2 := lc.login(ctx, p, names[1], database, use)
@@ -71,8 +75,8 @@ func (lc *localConnector) connectTo(ctx context.Context, database string, use pu
 		lc.prefersLocalRole.Store(!own) // the server logs each attempt that it refuses
 		return c, nil
 	}
-	if own {
-		err = err2 // report the error of the role that operators know
+	if own || lacksDatabase(err2) {
+		err = err2 // report the error of the role that operators know, or of the role that is admitted
 	}
 	return nil, err
 }

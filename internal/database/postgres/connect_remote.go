@@ -79,15 +79,23 @@ func (rc *remoteConnector) dial(ctx context.Context, to database.Source) (*sessi
 	return rc.dialAs(ctx, to, password, forSQL)
 }
 
+// dialAs connects with a password. If the server lacks usualDatabase, its daemon admits the other
+// hosts to templateDatabase.
 func (rc *remoteConnector) dialAs(
 	ctx context.Context, to database.Source, password string, use purpose,
 ) (*session, error) {
-	cfg, err := pgconn.ParseConfig(rc.conninfo(to, "repair") + " dbname=postgres sslmode=prefer")
+	cfg, err := pgconn.ParseConfig(rc.conninfo(to, "repair") + " sslmode=prefer")
 	if err != nil {
 		return nil, err
 	}
 	cfg.Password = password
-	return open(ctx, cfg, use)
+	cfg.Database = usualDatabase
+	c, err := open(ctx, cfg, use)
+	if lacksDatabase(err) {
+		cfg.Database = templateDatabase
+		return open(ctx, cfg, use)
+	}
+	return c, err
 }
 
 // clientCommand returns a PostgreSQL program that logs in to another server as the replication

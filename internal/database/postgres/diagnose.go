@@ -25,6 +25,8 @@ func isFull(err error) bool {
 // row fits.
 func localLoginFault(err error) problem.Faults {
 	switch {
+	case lacksDatabase(err):
+		return noDatabase.With(problem.None{})
 	case isRefused(err):
 		const how = "admit that role in pg_hba.conf with the method peer, and reload PostgreSQL"
 		return fault.LoginRefused.With(fault.Login{Error: err.Error(), How: how})

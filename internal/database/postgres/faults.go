@@ -94,6 +94,16 @@ var (
 	})
 )
 
+// restoreUsualDatabase names template0, because a session of a daemon in template1 would block the copy.
+const restoreUsualDatabase = "In psql on the primary, run: CREATE DATABASE postgres TEMPLATE template0; " +
+	"or if it exists: ALTER DATABASE postgres ALLOW_CONNECTIONS true;"
+
+var noDatabase = problem.DefineFault[problem.None](problem.FaultRow{
+	Code: "postgres-no-database", Title: "the daemon finds no database to connect to",
+	Reason: "the databases postgres and template1 are missing, or allow no connections",
+	Remedy: restoreUsualDatabase,
+})
+
 // Why a replica receives nothing.
 var (
 	primaryFull = problem.DefineFault[serverMessage](problem.FaultRow{

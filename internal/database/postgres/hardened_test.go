@@ -78,7 +78,7 @@ func TestHardened(t *testing.T) {
 		t.Fatalf("%+v, %v", st, err)
 	}
 	source := database.Source{Host: self, PositionReport: st.PositionReport()}
-	if err := s.repairer.awaitCheckpoint(t.Context(), source); err != nil {
+	if _, err := s.repairer.awaitCheckpoint(t.Context(), source); err != nil {
 		t.Errorf("a repair cannot log in: %v", err)
 	}
 

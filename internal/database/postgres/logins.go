@@ -20,11 +20,11 @@ var _ database.LoginTester = (*Server)(nil)
 // nothing about the others, so a refusal needs a second one.
 func (s *Server) TestLogin(ctx context.Context) (isLogged bool, err error) {
 	var refusal database.Refusal
-	for _, name := range []string{"postgres", "template1"} {
+	for i, name := range []string{s.local.database(), templateDatabase} {
 		c, err := s.local.connectTo(ctx, name, forSQL)
 		if err == nil {
 			defer c.close()
-			return name != "postgres" || !c.is(ctx, logsNoSessions), nil // a refusal is logged, too
+			return i > 0 || !c.is(ctx, logsNoSessions), nil // a refusal is logged, too
 		}
 		if isForkFailure(err) {
 			return true, database.Refusal{Words: "it cannot start a process for the connection"}

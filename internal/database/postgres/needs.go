@@ -24,10 +24,9 @@ type needsSurvey struct {
 	visits map[string]visit // the last visit of each database, by name
 }
 
-// databasesQuery returns the databases with their locales. A database with the connection limit -2
-// is half dropped.
+// databasesQuery returns the databases with their locales.
 const databasesQuery = `SELECT coalesce(json_agg(json_build_object('name', datname, 'locales', ARRAY[datcollate::text, datctype::text]) ORDER BY oid), '[]')::text
- FROM pg_database WHERE datallowconn AND datconnlimit <> -2`
+ FROM pg_database WHERE ` + allowsSessions
 
 // librariesQuery returns for the library of each function in C whether this host has the file.
 const librariesQuery = `SELECT coalesce(json_object_agg(library, EXISTS (

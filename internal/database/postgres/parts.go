@@ -81,6 +81,7 @@ func newConfigLayer(host hostLayer) configLayer {
 		data:    host.data,
 		process: host.process,
 		unit:    config.unit,
+		local:   host.local,
 	}
 	config.roles = &roleManager{opts: host.opts, local: host.local, access: config.access}
 	return config

@@ -62,6 +62,13 @@ var (
 	})
 )
 
+var usualDatabaseMissing = dbreport.Define[problem.OfAlias](problem.Row{
+	Code: "postgres-database-missing", Severity: problem.Warning,
+	Title:  "the server of {alias} on {host} lacks the database postgres, or allows no connections to it",
+	Reason: "the daemon uses another database, and its session there blocks DROP DATABASE",
+	Remedy: restoreUsualDatabase,
+})
+
 // uncounted lasts as long as the alert about discarded transactions.
 var uncounted = dbreport.Define[dbreport.Chore](problem.Row{
 	Code: "postgres-uncounted", Severity: problem.Warning, Lasts: time.Hour,

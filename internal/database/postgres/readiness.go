@@ -59,7 +59,7 @@ func (rd *readinessChecker) checkAdoptable(ctx context.Context) error {
 // takeoverFlaw returns why a takeover by this replica would fail, or nil.
 func (rd *readinessChecker) takeoverFlaw(ctx context.Context) (problem.Faults, error) {
 	c, err := rd.local.connect(ctx)
-	if isRefused(err) {
+	if isRefused(err) || lacksDatabase(err) {
 		return localLoginFault(err), nil
 	} else if err != nil {
 		return nil, err

@@ -141,7 +141,7 @@ func (rn *reconciler) endOverrides(ctx context.Context, pollConn *session, prima
 	return rn.local.withSession(ctx, func(c *session) error {
 		// A halt can have begun since the poll. It holds the settings lock for long, and polls must
 		// go on.
-		locked := c.is(ctx, "pg_try_advisory_lock("+settingsLock+")")
+		locked := c.is(ctx, "pg_try_advisory_lock("+settingsLock+")") && c.is(ctx, "NOT "+lockedElsewhere)
 		if !locked || c.server != pollConn.server || !maps.Equal(files.auto, rn.settings.readAutoConf()) {
 			return nil
 		}

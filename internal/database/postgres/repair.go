@@ -65,10 +65,11 @@ func (rp *repairer) repair(
 	ctx context.Context, from database.Source,
 ) (r database.PositionReport, discarded string, err error) {
 	var removed removal
+	var dbname string
 	own, err := rp.stopForRewind(ctx, from)
 	if err == nil {
 		removed = rp.describeDiverged(ctx, own, from.History)
-		err = rp.awaitCheckpoint(ctx, from)
+		dbname, err = rp.awaitCheckpoint(ctx, from)
 	}
 	diverged := !isInHistory(own.Position, from.History) // otherwise an earlier attempt has removed them
 	if err == nil && diverged {
@@ -88,7 +89,7 @@ func (rp *repairer) repair(
 					return err
 				}
 			}
-			r, err = rp.rewind(ctx, from)
+			r, err = rp.rewind(ctx, from, dbname)
 			return err
 		})
 	}
@@ -214,9 +215,9 @@ func (rp *repairer) writeTimeline(ctx context.Context, timeline uint64) error {
 }
 
 // rewind runs pg_rewind on the stopped server, and then starts and halts the server.
-func (rp *repairer) rewind(ctx context.Context, from database.Source) (database.PositionReport, error) {
+func (rp *repairer) rewind(ctx context.Context, from database.Source, dbname string) (database.PositionReport, error) {
 	began := time.Now()
-	source := "--source-server=" + rp.remote.conninfo(from, "repair") + " dbname=postgres"
+	source := "--source-server=" + rp.remote.conninfo(from, "repair") + " dbname=" + dbname
 	cmd, err := rp.remote.clientCommand(ctx, from, "pg_rewind", "-D", rp.data.Path, source)
 	if err != nil {
 		return database.PositionReport{}, err
@@ -258,16 +259,16 @@ func (rp *repairer) startAfterRewind(ctx context.Context, from database.Source) 
 }
 
 // awaitCheckpoint waits until the control file of the primary has its timeline. Before that,
-// pg_rewind sees nothing to do.
-func (rp *repairer) awaitCheckpoint(ctx context.Context, from database.Source) error {
+// pg_rewind sees nothing to do. It returns the database that pg_rewind can connect to.
+func (rp *repairer) awaitCheckpoint(ctx context.Context, from database.Source) (dbname string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	c, err := rp.remote.dial(ctx, from)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer c.close()
-	return c.until(ctx, "the primary has written a checkpoint",
+	return c.database, c.until(ctx, "the primary has written a checkpoint",
 		fmt.Sprintf("SELECT (timeline_id = %d)::text FROM pg_control_checkpoint()", from.Timeline))
 }
 

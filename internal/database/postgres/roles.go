@@ -33,7 +33,8 @@ type roleManager struct {
 	// Only reconcile uses the fields below, under pollState.mu.
 	verified      string    // the roles and the password when they were last found correct
 	recreatedAt   time.Time // the last attempt to create the roles again
-	recreatedWith string    // the password of that attempt, only ever compared with the present one
+	recreatedWith string    // the password and the database of that attempt, only ever compared with the present ones
+	usedTemplate  bool      // role has rights in templateDatabase
 }
 
 // role is PostgreSQL's role for replication and repairs.
@@ -82,6 +83,10 @@ func (ro *roleManager) create(ctx context.Context, c *session) error {
 	if len(stored) < 2 || !isStoredAs(password, stored[1]) {
 		setPassword = " PASSWORD " + quote(verifier(password, []byte(rand.Text())))
 	}
+	grant := "" // reconcile grants the rights in templateDatabase
+	if c.database == usualDatabase {
+		grant = grantRights(usualDatabase)
+	}
 	const forever = " CONNECTION LIMIT -1 VALID UNTIL 'infinity'"
 	_, err = c.row(ctx, `SET synchronous_commit = local;
 		DO $$ BEGIN
@@ -90,9 +95,7 @@ func (ro *roleManager) create(ctx context.Context, c *session) error {
 		END $$;
 		ALTER ROLE `+localRole+` SUPERUSER LOGIN PASSWORD NULL`+forever+`;
 		ALTER ROLE `+role+` LOGIN REPLICATION`+setPassword+forever+`;
-		GRANT CONNECT ON DATABASE postgres TO `+role+`;
-		GRANT EXECUTE ON FUNCTION pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
-			pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) TO `+role+`;
+		`+grant+`
 		SELECT pg_logical_emit_message(true, 'murakumo', '');
 		SELECT pg_reload_conf()::text`)
 	if err != nil {
@@ -106,16 +109,44 @@ func (ro *roleManager) create(ctx context.Context, c *session) error {
 	return nil
 }
 
+// rewindRights are the four rights that pg_rewind needs. Each database has its own.
+const rewindRights = `EXECUTE ON FUNCTION pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
+ pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean)`
+
+// grantRights returns the statements that let other hosts use a database. They run in that database.
+func grantRights(dbname string) string {
+	return "GRANT CONNECT ON DATABASE " + dbname + " TO " + role + "; GRANT " + rewindRights + " TO " + role + ";"
+}
+
+// revokeTemplateRights is the inverse of grantRights for templateDatabase.
+const revokeTemplateRights = "REVOKE CONNECT ON DATABASE " + templateDatabase + " FROM " + role + "; REVOKE " + rewindRights + " FROM " + role + ";"
+
+// changeTemplate runs statements in templateDatabase, and commits as create does.
+func (ro *roleManager) changeTemplate(ctx context.Context, statements string) error {
+	c, err := ro.local.connectTo(ctx, templateDatabase, forControl)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	_, err = c.row(ctx, "SET synchronous_commit = local; "+statements+" SELECT pg_logical_emit_message(true, 'murakumo', '')")
+	return err
+}
+
 // passwordOf derives the password of the replication role from a key of the cluster.
 func passwordOf(key string) string {
 	return hex.EncodeToString(database.Secret(key, "postgres replication")[:16])
 }
 
-// rolesQuery returns whether the roles of the daemons are as create has made them, and the stored
-// form of the password.
+// rolesQuery returns whether the roles of the daemons are as create has made them, the stored
+// form of the password, and the name and number of the database that other hosts connect to. Only
+// pg_shdepend shows the rewindRights of another database.
 const rolesQuery = `SELECT (r.rolcanlogin AND r.rolreplication AND r.rolconnlimit = -1 AND coalesce(r.rolvaliduntil, 'infinity') = 'infinity'
-  AND has_database_privilege(r.oid, 'postgres', 'CONNECT') AND l.rolcanlogin AND l.rolsuper)::text, coalesce(r.rolpassword, '')
- FROM pg_authid r, pg_authid l WHERE r.rolname = '` + role + `' AND l.rolname = '` + localRole + `'`
+  AND has_database_privilege(r.oid, d.oid, 'CONNECT') AND l.rolcanlogin AND l.rolsuper
+  AND (SELECT count(*) >= 4 FROM pg_shdepend WHERE dbid = d.oid AND classid = 'pg_proc'::regclass AND refobjid = r.oid))::text,
+  coalesce(r.rolpassword, ''), d.datname, d.oid
+ FROM pg_authid r, pg_authid l LEFT JOIN pg_database d
+  ON d.datname = CASE WHEN ` + hasUsualDatabase + ` THEN '` + usualDatabase + `' ELSE '` + templateDatabase + `' END
+ WHERE r.rolname = '` + role + `' AND l.rolname = '` + localRole + `'`
 
 // recreateInterval is the time between two attempts to create the roles again with the same key.
 // Password rules, for example, can make the attempts fail.
@@ -127,23 +158,43 @@ func (ro *roleManager) reconcile(ctx context.Context, pollConn *session) error {
 	row, err := pollConn.row(ctx, rolesQuery)
 	password := passwordOf(ro.opts.Keys()[0])
 	stored := strings.Join(row, " ") + " " + password
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case stored == ro.verified, len(row) == 2 && row[0] == "true" && isStoredAs(password, row[1]):
+	}
+	hasRoles := len(row) == 4
+	needsTemplate := hasRoles && row[2] == templateDatabase
+	if stored == ro.verified || hasRoles && row[0] == "true" && isStoredAs(password, row[1]) {
 		ro.verified = stored
 		ro.problems.Replace(nil)
-		return nil
+		return ro.releaseTemplate(ctx, needsTemplate)
 	}
-	if password == ro.recreatedWith && time.Since(ro.recreatedAt) < recreateInterval {
+	attempt := password
+	if hasRoles {
+		attempt += " " + row[3]
+	}
+	if attempt == ro.recreatedWith && time.Since(ro.recreatedAt) < recreateInterval {
 		return nil
 	}
 	ro.recreatedAt = time.Now()
-	ro.recreatedWith = password
+	ro.recreatedWith = attempt
 	ro.opts.Log.Info("database: making the roles of the daemons again", "alias", ro.opts.Alias)
 	err = ro.local.withSession(ctx, func(c *session) error { return ro.create(ctx, c) })
+	if err == nil && needsTemplate {
+		err = ro.changeTemplate(ctx, grantRights(templateDatabase))
+	}
 	ro.report(err)
 	return err
+}
+
+// releaseTemplate revokes the rights in templateDatabase when they are no longer needed. Otherwise
+// each new database would inherit them.
+func (ro *roleManager) releaseTemplate(ctx context.Context, isNeeded bool) error {
+	wasUsed := ro.usedTemplate
+	ro.usedTemplate = isNeeded
+	if isNeeded || !wasUsed {
+		return nil
+	}
+	return ro.changeTemplate(ctx, revokeTemplateRights)
 }
 
 // verifier returns the form in which PostgreSQL stores a password (RFC 5803). Nobody can log in

@@ -242,12 +242,17 @@ func (s *Server) ProbeDisk(ctx context.Context) error {
 	return err
 }
 
-// Problems returns the chores that fail, and a repair that could not count what it has removed.
+// Problems returns the chores that fail, a repair that could not count what it has removed, and the
+// lack of the database postgres.
 func (s *Server) Problems(primary bool) []problem.Problem {
 	if !primary {
 		return s.repairer.problems.Problems()
 	}
-	return append(s.repairer.problems.Problems(), s.roles.problems.Problems()...)
+	all := append(s.repairer.problems.Problems(), s.roles.problems.Problems()...)
+	if s.local.usesStandIn() {
+		all = append(all, usualDatabaseMissing.With(problem.OfAlias{Alias: s.Alias}))
+	}
+	return all
 }
 
 // Discarded returns how many transactions Repair has removed since the daemon started.

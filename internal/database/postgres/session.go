@@ -17,9 +17,10 @@ import (
 
 // session is a connection to a server. Only open makes one.
 type session struct {
-	conn   *pgconn.PgConn
-	server int    // the postmaster's PID, if the server runs on this host
-	end    uint64 // the WAL end that the last poll saw, see flushedRecordEnd
+	conn     *pgconn.PgConn
+	database string
+	server   int    // the postmaster's PID, if the server runs on this host
+	end      uint64 // the WAL end that the last poll saw, see flushedRecordEnd
 	// warned reports that the server has sent a warning. It does so only if client_min_messages is
 	// changed.
 	warned bool
@@ -70,7 +71,7 @@ const maxRow = 128 << 20
 // open connects to a server. The session has nothing that the owner of a database or a role has
 // set.
 func open(ctx context.Context, cfg *pgconn.Config, use purpose) (c *session, err error) {
-	c = &session{}
+	c = &session{database: cfg.Database}
 	// This also drops libpq's keepalive parameters, which would be sent as settings of the server.
 	cfg.RuntimeParams = maps.Clone(loginSettings)
 	switch use {

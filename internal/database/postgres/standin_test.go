@@ -1,0 +1,151 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/rules"
+	"murakumo/internal/database/servertest"
+	"murakumo/internal/testkit/needs"
+)
+
+// run runs statements as an operator does in psql.
+func (s testServer) run(t *testing.T, database string, statements ...string) {
+	t.Helper()
+	c := s.application(t, s.data.Owner.Name, database)
+	defer c.close()
+	for _, statement := range statements {
+		if _, err := c.row(t.Context(), statement); err != nil {
+			t.Fatalf("%s: %v", statement, err)
+		}
+	}
+}
+
+func (s testServer) warnsOfDatabase() bool {
+	return slices.ContainsFunc(s.Problems(true), func(p problem.Problem) bool { return p.Code == usualDatabaseMissing.Code })
+}
+
+// remedy returns the statement of the printed remedy that begins with a word.
+func remedy(word string) string {
+	_, rest, _ := strings.Cut(restoreUsualDatabase, word)
+	rest, _, _ = strings.Cut(rest, ";")
+	return word + rest
+}
+
+// awaitRights waits until only one database has the rights for pg_rewind.
+func awaitRights(t *testing.T, h *servertest.Host, want string) {
+	t.Helper()
+	const query = `SELECT string_agg(DISTINCT datname, ' ') FROM pg_shdepend JOIN pg_database d ON d.oid = dbid WHERE refobjid = 'murakumo'::regrole`
+	if err := needs.Poll(func() error {
+		if got, err := h.SQL(query); got != want {
+			return fmt.Errorf("the rights are in %q, want %s: %v", got, want, err)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestDroppedDatabase: somebody drops the database postgres, because the application has its own.
+func TestDroppedDatabase(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, 1)
+	first, second := c.Hosts[0], c.Hosts[1]
+	one, two := first.Server.(testServer), second.Server.(testServer)
+	c.Take(0)
+	c.AwaitSettled(0)
+	first.Must("CREATE DATABASE shop", "CREATE DATABASE template0 IS_TEMPLATE true ALLOW_CONNECTIONS false")
+	client := one.application(t, one.data.Owner.Name, "shop")
+	one.run(t, "shop", "CREATE TABLE orders (n int)", "DROP DATABASE postgres WITH (FORCE)")
+	awaitRights(t, first, "template1")
+	c.AwaitSettled(0)
+	if _, err := client.row(t.Context(), "INSERT INTO orders VALUES (1)"); err != nil {
+		t.Fatalf("a client has lost its primary: %v", err)
+	}
+	if !one.warnsOfDatabase() {
+		t.Error("no warning")
+	}
+	if _, err := one.TestLogin(t.Context()); err != nil {
+		t.Error(err)
+	}
+	first.Must("CREATE DATABASE other", "DROP DATABASE other") // no session lasts in template1
+
+	t.Log("a failover, and pg_rewind")
+	from, rows := diverge(t, c)
+	if _, discarded, err := one.Repair(t.Context(), from); err != nil || !strings.HasPrefix(discarded, "1 transaction") {
+		t.Fatalf("a repair discards %q: %v", discarded, err)
+	}
+	c.Heal()
+	first.Start()
+	c.AwaitSettled(1)
+	c.Expect(1, append(rows, second.Confirmed(20, 1)...), "SELECT string_agg(n::text, ',') FROM test.numbers")
+
+	t.Log("the remedy")
+	two.run(t, "shop", remedy("CREATE"))
+	awaitRights(t, second, "postgres")
+	if two.warnsOfDatabase() || second.Runner.State().Phase != rules.Primary {
+		t.Errorf("after the remedy: %v, %v", two.Problems(true), second.Runner.State())
+	}
+	second.Must("DROP DATABASE shop") // no session lasts there
+}
+
+// TestUnusableDatabase: the daemon goes on after each change, at first with no other database than template1.
+func TestUnusableDatabase(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	s.run(t, "postgres", "CREATE DATABASE template0 IS_TEMPLATE true ALLOW_CONNECTIONS false")
+	for _, step := range []struct {
+		statement string
+		warns     bool
+	}{
+		{"ALTER DATABASE postgres ALLOW_CONNECTIONS false", true},
+		{remedy("ALTER"), false},
+		{"ALTER DATABASE postgres RENAME TO old", true},
+		{remedy("CREATE"), false},
+	} {
+		if step.warns {
+			s.poll.closeConn()
+		}
+		s.run(t, "template1", step.statement)
+		if st, err := s.Poll(t.Context()); err != nil || !st.Writable || s.warnsOfDatabase() != step.warns {
+			t.Fatalf("%s: writable: %v, problems: %v, error: %v", step.statement, st.Writable, s.Problems(true), err)
+		}
+	}
+	s.poll.closeConn()
+	s.run(t, "old", "DROP DATABASE postgres", "ALTER DATABASE template1 ALLOW_CONNECTIONS false")
+	if _, err := s.Poll(t.Context()); err != nil {
+		t.Fatalf("without both databases: %v", err)
+	}
+	s.poll.closeConn()
+	s.local.standIn.Store(nil) // as after a restart of the daemon
+	s.local.spare.Store(nil)
+	_, err := s.Poll(t.Context())
+	if got := localLoginFault(err).Codes(); !slices.Equal(got, noDatabase.With(problem.None{}).Codes()) {
+		t.Errorf("without a known database: %v: %v", got, err)
+	}
+}
+
+// TestSettingsLockInTwoDatabases: a session from before the change of the database still changes settings.
+func TestSettingsLockInTwoDatabases(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	owner := s.data.Owner.Name
+	earlier := s.application(t, owner, "postgres")
+	if err := earlier.lockSettings(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	defer cancel()
+	if err := s.application(t, owner, "template1").lockSettings(ctx); err == nil {
+		t.Fatal("two sessions have the lock")
+	}
+	earlier.close()
+	if err := s.application(t, owner, "template1").lockSettings(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
