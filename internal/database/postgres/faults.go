@@ -219,6 +219,13 @@ type (
 	}
 )
 
+var waitsForReplay = problem.DefineFault[problem.None](problem.FaultRow{
+	Code: "postgres-remote-apply", Title: "commits wait for the replay on the replicas",
+	Reason: "commits wait for the replay on the replicas, because synchronous_commit = remote_apply",
+	Remedy: "End the queries that block the replay there, or resume a paused replay. " +
+		"A lower max_standby_streaming_delay limits such waits, and synchronous_commit = on avoids them.",
+})
+
 // Locks for which clients wait.
 var (
 	holdsLock = problem.DefineFault[lockHolder](problem.FaultRow{

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -80,4 +81,36 @@ func TestRemoteApply(t *testing.T) {
 			t.Errorf("with %s: %q, want %q", setting, got, want)
 		}
 	}
+}
+
+// TestBlockedReplay: with remote_apply, a query on the replica makes commits wait. The status names that.
+func TestBlockedReplay(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, 1)
+	c.Take(0)
+	c.AwaitSettled(0)
+	first, replica := c.Hosts[0], c.Hosts[1].Server.(testServer)
+	first.Must("ALTER SYSTEM SET synchronous_commit = remote_apply", "SELECT pg_reload_conf()",
+		"SET synchronous_commit = remote_apply; CREATE TABLE orders (n int)")
+	awaitStall := func(want string) {
+		t.Helper()
+		if err := needs.Poll(func() error {
+			if got := first.Runner.State().Server.Stall.String(); (got == "") != (want == "") || !strings.Contains(got, want) {
+				return fmt.Errorf("commits wait for %q, want %q", got, want)
+			}
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	reader := replica.application(t, replica.data.Owner.Name, "postgres")
+	if _, err := reader.row(t.Context(), "BEGIN; SELECT FROM orders"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := first.SQL("SET synchronous_commit = remote_apply; ALTER TABLE orders ADD m int"); err == nil {
+		t.Fatal("the commit has not waited")
+	}
+	awaitStall("remote_apply")
+	reader.close()
+	awaitStall("")
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 )
 
@@ -72,6 +73,9 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 		st.WriteStamp = sr.writes.after(row[11], probes)
 		st.SyncGroup = parseStandbyNames(sr.opts.Self, st.Timeline, has["synchronous_standby_names"])
 		st.PendingAcks = pendingAcks(row[4], st.SyncGroup, has["synchronous_commit"])
+		if st.PendingAcks != "" && pendingAcks(row[4], st.SyncGroup, "on") == "" { // they have stored everything
+			st.Stall = waitsForReplay.With(problem.None{})
+		}
 	}
 	st.Replicas, err = sr.senders.replicas(row[4], st.Timeline, time.Now())
 	return has, err
