@@ -33,7 +33,8 @@ type roleManager struct {
 	// Only reconcile uses the fields below, under pollState.mu.
 	verified      string    // the roles and the password when they were last found correct
 	recreatedAt   time.Time // the last attempt to create the roles again
-	recreatedWith string    // the password and the database of that attempt, only ever compared with the present ones
+	recreatedWith string    // the password of that attempt, only ever compared with the present one
+	recreatedFor  string    // the number of the database in that attempt
 	usedTemplate  bool      // role has rights in templateDatabase
 }
 
@@ -168,15 +169,16 @@ func (ro *roleManager) reconcile(ctx context.Context, pollConn *session) error {
 		ro.problems.Replace(nil)
 		return ro.releaseTemplate(ctx, needsTemplate)
 	}
-	attempt := password
+	var databaseID string
 	if hasRoles {
-		attempt += " " + row[3]
+		databaseID = row[3]
 	}
-	if attempt == ro.recreatedWith && time.Since(ro.recreatedAt) < recreateInterval {
+	if password == ro.recreatedWith && databaseID == ro.recreatedFor && time.Since(ro.recreatedAt) < recreateInterval {
 		return nil
 	}
 	ro.recreatedAt = time.Now()
-	ro.recreatedWith = attempt
+	ro.recreatedWith = password
+	ro.recreatedFor = databaseID
 	ro.opts.Log.Info("database: making the roles of the daemons again", "alias", ro.opts.Alias)
 	err = ro.local.withSession(ctx, func(c *session) error { return ro.create(ctx, c) })
 	if err == nil && needsTemplate {
