@@ -243,8 +243,8 @@ const prolongs = "it prolongs an outage"
 
 // The faults that one command ends.
 var (
-	DrainProlongs  = Drained.If(prolongs, Row{Remedy: "This can end the outage. Run on {host}: mrkmctl undrain{argument}"})
-	FreezeProlongs = Frozen.If(prolongs, Row{Remedy: "This can end the outage. Run on any host: mrkmctl unfreeze{argument}"})
+	DrainProlongs  = Drained.If(prolongs, Row{Remedy: "It can end the outage if you run on {host}: mrkmctl undrain{argument}"})
+	FreezeProlongs = Frozen.If(prolongs, Row{Remedy: "It can end the outage if you run on any host: mrkmctl unfreeze{argument}"})
 	PauseProlongs  = Paused.If(prolongs, Row{Remedy: "This can end the outage, if nobody works on the servers: mrkmctl resume {alias}"})
 	HoldProlongs   = HeldBack.If(prolongs, Row{Remedy: "If the service works on another host by now, this ends the outage: mrkmctl move {alias}"})
 )

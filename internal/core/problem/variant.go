@@ -36,3 +36,6 @@ func (p Problem) As(variant Row) Problem {
 	p.Remedy, p.Besides, p.TryMove = variant.Remedy, variant.Besides, variant.TryMove
 	return p
 }
+
+// Is reports whether the problem has the words of a variant.
+func (p Problem) Is(variant Row) bool { return p.Title == variant.Title && p.Remedy == variant.Remedy }

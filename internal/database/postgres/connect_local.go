@@ -21,10 +21,8 @@ type localConnector struct {
 	// prefersLocalRole reports that the daemon logs in as localRole first, because the server has
 	// refused the owner of the data directory.
 	prefersLocalRole atomic.Bool
-	// standIn is the database of new sessions while the server lacks usualDatabase, or nil.
-	standIn atomic.Pointer[string]
-	// spare is the database that could stand in, as of the last poll. It is nil or "" if none is known.
-	spare atomic.Pointer[string]
+	// standsIn reports that new sessions use templateDatabase, because the server lacks usualDatabase.
+	standsIn atomic.Bool
 }
 
 // connect connects through the Unix socket, where peer authentication identifies the owner of the

@@ -119,7 +119,7 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 	}
 	seen.RepairIncomplete = po.data.IsIncomplete(repairing)
 	seen.SyncGroup.Acks = -1
-	if po.poll.conn != nil && (!running || po.poll.conn.server != p.pid || po.local.shouldReturn(po.poll.conn)) {
+	if po.poll.conn != nil && (!running || po.poll.conn.server != p.pid || po.local.shouldReturn(ctx, po.poll.conn)) {
 		po.poll.closeConn()
 	}
 	if running && po.poll.conn == nil {
@@ -132,7 +132,6 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 		}
 		err = po.observer.observe(ctx, po.poll.conn, &answered)
 		if err == nil && (answered.ShutsDown == "" || answered.Writable) { // such a replica is down
-			po.local.reviewDatabases(ctx, po.poll.conn)
 			return answered, nil
 		}
 		po.poll.closeConn()

@@ -65,7 +65,7 @@ var (
 var usualDatabaseMissing = dbreport.Define[problem.OfAlias](problem.Row{
 	Code: "postgres-database-missing", Severity: problem.Warning,
 	Title:  "the server of {alias} on {host} lacks the database postgres, or allows no connections to it",
-	Reason: "the daemon uses another database, and its session there blocks DROP DATABASE",
+	Reason: "the daemon uses template1, and its session there makes CREATE DATABASE fail without TEMPLATE template0",
 	Remedy: restoreUsualDatabase,
 })
 

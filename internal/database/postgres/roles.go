@@ -122,9 +122,9 @@ func grantRights(dbname string) string {
 // revokeTemplateRights is the inverse of grantRights for templateDatabase.
 const revokeTemplateRights = "REVOKE CONNECT ON DATABASE " + templateDatabase + " FROM " + role + "; REVOKE " + rewindRights + " FROM " + role + ";"
 
-// changeTemplate runs statements in templateDatabase, and commits as create does.
-func (ro *roleManager) changeTemplate(ctx context.Context, statements string) error {
-	c, err := ro.local.connectTo(ctx, templateDatabase, forControl)
+// changeIn runs statements in a database, and commits as create does.
+func (ro *roleManager) changeIn(ctx context.Context, dbname, statements string) error {
+	c, err := ro.local.connectTo(ctx, dbname, forControl)
 	if err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (ro *roleManager) reconcile(ctx context.Context, pollConn *session) error {
 	if err != nil {
 		return err
 	}
-	hasRoles := len(row) == 4
+	hasRoles := len(row) == 4 && row[2] != ""
 	needsTemplate := hasRoles && row[2] == templateDatabase
 	if stored == ro.verified || hasRoles && row[0] == "true" && isStoredAs(password, row[1]) {
 		ro.verified = stored
@@ -181,8 +181,8 @@ func (ro *roleManager) reconcile(ctx context.Context, pollConn *session) error {
 	ro.recreatedFor = databaseID
 	ro.opts.Log.Info("database: making the roles of the daemons again", "alias", ro.opts.Alias)
 	err = ro.local.withSession(ctx, func(c *session) error { return ro.create(ctx, c) })
-	if err == nil && needsTemplate {
-		err = ro.changeTemplate(ctx, grantRights(templateDatabase))
+	if err == nil && hasRoles && (needsTemplate || ro.local.usesStandIn()) { // usualDatabase may just have returned
+		err = ro.changeIn(ctx, row[2], grantRights(row[2]))
 	}
 	ro.report(err)
 	return err
@@ -191,12 +191,12 @@ func (ro *roleManager) reconcile(ctx context.Context, pollConn *session) error {
 // releaseTemplate revokes the rights in templateDatabase when they are no longer needed. Otherwise
 // each new database would inherit them.
 func (ro *roleManager) releaseTemplate(ctx context.Context, isNeeded bool) error {
-	wasUsed := ro.usedTemplate
-	ro.usedTemplate = isNeeded
-	if isNeeded || !wasUsed {
+	if ro.usedTemplate = ro.usedTemplate || isNeeded; isNeeded || !ro.usedTemplate {
 		return nil
 	}
-	return ro.changeTemplate(ctx, revokeTemplateRights)
+	err := ro.changeIn(ctx, templateDatabase, revokeTemplateRights)
+	ro.usedTemplate = err != nil && !lacksDatabase(err)
+	return err
 }
 
 // verifier returns the form in which PostgreSQL stores a password (RFC 5803). Nobody can log in

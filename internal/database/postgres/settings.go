@@ -29,7 +29,7 @@ const settingsLock = "7887336085149543791"
 // advisory lock covers one database, and the daemon can change its database: see connectFor.
 const lockedElsewhere = `EXISTS (SELECT FROM pg_locks l WHERE locktype = 'advisory' AND granted
  AND (classid::bigint << 32 | objid::bigint) = ` + settingsLock + ` AND EXISTS (SELECT FROM pg_stat_get_activity(l.pid) a, pg_authid r, pg_database d
-  WHERE r.oid = a.usesysid AND rolsuper AND d.oid = l.database AND datname <> current_database()))`
+  WHERE a.pid = l.pid AND r.oid = a.usesysid AND rolsuper AND d.oid = l.database AND datname <> current_database()))`
 
 // lockSettings lets one session at a time change settings, until that session ends. After a call
 // has been abandoned, the server can still run its last statement, which would undo the change of

@@ -13,7 +13,8 @@ import (
 const (
 	// usualDatabase is the database of the daemon's sessions.
 	usualDatabase = "postgres"
-	// templateDatabase is the only other database whose name is known without a session.
+	// templateDatabase stands in for it. A database of the application would not do: its owner could
+	// lock the daemon out, and on a replica the replay cancels queries there.
 	templateDatabase = "template1"
 )
 
@@ -23,10 +24,6 @@ const (
 	allowsSessions   = `datallowconn AND datconnlimit <> -2`
 	hasUsualDatabase = `EXISTS (SELECT FROM pg_database WHERE datname = '` + usualDatabase + `' AND ` + allowsSessions + `)`
 )
-
-// spareQuery returns hasUsualDatabase, and the oldest other database that is no template.
-const spareQuery = `SELECT ` + hasUsualDatabase + `::text, (SELECT datname FROM pg_database
- WHERE ` + allowsSessions + ` AND NOT datistemplate AND datname <> '` + usualDatabase + `' ORDER BY oid LIMIT 1)`
 
 // lacksDatabase reports whether a login has failed because its database is missing, or allows no
 // connections.
@@ -38,75 +35,45 @@ func lacksDatabase(err error) bool {
 
 // database returns the database in which the next session begins.
 func (lc *localConnector) database() string {
-	if name := lc.standIn.Load(); name != nil {
-		return *name
+	if lc.usesStandIn() {
+		return templateDatabase
 	}
 	return usualDatabase
 }
 
-// usesStandIn reports whether another database stands in for usualDatabase.
-func (lc *localConnector) usesStandIn() bool { return lc.database() != usualDatabase }
+// usesStandIn reports whether templateDatabase stands in for usualDatabase.
+func (lc *localConnector) usesStandIn() bool { return lc.standsIn.Load() }
 
-// connectFor connects to usualDatabase, or to a database that stands in for it.
+// connectFor connects to usualDatabase, or to templateDatabase if the catalog lacks that.
 func (lc *localConnector) connectFor(ctx context.Context, use purpose) (*session, error) {
-	if name := lc.database(); name != usualDatabase {
-		c, err := lc.connectTo(ctx, name, use)
-		if _, refused := errors.AsType[*pgconn.PgError](err); !refused || isRecovering(err) {
+	if lc.usesStandIn() {
+		if c, err := lc.connectTo(ctx, templateDatabase, use); !lacksDatabase(err) {
 			return c, err
 		}
 	}
-	c, err := lc.connectTo(ctx, usualDatabase, use)
-	if !lacksDatabase(err) {
-		return c, err
+	c, refusal := lc.connectTo(ctx, usualDatabase, use)
+	if !lacksDatabase(refusal) {
+		return c, refusal
 	}
-	c, err2 := lc.connectToSpare(ctx, use)
-	if lacksDatabase(err2) {
+	c, err := lc.connectTo(ctx, templateDatabase, use)
+	switch {
+	case lacksDatabase(err):
+		return nil, refusal
+	case err != nil:
 		return nil, err
-	} else if err2 != nil {
-		return nil, err2
+	case c.is(ctx, hasUsualDatabase): // its files are lost, so the server is damaged
+		c.close()
+		return nil, refusal
 	}
-	name := c.database
-	lc.standIn.Store(&name)
+	lc.standsIn.Store(true)
 	return c, nil
 }
 
-// connectToSpare connects to another database than usualDatabase. templateDatabase is the last
-// choice: a session there makes CREATE DATABASE fail, and CREATE DATABASE makes logins there wait.
-func (lc *localConnector) connectToSpare(ctx context.Context, use purpose) (*session, error) {
-	trySpare := func() (c *session) {
-		if name := lc.spare.Load(); name != nil && *name != "" {
-			c, _ = lc.connectTo(ctx, *name, use)
-		}
-		return c
+// shouldReturn reports whether a session is in templateDatabase, although usualDatabase is back. New sessions
+// begin there from now on.
+func (lc *localConnector) shouldReturn(ctx context.Context, c *session) bool {
+	if lc.usesStandIn() && c.is(ctx, hasUsualDatabase) {
+		lc.standsIn.Store(false)
 	}
-	if c := trySpare(); c != nil {
-		return c, nil
-	}
-	template, err := lc.connectTo(ctx, templateDatabase, use)
-	if err != nil {
-		return nil, err
-	}
-	lc.reviewDatabases(ctx, template)
-	if c := trySpare(); c != nil {
-		template.close()
-		return c, nil
-	}
-	return template, nil
-}
-
-// reviewDatabases notes which database can stand in, and returns to usualDatabase if that is back.
-func (lc *localConnector) reviewDatabases(ctx context.Context, c *session) {
-	row, err := c.values(ctx, 2, spareQuery)
-	if err != nil {
-		return
-	}
-	if row[0] == "true" {
-		lc.standIn.Store(nil)
-	}
-	lc.spare.Store(&row[1])
-}
-
-// shouldReturn reports whether a session is in another database, although usualDatabase is back.
-func (lc *localConnector) shouldReturn(c *session) bool {
 	return c.database != usualDatabase && !lc.usesStandIn()
 }

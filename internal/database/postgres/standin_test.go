@@ -3,6 +3,8 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -73,7 +75,6 @@ func TestDroppedDatabase(t *testing.T) {
 	if _, err := one.TestLogin(t.Context()); err != nil {
 		t.Error(err)
 	}
-	first.Must("CREATE DATABASE other", "DROP DATABASE other") // no session lasts in template1
 
 	t.Log("a failover, and pg_rewind")
 	from, rows := diverge(t, c)
@@ -91,10 +92,10 @@ func TestDroppedDatabase(t *testing.T) {
 	if two.warnsOfDatabase() || second.Runner.State().Phase != rules.Primary {
 		t.Errorf("after the remedy: %v, %v", two.Problems(true), second.Runner.State())
 	}
-	second.Must("DROP DATABASE shop") // no session lasts there
+	second.Must("CREATE DATABASE other") // no session lasts in template1
 }
 
-// TestUnusableDatabase: the daemon goes on after each change, at first with no other database than template1.
+// TestUnusableDatabase: the daemon goes on after each change, as long as template1 can stand in.
 func TestUnusableDatabase(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
@@ -118,15 +119,27 @@ func TestUnusableDatabase(t *testing.T) {
 	}
 	s.poll.closeConn()
 	s.run(t, "old", "DROP DATABASE postgres", "ALTER DATABASE template1 ALLOW_CONNECTIONS false")
-	if _, err := s.Poll(t.Context()); err != nil {
-		t.Fatalf("without both databases: %v", err)
-	}
-	s.poll.closeConn()
-	s.local.standIn.Store(nil) // as after a restart of the daemon
-	s.local.spare.Store(nil)
 	_, err := s.Poll(t.Context())
 	if got := localLoginFault(err).Codes(); !slices.Equal(got, noDatabase.With(problem.None{}).Codes()) {
-		t.Errorf("without a known database: %v: %v", got, err)
+		t.Errorf("without both databases: %v: %v", got, err)
+	}
+}
+
+// TestDamagedDatabase: a server that has lost the files of postgres has failed, and nothing stands in.
+func TestDamagedDatabase(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	s.poll.closeConn()
+	c := s.application(t, s.data.Owner.Name, "template1")
+	oid, err := c.row(t.Context(), "SELECT oid::text FROM pg_database WHERE datname = 'postgres'")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.RemoveAll(filepath.Join(s.data.Path, "base", oid[0])); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Poll(t.Context()); !lacksDatabase(err) || s.warnsOfDatabase() {
+		t.Errorf("the poll ends with %v, and the problems are %v", err, s.Problems(true))
 	}
 }
 
@@ -139,9 +152,10 @@ func TestSettingsLockInTwoDatabases(t *testing.T) {
 	if err := earlier.lockSettings(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	later := s.application(t, owner, "template1")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if err := s.application(t, owner, "template1").lockSettings(ctx); err == nil {
+	if err := later.lockSettings(ctx); err == nil {
 		t.Fatal("two sessions have the lock")
 	}
 	earlier.close()

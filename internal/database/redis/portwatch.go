@@ -1,6 +1,9 @@
 package redis
 
-import "sync/atomic"
+import (
+	"os"
+	"sync/atomic"
+)
 
 // portWatch notices that another Redis has taken the port while the server was down. Its data say
 // nothing about the data of this host, and it must not get a copy of them.
@@ -19,7 +22,13 @@ func (w *portWatch) record(state serverState) {
 	if state.RunID != "" && !lacksTimeline {
 		w.reported.Store(usesFile)
 	}
-	w.taken.Store(w.reported.Load() && !usesFile && lacksTimeline)
+	w.taken.Store(w.reported.Load() && !usesFile && lacksTimeline && !isSameFile(state.configFile, w.configPath))
+}
+
+func isSameFile(a, b string) bool {
+	x, errA := os.Stat(a)
+	y, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(x, y)
 }
 
 // err returns an error if the last poll has reached another Redis.

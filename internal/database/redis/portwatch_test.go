@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -68,4 +69,20 @@ func TestPortIsNotTaken(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+// The other Redis gets no copy of the data. A link to the own file is no other Redis.
+func TestFollowAtTakenPort(t *testing.T) {
+	file, link := filepath.Join(t.TempDir(), "r.conf"), filepath.Join(t.TempDir(), "link.conf")
+	ok(t, os.WriteFile(file, nil, 0o600))
+	ok(t, os.Symlink(file, link))
+	c := &controller{port: portWatch{configPath: file}}
+	c.port.reported.Store(true)
+	empty := serverState{configFile: link}
+	empty.RunID, empty.Missing = "run", "none"
+	c.port.record(empty)
+	ok(t, c.port.err())
+	empty.configFile = ""
+	c.port.record(empty)
+	fails(t, c.Follow(t.Context(), netip.Addr{}), "another Redis has the port")
 }

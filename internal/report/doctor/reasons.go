@@ -71,10 +71,18 @@ func isDrainOfActive(f *fault, s Service) bool {
 func (x *search) awaitsFailover(s Service) bool {
 	isTakingOver := func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Starting && !c.Failed }
 	if !slices.ContainsFunc(s.Candidates, roster.Candidate.Serves) {
-		hasFailed := func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Failed }
-		return !slices.ContainsFunc(s.Candidates, isTakingOver) || slices.ContainsFunc(s.Candidates, hasFailed)
+		return !slices.ContainsFunc(s.Candidates, isTakingOver) || x.hasFailedTakeover(s.Name)
 	}
 	return slices.ContainsFunc(x.found, func(f *fault) bool { return f.Code == problem.Undelivered.Code && f.Alias == s.Name })
+}
+
+// hasFailedTakeover reports whether a host has failed to take over a service during its present outage.
+func (x *search) hasFailedTakeover(alias string) bool {
+	began := x.standings[availability.OfService(alias)].Since
+	return slices.ContainsFunc(x.found, func(f *fault) bool {
+		isTakeover := f.Code == problem.TakeoverFailed.Code && !f.Is(problem.FailedInService.Row)
+		return isTakeover && f.Alias == alias && !f.Since.Before(began)
+	})
 }
 
 func faultsOf(impacts []impact) (all []*fault) {

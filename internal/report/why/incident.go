@@ -150,7 +150,7 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	for _, part := range o.unseen {
 		in.Again = append(in.Again, s.unseenText(part))
 	}
-	if e := s.laterError(o.reasons[0]); e != nil {
+	if e := s.laterError(o); e != nil {
 		in.Again = append(in.Again, fmt.Sprintf("At %s, the health check on %s found: %s", s.clock(e.Time), e.Name, withoutStop(e.Entry.Error)))
 	}
 	if o.unsure {

@@ -185,12 +185,16 @@ func (s *story) failedCheckOn(host netip.Addr, at time.Time) *Event {
 	return e
 }
 
-// laterError returns what a failed check has found after its first error, or nil.
-func (s *story) laterError(r Reason) *Event {
+// laterError returns what the failed check that has begun an outage has found after its first error, or nil.
+func (s *story) laterError(o *outage) *Event {
+	r := o.reasons[0]
 	if r.Code != CheckFailed {
 		return nil
 	}
 	failed := s.nextOn(r.Node, r.Time.Add(-1), func(e *Event) bool { return e.is(journal.Unhealthy) })
+	if failed.After(o.to) { // a check that has never passed has no such entry
+		return nil
+	}
 	return s.errorAfter(r.Node, failed)
 }
 

@@ -315,11 +315,12 @@ func (s *story) reasonOf(r *record) Reason {
 	isUnplugged := func(e *Event) bool {
 		return e.Node == why.Node && e.is(journal.Trouble) && e.Entry.Cause.Code == string(problem.LinkDown.Code)
 	}
+	hasNeverPassed := func(e *Event) bool { return e.Node == why.Node && e.is(journal.StillUnhealthy) }
 	if before := last(s.serviceRecords(), precedes); before != nil {
 		why.Code, why.Detail = Unserved, before.event.Entry.Why
 	} else if e := last(during(s.events, span{r.from, r.from}.widened(lookInterval)), isUnplugged); e != nil {
 		why.Code, why.Detail = Unserved, e.Entry.Why
-	} else if e := s.failedCheckOn(why.Node, earliest(r.to, s.now)); e != nil { // one that has never passed changes no health
+	} else if e := last(during(s.events, span{r.from.Add(-lookDelay), r.to}), hasNeverPassed); e != nil {
 		why.Code, why.Detail = CheckFailed, e.Entry.Error
 	}
 	return why
