@@ -35,8 +35,8 @@ var (
 	UnitAdded = UnitDown.If("a reload has added the unit", Row{
 		Remedy: "Wait for its start. If that fails and a standby is ready, the service moves. " + seeUnit,
 	})
-	UnitBusy = UnitDown.If("systemd has a job for the unit", Row{
-		Remedy:  "There is no automatic failover while systemd has that job. Run there: systemctl list-jobs. Repair what it waits for.",
+	UnitBusy = UnitDown.If("systemd starts or stops the unit", Row{
+		Remedy:  "There is no automatic failover while systemd starts or stops it. Repair what that waits for: a command of the unit, or a job that systemctl list-jobs shows. " + seeUnit,
 		TryMove: true,
 	})
 	// UnitKeepsDying follows UnitDown in a crash loop. It is left out while a client check succeeds.

@@ -91,7 +91,7 @@ func (c *controller) explainFailure(
 		r, _ := errors.AsType[refusal](err)
 		a.Unready = fault.LoginRefused.With(fault.Login{
 			Error: fmt.Sprintf("Redis refuses the password in %s: %s", c.config.path, r.code),
-			How:   "write the present password into " + c.config.path,
+			How:   "write the present password into " + c.config.path + ". If that is right, see whether the user is switched off",
 		})
 		if s.includeErr != nil {
 			a.Unready = slices.Concat(a.Unready, includeSkipped.With(problem.Failure{Error: s.includeErr}))

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
@@ -62,6 +63,8 @@ func (p *present) summarize() {
 // sayServed explains an alias that each healthy node serves.
 func (p *present) sayServed(active []roster.Candidate) {
 	switch {
+	case len(active) > 0 && p.Assessment.Standing(availability.OfService(p.Alias)).State == availability.Down:
+		p.say("%s is published by %s, of %s.", p.Alias, list(labels(active)), count(len(p.service.Candidates), "host"))
 	case len(active) > 0:
 		p.say("%s is served by %s, of %s.", p.Alias, list(labels(active)), count(len(p.service.Candidates), "host"))
 	case slices.ContainsFunc(p.service.Candidates, p.isSilent):
