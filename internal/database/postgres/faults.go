@@ -101,7 +101,7 @@ const restoreUsualDatabase = "In psql on the primary, run: CREATE DATABASE postg
 var noDatabase = problem.DefineFault[problem.None](problem.FaultRow{
 	Code: "postgres-no-database", Title: "the daemon finds no database to connect to",
 	Reason: "the files of the database postgres are lost, or neither it nor template1 allows connections",
-	Remedy: "If files are lost, replace the data of this host with mrkmctl rebuild. Otherwise restore the database. " + restoreUsualDatabase,
+	Remedy: "If files are lost, this host needs a new copy of the data. Otherwise restore the database. " + restoreUsualDatabase,
 })
 
 // Why a replica receives nothing.
