@@ -23,6 +23,9 @@ func remedies() map[problem.Code]string {
 	all := map[problem.Code]string{}
 	for _, row := range problem.Table() {
 		all[row.Code] = row.Remedy + "\n" + row.Besides
+		for _, v := range row.Variants() {
+			all[row.Code] += "\n" + v.Remedy + "\n" + v.Besides
+		}
 	}
 	for _, row := range problem.FaultTable() {
 		all[row.Code] = row.Remedy
