@@ -257,7 +257,7 @@ func (p *present) sayReturn(c roster.Candidate) {
 		return e.Node == c.Address && (e.isTakeover() || e.Entry.Cause.Is(cause.Circling))
 	})
 	switch n := p.report(c); {
-	case barredWords(better) != "":
+	case isBarred(better):
 		p.say("%s has a better priority, but %s.", better.Label(), barredWords(better))
 	case c.Form == roster.Rounds:
 		p.say("%s has a better priority: it takes over again as soon as it is healthy.", better.Label())
