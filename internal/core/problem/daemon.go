@@ -74,6 +74,9 @@ var (
 		Title: "{host} cannot use ARP or NDP for its virtual IPs", Reason: "{detail}",
 		Remedy: "Give the daemon CAP_NET_RAW. Until then, clients follow a takeover late, and address conflicts go unnoticed.",
 	})
+	ARPFails = NoARP.If("rights are not what is lacking", Row{
+		Remedy: "Look at the interface, its queue and its filters: ip -s link; tc -s qdisc. Until it is repaired, clients follow a takeover late, and address conflicts can go unnoticed.",
+	})
 	RouteMissing = Define[Route](Row{
 		Code: "route-missing", Kind: KindService, Severity: Warning, Clients: SomeClients, After: settling,
 		Title: "a route or rule of {alias} is missing on {host} ({entry})", Reason: "{detail}",

@@ -318,6 +318,13 @@ func TestAnnounceInVain(t *testing.T) {
 		log.Want(t, 1, "announcing a virtual IP failed")
 		problemtest.Want(t, m.Problems, "no-arp not permitted")
 		system.mu.Lock()
+		system.silenced = unix.ENOBUFS
+		system.mu.Unlock()
+		time.Sleep(announceInterval)
+		if all := m.Problems(); len(all) != 1 || !all[0].Is(problem.ARPFails.Row) {
+			t.Errorf("%v, want a remedy that is not about rights", all)
+		}
+		system.mu.Lock()
 		system.silenced = nil
 		system.mu.Unlock()
 		time.Sleep(announceInterval)

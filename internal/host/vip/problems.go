@@ -2,6 +2,8 @@ package vip
 
 import (
 	"cmp"
+	"errors"
+	"io/fs"
 	"maps"
 	"net/netip"
 	"slices"
@@ -34,7 +36,11 @@ func (m *Manager) Problems() (all []problem.Problem) {
 		noARP = cmp.Or(noARP, h.unannounced)
 	}
 	if noARP != nil {
-		all = append(all, problem.NoARP.With(problem.Detail{Detail: noARP.Error()}))
+		row := problem.ARPFails
+		if errors.Is(noARP, fs.ErrPermission) {
+			row = problem.NoARP
+		}
+		all = append(all, row.With(problem.Detail{Detail: noARP.Error()}))
 	}
 	for _, ip := range m.staying() {
 		all = append(all, problem.VIPStays.With(problem.Address{Address: ip}))
