@@ -84,6 +84,7 @@ type mishap struct {
 
 	began, ended time.Time
 	besideClient []*mixedHost // the hosts that were cut off together with the client
+	linkLosses   []time.Time  // of a link that flaps
 }
 
 func (m *mishap) String() string {
@@ -318,6 +319,7 @@ func takeLinkDown(t *testing.T, c *mixedCluster, m *mishap) {
 func flapLink(t *testing.T, c *mixedCluster, m *mishap) {
 	for range 1 + int(m.lasts/(3*time.Second)) {
 		time.Sleep(durationBetween(m.random, 200*time.Millisecond, 2*time.Second))
+		m.linkLosses = append(m.linkLosses, time.Now())
 		c.setPort(t, m.host.name, "down")
 		time.Sleep(durationBetween(m.random, 200*time.Millisecond, 4*time.Second))
 		c.setPort(t, m.host.name, "up")

@@ -18,7 +18,7 @@ import (
 const noticeWithin = 6 * time.Second
 
 // judgeReports returns the ruling on each service, listener and resolver.
-func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap) (sum judge.Ruling) {
+func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap, changes []addressChange) (sum judge.Ruling) {
 	var subjects []availability.Subject
 	clients := map[availability.Subject][][]judge.Request{}
 	for _, p := range c.probes {
@@ -43,6 +43,7 @@ func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap) (sum judge.
 			if subject.Kind != availability.Service {
 				continue
 			}
+			trial.Revivals = append(trial.Revivals, m.revivals(subject.Name, changes)...)
 			lasted := judge.Span{From: m.began, To: m.ended}
 			if m.isShortCutDuringFreeze(mishaps) {
 				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: lasted, Excuse: judge.NoTaker})
@@ -54,6 +55,17 @@ func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap) (sum judge.
 		sum.Add(judge.Rule(trial))
 	}
 	return sum
+}
+
+// revivals returns the times from each takeover of an alias by a host whose link flaps to the next loss of that link.
+func (m *mishap) revivals(alias string, changes []addressChange) (all []judge.Span) {
+	for _, c := range changes {
+		next := slices.IndexFunc(m.linkLosses, c.at.Before)
+		if c.added && c.alias.name == alias && c.host == m.host.name && next >= 0 {
+			all = append(all, judge.Span{From: c.at, To: m.linkLosses[next]})
+		}
+	}
+	return all
 }
 
 // foundDead is how long gossip takes to find a host dead.

@@ -136,7 +136,7 @@ func (c *mixedCluster) playRound(t *testing.T, mishaps []*mishap, rest time.Dura
 		r.unhealed = c.awaitSpread(t)
 	}
 	r.changes, r.outages, r.stall = c.kernels.takeChanges(), c.outagesSince(r.began), c.stalls.take()
-	r.reports = c.judgeReports(askReports(t, mishaps[0].other.host, c.status, r.began), mishaps)
+	r.reports = c.judgeReports(askReports(t, mishaps[0].other.host, c.status, r.began), mishaps, r.changes)
 	return r
 }
 

@@ -40,7 +40,10 @@ type Case struct {
 	// Behind are the outages of the service to which a listener leads. They tell those of the listener, too.
 	Behind []Span
 	// Greens are the requests for the status that found all well.
-	Greens     []Green
+	Greens []Green
+	// Revivals are times in which a host with a working link had the service. Clients can miss a short one. A fault
+	// after it is a new one, with a new time to notice it.
+	Revivals   []Span
 	BlindSpots []BlindSpot
 }
 
@@ -229,7 +232,8 @@ func (c Case) judgeStatus(outage Span, r *Ruling) {
 		isBlind := slices.ContainsFunc(c.BlindSpots, func(b BlindSpot) bool {
 			return b.Excuse == CutOff && len(spans{green.Span}.within(b.widened(c.Notice))) > 0
 		})
-		if isDuring && !isBlind {
+		isNew := slices.ContainsFunc(c.Revivals, func(s Span) bool { return green.To.After(s.From) && green.From.Before(s.To.Add(c.Notice)) })
+		if isDuring && !isBlind && !isNew {
 			r.add(StayGreen, "%s served no client from %v, and %s found all well from %v", c.Subject, outage, green.Host, green.Span)
 			return
 		}

@@ -46,6 +46,8 @@ func TestRule(t *testing.T) {
 		"too short for a client":     {Case{Clients: served, Down: []Span{seconds(20, 21)}}, ""},
 		"green":                      {Case{Down: outage, Greens: []Green{{Span: seconds(30, 31)}}}, "green status"},
 		"green before the notice":    {Case{Down: outage, Greens: []Green{{Span: seconds(24, 25)}, {Span: seconds(39, 41)}}}, ""},
+		"green after a revival":      {Case{Down: outage, Revivals: []Span{seconds(27, 28)}, Greens: []Green{{Span: seconds(30, 31)}}}, ""},
+		"green long after it":        {Case{Down: outage, Revivals: []Span{seconds(27, 28)}, Greens: []Green{{Span: seconds(36, 37)}}}, "green status"},
 		"one of two clients":         {Case{Clients: [][]Request{client(20, 40), client(-1, -1)}}, string(SomeServed)},
 		"down beside one of two":     {Case{Clients: [][]Request{client(20, 40), client(-1, -1)}, Down: outage}, "invented outage, " + string(SomeServed)},
 		"blind":                      {Case{BlindSpots: blind(CutOff, 20, 40)}, string(CutOff)},
