@@ -73,7 +73,7 @@ func (c *Core) explainRound(e *journal.Entry, why cause.Cause) {
 		why, e.Order = cause.Withdrawn, h.Kind
 	}
 	if why.Is(cause.Silent) {
-		e.Unnoticed = c.silence(why.Node).Seconds()
+		e.Unnoticed = c.gossip.Silence(why.Node).Seconds()
 	}
 	e.Cause, e.Why = why, why.String()
 }

@@ -39,7 +39,7 @@ func (c *Core) followMembers(ctx context.Context) error {
 			if event, ok := events[m.New.Status]; ok && (event == journal.Joined || event == journal.Removed || m.Old.Status == catalog.Alive) {
 				e := journal.Entry{Event: event, Peer: m.Owner}
 				if event == journal.Lost {
-					e.Unnoticed = c.silence(m.Owner).Seconds()
+					e.Unnoticed = c.gossip.Silence(m.Owner).Seconds()
 				}
 				c.journal.Add(e)
 			}
@@ -81,16 +81,6 @@ func (c *Core) noteStarts(v *catalog.View, was, is *catalog.Name) {
 			c.NoteStart(is.Name(), e.Owner == v.Self())
 		}
 	}
-}
-
-// silence returns for how long a lost node has been silent. Without heartbeats, it was silent for
-// gossip-node-lifetime when the table called it dead.
-func (c *Core) silence(o catalog.Owner) time.Duration {
-	if life := c.gossip.Life(o); !life.Last.IsZero() && !life.Far {
-		return time.Since(life.Last)
-	}
-	m, _ := c.View().Member(o)
-	return time.Since(m.Since) + c.config().Gossip.NodeLifetime
 }
 
 // noteOthers notes what changed on other nodes that are or were active for an alias of this one:

@@ -161,6 +161,7 @@ func (c *Core) keep() {
 	exclusive := c.leases.Names()
 	c.duties.LeaveFence()
 	k.AddLeases(exclusive, c.leases.End())
+	k.Heard = c.gossip.Heard()
 	c.state.Keep(k)
 	c.gossip.SkipGoodbye()
 }

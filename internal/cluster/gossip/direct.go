@@ -84,7 +84,23 @@ func (d *direct) take() (messages [][]byte, behind map[catalog.Owner]setInfo, co
 func (g *Gossip) Heartbeats(to map[catalog.Owner]time.Duration) { g.heartbeats.set(to, time.Now()) }
 
 // Life returns what is known of a node from its heartbeats.
-func (g *Gossip) Life(o catalog.Owner) Life { return g.heartbeats.life(o.Unmap()) }
+func (g *Gossip) Life(o catalog.Owner) Life {
+	l := g.heartbeats.life(o.Unmap())
+	l.HeardBefore = slices.Contains(g.cfg.Heard, o.Unmap())
+	return l
+}
+
+// Silence returns for how long a lost node has been silent; 0: that is not known. If it sends no heartbeats here, it was
+// silent for gossip-node-lifetime when the table called it dead.
+func (g *Gossip) Silence(o catalog.Owner) time.Duration {
+	if life := g.Life(o); !life.Far && !life.LastSign().IsZero() {
+		return time.Since(life.LastSign())
+	}
+	if m, known := g.cat.View().Member(o); known && m.Status != catalog.Alive {
+		return time.Since(m.Since) + g.cfg.NodeLifetime
+	}
+	return 0
+}
 
 // Hears reports whether the heartbeats of a node arrive now.
 func (g *Gossip) Hears(o catalog.Owner) bool { return g.heartbeats.hears(o.Unmap(), time.Now()) }

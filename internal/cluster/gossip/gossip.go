@@ -47,6 +47,8 @@ type Config struct {
 	Known []netip.AddrPort
 	// Hosts are the nodes that an earlier run had in its table, from Gossip.Hosts. Those that do not come count as dead.
 	Hosts map[netip.Addr]time.Time
+	// Heard are the nodes whose heartbeats the run that this one continues has received, from Gossip.Heard.
+	Heard []netip.Addr
 	// Removals are the counters of an earlier run, from RemovalCounters.
 	Removals map[netip.Addr]uint64
 	// Voters are those of the arbiter. Gossip only names them to a host that is about to join.

@@ -3,6 +3,7 @@ package gossip
 import (
 	"cmp"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -20,6 +21,8 @@ type Life struct {
 	// Last is when the latest heartbeat arrived, or later if that one announced a restart. It is zero if the node
 	// never sent one, like an earlier release. Then the status in the table counts.
 	Last time.Time
+	// HeardBefore reports that the run which this one continues has received its heartbeats. So its silence counts without a Last.
+	HeardBefore bool
 	// HearsUs reports whether the node heard this one when it sent its latest heartbeat.
 	HearsUs bool
 	// Every is the interval of its heartbeats; 0 from an earlier release.
@@ -37,6 +40,14 @@ type Life struct {
 	Answered, Decided, Undecided bool
 	// Handshake is the version of the node's record set when it answered, or when it decided.
 	Handshake uint64
+}
+
+// LastSign returns Last, or the start of this run if only the run before it has heard the node.
+func (l Life) LastSign() time.Time {
+	if l.Last.IsZero() && l.HeardBefore {
+		return l.Asked
+	}
+	return l.Last
 }
 
 // silentAfter × the interval of its heartbeats is the silence after which a node is not heard
@@ -450,6 +461,20 @@ func (g *Gossip) HearsAll(within time.Duration) bool {
 		}
 	}
 	return true
+}
+
+// Heard returns those of the nodes that this one asks for heartbeats which have sent one, also to the runs that it continues.
+func (g *Gossip) Heard() (all []netip.Addr) {
+	h := g.heartbeats
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for o := range h.wanted {
+		if o = o.Unmap(); h.heard[o] != nil || slices.Contains(g.cfg.Heard, o) {
+			all = append(all, o)
+		}
+	}
+	slices.SortFunc(all, netip.Addr.Compare)
+	return all
 }
 
 // respond makes the next heartbeat to a node due now. It has just been heard again, or its view of this node

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"net/netip"
 	"os"
 	"strings"
 	"time"
@@ -22,6 +23,8 @@ type Kept struct {
 	Duty   map[string]bool `json:"duty,omitempty"`
 	// Leases are those of exclusive aliases that this run still held.
 	Leases map[string]lease.Handover `json:"leases,omitempty"`
+	// Heard are the hosts that send heartbeats to this one. The next run notices their silence, even if it never hears them.
+	Heard []netip.Addr `json:"heard,omitempty"`
 }
 
 // HealthOf returns the health that the last run left, or HealthUnknown.

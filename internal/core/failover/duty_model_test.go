@@ -572,6 +572,8 @@ func TestDutySettlesAtOnce(t *testing.T) {
 			c.Number = max(c.Activated, c.Acted, number("number"))
 			if !rarely("no heartbeats") {
 				c.Heartbeat = ago(t, "heartbeat")
+			} else {
+				c.HeardBefore = flip("heard before the restart")
 			}
 			if c.Acted == c.Number && flip("active") {
 				c.Duty = catalog.DutyActive

@@ -34,9 +34,10 @@ type Candidate struct {
 	// The transition numbers of its record.
 	Number, Activated, Acted uint64
 	// Heartbeat is when the last heartbeat came. If none ever came, Alive counts: the
-	// status in the table.
-	Heartbeat time.Time
-	Alive     bool
+	// status in the table. HeardBefore reports that one came before this node restarted.
+	Heartbeat   time.Time
+	HeardBefore bool
+	Alive       bool
 	// Accepted is when its kernel last accepted a connection since that heartbeat; zero: it did not.
 	Accepted time.Time
 	// Asked is since when this node asks it for heartbeats; zero: always. Far reports that it does not.
@@ -211,7 +212,7 @@ func (d *dutyStep) isMute(c Candidate, part time.Duration) bool {
 	switch {
 	case c.hasAnswered():
 		return true
-	case c.Far, c.Heartbeat.IsZero() && !d.at.Crowded && !d.rule.Exclusive:
+	case c.Far, c.Heartbeat.IsZero() && !c.HeardBefore && !d.at.Crowded && !d.rule.Exclusive:
 		return false // the table counts. With a lease, a mistake does no harm
 	}
 	// It can have died just before this node began to ask it.

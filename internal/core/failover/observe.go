@@ -11,6 +11,8 @@ import (
 type Life struct {
 	Last    time.Time // when the latest one came; zero: never
 	HearsUs bool      // whether the node heard this one
+	// HeardBefore reports that one came before this node restarted.
+	HeardBefore bool
 	// TakeoverAfter is the one in its own file; 0: unknown.
 	TakeoverAfter time.Duration
 	// Version is that of its record set when it was first heard, after its start or after a silence.
@@ -47,7 +49,7 @@ func Observe(v *catalog.View, name string, life func(catalog.Owner) Life) Situat
 			continue
 		}
 		l := life(c.Owner)
-		c.Asked, c.Far, c.Accepted = l.Asked, l.Far, l.Accepted
+		c.Asked, c.Far, c.Accepted, c.HeardBefore = l.Asked, l.Far, l.Accepted, l.HeardBefore
 		if !l.Last.IsZero() {
 			m, _ := v.Member(c.Owner)
 			// Heartbeats of this node reach a far one only by chance.

@@ -87,7 +87,7 @@ func (d *Duties) newDuty(cfg config.Duty) *Duty {
 			l := d.Gossip.Life(o)
 			return failover.Life{
 				Last: l.Last, HearsUs: l.HearsUs, Version: l.Version, TakeoverAfter: heartbeatsPerTakeover * l.Every, Asked: l.Asked, Far: l.Far,
-				Accepted: l.Accepted, Answered: l.Answered, Decided: l.Decided, Undecided: l.Undecided, Handshake: l.Handshake,
+				Accepted: l.Accepted, Answered: l.Answered, Decided: l.Decided, Undecided: l.Undecided, Handshake: l.Handshake, HeardBefore: l.HeardBefore,
 			}
 		},
 		ProbeKernel: d.Gossip.ProbeKernel,
@@ -241,7 +241,7 @@ func (x *Duty) Warn(why cause.Cause) {
 
 func (x *Duty) note(e journal.Event, t failover.Transition, why cause.Cause) {
 	entry := journal.Entry{Event: e, Alias: x.name, Why: why.String(), Cause: why, Reason: string(t.Reason), Transition: t.Number}
-	if last := x.Gossip.Life(why.Node).Last; why.Is(cause.Silent) && !last.IsZero() {
+	if last := x.Gossip.Life(why.Node).LastSign(); why.Is(cause.Silent) && !last.IsZero() {
 		entry.Unnoticed = time.Since(last).Seconds()
 		entry.Isolated = x.lostAllWith(why.Node)
 	}

@@ -113,8 +113,8 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 		sight.Hosts = roster.Hosts(c.View(), nil)
 	}
 	for _, h := range sight.Hosts {
-		if last := c.lastSign(h); h.IsSilent() && time.Since(last) < justSilent {
-			sight.Silent[h.Address] = last
+		if silence := c.Gossip.Silence(h.Address); h.IsSilent() && silence > 0 && silence < justSilent {
+			sight.Silent[h.Address] = time.Now().Add(-silence)
 		}
 	}
 	look := journal.Look{Time: time.Now(), Standings: availability.Judge(sight), Problems: sight.Problems, Words: c.ownWords}
@@ -126,14 +126,6 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 		look.Started[s.Name], look.ServedHere[s.Name] = start != nil, own.Serves() || start != nil && start.isOwn
 	}
 	return look
-}
-
-// lastSign returns the last heartbeat of a host. If it sends none here, it was silent for gossip-node-lifetime when the table called it dead.
-func (c *Commands) lastSign(h roster.Host) time.Time {
-	if life := c.Gossip.Life(h.Address); !life.Far {
-		return life.Last
-	}
-	return h.Since.Add(-c.Config().Gossip.NodeLifetime)
 }
 
 // ownWords returns the texts of a problem of this host, for the journal.
