@@ -26,7 +26,7 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 
 // dutyProblems returns those of the duties, in the light of their client checks.
 func (c *Core) dutyProblems() []problem.Problem {
-	return availability.WeighUnits(c.duties.Problems(), c.observer.Reach)
+	return availability.Weigh(c.duties.Problems(), c.observer.Reach)
 }
 
 // mayHearUs reports whether the heartbeats of this host arrive at another one, or whether that one expects none.

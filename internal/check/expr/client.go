@@ -39,6 +39,12 @@ func (c Call) targets() []string {
 	return nil
 }
 
+// RunsProgram reports whether any part of the script is a program.
+func (s *Script) RunsProgram() (found bool) {
+	s.each(func(c Call) { found = found || c.argv != nil })
+	return found
+}
+
 // OnlyReadsHTTP reports whether the script only reads pages, in a way that works at any address.
 // A certificate for 127.0.0.1 is not valid at another address, and other hosts may lack the files of a client certificate.
 func (s *Script) OnlyReadsHTTP() bool {

@@ -204,11 +204,10 @@ func (g *Gossip) judge(v *catalog.View, now time.Time) {
 		g.minuteLog.Limited(slog.LevelError, "not in the cluster", "this host is NOT in the cluster: its auth-key differs from that of its peer",
 			"peer", refusing[0].String(), "hint", "set the same auth-key on both hosts; until then this host does not become active for any alias",
 			"problem", problem.KeyRefused.Code)
+	case i >= 0 && !g.heartbeats.hears(same[i], now):
+		excluded = fmt.Sprintf("it waits a few seconds for a sign of %v, which had the name %s. If both hosts run, give each a name of its own", same[i], name)
 	case i >= 0:
 		excluded = fmt.Sprintf("%v has the same name, %s, and started first: give each host a name of its own", same[i], name)
-		if !g.heartbeats.hears(same[i], now) {
-			break // until then this node only expects it
-		}
 		g.minuteLog.Limited(slog.LevelError, "namesake", "this host is not active for any alias: another host with its name started first",
 			"name", name, "peer", same[i].String(), "hint", "give each host a name of its own", "problem", problem.Outside.Code)
 	}

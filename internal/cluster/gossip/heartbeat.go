@@ -21,6 +21,8 @@ type Life struct {
 	// Last is when the latest heartbeat arrived, or later if that one announced a restart. It is zero if the node
 	// never sent one, like an earlier release. Then the status in the table counts.
 	Last time.Time
+	// Since is when the first heartbeat came after the node's start, or after a silence.
+	Since time.Time
 	// HeardBefore reports that the run which this one continues has received its heartbeats. So its silence counts without a Last.
 	HeardBefore bool
 	// HearsUs reports whether the node heard this one when it sent its latest heartbeat.
@@ -389,9 +391,14 @@ func (h *heartbeats) receive(b heartbeat, now time.Time) (changed bool) {
 	if answers || undecided != p.life.Undecided {
 		version = b.set.revision().Version
 	}
+	since := p.life.Since
+	if returns {
+		since = now
+	}
 	changed = now.Sub(p.life.Last) >= h.patience(b.from) || hearsUs != p.life.HearsUs || undecided != p.life.Undecided
 	p.life = Life{
 		Last: now.Add(min(b.pause, restartPause)), HearsUs: hearsUs, Every: b.every, Version: r.version, Undecided: undecided, Handshake: version,
+		Since: since,
 	}
 	return changed
 }

@@ -43,6 +43,8 @@ type ClientCheck struct {
 	Alias   string
 	Address netip.Addr
 	Tests   []Test
+	// RunsProgram reports that its errors can be those of a program, which does not tell whether a server has answered.
+	RunsProgram bool
 	// Before is the state by earlier tests, also those at another host. Only a success ends it.
 	Before State
 }
@@ -56,13 +58,17 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	allAgree := len(failing) == len(counting) && (len(counting) > 1 || c.Before == Down)
 	isConfirmed := slices.ContainsFunc(failing, Test.isConfirmed)
 	hasFailed := c.Before == Down || c.Before == Degraded
+	ofAll, ofSome := problem.Unreached, problem.PartlyUnreached
+	if c.RunsProgram {
+		ofAll, ofSome = problem.ProgramFails, problem.ProgramPartlyFails
+	}
 	switch {
 	case isConfirmed && allAgree: // the testers have no fault, so the problem names none
 		shown := slices.MaxFunc(failing, bySince)
-		all = append(all, problem.Unreached.With(c.arguments(shown, nil)).Because(shown.faults()))
+		all = append(all, ofAll.With(c.arguments(shown, nil)).Because(shown.faults()))
 	case isConfirmed:
 		shown := slices.MinFunc(failing, bySince)
-		all = append(all, problem.PartlyUnreached.With(c.arguments(shown, failing)).Because(shown.faults()))
+		all = append(all, ofSome.With(c.arguments(shown, failing)).Because(shown.faults()))
 	case hasFailed && !slices.ContainsFunc(counting, Test.succeeds):
 		all = append(all, c.stillUnreached())
 	}

@@ -8,6 +8,8 @@ import (
 // This file has what the key client-check finds. The active host has these problems. None has an
 // effect: the fault can be that of a tester, or of a network that all hosts share.
 
+const readProgram = "If the program reports an error of the service, correct that. If it could not connect, look whether the service hangs or does not listen at {address}, "
+
 var (
 	Unreached = Define[Tests](Row{
 		Code: "unreached", Kind: KindService, Severity: Critical, Clients: AllClients,
@@ -23,6 +25,14 @@ var (
 			"Otherwise look for a rule on {host} against {peers}, and at their firewalls and routes.",
 		TryMove: true,
 	})
+	ProgramFails = Unreached.If("the client-check is a program", Row{
+		Title:  "the client-check of {alias} fails at {host}",
+		Remedy: readProgram + "at the firewall of {host}, and for another machine with that address. There is no automatic failover for this.",
+	})
+	ProgramPartlyFails = PartlyUnreached.If("the client-check is a program", Row{
+		Title:  "the client-check of {alias} fails from {peers}",
+		Remedy: readProgram + "and at the firewalls and routes between {peers} and {host}.",
+	})
 	// FailsAtTimes leaves the state alone, as Intermittent does: it outlasts the fault.
 	FailsAtTimes = Define[Tests](Row{
 		Code: "fails-at-times", Kind: KindService, Severity: Warning,
@@ -35,6 +45,14 @@ var (
 		Code: "still-unreached", Kind: KindService, Severity: Warning, Clients: SomeClients,
 		Title:  "the client-check of {alias} has not succeeded since it failed",
 		Remedy: "Wait a few seconds for the next tests.",
+	})
+	// NotifyFailed counts only beside client checks that fail, and has their harm: a notify script may end with any status.
+	NotifyFailed = Define[AliasDetail](Row{
+		Code: "notify-failed", Kind: KindService, Severity: Warning, Clients: SomeClients, Journaled: true,
+		OtherSeverity: "critical if all testers fail",
+		Title:         "clients of {alias} fail at {host}, where its on-activate has failed", Reason: "{detail}",
+		Remedy:  "With this hook-style, it is not tried again. If that is why clients fail, repair it, then run there: mrkmctl run-hook {alias}.",
+		TryMove: true,
 	})
 	// ReachedAnyway makes the active host publish that it serves. The two checks can differ in depth, so some requests may fail.
 	ReachedAnyway = Define[Tests](Row{

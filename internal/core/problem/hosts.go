@@ -76,6 +76,10 @@ var (
 		Code: "dead", Kind: KindDead, Severity: Warning, Effect: Stops, Explains: ofMissingHost, Journaled: true, Alert: "MurakumoNodeLost",
 		Title: "{host} is dead", Remedy: lookThere + forget,
 	})
+	DeadReplaced = Dead.If("a living host has its name", Row{
+		Title: "{host} is dead", Reason: "its name is now that of a host with another address",
+		Remedy: "If that is the same machine, or its successor: mrkmctl delete-node {host}",
+	})
 	DeadMachine = Define[Silence](Row{
 		Code: "dead-machine", Kind: KindDead, Severity: Warning, Effect: Stops, Explains: ofMissingHost, Journaled: true, Alert: "MurakumoNodeLost",
 		Title: "{host} is dead", Reason: "no response to ARP either",

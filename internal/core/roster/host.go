@@ -4,7 +4,6 @@
 package roster
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -23,6 +22,8 @@ type Host struct {
 	Contact Contact
 	// AllDrained reports that an operator has drained the whole host, as before a reboot.
 	AllDrained bool
+	// Replaced reports that it is away, and a living host has its name, as the same machine with a new address does.
+	Replaced bool
 }
 
 // Contact is what heartbeats and questions show better than the table. The zero value is nothing.
@@ -37,8 +38,13 @@ const (
 // Contacts has those of the hosts about which the table is wrong.
 type Contacts map[netip.Addr]Contact
 
-// Label returns the name of the host, or its address.
-func (h Host) Label() string { return cmp.Or(h.Name, h.Address.String()) }
+// Label returns the name of the host, or its address if it has no name of its own.
+func (h Host) Label() string {
+	if h.Name == "" || h.Replaced {
+		return h.Address.String()
+	}
+	return h.Name
+}
 
 // IsAlive reports whether the daemon of the host is known to run.
 func (h Host) IsAlive() bool {
@@ -73,6 +79,9 @@ func HostOf(v *catalog.View, address netip.Addr, contacts Contacts) Host {
 	if m.Set != nil {
 		h.Name = m.Set.HostName()
 		h.AllDrained = slices.ContainsFunc(originsOf(v, h), func(e catalog.Entry) bool { return e.Drained })
+		h.Replaced = h.Status != catalog.Alive && slices.ContainsFunc(v.Name(h.Name).Entries(), func(e catalog.Entry) bool {
+			return e.Priority == catalog.Origin && e.Owner != address
+		})
 	}
 	return h
 }

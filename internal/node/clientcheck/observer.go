@@ -95,6 +95,11 @@ func (o *Observer) Reach(alias string) (reach availability.Reach) {
 				reach.FailingSince = began
 			}
 		}
+		for _, p := range w.problems {
+			if p.Code == problem.Unreached.Code || p.Code == problem.PartlyUnreached.Code {
+				reach.Failure = &p
+			}
+		}
 	}
 	return reach
 }

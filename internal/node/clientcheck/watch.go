@@ -77,7 +77,7 @@ func (w *watch) proves(fingerprint string) bool {
 // judge updates the problems, and reports whether one has begun or ended.
 func (w *watch) judge(c clientCheck, m memory, now time.Time) (changed bool) {
 	maps.DeleteFunc(w.replies, func(_ netip.Addr, r reply) bool { return now.Sub(r.at) > repliesCount })
-	tested := availability.ClientCheck{Alias: c.duty.Name, Address: c.address()}
+	tested := availability.ClientCheck{Alias: c.duty.Name, Address: c.address(), RunsProgram: c.duty.ClientCheck.RunsProgram()}
 	if now.Sub(w.confirmed) < c.timeout+verdictOutlasts {
 		tested.Before = m.state
 	}

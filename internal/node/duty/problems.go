@@ -170,6 +170,7 @@ func (x *Duty) noteHook(r hook.Result) {
 	if active && r.Err != nil {
 		x.noteFailure(cause.ActivateFailed.With(failed.Detail))
 	}
+	x.raised.Report(active && r.Err != nil && x.cfg.Load().HookStyle.Follows(), problem.NotifyFailed.With(failed))
 	counts := x.cfg.Load().HookStyle != config.StyleVRRP // a notify script may end with any status
 	x.raised.Report(counts && !active && r.Err != nil, problem.InactivateFails.With(failed))
 }

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/roster"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/report/why"
@@ -112,7 +114,7 @@ func (c *Commands) DeleteNodes(ctx context.Context, hosts []string) error {
 		if err != nil {
 			return err
 		}
-		if err := c.refuseRemoval(o); err != nil {
+		if err := cmp.Or(c.refuseAmbiguous(h), c.refuseRemoval(o)); err != nil {
 			return err
 		}
 		owners = append(owners, o)
@@ -127,6 +129,20 @@ func (c *Commands) DeleteNodes(ctx context.Context, hosts []string) error {
 		command := control.Commanded(ctx, "", "removed the host %s", c.label(o))
 		command.Reason, command.Target = journal.Remove, o
 		c.Journal.Add(command)
+	}
+	return nil
+}
+
+// refuseAmbiguous returns an error if several hosts have a name. A host with a new address is one of them, and so is its former self.
+func (c *Commands) refuseAmbiguous(host string) error {
+	var all []string
+	for _, h := range roster.Hosts(c.View(), nil) {
+		if name := cmp.Or(h.Name, c.State.Name(h.Address)); name == c.bare(catalog.LowerName(host)) && h.Status != catalog.Removed {
+			all = append(all, fmt.Sprintf("%v (%v)", h.Address, h.Status))
+		}
+	}
+	if len(all) > 1 {
+		return control.Errorf(control.Conflict, "several hosts have the name %s: %s. Name the one to remove by its address", host, strings.Join(all, ", "))
 	}
 	return nil
 }

@@ -23,6 +23,8 @@ import (
 const (
 	// unheardAfter is how long heartbeats may stay away.
 	unheardAfter = 10 * time.Second
+	// answersWithin is how long a host that is heard again may need to hear this one.
+	answersWithin = 2 * time.Second
 	// takeoversIn is the time in which takeovers are counted.
 	takeoversIn = 15 * time.Minute
 	// maxProblems and maxSettings bound the facts of a host with many aliases. mrkmctl doctor compares all settings.
@@ -151,6 +153,7 @@ func (c *Commands) networkProblems() []problem.Problem {
 	for m := range v.Members() {
 		switch life := c.Gossip.Life(m.Owner); {
 		case m.Owner == v.Self(), life.Far, time.Since(life.Asked) < unheardAfter, !c.Peers.ServesRequests(m.Owner): // its silence means nothing
+		case time.Since(life.Since) < answersWithin: // it is just back, and has not heard this host yet
 		case c.isDeaf(m.Owner) && (m.Status == catalog.Alive || m.Status == catalog.Dead):
 			all = append(all, problem.Deaf.With(problem.PathFault{Peer: m.Owner, Port: port}))
 		case m.Status == catalog.Alive && time.Since(life.Last) > unheardAfter:

@@ -110,7 +110,10 @@ func (c *Commands) bare(name string) string {
 }
 
 func (c *Commands) label(owner catalog.Owner) string {
-	return cmp.Or(roster.HostOf(c.View(), owner, nil).Name, c.State.Name(owner), owner.String())
+	if h := roster.HostOf(c.View(), owner, nil); h.Name != "" {
+		return h.Label()
+	}
+	return cmp.Or(c.State.Name(owner), owner.String())
 }
 
 // service returns an alias as the table shows it.

@@ -67,6 +67,8 @@ func (h *Host) silenceRow() problem.Typed[problem.Silence] {
 	switch {
 	case h.Status != catalog.Dead:
 		return problem.Silent
+	case h.Replaced:
+		return problem.DeadReplaced
 	case h.Machine == Absent:
 		return problem.DeadMachine
 	case h.Machine == Refuses:

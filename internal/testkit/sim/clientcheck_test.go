@@ -144,6 +144,56 @@ func TestClientsBlocked(t *testing.T) {
 	}
 }
 
+// TestProgramAsClient: a program does not tell whether a server has answered, so no report says that none was reached.
+func TestProgramAsClient(t *testing.T) {
+	oneActiveWith(t, clientCheck("/usr/local/bin/write 127.0.0.1"), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		blockAt(c, c.Hosts[0], sim.Refused)
+		c.Within(noticed, "down", hasState(t, c.Hosts[2], availability.Down, "the client-check of mysql-server fails at server-01"))
+		answer, err := c.Hosts[2].Core().Why(t.Context(), sim.Service)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantWords(t, answer.Text(time.Now()), "If the program reports an error of the service", "!cannot reach")
+		return c.Hosts[0]
+	})
+}
+
+// TestNotifyScriptFails: the status of a notify script counts only when clients fail, too. Then it is the first lead.
+func TestNotifyScriptFails(t *testing.T) {
+	withScripts := func(c *sim.Cluster) {
+		clientCheck(goodCheck)(c)
+		for _, h := range c.Hosts {
+			h.Edit(func(cfg *config.Config) {
+				cfg.Duties[0].HookStyle, cfg.Duties[0].OnActivate = config.StyleVRRP, config.Command{"notify"}
+			})
+		}
+	}
+	oneActiveWith(t, withScripts, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		const lead = "clients of mysql-server fail at server-01, where its on-activate has failed"
+		active := c.Hosts[0]
+		runHook := func(fails bool) {
+			active.FailHooks(fails)
+			if err := active.Core().RunHook(t.Context(), sim.Service); err != nil {
+				t.Fatal(err)
+			}
+		}
+		runHook(true)
+		c.Holds(10*time.Second, "up", hasState(t, c.Hosts[2], availability.Up))
+
+		blockAt(c, active, sim.Refused)
+		blocked := time.Now()
+		c.Within(noticed, "down", hasState(t, c.Hosts[2], availability.Down, lead, "other hosts cannot reach"))
+		time.Sleep(10 * time.Second)
+		c.World.SetWays(nil)
+		runHook(false)
+		opened := time.Now()
+		c.Within(3*time.Second, "up", hasState(t, c.Hosts[2], availability.Up))
+		time.Sleep(time.Second)
+		wantWords(t, wantPeriod(t, c.Hosts[2], availability.Down, blocked, opened), lead)
+		return active
+	})
+}
+
 // TestTestersDisagree: one tester that fails beside one that succeeds proves no outage.
 func TestTestersDisagree(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {

@@ -1,10 +1,14 @@
 package sim_test
 
 import (
+	"net/netip"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"murakumo/internal/report/doctor"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -35,5 +39,27 @@ func TestActiveDiesWhileStandbyRestarts(t *testing.T) {
 			t.Errorf("%v, want all of the outage in\n%s", err, text)
 		}
 		return c.Hosts[1]
+	})
+}
+
+// TestReturnIsNoFirewall: a host that is heard again has not heard the others yet. That is no cut in one direction.
+func TestReturnIsNoFirewall(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		time.Sleep(10 * time.Second)
+		standby, others := []netip.Addr{c.Hosts[2].Addr}, []netip.Addr{c.Hosts[0].Addr, c.Hosts[1].Addr}
+		heal := c.Net.Cut(sim.Partition(standby, others))
+		time.Sleep(5 * time.Second)
+		defer c.Net.Cut(sim.Deaf(c.Hosts[2].Addr))()
+		heal()
+		hasCut := func() bool {
+			return slices.ContainsFunc(c.Hosts[0].Core().Problems(t.Context()), func(f doctor.Finding) bool { return strings.Contains(f.Text, "do not arrive") })
+		}
+		if time.Sleep(500 * time.Millisecond); hasCut() {
+			t.Error("a cut is reported at once")
+		}
+		if time.Sleep(3 * time.Second); !hasCut() {
+			t.Error("a cut that lasts is not reported")
+		}
+		return c.Hosts[0]
 	})
 }

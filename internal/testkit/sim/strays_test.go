@@ -108,6 +108,46 @@ func TestReplacedHostReturns(t *testing.T) {
 	})
 }
 
+// TestHostGetsNewAddress: its former address is a dead host with the same name. The advice removes that one, and not the living one.
+func TestHostGetsNewAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 4)
+		c.OneActive()
+		before, after, other := c.Hosts[2], c.Hosts[3], c.Hosts[0]
+		name := before.File().Host.Name
+		after.Edit(func(cfg *config.Config) { cfg.Host.Name = name })
+		defer c.Stop()
+		for _, h := range c.Hosts[:3] {
+			h.Start()
+		}
+		time.Sleep(10 * time.Second)
+		before.Kill()
+		after.Start()
+		report := func() string {
+			answer, err := other.Core().Why(t.Context(), "all")
+			if err != nil {
+				t.Fatal(err)
+			}
+			return answer.Text(time.Now())
+		}
+		for range 30 {
+			time.Sleep(time.Second)
+			wantWords(t, report(), "!started first", "!delete-node "+name)
+		}
+		wantWords(t, report(), "its name is now that of a host with another address", "mrkmctl delete-node "+before.Addr.String())
+
+		if err := other.Core().DeleteNodes(t.Context(), []string{name}); err == nil || !strings.Contains(err.Error(), before.Addr.String()+" (dead)") {
+			t.Errorf("removing by name: %v", err)
+		}
+		if err := other.Core().DeleteNodes(t.Context(), []string{before.Addr.String()}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		c.Holds(10*time.Second, "the name leads to the new address", func() string { return leadsTo(c, name, after.Addr) })
+		wantWords(t, report(), "!is dead")
+	})
+}
+
 // TestOrdinaryNameBesideActivityCheck: the same with the older form, in which a better priority without a hook is allowed.
 func TestOrdinaryNameBesideActivityCheck(t *testing.T) {
 	needs.Long(t)

@@ -12,17 +12,25 @@ type Reach struct {
 	Succeeds bool
 	// FailingSince is when the last of them began to fail, or zero.
 	FailingSince time.Time
+	// Failure is the problem that their failures have led to, or nil.
+	Failure *problem.Problem
 }
 
-// WeighUnits returns the problems of a host, with what client checks show about those of its units. A
+// Weigh returns the problems of a host, with what client checks show about those of its units and hooks. A
 // success ends the doubt about a unit that runs again, and proves that not all clients need one that does not run.
-func WeighUnits(problems []problem.Problem, reachOf func(alias string) Reach) (all []problem.Problem) {
+func Weigh(problems []problem.Problem, reachOf func(alias string) Reach) (all []problem.Problem) {
 	for _, p := range problems {
 		switch p.Code {
 		case problem.UnitKeepsDying.Code:
 			if reachOf(p.Alias).Succeeds {
 				continue
 			}
+		case problem.NotifyFailed.Code:
+			failure := reachOf(p.Alias).Failure
+			if failure == nil {
+				continue
+			}
+			p.Clients, p.Since = failure.Clients, failure.Since
 		case problem.UnitDown.Code:
 			if reach := reachOf(p.Alias); reach.Succeeds {
 				p.Clients = problem.SomeClients

@@ -8,7 +8,7 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-func TestWeighUnits(t *testing.T) {
+func TestWeigh(t *testing.T) {
 	unit := problem.Unit{Alias: "web", Unit: "app.service"}
 	dead, dying := problem.UnitDown.With(unit), problem.UnitKeepsDying.With(unit)
 	dead.Since, dying.Since = time.Unix(5, 0), time.Unix(5, 0)
@@ -25,7 +25,7 @@ func TestWeighUnits(t *testing.T) {
 		"runs again, and served":       {dying, Reach{Succeeds: true}, ""},
 	} {
 		got := ""
-		for _, p := range WeighUnits([]problem.Problem{c.problem}, func(string) Reach { return c.reach }) {
+		for _, p := range Weigh([]problem.Problem{c.problem}, func(string) Reach { return c.reach }) {
 			got += fmt.Sprint(After(p.Harm()), " ", p.Since.Unix())
 		}
 		if got != c.want {
