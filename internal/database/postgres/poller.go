@@ -119,7 +119,7 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 	}
 	seen.RepairIncomplete = po.data.IsIncomplete(repairing)
 	seen.SyncGroup.Acks = -1
-	if po.poll.conn != nil && (!running || po.poll.conn.server != p.pid || po.local.shouldReturn(ctx, po.poll.conn)) {
+	if po.poll.conn != nil && (!running || po.poll.conn.server != p.pid || po.local.shouldMove(ctx, po.poll.conn)) {
 		po.poll.closeConn()
 	}
 	if running && po.poll.conn == nil {

@@ -35,7 +35,6 @@ type roleManager struct {
 	recreatedAt   time.Time // the last attempt to create the roles again
 	recreatedWith string    // the password of that attempt, only ever compared with the present one
 	recreatedFor  string    // the number of the database in that attempt
-	usedTemplate  bool      // role has rights in templateDatabase
 }
 
 // role is PostgreSQL's role for replication and repairs.
@@ -165,10 +164,16 @@ func (ro *roleManager) reconcile(ctx context.Context, pollConn *session) error {
 	hasRoles := len(row) == 4 && row[2] != ""
 	needsTemplate := hasRoles && row[2] == templateDatabase
 	if stored == ro.verified || hasRoles && row[0] == "true" && isStoredAs(password, row[1]) {
-		ro.verified = stored
 		ro.problems.Replace(nil)
-		return ro.releaseTemplate(ctx, needsTemplate)
+		if stored != ro.verified && !needsTemplate {
+			err = ro.releaseTemplate(ctx, pollConn)
+		}
+		if err == nil {
+			ro.verified = stored
+		}
+		return err
 	}
+	ro.verified = ""
 	var databaseID string
 	if hasRoles {
 		databaseID = row[3]
@@ -188,15 +193,21 @@ func (ro *roleManager) reconcile(ctx context.Context, pollConn *session) error {
 	return err
 }
 
-// releaseTemplate revokes the rights in templateDatabase when they are no longer needed. Otherwise
-// each new database would inherit them.
-func (ro *roleManager) releaseTemplate(ctx context.Context, isNeeded bool) error {
-	if ro.usedTemplate = ro.usedTemplate || isNeeded; isNeeded || !ro.usedTemplate {
-		return nil
+// templateHasRights is the condition that role has rewindRights in templateDatabase, and that a
+// session could revoke them. A built-in function has the same number in all databases.
+const templateHasRights = `EXISTS (SELECT FROM pg_shdepend JOIN pg_database d ON d.oid = dbid
+ WHERE datname = '` + templateDatabase + `' AND ` + allowsSessions + ` AND refobjid = '` + role + `'::regrole
+ AND classid = 'pg_proc'::regclass AND objid = 'pg_read_binary_file(text)'::regprocedure)`
+
+// releaseTemplate revokes the rights in templateDatabase, which each new database would inherit.
+// It asks the catalog, because another primary or an earlier daemon may have granted them.
+func (ro *roleManager) releaseTemplate(ctx context.Context, pollConn *session) error {
+	row, err := pollConn.values(ctx, 1, "SELECT "+templateHasRights+"::text")
+	if err != nil || row[0] != "true" {
+		return err
 	}
-	err := ro.changeIn(ctx, templateDatabase, revokeTemplateRights)
-	ro.usedTemplate = err != nil && !lacksDatabase(err)
-	return err
+	ro.recreatedAt = time.Time{} // they may be needed again at once
+	return ro.changeIn(ctx, templateDatabase, revokeTemplateRights)
 }
 
 // verifier returns the form in which PostgreSQL stores a password (RFC 5803). Nobody can log in

@@ -69,11 +69,14 @@ func (lc *localConnector) connectFor(ctx context.Context, use purpose) (*session
 	return c, nil
 }
 
-// shouldReturn reports whether a session is in templateDatabase, although usualDatabase is back. New sessions
-// begin there from now on.
-func (lc *localConnector) shouldReturn(ctx context.Context, c *session) bool {
+// shouldMove reports whether a session is in another database than new sessions. If usualDatabase
+// is back, they begin there from now on.
+//
+// The poll must stay in templateDatabase while that stands in, so that CREATE DATABASE cannot copy
+// it. A copy keeps logins out until its commit, which can wait for a dead replica.
+func (lc *localConnector) shouldMove(ctx context.Context, c *session) bool {
 	if lc.usesStandIn() && c.is(ctx, hasUsualDatabase) {
 		lc.standsIn.Store(false)
 	}
-	return c.database != usualDatabase && !lc.usesStandIn()
+	return c.database != lc.database()
 }

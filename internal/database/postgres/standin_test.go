@@ -125,6 +125,54 @@ func TestUnusableDatabase(t *testing.T) {
 	}
 }
 
+// templateRights prints how many rights for pg_rewind a new database would inherit.
+const templateRights = `SELECT count(*) FROM pg_shdepend JOIN pg_database d ON d.oid = dbid
+ WHERE datname = 'template1' AND refobjid = 'murakumo'::regrole`
+
+// TestRightsInTemplate: the rights leave template1 when postgres is back, also if this daemon has not granted them.
+func TestRightsInTemplate(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	if err := s.local.withSession(t.Context(), func(c *session) error { return s.roles.create(t.Context(), c) }); err != nil {
+		t.Fatal(err)
+	}
+	const closeIt = "ALTER DATABASE postgres ALLOW_CONNECTIONS false"
+	for _, step := range []struct{ name, statement, rights string }{
+		{"an earlier primary has granted them", grantRights(templateDatabase), "0"},
+		{"postgres is closed", closeIt, "4"},
+		{"it is back right after the grant", remedy("ALTER"), "0"},
+		{"it is closed again within a minute", closeIt, "4"},
+	} {
+		s.run(t, "template1", step.statement)
+		if _, err := s.reconciled(t); err != nil {
+			t.Fatal(err)
+		}
+		if row, err := s.SQL(t.Context(), templateRights); err != nil || row[0] != step.rights {
+			t.Errorf("%s: template1 has %v rights, want %s: %v", step.name, row, step.rights, err)
+		}
+	}
+}
+
+// TestPollLeavesClosedDatabase: a session outlasts ALLOW_CONNECTIONS false. Without a session in
+// template1, CREATE DATABASE would copy the rights there, and keep the daemon out until its commit.
+func TestPollLeavesClosedDatabase(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	if _, err := s.Poll(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	s.run(t, "template1", "ALTER DATABASE postgres ALLOW_CONNECTIONS false")
+	if err := s.ProbeDisk(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Poll(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.poll.conn.database; got != templateDatabase {
+		t.Errorf("the session of the poll is in %s", got)
+	}
+}
+
 // TestDamagedDatabase: a server that has lost the files of postgres has failed, and nothing stands in.
 func TestDamagedDatabase(t *testing.T) {
 	t.Parallel()
@@ -160,6 +208,23 @@ func TestSettingsLockInTwoDatabases(t *testing.T) {
 	}
 	earlier.close()
 	if err := s.application(t, owner, "template1").lockSettings(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestPreparedSettingsLock: a prepared transaction of the application holds a lock with the same
+// number. That lock has no process, and must not pass for the lock of a superuser's session.
+func TestPreparedSettingsLock(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	s.run(t, "postgres", "ALTER SYSTEM SET max_prepared_transactions = 1", "CREATE ROLE shop", "CREATE DATABASE shop OWNER shop")
+	if _, err := s.install.run(t.Context(), "pg_ctl", "restart", "-w", "-D", s.install.config, "-l", "/dev/null"); err != nil {
+		t.Fatal(err)
+	}
+	s.run(t, "shop", "SET ROLE shop", "BEGIN", "SELECT pg_advisory_xact_lock("+settingsLock+")", "PREPARE TRANSACTION 'order'")
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if err := s.local.withSession(ctx, func(c *session) error { return c.lockSettings(ctx) }); err != nil {
 		t.Error(err)
 	}
 }
