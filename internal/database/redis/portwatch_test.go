@@ -76,7 +76,7 @@ func TestFollowAtTakenPort(t *testing.T) {
 	file, link := filepath.Join(t.TempDir(), "r.conf"), filepath.Join(t.TempDir(), "link.conf")
 	ok(t, os.WriteFile(file, nil, 0o600))
 	ok(t, os.Symlink(file, link))
-	c := &controller{port: portWatch{configPath: file}}
+	c := &controller{config: newConfigFile(file), port: portWatch{configPath: file}}
 	c.port.reported.Store(true)
 	empty := serverState{configFile: link}
 	empty.RunID, empty.Missing = "run", "none"
