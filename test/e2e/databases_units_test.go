@@ -29,6 +29,9 @@ func TestServerUnits(t *testing.T) {
 			t.Run("a slow start", u.startSlowly)
 			t.Run("a stop under way", u.stopSlowly)
 			t.Run("a stop with the daemon", u.stopBoth)
+			if server == debianMariaDB || server == debianMySQL {
+				t.Run("a copy", u.copyBesideApplication)
+			}
 			if server == debianRedis {
 				t.Run("a full disk", u.fillDisk)
 				t.Run("a damaged append-only file", u.damageAppendOnlyFile)
@@ -58,13 +61,18 @@ func (u serverUnit) await(t *testing.T, name, value string) {
 	u.host.wait(t, name+" is "+value, func() string { return want(u.property(t, name), value) })
 }
 
+func (u serverUnit) isStopped(t *testing.T) bool {
+	t.Helper()
+	state := u.property(t, "ActiveState")
+	return state == "inactive" || state == "failed"
+}
+
 // expectStopped expects that nothing starts the server for a while.
 func (u serverUnit) expectStopped(t *testing.T) {
 	t.Helper()
 	from, started := time.Now(), u.property(t, "InactiveExitTimestampMonotonic")
 	u.host.wait(t, "the server stays stopped", func() string {
-		isStopped := u.property(t, "ActiveState") == "inactive" || u.property(t, "ActiveState") == "failed"
-		if !isStopped || u.property(t, "InactiveExitTimestampMonotonic") != started {
+		if !u.isStopped(t) || u.property(t, "InactiveExitTimestampMonotonic") != started {
 			t.Fatal("the server was started")
 		}
 		return either(time.Since(from) < longerThanRetries, "not for long enough")
@@ -146,6 +154,27 @@ func (u serverUnit) stopBoth(t *testing.T) {
 	u.expectStopped(t)
 	u.host.run(t, "systemctl", "start", u.unit, "murakumo")
 	u.awaitWhole(t)
+}
+
+// copyBesideApplication copies while a unit requires the server. A slow link makes the copy last.
+func (u serverUnit) copyBesideApplication(t *testing.T) {
+	application := serverUnit{&systemdCluster{debianServer: &debianServer{unit: "application"}}, u.host}
+	write(t, u.host.Path("/etc/systemd/system/application.service"),
+		fmt.Sprintf("[Unit]\nRequires=%[1]s.service\nAfter=%[1]s.service\n[Service]\nExecStart=/bin/sleep infinity\n", u.unit), 0o644)
+	u.host.shell(t, "systemctl daemon-reload; systemctl start application")
+	before := application.property(t, "MainPID")
+
+	fast := u.host.lab.slowDown(t, u.host.Name, "2mbit")
+	u.host.wait(t, "the replica copies", u.host.mrkmctl("rebuild", "db"))
+	u.host.wait(t, "the unit is stopped", func() string { return either(!u.isStopped(t), "it runs, or is about to") })
+	u.expectStopped(t)
+	if during := application.property(t, "MainPID"); during != before {
+		t.Errorf("the application was process %s, and is %s during the copy", before, during)
+	}
+	fast()
+	u.awaitWhole(t)
+	application.await(t, "ActiveState", "active") // systemd restarts it with the server
+	u.host.run(t, "systemctl", "stop", "application")
 }
 
 // fillDisk fills the disk of the log of Redis, which then cannot start.
