@@ -238,7 +238,8 @@ func TestFilterMatch(t *testing.T) {
 	}
 }
 
-// The configuration of a running node stays valid when a file that it names is gone. What needs the file is left out.
+// The configuration of a running node stays valid when a file that it names is gone. What needs the file is left out,
+// except for DNS over TLS: the server waits for its files.
 func TestRunning(t *testing.T) {
 	const text = `
 auth-key: /gone/key
@@ -255,7 +256,7 @@ notification: {host: 10.0.0.2, sender: a@b.example, recipients: a@b.example, ca-
 	if err != nil {
 		t.Fatal(err)
 	}
-	if cfg.AuthKeys[0] != "/secret" || cfg.Duties[0].OnActivate[0] != "/gone/hook" || cfg.TLS.Cert != "" || cfg.Notification.CAFile != "" {
+	if cfg.AuthKeys[0] != "/secret" || cfg.Duties[0].OnActivate[0] != "/gone/hook" || cfg.TLS.Cert != "/gone/cert" || cfg.Notification.CAFile != "" {
 		t.Errorf("%+v", cfg)
 	}
 	again := Options{Running: true, Secrets: cfg.FileSecrets()}

@@ -44,14 +44,13 @@ func (l *loader) checkTLS(c *Config) {
 	}
 	certData, hasCert := l.certificate(cert, c.TLS.Cert)
 	keyData, info, hasKey := l.file(key, c.TLS.Key)
+	// A running node keeps the paths of an unusable pair: its DNS server reports that, and waits for the files.
 	if !hasCert || !hasKey {
-		c.TLS = TLS{Port: portOverTLS}
 		return
 	}
 	pair, err := tls.X509KeyPair(certData, keyData)
 	if err != nil {
 		l.unusable(key, "%s for %s: %s", c.TLS.Key, c.TLS.Cert, err)
-		c.TLS = TLS{Port: portOverTLS}
 		return
 	}
 	if now := time.Now(); now.After(pair.Leaf.NotAfter) {

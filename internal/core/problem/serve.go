@@ -140,7 +140,13 @@ var (
 	CertificateUnread = Define[Failure](Row{
 		Code: "certificate-unread", Kind: KindConfiguration, Severity: Warning, After: 45 * time.Second,
 		Title: "{host} cannot read its new certificate for DNS over TLS", Reason: "{error}",
-		Remedy: "Repair the certificate and its key. The daemon uses the earlier pair, but it serves no DNS after a restart.",
+		Remedy: "Repair the certificate and its key. The daemon uses the earlier pair. But it serves no DNS over TLS after a restart, and does not start after a reboot.",
+	})
+	NoCertificate = Define[Failure](Row{
+		Code: "no-certificate", Kind: KindNoDNS, Severity: Warning, Clients: SomeClients,
+		Title: "{host} serves no DNS over TLS", Reason: "{error}",
+		Remedy: "Repair the certificate and its key there. The daemon reads them again every second, and plain DNS works meanwhile. " +
+			"Until then, the daemon does not start after a reboot.",
 	})
 	CertificateExpires = Define[Certificate](Row{
 		Code: "certificate-expires", Kind: KindConfiguration, Severity: Warning,

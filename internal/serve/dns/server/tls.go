@@ -39,14 +39,13 @@ const (
 )
 
 // listenTLS opens the listeners for DNS over TLS (RFC 7858). After an error the caller closes those that are open.
+// An unusable certificate is no error: plain DNS works without it, and the files can be repaired at any time.
 func (s *Server) listenTLS() error {
 	if s.cfg.TLS.Cert == "" {
 		return nil
 	}
 	cert := &certificate{TLS: s.cfg.TLS, log: s.log, raised: &s.raised}
-	if err := cert.read(); err != nil {
-		return fmt.Errorf("dns: DNS over TLS: %w", err)
-	}
+	_ = cert.read() // watch tries again, and reports the error
 	s.certificate = cert
 	s.tlsConfig = &tls.Config{
 		GetCertificate: cert.get,
@@ -97,59 +96,81 @@ type certificate struct {
 
 	mu        sync.Mutex // guards the fields below
 	checked   time.Time
-	pair      *tls.Certificate
-	cert, key os.FileInfo // of the files that pair was read from
-	logged    string      // the last error in the log
+	pair      *tls.Certificate // nil: the files have not been usable yet
+	cert, key os.FileInfo      // of the files that pair was read from
+	logged    string           // the last error in the log
 }
 
+// errNoCertificate ends a handshake. The client gets only an alert.
+var errNoCertificate = errors.New("no certificate")
+
 // get is the GetCertificate of a tls.Config. If the files have changed and cannot be used, it returns the certificate from
-// before.
+// before, or an error if there is none.
 func (c *certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Since(c.checked) < certificateInterval {
-		return c.pair, nil
+	if time.Since(c.checked) >= certificateInterval {
+		c.checked = time.Now()
+		c.refresh()
+		c.report()
 	}
-	c.checked = time.Now()
-	defer c.report()
+	if c.pair == nil {
+		return nil, errNoCertificate
+	}
+	return c.pair, nil
+}
+
+// refresh reads the files if they have changed. The caller holds mu.
+func (c *certificate) refresh() {
 	cert, certErr := os.Stat(c.Cert)
 	key, keyErr := os.Stat(c.Key)
 	if certErr == nil && keyErr == nil && sameFile(cert, c.cert) && sameFile(key, c.key) {
 		c.logged = ""
-		return c.pair, nil
+		return
 	}
-	if err := c.read(); err != nil {
-		if c.logged != err.Error() {
-			c.logged = err.Error()
-			c.log.Warn("cannot read the new certificate for DNS over TLS; still using the old one", "error", err, "problem", problem.CertificateUnread.Code)
-		}
-		return c.pair, nil
+	err := c.read()
+	switch {
+	case err == nil:
+		c.logged = ""
+		c.log.Info("new certificate for DNS over TLS", "file", c.Cert, "expires", c.pair.Leaf.NotAfter.UTC().Format(time.RFC3339))
+		return
+	case c.logged == err.Error():
+	case c.pair == nil:
+		c.log.Error("this host serves no DNS over TLS; repair the certificate and its key", "error", err, "problem", problem.NoCertificate.Code)
+	default:
+		c.log.Warn("cannot read the new certificate for DNS over TLS; still using the old one", "error", err, "problem", problem.CertificateUnread.Code)
 	}
-	c.logged = ""
-	c.log.Info("new certificate for DNS over TLS", "file", c.Cert, "expires", c.pair.Leaf.NotAfter.UTC().Format(time.RFC3339))
-	return c.pair, nil
+	c.logged = err.Error()
 }
 
 // watch checks the files until ctx is done, so that its problems begin and end without clients.
 func (c *certificate) watch(ctx context.Context) {
 	for {
-		_, _ = c.get(nil) // never fails
+		pause := watchInterval
+		if _, err := c.get(nil); err != nil {
+			pause = certificateInterval
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(watchInterval):
+		case <-time.After(pause):
 		}
 	}
 }
 
 // report raises and clears the problems of the certificate. The caller holds mu.
 func (c *certificate) report() {
+	failure := problem.Failure{Error: errors.New(c.logged)}
+	c.raised.Report(c.pair == nil, problem.NoCertificate.With(failure))
+	if c.pair == nil {
+		return
+	}
 	leaf := c.pair.Leaf
 	left, soon := time.Until(leaf.NotAfter), min(leaf.NotAfter.Sub(leaf.NotBefore)/soonShare, soonest)
 	about := problem.Certificate{File: c.Cert, Until: leaf.NotAfter.UTC().Format(time.RFC3339)}
 	c.raised.Report(left <= 0, problem.CertificateExpired.With(about))
 	c.raised.Report(left > 0 && left < soon, problem.CertificateExpires.With(about))
-	c.raised.Report(c.logged != "", problem.CertificateUnread.With(problem.Failure{Error: errors.New(c.logged)}))
+	c.raised.Report(c.logged != "", problem.CertificateUnread.With(failure))
 }
 
 // read reads the files. The caller holds mu, or nothing else uses c yet.
@@ -167,7 +188,7 @@ func (c *certificate) read() error {
 	if err != nil {
 		return fmt.Errorf("%s and %s: %w", c.Cert, c.Key, err)
 	}
-	if perm := key.Mode().Perm(); perm&0o004 != 0 && c.pair != nil { // config warns about the first one
+	if perm := key.Mode().Perm(); perm&0o004 != 0 && !c.checked.IsZero() { // config warns about the first one
 		c.log.Warn("the TLS key is readable by others; run chmod o-r", "file", c.Key, "mode", fmt.Sprintf("%04o", perm), "problem", problem.UnsafeFile.Code)
 	}
 	c.pair, c.cert, c.key = &pair, cert, key

@@ -228,6 +228,25 @@ func TestCertificateProblems(t *testing.T) {
 	})
 }
 
+// TestFirstCertificateIsLate: without a pair, handshakes fail. The problem names the file, and ends without clients.
+func TestFirstCertificateIsLate(t *testing.T) {
+	files := tlsFiles(t)
+	synctest.Test(t, func(t *testing.T) {
+		log := new(logtest.Log)
+		c := &certificate{TLS: files, log: log.Logger(), raised: new(problem.Set)}
+		go c.watch(t.Context())
+		time.Sleep(time.Minute)
+		problemtest.Want(t, c.raised.Problems, "no-certificate "+files.Cert)
+		log.Want(t, 1, "no DNS over TLS")
+		if _, err := c.get(nil); err == nil {
+			t.Error("a handshake gets no error")
+		}
+		dnstest.Issue(t, files.Cert, files.Key, "one")
+		time.Sleep(2 * certificateInterval)
+		problemtest.Want(t, c.raised.Problems)
+	})
+}
+
 func TestTLSListenErrors(t *testing.T) {
 	files := tlsFiles(t)
 	listening := func(cfg config.TLS) error {
@@ -238,9 +257,6 @@ func TestTLSListenErrors(t *testing.T) {
 		}
 		s.Close()
 		return err
-	}
-	if err := listening(files); err == nil || !strings.Contains(err.Error(), files.Cert) {
-		t.Errorf("without the files: %v", err)
 	}
 	dnstest.Issue(t, files.Cert, files.Key, "one")
 	k, err := listen(nil, dnstest.Loopback, 0)
