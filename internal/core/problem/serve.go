@@ -127,6 +127,12 @@ var (
 		Title: "the secondary DNS server {secondary} does not acknowledge NOTIFY from {host}", Reason: "{detail}",
 		Remedy: "It may serve old addresses after a failover. Start it, and allow NOTIFY from {host} there and in the firewall.",
 	})
+	SecondaryStale = Define[Secondary](Row{
+		Code: "secondary-stale", Kind: KindNoDNS, Severity: Warning, Spread: Shared,
+		Title: "the secondary DNS server {secondary} acknowledges NOTIFY from {host}, but has not fetched the zone", Reason: "{detail}",
+		Remedy: "Its clients get old addresses, or none. Its log says why. If it asks from another source address, add that one to allow-transfer " +
+			"in the file on {host}, and reload. It also needs TCP to {host}, has to pass allow-query, and must not use TSIG.",
+	})
 	SecondaryAhead = Define[Secondary](Row{
 		Code: "secondary-ahead", Kind: KindNoDNS, Severity: Info, Lasts: time.Hour,
 		Title: "the secondary DNS server {secondary} takes no updates from {host}", Reason: "{detail}",

@@ -163,7 +163,7 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.certificate != nil {
 		s.wg.Go(func() { s.certificate.watch(ctx) })
 	}
-	notifier := transfer.Notifier{View: s.view, Bind: s.cfg.Bind, Log: s.log, Raised: &s.raised, Rules: func() (*local.Rules, <-chan struct{}) {
+	notifier := transfer.Notifier{View: s.view, Bind: s.cfg.Bind, Log: s.log, Raised: &s.raised, Transfers: s.transfers, Rules: func() (*local.Rules, <-chan struct{}) {
 		p := s.policy.Load()
 		return p.rules, p.superseded
 	}}

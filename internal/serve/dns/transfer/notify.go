@@ -10,12 +10,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/miekg/dns"
 
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/wake"
 	local "murakumo/internal/serve/dns"
 	"murakumo/internal/serve/dns/wire"
 )
@@ -41,11 +43,18 @@ type Notifier struct {
 	// Bind has the addresses of the DNS server. Secondary servers know us by them, so messages are sent from there.
 	Bind []netip.Addr
 	Log  *slog.Logger
-	// Raised gets the secondary servers that do not acknowledge.
+	// Raised gets the secondary servers that do not acknowledge, or do not fetch the zone.
 	Raised *problem.Set
+	// Transfers is the server from which they fetch it.
+	Transfers *Server
+
+	send exchangeFunc // for tests; nil: over UDP
 }
 
-// Run announces the zone at the start and after each change, until ctx is done.
+// exchangeFunc sends a message and returns the response. It waits until ctx is done.
+type exchangeFunc func(ctx context.Context, addr netip.AddrPort, m *dns.Msg) (*dns.Msg, error)
+
+// Run announces the zone at the start, after each change, and when other clients may fetch it, until ctx is done.
 func (n *Notifier) Run(ctx context.Context) {
 	type key struct {
 		domain string
@@ -59,9 +68,16 @@ func (n *Notifier) Run(ctx context.Context) {
 		}
 		running.Wait()
 	}()
+	send := n.send
+	if send == nil {
+		send = n.exchange
+	}
+	var before *local.Rules
 	for {
 		r, superseded := n.Rules()
 		v := n.View()
+		admitsOthers := before != nil && !(slices.Equal(before.AllowTransfer, r.AllowTransfer) && slices.Equal(before.AllowQuery, r.AllowQuery))
+		before = r
 		for k, s := range secondaries {
 			if r.Domain != k.domain || !slices.Contains(r.Notify, k.addr) {
 				s.stop()
@@ -73,13 +89,17 @@ func (n *Notifier) Run(ctx context.Context) {
 				s := secondaries[key{r.Domain, addr}]
 				if s == nil {
 					s = &secondary{
-						addr: addr, exchange: n.exchange, raised: n.Raised, latest: make(chan *dns.SOA, 1),
+						addr: addr, exchange: send, raised: n.Raised, latest: make(chan *dns.SOA, 1), acknowledged: wake.New(),
 						log: n.Log.With("secondary", addr.String(), "zone", r.Domain),
 					}
 					var life context.Context
 					life, s.stop = context.WithCancel(ctx)
 					running.Go(func() { s.run(life) })
+					running.Go(func() { s.verify(life, n.Transfers) })
 					secondaries[key{r.Domain, addr}] = s
+				}
+				if admitsOthers {
+					s.repeat.Store(true)
 				}
 				s.announce(r.SOA(v))
 			}
@@ -95,14 +115,18 @@ func (n *Notifier) Run(ctx context.Context) {
 
 // secondary is a server that changes are announced to.
 type secondary struct {
-	addr netip.AddrPort
-	// exchange sends a message and returns the response. It waits until ctx is done.
-	exchange func(ctx context.Context, addr netip.AddrPort, m *dns.Msg) (*dns.Msg, error)
+	addr     netip.AddrPort
+	exchange exchangeFunc
 	log      *slog.Logger
 	raised   *problem.Set
 	// latest has the newest SOA until run takes it. Only announce sends to it.
 	latest chan *dns.SOA
-	stop   context.CancelFunc
+	// repeat makes run send the next SOA, even if the server has acknowledged its serial.
+	repeat atomic.Bool
+	// promised is the latest SOA that the server has acknowledged. acknowledged tells verify of it.
+	promised     atomic.Pointer[dns.SOA]
+	acknowledged wake.Signal
+	stop         context.CancelFunc
 }
 
 func (s *secondary) problem(detail string) problem.Problem {
@@ -141,6 +165,9 @@ func (s *secondary) run(ctx context.Context) {
 			default:
 			}
 		}
+		if s.repeat.Swap(false) {
+			acknowledged = nil
+		}
 		if acknowledged != nil && soa.Serial == acknowledged.Serial {
 			soa = nil
 			continue
@@ -156,6 +183,8 @@ func (s *secondary) run(ctx context.Context) {
 			if failing {
 				s.log.Info("secondary server acknowledges NOTIFY again", "serial", soa.Serial)
 			}
+			s.promised.Store(soa)
+			s.acknowledged.Set()
 			acknowledged, soa, failing, pause = soa, nil, false, notifyInterval
 		default:
 			if !failing {
@@ -231,7 +260,7 @@ func (n *Notifier) exchange(ctx context.Context, addr netip.AddrPort, m *dns.Msg
 			return nil, err
 		}
 		var r dns.Msg
-		if r.Unpack(buf[:size]) == nil && r.Id == m.Id && r.Response && r.Opcode == dns.OpcodeNotify &&
+		if r.Unpack(buf[:size]) == nil && r.Id == m.Id && r.Response && r.Opcode == m.Opcode &&
 			len(r.Question) == 1 && strings.EqualFold(r.Question[0].Name, m.Question[0].Name) {
 			return &r, nil
 		}

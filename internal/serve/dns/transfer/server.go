@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -40,6 +42,14 @@ type Server struct {
 	newer   loglimit.Limit // of warnings about secondary servers with a newer zone
 	raised  problem.Set
 	refused sync.Map // has the addresses of notify that were refused a transfer
+	// stranger is the latest other client that was refused. It is only a hint in the problem of a stale secondary server.
+	stranger atomic.Pointer[refusal]
+}
+
+// refusal is a client that did not get the zone.
+type refusal struct {
+	client netip.Addr
+	at     time.Time
 }
 
 // NewServer returns a server.
@@ -69,11 +79,18 @@ func isNotified(r *local.Rules, addr netip.Addr) bool {
 // recordRefusal notes that a client did not get the zone. That is intended unless notify has it.
 func (s *Server) recordRefusal(r *local.Rules, client netip.Addr) {
 	if !isNotified(r, client) {
+		s.stranger.Store(&refusal{client, time.Now()})
 		return
 	}
 	if _, known := s.refused.Swap(client, true); !known {
 		s.log.Warn("refused a zone transfer to a secondary server of notify; add it to allow-transfer", "secondary", client, "problem", problem.TransferRefused.Code)
 	}
+}
+
+// hasRefused reports whether a secondary server has the problem [problem.TransferRefused].
+func (s *Server) hasRefused(secondary netip.Addr) bool {
+	_, refused := s.refused.Load(secondary)
+	return refused
 }
 
 // IsTransfer reports whether a type of query is for this package.
@@ -105,7 +122,7 @@ func (s *Server) Answer(q *Query, buf []byte, r *local.Rules, v *catalog.View) (
 	name := strings.ToLower(strings.TrimSuffix(q.Question.Name, "."))
 	switch {
 	case !r.MayTransfer(q.From.Addr()):
-		if name == r.Domain {
+		if name == r.Domain && q.TCP { // UDP source addresses can be forged
 			s.recordRefusal(r, q.From.Addr().Unmap())
 		}
 		return respond(dns.RcodeRefused, errNotAllowed)

@@ -76,6 +76,9 @@ func TestRefusedSecondary(t *testing.T) {
 	}
 	ask("10.0.0.4:40000")
 	problemtest.Want(t, problems)
+	overUDP := wire.Format{Limit: dns.MinMsgSize, Question: dns.Question{Name: dnstest.Domain + ".", Qtype: dns.TypeIXFR, Qclass: dns.ClassINET}}
+	s.Answer(&Query{Format: overUDP, From: secondary}, nil, r, nil) // anybody can forge that
+	problemtest.Want(t, problems)
 	ask("10.0.0.3:40000")
 	problemtest.Want(t, problems, "transfer-refused 10.0.0.3")
 	r.AllowTransfer = []netip.Prefix{netip.MustParsePrefix("10.0.0.3/32")}
