@@ -218,9 +218,14 @@ var (
 		Remedy: "Wait for its next check: if that passes, the backend is healthy again. If it fails, repair the backend." + seeProxies,
 	})
 	BackendUnresolved = Define[Backend](Row{
-		Code: "backend-unresolved", Kind: KindListener, Severity: Info, Spread: Shared, After: 15 * time.Second,
-		Title: "the backend {backend} of the listener {listener} does not resolve on {host}", Reason: "{detail}",
+		Code: "backend-unresolved", Kind: KindListener, Severity: Info, Spread: Shared, After: 5 * time.Second,
+		OtherSeverity: "warning while its last addresses work",
+		Title:         "the backend {backend} of the listener {listener} does not resolve on {host}", Reason: "{detail}",
 		Remedy: "Correct the name in the file, or repair the resolver of that machine. If it has resolved before, those addresses stay in use.",
+	})
+	BackendRemembered = BackendUnresolved.If("its last addresses work", Row{
+		Remedy: "Its last addresses stay in use, but a restart of the daemon would lose this backend. " +
+			"Restore its DNS record, correct the name in the file, or repair the resolver of that machine.",
 	})
 	NotListening = Define[Listener](Row{
 		Code: "not-listening", Kind: KindListener, Severity: Warning, Clients: AllClients, After: settling,

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/testkit/problemtest"
 )
 
@@ -69,6 +71,9 @@ func TestNames(t *testing.T) {
 	problemtest.Want(t, h.proxy.Problems)
 	set("a.example")
 	expect([]string{"backend a.example:80: no such host"}, "127.0.0.2", "127.0.0.3", "127.0.0.4")
+	if all := h.proxy.Problems(); len(all) != 1 || all[0].Severity != problem.Warning || !strings.Contains(all[0].Remedy, "restart") || all[0].Since.IsZero() {
+		t.Errorf("with addresses that a restart would lose: %+v", all)
+	}
 	set("a.example", "127.0.0.2")
 	expect(nil, "127.0.0.2", "127.0.0.4")
 }

@@ -46,7 +46,13 @@ type service struct {
 	resolved map[string][]netip.Addr
 
 	mu         sync.Mutex
-	unresolved map[string]string // by host: why its latest lookup failed
+	unresolved map[string]failedLookup // by host
+}
+
+// failedLookup is why the latest lookup of a name failed, and since when lookups fail.
+type failedLookup struct {
+	why   string
+	since time.Time
 }
 
 // recordLookup records how the latest lookup of a host ended.
@@ -58,9 +64,9 @@ func (s *service) recordLookup(host string, err error) {
 		return
 	}
 	if s.unresolved == nil {
-		s.unresolved = map[string]string{}
+		s.unresolved = map[string]failedLookup{}
 	}
-	s.unresolved[host] = err.Error()
+	s.unresolved[host] = failedLookup{err.Error(), cmp.Or(s.unresolved[host].since, time.Now())}
 }
 
 func (s *service) setCut(fn func(func(*Backend) bool) int) { s.cutter.Store(&fn) }
@@ -77,6 +83,8 @@ const (
 	bindRetry = time.Second
 	// resolveTimeout is how long the lookup of a backend's name may take.
 	resolveTimeout = 10 * time.Second
+	// firstRetry is the pause after a failed lookup. It doubles up to the usual interval. So a short fault ends before it is a problem.
+	firstRetry = time.Second
 )
 
 func newService(c config.Proxy, opts Options, loops *loops) *service {
@@ -350,7 +358,7 @@ func (s *service) followList(ctx context.Context, cfg *config.Proxy) {
 // resolve looks a name up periodically. Its latest addresses stay in use while the
 // lookup fails.
 func (s *service) resolve(ctx context.Context, host string, found func([]netip.Addr)) {
-	failing := false
+	failing, retry := false, firstRetry
 	for {
 		look, cancel := context.WithTimeout(ctx, resolveTimeout)
 		addrs, err := s.opts.Resolve(look, host)
@@ -365,16 +373,20 @@ func (s *service) resolve(ctx context.Context, host string, found func([]netip.A
 		if err != nil && !failing {
 			s.log.Warn("cannot resolve proxy backend; its latest addresses stay in use", "backend", host, "error", err, "problem", problem.BackendUnresolved.Code)
 		}
+		pause := s.opts.resolveInterval
 		if failing = err != nil; failing {
+			pause = min(pause, retry)
+			retry = 2 * pause
 			s.populate()
 		} else {
+			retry = firstRetry
 			slices.SortFunc(addrs, netip.Addr.Compare)
 			found(addrs)
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(s.opts.resolveInterval):
+		case <-time.After(pause):
 		}
 	}
 }
@@ -446,7 +458,7 @@ func (s *service) stats() Stats {
 	}
 	s.mu.Lock()
 	for _, b := range cfg.Backends {
-		if why := s.unresolved[b.Host]; why != "" {
+		if why := s.unresolved[b.Host].why; why != "" {
 			st.Unresolved = append(st.Unresolved, fmt.Sprintf("backend %s: %s", b.HostPort(), why))
 		}
 	}

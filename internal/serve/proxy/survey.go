@@ -27,11 +27,11 @@ func (s *service) backendProblems() []problem.Problem {
 	unresolved := s.unresolvedBackends(v.cfg)
 	for _, b := range s.pool.Backends() {
 		state := s.pool.State(b)
-		v.addBackend(b, state, unresolved[state.Name])
+		v.addBackend(b, state, unresolved[state.Name].why)
 	}
 	for _, b := range v.cfg.Backends {
-		if why := unresolved[b.HostPort()]; why != "" {
-			v.addUnresolved(b, why)
+		if lookup, hasFailed := unresolved[b.HostPort()]; hasFailed {
+			v.addUnresolved(b, lookup)
 		}
 	}
 	return v.problems(s.pool.OutSince())
@@ -104,11 +104,18 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 	}
 }
 
-func (v *survey) addUnresolved(b config.ProxyBackend, why string) {
-	v.addFault(problem.BackendUnresolved, problem.Backend{Backend: b.HostPort(), Detail: why}, absence{
+// addUnresolved adds a name that does not resolve. Call it after addBackend.
+func (v *survey) addUnresolved(b config.ProxyBackend, lookup failedLookup) {
+	row := problem.BackendUnresolved
+	if slices.ContainsFunc(v.working, func(s State) bool { return s.Name == b.HostPort() }) {
+		row = problem.BackendRemembered
+		row.Severity = problem.Warning
+	}
+	v.addFault(row, problem.Backend{Backend: b.HostPort(), Detail: lookup.why}, absence{
 		cause: doesNotResolve, isBackup: b.Backup,
 		repair: fmt.Sprintf("Correct the name of the backend %s, or repair the DNS server that this host asks: it does not resolve.", b.HostPort()),
 	})
+	v.absent[len(v.absent)-1].problem.Since = lookup.since // not that of the absence: its addresses can have failed at another time
 }
 
 // addFault adds an absence that is a problem of its own.
@@ -176,13 +183,13 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 }
 
 // unresolvedBackends returns by the name of a backend why its latest lookup has failed.
-func (s *service) unresolvedBackends(cfg *config.Proxy) map[string]string {
+func (s *service) unresolvedBackends(cfg *config.Proxy) map[string]failedLookup {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := map[string]string{}
+	all := map[string]failedLookup{}
 	for _, b := range cfg.Backends {
-		if why := s.unresolved[b.Host]; why != "" {
-			all[b.HostPort()] = why
+		if lookup, hasFailed := s.unresolved[b.Host]; hasFailed {
+			all[b.HostPort()] = lookup
 		}
 	}
 	return all
