@@ -11,6 +11,7 @@ const (
 	renew        = "Renew {file}. The daemon reads it again within 30 s."
 	correctCNAME = "Correct cname in the file there, then run systemctl reload murakumo."
 	seeProxies   = " To see all backends, run on {host}: mrkmctl proxies"
+	ifRefused    = " A refused connection means that no server listens at that port, or that a firewall rejects it."
 	// settling is longer than the gap of a planned move, a restart or a reload.
 	settling = 3 * time.Second
 	// lastDrop is how long a dropped packet is a problem. The daemon looks for problems every 5 s.
@@ -52,12 +53,16 @@ var (
 		Title: "no response in time from the DNS server {upstreams} on {host}", Reason: "{errors}",
 		Remedy: "Look at that server and the network to it, or correct resolver in the file.",
 	})
+	UpstreamErrors = NoUpstream.If("a query gets an error", Row{
+		Title: "queries to the DNS server {upstreams} fail on {host}", Remedy: NoUpstream.Remedy + ifRefused,
+	})
 	NoNames = Define[Upstreams](Row{
 		Code: "no-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title: "names outside the cluster do not resolve on {host}", Reason: "no response in time from {upstreams}{hint}",
 		Remedy: "Look at that server and the network to it, or correct resolver in the file. With one more server there, clients notice less.",
 	})
-	NoNamesBelow = Define[Suffix](Row{
+	NoNamesByErrors = NoNames.If("a query gets an error", Row{Reason: "{errors}", Remedy: NoNames.Remedy + ifRefused})
+	NoNamesBelow    = Define[Suffix](Row{
 		Code: "no-names-below", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
 		Title: "{names} do not resolve on {host}", Reason: "none of their DNS servers works: {upstreams}",
 		Remedy: "Look at these servers and the network to them, or correct resolver in the file.",
@@ -305,7 +310,7 @@ type (
 		Subnet netip.Prefix
 	}
 	// Upstreams are DNS servers for names outside the cluster.
-	// Errors has those of the queries that did not just time out, and Hint has them in parentheses.
+	// Errors says how each one fails, unless all just time out. Hint has that in parentheses.
 	Upstreams struct {
 		Upstreams    []string
 		Errors, Hint string

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"hash/maphash"
 	"slices"
 	"strings"
@@ -76,8 +75,8 @@ func (f *Forwarder) Problems() []problem.Problem {
 	var all []problem.Problem
 	row := problem.NoNames
 	var silent problem.Upstreams
-	var failures []string
-	var lastFailure error
+	var outcomes []string // of each silent upstream
+	var failures []error
 	anyLate := false
 	for _, u := range f.Stats(nil).Upstreams {
 		switch about := (problem.Upstream{Upstream: u.Upstream, Response: u.rejects}); {
@@ -91,14 +90,21 @@ func (f *Forwarder) Problems() []problem.Problem {
 			all = append(all, problem.UpstreamTLS.With(problem.UpstreamFailure{Upstream: u.Upstream, Error: u.failure}))
 		default:
 			anyLate = anyLate || u.isLate
-			if silent.Upstreams = append(silent.Upstreams, u.Upstream); u.failure != nil {
-				failures = append(failures, fmt.Sprintf("%s: %v", u.Upstream, u.failure))
-				lastFailure = u.failure
+			outcome := "no response in time"
+			if u.failure != nil {
+				outcome, failures = u.failure.Error(), append(failures, u.failure)
 			}
+			silent.Upstreams, outcomes = append(silent.Upstreams, u.Upstream), append(outcomes, u.Upstream+": "+outcome)
 		}
 	}
-	if silent.Errors = strings.Join(failures, "; "); failures != nil {
+	if failures != nil {
+		silent.Errors = strings.Join(outcomes, "; ")
 		silent.Hint = " (" + silent.Errors + ")"
+		if row.Code == problem.NoNames.Code {
+			row = problem.NoNamesByErrors
+		} else {
+			row = problem.UpstreamErrors
+		}
 	}
 	if silent.Upstreams != nil {
 		p := row.With(silent)
@@ -106,8 +112,7 @@ func (f *Forwarder) Problems() []problem.Problem {
 			p.Title = "names outside the cluster resolve slowly or not at all on {host}"
 		}
 		if len(failures) == len(silent.Upstreams) { // none of them is just slow
-			p = p.AfterConnect(lastFailure)
-			p.Reason = "{errors}"
+			p = p.AfterConnect(failures[len(failures)-1])
 		}
 		all = append(all, p)
 	}

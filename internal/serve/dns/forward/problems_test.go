@@ -145,3 +145,24 @@ func TestSuffixWithoutUpstream(t *testing.T) {
 		problemtest.Want(t, unresolved)
 	})
 }
+
+// TestRefusalIsNoTimeout: the problem says of each upstream how it fails.
+func TestRefusalIsNoTimeout(t *testing.T) {
+	for _, c := range []struct {
+		second behavior
+		want   string
+	}{
+		{silent, "names outside the cluster do not resolve on srv1: 10.0.0.1:53: connection refused; 10.0.0.2:53: no response in time"},
+		{responds(dns.RcodeSuccess), "queries to the DNS server 10.0.0.1:53 fail on srv1: 10.0.0.1:53: connection refused"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newHarness(t, false, refuses, c.second)
+			h.ask("example.org.")
+			h.look()
+			all := h.Problems()
+			if len(all) != 1 || all[0].Words("srv1", "").Text() != c.want {
+				t.Errorf("got %v, want %s", all, c.want)
+			}
+		})
+	}
+}
