@@ -156,6 +156,7 @@ func (c *Core) publish(cfg *config.Config, env Env) (kept state.Kept, id lease.I
 	c.statics = static.New(cfg, c.log, c.records.SetStatic)
 	c.statics.OnLoss = func(l static.Loss) {
 		c.journal.Add(journal.Entry{Event: journal.Unpublished, Note: l.Source, Why: l.String()})
+		c.Look.Set()
 	}
 	if _, err = c.records.Apply(cfg, c.statics.Names(), kept); err != nil {
 		err = fmt.Errorf("this node's own records: %w", err)
@@ -226,6 +227,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		Log: c.log, View: c.View, Config: c.config, State: c.state, Journal: c.journal, Records: c.records, Gossip: members, Peers: peers,
 		Health: checks, Duties: duties, Leases: leases, VIPs: vips, Excluded: c.excluded, Look: look,
 		Version: func() string { return c.version }, Parts: c.partProblems, TestDNS: c.testDNS, Changed: wake.New(), Simulated: env.Transport != nil,
+		GoneStatics: func() []problem.Problem { return c.statics.Gone(c.View()) },
 	}}
 	duties.HandleRequests()
 	c.Commands.HandleRequests()

@@ -109,7 +109,9 @@ func (s *Files) noteLosses(before, after *Names) {
 		}
 		maps.DeleteFunc(next.names, func(_ string, n lostName) bool { return time.Since(n.loss.at) >= rememberFor })
 	}
-	for _, l := range losses(before, after) {
+	lost := losses(before, after)
+	s.noteGone(lost, after)
+	for _, l := range lost {
 		if s.OnLoss != nil {
 			s.OnLoss(l)
 		}

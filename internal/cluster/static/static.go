@@ -34,8 +34,9 @@ type Files struct {
 	publish func(*Names)
 	// filesChanged is set when the configuration names other files.
 	filesChanged wake.Signal
-	raised       problem.Set               // apart from mu, which is held while a file is read
-	lost         atomic.Pointer[lostNames] // nil: none
+	raised       problem.Set                                 // apart from mu, which is held while a file is read
+	lost         atomic.Pointer[lostNames]                   // nil: none
+	gone         atomic.Pointer[map[string]problem.GoneName] // see noteGone
 
 	mu    sync.Mutex // guards what follows, and orders it with what is published
 	cfg   *config.Config

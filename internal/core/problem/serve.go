@@ -95,6 +95,12 @@ var (
 		Remedy: "Restore the names there. The daemon reads a hosts file again by itself; its own file needs a reload. " +
 			"If that was intended, correct these clients. This warning ends a day after the change, or with a restart of the daemon.",
 	})
+	StaticGone = Define[GoneName](Row{
+		Code: "static-name-gone", Kind: KindService, Severity: Warning, Clients: AllClients, Spread: Shared,
+		Title: "the static name {alias} has a health check on {host}, but no address", Reason: "{source} no longer has it",
+		Remedy: "Restore its line there; mrkmctl configtest shows mistakes. The daemon reads a hosts file again by itself; its own file needs a reload. " +
+			"If the name is no longer needed, remove it from health-check, and reload.",
+	})
 	UpstreamRejects = Define[Upstream](Row{
 		Code: "upstream-rejects", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,
 		Title: "the DNS server {upstream} resolves no name for {host}", Reason: "it answers each query with {response}",
@@ -330,6 +336,8 @@ type (
 		Source, Name string
 		Lost, Had    int
 	}
+	// GoneName is a static name, and the Source that has lost it.
+	GoneName struct{ Alias, Source string }
 	// UpstreamFailure is an upstream, and why a query failed.
 	UpstreamFailure struct {
 		Upstream string

@@ -36,7 +36,7 @@ const (
 // ownProblems returns what is wrong with this host. It waits for a disk for 0.1 s at most.
 func (c *Commands) ownProblems() []problem.Problem {
 	targets := c.targets()
-	c.raised.Replace(slices.Concat(c.Parts(), c.networkProblems(), c.diskProblems(), targets.ofListeners(), targets.ofCNAMEs(), c.names.problems(targets),
+	c.raised.Replace(slices.Concat(c.Parts(), c.GoneStatics(), c.networkProblems(), c.diskProblems(), targets.ofListeners(), targets.ofCNAMEs(), c.names.problems(targets),
 		c.files.Problems(), c.measuredProblems(), c.dryRuns.Problems(), c.voters.Problems()))
 	all := c.raised.Problems()
 	words := func(p problem.Problem) problem.Words {

@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/core/roster"
 	"murakumo/internal/lib/suggest"
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/why"
 	"murakumo/internal/serve/dns"
 )
@@ -50,6 +51,10 @@ func (c *Commands) lookup(ctx context.Context, text string) (why.Subject, bool) 
 		if e.Static && (e.Name == name || e.Addr == at.Addr()) {
 			return why.Subject{Kind: why.OfStatic, Name: e.Name, Note: fmt.Sprintf("%s is a static name for %v, in the configuration of %s.", e.Name, e.Addr, c.label(e.Owner))}, true
 		}
+	}
+	isGone := func(f doctor.Finding) bool { return f.Code == problem.StaticGone.Code && f.Alias == name }
+	if slices.ContainsFunc(c.Assess(ctx).Findings(), isGone) {
+		return why.Subject{Kind: why.OfStatic, Name: name}, true
 	}
 	rules := dns.Rules{DNS: c.Config().DNS}
 	if wildcard := rules.WildcardFor(v, name); wildcard != "" && !at.IsValid() {

@@ -51,6 +51,8 @@ type Options struct {
 	Version func() string
 	// Parts returns the problems of all parts of this node.
 	Parts func() []problem.Problem
+	// GoneStatics returns the checked static names that have lost their last address.
+	GoneStatics func() []problem.Problem
 	// Listeners returns those of the load balancer; nil: there is none.
 	Listeners func() []doctor.Listener
 	// TestDNS finds out whether the DNS servers for other names respond.

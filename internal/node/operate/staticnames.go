@@ -21,6 +21,9 @@ func (c *Commands) checkedStatics() (names []string) {
 			names = append(names, h.Name)
 		}
 	}
+	for _, p := range c.GoneStatics() {
+		names = append(names, p.Alias)
+	}
 	slices.Sort(names)
 	return names
 }

@@ -91,3 +91,56 @@ func TestStaticNameIsDown(t *testing.T) {
 		wantOutage(t, historyOn(t, asked, "all", since), failed, mended)
 	})
 }
+
+// TestStaticNameLosesItsLine: a name that keeps its check and has lost its last line is down. Without the check, it was removed.
+func TestStaticNameLosesItsLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := fleet(t, 2, 0)
+		withStaticName(c, func(int) string { return "10.0.9.9" })
+		c.Start()
+		defer c.Stop()
+		time.Sleep(time.Minute)
+		asked, last, since := c.Hosts[0], c.Hosts[1], time.Now()
+		reload := func(h *sim.Host, edit func(*config.Config)) time.Time {
+			at := time.Now()
+			h.Edit(edit)
+			if err := h.Reload(); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(20 * time.Second)
+			return at
+		}
+		wantOK := func(when string) {
+			t.Helper()
+			if verdict := asked.Core().Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelOK {
+				t.Errorf("%s, the verdict is %q", when, verdict.Text)
+			}
+		}
+		withoutLine := func(cfg *config.Config) { cfg.Static.Hosts = nil }
+		reload(asked, withoutLine)
+		wantOK("while another host has the name")
+
+		failed := reload(last, withoutLine)
+		verdict := asked.Core().Assess(t.Context()).Verdict()
+		wantWords(t, verdict.Headline(time.Now()), "nas is DOWN for")
+		wantWords(t, verdict.Explanation()[0], "static name nas")
+		answer, err := asked.Core().Why(t.Context(), "nas")
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantWords(t, answer.Text(time.Now()), "Restore its line")
+
+		mended := reload(last, func(cfg *config.Config) {
+			cfg.Static.Hosts = []hosts.Line{{Addr: netip.MustParseAddr("10.0.9.10"), Names: []string{"nas"}}}
+		})
+		wantOK("with the line")
+		wantOutage(t, historyOn(t, asked, "nas", since), failed, mended)
+		wantOutage(t, historyOn(t, asked, "all", since), failed, mended)
+
+		for _, h := range c.Hosts {
+			reload(h, func(cfg *config.Config) { cfg.Static.Hosts, cfg.HealthChecks = nil, nil })
+		}
+		wantOK("without the check")
+		wantOutage(t, historyOn(t, asked, "all", since), failed, mended)
+	})
+}
