@@ -285,15 +285,19 @@ func (h Host) isStillBlocked() bool {
 // blockedProblem returns the problem of a primary whose commits wait. Its delay never interrupts an outage.
 func (h Host) blockedProblem(alias string) problem.Problem {
 	d := h.Summary
-	var p problem.Problem
+	wait := problem.AliasDetail{Alias: alias, Detail: "commits wait: no replica acknowledges them", Since: d.CommitsWaitSince}
+	var faults problem.Faults
 	switch {
 	case d.Blocked(): // the replicas can have been missing long before a client tried to commit
-		p = blocked.With(problem.AliasDetail{Alias: alias, Detail: d.Waits()})
+		wait = problem.AliasDetail{Alias: alias, Detail: d.Waits()}
 	case d.Stall.Any():
-		p = blocked.With(problem.AliasDetail{Alias: alias, Detail: d.Stall.String(), Since: d.CommitsWaitSince}).Because(d.Stall)
-	default:
-		p = blocked.With(problem.AliasDetail{Alias: alias, Detail: "commits wait: no replica acknowledges them", Since: d.CommitsWaitSince})
+		wait.Detail = d.Stall.String()
+		faults = d.Stall
 	}
+	if d.Faults.SyncGroup.Any() {
+		wait.Detail += "; the daemon cannot change which replicas they wait for: " + d.Faults.SyncGroup.String()
+	}
+	p := blocked.With(wait).Because(slices.Concat(faults, d.Faults.SyncGroup))
 	if h.isStillBlocked() {
 		p.After = 0
 	}

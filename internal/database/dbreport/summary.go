@@ -141,6 +141,8 @@ type SummaryFaults struct {
 	Unready   problem.Faults `json:"unready,omitempty"`
 	NoWrites  problem.Faults `json:"no_writes,omitempty"`
 	CopyError problem.Faults `json:"copy_error,omitempty"`
+	// SyncGroup is why a primary could not change its sync group. It has no text field, and stays on its host.
+	SyncGroup problem.Faults `json:"-"`
 }
 
 // Blocked reports whether commits wait now, and with them the clients that write.

@@ -89,6 +89,7 @@ func (s *step) conclude() {
 	s.forgiveIfHostsAreBack()
 	s.endNeedlessOrders()
 	s.trackStream()
+	s.trackKnownSyncGroup()
 	s.retakeIfLeaseIsNew()
 	s.alertOrphanedCommits()
 	for i, effect := range s.effects {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/fault"
 )
 
 // This file has the rules of a primary. They keep the sync group up to date. A change of the group
@@ -50,7 +51,7 @@ func (s *step) lead() {
 		return
 	}
 	s.probeDisk()
-	fault := s.primaryFault()
+	failure := s.primaryFault()
 	switch {
 	case s.Server.CopyDeadlock && s.now.Sub(s.Polls.DeadlockSince) >= deadlockTimeout:
 		// Only the end of the server releases the waiting commits without confirming them.
@@ -62,9 +63,9 @@ func (s *step) lead() {
 	case s.isStopDue():
 		s.stop()
 	case !s.isIdle() || !s.isRetryDue():
-	case fault != nil:
+	case failure != nil:
 		s.assumeServerDown()
-		s.becomeReplica(Outcome{Err: fault})
+		s.becomeReplica(Outcome{Err: failure})
 	default:
 		s.maintainSyncGroup()
 	}
@@ -75,13 +76,13 @@ func (s *step) lead() {
 func (s *step) leadInPause() {
 	s.AsPrimary.Disk.WantsReplacement = false
 	s.Wait.Why = ""
-	fault := s.primaryFault()
+	failure := s.primaryFault()
 	switch {
 	case s.wantsToStop():
 		s.stepDown(Outcome{})
-	case fault != nil:
+	case failure != nil:
 		s.assumeServerDown()
-		s.becomeReplica(Outcome{Err: fault})
+		s.becomeReplica(Outcome{Err: failure})
 	case s.Lease.CallerWaits:
 		s.reportSuccess()
 	case s.isIdle() && s.commitsAloneUnrecorded():
@@ -163,6 +164,7 @@ func (s *step) isTopologyOutdated() bool {
 // syncGroupSet handles the result of SetSyncGroup. If the server goes on confirming commits alone,
 // the topology has to record that. With strict, the server has to stop instead.
 func (s *step) syncGroupSet(err error) {
+	s.AsPrimary.SyncFault = fault.Of(err)
 	if err == nil {
 		s.AsPrimary.SyncGroup = s.Lease.Topology.newest()
 		s.AsPrimary.SyncGroupSince = s.now

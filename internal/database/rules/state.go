@@ -239,6 +239,10 @@ type PrimaryState struct {
 	// SyncFailures counts the calls of SetSyncGroup in a row that failed while commits waited for
 	// no replica.
 	SyncFailures int
+	// LastKnownSyncGroup is the latest [State.EffectiveSyncGroup] that was not unknown. SyncFault is why
+	// the last SetSyncGroup has failed. Both are only for reports.
+	LastKnownSyncGroup database.SyncGroup
+	SyncFault          problem.Faults
 	// CommitTested reports that a first commit was confirmed since the promotion, or waits because of strict.
 	CommitTested bool
 	// UnconfirmedSince is the time of the promotion until commits are confirmed, and then zero. It is

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
 )
 
@@ -90,10 +91,26 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 	return d
 }
 
+// reportedSyncGroup returns the group that operators are told of. An unknown group does not show that
+// commits have stopped waiting, so the last known group stands in for it.
+func (s State) reportedSyncGroup() database.SyncGroup {
+	if group := s.EffectiveSyncGroup(); group.Acks >= 0 {
+		return group
+	}
+	return s.AsPrimary.LastKnownSyncGroup
+}
+
+func (s *step) trackKnownSyncGroup() {
+	if s.Phase == Primary {
+		s.AsPrimary.LastKnownSyncGroup = s.reportedSyncGroup()
+	}
+}
+
 // summarizePrimary fills in the fields that only a primary has.
 func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
-	group := s.EffectiveSyncGroup()
-	d.Acks = max(0, group.Acks)
+	group := s.reportedSyncGroup()
+	d.Acks = group.Acks
+	d.Faults.SyncGroup = s.AsPrimary.SyncFault
 	d.Strict = cfg.Strict
 	d.Needed = d.Acks > 0 && s.Lease.Topology.hasGroupWithoutAcks()
 	d.NoWrites = s.Server.NoWrites.String()

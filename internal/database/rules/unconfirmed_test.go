@@ -2,11 +2,14 @@ package rules
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
 )
 
@@ -71,5 +74,38 @@ func TestFirstClientDoesNotRestartTheOutage(t *testing.T) {
 	d := dbreport.Summary{Role: dbreport.RolePrimary, Acks: 1, CommitsWaitSince: time.Unix(1e9, 0)}
 	if all := dbreport.Problems("db", dbreport.Host{Summary: d}); len(all) != 1 || !all[0].Since.IsZero() {
 		t.Errorf("the problems are %v", all)
+	}
+}
+
+// A poll that overlaps a change of the sync group does not know the group. That ends no outage.
+func TestFailingGroupChangeIsOneOutage(t *testing.T) {
+	n, _ := shuttingDown(t)
+	blocked := func() (reason string) {
+		for _, p := range dbreport.Problems("db", dbreport.Host{Summary: n.Summary(Config{Self: addrOf(0), Synchronous: 1})}) {
+			if p.Harm() == problem.AllClients {
+				reason = p.Words("", "").Reason
+			}
+		}
+		return reason
+	}
+	n.poll()
+	n.now = n.now.Add(silenceTimeout)
+	n.AsPrimary.Disk.ProbedAt = n.now
+	n.poll()
+	n.expect("WriteTopology", n.done(TaskDone{})) // an earlier write was under way
+	n.expect("SetSyncGroup", n.done(TaskDone{}))
+	n.step(n.done(TaskDone{Err: errors.New("no free connection")}))
+	overlapping := n.Server
+	overlapping.SyncGroup = database.UnknownSyncGroup
+	n.step(Polled{overlapping})
+	if got := blocked(); !strings.Contains(got, "0 of 1 necessary") || !strings.Contains(got, "no free connection") {
+		t.Errorf("while the change fails, the outage is %q", got)
+	}
+	n.now = n.now.Add(retryInterval)
+	n.AsPrimary.Disk.ProbedAt = n.now
+	n.expect("SetSyncGroup", nil)
+	n.step(n.done(TaskDone{}))
+	if got := blocked(); got != "" {
+		t.Errorf("after the change, the outage is %q", got)
 	}
 }
