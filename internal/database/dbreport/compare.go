@@ -48,6 +48,8 @@ var (
 	})
 )
 
+const writesMayWait = "Otherwise writes may wait after a takeover by {host}."
+
 // Differences between hosts.
 var (
 	otherData = Define[rivalry](problem.Row{
@@ -59,7 +61,8 @@ var (
 	closed = Define[closure](problem.Row{
 		Code: "cannot-follow", Severity: problem.Warning,
 		Title: "{peers} could not follow {alias} on {host}", Reason: "{detail}",
-		Remedy: "Open the port of that server in the firewalls, or correct the setting that refuses replicas. Otherwise writes may wait after a takeover by {host}.",
+		Remedy:  "Open the port of that server in the firewalls, or correct the setting that refuses replicas. " + writesMayWait,
+		Besides: writesMayWait,
 	})
 	versionsDiffer = Define[problem.AliasDetail](problem.Row{
 		Code: "versions-differ", Severity: problem.Info,
@@ -226,7 +229,9 @@ func (hosts Hosts) unreachableServers(alias string) (all List) {
 		if len(refused) == 0 {
 			continue
 		}
-		p := closed.With(closure{Alias: alias, Detail: refused[0].Examined.RefusedBy(h.Address), Peers: refused.addresses()})
+		refusals := refused[0].Examined.Closed
+		first := refusals[slices.IndexFunc(refusals, isRefusal)]
+		p := closed.With(closure{Alias: alias, Detail: first.Error, Peers: refused.addresses()}).Because(first.Faults)
 		if len(refused) == len(running)-1 {
 			p.Effect = problem.Doubts
 		}

@@ -80,7 +80,7 @@ var (
 	ReplicaRefused = problem.DefineFault[problem.Failure](problem.FaultRow{
 		Code: "replica-refused", Title: "the server of the primary refuses the login of a replica",
 		Reason: "{error}",
-		Remedy: "Look into the log of the server on the primary, and correct the setting or the account that it names.",
+		Remedy: "Look into the log of the server that refuses, and correct the setting or the account that it names.",
 	})
 	PrimaryFull = problem.DefineFault[problem.Failure](problem.FaultRow{
 		Code: "primary-full", Title: "the server of the primary has no free connection for a replica",

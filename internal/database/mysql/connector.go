@@ -16,6 +16,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/fault"
@@ -354,6 +355,9 @@ func (cn *connector) reach(ctx context.Context, peer database.Source) (err error
 	// Clients hold all connections only for a moment. For a replica, see checkInitConnect.
 	if isError(err, tooManyConnections) || isError(err, loginAborted) && !peer.Writable {
 		return nil
+	}
+	if _, hasResponded := errors.AsType[*mysql.MySQLError](err); hasResponded { // so no firewall is to blame
+		return fault.ReplicaRefused.With(problem.Failure{Error: err}).AttachTo(err)
 	}
 	return err
 }

@@ -20,7 +20,7 @@ const waitsForLock = `(wait_event_type = 'Lock' AND wait_event NOT IN ('advisory
 // that reads pg_stat_activity, too. reserved counts the connections that only administrators get.
 const clientsQuery = `WITH clients AS MATERIALIZED (SELECT coalesce(host(client_addr), 'the host itself') AS client,
   state = 'active' OR state_change > now() - interval '1 s' AS active, ` + waitsForLock + ` AS waits, state_change
-  FROM pg_stat_activity WHERE backend_type = 'client backend')
+  FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid())
  SELECT json_build_object('connected', count(*), 'active', count(*) FILTER (WHERE active), 'waiting', count(*) FILTER (WHERE waits),
   'seconds', extract(epoch FROM now() - min(state_change) FILTER (WHERE waits)),
   'limit', current_setting('max_connections')::int,
@@ -38,6 +38,9 @@ func (c *session) readClients(ctx context.Context) (database.Clients, error) {
 	}
 	if err := c.decode(ctx, clientsQuery, &counts); err != nil {
 		return database.Clients{}, err
+	}
+	if !c.isSender { // this session is no client, but takes the connection of one
+		counts.Reserved++
 	}
 	clients := database.Clients{
 		Connected:   counts.Connected,

@@ -140,7 +140,7 @@ func (rc *remoteConnector) reach(ctx context.Context, there database.Source) (er
 	}
 	// The wrapping error names the account, which only helps people who connect.
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return errors.New(refused.Message)
+		return refusalOf(refused)
 	}
 	if broken, ok := errors.AsType[*net.OpError](err); ok {
 		return broken

@@ -109,7 +109,7 @@ var (
 	primaryFull = problem.DefineFault[serverMessage](problem.FaultRow{
 		Code: "postgres-primary-full", Title: "the primary has no free connection for a replica",
 		Reason: "{error}",
-		Remedy: "End connections to the primary that nobody needs, or raise the limit, first on the replicas.",
+		Remedy: "End connections to that server that nobody needs, such as stray backup jobs, or raise the limit, first on the replicas.",
 	})
 	walFromArchive = problem.DefineFault[serverMessage](problem.FaultRow{
 		Code: "postgres-wal-from-archive", Title: "a replica gets WAL that the primary has deleted from the archive",

@@ -131,7 +131,9 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 			answered.ShutsDown = po.local.refusal(ctx)
 		}
 		err = po.observer.observe(ctx, po.poll.conn, &answered)
-		if err == nil && (answered.ShutsDown == "" || answered.Writable) { // such a replica is down
+		// A server that shuts down is down if it is a replica, or waits only for this session.
+		isLastClient := !po.poll.conn.isSender && answered.Clients.Connected == 0
+		if err == nil && (answered.ShutsDown == "" || answered.Writable && !isLastClient) {
 			return answered, nil
 		}
 		po.poll.closeConn()

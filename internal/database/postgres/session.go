@@ -24,6 +24,8 @@ type session struct {
 	// warned reports that the server has sent a warning. It does so only if client_min_messages is
 	// changed.
 	warned bool
+	// isSender reports that the session is a WAL sender, and so accepts replication commands.
+	isSender bool
 }
 
 // purpose is what a session is for.
@@ -31,7 +33,7 @@ type purpose int
 
 const (
 	forSQL       purpose = iota
-	forControl           // SQL and replication commands
+	forControl           // the daemon's work: a WAL sender, which clients cannot crowd out
 	forPolling           // like forControl, but it only reads, and has the default_transaction_read_only of clients
 	forFollowing         // the login of a replica, which runs no SQL
 )
@@ -70,18 +72,36 @@ const maxRow = 128 << 20
 
 // open connects to a server. The session has nothing that the owner of a database or a role has
 // set.
-func open(ctx context.Context, cfg *pgconn.Config, use purpose) (c *session, err error) {
-	c = &session{database: cfg.Database}
+//
+// PostgreSQL reserves no WAL sender for superusers, so backup jobs can take them all. On a primary,
+// the daemon then works in an ordinary session. On a replica it cannot, because only a WAL sender
+// reports the timeline there.
+func open(ctx context.Context, cfg *pgconn.Config, use purpose) (*session, error) {
+	c, refusal := openAs(ctx, cfg, use, use != forSQL)
+	if !lacksSender(refusal) || use == forFollowing {
+		return c, refusal
+	}
+	c, err := openAs(ctx, cfg, use, false)
+	if err == nil && !c.is(ctx, "NOT pg_is_in_recovery()") {
+		c.close()
+		return nil, refusal
+	}
+	return c, err
+}
+
+// openAs connects as a WAL sender, or as an ordinary client.
+func openAs(ctx context.Context, cfg *pgconn.Config, use purpose, isSender bool) (c *session, err error) {
+	c = &session{database: cfg.Database, isSender: isSender}
 	// This also drops libpq's keepalive parameters, which would be sent as settings of the server.
 	cfg.RuntimeParams = maps.Clone(loginSettings)
-	switch use {
-	case forPolling:
+	if use == forPolling {
 		delete(cfg.RuntimeParams, "default_transaction_read_only")
-		fallthrough
-	case forControl:
-		cfg.RuntimeParams["replication"] = "database"
-	case forFollowing:
+	}
+	switch {
+	case use == forFollowing:
 		cfg.RuntimeParams["replication"] = "true"
+	case isSender:
+		cfg.RuntimeParams["replication"] = "database"
 	}
 	cfg.MaxProtocolMessageBodyLen = maxRow // also during the login, see isForkFailure
 	cfg.OnNotice = func(*pgconn.PgConn, *pgconn.Notice) { c.warned = true }

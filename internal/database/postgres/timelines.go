@@ -19,9 +19,18 @@ type timelineFiles struct {
 	data *dataDir
 }
 
+// identifyPrimary returns the timeline and the offset of a primary as IDENTIFY_SYSTEM does, in the
+// same columns. It fails on a replica.
+const identifyPrimary = `SELECT NULL, ('x' || left(pg_walfile_name(flushed), 8))::bit(32)::bigint, flushed
+ FROM pg_current_wal_flush_lsn() AS flushed`
+
 // history returns the position of a running server, and where its earlier timelines ended.
 func (tl *timelineFiles) history(ctx context.Context, c *session) (database.History, error) {
-	row, err := c.row(ctx, "IDENTIFY_SYSTEM")
+	query := "IDENTIFY_SYSTEM"
+	if !c.isSender {
+		query = identifyPrimary
+	}
+	row, err := c.row(ctx, query)
 	if err != nil || len(row) < 3 {
 		return database.History{}, errors.Join(errors.New("the server does not report its position"), err)
 	}
