@@ -31,6 +31,7 @@ const (
 	repairsAgain = "The host tries to repair its data again within 5 minutes. " + rebuildHelps
 	rebuildHelps = "To replace its data by a copy from the primary, run on {host}: mrkmctl rebuild {alias}. {fate}"
 	moveHelps    = "If another host is ready to take over, and lacks that fault or limit, clients can write again after mrkmctl move {alias}."
+	seeProgress  = "If this lasts, see in the log of the database server how far it is."
 	repairSoon   = "Repair it soon: it may stop clients now, or at the next restart or takeover."
 	notKilled    = "The daemon kills it only when another host is the primary."
 	repairInTime = "Repair it before the next takeover."
@@ -61,7 +62,10 @@ var (
 	starting = Define[problem.OfAlias](problem.Row{
 		Code: "replica-starts", Severity: problem.Info, Effect: problem.Stops, Explains: withoutData, Journaled: true,
 		Title:  "the replica of {alias} on {host} starts",
-		Remedy: "If this lasts, see in the log of the database server how far it is. PostgreSQL never gets further with hot_standby = off.",
+		Remedy: seeProgress,
+	})
+	postgresStarts = starting.If("the server is PostgreSQL", problem.Row{
+		Remedy: seeProgress + " PostgreSQL never gets further with hot_standby = off.",
 	})
 	copyFails = Define[problem.AliasDetail](problem.Row{
 		Code: "copy-fails", Severity: problem.Warning, Effect: problem.Stops, Explains: withoutData,
@@ -340,6 +344,8 @@ func (h Host) roleProblems(alias string) List {
 		return List{empty.With(detail(d.Why)).Because(d.Faults.Why)}
 	case d.Role.Is(RoleCopying, RoleRepairing):
 		return List{copying.With(of)}
+	case d.Role == RoleHalted && d.Starts && d.Kind == "postgres":
+		return List{postgresStarts.With(of)}
 	case d.Role == RoleHalted && d.Starts:
 		return List{starting.With(of)}
 	case d.ShutsDown != "":
