@@ -60,7 +60,7 @@ func (a *accounts) ensureBase(ctx context.Context, c *session) error {
 		}
 	}
 	if err := c.runUnlogged(ctx,
-		template("CREATE DATABASE IF NOT EXISTS murakumo").with(),
+		createSchema.with(),
 		createPromotionTable.with(),
 		("CREATE USER IF NOT EXISTS "+anyHostAccount+" IDENTIFIED BY ?"+neverExpires).with(sharedAccount, replicationPassword(key)),
 		("GRANT REPLICATION SLAVE" + c.either("", ", BACKUP_ADMIN") + " ON *.* TO " + anyHostAccount).with(sharedAccount),

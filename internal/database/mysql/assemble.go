@@ -80,9 +80,11 @@ func assembleBase(s *Server) {
 		writer:    s.writer,
 	}
 	s.promotions = &promotions{
-		opts:      &s.Options,
-		connector: s.connector,
-		writer:    s.writer,
+		opts:            &s.Options,
+		primaryProblems: s.primaryProblems,
+		connector:       s.connector,
+		writer:          s.writer,
+		file:            &promotionFile{opts: &s.Options, dir: s.dir},
 	}
 }
 

@@ -32,5 +32,6 @@
 // # Positions
 //
 // The timeline is in the table murakumo.promotion: a new row is the first transaction of each
-// primary. The offset is the number of transactions.
+// primary. The offset is the number of transactions. Each host also keeps the promotions that its
+// data have passed in a file, so it knows its timeline without the table: see promotionfile.go.
 package mysql

@@ -86,6 +86,12 @@ var (
 	})
 )
 
+var promotionsLost = problem.DefineFault[dataRebuild](problem.FaultRow{
+	Code: "mysql-promotions-lost", Title: "somebody has dropped or emptied the daemon's table",
+	Reason: "the table murakumo.promotion is missing, or lacks its last row",
+	Remedy: "If that happened on the primary, its daemon restores the table within seconds, except in a pause. Otherwise, {advice}",
+})
+
 // Logins and accounts.
 var (
 	foreignSocket = problem.DefineFault[socketOwner](problem.FaultRow{

@@ -91,6 +91,10 @@ func (s *Server) StartAcknowledging(ctx context.Context, from database.Source) e
 
 // acknowledge reconnects a replica that has caught up by GTID as a member of the sync group.
 func (s *Server) acknowledge(ctx context.Context, c *session, from database.Source) error {
+	// First, so that a host with confirmed commits never reports an earlier timeline.
+	if err := s.promotions.remember(ctx, c, from.History, from.Host); err != nil {
+		return err
+	}
 	if err := s.replica.startAcknowledging(ctx, c, syncAccount(s.Self, from.Timeline)); err != nil {
 		return err
 	}

@@ -43,6 +43,8 @@ func (rc *reconciler) reconcile(ctx context.Context) {
 		if rc.dir.Copied() != "" && rc.binlog.verifyPairing() == nil {
 			_ = rc.dir.ForgetCopy()
 		}
+		err := rc.promotions.keepFileCurrent(st)
+		rc.problems.Report(err != nil, choreProblem(rc.opts.Alias, "write murakumo.promotions in the data", err))
 		if st.Writable {
 			rc.report(rc.reconcilePrimary(ctx, c, st))
 		} else {

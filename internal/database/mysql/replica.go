@@ -163,6 +163,9 @@ func (rp *replica) haltWith(ctx context.Context, c *session) (database.PositionR
 	if err := rp.accounts.ensureBase(ctx, c); err != nil {
 		return database.PositionReport{}, err
 	}
+	if err := rp.promotions.ensureTable(ctx, c); err != nil {
+		return database.PositionReport{}, err
+	}
 	if err := c.setSuperReadOnly(ctx, true); err != nil {
 		return database.PositionReport{}, err
 	}

@@ -22,6 +22,9 @@ type scheduler struct {
 	writer          *backgroundWriter
 }
 
+const createEventTable template = "CREATE TABLE IF NOT EXISTS murakumo.event (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, " +
+	"PRIMARY KEY (db, name)) ENGINE = InnoDB CHARACTER SET utf8mb4 COLLATE utf8mb4_bin"
+
 // event identifies a scheduled event. The empty value stands for the scheduler itself.
 type event struct{ schema, name string }
 
@@ -62,15 +65,16 @@ func eventRecordStatements(ctx context.Context, c *session) ([]statement, error)
 			return nil, err
 		}
 	}
-	recorded, _, err := recordedEvents(ctx, c)
+	recorded, found, err := recordedEvents(ctx, c)
 	if err != nil || slices.Equal(run, recorded) {
 		return nil, err
 	}
-	statements := []statement{
-		{template: "CREATE TABLE IF NOT EXISTS murakumo.event (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, " +
-			"PRIMARY KEY (db, name)) ENGINE = InnoDB CHARACTER SET utf8mb4 COLLATE utf8mb4_bin"},
-		{template: "BEGIN"}, {template: "DELETE FROM murakumo.event"},
+	var statements []statement
+	if !found { // a replica can still have the table, and would stop at rows that it has already
+		statements = []statement{createSchema.with(), {template: "DROP TABLE IF EXISTS murakumo.event"}}
 	}
+	statements = append(statements, createEventTable.with(),
+		statement{template: "BEGIN"}, statement{template: "DELETE FROM murakumo.event"})
 	for _, e := range run {
 		statements = append(statements, template("INSERT INTO murakumo.event VALUES (?, ?)").with(e.schema, e.name))
 	}
@@ -81,7 +85,11 @@ func eventRecordStatements(ctx context.Context, c *session) ([]statement, error)
 func (sc *scheduler) recordEvents(ctx context.Context, c *session) error {
 	statements, err := eventRecordStatements(ctx, c)
 	if len(statements) > 0 && sc.writer.busy.TryLock() {
-		sc.writer.runAndUnlock(statements)
+		sc.writer.runAndUnlock(statements, func(err error) { // after an error, the next reconcile retries
+			if err == nil {
+				sc.opts.Log.Info("database: the table murakumo.event was written", "alias", sc.opts.Alias)
+			}
+		})
 	}
 	return err
 }

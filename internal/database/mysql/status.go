@@ -91,6 +91,11 @@ func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars 
 	if confirms && r.hasDelay() {
 		st.RestartReason = delayedReplication
 	}
+	lost, err := sr.promotions.checkTable(ctx, c, st.GTIDSet)
+	if err != nil {
+		return err
+	}
+	st.Unready = problem.FirstOf(st.Unready, lost)
 	stalled := sr.readiness.replicationFault(r)
 	if r.hasApplyError() {
 		st.Unready = stalled

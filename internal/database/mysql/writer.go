@@ -11,8 +11,8 @@ type backgroundWriter struct {
 }
 
 // runAndUnlock runs statements on a primary in the background, and then releases busy. The caller
-// has locked busy.
-func (w *backgroundWriter) runAndUnlock(statements []statement) {
+// has locked busy. done gets the result of the statements.
+func (w *backgroundWriter) runAndUnlock(statements []statement, done func(error)) {
 	w.tasks.group.Go(func() {
 		defer w.busy.Unlock()
 		c, err := w.connector.connect(w.tasks.ctx)
@@ -20,6 +20,6 @@ func (w *backgroundWriter) runAndUnlock(statements []statement) {
 			return // the next reconcile retries
 		}
 		defer c.close()
-		_ = c.run(w.tasks.ctx, statements...)
+		done(c.run(w.tasks.ctx, statements...))
 	})
 }
