@@ -227,7 +227,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		Log: c.log, View: c.View, Config: c.config, State: c.state, Journal: c.journal, Records: c.records, Gossip: members, Peers: peers,
 		Health: checks, Duties: duties, Leases: leases, VIPs: vips, Excluded: c.excluded, Look: look,
 		Version: func() string { return c.version }, Parts: c.partProblems, TestDNS: c.testDNS, Changed: wake.New(), Simulated: env.Transport != nil,
-		GoneStatics: func() []problem.Problem { return c.statics.Gone(c.View()) },
+		GoneStatics: func() []problem.Problem { return c.statics.Gone(c.Commands.HasRecordFor) },
 	}}
 	duties.HandleRequests()
 	c.Commands.HandleRequests()

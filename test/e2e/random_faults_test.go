@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"murakumo/internal/testkit/needs"
+	"murakumo/test/e2e/judge"
 )
 
 // mishapReach says which hosts may lose addresses because of a fault.
@@ -84,7 +85,7 @@ type mishap struct {
 
 	began, ended time.Time
 	besideClient []*mixedHost // the hosts that were cut off together with the client
-	linkLosses   []time.Time  // of a link that flaps
+	linkReturns  []judge.Span // the times between two losses of a link that flaps
 }
 
 func (m *mishap) String() string {
@@ -317,11 +318,15 @@ func takeLinkDown(t *testing.T, c *mixedCluster, m *mishap) {
 }
 
 func flapLink(t *testing.T, c *mixedCluster, m *mishap) {
+	var returned time.Time
 	for range 1 + int(m.lasts/(3*time.Second)) {
 		time.Sleep(durationBetween(m.random, 200*time.Millisecond, 2*time.Second))
-		m.linkLosses = append(m.linkLosses, time.Now())
+		if !returned.IsZero() {
+			m.linkReturns = append(m.linkReturns, judge.Span{From: returned, To: time.Now()})
+		}
 		c.setPort(t, m.host.name, "down")
 		time.Sleep(durationBetween(m.random, 200*time.Millisecond, 4*time.Second))
+		returned = time.Now()
 		c.setPort(t, m.host.name, "up")
 	}
 }

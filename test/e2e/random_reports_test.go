@@ -57,12 +57,12 @@ func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap, changes []a
 	return sum
 }
 
-// revivals returns the times from each takeover of an alias by a host whose link flaps to the next loss of that link.
+// revivals returns the times from a takeover of an alias to the next loss of the link, if a link that flaps was just back.
 func (m *mishap) revivals(alias string, changes []addressChange) (all []judge.Span) {
 	for _, c := range changes {
-		next := slices.IndexFunc(m.linkLosses, c.at.Before)
-		if c.added && c.alias.name == alias && c.host == m.host.name && next >= 0 {
-			all = append(all, judge.Span{From: c.at, To: m.linkLosses[next]})
+		i := slices.IndexFunc(m.linkReturns, func(up judge.Span) bool { return up.From.Before(c.at) && c.at.Before(up.To) })
+		if c.added && c.alias.name == alias && c.host == m.host.name && i >= 0 {
+			all = append(all, judge.Span{From: c.at, To: m.linkReturns[i].To})
 		}
 	}
 	return all

@@ -470,14 +470,15 @@ func (g *Gossip) HearsAll(within time.Duration) bool {
 	return true
 }
 
-// Heard returns those of the nodes that this one asks for heartbeats which have sent one, also to the runs that it continues.
+// Heard returns those of the nodes that this one asks for heartbeats and hears now. Of a node that is silent already, the next run
+// would not know whether others still hear it.
 func (g *Gossip) Heard() (all []netip.Addr) {
-	h := g.heartbeats
+	h, now := g.heartbeats, time.Now()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for o := range h.wanted {
-		if o = o.Unmap(); h.heard[o] != nil || slices.Contains(g.cfg.Heard, o) {
-			all = append(all, o)
+		if p := h.heard[o.Unmap()]; p != nil && now.Sub(p.life.Last) < h.patience(o.Unmap()) {
+			all = append(all, o.Unmap())
 		}
 	}
 	slices.SortFunc(all, netip.Addr.Compare)

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 )
 
@@ -37,14 +36,14 @@ func (s *Files) noteGone(lost []Loss, after *Names) {
 	s.gone.Store(&gone)
 }
 
-// Gone returns a problem for each of these names that no host publishes, in their order. It does not wait for a file.
-func (s *Files) Gone(table *catalog.View) (all []problem.Problem) {
+// Gone returns a problem for each of these names for which DNS has no answer, in their order. It does not wait for a file.
+func (s *Files) Gone(isAnswered func(name string) bool) (all []problem.Problem) {
 	gone := s.gone.Load()
 	if gone == nil {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(*gone)) {
-		if table.Name(name) == nil {
+		if !isAnswered(name) {
 			all = append(all, problem.StaticGone.With((*gone)[name]))
 		}
 	}

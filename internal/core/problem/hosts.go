@@ -10,9 +10,11 @@ import (
 // This file has the rows about hosts that are missing from the cluster.
 
 const (
-	outsideUntil = " Until then, it is active for no service."
-	forget       = " If the host is gone for good: mrkmctl delete-node {host}"
-	lookThere    = "Check that the host and its daemon run: systemctl status murakumo. If they do, run mrkmctl doctor there. " +
+	outsideUntil   = " Until then, it is active for no service."
+	forget         = " If the host is gone for good: mrkmctl delete-node {host}"
+	nameTaken      = "a host with another address has that name now"
+	forgetReplaced = "If that is the same machine, or its successor: mrkmctl delete-node {address}"
+	lookThere      = "Check that the host and its daemon run: systemctl status murakumo. If they do, run mrkmctl doctor there. " +
 		"A firewall may block port {port}, UDP or TCP, or the auth-key differs."
 )
 
@@ -68,6 +70,9 @@ var (
 		Title:  "the daemon was stopped on {host}",
 		Remedy: "Start it there: systemctl start murakumo. If it does not start, systemctl status murakumo shows why." + forget,
 	})
+	StoppedReplaced = Stopped.If("a living host has its name", Row{
+		Title: "the daemon was stopped on {host} at {address}", Reason: nameTaken, Remedy: forgetReplaced,
+	})
 	Silent = Define[Silence](Row{
 		Code: "silent", Kind: KindDead, Severity: Warning, Effect: Stops, Explains: ofMissingHost, Journaled: true,
 		Title: "{host} does not respond", Remedy: lookThere,
@@ -77,8 +82,7 @@ var (
 		Title: "{host} is dead", Remedy: lookThere + forget,
 	})
 	DeadReplaced = Dead.If("a living host has its name", Row{
-		Title: "{host} is dead", Reason: "its name is now that of a host with another address",
-		Remedy: "If that is the same machine, or its successor: mrkmctl delete-node {host}",
+		Title: "{host} at {address} is dead", Reason: nameTaken, Remedy: forgetReplaced,
 	})
 	DeadMachine = Define[Silence](Row{
 		Code: "dead-machine", Kind: KindDead, Severity: Warning, Effect: Stops, Explains: ofMissingHost, Journaled: true, Alert: "MurakumoNodeLost",
@@ -175,8 +179,9 @@ type (
 	}
 	// Silence is a host that does not respond at the gossip port.
 	Silence struct {
-		Port  uint16
-		Since time.Time
+		Address netip.Addr
+		Port    uint16
+		Since   time.Time
 	}
 	// Isolation is a host that hears none of the others.
 	Isolation struct {

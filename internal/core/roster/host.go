@@ -4,6 +4,7 @@
 package roster
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -38,13 +39,8 @@ const (
 // Contacts has those of the hosts about which the table is wrong.
 type Contacts map[netip.Addr]Contact
 
-// Label returns the name of the host, or its address if it has no name of its own.
-func (h Host) Label() string {
-	if h.Name == "" || h.Replaced {
-		return h.Address.String()
-	}
-	return h.Name
-}
+// Label returns the name of the host, or its address.
+func (h Host) Label() string { return cmp.Or(h.Name, h.Address.String()) }
 
 // IsAlive reports whether the daemon of the host is known to run.
 func (h Host) IsAlive() bool {

@@ -41,8 +41,9 @@ type pollState struct {
 // pollResult is what a poll has found, for Reconcile.
 type pollResult struct {
 	database.Status
-	settings readings
-	refused  bool // the server does not let the daemon log in
+	hasClientCount bool // Clients could be read
+	settings       readings
+	refused        bool // the server does not let the daemon log in
 	// chosen reports that a replica has received a restored timeline from its primary, and that
 	// this is not recorded in its data yet.
 	chosen bool
@@ -132,7 +133,7 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 		}
 		err = po.observer.observe(ctx, po.poll.conn, &answered)
 		// A server that shuts down is down if it is a replica, or waits only for this session.
-		isLastClient := !po.poll.conn.isSender && answered.Clients.Connected == 0
+		isLastClient := !po.poll.conn.isSender && answered.hasClientCount && answered.Clients.Connected == 0
 		if err == nil && (answered.ShutsDown == "" || answered.Writable && !isLastClient) {
 			return answered, nil
 		}
@@ -173,7 +174,8 @@ func (ob *runningObserver) observe(ctx context.Context, c *session, seen *pollRe
 	if err != nil {
 		return err
 	}
-	seen.Clients, _ = c.readClients(ctx) // its failure must not count against the server
+	clients, uncounted := c.readClients(ctx) // its failure must not count against the server
+	seen.Clients, seen.hasClientCount = clients, uncounted == nil
 	ob.limits.forgetPrimary()
 	if seen.Writable && ob.roles.areCreated() {
 		ob.limits.recordPrimary()

@@ -112,10 +112,7 @@ func (c *Commands) bare(name string) string {
 }
 
 func (c *Commands) label(owner catalog.Owner) string {
-	if h := roster.HostOf(c.View(), owner, nil); h.Name != "" {
-		return h.Label()
-	}
-	return cmp.Or(c.State.Name(owner), owner.String())
+	return cmp.Or(roster.HostOf(c.View(), owner, nil).Name, c.State.Name(owner), owner.String())
 }
 
 // service returns an alias as the table shows it.

@@ -5,10 +5,17 @@ import (
 
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/serve/dns"
 )
 
 // This file gives a state to the static names that have a health check. For clients they are services,
 // although no host serves them: a check that fails on any host takes the address from DNS on all.
+
+// HasRecordFor reports whether a living host publishes a name, or a wildcard that answers for it.
+func (c *Commands) HasRecordFor(name string) bool {
+	view, rules := c.View(), dns.Rules{DNS: c.Config().DNS}
+	return len(view.Name(name).Entries()) > 0 || rules.WildcardFor(view, name) != ""
+}
 
 // checkedStatics returns the static names of which this host knows the state, sorted. If only the check of
 // another host takes a name from DNS, that host has to tell: it knows why, and since when.

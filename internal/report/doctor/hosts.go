@@ -34,7 +34,11 @@ func (x *search) missingHosts() {
 		case h.Own, copied[h.Address]:
 			continue
 		case h.Status == catalog.Left:
-			x.add(problem.Stopped.With(problem.Silence{Since: h.Since}).At(h.Address))
+			row := problem.Stopped
+			if h.Replaced {
+				row = problem.StoppedReplaced
+			}
+			x.add(row.With(problem.Silence{Address: h.Address, Since: h.Since}).At(h.Address))
 			continue
 		case h.IsSilent() && len(refusing) > 0:
 			x.add(problem.OtherKey.With(problem.OfPeers{Peers: refusing[:1], Since: h.AwaySince()}).At(h.Address))
@@ -58,7 +62,7 @@ func (x *search) missingHosts() {
 		if h.Status == catalog.Dead && slices.ContainsFunc(silent, together) {
 			row = problem.DeadTogether
 		}
-		x.add(row.With(problem.Silence{Port: x.Port, Since: h.AwaySince()}).At(h.Address))
+		x.add(row.With(problem.Silence{Address: h.Address, Port: x.Port, Since: h.AwaySince()}).At(h.Address))
 	}
 }
 

@@ -63,3 +63,21 @@ func TestReturnIsNoFirewall(t *testing.T) {
 		return c.Hosts[0]
 	})
 }
+
+// TestRestartBesideCutLink: two hosts have not heard each other for long, and only the third one connects them. A restart of the
+// standby among them moves nothing.
+func TestRestartBesideCutLink(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		standby, active := c.Hosts[0], c.Hosts[1]
+		defer c.Net.Cut(sim.Partition([]netip.Addr{standby.Addr}, []netip.Addr{active.Addr}))()
+		c.Within(time.Minute, "the second host has taken over", func() string { return c.Acts(active) })
+		time.Sleep(30 * time.Second)
+		restarted := time.Now()
+		standby.Core().Keep()
+		standby.Shutdown()
+		standby.Start()
+		time.Sleep(30 * time.Second)
+		wantTimes(t, c, restarted, 0, 0, 0)
+		return active
+	})
+}

@@ -3,6 +3,7 @@ package sim_test
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -142,5 +143,35 @@ func TestStaticNameLosesItsLine(t *testing.T) {
 		}
 		wantOK("without the check")
 		wantOutage(t, historyOn(t, asked, "all", since), failed, mended)
+	})
+}
+
+// TestWildcardReplacesCheckedName: a name whose line is removed is not down while a wildcard answers for it.
+func TestWildcardReplacesCheckedName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := fleet(t, 2, 0)
+		withStaticName(c, func(int) string { return "10.0.9.9" })
+		address := netip.MustParseAddr("10.0.9.9")
+		for _, h := range c.Hosts {
+			h.Edit(func(cfg *config.Config) {
+				cfg.Static.Hosts = []hosts.Line{{Addr: address, Names: []string{"nas.lan"}}, {Addr: address, Names: []string{"*.lan"}}}
+				cfg.HealthChecks[slices.IndexFunc(cfg.HealthChecks, func(h config.HealthCheck) bool { return h.Name == "nas" })].Name = "nas.lan"
+			})
+		}
+		c.Start()
+		defer c.Stop()
+		dropLine := func() string {
+			time.Sleep(20 * time.Second)
+			for _, h := range c.Hosts {
+				h.Edit(func(cfg *config.Config) { cfg.Static.Hosts = cfg.Static.Hosts[1:] })
+				if err := h.Reload(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(10 * time.Second)
+			return c.Hosts[0].Core().Assess(t.Context()).Verdict().Text
+		}
+		wantWords(t, dropLine(), "!DOWN")
+		wantWords(t, dropLine(), "nas.lan is DOWN")
 	})
 }

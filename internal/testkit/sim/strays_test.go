@@ -134,7 +134,7 @@ func TestHostGetsNewAddress(t *testing.T) {
 			time.Sleep(time.Second)
 			wantWords(t, report(), "!started first", "!delete-node "+name)
 		}
-		wantWords(t, report(), "its name is now that of a host with another address", "mrkmctl delete-node "+before.Addr.String())
+		wantWords(t, report(), "a host with another address has that name now", "mrkmctl delete-node "+before.Addr.String())
 
 		if err := other.Core().DeleteNodes(t.Context(), []string{name}); err == nil || !strings.Contains(err.Error(), before.Addr.String()+" (dead)") {
 			t.Errorf("removing by name: %v", err)
