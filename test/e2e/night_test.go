@@ -202,9 +202,8 @@ var incidents = []incident{
 			route("add")
 			return func() { route("del") }
 		}, alias: "web",
-		page:   "packets from server-01 to server-02, server-03 do not arrive … outbound in the firewall of server-01",
-		doctor: "server-01 has no route to server-02, server-03 … Look there at the routes: ip route",
-		why:    "this host reaches it only through server-0",
+		page: "server-01 has no route to server-02, server-03 … Look there at the routes: ip route",
+		why:  "this host reaches it only through server-0",
 	},
 	{
 		name: "strange machine takes the virtual IP", soak: true, cause: func(t *testing.T, n *night) func() { return n.intrude(t) }, alias: "web",

@@ -233,10 +233,12 @@ func (a *Arbiter) statusOf(ctx context.Context, voters []netip.Addr, brief bool)
 // notice only after a second that there is no leader. It does not block.
 func (a *Arbiter) Resign() { a.send(a.Self, message{Request: &request{Resign: true}}) }
 
+var errUnfinished = errors.New("it has accepted the request, but the new host does not vote yet: see mrkmctl arbiter")
+
 // Replace makes a new host a voter in place of an old one, and returns when that is done.
 func (a *Arbiter) Replace(ctx context.Context, old, next netip.Addr) error {
-	for {
-		refused := errors.New("the arbiter has no leader")
+	for unanswered := errors.New("the arbiter has no leader"); ; unanswered = errUnfinished {
+		refused := unanswered
 		err := a.ask(ctx, request{Replace: []netip.Addr{old, next}}, a.Voters, func(got answer) bool {
 			refused = nil
 			if got.Error != "" {

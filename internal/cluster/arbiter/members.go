@@ -206,6 +206,9 @@ func (v *voter) mayReplace(old, next netip.Addr) string {
 	if _, ok := v.heard(next); !ok && !slices.Contains(addresses, next) {
 		return fmt.Sprintf("%s does not ask to become a voter: add it to voters in its configuration and restart its daemon", next)
 	}
+	if g, _ := v.heard(next); v.table.Members[g.ID] == old && old != next {
+		return fmt.Sprintf("%s still has the arbiter.db that it had as %s: stop its daemon, delete that file, and start the daemon", next, old)
+	}
 	if !slices.Contains(addresses, old) && !slices.Contains(addresses, next) {
 		return fmt.Sprintf("%s is not a voter", old)
 	}

@@ -180,6 +180,22 @@ func TestReplaceVoter(t *testing.T) {
 	f.until("the old voter notices", func() bool { return !f.up[old].isVoter() })
 }
 
+// TestVoterGetsNewAddress: with its old disk, it would never take the place of its former self. The refusal says what to do.
+func TestVoterGetsNewAddress(t *testing.T) {
+	f := calmFleet(t, 3)
+	f.works(3)
+	old, next := f.voters[0], netip.MustParseAddr("10.0.0.9")
+	moved, other := f.up[old], f.up[f.voters[1]]
+	other.greetings[next] = greeted{greeting{ID: moved.identity.ID, Members: moved.table.members()}, other.now}
+	if got := other.mayReplace(old, next); !strings.Contains(got, "delete that file") {
+		t.Errorf("with the old disk: %q", got)
+	}
+	other.greetings[next] = greeted{greeting{ID: moved.identity.ID + 2}, other.now}
+	if got := other.mayReplace(old, next); got != "" {
+		t.Errorf("with an empty disk: %q", got)
+	}
+}
+
 // TestResign: a leader that stops hands over at once to a voter that is up, at any moment.
 func TestResign(t *testing.T) {
 	f := calmFleet(t, 4)

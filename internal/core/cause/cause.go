@@ -104,7 +104,7 @@ var (
 var (
 	Chosen     = define("chosen", "follow passes on {node}, and not here")
 	AskedFor   = define("asked-for", "follow does not pass here, and a host that this one does not hear asks for the virtual IP")
-	WaitChoice = define("wait-choice", "the other tool to choose a primary")
+	WaitChoice = define("wait-choice", "follow to pass on one host")
 
 	NoneChosen    = define("none-chosen", "follow passes on no host that this one hears")
 	SeveralChosen = define("several-chosen", "follow passes on {detail} hosts, so the service does not move")

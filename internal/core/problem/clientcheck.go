@@ -15,7 +15,7 @@ var (
 		Code: "unreached", Kind: KindService, Severity: Critical, Clients: AllClients,
 		Title: "other hosts cannot reach {alias} on {host}", Reason: "{detail}",
 		Remedy: "Look whether the service hangs or does not listen at {address}, at the firewall of {host}, at the route there, and for another machine with that address. " +
-			"There is no automatic failover for this.",
+			"A client-check causes no failover.",
 		TryMove: true,
 	})
 	PartlyUnreached = Define[Tests](Row{
@@ -27,7 +27,7 @@ var (
 	})
 	ProgramFails = Unreached.If("the client-check is a program", Row{
 		Title:  "the client-check of {alias} fails at {host}",
-		Remedy: readProgram + "at the firewall of {host}, and for another machine with that address. There is no automatic failover for this.",
+		Remedy: readProgram + "at the firewall of {host}, and for another machine with that address. A client-check causes no failover.",
 	})
 	ProgramPartlyFails = PartlyUnreached.If("the client-check is a program", Row{
 		Title:  "the client-check of {alias} fails from {peers}",

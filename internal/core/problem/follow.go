@@ -17,7 +17,7 @@ var (
 	NoneChosen = Define[AliasDetail](Row{
 		Code: "none-chosen", Kind: KindService, Severity: Warning, Effect: Stops, Journaled: true,
 		Title: "follow of {alias} passes on no host", Reason: "{detail}",
-		Remedy: "Wait if the other tool is choosing a primary. Otherwise look at that tool, and make sure that murakumo runs on its primary. " +
+		Remedy: "If the check cannot log in or connect, correct that. Wait if the other tool is choosing a primary. Otherwise look at that tool, and make sure that murakumo runs on its primary. " +
 			"To test the check there: mrkmctl check {alias}",
 	})
 	SeveralChosen = Define[Primaries](Row{

@@ -44,8 +44,8 @@ func LinkProblem(a netip.Addr) string {
 	return ""
 }
 
-// routeProblem returns why the kernel has no route from one address to another. It sends nothing.
-func routeProblem(from netip.Addr, to netip.AddrPort) string {
+// RouteProblem returns why the kernel has no route from one address to another. It sends nothing.
+func RouteProblem(from netip.Addr, to netip.AddrPort) string {
 	conn, err := net.DialUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(from, 0)), net.UDPAddrFromAddrPort(to))
 	if err == nil {
 		_ = conn.Close()
@@ -62,10 +62,10 @@ func Connect(ctx context.Context, from netip.Addr, to netip.AddrPort) (route, tc
 	dialer := net.Dialer{Timeout: connectPatience, LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))}
 	conn, err := dialer.DialContext(ctx, "tcp", to.String())
 	if err != nil {
-		return routeProblem(from, to), err.Error()
+		return RouteProblem(from, to), err.Error()
 	}
 	_ = conn.Close()
-	return routeProblem(from, to), ""
+	return RouteProblem(from, to), ""
 }
 
 // Refuses reports whether another host refuses TCP connections to a port. So the host runs.

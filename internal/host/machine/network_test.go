@@ -58,7 +58,7 @@ func TestBrokenNetwork(t *testing.T) {
 			}
 		}
 		if err := needs.Poll(func() error {
-			if link, route := LinkProblem(self), routeProblem(self, other); link != step.link || route != step.route {
+			if link, route := LinkProblem(self), RouteProblem(self, other); link != step.link || route != step.route {
 				return fmt.Errorf("after %q: %q and %q, want %q and %q", step.commands, link, route, step.link, step.route)
 			}
 			return nil

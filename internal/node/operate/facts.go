@@ -153,6 +153,8 @@ func (c *Commands) networkProblems() []problem.Problem {
 	for m := range v.Members() {
 		switch life := c.Gossip.Life(m.Owner); {
 		case m.Owner == v.Self(), life.Far, time.Since(life.Asked) < unheardAfter, !c.Peers.ServesRequests(m.Owner): // its silence means nothing
+		case c.routeProblem(m) != "":
+			all = append(all, problem.NoRoute.With(problem.PathFault{Peer: m.Owner, Port: port, Detail: c.routeProblem(m)}))
 		case time.Since(life.Since) < answersWithin: // it is just back, and has not heard this host yet
 		case c.isDeaf(m.Owner) && (m.Status == catalog.Alive || m.Status == catalog.Dead):
 			all = append(all, problem.Deaf.With(problem.PathFault{Peer: m.Owner, Port: port}))

@@ -1,6 +1,19 @@
 package operate
 
-import "murakumo/internal/core/problem"
+import (
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/host/machine"
+)
+
+// routeProblem returns why the kernel has no route to a host that is missed, or that misses this one; "": it has one.
+func (c *Commands) routeProblem(m catalog.Member) string {
+	isMissed := !c.Gossip.Hears(m.Owner) || c.isDeaf(m.Owner)
+	if c.Simulated || !isMissed || m.Status != catalog.Alive && m.Status != catalog.Dead {
+		return ""
+	}
+	return machine.RouteProblem(c.View().Self(), c.Gossip.At(m.Owner))
+}
 
 // lostRoutes returns the services of this host whose virtual IPs have lost their default route. Nothing moves because
 // of that: all hosts can have lost it, and the clients can all be in the subnet.

@@ -64,7 +64,7 @@ func (x *search) isForgotten(drain *fault) bool {
 // addDrainedAway adds the drains of hosts whose absence harms nothing. Such a host cannot tell its drain.
 func (x *search) addDrainedAway() {
 	for _, f := range slices.Clone(x.found) {
-		if h := x.hosts[f.Host]; h != nil && h.AllDrained && f.isAbsence() && f.isHarmless() {
+		if h := x.hosts[f.Host]; h != nil && h.AllDrained && !h.Replaced && f.isAbsence() && f.isHarmless() {
 			x.add(problem.DrainedAway.With(problem.Away{State: h.Word(), Since: f.Since}).At(f.Host))
 		}
 	}

@@ -32,6 +32,9 @@ func (p *present) choice(c roster.Candidate) string {
 	if n.Obstacle != "" && !c.HasDuty() {
 		return "not the primary, and may not become active: " + p.obstacle(n)
 	}
+	if len(p.service.Select(roster.Candidate.IsChosen)) == 0 { // the check itself may be broken
+		return with("not known to be the primary", n.CheckError)
+	}
 	return with("not the primary", n.CheckError)
 }
 
@@ -39,7 +42,7 @@ func (p *present) choice(c roster.Candidate) string {
 func (p *present) sayChoice() {
 	switch chosen := p.service.Select(roster.Candidate.IsChosen); len(chosen) {
 	case 0:
-		p.say("It waits until the other tool chooses a primary.")
+		p.say("It waits until follow passes on a host.")
 	case 1:
 		p.say("It waits for %s, which the other tool has chosen.", chosen[0].Label())
 	default:

@@ -115,7 +115,7 @@ func TestFollowDeadPrimary(t *testing.T) {
 	following(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		c.Hosts[0].Kill()
 		c.Holds(30*time.Second, "no replica has the VIP", func() string { return unless(len(c.World.VIPHolders()) == 0, "one has it") })
-		wantWords(t, whyText(t, c.Hosts[1]), "mysql-server is DOWN", "passes on no host", "It waits until the other tool chooses a primary.")
+		wantWords(t, whyText(t, c.Hosts[1]), "mysql-server is DOWN", "passes on no host", "It waits until follow passes on a host.")
 		follows(c, c.Hosts[2])
 		return c.Hosts[2]
 	})
