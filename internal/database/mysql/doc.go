@@ -34,4 +34,7 @@
 // The timeline is in the table murakumo.promotion: a new row is the first transaction of each
 // primary. The offset is the number of transactions. Each host also keeps the promotions that its
 // data have passed in a file, so it knows its timeline without the table: see promotionfile.go.
+//
+// There is one exception: a promotion that has to restore the table logs two CREATE statements before
+// its row. A replica that is halted between them and the row counts as diverged, and copies.
 package mysql

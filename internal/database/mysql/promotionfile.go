@@ -28,9 +28,15 @@ func newest(rows []promotion) promotion {
 	return rows[len(rows)-1]
 }
 
-// fillGaps returns rows, and from more the timelines that rows lack, in ascending order.
-func fillGaps(rows, more []promotion) []promotion {
-	all := slices.Concat(rows, more)
+// mergePromotions returns the rows of the table and of the file, in ascending order. Up to its newest
+// timeline, the file decides which forks there were: the table can be from a dump with abandoned
+// timelines. The table adds hosts, later timelines, and timeline 1, which begins at no fork.
+func mergePromotions(table, file []promotion) []promotion {
+	isForeign := func(row promotion) bool {
+		isSameFork := func(p promotion) bool { return p.Timeline == row.Timeline && p.Offset == row.Offset }
+		return row.Timeline > 1 && row.Timeline <= newest(file).Timeline && !slices.ContainsFunc(file, isSameFork)
+	}
+	all := append(slices.DeleteFunc(slices.Clone(table), isForeign), file...)
 	slices.SortStableFunc(all, func(a, b promotion) int { return cmp.Compare(a.Timeline, b.Timeline) })
 	return slices.CompactFunc(all, func(a, b promotion) bool { return a.Timeline == b.Timeline })
 }

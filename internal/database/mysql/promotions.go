@@ -109,7 +109,7 @@ func (p *promotions) read(ctx context.Context, c *session, gtidSet string) (all,
 		}
 		table = append(table, promotion{Timeline: timeline, Offset: offset, Host: row[2]})
 	}
-	return fillGaps(table, p.file.read(gtidSet)), table, nil
+	return mergePromotions(table, p.file.read(gtidSet)), table, nil
 }
 
 // checkTable returns a fault if a replica's table lacks the row of its timeline. The replica would
@@ -141,6 +141,16 @@ func (p *promotions) remember(ctx context.Context, c *session, h database.Histor
 	return p.file.write(own.GTIDSet, h, primary)
 }
 
+// rememberFetched records the promotions of a halted source, once the local data have all of its
+// transactions. These can include a DROP of the table, after the row of a promotion.
+func (p *promotions) rememberFetched(own database.History, from database.Source) error {
+	primary := parseConnInfo(from.ConnInfo).primary
+	if own.Timeline >= from.Timeline || !primary.IsValid() || !containsGTIDs(own.GTIDSet, from.GTIDSet) {
+		return nil
+	}
+	return p.file.write(own.GTIDSet, from.History, primary)
+}
+
 // keepFileCurrent records the promotion that a poll has found, if the daemon has made or followed
 // it. The table can have any rows, such as from a dump.
 func (p *promotions) keepFileCurrent(st database.Status) error {
@@ -168,6 +178,8 @@ func (p *promotions) recordPromotion(ctx context.Context, c *session, timeline u
 	const insert template = "INSERT INTO murakumo.promotion (timeline, place, host) VALUES (?, ?, ?)"
 	statements := []statement{insert.with(timeline, h.Offset, self)}
 	if !slices.Equal(rows, table) {
+		// The two CREATE statements come before the row, and the offset does not count them. With them,
+		// it would also cover two transactions of the previous primary that this host lacks.
 		p.logRestore()
 		statements = rewriteTable(append(rows, promotion{Timeline: timeline, Offset: h.Offset, Host: self}))
 	}

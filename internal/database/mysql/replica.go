@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
@@ -173,6 +174,13 @@ func (rp *replica) haltWith(ctx context.Context, c *session) (database.PositionR
 	if err := rp.status.read(ctx, c, &st); err != nil {
 		return database.PositionReport{}, err
 	}
+	rows, _, err := rp.promotions.read(ctx, c, st.GTIDSet)
+	if err != nil {
+		return database.PositionReport{}, err
+	}
+	if primary, err := netip.ParseAddr(newest(rows).Host); err == nil { // for a host that fetches from this one
+		st.ConnInfo += " primary=" + primary.WithZone("").String()
+	}
 	st.SystemID = rp.identity.systemID()
 	return st.PositionReport(), nil
 }
@@ -299,6 +307,9 @@ func (rp *replica) awaitHistory(ctx context.Context, c *session, from database.S
 		h, err := rp.promotions.history(ctx, c, asReplica)
 		if err != nil || h.Contains(from.History) {
 			return err == nil, err
+		}
+		if err := rp.promotions.rememberFetched(h, from); err != nil {
+			return false, err
 		}
 		r, err := c.replicaStatus(ctx)
 		if err == nil {

@@ -106,6 +106,76 @@ func TestSchemaIsLostWithThePrimary(t *testing.T) {
 	expectNoCopy(t, behind, ahead)
 }
 
+// TestFetchPassesTheDrop: the next primary has missed a takeover. It fetches the row of that takeover, and the drop of the schema.
+func TestFetchPassesTheDrop(t *testing.T) {
+	c, rows := newClusterAfterTakeover(t)
+	behind, ahead, primary := c.Hosts[0], c.Hosts[1], c.Hosts[2]
+	behind.Stop()
+	c.Cut(0)
+	behind.Must("STOP REPLICA")
+	c.Take(2)
+	if err := needs.Poll(func() error {
+		st, s := ahead.Runner.State().Server, primary.Runner.State()
+		confirms := st.Streaming && !st.NeedsAdmission && st.Source == primary.Addr
+		if !confirms || !s.AsPrimary.CommitTested || s.Server.SyncGroup.Acks != 1 {
+			return fmt.Errorf("commits do not wait for %v yet: %+v", ahead.Addr, s)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	primary.Stop()
+	const lastPromotion = "SELECT timeline, place, host FROM murakumo.promotion ORDER BY timeline DESC LIMIT 1"
+	missed := primary.Server.(testServer).must(t, lastPromotion)
+	primary.Must("DROP DATABASE murakumo")
+	rows = append(rows, primary.Confirmed(100, 5)...)
+	kill(t, primary.Server.(testServer))
+	c.Heal()
+	c.Cut(2)
+	behind.Start()
+	c.Take(0)
+	rows = append(rows, behind.Confirmed(200, 5)...)
+	c.Expect(0, rows, all)
+	if got := behind.Server.(testServer).must(t, lastPromotion+" OFFSET 1"); got != missed {
+		t.Errorf("it has missed the promotion %s, and records %s", missed, got)
+	}
+	expectNoCopy(t, behind)
+}
+
+// TestSchemaIsLostRightAfterFollow: a replica confirms commits before its daemon has reconciled anything.
+func TestSchemaIsLostRightAfterFollow(t *testing.T) {
+	c, _ := newClusterAfterTakeover(t)
+	primary, s := c.Hosts[1], c.Hosts[2].Server.(testServer)
+	from, err := primary.Runner.Source(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, h := range c.Hosts {
+		h.Stop()
+	}
+	c.Hosts[0].Must("STOP REPLICA") // only s confirms
+	own, err := s.HaltReplication(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(s.promotions.file.path()); err != nil { // as after a copy
+		t.Fatal(err)
+	}
+	if st, err := primary.Server.Poll(t.Context()); err != nil {
+		t.Fatal(err)
+	} else {
+		from.History = st.History
+	}
+	if err := s.Follow(t.Context(), own, from); err != nil {
+		t.Fatal(err)
+	}
+	primary.Must("DROP DATABASE murakumo")
+	primary.Confirmed(100, 1)
+	if r, err := s.HaltReplication(t.Context()); err != nil || r.Timeline != from.Timeline {
+		t.Errorf("it has confirmed commits of timeline %d, and reports %d: %v", from.Timeline, r.Timeline, err)
+	}
+}
+
 // TestSchemaIsLostOnAReplica: a replica that alone has lost the schema is not ready. As the last candidate
 // it still takes over, and the other hosts follow it.
 func TestSchemaIsLostOnAReplica(t *testing.T) {
@@ -154,13 +224,28 @@ func TestPromotionFile(t *testing.T) {
 			t.Errorf("data with %q have passed %v, want %v", set, got, want)
 		}
 	}
+	from := database.Source{PositionReport: database.PositionReport{ConnInfo: "primary=127.0.9.7", History: database.History{
+		Position: database.Position{Timeline: 6}, Forks: append(h.Forks, database.Position{Timeline: 5, Offset: 12}), GTIDSet: "0-1-4,0-2-12,0-7-15",
+	}}}
+	h.GTIDSet = "0-1-4,0-2-12"
+	if err := s.promotions.rememberFetched(h, from); err != nil || !slices.Equal(file.read(h.GTIDSet), passed) {
+		t.Errorf("a fetch is incomplete, and the data have passed %v: %v", file.read(h.GTIDSet), err)
+	}
 	if err := os.WriteFile(file.path(), []byte("{"), 0o600); err != nil || file.read("0-1-4,0-2-9") != nil {
 		t.Errorf("a damaged file counts: %v", err)
 	}
 }
 
 // TestSchemaIsLostWithoutDaemon: a daemon that starts finds its primary without the schema.
-func TestSchemaIsLostWithoutDaemon(t *testing.T) {
+func TestSchemaIsLostWithoutDaemon(t *testing.T) { playWithoutDaemon(t, "DROP DATABASE murakumo") }
+
+// TestDumpIsLoadedWithoutDaemon: a daemon that starts finds rows of timelines that its data have never passed.
+func TestDumpIsLoadedWithoutDaemon(t *testing.T) {
+	playWithoutDaemon(t, "REPLACE INTO murakumo.promotion (timeline, place, host) VALUES (3, 70, '127.0.9.9'), (4, 80, '127.0.9.9')")
+}
+
+// playWithoutDaemon expects that the next daemon of a primary undoes what a statement has done to the table.
+func playWithoutDaemon(t *testing.T, statement string) {
 	s, _ := newAlone(t, func() []netip.Addr { return nil })
 	alone := database.SyncGroup{Hosts: []netip.Addr{s.Self}}
 	if _, err := s.HaltReplication(t.Context()); err != nil {
@@ -170,7 +255,7 @@ func TestSchemaIsLostWithoutDaemon(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := s.must(t, laterPromotions)
-	s.must(t, "DROP DATABASE murakumo")
+	s.must(t, statement)
 
 	next := testServer{New(s.Options)}
 	defer next.Close()
@@ -187,6 +272,8 @@ func TestSchemaIsLostWithoutDaemon(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+	next.writer.busy.Lock() // what writes in the background has ended
+	defer next.writer.busy.Unlock()
 	if got := next.must(t, laterPromotions); got != before {
 		t.Errorf("the table had %s, and has %s", before, got)
 	}

@@ -123,6 +123,7 @@ type connInfo struct {
 	detached   bool        // its daemon knows detachedProtocol
 	log        coordinates // the end of its binary log
 	confirming []string    // the server IDs of the hosts that acknowledge commits
+	primary    netip.Addr  // of a halted server: the host that began its timeline, if that is known
 }
 
 // admits reports whether a host has the account that acknowledges commits.
@@ -141,6 +142,8 @@ func parseConnInfo(text string) connInfo {
 			e.detached = true
 		} else if key == "confirm" {
 			e.confirming = strings.Split(value, ",")
+		} else if key == "primary" {
+			e.primary, _ = netip.ParseAddr(value)
 		} else if key == "log" {
 			e.log = parseCoordinates(value)
 		} else if _, err := strconv.ParseUint(value, 10, 16); err == nil && key == "port" {
