@@ -250,7 +250,7 @@ func services(all []control.ServiceStatus) sheet {
 		var active, unusual, standbys []string
 		for _, h := range s.Hosts {
 			switch text := part(h); {
-			case slices.Contains(s.Active, h.Name):
+			case slices.Contains(s.Active, h.Name) && (h.State == string(control.Active) || h.State == string(control.Starting)): // a former host can have that name, too
 				active = append(active, text)
 			case h.Name == s.Next:
 				unusual = slices.Insert(unusual, 0, text)

@@ -51,3 +51,12 @@ func TestLargeStatus(t *testing.T) {
 		t.Errorf("a live status takes %d of 24 lines", lines)
 	}
 }
+
+// TestFormerNamesakeIsNotActive: a host with a new address has the name of its former self.
+func TestFormerNamesakeIsNotActive(t *testing.T) {
+	hosts := []control.Part{{Name: "h1", State: "removed"}, {Name: "h1", State: "active", Healthy: true}}
+	cells := services([]control.ServiceStatus{{Name: "web", Active: []string{"h1"}, Hosts: hosts}}).rows[0].cells
+	if active, others := cells[3], cells[5]; active != "h1" || others != "h1 (removed)" {
+		t.Errorf("active: %q, others: %q", active, others)
+	}
+}

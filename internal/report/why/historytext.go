@@ -138,7 +138,11 @@ func (i *Incident) Text() string {
 	fmt.Fprintf(&b, "%s, %s\n", i.Title, when)
 	once := newErrorOnce(nil, i.Events)
 	if len(i.Causes) > 0 {
-		fmt.Fprintf(&b, "  Cause: %s.\n", strings.Join(once.lines(i.Causes), ".\n         "))
+		causes := once.lines(i.Causes)
+		for n, text := range causes {
+			causes[n] = withoutStop(text) // an error can end with one
+		}
+		fmt.Fprintf(&b, "  Cause: %s.\n", strings.Join(causes, ".\n         "))
 	}
 	if len(i.Again) > 0 {
 		fmt.Fprintf(&b, "  %s.\n", strings.Join(i.Again, ".\n  "))

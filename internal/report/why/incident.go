@@ -169,6 +169,9 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 		s.addHindrances(in, o)
 	}
 	s.addTroubles(in, o, troubles)
+	if in.hasReason(SlowTakeover) && in.Reasons[0].again == ordered { // a failover can be as slow
+		in.Reasons[0].again = ""
+	}
 	if o.lasts() {
 		s.referToPresent(in)
 	}

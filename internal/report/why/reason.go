@@ -149,7 +149,7 @@ var words = map[Code]struct {
 	Withheld:       {text: "{detail}", fault: true},
 	WaitHook:       {"{node} waited {seconds} for on-inactivate on {other}", "It recurs as long as on-inactivate takes that long on {other}. hook-timeout limits the wait", false},
 	SlowHook:       {"on-activate took {seconds} on {node}", "", false},
-	SlowTakeover:   {"taking over took {seconds} on {node}", "The log of the daemon there has its steps, such as the start of each unit", false},
+	SlowTakeover:   {"taking over took {seconds} on {node}", "The next takeover there can be as slow. The log of the daemon there has its steps, such as the start of each unit", false},
 	Delivery:       {"{node} was active, and the cloud took {seconds} more to deliver the address there", "", false},
 	BothActive:     {"{node} and {other} were both active for {seconds}, and clients may have written on both", "It can recur until you know why {other} did not hear {node}. " + testPaths, false},
 	Meanwhile:      {"meanwhile", "", false},
