@@ -91,7 +91,7 @@ func (fl *flight) next(now int64, timedOut func(*attempt)) (u *upstream, over bo
 			last = a
 		}
 	}
-	for fl.position < len(fl.order) && fl.order[fl.position].health.loopUntil > now {
+	for fl.loopProbe == nil && fl.position < len(fl.order) && fl.order[fl.position].health.loopUntil > now {
 		fl.position++
 	}
 	if fl.position == len(fl.order) || len(fl.attempts) == maxAttempts {

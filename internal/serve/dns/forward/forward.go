@@ -84,6 +84,7 @@ type Forwarder struct {
 	closed    bool
 	wakeAt    int64 // when the timer of Run expires; 0: it is not set
 	upstreams map[config.Resolver]*upstream
+	groups    []*group           // of the latest routes
 	probes    map[string]*flight // queries that search for loops, by name
 
 	durations histogram.Histogram // see Stats
@@ -349,10 +350,15 @@ func (f *Forwarder) advance(fl *flight, now int64, o *outbox) {
 		fl.clients = nil
 	}
 	if f.wakeAt == 0 || fl.due < f.wakeAt {
-		select {
-		case f.wake <- struct{}{}:
-		default:
-		}
+		f.wakeRun()
+	}
+}
+
+// wakeRun makes Run set its timer again.
+func (f *Forwarder) wakeRun() {
+	select {
+	case f.wake <- struct{}{}:
+	default:
 	}
 }
 
@@ -512,8 +518,8 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 		})
 	}
 	a.done = true
-	if fl.loopProbe != nil { // it did not come back, so there is no loop
-		u.doubts.looped = false
+	if fl.loopProbe != nil {
+		u.loopNotFound(o.response.rcode, now)
 		f.endFlight(fl)
 		return true
 	}

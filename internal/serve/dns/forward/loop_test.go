@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -112,4 +114,76 @@ func TestLaterLoop(t *testing.T) {
 	if got := queries.Load(); got > n {
 		t.Errorf("%d queries went to the looping upstream, clients sent %d", got, n)
 	}
+}
+
+// beginLoop lets the first upstream send all queries back, and waits until the forwarder has found that. It returns the
+// counter of the queries to that upstream.
+func (h *harness) beginLoop() *atomic.Int64 {
+	var queries atomic.Int64
+	h.change(1, func(q *dns.Msg, respond func(*dns.Msg)) error {
+		queries.Add(1)
+		h.wg.Go(func() { respond(new(dns.Msg).SetRcode(q, (<-h.start(q.Question[0].Name)).Rcode)) })
+		return nil
+	})
+	o := h.outboxes.Get().(*outbox)
+	h.Forwarder.mu.Lock()
+	g := h.routes.fallback
+	g.upstreams[0].loop.next = 0
+	h.probeLoop(g.upstreams[0], g, h.now(), o)
+	h.Forwarder.mu.Unlock()
+	h.flush(o)
+	synctest.Wait()
+	problemtest.Want(h.t, h.Problems, "upstream-loop 10.0.0.1:53")
+	queries.Store(0)
+	return &queries
+}
+
+// TestRepairedLoop: the only upstream is used again a second after its repair. Until then it gets one query a second.
+func TestRepairedLoop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, false, silent)
+		queries := h.beginLoop()
+		for range 100 {
+			if code, took := h.ask("www.example."); code != "none" || took > 0 {
+				t.Fatalf("in the loop: %s after %v", code, took)
+			}
+			time.Sleep(101 * time.Millisecond)
+		}
+		if got := queries.Load(); got > 10 {
+			t.Errorf("%d queries went into the loop in 10 s", got)
+		}
+		// A server that restarts or is overloaded sends nothing back, but may still have the loop.
+		for _, b := range []behavior{silent, refuses, responds(dns.RcodeRefused), responds(dns.RcodeServerFailure)} {
+			h.change(1, b)
+			time.Sleep(3 * time.Second)
+			problemtest.Want(t, h.Problems, "upstream-loop 10.0.0.1:53")
+		}
+		h.change(1, responds(dns.RcodeNameError))
+		time.Sleep(time.Second)
+		problemtest.Want(t, h.Problems)
+		if code, _ := h.ask("www.example."); code != "NXDOMAIN" {
+			t.Errorf("after the repair: %s", code)
+		}
+		h.logged.Want(t, 1, "upstream sends our queries back to us")
+	})
+}
+
+// TestLoopBesideAnotherUpstream: the pause stays while clients get answers. Two daemons that name each other
+// would otherwise resume their loop every second.
+func TestLoopBesideAnotherUpstream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, false, silent, responds(dns.RcodeSuccess))
+		queries := h.beginLoop()
+		time.Sleep(10 * time.Second)
+		if code, _ := h.ask("www.example."); code != "NOERROR" || queries.Load() > 0 {
+			t.Errorf("%s, and %d queries went into the loop", code, queries.Load())
+		}
+		h.change(1, responds(dns.RcodeSuccess))
+		h.change(2, refuses)
+		h.ask("www.example.")
+		time.Sleep(2 * time.Second)
+		if code, _ := h.ask("www.example."); code != "NOERROR" {
+			t.Errorf("after the repair, and without the other upstream: %s", code)
+		}
+	})
 }

@@ -124,6 +124,7 @@ func (f *Forwarder) Route(resolvers []config.Resolver, cached bool, before *Rout
 			routes.groups[string(packed[:n])] = g
 		}
 	}
+	f.groups = routes.all()
 	return routes
 }
 

@@ -31,10 +31,8 @@ func (f *Forwarder) Run(ctx context.Context) {
 		sweep := f.sockets.sweep(now)
 		o := f.outboxes.Get().(*outbox)
 		f.mu.Lock()
-		next := f.scan(now, o)
-		if sweep != 0 && (next == 0 || sweep < next) {
-			next = sweep
-		}
+		recheck := f.recheckLoops(now, o)
+		next := earliest(f.scan(now, o), earliest(sweep, recheck))
 		f.wakeAt = next
 		f.mu.Unlock()
 		f.flush(o)
@@ -42,6 +40,14 @@ func (f *Forwarder) Run(ctx context.Context) {
 			timer.Reset(time.Duration(next - f.now()))
 		}
 	}
+}
+
+// earliest returns the earlier of two times, of which 0 means never.
+func earliest(a, b int64) int64 {
+	if a == 0 || b != 0 && b < a {
+		return b
+	}
+	return a
 }
 
 // Drain waits until no query waits for an upstream, at most for the timeout.
