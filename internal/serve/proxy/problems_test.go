@@ -34,10 +34,15 @@ func TestListenerProblems(t *testing.T) {
 		b := s.pool.Backends()
 		s.pool.SetSelf(b[0], true)
 		problemtest.Want(t, s.problems, "backend-out the listener itself")
+		s.pool.SetSelf(b[1], true)
+		if got := s.problems()[0].Words("", "").Remedy; !strings.HasPrefix(got, "Correct backends, to or listen") {
+			t.Errorf("the remedy for the listener itself is %q", got)
+		}
+		s.pool.SetSelf(b[1], false)
 		s.pool.SetHealth(b[1], errors.New("status 503"))
 		problemtest.Want(t, s.problems, "no-backend status 503", "backend-out the listener itself", "backend-out status 503")
 		s.pool.SetHealth(b[1], syscall.ECONNREFUSED)
-		if got, want := s.problems()[0].Words("", "").Remedy, "Start the backend "+b[1].Addr.String()+": it refuses connections. If it runs, look for a firewall that rejects them."; !strings.HasPrefix(got, want) {
+		if got, want := s.problems()[0].Words("", "").Remedy, "Start the backend "+b[1].Addr.String()+": it refuses connections. If it runs, compare its port with the one in the file, and look for a firewall that rejects them."; !strings.HasPrefix(got, want) {
 			t.Errorf("the remedy is %q, want %q", got, want)
 		}
 		for err, want := range map[error]string{

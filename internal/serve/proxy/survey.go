@@ -198,10 +198,12 @@ func (s *service) unresolvedBackends(cfg *config.Proxy) map[string]failedLookup 
 // repairOf returns what to do about a backend that has failed.
 func repairOf(b *Backend, state State) string {
 	switch {
+	case state.Status == "skipped":
+		return fmt.Sprintf("Correct backends, to or listen of this listener in the file, and reload: the backend %v needs another address or port than the listener.", b.Addr)
 	case check.CannotRun(state.failure):
 		return "Repair the check of this listener: a program that it needs cannot run. The backends may work."
 	case state.Refuses:
-		return fmt.Sprintf("Start the backend %v: it refuses connections. If it runs, look for a firewall that rejects them.", b.Addr)
+		return fmt.Sprintf("Start the backend %v: it refuses connections. If it runs, compare its port with the one in the file, and look for a firewall that rejects them.", b.Addr)
 	case state.Status == "unhealthy" && checkMayBeWrong(state.failure):
 		return fmt.Sprintf("Repair the backend %v, or correct the check of this listener and reload: "+
 			"a wrong path, password or token also fails on a backend that works.", b.Addr)
