@@ -267,7 +267,9 @@ func (c *Core) allParts() []part {
 		{problems: c.records.StaticProblems},
 		{in: acts, run: c.notices.Run, reload: c.reloadNotices, problems: c.notices.Problems},
 		{in: serves, run: c.gossip.Run, reload: c.reloadGossip, problems: c.gossip.Problems},
-		{in: serves, run: c.statics.Follow, reload: c.statics.Reload, problems: c.statics.Problems},
+		{in: serves, run: c.statics.Follow, reload: c.statics.Reload, problems: func() []problem.Problem {
+			return append(c.statics.Joined(c.View()), c.statics.Problems()...)
+		}},
 		{in: looks, run: c.health.Run, reload: always(func(next *config.Config) { c.health.Apply(next, state.Kept{}) }), problems: c.CheckProblems},
 		{in: decides, run: c.duties.Decide, reload: always(c.duties.Apply), problems: c.dutyProblems},
 		{in: serves, run: c.FollowHolds, reload: always(func(*config.Config) { c.excluded.Set() })},

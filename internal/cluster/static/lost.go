@@ -18,7 +18,8 @@ import (
 
 const (
 	// ownLines is the source of the names that stand in the configuration itself.
-	ownLines = "static"
+	ownLines        = "static"
+	ownLinesInWords = "the key static"
 	// rememberFor is how long after a loss it is a problem that clients ask for its names.
 	rememberFor = 24 * time.Hour
 	// missedFor is how long one such query is a problem. Clients remember that a name does not exist.
@@ -63,7 +64,7 @@ func losses(before, after *Names) (all []Loss) {
 		counted[n.Name] = true
 		source := n.path
 		if source == ownLines {
-			source = "the key static"
+			source = ownLinesInWords
 		}
 		if len(all) == 0 || all[len(all)-1].Source != source {
 			all = append(all, Loss{Source: source})

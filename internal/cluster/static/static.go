@@ -37,6 +37,8 @@ type Files struct {
 	raised       problem.Set                                 // apart from mu, which is held while a file is read
 	lost         atomic.Pointer[lostNames]                   // nil: none
 	gone         atomic.Pointer[map[string]problem.GoneName] // see noteGone
+	present      atomic.Pointer[Names]
+	joined       atomic.Pointer[joined]
 
 	mu    sync.Mutex // guards what follows, and orders it with what is published
 	cfg   *config.Config
@@ -118,6 +120,7 @@ func (t *Names) Len() (n int) {
 func New(cfg *config.Config, log *slog.Logger, publish func(*Names)) *Files {
 	s := &Files{log: log, publish: publish, filesChanged: wake.New()}
 	s.use(cfg)
+	s.present.Store(s.Names())
 	return s
 }
 
@@ -178,7 +181,7 @@ func (s *Files) Reload(_, next *config.Config) (commit, undo func(), err error) 
 	cfg, files, before := s.cfg, s.files, s.Names()
 	s.use(next)
 	return func() {
-			s.noteLosses(before, s.Names())
+			s.noteChange(before)
 			s.mu.Unlock()
 			s.filesChanged.Set()
 		}, func() {
@@ -241,8 +244,15 @@ func (s *Files) checkFiles() {
 	}
 	if changed {
 		s.publish(s.Names())
-		s.noteLosses(before, s.Names())
+		s.noteChange(before)
 	}
+}
+
+// noteChange updates what the problems are computed from. Callers hold mu.
+func (s *Files) noteChange(before *Names) {
+	after := s.Names()
+	s.present.Store(after)
+	s.noteLosses(before, after)
 }
 
 // check reads a changed file again and reports whether it did. It waits until two checks find the same

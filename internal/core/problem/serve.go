@@ -101,6 +101,13 @@ var (
 		Remedy: "Restore its line there; mrkmctl configtest shows mistakes. The daemon reads a hosts file again by itself; its own file needs a reload. " +
 			"If the name is no longer needed, remove it from health-check, and reload.",
 	})
+	// A file can do this on purpose, for a machine without a daemon. So it is no warning.
+	StaticJoins = Define[JoinedName](Row{
+		Code: "static-joins", Kind: KindConfiguration, Severity: Info, Spread: Shared, After: settling,
+		Title: "clients of {alias} also get a static address from {host}, which no check covers", Reason: "{source} has {alias} with {static}",
+		Remedy: "If that machine does not serve {alias}, some clients fail: remove the name from that line. The daemon reads a hosts file again by itself; its own file needs a reload. " +
+			"If it is intended, give {alias} a health-check in the file there that tests {static}.",
+	})
 	UpstreamRejects = Define[Upstream](Row{
 		Code: "upstream-rejects", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,
 		Title: "the DNS server {upstream} resolves no name for {host}", Reason: "it answers each query with {response}",
@@ -338,6 +345,11 @@ type (
 	}
 	// GoneName is a static name, and the Source that has lost it.
 	GoneName struct{ Alias, Source string }
+	// JoinedName is a service, and the Static address that a Source adds to it.
+	JoinedName struct {
+		Alias, Source string
+		Static        netip.Addr
+	}
 	// UpstreamFailure is an upstream, and why a query failed.
 	UpstreamFailure struct {
 		Upstream string

@@ -10,6 +10,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/config/hosts"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/testkit/sim"
@@ -173,5 +174,49 @@ func TestWildcardReplacesCheckedName(t *testing.T) {
 		}
 		wantWords(t, dropLine(), "!DOWN")
 		wantWords(t, dropLine(), "nas.lan is DOWN")
+	})
+}
+
+// TestStaticAddressJoinsService: an address that a line adds to a service of other hosts is named, unless a check covers it.
+func TestStaticAddressJoinsService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := fleet(t, 3, 0)
+		for _, h := range c.Hosts[1:] {
+			h.Edit(func(cfg *config.Config) {
+				cfg.Aliases = append(cfg.Aliases, config.Alias{Name: "nas", TTL: 60, Priority: catalog.Master, Weight: 100})
+			})
+		}
+		c.Start()
+		defer c.Stop()
+		time.Sleep(time.Minute)
+		after := func(edit func(*config.Config)) []doctor.Finding {
+			t.Helper()
+			c.Hosts[0].Edit(edit)
+			if err := c.Hosts[0].Reload(); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(20 * time.Second)
+			return c.Hosts[1].Core().Assess(t.Context()).Select(func(f doctor.Finding) bool { return f.Code == "static-joins" })
+		}
+		line := func(name string, a netip.Addr) func(*config.Config) {
+			return func(cfg *config.Config) { cfg.Static.Hosts = []hosts.Line{{Addr: a, Names: []string{name}}} }
+		}
+		retired, server := netip.MustParseAddr("10.0.9.9"), c.Hosts[1].Core().View().Self()
+		if found := after(line("nas", server)); len(found) > 0 {
+			t.Errorf("with the address of a host of the service: %+v", found)
+		}
+		if found := after(line("server-02", retired)); len(found) > 0 {
+			t.Errorf("with a line that DNS ignores: %+v", found)
+		}
+		wantWords(t, fmt.Sprintf("%+v", after(line("nas", retired))), "the key static has nas with 10.0.9.9")
+		if verdict := c.Hosts[1].Core().Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelInfo {
+			t.Errorf("the verdict is %v: %q", verdict.Level, verdict.Text)
+		}
+		rule := failover.HealthRule{Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 2}
+		if found := after(func(cfg *config.Config) {
+			cfg.HealthChecks = []config.HealthCheck{{Name: "nas", Command: config.Command{"check"}, Rule: rule}}
+		}); len(found) > 0 {
+			t.Errorf("with a check: %+v", found)
+		}
 	})
 }
