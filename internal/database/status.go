@@ -26,6 +26,9 @@ type Status struct {
 	// then, and may have the newest data afterwards.
 	Loading  bool
 	SystemID string // identifies the data
+	// Unidentified is set for data that have no identifier, and says what they lack. They may have lost
+	// it, or never had one. It is only for operators: SystemID then matches no database.
+	Unidentified string
 	// ConnInfo is what other servers need to connect, such as port and password. Only drivers read it.
 	ConnInfo string
 	Up       bool

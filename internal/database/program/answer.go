@@ -31,6 +31,8 @@ type Answer struct {
 	BestEffort string
 	// WriteStamp means the same as in [database.Status]. Programs have no line for it.
 	WriteStamp string
+	// Unidentified says for people what data with NoTimeline lack. Programs have no line for it.
+	Unidentified string
 
 	// Server.observe sets these fields.
 	startedAt       time.Time // when the call began

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 )
 
@@ -42,6 +43,8 @@ type Builtin interface {
 	// Reconcile brings what the daemon owns in the server up to date, based on the last Status. It
 	// reports whether anything was due.
 	Reconcile(ctx context.Context) bool
+	// Problems returns the risks that the last Status has found in the settings of the server.
+	Problems() []problem.Problem
 	// RequestAcks asks the replicas of a primary to report their offsets now. It does not wait for them.
 	RequestAcks(ctx context.Context)
 	// KeepDiscarded saves the data of a halted server before a repair overwrites them, and returns

@@ -115,8 +115,14 @@ func (s *Server) awaitFreshPoll(ctx context.Context) error {
 	return nil
 }
 
-// Problems returns the background tasks that fail.
-func (s *Server) Problems(bool) []problem.Problem { return s.problems.Problems() }
+// Problems returns the background tasks that fail, and the problems of a [Builtin] controller.
+func (s *Server) Problems(bool) []problem.Problem {
+	all := s.problems.Problems()
+	if b, ok := s.controller.(Builtin); ok {
+		all = append(all, b.Problems()...)
+	}
+	return all
+}
 
 // SystemdUnit is part of [database.Supervised]. The unit of a program's server is unknown.
 func (s *Server) SystemdUnit(ctx context.Context) string {

@@ -20,6 +20,7 @@ type serverState struct {
 	configFile   string   // as the server reports it; "": it was started without one
 	storedOffset uint64   // the value of offsetKey
 	bind         []string // of the running server
+	evicts       string   // see evictionPolicy
 	persistence  persistence
 	refused      error // the refusal of a command that a takeover needs
 	unmet        []requirement
@@ -50,6 +51,7 @@ const (
 	replyMinReplicas // from here on, a refusal does not fail the poll
 	replyBind
 	replyFsync
+	replyMemory
 )
 
 // pollCommands change nothing. Between MULTI and DISCARD, the server only checks whether it would
@@ -65,6 +67,7 @@ var pollCommands = append([]command{
 	replyMinReplicas: {"CONFIG", "GET", "min-replicas-to-write"},
 	replyBind:        {"CONFIG", "GET", "bind"},
 	replyFsync:       {"CONFIG", "GET", "appendfsync"},
+	replyMemory:      {"INFO", "memory"},
 	{"MULTI"},
 	{"REPLICAOF", "127.0.0.1", "none"},
 	{"WAIT", "0", "0"},
@@ -99,6 +102,7 @@ func parsePoll(replies []reply) (serverState, error) {
 	}
 	state := serverState{
 		bind:        strings.Fields(replies[replyBind].text),
+		evicts:      evictionPolicy(replies[replyMemory].text),
 		persistence: parsePersistence(replies[replyPersistence].text),
 		refused:     firstForbidden(replies[replyMinReplicas:]),
 		unmet:       unmetRequirements(replies[len(replies)-len(requirements):]),
@@ -206,6 +210,7 @@ func (state *serverState) parseKeys(replies []reply) {
 		state.Timeline = timeline
 	case strings.Contains(replies[replyKeyspace].text, ":keys="):
 		state.Missing = program.NoTimeline
+		state.Unidentified = explainNoTimeline(state.evicts)
 	default:
 		state.Missing = program.NoData
 	}

@@ -14,6 +14,17 @@ var dataLost = dbreport.Define[problem.OfAlias](problem.Row{
 		"docs/redis.md has the next steps.",
 })
 
+var evictsKeys = dbreport.Define[eviction](problem.Row{
+	Code: "redis-evicts-keys", Severity: problem.Warning, OtherSeverity: "information with allkeys-lru and allkeys-lfu",
+	Title: "Redis of {alias} on {host} can evict the keys of the daemon",
+	Reason: "it has maxmemory-policy {policy} and appendonly yes. After a restart of Redis, the host can stay out. " +
+		"If all servers restart, none may take over, or one with older data",
+	Remedy: "On all hosts, use noeviction, or a volatile-* policy and keys that expire. " +
+		"For a cache that may go back to its last save, appendonly no helps, too. See docs/redis.md.",
+})
+
+type eviction struct{ Alias, Policy string }
+
 // Compare returns the problems that only a comparison of the hosts of a database shows.
 func Compare(alias string, hosts dbreport.Hosts) []problem.Problem {
 	var all dbreport.List

@@ -11,6 +11,7 @@ import (
 	"os"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/program"
 	"murakumo/internal/host/systemd"
@@ -26,7 +27,7 @@ const (
 // responseTimeout is how long a server may take to respond before it counts as hung.
 const responseTimeout = 2 * time.Second
 
-// controller controls the server on this host. Only pending, writes, port, unit and down change.
+// controller controls the server on this host. Only pending, writes, port, unit, down and problems change.
 type controller struct {
 	config  configFile
 	server  localServer
@@ -35,6 +36,9 @@ type controller struct {
 	port    portWatch
 	unit    *serverUnit
 	down    *downServer
+
+	alias    string
+	problems problem.Set // as of the last poll that succeeded
 
 	vips        func() []netip.Addr // nil: there are none
 	synchronous bool                // the daemon owns min-replicas-to-write
@@ -63,6 +67,7 @@ func newController(o database.ServerOptions) *controller {
 		port:        portWatch{configPath: o.ConfigFile},
 		unit:        &serverUnit{config: config, server: server, alias: o.Alias, log: o.Log},
 		down:        &downServer{config: config, alias: o.Alias, log: o.Log},
+		alias:       o.Alias,
 		vips:        o.VIPs,
 		synchronous: o.Synchronous > 0,
 	}

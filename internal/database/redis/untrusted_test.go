@@ -358,7 +358,7 @@ func FuzzPoll(f *testing.F) {
 			replies[i], _ = x.read(c, maxDepth)
 		}
 		v, _ := parsePoll(replies)
-		if words := fmt.Sprint(v.Timeline, v.Missing, v.RunID, v.HistoryID, v.Source, v.Replicas); strings.ContainsAny(words, "\r\n$`%\x1b") {
+		if words := fmt.Sprint(v.Timeline, v.Missing, v.RunID, v.HistoryID, v.Source, v.Replicas, v.evicts, v.Unidentified); strings.ContainsAny(words, "\r\n$`%\x1b") {
 			t.Errorf("%q", words)
 		}
 	})

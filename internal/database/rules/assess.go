@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"slices"
 
 	"murakumo/internal/database"
@@ -52,7 +53,7 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 	case systemID == "":
 		return intact
 	case server.SystemID != systemID:
-		return foreign("it has the data of another database")
+		return foreign(cmp.Or(server.Unidentified, "it has the data of another database"))
 	case server.NeverJoined:
 		return foreign("its data were not copied from this database. " +
 			"They have the same identifier, as those of hosts made from one image")

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -93,7 +94,7 @@ func (s *step) beginTakeover() {
 	case s.isSuperseded():
 		s.refuseTakeover(errSuperseded)
 	case s.Data.SystemID != "" && !s.hasOurData():
-		s.refuseTakeover(errors.New("this host has the data of another database"))
+		s.refuseTakeover(errors.New(cmp.Or(s.Server.Unidentified, "this host has the data of another database")))
 	case s.canKeepRunningPrimary():
 		s.keepRunningPrimary()
 	case s.neverJoinedFor(s.Lease.Topology):
