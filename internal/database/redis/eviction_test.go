@@ -114,7 +114,7 @@ func TestTakeoverAfterEviction(t *testing.T) {
 
 	runner := c.Hosts[0].Runner
 	d := runner.State().Summary(runner.Config)
-	if d.Role != dbreport.RoleOut || d.Foreign || !strings.Contains(d.Why, "evicted") {
+	if d.Role != dbreport.RoleOut || !d.Foreign || !strings.Contains(d.Why, "evicted") {
 		t.Errorf("%+v", d)
 	}
 	first.want("1", "GET", "b")

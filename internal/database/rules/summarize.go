@@ -46,7 +46,7 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		Adopted:     adopted,
 		Why:         oneLine(s.Wait.Why),
 		Unready:     s.Unready(cfg),
-		Foreign:     s.Phase == NeedsOperator && (s.Server.SystemID != s.Data.SystemID || s.Server.NeverJoined) && !s.mayHaveLostIdentifier(),
+		Foreign:     s.Phase == NeedsOperator && (s.Server.SystemID != s.Data.SystemID || s.Server.NeverJoined),
 		Missing:     s.Wait.Missing,
 		Synchronous: cfg.Synchronous,
 		Down:        !s.Server.Up,
@@ -89,12 +89,6 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		s.summarizePrimary(cfg, &d)
 	}
 	return d
-}
-
-// mayHaveLostIdentifier reports whether this host had the data of the database, and now has data
-// without an identifier. Nothing shows that these are other data.
-func (s State) mayHaveLostIdentifier() bool {
-	return s.Server.Unidentified != "" && s.Data.SystemID != "" && s.Data.Watermark.SystemID == s.Data.SystemID
 }
 
 // reportedSyncGroup returns the group that operators are told of. An unknown group does not show that

@@ -123,10 +123,14 @@ func (c *Commands) DeleteNodes(ctx context.Context, hosts []string) error {
 		return control.Errorf(control.Conflict, "%s is this host itself: stop the daemon, or run the command on another host", c.View().Self())
 	}
 	for _, o := range owners {
+		label := c.label(o)
+		if roster.HostOf(c.View(), o, nil).Replaced {
+			label += " at " + o.String()
+		}
 		if err := c.Gossip.Remove(o); err != nil {
 			return fmt.Errorf("remove %s: %w", o, err)
 		}
-		command := control.Commanded(ctx, "", "removed the host %s", c.label(o))
+		command := control.Commanded(ctx, "", "removed the host %s", label)
 		command.Reason, command.Target = journal.Remove, o
 		c.Journal.Add(command)
 	}

@@ -151,10 +151,13 @@ func (c *Commands) networkProblems() []problem.Problem {
 		all = append(all, c.lostRoutes()...)
 	}
 	for m := range v.Members() {
-		switch life := c.Gossip.Life(m.Owner); {
-		case m.Owner == v.Self(), life.Far, time.Since(life.Asked) < unheardAfter, !c.Peers.ServesRequests(m.Owner): // its silence means nothing
-		case c.routeProblem(m) != "":
-			all = append(all, problem.NoRoute.With(problem.PathFault{Peer: m.Owner, Port: port, Detail: c.routeProblem(m)}))
+		life := c.Gossip.Life(m.Owner)
+		if m.Owner == v.Self() || life.Far || time.Since(life.Asked) < unheardAfter || !c.Peers.ServesRequests(m.Owner) {
+			continue // its silence means nothing
+		}
+		switch noRoute := c.routeProblem(m); {
+		case noRoute != "":
+			all = append(all, problem.NoRoute.With(problem.PathFault{Peer: m.Owner, Port: port, Detail: noRoute}))
 		case time.Since(life.Since) < answersWithin: // it is just back, and has not heard this host yet
 		case c.isDeaf(m.Owner) && (m.Status == catalog.Alive || m.Status == catalog.Dead):
 			all = append(all, problem.Deaf.With(problem.PathFault{Peer: m.Owner, Port: port}))

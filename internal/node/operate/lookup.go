@@ -66,10 +66,12 @@ func (c *Commands) lookup(ctx context.Context, text string) (why.Subject, bool) 
 }
 
 // host returns the member with a name or an address, also one that is down, and whether there is one.
+// A name belongs to the living host, if several have it.
 func (c *Commands) host(name string, address netip.Addr) (why.Subject, bool) {
 	for m := range c.View().Members() {
 		owns := func(e catalog.Entry) bool { return e.Owner == m.Owner && e.Priority == catalog.Origin }
-		if label := c.label(m.Owner); label == name || m.Owner == address || slices.ContainsFunc(c.View().Addr(address), owns) {
+		label := c.label(m.Owner)
+		if hasName := label == name && !roster.HostOf(c.View(), m.Owner, nil).Replaced; hasName || m.Owner == address || slices.ContainsFunc(c.View().Addr(address), owns) {
 			return why.Subject{Kind: why.OfHost, Name: label, Host: m.Owner}, true
 		}
 	}

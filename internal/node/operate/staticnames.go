@@ -14,7 +14,7 @@ import (
 // HasRecordFor reports whether a living host publishes a name, or a wildcard that answers for it.
 func (c *Commands) HasRecordFor(name string) bool {
 	view, rules := c.View(), dns.Rules{DNS: c.Config().DNS}
-	return len(view.Name(name).Entries()) > 0 || rules.WildcardFor(view, name) != ""
+	return len(view.Name(name).Entries()) > 0 || hasAddress(view.Name(rules.WildcardFor(view, name)))
 }
 
 // checkedStatics returns the static names of which this host knows the state, sorted. If only the check of

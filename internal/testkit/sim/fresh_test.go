@@ -64,6 +64,17 @@ func TestReturnIsNoFirewall(t *testing.T) {
 	})
 }
 
+// TestMuteStandby: a host that no other one hears is sent to its own firewall, too.
+func TestMuteStandby(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		time.Sleep(10 * time.Second)
+		defer c.Net.Cut(sim.Mute(c.Hosts[2].Addr))()
+		time.Sleep(8 * time.Second)
+		wantWords(t, whyText(t, c.Hosts[2]), "packets from server-03 to server-01, server-02 do not arrive", "outbound in the firewall of server-03")
+		return c.Hosts[0]
+	})
+}
+
 // TestRestartBesideCutLink: two hosts have not heard each other for long, and only the third one connects them. A restart of the
 // standby among them moves nothing.
 func TestRestartBesideCutLink(t *testing.T) {

@@ -136,6 +136,10 @@ func TestHostGetsNewAddress(t *testing.T) {
 		}
 		wantWords(t, report(), "a host with another address has that name now", "mrkmctl delete-node "+before.Addr.String())
 
+		if about, err := other.Core().Why(t.Context(), name); err != nil || !strings.Contains(about.Text(time.Now()), after.Addr.String()) {
+			t.Errorf("%v, want the host with the new address in\n%s", err, about.Text(time.Now()))
+		}
+
 		if err := other.Core().DeleteNodes(t.Context(), []string{name}); err == nil || !strings.Contains(err.Error(), before.Addr.String()+" (dead)") {
 			t.Errorf("removing by name: %v", err)
 		}
