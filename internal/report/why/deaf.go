@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/journal"
 )
@@ -38,7 +39,53 @@ func (s *story) deafRecords() (all []*record) {
 			}
 		}
 	}
+	return append(all, s.unreportedDeafRecords(all)...)
+}
+
+// unreportedDeafRecords returns the times that the witnesses have not reported. They need 8 to 13 s for that.
+func (s *story) unreportedDeafRecords(reported []*record) (all []*record) {
+	for _, t := range s.tenures {
+		for _, deaf := range s.deaf[t.node] {
+			when := deaf.within(t.span)
+			if when.to.After(when.from) && !slices.ContainsFunc(reported, func(r *record) bool { return r.touches(when) }) {
+				e := Event{Time: when.from, Entry: journal.Entry{Cause: cause.Cause{Code: string(problem.Deaf.Code)}}}
+				all = append(all, s.deafRecord(t, when, e))
+			}
+		}
+	}
 	return all
+}
+
+// noticedStandstill is the shortest one that a daemon always records.
+const noticedStandstill = 7 * time.Second
+
+// findDeaf notes when a host missed two others that ran, and that nobody else missed, while nobody missed that host.
+func (t *timeline) findDeaf() {
+	t.deaf = map[netip.Addr][]span{}
+	unshared := map[netip.Addr][]*miss{} // by the host that missed
+	for _, all := range t.silences {
+		for _, m := range all {
+			if m.isShort && m.length(t.now) > noticedStandstill && t.isUnshared(m) {
+				unshared[m.by] = append(unshared[m.by], m)
+			}
+		}
+	}
+	for host, all := range unshared {
+		slices.SortFunc(all, func(a, b *miss) int { return a.from.Compare(b.from) })
+		for i := 1; i < len(all); i++ {
+			both, known := all[i].within(all[i-1].span), t.deaf[host]
+			if both.to.After(both.from) && (known == nil || !known[len(known)-1].touches(both)) {
+				t.deaf[host] = append(known, both)
+			}
+		}
+	}
+}
+
+// isUnshared reports whether only one host has noticed a silence, and whether the silent one ran on, and heard it.
+func (t *timeline) isUnshared(m *miss) bool {
+	isOfOther := func(o *miss) bool { return o.by != m.by }
+	stoodStill := slices.ContainsFunc(t.standstills[m.node], func(still standstill) bool { return still.touches(m.span) })
+	return t.ran(m.node, m.span) && !stoodStill && t.silencesOf(m.by, m.span) == nil && !slices.ContainsFunc(t.silencesOf(m.node, m.span), isOfOther)
 }
 
 // witnessesNeeded returns how many hosts have to report that one is deaf at a time.

@@ -106,8 +106,10 @@ type timeline struct {
 	misses []*miss
 	// silences has by host the misses in which no heartbeats came from it, also the short ones. See cuts for agreed.
 	silences, agreed map[netip.Addr][]*miss
-	changeovers      map[netip.Addr][]span // from the last heartbeat of a daemon to the first one of the next
-	standstills      map[netip.Addr][]standstill
+	// deaf has by host the times in which it alone heard nobody. See findDeaf.
+	deaf        map[netip.Addr][]span
+	changeovers map[netip.Addr][]span // from the last heartbeat of a daemon to the first one of the next
+	standstills map[netip.Addr][]standstill
 	// records has the states of each subject, those of one host in order.
 	records     map[availability.Subject][]*record
 	lacksStates map[netip.Addr]bool // the hosts that have had no room for all
@@ -136,6 +138,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 		sortEvents(events)
 	}
 	t.findCuts()
+	t.findDeaf()
 	return t
 }
 
