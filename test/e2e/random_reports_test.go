@@ -45,7 +45,7 @@ func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap, changes []a
 			}
 			trial.Revivals = append(trial.Revivals, m.revivals(subject.Name, changes)...)
 			lasted := judge.Span{From: m.began, To: m.ended}
-			if m.isShortCutDuringFreeze(mishaps) {
+			if m.isCutWithoutTakeover(mishaps) {
 				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: lasted, Excuse: judge.NoTaker})
 			}
 			if m.lacksStandby(subject.Name, mishaps) {
@@ -73,11 +73,15 @@ const foundDead = 12 * time.Second
 
 func (m *mishap) overlaps(o *mishap) bool { return o.began.Before(m.ended) && o.ended.After(m.began) }
 
-// isShortCutDuringFreeze reports whether only a takeover would have recorded a cut, and a freeze could prevent
-// that. The manual states this limit.
-func (m *mishap) isShortCutDuringFreeze(all []*mishap) bool {
+// takeoverAfter is the default of that key.
+const takeoverAfter = 3 * time.Second
+
+// isCutWithoutTakeover reports whether only a takeover would have recorded a cut, and the cut was too short for
+// one, or a freeze could prevent it. The manual states this limit.
+func (m *mishap) isCutWithoutTakeover(all []*mishap) bool {
 	prevents := func(o *mishap) bool { return o.holdsAliases && o.overlaps(m) }
-	return m.network && !m.doubtful && m.ended.Sub(m.began) < foundDead && slices.ContainsFunc(all, prevents)
+	lasted := m.ended.Sub(m.began)
+	return m.network && !m.doubtful && (lasted < takeoverAfter || lasted < foundDead && slices.ContainsFunc(all, prevents))
 }
 
 // lacksStandby reports whether only a standby could see a fault on a host of an alias, and other faults have silenced
