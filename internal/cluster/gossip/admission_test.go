@@ -156,7 +156,8 @@ func TestWrongKeyIsNotAdmitted(t *testing.T) {
 		if admitted(foreign) == nil {
 			t.Error("the node may act at once when those that refuse it die")
 		}
-		within(t, 10*time.Second, "no other node responds any more", func() error { return admitted(foreign) })
+		// Its attempts come at random intervals, and have to time out before its 10 s alone begin. That takes 14 s to about 20 s.
+		within(t, 15*time.Second, "no other node responds any more", func() error { return admitted(foreign) })
 		if got := foreign.g.Excluded(); got != "" {
 			t.Errorf("admitted, and excluded: %q", got)
 		}
