@@ -228,7 +228,9 @@ func TestHedgesAreLimited(t *testing.T) {
 		const n = 2000
 		first := h.upstreams[config.Resolver{Addr: netip.MustParseAddrPort("10.0.0.1:53")}]
 		for i := range n {
+			h.Forwarder.mu.Lock()
 			first.health = health{mean: time.Millisecond} // it was known to be fast
+			h.Forwarder.mu.Unlock()
 			h.ask(fmt.Sprintf("host-%d.example.", i))
 		}
 		second := strings.Count(h.queried(), "2")
