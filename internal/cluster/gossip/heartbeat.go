@@ -44,7 +44,7 @@ type Life struct {
 	Handshake uint64
 }
 
-// LastSign returns Last, or the start of this run if only the run before it has heard the node.
+// LastSign returns Last. If only the previous run has heard the node, it returns Asked, which is about the start of this run.
 func (l Life) LastSign() time.Time {
 	if l.Last.IsZero() && l.HeardBefore {
 		return l.Asked

@@ -49,7 +49,8 @@ func Observe(v *catalog.View, name string, life func(catalog.Owner) Life) Situat
 			continue
 		}
 		l := life(c.Owner)
-		c.Asked, c.Far, c.Accepted, c.HeardBefore = l.Asked, l.Far, l.Accepted, l.HeardBefore
+		c.Asked, c.Far, c.Accepted = l.Asked, l.Far, l.Accepted
+		c.HeardBefore = l.HeardBefore
 		if !l.Last.IsZero() {
 			m, _ := v.Member(c.Owner)
 			// Heartbeats of this node reach a far one only by chance.
