@@ -122,7 +122,7 @@ func (d *databases) lateReplicas(t *testing.T) {
 	releaseSecond := d.serverOf(second).(plannedServer).holdReplay(t)
 	pid := d.serverOf(primary).postmaster()
 	d.writers.resume(t)
-	d.order(t, "but first waits for.*to apply the transactions of the primary", "move", "db", "--dry-run")
+	primary.says(t, "but first waits for … to apply the transactions of the primary", "move", "db", "--dry-run")
 	d.order(t, "error: db stays on "+primary.name+".*Nothing was changed", "move", "db", "--for", "2s")
 	if d.primary(t) != primary || d.serverOf(primary).postmaster() != pid {
 		t.Fatal("the primary has noticed a move that was refused")
@@ -165,7 +165,7 @@ func TestPlannedStopAndTakeover(t *testing.T) {
 
 	primary = d.primary(t)
 	before := primary.mark()
-	release = stopProcess(t, d.serverOf(primary).query(t, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
+	release = stopProcess(t, d.serverOf(primary), "checkpointer")
 	must(t, primary.daemon.cmd.Process.Signal(syscall.SIGTERM))
 	primary.waitLog(t, before, "stopping: the primary serves while it waits", settle)
 	d.writers.resume(t)
@@ -191,7 +191,7 @@ func TestPlannedWorkOnRedis(t *testing.T) {
 // slowCheckpoint: clients write until the checkpoint has ended.
 func (d *databases) slowCheckpoint(t *testing.T) {
 	primary := d.primary(t)
-	release := stopProcess(t, d.serverOf(primary).query(t, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
+	release := stopProcess(t, d.serverOf(primary), "checkpointer")
 	d.order(t, "waits for the checkpoint on "+primary.name+".*error: db stays on "+primary.name, "move", "db", "--for", "5s")
 	release()
 	d.order(t, " is active", "move", "db")
@@ -236,11 +236,16 @@ func (d *databases) wrongSetting(t *testing.T) {
 	d.ready(t)
 }
 
-// stopProcess lets a process stand still.
-func stopProcess(t *testing.T, number string) (release func()) {
+// stopProcess lets a background process of PostgreSQL stand still.
+func stopProcess(t *testing.T, s dataServer, backendType string) (release func()) {
 	t.Helper()
-	pid, err := strconv.Atoi(number)
-	must(t, err)
+	var pid int
+	until(t, "the server names its "+backendType+" process", settle, func() string {
+		var err error
+		answer := s.query(t, "SELECT pid FROM pg_stat_activity WHERE backend_type = '"+backendType+"'")
+		pid, err = strconv.Atoi(answer)
+		return either(err != nil, "it answers: "+answer)
+	})
 	must(t, syscall.Kill(pid, syscall.SIGSTOP))
 	release = sync.OnceFunc(func() { kill([]int{pid}, syscall.SIGCONT) })
 	t.Cleanup(release)
@@ -248,7 +253,7 @@ func stopProcess(t *testing.T, number string) (release func()) {
 }
 
 func (c *cluster) holdReplay(t *testing.T) func() {
-	return stopProcess(t, c.query(t, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'"))
+	return stopProcess(t, c, "startup")
 }
 
 func (c *cluster) configure(t *testing.T, line string) {
