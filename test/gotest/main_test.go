@@ -125,7 +125,7 @@ failed: test/sandbox/run env MURAKUMO_SOAK=true go test -count=1 -v ./a -run '^T
 func TestMessagesAreRepeated(t *testing.T) {
 	r := newReport(io.Discard, nil, true)
 	for _, e := range []event{
-		{Action: "output", Output: "    a_test.go:7: clients write: not within 20s\n"},
+		{Action: "output", Output: "    a_test.go:7: clients write: not within 20s:\n        refused\n"},
 		{Action: "output", Output: "    a_test.go:3: server-01:\n" + strings.Repeat("        a line of its log\n", 1000)},
 		{Action: "fail"},
 	} {
@@ -136,7 +136,7 @@ func TestMessagesAreRepeated(t *testing.T) {
 	if err := r.end().appendTo(file); err != nil {
 		t.Fatal(err)
 	}
-	const want = "TestA ended with:\n    a_test.go:7: clients write: not within 20s\n    a_test.go:3: server-01:\n"
+	const want = "TestA ended with:\n    a_test.go:7: clients write: not within 20s:\n        refused\n    a_test.go:3: server-01:\n"
 	if sum, err := readResults(file); err != nil || sum.Messages != want {
 		t.Errorf("%v, got\n%s\nwant\n%s", err, sum.Messages, want)
 	}
