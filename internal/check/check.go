@@ -39,6 +39,12 @@ var errFull = fmt.Errorf("the server is full: %w", ErrUnknown)
 // serverFull marks such a refusal. The server lives, so a health check cannot tell. For a client, it is a failure: see [AsTester].
 func serverFull(err error) error { return rewordedError{err.Error(), errFull} }
 
+// ErrNotReady is in the refusal of a server that says that it takes no clients at the moment, as while it starts.
+var ErrNotReady = errors.New("the server is not ready")
+
+// notReady marks such a refusal.
+func notReady(err error) error { return rewordedError{err.Error(), ErrNotReady} }
+
 // A Probe runs a check once. It returns nil for success, and an error with [ErrUnknown] if it cannot tell. An error for failure
 // says what was tried, on which address, and what the response was, but contains
 // no password. If ctx ended first, the error wraps that of ctx.

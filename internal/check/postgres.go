@@ -184,8 +184,11 @@ func postgresError(err error) error {
 	}
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		err = errors.New(shorten(e.Error()))
-		if e.Code == "53300" { // too_many_connections
+		switch e.Code {
+		case "53300": // too_many_connections
 			return serverFull(err)
+		case "57P03": // cannot_connect_now
+			return notReady(err)
 		}
 		return err
 	}

@@ -164,8 +164,11 @@ func (c *redisClient) readReply() (string, error) {
 		return text, nil
 	case '-':
 		err := errors.New(shorten(text))
-		if text == "ERR max number of clients reached" {
+		switch {
+		case text == "ERR max number of clients reached":
 			return "", serverFull(err)
+		case strings.HasPrefix(text, "LOADING "):
+			return "", notReady(err)
 		}
 		return "", err
 	case '$':

@@ -242,3 +242,46 @@ func TestCheckMayBeWrong(t *testing.T) {
 		}
 	}
 }
+
+// TestBackendNotReady: a server that says that it starts needs no repair, and neither does the check.
+func TestBackendNotReady(t *testing.T) {
+	const starts = "SFATAL\x00C57P03\x00Mthe database system is starting up\x00\x00"
+	for text, replies := range map[string][]string{
+		"redis_check password='secret'": {"+OK\r\n", "-LOADING Redis is loading the dataset in memory\r\n"},
+		"postgres_check 'app'":          {"N", "E\x00\x00\x00" + string(rune(4+len(starts))) + starts},
+	} {
+		script, err := expr.Parse(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := newService(config.Proxy{Name: "db", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+		s.populate()
+		s.pool.Update(endpoints(1))
+		s.pool.SetHealth(s.pool.Backends()[0], check.CompileAt(script, replyingServer(t, replies))(t.Context()))
+		if got := s.problems()[0].Words("a", ""); !strings.HasPrefix(got.Remedy, "Wait for the backend") {
+			t.Errorf("%s: the remedy is %q", got.Reason, got.Remedy)
+		}
+	}
+}
+
+// replyingServer accepts one client, and sends the next reply for each of its messages.
+func replyingServer(t *testing.T, replies []string) netip.AddrPort {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	go func() {
+		conn, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		for _, reply := range replies {
+			if _, err := conn.Read(make([]byte, 1024)); err == nil {
+				_, _ = conn.Write([]byte(reply))
+			}
+		}
+	}()
+	return netip.MustParseAddrPort(listener.Addr().String())
+}

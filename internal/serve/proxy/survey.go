@@ -204,6 +204,8 @@ func repairOf(b *Backend, state State) string {
 		return "Repair the check of this listener: a program that it needs cannot run. The backends may work."
 	case state.Refuses:
 		return fmt.Sprintf("Start the backend %v: it refuses connections. If it runs, compare its port with the one in the file, and look for a firewall that rejects them.", b.Addr)
+	case errors.Is(state.failure, check.ErrNotReady):
+		return fmt.Sprintf("Wait for the backend %v: it says that it is not ready. If that lasts, see in its log what it does.", b.Addr)
 	case state.Status == "unhealthy" && checkMayBeWrong(state.failure):
 		return fmt.Sprintf("Repair the backend %v, or correct the check of this listener and reload: "+
 			"a wrong path, password or token also fails on a backend that works.", b.Addr)
