@@ -233,35 +233,49 @@ func (a *Arbiter) statusOf(ctx context.Context, voters []netip.Addr, brief bool)
 // notice only after a second that there is no leader. It does not block.
 func (a *Arbiter) Resign() { a.send(a.Self, message{Request: &request{Resign: true}}) }
 
-var errUnfinished = errors.New("it has accepted the request, but the new host does not vote yet: see mrkmctl arbiter")
+var (
+	errNoLeader   = errors.New("the arbiter has no leader")
+	errUnfinished = errors.New("it has accepted the request, but the new host does not vote yet: see mrkmctl arbiter")
+)
 
-// Replace makes a new host a voter in place of an old one, and returns when that is done.
+// Replace makes a new host a voter in place of an old one, and returns when that is done. It repeats the
+// request until then, because the next leader knows nothing of it.
 func (a *Arbiter) Replace(ctx context.Context, old, next netip.Addr) error {
-	for unanswered := errors.New("the arbiter has no leader"); ; unanswered = errUnfinished {
-		refused := unanswered
+	whyUnanswered := errNoLeader
+	for {
+		var refusal string
 		err := a.ask(ctx, request{Replace: []netip.Addr{old, next}}, a.Voters, func(got answer) bool {
-			refused = nil
-			if got.Error != "" {
-				refused = errors.New(got.Error)
-			}
+			refusal = got.Error
 			return true
 		})
-		if err != nil || refused != nil {
-			return errors.Join(err, refused)
+		switch {
+		case err != nil:
+			return errors.Join(err, whyUnanswered)
+		case refusal != "":
+			return errors.New(refusal)
+		case a.hasReplaced(ctx, old, next):
+			return nil
 		}
-		asked, cancel := context.WithTimeout(ctx, repeatAfter)
-		states := a.statusOf(asked, a.Voters, true)
-		<-asked.Done()
-		cancel()
-		for _, s := range states {
-			has := func(addr netip.Addr) bool {
-				return slices.ContainsFunc(s.Members, func(m Member) bool { return m.Address == addr })
-			}
-			if s.Leader.IsValid() && has(next) && !has(old) {
-				return nil
-			}
+		whyUnanswered = errUnfinished
+	}
+}
+
+// hasReplaced reports whether a voter with a leader has the new host as a member, and not the old one. It
+// takes repeatAfter.
+func (a *Arbiter) hasReplaced(ctx context.Context, old, next netip.Addr) bool {
+	ctx, cancel := context.WithTimeout(ctx, repeatAfter)
+	defer cancel()
+	states := a.statusOf(ctx, a.Voters, true)
+	<-ctx.Done()
+	for _, s := range states {
+		has := func(addr netip.Addr) bool {
+			return slices.ContainsFunc(s.Members, func(m Member) bool { return m.Address == addr })
+		}
+		if s.Leader.IsValid() && has(next) && !has(old) {
+			return true
 		}
 	}
+	return false
 }
 
 // Recover starts a new arbiter from what this host's voter knows, and returns when it works. The

@@ -204,6 +204,9 @@ func (v *voter) place(a netip.Addr) (old []uint64, ok bool) {
 func (v *voter) mayReplace(old, next netip.Addr) string {
 	addresses := slices.Collect(maps.Values(v.table.Members))
 	if _, ok := v.heard(next); !ok && !slices.Contains(addresses, next) {
+		if old == v.self { // the new host asks only the voters of its own list
+			return fmt.Sprintf("%s still votes: stop its daemon, or remove it from voters in its configuration and restart it", old)
+		}
 		return fmt.Sprintf("%s does not ask to become a voter: add it to voters in its configuration and restart its daemon", next)
 	}
 	if g, _ := v.heard(next); v.table.Members[g.ID] == old && old != next {

@@ -154,8 +154,12 @@ func TestReplaceVoter(t *testing.T) {
 	}
 	f.works(3)
 	f.swap(0, 1)
-	if got := f.ask(request{Replace: []netip.Addr{old, next}}); !strings.Contains(got.Error, "add it to voters") {
+	follower := f.voters[(slices.Index(f.voters, f.leader().self)+1)%3]
+	if got := f.ask(request{Replace: []netip.Addr{follower, next}}); !strings.Contains(got.Error, "add it to voters") {
 		t.Errorf("a host that does not ask: %q", got.Error)
+	}
+	if got := f.ask(request{Replace: []netip.Addr{f.leader().self, next}}); !strings.Contains(got.Error, "still votes") {
+		t.Errorf("a leader, which the new host would not ask: %q", got.Error)
 	}
 	delete(f.up, old)
 	f.voters = []netip.Addr{f.voters[1], f.voters[2], next}
