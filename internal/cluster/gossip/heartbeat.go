@@ -436,6 +436,10 @@ func (h *heartbeats) life(o catalog.Owner) Life {
 func (h *heartbeats) hears(o catalog.Owner, now time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	return h.hearsLocked(o, now)
+}
+
+func (h *heartbeats) hearsLocked(o catalog.Owner, now time.Time) bool {
 	p := h.heard[o]
 	return p != nil && now.Sub(p.life.Last) < h.patience(o)
 }
@@ -477,7 +481,7 @@ func (g *Gossip) Heard() (all []netip.Addr) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for o := range h.wanted {
-		if p := h.heard[o.Unmap()]; p != nil && now.Sub(p.life.Last) < h.patience(o.Unmap()) {
+		if h.hearsLocked(o.Unmap(), now) {
 			all = append(all, o.Unmap())
 		}
 	}

@@ -58,6 +58,7 @@ func switchOver(t *testing.T, c *sim.Cluster) *sim.Host {
 		c.Choose()
 		time.Sleep(2 * time.Second)
 		wantProblem(t, c.Hosts[0], problem.NoneChosen.Row, 1)
+		wantWords(t, whyText(t, c.Hosts[0]), "not known to be the primary") // the check may be broken
 		follows(c, c.Hosts[(i+1)%3])
 		time.Sleep(5 * time.Second)
 		wantNoProblems(t, c)

@@ -152,6 +152,31 @@ func TestHostGetsNewAddress(t *testing.T) {
 	})
 }
 
+// TestDrainedHostGetsNewAddress: after planned work, nobody is told to start or undrain the host at its former address.
+func TestDrainedHostGetsNewAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 4)
+		c.OneActive()
+		before, after := c.Hosts[2], c.Hosts[3]
+		after.Edit(func(cfg *config.Config) { cfg.Host.Name = before.File().Host.Name })
+		defer c.Stop()
+		for _, h := range c.Hosts[:3] {
+			h.Start()
+		}
+		time.Sleep(10 * time.Second)
+		drainRefusals(t, before)
+		before.Shutdown()
+		after.Start()
+		time.Sleep(15 * time.Second)
+		answer, err := c.Hosts[0].Core().Why(t.Context(), "all")
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantWords(t, answer.Text(time.Now()), "the daemon was stopped on server-03 at "+before.Addr.String(),
+			"mrkmctl delete-node "+before.Addr.String(), "!systemctl start", "!undrain")
+	})
+}
+
 // TestOrdinaryNameBesideActivityCheck: the same with the older form, in which a better priority without a hook is allowed.
 func TestOrdinaryNameBesideActivityCheck(t *testing.T) {
 	needs.Long(t)
