@@ -4,9 +4,13 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/report/journal"
 )
 
-// This file finds when hosts gave up an alias, by a reload, a restart with another file, or a command.
+// This file finds when hosts gave up an alias, by a reload, a restart with another file, or a command, and when they
+// were not in the cluster.
 
 // withdrawals returns the times in which a host did not have the alias, after it had it.
 func (s *story) withdrawals(node netip.Addr) (all []*lapse) {
@@ -21,6 +25,38 @@ func (s *story) withdrawals(node netip.Addr) (all []*lapse) {
 			all = append(all, &lapse{span{r.from, back}, why})
 		} else if s.startedWithout(r, back) {
 			all = append(all, &lapse{span{r.event.run.back, back}, why})
+		}
+	}
+	return all
+}
+
+// exclusions returns the times in which a host knew that it was not in the cluster, and others had given it up. Its
+// check may have passed, but DNS led nobody there.
+func (s *story) exclusions(node netip.Addr) (all []*lapse) {
+	isOwn := func(e *Event) bool { return e.Node == node }
+	for _, p := range troublesOf(selected(s.timeline.events[""], isOwn)) {
+		if p.Kind != problem.KindOutside || p.Effect != problem.Stops {
+			continue
+		}
+		outside := span{p.events[0].run.from, p.to} // it needs some seconds to notice
+		for _, away := range s.givenUp(node) {
+			if both := away.within(outside); away.touches(p.span) && both.to.After(both.from) {
+				all = append(all, &lapse{both, Reason{Code: Excluded, Node: node, Detail: p.Arguments["detail"]}})
+			}
+		}
+	}
+	return all
+}
+
+// givenUp returns the times in which others had a host as dead or stopped.
+func (s *story) givenUp(node netip.Addr) (all []span) {
+	for _, e := range s.timeline.events[""] {
+		switch isAway := all != nil && all[len(all)-1].lasts(); {
+		case e.Entry.Peer != node:
+		case !isAway && e.is(journal.Lost, journal.Left):
+			all = append(all, span{e.Time, forever})
+		case isAway && e.is(journal.Joined):
+			all[len(all)-1].to = e.Time
 		}
 	}
 	return all

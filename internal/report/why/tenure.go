@@ -59,6 +59,7 @@ type replay struct {
 	open       *tenure
 	hadDuty    bool
 	withdrawn  []*lapse               // the host did not have the alias
+	excluded   []*lapse               // the host was not in the cluster
 	sick, down *lapse                 // the check fails; no client reaches the host
 	diverted   *lapse                 // the cloud delivers the address elsewhere
 	sickAt     time.Time              // when the host noted sick
@@ -71,7 +72,7 @@ type replay struct {
 
 // replay adds the tenures that the journal of a host has.
 func (s *story) replay(node netip.Addr) {
-	r := &replay{story: s, node: node, withdrawn: s.withdrawals(node)}
+	r := &replay{story: s, node: node, withdrawn: s.withdrawals(node), excluded: s.exclusions(node)}
 	r.host, _ = s.service.Candidate(node)
 	if r.servesAlways() {
 		r.begin(nil)
@@ -115,7 +116,7 @@ func (r *replay) begin(e *Event) {
 	}
 	t.lapses = selected([]*lapse{r.sick, r.down}, func(l *lapse) bool { return l != nil })
 	if r.dutiless { // a duty ends with an entry of its own
-		t.lapses = append(t.lapses, r.withdrawn...)
+		t.lapses = slices.Concat(t.lapses, r.withdrawn, r.excluded)
 	}
 	r.open = t
 	r.hadDuty = true

@@ -181,3 +181,40 @@ func TestWrongKeyAfterReload(t *testing.T) {
 		})
 	}
 }
+
+// TestNameOnHostWithWrongKey: a host that is not in the cluster gets no clients, although its check passes. If the other
+// host fails too, the history has that outage.
+func TestNameOnHostWithWrongKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 3)
+		defer c.Stop()
+		for _, h := range c.Hosts {
+			h.Edit(func(cfg *config.Config) { cfg.ActivityChecks = nil })
+		}
+		failing, outside, resolver := c.Hosts[0], c.Hosts[1], c.Hosts[2]
+		resolver.Edit(func(cfg *config.Config) { cfg.Aliases, cfg.HealthChecks = nil, nil })
+		c.Start()
+		time.Sleep(time.Minute)
+		restartWith := func(key string) {
+			outside.Shutdown()
+			outside.Edit(func(cfg *config.Config) { cfg.AuthKeys = []string{key} })
+			outside.Start()
+		}
+
+		begin := time.Now()
+		restartWith(newKey)
+		time.Sleep(30 * time.Second)
+		failed := time.Now()
+		failing.Break()
+		time.Sleep(20 * time.Second)
+		if addresses := resolver.Points(); len(addresses) > 0 {
+			t.Fatalf("DNS still leads to %v", addresses)
+		}
+		ended := time.Now()
+		restartWith(oldKey)
+		time.Sleep(20 * time.Second)
+		history := historyOn(t, resolver, sim.Service, begin)
+		wantOutage(t, history, failed, ended)
+		wantWords(t, history.Text(), "the health check on server-01 failed", "its auth-key differs")
+	})
+}
