@@ -17,6 +17,8 @@ func TestDefaultRoutes(t *testing.T) {
 	var routes DefaultRoutes
 	for _, step := range []struct{ commands, cut string }{
 		{"link add eth0 type veth peer name cable; link set eth0 up; link set cable up; addr add 10.0.0.1/24 dev eth0; addr add fd00::1/64 dev eth0 nodad", ""},
+		{"route add default via 10.0.0.7 table 7; rule add table 7", ""},
+		{"rule del table 7", ""},
 		{"route add default via 10.0.0.9; route add default via fd00::9", ""},
 		{"route del default", "10.0.0.1"},
 		{"route add blackhole default; -6 route del default", "10.0.0.1fd00::1"},

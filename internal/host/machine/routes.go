@@ -38,10 +38,11 @@ func (d *DefaultRoutes) Look() (isCut func(own netip.Addr) bool) {
 	}
 }
 
-// hasLost reports whether the route to an address is gone, and notes in had if it is there.
+// hasLost reports whether the route to an address is gone, and notes in had if it is there. One in another table, as
+// of a VPN, comes and goes, and is not noted.
 func hasLost(had *atomic.Bool, to netip.Addr) bool {
-	err := lookUpRoute(netip.Addr{}, to)
-	if err == nil {
+	routes, err := netlink.RouteGet(to.AsSlice())
+	if len(routes) > 0 && routes[0].Table == syscall.RT_TABLE_MAIN {
 		had.Store(true)
 	}
 	return had.Load() && isNoRoute(err)
