@@ -111,7 +111,7 @@ var (
 	UpstreamRejects = Define[Upstream](Row{
 		Code: "upstream-rejects", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,
 		Title: "the DNS server {upstream} resolves no name for {host}", Reason: "it answers each query with {response}",
-		Remedy: "Allow recursion for {host} on that server, and check that it reaches its own upstreams. Or correct resolver in the file.",
+		Remedy: "Allow recursion for {host} on that server, and check that it reaches its own upstreams and can validate DNSSEC: see its log. Or correct resolver in the file.",
 	})
 	UpstreamLoop = Define[Upstream](Row{
 		Code: "upstream-loop", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,

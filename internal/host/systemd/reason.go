@@ -112,8 +112,11 @@ func (p Properties) failedCommand(names ...string) string {
 var failedSteps = map[string]string{
 	"200": " (systemd: see WorkingDirectory=)",
 	"203": " (systemd: the program cannot be run)",
+	"208": " (systemd: see StandardInput=)",
+	"209": " (systemd: see StandardOutput=)",
 	"216": " (systemd: see Group=)",
 	"217": " (systemd: see User=)",
+	"222": " (systemd: see StandardError=)",
 	"226": " (systemd: a path of its sandbox is missing)",
 }
 

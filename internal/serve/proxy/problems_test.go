@@ -157,7 +157,8 @@ func TestNameOfBackendIsGone(t *testing.T) {
 		t.Errorf("%+v", words)
 	}
 	s.recordLookup("w1.example.org", nil)
-	if remedy := s.problems()[0].Words("srv1", "").Remedy; !strings.HasPrefix(remedy, "Repair the backend 10.0.0.20:8000") {
+	if remedy := s.problems()[0].Words("srv1", "").Remedy; !strings.HasPrefix(remedy, "Repair the backend 10.0.0.20:8000") ||
+		!strings.Contains(remedy, "resolves w1.example.org:8000 to that address") {
 		t.Errorf("with a name that resolves: %s", remedy)
 	}
 }

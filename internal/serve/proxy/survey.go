@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -94,14 +95,23 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 		if state.Status == "failing" && !state.Checked {
 			repair += " It is tried again within a minute."
 		}
-		if lookup != "" { // the address can be out of date
+		switch {
+		case lookup != "": // the address can be out of date
 			why = fmt.Sprintf("it is the last known address of %s (%s): %s", state.Name, lookup, why)
 			repair = fmt.Sprintf("Correct the name of the backend %s, or its DNS record: it no longer resolves, and its last address %v fails.", state.Name, b.Addr)
+		case needsLookup(state.Name):
+			repair += fmt.Sprintf(" This host resolves %s to that address: if it is wrong, correct DNS or /etc/hosts.", state.Name)
 		}
 		v.addFault(problem.BackendOut,
 			problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: why, Since: state.FailingSince},
 			absence{cause: failsChecks, repair: repair, isBackup: state.Backup, failure: state.failure})
 	}
+}
+
+// needsLookup reports whether the file has a name for a backend, and no address.
+func needsLookup(hostPort string) bool {
+	_, err := netip.ParseAddrPort(hostPort)
+	return hostPort != "" && err != nil
 }
 
 // addUnresolved adds a name that does not resolve. Call it after addBackend.
