@@ -417,8 +417,10 @@ func (t *step) tick() {
 		t.take()
 		if t.wanted() || !t.Known {
 			t.do(Read{})
-		} else if !t.Value.IsFree() && t.now.shortest(t.WaitingSince) >= lookEvery {
-			t.look() // the holder is silent. The wait for its lease begins when its last Swap is seen
+		} else if t.now.shortest(t.WaitingSince) >= lookEvery {
+			// No holder asks. The wait for its lease begins when its last Swap is seen. A free value
+			// can be old, too: after a recovery, only the listed nodes may take the lease.
+			t.look()
 		}
 		return
 	}

@@ -108,6 +108,18 @@ func TestStandbyLooks(t *testing.T) {
 	}
 }
 
+// A recovery turns a released lease into one with a list, and no holder announces that.
+func TestStandbyLooksAtFreeLease(t *testing.T) {
+	p := newPlayer(t, 0)
+	p.want(false, 1, 2)
+	p.step(Seen{Value{Holder: 2, Token: 4, Length: modelLength, Candidates: []ID{1, 2}, Released: true}, 8})
+	p.wait(lookEvery)
+	p.want(false, 1, 2)
+	if _, reads := effect[Read](p); !reads {
+		t.Error("the standby does not read")
+	}
+}
+
 func TestTaking(t *testing.T) {
 	p := newPlayer(t, 0)
 	if p.wait(modelLength); p.takes() {
