@@ -36,6 +36,9 @@
 //     has the lease. It feeds the watchdog only with a valid lease, and disarms it only when the
 //     units are stopped; see [Tend].
 //  12. A failed stop. While units may run, a node does not write "released". It only stops to renew.
+//  13. Listing. A node that could take the lease after the silence of rule 1, and does not want it,
+//     adds the candidates that the value lacks. That silence proves that no lease is valid, so no holder
+//     overlooks them in rule 3. Otherwise an unhealthy node could keep all new nodes waiting for ever.
 //
 // The rules are safe if clock rates differ by less than 2 % and no virtual machine is stopped
 // from outside. model_test.go tests them with lost, late and repeated messages, stale reads,

@@ -400,6 +400,11 @@ func (t *step) candidates() []ID {
 	if !t.Wish.Partial {
 		return t.Wish.Candidates
 	}
+	return t.allCandidates()
+}
+
+// allCandidates returns the candidates that this node knows, and those that the arbiter lists.
+func (t *step) allCandidates() []ID {
 	all := slices.Concat(t.Wish.Candidates, t.Value.Candidates)
 	slices.Sort(all)
 	return slices.Compact(all)
@@ -415,6 +420,7 @@ func (t *step) tick() {
 			t.writeReleased() // again, in case it was lost
 		}
 		t.take()
+		t.listOthers()
 		if t.wanted() || !t.Known {
 			t.do(Read{})
 		} else if t.now.shortest(t.WaitingSince) >= lookEvery {
@@ -490,6 +496,18 @@ func (t *step) take() {
 		return
 	}
 	vacant := t.Value.Released || t.Value.Holder == t.ID
+	if vacant || t.hasExpired(0) {
+		t.tried = t.now
+		t.swap(Value{
+			Holder: t.ID, Token: max(t.Value.Token, t.Wish.Above) + 1, Candidates: t.candidates(),
+			Length: t.Wish.storedLength(), Fence: t.Wish.Fence, Data: t.Value.Data, Doubtful: t.Value.Doubtful,
+		})
+	}
+}
+
+// hasExpired reports whether the silence of rule 1 lets this node take the lease, and has lasted
+// for a further time.
+func (t *step) hasExpired(further time.Duration) bool {
 	length := t.Value.Length
 	switch {
 	case length == 0: // it was never stored, so no node has armed a watchdog for it
@@ -497,13 +515,19 @@ func (t *step) take() {
 	case t.Value.isUnclaimed(): // it may be older than the last change of the length
 		length = max(length, t.Wish.storedLength())
 	}
-	expired := t.Value.mayTake(t.ID) && t.now.shortest(t.WaitingSince) >= patience(length)
-	if vacant || expired {
-		t.tried = t.now
-		t.swap(Value{
-			Holder: t.ID, Token: max(t.Value.Token, t.Wish.Above) + 1, Candidates: t.candidates(),
-			Length: t.Wish.storedLength(), Fence: t.Wish.Fence, Data: t.Value.Data, Doubtful: t.Value.Doubtful,
-		})
+	return t.Value.mayTake(t.ID) && t.now.shortest(t.WaitingSince) >= patience(length)+further
+}
+
+// listOthers adds the candidates that the arbiter does not list, if rule 13 allows it. A new version
+// makes all nodes wait again, so those that want the lease have one length to take it first.
+func (t *step) listOthers() {
+	if t.wanted() || t.Value.IsFree() || t.Value.Holder == t.ID || !t.hasExpired(t.Wish.Length) {
+		return
+	}
+	next := t.Value
+	next.Candidates = t.allCandidates()
+	if len(next.Candidates) > len(t.Value.Candidates) {
+		t.swap(next)
 	}
 }
 

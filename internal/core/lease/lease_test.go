@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -117,6 +118,58 @@ func TestStandbyLooksAtFreeLease(t *testing.T) {
 	p.want(false, 1, 2)
 	if _, reads := effect[Read](p); !reads {
 		t.Error("the standby does not read")
+	}
+}
+
+// A listed node that does not want the lease adds the candidates that the arbiter lacks, and changes nothing else.
+func TestListingForOthers(t *testing.T) {
+	const silence = 2*modelLength + modelLength/40
+	stored := Value{Holder: 2, Token: 4, Length: modelLength, Candidates: []ID{1, 2}, Data: []byte("topology"), Doubtful: true}
+	see := func(change func(*Value)) *player {
+		p, v := newPlayer(t, 0), stored
+		change(&v)
+		p.step(Seen{v, 8})
+		return p
+	}
+	writes := func(p *player, candidates ...ID) bool {
+		p.want(false, candidates...)
+		_, ok := effect[Swap](p)
+		return ok
+	}
+
+	p := see(func(*Value) {})
+	if p.wait(silence - 1); writes(p, 1, 3) {
+		t.Error("written before the listed nodes had their turn")
+	}
+	p.step(Asked{From: 2, Number: 1})
+	if p.wait(modelLength); writes(p, 1, 3) {
+		t.Error("written in spite of a promise")
+	}
+	if p.wait(silence); writes(p, 1) {
+		t.Error("written without a new candidate")
+	}
+	want := stored
+	want.Candidates = []ID{1, 2, 3}
+	writes(p, 1, 3)
+	s, _ := effect[Swap](p)
+	if s.Old != 8 || !reflect.DeepEqual(s.Value, want) {
+		t.Errorf("the Swap is %+v, want %+v", s, want)
+	}
+	p.step(Swapped{s, 9})
+	p.left(0)
+
+	for name, change := range map[string]func(*Value){
+		"by a node that is not listed":    func(v *Value) { v.Candidates = []ID{2} },
+		"although every node may take it": func(v *Value) { v.Holder, v.Candidates = 0, nil },
+		"before the fence has ended":      func(v *Value) { v.Length = time.Minute },
+		"by a holder whose units may run": func(v *Value) { v.Holder = 1 },
+	} {
+		p := see(change)
+		p.wait(silence)
+		p.step(Tick{Wish{Candidates: []ID{1, 3}, Length: modelLength, UnitsMayRun: true}})
+		if _, ok := effect[Swap](p); ok {
+			t.Error("written", name)
+		}
 	}
 }
 

@@ -103,6 +103,7 @@ type host struct {
 	addressUntil           time.Duration // when the kernel removes the virtual IP
 	standAside             time.Duration // until when it lets others go first
 	candidates             []ID          // that it knows of
+	unawareUntil           time.Duration // until when it learns of no other candidates
 	partial                bool          // since its start it has not learnt of all
 	saved                  *Handover
 	state                  State
@@ -314,7 +315,7 @@ func (m *model) carryOut(h *host, effect Effect) {
 func (m *model) tick(h *host) {
 	run := h.run
 	m.after(time.Duration(float64(Interval)*(0.9+0.2*m.Float64())), func() { m.in(h, run, func() { m.tick(h) }) })
-	if m.calm || m.chance(8) {
+	if m.calm || m.now >= h.unawareUntil && m.chance(8) {
 		h.candidates, h.partial = m.candidates, false
 	}
 	if life := h.state.AddressLifetime(m.clock(h)); life > 0 && !h.state.Releasing && !h.stopping {
@@ -418,6 +419,29 @@ func (m *model) heal() {
 	}
 }
 
+// joinUnnoticed removes a candidate, and adds it again when the holder reaches neither it nor the
+// arbiter. The holder lives on the promises of the other candidates, which are unhealthy.
+func (m *model) joinUnnoticed(newcomer *host) {
+	holder := m.active()
+	if holder == nil || holder == newcomer {
+		return
+	}
+	m.setCandidate(newcomer.id, false)
+	holder.candidates, holder.partial, holder.unawareUntil = m.candidates, false, m.now+4*modelLength
+	m.after(2*Interval, func() {
+		if m.calm {
+			return
+		}
+		holder.toArbiter, holder.fromArbiter, m.cut[holder.index][newcomer.index] = false, false, true
+		m.setCandidate(newcomer.id, true)
+		for _, h := range m.hosts {
+			if h != holder && h != newcomer {
+				h.candidates, h.standAside = m.candidates, m.now+4*modelLength
+			}
+		}
+	})
+}
+
 // disturb causes one random trouble, again and again until all is calm.
 func (m *model) disturb() {
 	if m.calm {
@@ -459,6 +483,7 @@ func (m *model) disturb() {
 			h.pausedUntil = max(h.pausedUntil, m.now+m.upTo(2*modelLength))
 			m.after(h.pausedUntil-m.now, m.check)
 		}},
+		{"the second host is unhealthy for a while", func() { o.standAside = m.now + m.upTo(10*modelLength) }},
 		{"crash", func() { m.stop(h, false, m.chance(3), m.upTo(modelLength)) }},
 		{"planned restart", func() { m.stop(h, true, m.chance(5), m.upTo(time.Second)) }},
 		{"long planned restart", func() { m.stop(h, true, m.chance(5), m.upTo(3*modelLength)) }},
@@ -479,6 +504,7 @@ func (m *model) disturb() {
 				}
 			})
 		}},
+		{"the second host becomes a candidate, and the holder does not learn of it", func() { m.joinUnnoticed(o) }},
 	}
 	trouble := troubles[m.IntN(len(troubles))]
 	if m.fenced && m.chance(8) {
@@ -533,6 +559,23 @@ func (m *model) playTrouble(lasts time.Duration) {
 	}
 }
 
+// playNewMachines replaces all hosts but one standby, which does not want the lease. A new host has
+// to become active, although the arbiter lists none of them (rule 13).
+func (m *model) playNewMachines() {
+	m.play(modelLength)
+	m.logf("NEW MACHINES replace all hosts but one, which is unhealthy")
+	kept := m.hosts[slices.IndexFunc(m.hosts[:], func(h *host) bool { return h.up && !m.acts(h) })]
+	kept.standAside = m.now + time.Hour
+	for _, h := range m.hosts {
+		if h != kept {
+			m.join(h)
+		}
+	}
+	if m.play(4 * modelLength); m.violation == "" && m.active() == nil {
+		m.violation = "no new host has become active"
+	}
+}
+
 func playRun(seed uint64, logLine func(string, ...any)) (r runResult) {
 	m := newModel(seed, logLine)
 	m.playTrouble(troubleTime)
@@ -572,6 +615,7 @@ func playRun(seed uint64, logLine func(string, ...any)) (r runResult) {
 		m.play(2 * time.Millisecond)
 	}
 	gap(2)
+	m.playNewMachines()
 	r.violation, r.takes = m.violation, m.takes
 	return r
 }

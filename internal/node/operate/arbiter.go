@@ -173,7 +173,7 @@ func describeLease(v *catalog.View, s roster.Service, voters []control.Voter, l 
 	case o.Outcome == roster.NoQuorum:
 		out.Obstacle = "too few voters would work. Bring " + addressesOf(o.Missing) + " back first"
 	case unlisted && len(working) > 0 && l.Holder == 0: // nobody has taken it since a recovery
-		out.Obstacle = "the arbiter knows only hosts that do not take over. Repair one of them, or stop their daemons: then mrkmctl doctor has what to do"
+		out.Obstacle = "the arbiter knows only hosts that do not take over. They add the others soon. If this lasts, repair one of them, or stop their daemons: then mrkmctl doctor has what to do"
 	case unlisted && len(working) > 0:
 		out.Obstacle = "the holder has not met the other candidates yet"
 	case unlisted:

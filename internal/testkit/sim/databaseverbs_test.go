@@ -57,6 +57,7 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 
 	{"HOST dies", func(_ *databaseStory, a arguments) { a.hosts[0].Kill() }},
 	{"HOST starts", func(_ *databaseStory, a arguments) { a.hosts[0].Start() }},
+	{"HOST loses the files of its daemon", func(_ *databaseStory, a arguments) { a.hosts[0].WipeDisk() }},
 	{"HOST gets a snapshot", func(s *databaseStory, a arguments) { s.restore = s.Database.Snapshot(a.hosts[0]) }},
 	{"the snapshot is restored", func(s *databaseStory, _ arguments) { s.restore() }},
 	{"the daemon of HOST is killed", func(_ *databaseStory, a arguments) { a.hosts[0].KillDaemon() }},
@@ -121,6 +122,11 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"on HOST: adopt", databaseOrder(control.Adopt)},
 	{"on HOST: accept-loss", databaseOrder(control.AcceptLoss)},
 	{"on HOST: rebuild", databaseOrder(control.Rebuild)},
+	{"on HOST: recover the arbiter without HOST and HOST", func(s *databaseStory, a arguments) {
+		if err := a.hosts[0].Core().RecoverArbiter(s.t.Context(), addresses(a.hosts[1:])); err != nil {
+			s.t.Fatalf("%s: %v", s.place, err)
+		}
+	}},
 	{"on HOST: promote", promote},
 	{"on HOST: promote without HOST", promote},
 	{"on HOST: move to HOST", aliasOrder("move")},
