@@ -200,6 +200,15 @@ var (
 			"(error {number} after {position}, SHOW REPLICA STATUS there has more)",
 		Remedy: "If that error is about a lock or a disk, remove its cause. Otherwise, to copy the data again, {advice}",
 	})
+	// The placeholder cannot log in and has no privilege, so it admits no replica. Unlike
+	// sql_slave_skip_counter, it cannot make the replica skip a transaction.
+	accountOnlyOnPrimary = problem.DefineFault[missingAccount](problem.FaultRow{
+		Code: "mysql-account-only-on-primary", Title: "a statement on the primary has changed an account that the daemon keeps only there",
+		Reason: "it cannot apply a statement of the primary about the daemon's account {account}, which this replica lacks (error 1396)",
+		Remedy: "Give this replica a locked placeholder for that account, and it goes on without a new copy. " +
+			`Afterwards, clean up as "The daemon's accounts" in docs/mysql.md describes. Run there as an administrator: ` +
+			"SET STATEMENT sql_log_bin = 0 FOR CREATE USER IF NOT EXISTS '{account}' IDENTIFIED VIA unix_socket ACCOUNT LOCK",
+	})
 	applyLacksRoom = problem.DefineFault[applyError](problem.FaultRow{
 		Code: "mysql-apply-lacks-room", Title: "a replica had no room for a transaction of the primary",
 		Reason: "a disk or a table was full when it applied what it has received (error {number} after {position})",
@@ -340,6 +349,7 @@ type (
 		Position coordinates
 		Advice   string
 	}
+	missingAccount     struct{ Account shell.Trusted }
 	transactionRebuild struct {
 		Transaction gtid
 		Advice      string

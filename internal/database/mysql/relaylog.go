@@ -10,6 +10,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/service"
+	"murakumo/internal/lib/shell"
 )
 
 // This file makes a replica apply its relay log, and proves that it has applied all of it.
@@ -89,6 +90,9 @@ func cannotApply(r replicaStatus, rebuild string) problem.Faults {
 	failure := applyError{Number: number(r["Last_SQL_Errno"]), Position: r.applied(), Advice: rebuild}
 	if failure.Number == diskFull || failure.Number == tableFull { // the data are intact
 		return applyLacksRoom.With(failure)
+	}
+	if name := r.missingReplicaAccount(); name != "" {
+		return accountOnlyOnPrimary.With(missingAccount{Account: shell.Trusted(name)})
 	}
 	return applyFails.With(failure)
 }

@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -76,6 +77,23 @@ func (r replicaStatus) isRunning() bool { return r.isReceiving() && r["Replica_S
 // hasApplyError reports whether an error has stopped the thread that applies transactions.
 func (r replicaStatus) hasApplyError() bool {
 	return r["Replica_SQL_Running"] == "No" && r["Last_SQL_Error"] != ""
+}
+
+// replicaAccountError matches the start of the error about an account of accountOf. It has a host only
+// if the statement has one. The rest of that error is the statement, which can contain passwords.
+var replicaAccountError = regexp.MustCompile(`^Error 'Operation (?:ALTER|DROP) USER failed for ` +
+	`'(` + sharedAccount + `-\d{1,20}-[0-9a-f]{8}(?:-confirm)?)'(?:@'%')?[',]`)
+
+// missingReplicaAccount returns the daemon's account whose absence has stopped a MariaDB replica, or
+// "". Only a primary has the accounts of its replicas. A trigger can forge the error, but it can
+// choose only the two numbers in the name.
+func (r replicaStatus) missingReplicaAccount() string {
+	_, isMariaDB := r["Using_Gtid"]
+	match := replicaAccountError.FindStringSubmatch(r["Last_SQL_Error"])
+	if !isMariaDB || number(r["Last_SQL_Errno"]) != accountFailed || match == nil {
+		return ""
+	}
+	return match[1]
 }
 
 // isLogGone reports whether the source has refused the replica because it has deleted binary logs.
