@@ -508,20 +508,24 @@ func (t *step) take() {
 // hasExpired reports whether the silence of rule 1 lets this node take the lease, and has lasted
 // for a further time.
 func (t *step) hasExpired(further time.Duration) bool {
-	length := t.Value.Length
+	return t.Value.mayTake(t.ID) && t.now.shortest(t.WaitingSince) >= patience(t.lengthOfHolder())+further
+}
+
+// lengthOfHolder returns the longest length on which another node may rely.
+func (t *step) lengthOfHolder() time.Duration {
 	switch {
-	case length == 0: // it was never stored, so no node has armed a watchdog for it
-		length = t.Wish.Length
+	case t.Value.Length == 0: // it was never stored, so no node has armed a watchdog for it
+		return t.Wish.Length
 	case t.Value.isUnclaimed(): // it may be older than the last change of the length
-		length = max(length, t.Wish.storedLength())
+		return max(t.Value.Length, t.Wish.storedLength())
 	}
-	return t.Value.mayTake(t.ID) && t.now.shortest(t.WaitingSince) >= patience(length)+further
+	return t.Value.Length
 }
 
 // listOthers adds the candidates that the arbiter does not list, if rule 13 allows it. A new version
 // makes all nodes wait again, so those that want the lease have one length to take it first.
 func (t *step) listOthers() {
-	if t.wanted() || t.Value.IsFree() || t.Value.Holder == t.ID || !t.hasExpired(t.Wish.Length) {
+	if t.wanted() || t.Value.IsFree() || t.Value.Holder == t.ID || !t.hasExpired(t.lengthOfHolder()) {
 		return
 	}
 	next := t.Value

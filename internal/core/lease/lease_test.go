@@ -158,6 +158,11 @@ func TestListingForOthers(t *testing.T) {
 	p.step(Swapped{s, 9})
 	p.left(0)
 
+	p = see(func(v *Value) { v.Length = time.Minute })
+	if p.wait(2 * time.Minute); writes(p, 1, 3) {
+		t.Error("written before the listed nodes had a turn as long as the fence, which they would have to await again")
+	}
+
 	for name, change := range map[string]func(*Value){
 		"by a node that is not listed":    func(v *Value) { v.Candidates = []ID{2} },
 		"although every node may take it": func(v *Value) { v.Holder, v.Candidates = 0, nil },
