@@ -204,10 +204,11 @@ func (v *voter) place(a netip.Addr) (old []uint64, ok bool) {
 func (v *voter) mayReplace(old, next netip.Addr) string {
 	addresses := slices.Collect(maps.Values(v.table.Members))
 	if _, ok := v.heard(next); !ok && !slices.Contains(addresses, next) {
+		refusal := fmt.Sprintf("%s does not ask to become a voter: add it to voters in its configuration and restart its daemon", next)
 		if old == v.self { // the new host asks only the voters of its own list
-			return fmt.Sprintf("%s still votes: stop its daemon, or remove it from voters in its configuration and restart it", old)
+			refusal += fmt.Sprintf(". If you have done so, it is because %s still votes: when mrkmctl arbiter shows all other voters, stop its daemon", old)
 		}
-		return fmt.Sprintf("%s does not ask to become a voter: add it to voters in its configuration and restart its daemon", next)
+		return refusal
 	}
 	if g, _ := v.heard(next); v.table.Members[g.ID] == old && old != next {
 		return fmt.Sprintf("%s still has the arbiter.db that it had as %s: stop its daemon, delete that file, and start the daemon", next, old)

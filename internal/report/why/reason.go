@@ -131,7 +131,7 @@ var words = map[Code]struct {
 	LowerRank:      {"{other} had a higher rank than {node}", "", false},
 	Yielded:        {"{node} left the service to {other}, which had taken it, too", "", false},
 	LeaseLost:      {"{node} could not renew its lease", "It can recur when the active host has no quorum. To see the voters: mrkmctl arbiter", true},
-	Excluded:       {"{node} was not allowed to stay active", "", false},
+	Excluded:       {"{node} was not allowed to serve", "", false},
 	Dying:          {"the service on {node} died again and again", "It can recur until you know why. The log of the service on {node} may say it", true},
 	HookFailed:     {"on-activate failed on {node}", repairHook, true},
 	TakeoverFailed: {"taking over failed on {node}", repairHook, true},

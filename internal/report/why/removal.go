@@ -31,14 +31,14 @@ func (s *story) withdrawals(node netip.Addr) (all []*lapse) {
 }
 
 // exclusions returns the times in which a host knew that it was not in the cluster, and others had given it up. Its
-// check may have passed, but DNS led nobody there.
+// check may have passed, but only its own DNS led there.
 func (s *story) exclusions(node netip.Addr) (all []*lapse) {
 	isOwn := func(e *Event) bool { return e.Node == node }
 	for _, p := range troublesOf(selected(s.timeline.events[""], isOwn)) {
 		if p.Kind != problem.KindOutside || p.Effect != problem.Stops {
 			continue
 		}
-		outside := span{p.events[0].run.from, p.to} // it needs some seconds to notice
+		outside := span{latest(p.events[0].run.from, p.from.Add(-calm)), p.to} // it needs some seconds to notice
 		for _, away := range s.givenUp(node) {
 			if both := away.within(outside); away.touches(p.span) && both.to.After(both.from) {
 				all = append(all, &lapse{both, Reason{Code: Excluded, Node: node, Detail: p.Arguments["detail"]}})
@@ -48,11 +48,11 @@ func (s *story) exclusions(node netip.Addr) (all []*lapse) {
 	return all
 }
 
-// givenUp returns the times in which others had a host as dead or stopped.
+// givenUp returns the times in which others had a host as dead or stopped. Those that were cut off themselves do not count.
 func (s *story) givenUp(node netip.Addr) (all []span) {
 	for _, e := range s.timeline.events[""] {
 		switch isAway := all != nil && all[len(all)-1].lasts(); {
-		case e.Entry.Peer != node:
+		case e.Entry.Peer != node, s.cuts(e.Node, span{e.Time, e.Time}) != nil:
 		case !isAway && e.is(journal.Lost, journal.Left):
 			all = append(all, span{e.Time, forever})
 		case isAway && e.is(journal.Joined):

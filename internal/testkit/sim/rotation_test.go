@@ -218,3 +218,42 @@ func TestNameOnHostWithWrongKey(t *testing.T) {
 		wantWords(t, history.Text(), "the health check on server-01 failed", "its auth-key differs")
 	})
 }
+
+// TestWrongKeyBesideIsolatedHost: a host that hears nobody has given up all others. That does not date the outage.
+func TestWrongKeyBesideIsolatedHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 4)
+		defer c.Stop()
+		only, resolver, isolated := c.Hosts[0], c.Hosts[1], c.Hosts[3]
+		for _, h := range c.Hosts {
+			h.Edit(func(cfg *config.Config) {
+				if cfg.ActivityChecks = nil; h != only {
+					cfg.Aliases, cfg.HealthChecks = nil, nil
+				}
+			})
+		}
+		c.Start()
+		time.Sleep(time.Minute)
+		begin, plug := time.Now(), isolated.Unplug()
+		time.Sleep(2 * time.Minute)
+
+		when := func(hasAddress bool) time.Time {
+			c.Within(time.Minute, "DNS follows the key", func() string {
+				if addresses := resolver.Points(); len(addresses) > 0 != hasAddress {
+					return fmt.Sprint(addresses)
+				}
+				return ""
+			})
+			return time.Now()
+		}
+		rekey(t, only, newKey)
+		failed := when(false)
+		time.Sleep(30 * time.Second)
+		rekey(t, only, oldKey)
+		ended := when(true)
+		time.Sleep(20 * time.Second)
+		plug()
+		time.Sleep(time.Minute)
+		wantOutage(t, historyOn(t, resolver, sim.Service, begin), failed, ended)
+	})
+}
