@@ -87,6 +87,9 @@ type Status struct {
 	// They wait for replicas, unless Stall names something else. Both are only for operators.
 	PendingAcks string
 	Stall       problem.Faults
+	// Unsent is why a primary sends nothing to connected replicas, if the cause is on the primary.
+	// It is only for operators.
+	Unsent problem.Faults
 	// RestartReason is why a replica has to restart, or "". The next HaltReplication restarts it.
 	RestartReason RestartReason
 	// CopyDeadlock reports that the commits of a primary wait for a host that is copying its data,

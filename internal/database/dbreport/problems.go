@@ -93,6 +93,11 @@ var (
 		Title: "clients of {alias} cannot write on {host}", Reason: "{detail}",
 		Remedy: "Commits go on when enough replicas follow: start or repair those that do not recover by themselves. To see what each host does: mrkmctl why {alias}",
 	})
+	sendsNothing = Define[problem.AliasDetail](problem.Row{
+		Code: "sends-nothing", Severity: problem.Warning, After: 2 * time.Second, // a busy machine can delay a sender
+		Title: "the primary of {alias} on {host} sends nothing to a replica", Reason: "{detail}",
+		Remedy: problem.SeeServerLog + "The replica catches up by itself afterwards.",
+	})
 	unconfirmed = Define[problem.OfAlias](problem.Row{
 		Code: "primary-starts", Severity: problem.Critical, Clients: problem.AllClients,
 		Title: "clients of {alias} cannot write on {host} yet", Reason: "its server becomes the primary again, and has confirmed no commit so far",
@@ -298,10 +303,13 @@ func (h Host) blockedProblem(alias string) problem.Problem {
 		wait.Detail = d.Stall.String()
 		faults = d.Stall
 	}
+	if d.Unsent.Any() {
+		wait.Detail += "; " + d.Unsent.String()
+	}
 	if d.Faults.SyncGroup.Any() {
 		wait.Detail += "; the daemon cannot change which replicas they wait for: " + d.Faults.SyncGroup.String()
 	}
-	p := blocked.With(wait).Because(slices.Concat(faults, d.Faults.SyncGroup))
+	p := blocked.With(wait).Because(slices.Concat(faults, d.Unsent, d.Faults.SyncGroup))
 	if h.isStillBlocked() {
 		p.After = 0
 	}
@@ -362,9 +370,10 @@ func (h Host) primaryProblems(alias string) (all List) {
 	d, detail := h.Summary, detailOf(alias)
 	replicas := problem.OfReplicas{Alias: alias, Peers: d.Others}
 	all.Add(d.IsOnlyCopy(), problem.CatchingUp.With(replicas))
-	all.Add(d.isAlone(), problem.OnlyCopy.With(replicas))
+	all.Add(d.isAlone(), problem.OnlyCopy.With(replicas).Because(d.Unsent))
 	all.Add(d.Needed, problem.StaysNeeded.With(replicas))
 	all.Add(d.CommitsWait(), h.blockedProblem(alias))
+	all.Add(d.Unsent.Any() && !d.CommitsWait(), sendsNothing.With(detail(d.Unsent.String())).Because(d.Unsent))
 	all.Add(!d.SilentSince.IsZero(), silent.With(problem.AliasDetail{Alias: alias, Since: d.SilentSince}))
 	all.Add(d.isLax() && !d.Blocked(), lax.With(detail(d.Waits())))
 	all.Add(d.NoWrites != "", d.noWritesProblem(alias))

@@ -100,6 +100,8 @@ type Summary struct {
 	CommitsWaitSince time.Time `json:"commits_wait_since,omitzero"`
 	// Stall is what these commits wait for, if not for replicas. It stays on this host.
 	Stall problem.Faults `json:"-"`
+	// Unsent is why a primary sends nothing to connected replicas. It stays on this host.
+	Unsent problem.Faults `json:"-"`
 	// Unconfirmed reports that the server accepts no writes, or has confirmed no commit since its
 	// promotion. It stays on this host.
 	Unconfirmed bool `json:"-"`

@@ -3,6 +3,7 @@ package postgres
 import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/fault"
+	"murakumo/internal/lib/shell"
 )
 
 // This file has the faults that only PostgreSQL has. Package fault has the faults that products
@@ -225,6 +226,16 @@ var waitsForReplay = problem.DefineFault[problem.None](problem.FaultRow{
 	Remedy: "End the queries that block the replay there, or resume a paused replay. " +
 		"A lower max_standby_streaming_delay limits such waits, and synchronous_commit = on avoids them.",
 })
+
+var sendersStall = problem.DefineFault[processList](problem.FaultRow{
+	Code: "postgres-sender-stalls", Title: "WAL senders of the primary stand still",
+	Reason: "WAL senders of the primary stand still (PID {pids})",
+	Remedy: "Look on the primary for what holds its WAL senders, such as a debugger or a disk. Do not use kill -9: that ends the whole server. " +
+		"To continue stopped senders, run there: kill -CONT {pids}",
+})
+
+// processList has the IDs of processes, with spaces between them.
+type processList struct{ PIDs shell.Trusted }
 
 // Locks for which clients wait.
 var (

@@ -4,12 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -19,7 +23,7 @@ func TestStuckSender(t *testing.T) {
 	expect := func(want int, flushed string, waits bool) {
 		t.Helper()
 		column := fmt.Sprintf(`[{"pid": 7, "name": "10.0.0.2/3", "flushed": %q, "waits": %v}]`, flushed, waits)
-		if hosts, err := tracker.replicas(column, 3, now); err != nil || len(hosts) != want {
+		if hosts, _, err := tracker.replicas(column, 3, now); err != nil || len(hosts) != want {
 			t.Errorf("%s: got %v, %v, want %d replicas", column, hosts, err, want)
 		}
 		now = now.Add(stuckAfter)
@@ -31,6 +35,102 @@ func TestStuckSender(t *testing.T) {
 	expect(1, "0/20", waits)
 	expect(0, "0/20", waits)
 	expect(1, "0/30", waits)
+}
+
+// TestStalledSender has two polls, stuckAfter apart. The sender is blamed only if it is the cause.
+func TestStalledSender(t *testing.T) {
+	group := parseStandbyNames(netip.MustParseAddr("10.0.0.1"), 1, `ANY 1 ("10.0.0.2/1")`)
+	const newSender = `}, {"pid": 8, "name": "10.0.0.2/1", "flushed": "0/20"`
+	for _, c := range []struct {
+		name, first, second        string
+		stopped, follows, isBlamed bool
+	}{
+		{name: "an idle primary", first: `"0/10"`, second: `"0/10"`, follows: true},
+		{name: "a large commit", first: `"0/10", "unsent": true`, second: `"0/20", "unsent": true`, follows: true},
+		{name: "a commit that has just begun", first: `"0/10"`, second: `"0/10", "unsent": true`, follows: true},
+		{name: "the sender hangs", first: `"0/10", "unsent": true`, second: `"0/10", "unsent": true`, isBlamed: true},
+		{name: "the replica hangs", first: `"0/10", "waits": true`, second: `"0/10", "waits": true, "unsent": true`},
+		{name: "the sender was stopped with WAL in flight", first: `"0/10", "waits": true`, second: `"0/10", "waits": true`, stopped: true, isBlamed: true},
+		{name: "the replica has another sender", first: `"0/10", "unsent": true`, second: `"0/10", "unsent": true` + newSender, follows: true},
+	} {
+		column := func(fields string) string { return `[{"pid": 7, "name": "10.0.0.2/1", "flushed": ` + fields + `}]` }
+		var tracker senderTracker
+		now := time.Unix(1e9, 0)
+		_, _, err := tracker.replicas(column(c.first), 1, now)
+		hosts, stuck, err2 := tracker.replicas(column(c.second), 1, now.Add(stuckAfter))
+		faults := stalledSenders(stuck, func(int) bool { return c.stopped })
+		if err := errors.Join(err, err2); err != nil || (len(hosts) > 0) != c.follows || faults.Any() != c.isBlamed {
+			t.Errorf("%s: the replicas are %v, the faults %q, the error %v", c.name, hosts, faults, err)
+		}
+		before, after := pendingAcks(column(c.first), group, "on"), pendingAcks(column(c.second), group, "on")
+		if commitsWait := after != "" && after == before; commitsWait == c.follows {
+			t.Errorf("%s: the pending acknowledgements are %q, then %q", c.name, before, after)
+		}
+	}
+}
+
+// TestSendersStandStill: the replica is connected, and gets nothing. Operators see the outage and its
+// cause. Without strict, it ends as if the replica were missing, and the cause remains as a warning.
+func TestSendersStandStill(t *testing.T) {
+	t.Parallel()
+	for _, strict := range []bool{false, true} {
+		t.Run(fmt.Sprint("strict=", strict), func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, 2, 1)
+			first := c.Hosts[0]
+			if strict {
+				first.RestartStrict()
+			}
+			c.Take(0)
+			c.AwaitSettled(0)
+			first.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
+			sender, err := first.SQL("SELECT pid::text FROM pg_stat_replication WHERE state = 'streaming'")
+			pid, _ := strconv.Atoi(sender)
+			if err != nil || pid <= 0 {
+				t.Fatalf("the WAL sender is %q: %v", sender, err)
+			}
+			await := func(code problem.Code) {
+				t.Helper()
+				if err := needs.Poll(func() error {
+					all := dbreport.Problems("db", dbreport.Host{Summary: first.Runner.State().Summary(first.Runner.Config)})
+					for _, p := range all {
+						if p.Code == code && strings.HasSuffix(p.Words("", "").Remedy, "kill -CONT "+sender) {
+							return nil
+						}
+					}
+					return fmt.Errorf("no problem %s names process %d: %v", code, pid, all)
+				}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
+				t.Fatal(err)
+			}
+			resume := sync.OnceFunc(func() { _ = syscall.Kill(pid, syscall.SIGCONT) }) // AwaitSettled shows a failure
+			defer resume()
+			if _, err := first.SQL("CREATE TABLE test.waits ()"); err == nil {
+				t.Fatal("the commit has not waited")
+			}
+			await("blocked")
+			if !isStoppedProcess(pid) || isStoppedProcess(os.Getpid()) {
+				t.Error("the state of a process is not recognized")
+			}
+			if !strict {
+				first.Confirmed(0, 1)
+				await("sends-nothing")
+				await(problem.OnlyCopy.Code)
+				if !first.Runner.State().Lease.StoredGroupNeedsNoAcks {
+					t.Error("a takeover would rely on the replica")
+				}
+			}
+			resume()
+			c.AwaitSettled(0)
+			first.Confirmed(1, 1)
+			if err := needs.Poll(func() error { return first.Runner.State().Server.Unsent.Err() }); err != nil {
+				t.Errorf("after the remedy: %v", err)
+			}
+		})
+	}
 }
 
 // The daemon of a replica is back, and the primary still has the connection from before the power

@@ -77,7 +77,9 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 			st.Stall = waitsForReplay.With(problem.None{})
 		}
 	}
-	st.Replicas, err = sr.senders.replicas(row[4], st.Timeline, time.Now())
+	replicas, stuck, err := sr.senders.replicas(row[4], st.Timeline, time.Now())
+	st.Replicas = replicas
+	st.Unsent = stalledSenders(stuck, isStoppedProcess)
 	return has, err
 }
 

@@ -117,6 +117,7 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	d.Faults.NoWrites = s.Server.NoWrites
 	d.CommitsWaitSince = s.Polls.Congestion.CommitsWaitSince()
 	d.Stall = s.Server.Stall
+	d.Unsent = s.Server.Unsent
 	if found := s.Server.Unready; found.Any() && found[0].Clients != problem.Harmless {
 		d.ShutsOut = found
 	}
