@@ -169,6 +169,7 @@ func (s *step) syncGroupSet(err error) {
 		s.AsPrimary.SyncGroup = s.Lease.Topology.newest()
 		s.AsPrimary.SyncGroupSince = s.now
 		s.AsPrimary.SyncFailures = 0
+		s.endSyncLapse(s.AsPrimary.SyncGroup)
 		s.Polls.ServerWaitsForNoAcks = false
 		return
 	}

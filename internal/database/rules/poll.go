@@ -106,6 +106,7 @@ func (s *step) applyStatus(status database.Status) {
 
 // applyPrimaryStatus is the part of applyStatus that only concerns a primary.
 func (s *step) applyPrimaryStatus(before database.Status) {
+	s.trackSyncLapse(before)
 	group := s.Server.SyncGroup
 	hasOtherGroup := group.Acks >= 0 && !group.WaitsLike(s.AsPrimary.SyncGroup)
 	if hasOtherGroup || s.Server.RunID != before.RunID {

@@ -20,6 +20,7 @@ type dbPublisher struct {
 	replacesOld      bool
 	recoveries       int // how many of rules.RecoveryState.Begun the journal has
 	undonePromotions uint64
+	syncLapse        rules.SyncLapse
 }
 
 func (p *dbPublisher) publish(s rules.State) {
@@ -44,6 +45,10 @@ func (p *dbPublisher) publish(s rules.State) {
 	if s.Process.UndonePromotions != p.undonePromotions {
 		p.undonePromotions = s.Process.UndonePromotions
 		dbAlerts{p.dbBase}.undonePromotion()
+	}
+	if s.AsPrimary.SyncLapse != p.syncLapse {
+		p.syncLapse = s.AsPrimary.SyncLapse
+		dbAlerts{p.dbBase}.syncLapse(p.syncLapse)
 	}
 	if s.Server.Filtered != p.filtered {
 		p.filtered = s.Server.Filtered

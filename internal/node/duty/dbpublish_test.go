@@ -3,7 +3,9 @@ package duty
 import (
 	"log/slog"
 	"net/netip"
+	"strings"
 	"testing"
+	"time"
 
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/cluster/static"
@@ -12,7 +14,24 @@ import (
 	"murakumo/internal/core/failover"
 	"murakumo/internal/database/rules"
 	"murakumo/internal/node/publish"
+	"murakumo/internal/report/journal"
 )
+
+// The journal has one entry when synchronous commits are switched off, and one when they are on again.
+func TestSyncLapseInJournal(t *testing.T) {
+	r := bareDatabase()
+	r.Log = slog.New(slog.DiscardHandler)
+	r.Journal = journal.New(journal.Options{Log: r.Log})
+	p, after := &dbPublisher{dbBase: r.dbBase}, time.Unix(1e9, 0)
+	begun, ended := rules.SyncLapse{After: after}, rules.SyncLapse{After: after, Until: after.Add(1500 * time.Millisecond)}
+	for _, lapse := range []rules.SyncLapse{{}, begun, begun, ended, ended, {}} {
+		p.publish(rules.State{AsPrimary: rules.PrimaryState{SyncLapse: lapse}})
+	}
+	got := r.Journal.Entries("db")
+	if len(got) != 2 || !strings.Contains(got[0].Why, "switched off") || !strings.Contains(got[1].Why, "up to 1.5 s") {
+		t.Errorf("the journal has %+v", got)
+	}
+}
 
 // After a restart, the primary gets no clients of the replicas while the daemon polls its server.
 func TestReadsAfterRestart(t *testing.T) {
