@@ -265,6 +265,11 @@ func (d *databases) complete(t *testing.T) int {
 			}
 			return ""
 		})
+		for _, line := range h.lines(0) {
+			if strings.Contains(line, "synchronous commits were switched off") { // no test does that
+				t.Errorf("%s blames somebody else: %s", h.name, line)
+			}
+		}
 	}
 	return missing
 }
