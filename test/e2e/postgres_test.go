@@ -266,8 +266,8 @@ func (d *databases) complete(t *testing.T) int {
 			return ""
 		})
 		for _, line := range h.lines(0) {
-			if strings.Contains(line, "synchronous commits were switched off") { // no test does that
-				t.Errorf("%s blames somebody else: %s", h.name, line)
+			if strings.Contains(line, "synchronous commits were not guaranteed") { // no test changes those settings
+				t.Errorf("%s says: %s", h.name, line)
 			}
 		}
 	}

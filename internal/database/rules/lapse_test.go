@@ -27,17 +27,25 @@ func TestSyncLapse(t *testing.T) {
 	alone := database.SyncGroup{Hosts: three.Hosts[:1]}
 
 	n := primary(three)
-	lastGood := n.now
-	pollAfterSecond(n, alone)
-	pollAfterSecond(n, alone)
-	if got := n.AsPrimary.SyncLapse; got != (SyncLapse{After: lastGood}) {
-		t.Errorf("while commits wait for no replica: %+v", got)
+	lapse := func() {
+		n.AsPrimary.SyncGroup = three // the daemon has set it again
+		pollAfterSecond(n, three)
+		pollAfterSecond(n, alone)
 	}
-	for i := 0; i < 3 && n.AsPrimary.SyncLapse.Lasts(); i++ { // the topology can be written first
-		n.step(n.done(TaskDone{}))
+	lapse()
+	first := n.now
+	if lapse(); !n.AsPrimary.SyncLapsedAt.Equal(first) {
+		t.Errorf("of two lapses in a row, %v is noted, want the first one at %v", n.AsPrimary.SyncLapsedAt, first)
 	}
-	if got := n.AsPrimary.SyncLapse; got != (SyncLapse{After: lastGood, Until: n.now}) {
-		t.Errorf("after the daemon has set the group: %+v", got)
+	n.now = n.now.Add(sameLapse)
+	if lapse(); !n.AsPrimary.SyncLapsedAt.Equal(n.now) {
+		t.Error("a later lapse is not noted")
+	}
+
+	n = primary(alone)
+	n.AsPrimary.SyncGroup = three
+	if pollAfterSecond(n, alone); !n.AsPrimary.SyncLapsedAt.IsZero() {
+		t.Error("a group that no poll has shown yet has lapsed")
 	}
 
 	for name, c := range map[string]struct{ set, polled database.SyncGroup }{
@@ -46,7 +54,7 @@ func TestSyncLapse(t *testing.T) {
 	} {
 		n := primary(c.set)
 		pollAfterSecond(n, c.polled)
-		if got := n.AsPrimary.SyncLapse; got != (SyncLapse{}) {
+		if got := n.AsPrimary.SyncLapsedAt; !got.IsZero() {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

@@ -169,7 +169,6 @@ func (s *step) syncGroupSet(err error) {
 		s.AsPrimary.SyncGroup = s.Lease.Topology.newest()
 		s.AsPrimary.SyncGroupSince = s.now
 		s.AsPrimary.SyncFailures = 0
-		s.endSyncLapse(s.AsPrimary.SyncGroup)
 		s.Polls.ServerWaitsForNoAcks = false
 		return
 	}

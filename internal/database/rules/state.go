@@ -261,7 +261,7 @@ type PrimaryState struct {
 	Floor           FloorState
 	Lockout         LockoutState
 	Shutdown        ShutdownState
-	SyncLapse       SyncLapse
+	SyncLapsedAt    time.Time // see trackSyncLapse
 }
 
 // Sighting is when a poll or a promotion has shown a server, and the RunID that it had. It is only for operators.

@@ -1,12 +1,8 @@
 package duty
 
 import (
-	"fmt"
-	"time"
-
 	"murakumo/internal/core/failover"
 	"murakumo/internal/database/dbreport"
-	"murakumo/internal/database/rules"
 	"murakumo/internal/report/journal"
 )
 
@@ -39,20 +35,11 @@ func (a dbAlerts) undonePromotion() {
 	a.Journal.Add(journal.Entry{Event: journal.Attention, Alias: a.name, Why: why})
 }
 
-// syncLapse records the beginning or the end of a time in which commits waited for no replica.
-func (a dbAlerts) syncLapse(lapse rules.SyncLapse) {
-	var why string
-	switch {
-	case lapse.After.IsZero():
-		return
-	case lapse.Lasts():
-		a.Log.Warn("database: synchronous commits were switched off; find out what has changed the settings of the server", "alias", a.name)
-		why = "synchronous commits were switched off, and not by the daemon. A failover can lose the commits of this time"
-	default:
-		seconds := lapse.Until.Sub(lapse.After).Round(100 * time.Millisecond).Seconds()
-		a.Log.Info("database: synchronous commits are on again", "alias", a.name, "seconds", seconds)
-		why = fmt.Sprintf("synchronous commits are on again. For up to %.1f s, commits were confirmed without a replica", seconds)
-	}
+// syncLapse records that commits may have waited for no replica.
+func (a dbAlerts) syncLapse() {
+	a.Log.Warn("database: synchronous commits were not guaranteed; find out what has changed the settings of the server", "alias", a.name)
+	const why = "a setting of the server has changed, so commits were not sure to wait for a replica. " +
+		"Unless the database is paused, the daemon restores it. A failover can lose the commits in between"
 	a.Journal.Add(journal.Entry{Event: journal.Attention, Alias: a.name, Why: why})
 }
 

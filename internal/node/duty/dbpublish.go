@@ -1,6 +1,8 @@
 package duty
 
 import (
+	"time"
+
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/database/rules"
@@ -20,7 +22,7 @@ type dbPublisher struct {
 	replacesOld      bool
 	recoveries       int // how many of rules.RecoveryState.Begun the journal has
 	undonePromotions uint64
-	syncLapse        rules.SyncLapse
+	syncLapsedAt     time.Time
 }
 
 func (p *dbPublisher) publish(s rules.State) {
@@ -46,9 +48,9 @@ func (p *dbPublisher) publish(s rules.State) {
 		p.undonePromotions = s.Process.UndonePromotions
 		dbAlerts{p.dbBase}.undonePromotion()
 	}
-	if s.AsPrimary.SyncLapse != p.syncLapse {
-		p.syncLapse = s.AsPrimary.SyncLapse
-		dbAlerts{p.dbBase}.syncLapse(p.syncLapse)
+	if s.AsPrimary.SyncLapsedAt.After(p.syncLapsedAt) {
+		p.syncLapsedAt = s.AsPrimary.SyncLapsedAt
+		dbAlerts{p.dbBase}.syncLapse()
 	}
 	if s.Server.Filtered != p.filtered {
 		p.filtered = s.Server.Filtered

@@ -17,18 +17,16 @@ import (
 	"murakumo/internal/report/journal"
 )
 
-// The journal has one entry when synchronous commits are switched off, and one when they are on again.
+// The journal has one entry for a lapse of synchronous commits.
 func TestSyncLapseInJournal(t *testing.T) {
 	r := bareDatabase()
 	r.Log = slog.New(slog.DiscardHandler)
 	r.Journal = journal.New(journal.Options{Log: r.Log})
-	p, after := &dbPublisher{dbBase: r.dbBase}, time.Unix(1e9, 0)
-	begun, ended := rules.SyncLapse{After: after}, rules.SyncLapse{After: after, Until: after.Add(1500 * time.Millisecond)}
-	for _, lapse := range []rules.SyncLapse{{}, begun, begun, ended, ended, {}} {
-		p.publish(rules.State{AsPrimary: rules.PrimaryState{SyncLapse: lapse}})
+	p, lapsedAt := &dbPublisher{dbBase: r.dbBase}, time.Unix(1e9, 0)
+	for _, at := range []time.Time{{}, lapsedAt, lapsedAt, {}} {
+		p.publish(rules.State{AsPrimary: rules.PrimaryState{SyncLapsedAt: at}})
 	}
-	got := r.Journal.Entries("db")
-	if len(got) != 2 || !strings.Contains(got[0].Why, "switched off") || !strings.Contains(got[1].Why, "up to 1.5 s") {
+	if got := r.Journal.Entries("db"); len(got) != 1 || !strings.Contains(got[0].Why, "not sure to wait for a replica") {
 		t.Errorf("the journal has %+v", got)
 	}
 }

@@ -39,7 +39,7 @@ func (s *story) exclusions(node netip.Addr) (all []*lapse) {
 			continue
 		}
 		outside := span{latest(p.events[0].run.from, p.from.Add(-calm)), p.to} // it needs some seconds to notice
-		for _, away := range s.givenUp(node) {
+		for _, away := range s.givenUp(node, outside.from) {
 			if both := away.within(outside); away.touches(p.span) && both.to.After(both.from) {
 				all = append(all, &lapse{both, Reason{Code: Excluded, Node: node, Detail: p.Arguments["detail"]}})
 			}
@@ -48,11 +48,12 @@ func (s *story) exclusions(node netip.Addr) (all []*lapse) {
 	return all
 }
 
-// givenUp returns the times in which others had a host as dead or stopped. Those that were cut off themselves do not count.
-func (s *story) givenUp(node netip.Addr) (all []span) {
+// givenUp returns the times in which others had a host as dead or stopped. Before a time, those that
+// were cut off themselves do not count.
+func (s *story) givenUp(node netip.Addr, before time.Time) (all []span) {
 	for _, e := range s.timeline.events[""] {
 		switch isAway := all != nil && all[len(all)-1].lasts(); {
-		case e.Entry.Peer != node, s.cuts(e.Node, span{e.Time, e.Time}) != nil:
+		case e.Entry.Peer != node, e.is(journal.Lost) && e.Time.Before(before) && s.cuts(e.Node, span{e.Time, e.Time}) != nil:
 		case !isAway && e.is(journal.Lost, journal.Left):
 			all = append(all, span{e.Time, forever})
 		case isAway && e.is(journal.Joined):
