@@ -63,7 +63,7 @@ test-parts: servers computing
 servers: compile
 	@status=0; $(if $(MURAKUMO_SANDBOX),$(MAKE) e2e-parts || status=1;) $(MAKE) plain-tests && exit $$status
 unit-parts: plain-tests computing
-# The tests of the packages come first: beside the many hosts of the others, building a release takes five times as long.
+# The tests of the packages come first: beside the many hosts of the others, building a release takes four times as long.
 e2e-parts: compile last-release
 	@test -n '$(MURAKUMO_SANDBOX)' || { echo 'The end-to-end tests need root on Debian.' >&2; exit 1; }
 	@status=0; $(GOTEST) -parallel 10 -p 2 $$($(GO) list ./test/e2e/... | grep /test/e2e/) || status=1; \
