@@ -84,9 +84,14 @@ func TestSendersStandStill(t *testing.T) {
 			c.Take(0)
 			c.AwaitSettled(0)
 			first.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
-			sender, err := first.SQL("SELECT pid::text FROM pg_stat_replication WHERE state = 'streaming'")
-			pid, _ := strconv.Atoi(sender)
-			if err != nil || pid <= 0 {
+			var sender string
+			var pid int
+			if err := needs.Poll(func() (err error) {
+				if sender, err = first.SQL("SELECT pid::text FROM pg_stat_replication WHERE state = 'streaming'"); err == nil {
+					pid, err = strconv.Atoi(sender)
+				}
+				return err
+			}); err != nil {
 				t.Fatalf("the WAL sender is %q: %v", sender, err)
 			}
 			await := func(code problem.Code) {
@@ -111,11 +116,12 @@ func TestSendersStandStill(t *testing.T) {
 			if _, err := first.SQL("CREATE TABLE test.waits ()"); err == nil {
 				t.Fatal("the commit has not waited")
 			}
-			await("blocked")
 			if !isStoppedProcess(pid) || isStoppedProcess(os.Getpid()) {
 				t.Error("the state of a process is not recognized")
 			}
-			if !strict {
+			if strict {
+				await("blocked") // without it, that is over after seconds, which a busy machine can miss
+			} else {
 				first.Confirmed(0, 1)
 				await("sends-nothing")
 				await(problem.OnlyCopy.Code)
