@@ -117,7 +117,7 @@ func stalledSenders(stuck []walSender, isStopped func(pid int) bool) problem.Fau
 // isStoppedProcess reports whether a signal or a debugger has stopped a process.
 func isStoppedProcess(pid int) bool {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // it may have ended
-	return strings.Contains(strings.ToLower(string(status)), "\nstate:\tt")
+	return strings.Contains(string(status), "\nState:\tT") || strings.Contains(string(status), "\nState:\tt")
 }
 
 // pendingAcks returns [database.Status.PendingAcks], from the value of sendersColumn: how far the

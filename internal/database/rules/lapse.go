@@ -6,8 +6,8 @@ import (
 	"murakumo/internal/database"
 )
 
-// This file notices when a primary stops to make commits wait for replicas, and the daemon has not asked for that.
-// It is only for reports: leading sets the sync group again in any case.
+// This file notices when commits no longer wait for replicas, although the daemon has not asked for that.
+// It is only for reports: lead.go sets the sync group again in any case.
 
 // sameLapse is for how long further lapses are not noted. So a tool that keeps changing a setting
 // cannot push the history out of the journal.

@@ -38,8 +38,8 @@ func (d *DefaultRoutes) Look() (isCut func(own netip.Addr) bool) {
 	}
 }
 
-// hasLost reports whether the route to an address is gone, and notes in had if it is there. One in another table, as
-// of a VPN, comes and goes, and is not noted.
+// hasLost reports whether the route to an address is gone, and notes in had if it is there. Only the main table
+// counts for had: the route of a VPN comes and goes.
 func hasLost(had *atomic.Bool, to netip.Addr) bool {
 	routes, err := netlink.RouteGet(to.AsSlice())
 	if len(routes) > 0 && routes[0].Table == syscall.RT_TABLE_MAIN {

@@ -48,12 +48,15 @@ func (s *story) exclusions(node netip.Addr) (all []*lapse) {
 	return all
 }
 
-// givenUp returns the times in which others had a host as dead or stopped. Before a time, those that
-// were cut off themselves do not count.
-func (s *story) givenUp(node netip.Addr, before time.Time) (all []span) {
+// givenUp returns the times in which others had a host as dead or stopped. A host that is cut off
+// loses all others, so its losses count only from a time on.
+func (s *story) givenUp(node netip.Addr, countsFrom time.Time) (all []span) {
+	provesNothing := func(e *Event) bool {
+		return e.is(journal.Lost) && e.Time.Before(countsFrom) && s.cuts(e.Node, span{e.Time, e.Time}) != nil
+	}
 	for _, e := range s.timeline.events[""] {
 		switch isAway := all != nil && all[len(all)-1].lasts(); {
-		case e.Entry.Peer != node, e.is(journal.Lost) && e.Time.Before(before) && s.cuts(e.Node, span{e.Time, e.Time}) != nil:
+		case e.Entry.Peer != node, provesNothing(e):
 		case !isAway && e.is(journal.Lost, journal.Left):
 			all = append(all, span{e.Time, forever})
 		case isAway && e.is(journal.Joined):
