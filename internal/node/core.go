@@ -25,6 +25,7 @@ import (
 	"murakumo/internal/core/lease"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/host/hook"
+	"murakumo/internal/host/machine"
 	"murakumo/internal/host/notify"
 	"murakumo/internal/host/route"
 	"murakumo/internal/host/started"
@@ -55,6 +56,8 @@ type Env struct {
 	Transport gossip.Transport
 	// LinkUp reports whether this machine is connected to a network. It counts only with a Transport.
 	LinkUp func() bool
+	// Received returns how many packets have arrived at this machine. It counts only with a Transport, and may be nil.
+	Received func() (uint64, error)
 	// Probe makes the probe of a health check; nil: the real ones.
 	Probe func(config.HealthCheck) check.Probe
 	// ClientProbe runs a client check; nil: the real one.
@@ -242,13 +245,19 @@ func (c *Core) newGossip(cfg *config.Config, env Env, peers *call.Peers, heard [
 	self := cfg.Host.Addrs[0]
 	silent, linkUp := vip.AskAgain, func() bool { return self.IsLoopback() || c.vips.LinkUp(c.config().Duties) }
 	booted, open := time.Now().Add(-lease.Now().Boot), func() bool { return vip.GatewayAnswers(self) }
+	received, askGateway := machine.PacketsReceived, func() bool { return vip.AskGateway(self) }
+	if self.IsLoopback() {
+		received = nil // the other hosts are on this machine
+	}
 	if env.Transport != nil {
 		silent, linkUp, booted, open = nil, env.LinkUp, time.Time{}, nil
+		received, askGateway = env.Received, func() bool { return false }
 	}
 	return gossip.New(gossip.Config{
 		Self: self, Gossip: cfg.Gossip, Keys: cfg.AuthKeys, Voters: cmp.Or(cfg.Arbiter, new(config.Arbiter)).Voters,
 		Peers: cfg.InitialNodes, Known: c.state.Peers(), Hosts: c.state.Hosts(), Heard: heard, Removals: c.state.Removals(),
 		MaxRecords: cfg.MaxRecords, Transport: env.Transport, LinkUp: linkUp, Booted: booted, PortOpen: open, Log: c.log,
+		Received: received, AskGateway: askGateway,
 		OnRemoved: c.removed.Set, OnSilent: silent, OnReplaced: c.noteReplaced, OnMissed: c.noteMissed,
 		OnLife: func(catalog.Owner) { c.duties.WakeAll() }, OnExcluded: func() { c.duties.WakeAll(); c.excluded.Set() },
 		OnMessage: func(from catalog.Owner, b []byte) {

@@ -298,18 +298,21 @@ func loseOneDirection(t *testing.T, _ *mixedCluster, m *mishap) {
 	neighbour("flush", "to", m.other.addr, "nud", "permanent")
 }
 
-// dropQueue drops all that an interface sends, for a time.
-func dropQueue(t *testing.T, ns, device string, during time.Duration) {
+// dropQueue drops all that an interface sends, until end is called.
+func dropQueue(t *testing.T, ns, device string) (end func()) {
 	run(t, "tc", "-n", ns, "qdisc", "add", "dev", device, "root", "pfifo", "limit", "0")
-	time.Sleep(during)
-	run(t, "tc", "-n", ns, "qdisc", "delete", "dev", device, "root")
+	return func() { run(t, "tc", "-n", ns, "qdisc", "delete", "dev", device, "root") }
 }
 
 func dropIncoming(t *testing.T, c *mixedCluster, m *mishap) {
-	dropQueue(t, c.bridge, "to-"+m.host.name, m.lasts)
+	defer c.deafen(t, m.host.host)()
+	time.Sleep(m.lasts)
 }
 
-func dropOutgoing(t *testing.T, _ *mixedCluster, m *mishap) { dropQueue(t, m.host.ns, "eth0", m.lasts) }
+func dropOutgoing(t *testing.T, _ *mixedCluster, m *mishap) {
+	defer dropQueue(t, m.host.ns, "eth0")()
+	time.Sleep(m.lasts)
+}
 
 func takeLinkDown(t *testing.T, c *mixedCluster, m *mishap) {
 	c.setPort(t, m.host.name, "down")

@@ -140,6 +140,7 @@ func (g *Gossip) beat(ctx context.Context) {
 			timer.Reset(next.Sub(now))
 		}
 		g.judge(view, now)
+		g.suspectDeafness(now)
 		if change, changed := publish.next(view.Own(), now); changed && !g.claim.isTaken(now) {
 			b := append([]byte{seal.UserMessage}, change.encode()...)
 			for _, o := range others {

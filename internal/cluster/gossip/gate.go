@@ -30,6 +30,8 @@ type gate struct {
 	timeout   time.Duration                      // for a stranger's first message
 	take      func(b []byte, from net.Addr) bool // handles a packet that is not for memberlist
 	cut       func() bool                        // reports whether another host has this node's address
+	deaf      func() bool                        // reports whether this machine receives nothing; see deafness.go
+	arrived   func()                             // called for each packet of another node
 	opened    atomic.Bool                        // memberlist takes packets; before, they are dropped
 	log       loglimit.Logger
 	minuteLog loglimit.Logger
@@ -57,6 +59,8 @@ func (g *Gossip) openGate(t Transport) {
 		timeout:   g.cfg.ReceiveTimeout,
 		take:      g.takePacket,
 		cut:       func() bool { return g.claim.isTaken(time.Now()) },
+		deaf:      g.deafness.proved.Load,
+		arrived:   g.endDeafness,
 		log:       g.log,
 		minuteLog: g.minuteLog,
 		admission: g.admission,
@@ -90,6 +94,9 @@ func (a *gate) StreamCh() <-chan net.Conn { return a.streams }
 func (a *gate) WriteTo(b []byte, addr string) (time.Time, error) {
 	if a.cut() && !bytes.HasPrefix(b, []byte(heartbeatHeader)) {
 		return time.Now(), nil // lost
+	}
+	if a.deaf() {
+		b = []byte(knock)
 	}
 	return a.Transport.WriteTo(a.keys().SealPacket(b), addr)
 }
@@ -126,6 +133,12 @@ func (a *gate) receivePacket(p *Packet) {
 	}
 	if err != nil {
 		a.refused(p.From, err)
+		return
+	}
+	if sourceOf(p.From) != a.admission.self {
+		a.arrived()
+	}
+	if string(message) == knock {
 		return
 	}
 	a.admission.accept(sourceOf(p.From))

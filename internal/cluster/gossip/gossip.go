@@ -69,6 +69,10 @@ type Config struct {
 	Booted time.Time
 	// PortOpen reports that the port of the switch certainly passes packets. Nil means that this is unknown.
 	PortOpen func() bool
+	// Received returns how many packets have arrived at this machine; nil: it cannot be known. With it, AskGateway asks the default
+	// gateway for an answer, and reports whether it has done so. See deafness.go.
+	Received   func() (uint64, error)
+	AskGateway func() bool
 	// OnLife, if not nil, is called when a node is heard again after a silence, or
 	// when Life.HearsUs has changed. It must return at once.
 	OnLife func(catalog.Owner)
@@ -111,6 +115,7 @@ type Gossip struct {
 	direct     direct
 	admission  *admission
 	claim      claim
+	deafness   deafness
 	hostName   atomic.Pointer[string] // of this node, when namesakes looked last
 	unplugged  atomic.Bool            // CutOff has found that the link is down; see outage.go
 	unsettled  atomic.Bool            // this host is cut off, or was so a moment ago
@@ -166,6 +171,7 @@ func New(cfg Config, cat *catalog.Catalog) (*Gossip, error) {
 
 		heartbeats: newHeartbeats(cfg.Self, time.Now()),
 		direct:     direct{wake: wake.New()},
+		deafness:   deafness{suspected: wake.New()},
 		admission:  newAdmission(cfg.Self),
 		claim:      claim{confirmed: make(chan struct{})},
 	}
@@ -250,6 +256,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	background.Go(func() { g.beat(ctx) })
+	background.Go(func() { g.watchDeafness(ctx) })
 	if !g.waitForAddress(ctx) || g.cfg.PingInitNodes && !g.ping(ctx, deadlineTransport{g.link, g.cfg.ReceiveTimeout}) {
 		return g.link.Shutdown()
 	}

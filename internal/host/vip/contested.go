@@ -37,12 +37,12 @@ type contest struct {
 }
 
 // contend notes that another machine has sent something that only the holder of an address sends.
-func (m *Manager) contend(h *holding, from net.HardwareAddr, now time.Time) {
-	c := h.contest
+func (m *Manager) contend(h *holding, sent claim, now time.Time) {
+	c, from := h.contest, sent.from
 	switch {
 	case c == nil:
 		h.contest = &contest{with: from, next: now.Add(contestSettles)}
-	case c.asked == 0:
+	case c.asked == 0, !sent.isAnswer():
 		c.with = from // the address may have moved on
 		return
 	case !c.known && m.isNetwork(h, from):
@@ -106,7 +106,7 @@ func (m *Manager) contendOwn(c claim, now time.Time) {
 		return // another network may have the same addresses
 	}
 	m.own.at = address{Prefix: netip.PrefixFrom(c.ip, c.ip.BitLen()), link: c.link}
-	m.contend(&m.own, c.from, now)
+	m.contend(&m.own, c, now)
 }
 
 // Contested returns the virtual IPs of this host that another machine has, too, each with the link address of that machine. The address of

@@ -119,7 +119,7 @@ func TestContestedForAMoment(t *testing.T) {
 			system.gateway, system.neighbours[0].all = netip.MustParseAddr("10.0.0.254"), true
 			system.mu.Unlock()
 			time.Sleep(time.Minute)
-			if system.questions() != 1 || strings.Contains(log.String(), "machine") || len(m.Contested()) > 0 {
+			if system.questions() != 2 || strings.Contains(log.String(), "machine") || len(m.Contested()) > 0 {
 				t.Error(log)
 			}
 		})
@@ -130,7 +130,7 @@ func TestContestedForAMoment(t *testing.T) {
 			m.Ignores = func(alias string) bool { return alias == "db" }
 			m.mu.Unlock()
 			time.Sleep(time.Minute)
-			if system.questions() != 1 || strings.Contains(log.String(), "machine") || len(m.Contested()) > 0 {
+			if system.questions() != 2 || strings.Contains(log.String(), "machine") || len(m.Contested()) > 0 {
 				t.Error(log)
 			}
 		})

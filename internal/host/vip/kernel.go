@@ -27,6 +27,7 @@ type kernel struct {
 		device
 		link int
 		at   time.Time
+		own  netip.Addr // its link-local IPv6 address; invalid: not looked up
 	}
 
 	mu      sync.Mutex     // guards changes
@@ -187,7 +188,7 @@ func (k *kernel) device(link int) (_ device, err error) {
 		if l.device, err = findDevice(link); err != nil {
 			link = 0
 		}
-		l.link, l.at = link, time.Now()
+		l.link, l.at, l.own = link, time.Now(), netip.Addr{}
 	}
 	return l.device, err
 }

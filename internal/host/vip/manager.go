@@ -109,15 +109,16 @@ type Manager struct {
 
 // holding is one virtual IP that this node has to hold.
 type holding struct {
-	vip      config.VIP
-	alias    string
-	at       address   // link 0: missing
-	ends     time.Time // when the kernel removes it, without another refresh
-	announce announcements
-	retry    time.Time // the earliest time to add it again if it is missing
-	failure  string    // why it is missing, as returned or logged last
-	asked    time.Time // when another host asked for it last, as far as that matters
-	contest  *contest  // another machine may have it, too; nil: none is known
+	vip       config.VIP
+	alias     string
+	at        address   // link 0: missing
+	ends      time.Time // when the kernel removes it, without another refresh
+	announce  announcements
+	retry     time.Time // the earliest time to add it again if it is missing
+	failure   string    // why it is missing, as returned or logged last
+	asked     time.Time // when another host asked for it last, as far as that matters
+	challenge challenge
+	contest   *contest // another machine may have it, too; nil: none is known
 
 	unannounced error // why the latest announcement failed
 }

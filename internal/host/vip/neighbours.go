@@ -46,13 +46,26 @@ func (k *kernel) AskHolder(a address, of net.HardwareAddr) error {
 	if a.Addr().Is4() {
 		return k.Ask(a, of)
 	}
+	own, err := k.linkLocal(a.link)
+	if err != nil {
+		return err
+	}
+	return k.ask(a, of, own)
+}
+
+// linkLocal returns the IPv6 address of an interface itself. Hundreds of questions are sent at once, and it is looked up once for them.
+func (k *kernel) linkLocal(link int) (netip.Addr, error) {
+	if _, err := k.device(link); err != nil || k.latest.own.IsValid() {
+		return k.latest.own, err
+	}
 	all, err := k.Addresses()
 	for _, own := range all {
-		if own.link == a.link && own.Addr().Is6() && own.Addr().IsLinkLocalUnicast() && !own.temporary {
-			return k.ask(a, of, own.Addr())
+		if own.link == link && own.Addr().Is6() && own.Addr().IsLinkLocalUnicast() && !own.temporary {
+			k.latest.own = own.Addr()
+			return own.Addr(), nil
 		}
 	}
-	return cmp.Or(err, errNoNeighbours)
+	return netip.Addr{}, cmp.Or(err, errNoNeighbours)
 }
 
 func (k *kernel) ask(a address, to net.HardwareAddr, from netip.Addr) error {

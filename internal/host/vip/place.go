@@ -90,17 +90,30 @@ func displaces(v address, all []address) bool {
 // GatewayAnswers reports whether the gateway on the link of an address of this machine has answered since that link came up. Then the port
 // of the switch passes packets: the kernel forgets its neighbours when a link goes down.
 func GatewayAnswers(self netip.Addr) bool {
+	const answered = netlink.NUD_REACHABLE | netlink.NUD_STALE | netlink.NUD_DELAY | netlink.NUD_PROBE
+	gateway, found := new(kernel).gatewayOf(self)
+	return found && slices.ContainsFunc(neighbours(gateway.Addr()), func(n netlink.Neigh) bool {
+		return n.LinkIndex == gateway.link && n.State&answered != 0
+	})
+}
+
+// AskGateway asks the default gateway on the interface of an address for its link address, and reports whether it could. It waits for no answer.
+func AskGateway(self netip.Addr) bool {
 	machine := new(kernel)
-	all, _ := machine.Addresses()
+	defer machine.Close()
+	gateway, found := machine.gatewayOf(self)
+	return found && machine.Ask(gateway, nil) == nil
+}
+
+// gatewayOf returns the default gateway on the interface of an address of this machine.
+func (k *kernel) gatewayOf(self netip.Addr) (gateway address, found bool) {
+	all, _ := k.Addresses()
 	i := slices.IndexFunc(all, func(a address) bool { return a.Addr() == self })
 	if i < 0 {
-		return false
+		return address{}, false
 	}
-	const answered = netlink.NUD_REACHABLE | netlink.NUD_STALE | netlink.NUD_DELAY | netlink.NUD_PROBE
-	gateway := machine.Gateway(all[i])
-	return gateway.IsValid() && slices.ContainsFunc(neighbours(gateway), func(n netlink.Neigh) bool {
-		return n.LinkIndex == all[i].link && n.State&answered != 0
-	})
+	ip := k.Gateway(all[i])
+	return address{Prefix: netip.PrefixFrom(ip, ip.BitLen()), link: all[i].link}, ip.IsValid()
 }
 
 // IsLocal reports whether this machine has an address. It does not list them: each check of a virtual IP asks.

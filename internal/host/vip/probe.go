@@ -284,7 +284,8 @@ func (m *Manager) heard(c claim) {
 	}
 	h := m.held[c.ip]
 	if h != nil && !c.asks && c.link == h.at.link {
-		m.contend(h, c.from, now)
+		m.challenge(h, c, now)
+		m.contend(h, c, now)
 	} else if h == nil && !c.asks && c.ip == m.Self {
 		m.contendOwn(c, now)
 	}

@@ -233,13 +233,16 @@ func (m *Manager) stepAddress(view func() *machineView, h *holding, now time.Tim
 		}
 	}
 	settled := m.settle(h, now)
-	if h.announce.due(now) {
+	if lost := h.challenge.isLost(now); h.announce.due(now) || lost {
 		h.unannounced = nil
 		if err := m.system.Announce(h.at); err != nil && !errors.Is(err, unix.ENETDOWN) { // the log names a link that is down
 			h.unannounced = err
 			m.Log.Warn("announcing a virtual IP failed; other hosts may still send to its previous node", "address", h.at.Addr(), "error", err,
 				"problem", problem.NoARP.Code)
 		}
+	}
+	if h.challenge.to != nil && h.challenge.ends.Before(h.announce.next) {
+		return h.challenge.ends
 	}
 	if !settled.IsZero() && settled.Before(h.announce.next) {
 		return settled

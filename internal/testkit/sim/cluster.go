@@ -323,6 +323,7 @@ func (h *Host) boot() *process {
 		Systemd:   fakeSystemd{h, p},
 		Watchdog:  &fakeWatchdog{host: h, process: p},
 		Started:   fakeStore{h, p},
+		Received:  func() (uint64, error) { return h.c.Net.Received(h.Addr), nil },
 		LinkUp: func() bool {
 			h.mu.Lock()
 			defer h.mu.Unlock()

@@ -198,7 +198,7 @@ func TestDutyPacketLoss(t *testing.T) {
 	})
 }
 
-// TestDutyOneWay: one node cannot hear another one, or hears nobody, or is heard by nobody. One node has the VIP then, and
+// TestDutyOneWay: one node cannot hear another one, or is heard by nobody. One node has the VIP then, and
 // it keeps it when all hear each other again.
 func TestDutyOneWay(t *testing.T) {
 	needs.Long(t)
@@ -212,8 +212,6 @@ func TestDutyOneWay(t *testing.T) {
 		{"no link between them", sim.Partition([]netip.Addr{active}, []netip.Addr{standby}), 1},
 		{"the standby does not hear the active node", link(active, standby), 1},
 		{"the active node does not hear the standby", link(standby, active), 0},
-		{"the standby hears nobody", sim.Deaf(standby), 1},
-		{"the active node hears nobody", sim.Deaf(active), 0},
 		{"nobody hears the standby", sim.Mute(standby), 0},
 		{"nobody hears the active node", sim.Mute(active), 1},
 	} {

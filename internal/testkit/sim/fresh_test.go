@@ -49,7 +49,7 @@ func TestReturnIsNoFirewall(t *testing.T) {
 		standby, others := []netip.Addr{c.Hosts[2].Addr}, []netip.Addr{c.Hosts[0].Addr, c.Hosts[1].Addr}
 		heal := c.Net.Cut(sim.Partition(standby, others))
 		time.Sleep(5 * time.Second)
-		defer c.Net.Cut(sim.Deaf(c.Hosts[2].Addr))()
+		defer c.Net.Block(sim.Deaf(c.Hosts[2].Addr))()
 		heal()
 		hasCut := func() bool {
 			return slices.ContainsFunc(c.Hosts[0].Core().Problems(t.Context()), func(f doctor.Finding) bool { return strings.Contains(f.Text, "do not arrive") })

@@ -57,6 +57,7 @@ type Network struct {
 	endpoints map[netip.AddrPort]*Endpoint // the one that gets the packets for an address
 	all       []*Endpoint                  // several can have one address
 	traffic   map[netip.Addr]*Traffic
+	received  map[netip.Addr]uint64    // packets, as a kernel counts them: also those that a firewall drops
 	paused    map[netip.Addr]time.Time // hosts whose daemon stands still, until then
 	changed   chan struct{}            // closed and replaced whenever reachability changes
 }
@@ -72,6 +73,7 @@ func NewNetwork(seed uint64) *Network {
 		firewalls: make(map[int]bool),
 		endpoints: make(map[netip.AddrPort]*Endpoint),
 		traffic:   make(map[netip.Addr]*Traffic),
+		received:  make(map[netip.Addr]uint64),
 		paused:    make(map[netip.Addr]time.Time),
 		changed:   make(chan struct{}),
 	}
@@ -120,12 +122,24 @@ func (n *Network) Block(r Rule) (heal func()) {
 func (n *Network) areNeighbours(a, b netip.Addr) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	return n.passesLocked(a, b) && n.passesLocked(b, a)
+}
+
+// passesLocked reports whether packets get as far as the firewall of a host.
+func (n *Network) passesLocked(from, to netip.Addr) bool {
 	for id, r := range n.rules {
-		if !n.firewalls[id] && (r(a, b) || r(b, a)) {
+		if !n.firewalls[id] && r(from, to) {
 			return false
 		}
 	}
 	return true
+}
+
+// Received returns how many packets have arrived at a host.
+func (n *Network) Received(a netip.Addr) uint64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.received[a]
 }
 
 // areLinked reports whether packets pass between two hosts, in both directions.
@@ -294,6 +308,9 @@ func (e *Endpoint) WriteTo(b []byte, addr string) (time.Time, error) {
 			}
 		}
 		return now, nil
+	}
+	if to != e.at && n.passesLocked(e.at.Addr(), to.Addr()) {
+		n.received[to.Addr()]++
 	}
 	d := n.endpoints[to]
 	if to == e.at {

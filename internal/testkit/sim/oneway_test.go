@@ -11,12 +11,12 @@ import (
 	"murakumo/internal/testkit/sim"
 )
 
-// TestHeardIsNotDead: nothing arrives at the active host, and what it sends arrives. No other host takes over, so none promises that, and none
+// TestHeardIsNotDead: a firewall drops all that comes to the active host, and what it sends arrives. No other host takes over, so none promises that, and none
 // calls it dead. The fault is over when it is.
 func TestHeardIsNotDead(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		time.Sleep(time.Minute)
-		heal := c.Net.Cut(sim.Deaf(c.Hosts[0].Addr))
+		heal := c.Net.Block(sim.Deaf(c.Hosts[0].Addr))
 		time.Sleep(40 * time.Second)
 		for _, h := range c.Hosts[1:] {
 			found := h.Core().Problems(t.Context())

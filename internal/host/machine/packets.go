@@ -1,0 +1,38 @@
+package machine
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+)
+
+// interfaceCounters has a line for each interface. Unlike /proc/net, it is there with ProcSubset=pid of systemd.
+const interfaceCounters = "/proc/self/net/dev"
+
+// PacketsReceived returns how many packets have arrived at the interfaces of this machine, other than loopback. That includes those
+// that a firewall has dropped.
+func PacketsReceived() (uint64, error) {
+	table, err := os.ReadFile(interfaceCounters)
+	if err != nil {
+		return 0, err
+	}
+	return sumReceived(string(table))
+}
+
+func sumReceived(table string) (sum uint64, err error) {
+	for line := range strings.Lines(table) {
+		name, counters, isInterface := strings.Cut(line, ":")
+		if !isInterface || strings.TrimSpace(name) == "lo" {
+			continue
+		}
+		_, rest, _ := strings.Cut(strings.TrimSpace(counters), " ") // the bytes come first
+		word, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
+		packets, err := strconv.ParseUint(word, 10, 64)
+		if err != nil {
+			return 0, fmt.Errorf("read the packets of %s in %s: %w", strings.TrimSpace(name), interfaceCounters, err)
+		}
+		sum += packets
+	}
+	return sum, nil
+}
