@@ -123,8 +123,6 @@ func (m *mishap) blindSpots(subject availability.Subject) (all []judge.BlindSpot
 	isOnHost := subject.Host == netip.MustParseAddr(m.host.addr) || !isService && m.reach == reachesAllHosts
 	// Client checks are alone in seeing a backend that has no check, and a link leaves local clients served.
 	add(m.doubtful && (isService || isOnHost), judge.Doubt)
-	// A host that hears no other one may have a firewall for gossip alone.
-	add(m.deafens && isService, judge.Doubt)
 	// The kernel keeps the addresses of a daemon for a while, and the backend goes on.
 	add(m.stopsDaemon && (isOnHost || isService && !m.stopsHost), judge.NoDaemon)
 	// No daemon knows on which side of a partition the clients are, or which way their packets take.

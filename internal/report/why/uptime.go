@@ -50,7 +50,7 @@ func stretchOf(state availability.State) Stretch {
 func (t *timeline) localClients(subject availability.Subject) (l Lane) {
 	for _, r := range t.records[subject] {
 		l.paint(r.span, stretchOf(r.state))
-		if r.state != availability.Up {
+		if r.state == availability.Down { // a daemon that stands still serves no part of its clients either
 			continue
 		}
 		for _, still := range t.standstills[subject.Host] {

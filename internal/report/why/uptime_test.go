@@ -97,10 +97,12 @@ func TestHistoryOfResolver(t *testing.T) {
 func TestStandstillIsNotUp(t *testing.T) {
 	d := newDiary()
 	d.note(100, availability.Listener, "down", "flapping")
+	d.note(150, availability.Resolver, "degraded", "dns")
 	d.Add(journal.Entry{Time: second(260), Event: journal.Unseen, Seconds: 60})
-	for _, name := range []string{"db", "stable", "dns"} {
+	for _, name := range []string{"db", "stable"} {
 		wantUptime(t, d.history(), name, upDownUnknown{940, 0, 60})
 	}
+	wantUptime(t, d.history(), "dns", upDownUnknown{150, 0, 60})
 	wantUptime(t, d.history(), "flapping", upDownUnknown{100, 900, 0})
 }
 

@@ -285,7 +285,7 @@ func TestFirewallBeforeActiveHost(t *testing.T) {
 				defer c.Stop()
 				time.Sleep(2 * time.Minute)
 				begin := time.Now()
-				heal := c.Net.Cut(func(from, to netip.Addr) bool { return from != to && to == c.Hosts[0].Addr })
+				heal := c.Net.Block(func(from, to netip.Addr) bool { return from != to && to == c.Hosts[0].Addr })
 				time.Sleep(time.Minute)
 				heal()
 				time.Sleep(30 * time.Second)
