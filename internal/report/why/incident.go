@@ -146,7 +146,7 @@ func (in *Incident) add(reasons ...Reason) {
 
 func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	delays := s.detailed(o, s.delays(o))
-	in := s.newIncident(o.span, slices.Concat(o.reasons, delays, s.heldBack(o))...)
+	in := s.newIncident(o.span, slices.Concat(o.reasons, s.departures(o), delays, s.heldBack(o))...)
 	for _, part := range o.unseen {
 		in.Again = append(in.Again, s.unseenText(part))
 	}

@@ -195,6 +195,20 @@ func (s *story) horizon() (at time.Time) {
 	return at
 }
 
+// departures returns the ends of daemons during an outage, and what moved the service to a host that failed at once.
+func (s *story) departures(o *outage) (all []Reason) {
+	for _, t := range s.tenures {
+		isAway := t.end.Code == Stopped || t.end.Code == Crashed
+		ledToIt := (t.end.Code == Drained || t.end.Code == Moved) && !t.to.After(o.from) // a later order is an attempt to end it
+		endedIt := o.next != nil && o.to.Sub(t.to) < slowTakeover
+		if why := t.end; (isAway || ledToIt) && !endedIt && t.active != nil && (span{o.from.Add(-moment), o.to}).has(t.to) {
+			why.Time = t.to
+			all = append(all, why)
+		}
+	}
+	return all
+}
+
 // How long on-activate, and a whole takeover, take if they are a reason of their own.
 const slowHook, slowTakeover = 2 * time.Second, 5 * time.Second
 

@@ -284,8 +284,12 @@ func (p *present) sayLastOutage(outages []*outage, told Reason) {
 		before = "Before that, "
 	}
 	for _, r := range p.outageIncident(o, nil).Reasons {
+		text := p.short(r)
+		if r.Code == Unserved && r.Detail != "" { // its sentence names no cause
+			text = withoutStop(r.Detail)
+		}
 		if !r.isLike(told) && r.Code != Unknown && len(reasons) < 2 {
-			reasons = append(reasons, p.short(r))
+			reasons = append(reasons, text)
 		}
 	}
 	text := fmt.Sprintf("%s%s was down for %s, until %s", before, p.Alias, bounded(o.length(p.now), false, o.atMost), p.clock(o.to))

@@ -88,7 +88,7 @@ func writeIncidents(b *strings.Builder, all []Incident, clock func(time.Time) st
 		case len(in.Causes) > 1 && in.Times > 1: // the others can have had the same cause
 			b.WriteString(": first, " + in.Causes[0])
 		case len(in.Causes) > 0:
-			b.WriteString(": " + in.Causes[0])
+			b.WriteString(": " + in.Causes[0] + furtherCauses(in))
 		}
 		b.WriteString("\n")
 	}
@@ -110,4 +110,12 @@ func writeEvents(b *strings.Builder, events []Event, withAlias bool, clock func(
 		}
 		b.WriteString("\n")
 	}
+}
+
+// furtherCauses returns the words for the causes of an outage that its line leaves out. The first one alone may not explain its length.
+func furtherCauses(in Incident) string {
+	if in.Out == 0 || len(in.Causes) < 2 {
+		return ""
+	}
+	return " (and " + count(len(in.Causes)-1, "more cause") + ")"
 }

@@ -178,3 +178,11 @@ func (d diary) look(states *journal.States, at, since int, state availability.St
 		d.Add(e)
 	}
 }
+
+// The first cause alone can seem to explain the whole length of an outage.
+func TestShortHistoryCountsFurtherCauses(t *testing.T) {
+	outage := Incident{Title: "db was down for 29 s", Out: 29, Times: 1, Causes: []string{"the daemon on srv3 was stopped", "its check failed"}}
+	if text := (History{Incidents: []Incident{outage}}).Short(); !strings.Contains(text, "was stopped (and 1 more cause)\n") {
+		t.Errorf("it is:\n%s", text)
+	}
+}
