@@ -24,9 +24,12 @@ const (
 	deafWitnesses = 2
 )
 
-// knock is what a deaf node sends in place of each packet. It tells the receiver only that packets arrive there. Without it, hosts behind a
-// switch that restarts would all stay silent. To earlier releases it is memberlist's nack for a ping that they never sent.
-const knock = "\x0b\x81\xa5SeqNo\x00"
+// knock is what a deaf node sends in place of each packet, and knockBack the response. They say only that packets arrive. Without them, hosts behind
+// a switch that restarts would all stay silent. To earlier releases they are memberlist's nacks for pings that they do not wait for.
+const (
+	knock     = "\x0b\x81\xa5SeqNo\x00"
+	knockBack = "\x0b\x81\xa5SeqNo\x01"
+)
 
 // deafness is what a node knows about whether its machine receives packets.
 type deafness struct {
@@ -50,34 +53,46 @@ func (g *Gossip) watchDeafness(ctx context.Context) {
 		case <-g.deafness.suspected:
 		}
 		last := g.admission.latest()
-		if nodes, every := g.heartbeats.quickest(time.Now()); nodes > 0 && !last.Equal(examined) && time.Since(last) >= deafSuspectedAfter*every {
-			examined = last
-			g.examineSilence(ctx, last, nodes, every)
-			g.endDeafness()
+		nodes, every := g.heartbeats.quickest(time.Now())
+		if nodes == 0 || last.Equal(examined) || time.Since(last) < deafSuspectedAfter*every {
+			continue
+		}
+		if examined = last; g.provesDeaf(ctx, nodes, every) && g.admission.latest().Equal(last) {
+			g.stayQuiet(ctx, last, every)
 		}
 	}
 }
 
-// examineSilence returns when something has arrived since the last message, or if that cannot be known. witnesses are the nodes that
-// should send something in each interval.
-func (g *Gossip) examineSilence(ctx context.Context, last time.Time, witnesses int, every time.Duration) {
+// provesDeaf reports whether no packet arrives for a while. witnesses are the nodes that should send one in each interval.
+func (g *Gossip) provesDeaf(ctx context.Context, witnesses int, every time.Duration) bool {
 	before, err := g.cfg.Received()
 	if g.cfg.AskGateway() { // after the count, which its answer has to change
 		witnesses++
 	}
 	if err != nil || witnesses < deafWitnesses {
-		return
+		return false
 	}
 	for round := 1; sleepFor(ctx, every); round++ {
-		packets, err := g.cfg.Received()
-		if err != nil || packets != before || !g.admission.latest().Equal(last) {
-			return
+		if packets, err := g.cfg.Received(); err != nil || packets != before {
+			return false
 		}
-		if round < deafProvedIn {
-			g.cfg.AskGateway() // a question can get lost
-		} else if round == deafProvedIn {
-			g.deafness.proved.Store(true)
-			g.log.Info("no packet arrives at this machine, so it serves no client: it sends no heartbeats until one does")
+		if round == deafProvedIn {
+			return true
+		}
+		g.cfg.AskGateway() // a question can get lost
+	}
+	return false
+}
+
+// stayQuiet returns when another node has got through. Other packets do not count any more: one at another interface would bring back a host
+// that is still deaf, and the host that serves would yield to it.
+func (g *Gossip) stayQuiet(ctx context.Context, last time.Time, every time.Duration) {
+	g.deafness.proved.Store(true)
+	defer g.endDeafness()
+	g.log.Info("no packet arrives at this machine, so it serves no client: it sends no heartbeats until it hears another node")
+	for g.deafness.proved.Load() && g.admission.latest().Equal(last) { // the gate notices packets at once, and connections not
+		if !sleepFor(ctx, every) {
+			return
 		}
 	}
 }

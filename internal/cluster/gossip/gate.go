@@ -138,7 +138,11 @@ func (a *gate) receivePacket(p *Packet) {
 	if sourceOf(p.From) != a.admission.self {
 		a.arrived()
 	}
-	if string(message) == knock {
+	switch string(message) {
+	case knock:
+		_, _ = a.Transport.WriteTo(a.keys().SealPacket([]byte(knockBack)), p.From.String()) // the next knock follows
+		return
+	case knockBack:
 		return
 	}
 	a.admission.accept(sourceOf(p.From))

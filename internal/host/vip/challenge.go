@@ -1,55 +1,99 @@
 package vip
 
 import (
-	"bytes"
 	"net"
 	"time"
 )
 
 // A machine that receives nothing believes that it is the last host, takes the virtual IPs, and announces them. Clients follow, and get no
-// response there. So the holder asks each machine that claims one of its addresses. If no answer comes, it announces the address again.
-// One that answers can serve clients, too: see contested.go.
+// response there. So the holder asks each machine that claims one of its addresses. If no answer comes, it recalls the clients: it announces
+// the address again after each claim. A machine that answers can serve clients, too: see contested.go.
 
 const (
-	// challengeWait is how long the answer may take.
-	challengeWait = probeWait
-	// maxChallenges is their number for an address within announceInterval, twice the announcements of a takeover. So two holders
-	// whose answers get lost do not flood the network.
-	maxChallenges = 2 * (len(burst) + 1)
+	// verdictFor is how long it counts whether a machine has answered. It is asked once for all addresses.
+	verdictFor = 5 * time.Second
+	// recallPause is the least time between two recalls of an address. So they are no denser than the announcements of a takeover, even
+	// if two holders take each other for deaf.
+	recallPause = 350 * time.Millisecond
+	// maxClaimants bounds the machines that are asked.
+	maxClaimants = 16
 )
 
-// challenge is the question to a machine that has claimed an address of this host.
-type challenge struct {
-	to    net.HardwareAddr // nil: no question is open
-	ends  time.Time
-	count int
-	since time.Time // of the count
+// claimant is a machine that has claimed an address of this host.
+type claimant struct {
+	link     net.HardwareAddr
+	question question
+	judged   time.Time // zero: it is being asked
+	isDeaf   bool
 }
 
-// challenge asks the sender of a claim, or notes that the claim is its answer.
+// recall is what an address owes to its clients.
+type recall struct {
+	after *claimant // has claimed the address since the last recall; nil: none has
+	last  time.Time
+}
+
+// challenge notes a claim for an address that this host holds, or the answer of a claimant.
 func (m *Manager) challenge(h *holding, c claim, now time.Time) {
-	q := &h.challenge
-	if now.Sub(q.since) >= announceInterval {
-		q.count, q.since = 0, now
-	}
+	of := m.claimants[string(c.from)]
 	switch {
-	case c.isAnswer() && bytes.Equal(c.from, q.to):
-		q.to = nil
-	case c.isAnswer(), q.to != nil, q.count == maxChallenges, m.Ignores != nil && m.Ignores(h.alias):
-	case m.system.AskHolder(h.at, c.from) == nil:
-		q.to, q.ends, q.count = c.from, now.Add(challengeWait), q.count+1
-		m.wake.Set()
+	case c.isAnswer() && of != nil:
+		of.judged, of.isDeaf = now, false
+		return
+	case c.isAnswer(), m.Ignores != nil && m.Ignores(h.alias), of == nil && len(m.claimants) == maxClaimants:
+		return
+	case of == nil:
+		of = &claimant{link: c.from, question: question{at: h.at, began: now, to: c.from}}
+		m.claimants[string(c.from)] = of
 	}
+	h.recall.after = of
+	m.wake.Set()
 }
 
-// isLost reports once that no answer has come.
-func (q *challenge) isLost(now time.Time) bool {
-	lost := q.to != nil && !now.Before(q.ends)
-	if lost {
-		q.to = nil
+// askClaimants sends the questions that are due, and returns when to call it again, or zero.
+func (m *Manager) askClaimants(now time.Time) (next time.Time) {
+	for key, c := range m.claimants {
+		if c.judged.IsZero() {
+			if c.question.due(now) && m.system.AskHolder(c.question.at, c.link) != nil {
+				c.judged = now // not knowing changes nothing
+			} else if c.question.known {
+				c.judged, c.isDeaf = now, true
+			}
+		}
+		due := c.question.next
+		if !c.judged.IsZero() {
+			due = c.judged.Add(verdictFor)
+		}
+		if due.After(now) {
+			next = earlier(next, due)
+		} else {
+			delete(m.claimants, key)
+		}
 	}
-	return lost
+	return next
+}
+
+// due reports whether to announce the address now, and otherwise when that may be; zero: unknown.
+func (r *recall) due(now time.Time) (isDue bool, at time.Time) {
+	switch at = r.last.Add(recallPause); {
+	case r.after == nil, r.after.judged.IsZero():
+		return false, time.Time{}
+	case r.after.isDeaf && now.Before(at):
+		return false, at
+	case r.after.isDeaf:
+		isDue, r.last = true, now
+	}
+	r.after = nil
+	return isDue, time.Time{}
 }
 
 // isAnswer reports whether a claim answers [kernel.AskHolder]. In IPv6, that question has a sender.
 func (c claim) isAnswer() bool { return c.toProbe == c.ip.Is4() }
+
+// earlier returns the earlier one of two times, of which zero means never.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}

@@ -197,7 +197,7 @@ func TestHearOtherHolder(t *testing.T) {
 				t.Helper()
 				select {
 				case c := <-heard:
-					if c.ip != held.Addr() || c.link != held.link || c.asks || c.ip.Is6() && c.toProbe != toAll {
+					if c.ip != held.Addr() || c.link != held.link || c.asks || c.isAnswer() == toAll {
 						t.Errorf("%s: heard %+v", event, c)
 					}
 				case <-time.After(time.Minute):

@@ -100,6 +100,7 @@ type Manager struct {
 	testing   map[*question]bool         // those that may be asking for the gateway
 	offered   map[string]bool            // see Offer
 	wanted    map[string]time.Time       // when another host asked last for virtual IPs of an alias that this one holds
+	claimants map[string]*claimant       // by link address; see challenge.go
 	deaf      error                      // why Listen failed; the log has it
 	stay      map[netip.Addr]bool        // released virtual IPs that another program has added
 	gone      map[netip.Addr]time.Time   // when this node gave an address away; see refuse.go
@@ -109,16 +110,16 @@ type Manager struct {
 
 // holding is one virtual IP that this node has to hold.
 type holding struct {
-	vip       config.VIP
-	alias     string
-	at        address   // link 0: missing
-	ends      time.Time // when the kernel removes it, without another refresh
-	announce  announcements
-	retry     time.Time // the earliest time to add it again if it is missing
-	failure   string    // why it is missing, as returned or logged last
-	asked     time.Time // when another host asked for it last, as far as that matters
-	challenge challenge
-	contest   *contest // another machine may have it, too; nil: none is known
+	vip      config.VIP
+	alias    string
+	at       address   // link 0: missing
+	ends     time.Time // when the kernel removes it, without another refresh
+	announce announcements
+	retry    time.Time // the earliest time to add it again if it is missing
+	failure  string    // why it is missing, as returned or logged last
+	asked    time.Time // when another host asked for it last, as far as that matters
+	recall   recall
+	contest  *contest // another machine may have it, too; nil: none is known
 
 	unannounced error // why the latest announcement failed
 }
@@ -131,7 +132,7 @@ func newManager(o Options, s system) *Manager {
 		Options: o, system: s, view: viewer{system: s}, wake: wake.New(), held: map[netip.Addr]*holding{}, lost: map[config.VIP]time.Time{}, lifetime: lifetime,
 		given: map[string][]config.VIP{}, questions: map[netip.Addr][]*question{}, testing: map[*question]bool{},
 		probes: map[string]*probe{}, offered: map[string]bool{}, wanted: map[string]time.Time{}, expired: map[string]time.Time{},
-		gone: map[netip.Addr]time.Time{}, stay: map[netip.Addr]bool{},
+		gone: map[netip.Addr]time.Time{}, stay: map[netip.Addr]bool{}, claimants: map[string]*claimant{},
 	}
 }
 

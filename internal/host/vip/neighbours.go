@@ -85,7 +85,10 @@ func (k *kernel) ask(a address, to net.HardwareAddr, from netip.Addr) error {
 		if to == nil {
 			to = d.broadcast
 		}
-		return k.packets.Send(a.link, unix.ETH_P_ARP, to, arp(d, 1, netip.IPv4Unspecified(), nil, a.Addr()))
+		if !from.Is4() {
+			from = netip.IPv4Unspecified()
+		}
+		return k.packets.Send(a.link, unix.ETH_P_ARP, to, arp(d, 1, from, nil, a.Addr()))
 	}
 	b := a.Addr().As16()
 	group := netip.AddrFrom16([16]byte{0: 0xff, 1: 2, 11: 1, 12: 0xff, 13: b[13], 14: b[14], 15: b[15]})

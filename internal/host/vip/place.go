@@ -102,7 +102,7 @@ func AskGateway(self netip.Addr) bool {
 	machine := new(kernel)
 	defer machine.Close()
 	gateway, found := machine.gatewayOf(self)
-	return found && machine.Ask(gateway, nil) == nil
+	return found && machine.ask(gateway, nil, self) == nil // proxy ARP ignores a question without a sender
 }
 
 // gatewayOf returns the default gateway on the interface of an address of this machine.

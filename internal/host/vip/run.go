@@ -105,10 +105,8 @@ func (m *Manager) pause() time.Duration {
 func (m *Manager) step(now time.Time) (next time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, t := range []time.Time{m.hold(now), m.ask(now), m.settle(&m.own, now)} {
-		if next.IsZero() || !t.IsZero() && t.Before(next) {
-			next = t
-		}
+	for _, t := range []time.Time{m.askClaimants(now), m.hold(now), m.ask(now), m.settle(&m.own, now)} {
+		next = earlier(next, t)
 	}
 	return next
 }
@@ -233,7 +231,8 @@ func (m *Manager) stepAddress(view func() *machineView, h *holding, now time.Tim
 		}
 	}
 	settled := m.settle(h, now)
-	if lost := h.challenge.isLost(now); h.announce.due(now) || lost {
+	recalls, recallAt := h.recall.due(now)
+	if h.announce.due(now) || recalls {
 		h.unannounced = nil
 		if err := m.system.Announce(h.at); err != nil && !errors.Is(err, unix.ENETDOWN) { // the log names a link that is down
 			h.unannounced = err
@@ -241,13 +240,7 @@ func (m *Manager) stepAddress(view func() *machineView, h *holding, now time.Tim
 				"problem", problem.NoARP.Code)
 		}
 	}
-	if h.challenge.to != nil && h.challenge.ends.Before(h.announce.next) {
-		return h.challenge.ends
-	}
-	if !settled.IsZero() && settled.Before(h.announce.next) {
-		return settled
-	}
-	return h.announce.next
+	return earlier(h.announce.next, earlier(settled, recallAt))
 }
 
 // watch follows the reports of the kernel about addresses.

@@ -39,6 +39,22 @@ func TestDeafActiveHost(t *testing.T) {
 	})
 }
 
+// TestStrayPacketEndsNoDeafness: some packets get as far as the kernel of a deaf host, and no message. The host that has replaced it stays.
+func TestStrayPacketEndsNoDeafness(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		start, deaf := time.Now(), sim.Deaf(c.Hosts[0].Addr)
+		open, heal := c.Net.Block(deaf), c.Net.Cut(deaf)
+		time.Sleep(10 * time.Second)
+		heal()
+		time.Sleep(time.Minute)
+		if gone := c.Hosts[1].Logged(start, "releasing the duty"); len(gone) > 0 {
+			t.Errorf("the host that serves has yielded: %v", gone)
+		}
+		open()
+		return c.Hosts[0]
+	})
+}
+
 // TestMutePeerIsNoDeafness: the only standby cannot send, so nothing arrives at an idle active host. It goes on talking, and nothing moves.
 func TestMutePeerIsNoDeafness(t *testing.T) {
 	oneActiveOf(t, 2, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
