@@ -18,9 +18,10 @@ const maxPeers = 4096
 // peers is what this node knows about its peers, apart from their records. It
 // is safe for concurrent use.
 type peers struct {
-	mu     sync.Mutex // guards all below
-	m      map[catalog.Owner]*peer
-	living []catalog.Owner // the members, in any order
+	mu      sync.Mutex // guards all below
+	m       map[catalog.Owner]*peer
+	living  []catalog.Owner // the members, in any order
+	awaited []catalog.Owner // has all nodes that are returning
 }
 
 type peer struct {
@@ -34,6 +35,9 @@ type peer struct {
 	// version of the node's set at its goodbye.
 	left    bool
 	goodbye uint64
+	// returning is when newer records ended a goodbye; zero once the node is a member again, or overdue.
+	// Its records are often faster than memberlist, and their arrival must not make it dead.
+	returning time.Time
 }
 
 func (p *peers) get(o catalog.Owner) (peer, bool) {
@@ -76,6 +80,7 @@ func (p *peers) joined(at netip.AddrPort, now time.Time) {
 		p.living = append(p.living, at.Addr())
 	}
 	q.at, q.member, q.seen, q.since, q.left = at, true, true, now, false
+	q.returning = time.Time{}
 	q.joins++
 }
 
@@ -138,12 +143,39 @@ func (p *peers) leave(o catalog.Owner, version, held uint64) bool {
 }
 
 // published cancels a goodbye if the node has published a newer set since.
-func (p *peers) published(o catalog.Owner, version uint64) {
+func (p *peers) published(o catalog.Owner, version uint64, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if q := p.m[o]; q != nil && version > q.goodbye {
-		q.left = false
+	q := p.m[o]
+	if q == nil || !q.left || version <= q.goodbye {
+		return
 	}
+	q.left = false
+	if !q.member {
+		q.returning, p.awaited = now, append(p.awaited, o)
+	}
+}
+
+// overdue ends the returns that have lasted for a limit, and returns their nodes. next is when another one has, or zero.
+func (p *peers) overdue(limit time.Duration, now time.Time) (late []catalog.Owner, next time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.awaited = slices.DeleteFunc(p.awaited, func(o catalog.Owner) bool {
+		q := p.m[o]
+		if q == nil || q.returning.IsZero() {
+			return true
+		}
+		due := q.returning.Add(limit)
+		if !now.Before(due) {
+			q.returning, late = time.Time{}, append(late, o)
+			return true
+		}
+		if next.IsZero() || due.Before(next) {
+			next = due
+		}
+		return false
+	})
+	return late, next
 }
 
 // drop ends the search for a node that is no member.
@@ -161,7 +193,7 @@ func (p *peers) forget(o catalog.Owner) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if q := p.m[o]; q != nil {
-		q.seen = false
+		q.seen, q.returning = false, time.Time{}
 		if q.left {
 			p.unlist(q)
 			delete(p.m, o)
@@ -172,7 +204,7 @@ func (p *peers) forget(o catalog.Owner) {
 // status returns the status for the catalog, removals apart.
 func (q peer) status() catalog.Status {
 	switch {
-	case q.left:
+	case q.left, !q.returning.IsZero():
 		return catalog.Left
 	case q.member:
 		return catalog.Alive

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 )
 
@@ -267,7 +268,7 @@ func (s *session) seekNode(at netip.AddrPort, name string) {
 		if s.g.admission.acceptedSince(at, start) {
 			lasts = signsCountFor
 		}
-		if s.seeker.note(key, err, time.Now(), lasts, heard) && name != "" && !p.left && s.ctx.Err() == nil && !s.g.admission.refusedBy(at) {
+		if s.seeker.note(key, err, time.Now(), lasts, heard) && name != "" && p.status() != catalog.Left && s.ctx.Err() == nil && !s.g.admission.refusedBy(at) {
 			s.g.log.Warn("gossip: an initial node does not respond; retrying", "node", name, "address", key, "error", err, "problem", problem.InitialNode.Code)
 		} else if err != nil {
 			s.g.log.Limited(slog.LevelDebug, "seek", "gossip: a node does not respond", "address", key, "error", err)

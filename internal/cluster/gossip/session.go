@@ -141,7 +141,7 @@ func (s *session) loop(ctx context.Context) {
 			expire = now.Add(expireInterval)
 		}
 		next := expire
-		for _, t := range []time.Time{s.nextSeek, s.spread(now), s.meet(now), s.replica.requests.nextDue(), s.watchOutage(now), s.missHosts(now)} {
+		for _, t := range []time.Time{s.nextSeek, s.spread(now), s.meet(now), s.replica.requests.nextDue(), s.awaitReturns(now), s.watchOutage(now), s.missHosts(now)} {
 			if !t.IsZero() && t.Before(next) {
 				next = t
 			}
@@ -220,6 +220,16 @@ func (s *session) lost(o catalog.Owner, now time.Time) {
 	var e effects
 	s.replica.dropForgotten(&e, o)
 	s.apply(e, now)
+}
+
+// awaitReturns finds the nodes dead that have published records after their goodbye, and have not become members in time.
+// It returns when to call it again, or zero.
+func (s *session) awaitReturns(now time.Time) time.Time {
+	late, next := s.g.peers.overdue(max(s.g.cfg.NodeLifetime, returnsWithin), now)
+	for _, o := range late {
+		s.updateStatus(o, now)
+	}
+	return next
 }
 
 // apply does what the replica decided.

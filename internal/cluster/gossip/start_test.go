@@ -313,3 +313,49 @@ func TestHangingDialsDelayNobody(t *testing.T) {
 		within(t, 4*time.Second, "they meet", func() error { return agree(c.all) })
 	})
 }
+
+// The records of a node that returns can arrive before memberlist finds it alive. It is not dead in between.
+func TestReturnIsNoDeath(t *testing.T) {
+	story(t, 3, func(t *testing.T, c *cluster) {
+		h := c.all[1]
+		for range 10 {
+			h.leave(t)
+			time.Sleep(5 * time.Second)
+			c.start(1, h.cat.View().Own().Version())
+			within(t, 5*time.Second, "the return", func() error {
+				for _, o := range without(c.all, 1) {
+					if o.status(h.addr) == catalog.Dead {
+						t.Fatalf("%v sees it dead", o.addr)
+					}
+				}
+				return agree(c.all)
+			})
+			time.Sleep(4 * time.Second)
+		}
+	})
+}
+
+// A node that has returned and died, both during a partition, is dead on the other side, too.
+func TestReturnAndDeathUnseen(t *testing.T) {
+	story(t, 3, func(t *testing.T, c *cluster) {
+		h, far := c.all[1], c.all[2]
+		sees := func(o *host, want catalog.Status) func() error {
+			return func() error {
+				if s := o.status(h.addr); s != want {
+					return fmt.Errorf("%v sees it %v", o.addr, s)
+				}
+				return nil
+			}
+		}
+		h.leave(t)
+		time.Sleep(5 * time.Second)
+		heal := c.net.Cut(sim.Partition(addrs(c.all[:2]), addrs(c.all[2:])))
+		c.start(1, h.cat.View().Own().Version())
+		within(t, 15*time.Second, "the return", func() error { return agree(c.all[:2]) })
+		h.crash(t)
+		within(t, time.Minute, "the death", sees(c.all[0], catalog.Dead))
+		time.Sleep(time.Minute)
+		heal()
+		within(t, time.Minute, "the news of the death", sees(far, catalog.Dead))
+	})
+}
