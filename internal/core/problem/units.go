@@ -9,7 +9,11 @@ import (
 
 // This file has the rows about units and the fence.
 
-const seeUnit = "Look there: systemctl status {name}"
+const (
+	seeUnit = "Look there: systemctl status {name}"
+	// In a crash loop, systemd's own lines fill the few that systemctl status shows.
+	seeUnitLog = "Its messages are there: journalctl -e -u {name}"
+)
 
 // What the units of a service do.
 var (
@@ -17,6 +21,10 @@ var (
 		Code: "unit-starting", Kind: KindService, Severity: Info, Effect: Blocks, Journaled: true,
 		Title:  "the unit {unit} of {alias} is starting on {host}",
 		Remedy: "If this lasts or keeps returning, find out why. Its own time limit begins only after the jobs that it waits for, which systemctl list-jobs shows. " + seeUnit,
+	})
+	UnitQueued = UnitStarting.If("its start waits for another job", Row{
+		Reason: "{detail}",
+		Remedy: "The time limit of the unit begins only after that. If this lasts, repair what it waits for. Look there: systemctl list-jobs",
 	})
 	UnitStopping = Define[Unit](Row{
 		Code: "unit-stopping", Kind: KindService, Severity: Info, Effect: Blocks, After: time.Second, Journaled: true,
@@ -27,7 +35,7 @@ var (
 		Code: "unit-down", Kind: KindService, Severity: Critical, Clients: AllClients, NoticedLate: true, EndsLate: true,
 		Explains: OfClientChecks,
 		Title:    "the unit {unit} of {alias} does not run on {host}", Reason: "{detail}",
-		Remedy: "It is started again. If it keeps failing and a standby is ready, the service moves. " + seeUnit,
+		Remedy: "It is started again. If it keeps failing and a standby is ready, the service moves. " + seeUnitLog,
 	})
 	UnitDisplaced = UnitDown.If("the file no longer has the unit", Row{
 		Remedy: "Murakumo does not start it, because the file no longer has it. Correct units there, then run systemctl reload murakumo.",
@@ -43,7 +51,7 @@ var (
 	UnitKeepsDying = Define[Unit](Row{
 		Code: "unit-keeps-dying", Kind: KindService, Severity: Warning, Clients: SomeClients, Journaled: true,
 		Title: "the unit {unit} of {alias} keeps dying on {host}", Reason: "it runs again, but not yet for longer than the last time",
-		Remedy: "This ends when it does, or when a client-check succeeds. " + seeUnit,
+		Remedy: "This ends when it does, or when a client-check succeeds. " + seeUnitLog,
 	})
 	UnitStopFails = Define[Unit](Row{
 		Code: "unit-stop-fails", Kind: KindService, Severity: Warning, Journaled: true, Explains: []Code{UnitOnStandby.Code}, Lingers: 30 * time.Second,

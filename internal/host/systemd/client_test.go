@@ -30,6 +30,11 @@ var unitFiles = map[string]string{
 	"post.service":         sleeps + "ExecStartPost=/bin/false",
 	"exits.service":        oneshot + "ExecStart=/bin/sh -c 'exit 7'\nExecStop=/bin/false",
 	"talks.service":        oneshot + "ExecStart=/bin/sh -c 'echo starting; echo no disk; exit 1'",
+	"quits.service":        "ExecStart=/bin/sh -c 'echo starting; echo port in use; sleep 0.2; exit 1'",
+	"unneeded.service":     sleeps + "[Unit]\nStopWhenUnneeded=yes",
+	"gate.service":         oneshot + "ExecStart=/bin/sleep infinity",
+	"gate.target":          "[Unit]\nWants=gate.service\nAfter=gate.service",
+	"queued.service":       sleeps + "[Unit]\nWants=gate.target\nAfter=gate.target",
 	"late.service":         "Type=notify\nTimeoutStartSec=200ms\n" + sleeps,
 	"loops.service":        "Type=notify\nTimeoutStartSec=200ms\nRestart=always\nRestartSec=0\n" + sleeps + "[Unit]\nStartLimitIntervalSec=0",
 	"needs.service":        sleeps + "[Unit]\nRequires=pre.service\nAfter=pre.service",
@@ -119,6 +124,32 @@ func TestRealSystemd(t *testing.T) {
 			}
 			return nil
 		}), "")
+	})
+	t.Run("the last line of a start that seemed to succeed", func(t *testing.T) {
+		run(t, "systemctl start quits")
+		becomes(t, "quits", Stopped)
+		all, err := c.Show(t.Context(), "quits")
+		gives(t, err, "")
+		gives(t, needs.Poll(func() error {
+			if line := c.LastLine(t.Context(), all[0]); line != "port in use" {
+				return fmt.Errorf("the last line of %+v is %q", all[0], line)
+			}
+			return nil
+		}), "")
+	})
+	t.Run("nothing needs it", func(t *testing.T) {
+		run(t, "systemctl start unneeded")
+		becomes(t, "unneeded", Stopped)
+		is(t, "unneeded", Stopped, "it has StopWhenUnneeded=yes")
+	})
+	t.Run("a start waits for another job", func(t *testing.T) {
+		run(t, "systemctl start --no-block queued")
+		all, err := c.Show(t.Context(), "queued", "gate")
+		gives(t, err, "")
+		if all[0].Awaits != "its start waits for gate.target, which waits for gate.service" || all[1].Awaits != "" {
+			t.Errorf("%+v", all)
+		}
+		run(t, "systemctl stop queued gate.target gate")
 	})
 	t.Run("enabled, and in the order of the names", func(t *testing.T) {
 		run(t, `printf 'tmpfs /srv/auto tmpfs nofail 0 0\ntmpfs /srv/noauto tmpfs noauto 0 0\n' >/etc/fstab; systemctl enable plain@on limited`)

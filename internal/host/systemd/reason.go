@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,7 +42,45 @@ func (s status) reason() string {
 	case p.awaitsRestart():
 		return "its main process " + ending(waitCodes[p["ExecMainCode"]], p["ExecMainStatus"])
 	}
-	return "it was stopped, or its program has ended with status 0" // systemd keeps nothing that tells them apart
+	return "it was stopped, or its program has ended with status 0" + p.unneeded() // systemd keeps nothing that tells them apart
+}
+
+// unneeded returns what to add to the reason of a unit that has ended without a failure. systemd does not keep who has stopped it.
+func (p Properties) unneeded() string {
+	if p["StopWhenUnneeded"] != "yes" {
+		return ""
+	}
+	return "; it has StopWhenUnneeded=yes, so systemd stops it whenever no running unit needs it"
+}
+
+// maxAwaited is how far a chain of jobs is followed. Each link costs a process.
+const maxAwaited = 3
+
+// awaited returns for which jobs the start of a unit waits, or "". A start waits for each job of the units in its After=.
+func awaited(ctx context.Context, s status) string {
+	out, _ := Systemctl(ctx, "list-jobs", "--no-legend", "--full") // without them, no job is named
+	jobs := map[string]string{}                                    // such as "start waiting", by unit
+	for line := range strings.Lines(out) {
+		if f := strings.Fields(line); len(f) == 4 {
+			jobs[f[1]] = f[2] + " " + f[3]
+		}
+	}
+	var chain []string
+	for p := s.Properties; jobs[p["Id"]] == "start waiting"; {
+		earlier := slices.DeleteFunc(p.units("After"), func(unit string) bool { return jobs[unit] == "" })
+		if len(earlier) == 0 {
+			break
+		}
+		next := slices.Min(earlier) // systemd lists them in any order
+		if chain = append(chain, printable(next)); len(chain) == maxAwaited || jobs[next] != "start waiting" {
+			break
+		}
+		p, _ = ReadOne(ctx, "After", next)
+	}
+	if len(chain) == 0 {
+		return ""
+	}
+	return "its start waits for " + strings.Join(chain, ", which waits for ")
 }
 
 // failure returns how a unit has failed, or which of its checks has kept it from starting, or "".
@@ -137,11 +176,7 @@ func withLastLine(ctx context.Context, reason, unit string, since time.Time) str
 	defer cancel()
 	found := make(chan string, 1)
 	go func() { // a program that waits for a disk does not end when it is killed
-		// Without --reverse, systemd 252 prints the first entry since that time.
-		out, _ := exec.CommandContext(ctx, "journalctl", "--quiet", "--reverse", "--lines=1", "--output=cat",
-			fmt.Sprintf("--since=@%d.%06d", since.Unix(), since.Nanosecond()/1000), "_SYSTEMD_UNIT="+unit).Output()
-		entry := strings.TrimSpace(string(out)) // it can have several lines
-		found <- printable(entry[strings.LastIndexByte(entry, '\n')+1:])
+		found <- lastLine(ctx, fmt.Sprintf("--since=@%d.%06d", since.Unix(), since.Nanosecond()/1000), "_SYSTEMD_UNIT="+unit)
 	}()
 	select {
 	case line := <-found:
@@ -151,6 +186,33 @@ func withLastLine(ctx context.Context, reason, unit string, since time.Time) str
 	case <-ctx.Done():
 	}
 	return reason
+}
+
+const (
+	// journalLag is the time that the journal gets to store the last lines of a process.
+	journalLag = 200 * time.Millisecond
+	// lastLinePatience is how long the journal may take when nothing waits for it.
+	lastLinePatience = 10 * time.Second
+)
+
+// LastLine returns the last line that a unit has logged in its FailedRun, or "". It can hang with the disk of the journal.
+func (Client) LastLine(ctx context.Context, unit Unit) string {
+	ctx, cancel := context.WithTimeout(ctx, lastLinePatience)
+	defer cancel()
+	select {
+	case <-time.After(journalLag):
+		return lastLine(ctx, "_SYSTEMD_INVOCATION_ID="+unit.FailedRun)
+	case <-ctx.Done():
+		return ""
+	}
+}
+
+// lastLine returns the last line of the journal that passes some filters of journalctl, or "".
+func lastLine(ctx context.Context, filters ...string) string {
+	// Without --reverse, systemd 252 prints the first entry since a time.
+	out, _ := exec.CommandContext(ctx, "journalctl", append([]string{"--quiet", "--reverse", "--lines=1", "--output=cat"}, filters...)...).Output()
+	entry := strings.TrimSpace(string(out)) // it can have several lines
+	return printable(entry[strings.LastIndexByte(entry, '\n')+1:])
 }
 
 // maxText is how many bytes of a text of others are kept. Reasons are sent to other hosts.

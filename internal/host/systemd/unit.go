@@ -32,6 +32,8 @@ type Unit struct {
 	Name      string // as it was asked for
 	State     State
 	Reason    string        // why it does not run
+	Awaits    string        // for which other jobs its start waits; "": none is known
+	FailedRun string        // identifies its last run, if that has ended with an error soon after its start
 	Missing   string        // why it cannot be started here; "": it can
 	Enabled   bool          // it starts at boot
 	Restarts  int           // how often systemd has restarted it
@@ -40,6 +42,7 @@ type Unit struct {
 
 // unitProperties are the properties that this package reads of each unit.
 const unitProperties = "LoadState,LoadError,ActiveState,SubState,Job,Result,UnitFileState,NRestarts," +
+	"InvocationID,ExecMainStartTimestampMonotonic,ExecMainExitTimestampMonotonic,StopWhenUnneeded,After," +
 	"Type,RemainAfterExit,CollectMode,LazyUnmount,RefuseManualStart,RefuseManualStop,ControlGroup," +
 	"ExecMainCode,ExecMainStatus,ExecStartPre,ExecStart,ExecStartPost,ExecStop,ExecStopPost,ExecMount,ExecUnmount," +
 	"TimeoutStartUSec,TimeoutStopUSec,TimeoutUSec," +
@@ -60,7 +63,7 @@ func (s status) unit(name string) Unit {
 	p := s.Properties
 	u := Unit{Name: name, State: s.state(), Missing: s.missing(), Enabled: p.isEnabled(), Restarts: p.number("NRestarts"), StopLimit: p.stopLimit()}
 	if u.State != Running {
-		u.Reason = s.reason()
+		u.Reason, u.FailedRun = s.reason(), p.failedRun()
 	}
 	return u
 }
@@ -86,6 +89,22 @@ func (p Properties) isDown() bool {
 }
 
 func (p Properties) awaitsRestart() bool { return strings.Contains(p["SubState"], "auto-restart") }
+
+// isQueued reports whether a unit is down, and has a job that has not begun.
+func (p Properties) isQueued() bool { return p["Job"] != "" && p.isDown() }
+
+// startsWithin is how long a process counts as starting. With Type=simple, systemd calls its start a success at once.
+const startsWithin = 10 * time.Second
+
+// failedRun returns the ID of the last run of a unit if its main process has exited with an error while it started, or "".
+func (p Properties) failedRun() string {
+	began, ended := p.time("ExecMainStartTimestampMonotonic"), p.time("ExecMainExitTimestampMonotonic")
+	hasFailed := p.isDown() && p["Result"] != "success" && waitCodes[p["ExecMainCode"]] == "exited" && p["ExecMainStatus"] != "0"
+	if !hasFailed || ended < began || ended-began > uint64(startsWithin.Microseconds()) {
+		return ""
+	}
+	return p["InvocationID"]
+}
 
 // isAtRest reports whether a unit is down, and systemd will leave it so.
 func (s status) isAtRest() bool {

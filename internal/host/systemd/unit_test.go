@@ -65,6 +65,24 @@ func TestStates(t *testing.T) {
 	}
 }
 
+// Only the log of a failed start is read. That of a server which has worked has the requests of its clients.
+func TestFailedRun(t *testing.T) {
+	const failed = "InvocationID=ab|ActiveState=failed|Result=exit-code|ExecMainCode=1|ExecMainStatus=1|" +
+		"ExecMainStartTimestampMonotonic=5000000|ExecMainExitTimestampMonotonic=6000000|"
+	for lines, want := range map[string]string{
+		"": "ab",
+		"ActiveState=activating|SubState=auto-restart":  "ab",
+		"ExecMainExitTimestampMonotonic=60000000":       "",
+		"Result=signal|ExecMainCode=2|ExecMainStatus=9": "",
+		"ActiveState=inactive|Result=success":           "",
+		"ActiveState=active":                            "",
+	} {
+		if got := statusOf(service + failed + lines).unit("a").FailedRun; got != want {
+			t.Errorf("%s: %q, want %q", lines, got, want)
+		}
+	}
+}
+
 // Units whose stop could not be proved count as missing.
 func TestMissing(t *testing.T) {
 	for lines, want := range map[string]string{

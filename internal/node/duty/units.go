@@ -25,6 +25,7 @@ type Systemd interface {
 	Start(ctx context.Context, name string) error
 	Stop(ctx context.Context, name string) error
 	OrderStop(ctx context.Context, name string) error
+	LastLine(ctx context.Context, unit systemd.Unit) string
 }
 
 // units are those of one duty. A duty without the key has none.
@@ -46,12 +47,14 @@ type units struct {
 	// startEnded is closed when the start that runs now has ended; nil: none runs.
 	startEnded chan struct{}
 
-	vipsErr error                       // of the latest attempt to add the VIPs
-	busy    *problem.Problem            // the unit that is started or stopped now
-	down    *problem.Unit               // the first unit that should run, and does not
-	downRow problem.Typed[problem.Unit] // has the words for that
-	stuck   *problem.Unit               // the unit whose stop has failed
-	lives   availability.Lives
+	vipsErr  error                       // of the latest attempt to add the VIPs
+	busy     *problem.Problem            // the unit that is started or stopped now
+	starting *problem.Unit               // that unit, if it is started
+	down     *problem.Unit               // the first unit that should run, and does not
+	downRow  problem.Typed[problem.Unit] // has the words for that
+	stuck    *problem.Unit               // the unit whose stop has failed
+	lives    availability.Lives
+	lastLine lastLine
 	sight
 }
 
@@ -126,7 +129,7 @@ func (u *units) during(ctx, tenure context.Context, start func(context.Context) 
 
 // endStarts ends the start that runs, and those that wait. The caller holds mu.
 func (u *units) endStarts() {
-	u.shouldRun, u.down, u.lives = false, nil, availability.Lives{}
+	u.shouldRun, u.down, u.lives, u.lastLine.text = false, nil, availability.Lives{}, ""
 	if u.tenure != nil {
 		u.endTenure()
 		u.tenure = nil
@@ -146,7 +149,7 @@ func (u *units) counted(work func(context.Context) error) func(context.Context) 
 	mark := func(working bool) {
 		u.mu.Lock()
 		defer u.mu.Unlock()
-		u.works, u.working, u.busy = u.works+1, working, nil
+		u.works, u.working, u.busy, u.starting = u.works+1, working, nil, nil
 	}
 	return func(ctx context.Context) error {
 		mark(true)
@@ -245,13 +248,16 @@ func (u *units) change(ctx context.Context, row problem.Typed[problem.Unit], do 
 	if err := ctx.Err(); err != nil {
 		return unitError{name, err}
 	}
-	began := time.Now()
+	began, starts := time.Now(), row.Code == problem.UnitStarting.Code
+	about := u.about(name, "", began)
 	u.mu.Lock()
-	u.busy = new(row.With(u.about(name, "", began)))
+	if u.busy, u.starting = new(row.With(about)), nil; starts {
+		u.starting = &about
+	}
 	u.mu.Unlock()
 	err := do(ctx, name)
 	attrs := []any{"alias", u.name, "unit", name, "duration", time.Since(began)}
-	switch starts := row.Code == problem.UnitStarting.Code; {
+	switch {
 	case err != nil && ctx.Err() != nil:
 		err = fmt.Errorf("the daemon has given up waiting for it: %w", context.Cause(ctx))
 	case err != nil && starts:

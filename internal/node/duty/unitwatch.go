@@ -79,8 +79,9 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 		u.Log.Warn("could not ask systemd about the units; nothing is changed", "alias", u.name, "error", err, "problem", problem.UnitsUnknown.Code)
 	case err == nil:
 		u.shown, u.shownAfter, u.blind = seen, works, nil
+		u.explainStart()
 		if isCurrent := slices.Equal(names, u.cfg.Load().Units); isCurrent && u.shouldRun && u.isSeenAtRest() {
-			u.judge(u.expected(), began)
+			u.judge(ctx, u.expected(), began)
 		}
 	}
 	if u.missing() != obstacle {
@@ -117,7 +118,7 @@ func (u *units) expected() []systemd.Unit {
 
 // judge finds the first unit that does not run, or that systemd has restarted since the last look. A unit with a
 // job is not dead: an operator restarts it, for example. The caller holds mu.
-func (u *units) judge(expected []systemd.Unit, asked time.Time) {
+func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.Time) {
 	before, was, reported := u.restarts, u.down, u.harm()
 	u.restarts, u.down = map[string]int{}, nil
 	var names []string
@@ -131,7 +132,7 @@ func (u *units) judge(expected []systemd.Unit, asked time.Time) {
 		row, reason := problem.UnitDown, cmp.Or(unit.Reason, "it does not run")
 		switch {
 		case unit.State == systemd.Changing:
-			row, reason = problem.UnitBusy, "systemd is starting or stopping it"
+			row, reason = problem.UnitBusy, cmp.Or(unit.Awaits, "systemd is starting or stopping it")
 		case unit.State != systemd.Running && isAdded:
 			row, reason = problem.UnitAdded, "a reload has added it, and the units after it are stopped until it runs"
 		case unit.State != systemd.Running:
@@ -147,13 +148,17 @@ func (u *units) judge(expected []systemd.Unit, asked time.Time) {
 		if unit.State != systemd.Changing && u.isListed(unit.Name) { // a start would fail at the typo
 			if !isAdded {
 				u.lives.Died(*u.down, asked)
+				u.readLastLine(ctx, unit)
 			}
-			u.died(unit.Name+": "+reason, !isAdded && (was == nil || was.Detail != reason))
+			u.died(unit.Name+": "+u.withLastLine(*u.down).Detail, !isAdded && (was == nil || was.Detail != reason))
 		}
 		break
 	}
 	if u.down == nil {
 		u.lives.Running(asked)
+	}
+	if !u.lives.IsDown() {
+		u.lastLine.text = ""
 	}
 	if u.harm().Code != reported.Code {
 		u.Look.Set()
@@ -164,7 +169,7 @@ func (u *units) judge(expected []systemd.Unit, asked time.Time) {
 func (u *units) harm() problem.Problem {
 	switch {
 	case u.lives.IsDown():
-		return problem.UnitDown.With(u.lives.Death())
+		return problem.UnitDown.With(u.withLastLine(u.lives.Death()))
 	case u.down != nil && !u.isListed(u.down.Unit):
 		return problem.UnitDisplaced.With(*u.down)
 	case u.down != nil:

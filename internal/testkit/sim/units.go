@@ -39,6 +39,9 @@ type Unit struct {
 	systemd.Unit
 	StartTakes, StopTakes time.Duration
 	StartFails, StopFails string // the reason; "": it succeeds
+	// LastLine is what the journal has of each failed run, and JournalTakes how long it needs for that.
+	LastLine     string
+	JournalTakes time.Duration
 	// ShowTakes is what it adds to each look of the daemon, and Shown counts the looks.
 	ShowTakes time.Duration
 	Shown     int
@@ -192,6 +195,15 @@ func (s fakeSystemd) Show(ctx context.Context, names ...string) (all []systemd.U
 		return nil, err
 	}
 	return all, nil
+}
+
+func (s fakeSystemd) LastLine(ctx context.Context, unit systemd.Unit) string {
+	var now Unit
+	s.host.EditUnit(unit.Name, func(u *Unit) { now = *u })
+	if wait(ctx, now.JournalTakes) != nil {
+		return ""
+	}
+	return now.LastLine
 }
 
 func wait(ctx context.Context, d time.Duration) error {

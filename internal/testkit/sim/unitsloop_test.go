@@ -226,3 +226,44 @@ func TestStopIsNoStart(t *testing.T) {
 		return c.Hosts[1]
 	})
 }
+
+// failsAtStart makes each death of the last unit of a host a failed start that has logged why.
+func failsAtStart(h *sim.Host, journalTakes time.Duration) {
+	h.EditUnit("server", func(u *sim.Unit) {
+		u.FailedRun, u.LastLine, u.JournalTakes = "1", "Address already in use", journalTakes
+	})
+}
+
+// TestUnitSaysWhyItFails: other hosts show its last line, and a later outage does not inherit that.
+func TestUnitSaysWhyItFails(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		h, began := c.Hosts[0], time.Now()
+		withoutStandbys(c)
+		failsAtStart(h, 200*time.Millisecond)
+		crashLoop(t, h, 300*time.Millisecond, 10)
+		const line = "last line of a failed start: Address already in use"
+		wantInWhy(t, c.Hosts[2], line, "journalctl -e -u server")
+		wantWords(t, historySince(t, c.Hosts[2], began), line)
+		becomesUp(t, c, 10*time.Second)
+		time.Sleep(time.Minute)
+		began = time.Now()
+		h.EditUnit("server", func(u *sim.Unit) { u.FailedRun = "" })
+		crashLoop(t, h, 300*time.Millisecond, 10)
+		wantWords(t, historySince(t, c.Hosts[2], began), "signal 9", "!"+line)
+		becomesUp(t, c, 10*time.Second)
+		return h
+	})
+}
+
+// TestUnitDiesWhileJournalHangs: the failover does not wait for the last line.
+func TestUnitDiesWhileJournalHangs(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		failsAtStart(c.Hosts[0], time.Hour)
+		for range 3 {
+			c.Hosts[0].EditUnit("server", kill)
+			time.Sleep(1500 * time.Millisecond)
+		}
+		c.Within(time.Second, "the units have moved", func() string { return runsOn(c, c.Hosts[1]) })
+		return c.Hosts[1]
+	})
+}
