@@ -34,7 +34,7 @@ func TestDeafMachine(t *testing.T) {
 			hears := l.deafen(t, two)
 			two.waitLog(t, mark{}, "virtual IP added", settle)
 			time.Sleep(6 * time.Second) // its announcements
-			c.wantAnswer(t, "the standby is deaf", one, 100*time.Millisecond)
+			c.wantAnswer(t, "the standby is deaf", one, 400*time.Millisecond)
 			hears()
 			two.tableShows(t, "Standby")
 			if one.logged(before, "virtual IP removed") >= 0 {

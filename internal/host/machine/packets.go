@@ -7,13 +7,10 @@ import (
 	"strings"
 )
 
-// interfaceCounters has a line for each interface. Unlike /proc/net, it is there with ProcSubset=pid of systemd.
-const interfaceCounters = "/proc/self/net/dev"
-
 // PacketsReceived returns how many packets have arrived at the interfaces of this machine, other than loopback. That includes those
 // that a firewall has dropped.
 func PacketsReceived() (uint64, error) {
-	table, err := os.ReadFile(interfaceCounters)
+	table, err := os.ReadFile("/proc/self/net/dev") // unlike /proc/net, it is there with ProcSubset=pid of systemd
 	if err != nil {
 		return 0, err
 	}
@@ -30,7 +27,7 @@ func sumReceived(table string) (sum uint64, err error) {
 		word, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
 		packets, err := strconv.ParseUint(word, 10, 64)
 		if err != nil {
-			return 0, fmt.Errorf("read the packets of %s in %s: %w", strings.TrimSpace(name), interfaceCounters, err)
+			return 0, fmt.Errorf("read the packets that %s has received: %w", strings.TrimSpace(name), err)
 		}
 		sum += packets
 	}

@@ -232,6 +232,9 @@ func (m *Manager) stepAddress(view func() *machineView, h *holding, now time.Tim
 	}
 	settled := m.settle(h, now)
 	recalls, recallAt := h.recall.due(now)
+	if recalls && h.contest != nil && !h.contest.known {
+		h.contest = nil // a deaf machine takes no clients. It would answer when it hears again, just before it releases the address
+	}
 	if h.announce.due(now) || recalls {
 		h.unannounced = nil
 		if err := m.system.Announce(h.at); err != nil && !errors.Is(err, unix.ENETDOWN) { // the log names a link that is down
