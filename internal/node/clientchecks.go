@@ -14,7 +14,7 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 	if probe == nil {
 		probe = clientcheck.RealProbe(c.config)
 	}
-	c.tester = clientcheck.NewTester(probe, c.state, c.journal, c.Peers)
+	c.tester = clientcheck.NewTester(probe.UnlessCutOff(c.vips.Unreachable), c.state, c.journal, c.Peers)
 	c.observer = clientcheck.NewObserver(clientcheck.Options{
 		View: c.View, Peers: c.Peers, State: c.state,
 		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered, Changed: c.Look,

@@ -70,7 +70,7 @@ var (
 	NoTester = Define[Tests](Row{
 		Code: "no-tester", Kind: KindConfiguration, Severity: Info, After: time.Minute,
 		Title: "no host runs the client-check of {alias}", Reason: "{detail}",
-		Remedy: "A tester needs client-check in its own file, and what that reads, such as a certificate. It must not have {address} itself, as on lo. " +
+		Remedy: "A tester needs client-check in its own file, what that reads, such as a certificate, and an interface and a route for {address}. It must not have {address} itself, as on lo. " +
 			"Correct that on {peers}, or remove the key on {host}.",
 	})
 )

@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"errors"
 	"net/netip"
 	"slices"
 
@@ -120,4 +121,10 @@ func (k *kernel) gatewayOf(self netip.Addr) (gateway address, found bool) {
 func IsLocal(ip netip.Addr) bool {
 	routes, _ := netlink.RouteGet(ip.AsSlice())
 	return len(routes) > 0 && routes[0].Type == unix.RTN_LOCAL
+}
+
+// LacksRoute reports whether the kernel says that it has no route to an address.
+func LacksRoute(ip netip.Addr) bool {
+	_, err := netlink.RouteGet(ip.AsSlice())
+	return errors.Is(err, unix.ENETUNREACH)
 }

@@ -58,9 +58,35 @@ func RealProbe(cfg func() *config.Config) Probe {
 			}
 		}
 		at := netip.AddrPortFrom(d.VIPs[0].Prefix.Addr(), 0)
-		return check.CompileAt(d.ClientCheck, at, cfg().Environment()...)(check.AsTester(ctx))
+		err := check.CompileAt(d.ClientCheck, at, cfg().Environment()...)(check.AsTester(ctx))
+		if err != nil && vip.LacksRoute(at.Addr()) {
+			return cutOffError(fmt.Sprintf("this machine has no route to %v", at.Addr()))
+		}
+		return err
 	}
 }
+
+// UnlessCutOff returns a probe whose failures do not count while this host knows that it is cut off from the network of the
+// virtual IPs. It still tests, because a router may lead there, and any answer of the service counts.
+func (p Probe) UnlessCutOff(unreachable func([]config.VIP) (why string, since time.Time)) Probe {
+	return func(ctx context.Context, d config.Duty) error {
+		err := p(ctx, d)
+		if err == nil || check.IsAnswered(err) {
+			return err
+		}
+		if why, _ := unreachable(d.VIPs); why != "" {
+			return cutOffError(why)
+		}
+		return err
+	}
+}
+
+// cutOffError is a fault of this host that explains the failure of a test.
+type cutOffError string
+
+func (e cutOffError) Error() string { return "the standby is cut off: " + string(e) }
+
+func (cutOffError) Unwrap() error { return check.ErrUnknown }
 
 // ownAddressError is a virtual IP that this host has, too. A test would reach this host's own service.
 type ownAddressError netip.Addr

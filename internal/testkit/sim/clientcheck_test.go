@@ -667,3 +667,26 @@ func TestSomeRequestsFail(t *testing.T) {
 		return active
 	})
 }
+
+// TestTesterWithoutInterface: the failures of a host that knows that it is cut off from the virtual IP say nothing about the service.
+func TestTesterWithoutInterface(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active, tester := c.Hosts[0], c.Hosts[1]
+		wantTesters(t, c, 1, 2)
+		plug := tester.UnplugVIP()
+		setWayOf(c, tester, sim.Refused)
+		for range 10 {
+			time.Sleep(time.Second)
+			if s := active.Core().Assess(t.Context()).Standing(availability.OfService(sim.Service)); s.State != availability.Up {
+				t.Fatalf("the service is %v: %+v", s.State, s.Causes)
+			}
+		}
+		plug()
+		time.Sleep(noticed)
+		if wrong := hasState(t, active, availability.Degraded, "server-02 cannot reach")(); wrong != "" {
+			t.Error("with its link, its failures count again: " + wrong)
+		}
+		c.World.SetWays(nil)
+		return active
+	})
+}
