@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
@@ -288,9 +289,28 @@ func part(h control.Part) string {
 func listeners(all []control.ListenerStatus) sheet {
 	t := sheet{titles: []string{"LISTENER", "STATE", "ADDRESS", "BACKENDS"}}
 	for _, l := range all {
-		t.rows = append(t.rows, row{l.Level, []string{l.Name, l.State, l.Listen.String(), fmt.Sprintf("%d of %d up", l.Up, l.Backends)}})
+		t.rows = append(t.rows, row{l.Level, []string{l.Name, l.State, l.Listen.String(), backends(l)}})
 	}
 	return t
+}
+
+// backends counts those of a listener on this host. It says so if the problem in the row can be that of another host.
+func backends(l control.ListenerStatus) string {
+	text := fmt.Sprintf("%d of %d up", l.Up, l.Backends)
+	if l.Level == doctor.LevelOK || l.Elsewhere == nil {
+		return text
+	}
+	text += " on this host"
+	hosts := map[availability.State][]string{}
+	for _, other := range l.Elsewhere {
+		hosts[other.Availability] = append(hosts[other.Availability], other.Host)
+	}
+	for _, state := range []availability.State{availability.Down, availability.Degraded} {
+		if hosts[state] != nil {
+			text += fmt.Sprintf("; %v on %s", state, some(hosts[state]))
+		}
+	}
+	return text
 }
 
 func (v view) hosts(all []control.HostStatus) sheet {

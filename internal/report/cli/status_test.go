@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
@@ -58,5 +59,22 @@ func TestFormerNamesakeIsNotActive(t *testing.T) {
 	cells := services([]control.ServiceStatus{{Name: "web", Active: []string{"h1"}, Hosts: hosts}}).rows[0].cells
 	if active, others := cells[3], cells[5]; active != "h1" || others != "h1 (removed)" {
 		t.Errorf("active: %q, others: %q", active, others)
+	}
+}
+
+// TestBackendsOfThisHost: beside the problem of another host, the count says whose it is.
+func TestBackendsOfThisHost(t *testing.T) {
+	on := func(state availability.State) []control.ListenerElsewhere {
+		return []control.ListenerElsewhere{{Host: "srv1", Availability: state}}
+	}
+	for want, l := range map[string]control.ListenerStatus{
+		"0 of 2 up":                            {Level: doctor.LevelCritical},
+		"1 of 2 up on this host":               {Level: doctor.LevelInfo, Up: 1, Elsewhere: on(availability.Up)},
+		"2 of 2 up":                            {Level: doctor.LevelOK, Up: 2, Elsewhere: on(availability.Up)},
+		"2 of 2 up on this host; down on srv1": {Level: doctor.LevelCritical, Up: 2, Elsewhere: on(availability.Down)},
+	} {
+		if l.Backends = 2; backends(l) != want {
+			t.Errorf("got %q, want %q", backends(l), want)
+		}
 	}
 }

@@ -70,6 +70,25 @@ type ListenerStatus struct {
 	// Up of its Backends get clients.
 	Backends int `json:"backends"`
 	Up       int `json:"up"`
+	// Elsewhere has the other hosts with a listener of this name. Level and State include their problems.
+	Elsewhere []ListenerElsewhere `json:"elsewhere,omitempty"`
+}
+
+// ListenerElsewhere is what the clients of a listener get on another host.
+type ListenerElsewhere struct {
+	Host         string             `json:"host"`
+	Availability availability.State `json:"availability"`
+}
+
+// elsewhere returns the listeners of other hosts by their names.
+func elsewhere(a doctor.Assessment) map[string][]ListenerElsewhere {
+	all, own := map[string][]ListenerElsewhere{}, a.Own()
+	for _, s := range a.Subjects {
+		if s.Kind == availability.Listener && s.Host != own {
+			all[s.Name] = append(all[s.Name], ListenerElsewhere{s.HostName, s.State})
+		}
+	}
+	return all
 }
 
 // HostStatus is a member of the cluster.
@@ -110,8 +129,9 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 		}
 		s.Services = append(s.Services, service)
 	}
+	others := elsewhere(a)
 	for _, p := range proxies {
-		l := ListenerStatus{Name: p.Name, Listen: p.Listen, Backends: len(p.Backends), Up: p.Up()}
+		l := ListenerStatus{Name: p.Name, Listen: p.Listen, Backends: len(p.Backends), Up: p.Up(), Elsewhere: others[p.Name]}
 		l.Level = a.Level(func(f doctor.Finding) bool { return f.IsOfListener(p.Name) })
 		l.State, l.Availability = stateAt(l.Level), a.Standing(availability.OfListener(p.Name, a.Own())).State
 		if l.Availability == availability.Down {
