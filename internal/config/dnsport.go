@@ -36,6 +36,34 @@ func (c *Config) DNSPortChecks(isLocal func(netip.Addr) bool) (all []PortCheck) 
 	return all
 }
 
+// DNSAliases returns the aliases at whose virtual IPs clients use the DNS server of the daemon, as far as the file shows that: address
+// names the virtual IP, or the checks of the alias test the DNS port. Checks count only if the daemon hasPort: they can mean another server.
+func (c *Config) DNSAliases(hasPort bool) (all []string) {
+	for _, d := range c.Duties {
+		isUsed := func(v VIP) bool {
+			at := v.Prefix.Addr()
+			return slices.Contains(c.Bind, at) || hasPort && c.bindsWildcardOf(at) && c.testsDNS(d)
+		}
+		if c.Port != 0 && slices.ContainsFunc(d.VIPs, isUsed) {
+			all = append(all, d.Name)
+		}
+	}
+	return all
+}
+
+func (c *Config) bindsWildcardOf(a netip.Addr) bool {
+	return slices.Contains(c.Bind, netip.IPv6Unspecified()) || a.Is4() && slices.Contains(c.Bind, netip.IPv4Unspecified())
+}
+
+// testsDNS reports whether the client check of an alias tests the DNS port, or its health check tests nothing else.
+// With other parts in that check, DNS can be what the service needs, and not what it offers.
+func (c *Config) testsDNS(d Duty) bool {
+	connects := func(s *expr.Script) bool { return s != nil && slices.ContainsFunc(addressesAt(s, c.Port), c.isOwn) }
+	return connects(d.ClientCheck) || slices.ContainsFunc(c.HealthChecks, func(h HealthCheck) bool {
+		return h.Name == d.Name && connects(h.Script) && h.Script.OnlyConnectsTo(int(c.Port))
+	})
+}
+
 // ChecksPort reports whether the text of a check connects to a port at a loopback address, or at one of these.
 func ChecksPort(check string, port uint16, own ...netip.Addr) bool {
 	script, err := expr.Parse(check)

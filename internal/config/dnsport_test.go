@@ -40,3 +40,30 @@ func TestDNSPortChecks(t *testing.T) {
 		}
 	}
 }
+
+func TestDNSAliases(t *testing.T) {
+	for _, c := range []struct {
+		keys, ofAlias string
+		hasPort, want bool
+	}{
+		{"", "check: tcp_check 80", true, false},
+		{"address: 10.0.0.100\n", "check: tcp_check 80", false, true},
+		{"address: 10.0.0.100\nport: 0\n", "check: tcp_check 80", false, false},
+		{"", "client-check: dns_check 'shop.example'", true, true},
+		{"", "client-check: dns_check 'shop.example'", false, false},
+		{"port: 5300\n", "client-check: dns_check 'shop.example'", true, false},
+		{"address: 127.0.0.1\n", "client-check: dns_check 'shop.example'", true, false},
+		{"", "check: dns_check 'shop.example'", true, true},
+		{"", "check: dns_check 'shop.example', '192.0.2.53'", true, false},
+		{"", "check: tcp_check 80 and dns_check 'shop.example'", true, false},
+	} {
+		text := fmt.Sprintf("auth-key: /etc/murakumo.key\nhost: 10.0.0.1\n%salias:\n  - name: ns\n    vip: 10.0.0.100/24\n    %s\n", c.keys, c.ofAlias)
+		cfg, err := Parse("f", []byte(text), testOptions())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := cfg.DNSAliases(c.hasPort); (got != nil) != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}

@@ -81,7 +81,7 @@ func New(cfg *config.Config, env Env, version string) (*Node, error) {
 		ClaimedPorts: core.state.ClaimedPorts(), SaveClaimedPorts: core.state.SetClaimedPorts,
 	})
 	n.proxy.Apply(cfg.Proxies)
-	core.Listeners = n.listeners
+	core.Listeners, core.HasDNSPort = n.listeners, n.listens.Load
 	if cfg.HTTP.IsValid() {
 		n.web = &web.Server{
 			Address: cfg.HTTP, Domain: func() string { return n.config().Domain }, Allow: func() []netip.Prefix { return n.config().AllowHTTP }, Log: env.Log, Node: n,

@@ -63,3 +63,10 @@ func (s *Script) OnlyReadsHTTP() bool {
 }
 
 func (c Call) reads() bool { return c.Text("method") == "GET" || c.Text("method") == "HEAD" }
+
+// OnlyConnectsTo reports whether each part of the script tests a port.
+func (s *Script) OnlyConnectsTo(port int) bool {
+	parts := 0
+	s.each(func(Call) { parts++ })
+	return len(s.HostsAt(port)) == parts
+}

@@ -14,6 +14,8 @@ type Sight struct {
 	Services []roster.Service
 	// Local are the listeners, resolvers and checked static names of the hosts that have told their problems.
 	Local []Subject
+	// ResolverOf has for each host the services at whose virtual IPs clients use its resolver.
+	ResolverOf map[netip.Addr][]string
 	// Problems have their hosts. One without a host is about all hosts of its alias.
 	Problems []problem.Problem
 	// Hosts are all members. They matter only if a host of a service is silent.
@@ -94,6 +96,11 @@ func Harmed(p problem.Problem) Subject {
 	return OfResolver(p.Host)
 }
 
+// IsOfResolver reports whether a problem harms clients of the resolver of its host, and no others.
+func IsOfResolver(p problem.Problem) bool {
+	return p.Harm() != problem.Harmless && p.Code != problem.LinkDown.Code && Harmed(p).Kind == Resolver
+}
+
 // harmedBy returns the subjects whose clients a problem can harm.
 func (s Sight) harmedBy(p problem.Problem) []Subject {
 	switch subject := Harmed(p); {
@@ -101,6 +108,8 @@ func (s Sight) harmedBy(p problem.Problem) []Subject {
 		return nil
 	case p.Code == problem.LinkDown.Code:
 		return s.atAddress(p.Host)
+	case IsOfResolver(p):
+		return append(s.usingResolver(p.Host), subject)
 	case subject.Name == "":
 		return slices.DeleteFunc(slices.Clone(s.Local), func(l Subject) bool { return l.Kind != Listener || l.Host != p.Host })
 	default:
@@ -114,6 +123,16 @@ func (s Sight) atAddress(host netip.Addr) []Subject {
 	for _, service := range s.Services {
 		if slices.Contains(service.Addresses(), host) {
 			all = append(all, OfService(service.Name))
+		}
+	}
+	return all
+}
+
+// usingResolver returns the services whose clients now come to the resolver of a host.
+func (s Sight) usingResolver(host netip.Addr) (all []Subject) {
+	for _, alias := range s.ResolverOf[host] {
+		if !s.isStandby(host, alias) {
+			all = append(all, OfService(alias))
 		}
 	}
 	return all
@@ -183,11 +202,12 @@ func (j judge) service(s roster.Service) Standing {
 	if len(causes) == 0 && !slices.ContainsFunc(serving, hasTold) {
 		return Standing{Subject: subject, State: Unknown}
 	}
+	endsService := func(i int) bool { return j.isTotal(i) && !IsOfResolver(j.Problems[i]) } // a virtual IP can have other ports, too
 	servesSome := func(c roster.Candidate) bool {
-		return !slices.ContainsFunc(causes, func(i int) bool { return j.isTotal(i) && concerns(j.Problems[i], c.Address) })
+		return !slices.ContainsFunc(causes, func(i int) bool { return endsService(i) && concerns(j.Problems[i], c.Address) })
 	}
 	standing := j.standing(subject, causes, slices.ContainsFunc(serving, servesSome))
-	if !s.HasDuty() && slices.ContainsFunc(causes, j.isTotal) {
+	if !s.HasDuty() && slices.ContainsFunc(causes, endsService) {
 		for _, c := range s.Select(func(c roster.Candidate) bool { return s.IsSpare(c) || !servesSome(c) }) {
 			standing.Idle = append(standing.Idle, c.Address)
 		}

@@ -32,6 +32,8 @@ func TestJudge(t *testing.T) {
 	deafAtVIP.Alias = "web"
 	unplugged := problem.LinkDown.With(problem.Link{})
 	unplugged.Clients = problem.SomeClients
+	noNames, noDNS := problem.NoNames.With(problem.Upstreams{}), problem.NoDNS.With(problem.Detail{})
+	atVIP := map[netip.Addr][]string{a: {"web"}, b: {"web"}}
 	service := OfService("web")
 	for name, story := range map[string]struct {
 		sight   Sight
@@ -67,6 +69,12 @@ func TestJudge(t *testing.T) {
 			Sight{Local: []Subject{OfListener("front", a)}, Problems: []problem.Problem{problem.NoBalancer.With(problem.Failure{}).At(a)}}, OfListener("front", a), Down,
 		},
 		"no upstream": {Sight{Problems: []problem.Problem{problem.NoNames.With(problem.Upstreams{}).At(a)}}, OfResolver(a), Degraded},
+
+		"resolver at the VIP":      {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(a)}}, service, Degraded},
+		"no resolver at the VIP":   {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noDNS.At(a)}}, service, Degraded},
+		"resolver of the standby":  {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(b)}}, service, Up},
+		"resolver beside the VIP":  {Sight{Services: pair, Problems: []problem.Problem{noNames.At(a)}}, service, Up},
+		"listener beside resolver": {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{deaf.At(a)}}, service, Up},
 	} {
 		states := map[Subject]State{}
 		for _, s := range Judge(story.sight) {

@@ -90,6 +90,7 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	c.Duties.Know(&r.Facts)
 	statics := c.checkedStatics()
 	r.Resolver, r.Statics = c.servesDNS(), statics[:min(len(statics), maxHarms)]
+	r.ResolverOf = c.dnsAliases()
 	lasting := c.stillLasting()
 	r.Lasting = lasting[:min(len(lasting), maxHarms)]
 	if ended := c.ended.Load(); ended != nil {
@@ -104,6 +105,11 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	for _, d := range cfg.Duties {
 		if d.Preempt > 0 && len(r.Preempting) < maxHarms {
 			r.Preempting = append(r.Preempting, d.Name)
+		}
+	}
+	for _, h := range cfg.HealthChecks {
+		if c.Health.Last(h.Name).Result == "good" && len(r.Passing) < maxProblems {
+			r.Passing = append(r.Passing, h.Name)
 		}
 	}
 	for alias, h := range c.State.Holds() {

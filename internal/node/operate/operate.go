@@ -55,6 +55,8 @@ type Options struct {
 	GoneStatics func() []problem.Problem
 	// Listeners returns those of the load balancer; nil: there is none.
 	Listeners func() []doctor.Listener
+	// HasDNSPort reports whether the DNS server listens. It is set together with Listeners.
+	HasDNSPort func() bool
 	// TestDNS finds out whether the DNS servers for other names respond.
 	TestDNS func(context.Context)
 	// Simulated: the network and the programs are not real.

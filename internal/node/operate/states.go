@@ -104,6 +104,7 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 	self := c.View().Self()
 	statics := c.checkedStatics()
 	sight := availability.Sight{Services: c.ownServices(), Local: c.localSubjects(statics), Silent: map[netip.Addr]time.Time{}}
+	sight.ResolverOf = map[netip.Addr][]string{self: c.dnsAliases()}
 	for _, p := range c.ownProblems() {
 		if !p.Host.IsValid() || p.Host == self {
 			sight.Problems = append(sight.Problems, p.At(self))
@@ -167,3 +168,12 @@ func (c *Commands) localSubjects(statics []string) (all []availability.Subject) 
 
 // servesDNS reports whether this host is meant to. A node without the parts that serve clients has no Listeners.
 func (c *Commands) servesDNS() bool { return c.Listeners != nil && c.Config().DNS.Port != 0 }
+
+// dnsAliases returns the aliases at whose virtual IPs clients use the resolver of this host.
+func (c *Commands) dnsAliases() []string {
+	if c.HasDNSPort == nil {
+		return nil
+	}
+	all := c.Config().DNSAliases(c.HasDNSPort())
+	return all[:min(len(all), maxProblems)]
+}

@@ -117,6 +117,7 @@ func Assess(c Cluster) Assessment {
 	x.explain()
 	x.merge()
 	a.Services = x.services()
+	x.compareBackends()
 	x.referListeners()
 	x.adviseMoves(a.Services)
 	a.Excuses = x.excuseDrains(a.Services)

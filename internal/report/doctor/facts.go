@@ -49,6 +49,10 @@ type Facts struct {
 	Listeners []Listener `json:"listeners,omitempty"`
 	// Resolver reports that the host is meant to serve DNS.
 	Resolver bool `json:"resolver,omitempty"`
+	// ResolverOf are the aliases at whose virtual IPs clients use that DNS server.
+	ResolverOf []string `json:"resolver_of,omitempty"`
+	// Passing are aliases whose latest health check has passed there. It can lack some.
+	Passing []string `json:"passing,omitempty"`
 	// Statics are the static names that it checks.
 	Statics []string `json:"statics,omitempty"`
 	// Lasting has its own services, listeners and resolver that are not up, each since when.

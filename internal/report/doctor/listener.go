@@ -1,9 +1,11 @@
 package doctor
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
+	"syscall"
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
@@ -95,6 +97,76 @@ func (x *search) referListeners() {
 			f.Problem = f.As(serviceIsDown.Row)
 		}
 	}
+}
+
+const onlyLocally = "The check of {to} passes on the backend's own host, but the listener is refused at that host's address. " +
+	"See there with ss -tulpn whether the server listens only at 127.0.0.1, or at another port than in to: of the listener. " +
+	"Otherwise look for a firewall that rejects them. If the server has just been repaired, it is tried again within a minute."
+
+// refusedOutside has the variants for backends that work by their own checks, and refuse the listener.
+var refusedOutside = map[problem.Code]problem.Row{
+	problem.NoBackend.Code:   problem.NoBackend.If("they refuse, and pass their own checks", problem.Row{Remedy: onlyLocally}).Row,
+	problem.OnlyBackups.Code: problem.OnlyBackups.If("the others refuse, and pass their own checks", problem.Row{Remedy: onlyLocally}).Row,
+	problem.BackendOut.Code:  problem.BackendOut.If("it refuses, and passes its own check", problem.Row{Remedy: onlyLocally}).Row,
+}
+
+// compareBackends changes the remedy of a listener if each backend that the fault is about refuses it, and passes its own check.
+func (x *search) compareBackends() {
+	for _, f := range x.found {
+		variant, isOfBackends := refusedOutside[f.Code]
+		if !isOfBackends {
+			continue
+		}
+		failing := x.failingBackends(f)
+		hasOtherFault := func(b Backend) bool { return !b.refuses() || !x.passesCheck(f.Arguments["to"], b.Address.Addr()) }
+		if len(failing) > 0 && !slices.ContainsFunc(failing, hasOtherFault) {
+			f.Problem = f.As(variant)
+		}
+	}
+}
+
+// failingBackends returns those that the fault of a listener is about, as each of its hosts tells them.
+func (x *search) failingBackends(f *fault) (all []Backend) {
+	only := f.Arguments["backend"]
+	for _, host := range f.hosts {
+		for _, l := range cmp.Or(x.hosts[host], &Host{}).Facts.Listeners {
+			for _, b := range l.Backends {
+				if l.Name == f.Arguments["listener"] && b.fails() && (only == "" || only == b.Address.String()) {
+					all = append(all, b)
+				}
+			}
+		}
+	}
+	return all
+}
+
+// passesCheck reports whether the host that serves an alias at an address has told that its latest check has passed.
+func (x *search) passesCheck(alias string, at netip.Addr) bool {
+	passes := func(c roster.Candidate) bool {
+		h := x.hosts[c.Address]
+		return c.Serves() && slices.Contains(c.Addresses, at) && h != nil && h.Untold == nil && !h.Unanswered && slices.Contains(h.Facts.Passing, alias)
+	}
+	return slices.ContainsFunc(x.Services, func(s roster.Service) bool { return s.Name == alias && slices.ContainsFunc(s.Candidates, passes) })
+}
+
+func (b Backend) fails() bool { return b.Status != "up" && b.Error != "" }
+
+func (b Backend) refuses() bool { return strings.HasSuffix(b.Error, syscall.ECONNREFUSED.Error()) }
+
+// Shunning says which listener leads to an alias, and sends one of its hosts no clients; "": none does.
+func (a Assessment) Shunning(alias string, c roster.Candidate) string {
+	for _, h := range a.Hosts {
+		if !h.IsAlive() {
+			continue
+		}
+		for _, l := range a.Member(h.Address).Facts.Listeners {
+			i := slices.IndexFunc(l.Backends, func(b Backend) bool { return b.fails() && slices.Contains(c.Addresses, b.Address.Addr()) })
+			if i >= 0 && strings.HasPrefix(l.To, alias+":") {
+				return "the listener " + l.Name + " on " + h.Label() + " sends it no clients: " + l.Backends[i].Error
+			}
+		}
+	}
+	return ""
 }
 
 // hasBackend reports whether a host has told that a backend of a listener is ready.

@@ -89,3 +89,29 @@ func TestListenerBeforeOutage(t *testing.T) {
 		}
 	}
 }
+
+// TestBackendWorksOnlyLocally: nobody is told to start a backend that passes its own check.
+func TestBackendWorksOnlyLocally(t *testing.T) {
+	const refused = "connect: connection refused"
+	for _, c := range []struct {
+		failure, passing string
+		compares         bool
+	}{{refused, "shop", true}, {refused, "queue", false}, {"connect: connection timed out", "shop", false}} {
+		s := newStory(t)
+		s.read(`raise db-2 no-backend listener=front to=shop repair="Start it."`)
+		backend := Backend{Address: netip.MustParseAddrPort("10.0.0.100:80"), Status: "failing", Error: c.failure}
+		s.host("db-2").Facts.Listeners = []Listener{{Name: "front", To: "shop:80", Backends: []Backend{backend}}}
+		s.host("web-1").Facts.Passing = []string{c.passing}
+		a := Assess(s.Cluster)
+		if remedy := a.Findings()[0].Remedy; strings.Contains(remedy, "only at 127.0.0.1") != c.compares {
+			t.Errorf("%+v: %s", c, remedy)
+		}
+		shop, _ := a.Service("shop")
+		if got, want := a.Shunning("shop", shop.Candidates[0]), "the listener front on db-2 sends it no clients: "+c.failure; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		if got := a.Shunning("queue", shop.Candidates[0]); got != "" {
+			t.Errorf("of another service: %q", got)
+		}
+	}
+}

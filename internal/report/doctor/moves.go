@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
@@ -12,8 +13,8 @@ import (
 
 // This file decides which remedies advise a move.
 
-// adviseMoves adds that advice to the remedies of services that can move: if the row has TryMove, and
-// for a listener at a virtual IP that has no backend, if the standbys have one.
+// adviseMoves adds that advice to the remedies of services that can move: if the row has TryMove,
+// for a listener at a virtual IP that has no backend, if the standbys have one, and likewise for a resolver.
 func (x *search) adviseMoves(services []Service) {
 	byName := map[string]roster.Service{}
 	for _, s := range services {
@@ -23,6 +24,8 @@ func (x *search) adviseMoves(services []Service) {
 		standbys := moveTargets(byName[f.Alias], f.Host)
 		lacksBackend := func(c roster.Candidate) bool { return !x.hosts[c.Address].hasBackend(f.Arguments["listener"]) }
 		switch {
+		case availability.IsOfResolver(f.Problem):
+			x.adviseOtherResolver(f, byName)
 		case len(standbys) == 0:
 		case f.TryMove:
 			f.Remedy += " " + x.moveAdvice(f)
@@ -38,10 +41,46 @@ func (x *search) moveAdvice(f *fault) string {
 	switch {
 	case x.hasFollowed(f):
 		return "This outage began on another host, so look first at what the hosts have in common."
-	case slices.Contains(cmp.Or(x.hosts[f.Host], &Host{}).Facts.Preempting, f.Alias):
+	case x.preempts(f.Host, f.Alias):
 		return "To try another host, run on {host}: mrkmctl drain {alias}"
 	}
 	return "To try another host: mrkmctl move {alias}"
+}
+
+// preempts reports whether a host would undo the move of an alias.
+func (x *search) preempts(host netip.Addr, alias string) bool {
+	return slices.Contains(cmp.Or(x.hosts[host], &Host{}).Facts.Preempting, alias)
+}
+
+// adviseOtherResolver offers to move the services that the fault of a resolver harms, if those of their standbys are up.
+func (x *search) adviseOtherResolver(f *fault, byName map[string]roster.Service) {
+	if f.Kind != problem.KindUpstream && f.Harm() != problem.AllClients {
+		return // other faults, such as a flood, show only where the clients are
+	}
+	for _, e := range f.effects {
+		if e.harms.Kind != availability.Service {
+			continue
+		}
+		alias := e.harms.Name
+		standbys := moveTargets(byName[alias], e.host)
+		if len(standbys) == 0 || slices.ContainsFunc(standbys, func(c roster.Candidate) bool { return !x.resolvesFor(c.Address, alias) }) {
+			continue
+		}
+		offer := "DNS has no known fault on the standbys. To try one: mrkmctl move " + alias
+		if x.preempts(e.host, alias) {
+			offer = "DNS has no known fault on the standbys. To try one, run on " + x.name(e.host) + ": mrkmctl drain " + alias
+		}
+		if !strings.Contains(f.Remedy, offer) {
+			f.Remedy = offer + ". " + f.Remedy
+		}
+	}
+}
+
+// resolvesFor reports whether a host has told that its resolver is up, and would get the clients of an alias.
+func (x *search) resolvesFor(host netip.Addr, alias string) bool {
+	h := x.hosts[host]
+	return h != nil && h.Untold == nil && slices.Contains(h.Facts.ResolverOf, alias) &&
+		x.standings[availability.OfResolver(host)].State == availability.Up
 }
 
 // hasFollowed reports whether another host has served nobody during the present outage of a fault's service.

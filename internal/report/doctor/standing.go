@@ -50,8 +50,10 @@ func (x *search) judgeSubjects() {
 		sight.Hosts = append(sight.Hosts, h.Host)
 		sight.Untold[h.Address] = h.Untold != nil
 	}
+	sight.ResolverOf = map[netip.Addr][]string{}
 	for _, h := range x.telling() {
 		sight.Local = append(sight.Local, h.subjects()...)
+		sight.ResolverOf[h.Address] = h.Facts.ResolverOf
 	}
 	for _, f := range x.found {
 		sight.Problems = append(sight.Problems, f.Problem)

@@ -169,6 +169,9 @@ func (p *present) share(c roster.Candidate) string {
 	if p.service.IsSpare(c) {
 		return health + ", gets clients only when the better hosts have left DNS"
 	}
+	if shunning := p.Assessment.Shunning(p.Alias, c); shunning != "" {
+		return health + " and in DNS, but " + terminal.Printable(shunning)
+	}
 	return health + ", gets clients"
 }
 

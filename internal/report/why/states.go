@@ -131,8 +131,20 @@ func (t *timeline) isRecorded(p *trouble) bool {
 		return r.told && r.hasCause(p.Code) && r.touches(p.span)
 	}
 	return slices.ContainsFunc(p.hosts, func(host netip.Addr) bool {
-		return slices.ContainsFunc(t.records[availability.Harmed(p.At(host))], tells)
+		return slices.ContainsFunc(t.recordsHarmedBy(p.At(host)), tells)
 	})
+}
+
+// recordsHarmedBy returns the records that can have a problem as their cause. That of a resolver can harm the services of its host, too.
+func (t *timeline) recordsHarmedBy(p problem.Problem) []*record {
+	if !availability.IsOfResolver(p) {
+		return t.records[availability.Harmed(p)]
+	}
+	var all []*record
+	for _, records := range t.records {
+		all = append(all, selected(records, func(r *record) bool { return r.event.Node == p.Host })...)
+	}
+	return all
 }
 
 // line returns the event of a harm as people read it.

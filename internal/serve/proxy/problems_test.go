@@ -42,7 +42,7 @@ func TestListenerProblems(t *testing.T) {
 		s.pool.SetHealth(b[1], errors.New("status 503"))
 		problemtest.Want(t, s.problems, "no-backend status 503", "backend-out the listener itself", "backend-out status 503")
 		s.pool.SetHealth(b[1], syscall.ECONNREFUSED)
-		if got, want := s.problems()[0].Words("", "").Remedy, "Start the backend "+b[1].Addr.String()+": it refuses connections. If it runs, compare its port with the one in the file, and look for a firewall that rejects them."; !strings.HasPrefix(got, want) {
+		if got, want := s.problems()[0].Words("", "").Remedy, "Start the backend "+b[1].Addr.String()+": it refuses connections. If it runs, see whether it listens at that address, compare its port with the one in the file, and look for a firewall that rejects them."; !strings.HasPrefix(got, want) {
 			t.Errorf("the remedy is %q, want %q", got, want)
 		}
 		for err, want := range map[error]string{

@@ -213,7 +213,7 @@ func repairOf(b *Backend, state State) string {
 	case check.CannotRun(state.failure):
 		return "Repair the check of this listener: a program that it needs cannot run. The backends may work."
 	case state.Refuses:
-		return fmt.Sprintf("Start the backend %v: it refuses connections. If it runs, compare its port with the one in the file, and look for a firewall that rejects them.", b.Addr)
+		return fmt.Sprintf("Start the backend %v: it refuses connections. If it runs, see whether it listens at that address, compare its port with the one in the file, and look for a firewall that rejects them.", b.Addr)
 	case errors.Is(state.failure, check.ErrNotReady):
 		return fmt.Sprintf("Wait for the backend %v: it says that it is not ready. If that lasts, see in its log what it does.", b.Addr)
 	case state.Status == "unhealthy" && checkMayBeWrong(state.failure):

@@ -1,0 +1,31 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestResolverAtVirtualIP: its fault is news about the service. A move is offered only towards a resolver that is up.
+func TestResolverAtVirtualIP(t *testing.T) {
+	const uses = ` {"resolver":true,"resolver_of":["shop"]}`
+	for _, c := range []struct{ line, offer string }{
+		{"#", "mrkmctl move shop"},
+		{`facts web-1 {"preempting":["shop"]}`, "mrkmctl drain shop"},
+		{"raise web-2 no-names", ""},
+		{`facts web-2 {"resolver_of":[]}`, ""},
+		{"untold web-2", ""},
+	} {
+		s := newStory(t)
+		for _, line := range []string{"facts web-1" + uses, "facts web-2" + uses, "raise web-1 no-names", c.line} {
+			s.read(line)
+		}
+		s.outcome()
+		v := Assess(s.Cluster).Verdict()
+		if v.Text != "shop is degraded" || len(v.Causes) != 1 {
+			t.Fatalf("%s: %+v", c.line, v)
+		}
+		if remedy := v.Causes[0].Remedy; !strings.Contains(remedy, c.offer) || c.offer == "" && strings.Contains(remedy, "mrkmctl") {
+			t.Errorf("%s: %s", c.line, remedy)
+		}
+	}
+}
