@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -14,11 +15,11 @@ import (
 // one, if the service leaves, or if the other end is away. None of that is a repair.
 
 // conclude notes in a trouble whether it is resolved, and otherwise what to do. raised are all troubles.
-func (t *timeline) conclude(p *trouble, raised []*trouble) {
+func (t *timeline) conclude(p *trouble, raised []*trouble, stories []*story) {
 	remedy := withoutStop(p.events[0].Entry.Remedy)
 	switch {
 	case p.resolved.Equal(p.to):
-		p.again = t.sequel(p, raised)
+		p.again = cmp.Or(t.sequel(p, raised), t.lostPrimary(p, stories))
 		if p.again == "" {
 			p.again, p.isRepaired = "Resolved at "+t.clock(p.to), true
 		} else {
@@ -59,6 +60,26 @@ func (t *timeline) sequel(p *trouble, raised []*trouble) string {
 	}
 	if e := last(own, func(e *Event) bool { return e.isTakeover() && p.endsAround(e.Time) }); e != nil && p.Code == problem.Unready.Code {
 		return "It was no longer seen at " + at + ", but " + e.Name + " had just taken over"
+	}
+	return ""
+}
+
+// lostPrimary is like sequel, for a trouble of a database that ended without a primary, or with the
+// tenure of one. Hosts judge their servers against the primary, and not at all during a takeover.
+func (t *timeline) lostPrimary(p *trouble, stories []*story) string {
+	s := last(stories, func(s *story) bool { return s.alias == p.Alias })
+	if s == nil || p.Kind != problem.KindDatabase {
+		return ""
+	}
+	former := last(s.tenures, func(o *tenure) bool { return o.from.Before(o.to) && !o.to.After(p.to) })
+	unseen := "It was no longer seen at " + t.clock(p.to) + ", but "
+	switch {
+	case former == nil:
+		return ""
+	case !slices.ContainsFunc(s.tenures, func(o *tenure) bool { return o.has(p.to) }):
+		return unseen + p.Alias + " had no primary then"
+	case former.to.After(p.from) && p.endsAround(former.to):
+		return unseen + "the primary on " + t.name(former.node) + " had just ended"
 	}
 	return ""
 }

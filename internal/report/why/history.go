@@ -127,7 +127,7 @@ func (t *timeline) stories(p Past) (all []*story) {
 
 // incidents returns those of aliases, listeners, resolvers and hosts, the oldest first.
 func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
-	troubles, has := t.troubles(), func(netip.Addr) bool { return true }
+	troubles, has := t.troubles(stories), func(netip.Addr) bool { return true }
 	harms := t.localHarms(p.Alias)
 	for _, s := range stories {
 		all = append(all, selected(s.incidents(troubles), func(in *Incident) bool { return !s.isGone() || !in.lasts() })...)

@@ -33,7 +33,7 @@ type trouble struct {
 }
 
 // troubles returns them, the oldest first. One that follows from another is left out.
-func (t *timeline) troubles() (all []*trouble) {
+func (t *timeline) troubles(stories []*story) (all []*trouble) {
 	var raised []*trouble
 	for _, events := range t.events {
 		raised = append(raised, troublesOf(events)...)
@@ -68,7 +68,7 @@ func (t *timeline) troubles() (all []*trouble) {
 		}
 	}
 	for _, p := range all {
-		t.conclude(p, raised)
+		t.conclude(p, raised, stories)
 	}
 	return all
 }

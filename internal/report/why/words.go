@@ -66,8 +66,8 @@ func (t *timeline) sentence(event *Event) string {
 		return cmp.Or(e.Problem().Words(event.Name, "").Text(), e.Why)
 	case journal.Trouble:
 		return e.Why
-	case journal.Over:
-		return "this is over: " + e.Why
+	case journal.Over: // the host does not know whether anything was repaired
+		return "no longer seen: " + e.Why
 	}
 	if what := ofDuties[e.Event]; what != "" {
 		return with(what, cmp.Or(e.Error, why))
