@@ -262,9 +262,10 @@ func (p *present) attempt(c roster.Candidate) string {
 		return "its unit " + n.Unit + " has been starting " + p.since(n.UnitSince)
 	case n.Hook == "active":
 		return "its on-activate has been running " + p.since(n.HookSince)
-	case n == p.waiting():
+	case n.Database == nil, c.Role == roster.Failed && n.Database.Role != dbreport.RoleTakingOver: // Missing outlasts an attempt
+	case len(n.Database.Missing) > 0 && p.waiting() != nil:
 		return "it waits for data of " + strings.Join(p.names(n.Database.Missing), " or ")
-	case n.Database != nil && n.Database.Role == dbreport.RoleTakingOver:
+	case n.Database.Role == dbreport.RoleTakingOver:
 		return "its server does not accept writes yet"
 	}
 	return ""
