@@ -32,7 +32,8 @@ var (
 		Code: "awaits-data", Severity: problem.Warning, Effect: problem.Blocks, Journaled: true,
 		Explains: []problem.Code{problem.TakeoverFailed.Code, problem.Unfollowing.Code, problem.Behind.Code},
 		Title:    "the takeover of {alias} waits for {missing}, which may have transactions that no other host has",
-		Remedy:   "If {missing} cannot be repaired, run on {best}: mrkmctl accept-loss {alias}. {loss}",
+		Remedy: "Bring {missing} back: start or repair that host, its daemon and its database server. The takeover then goes on with its data. " +
+			"If {missing} cannot be repaired, run on {best}: mrkmctl accept-loss {alias}. {loss}",
 	})
 	awaitsPromotion = Define[choice](problem.Row{
 		Code: "awaits-promotion", Severity: problem.Warning, Effect: problem.Blocks, Journaled: true,
