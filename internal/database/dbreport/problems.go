@@ -34,6 +34,8 @@ const (
 	seeProgress  = "If this lasts, see in the log of the database server how far it is."
 	repairSoon   = "Repair it soon: it may stop clients now, or at the next restart or takeover."
 	notKilled    = "The daemon kills it only when another host is the primary."
+	silenceMoves = "If it stays silent, a host that is ready takes over by itself."
+	othersFirst  = "Until it has caught up, any host that is ready goes first, and a takeover can wait for it."
 	repairInTime = "Repair it before the next takeover."
 )
 
@@ -107,7 +109,7 @@ var (
 	silent = Define[problem.AliasDetail](problem.Row{
 		Code: "primary-silent", Severity: problem.Warning, Clients: problem.SomeClients, After: 3 * time.Second,
 		Title:  "the primary of {alias} on {host} does not answer the daemon",
-		Remedy: "Look at the load and the disks of {host}, and into the log of the server. If it stays silent, a host that is ready takes over by itself.",
+		Remedy: "Look at the load and the disks of {host}, and into the log of the server. " + silenceMoves, Besides: silenceMoves,
 	})
 	lax = Define[problem.AliasDetail](problem.Row{
 		Code: "not-strict", Severity: problem.Warning, After: problem.OnlyCopy.After,
@@ -154,7 +156,10 @@ var (
 	lagging = Define[delay](problem.Row{
 		Code: "replica-late", Severity: problem.Info, Effect: problem.Doubts,
 		Title: "the replica of {alias} on {host} is late", Reason: "it is at least {seconds} s behind the primary",
-		Remedy: "Look for a slow network or disk, a long query, a large transaction or a paused replay there. Until it has caught up, any host that is ready goes first, and a takeover can wait for it.",
+		Remedy: "Look for a slow network or disk, a long query, a large transaction or a paused replay there. " + othersFirst,
+	})
+	laggingWithFault = lagging.If("the replica has another fault", problem.Row{
+		Remedy: "First repair the other fault that is reported of that replica: it may be the cause. " + othersFirst,
 	})
 	hangs = Define[problem.AliasDetail](problem.Row{
 		Code: "last-copy-hangs", Severity: problem.Critical, Clients: problem.AllClients,
@@ -374,7 +379,7 @@ func (h Host) primaryProblems(alias string) (all List) {
 	all.Add(d.Needed, problem.StaysNeeded.With(replicas))
 	all.Add(d.CommitsWait(), h.blockedProblem(alias))
 	all.Add(d.Unsent.Any() && !d.CommitsWait(), sendsNothing.With(detail(d.Unsent.String())).Because(d.Unsent))
-	all.Add(!d.SilentSince.IsZero(), silent.With(problem.AliasDetail{Alias: alias, Since: d.SilentSince}))
+	all.Add(!d.SilentSince.IsZero(), silent.With(problem.AliasDetail{Alias: alias, Since: d.SilentSince}).Because(d.Faults.Silent))
 	all.Add(d.isLax() && !d.Blocked(), lax.With(detail(d.Waits())))
 	all.Add(d.NoWrites != "", d.noWritesProblem(alias))
 	all.Add(d.Unwritable && d.NoWrites == "", h.unwritableProblem(alias))
@@ -414,7 +419,11 @@ func (d Summary) replicaProblems(alias string) (all List) {
 	refusal := problem.Refusal{Alias: alias, Detail: d.Why, Peer: d.Source}
 	all.Add(d.Role == RoleHalted, problem.Unfollowing.With(refusal).Because(d.Faults.Why))
 	all.Add(d.Unready != "" && d.Behind, problem.Behind.With(detail(d.Unready)))
-	all.Add(d.LateBy > 0, lagging.With(delay{Alias: alias, Seconds: d.LateBy}))
+	late := lagging.With(delay{Alias: alias, Seconds: d.LateBy})
+	if d.IsUnready() {
+		late = late.As(laggingWithFault.Row)
+	}
+	all.Add(d.LateBy > 0, late)
 	all.Add(d.IsUnready(), problem.Unready.With(detail(d.Unready)).Because(d.Faults.Unready))
 	return all
 }

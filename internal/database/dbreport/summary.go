@@ -145,6 +145,8 @@ type SummaryFaults struct {
 	CopyError problem.Faults `json:"copy_error,omitempty"`
 	// SyncGroup is why a primary could not change its sync group. It has no text field, and stays on its host.
 	SyncGroup problem.Faults `json:"-"`
+	// Silent is why a primary has not answered since SilentSince. It stays on its host, too.
+	Silent problem.Faults `json:"-"`
 }
 
 // Blocked reports whether commits wait now, and with them the clients that write.

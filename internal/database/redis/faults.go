@@ -62,6 +62,11 @@ var (
 		Reason: "Redis does not respond, perhaps because of a long command",
 		Remedy: "Wait for it, or give up what it has not saved, and run there: kill -KILL {pid}",
 	})
+	writesPaused = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "redis-writes-paused", Title: "Redis has paused all writes",
+		Reason: "Redis responds to reads, and has paused all writes, as CLIENT PAUSE does",
+		Remedy: "Find out who has paused it. To end the pause, run there: redis-cli CLIENT UNPAUSE",
+	})
 	scriptRuns = problem.DefineFault[problem.None](problem.FaultRow{
 		Code: "redis-script-runs", Title: "a script blocks Redis",
 		Reason: "Redis runs a script or function that takes long, and serves no client (BUSY)",

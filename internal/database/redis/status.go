@@ -58,7 +58,7 @@ func (c *controller) pollAndProbe(ctx context.Context, s settings) (state server
 		case err != nil:
 			return err
 		case state.Primary:
-			return c.probeWrite(conn, &state)
+			return c.server.detectPause(ctx, s, func() error { return c.probeWrite(conn, &state) })
 		}
 		return conn.predictWrite(&state)
 	})
@@ -71,6 +71,9 @@ func (c *controller) explainFailure(
 	ctx context.Context, s settings, begin time.Duration, err error,
 ) (a program.Answer, _ error) {
 	switch {
+	case err == errWritesPaused: // for clients that write, it hangs
+		a.Unready = writesPaused.With(problem.None{})
+		return a, a.Unready.Wrap(database.ErrHung)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded) && s.port != 0:
 		return a, c.explainHang(s)
 	case ctx.Err() != nil:
@@ -142,6 +145,7 @@ func (conn *session) predictWrite(state *serverState) error {
 		command{"INFO", "memory"},
 		command{"CONFIG", "GET", "stop-writes-on-bgsave-error"},
 		command{"CONFIG", "GET", "save"},
+		listPrimary,
 	)
 	if err != nil {
 		return err
@@ -153,6 +157,8 @@ func (conn *session) predictWrite(state *serverState) error {
 		state.Unready = saveFails.With(wouldRefuse)
 	case isMemoryFull(replies[0].text):
 		state.Unready = memoryFull.With(wouldRefuse)
+	case blockedPrimary.MatchString(replies[3].text):
+		state.Unready = writesPaused.With(problem.None{})
 	}
 	return nil
 }

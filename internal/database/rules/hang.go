@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"errors"
 	"net/netip"
 	"slices"
@@ -38,7 +39,7 @@ func (s *step) leadWhileHanging() {
 	case s.isStopDue():
 		s.stop()
 	case hasSuccessor, s.Lease.CallerWaits:
-		s.stepDown(Outcome{Err: errNoResponse})
+		s.stepDown(Outcome{Err: cmp.Or(s.Polls.HangsBecause.Err(), errNoResponse)})
 	}
 }
 

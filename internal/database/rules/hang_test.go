@@ -152,3 +152,19 @@ func TestHangIsReportedAfterDaemonRestart(t *testing.T) {
 		t.Errorf("the summary is %+v", summary)
 	}
 }
+
+func TestSilentPrimaryHasItsFault(t *testing.T) {
+	n := newVolatileNode(t)
+	n.Phase = Primary
+	n.Lease.Token = 1
+	n.Server.Writable = true
+	working, paused := n.Server, unforeseen("writes are paused")
+	n.step(PollFailed{Status: database.Status{SystemID: "s", Volatile: true, Unready: paused}, Err: database.ErrHung})
+	if got := n.Summary(Config{}).Faults.Silent; got.String() != paused.String() {
+		t.Errorf("the primary is silent because of %q", got)
+	}
+	n.step(Polled{working})
+	if n.Polls.HangsBecause.Any() {
+		t.Error("the fault outlasts the hang")
+	}
+}

@@ -15,7 +15,7 @@ func (s *step) polled(status database.Status) {
 	}
 	s.applyStatus(status)
 	s.Polls.Failures, s.Polls.Error = 0, ""
-	s.Polls.Hangs = 0
+	s.Polls.Hangs, s.Polls.HangsBecause = 0, nil
 	s.Polls.PolledAt = s.now
 	s.trackRole()
 	s.trackTrail()
@@ -28,8 +28,10 @@ func (s *step) pollFailed(ev PollFailed) {
 		s.Wait.explainError(ev.Err)
 	}
 	s.Polls.Failures++
-	s.Polls.Error = ""
-	if ev.InTime && !errors.Is(ev.Err, database.ErrHung) {
+	s.Polls.Error, s.Polls.HangsBecause = "", nil
+	if errors.Is(ev.Err, database.ErrHung) {
+		s.Polls.HangsBecause = ev.Status.Unready
+	} else if ev.InTime {
 		s.Polls.Error = oneLine(ev.Err.Error())
 	}
 	s.countHang(ev.Err)

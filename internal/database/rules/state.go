@@ -113,6 +113,8 @@ type PollState struct {
 	Failures int
 	// Error is that of the last one, if it has failed in time.
 	Error string
+	// HangsBecause is why the last one has found the server hanging, if the driver knows that.
+	HangsBecause problem.Faults
 	// Hangs counts the polls and halts in a row that have ended with [database.ErrHung].
 	Hangs int
 	// ServerWaitsForNoAcks reports that commits waited for no replica when the server last reported its

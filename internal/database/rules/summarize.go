@@ -123,6 +123,7 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	}
 	if s.Polls.Failures > 0 {
 		d.SilentSince = s.Polls.PolledAt
+		d.Faults.Silent = s.Polls.HangsBecause
 	}
 	d.Unwritable = s.isUnwritable()
 	d.NoSession = d.Unwritable && s.AsPrimary.Disk.NoSession

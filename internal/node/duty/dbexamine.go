@@ -38,7 +38,7 @@ type examiner struct {
 	severed  atomic.Pointer[dbreport.Closed] // the primary, if this replica cannot connect to it
 }
 
-// examination is what was found in one run of the server. A copy or a restart outdates it.
+// examination is what was found in one run of the server. A copy, a restart or another role outdates it.
 type examination struct {
 	dbreport.Examination
 	run string
@@ -131,7 +131,7 @@ func (e *examiner) record(x dbreport.Examination, run string) dbreport.Examinati
 
 // recordFailure makes a failed examination a problem until one works. s is the state at its start.
 func (e *examiner) recordFailure(s rules.State, err error) {
-	failure := dbreport.Examination{Error: err.Error(), ErrorFaults: fault.Of(err)}
+	failure := dbreport.Examination{Primary: s.Server.Writable, Error: err.Error(), ErrorFaults: fault.Of(err)}
 	e.failed.Store(&examination{Examination: failure, run: s.Server.RunID})
 }
 
@@ -239,8 +239,10 @@ func isExamined(s rules.State) bool {
 // known returns what this host knows of its database without asking the server.
 func (e *examiner) known() dbreport.Examination {
 	s, found := e.runner.State(), dbreport.Examination{Alias: e.name}
-	counts := func(x *examination) bool { return x != nil && isExamined(s) && x.run == s.Server.RunID }
-	if x := e.examined.Load(); counts(x) && x.Primary == s.Server.Writable {
+	counts := func(x *examination) bool {
+		return x != nil && isExamined(s) && x.run == s.Server.RunID && x.Primary == s.Server.Writable
+	}
+	if x := e.examined.Load(); counts(x) {
 		found = x.Examination
 		found.MistakeText = found.Mistake.String()
 	}

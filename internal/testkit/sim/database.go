@@ -46,6 +46,8 @@ type ServerFaults struct {
 	Ending database.Ending
 	// LogHangs: nobody can read that log.
 	LogHangs bool
+	// PausesWrites: as the primary, it counts as hung, and says why. Unexamined: as the primary, it fails examinations.
+	PausesWrites, Unexamined bool
 	// RefusesClients: its access rules lack the line for the application.
 	RefusesClients bool
 	// Login is the result of a new session. Open ones work.

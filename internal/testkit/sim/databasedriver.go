@@ -85,6 +85,11 @@ func (d *driver) Poll(context.Context) (s database.Status, err error) {
 			s = database.Status{SystemID: s.SystemID, History: s.History, Volatile: true}
 			return database.ErrHung
 		}
+		if d.db.faults[d.host].PausesWrites && s.Writable {
+			paused := problem.Faults{{Code: "paused", Reason: "writes are paused", Remedy: "End the pause."}}
+			s = database.Status{SystemID: s.SystemID, History: s.History, Volatile: true, Unready: paused}
+			return paused.Wrap(database.ErrHung)
+		}
 		return nil
 	})
 	return s, err
@@ -247,6 +252,9 @@ func (d *driver) MarkLog(context.Context) func(context.Context) database.Ending 
 func (d *driver) Examine(context.Context) (x dbreport.Examination, err error) {
 	err = d.do(func() error {
 		faults := d.db.faults[d.host]
+		if faults.Unexamined && d.server().IsWritable() {
+			return errors.New("no response")
+		}
 		x = dbreport.Examination{
 			Version: "1", Primary: d.server().IsWritable(), Repairable: true, Durable: true,
 			Has: map[string]bool{"the library postgis": !faults.LacksLibrary}, Rules: hba.Rules{},

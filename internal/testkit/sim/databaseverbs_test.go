@@ -93,6 +93,8 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"the server of HOST hangs", func(s *databaseStory, a arguments) { s.Database.Hang(a.hosts[0]) }},
 	{"the server of HOST loads a copy", func(s *databaseStory, a arguments) { s.Database.Load(a.hosts[0]) }},
 	{"the server of HOST goes on", func(s *databaseStory, a arguments) { s.Database.Resume(a.hosts[0]) }},
+	{"the server of HOST pauses writes", serverFault(func(f *sim.ServerFaults) { f.PausesWrites = true })},
+	{"the primary on HOST fails examinations", serverFault(func(f *sim.ServerFaults) { f.Unexamined = true })},
 	{"the server of HOST lags", serverFault(func(f *sim.ServerFaults) { f.Lags = true })},
 	{"the server of HOST needs a restart, and TIME to catch up", func(s *databaseStory, a arguments) {
 		s.Database.ChangeFaults(a.hosts[0], func(f *sim.ServerFaults) { f.NeedsRestart, f.CatchUpTakes = true, a.time })
