@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -16,6 +17,7 @@ type plannedStopper struct {
 	process   *serverProcess
 	local     *localConnector
 	validator *configValidator
+	senders   *senderTracker
 
 	lastCheckpoint atomic.Pointer[checkpoint] // the next stop consumes it
 }
@@ -48,8 +50,12 @@ func (pl *plannedStopper) checkpoint(ctx context.Context) error {
 const disconnectLagging = `WITH replicas AS (SELECT pid, flush_lsn >= '%s' AS has FROM pg_stat_replication WHERE usename = '` + role + `' AND application_name LIKE '%%/%%')
  SELECT count(pg_terminate_backend(pid))::text FROM replicas WHERE NOT has AND EXISTS (SELECT FROM replicas WHERE has)`
 
-// stop disconnects lagging replicas if a checkpoint has prepared the move, and shuts the primary
-// down.
+// disconnectStuck does the same without a checkpoint, for the senders with these PIDs. The replica that
+// has the most stays, so the stop still waits until a replica has everything.
+const disconnectStuck = `WITH replicas AS (SELECT pid, flush_lsn FROM pg_stat_replication WHERE usename = '` + role + `' AND application_name LIKE '%%/%%')
+ SELECT count(pg_terminate_backend(pid))::text FROM replicas WHERE pid IN (%s) AND flush_lsn < (SELECT max(flush_lsn) FROM replicas)`
+
+// stop disconnects the replicas that would delay the stop, and shuts the primary down.
 func (pl *plannedStopper) stop(ctx context.Context) error {
 	_ = pl.local.withSession(ctx, func(c *session) error { // the server stops even if this fails
 		last := pl.lastCheckpoint.Swap(nil)
@@ -58,6 +64,10 @@ func (pl *plannedStopper) stop(ctx context.Context) error {
 			return err
 		}
 		pl.logMistake(ctx, c)
+		if stuck := pl.senders.stuckPIDs(time.Now()); stuck != nil {
+			_, err := c.row(ctx, fmt.Sprintf(disconnectStuck, strings.Join(stuck, ",")))
+			return err
+		}
 		return nil
 	})
 	return pl.process.stop(ctx, syscall.SIGINT)

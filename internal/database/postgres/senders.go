@@ -98,6 +98,18 @@ func (tr *senderTracker) replicas(column string, timeline uint64, now time.Time)
 	return hosts, slices.DeleteFunc(stuck, hasReconnected), nil
 }
 
+// stuckPIDs returns the senders that had made no progress for stuckAfter at a time, as of the last poll.
+func (tr *senderTracker) stuckPIDs(now time.Time) (pids []string) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	for position, since := range tr.waitingSince {
+		if now.Sub(since) >= stuckAfter {
+			pids = append(pids, strconv.Itoa(position.pid))
+		}
+	}
+	return pids
+}
+
 // stalledSenders returns [database.Status.Unsent]: the stuck senders that are the cause themselves.
 // Such a sender is stopped, or sends nothing although its replica has acknowledged all that it got.
 func stalledSenders(stuck []walSender, isStopped func(pid int) bool) problem.Faults {
