@@ -126,7 +126,7 @@ func (r *replica) merged(e *effects, outcome catalog.Outcome, o catalog.Owner, n
 		s := r.setOf(o)
 		r.requests.advanced(o, s.Revision(), now)
 		r.endRefusal(o)
-		r.peers.published(o, s.Version(), now)
+		r.peers.published(o, s, now)
 		e.touched = append(e.touched, o)
 		if news.kind == 0 {
 			return

@@ -143,17 +143,30 @@ func (p *peers) leave(o catalog.Owner, version, held uint64) bool {
 }
 
 // published cancels a goodbye if the node has published a newer set since.
-func (p *peers) published(o catalog.Owner, version uint64, now time.Time) {
+func (p *peers) published(o catalog.Owner, s *catalog.Set, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	q := p.m[o]
-	if q == nil || !q.left || version <= q.goodbye {
+	if q == nil || s.Version() <= q.goodbye {
 		return
 	}
-	q.left = false
-	if !q.member {
+	if q.left && !q.member {
 		q.returning, p.awaited = now, append(p.awaited, o)
 	}
+	q.left = false
+	if !q.returning.IsZero() && claimsDuty(s) { // others take what a node has that has left
+		q.returning = time.Time{}
+	}
+}
+
+// claimsDuty reports whether a node is active for an alias, or becomes so.
+func claimsDuty(s *catalog.Set) bool {
+	for r := range s.Records() {
+		if r.Duty == catalog.DutyActive || r.Acted < r.Activated {
+			return true
+		}
+	}
+	return false
 }
 
 // overdue ends the returns that have lasted for a limit, and returns their nodes. next is when another one has, or zero.

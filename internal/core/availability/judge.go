@@ -96,9 +96,11 @@ func Harmed(p problem.Problem) Subject {
 	return OfResolver(p.Host)
 }
 
-// IsOfResolver reports whether a problem harms clients of the resolver of its host, and no others.
+// IsOfResolver reports whether a problem keeps the resolver of its host from answering, and harms no other clients. What only some
+// clients or names of the table meet, such as a rate limit, is not meant.
 func IsOfResolver(p problem.Problem) bool {
-	return p.Harm() != problem.Harmless && p.Code != problem.LinkDown.Code && Harmed(p).Kind == Resolver
+	isGeneral := p.Harm() == problem.AllClients || p.Harm() == problem.SomeClients && p.Kind == problem.KindUpstream
+	return isGeneral && p.Code != problem.LinkDown.Code && Harmed(p).Kind == Resolver
 }
 
 // harmedBy returns the subjects whose clients a problem can harm.

@@ -50,10 +50,10 @@ func (pl *plannedStopper) checkpoint(ctx context.Context) error {
 const disconnectLagging = `WITH replicas AS (SELECT pid, flush_lsn >= '%s' AS has FROM pg_stat_replication WHERE usename = '` + role + `' AND application_name LIKE '%%/%%')
  SELECT count(pg_terminate_backend(pid))::text FROM replicas WHERE NOT has AND EXISTS (SELECT FROM replicas WHERE has)`
 
-// disconnectStuck does the same without a checkpoint, for the senders with these PIDs. The replica that
-// has the most stays, so the stop still waits until a replica has everything.
+// disconnectStuck does the same without a checkpoint, for the senders with these PIDs that are behind one that
+// makes progress. That one stays, so the stop still waits until a replica has everything.
 const disconnectStuck = `WITH replicas AS (SELECT pid, flush_lsn FROM pg_stat_replication WHERE usename = '` + role + `' AND application_name LIKE '%%/%%')
- SELECT count(pg_terminate_backend(pid))::text FROM replicas WHERE pid IN (%s) AND flush_lsn < (SELECT max(flush_lsn) FROM replicas)`
+ SELECT count(pg_terminate_backend(pid))::text FROM replicas WHERE pid IN (%[1]s) AND flush_lsn < (SELECT max(flush_lsn) FROM replicas WHERE pid NOT IN (%[1]s))`
 
 // stop disconnects the replicas that would delay the stop, and shuts the primary down.
 func (pl *plannedStopper) stop(ctx context.Context) error {
@@ -64,7 +64,7 @@ func (pl *plannedStopper) stop(ctx context.Context) error {
 			return err
 		}
 		pl.logMistake(ctx, c)
-		if stuck := pl.senders.stuckPIDs(time.Now()); stuck != nil {
+		if stuck := pl.senders.stuckPIDs(); stuck != nil {
 			_, err := c.row(ctx, fmt.Sprintf(disconnectStuck, strings.Join(stuck, ",")))
 			return err
 		}

@@ -57,6 +57,7 @@ type senderPosition struct {
 type senderTracker struct {
 	mu           sync.Mutex
 	waitingSince map[senderPosition]time.Time
+	polled       time.Time
 }
 
 // replicas returns the hosts that follow a timeline, from the value of sendersColumn. It also returns
@@ -70,7 +71,7 @@ func (tr *senderTracker) replicas(column string, timeline uint64, now time.Time)
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	before := tr.waitingSince
-	tr.waitingSince = map[senderPosition]time.Time{}
+	tr.waitingSince, tr.polled = map[senderPosition]time.Time{}, now
 	isServed := map[string]bool{}
 	for _, sender := range senders {
 		position := senderPosition{sender.PID, sender.Flushed}
@@ -98,12 +99,12 @@ func (tr *senderTracker) replicas(column string, timeline uint64, now time.Time)
 	return hosts, slices.DeleteFunc(stuck, hasReconnected), nil
 }
 
-// stuckPIDs returns the senders that had made no progress for stuckAfter at a time, as of the last poll.
-func (tr *senderTracker) stuckPIDs(now time.Time) (pids []string) {
+// stuckPIDs returns the senders that had made no progress for stuckAfter at the last poll.
+func (tr *senderTracker) stuckPIDs() (pids []string) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	for position, since := range tr.waitingSince {
-		if now.Sub(since) >= stuckAfter {
+		if tr.polled.Sub(since) >= stuckAfter {
 			pids = append(pids, strconv.Itoa(position.pid))
 		}
 	}

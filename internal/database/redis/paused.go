@@ -21,7 +21,7 @@ func (l localServer) detectPause(ctx context.Context, s settings, probe func() e
 	responds := make(chan bool, 1)
 	later := time.AfterFunc(writePatience, func() { responds <- l.send(ctx, s, command{"INFO", "server"}) == nil })
 	err := probe()
-	if !later.Stop() && <-responds && errors.Is(err, context.DeadlineExceeded) {
+	if !later.Stop() && errors.Is(err, context.DeadlineExceeded) && <-responds {
 		return errWritesPaused
 	}
 	return err

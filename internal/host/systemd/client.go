@@ -29,9 +29,6 @@ func (Client) Show(ctx context.Context, names ...string) ([]Unit, error) {
 	units := make([]Unit, len(all))
 	for i, s := range all {
 		units[i] = s.unit(names[i])
-		if s.isQueued() {
-			units[i].Awaits = awaited(ctx, s)
-		}
 	}
 	return units, nil
 }

@@ -146,8 +146,8 @@ func TestRealSystemd(t *testing.T) {
 		run(t, "systemctl start --no-block queued")
 		all, err := c.Show(t.Context(), "queued", "gate")
 		gives(t, err, "")
-		if all[0].Awaits != "its start waits for gate.target, which waits for gate.service" || all[1].Awaits != "" {
-			t.Errorf("%+v", all)
+		if awaits := c.Awaited(t.Context(), "queued"); awaits != "its start waits for gate.target, which waits for gate.service" || !all[0].Queued || all[1].Queued {
+			t.Errorf("%q: %+v", awaits, all)
 		}
 		run(t, "systemctl stop queued gate.target gate")
 	})

@@ -56,8 +56,8 @@ func (p Properties) unneeded() string {
 // maxAwaited is how far a chain of jobs is followed. Each link costs a process.
 const maxAwaited = 3
 
-// awaited returns for which jobs the start of a unit waits, or "". A start waits for each job of the units in its After=.
-func awaited(ctx context.Context, s status) string {
+// Awaited returns for which jobs the start of a unit waits, or "". A start waits for each job of the units in its After=.
+func (Client) Awaited(ctx context.Context, unit string) string {
 	out, _ := Systemctl(ctx, "list-jobs", "--no-legend", "--full") // without them, no job is named
 	jobs := map[string]string{}                                    // such as "start waiting", by unit
 	for line := range strings.Lines(out) {
@@ -66,7 +66,7 @@ func awaited(ctx context.Context, s status) string {
 		}
 	}
 	var chain []string
-	for p := s.Properties; jobs[p["Id"]] == "start waiting"; {
+	for p, _ := ReadOne(ctx, "After", unit); jobs[p["Id"]] == "start waiting"; {
 		earlier := slices.DeleteFunc(p.units("After"), func(unit string) bool { return jobs[unit] == "" })
 		if len(earlier) == 0 {
 			break

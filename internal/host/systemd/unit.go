@@ -32,7 +32,8 @@ type Unit struct {
 	Name      string // as it was asked for
 	State     State
 	Reason    string        // why it does not run
-	Awaits    string        // for which other jobs its start waits; "": none is known
+	Queued    bool          // it has a job that has not begun
+	Awaits    string        // is for the result of [Client.Awaited]
 	FailedRun string        // identifies its last run, if that has ended with an error soon after its start
 	Missing   string        // why it cannot be started here; "": it can
 	Enabled   bool          // it starts at boot
@@ -42,7 +43,7 @@ type Unit struct {
 
 // unitProperties are the properties that this package reads of each unit.
 const unitProperties = "LoadState,LoadError,ActiveState,SubState,Job,Result,UnitFileState,NRestarts," +
-	"InvocationID,ExecMainStartTimestampMonotonic,ExecMainExitTimestampMonotonic,StopWhenUnneeded,After," +
+	"InvocationID,ExecMainStartTimestampMonotonic,ExecMainExitTimestampMonotonic,StopWhenUnneeded," +
 	"Type,RemainAfterExit,CollectMode,LazyUnmount,RefuseManualStart,RefuseManualStop,ControlGroup," +
 	"ExecMainCode,ExecMainStatus,ExecStartPre,ExecStart,ExecStartPost,ExecStop,ExecStopPost,ExecMount,ExecUnmount," +
 	"TimeoutStartUSec,TimeoutStopUSec,TimeoutUSec," +
@@ -63,7 +64,7 @@ func (s status) unit(name string) Unit {
 	p := s.Properties
 	u := Unit{Name: name, State: s.state(), Missing: s.missing(), Enabled: p.isEnabled(), Restarts: p.number("NRestarts"), StopLimit: p.stopLimit()}
 	if u.State != Running {
-		u.Reason, u.FailedRun = s.reason(), p.failedRun()
+		u.Reason, u.FailedRun, u.Queued = s.reason(), p.failedRun(), p.isQueued()
 	}
 	return u
 }

@@ -10,7 +10,7 @@ import (
 // the address again after each claim. A machine that answers can serve clients, too: see contested.go.
 
 const (
-	// verdictFor is how long it counts whether a machine has answered. It is asked once for all addresses.
+	// verdictFor is how long it counts whether a machine has answered. It is asked once for all addresses of a network.
 	verdictFor = 5 * time.Second
 	// recallPause is the least time between two recalls of an address. So they are no denser than the announcements of a takeover, even
 	// if two holders take each other for deaf.
@@ -18,6 +18,13 @@ const (
 	// maxClaimants bounds the machines that are asked.
 	maxClaimants = 16
 )
+
+// claimantKey tells claimants apart. The VLANs of a machine share a link address, and it can be deaf in one of them.
+type claimantKey struct {
+	from string
+	link int
+	is4  bool
+}
 
 // claimant is a machine that has claimed an address of this host.
 type claimant struct {
@@ -35,7 +42,8 @@ type recall struct {
 
 // challenge notes a claim for an address that this host holds, or the answer of a claimant.
 func (m *Manager) challenge(h *holding, c claim, now time.Time) {
-	of := m.claimants[string(c.from)]
+	key := claimantKey{string(c.from), c.link, c.ip.Is4()}
+	of := m.claimants[key]
 	switch {
 	case c.isAnswer() && of != nil:
 		of.judged, of.isDeaf = now, false
@@ -44,7 +52,7 @@ func (m *Manager) challenge(h *holding, c claim, now time.Time) {
 		return
 	case of == nil:
 		of = &claimant{link: c.from, question: question{at: h.at, began: now, to: c.from}}
-		m.claimants[string(c.from)] = of
+		m.claimants[key] = of
 	}
 	h.recall.after = of
 	m.wake.Set()

@@ -100,7 +100,7 @@ type Manager struct {
 	testing   map[*question]bool         // those that may be asking for the gateway
 	offered   map[string]bool            // see Offer
 	wanted    map[string]time.Time       // when another host asked last for virtual IPs of an alias that this one holds
-	claimants map[string]*claimant       // by link address; see challenge.go
+	claimants map[claimantKey]*claimant  // see challenge.go
 	deaf      error                      // why Listen failed; the log has it
 	stay      map[netip.Addr]bool        // released virtual IPs that another program has added
 	gone      map[netip.Addr]time.Time   // when this node gave an address away; see refuse.go
@@ -132,7 +132,7 @@ func newManager(o Options, s system) *Manager {
 		Options: o, system: s, view: viewer{system: s}, wake: wake.New(), held: map[netip.Addr]*holding{}, lost: map[config.VIP]time.Time{}, lifetime: lifetime,
 		given: map[string][]config.VIP{}, questions: map[netip.Addr][]*question{}, testing: map[*question]bool{},
 		probes: map[string]*probe{}, offered: map[string]bool{}, wanted: map[string]time.Time{}, expired: map[string]time.Time{},
-		gone: map[netip.Addr]time.Time{}, stay: map[netip.Addr]bool{}, claimants: map[string]*claimant{},
+		gone: map[netip.Addr]time.Time{}, stay: map[netip.Addr]bool{}, claimants: map[claimantKey]*claimant{},
 	}
 }
 

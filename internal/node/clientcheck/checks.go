@@ -3,8 +3,10 @@ package clientcheck
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"net/netip"
+	"syscall"
 	"time"
 
 	"murakumo/internal/check"
@@ -59,7 +61,7 @@ func RealProbe(cfg func() *config.Config) Probe {
 		}
 		at := netip.AddrPortFrom(d.VIPs[0].Prefix.Addr(), 0)
 		err := check.CompileAt(d.ClientCheck, at, cfg().Environment()...)(check.AsTester(ctx))
-		if err != nil && vip.LacksRoute(at.Addr()) {
+		if isSilence(err) && vip.LacksRoute(at.Addr()) {
 			return cutOffError(fmt.Sprintf("this machine has no route to %v", at.Addr()))
 		}
 		return err
@@ -67,18 +69,23 @@ func RealProbe(cfg func() *config.Config) Probe {
 }
 
 // UnlessCutOff returns a probe whose failures do not count while this host knows that it is cut off from the network of the
-// virtual IPs. It still tests, because a router may lead there, and any answer of the service counts.
+// virtual IP that it tests. It still tests, because a router may lead there, and any answer of the service counts.
 func (p Probe) UnlessCutOff(unreachable func([]config.VIP) (why string, since time.Time)) Probe {
 	return func(ctx context.Context, d config.Duty) error {
 		err := p(ctx, d)
-		if err == nil || check.IsAnswered(err) {
+		if !isSilence(err) {
 			return err
 		}
-		if why, _ := unreachable(d.VIPs); why != "" {
+		if why, _ := unreachable(d.VIPs[:1]); why != "" {
 			return cutOffError(why)
 		}
 		return err
 	}
+}
+
+// isSilence reports whether a test has failed without any response.
+func isSilence(err error) bool {
+	return err != nil && !check.IsAnswered(err) && !errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // cutOffError is a fault of this host that explains the failure of a test.

@@ -25,6 +25,7 @@ type Systemd interface {
 	Start(ctx context.Context, name string) error
 	Stop(ctx context.Context, name string) error
 	OrderStop(ctx context.Context, name string) error
+	Awaited(ctx context.Context, name string) string
 	LastLine(ctx context.Context, unit systemd.Unit) string
 }
 

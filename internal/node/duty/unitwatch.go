@@ -68,6 +68,7 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 	seen, err := u.Systemd.Show(asking, slices.Concat(names, displaced)...)
 	cancel()
 	rest := min(restFactor*time.Since(began), maxRest)
+	u.addAwaited(ctx, seen)
 
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -54,9 +54,6 @@ func (x *search) preempts(host netip.Addr, alias string) bool {
 
 // adviseOtherResolver offers to move the services that the fault of a resolver harms, if those of their standbys are up.
 func (x *search) adviseOtherResolver(f *fault, byName map[string]roster.Service) {
-	if f.Kind != problem.KindUpstream && f.Harm() != problem.AllClients {
-		return // other faults, such as a flood, show only where the clients are
-	}
 	for _, e := range f.effects {
 		if e.harms.Kind != availability.Service {
 			continue

@@ -39,6 +39,8 @@ type Unit struct {
 	systemd.Unit
 	StartTakes, StopTakes time.Duration
 	StartFails, StopFails string // the reason; "": it succeeds
+	// WaitsFor is what its start waits for while it is Queued.
+	WaitsFor string
 	// LastLine is what the journal has of each failed run, and JournalTakes how long it needs for that.
 	LastLine     string
 	JournalTakes time.Duration
@@ -195,6 +197,11 @@ func (s fakeSystemd) Show(ctx context.Context, names ...string) (all []systemd.U
 		return nil, err
 	}
 	return all, nil
+}
+
+func (s fakeSystemd) Awaited(_ context.Context, name string) (awaits string) {
+	s.host.EditUnit(name, func(u *Unit) { awaits = u.WaitsFor })
+	return awaits
 }
 
 func (s fakeSystemd) LastLine(ctx context.Context, unit systemd.Unit) string {

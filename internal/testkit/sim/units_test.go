@@ -128,7 +128,7 @@ func TestUnitsSlowStart(t *testing.T) {
 		c.Hosts[0].Shutdown()
 		time.Sleep(20 * time.Second)
 		wantInWhy(t, c.Hosts[2], "unit mount", "starting")
-		c.Hosts[1].EditUnit("mount", func(u *sim.Unit) { u.Awaits = "its start waits for network-online.target" })
+		c.Hosts[1].EditUnit("mount", func(u *sim.Unit) { u.Queued, u.WaitsFor = true, "its start waits for network-online.target" })
 		time.Sleep(5 * time.Second)
 		wantInWhy(t, c.Hosts[2], "unit mount", "its start waits for network-online.target")
 		time.Sleep(60 * time.Second)
