@@ -10,6 +10,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/netio"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/serve/proxy"
@@ -74,11 +75,17 @@ func (n *Node) proxyProblems() (all []problem.Problem) {
 		if misspelt && p.Code == problem.NoBackend.Code {
 			continue // the other problem says more
 		}
-		if i := slices.IndexFunc(cfg.Proxies, func(c config.Proxy) bool { return c.Name == name }); i >= 0 {
+		i := slices.IndexFunc(cfg.Proxies, func(c config.Proxy) bool { return c.Name == name })
+		if i >= 0 {
 			p.Alias = cfg.AliasOfVIP(cfg.Proxies[i].Listen.Addr())
 		}
 		if p.Alias != "" && proxy.AwaitsAddress(p) {
-			continue // as on each standby. On the active host, the missing virtual IP is the problem
+			listener := cfg.Proxies[i]
+			if listener.UDP || !netio.IsPortTaken(listener.Listen) {
+				continue // as on each standby. On the active host, the missing virtual IP is the problem
+			}
+			p = problem.NotListening.With(problem.Listener{Listener: name, Address: listener.Listen.Addr(), Detail: "another socket has its port at all addresses"})
+			p.Alias = cfg.AliasOfVIP(listener.Listen.Addr())
 		}
 		all = append(all, p)
 	}

@@ -68,7 +68,7 @@ var (
 	Stopped = Define[Silence](Row{
 		Code: "stopped", Kind: KindStopped, Severity: Info, Effect: Stops, Explains: ofMissingHost, Journaled: true,
 		Title:  "the daemon was stopped on {host}",
-		Remedy: "Start it there: systemctl start murakumo. If it does not start, systemctl status murakumo shows why." + forget,
+		Remedy: "Start it there: systemctl start murakumo. If the host is off, boot it. If the daemon does not start, systemctl status murakumo shows why." + forget,
 	})
 	StoppedReplaced = Stopped.If("a living host has its name", Row{
 		Title: "the daemon was stopped on {host} at {address}", Reason: nameTaken, Remedy: forgetReplaced,

@@ -28,7 +28,7 @@ func (x *search) adviseMoves(services []Service) {
 			x.adviseOtherResolver(f, byName)
 		case len(standbys) == 0:
 		case f.TryMove:
-			f.Remedy += " " + x.moveAdvice(f)
+			f.Remedy = strings.TrimSuffix(f.Remedy, ".") + ". " + x.moveAdvice(f)
 		case f.Code == problem.NoBackend.Code && !slices.ContainsFunc(standbys, lacksBackend):
 			const offer = "The standbys have a backend. To let one serve: mrkmctl move {alias}"
 			f.Remedy, f.Besides, f.endsOutage = offer+". "+f.Remedy, offer, true
