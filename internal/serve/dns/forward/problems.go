@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -24,6 +25,7 @@ import (
 // doubts are what speaks against an upstream since its last useful response.
 type doubts struct {
 	rejected bool   // it has responded with an error
+	since    int64  // when it first did
 	looped   bool   // a query has come back from it
 	verdict  string // its response to both tests, such as REFUSED; "": it has not failed them
 }
@@ -50,6 +52,9 @@ func (f *Forwarder) recordRejection(fl *flight, u *upstream, response string, no
 	again := u.doubts.rejected
 	if fl.isTest && !again && !u.hasAnswered {
 		return
+	}
+	if !again {
+		u.doubts.since = now
 	}
 	if u.doubts.rejected = true; !fl.isTest {
 		return
@@ -78,7 +83,8 @@ func (f *Forwarder) Problems() []problem.Problem {
 	var outcomes []string // of each silent upstream
 	var failures []error
 	anyLate := false
-	for _, u := range f.Stats(nil).Upstreams {
+	upstreams := f.Stats(nil).Upstreams
+	for _, u := range upstreams {
 		switch about := (problem.Upstream{Upstream: u.Upstream, Response: u.rejects}); {
 		case u.Up:
 			row = problem.NoUpstream
@@ -118,6 +124,7 @@ func (f *Forwarder) Problems() []problem.Problem {
 	}
 	for i := range all {
 		all[i].Clients = row.Clients // without an upstream that works, each of them keeps names from resolving
+		all[i].Since = f.allFailSince(upstreams)
 	}
 	return append(f.raised.Problems(), all...)
 }
@@ -129,26 +136,41 @@ func (f *Forwarder) Unresolved(r *Routes) (all []problem.Problem) {
 	if len(groups) < 2 {
 		return nil
 	}
-	isUp := map[string]bool{}
+	byName := map[string]UpstreamStats{}
 	for _, u := range f.Stats(nil).Upstreams {
-		isUp[u.Upstream] = u.Up
+		byName[u.Upstream] = u
 	}
 	for _, g := range groups {
 		suffix := problem.Suffix{Names: "names below " + g.suffix}
 		if g.suffix == "" {
 			suffix.Names = "most names outside the cluster"
 		}
+		var upstreams []UpstreamStats
 		for _, u := range g.upstreams {
-			suffix.Upstreams = append(suffix.Upstreams, u.String())
+			suffix.Upstreams, upstreams = append(suffix.Upstreams, u.String()), append(upstreams, byName[u.String()])
 		}
-		if !slices.ContainsFunc(suffix.Upstreams, func(u string) bool { return isUp[u] }) {
-			all = append(all, problem.NoNamesBelow.With(suffix))
+		if !slices.ContainsFunc(upstreams, func(u UpstreamStats) bool { return u.Up }) {
+			p := problem.NoNamesBelow.With(suffix)
+			p.Since = f.allFailSince(upstreams)
+			all = append(all, p)
 		}
 	}
 	if len(all) == len(groups) {
 		return nil
 	}
 	return all
+}
+
+// allFailSince returns when the last of some upstreams began to fail. It is zero if that is unknown, or one is up.
+func (f *Forwarder) allFailSince(upstreams []UpstreamStats) time.Time {
+	var latest int64
+	for _, u := range upstreams {
+		if u.failsSince == 0 {
+			return time.Time{}
+		}
+		latest = max(latest, u.failsSince)
+	}
+	return f.epoch.Add(time.Duration(latest))
 }
 
 // isTLSError reports whether the upstream was reached, but has a wrong certificate or no TLS.

@@ -166,3 +166,34 @@ func TestRefusalIsNoTimeout(t *testing.T) {
 		})
 	}
 }
+
+// TestDatedFromFirstFailure: tests prove a fault only later. Clients have failed since the last upstream did.
+func TestDatedFromFirstFailure(t *testing.T) {
+	for name, fault := range map[string]func(*dns.Msg, func(*dns.Msg)) error{
+		"refuses": responds(dns.RcodeRefused),
+		"silent":  func(*dns.Msg, func(*dns.Msg)) error { return nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := newHarness(t, false, responds(dns.RcodeSuccess), responds(dns.RcodeSuccess))
+				h.ask("example.org.")
+				h.change(1, responds(dns.RcodeRefused))
+				h.ask("example.com.")
+				h.look()
+				h.change(2, fault)
+				began := time.Now()
+				h.ask("example.net.")
+				h.look()
+				all := h.Problems()
+				if len(all) != 2 {
+					t.Fatalf("problems: %+v", all)
+				}
+				for _, p := range all {
+					if !p.Since.Equal(began) {
+						t.Errorf("%s since %v, want %v", p.Code, p.Since, began)
+					}
+				}
+			})
+		})
+	}
+}

@@ -40,6 +40,8 @@ type UpstreamStats struct {
 	isLate  bool
 	rejects string // see doubts.verdict
 	failure error  // see health.failure
+
+	failsSince int64 // the first of the queries that have failed in a row; 0: it is up, late or loops
 }
 
 func (u *upstream) stats(now int64) UpstreamStats {
@@ -50,6 +52,13 @@ func (u *upstream) stats(now int64) UpstreamStats {
 	} else if s.isLate = c < failed && h.isLate(); c < failed && !s.isLate {
 		s.loops, s.rejects = u.doubts.looped, u.doubts.verdict
 		s.Up = !s.loops && s.rejects == "" && (h.responses > 0 || !u.mustRespond)
+	}
+	switch {
+	case s.loops:
+	case u.doubts.verdict != "":
+		s.failsSince = u.doubts.since
+	case h.hasFailed(now):
+		s.failsSince = h.silentSince
 	}
 	return s
 }
