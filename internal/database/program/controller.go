@@ -63,7 +63,11 @@ type Builtin interface {
 
 // Down is an error that proves that the server serves no clients. After any other error of Status,
 // the state of the server is unknown.
-type Down struct{ Err error }
+type Down struct {
+	Err error
+	// Ended reports that the server does not even listen, so it is of no use to wait for what it was told.
+	Ended bool
+}
 
 func (d Down) Error() string { return d.Err.Error() }
 func (d Down) Unwrap() error { return d.Err }

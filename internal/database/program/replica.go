@@ -90,12 +90,13 @@ func (s *Server) followUntil(ctx context.Context, from database.Source, reached 
 	for {
 		a, err := s.status(ctx)
 		streaming := err == nil && a.Source == from.Host
+		down, _ := errors.AsType[Down](err)
 		switch {
 		case streaming && reached(a):
 			return nil
 		case streaming:
 			streamedAt = time.Now()
-		case ctx.Err() != nil, time.Since(streamedAt) > followTimeout:
+		case down.Ended, ctx.Err() != nil, time.Since(streamedAt) > followTimeout:
 			return cmp.Or(err, fmt.Errorf(
 				"the server was told to follow %v, and receives nothing from there: its log has the reason", from.Host))
 		}

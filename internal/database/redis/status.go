@@ -80,7 +80,7 @@ func (c *controller) explainFailure(
 		return a, err
 	case errors.Is(err, errNotListening), err == errClosed, err == errLoading:
 		a.Unready = c.down.lastFaults()
-		return a, program.Down{Err: err}
+		return a, program.Down{Err: err, Ended: errors.Is(err, errNotListening)}
 	case isRefusal(err, tooManyClients):
 		a.Busy = fault.TooManyClients.With(fault.Limit{Product: "Redis", Setting: "maxclients"})
 		if p, err := c.server.process(s); err == nil {
