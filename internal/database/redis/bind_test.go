@@ -27,3 +27,17 @@ func TestHarmOfBind(t *testing.T) {
 		}
 	}
 }
+
+// A server that has lost its file listens at 127.0.0.1 without a password. The remedy must not just open it.
+func TestBindWithoutPassword(t *testing.T) {
+	c := &controller{vips: func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("10.0.0.100")} }}
+	for _, s := range []settings{{}, {password: "secret"}, {user: "admin"}} {
+		text := c.unreadyFaults(s, serverState{bind: []string{"127.0.0.1"}}).String()
+		if before, _, _ := strings.Cut(text, "bind 0.0.0.0"); !strings.Contains(before, "password") {
+			t.Errorf("no warning before the change: %s", text)
+		}
+		if want := s.password == "" && s.user == ""; strings.Contains(text, "has no password") != want {
+			t.Errorf("%+v: %s", s, text)
+		}
+	}
+}

@@ -94,7 +94,8 @@ var (
 	primarySilent = problem.DefineFault[hostError](problem.FaultRow{
 		Code: "redis-primary-silent", Title: "the primary of Redis does not admit a replica",
 		Reason: "this host cannot use the Redis server on {primary} ({error})",
-		Remedy: "Correct what that error names. If it is about the connection or the login, look at the firewall, bind, protected-mode and requirepass there.",
+		Remedy: "Correct what that error names. If it is about the connection, look at the firewall, bind and protected-mode there. " +
+			"If it is about the login, compare the passwords of both hosts.",
 	})
 )
 
@@ -117,12 +118,17 @@ var (
 	noPlainPort = problem.DefineFault[fileError](problem.FaultRow{
 		Code: "redis-no-port", Title: "Redis listens only with TLS",
 		Reason: "{file} has no port without TLS, which Murakumo and the replicas need",
-		Remedy: `Write "port 6379" there.`,
+		Remedy: `Make sure that Redis asks for a password, because that port needs no certificate. Then write "port 6379" there.`,
 	})
 	vipNotBound = problem.DefineFault[binding](problem.FaultRow{
 		Code: "redis-vip-not-bound", Title: "Redis does not listen at a virtual IP",
 		Reason: "Redis does not listen at {vip}, where clients connect",
-		Remedy: `Write "bind {wanted}" into {file}, and restart Redis.`,
+		Remedy: `Make sure that Redis asks for a password before you open it to the network. Then write "bind {wanted}" into {file}, and restart Redis.`,
+	})
+	noPassword = problem.DefineFault[namedFile](problem.FaultRow{
+		Code: "redis-no-password", Title: "the configuration of a Redis that cannot serve or follow has no password",
+		Reason: "{file} on this host has no password",
+		Remedy: "Restore that file if an upgrade has replaced it, or else set requirepass, the same on all hosts. Then restart Redis.",
 	})
 )
 

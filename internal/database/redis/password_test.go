@@ -70,3 +70,11 @@ func TestNewPassword(t *testing.T) {
 		})
 	}
 }
+
+// The primary is not to blame for a password that the file of this host lacks.
+func TestFollowWithoutPassword(t *testing.T) {
+	t.Parallel()
+	all := newRedis(t, 2)
+	all[1].append(`requirepass ""`)
+	fails(t, all[1].calls().Follow(t.Context(), all[0].Self), all[1].config+" on this host has no password")
+}

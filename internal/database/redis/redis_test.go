@@ -287,7 +287,7 @@ func TestVirtualIP(t *testing.T) {
 		vips := []netip.Addr{netip.MustParseAddr("10.0.0.100")}
 		r.VIPs = func() []netip.Addr { return vips }
 		r.Server = New(r.Options)
-		fails(t, r.Ready(t.Context()), `Redis does not listen at 10.0.0.100, where clients connect: write "bind 0.0.0.0" into `+r.config)
+		fails(t, r.Ready(t.Context()), `Redis does not listen at 10.0.0.100, where clients connect: make sure that Redis asks for a password before you open it to the network. Then write "bind 0.0.0.0" into `+r.config)
 		vips = nil // clients connect to the address of the host, which DNS or the load balancer has
 		r.choose()
 		for _, x := range []struct{ bind, vips, closed string }{

@@ -55,7 +55,11 @@ func (c *controller) Follow(ctx context.Context, primary netip.Addr) error {
 		return err
 	}
 	if err := ping(ctx, s, primary); err != nil {
-		return primarySilent.With(hostError{Primary: primary, Error: err}).Wrap(err)
+		faults := primarySilent.With(hostError{Primary: primary, Error: err})
+		if isRefusal(err, noLogin) {
+			faults = append(faults, c.missingPassword(s)...)
+		}
+		return faults.Wrap(err)
 	}
 	return c.server.withSession(ctx, s, func(conn *session) error {
 		err := conn.run(setReplication(s, c.server.self)...)

@@ -184,7 +184,7 @@ func (c *controller) unreadyFaults(s settings, state serverState) problem.Faults
 		return wrong
 	}
 	if wrong := c.wrongBind(state.bind); wrong.Any() {
-		return wrong
+		return slices.Concat(wrong, c.missingPassword(s))
 	}
 	if state.Unready.Any() { // see probeWrite and predictWrite
 		return state.Unready
@@ -193,6 +193,15 @@ func (c *controller) unreadyFaults(s settings, state serverState) problem.Faults
 		return problem.FirstOf(problem.FaultsIn(err), notKillable.With(problem.Failure{Error: err}))
 	}
 	return nil
+}
+
+// missingPassword returns a fault if the configuration has no password. That alone is allowed, so it only
+// explains other faults.
+func (c *controller) missingPassword(s settings) problem.Faults {
+	if s.password != "" || s.user != "" || s.includeErr != nil {
+		return nil
+	}
+	return noPassword.With(namedFile{File: c.config.path})
 }
 
 // wrongBind returns a fault if the server does not listen at a virtual IP.
