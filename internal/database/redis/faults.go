@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/shell"
 )
 
 // Why a server refuses writes, or would as the primary.
@@ -36,6 +37,11 @@ var (
 		Code: "redis-not-running", Title: "Redis does not run",
 		Reason: "Redis does not run",
 		Remedy: "Start it with systemctl. If it does not start, see systemctl status of its unit, and {log}.",
+	})
+	startFails = problem.DefineFault[failedStart](problem.FaultRow{
+		Code: "redis-start-fails", Title: "the unit of Redis fails at its start",
+		Reason: "Redis ends with an error when it starts{hint}",
+		Remedy: "Correct what journalctl -u {unit} or {log} names. If it stays down then, start it with systemctl.",
 	})
 	readsData = problem.DefineFault[serverLog](problem.FaultRow{
 		Code: "redis-reads-data", Title: "Redis has started, and reads its data",
@@ -147,6 +153,10 @@ type (
 	hostError     struct {
 		Primary netip.Addr
 		Error   error
+	}
+	failedStart struct {
+		Unit      shell.Trusted
+		Hint, Log string
 	}
 	binding struct {
 		VIP          netip.Addr

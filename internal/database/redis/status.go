@@ -33,6 +33,7 @@ func (c *controller) Status(ctx context.Context) (program.Answer, error) {
 	switch {
 	case err == nil:
 		c.down.faults.Store(nil)
+		c.unit.starts.forget()
 		c.pending.due.Store(c.pending.withRewrite(dueUpdates(s, state, time.Now()), state))
 		state.Unready = c.unreadyFaults(s, state)
 		state.WriteStamp = c.writes.after(state)
@@ -80,6 +81,9 @@ func (c *controller) explainFailure(
 		return a, err
 	case errors.Is(err, errNotListening), err == errClosed, err == errLoading:
 		a.Unready = c.down.lastFaults()
+		if notRunning.In(a.Unready) {
+			a.Unready = problem.FirstOf(c.unit.starts.lastFaults(), a.Unready)
+		}
 		return a, program.Down{Err: err, Ended: errors.Is(err, errNotListening)}
 	case isRefusal(err, tooManyClients):
 		a.Busy = fault.TooManyClients.With(fault.Limit{Product: "Redis", Setting: "maxclients"})

@@ -23,6 +23,8 @@ type serverUnit struct {
 	// neither has happened.
 	name atomic.Pointer[string]
 
+	starts startWatch
+
 	// Only Reconcile uses these.
 	reviver   service.Reviver
 	checkedAt time.Time
@@ -52,18 +54,23 @@ func (u *serverUnit) ofProcess(ctx context.Context) string {
 	return unit
 }
 
-// revive starts a server again whose unit has failed. It starts only a server that will be a
+// revive notes why a unit has failed, and starts it again. It starts only a server that will be a
 // replica, and so none whose data nobody has adopted.
 func (u *serverUnit) revive(ctx context.Context) {
 	if time.Since(u.checkedAt) < reviveInterval {
 		return
 	}
 	u.checkedAt = time.Now()
-	if s, err := u.config.read(ctx); err != nil || !s.startsAsReplica {
+	s, err := u.config.read(ctx)
+	if err != nil {
 		return
 	}
 	unit := u.find(ctx)
 	if unit == "" {
+		return
+	}
+	u.starts.look(ctx, unit, s) // the next start clears what systemd knows
+	if !s.startsAsReplica {
 		return
 	}
 	ordered, err := u.reviver.Revive(ctx, unit)
