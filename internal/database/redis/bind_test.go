@@ -32,7 +32,11 @@ func TestHarmOfBind(t *testing.T) {
 func TestBindWithoutPassword(t *testing.T) {
 	c := &controller{vips: func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("10.0.0.100")} }}
 	for _, s := range []settings{{}, {password: "secret"}, {user: "admin"}} {
-		text := c.unreadyFaults(s, serverState{bind: []string{"127.0.0.1"}}).String()
+		faults := c.unreadyFaults(s, serverState{bind: []string{"127.0.0.1"}})
+		text := faults.String()
+		if faults[0].Clients != problem.AllClients {
+			t.Errorf("the harm is %d: %s", faults[0].Clients, text)
+		}
 		if before, _, _ := strings.Cut(text, "bind 0.0.0.0"); !strings.Contains(before, "password") {
 			t.Errorf("no warning before the change: %s", text)
 		}

@@ -188,7 +188,9 @@ func (c *controller) unreadyFaults(s settings, state serverState) problem.Faults
 		return wrong
 	}
 	if wrong := c.wrongBind(state.bind); wrong.Any() {
-		return slices.Concat(wrong, c.missingPassword(s))
+		all := slices.Concat(c.missingPassword(s), wrong) // the remedies in the order that is safe
+		all[0].Clients = wrong[0].Clients                 // reports read the harm from the first fault
+		return all
 	}
 	if state.Unready.Any() { // see probeWrite and predictWrite
 		return state.Unready
