@@ -38,11 +38,11 @@ type connectedReplica struct {
 
 // connectedReplicas returns the connections of replicas that use a timeline's account.
 func (a *accounts) connectedReplicas(ctx context.Context, c *session) (all []connectedReplica, err error) {
-	_, rows, err := c.query(ctx,
-		"SELECT id, user, state FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%' "+
-			"AND user LIKE '"+sharedAccount+"-%'")
-	for _, row := range rows {
-		r := connectedReplica{connection: row[0], account: row[1], current: strings.Contains(row[2], "has sent all binlog")}
+	threads, err := c.threads(ctx, func(t serverThread) bool {
+		return t.sendsLog() && strings.HasPrefix(t.user, sharedAccount+"-")
+	})
+	for _, t := range threads {
+		r := connectedReplica{connection: t.id, account: t.user, current: strings.Contains(t.state, "has sent all binlog")}
 		var id uint32
 		id, r.timeline, r.confirms = parseAccount(r.account)
 		for _, h := range a.opts.OtherHosts() {

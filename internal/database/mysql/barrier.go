@@ -47,8 +47,7 @@ func (ss *semiSync) isDeadlocked(ctx context.Context, c *session, need int) (boo
 	if waiting, err := hasWaitingCommits(ctx, c); err != nil || !waiting || c.maria {
 		return waiting, err
 	}
-	_, clones, err := c.query(ctx,
-		"SELECT id FROM information_schema.processlist WHERE user = '"+sharedAccount+"' AND command = 'clone'")
+	clones, err := c.threads(ctx, func(t serverThread) bool { return t.user == sharedAccount && t.command == "clone" })
 	return len(clones) > 0, err
 }
 

@@ -2,6 +2,8 @@ package mysql
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"sync"
 	"time"
 )
@@ -34,10 +36,9 @@ func repeat(ctx context.Context, f func(context.Context)) (stop func()) {
 }
 
 // These queries select two columns: a connection that waits for a lock, and a connection that holds
-// such a lock. MariaDB does not report for which table a connection waits.
+// such a lock. For MariaDB, these are only locks on rows.
 const (
-	locksOfMariaDB = `SELECT w.id AS waits, l.thread_id AS has FROM information_schema.processlist w JOIN information_schema.metadata_lock_info l ON w.state = concat('Waiting for ', l.lock_type)
- UNION SELECT w.trx_mysql_thread_id, h.trx_mysql_thread_id FROM information_schema.innodb_lock_waits l
+	locksOfMariaDB = `SELECT w.trx_mysql_thread_id, h.trx_mysql_thread_id FROM information_schema.innodb_lock_waits l
  JOIN information_schema.innodb_trx w ON w.trx_id = l.requesting_trx_id JOIN information_schema.innodb_trx h ON h.trx_id = l.blocking_trx_id`
 	locksOfMySQL = `SELECT w.processlist_id AS waits, h.processlist_id AS has FROM (
  SELECT w.owner_thread_id AS waits, h.owner_thread_id AS has FROM performance_schema.metadata_locks w JOIN performance_schema.metadata_locks h
@@ -45,6 +46,45 @@ const (
  UNION SELECT requesting_thread_id, blocking_thread_id FROM performance_schema.data_lock_waits) l
  JOIN performance_schema.threads w ON w.thread_id = l.waits JOIN performance_schema.threads h ON h.thread_id = l.has`
 )
+
+// lockWait is a connection that waits for a lock, with a connection that holds such a lock.
+type lockWait struct{ waiter, holder serverThread }
+
+// lockWaits returns the waits of the connections that match. After an error, it returns those that it has found.
+func (c *session) lockWaits(ctx context.Context, matches func(serverThread) bool) (all []lockWait, _ error) {
+	threads, err := c.threads(ctx, anyThread)
+	if err != nil {
+		return nil, err
+	}
+	byID := map[string]serverThread{}
+	for _, t := range threads {
+		byID[t.id] = t
+	}
+	add := func(waiterID, holderID string) {
+		waiter, holder := byID[waiterID], byID[holderID]
+		if waiter.id != "" && holder.id != "" && matches(waiter) {
+			all = append(all, lockWait{waiter: waiter, holder: holder})
+		}
+	}
+	_, err = c.scan(ctx, c.either(locksOfMariaDB, locksOfMySQL).with(), func(row []string) error {
+		add(row[0], row[1])
+		return nil
+	})
+	if !c.maria {
+		return all, err
+	}
+	// MariaDB does not report for which table a connection waits, only for which type of lock.
+	_, locks, err2 := c.query(ctx, "SELECT DISTINCT thread_id, lock_type FROM information_schema.metadata_lock_info")
+	for _, lock := range locks {
+		state := "waiting for " + strings.ToLower(lock[1])
+		for _, t := range threads {
+			if t.state == state {
+				add(t.id, lock[0])
+			}
+		}
+	}
+	return all, errors.Join(err, err2)
+}
 
 // killLockHolders kills the connections of clients that hold a lock for which the daemon or the
 // replication applier waits.
@@ -54,40 +94,36 @@ func (cl *clients) killLockHolders(ctx context.Context) {
 		return
 	}
 	defer c.close()
-	_, rows, err := c.query(ctx, "SELECT DISTINCT w.id, w.user, h.id, h.user, h.host FROM ("+c.either(locksOfMariaDB, locksOfMySQL)+`) l
- JOIN information_schema.processlist w ON w.id = l.waits JOIN information_schema.processlist h ON h.id = l.has AND h.user <> 'system user'`)
+	waits, err := c.lockWaits(ctx, func(t serverThread) bool { return cl.connector.isOwn(t.id) || t.user == systemUser })
 	if err != nil {
 		cl.opts.Log.Debug("database: cannot see who has locked the server", "error", err)
 	}
 	killed := map[string]bool{} // several connections can wait for one holder
-	for _, row := range rows {
-		holder := row[2]
-		blocksTakeover := cl.connector.isOwn(row[0]) || row[1] == "system user"
-		if !cl.connector.isOwn(holder) && !killed[holder] && blocksTakeover {
-			killed[holder] = true
+	for _, wait := range waits {
+		holder := wait.holder
+		if !cl.connector.isOwn(holder.id) && holder.user != systemUser && !killed[holder.id] {
+			killed[holder.id] = true
 			cl.opts.Log.Warn("database: a client was disconnected, because a takeover waits for its lock",
-				"user", row[3], "client", row[4])
-			c.kill(ctx, holder)
+				"user", holder.user, "client", holder.host)
+			c.kill(ctx, holder.id)
 		}
 	}
 }
 
-// disconnect kills the connections of clients, but not of replicas. which is an additional SQL
-// condition.
-func (cl *clients) disconnect(ctx context.Context, which template) {
+// disconnect kills the connections of the clients that match, but not of replicas.
+func (cl *clients) disconnect(ctx context.Context, matches func(serverThread) bool) {
 	c, err := cl.connector.connect(ctx)
 	if err != nil {
 		return
 	}
 	defer c.close()
-	_, rows, _ := c.query(ctx, "SELECT id FROM information_schema.processlist WHERE command NOT LIKE 'Binlog Dump%' "+
-		"AND user NOT IN ('system user', 'event_scheduler') "+which)
+	threads, _ := c.threads(ctx, func(t serverThread) bool { return t.isSession() && matches(t) })
 	if cl.connector.awaitLogins(ctx) != nil {
 		return
 	}
-	for _, row := range rows {
-		if !cl.connector.isOwn(row[0]) {
-			c.kill(ctx, row[0])
+	for _, t := range threads {
+		if !cl.connector.isOwn(t.id) {
+			c.kill(ctx, t.id)
 		}
 	}
 }

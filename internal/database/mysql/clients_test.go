@@ -87,7 +87,7 @@ func TestDisconnectSparesLogins(t *testing.T) {
 	defer stop()
 	disconnecting.Go(func() {
 		for ctx.Err() == nil {
-			s.clients.disconnect(ctx, "")
+			s.clients.disconnect(ctx, anyThread)
 		}
 	})
 	for range 200 {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,17 +16,9 @@ import (
 
 // This file finds out whether clients are refused, or wait for a lock.
 
-// isClient is a condition about a row of the process list.
+// isClient is [serverThread.isClient] as a condition about information_schema.processlist.
 const isClient = `id <> connection_id() AND command NOT LIKE 'Binlog Dump%'
  AND user NOT IN ('system user', 'event_scheduler', 'unauthenticated user', '` + sharedAccount + `', '` + daemonAccount + `')`
-
-// waitsForTable is the state of a client that waits for a lock on a table, or on all tables.
-const waitsForTable = `(state LIKE 'Waiting for % lock' OR state = 'Waiting for table flush')`
-
-// mayWaitForRow is a slow statement in a state in which it reads or changes rows. Shorter waits do
-// not count: healthy clients that take turns with SELECT FOR UPDATE always wait, and may write nothing.
-const mayWaitForRow = `time >= 1 AND lower(state) IN ('update', 'updating', 'searching rows for update', 'statistics',
- 'sending data', 'executing', 'creating sort index')`
 
 // countingSession counts the clients on a connection that it keeps open, so that it can count those
 // of a full server, too. It is not safe for concurrent use.
@@ -82,41 +75,44 @@ func (cs *countingSession) close() {
 // readClients returns how the clients are doing. Before the data are adopted, the poll has the
 // account of a client.
 func (c *session) readClients(ctx context.Context, pollID string) (database.Clients, error) {
-	row, err := c.row(ctx, `SELECT count(*), sum(command <> 'Sleep' OR time < 1), sum(`+waitsForTable+`),
- max(if(`+waitsForTable+`, time, 0)), sum(`+mayWaitForRow+`)
- FROM information_schema.processlist WHERE id <> ? AND `+isClient, number(pollID))
+	threads, err := c.threads(ctx, func(t serverThread) bool { return t.isClient() && t.id != pollID && t.id != c.id })
 	if err != nil {
 		return database.Clients{}, err
 	}
-	clients := database.Clients{
-		Connected:   int(number(row[0])),
-		Active:      int(number(row[1])),
-		Waiting:     int(number(row[2])),
-		LongestWait: time.Duration(number(row[3])) * time.Second,
+	waitsForRow, err := c.rowWaits(ctx, threads)
+	if err != nil {
+		return database.Clients{}, err
 	}
-	if number(row[4]) > 0 {
-		if err := c.addRowWaits(ctx, &clients); err != nil {
-			return database.Clients{}, err
+	clients := database.Clients{Connected: len(threads)}
+	for _, t := range threads {
+		if t.command != "sleep" || t.age < time.Second {
+			clients.Active++
+		}
+		if t.waitsForTable() || waitsForRow[t.id] {
+			clients.Waiting++
+			clients.LongestWait = max(clients.LongestWait, t.age)
 		}
 	}
 	used, limit, err := countConnections(ctx, c)
 	clients.NearlyFull = used+database.SpareConnections > limit
 	if err == nil && used >= limit {
-		clients.Full, err = c.describeExhaustion(ctx, limit)
+		clients.Full = describeExhaustion(threads, limit)
 	}
 	return clients, err
 }
 
-// addRowWaits adds the clients that wait for a row, which only InnoDB knows.
-func (c *session) addRowWaits(ctx context.Context, clients *database.Clients) error {
-	row, err := c.row(ctx, `SELECT count(*), max(time) FROM information_schema.innodb_trx
- JOIN information_schema.processlist ON id = trx_mysql_thread_id WHERE trx_state = 'LOCK WAIT' AND `+isClient)
-	if err != nil {
-		return err
+// rowWaits returns the IDs of the connections that wait for a row, which only InnoDB knows. Its list is
+// slow, so it is read only if one of the clients may wait.
+func (c *session) rowWaits(ctx context.Context, clients []serverThread) (map[string]bool, error) {
+	if !slices.ContainsFunc(clients, serverThread.mayWaitForRow) {
+		return nil, nil
 	}
-	clients.Waiting += int(number(row[0]))
-	clients.LongestWait = max(clients.LongestWait, time.Duration(number(row[1]))*time.Second)
-	return nil
+	_, rows, err := c.query(ctx, "SELECT trx_mysql_thread_id FROM information_schema.innodb_trx WHERE trx_state = 'LOCK WAIT'")
+	waits := map[string]bool{}
+	for _, row := range rows {
+		waits[row[0]] = true
+	}
+	return waits, err
 }
 
 // readPendingCommits sets [database.Status.PendingAcks] and Stall. st must have its position.
@@ -136,18 +132,17 @@ func waitsForSpace(ctx context.Context, c *session) bool {
 	if !c.maria {
 		return false
 	}
-	_, rows, _ := c.query(ctx, "SELECT id FROM information_schema.processlist WHERE state = 'Waiting for someone to free space'")
-	return len(rows) > 0
+	waiting, _ := c.threads(ctx, func(t serverThread) bool { return t.state == "waiting for someone to free space" })
+	return len(waiting) > 0
 }
 
 // describeExhaustion returns how many connections of a full server are in use, and which host has the most.
-func (c *session) describeExhaustion(ctx context.Context, limit uint64) (string, error) {
-	_, rows, err := c.query(ctx, "SELECT host FROM information_schema.processlist WHERE "+isClient)
+func describeExhaustion(clients []serverThread, limit uint64) string {
 	var hosts []string
-	for _, row := range rows {
-		hosts = append(hosts, row[0])
+	for _, t := range clients {
+		hosts = append(hosts, t.host)
 	}
-	return fmt.Sprintf("%d of %d connections are in use, %s", limit, limit, busiestHost(hosts)), err
+	return fmt.Sprintf("%d of %d connections are in use, %s", limit, limit, busiestHost(hosts))
 }
 
 // countConnections returns how many connections are open, and how many clients may have.

@@ -163,6 +163,7 @@ func (cn *connector) register(ctx context.Context, c *session, login credentials
 	if err := c.exec(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ WRITE"); err != nil {
 		return
 	}
+	c.keepTablesInMemory(ctx)
 	c.id = row[0]
 	c.login = login
 	cn.ownSessions.Store(c.id, true)

@@ -144,8 +144,11 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		ex.errantTransactions(ctx, c),
 	)
 	x.Overridden = ex.optionFile.overridden(!writable || row[3] == "ON")
-	x.Settings, err = ex.comparableSettings(ctx, c)
-	if err != nil {
+	tmpdir := c.checkTmpdir(ctx)
+	x.Mistake = slices.Concat(x.Mistake, tmpdir)
+	if settings, err := ex.comparableSettings(ctx, c); err == nil {
+		x.Settings = settings
+	} else if !tmpdir.Any() { // MariaDB needs its tmpdir to list them
 		return x, err
 	}
 	x.Free, x.Size = datadir.Space(ex.opts.DataDir, filepath.Dir(row[2]))
@@ -256,10 +259,9 @@ func (ex *examiner) foreignReplicas(ctx context.Context, c *session) (all []dbre
 	if n, err := semiSyncReplicas(ctx, c); err != nil || n <= len(ours) {
 		return nil, err
 	}
-	_, others, err := c.query(ctx, "SELECT host FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%' "+
-		"AND user NOT LIKE '"+sharedAccount+"%'")
-	for _, row := range others {
-		host, _, _ := strings.Cut(row[0], ":")
+	others, err := c.threads(ctx, func(t serverThread) bool { return t.sendsLog() && !strings.HasPrefix(t.user, sharedAccount) })
+	for _, t := range others {
+		host, _, _ := strings.Cut(t.host, ":")
 		name := "rpl_semi_sync_" + choose(c.maria, "slave", "replica") + "_enabled"
 		all = append(all, dbreport.Setting{Name: name, Value: "1", File: "on " + host})
 	}

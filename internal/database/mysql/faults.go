@@ -44,6 +44,11 @@ var (
 		Reason: "cannot make {product} start as a replica: {error}",
 		Remedy: "Let the daemon write {file}",
 	})
+	unwritableTmpdir = problem.DefineFault[fileError](problem.FaultRow{
+		Code: "mysql-unwritable-tmpdir", Title: "the server cannot write its temporary files",
+		Reason: "{product} cannot write to its tmpdir {file}: {error}, so large queries fail, and so can its next start",
+		Remedy: "Give the server room and the right to write in {file} before it restarts. The usual mode of /tmp is 1777.",
+	})
 	optionsIgnored = problem.DefineFault[productFile](problem.FaultRow{
 		Code: "mysql-options-ignored", Title: "the server ignores the daemon's option file",
 		Reason: "{product} does not start as a replica",
@@ -208,6 +213,11 @@ var (
 		Remedy: "Give this replica a locked placeholder for that account, and it goes on without a new copy. " +
 			`Afterwards, clean up as "The daemon's accounts" in docs/mysql.md describes. Run there as an administrator: ` +
 			"SET STATEMENT sql_log_bin = 0 FOR CREATE USER IF NOT EXISTS '{account}' IDENTIFIED VIA unix_socket ACCOUNT LOCK",
+	})
+	applyLacksTmpdir = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "mysql-apply-lacks-tmpdir", Title: "a replica cannot write to its directory for temporary files",
+		Reason: "it cannot begin to apply, because it cannot write to its directory for temporary files",
+		Remedy: "Let the server write to the directory that SHOW REPLICA STATUS names there, and restart it. The data are intact.",
 	})
 	applyLacksRoom = problem.DefineFault[applyError](problem.FaultRow{
 		Code: "mysql-apply-lacks-room", Title: "a replica had no room for a transaction of the primary",

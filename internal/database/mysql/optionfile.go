@@ -73,7 +73,7 @@ func (f *optionFile) text() string {
 	for _, r := range requiredOf(f.install.maria, atStart, byRestart, atOnce) {
 		lines = append(lines, r.String())
 	}
-	return strings.Join(lines, "\n") + "\n" + f.binlog.optionLines()
+	return strings.Join(lines, "\n") + "\n" + f.loadTmpdirLine() + f.binlog.optionLines()
 }
 
 // pinLogNames records which logs the running server uses, and makes each start use them again.

@@ -105,7 +105,7 @@ func (s *Server) Stop(ctx context.Context) error {
 		return fmt.Errorf("no replica confirms commits: %w", err)
 	}
 	stopDisconnecting := repeat(ctx, func(ctx context.Context) {
-		s.clients.disconnect(ctx, "AND state NOT LIKE '%commit%' AND state NOT LIKE '%semi-sync%'")
+		s.clients.disconnect(ctx, serverThread.isOutsideCommit)
 	})
 	defer stopDisconnecting()
 	events, err := eventRecordStatements(ctx, c)
@@ -124,7 +124,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	}
 	stopDisconnecting()
 	if err == nil {
-		s.clients.disconnect(ctx, "")
+		s.clients.disconnect(ctx, anyThread)
 	}
 	return err
 }

@@ -98,28 +98,37 @@ func (p *process) configure(ctx context.Context, c *session) error {
 	if file := p.queryErrorLog(ctx, c); file != "" {
 		p.errorLog.Store(&file)
 	}
-	type plugin struct{ name, library template }
-	plugins := []plugin{
-		{name: "rpl_semi_sync_source", library: "semisync_source.so"},
-		{name: "rpl_semi_sync_replica", library: "semisync_replica.so"},
-		{name: "clone", library: "mysql_clone.so"},
-	}
-	if c.maria {
-		plugins = []plugin{{name: "metadata_lock_info", library: "metadata_lock_info.so"}}
-	}
-	for _, plugin := range plugins {
-		row, err := c.row(ctx, "SELECT count(*) FROM information_schema.plugins WHERE plugin_name = '"+plugin.name+"'")
-		if err == nil && row[0] == "0" {
-			err = c.exec(ctx, "INSTALL PLUGIN "+plugin.name+" SONAME '"+plugin.library+"'")
-		}
-		if err != nil && !c.maria { // MariaDB works without it, see killLockHolders
-			return err
-		}
+	if err := c.installPlugins(ctx); err != nil {
+		return err
 	}
 	if err := c.applyRequired(ctx, atOnce); err != nil {
 		return err
 	}
 	return c.exec(ctx, "SET GLOBAL rpl_semi_sync_replica_enabled = 0", "SET GLOBAL replica_net_timeout = 4")
+}
+
+// installPlugins installs the plugins that the daemon uses, if they are missing.
+func (c *session) installPlugins(ctx context.Context) error {
+	if c.maria { // it works without the plugin, see killLockHolders. For its list of plugins, see tmpdir.go
+		if c.exec(ctx, "SELECT 1 FROM information_schema.metadata_lock_info LIMIT 0") != nil {
+			_ = c.exec(ctx, "INSTALL PLUGIN metadata_lock_info SONAME 'metadata_lock_info.so'")
+		}
+		return nil
+	}
+	for _, plugin := range []struct{ name, library template }{
+		{name: "rpl_semi_sync_source", library: "semisync_source.so"},
+		{name: "rpl_semi_sync_replica", library: "semisync_replica.so"},
+		{name: "clone", library: "mysql_clone.so"},
+	} {
+		row, err := c.row(ctx, "SELECT count(*) FROM information_schema.plugins WHERE plugin_name = '"+plugin.name+"'")
+		if err == nil && row[0] == "0" {
+			err = c.exec(ctx, "INSTALL PLUGIN "+plugin.name+" SONAME '"+plugin.library+"'")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // service describes the server as this host runs it.

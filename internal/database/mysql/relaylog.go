@@ -91,6 +91,9 @@ func cannotApply(r replicaStatus, rebuild string) problem.Faults {
 	if failure.Number == diskFull || failure.Number == tableFull { // the data are intact
 		return applyLacksRoom.With(failure)
 	}
+	if lacksTmpdir(r["Last_SQL_Error"]) {
+		return applyLacksTmpdir.With(problem.None{})
+	}
 	if name := r.missingReplicaAccount(); name != "" {
 		return accountOnlyOnPrimary.With(missingAccount{Account: shell.Trusted(name)})
 	}

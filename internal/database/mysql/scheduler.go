@@ -28,6 +28,12 @@ const createEventTable template = "CREATE TABLE IF NOT EXISTS murakumo.event (db
 // event identifies a scheduled event. The empty value stands for the scheduler itself.
 type event struct{ schema, name string }
 
+// selectEvents selects the schema, the name and the definer of all events. For MariaDB, see tmpdir.go.
+func (c *session) selectEvents() template {
+	return c.either("SELECT db, name, definer FROM mysql.event",
+		"SELECT event_schema, event_name, definer FROM information_schema.events")
+}
+
 // queryEvents returns the events that a query selects, sorted.
 func queryEvents(ctx context.Context, c *session, query template) (all []event, err error) {
 	_, rows, err := c.query(ctx, query)
@@ -35,7 +41,7 @@ func queryEvents(ctx context.Context, c *session, query template) (all []event, 
 		all = append(all, event{schema: row[0], name: row[1]})
 	}
 	slices.SortFunc(all, func(a, b event) int {
-		return strings.Compare(a.schema+"\n"+a.name, b.schema+"\n"+b.name)
+		return cmp.Or(strings.Compare(a.schema, b.schema), strings.Compare(a.name, b.name))
 	})
 	return all, err
 }
@@ -59,11 +65,11 @@ func eventRecordStatements(ctx context.Context, c *session) ([]statement, error)
 	}
 	var run []event
 	if row[0] == "ON" {
-		run, err = queryEvents(ctx, c, "SELECT event_schema, event_name FROM information_schema.events "+
-			"WHERE status = 'ENABLED' UNION ALL SELECT '', ''")
+		run, err = queryEvents(ctx, c, c.selectEvents()+" WHERE status = 'ENABLED'")
 		if err != nil {
 			return nil, err
 		}
+		run = slices.Insert(run, 0, event{})
 	}
 	recorded, found, err := recordedEvents(ctx, c)
 	if err != nil || slices.Equal(run, recorded) {
@@ -104,8 +110,7 @@ func (sc *scheduler) enableEvents(ctx context.Context, c *session) (run bool, er
 	if err != nil || len(recorded) == 0 {
 		return false, err
 	}
-	_, rows, err := c.query(ctx,
-		"SELECT event_schema, event_name, definer FROM information_schema.events WHERE status <> 'ENABLED'")
+	_, rows, err := c.query(ctx, c.selectEvents()+" WHERE status <> 'ENABLED'")
 	if err != nil {
 		return false, err
 	}

@@ -125,35 +125,52 @@ const maxResult = 16 << 20
 
 // query returns the column names and the rows.
 func (c *session) query(ctx context.Context, query template, values ...any) (names []string, all [][]string, err error) {
-	rows, err := c.conn.QueryContext(ctx, c.translate(query), values...)
+	size := 0
+	names, err = c.scan(ctx, query.with(values...), func(row []string) error {
+		for _, field := range row {
+			size += len(field) + 16 // an empty field needs memory, too
+		}
+		if size > maxResult {
+			return fmt.Errorf("the answer to %s has more than %d MB", query, maxResult>>20)
+		}
+		all = append(all, row)
+		return nil
+	})
 	if err != nil {
-		return nil, nil, c.explain(err)
+		return nil, nil, err
+	}
+	return names, all, nil
+}
+
+// scan passes each row to use, and returns the column names.
+func (c *session) scan(ctx context.Context, query statement, use func(row []string) error) (names []string, err error) {
+	rows, err := c.conn.QueryContext(ctx, c.translate(query.template), query.values...)
+	if err != nil {
+		return nil, c.explain(err)
 	}
 	defer rows.Close()
 	names, err = rows.Columns()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	fields := make([]sql.NullString, len(names))
 	to := make([]any, len(names))
 	for i := range fields {
 		to[i] = &fields[i]
 	}
-	for size := 0; rows.Next(); {
+	for rows.Next() {
 		if err := rows.Scan(to...); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		var row []string
-		for _, v := range fields {
-			row = append(row, v.String)
-			size += len(v.String) + 16 // an empty field needs memory, too
+		row := make([]string, len(fields))
+		for i, v := range fields {
+			row[i] = v.String
 		}
-		if size > maxResult {
-			return nil, nil, fmt.Errorf("the answer to %s has more than %d MB", query, maxResult>>20)
+		if err := use(row); err != nil {
+			return nil, err
 		}
-		all = append(all, row)
 	}
-	return names, all, rows.Err()
+	return names, rows.Err()
 }
 
 // row returns the first row of a query.
