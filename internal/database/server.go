@@ -142,6 +142,8 @@ type ServerOptions struct {
 	OnCopyStart func(dir string)
 	// OnOldCopyDeleted is told which old copy goes, and where its transactions are. It may be nil.
 	OnOldCopyDeleted func(what string)
+	// OnKill is told why the daemon has killed a server that ran. It may be nil.
+	OnKill func(why string)
 	// OnProgress receives the progress of a copy or a repair in bytes. It may be nil.
 	OnProgress func(done, total uint64)
 	// Workers let a copy outlive the daemon; nil: copies run in the daemon.

@@ -63,6 +63,16 @@ func (p *process) runID() string {
 // kill ends the server at once. A clean shutdown would confirm commits that still wait for a replica.
 func (p *process) kill() error { return p.dir.Kill(0) }
 
+// killBecause is like kill, and tells operators why if the server ran.
+func (p *process) killBecause(why string) error {
+	_, ran := p.find()
+	err := p.kill()
+	if ran && err == nil && p.opts.OnKill != nil {
+		p.opts.OnKill(why)
+	}
+	return err
+}
+
 // ensureRunning starts the server unless it runs, or systemd is about to start it.
 func (p *process) ensureRunning(ctx context.Context) error {
 	if _, running := p.find(); running {

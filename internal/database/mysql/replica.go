@@ -79,27 +79,39 @@ func (rp *replica) reuseOrKill(ctx context.Context, run string) (*session, error
 			return nil, err
 		}
 		if errors.Is(err, context.DeadlineExceeded) { // it hangs; a server in crash recovery refuses at once
-			return nil, rp.process.kill()
+			return nil, rp.process.killBecause("it did not answer a login in time")
 		}
 		return nil, nil
 	}
 	writable, err := c.writable(ctx)
 	waiting, err2 := hasWaitingCommits(ctx, c)
-	if errors.Join(err, err2) == nil && !writable && !waiting {
-		switch err := rp.binlog.verify(ctx, c); {
-		case err == nil && run != rp.wrongLogRun:
+	var why string
+	switch err := cmp.Or(err, err2); {
+	case err != nil:
+		why = "it could not tell whether it accepts writes: " + err.Error()
+	case writable:
+		why = notPrimary
+	case waiting:
+		why = "commits waited for a replica, and must not be confirmed"
+	default:
+		err := rp.binlog.verify(ctx, c)
+		if err == nil && run != rp.wrongLogRun {
 			return c, nil
-		case err != nil && run == rp.wrongLogRun: // another start would not help
+		}
+		if err != nil && run == rp.wrongLogRun { // another start would not help
 			c.close()
 			return nil, err
-		default:
-			reason := cmp.Or(err, errors.New("the disk of the log is back"))
-			rp.opts.Log.Warn("database: the server is started again, with the binary log of its data", "error", reason)
 		}
+		reason := cmp.Or(err, errors.New("the disk of the log is back"))
+		rp.opts.Log.Warn("database: the server is started again, with the binary log of its data", "error", reason)
+		why = "it has to start again with the binary log of its data"
 	}
 	c.close()
-	return nil, rp.process.kill()
+	return nil, rp.process.killBecause(why)
 }
+
+// notPrimary is why the daemon kills a server that may accept writes.
+const notPrimary = "it must not accept writes, because this host has lost or given up the role of primary"
 
 // startReadOnly starts the server unless it runs, and returns a connection once the server proves
 // read-only and has its binary log.
@@ -117,7 +129,7 @@ func (rp *replica) startReadOnly(ctx context.Context) (*session, error) {
 				"RESET PERSIST IF EXISTS read_only", "RESET PERSIST IF EXISTS super_read_only"))
 		}
 		c.close()
-		return nil, errors.Join(rp.whyWritable().Err(), rp.process.kill(), err)
+		return nil, errors.Join(rp.whyWritable().Err(), rp.process.killBecause("it did not prove read-only after its start"), err)
 	}
 	if err := rp.binlog.verify(ctx, c); err != nil {
 		c.close()

@@ -46,6 +46,9 @@ func (x *Duty) newServer(cfg *config.Database, onProgress func(done, total uint6
 		OnOldCopyDeleted: func(what string) {
 			x.Journal.Add(journal.Entry{Event: journal.Copying, Alias: x.name, Why: what})
 		},
+		OnKill: func(why string) {
+			x.Journal.Add(journal.Entry{Event: journal.ServerKilled, Alias: x.name, Why: why})
+		},
 		OnProgress: onProgress,
 	}
 	if x.NewServer != nil {

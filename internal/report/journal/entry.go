@@ -60,6 +60,9 @@ const (
 	Declined    Event = "declined"     // this node is active, and the cloud has failed to move the address here; Error has why
 	ServerEnded Event = "server-ended" // the server of the primary has ended; it has the fields of a Trouble
 
+	// ServerKilled says that the daemon has killed the database server of this node. Why has the reason.
+	ServerKilled Event = "server-killed"
+
 	// The check fails with another Error than its entry Unhealthy has, or has never passed. Each failure has one such entry at most.
 	StillUnhealthy Event = "still-unhealthy"
 
