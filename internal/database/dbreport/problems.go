@@ -42,8 +42,9 @@ const (
 // Problems with the data of a host.
 var (
 	unusable = Define[problem.AliasDetail](problem.Row{
-		Code: "database-unusable", Severity: problem.Warning, Effect: problem.Stops, After: 3 * time.Second, Explains: withoutData,
-		Title: "the database server of {alias} on {host} cannot be used", Reason: "{detail}",
+		Code: "database-unusable", Severity: problem.Warning, Effect: problem.Stops, After: 3 * time.Second,
+		Explains: append([]problem.Code{ServerShutDown.Code}, withoutData...),
+		Title:    "the database server of {alias} on {host} cannot be used", Reason: "{detail}",
 		Remedy: "Repair the server on {host}.",
 	})
 	notAdopted = Define[problem.OfAlias](problem.Row{

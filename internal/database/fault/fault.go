@@ -33,6 +33,11 @@ var (
 		Reason: "{user} may not read {path}",
 		Remedy: LetRead,
 	})
+	ProgramMissing = problem.DefineFault[Program](problem.FaultRow{
+		Code: "server-program-missing", Title: "the program of the server has been removed",
+		Reason: "{product} cannot start, because its program {path} is missing",
+		Remedy: "Install the server package of {product} again, in the same version.",
+	})
 	CannotKeepAside = problem.DefineFault[ManualCopy](problem.FaultRow{
 		Code: "cannot-keep-aside", Title: "a copy cannot keep the present data aside",
 		Reason: "{error}",
@@ -131,6 +136,8 @@ type (
 	}
 	// Denial is a path that a user cannot use.
 	Denial struct{ User, Path string }
+	// Program is the file that runs the server of a product.
+	Program struct{ Product, Path string }
 	// ManualCopy is why the data cannot be kept aside. Unit is the server's systemd unit, and Removal
 	// is how an operator removes the data, such as "empty /var/lib/mysql".
 	ManualCopy struct {

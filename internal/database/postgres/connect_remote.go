@@ -64,7 +64,8 @@ func (rc *remoteConnector) negotiatePassword(ctx context.Context, from database.
 	}
 	text, _ := rc.data.Owner.Read(rc.data.passwordFile())
 	line := passwordLine + password + "\n"
-	if line != string(text) && rc.data.hasVersionFile() { // a copy needs an empty directory, or none
+	isUsable := line == string(text) && rc.data.closePasswordFile() == nil
+	if !isUsable && rc.data.hasVersionFile() { // a copy needs an empty directory, or none
 		err = rc.data.Write(rc.data.passwordFile(), line)
 	}
 	return password, err

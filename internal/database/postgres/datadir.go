@@ -52,6 +52,32 @@ func (dd *dataDir) autoConf() string { return filepath.Join(dd.Path, autoConf) }
 // server log.
 func (dd *dataDir) passwordFile() string { return filepath.Join(dd.Path, "murakumo.pgpass") }
 
+// isPasswordFileOpen reports whether the group or others have any right to the password file. libpq
+// ignores such a file.
+func (dd *dataDir) isPasswordFileOpen() bool {
+	info, err := os.Lstat(dd.passwordFile())
+	return err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0
+}
+
+// closePasswordFile gives the password file its mode again. A replica reads it for each connection.
+func (dd *dataDir) closePasswordFile() error {
+	if !dd.isPasswordFileOpen() {
+		return nil
+	}
+	return dd.Owner.Do(func() error { return os.Chmod(dd.passwordFile(), 0o600) })
+}
+
+// tooOpen describes a mode of the data directory with which PostgreSQL does not start, or returns
+// nil. The group may read it.
+func (dd *dataDir) tooOpen() problem.Faults {
+	const refused = 0o027
+	info, err := os.Stat(dd.Path)
+	if err != nil || info.Mode().Perm()&refused == 0 {
+		return nil
+	}
+	return dataDirOpen.With(fileMode{File: dd.Path, Mode: fmt.Sprintf("%o", info.Mode().Perm()&^refused)})
+}
+
 // resolve returns the path of a file that a setting names.
 func (dd *dataDir) resolve(file string) string {
 	if filepath.IsAbs(file) {

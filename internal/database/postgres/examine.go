@@ -89,7 +89,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	if err != nil {
 		return x, err
 	}
-	mistake, err := ex.validator.firstMistake(ctx, c)
+	mistake, err := ex.validator.startObstacle(ctx, c)
 	if err != nil {
 		return x, err
 	}

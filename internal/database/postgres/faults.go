@@ -59,6 +59,11 @@ var (
 		Reason: "PostgreSQL does not start again, because the certificate {certificate} does not match the key {key}",
 		Remedy: "Install both of one pair, and reload PostgreSQL.",
 	})
+	dataDirOpen = problem.DefineFault[fileMode](problem.FaultRow{
+		Code: "postgres-data-permissions", Title: "other users have access to the data directory",
+		Reason: "PostgreSQL refuses to start while others have access to its data directory",
+		Remedy: "Give {file} the mode {mode}.",
+	})
 	tlsKeyOpen = problem.DefineFault[fileMode](problem.FaultRow{
 		Code: "postgres-tls-key-permissions", Title: "other users can read the TLS key",
 		Reason: "PostgreSQL does not start again, because others can use its TLS key",

@@ -3,6 +3,7 @@ package postgres
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -15,6 +16,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 	"murakumo/internal/host/systemd"
 )
@@ -146,6 +148,15 @@ const startupLog = "startup.log"
 // command returns one of PostgreSQL's programs, which runs as the owner of the data directory.
 func (h *installation) command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	return h.owner.Command(ctx, filepath.Join(h.programs, name), args...)
+}
+
+// missingProgram describes a server program that has been removed since it was found, or returns nil.
+func (h *installation) missingProgram() problem.Faults {
+	path := filepath.Join(h.programs, "postgres")
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return fault.ProgramMissing.With(fault.Program{Product: "PostgreSQL", Path: path})
 }
 
 // run runs a PostgreSQL program and returns its output. An error includes the last line.

@@ -53,6 +53,9 @@ func (la *launcher) start(ctx context.Context, primary string) error {
 		}
 		return errors.New("start PostgreSQL as a replica: it has just been started in another way")
 	}
+	if missing := la.install.missingProgram(); missing.Any() { // systemd would only say that the unit has failed
+		return missing.Err()
+	}
 	if err := la.disks.expectMounted(); err != nil {
 		return err
 	}
@@ -106,6 +109,7 @@ func (la *launcher) diagnoseStart(failed service.FailedStart) problem.Faults {
 	if _, isWALLost := findLastError(failed.Log); isWALLost {
 		all = append(all, walLost.With(rebuildAdvice{Advice: la.opts.RebuildAdvice()})...)
 	}
+	all = append(all, la.data.tooOpen()...)
 	return append(all, la.data.Owner.MissingPermission(filepath.Join(la.install.config, "postgresql.conf"))...)
 }
 

@@ -42,7 +42,7 @@ func (rn *reconciler) run(ctx context.Context) {
 	if !rn.hasUsableData(seen) {
 		return
 	}
-	var errs []error
+	errs := []error{rn.data.closePasswordFile()}
 	if p, running := rn.process.postmaster(); !running || p != rn.poll.diskRecordedFor {
 		if rn.data.RecordDisk() != nil {
 			return // the next poll reports it

@@ -72,6 +72,13 @@ func (cv *configValidator) firstMistake(ctx context.Context, c *session) (found 
 	return found, nil
 }
 
+// startObstacle returns why the server would not start again, or nil. Beside the mistakes, those are
+// faults that leave a running replica able to take over.
+func (cv *configValidator) startObstacle(ctx context.Context, c *session) (problem.Faults, error) {
+	mistake, err := cv.firstMistake(ctx, c)
+	return problem.FirstOf(mistake, cv.install.missingProgram(), cv.data.tooOpen()), err
+}
+
 // wrongSetting returns the first mistake in postgresql.conf, the files that it includes, and the
 // file of ALTER SYSTEM.
 func (cv *configValidator) wrongSetting(ctx context.Context, c *session) (problem.Faults, error) {
@@ -198,7 +205,7 @@ func (cv *configValidator) connectAndExpectStart(ctx context.Context) error {
 
 // expectStart returns an error if a running server would not start again, as far as that is known.
 func (cv *configValidator) expectStart(ctx context.Context, c *session) error {
-	if mistake, _ := cv.firstMistake(ctx, c); mistake.Any() {
+	if mistake, _ := cv.startObstacle(ctx, c); mistake.Any() {
 		return fmt.Errorf("PostgreSQL has to start again for this, and would not: %w", mistake.Err())
 	}
 	return nil
@@ -207,7 +214,7 @@ func (cv *configValidator) expectStart(ctx context.Context, c *session) error {
 // startsAgain reports whether the installed program is known to accept the configuration of a
 // running server.
 func (cv *configValidator) startsAgain(ctx context.Context, c *session) bool {
-	if mistake, err := cv.firstMistake(ctx, c); err != nil || mistake.Any() {
+	if mistake, err := cv.startObstacle(ctx, c); err != nil || mistake.Any() {
 		return false
 	}
 	_, err := cv.install.setting(ctx, "port")

@@ -7,6 +7,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 )
 
 // This file describes a State for operators, and for hosts that wait for their turn to copy.
@@ -79,6 +80,8 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		d.Role = dbreport.RoleUnusable
 	case !s.Polls.HasStatus:
 		d.Role = dbreport.RoleUnknown
+	case d.Role == dbreport.RoleHalted && d.Down && fault.ProgramMissing.In(d.Faults.Why):
+		d.Role = dbreport.RoleUnusable
 	case s.rebuildsUnusableData() && d.Role == dbreport.RoleHalted: // the copy has not begun
 		d.Role = dbreport.RoleEmpty
 	case d.Unread && !s.Server.Empty:

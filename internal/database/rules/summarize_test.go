@@ -8,6 +8,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 )
 
 // Each state has a role in the words of operators, and only the problems that are true of it.
@@ -52,6 +53,10 @@ func TestSummaryAndProblems(t *testing.T) {
 		{"a replica that does not run has a failing check", with(database.Status{}, func(s *State) { s.Server.Up = false }), dbreport.RoleHalted, nil},
 		{"a replica that starts", with(database.Status{}, func(s *State) { s.Server.Up, s.Task.Kind = false, HaltingReplication }), dbreport.RoleHalted, []problem.Code{"replica-starts"}},
 		{"its last start has failed", with(database.Status{}, func(s *State) { s.Server.Up, s.Task.Kind, s.Wait.ServerFailed = false, HaltingReplication, true }), dbreport.RoleHalted, nil},
+		{"its program has been removed", with(database.Status{}, func(s *State) {
+			s.Server.Up, s.Wait.ServerFailed = false, true
+			s.Wait.explainError(fault.ProgramMissing.With(fault.Program{}).Err())
+		}), dbreport.RoleUnusable, []problem.Code{"database-unusable"}},
 		{"a takeover", with(database.Status{}, func(s *State) { s.Phase, s.Wait.Missing = TakingOver, one }), dbreport.RoleTakingOver, nil},
 	} {
 		d := c.state.Summary(Config{Self: self, Synchronous: 1})

@@ -16,6 +16,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 	"murakumo/internal/database/rules"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/report/control"
@@ -251,7 +252,11 @@ func (c *Commands) refuseRestored(ctx context.Context, alias string) error {
 func haveData(all map[netip.Addr]map[string]*why.Database, self netip.Addr, alias string) (hosts []netip.Addr) {
 	for host, databases := range all {
 		db := databases[alias]
-		if host != self && db != nil && (db.Unread && db.Role == dbreport.RoleUnknown || !db.Role.Is(dbreport.RoleEmpty, dbreport.RoleOut, dbreport.RoleUnusable, dbreport.RoleUnknown)) {
+		if host == self || db == nil {
+			continue
+		}
+		lacksOnlyProgram := fault.ProgramMissing.In(db.Faults.Why)
+		if lacksOnlyProgram || db.Unread && db.Role == dbreport.RoleUnknown || !db.Role.Is(dbreport.RoleEmpty, dbreport.RoleOut, dbreport.RoleUnusable, dbreport.RoleUnknown) {
 			hosts = append(hosts, host)
 		}
 	}
