@@ -2,6 +2,8 @@ package problem
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -15,6 +17,18 @@ var ownErrors = []struct {
 		"Run there: ss -s. End idle connections, or widen net.ipv4.ip_local_port_range."},
 	{syscall.EINVAL, "Look at {host} itself: its kernel rejects that address, as with a blackhole route. See its routes with ip route, or ip -6 route."},
 	{syscall.ENETUNREACH, "Look at {host} itself: it has no route to that address, or its router has none. See its routes with ip route, or ip -6 route."},
+}
+
+// SilentPort is the detail of a problem whose database server has not responded in time.
+const SilentPort = "no response from the port of its server"
+
+// IsStall reports whether the problem is a request between its host and others that has ended in
+// neither a response nor a refusal. A connection that is known to have never been made is no stall.
+// Only the detail says so, in all releases.
+func (p Problem) IsStall() bool {
+	detail := p.Arguments["detail"]
+	timedOut := strings.HasSuffix(detail, "timed out") && !strings.Contains(detail, "dial ") && !strings.Contains(detail, "connect")
+	return detail == SilentPort || timedOut && slices.Contains(OfClientChecks, p.Code)
 }
 
 // AfterConnect returns the problem of a connection that has failed with an error. If that error says

@@ -215,7 +215,7 @@ func (e *examiner) canFollow(ctx context.Context, h netip.Addr) (err error) {
 	return err
 }
 
-var errNoResponse = errors.New("no response from the port of its server")
+var errNoResponse = errors.New(problem.SilentPort)
 
 func (e *examiner) reach(ctx context.Context, server reacher, there database.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)

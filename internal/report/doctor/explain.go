@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
 	dbfault "murakumo/internal/database/fault"
 )
 
@@ -13,7 +15,7 @@ import (
 
 // explain removes the problems that follow from others. Their effects and precise causes pass to those.
 func (x *search) explain() {
-	causes := slices.DeleteFunc(slices.Clone(x.found), func(f *fault) bool { return len(f.Explains) == 0 })
+	causes := slices.DeleteFunc(slices.Clone(x.found), func(f *fault) bool { return len(f.Explains) == 0 && f.Code != problem.MTU.Code })
 	heirs := map[*fault]*fault{}
 	root := func(f *fault) *fault {
 		for heirs[f] != nil {
@@ -22,8 +24,9 @@ func (x *search) explain() {
 		return f
 	}
 	for _, f := range x.found {
+		isCause := func(c *fault) bool { return c.explains(f) || x.isNeeded(c, f) || x.stalls(c, f) }
 		// Of two problems that explain each other, one stays.
-		if i := slices.IndexFunc(causes, func(c *fault) bool { return (c.explains(f) || x.isNeeded(c, f)) && root(c) != f }); i >= 0 {
+		if i := slices.IndexFunc(causes, func(c *fault) bool { return isCause(c) && root(c) != f }); i >= 0 {
 			heirs[f] = causes[i]
 		}
 	}
@@ -77,6 +80,44 @@ func (x *search) isNeeded(cause, f *fault) bool {
 	stopsIt := cause.Effect == problem.Stops
 	delaysIt := cause.Code == problem.Unfollowing.Code && dbfault.Lag.In(f.Faults)
 	return f.Code == problem.CheckFails.Code && (stopsIt || delaysIt)
+}
+
+// noticedTogether is how much later than the loss of large packets its consequences show at most.
+const noticedTogether = time.Minute
+
+// stalls reports whether requests get no response because large packets get lost. They have to get
+// lost on the path to each peer, and not since a time at which the requests still succeeded.
+func (x *search) stalls(cause, f *fault) bool {
+	if cause.Code != problem.MTU.Code || !f.IsStall() {
+		return false
+	}
+	peers := x.otherEnds(f)
+	if len(peers) == 0 || !cause.losesLargePackets(f.Host, peers[0]) {
+		return false
+	}
+	for _, peer := range peers {
+		isOnPath := func(c *fault) bool { return c.losesLargePackets(f.Host, peer) }
+		isOlder := func(c *fault) bool { return isOnPath(c) && !c.Since.IsZero() && f.Since.Sub(c.Since) > noticedTogether }
+		if !slices.ContainsFunc(x.found, isOnPath) || slices.ContainsFunc(x.found, isOlder) {
+			return false
+		}
+	}
+	return true
+}
+
+// otherEnds returns the peers of a problem. One that all testers share names none, so the other
+// living hosts of its service stand for them.
+func (x *search) otherEnds(f *fault) []netip.Addr {
+	i := slices.IndexFunc(x.Services, func(s roster.Service) bool { return s.Name == f.Alias })
+	if len(f.Peers) > 0 || i < 0 {
+		return f.Peers
+	}
+	return addresses(x.Services[i].Select(func(c roster.Candidate) bool { return c.IsAlive() && c.Address != f.Host }))
+}
+
+// losesLargePackets reports whether the fault is the MTU between two hosts, from either end.
+func (f *fault) losesLargePackets(a, b netip.Addr) bool {
+	return f.Code == problem.MTU.Code && (f.Host == a && slices.Contains(f.Peers, b) || f.Host == b && slices.Contains(f.Peers, a))
 }
 
 // merge joins the reports of one fault: by one host or about one, by several hosts, and about paths.

@@ -16,7 +16,7 @@ import (
 
 // conclude notes in a trouble whether it is resolved, and otherwise what to do. raised are all troubles.
 func (t *timeline) conclude(p *trouble, raised []*trouble, stories []*story) {
-	remedy := withoutStop(p.events[0].Entry.Remedy)
+	remedy := withoutStop(p.remedy)
 	switch {
 	case p.resolved.Equal(p.to):
 		p.again = cmp.Or(t.sequel(p, raised), t.lostPrimary(p, stories))

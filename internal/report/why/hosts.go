@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"murakumo/internal/core/problem"
@@ -24,6 +25,7 @@ type trouble struct {
 	span
 	hosts       []netip.Addr
 	text, again string
+	remedy      string
 	events      []*Event
 	times       int
 	resolved    time.Time // when a host last recorded its end
@@ -47,10 +49,9 @@ func (t *timeline) troubles(stories []*story) (all []*trouble) {
 			causes[code] = append(causes[code], p)
 		}
 	}
-	for _, p := range raised {
-		if slices.ContainsFunc(causes[p.Code], p.followsFrom) {
-			continue
-		}
+	own := selected(raised, func(p *trouble) bool { return !slices.ContainsFunc(causes[p.Code], p.followsFrom) })
+	t.centrePaths(own)
+	for _, p := range own {
 		same := last(all, p.isPartOf)
 		if same == nil {
 			all = append(all, p)
@@ -64,7 +65,7 @@ func (t *timeline) troubles(stories []*story) (all []*trouble) {
 		same.resolved = latest(same.resolved, p.resolved)
 		if same.span = same.join(p.span); p.Code != "" {
 			same.hosts, same.Peers = union(same.hosts, p.hosts), union(same.Peers, p.Peers)
-			same.text = same.Words(brief(t.names(same.hosts)), brief(t.names(same.Peers))).Text()
+			same.text = t.wordsOf(same).Text()
 		}
 	}
 	for _, p := range all {
@@ -73,13 +74,64 @@ func (t *timeline) troubles(stories []*story) (all []*trouble) {
 	return all
 }
 
+// wordsOf returns the texts of a trouble with all its hosts and peers.
+func (t *timeline) wordsOf(p *trouble) problem.Words {
+	peers := brief(t.names(p.Peers))
+	if p.hasEqualEnds() && len(p.Peers) <= briefNames { // its title joins the ends with "and"
+		peers = strings.Join(slices.Sorted(slices.Values(t.names(p.Peers))), ", ")
+	}
+	return p.Words(brief(t.names(p.hosts)), peers)
+}
+
+// hasEqualEnds reports whether the trouble is that of a path whose other end would report the same.
+func (p *trouble) hasEqualEnds() bool { return p.Spread == problem.Path && p.Reverse == p.Code }
+
+// centrePaths gives each trouble with equal ends to the end in which more such paths meet, as the
+// doctor does: that host probably has the cause. If they are as many, the first report decides.
+func (t *timeline) centrePaths(troubles []*trouble) {
+	paths := selected(troubles, func(p *trouble) bool { return p.hasEqualEnds() && len(p.Peers) == 1 })
+	for _, p := range paths {
+		host, peer := p.hosts[0], p.Peers[0]
+		together := selected(paths, func(o *trouble) bool { return o.Code == p.Code && o.widened(calm).touches(p.span) })
+		first := together[slices.IndexFunc(together, func(o *trouble) bool { return o.otherEnd(host) == peer })]
+		more := countPaths(together, peer) - countPaths(together, host)
+		if more > 0 || more == 0 && first.hosts[0] == peer {
+			p.hosts, p.Peers = []netip.Addr{peer}, []netip.Addr{host}
+			words := t.wordsOf(p)
+			p.text, p.remedy = words.Text(), words.Remedy
+		}
+	}
+}
+
+// otherEnd returns where a path leads from a host, or the zero value if it does not end there.
+func (p *trouble) otherEnd(host netip.Addr) netip.Addr {
+	switch host {
+	case p.hosts[0]:
+		return p.Peers[0]
+	case p.Peers[0]:
+		return p.hosts[0]
+	}
+	return netip.Addr{}
+}
+
+// countPaths returns to how many others these paths lead from a host.
+func countPaths(paths []*trouble, host netip.Addr) int {
+	ends := map[netip.Addr]bool{}
+	for _, p := range paths {
+		if end := p.otherEnd(host); end.IsValid() {
+			ends[end] = true
+		}
+	}
+	return len(ends)
+}
+
 // troublesOf pairs the entries of each host. A trouble ends with its daemon at the latest.
 func troublesOf(events []*Event) (all []*trouble) {
 	for _, e := range events {
 		isOpen := func(p *trouble) bool { return len(p.events) == 1 && !p.replaced && p.events[0].run == e.run }
 		isEnded := func(p *trouble) bool { return isOpen(p) && p.events[0].Entry.Why == e.Entry.Why }
 		if e.is(journal.Trouble) {
-			p := &trouble{Problem: e.Entry.Problem(), span: span{e.Time, latest(e.Time, e.run.to)}, hosts: []netip.Addr{e.Node}, text: e.Text, events: []*Event{e}, times: 1}
+			p := &trouble{Problem: e.Entry.Problem(), span: span{e.Time, latest(e.Time, e.run.to)}, hosts: []netip.Addr{e.Node}, text: e.Text, remedy: e.Entry.Remedy, events: []*Event{e}, times: 1}
 			isReplaced := func(o *trouble) bool { return p.Faults.Any() && isOpen(o) && o.Key() == p.Key() }
 			if earlier := last(all, isReplaced); earlier != nil {
 				earlier.to = e.Time
@@ -117,7 +169,7 @@ func (p *trouble) isPartOf(o *trouble) bool {
 	case p.Key() == o.Key() && ownHost:
 		return p.from.Sub(o.to) < flapping
 	case p.Spread == problem.Path:
-		return meanwhile && (slices.Equal(p.Peers, o.Peers) || ownHost && len(o.hosts) == 1)
+		return meanwhile && (slices.Equal(p.Peers, o.Peers) && !p.hasEqualEnds() || ownHost && len(o.hosts) == 1)
 	}
 	return p.Spread == problem.Shared && meanwhile && p.Key() == o.Key()
 }

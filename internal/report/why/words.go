@@ -204,9 +204,12 @@ func list(names []string) string {
 	return strings.Join(names, "")
 }
 
+// briefNames is how many names brief lists in full.
+const briefNames = 3
+
 // brief returns three names at most, in alphabetical order.
 func brief(names []string) string {
-	if names = slices.Sorted(slices.Values(names)); len(names) > 3 {
+	if names = slices.Sorted(slices.Values(names)); len(names) > briefNames {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:2], ", "), len(names)-2)
 	}
 	return list(names)
