@@ -14,10 +14,11 @@ type serverThread struct {
 	age            time.Duration // of the state
 }
 
-// threads returns the rows of the process list that match. Unlike information_schema.processlist, SHOW
-// PROCESSLIST needs no temporary table: see tmpdir.go.
+// threads returns the rows of the process list that match. In MariaDB, only SHOW PROCESSLIST needs no
+// tmpdir: see tmpdir.go. In MySQL, it can be empty without an error, if it comes from a performance schema that is off.
 func (c *session) threads(ctx context.Context, matches func(serverThread) bool) (all []serverThread, err error) {
-	_, err = c.scan(ctx, statement{template: "SHOW PROCESSLIST"}, func(row []string) error {
+	list := c.either("SHOW PROCESSLIST", "SELECT id, user, host, db, command, time, state FROM information_schema.processlist")
+	_, err = c.scan(ctx, list.with(), func(row []string) error {
 		t := serverThread{
 			id:      row[0],
 			user:    row[1],

@@ -90,7 +90,7 @@ func (rp *replica) reuseOrKill(ctx context.Context, run string) (*session, error
 	case err != nil:
 		why = "it could not tell whether it accepts writes: " + err.Error()
 	case writable:
-		why = notPrimary
+		why = "it accepted writes, and this host is not the primary"
 	case waiting:
 		why = "commits waited for a replica, and must not be confirmed"
 	default:
@@ -110,8 +110,8 @@ func (rp *replica) reuseOrKill(ctx context.Context, run string) (*session, error
 	return nil, rp.process.killBecause(why)
 }
 
-// notPrimary is why the daemon kills a server that may accept writes.
-const notPrimary = "it must not accept writes, because this host has lost or given up the role of primary"
+// mustNotWrite is what all kills have in common that the rules order.
+const mustNotWrite = "nothing else made sure that it confirms no more writes"
 
 // startReadOnly starts the server unless it runs, and returns a connection once the server proves
 // read-only and has its binary log.

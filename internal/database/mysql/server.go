@@ -99,7 +99,7 @@ func (s *Server) HaltReplication(ctx context.Context) (database.PositionReport, 
 func (s *Server) TestCommit(ctx context.Context) error { return s.promotions.testCommit(ctx) }
 
 // Kill ends the server at once. A clean shutdown would confirm commits that still wait for a replica.
-func (s *Server) Kill() error { return s.process.killBecause(notPrimary) }
+func (s *Server) Kill() error { return s.process.killBecause(mustNotWrite) }
 
 // Wait returns when the server has exited, or ctx is done.
 func (s *Server) Wait(ctx context.Context) { service.Wait(ctx, s.process.find) }

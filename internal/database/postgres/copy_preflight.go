@@ -34,7 +34,8 @@ func (cc *copyPreflight) check(from database.Source) error {
 			obstacles = append(obstacles, err)
 		}
 		// If the server does not answer, no healthy replica is lost.
-		if err := cc.validator.connectAndExpectStart(ctx); err != nil {
+		// The copy gets the right mode.
+		if err := cc.validator.connectAndExpectStart(ctx); err != nil && !dataDirOpen.In(problem.FaultsIn(err)) {
 			obstacles = append(obstacles, err)
 		}
 	}
