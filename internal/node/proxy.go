@@ -32,7 +32,7 @@ func (n *Node) Proxies() []control.Proxy {
 		}
 		for _, b := range s.Backends {
 			p.Backends = append(p.Backends, control.ProxyBackend{
-				Address: b.Addr, Name: b.Name, Weight: b.Weight, Backup: b.Backup, Proven: b.Checked && b.Proven, Status: b.Status, Retry: b.Retry, Error: b.Why,
+				Address: b.Addr, Name: b.Name, Weight: b.Weight, Backup: b.Backup, Proven: b.PassesCheck(), Status: b.Status, Retry: b.Retry, Error: b.Why,
 				Open: b.Active, Total: b.Total, Failures: b.Failures, Sent: b.Sent, Received: b.Received, Connect: b.Connect.Seconds(),
 			})
 		}

@@ -16,6 +16,7 @@ var ownErrors = []struct {
 	{syscall.EADDRNOTAVAIL, "Look at {host} itself: it has no free local port for the connection, or no address. " +
 		"Run there: ss -s. End idle connections, or widen net.ipv4.ip_local_port_range."},
 	{syscall.EINVAL, "Look at {host} itself: its kernel rejects that address, as with a blackhole route. See its routes with ip route, or ip -6 route."},
+	{syscall.EPERM, "Look at {host} itself: its own firewall keeps the packets from leaving. See its rules with nft list ruleset."},
 	{syscall.ENETUNREACH, "Look at {host} itself: it has no route to that address, or its router has none. See its routes with ip route, or ip -6 route."},
 }
 

@@ -12,7 +12,7 @@ func TestKillsAreTold(t *testing.T) {
 	var told []string
 	s.OnKill = func(why string) { told = append(told, why) }
 	_, err := s.replica.reuseOrKill(t.Context(), s.process.runID()) // it accepts writes
-	if err := errors.Join(err, s.Kill()); err != nil || !slices.Equal(told, []string{mustNotWrite}) {
+	if err := errors.Join(err, s.Kill()); err != nil || !slices.Equal(told, []string{"it accepted writes, and this host is not the primary"}) {
 		t.Errorf("got %q, %v; want one kill", told, err)
 	}
 }

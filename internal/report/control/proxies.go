@@ -35,7 +35,7 @@ type ProxyBackend struct {
 	Name    string         `json:"name,omitempty"` // as configured
 	Weight  int            `json:"weight"`
 	Backup  bool           `json:"backup,omitempty"`
-	// Proven reports that a check has passed. Without one, up says only that no client has failed yet.
+	// Proven reports that its latest check has passed. Without one, up says only that no client has failed yet.
 	Proven bool `json:"-"`
 	// Status is up, failing (connections fail; the next attempt is at Retry),
 	// unhealthy (its check fails) or skipped (it is the listener itself). Error is the reason.

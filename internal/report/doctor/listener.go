@@ -36,7 +36,7 @@ type Backend struct {
 	Status  string         `json:"status"`
 	Error   string         `json:"error,omitempty"`
 	Open    int64          `json:"open,omitempty"`
-	// Ready reports that its check has passed, and that it would get clients.
+	// Ready reports that its latest check has passed, and that it would get clients.
 	Ready bool `json:"ready,omitempty"`
 }
 

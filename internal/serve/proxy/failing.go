@@ -19,6 +19,9 @@ func (p *Pool) NoteCheck(b *Backend, began time.Time, failed bool) {
 	b.forgetIfRecovered()
 }
 
+// PassesCheck reports whether a backend has a check, and the latest result of that is good.
+func (s State) PassesCheck() bool { return s.Checked && s.Proven && s.FailingSince.IsZero() }
+
 // OutSince returns when the last backend began to fail. It is zero while one works, and if the pool
 // has lost that backend in another way.
 func (p *Pool) OutSince() time.Time {

@@ -65,6 +65,19 @@ func TestSinceWhenBackendsFail(t *testing.T) {
 	})
 }
 
+// TestOneFailedCheckIsNoProof: such a backend still gets clients, but no report may promise that it works.
+func TestOneFailedCheckIsNoProof(t *testing.T) {
+	p := NewPool(0)
+	p.Update([]Endpoint{{Addr: netip.MustParseAddrPort("10.0.0.1:80"), Weight: 1, Checked: true}})
+	b := p.Backends()[0]
+	p.SetHealth(b, nil)
+	for _, fails := range []bool{false, true, false} {
+		if p.NoteCheck(b, time.Now(), fails); p.State(b).PassesCheck() == fails || p.State(b).Status != "up" {
+			t.Errorf("its check fails: %t; it is %+v", fails, p.State(b))
+		}
+	}
+}
+
 // TestOutageAfterAReload: it is not as old as the failure of the last backend, if another one has served until a reload.
 func TestOutageAfterAReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -47,6 +47,7 @@ func TestListenerProblems(t *testing.T) {
 		}
 		for err, want := range map[error]string{
 			syscall.EADDRNOTAVAIL:            "Look at srv1 itself: it has no free local port",
+			unconfirmed{syscall.EPERM}:       "Look at srv1 itself: its own firewall",
 			unconfirmed{syscall.ENETUNREACH}: "Look at srv1 itself: it has no route",
 			syscall.EHOSTUNREACH:             "Repair the backend",
 		} {
