@@ -14,6 +14,9 @@ var (
 		Title:    "the disk of {directory} on {host} is full", Reason: "it has {left} left",
 		Remedy: "Free some space there. A database that cannot write may still pass its check.",
 	})
+	DiskWithoutInodes = DiskFull.If("it has space, and no inodes", Row{
+		Remedy: "Delete files there that nobody needs: df -i counts them. Until then, no program can create a file.",
+	})
 	DiskSlow = Define[Writes](Row{
 		Code: "slow-disk", Kind: KindDiskSlow, Severity: Info, Lingers: 30 * time.Second,
 		Title: "the disk of {directory} on {host} is slow", Reason: "writes take up to {longest}",

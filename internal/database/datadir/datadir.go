@@ -142,6 +142,14 @@ func (d *Dir) Sync(file string) error {
 // SyncNames flushes to disk which files the directory has.
 func (d *Dir) SyncNames() error { return d.Owner.Do(func() error { return syncNames(d.Path) }) }
 
+// LacksOnlyInodes reports whether the disk of a directory takes no new file, while its files can still grow.
+func LacksOnlyInodes(dir string) bool {
+	// A full XFS has no room for inodes either, and counts a few blocks as free.
+	const roomToGrow = 1 << 20
+	var fs syscall.Statfs_t
+	return syscall.Statfs(dir, &fs) == nil && fs.Files > 0 && fs.Ffree == 0 && fs.Bavail*uint64(fs.Bsize) >= roomToGrow
+}
+
 // Space returns the free bytes and the size of the fullest file system that holds one of the paths.
 // That is the one with the least room, measured by [database.LittleSpace].
 func Space(paths ...string) (free, size uint64) {

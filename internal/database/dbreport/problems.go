@@ -9,6 +9,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/fault"
 )
 
 // This file has the problems that a host detects by itself, with any product. compare.go has the
@@ -410,6 +411,8 @@ func (h Host) unwritableProblem(alias string) problem.Problem {
 		p.Clients = problem.SomeClients
 	case d.NoSession: // clients come another way than the daemon, and may be served
 		p = p.As(withoutSocket.Row)
+		p.Clients = problem.SomeClients
+	case fault.NoInodes.In(p.Faults): // the test needs a new file, and most commits do not
 		p.Clients = problem.SomeClients
 	}
 	return p

@@ -19,6 +19,11 @@ var (
 		Reason: "{error}",
 		Remedy: "Free some space there, or repair the disk.",
 	})
+	NoInodes = problem.DefineFault[Directory](problem.FaultRow{
+		Code: "data-disk-no-inodes", Title: "a disk of the database has space, and takes no new file",
+		Reason: "the disk of {path} has no inodes left for new files",
+		Remedy: "Delete files there that nobody needs: df -i counts them.",
+	})
 	DiskHangs = problem.DefineFault[problem.None](problem.FaultRow{
 		Code: "data-disk-hangs", Title: "a test write to the database does not end",
 		Reason: "its disk or the server hangs",
@@ -127,6 +132,8 @@ type (
 		Path      string
 		Megabytes uint64
 	}
+	// Directory is a directory of the server.
+	Directory struct{ Path string }
 	// Delay is the lag of a replica, and its limit.
 	Delay struct{ Behind, Limit string }
 	// Mount is a mount point, and the file that lists it.

@@ -7,6 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
+
+	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/fault"
 )
 
 // diskProbe tests whether the disks of the data and of the binary log accept writes.
@@ -33,14 +37,7 @@ func (dp *diskProbe) probe(ctx context.Context) error {
 		if log := dp.binlog.externalPath(); log != "" {
 			files = append(files, log+".touch")
 		}
-		err := dp.install.owner.Do(func() error {
-			for _, f := range files {
-				if err := touch(f); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+		err := dp.install.owner.Do(func() error { return touchAll(files) })
 		dp.busy.Unlock() // before the caller has the result, and can call again
 		ended <- err
 	}()
@@ -50,6 +47,19 @@ func (dp *diskProbe) probe(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("write to the disks of %s: %w", dp.opts.DataDir, ctx.Err())
 	}
+}
+
+// touchAll touches each file. It returns a lack of inodes only if no other disk fails: commits go on without them.
+func touchAll(files []string) (noInodes error) {
+	for _, f := range files {
+		switch dir, err := filepath.Dir(f), touch(f); {
+		case errors.Is(err, syscall.ENOSPC) && datadir.LacksOnlyInodes(dir):
+			noInodes = fault.NoInodes.With(fault.Directory{Path: dir}).Err()
+		case err != nil:
+			return err
+		}
+	}
+	return noInodes
 }
 
 // touch creates, syncs and removes a small file.

@@ -39,6 +39,20 @@ func TestProbeDisk(t *testing.T) {
 	if err := s.ProbeDisk(t.Context()); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("the disk of the binary log is full: %v", err)
 	}
+
+	if err := syscall.Mount("tmpfs", s.DataDir, "tmpfs", 0, "size=1m,nr_inodes=1"); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Unmount(s.DataDir, syscall.MNT_DETACH)
+	if err := s.ProbeDisk(t.Context()); !errors.Is(err, syscall.ENOSPC) || fault.NoInodes.In(problem.FaultsIn(err)) {
+		t.Errorf("a lack of inodes hides the full disk of the binary log: %v", err)
+	}
+	if err := os.Remove(filepath.Join(dir, "large")); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.ProbeDisk(t.Context()); !fault.NoInodes.In(problem.FaultsIn(err)) {
+		t.Errorf("a disk without inodes: %v", err)
+	}
 	s.diskProbe.busy.Lock()
 	if err := s.ProbeDisk(t.Context()); err != errProbePending {
 		t.Errorf("a disk that hangs: %v", err)

@@ -5,10 +5,12 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/fault"
 	"murakumo/internal/testkit/needs"
 )
@@ -19,7 +21,7 @@ func TestProbeDisk(t *testing.T) {
 	needs.Root(t)
 	needs.Program(t, "pg_lsclusters", "postgresql")
 	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=40m,mode=755"); err != nil {
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=40m,nr_inodes=5000,mode=755"); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -41,8 +43,22 @@ func TestProbeDisk(t *testing.T) {
 	}
 	expectWriteStamp(t, s)
 	large := filepath.Join(dir, "large")
+	if err := os.WriteFile(large, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for i := 0; os.WriteFile(large+strconv.Itoa(i), nil, 0o600) == nil; i++ {
+	}
+	if err := s.ProbeDisk(t.Context()); !fault.NoInodes.In(problem.FaultsIn(err)) {
+		t.Errorf("a disk without inodes: %v", err)
+	}
 	if err := os.WriteFile(large, make([]byte, 40<<20), 0o600); err == nil {
 		t.Fatal("the disk is not full")
+	}
+	if err := s.ProbeDisk(t.Context()); err == nil || !strings.Contains(err.Error(), "No space left") || fault.NoInodes.In(problem.FaultsIn(err)) {
+		t.Errorf("a full disk without inodes: %v", err)
+	}
+	if err := os.Remove(large + "0"); err != nil {
+		t.Fatal(err)
 	}
 	if err := s.ProbeDisk(t.Context()); err == nil || !strings.Contains(err.Error(), "No space left") {
 		t.Errorf("a full disk: %v", err)

@@ -239,6 +239,9 @@ func (s *Server) ProbeDisk(ctx context.Context) error {
 	probe := fmt.Sprintf(`SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'murakumo', '');
  COPY (SELECT repeat('0', 65536)) TO %s`, quote(file))
 	s.status.writes.countProbe(func() { _, err = c.row(ctx, probe) })
+	if err != nil && strings.Contains(err.Error(), "No space left on device") && datadir.LacksOnlyInodes(s.data.Path) {
+		return fault.NoInodes.With(fault.Directory{Path: s.data.Path}).Err()
+	}
 	return err
 }
 

@@ -146,6 +146,22 @@ func TestFullDiskHasFault(t *testing.T) {
 	}
 }
 
+// Most commits need no new file, so a primary without inodes is not down. It is replaced before it needs one.
+func TestNoInodes(t *testing.T) {
+	n := primaryOf(t)
+	for probes := 1; probes <= maxFailureScore/errorScore; probes++ {
+		n.step(DiskProbed{Err: fault.NoInodes.With(fault.Directory{Path: "/srv"}).Err()})
+		all := dbreport.Problems("db", dbreport.Host{Summary: n.Summary(Config{})})
+		i := slices.IndexFunc(all, func(p problem.Problem) bool { return p.Code == "unwritable" })
+		if probes > 1 && (i < 0 || all[i].Harm() != problem.SomeClients) {
+			t.Fatalf("after %d probes: %+v", probes, all)
+		}
+	}
+	if n.step(nil); !n.AsPrimary.Disk.WantsReplacement {
+		t.Error("the primary stays")
+	}
+}
+
 // Clients do not use the socket of the daemon. If only that is gone, nothing says that they fail.
 func TestProbeWithoutSession(t *testing.T) {
 	for want, err := range map[problem.Harm]error{

@@ -95,6 +95,9 @@ func fullDisks(mounts, folders []string, statfs func(string, *syscall.Statfs_t) 
 			continue
 		}
 		p := problem.DiskFull.With(problem.Space{Directory: cmp.Or(folder, "/"), Left: left})
+		if left == noInodes {
+			p = p.As(problem.DiskWithoutInodes.Row)
+		}
 		if !hasFolder[s.Fsid] {
 			p.Explains = []problem.Code{problem.LogFails.Code}
 		}
@@ -103,13 +106,15 @@ func fullDisks(mounts, folders []string, statfs func(string, *syscall.Statfs_t) 
 	return full
 }
 
+const noInodes = "no inodes"
+
 // lackOfSpace returns what is left of a file system that is full, otherwise "".
 func lackOfSpace(s *syscall.Statfs_t) string {
 	switch free := s.Bavail * uint64(s.Bsize); {
 	case free < fullBytes && s.Bavail < s.Blocks/fullPart:
 		return fmt.Sprintf("%d MB", free>>20)
 	case s.Files > 0 && s.Ffree == 0:
-		return "no inodes"
+		return noInodes
 	}
 	return ""
 }

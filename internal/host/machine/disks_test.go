@@ -2,6 +2,7 @@ package machine
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -46,6 +47,9 @@ func TestFullDisks(t *testing.T) {
 	var texts []string
 	for _, p := range got {
 		texts = append(texts, p.Arguments["directory"]+": "+p.Arguments["left"])
+		if remedy := p.Words("a", "").Remedy; strings.Contains(remedy, "df -i") != (p.Arguments["directory"] == "/mail") {
+			t.Errorf("%s: %s", p.Arguments["directory"], remedy)
+		}
 		if explains := slices.Contains(p.Explains, problem.Unfollowing.Code); explains == (p.Arguments["directory"] == "/mail") {
 			t.Errorf("%s explains a replica that does not follow: %v", p.Arguments["directory"], explains)
 		}
