@@ -66,6 +66,11 @@ func (s *story) givenUp(node netip.Addr, countsFrom time.Time) (all []span) {
 	return all
 }
 
+// wasAway reports whether others had a host as dead or stopped at a time.
+func (s *story) wasAway(node netip.Addr, at time.Time) bool {
+	return slices.ContainsFunc(s.givenUp(node, time.Time{}), func(away span) bool { return away.has(at) })
+}
+
 // startedWithout reports whether the daemon after that of a record lacked the alias, of which the
 // host has its next record at a later time.
 func (s *story) startedWithout(r *record, later time.Time) bool {

@@ -87,6 +87,8 @@ func (s *story) assumeServing(c roster.Candidate) {
 		}
 	case c.Status == catalog.Left:
 		t.end.Code = Stopped
+	case c.Status == catalog.Removed && !s.wasAway(c.Address, c.Since.Add(-moment)):
+		t.end = s.removal(c.Address, c.Since)
 	}
 	for _, r := range s.serviceRecords() { // another host has seen that nobody served
 		if r.state == availability.Down && r.event.Entry.Vacant && r.from.Before(t.to) {
