@@ -25,6 +25,10 @@ var (
 		Title: "{host} serves no DNS", Reason: "{detail}",
 		Remedy: "Everything else works there. The daemon tries again every 5 s. If the host needs no DNS server, set port: 0, and restart the daemon.",
 	})
+	NoDNSAtVIP = NoDNS.If("clients use that DNS server at a virtual IP", Row{
+		Remedy: "Clients use this DNS server at a virtual IP, so do not change its port. If another program has the port, stop that program, " +
+			"and keep it from taking the port at the next boot. The daemon tries again every 5 s.",
+	})
 	DNSPortLeft = Define[LeftPort](Row{
 		Code: "dns-port-left", Kind: KindNoDNS, Severity: Warning, Clients: AllClients,
 		Title: "{host} serves no DNS on port {port}", Reason: "it leaves that port to {program}, which the check of {service} tests",

@@ -27,6 +27,11 @@ var (
 		Code: "taking-over", Kind: KindService, Severity: Critical, Journaled: true, Alert: "MurakumoNoActiveNode",
 		Title: "{alias} is DOWN: {host} is taking over", Remedy: "Wait a moment: it can need several attempts. " + seeWhy,
 	})
+	ServerRemoved = Define[Removal](Row{
+		Code: "service-host-removed", Kind: KindService, Severity: Critical, Journaled: true, Alert: "MurakumoNoActiveNode",
+		Title:  "an operator has removed {name}, a host of {alias}, from the cluster",
+		Remedy: "If that was a mistake: mrkmctl add-node {address}. Then run on {name}: systemctl start murakumo",
+	})
 	NoStandby = Define[OfAlias](Row{
 		Code: "no-standby", Kind: KindService, Severity: Warning, Journaled: true, Alert: "MurakumoNoStandby",
 		Title: "{alias} has no standby", Remedy: seeWhy,
@@ -253,4 +258,11 @@ var (
 type OfNamesake struct {
 	Alias    string
 	Namesake netip.Addr
+}
+
+// Removal is a host of an alias that an operator has removed.
+type Removal struct {
+	Alias, Name string
+	Address     netip.Addr
+	Since       time.Time
 }

@@ -114,12 +114,13 @@ func Assess(c Cluster) Assessment {
 	x.ignoredNames()
 	x.deletedEverywhere()
 	x.judgeSubjects()
+	x.missingResolvers()
 	x.explain()
 	x.merge()
 	a.Services = x.services()
 	x.compareBackends()
 	x.referListeners()
-	x.adviseMoves(a.Services)
+	x.adviseMoves(slices.DeleteFunc(slices.Clone(a.Services), Service.wouldMoveToFault))
 	a.Excuses = x.excuseDrains(a.Services)
 	a.findings, a.quiet = x.findings(x.found)
 	a.listed, _ = x.findings(mergeAlike(x.found))
@@ -165,6 +166,8 @@ type effect struct {
 	host  netip.Addr
 	alias string
 	harms availability.Subject // whose clients notice it; zero: nobody's
+	// keepsTurn reports that only reports have this doubt, and failovers ignore it.
+	keepsTurn bool
 }
 
 func (x *search) add(all ...problem.Problem) {

@@ -88,6 +88,35 @@ func (x *search) deafStandbys() {
 	}
 }
 
+// missingResolvers takes the readiness from standbys that lack the DNS server which the clients of
+// a service use. That keeps no host from taking over, so it is no reason of an outage.
+func (x *search) missingResolvers() {
+	for _, f := range x.found {
+		if f.Code != problem.NoDNS.Code {
+			continue
+		}
+		for _, s := range x.Services {
+			c, publishes := s.Candidate(f.Host)
+			if !publishes || !x.usesResolver(s) {
+				continue
+			}
+			f.Problem = f.As(problem.NoDNSAtVIP.Row)
+			if c.Role == roster.Standby && x.standings[availability.OfService(s.Name)].State != availability.Down {
+				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true})
+			}
+		}
+	}
+}
+
+// usesResolver reports whether the clients of a service use our DNS server. Any of its hosts can tell
+// that: one that listens at a wildcard knows it only while it has the port.
+func (x *search) usesResolver(s roster.Service) bool {
+	return slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool {
+		h := x.hosts[c.Address]
+		return h != nil && h.IsAlive() && slices.Contains(h.Facts.ResolverOf, s.Name)
+	})
+}
+
 // noteDrains marks the hosts that are drained as a whole. Their facts can be newer than the table.
 func (x *search) noteDrains() {
 	for _, h := range x.telling() {

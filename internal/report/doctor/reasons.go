@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
@@ -55,6 +56,29 @@ func (x *search) noteReasons(s Service, impacts []impact) {
 		if waysOut[f.Code] != nil && isOnlyObstacle(f, s, impacts) {
 			f.endsOutage = true
 			f.Remedy = waysOut[f.Code].Remedy
+		}
+	}
+}
+
+// noteRemovals adds the hosts that an operator has removed from a service which no host serves. One
+// that the service has outlived is no reason. They come before the hosts that went earlier.
+func (x *search) noteRemovals(s Service) {
+	if !s.Vacant || s.State != availability.Down {
+		return
+	}
+	subject := availability.OfService(s.Name)
+	lastLoss := x.standings[subject].Since
+	for _, c := range s.Candidates {
+		if !c.IsAlive() && c.Since.After(lastLoss) {
+			lastLoss = c.Since
+		}
+	}
+	for _, c := range s.Candidates {
+		if c.Status == catalog.Removed && !c.Replaced && lastLoss.Sub(c.Since) <= handOver {
+			p := problem.ServerRemoved.With(problem.Removal{Alias: s.Name, Name: c.Label(), Address: c.Address, Since: c.Since})
+			f := &fault{Problem: p, prolonged: []string{s.Name}}
+			f.harm(subject)
+			x.found = slices.Insert(x.found, 0, f)
 		}
 	}
 }

@@ -53,6 +53,7 @@ func (x *search) services() (all []Service) {
 		}
 		judged := x.judge(lowered(x.informed(s), impacts), impacts)
 		x.noteReasons(judged, impacts)
+		x.noteRemovals(judged)
 		all = append(all, judged)
 	}
 	slices.SortStableFunc(all, func(a, b Service) int {
@@ -74,6 +75,12 @@ func (s Service) rank() int {
 	return 0
 }
 
+// wouldMoveToFault reports whether a move leads to a host that cannot serve the clients.
+func (s Service) wouldMoveToFault() bool {
+	next, _ := s.Next()
+	return next.KeepsTurn
+}
+
 // lowered returns a service with the readiness that its problems leave.
 func lowered(s roster.Service, impacts []impact) roster.Service {
 	s.Candidates = slices.Clone(s.Candidates)
@@ -88,7 +95,12 @@ func lowered(s roster.Service, impacts []impact) roster.Service {
 		case at < 0 || s.Candidates[at].Readiness == roster.NotKnown:
 		case i.effect.Effect == problem.Stops:
 			s.Candidates[at].Readiness = roster.Unable
+		case i.effect.keepsTurn:
+			if c := &s.Candidates[at]; c.Readiness == roster.Ready {
+				c.Readiness, c.KeepsTurn = roster.Doubtful, true
+			}
 		default:
+			s.Candidates[at].KeepsTurn = false
 			s.Candidates[at].Readiness = min(s.Candidates[at].Readiness, roster.Doubtful)
 		}
 	}
