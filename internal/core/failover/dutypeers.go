@@ -212,7 +212,7 @@ func (d *dutyStep) isMute(c Candidate, part time.Duration) bool {
 	switch {
 	case c.hasAnswered():
 		return true
-	case c.Far, c.Heartbeat.IsZero() && !c.HeardBefore && !d.at.Crowded && !d.rule.Exclusive:
+	case c.Far, c.Heartbeat.IsZero() && !d.hasKnown(c) && !d.at.Crowded && !d.rule.Exclusive:
 		return false // the table counts. With a lease, a mistake does no harm
 	}
 	// It can have died just before this node began to ask it.
@@ -221,6 +221,12 @@ func (d *dutyStep) isMute(c Candidate, part time.Duration) bool {
 		since = d.Listening
 	}
 	return d.now.Sub(since) >= (d.patience(c)+restartsWithin)/part
+}
+
+// hasKnown reports whether the silence of a candidate would count if this node had not restarted. With a duty from the earlier run, that
+// holds for one that was silent then, too: a host that stood still can bring it back into the table.
+func (d *dutyStep) hasKnown(c Candidate) bool {
+	return c.HeardBefore || c.Single && d.hasDuty() && d.Since.IsZero()
 }
 
 // showsItself is beatsWithin without what only the table knows, if some candidates are far. The table of a node that is cut off shows
