@@ -47,7 +47,7 @@ func TestReturnIsNoFirewall(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		time.Sleep(10 * time.Second)
 		standby, others := []netip.Addr{c.Hosts[2].Addr}, []netip.Addr{c.Hosts[0].Addr, c.Hosts[1].Addr}
-		heal := c.Net.Cut(sim.Partition(standby, others))
+		heal := c.Net.Block(sim.Partition(standby, others))
 		time.Sleep(5 * time.Second)
 		defer c.Net.Block(sim.Deaf(c.Hosts[2].Addr))()
 		heal()
