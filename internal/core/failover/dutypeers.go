@@ -224,9 +224,9 @@ func (d *dutyStep) isMute(c Candidate, part time.Duration) bool {
 }
 
 // hasKnown reports whether the silence of a candidate would count if this node had not restarted. With a duty from the earlier run, that
-// holds for one that was silent then, too: a host that stood still can bring it back into the table.
+// holds for a rival that was silent then, too: a host that stood still can bring it back into the table.
 func (d *dutyStep) hasKnown(c Candidate) bool {
-	return c.HeardBefore || c.Single && d.hasDuty() && d.Since.IsZero()
+	return c.HeardBefore || c.Single && c.claims() && d.hasDuty() && d.Since.IsZero()
 }
 
 // showsItself is beatsWithin without what only the table knows, if some candidates are far. The table of a node that is cut off shows

@@ -63,11 +63,12 @@ func (x *search) noteReasons(s Service, impacts []impact) {
 // noteRemovals adds the hosts that an operator has removed from a service which no host serves. One
 // that the service has outlived is no reason. They come before the hosts that went earlier.
 func (x *search) noteRemovals(s Service) {
-	if !s.Vacant || s.State != availability.Down {
-		return
-	}
 	subject := availability.OfService(s.Name)
 	lastLoss := x.standings[subject].Since
+	awaitsDate := lastLoss.IsZero() && slices.ContainsFunc(s.Candidates, roster.Candidate.IsAlive)
+	if !s.Vacant || s.State != availability.Down || !x.awaitsFailover(s) || awaitsDate {
+		return
+	}
 	for _, c := range s.Candidates {
 		if !c.IsAlive() && c.Since.After(lastLoss) {
 			lastLoss = c.Since
