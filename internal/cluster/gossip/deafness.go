@@ -8,7 +8,7 @@ import (
 	"murakumo/internal/lib/wake"
 )
 
-// A machine can send and receive nothing, as with a broken fibre or a network card that hangs. It serves no client. But its heartbeats
+// A machine can go on sending while it receives nothing, as with a broken fibre or a network card that hangs. It serves no client. But its heartbeats
 // keep others from taking over, and when it takes over itself, the host that serves yields to it. So a node that finds its machine
 // deaf stops talking. For the others it is cut off then, and they know what to do about that.
 //
@@ -39,9 +39,17 @@ type deafness struct {
 
 // suspectDeafness wakes watchDeafness if all other nodes are silent. It is called for each round of heartbeats.
 func (g *Gossip) suspectDeafness(now time.Time) {
-	if nodes, every := g.heartbeats.quickest(now); nodes > 0 && now.Sub(g.admission.latest()) >= deafSuspectedAfter*every {
+	if nodes, _ := g.silentSince(g.admission.latest(), now); nodes > 0 {
 		g.deafness.suspected.Set()
 	}
+}
+
+// silentSince returns how many nodes have missed their heartbeats since the last message, and the interval of these; 0: it is too early to say.
+func (g *Gossip) silentSince(last, now time.Time) (nodes int, every time.Duration) {
+	if nodes, every = g.heartbeats.quickest(now); now.Sub(last) < deafSuspectedAfter*every {
+		return 0, every
+	}
+	return nodes, every
 }
 
 // watchDeafness examines each silence of all other nodes once, until ctx is done.
@@ -53,8 +61,8 @@ func (g *Gossip) watchDeafness(ctx context.Context) {
 		case <-g.deafness.suspected:
 		}
 		last := g.admission.latest()
-		nodes, every := g.heartbeats.quickest(time.Now())
-		if nodes == 0 || last.Equal(examined) || time.Since(last) < deafSuspectedAfter*every {
+		nodes, every := g.silentSince(last, time.Now())
+		if nodes == 0 || last.Equal(examined) {
 			continue
 		}
 		if examined = last; g.provesDeaf(ctx, nodes, every) && g.admission.latest().Equal(last) {

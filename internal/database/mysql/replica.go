@@ -88,7 +88,7 @@ func (rp *replica) reuseOrKill(ctx context.Context, run string) (*session, error
 	var why string
 	switch err := cmp.Or(err, err2); {
 	case err != nil:
-		why = "it could not tell whether it accepts writes: " + err.Error()
+		why = "the query for its read-only state failed: " + err.Error()
 	case writable:
 		why = "it accepted writes, and this host is not the primary"
 	case waiting:

@@ -130,7 +130,8 @@ func (u *units) during(ctx, tenure context.Context, start func(context.Context) 
 
 // endStarts ends the start that runs, and those that wait. The caller holds mu.
 func (u *units) endStarts() {
-	u.shouldRun, u.down, u.lives, u.lastLine.text = false, nil, availability.Lives{}, ""
+	u.shouldRun, u.down, u.lives = false, nil, availability.Lives{}
+	u.lastLine.text = ""
 	if u.tenure != nil {
 		u.endTenure()
 		u.tenure = nil
@@ -150,7 +151,8 @@ func (u *units) counted(work func(context.Context) error) func(context.Context) 
 	mark := func(working bool) {
 		u.mu.Lock()
 		defer u.mu.Unlock()
-		u.works, u.working, u.busy, u.starting = u.works+1, working, nil, nil
+		u.works, u.working = u.works+1, working
+		u.busy, u.starting = nil, nil
 	}
 	return func(ctx context.Context) error {
 		mark(true)
