@@ -235,9 +235,21 @@ func (d *DutyDriver) first() DutyState {
 	return s
 }
 
+// situation returns the records and what the shell knows, as they were at one moment. An order can end because a record has arrived,
+// and a record can follow from an order: with the old state of one and the new state of the other, the duty would seem to be free.
+func (d *DutyDriver) situation() Situation {
+	for {
+		view := d.Catalog.View()
+		at := Observe(view, d.Name, d.Life)
+		d.Shell.Describe(&at)
+		if d.Catalog.View().Name(d.Name) == view.Name(d.Name) {
+			return at
+		}
+	}
+}
+
 func (d *DutyDriver) step(rule DutyRule, s DutyState, ev DutyEvent) DutyState {
-	at := Observe(d.Catalog.View(), d.Name, d.Life)
-	d.Shell.Describe(&at)
+	at := d.situation()
 	next, effects := StepDuty(rule, s, time.Now(), at, ev)
 	d.testify(rule, s, next, at)
 	if err := next.check(); err != nil {

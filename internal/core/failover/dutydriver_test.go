@@ -25,6 +25,7 @@ type dutyShell struct {
 	cat     *catalog.Catalog
 	driver  *DutyDriver
 	endHook func(DutyEffect) // not nil: ends a hook instead
+	amend   func(*Situation) // not nil: describes more
 
 	mu    sync.Mutex // guards what follows
 	did   []string
@@ -36,6 +37,9 @@ func (s *dutyShell) Describe(at *Situation) {
 	defer s.mu.Unlock()
 	s.looks++
 	at.Healthy = true
+	if s.amend != nil {
+		s.amend(at)
+	}
 }
 
 func (s *dutyShell) note(format string, args ...any) {
@@ -179,6 +183,37 @@ func TestDutyDriverResumes(t *testing.T) {
 		s.want(t, "verify fails", "hook active")
 		time.Sleep(time.Minute)
 		s.want(t, "afterwards", "hold")
+		stop()
+	})
+}
+
+// TestDutyDriverSeesOneMoment: a move ends its hold as soon as the other host is active. Both can happen while the driver looks.
+func TestDutyDriverSeesOneMoment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var target *catalog.Set // the records of the other host, when they arrive
+		held := true
+		s, stop := runDuty(t, func(o *DutyOptions) {
+			o.Shell.(*dutyShell).amend = func(at *Situation) {
+				if held && target != nil {
+					o.Catalog.SetStatus(peer, catalog.Alive, time.Now())
+					o.Catalog.Merge(target)
+					held = false
+				}
+				if held {
+					at.Obstacle = "held back while root moves it"
+				}
+			}
+		})
+		time.Sleep(time.Minute)
+		s.since()
+		target = catalog.New(catalog.Options{Self: peer}).Update(func(own *catalog.Edit) {
+			_ = own.Put(catalog.Record{Name: "web", Addr: peer, TTL: 60, Priority: catalog.Backup, Weight: 100, Active: true,
+				Duty: catalog.DutyActive, Transition: 4, Activated: 4, Acted: 4})
+		}).Own()
+		s.driver.Wake()
+		if did := s.since(); held || strings.Contains(did, "taking") {
+			t.Errorf("held: %t, and it did: %s", held, did)
+		}
 		stop()
 	})
 }
