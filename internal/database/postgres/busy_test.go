@@ -113,6 +113,9 @@ func TestBusyServers(t *testing.T) {
 	if rows := second.Insert(10, 1); len(rows) > 0 {
 		t.Error("a new primary has confirmed a transaction that no replica has")
 	}
+	if c := server(second).poller.poll.conn; c != nil {
+		c.close() // as if the last poll had given up a question
+	}
 	status, err := second.Server.Poll(t.Context())
 	if err != nil {
 		t.Fatal(err)

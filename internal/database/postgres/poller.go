@@ -120,7 +120,7 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 	}
 	seen.RepairIncomplete = po.data.IsIncomplete(repairing)
 	seen.SyncGroup.Acks = -1
-	if po.poll.conn != nil && (!running || po.poll.conn.server != p.pid || po.local.shouldMove(ctx, po.poll.conn)) {
+	if c := po.poll.conn; c != nil && (!running || !c.reaches(p) || po.local.shouldMove(ctx, c)) {
 		po.poll.closeConn()
 	}
 	if running && po.poll.conn == nil {

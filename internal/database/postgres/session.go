@@ -143,6 +143,9 @@ func (c *session) close() {
 	_ = c.conn.Close(ctx)
 }
 
+// reaches reports whether the session is still open, and is one of this server. A question that was given up closes it.
+func (c *session) reaches(p postmaster) bool { return !c.conn.IsClosed() && c.server == p.pid }
+
 // row runs one or more statements and returns the first row of the last one, nil if it has none.
 func (c *session) row(ctx context.Context, sql string) (row []string, err error) {
 	results := c.conn.Exec(ctx, sql)
