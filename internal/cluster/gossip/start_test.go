@@ -38,11 +38,6 @@ func TestGoodbye(t *testing.T) {
 		if took := time.Since(start); took > 2*time.Second {
 			t.Errorf("leaving took %v", took)
 		}
-		time.Sleep(2 * time.Second) // until a probe that was under way has failed
-		suspicions := map[*host]int{}
-		for _, h := range others {
-			suspicions[h] = len(h.log.Lines("Suspect " + leaver.addr.String()))
-		}
 		time.Sleep(30 * time.Second)
 		if err := gone(); err != nil {
 			t.Error(err)
@@ -50,10 +45,6 @@ func TestGoodbye(t *testing.T) {
 		for _, h := range others {
 			if l, d := h.log.Lines(`msg="node left" peer=`+leaver.addr.String()), h.log.Lines("node lost"); len(l) != 1 || len(d) != 0 {
 				t.Errorf("%v logged %q and %q", h.addr, l, d)
-			}
-			// memberlist knows that it left, and does not suspect it.
-			if got := h.log.Lines("Suspect " + leaver.addr.String()); len(got) > suspicions[h] {
-				t.Errorf("%v: %q", h.addr, got)
 			}
 			for _, at := range h.g.Peers() {
 				if at.Addr() == leaver.addr {
@@ -67,6 +58,22 @@ func TestGoodbye(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		if err := agree(c.all); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// memberlist knows that a node has left, and does not suspect it. Only a few nodes hear that from the node itself. In a
+// larger cluster, it is chance when the last one does.
+func TestGoodbyeReachesMemberlist(t *testing.T) {
+	story(t, 3, func(t *testing.T, c *cluster) {
+		leaver := c.all[2]
+		time.Sleep(500 * time.Millisecond) // between two probes
+		leaver.leave(t)
+		time.Sleep(30 * time.Second)
+		for _, h := range c.all[:2] {
+			if got := h.log.Lines("Suspect " + leaver.addr.String()); len(got) > 0 {
+				t.Errorf("%v: %q", h.addr, got)
+			}
 		}
 	})
 }
