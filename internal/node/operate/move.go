@@ -69,7 +69,7 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 		return nil, control.Errorf(control.Conflict, "nothing was moved: %s has taken over %s meanwhile", still.Label(), o.Alias)
 	}
 	others, active := bystanders(s, from.Address, target), []roster.Host{from}
-	release := sync.OnceFunc(func() { c.endMove(ctx, o.Alias, slices.Concat(others, active)) })
+	release := sync.OnceFunc(func() { c.endMove(ctx, o.Alias, target, slices.Concat(others, active)) })
 	defer release()
 	r := heldForMove(o.Alias, user, target)
 	err = c.sendAll(ctx, others, r)
@@ -121,8 +121,13 @@ func heldForMove(alias, user string, target catalog.Owner) holdArgs {
 }
 
 // endMove lets hosts have a duty again, even after a failure, or when the operator has given up.
-func (c *Commands) endMove(ctx context.Context, alias string, hosts []roster.Host) {
-	_ = c.sendAll(context.WithoutCancel(ctx), hosts, holdArgs{Alias: alias, End: true, Hold: state.Hold{Kind: cause.MoveOrder}}) // the holds end by themselves, too
+// If the target is active, they first wait for its record. That can be lost on its way, and without it the duty would seem to be free.
+func (c *Commands) endMove(ctx context.Context, alias string, target catalog.Owner, hosts []roster.Host) {
+	r := holdArgs{Alias: alias, End: true, Hold: state.Hold{Kind: cause.MoveOrder}}
+	if n, _ := c.service(alias).Candidate(target); n.HasDuty() {
+		r.Target = target
+	}
+	_ = c.sendAll(context.WithoutCancel(ctx), hosts, r) // the holds end by themselves, too
 }
 
 // confirmCloud waits until the cloud delivers the addresses of an alias to its new active host.
@@ -199,11 +204,16 @@ func (c *Commands) moveEnds(
 
 // awaitReady waits for a while until a host can take over an alias.
 func (c *Commands) awaitReady(ctx context.Context, alias string, host catalog.Owner, limit time.Duration) {
+	c.awaitCandidate(ctx, alias, host, limit, func(n roster.Candidate) bool { return n.Readiness == roster.Ready })
+}
+
+// awaitCandidate waits for a while until the record of a host for an alias shows something.
+func (c *Commands) awaitCandidate(ctx context.Context, alias string, host catalog.Owner, limit time.Duration, shows func(roster.Candidate) bool) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for ctx.Err() == nil {
 		view := c.View()
-		if n, _ := roster.ServiceOf(view, alias, nil).Candidate(host); n.Readiness == roster.Ready {
+		if n, _ := roster.ServiceOf(view, alias, nil).Candidate(host); shows(n) {
 			return
 		}
 		select {

@@ -39,7 +39,7 @@ type holdArgs struct {
 	Hold    state.Hold `json:"hold"` // without Until, because clocks differ, and without Target
 	User    string     `json:"user,omitempty"`
 	Note    string     `json:"note,omitempty"` // for the journal
-	// Target is the host to which a move leads.
+	// Target is the host to which a move leads, or with End has led.
 	Target netip.Addr `json:"target,omitzero"`
 }
 
@@ -63,7 +63,7 @@ func (n *nonces) use(nonce string) bool {
 }
 
 // handleHold carries out a holdRequest. It returns "", or why it refuses.
-func (c *Commands) handleHold(_ context.Context, from netip.Addr, r holdArgs) string {
+func (c *Commands) handleHold(ctx context.Context, from netip.Addr, r holdArgs) string {
 	if !c.nonces.use(r.Nonce) {
 		return "the request came too late; try again"
 	}
@@ -71,6 +71,9 @@ func (c *Commands) handleHold(_ context.Context, from netip.Addr, r holdArgs) st
 		c.Journal.Add(c.holdEntry(from, r))
 	}
 	if r.End {
+		if r.Target.IsValid() {
+			c.awaitCandidate(ctx, r.Alias, r.Target, callTimeout, roster.Candidate.HasDuty)
+		}
 		c.State.EndHold(r.Hold.Kind, r.Alias)
 	} else {
 		r.Hold.Until, r.Hold.Target = endAfter(r.Seconds), r.Target
@@ -260,7 +263,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 		}
 		if to != next.Address { // a later replica would go first
 			others := bystanders(s, self, to)
-			defer c.endMove(ctx, name, others)
+			defer c.endMove(ctx, name, to, others)
 			_ = c.sendAll(ctx, others, heldForMove(name, user, to)) // one that does not respond takes nothing over
 		}
 	}

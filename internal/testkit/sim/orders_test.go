@@ -147,6 +147,26 @@ func TestMove(t *testing.T) {
 	})
 }
 
+// TestMoveOutlastsLostPackets: the end of a hold can arrive before the news of the takeover. The master does not take the service back.
+func TestMoveOutlastsLostPackets(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		master, target := c.Hosts[0], c.Hosts[2]
+		for range 40 {
+			start := time.Now()
+			c.Net.SetLoss(0.25)
+			got := order(t, target, control.Order{Action: "move", Alias: sim.Service, To: target.Addr.String()})
+			c.Net.SetLoss(0)
+			time.Sleep(3 * time.Second)
+			if strings.HasPrefix(got, "server-03 is active") {
+				wantTimes(t, c, start, 3*time.Second, 0, 1)
+			}
+			order(t, master, control.Order{Action: "move", Alias: sim.Service, To: master.Addr.String()})
+			time.Sleep(time.Second)
+		}
+		return master
+	})
+}
+
 // TestOrdersMeet: a move does not end the drain of a third host, and --undrain without a name ends the drain of one alias.
 func TestOrdersMeet(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
