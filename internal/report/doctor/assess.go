@@ -120,6 +120,7 @@ func Assess(c Cluster) Assessment {
 	a.Services = x.services()
 	x.compareBackends()
 	x.referListeners()
+	x.referClientChecks()
 	x.adviseMoves(slices.DeleteFunc(slices.Clone(a.Services), Service.wouldMoveToFault))
 	a.Excuses = x.excuseDrains(a.Services)
 	a.findings, a.quiet = x.findings(x.found)

@@ -82,7 +82,7 @@ func (x *search) isNeeded(cause, f *fault) bool {
 	return f.Code == problem.CheckFails.Code && (stopsIt || delaysIt)
 }
 
-// noticedTogether is how much later than the loss of large packets its consequences show at most.
+// noticedTogether is how much later than a fault its consequences show at most.
 const noticedTogether = time.Minute
 
 // stalls reports whether requests get no response because large packets get lost. They have to get
@@ -97,7 +97,7 @@ func (x *search) stalls(cause, f *fault) bool {
 	}
 	for _, peer := range peers {
 		isOnPath := func(c *fault) bool { return c.losesLargePackets(f.Host, peer) }
-		isOlder := func(c *fault) bool { return isOnPath(c) && !c.Since.IsZero() && f.Since.Sub(c.Since) > noticedTogether }
+		isOlder := func(c *fault) bool { return isOnPath(c) && c.isLongBefore(f) }
 		if !slices.ContainsFunc(x.found, isOnPath) || slices.ContainsFunc(x.found, isOlder) {
 			return false
 		}

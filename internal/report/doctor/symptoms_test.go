@@ -1,0 +1,63 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+)
+
+// TestClientCheckBesideFault: a fault at the virtual IP of the active host comes first, and only it has advice.
+func TestClientCheckBesideFault(t *testing.T) {
+	const (
+		noBackend = " no-backend listener=front alias=shop"
+		resolves  = `facts web-1 {"resolver":true,"resolver_of":["shop"]}`
+	)
+	for _, c := range []struct {
+		name  string
+		lines []string
+		older time.Duration // by how much the other faults are
+		first problem.Code  // "": the client check keeps its advice
+		moves bool
+	}{
+		{name: "no backend anywhere", lines: []string{"raise web-1" + noBackend, "raise web-2" + noBackend}, first: "no-backend"},
+		{name: "a backend on the standby", first: "no-backend", moves: true,
+			lines: []string{"raise web-1" + noBackend, `facts web-2 {"listeners":[{"name":"front","backends":[{"ready":true}]}]}`}},
+		{name: "no socket", lines: []string{"raise web-1 not-listening listener=front alias=shop"}, first: "not-listening"},
+		{name: "the only resolver", lines: []string{resolves, "raise web-1 no-names"}, first: "no-names"},
+		{name: "a resolver on the standby", first: "no-names", moves: true,
+			lines: []string{resolves, strings.Replace(resolves, "web-1", "web-2", 1), "raise web-1 no-names"}},
+		{name: "only the standby", lines: []string{"raise web-2" + noBackend}},
+		{name: "another address", lines: []string{"raise web-1 no-backend listener=front alias=queue"}},
+		{name: "a listener that serves", lines: []string{"raise web-1 only-backups listener=front alias=shop"}},
+		{name: "a resolver that is not used there", lines: []string{"raise web-1 no-names"}},
+		{name: "tests have passed meanwhile", lines: []string{"raise web-1" + noBackend}, older: time.Hour},
+	} {
+		for _, check := range []problem.Typed[problem.Tests]{problem.Unreached, problem.PartlyUnreached, problem.ProgramFails} {
+			for _, faults := range []problem.Faults{nil, problem.AnswersWithError.With(problem.None{})} {
+				s := newStory(t)
+				for _, line := range c.lines {
+					s.read(line)
+				}
+				active := &s.host("web-1").Facts
+				for i := range active.Problems {
+					active.Problems[i].Since = s.Now.Add(-c.older)
+				}
+				failure := check.With(problem.Tests{Alias: "shop", Since: s.Now}).Because(faults)
+				active.Problems = append([]problem.Problem{failure}, active.Problems...)
+				s.outcome()
+				causes := Assess(s.Cluster).News(func(s availability.Subject) bool { return s == availability.OfService("shop") }).Causes
+				first, last := causes[0], causes[len(causes)-1]
+				refers := strings.HasPrefix(last.Remedy, repairFirst)
+				switch {
+				case last.Code != check.Code || len(last.Faults) != len(faults) || refers != (c.first != ""):
+					t.Errorf("%s, %s: the last cause is %+v", c.name, check.Code, last)
+				case refers && (first.Code != c.first || strings.Contains(first.Remedy, "mrkmctl move") != c.moves || strings.Contains(last.Remedy, "mrkmctl")):
+					t.Errorf("%s, %s: %+v", c.name, check.Code, causes)
+				}
+			}
+		}
+	}
+}
