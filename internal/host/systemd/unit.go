@@ -34,6 +34,7 @@ type Unit struct {
 	Reason    string        // why it does not run
 	Queued    bool          // it has a job that has not begun
 	Awaits    string        // is for the result of [Client.Awaited]
+	Run       string        // identifies its present run, if it runs
 	FailedRun string        // identifies its last run, if that has ended with an error soon after its start
 	Missing   string        // why it cannot be started here; "": it can
 	Enabled   bool          // it starts at boot
@@ -65,6 +66,8 @@ func (s status) unit(name string) Unit {
 	u := Unit{Name: name, State: s.state(), Missing: s.missing(), Enabled: p.isEnabled(), Restarts: p.number("NRestarts"), StopLimit: p.stopLimit()}
 	if u.State != Running {
 		u.Reason, u.FailedRun, u.Queued = s.reason(), p.failedRun(), p.isQueued()
+	} else {
+		u.Run = p["InvocationID"]
 	}
 	return u
 }

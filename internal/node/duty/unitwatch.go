@@ -35,8 +35,16 @@ type sight struct {
 	shownAfter int
 	// restarts has how often systemd had restarted each unit then; nil: that is not known.
 	restarts map[string]int
-	blind    *problem.AliasDetail // why systemd could not be asked; nil: it could
-	asking   time.Time            // when the look began that is under way; zero: none is
+	// runs has each unit as it was last seen running.
+	runs   map[string]unitRun
+	blind  *problem.AliasDetail // why systemd could not be asked; nil: it could
+	asking time.Time            // when the look began that is under way; zero: none is
+}
+
+// unitRun is one life of a unit, with the numbers of the daemon's works and of systemd's restarts before it.
+type unitRun struct {
+	id              string
+	works, restarts int
 }
 
 // watch watches the units until ctx is done.
@@ -82,6 +90,7 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 		u.shown, u.shownAfter, u.blind = seen, works, nil
 		u.explainStart()
 		if isCurrent := slices.Equal(names, u.cfg.Load().Units); isCurrent && u.shouldRun && u.isSeenAtRest() {
+			u.noteRestarts()
 			u.judge(ctx, u.expected(), began)
 		}
 	}
@@ -115,6 +124,24 @@ func (u *units) expected() []systemd.Unit {
 	return slices.DeleteFunc(slices.Clone(u.shown), func(unit systemd.Unit) bool {
 		return unit.State == systemd.Stopped && !slices.Contains(started, unit.Name)
 	})
+}
+
+// noteRestarts records each unit that has begun another life, although neither the daemon nor Restart= has started one.
+// That changes no state. The caller holds mu.
+func (u *units) noteRestarts() {
+	runs := map[string]unitRun{}
+	for _, unit := range u.present() {
+		last, now := u.runs[unit.Name], unitRun{unit.Run, u.works, unit.Restarts}
+		if unit.State != systemd.Running {
+			now = last
+		}
+		if last.id != "" && now.id != last.id && now.works == last.works && now.restarts <= last.restarts {
+			u.Log.Info("a unit was restarted, and not by the daemon", "alias", u.name, "unit", unit.Name)
+			u.Journal.Add(journal.Entry{Event: journal.UnitRestarted, Alias: u.name, Note: unit.Name})
+		}
+		runs[unit.Name] = now
+	}
+	u.runs = runs
 }
 
 // judge finds the first unit that does not run, or that systemd has restarted since the last look. A unit with a

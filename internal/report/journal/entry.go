@@ -63,6 +63,9 @@ const (
 	// ServerKilled says that the daemon has killed the database server of this node. Why has the reason.
 	ServerKilled Event = "server-killed"
 
+	// UnitRestarted says that the unit in Note runs again after a restart that the daemon has not ordered.
+	UnitRestarted Event = "unit-restarted"
+
 	// The check fails with another Error than its entry Unhealthy has, or has never passed. Each failure has one such entry at most.
 	StillUnhealthy Event = "still-unhealthy"
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/report/journal"
 )
 
 // This file makes incidents of the harms that are no outage of a service: a service that was
@@ -83,6 +84,10 @@ func (t *timeline) harmIncident(g *harmGroup) *Incident {
 			in.add(r.reason())
 		}
 	}
+	if restarts := t.unitRestarts(g); len(restarts) > 0 {
+		lines = append(lines, restarts...)
+		sortEvents(lines)
+	}
 	if reload, why := t.changeBefore(g.first); reload != nil {
 		lines = slices.Insert(lines, 0, reload)
 		in.add(why)
@@ -106,6 +111,16 @@ func (t *timeline) harmIncident(g *harmGroup) *Incident {
 	}
 	in.Title, in.Events = t.harmTitle(in, g.first.state, length), shown(lines)
 	return in
+}
+
+// unitRestarts returns those around the harms of services, on the same hosts. Nothing proves that they are the cause.
+func (t *timeline) unitRestarts(g *harmGroup) (all []*Event) {
+	for _, r := range g.records {
+		all = append(all, selected(during(t.events[r.subject.Name], r.widened(calm)), func(e *Event) bool {
+			return r.subject.Kind == availability.Service && e.is(journal.UnitRestarted) && e.Node == r.event.Node && !slices.Contains(all, e)
+		})...)
+	}
+	return all
 }
 
 func (t *timeline) harmTitle(in *Incident, state availability.State, length time.Duration) string {

@@ -271,6 +271,7 @@ func (s *script) entry(n *Node, at time.Time, event journal.Event, v values) jou
 	e := journal.Entry{
 		Time: at, Event: event, Alias: cmp.Or(v["alias"], s.Alias), Why: v["why"], Reason: v["reason"], Order: cause.Order(v["order"]), Undelivered: v.has("undelivered"), Cut: v.has("cut"),
 		Transition: uint64(v.number("number")), Unnoticed: v.number("unnoticed"), Status: v["status"], Outcome: v["outcome"], Seconds: v.number("took"),
+		Note:     v["note"],
 		Isolated: v.has("isolated"),
 		Error:    v["error"], User: v["user"], Keys: strings.Fields(strings.ReplaceAll(v["keys"], ",", "")), Resumed: strings.Fields(v["resumed"]),
 	}

@@ -62,6 +62,8 @@ func (t *timeline) sentence(event *Event) string {
 		return "the daemon stood still for " + exactly(seconds(e.Seconds))
 	case journal.Attention, journal.Copying, journal.Unpublished:
 		return why
+	case journal.UnitRestarted:
+		return "the unit " + e.Note + " was restarted, and not by the daemon"
 	case journal.ServerKilled:
 		return with("the daemon killed the database server", why)
 	case journal.ServerEnded:

@@ -186,6 +186,32 @@ func TestUnitRestartedBySystemd(t *testing.T) {
 	})
 }
 
+// TestUnitRestartedByOthers: why has that as an event, also if no look saw it. The starts of the daemon and of Restart= are not meant.
+func TestUnitRestartedByOthers(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		const event = "the unit server was restarted, and not by the daemon"
+		h := c.Hosts[0]
+		for _, change := range []func(*sim.Unit){
+			func(u *sim.Unit) { u.Run = "first" },
+			func(u *sim.Unit) { u.State, u.Run = systemd.Stopped, "of the daemon" },
+			func(u *sim.Unit) { u.State, u.Restarts = systemd.Changing, 1 },
+			func(u *sim.Unit) { u.State, u.Run = systemd.Running, "of Restart=" },
+			func(u *sim.Unit) { u.Restarts, u.Run = 0, "of an operator" },
+		} {
+			h.EditUnit("server", change)
+			time.Sleep(3 * time.Second)
+		}
+		answer, err := h.Core().Why(t.Context(), sim.Service)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if text := answer.Text(time.Now()); strings.Count(text, event) != 1 {
+			t.Errorf("want %q once:\n%s", event, text)
+		}
+		return h
+	})
+}
+
 // TestUnitDoesNotStart: the host stops what it has started before the next one begins.
 func TestUnitDoesNotStart(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
