@@ -63,7 +63,7 @@ func runProgram(ctx context.Context, argv, env []string, out *outputHead) error 
 	// Before each run: its permissions may have changed since the configuration
 	// was read.
 	if err := program.Check(argv[0]); err != nil {
-		return cannotRun{fmt.Errorf("refuse to run %w", err)}
+		return cannotRun{fmt.Errorf("refuse to run it: %w", err)}
 	}
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("not started: %w", err)

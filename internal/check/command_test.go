@@ -47,7 +47,7 @@ func TestCommand(t *testing.T) {
 	fails(t, sh("kill -TERM $$"), "signal: terminated")
 	fails(t, sh(`echo "$0|$1|$PATH|$LANG|$LC_ALL|$HOME|$(pwd)|"; exit 1`, "a b $(id)"),
 		"sh|a b $(id)|/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin|C|||/|")
-	fails(t, Command([]string{"/nonexistent"}), `refuse to run "/nonexistent": no such file or directory`)
+	fails(t, Command([]string{"/nonexistent"}), `refuse to run it: "/nonexistent": no such file or directory`)
 	fails(t, Command([]string{t.TempDir()}), "is a directory, expected a program")
 	fails(t, Command([]string{"true"}), "absolute path")
 	fails(t, Command(nil), "absolute path")
@@ -64,7 +64,7 @@ func TestCommandThatOthersCanWrite(t *testing.T) {
 	if err := os.Chmod(path, 0o777); err != nil {
 		t.Fatal(err)
 	}
-	fails(t, p, "refuse to run ", path, "is writable by others (mode 0777)", "chmod go-w "+path)
+	fails(t, p, "refuse to run it: ", path, "is writable by others (mode 0777)", "chmod go-w "+path)
 }
 
 // A program with much output does not block, and only the beginning is kept.

@@ -16,7 +16,7 @@ func TestProgramInScript(t *testing.T) {
 	noChildren(t)
 	succeeds(t, compile(t, "/bin/true and /bin/sh -c 'exit 0'\nnot /bin/false"))
 	fails(t, compile(t, "/bin/true\n/bin/sh -c 'echo no process; exit 1' hunter2"), "/bin/sh …: exit status 1: no process")
-	fails(t, compile(t, "/nonexistent"), `/nonexistent: refuse to run "/nonexistent": no such file or directory`)
+	fails(t, compile(t, "/nonexistent"), `/nonexistent: refuse to run it: "/nonexistent": no such file or directory`)
 	timesOut(t, compile(t, "/bin/sleep 60"))
 }
 
