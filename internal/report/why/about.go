@@ -210,10 +210,18 @@ func (p *present) readiness(c roster.Candidate) string {
 		return "healthy, but " + doubt
 	case c.Follows:
 		return "follow passes here"
-	case !p.isReady(c):
+	case !p.isReady(c), p.isOccupied():
 		return "healthy"
 	}
 	return "healthy, ready to take over"
+}
+
+// isOccupied reports whether a machine that is not known to be active answers for a virtual IP. Often only the next
+// candidate asks for it, but none takes over.
+func (p *present) isOccupied() bool {
+	isActive := func(c roster.Candidate) bool { return c.HasDuty() && !p.isSilent(c) }
+	hasAnswer := func(c roster.Candidate) bool { return p.report(c).Holder != "" }
+	return slices.ContainsFunc(p.service.Candidates, hasAnswer) && !slices.ContainsFunc(p.service.Candidates, isActive)
 }
 
 // obstacle returns why a host may not become active. A machine with the virtual IP may be one of ours.

@@ -136,6 +136,8 @@ func (p *present) sayProspects() {
 	case busy:
 	case p.service.Follows():
 		p.sayChoice()
+	case p.isOccupied():
+		p.say("No host takes over while another machine answers for the virtual IP.")
 	case !found && slices.ContainsFunc(p.service.Candidates, p.isSilent):
 		p.say("No host that responds can take over now.")
 	case !found:

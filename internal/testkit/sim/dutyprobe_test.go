@@ -36,6 +36,20 @@ func TestDutyFirewall(t *testing.T) {
 	})
 }
 
+// TestNoTakeoverIsPromised: only the first standby asks for the VIP. The machine that answers keeps the second one out, too.
+func TestNoTakeoverIsPromised(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		heal := c.Net.Block(func(from, _ netip.Addr) bool { return from == c.Hosts[0].Addr })
+		time.Sleep(20 * time.Second)
+		for _, h := range c.Hosts[1:] {
+			wantWords(t, whyText(t, h), "No host takes over while another machine answers for the virtual IP.", "!next to take over", "!ready to take over")
+		}
+		heal()
+		time.Sleep(20 * time.Second)
+		return c.Hosts[0]
+	})
+}
+
 // TestDutyOtherMachine: keepalived has the VIP on a machine without Murakumo. No host adds it before it is free.
 func TestDutyOtherMachine(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {

@@ -85,7 +85,7 @@ func (a *addresses) ask(alias string, vip netip.Addr) {
 	before := s.now
 	switch {
 	case holder != "":
-		s.now, s.quiet, s.heard = failover.Probe{Holder: "another machine has the VIP: " + holder}, time.Time{}, true
+		s.now, s.quiet, s.heard = failover.Probe{Holder: "another machine has the VIP: " + holder, Link: holder}, time.Time{}, true
 	case s.quiet.IsZero():
 		s.now, s.quiet = failover.Probe{Pending: true}, time.Now()
 	case time.Since(s.quiet) >= certain:
