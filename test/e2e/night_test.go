@@ -188,8 +188,8 @@ var incidents = []incident{
 	},
 	{
 		name: "firewall of one host", soak: true, cause: func(t *testing.T, n *night) func() { return n.firewall(t, n.hosts[0]) }, alias: "web", silent: "server-01", down: "web shop",
-		page:   "to server-01 do not arrive … Allow port 10870, UDP and TCP, in the firewall of server-01 and on the way",
-		why:    "to server-01 do not arrive … Allow port 10870",
+		page:   "to server-01 do not arrive … Check that port 10870, UDP and TCP, is open in the firewall of server-01 and on the way",
+		why:    "to server-01 do not arrive … Check that port 10870",
 		doctor: "server-01 … port 10870, UDP", // gossip believes now and then that the host is dead
 	},
 	{
@@ -202,7 +202,7 @@ var incidents = []incident{
 			route("add")
 			return func() { route("del") }
 		}, alias: "web",
-		page: "server-01 has no route to server-02, server-03 … Look there at the routes: ip route",
+		page: "server-01 has no working route to server-02, server-03 … Look there at the routes: ip route",
 		why:  "this host reaches it only through server-0",
 	},
 	{

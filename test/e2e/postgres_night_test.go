@@ -61,7 +61,7 @@ func (d *databases) night(t *testing.T, h *host, disk *smallDisk) {
 	d.data[0].mrkmctl(t, "--doctor") // tests it at once
 	closed := incident{
 		alias: "db", page: "server-01 could not follow db on server-02: no response from the port",
-		why: "server-01 could not follow db on server-02: no response from the port … Open the port of that server",
+		why: "server-01 could not follow db on server-02: no response from the port … Check that the port of that server is open",
 	}
 	closed.isFound(t, d.data[0])
 	if out := d.data[0].mrkmctl(t, "--move", "db"); !strings.HasPrefix(out, "error: no other ") { // host could follow that one, or node can take over, when it knows that itself
@@ -79,7 +79,7 @@ func (d *databases) night(t *testing.T, h *host, disk *smallDisk) {
 	rule := []string{"pref", "1", "ipproto", "tcp", "sport", d.servers[0].query(t, "SHOW port"), "prohibit"}
 	run(t, append([]string{"ip", "-n", d.data[0].ns, "rule", "add"}, rule...)...)
 	severed := incident{
-		alias: "db", page: "server-02 cannot connect to the database of db on server-01: no response from the port … Open the port of that server in the firewall of server-01",
+		alias: "db", page: "server-02 cannot connect to the database of db on server-01: no response from the port … Check that the port of that server is open in the firewall of server-01",
 		why: "server-02 cannot connect to the database of db on server-01: no response from the port",
 	}
 	severed.isFound(t, d.data[0])

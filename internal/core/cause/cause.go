@@ -95,9 +95,9 @@ var (
 	Half            = define("half", "clients reach this host by one family of addresses only: {detail}")
 	Refused         = define("refused", "the arbiter does not let this host become active, so other hosts go first; mrkmctl arbiter shows why")
 	Hindered        = define("hindered", "no host is active, but this one cannot take over: {detail}")
-	OccupiedForLong = define("occupied-for-long", "no host is active, but this one cannot take over: {detail}. If that host runs murakumo, open the port of gossip between the hosts, UDP and TCP. If not, stop what holds the address there, such as keepalived. If no machine has the address, the network answers for every one: write ignore-neighbours: true")
-	Displaced       = define("displaced", "the daemon stood still until its virtual IPs expired, and does not add them again: {detail}. If that host runs murakumo, open the port of gossip between the hosts, UDP and TCP. If not, stop what holds the address there. If no machine has the address, the network answers for every one: write ignore-neighbours: true")
-	Unheard         = define("unheard", "a machine still has a virtual IP, perhaps {node}, which this host does not hear: if murakumo runs there, open the port of gossip between the two, UDP and TCP")
+	OccupiedForLong = define("occupied-for-long", "no host is active, but this one cannot take over: {detail}. If that host runs murakumo, check the routes between the hosts, and that the port of gossip is open, UDP and TCP. If not, stop what holds the address there, such as keepalived. If no machine has the address, the network answers for every one: write ignore-neighbours: true")
+	Displaced       = define("displaced", "the daemon stood still until its virtual IPs expired, and does not add them again: {detail}. If that host runs murakumo, check the routes between the hosts, and that the port of gossip is open, UDP and TCP. If not, stop what holds the address there. If no machine has the address, the network answers for every one: write ignore-neighbours: true")
+	Unheard         = define("unheard", "a machine still has a virtual IP, perhaps {node}, which this host does not hear: if murakumo runs there, check the routes between the two, and that the port of gossip is open, UDP and TCP")
 )
 
 // With the key follow: why a node releases the duty, what it waits for, and why the duty cannot follow.

@@ -17,7 +17,7 @@ var (
 	SelfCheck = Define[Failure](Row{
 		Code: "self-check", Kind: KindDaemon, Severity: Warning, Lasts: time.Minute,
 		Title: "the daemon on {host} fails its self-check", Reason: "{error}",
-		Remedy: "Allow its queries to its own DNS port in the firewall. If that is not the cause: systemctl restart murakumo",
+		Remedy: "Check that the firewall allows its queries to its own DNS port. If that is not the cause: systemctl restart murakumo",
 	})
 	NoHTTP = Define[Failure](Row{
 		Code: "no-http", Kind: KindDaemon, Severity: Info, After: settling,

@@ -42,7 +42,7 @@ var (
 		Code: "severed", Kind: KindDatabase, Severity: Warning, Effect: Stops, Spread: Shared,
 		Explains: []Code{Unfollowing.Code, Behind.Code, Unready.Code, OnlyCopy.Code, CatchingUp.Code},
 		Title:    "{host} cannot connect to the database of {alias} on {peers}", Reason: "{detail}",
-		Remedy:  "Open the port of that server in the firewall of {peers} and on the way, or correct the setting that refuses replicas. " + clientsToo,
+		Remedy:  "Check that the port of that server is open in the firewall of {peers} and on the way, or correct the setting that refuses replicas. " + clientsToo,
 		Besides: clientsToo,
 	})
 	Unfollowing = Define[Refusal](Row{

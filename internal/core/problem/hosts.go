@@ -15,7 +15,7 @@ const (
 	nameTaken      = "a host with another address has that name now"
 	forgetReplaced = "If that is the same machine, or its successor: mrkmctl delete-node {address}"
 	lookThere      = "Check that the host and its daemon run: systemctl status murakumo. If they do, run mrkmctl doctor there. " +
-		"A firewall may block port {port}, UDP or TCP, or the auth-key differs."
+		"A firewall may block port {port}, UDP or TCP, a route may be wrong, or the auth-key differs."
 )
 
 // ofMissingHost follows from a host that is not there.
@@ -103,7 +103,7 @@ var (
 	Alone = Define[Isolation](Row{
 		Code: "alone", Kind: KindDead, Severity: Warning, Explains: append([]Code{NoVoters.Code}, ofMissingHost...), Journaled: true,
 		Title: "{host} is isolated", Reason: "no response from {peers}",
-		Remedy: "If these hosts reach each other, the fault is on {host}: look at its network, its firewall (port {port}, UDP and TCP) and its auth-key.",
+		Remedy: "If these hosts reach each other, the fault is on {host}: look at its network, its routes, its firewall (port {port}, UDP and TCP) and its auth-key.",
 	})
 	NoVoters = Define[OfPeers](Row{
 		Code: "no-voters", Kind: KindArbiter, Severity: Warning, Effect: StopsLeases, Spread: Shared,

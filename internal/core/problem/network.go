@@ -16,6 +16,9 @@ var ofUDP = []Code{NoReport.Code, NoLease.Code, VIPOccupied.Code, Loss.Code, MTU
 // OfBackends follows from a [LinkDown] of the host's own address. That of another interface does not explain it.
 var OfBackends = []Code{NoBackend.Code, OnlyBackups.Code, BackendOut.Code, BackendUnresolved.Code, NoNamesBelow.Code}
 
+// andRoutes ends a remedy for lost packets: nothing tells a firewall from a wrong route on the way.
+const andRoutes = " If it is, look at the routes between them: ip route get ADDRESS"
+
 // The rows.
 var (
 	LinkDown = Define[Link](Row{
@@ -32,18 +35,18 @@ var (
 	})
 	NoRoute = Define[PathFault](Row{
 		Code: "no-route", Kind: KindUnreachable, Severity: Warning, Spread: Path, Explains: append([]Code{Alone.Code, NoReport.Code}, ofPaths...),
-		Title: "{host} has no route to {peers}", Reason: "{detail}",
+		Title: "{host} has no working route to {peers}", Reason: "{detail}",
 		Remedy: "Look there at the routes: ip route",
 	})
 	Unheard = Define[PathFault](Row{
 		Code: "one-way", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "deaf", Explains: ofUDP,
 		Title:  "packets from {peers} to {host} do not arrive",
-		Remedy: "Allow port {port}, UDP and TCP, in the firewall of {host} and on the way, and outbound on {peers}.",
+		Remedy: "Check that port {port}, UDP and TCP, is open in the firewall of {host} and on the way, and outbound on {peers}." + andRoutes,
 	})
 	Deaf = Define[PathFault](Row{
 		Code: "deaf", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "one-way", Explains: ofUDP,
 		Title:  "packets from {host} to {peers} do not arrive",
-		Remedy: "Allow port {port}, UDP and TCP: inbound in the firewall of {peers}, outbound in the firewall of {host}, and on the way.",
+		Remedy: "Check that port {port}, UDP and TCP, is open: inbound in the firewall of {peers}, outbound in the firewall of {host}, and on the way." + andRoutes,
 	})
 	Loss = Define[PathLoss](Row{
 		Code: "packet-loss", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "packet-loss", Explains: []Code{MTU.Code, NoTCP.Code}, Lingers: remeasured,
@@ -58,7 +61,7 @@ var (
 	NoTCP = Define[PathFault](Row{
 		Code: "no-tcp", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "no-tcp", Lingers: remeasured,
 		Title: "TCP connections between {host} and {peers} fail", Reason: "{detail}",
-		Remedy: "Allow port {port}, TCP, in the firewalls of {host} and {peers}, and on the way.",
+		Remedy: "Check that port {port}, TCP, is open in the firewalls of {host} and {peers}, and on the way.",
 	})
 	Clock = Define[Offset](Row{
 		Code: "clock", Kind: KindSettings, Severity: Info, Spread: Path, Reverse: "clock",

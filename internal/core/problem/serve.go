@@ -91,7 +91,7 @@ var (
 		Code: "upstream-no-tcp", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title:  "names with large answers do not resolve on {host}",
 		Reason: "{upstream} responds over UDP, but not over TCP",
-		Remedy: "Allow TCP to that address and port, on that server and on the way to it.",
+		Remedy: "Check that TCP to that address and port is allowed, on that server and on the way to it.",
 	})
 	NamesLost = Define[LostNames](Row{
 		Code: "names-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared,

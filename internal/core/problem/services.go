@@ -152,12 +152,12 @@ var (
 	VIPConflict = Define[Conflict](Row{
 		Code: "contested", Kind: KindContested, Severity: Warning, Clients: SomeClients, EndsLate: true,
 		Title: "clients of {alias} on {host} may reach another machine, which has {address}, too", Reason: "its MAC address is {mac}",
-		Remedy: "Stop what holds the address there, such as keepalived, or remove one that was added by hand. If that machine runs murakumo, open the gossip port between the hosts, UDP and TCP.",
+		Remedy: "Stop what holds the address there, such as keepalived, or remove one that was added by hand. If that machine runs murakumo, check the routes between the hosts, and that the gossip port is open, UDP and TCP.",
 	})
 	VIPOccupied = Define[AliasDetail](Row{
 		Code: "vip-occupied", Kind: KindContested, Severity: Warning, Effect: Stops, After: 5 * time.Second, Journaled: true,
 		Title: "{host} cannot add the virtual IPs of {alias}", Reason: "{detail}",
-		Remedy: "If that machine runs murakumo, open the gossip port between the hosts, UDP and TCP. Otherwise stop what holds the address, " +
+		Remedy: "If that machine runs murakumo, check the routes between the hosts, and that the gossip port is open, UDP and TCP. Otherwise stop what holds the address, " +
 			"such as keepalived. If no machine has it, the network answers for every address: write ignore-neighbours: true",
 	})
 	VIPIsHost = Define[VIPOf](Row{

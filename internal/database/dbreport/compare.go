@@ -62,7 +62,7 @@ var (
 	closed = Define[closure](problem.Row{
 		Code: "cannot-follow", Severity: problem.Warning,
 		Title: "{peers} could not follow {alias} on {host}", Reason: "{detail}",
-		Remedy:  "Open the port of that server in the firewalls, or correct the setting that refuses replicas. " + writesMayWait,
+		Remedy:  "Check that the port of that server is open in the firewalls, or correct the setting that refuses replicas. " + writesMayWait,
 		Besides: writesMayWait,
 	})
 	versionsDiffer = Define[problem.AliasDetail](problem.Row{

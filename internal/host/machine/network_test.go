@@ -41,6 +41,31 @@ func TestDefaultRoutes(t *testing.T) {
 	}
 }
 
+// TestOverlap: a bridge takes a part of the network. Routes that people set up on purpose are no fault.
+func TestOverlap(t *testing.T) {
+	if !needs.OwnNetwork(t) {
+		return
+	}
+	for _, step := range []struct{ commands, want string }{
+		{"link add eth0 up type veth peer name eth1; link set eth1 up; addr add 10.0.0.1/24 dev eth0", ""},
+		{"addr add 10.0.0.9/28 dev eth0", ""},
+		{"addr del 10.0.0.9/28 dev eth0; link add docker0 up type veth peer name container; link set container up; addr add 10.0.0.254/25 dev docker0", ""},
+		{"addr add 10.0.0.126/25 dev docker0", "the packets leave by docker0, whose network 10.0.0.0/25 overlaps 10.0.0.0/24 of eth0"},
+		{"route add 10.0.0.0/24 dev eth0 table 7; rule add from 10.0.0.1 table 7", ""},
+		{"rule del table 7; link del docker0; route add 10.0.0.2 dev eth1", ""},
+		{"addr add 10.0.0.5/24 dev eth1", ""},
+	} {
+		for command := range strings.SplitSeq(step.commands, "; ") {
+			if out, err := needs.Command("ip", strings.Fields(command)...).CombinedOutput(); err != nil {
+				t.Fatalf("ip %s: %v: %s", command, err, out)
+			}
+		}
+		if got := Overlap(netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")); got != step.want {
+			t.Errorf("after %q: %q, want %q", step.commands, got, step.want)
+		}
+	}
+}
+
 // TestBrokenNetwork: an interface without a carrier, one that is down, and a missing route, in a process with a network of its own.
 func TestBrokenNetwork(t *testing.T) {
 	if !needs.OwnNetwork(t) {

@@ -2,6 +2,8 @@ package machine
 
 import (
 	"errors"
+	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -46,6 +48,46 @@ func hasLost(had *atomic.Bool, to netip.Addr) bool {
 		had.Store(true)
 	}
 	return had.Load() && isNoRoute(err)
+}
+
+// Overlap returns which interface takes the packets from an address of this machine to a neighbour, because its network
+// lies inside theirs, as that of a bridge for containers can; "" if none does. It sends nothing. Other routes by another
+// interface prove no fault: a host can have two interfaces in one network, or a cable of its own to that neighbour.
+func Overlap(from, to netip.Addr) string {
+	routes, _ := netlink.RouteGetWithOptions(to.AsSlice(), &netlink.RouteGetOptions{SrcAddr: from.AsSlice()})
+	if len(routes) == 0 || routes[0].Gw != nil {
+		return ""
+	}
+	taken, err := net.InterfaceByIndex(routes[0].LinkIndex)
+	if err != nil {
+		return ""
+	}
+	isOwn := func(p netip.Prefix) bool { return p.Addr() == from }
+	theirs := networksWith(*taken, to)
+	if len(theirs) == 0 || slices.ContainsFunc(theirs, isOwn) {
+		return ""
+	}
+	inner := slices.MinFunc(theirs, func(a, b netip.Prefix) int { return a.Bits() - b.Bits() })
+	links, _ := net.Interfaces()
+	for _, link := range links {
+		for _, outer := range networksWith(link, to) {
+			if isOwn(outer) && outer.Bits() < inner.Bits() {
+				return fmt.Sprintf("the packets leave by %s, whose network %v overlaps %v of %s", taken.Name, inner.Masked(), outer.Masked(), link.Name)
+			}
+		}
+	}
+	return ""
+}
+
+// networksWith returns the addresses of an interface whose networks contain a.
+func networksWith(link net.Interface, a netip.Addr) (all []netip.Prefix) {
+	addresses, _ := link.Addrs()
+	for _, of := range addresses {
+		if p, err := netip.ParsePrefix(of.String()); err == nil && p.Contains(a) {
+			all = append(all, p)
+		}
+	}
+	return all
 }
 
 func lookUpRoute(from, to netip.Addr) error {

@@ -1,18 +1,21 @@
 package operate
 
 import (
+	"cmp"
+
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/host/machine"
 )
 
-// routeProblem returns why the kernel has no route to a host that is missed, or that misses this one; "": it has one.
+// routeProblem returns why the kernel has no working route to a host that is missed, or that misses this one; "": it has one.
 func (c *Commands) routeProblem(m catalog.Member) string {
 	isMissed := !c.Gossip.Hears(m.Owner) || c.isDeaf(m.Owner)
 	if c.Simulated || !isMissed || m.Status != catalog.Alive && m.Status != catalog.Dead {
 		return ""
 	}
-	return machine.RouteProblem(c.View().Self(), c.Gossip.At(m.Owner))
+	self := c.View().Self()
+	return cmp.Or(machine.RouteProblem(self, c.Gossip.At(m.Owner)), machine.Overlap(self, m.Owner))
 }
 
 // lostRoutes returns the services of this host whose virtual IPs have lost their default route. Nothing moves because

@@ -33,7 +33,7 @@ type Link struct {
 	Large bool `json:"large"`
 	// TCP is why no connection could be opened; "" if one was.
 	TCP string `json:"tcp,omitempty"`
-	// NoRoute is why the sender has no route to the other host; "" if it has one.
+	// NoRoute is why the sender has no working route to the other host; "" if it has one.
 	NoRoute string `json:"no_route,omitempty"`
 	// Ahead is how many seconds the clock of the other host is ahead.
 	Ahead float64 `json:"ahead,omitempty"`

@@ -268,7 +268,7 @@ func TestPackages(t *testing.T) {
 
 	// A host joins over TCP, but a firewall blocks UDP.
 	s.sh(a, "ip rule add to 10.0.0.2 ipproto udp blackhole")
-	s.sh(b, "murakumo init --force --join 10.0.0.1 | grep 'Allow port 10870, UDP and TCP, in the firewall'")
+	s.sh(b, "murakumo init --force --join 10.0.0.1 | grep 'Check that port 10870, UDP and TCP, is open in the firewall'")
 	s.sh(a, "ip rule del to 10.0.0.2 ipproto udp blackhole")
 
 	// An upgrade does not stop a daemon that could not start again.
