@@ -259,7 +259,7 @@ func (c *Commands) measureLink(ctx context.Context, to netip.Addr) doctor.Link {
 	if !c.Simulated {
 		l.NoRoute, l.TCP = machine.Connect(ctx, c.View().Self(), c.Gossip.At(to))
 		if l.NoRoute == "" && l.Received == 0 { // an overlap does no harm while responses come
-			l.NoRoute = machine.Overlap(c.View().Self(), to)
+			l.NoRoute = c.overlap(to)
 		}
 	}
 	if l.TCP != "" && l.Received > 0 && !(responded && ping(1)) { // its daemon may have been away

@@ -125,7 +125,7 @@ func heldForMove(alias, user string, target catalog.Owner) holdArgs {
 func (c *Commands) endMove(ctx context.Context, alias string, target catalog.Owner, hosts []roster.Host) {
 	r := holdArgs{Alias: alias, End: true, Hold: state.Hold{Kind: cause.MoveOrder}}
 	if n, _ := c.service(alias).Candidate(target); n.HasDuty() {
-		r.Target = target
+		r.Target, r.Version = target, versionOf(c.View(), target)
 	}
 	_ = c.sendAll(context.WithoutCancel(ctx), hosts, r) // the holds end by themselves, too
 }
@@ -204,23 +204,30 @@ func (c *Commands) moveEnds(
 
 // awaitReady waits for a while until a host can take over an alias.
 func (c *Commands) awaitReady(ctx context.Context, alias string, host catalog.Owner, limit time.Duration) {
-	c.awaitCandidate(ctx, alias, host, limit, func(n roster.Candidate) bool { return n.Readiness == roster.Ready })
+	c.awaitView(ctx, limit, func(v *catalog.View) bool {
+		n, _ := roster.ServiceOf(v, alias, nil).Candidate(host)
+		return n.Readiness == roster.Ready
+	})
 }
 
-// awaitCandidate waits for a while until the record of a host for an alias shows something.
-func (c *Commands) awaitCandidate(ctx context.Context, alias string, host catalog.Owner, limit time.Duration, shows func(roster.Candidate) bool) {
+// awaitView waits for a while until the table shows something.
+func (c *Commands) awaitView(ctx context.Context, limit time.Duration, shows func(*catalog.View) bool) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for ctx.Err() == nil {
-		view := c.View()
-		if n, _ := roster.ServiceOf(view, alias, nil).Candidate(host); shows(n) {
-			return
-		}
+	for view := c.View(); ctx.Err() == nil && !shows(view); view = c.View() {
 		select {
 		case <-view.Superseded():
 		case <-ctx.Done():
 		}
 	}
+}
+
+// versionOf returns the version of the records of a host, 0 if the table has none.
+func versionOf(v *catalog.View, host catalog.Owner) uint64 {
+	if m, _ := v.Member(host); m.Set != nil {
+		return m.Set.Version()
+	}
+	return 0
 }
 
 // hindrance returns why a host is not ready to take over an alias.

@@ -41,6 +41,8 @@ type holdArgs struct {
 	Note    string     `json:"note,omitempty"` // for the journal
 	// Target is the host to which a move leads, or with End has led.
 	Target netip.Addr `json:"target,omitzero"`
+	// Version is that of its records that show this.
+	Version uint64 `json:"version,omitempty"`
 }
 
 // nonces are those that other nodes may use once, each with the end of its validity.
@@ -70,12 +72,13 @@ func (c *Commands) handleHold(ctx context.Context, from netip.Addr, r holdArgs) 
 	if r.Note != "" {
 		c.Journal.Add(c.holdEntry(from, r))
 	}
-	if r.End {
-		if r.Target.IsValid() {
-			c.awaitCandidate(ctx, r.Alias, r.Target, callTimeout, roster.Candidate.HasDuty)
-		}
+	switch {
+	case r.End && r.Target.IsValid():
+		c.awaitView(ctx, callTimeout, func(v *catalog.View) bool { return versionOf(v, r.Target) >= r.Version })
+		c.State.EndMove(r.Alias, r.Target) // another move may have begun meanwhile
+	case r.End:
 		c.State.EndHold(r.Hold.Kind, r.Alias)
-	} else {
+	default:
 		r.Hold.Until, r.Hold.Target = endAfter(r.Seconds), r.Target
 		r.Hold.Withdrawn = nil // only a drain on this host names other aliases
 		c.State.SetHold(r.Alias, r.Hold)

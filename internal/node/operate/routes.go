@@ -14,8 +14,16 @@ func (c *Commands) routeProblem(m catalog.Member) string {
 	if c.Simulated || !isMissed || m.Status != catalog.Alive && m.Status != catalog.Dead {
 		return ""
 	}
-	self := c.View().Self()
-	return cmp.Or(machine.RouteProblem(self, c.Gossip.At(m.Owner)), machine.Overlap(self, m.Owner))
+	return cmp.Or(machine.RouteProblem(c.View().Self(), c.Gossip.At(m.Owner)), c.overlap(m.Owner))
+}
+
+// overlap returns which network takes the packets for a host that runs and misses them. An overlap can be intended, so it
+// says nothing about a host that is silent.
+func (c *Commands) overlap(host catalog.Owner) string {
+	if !c.isDeaf(host) {
+		return ""
+	}
+	return machine.Overlap(c.View().Self(), host)
 }
 
 // lostRoutes returns the services of this host whose virtual IPs have lost their default route. Nothing moves because

@@ -19,7 +19,9 @@ func (x *search) referClientChecks() {
 		if !slices.Contains(problem.OfClientChecks, check.Code) {
 			continue
 		}
-		i := slices.IndexFunc(x.found, func(f *fault) bool { return x.failsAtAddress(f, check) && !f.isLongBefore(check) })
+		i := slices.IndexFunc(x.found, func(f *fault) bool {
+			return x.failsAtAddress(f, check) && !f.isLongBefore(check) && !check.isLongBefore(f)
+		})
 		if i < 0 {
 			continue
 		}

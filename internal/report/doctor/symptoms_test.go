@@ -34,6 +34,7 @@ func TestClientCheckBesideFault(t *testing.T) {
 		{name: "a listener that serves", lines: []string{"raise web-1 only-backups listener=front alias=shop"}},
 		{name: "a resolver that is not used there", lines: []string{"raise web-1 no-names"}},
 		{name: "tests have passed meanwhile", lines: []string{"raise web-1" + noBackend}, older: time.Hour},
+		{name: "tests have failed before", lines: []string{"raise web-1" + noBackend}, older: -time.Hour},
 	} {
 		for _, check := range []problem.Typed[problem.Tests]{problem.Unreached, problem.PartlyUnreached, problem.ProgramFails} {
 			for _, faults := range []problem.Faults{nil, problem.AnswersWithError.With(problem.None{})} {

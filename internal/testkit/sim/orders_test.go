@@ -151,6 +151,7 @@ func TestMove(t *testing.T) {
 func TestMoveOutlastsLostPackets(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		master, target := c.Hosts[0], c.Hosts[2]
+		moves := 0
 		for range 40 {
 			start := time.Now()
 			c.Net.SetLoss(0.25)
@@ -158,10 +159,17 @@ func TestMoveOutlastsLostPackets(t *testing.T) {
 			c.Net.SetLoss(0)
 			time.Sleep(3 * time.Second)
 			if strings.HasPrefix(got, "server-03 is active") {
+				moves++
 				wantTimes(t, c, start, 3*time.Second, 0, 1)
 			}
-			order(t, master, control.Order{Action: "move", Alias: sim.Service, To: master.Addr.String()})
-			time.Sleep(time.Second)
+			c.Within(time.Minute, "the move back, which a hold whose end was lost delays", func() string {
+				order(t, master, control.Order{Action: "move", Alias: sim.Service, To: master.Addr.String()})
+				time.Sleep(time.Second)
+				return c.Acts(master)
+			})
+		}
+		if moves < 30 {
+			t.Errorf("only %d moves have succeeded", moves)
 		}
 		return master
 	})
