@@ -152,6 +152,9 @@ func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.T
 	var names []string
 	for _, unit := range expected {
 		u.restarts[unit.Name], names = unit.Restarts, append(names, unit.Name)
+		if restarts, known := before[unit.Name]; known && unit.State == systemd.Changing {
+			u.restarts[unit.Name] = min(restarts, unit.Restarts) // a restart is judged when it has ended
+		}
 	}
 	u.Started.Add(u.name, names) // one that a reload has added may have run before
 	for _, unit := range expected {

@@ -186,6 +186,19 @@ func TestUnitRestartedBySystemd(t *testing.T) {
 	})
 }
 
+// TestUnitDeathBehindItsStart: a restart by Restart= counts also if the first look finds the unit starting.
+func TestUnitDeathBehindItsStart(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		for range 3 {
+			c.Hosts[0].EditUnit("server", func(u *sim.Unit) { u.State, u.Restarts = systemd.Changing, u.Restarts+1 })
+			time.Sleep(2 * time.Second)
+			c.Hosts[0].EditUnit("server", func(u *sim.Unit) { u.State = systemd.Running })
+			time.Sleep(3 * time.Second)
+		}
+		return c.Hosts[1]
+	})
+}
+
 // TestUnitRestartedByOthers: why has that as an event, also if no look saw it. The starts of the daemon and of Restart= are not meant.
 func TestUnitRestartedByOthers(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
