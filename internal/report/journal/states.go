@@ -106,7 +106,8 @@ func (s *States) Update(look Look) []Entry {
 		if standing.Vacant && s.tookOver[c.Subject].Sub(standing.Since) > 2*time.Second { // a host has served since that heartbeat
 			standing.Since = time.Time{}
 		}
-		if failed, found := s.newFailure(standing, look); found {
+		failed, checkFailed := s.newFailure(standing, look)
+		if checkFailed {
 			standing.Since = failed
 		}
 		c.changed = s.date(standing, c.cause, look.Time)
@@ -121,6 +122,9 @@ func (s *States) Update(look Look) []Entry {
 			// The first look finds all well with what the daemon is still trying for the first time.
 			c.orEarlier = !isOld || before.state == availability.Unknown || !c.changed.After(s.first)
 			c.orEarlier = c.orEarlier || s.mayBeOlder(c, before)
+			if c.orEarlier && (checkFailed || c.code == problem.CheckFails.Code) {
+				c.since = look.Time // the last good check is no lower bound: clients can have been served after it
+			}
 			wasHere := s.servedHere[c.Name] || look.ServedHere[c.Name]
 			c.afterService = c.isVacancy() && wasHere && before.isServed() && c.changed.After(before.changed)
 			s.noteEnd(c.Subject, before, c.changed)

@@ -59,3 +59,23 @@ func TestListenerWithoutLink(t *testing.T) {
 		t.Errorf("got %+v", entries)
 	}
 }
+
+// TestLowerBoundOfOutage: clients were served after the last good check, so "at least" cannot count from there.
+func TestLowerBoundOfOutage(t *testing.T) {
+	web := availability.OfService("web")
+	up := availability.Standing{Subject: web, State: availability.Up}
+	for tookOver, from := range map[int]int64{13: 25, 25: 30} {
+		var s States
+		s.Update(lookAt(1, up, 0))
+		takeover := lookAt(tookOver, up, 0)
+		takeover.Started = map[string]bool{"web": true}
+		s.Update(takeover)
+		failure := lookAt(30, availability.Standing{Subject: web, State: availability.Down, Vacant: true}, 0)
+		failure.Standings[0].Since = time.Time{}
+		failure.Problems = []problem.Problem{problem.CheckFails.With(problem.AliasDetail{Alias: "web", Since: time.Unix(25, 0)})}
+		s.Update(failure)
+		if got := s.Lasting()[0]; got.From.Unix() != from || got.OrEarlier != (from == 30) {
+			t.Errorf("takeover at second %d: down since second %d, or earlier: %v", tookOver, got.From.Unix(), got.OrEarlier)
+		}
+	}
+}
