@@ -157,6 +157,7 @@ func (c *Core) publish(cfg *config.Config, env Env) (kept state.Kept, id lease.I
 	}
 	c.records = publish.New(c.cat, c.log, uint64(id), c.state.Duty)
 	c.statics = static.New(cfg, c.log, c.records.SetStatic)
+	c.statics.Table = c.cat.View
 	c.statics.OnLoss = func(l static.Loss) {
 		c.journal.Add(journal.Entry{Event: journal.Unpublished, Note: l.Source, Why: l.String()})
 		c.Look.Set()

@@ -13,7 +13,7 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// This file notices the names that a source no longer has, and the clients that still ask for them.
+// This file notices the names that a source no longer has or that have lost their domain, and the clients that still ask for them.
 // Their addresses are not kept: the file of the operator decides.
 
 const (
@@ -83,6 +83,8 @@ type lostNames struct {
 	suffix string // the domain after a dot
 	losses []*largeLoss
 	names  map[string]lostName
+	// former has the names of the table with a domain that a reload has taken away. See [Files.noteDomain].
+	former map[string]lostName
 }
 
 // lostName is one of the names of a loss.
@@ -91,20 +93,21 @@ type lostName struct {
 	index int32
 }
 
-// largeLoss is the loss of more than half of the names of a source.
+// largeLoss is the loss of more than half of the names of a source, or of the domain.
 type largeLoss struct {
 	Loss
-	at time.Time
+	at       time.Time
+	isDomain bool // Source is the former domain, and Names are those of the table
 	// asked is how long after the loss a client asked last, and askedFor the index of that name. 0: none has asked.
 	asked    atomic.Int64
 	askedFor atomic.Int32
 }
 
-// noteLosses tells what a change has taken away, and remembers the large losses. Callers hold mu.
-func (s *Files) noteLosses(before, after *Names) {
-	next := &lostNames{suffix: "." + s.cfg.Domain, names: map[string]lostName{}}
+// noteLosses tells what a change has taken away, and remembers the large losses. domain is the one before it. Callers hold mu.
+func (s *Files) noteLosses(before, after *Names, domain string) {
+	next := &lostNames{suffix: "." + s.cfg.Domain, names: map[string]lostName{}, former: map[string]lostName{}}
 	if earlier := s.lost.Load(); earlier != nil {
-		next.names = maps.Clone(earlier.names)
+		next.names, next.former = maps.Clone(earlier.names), maps.Clone(earlier.former)
 		for n := range after.All() {
 			delete(next.names, n.Name)
 		}
@@ -124,15 +127,37 @@ func (s *Files) noteLosses(before, after *Names) {
 			next.names[name] = lostName{large, int32(i)}
 		}
 	}
-	for _, n := range next.names {
-		if !slices.Contains(next.losses, n.loss) {
-			next.losses = append(next.losses, n.loss)
+	s.noteDomain(next.former, domain)
+	for _, names := range []map[string]lostName{next.names, next.former} {
+		for _, n := range names {
+			if !slices.Contains(next.losses, n.loss) {
+				next.losses = append(next.losses, n.loss)
+			}
 		}
 	}
 	if next.losses == nil {
 		next = nil
 	}
 	s.lost.Store(next)
+}
+
+// noteDomain adds to former the names that were answered with the domain before a change, and drops those of the present one.
+// Other names in that domain prove nothing: they had no answer before either. Callers hold mu.
+func (s *Files) noteDomain(former map[string]lostName, before string) {
+	maps.DeleteFunc(former, func(_ string, n lostName) bool {
+		return n.loss.Source == s.cfg.Domain || time.Since(n.loss.at) >= rememberFor
+	})
+	if before == "" || before == s.cfg.Domain || s.Table == nil {
+		return
+	}
+	loss := &largeLoss{Loss: Loss{Source: before}, at: time.Now(), isDomain: true}
+	for n := range s.Table().Names() {
+		if name := n.Name(); s.cfg.Names.Match(name) {
+			former[name+"."+before] = lostName{loss, int32(len(loss.Names))}
+			loss.Names = append(loss.Names, name)
+		}
+	}
+	loss.Had = len(loss.Names)
 }
 
 // NoteUnresolved takes a question in wire form for which a client got an error. It neither blocks nor allocates.
@@ -145,13 +170,20 @@ func (s *Files) NoteUnresolved(question []byte) {
 func (l *lostNames) note(question []byte) {
 	var buf [maxName]byte
 	name := textOf(question, &buf)
+	if n, isLost := l.former[string(name)]; isLost {
+		n.noteAsked()
+	}
 	if bare := len(name) - len(l.suffix); bare > 0 && string(name[bare:]) == l.suffix {
 		name = name[:bare]
 	}
 	if n, isLost := l.names[string(name)]; isLost {
-		n.loss.askedFor.Store(n.index)
-		n.loss.asked.Store(max(1, int64(time.Since(n.loss.at))))
+		n.noteAsked()
 	}
+}
+
+func (n lostName) noteAsked() {
+	n.loss.askedFor.Store(n.index)
+	n.loss.asked.Store(max(1, int64(time.Since(n.loss.at))))
 }
 
 // textOf returns the name of a question in lower case and without the final dot; nil if it is malformed.
@@ -184,8 +216,12 @@ func (s *Files) Missed(table *catalog.View) (all []problem.Problem) {
 	for _, l := range lost.losses {
 		asked, age, name := time.Duration(l.asked.Load()), time.Since(l.at), l.Names[l.askedFor.Load()]
 		isMissed := asked > 0 && age-asked < missedFor && age < rememberFor
+		row := problem.NamesLost
+		if l.isDomain {
+			row, name = problem.DomainLost, name+"."+l.Source
+		}
 		if isMissed && table.Name(name) == nil {
-			all = append(all, problem.NamesLost.With(problem.LostNames{Source: l.Source, Name: name, Lost: len(l.Names), Had: l.Had}))
+			all = append(all, row.With(problem.LostNames{Source: l.Source, Name: name, Lost: len(l.Names), Had: l.Had}))
 		}
 	}
 	return all

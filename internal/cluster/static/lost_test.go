@@ -1,6 +1,7 @@
 package static
 
 import (
+	"log/slog"
 	"net/netip"
 	"testing"
 	"testing/synctest"
@@ -26,7 +27,7 @@ func TestLostNames(t *testing.T) {
 			t.Helper()
 			next := &Names{Lines: []hosts.Line{{Names: names}}}
 			told = ""
-			s.noteLosses(present, next)
+			s.noteLosses(present, next, s.cfg.Domain)
 			if present = next; told != want {
 				t.Errorf("told %q, want %q", told, want)
 			}
@@ -50,6 +51,51 @@ func TestLostNames(t *testing.T) {
 		problemtest.Want(t, missed)
 		time.Sleep(rememberFor)
 		s.NoteUnresolved(b)
+		problemtest.Want(t, missed)
+	})
+}
+
+// TestLostDomain: a reload that changes the domain is a problem while clients ask for names of the table in the former one.
+func TestLostDomain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		self := netip.MustParseAddr("10.0.0.1")
+		table := catalog.New(catalog.Options{Self: self})
+		table.Update(func(own *catalog.Edit) {
+			if err := own.Put(catalog.Record{Name: "api", Addr: self, Priority: catalog.Master, Weight: 100, Active: true}); err != nil {
+				t.Error(err)
+			}
+		})
+		s := New(new(config.Config), slog.New(slog.DiscardHandler), nil)
+		s.Table = table.View
+		missed := func() []problem.Problem { return s.Missed(table.View()) }
+		reload := func(domain string) {
+			next := new(config.Config)
+			next.Domain = domain
+			commit, _, _ := s.Reload(nil, next)
+			commit()
+		}
+		api := []byte("\x03API\x04corp\x07example\x00\x00\x01")
+		reload("corp.example")
+		if s.lost.Load() != nil {
+			t.Error("a first domain is a loss")
+		}
+
+		reload("example")
+		for _, other := range []string{"\x03www\x04corp\x07example\x00", "\x03api\x07example\x00", "\x03api\x00"} {
+			s.NoteUnresolved([]byte(other))
+		}
+		problemtest.Want(t, missed)
+		if n := testing.AllocsPerRun(10, func() { s.NoteUnresolved(api) }); n > 0 {
+			t.Errorf("%v allocations", n)
+		}
+		problemtest.Want(t, missed, "names-lost so api.corp.example does not resolve")
+		time.Sleep(missedFor + time.Second)
+		problemtest.Want(t, missed)
+
+		reload("")
+		s.NoteUnresolved(api)
+		problemtest.Want(t, missed, "names-lost former domain corp.example")
+		reload("corp.example")
 		problemtest.Want(t, missed)
 	})
 }

@@ -29,6 +29,8 @@ const filesInterval = time.Second
 type Files struct {
 	// OnLoss is told of each source that has lost names. It may be set before Follow, and must not block.
 	OnLoss func(Loss)
+	// Table returns the names of the cluster, for a reload that changes the domain. It may be set before Follow.
+	Table func() *catalog.View
 
 	log     *slog.Logger
 	publish func(*Names)
@@ -181,7 +183,7 @@ func (s *Files) Reload(_, next *config.Config) (commit, undo func(), err error) 
 	cfg, files, before := s.cfg, s.files, s.Names()
 	s.use(next)
 	return func() {
-			s.noteChange(before)
+			s.noteChange(before, cfg.Domain)
 			s.mu.Unlock()
 			s.filesChanged.Set()
 		}, func() {
@@ -244,15 +246,15 @@ func (s *Files) checkFiles() {
 	}
 	if changed {
 		s.publish(s.Names())
-		s.noteChange(before)
+		s.noteChange(before, s.cfg.Domain)
 	}
 }
 
-// noteChange updates what the problems are computed from. Callers hold mu.
-func (s *Files) noteChange(before *Names) {
+// noteChange updates what the problems are computed from. domain is the one before the change. Callers hold mu.
+func (s *Files) noteChange(before *Names, domain string) {
 	after := s.Names()
 	s.present.Store(after)
-	s.noteLosses(before, after)
+	s.noteLosses(before, after, domain)
 }
 
 // check reads a changed file again and reports whether it did. It waits until two checks find the same

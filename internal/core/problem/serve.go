@@ -99,6 +99,11 @@ var (
 		Remedy: "Restore the names there. The daemon reads a hosts file again by itself; its own file needs a reload. " +
 			"If that was intended, correct these clients. This warning ends a day after the change, or with a restart of the daemon.",
 	})
+	DomainLost = NamesLost.If("a reload has changed the domain", Row{
+		Title: "clients ask {host} for names in its former domain {source}", Reason: "a reload has changed domain, so {name} does not resolve",
+		Remedy: "Set domain: {source} in the file there again, and reload. " +
+			"If the change was intended, correct these clients. This warning ends a minute after their last query, and a day after the change at the latest.",
+	})
 	StaticGone = Define[GoneName](Row{
 		Code: "static-name-gone", Kind: KindService, Severity: Warning, Clients: AllClients, Spread: Shared,
 		Title: "the static name {alias} has a health check on {host}, but no address", Reason: "{source} no longer has it",
@@ -342,7 +347,7 @@ type (
 		Upstreams         []string
 		Failed, Forwarded int
 	}
-	// LostNames counts the static names of a Source. A client has asked for Name last.
+	// LostNames counts the static names of a Source, or the names in a former domain. A client has asked for Name last.
 	LostNames struct {
 		Source, Name string
 		Lost, Had    int

@@ -34,7 +34,7 @@ func isKeyOf(key string, subject availability.Subject) bool {
 		return isBelow(key, "proxy."+subject.Name)
 	}
 	isKey := func(parent string) bool { return isBelow(key, parent) }
-	return slices.ContainsFunc([]string{"resolver", "allow-query", "allow-recursion", "rate-limit", "rate-limit-slip"}, isKey)
+	return slices.ContainsFunc([]string{"domain", "resolver", "allow-query", "allow-recursion", "rate-limit", "rate-limit-slip"}, isKey)
 }
 
 // droppedAddresses returns an incident for each reload that has taken virtual IPs from the active host.
