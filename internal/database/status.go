@@ -9,6 +9,24 @@ import (
 	"murakumo/internal/core/problem"
 )
 
+// Presence says whether a server has a process. A connection that fails proves neither.
+type Presence uint8
+
+// The values of [Presence].
+const (
+	PresenceUnknown Presence = iota
+	Present
+	Absent
+)
+
+// PresenceOf returns the result of a search that finds each process of the server.
+func PresenceOf(found bool) Presence {
+	if found {
+		return Present
+	}
+	return Absent
+}
+
 // Status is the result of a poll of the local server.
 type Status struct {
 	History
@@ -32,6 +50,8 @@ type Status struct {
 	// ConnInfo is what other servers need to connect, such as port and password. Only drivers read it.
 	ConnInfo string
 	Up       bool
+	// Presence is what is proved about the process of a server that is not Up. It is only for operators.
+	Presence Presence
 	// RunID changes with each start of the server, also when it restarts by itself after a crash.
 	// It is "" if the server is down, or if the product has no such ID.
 	RunID string

@@ -20,6 +20,7 @@ func (c *Cluster) Poll(host int) database.Status {
 		Volatile:         c.Product.Volatile,
 		BestEffort:       c.Product.BestEffort,
 		Up:               s.Up,
+		Presence:         database.PresenceOf(s.Up),
 		Writable:         s.IsWritable(),
 		SyncGroup:        database.SyncGroup{Acks: -1},
 		Empty:            s.Empty,

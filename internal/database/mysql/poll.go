@@ -62,7 +62,9 @@ func (p *poller) poll(ctx context.Context) (found database.Status, _ error) {
 		}
 	}
 	st := p.statusOfFiles()
-	if _, running := p.process.find(); !running {
+	_, running := p.process.find()
+	st.Presence = database.PresenceOf(running)
+	if !running {
 		p.closeConn()
 		return st, nil
 	}
@@ -91,6 +93,8 @@ func (p *poller) queryServer(ctx context.Context, st database.Status) (database.
 		if p.conn == nil {
 			p.conn, err = p.connector.connect(ctx)
 			if err != nil && isStarting(ctx, err) {
+				_, running := p.process.find() // it can have ended since
+				st.Presence = database.PresenceOf(running)
 				return st, nil
 			} else if err != nil {
 				return st, err

@@ -120,6 +120,7 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 	}
 	seen.RepairIncomplete = po.data.IsIncomplete(repairing)
 	seen.SyncGroup.Acks = -1
+	seen.Presence = database.PresenceOf(running)
 	if c := po.poll.conn; c != nil && (!running || !c.reaches(p) || po.local.shouldMove(ctx, c)) {
 		po.poll.closeConn()
 	}

@@ -67,6 +67,8 @@ type Down struct {
 	Err error
 	// Ended reports that the server does not even listen, so it is of no use to wait for what it was told.
 	Ended bool
+	// Presence is what the controller knows about the process of the server.
+	Presence database.Presence
 }
 
 func (d Down) Error() string { return d.Err.Error() }

@@ -37,13 +37,14 @@ func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 		}
 		return s.toStatus(a), nil
 	}
-	_, isDown := errors.AsType[Down](err)
+	down, isDown := errors.AsType[Down](err)
 	if isDown && ctx.Err() == nil || err == errRestarted {
 		err = nil
 	}
 	return database.Status{
 		SystemID:   s.baseline.systemID,
 		History:    s.baseline.history(),
+		Presence:   down.Presence,
 		Volatile:   true,
 		BestEffort: s.baseline.BestEffort,
 		Loading:    a.Loading,

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
 )
 
 // This file looks after a server that serves no clients: it removes what a power failure or a full disk
@@ -32,6 +33,7 @@ type downServer struct {
 	alias  string
 	log    *slog.Logger
 
+	runs   runWatch
 	gaps   gapCloser                      // only the examination that is under way uses it
 	busy   atomic.Bool                    // an examination is under way
 	faults atomic.Pointer[problem.Faults] // nil: there was none since the server has last responded
@@ -45,6 +47,17 @@ func (d *downServer) lastFaults() problem.Faults {
 	return nil
 }
 
+// presence returns whether the server has a process. It searches for none, so a poll may call it.
+func (d *downServer) presence() database.Presence {
+	switch faults := d.lastFaults(); {
+	case notRunning.In(faults):
+		return database.Absent
+	case noConnection.In(faults):
+		return database.PresenceUnknown
+	}
+	return d.runs.lastRun().presence()
+}
+
 // examine removes zeros from the append-only file, and records why the server is down. It returns when
 // ctx is done, even if the disk hangs.
 func (d *downServer) examine(ctx context.Context, state downState) {
@@ -54,8 +67,12 @@ func (d *downServer) examine(ctx context.Context, state downState) {
 	}
 	faults, err := abandonable(ctx, func() (problem.Faults, error) {
 		defer d.busy.Store(false)
+		last := d.runs.lastRun()
+		if state == isStopped && last.presence() == database.Present { // its files are in use
+			return notListening.With(closedPort{PID: last.pid, Port: s.port}), nil
+		}
 		d.repair(s, state)
-		return explainDown(s, state), nil
+		return d.explain(s, state), nil
 	})
 	if err == nil {
 		d.faults.Store(&faults)
@@ -81,15 +98,22 @@ func (d *downServer) repair(s settings, state downState) {
 	}
 }
 
-// explainDown returns why a server serves no clients.
-func explainDown(s settings, state downState) problem.Faults {
+// explain returns why a server serves no clients.
+func (d *downServer) explain(s settings, state downState) problem.Faults {
 	log := serverLog{Log: shownPath(s.logFile, "its log")}
 	switch {
 	case state == isStarting:
 		return readsData.With(log)
-	case !hasRefusedAppendOnlyFile(s):
+	case hasRefusedAppendOnlyFile(s):
+		return damagedFile(s)
+	case d.runs.provesAbsence():
 		return notRunning.With(log)
 	}
+	return noConnection.With(silentPort{Port: s.port, Log: log.Log})
+}
+
+// damagedFile returns the fault of a server that has refused its append-only file.
+func damagedFile(s settings) problem.Faults {
 	file := s.aof.manifest()
 	if _, err := os.Lstat(file); err != nil {
 		file = s.aof.singleFile()

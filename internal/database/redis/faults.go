@@ -25,7 +25,7 @@ var (
 		Remedy: "Correct what its log names. If it still refuses writes then, run redis-cli BGSAVE",
 	})
 	tooFewReplicas = problem.DefineFault[problem.None](problem.FaultRow{
-		Code: "redis-too-few-replicas", Title: "a primary of Redis waits for replicas that are missing",
+		Code: "redis-too-few-replicas", Title: "a primary of Redis refuses writes, because replicas are missing",
 		Reason: "Redis has fewer replicas than min-replicas-to-write (NOREPLICAS)",
 		Remedy: "Start them, or lower that setting.",
 	})
@@ -37,6 +37,16 @@ var (
 		Code: "redis-not-running", Title: "Redis does not run",
 		Reason: "Redis does not run",
 		Remedy: "Start it with systemctl. If it does not start, see systemctl status of its unit, and {log}.",
+	})
+	notListening = problem.DefineFault[closedPort](problem.FaultRow{
+		Code: "redis-not-listening", Title: "Redis runs, and accepts no connection at its port",
+		Reason: "Redis runs as process {pid}, but accepts no connection at port {port}",
+		Remedy: "See where it listens, with ss -ltnp. Undo a CONFIG SET of port or bind, or remove the rule of a firewall that rejects the daemon.",
+	})
+	noConnection = problem.DefineFault[silentPort](problem.FaultRow{
+		Code: "redis-no-connection", Title: "nothing accepts connections at the port of Redis",
+		Reason: "nothing accepts connections at port {port}, the port of Redis",
+		Remedy: "See with systemctl status and ss -ltnp whether it runs, and where it listens. If it is stopped, start it. If it does not start, see {log}.",
 	})
 	startFails = problem.DefineFault[failedStart](problem.FaultRow{
 		Code: "redis-start-fails", Title: "the unit of Redis fails at its start",
@@ -153,6 +163,14 @@ type (
 	hostError     struct {
 		Primary netip.Addr
 		Error   error
+	}
+	closedPort struct {
+		PID  int
+		Port uint16
+	}
+	silentPort struct {
+		Port uint16
+		Log  string
 	}
 	failedStart struct {
 		Unit      shell.Trusted

@@ -23,6 +23,7 @@ type process struct {
 	name    string
 	uid     int
 	started time.Duration // since the boot
+	exiting bool          // it ends, or is a zombie
 }
 
 // tick is the unit of times in /proc.
@@ -98,7 +99,8 @@ func openProcess(pid int) (p process, err error) {
 	stat, statErr := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	_, uid, _ := strings.Cut(string(status), "\nUid:")
 	_, uidErr := fmt.Sscan(uid, &p.uid)
-	const startTime = 19 // among the fields after the name, which the process chooses
+	const flags, startTime = 6, 19 // among the fields after the name, which the process chooses
+	const pfExiting = 4
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 	if errors.Join(statusErr, statErr, uidErr) != nil || len(fields) <= startTime {
 		p.Release()
@@ -107,6 +109,8 @@ func openProcess(pid int) (p process, err error) {
 	p.name, _, _ = strings.Cut(strings.TrimPrefix(string(status), "Name:\t"), "\n")
 	ticks, _ := parseNumber(fields[startTime])
 	p.started = time.Duration(ticks) * tick
+	bits, _ := parseNumber(fields[flags])
+	p.exiting = bits&pfExiting != 0
 	return p, nil
 }
 

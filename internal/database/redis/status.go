@@ -33,6 +33,7 @@ func (c *controller) Status(ctx context.Context) (program.Answer, error) {
 	switch {
 	case err == nil:
 		c.down.faults.Store(nil)
+		c.down.runs.record(state.pid)
 		c.unit.starts.forget()
 		c.pending.due.Store(c.pending.withRewrite(dueUpdates(s, state, time.Now()), state))
 		state.Unready = c.unreadyFaults(s, state)
@@ -81,10 +82,14 @@ func (c *controller) explainFailure(
 		return a, err
 	case errors.Is(err, errNotListening), err == errClosed, err == errLoading:
 		a.Unready = c.down.lastFaults()
-		if notRunning.In(a.Unready) {
+		if notRunning.In(a.Unready) || noConnection.In(a.Unready) {
 			a.Unready = problem.FirstOf(c.unit.starts.lastFaults(), a.Unready)
 		}
-		return a, program.Down{Err: err, Ended: errors.Is(err, errNotListening)}
+		down := program.Down{Err: err, Ended: errors.Is(err, errNotListening), Presence: database.Present}
+		if err != errLoading {
+			down.Presence = c.down.presence()
+		}
+		return a, down
 	case isRefusal(err, tooManyClients):
 		a.Busy = fault.TooManyClients.With(fault.Limit{Product: "Redis", Setting: "maxclients"})
 		if p, err := c.server.process(s); err == nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"murakumo/internal/database"
 	"murakumo/internal/database/fault"
 )
 
@@ -73,7 +74,18 @@ func (s State) downError() error {
 	case s.Polls.Failures > 0:
 		return s.pollError()
 	}
-	return errors.New("the server does not run")
+	return s.presenceError("the server does not run")
+}
+
+// presenceError describes a server that is not up. It says ifAbsent only of one that has no process.
+func (s State) presenceError(ifAbsent string) error {
+	switch s.Server.Presence {
+	case database.Absent:
+		return errors.New(ifAbsent)
+	case database.Present:
+		return errors.New("the server runs, but the daemon cannot query it")
+	}
+	return errors.New("the server is not available")
 }
 
 // pollError returns why the polls fail.

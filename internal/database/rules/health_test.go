@@ -73,3 +73,17 @@ func TestHealthAfterFailedPolls(t *testing.T) {
 		}
 	}
 }
+
+// A server is said not to run only if it has no process.
+func TestHealthOfServerThatIsNotUp(t *testing.T) {
+	for presence, want := range map[database.Presence]string{
+		database.Absent:          "the server does not run",
+		database.Present:         "the server runs, but the daemon cannot query it",
+		database.PresenceUnknown: "the server is not available",
+	} {
+		s := State{Polls: PollState{HasStatus: true}, Server: database.Status{Presence: presence}}
+		if err := s.Health(); err == nil || err.Error() != want {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}

@@ -95,7 +95,7 @@ func (s *step) primaryFault() error {
 	server := s.Server
 	switch {
 	case !server.Up: // if Unready is set, the server may be running and refuse the daemon
-		return cmp.Or(server.Unready.Err(), errors.New("the server has ended"))
+		return cmp.Or(server.Unready.Err(), s.presenceError("the server has ended"))
 	case !server.Writable && s.isAnotherRun():
 		return errors.New("the server has ended, and was restarted")
 	case !server.Writable: // somebody has made it read-only, or it has restarted and has no RunID

@@ -45,6 +45,7 @@ func (s *step) pollFailed(ev PollFailed) {
 	case s.Polls.HasStatus:
 		dead := s.Server
 		dead.Up = false
+		dead.Presence = database.PresenceUnknown
 		dead.Writable = false
 		dead.Streaming = false
 		dead.Loading = false
@@ -78,6 +79,7 @@ func (s *step) applyStatus(status database.Status) {
 	}
 	if status.Up {
 		s.Data.History = status.History
+		status.Presence = database.PresenceUnknown // a step can assume that it is down, which proves nothing
 	}
 	dataAreBack := before.Empty && !status.Empty // such as when a disk is mounted again
 	// Data that a failed copy has not touched only seem to come back.

@@ -191,6 +191,10 @@ func TestNobodyCouldFollow(t *testing.T) {
 func TestAdoptStoppedServer(t *testing.T) {
 	s := rules.State{Polls: rules.PollState{HasStatus: true}, Data: rules.DataState{NotAdopted: true}, Server: database.Status{SystemID: "7"}}
 	refuse := func(s rules.State) error { return bareDatabase().Orders().explain(s.RefuseAdopt(rules.Config{}), s) }
+	if err := refuse(s); err == nil || strings.Contains(err.Error(), "does not run") { // nothing proves that yet
+		t.Error(err)
+	}
+	s.Server.Presence = database.Absent
 	if err := refuse(s); err == nil || err.Error() != "the server with the data of db does not run: start it, and run this command again" {
 		t.Error(err)
 	}

@@ -3,6 +3,7 @@ package duty
 import (
 	"cmp"
 
+	"murakumo/internal/database"
 	"murakumo/internal/database/product"
 	"murakumo/internal/database/rules"
 	"murakumo/internal/report/control"
@@ -32,6 +33,10 @@ func (o Orders) explain(refusal rules.Refusal, s rules.State) error {
 		reason := ""
 		if s.Wait.Why != "" {
 			reason = " (" + s.Wait.Why + ")"
+		}
+		if s.Server.Presence != database.Absent {
+			return refuse("the server with the data of %s is not available%s: see whether it runs and accepts connections, "+
+				"and run this command again", alias, reason)
 		}
 		return refuse("the server with the data of %s does not run%s: start it, and run this command again", alias, reason)
 	case rules.RefusedNotAdopted:

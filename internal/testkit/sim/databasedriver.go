@@ -82,7 +82,7 @@ func (d *driver) Poll(context.Context) (s database.Status, err error) {
 	err = d.do(func() error {
 		s = d.servers.Poll(d.host)
 		if d.server().Hung {
-			s = database.Status{SystemID: s.SystemID, History: s.History, Volatile: true}
+			s = database.Status{SystemID: s.SystemID, History: s.History, Presence: s.Presence, Volatile: true}
 			return database.ErrHung
 		}
 		if d.db.faults[d.host].PausesWrites && s.Writable {
