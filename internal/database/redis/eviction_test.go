@@ -113,10 +113,12 @@ func TestTakeoverAfterEviction(t *testing.T) {
 	second.want("1", "GET", "b")
 
 	runner := c.Hosts[0].Runner
-	d := runner.State().Summary(runner.Config)
-	if d.Role != dbreport.RoleOut || !d.Foreign || !strings.Contains(d.Why, "evicted") {
-		t.Errorf("%+v", d)
-	}
+	ok(t, needs.Poll(func() error {
+		if d := runner.State().Summary(runner.Config); d.Role != dbreport.RoleOut || !d.Foreign || !strings.Contains(d.Why, "evicted") {
+			return fmt.Errorf("%+v", d)
+		}
+		return nil
+	}))
 	first.want("1", "GET", "b")
 	first.want("0", "EXISTS", timelineKey)
 }

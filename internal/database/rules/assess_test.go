@@ -189,3 +189,15 @@ func TestRestartIsNoLoss(t *testing.T) {
 		t.Errorf("got %+v", a)
 	}
 }
+
+// The report of a halt can be the first news of data without an identifier. They are not blamed on another database for good.
+func TestUnidentifiedDataAfterHalt(t *testing.T) {
+	n, topology := newNode(t), topologyOf(1, 4, 7)
+	n.expect("HaltReplication", n.done(TaskDone{Token: 7, Topology: topology}))
+	n.expect("ReadTopology", n.done(TaskDone{Report: database.PositionReport{SystemID: "none"}}))
+	n.step(n.done(TaskDone{Token: 7, Topology: topology}))
+	n.step(Polled{database.Status{SystemID: "none", Up: true, Unidentified: "a key is missing"}})
+	if n.Phase != NeedsOperator || n.Wait.Why != "a key is missing" {
+		t.Errorf("it is %v: %s", n.Phase, n.Wait.Why)
+	}
+}

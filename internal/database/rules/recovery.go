@@ -272,6 +272,8 @@ func (s *step) reconsider() {
 	case own.Grade != Foreign: // the host was out because of one wrong status
 		s.Phase = Replica
 		s.Wait.Why = ""
+	case s.Server.Unidentified != "": // only a poll has these words, and a halt can have come first
+		s.Wait.Why = s.Server.Unidentified
 	case own.Backup && !s.Server.Restored && s.isRetryDue(): // a newer topology may know the promotion
 		s.retryAfter(followInterval)
 		s.emit(ReadTopology{TaskID: s.startTask(ReadingLineage)})
