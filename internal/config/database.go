@@ -98,7 +98,7 @@ func replicaKeys(synchronous string) []key[Database] {
 		{"synchronous", of(func(d *Database) *int { return &d.Synchronous }, integer(0, 4)), synchronous, AtStart,
 			"How many replicas have a transaction before its commit is confirmed. With 0, a takeover can lose confirmed transactions."},
 		{"strict", of(func(d *Database) *bool { return &d.Strict }, boolean), "false", AtStart,
-			"If fewer replicas than `synchronous` are left, no commit succeeds. Otherwise those confirm that are left. " +
+			"If fewer replicas than `synchronous` are left, no commit is confirmed. Otherwise those confirm that are left. " +
 				"When you switch it on while replicas are missing, it stops nothing: it counts as soon as enough follow."},
 		{"read", of(func(d *Database) *string { return &d.Read }, textBy("a name", (*loader).aliasName)), "", AtStart,
 			"Another alias, which leads to the replicas, or to the primary if there is none."},

@@ -91,7 +91,7 @@ func (all Members) Cost(m Member) string {
 		const text = "%s is lower than on the primary %s, which has to restart first. mrkmctl doctor has the steps"
 		return fmt.Sprintf(text, strings.Join(p.Lowered, ", "), p.Name)
 	case all.commitsNeed(m):
-		return fmt.Sprintf("no commit would succeed while %s restarts, because no other replica can confirm one", m.Name)
+		return fmt.Sprintf("no commit would be confirmed while %s restarts, because no other replica can confirm one", m.Name)
 	}
 	return ""
 }

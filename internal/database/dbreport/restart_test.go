@@ -19,7 +19,7 @@ func TestRestartCostsNothing(t *testing.T) {
 		t.Errorf("the last one is %s; %q, %q", due[2].Name, all.Unsettled(), all.Cost(due[0]))
 	}
 	all[0].Confirming = all[0].Confirming[:1]
-	if !strings.HasPrefix(all.Cost(all[1]), "no commit would succeed while db1 restarts") || all.Cost(all[2]) != "" {
+	if !strings.HasPrefix(all.Cost(all[1]), "no commit would be confirmed while db1 restarts") || all.Cost(all[2]) != "" {
 		t.Errorf("only db1 confirms commits: %q, %q", all.Cost(all[1]), all.Cost(all[2]))
 	}
 	if all.HasNewcomer() {

@@ -120,7 +120,6 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 	}
 	seen.RepairIncomplete = po.data.IsIncomplete(repairing)
 	seen.SyncGroup.Acks = -1
-	seen.Presence = database.PresenceOf(running)
 	if c := po.poll.conn; c != nil && (!running || !c.reaches(p) || po.local.shouldMove(ctx, c)) {
 		po.poll.closeConn()
 	}
@@ -139,6 +138,10 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 			return answered, nil
 		}
 		po.poll.closeConn()
+	}
+	// It can have ended since. One that recovers or shuts down is on its way to either state.
+	if _, running = po.process.postmaster(); !running || err != nil && !isRecovering(err) {
+		seen.Presence = database.PresenceOf(running)
 	}
 	c, unread := po.control.readLocked(ctx)
 	seen.SystemID = c.system

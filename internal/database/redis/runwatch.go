@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"bytes"
 	"os"
 	"strconv"
 	"sync/atomic"
@@ -61,6 +62,9 @@ func (w *runWatch) lastRun() run {
 	return run{}
 }
 
+// listProcesses is replaced by a test, beside which other tests start servers.
+var listProcesses = func() ([]os.DirEntry, error) { return os.ReadDir("/proc") }
+
 // provesAbsence reports whether no process of this host can be the server. One that ran beside it is
 // another Redis. It reads about all processes.
 func (w *runWatch) provesAbsence() bool {
@@ -71,7 +75,7 @@ func (w *runWatch) provesAbsence() bool {
 		}
 		respondedAt = last.at
 	}
-	entries, err := os.ReadDir("/proc")
+	entries, err := listProcesses()
 	seesAll := false // hidepid hides the processes of other users, and so the first one
 	for _, entry := range entries {
 		pid, err := strconv.Atoi(entry.Name())
@@ -79,6 +83,10 @@ func (w *runWatch) provesAbsence() bool {
 			continue
 		}
 		seesAll = seesAll || pid == 1
+		name, _ := os.ReadFile("/proc/" + entry.Name() + "/comm")
+		if !bytes.Contains(name, []byte("server")) { // not redis-cli or an exporter
+			continue
+		}
 		if r := runOf(pid); r != (run{}) && r.started+tick > respondedAt {
 			return false
 		}

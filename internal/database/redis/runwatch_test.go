@@ -2,6 +2,9 @@ package redis
 
 import (
 	"fmt"
+	"os"
+	"slices"
+	"strconv"
 	"testing"
 
 	"murakumo/internal/core/problem"
@@ -9,10 +12,16 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// A refused connection does not prove that the server is stopped. This test is not parallel: the
-// servers of other tests could be this one.
+// A refused connection does not prove that the server is stopped. This test is not parallel: it
+// replaces the list of processes, because the servers of other tests could be this one.
 func TestRefusedConnection(t *testing.T) {
 	r := newRedis(t, 1)[0]
+	own, list := []string{"1", strconv.Itoa(r.process.Process.Pid)}, listProcesses
+	defer func() { listProcesses = list }()
+	listProcesses = func() ([]os.DirEntry, error) {
+		all, err := list()
+		return slices.DeleteFunc(all, func(e os.DirEntry) bool { return !slices.Contains(own, e.Name()) }), err
+	}
 	want := func(code problem.Code, presence database.Presence) {
 		t.Helper()
 		ok(t, needs.Poll(func() error {

@@ -77,7 +77,7 @@ func (s State) downError() error {
 	return s.presenceError("the server does not run")
 }
 
-// presenceError describes a server that is not up. It says ifAbsent only of one that has no process.
+// presenceError describes a server that is not up. It asserts ifAbsent only of one that has no process.
 func (s State) presenceError(ifAbsent string) error {
 	switch s.Server.Presence {
 	case database.Absent:
@@ -85,7 +85,7 @@ func (s State) presenceError(ifAbsent string) error {
 	case database.Present:
 		return errors.New("the server runs, but the daemon cannot query it")
 	}
-	return errors.New("the server is not available")
+	return errors.New(ifAbsent + ", or does not serve")
 }
 
 // pollError returns why the polls fail.

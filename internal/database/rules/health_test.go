@@ -79,7 +79,7 @@ func TestHealthOfServerThatIsNotUp(t *testing.T) {
 	for presence, want := range map[database.Presence]string{
 		database.Absent:          "the server does not run",
 		database.Present:         "the server runs, but the daemon cannot query it",
-		database.PresenceUnknown: "the server is not available",
+		database.PresenceUnknown: "the server does not run, or does not serve",
 	} {
 		s := State{Polls: PollState{HasStatus: true}, Server: database.Status{Presence: presence}}
 		if err := s.Health(); err == nil || err.Error() != want {

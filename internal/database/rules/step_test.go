@@ -424,7 +424,7 @@ func TestUnready(t *testing.T) {
 
 // A server that refuses the daemon has not ended. Its reason is the cause of the takeover.
 func TestCauseOfTheEnd(t *testing.T) {
-	for unready, want := range map[string]string{"": "the server is not available", "too many clients": "too many clients"} {
+	for unready, want := range map[string]string{"": "the server has ended, or does not serve", "too many clients": "too many clients"} {
 		primary := State{Data: DataState{SystemID: "s"}, Polls: PollState{HasStatus: true, Failures: maxFailedPolls - 1}, Phase: Primary, Lease: LeaseState{Token: 7, Topology: topologyOf(0, 3, 7)}}
 		missed := PollFailed{Status: database.Status{SystemID: "s", Unready: unforeseen(unready)}, Err: errors.New("no look")}
 		_, effects := Step(Config{Self: addrOf(0)}, primary, time.Unix(1e9, 0), Situation{}, missed)

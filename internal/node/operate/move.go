@@ -98,7 +98,7 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 // objection returns why a host that is ready should not get a duty, and whether a cloud moves its address.
 func (c *Commands) objection(ctx context.Context, s roster.Service, target catalog.Owner) (inCloud bool, err error) {
 	if refusal := c.refusal(ctx, s, target); refusal != "" {
-		return false, control.Errorf(control.Conflict, "no other host could follow %s on %s, so no commit would succeed: %s. When that is repaired, mrkmctl doctor tests it at once", s.Name, c.label(target), refusal)
+		return false, control.Errorf(control.Conflict, "no other host could follow %s on %s, so no commit would be confirmed: %s. When that is repaired, mrkmctl doctor tests it at once", s.Name, c.label(target), refusal)
 	}
 	cloud := c.Duties.AskCloud(ctx, target, duty.CloudArgs{Alias: s.Name, Test: true})
 	if cloud != nil && cloud.Doubt != "" {

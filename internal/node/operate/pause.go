@@ -139,7 +139,7 @@ func (c *Commands) pause(ctx context.Context, o control.Order, user, details str
 	}
 	steps := []control.Step{
 		{Alias: o.Alias, Text: "paused on " + done + ": no daemon starts, stops or changes a server until mrkmctl resume " + o.Alias},
-		{Alias: o.Alias, Text: "no commit succeeds if you stop the replicas that confirm commits"},
+		{Alias: o.Alias, Text: "no commit is confirmed if you stop the replicas that confirm commits"},
 		{Alias: o.Alias, Text: "a server that systemd restarts comes up as a replica, also the primary, and may follow nobody before mrkmctl resume. Nobody is promoted either"},
 	}
 	for _, n := range dead {

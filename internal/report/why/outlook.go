@@ -55,7 +55,7 @@ func (p *present) sayFailover(active roster.Candidate) {
 		p.say("If %s died now, %s would try to take over%s, although %s.", active.Label(), next.Label(), after, p.doubt(next))
 	}
 	if o.WritesWait {
-		p.say("But no commit would succeed without a replica (strict: true).")
+		p.say("But no commit would be confirmed without a replica (strict: true).")
 	}
 	p.sayIndispensable()
 }

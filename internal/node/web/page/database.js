@@ -10,7 +10,7 @@ function commits(primary) {
   if (!primary) return 'no primary is known';
   const { need = 0, confirming = [] } = primary.data;
   if (need === 0) return 'no synchronous standby';
-  return confirming.length < need ? `no commit succeeds: ${confirming.length} of ${need} replicas follow` : count(need, 'synchronous standby');
+  return confirming.length < need ? `no commit is confirmed: ${confirming.length} of ${need} replicas follow` : count(need, 'synchronous standby');
 }
 
 // link returns how a host follows the primary: confirms, follows or broken.
