@@ -23,11 +23,6 @@ import (
 const (
 	// lookInterval is the time between two looks for the journal. What is over sooner is not noted.
 	lookInterval = 5 * time.Second
-	// standstill is by how much a look is late if the daemon has stood still.
-	standstill = 2 * time.Second
-	// starvedStep is how often a daemon tests that it runs, after a standstill. One that starves gets a
-	// moment now and then, which is enough for a punctual look, and not for its clients.
-	starvedStep, maxStarving = 125 * time.Millisecond, time.Minute
 	// filesInterval is the time between two looks at files and hooks. While a takeover would fail
 	// because of one, it is repairInterval: that keeps the duty from moving here.
 	filesInterval, repairInterval = 3 * lookInterval, time.Second
@@ -40,17 +35,10 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 	known := journal.Troubles{}
 	var checkErrors journal.CheckErrors
 	for {
-		slept := time.Now()
 		select {
 		case <-time.After(lookInterval):
 		case <-ctx.Done():
 			return nil
-		}
-		if e, late := unseen(slept, time.Now()); late {
-			c.Journal.Add(e)
-			if until := starvesUntil(ctx); !until.IsZero() {
-				c.Journal.Add(journal.Entry{Time: until, Event: journal.Unseen, Seconds: until.Sub(e.Time).Seconds()})
-			}
 		}
 		if !c.Simulated {
 			c.writes.Test(slices.Collect(maps.Keys(c.durable())))
@@ -70,36 +58,6 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 			c.Journal.Add(e)
 		}
 	}
-}
-
-// starvesUntil waits until the daemon has run without a break for a second, or maxStarving at most. It
-// returns when it was last late; zero: it never was.
-func starvesUntil(ctx context.Context) (lastLate time.Time) {
-	began := time.Now()
-	for woke := began; time.Since(cmp.Or(lastLate, began)) < time.Second && time.Since(began) < maxStarving; {
-		select {
-		case <-time.After(starvedStep):
-		case <-ctx.Done():
-			return lastLate
-		}
-		now := time.Now()
-		if now.Sub(woke) > 2*starvedStep {
-			lastLate = now
-		}
-		woke = now
-	}
-	return lastLate
-}
-
-// unseen returns the entry for the time between two looks, and whether the daemon has stood still in it.
-// Only the wall clock has the time in which a machine was suspended.
-func unseen(slept, woke time.Time) (e journal.Entry, late bool) {
-	lasted := max(woke.Sub(slept), woke.Round(0).Sub(slept.Round(0)))
-	e = journal.Entry{Time: woke, Event: journal.Unseen, Seconds: lasted.Seconds()}
-	if woke.Sub(slept) <= lookInterval+standstill {
-		e.Reason = journal.WallClock
-	}
-	return e, lasted > lookInterval+standstill
 }
 
 // WatchMachine looks at the files and programs of this host, until ctx is done. It also repeats a

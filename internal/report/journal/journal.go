@@ -72,6 +72,7 @@ type Journal struct {
 	// written.
 	pending []byte
 	stale   bool
+	pulse   pulse
 
 	followers map[*func(Entry)]struct{}
 }
@@ -99,9 +100,18 @@ func New(o Options) *Journal {
 
 // Add adds an entry. It gets the present time if it has none. Add never waits.
 func (j *Journal) Add(e Entry) {
+	now := time.Now()
 	if e.Time.IsZero() {
-		e.Time = time.Now()
+		e.Time = now
 	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.noteStandstill(now) // each entry is a sign of life
+	j.add(e)
+}
+
+// add adds an entry that has its time. Callers hold mu.
+func (j *Journal) add(e Entry) {
 	e.Time = e.Time.UTC().Truncate(time.Millisecond)
 	e.clip()
 	text, err := json.Marshal(stored{format, e})
@@ -109,8 +119,6 @@ func (j *Journal) Add(e Entry) {
 		return // a year above 9999
 	}
 	text = append(text, '\n')
-	j.mu.Lock()
-	defer j.mu.Unlock()
 	j.keep(e.topic(), lineOf(j.next, text, e))
 	j.next++
 	for f := range j.followers {
@@ -251,11 +259,11 @@ func inOrder(lines []line) []line {
 
 func every(string) bool { return true }
 
-// Run reads the entries of earlier runs, and then writes new ones until ctx is done. It returns
+// Run reads the entries of earlier runs, and then writes new ones and notes standstills until ctx is done. It returns
 // nil, after the last entry is on the disk or the disk took too long. It may be called once.
 func (j *Journal) Run(ctx context.Context) error {
 	if j.opts.Path == "" {
-		<-ctx.Done()
+		j.watch(ctx)
 		return nil
 	}
 	written := make(chan struct{})
@@ -263,7 +271,7 @@ func (j *Journal) Run(ctx context.Context) error {
 		defer close(written)
 		j.write(ctx)
 	}()
-	<-ctx.Done()
+	j.watch(ctx)
 	limit := time.NewTimer(patience)
 	defer limit.Stop()
 	select {
@@ -280,12 +288,17 @@ func (j *Journal) Problems() []problem.Problem { return j.raised.Problems() }
 func (j *Journal) write(ctx context.Context) {
 	size := j.load()
 	failing := false
+	recorded := 0 // how many standstills the file has
 	alive := time.NewTicker(AliveEvery)
 	defer alive.Stop()
 	for {
 		// What was added before the end is written, too.
 		ended := ctx.Err() != nil
+		noted := j.standstills(time.Now())
 		err := j.flush(&size)
+		if err == nil {
+			recorded = noted
+		}
 		if err != nil && !failing {
 			j.opts.Log.Error("cannot write the journal; mrkmctl why knows the latest events only until the daemon stops", "path", j.opts.Path, "error", err,
 				"problem", problem.WorkingDir.Code)
@@ -302,7 +315,9 @@ func (j *Journal) write(ctx context.Context) {
 		select {
 		case <-j.wake:
 		case <-alive.C:
-			_ = os.Chtimes(j.opts.Path, time.Time{}, time.Now()) // the next write reports a broken disk
+			if now := time.Now(); j.standstills(now) == recorded { // otherwise the sign would hide one
+				_ = os.Chtimes(j.opts.Path, time.Time{}, now) // the next write reports a broken disk
+			}
 		case <-retry:
 		case <-ctx.Done():
 		}

@@ -21,13 +21,15 @@ const quickRestart = 2 * time.Second
 type halt struct {
 	span
 	why Reason
+	// then is the crash that followed a standstill at once, or nil.
+	then *Reason
 	// The span can be longer than the halt was, or shorter.
 	mayBeShorter, mayBeLonger bool
 }
 
 // halts returns those of a host whose journal is here, in no order.
 func (t *timeline) halts(host netip.Addr) (all []halt) {
-	for _, still := range t.standstills[host] { // each begins with the look before it
+	for _, still := range t.standstills[host] { // each begins with the pulse before it
 		if !still.mayBeClock || t.missesOf(host, still.span) != nil {
 			all = append(all, t.narrowed(halt{span: still.span, why: Reason{Code: Stalled, Node: host}, mayBeShorter: true}, host))
 		}
@@ -37,12 +39,27 @@ func (t *timeline) halts(host netip.Addr) (all []halt) {
 		switch {
 		case away.lasts():
 		case r.crashed:
-			all = append(all, t.widened(t.narrowed(halt{span: away, why: t.crash(host, r), mayBeShorter: true}, host), host))
+			all = withCrash(all, t.widened(t.narrowed(halt{span: away, why: t.crash(host, r), mayBeShorter: true}, host), host))
 		case away.length(t.now) > quickRestart:
 			all = append(all, halt{span: away, why: t.stopped(host, r)})
 		}
 	}
 	return all
+}
+
+// withCrash adds the halt of a crash. With the standstills that end right before it, it is one halt: the moment
+// between them served no client.
+func withCrash(all []halt, crash halt) []halt {
+	h := crash
+	for i, still := range slices.Backward(all) {
+		if still.why.Code == Stalled && still.then == nil && still.from.Before(h.from) && h.from.Sub(still.to) <= quickRestart {
+			why := crash.why.at(crash.from)
+			h = still.with(h)
+			h.then = &why
+			all = slices.Delete(all, i, i+1)
+		}
+	}
+	return append(all, h)
 }
 
 // narrowed returns a halt from when other hosts missed its host. Without heartbeats, they estimate that.
@@ -58,7 +75,7 @@ func (t *timeline) narrowed(h halt, host netip.Addr) halt {
 }
 
 // widened returns the halt of a crash from when other hosts missed its host, if that was earlier. A daemon
-// that stood still can give a last sign of life, and be killed before it has recorded the standstill.
+// of an earlier release that stood still can give a last sign of life, and be killed before it has recorded the standstill.
 func (t *timeline) widened(h halt, host netip.Addr) halt {
 	isMutual := func(m *miss) bool { // then the daemon ran, and the network was cut
 		return slices.ContainsFunc(t.missesOf(m.by, span{m.from, h.from}), func(o *miss) bool { return o.by == host })
@@ -99,6 +116,9 @@ func (t *timeline) haltIncidents() (all []*Incident) {
 			}
 			in.Subjects = append(in.Subjects, subjects...)
 			in.add(h.why.at(h.from))
+			if h.then != nil {
+				in.add(*h.then)
+			}
 		}
 	}
 	for _, in := range all {
@@ -117,7 +137,7 @@ func (h halt) isLike(o halt) bool {
 	return h.why.Code == o.why.Code && h.touches(o.span) && h.from.Sub(o.from).Abs() < calm && h.to.Sub(o.to).Abs() < calm
 }
 
-// with returns the halt of two hosts. It is longer than that of each.
+// with returns two halts as one. It is longer than that of each.
 func (h halt) with(o halt) halt {
 	return halt{span: h.join(o.span), why: h.why, mayBeShorter: true, mayBeLonger: h.mayBeLonger || o.mayBeLonger}
 }

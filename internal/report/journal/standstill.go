@@ -1,0 +1,112 @@
+package journal
+
+import (
+	"cmp"
+	"context"
+	"time"
+)
+
+// This file notes when the daemon stood still. One that wakes is often killed at once, by the watchdog of
+// systemd. So whatever shows that it is alive again, an entry or the time of the file, comes after that note.
+
+const (
+	// pulseEvery is how often the daemon tests that it runs.
+	pulseEvery = 5 * time.Second
+	// standstill is by how much that is late if the daemon has stood still.
+	standstill = 2 * time.Second
+	// starvedStep replaces pulseEvery after a standstill. A daemon that starves gets a
+	// moment now and then, which is enough for a punctual test, and not for its clients.
+	starvedStep, maxStarving = 125 * time.Millisecond, time.Minute
+)
+
+// pulse is what the journal knows about the running of its daemon.
+type pulse struct {
+	last        time.Time // zero: nobody watches
+	resumed     time.Time // the end of the last standstill; zero: the daemon has run steadily since
+	standstills int       // how many were noted
+}
+
+// watch notes standstills until ctx is done. It waits for nothing but time, so only a standstill delays it.
+func (j *Journal) watch(ctx context.Context) {
+	defer func() {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.pulse.last = time.Time{}
+	}()
+	for {
+		if resumed := j.beat(time.Now()); resumed {
+			j.noteStarving(j.starvesUntil(ctx))
+		}
+		select {
+		case <-time.After(pulseEvery):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// beat notes that the daemon runs, and reports whether it has just stood still.
+func (j *Journal) beat(now time.Time) (resumed bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.noteStandstill(now)
+	j.pulse.last = now
+	return !j.pulse.resumed.IsZero()
+}
+
+// standstills returns how many there were until now.
+func (j *Journal) standstills(now time.Time) int {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.noteStandstill(now)
+	return j.pulse.standstills
+}
+
+// noteStandstill adds an entry if the pulse is overdue. Only the wall clock has the time in which a machine
+// was suspended. Callers hold mu.
+func (j *Journal) noteStandstill(now time.Time) {
+	p := &j.pulse
+	if p.last.IsZero() || between(p.last, now) <= pulseEvery+standstill {
+		return
+	}
+	e := Entry{Time: now, Event: Unseen, Seconds: between(cmp.Or(p.resumed, p.last), now).Seconds()}
+	if now.Sub(p.last) <= pulseEvery+standstill {
+		e.Reason = WallClock
+	}
+	j.add(e)
+	*p = pulse{last: now, resumed: now, standstills: p.standstills + 1}
+}
+
+// between returns the time that has passed by the clock which shows more.
+func between(from, to time.Time) time.Duration {
+	return max(to.Sub(from), to.Round(0).Sub(from.Round(0)))
+}
+
+// starvesUntil waits until the daemon has run without a break for a second, or maxStarving at most. It
+// returns when it was last late; zero: it never was.
+func (j *Journal) starvesUntil(ctx context.Context) (lastLate time.Time) {
+	began := time.Now()
+	for woke := began; time.Since(cmp.Or(lastLate, began)) < time.Second && time.Since(began) < maxStarving; {
+		select {
+		case <-time.After(starvedStep):
+		case <-ctx.Done():
+			return lastLate
+		}
+		now := time.Now()
+		if j.beat(now); now.Sub(woke) > 2*starvedStep {
+			lastLate = now
+		}
+		woke = now
+	}
+	return lastLate
+}
+
+// noteStarving adds an entry if the daemon has starved after its last standstill.
+func (j *Journal) noteStarving(until time.Time) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if until.After(j.pulse.resumed) {
+		j.add(Entry{Time: until, Event: Unseen, Seconds: until.Sub(j.pulse.resumed).Seconds()})
+	}
+	j.pulse.resumed = time.Time{}
+}
