@@ -14,7 +14,7 @@ type Traceable interface {
 type Ending struct {
 	Kind    EndingKind
 	Product string // such as PostgreSQL
-	// Reason is the error or the signal of a crash, or "". It has only known words and numbers.
+	// Reason is the error or the signal of a crash, or "". It has only known words, numbers, and a path in a known message.
 	Reason string
 }
 

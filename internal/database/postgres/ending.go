@@ -15,6 +15,8 @@ var (
 	// The daemon itself ends a server with an immediate shutdown, also what a crash has left of it.
 	shutdownRequest = messageMatcher(`received (smart|fast) shutdown request`)
 	postmasterExit  = messageMatcher(`terminating connection due to unexpected postmaster exit`)
+	// unusableFile finds an error that says nothing without its file, unlike one of the whole disk.
+	unusableFile = messageMatcher(`could not (access|create|fsync|open|read|remove|stat|write to) (file|directory) FILE: (No such file or directory|Permission denied)`)
 )
 
 // parseEnding returns the first ending in a log.
@@ -23,7 +25,7 @@ func parseEnding(log []byte) (found database.Ending) {
 		end := processEnd.FindStringSubmatch(text)
 		switch {
 		case severity == "PANIC":
-			return service.Crash(service.SystemError(text), "its log has a PANIC")
+			return service.Crash(unusableFile(text), service.SystemError(text), "its log has a PANIC")
 		case severity == "FATAL" && postmasterExit(text) != "": // systemd may know why
 			return service.Crash()
 		case severity != "LOG":

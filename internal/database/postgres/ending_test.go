@@ -7,7 +7,7 @@ import (
 	"murakumo/internal/database/service"
 )
 
-// TestParseEnding: the first ending counts, and only known words leave the log.
+// TestParseEnding: the first ending counts, and only known words and paths leave the log.
 func TestParseEnding(t *testing.T) {
 	for _, c := range []struct {
 		log  string
@@ -18,6 +18,9 @@ func TestParseEnding(t *testing.T) {
 		{`[9] ERROR:  could not extend file "base/5/1": No space left on device
 [7] LOG:  client backend (PID 9) was terminated by signal 9: Killed`, service.Crash("one of its processes got signal 9 (SIGKILL)")},
 		{`[7] LOG:  checkpointer process (PID 9) exited with exit code 2`, service.Crash("one of its processes exited with status 2")},
+		{`[9] PANIC:  could not open file "/data/global/pg_control": No such file or directory secret`,
+			service.Crash(`could not open file "/data/global/pg_control": No such file or directory`)},
+		{`[9] PANIC:  could not open file "$(a secret)": Permission denied`, service.Crash("permission denied")},
 		{`[9] PANIC:  secret`, service.Crash("its log has a PANIC")},
 		{`[9] FATAL:  terminating connection due to unexpected postmaster exit`, service.Crash()},
 		{`[7] LOG:  received fast shutdown request`, database.Ending{Kind: database.ShutDown}},
