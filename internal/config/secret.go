@@ -152,7 +152,7 @@ func (l *loader) keyFile(v tree.Value, path string) (string, bool) {
 		l.Problem(v.Place, v.Key, "%s is larger than 64 KiB: is this the right file?", path)
 		return "", false
 	case secret == "":
-		l.Problem(v.Place, v.Key, "%s is empty", path)
+		l.Problem(v.Place, v.Key, "%s is empty", tree.Own(path)) // it names a file, so it is no misplaced secret
 		return "", false
 	}
 	l.savedSecret(v, path, secret)

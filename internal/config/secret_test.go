@@ -45,3 +45,21 @@ func TestSecretFiles(t *testing.T) {
 		}
 	}
 }
+
+// TestEmptyKeyFileIsNamed: others learn which file to repair. A value that names no file may be a secret.
+func TestEmptyKeyFileIsNamed(t *testing.T) {
+	dir := t.TempDir()
+	path, key := filepath.Join(dir, "murakumo.yml"), filepath.Join(dir, "key")
+	if err := os.WriteFile(key, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for value, isNamed := range map[string]bool{key: true, key + "-s3cret": false} {
+		if err := os.WriteFile(path, []byte("host: 10.0.0.1, web-01\nauth-key: "+value+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, err := Load(path, Options{})
+		if err == nil || strings.Contains(Public(err), value) != isNamed {
+			t.Errorf("auth-key: %s: %v", value, err)
+		}
+	}
+}
