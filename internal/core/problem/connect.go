@@ -20,6 +20,13 @@ var ownErrors = []struct {
 	{syscall.ENETUNREACH, "Look at {host} itself: it has no route to that address, or its router has none. See its routes with ip route, or ip -6 route."},
 }
 
+// TraceSilence returns how to find out where the connections of a listener to an address get lost.
+func TraceSilence(address string) string {
+	return "The cause can be the backend, the way to it, or the routes and the neighbour table of the listener's host. " +
+		"If the backend answers on its own machine, run on the listener's host: ip route get " + address + "; ip neigh. " +
+		"Compare the MAC address there with that of the backend, or of the router. Then look for a firewall."
+}
+
 // SilentPort is the detail of a problem whose database server has not responded in time.
 const SilentPort = "no response from the port of its server"
 

@@ -239,7 +239,10 @@ var (
 	BackendOut = Define[Backend](Row{
 		Code: "backend-out", Kind: KindListener, Severity: Info, Spread: Shared, After: 10 * time.Second,
 		Title: "the backend {backend} of the listener {listener} on {host} gets no clients", Reason: "{detail}",
-		Remedy: "Other backends serve them. Repair this one, or remove it from the listener or its service." + seeProxies,
+		Remedy: "Repair this backend, or remove it from the listener or its service." + seeProxies,
+	})
+	BackendSilent = BackendOut.If("no answer comes from it", Row{
+		Remedy: "Find out why no answer comes from it. " + TraceSilence("ADDRESS") + seeProxies,
 	})
 	BackendRecovers = BackendOut.If("its check has just passed again", Row{
 		Remedy: "Wait for its next check: if that passes, the backend is healthy again. If it fails, repair the backend." + seeProxies,

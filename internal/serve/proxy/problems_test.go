@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -49,11 +50,19 @@ func TestListenerProblems(t *testing.T) {
 			syscall.EADDRNOTAVAIL:            "Look at srv1 itself: it has no free local port",
 			unconfirmed{syscall.EPERM}:       "Look at srv1 itself: its own firewall",
 			unconfirmed{syscall.ENETUNREACH}: "Look at srv1 itself: it has no route",
-			syscall.EHOSTUNREACH:             "Repair the backend",
+			syscall.EHOSTUNREACH:             "Find out why no answer comes from",
+			syscall.ETIMEDOUT:                "Find out why no answer comes from",
+			os.ErrDeadlineExceeded:           "Find out why no answer comes from",
 		} {
 			s.pool.SetHealth(b[1], err)
 			if got := s.problems()[0].Words("srv1", "").Remedy; !strings.HasPrefix(got, want) {
 				t.Errorf("%v: the remedy is %q, want %q", err, got, want)
+			}
+			if got := s.problems()[2].Words("srv1", "").Remedy; !strings.HasPrefix(got, want) {
+				t.Errorf("%v: the remedy of the backend is %q, want %q", err, got, want)
+			}
+			if got := s.problems()[1].Words("srv1", "").Remedy; strings.Contains(got, "Other backends") {
+				t.Errorf("no backend serves, and the remedy is %q", got)
 			}
 		}
 		s.pool.Update(endpoints(1, 1)[1:])

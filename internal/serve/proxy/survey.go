@@ -91,7 +91,10 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 				repair: fmt.Sprintf("Wait for the next check of the backend %v: if it passes, the backend is healthy again. If it fails, repair the backend.", b.Addr),
 			})
 	default:
-		why, repair := state.Why, repairOf(b, state)
+		row, why, repair := problem.BackendOut, state.Why, repairOf(b, state)
+		if isUnanswered(state.failure) {
+			row = problem.BackendSilent
+		}
 		if state.Status == "failing" && !state.Checked {
 			repair += " It is tried again within a minute."
 		}
@@ -102,7 +105,7 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 		case needsLookup(state.Name):
 			repair += fmt.Sprintf(" This host resolves %s to that address: if it is wrong, correct DNS or /etc/hosts.", state.Name)
 		}
-		v.addFault(problem.BackendOut,
+		v.addFault(row,
 			problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: why, Since: state.FailingSince},
 			absence{cause: failsChecks, repair: repair, isBackup: state.Backup, failure: state.failure})
 	}
@@ -216,11 +219,19 @@ func repairOf(b *Backend, state State) string {
 		return fmt.Sprintf("Start the backend %v: it refuses connections. If it runs, see whether it listens at that address, compare its port with the one in the file, and look for a firewall that rejects them.", b.Addr)
 	case errors.Is(state.failure, check.ErrNotReady):
 		return fmt.Sprintf("Wait for the backend %v: it says that it is not ready. If that lasts, see in its log what it does.", b.Addr)
+	case isUnanswered(state.failure):
+		return fmt.Sprintf("Find out why no answer comes from the backend %v. %s", b.Addr, problem.TraceSilence(b.Addr.Addr().String()))
 	case state.Status == "unhealthy" && checkMayBeWrong(state.failure):
 		return fmt.Sprintf("Repair the backend %v, or correct the check of this listener and reload: "+
 			"a wrong path, password or token also fails on a backend that works.", b.Addr)
 	}
 	return fmt.Sprintf("Repair the backend %v, or the firewall on the way to it.", b.Addr)
+}
+
+// isUnanswered reports whether a connection or a check has timed out, or found no way. That does not tell which end is at fault.
+func isUnanswered(err error) bool {
+	silences := []error{context.DeadlineExceeded, os.ErrDeadlineExceeded, syscall.ETIMEDOUT, syscall.EHOSTUNREACH, syscall.EHOSTDOWN}
+	return slices.ContainsFunc(silences, func(silence error) bool { return errors.Is(err, silence) })
 }
 
 // checkMayBeWrong reports whether a check has failed for another reason than the network, a timeout or a full backend.
