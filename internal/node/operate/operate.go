@@ -69,6 +69,7 @@ type Commands struct {
 	nonces   nonces
 	others   factsCache
 	journals journals
+	noted    noted
 	writes   machine.Writes
 	names    namesakes
 	// duplicates has the latest report of each node whose address another machine has, too.

@@ -64,7 +64,7 @@ func (c *Commands) HandleRequests() {
 		return c.report(alias)
 	})
 	pastRequest.Handle(c.Peers, func(_ context.Context, _ netip.Addr, alias string) why.Report {
-		return why.Report{Now: time.Now(), Journal: c.Journal.Past(alias, maxPast)}
+		return why.Report{Now: time.Now(), Journal: c.past(alias)}
 	})
 	recentRequest.Handle(c.Peers, func(context.Context, netip.Addr, call.Nothing) why.Report {
 		return why.Report{Now: time.Now(), Journal: c.Journal.Recent(maxRecent)}

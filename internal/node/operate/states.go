@@ -28,7 +28,6 @@ const (
 // WatchStates notes each change of a state, until ctx is done. It has no timer while all is well:
 // parts set Options.Look, and so does WatchProblems for what no part has signalled.
 func (c *Commands) WatchStates(ctx context.Context) error {
-	var states journal.States
 	complete := c.Gossip.Complete()
 	c.firstLook.Store(new(time.Now()))
 	for {
@@ -39,12 +38,10 @@ func (c *Commands) WatchStates(ctx context.Context) error {
 		}
 		starts := c.unseenStarts()
 		look := c.look(starts)
-		for _, e := range states.Update(look) {
-			c.Journal.Add(e)
-		}
+		ended, lasting := c.noteStates(look)
 		c.statics.Store(&look.Statics)
-		c.ended.Store(new(states.Ended()))
-		c.lasting.Store(new(states.Lasting()))
+		c.ended.Store(&ended)
+		c.lasting.Store(&lasting)
 		for name, seen := range starts {
 			c.starts.CompareAndDelete(name, seen)
 		}

@@ -32,7 +32,6 @@ const (
 
 // WatchProblems notes in the journal when a problem of this host begins and ends, until ctx is done.
 func (c *Commands) WatchProblems(ctx context.Context) error {
-	known := journal.Troubles{}
 	var checkErrors journal.CheckErrors
 	for {
 		select {
@@ -54,7 +53,8 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 			return cmp.Or(p.Host, self) != self || c.isAboutDead(ctx, p)
 		})
 		later := checkErrors.Update(own, func() []journal.Entry { return c.Journal.Recent(maxRecent) })
-		for _, e := range append(known.Update(own, time.Now(), c.ownWords), later...) {
+		c.noteTroubles(own)
+		for _, e := range later {
 			c.Journal.Add(e)
 		}
 	}

@@ -29,7 +29,7 @@ func (c *Commands) report(alias string) why.Report {
 		r.Cut = machine.LinkProblem(c.View().Self())
 	}
 	c.Duties.Report(alias, &r)
-	r.Awaits, r.Journal = c.Leases.Awaits(alias), c.Journal.Past(alias, maxPast)
+	r.Awaits, r.Journal = c.Leases.Awaits(alias), c.past(alias)
 	return r
 }
 

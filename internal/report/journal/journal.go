@@ -167,6 +167,16 @@ func (j *Journal) Past(alias string, n int) []Entry {
 	return latest(topics, n)
 }
 
+// Unwritten returns entries that the journal does not have as [Journal.Past] would return them.
+func Unwritten(alias string, all []Entry) (about []Entry) {
+	for _, e := range all {
+		if e.Time = e.Time.UTC().Truncate(time.Millisecond); isAbout(e.topic(), alias) {
+			about = append(about, e)
+		}
+	}
+	return about
+}
+
 // about returns the topics of an alias. Callers hold mu, and may read the result without it: lines are only added.
 func (j *Journal) about(alias string) map[string][]line {
 	topics := maps.Clone(j.topics)

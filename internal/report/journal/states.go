@@ -148,6 +148,13 @@ func (s *States) Update(look Look) []Entry {
 	return entriesOf(changes, look)
 }
 
+// Clone returns a copy that can take looks of its own.
+func (s *States) Clone() *States {
+	c := *s // Update replaces the other maps
+	c.ended, c.tookOver = maps.Clone(s.ended), maps.Clone(s.tookOver)
+	return &c
+}
+
 // bridge lets an outage go on if it was degraded only for a moment, as while a backup was tried in vain.
 func (n *noted) bridge(before noted) {
 	switch outage := before.interrupted; {

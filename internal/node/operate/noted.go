@@ -1,0 +1,60 @@
+package operate
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/report/journal"
+)
+
+// This file writes the looks into the journal, and tells those who ask what has ended since the latest one.
+
+// noted is what the latest looks have found. mu keeps it in step with the journal.
+type noted struct {
+	mu       sync.Mutex
+	troubles journal.Troubles
+	states   journal.States
+}
+
+// noteTroubles writes which problems have begun and ended since the look before.
+func (c *Commands) noteTroubles(own []problem.Problem) {
+	n := &c.noted
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.troubles == nil {
+		n.troubles = journal.Troubles{}
+	}
+	for _, e := range n.troubles.Update(own, time.Now(), c.ownWords) {
+		c.Journal.Add(e)
+	}
+}
+
+// noteStates writes which states have changed since the look before. See [journal.States] for its results.
+func (c *Commands) noteStates(look journal.Look) (ended, lasting []availability.Period) {
+	n := &c.noted
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, e := range n.states.Update(look) {
+		c.Journal.Add(e)
+	}
+	return n.states.Ended(), n.states.Lasting()
+}
+
+// past returns the journal about an alias, or about all (""), with the ends of what is over since the latest
+// looks. Those are not written: the journal does not depend on who asks.
+func (c *Commands) past(alias string) []journal.Entry {
+	n := &c.noted
+	n.mu.Lock()
+	entries, troubles, states := c.Journal.Past(alias, maxPast), maps.Clone(n.troubles), n.states.Clone()
+	n.mu.Unlock()
+	if !troubles.AreOpen() && len(states.Lasting()) == 0 {
+		return entries
+	}
+	look := c.look(c.unseenStarts())
+	recoveries := slices.DeleteFunc(states.Update(look), func(e journal.Entry) bool { return e.Status != availability.Up.String() })
+	return append(entries, journal.Unwritten(alias, append(recoveries, troubles.Ends(look.Problems, look.Time)...))...)
+}
