@@ -22,9 +22,7 @@ var ownErrors = []struct {
 
 // TraceSilence returns how to find out where the connections of a listener to an address get lost.
 func TraceSilence(address string) string {
-	return "The cause can be the backend, the way to it, or the routes and the neighbour table of the listener's host. " +
-		"If the backend answers on its own machine, run on the listener's host: ip route get " + address + "; ip neigh. " +
-		"Compare the MAC address there with that of the backend, or of the router. Then look for a firewall."
+	return "If it answers in time on its own machine, look at the check, at firewalls, and on the listener's host at: ip route get " + address + "; ip neigh."
 }
 
 // SilentPort is the detail of a problem whose database server has not responded in time.

@@ -13,7 +13,7 @@ import (
 
 // This file writes the looks into the journal, and tells those who ask what has ended since the latest one.
 
-// noted is what the latest looks have found. mu keeps it in step with the journal.
+// noted is what the latest looks have found. mu guards it.
 type noted struct {
 	mu       sync.Mutex
 	troubles journal.Troubles
@@ -47,9 +47,10 @@ func (c *Commands) noteStates(look journal.Look) (ended, lasting []availability.
 // past returns the journal about an alias, or about all (""), with the ends of what is over since the latest
 // looks. Those are not written: the journal does not depend on who asks.
 func (c *Commands) past(alias string) []journal.Entry {
+	entries := c.Journal.Past(alias, maxPast) // first, so that no end is there twice
 	n := &c.noted
 	n.mu.Lock()
-	entries, troubles, states := c.Journal.Past(alias, maxPast), maps.Clone(n.troubles), n.states.Clone()
+	troubles, states := maps.Clone(n.troubles), n.states.Clone()
 	n.mu.Unlock()
 	if !troubles.AreOpen() && len(states.Lasting()) == 0 {
 		return entries

@@ -112,8 +112,7 @@ func (j *Journal) Add(e Entry) {
 
 // add adds an entry that has its time. Callers hold mu.
 func (j *Journal) add(e Entry) {
-	e.Time = e.Time.UTC().Truncate(time.Millisecond)
-	e.clip()
+	e.normalize()
 	text, err := json.Marshal(stored{format, e})
 	if err != nil {
 		return // a year above 9999
@@ -131,6 +130,12 @@ func (j *Journal) add(e Entry) {
 		j.pending, j.stale = nil, true
 	}
 	j.wake.Set()
+}
+
+// normalize gives an entry the form in which it is stored.
+func (e *Entry) normalize() {
+	e.Time = e.Time.UTC().Truncate(time.Millisecond)
+	e.clip()
 }
 
 // Follow calls f with each new entry until stop is called. f must return at once and not use the
@@ -170,7 +175,7 @@ func (j *Journal) Past(alias string, n int) []Entry {
 // Unwritten returns entries that the journal does not have as [Journal.Past] would return them.
 func Unwritten(alias string, all []Entry) (about []Entry) {
 	for _, e := range all {
-		if e.Time = e.Time.UTC().Truncate(time.Millisecond); isAbout(e.topic(), alias) {
+		if e.normalize(); isAbout(e.topic(), alias) {
 			about = append(about, e)
 		}
 	}

@@ -3,6 +3,7 @@ package journal
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -76,5 +77,15 @@ func TestFirstError(t *testing.T) {
 		if entries := errs.Update(fails, recent); len(entries) != want {
 			t.Errorf("look %d: %+v", look, entries)
 		}
+	}
+}
+
+// An end is matched with its beginning by its words, so it is cut as that was.
+func TestUnwrittenIsCutAlike(t *testing.T) {
+	e := Entry{Time: time.Now(), Event: Trouble, Alias: "web", Why: strings.Repeat("x", 2*maxText)}
+	j := New(Options{})
+	j.Add(e)
+	if got, want := Unwritten("web", []Entry{e}), j.Past("web", 1); len(got) != 1 || got[0].Why != want[0].Why {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
