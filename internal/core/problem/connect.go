@@ -22,7 +22,7 @@ var ownErrors = []struct {
 
 // TraceSilence returns how to find out where the connections of a listener to an address get lost.
 func TraceSilence(address string) string {
-	return "If it answers in time on its own machine, look at the check, at firewalls, and on the listener's host at: ip route get " + address + "; ip neigh."
+	return "If it answers in time on its own machine, look at the check, its route back, firewalls, and on the listener's host at: ip route get " + address + "; ip neigh."
 }
 
 // SilentPort is the detail of a problem whose database server has not responded in time.
