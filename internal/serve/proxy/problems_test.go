@@ -243,7 +243,7 @@ func TestCheckMayBeWrong(t *testing.T) {
 	probe := check.CompileAt(script, netip.MustParseAddrPort(backend.Listener.Addr().String()))
 	expired, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
-	for ctx, want := range map[context.Context]string{t.Context(): "or correct the check", expired: "or the firewall"} {
+	for ctx, want := range map[context.Context]string{t.Context(): "or correct the check", expired: "Find out why no answer comes"} {
 		s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
 		s.populate()
 		s.pool.Update(endpoints(1))
