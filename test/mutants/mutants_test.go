@@ -193,6 +193,9 @@ func (b *builder) run(binary string, m Mutant, id int, size testSize) (string, e
 	if size == short {
 		args = append(args, "-test.short", "-test.timeout=1m")
 	}
+	if id == 0 { // nothing hangs without a mutant, and beside the servers of make test, a model gets a few percent of a CPU
+		args = append(args, "-test.timeout=10m")
+	}
 	cmd := needs.Command(binary, args...)
 	cmd.Dir = filepath.Join(root, m.Test)
 	// With GOFLAGS, because a test may build programs itself. Nobody reads the smallest failing case.
