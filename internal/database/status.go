@@ -9,7 +9,7 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// Presence says whether a server has a process. A connection that fails proves neither.
+// Presence is whether a server has a running process. A failed connection does not show that.
 type Presence uint8
 
 // The values of [Presence].

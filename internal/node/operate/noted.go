@@ -11,7 +11,7 @@ import (
 	"murakumo/internal/report/journal"
 )
 
-// This file writes the looks into the journal, and tells those who ask what has ended since the latest one.
+// This file records changes of problems and states in the journal. Replies to requests also get the ends that are not recorded yet.
 
 // noted is what the latest looks have found. mu guards it.
 type noted struct {
@@ -44,8 +44,8 @@ func (c *Commands) noteStates(look journal.Look) (ended, lasting []availability.
 	return n.states.Ended(), n.states.Lasting()
 }
 
-// past returns the journal about an alias, or about all (""), with the ends of what is over since the latest
-// looks. Those are not written: the journal does not depend on who asks.
+// past returns the journal about an alias, or about all (""), followed by the problems and outages that have ended
+// since they were last recorded. It does not store these ends, so a request never changes the journal.
 func (c *Commands) past(alias string) []journal.Entry {
 	entries := c.Journal.Past(alias, maxPast) // first, so that no end is there twice
 	n := &c.noted

@@ -132,7 +132,7 @@ func (j *Journal) add(e Entry) {
 	j.wake.Set()
 }
 
-// normalize gives an entry the form in which it is stored.
+// normalize rounds the time and shortens the texts, as the journal stores them.
 func (e *Entry) normalize() {
 	e.Time = e.Time.UTC().Truncate(time.Millisecond)
 	e.clip()
@@ -172,7 +172,7 @@ func (j *Journal) Past(alias string, n int) []Entry {
 	return latest(topics, n)
 }
 
-// Unwritten returns entries that the journal does not have as [Journal.Past] would return them.
+// Unwritten filters and normalizes entries that are not in the journal, so that they fit the result of [Journal.Past].
 func Unwritten(alias string, all []Entry) (about []Entry) {
 	for _, e := range all {
 		if e.normalize(); isAbout(e.topic(), alias) {
