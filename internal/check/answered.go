@@ -31,9 +31,11 @@ func AsTester(ctx context.Context) context.Context {
 	return context.WithValue(ctx, isTester{}, true)
 }
 
+func standsForClient(ctx context.Context) bool { return ctx.Value(isTester{}) != nil }
+
 // runOne runs the probe of one check, as a tester if ctx asks for that.
 func runOne(ctx context.Context, probe Probe) error {
-	if ctx.Value(isTester{}) == nil {
+	if !standsForClient(ctx) {
 		return probe(ctx)
 	}
 	var answered atomic.Bool

@@ -19,9 +19,15 @@ func init() { newProbe["mysql_check"] = mysqlCheck }
 // mysqlFull are the errors of a server that accepts no further connection, of anybody or of this user.
 var mysqlFull = []uint16{1040, 1203, 1226}
 
-// mysqlCheck logs in and pings the server.
+// mysqlCheck logs in and pings the server. A tester runs a statement instead: a server answers the ping
+// also of a client that may do nothing else.
 func mysqlCheck(c expr.Call) Probe {
-	return mysqlProbe(c, c.Text("db"), func(ctx context.Context, conn driver.Conn, _ *packetValidator) error {
+	return mysqlProbe(c, c.Text("db"), func(ctx context.Context, conn driver.Conn, validator *packetValidator) error {
+		if standsForClient(ctx) {
+			validator.querying = true
+			_, err := mysqlRows(ctx, conn, "SELECT 1")
+			return err
+		}
 		pinger, ok := conn.(driver.Pinger)
 		if !ok {
 			return errors.New("the driver cannot ping")

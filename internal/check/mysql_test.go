@@ -86,6 +86,13 @@ func TestMariaDB(t *testing.T) {
 			t.Errorf("%s: %v", src, err)
 		}
 	}
+	// The server is healthy, and refuses each statement of this client.
+	m.exec(t, "CREATE USER old@'127.0.0.1' IDENTIFIED BY 'hunter2' PASSWORD EXPIRE")
+	asTester := func(p Probe) Probe { return func(ctx context.Context) error { return p(AsTester(ctx)) } }
+	succeeds(t, m.check(t, "mysql_check 'old', 'hunter2', SERVER"))
+	fails(t, asTester(m.check(t, "mysql_check 'old', 'hunter2', SERVER")), "Error 1820 (HY000): You must SET PASSWORD")
+	succeeds(t, asTester(m.check(t, "mysql_check 'app', 'hunter2', SERVER, 'shop'")))
+
 	// The user has reached the limit of one connection.
 	held, err := net.Dial("tcp", hostPort(m.host, 3306))
 	if err != nil {
