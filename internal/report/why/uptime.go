@@ -144,6 +144,9 @@ func (h History) uptimeLine() string {
 	if len(known) > 1 {
 		text = fmt.Sprintf("Lowest uptime: %v %% (%s)", *lowest.Percent, lowest.Label)
 	}
+	if degraded := seconds(lowest.Degraded); degraded >= time.Second {
+		text += fmt.Sprintf(", with %s degraded", exactly(degraded))
+	}
 	if unknown := seconds(lowest.Unknown); unknown >= time.Second {
 		text += fmt.Sprintf(", without %s in which the state is unknown", exactly(unknown))
 	}
