@@ -33,13 +33,19 @@ func (j *Journal) watch(ctx context.Context) {
 		defer j.mu.Unlock()
 		j.pulse.last = time.Time{}
 	}()
+	wait := func(d time.Duration) (goesOn bool) {
+		select {
+		case <-time.After(d):
+			return true
+		case <-ctx.Done():
+			return false
+		}
+	}
 	for {
 		if resumed := j.beat(time.Now()); resumed {
-			j.noteStarving(j.starvesUntil(ctx))
+			j.noteStarving(j.starvesUntil(wait))
 		}
-		select {
-		case <-time.After(pulseEvery):
-		case <-ctx.Done():
+		if !wait(pulseEvery) {
 			return
 		}
 	}
@@ -84,13 +90,11 @@ func between(from, to time.Time) time.Duration {
 
 // starvesUntil waits until the daemon has run without a break for a second, or maxStarving at most. It
 // returns when it was last late; zero: it never was.
-func (j *Journal) starvesUntil(ctx context.Context) (lastLate time.Time) {
+func (j *Journal) starvesUntil(wait func(time.Duration) (goesOn bool)) (lastLate time.Time) {
 	began := time.Now()
 	for woke := began; time.Since(cmp.Or(lastLate, began)) < time.Second && time.Since(began) < maxStarving; {
-		select {
-		case <-time.After(starvedStep):
-		case <-ctx.Done():
-			return lastLate
+		if !wait(starvedStep) {
+			break
 		}
 		now := time.Now()
 		if j.beat(now); now.Sub(woke) > 2*starvedStep {

@@ -83,3 +83,35 @@ func TestBusyMachineDoesNotStandStill(t *testing.T) {
 		}
 	})
 }
+
+func TestStarvingAfterAStandstill(t *testing.T) {
+	for name, c := range map[string]struct {
+		starves time.Duration // so long, each wait takes half a second
+		want    []float64     // the seconds of the entries
+	}{
+		"it runs at once": {0, []float64{30}},
+		"it starves":      {10 * time.Second, []float64{30, 10}},
+		"it never ends":   {time.Hour, []float64{30, 60}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			j := New(Options{Log: slog.New(slog.DiscardHandler)})
+			resumed := time.Now()
+			j.beat(resumed.Add(-30 * time.Second))
+			j.beat(resumed)
+			j.noteStarving(j.starvesUntil(func(d time.Duration) bool {
+				if time.Since(resumed) < c.starves {
+					d = time.Second / 2
+				}
+				time.Sleep(d)
+				return true
+			}))
+			var got []float64
+			for _, e := range j.Entries("") {
+				got = append(got, e.Seconds)
+			}
+			if !slices.Equal(got, c.want) {
+				t.Errorf("%s: unseen for %v s, want %v", name, got, c.want)
+			}
+		})
+	}
+}
