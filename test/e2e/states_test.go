@@ -4,8 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"net/http"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,7 +30,7 @@ gossip-port: %d
 socket: %s
 working-dir: %s
 proxy:
-  web: {listen: "127.0.0.1:%d", backends: %q, check: tcp_check, check-interval: 0.2}
+  web: {listen: "127.0.0.1:%d", backends: %q, check: "http_get /", check-interval: 0.2, check-timeout: 1}
 `, ports[0], ports[1], filepath.Join(dir, "sock"), dir, ports[2], backendAt), 0o600)
 	mrkmctl := func(args ...string) string {
 		out, _ := needs.Command(filepath.Join(bin, "mrkmctl"), append(args, "--socket", filepath.Join(dir, "sock"))...).CombinedOutput()
@@ -42,13 +44,20 @@ proxy:
 			return ""
 		}
 	}
-	startBackend := func() net.Listener {
+	var isSlow atomic.Bool
+	startBackend := func() *http.Server {
 		l, err := net.Listen("tcp", backendAt)
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = l.Close() })
-		return l
+		server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			if isSlow.Load() {
+				<-r.Context().Done()
+			}
+		})}
+		go func() { _ = server.Serve(l) }()
+		t.Cleanup(func() { _ = server.Close() })
+		return server
 	}
 	backend := startBackend()
 	start(t, t, "murakumo", filepath.Join(dir, "out"), needs.Command(filepath.Join(bin, "murakumo"), "-c", conf))
@@ -73,4 +82,10 @@ proxy:
 	if len(all) != 1 || all[0].Kind != availability.Listener || !isSoonAfter(all[0].From, stopped) || !isSoonAfter(all[0].To, started) {
 		t.Errorf("%+v, and the backend was stopped from %v to %v", all, stopped, started)
 	}
+
+	// No check tells whether the clients of a slow backend were served.
+	isSlow.Store(true)
+	wait(t, "the remedy has the limit", settle, prints("clients wait longer than 1s, raise check-timeout", "status"))
+	isSlow.Store(false)
+	wait(t, "the length is an estimate", settle, prints(" for about ", "why", "web", "--since", "5m"))
 }

@@ -62,6 +62,8 @@ type Row struct {
 	NoticedLate bool `json:"-"`
 	// EndsLate is for faults whose end shows only seconds later. Their length is an upper bound.
 	EndsLate bool `json:"-"`
+	// BeginsEarly is for faults that count from a first sign, although clients can be served for some seconds after it.
+	BeginsEarly bool `json:"-"`
 	// Flickers is for faults that pause while their cause lasts, such as a limit that each leaving
 	// client lifts for a moment. Their first pause already makes them [Intermittent].
 	Flickers bool `json:"-"`

@@ -156,6 +156,8 @@ type Entry struct {
 	Idle []netip.Addr `json:"idle,omitempty"`
 	// Late reports that clients may have had this State for an unknown time before it was noticed.
 	Late bool `json:"late,omitempty"`
+	// Early reports that clients may have been served in the first seconds of this State.
+	Early bool `json:"early,omitempty"`
 	// Unnoticed is for how many seconds it had lasted at most: since the last good check, the last heartbeat of Peer or the node of Cause, or the loss
 	// of the network link of clients.
 	Unnoticed float64 `json:"unnoticed,omitempty"`

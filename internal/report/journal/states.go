@@ -179,7 +179,7 @@ func (s *States) noteTakeover(subject availability.Subject, look Look) {
 // mayBeOlder reports whether clients may have had a new state before this host knew of it. That is so if its problem
 // is noticed late, or if an outage follows a degraded time, or a takeover that may have helped nobody.
 func (s *States) mayBeOlder(c change, before noted) bool {
-	if c.cause.NoticedLate && !c.cause.EndsLate {
+	if c.cause.NoticedLate && !c.cause.EndsLate && !c.cause.BeginsEarly {
 		return true
 	}
 	tookOver, known := s.tookOver[c.Subject]
@@ -311,7 +311,7 @@ func (c change) entry(look Look) Entry {
 	if c.code != "" {
 		words := look.Words(c.cause)
 		e.Cause, e.Why, e.Remedy = cause.Cause{Code: string(c.code)}, words.Text(), words.Remedy
-		e.Peers, e.Late, e.Idle = c.cause.Peers, c.cause.NoticedLate, c.idleHosts
+		e.Peers, e.Late, e.Early, e.Idle = c.cause.Peers, c.cause.NoticedLate, c.cause.BeginsEarly, c.idleHosts
 	}
 	return e
 }

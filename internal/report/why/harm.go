@@ -100,7 +100,10 @@ func (t *timeline) harmIncident(g *harmGroup) *Incident {
 		in.Degraded = length.Seconds()
 	}
 	row := g.first.event.Entry.Problem().Row
-	in.Unsure, in.AtMost = in.Unsure || row.NoticedLate || g.first.event.Entry.Late, in.AtMost || row.EndsLate
+	in.Unsure, in.AtMost = in.Unsure || row.NoticedLate, in.AtMost || row.EndsLate
+	for _, r := range g.records {
+		in.Unsure, in.AtMost = in.Unsure || r.event.Entry.Late, in.AtMost || r.event.Entry.Early
+	}
 	in.AtMost = in.AtMost || g.first.event.Entry.Static // it begins with the last good check
 	if row.Lasts > 0 {
 		in.AtMost = true

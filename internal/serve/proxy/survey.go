@@ -58,6 +58,7 @@ type absence struct {
 	isBackup       bool
 	since          time.Time
 	failure        error
+	isInferred     bool            // only a check has failed, which does not tell what clients got until then
 	problem        problem.Problem // none for a backend without weight
 }
 
@@ -95,6 +96,9 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 		if isUnanswered(state.failure) {
 			row = problem.BackendSilent
 		}
+		if state.Status == "unhealthy" && isTimeout(state.failure) {
+			repair += fmt.Sprintf(" If it is only slow, and clients wait longer than %v, raise check-timeout and reload.", v.cfg.CheckTimeout)
+		}
 		if state.Status == "failing" && !state.Checked {
 			repair += " It is tried again within a minute."
 		}
@@ -107,7 +111,7 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 		}
 		v.addFault(row,
 			problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: why, Since: state.FailingSince},
-			absence{cause: failsChecks, repair: repair, isBackup: state.Backup, failure: state.failure})
+			absence{cause: failsChecks, repair: repair, isBackup: state.Backup, failure: state.failure, isInferred: state.Status == "unhealthy" && !state.Refuses})
 	}
 }
 
@@ -191,7 +195,8 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 	p := row.With(problem.Backends{
 		Listener: v.cfg.Name, Address: v.cfg.Listen.Addr(), To: to, Detail: strings.Join(reasons, "; "), Repair: repair, Since: since,
 	}).AfterConnect(first.failure)
-	p.NoticedLate = len(v.absent) == 0 // the hosts of the service have failed some checks before they left
+	p.NoticedLate = len(v.absent) == 0 || first.isInferred // the hosts of a service have failed some checks before they left
+	p.BeginsEarly = first.isInferred
 	return p
 }
 
@@ -237,6 +242,9 @@ func isUnanswered(err error) bool {
 // checkMayBeWrong reports whether a check has failed for another reason than the network, a timeout or a full backend.
 func checkMayBeWrong(err error) bool {
 	_, isSystemError := errors.AsType[syscall.Errno](err)
-	isTimeout := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
-	return err != nil && !isSystemError && !isTimeout && !errors.Is(err, check.ErrUnknown)
+	return err != nil && !isSystemError && !isTimeout(err) && !errors.Is(err, check.ErrUnknown)
+}
+
+func isTimeout(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }
