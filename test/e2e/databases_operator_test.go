@@ -59,7 +59,7 @@ func (o *operator) attend(t *testing.T, d *databases) {
 	}
 	o.asked = time.Now()
 	text := d.data[0].mrkmctl(t, "--why", "db")
-	if strings.Contains(text, "CONFIRMED") {
+	if strings.Contains(text, "CONFIRMED transactions") {
 		if primary := d.observer.holder(); primary != nil {
 			d.countLost(len(d.writers.missing(t, d.serverOf(primary), time.Time{})))
 		}
