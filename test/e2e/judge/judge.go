@@ -260,7 +260,8 @@ func (c Case) judgeTold(told Span, r *Ruling) {
 			return
 		}
 	}
-	r.add(mistake, "the history has %s down from %v, and clients were served in %v", c.Subject, told, served)
+	r.add(mistake, "the history has %s down from %v, and clients were served at least in %v; its first and last %v are not judged",
+		c.Subject, told, served, c.tolerance())
 }
 
 func (r *Ruling) add(m Mistake, format string, arguments ...any) {
