@@ -131,6 +131,9 @@ type Status struct {
 	Replicas []netip.Addr
 	// Joining are the Replicas in the sync group that do not acknowledge commits yet.
 	Joining []netip.Addr
+	// Counted is how many replicas a primary has, if its writes wait for any of them, as with Redis. They
+	// need not be in the sync group, nor be data hosts. It is only for reports.
+	Counted int
 }
 
 // RestartReason names why a replica has to restart. It is no fault, because the daemon needs no

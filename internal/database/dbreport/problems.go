@@ -382,7 +382,7 @@ func (h Host) primaryProblems(alias string) (all List) {
 	all.Add(d.CommitsWait(), h.blockedProblem(alias))
 	all.Add(d.Unsent.Any() && !d.CommitsWait(), sendsNothing.With(detail(d.Unsent.String())).Because(d.Unsent))
 	all.Add(!d.SilentSince.IsZero(), silent.With(problem.AliasDetail{Alias: alias, Since: d.SilentSince}).Because(d.Faults.Silent))
-	all.Add(d.isLax() && !d.Blocked(), lax.With(detail(d.Waits())))
+	all.Add(d.isLax() && !d.Blocked() || d.ReliesOnOutsiders(), lax.With(detail(d.Waits())))
 	all.Add(d.NoWrites != "", d.noWritesProblem(alias))
 	all.Add(d.Unwritable && d.NoWrites == "", h.unwritableProblem(alias))
 	if d.ShutsOut.Any() {

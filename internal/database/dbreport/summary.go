@@ -73,6 +73,8 @@ type Summary struct {
 	Confirming   []netip.Addr `json:"confirming,omitempty"`
 	Synchronous  int          `json:"synchronous"`
 	Strict       bool         `json:"strict,omitempty"`
+	// Outsiders is how many other replicas the server counts towards Acks. No takeover asks them.
+	Outsiders int `json:"outsiders,omitempty"`
 	// Needed reports that the primary has confirmed transactions that no replica is known to have.
 	Needed bool `json:"needed,omitempty"`
 
@@ -150,7 +152,10 @@ type SummaryFaults struct {
 }
 
 // Blocked reports whether commits wait now, and with them the clients that write.
-func (d Summary) Blocked() bool { return len(d.Confirming) < d.Acks }
+func (d Summary) Blocked() bool { return len(d.Confirming)+d.Outsiders < d.Acks }
+
+// ReliesOnOutsiders reports whether commits are confirmed only because the server counts Outsiders.
+func (d Summary) ReliesOnOutsiders() bool { return len(d.Confirming) < d.Acks && !d.Blocked() }
 
 // CommitsWait is like Blocked, and also counts a replica that is connected and acknowledges nothing.
 func (d Summary) CommitsWait() bool { return d.Blocked() || !d.CommitsWaitSince.IsZero() }
@@ -171,6 +176,8 @@ func (d Summary) Waits() string {
 		return "no replica confirms commits, so no other host takes over by itself"
 	case d.Blocked():
 		return fmt.Sprintf("no commit is confirmed: %d of %d necessary replicas follow", len(d.Confirming), d.Acks)
+	case d.ReliesOnOutsiders():
+		return fmt.Sprintf("replicas that no takeover asks confirm commits: %d of %d necessary replicas follow", len(d.Confirming), d.Acks)
 	case d.isLax():
 		return fmt.Sprintf("strict: true does not count before %d replicas follow", d.Synchronous)
 	}

@@ -181,6 +181,9 @@ func (s *Server) toStatus(a Answer) database.Status {
 	if a.Source == s.replica.source.Host { // the data may not have the new timeline yet
 		status.SourceTimeline = s.replica.source.Timeline
 	}
+	if a.Sync != nil && len(a.Sync.Hosts) == 0 {
+		status.Counted = len(a.Replicas)
+	}
 	hosts := s.OtherHosts()
 	for _, r := range a.Replicas {
 		if slices.Contains(hosts, r.Host) {

@@ -202,6 +202,16 @@ func TestTestCommit(t *testing.T) {
 	}
 }
 
+func TestCountedReplicas(t *testing.T) {
+	for fact, want := range map[string]int{"waits 1": 2, "waits 1 10.0.0.2": 0, "": 0} {
+		f := newFake(t, 1)
+		f.prints("status", "primary 8:data: 50\n10.0.0.3 50\n10.0.0.9 50\n"+fact)
+		if got := f.poll().Counted; got != want {
+			t.Errorf("with %q, the server counts %d replicas, want %d", fact, got, want)
+		}
+	}
+}
+
 // An operator chooses data: they get their first timeline. Data with one keep it.
 func TestReady(t *testing.T) {
 	f := newFake(t, 1)

@@ -140,6 +140,7 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 			d.Confirming = append(d.Confirming, host)
 		}
 	}
+	d.Outsiders = max(0, s.Server.Counted-len(d.Confirming))
 }
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }

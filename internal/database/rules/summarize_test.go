@@ -15,6 +15,7 @@ import (
 func TestSummaryAndProblems(t *testing.T) {
 	self, second, third := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.0.0.3")
 	group, one := database.SyncGroup{Hosts: []netip.Addr{self, second, third}, Acks: 1}, []netip.Addr{third}
+	pair := database.SyncGroup{Hosts: []netip.Addr{self, second}, Acks: 1}
 	with := func(s database.Status, change func(*State)) State {
 		state := State{Polls: PollState{HasStatus: true}, Data: DataState{SystemID: "7"}, Server: s}
 		if state.Server.SystemID, state.Server.Up = "7", true; change != nil {
@@ -39,6 +40,10 @@ func TestSummaryAndProblems(t *testing.T) {
 		{"other data", with(database.Status{}, func(s *State) { s.Phase = NeedsOperator }), dbreport.RoleOut, []problem.Code{"database-out"}},
 		{"a primary that one of two replicas follows", with(database.Status{SyncGroup: group, Replicas: one}, leads), dbreport.RolePrimary, nil},
 		{"commits wait", with(database.Status{SyncGroup: group}, leads), dbreport.RolePrimary, []problem.Code{"blocked"}},
+		{"a replica outside the group cannot confirm", with(database.Status{SyncGroup: pair, Replicas: one}, leads), dbreport.RolePrimary, []problem.Code{"blocked"}},
+		{"the server counts a replica outside the group", with(database.Status{SyncGroup: pair, Replicas: one, Counted: 1}, leads), dbreport.RolePrimary, []problem.Code{"not-strict"}},
+		{"it counts a replica of the group", with(database.Status{SyncGroup: group, Replicas: one, Counted: 1}, leads), dbreport.RolePrimary, nil},
+		{"it counts one of two", with(database.Status{SyncGroup: database.SyncGroup{Hosts: group.Hosts, Acks: 2}, Replicas: one, Counted: 1}, leads), dbreport.RolePrimary, []problem.Code{"blocked"}},
 		{"commits wait for nobody", with(database.Status{}, leads), dbreport.RolePrimary, []problem.Code{problem.CatchingUp.Code, problem.OnlyCopy.Code}},
 		{"replicas lack earlier commits", with(database.Status{SyncGroup: group, Replicas: one}, func(s *State) { s.Phase, s.Lease.Topology.SyncGroups = Primary, []database.SyncGroup{{}, group} }), dbreport.RolePrimary, []problem.Code{problem.CatchingUp.Code, problem.StaysNeeded.Code}},
 		{"a disk hangs", with(database.Status{SyncGroup: group, Replicas: one}, func(s *State) { s.Phase, s.AsPrimary.Disk.FailureScore = Primary, maxFailureScore }), dbreport.RolePrimary, []problem.Code{"unwritable"}},

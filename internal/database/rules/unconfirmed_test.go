@@ -56,6 +56,18 @@ func TestReplicaEndsTheOutageOfStrict(t *testing.T) {
 	n.wantOutage(false, "with a replica")
 }
 
+// The test commit waits for the sync group. The clients of Redis are content with any replica.
+func TestAnyCountedReplicaEndsTheOutage(t *testing.T) {
+	n := promotedAgain(t)
+	n.now = n.now.Add(TestCommitTimeout)
+	n.step(n.done(TaskDone{Err: context.DeadlineExceeded}))
+	n.poll()
+	counting := n.Server
+	counting.Counted = 1
+	n.step(Polled{counting})
+	n.wantOutage(false, "with a replica outside the group")
+}
+
 func TestNewDaemonIsNoOutage(t *testing.T) {
 	n := newNode(t)
 	n.poll(addrOf(1), addrOf(2))

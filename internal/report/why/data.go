@@ -95,6 +95,8 @@ func (p *present) sayCommits(n *Node) {
 		p.say("Commits wait for no replica (synchronous: 0): the newest ones are lost if %s is lost.", n.Label())
 	case d.Acks == 0:
 		p.say("No replica confirms commits: only %s is sure to have the newest transactions.", n.Label())
+	case d.ReliesOnOutsiders():
+		p.say("Replicas that no takeover asks confirm commits, in place of %s.", standbys)
 	case confirming == 0:
 		p.say("NO COMMIT IS CONFIRMED without %d of %s: none of them follows now.", d.Acks, group)
 	case confirming < d.Acks:

@@ -262,6 +262,7 @@ func (s *script) report(v values) Report {
 			Newest: s.at(v["newest"]), Role: dbreport.Role(v["data"]), Why: v["waits"], Unready: v["unready"], Acks: int(v.number("need")),
 			Synchronous: cmp.Or(int(v.number("synchronous")), 1), Strict: v.has("strict"), Needed: v.has("needed"),
 			SyncReplicas: v.addresses("group"), Confirming: v.addresses("confirming"), Missing: v.addresses("missing"),
+			Outsiders: int(v.number("outsiders")),
 		}}
 	}
 	return r
