@@ -252,12 +252,14 @@ func (s *States) newFailure(standing availability.Standing, look Look) (since ti
 // harm then, as on a standby, so the harm is not as old as the problem. The end of an outage never
 // reaches back: it would erase what a look has seen. Only a vacancy can be disproved, by client checks.
 // Its beginning can lie before a degraded time, which says only that clients may have been served.
+// Another cause of a degraded time dates from its look: its text can be younger than its problem.
 func (s *States) date(standing availability.Standing, cause problem.Problem, now time.Time) time.Time {
 	before := s.latest[standing.Subject]
 	endsOutage := before.state == availability.Down && !before.vacant && standing.State == availability.Degraded
 	began, isKnown := s.known[cause.Key()]
 	isOld := isKnown && !cause.Since.After(began) // one that has become worse can have a later beginning
-	if standing.Since.IsZero() || standing.Since.After(now) || isOld || endsOutage {
+	staysDegraded := before.state == availability.Degraded && standing.State == availability.Degraded
+	if standing.Since.IsZero() || standing.Since.After(now) || isOld || endsOutage || staysDegraded {
 		return now
 	}
 	first := before.changed
