@@ -96,10 +96,11 @@ func Harmed(p problem.Problem) Subject {
 	return OfResolver(p.Host)
 }
 
-// IsOfResolver reports whether a problem keeps the resolver of its host from answering, and harms no other clients. What only some
-// clients or names of the table meet, such as a rate limit, is not meant.
+// IsOfResolver reports whether a problem keeps the resolver of its host from answering, and harms no other clients. What only certain
+// clients or names of the table meet, such as a lost hosts file, is not meant.
 func IsOfResolver(p problem.Problem) bool {
-	isGeneral := p.Harm() == problem.AllClients || p.Harm() == problem.SomeClients && p.Kind == problem.KindUpstream
+	hitsAnybody := p.Kind == problem.KindUpstream || p.Kind == problem.KindNoDNS
+	isGeneral := p.Harm() == problem.AllClients || p.Harm() == problem.SomeClients && hitsAnybody
 	return isGeneral && p.Code != problem.LinkDown.Code && Harmed(p).Kind == Resolver
 }
 

@@ -33,6 +33,7 @@ func TestJudge(t *testing.T) {
 	unplugged := problem.LinkDown.With(problem.Link{})
 	unplugged.Clients = problem.SomeClients
 	noNames, noDNS := problem.NoNames.With(problem.Upstreams{}), problem.NoDNS.With(problem.Detail{})
+	limited := problem.RateLimited.With(problem.Excess{})
 	atVIP := map[netip.Addr][]string{a: {"web"}, b: {"web"}}
 	service := OfService("web")
 	for name, story := range map[string]struct {
@@ -72,6 +73,7 @@ func TestJudge(t *testing.T) {
 
 		"resolver at the VIP":      {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(a)}}, service, Degraded},
 		"no resolver at the VIP":   {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noDNS.At(a)}}, service, Degraded},
+		"rate limit at the VIP":    {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{limited.At(a)}}, service, Degraded},
 		"resolver of the standby":  {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(b)}}, service, Up},
 		"resolver beside the VIP":  {Sight{Services: pair, Problems: []problem.Problem{noNames.At(a)}}, service, Up},
 		"listener beside resolver": {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{deaf.At(a)}}, service, Up},

@@ -53,7 +53,12 @@ func (x *search) preempts(host netip.Addr, alias string) bool {
 }
 
 // adviseOtherResolver offers to move the services that the fault of a resolver harms, if those of their standbys are up.
+// Standbys have no clients, so that says little of their upstreams, and nothing of a load that would move with the address.
 func (x *search) adviseOtherResolver(f *fault, byName map[string]roster.Service) {
+	isOfUpstream := f.Kind == problem.KindUpstream
+	if !isOfUpstream && f.Harm() != problem.AllClients {
+		return
+	}
 	for _, e := range f.effects {
 		if e.harms.Kind != availability.Service {
 			continue
@@ -63,12 +68,16 @@ func (x *search) adviseOtherResolver(f *fault, byName map[string]roster.Service)
 		if len(standbys) == 0 || slices.ContainsFunc(standbys, func(c roster.Candidate) bool { return !x.resolvesFor(c.Address, alias) }) {
 			continue
 		}
-		offer := "DNS has no known fault on the standbys. To try one: mrkmctl move " + alias
+		offer := "To try one: mrkmctl move " + alias
 		if x.preempts(e.host, alias) {
-			offer = "DNS has no known fault on the standbys. To try one, run on " + x.name(e.host) + ": mrkmctl drain " + alias
+			offer = "To try one, run on " + x.name(e.host) + ": mrkmctl drain " + alias
 		}
-		if !strings.Contains(f.Remedy, offer) {
-			f.Remedy = offer + ". " + f.Remedy
+		switch {
+		case strings.Contains(f.Remedy, offer):
+		case isOfUpstream:
+			f.Remedy = strings.TrimSuffix(f.Remedy, ".") + ". A standby helps only if it has other DNS servers, or another way to them. " + offer
+		default:
+			f.Remedy = "DNS has no known fault on the standbys. " + offer + ". " + f.Remedy
 		}
 	}
 }

@@ -29,3 +29,25 @@ func TestResolverAtVirtualIP(t *testing.T) {
 		}
 	}
 }
+
+// TestMoveIsNoCureForSharedFaults: a standby has no clients, so it can lack a fault that would follow them there.
+func TestMoveIsNoCureForSharedFaults(t *testing.T) {
+	const uses = ` {"resolver":true,"resolver_of":["shop"]}`
+	for code, end := range map[string]string{
+		"no-names":     "or another way to them. To try one: mrkmctl move shop",
+		"rate-limited": "",
+	} {
+		s := newStory(t)
+		for _, line := range []string{"facts web-1" + uses, "facts web-2" + uses, "raise web-1 " + code} {
+			s.read(line)
+		}
+		s.outcome()
+		v := Assess(s.Cluster).Verdict()
+		if v.Text != "shop is degraded" || len(v.Causes) != 1 {
+			t.Fatalf("%s: %+v", code, v)
+		}
+		if remedy := v.Causes[0].Remedy; !strings.Contains(remedy, end) || end == "" && strings.Contains(remedy, "mrkmctl") {
+			t.Errorf("%s: %s", code, remedy)
+		}
+	}
+}
