@@ -57,6 +57,9 @@ var (
 		Title: "no response in time from the DNS server {upstreams} on {host}", Reason: "{errors}",
 		Remedy: "Look at that server and the network to it, or correct resolver in the file.",
 	})
+	UpstreamNotYet = NoUpstream.If("the server responds again, but with errors", Row{
+		Title: "queries to the DNS server {upstreams} fail on {host}", Remedy: lookAtUpstream,
+	})
 	UpstreamErrors = NoUpstream.If("a query gets an error", Row{
 		Title: "queries to the DNS server {upstreams} fail on {host}", Remedy: NoUpstream.Remedy + ifRefused,
 	})
@@ -66,6 +69,7 @@ var (
 		Remedy: "Look at that server and the network to it, or correct resolver in the file. With one more server there, clients notice less.",
 	})
 	NoNamesByErrors = NoNames.If("a query gets an error", Row{Reason: "{errors}", Remedy: NoNames.Remedy + ifRefused})
+	NoNamesYet      = NoNames.If("the server responds again, but with errors", Row{Reason: "{errors}", Remedy: lookAtUpstream})
 	NoNamesBelow    = Define[Suffix](Row{
 		Code: "no-names-below", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
 		Title: "{names} do not resolve on {host}", Reason: "none of their DNS servers works: {upstreams}",
@@ -403,3 +407,5 @@ type (
 		Since                         time.Time
 	}
 )
+
+const lookAtUpstream = "Look at the log of that server, and at its own way to other DNS servers."

@@ -487,12 +487,12 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 	defer f.mu.Unlock()
 	fl := ref.flight
 	if fl.generation != ref.generation || fl.attempts[ref.index].done {
-		f.recordResponse(u, sent, now, o) // too late for the clients, but the upstream is alive
+		u.recordResponse(sent, now) // too late for the clients, but the upstream is alive
 		return true
 	}
 	a := &fl.attempts[ref.index]
 	if raw[2]&(wire.FlagTC>>8) != 0 && !a.stream {
-		f.recordResponse(u, sent, now, o)
+		u.recordResponse(sent, now)
 		a.stream = true
 		f.resend(fl, int(ref.index), now, o)
 		return true
@@ -501,7 +501,7 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 		a.malformed = true
 		return false
 	}
-	f.recordResponse(u, sent, now, o)
+	u.recordResponse(sent, now)
 	if a.stream {
 		u.streamFailures.end(now)
 	}
@@ -544,6 +544,9 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 		f.advance(fl, now, o)
 		return true
 	}
+	if u.doubts.wasDown {
+		o.log(func() { f.log.Info("upstream responds again", "upstream", u.String()) })
+	}
 	u.answered.n, u.hasAnswered, u.doubts = copy(u.answered.b[:], fl.key.bytes()), true, doubts{}
 	u.streamFailures.recordAnswer(&fl.key, now)
 	if fl.cache != nil {
@@ -560,9 +563,10 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 }
 
 // recordResponse notes that an upstream has responded.
-func (f *Forwarder) recordResponse(u *upstream, sent, now int64, o *outbox) {
+func (u *upstream) recordResponse(sent, now int64) {
+	u.keepFailure(now)
 	if u.health.recordResponse(sent, now) {
-		o.log(func() { f.log.Info("upstream responds again", "upstream", u.String()) })
+		u.doubts.wasDown = true
 	}
 }
 

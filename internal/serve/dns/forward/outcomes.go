@@ -274,7 +274,7 @@ func (g *group) unreliable(now int64) (all []string) {
 }
 
 func (u *upstream) seemsToWork() bool {
-	return !u.health.down && u.doubts.verdict == "" && !u.doubts.looped
+	return !u.health.down && u.doubts.failedSince == 0 && u.doubts.verdict == "" && !u.doubts.looped
 }
 
 // mayWork is also true for an upstream that has just timed out: it may still pass its test.

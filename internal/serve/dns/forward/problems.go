@@ -2,6 +2,7 @@ package forward
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"hash/maphash"
@@ -21,6 +22,9 @@ import (
 // SOA of its zone. The result is only reported. It does not change which upstream gets a query.
 // A test alone proves nothing, because some upstreams resolve the names of clients but refuse the
 // SOA. It counts after an error for a client, or if the upstream has answered earlier.
+//
+// An upstream that has failed is up again only with a useful response, to a client or to a test.
+// An error is just another way to fail.
 
 // doubts are what speaks against an upstream since its last useful response.
 type doubts struct {
@@ -28,6 +32,28 @@ type doubts struct {
 	since    int64  // when it first did
 	looped   bool   // a query has come back from it
 	verdict  string // its response to both tests, such as REFUSED; "": it has not failed them
+	// failedSince is when it began to be silent or late, if it has responded after that; 0: it has not failed.
+	failedSince int64
+	wasDown     bool   // its recovery is still to be logged
+	response    string // the latest error, such as SERVFAIL
+}
+
+// keepFailure lets the failure of an upstream outlast a response, until one is useful. That needs
+// a client that has failed or a query that has worked: a test alone proves nothing.
+func (u *upstream) keepFailure(now int64) {
+	h := &u.health
+	hasFailed := h.hasFailed(now) || h.isLate() || u.mustRespond && h.responses == 0
+	if hasFailed && (u.hasAnswered || u.home.outcomes.lastFailure != 0) {
+		u.doubts.failedSince = cmp.Or(u.doubts.failedSince, u.doubts.provenSince(), h.silentSince, now)
+	}
+}
+
+// provenSince returns when the errors began, if the tests have confirmed them; otherwise 0.
+func (d *doubts) provenSince() int64 {
+	if d.verdict == "" {
+		return 0
+	}
+	return d.since
 }
 
 // zoneQuery returns the query for the SOA of an upstream's suffix. It is empty if the suffix is invalid.
@@ -50,6 +76,9 @@ func (f *Forwarder) sendTest(u *upstream, key *queryKey, g *group, now int64, o 
 // recordRejection notes a response that leaves the question open.
 func (f *Forwarder) recordRejection(fl *flight, u *upstream, response string, now int64, o *outbox) {
 	again := u.doubts.rejected
+	if u.doubts.response = response; u.doubts.failedSince != 0 && !again && !fl.isTest {
+		f.test(u, now, o) // only this name may be broken
+	}
 	if fl.isTest && !again && !u.hasAnswered {
 		return
 	}
@@ -82,7 +111,7 @@ func (f *Forwarder) Problems() []problem.Problem {
 	var silent problem.Upstreams
 	var outcomes []string // of each silent upstream
 	var failures []error
-	anyLate := false
+	anyLate, anyResponds := false, false
 	upstreams := f.Stats(nil).Upstreams
 	for _, u := range upstreams {
 		switch about := (problem.Upstream{Upstream: u.Upstream, Response: u.rejects}); {
@@ -99,17 +128,24 @@ func (f *Forwarder) Problems() []problem.Problem {
 			outcome := "no response in time"
 			if u.failure != nil {
 				outcome, failures = u.failure.Error(), append(failures, u.failure)
+			} else if u.onlyError != "" {
+				outcome, anyResponds = "it has responded with "+u.onlyError+", and has answered no query since it failed", true
 			}
 			silent.Upstreams, outcomes = append(silent.Upstreams, u.Upstream), append(outcomes, u.Upstream+": "+outcome)
 		}
 	}
-	if failures != nil {
+	if failures != nil || anyResponds {
 		silent.Errors = strings.Join(outcomes, "; ")
 		silent.Hint = " (" + silent.Errors + ")"
-		if row.Code == problem.NoNames.Code {
+		switch noneWorks := row.Code == problem.NoNames.Code; {
+		case noneWorks && failures != nil:
 			row = problem.NoNamesByErrors
-		} else {
+		case noneWorks:
+			row = problem.NoNamesYet
+		case failures != nil:
 			row = problem.UpstreamErrors
+		default:
+			row = problem.UpstreamNotYet
 		}
 	}
 	if silent.Upstreams != nil {

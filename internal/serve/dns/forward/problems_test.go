@@ -197,3 +197,60 @@ func TestDatedFromFirstFailure(t *testing.T) {
 		})
 	}
 }
+
+// TestOnlyAnAnswerEndsFailure: an upstream that fails in another way has not recovered, and its problem keeps its beginning.
+func TestOnlyAnAnswerEndsFailure(t *testing.T) {
+	onlyTestsHang := func(q *dns.Msg, respond func(*dns.Msg)) error {
+		if q.Question[0].Name == "." {
+			return nil
+		}
+		return responds(dns.RcodeServerFailure)(q, respond)
+	}
+	for name, first := range map[string]behavior{"silent": silent, "refuses": refuses} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := newHarness(t, false, responds(dns.RcodeSuccess))
+				h.ask("example.org.")
+				h.change(1, first)
+				began := time.Now()
+				h.ask("a.example.org.")
+				h.look()
+				for _, next := range []behavior{onlyTestsHang, silent, responds(dns.RcodeRefused), refuses} {
+					h.change(1, next)
+					for range 20 {
+						time.Sleep(time.Second / 2)
+						h.ask("b.example.org.")
+						if all := h.Problems(); len(all) != 1 || !all[0].Since.Equal(began) {
+							t.Fatalf("after %v: %+v", time.Since(began), all)
+						}
+					}
+				}
+				h.logged.Want(t, 0, "upstream responds again")
+				h.change(1, responds(dns.RcodeSuccess))
+				h.look()
+				problemtest.Want(t, h.Problems)
+				h.logged.Want(t, 1, "upstream responds again")
+			})
+		})
+	}
+}
+
+// TestBrokenNameAfterSilence: the first response of a repaired upstream is an error for a broken name.
+func TestBrokenNameAfterSilence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, false, responds(dns.RcodeSuccess))
+		h.ask("example.org.")
+		h.change(1, silent)
+		h.ask("example.net.")
+		time.Sleep(time.Minute)
+		h.change(1, func(q *dns.Msg, respond func(*dns.Msg)) error {
+			if strings.EqualFold(q.Question[0].Name, "broken.") {
+				return responds(dns.RcodeServerFailure)(q, respond)
+			}
+			return responds(dns.RcodeSuccess)(q, respond)
+		})
+		h.ask("broken.")
+		synctest.Wait()
+		problemtest.Want(t, h.Problems)
+	})
+}

@@ -29,17 +29,19 @@ type Stats struct {
 // UpstreamStats are the counters of one upstream.
 type UpstreamStats struct {
 	Upstream string
-	// Up is false while it does not respond, does so after more than a second on average, sends our queries back, or resolves no name.
+	// Up is false while it does not respond, does so after more than a second on average, sends our queries back, resolves no name,
+	// or has given no useful response since it failed.
 	Up                           bool
 	Queries, Responses, Failures uint64
 	// Mean is the mean response time lately, 0 before the first response.
 	Mean time.Duration
 
 	// Why it is not up.
-	loops   bool
-	isLate  bool
-	rejects string // see doubts.verdict
-	failure error  // see health.failure
+	loops     bool
+	isLate    bool
+	rejects   string // see doubts.verdict
+	failure   error  // see health.failure
+	onlyError string // what it responds since it has failed; see doubts.failedSince
 
 	failsSince int64 // the first of the queries that have failed in a row; 0: it is up, late or loops
 }
@@ -51,10 +53,13 @@ func (u *upstream) stats(now int64) UpstreamStats {
 		s.loops = true
 	} else if s.isLate = c < failed && h.isLate(); c < failed && !s.isLate {
 		s.loops, s.rejects = u.doubts.looped, u.doubts.verdict
-		s.Up = !s.loops && s.rejects == "" && (h.responses > 0 || !u.mustRespond)
+		s.Up = !s.loops && s.rejects == "" && u.doubts.failedSince == 0 && (h.responses > 0 || !u.mustRespond)
+		s.onlyError = u.doubts.response
 	}
 	switch {
 	case s.loops:
+	case u.doubts.failedSince != 0:
+		s.failsSince = u.doubts.failedSince
 	case u.doubts.verdict != "":
 		s.failsSince = u.doubts.since
 	case h.hasFailed(now):
@@ -81,7 +86,7 @@ func (f *Forwarder) Stats(r *Routes) Stats {
 		one := u.stats(now)
 		s.Upstreams = append(s.Upstreams, one)
 		proved, interval := max(u.health.lastResponse, u.lastKnownQuery), idleInterval
-		if u.doubts.rejected { // errors prove nothing
+		if u.doubts.rejected || u.doubts.failedSince != 0 { // errors prove nothing
 			proved, interval = u.lastKnownQuery, downInterval
 		} else if !one.Up {
 			interval = downInterval
