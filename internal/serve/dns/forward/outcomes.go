@@ -273,6 +273,9 @@ func (g *group) unreliable(now int64) (all []string) {
 	return all
 }
 
+// failedLast reports whether a client has failed, and none has been served since.
+func (c *outcomes) failedLast() bool { return c.lastFailure > c.lastSuccess }
+
 func (u *upstream) seemsToWork() bool {
 	return !u.health.down && u.doubts.failedSince == 0 && u.doubts.verdict == "" && !u.doubts.looped
 }

@@ -42,8 +42,7 @@ type doubts struct {
 // a client that has failed or a query that has worked: a test alone proves nothing.
 func (u *upstream) keepFailure(now int64) {
 	h := &u.health
-	hasFailed := h.hasFailed(now) || h.isLate() || u.mustRespond && h.responses == 0
-	if hasFailed && (u.hasAnswered || u.home.outcomes.lastFailure != 0) {
+	if (h.hasFailed(now) || h.isLate()) && (u.hasAnswered || u.home.outcomes.failedLast()) {
 		u.doubts.failedSince = cmp.Or(u.doubts.failedSince, u.doubts.provenSince(), h.silentSince, now)
 	}
 }
@@ -76,10 +75,11 @@ func (f *Forwarder) sendTest(u *upstream, key *queryKey, g *group, now int64, o 
 // recordRejection notes a response that leaves the question open.
 func (f *Forwarder) recordRejection(fl *flight, u *upstream, response string, now int64, o *outbox) {
 	again := u.doubts.rejected
-	if u.doubts.response = response; u.doubts.failedSince != 0 && !again && !fl.isTest {
-		f.test(u, now, o) // only this name may be broken
-	}
+	u.doubts.response = response
 	if fl.isTest && !again && !u.hasAnswered {
+		if !u.home.outcomes.failedLast() { // another upstream serves the clients, so this one may never get a useful query
+			u.doubts.failedSince = 0
+		}
 		return
 	}
 	if !again {

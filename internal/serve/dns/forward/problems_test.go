@@ -254,3 +254,26 @@ func TestBrokenNameAfterSilence(t *testing.T) {
 		problemtest.Want(t, h.Problems)
 	})
 }
+
+// TestRefusedTestAfterAnOutage: a second upstream that refuses tests, and that no client needs, recovers with the first one.
+func TestRefusedTestAfterAnOutage(t *testing.T) {
+	refusesTests := func(q *dns.Msg, respond func(*dns.Msg)) error {
+		if q.Question[0].Name == "." {
+			return responds(dns.RcodeRefused)(q, respond)
+		}
+		return silent(q, respond) // so the first one answers all clients
+	}
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, false, silent, silent)
+		h.ask("example.org.")
+		h.look()
+		problemtest.Want(t, h.Problems, "no-names")
+		h.change(1, responds(dns.RcodeSuccess))
+		h.change(2, refusesTests)
+		h.look()
+		h.ask("example.net.")
+		h.look()
+		h.look()
+		problemtest.Want(t, h.Problems)
+	})
+}
