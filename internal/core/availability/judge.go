@@ -99,7 +99,7 @@ func Harmed(p problem.Problem) Subject {
 // IsOfResolver reports whether a problem keeps the resolver of its host from answering, and harms no other clients. What only certain
 // clients or names of the table meet, such as a lost hosts file, is not meant.
 func IsOfResolver(p problem.Problem) bool {
-	hitsAnybody := p.Kind == problem.KindUpstream || p.Kind == problem.KindNoDNS
+	hitsAnybody := p.Kind == problem.KindUpstream || p.Code == problem.RateLimited.Code || p.Code == problem.DNSOverload.Code
 	isGeneral := p.Harm() == problem.AllClients || p.Harm() == problem.SomeClients && hitsAnybody
 	return isGeneral && p.Code != problem.LinkDown.Code && Harmed(p).Kind == Resolver
 }

@@ -71,12 +71,13 @@ func TestJudge(t *testing.T) {
 		},
 		"no upstream": {Sight{Problems: []problem.Problem{problem.NoNames.With(problem.Upstreams{}).At(a)}}, OfResolver(a), Degraded},
 
-		"resolver at the VIP":      {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(a)}}, service, Degraded},
-		"no resolver at the VIP":   {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noDNS.At(a)}}, service, Degraded},
-		"rate limit at the VIP":    {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{limited.At(a)}}, service, Degraded},
-		"resolver of the standby":  {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(b)}}, service, Up},
-		"resolver beside the VIP":  {Sight{Services: pair, Problems: []problem.Problem{noNames.At(a)}}, service, Up},
-		"listener beside resolver": {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{deaf.At(a)}}, service, Up},
+		"resolver at the VIP":       {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(a)}}, service, Degraded},
+		"no resolver at the VIP":    {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noDNS.At(a)}}, service, Degraded},
+		"rate limit at the VIP":     {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{limited.At(a)}}, service, Degraded},
+		"only TLS fails at the VIP": {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{problem.Problem{Row: problem.NoCertificate.Row}.At(a)}}, service, Up},
+		"resolver of the standby":   {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(b)}}, service, Up},
+		"resolver beside the VIP":   {Sight{Services: pair, Problems: []problem.Problem{noNames.At(a)}}, service, Up},
+		"listener beside resolver":  {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{deaf.At(a)}}, service, Up},
 	} {
 		states := map[Subject]State{}
 		for _, s := range Judge(story.sight) {

@@ -8,9 +8,11 @@ import { card, icon, kindOf, count, serviceLink } from './parts.js';
 // commits says what a commit waits for.
 function commits(primary) {
   if (!primary) return 'no primary is known';
-  const { need = 0, confirming = [] } = primary.data;
+  const { need = 0, confirming = [], outsiders = 0 } = primary.data;
   if (need === 0) return 'no synchronous standby';
-  return confirming.length < need ? `no commit is confirmed: ${confirming.length} of ${need} replicas follow` : count(need, 'synchronous standby');
+  if (confirming.length >= need) return count(need, 'synchronous standby');
+  if (confirming.length + outsiders >= need) return 'replicas that no takeover asks confirm commits';
+  return `no commit is confirmed: ${confirming.length} of ${need} replicas follow`;
 }
 
 // link returns how a host follows the primary: confirms, follows or broken.
