@@ -189,7 +189,7 @@ func (ob *runningObserver) observe(ctx context.Context, c *session, seen *pollRe
 	}
 	seen.Restored, seen.chosen = ob.backup.classify(c.server, seen.Status)
 	if seen.Writable {
-		seen.NoWrites = seen.settings.mistakes(forWrites)
+		seen.NoWrites = problem.FirstOf(seen.NoWrites, seen.settings.mistakes(forWrites))
 		ob.copies.forget()
 		ob.readiness.proof.Reset()
 		return nil

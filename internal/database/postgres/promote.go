@@ -91,10 +91,10 @@ func (pm *promoter) commitMessage(ctx context.Context) error {
 		return err
 	}
 	defer c.close()
-	c.warned = false
+	c.waitCancelled = false
 	_, err = c.row(ctx,
 		"SET synchronous_commit = on; SET client_min_messages = warning; SELECT pg_logical_emit_message(true, 'murakumo', '')::text")
-	if err == nil && c.warned { // PostgreSQL reports success then
+	if err == nil && c.waitCancelled { // PostgreSQL reports success then
 		return errors.New("somebody has cancelled the wait of a commit for its replicas")
 	}
 	return err

@@ -21,9 +21,9 @@ type session struct {
 	database string
 	server   int    // the postmaster's PID, if the server runs on this host
 	end      uint64 // the WAL end that the last poll saw, see flushedRecordEnd
-	// warned reports that the server has sent a warning. It does so only if client_min_messages is
-	// changed.
-	warned bool
+	// waitCancelled reports that the server has warned of a commit whose wait for replicas was cancelled.
+	// It does so only if client_min_messages is changed.
+	waitCancelled bool
 	// isSender reports that the session is a WAL sender, and so accepts replication commands.
 	isSender bool
 }
@@ -104,7 +104,10 @@ func openAs(ctx context.Context, cfg *pgconn.Config, use purpose, isSender bool)
 		cfg.RuntimeParams["replication"] = "database"
 	}
 	cfg.MaxProtocolMessageBodyLen = maxRow // also during the login, see isForkFailure
-	cfg.OnNotice = func(*pgconn.PgConn, *pgconn.Notice) { c.warned = true }
+	cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+		// That warning has no code of its own, and its text is translated. Other ones can come with each commit.
+		c.waitCancelled = c.waitCancelled || n.File == "syncrep.c"
+	}
 	c.conn, err = pgconn.ConnectConfig(ctx, cfg)
 	if err != nil {
 		return nil, err

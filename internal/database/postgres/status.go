@@ -34,17 +34,17 @@ var statusQuery = `SELECT pg_is_in_recovery()::text, (SELECT system_identifier::
  CASE WHEN pg_is_in_recovery() THEN extract(epoch FROM greatest(pg_last_xact_replay_timestamp(), (SELECT checkpoint_time FROM pg_control_checkpoint()))) ELSE 0 END::text,
  (SELECT concat(pid, ' ', extract(epoch FROM backend_start)) FROM pg_stat_activity WHERE backend_type = 'checkpointer'),
  CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text,
- ` + endedTransactions + `, ` + requiredColumns()
+ ` + endedTransactions + `, ` + idsLeft + `, ` + requiredColumns()
 
 // read fills in the status of a running server, and returns the settings on which the promise
 // rests.
 func (sr *statusReader) read(ctx context.Context, c *session, st *database.Status) (readings, error) {
 	probes := sr.writes.endedProbes()
-	row, err := c.values(ctx, 12+len(requirements), statusQuery)
+	row, err := c.values(ctx, 13+len(requirements), statusQuery)
 	if err != nil {
 		return nil, err
 	}
-	has := readingsOf(row[12:])
+	has := readingsOf(row[13:])
 	st.Up = true
 	st.Writable = row[0] == "false"
 	st.SystemID = row[1]
@@ -70,6 +70,7 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 		st.Unapplied = st.Offset - min(end, st.Offset)
 	}
 	if st.Writable {
+		st.NoWrites = exhaustedIDs(row[12])
 		st.WriteStamp = sr.writes.after(row[11], probes)
 		st.SyncGroup = parseStandbyNames(sr.opts.Self, st.Timeline, has["synchronous_standby_names"])
 		st.PendingAcks = pendingAcks(row[4], st.SyncGroup, has["synchronous_commit"])

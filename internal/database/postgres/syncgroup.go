@@ -138,12 +138,12 @@ func (c *session) awaitCommitMode(ctx context.Context, wait bool) error {
 		return err
 	}
 	for limit := 10; ; { // milliseconds
-		c.warned = false
+		c.waitCancelled = false
 		_, err := c.row(ctx, fmt.Sprintf("SET statement_timeout = %d", limit))
 		if err == nil {
 			_, err = c.row(ctx, "DO $$ BEGIN PERFORM pg_logical_emit_message(true, 'murakumo', ''); COMMIT; END $$")
 		}
-		if err == nil && c.warned == wait { // the limit can cancel this statement, too
+		if err == nil && c.waitCancelled == wait { // the limit can cancel this statement, too
 			if _, err = c.row(ctx, "RESET client_min_messages; RESET log_min_messages; RESET statement_timeout"); err == nil {
 				return nil
 			}
