@@ -42,7 +42,8 @@ func (s status) reason() string {
 	case p.awaitsRestart():
 		return "its main process " + ending(waitCodes[p["ExecMainCode"]], p["ExecMainStatus"])
 	}
-	return "it was stopped, or its program has ended with status 0" + p.unneeded() // systemd keeps nothing that tells them apart
+	// systemd keeps nothing that tells them apart. SIGINT, SIGTERM, SIGPIPE and SuccessExitStatus are clean, too.
+	return "it was stopped, or has ended in a way that systemd counts as clean, such as status 0 or SIGHUP" + p.unneeded()
 }
 
 // unneeded returns what to add to the reason of a unit that has ended without a failure. systemd does not keep who has stopped it.

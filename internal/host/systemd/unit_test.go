@@ -33,7 +33,7 @@ func TestStates(t *testing.T) {
 		state  State
 		reason string
 	}{
-		{"", Stopped, "it was stopped, or its program has ended with status 0"},
+		{"", Stopped, "it was stopped, or has ended in a way that systemd counts as clean, such as status 0 or SIGHUP"},
 		{"ActiveState=active", Running, ""},
 		{"ActiveState=reloading|Job=7", Running, ""},
 		{"ActiveState=active|Job=7", Changing, "it is stopping"},
@@ -54,7 +54,7 @@ func TestStates(t *testing.T) {
 		{ran + failed + once + "InactiveExitTimestampMonotonic=9|ExecMainCode=1|ExecMainStatus=1", Stopped, "ExecStart exited with status 1"},
 		{failed + "Result=new\x1b", Stopped, `it has failed with the result new\u001b`},
 		{"ConditionResult=no|ConditionTimestampMonotonic=4", Stopped, "a condition of its start is not met"},
-		{"ConditionResult=no|ConditionTimestampMonotonic=0", Stopped, "it was stopped, or its program has ended with status 0"},
+		{"ConditionResult=no|ConditionTimestampMonotonic=0", Stopped, "it was stopped, or has ended in a way that systemd counts as clean, such as status 0 or SIGHUP"},
 	} {
 		if u := statusOf(service + c.lines).unit("a"); u.State != c.state || u.Reason != c.reason {
 			t.Errorf("%s: %v, %q; want %v, %q", c.lines, u.State, u.Reason, c.state, c.reason)
