@@ -33,7 +33,7 @@ type Fault struct {
 //	var memoryFull = problem.DefineFault[limit](problem.FaultRow{
 //		Code: "redis-memory-full", Title: "Redis has reached maxmemory",
 //		Reason: "Redis refuses writes, because its {megabytes} MB of memory are full",
-//		Remedy: "Raise maxmemory, or delete keys.",
+//		Remedy: "Raise maxmemory.",
 //	})
 //
 //	type limit struct{ Megabytes int }

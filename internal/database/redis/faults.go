@@ -9,10 +9,10 @@ import (
 
 // Why a server refuses writes, or would as the primary.
 var (
-	memoryFull = problem.DefineFault[writeRefusal](problem.FaultRow{
+	memoryFull = problem.DefineFault[fullMemory](problem.FaultRow{
 		Code: "redis-memory-full", Title: "Redis has reached maxmemory, and may evict nothing",
-		Reason: "Redis {refuses}, because its memory is full",
-		Remedy: "Raise maxmemory, or delete keys.",
+		Reason: "Redis {refuses}, because its memory is full{content}",
+		Remedy: "Raise maxmemory, or free what fills it. MEMORY STATS tells data from buffers, and CLIENT LIST shows the buffer of each client as omem.",
 	})
 	userMayNotWrite = problem.DefineFault[problem.None](problem.FaultRow{
 		Code: "redis-user-may-not-write", Title: "the ACL of Redis forbids writes to the user of the daemon",
@@ -156,6 +156,8 @@ type (
 		File  string
 		Error error
 	}
+	// fullMemory has in Content what fills the memory, or "" if that is not proved.
+	fullMemory    struct{ Refuses, Content string }
 	serverProcess struct{ PID int }
 	serverLog     struct{ Log string }
 	namedFile     struct{ File string }

@@ -29,7 +29,7 @@ func TestFaultsOfUnreadyReplica(t *testing.T) {
 		remedy                string
 	}{
 		{"replica-ignore-maxmemory", "no", "yes", "wrong-setting", "redis-cli CONFIG SET replica-ignore-maxmemory yes"},
-		{"maxmemory", "1000", "0", "redis-memory-full", "maxmemory, or delete keys"},
+		{"maxmemory", "1000", "0", "redis-memory-full", "the buffer of each client as omem"},
 	} {
 		replica.want("OK", "CONFIG", "SET", x.setting, x.wrong)
 		var found doctor.Finding

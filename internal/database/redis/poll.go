@@ -21,6 +21,7 @@ type serverState struct {
 	storedOffset uint64   // the value of offsetKey
 	bind         []string // of the running server
 	evicts       string   // see evictionPolicy
+	buffering    bool     // clients use most of the memory
 	persistence  persistence
 	refused      error // the refusal of a command that a takeover needs
 	unmet        []requirement
@@ -103,6 +104,7 @@ func parsePoll(replies []reply) (serverState, error) {
 	state := serverState{
 		bind:        strings.Fields(replies[replyBind].text),
 		evicts:      evictionPolicy(replies[replyMemory].text),
+		buffering:   isMostlyBuffers(replies[replyMemory].text),
 		persistence: parsePersistence(replies[replyPersistence].text),
 		refused:     firstForbidden(replies[replyMinReplicas:]),
 		unmet:       unmetRequirements(replies[len(replies)-len(requirements):]),

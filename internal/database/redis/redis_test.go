@@ -239,6 +239,28 @@ func TestForgetsItsData(t *testing.T) {
 	})
 }
 
+// A client that reads no replies fills the memory of a server with hardly any data.
+func TestMemoryFullOfBuffers(t *testing.T) {
+	r := newRedis(t, 1)[0]
+	r.choose()
+	_, err := r.HaltReplication(t.Context())
+	ok(t, err)
+	ok(t, r.Promote(t.Context(), 2, database.SyncGroup{}))
+	r.want("OK", "SET", "a", strings.Repeat("x", 10_000))
+	r.want("OK", "CONFIG", "SET", "maxmemory", "10mb")
+	conn, err := net.Dial("tcp", net.JoinHostPort(r.host, r.port))
+	ok(t, err)
+	defer conn.Close()
+	_, err = conn.Write([]byte("AUTH " + r.password + "\r\n" + strings.Repeat("GET a\r\n", 5000)))
+	ok(t, err)
+	ok(t, needs.Poll(func() error {
+		if got := r.poll().NoWrites.String(); !strings.Contains(got, "mostly with the buffers of clients") || strings.Contains(got, "delete") {
+			return fmt.Errorf("people read %q", got)
+		}
+		return nil
+	}))
+}
+
 // A primary whose memory is full refuses writes. Its replica has the same data, and has to take
 // over all the same.
 func TestFullMemory(t *testing.T) {
@@ -248,7 +270,7 @@ func TestFullMemory(t *testing.T) {
 		_, err := r.HaltReplication(t.Context())
 		ok(t, err)
 		r.want("OK", "CONFIG", "SET", "maxmemory", "1000")
-		for _, x := range [][2]string{{"allkeys-lru", ""}, {"noeviction", memoryFull.With(wouldRefuse).String()}} {
+		for _, x := range [][2]string{{"allkeys-lru", ""}, {"noeviction", memoryFull.With(fullMemory{Refuses: wouldRefuse.Refuses}).String()}} {
 			r.want("OK", "CONFIG", "SET", "maxmemory-policy", x[0])
 			if s := r.poll(); s.Unready.String() != x[1] {
 				t.Errorf("a full replica with %s: %+v", x[0], s)

@@ -132,7 +132,7 @@ func (c *controller) probeWrite(conn *session, state *serverState) error {
 	for i, r := range replies {
 		switch {
 		case isRefusal(r.err, outOfMemory):
-			state.NoWrites = memoryFull.With(refusesNow)
+			state.NoWrites = state.memoryFault(refusesNow)
 			state.Unready = state.NoWrites
 		case isRefusal(r.err, cannotSave):
 			state.NoWrites = saveFails.With(refusesNow)
@@ -165,7 +165,7 @@ func (conn *session) predictWrite(state *serverState) error {
 	case p.saveFailed && stopsOnFailedSave, p.aofFailed && p.appendOnly:
 		state.Unready = saveFails.With(wouldRefuse)
 	case isMemoryFull(replies[0].text):
-		state.Unready = memoryFull.With(wouldRefuse)
+		state.Unready = state.memoryFault(wouldRefuse)
 	case blockedPrimary.MatchString(replies[3].text):
 		state.Unready = writesPaused.With(problem.None{})
 	}
@@ -179,6 +179,23 @@ func isMemoryFull(info string) bool {
 	buffers, _ := parseNumber(firstField(info, "mem_not_counted_for_evict"))
 	limit, _ := parseNumber(firstField(info, "maxmemory"))
 	return limit > 0 && used > limit+buffers && firstField(info, "maxmemory_policy") == "noeviction"
+}
+
+// isMostlyBuffers reports whether the response to INFO memory shows that clients use more than half
+// of the memory in use. A MONITOR that nobody reads does that, however few keys there are.
+func isMostlyBuffers(info string) bool {
+	used, _ := parseNumber(firstField(info, "used_memory"))
+	clients, _ := parseNumber(firstField(info, "mem_clients_normal"))
+	return clients > used/2
+}
+
+// memoryFault returns the fault of a server whose memory is full.
+func (s *serverState) memoryFault(how writeRefusal) problem.Faults {
+	full := fullMemory{Refuses: how.Refuses}
+	if s.buffering {
+		full.Content = ", mostly with the buffers of clients"
+	}
+	return memoryFull.With(full)
 }
 
 // unreadyFaults returns the first reason why a takeover by this host would fail, or nil.
