@@ -75,7 +75,9 @@ func CompileAt(s *expr.Script, service netip.AddrPort, env ...string) Probe {
 			if argv := c.Program(); argv != nil {
 				return runProgram(ctx, argv, env, new(outputHead))
 			}
-			return redact(c.Secrets(), runOne(ctx, newProbe[c.Name](c)))
+			err := runOne(ctx, newProbe[c.Name](c))
+			authorities.rereadIfUnknown(err)
+			return redact(c.Secrets(), err)
 		}))
 	}
 }

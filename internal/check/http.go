@@ -50,7 +50,7 @@ func httpGet(c expr.Call) Probe {
 }
 
 // httpsGet is httpGet over TLS. It verifies the certificate unless the argument
-// `insecure` is true. The system's list of authorities is read once, on first use.
+// `insecure` is true.
 func httpsGet(c expr.Call) Probe {
 	return func(ctx context.Context) error {
 		r, err := newHTTPRequest("https", c)
@@ -61,6 +61,9 @@ func httpsGet(c expr.Call) Probe {
 			ServerName:         serverName(c),
 			InsecureSkipVerify: c.Bool("insecure"),
 			NextProtos:         []string{"http/1.1"},
+		}
+		if !r.tls.InsecureSkipVerify {
+			r.tls.RootCAs = authorities.get()
 		}
 		request := func() error { return r.checkStatus(ctx, c.Ranges("statuses")) }
 		if files, named := c.KeyPair(); named {

@@ -110,7 +110,11 @@ func checkGreeting(conn *limitedConn) error {
 // tlsConfig verifies the certificate if a password is to be sent over a network. On this
 // host the certificate is mostly self-signed.
 func (s *smtpSession) tlsConfig(verify bool) *tls.Config {
-	return &tls.Config{ServerName: s.host, InsecureSkipVerify: !verify, MinVersion: tls.VersionTLS12}
+	config := &tls.Config{ServerName: s.host, InsecureSkipVerify: !verify, MinVersion: tls.VersionTLS12}
+	if verify {
+		config.RootCAs = authorities.get()
+	}
+	return config
 }
 
 // mechanism returns a login method that the server offers, or nil. PLAIN and LOGIN send

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"murakumo/internal/check"
 	"murakumo/internal/cluster/gossip"
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/config"
@@ -49,6 +50,7 @@ func (c *Core) Reload(load func() (*config.Config, error)) error {
 			c.log.Error("could not reopen the log file; still writing to the old one", "error", err, "problem", problem.LogFails.Code)
 		}
 	}
+	check.RereadAuthorities()
 	next, err := load()
 	if err == nil {
 		err = c.take(next)
