@@ -66,6 +66,11 @@ var (
 		Title: "{setting} differs", Reason: "{values}",
 		Remedy: "Use the same on all hosts. Until then, a failover can change the addresses of the service, fail, or give one address to two hosts.",
 	})
+	CheckLacking = Define[CheckedElsewhere](Row{
+		Code: "check-lacking", Kind: KindSettings, Severity: Warning,
+		Title: "{host} gets clients of {alias} without a health check", Reason: "{alias} has one on {checking}",
+		Remedy: "Give {alias} a check in the file there, and reload. Until then, that host stays in DNS when its service fails.",
+	})
 	ExclusiveDiffers = Define[Difference](Row{
 		Code: "exclusive-differs", Kind: KindSettings, Severity: Warning, Effect: Blocks,
 		Title: "{setting} differs", Reason: "{values}", Remedy: "Use the same on all hosts. Until then, no host takes over while both run.",
@@ -83,6 +88,8 @@ type (
 	}
 	// Keys are keys of the configuration.
 	Keys struct{ Keys []string }
+	// CheckedElsewhere is an alias, and the names of the hosts that check it.
+	CheckedElsewhere struct{ Alias, Checking string }
 	// Difference is a setting with its value on each host.
 	Difference struct{ Alias, Setting, Values string }
 )

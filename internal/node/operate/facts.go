@@ -91,6 +91,7 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	statics := c.checkedStatics()
 	r.Resolver, r.Statics = c.servesDNS(), statics[:min(len(statics), maxHarms)]
 	r.ResolverOf = c.dnsAliases()
+	r.Checked, r.Unchecked = byCheck(cfg)
 	lasting := c.stillLasting()
 	r.Lasting = lasting[:min(len(lasting), maxHarms)]
 	if ended := c.ended.Load(); ended != nil {
@@ -123,6 +124,27 @@ func (c *Commands) addFacts(r *doctor.Report) {
 			r.Lost = append(r.Lost, l)
 		}
 	}
+}
+
+// byCheck returns [doctor.Facts.Checked] and [doctor.Facts.Unchecked].
+func byCheck(cfg *config.Config) (checked, unchecked []string) {
+	hasCheck, hasDuty := map[string]bool{}, map[string]bool{}
+	for _, h := range cfg.Checked() {
+		hasCheck[h.Name] = true
+	}
+	for _, d := range cfg.Duties {
+		hasDuty[d.Name] = true
+	}
+	for _, a := range cfg.Aliases {
+		switch {
+		case hasDuty[a.Name]:
+		case hasCheck[a.Name]:
+			checked = append(checked, a.Name)
+		default:
+			unchecked = append(unchecked, a.Name)
+		}
+	}
+	return checked[:min(len(checked), maxProblems)], unchecked[:min(len(unchecked), maxProblems)]
 }
 
 // hearing returns [doctor.Facts.Hearing].

@@ -109,6 +109,7 @@ func Assess(c Cluster) Assessment {
 	x.missingVoters()
 	x.orders()
 	x.settings()
+	x.lackingChecks()
 	x.lackingListeners()
 	x.flapping()
 	x.ignoredNames()

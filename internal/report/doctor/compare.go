@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
 )
 
 // This file finds what only the facts of several hosts show.
@@ -88,6 +90,32 @@ func (x *search) settings() {
 	}
 	for _, key := range slices.Sorted(maps.Keys(hosts)) {
 		differs(problem.Differs, key, "")
+	}
+}
+
+// lackingChecks adds the hosts that get clients of a name without a check, although their equals have one.
+// A backup, or a host of another priority, can be a last resort that is meant to stay in DNS.
+func (x *search) lackingChecks() {
+	checked, unchecked := map[netip.Addr][]string{}, map[netip.Addr][]string{}
+	for _, h := range x.telling() {
+		checked[h.Address], unchecked[h.Address] = h.Facts.Checked, h.Facts.Unchecked
+	}
+	for _, s := range x.Services {
+		for _, c := range s.Candidates {
+			getsClients := c.Form == roster.Each && c.Role == roster.Active && c.Priority != catalog.Backup
+			if !getsClients || !slices.Contains(unchecked[c.Address], s.Name) {
+				continue
+			}
+			var checking []string
+			for _, other := range s.Candidates {
+				if other.Priority == c.Priority && slices.Contains(checked[other.Address], s.Name) {
+					checking = append(checking, other.Label())
+				}
+			}
+			if checking != nil {
+				x.add(problem.CheckLacking.With(problem.CheckedElsewhere{Alias: s.Name, Checking: strings.Join(checking, ", ")}).At(c.Address))
+			}
+		}
 	}
 }
 

@@ -53,6 +53,9 @@ type Facts struct {
 	ResolverOf []string `json:"resolver_of,omitempty"`
 	// Passing are aliases whose latest health check has passed there. It can lack some.
 	Passing []string `json:"passing,omitempty"`
+	// Checked and Unchecked are the aliases of its file that each healthy host serves, with and without a health check. Both can lack some.
+	Checked   []string `json:"checked,omitempty"`
+	Unchecked []string `json:"unchecked,omitempty"`
 	// Statics are the static names that it checks.
 	Statics []string `json:"statics,omitempty"`
 	// Lasting has its own services, listeners and resolver that are not up, each since when.
