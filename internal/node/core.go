@@ -209,9 +209,10 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 	}
 	vips := hold(vip.Options{
 		Self: self, Log: c.log, Changed: addressChanged.Set, Limit: leases.Lifetime, Answered: func(alias string) { c.duties.Wake(alias) },
-		Harmed:  look,
-		Virtual: func(a netip.Addr) bool { return c.config().HasVIP(a) },
-		Ignores: func(alias string) bool { return c.duties.IgnoresNeighbours(alias) },
+		Harmed:    look,
+		Virtual:   func(a netip.Addr) bool { return c.config().HasVIP(a) },
+		Ignores:   func(alias string) bool { return c.duties.IgnoresNeighbours(alias) },
+		Elsewhere: func(a netip.Addr) vip.Served { return c.duties.Elsewhere(a) },
 	})
 	duties := duty.New(duty.Options{
 		Self: self, Log: c.log, Catalog: c.cat, State: c.state, Records: c.records, Gossip: members, Peers: peers,

@@ -54,7 +54,7 @@ var (
 // Virtual IPs and routes.
 var (
 	VIPMissing = Define[AliasDetail](Row{
-		Code: "vip-missing", Kind: KindService, Severity: Critical, Clients: AllClients, After: settling, Explains: []Code{RouteMissing.Code},
+		Code: "vip-missing", Kind: KindService, Severity: Critical, Clients: AllClients, After: settling, Explains: []Code{RouteMissing.Code, Misdirected.Code},
 		Title: "a virtual IP of {alias} is missing on {host}", Reason: "{detail}",
 		Remedy:  "Look there at the interface: ip addr. The daemon tries again.",
 		TryMove: true,

@@ -177,6 +177,13 @@ type (
 		Address netip.Addr
 		MAC     string
 	}
+	// Sender is a machine that sends packets for a virtual IP, which Peer has.
+	Sender struct {
+		Alias         string
+		Address, Peer netip.Addr
+		MAC           string
+		Since         time.Time
+	}
 	// Silence is a host that does not respond at the gossip port.
 	Silence struct {
 		Address netip.Addr

@@ -154,6 +154,14 @@ var (
 		Title: "clients of {alias} on {host} may reach another machine, which has {address}, too", Reason: "its MAC address is {mac}",
 		Remedy: "Stop what holds the address there, such as keepalived, or remove one that was added by hand. If that machine runs murakumo, check the routes between the hosts, and that the gossip port is open, UDP and TCP.",
 	})
+	// Misdirected is a problem of the former host. Its peer is the active one, so it counts for the service.
+	Misdirected = Define[Sender](Row{
+		Code: "misdirected", Kind: KindService, Severity: Warning, Clients: SomeClients, Lingers: 10 * time.Second, NoticedLate: true, EndsLate: true,
+		Title:  "clients of {alias} still go to {host}, which no longer has {address}",
+		Reason: "the machine with the MAC address {mac} sends their packets there, and not to {peers}",
+		Remedy: "Clear the ARP or NDP entry for {address} on that machine, which may be a router, and let it accept gratuitous ARP. " +
+			"Or run mrkmctl move {alias} {host} to move back.",
+	})
 	VIPOccupied = Define[AliasDetail](Row{
 		Code: "vip-occupied", Kind: KindContested, Severity: Warning, Effect: Stops, After: 5 * time.Second, Journaled: true,
 		Title: "{host} cannot add the virtual IPs of {alias}", Reason: "{detail}",

@@ -13,6 +13,7 @@ func (m *Manager) noteStandstill(now time.Time) bool {
 	m.Log.Warn("the daemon stood still until its virtual IPs expired; adding them again unless another node has taken over")
 	m.refreshed = now
 	for _, h := range m.held {
+		m.noteReleased(h.at)
 		h.at, m.expired[h.alias] = address{}, now
 	}
 	for alias := range m.expired {

@@ -32,6 +32,8 @@ type system interface {
 	// Refuse refuses TCP connections that neighbours open to addresses for which refused returns true, until ctx is done. It ends those to
 	// the addresses in gone that this machine passed on, such as to a container.
 	Refuse(ctx context.Context, gone []netip.Addr, refused func(netip.Addr) bool) error
+	// Dropped returns who sends packets for these addresses to this machine in vain, at the latest when ctx is done.
+	Dropped(ctx context.Context, wanted map[netip.Addr]sought) map[netip.Addr]net.HardwareAddr
 	Announce(a address) error
 	// Ask asks a neighbour, or with nil all of them, whether it has an address. Listen calls heard for each answer. With only, it
 	// calls heard for claims of these addresses alone, and costs almost nothing.
@@ -60,7 +62,7 @@ type Options struct {
 	// manager holds, appeared or vanished, or an interface got or lost its link. It must return
 	// at once. It may be nil.
 	Changed func()
-	// Harmed is set when a virtual IP is found missing, or on another machine. It may be nil.
+	// Harmed is set when a virtual IP is found missing, or on another machine, or its clients are misdirected. It may be nil.
 	Harmed wake.Signal
 	// Limit returns the longest lifetime that the virtual IPs of an alias may have now, if there
 	// is a limit: those of an exclusive alias end before its lease. It may be nil.
@@ -73,6 +75,8 @@ type Options struct {
 	Self netip.Addr
 	// Ignores reports whether the answers of neighbours for the virtual IPs of an alias mean nothing. It may be nil.
 	Ignores func(alias string) bool
+	// Elsewhere returns which other host is active with a virtual IP. It may be nil.
+	Elsewhere func(netip.Addr) Served
 }
 
 // Manager holds the virtual IPs of this node. Its methods may be called from any
@@ -104,6 +108,8 @@ type Manager struct {
 	deaf      error                      // why Listen failed; the log has it
 	stay      map[netip.Addr]bool        // released virtual IPs that another program has added
 	gone      map[netip.Addr]time.Time   // when this node gave an address away; see refuse.go
+	released  map[netip.Addr]*released   // see misdirected.go
+	looking   bool                       // for packets to those
 	refusing  bool
 	doubted   bool // the kernel has reported something that may affect the addresses
 }
@@ -133,6 +139,7 @@ func newManager(o Options, s system) *Manager {
 		given: map[string][]config.VIP{}, questions: map[netip.Addr][]*question{}, testing: map[*question]bool{},
 		probes: map[string]*probe{}, offered: map[string]bool{}, wanted: map[string]time.Time{}, expired: map[string]time.Time{},
 		gone: map[netip.Addr]time.Time{}, stay: map[netip.Addr]bool{}, claimants: map[claimantKey]*claimant{},
+		released: map[netip.Addr]*released{},
 	}
 }
 
@@ -279,6 +286,7 @@ func (m *Manager) remove(a address, link string) error {
 		return err
 	}
 	m.Log.Info("virtual IP removed", "address", a.Addr(), "interface", link)
+	m.noteReleased(a)
 	if a.Addr().Is4() {
 		m.gone[a.Addr()] = time.Now()
 	}
@@ -348,6 +356,7 @@ func (m *Manager) tryAdd(view *machineView, h *holding) error {
 		return err
 	}
 	h.at = at
+	delete(m.released, at.Addr())
 	return nil
 }
 

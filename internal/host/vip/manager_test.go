@@ -63,6 +63,9 @@ type machine struct {
 	// neighbours answer to questions.
 	neighbours []*neighbour
 	gateway    netip.Addr
+	// stale are the senders of packets that arrive for an address, looks the calls of Dropped.
+	stale map[netip.Addr]net.HardwareAddr
+	looks int
 }
 
 func (m *machine) Addresses() ([]address, error) {

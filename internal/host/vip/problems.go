@@ -11,7 +11,7 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// Problems returns the virtual IPs that are missing, cannot be announced, or stay although they
+// Problems returns the virtual IPs that are missing, cannot be announced, or stay or get packets although they
 // were released. [Manager.Contested] has those that another machine has, too.
 func (m *Manager) Problems() (all []problem.Problem) {
 	m.mu.Lock()
@@ -45,7 +45,7 @@ func (m *Manager) Problems() (all []problem.Problem) {
 	for _, ip := range m.staying() {
 		all = append(all, problem.VIPStays.With(problem.Address{Address: ip}))
 	}
-	return all
+	return append(all, m.misdirected()...)
 }
 
 // whyMissing returns what keeps a virtual IP from this machine, or "".

@@ -85,6 +85,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			time.Sleep(wait)
 		}
 		m.refuse(ctx, watch.Go)
+		m.watchReleased(ctx, watch.Go)
 		listening = m.listen(listening, watch.Go)
 		if next := m.step(time.Now()); !next.IsZero() {
 			timer.Reset(time.Until(next))

@@ -206,6 +206,17 @@ func (d *Duties) IgnoresNeighbours(alias string) bool {
 	return x != nil && !asksNeighbours(x.cfg.Load())
 }
 
+// Elsewhere returns the other host that is active with a virtual IP, if neighbours find that address by ARP or NDP.
+func (d *Duties) Elsewhere(ip netip.Addr) vip.Served {
+	view := d.Catalog.View()
+	for _, e := range view.Addr(ip) {
+		if e.Owner != view.Self() && e.Duty == catalog.DutyActive && d.single.Get(e.Name) != nil && !d.IgnoresNeighbours(e.Name) {
+			return vip.Served{Alias: e.Name, Host: e.Owner}
+		}
+	}
+	return vip.Served{}
+}
+
 // WakeAll makes all drivers look again.
 func (d *Duties) WakeAll() {
 	for _, x := range d.single.List() {

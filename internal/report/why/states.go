@@ -234,9 +234,16 @@ func (t *timeline) followsDegradation(subject availability.Subject, host netip.A
 // lookDelay is by how much the end of a record can be late.
 const lookDelay = time.Second
 
+// isAbout reports whether a record tells of the clients of a host. That is its own host, unless it has
+// idle hosts, or has got the packets that were meant for a peer.
+func (r *record) isAbout(host netip.Addr) bool {
+	e := r.event.Entry
+	return host == r.event.Node || e.Idle != nil || r.hasCause(problem.Misdirected.Code) && slices.Contains(e.Peers, host)
+}
+
 func (s *story) isDuringService(r *record) bool {
 	for _, t := range s.tenures {
-		if t.node != r.event.Node && r.event.Entry.Idle == nil { // with those, the record is about the other hosts, too
+		if !r.isAbout(t.node) {
 			continue
 		}
 		for _, by := range t.services(t.lapses) {
