@@ -196,7 +196,7 @@ func (ob *runningObserver) observe(ctx context.Context, c *session, seen *pollRe
 	}
 	mistakes := seen.settings.mistakes(byRestart, byReload, forWrites)
 	flaw := ob.readiness.proof.Result(ob.background, ob.readiness.takeoverFlaw)
-	seen.Unready = problem.FirstOf(ob.poll.accessFault, slices.Concat(mistakes, flaw))
+	seen.Unready = problem.FirstOf(ob.poll.accessFault, slices.Concat(seen.Unready, mistakes, flaw))
 	if seen.Streaming {
 		seen.RestartReason = ob.halter.restartReason(ctx, c)
 	} else if seen.Source.IsValid() {

@@ -236,9 +236,13 @@ func (s *Server) ProbeDisk(ctx context.Context) error {
 	defer c.close()
 	file := filepath.Join(s.data.Path, "murakumo.touch")
 	defer s.data.Remove(file)
-	probe := fmt.Sprintf(`SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'murakumo', '');
- COPY (SELECT repeat('0', 65536)) TO %s`, quote(file))
-	s.status.writes.countProbe(func() { _, err = c.row(ctx, probe) })
+	writeFile := "COPY (SELECT repeat('0', 65536)) TO " + quote(file)
+	s.status.writes.countProbe(func() {
+		_, err = c.row(ctx, "SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'murakumo', ''); "+writeFile)
+	})
+	if lacksID(err) { // no fault of the disk: no host could commit, and this one still serves readers
+		_, err = c.row(ctx, writeFile)
+	}
 	if err != nil && strings.Contains(err.Error(), "No space left on device") && datadir.LacksOnlyInodes(s.data.Path) {
 		return fault.NoInodes.With(fault.Directory{Path: s.data.Path}).Err()
 	}

@@ -164,12 +164,20 @@ func (c *session) row(ctx context.Context, sql string) (row []string, err error)
 	}
 	if err := results.Close(); err != nil {
 		if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
-			return nil, errors.New(pg.Message)
+			return nil, statementError{message: pg.Message, code: pg.Code, file: pg.File}
 		}
 		return nil, err
 	}
 	return row, nil
 }
+
+// statementError is the server's refusal of a statement. It is no [pgconn.PgError], which stands for a refused login.
+type statementError struct {
+	message, code string
+	file          string // of the server's source
+}
+
+func (e statementError) Error() string { return e.message }
 
 // values runs statements and returns the first n values of the last one's first row, or an error.
 func (c *session) values(ctx context.Context, n int, sql string) ([]string, error) {

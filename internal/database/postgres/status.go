@@ -68,6 +68,7 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 	if !st.Writable {
 		st.Replay = database.Replay{Received: st.Offset, Applied: end}
 		st.Unapplied = st.Offset - min(end, st.Offset)
+		st.Unready = exhaustedIDs(row[12])
 	}
 	if st.Writable {
 		st.NoWrites = exhaustedIDs(row[12])

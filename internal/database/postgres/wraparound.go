@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"strconv"
 
 	"murakumo/internal/core/problem"
@@ -19,7 +20,7 @@ const idsLeft = `(SELECT 2147483647 - max(age(datfrozenxid))::bigint
 const fewIDs = 100_000_000
 
 const freeIDs = "Find the oldest database: SELECT datname, age(datfrozenxid) FROM pg_database. End old transactions, prepared transactions and " +
-	"replication slots that nobody needs, and run VACUUM in it. No other host helps: all have the same data."
+	"replication slots that nobody needs, and run VACUUM in it. Do not move or restart before that: all hosts have the same data."
 
 var (
 	wraparoundNear = problem.DefineFault[idCount](problem.FaultRow{
@@ -36,12 +37,18 @@ var (
 
 type idCount struct{ Left int64 }
 
-// exhaustedIDs returns the fault of a primary whose value of idsLeft allows no write, or nil.
+// exhaustedIDs returns the fault of a server whose value of idsLeft allows no write, or nil.
 func exhaustedIDs(value string) problem.Faults {
 	if left, err := strconv.ParseInt(value, 10, 64); err == nil && left <= 0 {
 		return wraparoundStop.With(problem.None{})
 	}
 	return nil
+}
+
+// lacksID reports whether a server has refused a statement because it has no transaction ID for it.
+func lacksID(err error) bool {
+	refused, ok := errors.AsType[statementError](err)
+	return ok && refused.code == "54000" && refused.file == "varsup.c" // program_limit_exceeded
 }
 
 // scarceIDs returns the fault of a primary that will soon have none, or nil.

@@ -86,4 +86,7 @@ func TestWraparound(t *testing.T) {
 
 	s.restartWithIDs(t, 0)
 	expect(false, true)
+	if err := s.ProbeDisk(t.Context()); err != nil {
+		t.Errorf("another host would take over, because the disk seems to fail: %v", err)
+	}
 }
