@@ -30,10 +30,10 @@ var authorities systemAuthorities
 // systemAuthorities are those that the system trusts. crypto/x509 reads them once in the life of a process, so a
 // server with a certificate of a new authority would fail its check until a restart.
 type systemAuthorities struct {
-	first   sync.Once
-	pool    atomic.Pointer[x509.CertPool] // nil: no check has needed them
-	reading atomic.Bool
-	missed  atomic.Pointer[time.Time] // when an unknown authority caused a reading last
+	first  sync.Once
+	pool   atomic.Pointer[x509.CertPool] // nil: no check has needed them
+	wanted atomic.Int64                  // the calls of reread that no reading has served yet
+	missed atomic.Pointer[time.Time]     // when an unknown authority caused a reading last
 }
 
 // RereadAuthorities lets checks use the authorities that the system has now. It does not wait for the disk.
@@ -59,15 +59,16 @@ func (a *systemAuthorities) rereadIfUnknown(err error) {
 	}
 }
 
-// reread begins a reading, unless one is under way. If it finds nothing, the earlier authorities stay.
+// reread begins a reading, after the one that may be under way. If it finds nothing, the earlier authorities stay.
 func (a *systemAuthorities) reread() {
-	if a.pool.Load() == nil || a.reading.Swap(true) {
+	if a.pool.Load() == nil || a.wanted.Add(1) > 1 {
 		return
 	}
 	go func() { // a file system that hangs keeps this one goroutine, and no probe
-		defer a.reading.Store(false)
-		if pool, found := readAuthorities(); found {
-			a.pool.Store(pool)
+		for calls := a.wanted.Load(); calls > 0; calls = a.wanted.Add(-calls) {
+			if pool, found := readAuthorities(); found {
+				a.pool.Store(pool)
+			}
 		}
 	}()
 }
