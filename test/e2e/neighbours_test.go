@@ -238,3 +238,33 @@ func TestOtherMachineWithHostAddress(t *testing.T) {
 		}
 	}
 }
+
+// TestStaleNeighbour: the machine of the clients keeps its ARP entry after a move, as some routers do.
+func TestStaleNeighbour(t *testing.T) {
+	parallel(t)
+	l, all := vipLab(t, 2, "web", "check: tcp_check "+vipPort, "")
+	one, two := all[0], all[1]
+	const oldMAC, routerMAC = "02:00:00:00:00:11", "02:00:00:00:00:99"
+	router := l.plug(t, "router", "10.0.0.30")
+	run(t, "ip", "-n", router, "link", "set", "eth0", "address", routerMAC)
+	run(t, "ip", "-n", one.ns, "link", "set", "eth0", "address", oldMAC)
+	run(t, "ip", "netns", "exec", one.ns, "sh", "-c", "echo 0 > /proc/sys/net/ipv4/ip_forward") // a namespace inherits that
+	run(t, "ip", "-n", router, "neigh", "replace", vip, "lladdr", oldMAC, "dev", "eth0", "nud", "permanent")
+	c := newClient(t, router)
+	for _, h := range all {
+		h.startWeb(t)
+		h.startDaemon(t)
+	}
+	c.wantAnswer(t, "the first start", one, 5*time.Second)
+	two.tableShows(t, "Standby")
+
+	one.mrkmctl(t, "move", "web", two.name)
+	two.says(t, "web is degraded … clients of web still go to "+one.name+" … "+routerMAC, "status")
+	if got := ask(t.Context(), router, net.JoinHostPort(vip, vipPort)); got != "" {
+		t.Errorf("the report says that clients get lost, and %s serves them", got)
+	}
+
+	run(t, "ip", "-n", router, "neigh", "del", vip, "dev", "eth0")
+	c.wantAnswer(t, "the entry is cleared", two, time.Minute)
+	two.says(t, "web was degraded for about", "why", "web", "--since", "1h")
+}

@@ -221,7 +221,10 @@ func TestDropped(t *testing.T) {
 			defer cancel()
 			return new(kernel).Dropped(ctx, wanted)
 		}
-		for found := 0; found < 2; { // a busy machine may send nothing during a look
+		for found, looks := 0, 0; found < 2; looks++ { // a busy machine may send nothing during a look
+			if looks == 60 {
+				t.Fatalf("it finds %d of the 2 addresses", found)
+			}
 			senders := look()
 			for ip, from := range senders {
 				if !lost[ip] || !slices.Equal(from, sender) {

@@ -210,8 +210,11 @@ func (d *Duties) IgnoresNeighbours(alias string) bool {
 func (d *Duties) Elsewhere(ip netip.Addr) vip.Served {
 	view := d.Catalog.View()
 	for _, e := range view.Addr(ip) {
-		if e.Owner != view.Self() && e.Duty == catalog.DutyActive && d.single.Get(e.Name) != nil && !d.IgnoresNeighbours(e.Name) {
-			return vip.Served{Alias: e.Name, Host: e.Owner}
+		if d.single.Get(e.Name) == nil || d.IgnoresNeighbours(e.Name) {
+			continue
+		}
+		if active, ok := view.Name(e.Name).ActiveNode(); ok && active == e.Owner && active != view.Self() {
+			return vip.Served{Alias: e.Name, Host: active}
 		}
 	}
 	return vip.Served{}
