@@ -27,8 +27,8 @@ const (
 )
 
 // Command returns a probe that runs a Nagios plugin or any other program. Exit
-// status 0 is success. For any other, the error has the status and the first line
-// of the output. argv[0] is an absolute path. No shell is involved.
+// status 0 is success. For any other, the error has the status, and the first and
+// last line of the output. argv[0] is an absolute path. No shell is involved.
 //
 // The program gets no input, the directory / and a small fixed environment, so
 // that the result does not depend on how the daemon was started; env adds variables,
@@ -90,8 +90,8 @@ func runProgram(ctx context.Context, argv, env []string, out *outputHead) error 
 	case cmd.ProcessState.ExitCode() == notExecutable, cmd.ProcessState.ExitCode() == notFound:
 		err = cannotRun{err}
 	}
-	if line := out.firstLine(); line != "" {
-		return fmt.Errorf("%w: %s", err, line)
+	if text := out.summary(); text != "" {
+		return fmt.Errorf("%w: %s", err, text)
 	}
 	return err
 }
@@ -130,12 +130,20 @@ func (h *outputHead) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// firstLine returns the first line that is not blank.
-func (h *outputHead) firstLine() string {
+// summary returns the first and the last line that are not blank. A plugin has its result in the first one, and most
+// other programs end with their error. Of an output that was cut, the last one is not known.
+func (h *outputHead) summary() string {
+	var lines []string
 	for line := range strings.Lines(h.buf.String()) {
 		if line = printable(line); line != "" {
-			return line
+			lines = append(lines, line)
 		}
 	}
-	return ""
+	switch {
+	case len(lines) == 0:
+		return ""
+	case len(lines) == 1, h.buf.Len() == maxOutput:
+		return lines[0]
+	}
+	return lines[0] + " … " + lines[len(lines)-1]
 }

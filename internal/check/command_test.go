@@ -43,6 +43,7 @@ func TestCommand(t *testing.T) {
 	fails(t, sh("exit 255"), "exit status 255")
 	fails(t, sh("echo; echo '  DISK CRITICAL - free: 3%  '; echo more; exit 2"), "/bin/sh: exit status 2: DISK CRITICAL - free: 3%")
 	fails(t, sh("echo on stderr >&2; exit 3"), "exit status 3: on stderr")
+	fails(t, sh("echo Traceback; echo '  in main'; echo 'the table is full' >&2; echo; exit 1"), "exit status 1: Traceback … the table is full")
 	fails(t, sh(`printf 'a\033[31mb\377c\rd\n'; exit 1`), "exit status 1: a [31mb?c d")
 	fails(t, sh("kill -TERM $$"), "signal: terminated")
 	fails(t, sh(`echo "$0|$1|$PATH|$LANG|$LC_ALL|$HOME|$(pwd)|"; exit 1`, "a b $(id)"),
