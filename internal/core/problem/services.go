@@ -176,7 +176,7 @@ var (
 	VIPInUse = Define[VIPOf](Row{
 		Code: "vip-in-use", Kind: KindConfiguration, Severity: Warning, Effect: Stops, Spread: Shared,
 		Title:  "the vip of {alias} on {host}, {vip}, is in use for the service {owner}",
-		Remedy: "Use one name for that address on all hosts.",
+		Remedy: "If these are two services, give {alias} an address of its own. If they are one, use one name for it on all hosts.",
 	})
 )
 

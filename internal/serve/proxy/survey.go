@@ -96,8 +96,12 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 		if isUnanswered(state.failure) {
 			row = problem.BackendSilent
 		}
-		if state.Status == "unhealthy" && isTimeout(state.failure) {
-			repair += fmt.Sprintf(" If it is only slow, and clients wait longer than %v, raise check-timeout and reload.", v.cfg.CheckTimeout)
+		if isTimeout(state.failure) || errors.Is(state.failure, syscall.ETIMEDOUT) {
+			key, limit := "connect-timeout", v.cfg.ConnectTimeout
+			if state.Status == "unhealthy" {
+				key, limit = "check-timeout", v.cfg.CheckTimeout
+			}
+			repair += fmt.Sprintf(" If it is only slow, and clients wait longer than %v, raise %s and reload.", limit, key)
 		}
 		if state.Status == "failing" && !state.Checked {
 			repair += " It is tried again within a minute."
