@@ -31,8 +31,12 @@ type Lives struct {
 // Death returns the latest one.
 func (l *Lives) Death() problem.Unit { return l.death }
 
-// Started notes that the units were started.
-func (l *Lives) Started(now time.Time) { l.began, l.age = now, 0 }
+// Started notes that the units were started. If none has died since the last start, their life goes on.
+func (l *Lives) Started(now time.Time) {
+	if l.began.IsZero() {
+		l.began = now
+	}
+}
 
 // Running takes a look that has found all units running.
 func (l *Lives) Running(at time.Time) {

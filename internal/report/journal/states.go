@@ -42,6 +42,14 @@ type States struct {
 	ended map[availability.Subject]availability.Period
 	// tookOver has when a host has last begun to serve each service.
 	tookOver map[availability.Subject]time.Time
+	// harms has the latest look in which a problem has harmed a subject.
+	harms map[harm]time.Time
+}
+
+// harm is a problem as a cause of the state of a subject.
+type harm struct {
+	subject availability.Subject
+	problem problem.Key
 }
 
 // condition is what an entry says of its subjects. If a field changes, they get another entry.
@@ -61,6 +69,7 @@ type noted struct {
 	condition
 	changed time.Time // when it got the condition
 	since   time.Time // when it got the state
+	lastUp  time.Time // when a look has last found that it has become up
 	// backTo is how far an outage that follows it can reach back: see [States.date].
 	backTo time.Time
 	// interrupted is the outage that a degraded time has followed.
@@ -110,7 +119,10 @@ func (s *States) Update(look Look) []Entry {
 		if checkFailed {
 			standing.Since = failed
 		}
-		c.changed = s.date(standing, c.cause, look.Time)
+		c.changed, c.lastUp = s.date(standing, c.cause, look), before.lastUp
+		if c.state == availability.Up {
+			c.lastUp = look.Time
+		}
 		c.since, c.harmed, c.backTo = c.changed, c.code != "", c.changed
 		if c.state == availability.Degraded && before.isServed() {
 			c.backTo = before.backTo
@@ -145,7 +157,34 @@ func (s *States) Update(look Look) []Entry {
 	for _, p := range look.Problems {
 		s.known[p.Key()] = p.Since
 	}
+	s.noteHarms(look)
 	return entriesOf(changes, look)
+}
+
+// noteHarms keeps the causes of a look, and forgets those of subjects that the host no longer has.
+func (s *States) noteHarms(look Look) {
+	harms := map[harm]time.Time{}
+	for h, at := range s.harms {
+		if _, stays := s.latest[h.subject]; stays {
+			harms[h] = at
+		}
+	}
+	for _, standing := range look.Standings {
+		for _, i := range standing.Causes {
+			harms[harm{standing.Subject, look.Problems[i].Key()}] = look.Time
+		}
+	}
+	s.harms = harms
+}
+
+// isDisproved reports whether a standing dates from a problem that looks have seen end: one has found
+// it since that beginning, and a later one has found the subject up.
+func (s *States) isDisproved(standing availability.Standing, look Look) bool {
+	return slices.ContainsFunc(standing.Causes, func(i int) bool {
+		p := look.Problems[i]
+		found, wasFound := s.harms[harm{standing.Subject, p.Key()}]
+		return wasFound && p.Since.Equal(standing.Since) && !p.Since.After(found) && s.latest[standing.Subject].lastUp.After(found)
+	})
 }
 
 // Clone returns a copy that can take looks of its own.
@@ -253,13 +292,14 @@ func (s *States) newFailure(standing availability.Standing, look Look) (since ti
 // reaches back: it would erase what a look has seen. Only a vacancy can be disproved, by client checks.
 // Its beginning can lie before a degraded time, which says only that clients may have been served.
 // Another cause of a degraded time dates from its look: its text can be younger than its problem.
-func (s *States) date(standing availability.Standing, cause problem.Problem, now time.Time) time.Time {
-	before := s.latest[standing.Subject]
+// A problem that returns with its old beginning does not reach back across the time in which the subject was up.
+func (s *States) date(standing availability.Standing, cause problem.Problem, look Look) time.Time {
+	before, now := s.latest[standing.Subject], look.Time
 	endsOutage := before.state == availability.Down && !before.vacant && standing.State == availability.Degraded
 	began, isKnown := s.known[cause.Key()]
 	isOld := isKnown && !cause.Since.After(began) // one that has become worse can have a later beginning
 	staysDegraded := before.state == availability.Degraded && standing.State == availability.Degraded
-	if standing.Since.IsZero() || standing.Since.After(now) || isOld || endsOutage || staysDegraded {
+	if standing.Since.IsZero() || standing.Since.After(now) || isOld || endsOutage || staysDegraded || s.isDisproved(standing, look) {
 		return now
 	}
 	first := before.changed

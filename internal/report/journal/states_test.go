@@ -79,3 +79,32 @@ func TestLowerBoundOfOutage(t *testing.T) {
 		}
 	}
 }
+
+// TestProblemReturns: a problem has harmed web from second 10, web was up at second 12, and is harmed again at second 30.
+func TestProblemReturns(t *testing.T) {
+	unitDown := func(unit string, since int) problem.Problem {
+		return problem.UnitDown.With(problem.Unit{Alias: "web", Unit: unit, Since: time.Unix(int64(since), 0)})
+	}
+	web := func(state availability.State) availability.Standing {
+		return availability.Standing{Subject: availability.OfService("web"), State: state}
+	}
+	for name, test := range map[string]struct {
+		unit        string
+		since, from int
+	}{
+		"with its old beginning":        {"app", 10, 30},
+		"with a new beginning":          {"app", 27, 27},
+		"another one that was not seen": {"mount", 10, 12},
+	} {
+		for _, state := range []availability.State{availability.Degraded, availability.Down} {
+			var s States
+			s.Update(lookAt(1, web(availability.Up), 0))
+			s.Update(lookAt(11, web(state), 10, unitDown("app", 10)))
+			s.Update(lookAt(12, web(availability.Up), 12))
+			s.Update(lookAt(30, web(state), test.since, unitDown(test.unit, test.since)))
+			if got := s.Lasting()[0].From.Unix(); got != int64(test.from) {
+				t.Errorf("%s: %v since second %d, want %d", name, state, got, test.from)
+			}
+		}
+	}
+}

@@ -267,3 +267,23 @@ func TestUnitDiesWhileJournalHangs(t *testing.T) {
 		return c.Hosts[1]
 	})
 }
+
+// TestHookRunsAgainAfterDeath: units that run are not started by that, so their last death does not return.
+func TestHookRunsAgainAfterDeath(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active, began := c.Hosts[0], time.Now()
+		active.EditUnit("server", kill)
+		time.Sleep(20 * time.Second)
+		if err := active.Core().RunHook(t.Context(), sim.Service); err != nil {
+			t.Fatal(err)
+		}
+		for range 30 {
+			time.Sleep(100 * time.Millisecond)
+			if state := stateOn(t, active); state != availability.Up {
+				t.Fatalf("the service is %v", state)
+			}
+		}
+		wantPeriod(t, c.Hosts[2], availability.Down, began, began.Add(time.Second))
+		return active
+	})
+}
