@@ -1,6 +1,7 @@
 package availability
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -18,7 +19,7 @@ type Sight struct {
 	ResolverOf map[netip.Addr][]string
 	// Problems have their hosts. One without a host is about all hosts of its alias.
 	Problems []problem.Problem
-	// Hosts are all members. They matter only if a host of a service is silent.
+	// Hosts are all members. They matter only if a host of a service is silent, or a host lacks a route.
 	Hosts []roster.Host
 	// Untold has the hosts whose problems are not known.
 	Untold map[netip.Addr]bool
@@ -40,6 +41,8 @@ type Standing struct {
 	Causes []int
 	// Vacant reports that no host which responds serves the service.
 	Vacant bool
+	// Unrouted reports that the state is unknown because a host that serves has no route to any other host. Causes has these problems.
+	Unrouted bool
 	// Idle are the hosts of a name that serve nobody: DNS leads to them in vain, or it leaves them out as backups meanwhile.
 	Idle []netip.Addr
 }
@@ -47,7 +50,7 @@ type Standing struct {
 // Judge returns the state of each service, in the order of the sight, and then that of each listener and resolver.
 func Judge(sight Sight) []Standing {
 	j := judge{Sight: sight, harms: map[Subject][]int{}, isolated: sight.isIsolated(), blinding: map[netip.Addr][]problem.Problem{}}
-	j.failing = map[check]bool{}
+	j.failing, j.unrouted = map[check]bool{}, sight.unroutedHosts()
 	for i, p := range sight.Problems {
 		if p.Code == problem.CheckFails.Code {
 			j.failing[check{p.Alias, p.Host}] = true
@@ -170,12 +173,31 @@ func (s Sight) isIsolated() bool {
 	return silent > 1 || slices.ContainsFunc(s.Problems, explains)
 }
 
+// unroutedHosts returns the hosts whose kernel has no route to any living host, with the indexes of these
+// problems. Nobody can test such a host, and it may lack the routes to its clients, too. A host that is off takes no route away.
+func (s Sight) unroutedHosts() map[netip.Addr][]int {
+	all := map[netip.Addr][]int{}
+	for i, p := range s.Problems {
+		if p.Code == problem.NoRoute.Code {
+			all[p.Host] = append(all[p.Host], i)
+		}
+	}
+	maps.DeleteFunc(all, func(host netip.Addr, lacking []int) bool {
+		return slices.ContainsFunc(s.Hosts, func(other roster.Host) bool {
+			leadsThere := func(i int) bool { return slices.Contains(s.Problems[i].Peers, other.Address) }
+			return other.Address != host && other.IsAlive() && !slices.ContainsFunc(lacking, leadsThere)
+		})
+	})
+	return all
+}
+
 type judge struct {
 	Sight
 	harms    map[Subject][]int // indexes of Problems
 	isolated bool
 	blinding map[netip.Addr][]problem.Problem // by host; see blinds
 	failing  map[check]bool
+	unrouted map[netip.Addr][]int // see [Sight.unroutedHosts]
 }
 
 // check is the health check of an alias on a host.
@@ -185,7 +207,7 @@ type check struct {
 }
 
 // service is down if each host that serves it serves nobody, or if there is no such host.
-// It is up only if one of them has told its problems, and these agree with the table.
+// It is up only if one of them has told its problems, these agree with the table, and it has a route to another host.
 func (j judge) service(s roster.Service) Standing {
 	subject := OfService(s.Name)
 	serving := s.Select(func(c roster.Candidate) bool { return c.Serves() && !s.IsSpare(c) })
@@ -200,10 +222,13 @@ func (j judge) service(s roster.Service) Standing {
 	})
 	hasTold := func(c roster.Candidate) bool {
 		isOutdated := c.Healthy && !c.Own && j.failing[check{s.Name, c.Address}] // its records come later than its problems
-		return !j.Untold[c.Address] && !isOutdated
+		return !j.Untold[c.Address] && !isOutdated && j.unrouted[c.Address] == nil
 	}
 	if len(causes) == 0 && !slices.ContainsFunc(serving, hasTold) {
-		return Standing{Subject: subject, State: Unknown}
+		for _, c := range serving {
+			causes = append(causes, j.unrouted[c.Address]...)
+		}
+		return Standing{Subject: subject, State: Unknown, Causes: causes, Unrouted: len(causes) > 0}
 	}
 	endsService := func(i int) bool { return j.isTotal(i) && !IsOfResolver(j.Problems[i]) } // a virtual IP can have other ports, too
 	servesSome := func(c roster.Candidate) bool {

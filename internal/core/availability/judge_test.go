@@ -35,6 +35,8 @@ func TestJudge(t *testing.T) {
 	noNames, noDNS := problem.NoNames.With(problem.Upstreams{}), problem.NoDNS.With(problem.Detail{})
 	limited := problem.RateLimited.With(problem.Excess{})
 	atVIP := map[netip.Addr][]string{a: {"web"}, b: {"web"}}
+	noRoute := func(to netip.Addr) problem.Problem { return problem.NoRoute.With(problem.PathFault{Peer: to}).At(a) }
+	three, alone := []roster.Host{own, alive(b), alive(c)}, []roster.Host{own, dead(b), dead(c)}
 	service := OfService("web")
 	for name, story := range map[string]struct {
 		sight   Sight
@@ -70,6 +72,12 @@ func TestJudge(t *testing.T) {
 			Sight{Local: []Subject{OfListener("front", a)}, Problems: []problem.Problem{problem.NoBalancer.With(problem.Failure{}).At(a)}}, OfListener("front", a), Down,
 		},
 		"no upstream": {Sight{Problems: []problem.Problem{problem.NoNames.With(problem.Upstreams{}).At(a)}}, OfResolver(a), Degraded},
+
+		"no route to any host":         {Sight{Services: pair, Hosts: three, Problems: []problem.Problem{noRoute(b), noRoute(c)}}, service, Unknown},
+		"no route, and they seem dead": {Sight{Services: pair, Hosts: alone, Problems: []problem.Problem{noRoute(b), noRoute(c)}}, service, Unknown},
+		"no route, and a known harm":   {Sight{Services: pair, Hosts: three, Problems: []problem.Problem{noRoute(b), noRoute(c), missing.At(a)}}, service, Down},
+		"a route to one host":          {Sight{Services: pair, Hosts: three, Problems: []problem.Problem{noRoute(b)}}, service, Up},
+		"the others are off":           {Sight{Services: pair, Hosts: alone}, service, Up},
 
 		"resolver at the VIP":       {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(a)}}, service, Degraded},
 		"no resolver at the VIP":    {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noDNS.At(a)}}, service, Degraded},

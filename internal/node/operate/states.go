@@ -91,8 +91,10 @@ func (c *Commands) needsLook(own []problem.Problem) bool {
 	if before := c.statics.Load(); before != nil && !slices.Equal(*before, c.checkedStatics()) {
 		return true
 	}
-	return !wasAllUp || c.raised.MayHarm(closelyWatched) || slices.ContainsFunc(own, harmsClients)
+	return !wasAllUp || c.raised.MayHarm(closelyWatched) || slices.ContainsFunc(own, harmsClients) || slices.ContainsFunc(own, lacksRoute)
 }
+
+func lacksRoute(p problem.Problem) bool { return p.Code == problem.NoRoute.Code }
 
 func harmsClients(p problem.Problem) bool { return p.Clients != problem.Harmless }
 
@@ -107,7 +109,8 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 			sight.Problems = append(sight.Problems, p.At(self))
 		}
 	}
-	if slices.ContainsFunc(sight.Services, func(s roster.Service) bool { return slices.ContainsFunc(s.Candidates, roster.Candidate.IsSilent) }) {
+	hasSilentHost := func(s roster.Service) bool { return slices.ContainsFunc(s.Candidates, roster.Candidate.IsSilent) }
+	if slices.ContainsFunc(sight.Services, hasSilentHost) || slices.ContainsFunc(sight.Problems, lacksRoute) {
 		sight.Hosts = roster.Hosts(c.View(), nil)
 	}
 	for _, h := range sight.Hosts {

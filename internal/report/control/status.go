@@ -118,7 +118,7 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 		service.State, service.Availability = serviceState(of, service.Level), of.State
 		service.Isolated = of.Vacant && of.State == availability.Unknown
 		service.Failover = of.IfActiveDies()
-		if next, found := of.Standby(); found && of.HasDuty() {
+		if next, found := of.Standby(); found && of.HasDuty() && !of.Unrouted {
 			service.Next = next.Label()
 		}
 		for _, c := range of.Candidates {
@@ -164,6 +164,8 @@ func serviceState(s doctor.Service, level doctor.Level) string {
 	switch {
 	case s.State == availability.Down, s.Vacant:
 		return availability.Down.String()
+	case s.Unrouted:
+		return availability.Unknown.String()
 	case s.Exposed:
 		return "no standby"
 	}

@@ -141,9 +141,9 @@ func newOutlook(service string, o roster.Outlook) Outlook {
 	return Outlook{Service: service, Outcome: o.Outcome.String(), Survives: o.Survives(), Brief: o.Brief(), Text: o.Text()}
 }
 
-// IfActiveDies returns what becomes of the service if its active host dies; nil: no single host has it.
+// IfActiveDies returns what becomes of the service if its active host dies; nil: no single host has it, or that is not known.
 func (s Service) IfActiveDies() *Outlook {
-	if !s.HasDuty() || !slices.ContainsFunc(s.Candidates, roster.Candidate.HasDuty) {
+	if !s.HasDuty() || s.Unrouted || !slices.ContainsFunc(s.Candidates, roster.Candidate.HasDuty) {
 		return nil
 	}
 	return new(newOutlook(s.Name, s.Failover()))

@@ -17,6 +17,8 @@ type Service struct {
 	State availability.State
 	// Vacant reports that no host which responds serves it.
 	Vacant bool
+	// Unrouted: see [availability.Standing]. Then it is not known either what its standbys would do.
+	Unrouted bool
 	// Exposed reports that a host serves it, and no other host would take over.
 	Exposed bool
 	// Planned reports that a drain is why it is exposed.
@@ -131,6 +133,13 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 		}
 		cmp.Or(f, x.found[len(x.found)-1]).harm(standing.Subject)
 		return Service{Service: s, State: standing.State, Vacant: true}
+	case standing.Unrouted:
+		for _, f := range x.found {
+			if slices.ContainsFunc(f.effects, func(e effect) bool { return e.harms == standing.Subject }) {
+				f.down, f.unheard = append(f.down, s.Name), true
+			}
+		}
+		return Service{Service: s, State: standing.State, Unrouted: true}
 	case s.Quorum.Holds() && s.Failover().Outcome == roster.NoQuorum:
 		x.blameVoters(s.Name)
 		return Service{Service: s, State: standing.State, Exposed: true}

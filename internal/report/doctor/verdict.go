@@ -137,7 +137,7 @@ func (a Assessment) ServiceLevel(s Service) Level {
 // level returns the level that a service has at least.
 func (s Service) level() Level {
 	switch {
-	case s.State == availability.Down, s.Vacant:
+	case s.State == availability.Down, s.Vacant, s.Unrouted:
 		return LevelCritical
 	case s.State == availability.Degraded, s.Exposed && !s.Planned:
 		return LevelWarning
