@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,8 +93,9 @@ func (lc *localConnector) login(ctx context.Context, p postmaster, name, databas
 		return lc.data.Owner.Dial(ctx, p.socket())
 	}
 	c, err := open(ctx, cfg, use)
+	err = withoutPlaceholder(err)
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
-		err = refused // the wrapping error names the placeholder host above
+		err = refused
 	} else if failed, ok := errors.AsType[*net.OpError](err); ok && isDialFailure(failed) {
 		err = failed
 	}
@@ -106,6 +108,20 @@ func (lc *localConnector) login(ctx context.Context, p postmaster, name, databas
 	}
 	c.server = p.pid
 	return c, nil
+}
+
+// withoutPlaceholder returns the cause of a failed login. pgconn wraps it in the host of the
+// configuration, which is not the socket that was dialled.
+func withoutPlaceholder(err error) error {
+	attempts, ok := errors.AsType[interface {
+		error
+		Unwrap() []error
+	}](err)
+	if _, isLogin := errors.AsType[*pgconn.ConnectError](err); !isLogin || !ok {
+		return err
+	}
+	attempt := attempts.Unwrap()[0] // there is one host
+	return cmp.Or(errors.Unwrap(attempt), attempt)
 }
 
 // isDialFailure reports whether the socket of the server could not be opened.
