@@ -36,6 +36,8 @@ type examiner struct {
 	examined atomic.Pointer[examination]     // the last one that worked
 	failed   atomic.Pointer[examination]     // the last one if it has failed, otherwise nil
 	severed  atomic.Pointer[dbreport.Closed] // the primary, if this replica cannot connect to it
+	// refusedSince is since when examinations fail at once; nil: the last one has worked, or was slow.
+	refusedSince atomic.Pointer[time.Time]
 }
 
 // examination is what was found in one run of the server. A copy, a restart or another role outdates it.
@@ -73,7 +75,7 @@ func (e *examiner) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if !schedule.isDue(e.warnings(), time.Now()) {
+		if !schedule.isDue(e.warnings(), time.Now()) && !e.awaitsRepair() {
 			continue
 		}
 		e.severed.Store(e.findSevered(ctx))
@@ -98,7 +100,9 @@ func (e *examiner) examine(ctx context.Context) error {
 	var closed []dbreport.Closed
 	var reaching sync.WaitGroup
 	reaching.Go(func() { closed = e.findClosed(ctx) })
+	began := time.Now()
 	x, err := e.server.Examine(ctx)
+	e.noteAttempt(began, err)
 	reaching.Wait()
 	if err != nil {
 		return err

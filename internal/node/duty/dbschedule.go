@@ -37,6 +37,25 @@ func (s *examSchedule) isDue(warnings []problem.Code, now time.Time) bool {
 	return now.Sub(s.last) >= examineEvery || hasNew && !s.hasFailed
 }
 
+// quickFailure is the longest time of an examination that leaves no session waiting on a busy server.
+const quickFailure = time.Second
+
+// noteAttempt takes the result of an examination that has just ended.
+func (e *examiner) noteAttempt(began time.Time, err error) {
+	if err != nil && time.Since(began) < quickFailure {
+		e.refusedSince.CompareAndSwap(nil, &began)
+	} else {
+		e.refusedSince.Store(nil)
+	}
+}
+
+// awaitsRepair reports whether operators are told of a failed examination, and another one costs the server little.
+func (e *examiner) awaitsRepair() bool {
+	since, clients := e.refusedSince.Load(), e.runner.State().Server.Clients
+	hasRoom := !clients.NearlyFull && clients.Full == ""
+	return e.failed.Load() != nil && since != nil && time.Since(*since) < reexamineFor && hasRoom
+}
+
 // warnings returns the codes of those that only an examination ends. A server that is merely busy has none.
 func (e *examiner) warnings() (codes []problem.Code) {
 	found := e.examined.Load()
