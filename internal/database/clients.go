@@ -43,6 +43,7 @@ type Congestion struct {
 	// poll with room: each client that gives up frees a connection for a moment.
 	Refusal string
 
+	run                         string // see [Status.RunID]
 	polledAt, refusedAt, idleAt time.Time
 	// One of these changes with each commit.
 	writeStamp  string
@@ -74,11 +75,21 @@ func (s streak) after(found bool, now time.Time) streak {
 
 func (s streak) lasts(now time.Time) bool { return !s.since.IsZero() && now.Sub(s.since) >= threePolls }
 
+// Of returns what still holds for a server in this state: nothing, if the polls were of another run.
+func (c Congestion) Of(s Status) Congestion {
+	if !s.Up || s.RunID != c.run {
+		return Congestion{}
+	}
+	return c
+}
+
 // After returns the congestion after a poll.
 func (c Congestion) After(s Status, now time.Time) Congestion {
 	if !s.Up {
 		return Congestion{}
 	}
+	c = c.Of(s)
+	c.run = s.RunID
 	if c.hasCommitted(s) {
 		c.stuck = streak{}
 	}

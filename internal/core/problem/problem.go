@@ -26,6 +26,8 @@ type Problem struct {
 	// Faults are its precise causes, if they are known. An argument has them as a sentence, too, which
 	// earlier releases show.
 	Faults Faults `json:"faults,omitempty"`
+	// Run names the run of a server in which it was found; "": it is about none. It stays on its host.
+	Run string `json:"-"`
 }
 
 // maxArgument is the longest argument in bytes. Hooks and checks can report pages.

@@ -43,6 +43,8 @@ type visits struct {
 	first, last time.Time
 	count       int
 	present     bool // at the latest look
+	runs        int  // how many runs of a server have had the fault
+	outdated    bool // the latest of them has ended
 }
 
 // Update takes the problems of one look, and returns an [Intermittent] for each fault that keeps
@@ -72,6 +74,19 @@ func (r *Recurrences) Update(all []Problem, now time.Time, words func(Problem) W
 	return recurring
 }
 
+// KeepRuns takes the runs of servers that go on: see [Problem.Run]. A fault of any other run is no
+// warning any more, unless it has returned in run after run.
+func (r *Recurrences) KeepRuns(running []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for key, v := range r.seen {
+		if run := v.latest.Run; run != "" && !slices.Contains(running, run) {
+			v.outdated = true
+			r.seen[key] = v
+		}
+	}
+}
+
 // canRecur reports whether a return of the fault is news. It is not if a person causes and ends it,
 // if the journal has each time, or if the row has a quiet time of its own.
 func (p Problem) canRecur() bool {
@@ -92,6 +107,10 @@ func (v visits) with(p Problem, now time.Time) visits {
 	if !v.present {
 		v.count++
 	}
+	if v.outdated || p.Run != v.latest.Run {
+		v.runs++
+	}
+	v.outdated = false
 	v.latest = p
 	v.last = now
 	v.present = true
@@ -99,6 +118,9 @@ func (v visits) with(p Problem, now time.Time) visits {
 }
 
 func (v visits) isRecurring() bool {
+	if v.outdated && v.runs < recurringVisits {
+		return false
+	}
 	hasPaused := v.count > 1 || !v.present
 	return v.count >= recurringVisits || v.latest.Flickers && hasPaused
 }

@@ -49,3 +49,20 @@ func TestPreciseAccountIsNoPause(t *testing.T) {
 		}
 	}
 }
+
+// TestFaultEndsWithItsRun: each run of a server has a fault that flickers, and then ends.
+func TestFaultEndsWithItsRun(t *testing.T) {
+	var r Recurrences
+	look := func(found ...Problem) bool {
+		return len(r.Update(found, time.Unix(0, 0), func(Problem) Words { return Words{} })) > 0
+	}
+	for i, run := range []string{"a", "b", "c"} {
+		look(Problem{Row: Row{Code: "full", Severity: Critical, Flickers: true}, Run: run})
+		if r.KeepRuns([]string{run}); !look() {
+			t.Errorf("no warning during the run %s", run)
+		}
+		if r.KeepRuns(nil); look() != (i == 2) {
+			t.Errorf("after the run %s: the warning stays: %v", run, look())
+		}
+	}
+}

@@ -414,6 +414,8 @@ func (h Host) unwritableProblem(alias string) problem.Problem {
 		p.Clients = problem.SomeClients
 	case fault.NoInodes.In(p.Faults): // the test needs a new file, and most commits do not
 		p.Clients = problem.SomeClients
+	case fault.DiskHangs.In(p.Faults): // the writes of clients hang, too, and each keeps its connection
+		p.Explains = []problem.Code{crowded.Code}
 	}
 	return p
 }

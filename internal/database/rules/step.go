@@ -20,6 +20,7 @@ func Step(cfg Config, state State, now time.Time, env Situation, ev Event) (Stat
 	if s.Polls.HasStatus { // until then, other hosts repeat their requests
 		s.advance()
 	}
+	s.Polls.Congestion = s.Polls.Congestion.Of(s.Server) // a step can end or start the server without a poll
 	s.conclude()
 	return s.State, s.effects
 }

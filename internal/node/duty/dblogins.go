@@ -16,7 +16,13 @@ import (
 // loginWatcher tests a server to which clients come.
 type loginWatcher struct {
 	*dbBase
-	refused atomic.Pointer[database.Logins] // nil unless the server refuses all new clients
+	refused atomic.Pointer[loginTests] // nil unless the server refuses all new clients
+}
+
+// loginTests are those of one run of the server.
+type loginTests struct {
+	database.Logins
+	run string
 }
 
 var errBusy = errors.New("a test could take the last connection of a client")
@@ -27,7 +33,7 @@ func (w *loginWatcher) run(ctx context.Context) {
 	if !ok {
 		return
 	}
-	var logins database.Logins
+	var logins loginTests
 	for {
 		select {
 		case <-time.After(logins.Pause()):
@@ -35,8 +41,11 @@ func (w *loginWatcher) run(ctx context.Context) {
 			return
 		}
 		before := logins
+		if run := w.serverRun(); run != logins.run {
+			logins = loginTests{run: run}
+		}
 		isLogged, err := w.test(ctx, server)
-		logins = logins.After(isLogged, err, time.Now())
+		logins.Logins = logins.After(isLogged, err, time.Now())
 		if logins.AreRefused() {
 			w.refused.Store(new(logins))
 		} else {
@@ -68,8 +77,8 @@ func (w *loginWatcher) test(ctx context.Context, server database.LoginTester) (i
 
 // problems returns the refusal for each service that sends clients to this host.
 func (w *loginWatcher) problems(d dbreport.Summary) []problem.Problem {
-	if refused := w.refused.Load(); refused != nil {
-		return d.LoginProblems(w.name, *refused)
+	if refused := w.refused.Load(); refused != nil && refused.run == w.serverRun() {
+		return d.LoginProblems(w.name, refused.Logins)
 	}
 	return nil
 }

@@ -120,13 +120,33 @@ func (db *Database) summary() dbreport.Summary {
 // problems returns what this host sees itself.
 func (db *Database) problems() []problem.Problem {
 	own, _ := roster.ServiceOf(db.Catalog.View(), db.name, nil).Candidate(db.Self)
+	run := db.serverRun()
 	d := db.summary() // second, so it is never from before the takeover that own shows
 	all := product.Problems(db.name, dbreport.Host{Summary: d, Examined: db.examiner.known(), Serves: own.Serves(), Paused: own.Paused})
+	all = slices.Concat(all, db.server.Problems(d.Role == dbreport.RolePrimary), db.logins.problems(d))
+	for i := range all {
+		all[i].Run = run
+	}
 	if old := db.Leases.Arbiter.DropData(); len(old) > 0 {
 		all = append(all, dbreport.OldVoter.With(problem.OfReplicas{Alias: db.name, Peers: old}))
 	}
-	return slices.Concat(all, db.runner.Problems(), db.server.Problems(d.Role == dbreport.RolePrimary),
-		db.sideCheck.problems(), db.logins.problems(d), db.stopOrder.failure.Problems(), db.endings.problems())
+	return slices.Concat(all, db.runner.Problems(), db.sideCheck.problems(), db.stopOrder.failure.Problems(), db.endings.problems())
+}
+
+// serverRun returns the [problem.Problem.Run] of the server, "" while it is down.
+func (b *dbBase) serverRun() string {
+	if server := b.runner.State().Server; server.Up {
+		return b.name + " " + server.RunID
+	}
+	return ""
+}
+
+// ServerRuns returns the [problem.Problem.Run] of each database server of this host.
+func (d *Duties) ServerRuns() (all []string) {
+	for _, db := range d.databases() {
+		all = append(all, db.serverRun())
+	}
+	return all
 }
 
 // describe returns what operators see of this database.

@@ -42,6 +42,7 @@ func (c *Commands) ownProblems() []problem.Problem {
 	words := func(p problem.Problem) problem.Words {
 		return p.Words(c.label(cmp.Or(p.Host, c.View().Self())), c.labels(p.Peers))
 	}
+	c.recurrences.KeepRuns(c.Duties.ServerRuns())
 	return append(all, c.recurrences.Update(all, time.Now(), words)...)
 }
 

@@ -48,6 +48,8 @@ type ServerFaults struct {
 	LogHangs bool
 	// PausesWrites: as the primary, it counts as hung, and says why. Unexamined: as the primary, it fails examinations.
 	PausesWrites, Unexamined bool
+	// FullIn is the run of the server in which it has no room for clients.
+	FullIn string
 	// RefusesClients: its access rules lack the line for the application.
 	RefusesClients bool
 	// Login is the result of a new session. Open ones work.

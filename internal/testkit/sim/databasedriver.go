@@ -81,6 +81,9 @@ func (d *driver) server() *modelserver.Server { return d.servers.Servers[d.host]
 func (d *driver) Poll(context.Context) (s database.Status, err error) {
 	err = d.do(func() error {
 		s = d.servers.Poll(d.host)
+		if s.Up && s.RunID == d.db.faults[d.host].FullIn {
+			s.Clients.Full = "100 of 100 connections are in use"
+		}
 		if d.server().Hung {
 			s = database.Status{SystemID: s.SystemID, History: s.History, Presence: s.Presence, Volatile: true}
 			return database.ErrHung

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -105,6 +106,10 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"the server of HOST has no time for new sessions", serverFault(func(f *sim.ServerFaults) { f.Login = context.DeadlineExceeded })},
 	{"the server of HOST refuses new sessions with TEXT", func(s *databaseStory, a arguments) {
 		serverFault(func(f *sim.ServerFaults) { f.Login = database.Refusal{Words: a.text} })(s, a)
+	}},
+	{"the server of HOST is full until it ends", func(s *databaseStory, a arguments) {
+		run := strconv.Itoa(s.Database.Server(a.hosts[0]).Run)
+		serverFault(func(f *sim.ServerFaults) { f.FullIn = run })(s, a)
 	}},
 	{"the server of HOST lacks a library", serverFault(func(f *sim.ServerFaults) { f.LacksLibrary = true })},
 	{"the server of HOST copies slowly", serverFault(func(f *sim.ServerFaults) { *f = sim.ServerFaults{CopiesSlowly: true} })},
