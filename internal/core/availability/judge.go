@@ -173,7 +173,7 @@ func (s Sight) isIsolated() bool {
 	return silent > 1 || slices.ContainsFunc(s.Problems, explains)
 }
 
-// unroutedHosts returns the hosts whose kernel has no route to any living host, with the indexes of these
+// unroutedHosts returns the hosts whose kernel has no route to any other host, with the indexes of these
 // problems. Nobody can test such a host, and it may lack the routes to its clients, too. A host that is off takes no route away.
 func (s Sight) unroutedHosts() map[netip.Addr][]int {
 	all := map[netip.Addr][]int{}
@@ -185,7 +185,7 @@ func (s Sight) unroutedHosts() map[netip.Addr][]int {
 	maps.DeleteFunc(all, func(host netip.Addr, lacking []int) bool {
 		return slices.ContainsFunc(s.Hosts, func(other roster.Host) bool {
 			leadsThere := func(i int) bool { return slices.Contains(s.Problems[i].Peers, other.Address) }
-			return other.Address != host && other.IsAlive() && !slices.ContainsFunc(lacking, leadsThere)
+			return other.Address != host && !slices.ContainsFunc(lacking, leadsThere)
 		})
 	})
 	return all

@@ -77,6 +77,7 @@ func TestJudge(t *testing.T) {
 		"no route, and they seem dead": {Sight{Services: pair, Hosts: alone, Problems: []problem.Problem{noRoute(b), noRoute(c)}}, service, Unknown},
 		"no route, and a known harm":   {Sight{Services: pair, Hosts: three, Problems: []problem.Problem{noRoute(b), noRoute(c), missing.At(a)}}, service, Down},
 		"a route to one host":          {Sight{Services: pair, Hosts: three, Problems: []problem.Problem{noRoute(b)}}, service, Up},
+		"a route to a dead host":       {Sight{Services: pair, Hosts: alone, Problems: []problem.Problem{noRoute(b)}}, service, Up},
 		"the others are off":           {Sight{Services: pair, Hosts: alone}, service, Up},
 
 		"resolver at the VIP":       {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(a)}}, service, Degraded},

@@ -170,6 +170,9 @@ func (s *States) noteHarms(look Look) {
 		}
 	}
 	for _, standing := range look.Standings {
+		if standing.Unrouted { // it has no beginning, and a cause for each host
+			continue
+		}
 		for _, i := range standing.Causes {
 			harms[harm{standing.Subject, look.Problems[i].Key()}] = look.Time
 		}

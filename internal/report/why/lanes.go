@@ -155,6 +155,11 @@ func (s *story) unwatched(t *tenure) (all []*lapse) {
 	for _, still := range s.standstills[t.node] {
 		all = append(all, &lapse{span: still.span})
 	}
+	for _, r := range s.recordsOn(t.node) {
+		if r.state == availability.Unknown && !r.withdrawn && !r.event.Entry.Vacant { // its host did not know either
+			all = append(all, &lapse{span: r.span})
+		}
+	}
 	for _, cut := range s.cuts(t.node, t.span) { // its host does not notice that
 		if !slices.ContainsFunc(t.lapses, func(l *lapse) bool { return l.widened(heardLately).has(cut.from) }) {
 			all = append(all, &lapse{span: cut.span})
