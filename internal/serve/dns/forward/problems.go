@@ -77,7 +77,7 @@ func (f *Forwarder) recordRejection(fl *flight, u *upstream, response string, no
 	again := u.doubts.rejected
 	u.doubts.response = response
 	if fl.isTest && !again && !u.hasAnswered {
-		if response == "REFUSED" && !u.home.outcomes.failedLast() { // another upstream serves the clients, so this one may never get a useful query
+		if response != "SERVFAIL" && !u.home.outcomes.failedLast() { // another upstream serves the clients, so this one may never get a useful query
 			u.doubts.failedSince = 0
 		}
 		return

@@ -256,24 +256,26 @@ func TestBrokenNameAfterSilence(t *testing.T) {
 }
 
 // TestRefusedTestAfterAnOutage: a second upstream that refuses tests, and that no client needs, recovers with the first one.
+// One that fails them does not.
 func TestRefusedTestAfterAnOutage(t *testing.T) {
-	refusesTests := func(q *dns.Msg, respond func(*dns.Msg)) error {
-		if q.Question[0].Name == "." {
-			return responds(dns.RcodeRefused)(q, respond)
-		}
-		return silent(q, respond) // so the first one answers all clients
+	for rcode, want := range map[int][]string{dns.RcodeRefused: nil, dns.RcodeNotImplemented: nil, dns.RcodeServerFailure: {"no-upstream SERVFAIL"}} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newHarness(t, false, silent, silent)
+			h.ask("example.org.")
+			h.look()
+			problemtest.Want(t, h.Problems, "no-names")
+			h.change(1, responds(dns.RcodeSuccess))
+			h.change(2, func(q *dns.Msg, respond func(*dns.Msg)) error {
+				if q.Question[0].Name == "." {
+					return responds(rcode)(q, respond)
+				}
+				return silent(q, respond) // so the first one answers all clients
+			})
+			h.look()
+			h.ask("example.net.")
+			h.look()
+			h.look()
+			problemtest.Want(t, h.Problems, want...)
+		})
 	}
-	synctest.Test(t, func(t *testing.T) {
-		h := newHarness(t, false, silent, silent)
-		h.ask("example.org.")
-		h.look()
-		problemtest.Want(t, h.Problems, "no-names")
-		h.change(1, responds(dns.RcodeSuccess))
-		h.change(2, refusesTests)
-		h.look()
-		h.ask("example.net.")
-		h.look()
-		h.look()
-		problemtest.Want(t, h.Problems)
-	})
 }
