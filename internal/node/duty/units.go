@@ -202,7 +202,9 @@ func (u *units) start(ctx context.Context, order int, transition uint64, names [
 	defer u.mu.Unlock()
 	u.shouldRun, u.down, u.stuck = u.shouldRun || order == u.orders, nil, nil
 	u.restarts = nil // the watcher counts from here
-	u.lives.Started(time.Now())
+	if u.shouldRun {
+		u.lives.Started(time.Now())
+	}
 	return nil
 }
 
