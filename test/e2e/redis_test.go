@@ -150,6 +150,12 @@ func TestRedis(t *testing.T) {
 		pause, _ := w.pause(from)
 		t.Logf("%s: no write was confirmed for %v", fault.name, pause)
 	}
+	wait(t, "enough writes are confirmed to judge", settle, func() string {
+		if n := len(w.rows()); n < 100 {
+			return fmt.Sprint("there are ", n)
+		}
+		return ""
+	})
 	w.stop()
 	h := o.wait(t, "the end", 10*time.Second)
 	if needs.Soak() { // the primary is lost with another host, and an operator promotes the last one
@@ -175,9 +181,6 @@ func TestRedis(t *testing.T) {
 		}
 	}
 	t.Logf("%d writes were confirmed", len(confirmed))
-	if len(confirmed) < 100 {
-		t.Error("there were hardly any")
-	}
 }
 
 // redisCLI returns what the server of a host answers.
